@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -87,7 +88,7 @@ func dialBroker(ctx context.Context, addr string, timeout time.Duration) (*clien
 	defer cancel()
 	_, err := client.NodeStatus(ctx, addr)
 	if cli.Unreached(err) {
-		reason, cure := cli.Silence(err)
+		reason, cure := survey.Silence(err)
 		return nil, fmt.Errorf("%s: no answer (%s): %s", addr, reason, cure)
 	}
 	return client.Dial(ctx, addr)

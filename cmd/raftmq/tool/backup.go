@@ -19,6 +19,7 @@ import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -69,12 +70,12 @@ type source struct {
 
 // findSource prefers a follower that has caught up.
 func findSource(ctx context.Context, addrs []string, from string) (*source, error) {
-	nodes := askNodes(ctx, addrs, askTime, true)
-	if firstAnswer(nodes) == nil {
+	nodes := survey.Ask(ctx, addrs, askTime, true)
+	if survey.FirstAnswer(nodes) == nil {
 		return nil, noLeader(nodes)
 	}
 	s := &source{peer: "backup-" + rand.Text()}
-	rank := func(n nodeAnswer) int {
+	rank := func(n survey.Node) int {
 		switch {
 		case n.Status.NodeID == from:
 			return 0
@@ -83,15 +84,15 @@ func findSource(ctx context.Context, addrs []string, from string) (*source, erro
 		}
 		return 1
 	}
-	well := slices.DeleteFunc(slices.Clone(nodes), func(n nodeAnswer) bool {
+	well := slices.DeleteFunc(slices.Clone(nodes), func(n survey.Node) bool {
 		return n.Status == nil || !n.Status.CaughtUp
 	})
-	slices.SortStableFunc(well, func(a, b nodeAnswer) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(well, func(a, b survey.Node) int { return rank(a) - rank(b) })
 	for _, n := range well {
 		s.addrs = append(s.addrs, n.Address)
 	}
 	switch {
-	case len(well) == 0 && leaderOf(nodes) == nil:
+	case len(well) == 0 && survey.Leader(nodes) == nil:
 		return nil, noLeader(nodes)
 	case len(well) == 0:
 		return nil, errors.New("no node has caught up with its cluster")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -104,8 +105,8 @@ themselves, by the size of the log; there is no need for it in daily work.`,
 		Example: "  raftmq cluster snapshot",
 		Args:    cobra.NoArgs,
 	}, needNode, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := askNodes(ctx, addrs, askTime, true)
-		if firstAnswer(nodes) == nil {
+		nodes := survey.Ask(ctx, addrs, askTime, true)
+		if survey.FirstAnswer(nodes) == nil {
 			return noLeader(nodes)
 		}
 		failed := false

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -28,8 +29,8 @@ wait for the end: "raftmq cluster status" shows how far it is, and what was foun
   raftmq cluster scrub --node n2`,
 		Args: cobra.NoArgs,
 	}, needNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := askNodes(ctx, addrs, askTime, true)
-		if firstAnswer(nodes) == nil {
+		nodes := survey.Ask(ctx, addrs, askTime, true)
+		if survey.FirstAnswer(nodes) == nil {
 			return noLeader(nodes)
 		}
 		return scrubNodes(ctx, out, nodes, node)
@@ -39,7 +40,7 @@ wait for the end: "raftmq cluster status" shows how far it is, and what was foun
 }
 
 // scrubNodes has all nodes, or the one of an id, begin a pass. One that does not holds up no other.
-func scrubNodes(ctx context.Context, out io.Writer, nodes []nodeAnswer, id string) error {
+func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id string) error {
 	var errs []error
 	found := false
 	for _, n := range nodes {
@@ -48,7 +49,7 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []nodeAnswer, id strin
 		}
 		found = true
 		if n.Status == nil {
-			errs = append(errs, errors.New(strings.TrimSpace(silentText(n, leaderOf(nodes) != nil))))
+			errs = append(errs, errors.New(strings.TrimSpace(survey.SilentText(n, survey.Leader(nodes) != nil))))
 			continue
 		}
 		var a remoting.ScrubAnswer

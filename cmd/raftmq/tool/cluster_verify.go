@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -38,8 +39,8 @@ are taken meanwhile. Ends with status 1 if nodes differ, or if one cannot be ask
   raftmq cluster verify --last 1GiB`,
 		Args: cobra.NoArgs,
 	}, needLeader, time.Hour, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := askNodes(ctx, addrs, askTime, true)
-		if firstAnswer(nodes) == nil {
+		nodes := survey.Ask(ctx, addrs, askTime, true)
+		if survey.FirstAnswer(nodes) == nil {
 			return noLeader(nodes)
 		}
 		var mark remoting.MarkRequest
@@ -67,7 +68,7 @@ are taken meanwhile. Ends with status 1 if nodes differ, or if one cannot be ask
 	return cmd
 }
 
-func answering(nodes []nodeAnswer) (addrs []string) {
+func answering(nodes []survey.Node) (addrs []string) {
 	for _, n := range nodes {
 		if n.Status != nil {
 			addrs = append(addrs, n.Address)
@@ -77,7 +78,7 @@ func answering(nodes []nodeAnswer) (addrs []string) {
 }
 
 // askChecksums asks all nodes at once.
-func askChecksums(ctx context.Context, nodes []nodeAnswer, request remoting.ChecksumRequest) []verified {
+func askChecksums(ctx context.Context, nodes []survey.Node, request remoting.ChecksumRequest) []verified {
 	rows := make([]verified, len(nodes))
 	done := make(chan struct{})
 	for i, n := range nodes {

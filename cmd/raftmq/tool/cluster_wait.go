@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -32,7 +33,7 @@ tells what it waits for. Ends with status 1 when --timeout is over.`,
 		printed := ""
 		for began := time.Now(); ; {
 			asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
-			missing := notReady(askNodes(asking, addrs, 2*time.Second, true), want)
+			missing := notReady(survey.Ask(asking, addrs, 2*time.Second, true), want)
 			cancel()
 			if missing == "" {
 				return wrote(fmt.Fprintf(out, "%s with all that the leader has, after %v\n", waitedFor(want),
@@ -64,8 +65,8 @@ func waitedFor(want []string) string {
 }
 
 // notReady says what is missing for all nodes to be well, "" when nothing is.
-func notReady(nodes []nodeAnswer, want []string) string {
-	leader := leaderOf(nodes)
+func notReady(nodes []survey.Node, want []string) string {
+	leader := survey.Leader(nodes)
 	if leader == nil {
 		return strings.ReplaceAll(noLeader(nodes).Error(), "\n", "; ")
 	}
@@ -79,7 +80,7 @@ func notReady(nodes []nodeAnswer, want []string) string {
 		if len(want) > 0 && !slices.Contains(want, p.NodeID) {
 			continue
 		}
-		if text := nodeNotReady(leader, statusOf(nodes, p.NodeID), p.Suffrage); text != "" {
+		if text := nodeNotReady(leader, survey.StatusOf(nodes, p.NodeID), p.Suffrage); text != "" {
 			missing = append(missing, p.NodeID+" "+text)
 		}
 	}
@@ -91,17 +92,8 @@ func notReady(nodes []nodeAnswer, want []string) string {
 	return strings.Join(missing, ", ")
 }
 
-func statusOf(nodes []nodeAnswer, nodeID string) *nodeStatus {
-	for _, n := range nodes {
-		if n.Status != nil && n.Status.NodeID == nodeID {
-			return n.Status
-		}
-	}
-	return nil
-}
-
 // nodeNotReady says what one member lacks.
-func nodeNotReady(leader, s *nodeStatus, suffrage string) string {
+func nodeNotReady(leader, s *survey.Status, suffrage string) string {
 	switch {
 	case s == nil:
 		return "does not answer"
@@ -109,9 +101,9 @@ func nodeNotReady(leader, s *nodeStatus, suffrage string) string {
 		return "stands aside because of its disk"
 	case s.LeaderID != leader.NodeID:
 		return "does not follow " + leader.NodeID
-	case !s.CaughtUp || behind(leader.AppliedIndex, s.AppliedIndex) > nearEntries:
+	case !s.CaughtUp || survey.Behind(leader.AppliedIndex, s.AppliedIndex) > nearEntries:
 		return fmt.Sprintf("is catching up (entry %d of %d, %s of log to come)", s.AppliedIndex, leader.AppliedIndex,
-			remoting.FormatBytes(int64(behind(uint64(leader.LogMax), uint64(s.LogMax)))))
+			remoting.FormatBytes(int64(survey.Behind(uint64(leader.LogMax), uint64(s.LogMax)))))
 	case suffrage == "nonvoter":
 		return "has no vote yet"
 	}

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
 
@@ -13,17 +14,17 @@ func TestNotReady(t *testing.T) {
 		Suffrage: "voter",
 	}, {NodeID: "n2", Suffrage: "voter"}, {NodeID: "n3", Suffrage: "nonvoter"}, {NodeID: "gone", Suffrage: "none"}}
 	// well is a cluster in which all is well; tests change one thing.
-	well := func() []nodeAnswer {
-		var nodes []nodeAnswer
+	well := func() []survey.Node {
+		var nodes []survey.Node
 		for _, id := range []string{"n1", "n2", "n3"} {
-			s := &nodeStatus{remoting.NodeStatus{
+			s := &survey.Status{NodeStatus: remoting.NodeStatus{
 				NodeID:       id,
 				LeaderID:     "n1",
 				CaughtUp:     true,
 				AppliedIndex: 1000,
 				LogMax:       5 << 20,
 			}}
-			nodes = append(nodes, nodeAnswer{Address: id + ":1", Status: s})
+			nodes = append(nodes, survey.Node{Address: id + ":1", Status: s})
 		}
 		nodes[0].Status.Ready = true
 		nodes[0].Status.Peers = append([]remoting.PeerStatus{}, peers...)
@@ -32,44 +33,44 @@ func TestNotReady(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		change func(nodes []nodeAnswer)
+		change func(nodes []survey.Node)
 		only   []string
 		want   string
 	}{
-		{"well", func([]nodeAnswer) {}, nil, ""},
-		{"no node answers", func(n []nodeAnswer) {
+		{"well", func([]survey.Node) {}, nil, ""},
+		{"no node answers", func(n []survey.Node) {
 			for i := range n {
-				n[i] = nodeAnswer{Address: "h" + strconv.Itoa(i), Error: "refused"}
+				n[i] = survey.Node{Address: "h" + strconv.Itoa(i), Error: "refused"}
 			}
 		}, nil, "no leader takes writes: no node answers at the addresses of --name-servers; " +
 			"h0: no answer (refused): start the node, or name another address; " +
 			"h1: no answer (refused): start the node, or name another address; " +
 			"h2: no answer (refused): start the node, or name another address"},
-		{"no leader", func(n []nodeAnswer) { n[0].Status.Ready = false }, nil,
+		{"no leader", func(n []survey.Node) { n[0].Status.Ready = false }, nil,
 			"no leader takes writes, though 3 of 3 voters answer: an election is under way, or they do not reach " +
 				"each " +
 				"other's Raft ports"},
-		{"silent", func(n []nodeAnswer) { n[1].Status = nil }, nil, "n2 does not answer"},
-		{"another leader", func(n []nodeAnswer) { n[1].Status.LeaderID = "n3" }, nil, "n2 does not follow n1"},
-		{"not caught up", func(n []nodeAnswer) {
+		{"silent", func(n []survey.Node) { n[1].Status = nil }, nil, "n2 does not answer"},
+		{"another leader", func(n []survey.Node) { n[1].Status.LeaderID = "n3" }, nil, "n2 does not follow n1"},
+		{"not caught up", func(n []survey.Node) {
 			n[1].Status.CaughtUp = false
 			n[1].Status.LogMax = 1 << 20
 		}, nil, "n2 is catching up (entry 1000 of 1000, 4.0 MiB of log to come)"},
-		{"far behind", func(n []nodeAnswer) {
+		{"far behind", func(n []survey.Node) {
 			n[1].Status.AppliedIndex = 900
 		}, nil, "n2 is catching up (entry 900 of 1000, 0 B of log to come)"},
-		{"a little behind", func(n []nodeAnswer) { n[1].Status.AppliedIndex = 950 }, nil, ""},
-		{"no vote", func(n []nodeAnswer) { n[0].Status.Peers[2].Suffrage = "nonvoter" }, nil, "n3 has no vote yet"},
-		{"sick", func(n []nodeAnswer) {
+		{"a little behind", func(n []survey.Node) { n[1].Status.AppliedIndex = 950 }, nil, ""},
+		{"no vote", func(n []survey.Node) { n[0].Status.Peers[2].Suffrage = "nonvoter" }, nil, "n3 has no vote yet"},
+		{"sick", func(n []survey.Node) {
 			n[2].Status.DiskProblem = "fsync takes long"
 		}, nil, "n3 stands aside because of its disk"},
-		{"two", func(n []nodeAnswer) {
+		{"two", func(n []survey.Node) {
 			n[1].Status = nil
 			n[2].Status = nil
 		}, nil, "n2 does not answer, n3 does not answer"},
-		{"not looked at", func(n []nodeAnswer) { n[1].Status = nil }, []string{"n3"}, ""},
-		{"looked at", func(n []nodeAnswer) { n[1].Status = nil }, []string{"n2"}, "n2 does not answer"},
-		{"no member", func([]nodeAnswer) {}, []string{"n3", "n4"}, "n4 is no member"},
+		{"not looked at", func(n []survey.Node) { n[1].Status = nil }, []string{"n3"}, ""},
+		{"looked at", func(n []survey.Node) { n[1].Status = nil }, []string{"n2"}, "n2 does not answer"},
+		{"no member", func([]survey.Node) {}, []string{"n3", "n4"}, "n4 is no member"},
 	} {
 		nodes := well()
 		tt.change(nodes)

@@ -78,7 +78,7 @@ func (o *consumeOptions) validate() error {
 	}
 	if o.group == "" {
 		errs = append(errs, setting.FlagError("group", o.group, "is required"))
-	} else if err := checkName(o.group, remoting.MaxGroupLen); err != nil {
+	} else if err := admin.CheckName(o.group, remoting.MaxGroupLen); err != nil {
 		errs = append(errs, setting.FlagError("group", o.group, err.Error()))
 	}
 	if o.from != fromFirst && o.from != fromLast {

@@ -16,6 +16,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -60,7 +61,7 @@ A node that does not answer is noted in the archive, and delays it by no more th
 			if err != nil {
 				return err
 			}
-			if firstAnswer(nodes) == nil {
+			if survey.FirstAnswer(nodes) == nil {
 				return noLeader(nodes)
 			}
 			if output == "" {
@@ -89,7 +90,7 @@ type nodeReport struct {
 }
 
 // collectReports asks all nodes at the same time.
-func collectReports(ctx context.Context, nodes []nodeAnswer, profile time.Duration) []nodeReport {
+func collectReports(ctx context.Context, nodes []survey.Node, profile time.Duration) []nodeReport {
 	reports := make([]nodeReport, len(nodes))
 	done := make(chan struct{})
 	for i, n := range nodes {
@@ -104,13 +105,13 @@ func collectReports(ctx context.Context, nodes []nodeAnswer, profile time.Durati
 	return reports
 }
 
-func collectReport(ctx context.Context, n nodeAnswer, profile time.Duration) nodeReport {
+func collectReport(ctx context.Context, n survey.Node, profile time.Duration) nodeReport {
 	r := nodeReport{name: n.NodeID}
 	if r.name == "" {
 		r.name = strings.NewReplacer(":", "_", "/", "_").Replace(n.Address)
 	}
 	if n.Status == nil {
-		r.err = errors.New(strings.TrimSpace(silentText(n, true)))
+		r.err = errors.New(strings.TrimSpace(survey.SilentText(n, true)))
 		return r
 	}
 	ctx, cancel := context.WithTimeout(ctx, profile+diagnosticsTime)
@@ -134,7 +135,7 @@ NODE/heap.pprof, NODE/cpu.pprof   profiles for "go tool pprof"
 NODE/error.txt       why a node's files are missing
 `
 
-func writeBundle(name string, nodes []nodeAnswer, reports []nodeReport) error {
+func writeBundle(name string, nodes []survey.Node, reports []nodeReport) error {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, os.ErrExist) {
 		return setting.FlagError("output", name, "exists already: name another file, or delete it")
@@ -149,7 +150,7 @@ func writeBundle(name string, nodes []nodeAnswer, reports []nodeReport) error {
 	return nil
 }
 
-func packBundle(t *tar.Writer, nodes []nodeAnswer, reports []nodeReport) error {
+func packBundle(t *tar.Writer, nodes []survey.Node, reports []nodeReport) error {
 	now := time.Now()
 	add := func(name string, content []byte) error {
 		h := tar.Header{Name: "raftmq-debug/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: now}

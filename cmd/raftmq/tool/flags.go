@@ -1,11 +1,8 @@
 package tool
 
 import (
-	"errors"
-	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -73,20 +70,6 @@ func (f *toolFlags) addresses() ([]string, error) {
 			"allowed: addresses host:port, joined by ; or ,")
 	}
 	return list, nil
-}
-
-// checkName refuses a topic's or group's name that no broker takes.
-func checkName(name string, limit int) error {
-	for _, c := range []byte(name) {
-		if !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' ||
-			strings.IndexByte("%|_-", c) >= 0) {
-			return errors.New("allowed: letters, digits and % | _ -")
-		}
-	}
-	if len(name) > limit {
-		return fmt.Errorf("allowed: %d characters, it has %d", limit, len(name))
-	}
-	return nil
 }
 
 // connect returns the cluster behind the name servers; nothing is contacted yet.

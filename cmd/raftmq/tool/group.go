@@ -118,7 +118,7 @@ func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
 	if len(args) != 1 {
 		return fmt.Errorf("name one %s: %s %s", what, cmd.CommandPath(), strings.ToUpper(what))
 	}
-	if err := checkName(args[0], limit); err != nil {
+	if err := admin.CheckName(args[0], limit); err != nil {
 		return fmt.Errorf("%s %q: %w", what, args[0], err)
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"text/tabwriter"
 	"time"
 
@@ -84,30 +83,21 @@ func (o *resetOptions) target(cmd *cobra.Command, now time.Time) (to admin.Targe
 		return to, errors.New("--to contradicts --shift-by")
 	case shift:
 		return admin.Target{Shift: o.shiftBy}, nil
-	case o.to == fromFirst:
-		return admin.Target{First: true}, nil
-	case o.to == fromLast:
-		return admin.Target{Last: true}, nil
 	}
-	if n, err := strconv.ParseInt(o.to, 10, 64); err == nil && n < firstMillis {
-		if n < 0 {
-			return to, setting.FlagError("to", o.to,
-				"allowed: 0 and more; --shift-by goes back from where the group is")
-		}
-		return admin.Target{Offset: &n}, nil
+	switch to, err = admin.ParseTarget(o.to, now); {
+	case errors.Is(err, admin.ErrNegativeOffset):
+		return to, setting.FlagError("to", o.to, err.Error()+"; --shift-by goes back from where the group is")
+	case err != nil:
+		return to, setting.FlagError("to", o.to, err.Error())
 	}
-	at, err := parseTime(o.to, now)
-	if err != nil {
-		return to, setting.FlagError("to", o.to, "allowed: first, last, an offset, or "+err.Error())
-	}
-	return admin.Target{Time: at}, nil
+	return to, nil
 }
 
 func checkTopic(name string) error {
 	if name == "" {
 		return setting.FlagError("topic", name, "is required")
 	}
-	if err := checkName(name, remoting.MaxTopicLen); err != nil {
+	if err := admin.CheckName(name, remoting.MaxTopicLen); err != nil {
 		return setting.FlagError("topic", name, err.Error())
 	}
 	return nil

@@ -225,7 +225,7 @@ func (o *findOptions) validate(now time.Time) (err error) {
 		into       *time.Time
 	}{{"from", o.from, &o.begin}, {"to", o.to, &o.end}} {
 		if f.text != "" {
-			if *f.into, err = parseTime(f.text, now); err != nil {
+			if *f.into, err = admin.ParseTime(f.text, now); err != nil {
 				return setting.FlagError(f.name, f.text, "allowed: "+err.Error())
 			}
 		}

@@ -6,10 +6,11 @@ import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
 )
 
 func newNodeCommand() *cobra.Command {
@@ -29,7 +30,7 @@ use "raftmq node drain" and SIGTERM: it stays a member then.`,
 		Example: "  raftmq node leave --name-servers 10.0.0.3:9876",
 		Args:    cobra.NoArgs,
 	}, needLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		status, err := fetchStatus(ctx, addrs[0])
+		status, err := survey.Fetch(ctx, addrs[0])
 		if err != nil {
 			return err
 		}
@@ -42,13 +43,6 @@ use "raftmq node drain" and SIGTERM: it stays a member then.`,
 	cmd.AddCommand(leave, newNodeDrainCommand())
 	return cmd
 }
-
-// routesEvery is how often stock clients ask for routes.
-const routesEvery = 30 * time.Second
-
-// routesLate is how much later than they should clients may come to ask for routes: their request
-// may time out at one node first.
-const routesLate = 4 * time.Second
 
 func newNodeDrainCommand() *cobra.Command {
 	var cancelIt, detach bool
@@ -79,49 +73,23 @@ The node stays a member, and drains until it ends or until --cancel.`,
 			_, err := fmt.Fprintf(out, "%s is not drained any more\n", s.NodeID)
 			return err
 		}
-		for !detach && !drained(s, routes) {
+		for !detach && !survey.Drained(s, routes) {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("%s may still be needed by clients: %s; it keeps draining", s.NodeID,
-					describeDrain(s))
+					survey.DescribeDrain(s))
 			case <-time.After(200 * time.Millisecond):
 			}
 			if err := ask(); err != nil { // again also because leadership may have come back
 				return err
 			}
 		}
-		_, err := fmt.Fprintf(out, "%s is drained: %s\n", s.NodeID, describeDrain(s))
+		_, err := fmt.Fprintf(out, "%s is drained: %s\n", s.NodeID, survey.DescribeDrain(s))
 		return err
 	})
 	cmd.Flags().BoolVar(&cancelIt, "cancel", false, "end draining: the node is not going to be stopped")
 	cmd.Flags().BoolVar(&detach, "detach", false, "don't wait for the clients")
-	cmd.Flags().DurationVar(&routes, "clients-ask-every", routesEvery,
+	cmd.Flags().DurationVar(&routes, "clients-ask-every", survey.RoutesEvery,
 		"how often clients ask for routes, `duration`")
 	return cmd
-}
-
-// drained reports whether all clients have asked for routes since the node led, and since routes
-// named its standby port if any are connected there. Clients that still send to it then ask after a
-// failure only, and follow at once.
-func drained(s remoting.DrainStatus, routes time.Duration) bool {
-	enough := (routes + routesLate).Milliseconds()
-	return !s.Leading && (s.LedMillis < 0 || s.LedMillis >= enough) &&
-		(s.StandbyClients == 0 || s.DrainingMillis >= enough)
-}
-
-func describeDrain(s remoting.DrainStatus) string {
-	text := "it has not led since it started"
-	if s.LedMillis >= 0 {
-		text = fmt.Sprintf("it led until %v ago",
-			(time.Duration(s.LedMillis) * time.Millisecond).Round(100*time.Millisecond))
-	}
-	if s.StandbyClients > 0 {
-		verb := map[bool]string{true: "knows", false: "know"}[s.StandbyClients == 1]
-		text += fmt.Sprintf(", %s %s its standby port", counted(s.StandbyClients, "producer"), verb)
-	}
-	if s.RelayedWrites > 0 {
-		text += fmt.Sprintf(", and has passed %s on, the last %v ago", counted(int64(s.RelayedWrites), "write"),
-			(time.Duration(s.RelayedMillis) * time.Millisecond).Round(100*time.Millisecond))
-	}
-	return text
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-	"time"
 )
 
 // Texts of users cannot change the terminal, and stay readable.
@@ -32,35 +31,6 @@ func TestPrintable(t *testing.T) {
 		}
 		if strings.ContainsAny(string(text), "\x1b\x7f\u009b\u202e\r\a") {
 			t.Errorf("%q as JSON changes a terminal: %q", test.text, text)
-		}
-	}
-}
-
-func TestParseTime(t *testing.T) {
-	zone := time.FixedZone("here", 2*3600)
-	now := time.Date(2026, 12, 24, 18, 30, 15, 0, zone)
-	for text, want := range map[string]string{
-		"2h":                       "2026-12-24T16:30:15+02:00",
-		"1h30m":                    "2026-12-24T17:00:15+02:00",
-		"3d":                       "2026-12-21T18:30:15+02:00",
-		"now":                      "2026-12-24T18:30:15+02:00",
-		"18:05":                    "2026-12-24T18:05:00+02:00",
-		"2026-12-01":               "2026-12-01T00:00:00+02:00",
-		"2026-12-01 07:08":         "2026-12-01T07:08:00+02:00",
-		"2026-12-01T07:08:09Z":     "2026-12-01T09:08:09+02:00",
-		"2026-12-01#07:08:09:250":  "2026-12-01T07:08:09.25+02:00",
-		"1798129815000":            "2026-12-24T18:30:15+02:00",
-		"":                         "",
-		"-2h":                      "",
-		"tomorrow":                 "",
-		"2026-13-01":               "",
-		"2026-12-01#07:08:09:abc":  "",
-		"2026-12-01#07:08:09:-100": "",
-		"12":                       "",
-	} {
-		got, err := parseTime(text, now)
-		if want == "" && err == nil || want != "" && got.In(zone).Format(time.RFC3339Nano) != want {
-			t.Errorf("%q: %v, %v, want %s", text, got, err, want)
 		}
 	}
 }

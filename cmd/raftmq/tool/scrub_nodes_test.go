@@ -1,9 +1,13 @@
 package tool
 
-import "testing"
+import (
+	"testing"
+
+	"raftmq/transport/admin/survey"
+)
 
 func TestScrubWithoutAnAnswer(t *testing.T) {
-	if err := scrubNodes(t.Context(), t.Output(), []nodeAnswer{{
+	if err := scrubNodes(t.Context(), t.Output(), []survey.Node{{
 		Address: "somewhere",
 		Error:   "refused",
 	}}, ""); err == nil || err.Error() != "somewhere: no answer (refused): start the node, or name another address" {

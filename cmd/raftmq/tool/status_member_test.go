@@ -6,44 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
-
-func TestClockText(t *testing.T) {
-	for _, tc := range []struct {
-		name  string
-		ahead []int64 // of n2, n3, …, as n1 has measured them
-		want  string
-	}{
-		{"alone", nil, ""},
-		{"alike", []int64{-900, 900}, ""},
-		{"one behind", []int64{-600_000, 3}, "compared with n1, n2 is 10m0s behind;"},
-		{"the answering one ahead", []int64{-3_600_010, -3_600_000}, "compared with n2, n1 is 1h0m0s ahead;"},
-		{"two nodes", []int64{1500}, "compared with n1, n2 is 1.5s ahead;"},
-		{"all differ", []int64{5000, -5000}, "compared with n1, n2 is 5s ahead, n3 is 5s behind;"},
-	} {
-		s := remoting.NodeStatus{NodeID: "n1", Peers: []remoting.PeerStatus{{NodeID: "n1", Gossip: "alive"}}}
-		for i, ms := range tc.ahead {
-			s.Peers = append(s.Peers, remoting.PeerStatus{
-				NodeID:           "n" + string(rune('2'+i)),
-				Gossip:           "alive",
-				ClockAheadMillis: ms,
-			})
-		}
-		s.Peers = append(s.Peers, remoting.PeerStatus{NodeID: "n9", Gossip: "failed", ClockAheadMillis: 1e9})
-		got := clockText(&nodeStatus{s})
-		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {
-			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
-		}
-	}
-}
 
 // A node that is refused is named once, though several nodes refuse it.
 func TestRefusedText(t *testing.T) {
 	refused := []remoting.RefusedNode{{NodeID: "n2", GossipAddr: "10.0.0.9:9878", Reason: "node id in use"}}
-	var nodes []nodeAnswer
+	var nodes []survey.Node
 	for _, id := range []string{"n1", "n2"} {
-		nodes = append(nodes, nodeAnswer{Status: &nodeStatus{remoting.NodeStatus{
+		nodes = append(nodes, survey.Node{Status: &survey.Status{NodeStatus: remoting.NodeStatus{
 			NodeID:  id,
 			Ready:   id == "n1",
 			Refused: refused,
@@ -98,35 +70,5 @@ func TestRemovedNodeIsNotMissed(t *testing.T) {
 			tt.want != missed && strings.Contains(out, missed) {
 			t.Errorf("gossip %s, suffrage %s, named %t: %v\n%s", tt.gossip, tt.suffrage, tt.named, err, out)
 		}
-	}
-}
-
-// A node without a configuration does not know who is a member: it must not hide those that are down.
-func TestGoneNeedsAConfiguration(t *testing.T) {
-	failed := remoting.PeerStatus{NodeID: "n1", Gossip: "failed", Suffrage: "none"}
-	s := &nodeStatus{remoting.NodeStatus{Peers: []remoting.PeerStatus{failed, {NodeID: "n2", Suffrage: "none"}}}}
-	if s.gone(failed) {
-		t.Error("a failed node is called gone by one that knows no members")
-	}
-	s.Peers[1].Suffrage = "voter"
-	if !s.gone(failed) {
-		t.Error("a removed node is not called gone")
-	}
-}
-
-// There is nothing to upgrade before a node is in a cluster.
-func TestNoUpgradeWithoutACluster(t *testing.T) {
-	s := &nodeStatus{remoting.NodeStatus{
-		NodeID:       "n1",
-		Level:        3,
-		ClusterLevel: 1,
-		Peers:        []remoting.PeerStatus{{NodeID: "n1", Gossip: "alive", Suffrage: "none"}},
-	}}
-	if text := differences([]nodeAnswer{{Status: s}}); text != "" {
-		t.Errorf("a node that waits for a cluster: %s", text)
-	}
-	s.Peers[0].Suffrage = "voter"
-	if text := differences([]nodeAnswer{{Status: s}}); !strings.Contains(text, "raftmq cluster upgrade") {
-		t.Errorf("a cluster that can be upgraded: %q", text)
 	}
 }

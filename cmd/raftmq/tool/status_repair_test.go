@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
 
 func TestStoreHealthTexts(t *testing.T) {
-	s := func(change func(*nodeStatus)) *nodeStatus {
-		out := &nodeStatus{remoting.NodeStatus{
+	s := func(change func(*survey.Status)) *survey.Status {
+		out := &survey.Status{NodeStatus: remoting.NodeStatus{
 			NodeID:   "n1",
 			LogMin:   100,
 			LogMax:   1100,
@@ -22,7 +23,7 @@ func TestStoreHealthTexts(t *testing.T) {
 		}
 		return out
 	}
-	damaged := s(func(s *nodeStatus) {
+	damaged := s(func(s *survey.Status) {
 		s.Repair.Damaged = []remoting.DamagedRange{{
 			From: 200,
 			To:   300,
@@ -30,11 +31,11 @@ func TestStoreHealthTexts(t *testing.T) {
 			Pos:  100,
 		}, {From: 400, To: 500}}
 	})
-	tried := s(func(s *nodeStatus) {
+	tried := s(func(s *survey.Status) {
 		s.Repair.Damaged = []remoting.DamagedRange{{From: 200, To: 300, File: "commitlog/0", Tried: "n2: refused"}}
 	})
-	filling := s(func(s *nodeStatus) { s.CaughtUp = false })
-	fetching := s(func(s *nodeStatus) {
+	filling := s(func(s *survey.Status) { s.CaughtUp = false })
+	fetching := s(func(s *survey.Status) {
 		s.CatchUp = &remoting.CatchUpStatus{
 			State:          "fetching",
 			Leader:         "n2",
@@ -47,31 +48,31 @@ func TestStoreHealthTexts(t *testing.T) {
 	heldUp := *fetching.CatchUp
 	heldUp.State, heldUp.Problem = "waiting", "connection refused"
 	for _, tt := range []struct{ got, want string }{
-		{catchUpText(&nodeAnswer{Status: fetching, Behind: &behindLeader{5, 12 << 20}}), "fetched 25%"},
-		{describeCatchUp(fetching.CatchUp),
+		{catchUpText(&survey.Node{Status: fetching, Behind: &survey.Lag{Entries: 5, Bytes: 12 << 20}}), "fetched 25%"},
+		{survey.DescribeCatchUp(fetching.CatchUp),
 			"fetching messages from n2: 3.0 MiB of 12.0 MiB (25.0 %), 1.0 MiB/s, 9s left"},
-		{describeCatchUp(&heldUp),
+		{survey.DescribeCatchUp(&heldUp),
 			"fetching messages from n2: 3.0 MiB of 12.0 MiB (25.0 %), held up: connection refused"},
-		{describeCatchUp(&remoting.CatchUpStatus{
+		{survey.DescribeCatchUp(&remoting.CatchUpStatus{
 			State:  "comparing",
 			Leader: "n2",
 		}), "comparing its log with that of n2"},
-		{describeCatchUp(&remoting.CatchUpStatus{
+		{survey.DescribeCatchUp(&remoting.CatchUpStatus{
 			State:  "installing",
 			Leader: "n2",
 		}), "putting the fetched messages into its log"},
 		{scrubText(s(nil)), "25%, 3 done"},
-		{scrubText(s(func(s *nodeStatus) { s.Scrub.At = 50 })), "0%, 3 done"},
-		{scrubText(s(func(s *nodeStatus) { s.Scrub.Rate = 0 })), "off"},
-		{scrubText(s(func(s *nodeStatus) { s.Scrub.End = 100 })), "100%"},
-		{scrubText(s(func(s *nodeStatus) { s.Scrub = nil })), "-"},
+		{scrubText(s(func(s *survey.Status) { s.Scrub.At = 50 })), "0%, 3 done"},
+		{scrubText(s(func(s *survey.Status) { s.Scrub.Rate = 0 })), "off"},
+		{scrubText(s(func(s *survey.Status) { s.Scrub.End = 100 })), "100%"},
+		{scrubText(s(func(s *survey.Status) { s.Scrub = nil })), "-"},
 		{repairText(s(nil)), "ok"},
-		{repairText(s(func(s *nodeStatus) { s.Repair = nil })), "-"},
-		{repairText(s(func(s *nodeStatus) { s.Repair.Repaired, s.Repair.Units = 2, 3 })), "5 repaired"},
+		{repairText(s(func(s *survey.Status) { s.Repair = nil })), "-"},
+		{repairText(s(func(s *survey.Status) { s.Repair.Repaired, s.Repair.Units = 2, 3 })), "5 repaired"},
 		{repairText(damaged), "2 DAMAGED"},
-		{catchUpText(&nodeAnswer{Status: s(nil), Behind: &behindLeader{5, 3000}}), "-"},
-		{catchUpText(&nodeAnswer{Status: filling, Behind: &behindLeader{5, 3000}}), "25%"},
-		{catchUpText(&nodeAnswer{Status: filling}), "-"},
+		{catchUpText(&survey.Node{Status: s(nil), Behind: &survey.Lag{Entries: 5, Bytes: 3000}}), "-"},
+		{catchUpText(&survey.Node{Status: filling, Behind: &survey.Lag{Entries: 5, Bytes: 3000}}), "25%"},
+		{catchUpText(&survey.Node{Status: filling}), "-"},
 		{s(nil).Repair.Problem(), ""},
 	} {
 		if tt.got != tt.want {

@@ -5,13 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
 
 // TestStatusIsReadable: with figures as large as they get and ordinary names no line of the tables
 // is wider than a terminal of 120 columns.
 func TestStatusIsReadable(t *testing.T) {
-	var nodes []nodeAnswer
+	var nodes []survey.Node
 	var peers []remoting.PeerStatus
 	for _, id := range []string{"node1", "node2", "node3", "node4"} {
 		peers = append(peers, remoting.PeerStatus{
@@ -22,7 +23,7 @@ func TestStatusIsReadable(t *testing.T) {
 	}
 	peers[2].Suffrage = "nonvoter"
 	for i, id := range []string{"node1", "node2", "node3"} {
-		s := &nodeStatus{remoting.NodeStatus{
+		s := &survey.Status{NodeStatus: remoting.NodeStatus{
 			NodeID:            id,
 			Version:           "10.20.30",
 			Role:              "follower",
@@ -43,7 +44,7 @@ func TestStatusIsReadable(t *testing.T) {
 			ClusterLevel:      2,
 			Peers:             peers,
 		}}
-		nodes = append(nodes, nodeAnswer{Address: "10.20.30.4" + id[4:] + ":9876", Status: s})
+		nodes = append(nodes, survey.Node{Address: "10.20.30.4" + id[4:] + ":9876", Status: s})
 	}
 	nodes[0].Status.Role, nodes[0].Status.Ready = "leader", true
 	nodes[2].Status.Mode = remoting.ModeUnsafe
@@ -55,8 +56,8 @@ func TestStatusIsReadable(t *testing.T) {
 		BytesPerSecond: 100 << 20,
 	}
 	nodes[1].Status.Drain = &remoting.DrainStatus{LedMillis: 5000, RelayedWrites: 3}
-	nodes = append(nodes, nodeAnswer{Address: "10.20.30.44:9876", Error: "connection refused"})
-	compareNodes(nodes)
+	nodes = append(nodes, survey.Node{Address: "10.20.30.44:9876", Error: "connection refused"})
+	survey.Compare(nodes)
 	var b bytes.Buffer
 	if err := writeStatus(&b, nodes); err != nil {
 		t.Fatal(err)
@@ -93,30 +94,5 @@ func TestStatusIsReadable(t *testing.T) {
 		!strings.Contains(b.String(),
 			"all nodes can apply feature level 3, the cluster uses 2: raftmq cluster upgrade") {
 		t.Errorf("%v\n%s", err, b.String())
-	}
-}
-
-func TestWhyNoLeader(t *testing.T) {
-	peers := []remoting.PeerStatus{{
-		NodeID:   "n1",
-		Suffrage: "voter",
-	}, {NodeID: "n2", Suffrage: "voter"}, {NodeID: "n3", Suffrage: "voter"}, {NodeID: "n4", Suffrage: "nonvoter"}}
-	answer := func(id string) nodeAnswer {
-		return nodeAnswer{Address: id, Status: &nodeStatus{remoting.NodeStatus{NodeID: id, Peers: peers}}}
-	}
-	for _, tt := range []struct {
-		nodes []nodeAnswer
-		want  string
-	}{
-		{[]nodeAnswer{{Address: "n1", Error: "refused"}}, ": no node answers"},
-		{[]nodeAnswer{answer("n1"), answer("n4")},
-			": 1 of 3 voters answer, and a majority is needed: start the others"},
-		{[]nodeAnswer{answer("n1"), answer("n3")}, ", though 2 of 3 voters answer: an election"},
-		{[]nodeAnswer{{Status: &nodeStatus{}}}, ""},
-	} {
-		if got := whyNoLeader(tt.nodes, firstAnswer(tt.nodes)); !strings.HasPrefix(got, tt.want) ||
-			tt.want == "" && got != "" {
-			t.Errorf("%q, want %q", got, tt.want)
-		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/transport/admin"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -284,7 +285,7 @@ func TestClusterCommands(t *testing.T) {
 			t.Fatalf("status, line %d, want %q:\n%s", i, want, out)
 		}
 	}
-	var nodes []nodeAnswer
+	var nodes []survey.Node
 	if err := json.Unmarshal([]byte(mustRun(t, "", "cluster", "status", "--json", one)), &nodes); err != nil ||
 		len(nodes) != 3 || nodes[2].Status.NodeID != "n3" {
 		t.Errorf("status --json: %+v, %v", nodes, err)
@@ -330,9 +331,9 @@ func TestClusterCommands(t *testing.T) {
 
 // A node that is reached under two addresses is one node, and one that is no RaftMQ is reported as such.
 func TestStatusOddities(t *testing.T) {
-	s := &nodeStatus{}
+	s := &survey.Status{}
 	s.NodeID, s.ClusterID = "n1", "c"
-	if got := sortNodes([]nodeAnswer{{
+	if got := survey.Sort([]survey.Node{{
 		Address: "b",
 		Status:  s,
 	}, {
@@ -343,13 +344,13 @@ func TestStatusOddities(t *testing.T) {
 	}
 	var b bytes.Buffer
 	for _, test := range []struct{ got, want string }{
-		{diskText(&nodeStatus{
+		{diskText(&survey.Status{
 			NodeStatus: remoting.NodeStatus{DiskFree: 256 << 20, DiskTotal: 1 << 30, DiskRatio: 0.76},
 		}), "76% of 1.0 GiB"},
-		{diskText(&nodeStatus{NodeStatus: remoting.NodeStatus{DiskTotal: 1 << 30, DiskRatio: -1}}), "-"},
-		{diskText(&nodeStatus{NodeStatus: remoting.NodeStatus{DiskTotal: 1, DiskProblem: "x"}}), "SICK"},
-		{contactText(&nodeStatus{NodeStatus: remoting.NodeStatus{LastContactMillis: 1234}}), "1.23s"},
-		{contactText(&nodeStatus{NodeStatus: remoting.NodeStatus{LastContactMillis: -1}}), "never"},
+		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1 << 30, DiskRatio: -1}}), "-"},
+		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1, DiskProblem: "x"}}), "SICK"},
+		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: 1234}}), "1.23s"},
+		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: -1}}), "never"},
 		{remoting.FormatBytes(1536), "1.5 KiB"}, {remoting.FormatBytes(3 << 40), "3.0 TiB"},
 	} {
 		if test.got != test.want {
@@ -357,7 +358,7 @@ func TestStatusOddities(t *testing.T) {
 		}
 	}
 	s.Role, s.Problem = "leader", "the disk is slow"
-	if err := writeStatus(&b, []nodeAnswer{{
+	if err := writeStatus(&b, []survey.Node{{
 		Address: "a",
 		Status:  s,
 	}}); err != nil || !strings.Contains(b.String(), "leader, not ready") ||

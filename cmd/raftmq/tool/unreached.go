@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -40,26 +41,26 @@ type noLeaderError struct {
 func (e *noLeaderError) Error() string { return e.text }
 
 // noLeader describes a cluster without a leader, or without any node that answers.
-func noLeader(nodes []nodeAnswer) *noLeaderError {
-	text := noLeaderText(nodes) + "\n"
+func noLeader(nodes []survey.Node) *noLeaderError {
+	text := survey.NoLeaderText(nodes) + "\n"
 	for _, n := range nodes {
 		if n.Status == nil {
-			text += silentText(n, false)
+			text += survey.SilentText(n, false)
 		}
 	}
-	there, voters := votersThere(nodes, firstAnswer(nodes))
+	there, voters := survey.Voters(nodes, survey.FirstAnswer(nodes))
 	return &noLeaderError{text: strings.TrimSuffix(text, "\n"), lasting: there*2 <= voters}
 }
 
 // diagnose asks the nodes why a command gets no answer; nil if it has what it needs, or if another name server than
 // RaftMQ's answers, which can't tell, or one that may not tell this user.
 func diagnose(ctx context.Context, addrs []string, needs need) *noLeaderError {
-	nodes := askNodes(ctx, addrs, diagnosisTime, true)
+	nodes := survey.Ask(ctx, addrs, diagnosisTime, true)
 	switch {
-	case leaderOf(nodes) != nil,
-		needs == needNode && firstAnswer(nodes) != nil,
-		slices.ContainsFunc(nodes, func(n nodeAnswer) bool {
-			return errors.Is(n.cause, client.ErrNoNode) || cli.AnsweredWith(n.cause, remoting.ResponseNoPermission)
+	case survey.Leader(nodes) != nil,
+		needs == needNode && survey.FirstAnswer(nodes) != nil,
+		slices.ContainsFunc(nodes, func(n survey.Node) bool {
+			return errors.Is(n.Cause, client.ErrNoNode) || cli.AnsweredWith(n.Cause, remoting.ResponseNoPermission)
 		}):
 		return nil
 	}

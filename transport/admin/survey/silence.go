@@ -1,4 +1,4 @@
-package cli
+package survey
 
 import (
 	"context"
@@ -17,9 +17,10 @@ func Silence(err error) (reason, cure string) {
 	const other = "start the node, or name another address"
 	var dns *net.DNSError
 	var address *net.AddrError
+	var refused *client.ResponseError
 	switch {
-	case AnsweredWith(err, remoting.ResponseNoPermission):
-		return PlainError(err).Error(), "name a user who may: --credentials FILE"
+	case errors.As(err, &refused) && refused.Code == remoting.ResponseNoPermission:
+		return refused.Error(), "name a user who may: --credentials FILE"
 	case errors.Is(err, client.ErrHTTP):
 		return "this port speaks HTTP", "name the node's client port, 9876 by default"
 	case errors.As(err, &dns) && dns.IsNotFound:
@@ -44,13 +45,4 @@ func Silence(err error) (reason, cure string) {
 		return "no connection in time", "start the node or its machine, or check the network and firewalls"
 	}
 	return strings.TrimPrefix(err.Error(), "client: "), other
-}
-
-// Unreached reports whether err says that a request got no answer, or none but "not the leader".
-func Unreached(err error) bool {
-	var network net.Error
-	return errors.As(err, &network) || errors.Is(err, context.DeadlineExceeded) ||
-		errors.Is(err, client.ErrConnClosed) ||
-		errors.Is(err, client.ErrNoLeader) || errors.Is(err, client.ErrFrame) ||
-		errors.Is(err, tlsconn.ErrHandshake)
 }

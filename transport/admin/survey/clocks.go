@@ -1,4 +1,4 @@
-package tool
+package survey
 
 import (
 	"fmt"
@@ -9,26 +9,8 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// refusedText names the nodes that try to join and are not let in, a line each.
-func refusedText(nodes []nodeAnswer) string {
-	var b strings.Builder
-	said := map[string]bool{}
-	for _, n := range nodes {
-		if n.Status == nil {
-			continue
-		}
-		for _, r := range n.Status.Refused {
-			if key := r.NodeID + " " + r.GossipAddr; !said[key] {
-				said[key] = true
-				fmt.Fprintf(&b, "%s at %s is not let in: %s\n", r.NodeID, r.GossipAddr, r.Reason)
-			}
-		}
-	}
-	return b.String()
-}
-
 // clockText says whose clocks differ from those of most nodes, as one node has measured them.
-func clockText(view *nodeStatus) string {
+func clockText(view *Status) string {
 	if view == nil {
 		return ""
 	}

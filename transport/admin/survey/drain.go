@@ -1,0 +1,50 @@
+package survey
+
+import (
+	"fmt"
+	"time"
+
+	"raftmq/transport/remoting"
+)
+
+// RoutesEvery is how often stock clients ask for routes.
+const RoutesEvery = 30 * time.Second
+
+// routesLate is how much later than they should clients may come to ask for routes: their request
+// may time out at one node first.
+const routesLate = 4 * time.Second
+
+// Drained reports whether all clients have asked for routes since the node led, and since routes
+// named its standby port if any are connected there. Clients that still send to it then ask after a
+// failure only, and follow at once.
+func Drained(s remoting.DrainStatus, routes time.Duration) bool {
+	enough := (routes + routesLate).Milliseconds()
+	return !s.Leading && (s.LedMillis < 0 || s.LedMillis >= enough) &&
+		(s.StandbyClients == 0 || s.DrainingMillis >= enough)
+}
+
+// DescribeDrain says why clients may still need a node.
+func DescribeDrain(s remoting.DrainStatus) string {
+	text := "it has not led since it started"
+	if s.LedMillis >= 0 {
+		text = fmt.Sprintf("it led until %v ago",
+			(time.Duration(s.LedMillis) * time.Millisecond).Round(100*time.Millisecond))
+	}
+	if s.StandbyClients > 0 {
+		text += fmt.Sprintf(", %d %s its standby port", s.StandbyClients,
+			inflect(s.StandbyClients == 1, "producer knows", "producers know"))
+	}
+	if s.RelayedWrites > 0 {
+		text += fmt.Sprintf(", and has passed %d %s on, the last %v ago", s.RelayedWrites,
+			inflect(s.RelayedWrites == 1, "write", "writes"),
+			(time.Duration(s.RelayedMillis) * time.Millisecond).Round(100*time.Millisecond))
+	}
+	return text
+}
+
+func inflect(one bool, singular, plural string) string {
+	if one {
+		return singular
+	}
+	return plural
+}

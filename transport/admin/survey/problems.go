@@ -1,0 +1,202 @@
+package survey
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"raftmq/transport/remoting"
+)
+
+// Problems says what is wrong and what to do, a sentence each.
+func Problems(nodes []Node) []string {
+	var b strings.Builder
+	leader, view := Leader(nodes), View(nodes)
+	if leader == nil {
+		b.WriteString(NoLeaderText(nodes) + "\n")
+	}
+	for _, n := range nodes {
+		writeNodeRemarks(&b, n, leader)
+	}
+	b.WriteString(refusedText(nodes))
+	if view != nil {
+		for _, p := range view.GroupProblems {
+			fmt.Fprintf(&b, "consumer group %s: %s\n", p.Group, p.Problem)
+		}
+	}
+	b.WriteString(clockText(view))
+	b.WriteString(differences(nodes))
+	return strings.FieldsFunc(b.String(), func(r rune) bool { return r == '\n' })
+}
+
+// writeNodeRemarks prints what is to be said of one node; leader is nil when there is none.
+func writeNodeRemarks(b *strings.Builder, n Node, leader *Status) {
+	if n.Status == nil {
+		b.WriteString(SilentText(n, leader != nil))
+		return
+	}
+	s := n.Status
+	switch member := leader == nil || leader.Suffrage(s.NodeID) != "none"; {
+	case !member:
+		fmt.Fprintf(b, "%s: not a member of the group: removed, or not added yet; raftmq cluster add %s says "+
+			"why, and lets it in again if it was removed by force\n", s.NodeID, s.NodeID)
+		return
+	case s.CatchUp != nil:
+		fmt.Fprintf(b, "%s: is far behind and is %s\n", s.NodeID, DescribeCatchUp(s.CatchUp))
+	case leader != nil && s.AppliedIndex < leader.AppliedIndex &&
+		(!s.CaughtUp || leader.Suffrage(s.NodeID) == "nonvoter"):
+		fmt.Fprintf(b, "%s: catching up, it has %s of %s of the log and has applied entry %d of %d\n", s.NodeID,
+			remoting.FormatBytes(s.LogMax-s.LogMin), remoting.FormatBytes(leader.LogMax-leader.LogMin),
+			s.AppliedIndex, leader.AppliedIndex)
+	}
+	if s.Problem != "" {
+		fmt.Fprintf(b, "%s: %s\n", s.NodeID, s.Problem)
+	}
+	if !strings.Contains(s.Problem, "are damaged") {
+		if text := s.Repair.Problem(); text != "" {
+			fmt.Fprintf(b, "%s: %s\n", s.NodeID, text)
+		}
+	}
+	b.WriteString(replicaText(s))
+	if s.Drain != nil {
+		next := "clients may still send to it, so wait before you stop it"
+		if Drained(*s.Drain, RoutesEvery) {
+			next = "stop it"
+		}
+		fmt.Fprintf(b, "%s: is being drained: %s; %s, or end that: raftmq node drain --cancel --name-servers %s\n",
+			s.NodeID, DescribeDrain(*s.Drain), next, n.Address)
+	}
+}
+
+// SilentText says what is wrong with a node that does not answer, and what to do; led: the cluster has a leader, which
+// could remove it.
+func SilentText(n Node, led bool) string {
+	reason, cure := n.Error, "start the node, or name another address"
+	if n.Cause != nil {
+		reason, cure = Silence(n.Cause)
+	}
+	switch {
+	case n.NodeID == "":
+		return fmt.Sprintf("%s: no answer (%s): %s\n", n.Address, reason, cure)
+	case n.gone:
+		return fmt.Sprintf("%s: no answer at %s (%s): it is no longer a member; leave its address out of "+
+			"--name-servers\n", n.NodeID, n.Address, reason)
+	case !led:
+		return fmt.Sprintf("%s: no answer at %s (%s): start it\n", n.NodeID, n.Address, reason)
+	}
+	return fmt.Sprintf("%s: no answer at %s (%s): start it; if its machine is gone for good: raftmq cluster remove "+
+		"%s\n", n.NodeID, n.Address, reason, n.NodeID)
+}
+
+// NoLeaderText is the sentence about a cluster without a leader.
+func NoLeaderText(nodes []Node) string {
+	return "no leader takes writes" + whyNoLeader(nodes, FirstAnswer(nodes))
+}
+
+// whyNoLeader says what to do about it.
+func whyNoLeader(nodes []Node, view *Status) string {
+	if view == nil {
+		return ": no node answers at the addresses of --name-servers"
+	}
+	there, voters := Voters(nodes, view)
+	switch {
+	case voters == 0:
+		return ""
+	case there*2 <= voters:
+		return fmt.Sprintf(": %d of %d voters answer, and a majority is needed: start the others; if their disks "+
+			"are gone for good: raftmq cluster recover", there, voters)
+	}
+	return fmt.Sprintf(", though %d of %d voters answer: an election is under way, or they do not reach each other's "+
+		"Raft ports", there, voters)
+}
+
+// UnprotectedText names the nodes that serve everybody.
+func UnprotectedText(nodes []Node) string {
+	var open []string
+	for _, n := range nodes {
+		if n.Status != nil && n.Status.Unprotected != "" {
+			open = append(open, n.Status.NodeID)
+		}
+	}
+	if len(open) == 0 {
+		return ""
+	}
+	return "access: who reaches the client port of " + strings.Join(open, ", ") +
+		" can read and change everything, there is no access control (docs/security.md)\n"
+}
+
+// differences says where nodes should be alike and are not.
+func differences(nodes []Node) string {
+	var b strings.Builder
+	level, newest, all := 0, 0, true
+	modes := map[string]bool{}
+	for _, n := range nodes {
+		if n.Status == nil || !n.Status.inCluster() {
+			all = false
+			continue
+		}
+		level = max(level, n.Status.ClusterLevel)
+		if newest == 0 || n.Status.Level < newest {
+			newest = n.Status.Level
+		}
+		if n.Status.Mode != "" {
+			modes[n.Status.Mode] = true
+		}
+	}
+	if all && level > 0 && newest > level {
+		fmt.Fprintf(&b, "all nodes can apply feature level %d, the cluster uses %d: raftmq cluster upgrade ends the "+
+			"upgrade; until then each node can go back to the older raftmq\n", newest, level)
+	}
+	if len(modes) > 1 {
+		b.WriteString("some nodes fsync before they acknowledge and some do not: what SEND_OK means depends on who " +
+			"leads; give all the same --unsafe-raft-sync-interval\n")
+	}
+	return b.String()
+}
+
+// refusedText names the nodes that try to join and are not let in, a line each.
+func refusedText(nodes []Node) string {
+	var b strings.Builder
+	said := map[string]bool{}
+	for _, n := range nodes {
+		if n.Status == nil {
+			continue
+		}
+		for _, r := range n.Status.Refused {
+			if key := r.NodeID + " " + r.GossipAddr; !said[key] {
+				said[key] = true
+				fmt.Fprintf(&b, "%s at %s is not let in: %s\n", r.NodeID, r.GossipAddr, r.Reason)
+			}
+		}
+	}
+	return b.String()
+}
+
+// DescribeCatchUp says in words how far a node is.
+func DescribeCatchUp(s *remoting.CatchUpStatus) string {
+	switch s.State {
+	case "comparing":
+		return fmt.Sprintf("comparing its log with that of %s", s.Leader)
+	case "installing", "fetched":
+		return "putting the fetched messages into its log"
+	}
+	text := fmt.Sprintf("fetching messages from %s: %s of %s (%.1f %%)", s.Leader, remoting.FormatBytes(s.At-s.From),
+		remoting.FormatBytes(s.To-s.From),
+		100*float64(s.At-s.From)/float64(max(s.To-s.From, 1)))
+	if s.State == "waiting" {
+		return text + ", held up: " + s.Problem
+	}
+	if s.BytesPerSecond > 0 {
+		left := time.Duration(float64(s.To-s.At) / float64(s.BytesPerSecond) * float64(time.Second))
+		text += fmt.Sprintf(", %s/s, %v left", remoting.FormatBytes(s.BytesPerSecond), left.Round(time.Second))
+	}
+	return text
+}
+
+// replicaText is a leader's alarm about replicas that differ, "" without one.
+func replicaText(s *Status) string {
+	if s.Replicas == nil || s.Replicas.Alarm == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s: REPLICAS DIFFER: %s\n", s.NodeID, s.Replicas.Alarm)
+}

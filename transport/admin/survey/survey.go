@@ -1,0 +1,188 @@
+// Package survey asks all nodes of a cluster for their status, compares the answers, and says what is wrong and what
+// to do. It needs no leader and prints nothing: "raftmq cluster status" and the console show what it returns.
+package survey
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/transport/client"
+)
+
+// Node is what one node said, or why it said nothing.
+type Node struct {
+	Address string  `json:"address"`
+	NodeID  string  `json:"nodeId,omitempty"` // also of a silent one, if a peer knows it by this address
+	Status  *Status `json:"status,omitempty"`
+	// Behind is how far it is behind the leader, nil without one.
+	Behind *Lag   `json:"behind,omitempty"`
+	Error  string `json:"error,omitempty"`
+
+	Cause error `json:"-"` // of Error
+	gone  bool  // a silent one that is no longer a member
+}
+
+// Lag is a node's lag. The nodes are asked one after the other under load, so small figures mean nothing.
+type Lag struct {
+	Entries uint64 `json:"entries"` // Raft entries
+	Bytes   int64  `json:"bytes"`   // of commit log
+}
+
+// Ask asks the named nodes and, with peers set, the nodes that those know of. A node
+// that is reached under two addresses is listed once.
+func Ask(ctx context.Context, addrs []string, timeout time.Duration, peers bool) []Node {
+	var nodes []Node
+	answers := make(chan Node)
+	asked, ids := map[string]bool{}, map[string]bool{}
+	waiting := 0
+	ask := func(addr string) {
+		if !asked[addr] {
+			asked[addr] = true
+			waiting++
+			go func() { answers <- askNode(ctx, addr, timeout) }()
+		}
+	}
+	for _, addr := range addrs {
+		ask(addr)
+	}
+	for ; waiting > 0; waiting-- {
+		n := <-answers
+		nodes = append(nodes, n)
+		if n.Status == nil || !peers {
+			continue
+		}
+		ids[n.Status.NodeID] = true
+		for _, p := range n.Status.Peers {
+			if p.ClientAddr != "" && !n.Status.gone(p) && !ids[p.NodeID] {
+				ask(p.ClientAddr) // at once: a silent node holds up no other
+			}
+		}
+	}
+	nodes = Sort(nodes)
+	Compare(nodes)
+	return nodes
+}
+
+// Compare fills in what takes the answers of several nodes.
+func Compare(nodes []Node) {
+	leader, view := Leader(nodes), View(nodes)
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Status != nil {
+			n.NodeID = n.Status.NodeID
+			if leader != nil {
+				n.Behind = &Lag{Behind(leader.AppliedIndex, n.Status.AppliedIndex),
+					int64(Behind(uint64(leader.LogMax), uint64(n.Status.LogMax)))}
+			}
+			continue
+		}
+		if view != nil {
+			for _, p := range view.Peers {
+				if p.ClientAddr == n.Address {
+					n.NodeID, n.gone = p.NodeID, view.gone(p)
+				}
+			}
+		}
+	}
+}
+
+// Behind is how much less a node has than the leader, which may have been asked first.
+func Behind(leader, node uint64) uint64 {
+	if node >= leader {
+		return 0
+	}
+	return leader - node
+}
+
+// Sort orders by node id, the silent ones last, and drops a node's second answer.
+func Sort(nodes []Node) []Node {
+	slices.SortStableFunc(nodes, func(a, b Node) int {
+		switch {
+		case a.Status != nil && b.Status != nil:
+			return strings.Compare(a.Status.NodeID, b.Status.NodeID)
+		case a.Status != nil:
+			return -1
+		case b.Status != nil:
+			return 1
+		}
+		return strings.Compare(a.Address, b.Address)
+	})
+	return slices.CompactFunc(nodes, func(a, b Node) bool {
+		return a.Status != nil && b.Status != nil && a.Status.NodeID == b.Status.NodeID &&
+			a.Status.ClusterID == b.Status.ClusterID
+	})
+}
+
+func askNode(ctx context.Context, addr string, timeout time.Duration) Node {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	status, err := Fetch(ctx, addr)
+	if err != nil {
+		reason, _ := Silence(err)
+		return Node{Address: addr, Error: reason, Cause: err}
+	}
+	return Node{Address: addr, Status: status}
+}
+
+// Fetch asks one node.
+func Fetch(ctx context.Context, addr string) (*Status, error) {
+	status, err := client.NodeStatus(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return &Status{*status}, nil
+}
+
+// View is the status that speaks for the cluster: the leader's, or the first one. nil if no node answers.
+func View(nodes []Node) *Status { return cmp.Or(Leader(nodes), FirstAnswer(nodes)) }
+
+// FirstAnswer is the status of the first node that answers, nil if none does.
+func FirstAnswer(nodes []Node) *Status {
+	for _, n := range nodes {
+		if n.Status != nil {
+			return n.Status
+		}
+	}
+	return nil
+}
+
+// Leader is the node that says it takes writes; of two, which a cut network allows for a
+// moment, the one of the higher term.
+func Leader(nodes []Node) *Status {
+	var leader *Status
+	for _, n := range nodes {
+		if s := n.Status; s != nil && s.Ready && (leader == nil || s.Term > leader.Term) {
+			leader = s
+		}
+	}
+	return leader
+}
+
+// StatusOf is the status of one node, nil if it does not answer.
+func StatusOf(nodes []Node, nodeID string) *Status {
+	for _, n := range nodes {
+		if n.Status != nil && n.Status.NodeID == nodeID {
+			return n.Status
+		}
+	}
+	return nil
+}
+
+// Voters counts the voters that view knows, and those of them that answer.
+func Voters(nodes []Node, view *Status) (there, voters int) {
+	if view == nil {
+		return 0, 0
+	}
+	for _, p := range view.Peers {
+		if p.Suffrage == "voter" {
+			voters++
+			if StatusOf(nodes, p.NodeID) != nil {
+				there++
+			}
+		}
+	}
+	return there, voters
+}
