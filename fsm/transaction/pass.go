@@ -16,7 +16,7 @@ var halfTopic = []byte(metadata.HalfTopic)
 
 // pass visits every half message once that is open when it begins.
 func (s *Service) pass(ctx context.Context) error {
-	p := &pass{Service: s, begin: s.cfg.Now()}
+	p := &pass{Service: s, begin: s.cfg.Now(), clockError: s.cfg.ClockError()}
 	s.forgetEnded()
 	end := s.cfg.Store.ReadableOffset(metadata.HalfTopic, 0)
 	var res store.GetResult
@@ -72,6 +72,7 @@ func (s *Service) noteUnreadable(n int) {
 type pass struct {
 	*Service
 	begin      time.Time
+	clockError time.Duration
 	unreadable int
 }
 
@@ -131,9 +132,11 @@ func (p *pass) consider(ctx context.Context, v record.View) (asked bool, err err
 	return true, nil
 }
 
-// age of a half message when the pass began. A store time may be ahead of this node's clock.
+// age is the least age of a half message when the pass began. Its store time may be ahead of this node's clock or,
+// by clockError, behind it.
 func (p *pass) age(v record.View) time.Duration {
-	return max(p.begin.Sub(time.UnixMilli(v.StoreTimestamp())), p.arrivals.Age(v.QueueOffset(), p.begin))
+	stored := time.UnixMilli(v.StoreTimestamp()).Add(p.clockError)
+	return max(p.begin.Sub(stored), p.arrivals.Age(v.QueueOffset(), p.begin))
 }
 
 // immunity is the age before which a half message is not checked.

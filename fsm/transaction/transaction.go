@@ -38,7 +38,7 @@ const (
 	// longestBackOff is the most intervals between two checks that the producer does not answer.
 	longestBackOff = 4
 	// arrivalSpan is the age up to which this node measures half messages itself, when their store
-	// time is ahead of its clock.
+	// time is from a clock that differs.
 	arrivalSpan = 10 * time.Minute
 )
 
@@ -72,8 +72,11 @@ type Config struct {
 	MaxAge time.Duration
 	// Current gives the four above as they are now, asked before each pass. nil: they do not change.
 	Current func() Limits
-	Now     func() time.Time // (time.Now)
-	Logger  hclog.Logger     // (none)
+	// ClockError is how far a store time may be behind this node's clock because the clock of a former leader
+	// differed. It is read before each pass. nil: 0.
+	ClockError func() time.Duration
+	Now        func() time.Time // (time.Now)
+	Logger     hclog.Logger     // (none)
 }
 
 // Limits are what may change while a Service runs; see Config.
@@ -105,6 +108,9 @@ func New(cfg Config) *Service {
 	cfg.MaxCheck = cmp.Or(cfg.MaxCheck, 15)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.ClockError == nil {
+		cfg.ClockError = func() time.Duration { return 0 }
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	s := &Service{

@@ -410,6 +410,19 @@ func TestClockWasAhead(t *testing.T) {
 	m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 }
 
+// TestClockWasBehind: a half message that a leader with a slow clock stored is neither checked nor given up early.
+func TestClockWasBehind(t *testing.T) {
+	for _, behind := range []time.Duration{10 * time.Minute, 100 * time.Hour} {
+		m := newMachine(t)
+		s := m.service(func(c *Config) { c.ClockError = func() time.Duration { return behind } })
+		m.ahead = -behind
+		m.half(1, "")
+		eventually(t, "its arrival is noted", func() bool { return s.arrivals.Age(0, m.now.Add(time.Second)) > 0 })
+		m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
+		m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
+	}
+}
+
 // TestRun passes by itself and ends with its context; what another leadership remembered is forgotten.
 func TestRun(t *testing.T) {
 	m := newMachine(t)

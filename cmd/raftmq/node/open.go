@@ -301,27 +301,29 @@ func (n *node) newBroker() error {
 // newLeaderLoops makes what only a leader runs.
 func (n *node) newLeaderLoops() error {
 	cfg := n.cfg
+	clockError := func() time.Duration { return time.Duration(n.clockError.Load()) }
 	n.delay = delay.New(delay.Config{
 		Store:      n.store,
 		Tables:     n.tables,
 		Levels:     cfg.delayLevels(),
-		ClockError: func() time.Duration { return time.Duration(n.clockError.Load()) },
+		ClockError: clockError,
 		Now:        cfg.Now,
 		Logger:     n.logger,
 		Propose:    func(p delay.Proposal) error { return n.proposeRecords(p) },
 	})
 	n.transactions = transaction.New(transaction.Config{
-		Store:    n.store,
-		Tables:   n.tables,
-		Checker:  n.broker,
-		Propose:  func(p transaction.Proposal) error { return n.proposeRecords(p) },
-		MaxAge:   cfg.FileReservedTime,
-		Current:  n.transactionLimits,
-		Timeout:  cfg.TransactionTimeout,
-		Interval: cfg.TransactionCheckInterval,
-		MaxCheck: cfg.TransactionCheckMax,
-		Now:      cfg.Now,
-		Logger:   n.logger,
+		Store:      n.store,
+		Tables:     n.tables,
+		Checker:    n.broker,
+		Propose:    func(p transaction.Proposal) error { return n.proposeRecords(p) },
+		MaxAge:     cfg.FileReservedTime,
+		Current:    n.transactionLimits,
+		Timeout:    cfg.TransactionTimeout,
+		Interval:   cfg.TransactionCheckInterval,
+		MaxCheck:   cfg.TransactionCheckMax,
+		ClockError: clockError,
+		Now:        cfg.Now,
+		Logger:     n.logger,
 	})
 	hours, err := retention.ParseDeleteWhen(cfg.DeleteWhen)
 	if err != nil {
