@@ -64,7 +64,6 @@ func (b *Broker) fillTraffic(table map[string]string) {
 		"putLatency999":            fmt.Sprintf("%.2f", c.Puts.Percentile(0.999)),
 		"getMessageEntireTimeMax":  strconv.FormatInt(c.SlowGet.Value(), 10),
 
-		"msgPutTotalTodayNow": strconv.FormatUint(st.PutMessages, 10),
 		"msgGetTotalTodayNow": strconv.FormatUint(b.counters.pulledMessages.Load(), 10),
 
 		"sendThreadPoolQueueSize":     strconv.FormatInt(b.writes.Stats().Waiting, 10),

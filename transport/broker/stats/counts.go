@@ -163,7 +163,7 @@ type Totals struct{ Put, Found, Miss, Given int64 }
 // Sample is to be called once a second, with the number of calls before it.
 func (c *Counts) Sample(now time.Time, calls int, t Totals) {
 	c.Rates.Sample(now, t.Put, t.Found, t.Miss, t.Given)
-	c.totals.turn(now, t.Put, t.Given)
+	c.totals.turn(now, c.brokerPut.Value(), t.Given)
 	if calls > 0 && calls%10 == 0 {
 		c.Items.Sample(now)
 	}
@@ -182,8 +182,12 @@ func (c *Counts) Minute() []any {
 		"transferred-tps", given, "put-p99-ms", c.Puts.Percentile(0.99), "put-times", c.Puts.Distribution()}
 }
 
-// FillTotals adds the totals of the last two midnights to a table of BrokerStats.
-func (c *Counts) FillTotals(table map[string]string) { c.totals.fill(table) }
+// FillTotals adds the totals of the last two midnights, and that of puts now, to a table of BrokerStats. Puts are the
+// messages that producers sent to this node as the leader, so that the sum over all nodes counts each once.
+func (c *Counts) FillTotals(table map[string]string) {
+	c.totals.fill(table)
+	table["msgPutTotalTodayNow"] = strconv.FormatInt(c.brokerPut.Value(), 10)
+}
 
 // dayTotals are the totals at the last two midnights (BrokerStats).
 type dayTotals struct {

@@ -35,6 +35,22 @@ func TestDayTotals(t *testing.T) {
 	check("30", "50", "3", "5")
 }
 
+// TestTotalsLeaveOutReplicatedMessages: a node has stored 100 messages, 7 of them as the leader.
+func TestTotalsLeaveOutReplicatedMessages(t *testing.T) {
+	var c Counts
+	c.Init("C")
+	evening := time.Date(2024, 5, 1, 23, 0, 0, 0, time.UTC)
+	c.Sample(evening, 0, Totals{})
+	c.Put(c.Topic([]byte("T"), 18), 0, 5, 500)
+	c.Sample(evening.Add(time.Hour), 1, Totals{Put: 98})
+	c.Put(c.Topic([]byte("U"), 18), 0, 2, 200)
+	table := map[string]string{}
+	c.FillTotals(table)
+	if table["msgPutTotalTodayMorning"] != "5" || table["msgPutTotalTodayNow"] != "7" {
+		t.Errorf("totals %v, want 5 at midnight and 7 now", table)
+	}
+}
+
 // TestCountsDoNotAllocate: once topic, group and queue are known.
 func TestCountsDoNotAllocate(t *testing.T) {
 	var c Counts
