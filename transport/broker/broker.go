@@ -147,7 +147,7 @@ func (b *Broker) Register(s *transport.Server) {
 func (b *Broker) register(s port, writes *leader.Writes) {
 	for _, code := range []int32{remoting.RequestSendMessage, remoting.RequestSendMessageV2,
 		remoting.RequestSendBatchMessage} {
-		s.HandleInline(code, writes.Handle)
+		s.HandleInline(code, b.tagRequests(writes.Handle))
 	}
 	for _, code := range []int32{remoting.RequestSendReplyMessage, remoting.RequestSendReplyMessageV2} {
 		s.Handle(code, b.sendReply)

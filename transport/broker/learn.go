@@ -14,12 +14,16 @@ import (
 
 // learnRequester registers the connection of a request as the one to which its reply goes. Retried
 // messages and those that another node has forwarded do not come from the requester's own
-// connection. It refuses a request whose reply would go to another user.
-func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, client []byte) *answer.Refusal {
+// connection. It refuses a request whose client id another user has connected.
+func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, address []byte) *answer.Refusal {
 	if leader.Forwarded(cmd) {
 		return nil
 	}
 	c := group.Client{Conn: r.Conn, User: b.cfg.Access.UserOf(r.Conn), Language: cmd.Language, Version: r.Version}
+	client, tag := splitReplyAddress(address)
+	if !b.receivesReply(c.User, tag) {
+		return nil // a consumer sends another user's request on
+	}
 	if b.cfg.Groups.LearnRequester(client, c) {
 		b.dropIfClosed(r.Conn)
 		return nil

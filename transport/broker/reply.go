@@ -126,15 +126,17 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 	return "push reply message to " + client + "fail."
 }
 
-// pushReplyHere hands a reply to a producer that is connected to this node: 206 if there is none with that id.
-func (b *Broker) pushReplyHere(ctx context.Context, client string, cmd *remoting.Command) (code int32) {
-	c, ok := b.cfg.Groups.Requester(client)
-	if !ok {
+// pushReplyHere hands a reply to a producer that is connected to this node: 206 if there is none with the id and the
+// user of that address.
+func (b *Broker) pushReplyHere(ctx context.Context, address string, cmd *remoting.Command) (code int32) {
+	client, tag := splitReplyAddress([]byte(address))
+	c, ok := b.cfg.Groups.Requester(string(client))
+	if !ok || !b.receivesReply(c.User, tag) {
 		return remoting.ResponseConsumerNotOnline
 	}
 	resp, err := invokeClient(ctx, c, cmd)
 	if err != nil {
-		b.logger.Debug("could not deliver a reply", "client", client, "error", err)
+		b.logger.Debug("could not deliver a reply", "client", c.ID, "error", err)
 		return remoting.ResponseSystemError
 	}
 	return resp.Code
