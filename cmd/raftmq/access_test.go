@@ -15,11 +15,10 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// TestAccessControl: three nodes that control access. A follower knows the users too, and checks the writes that it
-// passes on.
-func TestAccessControl(t *testing.T) {
-	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "security")
+// startSecured starts three nodes that enforce access control and forward writes. dir has their security folders.
+func startSecured(t *testing.T) (c *trio, dir string) {
+	t.Helper()
+	dir = filepath.Join(t.TempDir(), "security")
 	var nodes []security.Node
 	for i := range 3 {
 		nodes = append(nodes, security.Node{ID: fmt.Sprintf("n%d", i+1), Hosts: []string{"127.0.0.1"}})
@@ -31,10 +30,17 @@ func TestAccessControl(t *testing.T) {
 	for i := range data {
 		data[i] = filepath.Join(t.TempDir(), "data")
 	}
-	c := &trio{t: t, dirs: data, more: []string{"--tls-mode", "permissive", "--forward-writes"}}
+	c = &trio{t: t, dirs: data, more: []string{"--tls-mode", "permissive", "--forward-writes"}}
 	c.own = func(i int) []string { return []string{"--security-dir", filepath.Join(dir, nodes[i].ID)} }
 	c.startAll()
+	return c, dir
+}
 
+// TestAccessControl: three nodes that control access. A follower knows the users too, and checks the writes that it
+// passes on.
+func TestAccessControl(t *testing.T) {
+	t.Parallel()
+	c, dir := startSecured(t)
 	tools := filepath.Join(dir, "tools.yml")
 	all := func(i int, args ...string) string {
 		t.Helper()

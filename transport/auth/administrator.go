@@ -8,9 +8,7 @@ import (
 
 // EnsureAdministrator makes an administrator if the cluster has none that can sign in. A secret that was sealed with
 // another cluster key, of a cluster that this one was restored from, does not count.
-func (a *Access) EnsureAdministrator(
-	ctx context.Context, propose func(ctx context.Context, kind command.Kind, payload any) error, name, secret string,
-) error {
+func (a *Access) EnsureAdministrator(ctx context.Context, propose Proposer, name, secret string) error {
 	exists := false
 	users, _ := a.cfg.Tables.Users()
 	for _, u := range users {

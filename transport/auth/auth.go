@@ -63,6 +63,8 @@ type Access struct {
 	nobody  *user // stands in for users that do not exist
 	stats   counters
 	refused refusalLog
+	// sealing has an element while a user's secret is being changed on this node; see lockSecrets.
+	sealing chan struct{}
 }
 
 // knownUsers are the users that were needed since the tables' latest change, by name.
@@ -81,9 +83,10 @@ func New(cfg Config) (*Access, error) {
 	}
 	a := &Access{cfg: cfg, logger: cfg.Logger.Named("auth"), audit: cfg.Logger.Named("audit")}
 	a.known.Store(&knownUsers{})
+	a.sealing = make(chan struct{}, 1)
 	a.nobody = &user{secret: rand.Text()}
 	if cfg.Key != nil {
-		a.node = &user{name: NodeUser, secret: cfg.Key.NodeSecret(), node: true}
+		a.node = &user{name: NodeUser, node: true}
 	} else if cfg.Mode != Disabled {
 		return nil, fmt.Errorf("access control %s without a cluster key", cfg.Mode)
 	}
@@ -121,8 +124,8 @@ func (a *Access) user(accessKey []byte) (*user, bool) {
 	}
 	secret, err := a.cfg.Key.Open(stored.Name, stored.Secret)
 	if err != nil {
-		a.logger.Error("a user's secret was sealed with another cluster key: set it anew (raftmq user set)",
-			"user", name, "error", err)
+		a.logger.Error("a user's secret was sealed with another cluster key: add that key to cluster.key, or set a "+
+			"new secret (raftmq user set)", "user", name, "error", err)
 		return nil, false
 	}
 	u := compile(stored, secret, permissions)

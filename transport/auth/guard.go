@@ -36,6 +36,8 @@ type guard struct {
 	user     *user
 	version  uint64 // of the tables that user is from
 	key      *signature.Key
+	ring     *keyRing // that nodeKeys are from
+	nodeKeys []*signature.Key
 	variant  signature.Variant
 	identity []byte // value of UserField
 	question question
@@ -90,7 +92,7 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		}
 		g.user, g.version, g.identity = u, version, nil
 	}
-	if ok := g.key.Verify(cmd, &g.variant); !ok || g.user == g.access.nobody {
+	if ok := g.verify(cmd); !ok || g.user == g.access.nobody {
 		g.user = nil
 		return fmt.Sprintf("access control: there is no user %s with this secret key", shown(accessKey))
 	}
@@ -101,6 +103,20 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		g.signed.Store(g.user)
 	}
 	return ""
+}
+
+// verify reports whether g.user has signed a request. A node may sign with any of the cluster's keys.
+func (g *guard) verify(cmd *remoting.Command) bool {
+	if !g.user.node {
+		return g.key.Verify(cmd, &g.variant)
+	}
+	if ring := g.access.cfg.Key.ring.Load(); ring != g.ring {
+		g.ring, g.nodeKeys = ring, nil
+		for _, secret := range ring.nodeSecrets {
+			g.nodeKeys = append(g.nodeKeys, signature.NewKey(secret))
+		}
+	}
+	return slices.ContainsFunc(g.nodeKeys, func(k *signature.Key) bool { return k.Verify(cmd, &g.variant) })
 }
 
 // shown cuts a name that may be of any length.

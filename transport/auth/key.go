@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"sync/atomic"
 )
 
 // NodeUser is the access key of the cluster's own nodes. No user can have it.
@@ -20,27 +21,44 @@ const KeySize = 32
 // ErrOtherKey: a secret was sealed with another cluster key, or is damaged.
 var ErrOtherKey = errors.New("sealed with another cluster key")
 
-// ClusterKey seals users' secrets and signs requests between nodes. All nodes have the same one.
-type ClusterKey struct {
-	seal cipher.AEAD
-	node string
+// ClusterKey seals users' secrets and signs requests between nodes. All nodes have the same one. While it is rotated
+// it has several keys: the first seals and signs, and all open and verify. Its methods may be called at once.
+type ClusterKey struct{ ring atomic.Pointer[keyRing] }
+
+// keyRing is what is derived from each key, in the order of the keys. It does not change.
+type keyRing struct {
+	seals       []cipher.AEAD
+	nodeSecrets []string
 }
 
-// NewClusterKey returns the key that 32 random bytes make.
-func NewClusterKey(raw []byte) (*ClusterKey, error) {
-	if len(raw) != KeySize {
-		return nil, fmt.Errorf("a cluster key has %d bytes, not %d", KeySize, len(raw))
+// NewClusterKey returns the ClusterKey of one or more keys of 32 random bytes.
+func NewClusterKey(keys ...[]byte) (*ClusterKey, error) {
+	if len(keys) == 0 {
+		return nil, errors.New("no cluster key")
 	}
-	block, err := aes.NewCipher(derive(raw, "user secrets"))
-	if err != nil {
-		return nil, err
+	ring := &keyRing{}
+	for _, raw := range keys {
+		if len(raw) != KeySize {
+			return nil, fmt.Errorf("a cluster key has %d bytes, not %d", KeySize, len(raw))
+		}
+		block, err := aes.NewCipher(derive(raw, "user secrets"))
+		if err != nil {
+			return nil, err
+		}
+		seal, err := cipher.NewGCM(block)
+		if err != nil {
+			return nil, err
+		}
+		ring.seals = append(ring.seals, seal)
+		ring.nodeSecrets = append(ring.nodeSecrets, base64.StdEncoding.EncodeToString(derive(raw, "node requests")))
 	}
-	seal, err := cipher.NewGCM(block)
-	if err != nil {
-		return nil, err
-	}
-	return &ClusterKey{seal, base64.StdEncoding.EncodeToString(derive(raw, "node requests"))}, nil
+	k := &ClusterKey{}
+	k.ring.Store(ring)
+	return k, nil
 }
+
+// Replace makes k use the keys of next, also on connections that are open.
+func (k *ClusterKey) Replace(next *ClusterKey) { k.ring.Store(next.ring.Load()) }
 
 // derive returns a key for one purpose.
 func derive(key []byte, purpose string) []byte {
@@ -50,24 +68,35 @@ func derive(key []byte, purpose string) []byte {
 }
 
 // NodeSecret is the secret key of NodeUser.
-func (k *ClusterKey) NodeSecret() string { return k.node }
+func (k *ClusterKey) NodeSecret() string { return k.ring.Load().nodeSecrets[0] }
 
 // Seal encrypts a user's secret, differently each time: only who proposes a change may call it (Deterministic-Apply).
 func (k *ClusterKey) Seal(user, secret string) []byte {
-	nonce := make([]byte, k.seal.NonceSize())
+	seal := k.ring.Load().seals[0]
+	nonce := make([]byte, seal.NonceSize())
 	rand.Read(nonce) // it never fails
-	return k.seal.Seal(nonce, nonce, []byte(secret), []byte(user))
+	return seal.Seal(nonce, nonce, []byte(secret), []byte(user))
 }
 
-// Open decrypts a user's secret; ErrOtherKey when this key did not seal it for this user.
+// Open decrypts a user's secret; ErrOtherKey when none of the keys sealed it for this user.
 func (k *ClusterKey) Open(user string, sealed []byte) (string, error) {
-	n := k.seal.NonceSize()
-	if len(sealed) < n {
+	secret, index := k.open(user, sealed)
+	if index < 0 {
 		return "", ErrOtherKey
 	}
-	secret, err := k.seal.Open(nil, sealed[:n], sealed[n:], []byte(user))
-	if err != nil {
-		return "", ErrOtherKey
+	return secret, nil
+}
+
+// open returns a user's secret and the index of the key that sealed it, -1 if none did.
+func (k *ClusterKey) open(user string, sealed []byte) (secret string, index int) {
+	for i, seal := range k.ring.Load().seals {
+		n := seal.NonceSize()
+		if len(sealed) < n {
+			break
+		}
+		if plain, err := seal.Open(nil, sealed[:n], sealed[n:], []byte(user)); err == nil {
+			return string(plain), i
+		}
 	}
-	return string(secret), nil
+	return "", -1
 }

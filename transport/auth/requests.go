@@ -23,13 +23,15 @@ const changeTimeout = 4 * time.Second
 // (3001 to 3010), which raftmq user and raftmq acl send too. The leader answers them. mqadmin sends a change to each
 // node of a cluster, so a change that is there already is a success.
 type Requests struct {
-	Access *Access
-	Leader *leader.Router
-	// Propose has one change committed and applied, and returns what the tables say to it.
-	Propose    func(ctx context.Context, kind command.Kind, payload any) error
+	Access     *Access
+	Leader     *leader.Router
+	Propose    Proposer
 	BrokerName string
 	ClientAddr string
 }
+
+// Proposer has one change committed and applied, and returns what the tables say to it.
+type Proposer func(ctx context.Context, kind command.Kind, payload any) error
 
 // service answers one request.
 type service func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error)
@@ -169,6 +171,10 @@ func (q *Requests) putUser(ctx context.Context, u remoting.UserInfo, create bool
 		Millis: q.now(),
 	}
 	if u.Password != "" {
+		if err := q.Access.lockSecrets(ctx); err != nil {
+			return err
+		}
+		defer q.Access.unlockSecrets()
 		put.Secret = q.Access.cfg.Key.Seal(u.Username, u.Password)
 	}
 	return q.Propose(ctx, command.KindUserPut, put)

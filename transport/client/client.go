@@ -60,6 +60,7 @@ type Client struct {
 	err     error  // why the connection ended, nil while it lives
 	request func(cmd *remoting.Command) *remoting.Command
 	signer  *signature.Signer // nil: requests are not signed
+	secret  func() string     // Options.CurrentSecret
 }
 
 // Connect opens a connection to a node's client address as Dial does, for a caller that writes and reads frames itself.
@@ -83,7 +84,8 @@ func Dial(ctx context.Context, addr string) (*Client, error) {
 		return nil, err
 	}
 	c := NewClient(socket)
-	c.signer = OptionsOf(ctx).Credentials.signer()
+	options := OptionsOf(ctx)
+	c.signer, c.secret = options.Credentials.signer(), options.CurrentSecret
 	return c, nil
 }
 
@@ -164,6 +166,9 @@ func (c *Client) appendLocked(cmd *remoting.Command, flag int32) int32 {
 		frame.Version = defaultVersion
 	}
 	if c.signer != nil {
+		if c.secret != nil {
+			c.signer.SetSecret(c.secret())
+		}
 		c.signer.Sign(&frame, time.Now())
 	}
 	c.out = remoting.AppendFrame(c.out, &frame)

@@ -19,6 +19,8 @@ type Credentials struct {
 type Options struct {
 	Credentials Credentials     // zero: requests are not signed
 	TLS         *tlsconn.Dialer // nil: plain text
+	// CurrentSecret, if not nil, gives a Client the secret key for each request, in place of that of Credentials.
+	CurrentSecret func() string
 }
 
 type optionsKey struct{}

@@ -229,6 +229,13 @@ func NewSigner(accessKey, secretKey string) *Signer {
 	return &Signer{key: NewKey(secretKey), accessKey: []byte(accessKey)}
 }
 
+// SetSecret changes the secret key of the following requests. It costs nothing if that is the same.
+func (s *Signer) SetSecret(secretKey string) {
+	if secretKey != s.key.secret {
+		s.key = NewKey(secretKey)
+	}
+}
+
 // Sign replaces cmd's ext fields by signed ones, which are valid until the next call. cmd's own are not changed.
 func (s *Signer) Sign(cmd *remoting.Command, now time.Time) {
 	s.ext = s.ext[:0]

@@ -3,15 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/fsm/command"
 	"raftmq/transport"
 	"raftmq/transport/auth"
-	"raftmq/transport/client"
 	"raftmq/transport/metrics"
 )
 
@@ -25,12 +22,13 @@ func (n *node) newAccess() (err error) {
 		Node:        n.cfg.NodeID,
 		Logger:      n.logger,
 	}
-	if n.cfg.Security != nil {
-		if cfg.Key, err = auth.NewClusterKey(n.cfg.Security.ClusterKey); err != nil {
-			return err
-		}
+	s := n.cfg.secure
+	if s != nil {
+		cfg.Key = s.key
 	}
-	n.access, err = auth.New(cfg)
+	if n.access, err = auth.New(cfg); err == nil && s != nil {
+		s.users.Store(n.access)
+	}
 	return err
 }
 
@@ -61,16 +59,11 @@ func (n *node) accessMetrics() []metrics.Metric {
 		Help:  "requests that were served although --access-control enforcing would refuse them",
 		Kind:  metrics.Counter,
 		Value: func() float64 { return float64(n.access.Stats().Passed) },
+	}, {
+		Name:  "access_control_secrets_to_reseal",
+		Help:  "users whose secret is sealed with another key of cluster.key than the first",
+		Value: func() float64 { return float64(len(n.access.ToReseal())) },
 	}}
-}
-
-// nodeCredentials sign this node's requests to others, whose access control may be on while its own is not yet.
-func nodeCredentials(f *security.Folder) client.Credentials {
-	key, err := auth.NewClusterKey(f.ClusterKey)
-	if err != nil {
-		panic(err) // its length was checked when the folder was read
-	}
-	return client.Credentials{AccessKey: auth.NodeUser, SecretKey: key.NodeSecret()}
 }
 
 // checkAccessLevel ends a node that would refuse everybody, in a cluster whose tables cannot have users yet.
@@ -92,21 +85,24 @@ func (n *node) checkAccessLevel() {
 		level, command.LevelUsers))
 }
 
-// makeAdministrator makes the first administrator, whom this node's security folder names, as soon as the cluster can
-// have users. Leader.
-func (n *node) makeAdministrator(ctx context.Context) {
-	if n.cfg.Security == nil {
+// maintainUsers makes the first administrator, whom this node's security folder names, as soon as the cluster can
+// have users, and seals their secrets again when the cluster key is rotated. Leader.
+func (n *node) maintainUsers(ctx context.Context) {
+	if n.cfg.secure == nil {
 		return
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for done := false; !done; {
-		if n.tables.Level() >= command.LevelUsers {
-			err := n.access.EnsureAdministrator(ctx, n.proposeJSON, n.cfg.Security.Administrator.AccessKey,
-				n.cfg.Security.Administrator.SecretKey)
-			if done = err == nil; !done && !errors.Is(err, context.Canceled) {
+	for made := false; ; {
+		if !made && n.tables.Level() >= command.LevelUsers {
+			first := n.cfg.secure.Folder().Administrator
+			err := n.access.EnsureAdministrator(ctx, n.proposeJSON, first.AccessKey, first.SecretKey)
+			if made = err == nil; !made && ctx.Err() == nil {
 				n.logger.Warn("could not create the first administrator", "error", err)
 			}
+		}
+		if err := n.access.Reseal(ctx, n.proposeJSON); err != nil && ctx.Err() == nil {
+			n.logger.Warn("could not seal users' secrets with the first cluster key, trying again", "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -50,7 +50,7 @@ func (n *node) startLeading() {
 		Logger:      n.logger.Named("reconcile"),
 	}
 	n.leading.start(n.ctx, r.Run, n.delay.Run, n.transactions.Run, n.retention.Run, n.leaveFullDisk, n.auditor.Run,
-		n.makeAdministrator)
+		n.maintainUsers)
 }
 
 // leaderLoops run while this node is a ready leader.

@@ -3,7 +3,9 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"raftmq/cmd/raftmq/security"
 	"raftmq/membership"
@@ -38,12 +40,15 @@ var clientAuth = map[string]tls.ClientAuthType{
 // secure is what a process has of --security-dir, for its whole life. Nil: nothing is secured.
 type secure struct {
 	*security.Watcher
-	credentials            client.Credentials // of requests to other nodes
-	clientsOnly, peersOnly bool               // TLS is required of clients, and of nodes
-	usersOnly              bool               // requests need a user, HTTP pages a token
+	key                    *auth.ClusterKey // follows the folder
+	clientsOnly, peersOnly bool             // TLS is required of clients, and of nodes
+	usersOnly              bool             // requests need a user, HTTP pages a token
 
-	mu      sync.Mutex             // guards members
-	members *membership.Membership // gets new keys; nil before gossip is open
+	users atomic.Pointer[auth.Access] // whose secrets new cluster keys must open; nil before the tables are open
+
+	mu         sync.Mutex // guards the following
+	gossipKeys [][]byte
+	members    *membership.Membership // gets new keys; nil before gossip is open
 }
 
 // newSecure returns nil without a security folder.
@@ -52,22 +57,42 @@ func newSecure(cfg *Config, logger hclog.Logger) *secure {
 		return nil
 	}
 	s := &secure{
-		credentials: nodeCredentials(cfg.Security),
+		key:         clusterKey(cfg.Security),
+		gossipKeys:  cfg.Security.GossipKeys,
 		clientsOnly: cfg.TLSMode == TLSEnforcing,
 		peersOnly:   cfg.PeerTLSMode == TLSEnforcing,
 		usersOnly:   cfg.AccessControl == string(auth.Enforcing),
 	}
-	s.Watcher = security.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, func(f *security.Folder) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.members == nil {
-			return
-		}
-		if err := s.members.SetKeys(f.GossipKeys); err != nil {
-			logger.Error("gossip keys are not changed", "error", err)
-		}
-	})
+	s.Watcher = security.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, s.useKeys)
 	return s
+}
+
+func clusterKey(f *security.Folder) *auth.ClusterKey {
+	key, err := auth.NewClusterKey(f.ClusterKeys...)
+	if err != nil {
+		panic(err) // the lengths were checked when the folder was read
+	}
+	return key
+}
+
+// useKeys changes to the cluster keys and gossip keys of a changed folder.
+func (s *secure) useKeys(f *security.Folder) error {
+	next := clusterKey(f)
+	if users := s.users.Load(); users != nil {
+		if err := users.CheckKey(next); err != nil {
+			return fmt.Errorf("cluster.key: %w", err)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.members != nil {
+		if err := s.members.SetKeys(f.GossipKeys); err != nil {
+			return fmt.Errorf("gossip.key: %w", err)
+		}
+	}
+	s.gossipKeys = f.GossipKeys
+	s.key.Replace(next)
+	return nil
 }
 
 // clientPort is how ports for clients treat connections.
@@ -92,7 +117,8 @@ func (s *secure) with(ctx context.Context) context.Context {
 		return ctx
 	}
 	options := client.OptionsOf(ctx)
-	options.Credentials = s.credentials
+	// Other nodes' access control may be on while this node's is not yet.
+	options.Credentials, options.CurrentSecret = client.Credentials{AccessKey: auth.NodeUser}, s.key.NodeSecret
 	options.TLS = &tlsconn.Dialer{Config: s.Dial, OrPlain: !s.clientsOnly}
 	return client.With(ctx, options)
 }
@@ -114,7 +140,7 @@ func (s *secure) openGossip(cfg membership.Config) (*membership.Membership, erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cfg.Keys, cfg.AcceptPlain = s.Folder().GossipKeys, !s.peersOnly
+	cfg.Keys, cfg.AcceptPlain = s.gossipKeys, !s.peersOnly
 	members, err := membership.Open(cfg)
 	s.members = members
 	return members, err

@@ -5,7 +5,7 @@
 //	node.pem           this node's certificate, with its chain
 //	node-key.pem       the private key of node.pem
 //	gossip.key         keys of gossip, base64, one a line; the first one encrypts
-//	cluster.key        32 bytes in base64, equal on all nodes
+//	cluster.key        keys of 32 bytes, base64, one a line; the first one signs and seals
 //	administrator.yml  the first administrator, in the format of RocketMQ's tools.yml
 //	http.token         tokens for the HTTP pages, one a line
 //	metrics.token      tokens for /metrics only, one a line

@@ -43,7 +43,7 @@ const (
 	clusterKeySize = 32
 )
 
-// Folder is the content of a node's folder. It does not change: a Reloader has the newest one.
+// Folder is the content of a node's folder. It does not change: a Watcher has the newest one.
 type Folder struct {
 	Dir string
 	// Authorities sign nodes' certificates.
@@ -52,8 +52,8 @@ type Folder struct {
 	Certificate tls.Certificate
 	// GossipKeys decrypt gossip; the first one encrypts.
 	GossipKeys [][]byte
-	// ClusterKey is a secret of 32 bytes that only the nodes of the cluster have.
-	ClusterKey []byte
+	// ClusterKeys are secrets of 32 bytes that only the nodes of the cluster have; the first one signs and seals.
+	ClusterKeys [][]byte
 	// Administrator is made by the leader when the cluster has no administrator.
 	Administrator Credentials
 	// Tokens open all HTTP pages, MetricsTokens the metrics only.
@@ -159,14 +159,9 @@ func parse(files map[string][]byte, now time.Time) (*Folder, error) {
 	if f.GossipKeys, err = parseKeys(files[gossipFile], 16, 24, 32); err != nil {
 		return nil, fmt.Errorf("%s: %w", gossipFile, err)
 	}
-	keys, err := parseKeys(files[clusterFile], clusterKeySize)
-	if err == nil && len(keys) != 1 {
-		err = fmt.Errorf("%d keys, one expected", len(keys))
-	}
-	if err != nil {
+	if f.ClusterKeys, err = parseKeys(files[clusterFile], clusterKeySize); err != nil {
 		return nil, fmt.Errorf("%s: %w", clusterFile, err)
 	}
-	f.ClusterKey = keys[0]
 	if f.Administrator, err = parseCredentials(files[administratorFile]); err != nil {
 		return nil, fmt.Errorf("%s: %w", administratorFile, err)
 	}

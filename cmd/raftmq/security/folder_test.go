@@ -53,7 +53,7 @@ func TestCreate(t *testing.T) {
 			if err := o.Verify(f.Certificate.Certificate, time.Now()); err != nil {
 				t.Errorf("%s refuses %s: %v", other, id, err)
 			}
-			if !bytes.Equal(o.ClusterKey, f.ClusterKey) || !bytes.Equal(o.GossipKeys[0], f.GossipKeys[0]) ||
+			if !bytes.Equal(o.ClusterKeys[0], f.ClusterKeys[0]) || !bytes.Equal(o.GossipKeys[0], f.GossipKeys[0]) ||
 				o.Administrator != f.Administrator || o.Tokens[0] != f.Tokens[0] ||
 				o.MetricsTokens[0] != f.MetricsTokens[0] {
 				t.Errorf("%s and %s have different secrets", other, id)
@@ -64,7 +64,7 @@ func TestCreate(t *testing.T) {
 	if err != nil || tools != folders["n1"].Administrator || len(tools.SecretKey) < 20 {
 		t.Errorf("tools.yml has %q, %v", tools.AccessKey, err)
 	}
-	if f := folders["n1"]; f.Tokens[0] == f.MetricsTokens[0] || bytes.Equal(f.ClusterKey, f.GossipKeys[0]) {
+	if f := folders["n1"]; f.Tokens[0] == f.MetricsTokens[0] || bytes.Equal(f.ClusterKeys[0], f.GossipKeys[0]) {
 		t.Error("two secrets are equal")
 	}
 	if _, err := os.Stat(filepath.Join(dir, "n1", authorityKeyFile)); !errors.Is(err, os.ErrNotExist) {
@@ -284,7 +284,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if got.Certificate.Leaf == nil || len(got.GossipKeys) == 0 || len(got.ClusterKey) != clusterKeySize ||
+		if got.Certificate.Leaf == nil || len(got.GossipKeys) == 0 || len(got.ClusterKeys[0]) != clusterKeySize ||
 			got.Administrator.AccessKey == "" || got.Administrator.SecretKey == "" || len(got.Tokens) == 0 ||
 			len(got.MetricsTokens) == 0 {
 			t.Errorf("accepted: %+v", got)

@@ -20,7 +20,7 @@ const watchInterval = 5 * time.Second
 type Watcher struct {
 	dir      string
 	logger   hclog.Logger
-	onChange []func(*Folder)
+	onChange func(*Folder) error
 	auth     tls.ClientAuthType
 	current  atomic.Pointer[generation]
 	failing  atomic.Bool
@@ -33,9 +33,9 @@ type generation struct {
 	clients, pages, peers *tls.Config
 }
 
-// NewWatcher begins with a folder that was read. auth says whether clients need a certificate. Each onChange is called,
-// from Run, with every other content.
-func NewWatcher(f *Folder, auth tls.ClientAuthType, logger hclog.Logger, onChange ...func(*Folder)) *Watcher {
+// NewWatcher begins with a folder that was read. auth says whether clients need a certificate. onChange is called from
+// Run with each changed content before it is used; after an error it is not used, and offered again.
+func NewWatcher(f *Folder, auth tls.ClientAuthType, logger hclog.Logger, onChange func(*Folder) error) *Watcher {
 	w := &Watcher{dir: f.Dir, logger: logger.Named("security"), auth: auth, onChange: onChange}
 	w.use(f)
 	return w
@@ -77,21 +77,26 @@ func (w *Watcher) Run(ctx context.Context) {
 // Check looks for changes once. Not for use beside Run.
 func (w *Watcher) Check() {
 	f, err := Read(w.dir)
+	if err == nil {
+		err = w.changed(f)
+	}
 	w.failing.Store(err != nil)
 	switch {
 	case err == nil:
 		w.logged = ""
-		w.changed(f)
 	case err.Error() != w.logged:
 		w.logged = err.Error()
 		w.logger.Error("cannot use the changed security folder, the former content stays in use", "error", err)
 	}
 }
 
-func (w *Watcher) changed(f *Folder) {
+func (w *Watcher) changed(f *Folder) error {
 	former := w.Folder().files
 	if maps.EqualFunc(f.files, former, bytes.Equal) {
-		return
+		return nil
+	}
+	if err := w.onChange(f); err != nil {
+		return err
 	}
 	var names []string
 	for name, content := range f.files {
@@ -102,9 +107,7 @@ func (w *Watcher) changed(f *Folder) {
 	slices.Sort(names)
 	w.use(f)
 	w.logger.Info("security folder changed", "files", names, "certificate-ends", f.Certificate.Leaf.NotAfter)
-	for _, call := range w.onChange {
-		call(f)
-	}
+	return nil
 }
 
 // Folder is the content in use.

@@ -1,0 +1,112 @@
+package auth
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"raftmq/fsm/command"
+	"raftmq/transport/remoting"
+	"raftmq/transport/signature"
+)
+
+// Keys of these tests, by the byte that they repeat. A kit begins with oldKey.
+const oldKey, newKey = 7, 8
+
+func keyOf(t testing.TB, fills ...byte) *ClusterKey {
+	t.Helper()
+	var keys [][]byte
+	for _, b := range fills {
+		keys = append(keys, bytes.Repeat([]byte{b}, KeySize))
+	}
+	key, err := NewClusterKey(keys...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// TestRotation: in each step users are served, and an open connection of a node may sign with the keys of that step.
+func TestRotation(t *testing.T) {
+	k := newKit(t, Enforcing)
+	k.user("admin", command.UserSuper)
+	k.user("app", "", allow("Topic:T", "Pub"))
+	open := k.guard(home)
+	for _, keys := range [][]byte{{oldKey}, {oldKey, newKey}, {newKey, oldKey}, {newKey}} {
+		if err := k.CheckKey(keyOf(t, keys...)); err != nil {
+			t.Fatalf("keys %v: %v", keys, err)
+		}
+		k.cfg.Key.Replace(keyOf(t, keys...))
+		if slices.Contains(keys, oldKey) && k.CheckKey(keyOf(t, newKey)) == nil {
+			t.Errorf("keys %v: the old key may be dropped while secrets are sealed with it", keys)
+		}
+		if err := k.Reseal(t.Context(), k.apply); err != nil || len(k.ToReseal()) > 0 {
+			t.Fatalf("keys %v: %v, left: %v", keys, err, k.ToReseal())
+		}
+		if remark := k.check("app", full(remoting.RequestSendMessage)) +
+			k.check("admin", request(remoting.RequestAuthListUser)); remark != "" {
+			t.Errorf("keys %v: %s", keys, remark)
+		}
+		for _, with := range []byte{oldKey, newKey} {
+			cmd := request(remoting.RequestRepairLog)
+			signature.NewSigner(NodeUser, keyOf(t, with).NodeSecret()).Sign(cmd, k.now)
+			if _, remark := open.Check(cmd); (remark == "") != slices.Contains(keys, with) {
+				t.Errorf("keys %v, a node signs with %d: %q", keys, with, remark)
+			}
+		}
+	}
+}
+
+// TestResealKeepsANewSecret: an administrator sets a secret while either proposal of Reseal is made, or has one in
+// flight from before.
+func TestResealKeepsANewSecret(t *testing.T) {
+	for _, test := range []struct {
+		proposal int
+		inFlight bool
+	}{{1, true}, {1, false}, {2, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			k := newKit(t, Enforcing)
+			k.user("app", "")
+			k.cfg.Key.Replace(keyOf(t, newKey, oldKey))
+			changed, proposals := make(chan error, 1), 0
+			change := func() {
+				if test.inFlight {
+					sealed := keyOf(t, oldKey).Seal("app", "new")
+					changed <- k.cfg.Tables.PutUser(command.UserPut{User: command.User{Name: "app", Secret: sealed}})
+					return
+				}
+				q := Requests{Access: k.Access, Propose: k.apply}
+				changed <- q.putUser(t.Context(), remoting.UserInfo{Username: "app", Password: "new"}, false)
+			}
+			err := k.Reseal(t.Context(), func(ctx context.Context, kind command.Kind, payload any) error {
+				if proposals++; proposals == test.proposal {
+					go change()
+					synctest.Wait()
+				}
+				return k.apply(ctx, kind, payload)
+			})
+			if other := <-changed; err != nil || other != nil {
+				t.Fatal(err, other)
+			}
+			u, _, _ := k.cfg.Tables.User("app")
+			if secret, err := keyOf(t, newKey).Open("app", u.Secret); secret != "new" {
+				t.Errorf("%+v: the secret is %q, %v", test, secret, err)
+			}
+		})
+	}
+}
+
+// FuzzOpen: no bytes open to another secret than the one that was sealed, or for another user.
+func FuzzOpen(f *testing.F) {
+	key := keyOf(f, newKey, oldKey)
+	f.Add("app", keyOf(f, oldKey).Seal("app", "s"))
+	f.Add("other", key.Seal("app", "s"))
+	f.Add("app", []byte{1})
+	f.Fuzz(func(t *testing.T, user string, sealed []byte) {
+		if secret, err := key.Open(user, sealed); err == nil && (user != "app" || secret != "s") {
+			t.Errorf("opened %q for %q", secret, user)
+		}
+	})
+}
