@@ -1,7 +1,9 @@
 package auth
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftmq/transport/remoting"
@@ -11,7 +13,7 @@ import (
 var auditedFields = []string{"topic", "group", "groupName", "consumerGroup", "srcGroup", "destGroup", "username",
 	"subject",
 	"resource", "accessKey", "namespace", "key", "brokerName", "msgId", "perm", "readQueueNums", "writeQueueNums",
-	"timestamp"}
+	"timestamp", "admin", "defaultTopicPerm", "defaultGroupPerm", "topicPerms", "groupPerms"}
 
 // maxAudited bounds what a line shows of a body.
 const maxAudited = 300
@@ -45,11 +47,39 @@ func what(cmd *remoting.Command) string {
 		if u, err := userOf(cmd); err == nil { // without the password
 			fmt.Fprintf(&b, "user=%s type=%s status=%s", u.Username, u.UserType, u.UserStatus)
 		}
-	case remoting.RequestAuthCreateACL, remoting.RequestAuthUpdateACL:
+	case remoting.RequestUpdateAndCreateSubscriptionGroup, remoting.RequestUpdateAndCreateSubscriptionGroupList,
+		remoting.RequestUpdateAndCreateTopicList:
+		b.WriteString(namesInBody(cmd.Body))
+	case remoting.RequestAuthCreateACL, remoting.RequestAuthUpdateACL, remoting.RequestUpdateNameServerConfig:
 		b.Write(cmd.Body[:min(len(cmd.Body), maxAudited)])
 	}
 	if rules[cmd.Code].fresh || cmd.Code == remoting.RequestUpdateBrokerConfig {
 		b.Write(cmd.Body[:min(len(cmd.Body), maxAudited)])
 	}
 	return strings.TrimSpace(b.String())
+}
+
+// namesInBody lists the topics and groups whose settings a body has, up to maxAudited bytes.
+func namesInBody(body []byte) string {
+	type named struct{ TopicName, GroupName string }
+	var in struct {
+		named
+		TopicConfigList, GroupConfigList []named
+	}
+	_ = json.Unmarshal(body, &in) // the handler refuses a body that cannot be read
+	var b strings.Builder
+	all := slices.Concat([]named{in.named}, in.TopicConfigList, in.GroupConfigList)
+	for i, n := range all {
+		if b.Len() >= maxAudited {
+			fmt.Fprintf(&b, "and %d more", len(all)-i)
+			break
+		}
+		if n.TopicName != "" {
+			b.WriteString("topic=" + shown([]byte(n.TopicName)) + " ")
+		}
+		if n.GroupName != "" {
+			b.WriteString("group=" + shown([]byte(n.GroupName)) + " ")
+		}
+	}
+	return b.String()
 }
