@@ -51,6 +51,8 @@ type Config struct {
 	Node        string // id of this node, for the audit log
 	Now         func() time.Time
 	Logger      hclog.Logger
+	// MaxUnauthenticated is how many connections without a signed request each server keeps when Enforcing. 0: all.
+	MaxUnauthenticated int
 }
 
 // Access decides who may do what. Its methods may be called from any goroutine.
@@ -93,12 +95,26 @@ func New(cfg Config) (*Access, error) {
 	return a, nil
 }
 
-// Guard is a server's transport.Config.Guard, nil when this node has no users.
+// Guard is one server's transport.Config.Guard, nil when this node has no users. That server must call Closed.
 func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 	if a.cfg.Key == nil {
 		return nil
 	}
-	return func(c *transport.Conn) transport.Guard { return a.guard(c.RemoteAddr().Addr()) }
+	waiting := &unauthenticated{limit: a.cfg.MaxUnauthenticated, stats: &a.stats}
+	return func(c *transport.Conn) transport.Guard {
+		g := a.guard(c.RemoteAddr().Addr())
+		if a.Enforces() {
+			g.newcomer = waiting.add(c)
+		}
+		return g
+	}
+}
+
+// Closed forgets a connection that has ended (transport.Server.OnClose).
+func Closed(c *transport.Conn) {
+	if g, ok := c.Guard().(*guard); ok {
+		g.newcomer.remove()
+	}
 }
 
 func (a *Access) guard(from netip.Addr) *guard { return &guard{access: a, from: from} }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 )
@@ -41,6 +42,7 @@ type guard struct {
 	variant  signature.Variant
 	identity []byte // value of UserField
 	question question
+	newcomer *newcomer            // nil unless Enforcing
 	signed   atomic.Pointer[user] // who has signed the newest request that was; for other goroutines
 }
 
@@ -101,6 +103,7 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 	}
 	if g.signed.Load() != g.user {
 		g.signed.Store(g.user)
+		g.newcomer.remove()
 	}
 	return ""
 }
@@ -145,11 +148,12 @@ func (g *guard) bound(cmd *remoting.Command, r *rule) (problem string) {
 	return ""
 }
 
-// identify replaces UserField by who has signed, or deletes it.
+// identify deletes the fields that only nodes may set, and sets UserField to who has signed if that is needed.
 func (g *guard) identify(cmd *remoting.Command, u *user, needed bool) {
-	if cmd.Get(UserField) != nil {
-		cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool { return f.Key == UserField })
-	}
+	client := g.access.Enforces() // otherwise it may be a node that has no security folder yet
+	cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool {
+		return f.Key == UserField || client && (f.Key == leader.ForwardedField || f.Key == remoting.BornHostField)
+	})
 	if !needed || u == nil {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 )
@@ -158,6 +159,24 @@ func TestReplay(t *testing.T) {
 	for range 2 {
 		if code, remark := k.guard(home).Check(plain); code != 0 {
 			t.Errorf("a stock client's request: %s", remark)
+		}
+	}
+}
+
+// TestFieldsOfNodes: a user cannot pass a send off as one that a node forwards for another address.
+func TestFieldsOfNodes(t *testing.T) {
+	for _, test := range []struct {
+		mode Mode
+		user string
+		kept bool
+	}{{Enforcing, "admin", false}, {Enforcing, NodeUser, true}, {Permissive, "", true}} {
+		k := newKit(t, test.mode)
+		k.user("admin", command.UserSuper)
+		cmd := k.as(test.user, request(remoting.RequestSendMessageV2, "b", "T", leader.ForwardedField, "true",
+			remoting.BornHostField, "10.9.9.9:1"))
+		_, remark := k.guard(home).Check(cmd)
+		if remark != "" || leader.Forwarded(cmd) != test.kept || (cmd.Get(remoting.BornHostField) != nil) != test.kept {
+			t.Errorf("%+v: %q, fields %q", test, remark, cmd.Ext)
 		}
 	}
 }

@@ -12,12 +12,15 @@ import (
 type Stats struct {
 	Refused uint64 // requests that were refused
 	Passed  uint64 // requests that were served although Enforcing would refuse them
+	Closed  uint64 // connections that were closed because no user had signed a request on them
 }
 
-type counters struct{ refused, passed atomic.Uint64 }
+type counters struct{ refused, passed, closed atomic.Uint64 }
 
 // Stats returns a snapshot.
-func (a *Access) Stats() Stats { return Stats{a.stats.refused.Load(), a.stats.passed.Load()} }
+func (a *Access) Stats() Stats {
+	return Stats{a.stats.refused.Load(), a.stats.passed.Load(), a.stats.closed.Load()}
+}
 
 // refuse counts and logs a refusal, and reports whether it is one: permissive mode serves the request.
 func (a *Access) refuse(q *question, code int32) bool {

@@ -13,7 +13,7 @@ import (
 )
 
 // newAccess makes what checks clients' requests. Without a security folder it checks none.
-func (n *node) newAccess() (err error) {
+func (n *node) newAccess(maxConns int) (err error) {
 	n.cfg.AccessControl = cmp.Or(n.cfg.AccessControl, string(auth.Disabled))
 	cfg := auth.Config{
 		Mode:        auth.Mode(n.cfg.AccessControl),
@@ -21,6 +21,8 @@ func (n *node) newAccess() (err error) {
 		ClusterName: n.cfg.ClusterName,
 		Node:        n.cfg.NodeID,
 		Logger:      n.logger,
+
+		MaxUnauthenticated: maxConns / 4,
 	}
 	s := n.cfg.secure
 	if s != nil {
@@ -59,6 +61,11 @@ func (n *node) accessMetrics() []metrics.Metric {
 		Help:  "requests that were served although --access-control enforcing would refuse them",
 		Kind:  metrics.Counter,
 		Value: func() float64 { return float64(n.access.Stats().Passed) },
+	}, {
+		Name:  "access_control_closed_connections_total",
+		Help:  "connections that were closed because no user had signed a request on them",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(n.access.Stats().Closed) },
 	}, {
 		Name:  "access_control_secrets_to_reseal",
 		Help:  "users whose secret is sealed with another key of cluster.key than the first",

@@ -16,6 +16,7 @@ import (
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
 	"raftmq/transport"
+	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
 	"raftmq/transport/leader"
@@ -51,7 +52,8 @@ func (n *node) openParts() (err error) {
 	if err := n.openRaft(staging, sizes); err != nil {
 		return err
 	}
-	if err := n.newAccess(); err != nil {
+	maxConns := descriptors(n.logger)
+	if err := n.newAccess(maxConns); err != nil {
 		return err
 	}
 	if err := n.newBroker(); err != nil {
@@ -63,7 +65,7 @@ func (n *node) openParts() (err error) {
 	n.server = transport.NewServer(transport.Config{
 		Logger:   n.logger,
 		OnFault:  n.store.Fault,
-		MaxConns: descriptors(n.logger),
+		MaxConns: maxConns,
 		TLS:      n.cfg.secure.clientPort(),
 		Guard:    n.access.Guard(),
 	})
@@ -75,6 +77,8 @@ func (n *node) openParts() (err error) {
 		Guard:   n.access.Guard(),
 	})
 	n.broker.RegisterStandby(n.standbyServer)
+	n.server.OnClose(auth.Closed)
+	n.standbyServer.OnClose(auth.Closed)
 	n.gate.servers = []*transport.Server{n.server, n.standbyServer}
 	n.gate.release = n.broker.ReleaseParked
 	n.gate.deposed = n.raft.QuorumLost
