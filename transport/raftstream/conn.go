@@ -74,6 +74,7 @@ func (c *conn) Write(b []byte) (n int, err error) {
 func (c *conn) Close() error {
 	c.layer.mu.Lock()
 	delete(c.layer.conns, c)
+	c.layer.removeStrangerLocked(c)
 	if c.from != "" {
 		c.layer.from[c.from]--
 		c.from = ""
@@ -86,6 +87,7 @@ func (c *conn) Close() error {
 func (l *Layer) met(c *conn, nodeID string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.removeStrangerLocked(c)
 	if _, open := l.conns[c]; open {
 		c.from = nodeID
 		l.from[nodeID]++

@@ -69,6 +69,8 @@ type Layer struct {
 	conns  map[*conn]struct{}
 	from   map[string]int // node id → open connections that it has made
 	closed bool
+	// strangers are the accepted connections whose hello has not come yet, the oldest first.
+	strangers []*conn
 }
 
 var _ raft.StreamLayer = (*Layer)(nil)
@@ -199,7 +201,7 @@ func (l *Layer) Accept() (net.Conn, error) {
 	}
 	c, err := l.track(socket)
 	if err == nil && l.cfg.Self != nil {
-		c.stranger = true
+		l.addStranger(c)
 	}
 	if err != nil {
 		return nil, err
