@@ -112,6 +112,14 @@ func TestAccessControl(t *testing.T) {
 		c.addr(follower)); strings.Contains(rows, "other") || !strings.Contains(rows, "mine") {
 		t.Errorf("the user sees\n%s", rows)
 	}
+	all(follower, "acl", "import", filepath.Join("testdata", "plain_acl.yml"))
+	imported := client.Credentials{AccessKey: "imported", SecretKey: "012345670"}
+	testkit.Eventually(t, "an imported user may send", func() bool {
+		return ask(imported, sendCommand("other", "x")).Code == remoting.ResponseSuccess
+	})
+	if resp := ask(imported, sendCommand("mine", "x")); !strings.Contains(resp.Remark, "a permission denies it") {
+		t.Errorf("an imported DENY: %d %s", resp.Code, resp.Remark)
+	}
 	log := ""
 	for _, s := range c.servers {
 		log += s.stderr.String()

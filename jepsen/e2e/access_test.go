@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ func TestGoClientsWithAccessControl(t *testing.T) {
 	run("topic", "create", "T")
 	_, secret, _ := strings.Cut(run("user", "create", "go-app"), "secretKey: ")
 	run("acl", "set", "go-app", "--topic", "T", "--group", "g", "--allow", "pub,sub")
+	run("acl", "set", "go-app", "--topic", "DefaultCluster_REPLY_TOPIC", "--allow", "pub")
 	right := primitive.Credentials{AccessKey: "go-app", SecretKey: strings.TrimSpace(secret)}
 
 	send := func(name string, option ...producer.Option) error {
@@ -73,17 +75,72 @@ func TestGoClientsWithAccessControl(t *testing.T) {
 		t.Error("no secret key: the message was sent")
 	}
 
-	got := make(chan string, 10)
-	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer([]string{at.Client}), consumer.WithGroupName("g"),
+	useAsUser(t, at.Client, right)
+}
+
+// useAsUser consumes the message "right" of topic T, and then a batch, a retry, a transaction and a request.
+func useAsUser(t *testing.T, addr string, right primitive.Credentials) {
+	options := func(name string) []producer.Option {
+		return []producer.Option{producer.WithNameServer([]string{addr}), producer.WithCredentials(right),
+			producer.WithInstanceName(name), producer.WithGroupName(name)}
+	}
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	p, err := rocketmq.NewProducer(options("user")...)
+	must(p, err)
+	must(p, p.Start())
+	defer p.Shutdown()
+	transactions, err := rocketmq.NewTransactionProducer(outcomes{}, options("transactions")...)
+	must(transactions, err)
+	must(transactions, transactions.Start())
+	defer transactions.Shutdown()
+
+	got := consumeAsUser(t, addr, right, p)
+	message := func(body string) *primitive.Message { return primitive.NewMessage("T", []byte(body)) }
+	must(p.SendSync(t.Context(), message("batch"), message("retry")))
+	must(transactions.SendMessageInTransaction(t.Context(), message("commit")))
+	for _, body := range []string{"right", "batch", "retry", "commit"} {
+		eventually(t, 2*time.Minute, body+" is consumed", func() bool { _, ok := got.Load(body); return ok })
+	}
+	if m, err := p.Request(t.Context(), time.Minute, message("request")); err != nil || string(m.Body) != "reply" {
+		t.Errorf("a request: %v, %v", m, err)
+	}
+	for _, body := range []string{"wrong", "none"} {
+		if _, ok := got.Load(body); ok {
+			t.Errorf("consumed %q, which was refused", body)
+		}
+	}
+}
+
+// consumeAsUser collects the bodies of topic T. It fails "retry" once, and replies to "request".
+func consumeAsUser(t *testing.T, addr string, right primitive.Credentials, replier rocketmq.Producer) *sync.Map {
+	got := &sync.Map{}
+	c, err := rocketmq.NewPushConsumer(consumer.WithNameServer([]string{addr}), consumer.WithGroupName("g"),
 		consumer.WithInstance("c"), consumer.WithCredentials(right),
 		consumer.WithConsumeFromWhere(consumer.ConsumeFromFirstOffset))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Subscribe("T", consumer.MessageSelector{}, func(_ context.Context,
+	if err := c.Subscribe("T", consumer.MessageSelector{}, func(ctx context.Context,
 		messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 		for _, m := range messages {
-			got <- string(m.Body)
+			switch body := string(m.Body); {
+			case body == "retry" && m.ReconsumeTimes == 0:
+				return consumer.ConsumeRetryLater, nil
+			case body == "request":
+				reply, err := consumer.CreateReplyMessage(m, nil)
+				if err == nil {
+					reply.Body = []byte("reply")
+					_, err = replier.SendSync(ctx, reply)
+				}
+				return consumer.ConsumeSuccess, err
+			default:
+				got.Store(body, true)
+			}
 		}
 		return consumer.ConsumeSuccess, nil
 	}); err != nil {
@@ -92,13 +149,6 @@ func TestGoClientsWithAccessControl(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer c.Shutdown()
-	select {
-	case text := <-got:
-		if text != "right" {
-			t.Errorf("consumed what the %s secret key sent", text)
-		}
-	case <-time.After(time.Minute):
-		t.Error("nothing was consumed")
-	}
+	t.Cleanup(func() { _ = c.Shutdown() })
+	return got
 }
