@@ -28,10 +28,16 @@ const (
 const atOnce = 16
 
 // Admin asks one cluster. Safe for concurrent use.
-type Admin struct{ cluster *client.Cluster }
+type Admin struct {
+	cluster   *client.Cluster
+	bodyLimit int // bytes; 0 for whole bodies
+}
 
 // New returns an Admin; the cluster stays the caller's.
-func New(cluster *client.Cluster) *Admin { return &Admin{cluster} }
+func New(cluster *client.Cluster) *Admin { return &Admin{cluster: cluster} }
+
+// WithBodyLimit returns an Admin that keeps, and decompresses, only the first bytes of each message's body.
+func (a *Admin) WithBodyLimit(bytes int) *Admin { return &Admin{cluster: a.cluster, bodyLimit: bytes} }
 
 // Cluster is what New was given.
 func (a *Admin) Cluster() *client.Cluster { return a.cluster }

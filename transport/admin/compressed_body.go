@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"compress/zlib"
 	"fmt"
 	"io"
@@ -43,8 +44,9 @@ func compressionName(sysFlag int32) string {
 // maxPlainBody bounds what a small body may become.
 const maxPlainBody = 8 * remoting.MaxFrameSize
 
-// plainBody decompresses a body that a client has compressed. The result may share m's bytes.
-func plainBody(m *record.Message) ([]byte, error) {
+// plainBody decompresses a body that a client has compressed. The result may share m's bytes. With a
+// limit other than 0 it stops one byte behind it.
+func plainBody(m *record.Message, limit int) ([]byte, error) {
 	if m.SysFlag&sysFlagCompressed == 0 {
 		return m.Body, nil
 	}
@@ -53,7 +55,7 @@ func plainBody(m *record.Message) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Close()
-	plain, err := io.ReadAll(io.LimitReader(r, maxPlainBody+1))
+	plain, err := io.ReadAll(io.LimitReader(r, int64(cmp.Or(limit, maxPlainBody))+1))
 	if err == nil && len(plain) > maxPlainBody {
 		err = fmt.Errorf("it is larger than %s", remoting.FormatBytes(maxPlainBody))
 	}

@@ -35,15 +35,15 @@ func TestPlainBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := record.Message{SysFlag: test.sysFlag, Body: body}
-			if got, err := plainBody(&m); string(got) != want.String() || err != nil {
+			if got, err := plainBody(&m, 0); string(got) != want.String() || err != nil {
 				t.Errorf("%q, %v", got, err)
 			}
 			m.Body = body[:len(body)/2]
-			if _, err := plainBody(&m); err == nil {
+			if _, err := plainBody(&m, 0); err == nil {
 				t.Error("half a body was taken")
 			}
 			m.SysFlag ^= 0x400
-			if _, err := plainBody(&m); err == nil {
+			if _, err := plainBody(&m, 0); err == nil {
 				t.Error("an unknown type was taken")
 			}
 		})

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -14,51 +15,66 @@ type DeadLetters struct {
 	Total int64  `json:"total"`
 	// Waiting are those that were not delivered again.
 	Waiting int64 `json:"waiting"`
+	// Resent are those that were. Both count queue 0, the only one that brokers write.
+	Resent int64 `json:"resent"`
 	// LastStored is when the newest came, Unix ms.
 	LastStored int64 `json:"lastStored"`
+	// FirstWaiting is, by broker group, the offset of the first one that was not delivered again.
+	FirstWaiting map[string]int64 `json:"firstWaiting"`
 }
 
-// DeadLetterQueues lists the groups that have dead letters.
-func (a *Admin) DeadLetterQueues(ctx context.Context) ([]DeadLetters, error) {
-	found := []DeadLetters{}
-	for req := (remoting.ListRequest{Match: dlqPrefix, All: true}); ; {
-		topics, more, err := a.Topics(ctx, req)
-		if err != nil {
-			return nil, err
+// DeadLetterQueues lists the groups that have dead letters, by name. Limit 0 is all of them.
+func (a *Admin) DeadLetterQueues(
+	ctx context.Context, req remoting.ListRequest,
+) (found []DeadLetters, more bool, err error) {
+	found = []DeadLetters{}
+	match := strings.ToLower(req.Match)
+	next := remoting.ListRequest{After: dlqPrefix + req.After, Match: dlqPrefix, All: true}
+	for more = true; more && (req.Limit == 0 || len(found) <= req.Limit); {
+		var topics []TopicOn
+		if topics, more, err = a.Topics(ctx, next); err != nil {
+			return nil, false, err
 		}
 		for _, t := range topics {
+			next.After = t.Topic
 			group, dead := strings.CutPrefix(t.Topic, dlqPrefix)
-			if dead && t.Messages > 0 && (len(found) == 0 || found[len(found)-1].Group != group) {
+			if dead && t.Messages > 0 && strings.Contains(strings.ToLower(group), match) &&
+				(len(found) == 0 || found[len(found)-1].Group != group) {
 				found = append(found, DeadLetters{Group: group})
 			}
 		}
-		if !more {
-			break
-		}
-		req.After = topics[len(topics)-1].Topic
 	}
-	brokers, err := a.cluster.BrokerNames(ctx)
-	if err != nil {
-		return nil, err
+	if more = req.Limit > 0 && len(found) > req.Limit; more {
+		found = found[:req.Limit]
 	}
-	return found, each(found, func(i int, d DeadLetters) error {
-		queues, err := a.Ranges(ctx, dlqPrefix+d.Group)
-		if err != nil {
-			return err
-		}
-		for _, q := range queues {
-			found[i].Total += q.Max - q.Min
-			found[i].LastStored = max(found[i].LastStored, q.LastStored)
-		}
-		for _, broker := range brokers {
-			state, err := a.deadLetterQueue(ctx, broker, d.Group)
-			if err != nil {
-				return err
-			}
-			found[i].Waiting += state.End - state.Next
-		}
-		return nil
+	return found, more, each(found, func(i int, d DeadLetters) (err error) {
+		found[i], err = a.CountDeadLetters(ctx, d.Group)
+		return err
 	})
+}
+
+// CountDeadLetters counts those of one group.
+func (a *Admin) CountDeadLetters(ctx context.Context, group string) (DeadLetters, error) {
+	d := DeadLetters{Group: group, FirstWaiting: map[string]int64{}}
+	_, queues, err := a.DeadLetters(ctx, group)
+	if err != nil {
+		return d, err
+	}
+	for _, q := range queues {
+		d.Total += q.Max - q.Min
+		d.LastStored = max(d.LastStored, q.LastStored)
+		if _, asked := d.FirstWaiting[q.Broker]; asked {
+			continue
+		}
+		state, err := a.deadLetterQueue(ctx, q.Broker, group)
+		if err != nil {
+			return d, err
+		}
+		d.Waiting += state.End - state.Next
+		d.Resent += state.Next - state.First
+		d.FirstWaiting[q.Broker] = state.Next
+	}
+	return d, nil
 }
 
 // deadLetterQueue says how far a group's dead letters of one broker group were delivered again.
@@ -68,10 +84,13 @@ func (a *Admin) deadLetterQueue(ctx context.Context, broker, group string) (s re
 }
 
 // DeadLetters are the queues that hold a group's dead letters; Read reads their messages, from the topic that is
-// returned.
+// returned. There are none if the group never had any.
 func (a *Admin) DeadLetters(ctx context.Context, group string) (topic string, queues []QueueRange, err error) {
 	topic = dlqPrefix + group
 	queues, err = a.Ranges(ctx, topic)
+	if errors.Is(err, ErrNoTopic) {
+		_, err = a.Group(ctx, group) // a mistyped name
+	}
 	return topic, queues, err
 }
 

@@ -86,7 +86,7 @@ func (a *Admin) messageAt(ctx context.Context, broker string, at int64) ([]Messa
 	} else if err != nil {
 		return nil, err
 	}
-	return DecodeMessages(resp.Body)
+	return decodeMessages(resp.Body, a.bodyLimit)
 }
 
 // MessagesByKey returns the newest messages of a topic with a key, or with a client's id, oldest first. Zero times are
@@ -114,7 +114,7 @@ func (a *Admin) MessagesByKey(
 		} else if err != nil {
 			return nil, err
 		}
-		found, err := DecodeMessages(resp.Body)
+		found, err := decodeMessages(resp.Body, a.bodyLimit)
 		if err != nil {
 			return nil, err
 		}
@@ -126,14 +126,15 @@ func (a *Admin) MessagesByKey(
 
 func byTime(messages []Message) {
 	slices.SortStableFunc(messages, func(x, y Message) int {
-		return cmp.Or(x.Stored.Compare(y.Stored), cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Offset, y.Offset))
+		return cmp.Or(x.Stored.Compare(y.Stored), cmp.Compare(x.broker, y.broker), cmp.Compare(x.Queue, y.Queue),
+			cmp.Compare(x.Offset, y.Offset))
 	})
 }
 
 // MessagesByTime returns the first messages of a topic that were stored from a time on and before another one, oldest
-// first. more: there are others.
+// first. more: there are others, which a call with the last one's Position as after returns.
 func (a *Admin) MessagesByTime(
-	ctx context.Context, topic string, from, to time.Time, most int,
+	ctx context.Context, topic string, from, to time.Time, after *Position, most int,
 ) (found []Message, more bool, err error) {
 	queues, err := a.Ranges(ctx, topic)
 	if err != nil {
@@ -141,12 +142,11 @@ func (a *Admin) MessagesByTime(
 	}
 	parts := make([][]Message, len(queues))
 	if err := each(queues, func(i int, q QueueRange) (err error) {
-		first, end := q.Min, q.Max
-		if !from.IsZero() {
-			if first, err = a.offsetAt(ctx, q.Broker, topic, q.Queue, from); err != nil {
-				return err
-			}
+		first, err := a.firstWanted(ctx, topic, q, from, after)
+		if err != nil {
+			return err
 		}
+		end := q.Max
 		if !to.IsZero() {
 			if end, err = a.offsetAt(ctx, q.Broker, topic, q.Queue, to); err != nil {
 				return err
@@ -174,6 +174,39 @@ func (a *Admin) MessagesByTime(
 	return all, false, nil
 }
 
+// Position is a message's place in the order of MessagesByTime.
+type Position struct {
+	Stored int64 // Unix ms
+	Broker string
+	Queue  int32
+	Offset int64
+}
+
+// Position is the place of a message that MessagesByTime has returned.
+func (m *Message) Position() Position {
+	return Position{m.Stored.UnixMilli(), m.broker, m.Queue, m.Offset}
+}
+
+// firstWanted is the offset at which a search by time begins in a queue.
+func (a *Admin) firstWanted(
+	ctx context.Context, topic string, q QueueRange, from time.Time, after *Position,
+) (int64, error) {
+	if after != nil {
+		switch order := cmp.Or(cmp.Compare(q.Broker, after.Broker), cmp.Compare(q.Queue, after.Queue)); {
+		case order == 0:
+			return max(q.Min, min(after.Offset, q.Max)+1), nil
+		case order < 0: // its messages of that millisecond sort before the position
+			from = time.UnixMilli(after.Stored + 1)
+		default:
+			from = time.UnixMilli(after.Stored)
+		}
+	}
+	if from.IsZero() {
+		return q.Min, nil
+	}
+	return a.offsetAt(ctx, q.Broker, topic, q.Queue, from)
+}
+
 // Read calls emit with the messages of a part of a queue, in order, until emit fails. Those that expire meanwhile are
 // left out.
 func (a *Admin) Read(ctx context.Context, topic string, q QueueRange, emit func(Message) error) error {
@@ -186,6 +219,7 @@ func (a *Admin) Read(ctx context.Context, topic string, q QueueRange, emit func(
 			if m.Offset >= q.Max {
 				return nil
 			}
+			m.broker = q.Broker
 			if err := emit(m); err != nil {
 				return err
 			}
@@ -210,7 +244,7 @@ func (a *Admin) pull(ctx context.Context, topic string, q *QueueRange, at int64)
 	var found []Message
 	switch resp.Code {
 	case remoting.ResponseSuccess:
-		if found, err = DecodeMessages(resp.Body); err != nil {
+		if found, err = decodeMessages(resp.Body, a.bodyLimit); err != nil {
 			return 0, nil, err
 		}
 	case remoting.ResponsePullNotFound:

@@ -28,6 +28,10 @@ type Message struct {
 
 	// Problem is why the body is as it is stored, though it is marked as compressed.
 	Problem string `json:"problem,omitempty"`
+	// Truncated: the body is longer than this (WithBodyLimit).
+	Truncated bool `json:"truncated,omitempty"`
+
+	broker string // known if it was read from a queue
 }
 
 // UniqueKey is the id that the producer gave the message, "" for none.
@@ -42,7 +46,9 @@ func (m *Message) FirstTopic() string {
 }
 
 // DecodeMessages decodes contiguous records.
-func DecodeMessages(body []byte) ([]Message, error) {
+func DecodeMessages(body []byte) ([]Message, error) { return decodeMessages(body, 0) }
+
+func decodeMessages(body []byte, bodyLimit int) ([]Message, error) {
 	var messages []Message
 	for len(body) > 0 {
 		var m record.Message
@@ -51,12 +57,12 @@ func DecodeMessages(body []byte) ([]Message, error) {
 			return nil, err
 		}
 		body = body[n:]
-		messages = append(messages, messageOf(&m))
+		messages = append(messages, messageOf(&m, bodyLimit))
 	}
 	return messages, nil
 }
 
-func messageOf(m *record.Message) Message {
+func messageOf(m *record.Message, bodyLimit int) Message {
 	properties := map[string]string{}
 	record.RangeProperties(m.Properties, func(name, value []byte) bool {
 		properties[string(name)] = string(value)
@@ -76,9 +82,16 @@ func messageOf(m *record.Message) Message {
 		Properties:  properties,
 		Compression: compressionName(m.SysFlag),
 	}
-	text, err := plainBody(m)
+	text, err := plainBody(m, bodyLimit)
 	if err != nil { // some clients mark bodies that they do not compress
 		text, shown.Problem, shown.Compression = m.Body, err.Error(), ""
+	}
+	if bodyLimit > 0 && len(text) > bodyLimit {
+		end := bodyLimit
+		for end > max(0, bodyLimit-utf8.UTFMax) && !utf8.RuneStart(text[end]) {
+			end-- // half a character would make a text binary
+		}
+		text, shown.Truncated = text[:end], true
 	}
 	if shown.Body = string(text); !utf8.Valid(text) {
 		shown.BodyBase64 = []byte(shown.Body)

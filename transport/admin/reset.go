@@ -5,12 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"time"
 
 	"raftmq/transport/remoting"
 )
+
+// ErrNoQueue: a queue that a topic does not have.
+var ErrNoQueue = errors.New("has no queue")
 
 // Target is where a group is to continue in a queue: one of these.
 type Target struct {
@@ -73,9 +77,39 @@ func (a *Admin) PlanReset(ctx context.Context, group, topic string, queue int32,
 	case !known:
 		return nil, fmt.Errorf("group %s %w", group, ErrNoGroup)
 	case len(r.Queues) == 0 && queue >= 0:
-		return nil, fmt.Errorf("topic %s has no queue %d that is read", topic, queue)
+		return nil, fmt.Errorf("topic %s %w %d that is read", topic, ErrNoQueue, queue)
 	}
 	return r, nil
+}
+
+// PlanOffsets is PlanReset with an offset of its own, To, for each of some queues.
+func (a *Admin) PlanOffsets(ctx context.Context, group, topic string, wanted []ResetQueue) (*Reset, error) {
+	r, err := a.PlanReset(ctx, group, topic, -1, Target{})
+	if err != nil {
+		return nil, err
+	}
+	ranges, err := a.Ranges(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	present := r.Queues
+	r.Queues = make([]ResetQueue, len(wanted))
+	for i, w := range wanted {
+		at := slices.IndexFunc(present, func(q ResetQueue) bool { return q.Broker == w.Broker && q.Queue == w.Queue })
+		in := slices.IndexFunc(ranges, func(q QueueRange) bool { return q.Broker == w.Broker && q.Queue == w.Queue })
+		if at < 0 || in < 0 {
+			return nil, fmt.Errorf("topic %s %w %s/%d that is read", topic, ErrNoQueue, w.Broker, w.Queue)
+		}
+		r.Queues[i] = present[at]
+		r.Queues[i].aim(w.To, ranges[in])
+	}
+	return r, nil
+}
+
+// aim sets To to the offset of the queue that is nearest to the wanted one.
+func (q *ResetQueue) aim(wanted int64, has QueueRange) {
+	q.To = min(max(wanted, has.Min), has.Max)
+	q.Limited = q.To != wanted
 }
 
 func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue int32, to Target) ([]ResetQueue, error) {
@@ -118,8 +152,7 @@ func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue i
 		if err != nil {
 			return err
 		}
-		plan[i].To = min(max(wanted, ranges[at].Min), ranges[at].Max)
-		plan[i].Limited = plan[i].To != wanted
+		plan[i].aim(wanted, ranges[at])
 		return nil
 	})
 }
@@ -137,7 +170,7 @@ func (a *Admin) target(
 	case !to.Time.IsZero():
 		return a.offsetAt(ctx, broker, topic, q.Queue, to.Time)
 	}
-	return from + to.Shift, nil
+	return from + min(to.Shift, math.MaxInt64-max(from, 0)), nil // an overflow would go back to the first message
 }
 
 // offsetAt is the offset of the first message that was stored at a time or later, the queue's end if there is none.

@@ -28,6 +28,9 @@ const (
 // DefaultTopicQueues is how many queues a new topic has.
 const DefaultTopicQueues = 8
 
+// MaxTopicQueues is the most queues that commands and the console give a topic.
+const MaxTopicQueues = 1024
+
 // TopicSettings is a topic in one broker group (RocketMQ's TopicConfig).
 type TopicSettings struct {
 	ReadQueues  int    `json:"readQueueNums"`
@@ -45,8 +48,8 @@ type TopicChange struct {
 	Perm                    int
 	Order                   *bool
 	MessageType             string // the attribute message.type of 5.x
-	// Exists: the topic must exist.
-	Exists bool
+	// Exists: the topic must exist. New: it must not.
+	Exists, New bool
 	// Anyway: also if messages can no longer be read then.
 	Anyway bool
 }
@@ -64,6 +67,20 @@ func (c *TopicChange) of(t TopicSettings) TopicSettings {
 
 // ErrHidden: a change after which messages could no longer be read; TopicChange.Anyway does it all the same.
 var ErrHidden = errors.New("which can no longer be read")
+
+// ErrTopicExists: a topic that was to be new.
+var ErrTopicExists = errors.New("exists already")
+
+// checkExistence refuses a change that needs the opposite.
+func (c *TopicChange) checkExistence(exists bool) error {
+	switch {
+	case c.Exists && !exists:
+		return fmt.Errorf("topic %s %w", c.Topic, ErrNoTopic)
+	case c.New && exists:
+		return fmt.Errorf("topic %s %w", c.Topic, ErrTopicExists)
+	}
+	return nil
+}
 
 // ChangeTopic creates or changes a topic in all broker groups, waits until routes show it, and returns what it is in
 // the last one.
@@ -85,7 +102,7 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		FilterType:  remoting.FilterSingleTag,
 	}
 	for _, broker := range brokers {
-		t, ok, err := a.topicSettings(ctx, broker, c.Topic)
+		t, ok, err := a.TopicSettings(ctx, broker, c.Topic)
 		if err != nil {
 			return is, fmt.Errorf("%s: %w", what, plain(err))
 		}
@@ -93,8 +110,8 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 			was[broker], like = t, t
 		}
 	}
-	if c.Exists && len(was) == 0 {
-		return is, fmt.Errorf("topic %s %w", c.Topic, ErrNoTopic)
+	if err := c.checkExistence(len(was) > 0); err != nil {
+		return is, err
 	}
 	for _, broker := range brokers {
 		if !c.Anyway {
@@ -183,8 +200,8 @@ func (a *Admin) atNameServers(ctx context.Context, cmd *remoting.Command) error 
 	return nil
 }
 
-// topicSettings asks a leader for a topic. false: it has none.
-func (a *Admin) topicSettings(ctx context.Context, broker, topic string) (t TopicSettings, ok bool, err error) {
+// TopicSettings asks a leader for a topic. false: it has none.
+func (a *Admin) TopicSettings(ctx context.Context, broker, topic string) (t TopicSettings, ok bool, err error) {
 	resp, err := a.ask(ctx, broker, remoting.RequestGetTopicConfig, nil, "topic", topic)
 	switch {
 	case answered(err, remoting.ResponseTopicNotExist):

@@ -86,7 +86,7 @@ func (a *Admin) Trace(ctx context.Context, id, topic string) (*Trace, error) {
 			MaxByKey); err != nil {
 			return nil, err
 		}
-		records, err := a.MessagesByKey(ctx, traceTopic, key, time.Time{}, time.Time{}, MaxByKey)
+		records, err := a.WithBodyLimit(0).MessagesByKey(ctx, traceTopic, key, time.Time{}, time.Time{}, MaxByKey)
 		if err != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -37,7 +38,8 @@ func newDLQListCommand() *cobra.Command {
 		Example: "  raftmq dlq list",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]admin.DeadLetters, error) {
-		return a.DeadLetterQueues(ctx)
+		list, _, err := a.DeadLetterQueues(ctx, remoting.ListRequest{})
+		return list, err
 	}, func(out io.Writer, list []admin.DeadLetters) error {
 		if len(list) == 0 {
 			return wrote(fmt.Fprintln(out, "no group has dead letters"))
@@ -98,12 +100,7 @@ first, SENT BACK how often. "raftmq message get ID --topic %DLQ%GROUP" shows one
 // deadLetters are the queues with a group's dead letters, none if it never had any.
 func deadLetters(ctx context.Context, a *admin.Admin, group string) (string, []admin.QueueRange, error) {
 	topic, queues, err := a.DeadLetters(ctx, group)
-	if errors.Is(err, admin.ErrNoTopic) {
-		if _, err = a.Group(ctx, group); err != nil { // a mistyped name
-			err = withHint(err, admin.ErrNoGroup, "raftmq group list")
-		}
-	}
-	return topic, queues, err
+	return topic, queues, withHint(err, admin.ErrNoGroup, "raftmq group list")
 }
 
 // resent is what "dlq resend" did.
