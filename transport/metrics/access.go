@@ -21,14 +21,14 @@ func (a Access) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/" || strings.HasPrefix(r.URL.Path, "/health/"):
-		case a.Tokens != nil && a.holds(r):
+		case a.Holds(r):
 		case a.Required:
 			w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)
 			http.Error(w, "this page needs the header Authorization: Bearer TOKEN, with a token of the node's "+
 				"security "+
 				"folder", http.StatusUnauthorized)
 			return
-		case strings.HasPrefix(r.URL.Path, "/debug/") && !fromHere(r):
+		case strings.HasPrefix(r.URL.Path, "/debug/") && !FromHere(r):
 			http.Error(w, "profiles are served to this machine only, or with a token (docs/security.md)",
 				http.StatusForbidden)
 			return
@@ -37,10 +37,10 @@ func (a Access) guard(next http.Handler) http.Handler {
 	})
 }
 
-// holds reports whether a request has a token for its page.
-func (a Access) holds(r *http.Request) bool {
+// Holds reports whether a request has a token for its page.
+func (a Access) Holds(r *http.Request) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !strings.EqualFold(scheme, "Bearer") {
+	if a.Tokens == nil || !strings.EqualFold(scheme, "Bearer") {
 		return false
 	}
 	all, metrics := a.Tokens()
@@ -54,8 +54,8 @@ func (a Access) holds(r *http.Request) bool {
 	return found == 1
 }
 
-// fromHere reports whether a request comes from this machine, and was not passed on by a proxy.
-func fromHere(r *http.Request) bool {
+// FromHere reports whether a request comes from this machine, and was not passed on by a proxy.
+func FromHere(r *http.Request) bool {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	return err == nil && peer.Addr().Unmap().IsLoopback() && r.Header.Get("X-Forwarded-For") == "" &&
 		r.Header.Get("Forwarded") == ""

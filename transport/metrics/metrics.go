@@ -42,6 +42,8 @@ type Config struct {
 	NoPprof bool
 	// Access says who may see which page.
 	Access Access
+	// Console, if any, answers below /ui/ and /v1/, except for /v1/status. It checks access by itself.
+	Console http.Handler
 	// TLS, if any, is served beside plain text or instead of it.
 	TLS    *tlsconn.Port
 	Logger hclog.Logger

@@ -41,7 +41,16 @@ func (s *Server) handler() http.Handler {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		fmt.Fprint(w, indexPage)
 	})
-	return s.cfg.Access.guard(mux)
+	pages := s.cfg.Access.guard(mux)
+	if s.cfg.Console == nil {
+		return pages
+	}
+	all := http.NewServeMux()
+	all.Handle("/", pages)
+	all.Handle("/v1/status", pages)
+	all.Handle("/v1/", s.cfg.Console)
+	all.Handle("/ui/", s.cfg.Console)
+	return all
 }
 
 // metrics answers in the text format, whatever else a scraper accepts, so that Text can follow the registry's figures.

@@ -1,0 +1,119 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"raftmq/transport/metrics"
+	"raftmq/transport/remoting"
+)
+
+// right is what a caller may do. Each includes those before it.
+type right int
+
+const (
+	anybody  right = iota // the console's files, and how to sign in
+	overview              // names, figures and states, for all who may see /metrics without a token
+	operate               // messages and changes
+	rights
+)
+
+var rightNames = [rights]string{"none", "overview", "operate"}
+
+// caller is who sent a request.
+type caller struct {
+	name string // in the audit log
+	may  right
+}
+
+// admit refuses a request of another site's page, and one of a caller who lacks a right.
+func (c *Console) admit(r *http.Request, needs right) (caller, error) {
+	if err := checkOrigin(r); err != nil {
+		return caller{}, err
+	}
+	var who caller
+	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	switch {
+	case c.cfg.Access.Holds(r):
+		who = caller{"(http.token)", operate}
+	case c.cfg.Access.Tokens != nil && strings.EqualFold(scheme, "Bearer"):
+		return who, refuse(http.StatusUnauthorized, "the token is not in http.token of node %s", c.cfg.NodeID)
+	case c.cfg.Access.Required:
+	case c.cfg.TrustLoopback && direct(r):
+		who = caller{"(loopback)", operate}
+	default:
+		who.may = overview
+	}
+	switch {
+	case who.may >= needs:
+		return who, nil
+	case c.cfg.Access.Tokens != nil:
+		return who, refuse(http.StatusUnauthorized, "this request needs the header Authorization: Bearer TOKEN, with "+
+			"a token of http.token in the node's security folder")
+	}
+	return who, refuse(http.StatusForbidden, "without a security folder, messages and changes are served only at "+
+		"localhost on the node's machine, for example through an SSH tunnel (docs/console.md)")
+}
+
+// direct reports whether a request was made on this machine. Those that a proxy on it passes on come from loopback too,
+// but name another host, have a proxy's header, or are HTTP/1.0.
+func direct(r *http.Request) bool {
+	for _, name := range []string{"Via", "X-Real-Ip", "X-Forwarded-Host", "X-Forwarded-Proto"} {
+		if r.Header.Get(name) != "" {
+			return false
+		}
+	}
+	host := hostOf(r)
+	return metrics.FromHere(r) && r.ProtoAtLeast(1, 1) && (host == "localhost" || net.ParseIP(host).IsLoopback())
+}
+
+func hostOf(r *http.Request) string {
+	return strings.ToLower(strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), "."))
+}
+
+// checkHost refuses unknown names. A site that points its own name at this node would be the console's origin for the
+// browser (DNS rebinding).
+func (c *Console) checkHost(r *http.Request) error {
+	host := hostOf(r)
+	if host == "localhost" || net.ParseIP(host) != nil || slices.ContainsFunc(c.cfg.Hosts, func(known string) bool {
+		return strings.EqualFold(strings.TrimSuffix(known, "."), host)
+	}) {
+		return nil
+	}
+	return refuse(http.StatusForbidden, "the console does not answer under the name %s: use the node's IP address, "+
+		"or add the name to --console-hosts", host)
+}
+
+// checkOrigin refuses what a browser sends for another site's page. Unlike http.CrossOriginProtection it refuses reads
+// too.
+func checkOrigin(r *http.Request) error {
+	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
+	own := origin == "" || strings.EqualFold(origin, "http://"+r.Host) || strings.EqualFold(origin, "https://"+r.Host)
+	if own && (site == "" || site == "none" || site == "same-origin") {
+		return nil
+	}
+	return refuse(http.StatusForbidden, "the API does not answer pages of other origins; a proxy must pass the header "+
+		"Host on unchanged")
+}
+
+// session tells a caller where it is and what it may do.
+func (c *Console) session(_ context.Context, r *request) (any, error) {
+	answer := map[string]any{"right": rightNames[r.caller.may], "tokens": c.cfg.Access.Tokens != nil}
+	if r.caller.may >= overview {
+		answer["node"], answer["cluster"] = c.cfg.NodeID, c.cfg.ClusterName
+	}
+	return answer, nil
+}
+
+// audit writes the line that package auth writes for a user's change. It writes none for requests of nodes, as which
+// the console sends them.
+func (c *Console) audit(r *request, code int32, format string, args ...any) {
+	from, _, _ := net.SplitHostPort(r.RemoteAddr)
+	c.cfg.Audit.Info("change requested", "request", remoting.RequestCodeName(code), "what",
+		fmt.Sprintf(format, args...), "user", r.caller.name, "from", from, "node", c.cfg.NodeID, "outcome", "permitted")
+}

@@ -1,0 +1,86 @@
+package console
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"raftmq/transport/admin"
+	"raftmq/transport/client"
+)
+
+// refusal is an error with its HTTP status.
+type refusal struct {
+	status int
+	text   string
+}
+
+func (e *refusal) Error() string { return e.text }
+
+func refuse(status int, format string, args ...any) error {
+	return &refusal{status, fmt.Sprintf(format, args...)}
+}
+
+// statusOf turns errors into HTTP statuses.
+func statusOf(err error) int {
+	var own *refusal
+	var answered *client.ResponseError
+	var declined *client.Refusal
+	switch {
+	case errors.As(err, &own):
+		return own.status
+	case errors.Is(err, admin.ErrNoTopic), errors.Is(err, admin.ErrNoGroup), errors.Is(err, admin.ErrNoMessage),
+		errors.Is(err, admin.ErrNoQueue):
+		return http.StatusNotFound
+	case errors.Is(err, client.ErrNoLeader):
+		return http.StatusServiceUnavailable
+	case errors.Is(err, admin.ErrTopicExists), errors.As(err, &answered), errors.As(err, &declined):
+		return http.StatusConflict
+	}
+	return http.StatusBadGateway
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	status := statusOf(err)
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)
+	}
+	writeAnswer(w, status, map[string]string{"error": err.Error()})
+}
+
+// download is an answer that is sent as it is, and that no browser displays.
+type download string
+
+// writeAnswer ignores the error of a caller that has disconnected.
+func writeAnswer(w http.ResponseWriter, status int, answer any) {
+	if content, ok := answer.(download); ok {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Header().Set("Content-Disposition", "attachment")
+		_, _ = io.WriteString(w, string(content))
+		return
+	}
+	text, err := json.Marshal(answer)
+	if err != nil {
+		writeError(w, refuse(http.StatusInternalServerError, "encode answer: %v", err))
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_, _ = w.Write(append(text, '\n'))
+}
+
+// page is a part of a list. Next, if there is more, is the parameter "after" of the request for it.
+type page[T any] struct {
+	Items []T    `json:"items"`
+	Next  string `json:"next,omitempty"`
+}
+
+func pageOf[T any](items []T, more bool, cursor func(T) string) page[T] {
+	p := page[T]{Items: append([]T{}, items...)} // not nil, which is no list in JSON
+	if more && len(items) > 0 {
+		p.Next = cursor(items[len(items)-1])
+	}
+	return p
+}

@@ -1,0 +1,58 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"raftmq/transport/admin/survey"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+// statusTime is how long a node may take to send its status. It is below electionTime: this page needs no leader.
+const statusTime = 1500 * time.Millisecond
+
+type clusterAnswer struct {
+	Leader   string        `json:"leader"` // "" if none takes writes
+	Nodes    []survey.Node `json:"nodes"`
+	Problems []string      `json:"problems"`
+	// Unprotected names the nodes without access control, in a sentence.
+	Unprotected string `json:"unprotected,omitempty"`
+}
+
+func (c *Console) cluster(ctx context.Context, r *request) (any, error) {
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	nodes := survey.Ask(ctx, []string{c.cfg.ClientAddr}, statusTime, true)
+	if survey.FirstAnswer(nodes) == nil {
+		return nil, refuse(http.StatusServiceUnavailable, "node %s gets no answer at its own client address %s (%s): "+
+			"if it is not starting or stopping, check --client-advertise", c.cfg.NodeID, c.cfg.ClientAddr,
+			nodes[0].Error)
+	}
+	answer := clusterAnswer{
+		Nodes:       nodes,
+		Problems:    survey.Problems(nodes),
+		Unprotected: strings.TrimSpace(survey.UnprotectedText(nodes)),
+	}
+	if leader := survey.Leader(nodes); leader != nil {
+		answer.Leader = leader.NodeID
+	}
+	return answer, nil
+}
+
+func (c *Console) transfer(ctx context.Context, r *request) (any, error) {
+	var body remoting.TransferRequest
+	r.decode(&body)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	c.audit(r, remoting.RequestTransferLeadership, "to=%s", url.QueryEscape(fmt.Sprintf("%.64s", body.To)))
+	var answer remoting.TransferAnswer
+	err := client.Operate(ctx, []string{c.cfg.ClientAddr}, remoting.RequestTransferLeadership, body, &answer)
+	return answer, err
+}

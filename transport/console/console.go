@@ -1,0 +1,175 @@
+// Package console is the web console: plain files below /ui/, and the HTTP API below /v1/ that they use.
+//
+// It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package admin, so
+// every node gives the leader's answers. It asks with the node's own credentials, which may do everything: what a
+// caller may do is decided here alone, by the table of routes and access.go.
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"raftmq/transport/admin"
+	"raftmq/transport/client"
+	"raftmq/transport/metrics"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// Config of New.
+type Config struct {
+	NodeID, ClusterName string
+	// ClientAddr is this node's client port, and Options are how to connect to it and to those of other nodes.
+	ClientAddr string
+	Options    client.Options
+	// KnowsLeader reports whether the node knows a leader now.
+	KnowsLeader func() bool
+	// Hosts are the names under which it answers, beside IP addresses and localhost.
+	Hosts  []string
+	Access metrics.Access
+	// TrustLoopback lets callers on this machine do everything unless Access requires a token. It must be false if the
+	// client port would refuse them.
+	TrustLoopback bool
+	// Audit gets a line for each change.
+	Audit hclog.Logger
+}
+
+const (
+	// answerTime bounds a request. Without a leader it ends after electionTime.
+	answerTime   = 15 * time.Second
+	electionTime = 2 * time.Second
+	// atOnce is how many requests of each right are worked on at a time, which bounds what they cost the broker.
+	atOnce = 8
+)
+
+// Console is an http.Handler.
+type Console struct {
+	cfg     Config
+	admin   *admin.Admin
+	mux     *http.ServeMux
+	working [rights]chan struct{} // by right, so that callers without a token cannot hold up a change
+}
+
+// route is one request of the API. What answer returns is sent as JSON.
+type route struct {
+	method, path string
+	needs        right
+	answer       func(c *Console, ctx context.Context, r *request) (any, error)
+}
+
+var routes = []route{
+	{"GET", "/v1/session", anybody, (*Console).session},
+	{"GET", "/v1/cluster", overview, (*Console).cluster},
+	{"POST", "/v1/cluster/transfer", operate, (*Console).transfer},
+	{"GET", "/v1/topics", overview, (*Console).topics},
+	{"POST", "/v1/topics", operate, (*Console).createTopic},
+	{"GET", "/v1/topics/{topic}", overview, (*Console).topic},
+	{"GET", "/v1/groups", overview, (*Console).groups},
+	{"GET", "/v1/groups/{group}", overview, (*Console).group},
+	{"GET", "/v1/groups/{group}/reset", overview, (*Console).planReset},
+	{"POST", "/v1/groups/{group}/reset", operate, (*Console).reset},
+	{"GET", "/v1/messages", operate, (*Console).messages},
+	{"GET", "/v1/messages/{id}", operate, (*Console).message},
+	{"GET", "/v1/messages/{id}/body", operate, (*Console).body},
+	{"GET", "/v1/messages/{id}/trace", operate, (*Console).trace},
+	{"GET", "/v1/dead-letters", overview, (*Console).deadLetterQueues},
+	{"GET", "/v1/dead-letters/{group}", overview, (*Console).deadLetters},
+	{"POST", "/v1/dead-letters/{group}/resend", operate, (*Console).resend},
+}
+
+// New returns a console. It connects to the cluster with its first request.
+func New(cfg Config) *Console {
+	c := &Console{cfg: cfg, admin: admin.New(client.NewCluster([]string{cfg.ClientAddr})), mux: http.NewServeMux()}
+	for i := range c.working {
+		c.working[i] = make(chan struct{}, atOnce)
+	}
+	c.mux.Handle("GET /ui/", files())
+	methods := map[string][]string{}
+	for _, to := range routes {
+		methods[to.path] = append(methods[to.path], to.method)
+		c.mux.HandleFunc(to.method+" "+to.path, func(w http.ResponseWriter, r *http.Request) { c.serve(to, w, r) })
+	}
+	for path, allowed := range methods {
+		c.mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			writeError(w, refuse(http.StatusMethodNotAllowed, "method %s: allowed: %s", r.Method,
+				w.Header().Get("Allow")))
+		})
+	}
+	c.mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
+		writeError(w, refuse(http.StatusNotFound, "the API has no path %s (docs/http-api.md)", r.URL.Path))
+	})
+	return c
+}
+
+// Close closes the connections to the cluster.
+func (c *Console) Close() error { return c.admin.Cluster().Close() }
+
+// contentPolicy lets pages load only the console's own files, and lets no script turn text into markup.
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+// ServeHTTP answers below /ui/ and /v1/.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	if err := c.checkHost(r); err != nil {
+		writeError(w, err)
+		return
+	}
+	c.mux.ServeHTTP(w, r)
+}
+
+func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
+	who, err := c.admit(r, to.needs)
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	// A caller that stalls must not keep an answer in memory. Connections of the HTTP server all have deadlines.
+	control, deadline := http.NewResponseController(w), time.Now().Add(4*answerTime)
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)
+	answer, err := c.work(to, newRequest(r, who))
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	writeAnswer(w, http.StatusOK, answer)
+}
+
+// work carries out a request that was admitted, within the limits of time and of requests at once.
+func (c *Console) work(to route, r *request) (any, error) {
+	ctx, cancel := context.WithTimeout(client.With(r.Context(), c.cfg.Options), answerTime)
+	defer cancel()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	defer time.AfterFunc(electionTime, func() {
+		if !c.cfg.KnowsLeader() {
+			end(client.ErrNoLeader)
+		}
+	}).Stop()
+	var answer any
+	var err error
+	select {
+	case c.working[to.needs] <- struct{}{}:
+		defer func() { <-c.working[to.needs] }()
+		answer, err = to.answer(c, ctx, r)
+	case <-ctx.Done():
+		err = errors.New("the console is busy with other requests")
+	}
+	switch {
+	case err == nil || ctx.Err() == nil:
+		return answer, err
+	case errors.Is(context.Cause(ctx), client.ErrNoLeader):
+		return nil, refuse(http.StatusServiceUnavailable, "node %s knows no leader; the cluster's status says why",
+			c.cfg.NodeID)
+	}
+	return nil, refuse(http.StatusServiceUnavailable, "the cluster did not answer within %v: %v", answerTime, err)
+}

@@ -1,0 +1,143 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"raftmq/transport/admin"
+)
+
+// Bodies are cut, since a list of large or highly compressed ones would take the broker's memory.
+const (
+	listedBody  = 256
+	shownBody   = 256 << 10
+	maxMessages = 200 // of a page
+)
+
+// messages searches a topic: by key, in one queue, or by time.
+func (c *Console) messages(ctx context.Context, r *request) (any, error) {
+	a, topic := c.admin.WithBodyLimit(listedBody), r.topic(r.text("topic"))
+	switch {
+	case r.has("key"):
+		return messagesByKey(ctx, a, topic, r)
+	case r.has("queue"):
+		return messagesOfQueue(ctx, a, topic, r)
+	}
+	from, to, after := r.time("from"), r.time("to"), r.position()
+	limit := r.number("limit", defaultPage, 1, maxMessages)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	found, more, err := a.MessagesByTime(ctx, topic, from, to, after, int(limit))
+	return pageOf(found, more, func(m admin.Message) string { return cursorOf(m.Position()) }), err
+}
+
+const cursorFormat = "%d.%d.%d.%s"
+
+func cursorOf(p admin.Position) string {
+	return fmt.Sprintf(cursorFormat, p.Stored, p.Queue, p.Offset, p.Broker)
+}
+
+// position takes the parameter "after" of a search by time, nil if it is missing.
+func (r *request) position() *admin.Position {
+	text, p := r.text("after"), new(admin.Position)
+	if text == "" {
+		return nil
+	}
+	_, err := fmt.Sscanf(text, cursorFormat, &p.Stored, &p.Queue, &p.Offset, &p.Broker)
+	if err != nil || cursorOf(*p) != text {
+		r.wrong("after %q: allowed: the field next of the page before", text)
+	}
+	return p
+}
+
+func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request) (any, error) {
+	key, from, to := r.text("key"), r.time("from"), r.time("to")
+	limit := r.number("limit", admin.MaxByKey, 1, admin.MaxByKey)
+	if key == "" {
+		r.wrong("key is empty")
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	found, err := a.MessagesByKey(ctx, topic, key, from, to, int(limit))
+	if err == nil && len(found) == 0 {
+		_, err = a.Ranges(ctx, topic) // a mistyped topic
+	}
+	return pageOf(found, false, nil), err
+}
+
+// messagesOfQueue lists them from the newest on.
+func messagesOfQueue(ctx context.Context, a *admin.Admin, topic string, r *request) (any, error) {
+	broker, queue := r.text("broker"), int32(r.number("queue", 0, 0, math.MaxInt32))
+	end, limit := r.number("after", math.MaxInt64, 0, math.MaxInt64), r.number("limit", defaultPage, 1, maxMessages)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	queues, err := a.Ranges(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(queues, func(q admin.QueueRange) bool {
+		return q.Queue == queue && (broker == "" || q.Broker == broker)
+	})
+	if at < 0 {
+		return nil, fmt.Errorf("topic %s %w %d", topic, admin.ErrNoQueue, queue)
+	}
+	part := queues[at]
+	part.Max = min(part.Max, end)
+	part.Min = max(part.Min, part.Max-limit)
+	var found []admin.Message
+	err = a.Read(ctx, topic, part, func(m admin.Message) error {
+		found = append(found, m)
+		return nil
+	})
+	slices.Reverse(found)
+	return pageOf(found, part.Min > queues[at].Min, func(m admin.Message) string { return fmt.Sprint(m.Offset) }), err
+}
+
+// messageID takes all input of a request about one message.
+func (r *request) messageID() (id, topic string, err error) {
+	if topic = r.text("topic"); topic != "" {
+		r.topic(topic)
+	}
+	return r.PathValue("id"), topic, r.check()
+}
+
+// message has several items if a producer's id was stored several times.
+func (c *Console) message(ctx context.Context, r *request) (any, error) {
+	id, topic, err := r.messageID()
+	if err != nil {
+		return nil, err
+	}
+	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	if err == nil && len(found) == 1 && found[0].Truncated {
+		found, err = c.admin.WithBodyLimit(shownBody).MessageByID(ctx, found[0].ID, found[0].Topic)
+	}
+	return pageOf(found[:min(len(found), maxMessages)], false, nil), err
+}
+
+func (c *Console) body(ctx context.Context, r *request) (any, error) {
+	id, topic, err := r.messageID()
+	if err != nil {
+		return nil, err
+	}
+	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	if err == nil && found[0].Truncated {
+		found, err = c.admin.MessageByID(ctx, found[0].ID, found[0].Topic)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return download(found[0].Body), nil
+}
+
+func (c *Console) trace(ctx context.Context, r *request) (any, error) {
+	id, topic, err := r.messageID()
+	if err != nil {
+		return nil, err
+	}
+	return c.admin.WithBodyLimit(listedBody).Trace(ctx, id, topic)
+}

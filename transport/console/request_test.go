@@ -1,0 +1,83 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftmq/transport/admin"
+)
+
+var mistakes = []struct {
+	method, path, body string
+	status             int
+	want               string
+}{
+	{"GET", "/v1/topic", "", 404, "no path"},
+	{"DELETE", "/v1/topics", "", 405, "allowed: GET, POST"},
+	{"GET", "/v1/topics?limit=0", "", 400, "from 1 to 1000"},
+	{"GET", "/v1/topics?match=%DLQ", "", 400, "query: "},
+	{"GET", "/v1/groups?all=some", "", 400, "true or false"},
+	{"GET", "/v1/messages", "", 400, "topic is required"},
+	{"GET", "/v1/messages?topic=t&from=soon", "", 400, "allowed: a time"},
+	{"GET", "/v1/messages?topic=t&after=1.2", "", 400, "the page before"},
+	{"GET", "/v1/messages?topic=t&key=k&queue=1", "", 400, "no parameter"},
+	{"GET", "/v1/groups/g/reset?topic=t&to=last&shiftBy=1", "", 400, "exactly one"},
+	{"POST", "/v1/groups/g/reset", `{"topic":"t","queues":[{"broker":"b","queue":0}]}`, 400, "a whole number"},
+	{"POST", "/v1/groups/g/reset", `{"topic":"t","dryRun":true}`, 400, "unknown field"},
+	{"POST", "/v1/topics", `{"topic":"t","queues":0}`, 400, "from 1 to 1024"},
+	{"POST", "/v1/topics", `{"topic":7}`, 400, "topic cannot be a JSON number"},
+	{"POST", "/v1/topics", `{"topic":"t"}{}`, 400, "more than one"},
+	{"POST", "/v1/dead-letters/g/resend", `{}`, 400, "from 1 to 10000"},
+}
+
+func TestMistakes(t *testing.T) {
+	c := detached(t, Config{TrustLoopback: true})
+	for _, tc := range mistakes {
+		w := record(c, local(tc.method, tc.path, tc.body))
+		if w.Code != tc.status || !strings.Contains(w.Body.String(), tc.want) {
+			t.Errorf("%+v: %d %s", tc, w.Code, w.Body)
+		}
+	}
+	form := local("POST", "/v1/topics", `{"topic":"t"}`)
+	form.Header.Set("Content-Type", "text/plain")
+	if w := record(c, form); w.Code != http.StatusUnsupportedMediaType {
+		t.Errorf("a form: %d %s", w.Code, w.Body)
+	}
+	w := record(c, local("POST", "/v1/topics", strings.Repeat(" ", maxRequest)+"{}"))
+	if !strings.Contains(w.Body.String(), "too large") {
+		t.Errorf("a large body: %d %s", w.Code, w.Body)
+	}
+}
+
+// FuzzRequest: input that passes the check is within its bounds.
+func FuzzRequest(f *testing.F) {
+	f.Add("after=1798129815000.3.77.raftmq-a", `{"topic":"t","queues":[{"broker":"b","queue":0,"to":"7"}]}`)
+	f.Add("offset=7", "null")
+	for _, tc := range mistakes {
+		_, query, _ := strings.Cut(tc.path, "?")
+		f.Add(query, tc.body)
+	}
+	f.Fuzz(func(t *testing.T, query, body string) {
+		for name, valid := range map[string]func(r *request) bool{
+			"list":   func(r *request) bool { l := r.list(); return l.Limit >= 1 && l.Limit <= maxPage },
+			"target": func(r *request) bool { to := r.target(); return to.Offset == nil || *to.Offset >= 0 },
+			"position": func(r *request) bool {
+				p := r.position()
+				return p == nil || cursorOf(*p) == r.URL.Query().Get("after")
+			},
+			"offsets": func(r *request) bool {
+				topic, queues := r.wantedOffsets()
+				return topic != "" && len(queues) > 0 &&
+					!slices.ContainsFunc(queues, func(q admin.ResetQueue) bool { return q.To < 0 || q.Queue < 0 })
+			},
+		} {
+			from := local("POST", "/", body)
+			from.URL.RawQuery = query
+			if r := newRequest(from, caller{}); !valid(r) && r.mistake == nil {
+				t.Errorf("%s accepts %q, %q", name, query, body)
+			}
+		}
+	})
+}

@@ -1,0 +1,89 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
+)
+
+// A reset takes two requests. The second names offsets, so it does what the first has shown, also if messages have
+// arrived meanwhile or if it is repeated.
+
+func (c *Console) planReset(ctx context.Context, r *request) (any, error) {
+	group, topic := r.group(), r.topic(r.text("topic"))
+	queue, to := int32(r.number("queue", -1, 0, math.MaxInt32)), r.target()
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	return c.admin.PlanReset(ctx, group, topic, queue, to)
+}
+
+// target takes the parameter that says where a group is to continue.
+func (r *request) target() (to admin.Target) {
+	given := slices.DeleteFunc([]string{"to", "offset", "shiftBy"}, func(name string) bool { return !r.has(name) })
+	switch {
+	case len(given) != 1:
+		r.wrong("exactly one of to, offset and shiftBy is required")
+	case r.has("offset"):
+		to.Offset = new(r.number("offset", 0, 0, math.MaxInt64))
+	case r.has("shiftBy"):
+		to.Shift = r.number("shiftBy", 0, -math.MaxInt64, math.MaxInt64)
+	default:
+		text := r.text("to")
+		var err error
+		if to, err = admin.ParseTarget(text, time.Now()); err != nil {
+			r.wrong("to %q: %v", text, err)
+		}
+	}
+	return to
+}
+
+// wantedOffsets reads the body of a reset. Numbers may be in quotation marks, for callers without 64-bit integers.
+func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue) {
+	var body struct {
+		Topic  string `json:"topic"`
+		Queues []struct {
+			Broker string      `json:"broker"`
+			Queue  json.Number `json:"queue"`
+			To     json.Number `json:"to"`
+		} `json:"queues"`
+	}
+	r.decode(&body)
+	topic = r.topic(body.Topic)
+	if len(body.Queues) == 0 {
+		r.wrong("queues is required")
+	}
+	for _, q := range body.Queues {
+		queues = append(queues, admin.ResetQueue{
+			Broker: r.name("broker", q.Broker, remoting.MaxTopicLen),
+			Queue:  int32(r.within("queue", q.Queue.String(), 0, math.MaxInt32)),
+			To:     r.within("to", q.To.String(), 0, math.MaxInt64),
+		})
+	}
+	return topic, queues
+}
+
+func (c *Console) reset(ctx context.Context, r *request) (any, error) {
+	group := r.group()
+	topic, wanted := r.wantedOffsets()
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	plan, err := c.admin.PlanOffsets(ctx, group, topic, wanted)
+	if err != nil || !plan.Changes() {
+		return plan, err
+	}
+	var offsets strings.Builder
+	for _, q := range plan.Queues {
+		fmt.Fprintf(&offsets, " %s/%d=%d->%d", q.Broker, q.Queue, q.From, q.To)
+	}
+	c.audit(r, remoting.RequestResetOffsets, "group=%s topic=%s%s", group, topic, &offsets)
+	return plan, c.admin.ApplyReset(ctx, plan)
+}
