@@ -106,7 +106,7 @@ var addressSettings = settings{
 		Name:    "http-address",
 		Kind:    hostPort,
 		Default: "0.0.0.0:9879",
-		Help:    "Address to listen on for status, health checks and metrics",
+		Help:    "Address to listen on for status, health checks, metrics and the web console",
 		Check:   func(c *node.Config) *conflict { return c.ListenConflict(3) },
 	},
 	{

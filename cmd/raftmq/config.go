@@ -22,11 +22,12 @@ const (
 // newLoader reads a node's configuration from flags, environment and file.
 func newLoader() *setting.Loader[node.Config] {
 	return &setting.Loader[node.Config]{
-		Table:    table,
-		Prefix:   cli.EnvPrefix,
-		FileFlag: "config",
-		Unneeded: unneeded,
-		Complete: complete,
+		Table:     table,
+		Prefix:    cli.EnvPrefix,
+		FileFlag:  "config",
+		Unneeded:  unneeded,
+		Essential: essential,
+		Complete:  complete,
 	}
 }
 

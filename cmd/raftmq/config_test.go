@@ -87,6 +87,7 @@ Each setting can be given as a flag (` + "`--node-id n1`" + `), in the environme
 file that ` + "`--config`" + ` names (` + "`node-id: n1`" +
 		`). If several of them have a value, the first in this order applies.
 ` + "`raftmq server --check`" + ` prints the value of each setting and where it comes from, and starts nothing.
+The file may also be [RocketMQ's broker.conf](migration.md#brokerconf).
 
 | kind of value | spellings |
 |---|---|
@@ -147,6 +148,7 @@ func TestConfigDefaults(t *testing.T) {
 		NodeID: "n1", ClusterName: "DefaultCluster", BrokerName: "raftmq-a", DataDir: c.DataDir,
 		ClientAddress: "127.0.0.1:9876", RaftAddress: "127.0.0.1:9877", GossipAddress: "127.0.0.1:9878",
 		HTTPAddress: "127.0.0.1:9879", ClientAdvertise: "127.0.0.1:9876", MessageIDAddress: "127.0.0.1:9876",
+		Console:           true,
 		VipChannelAddress: node.VipAuto, TLSMode: node.TLSDisabled, PeerTLSMode: node.TLSDisabled,
 		TLSClientAuth:  node.ClientAuthNone,
 		AccessControl:  "disabled",

@@ -32,7 +32,8 @@ answers waiting clients and flushes. A second signal ends it at once. SIGHUP, SI
 are ignored: to change a setting of the configuration file, restart the node.
 
 Values come from flags, then from the environment (--node-id is RAFTMQ_NODE_ID), then
-from the YAML file of --config, whose keys are the flags' names.`,
+from the YAML file of --config, whose keys are the flags' names. --config also takes RocketMQ's
+broker.conf; each of its lines that has no effect here is logged with the reason.`,
 		Example: `  # a cluster of one
   raftmq server --bootstrap-expect 1
 
@@ -58,6 +59,10 @@ from the YAML file of --config, whose keys are the flags' names.`,
 				cli.AccessKeyVariable, cli.SecretKeyVariable)...) {
 				logger.Warn("environment variable has no effect: there is no such setting", "variable", v.Name,
 					"meant", v.Meant)
+			}
+			for _, line := range loader.Ignored() {
+				logger.Warn("setting has no effect", "key", line.Source.Key, "file", line.Source.File,
+					"line", line.Source.Line, "reason", line.Reason)
 			}
 			if check {
 				return printSettings(loader.Effective(&cfg), asJSON, cmd.OutOrStdout())
@@ -146,6 +151,9 @@ func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
 	fmt.Fprintf(w, "  node\t%s of cluster %s, broker group %s\n", c.NodeID, c.ClusterName, c.BrokerName)
 	for _, p := range c.Ports() {
 		fmt.Fprintf(w, "  %s\t%s\n", p.Name, listenAndAdvertise(*p.Listen, *p.Advertise))
+	}
+	if c.Console {
+		fmt.Fprintf(w, "  console\t%s\n", c.ConsoleURL())
 	}
 	fmt.Fprintf(w, "  data\t%s (segments of %s, Raft log %s)\n", c.DataDir,
 		setting.FormatSize(c.MappedFileSizeCommitLog),

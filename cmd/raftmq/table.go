@@ -18,6 +18,7 @@ var table = setting.Table[node.Config]{
 	{Title: "Addresses", Settings: addressSettings},
 	{Title: "Cluster", Settings: clusterSettings},
 	{Title: "Security", Settings: securitySettings},
+	{Title: "Web console", Settings: consoleSettings},
 	{Title: "Commit log", Settings: commitLogSettings},
 	{Title: "Reads and queries", Settings: readSettings},
 	{Title: "Deletion of old messages", Settings: retentionSettings},
@@ -29,12 +30,36 @@ var table = setting.Table[node.Config]{
 
 // unneeded are settings in most files of RocketMQ's brokers that have no counterpart here.
 var unneeded = map[string]string{
-	"brokerId":              "Raft elects the leader, which is broker 0",
-	"brokerRole":            "Raft elects the leader",
-	"haMasterAddress":       "Raft elects the leader",
-	"enableDLegerCommitLog": "the commit log is always replicated",
-	"enableControllerMode":  "the nodes elect a leader by themselves",
-	"namesrvAddr":           "each node is a name server",
+	"brokerId":                       "Raft elects the leader, which is broker 0",
+	"brokerRole":                     "Raft elects the leader",
+	"haMasterAddress":                "Raft elects the leader",
+	"enableDLegerCommitLog":          "the commit log is always replicated",
+	"enableControllerMode":           "the nodes elect a leader by themselves",
+	"namesrvAddr":                    "each node is a name server",
+	"sendMessageThreadPoolNums":      noThreadPools,
+	"pullMessageThreadPoolNums":      noThreadPools,
+	"useReentrantLockWhenPutMessage": "one goroutine appends to the commit log",
+	"enablePropertyFilter":           "SQL92 filters are always on",
+	"storePathConsumeQueue":          oneFolder,
+	"storePathIndex":                 oneFolder,
+	"storeCheckpoint":                oneFolder,
+	"abortFile":                      oneFolder,
+}
+
+const (
+	noThreadPools = "there are no thread pools to size"
+	oneFolder     = "all files of a node are in data-dir"
+)
+
+// essential are lines of broker.conf without which a node would be open to more clients than the broker was, or would
+// write to another disk. They cannot be translated: users and stores are imported.
+var essential = map[string][]string{
+	"aclEnable":             {"security-dir", "access-control"},
+	"authenticationEnabled": {"security-dir", "access-control"},
+	"authorizationEnabled":  {"security-dir", "access-control"},
+	"bindAddress":           {"client-address"},
+	"storePathRootDir":      {"data-dir"},
+	"storePathCommitLog":    {"data-dir"},
 }
 
 // Kinds of several settings.

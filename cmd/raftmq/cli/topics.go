@@ -1,6 +1,9 @@
 package cli
 
-import "raftmq/fsm/metadata"
+import (
+	"raftmq/fsm/metadata"
+	"raftmq/transport/admin"
+)
 
 // ReservedNames are topics that a broker has by itself (spec: system topics), which a cluster's or
 // group's own topic would collide with.
@@ -9,4 +12,4 @@ var ReservedNames = []string{metadata.AutoCreateTopic, metadata.SelfTestTopic, m
 	metadata.HalfTopic, metadata.OpHalfTopic, metadata.CheckMaxTopic, metadata.TraceTopic}
 
 // MaxTopicQueues is the most queues that the tools give a topic.
-const MaxTopicQueues = 1024
+const MaxTopicQueues = admin.MaxTopicQueues

@@ -45,6 +45,9 @@ type Config struct {
 	GossipAddress string
 	// HTTPAddress is where status, health and metrics pages are served.
 	HTTPAddress string
+	// Console serves the web console and its API there, also under the names in ConsoleHosts.
+	Console      bool
+	ConsoleHosts []string
 
 	// AdvertiseHost is the host under which others reach all four ports. Default for each port: the host it listens
 	// on; where it listens on all interfaces, this machine's first global address. An …Advertise below overrides it

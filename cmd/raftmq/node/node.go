@@ -28,6 +28,7 @@ import (
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
+	"raftmq/transport/console"
 	"raftmq/transport/leader"
 	"raftmq/transport/metrics"
 	"raftmq/transport/namesrv"
@@ -84,6 +85,7 @@ type node struct {
 	operator   *operator.Operator
 	raftHealth raftHealth
 	http       *metrics.Server
+	console    *console.Console // nil if it is off
 
 	opened    []func() error // closes what was opened, while openParts runs
 	open      bool           // openParts has succeeded
@@ -209,6 +211,7 @@ func (n *node) startParts() (err error) {
 		Leader:  n.operator.Leading,
 		TLS:     n.cfg.secure.httpPort(),
 		Access:  n.cfg.secure.access(),
+		Console: n.openConsole(),
 		Logger:  n.logger.Named("http"),
 	})
 	if err != nil {
@@ -249,6 +252,9 @@ func (n *node) Shutdown(ctx context.Context) error {
 		}
 		if n.http != nil {
 			errs = append(errs, n.http.Close())
+		}
+		if n.console != nil {
+			errs = append(errs, n.console.Close())
 		}
 		if n.members != nil {
 			errs = append(errs, n.members.Close())

@@ -1,7 +1,6 @@
 package setting
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -37,38 +36,21 @@ func (l *Loader[C]) convert(path string, list []entry, out io.Writer) error {
 	if list == nil {
 		return fmt.Errorf("%s: has no lines of the form key=value: is it RocketMQ's broker.conf?", path)
 	}
-	l.refused = map[string]bool{}
-	lines := map[string]string{} // by setting: the last one counts, as for RocketMQ
-	var order, left []string
-	var errs []error
-	for _, e := range list {
-		name, value, err := l.fromRocketMQ(Source{Kind: FromFile, Key: e.key, File: path, Line: e.line}, e)
-		if err != nil {
-			errs = append(errs, err)
-			continue
-		}
-		if name == "" {
-			reason := strings.TrimPrefix(strings.TrimPrefix(l.instead(e.key, ""), ", and none is needed"), ": ")
-			left = append(left, fmt.Sprintf("# %s=%s  (%s)", e.key, e.text, cmp.Or(reason, "there is no such setting")))
-			continue
-		}
-		if _, again := lines[name]; !again {
-			order = append(order, name)
-		}
-		lines[name] = value
-	}
+	values, ignored, errs := l.translate(path, list)
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	for _, name := range order {
-		if _, err := fmt.Fprintf(out, "%s: %s\n", name, yamlText(lines[name])); err != nil {
-			return err
-		}
+	var b strings.Builder
+	for _, v := range values {
+		fmt.Fprintf(&b, "%s: %s\n", v.name, yamlText(v.text))
 	}
-	if len(left) == 0 {
-		return nil
+	if len(ignored) > 0 {
+		b.WriteString("\n# Not converted:\n")
 	}
-	_, err := fmt.Fprintf(out, "\n# Not converted:\n%s\n", strings.Join(left, "\n"))
+	for _, line := range ignored {
+		fmt.Fprintf(&b, "# %s=%s  (%s)\n", line.Source.Key, strings.Join(strings.Fields(line.value), " "), line.Reason)
+	}
+	_, err := io.WriteString(out, b.String())
 	return err
 }
 

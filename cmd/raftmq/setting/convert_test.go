@@ -16,7 +16,7 @@ func TestConvert(t *testing.T) {
 	}
 	text := out.String()
 	for _, want := range []string{"# brokerRole=SYNC_MASTER  (all row)",
-		"# listenPort=1  (RocketMQ's listenPort is ports here)", "# teaTime=5  (there is no such setting)"} {
+		"# listenPort=1  (the nearest setting is ports,", "# teaTime=5  (there is no such setting)"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}

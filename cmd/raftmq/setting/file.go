@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -124,27 +123,4 @@ func sequence(node *yaml.Node) (string, error) {
 		items[i] = item.Value
 	}
 	return strings.Join(items, ","), nil
-}
-
-var property = regexp.MustCompile(`^\s*([A-Za-z][\w.-]*)\s*=\s*(.*?)\s*$`)
-
-// properties returns the lines of a file whose first line with content has the form key=value, nil for other files.
-func properties(b []byte) []entry {
-	var list []entry
-	line := 0
-	for text := range strings.Lines(strings.TrimPrefix(string(b), "\ufeff")) {
-		line++
-		text = strings.TrimSpace(text)
-		if text == "" || text[0] == '#' || text[0] == '!' {
-			continue
-		}
-		m := property.FindStringSubmatch(text)
-		if m == nil && list == nil {
-			return nil
-		}
-		if m != nil {
-			list = append(list, entry{key: m[1], text: m[2], line: line})
-		}
-	}
-	return list
 }

@@ -20,6 +20,9 @@ type Loader[C any] struct {
 	FileFlag string
 	// Unneeded are RocketMQ's settings that have no counterpart, with the reason.
 	Unneeded map[string]string
+	// Essential are RocketMQ's settings that are not translated, and that it would be harmful to ignore: a broker.conf
+	// in which one is not false needs a value for one of the settings that are listed for it.
+	Essential map[string][]string
 	// Complete fills in what is derived from other values. typed reports whether a setting was given a value.
 	// An error about one value is a FlagError.
 	Complete func(c *C, typed func(name string) bool) error
@@ -29,6 +32,7 @@ type Loader[C any] struct {
 	given   map[string]given
 	refused map[string]bool // settings whose values are missing or wrong, so that others cannot be compared with them
 	file    *typedFlag
+	ignored []Ignored
 	unread  bool // the file could not be read: it may have any setting that was not given elsewhere
 }
 
@@ -60,7 +64,7 @@ func (l *Loader[C]) Register(cmd *cobra.Command) {
 	fs := cmd.Flags()
 	fs.SortFlags = false
 	l.file = &typedFlag{kind: Kind{Type: "file"}}
-	fs.VarPF(l.file, l.FileFlag, "", "YAML file with the settings; its keys are the flags' names")
+	fs.VarPF(l.file, l.FileFlag, "", "YAML file whose keys are the flags' names, or RocketMQ's broker.conf")
 	l.flags, l.refused = map[string]*typedFlag{}, map[string]bool{}
 	for s := range l.Table.All() {
 		value := &typedFlag{kind: s.Kind, text: s.Default}
@@ -113,6 +117,7 @@ func (l *Loader[C]) ArgsBeside(check cobra.PositionalArgs) cobra.PositionalArgs 
 // Load fills c. Its error names all that is wrong, one line each.
 func (l *Loader[C]) Load(c *C) error {
 	l.given, l.refused, l.unread = map[string]given{}, map[string]bool{}, false
+	l.ignored = nil
 	l.Table.Defaults(c)
 	errs := l.unknownFlags()
 	errs = append(errs, l.fromFile()...)
@@ -122,6 +127,7 @@ func (l *Loader[C]) Load(c *C) error {
 			l.given[name] = given{f.text, Source{Kind: FromFlag, Key: name}}
 		}
 	}
+	errs = append(errs, l.checkEssential()...)
 	for s := range l.Table.All() {
 		g, ok := l.given[s.Name]
 		if l.unread && !ok {
@@ -233,7 +239,7 @@ func (l *Loader[C]) fromFile() []error {
 	list, err := readFile(path)
 	var other *notYAML
 	if errors.As(err, &other) {
-		return l.translate(path, other.entries)
+		return l.fromProperties(path, other.entries)
 	} else if err != nil {
 		l.unread = true
 		return []error{&Error{where, path, err}}
@@ -266,36 +272,4 @@ func (l *Loader[C]) fromFile() []error {
 		}
 	}
 	return errs
-}
-
-// translate refuses a file of key=value lines, such as RocketMQ's broker.conf, and says how to write each line.
-func (l *Loader[C]) translate(path string, list []entry) []error {
-	errs := []error{fmt.Errorf("%s: has lines of the form key=value, like RocketMQ's broker.conf; "+
-		"allowed: YAML, lines of the form key: value with the names of the flags. raftmq config convert %s writes "+
-		"such a file", path, path)}
-	for _, e := range list {
-		source := Source{Kind: FromFile, Key: e.key, File: path, Line: e.line}
-		switch name, value, err := l.fromRocketMQ(source, e); {
-		case err != nil:
-			errs = append(errs, err)
-		case name == "":
-			errs = append(errs, fmt.Errorf("%s: there is no such setting%s", source, l.instead(e.key, "")))
-		default:
-			errs = append(errs, fmt.Errorf("%s: write %s: %s", source, name, value))
-		}
-	}
-	return errs
-}
-
-// fromRocketMQ returns a line of broker.conf as name and value of a setting; no name if there is no such setting.
-func (l *Loader[C]) fromRocketMQ(source Source, e entry) (name, value string, err error) {
-	s := l.Table.ByRocketMQ(e.key)
-	if s == nil || s.Property != nil || s.Obsolete {
-		return "", "", nil
-	}
-	v, err := s.Kind.readProperty(e.text)
-	if err != nil {
-		return "", "", &Error{source, e.text, err}
-	}
-	return s.Name, s.Kind.Write(v), nil
 }
