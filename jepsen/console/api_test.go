@@ -1,0 +1,68 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestAPIAnswers(t *testing.T) {
+	s := startSite(t, 1)
+	s.fill()
+	const reset, offsets = "/v1/groups/billing/reset", `{"topic":"orders","queues":[{"broker":%q,"queue":1,"to":%s}]}`
+	for _, tc := range []struct {
+		path, body string
+		status     int
+		want       string
+	}{
+		{"/", "", 200, "/metrics Prometheus metrics"},
+		{"/ui", "", 200, "<!doctype html>"},
+		{"/v1/topics?match=nothing", "", 200, `{"items":[]}`},
+		{"/v1/topics/%25DLQ%25billing", "", 200, `"messages":3`},
+		{"/v1/topics", `{"topic":"orders"}`, 409, "exists already"},
+		{"/v1/topics", `{"topic":"fifo","order":true}`, 200, `"order":true`},
+		{"/v1/messages?topic=order&key=k", "", 404, "topic order does not exist"},
+		{"/v1/messages?topic=orders&queue=4", "", 404, "has no queue 4"},
+		{"/v1/cluster/transfer", `{"to":"n9"}`, 409, "n9"},
+		{reset + "?topic=orders&queue=4&to=last", "", 404, "has no queue 4"},
+		{reset + "?topic=orders&shiftBy=9223372036854775807", "", 200, `"from":30,"to":30,"limited":true`},
+		{reset, fmt.Sprintf(offsets, "other", "5"), 404, "has no queue other/1"},
+		{reset, fmt.Sprintf(offsets, "raftmq-a", "5"), 200, `"from":30,"to":5}],"applied":true`},
+		{reset, fmt.Sprintf(offsets, "raftmq-a", `"5"`), 200, `"from":5,"to":5}],"applied":false`},
+		{reset, fmt.Sprintf(offsets, "raftmq-a", "99"), 200, `"to":30,"limited":true}],"applied":true`},
+		{"/v1/dead-letters/bill/resend", `{"limit":9}`, 404, "group bill does not exist"},
+		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":3}`},
+		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":0}`},
+	} {
+		if status, answer := s.call(tc.path, tc.body); status != tc.status || lacks(answer, tc.want) != nil {
+			t.Errorf("%s %s: %d %s, want %d %s", tc.path, tc.body, status, answer, tc.status, tc.want)
+		}
+	}
+}
+
+// TestAPIPages: small pages add up to the whole list, also where many messages have the same time.
+func TestAPIPages(t *testing.T) {
+	s := startSite(t, 1)
+	s.fill()
+	for _, group := range []string{"audit", "mail", "search"} {
+		s.run("", "group set "+group)
+		s.run("dead\n", "produce --topic %DLQ%"+group)
+	}
+	s.await("/v1/dead-letters", "search")
+	type entry struct{ Topic, Group, ID string }
+	for path, want := range map[string]int{
+		"/v1/messages?topic=orders&":         120,
+		"/v1/messages?topic=orders&queue=1&": 30,
+		"/v1/topics?all=true&match=dlq&":     4,
+		"/v1/groups?":                        4,
+		"/v1/dead-letters?":                  4,
+		"/v1/dead-letters?match=L&":          2,
+	} {
+		whole := all[entry](s, path+"limit=200")
+		for _, limit := range []string{"1", "3"} {
+			if got := all[entry](s, path+"limit="+limit); len(got) != want || !slices.Equal(got, whole) {
+				t.Errorf("%slimit=%s: %d entries, want %d:\n%v\n%v", path, limit, len(got), want, got, whole)
+			}
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package console
+
+import "testing"
+
+// TestLeaderChanges: the leader is moved, and killed, while a page is open.
+func TestLeaderChanges(t *testing.T) {
+	s := startSite(t, 3)
+	s.fill()
+	first := s.leader()
+	second, third := s.Nodes()[first.Index%3], s.Nodes()[(first.Index+1)%3]
+	b := openTab(t, consoleOf(third))
+	b.sees("Leader "+first.ID, "3 of 3")
+	b.picture("cluster")
+	b.press("Move leader")
+	b.enter("to", second.ID)
+	b.press("Move", "Leadership was moved to "+second.ID, "Leader "+second.ID)
+	s.run("", "cluster leader", second.ID)
+
+	// The page's node is a follower.
+	b.visit("groups/billing", "Lag 0")
+	must(t, second.Kill())
+	s.leader()
+	s.run("late\n", "produce --topic orders")
+	b.sees("Lag 1 ")
+	b.visit("cluster", "2 of 3", second.ID+": no answer at "+second.Addrs.Client, "start it")
+	b.picture("node-down")
+
+	// The page's node is the leader, and the majority goes with it.
+	s.run("", "cluster transfer --to "+third.ID)
+	b.visit("topics", "orders 4 121")
+	must(t, third.Kill())
+	b.sees("Node "+third.ID+" does not answer", "orders 4 121")
+	b.picture("own-node-down")
+	b.press(first.ID, "node "+first.ID+" knows no leader")
+	b.press("Show the cluster", "Leader none", "1 of 3 voters answer, and a majority is needed: start the others")
+	b.picture("no-leader")
+	b.visit("topics", "knows no leader")
+	must(t, second.Start())
+	b.sees("orders 4 121")
+	b.until(`document.getElementById('failure').textContent === ''`)
+}
