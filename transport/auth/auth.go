@@ -53,6 +53,10 @@ type Config struct {
 	Logger      hclog.Logger
 	// MaxUnauthenticated is how many connections without a signed request each server keeps when Enforcing. 0: all.
 	MaxUnauthenticated int
+	// CaughtUp reports whether Tables have once held all that the leader had applied. nil: they have.
+	CaughtUp func() bool
+	// FirstAdministrator returns the administrator of the node's security folder. Needed with CaughtUp.
+	FirstAdministrator func() (name, secret string)
 }
 
 // Access decides who may do what. Its methods may be called from any goroutine.

@@ -71,6 +71,9 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	if r.change && (q.user == nil || !q.user.node) {
 		g.access.auditRequest(q, cmd)
 	}
+	if q.refusal != "" && g.access.mayBeOutdated(cmd) {
+		return g.whileCatchingUp(cmd)
+	}
 	if q.refusal != "" && g.access.refuse(q, cmd.Code) {
 		return remoting.ResponseNoPermission, q.refusal
 	}

@@ -27,6 +27,11 @@ func (n *node) newAccess(maxConns int) (err error) {
 	s := n.cfg.secure
 	if s != nil {
 		cfg.Key = s.key
+		cfg.CaughtUp = func() bool { return n.caughtUp() || n.raft.State().Ready }
+		cfg.FirstAdministrator = func() (name, secret string) {
+			first := s.Folder().Administrator
+			return first.AccessKey, first.SecretKey
+		}
 	}
 	if n.access, err = auth.New(cfg); err == nil && s != nil {
 		s.users.Store(n.access)

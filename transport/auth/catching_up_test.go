@@ -1,0 +1,45 @@
+package auth
+
+import (
+	"testing"
+
+	"raftmq/transport/remoting"
+	"raftmq/transport/signature"
+)
+
+// TestWhileCatchingUp: no user is told that its keys are wrong, and nothing more is served than the status.
+func TestWhileCatchingUp(t *testing.T) {
+	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
+	k := newKit(t, Enforcing)
+	caughtUp, folderSecret := false, secretOf("first")
+	k.cfg.CaughtUp = func() bool { return caughtUp }
+	k.cfg.FirstAdministrator = func() (string, string) { return "first", folderSecret }
+	k.user("app", "", allow("Topic:T", "Pub"))
+	expect := func(user string, code, want int32) {
+		t.Helper()
+		if got, remark := k.guard(home).Check(k.as(user, full(code))); got != want {
+			t.Errorf("%s of %q: %d %q, want %d", remoting.RequestCodeName(code), user, got, remark, want)
+		}
+	}
+	expect("app", remoting.RequestSendMessage, served)
+	expect("app", remoting.RequestPullMessage, later)
+	expect("new", remoting.RequestNodeStatus, later)
+	expect("", remoting.RequestNodeStatus, refused)
+	expect("first", remoting.RequestNodeStatus, served)
+	expect("first", remoting.RequestLogRange, later)
+
+	var closed closeFlag
+	g := k.guard(home)
+	g.newcomer = &newcomer{conn: &closed}
+	if g.Check(request(remoting.RequestGetRouteInfoByTopic, signature.AccessKeyField, "new")); !closed.Load() {
+		t.Error("a stock client stays with a name server that does not know its user")
+	}
+
+	folderSecret = "another"
+	expect("first", remoting.RequestNodeStatus, later)
+	caughtUp, folderSecret = true, secretOf("first")
+	expect("first", remoting.RequestNodeStatus, refused)
+	caughtUp = false
+	k.user("first", "") // no administrator any more
+	expect("first", remoting.RequestNodeStatus, later)
+}
