@@ -1,0 +1,36 @@
+package main
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"raftmq/cmd/raftmq/node"
+	"raftmq/transport/admin/survey"
+	"raftmq/transport/remoting"
+)
+
+// TestUnprotectedNodeSaysSo: at its start and in cluster status, if other machines reach it without credentials.
+func TestUnprotectedNodeSaysSo(t *testing.T) {
+	for _, test := range []struct {
+		address, mode string
+		says          bool
+	}{
+		{"127.0.0.1:9876", "disabled", false},
+		{"[::1]:9876", "disabled", false},
+		{"0.0.0.0:9876", "disabled", true},
+		{"10.0.0.1:9876", "permissive", true},
+		{"0.0.0.0:9876", "enforcing", false},
+	} {
+		c := &node.Config{ClientAddress: test.address, AccessControl: test.mode}
+		var log strings.Builder
+		announce(c, newLogger(c, &log), io.Discard)
+		answered := &survey.Status{NodeStatus: remoting.NodeStatus{Unprotected: c.Unprotected()}}
+		status := survey.UnprotectedText([]survey.Node{{Status: answered}})
+		for _, text := range []string{log.String(), status} {
+			if strings.Contains(text, "there is no access control") != test.says {
+				t.Errorf("%+v: %q", test, text)
+			}
+		}
+	}
+}
