@@ -70,6 +70,7 @@ func TestEverydayCommands(t *testing.T) {
 	_, id, _ := strings.Cut(strings.Split(sent, "\n")[0], " id ")
 	run("", "message get "+id, "topic orders", "KEYS k1", "body JSON, 12 bytes", `"order": 1`)
 	refused("message get 7F0000010000000000000000FFFFFFFF", "no such message")
+	refused("message find --topic order --key k1", "topic order does not exist")
 	var found []admin.Message
 	if err := json.Unmarshal([]byte(run("", "message find --topic orders --key k1 --json")), &found); err != nil ||
 		len(found) != 2 {

@@ -124,6 +124,17 @@ func (a *Admin) MessagesByKey(
 	return all[max(0, len(all)-most):], nil
 }
 
+// SearchKey is MessagesByKey for a topic's name that a person has typed: one that does not exist is an error.
+func (a *Admin) SearchKey(ctx context.Context, topic, key string, from, to time.Time, most int) ([]Message, error) {
+	found, err := a.MessagesByKey(ctx, topic, key, from, to, most)
+	if err == nil && len(found) == 0 {
+		if _, err := a.Ranges(ctx, topic); errors.Is(err, ErrNoTopic) {
+			return nil, err
+		}
+	}
+	return found, err
+}
+
 func byTime(messages []Message) {
 	slices.SortStableFunc(messages, func(x, y Message) int {
 		return cmp.Or(x.Stored.Compare(y.Stored), cmp.Compare(x.broker, y.broker), cmp.Compare(x.Queue, y.Queue),

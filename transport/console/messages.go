@@ -62,10 +62,7 @@ func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, err := a.MessagesByKey(ctx, topic, key, from, to, int(limit))
-	if err == nil && len(found) == 0 {
-		_, err = a.Ranges(ctx, topic) // a mistyped topic
-	}
+	found, err := a.SearchKey(ctx, topic, key, from, to, int(limit))
 	return pageOf(found, false, nil), err
 }
 

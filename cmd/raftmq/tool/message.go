@@ -182,7 +182,7 @@ client's id), or the first that were stored from a time on. Times are read as by
 			return f, err
 		}
 		if o.key != "" {
-			f.messages, err = a.MessagesByKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
+			f.messages, err = a.SearchKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
 			f.more = len(f.messages) == min(o.max, admin.MaxByKey)
 		} else {
 			f.messages, f.more, err = a.MessagesByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
