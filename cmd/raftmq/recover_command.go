@@ -3,6 +3,7 @@ package main
 import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 
 	"github.com/spf13/cobra"
@@ -34,5 +35,5 @@ don't use it while a majority may come back: a node that is only stopped, cut of
 	cmd.Flags().StringVar(&dir, "data-dir", "", "`folder` of the stopped node")
 	cmd.Flags().String("raft-log-store", "", "no effect: the folder says which `store` it has")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do it")
-	return cmd
+	return result.Flag(cmd)
 }

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/raftnode"
 
@@ -60,7 +61,7 @@ It takes the server's flags, environment and configuration file; those that matt
 	cmd.Flags().StringVar(&token, "token", "",
 		"`text` that tells this restore from others; needed with --members, and the same on all of them")
 	loader.Register(cmd)
-	return cmd
+	return result.Flag(cmd)
 }
 
 // parseMembers reads --members; this node must be among them.

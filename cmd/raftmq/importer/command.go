@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
 
@@ -51,5 +52,5 @@ is interrupted, give it again to continue.`,
 		"the broker's `delays`, if they are not RocketMQ's defaults (messageDelayLevel)")
 	f.BoolVar(&o.IgnoreTimerMessages, "ignore-timer-messages", false,
 		"import although timer messages of RocketMQ 5 are not due yet: they are not delivered")
-	return cmd
+	return result.Flag(cmd)
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/backup"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
@@ -93,6 +94,7 @@ func Run(ctx context.Context, o Options, dir string, out io.Writer) (err error) 
 	}
 	topics, _ := tables.Topics()
 	groups, _ := tables.Groups()
+	result.Set(out, result.Fields{"backup": m, "messages": log.messages, "topics": len(topics), "groups": len(groups)})
 	_, err = fmt.Fprintf(out, "%s holds %d messages, %s, %d topics and %d groups.\n"+
 		"Restore it on each node, and start the node, with:\n"+
 		"  --cluster-name %s --broker-name %s --mapped-file-size-commit-log %d --message-delay-level %q\n", dir,

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
@@ -49,12 +50,9 @@ func Recover(out io.Writer, dir string, yes bool) error {
 			folder.LastTime.UTC().Format(time.RFC3339))
 	}
 	fmt.Fprintf(out, "members: %s\n", describeServers(folder.Servers))
-	var lost []string
-	for _, s := range folder.Servers {
-		if s.ID != id.NodeID || s.Incarnation != id.Incarnation {
-			lost = append(lost, s.ID)
-		}
-	}
+	lost := lostMembers(id, folder.Servers)
+	found := result.Fields{"lastRaftIndex": folder.LastIndex, "term": folder.Term, "lost": lost, "recovered": false}
+	result.Set(out, found)
 	if len(folder.Servers) == 1 && len(lost) == 0 {
 		fmt.Fprintf(out, "%s is the only member already: start it, it needs no other node\n", id.NodeID)
 		return nil
@@ -73,10 +71,22 @@ func Recover(out io.Writer, dir string, yes bool) error {
 	if folder, err = raftnode.Recover(cfg, entry); err != nil {
 		return err
 	}
+	found["recovered"] = true
 	fmt.Fprintf(out, "\ndone: members: %s, Raft log up to entry %d of term %d\nNow start %s. Wipe the data of %s "+
 		"before they are started again.\n",
 		describeServers(folder.Servers), folder.LastIndex, folder.Term, id.NodeID, strings.Join(lost, " and "))
 	return nil
+}
+
+// lostMembers are the ids of all members but this folder's node.
+func lostMembers(id *identity, servers []raftnode.Server) []string {
+	lost := []string{}
+	for _, s := range servers {
+		if s.ID != id.NodeID || s.Incarnation != id.Incarnation {
+			lost = append(lost, s.ID)
+		}
+	}
+	return lost
 }
 
 // recoveryEntry keeps the lost members out if they come back with their old data, and forgets their addresses.

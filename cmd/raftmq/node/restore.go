@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/backup"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
@@ -29,6 +30,7 @@ func CheckBackup(dir string, out io.Writer) error {
 	if err := m.CopyLog(dir, io.Discard); err != nil {
 		return err
 	}
+	result.Set(out, result.Fields{"backup": m})
 	_, err = fmt.Fprintf(out, "%s is whole: %s\n", dir, m.Describe())
 	return err
 }
@@ -121,6 +123,7 @@ func (r *restore) run(ctx context.Context) error {
 		mappedfile.OS{}.SyncDir(r.cfg.DataDir)); err != nil {
 		return err
 	}
+	result.Set(r.out, result.Fields{"backup": m, "nodeId": id.NodeID, "clusterId": id.ClusterID})
 	_, err = fmt.Fprintf(r.out, "%s holds %s\nas node %s of the new cluster %s, members: %s\n", r.cfg.DataDir,
 		m.Describe(), id.NodeID, id.ClusterID, describeServers(r.members))
 	return err

@@ -11,10 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
-	"github.com/spf13/cobra"
-
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -22,6 +19,10 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	"github.com/spf13/cobra"
 )
 
 func newStoreExportConfigCommand() *cobra.Command {
@@ -50,7 +51,7 @@ a RocketMQ store.`,
 	if err := cmd.MarkFlagRequired("out"); err != nil {
 		panic(err) // the flag is defined above
 	}
-	return cmd
+	return result.Flag(cmd)
 }
 
 func exportConfig(out io.Writer, s *inspect.Store, dir string) error {
@@ -79,6 +80,7 @@ func exportConfig(out io.Writer, s *inspect.Store, dir string) error {
 	}
 	topics, _ := t.tables.Topics()
 	groups, _ := t.tables.Groups()
+	result.Set(out, result.Fields{"topics": len(topics), "groups": len(groups), "raftIndex": t.applied})
 	_, err = fmt.Fprintf(out, "%s: %d topics, %d groups, as of raft index %d\n", dir, len(topics), len(groups),
 		t.applied)
 	return err

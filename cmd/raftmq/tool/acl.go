@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/remoting"
 
@@ -96,6 +97,7 @@ dead-letter topics.`,
 				}); err != nil {
 				return err
 			}
+			result.Set(cmd.OutOrStdout(), result.Fields{"user": args[0], "resources": resources.list()})
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "permissions of %s were set: %s\n", args[0],
 				strings.Join(resources.list(), ", "))
 			return err
@@ -108,7 +110,7 @@ dead-letter topics.`,
 	setting.ListVar(fs, &deny, "deny", "`actions` to deny, joined by commas")
 	setting.ListVar(fs, &sources, "source", "only from these `addresses` or ranges such as 10.0.0.0/8")
 	fs.BoolVar(&fallback, "default", false, "count only where no other permission does")
-	return cmd
+	return result.Flag(cmd)
 }
 
 // permissionRow is what "acl list --json" prints.
@@ -211,6 +213,7 @@ func newACLDeleteCommand() *cobra.Command {
 					return err
 				}
 			}
+			result.Set(cmd.OutOrStdout(), result.Fields{"user": args[0], "resources": resources.list()})
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "permissions of %s were deleted\n", args[0])
 			return err
 		},
@@ -218,5 +221,5 @@ func newACLDeleteCommand() *cobra.Command {
 	flags.register(cmd, 10*time.Second, "how long to try")
 	resources.register(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "all permissions of the user")
-	return cmd
+	return result.Flag(cmd)
 }

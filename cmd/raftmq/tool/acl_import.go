@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -72,7 +73,7 @@ changed. Addresses that bypass access control are not taken over, and named.`,
 		},
 	}
 	flags.register(cmd, 10*time.Second, "how long to try for each account")
-	return cmd
+	return result.Flag(cmd)
 }
 
 // report says what was taken over, and what was not.
@@ -86,6 +87,7 @@ func (acl *plainACL) report(out io.Writer) error {
 		fmt.Fprintf(out, "not taken over: everybody at %s could do everything\n",
 			strings.Join(acl.GlobalWhiteAddresses, ", "))
 	}
+	result.Set(out, result.Fields{"imported": len(acl.Accounts)})
 	_, err := fmt.Fprintf(out, "%d users were imported\n", len(acl.Accounts))
 	return err
 }

@@ -15,6 +15,7 @@ import (
 
 	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
@@ -181,6 +182,7 @@ func (b *backupRun) run(ctx context.Context) error {
 	if err := b.finish(m); err != nil {
 		return err
 	}
+	result.Set(b.out, m)
 	_, err = fmt.Fprintf(b.out,
 		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s kept of before, in %v\n",
 		m.ClusterName, m.ClusterID, b.dir, m.RaftIndex, m.LogMin, m.LogEnd, remoting.FormatBytes(b.fetched),

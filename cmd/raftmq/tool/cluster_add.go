@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -71,6 +72,7 @@ func addNode(ctx context.Context, addrs []string, req remoting.ReadmitRequest, d
 		if err := client.Operate(ctx, addrs, remoting.RequestReadmitNode, req, &a); err != nil {
 			return err
 		}
+		result.Set(out, a)
 		req.NodeID, req.Gossip = a.NodeID, ""
 		if a.Readmitted {
 			if err := tell(a.NodeID + " may join again"); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -36,7 +37,7 @@ func adminCommand(
 		return try.run(ctx, func(ctx context.Context) error { return run(ctx, try.addrs, cmd.OutOrStdout(), args) })
 	}
 	flags.register(cmd, timeout, "how long to wait for the answer; 0 for ever")
-	return cmd, flags
+	return result.Flag(cmd), flags
 }
 
 func newClusterTransferCommand() *cobra.Command {
@@ -58,6 +59,7 @@ leader hands over without that.`,
 			&a); err != nil {
 			return err
 		}
+		result.Set(out, a)
 		if a.From == a.Leader {
 			return wrote(fmt.Fprintf(out, "%s leads already\n", a.Leader))
 		}
@@ -89,6 +91,7 @@ it comes without its data. A node that can be reached should rather leave: raftm
 		}, nil); err != nil {
 			return err
 		}
+		result.Set(out, result.Fields{"removed": args[0]})
 		_, err := fmt.Fprintf(out, "%s is removed\n", args[0])
 		return err
 	})
@@ -109,7 +112,7 @@ themselves, by the size of the log; there is no need for it in daily work.`,
 		if survey.FirstAnswer(nodes) == nil {
 			return noLeader(nodes)
 		}
-		failed := false
+		failed, taken := false, []remoting.SnapshotAnswer{}
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "NODE\tSNAPSHOT AT")
 		for _, n := range nodes {
@@ -125,7 +128,9 @@ themselves, by the size of the log; there is no need for it in daily work.`,
 				continue
 			}
 			fmt.Fprintf(w, "%s\t%d\n", a.NodeID, a.Index)
+			taken = append(taken, a)
 		}
+		result.Set(out, taken)
 		return reported(w.Flush(), failed)
 	})
 	return cmd

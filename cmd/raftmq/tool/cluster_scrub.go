@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
@@ -42,7 +43,7 @@ wait for the end: "raftmq cluster status" shows how far it is, and what was foun
 // scrubNodes has all nodes, or the one of an id, begin a pass. One that does not holds up no other.
 func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id string) error {
 	var errs []error
-	found := false
+	found, begun := false, []remoting.ScrubAnswer{}
 	for _, n := range nodes {
 		if id != "" && (n.Status == nil || n.Status.NodeID != id) {
 			continue
@@ -57,12 +58,14 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id stri
 			errs = append(errs, fmt.Errorf("%s: %w", n.Status.NodeID, err))
 			continue
 		}
+		begun = append(begun, a)
 		took := (time.Duration(float64(a.Bytes)/float64(max(a.Rate, 1))) * time.Second).Round(time.Second)
 		if _, err := fmt.Fprintf(out, "%s verifies %.1f MiB of commit log at %s a second, in %v or so\n", a.NodeID,
 			float64(a.Bytes)/setting.MiB, setting.FormatSize(a.Rate), took); err != nil {
 			return err
 		}
 	}
+	result.Set(out, begun)
 	if !found {
 		errs = append(errs, fmt.Errorf("no node %s answers", id))
 	}

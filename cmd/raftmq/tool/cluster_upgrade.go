@@ -8,10 +8,11 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/spf13/cobra"
-
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
 )
 
 func newClusterUpgradeCommand() *cobra.Command {
@@ -36,6 +37,7 @@ with the level of its first nodes and needs no such step.`,
 			nil {
 			return err
 		}
+		result.Set(out, a)
 		return writeUpgrade(out, a, check)
 	})
 	cmd.Flags().BoolVar(&check, "check", false, "only say what it would do")

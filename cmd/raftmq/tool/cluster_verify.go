@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
@@ -105,13 +106,15 @@ func writeVerified(out io.Writer, rows []verified) error {
 	kinds := map[string][]string{} // checksums → nodes
 	var order []string
 	failed := false
+	answers, silent := []remoting.ChecksumAnswer{}, map[string]string{}
 	for _, r := range rows {
 		if r.err != nil {
-			failed = true
+			failed, silent[r.node] = true, r.err.Error()
 			fmt.Fprintf(w, "%s\t-\t-\t-\t-\t-\n", r.node)
 			continue
 		}
 		a := r.answer
+		answers = append(answers, a)
 		span := "-"
 		if a.Log != "" {
 			span = fmt.Sprintf("%d-%d", a.LogFrom, a.LogEnd)
@@ -144,5 +147,6 @@ func writeVerified(out io.Writer, rows []verified) error {
 	case len(order) == 1:
 		fmt.Fprintf(out, "%v hold the same; the others could not be asked\n", kinds[order[0]])
 	}
+	result.Set(out, result.Fields{"differ": len(order) > 1, "nodes": answers, "errors": silent})
 	return reported(nil, failed)
 }

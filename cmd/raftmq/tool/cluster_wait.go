@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
@@ -35,6 +36,7 @@ tells what it waits for. Ends with status 1 when --timeout is over.`,
 			asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 			missing := notReady(survey.Ask(asking, addrs, 2*time.Second, true), want)
 			cancel()
+			result.Set(out, result.Fields{"ready": missing == "", "waitingFor": missing})
 			if missing == "" {
 				return wrote(fmt.Fprintf(out, "%s with all that the leader has, after %v\n", waitedFor(want),
 					time.Since(began).Round(100*time.Millisecond)))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
@@ -79,7 +80,7 @@ A node that does not answer is noted in the archive, and delays it by no more th
 	flags.register(cmd, askTime, "how long to wait for a node's status")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "`file` to write (default raftmq-debug-TIME.tar.gz)")
 	cmd.Flags().DurationVar(&profile, "cpu-profile", 5*time.Second, "how long to profile the CPU; 0 leaves it out")
-	return cmd
+	return result.Flag(cmd)
 }
 
 // nodeReport is what one node contributes to a bundle.
@@ -184,9 +185,11 @@ func unpacked(b []byte) ([]byte, error) {
 }
 
 func printBundle(out io.Writer, name string, reports []nodeReport) error {
+	missing := map[string]string{}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	for _, r := range reports {
 		if r.err != nil {
+			missing[r.name] = r.err.Error()
 			fmt.Fprintf(w, "%s\tmissing\t%v\n", r.name, r.err)
 			continue
 		}
@@ -196,6 +199,7 @@ func printBundle(out io.Writer, name string, reports []nodeReport) error {
 		}
 		fmt.Fprintf(w, "%s\t%d files\t%s\n", r.name, len(r.files), strings.Join(names, ", "))
 	}
+	result.Set(out, result.Fields{"file": name, "errors": missing})
 	fmt.Fprintf(w, "wrote %s: topics, groups and addresses are named in it\n", name)
 	return w.Flush()
 }

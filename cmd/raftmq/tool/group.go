@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
@@ -252,13 +253,14 @@ deletes it all the same.`,
 				if err := a.DeleteGroup(ctx, args[0]); err != nil {
 					return fmt.Errorf("delete group %s: %w", args[0], err)
 				}
+				result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
 				return wrote(fmt.Fprintf(cmd.OutOrStdout(), "group %s deleted\n", args[0]))
 			})
 		},
 	}
 	flags.register(cmd, adminTime, "how long to try")
 	cmd.Flags().BoolVar(&force, "force", false, "also if consumers are online")
-	return completing(cmd, groupNames)
+	return completing(result.Flag(cmd), groupNames)
 }
 
 // groupSettings are a group's settings after a change.

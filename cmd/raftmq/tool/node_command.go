@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -37,6 +38,7 @@ use "raftmq node drain" and SIGTERM: it stays a member then.`,
 		if err := client.Operate(ctx, addrs[:1], remoting.RequestLeave, struct{}{}, nil); err != nil {
 			return err
 		}
+		result.Set(out, result.Fields{"left": status.NodeID})
 		_, err = fmt.Fprintf(out, "%s has left and ends\n", status.NodeID)
 		return err
 	})
@@ -70,6 +72,7 @@ The node stays a member, and drains until it ends or until --cancel.`,
 			return err
 		}
 		if cancelIt {
+			result.Set(out, result.Fields{"drained": false, "status": s})
 			_, err := fmt.Fprintf(out, "%s is not drained any more\n", s.NodeID)
 			return err
 		}
@@ -84,6 +87,7 @@ The node stays a member, and drains until it ends or until --cancel.`,
 				return err
 			}
 		}
+		result.Set(out, result.Fields{"drained": survey.Drained(s, routes), "status": s})
 		_, err := fmt.Fprintf(out, "%s is drained: %s\n", s.NodeID, survey.DescribeDrain(s))
 		return err
 	})

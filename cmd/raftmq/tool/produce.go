@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 
@@ -57,7 +58,7 @@ bytes are sent as they are.`,
 	fs.StringArrayVar(&o.properties, "property", nil,
 		"a further property of the messages, `name=value`; give the flag again for another one")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print where each message went: queue, offset, message id")
-	return completing(cmd, nil)
+	return completing(result.Flag(cmd), nil)
 }
 
 // propertiesText puts the flags into the wire's form.

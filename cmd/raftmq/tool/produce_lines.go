@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
+
 	"golang.org/x/sync/semaphore"
 )
 
@@ -222,6 +224,7 @@ func (p *lineProducer) count(lines *int) {
 func (p *lineProducer) report() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	result.Set(p.out, result.Fields{"topic": p.o.topic, "sent": p.sent, "skipped": p.skipped})
 	skipped := ""
 	if p.skipped > 0 {
 		skipped = ", " + counted(p.skipped, "empty line") + " skipped"

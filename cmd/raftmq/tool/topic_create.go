@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
 
@@ -91,6 +92,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 			case err != nil:
 				return err
 			}
+			result.Set(cmd.OutOrStdout(), is)
 			return wrote(fmt.Fprintf(cmd.OutOrStdout(), "topic %s: %s\n", spec.Topic, settingsText(is)))
 		})
 	}
@@ -104,7 +106,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	fs.BoolVar(&spec.Anyway, "yes", false, "also if messages can no longer be read then")
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
-	return cmd
+	return result.Flag(cmd)
 }
 
 func settingsText(t admin.TopicSettings) string {

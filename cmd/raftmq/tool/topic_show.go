@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -302,11 +303,12 @@ func newTopicDeleteCommand() *cobra.Command {
 					return fmt.Errorf("delete topic %s: %w", args[0],
 						withHint(err, admin.ErrNoTopic, "raftmq topic list"))
 				}
+				result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "topic %s deleted\n", args[0])
 				return err
 			})
 		},
 	}
 	flags.register(cmd, adminTime, "how long to try")
-	return completing(cmd, topicNames)
+	return completing(result.Flag(cmd), topicNames)
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -275,10 +276,11 @@ func newUserDeleteCommand() *cobra.Command {
 				"username", args[0]); err != nil {
 				return err
 			}
+			result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "there is no user %s now\n", args[0])
 			return err
 		},
 	}
 	flags.register(cmd, 10*time.Second, "how long to try")
-	return cmd
+	return result.Flag(cmd)
 }

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// printsJSON runs commands, given with a text of their result each, whose standard output must be one JSON value.
+func printsJSON(t *testing.T, flags string, commandsAndWants ...string) {
+	t.Helper()
+	for pair := range slices.Chunk(commandsAndWants, 2) {
+		out := mustRunRaftmq(t, "a\n\nb\n", strings.Fields(pair[0]+" --json "+flags)...)
+		if !json.Valid([]byte(out)) || !strings.Contains(out, pair[1]) {
+			t.Errorf("%s: want JSON with %s:\n%s", pair[0], pair[1], out)
+		}
+	}
+}
+
+func TestChangesPrintJSON(t *testing.T) {
+	t.Parallel()
+	c, security := startSecured(t)
+	dir := t.TempDir()
+	accounts := "accounts:\n- accessKey: old-app\n  secretKey: 0123456789abcdef\n"
+	if err := os.WriteFile(dir+"/acl.yml", []byte(accounts), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	user := "--credentials " + security + "/tools.yml "
+	printsJSON(t, user+c.nameServers(),
+		"cluster wait", `"ready": true`,
+		"topic create t --queues 2", `"writeQueueNums": 2`,
+		"produce --topic t --verbose", `"sent": 2`,
+		"topic set t --perm r", `"perm": 4`,
+		"group set g", `"g"`,
+		"group delete g", `"deleted": "g"`,
+		"acl import "+dir+"/acl.yml", `"imported": 1`,
+		"acl set old-app --topic t --allow pub", `"Topic:t"`,
+		"acl delete old-app --topic t", `"Topic:t"`,
+		"user delete old-app", `"deleted": "old-app"`,
+		"cluster verify", `"differ": false`,
+		"cluster snapshot", `"n3"`,
+		"cluster scrub", `"n3"`,
+		"cluster upgrade --check", `"n3"`,
+		"cluster add n3", `"voter"`,
+		"cluster backup "+dir+"/backup", `"logEnd"`,
+		"debug bundle --cpu-profile 0 -o "+dir+"/bundle", `"errors": {}`,
+		"topic delete t", `"deleted": "t"`,
+		"cluster transfer --to n2", `"leader": "n2"`,
+		"cluster wait", `"ready": true`)
+	printsJSON(t, user+"--name-servers "+c.addr(2),
+		"node drain --detach", `"n3"`,
+		"node drain --cancel", `"drained": false`,
+		"node leave", `"left": "n3"`)
+	printsJSON(t, "", "cluster restore --check "+dir+"/backup", `"logEnd"`)
+}
