@@ -26,7 +26,7 @@ type segmentLog struct {
 // openWAL opens a raft-wal log; lazy ends with it. When raft-wal fails to open, it leaves its list of files open and
 // locked: the next attempt in this process would wait forever.
 func openWAL(dir string, size int, logger hclog.Logger, vfs types.VFS, lazy *lazySync) (*segmentLog, error) {
-	spares, err := newSpareFS(vfs, dir, size, logger)
+	spares, err := newSpareFS(vfs, dir, size, lazy == nil, logger)
 	if err != nil {
 		return nil, errors.Join(err, lazy.close())
 	}

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/unix"
 )
 
 // A write into a new file costs a commit of the file system's journal, and that waits for what all
@@ -25,6 +25,10 @@ import (
 // A spare has nothing in it when it is used: what is behind the end of the last segment is zeros,
 // as in a file that was just allocated, for this version and for earlier ones, which ignore spares.
 //
+// Writing those zeros doubles what the log writes. That is worth it while batches are small, and each
+// sync counts. With large batches the disk's bandwidth is the limit: then the file system only marks
+// the spare's blocks as unwritten.
+//
 // No entry waits for the new name to be durable; the folder is synced in the background. After a
 // power cut the file may have the name that it had before. Its head says which segment it is, so
 // that nameSegments finds it.
@@ -34,15 +38,18 @@ const spareSuffix = ".spare"
 const maxSpares = 3
 
 type spare struct {
-	name string
-	size int64 // the last batch of a segment may have made it larger than it was created
+	name    string
+	size    int64 // the last batch of a segment may have made it larger than it was created
+	written int64 // up to where its blocks have content
 }
 
 // spareFS is the file system of raft-wal, which keeps emptied segments.
 type spareFS struct {
 	types.VFS
 	dir    string
-	size   int64 // of a segment
+	size   int64        // of a segment
+	direct bool         // each write is synced, so it may bypass the page cache
+	batch  atomic.Int64 // moving average of the bytes of a write
 	logger hclog.Logger
 	wake   chan struct{}
 	stop   chan struct{}
@@ -56,11 +63,12 @@ type spareFS struct {
 	err     error      // of the folder's sync: entries may be in a file that has lost its name
 }
 
-func newSpareFS(vfs types.VFS, dir string, size int, logger hclog.Logger) (*spareFS, error) {
+func newSpareFS(vfs types.VFS, dir string, size int, direct bool, logger hclog.Logger) (*spareFS, error) {
 	v := &spareFS{
 		VFS:    vfs,
 		dir:    dir,
 		size:   int64(size),
+		direct: direct,
 		logger: logger,
 		wake:   make(chan struct{}, 1),
 		stop:   make(chan struct{}),
@@ -88,13 +96,13 @@ func (v *spareFS) keepLocked(name string) error {
 	if err != nil {
 		return fmt.Errorf("raftnode: %w", err)
 	}
-	if fi.Size() < v.size || fi.Size() > 2*v.size || len(v.emptied)+len(v.ready) >= maxSpares {
+	if fi.Size() < v.size || fi.Size() > wholeBlocks(2*v.size) || len(v.emptied)+len(v.ready) >= maxSpares {
 		if err := os.Remove(path); err != nil {
 			return fmt.Errorf("raftnode: %w", err)
 		}
 		return nil
 	}
-	v.emptied = append(v.emptied, spare{name, fi.Size()})
+	v.emptied = append(v.emptied, spare{name: name, size: fi.Size()})
 	return nil
 }
 
@@ -119,7 +127,7 @@ func (v *spareFS) Create(dir, name string, size uint64) (types.WritableFile, err
 		if err != nil {
 			return nil, err
 		}
-		return &segmentFile{WritableFile: f, fs: v, created: true}, nil
+		return &segmentFile{blockFile: v.blocks(f), fs: v, created: true}, nil
 	}
 	next, path := v.ready[0], filepath.Join(dir, name)
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
@@ -134,7 +142,7 @@ func (v *spareFS) Create(dir, name string, size uint64) (types.WritableFile, err
 	if err != nil {
 		return nil, err
 	}
-	return &segmentFile{WritableFile: f, fs: v, allocated: next.size}, nil
+	return &segmentFile{blockFile: v.blocks(f), fs: v, allocated: next.written}, nil
 }
 
 // OpenWriter implements types.VFS.
@@ -143,8 +151,22 @@ func (v *spareFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &segmentFile{WritableFile: f, fs: v}, nil
+	return &segmentFile{blockFile: v.blocks(f), fs: v}, nil
 }
+
+func (v *spareFS) blocks(f types.WritableFile) *blockFile {
+	b := &blockFile{WritableFile: f}
+	if v.direct {
+		b.direct = openDirect(f)
+	}
+	return b
+}
+
+// largeBatch is the size from which writing zeros first costs more than the commit of the journal that it saves.
+const largeBatch = 16 << 10
+
+// largeBatches reports whether recent writes were large.
+func (v *spareFS) largeBatches() bool { return v.batch.Load() >= largeBatch }
 
 // prepare has a spare made if there is none.
 func (v *spareFS) prepare() {
@@ -198,7 +220,7 @@ const newSpare = "new" + walFileSuffix + spareSuffix
 // makeSpare makes one emptied segment, or a new file if none is there and one is wanted, a spare that can be used.
 func (v *spareFS) makeSpare() bool {
 	v.mu.Lock()
-	next, create := spare{newSpare, v.size}, len(v.emptied) == 0
+	next, create := spare{name: newSpare, size: v.size}, len(v.emptied) == 0
 	if !create {
 		next = v.emptied[0]
 	}
@@ -208,7 +230,7 @@ func (v *spareFS) makeSpare() bool {
 	if !needed {
 		return false
 	}
-	err := v.clear(next, create)
+	written, err := v.clear(next, create)
 	if errors.Is(err, ErrClosed) {
 		return false
 	}
@@ -216,6 +238,7 @@ func (v *spareFS) makeSpare() bool {
 	defer v.mu.Unlock()
 	v.emptied = slices.DeleteFunc(v.emptied, func(s spare) bool { return s == next })
 	if err == nil {
+		next.written = written
 		v.ready = append(v.ready, next)
 		return true
 	}
@@ -229,34 +252,39 @@ func (v *spareFS) makeSpare() bool {
 // clearPiece is written and synced at once: the log's own writes wait for at most that.
 const clearPiece = 1 << 20
 
-// clear makes a file zeros, durably. ErrClosed when it was interrupted.
-func (v *spareFS) clear(s spare, create bool) (err error) {
-	var f types.WritableFile
+// clear makes a file zeros, durably, and returns how many it wrote. ErrClosed when it was interrupted.
+func (v *spareFS) clear(s spare, create bool) (written int64, err error) {
+	var file types.WritableFile
 	if create {
-		f, err = v.VFS.Create(v.dir, s.name, uint64(s.size))
+		file, err = v.VFS.Create(v.dir, s.name, uint64(s.size))
 	} else {
-		f, err = v.VFS.OpenWriter(v.dir, s.name)
+		file, err = v.VFS.OpenWriter(v.dir, s.name)
 	}
 	if err != nil {
-		return err
+		return 0, err
 	}
+	f := v.blocks(file)
 	defer func() { err = errors.Join(err, f.Close()) }()
-	zeros := make([]byte, min(clearPiece, s.size))
-	for at := int64(0); at < s.size; at += int64(len(zeros)) {
+	if v.largeBatches() {
+		if err := f.markUnwritten(s.size); !errors.Is(err, errors.ErrUnsupported) {
+			return 0, err
+		}
+	}
+	for at := int64(0); at < s.size; at += clearPiece {
 		select {
 		case <-v.stop:
-			return ErrClosed
+			return 0, ErrClosed
 		default:
 		}
 		v.syncNames()
-		if _, err := f.WriteAt(zeros[:min(int64(len(zeros)), s.size-at)], at); err != nil {
-			return err
+		if err := f.writeZeros(at, min(at+clearPiece, s.size)); err != nil {
+			return 0, err
 		}
-		if err := dataSync(f); err != nil {
-			return err
+		if err := f.dataSync(); err != nil {
+			return 0, err
 		}
 	}
-	return nil
+	return s.size, nil
 }
 
 // close ends the background work.
@@ -269,7 +297,7 @@ func (v *spareFS) close() error {
 
 // segmentFile is a segment that is written to, from its begin to its end.
 type segmentFile struct {
-	types.WritableFile
+	*blockFile
 	fs      *spareFS
 	created bool // and not synced yet: its name must become durable, too
 	// allocated is up to where the file has blocks with content: a write there needs no commit of
@@ -286,15 +314,13 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (int, error) {
 	if end > f.fs.size/2 && at <= f.fs.size/2 {
 		f.fs.prepare()
 	}
-	n, err := f.WritableFile.WriteAt(b, at)
-	if err != nil || end <= f.allocated || len(b) > allocateAhead/4 {
+	f.fs.batch.Add((int64(len(b)) - f.fs.batch.Load()) / 32)
+	n, err := f.blockFile.WriteAt(b, at)
+	if err != nil || end <= f.allocated || len(b) >= largeBatch || f.fs.largeBatches() {
 		return n, err
 	}
 	f.allocated = min(end+allocateAhead, f.fs.size)
-	if f.allocated > end {
-		_, err = f.WritableFile.WriteAt(make([]byte, f.allocated-end), end)
-	}
-	return n, err
+	return n, f.writeZeros(end, f.allocated)
 }
 
 // Sync implements types.WritableFile.
@@ -303,24 +329,11 @@ func (f *segmentFile) Sync() error {
 		return err
 	}
 	if !f.created {
-		return dataSync(f.WritableFile)
+		return f.dataSync()
 	}
 	err := f.WritableFile.Sync()
 	f.created = err != nil
 	return err
-}
-
-// dataSync makes a file's content durable, and of its attributes only what that needs.
-func dataSync(f types.WritableFile) error {
-	file, ok := f.(interface{ Fd() uintptr })
-	if !ok {
-		return f.Sync()
-	}
-	for {
-		if err := unix.Fdatasync(int(file.Fd())); !errors.Is(err, unix.EINTR) {
-			return os.NewSyscallError("fdatasync", err)
-		}
-	}
 }
 
 // nameSegments gives listed segments the names that a power cut has taken back.

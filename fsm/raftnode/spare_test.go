@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 )
 
@@ -300,5 +301,44 @@ func TestEmptiedSegmentsAreUsedAgain(t *testing.T) {
 	}
 	if len(inodes) == maxSpares+2 {
 		t.Error("the files that were there were not used")
+	}
+}
+
+// TestSparesOfLargeBatchesAreEmpty: files that were not overwritten with zeros bring no old entries back either. All
+// batches have one size here, so an old one would continue the log without a gap.
+func TestSparesOfLargeBatchesAreEmpty(t *testing.T) {
+	t.Parallel()
+	cfg := crashConfig(t.TempDir())
+	cfg.WALSegmentBytes = 64 * largeBatch
+	data := func(i uint64) []byte { return bytes.Repeat([]byte{byte(i)}, 8*largeBatch) }
+	next := uint64(1)
+	for range 4 {
+		s, err := openLogStore(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		first, last := s.bounds()
+		if last != next-1 {
+			t.Fatalf("the log ends with entry %d, expected %d", last, next-1)
+		}
+		for i := max(first, 1); i <= last; i++ {
+			var l raft.Log
+			if err := s.GetLog(i, &l); err != nil || !bytes.Equal(l.Data, data(i)) {
+				t.Fatalf("entry %d differs: %v", i, err)
+			}
+		}
+		for end := next + 29; next < end; next++ {
+			err := s.StoreLog(&raft.Log{Index: next, Term: 1, Data: data(next)})
+			if err := errors.Join(err, s.DeleteRange(1, next-min(next, 5))); err != nil {
+				t.Fatal(err)
+			}
+			waitForSpares(t, s)
+		}
+		if !s.backing.(*segmentLog).spares.largeBatches() {
+			t.Error("the batches do not count as large")
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
