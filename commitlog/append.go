@@ -229,6 +229,9 @@ func (l *Log) Publish() {
 	// well.
 	l.journal.Commit(l.last.pos - l.published.pos)
 	l.log.Commit(l.last.end - l.published.end)
+	if pieceOf(l.last.end) != pieceOf(l.published.end) {
+		signal(l.pieceDone)
+	}
 	l.published.tail = l.last
 	if l.last.end-l.woke.end >= l.cfg.AllocateStep/2 || l.last.end/l.cfg.SegmentSize != l.woke.end/l.cfg.SegmentSize ||
 		l.last.pos/l.cfg.JournalFileSize != l.woke.pos/l.cfg.JournalFileSize {

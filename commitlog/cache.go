@@ -16,16 +16,16 @@ const readMemory = time.Minute
 
 // cached is the part of the log that stays in the page cache.
 type cached struct {
-	from    int64 // what is before it was given back, or is left to the kernel; prepareLoop's
-	flushed int64 // the flushed end when something was given back last; prepareLoop's
+	from    int64 // what is before it was given back, or is left to the kernel; writebackLoop's
+	end     int64 // of the log when something was given back last; writebackLoop's
 	rotated time.Time
-	failed  bool // that it fails was logged; prepareLoop's
+	failed  bool // that it fails was logged; writebackLoop's
 	// The lowest position that consumers read from in this minute and in the one before.
 	lowest, before atomic.Int64
 }
 
 func (c *cached) begin(end int64, now time.Time) {
-	c.from, c.flushed, c.rotated = end, end, now
+	c.from, c.end, c.rotated = end, end, now
 	c.lowest.Store(math.MaxInt64)
 	c.before.Store(math.MaxInt64)
 }
@@ -40,14 +40,15 @@ func (l *Log) ReadFrom(off int64) {
 	}
 }
 
-// next returns the range to give back now that flushed is durable. keep is how much stays in any case.
-func (c *cached) next(flushed, keep int64, now time.Time) (from, to int64) {
+// next returns the range to give back now that the log is written up to end and durable up to flushed. keep is how
+// much stays in any case.
+func (c *cached) next(end, flushed, keep int64, now time.Time) (from, to int64) {
 	if now.Sub(c.rotated) >= readMemory {
 		c.rotated = now
 		c.before.Store(c.lowest.Swap(math.MaxInt64))
 	}
-	taken := flushed - c.flushed
-	c.flushed = flushed
+	taken := end - c.end
+	c.end = end
 	c.from = min(c.from, flushed) // the log may have been replaced by a shorter one
 	from = c.from
 	to = min(from+taken, flushed-keep, c.lowest.Load(), c.before.Load())
@@ -59,15 +60,15 @@ func (c *cached) next(flushed, keep int64, now time.Time) (from, to int64) {
 }
 
 // giveBack removes as much from the page cache as was written since the last call.
-func (l *Log) giveBack() {
+func (l *Log) giveBack(end int64) {
 	if l.cfg.KeepCached <= 0 {
 		return
 	}
-	from, to := l.cached.next(l.FlushedTo(), l.cfg.KeepCached, time.Now())
+	from, to := l.cached.next(end, l.FlushedTo(), l.cfg.KeepCached, time.Now())
 	if from == to {
 		return
 	}
-	if err := l.log.Uncache(from, to); err != nil && !l.cached.failed {
+	if err := l.log.Uncache(pieceOf(from), pieceOf(to)); err != nil && !l.cached.failed {
 		l.cached.failed = true
 		l.logger.Warn("could not remove written pages from the page cache", "error", err)
 	}

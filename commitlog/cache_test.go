@@ -16,6 +16,7 @@ func TestPageCacheIsReleased(t *testing.T) {
 		after    time.Duration
 		reads    []int64
 		flushed  int64
+		dirty    int64 // written behind flushed
 		from, to int64
 	}{
 		{flushed: 1050, from: 1000, to: 1000},
@@ -30,12 +31,15 @@ func TestPageCacheIsReleased(t *testing.T) {
 		{reads: []int64{10}, flushed: 1900, from: 1370, to: 1370},
 		{after: 2 * readMemory, flushed: 500, from: 500, to: 500}, // replaced by a shorter log
 		{after: 2 * readMemory, flushed: 900, from: 500, to: 800},
+		{flushed: 900, dirty: 300, from: 800, to: 800}, // only durable pages
+		{flushed: 1200, dirty: 20, from: 800, to: 820}, // in the writer's steps, not in those of the flushes
+		{flushed: 1200, dirty: 40, from: 820, to: 840},
 	} {
 		for _, off := range step.reads {
 			l.ReadFrom(off)
 		}
 		now = now.Add(step.after)
-		if from, to := l.cached.next(step.flushed, keep, now); from != step.from || to != step.to {
+		if from, to := l.cached.next(step.flushed+step.dirty, step.flushed, keep, now); from != step.from || to != step.to {
 			t.Errorf("step %d: [%d, %d), expected [%d, %d)", i, from, to, step.from, step.to)
 		}
 	}

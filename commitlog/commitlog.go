@@ -228,6 +228,7 @@ type Log struct {
 	warmTold  bool         // of prepareLoop
 	cached    cached
 	wake      chan struct{}
+	pieceDone chan struct{} // wakes writebackLoop
 	stop      chan struct{}
 	joined    sync.WaitGroup
 	closed    atomic.Bool

@@ -22,18 +22,20 @@ func Open(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{
-		began:    time.Now(),
-		cfg:      cfg,
-		logger:   cfg.Logger.Named("commitlog"),
-		wake:     make(chan struct{}, 1),
-		stop:     make(chan struct{}),
-		inMemory: stagedInMemory,
-		served:   boundaries{long: longRecord},
+		began:     time.Now(),
+		cfg:       cfg,
+		logger:    cfg.Logger.Named("commitlog"),
+		pieceDone: make(chan struct{}, 1),
+		wake:      make(chan struct{}, 1),
+		stop:      make(chan struct{}),
+		inMemory:  stagedInMemory,
+		served:    boundaries{long: longRecord},
 	}
 	if err := l.open(); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
 	l.joined.Go(l.prepareLoop)
+	l.joined.Go(l.writebackLoop)
 	l.wake <- struct{}{}
 	return l, nil
 }

@@ -35,7 +35,6 @@ func (l *Log) prepareLoop() {
 			continue
 		case <-l.wake:
 		}
-		l.giveBack()
 		l.preparing.Store(max(1, int64(time.Since(l.began))))
 		err := errors.Join(l.log.Prepare(), l.journal.Prepare())
 		l.preparing.Store(0)

@@ -50,6 +50,18 @@ func (h *osHandle) Uncache(off, n int64) error {
 	return nil
 }
 
+// StartWriteback has the kernel begin to write [from, to) to the disk, as far as it is not flushed. For speed only: it
+// makes nothing durable, and the next Flush reports a write that fails.
+func (q *Queue) StartWriteback(from, to int64) {
+	_ = q.eachPart(q.list(), max(from, q.FlushedOffset()), to, func(h Handle, at, n int64) error {
+		if h, ok := h.(*osHandle); ok {
+			// Without the flags that wait: those would take the error of a failed write away from the flush.
+			return unix.SyncFileRange(int(h.file.Fd()), at, n, unix.SYNC_FILE_RANGE_WRITE)
+		}
+		return nil
+	})
+}
+
 // pageReporting says from which size on the kernel reports free memory to the host of a virtual machine, as a power of
 // two of pages. Without a host that takes such reports it is no sensible number.
 const pageReporting = "/sys/module/page_reporting/parameters/page_reporting_order"

@@ -76,3 +76,28 @@ func TestFreeMemoryLeaves(t *testing.T) {
 		}
 	}
 }
+
+// TestStartWriteback: the pages of the range are no longer dirty, and they count as flushed only after a Flush.
+func TestStartWriteback(t *testing.T) {
+	const size = 4 << 20
+	q := open(t, Options{Dir: t.TempDir(), FileSize: size})
+	if err := q.WriteAt(bytes.Repeat([]byte{7}, 2*size), 0); err != nil {
+		t.Fatal(err)
+	}
+	q.StartWriteback(size/2, size+size/2)
+	if got := q.FlushedOffset(); got != 0 {
+		t.Errorf("flushed up to %d without a flush", got)
+	}
+	for i, part := range []unix.CachestatRange{{Off: size / 2, Len: size / 2}, {Len: size / 2}} {
+		var st unix.Cachestat_t
+		if err := unix.Cachestat(uint(q.list()[i].handle.(*osHandle).file.Fd()), &part, &st, 0); err != nil {
+			t.Skipf("dirty pages cannot be counted before Linux 6.5: %v", err)
+		}
+		if st.Dirty != 0 {
+			t.Errorf("file %d has %d dirty pages in the range", i, st.Dirty)
+		}
+	}
+	if end, err := q.Flush(0); err != nil || end != 2*size {
+		t.Errorf("flushed up to %d: %v", end, err)
+	}
+}
