@@ -39,6 +39,10 @@ var (
 // when it is stored, as one of many tiny messages is. The Raft log takes entries of up to 64 MiB.
 const MaxCommandBytes = 17 << 20
 
+// fullEntry is the default size at which an entry is full. Raft's transport decodes up to 256 KiB in one piece; a
+// larger entry is copied again for each further piece.
+const fullEntry = 240 << 10
+
 // LogStoreKind chooses the Raft log store.
 type LogStoreKind string
 
@@ -99,10 +103,10 @@ type Config struct {
 	ElectionTimeout  time.Duration // (as HeartbeatTimeout)
 	LeaseTimeout     time.Duration // (15/16 of HeartbeatTimeout) leader without a quorum steps down
 
-	MaxEntryBytes    int   // an entry that has reached this size gets no further command (1 MiB)
+	MaxEntryBytes    int   // an entry that has reached this size gets no further command (fullEntry)
 	MaxCommandBytes  int   // one command (MaxCommandBytes)
 	MaxEntryCommands int   // (4096)
-	InFlightEntries  int   // entries handed to Raft and not yet applied (2)
+	InFlightEntries  int   // entries handed to Raft and not yet applied (8)
 	InFlightBytes    int64 // waiting and in flight; beyond it Propose says ErrBusy (64 MiB)
 
 	WALSegmentBytes int // of raft-wal, taken on disk as a whole; new segments get it (raft-wal's 64 MiB)
@@ -146,10 +150,10 @@ func (c *Config) ensureDefaults() {
 	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 800*time.Millisecond)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, c.HeartbeatTimeout)
 	c.LeaseTimeout = cmp.Or(c.LeaseTimeout, leaseOf(c.HeartbeatTimeout))
-	c.MaxEntryBytes = cmp.Or(c.MaxEntryBytes, 1<<20)
+	c.MaxEntryBytes = cmp.Or(c.MaxEntryBytes, fullEntry)
 	c.MaxCommandBytes = cmp.Or(c.MaxCommandBytes, MaxCommandBytes)
 	c.MaxEntryCommands = cmp.Or(c.MaxEntryCommands, 4096)
-	c.InFlightEntries = cmp.Or(c.InFlightEntries, 2)
+	c.InFlightEntries = cmp.Or(c.InFlightEntries, 8)
 	c.InFlightBytes = cmp.Or(c.InFlightBytes, 64<<20)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 128<<20)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 16<<20)
@@ -219,5 +223,5 @@ func (c *Config) raftConfig() *raft.Config {
 	return r
 }
 
-// maxAppendEntries bounds one replication call and one Apply batch; entries are up to 1 MiB.
+// maxAppendEntries bounds one replication call and one Apply batch.
 const maxAppendEntries = 16

@@ -27,7 +27,7 @@ type backingStore interface {
 }
 
 // logStore is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
-// bytes (entries are up to 1 MiB, so raft.LogCache's bound by count says nothing), for Apply on
+// bytes (an entry may have megabytes, so raft.LogCache's bound by count says nothing), for Apply on
 // followers and for replication on the leader; and it counts bytes per entry for compaction.
 type logStore struct {
 	backing backingStore

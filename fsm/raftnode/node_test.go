@@ -190,6 +190,7 @@ func (s *stampProbe) Done(any, int, error) { close(s.done) }
 func TestSnapshotsFollowBytes(t *testing.T) {
 	c := startCluster(t, func(_ int, cfg *Config) {
 		cfg.SnapshotBytes, cfg.TrailingBytes = 4<<20, 2<<20
+		cfg.InFlightEntries = 2 // so that leastTrailing does not decide
 		cfg.LogStore = Bolt
 	})
 	leader := c.nodes[c.leader(t)]

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -40,6 +41,9 @@ type Stats struct {
 
 // proposer gathers commands into entries. Commands that arrive while entries are in flight share
 // the next entry; when none is in flight, a command is sent at once. There is no timer.
+//
+// Only a full entry joins others in flight. Each entry costs every node a sync and several wake-ups,
+// and followers take one call at a time: a small one would not be committed any earlier.
 type proposer struct {
 	cfg  Config
 	raft *raft.Raft
@@ -49,15 +53,16 @@ type proposer struct {
 
 	mu struct {
 		sync.Mutex
-		accepting  error // nil: open; else why not
-		building   *batch
-		full       []*batch
-		bytes      int64 // of all commands waiting or in flight
-		lastMillis int64
-		capacity   int // of the next buffer: as large as recent entries
+		accepting   error // nil: open; else why not
+		building    *batch
+		full        []*batch
+		bytes       int64 // of all commands waiting or in flight
+		lastMillis  int64
+		flying      int // entries handed to Raft and not yet settled
+		flyingBytes int
 	}
-	wake     chan struct{} // something is in building
-	slots    chan struct{} // one token per entry in flight
+	batches  sync.Pool     // of emptied *batch
+	wake     chan struct{} // take may have an entry
 	inFlight chan flight
 	stop     chan struct{}
 	wg       sync.WaitGroup
@@ -82,10 +87,10 @@ func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 		committed: committed,
 		head:      len(cfg.EntryHead(nil)),
 		wake:      make(chan struct{}, 1),
-		slots:     make(chan struct{}, cfg.InFlightEntries),
 		inFlight:  make(chan flight, cfg.InFlightEntries),
 		stop:      make(chan struct{}),
 	}
+	p.batches.New = func() any { return &batch{buf: cfg.EntryHead(nil)} }
 	p.mu.accepting = ErrNotLeader
 	p.wg.Add(2)
 	go p.send()
@@ -105,12 +110,8 @@ func (p *proposer) propose(pr Proposal) error {
 		return ErrBusy
 	}
 	b := p.mu.building
-	if b != nil && (len(b.buf) >= p.cfg.MaxEntryBytes || len(b.proposals) >= p.cfg.MaxEntryCommands) {
-		p.mu.full = append(p.mu.full, b)
-		b = nil
-	}
 	if b == nil {
-		b = &batch{buf: p.cfg.EntryHead(make([]byte, 0, max(p.mu.capacity, 4096)))}
+		b = p.batches.Get().(*batch)
 		p.mu.building = b
 	}
 	start := len(b.buf)
@@ -130,9 +131,12 @@ func (p *proposer) propose(pr Proposal) error {
 	}
 	b.proposals = append(b.proposals, pr)
 	p.mu.bytes += int64(size)
-	first := len(b.proposals) == 1 && len(p.mu.full) == 0
+	due := len(b.proposals) == 1 && p.mu.flying == 0
+	if len(b.buf) >= p.cfg.MaxEntryBytes || len(b.proposals) >= p.cfg.MaxEntryCommands {
+		p.mu.full, p.mu.building, due = append(p.mu.full, b), nil, true
+	}
 	p.mu.Unlock()
-	if first {
+	if due {
 		signal(p.wake)
 	}
 	return nil
@@ -151,40 +155,43 @@ func (p *proposer) accept() {
 	p.mu.Unlock()
 }
 
-// stopAccepting rejects new commands and fails those that were not handed to Raft yet.
+// stopAccepting rejects new commands. Those that wait are still handed to Raft, which rejects them unless this node
+// leads.
 func (p *proposer) stopAccepting(why error) {
 	p.mu.Lock()
 	p.mu.accepting = why
 	p.mu.Unlock()
-	select { // the sender drains waiting commands: Raft rejects them, or accepts them if this node still leads
-	case p.wake <- struct{}{}:
-	default:
-	}
 }
 
-func (p *proposer) take() *batch {
+// take returns the next entry if it is due, and counts it as in flight. all: whatever waits is due.
+func (p *proposer) take(all bool) *batch {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var b *batch
-	if len(p.mu.full) > 0 {
-		b = p.mu.full[0]
-		p.mu.full = append(p.mu.full[:0], p.mu.full[1:]...)
-	} else {
-		b, p.mu.building = p.mu.building, nil
-	}
-	if b == nil || len(b.proposals) == 0 {
+	b := p.mu.building
+	switch {
+	case !p.hasRoomLocked() && !all:
 		return nil
+	case len(p.mu.full) > 0:
+		b = p.mu.full[0]
+		p.mu.full = slices.Delete(p.mu.full, 0, 1)
+	case b == nil || len(b.proposals) == 0, p.mu.flying > 0 && !all:
+		return nil
+	default:
+		p.mu.building = nil
 	}
-	// Raft's log cache keeps entries for long, and counts their length, not the capacity of their
-	// buffers.
-	if cap(b.buf) > len(b.buf)+len(b.buf)/4 {
-		b.buf = bytes.Clone(b.buf)
-	}
-	p.mu.capacity = min(max(len(b.buf), p.mu.capacity-p.mu.capacity/8), p.cfg.MaxEntryBytes+p.cfg.MaxEntryBytes/8)
+	p.mu.flying++
+	p.mu.flyingBytes += len(b.buf)
 	return b
 }
 
-// send hands entries to Raft, in order, at most InFlightEntries at a time.
+// hasRoomLocked reports whether Raft may get one more entry. Of entries with very large commands it gets two only: it
+// stores all that wait with one write, and does nothing else meanwhile.
+func (p *proposer) hasRoomLocked() bool {
+	return p.mu.flying < p.cfg.InFlightEntries &&
+		(p.mu.flying < 2 || p.mu.flyingBytes < p.cfg.InFlightEntries*p.cfg.MaxEntryBytes)
+}
+
+// send hands entries to Raft, in order.
 func (p *proposer) send() {
 	defer p.wg.Done()
 	defer close(p.inFlight)
@@ -192,22 +199,14 @@ func (p *proposer) send() {
 		select {
 		case <-p.wake:
 		case <-p.stop:
-			for b := p.take(); b != nil; b = p.take() {
-				p.finish(b, nil, ErrClosed)
-			}
 			return
 		}
-		for {
-			p.slots <- struct{}{} // complete never waits for this goroutine, so this ends
-			b := p.take()
-			if b == nil {
-				<-p.slots
-				break
-			}
+		for b := p.take(false); b != nil; b = p.take(false) {
 			p.entries.Add(1)
 			p.commands.Add(uint64(len(b.proposals)))
 			p.bytes.Add(uint64(len(b.buf)))
-			p.inFlight <- flight{b, p.raft.Apply(b.buf, 0)}
+			// Raft keeps the entry for long: it gets a copy of the exact size, and the buffer is used again.
+			p.inFlight <- flight{b, p.raft.Apply(bytes.Clone(b.buf), 0)}
 		}
 	}
 }
@@ -222,8 +221,10 @@ func (p *proposer) complete() {
 		if err == nil {
 			result = f.future.Response()
 		}
-		<-p.slots
 		p.finish(f.batch, result, outcome(err))
+	}
+	for b := p.take(true); b != nil; b = p.take(true) {
+		p.finish(b, nil, ErrClosed)
 	}
 }
 
@@ -251,7 +252,13 @@ const unansweredAfter = time.Second
 func (p *proposer) finish(b *batch, result any, err error) {
 	p.mu.Lock()
 	p.mu.bytes -= int64(len(b.buf) - p.head)
+	p.mu.flying--
+	p.mu.flyingBytes -= len(b.buf)
+	waiting := p.mu.building != nil || len(p.mu.full) > 0
 	p.mu.Unlock()
+	if waiting {
+		signal(p.wake)
+	}
 	i := 0
 	for _, pr := range b.proposals {
 		n := 1
@@ -260,6 +267,11 @@ func (p *proposer) finish(b *batch, result any, err error) {
 		}
 		pr.Done(result, i, err)
 		i += n
+	}
+	if len(b.buf) <= 2*p.cfg.MaxEntryBytes {
+		clear(b.proposals)
+		b.buf, b.proposals = b.buf[:p.head], b.proposals[:0]
+		p.batches.Put(b)
 	}
 }
 

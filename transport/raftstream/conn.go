@@ -8,7 +8,7 @@ import (
 
 const (
 	// writePiece is how many bytes are written before the deadline is extended.
-	writePiece = 64 << 10
+	writePiece = 256 << 10
 	// slowestLink is the least speed of a link, in bytes a second: it bounds how long bytes that
 	// the kernel has taken may need to arrive.
 	slowestLink = 1 << 20
