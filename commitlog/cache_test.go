@@ -39,7 +39,8 @@ func TestPageCacheIsReleased(t *testing.T) {
 			l.ReadFrom(off)
 		}
 		now = now.Add(step.after)
-		if from, to := l.cached.next(step.flushed+step.dirty, step.flushed, keep, now); from != step.from || to != step.to {
+		from, to := l.cached.next(step.flushed+step.dirty, step.flushed, keep, now)
+		if from != step.from || to != step.to {
 			t.Errorf("step %d: [%d, %d), expected [%d, %d)", i, from, to, step.from, step.to)
 		}
 	}
