@@ -31,28 +31,10 @@ func TestSixtyThousandTopics(t *testing.T) { // F73
 	leader := leaderOf(t, c)
 	lc := dial(t, leader.Addrs.Client)
 	began := time.Now()
-	flood(t, lc, topics, 512, func(i int) *remoting.Command {
-		return request(remoting.RequestUpdateAndCreateTopic, nil, "topic", name(i), "defaultTopic", "TBW102",
-			"readQueueNums", "8", "writeQueueNums", "8", "perm", "6",
-			"topicFilterType", "SINGLE_TAG", "topicSysFlag", "0", "order", "false")
-	})
+	flood(t, lc, topics, 512, func(i int) *remoting.Command { return topicRequest(name(i), 8) })
 	created := time.Since(began)
-	for _, n := range c.Nodes() {
-		if err := n.Kill(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	began = time.Now()
-	if err := c.StartAll(); err != nil {
-		t.Fatal(err)
-	}
+	started := killAndStartAll(t, c)
 	leader = serving(t, c)
-	for _, n := range c.Nodes() {
-		if err := caughtUp(withTimeout(t, 2*time.Minute), c, n); err != nil {
-			t.Fatal(err)
-		}
-	}
-	started := time.Since(began)
 	if started > bound(30*time.Second) {
 		t.Errorf("all nodes served %v after their start", started)
 	}
@@ -337,4 +319,66 @@ func inParallel(n, goroutines int, f func(i int)) {
 		})
 	}
 	wg.Wait()
+}
+
+// TestRestartWithManyQueues: three nodes with a message in each of many queues are killed, and serve all of them again.
+// The extended form has 160,000 queues and takes 30 GB of disk.
+func TestRestartWithManyQueues(t *testing.T) {
+	nightly(t)
+	const perTopic = 64
+	topics := 50
+	if extended() {
+		topics = 2500
+	}
+	c := startCluster(t, cluster.Config{})
+	name := func(i int) string { return fmt.Sprintf("many-%04d", i) }
+	lc := dial(t, leaderOf(t, c).Addrs.Client)
+	flood(t, lc, topics, 512, func(i int) *remoting.Command { return topicRequest(name(i), perTopic) })
+	readable := func(nc *client.Client, topic, queue int) {
+		t.Helper()
+		eventually(t, time.Minute, "the message can be read", func() bool {
+			return invoke(t, nc, pullRequest(name(topic), queue, 0, time.Second)).Code == remoting.ResponseSuccess
+		})
+	}
+	for topic := range topics {
+		flood(t, lc, perTopic, perTopic, func(i int) *remoting.Command { return sendRequest(name(topic), i, "x", "") })
+		readable(lc, topic, perTopic-1)
+	}
+	for range 3 {
+		t.Logf("%d queues: all nodes served %.1f s after SIGKILL", topics*perTopic, killAndStartAll(t, c).Seconds())
+		for _, n := range c.Nodes() {
+			nc := dial(t, n.Addrs.Client)
+			readable(nc, topics-1, perTopic-1)
+			for range 200 {
+				readable(nc, rand.IntN(topics), rand.IntN(perTopic))
+			}
+		}
+	}
+}
+
+func topicRequest(name string, queues int) *remoting.Command {
+	return request(remoting.RequestUpdateAndCreateTopic, nil, "topic", name, "defaultTopic", "TBW102",
+		"readQueueNums", strconv.Itoa(queues), "writeQueueNums", strconv.Itoa(queues), "perm", "6",
+		"topicFilterType", "SINGLE_TAG", "topicSysFlag", "0", "order", "false")
+}
+
+// killAndStartAll returns after how long all nodes served again.
+func killAndStartAll(t *testing.T, c *cluster.Cluster) time.Duration {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		if err := n.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	began := time.Now()
+	if err := c.StartAll(); err != nil {
+		t.Fatal(err)
+	}
+	serving(t, c)
+	for _, n := range c.Nodes() {
+		if err := caughtUp(withTimeout(t, 2*time.Minute), c, n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return time.Since(began)
 }
