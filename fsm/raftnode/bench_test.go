@@ -3,7 +3,6 @@ package raftnode
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
@@ -11,36 +10,6 @@ import (
 )
 
 const messageSize = 1024
-
-// BenchmarkBareRaft is the yardstick: hashicorp/raft alone with raft-wal, three nodes in this process over
-// loopback TCP, fsync on each, a fixed number of 1 KiB messages per entry, two entries in flight.
-func BenchmarkBareRaft(b *testing.B) {
-	for _, perEntry := range []int{1, 64, 256, 1024} {
-		b.Run(fmt.Sprintf("size=1KiB/batch=%d", perEntry), func(b *testing.B) {
-			c := startCluster(b, nil)
-			leader := c.nodes[c.leader(b)].raft
-			entry := make([]byte, perEntry*messageSize)
-			b.SetBytes(messageSize)
-			b.ReportAllocs()
-			futures := make(chan raft.ApplyFuture, 2)
-			var done sync.WaitGroup
-			done.Go(func() {
-				for f := range futures {
-					if err := f.Error(); err != nil {
-						b.Error(err)
-					}
-				}
-			})
-			b.ResetTimer()
-			for i := 0; i < b.N; i += perEntry {
-				futures <- leader.Apply(append([]byte(nil), entry...), 0)
-			}
-			close(futures)
-			done.Wait()
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "msg/s")
-		})
-	}
-}
 
 type benchMessage struct {
 	data []byte
@@ -59,7 +28,7 @@ func (m *benchMessage) Done(_ any, _ int, err error) {
 // of them outstanding.
 func BenchmarkPropose(b *testing.B) {
 	for _, outstanding := range []int{1, 64, 1024} {
-		for _, inFlight := range []int{1, 2, 3, 4} {
+		for _, inFlight := range []int{1, 2, 8} {
 			if outstanding == 1 && inFlight > 1 {
 				continue
 			}

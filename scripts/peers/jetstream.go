@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -19,12 +20,14 @@ import (
 
 const natsPort = 19860
 
-// runJetStream sends to a stream with three replicas. syncInterval is how often a server syncs its
-// files; "always" is after each write.
-func runJetStream(ctx context.Context, dir string, l load, syncInterval string) (rate float64, err error) {
-	stop, err := startNATS(dir, syncInterval)
+// jetStream is how often a server syncs its files; "always" is after each write.
+type jetStream string
+
+// run sends to a stream with three replicas.
+func (j jetStream) run(ctx context.Context, dir string, l load) (r result, err error) {
+	stop, err := startNATS(dir, string(j))
 	if err != nil {
-		return 0, err
+		return r, err
 	}
 	defer func() { err = errors.Join(err, stop()) }()
 	var urls []string
@@ -33,7 +36,7 @@ func runJetStream(ctx context.Context, dir string, l load, syncInterval string) 
 	}
 	servers := strings.Join(urls, ",")
 	if err := createStream(ctx, servers); err != nil {
-		return 0, err
+		return r, err
 	}
 	var senders sync.WaitGroup
 	var sent atomic.Int64
@@ -43,16 +46,16 @@ func runJetStream(ctx context.Context, dir string, l load, syncInterval string) 
 		senders.Go(func() { errs[i] = send(ctx, servers, l, begin.Add(l.duration), &sent) })
 	}
 	senders.Wait()
-	return float64(sent.Load()) / time.Since(begin).Seconds(), errors.Join(errs...)
+	return result{rate: float64(sent.Load()) / time.Since(begin).Seconds()}, errors.Join(errs...)
 }
 
 // startNATS runs three servers until stop is called.
 func startNATS(dir, syncInterval string) (stop func() error, err error) {
-	server := filepath.Join(dir, "nats-server")
-	build := exec.Command("go", "build", "-o", server, "github.com/nats-io/nats-server/v2")
-	if out, err := build.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build nats-server: %w: %s", err, out)
+	path, err := exec.Command("go", "tool", "-n", "nats-server").Output() // built once, then cached
+	if err != nil {
+		return nil, fmt.Errorf("build nats-server: %w", err)
 	}
+	server := strings.TrimSpace(string(path))
 	var running []*exec.Cmd
 	stop = func() error {
 		var errs []error
@@ -141,6 +144,7 @@ func send(ctx context.Context, servers string, l load, end time.Time, sent *atom
 		return err
 	}
 	body, count := make([]byte, l.size), int64(0)
+	_, _ = rand.Read(body)
 	for ; time.Now().Before(end) && ctx.Err() == nil; count++ {
 		if _, err := js.PublishAsync("bench", body, jetstream.WithStallWait(time.Minute)); err != nil {
 			return fmt.Errorf("publish: %w", err)

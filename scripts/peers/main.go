@@ -1,13 +1,14 @@
 // Command peers measures RaftMQ and systems that do the same work, by turns on this machine:
 // hashicorp/raft alone, and NATS JetStream with three replicas, with an fsync for each write and as
-// it is configured by default. Each runs three nodes on loopback and sends messages to them.
+// it is configured by default. Each runs three nodes on loopback and sends messages to them. It also compares
+// RaftMQ with another build of it, with other settings, and with a RocketMQ cluster that is running.
 package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -24,24 +25,28 @@ import (
 
 type load struct {
 	connections, inFlight, size int
+	rate                        int // messages a second, 0: as fast as answers come
 	duration                    time.Duration
 }
 
-// peer is a system under load. run starts it with its data in dir, and returns messages a second.
-type peer struct {
-	name string
-	run  func(ctx context.Context, dir string, l load) (float64, error)
+// result is what one turn has measured; 0 where a figure is not measured.
+type result struct {
+	rate      float64 // messages a second
+	cpuMicros float64 // of all three nodes, for a message
+	p99Millis float64
 }
 
-var peers = []peer{
-	{"raftmq", runRaftMQ},
-	{"raft", runRaft},
-	{"jetstream-fsync", func(ctx context.Context, dir string, l load) (float64, error) {
-		return runJetStream(ctx, dir, l, "always")
-	}},
-	{"jetstream", func(ctx context.Context, dir string, l load) (float64, error) {
-		return runJetStream(ctx, dir, l, "2m")
-	}},
+// system starts with its data in dir, and is measured under a load.
+type system func(ctx context.Context, dir string, l load) (result, error)
+
+var systems = map[string]system{
+	"raftmq":          raftmq{}.run,
+	"raftmq-groups":   raftmq{groups: 2}.run,
+	"raftmq-signed":   raftmq{tls: true, signed: true}.run,
+	"raftmq-tls":      raftmq{tls: true}.run,
+	"raft":            runRaft,
+	"jetstream-fsync": jetStream("always").run,
+	"jetstream":       jetStream("2m").run,
 }
 
 func main() {
@@ -54,61 +59,72 @@ func main() {
 }
 
 func measure(ctx context.Context) error {
-	var names []string
-	for _, p := range peers {
-		names = append(names, p.name)
-	}
+	names := strings.Join(slices.Sorted(maps.Keys(systems)), ", ")
 	flags := pflag.NewFlagSet("peers", pflag.ContinueOnError)
 	turns := flags.Int("turns", 10, "how often each system is measured")
-	only := flags.StringSlice("only", names, "systems to measure")
+	only := flags.StringSlice("only", []string{"raftmq", "raft", "jetstream-fsync", "jetstream"},
+		"systems to measure, of "+names)
+	base := flags.String("base", "", "absolute path of another raftmq binary to measure too")
+	rocketmq := flags.String("rocketmq", "", "name server of a running RocketMQ cluster to measure too")
 	var l load
 	flags.IntVar(&l.connections, "connections", 4, "number of connections that send")
 	flags.IntVar(&l.inFlight, "in-flight", 256, "messages without an answer on each connection; in an entry of raft")
 	flags.IntVar(&l.size, "size", 1024, "bytes of a message; raft always has 1024")
+	flags.IntVar(&l.rate, "rate", 0, "messages a second, on schedule; for RaftMQ and RocketMQ only")
 	flags.DurationVar(&l.duration, "duration", 8*time.Second, "how long each turn sends")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		return err
 	}
 	for _, name := range *only {
-		if !slices.Contains(names, name) {
-			return fmt.Errorf("no system %q: want some of %s", name, strings.Join(names, ", "))
+		if systems[name] == nil {
+			return fmt.Errorf("no system %q: want some of %s", name, names)
 		}
 	}
-	rates := map[string][]float64{}
+	if *base != "" {
+		systems["base"], *only = raftmq{binary: *base}.run, append(*only, "base")
+	}
+	if *rocketmq != "" {
+		systems["rocketmq"], *only = rocketMQ(*rocketmq).run, append(*only, "rocketmq")
+	}
+	rates, cpu, p99 := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
 	for turn := range *turns {
-		for _, p := range peers {
-			if !slices.Contains(*only, p.name) {
-				continue
-			}
-			rate, err := inFolder(func(dir string) (float64, error) { return p.run(ctx, dir, l) })
+		for _, name := range *only {
+			r, err := inFolder(ctx, systems[name], l)
 			if err != nil {
-				return fmt.Errorf("%s: %w", p.name, err)
+				return fmt.Errorf("%s: %w", name, err)
 			}
-			rates[p.name] = append(rates[p.name], rate)
-			fmt.Fprintf(os.Stderr, "turn %d: %s %.0f messages/s\n", turn+1, p.name, rate)
+			rates[name] = append(rates[name], r.rate)
+			cpu[name] = append(cpu[name], r.cpuMicros)
+			p99[name] = append(p99[name], r.p99Millis)
+			fmt.Fprintf(os.Stderr, "turn %d: %s %.0f messages/s\n", turn+1, name, r.rate)
 		}
 	}
-	fmt.Printf("%-16s %12s  %s\n", "medians", "messages/s", "raftmq's, turn by turn, divided by it")
-	for _, name := range names {
-		if len(rates[name]) == 0 {
-			continue
-		}
-		fmt.Printf("%-16s %12.0f", name, median(rates[name]))
-		if r := ratios(rates["raftmq"], rates[name]); len(r) > 0 {
-			fmt.Printf("  %.2f", median(r))
-		}
-		fmt.Println()
+	const row = "%-16s %18s %18s %18s\n"
+	fmt.Println("medians; in parentheses the first row's figure divided by this one, turn by turn")
+	fmt.Printf(row, "", "messages/s", "CPU µs/message", "p99 ms")
+	for _, name := range *only {
+		first := (*only)[0]
+		fmt.Printf(row, name, cell(rates[first], rates[name]), cell(cpu[first], cpu[name]), cell(p99[first], p99[name]))
 	}
 	return nil
 }
 
-func inFolder(run func(dir string) (float64, error)) (rate float64, err error) {
+// cell is the median of a system's figures, and how the first system compares.
+func cell(first, own []float64) string {
+	if median(own) == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f (%.2f)", median(own), median(ratios(first, own)))
+}
+
+func inFolder(ctx context.Context, run system, l load) (r result, err error) {
 	dir, err := os.MkdirTemp("", "peers-")
 	if err != nil {
-		return 0, err
+		return r, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	return run(dir)
+	syscall.Sync() // what the system before has left in the page cache must not slow this one
+	return run(ctx, dir, l)
 }
 
 // ratios compares turn by turn, as a machine's speed changes.
@@ -141,41 +157,19 @@ func output(ctx context.Context, name string, args ...string) ([]byte, error) {
 	return out, err
 }
 
-const raftmqPort = 19760
-
-func runRaftMQ(ctx context.Context, dir string, l load) (rate float64, err error) {
-	if _, err := output(ctx, "scripts/cluster", "up", "-d", dir, "-p", strconv.Itoa(raftmqPort)); err != nil {
-		return 0, err
-	}
-	defer func() {
-		_, downErr := output(context.WithoutCancel(ctx), "scripts/cluster", "down", "-d", dir)
-		err = errors.Join(err, downErr)
-	}()
-	out, err := output(ctx, "bin/raftmq", "bench", "--create", "--json",
-		"--name-servers", fmt.Sprintf("127.0.0.1:%d", raftmqPort), "--connections", strconv.Itoa(l.connections),
-		"--in-flight", strconv.Itoa(l.inFlight), "--size", strconv.Itoa(l.size), "--duration", l.duration.String())
-	if err != nil {
-		return 0, err
-	}
-	var result struct {
-		Produce struct{ MessagesPerSecond float64 }
-	}
-	err = json.Unmarshal(out, &result)
-	return result.Produce.MessagesPerSecond, err
-}
-
 var benchRate = regexp.MustCompile(`([0-9.e+]+) msg/s`)
 
 // runRaft is the benchmark of hashicorp/raft with raft-wal and without a broker, which has its data in Go's own folder.
-func runRaft(ctx context.Context, _ string, l load) (float64, error) {
+func runRaft(ctx context.Context, _ string, l load) (result, error) {
 	out, err := output(ctx, "go", "test", "./fsm/raftnode", "-run", "^$", "-benchtime", l.duration.String(),
 		"-bench", fmt.Sprintf("BareRaft/size=1KiB/batch=%d$", l.inFlight))
 	if err != nil {
-		return 0, err
+		return result{}, err
 	}
 	found := benchRate.FindSubmatch(out)
 	if found == nil {
-		return 0, fmt.Errorf("no benchmark with %d messages in an entry: %s", l.inFlight, out)
+		return result{}, fmt.Errorf("no benchmark with %d messages in an entry: %s", l.inFlight, out)
 	}
-	return strconv.ParseFloat(string(found[1]), 64)
+	rate, err := strconv.ParseFloat(string(found[1]), 64)
+	return result{rate: rate}, err
 }

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+)
+
+const (
+	raftmqPort = 19760
+	ownBinary  = "bin/raftmq"
+	warmup     = 2 * time.Second
+)
+
+// raftmq is one way to run three nodes of RaftMQ.
+type raftmq struct {
+	binary string // "" is that of the work tree
+	groups int    // consumer groups that read all messages meanwhile
+	tls    bool   // on all ports
+	signed bool   // with access control, which needs tls
+}
+
+func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err error) {
+	server, env, err := r.secure(ctx, filepath.Join(dir, "security"))
+	if err != nil {
+		return res, err
+	}
+	cluster := slices.Concat(env, []string{"RAFTMQ_BIN=" + r.binary, "scripts/cluster", "-d", dir})
+	defer func() {
+		_, downErr := output(context.WithoutCancel(ctx), "env", append(cluster, "down")...)
+		err = errors.Join(err, downErr)
+	}()
+	up := slices.Concat(cluster, []string{"up", "-p", strconv.Itoa(raftmqPort), "--"}, server)
+	if _, err := output(ctx, "env", up...); err != nil {
+		return res, err
+	}
+	env = append(env, fmt.Sprintf("RAFTMQ_NAME_SERVERS=127.0.0.1:%d", raftmqPort))
+	if err := warm(ctx, l, env); err != nil {
+		return res, err
+	}
+	before, err := nodesCPU(dir)
+	if err != nil {
+		return res, err
+	}
+	consumers := make(chan error, r.groups)
+	for i := range r.groups {
+		go func() { // it sends next to nothing itself
+			_, err := bench(ctx, load{connections: 1, inFlight: 1, size: l.size, rate: 1, duration: l.duration},
+				env, "--mode", "both", "--group", fmt.Sprint("readers-", i))
+			consumers <- err
+		}()
+	}
+	res, err = bench(ctx, l, env)
+	for range r.groups {
+		err = errors.Join(err, <-consumers)
+	}
+	after, cpuErr := nodesCPU(dir)
+	res.cpuMicros = float64((after - before).Microseconds()) / (res.rate * l.duration.Seconds())
+	return res, errors.Join(err, cpuErr)
+}
+
+// secure makes certificates and keys in dir if they are needed. It returns the servers' flags and the clients'
+// environment.
+func (r raftmq) secure(ctx context.Context, dir string) (server, env []string, err error) {
+	if !r.tls {
+		return nil, nil, nil
+	}
+	_, err = output(ctx, ownBinary, "security", "init", dir,
+		"--node", "n1=127.0.0.1", "--node", "n2=127.0.0.1", "--node", "n3=127.0.0.1")
+	if r.signed {
+		env = append(env, "RAFTMQ_CREDENTIALS="+filepath.Join(dir, "tools.yml"))
+	} else {
+		server = append(server, "--access-control", "disabled")
+	}
+	return server, append(env, "RAFTMQ_TLS_CA="+filepath.Join(dir, "ca.pem")), err
+}
+
+// rocketMQ is the address of the name server of a RocketMQ cluster that is running.
+type rocketMQ string
+
+func (r rocketMQ) run(ctx context.Context, _ string, l load) (result, error) {
+	env := []string{"RAFTMQ_NAME_SERVERS=" + string(r)}
+	if err := warm(ctx, l, env); err != nil {
+		return result{}, err
+	}
+	return bench(ctx, l, env)
+}
+
+// warm creates the topic and sends to it for a while.
+func warm(ctx context.Context, l load, env []string) error {
+	l.duration = warmup
+	_, err := bench(ctx, l, env, "--create")
+	return err
+}
+
+// bench runs raftmq bench.
+func bench(ctx context.Context, l load, env []string, flags ...string) (result, error) {
+	out, err := output(ctx, "env", slices.Concat(env, []string{
+		ownBinary, "bench", "--json", "--warmup", "0s", "--duration", l.duration.String(),
+		"--connections", strconv.Itoa(l.connections), "--in-flight", strconv.Itoa(l.inFlight),
+		"--size", strconv.Itoa(l.size), "--rate", strconv.Itoa(l.rate),
+	}, flags)...)
+	if err != nil {
+		return result{}, err
+	}
+	var report struct {
+		Produce struct {
+			MessagesPerSecond float64
+			LatencyMillis     struct{ P99 float64 }
+		}
+	}
+	err = json.Unmarshal(out, &report)
+	return result{rate: report.Produce.MessagesPerSecond, p99Millis: report.Produce.LatencyMillis.P99}, err
+}
+
+// nodesCPU is the CPU time that the nodes of a cluster have used.
+func nodesCPU(dir string) (sum time.Duration, err error) {
+	for _, node := range []string{"n1", "n2", "n3"} {
+		pid, err := os.ReadFile(filepath.Join(dir, node, "pid"))
+		if err != nil {
+			return 0, err
+		}
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", bytes.Fields(pid)[0]))
+		if err != nil {
+			return 0, err
+		}
+		for _, field := range bytes.Fields(stat[bytes.LastIndexByte(stat, ')'):])[12:14] { // user and system time
+			ticks, err := strconv.Atoi(string(field))
+			if err != nil {
+				return 0, err
+			}
+			sum += time.Duration(ticks) * 10 * time.Millisecond
+		}
+	}
+	return sum, nil
+}
