@@ -41,7 +41,8 @@ func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err er
 	if _, err := output(ctx, "env", up...); err != nil {
 		return res, err
 	}
-	env = append(env, fmt.Sprintf("RAFTMQ_NAME_SERVERS=127.0.0.1:%d", raftmqPort))
+	address := fmt.Sprintf("127.0.0.1:%d", raftmqPort)
+	env = append(env, "RAFTMQ_NAME_SERVERS="+address)
 	if err := warm(ctx, l, env); err != nil {
 		return res, err
 	}
@@ -57,7 +58,7 @@ func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err er
 			consumers <- err
 		}()
 	}
-	res, err = bench(ctx, l, env)
+	res, err = produce(ctx, address, l, env)
 	for range r.groups {
 		err = errors.Join(err, <-consumers)
 	}
@@ -89,6 +90,14 @@ func (r rocketMQ) run(ctx context.Context, _ string, l load) (result, error) {
 	env := []string{"RAFTMQ_NAME_SERVERS=" + string(r)}
 	if err := warm(ctx, l, env); err != nil {
 		return result{}, err
+	}
+	return produce(ctx, string(r), l, env)
+}
+
+// produce sends with the client that the load names.
+func produce(ctx context.Context, nameServer string, l load, env []string) (result, error) {
+	if l.stock {
+		return sendStock(ctx, nameServer, l)
 	}
 	return bench(ctx, l, env)
 }
