@@ -128,7 +128,7 @@ var owners = map[string][]string{
 	// cmd/raftmq opens the file snapshot store, transport/operator reads it for backups
 	"github.com/hashicorp/raft": {"fsm", "fsm/raftnode", "transport/raftstream", "transport/operator",
 		"cmd/raftmq"},
-	"github.com/apache/rocketmq-client-": {"jepsen"},
+	"github.com/apache/rocketmq-client-": {"jepsen", "scripts/peers"},
 	"github.com/chromedp/":               {"jepsen"},
 	"github.com/prometheus/":             {"transport/metrics"},
 	"github.com/spf13/":                  {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
