@@ -255,7 +255,8 @@ func (l *Loader[C]) fromFile() []error {
 			errs = append(errs, fmt.Errorf("%s: is in line %d already, as %s", source, first.line, first.key))
 		case s == nil && !errors.Is(e.err, errNoKey):
 			errs = append(errs, fmt.Errorf("%s: there is no such setting%s", source, l.instead(e.key, "")))
-		case errors.Is(e.err, errNoValue):
+		case errors.Is(e.err, errNoValue): // not refused, since the first release loads such files
+			l.ignored = append(l.ignored, Ignored{Source: source, Reason: "it has no value: fill it in or delete it"})
 		case e.err != nil:
 			errs = append(errs, fmt.Errorf("%s: %w", source, e.err))
 			if s != nil {

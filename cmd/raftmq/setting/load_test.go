@@ -157,8 +157,12 @@ func TestLoadWithoutValue(t *testing.T) {
 		for _, key := range []string{"ship-name", "draught", "crew", "ports", "watch", "motor"} {
 			file += key + ": " + null + "\n"
 		}
-		if b, _, err := load(t, file); err != nil || !reflect.DeepEqual(b, want) {
+		b, l, err := load(t, file)
+		if err != nil || !reflect.DeepEqual(b, want) {
 			t.Errorf("%q: %+v, want %+v, %v", null, b, want, err)
+		}
+		if lines := l.Ignored(); len(lines) != 6 || lines[2].Source.Key != "crew" || lines[2].Source.Line != 3 {
+			t.Errorf("%q: reported %+v", null, lines)
 		}
 	}
 }
