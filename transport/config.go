@@ -53,6 +53,8 @@ type Config struct {
 type Guard interface {
 	// Check returns 0 for a request that may be served, otherwise the answer.
 	Check(cmd *remoting.Command) (code int32, remark string)
+	// Received is called with the number of bytes of each read, after their requests were dispatched.
+	Received(n int)
 }
 
 func (cfg *Config) ensureDefaults() {

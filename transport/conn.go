@@ -225,6 +225,9 @@ func (c *Conn) readLoop() error {
 			if burstErr := c.burst(); burstErr != nil {
 				return burstErr
 			}
+			if r.guard != nil {
+				r.guard.Received(n)
+			}
 		}
 		if err != nil {
 			return err

@@ -80,6 +80,13 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	return remoting.ResponseSuccess, ""
 }
 
+// Received implements transport.Guard.
+func (g *guard) Received(n int) {
+	if g.newcomer != nil && g.signed.Load() == nil {
+		g.newcomer.received(n)
+	}
+}
+
 // authenticate finds out who has signed a request, and returns why that is not known.
 func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 	accessKey := cmd.Get(signature.AccessKeyField)

@@ -11,6 +11,10 @@ import (
 // idle timeout: Java clients keep silent connections to all name servers, which that closes too.
 const authenticateWithin = 2 * time.Minute
 
+// maxUnauthenticatedBytes bounds what the open unauthenticated connections of a server have sent together, and so their
+// read buffers. A user's first request may be a send of several MiB, so the bound is not one for each connection.
+const maxUnauthenticatedBytes = 256 << 20
+
 // unauthenticated are the connections of one server on which no user has signed a request yet. Above the limit the
 // oldest is closed, not the newest: otherwise idle connections could keep all users out.
 type unauthenticated struct {
@@ -19,6 +23,7 @@ type unauthenticated struct {
 
 	mu    sync.Mutex
 	conns list.List // guarded by mu: of *newcomer, the oldest first
+	bytes int       // guarded by mu: sum over conns
 }
 
 // newcomer is a connection of unauthenticated.
@@ -26,6 +31,7 @@ type newcomer struct {
 	of    *unauthenticated
 	conn  io.Closer
 	place *list.Element // guarded by of.mu; nil once it is removed
+	bytes int           // guarded by of.mu: received
 	timer *time.Timer   // guarded by of.mu
 }
 
@@ -42,6 +48,26 @@ func (u *unauthenticated) add(conn io.Closer) *newcomer {
 	return n
 }
 
+// received counts bytes. Above the bound it closes the connection that has sent the most.
+func (n *newcomer) received(bytes int) {
+	u := n.of
+	var largest *newcomer
+	u.mu.Lock()
+	if n.place != nil {
+		n.bytes += bytes
+		u.bytes += bytes
+	}
+	for e := u.conns.Front(); e != nil && u.bytes > maxUnauthenticatedBytes; e = e.Next() {
+		if c := e.Value.(*newcomer); largest == nil || c.bytes > largest.bytes {
+			largest = c
+		}
+	}
+	u.mu.Unlock()
+	if largest != nil {
+		largest.close()
+	}
+}
+
 // remove lifts the limits from a connection, and reports whether they still applied. n may be nil.
 func (n *newcomer) remove() bool {
 	if n == nil {
@@ -54,6 +80,7 @@ func (n *newcomer) remove() bool {
 	}
 	n.timer.Stop()
 	n.of.conns.Remove(n.place)
+	n.of.bytes -= n.bytes
 	n.place = nil
 	return true
 }

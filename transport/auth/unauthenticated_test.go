@@ -64,6 +64,24 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	}
 }
 
+// TestUnauthenticatedBytesAreLimited: a peer that only sends unsigned requests is closed, a user who sends as much is
+// not.
+func TestUnauthenticatedBytesAreLimited(t *testing.T) {
+	k := newKit(t, Enforcing)
+	k.user("app", "")
+	addr, body := k.serve(), make([]byte, 4<<20)
+	user, unsigned := k.dial(addr, "app"), k.dial(addr, "")
+	var err error
+	for range maxUnauthenticatedBytes/len(body) + 1 {
+		k.call(user, body)
+		_, err = unsigned.Invoke(t.Context(), &remoting.Command{Code: remoting.RequestListTopics, Body: body})
+	}
+	k.call(k.dial(addr, "app"), body)
+	if closed := k.Stats().Closed; err == nil || closed != 1 {
+		t.Errorf("%d connections were closed, the last unsigned request: %v", closed, err)
+	}
+}
+
 // serve starts a server that answers RequestListTopics behind the kit's access control.
 func (k *kit) serve() (addr string) {
 	s := transport.NewServer(transport.Config{Guard: k.Guard()})
