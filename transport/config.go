@@ -2,6 +2,7 @@ package transport
 
 import (
 	"cmp"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
@@ -36,6 +37,8 @@ type Config struct {
 	MaxBacklog int
 	// connections at once; further ones are closed at once, so that files and peers find a descriptor (no limit)
 	MaxConns int
+	// counts the connections that MaxConns limits; servers with the same counter share the limit (its own)
+	OpenConns *atomic.Int64
 	// TLS, if any, is served beside plain text or instead of it. It applies to all listeners.
 	TLS     *tlsconn.Port
 	Version int32        // version in response headers (401)
@@ -65,6 +68,7 @@ func (cfg *Config) ensureDefaults() {
 	cfg.MaxPendingPerConn = cmp.Or(cfg.MaxPendingPerConn, defaultMaxPending)
 	cfg.MaxWriteBuffer = cmp.Or(cfg.MaxWriteBuffer, defaultMaxWriteBuffer)
 	cfg.MaxBacklog = cmp.Or(cfg.MaxBacklog, defaultMaxBacklog)
+	cfg.OpenConns = cmp.Or(cfg.OpenConns, new(atomic.Int64))
 	cfg.Version = cmp.Or(cfg.Version, defaultVersion)
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 }

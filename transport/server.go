@@ -178,7 +178,8 @@ func (s *Server) open(socket net.Conn) {
 		_ = socket.Close()
 		return
 	}
-	if s.cfg.MaxConns > 0 && len(s.conns) >= s.cfg.MaxConns {
+	if open := s.cfg.OpenConns.Add(1); s.cfg.MaxConns > 0 && open > int64(s.cfg.MaxConns) {
+		s.cfg.OpenConns.Add(-1)
 		_ = socket.Close()
 		s.stats.full.Add(1)
 		if ok, suppressed := s.logs.full.Allow(time.Now()); ok {
@@ -198,6 +199,7 @@ func (s *Server) open(socket net.Conn) {
 		s.logger.Trace("connection closed", "peer", c.remote, "reason", c.ended())
 		s.mu.Lock()
 		delete(s.conns, c)
+		s.cfg.OpenConns.Add(-1)
 		s.mu.Unlock()
 		for _, f := range onClose {
 			f(c)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/mappedfile"
@@ -62,20 +63,18 @@ func (n *node) openParts() (err error) {
 	if err := n.newLeaderLoops(); err != nil {
 		return err
 	}
-	n.server = transport.NewServer(transport.Config{
-		Logger:   n.logger,
-		OnFault:  n.store.Fault,
-		MaxConns: maxConns,
-		TLS:      n.cfg.secure.clientPort(),
-		Guard:    n.access.Guard(),
-	})
+	server := transport.Config{
+		Logger:    n.logger,
+		OnFault:   n.store.Fault,
+		MaxConns:  maxConns,
+		OpenConns: new(atomic.Int64),
+		TLS:       n.cfg.secure.clientPort(),
+		Guard:     n.access.Guard(),
+	}
+	n.server = transport.NewServer(server)
 	n.broker.Register(n.server)
-	n.standbyServer = transport.NewServer(transport.Config{
-		Logger:  n.logger.Named("standby"),
-		OnFault: n.store.Fault,
-		TLS:     n.cfg.secure.clientPort(),
-		Guard:   n.access.Guard(),
-	})
+	server.Logger, server.Guard = n.logger.Named("standby"), n.access.Guard()
+	n.standbyServer = transport.NewServer(server)
 	n.broker.RegisterStandby(n.standbyServer)
 	n.server.OnClose(auth.Closed)
 	n.standbyServer.OnClose(auth.Closed)
