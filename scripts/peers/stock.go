@@ -30,15 +30,19 @@ func sendStock(ctx context.Context, nameServer string, l load) (result, error) {
 	_, _ = rand.Read(body)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	send := func() {
+		if _, err := p.SendSync(ctx, primitive.NewMessage("raftmq-bench", body)); err != nil {
+			fail(fmt.Errorf("send: %w", err))
+		}
+	}
+	send() // else each goroutine asks for the route, one after the other
 	var senders sync.WaitGroup
 	var sent atomic.Int64
 	begin := time.Now()
 	for range l.connections * l.inFlight {
 		senders.Go(func() {
 			for ; time.Since(begin) < l.duration && ctx.Err() == nil; sent.Add(1) {
-				if _, err := p.SendSync(ctx, primitive.NewMessage("raftmq-bench", body)); err != nil {
-					fail(fmt.Errorf("send: %w", err))
-				}
+				send()
 			}
 		})
 	}
