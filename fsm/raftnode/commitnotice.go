@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -174,12 +175,13 @@ func (n *Node) leadingCommit() (term, commit uint64, leads bool) {
 	return n.raft.CurrentTerm(), commit, n.raft.State() == raft.Leader
 }
 
-func (n *Node) sendNotices(urgent bool) {
+// sendNotices sends the commit index, up to a limit.
+func (n *Node) sendNotices(limit uint64, urgent bool) {
 	term, commit, leads := n.leadingCommit()
 	if !leads {
 		return
 	}
-	for _, due := range n.link.notices.due(term, commit, urgent) {
+	for _, due := range n.link.notices.due(term, min(commit, limit), urgent) {
 		n.wg.Go(func() { n.link.notify(due) })
 	}
 }
@@ -193,17 +195,18 @@ func (n *Node) spreadCommits() {
 		select {
 		case <-n.link.notices.wake:
 		case <-n.link.notices.urgent:
-			n.sendNotices(true)
+			n.sendNotices(math.MaxUint64, true)
 			continue
 		case <-n.stop:
 			return
 		}
+		waiting := n.raft.CommitIndex() // a later one has its own delay
 		delay.Reset(noticeDelay)
 		select {
 		case <-delay.C:
-			n.sendNotices(false)
+			n.sendNotices(waiting, false)
 		case <-n.link.notices.urgent:
-			n.sendNotices(true)
+			n.sendNotices(math.MaxUint64, true)
 		case <-n.stop:
 			return
 		}

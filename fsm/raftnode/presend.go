@@ -45,7 +45,7 @@ func (l *link) presend(commit uint64, logs []*raft.Log) {
 		}
 		s := &presend{args: p.request, began: began, done: make(chan struct{})}
 		s.args.Entries, s.args.LeaderCommitIndex = logs, min(commit, p.request.PrevLogEntry)
-		p.presend = s
+		p.presend, p.offered = s, max(p.offered, s.args.LeaderCommitIndex)
 		at := l.where(id, p.target)
 		go func() { // ends by the transport's timeout
 			defer close(s.done)

@@ -126,3 +126,19 @@ func TestLeaderFailsWhileFollowersStore(t *testing.T) {
 		}
 	}
 }
+
+// TestNoNoticeBesideAnEntry: an entry that is sent early carries the commit index, so no notice is due for it.
+func TestNoNoticeBesideAnEntry(t *testing.T) {
+	_, transport := raft.NewInmemTransport("")
+	l := newLink(transport, nil, nil, time.Now)
+	l.lease = newLease(time.Second, func() ([]raft.ServerID, bool) { return []raft.ServerID{"n2"}, true })
+	stored := &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, LeaderCommitIndex: 6}
+	for _, id := range []raft.ServerID{"n2", "learner"} {
+		l.notices.begin(id, stored)
+		l.notices.end(id, "address", stored, true)
+	}
+	l.presend(7, []*raft.Log{{Index: 8, Term: 2}})
+	if due := l.notices.due(2, 7, false); len(due) != 1 || due[0].id != "learner" {
+		t.Errorf("notices %+v, expected one for the node that was not sent the entry", due)
+	}
+}
