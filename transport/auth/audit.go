@@ -20,9 +20,6 @@ const maxAudited = 300
 
 // auditRequest writes the audit log's line for a change that a user asks for, on the node that the user has asked.
 func (a *Access) auditRequest(q *question, cmd *remoting.Command) {
-	if q.user == nil { // anybody could fill the log
-		return
-	}
 	outcome := "permitted"
 	if q.refusal != "" {
 		outcome = "refused"
@@ -30,8 +27,14 @@ func (a *Access) auditRequest(q *question, cmd *remoting.Command) {
 			outcome = "served, enforcing would refuse it"
 		}
 	}
+	name := ""
+	if q.user != nil {
+		name = q.user.name
+	} else if outcome == "refused" { // anybody could fill the log
+		return
+	}
 	a.audit.Info("change requested", "request", remoting.RequestCodeName(cmd.Code), "what", what(cmd),
-		"user", q.user.name, "from", q.from, "node", a.cfg.Node, "outcome", outcome)
+		"user", name, "from", q.from, "node", a.cfg.Node, "outcome", outcome)
 }
 
 // what describes a change: its known fields and, where a body is settings or an operator's request, that.

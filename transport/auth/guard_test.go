@@ -331,3 +331,13 @@ func BenchmarkCheck(b *testing.B) {
 		}
 	}
 }
+
+func TestAuditOfUnsignedChanges(t *testing.T) {
+	k := newKit(t, Permissive)
+	k.check("", request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
+	k.check("", request(remoting.RequestAuthCreateUser, "username", "new")) // refused in every mode
+	log := k.log.String()
+	if strings.Count(log, " audit: ") != 1 || !strings.Contains(log, `what=topic=orders user="" from=10.1.2.3`) {
+		t.Errorf("expected one audit line, for the change that was served:\n%s", log)
+	}
+}
