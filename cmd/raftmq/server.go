@@ -133,7 +133,7 @@ func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
 	}
 	if address := c.Unprotected(); address != "" {
 		logger.Warn("there is no access control: who reaches this address can read and change everything",
-			"client-address", address, "see", "docs/security.md")
+			"address", address, "client-address", c.ClientAddress, "see", "docs/security.md")
 	}
 	if c.LogFormat == logJSON {
 		args := []any{"version", node.Version, "node-id", c.NodeID, "cluster-name", c.ClusterName, "broker-name",

@@ -34,3 +34,23 @@ func TestUnprotectedNodeSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryOpenPortCountsAsUnprotected(t *testing.T) {
+	const open = "10.0.0.1:1"
+	for i, test := range []struct {
+		config node.Config
+		want   string
+	}{
+		{node.Config{StandbyAddress: "auto", VipChannelAddress: "off", RaftAddress: "127.0.0.1:1"}, ""},
+		{node.Config{StandbyAddress: open}, open},
+		{node.Config{VipChannelAddress: open}, open},
+		{node.Config{GossipAddress: open}, open},
+		{node.Config{RaftAddress: open, AccessControl: "enforcing", PeerTLSMode: "permissive"}, open},
+		{node.Config{RaftAddress: open, GossipAddress: open, PeerTLSMode: "enforcing"}, ""},
+	} {
+		test.config.ClientAddress = "127.0.0.1:9876"
+		if got := test.config.Unprotected(); got != test.want {
+			t.Errorf("case %d: %q, expected %q", i, got, test.want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"raftmq/cmd/raftmq/security"
@@ -275,12 +276,22 @@ func (c *Config) status() remoting.NodeStatus {
 	}
 }
 
-// Unprotected is the address at which clients of other machines need no credentials, "" if there is none.
+// Unprotected is an address at which clients or nodes of other machines need no credentials, "" if there is none.
 func (c *Config) Unprotected() string {
-	if host, _ := splitPort(c.ClientAddress); isLoopback(host) || c.AccessControl == string(auth.Enforcing) {
-		return ""
+	var open []string
+	if c.AccessControl != string(auth.Enforcing) {
+		open = append(open, c.ClientAddress, c.VipChannelAddress, c.StandbyAddress)
 	}
-	return c.ClientAddress
+	if c.PeerTLSMode != TLSEnforcing {
+		open = append(open, c.RaftAddress, c.GossipAddress)
+	}
+	for _, address := range open {
+		// "auto" is on the client address's host, and "off" is none.
+		if host, _, err := net.SplitHostPort(address); err == nil && !isLoopback(host) {
+			return address
+		}
+	}
+	return ""
 }
 
 // mode is Durability in a word.

@@ -170,7 +170,7 @@ func (c *Config) securityMetrics() []metrics.Metric {
 	}
 	list := []metrics.Metric{{
 		Name:  "unprotected",
-		Help:  "1 if clients of other machines need no credentials",
+		Help:  "1 if clients or nodes of other machines need no credentials",
 		Value: func() float64 { return flag(c.Unprotected() != "") },
 	}}
 	s := c.secure

@@ -121,7 +121,7 @@ func UnprotectedText(nodes []Node) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return "access: who reaches the client port of " + strings.Join(open, ", ") +
+	return "access: who reaches the ports of " + strings.Join(open, ", ") +
 		" can read and change everything, there is no access control (docs/security.md)\n"
 }
 
