@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"raftmq/jepsen"
@@ -21,7 +22,7 @@ type securityPage struct {
 	create  string   // makes the nodes' folders
 	restart string   // restarts a node
 	steps   []string // raftmq.yaml, for turning security on in a running cluster
-	export  string   // for tools, once TLS is required
+	exports []string // for tools: once TLS is required, and once a user is
 }
 
 var fence = regexp.MustCompile("(?ms)^ *```([a-z]*)\n(.*?)^ *```$")
@@ -39,13 +40,13 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 		case m[1] == "yaml":
 			p.steps = append(p.steps, block)
 		case strings.HasPrefix(block, "export "):
-			p.export = strings.TrimPrefix(block, "export ")
+			p.exports = append(p.exports, strings.TrimPrefix(block, "export "))
 		default:
 			p.restart = block
 		}
 	}
 	p.create = regexp.MustCompile(`(?m)^raftmq security init .*$`).FindString(string(text))
-	if !ok || p.create == "" || p.restart == "" || p.export == "" || len(p.steps) != 3 {
+	if !ok || p.create == "" || p.restart == "" || len(p.exports) != 2 || len(p.steps) != 4 {
 		t.Fatalf("docs/security.md has not what this test types: %+v", p)
 	}
 	return p
@@ -66,24 +67,23 @@ func (s *securedCluster) here(text string, n *cluster.Node) string {
 		"10.0.0.1", "127.0.0.1", "10.0.0.2", "127.0.0.1", "10.0.0.3", "127.0.0.1").Replace(text)
 }
 
-// run types a command line that begins with raftmq.
-func (s *securedCluster) run(n *cluster.Node, line string) {
+// run types a command line that begins with raftmq, and returns what it prints.
+func (s *securedCluster) run(n *cluster.Node, line string) string {
 	s.t.Helper()
 	args := strings.Fields(s.here(line, n))
 	cmd := exec.CommandContext(s.t.Context(), serverBin(s.t), args[1:]...)
 	cmd.Env = append(os.Environ(), append(s.env, "RAFTMQ_NAME_SERVERS="+n.Addrs.Client)...)
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		s.t.Fatalf("%s on %s: %v\n%s", line, n.ID, err, out)
 	}
+	return string(out)
 }
 
 // configure writes raftmq.yaml on all nodes and restarts one after the other, the leader last.
 func (s *securedCluster) configure(yaml string) {
 	s.t.Helper()
-	leader, err := s.c.Leader(withTimeout(s.t, time.Minute))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	leader := s.c.Node(strings.Fields(s.run(s.c.Node("n1"), "raftmq cluster leader"))[0])
 	var nodes []*cluster.Node
 	for _, n := range s.c.Nodes() {
 		path := filepath.Join(s.c.Dir(), n.ID, "etc", "raftmq.yaml")
@@ -159,9 +159,19 @@ func TestTurnSecurityOn(t *testing.T) {
 	load.noFailure(t, "plain text")
 
 	load = startLoad(t, c.ClientAddrs(), topic, 2, producer.WithTls(true))
-	s.env = []string{s.here(page.export, c.Node("n1"))} // the drain waits for these clients: they ask every 30 s
+	s.env = []string{s.here(page.exports[0], c.Node("n1"))} // the drain waits for these clients: they ask every 30 s
 	s.configure(page.steps[2])
 	load.noFailure(t, "TLS")
+
+	n1 := c.Node("n1")
+	s.env = append(s.env, s.here(page.exports[1], n1))
+	_, secret, _ := strings.Cut(s.run(n1, "raftmq user create app"), "secretKey: ")
+	s.run(n1, "raftmq topic create signed")
+	s.run(n1, "raftmq acl set app --topic signed --allow pub")
+	load = startLoad(t, c.ClientAddrs(), "signed", 2, producer.WithTls(true),
+		producer.WithCredentials(primitive.Credentials{AccessKey: "app", SecretKey: strings.Fields(secret)[0]}))
+	s.configure(page.steps[3])
+	load.noFailure(t, "signed")
 
 	if _, err := c.Node("n1").Status(withTimeout(t, 10*time.Second)); err == nil {
 		t.Error("a client without TLS is served")
