@@ -123,7 +123,7 @@ func (c *commitNotices) due(term, commit uint64, urgent bool) (out []notice) {
 	defer c.mu.Unlock()
 	for id, p := range c.peers {
 		upTo := min(commit, p.request.PrevLogEntry)
-		if p.request.Term != term || upTo <= p.offered || p.calls > 0 && !urgent {
+		if p.request.Term != term || upTo <= p.offered || !urgent && (p.calls > 0 || p.presend.carries(term, upTo)) {
 			continue
 		}
 		p.offered = upTo
@@ -205,6 +205,9 @@ func (n *Node) spreadCommits() {
 		select {
 		case <-delay.C:
 			n.sendNotices(waiting, false)
+			if n.raft.CommitIndex() > waiting { // only the proposer's entries signal after their commit
+				signal(n.link.notices.wake)
+			}
 		case <-n.link.notices.urgent:
 			n.sendNotices(math.MaxUint64, true)
 		case <-n.stop:

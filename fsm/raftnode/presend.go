@@ -45,13 +45,18 @@ func (l *link) presend(commit uint64, logs []*raft.Log) {
 		}
 		s := &presend{args: p.request, began: began, done: make(chan struct{})}
 		s.args.Entries, s.args.LeaderCommitIndex = logs, min(commit, p.request.PrevLogEntry)
-		p.presend, p.offered = s, max(p.offered, s.args.LeaderCommitIndex)
+		p.presend = s
 		at := l.where(id, p.target)
 		go func() { // ends by the transport's timeout
 			defer close(s.done)
 			s.err = l.Transport.AppendEntries(id, at, &s.args, &s.resp)
 		}()
 	}
+}
+
+// carries reports whether s, which may be nil, brings the follower this commit index.
+func (s *presend) carries(term, commit uint64) bool {
+	return s != nil && s.args.Term == term && s.args.LeaderCommitIndex >= commit
 }
 
 // presentTo waits for the answer to what was sent early of a request of Raft's, and shortens the

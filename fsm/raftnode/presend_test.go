@@ -141,4 +141,7 @@ func TestNoNoticeBesideAnEntry(t *testing.T) {
 	if due := l.notices.due(2, 7, false); len(due) != 1 || due[0].id != "learner" {
 		t.Errorf("notices %+v, expected one for the node that was not sent the entry", due)
 	}
+	if due := l.notices.due(2, 7, true); len(due) != 1 || due[0].id != "n2" {
+		t.Errorf("urgent notices %+v, expected one: only its answer waits for the follower's FSM", due)
+	}
 }

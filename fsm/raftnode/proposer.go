@@ -214,8 +214,11 @@ func (p *proposer) send() {
 // complete answers proposals in log order.
 func (p *proposer) complete() {
 	defer p.wg.Done()
+	var err error
 	for f := range p.inFlight {
-		err := await(f.future, p.stop)
+		if !errors.Is(err, raft.ErrRaftShutdown) { // else each later entry would wait for its answer in vain
+			err = await(f.future, p.stop)
+		}
 		p.committed()
 		var result any
 		if err == nil {
