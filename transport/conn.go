@@ -115,6 +115,9 @@ func (c *Conn) Close() error {
 	return nil
 }
 
+// Abort closes the connection at once, and drops what is queued.
+func (c *Conn) Abort() { c.kill(ErrConnClosed) }
+
 func (c *Conn) closeLocked() {
 	if c.out.dead || c.out.closing {
 		return

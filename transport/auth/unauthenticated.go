@@ -2,7 +2,6 @@ package auth
 
 import (
 	"container/list"
-	"io"
 	"sync"
 	"time"
 )
@@ -26,17 +25,20 @@ type unauthenticated struct {
 	bytes int       // guarded by mu: sum over conns
 }
 
+// aborter is a connection. One that is closed gracefully would count for the server's limit while its peer lingers.
+type aborter interface{ Abort() }
+
 // newcomer is a connection of unauthenticated.
 type newcomer struct {
 	of    *unauthenticated
-	conn  io.Closer
+	conn  aborter
 	place *list.Element // guarded by of.mu; nil once it is removed
 	bytes int           // guarded by of.mu: received
 	timer *time.Timer   // guarded by of.mu
 }
 
-// add registers a new connection, whose Close must not block.
-func (u *unauthenticated) add(conn io.Closer) *newcomer {
+// add registers a new connection.
+func (u *unauthenticated) add(conn aborter) *newcomer {
 	n := &newcomer{of: u, conn: conn}
 	u.mu.Lock()
 	n.place, n.timer = u.conns.PushBack(n), time.AfterFunc(authenticateWithin, n.close)
@@ -88,6 +90,6 @@ func (n *newcomer) remove() bool {
 func (n *newcomer) close() {
 	if n.remove() {
 		n.of.stats.closed.Add(1)
-		_ = n.conn.Close() // it is given up in any case
+		n.conn.Abort()
 	}
 }

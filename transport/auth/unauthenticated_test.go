@@ -16,10 +16,7 @@ import (
 
 type closeFlag struct{ atomic.Bool }
 
-func (c *closeFlag) Close() error {
-	c.Store(true)
-	return nil
-}
+func (c *closeFlag) Abort() { c.Store(true) }
 
 // TestUnauthenticatedConnectionsExpire: requests keep a connection open only if a user has signed one.
 func TestUnauthenticatedConnectionsExpire(t *testing.T) {
