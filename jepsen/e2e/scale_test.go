@@ -49,8 +49,8 @@ func TestSixtyThousandTopics(t *testing.T) { // F73
 			resp := invoke(t, nc, request(remoting.RequestGetRouteInfoByTopic, nil, "topic", topic))
 			took = append(took, time.Since(at))
 			var route remoting.TopicRouteData
-			if err := route.Decode(resp.Body); resp.Code != 0 || err != nil || len(route.QueueDatas) != 1 ||
-				route.QueueDatas[0].ReadQueueNums != 8 {
+			if err := route.Decode(resp.Body); resp.Code != 0 || err != nil || len(route.QueueDatas) == 0 ||
+				route.QueueDatas[0].ReadQueueNums != 8 { // a standby name may follow
 				t.Fatalf("route of %s from %s: %d %s, %v", topic, n.ID, resp.Code, resp.Remark, err)
 			}
 		}

@@ -127,6 +127,9 @@ func (l *rollingLoad) noFailure(t *testing.T, what string) {
 // client without TLS and a node without a folder are refused.
 func TestTurnSecurityOn(t *testing.T) {
 	nightly(t)
+	// WithTls changes a default that all of Apache's clients in this process share. So this test does not run beside
+	// others, and sets it back: without a name server, nothing else is done.
+	t.Cleanup(func() { _, _ = producer.NewDefaultProducer(producer.WithTls(false), producer.WithNameServer(nil)) })
 	page := readSecurityPage(t)
 	c := startPrepared(t, cluster.Config{}, func(c *cluster.Cluster) {
 		for _, n := range c.Nodes() {
