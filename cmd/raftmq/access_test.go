@@ -46,8 +46,7 @@ func TestAccessControl(t *testing.T) {
 		t.Helper()
 		return mustRunRaftmq(t, "", append(args, "--credentials", tools, "--name-servers", c.addr(i))...)
 	}
-	mustRunRaftmq(t, "", "cluster", "wait", "--timeout", "60s", "--credentials", tools, "--name-servers",
-		c.nameServers())
+	mustRunRaftmq(t, "", "cluster", "wait", "--timeout", "60s", "--credentials", tools, c.nameServers())
 	follower := 0
 	if strings.Contains(all(0, "cluster", "leader"), c.addr(0)) {
 		follower = 1

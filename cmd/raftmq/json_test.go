@@ -55,3 +55,19 @@ func TestChangesPrintJSON(t *testing.T) {
 		"node leave", `"left": "n3"`)
 	printsJSON(t, "", "cluster restore --check "+dir+"/backup", `"logEnd"`)
 }
+
+func TestLocalCommandsPrintJSON(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.WriteFile(dir+"/broker.conf", []byte("brokerName=007\nbrokerRole=SLAVE\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	printsJSON(t, "",
+		"security init "+dir+"/s --node n1=127.0.0.1", `/s/tools.yml"`,
+		"security add-node "+dir+"/s --node n2=127.0.0.1", `/s/n2"`,
+		"security add-client "+dir+"/s app", `/s/app"`,
+		"security renew "+dir+"/s", `/s/n1",`,
+		"config convert "+dir+"/broker.conf", `"broker-name": "007"`,
+		"config convert "+dir+"/broker.conf", `"key": "brokerRole"`,
+	)
+}

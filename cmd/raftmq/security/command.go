@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 
 	"github.com/spf13/cobra"
@@ -20,9 +21,23 @@ func NewCommand() *cobra.Command {
 		Use:   "security",
 		Short: "Make certificates, keys and the first administrator",
 	}
-	cmd.AddCommand(newInitCommand(), newAddNodeCommand(), newAddClientCommand(),
-		newRenewCommand())
+	cmd.AddCommand(result.Flag(newInitCommand()), result.Flag(newAddNodeCommand()), result.Flag(newAddClientCommand()),
+		result.Flag(newRenewCommand()))
 	return cmd
+}
+
+// written is what a command has made, as --json prints it.
+type written struct {
+	Folders     []string `json:"folders"`
+	Credentials string   `json:"credentials,omitempty"`
+	CAKey       string   `json:"caKey,omitempty"`
+}
+
+// add prints a folder that is complete.
+func (w *written) add(out io.Writer, folder string) {
+	w.Folders = append(w.Folders, folder)
+	result.Set(out, w)
+	fmt.Fprintln(out, folder)
 }
 
 const nodeFlagHelp = "`NAME=ADDRESS`: a node's --node-id and the IP address or host name under which clients and " +
@@ -62,12 +77,15 @@ DIR itself has ca-key.pem, which signs the certificates of further nodes. Keep i
 
 func explainFolders(out io.Writer, dir string, nodes []Node) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	made := written{Credentials: filepath.Join(dir, "tools.yml"), CAKey: filepath.Join(dir, "ca-key.pem")}
 	for _, n := range nodes {
-		fmt.Fprintf(w, "%s\tfor node %s: copy it there and start the node with --security-dir\n",
-			filepath.Join(dir, n.ID), n.ID)
+		folder := filepath.Join(dir, n.ID)
+		made.Folders = append(made.Folders, folder)
+		fmt.Fprintf(w, "%s\tfor node %s: copy it there and start the node with --security-dir\n", folder, n.ID)
 	}
-	fmt.Fprintf(w, "%s\tthe first administrator, for mqadmin and raftmq\n", filepath.Join(dir, "tools.yml"))
-	fmt.Fprintf(w, "%s\tsigns further nodes: keep it on none of the nodes\n", filepath.Join(dir, "ca-key.pem"))
+	fmt.Fprintf(w, "%s\tthe first administrator, for mqadmin and raftmq\n", made.Credentials)
+	fmt.Fprintf(w, "%s\tsigns further nodes: keep it on none of the nodes\n", made.CAKey)
+	result.Set(out, made)
 	return w.Flush()
 }
 
@@ -84,11 +102,12 @@ func newAddNodeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var made written
 			for _, n := range nodes {
 				if err := AddNode(args[0], n); err != nil {
 					return err
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(args[0], n.ID))
+				made.add(cmd.OutOrStdout(), filepath.Join(args[0], n.ID))
 			}
 			return nil
 		},
@@ -112,7 +131,7 @@ certificates. Clients need one only where --tls-client-auth says so. With it nob
 			if err := AddClient(args[0], args[1]); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(args[0], args[1]))
+			new(written).add(cmd.OutOrStdout(), filepath.Join(args[0], args[1]))
 			return nil
 		},
 	}
@@ -141,11 +160,12 @@ addresses. Copy node.pem and node-key.pem to the node: it uses them within secon
 					return fmt.Errorf("%s has no folder of a node %s; it has: %s", dir, id, strings.Join(known, ", "))
 				}
 			}
+			var made written
 			for _, id := range ids {
 				if err := Renew(dir, id); err != nil {
 					return err
 				}
-				fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(dir, id))
+				made.add(cmd.OutOrStdout(), filepath.Join(dir, id))
 			}
 			return nil
 		},

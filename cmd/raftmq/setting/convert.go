@@ -7,13 +7,15 @@ import (
 	"os"
 	"strings"
 
+	"raftmq/cmd/raftmq/result"
+
 	"github.com/spf13/cobra"
 )
 
 // NewConfigCommand returns "config convert", which translates RocketMQ's broker.conf by the table.
 func (l *Loader[C]) NewConfigCommand() *cobra.Command {
 	config := &cobra.Command{Use: "config", Short: "Convert RocketMQ's configuration files"}
-	config.AddCommand(&cobra.Command{
+	config.AddCommand(result.Flag(&cobra.Command{
 		Use:   "convert FILE",
 		Short: "Write a configuration file for the server from RocketMQ's broker.conf",
 		Long: `Reads a broker's configuration file (lines of the form key=value) and prints one for the server.
@@ -27,7 +29,7 @@ Settings that have another name or unit here are translated. The others stay as 
 			}
 			return l.convert(args[0], properties(b), cmd.OutOrStdout())
 		},
-	})
+	}))
 	return config
 }
 
@@ -41,15 +43,19 @@ func (l *Loader[C]) convert(path string, list []entry, out io.Writer) error {
 		return errors.Join(errs...)
 	}
 	var b strings.Builder
+	settings, left := result.Fields{}, []result.Fields{}
 	for _, v := range values {
+		settings[v.name] = v.text
 		fmt.Fprintf(&b, "%s: %s\n", v.name, yamlText(v.text))
 	}
 	if len(ignored) > 0 {
 		b.WriteString("\n# Not converted:\n")
 	}
 	for _, line := range ignored {
+		left = append(left, result.Fields{"key": line.Source.Key, "value": line.value, "reason": line.Reason})
 		fmt.Fprintf(&b, "# %s=%s  (%s)\n", line.Source.Key, strings.Join(strings.Fields(line.value), " "), line.Reason)
 	}
+	result.Set(out, result.Fields{"settings": settings, "notConverted": left})
 	_, err := io.WriteString(out, b.String())
 	return err
 }
