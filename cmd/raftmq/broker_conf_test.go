@@ -64,6 +64,9 @@ func TestEssentialLinesOfBrokerConf(t *testing.T) {
 		if _, err := parse(t, "--config", path); err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s: %v, want %s named", line, err, flag)
 		}
+		if _, log, err := runRaftmq(t, "", "config", "convert", path); err != nil || !strings.Contains(log, flag) {
+			t.Errorf("config convert of %s: %v, want a warning that names %s: %s", line, err, flag, log)
+		}
 		if _, err := parse(t, "--config", path, cure); err != nil {
 			t.Errorf("%s with %s: %v", line, cure, err)
 		}

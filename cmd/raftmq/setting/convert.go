@@ -27,20 +27,23 @@ Settings that have another name or unit here are translated. The others stay as 
 			if err != nil {
 				return err
 			}
-			return l.convert(args[0], properties(b), cmd.OutOrStdout())
+			return l.convert(args[0], properties(b), cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}))
 	return config
 }
 
 // convert prints nothing when a value cannot be read: an incomplete file could be taken for a whole one.
-func (l *Loader[C]) convert(path string, list []entry, out io.Writer) error {
+func (l *Loader[C]) convert(path string, list []entry, out, warnings io.Writer) error {
 	if list == nil {
 		return fmt.Errorf("%s: has no lines of the form key=value: is it RocketMQ's broker.conf?", path)
 	}
 	values, ignored, errs := l.translate(path, list)
 	if len(errs) > 0 {
 		return errors.Join(errs...)
+	}
+	for _, unsafe := range l.checkEssential(ignored) {
+		fmt.Fprintln(warnings, "warning:", unsafe)
 	}
 	var b strings.Builder
 	settings, left := result.Fields{}, []result.Fields{}

@@ -11,7 +11,7 @@ func TestConvert(t *testing.T) {
 	conf := "# a comment\r\ncrewNums = 7\r\ncallWhen=04;16\r\nbrokerRole=SYNC_MASTER\r\nlistenPort=1\r\nteaTime=5\r\n" +
 		"crewNums=8\r\n"
 	var out strings.Builder
-	if err := l.convert("broker.conf", properties([]byte(conf)), &out); err != nil {
+	if err := l.convert("broker.conf", properties([]byte(conf)), &out, t.Output()); err != nil {
 		t.Fatal(err)
 	}
 	text := out.String()
@@ -27,11 +27,11 @@ func TestConvert(t *testing.T) {
 	}
 
 	out.Reset()
-	err = l.convert("broker.conf", properties([]byte("crewNums=7\ncrewNums=many\n")), &out)
+	err = l.convert("broker.conf", properties([]byte("crewNums=7\ncrewNums=many\n")), &out, t.Output())
 	if err == nil || !strings.Contains(err.Error(), "line 2") || out.Len() > 0 {
 		t.Errorf("a wrong value: %v, printed %q", err, out.String())
 	}
-	if err := l.convert("boat.yaml", properties([]byte("crew: 7\n")), &out); err == nil {
+	if err := l.convert("boat.yaml", properties([]byte("crew: 7\n")), &out, t.Output()); err == nil {
 		t.Error("a YAML file was converted")
 	}
 }

@@ -127,7 +127,7 @@ func (l *Loader[C]) Load(c *C) error {
 			l.given[name] = given{f.text, Source{Kind: FromFlag, Key: name}}
 		}
 	}
-	errs = append(errs, l.checkEssential()...)
+	errs = append(errs, l.checkEssential(l.ignored)...)
 	for s := range l.Table.All() {
 		g, ok := l.given[s.Name]
 		if l.unread && !ok {

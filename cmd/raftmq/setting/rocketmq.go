@@ -92,8 +92,8 @@ func (l *Loader[C]) fromProperties(path string, list []entry) []error {
 }
 
 // checkEssential refuses the ignored lines for which no setting stands in.
-func (l *Loader[C]) checkEssential() (errs []error) {
-	for _, line := range l.ignored {
+func (l *Loader[C]) checkEssential(ignored []Ignored) (errs []error) {
+	for _, line := range ignored {
 		names := l.Essential[line.Source.Key]
 		if len(names) == 0 || line.value == "" || strings.EqualFold(line.value, "false") ||
 			slices.ContainsFunc(names, func(name string) bool { return l.given[name].text != "" }) {
