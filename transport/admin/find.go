@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -46,7 +47,8 @@ func (a *Admin) MessageByID(ctx context.Context, id, topic string) ([]Message, e
 				return nil, err
 			}
 			// An offset of one broker group may be one of another group's messages too.
-			if len(found) > 0 && (len(brokers) == 1 || found[0].ID == id) {
+			// With one group, an id that names a former leader is accepted, unless the topic contradicts it.
+			if len(found) > 0 && (found[0].ID == id || len(brokers) == 1 && (topic == "" || found[0].Topic == topic)) {
 				return found, nil
 			}
 		}
@@ -74,6 +76,9 @@ func (a *Admin) MessageByID(ctx context.Context, id, topic string) ([]Message, e
 	}
 	if all := slices.Concat(found...); len(all) > 0 {
 		return all, nil
+	}
+	if topic != "" {
+		id += " in topic " + topic
 	}
 	return nil, fmt.Errorf("%w: %s", ErrNoMessage, id)
 }
@@ -151,38 +156,55 @@ func (a *Admin) MessagesByTime(
 	if err != nil {
 		return nil, false, err
 	}
-	parts := make([][]Message, len(queues))
-	if err := each(queues, func(i int, q QueueRange) (err error) {
-		first, err := a.firstWanted(ctx, topic, q, from, after)
-		if err != nil {
+	// One more than is wanted shows whether there are more. Not nil, which is no list in JSON.
+	kept := oldest{most: most + 1, before: to, list: []Message{}}
+	if err := each(queues, func(_ int, q QueueRange) (err error) {
+		if q.Min, err = a.firstWanted(ctx, topic, q, from, after); err != nil {
 			return err
 		}
-		end := q.Max
-		if !to.IsZero() {
-			if end, err = a.offsetAt(ctx, q.Broker, topic, q.Queue, to); err != nil {
+		if before := kept.limit(); !before.IsZero() {
+			if q.Max, err = a.offsetAt(ctx, q.Broker, topic, q.Queue, before); err != nil {
 				return err
 			}
 		}
-		// One more than is wanted shows whether there are more.
-		return a.Read(ctx, topic, QueueRange{
-			Broker: q.Broker,
-			Queue:  q.Queue,
-			Min:    first,
-			Max: min(end,
-				first+int64(most)+1),
-		}, func(m Message) error {
-			parts[i] = append(parts[i], m)
+		q.Max = min(q.Max, q.Min+int64(kept.most))
+		var part []Message
+		err = a.Read(ctx, topic, q, func(m Message) error {
+			part = append(part, m)
 			return nil
 		})
+		kept.add(part)
+		return err
 	}); err != nil {
 		return nil, false, err
 	}
-	all := append([]Message{}, slices.Concat(parts...)...) // not nil, which is no list in JSON
-	byTime(all)
-	if len(all) > most {
-		return all[:most], true, nil
+	return kept.list[:min(most, len(kept.list))], len(kept.list) > most, nil
+}
+
+// oldest keeps the first messages by time, so that the memory of a search does not grow with the number of queues.
+type oldest struct {
+	most int
+
+	mu     sync.Mutex // guards what follows
+	list   []Message
+	before time.Time // later messages are not needed; zero: all are
+}
+
+func (o *oldest) limit() time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.before
+}
+
+func (o *oldest) add(part []Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = append(o.list, part...)
+	byTime(o.list)
+	if len(o.list) >= o.most {
+		o.list = slices.Delete(o.list, o.most, len(o.list))
+		o.before = o.list[o.most-1].Stored.Add(time.Millisecond)
 	}
-	return all, false, nil
 }
 
 // Position is a message's place in the order of MessagesByTime.

@@ -32,6 +32,8 @@ type ResetQueue struct {
 	To     int64  `json:"to"`
 	// Limited: the queue does not have the offset that was asked for, and To is the nearest that it has.
 	Limited bool `json:"limited,omitempty"`
+	// Unset: the queue has messages, and the group no offset in it. From is 0, but consumers may begin elsewhere.
+	Unset bool `json:"unset,omitempty"`
 }
 
 // Reset is a change of a group's offsets in a topic.
@@ -47,7 +49,7 @@ type Reset struct {
 
 // Changes reports whether any queue's offset changes.
 func (r *Reset) Changes() bool {
-	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To })
+	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset })
 }
 
 // PlanReset returns what a reset would change. queue -1 is all queues.
@@ -126,7 +128,7 @@ func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue i
 	}
 	if len(at.OffsetTable) == 0 { // it consumes other topics now
 		for _, q := range ranges {
-			offset, err := a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
+			offset, _, err := a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
 			if err != nil {
 				return nil, err
 			}
@@ -153,7 +155,10 @@ func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue i
 			return err
 		}
 		plan[i].aim(wanted, ranges[at])
-		return nil
+		if q.From == 0 && ranges[at].Max > 0 {
+			_, plan[i].Unset, err = a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
+		}
+		return err
 	})
 }
 
@@ -192,14 +197,16 @@ func (a *Admin) offset(ctx context.Context, broker string, code int32, fields ..
 	return offset, nil
 }
 
-// committed is a group's offset in a queue, 0 when it has none.
-func (a *Admin) committed(ctx context.Context, broker, group, topic string, queue int32) (int64, error) {
-	offset, err := a.offset(ctx, broker, remoting.RequestQueryConsumerOffset, "consumerGroup", group, "topic", topic,
-		"queueId", itoa(queue))
+// committed is a group's offset in a queue, 0 and unset when it has none.
+func (a *Admin) committed(
+	ctx context.Context, broker, group, topic string, queue int32,
+) (offset int64, unset bool, err error) {
+	offset, err = a.offset(ctx, broker, remoting.RequestQueryConsumerOffset, "consumerGroup", group, "topic", topic,
+		"queueId", itoa(queue), "setZeroIfNotFound", "false")
 	if answered(err, remoting.ResponseQueryNotFound) {
-		return 0, nil
+		return 0, true, nil
 	}
-	return offset, err
+	return offset, false, err
 }
 
 // ApplyReset carries out a plan.

@@ -130,7 +130,7 @@ func (a *Admin) follow(
 		}
 	}
 	for _, broker := range brokers {
-		offset, err := a.committed(ctx, broker, g.Group, m.Topic, m.Queue)
+		offset, _, err := a.committed(ctx, broker, g.Group, m.Topic, m.Queue)
 		if err != nil {
 			return err
 		}

@@ -111,6 +111,8 @@ func writeReset(out io.Writer, r *admin.Reset) error {
 		change := "-"
 		if q.From != q.To {
 			change = fmt.Sprintf("%+d", q.To-q.From)
+		} else if q.Unset {
+			change = "new"
 		}
 		if q.Limited {
 			limited++
