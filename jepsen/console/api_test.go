@@ -3,12 +3,14 @@ package console
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 )
 
 func TestAPIAnswers(t *testing.T) {
 	s := startSite(t, 1)
 	s.fill()
+	s.run("", "group set new")
 	const reset, offsets = "/v1/groups/billing/reset", `{"topic":"orders","queues":[{"broker":%q,"queue":1,"to":%s}]}`
 	for _, tc := range []struct {
 		path, body string
@@ -30,6 +32,9 @@ func TestAPIAnswers(t *testing.T) {
 		{reset, fmt.Sprintf(offsets, "raftmq-a", "5"), 200, `"from":30,"to":5}],"applied":true`},
 		{reset, fmt.Sprintf(offsets, "raftmq-a", `"5"`), 200, `"from":5,"to":5}],"applied":false`},
 		{reset, fmt.Sprintf(offsets, "raftmq-a", "99"), 200, `"to":30,"limited":true}],"applied":true`},
+		{"/v1/groups/new/reset", fmt.Sprintf(offsets, "raftmq-a", "0"), 200, `"unset":true}],"applied":true`},
+		{"/v1/groups/new/reset", fmt.Sprintf(offsets, "raftmq-a", "0"), 200, `"to":0}],"applied":false`},
+		{"/v1/messages/AAAAAAAA000000010000000000000000?topic=fifo", "", 404, "in topic fifo"},
 		{"/v1/dead-letters/bill/resend", `{"limit":9}`, 404, "group bill does not exist"},
 		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":3}`},
 		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":0}`},
@@ -49,11 +54,15 @@ func TestAPIPages(t *testing.T) {
 		s.run("dead\n", "produce --topic %DLQ%"+group)
 	}
 	s.await("/v1/dead-letters", "search")
+	s.run("", "topic create wide --queues 40") // more than are searched at once
+	s.run(strings.Repeat("x\n", 90), "produce --topic wide")
+	s.await("/v1/messages?topic=wide&limit=89", `"next"`)
 	type entry struct{ Topic, Group, ID string }
 	for path, want := range map[string]int{
 		"/v1/messages?topic=orders&":         120,
 		"/v1/messages?topic=orders&queue=1&": 30,
 		"/v1/topics?all=true&match=dlq&":     4,
+		"/v1/messages?topic=wide&":           90,
 		"/v1/groups?":                        4,
 		"/v1/dead-letters?":                  4,
 		"/v1/dead-letters?match=L&":          2,

@@ -71,8 +71,11 @@ func newSite(t *testing.T, nodes int) *site {
 	if testing.Short() {
 		t.Skip("it starts nodes")
 	}
-	c, err := cluster.New(cluster.Config{Nodes: nodes, Dir: t.TempDir(), Binary: binary,
-		Flags: []string{"--mapped-file-size-commit-log", "16MiB"}})
+	flags := []string{"--mapped-file-size-commit-log", "16MiB"}
+	if nodes > 1 { // a browser that starts on a busy machine must not cause an election
+		flags = append(flags, "--raft-heartbeat-timeout", "2400ms", "--raft-election-timeout", "2400ms")
+	}
+	c, err := cluster.New(cluster.Config{Nodes: nodes, Dir: t.TempDir(), Binary: binary, Flags: flags})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	return &site{c, t, []string{"RAFTMQ_NAME_SERVERS=" + strings.Join(c.ClientAddrs(), ";")}}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"raftmq/transport/admin"
 )
@@ -25,13 +26,23 @@ func (c *Console) messages(ctx context.Context, r *request) (any, error) {
 	case r.has("queue"):
 		return messagesOfQueue(ctx, a, topic, r)
 	}
-	from, to, after := r.time("from"), r.time("to"), r.position()
+	from, to := r.period()
+	after := r.position()
 	limit := r.number("limit", defaultPage, 1, maxMessages)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	found, more, err := a.MessagesByTime(ctx, topic, from, to, after, int(limit))
 	return pageOf(found, more, func(m admin.Message) string { return cursorOf(m.Position()) }), err
+}
+
+// period takes the parameters "from" and "to", each zero if it is missing.
+func (r *request) period() (from, to time.Time) {
+	from, to = r.time("from"), r.time("to")
+	if !to.IsZero() && to.Before(from) {
+		r.wrong("to is earlier than from")
+	}
+	return from, to
 }
 
 const cursorFormat = "%d.%d.%d.%s"
@@ -54,7 +65,8 @@ func (r *request) position() *admin.Position {
 }
 
 func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request) (any, error) {
-	key, from, to := r.text("key"), r.time("from"), r.time("to")
+	key := r.text("key")
+	from, to := r.period()
 	limit := r.number("limit", admin.MaxByKey, 1, admin.MaxByKey)
 	if key == "" {
 		r.wrong("key is empty")
@@ -80,7 +92,9 @@ func messagesOfQueue(ctx context.Context, a *admin.Admin, topic string, r *reque
 	at := slices.IndexFunc(queues, func(q admin.QueueRange) bool {
 		return q.Queue == queue && (broker == "" || q.Broker == broker)
 	})
-	if at < 0 {
+	if at < 0 && broker != "" {
+		return nil, fmt.Errorf("topic %s %w %s/%d", topic, admin.ErrNoQueue, broker, queue)
+	} else if at < 0 {
 		return nil, fmt.Errorf("topic %s %w %d", topic, admin.ErrNoQueue, queue)
 	}
 	part := queues[at]

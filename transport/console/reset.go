@@ -60,12 +60,18 @@ func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue) {
 	if len(body.Queues) == 0 {
 		r.wrong("queues is required")
 	}
+	named := map[admin.ResetQueue]bool{}
 	for _, q := range body.Queues {
-		queues = append(queues, admin.ResetQueue{
+		queue := admin.ResetQueue{
 			Broker: r.name("broker", q.Broker, remoting.MaxTopicLen),
 			Queue:  int32(r.within("queue", q.Queue.String(), 0, math.MaxInt32)),
-			To:     r.within("to", q.To.String(), 0, math.MaxInt64),
-		})
+		}
+		if named[queue] {
+			r.wrong("queue %s/%d is named twice", queue.Broker, queue.Queue)
+		}
+		named[queue] = true
+		queue.To = r.within("to", q.To.String(), 0, math.MaxInt64)
+		queues = append(queues, queue)
 	}
 	return topic, queues
 }

@@ -23,14 +23,24 @@ export const deadLetterQueuesPage = place => listPage(place, {
     ['Newest', d => time(d.lastStored), 'wide']),
 });
 
+// loader asks for the messages again only when there are others: the node reads their whole bodies.
+function loader(place) {
+  let found, known;
+  return async () => {
+    const d = await get(place.path), brokers = Object.keys(d.firstWaiting), broker = place.query.broker ?? brokers[0];
+    const state = [d.total, d.lastStored, broker, place.query.after, mayOperate()].join();
+    if (state !== known || found?.items?.length === 0) {
+      found = d.total > 0 && mayOperate() &&
+        await get(['messages'], {topic: topicOf(d), broker, queue: 0, after: place.query.after});
+      known = state;
+    }
+    return {...d, brokers, broker, found};
+  };
+}
+
 export const deadLettersPage = place => ({
   title: `Dead letters of ${place.path[1]}`,
-  async load() {
-    const d = await get(place.path), brokers = Object.keys(d.firstWaiting), broker = place.query.broker ?? brokers[0];
-    const found = d.total > 0 && mayOperate() &&
-      await get(['messages'], {topic: topicOf(d), broker, queue: 0, after: place.query.after});
-    return {...d, brokers, broker, found};
-  },
+  load: loader(place),
   actions: d => action('Resend dead letters', () => resend(d), d.waiting > 0),
   show: d => d.total === 0 ? none() : [
     difference(d.total, d.waiting) > d.resent && notice('warn', 'The topic ', link(topicOf(d), ['topics', topicOf(d)]),

@@ -48,7 +48,8 @@ export const groupPage = place => ({
         ['Lag', q => number(q.lag), 'number'],
         ['Lag in time', age, 'number'],
         ['Owner', q => q.owner, 'wide'])),
-    section('Members', g.members.length === 0 ? empty('No consumer is online') :
+    section('Members', g.members.length === 0 ?
+      empty('No consumer is online', 'raftmq consume reads without becoming a member.') :
       pagedTable(place, 'Members', g.members,
         ['Client id', m => m.clientId],
         ['Address', m => m.address, 'wide'],

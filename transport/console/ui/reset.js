@@ -48,7 +48,7 @@ export function resetOffsets({group, queues}) {
   button.form.onkeydown = event => !(event.repeat && event.key === 'Enter');
 
   function show(answer) {
-    plan = answer?.queues.some(q => change(q) !== 0n) ? answer : null;
+    plan = answer?.queues.some(q => q.unset || change(q) !== 0n) ? answer : null;
     button.textContent = plan ? 'Apply reset' : 'Preview';
     update(preview, plan ? describe(plan) : answer && notice('', 'Nothing changes: the group is there already.'));
   }
@@ -63,9 +63,10 @@ function describe({queues}) {
     notice('warn',
       repeated > 0n && `${counted(repeated, 'message')} will be consumed again. `,
       skipped > 0n && `${counted(skipped, 'message')} will be skipped. `,
+      queues.some(q => q.unset) && 'The group gets offsets in queues where it has none yet. ',
       queues.some(q => q.limited) && '* is the nearest offset that the queue has.'),
     table('Preview', queues, ['Queue', q => q.queue], brokerColumn(queues),
-      ['From', q => number(q.from), 'number'],
+      ['From', q => q.unset ? 'none' : number(q.from), 'number'],
       ['To', q => number(q.to) + (q.limited ? ' *' : ''), 'number'],
       ['Change', q => (change(q) > 0n ? '+' : '') + number(change(q)), 'number']),
   ];

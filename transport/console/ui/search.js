@@ -7,13 +7,15 @@ import {badge, code, empty, field, href, link, notice, pager, table, valuesOf} f
 
 const maxByKey = 64; // the API's
 
+const shortened = text => text?.replace(/^(.{24}).{2,}$/su, '$1…');
+
 // messageTable puts further columns between a message's time and its body.
 export const messageTable = (messages, ...columns) => table('Messages', messages,
   ['Stored', m => link(time(m.stored), ['messages', m.id])],
   ...columns,
   ['Offset', m => number(m.offset), 'number'],
-  ['Tag', m => m.tag],
-  ['Keys', m => m.keys],
+  ['Tag', m => shortened(m.tag)],
+  ['Keys', m => shortened(m.keys)],
   ['Body', m => m.bodyBase64 ? badge('binary') : code(m.body), 'wide']);
 
 export const searchPage = place => ({
