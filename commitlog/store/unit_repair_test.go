@@ -125,10 +125,7 @@ func TestDamagedUnits(t *testing.T) {
 			if got := get(s, "B", 1, 3); got != Found {
 				t.Fatalf("another queue: %v", got)
 			}
-			eventually(t, "the units are repaired", func() bool {
-				s.Get(&req, &res)
-				return res.Status == Found
-			})
+			eventually(t, "the repair ends", func() bool { return s.ScrubStats().UnitsRepaired > 0 })
 			for n := range int64(120) {
 				s.Get(&GetRequest{Topic: []byte("A"), QueueID: 1, Offset: n, MaxMsgs: 1}, &res)
 				if res.Status != Found || string(split(t, &res)[0].Body()) != fmt.Sprintf("a%d", n) {
