@@ -53,6 +53,8 @@ func openTab(t *testing.T, base string) *tab {
 			}
 			if m.IsException() || m.Type == "error" && m.Source != "network" {
 				t.Errorf("the browser reports: %s", m)
+			} else if m.Type == "error" {
+				t.Logf("the browser reports: %s", m)
 			}
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,24 +22,6 @@ import (
 
 // patience bounds each wait. No test depends on anything being quicker.
 const patience = 45 * time.Second
-
-var binary string
-
-func TestMain(m *testing.M) {
-	flag.Parse()
-	dir, err := os.MkdirTemp("", "raftmq-console-")
-	if err == nil && !testing.Short() {
-		binary, err = cluster.Build(context.Background(), dir)
-	}
-	status := 1
-	if err == nil {
-		status = m.Run()
-	} else {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	os.RemoveAll(dir)
-	os.Exit(status)
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
