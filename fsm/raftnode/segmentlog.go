@@ -18,9 +18,10 @@ import (
 // with wal.ErrSealed, which does not say that the disk is full.
 type segmentLog struct {
 	*wal.WAL
-	failed *segmentFailure
-	spares *spareFS
-	lazy   *lazySync // nil: each write is synced
+	failed  *segmentFailure
+	spares  *spareFS
+	encoder entryEncoder
+	lazy    *lazySync // nil: each write is synced
 }
 
 // openWAL opens a raft-wal log; lazy ends with it. When raft-wal fails to open, it leaves its list of files open and
@@ -36,10 +37,10 @@ func openWAL(dir string, size int, logger hclog.Logger, vfs types.VFS, lazy *laz
 		vfs, meta = lazyFS{vfs, lazy}, lazyMeta{meta, lazy}
 	}
 	l := &segmentLog{failed: &segmentFailure{}, spares: spares, lazy: lazy}
+	l.encoder.SegmentFiler = segment.NewFiler(dir, segmentFS{vfs, l.failed})
 	err = guarded(func() (err error) {
 		l.WAL, err = wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(logger),
-			wal.WithSegmentFiler(segment.NewFiler(dir, segmentFS{vfs, l.failed})),
-			wal.WithMetaStore(segmentMeta{meta, l.failed}))
+			wal.WithSegmentFiler(&l.encoder), wal.WithMetaStore(segmentMeta{meta, l.failed}))
 		return err
 	})
 	if err != nil {
@@ -67,7 +68,7 @@ func (f *segmentFailure) note(err error) error {
 
 // StoreLogs implements raft.LogStore.
 func (l *segmentLog) StoreLogs(logs []*raft.Log) error {
-	err := l.WAL.StoreLogs(logs)
+	err := l.encoder.store(l.WAL, logs)
 	if why := l.failed.Load(); why != nil && errors.Is(err, wal.ErrSealed) {
 		return fmt.Errorf("make the next segment of the Raft log: %w", *why)
 	}
