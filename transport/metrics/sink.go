@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	gometrics "github.com/hashicorp/go-metrics"
-	promsink "github.com/hashicorp/go-metrics/prometheus"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -14,17 +13,11 @@ import (
 type sink struct{ installed *gometrics.Metrics }
 
 func installSink(namespace string, registry prometheus.Registerer) (*sink, error) {
-	s, err := promsink.NewPrometheusSinkFrom(promsink.PrometheusOpts{
-		// Never expire: the key set is bounded by the code and the peers, and a counter
-		// that vanishes and starts again at zero looks like a restart.
-		Expiration: 0,
-		Registerer: registry,
-		Name:       namespace + "_go_metrics",
-	})
-	if err != nil {
+	s := &librarySeries{namespace: namespace, byKey: map[string]prometheus.Collector{}}
+	if err := registry.Register(s); err != nil {
 		return nil, fmt.Errorf("metrics: register go-metrics sink: %w", err)
 	}
-	cfg := gometrics.DefaultConfig(namespace)
+	cfg := gometrics.DefaultConfig("")
 	cfg.EnableHostname = false
 	cfg.EnableRuntimeMetrics = false // the Go collector has them, and this starts a goroutine that never ends
 	m, err := gometrics.NewGlobal(cfg, s)
