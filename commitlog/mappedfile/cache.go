@@ -55,11 +55,24 @@ func (h *osHandle) Uncache(off, n int64) error {
 func (q *Queue) StartWriteback(from, to int64) {
 	_ = q.eachPart(q.list(), max(from, q.FlushedOffset()), to, func(h Handle, at, n int64) error {
 		if h, ok := h.(*osHandle); ok {
+			h.unmapPages(at, n)
 			// Without the flags that wait: those would take the error of a failed write away from the flush.
 			return unix.SyncFileRange(int(h.file.Fd()), at, n, unix.SYNC_FILE_RANGE_WRITE)
 		}
 		return nil
 	})
+}
+
+// unmapFrom is the size from which unmapPages saves more than the page faults of later readers cost.
+const unmapFrom = 64 << 10
+
+// unmapPages prepares [off, off+n) for writeback. The kernel write-protects each mapped page on its own, and interrupts
+// the process's other cores each time; removing all of them from the page table takes one such interrupt. They stay in
+// the page cache, and dirty.
+func (h *osHandle) unmapPages(off, n int64) {
+	if page := int64(os.Getpagesize()); n >= unmapFrom {
+		_ = unix.Madvise(h.data[off/page*page:(off+n)/page*page], unix.MADV_DONTNEED) // refused for locked pages
+	}
 }
 
 // pageReporting says from which size on the kernel reports free memory to the host of a virtual machine, as a power of

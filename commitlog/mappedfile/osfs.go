@@ -243,6 +243,7 @@ func (h *osHandle) SyncRange(off, n int64) error {
 		return fmt.Errorf("%w: %s has %d bytes, %d are mapped: another program truncated it", ErrFault, h.file.Name(),
 			st.Size(), len(h.data))
 	}
+	h.unmapPages(off, n)
 	start := off - off%int64(os.Getpagesize())
 	if err := h.data[start : off+n].Flush(); err != nil {
 		return &os.PathError{Op: "msync", Path: h.file.Name(), Err: err}
