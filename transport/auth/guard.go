@@ -148,10 +148,13 @@ func (g *guard) bound(cmd *remoting.Command, r *rule) (problem string) {
 		return ""
 	}
 	code, at, ok := signature.Request(cmd)
-	switch age := g.access.cfg.Now().Sub(at).Round(time.Second); {
-	case !ok || code != cmd.Code:
+	if !ok || code != cmd.Code {
 		return "access control: the signature is not for this request"
-	case r.fresh && age.Abs() > maxAge:
+	}
+	if !r.fresh {
+		return ""
+	}
+	if age := g.access.cfg.Now().Sub(at).Round(time.Second); age.Abs() > maxAge {
 		return fmt.Sprintf("access control: the request was signed %s ago by this node's clock, allowed: %s: "+
 			"compare the clocks of both machines", age, maxAge)
 	}

@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"time"
 
-	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 	"raftmq/transport/tlsconn"
 )
@@ -43,32 +41,4 @@ func (c Credentials) signer() *signature.Signer {
 		return nil
 	}
 	return signature.NewSigner(c.AccessKey, c.SecretKey)
-}
-
-// FrameSigner signs requests that are written without a Client. nil signs nothing.
-type FrameSigner struct {
-	signer  *signature.Signer
-	cmd     remoting.Command
-	scratch []byte
-	signed  []byte
-}
-
-// Frames returns what signs frames, nil without credentials.
-func (c Credentials) Frames() *FrameSigner {
-	if c.AccessKey == "" {
-		return nil
-	}
-	return &FrameSigner{signer: c.signer()}
-}
-
-// Sign replaces the one frame that out has from an index on by a signed one.
-func (s *FrameSigner) Sign(out []byte, at int) []byte {
-	if s == nil || remoting.DecodeFrame(out[at+remoting.LengthSize:], &s.cmd, &s.scratch) != nil {
-		return out
-	}
-	signed := s.cmd // its Ext stays the decoder's
-	s.signer.Sign(&signed, time.Now())
-	s.signed = remoting.AppendFrame(s.signed[:0], &signed)
-	s.scratch = s.scratch[:0]
-	return append(out[:at], s.signed...)
 }

@@ -143,7 +143,7 @@ func (c *consumer) pullAll(ctx context.Context) {
 	var answer remoting.Command
 	signer := client.OptionsOf(ctx).Credentials.Frames()
 	for opaque := int32(1); !c.readAll(); opaque++ {
-		request = signer.Sign(c.b.style.AppendPull(request[:0], opaque, &c.header), 0)
+		request = signer.Sign(c.b.style.AppendPull(request[:0], opaque, &c.header))
 		// A parked pull is answered in time; a broker that hangs is left.
 		_ = c.sock.SetDeadline(time.Now().Add(suspendFor + c.b.timeout))
 		if _, err := c.sock.Write(request); err != nil {

@@ -396,9 +396,7 @@ func (p *producer) fillLocked() {
 		if p.queue++; int(p.queue) == p.group.queues {
 			p.queue = 0
 		}
-		at := len(p.out)
-		p.out = p.b.style.AppendSend(p.out, p.slots[s].generation<<slotBits|s, &p.header, p.body)
-		p.out = p.signer.Sign(p.out, at)
+		p.out = p.signer.AppendSend(p.out, p.b.style, p.slots[s].generation<<slotBits|s, &p.header, p.body)
 	}
 }
 
