@@ -89,8 +89,10 @@ func measure(ctx context.Context) error {
 		systems["rocketmq"], *only = rocketMQ(*rocketmq).run, append(*only, "rocketmq")
 	}
 	rates, cpu, p99 := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
+	order := slices.Clone(*only)
 	for turn := range *turns {
-		for _, name := range *only {
+		slices.Reverse(order) // so that no system always follows the same one
+		for _, name := range order {
 			r, err := inFolder(ctx, systems[name], l)
 			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
