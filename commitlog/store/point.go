@@ -18,6 +18,7 @@ type points struct {
 	mu      sync.Mutex
 	latest  consumequeue.Point // dispatched
 	written consumequeue.Point // in the file
+	asked   int64              // where the log ended when a move was last requested
 	bytes   int64              // of new log that move the points at once
 	// floor is where the log ended when the queues were opened as of their table: these may hold units up to there, and
 	// before dispatch has come there again no point says so.
@@ -39,7 +40,11 @@ func (p *points) dispatched(queues *consumequeue.Set, to int64) {
 	if to >= p.floor {
 		p.latest = queues.Point(to) // under the lock: raised must not fall between
 	}
-	much := p.latest.PhyOffset-p.written.PhyOffset >= p.bytes
+	p.asked = min(p.asked, p.latest.PhyOffset) // the log may have been replaced by a shorter one
+	much := p.latest.PhyOffset-max(p.written.PhyOffset, p.asked) >= p.bytes
+	if much {
+		p.asked = p.latest.PhyOffset // or the batches during this move would request another one
+	}
 	p.mu.Unlock()
 	if much {
 		p.much()
