@@ -128,10 +128,16 @@ func (f *blockFile) dataSync() error {
 
 // markUnwritten makes the first n bytes read as zeros, durably, without writing them. The file keeps its blocks.
 // errors.ErrUnsupported: the file system cannot do that.
+//
+// A file system may also discard the blocks on the device, and the log's writes wait meanwhile: so it goes in pieces.
 func (f *blockFile) markUnwritten(n int64) error {
-	err := f.call("fallocate", func(fd int) error { return unix.Fallocate(fd, unix.FALLOC_FL_ZERO_RANGE, 0, n) })
-	if err != nil {
-		return err
+	for at := int64(0); at < n; at += clearPiece {
+		err := f.call("fallocate", func(fd int) error {
+			return unix.Fallocate(fd, unix.FALLOC_FL_ZERO_RANGE, at, min(clearPiece, n-at))
+		})
+		if err != nil {
+			return err
+		}
 	}
 	return f.WritableFile.Sync()
 }
