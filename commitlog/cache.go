@@ -31,10 +31,15 @@ func (c *cached) begin(end int64, now time.Time) {
 }
 
 // ReadFrom notes that a consumer reads at off and will need what follows.
-func (l *Log) ReadFrom(off int64) {
+func (l *Log) ReadFrom(off int64) { l.cached.read(off, l.MaxOffset(), l.cfg.KeepCached) }
+
+func (c *cached) read(off, end, keep int64) {
+	if end-off < keep/2 {
+		return // a consumer that keeps up needs only the pages that stay in any case
+	}
 	for {
-		lowest := l.cached.lowest.Load()
-		if lowest <= off || l.cached.lowest.CompareAndSwap(lowest, off) {
+		lowest := c.lowest.Load()
+		if lowest <= off || c.lowest.CompareAndSwap(lowest, off) {
 			return
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // TestPageCacheIsReleased: the log removes as much from the page cache as it adds, but neither its newest part nor what
-// consumers that read in the last minute will read next.
+// lagging consumers that read in the last minute will read next.
 func TestPageCacheIsReleased(t *testing.T) {
 	now := time.Now()
 	l := &Log{}
@@ -19,7 +19,7 @@ func TestPageCacheIsReleased(t *testing.T) {
 		dirty    int64 // written behind flushed
 		from, to int64
 	}{
-		{flushed: 1050, from: 1000, to: 1000},
+		{reads: []int64{1010}, flushed: 1050, from: 1000, to: 1000}, // it keeps up
 		{flushed: 1150, from: 1000, to: 1050},
 		{flushed: 1250, from: 1050, to: 1150},
 		{flushed: 1250, from: 1150, to: 1150}, // nothing new was taken
@@ -36,7 +36,7 @@ func TestPageCacheIsReleased(t *testing.T) {
 		{flushed: 1200, dirty: 40, from: 820, to: 840},
 	} {
 		for _, off := range step.reads {
-			l.ReadFrom(off)
+			l.cached.read(off, step.flushed, keep)
 		}
 		now = now.Add(step.after)
 		from, to := l.cached.next(step.flushed+step.dirty, step.flushed, keep, now)
