@@ -263,7 +263,7 @@ func (d *Dispatcher) unblock() {
 	w.blocked = false
 	w.Unlock()
 	if was {
-		d.Logger.Info("dispatch resumes, the repaired damaged log bytes", "phy-offset", d.to.Load())
+		d.Logger.Info("dispatch resumes, the damaged log bytes are repaired", "phy-offset", d.to.Load())
 	}
 }
 

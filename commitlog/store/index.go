@@ -373,7 +373,7 @@ func (b indexBuilder) Commit(to int64) error {
 			continue
 		}
 		if to-b.x.flushed.Load() >= b.x.s.cfg.PointBytes {
-			b.x.s.points.much()
+			signal(b.x.s.points.grown)
 		}
 		return err
 	}

@@ -46,7 +46,7 @@ func openOnce(cfg Config) (*Store, error) {
 		logger:   cfg.Logger.Named("store"),
 		tails:    newTails(),
 		stop:     make(chan struct{}),
-		points:   points{wake: make(chan struct{}, 1), bytes: cfg.PointBytes},
+		points:   points{wake: make(chan struct{}, 1), grown: make(chan struct{}, 1), bytes: cfg.PointBytes},
 		cleaner:  cleaner{wake: make(chan struct{}, 1)},
 		scrubber: scrubber{wake: make(chan struct{}, 1)},
 		units:    unitRepairer{wake: make(chan struct{}, 1)},

@@ -13,12 +13,12 @@ import (
 // points moves the two recovery points, the log's and the queues': dispatch reports its position, a
 // flush of queues and log makes everything up to there durable, then the files are written.
 type points struct {
-	wake chan struct{} // much is new; capacity 1
+	wake  chan struct{} // move now; capacity 1
+	grown chan struct{} // move if a point is still far behind; capacity 1
 
 	mu      sync.Mutex
 	latest  consumequeue.Point // dispatched
 	written consumequeue.Point // in the file
-	asked   int64              // where the log ended when a move was last requested
 	bytes   int64              // of new log that move the points at once
 	// floor is where the log ended when the queues were opened as of their table: these may hold units up to there, and
 	// before dispatch has come there again no point says so.
@@ -40,19 +40,15 @@ func (p *points) dispatched(queues *consumequeue.Set, to int64) {
 	if to >= p.floor {
 		p.latest = queues.Point(to) // under the lock: raised must not fall between
 	}
-	p.asked = min(p.asked, p.latest.PhyOffset) // the log may have been replaced by a shorter one
-	much := p.latest.PhyOffset-max(p.written.PhyOffset, p.asked) >= p.bytes
-	if much {
-		p.asked = p.latest.PhyOffset // or the batches during this move would request another one
-	}
+	much := p.latest.PhyOffset-p.written.PhyOffset >= p.bytes
 	p.mu.Unlock()
 	if much {
-		p.much()
+		signal(p.grown)
 	}
 }
 
-// much requests that the points move before the interval has passed.
-func (p *points) much() {
+// moveNow requests that the points move before the interval has passed.
+func (p *points) moveNow() {
 	signal(p.wake)
 }
 
@@ -82,6 +78,10 @@ func (s *Store) pointLoop() {
 		select {
 		case <-tick.C:
 		case <-s.points.wake:
+		case <-s.points.grown:
+			if !s.pointsBehind() {
+				continue // it was signalled during the last move
+			}
 		case <-s.stop:
 			return
 		}
@@ -104,6 +104,13 @@ func (s *Store) pointLoop() {
 			return
 		}
 	}
+}
+
+// pointsBehind reports whether the queues or the key index have PointBytes of log behind their recovery point.
+func (s *Store) pointsBehind() bool {
+	latest, written := s.points.state()
+	return latest.PhyOffset-written.PhyOffset >= s.cfg.PointBytes ||
+		s.index != nil && s.index.mark().PhyOffset()-s.index.flushed.Load() >= s.cfg.PointBytes
 }
 
 // FlushAll makes log, journal and queues durable up to what is published at the call and

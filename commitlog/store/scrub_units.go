@@ -106,7 +106,7 @@ func (s *Store) repairUnit(q *consumequeue.Queue, n int64, got, want consumequeu
 	}
 	if err == nil {
 		s.unitsRepaired.Add(1)
-		s.points.much() // with a flush
+		s.points.moveNow() // with a flush
 		s.arrived(q, n+1, want.TagsCode)
 	}
 	return err

@@ -132,7 +132,7 @@ func (s *Store) repairUnits(q *consumequeue.Queue, n int64) (err error) {
 		}
 	}
 	s.unitsRepaired.Add(uint64(written))
-	s.points.much() // with a flush
+	s.points.moveNow() // with a flush
 	s.wakeUnits(q, first, last)
 	s.logger.Warn("rewrote damaged consume queue units from the log", "topic", q.Topic(), "queue", q.ID(),
 		"from-queue-offset", first,
