@@ -33,6 +33,7 @@ func startHooked(t *testing.T) (*testCluster, []*atomic.Pointer[func(logs []*raf
 	t.Helper()
 	var hooks []*atomic.Pointer[func(logs []*raft.Log) error]
 	c := startCluster(t, func(_ int, cfg *Config) {
+		cfg.commitTimeout = time.Hour // see untilFollowersIdle
 		hook := &atomic.Pointer[func(logs []*raft.Log) error]{}
 		hooks = append(hooks, hook)
 		cfg.wrapStore = func(s backingStore) backingStore { return &hookedStore{s, hook} }
@@ -59,6 +60,24 @@ func whenFollowersHave(c *testCluster, leader int, index uint64) error {
 	}
 }
 
+// untilFollowersIdle waits until both followers have all entries and no call is in flight: only then is the next entry
+// sent early.
+func untilFollowersIdle(t *testing.T, leader *Node) {
+	t.Helper()
+	eventually(t, "both followers are idle", func() bool {
+		c := leader.link.notices
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		idle := 0
+		for _, p := range c.peers {
+			if p.calls == 0 && p.presend == nil && p.accepted == leader.raft.LastIndex() {
+				idle++
+			}
+		}
+		return idle == 2
+	})
+}
+
 // TestFollowersStoreWhileTheLeaderDoes: an entry waits for one fsync, not for two in turn, and is
 // committed when the leader has it too.
 func TestFollowersStoreWhileTheLeaderDoes(t *testing.T) {
@@ -79,6 +98,7 @@ func TestFollowersStoreWhileTheLeaderDoes(t *testing.T) {
 	}
 	hooks[leader].Store(&wait)
 	for i := range 5 {
+		untilFollowersIdle(t, c.nodes[leader])
 		c.propose(t, fmt.Sprint(i))
 	}
 	select {
@@ -101,6 +121,7 @@ func TestLeaderFailsWhileFollowersStore(t *testing.T) {
 	fail := func(logs []*raft.Log) error {
 		return errors.Join(whenFollowersHave(c, leader, logs[0].Index), errors.New("EIO"))
 	}
+	untilFollowersIdle(t, c.nodes[leader])
 	hooks[leader].Store(&fail)
 	done := make(chan outcomeOf, 1)
 	if err := c.nodes[leader].Propose(&message{data: []byte("lost?"), done: done}); err != nil {

@@ -7,7 +7,7 @@ import (
 	"raftmq/transport/signature"
 )
 
-// TestWhileCatchingUp: no user is told that its keys are wrong, and nothing more is served than the status.
+// TestWhileCatchingUp: no answer calls a user's keys wrong, and only the status is served.
 func TestWhileCatchingUp(t *testing.T) {
 	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
 	k := newKit(t, Enforcing)
