@@ -41,13 +41,14 @@ type result struct {
 type system func(ctx context.Context, dir string, l load) (result, error)
 
 var systems = map[string]system{
-	"raftmq":          raftmq{}.run,
-	"raftmq-groups":   raftmq{groups: 2}.run,
-	"raftmq-signed":   raftmq{tls: true, signed: true}.run,
-	"raftmq-tls":      raftmq{tls: true}.run,
-	"raft":            runRaft,
-	"jetstream-fsync": jetStream("always").run,
-	"jetstream":       jetStream("2m").run,
+	"raftmq":           raftmq{}.run,
+	"raftmq-groups":    raftmq{groups: 2}.run,
+	"raftmq-signed":    raftmq{tls: true, signed: true, checked: true}.run,
+	"raftmq-unchecked": raftmq{tls: true, signed: true}.run,
+	"raftmq-tls":       raftmq{tls: true}.run,
+	"raft":             runRaft,
+	"jetstream-fsync":  jetStream("always").run,
+	"jetstream":        jetStream("2m").run,
 }
 
 func main() {

@@ -21,10 +21,11 @@ const (
 
 // raftmq is one way to run three nodes of RaftMQ.
 type raftmq struct {
-	binary string // "" is that of the work tree
-	groups int    // consumer groups that read all messages meanwhile
-	tls    bool   // on all ports
-	signed bool   // with access control, which needs tls
+	binary  string // "" is that of the work tree
+	groups  int    // consumer groups that read all messages meanwhile
+	tls     bool   // on all ports
+	signed  bool   // clients sign their requests; needs tls
+	checked bool   // nodes check them
 }
 
 func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err error) {
@@ -77,7 +78,8 @@ func (r raftmq) secure(ctx context.Context, dir string) (server, env []string, e
 		"--node", "n1=127.0.0.1", "--node", "n2=127.0.0.1", "--node", "n3=127.0.0.1")
 	if r.signed {
 		env = append(env, "RAFTMQ_CREDENTIALS="+filepath.Join(dir, "tools.yml"))
-	} else {
+	}
+	if !r.checked {
 		server = append(server, "--access-control", "disabled")
 	}
 	return server, append(env, "RAFTMQ_TLS_CA="+filepath.Join(dir, "ca.pem")), err
