@@ -72,6 +72,7 @@ type FSM struct {
 	term    uint64 // of applied; FSM goroutine only
 	tables  bool   // the current batch changed tables
 	fatal   atomic.Pointer[error]
+	batches chan struct{}
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -81,11 +82,14 @@ func New(cfg Config) (*FSM, error) {
 	if err := cfg.Store.Restore(store.Position{}); err != nil {
 		return nil, fmt.Errorf("fsm: %w", err)
 	}
-	return &FSM{cfg: cfg}, nil
+	return &FSM{cfg: cfg, batches: make(chan struct{}, 1)}, nil
 }
 
 // Applied is the index of the last applied entry.
 func (f *FSM) Applied() uint64 { return f.applied.Load() }
+
+// Batches is signalled when a batch of entries was applied; once for any number of them.
+func (f *FSM) Batches() <-chan struct{} { return f.batches }
 
 // Apply implements raft.FSM.
 func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
@@ -121,6 +125,10 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		if f.cfg.OnTables != nil {
 			f.cfg.OnTables()
 		}
+	}
+	select {
+	case f.batches <- struct{}{}:
+	default:
 	}
 	return results
 }

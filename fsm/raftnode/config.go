@@ -77,6 +77,8 @@ type Config struct {
 	// a follower right after the leader's answer. Only with Receive. nil: followers may lag by the
 	// time that their FSM takes.
 	FSMApplied func() uint64
+	// FSMBatches is signalled when FSMApplied has grown. nil: it is polled.
+	FSMBatches <-chan struct{}
 	// CanReceive returns why a node cannot receive a snapshot of this build, nil when it can, or
 	// when that is not known. nil: all can.
 	CanReceive func(nodeID string) error

@@ -9,7 +9,7 @@ import (
 const (
 	// settleWait bounds how long a follower's answer to a commit index waits for the FSM.
 	settleWait = 50 * time.Millisecond
-	settlePoll = 100 * time.Microsecond
+	settlePoll = time.Millisecond
 )
 
 // passSettled hands Raft a request that has a commit index and no entries, and answers it when the
@@ -43,7 +43,10 @@ func (in *intake) passSettled(rpc raft.RPC, commit uint64) bool {
 func (n *Node) awaitFSM(commit uint64) {
 	target := n.lastCommand(commit)
 	for late := time.Now().Add(settleWait); n.cfg.FSMApplied() < target && time.Now().Before(late); {
-		time.Sleep(settlePoll)
+		select {
+		case <-n.cfg.FSMBatches:
+		case <-time.After(settlePoll): // another waiter may take the signal
+		}
 	}
 }
 

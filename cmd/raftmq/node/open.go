@@ -205,6 +205,7 @@ func (n *node) openRaft(staging *store.Staging, sizes diskSizes) (err error) {
 		ReadSnapshot:         fsm.ReadSnapshot,
 		CanReceive:           n.canReceive,
 		FSMApplied:           n.fsm.Applied,
+		FSMBatches:           n.fsm.Batches(),
 		EntryHead:            command.AppendEntryHead,
 		Prepare:              n.prepare,
 		Admit:                func(encoded []byte) error { return command.Admit(encoded, n.tables.Level()) },
