@@ -40,9 +40,15 @@ func raiseTimerSlack() {
 	if err != nil || !isThisProgram(path) {
 		return
 	}
-	if unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(serverTimerSlack), 0, 0, 0) == nil {
-		_ = unix.Exec(path, os.Args, append(os.Environ(), slackVariable+"=1")) // the server also runs without
+	var files unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) != nil ||
+		unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(serverTimerSlack), 0, 0, 0) != nil {
+		return
 	}
+	_ = unix.Exec(path, os.Args, append(os.Environ(), slackVariable+"=1"))
+	// It was refused, and the server runs as it was started. Exec has lowered the limit that Go had raised.
+	_ = unix.Setrlimit(unix.RLIMIT_NOFILE, &files)
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(defaultTimerSlack), 0, 0, 0)
 }
 
 func isThisProgram(path string) bool {
