@@ -106,7 +106,7 @@ func (s *Store) pointLoop() {
 	}
 }
 
-// pointsBehind reports whether the queues or the key index have PointBytes of log behind their recovery point.
+// pointsBehind reports whether the recovery point of the queues or of the key index lags by PointBytes or more.
 func (s *Store) pointsBehind() bool {
 	latest, written := s.points.state()
 	return latest.PhyOffset-written.PhyOffset >= s.cfg.PointBytes ||

@@ -249,7 +249,7 @@ func (v *spareFS) makeSpare() bool {
 	return true
 }
 
-// clearPiece is cleared at once: the log's own writes wait for at most that.
+// clearPiece is cleared in one step: the log's own writes wait for at most that.
 const clearPiece = 1 << 20
 
 // clear makes a file zeros, durably, and returns how many it wrote. ErrClosed when it was interrupted.
