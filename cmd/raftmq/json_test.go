@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftmq/scripts/testkit"
 )
 
 // printsJSON runs commands, given with a text of their result each, whose standard output must be one JSON value.
@@ -46,9 +48,12 @@ func TestChangesPrintJSON(t *testing.T) {
 		"cluster add n3", `"voter"`,
 		"cluster backup "+dir+"/backup", `"logEnd"`,
 		"debug bundle --cpu-profile 0 -o "+dir+"/bundle", `"errors": {}`,
-		"topic delete t", `"deleted": "t"`,
-		"cluster transfer --to n2", `"leader": "n2"`,
-		"cluster wait", `"ready": true`)
+		"topic delete t", `"deleted": "t"`)
+	testkit.Eventually(t, "the transfer to n2, which is refused while n2 lags", func() bool {
+		out, _, err := runRaftmq(t, "", strings.Fields("cluster transfer --to n2 --json "+user+c.nameServers())...)
+		return err == nil && json.Valid([]byte(out)) && strings.Contains(out, `"leader": "n2"`)
+	})
+	printsJSON(t, user+c.nameServers(), "cluster wait", `"ready": true`)
 	printsJSON(t, user+"--name-servers "+c.addr(2),
 		"node drain --detach", `"n3"`,
 		"node drain --cancel", `"drained": false`,

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/cmd/raftmq/security"
 	"raftmq/scripts/testkit"
@@ -33,10 +34,12 @@ func TestRotateClusterKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	admin := client.With(t.Context(), client.Options{Credentials: client.Credentials(folder.Administrator)})
+	pace := time.Tick(50 * time.Millisecond) // other tests run at the same time
 	sendUntil := func(logged string, times int) {
 		t.Helper()
 		for _, s := range c.servers {
 			testkit.Eventually(t, logged, func() bool {
+				<-pace
 				seen := strings.Count(s.stderr.String(), logged) >= times
 				return c.sendToEach(admin) && seen
 			})

@@ -90,7 +90,13 @@ func TestStartWriteback(t *testing.T) {
 	}
 	for i, part := range []unix.CachestatRange{{Off: size / 2, Len: size / 2}, {Len: size / 2}} {
 		var st unix.Cachestat_t
-		if err := unix.Cachestat(uint(q.list()[i].handle.(*osHandle).file.Fd()), &part, &st, 0); err != nil {
+		fd := q.list()[i].handle.(*osHandle).file.Fd()
+		// Pages that the kernel was writing already are skipped: wait for those, and start again.
+		if err := unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE); err != nil {
+			t.Fatal(err)
+		}
+		q.StartWriteback(size/2, size+size/2)
+		if err := unix.Cachestat(uint(fd), &part, &st, 0); err != nil {
 			t.Skipf("dirty pages cannot be counted before Linux 6.5: %v", err)
 		}
 		if st.Dirty != 0 {

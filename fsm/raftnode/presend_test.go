@@ -33,7 +33,8 @@ func startHooked(t *testing.T) (*testCluster, []*atomic.Pointer[func(logs []*raf
 	t.Helper()
 	var hooks []*atomic.Pointer[func(logs []*raft.Log) error]
 	c := startCluster(t, func(_ int, cfg *Config) {
-		cfg.commitTimeout = time.Hour // see untilFollowersIdle
+		cfg.commitTimeout = time.Hour                  // see untilFollowersIdle
+		cfg.HeartbeatTimeout = 2400 * time.Millisecond // a busy machine must not cause an election
 		hook := &atomic.Pointer[func(logs []*raft.Log) error]{}
 		hooks = append(hooks, hook)
 		cfg.wrapStore = func(s backingStore) backingStore { return &hookedStore{s, hook} }
@@ -57,6 +58,14 @@ func whenFollowersHave(c *testCluster, leader int, index uint64) error {
 		if time.Now().After(deadline) {
 			return errors.New("the followers do not get an entry before the leader has stored it")
 		}
+	}
+}
+
+// proposeOnce never repeats a command, so that the applied ones can be counted.
+func proposeOnce(t *testing.T, leader *Node, text string) {
+	t.Helper()
+	if _, _, err := leader.ProposeWait(t.Context(), []byte(text)); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -84,7 +93,7 @@ func TestFollowersStoreWhileTheLeaderDoes(t *testing.T) {
 	t.Parallel()
 	c, hooks := startHooked(t)
 	leader := c.leader(t)
-	c.propose(t, "first") // tells the leader what the followers have
+	proposeOnce(t, c.nodes[leader], "first") // tells the leader what the followers have
 	failed := make(chan error, 10)
 	wait := func(logs []*raft.Log) error {
 		index := logs[len(logs)-1].Index
@@ -99,7 +108,7 @@ func TestFollowersStoreWhileTheLeaderDoes(t *testing.T) {
 	hooks[leader].Store(&wait)
 	for i := range 5 {
 		untilFollowersIdle(t, c.nodes[leader])
-		c.propose(t, fmt.Sprint(i))
+		proposeOnce(t, c.nodes[leader], fmt.Sprint(i))
 	}
 	select {
 	case err := <-failed:
@@ -117,7 +126,7 @@ func TestLeaderFailsWhileFollowersStore(t *testing.T) {
 	t.Parallel()
 	c, hooks := startHooked(t)
 	leader := c.leader(t)
-	c.propose(t, "first")
+	proposeOnce(t, c.nodes[leader], "first")
 	fail := func(logs []*raft.Log) error {
 		return errors.Join(whenFollowersHave(c, leader, logs[0].Index), errors.New("EIO"))
 	}
@@ -130,15 +139,18 @@ func TestLeaderFailsWhileFollowersStore(t *testing.T) {
 	if o := <-done; !errors.Is(o.err, ErrLeadershipLost) {
 		t.Errorf("the client learns %v", o.err)
 	}
-	c.anotherLeader(t, leader)
-	c.propose(t, "last")
+	next := c.anotherLeader(t, leader)
+	proposeOnce(t, c.nodes[next], "last")
 	hooks[leader].Store(nil)
 	if err := c.nodes[leader].Close(); err != nil && !errors.Is(err, ErrDisk) {
 		t.Fatal(err)
 	}
 	c.reopen(t, leader)
 	for i, f := range c.fsms {
-		eventually(t, fmt.Sprintf("n%d has applied all", i+1), func() bool { return f.applied() == 3 })
+		eventually(t, fmt.Sprintf("n%d has applied all", i+1), func() bool {
+			// Without a commit timeout, only a new entry repeats a call that has failed.
+			return c.nodes[next].applyBarrier() == nil && f.applied() == 3
+		})
 		f.mu.Lock()
 		got := fmt.Sprintf("%s", f.entries)
 		f.mu.Unlock()

@@ -164,12 +164,20 @@ func (b *tab) enter(name, text string) {
 	b.keys(text)
 }
 
-// setTime fills a field for a time, whose keys depend on the browser's language.
-func (b *tab) setTime(name, value string) {
+// set fills a field without keys: those of a time depend on the browser's language, those of a list on their timing.
+func (b *tab) set(name, value string) {
 	b.t.Helper()
 	b.focus(name)
 	b.until(fmt.Sprintf(`document.activeElement.value = %q,
 		document.activeElement.dispatchEvent(new Event('input', {bubbles: true}))`, value))
+}
+
+// confirmMove submits the dialog that moves the leader, and again while it is refused because the target lags.
+func (b *tab) confirmMove(wants ...string) {
+	b.t.Helper()
+	b.press("Move")
+	b.until(`document.querySelector('dialog[open] form')?.requestSubmit(), !document.querySelector('dialog')`)
+	b.sees(wants...)
 }
 
 func (b *tab) rows(want int) {

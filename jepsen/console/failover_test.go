@@ -12,8 +12,8 @@ func TestLeaderChanges(t *testing.T) {
 	b.sees("Leader "+first.ID, "3 of 3")
 	b.picture("cluster")
 	b.press("Move leader")
-	b.enter("to", second.ID)
-	b.press("Move", "Leadership was moved to "+second.ID, "Leader "+second.ID)
+	b.set("to", second.ID)
+	b.confirmMove("Leadership was moved to "+second.ID, "Leader "+second.ID)
 	s.run("", "cluster leader", second.ID)
 
 	// The page's node is a follower.
@@ -26,7 +26,10 @@ func TestLeaderChanges(t *testing.T) {
 	b.picture("node-down")
 
 	// The page's node is the leader, and the majority goes with it.
-	s.run("", "cluster transfer --to "+third.ID)
+	eventually(t, func() error {
+		_, err := s.try("", "cluster transfer --to "+third.ID)
+		return err
+	})
 	b.visit("topics", "orders 4 121")
 	must(t, third.Kill())
 	b.sees("Node "+third.ID+" does not answer", "orders 4 121")

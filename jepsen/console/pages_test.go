@@ -92,18 +92,18 @@ func resets(s *site, b *tab) {
 
 	b.press("Reset offsets")
 	b.press("Preview", "Apply reset")
-	b.enter("target", "Some") // an edit takes the preview back
+	b.enter("target", "S") // an edit takes the preview back
 	b.enter("shiftBy", "-7")
 	b.enter("queue", "2")
 	b.press("Preview", "2 30 23 -7")
 	b.press("Apply reset", "were reset", "orders 2 23 30 7", "orders 3 30 30 0")
 
 	b.press("Reset offsets")
-	b.enter("target", "An")
+	b.set("target", "offset")
 	b.enter("offset", "9223372036854775807") // rounded, it would be refused
 	b.press("Preview", "7 messages will be skipped", "2 23 30 * +7")
 	b.enter("target", kb.ArrowUp)
-	b.setTime("time", "2020-01-01T00:00")
+	b.set("time", "2020-01-01T00:00")
 	b.press("Preview", "113 messages will be consumed again")
 	b.press("Apply reset", "Lag 120")
 	s.run("", "group describe billing", "orders 3 0 30 30")
@@ -118,13 +118,13 @@ func resets(s *site, b *tab) {
 func searches(s *site, b *tab) {
 	b.visit("messages")
 	b.enter("topic", "orders")
-	b.setTime("from", "2020-01-01T00:00")
+	b.set("from", "2020-01-01T00:00")
 	b.press("Search", "Oldest first")
 	b.rows(50)
 	b.press("Next page", "First page")
 	b.press("Next page")
 	b.rows(20)
-	b.setTime("to", "2021-01-01T00:00")
+	b.set("to", "2021-01-01T00:00")
 	b.press("Search", "No message found")
 
 	id := s.send("orders", "invoice-7", 0, `{"a":9007199254740993,"a":["x, \"y\":",{}]}`)
