@@ -65,7 +65,11 @@ public final class Main {
 
     private static boolean run(Map<String, Test> tests, String nameServers, String move, int limit) throws Exception {
         Phase phase = new Phase(move != null, tests.size());
-        ExecutorService pool = Executors.newCachedThreadPool();
+        // On a small machine, the TLS handshakes of all tests at once take a new JVM longer than a send may.
+        // Moves need all tests running.
+        boolean few = Boolean.getBoolean("tls.enable") && move == null;
+        ExecutorService pool =
+                Executors.newFixedThreadPool(few ? 3 * Runtime.getRuntime().availableProcessors() : tests.size());
         long begin = System.nanoTime();
         long until = begin + TimeUnit.SECONDS.toNanos(limit);
         Map<String, Future<Verdict>> running = new LinkedHashMap<>();
