@@ -49,6 +49,7 @@ type Broker struct {
 	topics   overlay
 	groups   groupCreator
 	leader   *leader.Router
+	offsets  *leader.Values // commits and queries of consumer offsets
 	writes   *leader.Writes // of the client port
 	standby  *leader.Writes // of the standby port; nil without one
 	polls    pollList
@@ -97,6 +98,7 @@ func New(cfg Config) (*Broker, error) {
 		Logger: b.logger,
 	})
 	b.ctx = b.leader.Context()
+	b.offsets = b.leader.Values(offsetName)
 	b.writes = leader.NewWrites(b.writesConfig())
 	if cfg.StandbyRelay != nil {
 		b.standby = leader.NewWrites(b.standbyConfig())
@@ -157,8 +159,8 @@ func (b *Broker) register(s port, writes *leader.Writes) {
 	for _, code := range []int32{remoting.RequestPullMessage, remoting.RequestLitePullMessage} {
 		s.HandleInline(code, b.handlePull)
 	}
-	s.HandleInline(remoting.RequestUpdateConsumerOffset, b.leader.Only(b.refuseUnavailable, b.updateConsumerOffset))
-	s.HandleInline(remoting.RequestQueryConsumerOffset, b.leader.Only(closeConnection, b.queryConsumerOffset))
+	s.HandleInline(remoting.RequestUpdateConsumerOffset, b.offsets.Set(b.refuseUnavailable, b.updateConsumerOffset))
+	s.HandleInline(remoting.RequestQueryConsumerOffset, b.offsets.Get(closeConnection, b.queryConsumerOffset))
 	s.HandleInline(remoting.RequestGetMaxOffset, b.leader.Reads(b.refuseUnavailable, b.maxOffset))
 	s.HandleInline(remoting.RequestGetMinOffset, b.leader.Reads(b.refuseUnavailable, b.minOffset))
 	s.HandleInline(remoting.RequestGetEarliestMsgStoreTime, b.leader.Reads(b.refuseUnavailable, b.earliestStoreTime))

@@ -7,6 +7,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
 
@@ -19,6 +20,11 @@ func replyOffset(r transport.Responder, offset int64) {
 
 func answerOffset(offset int64) func(transport.Responder) {
 	return func(r transport.Responder) { replyOffset(r, offset) }
+}
+
+// offsetName names the consumer offset that a commit or a query is for.
+func offsetName(cmd *remoting.Command) string {
+	return cmd.GetString("topic") + "@" + cmd.GetString("consumerGroup") + "@" + cmd.GetString("queueId")
 }
 
 // updateConsumerOffset serves UPDATE_CONSUMER_OFFSET (ConsumerManageProcessor) on the leader. Negative
@@ -34,6 +40,9 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
 	default:
 		b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, &r)
+		if leader.Forwarded(cmd) {
+			signal(b.gather.urgent) // the follower holds the queue's next requests until this one is answered
+		}
 	}
 }
 

@@ -221,6 +221,32 @@ func TestQueryWithoutLeader(t *testing.T) {
 	}
 }
 
+// TestQuerySeesUpdateThroughAFollower: Java's client replaces its own offset with the answer to a
+// query, so it would never send an overtaken commit again.
+func TestQuerySeesUpdateThroughAFollower(t *testing.T) {
+	leader := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = time.Hour } })
+	leader.putTopic("T", 1)
+	follower := newNode(t, func(o *nodeOptions) {
+		o.follower = true
+		o.config = func(c *Config) { c.Forward = leader.dial().Invoke }
+	})
+	follower.raft.follow(1, testOther)
+	c := follower.dial()
+	offset := int64(0)
+	for round := range 100 {
+		for range 1 + round%4 {
+			offset++
+			if err := c.SendOneWay(request(remoting.RequestUpdateConsumerOffset, nil,
+				updateFields("g", "T", 0, offset)...)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if r := want(t, c.queryOffset("g", "T", 0), 0); r.GetString("offset") != fmt.Sprint(offset) {
+			t.Fatalf("offset %s after %d was committed", r.GetString("offset"), offset)
+		}
+	}
+}
+
 // TestForward: a follower passes on what only the leader may answer, and relays the answer.
 func TestForward(t *testing.T) {
 	leader := newNode(t)

@@ -4,6 +4,7 @@
 // limit bounds the waiting requests.
 //
 //	Router  single requests, in no order: reads, table changes, operators' requests
+//	Values  requests for one value, behind the one-way requests that set it
 //	Writes  the writes of one port, in the order in which each connection sent them
 //	Link    the one connection over which Writes reach the leader
 //
@@ -239,11 +240,7 @@ func (l *Router) Only(fail GiveUp, h transport.Handler) transport.Handler {
 			h(r, cmd)
 			return
 		}
-		owned := cmd.Clone()
-		l.await(r, owned, fail, func(context.Context) bool {
-			h(r, owned)
-			return true
-		})
+		l.await(l.handledBy(h, r, cmd, fail))
 	}
 }
 
@@ -261,33 +258,58 @@ func (l *Router) Reads(fail GiveUp, read Reader) transport.Handler {
 			}
 		}
 		owned := cmd.Clone()
-		l.await(r, owned, fail, func(ctx context.Context) bool {
+		l.await(l.newRequest(r, owned, fail, func(ctx context.Context) bool {
 			answer := read(owned)
 			if !l.Authoritative() && l.cfg.Raft.Confirm(ctx) != nil {
 				return false
 			}
 			answer(r)
 			return true
-		})
+		}))
 	}
 }
 
-// await answers or passes on an owned request on a goroutine of its own.
-func (l *Router) await(r transport.Responder, cmd *remoting.Command, fail GiveUp, serve Service) {
-	if Forwarded(cmd) {
+// request is one that this node could not answer at once.
+type request struct {
+	r        transport.Responder
+	cmd      *remoting.Command // owned
+	fail     GiveUp
+	serve    Service
+	deadline time.Time
+}
+
+func (l *Router) newRequest(r transport.Responder, owned *remoting.Command, fail GiveUp, serve Service) request {
+	if Forwarded(owned) {
 		fail = l.cfg.Refuse // the connection belongs to another node, which sends more than this request on it
 	}
-	if !l.Go(func() {
-		ctx, cancel := context.WithTimeout(l.ctx, Patience)
-		defer cancel()
-		resp, err := l.Do(ctx, Patience, cmd, serve)
-		switch {
-		case err != nil:
-			fail(r)
-		case resp != nil:
-			r.Reply(resp)
-		}
-	}) {
-		fail(r)
+	return request{r: r, cmd: owned, fail: fail, serve: serve, deadline: time.Now().Add(Patience)}
+}
+
+// handledBy returns a request with a copy of cmd, for which h runs if this node becomes the leader.
+func (l *Router) handledBy(h transport.Handler, r transport.Responder, cmd *remoting.Command, fail GiveUp) request {
+	owned := cmd.Clone()
+	return l.newRequest(r, owned, fail, func(context.Context) bool {
+		h(r, owned)
+		return true
+	})
+}
+
+// await finishes a request on a goroutine of its own.
+func (l *Router) await(req request) {
+	if !l.Go(func() { l.finish(req) }) {
+		req.fail(req.r)
+	}
+}
+
+// finish serves or forwards a request, or gives up at its deadline.
+func (l *Router) finish(req request) {
+	ctx, cancel := context.WithDeadline(l.ctx, req.deadline)
+	defer cancel()
+	resp, err := l.Do(ctx, Patience, req.cmd, req.serve)
+	switch {
+	case err != nil:
+		req.fail(req.r)
+	case resp != nil:
+		req.r.Reply(resp)
 	}
 }
