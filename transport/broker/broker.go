@@ -159,7 +159,8 @@ func (b *Broker) register(s port, writes *leader.Writes) {
 	for _, code := range []int32{remoting.RequestPullMessage, remoting.RequestLitePullMessage} {
 		s.HandleInline(code, b.handlePull)
 	}
-	s.HandleInline(remoting.RequestUpdateConsumerOffset, b.offsets.Set(b.refuseUnavailable, b.updateConsumerOffset))
+	s.HandleInline(remoting.RequestUpdateConsumerOffset,
+		dropIgnoredCommits(b.offsets.Set(b.refuseUnavailable, b.updateConsumerOffset)))
 	s.HandleInline(remoting.RequestQueryConsumerOffset, b.offsets.Get(closeConnection, b.queryConsumerOffset))
 	s.HandleInline(remoting.RequestGetMaxOffset, b.leader.Reads(b.refuseUnavailable, b.maxOffset))
 	s.HandleInline(remoting.RequestGetMinOffset, b.leader.Reads(b.refuseUnavailable, b.minOffset))

@@ -14,6 +14,8 @@ import (
 const (
 	gatherFull = 1024   // offsets in one command
 	gatherKept = 50_000 // queues remembered before idle ones are forgotten
+
+	gatherSoon = 5 * time.Millisecond // still batches the commits that a client sends for all its queues
 )
 
 // gatherer collects consumer offsets for a moment and proposes them in one command. Only the leader
@@ -32,6 +34,7 @@ type gatherer struct {
 		closed  bool
 	}
 	wake   chan struct{} // something is dirty
+	soon   chan struct{} // flush after gatherSoon
 	urgent chan struct{} // flush now
 }
 
@@ -51,18 +54,19 @@ type gatheredOffset struct {
 func (g *gatherer) init(b *Broker) {
 	g.b = b
 	g.mu.keys = map[string]*gatherKey{}
-	g.wake, g.urgent = make(chan struct{}, 1), make(chan struct{}, 1)
+	g.wake, g.soon, g.urgent = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
-// add notes an offset. r, if not nil, is answered when it is applied. No allocation for a known queue.
-func (g *gatherer) add(group, topic []byte, queueID int32, offset int64, r *transport.Responder) {
+// add notes an offset and reports whether it needs a command. r, if not nil, is answered when it is
+// applied. No allocation for a known queue.
+func (g *gatherer) add(group, topic []byte, queueID int32, offset int64, r *transport.Responder) bool {
 	g.mu.Lock()
 	if g.mu.closed {
 		g.mu.Unlock()
 		if r != nil {
 			answer.Refused(*r, g.b.unavailable())
 		}
-		return
+		return false
 	}
 	o := g.offsetLocked(group, topic, queueID)
 	if !o.dirty && o.inFlight == 0 {
@@ -71,7 +75,7 @@ func (g *gatherer) add(group, topic []byte, queueID int32, offset int64, r *tran
 			if r != nil {
 				answer.EmptyExt(*r, remoting.ResponseSuccess, "")
 			}
-			return
+			return false
 		}
 	}
 	o.offset = offset
@@ -80,6 +84,7 @@ func (g *gatherer) add(group, topic []byte, queueID int32, offset int64, r *tran
 		g.mu.waiters = append(g.mu.waiters, *r)
 	}
 	g.mu.Unlock()
+	return true
 }
 
 func (g *gatherer) markLocked(o *gatheredOffset) {
@@ -139,13 +144,30 @@ func (g *gatherer) run() {
 			return
 		}
 		timer.Reset(g.b.cfg.OffsetGather)
-		select {
-		case <-timer.C:
-		case <-g.urgent:
-		case <-g.b.ctx.Done():
+		if !g.awaitFlush(timer) {
 			return
 		}
 		g.flush()
+	}
+}
+
+// awaitFlush waits until it is time to flush; false if the broker ends first.
+func (g *gatherer) awaitFlush(timer *time.Timer) bool {
+	shortened := false
+	for {
+		select {
+		case <-g.soon:
+			if !shortened {
+				timer.Reset(gatherSoon)
+				shortened = true
+			}
+		case <-timer.C:
+			return true
+		case <-g.urgent:
+			return true
+		case <-g.b.ctx.Done():
+			return false
+		}
 	}
 }
 

@@ -27,6 +27,17 @@ func offsetName(cmd *remoting.Command) string {
 	return cmd.GetString("topic") + "@" + cmd.GetString("consumerGroup") + "@" + cmd.GetString("queueId")
 }
 
+// dropIgnoredCommits drops one-way commits that the leader would ignore, so that none replaces a
+// valid one that waits to be forwarded.
+func dropIgnoredCommits(next transport.Handler) transport.Handler {
+	return func(r transport.Responder, cmd *remoting.Command) {
+		var h remoting.UpdateConsumerOffsetHeader
+		if !r.OneWay || h.Decode(cmd) == nil && h.CommitOffset >= 0 {
+			next(r, cmd)
+		}
+	}
+}
+
 // updateConsumerOffset serves UPDATE_CONSUMER_OFFSET (ConsumerManageProcessor) on the leader. Negative
 // offsets are answered and ignored, as Go clients send -1 after a start that found none.
 func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Command) {
@@ -39,9 +50,9 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	case r.OneWay:
 		b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
 	default:
-		b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, &r)
-		if leader.Forwarded(cmd) {
-			signal(b.gather.urgent) // the follower holds the queue's next requests until this one is answered
+		gathered := b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, &r)
+		if gathered && leader.Forwarded(cmd) {
+			signal(b.gather.soon) // the follower holds the queue's next requests until this one is answered
 		}
 	}
 }

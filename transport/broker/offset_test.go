@@ -232,14 +232,24 @@ func TestQuerySeesUpdateThroughAFollower(t *testing.T) {
 	})
 	follower.raft.follow(1, testOther)
 	c := follower.dial()
+	commit := func(offset int64) {
+		if err := c.SendOneWay(request(remoting.RequestUpdateConsumerOffset, nil,
+			updateFields("g", "T", 0, offset)...)); err != nil {
+			t.Fatal(err)
+		}
+	}
 	offset := int64(0)
-	for round := range 100 {
+	for round := range 60 {
 		for range 1 + round%4 {
 			offset++
-			if err := c.SendOneWay(request(remoting.RequestUpdateConsumerOffset, nil,
-				updateFields("g", "T", 0, offset)...)); err != nil {
-				t.Fatal(err)
-			}
+			commit(offset)
+		}
+		switch round % 3 {
+		case 1:
+			commit(-1) // ignored
+		case 2:
+			offset++
+			want(t, c.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, offset)...), 0)
 		}
 		if r := want(t, c.queryOffset("g", "T", 0), 0); r.GetString("offset") != fmt.Sprint(offset) {
 			t.Fatalf("offset %s after %d was committed", r.GetString("offset"), offset)

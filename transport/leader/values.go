@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -109,7 +110,8 @@ func (v *Values) deliver(name string, before, u *update) {
 	u.started = true
 	v.mu.Unlock()
 
-	v.router.finish(u.request)
+	for !v.attempt(u.request) {
+	}
 
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -117,6 +119,32 @@ func (v *Values) deliver(name string, before, u *update) {
 		delete(v.newest, name)
 		v.active.Store(int64(len(v.newest)))
 	}
+}
+
+// attempt serves or forwards an update, or gives up at its deadline. It returns false if leadership
+// changed first: a former leader that does not answer must not hold up the requests behind it.
+func (v *Values) attempt(req request) (ended bool) {
+	limit, stop := context.WithDeadline(v.router.ctx, req.deadline)
+	defer stop()
+	ctx, cancel := context.WithCancel(limit)
+	defer cancel()
+	changed := v.router.changed()
+	v.router.Spawn(func() {
+		select {
+		case <-changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	_, err := v.router.Do(ctx, Patience, req.cmd, req.serve)
+	if err == nil {
+		return true
+	}
+	if ctx.Err() != nil && limit.Err() == nil {
+		return false
+	}
+	req.fail(req.r)
+	return true
 }
 
 // endsBy waits for the update's end; false if the deadline comes first.

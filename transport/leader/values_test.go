@@ -105,6 +105,16 @@ func TestValuesKeepTheirOrderWhenThisNodeIsElected(t *testing.T) {
 	})
 }
 
+func TestValuesDoNotWaitForAFormerLeader(t *testing.T) {
+	testValues(t, follows, func(k *valuesKit) {
+		k.send("a=1", "a?")
+		k.want("forwarded a=1")
+		k.raft.become(leads)
+		k.router.StateChanged()
+		k.want("served a=1, served a?")
+	})
+}
+
 // TestValuesKeepTheirDeadlines: the time that a request waits for others counts towards Patience.
 func TestValuesKeepTheirDeadlines(t *testing.T) {
 	testValues(t, election, func(k *valuesKit) {
