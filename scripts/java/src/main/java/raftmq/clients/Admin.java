@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.exception.MQBrokerException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.common.TopicConfig;
@@ -113,14 +114,25 @@ public final class Admin {
         c.subscribe("AdmA", "Tag0 || Tag1");
         k.collect(c, seen);
         Kit.await("eight consumed", 60, () -> seen.size() == 8);
+        var admin = k.admin();
+        Kit.await("eight committed", 60, () -> {
+            c.getDefaultMQPushConsumerImpl().persistConsumerOffset();
+            return k.storedOffsets(admin, "adm_cg", "AdmA") == 8;
+        });
+        Kit.await("the producer's first heartbeat", 60, () -> {
+            try {
+                return !admin.examineProducerConnectionInfo("adm_pg", "AdmA").getConnectionSet().isEmpty();
+            } catch (MQBrokerException e) {
+                return false;
+            }
+        });
+        admin.shutdown();
         commands(sent, c, p);
         k.close();
     }
 
     private void commands(List<SendResult> sent, DefaultMQPushConsumer c, DefaultMQProducer p) throws Exception {
         String n = "-n " + nameServers, b = " -b " + broker, both = n + b, cluster = n + " -c PeerCluster";
-        c.getDefaultMQPushConsumerImpl().persistConsumerOffset();
-        Thread.sleep(1000); // what is committed is shown at once by RocketMQ, and a moment later by Raft
         // ---- while the group and the producer are online
         run("clusterList", "clusterList " + n);
         run("clusterList-more", "clusterList " + n + " -m");

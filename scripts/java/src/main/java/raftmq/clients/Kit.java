@@ -117,6 +117,9 @@ final class Kit {
 
     <P extends DefaultMQProducer> P started(P p) throws MQClientException {
         config(p);
+        if (!phase.moves) {
+            p.setSendMsgTimeout(20_000); // sends are not repeated, and a new JVM on a busy machine may need more than 3 s
+        }
         p.start();
         end(p::shutdown);
         return p;
@@ -259,6 +262,12 @@ final class Kit {
         if (!holds) {
             throw new AssertionError(String.format(what, args));
         }
+    }
+
+    /** The sum of the group's offsets in the topic, as the cluster has stored them. */
+    long storedOffsets(DefaultMQAdminExt a, String group, String topic) throws Exception {
+        return until(() -> a.examineConsumeStats(group, topic).getOffsetTable().values().stream()
+                .mapToLong(o -> o.getConsumerOffset()).sum());
     }
 
     /** Waits until all the bodies were seen, and checks that they were seen once each, or at least once if leadership moves. */

@@ -52,6 +52,9 @@ final class Later {
         c.start();
         int[] seconds = {1, 5, 10};
         Map<String, Long> due = new ConcurrentHashMap<>();
+        k.acknowledged(() -> p.send(message(topic, "T", "first")));
+        k.consumed(seen, List.of("first")); // the consumer's start does not count as delay
+        due.put("first", arrived.get("first"));
         for (int i = 0; k.more(i, 30); i++) {
             String body = "body " + i;
             Message m = message(topic, "T", body);
@@ -65,6 +68,11 @@ final class Later {
         if (!k.moves()) {
             due.forEach((body, time) -> check(arrived.get(body) < time + 5000, "%s arrived %d ms late", body, arrived.get(body) - time));
         }
+    }
+
+    /** A transaction's outcome. A check must give the same one: the end may have been lost with its leader. */
+    private static boolean commits(String body) {
+        return body.startsWith("COMMIT_MESSAGE") || body.startsWith("UNKNOW keep");
     }
 
     /** Committed, rolled back, and asked about: each message in its end state. */
@@ -82,7 +90,7 @@ final class Later {
             public LocalTransactionState checkLocalTransaction(MessageExt m) {
                 String body = Kit.text(m.getBody());
                 return asked.add(body) && body.endsWith("twice") ? LocalTransactionState.UNKNOW
-                        : body.contains("drop") ? LocalTransactionState.ROLLBACK_MESSAGE : LocalTransactionState.COMMIT_MESSAGE;
+                        : commits(body) ? LocalTransactionState.COMMIT_MESSAGE : LocalTransactionState.ROLLBACK_MESSAGE;
             }
         });
         k.started(p);
@@ -94,16 +102,11 @@ final class Later {
             LocalTransactionState state = states[i % 3];
             String body = state + (i % 2 == 0 ? " keep " : " drop ") + i + (i % 4 < 2 ? "" : " twice");
             k.acknowledged(() -> p.sendMessageInTransaction(message(topic, "T", body), state));
-            boolean keep = state == LocalTransactionState.COMMIT_MESSAGE || state == LocalTransactionState.UNKNOW && body.contains("keep");
-            (keep ? wanted : dropped).add(body);
+            (commits(body) ? wanted : dropped).add(body);
         }
         k.consumed(seen, wanted);
-        // An end that was lost with its leader is asked about: a rollback may come out as the check says then.
-        Set<String> never = k.moves() ? Set.of() : dropped;
-        check(seen.bodies().stream().noneMatch(never::contains), "rolled back, and seen: %s", seen.bodies());
-        if (k.moves()) {
-            check(seen.bodies().stream().noneMatch(b -> b.startsWith("UNKNOW drop")), "rolled back by a check, and seen: %s", seen.bodies());
-        } else {
+        check(seen.bodies().stream().noneMatch(dropped::contains), "rolled back, and seen: %s", seen.bodies());
+        if (!k.moves()) {
             check(asked.stream().allMatch(b -> b.startsWith("UNKNOW")), "asked about what had ended: %s", asked);
         }
         check(asked.stream().anyMatch(b -> b.endsWith("twice")), "nothing was asked about twice");
@@ -150,7 +153,8 @@ final class Later {
         c.setSuspendCurrentQueueTimeMillis(100);
         c.registerMessageListener((MessageListenerOrderly) (messages, context) -> {
             for (MessageExt m : messages) {
-                if (once.add(Kit.text(m.getBody()))) {
+                // Later on only every tenth, so that the consumer keeps up however long the moves take.
+                if ((m.getQueueOffset() < 20 || m.getQueueOffset() % 10 == 0) && once.add(Kit.text(m.getBody()))) {
                     return ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT;
                 }
             }

@@ -16,6 +16,7 @@ import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
+import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 
 /** Consumers that ask when they like. */
 @SuppressWarnings("deprecation") // the pull consumer is, and is what applications of 4.x use
@@ -38,6 +39,17 @@ final class Pull {
         return i;
     }
 
+    /** Pulls again while a follower cannot confirm where the queue ends. */
+    private static PullResult pull(Kit k, DefaultMQPullConsumer c, MessageQueue q, long offset) throws Exception {
+        return k.until(() -> {
+            PullResult r = c.pull(q, "*", offset, 10);
+            if (k.moves() && r.getPullStatus() == PullStatus.NO_MATCHED_MSG) {
+                throw new MQClientException(20, "no final answer at offset " + offset);
+            }
+            return r;
+        });
+    }
+
     private static void pull(Kit k) throws Exception {
         String topic = k.topic("t", 1);
         DefaultMQProducer p = k.producer();
@@ -51,7 +63,7 @@ final class Pull {
         long offset = 0;
         while (true) {
             long from = offset;
-            PullResult r = k.until(() -> c.pull(q, "*", from, 10));
+            PullResult r = pull(k, c, q, from);
             offset = r.getNextBeginOffset();
             if (r.getPullStatus() != PullStatus.FOUND) {
                 check(r.getPullStatus() == PullStatus.NO_NEW_MSG, "pull at %d: %s", from, r);
@@ -60,21 +72,15 @@ final class Pull {
             r.getMsgFoundList().forEach(m -> got.add(Kit.text(m.getBody())));
         }
         check(new java.util.HashSet<>(got).size() == sent && (k.moves() || got.size() == sent), "%d sent, got %s", sent, got);
-        PullResult beyond = k.until(() -> {
-            PullResult r = c.pull(q, "*", 1_000_000, 10);
-            if (k.moves() && r.getPullStatus() == PullStatus.NO_MATCHED_MSG) {
-                throw new MQClientException(20, "only the leader answers that an offset is wrong"); // pull again
-            }
-            return r;
-        });
+        PullResult beyond = pull(k, c, q, 1_000_000);
         check(beyond.getPullStatus() == PullStatus.OFFSET_ILLEGAL && beyond.getNextBeginOffset() == got.size(), "a pull far beyond: %s", beyond);
-        check(k.until(() -> c.maxOffset(q)) == got.size(), "max offset %d", c.maxOffset(q));
-        check(k.until(() -> c.minOffset(q)) == 0, "min offset %d", c.minOffset(q));
+        long min = k.until(() -> c.minOffset(q)), max = k.until(() -> c.maxOffset(q));
+        check(min == 0 && max == got.size(), "offsets from %d to %d", min, max);
         check(k.until(() -> c.earliestMsgStoreTime(q)) > System.currentTimeMillis() - 600_000, "earliest store time");
-        c.updateConsumeOffset(q, 17);
-        c.getOffsetStore().persist(q);
         Kit.await("the stored offset", Kit.LONG, () -> {
-            c.getOffsetStore().persist(q); // a one-way request in 4.9: told again after a move
+            // 5.x may write the query before the one-way commit, and replaces its own offset with the answer.
+            c.updateConsumeOffset(q, 17);
+            c.getOffsetStore().persist(q);
             return k.until(() -> c.fetchConsumeOffset(q, true)) == 17;
         });
     }
@@ -103,13 +109,13 @@ final class Pull {
         c.commitSync();
         Collection<MessageQueue> queues = k.until(() -> c.fetchMessageQueues(topic));
         check(queues.size() == 4, "queues: %s", queues);
+        DefaultMQAdminExt admin = k.admin();
+        long stored = k.until(() -> admin.examineTopicStats(topic).getOffsetTable().values().stream()
+                .mapToLong(o -> o.getMaxOffset()).sum());
         Kit.await("committed offsets", Kit.LONG, () -> {
+            c.poll(200); // a send that was repeated may be stored twice
             c.commitSync();
-            long sum = 0;
-            for (MessageQueue q : queues) {
-                sum += Math.max(0, k.until(() -> c.committed(q)));
-            }
-            return sum >= sent.size();
+            return k.storedOffsets(admin, group, topic) == stored; // c.committed would answer from the client's memory
         });
         // Another one of the group goes on behind them.
         c.shutdown();

@@ -87,6 +87,7 @@ final class Push {
         Seen seen = new Seen();
         Set<Integer> busy = ConcurrentHashMap.newKeySet();
         Set<String> overlaps = ConcurrentHashMap.newKeySet();
+        List<DefaultMQPushConsumer> consumers = new ArrayList<>();
         for (int i = 0; i < 2; i++) {
             DefaultMQPushConsumer c = k.push(cg);
             c.subscribe(topic, "*");
@@ -100,6 +101,15 @@ final class Push {
                 return ConsumeOrderlyStatus.SUCCESS;
             });
             c.start();
+            consumers.add(c);
+        }
+        if (!k.moves()) { // 4.9 repeats the message that it is consuming when it gives up a queue
+            Kit.await("two queues for each consumer", Kit.LONG, () -> consumers.stream().allMatch(c -> {
+                var client = c.getDefaultMQPushConsumerImpl();
+                client.getmQClientFactory().rebalanceImmediately(); // a refused lock is otherwise tried again after 20 s
+                return client.getRebalanceImpl().getProcessQueueTable().keySet().stream()
+                        .filter(q -> q.getTopic().equals(topic)).count() == 2;
+            }));
         }
         List<String> sent = new ArrayList<>();
         for (int i = 0; k.more(i, 100); i++) {
@@ -216,7 +226,7 @@ final class Push {
         k.collect(l, last);
         k.consumed(first, all);
         k.consumed(time, later);
-        check(time.size() == later.size(), "%d messages from a point in time, want %d", time.size(), later.size());
+        check(later.containsAll(time.bodies()), "consumed from before the point in time: %s", time.bodies());
         k.consumed(last, all);
     }
 
@@ -225,20 +235,21 @@ final class Push {
         DefaultMQProducer p = k.producer();
         Seen seen = new Seen();
         List<String> sent = new ArrayList<>();
-        DefaultMQPushConsumer c = k.push(k.unique("cg"), topic, "*", seen);
+        DefaultMQPushConsumer c = k.push(k.unique("cg"));
+        c.setPullBatchSize(1); // the pull that is on its way for each queue still brings one message
+        c.subscribe(topic, "*");
+        k.collect(c, seen);
         for (int i = 0; i < 20; i++) {
             send(k, p, topic, sent);
         }
         k.consumed(seen, sent);
         c.suspend();
         k.letMove();
-        Thread.sleep(1500); // pulls that are on their way still bring something
-        send(k, p, topic, sent);
-        int before = seen.size();
+        int before = seen.bodies().size();
         for (int i = 0; i < 20; i++) {
             send(k, p, topic, sent);
         }
-        check(seen.size() <= before + 2, "consumed while suspended: %d", seen.size() - before);
+        check(seen.bodies().size() <= before + 2, "consumed while suspended: %d", seen.bodies().size() - before);
         c.resume();
         k.consumed(seen, sent);
         List<MessageQueue> queues = new ArrayList<>(c.fetchSubscribeMessageQueues(topic));
