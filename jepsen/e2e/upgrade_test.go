@@ -75,7 +75,7 @@ func TestRollingUpgrade(t *testing.T) { // F83
 	topic := topicName(t)
 	const queues = 4
 	s.tool("topic", "create", topic, "--queues", strconv.Itoa(queues))
-	s.wantLevels("formed by the older one", [3]int{3, 3, 3}, 3)
+	s.wantLevels("formed by the older one", [3]int{4, 4, 4}, 4)
 	l := startLoad(t, s.addrs(), topic, 0)
 
 	for _, step := range []struct {
@@ -85,8 +85,8 @@ func TestRollingUpgrade(t *testing.T) { // F83
 		back     int
 		says     string // why from does not start any more
 	}{
-		{older, this, 3, []string{"1", "2", "3"}, 2, "start a newer raftmq here"},
-		{this, newer, 4, []string{"3", "2", "1"}, 3, "start a newer raftmq here"},
+		{older, this, 4, []string{"1", "2", "3"}, 2, "start a newer raftmq here"},
+		{this, newer, 5, []string{"3", "2", "1"}, 3, "start a newer raftmq here"},
 	} {
 		next := step.level + 1
 		all := [3]int{next, next, next}
