@@ -52,6 +52,18 @@ const (
 	Bolt LogStoreKind = "bolt"
 )
 
+// Log is a durable store of Raft's entries.
+type Log interface {
+	raft.LogStore
+	io.Closer
+}
+
+// Stable is a durable store of term and vote. A key that is not there is raftboltdb.ErrKeyNotFound.
+type Stable interface {
+	raft.StableStore
+	io.Closer
+}
+
 // Config of a Node. Zero values take the defaults in parentheses.
 type Config struct {
 	// NodeID is the node's name for people and tables. Incarnation is random, made when the data
@@ -65,6 +77,10 @@ type Config struct {
 	FSM         raft.FSM
 	Snapshots   raft.SnapshotStore
 	Transport   raft.Transport
+	// Log and Stable keep the entries, and term and vote, in place of the files in Dir. The node closes them.
+	// nil: the files.
+	Log    Log
+	Stable Stable
 	// Receive takes what a leader sends as a snapshot, before Raft does. nil: it can be installed
 	// now; ErrNotYet, wrapped or not: its log bytes are being fetched, and the leader retries;
 	// other errors are returned to the leader. It returns within the context. nil: snapshots need
@@ -131,6 +147,9 @@ type Config struct {
 	// never so). With WAL only.
 	UnsafeSyncInterval time.Duration
 
+	// SinceBoot is the clock of leases. It is monotonic and continues while the machine sleeps (CLOCK_BOOTTIME).
+	SinceBoot func() time.Duration
+
 	Now    func() time.Time
 	Logger hclog.Logger
 
@@ -140,7 +159,6 @@ type Config struct {
 
 	wrapStore func(backingStore) backingStore // tests inject store faults here
 	wrapVFS   func(types.VFS) types.VFS       // likewise, below raft-wal
-	clock     func() time.Duration            // of leases; tests let time pass
 	lazyTail  bool                            // the log was written in the weaker mode the last time
 	// commitTimeout is after how long without an entry Raft repeats the commit index, for followers
 	// that missed its notice (commitnotice.go). It costs an idle leader a call each time.
@@ -164,8 +182,8 @@ func (c *Config) ensureDefaults() {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.clock == nil {
-		c.clock = sinceBoot
+	if c.SinceBoot == nil {
+		c.SinceBoot = sinceBoot
 	}
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	if c.ReadSnapshot == nil {

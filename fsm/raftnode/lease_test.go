@@ -134,7 +134,7 @@ func TestSinceBoot(t *testing.T) {
 func TestCertain(t *testing.T) {
 	var asleep [3]atomic.Int64
 	c := startCluster(t, func(i int, cfg *Config) {
-		cfg.clock = func() time.Duration { return sinceBoot() + time.Duration(asleep[i].Load()) }
+		cfg.SinceBoot = func() time.Duration { return sinceBoot() + time.Duration(asleep[i].Load()) }
 	})
 	lead := c.leader(t)
 	leader, slept := c.nodes[lead], &asleep[lead]

@@ -3,7 +3,6 @@ package raftnode
 import (
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -21,10 +20,7 @@ import (
 )
 
 // backingStore is what both log stores are.
-type backingStore interface {
-	raft.LogStore
-	io.Closer
-}
+type backingStore = Log
 
 // logStore is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
 // bytes (an entry may have megabytes, so raft.LogCache's bound by count says nothing), for Apply on
@@ -67,8 +63,10 @@ func openLogStore(cfg Config) (*logStore, error) {
 	// One folder is never read by two kinds of log store: an operator who changes --raft-log-store on a
 	// folder with data would otherwise start with an empty log and forget what it acknowledged.
 	walDir, boltPath := filepath.Join(cfg.Dir, "wal"), filepath.Join(cfg.Dir, "log.db")
-	switch cfg.LogStore {
-	case Bolt:
+	switch {
+	case cfg.Log != nil:
+		s.backing = cfg.Log
+	case cfg.LogStore == Bolt:
 		if _, err := os.Stat(walDir); err == nil {
 			return nil, fmt.Errorf(
 				"raftnode: %s holds this node's Raft log, written with --raft-log-store wal: start the node with "+

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // Node is a running Raft node.
@@ -21,7 +20,7 @@ type Node struct {
 	cfg      Config
 	raft     *raft.Raft
 	logs     *logStore
-	stable   *raftboltdb.BoltStore
+	stable   Stable
 	disk     *disk // times and guards both stores
 	link     *link
 	lease    *lease
@@ -80,13 +79,14 @@ func Open(cfg Config) (*Node, error) {
 		}
 	}
 	n.lease = newLease(cfg.LeaseTimeout, n.voters)
-	n.lease.clock = cfg.clock
+	n.lease.clock = cfg.SinceBoot
 	n.link.lease = n.lease
 	n.state.Store(&State{Role: Follower, Since: cfg.Now()})
 	var err error
-	n.stable, err = openStable(filepath.Join(cfg.Dir, "stable.db"), nil)
-	if err != nil {
-		return nil, err
+	if n.stable = cfg.Stable; n.stable == nil {
+		if n.stable, err = openStable(filepath.Join(cfg.Dir, "stable.db"), nil); err != nil {
+			return nil, err
+		}
 	}
 	if cfg.lazyTail, err = settleUnsafe(cfg); err != nil {
 		_ = n.stable.Close()
@@ -173,8 +173,8 @@ func (n *Node) Start() error {
 		n.link.voteGuard = &voteGuard{
 			inner: from,
 			outer: make(chan raft.RPC),
-			clock: sinceBoot,
-			until: sinceBoot() + guard,
+			clock: n.cfg.SinceBoot,
+			until: n.cfg.SinceBoot() + guard,
 		}
 		from = n.link.voteGuard.outer
 	}
