@@ -32,6 +32,8 @@ type Config struct {
 	Lock          *Lock  // of Dir, when it is taken already; Open takes it over, whatever it returns
 	SegmentSize   int64  // mappedFileSizeCommitLog, cluster-wide (1 GiB)
 	QueueFileSize int64  // mappedFileSizeConsumeQueue, rounded up to 20 (6,000,000)
+	// JournalFileSize is the size of a file of the apply journal, a multiple of 64 bytes (4 MiB).
+	JournalFileSize int64
 	// TableQueues is from how many queues on Open relies on the queue table and reads none of their
 	// files (1,000); damage that was done to them while the store was closed is repaired beside
 	// readers then.

@@ -108,6 +108,8 @@ func (s *Store) open() error {
 		Prepared:      s.prepared,
 		Logger:        s.cfg.Logger,
 		FS:            s.cfg.FS,
+
+		JournalFileSize: s.cfg.JournalFileSize,
 	})
 	if err != nil {
 		return err

@@ -66,6 +66,9 @@ func OpenStaging(fsys mappedfile.FS, dir string) (*Staging, error) {
 	return s, nil
 }
 
+// SetPieceSize sets the size of the files that are made from now on, in bytes (64 MiB).
+func (s *Staging) SetPieceSize(size int64) { s.piece = size }
+
 // Sealed is what the staged bytes are complete for; false when they are not.
 func (s *Staging) Sealed() (Seal, bool) {
 	s.mu.Lock()
