@@ -38,6 +38,10 @@ func (n *Node) compact() {
 
 // Snapshot takes a snapshot now and compacts the log behind it.
 func (n *Node) Snapshot() error {
+	if !n.link.intake.lockSnapshots(n.stop) {
+		return ErrClosed
+	}
+	defer n.link.intake.unlockSnapshots()
 	last := n.raft.LastIndex()
 	trailing := max(last-min(n.logs.indexBehind(n.cfg.TrailingBytes), last), n.leastTrailing())
 	if err := n.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {

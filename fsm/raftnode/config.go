@@ -90,8 +90,8 @@ type Config struct {
 	// follows is dropped, since earlier builds send more. nil: all of it.
 	ReadSnapshot func(stream io.Reader) ([]byte, error)
 	// FSMApplied is the index of the last command that the FSM has applied, for clients that query
-	// a follower right after the leader's answer. Only with Receive. nil: followers may lag by the
-	// time that their FSM takes.
+	// a follower right after the leader's answer. nil: followers may lag by the time that their FSM
+	// takes.
 	FSMApplied func() uint64
 	// FSMBatches is signalled when FSMApplied has grown. nil: it is polled.
 	FSMBatches <-chan struct{}
@@ -186,6 +186,9 @@ func (c *Config) ensureDefaults() {
 		c.SinceBoot = sinceBoot
 	}
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
+	if c.Receive == nil {
+		c.Receive = func(context.Context, string, []byte) error { return nil }
+	}
 	if c.ReadSnapshot == nil {
 		c.ReadSnapshot = io.ReadAll
 	}

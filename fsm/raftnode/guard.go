@@ -103,10 +103,15 @@ type guardedLog struct {
 	committed func() uint64
 	// storing is called with the entries that are stored next. nil: not needed.
 	storing func(logs []*raft.Log)
+	end     *logEnd
 }
 
 // GetLog implements raft.LogStore. A damaged entry stops the node: Raft would panic, or skip it.
 func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
+	if g.end.replaces(index) {
+		*l = raft.Log{Index: index} // its term differs from every marker's
+		return nil
+	}
 	err := g.logStore.GetLog(index, l)
 	if errors.Is(err, ErrLogDamaged) {
 		g.disk.refused(fmt.Errorf("read of Raft log entry %d: %w", index, err))
@@ -119,6 +124,9 @@ func (g *guardedLog) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Lo
 
 // StoreLogs implements raft.LogStore.
 func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
+	if len(logs) == 1 && logs[0].Type == endMarker && g.end.replaces(logs[0].Index) {
+		return nil
+	}
 	return g.disk.do("write to the Raft log", func() error {
 		if g.storing != nil {
 			g.storing(logs)
@@ -132,7 +140,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 // following (Flush-Before-Truncate, Never-Clean-Up).
 func (g *guardedLog) DeleteRange(from, to uint64) error {
 	first, err := g.FirstIndex()
-	if err != nil {
+	if err != nil || first == 0 {
 		return err
 	}
 	if committed := g.committed(); from > first && from <= committed {
@@ -149,7 +157,22 @@ type guardedStable struct {
 	disk *disk
 }
 
-var keyCurrentTerm = []byte("CurrentTerm") // hashicorp/raft's
+// Keys of hashicorp/raft.
+var (
+	keyCurrentTerm  = []byte("CurrentTerm")
+	keyLastVoteCand = []byte("LastVoteCand")
+)
+
+// Get implements raft.StableStore. It never shows Raft the candidate of its last vote, so Raft
+// refuses every further request in that term. Raft would grant one from the same address without
+// comparing logs. But it writes a vote's term and candidate one after the other, so after a crash
+// the candidate may be that of an earlier term; and another node may have the address by now.
+func (g *guardedStable) Get(key []byte) ([]byte, error) {
+	if bytes.Equal(key, keyLastVoteCand) {
+		return []byte("not an address"), nil
+	}
+	return g.StableStore.Get(key)
+}
 
 // Set implements raft.StableStore.
 func (g *guardedStable) Set(key, val []byte) error {

@@ -35,17 +35,13 @@ const (
 )
 
 // handOver transfers leadership to a voter, "" for the one that is most caught up, and returns when
-// this node no longer leads, or an error when it remains the leader. All transfers come through
-// here, because Raft alone
+// this node no longer leads, or an error when it remains the leader. It first stops taking writes
+// (State.Ready is false, which makes the broker hold them) and lets what is in flight be committed
+// and answered. Then it asks the voter to campaign.
 //
-//   - refuses entries until the target has the whole log and has answered: minutes, when it is catching up or paused.
-//     So the target is chosen here, and Raft is asked only when the target has all entries;
-//   - refuses entries in a way that looks to clients like a lost leader, and they use up their retries. So this node
-//     first stops taking writes (State.Ready is false, which makes the broker hold them), and what is in flight is
-//     committed and answered;
-//   - continues refusing for a while after a transfer has failed. So this node is Ready again only
-//     when Raft takes entries again;
-//   - queues a second transfer behind the first. So there is one at a time.
+// Raft's own transfer is never used. It refuses entries until the target has the whole log and has
+// answered, which clients see as a lost leader. And if leadership is lost while it waits for the
+// target, it can leave a flag set with which this node refuses all entries in every later term.
 func (n *Node) handOver(to string, patience time.Duration) error {
 	if !n.handing.CompareAndSwap(false, true) {
 		return ErrHandingOver
@@ -57,29 +53,53 @@ func (n *Node) handOver(to string, patience time.Duration) error {
 	}
 	n.paused.Store(true)
 	signal(n.wake)
+	defer n.resume()
 	if err := n.settle(s); err != nil {
-		n.resume()
 		return err
+	}
+	term := n.raft.CurrentTerm()
+	if !n.leadsIn(term) {
+		return ErrNotLeader
 	}
 	// From now on voters grant the target their votes, even if the transfer seems to fail.
-	n.lease.revoke(n.raft.CurrentTerm())
-	done := make(chan error, 1)
-	go func() { // ends with the transfer, or with this node
-		err := await(n.raft.LeadershipTransferToServer(s.ID, s.Address), n.stop)
-		done <- err
-		if err != nil {
-			_ = n.applyBarrier()
-		}
-		n.resume()
+	n.lease.revoke(term)
+	return n.askToLead(s, term)
+}
+
+// leadsIn reports whether Raft leads in a term.
+func (n *Node) leadsIn(term uint64) bool {
+	return n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term
+}
+
+// askToLead asks a voter to campaign, and waits until this node no longer leads. The call and the
+// election each get one election timeout: the transport would wait ten seconds for a paused peer.
+func (n *Node) askToLead(s raft.Server, term uint64) error {
+	request := nameTerm(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax,
+		ID:              []byte(serverID(n.cfg.NodeID, n.cfg.Incarnation)),
+	}}, term)
+	answer := make(chan error, 1)
+	go func() { // ends by the transport's timeout
+		answer <- n.cfg.Transport.TimeoutNow(s.ID, n.link.where(s.ID, s.Address), request, &raft.TimeoutNowResponse{})
 	}()
-	limit := time.NewTimer(2 * n.cfg.ElectionTimeout) // one for the call, one for the election
+	limit := time.NewTimer(n.cfg.ElectionTimeout)
 	defer limit.Stop()
-	select {
-	case err := <-done:
-		return err
-	case <-limit.C:
-		return fmt.Errorf("raftnode: no answer within %v", 2*n.cfg.ElectionTimeout)
+	id, _ := splitServerID(s.ID)
+	for n.leadsIn(term) {
+		select {
+		case err := <-answer:
+			if err != nil {
+				return fmt.Errorf("raftnode: ask %s to take over: %w", id, err)
+			}
+			limit.Reset(n.cfg.ElectionTimeout)
+		case <-n.raft.LeaderCh():
+		case <-limit.C:
+			return fmt.Errorf("raftnode: %s did not take over within %v", id, n.cfg.ElectionTimeout)
+		case <-n.stop:
+			return ErrClosed
+		}
 	}
+	return nil
 }
 
 // resume lets this node accept writes again, if it still leads.
@@ -177,23 +197,6 @@ func (n *Node) settle(s raft.Server) error {
 		}
 		select {
 		case <-tick.C:
-		case <-n.stop:
-			return ErrClosed
-		}
-	}
-}
-
-// applyBarrier waits until all entries so far are applied. While a transfer is under way, perhaps
-// one that began in an earlier term, Raft refuses barriers as it refuses all entries: then
-// applyBarrier retries.
-func (n *Node) applyBarrier() error {
-	for {
-		err := await(n.raft.Barrier(0), n.stop)
-		if !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			return err
-		}
-		select {
-		case <-time.After(5 * time.Millisecond):
 		case <-n.stop:
 			return ErrClosed
 		}

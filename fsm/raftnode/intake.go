@@ -1,17 +1,18 @@
 package raftnode
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"io"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
 
-// intake is between the transport and Raft: it passes a leader's snapshot to Raft only when it can
-// be installed at once.
+// intake is between the transport and Raft. One goroutine gives Raft the calls of other nodes, one
+// at a time, and receives each answer before it gives the next call. So it knows what Raft's main
+// loop is doing, and can correct a call on its way in.
 type intake struct {
 	readSnapshot func(stream io.Reader) ([]byte, error)
 	receive      func(ctx context.Context, leader string, snapshot []byte) error
@@ -19,30 +20,52 @@ type intake struct {
 	// beyond reports that Raft's log has an entry of this index and term, or has applied it, and
 	// continues behind it.
 	beyond func(index, term uint64) bool
+	// follows reports whether Raft is a follower in a term.
+	follows func(term uint64) bool
 	// settle waits until the FSM has applied the entries up to an index; nil: answers do not wait
 	// for that.
 	settle func(commit uint64)
-	// obeys reports whether this node takes over leadership when a server asks it to; nil: always.
-	obeys  func(req *raft.TimeoutNowRequest) bool
-	rpcs   chan raft.RPC
+	// obeys reports whether this node takes over leadership when a server asks it to.
+	obeys func(req *raft.TimeoutNowRequest) bool
+	// beside is Raft's function that handles a heartbeat outside of its main loop.
+	beside func(raft.RPC)
+	logEnd *logEnd
+	votes  voteGuard
+
+	from       <-chan raft.RPC // the transport's calls; owned by run
+	rpcs       chan raft.RPC   // to Raft's main loop
+	heartbeats chan raft.RPC   // from the goroutines of connections
+	snapshots  chan raft.RPC   // snapshots that can be installed at once
+	// answers has no buffer: Raft's main loop stays in a call until its answer is received.
+	answers chan raft.RPCResponse
+	waiting []raft.RPC // calls that arrived while the main loop was busy; owned by run
+
+	snapshotting chan struct{} // holds a value while a snapshot is installed or taken
+	installed    atomic.Pointer[snapshotAt]
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-
-	mu        sync.Mutex
-	closed    bool          // guarded by mu, as what follows
-	busy      chan struct{} // not nil while Raft installs a snapshot
-	installed snapshotAt    // the last that Raft has installed
+	mu     sync.Mutex
+	closed bool // guarded by mu
 }
-
-type snapshotAt struct{ index, term uint64 }
 
 func newIntake(
 	read func(stream io.Reader) ([]byte, error),
 	receive func(ctx context.Context, leader string, snapshot []byte) error, term func() uint64,
 	beyond func(index, term uint64) bool,
 ) *intake {
-	in := &intake{readSnapshot: read, receive: receive, term: term, beyond: beyond, rpcs: make(chan raft.RPC)}
+	in := &intake{
+		readSnapshot: read,
+		receive:      receive,
+		term:         term,
+		beyond:       beyond,
+		rpcs:         make(chan raft.RPC),
+		heartbeats:   make(chan raft.RPC),
+		snapshots:    make(chan raft.RPC),
+		answers:      make(chan raft.RPCResponse),
+		snapshotting: make(chan struct{}, 1),
+	}
 	in.ctx, in.cancel = context.WithCancel(context.Background())
 	return in
 }
@@ -67,204 +90,137 @@ func (in *intake) begin() bool {
 }
 
 // Consumer implements raft.Transport.
-func (l *link) Consumer() <-chan raft.RPC {
-	switch {
-	case l.intake != nil:
-		return l.intake.rpcs
-	case l.voteGuard != nil:
-		return l.voteGuard.outer
+func (l *link) Consumer() <-chan raft.RPC { return l.intake.rpcs }
+
+// SetHeartbeatHandler implements raft.Transport. The transport never gets Raft's handler: on a
+// connection's goroutine it changes term and role while the main loop acts on the old ones. A deposed
+// leader then stores an entry with its successor's term, and the logs differ for good.
+func (l *link) SetHeartbeatHandler(handler func(raft.RPC)) {
+	l.intake.beside = handler
+	l.Transport.SetHeartbeatHandler(l.intake.heartbeat)
+}
+
+// heartbeat hands a heartbeat to run, past the other calls that wait.
+func (in *intake) heartbeat(rpc raft.RPC) {
+	select {
+	case in.heartbeats <- rpc:
+	case <-in.ctx.Done():
+		rpc.Respond(nil, raft.ErrTransportShutdown)
 	}
-	return l.Transport.Consumer()
 }
 
 // run passes incoming calls to Raft.
 func (in *intake) run(from <-chan raft.RPC) {
 	defer in.wg.Done()
+	in.from = from
 	for {
 		select {
 		case rpc := <-from:
-			passed := true
-			switch req := rpc.Command.(type) {
-			case *raft.InstallSnapshotRequest:
-				go in.read(rpc, req)
-			case *raft.AppendEntriesRequest:
-				if in.settle != nil && len(req.Entries) == 0 && req.LeaderCommitIndex > 0 {
-					passed = in.passSettled(rpc, req.LeaderCommitIndex)
-				} else {
-					passed = in.pass(rpc)
-				}
-			case *raft.TimeoutNowRequest:
-				if in.obeys != nil && !in.obeys(req) {
-					rpc.Respond(nil, errFormerLeader)
-					continue
-				}
-				passed = in.pass(rpc)
-			default:
-				passed = in.pass(rpc)
-			}
-			if !passed {
+			in.handle(rpc)
+		case rpc := <-in.heartbeats:
+			in.handle(rpc)
+		case rpc := <-in.snapshots:
+			in.callInstall(rpc)
+		case <-in.ctx.Done():
+			for _, rpc := range in.waiting {
 				rpc.Respond(nil, raft.ErrTransportShutdown)
 			}
-		case <-in.ctx.Done():
 			return
 		}
+		for len(in.waiting) > 0 && in.ctx.Err() == nil {
+			rpc := in.waiting[0]
+			in.waiting = slices.Delete(in.waiting, 0, 1)
+			in.handle(rpc)
+		}
 	}
 }
 
-// pass hands a call to Raft; false when this node is stopping.
-func (in *intake) pass(rpc raft.RPC) bool {
+// handle answers one call of another node, or has it answered.
+func (in *intake) handle(rpc raft.RPC) {
+	var got raft.RPCResponse
+	switch req := rpc.Command.(type) {
+	case *raft.InstallSnapshotRequest:
+		go in.read(rpc, req)
+		return
+	case *raft.AppendEntriesRequest:
+		in.appendEntries(rpc, req)
+		return
+	case *raft.RequestVoteRequest:
+		got = in.votes.vote(*req, in.ask)
+	case *raft.RequestPreVoteRequest:
+		got = in.votes.preVote(*req, in.ask)
+	case *raft.TimeoutNowRequest:
+		got.Error = errFormerLeader
+		if in.obeys(req) {
+			got = in.ask(req)
+		}
+	default:
+		got = in.ask(req)
+	}
+	rpc.Respond(got.Response, got.Error)
+}
+
+func (in *intake) appendEntries(rpc raft.RPC, sent *raft.AppendEntriesRequest) {
+	req := *sent
+	boundCommit(&req)
+	if in.isInstalled(req.PrevLogEntry, req.PrevLogTerm) {
+		in.logEnd.correct(&req, in.ask)
+	}
+	got := in.call(raft.RPC{Command: &req}, req.Term)
+	if got.Error == nil && len(req.Entries) == 0 && req.LeaderCommitIndex > 0 {
+		in.respondSettled(rpc, got, req.LeaderCommitIndex)
+		return
+	}
+	rpc.Respond(got.Response, got.Error)
+}
+
+// boundCommit lowers a request's commit index to the last entry that the request makes equal. A
+// follower of hashicorp/raft commits up to the end of its own log, and entries behind the request
+// may be those of a former leader that were never committed.
+func boundCommit(req *raft.AppendEntriesRequest) {
+	req.LeaderCommitIndex = min(req.LeaderCommitIndex, lastOf(req))
+}
+
+// ask gives Raft a request during which all heartbeats wait.
+func (in *intake) ask(request any) raft.RPCResponse { return in.call(raft.RPC{Command: request}, 0) }
+
+// call gives Raft a call and returns its answer. leaderTerm is the term of the leader whose entries
+// or snapshot the call carries, or 0.
+//
+// Such a call may wait long for the disk, and the leader must get answers to its heartbeats
+// meanwhile. Raft's handler may run beside the main loop then: the loop cannot leave the call before
+// its answer is received here, and neither of them changes term or role of a follower in that term.
+func (in *intake) call(rpc raft.RPC, leaderTerm uint64) raft.RPCResponse {
+	stopped := raft.RPCResponse{Error: raft.ErrTransportShutdown}
+	if in.ctx.Err() != nil {
+		return stopped
+	}
+	rpc.RespChan = in.answers
 	select {
 	case in.rpcs <- rpc:
-		return true
 	case <-in.ctx.Done():
-		return false
+		return stopped
 	}
-}
-
-// read takes a snapshot from the connection, whose goroutine waits for the answer. It ends with the
-// connection, which is the transport's.
-func (in *intake) read(rpc raft.RPC, req *raft.InstallSnapshotRequest) {
-	counted := &countReader{r: rpc.Reader}
-	snapshot, err := in.readSnapshot(io.LimitReader(counted, maxSnapshotBytes))
-	_, _ = io.Copy(io.Discard, counted) // the connection's next call begins behind it
-	if err == nil && counted.n != req.Size {
-		err = fmt.Errorf("raftnode: a snapshot of %d bytes, expected %d: %w", counted.n, req.Size, io.ErrUnexpectedEOF)
-	}
-	own := *req
-	own.Size, req = int64(len(snapshot)), &own
-	resp := &raft.InstallSnapshotResponse{Term: in.term()}
-	switch {
-	case err != nil:
-		rpc.Respond(resp, err)
-	case !in.begin():
-		rpc.Respond(resp, raft.ErrTransportShutdown)
-	default:
-		defer in.wg.Done()
-		in.take(rpc, req, resp, snapshot)
-	}
-}
-
-// take answers an InstallSnapshot.
-func (in *intake) take(
-	rpc raft.RPC, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, snapshot []byte,
-) {
-	ctx, cancel := context.WithTimeout(in.ctx, installHold)
-	defer cancel()
-	if req.Term < resp.Term { // of a former leader
-		rpc.Respond(resp, nil)
-		return
-	}
-	if !in.idle(ctx) || resp.Term == 0 {
-		rpc.Respond(resp, ErrNotYet)
-		return
-	}
-	in.mu.Lock()
-	installed := in.installed
-	in.mu.Unlock()
-	if installed == (snapshotAt{req.LastLogIndex, req.LastLogTerm}) { // the answer came too late for the call before
-		resp.Success = true
-		rpc.Respond(resp, nil)
-		return
-	}
-	if in.alreadyCovered(rpc, req, resp) {
-		return
-	}
-	leader, _ := splitServerID(raft.ServerID(req.ID))
-	if err := in.receive(ctx, leader, snapshot); err != nil {
-		rpc.Respond(resp, err)
-		return
-	}
-	if in.alreadyCovered(rpc, req, resp) { // receive may have taken a while
-		return
-	}
-	in.install(ctx, rpc, req, resp, snapshot)
-}
-
-// alreadyCovered answers a snapshot that contains nothing new: this node's log covers it and has
-// more entries after it. A leader sends one when it does not know yet how far this node's log
-// reaches, or means a former incarnation of this node at the same address. Raft would remove the
-// whole log for it (removeOldLogs, for a monotonic log store), including the acknowledged entries
-// after the snapshot, and then continue as if it still had them.
-func (in *intake) alreadyCovered(
-	rpc raft.RPC, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
-) bool {
-	if !in.beyond(req.LastLogIndex, req.LastLogTerm) {
-		return false
-	}
-	resp.Success = true
-	rpc.Respond(resp, nil)
-	return true
-}
-
-// idle waits until Raft is not installing a snapshot.
-func (in *intake) idle(ctx context.Context) bool {
-	in.mu.Lock()
-	busy := in.busy
-	in.mu.Unlock()
-	if busy == nil {
-		return true
-	}
-	select {
-	case <-busy:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// install gives a snapshot to Raft and passes its answer on if it comes soon.
-func (in *intake) install(
-	ctx context.Context, rpc raft.RPC, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
-	snapshot []byte,
-) {
-	done := make(chan struct{})
-	in.mu.Lock()
-	taken := in.busy != nil
-	if !taken {
-		in.busy = done
-	}
-	in.mu.Unlock()
-	if taken {
-		rpc.Respond(resp, ErrNotYet)
-		return
-	}
-	answer := make(chan raft.RPCResponse, 1)
-	var got raft.RPCResponse
-	defer func() {
-		in.mu.Lock()
-		defer in.mu.Unlock()
-		if r, ok := got.Response.(*raft.InstallSnapshotResponse); ok && got.Error == nil && r.Success {
-			in.installed = snapshotAt{req.LastLogIndex, req.LastLogTerm}
+	for {
+		select {
+		case got := <-in.answers:
+			return got
+		case next := <-in.from:
+			if req, ok := next.Command.(*raft.InstallSnapshotRequest); ok {
+				go in.read(next, req) // it is answered in time even while Raft installs
+			} else {
+				in.waiting = append(in.waiting, next)
+			}
+		case beat := <-in.heartbeats:
+			if req, ok := beat.Command.(*raft.AppendEntriesRequest); ok && req.Term == leaderTerm &&
+				in.follows(leaderTerm) {
+				in.beside(beat)
+			} else {
+				in.waiting = append(in.waiting, beat)
+			}
+		case <-in.ctx.Done():
+			go func() { <-in.answers }() // Raft hangs in a write; this ends when the write does
+			return stopped
 		}
-		in.busy = nil
-		close(done)
-	}()
-	if !in.pass(raft.RPC{Command: req, Reader: bytes.NewReader(snapshot), RespChan: answer}) {
-		rpc.Respond(resp, raft.ErrTransportShutdown)
-		return
 	}
-	select {
-	case got = <-answer:
-		rpc.Respond(got.Response, got.Error)
-		return
-	case <-ctx.Done():
-		rpc.Respond(resp, ErrNotYet)
-	}
-	select {
-	case got = <-answer: // Raft logs a failure; the leader retries
-	case <-in.ctx.Done():
-	}
-}
-
-// countReader counts what is read.
-type countReader struct {
-	r io.Reader
-	n int64
-}
-
-// Read implements io.Reader.
-func (c *countReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	return n, err
 }

@@ -146,13 +146,6 @@ func (l *lease) revoke(term uint64) {
 	l.granted.Store(nil)
 }
 
-// revoked is the last term whose lease was ended.
-func (l *lease) revoked() uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.void
-}
-
 // holds reports whether no other node can have been elected since this node was elected in term.
 func (l *lease) holds(term uint64) bool {
 	if g := l.granted.Load(); g != nil {
@@ -170,7 +163,7 @@ func (l *lease) holds(term uint64) bool {
 // says later.
 func (n *Node) Certain() bool {
 	s := n.State()
-	return s.Ready && n.lease.holds(s.Term) && n.raft.State() == raft.Leader && n.raft.CurrentTerm() == s.Term
+	return s.Ready && n.lease.holds(s.Term) && n.leadsIn(s.Term)
 }
 
 // Confirm waits until a majority has answered calls that began after it was called, and returns nil
@@ -234,53 +227,4 @@ func (n *Node) promised() (guard time.Duration, settled func() error, err error)
 		return time.Duration(before), save, nil
 	}
 	return n.cfg.HeartbeatTimeout, func() error { return nil }, save() // before the first answer
-}
-
-// voteGuard rejects candidates for a while after a restart: this node may have answered a leader
-// just before it went down, and its answer is part of that leader's lease.
-type voteGuard struct {
-	inner <-chan raft.RPC
-	outer chan raft.RPC
-	until time.Duration
-	clock func() time.Duration
-}
-
-// run passes calls of other nodes on to Raft until stop is closed.
-func (g *voteGuard) run(stop <-chan struct{}) {
-	for {
-		var rpc raft.RPC
-		select {
-		case rpc = <-g.inner:
-		case <-stop:
-			return
-		}
-		if g.refuses(&rpc) {
-			continue
-		}
-		select {
-		case g.outer <- rpc:
-		case <-stop:
-			return
-		}
-	}
-}
-
-// refuses rejects a candidate while the guard is active. A candidate that the leader itself has
-// chosen in a transfer is let through: that leader has given up its lease.
-func (g *voteGuard) refuses(rpc *raft.RPC) bool {
-	switch c := rpc.Command.(type) {
-	case *raft.RequestVoteRequest:
-		if c.LeadershipTransfer || g.clock() >= g.until {
-			return false
-		}
-		rpc.Respond(&raft.RequestVoteResponse{RPCHeader: c.RPCHeader, Term: c.Term}, nil)
-		return true
-	case *raft.RequestPreVoteRequest:
-		if g.clock() >= g.until {
-			return false
-		}
-		rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: c.RPCHeader, Term: c.Term}, nil)
-		return true
-	}
-	return false
 }

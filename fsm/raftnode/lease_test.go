@@ -174,10 +174,16 @@ func TestVoteGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var now time.Duration
 		inner := make(chan raft.RPC)
-		y := &voteGuard{inner: inner, outer: make(chan raft.RPC), until: 10, clock: func() time.Duration { return now }}
-		stop := make(chan struct{})
-		go y.run(stop)
-		defer func() { close(stop); synctest.Wait() }()
+		in := newIntake(nil, nil, nil, nil)
+		in.obeys = func(*raft.TimeoutNowRequest) bool { return true }
+		in.votes = voteGuard{
+			until:   10,
+			clock:   func() time.Duration { return now },
+			standIn: func(id []byte, _, _ uint64) []byte { return id },
+		}
+		in.wg.Add(1)
+		go in.run(inner)
+		defer in.close()
 		type answer struct {
 			passed, granted bool
 			term            uint64
@@ -186,7 +192,9 @@ func TestVoteGuard(t *testing.T) {
 			respond := make(chan raft.RPCResponse, 1)
 			inner <- raft.RPC{Command: command, RespChan: respond}
 			select {
-			case <-y.outer:
+			case rpc := <-in.rpcs:
+				rpc.Respond(nil, nil)
+				<-respond
 				return answer{passed: true}
 			case r := <-respond:
 				switch r := r.Response.(type) {

@@ -13,6 +13,9 @@ import (
 // errSuspended is the error of Raft's own calls while this node is suspended (see watchdog.go).
 var errSuspended = errors.New("raftnode: this node sends no Raft requests until its disk recovers")
 
+// errDeposed is the error of a call that Raft makes for a term that has ended.
+var errDeposed = errors.New("raftnode: this node no longer leads")
+
 // link is Raft's transport with some additions. It calls peers at their current addresses, which
 // Raft learns only from a leader (F59). It passes on only votes that count (see ballots). It
 // retries snapshots until the follower has fetched their log bytes (see install.go). It records
@@ -28,22 +31,20 @@ type link struct {
 	ballots *ballots
 	addr    func(nodeID string) string // where a peer is now, "" when unknown; nil: as Raft says
 	asked   sync.Map                   // address → id of the node that was last called there
-	intake  *intake                    // nil: snapshots go straight to Raft
+	intake  *intake
+	term    func() uint64 // Raft's
 	leads   func(term uint64, id raft.ServerID) bool
 	stop    <-chan struct{}
 	obeyed  atomic.Uint64 // the newest term whose leader has chosen this node as the next one
 	// turn and campaigns order the candidates after a leader has ended (see deadleader.go)
 	turn      func(term uint64) (from, until time.Time)
 	campaigns func(term uint64) bool
-	// transferTimeout bounds the call that makes a peer stand for election
-	transferTimeout time.Duration
 	// canReceive returns why a node cannot receive a snapshot
 	canReceive func(nodeID string) error
 	lease      *lease // gets each answer; nil: not needed
 	// heartbeatTimeout is that of the node at an address, 0 when it is not known
 	heartbeatTimeout func(address string) time.Duration
 	notices          *commitNotices
-	voteGuard        *voteGuard // nil: candidates are not rejected
 
 	mu    sync.Mutex
 	peers map[raft.ServerID]contact // guarded by mu
@@ -61,6 +62,7 @@ func newLink(t raft.Transport, b *ballots, addr func(string) string, now func() 
 		ballots:   b,
 		addr:      addr,
 		now:       now,
+		term:      func() uint64 { return 0 },
 		peers:     map[raft.ServerID]contact{},
 		notices:   newCommitNotices(),
 	}
@@ -133,7 +135,13 @@ func (l *link) AppendEntries(
 	if l.shut.Load() {
 		return errSuspended
 	}
+	// Raft's goroutine for a follower may outlive the leadership. What it has read from the log since
+	// the term changed may be partly this node's entries and partly the next leader's.
+	if l.term() > args.Term {
+		return errDeposed
+	}
 	args.Entries = firstBytes(args.Entries, maxAppendBytes)
+	boundCommit(args) // followers of earlier builds do not
 	var began time.Duration
 	if l.lease != nil {
 		began = l.lease.clock()
@@ -149,6 +157,9 @@ func (l *link) AppendEntries(
 		*resp, began = sent.resp, sent.began
 	} else {
 		err = l.Transport.AppendEntries(id, at, args, resp)
+	}
+	if err == nil {
+		err = checkAnswerer(id, at, resp.ID)
 	}
 	if names {
 		l.notices.end(id, target, args, err == nil && resp.Success && resp.Term == args.Term)
@@ -172,6 +183,16 @@ func (l *link) AppendEntries(
 		l.awaitHeartbeat(id, args.Term)
 	}
 	return err
+}
+
+// checkAnswerer refuses the answer of another node that has a member's address now. Raft would count
+// that node's copy of an entry twice.
+func checkAnswerer(asked raft.ServerID, at raft.ServerAddress, answered []byte) error {
+	want, _ := splitServerID(asked)
+	if got, _ := splitServerID(raft.ServerID(answered)); got != "" && got != want {
+		return fmt.Errorf("raftnode: node %s answers at %s, the address of node %s", got, at, want)
+	}
+	return nil
 }
 
 // heartbeatPoll is how often a failed call looks for an answered heartbeat.
@@ -215,9 +236,7 @@ func (l *link) RequestVote(
 	if l.shut.Load() {
 		return errSuspended
 	}
-	if l.intake != nil {
-		args = chosenIn(l.obeyed.Load(), args)
-	}
+	args = chosenIn(l.obeyed.Load(), args)
 	err := l.Transport.RequestVote(id, l.where(id, target), args, resp)
 	resp.Granted = l.ballots.counts(false, args.Term, id, resp.ID, err == nil && resp.Granted)
 	return err
@@ -239,29 +258,6 @@ func (l *link) RequestPreVote(
 	})
 	resp.Granted = l.ballots.counts(true, args.Term, id, resp.ID, err == nil && resp.Granted)
 	return err
-}
-
-// TimeoutNow implements raft.Transport. Raft refuses entries until it returns: the transport would
-// wait ten seconds for a peer that is paused. Raft reads only the error of the answer.
-func (l *link) TimeoutNow(
-	id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse,
-) error {
-	at := l.where(id, target)
-	answer := make(chan error, 1)
-	// ends by its own timeout
-	go func() {
-		answer <- l.Transport.TimeoutNow(id, at, nameTerm(args, l.lease.revoked()), &raft.TimeoutNowResponse{})
-	}()
-	limit := time.NewTimer(l.transferTimeout)
-	defer limit.Stop()
-	select {
-	case err := <-answer:
-		return err
-	case <-limit.C:
-		return fmt.Errorf("raftnode: no answer within %v", l.transferTimeout)
-	case <-l.stop:
-		return ErrClosed
-	}
 }
 
 // Close implements raft.WithClose.

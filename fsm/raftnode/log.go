@@ -42,6 +42,8 @@ var expectedErrors = map[string]error{
 	"failed to decode incoming command": net.ErrClosed,
 	"failed to get log":                 raft.ErrLogNotFound,
 	"failed to make requestVote RPC":    errOutrun,
+	"failed to appendEntries to":        errDeposed,
+	"failed to heartbeat to":            errDeposed,
 }
 
 // QuietLogger wraps a logger for raft's own components, which log routine events as info or error.

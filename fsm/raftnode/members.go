@@ -120,23 +120,33 @@ func (n *Node) voters() (others []raft.ServerID, self bool) {
 
 // AddNonvoter adds a node that receives the log and does not vote, or changes a non-voter's address. Leader only.
 func (n *Node) AddNonvoter(s Server) error {
-	return n.change("add non-voter", s,
-		n.raft.AddNonvoter(serverID(s.ID, s.Incarnation), raft.ServerAddress(s.RaftAddr), 0, changeTimeout))
+	return n.change("add non-voter", s, func(id raft.ServerID) raft.IndexFuture {
+		return n.raft.AddNonvoter(id, raft.ServerAddress(s.RaftAddr), 0, changeTimeout)
+	})
 }
 
 // AddVoter makes a node a voter, or changes a voter's address. Leader only.
 func (n *Node) AddVoter(s Server) error {
-	return n.change("add voter", s,
-		n.raft.AddVoter(serverID(s.ID, s.Incarnation), raft.ServerAddress(s.RaftAddr), 0, changeTimeout))
+	return n.change("add voter", s, func(id raft.ServerID) raft.IndexFuture {
+		return n.raft.AddVoter(id, raft.ServerAddress(s.RaftAddr), 0, changeTimeout)
+	})
 }
 
 // RemoveServer removes a node from the configuration. Leader only.
 func (n *Node) RemoveServer(s Server) error {
-	return n.change("remove", s, n.raft.RemoveServer(serverID(s.ID, s.Incarnation), 0, changeTimeout))
+	return n.change("remove", s, func(id raft.ServerID) raft.IndexFuture {
+		return n.raft.RemoveServer(id, 0, changeTimeout)
+	})
 }
 
-func (n *Node) change(what string, s Server, f raft.IndexFuture) error {
-	if err := await(f, n.stop); err != nil {
+// change has Raft change the configuration. During a transfer it is refused: the next leader must
+// have the whole log.
+func (n *Node) change(what string, s Server, begin func(raft.ServerID) raft.IndexFuture) error {
+	err := raft.ErrLeadershipTransferInProgress
+	if !n.paused.Load() {
+		err = await(begin(serverID(s.ID, s.Incarnation)), n.stop)
+	}
+	if err != nil {
 		return fmt.Errorf("raftnode: %s %s: %w", what, s.ID, err)
 	}
 	return nil

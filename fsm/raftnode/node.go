@@ -70,14 +70,9 @@ func Open(cfg Config) (*Node, error) {
 	n.link = newLink(cfg.Transport, newBallots(n.otherVoters, cfg.ElectionTimeout, cfg.Logger), cfg.PeerAddr, time.Now)
 	n.link.stop, n.link.leads, n.link.canReceive = n.stop, n.leadsTo, cfg.CanReceive
 	n.link.turn, n.link.campaigns = n.turn, n.campaigns
-	n.link.transferTimeout, n.link.heartbeatTimeout = cfg.ElectionTimeout, cfg.PeerHeartbeatTimeout
-	if cfg.Receive != nil {
-		n.link.intake = newIntake(cfg.ReadSnapshot, cfg.Receive, n.term, n.beyond)
-		n.link.intake.obeys = n.obeys
-		if cfg.FSMApplied != nil {
-			n.link.intake.settle = n.awaitFSM
-		}
-	}
+	n.link.heartbeatTimeout = cfg.PeerHeartbeatTimeout
+	n.link.term = n.term
+	n.link.intake = n.newIntake()
 	n.lease = newLease(cfg.LeaseTimeout, n.voters)
 	n.lease.clock = cfg.SinceBoot
 	n.link.lease = n.lease
@@ -105,7 +100,7 @@ func Open(cfg Config) (*Node, error) {
 		_ = n.closeStores()
 		return nil, err
 	}
-	if err := n.dropLogBehindSnapshot(); err != nil {
+	if err := dropReplacedLog(n.logs, cfg); err != nil {
 		_ = n.closeStores()
 		return nil, err
 	}
@@ -117,6 +112,17 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
+func (n *Node) newIntake() *intake {
+	in := newIntake(n.cfg.ReadSnapshot, n.cfg.Receive, n.term, n.beyond)
+	in.obeys, in.follows = n.obeys, n.follows
+	in.votes = voteGuard{clock: n.cfg.SinceBoot, standIn: n.standIn}
+	in.logEnd = &logEnd{empty: func() bool { return n.logs.start.Load() == 0 }}
+	if n.cfg.FSMApplied != nil {
+		in.settle = n.awaitFSM
+	}
+	return in
+}
+
 // syncFolders makes the names in dir, and of dir itself, durable: a file that is synced is not
 // there after a loss of power if its name was not (F35). Neither store of Raft's, nor a snapshot,
 // syncs the folder that it was made in.
@@ -125,33 +131,6 @@ func syncFolders(dir string) error {
 		if err := syncPath(d); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// dropLogBehindSnapshot finishes an installed snapshot whose receiver died before Raft removed the older log: the
-// next entry would leave a gap, which raft-wal refuses.
-func (n *Node) dropLogBehindSnapshot() error {
-	snaps, err := n.cfg.Snapshots.List()
-	if err != nil {
-		return fmt.Errorf("raftnode: list snapshots: %w", err)
-	}
-	first, err := n.logs.FirstIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	last, err := n.logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	if len(snaps) == 0 || last == 0 || snaps[0].Index <= last {
-		return nil
-	}
-	n.cfg.Logger.Info("dropping a raft log that ends before the installed snapshot", "last-index", last,
-		"snapshot-index", snaps[0].Index)
-	if err := n.logs.DeleteRange(first, last); err != nil {
-		return fmt.Errorf("raftnode: drop log entries %d to %d behind snapshot %d: %w", first, last, snaps[0].Index,
-			err)
 	}
 	return nil
 }
@@ -168,29 +147,18 @@ func (n *Node) Start() error {
 	if err != nil {
 		return err
 	}
-	from := n.cfg.Transport.Consumer()
+	in := n.link.intake
 	if n.hadState {
-		n.link.voteGuard = &voteGuard{
-			inner: from,
-			outer: make(chan raft.RPC),
-			clock: n.cfg.SinceBoot,
-			until: n.cfg.SinceBoot() + guard,
-		}
-		from = n.link.voteGuard.outer
+		in.votes.until = in.votes.clock() + guard
 	}
-	if in := n.link.intake; in != nil {
-		in.wg.Add(1)
-		go in.run(from)
-	}
+	in.wg.Add(1)
+	go in.run(n.cfg.Transport.Consumer())
 	r, err := n.newRaft()
 	if err != nil {
-		n.closeIntake()
+		n.link.intake.close()
 		return fmt.Errorf("raftnode: start: %w", err)
 	}
 	n.raft = r
-	if n.hadState {
-		n.wg.Go(func() { n.link.voteGuard.run(n.stop) })
-	}
 	n.wg.Go(func() {
 		select {
 		case <-time.After(guard):
@@ -257,10 +225,10 @@ func (n *Node) beyond(index, term uint64) bool {
 	return n.logs.GetLog(index, &l) == nil && l.Term == term
 }
 
-func (n *Node) closeIntake() {
-	if n.link.intake != nil {
-		n.link.intake.close()
-	}
+// follows reports whether Raft is a follower in a term.
+func (n *Node) follows(term uint64) bool {
+	r := n.running.Load()
+	return r != nil && r.CurrentTerm() == term && r.State() == raft.Follower
 }
 
 // newRaft runs raft.NewRaft on a goroutine of its own, which a failing stable store may end (see guardedStable).
@@ -268,8 +236,9 @@ func (n *Node) newRaft() (r *raft.Raft, err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r, err = raft.NewRaft(n.cfg.raftConfig(), n.cfg.FSM, &guardedLog{n.logs, n.disk, n.committed, n.presend},
-			&guardedStable{n.stable, n.disk}, n.cfg.Snapshots, n.link)
+		logs := &guardedLog{n.logs, n.disk, n.committed, n.presend, n.link.intake.logEnd}
+		r, err = raft.NewRaft(n.cfg.raftConfig(), n.cfg.FSM, logs, &guardedStable{n.stable, n.disk}, n.cfg.Snapshots,
+			n.link)
 	}()
 	<-done
 	if r == nil && err == nil {
@@ -392,7 +361,7 @@ func (n *Node) Close() error {
 		if n.raft != nil {
 			n.proposer.stopAccepting(ErrClosed)
 			err := n.shutRaft()
-			n.closeIntake()
+			n.link.intake.close()
 			if err != nil {
 				n.closeErr = err // its goroutines still use the stores
 				return

@@ -44,8 +44,12 @@ func Inspect(cfg Config) (Folder, error) {
 // any. It may be repeated without harm.
 func Recover(cfg Config, entry []byte) (Folder, error) {
 	var f Folder
+	cfg.ensureDefaults()
 	err := withStores(cfg, func(s stores) error {
-		var err error
+		err := dropReplacedLog(s.logs, cfg)
+		if err != nil {
+			return err
+		}
 		if f, err = s.read(cfg); err != nil {
 			return err
 		}
@@ -83,13 +87,6 @@ func Recover(cfg Config, entry []byte) (Folder, error) {
 				Data:       entry,
 				AppendedAt: time.Now(),
 			})
-		}
-		if f.LastIndex > 0 && f.LastIndex < f.SnapshotIndex {
-			// a snapshot was installed, and the older log not yet removed
-			if err := s.logs.DeleteRange(f.FirstIndex, f.LastIndex); err != nil {
-				return fmt.Errorf("raftnode: drop log entries %d to %d behind snapshot %d: %w", f.FirstIndex,
-					f.LastIndex, f.SnapshotIndex, err)
-			}
 		}
 		// The term first: an entry of a term that the node does not know yet must not exist.
 		if err := s.stable.SetUint64(keyCurrentTerm, term); err != nil {

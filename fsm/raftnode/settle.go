@@ -12,31 +12,19 @@ const (
 	settlePoll = time.Millisecond
 )
 
-// passSettled hands Raft a request that has a commit index and no entries, and answers it when the
-// FSM has applied what it commits. Raft answers when it has handed that to the FSM's goroutine, and
-// the leader then lets a client continue that may ask this node next (awaitFollowers).
-func (in *intake) passSettled(rpc raft.RPC, commit uint64) bool {
-	if !in.begin() {
-		return false
-	}
-	answer := make(chan raft.RPCResponse, 1)
-	if !in.pass(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answer}) {
-		in.wg.Done()
-		return false
+// respondSettled passes on Raft's answer to a request that has a commit index and no entries, when
+// the FSM has applied what it commits. Raft answers when it has handed that to the FSM's goroutine,
+// and the leader then lets a client continue that may ask this node next (awaitFollowers).
+func (in *intake) respondSettled(rpc raft.RPC, got raft.RPCResponse, commit uint64) {
+	if in.settle == nil || !in.begin() {
+		rpc.Respond(got.Response, got.Error)
+		return
 	}
 	go func() {
 		defer in.wg.Done()
-		select {
-		case got := <-answer:
-			if got.Error == nil {
-				in.settle(commit)
-			}
-			rpc.Respond(got.Response, got.Error)
-		case <-in.ctx.Done():
-			rpc.Respond(nil, raft.ErrTransportShutdown)
-		}
+		in.settle(commit)
+		rpc.Respond(got.Response, got.Error)
 	}()
-	return true
 }
 
 // awaitFSM waits until the FSM has applied the last command up to commit.

@@ -128,7 +128,7 @@ func (n *Node) logState(old, s *State) {
 // stepDown transfers leadership, and retries until another node leads: a leader that is never Ready
 // would prevent an election.
 func (n *Node) stepDown(term uint64) {
-	for n.raft.State() == raft.Leader && n.raft.CurrentTerm() == term {
+	for n.leadsIn(term) {
 		if err := n.handOver("", successorTimeout); err != nil {
 			n.cfg.Logger.Warn("could not transfer leadership", "error", err)
 		}
@@ -139,6 +139,9 @@ func (n *Node) stepDown(term uint64) {
 		}
 	}
 }
+
+// applyBarrier waits until all entries so far are applied.
+func (n *Node) applyBarrier() error { return await(n.raft.Barrier(0), n.stop) }
 
 // barrier waits until everything of earlier terms is applied, then lets Prepare run: a leader that
 // has not caught up must not answer or write (Never-Guess).
