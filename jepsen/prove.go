@@ -15,6 +15,7 @@ import (
 	"raftmq/jepsen/bugs"
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/nemesis"
+	"raftmq/jepsen/storm"
 	"raftmq/jepsen/workload"
 )
 
@@ -83,6 +84,7 @@ func Proofs() []Proof {
 			Leader:   0.01,
 			By:       "leader deposed without cause",
 		},
+		{Bug: "heartbeat-race", Workload: checker.Storm, Time: 2 * time.Minute, By: storm.ReplicasDiffer},
 	}
 }
 
@@ -183,6 +185,43 @@ func (p *Prover) run(ctx context.Context, proof Proof, bug string, try int) (fou
 	if bug == "" {
 		name = "clean-" + name
 	}
+	dir := filepath.Join(p.Dir, fmt.Sprintf("%s-%d", name, try))
+	if proof.Workload == checker.Storm {
+		found, err = p.runStorm(ctx, proof, bug, try, dir)
+	} else {
+		found, err = p.runCell(ctx, proof, bug, try, dir)
+	}
+	// What was to be found and was, and what was to be clean and is, is of no further use.
+	if err == nil && (bug == "" && len(found) == 0 || bug != "" && slices.ContainsFunc(found, proof.expects)) {
+		err = os.RemoveAll(dir)
+	}
+	return found, err
+}
+
+// runStorm makes a storm with the default settings, as CI does.
+func (p *Prover) runStorm(ctx context.Context, proof Proof, bug string, try int, dir string) ([]string, error) {
+	report, err := storm.Run(ctx, storm.Config{
+		Binary: cmp.Or(bug, p.Binary),
+		Dir:    dir,
+		Seed:   p.Seed + uint64(try),
+		Time:   proof.Time << try,
+		Flags:  proof.Flags,
+		Logf:   p.Logf,
+	})
+	if err != nil {
+		return nil, err
+	}
+	var found []string
+	for _, v := range report.Violations {
+		found = append(found, v.Error())
+	}
+	return found, nil
+}
+
+// runCell runs a workload under a nemesis.
+func (p *Prover) runCell(
+	ctx context.Context, proof Proof, bug string, try int, dir string,
+) (found []string, err error) {
 	cfg := Config{
 		Time:        proof.Time << try,
 		Seed:        p.Seed + uint64(try),
@@ -192,7 +231,7 @@ func (p *Prover) run(ctx context.Context, proof Proof, bug string, try int) (fou
 		BugNodes:    proof.Nodes,
 		LeaderShare: proof.Leader,
 		Keep:        true,
-		Dir:         filepath.Join(p.Dir, fmt.Sprintf("%s-%d", name, try)),
+		Dir:         dir,
 		Flags:       append(DefaultFlags(), proof.Flags...),
 		Hold:        [2]time.Duration{2 * time.Second, 3 * time.Second},
 		Quiet:       [2]time.Duration{time.Second, 2 * time.Second},
@@ -235,11 +274,5 @@ func (p *Prover) run(ctx context.Context, proof Proof, bug string, try int) (fou
 	if len(found) == 0 && err != nil {
 		found = append(found, err.Error())
 	}
-	// What was to be found and was, and what was to be clean and is, is of no further use.
-	if bug == "" && len(found) == 0 || bug != "" && slices.ContainsFunc(found, proof.expects) {
-		err = os.RemoveAll(cfg.Dir)
-	} else {
-		err = nil
-	}
-	return found, err
+	return found, nil
 }

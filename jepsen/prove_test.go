@@ -7,6 +7,7 @@ import (
 
 	"raftmq/jepsen/bugs"
 	"raftmq/jepsen/checker"
+	"raftmq/jepsen/storm"
 )
 
 // Each planted bug has a run that is to find it, by a check that the run makes and that no other bug proves.
@@ -19,7 +20,11 @@ func TestProofs(t *testing.T) {
 			t.Errorf("%s and %s both prove %q", p.Bug, other, p.By)
 		}
 		by[p.By] = p.Bug
-		if !slices.Contains(checker.Checks(p.Workload), p.By) {
+		checks := checker.Checks(p.Workload)
+		if p.Workload == checker.Storm {
+			checks = storm.Checks()
+		}
+		if !slices.Contains(checks, p.By) {
 			t.Errorf("%s: %s has no check %q", p.Bug, p.Workload, p.By)
 		}
 		if !strings.HasSuffix(bugs.About(p.Bug), `; found by "`+p.By+`".`) {

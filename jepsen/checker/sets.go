@@ -15,6 +15,8 @@ const (
 	Sizes       = "sizes"
 	Retention   = "retention"
 	Membership  = "membership"
+	// Storm is the load of package storm.
+	Storm = "storm"
 )
 
 // checks are all there are. Their names are what results, histories and tables call them.
@@ -98,6 +100,8 @@ func Checks(workload string) []string {
 		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "retry not kept"}, ended)
 	case Offsets:
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
+	case Storm:
+		return slices.Concat(stored, placed[:2], []string{"offsets not linearizable", "two leaders in a term"})
 	case Topics:
 		return slices.Concat([]string{"topics not linearizable"}, ended)
 	}

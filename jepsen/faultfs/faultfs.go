@@ -165,6 +165,9 @@ type discard struct{}
 
 func (discard) Write(p []byte) (int, error) { return len(p), nil }
 
+// Backing is the folder with the durable state, which the program that mounts the Disk may read.
+func (d *Disk) Backing() string { return d.backing }
+
 // SetHook makes h decide about operations from now on; nil lets all happen. Operations that hang in
 // an old hook are that hook's matter.
 func (d *Disk) SetHook(h Hook) {

@@ -224,6 +224,18 @@ func (r *Recorder) addLocked(op Op) {
 	r.mu.err = err
 }
 
+// Select returns the operations that have ended so far and are wanted, in the order in which they ended.
+func (r *Recorder) Select(wanted func(*Op) bool) (ops []Op) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.mu.ops {
+		if wanted(&r.mu.ops[i]) {
+			ops = append(ops, r.mu.ops[i])
+		}
+	}
+	return ops
+}
+
 // Close ends open operations as unknown, writes everything out and returns the whole history
 // in the order in which operations ended, and the first error of writing. A second call returns the same.
 func (r *Recorder) Close() ([]Op, error) {

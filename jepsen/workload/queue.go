@@ -467,39 +467,49 @@ func (w *Queue) Drain(ctx context.Context) {
 
 func (w *Queue) drainNode(ctx context.Context, n *cluster.Node) {
 	for _, t := range w.topics() {
-		for q := range int32(t.queues) {
-			op := w.rec.Begin(history.Op{
-				Kind:    history.Drained,
-				Process: "drain",
-				Node:    n.ID,
-				Topic:   t.name,
-				Queue:   q,
-				Offset:  -1,
-			})
-			read, first, err := drainQueue(ctx, n, t.name, q)
-			for _, d := range read {
-				w.rec.Add(history.Op{
-					Kind:    history.Drain,
-					Process: "drain",
-					Outcome: history.OK,
-					Node:    n.ID,
-					Value:   d.Value,
-					UniqKey: d.UniqKey,
-					Topic:   t.name,
-					Queue:   q,
-					Offset:  d.Offset,
-					Size:    d.Size,
-					Sum:     d.Sum,
-					Stored:  d.Stored,
-				})
-			}
-			op.Count, op.First = len(read), first
-			op.Outcome = history.OK
-			if err != nil {
-				op.Outcome, op.Error = history.Fail, err.Error()
-			}
-			w.rec.End(op)
+		DrainTopic(ctx, w.rec, n, t.name, t.queues)
+	}
+}
+
+// DrainTopic reads all queues of a topic from one node and records what they hold.
+func DrainTopic(ctx context.Context, rec *history.Recorder, n *cluster.Node, topic string, queues int) {
+	for q := range int32(queues) {
+		op := rec.Begin(history.Op{
+			Kind:    history.Drained,
+			Process: "drain",
+			Node:    n.ID,
+			Topic:   topic,
+			Queue:   q,
+			Offset:  -1,
+		})
+		read, first, err := drainQueue(ctx, n, topic, q)
+		for _, d := range read {
+			rec.Add(d.op(history.Drain, "drain", n.ID))
 		}
+		op.Count, op.First = len(read), first
+		op.Outcome = history.OK
+		if err != nil {
+			op.Outcome, op.Error = history.Fail, err.Error()
+		}
+		rec.End(op)
+	}
+}
+
+// op is the delivery as an operation of a history.
+func (d Delivery) op(kind history.Kind, process, node string) history.Op {
+	return history.Op{
+		Kind:    kind,
+		Process: process,
+		Outcome: history.OK,
+		Node:    node,
+		Value:   d.Value,
+		UniqKey: d.UniqKey,
+		Topic:   d.Topic,
+		Queue:   d.Queue,
+		Offset:  d.Offset,
+		Size:    d.Size,
+		Sum:     d.Sum,
+		Stored:  d.Stored,
 	}
 }
 

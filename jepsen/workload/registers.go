@@ -196,9 +196,7 @@ func (r *registerClient) write(ctx context.Context, op history.Op) {
 	switch {
 	case op.Kind == history.Fetch:
 		op.Kind, op.Offset = history.Commit, r.value.Add(1)
-		cmd.Code = remoting.RequestUpdateConsumerOffset
-		set(cmd, "consumerGroup", op.Group, "topic", op.Topic, "queueId", strconv.Itoa(int(op.Queue)), "commitOffset",
-			strconv.FormatInt(op.Offset, 10))
+		cmd = commitRequest(&op)
 	case r.rng.IntN(3) == 0:
 		op.Kind = history.Delete
 		cmd.Code = remoting.RequestDeleteTopicInBroker
@@ -233,9 +231,7 @@ func (r *registerClient) read(ctx context.Context, op history.Op) bool {
 	set(cmd, "topic", op.Topic)
 	if op.Kind == history.Fetch {
 		op.Offset = -1
-		cmd.Code = remoting.RequestQueryConsumerOffset
-		set(cmd, "consumerGroup", op.Group, "topic", op.Topic, "queueId", strconv.Itoa(int(op.Queue)),
-			"setZeroIfNotFound", "false")
+		cmd = fetchRequest(&op)
 	}
 	op.Process = r.name
 	p := r.rec.Begin(op)
@@ -250,6 +246,22 @@ func (r *registerClient) read(ctx context.Context, op history.Op) bool {
 	}
 	p.Outcome = history.OK
 	return true
+}
+
+// commitRequest writes the consumer offset of op.
+func commitRequest(op *history.Op) *remoting.Command {
+	cmd := &remoting.Command{Code: remoting.RequestUpdateConsumerOffset}
+	set(cmd, "consumerGroup", op.Group, "topic", op.Topic, "queueId", strconv.Itoa(int(op.Queue)), "commitOffset",
+		strconv.FormatInt(op.Offset, 10))
+	return cmd
+}
+
+// fetchRequest reads the consumer offset of op.
+func fetchRequest(op *history.Op) *remoting.Command {
+	cmd := &remoting.Command{Code: remoting.RequestQueryConsumerOffset}
+	set(cmd, "consumerGroup", op.Group, "topic", op.Topic, "queueId", strconv.Itoa(int(op.Queue)),
+		"setZeroIfNotFound", "false")
+	return cmd
 }
 
 // answerOf fills in what was read.

@@ -40,7 +40,8 @@ func newRoot() *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
-	root.AddCommand(newRun(), newList(), newMatrix(), newTotals(), newCheck(), newPage(), newProve(), newQuickstart())
+	root.AddCommand(newRun(), newStorm(), newList(), newMatrix(), newTotals(), newCheck(), newPage(), newProve(),
+		newQuickstart())
 	return root
 }
 

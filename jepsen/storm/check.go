@@ -1,0 +1,253 @@
+package storm
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"raftmq/jepsen/checker"
+	"raftmq/jepsen/history"
+	"raftmq/jepsen/workload"
+)
+
+// The storm's own checks. Those of the history are checker.Checks(checker.Storm).
+const (
+	ReplicasDiffer = "replicas differ"
+	DataPutAside   = "data put aside"
+	UnexpectedExit = "unexpected exit"
+	WritesStall    = "writes stall"
+	NoRecovery     = "no recovery"
+	RaftFilesGrow  = "Raft's files grow"
+)
+
+// Checks are the names of all checks of a storm.
+func Checks() []string {
+	return append([]string{ReplicasDiffer, DataPutAside, UnexpectedExit, WritesStall, NoRecovery, RaftFilesGrow},
+		checker.Checks(checker.Storm)...)
+}
+
+// Lines of a node's log.
+const (
+	differsLine  = "differs from the majority" // the node then heals itself, and no other check would notice
+	snapshotLine = "fetched all log bytes"
+)
+
+// nextTopic creates the topic of the next rounds and starts the load on it.
+func (t *trial) nextTopic(ctx context.Context) error {
+	topic := fmt.Sprint("storm-", len(t.load.topics)+1)
+	err := t.during(ctx, "topic "+topic, func(ctx context.Context) error {
+		// A busy machine has elections of its own, which a request may meet.
+		for ctx.Err() == nil && workload.CreateTopic(ctx, t.cluster.ClientAddrs(), topic, queues) != nil {
+			time.Sleep(lookAtLeastEvery)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	t.load.begin(topic)
+	return t.awaitWrite(ctx)
+}
+
+// check lets the cluster settle and checks the topic of the last rounds, or with all set every topic.
+func (t *trial) check(ctx context.Context, all bool) error {
+	if !t.settled {
+		if err := t.settle(ctx); err != nil {
+			return err
+		}
+	}
+	t.load.rest()
+	if found := t.inspectNodes(); len(found) > 0 {
+		return found
+	}
+	if err := t.compareLogs(ctx); err != nil {
+		return err
+	}
+	topics := t.load.topics
+	if !all {
+		topics = topics[len(topics)-1:]
+	}
+	if err := t.checkHistory(ctx, topics); err != nil {
+		return err
+	}
+	t.report.Checks++
+	return t.checkRaftFiles(ctx)
+}
+
+// compareLogs waits until all nodes have applied the same entries, and compares their commit logs.
+func (t *trial) compareLogs(ctx context.Context) error {
+	// A status is not taken in one moment, so ends that differ count only if they stay so.
+	const lasting = 3 * time.Second
+	since, sameEntries := time.Now(), time.Now()
+	var end int64
+	var differ bool
+	err := t.await(ctx, "all nodes to apply the same entries", func() bool {
+		first := t.nodes[0].status()
+		end, differ = first.LogMax, false
+		for _, n := range t.nodes {
+			st, fresh := n.statusSince(since)
+			if !fresh || st.AppliedIndex != first.AppliedIndex || st.DispatchedTo < st.LogMax {
+				sameEntries = time.Now()
+				return false
+			}
+			differ = differ || st.LogMax != end
+		}
+		if differ && time.Since(sameEntries) < lasting {
+			since = time.Now().Add(-time.Second)
+			return false
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	if differ {
+		detail := "the same entries gave logs of different lengths; " + t.describe()
+		return &Violation{Check: ReplicasDiffer, Detail: detail}
+	}
+	sums := make([]string, len(t.nodes))
+	err = t.atEachNode(ctx, "checksums", func(ctx context.Context, n *node) {
+		for ctx.Err() == nil {
+			if st, err := n.Checksum(ctx, end); err == nil {
+				sums[n.Index-1] = fmt.Sprintf("%s from %d", st.LogChecksum, st.LogMin)
+				return
+			}
+			time.Sleep(lookAtLeastEvery)
+		}
+	})
+	if err == nil && len(slices.Compact(slices.Clone(sums))) > 1 {
+		return &Violation{Check: ReplicasDiffer, Detail: fmt.Sprintf("checksums of the logs up to %d: %q", end, sums)}
+	}
+	return err
+}
+
+// atEachNode does some work for all nodes at the same time.
+func (t *trial) atEachNode(ctx context.Context, what string, work func(context.Context, *node)) error {
+	return t.during(ctx, what, func(ctx context.Context) error {
+		var wg sync.WaitGroup
+		for _, n := range t.nodes {
+			wg.Go(func() { work(ctx, n) })
+		}
+		wg.Wait()
+		return nil
+	})
+}
+
+// checkHistory reads the messages and consumer offsets of some topics from every node, and judges all that clients
+// have seen of these topics.
+func (t *trial) checkHistory(ctx context.Context, topics []string) error {
+	began := t.load.rec.Now()
+	err := t.atEachNode(ctx, "the messages and offsets of all nodes", func(ctx context.Context, n *node) {
+		for _, topic := range topics {
+			workload.DrainTopic(ctx, t.load.rec, n.Node, topic, queues)
+			for queue := int32(0); queue < queues && ctx.Err() == nil; {
+				answered := false
+				t.load.call(ctx, n, func(ctx context.Context, c *workload.Caller) {
+					answered = c.Fetch(ctx, t.load.rec, group, topic, queue)
+				})
+				if answered {
+					queue++
+				} else {
+					time.Sleep(lookEvery)
+				}
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	ops := t.load.rec.Select(func(op *history.Op) bool {
+		earlierReading := (op.Kind == history.Drain || op.Kind == history.Drained) && op.Start < began
+		return op.Kind == history.Header || slices.Contains(topics, op.Topic) && !earlierReading
+	})
+	run, err := checker.FromHistory(ops)
+	if err != nil {
+		return err
+	}
+	var found violations
+	for _, r := range checker.All(run) {
+		if !r.Valid {
+			found = append(found, &Violation{Check: r.Name, Detail: r.Problems[0] + " (" + r.Summary + ")"})
+		}
+	}
+	if len(found) > 0 {
+		return found
+	}
+	return nil
+}
+
+// checkRaftFiles gives compaction, which runs once per second, some time to bring Raft's files below their bound.
+func (t *trial) checkRaftFiles(ctx context.Context) error {
+	for _, n := range t.nodes {
+		var size, bound int64
+		began := time.Now()
+		err := t.await(ctx, "compaction", func() bool {
+			size, bound = n.disk.raftBytes()
+			t.report.RaftBytes, t.report.RaftBound = max(t.report.RaftBytes, size), bound
+			return size <= bound || time.Since(began) > 5*time.Second
+		})
+		if err != nil {
+			return err
+		}
+		if size > bound {
+			return &Violation{Check: RaftFilesGrow,
+				Detail: fmt.Sprintf("%s has %d MiB in raft/, allowed are %d MiB",
+					n.ID, size/mib, bound/mib)}
+		}
+	}
+	return nil
+}
+
+// inspectNodes looks for nodes that have ended or have healed themselves. No fault of a storm damages data, so a
+// node that heals itself has met a bug.
+func (t *trial) inspectNodes() (found violations) {
+	for _, n := range t.nodes {
+		lines := n.newLogLines()
+		t.report.SnapshotsInstalled += bytes.Count(lines, []byte(snapshotLine))
+		found = append(found, differs(n.ID, lines), n.putAside(), n.ended())
+	}
+	return slices.DeleteFunc(found, func(v *Violation) bool { return v == nil })
+}
+
+// newLogLines returns the whole lines that the node has logged since the last call.
+func (n *node) newLogLines() []byte {
+	f, err := os.Open(n.LogPath)
+	if err != nil {
+		return nil // the node was never started
+	}
+	defer f.Close()
+	text, _ := io.ReadAll(io.NewSectionReader(f, n.logRead, 1<<40))
+	text = text[:bytes.LastIndexByte(text, '\n')+1]
+	n.logRead += int64(len(text))
+	return text
+}
+
+func differs(id string, lines []byte) *Violation {
+	for line := range bytes.Lines(lines) {
+		if bytes.Contains(line, []byte(differsLine)) {
+			return &Violation{Check: ReplicasDiffer, Detail: fmt.Sprintf("%s logs: %s", id, bytes.TrimSpace(line))}
+		}
+	}
+	return nil
+}
+
+func (n *node) putAside() *Violation {
+	entries, _ := os.ReadDir(filepath.Join(n.disk.files(), "aside"))
+	if len(entries) == 0 {
+		return nil
+	}
+	return &Violation{Check: DataPutAside, Detail: fmt.Sprintf("%s has aside/%s", n.ID, entries[0].Name())}
+}
+
+func (n *node) ended() *Violation {
+	if err := n.Crashed(); err != nil && !n.leaving {
+		return &Violation{Check: UnexpectedExit, Detail: err.Error()}
+	}
+	return nil
+}
