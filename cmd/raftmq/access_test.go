@@ -97,7 +97,7 @@ func TestAccessControl(t *testing.T) {
 		{"a write without a signature", client.Credentials{}, sendCommand("mine", "x"), "is not signed"},
 		{"a write with a wrong secret", client.Credentials{AccessKey: "app", SecretKey: "x"}, sendCommand("mine", "x"),
 			"there is no user app with this secret key"},
-		{"a message of a topic that it may only send to", user, view, "user app may not read topic mine"},
+		{"a message of a topic that it may only send to", user, view, "user app has no permission for the topic"},
 		{"the raw log", user, &remoting.Command{Code: remoting.RequestLogRange}, "needs an administrator"},
 	} {
 		if resp := ask(test.who, test.cmd); resp.Code != remoting.ResponseNoPermission ||

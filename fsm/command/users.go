@@ -3,6 +3,12 @@ package command
 // LevelUsers is the level from which on the tables have users and their permissions.
 const LevelUsers Level = 4
 
+// LevelExclusive is the level from which on permissions can be exclusive.
+const LevelExclusive Level = 5
+
+// LevelOldSecret is the level from which on a user can have two secrets.
+const LevelOldSecret Level = 5
+
 // Types and states of a user (RocketMQ UserType, UserStatus).
 const (
 	UserSuper    = "Super"
@@ -16,8 +22,10 @@ type User struct {
 	Name string `json:"username"`
 	// Secret is sealed with the cluster key: signatures can be checked only with the secret itself.
 	Secret []byte `json:"secret"`
-	Type   string `json:"userType"`
-	Status string `json:"userStatus"`
+	// OldSecret is valid too, while clients change to Secret. A UserPut with a Secret sets both. From LevelOldSecret.
+	OldSecret []byte `json:"oldSecret,omitempty"`
+	Type      string `json:"userType"`
+	Status    string `json:"userStatus"`
 }
 
 // UserPut creates a user, or changes what is given of one that exists.
@@ -49,6 +57,9 @@ type Permission struct {
 	Decision string   `json:"decision"`
 	// Default: it counts only where no other permission of the user does (RocketMQ's policy type Default).
 	Default bool `json:"default,omitempty"`
+	// Exclusive: the actions are all that is allowed, whatever permissions for shorter names allow. Without it they add
+	// up, as in RocketMQ 5. From LevelExclusive.
+	Exclusive bool `json:"exclusive,omitempty"`
 }
 
 // PermissionsPut adds permissions to a user's; those of the same resource are replaced.

@@ -58,7 +58,7 @@ func (t *Tables) PutUser(p command.UserPut) error {
 	a.Type = cmp.Or(p.Type, a.Type, command.UserNormal)
 	a.Status = cmp.Or(p.Status, a.Status, command.UserEnabled)
 	if len(p.Secret) > 0 {
-		a.Secret = p.Secret
+		a.Secret, a.OldSecret = p.Secret, p.OldSecret
 	}
 	t.setUserLocked(a, p.Millis)
 	return nil

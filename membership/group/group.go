@@ -8,6 +8,7 @@
 package group
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -271,6 +272,26 @@ func (r *Registry) dropConsumerLocked(conn uint64, group string) bool {
 		delete(r.mu.consumers, group)
 	}
 	return true
+}
+
+// DropConsumers removes the members of consumer groups for which drop is true. topics are those that the group
+// subscribes to. drop must not call the Registry.
+func (r *Registry) DropConsumers(drop func(group string, topics []string, c Client) bool) {
+	var changed []string
+	r.mu.Lock()
+	for name, g := range r.mu.consumers {
+		topics := slices.Collect(maps.Keys(g.subscriptions))
+		for conn, c := range g.members {
+			if drop(name, topics, *c) {
+				r.dropConsumerLocked(conn, name)
+				r.leaveLocked(conn, "", name)
+				changed = append(changed, name)
+			}
+		}
+	}
+	r.mu.Unlock()
+	slices.Sort(changed)
+	r.changed(slices.Compact(changed))
 }
 
 // Expire removes members without a heartbeat for Expiry. To be called every 10 s or so.

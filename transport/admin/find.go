@@ -113,7 +113,8 @@ func (a *Admin) MessagesByKey(
 	all := []Message{}
 	for _, broker := range brokers {
 		resp, err := a.ask(ctx, broker, remoting.RequestQueryMessage, nil, "topic", topic, "key", key, "maxNum",
-			itoa(min(most, MaxByKey)), "beginTimestamp", itoa(begin), "endTimestamp", itoa(end))
+			itoa(min(most, MaxByKey)), "beginTimestamp", itoa(begin), "endTimestamp", itoa(end),
+			remoting.OwnToolField, "true")
 		if answered(err, remoting.ResponseQueryNotFound) {
 			continue
 		} else if err != nil {

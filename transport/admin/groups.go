@@ -281,8 +281,8 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 // ages are how long the next message of each queue has been stored, in ms.
 func (a *Admin) ages(ctx context.Context, broker, group, topic string) (map[int32]int64, error) {
 	resp, err := a.ask(ctx, broker, remoting.RequestQueryConsumeTimeSpan, nil, "group", group, "topic", topic)
-	if answered(err, remoting.ResponseTopicNotExist) {
-		return nil, nil // deleted meanwhile
+	if answered(err, remoting.ResponseTopicNotExist, remoting.ResponseNoPermission) {
+		return nil, nil // deleted meanwhile, or the user may see the group only
 	} else if err != nil {
 		return nil, err
 	}

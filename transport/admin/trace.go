@@ -20,6 +20,8 @@ type Trace struct {
 	Groups []TraceGroup `json:"groups"`
 	// MoreGroups is how many others there are, of which nothing was asked.
 	MoreGroups int `json:"moreGroups,omitempty"`
+	// RecordsRefused: the user may not read the trace topic, so Sent and the groups' deliveries are missing.
+	RecordsRefused bool `json:"recordsRefused,omitempty"`
 }
 
 // TraceSend is a producer's record of a send.
@@ -45,6 +47,8 @@ type TraceGroup struct {
 	Group   string `json:"group"`
 	State   string `json:"state"`
 	Retries int    `json:"retries,omitempty"`
+	// DeadLettersRefused: the user may not read the group's dead letters, so the message may be one whatever State is.
+	DeadLettersRefused bool `json:"deadLettersRefused,omitempty"`
 	// Deliveries are what its consumers have written to the trace topic.
 	Deliveries []TraceDelivery `json:"deliveries,omitempty"`
 }
@@ -87,7 +91,7 @@ func (a *Admin) Trace(ctx context.Context, id, topic string) (*Trace, error) {
 			return nil, err
 		}
 		records, err := a.WithBodyLimit(0).MessagesByKey(ctx, traceTopic, key, time.Time{}, time.Time{}, MaxByKey)
-		if err != nil {
+		if t.RecordsRefused = answered(err, remoting.ResponseNoPermission); err != nil && !t.RecordsRefused {
 			return nil, err
 		}
 		t.read(records, key)
@@ -104,7 +108,9 @@ func (a *Admin) follow(
 	m := &t.Message
 	if key := m.UniqueKey(); key != "" {
 		dead, err := a.MessagesByKey(ctx, dlqPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
-		if err != nil {
+		if answered(err, remoting.ResponseNoPermission) {
+			g.DeadLettersRefused = true
+		} else if err != nil {
 			return err
 		}
 		retried, err := a.MessagesByKey(ctx, retryPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)

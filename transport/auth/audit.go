@@ -23,7 +23,7 @@ func (a *Access) auditRequest(q *question, cmd *remoting.Command) {
 	outcome := "permitted"
 	if q.refusal != "" {
 		outcome = "refused"
-		if a.cfg.Mode != Enforcing && !rules[cmd.Code].always {
+		if !a.Enforces() && !rules[cmd.Code].always {
 			outcome = "served, enforcing would refuse it"
 		}
 	}

@@ -14,7 +14,6 @@
 package auth
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"net/netip"
@@ -24,7 +23,6 @@ import (
 
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
-	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -44,7 +42,7 @@ const (
 
 // Config of New.
 type Config struct {
-	Mode        Mode
+	Mode        Mode        // at first, see SetMode
 	Key         *ClusterKey // nil only when Disabled
 	Tables      *metadata.Tables
 	ClusterName string
@@ -61,16 +59,21 @@ type Config struct {
 
 // Access decides who may do what. Its methods may be called from any goroutine.
 type Access struct {
-	cfg     Config
-	logger  hclog.Logger
-	audit   hclog.Logger
-	known   atomic.Pointer[knownUsers]
-	node    *user // all nodes of the cluster
-	nobody  *user // stands in for users that do not exist
-	stats   counters
-	refused refusalLog
+	cfg      Config
+	logger   hclog.Logger
+	audit    hclog.Logger
+	known    atomic.Pointer[knownUsers]
+	node     *user // all nodes of the cluster
+	nobody   *user // stands in for users that do not exist
+	stats    counters
+	refused  refusalLog
+	outdated refusalLog // of clients with an old secret
 	// sealing has an element while a user's secret is being changed on this node; see lockSecrets.
 	sealing chan struct{}
+
+	mode        atomic.Pointer[Mode]
+	modeChanges atomic.Uint64
+	guards      sync.Map // *guard → nil: those of the open connections
 }
 
 // knownUsers are the users that were needed since the tables' latest change, by name.
@@ -89,6 +92,7 @@ func New(cfg Config) (*Access, error) {
 	}
 	a := &Access{cfg: cfg, logger: cfg.Logger.Named("auth"), audit: cfg.Logger.Named("audit")}
 	a.known.Store(&knownUsers{})
+	a.mode.Store(&cfg.Mode)
 	a.sealing = make(chan struct{}, 1)
 	a.nobody = &user{secret: rand.Text()}
 	if cfg.Key != nil {
@@ -107,6 +111,8 @@ func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 	waiting := &unauthenticated{limit: a.cfg.MaxUnauthenticated, stats: &a.stats}
 	return func(c *transport.Conn) transport.Guard {
 		g := a.guard(c.RemoteAddr().Addr())
+		g.conn = c
+		a.guards.Store(g, nil)
 		if a.Enforces() {
 			g.newcomer = waiting.add(c)
 		}
@@ -118,6 +124,7 @@ func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 func Closed(c *transport.Conn) {
 	if g, ok := c.Guard().(*guard); ok {
 		g.newcomer.remove()
+		g.access.guards.Delete(g)
 	}
 }
 
@@ -148,101 +155,35 @@ func (a *Access) user(accessKey []byte) (*user, bool) {
 			"new secret (raftmq user set)", "user", name, "error", err)
 		return nil, false
 	}
-	u := compile(stored, secret, permissions)
+	old, _ := a.cfg.Key.Open(stored.Name, stored.OldSecret) // "" without one
+	u := compile(stored, secret, old, permissions)
 	known.users.Store(name, u)
 	return u, true
 }
 
-// May returns nil if the user for whom a request is carried out may do something to a topic that
-// only the handler knows, because the request names a message. Every request that needs this has
-// later set in its rule.
-func (a *Access) May(cmd *remoting.Command, do Action, topic []byte) error {
-	if a == nil || a.cfg.Mode == Disabled {
-		return nil
-	}
-	from, name, ok := requester(cmd)
-	if !ok { // the cluster itself, or permissive without a user
-		return nil
-	}
-	q := question{access: a, from: from}
-	if q.user, ok = a.user(name); !ok {
-		q.user = &user{name: string(name)}
-	}
-	q.topic(topic, do)
-	if q.refusal == "" || !a.refuse(&q, cmd.Code) {
-		return nil
-	}
-	return &Refusal{q.refusal}
-}
-
-// Sees reports whether a list may show a topic to the user who asks for it.
-func (a *Access) Sees(cmd *remoting.Command, topic string) bool {
-	if a == nil || a.cfg.Mode != Enforcing {
-		return true
-	}
-	from, name, ok := requester(cmd)
-	if !ok {
-		return true
-	}
-	q := question{access: a, from: from}
-	if q.user, ok = a.user(name); !ok {
-		return false
-	}
-	q.topic([]byte(topic), Pub|Sub|Get|List)
-	return q.refusal == ""
-}
-
 // Enforces reports whether what is not permitted is refused.
-func (a *Access) Enforces() bool { return a != nil && a.cfg.Mode == Enforcing }
+func (a *Access) Enforces() bool { return a.Mode() == Enforcing }
 
-// Reaches reports whether a message of a topic may be sent to a client that has not asked for it: whether the user who
-// signs the requests of its connection may do something to the topic now.
-func (a *Access) Reaches(c *transport.Conn, do Action, topic []byte) bool {
-	if !a.Enforces() {
-		return true
+// Mode is how access control is applied now. a may be nil.
+func (a *Access) Mode() Mode {
+	if a == nil {
+		return Disabled
 	}
-	g, ok := c.Guard().(*guard)
-	return ok && g.reaches(do, topic)
+	return *a.mode.Load()
 }
 
-// UserOf returns who signs the requests of a connection, "" if nothing is enforced.
-func (a *Access) UserOf(c *transport.Conn) string {
-	if !a.Enforces() {
-		return ""
-	}
-	if g, ok := c.Guard().(*guard); ok {
-		if signed := g.signed.Load(); signed != nil {
-			return signed.name
-		}
-	}
-	return ""
+// SetMode changes the mode, for open connections too. It needs Config.Key.
+func (a *Access) SetMode(mode Mode) {
+	a.mode.Store(&mode)
+	a.modeChanges.Add(1)
 }
 
-func (g *guard) reaches(do Action, topic []byte) bool {
-	signed := g.signed.Load()
-	if signed == nil {
-		return false
+// Version grows with each change that may take a right away.
+func (a *Access) Version() uint64 {
+	if a == nil {
+		return 0
 	}
-	q := question{access: g.access, from: g.from}
-	var ok bool
-	if q.user, ok = g.access.user([]byte(signed.name)); !ok || q.user.disabled {
-		return false
-	}
-	q.topic(topic, do)
-	return q.refusal == ""
-}
-
-type requestKey struct{}
-
-// For returns the context in which a request is carried out, for SeesIn.
-func For(ctx context.Context, cmd *remoting.Command) context.Context {
-	return context.WithValue(ctx, requestKey{}, cmd)
-}
-
-// SeesIn is Sees for the request of a context. Without one, nobody else asks than this node.
-func (a *Access) SeesIn(ctx context.Context, topic string) bool {
-	cmd, ok := ctx.Value(requestKey{}).(*remoting.Command)
-	return !ok || a.Sees(cmd, topic)
+	return a.cfg.Tables.UsersVersion() + a.modeChanges.Load()
 }
 
 // Refusal is the error of a request that its user may not have carried out.

@@ -24,7 +24,7 @@ func heartbeat(q *question, cmd *remoting.Command) {
 		return
 	}
 	for _, c := range in.ConsumerDataSet {
-		q.group([]byte(c.GroupName), Sub)
+		q.reader([]byte(c.GroupName), Sub)
 		for _, s := range c.SubscriptionDataSet {
 			q.topic([]byte(s.Topic), Sub)
 		}
@@ -36,7 +36,7 @@ func clientConfig(q *question, cmd *remoting.Command) {
 	if q.decided() || !q.readable(in.Decode(cmd.Body)) {
 		return
 	}
-	q.group([]byte(in.Group), Sub)
+	q.reader([]byte(in.Group), Sub)
 	q.topic([]byte(in.SubscriptionData.Topic), Sub)
 }
 
@@ -95,6 +95,10 @@ func offsetsInBody(q *question, cmd *remoting.Command) {
 func deadLettersInBody(q *question, cmd *remoting.Command) {
 	var in remoting.ResendRequest
 	if q.decided() || !q.readable(json.Unmarshal(cmd.Body, &in)) {
+		return
+	}
+	if in.Max <= 0 { // it only counts them
+		q.group([]byte(in.Group), describeGroup)
 		return
 	}
 	q.group([]byte(in.Group), Update)

@@ -24,7 +24,7 @@ func (g *guard) whileCatchingUp(cmd *remoting.Command) (code int32, remark strin
 	case cmd.Code == remoting.RequestNodeStatus && g.access.byFirstAdministrator(cmd):
 		return remoting.ResponseSuccess, ""
 	case cmd.Code == remoting.RequestGetRouteInfoByTopic && cmd.Get(signature.RequestField) == nil:
-		g.newcomer.conn.Abort() // a stock client stays with a name server until the connection ends
+		g.conn.Abort() // a stock client stays with a name server until the connection ends
 	}
 	return remoting.ResponseServiceNotAvailable, remarkCatchingUp
 }

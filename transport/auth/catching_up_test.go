@@ -30,7 +30,7 @@ func TestWhileCatchingUp(t *testing.T) {
 
 	var closed closeFlag
 	g := k.guard(home)
-	g.newcomer = &newcomer{conn: &closed}
+	g.conn = &closed
 	if g.Check(request(remoting.RequestGetRouteInfoByTopic, signature.AccessKeyField, "new")); !closed.Load() {
 		t.Error("a stock client stays with a name server that does not know its user")
 	}

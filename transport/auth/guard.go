@@ -30,26 +30,36 @@ func IsField(key string) bool {
 // maxAge is how old an operator's request may be, and how far the clocks of two machines may differ.
 const maxAge = 15 * time.Minute
 
+const remarkUnsigned = "access control: the request is not signed: give the client an access key and its secret key"
+
+// connection is what a guard needs of a transport.Conn.
+type connection interface {
+	aborter
+	Close() error
+}
+
 // guard checks the requests of one connection, on its reader. It keeps what the newest one needed.
 type guard struct {
 	access   *Access
+	conn     connection
 	from     netip.Addr
 	user     *user
 	version  uint64 // of the tables that user is from
 	key      *signature.Key
-	ring     *keyRing // that nodeKeys are from
+	oldKey   *signature.Key // of the user's second secret, nil without one
+	ring     *keyRing       // that nodeKeys are from
 	nodeKeys []*signature.Key
 	variant  signature.Variant
 	identity []byte // value of UserField
 	question question
-	newcomer *newcomer            // nil unless Enforcing
-	signed   atomic.Pointer[user] // who has signed the newest request that was; for other goroutines
+	newcomer *newcomer              // nil unless Enforcing
+	signed   atomic.Pointer[Signer] // who has signed the newest request that was; for other goroutines
 }
 
 // Check implements transport.Guard.
 func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	r, known := rules[cmd.Code]
-	if g.access.cfg.Mode == Disabled && !r.always {
+	if g.access.Mode() == Disabled && !r.always {
 		return remoting.ResponseSuccess, ""
 	}
 	q := &g.question
@@ -66,7 +76,7 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 		}
 	}
 	if q.user == nil || !q.user.node {
-		g.identify(cmd, q.user, r.later)
+		g.identify(cmd, q.user)
 	}
 	if r.change && (q.user == nil || !q.user.node) {
 		g.access.auditRequest(q, cmd)
@@ -91,7 +101,7 @@ func (g *guard) Received(n int) {
 func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 	accessKey := cmd.Get(signature.AccessKeyField)
 	if len(accessKey) == 0 {
-		return "access control: the request is not signed: give the client an access key and its secret key"
+		return remarkUnsigned
 	}
 	if version := g.access.cfg.Tables.UsersVersion(); g.user == nil || g.version != version ||
 		g.user.name != string(accessKey) {
@@ -102,26 +112,37 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		if g.user == nil || g.user.secret != u.secret {
 			g.key = signature.NewKey(u.secret)
 		}
+		if g.oldKey = nil; u.old != "" {
+			g.oldKey = signature.NewKey(u.old)
+		}
 		g.user, g.version, g.identity = u, version, nil
 	}
-	if ok := g.verify(cmd); !ok || g.user == g.access.nobody {
+	secret, ok := g.verify(cmd)
+	if !ok || g.user == g.access.nobody {
 		g.user = nil
 		return fmt.Sprintf("access control: there is no user %s with this secret key", shown(accessKey))
 	}
 	if g.user.disabled {
 		return fmt.Sprintf("access control: user %s is disabled", g.user.name)
 	}
-	if g.signed.Load() != g.user {
-		g.signed.Store(g.user)
+	if s := g.signed.Load(); s == nil || s.user != g.user || s.secret != secret {
+		g.signed.Store(&Signer{g.user, g.version, secret, g.from})
 		g.newcomer.remove()
+	}
+	if secret != g.user.secret {
+		g.access.usedOldSecret(g.user.name, g.from)
 	}
 	return ""
 }
 
-// verify reports whether g.user has signed a request. A node may sign with any of the cluster's keys.
-func (g *guard) verify(cmd *remoting.Command) bool {
+// verify reports whether g.user has signed a request, and with which of its secrets. A node may sign with any of the
+// cluster's keys.
+func (g *guard) verify(cmd *remoting.Command) (secret string, ok bool) {
 	if !g.user.node {
-		return g.key.Verify(cmd, &g.variant)
+		if g.key.Verify(cmd, &g.variant) {
+			return g.user.secret, true
+		}
+		return g.user.old, g.oldKey != nil && g.oldKey.Verify(cmd, &g.variant)
 	}
 	if ring := g.access.cfg.Key.ring.Load(); ring != g.ring {
 		g.ring, g.nodeKeys = ring, nil
@@ -129,7 +150,7 @@ func (g *guard) verify(cmd *remoting.Command) bool {
 			g.nodeKeys = append(g.nodeKeys, signature.NewKey(secret))
 		}
 	}
-	return slices.ContainsFunc(g.nodeKeys, func(k *signature.Key) bool { return k.Verify(cmd, &g.variant) })
+	return "", slices.ContainsFunc(g.nodeKeys, func(k *signature.Key) bool { return k.Verify(cmd, &g.variant) })
 }
 
 // shown cuts a name that may be of any length.
@@ -161,13 +182,13 @@ func (g *guard) bound(cmd *remoting.Command, r *rule) (problem string) {
 	return ""
 }
 
-// identify deletes the fields that only nodes may set, and sets UserField to who has signed if that is needed.
-func (g *guard) identify(cmd *remoting.Command, u *user, needed bool) {
+// identify deletes the fields that only nodes may set, and sets UserField to who has signed.
+func (g *guard) identify(cmd *remoting.Command, u *user) {
 	client := g.access.Enforces() // otherwise it may be a node that has no security folder yet
 	cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool {
 		return f.Key == UserField || client && (f.Key == leader.ForwardedField || f.Key == remoting.BornHostField)
 	})
-	if !needed || u == nil {
+	if u == nil {
 		return
 	}
 	if g.identity == nil {

@@ -151,13 +151,13 @@ func TestReplay(t *testing.T) {
 	}
 	plain := request(remoting.RequestLeave, signature.AccessKeyField, "admin")
 	plain.Set(signature.SignatureField, "k0N9nDAz6D01w7y6g41cYXMYns4=") // a stock client's signature has no code
-	if code, _ := k.guard(home).Check(plain); code == 0 {
+	if code, _ := k.guard(home).Check(plain.Clone()); code == 0 {
 		t.Error("an operator's request without its code is served")
 	}
 	// What a stock client signs has neither code nor time: only TLS keeps it from being sent again.
 	plain.Code = remoting.RequestSendMessage
 	for range 2 {
-		if code, remark := k.guard(home).Check(plain); code != 0 {
+		if code, remark := k.guard(home).Check(plain.Clone()); code != 0 {
 			t.Errorf("a stock client's request: %s", remark)
 		}
 	}
@@ -205,22 +205,22 @@ func TestRequester(t *testing.T) {
 			asked = pass("app", view)
 		}
 		for where, cmd := range map[string]*remoting.Command{"here": asked, "passed on": pass(NodeUser, asked)} {
-			if err := k.May(cmd, Sub|Get, []byte("mine")); (err == nil) != test.mine ||
+			if err := k.May(cmd, Read, Message{Topic: []byte("mine")}); (err == nil) != test.mine ||
 				k.Sees(cmd, "mine") != test.mine {
 				t.Errorf("%s, %s: its topic: %v", test.who, where, err)
 			}
-			if err := k.May(cmd, Sub|Get, []byte("other")); (err == nil) != test.other ||
+			if err := k.May(cmd, Read, Message{Topic: []byte("other")}); (err == nil) != test.other ||
 				k.Sees(cmd, "other") != test.other {
 				t.Errorf("%s, %s: another topic: %v", test.who, where, err)
 			}
 		}
 	}
 	send := pass("admin", request(remoting.RequestSendMessageV2, "b", "T", UserField, "10.1.2.3 somebody"))
-	if send.Get(UserField) != nil {
+	if send.GetString(UserField) != "10.1.2.3 admin" {
 		t.Errorf("a client's claim reaches the handler: %+v", send)
 	}
 	var off *Access
-	if off.May(view, Pub, []byte("T")) != nil || !off.Sees(view, "T") {
+	if off.May(view, Pub, Message{Topic: []byte("T")}) != nil || !off.Sees(view, "T") {
 		t.Error("without access control something is refused")
 	}
 }
@@ -284,7 +284,9 @@ func TestChecksAllocateNothing(t *testing.T) {
 		request(remoting.RequestPullMessage, "topic", "%RETRY%g", "consumerGroup", "g"),
 	} {
 		g, cmd := k.guard(home), k.as("app", cmd)
+		signed := len(cmd.Ext)
 		if n := testing.AllocsPerRun(100, func() {
+			cmd.Ext = cmd.Ext[:signed] // without UserField
 			if code, remark := g.Check(cmd); code != 0 {
 				t.Fatal(remark)
 			}
@@ -312,7 +314,7 @@ func FuzzCheck(f *testing.F) {
 		if code == 0 && len(signed) != signature.Length || code != 0 && remark == "" {
 			t.Fatalf("answer %d %q to %+v", code, remark, cmd)
 		}
-		_ = k.May(&cmd, Pub, []byte("T"))
+		_ = k.May(&cmd, Pub, Message{Topic: []byte("T")})
 		_ = what(&cmd)
 	})
 }
@@ -325,7 +327,9 @@ func BenchmarkCheck(b *testing.B) {
 	g, cmd := k.guard(home), k.as("app", cmd)
 	b.SetBytes(int64(len(cmd.Body)))
 	b.ReportAllocs()
+	signed := len(cmd.Ext)
 	for b.Loop() {
+		cmd.Ext = cmd.Ext[:signed] // without UserField
 		if code, remark := g.Check(cmd); code != 0 {
 			b.Fatal(remark)
 		}

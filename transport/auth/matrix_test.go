@@ -19,7 +19,10 @@ var (
 		// their handlers look at each topic
 		remoting.RequestViewMessageByID, remoting.RequestListTopics, remoting.RequestGetAllTopicConfig,
 		remoting.RequestGetAllTopicListFromNameServer,
-		remoting.RequestGetTopicsByCluster,
+		remoting.RequestGetTopicsByCluster, remoting.RequestListGroups, remoting.RequestGetAllSubscriptionGroupConfig,
+		// they show the names and addresses that every route has
+		remoting.RequestGetBrokerClusterInfo, remoting.RequestGetSystemTopicListFromBroker,
+		remoting.RequestGetSystemTopicListFromNameServer,
 	}
 	forAdministrators = []int32{
 		9002, 9003, 9004, 9005, 9006, 9007, 9008, 9009, 9010, 9022, 9023, 9030, 9031, 9032, 9033, 9060,
@@ -63,7 +66,8 @@ func full(code int32) *remoting.Command {
 func TestMatrix(t *testing.T) {
 	k := newKit(t, Enforcing)
 	k.user("without", "", allow("Topic:other", "All"), allow("Group:other*", "All"))
-	k.user("with", "", allow("Topic:T", "All"), allow("Group:G", "All"), allow("Cluster:C", "All"))
+	k.user("with", "", allow("Topic:T", "All"), allow("Group:G", "All"), allow("Cluster:C", "All"),
+		allow("Topic:C_REPLY_TOPIC", "Pub"))
 	k.user("admin", "Super")
 	for code := range rules {
 		any, admins, nodes := slices.Contains(forAnyUser, code), slices.Contains(forAdministrators, code),

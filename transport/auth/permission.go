@@ -37,6 +37,7 @@ func parsePermission(e command.Permission) (p permission, of []kind, err error) 
 	if p.prefix, of, err = parseResource(e.Resource); err != nil {
 		return p, nil, err
 	}
+	p.fallback = e.Default
 	for _, name := range e.Actions {
 		do, ok := parseAction(name)
 		if !ok {
@@ -56,6 +57,7 @@ func parsePermission(e command.Permission) (p permission, of []kind, err error) 
 	}
 	switch e.Decision {
 	case command.DecisionAllow:
+		p.exclusive = e.Exclusive
 	case command.DecisionDeny:
 		p.deny = true
 	default:

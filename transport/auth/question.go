@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"raftmq/fsm/metadata"
 )
@@ -24,24 +25,49 @@ var (
 	dlqPrefix   = []byte(metadata.DLQPrefix)
 )
 
-// topic asks for a topic. A retry topic belongs to its group; so does a dead letter topic, unless a
-// permission names it.
+// ruling is a decision with what it is about.
+type ruling struct {
+	decision
+	kind kind
+	name []byte
+	do   Action
+}
+
+func (q *question) rule(k kind, name []byte, do Action) ruling {
+	return ruling{q.user.decide(k, name, do, q.from), k, name, do}
+}
+
+// topic asks for a topic.
 func (q *question) topic(name []byte, do Action) {
-	if q.decided() {
-		return
+	if !q.decided() {
+		q.settle(q.ruleTopic(name, do))
 	}
+}
+
+// ruleTopic decides about a topic. A permission for all topics does not reach into those that hold the messages of
+// others: a retry topic belongs to its group, and so does a dead letter topic unless a permission names it.
+func (q *question) ruleTopic(name []byte, do Action) ruling {
 	if of, ok := bytes.CutPrefix(name, retryPrefix); ok {
-		q.group(of, ofRetry(do))
-		return
+		return q.rule(group, of, ofRetry(do))
 	}
-	if shared(name, do) {
-		return
+	r := q.rule(topic, name, do)
+	if of, ok := bytes.CutPrefix(name, dlqPrefix); ok {
+		if r.byName() || r.verdict == denied || r.verdict == excluded && r.by.fallback {
+			return r
+		}
+		return q.rule(group, of, ofRetry(do))
 	}
-	v := q.user.decide(topic, name, do, q.from)
-	if of, ok := bytes.CutPrefix(name, dlqPrefix); ok && v == none {
-		v = q.user.decide(group, of, ofRetry(do), q.from)
+	switch {
+	case shared(name, do):
+		if r.verdict != denied || !r.byName() {
+			r.verdict = allowed
+		}
+	case r.verdict == allowed && do&separately == 0 && do&Read != 0 && ofAllTeams(name):
+		if !namesInternal(r) && (r.byName() || q.user.restricted) {
+			r.verdict = unnamed
+		}
 	}
-	q.settle(v, topic, name, do)
+	return r
 }
 
 // ofRetry is what a group's user needs to do something to its retry topic: consumers send to it.
@@ -49,7 +75,7 @@ func ofRetry(do Action) Action {
 	if do == Pub {
 		return Sub
 	}
-	return do
+	return do &^ Pub
 }
 
 // shared reports whether every user may do something to a topic: clients send traces, and ask for routes of topics that
@@ -59,24 +85,84 @@ func shared(name []byte, do Action) bool {
 	case metadata.TraceTopic:
 		return do&Pub != 0
 	case metadata.AutoCreateTopic, metadata.SelfTestTopic:
-		return do&Get != 0 && do&Pub != 0
+		return do&separately != 0
 	}
 	return false
 }
 
-func (q *question) group(name []byte, do Action) {
-	if string(name) == toolsGroup && do&Sub != 0 {
-		return // tools read messages with it; the topic decides
+// ofAllTeams reports whether a topic is one of the broker's own that hold or describe messages of any topic.
+func ofAllTeams(name []byte) bool {
+	switch string(name) {
+	case metadata.ScheduleTopic, metadata.HalfTopic, metadata.OpHalfTopic, metadata.CheckMaxTopic, metadata.TraceTopic:
+		return true
 	}
+	return false
+}
+
+// namesInternal reports whether the permission that decided was written for the broker's own topic.
+func namesInternal(r ruling) bool {
+	return r.byName() && (r.by.prefix == string(r.name) || strings.HasPrefix(r.by.prefix, "RMQ_SYS_"))
+}
+
+// HoldsCopies reports whether a topic holds messages that were sent to other topics.
+func HoldsCopies(name []byte) bool { return ofGroup(name) || metadata.SendForbidden(name) }
+
+func ofGroup(name []byte) bool {
+	return bytes.HasPrefix(name, retryPrefix) || bytes.HasPrefix(name, dlqPrefix)
+}
+
+// Message says where a stored message belongs.
+type Message struct {
+	Topic []byte // in which it is stored
+	Real  []byte // REAL_TOPIC: for which it waits in one of the broker's topics
+	First []byte // RETRY_TOPIC: where a retry or dead letter was sent at first
+}
+
+// message asks for a stored message. A copy needs the permission for the topic that it was sent to. A permission that
+// names the place of the copy is enough too, unless another one denies that topic by name.
+func (q *question) message(m Message, do Action) {
+	if q.decided() {
+		return
+	}
+	r := q.ruleTopic(m.Topic, do)
+	named := r.verdict == allowed && r.byName()
+	follow := func(name []byte) {
+		if next := q.ruleTopic(name, do); !named || next.verdict == denied && next.byName() {
+			r, named = next, next.verdict == allowed && next.byName()
+		}
+	}
+	place := m.Topic
+	if metadata.SendForbidden(place) && len(m.Real) > 0 {
+		place = m.Real
+		follow(place)
+	}
+	if r.verdict == allowed && ofGroup(place) && len(m.First) > 0 {
+		follow(m.First)
+	}
+	q.settle(r)
+}
+
+func (q *question) group(name []byte, do Action) {
 	if !q.decided() {
-		q.settle(q.user.decide(group, name, do, q.from), group, name, do)
+		q.settle(q.rule(group, name, do))
+	}
+}
+
+// reader asks for the group under which a client reads. Every user may read under the tools' group, unless a permission
+// says otherwise; the topic decides then.
+func (q *question) reader(name []byte, do Action) {
+	if q.decided() {
+		return
+	}
+	r := q.rule(group, name, do)
+	if string(name) != toolsGroup || r.verdict == denied || r.verdict == excluded && (r.byName() || r.by.fallback) {
+		q.settle(r)
 	}
 }
 
 func (q *question) cluster(do Action) {
 	if !q.decided() {
-		name := []byte(q.access.cfg.ClusterName)
-		q.settle(q.user.decide(cluster, name, do, q.from), cluster, name, do)
+		q.settle(q.rule(cluster, []byte(q.access.cfg.ClusterName), do))
 	}
 }
 
@@ -96,16 +182,18 @@ func (q *question) onlyNodes() {
 
 func (q *question) decided() bool { return q.refusal != "" || q.user.super || q.user.node }
 
-func (q *question) settle(v verdict, k kind, name []byte, do Action) {
-	if v == allowed {
-		return
-	}
+func (q *question) settle(r ruling) {
 	why := "no permission for it"
-	if v == denied {
+	switch r.verdict {
+	case allowed:
+		return
+	case denied:
 		why = "a permission denies it"
+	case unnamed:
+		why = "it has messages of all topics, so it needs a permission with its own name"
 	}
-	q.refusal = fmt.Sprintf("access control: user %s may not %s %s %s from %s: %s", q.user.name, do, lower[k],
-		shown(name), q.from, why)
+	q.refusal = fmt.Sprintf("access control: user %s may not %s %s %s from %s: %s", q.user.name, r.do, lower[r.kind],
+		shown(r.name), q.from, why)
 }
 
 var lower = [kinds]string{"cluster", "topic", "group"}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,18 +14,28 @@ type Stats struct {
 	Refused uint64 // requests that were refused
 	Passed  uint64 // requests that were served although Enforcing would refuse them
 	Closed  uint64 // connections that were closed because no user had signed a request on them
+	// OldSecret counts the requests that were signed with a user's old secret.
+	OldSecret uint64
 }
 
-type counters struct{ refused, passed, closed atomic.Uint64 }
+type counters struct{ refused, passed, closed, oldSecret atomic.Uint64 }
 
 // Stats returns a snapshot.
 func (a *Access) Stats() Stats {
-	return Stats{a.stats.refused.Load(), a.stats.passed.Load(), a.stats.closed.Load()}
+	return Stats{a.stats.refused.Load(), a.stats.passed.Load(), a.stats.closed.Load(), a.stats.oldSecret.Load()}
+}
+
+// usedOldSecret counts a request that was signed with a user's old secret, and logs its client once a minute.
+func (a *Access) usedOldSecret(name string, from netip.Addr) {
+	a.stats.oldSecret.Add(1)
+	if ok, _ := a.outdated.first(name+" "+from.String(), a.cfg.Now()); ok {
+		a.logger.Info("a client signs with its user's old secret key", "user", name, "from", from)
+	}
 }
 
 // refuse counts and logs a refusal, and reports whether it is one: permissive mode serves the request.
 func (a *Access) refuse(q *question, code int32) bool {
-	enforced := a.cfg.Mode == Enforcing || rules[code].always
+	enforced := a.Enforces() || rules[code].always
 	if enforced {
 		a.stats.refused.Add(1)
 	} else {

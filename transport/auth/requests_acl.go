@@ -34,6 +34,7 @@ func (q *Requests) putPermissions(ctx context.Context, cmd *remoting.Command) (*
 		return nil, err
 	}
 	put := command.PermissionsPut{User: name, Millis: q.now()}
+	resp := &remoting.Command{}
 	for _, policy := range in.Policies {
 		for _, e := range policy.Entries {
 			p := command.Permission{
@@ -42,6 +43,12 @@ func (q *Requests) putPermissions(ctx context.Context, cmd *remoting.Command) (*
 				Sources:  e.SourceIPs,
 				Decision: e.Decision,
 				Default:  policy.PolicyType == remoting.PolicyDefault,
+			}
+			if e.Exclusive && q.tables().Level() < command.LevelExclusive {
+				resp.Remark = "until \"raftmq cluster upgrade\" has been run, permissions for shorter names add " +
+					"their actions to this one; set it again then"
+			} else {
+				p.Exclusive = e.Exclusive && e.Decision == command.DecisionAllow
 			}
 			if err := CheckPermission(&p); err != nil {
 				return nil, invalid("%v", err)
@@ -52,7 +59,7 @@ func (q *Requests) putPermissions(ctx context.Context, cmd *remoting.Command) (*
 	if len(put.Permissions) == 0 {
 		return nil, errors.New("no permission is given")
 	}
-	return &remoting.Command{}, q.proposePermissions(ctx, put)
+	return resp, q.proposePermissions(ctx, put)
 }
 
 func (q *Requests) proposePermissions(ctx context.Context, put command.PermissionsPut) error {
@@ -90,6 +97,7 @@ func aclInfo(user string, permissions []command.Permission, part string) *remoti
 				Actions:   p.Actions,
 				SourceIPs: p.Sources,
 				Decision:  p.Decision,
+				Exclusive: p.Exclusive,
 			})
 		}
 	}

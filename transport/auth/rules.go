@@ -1,15 +1,16 @@
 package auth
 
 import (
+	"bytes"
+
+	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
-// rule says what a request needs.
+// rule says what a request needs. Where it names a message or asks for a list, its handler asks for the topics and
+// groups that it finds (May, Sees, SeesGroup).
 type rule struct {
 	ask func(q *question, cmd *remoting.Command)
-	// later: the request names a message, or asks for a list: its handler asks for the topics that
-	// it finds (May, Sees).
-	later bool
 	// change: it gets a line in the audit log.
 	change bool
 	// fresh: a recorded one must not be repeated, so that only requests count that RaftMQ's own tools have signed.
@@ -38,7 +39,6 @@ func need(steps ...func(q *question, cmd *remoting.Command)) rule {
 	}}
 }
 
-func (r rule) andLater() rule  { r.later = true; return r }
 func (r rule) isChange() rule  { r.change = true; return r }
 func (r rule) onlyFresh() rule { r.fresh = true; return r }
 
@@ -73,10 +73,49 @@ func onlyNodes(q *question, _ *remoting.Command) { q.onlyNodes() }
 // anyUser: the signature is enough.
 func anyUser(*question, *remoting.Command) {}
 
-const (
-	read   = Sub | Get
-	expose = Pub | Sub | Get
-)
+// onReader is onGroup for the requests with which tools read messages.
+func onReader(do Action) func(*question, *remoting.Command) {
+	return func(q *question, cmd *remoting.Command) {
+		if name := cmd.Get("consumerGroup"); len(name) > 0 {
+			q.reader(name, do)
+		}
+	}
+}
+
+// progress needs the right to see how far the group in an ext field is with the request's topic.
+func progress(field string) func(*question, *remoting.Command) {
+	return need(onGroup(field, describeGroup), onTopic("topic", describe)).ask
+}
+
+// replies: whatever topic a reply names, it is pushed into another client.
+func replies(q *question, _ *remoting.Command) {
+	q.topic([]byte(q.access.cfg.ClusterName+metadata.ReplySuffix), Pub)
+}
+
+// messagesByKey: "raftmq message trace" looks for the retries that wait. The handler leaves out those of others.
+func messagesByKey(q *question, cmd *remoting.Command) {
+	if name := cmd.Get("topic"); string(name) != metadata.ScheduleTopic || cmd.Get(remoting.OwnToolField) == nil {
+		q.topic(name, Read)
+	}
+}
+
+// statistics are about the cluster, a topic (TOPIC_…), or a topic and a group (GROUP_…, key TOPIC@GROUP).
+func statistics(q *question, cmd *remoting.Command) {
+	if q.decided() || q.rule(cluster, []byte(q.access.cfg.ClusterName), Get).verdict == allowed {
+		return
+	}
+	key := cmd.Get("statsKey")
+	switch name := cmd.GetString("statsName"); name {
+	case "TOPIC_PUT_NUMS", "TOPIC_PUT_SIZE":
+		q.topic(key, describe)
+	case "GROUP_GET_NUMS", "GROUP_GET_SIZE", "SNDBCK_PUT_NUMS":
+		ofTopic, ofGroup, _ := bytes.Cut(key, []byte{'@'})
+		q.topic(ofTopic, describe)
+		q.group(ofGroup, describeGroup)
+	default:
+		q.cluster(Get)
+	}
+}
 
 // rules has an entry for each request code that a client port serves. Where RocketMQ 5.3 asks for nothing although the
 // request reveals or changes something, this does.
@@ -85,25 +124,25 @@ var rules = map[int32]rule{
 	remoting.RequestSendMessage:        need(onTopic("topic", Pub)),
 	remoting.RequestSendMessageV2:      need(onTopic("b", Pub)),
 	remoting.RequestSendBatchMessage:   need(onTopic("b", Pub)),
-	remoting.RequestSendReplyMessage:   need(onTopic("topic", Pub)),
-	remoting.RequestSendReplyMessageV2: need(onTopic("b", Pub)),
-	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)).andLater(),
+	remoting.RequestSendReplyMessage:   need(replies, onTopic("topic", Pub)),
+	remoting.RequestSendReplyMessageV2: need(replies, onTopic("b", Pub)),
+	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)),
 
 	// consumers
-	remoting.RequestPullMessage:             need(onGroup("consumerGroup", Sub), onTopic("topic", Sub)),
-	remoting.RequestLitePullMessage:         need(onGroup("consumerGroup", Sub), onTopic("topic", Sub)),
-	remoting.RequestQueryConsumerOffset:     need(onGroup("consumerGroup", read), onTopic("topic", read)),
-	remoting.RequestUpdateConsumerOffset:    need(onGroup("consumerGroup", Sub|Update), onTopic("topic", Sub|Update)),
-	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", read)),
-	remoting.RequestGetMaxOffset:            need(onTopic("topic", read)),
-	remoting.RequestGetMinOffset:            need(onTopic("topic", read)),
-	remoting.RequestGetEarliestMsgStoreTime: need(onTopic("topic", read)),
-	remoting.RequestQueryMessage:            need(onTopic("topic", read)),
-	remoting.RequestViewMessageByID:         need(anyUser).andLater(),
-	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", Sub)).andLater(),
-	remoting.RequestGetConsumerListByGroup:  need(onGroup("consumerGroup", read)),
+	remoting.RequestPullMessage:             need(onReader(Sub), onTopic("topic", Sub)),
+	remoting.RequestLitePullMessage:         need(onReader(Sub), onTopic("topic", Sub)),
+	remoting.RequestQueryConsumerOffset:     need(onReader(Read), onTopic("topic", Read)),
+	remoting.RequestUpdateConsumerOffset:    need(onReader(Sub|Update), onTopic("topic", Sub|Update)),
+	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", describe)),
+	remoting.RequestGetMaxOffset:            need(onTopic("topic", describe)),
+	remoting.RequestGetMinOffset:            need(onTopic("topic", describe)),
+	remoting.RequestGetEarliestMsgStoreTime: need(onTopic("topic", describe)),
+	remoting.RequestQueryMessage:            need(messagesByKey),
+	remoting.RequestViewMessageByID:         need(anyUser),
+	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", Sub)),
+	remoting.RequestGetConsumerListByGroup:  need(onReader(Read)),
 	remoting.RequestHeartBeat:               need(heartbeat),
-	remoting.RequestUnregisterClient:        need(onGroup("consumerGroup", Sub)),
+	remoting.RequestUnregisterClient:        need(onReader(Sub)),
 	remoting.RequestCheckClientConfig:       need(clientConfig),
 	remoting.RequestLockBatchMQ:             need(queueLocks),
 	remoting.RequestUnlockBatchMQ:           need(queueLocks),
@@ -121,11 +160,11 @@ var rules = map[int32]rule{
 	remoting.RequestGetAllMessageRequestMode:   need(anyUser),
 
 	// name server
-	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", expose)),
-	remoting.RequestGetBrokerClusterInfo:             need(onCluster(Get)),
-	remoting.RequestGetAllTopicListFromNameServer:    need(anyUser).andLater(),
-	remoting.RequestGetTopicsByCluster:               need(anyUser).andLater(),
-	remoting.RequestGetSystemTopicListFromNameServer: need(onCluster(Get)),
+	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", describe)),
+	remoting.RequestGetBrokerClusterInfo:             need(anyUser),
+	remoting.RequestGetAllTopicListFromNameServer:    need(anyUser),
+	remoting.RequestGetTopicsByCluster:               need(anyUser),
+	remoting.RequestGetSystemTopicListFromNameServer: need(anyUser),
 	remoting.RequestGetUnitTopicList:                 need(onCluster(Get)),
 	remoting.RequestGetHasUnitSubTopicList:           need(onCluster(Get)),
 	remoting.RequestGetHasUnitSubUnunitTopicList:     need(onCluster(Get)),
@@ -146,19 +185,19 @@ var rules = map[int32]rule{
 	remoting.RequestUpdateAndCreateSubscriptionGroup:     need(groupInBody).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroupList: need(groupsInBody).isChange(),
 	remoting.RequestDeleteSubscriptionGroup:              need(onGroup("groupName", Delete)).isChange(),
-	remoting.RequestGetAllTopicConfig:                    need(anyUser).andLater(),
-	remoting.RequestGetAllSubscriptionGroupConfig:        need(onCluster(Get)),
-	remoting.RequestGetSystemTopicListFromBroker:         need(onCluster(Get)),
-	remoting.RequestGetTopicConfig:                       need(onTopic("topic", Get)),
-	remoting.RequestGetSubscriptionGroupConfig:           need(onGroup("group", Get)),
-	remoting.RequestGetTopicStatsInfo:                    need(onTopic("topic", Get)),
-	remoting.RequestQueryTopicConsumeByWho:               need(onTopic("topic", Get)),
-	remoting.RequestGetConsumeStats:                      need(onGroup("consumerGroup", Get), onTopic("topic", Get)),
-	remoting.RequestQueryConsumeTimeSpan:                 need(onGroup("group", Get), onTopic("topic", Get)),
-	remoting.RequestQueryConsumeQueue:                    need(onGroup("consumerGroup", Get), onTopic("topic", Get)),
-	remoting.RequestQuerySubscriptionByConsumer:          need(onGroup("group", Get), onTopic("topic", Get)),
-	remoting.RequestQueryTopicsByConsumer:                need(onGroup("group", Get)),
-	remoting.RequestGetConsumerConnectionList:            need(onGroup("consumerGroup", Get)),
+	remoting.RequestGetAllTopicConfig:                    need(anyUser),
+	remoting.RequestGetAllSubscriptionGroupConfig:        need(anyUser),
+	remoting.RequestGetSystemTopicListFromBroker:         need(anyUser),
+	remoting.RequestGetTopicConfig:                       need(onTopic("topic", describe)),
+	remoting.RequestGetSubscriptionGroupConfig:           need(onGroup("group", describeGroup)),
+	remoting.RequestGetTopicStatsInfo:                    need(onTopic("topic", describe)),
+	remoting.RequestQueryTopicConsumeByWho:               need(onTopic("topic", describe)),
+	remoting.RequestGetConsumeStats:                      need(progress("consumerGroup")),
+	remoting.RequestQueryConsumeTimeSpan:                 need(progress("group")),
+	remoting.RequestQueryConsumeQueue:                    need(progress("consumerGroup")),
+	remoting.RequestQuerySubscriptionByConsumer:          need(progress("group")),
+	remoting.RequestQueryTopicsByConsumer:                need(onGroup("group", describeGroup)),
+	remoting.RequestGetConsumerConnectionList:            need(onGroup("consumerGroup", describeGroup)),
 	remoting.RequestGetConsumerRunningInfo:               need(onGroup("consumerGroup", Get)),
 	remoting.RequestInvokeBrokerToGetConsumerStatus:      need(onGroup("group", Get), onTopic("topic", Get)),
 	remoting.RequestQueryCorrectionOffset:                need(onGroup("compareGroup", Get), onTopic("topic", Get)),
@@ -167,13 +206,13 @@ var rules = map[int32]rule{
 	remoting.RequestCloneGroupOffset: need(onGroup("srcGroup", Get), onGroup("destGroup", Update),
 		onTopic("topic", Update)).isChange(),
 	remoting.RequestConsumeMessageDirectly: need(onGroup("consumerGroup", Sub),
-		onTopic("topic", Sub)).andLater().isChange(),
-	remoting.RequestResumeCheckHalfMessage: need(onTopic("topic", Update)).andLater().isChange(),
+		onTopic("topic", Sub)).isChange(),
+	remoting.RequestResumeCheckHalfMessage: need(onTopic("topic", Update)).isChange(),
 
 	// broker
 	remoting.RequestGetBrokerRuntimeInfo:      need(onCluster(Get)),
 	remoting.RequestGetBrokerConfig:           need(onCluster(Get)),
-	remoting.RequestViewBrokerStatsData:       need(onCluster(Get)),
+	remoting.RequestViewBrokerStatsData:       need(statistics),
 	remoting.RequestGetBrokerConsumeStats:     need(onCluster(Get)),
 	remoting.RequestGetProducerConnectionList: need(onCluster(Get)),
 	remoting.RequestGetAllProducerInfo:        need(onCluster(Get)),
@@ -202,8 +241,8 @@ var rules = map[int32]rule{
 
 	// RaftMQ's own
 	remoting.RequestNodeStatus:         need(onCluster(Get)),
-	remoting.RequestListGroups:         need(onCluster(Get)),
-	remoting.RequestListTopics:         need(anyUser).andLater(),
+	remoting.RequestListGroups:         need(anyUser),
+	remoting.RequestListTopics:         need(anyUser),
 	remoting.RequestResetOffsets:       need(offsetsInBody).isChange().onlyFresh(),
 	remoting.RequestResendDeadLetters:  need(deadLettersInBody).isChange().onlyFresh(),
 	remoting.RequestTransferLeadership: need(administrator).isChange().onlyFresh(),

@@ -16,7 +16,8 @@ import (
 
 type closeFlag struct{ atomic.Bool }
 
-func (c *closeFlag) Abort() { c.Store(true) }
+func (c *closeFlag) Abort()       { c.Store(true) }
+func (c *closeFlag) Close() error { c.Abort(); return nil }
 
 // TestUnauthenticatedConnectionsExpire: requests keep a connection open only if a user has signed one.
 func TestUnauthenticatedConnectionsExpire(t *testing.T) {

@@ -24,6 +24,19 @@ const (
 	All Action = 1<<iota - 1
 )
 
+// A set of actions is decided by the most specific permission that has one of them. With separately each is decided by
+// itself and one is enough, so that a denial of Pub leaves a consumer the topic's route.
+const separately Action = All + 1
+
+const (
+	// Read is what shows messages.
+	Read = Sub | Get
+	// describe is what shows routes, settings, offsets and statistics: whoever uses a topic may see them.
+	describe = Pub | Sub | Get | separately
+	// describeGroup is the same for a group, to which nobody publishes.
+	describeGroup = describe &^ Pub
+)
+
 var actionNames = []struct {
 	action Action
 	name   string
@@ -41,7 +54,7 @@ var actionNames = []struct {
 
 // String says in refusals what a set of actions is needed for.
 func (a Action) String() string {
-	if a == Sub|Get {
+	if a == Read {
 		return "read"
 	}
 	for _, n := range actionNames {
@@ -77,72 +90,109 @@ var kindNames = [kinds]string{"Cluster", "Topic", "Group"}
 type user struct {
 	name     string
 	secret   string
+	old      string // a second secret, "" for none
 	node     bool
 	super    bool
 	disabled bool
 	own      [kinds]permissions
-	fallback [kinds]permissions // count where no own one does
+	fallback [kinds]permissions // count for names that no own one fits
+	// restricted: a permission for topics may keep the user from reading one.
+	restricted bool
+}
+
+// signsWith reports whether a secret is valid for the user.
+func (u *user) signsWith(secret string) bool {
+	return secret == u.secret || u.old != "" && secret == u.old
 }
 
 // permissions for one type of resource.
 type permissions struct {
-	exact    map[string]permission
-	prefixes []permission // the longest first; "" is for all names
+	exact    map[string]*permission
+	prefixes []*permission // the longest first; "" is for all names
 }
 
 type permission struct {
-	prefix  string
-	actions Action
-	sources []netip.Prefix // none: from everywhere
-	deny    bool
-}
-
-func (p *permission) counts(do Action, from netip.Addr) bool {
-	return p.actions&do != 0 && (len(p.sources) == 0 ||
-		slices.ContainsFunc(p.sources, func(s netip.Prefix) bool { return s.Contains(from) }))
+	prefix    string
+	actions   Action
+	sources   []netip.Prefix // none: from everywhere
+	deny      bool
+	exclusive bool
+	fallback  bool
 }
 
 type verdict uint8
 
 const (
-	none verdict = iota
-	allowed
+	none     verdict = iota // no permission fits
+	excluded                // one allows other actions
+	unnamed                 // one allows it, but was not written for this topic of the broker
 	denied
+	allowed
 )
 
-func (p *permission) verdict() verdict {
-	if p.deny {
-		return denied
+// decision is a verdict and the permission that gave it, nil for none.
+type decision struct {
+	verdict verdict
+	by      *permission
+}
+
+// byName reports whether a permission has decided that is not for all names.
+func (d decision) byName() bool { return d.by != nil && d.by.prefix != "" }
+
+// consider takes the next less specific permission into account, and reports whether that settles the matter.
+func (d *decision) consider(p *permission, do Action, from netip.Addr) (final bool) {
+	switch {
+	case len(p.sources) > 0 && !slices.ContainsFunc(p.sources, func(s netip.Prefix) bool { return s.Contains(from) }):
+		return false
+	case p.actions&do != 0 && p.deny:
+		*d = decision{denied, p}
+		return true
+	case p.actions&do != 0:
+		*d = decision{allowed, p}
+		return true
+	case !p.deny && d.verdict == none:
+		*d = decision{excluded, p}
 	}
-	return allowed
+	return p.exclusive
 }
 
 // decide returns what the most specific permission says that counts.
-func (p *permissions) decide(name []byte, do Action, from netip.Addr) verdict {
-	if e, ok := p.exact[string(name)]; ok && e.counts(do, from) {
-		return e.verdict()
+func (p *permissions) decide(name []byte, do Action, from netip.Addr) (d decision) {
+	if e, ok := p.exact[string(name)]; ok && d.consider(e, do, from) {
+		return d
 	}
-	for i := range p.prefixes {
-		e := &p.prefixes[i]
-		if len(name) >= len(e.prefix) && string(name[:len(e.prefix)]) == e.prefix && e.counts(do, from) {
-			return e.verdict()
+	for _, e := range p.prefixes {
+		if len(name) >= len(e.prefix) && string(name[:len(e.prefix)]) == e.prefix && d.consider(e, do, from) {
+			break
 		}
 	}
-	return none
+	return d
 }
 
-func (u *user) decide(k kind, name []byte, do Action, from netip.Addr) verdict {
-	if v := u.own[k].decide(name, do, from); v != none {
-		return v
+func (u *user) decide(k kind, name []byte, do Action, from netip.Addr) (d decision) {
+	if do&separately != 0 {
+		for one := Pub; one <= List; one <<= 1 {
+			if do&one == 0 {
+				continue
+			}
+			if next := u.decide(k, name, one, from); next.verdict > d.verdict {
+				d = next
+			}
+		}
+		return d
+	}
+	if d = u.own[k].decide(name, do, from); d.verdict != none {
+		return d
 	}
 	return u.fallback[k].decide(name, do, from)
 }
 
 // compile makes a user of what the tables have. An entry that this version cannot read permits nothing.
-func compile(stored command.User, secret string, entries []command.Permission) *user {
+func compile(stored command.User, secret, old string, entries []command.Permission) *user {
 	u := &user{
 		name:     stored.Name,
 		secret:   secret,
+		old:      old,
 		super:    stored.Type == command.UserSuper,
 		disabled: stored.Status != command.UserEnabled,
 	}
@@ -156,7 +206,8 @@ func compile(stored command.User, secret string, entries []command.Permission) *
 			to = &u.fallback
 		}
 		for _, k := range of {
-			to[k].add(p, strings.HasSuffix(e.Resource, "*"))
+			to[k].add(&p, strings.HasSuffix(e.Resource, "*"))
+			u.restricted = u.restricted || k == topic && (p.deny || p.actions&Sub == 0)
 		}
 	}
 	for k := range kinds {
@@ -166,13 +217,13 @@ func compile(stored command.User, secret string, entries []command.Permission) *
 	return u
 }
 
-func (p *permissions) add(e permission, prefix bool) {
+func (p *permissions) add(e *permission, prefix bool) {
 	if prefix {
 		p.prefixes = append(p.prefixes, e)
 		return
 	}
 	if p.exact == nil {
-		p.exact = map[string]permission{}
+		p.exact = map[string]*permission{}
 	}
 	p.exact[e.prefix] = e
 }
@@ -180,5 +231,5 @@ func (p *permissions) add(e permission, prefix bool) {
 // sort keeps Topic:* before *, which was read first: both have an empty prefix.
 func (p *permissions) sort() {
 	slices.Reverse(p.prefixes)
-	slices.SortStableFunc(p.prefixes, func(a, b permission) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
+	slices.SortStableFunc(p.prefixes, func(a, b *permission) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
 }

@@ -2,20 +2,78 @@ package broker
 
 import (
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
+	"raftmq/membership/group"
+	"raftmq/transport"
+	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
-// mayUse returns nil if the user of a request may do something to the topic of a stored message that the request names.
-// One that waits in an internal topic belongs to the topic that it is for.
-func (b *Broker) mayUse(cmd *remoting.Command, do auth.Action, rec []byte) error {
+// placeOf says for access control where a stored message belongs.
+func placeOf(rec []byte) auth.Message {
 	v := record.View(rec)
-	topic := v.Topic()
-	if metadata.SendForbidden(topic) {
-		if real, ok := record.Property(v.Properties(), record.PropertyRealTopic); ok {
-			topic = real
-		}
+	m := auth.Message{Topic: v.Topic()}
+	if auth.HoldsCopies(m.Topic) {
+		m.Real, _ = record.Property(v.Properties(), record.PropertyRealTopic)
+		m.First, _ = record.Property(v.Properties(), record.PropertyRetryTopic)
 	}
-	return b.cfg.Access.May(cmd, do, topic)
+	return m
+}
+
+// mayUse returns nil if the user of a request may do something with a stored message that the request names.
+func (b *Broker) mayUse(cmd *remoting.Command, do auth.Action, rec []byte) error {
+	return b.cfg.Access.May(cmd, do, placeOf(rec))
+}
+
+// withhold cuts what a pull has read before the first copy of a message that its user may not read. If that is the
+// first, the pull is refused: skipping it would lose a retry for the whole group.
+func (p *pull) withhold() *answer.Refusal {
+	if p.signer == nil || !auth.HoldsCopies(p.h.Topic) {
+		return nil
+	}
+	for i, rec := range split(p.res.Buffers) {
+		err := p.b.cfg.Access.MayPull(p.signer, placeOf(rec))
+		if err == nil {
+			continue
+		}
+		at := record.View(rec).QueueOffset()
+		p.res.Release()
+		if i == 0 {
+			return answer.Refuse(remoting.ResponseNoPermission, "%v (offset %d of %s)", err, at, p.h.Topic)
+		}
+		p.req.MaxMsgs = i
+		p.b.cfg.Store.Get(&p.req, &p.res)
+		return p.withhold()
+	}
+	return nil
+}
+
+// revocations ends what users have under way when they lose the right to it.
+type revocations struct{ before, last uint64 } // versions of access control at the last two looks
+
+// look is called once a second. It acts twice after a change, since a heartbeat that was checked before the change may
+// be registered after the first look.
+func (r *revocations) look(b *Broker) {
+	version := b.cfg.Access.Version()
+	changed := version != r.before
+	r.before, r.last = r.last, version
+	if !changed {
+		return
+	}
+	b.cfg.Access.CloseRevoked()
+	b.cfg.Groups.DropConsumers(func(name string, topics []string, c group.Client) bool {
+		return !b.cfg.Access.Consumes(c.User, c.Conn.RemoteAddr().Addr(), name, topics)
+	})
+}
+
+// reaches reports whether a message may be sent to a client that has not asked for it.
+func (b *Broker) reaches(c group.Client, do auth.Action, m auth.Message) bool {
+	conn, ok := c.Conn.(*transport.Conn)
+	return !ok || b.cfg.Access.Reaches(conn, do, m)
+}
+
+// signedIn reports whether a client's user and secret are still valid.
+func (b *Broker) signedIn(c group.Client) bool {
+	conn, ok := c.Conn.(*transport.Conn)
+	return !ok || b.cfg.Access.SignedIn(conn)
 }

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 	"testing"
 
 	"raftmq/commitlog/store"
@@ -137,7 +139,7 @@ func TestRepliesStayWithTheirUser(t *testing.T) {
 	ask(shop, 0)
 	want(t, spy.call(remoting.RequestHeartBeat, beat), 0)
 	ask(spy, remoting.ResponseNoPermission)
-	want(t, replier.reply("a@1", "secret"), 0) // only shop answers
+	want(t, replier.reply("a@1"+userTagPrefix+userTag("shop"), "secret"), 0) // only shop answers
 	if spy.pushed(remoting.RequestPushReplyMessageToClient) != 0 {
 		t.Error("another user got the reply")
 	}
@@ -145,4 +147,160 @@ func TestRepliesStayWithTheirUser(t *testing.T) {
 	eventually(t, "the client is gone", func() bool { _, ok := n.groups.Requester("a@1"); return !ok })
 	want(t, spy.call(remoting.RequestHeartBeat, beat), 0)
 	ask(n.dialAs("shop"), remoting.ResponseNoPermission)
+}
+
+// grant gives a user one permission.
+func (n *node) grant(name, resource, decision string, actions ...string) {
+	must(n.tables.PutPermissions(command.PermissionsPut{
+		User:        name,
+		Permissions: []command.Permission{{Resource: resource, Actions: actions, Decision: decision}},
+	}))
+}
+
+func replaceSecret(t *metadata.Tables, name string) error {
+	return t.PutUser(command.UserPut{User: command.User{Name: name, Secret: testClusterKey().Seal(name, "another")}})
+}
+
+// putConsumer makes a user who may consume topic T in group g.
+func (n *node) putConsumer(name string) {
+	n.putUser(name)
+	n.grant(name, "Topic:T", command.DecisionAllow, "Sub")
+	n.grant(name, "Group:g", command.DecisionAllow, "Sub")
+}
+
+func (c *conn) joinAs(id string) {
+	c.t.Helper()
+	want(c.t, c.call(remoting.RequestHeartBeat, (&remoting.HeartbeatData{
+		ClientID: id,
+		ConsumerDataSet: []remoting.ConsumerData{{
+			GroupName:           "g",
+			SubscriptionDataSet: []remoting.SubscriptionData{{Topic: "T", SubString: "*"}},
+		}},
+	}).Encode()), 0)
+}
+
+// TestSignaturesOfAnswers: the Go client signs its answers, and whoever asks about it must not get that signature.
+func TestSignaturesOfAnswers(t *testing.T) {
+	_, nodes := newNetOf(t, true, "a", "b")
+	for _, n := range nodes {
+		n.putConsumer("app")
+		n.putUser("viewer")
+		n.grant("viewer", "Group:g", command.DecisionAllow, "Get")
+	}
+	app := nodes[0].dialAs("app")
+	app.OnRequest(func(*remoting.Command) *remoting.Command {
+		return request(0, []byte("{}"), "AccessKey", "app", "Signature", "s", "SecurityToken", "t", "own", "kept")
+	})
+	app.joinAs("c1")
+	for _, n := range nodes {
+		resp := want(t, n.dialAs("viewer").call(remoting.RequestGetConsumerRunningInfo, nil, "consumerGroup", "g",
+			"clientId", "c1"), 0)
+		if len(resp.Ext) != 1 || resp.GetString("own") != "kept" {
+			t.Errorf("the answer has the fields %q", resp.Ext)
+		}
+	}
+}
+
+// TestRevoking: a parked pull delivers nothing and a consumer leaves its group, however its right was taken away.
+func TestRevoking(t *testing.T) {
+	for what, revoke := range map[string]func(*metadata.Tables) error{
+		"user deleted": func(t *metadata.Tables) error { return t.DeleteUser(command.UserDelete{Name: "app"}) },
+		"user disabled": func(t *metadata.Tables) error {
+			return t.PutUser(command.UserPut{User: command.User{Name: "app", Status: command.UserDisabled}})
+		},
+		"new secret": func(t *metadata.Tables) error {
+			return replaceSecret(t, "app")
+		},
+		"topic taken": func(t *metadata.Tables) error {
+			return t.DeletePermissions(command.PermissionsDelete{User: "app", Resource: "Topic:T"})
+		},
+		"group taken": func(t *metadata.Tables) error {
+			return t.DeletePermissions(command.PermissionsDelete{User: "app", Resource: "Group:g"})
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			t.Parallel()
+			n := newNode(t, func(o *nodeOptions) { o.access = true })
+			n.putTopic("T", 1)
+			n.putUser("shop", "T")
+			pulled := map[string]chan *remoting.Command{}
+			for _, name := range []string{"app", "stays"} {
+				n.putConsumer(name)
+				c, answer := n.dialAs(name), make(chan *remoting.Command, 1)
+				c.joinAs(name)
+				pulled[name] = answer
+				go func() {
+					resp, _ := c.Invoke(t.Context(), request(remoting.RequestPullMessage, nil,
+						pullFields("g", "T", 0, 0, flagPark, waitLong)...))
+					answer <- resp // nil if the connection was closed
+				}()
+			}
+			eventually(t, "both pulls are parked", func() bool { return n.broker.Stats().ParkedPulls == 2 })
+			must(revoke(n.tables))
+			want(t, n.dialAs("shop").send("T", 0, "", []byte("new")), 0)
+			if resp := <-pulled["app"]; resp != nil {
+				want(t, resp, remoting.ResponseNoPermission)
+			}
+			want(t, <-pulled["stays"], 0)
+			eventually(t, "only the other consumer is a member", func() bool {
+				return slices.Equal(n.groups.Consumers("g"), []string{"stays"})
+			})
+		})
+	}
+}
+
+// TestOldSecretGetsNothing: a producer whose secret was replaced gets no transaction check and no reply.
+func TestOldSecretGetsNothing(t *testing.T) {
+	n := newNode(t, func(o *nodeOptions) { o.access = true })
+	n.putTopic("T", 1)
+	n.putUser("shop", "T")
+	n.putUser("replier", replyTopic)
+	shop, replier := n.dialAs("shop"), n.dialAs("replier")
+	shop.half("T", 0, "", "secret")
+	want(t, shop.send("T", 0, "REPLY_TO_CLIENT\x01a@1", []byte("question")), 0)
+	want(t, replier.reply("a@1", "without the tag of a request"), remoting.ResponseSystemError)
+	n.stored(metadata.HalfTopic, 0, 0)
+	must(replaceSecret(n.tables, "shop"))
+	var res store.GetResult
+	defer res.Release()
+	n.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
+	if n.broker.CheckTransaction(res.Buffers[0], 1) {
+		t.Error("a connection with the old secret was asked")
+	}
+	want(t, replier.reply("a@1"+userTagPrefix+userTag("shop"), "late"), remoting.ResponseSystemError)
+	eventually(t, "the connection is closed", func() bool { return shop.Err() != nil })
+	if shop.pushed(remoting.RequestPushReplyMessageToClient) != 0 {
+		t.Error("a reply was delivered")
+	}
+}
+
+// TestCopiesAreWithheld: a pull of a retry topic stops before a message of a denied topic and skips nothing, and a
+// search leaves it out.
+func TestCopiesAreWithheld(t *testing.T) {
+	n := newNode(t, func(o *nodeOptions) {
+		o.access = true
+		o.store.MessageIndexEnable, o.store.MaxHashSlotNum, o.store.MaxIndexNum = true, 64, 256
+	})
+	n.putConsumer("app")
+	n.grant("app", "Topic:hr-*", command.DecisionDeny, "All")
+	app := n.dialAs("app")
+	for _, first := range []string{"T", "T", "hr-pay", "T"} {
+		want(t, app.send("%RETRY%g", 0, "KEYS\x01k\x02RETRY_TOPIC\x01"+first, []byte(first)), 0)
+	}
+	n.waitReadable("%RETRY%g", 0, 4)
+	pull := func(offset int64) *remoting.Command {
+		return app.call(remoting.RequestPullMessage, nil, pullFields("g", "%RETRY%g", 0, offset, flagCarried, 0)...)
+	}
+	if resp := want(t, pull(0), 0); len(records(t, resp.Body)) != 2 || resp.GetString("nextBeginOffset") != "2" {
+		t.Errorf("%d messages, fields %q", len(records(t, resp.Body)), resp.Ext)
+	}
+	if resp := want(t, pull(2), remoting.ResponseNoPermission); strings.Contains(resp.Remark, "hr-pay") {
+		t.Errorf("the refusal names the topic: %s", resp.Remark)
+	}
+	want(t, pull(3), 0)
+	found := want(t, app.call(remoting.RequestQueryMessage, nil, "topic", "%RETRY%g", "key", "k", "maxNum", "32",
+		"beginTimestamp", "0", "endTimestamp", "9000000000000"), 0)
+	if len(records(t, found.Body)) != 3 || bytes.Contains(found.Body, []byte("hr-pay")) {
+		t.Errorf("the search found %q", found.Body)
+	}
 }

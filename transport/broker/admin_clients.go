@@ -124,7 +124,7 @@ func (b *Broker) askOffsets(
 	return offsets.MessageQueueTable, true
 }
 
-// runningInfo serves GET_CONSUMER_RUNNING_INFO: the consumer's own answer, as it is.
+// runningInfo serves GET_CONSUMER_RUNNING_INFO: the consumer's own answer.
 func (b *Broker) runningInfo(r transport.Responder, cmd *remoting.Command) {
 	b.callConsumer(r, cmd.Clone(), nil)
 }
@@ -134,7 +134,7 @@ func (b *Broker) runningInfo(r transport.Responder, cmd *remoting.Command) {
 func (b *Broker) consumeDirectly(r transport.Responder, cmd *remoting.Command) {
 	owned := cmd.Clone()
 	owned.Set("brokerName", b.cfg.BrokerName)
-	b.callConsumer(r, owned, func() *answer.Refusal {
+	b.callConsumer(r, owned, func(m group.Client) *answer.Refusal {
 		_, at, err := record.ParseMessageID(owned.GetString("msgId"))
 		if err != nil {
 			return answer.Refuse(remoting.ResponseSystemError, "%v", err)
@@ -149,6 +149,10 @@ func (b *Broker) consumeDirectly(r transport.Responder, cmd *remoting.Command) {
 		defer release()
 		if err := b.mayUse(owned, auth.Sub, rec); err != nil {
 			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
+		}
+		if !b.reaches(m, auth.Sub, placeOf(rec)) {
+			return answer.Refuse(remoting.ResponseNoPermission,
+				"access control: the user of consumer %s has no permission for the topic of this message", m.ID)
 		}
 		owned.Body = slices.Clone(rec)
 		return nil
@@ -167,7 +171,9 @@ func (b *Broker) member(name, id string) (m group.Client, ok bool) {
 
 // callConsumer passes a request on to the consumer that it names, after prepare, and its answer
 // back (AdminBrokerProcessor.callConsumer). If that is connected to another node, that node does.
-func (b *Broker) callConsumer(r transport.Responder, cmd *remoting.Command, prepare func() *answer.Refusal) {
+func (b *Broker) callConsumer(
+	r transport.Responder, cmd *remoting.Command, prepare func(group.Client) *answer.Refusal,
+) {
 	name, id := cmd.GetString("consumerGroup"), cmd.GetString("clientId")
 	m, ok := b.member(name, id)
 	if !ok {
@@ -185,7 +191,7 @@ func (b *Broker) callConsumer(r transport.Responder, cmd *remoting.Command, prep
 		return
 	}
 	if prepare != nil {
-		if f := prepare(); f != nil {
+		if f := prepare(m); f != nil {
 			answer.Refused(r, f)
 			return
 		}
@@ -205,7 +211,8 @@ func notOnline(r transport.Responder, name, id string) {
 	r.ReplyError(remoting.ResponseSystemError, fmt.Sprintf("The Consumer <%s> <%s> not online", name, id))
 }
 
-// answerCall forwards a consumer's answer, or answers why there is none.
+// answerCall forwards a consumer's answer, or answers why there is none. The Go client signs its answers, and with that
+// signature the receiver could send a request as the consumer's user.
 func answerCall(r transport.Responder, name, id string, resp *remoting.Command, err error) {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -214,6 +221,7 @@ func answerCall(r transport.Responder, name, id string, resp *remoting.Command, 
 		r.ReplyError(remoting.ResponseSystemError,
 			fmt.Sprintf("invoke consumer <%s> <%s> Exception: %v", name, id, err))
 	default:
+		resp.Ext = forClient(resp.Ext)
 		r.Reply(resp)
 	}
 }

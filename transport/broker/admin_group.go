@@ -62,7 +62,7 @@ func (b *Broker) deleteGroup(r transport.Responder, cmd *remoting.Command) {
 }
 
 // allGroups serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG.
-func (b *Broker) allGroups(r transport.Responder, _ *remoting.Command) {
+func (b *Broker) allGroups(r transport.Responder, cmd *remoting.Command) {
 	groups, version := b.cfg.Tables.Groups()
 	body := remoting.SubscriptionGroupTable{
 		DataVersion:            remoting.DataVersion{Counter: version.Counter, Timestamp: version.Timestamp},
@@ -70,7 +70,9 @@ func (b *Broker) allGroups(r transport.Responder, _ *remoting.Command) {
 	}
 	extensions := b.cfg.Tables.KVNamespace(metadata.GroupSettingsNamespace)
 	for _, g := range groups {
-		body.SubscriptionGroupTable[g.GroupName] = withExtensions(g, extensions[g.GroupName])
+		if b.cfg.Access.ListsGroup(cmd, g.GroupName) {
+			body.SubscriptionGroupTable[g.GroupName] = withExtensions(g, extensions[g.GroupName])
+		}
 	}
 	answer.Body(r, body.Encode())
 }

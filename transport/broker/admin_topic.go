@@ -182,6 +182,7 @@ func (b *Broker) groupsOfTopic(r transport.Responder, cmd *remoting.Command) {
 	for g := range b.cfg.Tables.TopicOffsets(topic) {
 		names[g] = struct{}{}
 	}
+	maps.DeleteFunc(names, func(g string, _ struct{}) bool { return !b.cfg.Access.SeesGroup(cmd, g) })
 	list := slices.Sorted(maps.Keys(names))
 	if list == nil {
 		list = []string{}

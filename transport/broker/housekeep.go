@@ -15,11 +15,13 @@ func (b *Broker) housekeep() {
 	defer tick.Stop()
 	b.sample(0)
 	var misuse misuse
+	var revoked revocations
 	for turns := 1; ; turns++ {
 		select {
 		case <-tick.C:
 			b.sample(turns)
 			b.makeTraceTopic()
+			revoked.look(b)
 			if turns%expiryScan == 0 {
 				b.cfg.Groups.Expire()
 				misuse.look(b)

@@ -21,7 +21,7 @@ func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, ad
 	}
 	c := group.Client{Conn: r.Conn, User: b.cfg.Access.UserOf(r.Conn), Language: cmd.Language, Version: r.Version}
 	client, tag := splitReplyAddress(address)
-	if !b.receivesReply(c.User, tag) {
+	if len(tag) > 0 && !b.receivesReply(c.User, tag) {
 		return nil // a consumer sends another user's request on
 	}
 	if b.cfg.Groups.LearnRequester(client, c) {

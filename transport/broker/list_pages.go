@@ -10,6 +10,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/auth"
 	"raftmq/transport/broker/stats"
 	"raftmq/transport/remoting"
 )
@@ -67,7 +68,7 @@ func (b *Broker) ownTopic(name string) bool {
 func (b *Broker) ListTopics(ctx context.Context, req remoting.ListRequest) (any, error) {
 	topics, more := page(b.sorted.get(b.cfg.Tables), func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
-			return (req.All || !b.ownTopic(t.TopicName)) && b.cfg.Access.SeesIn(ctx, t.TopicName)
+			return (req.All || !b.ownTopic(t.TopicName)) && b.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
 	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more}
 	ordered := b.cfg.Tables.KVNamespace(metadata.OrderNamespace)
@@ -102,10 +103,13 @@ func (b *Broker) rate(name, key string) float64 {
 }
 
 // ListGroups answers remoting.RequestListGroups.
-func (b *Broker) ListGroups(_ context.Context, req remoting.ListRequest) (any, error) {
+func (b *Broker) ListGroups(ctx context.Context, req remoting.ListRequest) (any, error) {
 	all, _ := b.cfg.Tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
-		func(g command.GroupConfig) bool { return req.All || !metadata.IsSystemGroup(g.GroupName) })
+		func(g command.GroupConfig) bool {
+			return (req.All || !metadata.IsSystemGroup(g.GroupName)) &&
+				b.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
+		})
 	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more}
 	offsets := b.cfg.Tables.AllOffsets()
 	resent := offsets[metadata.ResendGroup]

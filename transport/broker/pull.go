@@ -8,6 +8,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -22,6 +23,8 @@ type pull struct {
 	h remoting.PullHeader
 	// java: a client that says in a pull what kind of filter it has, and checks tags itself.
 	java bool
+	// signer is who has sent it, nil without access control.
+	signer *auth.Signer
 
 	match func(tagsCode int64) bool
 	wants func(properties []byte) bool // of an SQL92 expression
@@ -58,7 +61,7 @@ func newPull(b *Broker) *pull {
 // free returns p to the pool; it must not be used any more.
 func (p *pull) free() {
 	p.r, p.h, p.match, p.wants = transport.Responder{}, remoting.PullHeader{}, nil, nil
-	p.req = store.GetRequest{}
+	p.req, p.signer = store.GetRequest{}, nil
 	p.resp = remoting.Command{}
 	p.queue, p.end = nil, endUnknown
 	if cap(p.own) > keptScratch {
@@ -78,6 +81,7 @@ func (p *pull) onReleased() {
 func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p := b.pulls.Get().(*pull)
 	p.r, p.java = r, cmd.Language == remoting.LanguageJava
+	p.signer = b.cfg.Access.SignerOf(r.Conn)
 	if err := p.h.Decode(cmd); err != nil {
 		p.refuse(answer.Refuse(remoting.ResponseSystemError, "%v", err))
 		return
@@ -239,6 +243,10 @@ func (p *pull) run(mayPark bool) {
 		return
 	}
 	p.get()
+	if f := p.withhold(); f != nil {
+		p.refuse(f)
+		return
+	}
 	code, next := verdict(&p.res, p.h.QueueOffset, p.res.Status != store.Found && p.b.leader.Authoritative())
 	if mayPark && p.wants != nil && p.res.Status == store.NoMatchedMessage && next >= p.res.MaxOffset {
 		// Every message wakes a pull with an SQL92 expression. A message that does not match is

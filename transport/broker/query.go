@@ -109,7 +109,7 @@ func (b *Broker) replyRecord(r transport.Responder, cmd *remoting.Command, offse
 	case err != nil:
 		return false, err
 	}
-	if err := b.mayUse(cmd, auth.Sub|auth.Get, rec); err != nil {
+	if err := b.mayUse(cmd, auth.Read, rec); err != nil {
 		release()
 		r.ReplyError(remoting.ResponseNoPermission, err.Error())
 		return true, nil

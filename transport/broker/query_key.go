@@ -3,11 +3,13 @@ package broker
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"raftmq/commitlog/store"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -42,15 +44,15 @@ func (b *Broker) queryMessage(r transport.Responder, cmd *remoting.Command) {
 		q.Max = defaultQueryMaxNum
 	}
 	if !b.leader.Authoritative() {
-		if res, err := b.query(q); err == nil && len(res.Records) > 0 {
+		if res, err := b.query(cmd, q); err == nil && len(res.Records) > 0 {
 			b.replyQuery(r, res)
 			return
 		}
 	}
-	b.leader.Only(b.refuseUnavailable, func(r transport.Responder, _ *remoting.Command) {
-		res, err := b.query(q)
+	b.leader.Only(b.refuseUnavailable, func(r transport.Responder, cmd *remoting.Command) {
+		res, err := b.query(cmd, q)
 		if err != nil || len(res.Records) == 0 {
-			if rec := b.byMessageID(&q); rec != nil {
+			if rec := b.byMessageID(&q); rec != nil && b.cfg.Access.SeesMessage(cmd, placeOf(rec)) {
 				resp := queryAnswer(&store.QueryResult{})
 				resp.Body = rec
 				r.Reply(resp)
@@ -71,10 +73,21 @@ func (b *Broker) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	})(r, cmd)
 }
 
-func (b *Broker) query(q store.QueryRequest) (*store.QueryResult, error) {
+// query leaves out the copies of messages that the user of a request may not read.
+func (b *Broker) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
 	ctx, cancel := context.WithTimeout(b.ctx, queryWait)
 	defer cancel()
-	return b.cfg.Store.Query(ctx, q)
+	res, err := b.cfg.Store.Query(ctx, q)
+	if err != nil || !auth.HoldsCopies([]byte(q.Topic)) {
+		return res, err
+	}
+	res.Records = slices.DeleteFunc(res.Records, func(rec []byte) bool {
+		return !b.cfg.Access.SeesMessage(cmd, placeOf(rec))
+	})
+	if len(res.Records) == 0 {
+		res.Release()
+	}
+	return res, nil
 }
 
 func (b *Broker) replyQuery(r transport.Responder, res *store.QueryResult) {

@@ -131,7 +131,7 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 func (b *Broker) pushReplyHere(ctx context.Context, address string, cmd *remoting.Command) (code int32) {
 	client, tag := splitReplyAddress([]byte(address))
 	c, ok := b.cfg.Groups.Requester(string(client))
-	if !ok || !b.receivesReply(c.User, tag) {
+	if !ok || !b.receivesReply(c.User, tag) || !b.signedIn(c) {
 		return remoting.ResponseConsumerNotOnline
 	}
 	resp, err := invokeClient(ctx, c, cmd)

@@ -13,13 +13,13 @@ import (
 )
 
 // A request names a client id in REPLY_TO_CLIENT, and its consumer copies that into the reply. Any client can claim
-// any id. So where access control is enforced, the node that gets a request from a client appends a tag of the user:
+// any id. So the node that gets a signed request from a client appends a tag of the user:
 //
 //	10.0.0.7@app#raftmq-user:9f86d081884c7d659a2feaa0c55ad015
 //
-// and nodes deliver a reply with a tag only to connections of that user. The message carries the tag, so it holds on
-// every node, after a change of leader and after a reconnect. The correlation id would not do: every consumer of the
-// topic can read it, and send a request of its own with it.
+// and nodes that enforce access control deliver a reply only to connections of the user of its tag. The message carries
+// the tag, so it holds on every node, after a change of leader and after a reconnect. The correlation id would not do:
+// every consumer of the topic can read it, and send a request of its own with it.
 
 const userTagPrefix = "#raftmq-user:"
 
@@ -35,19 +35,18 @@ func splitReplyAddress(address []byte) (client, tag []byte) {
 	return client, tag
 }
 
-// receivesReply reports whether a user's connections may get a reply with a tag. A request has no tag if it came
-// through a node that does not enforce access control.
+// receivesReply reports whether a user's connections may get a reply with a tag. A reply without one answers no request
+// of a user.
 func (b *Broker) receivesReply(user string, tag []byte) bool {
-	return len(tag) == 0 || !b.cfg.Access.Enforces() || string(tag) == userTag(user)
+	return !b.cfg.Access.Enforces() || string(tag) == userTag(user)
 }
 
 // tagRequests returns a handler of sends that tags requests before next stores or forwards them.
 func (b *Broker) tagRequests(next transport.Handler) transport.Handler {
-	if !b.cfg.Access.Enforces() {
-		return next
-	}
 	return func(r transport.Responder, cmd *remoting.Command) {
-		tagRequest(cmd, b.cfg.Access.UserOf(r.Conn))
+		if user := b.cfg.Access.UserOf(r.Conn); user != "" && b.cfg.Access.Mode() != auth.Disabled {
+			tagRequest(cmd, user)
+		}
 		next(r, cmd)
 	}
 }

@@ -59,6 +59,9 @@ func (b *Broker) resumed(cmd *remoting.Command) ([]byte, error) {
 		return nil, err
 	}
 	defer release()
+	if err := b.mayUse(cmd, auth.Update, rec); err != nil {
+		return nil, err
+	}
 	var m record.Message
 	if _, err := record.Decode(rec, &m); err != nil {
 		return nil, err
@@ -67,9 +70,6 @@ func (b *Broker) resumed(cmd *remoting.Command) ([]byte, error) {
 	if _, ok := record.Property(m.Properties, record.PropertyRealQueueID); !ok || len(topic) == 0 ||
 		string(m.Topic) != metadata.CheckMaxTopic {
 		return nil, errNotGivenUp
-	}
-	if err := b.cfg.Access.May(cmd, auth.Update, topic); err != nil {
-		return nil, err
 	}
 	m.Topic, m.QueueID, m.StoreHost = halfTopic, 0, b.cfg.StoreHost
 	m.Properties = withCheckTimes(m.Properties, 0)

@@ -84,16 +84,17 @@ func (p *endProposal) prepare(cmd *remoting.Command, h *remoting.EndTransactionH
 	topic, _ := record.Property(m.Properties, record.PropertyRealTopic)
 	id, _ := record.Property(m.Properties, record.PropertyRealQueueID)
 	queueID, err := strconv.ParseInt(string(id), 10, 32)
-	switch {
-	case string(m.Topic) != metadata.HalfTopic || err != nil || len(topic) == 0:
+	if string(m.Topic) != metadata.HalfTopic || err != nil || len(topic) == 0 {
 		return answer.Refuse(remoting.ResponseSystemError, "Find prepared transaction message failed")
+	}
+	if err := b.cfg.Access.May(cmd, auth.Pub, auth.Message{Topic: topic}); err != nil {
+		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
+	}
+	switch {
 	case string(group) != h.ProducerGroup:
 		return answer.Refuse(remoting.ResponseSystemError, "The producer group wrong")
 	case m.QueueOffset != h.TranStateTableOffset:
 		return answer.Refuse(remoting.ResponseSystemError, "The transaction state table offset wrong")
-	}
-	if err := b.cfg.Access.May(cmd, auth.Pub, topic); err != nil {
-		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 	}
 	if p.end.Outcome == command.Committed {
 		m.Topic, m.QueueID = topic, int32(queueID)
@@ -179,8 +180,7 @@ func (b *Broker) CheckTransaction(half record.View, times int) bool {
 // a heartbeat that it belongs to a group, so with access control its user must be allowed to publish to the topic.
 func (b *Broker) producersOf(name string, topic []byte) []group.Client {
 	return slices.DeleteFunc(b.cfg.Groups.Producers(name), func(c group.Client) bool {
-		conn, ok := c.Conn.(*transport.Conn)
-		return ok && !b.cfg.Access.Reaches(conn, auth.Pub, topic)
+		return !b.reaches(c, auth.Pub, auth.Message{Topic: topic})
 	})
 }
 

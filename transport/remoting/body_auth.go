@@ -28,6 +28,8 @@ type PolicyEntryInfo struct {
 	Actions   []string `json:"actions"`
 	SourceIPs []string `json:"sourceIps,omitempty"`
 	Decision  string   `json:"decision"`
+	// Exclusive is RaftMQ's own: see command.Permission.
+	Exclusive bool `json:"exclusive,omitempty"`
 }
 
 // Types of policies.

@@ -62,23 +62,25 @@ func newACLSetCommand() *cobra.Command {
 	var flags toolFlags
 	var resources resourceFlags
 	var allow, deny, sources []string
-	var fallback bool
+	var fallback, adds bool
 	cmd := &cobra.Command{
 		Use:   "set USER",
 		Short: "Allow or deny a user something",
 		Long: `Sets a user's permission for topics and groups. It replaces the one for the same name; of several
-that fit, the one with the longest name decides. What no permission allows is denied.
+that fit, the one with the longest name decides: --allow gives all that the user may do with that
+name, --deny takes only the given actions away. What no permission allows is denied.
 
 Actions: pub (send), sub (consume), get (see settings and progress), create, update, delete, list, all.
 A consumer needs sub for its topics and for its group; that is enough for the group's retry and
 dead-letter topics.`,
 		Example: `  raftmq acl set orders-app --topic 'orders*' --allow pub
-  raftmq acl set billing --topic orders --group billing --allow sub --source 10.2.0.0/16`,
+  raftmq acl set billing --topic orders --group billing --allow sub --source 10.2.0.0/16
+  raftmq acl set orders-app --topic orders-archive --allow sub    # read-only, in spite of orders*`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			entry := remoting.PolicyEntryInfo{Actions: allow, SourceIPs: sources, Decision: "Allow"}
+			entry := remoting.PolicyEntryInfo{Actions: allow, SourceIPs: sources, Decision: "Allow", Exclusive: !adds}
 			if len(deny) > 0 {
-				entry.Actions, entry.Decision = deny, "Deny"
+				entry.Actions, entry.Decision, entry.Exclusive = deny, "Deny", false
 			}
 			if (len(allow) > 0) == (len(deny) > 0) {
 				return errors.New("give the actions with either --allow or --deny")
@@ -109,7 +111,8 @@ dead-letter topics.`,
 	setting.ListVar(fs, &allow, "allow", "`actions` to allow, joined by commas")
 	setting.ListVar(fs, &deny, "deny", "`actions` to deny, joined by commas")
 	setting.ListVar(fs, &sources, "source", "only from these `addresses` or ranges such as 10.0.0.0/8")
-	fs.BoolVar(&fallback, "default", false, "count only where no other permission does")
+	fs.BoolVar(&fallback, "default", false, "count only for names that no other permission fits")
+	fs.BoolVar(&adds, "additive", false, "add --allow to what permissions for shorter names allow, as RocketMQ 5 does")
 	return result.Flag(cmd)
 }
 
@@ -121,6 +124,8 @@ type permissionRow struct {
 	Actions  []string `json:"actions"`
 	Sources  []string `json:"sources,omitempty"`
 	Default  bool     `json:"default,omitempty"`
+	// Exclusive: permissions for shorter names add no actions to it.
+	Exclusive bool `json:"exclusive,omitempty"`
 }
 
 func permissionRows(users []remoting.ACLInfo, only string) []permissionRow {
@@ -133,12 +138,13 @@ func permissionRows(users []remoting.ACLInfo, only string) []permissionRow {
 		for _, policy := range u.Policies {
 			for _, e := range policy.Entries {
 				rows = append(rows, permissionRow{
-					User:     name,
-					Resource: e.Resource,
-					Decision: strings.ToLower(e.Decision),
-					Actions:  e.Actions,
-					Sources:  e.SourceIPs,
-					Default:  policy.PolicyType == remoting.PolicyDefault,
+					User:      name,
+					Resource:  e.Resource,
+					Decision:  strings.ToLower(e.Decision),
+					Actions:   e.Actions,
+					Sources:   e.SourceIPs,
+					Default:   policy.PolicyType == remoting.PolicyDefault,
+					Exclusive: e.Exclusive,
 				})
 			}
 		}
@@ -148,15 +154,14 @@ func permissionRows(users []remoting.ACLInfo, only string) []permissionRow {
 
 func writePermissions(out io.Writer, rows []permissionRow) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "USER\tRESOURCE\tDECISION\tACTIONS\tSOURCES\tDEFAULT")
+	fmt.Fprintln(w, "USER\tRESOURCE\tDECISION\tACTIONS\tSOURCES\tDEFAULT\tEXCLUSIVE")
 	for _, r := range rows {
 		sources := strings.Join(r.Sources, ",")
 		if sources == "" {
 			sources = "any"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", r.User, r.Resource, r.Decision, strings.Join(r.Actions, ","),
-			sources,
-			yesNo(r.Default))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.User, r.Resource, r.Decision, strings.Join(r.Actions, ","),
+			sources, yesNo(r.Default), yesNo(r.Exclusive))
 	}
 	return w.Flush()
 }

@@ -298,6 +298,15 @@ func writeTrace(out io.Writer, t *admin.Trace) error {
 		fmt.Fprintf(out, ", took %d ms", t.Sent.TookMillis)
 	}
 	fmt.Fprintf(out, "\nstored %s\n", timeText(m.Stored))
+	if t.RecordsRefused {
+		fmt.Fprintln(out, "the clients' trace records are not shown: they need sub on topic RMQ_SYS_TRACE_TOPIC")
+	}
+	for _, g := range t.Groups {
+		if g.DeadLettersRefused {
+			fmt.Fprintf(out, "the dead letters of %s were not searched: that needs sub on topic %%DLQ%%%[1]s\n",
+				g.Group)
+		}
+	}
 	if len(t.Groups) == 0 {
 		return wrote(fmt.Fprintln(out, "no group consumes the topic"))
 	}

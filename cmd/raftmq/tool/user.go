@@ -60,7 +60,9 @@ func (f *toolFlags) manage(
 			if resp, err = cli.Invoked(what, resp, err); err != nil {
 				return err
 			}
-			out = resp.Body
+			if out = resp.Body; resp.Remark != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note:", resp.Remark)
+			}
 		}
 		return nil
 	})

@@ -1,0 +1,130 @@
+package auth
+
+import (
+	"net/netip"
+
+	"raftmq/transport"
+	"raftmq/transport/remoting"
+)
+
+// A request is checked when it arrives, but some things outlast it: a parked pull, a consumer's place in its group, a
+// producer that is asked about transactions or waits for a reply. They are checked again before a message is sent, and
+// when users have changed.
+
+// Signer is who has signed a request, with which secret and from where. It does not change. nil is nobody.
+type Signer struct {
+	user    *user
+	version uint64 // of the tables that user is from
+	secret  string
+	from    netip.Addr
+}
+
+// SignerOf returns who has signed the newest request of a connection: for an inline handler, its own request.
+func (a *Access) SignerOf(c *transport.Conn) *Signer {
+	if g, ok := c.Guard().(*guard); ok {
+		return g.signed.Load()
+	}
+	return nil
+}
+
+// UserOf returns the name of SignerOf, "" for nobody.
+func (a *Access) UserOf(c *transport.Conn) string {
+	if s := a.SignerOf(c); s != nil {
+		return s.user.name
+	}
+	return ""
+}
+
+// again returns the question of a signer as the tables are now. It is refused if the signature would be.
+func (a *Access) again(s *Signer) question {
+	if s == nil {
+		return question{access: a, user: a.nobody, refusal: remarkUnsigned}
+	}
+	q := question{access: a, user: s.user, from: s.from}
+	if s.user.node || s.version == a.cfg.Tables.UsersVersion() {
+		return q
+	}
+	if now, ok := a.user([]byte(s.user.name)); ok && !now.disabled && now.signsWith(s.secret) {
+		q.user = now
+	} else {
+		q.refusal = "access control: user " + s.user.name + " or its secret key is no longer valid"
+	}
+	return q
+}
+
+// StillPulls returns a Refusal if a pull that was parked would be refused now.
+func (a *Access) StillPulls(s *Signer, group, topic []byte) error {
+	if !a.Enforces() {
+		return nil
+	}
+	q := a.again(s)
+	q.reader(group, Sub)
+	q.topic(topic, Sub)
+	if q.refusal == "" || !a.refuse(&q, remoting.RequestPullMessage) {
+		return nil
+	}
+	return &Refusal{q.refusal}
+}
+
+// MayPull is May for a message that a pull has found in a topic that HoldsCopies.
+func (a *Access) MayPull(s *Signer, m Message) error {
+	if s == nil || a.Mode() == Disabled {
+		return nil // the pull itself was decided
+	}
+	q := a.again(s)
+	q.message(m, Sub)
+	return q.aboutMessage(remoting.RequestPullMessage)
+}
+
+// Reaches reports whether a message may be sent to a client that has not asked for it: whether the user who signs the
+// requests of its connection may do something with the message now.
+func (a *Access) Reaches(c *transport.Conn, do Action, m Message) bool {
+	if !a.Enforces() {
+		return true
+	}
+	q := a.again(a.SignerOf(c))
+	q.message(m, do)
+	return q.refusal == ""
+}
+
+// SignedIn reports whether the user and the secret of a connection are still valid.
+func (a *Access) SignedIn(c *transport.Conn) bool {
+	return !a.Enforces() || a.again(a.SignerOf(c)).refusal == ""
+}
+
+// Consumes reports whether a user at an address may be a member of a group that subscribes to topics.
+func (a *Access) Consumes(name string, from netip.Addr, group string, topics []string) bool {
+	if !a.Enforces() {
+		return true
+	}
+	u, ok := a.user([]byte(name))
+	if !ok || u.disabled {
+		return false
+	}
+	q := question{access: a, user: u, from: from}
+	q.reader([]byte(group), Sub)
+	for _, t := range topics {
+		if group != toolsGroup { // its members have nothing in common
+			q.topic([]byte(t), Sub)
+		}
+	}
+	return q.refusal == ""
+}
+
+// CloseRevoked closes the connections whose user was deleted or disabled, or whose secret was replaced.
+func (a *Access) CloseRevoked() {
+	if !a.Enforces() {
+		return
+	}
+	closed := map[string]int{}
+	for key := range a.guards.Range {
+		g := key.(*guard)
+		if s := g.signed.Load(); s != nil && a.again(s).refusal != "" {
+			closed[s.user.name]++
+			_ = g.conn.Close() // the answers that are queued were permitted
+		}
+	}
+	for name, n := range closed {
+		a.logger.Info("closed connections whose user or secret key is no longer valid", "user", name, "connections", n)
+	}
+}
