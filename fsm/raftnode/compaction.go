@@ -16,7 +16,8 @@ func (n *Node) leastTrailing() uint64 { return uint64(n.cfg.InFlightEntries) + 4
 
 // compact takes a snapshot whenever SnapshotBytes of log have come since the last one, and keeps TrailingBytes
 // behind it. Raft itself counts entries, which say nothing when an entry may hold one message or four
-// thousand; so the count is computed from bytes each time.
+// thousand; so the count is computed from bytes each time. It also takes one when the log has more
+// files than these bytes need.
 func (n *Node) compact() {
 	defer n.wg.Done()
 	tick := time.NewTicker(time.Second)
@@ -27,7 +28,7 @@ func (n *Node) compact() {
 		case <-n.stop:
 			return
 		}
-		if n.Indexes().LogBytes < n.cfg.SnapshotBytes {
+		if at := n.Indexes(); at.LogBytes < n.cfg.SnapshotBytes && n.excessUpTo(at) == 0 {
 			continue
 		}
 		if err := n.Snapshot(); err != nil {
@@ -36,14 +37,25 @@ func (n *Node) compact() {
 	}
 }
 
+// excessUpTo is the last entry to remove because the log has too many files; 0 when it has not, or
+// when a snapshot would free none of them yet.
+func (n *Node) excessUpTo(at Indexes) uint64 {
+	oldest, upTo := n.logs.files.excess(n.cfg.SnapshotBytes+n.cfg.TrailingBytes, n.cfg.TrailingBytes)
+	if oldest > at.Applied || oldest+n.leastTrailing() > at.Last {
+		return 0
+	}
+	return upTo
+}
+
 // Snapshot takes a snapshot now and compacts the log behind it.
 func (n *Node) Snapshot() error {
 	if !n.link.intake.lockSnapshots(n.stop) {
 		return ErrClosed
 	}
 	defer n.link.intake.unlockSnapshots()
-	last := n.raft.LastIndex()
-	trailing := max(last-min(n.logs.indexBehind(n.cfg.TrailingBytes), last), n.leastTrailing())
+	at := n.Indexes()
+	upTo := max(n.logs.indexBehind(n.cfg.TrailingBytes), n.excessUpTo(at))
+	trailing := max(at.Last-min(upTo, at.Last), n.leastTrailing())
 	if err := n.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -158,5 +159,81 @@ func TestBoltLogWithAGap(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// Each new leader cuts the follower's last entry, so raft-wal begins a file for a few bytes. Their
+// number stays bounded, also in a folder that has too many when it is opened.
+func TestCutsLeaveABoundedNumberOfFiles(t *testing.T) {
+	const segment = 1 << 20
+	s := startScripted(t, func(c *Config, _ []Server) {
+		c.WALSegmentBytes, c.SnapshotBytes, c.TrailingBytes = segment, 1000*segment, 2*segment
+	})
+	files := func() int {
+		names, err := filepath.Glob(filepath.Join(s.configs[0].Dir, "wal", "*"+walFileSuffix))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(names)
+	}
+	prev, term := snapshotAt{1, 1}, uint64(1)
+	changeLeaders := func() {
+		for range 30 {
+			term++
+			s.store("n2", term, prev, prev.index+4, entries(prev.index+1, term, term, term, term, term))
+			prev = snapshotAt{prev.index + 4, term}
+		}
+	}
+	changeLeaders()
+	if got := files(); got < 30 {
+		t.Fatalf("the cuts have made %d files only", got)
+	}
+	s.configs[0].SnapshotBytes = 2 * segment
+	s.restart(func() {})
+	s.store("n2", term, prev, prev.index, nil)
+	eventually(t, "the files from before the start are removed", func() bool { return files() <= 7 })
+	changeLeaders()
+	eventually(t, "the new files are removed", func() bool { return files() <= 7 })
+	s.restart(func() {})
+	s.store("n2", term, prev, prev.index, nil)
+}
+
+// cutStore is a log store whose next read meets a file that a cut has closed.
+type cutStore struct {
+	backingStore
+	during func()
+}
+
+func (s *cutStore) GetLog(index uint64, l *raft.Log) error {
+	if during := s.during; during != nil {
+		s.during = nil
+		during()
+		return &os.PathError{Op: "read", Path: "segment", Err: os.ErrClosed}
+	}
+	return s.backingStore.GetLog(index, l)
+}
+
+// A former leader's goroutine, or the scrub, reads an entry while the next leader replaces it.
+func TestReadDuringACutIsNoDamage(t *testing.T) {
+	cut := &cutStore{}
+	cfg := Config{Dir: t.TempDir(), WALSegmentBytes: 1 << 20}
+	cfg.wrapStore = func(b backingStore) backingStore { cut.backingStore = b; return cut }
+	cfg.ensureDefaults()
+	s, err := openLogStore(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if err := s.StoreLogs(entries(1, 1, 1, 1)); err != nil {
+		t.Fatal(err)
+	}
+	cut.during = func() {
+		if err := errors.Join(s.DeleteRange(2, 3), s.StoreLogs(entries(2, 2, 2))); err != nil {
+			t.Error(err)
+		}
+	}
+	var l raft.Log
+	if err := s.read(3, &l); err != nil || l.Term != 2 {
+		t.Errorf("entry of term %d, %v", l.Term, err)
 	}
 }

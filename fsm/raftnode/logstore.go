@@ -27,7 +27,10 @@ type backingStore = Log
 // followers and for replication on the leader; and it counts bytes per entry for compaction.
 type logStore struct {
 	backing backingStore
-	lazy    *lazySync // nil: what is stored is durable
+	lazy    *lazySync     // nil: what is stored is durable
+	files   *segmentFiles // nil: the store is not raft-wal
+	// cutting is held while entries are removed, and while a read that has failed is repeated.
+	cutting chan struct{}
 	// covered is the newest snapshot's last entry when a raft-boltdb log was opened. Up to there
 	// entries may lack: earlier builds left a gap before each snapshot that they installed.
 	covered uint64
@@ -59,7 +62,7 @@ type mark struct {
 const markEvery = 1 << 20
 
 func openLogStore(cfg Config) (*logStore, error) {
-	s := &logStore{limit: cfg.CacheBytes, entries: map[uint64]*raft.Log{}}
+	s := &logStore{limit: cfg.CacheBytes, entries: map[uint64]*raft.Log{}, cutting: make(chan struct{}, 1)}
 	// One folder is never read by two kinds of log store: an operator who changes --raft-log-store on a
 	// folder with data would otherwise start with an empty log and forget what it acknowledged.
 	walDir, boltPath := filepath.Join(cfg.Dir, "wal"), filepath.Join(cfg.Dir, "log.db")
@@ -110,7 +113,7 @@ func openLogStore(cfg Config) (*logStore, error) {
 		if err != nil {
 			return nil, asDamage(fmt.Errorf("raftnode: open %s: %w", walDir, err))
 		}
-		s.backing = w
+		s.backing, s.files = w, w.files
 	}
 	if cfg.wrapStore != nil {
 		s.backing = cfg.wrapStore(s.backing)
@@ -224,8 +227,19 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 }
 
 // read takes an entry from the durable store, and compares it with its checksum: ErrLogDamaged when
-// it differs from what was stored.
+// it differs from what was stored. raft-wal may close a file under a reader when entries are removed,
+// so only a read that fails while none are being removed shows damage.
 func (s *logStore) read(index uint64, l *raft.Log) error {
+	err := s.readOnce(index, l)
+	if !errors.Is(err, ErrLogDamaged) && !errors.Is(err, os.ErrClosed) {
+		return err
+	}
+	s.cutting <- struct{}{}
+	defer func() { <-s.cutting }()
+	return s.readOnce(index, l)
+}
+
+func (s *logStore) readOnce(index uint64, l *raft.Log) error {
 	err := guarded(func() error { return s.backing.GetLog(index, l) })
 	if err == nil {
 		err = checkEntry(index, l)
@@ -318,6 +332,8 @@ func (s *logStore) dropLocked() {
 
 // DeleteRange implements raft.LogStore.
 func (s *logStore) DeleteRange(from, to uint64) error {
+	s.cutting <- struct{}{}
+	defer func() { <-s.cutting }()
 	s.mu.Lock()
 	if to >= s.first {
 		s.dropLocked() // a conflicting suffix, or compaction up to the newest: rare, read them again

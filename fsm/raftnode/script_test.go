@@ -175,7 +175,8 @@ func (s *scripted) elect(answer func(peer string, req *raft.AppendEntriesRequest
 						rpc.Respond(&raft.RequestVoteResponse{RPCHeader: head, Term: req.Term, Granted: true}, nil)
 					case *raft.AppendEntriesRequest:
 						if answer == nil || answer(id, req) {
-							rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: head, Term: req.Term, Success: true}, nil)
+							resp := &raft.AppendEntriesResponse{RPCHeader: head, Term: req.Term, Success: true}
+							rpc.Respond(resp, nil)
 						}
 					default:
 						rpc.Respond(nil, errors.New("not in the script"))

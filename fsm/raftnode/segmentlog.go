@@ -19,6 +19,7 @@ import (
 type segmentLog struct {
 	*wal.WAL
 	failed  *segmentFailure
+	files   *segmentFiles
 	spares  *spareFS
 	encoder entryEncoder
 	lazy    *lazySync // nil: each write is synced
@@ -36,11 +37,11 @@ func openWAL(dir string, size int, logger hclog.Logger, vfs types.VFS, lazy *laz
 	if lazy != nil {
 		vfs, meta = lazyFS{vfs, lazy}, lazyMeta{meta, lazy}
 	}
-	l := &segmentLog{failed: &segmentFailure{}, spares: spares, lazy: lazy}
+	l := &segmentLog{failed: &segmentFailure{}, files: &segmentFiles{size: int64(size)}, spares: spares, lazy: lazy}
 	l.encoder.SegmentFiler = segment.NewFiler(dir, segmentFS{vfs, l.failed})
 	err = guarded(func() (err error) {
 		l.WAL, err = wal.Open(dir, wal.WithSegmentSize(size), wal.WithLogger(logger),
-			wal.WithSegmentFiler(&l.encoder), wal.WithMetaStore(segmentMeta{meta, l.failed}))
+			wal.WithSegmentFiler(&l.encoder), wal.WithMetaStore(segmentMeta{meta, l.failed, l.files}))
 		return err
 	})
 	if err != nil {
@@ -93,9 +94,48 @@ func (v segmentFS) Create(dir, name string, size uint64) (types.WritableFile, er
 type segmentMeta struct {
 	types.MetaStore
 	failed *segmentFailure
+	files  *segmentFiles
+}
+
+// Load implements types.MetaStore.
+func (m segmentMeta) Load(dir string) (types.PersistentState, error) {
+	s, err := m.MetaStore.Load(dir)
+	m.files.note(s)
+	return s, err
 }
 
 // CommitState implements types.MetaStore.
 func (m segmentMeta) CommitState(s types.PersistentState) error {
+	m.files.note(s)
 	return m.failed.note(m.MetaStore.CommitState(s))
+}
+
+// segmentFiles knows the files of the log. Each takes its whole size on the disk, and raft-wal
+// begins a new one at each cut of the log's end, however little the last one holds.
+type segmentFiles struct {
+	size   int64
+	firsts atomic.Pointer[[]uint64] // the first entry of each file, oldest first
+}
+
+func (f *segmentFiles) note(s types.PersistentState) {
+	firsts := make([]uint64, len(s.Segments))
+	for i, info := range s.Segments {
+		firsts[i] = info.BaseIndex
+	}
+	f.firsts.Store(&firsts)
+}
+
+// excess returns the last entry of the oldest file, and the last entry to remove so that files for
+// keep bytes remain. Both are 0 while the files are no more than a log of limit bytes needs. f may
+// be nil.
+func (f *segmentFiles) excess(limit, keep int64) (oldest, upTo uint64) {
+	if f == nil {
+		return 0, 0
+	}
+	needed := func(bytes int64) int { return int(bytes/f.size) + 2 } // the first and the last one are partly used
+	firsts := *f.firsts.Load()
+	if len(firsts) <= needed(limit)+1 { // one more is begun while a snapshot is taken
+		return 0, 0
+	}
+	return firsts[1] - 1, firsts[len(firsts)-needed(keep)] - 1
 }

@@ -339,8 +339,8 @@ func TestLeaderTakesWritesAfterTransfersThatWereInterrupted(t *testing.T) {
 	if err := write(n, "first"); err != nil {
 		t.Fatal(err)
 	}
-	n.link.note("n3", n.raft.LastIndex()) // its answer has arrived, and Raft has not seen it yet
 	for range 2 {
+		n.link.note("n3", n.raft.LastIndex()) // its answer has arrived, and Raft has not seen it yet
 		if err := n.handOver("n3", 0); err == nil {
 			t.Fatal("n3 has taken over")
 		}
