@@ -14,7 +14,8 @@ import (
 func (b *Broker) unavailable() *answer.Refusal {
 	if b.ctx.Err() != nil {
 		// "message store has been shut down"
-		return answer.Refuse(remoting.ResponseServiceNotAvailable, "%s", b.serviceNotAvailable())
+		return answer.Refuse(remoting.ResponseServiceNotAvailable, "%s",
+			b.serviceNotAvailable()+remoting.RemarkStopping)
 	}
 	node, addr := b.cfg.LeaderAddr()
 	if node == "" {

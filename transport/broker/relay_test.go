@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/raftnode"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -171,5 +173,61 @@ func TestRelayEnds(t *testing.T) {
 		want(t, resp, remoting.ResponseServiceNotAvailable)
 	case <-ctx.Done():
 		t.Fatal("no answer")
+	}
+}
+
+// TestRelayTellsTheMeaningsOf14Apart: only a write that the other node has refused for not leading
+// is passed on again, and not without a pause. Otherwise the client gets the leader's own reason.
+func TestRelayTellsTheMeaningsOf14Apart(t *testing.T) {
+	const hold = 300 * time.Millisecond
+	for _, tt := range []struct {
+		name   string
+		cause  func(leader *node)
+		remark string
+		again  bool
+	}{
+		{"leadership lost", func(n *node) { n.raft.lose.Store(&raftnode.ErrLeadershipLost) }, "in flight", false},
+		{"apply failed", func(n *node) { n.raft.lose.Store(&io.ErrShortWrite) }, "short write", false},
+		{"disks full", func(n *node) { n.broker.cfg.PeersFull = func() bool { return true } }, "are full", false},
+		{"deposed", func(n *node) { n.raft.follow(3, testOther) }, "does not lead", true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			leader, follower, _ := newRelay(t, hold)
+			tt.cause(leader)
+			resp := want(t, follower.dial().send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
+			if !strings.Contains(resp.Remark, tt.remark) {
+				t.Errorf("remark %q", resp.Remark)
+			}
+			var tries uint64
+			eventually(t, "the try is counted", func() bool {
+				tries = follower.broker.Stats().RelayedWrites
+				return tries > 0
+			})
+			if most := uint64(hold/(10*time.Millisecond)) + 1; !tt.again && tries != 1 || tries > most {
+				t.Errorf("passed on %d times", tries)
+			}
+		})
+	}
+}
+
+// TestMeaningsOfTheBrokersRemarks: a node that forwards reads the remark, so each must keep its meaning.
+func TestMeaningsOfTheBrokersRemarks(t *testing.T) {
+	b := newNode(t).broker
+	for remark, want := range map[string]remoting.Unavailable{
+		b.unavailable().Remark:                          remoting.NotLeader,
+		refusalOf(raftnode.ErrNotLeader, 0).Remark:      remoting.NotLeader,
+		refusalOf(raftnode.ErrClosed, 0).Remark:         remoting.NotLeader,
+		refusalOf(raftnode.ErrLeadershipLost, 0).Remark: remoting.OutcomeUnknown,
+		refusalOf(io.EOF, 0).Remark:                     remoting.OutcomeUnknown,
+		b.serviceNotAvailable():                         remoting.StoreRefuses,
+		remarkPeersFull:                                 remoting.StoreRefuses,
+	} {
+		if got := remoting.UnavailableOf(remark); got != want {
+			t.Errorf("%q means %d, want %d", remark, got, want)
+		}
+	}
+	b.Close()
+	if remark := b.unavailable().Remark; remoting.UnavailableOf(remark) != remoting.NotLeader {
+		t.Errorf("a node that stops says %q", remark)
 	}
 }

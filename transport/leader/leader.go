@@ -212,14 +212,15 @@ func (l *Router) Do(
 	}
 }
 
-// ask sends a request to the leader, once. Answer 14 means that that node does not lead: it is not
-// returned to the client.
+// ask sends a request to the leader, once. Answer 14 is an error, after which the request is repeated,
+// unless the leader refuses to store: the client gets that reason at once.
 func (l *Router) ask(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 	if l.cfg.Invoke == nil {
 		return nil, ErrNoLeader
 	}
 	resp, err := l.cfg.Invoke(ctx, Forward(cmd))
-	if err == nil && resp.Code == remoting.ResponseServiceNotAvailable {
+	if err == nil && resp.Code == remoting.ResponseServiceNotAvailable &&
+		remoting.UnavailableOf(resp.Remark) != remoting.StoreRefuses {
 		err = errors.New(resp.Remark)
 	}
 	if err != nil {

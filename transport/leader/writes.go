@@ -62,8 +62,8 @@ type WritesConfig struct {
 	// OnPassed is called for each write that was passed on. nil: nothing is done.
 	OnPassed func(r transport.Responder, cmd *remoting.Command)
 	// Repeat sends a write again, to the next leader, when the connection to the leader was lost
-	// before its answer: it may be stored twice then, as when a client sends again. False: the
-	// client gets the answer that the outcome is unknown.
+	// before its answer, or the leader does not know the outcome: it may be stored twice then, as
+	// when a client sends again. False: the client gets the answer that the outcome is unknown.
 	Repeat bool
 
 	Hold     time.Duration // how long a write waits for a leader; negative: not at all
@@ -99,7 +99,13 @@ type write struct {
 	cmd      *remoting.Command // owned
 	size     int
 	deadline time.Time
+	// notBefore is when a write that came back may be passed on again.
+	notBefore time.Time
+	unknown   bool // an earlier try may have stored it
 }
+
+// passPause is the time between two tries to pass a write on.
+const passPause = 10 * time.Millisecond
 
 // NewWrites returns Writes whose loop runs until Close.
 func NewWrites(cfg WritesConfig) *Writes {
@@ -260,9 +266,9 @@ func (w *Writes) drain() (next time.Time, waiting bool) {
 			// Leadership was lost in between, and the change of state is about to arrive; or the
 			// leader is being dialled.
 			if w.putBack(x) {
-				return earlier(x.deadline, time.Now().Add(10*time.Millisecond)), true
+				return earlier(x.deadline, time.Now().Add(passPause)), true
 			}
-			w.cfg.Refuse(x.r, NotLeader)
+			w.giveUp(x)
 		}
 		w.pending.Add(-1) // only now: until here later writes must queue up behind it
 	}
@@ -279,7 +285,7 @@ func (w *Writes) settle(x write, verdict gate) bool {
 	case verdict == gatePass:
 		return w.pass(x)
 	}
-	w.cfg.Refuse(x.r, NotLeader)
+	w.giveUp(x)
 	return true
 }
 
@@ -314,6 +320,9 @@ func (w *Writes) take(verdict gate) (x write, next time.Time, ok bool) {
 	x = w.mu.queue[0]
 	if verdict == gateHold && time.Now().Before(x.deadline) {
 		return write{}, x.deadline, false
+	}
+	if verdict == gatePass && time.Now().Before(x.notBefore) {
+		return write{}, x.notBefore, false
 	}
 	w.mu.bytes -= x.size
 	w.mu.queue[0] = write{}
@@ -361,19 +370,37 @@ func (w *Writes) pass(x write) bool {
 	return true
 }
 
-// answered ends a write that was passed on. 14 means that that node does not lead: nothing was
-// stored, and the write goes to the next leader. A lost connection leaves the outcome open.
+// answered ends a write that was passed on. It goes to the next leader if the node that got it does
+// not lead, and with Repeat also if its outcome is unknown. Otherwise the client gets the leader's
+// own answer.
 func (w *Writes) answered(x write, resp *remoting.Command, err error) {
 	defer w.passing.Add(-int64(x.size))
-	again := err != nil && w.cfg.Repeat || err == nil && resp.Code == remoting.ResponseServiceNotAvailable
+	meaning := remoting.OutcomeUnknown
+	if err == nil {
+		if resp.Code != remoting.ResponseServiceNotAvailable {
+			x.r.Reply(resp.Clone())
+			return
+		}
+		meaning = remoting.UnavailableOf(resp.Remark)
+	}
+	x.unknown = x.unknown || meaning == remoting.OutcomeUnknown
+	x.notBefore = time.Now().Add(passPause)
+	again := meaning == remoting.NotLeader || meaning == remoting.OutcomeUnknown && w.cfg.Repeat
 	switch {
 	case again && !gone(x.r) && time.Now().Before(x.deadline) && w.add(x):
-	case err != nil:
-		w.cfg.Refuse(x.r, UnknownOutcome)
-	case again:
-		w.cfg.Refuse(x.r, NotLeader)
+	case err != nil || meaning == remoting.NotLeader || x.unknown && meaning == remoting.StoreRefuses:
+		w.giveUp(x)
 	default:
 		x.r.Reply(resp.Clone())
+	}
+}
+
+// giveUp refuses a write that found no leader.
+func (w *Writes) giveUp(x write) {
+	if x.unknown {
+		w.cfg.Refuse(x.r, UnknownOutcome)
+	} else {
+		w.cfg.Refuse(x.r, NotLeader)
 	}
 }
 
@@ -386,7 +413,7 @@ func (w *Writes) Refuse() {
 	w.mu.closed = true
 	w.mu.Unlock()
 	for _, x := range queue {
-		w.cfg.Refuse(x.r, NotLeader)
+		w.giveUp(x)
 	}
 	w.pending.Add(-int64(len(queue)))
 	if !closed {
