@@ -219,7 +219,7 @@ var damages = []struct {
 	{"empty segment at the end", func(c *clean) []place {
 		file := fmt.Sprintf("commitlog/%020d", 4*goldenSegment)
 		c.write(file, nil)
-		return []place{{KindFileEmpty, file, 0}, {KindAbort, "abort", 0}}
+		return []place{{KindAbort, "abort", 0}}
 	}},
 	{"foreign file among segments", func(c *clean) []place {
 		c.write("commitlog/notes.txt", []byte("x"))
@@ -297,9 +297,10 @@ var damages = []struct {
 		c.truncate(file, 990)
 		return []place{{KindFileSize, file, at + 990}}
 	}},
-	{"empty queue file at the end", func(c *clean) []place {
+	{"empty queue file before another one", func(c *clean) []place {
 		file := fmt.Sprintf("consumequeue/GoldenTx/0/%020d", goldenQueueFile)
 		c.write(file, nil)
+		c.write(fmt.Sprintf("consumequeue/GoldenTx/0/%020d", 2*goldenQueueFile), make([]byte, goldenQueueFile))
 		return []place{{KindFileEmpty, file, 0}}
 	}},
 	{"queue file behind a gap", func(c *clean) []place {
@@ -399,9 +400,9 @@ var damages = []struct {
 		file, at := c.entry(2, 1)
 		return []place{{KindIndexMissing, file, at}}
 	}},
-	{"empty index file", func(c *clean) []place {
-		c.write("index/20991231235959999", nil)
-		return []place{{KindFileEmpty, "index/20991231235959999", 0}}
+	{"empty index file before the others", func(c *clean) []place {
+		c.write("index/20001231235959999", nil)
+		return []place{{KindFileEmpty, "index/20001231235959999", 0}}
 	}},
 	{"checkpoint missing", func(c *clean) []place {
 		c.remove("checkpoint")

@@ -294,20 +294,21 @@ func (s *Store) checkSegments() {
 	for i, seg := range s.Segments {
 		switch {
 		case seg.Size == 0:
-			s.note(Finding{
+			s.note(s.unfinishedIf(allEmpty(s.Segments[i:]) && !s.durable(seg.From), Finding{
 				Kind:      KindFileEmpty,
 				File:      seg.Path,
 				PhyOffset: seg.From,
 				Detail:    fmt.Sprintf("0 bytes, segments have %d", s.SegmentSize),
-			})
+			}))
 		case seg.Size != s.SegmentSize:
-			s.note(Finding{
+			short := s.Format == RaftMQ && seg.Size < s.SegmentSize && !s.durable(seg.From+seg.Size)
+			s.note(s.unfinishedIf(short && s.points.recovery == nil, Finding{
 				Kind:      KindFileSize,
 				File:      seg.Path,
 				Offset:    seg.Size,
 				PhyOffset: seg.From + seg.Size,
 				Detail:    fmt.Sprintf("%d bytes, segments have %d", seg.Size, s.SegmentSize),
-			})
+			}))
 		}
 		if i == 0 {
 			continue

@@ -88,7 +88,7 @@ func (s *Store) indexFiles(note func(Finding)) ([]IndexFile, error) {
 		f := &files[i]
 		switch {
 		case f.Size == 0:
-			note(Finding{Kind: KindFileEmpty, File: f.Path, Detail: "0 bytes"})
+			note(s.unfinishedIf(allEmpty(files[i:]), Finding{Kind: KindFileEmpty, File: f.Path, Detail: "0 bytes"}))
 		case f.Size < indexHeaderSize+slotSize+2*entrySize:
 			note(Finding{
 				Kind:   KindFileSize,

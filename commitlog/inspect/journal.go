@@ -135,7 +135,8 @@ func (s *Store) journalFiles(note func(Finding)) ([]journalFile, error) {
 	for i, f := range files {
 		switch {
 		case f.size == 0:
-			note(Finding{Kind: KindFileEmpty, File: s.rel(f.path), Detail: "0 bytes"})
+			empty := Finding{Kind: KindFileEmpty, File: s.rel(f.path), Detail: "0 bytes"}
+			note(s.unfinishedIf(allEmpty(files[i:]), empty))
 		case f.size != usual || f.size%journalSize != 0:
 			note(Finding{
 				Kind:   KindFileSize,

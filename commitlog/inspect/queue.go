@@ -64,7 +64,7 @@ func (s *Store) checkQueueFiles(q *Queue) {
 			s.note(at)
 		case f.Size == 0:
 			at.Kind, at.Detail = KindFileEmpty, fmt.Sprintf("0 bytes, queue files have %d", s.QueueFileSize)
-			s.note(at)
+			s.note(s.unfinishedIf(allEmpty(q.Files[i:]), at))
 		case f.Size != s.QueueFileSize:
 			at.Kind, at.Offset, at.Detail = KindFileSize, f.Size, fmt.Sprintf("%d bytes, queue files have %d", f.Size,
 				s.QueueFileSize)

@@ -465,7 +465,7 @@ func (v *verifier) checkExt() error {
 			case v.s.InUse.Running && i == len(q.Files)-1:
 			case f.Size == 0:
 				at.Kind, at.Detail = KindFileEmpty, "0 bytes"
-				v.r.add(at)
+				v.r.add(v.s.unfinishedIf(allEmpty(q.Files[i:]), at))
 			case f.Size != usual:
 				at.Kind, at.Offset, at.Detail = KindFileSize, f.Size, fmt.Sprintf("%d bytes, the others have %d",
 					f.Size, usual)
