@@ -43,6 +43,7 @@ type Set struct {
 	opts   mappedfile.Options
 	logger hclog.Logger
 	pool   *pool
+	whole  *os.File // for syncfs; nil where that cannot be trusted
 
 	// mu guards queues against readers; only Batch's goroutine (and Clear, while there is
 	// none) changes the map.
@@ -130,6 +131,7 @@ func Open(c Config, point Point, begin int64) (*Set, error) {
 		s.pool.close() // the first error is the one to report
 		return nil, err
 	}
+	s.whole = openForSyncfs(s.opts.Dir)
 	return s, nil
 }
 
@@ -304,7 +306,7 @@ func (s *Set) flush() error {
 	queues, made := s.dirty.queues, s.dirty.made
 	s.dirty.queues, s.dirty.made = nil, nil
 	s.dirty.Unlock()
-	if _, real := s.opts.FS.(mappedfile.OS); len(queues) > manyDirty && (real || s.opts.FS == nil) {
+	if _, real := s.opts.FS.(mappedfile.OS); len(queues) > manyDirty && (real || s.opts.FS == nil) && s.whole != nil {
 		return s.flushAll(queues)
 	}
 	for _, q := range queues {
@@ -326,12 +328,7 @@ func (s *Set) flushAll(queues []*Queue) error {
 			q.rw.RUnlock()
 		}
 	}()
-	d, err := os.Open(s.opts.Dir)
-	if err != nil {
-		return fmt.Errorf("consumequeue: %w", err)
-	}
-	defer d.Close()
-	if err := unix.Syncfs(int(d.Fd())); err != nil {
+	if err := unix.Syncfs(int(s.whole.Fd())); err != nil {
 		return fmt.Errorf("consumequeue: sync file system of %s: %w", s.opts.Dir, err)
 	}
 	return nil
@@ -399,6 +396,9 @@ func (s *Set) Close() error {
 	defer s.flushMu.Unlock()
 	if s.closed.Swap(true) {
 		return nil
+	}
+	if s.whole != nil {
+		_ = s.whole.Close() // nothing was written through it
 	}
 	return s.pool.close()
 }

@@ -151,6 +151,7 @@ func OpenTable(c Config, path string, point Point, begin, end int64, killed bool
 		s.pool.close() // the first error is the one to tell
 		return nil, 0, err
 	}
+	s.whole = openForSyncfs(s.opts.Dir)
 	return s, from, nil
 }
 
