@@ -123,6 +123,7 @@ func (x *index) start(from int64) {
 		Logger:      x.s.logger.Named("index-dispatch"),
 		Committed:   func(int64) { x.turn.turn() },
 	}))
+	x.turn.turn() // it may have finished before it was stored, while queries still saw the one before it
 }
 
 // errAborted ends a dispatcher that has more to do.

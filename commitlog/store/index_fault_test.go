@@ -479,3 +479,29 @@ func TestIndexOvertaken(t *testing.T) {
 	s = open(t, cfg)
 	check()
 }
+
+// A query that waits for a dispatcher that has ended learns of the next one, even if that one has nothing more to
+// announce by the time that it is in place.
+func TestQueryNoticesTheNextIndexDispatcher(t *testing.T) {
+	leakCheck(t)
+	s := open(t, quiet(t, t.TempDir()))
+	applyFrom(t, s, randomEntries(5, 20), 0)
+	settle(t, s)
+	waitIndexed(t, s)
+	x := s.index
+	if err := x.do(func() error {
+		if err := x.halt(); err != nil {
+			return err
+		}
+		turned := x.turn.next()
+		x.start(s.log.MaxOffset())
+		select {
+		case <-turned:
+			return nil
+		default:
+			return errors.New("waiting queries were not woken")
+		}
+	}); err != nil {
+		t.Fatal(err)
+	}
+}
