@@ -76,8 +76,12 @@ func (h *osHandle) unmapPages(off, n int64) {
 }
 
 // pageReporting says from which size on the kernel reports free memory to the host of a virtual machine, as a power of
-// two of pages. Without a host that takes such reports it is no sensible number.
+// two of pages.
 const pageReporting = "/sys/module/page_reporting/parameters/page_reporting_order"
+
+// largestReportedOrder is that of the kernel's largest free blocks with pages of 4 KiB. Without a host that takes
+// reports the parameter is larger: Linux 5.14 to 6.1 leave it at MAX_ORDER, which is 11 or more, later ones at 2³²-1.
+const largestReportedOrder = 10
 
 // FreeMemoryLeaves reports whether this machine hands memory that is free back to its host (free page reporting of
 // virtio-balloon and Hyper-V). A page that was free for some seconds then costs a fault of the host, 7 to 9 µs, before
@@ -90,5 +94,5 @@ func freeMemoryLeaves(path string) bool {
 		return false
 	}
 	order, err := strconv.ParseUint(strings.TrimSpace(string(b)), 10, 32)
-	return err == nil && order < 32 // 2³²-1 while there is no such host
+	return err == nil && order <= largestReportedOrder
 }

@@ -67,7 +67,16 @@ func TestFreeMemoryLeaves(t *testing.T) {
 	if freeMemoryLeaves(path) {
 		t.Error("without the kernel's parameter")
 	}
-	for text, want := range map[string]bool{"9\n": true, "0\n": true, "4294967295\n": false, "-1\n": false, "": false} {
+	for text, want := range map[string]bool{
+		"9\n":          true,
+		"0\n":          true,
+		"5\n":          true,  // virtio-balloon with pages of 64 KiB
+		"11\n":         false, // Linux 5.14 to 6.1 without a balloon
+		"14\n":         false, // the same with pages of 64 KiB
+		"4294967295\n": false,
+		"-1\n":         false,
+		"":             false,
+	} {
 		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
