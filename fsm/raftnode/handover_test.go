@@ -113,6 +113,11 @@ func TestTransferToAFollowerThatIsBehind(t *testing.T) {
 	})
 	from := c.leader(t)
 	leader, slow := c.nodes[from], (from+1)%3
+	// A follower that has not answered yet cannot take over either, but only until its answer arrives.
+	eventually(t, "the follower has the whole log", func() bool {
+		id := serverID(c.configs[slow].NodeID, c.configs[slow].Incarnation)
+		return leader.link.contactOf(id).last >= leader.raft.LastIndex()
+	})
 	hang := make(chan struct{})
 	faults[slow].hang.Store(&hang)
 	defer func() {

@@ -167,13 +167,13 @@ func TestBenchBacksOff(t *testing.T) {
 	c.addTopic("t", 1)
 	c.nodes[0].failing.Store(&cli.AnswerError{Code: remoting.ResponseSystemBusy, Remark: "[OVERLOAD]"})
 	var refused time.Duration
+	begin := time.Now() // before the first refusal, however late the script runs
 	r, err := benchWhile(t, func() {
-		reaches(t, &c.nodes[0].asked, 1)
-		begin := time.Now()
 		reaches(t, &c.nodes[0].asked, 40)
 		c.nodes[0].failing.Store(nil)
 		refused = time.Since(begin)
-		reaches(t, &c.nodes[0].stored, 1)
+		// The measurement ends with the interrupt. A third message shows that the bench has read an acknowledgement.
+		reaches(t, &c.nodes[0].stored, 3)
 	}, "--topic=t", "--connections=1", "--in-flight=2", "--name-servers="+c.addrs())
 	if err != nil || r.Produce.Acknowledged == 0 {
 		t.Fatalf("%d acknowledged, %v", r.Produce.Acknowledged, err)
