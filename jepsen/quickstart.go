@@ -112,6 +112,7 @@ func (q *quick) open() error {
 		Dir:      q.cfg.Dir,
 		Binary:   q.cfg.Binary,
 		Network:  cluster.NewLoopbackAt(q.port, 3),
+		Flags:    []string{"--standby-names"},
 		Detached: q.cfg.Keep,
 	})
 	if err != nil {
@@ -188,6 +189,7 @@ func (q *quick) start(ctx context.Context) error {
 		return err
 	}
 	q.say("cluster serves, %s leads", leader.ID)
+	q.say("standby names are on (--standby-names); by default producers need up to 30 s to find a new leader")
 	return nil
 }
 

@@ -15,7 +15,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -205,6 +207,16 @@ func (s *Server) open(socket net.Conn) {
 			f(c)
 		}
 	})
+}
+
+// Hosts lists the addresses from which connections are open, each once.
+func (s *Server) Hosts() []netip.Addr {
+	var hosts []netip.Addr
+	for _, c := range s.snapshot() {
+		hosts = append(hosts, c.remote.Addr())
+	}
+	slices.SortFunc(hosts, netip.Addr.Compare)
+	return slices.Compact(hosts)
 }
 
 func (s *Server) snapshot() []*Conn {

@@ -80,11 +80,10 @@ var addressSettings = settings{
 		Name:    "standby-address",
 		Kind:    listenOr(node.StandbyAuto, node.StandbyOff),
 		Default: node.StandbyAuto,
-		Help: "Address to listen on for writes of producers that lost the leader. Routes name it as a second, " +
-			"write-only broker, on which stock clients retry at once. " + node.StandbyAuto +
-			" is the client port + 6 " +
-			"if it is free and no other node's, on loopback any free port, " + node.StandbyOff +
-			" is none, and no such names; equal on all nodes",
+		Help: "Address to listen on for the standby name (standby-names). " + node.StandbyAuto + " is the client " +
+			"port + 6, on loopback any free port, and is opened only if a topic has a standby name. An address turns " +
+			"standby names on, " + node.StandbyOff + " turns them off for all topics. The port - 2 is opened too, as " +
+			"its VIP channel",
 		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.StandbyAddress) },
 	},
 	{
@@ -121,6 +120,13 @@ var addressSettings = settings{
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
 		Help:        "Address for clients, as routes contain it",
+	},
+	{
+		Name:        "standby-advertise",
+		Kind:        advertised,
+		DefaultText: "client-advertise's host with the port that is listened on; none if the client port is mapped",
+		Help:        "Address of the standby port, as routes contain it. It turns standby names on",
+		Check:       func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyAdvertise != "") },
 	},
 	{
 		Name:        "message-id-address",
@@ -179,6 +185,16 @@ var clusterSettings = settings{
 		Kind:    setting.Duration(10*time.Second, 365*setting.Day, 0).Or0("never"),
 		Default: "0s",
 		Help:    "Remove a node that has been silent for this long, if a quorum of the others answers; 0 for never",
+	},
+	{
+		Name:    "standby-names",
+		Kind:    setting.BoolOrAuto(),
+		Default: node.StandbyAuto,
+		Help: "Give each topic's route a second, write-only broker, on which stock producers retry at once when the " +
+			"leader fails. They then see each queue twice, and half of their sends are forwarded. " + node.StandbyAuto +
+			" is false, unless standby-address or standby-advertise is an address, or the cluster had standby names " +
+			"before feature level 5. Equal on all nodes; raftmq topic set --standby overrides it for a topic",
+		Check: func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyNames == "true") },
 	},
 	{
 		Name: "leader-address",

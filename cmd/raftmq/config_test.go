@@ -153,6 +153,7 @@ func TestConfigDefaults(t *testing.T) {
 		TLSClientAuth:  node.ClientAuthNone,
 		AccessControl:  "disabled",
 		StandbyAddress: node.StandbyAuto,
+		StandbyNames:   node.StandbyAuto,
 		RaftAdvertise:  "127.0.0.1:9877", GossipAdvertise: "127.0.0.1:9878", HTTPAdvertise: "127.0.0.1:9879",
 		FlushDiskType: "ASYNC_FLUSH", MappedFileSizeCommitLog: 1 << 30, MappedFileSizeConsumeQueue: 6_000_000,
 		MaxMappedSegments: 128, TransientStorePoolSize: 5, FlushIntervalCommitLog: 500 * time.Millisecond,

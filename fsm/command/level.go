@@ -30,6 +30,9 @@ const Oldest Level = 1
 // by a key must get the same number of queues from every node.
 const LevelStandby Level = 3
 
+// LevelStandbyChoice is the level from which on standby names are a choice, and a topic has one with all its queues.
+const LevelStandbyChoice Level = 5
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`

@@ -50,6 +50,7 @@ func (t *Tables) RaiseLevel(r command.Raise) error {
 	if have := t.Level(); r.Level < have {
 		return fmt.Errorf("%w: it is %d, asked for was %d", ErrLevelLower, have, r.Level)
 	}
+	t.keepStandbyNamesLocked(r.Level)
 	t.level.Store(int64(r.Level))
 	return nil
 }

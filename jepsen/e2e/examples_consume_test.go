@@ -330,11 +330,11 @@ func sceneAdmin(t *testing.T, s *stage) {
 		return listed(topic)()
 	})
 	queues, err := a.FetchPublishMessageQueues(ctx, topic)
-	// Standby names bring queues of their own.
-	leaders := slices.DeleteFunc(slices.Clone(queues), func(q *primitive.MessageQueue) bool {
-		return strings.HasSuffix(q.BrokerName, "-standby")
-	})
-	if err != nil || len(leaders) != 3 {
+	want := 3
+	if s.standby {
+		want *= 2
+	}
+	if err != nil || len(queues) != want {
 		t.Errorf("queues %v, %v", queues, err)
 	}
 	box := &inbox{}

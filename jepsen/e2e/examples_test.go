@@ -56,9 +56,10 @@ var scenes = map[string]func(t *testing.T, s *stage){
 
 // stage is a cluster on which scenes play.
 type stage struct {
-	c      *cluster.Cluster
-	moving bool // leadership moves all the time
-	names  atomic.Int64
+	c       *cluster.Cluster
+	moving  bool // leadership moves all the time
+	standby bool // routes have standby names
+	names   atomic.Int64
 }
 
 // TestExamples plays all scenes at once, in calm.
@@ -66,6 +67,14 @@ func TestExamples(t *testing.T) {
 	long(t)
 	t.Parallel()
 	play(t, &stage{c: startCluster(t, cluster.Config{Flags: exampleFlags()})})
+}
+
+// TestExamplesWithStandbyNames plays them with routes in which producers see each queue twice.
+func TestExamplesWithStandbyNames(t *testing.T) {
+	nightly(t)
+	t.Parallel()
+	flags := append(exampleFlags(), "--standby-names")
+	play(t, &stage{c: startCluster(t, cluster.Config{Flags: flags}), standby: true})
 }
 
 // TestExamplesWhileTheLeaderMoves plays them while leadership is handed over every second or so,

@@ -101,6 +101,7 @@ func TestLeaderFaultsStockClient(t *testing.T) {
 		LeaderShare: 1,
 		Hold:        [2]time.Duration{5 * time.Second, 6 * time.Second},
 		Quiet:       [2]time.Duration{4 * time.Second, 5 * time.Second},
+		Flags:       append(jepsen.DefaultFlags(), "--standby-names"),
 		Workload:    workload.Config{Client: workload.Stock, Rate: 500},
 	})
 	if want := len(faults) - len(report.Skipped); len(report.Faults) < want {

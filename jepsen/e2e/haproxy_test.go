@@ -141,12 +141,15 @@ func TestLeaderChangeGaps(t *testing.T) {
 	if !extended() {
 		t.Skip("a measurement: RAFTMQ_E2E_EXTENDED=1")
 	}
-	for _, way := range []string{"plain", "forward", "haproxy", "haproxy-forward"} {
-		for _, how := range []string{"kill", "transfer", "drain"} {
+	for _, way := range []string{"plain", "standby", "forward", "haproxy", "haproxy-forward"} {
+		for _, how := range []string{"kill", "pause", "transfer", "drain"} {
 			t.Run(way+"/"+how, func(t *testing.T) {
 				flags, address := jepsen.DefaultFlags(), freePort(t)
 				if strings.HasSuffix(way, "forward") {
 					flags = append(flags, "--forward-writes")
+				}
+				if way == "standby" {
+					flags = append(flags, "--standby-names")
 				}
 				proxied := strings.HasPrefix(way, "haproxy")
 				if proxied {

@@ -41,7 +41,7 @@ func TestQuickstart(t *testing.T) {
 	}
 	for _, want := range []string{"acknowledged  ", "consumed  ", "lost  ", "duplicated  ",
 		"seconds without a leader  ",
-		"seconds without an acknowledged send  ", "log end", "checksum", "was killed"} {
+		"seconds without an acknowledged send  ", "log end", "checksum", "was killed", "standby names are on"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q", want)
 		}

@@ -258,9 +258,7 @@ func TestRollingRestartRefusals(t *testing.T) {
 func TestForwardWrites(t *testing.T) {
 	nightly(t)
 	t.Parallel()
-	// Without standby names, because of which clients use each node.
-	s := startScript(t, serverBin(t), "--mapped-file-size-commit-log", "16MiB", "--forward-writes",
-		"--standby-address", "off")
+	s := startScript(t, serverBin(t), "--mapped-file-size-commit-log", "16MiB", "--forward-writes")
 	topic := topicName(t)
 	s.tool("topic", "create", topic, "--queues", "4")
 	l := startLoad(t, s.addrs(), topic, 2)

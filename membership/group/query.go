@@ -56,6 +56,14 @@ func (r *Registry) Reads(group, topic string) bool {
 	return g == nil || g.model != Broadcasting && g.subscriptions[topic] != nil
 }
 
+// Produces reports whether a connection's heartbeats have named a producer group.
+func (r *Registry) Produces(conn uint64) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	m := r.mu.conns[conn]
+	return m != nil && len(m.producers) > 0
+}
+
 // FromWhere is where a consumer group begins in a queue of which it has no offset, as its newest
 // heartbeat says; "" when no member is online.
 func (r *Registry) FromWhere(group string) string {

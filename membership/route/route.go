@@ -39,7 +39,7 @@ type Route struct {
 	Brokers []Broker
 	Queues  []Queue
 	// Standby are further names for writing only: a producer retries on one when a leader is gone.
-	Standby        []Broker
+	Standby        []Standby
 	OrderTopicConf string
 }
 
@@ -69,8 +69,8 @@ type Group struct {
 	// CaughtUp reports that the tables have once held all that the leader had committed
 	// since this process started. nil: as soon as there has been a leader and the settings are there.
 	CaughtUp func() bool
-	// Standby reports that producers get standby names. nil: they get none.
-	Standby func() bool
+	// Standby says which topics get a standby name.
+	Standby StandbyChoice
 }
 
 // Config of New.

@@ -48,6 +48,7 @@ type TopicChange struct {
 	Perm                    int
 	Order                   *bool
 	MessageType             string // the attribute message.type of 5.x
+	Standby                 string // whether it gets a standby name (remoting.StandbyField)
 	// Exists: the topic must exist. New: it must not.
 	Exists, New bool
 	// Anyway: also if messages can no longer be read then.
@@ -129,7 +130,7 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		is = c.of(t)
 		wanted[broker] = is
 		ordered = ordered || is.Order != t.Order || is.Order && (is != t || !ok)
-		if ok && is == t && c.MessageType == "" {
+		if ok && is == t && c.MessageType == "" && c.Standby == "" {
 			continue
 		}
 		if err := a.putTopic(ctx, broker, &c, is); err != nil {
@@ -160,8 +161,35 @@ func (a *Admin) putTopic(ctx context.Context, broker string, c *TopicChange, t T
 	if c.MessageType != "" {
 		fields = append(fields, "attributes", "+message.type="+strings.ToUpper(c.MessageType))
 	}
-	_, err := a.ask(ctx, broker, remoting.RequestUpdateAndCreateTopic, nil, fields...)
+	if c.Standby != "" {
+		fields = append(fields, remoting.StandbyField, c.Standby)
+	}
+	resp, err := a.ask(ctx, broker, remoting.RequestUpdateAndCreateTopic, nil, fields...)
+	if err == nil && resp.GetString(remoting.StandbyField) != c.Standby {
+		return fmt.Errorf("the other settings were stored, but the leader of %s has no choice of standby names by "+
+			"topic: upgrade the cluster", broker)
+	}
 	return err
+}
+
+// standbyPatience is how long nodes may take to open their standby ports and tell each other.
+const standbyPatience = 3 * time.Second
+
+// AwaitStandby returns the standby name of a topic whose choice was changed, "" for none, as soon as the route shows
+// that choice. Some topics and clusters cannot have one: it returns what the route shows after a few seconds.
+func (a *Admin) AwaitStandby(ctx context.Context, topic, choice string) (name string, err error) {
+	for end := time.Now().Add(standbyPatience); ; {
+		b, err := a.cluster.StandbyName(ctx, topic)
+		if err != nil {
+			return "", plain(err)
+		}
+		if name = ""; b != nil {
+			name = b.Name
+		}
+		if choice == fmt.Sprint(b != nil) || time.Now().After(end) || pause(ctx, routePause) != nil {
+			return name, nil
+		}
+	}
 }
 
 // setOrder marks a topic as ordered, with its queues, or as not ordered.

@@ -264,4 +264,5 @@ var rules = map[int32]rule{
 	remoting.RequestRepairLog:          need(onlyNodes),
 	remoting.RequestRelayReply:         need(onlyNodes),
 	remoting.RequestRelayClient:        need(onlyNodes),
+	remoting.RequestStandbyHosts:       need(onlyNodes),
 }

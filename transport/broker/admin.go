@@ -17,7 +17,7 @@ const changeTimeout = 4 * time.Second
 
 // registerAdmin registers the administration codes. The leader handles changes and answers that
 // must be up to date; other nodes forward them.
-func (b *Broker) registerAdmin(s port) {
+func (b *Broker) registerAdmin(s *transport.Server) {
 	leader := func(h transport.Handler) transport.Handler { return b.leader.Only(b.refuseUnavailable, h) }
 	s.Handle(remoting.RequestUpdateAndCreateTopic, leader(b.putTopic))
 	s.Handle(remoting.RequestDeleteTopicInBroker, leader(b.deleteTopic))
@@ -78,6 +78,13 @@ func (b *Broker) deleteExpired(r transport.Responder, _ *remoting.Command) {
 
 // apply changes a table and answers. A rejection because nothing would change counts as success.
 func (b *Broker) apply(r transport.Responder, remark string, kind command.Kind, payload any, done ...error) {
+	b.applyAnswering(r, &remoting.Command{Remark: remark}, kind, payload, done...)
+}
+
+// applyAnswering is apply with the answer to give on success.
+func (b *Broker) applyAnswering(
+	r transport.Responder, success *remoting.Command, kind command.Kind, payload any, done ...error,
+) {
 	ctx, cancel := context.WithTimeout(b.ctx, changeTimeout)
 	defer cancel()
 	err := b.change(ctx, kind, payload)
@@ -88,7 +95,7 @@ func (b *Broker) apply(r transport.Responder, remark string, kind command.Kind, 
 	}
 	switch {
 	case err == nil:
-		r.Reply(&remoting.Command{Code: remoting.ResponseSuccess, Remark: remark})
+		r.Reply(success)
 	case isUnavailable(err):
 		answer.Refused(r, refusalOf(err, b.cfg.MaxMessageSize))
 	default:

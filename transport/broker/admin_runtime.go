@@ -23,6 +23,10 @@ import (
 // thread pools, so their queues are shown as empty; writes that wait for a leader are shown as the
 // send queue.
 func (b *Broker) runtimeInfo(r transport.Responder, _ *remoting.Command) {
+	answer.Body(r, (&remoting.KVTable{Table: b.runtimeTable()}).Encode())
+}
+
+func (b *Broker) runtimeTable() map[string]string {
 	table := map[string]string{
 		"brokerVersionDesc": "V" + strings.ReplaceAll(remoting.VersionName(b.cfg.Version), ".", "_"),
 		"brokerVersion":     strconv.Itoa(int(b.cfg.Version)),
@@ -38,7 +42,7 @@ func (b *Broker) runtimeInfo(r transport.Responder, _ *remoting.Command) {
 	}
 	b.fillTraffic(table)
 	b.fillStore(table)
-	answer.Body(r, (&remoting.KVTable{Table: table}).Encode())
+	return table
 }
 
 // fillTraffic fills in the numbers of stored and consumed messages.

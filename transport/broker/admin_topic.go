@@ -18,17 +18,29 @@ const maxTopicQueues = 65_535
 // entry in metadata.OrderNamespace, which a RocketMQ broker learns from its name server.
 func (b *Broker) putTopic(r transport.Responder, cmd *remoting.Command) {
 	t, f := b.topicConfigOf(cmd)
+	choice := cmd.GetString(remoting.StandbyField)
+	var attributes, standby kvChange
 	if f == nil {
-		var attributes kvChange
-		if attributes, f = b.alterAttributes(t.TopicName, splitAttributes(cmd.GetString("attributes"))); f == nil {
-			f = b.putKV(attributes)
-		}
+		attributes, f = b.alterAttributes(t.TopicName, splitAttributes(cmd.GetString("attributes")))
+	}
+	if f == nil {
+		standby, f = b.standbyChange(t.TopicName, choice)
+	}
+	if f == nil {
+		f = b.putKV(attributes)
+	}
+	if f == nil {
+		f = b.putKV(standby)
 	}
 	if f != nil {
 		answer.Refused(r, f)
 		return
 	}
-	b.apply(r, answer.RemarkNoCode, command.KindTopicPut, command.TopicPut{Topic: t, Millis: b.cfg.Now().UnixMilli()})
+	success := &remoting.Command{Remark: answer.RemarkNoCode}
+	if choice != "" {
+		success.Set(remoting.StandbyField, choice)
+	}
+	b.applyAnswering(r, success, command.KindTopicPut, command.TopicPut{Topic: t, Millis: b.cfg.Now().UnixMilli()})
 }
 
 func (b *Broker) topicConfigOf(cmd *remoting.Command) (command.TopicConfig, *answer.Refusal) {
@@ -90,10 +102,12 @@ func (b *Broker) deleteTopic(r transport.Responder, cmd *remoting.Command) {
 		answer.Refused(r, f)
 		return
 	}
-	was, _ := b.cfg.Tables.KV(metadata.AttributesNamespace, name)
-	if f := b.putKV(kvChange{namespace: metadata.AttributesNamespace, key: name, was: was}); f != nil {
-		answer.Refused(r, f)
-		return
+	for _, namespace := range []string{metadata.AttributesNamespace, metadata.StandbyNamespace} {
+		was, _ := b.cfg.Tables.KV(namespace, name)
+		if f := b.putKV(kvChange{namespace: namespace, key: name, was: was}); f != nil {
+			answer.Refused(r, f)
+			return
+		}
 	}
 	b.apply(r, "", command.KindTopicDelete, command.TopicDelete{
 		Topic:  name,

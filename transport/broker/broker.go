@@ -56,6 +56,7 @@ type Broker struct {
 	gather   gatherer
 	notices  notifier
 	moved    leaderChange
+	reach    standbyReach
 	filters  filterCache
 	counters counters
 	counting stats.Counts
@@ -113,6 +114,7 @@ func New(cfg Config) (*Broker, error) {
 	b.counting.Init(cfg.ClusterName)
 	b.notices.init(b)
 	b.moved.init(b)
+	b.reach.init(b)
 	b.resend.init()
 	cfg.Groups.OnChange(func(name string) {
 		b.moved.membersChanged(name)
@@ -131,25 +133,23 @@ func New(cfg Config) (*Broker, error) {
 // Counts are the figures of RocketMQ's tools, which this broker adds to.
 func (b *Broker) Counts() *stats.Counts { return &b.counting }
 
-// port is where handlers are registered (transport.Server).
-type port interface {
-	Handle(code int32, h transport.Handler)
-	HandleInline(code int32, h transport.Handler)
-}
-
 // Register registers all handlers at the client port's server, before it serves.
 func (b *Broker) Register(s *transport.Server) {
-	b.register(s, b.writes)
-	s.OnClose(func(c *transport.Conn) {
-		b.polls.drop(c.ID())
-		b.cfg.Groups.CloseConn(c.ID())
-	})
+	b.register(s, b.reach.watch(b.writes.Handle))
+	s.Handle(remoting.RequestStandbyHosts, b.reach.handleHosts)
+	s.OnClose(b.closed)
 }
 
-func (b *Broker) register(s port, writes *leader.Writes) {
+// closed forgets a connection that has ended.
+func (b *Broker) closed(c *transport.Conn) {
+	b.polls.drop(c.ID())
+	b.cfg.Groups.CloseConn(c.ID())
+}
+
+func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	for _, code := range []int32{remoting.RequestSendMessage, remoting.RequestSendMessageV2,
 		remoting.RequestSendBatchMessage} {
-		s.HandleInline(code, b.tagRequests(writes.Handle))
+		s.HandleInline(code, b.tagRequests(write))
 	}
 	for _, code := range []int32{remoting.RequestSendReplyMessage, remoting.RequestSendReplyMessageV2} {
 		s.Handle(code, b.sendReply)

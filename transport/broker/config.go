@@ -67,6 +67,10 @@ type Config struct {
 	Relays func() bool
 	// StandbyRelay is Relay for the standby port, which has an order of its own. nil: there is none.
 	StandbyRelay func(cmd *remoting.Command, done func(*remoting.Command, error)) bool
+	// StandbyInUse reports whether any route may have a standby name; it is called for each message. HasStandby reports
+	// whether a topic's route has one now. nil: none has.
+	StandbyInUse func() bool
+	HasStandby   func(topic string) bool
 	// CaughtUp reports that this node has once held all that a leader had applied since it started;
 	// before that it cannot know what exists (Never-Guess). nil: as soon as a leader is known.
 	CaughtUp func() bool

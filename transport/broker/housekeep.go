@@ -22,6 +22,9 @@ func (b *Broker) housekeep() {
 			b.sample(turns)
 			b.makeTraceTopic()
 			revoked.look(b)
+			if turns%reachReport == 0 {
+				b.reach.report()
+			}
 			if turns%expiryScan == 0 {
 				b.cfg.Groups.Expire()
 				misuse.look(b)

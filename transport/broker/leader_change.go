@@ -3,9 +3,11 @@ package broker
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/group"
 	"raftmq/transport"
@@ -221,7 +223,7 @@ func (l *leaderChange) notifyAll(groups []string, want func(group.Client) bool) 
 // complete one: they are on connections that no member of the group has. Go's client asks on
 // another connection than it consumes on.
 func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, language uint8) bool {
-	if !b.moved.calm(name) {
+	if !b.moved.calm(name) || !b.subscribesElsewhere(name) {
 		return false
 	}
 	if _, ok := b.cfg.Groups.Member(name, c.ID()); ok || language != remoting.LanguageGo {
@@ -230,6 +232,16 @@ func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, langua
 	host := c.RemoteAddr().Addr()
 	return b.cfg.Groups.HasMember(name, func(m *group.Client) bool {
 		return m.Language == language && m.Conn.RemoteAddr().Addr() == host
+	})
+}
+
+// subscribesElsewhere reports whether a group's consumers know the brokers from the route of another topic than their
+// retry topic. Clients forget a broker that no route names, and would stop their heartbeats and retries.
+func (b *Broker) subscribesElsewhere(name string) bool {
+	info, _ := b.cfg.Groups.Consumer(name)
+	return slices.ContainsFunc(info.Subscriptions, func(s *group.Subscription) bool {
+		_, exists := b.cfg.Tables.Topic(s.Topic)
+		return exists && !strings.HasPrefix(s.Topic, metadata.RetryPrefix)
 	})
 }
 

@@ -1,23 +1,23 @@
 package broker
 
 import (
+	"strings"
 	"time"
 
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
 
-// The standby port accepts writes and forwards them to the current leader. Routes name it as a
-// second, write-only broker (membership/route), on which stock producers retry at once when a send
-// has failed. A write there waits for the next leader and is sent again when the last one did not
-// answer: the same at-least-once as a client's own retry.
+// The standby port accepts writes and forwards them to the current leader. Routes name it as a second, write-only
+// broker (membership/route), on which stock producers retry at once when a send has failed. A write there waits for the
+// next leader and is sent again when the last one did not answer: the same at-least-once as a client's own retry.
 //
-// Clients send more than writes to a broker of a route: heartbeats, and requests for a group's
-// members. Tools query each broker of a route and add up the answers. So requests about a broker's
-// contents get a valid empty answer; requests whose answer is the same for the whole cluster are
-// answered as on the client port, and all others are rejected.
+// Applications and tools take the name for a broker like any other, so the port answers what the client port answers
+// (Whole-Broker). The exceptions are requests that tools send to each broker in order to add up or append the answers.
 
 // standbyHold is how long a write waits for a leader on the standby port. Clients give a send 3 s.
 const standbyHold = 2700 * time.Millisecond
@@ -32,64 +32,74 @@ func (b *Broker) standbyConfig() leader.WritesConfig {
 	return cfg
 }
 
-// sharedCodes are answered on the standby port as on the client port.
-var sharedCodes = map[int32]bool{
-	remoting.RequestSendMessage:                     true,
-	remoting.RequestSendMessageV2:                   true,
-	remoting.RequestSendBatchMessage:                true,
-	remoting.RequestSendReplyMessage:                true,
-	remoting.RequestSendReplyMessageV2:              true,
-	remoting.RequestEndTransaction:                  true,
-	remoting.RequestConsumerSendMsgBack:             true,
-	remoting.RequestGetConsumerListByGroup:          true,
-	remoting.RequestCheckClientConfig:               true,
-	remoting.RequestUnregisterClient:                true,
-	remoting.RequestUpdateAndCreateTopic:            true, // createTopic with an existing topic as its key
-	remoting.RequestGetProducerConnectionList:       true,
-	remoting.RequestGetConsumerConnectionList:       true,
-	remoting.RequestInvokeBrokerToGetConsumerStatus: true,
-	remoting.RequestQueryTopicConsumeByWho:          true,
-	remoting.RequestQuerySubscriptionByConsumer:     true,
-	remoting.RequestGetTopicConfig:                  true,
-}
-
-// standbyPort registers only the handlers of sharedCodes.
-type standbyPort struct{ s *transport.Server }
-
-func (p standbyPort) Handle(code int32, h transport.Handler) {
-	if sharedCodes[code] {
-		p.s.Handle(code, h)
-	}
-}
-
-func (p standbyPort) HandleInline(code int32, h transport.Handler) {
-	if sharedCodes[code] {
-		p.s.HandleInline(code, h)
-	}
-}
-
 // RegisterStandby registers what the standby port answers, before s serves.
 func (b *Broker) RegisterStandby(s *transport.Server) {
-	b.register(standbyPort{s}, b.standby)
+	b.register(s, b.standby.Handle)
 	empty := func(code int32, encode func() []byte) {
 		s.Handle(code, func(r transport.Responder, _ *remoting.Command) { answer.Body(r, encode()) })
 	}
-	empty(remoting.RequestGetTopicStatsInfo, (&remoting.TopicStatsTable{}).Encode)
 	empty(remoting.RequestGetConsumeStats, (&remoting.ConsumeStats{}).Encode)
-	empty(remoting.RequestInvokeBrokerToResetOffset, (&remoting.OffsetTable{}).Encode)
-	s.Handle(remoting.RequestQueryConsumeTimeSpan, func(r transport.Responder, _ *remoting.Command) {
-		answer.Body(r, (&remoting.TimeSpans{}).Encode())
-	})
+	empty(remoting.RequestQueryConsumeTimeSpan, (&remoting.TimeSpans{}).Encode)
 	s.Handle(remoting.RequestViewBrokerStatsData, func(r transport.Responder, _ *remoting.Command) {
 		answer.JSON(r, remoting.BrokerStatsData{})
 	})
 	s.Handle(remoting.RequestQueryMessage, func(r transport.Responder, _ *remoting.Command) {
 		r.ReplyError(remoting.ResponseQueryNotFound, remarkNoMessage)
 	})
+	s.Handle(remoting.RequestGetBrokerRuntimeInfo, b.standbyRuntimeInfo)
+	s.Handle(remoting.RequestInvokeBrokerToResetOffset, b.standbyReset)
 	// A client that is connected here is connected to the client port too, and registered there: it
 	// must not count as another member of its groups.
 	s.Handle(remoting.RequestHeartBeat, b.standbyHeartbeat)
 	s.OnClose(b.standbyClosed)
+	b.reach.server.Store(s)
+}
+
+// standbyRuntimeInfo is runtimeInfo without traffic, which the leader's client port reports.
+func (b *Broker) standbyRuntimeInfo(r transport.Responder, _ *remoting.Command) {
+	table := b.runtimeTable()
+	table["brokerActive"] = "true"
+	for key := range table {
+		switch {
+		case strings.HasSuffix(key, "Tps") && table[key] != "0":
+			table[key] = "0.0 0.0 0.0"
+		case key == "putMessageTimesTotal":
+			table[key] = "1" // as RocketMQ, which divides by it
+		case strings.Contains(key, "Total"):
+			table[key] = "0"
+		}
+	}
+	answer.Body(r, (&remoting.KVTable{Table: table}).Encode())
+}
+
+// standbyReset resets a group's offset in one queue. Tools send the reset of a whole topic to the group's own name too,
+// and consumers that were told twice would go back twice.
+func (b *Broker) standbyReset(r transport.Responder, cmd *remoting.Command) {
+	var h remoting.ResetOffsetHeader
+	if h.Decode(cmd) == nil && h.QueueID < 0 {
+		answer.Body(r, (&remoting.OffsetTable{}).Encode())
+		return
+	}
+	b.leader.Only(b.refuseUnavailable, b.resetOffset)(r, cmd)
+}
+
+// standbyChange is the change of a topic's choice that UPDATE_AND_CREATE_TOPIC asks for with remoting.StandbyField.
+func (b *Broker) standbyChange(topic, choice string) (c kvChange, f *answer.Refusal) {
+	c.namespace, c.key = metadata.StandbyNamespace, topic
+	c.was, _ = b.cfg.Tables.KV(c.namespace, topic)
+	switch {
+	case choice == "":
+		c.becomes = c.was
+	case b.cfg.Tables.Level() < command.LevelStandbyChoice:
+		f = answer.Refuse(remoting.ResponseSystemError, "a choice of standby names by topic needs feature level %d: "+
+			"run raftmq cluster upgrade when all nodes have this version", command.LevelStandbyChoice)
+	case choice == "true" || choice == "false":
+		c.becomes = choice
+	case choice != "auto":
+		f = answer.Refuse(remoting.ResponseSystemError, "%s is %q; allowed: true, false, auto", remoting.StandbyField,
+			choice)
+	}
+	return c, f
 }
 
 func (b *Broker) standbyHeartbeat(r transport.Responder, cmd *remoting.Command) {
@@ -108,5 +118,5 @@ func (b *Broker) standbyHeartbeat(r transport.Responder, cmd *remoting.Command) 
 // standbyClosed forgets a connection, also as one that was learned from its writes (learnSender).
 func (b *Broker) standbyClosed(c *transport.Conn) {
 	b.moved.standby.Delete(c.ID())
-	b.cfg.Groups.CloseConn(c.ID())
+	b.closed(c)
 }

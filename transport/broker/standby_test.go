@@ -68,8 +68,8 @@ func (s *standbyNode) dialStandby() *conn {
 	return &conn{Client: c, t: s.t}
 }
 
-// TestStandbyAnswers: tools ask each broker of a route and add up the answers, so the standby port has nothing to add;
-// what is one answer for the whole cluster it gives, and what changes or reads more than that it refuses.
+// TestStandbyAnswers: the standby port answers as the client port does, but has nothing to add where tools ask each
+// broker of a route and add up the answers.
 func TestStandbyAnswers(t *testing.T) {
 	first := newNode(t)
 	first.putTopic("T", 4)
@@ -78,6 +78,7 @@ func TestStandbyAnswers(t *testing.T) {
 	member := s.dial()
 	member.beat("c@1", "g", "T")
 	want(t, first.dial().send("T", 0, "KEYS\x01k", []byte("x")), 0)
+	first.waitReadable("T", 0, 1)
 
 	c := s.dialStandby()
 	c.beat("c@2", "g", "T")
@@ -87,7 +88,8 @@ func TestStandbyAnswers(t *testing.T) {
 		want   int32
 		body   string
 	}{
-		{remoting.RequestGetTopicStatsInfo, []string{"topic", "T"}, 0, `{"offsetTable":{}}`},
+		{remoting.RequestGetTopicStatsInfo, []string{"topic", "T"}, 0,
+			string(first.dial().call(remoting.RequestGetTopicStatsInfo, nil, "topic", "T").Body)},
 		{remoting.RequestGetConsumeStats, []string{"consumerGroup", "g"}, 0, `{"consumeTps":0.0,"offsetTable":{}}`},
 		{remoting.RequestInvokeBrokerToResetOffset,
 			[]string{"topic", "T", "group", "g", "timestamp", "0", "isForce", "true"},
@@ -96,12 +98,13 @@ func TestStandbyAnswers(t *testing.T) {
 		{remoting.RequestQueryMessage, []string{"topic", "T", "key", "k", "maxNum", "9", "beginTimestamp", "0",
 			"endTimestamp", "9999999999999"}, remoting.ResponseQueryNotFound, ""},
 		{remoting.RequestGetConsumerListByGroup, []string{"consumerGroup", "g"}, 0, `{"consumerIdList":["c@1"]}`},
-		{remoting.RequestPullMessage, pullFields("g", "T", 0, 0, flagCarried, 0),
-			remoting.ResponseRequestCodeNotSupported, ""},
-		{remoting.RequestGetMaxOffset, []string{"topic", "T", "queueId", "0"}, remoting.ResponseRequestCodeNotSupported,
-			""},
-		{remoting.RequestDeleteTopicInBroker, []string{"topic", "T"}, remoting.ResponseRequestCodeNotSupported, ""},
-		{remoting.RequestUpdateBrokerConfig, nil, remoting.ResponseRequestCodeNotSupported, ""},
+		{remoting.RequestPullMessage, pullFields("g", "T", 1, 0, flagCarried, 0), remoting.ResponsePullNotFound, ""},
+		{remoting.RequestGetMaxOffset, []string{"topic", "T", "queueId", "0"}, 0, ""},
+		{remoting.RequestSearchOffsetByTimestamp, []string{"topic", "T", "queueId", "0", "timestamp", "1"}, 0, ""},
+		{remoting.RequestInvokeBrokerToResetOffset,
+			[]string{"topic", "absent", "group", "g", "timestamp", "0", "isForce", "true", "queueId", "1"},
+			remoting.ResponseSystemError, ""},
+		{remoting.RequestDeleteTopicInBroker, []string{"topic", "T"}, 0, ""},
 	} {
 		resp := c.call(tt.code, nil, tt.fields...)
 		if resp.Code != tt.want || tt.body != "" && string(resp.Body) != tt.body {
@@ -285,6 +288,10 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		t.Error("without brokers just after a member came")
 	}
 	n.clock.Add(int64(calmTime + time.Second))
+	if short(member, remoting.LanguageJava) {
+		t.Error("without brokers although the consumer knows them from no other topic")
+	}
+	n.putTopic("T", 1)
 	if !short(member, remoting.LanguageJava) || !short(tool, remoting.LanguageGo) {
 		t.Error("with brokers for a member of a calm group")
 	}

@@ -198,10 +198,31 @@ func (c *Cluster) drop(addr string, d *dialled) {
 // Route asks one name server after the other for a topic's route. An answer such as 17 (topic does
 // not exist) is returned as a ResponseError when no other name server has the topic.
 func (c *Cluster) Route(ctx context.Context, topic string) (*Route, error) {
-	cmd := &remoting.Command{Code: remoting.RequestGetRouteInfoByTopic}
+	return c.route(ctx, topic, remoting.Field{Key: remoting.OwnToolField, Value: []byte("true")})
+}
+
+// StandbyName returns the standby name that producers get for a topic, nil if they get none.
+func (c *Cluster) StandbyName(ctx context.Context, topic string) (*RouteBroker, error) {
+	own, err := c.Route(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	stock, err := c.route(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range stock.Brokers {
+		if !slices.ContainsFunc(own.Brokers, func(o RouteBroker) bool { return o.Name == b.Name }) {
+			return &b, nil
+		}
+	}
+	return nil, nil
+}
+
+func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Field) (*Route, error) {
+	cmd := &remoting.Command{Code: remoting.RequestGetRouteInfoByTopic, Ext: fields}
 	cmd.Set("topic", topic)
 	cmd.Set("acceptStandardJsonOnly", "true")
-	cmd.Set(remoting.OwnToolField, "true")
 	resp, err := c.InvokeAny(ctx, cmd)
 	if err != nil {
 		return nil, err

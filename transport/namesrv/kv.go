@@ -50,6 +50,9 @@ func ownNamespace(namespace string) *remoting.Command {
 	case metadata.AttributesNamespace:
 		return refuse(remoting.ResponseSystemError,
 			"namespace "+namespace+" holds the topics' attributes: change them with updateTopic")
+	case metadata.StandbyNamespace:
+		return refuse(remoting.ResponseSystemError,
+			"namespace "+namespace+" says which topics have a standby name: change that with raftmq topic set")
 	}
 	return nil
 }

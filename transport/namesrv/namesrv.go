@@ -28,6 +28,7 @@ import (
 type Routes interface {
 	Topic(name string) (route.Route, error)
 	Clusters() ([]route.Broker, error)
+	StandbyBrokers() []route.Broker
 	Topics(cluster string, keep func(sysFlag int32) bool) ([]string, error)
 }
 

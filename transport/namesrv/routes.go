@@ -1,7 +1,9 @@
 package namesrv
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -54,22 +56,39 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 	}
 	if group, ok := strings.CutPrefix(topic, metadata.RetryPrefix); ok && p.cfg.WithoutBrokers != nil &&
 		p.cfg.WithoutBrokers(group, r.Conn, cmd.Language) {
-		body.BrokerDatas = nil
+		body.BrokerDatas, body.OrderTopicConf = nil, cmp.Or(rt.OrderTopicConf, writeQueues(rt.Queues))
 	}
-	// RaftMQ's own tools follow the leader at once, and old Java clients expect the standby port at
-	// another port number.
-	if cmd.Get(remoting.OwnToolField) == nil && cmd.Version > remoting.VersionMaxVIPChannel {
-		for _, b := range rt.Standby {
-			body.BrokerDatas = append(body.BrokerDatas, brokerData(b, cmd))
+	if getsStandby(cmd) {
+		for _, s := range rt.Standby {
+			body.BrokerDatas = append(body.BrokerDatas, brokerData(s.Broker, cmd))
 			body.QueueDatas = append(body.QueueDatas, remoting.QueueData{
-				BrokerName:     b.Name,
+				BrokerName:     s.Name,
 				Perm:           metadata.PermWrite,
 				TopicSysFlag:   body.QueueDatas[0].TopicSysFlag,
-				WriteQueueNums: route.StandbyQueues(rt.Queues[0].Write),
+				WriteQueueNums: s.Queues,
 			})
 		}
 	}
 	return &remoting.Command{Body: body.Encode()}, nil
+}
+
+// getsStandby reports whether a client is told of standby names. RaftMQ's own tools follow the leader at once. Old Java
+// clients send to a broker's port - 2 only, which may not be open.
+func getsStandby(cmd *remoting.Command) bool {
+	return cmd.Get(remoting.OwnToolField) == nil && cmd.Version > remoting.VersionMaxVIPChannel
+}
+
+// writeQueues lists the queues that can be written in the form of orderTopicConf. A producer builds its list from that
+// text even if the route names no broker, and knows the address from other topics. Consumers need this for their retry
+// topic: an orderly one gives a message up by an ordinary send to it.
+func writeQueues(queues []route.Queue) string {
+	var items []string
+	for _, q := range queues {
+		if q.Perm&metadata.PermWrite != 0 && q.Write > 0 {
+			items = append(items, fmt.Sprintf("%s:%d", q.BrokerName, q.Write))
+		}
+	}
+	return strings.Join(items, ";")
 }
 
 // ahead is the route that the retry topic of a group will have, nil when nothing is known to make it.
@@ -129,9 +148,17 @@ func (p *Processor) clusterInfo(cmd *remoting.Command) *remoting.Command {
 		BrokerAddrTable:  map[string]remoting.BrokerData{},
 		ClusterAddrTable: map[string][]string{},
 	}
+	add := func(d remoting.BrokerData) {
+		body.BrokerAddrTable[d.BrokerName] = d
+		body.ClusterAddrTable[d.Cluster] = append(body.ClusterAddrTable[d.Cluster], d.BrokerName)
+	}
 	for _, b := range brokers {
-		body.BrokerAddrTable[b.Name] = p.brokerData(b, cmd)
-		body.ClusterAddrTable[b.Cluster] = append(body.ClusterAddrTable[b.Cluster], b.Name)
+		add(p.brokerData(b, cmd))
+	}
+	if getsStandby(cmd) {
+		for _, b := range p.cfg.Routes.StandbyBrokers() {
+			add(brokerData(b, cmd))
+		}
 	}
 	return &remoting.Command{Body: body.Encode()}
 }

@@ -14,12 +14,16 @@ type withStandby struct{ Routes }
 
 func (r withStandby) Topic(name string) (route.Route, error) {
 	rt, err := r.Routes.Topic(name)
-	rt.Standby = []route.Broker{{
+	rt.Standby = []route.Standby{{Broker: r.StandbyBrokers()[0], Queues: rt.Queues[0].Write}}
+	return rt, err
+}
+
+func (withStandby) StandbyBrokers() []route.Broker {
+	return []route.Broker{{
 		Name:    "peer-a-standby",
-		Cluster: "PeerCluster",
+		Cluster: "PeerCluster-standby",
 		Addrs:   map[int64]string{0: "127.0.0.1:12037"},
 	}}
-	return rt, err
 }
 
 // TestStandbyInRoutes: stock clients find the standby name behind the group's, for writing only. RaftMQ's tools, which
@@ -27,7 +31,6 @@ func (r withStandby) Topic(name string) (route.Route, error) {
 func TestStandbyInRoutes(t *testing.T) {
 	n := newNode(t)
 	n.putTopics(t, 4, "T")
-	n.putTopics(t, 1, "one")
 	n.cfg.Routes = withStandby{n.cfg.Routes}
 	for _, tt := range []struct {
 		topic   string
@@ -35,10 +38,9 @@ func TestStandbyInRoutes(t *testing.T) {
 		fields  []string
 		queues  []int32 // to write to, by broker
 	}{
-		{"T", remoting.Version4_9_4, nil, []int32{4, 2}},
-		{"T", remoting.Version5_3_3, nil, []int32{4, 2}},
-		{"T", remoting.Version4_5_2, nil, []int32{4, 2}}, // the version that Go's client sends
-		{"one", remoting.Version4_9_4, nil, []int32{1, 1}},
+		{"T", remoting.Version4_9_4, nil, []int32{4, 4}},
+		{"T", remoting.Version5_3_3, nil, []int32{4, 4}},
+		{"T", remoting.Version4_5_2, nil, []int32{4, 4}}, // the version that Go's client sends
 		{"T", remoting.Version4_5_0, nil, []int32{4}},
 		{"T", remoting.Version4_9_4, []string{remoting.OwnToolField, "true"}, []int32{4}},
 	} {
@@ -67,17 +69,18 @@ func TestStandbyInRoutes(t *testing.T) {
 	}
 }
 
-// TestRetryRouteWithoutBrokers: the queues stay, so that a consumer keeps them.
+// TestRetryRouteWithoutBrokers: the queues stay, so that a consumer keeps them, and can send to them.
 func TestRetryRouteWithoutBrokers(t *testing.T) {
 	n := newNode(t)
-	n.putTopics(t, 1, "%RETRY%g", "%RETRY%h", "T")
+	n.putTopics(t, 2, "%RETRY%g", "%RETRY%h", "T")
 	n.cfg.WithoutBrokers = func(group string, _ *transport.Conn, _ uint8) bool { return group == "g" }
 	for topic, brokers := range map[string]int{"%RETRY%g": 0, "%RETRY%h": 1, "T": 1} {
 		var rt remoting.TopicRouteData
 		if err := rt.Decode(n.ask(t, remoting.RequestGetRouteInfoByTopic, "topic", topic).Body); err != nil {
 			t.Fatal(err)
 		}
-		if len(rt.BrokerDatas) != brokers || len(rt.QueueDatas) != 1 || rt.QueueDatas[0].ReadQueueNums != 1 {
+		if len(rt.BrokerDatas) != brokers || len(rt.QueueDatas) != 1 || rt.QueueDatas[0].ReadQueueNums != 2 ||
+			rt.OrderTopicConf != map[int]string{0: "peer-a:2"}[brokers] {
 			t.Errorf("%s: %+v", topic, rt)
 		}
 	}

@@ -69,7 +69,9 @@ type Config struct {
 	Broker       *broker.Broker
 	Server       *transport.Server
 	Standby      *transport.Server // of the standby port
-	Drain        *Drain
+	// StandbyStatus is what the node knows about standby names. nil: nothing.
+	StandbyStatus func() *remoting.StandbyStatus
+	Drain         *Drain
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error

@@ -81,6 +81,9 @@ func (o *Operator) Status() remoting.NodeStatus {
 	for _, p := range c.Groups.Problems() {
 		s.GroupProblems = append(s.GroupProblems, remoting.GroupProblem{Group: p.Group, Problem: p.Text})
 	}
+	if c.StandbyStatus != nil {
+		s.Standby = c.StandbyStatus()
+	}
 	o.storeHealth(&s)
 	if state.Role == raftnode.Leader {
 		s.Replicas = replicaStatus(c.Auditor.Last())

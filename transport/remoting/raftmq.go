@@ -96,6 +96,11 @@ type NodeStatus struct {
 	// GroupProblems are mistakes in how consumer groups are set up, as this node's clients show them.
 	GroupProblems []GroupProblem `json:"groupProblems,omitempty"`
 
+	// Standby is nil for a node of a release in which standby names are no choice.
+	Standby *StandbyStatus `json:"standby,omitempty"`
+	// LeaderAddress is what this node's routes name instead of the leader's own address, "" for that one.
+	LeaderAddress string `json:"leaderAddress,omitempty"`
+
 	// Drain is set while the node is being drained.
 	Drain *DrainStatus `json:"drain,omitempty"`
 

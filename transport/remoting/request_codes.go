@@ -240,6 +240,7 @@ var requestNames = map[int32]string{
 	RequestMark:                                 "MARK",
 	RequestChecksum:                             "CHECKSUM",
 	RequestRelayReply:                           "RELAY_REPLY",
+	RequestStandbyHosts:                         "STANDBY_HOSTS",
 	RequestRelayClient:                          "RELAY_CLIENT",
 	RequestLeave:                                "LEAVE",
 	RequestUpgrade:                              "UPGRADE",

@@ -23,10 +23,6 @@ const (
 // MixAll.brokerVIPChannel).
 const vipDistance = 2
 
-// standbyDistance is how far above the client port the standby port is. On loopback, where several nodes share one
-// address and no firewall asks for a certain port, it is any free one: a node that is started later may want that one.
-const standbyDistance = 6
-
 // clientPort is a port at which this node serves clients.
 type clientPort struct {
 	role    string // for log lines
@@ -45,17 +41,8 @@ func (c *Config) clientPorts() []clientPort {
 	if vip.place(c.ClientAddress, -vipDistance) {
 		ports = append(ports, vip)
 	}
-	standby := clientPort{
-		role:    "writes of producers that lost the leader",
-		flag:    "standby-address",
-		address: c.StandbyAddress,
-		standby: true,
-	}
-	if standby.place(c.ClientAddress, standbyDistance) {
-		if host, _ := splitPort(standby.address); standby.ifFree && isLoopback(host) {
-			standby.address = net.JoinHostPort(host, "0")
-		}
-		ports = append(ports, standby)
+	if a := c.StandbyAddress; a != StandbyAuto && a != StandbyOff && a != "" { // runStandby opens that of StandbyAuto
+		ports = append(ports, clientPort{flag: "standby-address", address: a, standby: true})
 	}
 	return ports
 }
@@ -110,8 +97,7 @@ func listenClients(cfg *Config) (open openPorts, err error) {
 	return open, nil
 }
 
-// listenIfFree opens the other client ports, once this node knows the cluster's other nodes and their ports. A node
-// alone needs no standby port, and the next node on its machine may be configured with that port.
+// listenIfFree opens the other client ports, once this node knows the cluster's other nodes and their ports.
 func (n *node) listenIfFree() {
 	if !n.await(100*time.Millisecond, n.caughtUp) {
 		return
@@ -120,22 +106,21 @@ func (n *node) listenIfFree() {
 		if !p.ifFree {
 			continue
 		}
-		if p.standby && !n.await(time.Second, n.hasPeers) {
-			return
-		}
-		_, port := splitPort(p.address)
-		if owner := n.ownerOf(port); port != 0 && owner != "" {
-			n.logger.Info("port is left to another node", "for", p.role, "address", p.address, "node", owner,
-				"setting", "--"+p.flag)
-			continue
-		}
-		l, err := net.Listen("tcp", p.address)
+		l, err := n.listenUnowned(splitPort(p.address))
 		if err != nil {
 			n.logger.Info("port is not free", "for", p.role, "error", err, "setting", "--"+p.flag)
 			continue
 		}
 		n.servePort(openPort{p, l})
 	}
+}
+
+// listenUnowned listens on a port unless it belongs to another node on this machine.
+func (n *node) listenUnowned(host string, port int) (net.Listener, error) {
+	if owner := n.ownerOf(port); owner != "" {
+		return nil, fmt.Errorf("port %d is left to node %s", port, owner)
+	}
+	return net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 }
 
 // await looks every interval whether the condition holds; false if the node stops first.
@@ -154,18 +139,11 @@ func (n *node) await(interval time.Duration, condition func() bool) bool {
 
 // servePort answers clients at an open port.
 func (n *node) servePort(p openPort) {
-	if !p.standby {
-		n.server.Serve(p.listener)
+	if p.standby {
+		n.serveStandby(p.listener)
 		return
 	}
-	n.standbyServer.Serve(p.listener)
-	host, _, _ := net.SplitHostPort(n.cfg.ClientAdvertise)
-	_, port, _ := net.SplitHostPort(p.listener.Addr().String())
-	if err := n.members.UpdateTags(func(t *membership.Tags) {
-		t.StandbyAddr = net.JoinHostPort(host, port)
-	}); err != nil {
-		n.logger.Warn("the standby port is not announced", "error", err)
-	}
+	n.server.Serve(p.listener)
 }
 
 // ownerOf returns the other node of the cluster, running or not, that has a port on this machine; "" for none.
@@ -205,7 +183,7 @@ func portOwner(self membership.Member, port int, nodes []membership.Member) stri
 		if port >= first && port < first+usualPorts {
 			return m.NodeID
 		}
-		for _, addr := range []string{m.RaftAddr, m.GossipAddr, m.HTTPAddr} {
+		for _, addr := range []string{m.RaftAddr, m.GossipAddr, m.HTTPAddr, m.StandbyAddr} {
 			if _, p := splitPort(addr); p == port {
 				return m.NodeID
 			}

@@ -12,10 +12,10 @@ func TestClientPorts(t *testing.T) {
 		client, vip, standby string
 		want                 []string // a "?" in front: if it is free
 	}{
-		{"0.0.0.0:9876", VipAuto, StandbyAuto, []string{"0.0.0.0:9876", "?0.0.0.0:9874", "?0.0.0.0:9882"}},
+		{"0.0.0.0:9876", VipAuto, StandbyAuto, []string{"0.0.0.0:9876", "?0.0.0.0:9874"}},
 		{"[::1]:10911", VipAuto, StandbyOff, []string{"[::1]:10911", "?[::1]:10909"}},
-		{"[::1]:10911", VipOff, StandbyAuto, []string{"[::1]:10911", "?[::1]:0"}},
-		{":9876", VipAuto, StandbyAuto, []string{":9876", "?:9874", "?:9882"}},
+		{"[::1]:10911", VipOff, StandbyAuto, []string{"[::1]:10911"}},
+		{":9876", VipAuto, StandbyAuto, []string{":9876", "?:9874"}},
 		{"127.0.0.1:2", VipAuto, StandbyOff, []string{"127.0.0.1:2"}},
 		{"127.0.0.1:65535", VipOff, StandbyAuto, []string{"127.0.0.1:65535"}},
 		{"127.0.0.1:9876", VipOff, "", []string{"127.0.0.1:9876"}},

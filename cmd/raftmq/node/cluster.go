@@ -60,7 +60,7 @@ func (n *node) routeGroup() route.Group {
 			return id, id != ""
 		},
 		CaughtUp: n.caughtUp,
-		Standby:  n.standbyNames,
+		Standby:  n.cfg.standbyChoice(),
 		Deposed:  n.raft.QuorumLost,
 		Members: func() []string {
 			servers, err := n.raft.Servers()

@@ -40,6 +40,10 @@ type Config struct {
 	// StandbyAddress is where this node takes producers' writes for whichever node leads: StandbyAuto, the client port
 	// + 6, StandbyOff, no such port and no standby names in routes, or an address.
 	StandbyAddress string
+	// StandbyAdvertise is that port as routes name it; "": the host of ClientAdvertise, with the same port.
+	StandbyAdvertise string
+	// StandbyNames says whether topics get a standby name by default: "true", "false" or StandbyAuto (standbyChoice).
+	StandbyNames string
 	// RaftAddress is where peers replicate.
 	RaftAddress string
 	// GossipAddress is where memberlist listens, TCP and UDP.
@@ -273,6 +277,7 @@ func (c *Config) status() remoting.NodeStatus {
 		Mode:          c.mode(),
 		Durability:    c.Durability(),
 		Unprotected:   c.Unprotected(),
+		LeaderAddress: c.LeaderAddress,
 	}
 }
 

@@ -67,7 +67,8 @@ type node struct {
 	broker        *broker.Broker
 	server        *transport.Server
 	standbyServer *transport.Server // of the standby port
-	peers         *client.Cluster   // connections to other nodes' client ports
+	standby       standbyState
+	peers         *client.Cluster // connections to other nodes' client ports
 	link          *leader.Link
 	standbyLink   *leader.Link // the same for the standby port
 	drain         operator.Drain
@@ -154,6 +155,7 @@ func (n *node) start() (err error) {
 	})
 	n.spawn(func() { n.serve(clients) })
 	n.spawn(n.listenIfFree)
+	n.spawn(n.runStandby)
 	n.spawn(n.watchDisks)
 	n.spawn(n.watchClocks)
 	n.http.Serve()
@@ -191,13 +193,15 @@ func (n *node) startParts() (err error) {
 		Sees:           n.access.Sees,
 		Logger:         n.logger,
 	}).Register(n.server)
-	(&auth.Requests{
+	users := &auth.Requests{
 		Access:     n.access,
 		Leader:     n.broker.Leader(),
 		Propose:    n.proposeJSON,
 		BrokerName: n.cfg.BrokerName,
 		ClientAddr: n.cfg.ClientAdvertise,
-	}).Register(n.server)
+	}
+	users.Register(n.server)
+	users.Register(n.standbyServer)
 	n.operator = n.newOperator()
 	n.operator.Register(n.server)
 	n.checkRules()

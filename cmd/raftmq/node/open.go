@@ -279,6 +279,8 @@ func (n *node) newBroker() error {
 		LeaderAddress:      cfg.LeaderAddress,
 		Forward:            n.forward,
 		Relay:              n.link.Send,
+		StandbyInUse:       n.standby.inUse.Load,
+		HasStandby:         n.hasStandby,
 		StandbyRelay:       n.standbyLink.Send,
 		Relays:             func() bool { return cfg.ForwardWrites || n.drain.On() },
 		Peers:              n.peerAddrs,

@@ -47,6 +47,7 @@ func (n *node) newOperator() *operator.Operator {
 		Broker:          n.broker,
 		Server:          n.server,
 		Drain:           &n.drain,
+		StandbyStatus:   n.standbyStatus,
 		Standby:         n.standbyServer,
 		Propose:         n.proposeJSON,
 		ClientAddr:      n.clientAddrOf,

@@ -39,6 +39,7 @@ func newClusterStatusCommand() *cobra.Command {
 		Short: "Show every node as it sees itself",
 		Long: `Asks every node how it is doing: those named, and the peers they know. Prints two
 tables, the nodes and what they store, and then what is wrong, a sentence each, with what to do.
+It also connects to the addresses that routes name, as a client on this machine would.
 Ends with status 1 if a node does not answer or no leader takes writes.
 
 BEHIND is how much less than the leader a node has, in Raft entries and in bytes of commit log.
@@ -53,6 +54,11 @@ that it is still getting, or of what it fetches because it is far behind.`,
 			nodes, _, err := flags.ask(cmd, !only)
 			if err != nil {
 				return err
+			}
+			if !only {
+				ctx, cancel := cli.UntilSignal(cmd)
+				defer cancel()
+				survey.DialRoutes(ctx, nodes, flags.timeout)
 			}
 			if asJSON {
 				err = writeJSON(cmd.OutOrStdout(), nodes)
@@ -180,6 +186,7 @@ func writeRemarks(out io.Writer, nodes []survey.Node) error {
 			cmp.Or(view.ClusterID, "-"), view.Group, view.Version, max(view.ClusterLevel, 1))
 		fmt.Fprintf(&b, "durability: %s\n", view.Durability)
 	}
+	b.WriteString(survey.StandbyText(nodes))
 	b.WriteString(survey.UnprotectedText(nodes))
 	problems := survey.Problems(nodes)
 	if len(problems) == 0 {

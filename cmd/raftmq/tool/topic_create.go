@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
@@ -11,6 +12,7 @@ import (
 	"raftmq/transport/admin"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 func newTopicCreateCommand() *cobra.Command {
@@ -64,6 +66,11 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		if given("order") {
 			spec.Order = &order
 		}
+		if given("standby") {
+			if spec.Standby, err = parseStandby(spec.Standby); err != nil {
+				return err
+			}
+		}
 		if given("queues") && (given("read-queue-nums") || given("write-queue-nums")) {
 			return errors.New("--queues contradicts --read-queue-nums and --write-queue-nums")
 		}
@@ -83,17 +90,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 			return fmt.Errorf("say what to change: %s %s --help lists it", cmd.CommandPath(), spec.Topic)
 		}
 		return flags.administer(cmd, func(ctx context.Context, a *admin.Admin) error {
-			is, err := a.ChangeTopic(ctx, *spec)
-			switch {
-			case errors.Is(err, admin.ErrHidden):
-				return fmt.Errorf("%w; --yes does it all the same", err)
-			case errors.Is(err, admin.ErrNoTopic):
-				return fmt.Errorf("%w; raftmq topic create makes it", err)
-			case err != nil:
-				return err
-			}
-			result.Set(cmd.OutOrStdout(), is)
-			return wrote(fmt.Fprintf(cmd.OutOrStdout(), "topic %s: %s\n", spec.Topic, settingsText(is)))
+			return changeTopic(ctx, cmd.OutOrStdout(), a, spec)
 		})
 	}
 	flags.register(cmd, adminTime, "how long to try")
@@ -103,10 +100,61 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or as it is)")
 	fs.BoolVar(&order, "order", false,
 		"mark the topic as ordered: clients then see the same queues while a broker is away")
+	standbyFlag(fs, &spec.Standby)
 	fs.BoolVar(&spec.Anyway, "yes", false, "also if messages can no longer be read then")
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
 	return result.Flag(cmd)
+}
+
+func standbyFlag(fs *pflag.FlagSet, choice *string) {
+	fs.StringVar(choice, "standby", "", "give the topic a standby name for quick failover; --standby=false gives it "+
+		"none, --standby=auto follows the servers' --standby-names")
+	fs.Lookup("standby").NoOptDefVal = "true"
+}
+
+func parseStandby(text string) (string, error) {
+	choice, err := setting.BoolOrAuto().Read(text)
+	if err != nil {
+		return "", setting.FlagError("standby", text, err.Error())
+	}
+	return choice.(string), nil
+}
+
+func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin.TopicChange) error {
+	is, err := a.ChangeTopic(ctx, *spec)
+	switch {
+	case errors.Is(err, admin.ErrHidden):
+		return fmt.Errorf("%w; --yes does it all the same", err)
+	case errors.Is(err, admin.ErrNoTopic):
+		return fmt.Errorf("%w; raftmq topic create makes it", err)
+	case err != nil:
+		return err
+	}
+	changed := struct {
+		admin.TopicSettings
+		StandbyName string `json:"standbyName,omitempty"`
+	}{TopicSettings: is}
+	text := settingsText(is)
+	if spec.Standby != "" {
+		if changed.StandbyName, err = a.AwaitStandby(ctx, spec.Topic, spec.Standby); err != nil {
+			return fmt.Errorf("topic %s was changed, but its route is not known: %w", spec.Topic, err)
+		}
+		text += ", " + standbyText(changed.StandbyName, spec.Standby)
+	}
+	result.Set(out, changed)
+	return wrote(fmt.Fprintf(out, "topic %s: %s\n", spec.Topic, text))
+}
+
+func standbyText(name, choice string) string {
+	switch {
+	case name != "":
+		return "standby name " + name
+	case choice != "true":
+		return "no standby name"
+	}
+	return "no standby name for now: it needs a writable topic of several queues that is neither ordered nor FIFO, " +
+		"several nodes, and a standby port (raftmq cluster status)"
 }
 
 func settingsText(t admin.TopicSettings) string {

@@ -141,6 +141,9 @@ type topicDescription struct {
 	Queues  []admin.QueueRange `json:"queues"`
 	admin.Traffic
 	Groups []admin.TopicGroup `json:"groups"`
+	// StandbyName is the second broker that producers see, at StandbyAddress.
+	StandbyName    string `json:"standbyName,omitempty"`
+	StandbyAddress string `json:"standbyAddress,omitempty"`
 }
 
 type brokerRow struct {
@@ -193,6 +196,13 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 			}
 		}
 		d.Brokers = append(d.Brokers, row)
+	}
+	standby, err := a.Cluster().StandbyName(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	if standby != nil {
+		d.StandbyName, d.StandbyAddress = standby.Name, standby.Addrs[0]
 	}
 	if d.Queues, err = a.Ranges(ctx, topic); err != nil {
 		return nil, err
@@ -256,6 +266,9 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 			fmt.Fprintf(out, ", replicas %s", strings.Join(replicas, ", "))
 		}
 		fmt.Fprintln(out)
+	}
+	if d.StandbyName != "" {
+		fmt.Fprintf(out, "standby name %s at %s\n", d.StandbyName, d.StandbyAddress)
 	}
 	fmt.Fprintf(out, "%s, about %s; %s sent a second, %s\n", counted(d.Messages, "message"),
 		remoting.FormatBytes(d.Bytes), rateText(d.PutTPS), remoting.FormatBytes(int64(d.PutBytesPerSec)))

@@ -56,6 +56,9 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) error {
 	}
 	if f.cfg.Flags = args; len(args) == 0 {
 		f.cfg.Flags = jepsen.DefaultFlags()
+		if f.cfg.Workload.Client != workload.Raw { // or stock producers would send nothing for most of a run
+			f.cfg.Flags = append(f.cfg.Flags, "--standby-names")
+		}
 	}
 	return nil
 }

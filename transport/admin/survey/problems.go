@@ -24,6 +24,7 @@ func Problems(nodes []Node) []string {
 			fmt.Fprintf(&b, "consumer group %s: %s\n", p.Group, p.Problem)
 		}
 	}
+	b.WriteString(routesText(nodes))
 	b.WriteString(clockText(view))
 	b.WriteString(differences(nodes))
 	return strings.FieldsFunc(b.String(), func(r rune) bool { return r == '\n' })

@@ -20,6 +20,8 @@ type Node struct {
 	// Behind is how far it is behind the leader, nil without one.
 	Behind *Lag   `json:"behind,omitempty"`
 	Error  string `json:"error,omitempty"`
+	// Unreachable are its addresses in routes that do not work (DialRoutes).
+	Unreachable []Unreachable `json:"unreachable,omitempty"`
 
 	Cause error `json:"-"` // of Error
 	gone  bool  // a silent one that is no longer a member

@@ -93,11 +93,26 @@ final class Kit {
     /** Clients get the settings that docs/failover.md recommends. */
     boolean tuned;
 
+    /** Clients ask for routes several times a second, so that a short test sees what an application sees after 30 s. */
+    boolean polling = Boolean.getBoolean("raftmq.polling");
+
+    /** Whether the cluster has standby names. */
+    boolean standby() {
+        return Boolean.getBoolean("raftmq.standby");
+    }
+
+    private static final int POLLING_MILLIS = 300;
     private static final int TUNED_MILLIS = 1000;
 
     <C extends ClientConfig> C config(C c) {
         c.setNamesrvAddr(nameServers);
         c.setInstanceName(unique("i" + clients.incrementAndGet()));
+        if (!phase.moves) {
+            c.setMqClientApiTimeout(20_000); // a new JVM on a busy machine may need more than 3 s for its first routes
+        }
+        if (polling) {
+            c.setPollNameServerInterval(POLLING_MILLIS);
+        }
         if (tuned) {
             c.setPollNameServerInterval(TUNED_MILLIS);
             try {
@@ -179,7 +194,7 @@ final class Kit {
 
     /** The address that routes name as broker 0. */
     String leader(DefaultMQAdminExt a) throws Exception {
-        return a.examineBrokerClusterInfo().getBrokerAddrTable().values().iterator().next().getBrokerAddrs().get(0L);
+        return a.examineTopicRouteInfo("SELF_TEST_TOPIC").getBrokerDatas().get(0).getBrokerAddrs().get(0L);
     }
 
     void end(Runnable r) {

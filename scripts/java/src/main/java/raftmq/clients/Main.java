@@ -52,6 +52,9 @@ public final class Main {
         Later.register(tests);
         Queries.register(tests);
         Replies.register(tests);
+        if (move == null) {
+            Routes.register(tests);
+        }
         if (only != null) {
             List<String> names = List.of(only.split(","));
             if (!tests.keySet().containsAll(names)) {

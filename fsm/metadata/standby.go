@@ -1,0 +1,48 @@
+package metadata
+
+import "raftmq/fsm/command"
+
+// StandbyNamespace is the KV namespace of the topics that have a choice of their own about a standby name: "true" or
+// "false" by topic.
+const StandbyNamespace = "RAFTMQ_STANDBY_NAMES"
+
+// keptStandbyKey marks a cluster that had standby names before they became a choice. No topic can have this name.
+const keptStandbyKey = "*"
+
+// keepStandbyNamesLocked is called before the level is raised. A cluster whose routes have standby names until then
+// keeps them; a new cluster comes from the oldest level, and has none.
+func (t *Tables) keepStandbyNamesLocked(to command.Level) {
+	from := t.Level()
+	if from < command.LevelStandby || from >= command.LevelStandbyChoice || to < command.LevelStandbyChoice ||
+		len(t.nodes) < 3 {
+		return
+	}
+	if t.kv[StandbyNamespace] == nil {
+		t.kv[StandbyNamespace] = map[string]string{}
+	}
+	t.kv[StandbyNamespace][keptStandbyKey] = "true"
+}
+
+// KeptStandbyNames reports whether the cluster had standby names before they became a choice.
+func (t *Tables) KeptStandbyNames() bool {
+	_, ok := t.KV(StandbyNamespace, keptStandbyKey)
+	return ok
+}
+
+// TopicStandby returns a topic's own choice about a standby name, if it has one.
+func (t *Tables) TopicStandby(topic string) (on, chosen bool) {
+	value, chosen := t.KV(StandbyNamespace, topic)
+	return value == "true", chosen
+}
+
+// AnyTopicStandby reports whether a standby name was turned on for at least one topic.
+func (t *Tables) AnyTopicStandby() bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for key, value := range t.kv[StandbyNamespace] {
+		if key != keptStandbyKey && value == "true" {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,133 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+// Unreachable is an address that routes name and that did not answer as it should.
+type Unreachable struct {
+	Address string `json:"address"`
+	Setting string `json:"setting"` // that changes it
+	Error   string `json:"error"`
+}
+
+// DialRoutes connects to the addresses that routes name for the nodes that have answered, as a client on this machine
+// would, and fills in Node.Unreachable.
+func DialRoutes(ctx context.Context, nodes []Node, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	for i := range nodes {
+		n := &nodes[i]
+		for setting, address := range routeAddresses(n) {
+			wg.Go(func() {
+				if reason := dialRoute(ctx, address, setting, n.Status.NodeID); reason != "" {
+					mu.Lock()
+					defer mu.Unlock()
+					n.Unreachable = append(n.Unreachable, Unreachable{address, setting, reason})
+					slices.SortFunc(n.Unreachable, func(a, b Unreachable) int {
+						return strings.Compare(a.Setting, b.Setting)
+					})
+				}
+			})
+		}
+	}
+	wg.Wait()
+}
+
+const clientSetting = "client-advertise"
+
+// routeAddresses are the addresses that routes may name for a node, by their settings, but for the one at which it has
+// answered.
+func routeAddresses(n *Node) map[string]string {
+	s, named := n.Status, map[string]string{}
+	if s == nil {
+		return nil
+	}
+	for _, p := range s.Peers {
+		if p.NodeID == s.NodeID && p.ClientAddr != "" && p.ClientAddr != n.Address {
+			named[clientSetting] = p.ClientAddr
+		}
+	}
+	if s.Standby != nil && s.Standby.InUse && s.Standby.Address != "" {
+		named["standby-advertise"] = s.Standby.Address
+	}
+	if s.Ready && s.LeaderAddress != "" {
+		named["leader-address"] = s.LeaderAddress
+	}
+	return named
+}
+
+// dialRoute returns why an address does not work, "" if it does. A port mapping may accept a connection with nothing
+// behind it, so a request must be answered too.
+func dialRoute(ctx context.Context, address, setting, nodeID string) (reason string) {
+	var err error
+	if setting == clientSetting {
+		var s *Status
+		if s, err = Fetch(ctx, address); err == nil && s.NodeID != nodeID {
+			return s.NodeID + " answers there"
+		}
+	} else {
+		var c *client.Client
+		if c, err = client.Dial(ctx, address); err == nil {
+			_, err = c.Invoke(ctx, &remoting.Command{Code: remoting.RequestGetBrokerRuntimeInfo})
+			_ = c.Close()
+		}
+	}
+	if err != nil {
+		reason, _ = Silence(err)
+	}
+	return reason
+}
+
+// StandbyText is the line about standby names, "" if routes have none.
+func StandbyText(nodes []Node) string {
+	switch view := View(nodes); {
+	case view == nil || view.Standby == nil || !view.Standby.InUse:
+		return ""
+	case view.Standby.ByDefault:
+		return "standby names: on (docs/failover.md)\n"
+	}
+	return "standby names: on for chosen topics (docs/failover.md)\n"
+}
+
+// routesText says what is wrong with the addresses in routes, a line each.
+func routesText(nodes []Node) string {
+	var b strings.Builder
+	defaults := map[bool][]string{}
+	for _, n := range nodes {
+		for _, u := range n.Unreachable {
+			fmt.Fprintf(&b, "%s: routes name %s, which does not work from here (%s): open that port to clients, or "+
+				"correct --%s\n", n.NodeID, u.Address, u.Error, u.Setting)
+		}
+		if n.Status == nil || n.Status.Standby == nil {
+			continue
+		}
+		s := n.Status.Standby
+		if n.Status.CaughtUp {
+			defaults[s.ByDefault] = append(defaults[s.ByDefault], n.NodeID)
+		}
+		if s.Problem != "" {
+			fmt.Fprintf(&b, "%s: routes name no standby port of this node: %s\n", n.NodeID, s.Problem)
+		}
+		if len(s.Unreached) > 0 {
+			fmt.Fprintf(&b, "producers at %s send to the leader and have never reached a standby port, so their sends "+
+				"to the standby name fail: open that port to them, or set --standby-names=false\n",
+				strings.Join(s.Unreached, ", "))
+		}
+	}
+	if len(defaults) > 1 {
+		fmt.Fprintf(&b, "standby names are on at %s and off at %s, so a producer has them only at times: give all "+
+			"nodes the same --standby-names\n", strings.Join(defaults[true], ", "), strings.Join(defaults[false], ", "))
+	}
+	return b.String()
+}
