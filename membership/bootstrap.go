@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -96,4 +97,31 @@ func names(ms []Member) string {
 		out[i] = m.NodeID
 	}
 	return strings.Join(out, " ")
+}
+
+// CheckBrokerName returns an error if a node without data has met its cluster's name with another broker name. Such a
+// node must end: if it bootstrapped, two clusters of one name would serve, and clients would mix their routes.
+//
+// A node whose own group has data is in the right place, and it is the other node that ends. Refused nodes count too,
+// since a second group often has the node ids of the first.
+func CheckBrokerName(self Tags, members []Member, refused []Refused) error {
+	met := slices.Clone(members)
+	for _, r := range refused {
+		met = append(met, r.Member)
+	}
+	var err error
+	for _, m := range met {
+		hasData := m.HasData || m.ClusterID != ""
+		switch {
+		case m.ClusterName != self.ClusterName:
+		case m.Group == self.Group && hasData:
+			return nil
+		case m.Group != self.Group && (hasData || m.State == Alive) && err == nil:
+			err = fmt.Errorf("node %s at %s has the cluster name %s too, but the broker name %s, and this node has "+
+				"--broker-name %s. A cluster has one broker name. A further cluster needs another --cluster-name, a "+
+				"--join list of its own nodes, and its own name server list in its clients; to add this node to that "+
+				"cluster, use --broker-name %[4]s", m.NodeID, m.GossipAddr, m.ClusterName, m.Group, self.Group)
+		}
+	}
+	return err
 }

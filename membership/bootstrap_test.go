@@ -109,3 +109,29 @@ func TestOnlyOneBootstraps(t *testing.T) {
 		t.Errorf("%d bootstrap", here)
 	}
 }
+
+func TestCheckBrokerName(t *testing.T) {
+	node := func(cluster, group string, hasData bool, state State) Member {
+		return Member{Tags: Tags{NodeID: "x", ClusterName: cluster, Group: group, HasData: hasData}, State: state}
+	}
+	for _, tt := range []struct {
+		name    string
+		members []Member
+		refused []Refused
+		ends    bool
+	}{
+		{"its own group", []Member{node("C", "g", false, Alive)}, nil, false},
+		{"a running group", []Member{node("C", "g", false, Alive), node("C", "h", true, Alive)}, nil, true},
+		{"a group that is down", []Member{node("C", "h", true, Failed)}, nil, true},
+		{"a new group", []Member{node("C", "h", false, Alive)}, nil, true},
+		{"a new group that has ended", []Member{node("C", "h", false, Left)}, nil, false},
+		{"a group with the same node ids", nil, []Refused{{Member: node("C", "h", true, Alive)}}, true},
+		{"another cluster", nil, []Refused{{Member: node("D", "h", true, Alive)}}, false},
+		{"its own group has data", []Member{node("C", "h", false, Alive), node("C", "g", true, Alive)}, nil, false},
+	} {
+		err := CheckBrokerName(Tags{NodeID: "n1", ClusterName: "C", Group: "g"}, tt.members, tt.refused)
+		if (err != nil) != tt.ends {
+			t.Errorf("%s: %v", tt.name, err)
+		}
+	}
+}

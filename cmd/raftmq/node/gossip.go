@@ -79,11 +79,24 @@ func (n *node) alive(nodeID string) bool {
 // bootstrap waits until the expected nodes have met, then exactly one of them forms the cluster.
 func (n *node) bootstrap() {
 	var last string
+	joined := false
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	for n.raft.State().LeaderID == "" && n.raft.Indexes().Last == 0 {
 		self := n.selfTags()
+		if err := membership.CheckBrokerName(self, n.members.Members(), n.members.Refused()); err != nil {
+			n.die(fmt.Errorf("%w. Before you start this node with other names, empty --data-dir %s, which records "+
+				"the present ones", err, n.cfg.DataDir))
+			return
+		}
 		decision, reason := membership.Bootstrap(self, n.members.Members(), n.cfg.BootstrapExpect)
+		if decision == membership.BootstrapHere && !joined {
+			// The expected nodes may have found this one before it has asked all addresses of its join list, where
+			// a cluster may be running. Addresses that do not answer are no reason to wait.
+			_, _ = n.members.Join(n.cfg.Join)
+			joined = true
+			continue
+		}
 		if reason != last {
 			n.logger.Info("bootstrap: "+decision.String(), "reason", reason)
 			last = reason
