@@ -93,3 +93,50 @@ func TestBrokerConfTakesEveryDefault(t *testing.T) {
 		}
 	}
 }
+
+// TestBrokerConfThatRocketMQStartsWith: the server and the converted file use the same value, and both say what they
+// changed or left out.
+func TestBrokerConfThatRocketMQStartsWith(t *testing.T) {
+	for _, tt := range []struct{ lines, setting, value, says string }{
+		{"diskMaxUsedSpaceRatio=98", "disk-max-used-space-ratio", "95", "10 to 95"},
+		{"diskMaxUsedSpaceRatio=5", "disk-max-used-space-ratio", "10", "10 to 95"},
+		{"diskSpaceWarningLevelRatio=0.93", "disk-space-warning-level-ratio", "93", "0.93"},
+		{"diskSpaceCleanForciblyRatio=.8", "disk-space-clean-forcibly-ratio", "80", ".8"},
+		{"maxMessageSize=20971520", "max-message-size", "7MiB", "1KiB to 7MiB"},
+		{"transactionCheckMax=99999", "transaction-check-max", "1000", "99999"},
+		{"syncFlushTimeout=120000", "sync-flush-timeout", "1m", "120000"},
+		{"# hours that files\n保留的时间\nfileReservedTime=48", "file-reserved-time", "2d", "rest of a comment"},
+		{"brokerName=b\n(0=master)\nkept\nfileReservedTime=24", "file-reserved-time", "1d", "rest of a comment"},
+		{"brokerName=b\nslave \xb4\xd3\xbd\xda\xb5\xe3\nbrokerId=0 # \xd6\xf7", "broker-name", "b", "slave"},
+		{"mapedFileSizeConsumeQueue=300000", "mapped-file-size-consume-queue", "6000000",
+			"did you mean mappedFileSizeConsumeQueue?"},
+		{"fileReserveTime=120", "file-reserved-time", "3d", "did you mean fileReservedTime?"},
+		{"aclEnabled=true", "broker-name", "raftmq-a", "did you mean aclEnable?"},
+	} {
+		path := writeBrokerConf(t, tt.lines+"\nbootstrap-expect=1\n")
+		converted := mustRunRaftmq(t, "", "config", "convert", path)
+		_, log, err := runRaftmq(t, "", "server", "--config", path, "--check")
+		if err != nil || !strings.Contains(log, tt.says) || !strings.Contains(converted, tt.says) {
+			t.Errorf("%q: %v, want %q in both:\n%s%s", tt.lines, err, tt.says, log, converted)
+		}
+		for _, file := range []string{path, writeFile(t, converted)} {
+			c, err := parse(t, "--config", file)
+			for s := range table.All() {
+				if s.Name == tt.setting && (err != nil || s.Value(&c) != tt.value) {
+					t.Errorf("%q: %s is %s, want %s: %v", tt.lines, s.Name, s.Value(&c), tt.value, err)
+				}
+			}
+		}
+	}
+}
+
+// TestBrokerConfIsNotGuessed: a value that cannot be changed later, or whose meaning is not clear, is refused.
+func TestBrokerConfIsNotGuessed(t *testing.T) {
+	for _, line := range []string{"mappedFileSizeCommitLog=1000", "defaultTopicQueueNums=0", "fileReservedTime=-1",
+		"transactionCheckMax=-1", "max-message-size=20MiB", "--security-dir=/etc/keys", "aclEnable＝true"} {
+		_, err := parse(t, "--config", writeBrokerConf(t, "brokerName=b\n"+line))
+		if err == nil || !strings.Contains(err.Error(), "line 2") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}

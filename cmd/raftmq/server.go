@@ -64,6 +64,10 @@ broker.conf; each of its lines that has no effect here is logged with the reason
 				logger.Warn("setting has no effect", "key", line.Source.Key, "file", line.Source.File,
 					"line", line.Source.Line, "reason", line.Reason)
 			}
+			for _, line := range loader.Adjusted() {
+				logger.Warn("setting is used with another value", "key", line.Source.Key, "file", line.Source.File,
+					"line", line.Source.Line, "value", line.Value, "used", line.Used, "allowed", line.Allowed)
+			}
 			if check {
 				return printSettings(loader.Effective(&cfg), asJSON, cmd.OutOrStdout())
 			}

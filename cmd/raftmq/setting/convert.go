@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"raftmq/cmd/raftmq/result"
 
@@ -36,31 +38,53 @@ Settings that have another name or unit here are translated. The others stay as 
 // convert prints nothing when a value cannot be read: an incomplete file could be taken for a whole one.
 func (l *Loader[C]) convert(path string, list []entry, out, warnings io.Writer) error {
 	if list == nil {
-		return fmt.Errorf("%s: has no lines of the form key=value: is it RocketMQ's broker.conf?", path)
+		return notBrokerConf(path)
 	}
-	values, ignored, errs := l.translate(path, list)
-	if len(errs) > 0 {
-		return errors.Join(errs...)
+	t := l.translate(path, list)
+	if len(t.errs) > 0 {
+		return errors.Join(t.errs...)
 	}
-	for _, unsafe := range l.checkEssential(ignored) {
+	for _, unsafe := range l.checkEssential(t.ignored) {
 		fmt.Fprintln(warnings, "warning:", unsafe)
 	}
 	var b strings.Builder
-	settings, left := result.Fields{}, []result.Fields{}
-	for _, v := range values {
+	settings, left, adjusted := result.Fields{}, []result.Fields{}, []result.Fields{}
+	for _, v := range t.values {
 		settings[v.name] = v.text
 		fmt.Fprintf(&b, "%s: %s\n", v.name, yamlText(v.text))
 	}
-	if len(ignored) > 0 {
+	if len(t.adjusted) > 0 {
+		b.WriteString("\n# Converted with another value:\n")
+	}
+	for _, a := range t.adjusted {
+		adjusted = append(adjusted, result.Fields{"key": a.Source.Key, "value": a.Value, "used": a.Used})
+		fmt.Fprintf(warnings, "warning: %s %q: is taken as %s; allowed: %s\n", a.Source, a.Value, a.Used, a.Allowed)
+		fmt.Fprintf(&b, "# %s=%s  (taken as %s; allowed: %s)\n", a.Source.Key, a.Value, a.Used, a.Allowed)
+	}
+	if len(t.ignored) > 0 {
 		b.WriteString("\n# Not converted:\n")
 	}
-	for _, line := range ignored {
+	for _, line := range t.ignored {
 		left = append(left, result.Fields{"key": line.Source.Key, "value": line.value, "reason": line.Reason})
-		fmt.Fprintf(&b, "# %s=%s  (%s)\n", line.Source.Key, strings.Join(strings.Fields(line.value), " "), line.Reason)
+		if line.Source.Key == "" {
+			fmt.Fprintf(&b, "# line %d  (%s)\n", line.Source.Line, line.Reason)
+			continue
+		}
+		fmt.Fprintf(&b, "# %s=%s  (%s)\n", line.Source.Key, commentText(line.value), line.Reason)
 	}
-	result.Set(out, result.Fields{"settings": settings, "notConverted": left})
+	result.Set(out, result.Fields{"settings": settings, "notConverted": left, "adjusted": adjusted})
 	_, err := io.WriteString(out, b.String())
 	return err
+}
+
+// commentText is text on one line that YAML accepts in a comment: bytes of other encodings, such as GBK, become '?'.
+func commentText(text string) string {
+	return strings.Map(func(r rune) rune {
+		if r == utf8.RuneError || !unicode.IsPrint(r) {
+			return '?'
+		}
+		return r
+	}, strings.Join(strings.Fields(text), " "))
 }
 
 // yamlText quotes what YAML would read as anything but this text.

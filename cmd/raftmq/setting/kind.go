@@ -3,6 +3,7 @@ package setting
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +21,8 @@ type Kind struct {
 	write func(any) string
 	list  bool          // several values may be given
 	unit  time.Duration // what RocketMQ counts a duration in, 0 for other kinds
+	// nearest returns the allowed value that is nearest to a number in RocketMQ's form. It is nil for other kinds.
+	nearest func(text string) (any, error)
 }
 
 // Refused says why a value is not accepted, and what is.
@@ -95,6 +98,16 @@ func number[N int | int64 | time.Duration](
 	return read, func(v any) string { return format(v.(N)) }
 }
 
+func nearest[N int | int64 | time.Duration](parse func(string) (N, error), least, most N) func(string) (any, error) {
+	return func(text string) (any, error) {
+		n, err := parse(text)
+		if err == nil && n < 0 {
+			err = errRange // it may have meant "no limit"
+		}
+		return min(max(n, least), most), err
+	}
+}
+
 // Number is a whole number from least to most.
 func Number(least, most int) Kind {
 	parse := func(text string) (int, error) {
@@ -103,6 +116,7 @@ func Number(least, most int) Kind {
 	}
 	k := Kind{Type: "number", Allowed: fmt.Sprintf("%d to %d", least, most)}
 	k.read, k.write = number(parse, strconv.Itoa, least, most, 0)
+	k.nearest = nearest(parse, least, most)
 	return k
 }
 
@@ -112,6 +126,12 @@ func Percent(least, most int) Kind {
 	k.Type = "percent"
 	read := k.read
 	k.read = func(text string) (any, error) { return read(strings.TrimSuffix(strings.TrimSpace(text), "%")) }
+	k.nearest = nearest(func(text string) (int, error) {
+		if share, err := strconv.ParseFloat(text, 64); err == nil && share > 0 && share < 1 {
+			return int(math.Round(100 * share)), nil // as in the system properties of RocketMQ's JVM
+		}
+		return strconv.Atoi(text)
+	}, least, most)
 	return k
 }
 
@@ -121,6 +141,7 @@ const sizeForms = "in bytes or with KiB, MiB or GiB"
 func Size(least, most int64) Kind {
 	k := Kind{Type: "size", Allowed: FormatSize(least) + " to " + FormatSize(most), Forms: sizeForms}
 	k.read, k.write = number(ParseSize, FormatSize, least, most, 0)
+	k.nearest = nearest(ParseSize, least, most)
 	return k
 }
 
@@ -132,6 +153,7 @@ func SizeInPages(least, most, page int64) Kind {
 	}
 	k.Allowed += ", a multiple of " + FormatSize(page)
 	k.read, k.write = number(ParseSize, FormatSize, least, most, page)
+	k.nearest = nil
 	return k
 }
 
@@ -142,6 +164,7 @@ func Duration(least, most, unit time.Duration) Kind {
 	k := Kind{Type: "duration", Allowed: FormatDuration(least) + " to " + FormatDuration(most), Forms: durationForms}
 	k.unit = unit
 	k.read, k.write = number(ParseDuration, FormatDuration, least, most, 0)
+	k.nearest = nearest(func(text string) (time.Duration, error) { return parseDuration(text, unit) }, least, most)
 	return k
 }
 

@@ -27,13 +27,14 @@ type Loader[C any] struct {
 	// An error about one value is a FlagError.
 	Complete func(c *C, typed func(name string) bool) error
 
-	flags   map[string]*typedFlag
-	unknown []string // flags that there are not
-	given   map[string]given
-	refused map[string]bool // settings whose values are missing or wrong, so that others cannot be compared with them
-	file    *typedFlag
-	ignored []Ignored
-	unread  bool // the file could not be read: it may have any setting that was not given elsewhere
+	flags    map[string]*typedFlag
+	unknown  []string // flags that there are not
+	given    map[string]given
+	refused  map[string]bool // settings whose values are missing or wrong, so that others cannot be compared with them
+	file     *typedFlag
+	ignored  []Ignored
+	adjusted []Adjusted
+	unread   bool // the file could not be read: it may have any setting that was not given elsewhere
 }
 
 // given is a value as it was typed.
@@ -117,7 +118,7 @@ func (l *Loader[C]) ArgsBeside(check cobra.PositionalArgs) cobra.PositionalArgs 
 // Load fills c. Its error names all that is wrong, one line each.
 func (l *Loader[C]) Load(c *C) error {
 	l.given, l.refused, l.unread = map[string]given{}, map[string]bool{}, false
-	l.ignored = nil
+	l.ignored, l.adjusted = nil, nil
 	l.Table.Defaults(c)
 	errs := l.unknownFlags()
 	errs = append(errs, l.fromFile()...)

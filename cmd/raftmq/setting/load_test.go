@@ -200,7 +200,7 @@ func TestLoadRefusals(t *testing.T) {
 		{"no YAML", "crew: [\n", nil, []string{"--config", "no valid YAML: line"}},
 		{"Markdown", "```yaml\ncrew: 1\n```\n", nil, []string{"no valid YAML: line 1: "}},
 		{"no blank", "crew:1\n", nil, []string{"a blank behind the colon"}},
-		{"broker.conf", "# mine\nbrokerName = a\nwatchHours=long\n[broker]\n", nil,
+		{"broker.conf", "# mine\nbrokerName = a\nwatchHours=long\n--crew=3\n", nil,
 			[]string{`line 3: watchHours "long"`, "line 4: allowed: key=value"}},
 		{"comment in broker.conf", "brokerName = a # mine\n", nil, []string{"a line of its own"}},
 		{"conflict", "crew: 90\n", []string{"--watch=1h"},
