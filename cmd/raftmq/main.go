@@ -57,7 +57,7 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
   # how fast is it?
   raftmq bench --create --topic speed --size 1KiB --duration 10s`,
 	}
-	commands := tool.Commands(importer.NewCommand(readBuildInfo().String()), newClusterRestoreCommand(),
+	commands := tool.Commands(importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 		newClusterRecoverCommand())
 	return cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(), security.NewCommand(),
 		storetool.NewCommand(), newVersionCommand())...)

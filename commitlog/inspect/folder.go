@@ -128,7 +128,7 @@ func Open(dir string, o Options) (*Store, error) {
 	if s.Format == "" {
 		return nil, fmt.Errorf("%w: %s holds none of %s, %s, %s", ErrNoStore, s.Dir, commitLogDir, queueDir, metaName)
 	}
-	s.InUse = inUse(s.Dir)
+	s.InUse = Used(s.Dir)
 	s.Abort = exists(s.Dir, abortName)
 	s.readMeta()
 	s.readPoints()
@@ -154,6 +154,10 @@ func looksLikeStore(dir string) bool { return format(dir) != "" }
 func format(dir string) Format {
 	if exists(dir, metaName) || exists(dir, "journal") {
 		return RaftMQ
+	}
+	// A broker that was changed to DLedger keeps its former log, which is then only the older part.
+	if files, _ := filepath.Glob(filepath.Join(dir, "dledger-*", "data", "*")); len(files) > 0 {
+		return DLedger
 	}
 	if exists(dir, commitLogDir) {
 		return RocketMQ

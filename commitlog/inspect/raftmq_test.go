@@ -524,7 +524,7 @@ func TestRaftMQRunning(t *testing.T) {
 		in := open(t, dir)
 		if in.InUse.Unknown {
 			<-written
-			t.Skip("the kernel's list of locks can't be read")
+			t.Skip("the lock cannot be tested")
 		}
 		if !in.InUse.Running || in.InUse.PID != os.Getpid() && in.InUse.PID != 0 {
 			t.Errorf("in use %+v, want process %d", in.InUse, os.Getpid())

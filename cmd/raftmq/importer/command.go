@@ -1,19 +1,21 @@
 package importer
 
 import (
+	"slices"
 	"strings"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/fsm/command"
 
 	"github.com/spf13/cobra"
 )
 
-// NewCommand returns "raftmq cluster import". version is this program's, for the backup.
-func NewCommand(version string) *cobra.Command {
-	o := Options{Version: version}
+// NewCommand returns "raftmq cluster import". version is this program's, for the backup; checkSetting is
+// Options.CheckSetting.
+func NewCommand(version string, checkSetting func(name, value string) error) *cobra.Command {
+	o := Options{Version: version, CheckSetting: checkSetting}
+	var ignoreTimers bool
 	cmd := &cobra.Command{
 		Use:   "import STORE DIR",
 		Short: "Make a backup from the store of a stopped RocketMQ broker",
@@ -22,20 +24,22 @@ writes a raftmq backup into the folder DIR: messages with their ids and offsets,
 delayed messages and open transactions. The store is only read. Make the nodes' data folders from the backup
 afterwards, with: raftmq cluster restore. Consumers then continue where they were.
 
+Everything is checked before anything is written. What is not taken over as it is, is named in a note. What would
+lose messages or deliver them at another time stops the import, unless --ignore names its kind. Give the broker's
+configuration file with --broker-conf: the store does not show all of its settings.
+
 Import the master's store when the broker has slaves. Each broker group becomes a cluster of its own. If the command
 is interrupted, give it again to continue.`,
-		Example: `  raftmq cluster import /root/store /backup/from-rocketmq
-  raftmq cluster restore /backup/from-rocketmq --check
-  raftmq cluster restore /backup/from-rocketmq --data-dir /var/lib/raftmq --node-id n1 --cluster-name DefaultCluster \
-    --broker-name broker-a`,
+		Example: `  raftmq cluster import /root/store /backup/from-rocketmq --broker-conf conf/broker.conf
+  raftmq cluster restore /backup/from-rocketmq --config /etc/raftmq/raftmq.yaml`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.Store = args[0]
-			if o.MessageDelayLevel != "" {
-				o.MessageDelayLevel = strings.Join(strings.Fields(o.MessageDelayLevel), " ")
-				if _, err := command.ParseDelayLevels(o.MessageDelayLevel); err != nil {
-					return setting.FlagError("message-delay-level", o.MessageDelayLevel, err.Error())
-				}
+			if ignoreTimers {
+				o.Ignore = append(o.Ignore, lossTimers)
+			}
+			if err := o.checkFlags(); err != nil {
+				return err
 			}
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
@@ -43,6 +47,9 @@ is interrupted, give it again to continue.`,
 		},
 	}
 	f := cmd.Flags()
+	f.StringVar(&o.BrokerConf, "broker-conf", "", "the broker's configuration `file`; other flags override it")
+	f.BoolVar(&o.Check, "check", false, "only read the store and say what an import would do")
+	setting.ListVar(f, &o.Ignore, "ignore", "`kinds` of loss to accept: "+strings.Join(losses, ", "))
 	f.StringSliceVar(&o.CommitLog, "commit-log", nil,
 		"`folders` of the commit log's files, if they are not in STORE/commitlog (storePathCommitLog)")
 	f.StringVar(&o.ClusterName, "cluster-name", "",
@@ -50,7 +57,23 @@ is interrupted, give it again to continue.`,
 	f.StringVar(&o.BrokerName, "broker-name", "", "`name` of the broker, if the store does not say it (brokerName)")
 	f.StringVar(&o.MessageDelayLevel, "message-delay-level", "",
 		"the broker's `delays`, if they are not RocketMQ's defaults (messageDelayLevel)")
-	f.BoolVar(&o.IgnoreTimerMessages, "ignore-timer-messages", false,
-		"import although timer messages of RocketMQ 5 are not due yet: they are not delivered")
+	f.BoolVar(&ignoreTimers, "ignore-timer-messages", false, "the same as --ignore "+lossTimers)
 	return result.Flag(cmd)
+}
+
+func (o *Options) checkFlags() error {
+	for _, kind := range o.Ignore {
+		if !slices.Contains(losses, kind) {
+			return setting.FlagError("ignore", kind, "allowed: "+strings.Join(losses, ", "))
+		}
+	}
+	if o.MessageDelayLevel == "" {
+		return nil
+	}
+	levels, err := delayLevels(o.MessageDelayLevel)
+	if err != nil {
+		return setting.FlagError("message-delay-level", o.MessageDelayLevel, err.Error())
+	}
+	o.MessageDelayLevel = levels
+	return nil
 }

@@ -19,26 +19,24 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// copyLog copies the segments up to the log's end, or links them if no broker will write to them.
-func copyLog(
-	ctx context.Context, src *inspect.Store, log *logContent, dir string, link bool, out io.Writer,
-) (files []backup.File, err error) {
+// copyLog copies the segments up to the log's end, and adds the messages of a DLedger log.
+func copyLog(ctx context.Context, src *source, log *logContent, dir string, out io.Writer) ([]backup.File, error) {
 	hidden, err := superseded(ctx, src, log)
 	if err != nil {
 		return nil, err
 	}
-	reported := time.Now()
+	p := &progress{out: out, log: log, reported: time.Now()}
+	var files []backup.File
 	for _, seg := range src.Segments {
-		if seg.From >= log.end {
+		if seg.From >= log.copied {
 			break
 		}
 		f := backup.File{
 			Name:   backup.SegmentName(seg.From),
 			Offset: seg.From,
-			Length: min(src.SegmentSize, log.end-seg.From),
+			Length: min(src.SegmentSize, log.copied-seg.From),
 		}
 		c := segmentCopy{ctx: ctx, from: seg.File(), to: filepath.Join(dir, f.Name), length: f.Length}
-		c.link = link
 		for len(hidden) > 0 && hidden[0].at < seg.From+f.Length {
 			c.hidden = append(c.hidden, hiddenRecord{hidden[0].at - seg.From, hidden[0].sysFlag})
 			hidden = hidden[1:]
@@ -49,13 +47,31 @@ func copyLog(
 		}
 		f.CRC32C = fmt.Sprintf("%08x", sum)
 		files = append(files, f)
-		if time.Since(reported) > 5*time.Second {
-			reported = time.Now()
-			fmt.Fprintf(out, "copied %s of %s\n", remoting.FormatBytes(seg.From+f.Length-log.min),
-				remoting.FormatBytes(log.end-log.min))
+		p.reached(seg.From + f.Length)
+	}
+	if log.end > log.copied {
+		more, err := rewriteDLedger(ctx, src, log, dir, p)
+		if err != nil {
+			return nil, err
 		}
+		files = append(files, more...)
 	}
 	return files, mappedfile.OS{}.SyncDir(filepath.Join(dir, backup.LogDir))
+}
+
+// progress tells now and then how far the copy is.
+type progress struct {
+	out      io.Writer
+	log      *logContent
+	reported time.Time
+}
+
+func (p *progress) reached(phyOffset int64) {
+	if time.Since(p.reported) > 5*time.Second {
+		p.reported = time.Now()
+		fmt.Fprintf(p.out, "copied %s of %s\n", remoting.FormatBytes(phyOffset-p.log.min),
+			remoting.FormatBytes(p.log.end-p.log.min))
+	}
 }
 
 // hiddenRecord is a record that no queue may list.
@@ -66,17 +82,16 @@ type hiddenRecord struct {
 
 // superseded lists the records of deleted topics whose names were used again: RocketMQ removed their queues, but they
 // are in the log and have the queue offsets of newer messages.
-func superseded(ctx context.Context, src *inspect.Store, log *logContent) (list []hiddenRecord, err error) {
+func superseded(ctx context.Context, src *source, log *logContent) (list []hiddenRecord, err error) {
 	some := false
 	for _, q := range log.queues {
-		some = some || q.superseded
+		some = some || q.hidden > 0
 	}
 	if !some {
 		return nil, nil
 	}
-	err = src.Records(inspect.RecordFilter{To: log.end}, func(r *inspect.Record) error {
-		q := log.queues[queueKey{string(r.Topic), r.QueueID}]
-		if q != nil && r.PhyOffset < q.begin && record.AssignsQueueOffset(r.SysFlag) {
+	err = src.Records(inspect.RecordFilter{To: log.copied}, func(r *inspect.Record) error {
+		if log.hides(&r.Message) {
 			list = append(list, hiddenRecord{r.PhyOffset, r.SysFlag})
 		}
 		return ctx.Err()
@@ -89,27 +104,19 @@ type segmentCopy struct {
 	ctx      context.Context
 	from, to string
 	length   int64
-	link     bool
 	hidden   []hiddenRecord // by offset in the file
 }
 
 func (c *segmentCopy) run() (sum uint32, err error) {
-	want, err := c.pass(io.Discard)
-	if err != nil {
-		return 0, err
-	}
 	if have, err := os.Open(c.to); err == nil {
-		sum := crc32.New(castagnoli)
-		n, err := io.Copy(sum, io.LimitReader(have, c.length))
+		kept := crc32.New(castagnoli)
+		n, err := io.Copy(kept, io.LimitReader(have, c.length))
 		if err = errors.Join(err, have.Close()); err != nil {
 			return 0, err
 		}
-		if n == c.length && sum.Sum32() == want {
-			return want, nil
+		if sum, err = c.pass(io.Discard); err != nil || n == c.length && kept.Sum32() == sum {
+			return sum, err
 		}
-	}
-	if c.link && len(c.hidden) == 0 {
-		return want, errors.Join(os.RemoveAll(c.to), os.Link(c.from, c.to))
 	}
 	tmp := c.to + ".tmp"
 	file, err := os.Create(tmp)
@@ -117,9 +124,6 @@ func (c *segmentCopy) run() (sum uint32, err error) {
 		return 0, err
 	}
 	sum, err = c.pass(file)
-	if err == nil && sum != want {
-		err = fmt.Errorf("%s changes while it is copied: stop the broker", c.from)
-	}
 	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return 0, errors.Join(err, os.Remove(tmp))
 	}

@@ -1,11 +1,12 @@
 // Package importer makes a raftmq backup from the store folder of a stopped RocketMQ broker (4.9 or 5.x). A restore of
 // that backup is a new cluster with the broker's messages, topics, groups and offsets.
 //
-// The commit log is copied as it is: messages keep their physical offsets, and so their ids. The source is only read.
+// Whatever is in the source is taken over, or named in the result, or stops the import, and all of it is checked before
+// anything is written. The source is only read. The commit log is copied as it is: messages keep their physical
+// offsets, and so their ids.
 package importer
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -17,7 +18,6 @@ import (
 
 	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
@@ -25,85 +25,130 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// Options of Run. Zero values are found out from the store.
+// Options of Run. Zero values are found out from the broker's configuration file, or from the store.
 type Options struct {
 	// Store is RocketMQ's storePathRootDir, CommitLog its storePathCommitLog if that is elsewhere.
 	Store     string
 	CommitLog []string
+	// BrokerConf is the broker's configuration file.
+	BrokerConf string
 	// ClusterName and BrokerName are RocketMQ's brokerClusterName and brokerName.
 	ClusterName, BrokerName string
 	// MessageDelayLevel is RocketMQ's setting of that name.
 	MessageDelayLevel string
-	// IgnoreTimerMessages imports a store with timer messages that are not due yet. They are never delivered.
-	IgnoreTimerMessages bool
+	// Ignore are the kinds of loss that do not stop the import.
+	Ignore []string
+	// Check ends the run before anything is written.
+	Check bool
 	// Version is that of this raftmq.
 	Version string
-
-	segmentSize int64 // of a DLedger store's new log; 0: defaultSegment
-	unpacked    bool  // CommitLog is a DLedger log that was unpacked
+	// CheckSetting says why a node would refuse a value of one of its settings. It is required.
+	CheckSetting func(name, value string) error
 }
-
-// defaultSegment is RocketMQ's and raftmq's mappedFileSizeCommitLog.
-const defaultSegment = 1 << 30
 
 // The position of the imported log in the new cluster's Raft log: before everything.
 const firstIndex, firstTerm = 1, 1
 
+// plan is a source that has been read and checked, and what the backup will hold.
+type plan struct {
+	src      *source
+	log      *logContent
+	settings command.Settings
+	tables   *metadata.Tables
+	equal    int // queues that end where the broker's consume queue ends
+}
+
 // Run writes the backup into the folder dir. An interrupted run continues when it is repeated.
-func Run(ctx context.Context, o Options, dir string, out io.Writer) (err error) {
-	src, err := open(o)
+func Run(ctx context.Context, o Options, dir string, out io.Writer) error {
+	r := &report{ignore: o.Ignore, notes: []note{}, obstacles: []note{}}
+	p, err := newPlan(ctx, &o, r, out)
 	if err != nil {
 		return err
 	}
-	if src.Format == inspect.DLedger {
-		unpacked := filepath.Clean(dir) + ".tmp" // beside DIR, so that its files can be linked
-		defer func() { err = errors.Join(err, os.RemoveAll(unpacked)) }()
-		fmt.Fprintf(out, "%s is a DLedger store: writing its messages to %s first\n", src.Dir, unpacked)
-		d := &dledger{segmentSize: cmp.Or(o.segmentSize, defaultSegment), dir: unpacked}
-		if err := d.unpack(ctx, src.Dir); err != nil {
+	r.print(out)
+	topics, _ := p.tables.Topics()
+	groups, _ := p.tables.Groups()
+	fields := result.Fields{"notes": r.notes, "obstacles": r.obstacles}
+	result.Set(out, fields)
+	if err := r.err(); err != nil {
+		return err
+	}
+	m := newManifest(&o, p.src, p.settings, p.log)
+	verb := "would hold"
+	if !o.Check {
+		if err := p.write(ctx, dir, m, out); err != nil {
 			return err
 		}
-		o.CommitLog, o.unpacked = []string{unpacked}, true
-		if src, err = open(o); err != nil {
-			return err
-		}
-	}
-	fmt.Fprintf(out, "reading %d segments of %s\n", len(src.Segments), src.Dir)
-	log, err := scan(ctx, src)
-	if err != nil {
+		verb, fields["backup"] = "holds", m
+	} else if _, err := checkTarget(dir, m); err != nil {
 		return err
 	}
-	if log.timers > 0 && !o.IgnoreTimerMessages {
-		return fmt.Errorf("%d timer messages are not due yet, the last one at %s. raftmq has delay levels, no "+
-			"timer messages: start the broker again and wait until they are delivered, or import without them "+
-			"(--ignore-timer-messages)", log.timers, time.UnixMilli(log.lastTimer).Format(time.RFC3339))
-	}
-	tables, settings, err := readTables(src, log, &o)
-	if err != nil {
-		return err
-	}
-	m := newManifest(&o, src, settings, log)
-	if err := prepare(dir, m); err != nil {
-		return err
-	}
-	if m.Segments, err = copyLog(ctx, src, log, dir, o.unpacked, out); err != nil {
-		return fmt.Errorf("%w\nthe import is not complete; give the command again to continue it", err)
-	}
-	if err := finish(dir, m, tables, log); err != nil {
-		return err
-	}
-	topics, _ := tables.Topics()
-	groups, _ := tables.Groups()
-	result.Set(out, result.Fields{"backup": m, "messages": log.messages, "topics": len(topics), "groups": len(groups)})
-	_, err = fmt.Fprintf(out, "%s holds %d messages, %s, %d topics and %d groups.\n"+
+	fields["messages"], fields["topics"], fields["groups"] = p.log.messages, len(topics), len(groups)
+	fields["equalQueues"] = p.equal
+	_, err = fmt.Fprintf(out, "%s %s %d messages, %s, %d topics and %d groups.\n"+
+		"%d queues end where they end in RocketMQ; the notes name any others.\n"+
 		"Restore it on each node, and start the node, with:\n"+
-		"  --cluster-name %s --broker-name %s --mapped-file-size-commit-log %d --message-delay-level %q\n", dir,
-		log.messages, remoting.FormatBytes(log.end-log.min), len(topics), len(groups), m.ClusterName, m.BrokerName,
-		m.SegmentSize, settings.MessageDelayLevel)
+		"  --cluster-name %s --broker-name %s --mapped-file-size-commit-log %d --message-delay-level %q\n", dir, verb,
+		p.log.messages, remoting.FormatBytes(p.log.end-p.log.min), len(topics), len(groups), p.equal, m.ClusterName,
+		m.BrokerName, m.SegmentSize, p.settings.MessageDelayLevel)
 	return err
 }
 
-func newManifest(o *Options, src *inspect.Store, s command.Settings, log *logContent) *backup.Manifest {
+// newPlan reads all of the source. What the user may accept goes into the report; the rest is an error.
+func newPlan(ctx context.Context, o *Options, r *report, out io.Writer) (*plan, error) {
+	src, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	src.conf.check(r)
+	from, err := readConfig(src, r)
+	if err != nil {
+		return nil, err
+	}
+	p := &plan{src: src}
+	if p.settings, err = newSettings(o, src, from); err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(out, "reading %s\n", src.Dir)
+	if p.log, err = scan(ctx, src, from, r); err != nil {
+		return nil, err
+	}
+	p.settings.ClusterID = clusterID(p.settings, p.log)
+	if p.tables, err = newTables(from, p.settings, p.log); err != nil {
+		return nil, err
+	}
+	queues, err := readQueues(ctx, src, p.log.delays)
+	if err != nil {
+		return nil, err
+	}
+	p.equal = queues.compare(src, p.log, func(topic string) bool { return hasTopic(p.tables, topic) }, r)
+	p.log.delays.check(p.settings.DelayLevels(), o.MessageDelayLevel != "" || o.BrokerConf != "", p.log, r)
+	p.log.timers.check(r)
+	p.log.pops.check(src, p.log, r)
+	checkFeatures(src, from, p.log, r)
+	if err := putOffsets(p.tables, from, p.log, r); err != nil {
+		return nil, err
+	}
+	return p, errors.Join(hideDeleted(p.tables, from, p.log, r), checkFiles(src, r))
+}
+
+func (p *plan) write(ctx context.Context, dir string, m *backup.Manifest, out io.Writer) (err error) {
+	if err := prepare(dir, m); err != nil {
+		return err
+	}
+	if m.Segments, err = copyLog(ctx, p.src, p.log, dir, out); err == nil {
+		err = checkCopy(ctx, dir, m.SegmentSize, p.log)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\nthe import is not complete; give the command again to continue it", err)
+	}
+	if err := p.src.checkStopped(); err != nil { // it may have been started meanwhile
+		return err
+	}
+	return finish(dir, m, p.tables, p.log)
+}
+
+func newManifest(o *Options, src *source, s command.Settings, log *logContent) *backup.Manifest {
 	return &backup.Manifest{
 		Format:        backup.Format,
 		Version:       backup.Version,
@@ -139,53 +184,33 @@ func finish(dir string, m *backup.Manifest, tables *metadata.Tables, log *logCon
 	return m.Write(dir, backup.ManifestFile)
 }
 
-// open refuses what cannot be imported, before anything is read or written.
-func open(o Options) (*inspect.Store, error) {
-	src, err := inspect.Open(o.Store, inspect.Options{CommitLogDirs: o.CommitLog})
-	if err != nil {
-		return nil, err
-	}
-	switch {
-	case src.Format == inspect.RaftMQ:
-		return nil, fmt.Errorf("%s is a store of raftmq: copy a cluster with raftmq cluster backup", src.Dir)
-	case src.InUse.Running:
-		return nil, fmt.Errorf("a broker (process %d) is running on %s: stop it first", src.InUse.PID, src.Dir)
-	case src.Format == inspect.DLedger:
-		return src, nil
-	case len(src.Segments) == 0:
-		return nil, fmt.Errorf(
-			"%s has no commit log. Is it storePathRootDir? If storePathCommitLog is elsewhere, name "+
-				"that folder too (--commit-log)", src.Dir)
-	}
-	for i, seg := range src.Segments {
-		if seg.Size != src.SegmentSize || seg.From != src.Segments[0].From+int64(i)*src.SegmentSize {
-			return nil, fmt.Errorf(
-				"%s: the segment does not continue the one before, or has %d bytes and not %d: is it a "+
-					"whole copy of the store?", seg.Path, seg.Size, src.SegmentSize)
-		}
-	}
-	return src, nil
-}
-
-// prepare makes the folder, or finds an import of the same broker in it. The cluster's id is kept then.
-func prepare(dir string, m *backup.Manifest) error {
+// checkTarget refuses a folder that is neither empty nor holds an import of the same broker, which it reports as begun.
+func checkTarget(dir string, m *backup.Manifest) (begun bool, err error) {
 	old, err := backup.ReadManifest(dir, backup.ClusterFile)
 	switch {
 	case err == nil && old.ClusterName == m.ClusterName && old.BrokerName == m.BrokerName &&
 		old.SegmentSize == m.SegmentSize && old.ClusterID == m.ClusterID:
-		return nil
+		return true, nil
 	case err == nil:
-		return fmt.Errorf("%s holds a backup of cluster %s (%s), broker %s: name another folder", dir, old.ClusterName,
-			old.ClusterID, old.BrokerName)
+		return false, fmt.Errorf("%s holds a backup of cluster %s (%s), broker %s: name another folder", dir,
+			old.ClusterName, old.ClusterID, old.BrokerName)
 	case !errors.Is(err, os.ErrNotExist):
-		return err
+		return false, err
 	}
 	names, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
+		return false, err
 	}
 	if len(names) > 0 {
-		return fmt.Errorf("%s is not empty: name a new folder", dir)
+		return false, fmt.Errorf("%s is not empty: name a new folder", dir)
+	}
+	return false, nil
+}
+
+// prepare makes the folder, unless an import into it was begun.
+func prepare(dir string, m *backup.Manifest) error {
+	if begun, err := checkTarget(dir, m); begun || err != nil {
+		return err
 	}
 	if err := os.MkdirAll(filepath.Join(dir, backup.LogDir), 0o755); err != nil {
 		return err

@@ -17,18 +17,30 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/fsm/metadata"
+
+	"golang.org/x/sys/unix"
 )
 
 const goldenSegment = 65536
 
-// imported imports a store, and opens the result as a node that is restored from it does.
-func imported(t *testing.T, o Options) (*store.Store, *metadata.Tables) {
+// run imports into dir and returns the output.
+func run(t *testing.T, o Options, dir string) (string, error) {
+	var out bytes.Buffer
+	o.CheckSetting = func(string, string) error { return nil }
+	err := Run(t.Context(), o, dir, &out)
+	return out.String(), err
+}
+
+// imported imports a store, and opens the result as a node that is restored from it does. The output must say some
+// things.
+func imported(t *testing.T, o Options, says ...string) (*store.Store, *metadata.Tables) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "backup")
-	var out bytes.Buffer
-	if err := Run(t.Context(), o, dir, &out); err != nil {
-		t.Fatalf("%s%v", out.String(), err)
+	out, err := run(t, o, dir)
+	if err != nil {
+		t.Fatalf("%s%v", out, err)
 	}
+	mustSay(t, out, says...)
 	m, head, err := backup.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -90,11 +102,11 @@ func TestImportGoldenStores(t *testing.T) {
 			if c, _ := tables.Settings(); c.ClusterName != "PeerCluster" || c.BrokerName != "peer-a" {
 				t.Errorf("settings %+v", c)
 			}
-			var want rocketTables
-			if err := want.read(src); err != nil {
+			want, err := readConfig(&source{Store: src}, &report{})
+			if err != nil {
 				t.Fatal(err)
 			}
-			for key, queues := range want.offsets.Table {
+			for key, queues := range want.offsets {
 				topic, group, _ := strings.Cut(key, "@")
 				for id, offset := range queues {
 					if got, _ := tables.ConsumerOffset(group, topic, id); got != offset {
@@ -102,12 +114,12 @@ func TestImportGoldenStores(t *testing.T) {
 					}
 				}
 			}
-			for level, next := range want.delay.Table {
+			for level, next := range want.delay {
 				if got := tables.DelayProgress(level); got != next {
 					t.Errorf("delay level %d is at %d, was at %d", level, got, next)
 				}
 			}
-			for topic := range want.topics.Table {
+			for topic := range want.topics {
 				if _, ok := tables.Topic(topic); !ok {
 					t.Errorf("topic %s is missing", topic)
 				}
@@ -125,7 +137,9 @@ func TestImportGoldenStores(t *testing.T) {
 // TestImportDLedgerStore: the same messages in the same queues, at other physical offsets and over several segments.
 func TestImportDLedgerStore(t *testing.T) {
 	dir := filepath.Join(golden.Unpack(t, "4.9.4-dledger"), "broker1")
-	s, tables := imported(t, Options{Store: dir, segmentSize: 8192})
+	conf := filepath.Join(t.TempDir(), "broker.conf")
+	write(t, conf, "enableDLegerCommitLog=true\nmappedFileSizeCommitLog=8192\n")
+	s, tables := imported(t, Options{Store: dir, BrokerConf: conf})
 	src, err := inspect.Open(dir, inspect.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -206,17 +220,45 @@ func TestImportRefusals(t *testing.T) {
 			remove(t, filepath.Join(dir, "config", "topics.json.bak"))
 		}, "config has no topics.json"},
 		{"no log", func(t *testing.T, dir string) { remove(t, filepath.Join(dir, "commitlog")) }, "has no commit log"},
+		{"the last segments are missing", func(t *testing.T, dir string) {
+			segments, _ := filepath.Glob(filepath.Join(dir, "commitlog", "*"))
+			for _, path := range segments[2:] {
+				remove(t, path)
+			}
+		}, "--ignore queue-ends"},
+		{"a segment ends early", func(t *testing.T, dir string) {
+			path := filepath.Join(dir, "commitlog", "00000000000000000000")
+			b := []byte(read(t, path))
+			clear(b[record.View(b).Size():])
+			write(t, path, string(b))
+		}, "neither a message nor a filler"},
+		{"a running broker", func(t *testing.T, dir string) {
+			// The lock of an open file names no process, like that of a process in another PID namespace.
+			file, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o644)
+			if err == nil {
+				t.Cleanup(func() { file.Close() })
+				err = unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Len: 1})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+		}, "stop it first"},
+		{"a static topic", func(t *testing.T, dir string) {
+			write(t, filepath.Join(dir, "config", "topicQueueMapping.json"), `{"topicQueueMappingInfoMap":{"S":{}}}`)
+		}, "topic S is static"},
+		{"a compacted topic", func(t *testing.T, dir string) {
+			replace(t, filepath.Join(dir, "config", "topics.json"), `"topicName":"GoldenB"`,
+				`"attributes":{"cleanup.policy":"COMPACTION"}`)
+		}, "topic GoldenB has cleanup.policy=COMPACTION"},
+		{"a broker that was renamed", func(t *testing.T, dir string) {
+			replace(t, filepath.Join(dir, "config", "topics.json"), `"topicConfigTable":{`,
+				`"topicConfigTable":{"peer-z":{"perm":7},`)
+		}, "several names for its broker (peer-a, peer-z)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			dir, to := golden.Unpack(t, "4.9.4-clean"), filepath.Join(t.TempDir(), "backup")
+			dir := golden.Unpack(t, "4.9.4-clean")
 			tt.prep(t, dir)
-			err := Run(t.Context(), Options{Store: dir}, to, io.Discard)
-			if err == nil || !strings.Contains(err.Error(), tt.says) {
-				t.Errorf("%v, want %q", err, tt.says)
-			}
-			if _, err := os.Stat(to); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("the folder was made: %v", err)
-			}
+			refused(t, Options{Store: dir}, tt.says)
 		})
 	}
 }
@@ -224,9 +266,9 @@ func TestImportRefusals(t *testing.T) {
 // TestImportContinues: files of an interrupted run are kept when they are whole, and copied again when not.
 func TestImportContinues(t *testing.T) {
 	dir, to := golden.Unpack(t, "5.3.3-clean"), filepath.Join(t.TempDir(), "backup")
-	run := func() {
+	again := func() {
 		t.Helper()
-		if err := Run(t.Context(), Options{Store: dir}, to, io.Discard); err != nil {
+		if _, err := run(t, Options{Store: dir}, to); err != nil {
 			t.Fatal(err)
 		}
 		m, _, err := backup.Open(to)
@@ -237,7 +279,7 @@ func TestImportContinues(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	run()
+	again()
 	first := filepath.Join(to, backup.SegmentName(0))
 	before, err := os.Stat(first)
 	if err != nil {
@@ -245,7 +287,7 @@ func TestImportContinues(t *testing.T) {
 	}
 	remove(t, filepath.Join(to, backup.ManifestFile))
 	flip(t, filepath.Join(to, backup.SegmentName(goldenSegment)), 100)
-	run()
+	again()
 	after, err := os.Stat(first)
 	if err != nil || !os.SameFile(before, after) {
 		t.Errorf("a whole file was copied again: %v", err)
@@ -280,4 +322,52 @@ func bodyOf(t *testing.T, s *store.Store, topic string, queue int32, offset int6
 		t.Fatalf("%s/%d has no message %d: %s", topic, queue, offset, r.Status)
 	}
 	return string(record.View(r.Buffers[0]).Body())
+}
+
+// refused returns the error of an import that must say some things and write nothing.
+func refused(t *testing.T, o Options, says ...string) string {
+	t.Helper()
+	parent := t.TempDir()
+	out, err := run(t, o, filepath.Join(parent, "backup"))
+	if err == nil {
+		t.Fatalf("the import succeeded:\n%s", out)
+	}
+	mustSay(t, err.Error(), says...)
+	if names, err := os.ReadDir(parent); len(names) > 0 || err != nil {
+		t.Errorf("%v was written: %v", names, err)
+	}
+	return err.Error()
+}
+
+func mustSay(t *testing.T, text string, says ...string) {
+	t.Helper()
+	for _, want := range says {
+		if !strings.Contains(text, want) {
+			t.Errorf("%q is missing in:\n%s", want, text)
+		}
+	}
+}
+
+func read(t *testing.T, path string) string {
+	t.Helper()
+	b, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+func write(t *testing.T, path, content string) {
+	t.Helper()
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(content), 0o644))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func replace(t *testing.T, path, old, new string) {
+	t.Helper()
+	content := read(t, path)
+	mustSay(t, content, old)
+	write(t, path, strings.Replace(content, old, new, 1))
 }

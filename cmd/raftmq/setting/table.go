@@ -92,6 +92,12 @@ func (t Table[C]) byName(name string) *Setting[C] {
 	return nil
 }
 
+// Check says why a setting, which must exist, cannot have a value.
+func (t Table[C]) Check(name, value string) error {
+	_, err := t.byName(name).Kind.Read(value)
+	return err
+}
+
 // ByRocketMQ finds a setting by RocketMQ's name.
 func (t Table[C]) ByRocketMQ(name string) *Setting[C] {
 	for s := range t.All() {

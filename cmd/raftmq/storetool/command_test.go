@@ -372,9 +372,8 @@ func TestStoreOfRaftMQ(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, errs, status := storeCommand(t, "verify", node)
-	if _, err := os.Stat("/proc/locks"); err == nil &&
-		(status != 0 || !strings.Contains(errs, "moving target") || !strings.Contains(out, "10 records") ||
-			!strings.Contains(out, "a broker is running")) {
+	if status != 0 || !strings.Contains(errs, "moving target") || !strings.Contains(out, "10 records") ||
+		!strings.Contains(out, "a broker is running") {
 		t.Errorf("running: status %d\n%s%s", status, out, errs)
 	}
 	if out, errs, status := storeCommand(t, "verify", "-q", node); status != 0 || errs != "" || out == "" {

@@ -1,0 +1,231 @@
+package importer
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftmq/commitlog/inspect"
+	"raftmq/fsm/command"
+)
+
+// rocketTables are RocketMQ's configuration files (its ConfigManagers').
+type rocketTables struct {
+	topics        map[string]command.TopicConfig
+	topicsChanged int64 // ms
+	groups        map[string]command.GroupConfig
+	offsets       map[string]map[int32]int64 // by topic@group
+	delay         map[int]int64              // by level
+	popGroups     []string
+
+	// What has no place in the new cluster, in words.
+	otherTopicTypes, batchTopics, forbidden, unused []string
+}
+
+// object is a JSON object whose members are removed as they are understood, so that the rest can be named.
+type object map[string]json.RawMessage
+
+// take decodes a member, if it is there, and removes it.
+func (o object) take(name string, into any) error {
+	raw, ok := o[name]
+	if !ok {
+		return nil
+	}
+	delete(o, name)
+	if err := json.Unmarshal(raw, into); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+// takeFields decodes the members that a struct has, and removes them.
+func (o object) takeFields(into any) error {
+	all, _ := json.Marshal(o) // it was read from JSON
+	if err := json.Unmarshal(all, into); err != nil {
+		return err
+	}
+	var fields object
+	taken, err := json.Marshal(into)
+	if err == nil {
+		err = json.Unmarshal(taken, &fields)
+	}
+	maps.DeleteFunc(o, func(name string, _ json.RawMessage) bool { return fields[name] != nil })
+	return err
+}
+
+// harmless are members that say nothing: bookkeeping ("" for any value), and the defaults of RocketMQ 5.
+var harmless = map[string]string{
+	"dataVersion": "", "groupTopicMap": "", "pullOffsetTable": "",
+	"consumeTimeoutMinute": "15", "groupRetryPolicy": `{"type":"CUSTOMIZED"}`,
+}
+
+// rest lists the members that are left and have a value.
+func (o object) rest(owner string) (items []string) {
+	for name, raw := range o {
+		var value bytes.Buffer
+		_ = json.Compact(&value, raw) // it was read from JSON
+		usual, ok := harmless[name]
+		if ok && (usual == "" || usual == value.String()) ||
+			slices.Contains([]string{"null", "{}", "[]", "false", "0", `""`}, value.String()) {
+			continue
+		}
+		items = append(items, fmt.Sprintf("%s: %s=%.200s", owner, name, value.String()))
+	}
+	return items
+}
+
+// configReaders are the files of config/ that are understood.
+var configReaders = map[string]func(*rocketTables, object) error{
+	"topics.json":             (*rocketTables).readTopics,
+	"subscriptionGroup.json":  (*rocketTables).readGroups,
+	"consumerOffset.json":     func(t *rocketTables, o object) error { return o.take("offsetTable", &t.offsets) },
+	"delayOffset.json":        func(t *rocketTables, o object) error { return o.take("offsetTable", &t.delay) },
+	"messageRequestMode.json": (*rocketTables).readModes,
+	"consumerOrderInfo.json":  (*rocketTables).readOrderInfo,
+	"topicQueueMapping.json":  (*rocketTables).readStaticTopics,
+}
+
+// readConfig reads the files. RocketMQ writes the former content to .bak first, and so there may be a file that is cut.
+func readConfig(src *source, r *report) (*rocketTables, error) {
+	files, err := src.Config(true)
+	if err != nil {
+		return nil, err
+	}
+	t := &rocketTables{}
+	for _, name := range slices.Sorted(maps.Keys(configReaders)) {
+		var errs []error
+		for _, f := range files {
+			if f.Name != name && f.Name != name+".bak" {
+				continue
+			}
+			var o object
+			if err := parseConfig(f, &o); err != nil {
+				errs = append(errs, fmt.Errorf("%s/config/%s: %w", src.Dir, f.Name, err))
+				continue
+			}
+			if err := configReaders[name](t, o); err != nil {
+				return nil, fmt.Errorf("%s/config/%s: %w", src.Dir, f.Name, err)
+			}
+			if t.unused, errs = append(t.unused, o.rest(f.Name)...), nil; f.Name != name {
+				r.say("former-config", fmt.Sprintf("config/%s is missing or damaged. Its former content is read, from "+
+					"%s.", name, f.Name))
+			}
+			break
+		}
+		if len(errs) > 0 {
+			return nil, errors.Join(errs...)
+		}
+	}
+	if t.topics == nil {
+		return nil, fmt.Errorf("%s/config has no topics.json. If the broker keeps its configuration in RocksDB: %s",
+			src.Dir, exportAdvice)
+	}
+	return t, nil
+}
+
+const exportAdvice = "Start the broker, stop its clients, run mqadmin rocksDBConfigToJson -b HOST:PORT, and stop it"
+
+func parseConfig(f inspect.ConfigFile, o *object) error {
+	if f.Err != nil {
+		return f.Err
+	}
+	return json.Unmarshal(f.JSON, o)
+}
+
+func (t *rocketTables) readTopics(file object) error {
+	var table map[string]object
+	var version struct{ Timestamp int64 }
+	if err := errors.Join(file.take("topicConfigTable", &table), file.take("dataVersion", &version)); err != nil {
+		return err
+	}
+	if table == nil {
+		return errors.New("it has no topicConfigTable")
+	}
+	t.topics, t.topicsChanged = map[string]command.TopicConfig{}, version.Timestamp
+	for name, o := range table {
+		var c command.TopicConfig
+		var attributes map[string]string
+		if err := errors.Join(o.take("attributes", &attributes), o.takeFields(&c)); err != nil {
+			return fmt.Errorf("topic %s: %w", name, err)
+		}
+		c.TopicName = name
+		t.topics[name], t.unused = c, append(t.unused, o.rest("topic "+name)...)
+		for key, value := range attributes {
+			switch attribute := key + "=" + value; {
+			case attribute == "queue.type=SimpleCQ", attribute == "cleanup.policy=DELETE":
+			case key == "queue.type":
+				t.batchTopics = append(t.batchTopics, fmt.Sprintf("topic %s has queues of type %s", name, value))
+			case key == "cleanup.policy":
+				t.otherTopicTypes = append(t.otherTopicTypes, fmt.Sprintf("topic %s has %s: messages that only its "+
+					"compaction log holds are not imported, and the others expire", name, attribute))
+			default:
+				t.unused = append(t.unused, fmt.Sprintf("topic %s: %s", name, attribute))
+			}
+		}
+	}
+	return nil
+}
+
+func (t *rocketTables) readGroups(file object) error {
+	var table map[string]object
+	var forbidden map[string]map[string]int // by group and topic
+	err := errors.Join(file.take("subscriptionGroupTable", &table), file.take("forbiddenTable", &forbidden))
+	if err != nil {
+		return err
+	}
+	t.groups = map[string]command.GroupConfig{}
+	for name, o := range table {
+		g := command.DefaultGroup(name)
+		if err := o.takeFields(&g); err != nil {
+			return fmt.Errorf("group %s: %w", name, err)
+		}
+		g.GroupName = name
+		t.groups[name], t.unused = g, append(t.unused, o.rest("group "+name)...)
+	}
+	for group, topics := range forbidden {
+		for topic, bits := range topics {
+			if bits != 0 {
+				t.forbidden = append(t.forbidden, fmt.Sprintf("group %s, topic %s", group, topic))
+			}
+		}
+	}
+	return nil
+}
+
+func (t *rocketTables) readModes(file object) error {
+	var modes map[string]map[string]struct{ Mode string } // by topic and group
+	err := file.take("messageRequestModeMap", &modes)
+	for _, groups := range modes {
+		for group, m := range groups {
+			if m.Mode == "POP" {
+				t.popGroups = append(t.popGroups, group)
+			}
+		}
+	}
+	return err
+}
+
+// readOrderInfo finds the groups that POP in order; they write no checkpoints.
+func (t *rocketTables) readOrderInfo(file object) error {
+	var table object // by topic@group
+	err := file.take("table", &table)
+	for key := range table {
+		_, group, _ := strings.Cut(key, "@")
+		t.popGroups = append(t.popGroups, group)
+	}
+	return err
+}
+
+func (t *rocketTables) readStaticTopics(file object) error {
+	var table object
+	err := file.take("topicQueueMappingInfoMap", &table)
+	for topic := range table {
+		t.otherTopicTypes = append(t.otherTopicTypes, fmt.Sprintf("topic %s is static: clients will see its physical "+
+			"queues and offsets", topic))
+	}
+	return err
+}
