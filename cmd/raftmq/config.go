@@ -84,8 +84,21 @@ func defaultNodeID() string {
 	return name
 }
 
-// checkOrigin refuses a server that could never serve: no data yet, no node to join, and no new cluster to form.
+func isNodeFolder(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "node.json"))
+	return err == nil
+}
+
+// checkOrigin refuses a server that could never serve: no data yet, no node to join, and no new cluster to form. It
+// also refuses to begin empty inside a node's folder, as a service would whose file has lost the line data-dir.
 func checkOrigin(l *setting.Loader[node.Config], c *node.Config) error {
+	var defaults node.Config
+	l.Table.Defaults(&defaults)
+	if parent, name := filepath.Split(c.DataDir); name == defaults.DataDir && isNodeFolder(parent) &&
+		!isNodeFolder(c.DataDir) {
+		return l.Refuse("data-dir", c, fmt.Sprintf("holds no data, but the folder above it is a node's: set "+
+			"data-dir to %s, or to a folder outside of it", filepath.Clean(parent)))
+	}
 	if c.BootstrapExpect > 0 || len(c.Join) > 0 {
 		return nil
 	}
@@ -97,6 +110,7 @@ func checkOrigin(l *setting.Loader[node.Config], c *node.Config) error {
 		return nil
 	}
 	return l.Refuse("bootstrap-expect", c, fmt.Sprintf("%s holds no data and there is no node to join; allowed: "+
+		"--data-dir with the folder of this node's data, if it has some, "+
 		"--bootstrap-expect 1 for a new cluster of this node alone, --bootstrap-expect 3 with --join for a new "+
 		"cluster of three, "+
 		"or --join to enter an existing one", c.DataDir))

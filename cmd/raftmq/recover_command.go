@@ -29,7 +29,7 @@ don't use it while a majority may come back: a node that is only stopped, cut of
 			if dir == "" {
 				return setting.FlagError("data-dir", dir, "is required: the folder of the stopped node that is left")
 			}
-			return node.Recover(cmd.OutOrStdout(), dir, yes)
+			return keepOwner(dir, func() error { return node.Recover(cmd.OutOrStdout(), dir, yes) })
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "`folder` of the stopped node")

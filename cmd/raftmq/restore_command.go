@@ -32,7 +32,7 @@ Without --members the node is a cluster of one; others join it empty and are fil
 had: never use the command to bring one node of a running cluster back, start that one empty.
 
 It takes the server's flags, environment and configuration file; those that matter are --data-dir, --node-id,
---raft-advertise and the sizes of files.`,
+--raft-advertise and the sizes of files. When root runs it, the files go to the owner of the data folder.`,
 		Example: `  raftmq cluster restore /backup/raftmq --check
   raftmq cluster restore /backup/raftmq --data-dir /var/lib/raftmq --node-id n1
   raftmq cluster restore /backup/raftmq --config /etc/raftmq.yaml --token may-7 \
@@ -52,7 +52,9 @@ It takes the server's flags, environment and configuration file; those that matt
 			}
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
-			return node.Restore(ctx, args[0], &cfg, list, token, cmd.OutOrStdout())
+			return keepOwner(cfg.DataDir, func() error {
+				return node.Restore(ctx, args[0], &cfg, list, token, cmd.OutOrStdout())
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&check, "check", false, "only read the backup and say whether it is whole")
