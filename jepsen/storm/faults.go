@@ -55,7 +55,7 @@ func faults() []*fault {
 		{name: "one-way", weight: 16, lacks: links, atFollower: true, strike: oneWay},
 		{name: transferFault, weight: 40, strike: transfer},
 		{name: slowDiskFault, weight: 2, lacks: fuse, atFollower: true, alone: true, strike: slowDisk},
-		{name: fullDiskFault, weight: 2, lacks: mounts, alone: true, limit: 6 * time.Second, strike: fullDisk},
+		{name: fullDiskFault, weight: 2, lacks: mounts, alone: true, limit: 5 * time.Second, strike: fullDisk},
 		{name: "leave", weight: 1, alone: true, strike: leave},
 		{name: "wipe", weight: 1, alone: true, strike: wipe},
 	}
