@@ -5,18 +5,20 @@ import (
 	"time"
 )
 
-func TestAge(t *testing.T) {
-	const after = 1000 * time.Second
+// The age of a message that came at once does not depend on its store time.
+func TestAgeOfPromptMessages(t *testing.T) {
+	const span = 20_000 * time.Second
 	start := time.Now()
-	a := New(after)
-	for i := range 5000 { // a message a second
+	a := New(span, start)
+	for i := range 50_000 { // a message per second
 		now := start.Add(time.Duration(i) * time.Second)
-		a.Note(int64(i+1), now)
-		for _, age := range []int{0, 1, 2, 77, 500, 998} {
+		a.Note(int64(i+1), now, true)
+		for k, age := range []int{0, 1, 2, 77, 5000, 19_990} {
 			if i < age {
 				continue
 			}
-			got, want := a.Age(int64(i-age), now), time.Duration(age)*time.Second
+			stored := now.Add(time.Duration(k-3) * 10 * time.Hour)
+			got, want := a.Age(int64(i-age), stored, 0, now), time.Duration(age)*time.Second
 			if got > want || got < want-a.step {
 				t.Fatalf("message %d is here for %v, said to be for %v", i-age, want, got)
 			}
@@ -25,7 +27,29 @@ func TestAge(t *testing.T) {
 	if len(a.marks) > marksKept+2 {
 		t.Errorf("%d marks are kept", len(a.marks))
 	}
-	if got := a.Age(6000, start.Add(time.Hour)); got != 0 {
-		t.Errorf("a message that never came is here for %v", got)
+}
+
+func TestAgeByStoreTime(t *testing.T) {
+	start := time.Now()
+	a := New(time.Minute, start)
+	a.Note(10, start, false)
+	a.Note(20, start.Add(time.Second), false) // while the node caught up
+	a.Note(30, start.Add(time.Second), true)
+	for _, tc := range []struct {
+		name                          string
+		offset                        int64
+		stored, clockError, now, want time.Duration // stored and now count from the start
+	}{
+		{"there at the start", 9, -time.Hour, 0, 5 * time.Second, time.Hour + 5*time.Second},
+		{"fetched late", 19, -time.Hour, 0, 5 * time.Second, time.Hour + 5*time.Second},
+		{"a clock is known to be behind", 19, -time.Hour, time.Hour, 5 * time.Second, 5 * time.Second},
+		{"stored by a clock that is ahead", 19, time.Hour, 0, 5 * time.Second, 4 * time.Second},
+		{"prompt, right after late ones", 20, -time.Hour, 0, 5 * time.Second, 4 * time.Second},
+		{"prompt and beyond the span", 20, -time.Hour, 0, time.Hour, 2 * time.Hour},
+		{"not recorded yet", 30, -time.Hour, 0, 5 * time.Second, 0},
+	} {
+		if got := a.Age(tc.offset, start.Add(tc.stored).Round(0), tc.clockError, start.Add(tc.now)); got != tc.want {
+			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
+		}
 	}
 }

@@ -55,6 +55,8 @@ type Config struct {
 	Propose func(Proposal) error
 	// Levels are the delays of levels 1, 2, …; those of the store and of the cluster's settings.
 	Levels []time.Duration
+	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.
+	InStep func() bool
 	// ClockError is by how much a store time may make a message look older than it is, because
 	// another node's clock was wrong. It must be quick. nil: 0.
 	ClockError func() time.Duration
@@ -76,6 +78,9 @@ func New(cfg Config) *Deliverer {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.InStep == nil {
+		cfg.InStep = func() bool { return false }
+	}
 	if cfg.ClockError == nil {
 		cfg.ClockError = func() time.Duration { return 0 }
 	}
@@ -84,20 +89,23 @@ func New(cfg Config) *Deliverer {
 	}
 	d := &Deliverer{cfg: cfg, logger: cfg.Logger.Named("delay")}
 	for i, after := range cfg.Levels {
-		l := &level{d: d, number: i + 1, after: after, arrived: make(chan struct{}, 1), arrivals: arrivals.New(after)}
-		l.arrivals.Note(cfg.Store.MaxOffset(metadata.ScheduleTopic, l.queueID()), cfg.Now())
+		l := &level{d: d, number: i + 1, after: after, arrived: make(chan struct{}, 1)}
+		l.arrivals = arrivals.New(after, cfg.Now())
 		d.levels = append(d.levels, l)
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
 		if string(topic) == metadata.ScheduleTopic && int(queueID) < len(d.levels) {
 			l := d.levels[queueID]
-			l.arrivals.Note(next, cfg.Now())
+			l.arrivals.Note(next, cfg.Now(), cfg.InStep())
 			select {
 			case l.arrived <- struct{}{}:
 			default:
 			}
 		}
 	})
+	for _, l := range d.levels { // what was dispatched before the listener was there
+		l.arrivals.Note(cfg.Store.MaxOffset(metadata.ScheduleTopic, l.queueID()), cfg.Now(), false)
+	}
 	return d
 }
 
@@ -230,16 +238,10 @@ func (l *level) gather() (wait time.Duration) {
 	return 0
 }
 
-// wait is how long a message is not yet due. Its store time may be ahead of this node's clock or,
-// by clockError, behind it, since one of the two is wrong. So a message waits for its delay at most
-// from the time when this node first had it, and is not delivered early because of a clock that is
-// known to be wrong.
+// wait is how long a message is not yet due.
 func (l *level) wait(v record.View, now time.Time, clockError time.Duration) time.Duration {
-	wait := time.UnixMilli(v.StoreTimestamp()).Add(l.after + clockError).Sub(now)
-	if wait > 0 {
-		wait = min(wait, l.after-l.arrivals.Age(v.QueueOffset(), now))
-	}
-	return max(0, min(wait, longestWait))
+	age := l.arrivals.Age(v.QueueOffset(), time.UnixMilli(v.StoreTimestamp()), clockError, now)
+	return max(0, min(l.after-age, longestWait))
 }
 
 // deliver proposes the batch and waits until it is applied.

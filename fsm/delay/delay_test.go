@@ -385,10 +385,27 @@ func TestClockWasAhead(t *testing.T) {
 	}
 }
 
+// A leader's clock was behind, and no other node has noticed: its messages still wait for their whole delay.
+func TestClockWasBehindUnnoticed(t *testing.T) {
+	const after = 300 * time.Millisecond
+	levels := []time.Duration{after}
+	m := newMachine(t, levels)
+	_, stop := m.lead(levels, func(c *Config) { c.InStep = func() bool { return true } })
+	defer stop()
+	for round, behind := range []time.Duration{72 * time.Hour, time.Minute, after / 2} {
+		began := time.Now()
+		m.delayed(1, 0, 1, began.Add(-behind))
+		eventually(t, "delivered", func() bool { return m.stored("T") == int64(1+round) })
+		if took := time.Since(began); took < after {
+			t.Errorf("%v behind: delivered after %v, delay %v", behind, took, after)
+		}
+	}
+}
+
 func TestWait(t *testing.T) {
 	now := time.Now()
-	l := &level{after: time.Minute, arrivals: arrivals.New(time.Minute)}
-	l.arrivals.Note(5, now.Add(-40*time.Second))
+	l := &level{after: time.Minute, arrivals: arrivals.New(time.Minute, now.Add(-40*time.Second))}
+	l.arrivals.Note(5, now.Add(-40*time.Second), false)
 	for _, tc := range []struct {
 		name   string
 		offset int64

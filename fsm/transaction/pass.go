@@ -132,11 +132,9 @@ func (p *pass) consider(ctx context.Context, v record.View) (asked bool, err err
 	return true, nil
 }
 
-// age is the least age of a half message when the pass began. Its store time may be ahead of this node's clock or,
-// by clockError, behind it.
+// age is the least age of a half message when the pass began.
 func (p *pass) age(v record.View) time.Duration {
-	stored := time.UnixMilli(v.StoreTimestamp()).Add(p.clockError)
-	return max(p.begin.Sub(stored), p.arrivals.Age(v.QueueOffset(), p.begin))
+	return p.arrivals.Age(v.QueueOffset(), time.UnixMilli(v.StoreTimestamp()), p.clockError, p.begin)
 }
 
 // immunity is the age before which a half message is not checked.

@@ -37,8 +37,8 @@ const (
 	pace = 50 * time.Millisecond
 	// longestBackOff is the most intervals between two checks that the producer does not answer.
 	longestBackOff = 4
-	// arrivalSpan is the age up to which this node measures half messages itself, when their store
-	// time is from a clock that differs.
+	// arrivalSpan is the age up to which this node measures half messages itself, since their store
+	// time may be from a clock that differs.
 	arrivalSpan = 10 * time.Minute
 )
 
@@ -72,6 +72,8 @@ type Config struct {
 	MaxAge time.Duration
 	// Current gives the four above as they are now, asked before each pass. nil: they do not change.
 	Current func() Limits
+	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.
+	InStep func() bool
 	// ClockError is how far a store time may be behind this node's clock because the clock of a former leader
 	// differed. It is read before each pass. nil: 0.
 	ClockError func() time.Duration
@@ -109,6 +111,9 @@ func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
+	if cfg.InStep == nil {
+		cfg.InStep = func() bool { return false }
+	}
 	if cfg.ClockError == nil {
 		cfg.ClockError = func() time.Duration { return 0 }
 	}
@@ -117,14 +122,15 @@ func New(cfg Config) *Service {
 		cfg:      cfg,
 		logger:   cfg.Logger.Named("transaction"),
 		waiting:  map[int64]*asked{},
-		arrivals: arrivals.New(arrivalSpan),
+		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
 	}
-	s.arrivals.Note(cfg.Store.MaxOffset(metadata.HalfTopic, 0), cfg.Now())
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
 		if string(topic) == metadata.HalfTopic && queueID == 0 {
-			s.arrivals.Note(next, cfg.Now())
+			s.arrivals.Note(next, cfg.Now(), cfg.InStep())
 		}
 	})
+	// What was dispatched before the listener was there.
+	s.arrivals.Note(cfg.Store.MaxOffset(metadata.HalfTopic, 0), cfg.Now(), false)
 	return s
 }
 

@@ -403,9 +403,7 @@ func TestClockWasAhead(t *testing.T) {
 	s := m.service()
 	m.ahead = time.Hour
 	m.half(1, "")
-	eventually(t, "its arrival is noted", func() bool {
-		return s.arrivals.Age(0, m.now.Add(time.Second)) == time.Second
-	})
+	m.awaitArrival(s)
 	m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
 	m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 }
@@ -413,14 +411,27 @@ func TestClockWasAhead(t *testing.T) {
 // TestClockWasBehind: a half message that a leader with a slow clock stored is neither checked nor given up early.
 func TestClockWasBehind(t *testing.T) {
 	for _, behind := range []time.Duration{10 * time.Minute, 100 * time.Hour} {
-		m := newMachine(t)
-		s := m.service(func(c *Config) { c.ClockError = func() time.Duration { return behind } })
-		m.ahead = -behind
-		m.half(1, "")
-		eventually(t, "its arrival is noted", func() bool { return s.arrivals.Age(0, m.now.Add(time.Second)) > 0 })
-		m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
-		m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
+		for _, known := range []func(*Config){
+			func(c *Config) { c.ClockError = func() time.Duration { return behind } },
+			func(c *Config) { c.InStep = func() bool { return true } },
+		} {
+			m := newMachine(t)
+			s := m.service(known)
+			m.ahead = -behind
+			m.half(1, "")
+			m.awaitArrival(s)
+			m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
+			m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
+		}
 	}
+}
+
+// awaitArrival waits until the service has noted the first half message.
+func (m *machine) awaitArrival(s *Service) {
+	m.t.Helper()
+	eventually(m.t, "its arrival is noted", func() bool {
+		return s.arrivals.Age(0, m.now, 0, m.now.Add(time.Second)) > 0
+	})
 }
 
 // TestRun passes by itself and ends with its context; what another leadership remembered is forgotten.

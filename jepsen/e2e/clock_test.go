@@ -189,3 +189,54 @@ func storeTimesGrow(ctx context.Context, n *cluster.Node, topic string, queues i
 	}
 	return nil
 }
+
+// A leader's clock is put back right before it stores a delayed message, and right again before any node can have
+// noticed. The next leader still lets the message wait for its whole delay.
+func TestDelayAfterALeaderWhoseClockWasBehind(t *testing.T) {
+	nightly(t)
+	t.Parallel()
+	const delay = 10 * time.Second // level 3
+	c, err := cluster.New(cluster.Config{Dir: t.TempDir(), Binary: serverBin(t), Flags: steadyFlags()})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(err)
+	defer c.Close()
+	for _, n := range c.Nodes() {
+		must(setClock(n, 0))
+		n.Flags = []string{"--test-clock-offset-file", clockFile(n)}
+	}
+	ctx, topic := withTimeout(t, 2*time.Minute), topicName(t)
+	must(c.StartAll())
+	leader, err := c.WaitServing(ctx)
+	must(err)
+	must(workload.CreateTopic(ctx, c.ClientAddrs(), topic, 1))
+	must(sleep(ctx, 2*time.Second)) // the followers get in step
+	must(setClock(leader, -20*time.Minute))
+	_, err = leader.WaitStatus(ctx, "the step of its clock", func(st remoting.NodeStatus) bool {
+		return time.Since(time.UnixMilli(st.ClockMillis)) > time.Minute
+	})
+	must(err)
+	sender := workload.NewRawSender([]string{leader.Addrs.Client}, "p", topic, 0)
+	defer sender.Close()
+	m := workload.NewMessage("delayed", 32)
+	m.Level = 3
+	sent := time.Now()
+	_, err = sender.Send(ctx, m)
+	must(errors.Join(err, setClock(leader, 0)))
+	next := c.Nodes()[leader.Index%3]
+	must(leader.Admin(ctx, remoting.RequestTransferLeadership, remoting.TransferRequest{To: next.ID}, nil))
+	conn, err := next.Dial(ctx)
+	must(err)
+	defer conn.Close()
+	eventually(t, time.Minute, "the delayed message", func() bool {
+		resp, err := conn.Invoke(ctx, pullRequest(topic, 0, 0, 0))
+		return err == nil && resp.Code == remoting.ResponseSuccess
+	})
+	if took := time.Since(sent); took < delay {
+		t.Errorf("a delay of %v ended after %v", delay, took)
+	}
+}

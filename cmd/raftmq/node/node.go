@@ -96,6 +96,7 @@ type node struct {
 	peersFull atomic.Bool    // so many other voters' disks are full that no majority could store a message
 	// clockError is how far a store time may be off, in nanoseconds; see the function
 	clockError atomic.Int64
+	step       stepWatch
 
 	left      chan struct{} // closed when this node has left its cluster for good
 	leftOnce  sync.Once
@@ -158,6 +159,7 @@ func (n *node) start() (err error) {
 	n.spawn(n.runStandby)
 	n.spawn(n.watchDisks)
 	n.spawn(n.watchClocks)
+	n.spawn(n.watchStep)
 	n.http.Serve()
 	if len(n.cfg.Join) > 0 {
 		n.members.KeepJoining(n.cfg.Join)

@@ -307,11 +307,13 @@ func (n *node) newBroker() error {
 // newLeaderLoops makes what only a leader runs.
 func (n *node) newLeaderLoops() error {
 	cfg := n.cfg
+	inStep := func() bool { return n.step.inStep(time.Now()) }
 	clockError := func() time.Duration { return time.Duration(n.clockError.Load()) }
 	n.delay = delay.New(delay.Config{
 		Store:      n.store,
 		Tables:     n.tables,
 		Levels:     cfg.delayLevels(),
+		InStep:     inStep,
 		ClockError: clockError,
 		Now:        cfg.Now,
 		Logger:     n.logger,
@@ -327,6 +329,7 @@ func (n *node) newLeaderLoops() error {
 		Timeout:    cfg.TransactionTimeout,
 		Interval:   cfg.TransactionCheckInterval,
 		MaxCheck:   cfg.TransactionCheckMax,
+		InStep:     inStep,
 		ClockError: clockError,
 		Now:        cfg.Now,
 		Logger:     n.logger,
