@@ -48,7 +48,9 @@ var ErrRefused = errors.New("refused")
 // Config has the parts of the node that an Operator queries and controls. All fields are required.
 type Config struct {
 	// Self is the part of this node's status that does not change while it runs.
-	Self            remoting.NodeStatus
+	Self remoting.NodeStatus
+	// Incarnation tells this node from an earlier one of the same id, whose data is gone.
+	Incarnation     string
 	BootstrapExpect int
 	ScrubRate       int64 // bytes a second, 0 when the scrub is off
 	KeyIndex        bool  // the store has a key index

@@ -178,6 +178,9 @@ func (o *Operator) addRaftPeers(list *peerList, leads bool) {
 	}
 	for _, s := range servers {
 		p := list.of(s.ID)
+		if s.ID == o.cfg.Self.NodeID && s.Incarnation != o.cfg.Incarnation {
+			continue // this node before it lost its data: the vote is not this node's
+		}
 		p.RaftAddr, p.Suffrage = s.RaftAddr, "nonvoter"
 		if s.Voter {
 			p.Suffrage = "voter"

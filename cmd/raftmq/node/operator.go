@@ -28,6 +28,7 @@ func (n *node) newUsage() *usage.Reporter {
 func (n *node) newOperator() *operator.Operator {
 	return operator.New(operator.Config{
 		Self:            n.cfg.status(),
+		Incarnation:     n.id.Incarnation,
 		BootstrapExpect: n.cfg.BootstrapExpect,
 		ScrubRate:       n.cfg.ScrubRate,
 		KeyIndex:        n.cfg.MessageIndexEnable,
