@@ -220,13 +220,16 @@ func TestDelayAfterALeaderWhoseClockWasBehind(t *testing.T) {
 		return time.Since(time.UnixMilli(st.ClockMillis)) > time.Minute
 	})
 	must(err)
-	sender := workload.NewRawSender([]string{leader.Addrs.Client}, "p", topic, 0)
+	sender, err := leader.Dial(ctx)
+	must(err)
 	defer sender.Close()
-	m := workload.NewMessage("delayed", 32)
-	m.Level = 3
-	sent := time.Now()
-	_, err = sender.Send(ctx, m)
+	send, sent := sendRequest(topic, 0, "delayed", ""), time.Now()
+	send.Set("i", "DELAY\x013")
+	resp, err := sender.Invoke(ctx, send)
 	must(errors.Join(err, setClock(leader, 0)))
+	if resp.Code != remoting.ResponseSuccess {
+		t.Fatalf("send: code %d, %s", resp.Code, resp.Remark)
+	}
 	next := c.Nodes()[leader.Index%3]
 	must(leader.Admin(ctx, remoting.RequestTransferLeadership, remoting.TransferRequest{To: next.ID}, nil))
 	conn, err := next.Dial(ctx)
