@@ -140,6 +140,20 @@ func (l *peerList) of(id string) *remoting.PeerStatus {
 	return &l.peers[i]
 }
 
+// addServers takes in Raft's configuration, as the node with the given id and incarnation has it.
+func (l *peerList) addServers(servers []raftnode.Server, self, incarnation string) {
+	for _, s := range servers {
+		p := l.of(s.ID)
+		if s.ID == self && s.Incarnation != incarnation {
+			continue // this node before it lost its data: the vote is not this node's
+		}
+		p.RaftAddr, p.Suffrage = s.RaftAddr, "nonvoter"
+		if s.Voter {
+			p.Suffrage = "voter"
+		}
+	}
+}
+
 // peers combines Raft's configuration, the tables and gossip.
 func (o *Operator) peers(state raftnode.State) []remoting.PeerStatus {
 	list := peerList{at: map[string]int{}, leader: state.LeaderID}
@@ -176,16 +190,7 @@ func (o *Operator) addRaftPeers(list *peerList, leads bool) {
 	if err != nil {
 		servers = nil // shutting down
 	}
-	for _, s := range servers {
-		p := list.of(s.ID)
-		if s.ID == o.cfg.Self.NodeID && s.Incarnation != o.cfg.Incarnation {
-			continue // this node before it lost its data: the vote is not this node's
-		}
-		p.RaftAddr, p.Suffrage = s.RaftAddr, "nonvoter"
-		if s.Voter {
-			p.Suffrage = "voter"
-		}
-	}
+	list.addServers(servers, o.cfg.Self.NodeID, o.cfg.Incarnation)
 	if !leads {
 		return
 	}
