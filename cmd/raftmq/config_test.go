@@ -164,6 +164,7 @@ func TestConfigDefaults(t *testing.T) {
 		MaxTransferBytesOnMessageInMemory: 262144, MaxTransferCountOnMessageInMemory: 32,
 		MaxTransferBytesOnMessageInDisk: 65536, MaxTransferCountOnMessageInDisk: 8,
 		MessageIndexEnable: true, MaxHashSlotNum: 5_000_000, MaxIndexNum: 20_000_000,
+		PageCacheReuse:   "auto",
 		FileReservedTime: 72 * time.Hour, CleanResourceInterval: 10 * time.Second, DeleteWhen: "04",
 		DiskMaxUsedSpaceRatio: 75, DiskSpaceCleanForciblyRatio: 85, CleanFileForciblyEnable: true,
 		DiskSpaceWarningLevelRatio: 90, RaftLogStore: "wal", RaftHeartbeatTimeout: 800 * time.Millisecond,

@@ -130,6 +130,13 @@ var commitLogSettings = settings{
 		Default:  "false",
 		Help:     "Load the next segments into memory and lock them there before they are written",
 	},
+	{
+		Name:    "page-cache-reuse",
+		Kind:    setting.Word("auto", "on", "off"),
+		Default: "auto",
+		Help: "Keep only the commit log's last 64 MiB in the page cache, and what active consumers still need. " +
+			"auto does so on virtual machines that hand free memory back to their host, where it saves CPU",
+	},
 }
 
 var readSettings = settings{

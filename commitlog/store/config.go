@@ -148,7 +148,7 @@ func (c *Config) ensureDefaults() {
 	c.AllocateTimeout = cmp.Or(c.AllocateTimeout, 5*time.Second)
 	c.HotBytes = cmp.Or(c.HotBytes, MemoryBytes()/100*40)
 	if c.KeepCached == 0 && mappedfile.FreeMemoryLeaves() {
-		c.KeepCached = 64 << 20
+		c.KeepCached = ReuseKeepsCached
 	}
 	c.TransferInMemory.ensureDefaults(transferInMemory)
 	c.TransferOnDisk.ensureDefaults(transferOnDisk)
@@ -224,3 +224,6 @@ var (
 	// ErrInstall: the bytes of an installation are not a valid log.
 	ErrInstall = errors.New("store: bytes to install are no log")
 )
+
+// ReuseKeepsCached is Config.KeepCached where the log reuses its pages of the page cache.
+const ReuseKeepsCached = 64 << 20

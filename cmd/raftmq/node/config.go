@@ -127,6 +127,8 @@ type Config struct {
 	CommitCommitLogThoroughInterval time.Duration
 	// WarmMappedFileEnable brings the next segments into memory and locks them there (warmMapedFileEnable). Local.
 	WarmMappedFileEnable bool
+	// PageCacheReuse is auto, on or off (store.Config.KeepCached). Local.
+	PageCacheReuse string
 	// AccessMessageInMemoryMaxRatio is the percentage of the machine's memory within which of the
 	// log's end messages count as in memory, and the others bound one pull of such messages and of
 	// those behind them (RocketMQ's). Local.

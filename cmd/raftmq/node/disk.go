@@ -51,6 +51,17 @@ func sizesFor(total int64) diskSizes {
 	}
 }
 
+// keepCached is the store's KeepCached for a value of --page-cache-reuse.
+func keepCached(reuse string) int64 {
+	switch reuse {
+	case "on":
+		return store.ReuseKeepsCached
+	case "off":
+		return -1
+	}
+	return 0
+}
+
 var errNotWriteable = errors.New("this node's store takes no messages now")
 
 // proposeRecords is raft.Propose for what stores messages: nothing is proposed that Apply might have no room for.

@@ -15,3 +15,9 @@ func TestDiskSizes(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepCached(t *testing.T) {
+	if on, off, auto := keepCached("on"), keepCached("off"), keepCached("auto"); on != 64*mib || off >= 0 || auto != 0 {
+		t.Errorf("on keeps %d bytes, off %d, auto %d", on, off, auto)
+	}
+}

@@ -121,6 +121,7 @@ func (n *node) openStore(staging *store.Staging, sizes diskSizes) error {
 		PageCacheBusyTimeout:   cfg.OSPageCacheBusyTimeout,
 		CommitLeastPages:       orNone(cfg.CommitCommitLogLeastPages),
 		WarmMappedFile:         cfg.WarmMappedFileEnable,
+		KeepCached:             keepCached(cfg.PageCacheReuse),
 		HotBytes:               cfg.hotBytes(),
 		TransferInMemory: store.Transfer{
 			Bytes: int(cfg.MaxTransferBytesOnMessageInMemory),
