@@ -223,8 +223,7 @@ func TestDelayAfterALeaderWhoseClockWasBehind(t *testing.T) {
 	sender, err := leader.Dial(ctx)
 	must(err)
 	defer sender.Close()
-	send, sent := sendRequest(topic, 0, "delayed", ""), time.Now()
-	send.Set("i", "DELAY\x013")
+	send, sent := sendRequest(topic, 0, "delayed", "DELAY\x013"), time.Now()
 	resp, err := sender.Invoke(ctx, send)
 	must(errors.Join(err, setClock(leader, 0)))
 	if resp.Code != remoting.ResponseSuccess {

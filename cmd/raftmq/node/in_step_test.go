@@ -16,7 +16,7 @@ func TestStepWatch(t *testing.T) {
 		want  bool
 	}{
 		{"starts", 0, stepState{}, false},
-		{"has caught up, and its queues lag", time.Minute, stepState{inTouch: true, logEnd: 80, dispatchedTo: 10}, false},
+		{"its queues lag", time.Minute, stepState{inTouch: true, logEnd: 80, dispatchedTo: 10}, false},
 		{"its queues have the backlog", time.Second, stepState{inTouch: true, logEnd: 100, dispatchedTo: 80}, true},
 		{"an election", time.Second, stepState{}, true},
 		{"follows the next leader", time.Second, follows, true},
