@@ -358,7 +358,7 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 // dropMarksLocked counts entries as gone, a prefix or a suffix.
 func (s *logStore) dropMarksLocked(from, to uint64) {
 	if to >= s.end && from > s.start.Load() { // a suffix
-		s.total, s.end = s.totalAtLocked(from-1), from-1
+		s.total, s.end = s.estimateTotalLocked(from-1), from-1
 		s.marks = slices.DeleteFunc(s.marks, func(m mark) bool { return m.index >= from })
 		return // the first stays: the log continues behind its start
 	}
@@ -383,6 +383,18 @@ func (s *logStore) totalAtLocked(index uint64) int64 {
 		}
 	}
 	return 0
+}
+
+// estimateTotalLocked is totalAtLocked with a share of the bytes between the two marks around index.
+func (s *logStore) estimateTotalLocked(index uint64) int64 {
+	above := mark{s.end, s.total}
+	for _, below := range slices.Backward(s.marks) {
+		if below.index <= index && index < above.index {
+			return below.total + (above.total-below.total)*int64(index-below.index)/int64(above.index-below.index)
+		}
+		above = below
+	}
+	return s.totalAtLocked(index)
 }
 
 // indexBehind is about the index that has the given bytes behind it, 0 when the log is shorter. No

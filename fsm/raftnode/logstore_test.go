@@ -223,3 +223,29 @@ func TestEntryWhileTheLogIsEmptied(t *testing.T) {
 		t.Errorf("entry 3: %v", err)
 	}
 }
+
+// A node whose leaders change often has the end of its log cut again and again, each time after less than a mark's
+// bytes. The entries that stay must still count towards the next snapshot.
+func TestCutsKeepTheCountOfBytes(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), WALSegmentBytes: 1 << 20}
+	cfg.ensureDefaults()
+	s, err := openLogStore(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	var kept int64
+	for last := uint64(0); last < 200; last += 20 {
+		var logs []*raft.Log
+		for i := range uint64(23) {
+			logs = append(logs, &raft.Log{Index: last + 1 + i, Term: 1, Data: make([]byte, 10<<10)})
+		}
+		if err := errors.Join(s.StoreLogs(logs), s.DeleteRange(last+21, last+23)); err != nil {
+			t.Fatal(err)
+		}
+		kept += 20 * entrySize(logs[0])
+	}
+	if got := s.bytesSince(0); got < kept*99/100 || got > kept*101/100 {
+		t.Errorf("%d bytes are counted, the log holds %d", got, kept)
+	}
+}
