@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"sync"
@@ -22,6 +23,8 @@ type intake struct {
 	beyond func(index, term uint64) bool
 	// follows reports whether Raft is a follower in a term.
 	follows func(term uint64) bool
+	// campaigning reports whether Raft is a candidate.
+	campaigning func() bool
 	// settle waits until the FSM has applied the entries up to an index; nil: answers do not wait
 	// for that.
 	settle func(commit uint64)
@@ -60,6 +63,7 @@ func newIntake(
 		receive:      receive,
 		term:         term,
 		beyond:       beyond,
+		campaigning:  func() bool { return false },
 		rpcs:         make(chan raft.RPC),
 		heartbeats:   make(chan raft.RPC),
 		snapshots:    make(chan raft.RPC),
@@ -167,11 +171,29 @@ func (in *intake) appendEntries(rpc raft.RPC, sent *raft.AppendEntriesRequest) {
 		in.logEnd.correct(&req, in.ask)
 	}
 	got := in.call(raft.RPC{Command: &req}, req.Term)
+	if resp, ok := got.Response.(*raft.AppendEntriesResponse); ok && resp.Term == req.Term && in.forgetLeader() {
+		got = raft.RPCResponse{Response: &raft.AppendEntriesResponse{}, Error: errCampaigns}
+	}
 	if got.Error == nil && len(req.Entries) == 0 && req.LeaderCommitIndex > 0 {
 		in.respondSettled(rpc, got, req.LeaderCommitIndex)
 		return
 	}
 	rpc.Respond(got.Response, got.Error)
+}
+
+var errCampaigns = errors.New("raftnode: this node campaigns, and follows no leader until its election has timed out")
+
+// forgetLeader makes Raft forget its leader if it is still a candidate after that leader's call, and reports whether it
+// was. Raft remains a candidate after a snapshot, and after any call of its own term if it was asked to take over. But
+// only a follower forgets a silent leader, so this node would refuse all other candidates for good. It would also
+// extend a lease, and then campaign before that has ended.
+func (in *intake) forgetLeader() bool {
+	if !in.campaigning() {
+		return false
+	}
+	noSender := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
+	in.ask(&raft.AppendEntriesRequest{RPCHeader: noSender, Term: in.term()})
+	return true
 }
 
 // boundCommit lowers a request's commit index to the last entry that the request makes equal. A

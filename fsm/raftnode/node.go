@@ -114,7 +114,7 @@ func Open(cfg Config) (*Node, error) {
 
 func (n *Node) newIntake() *intake {
 	in := newIntake(n.cfg.ReadSnapshot, n.cfg.Receive, n.term, n.beyond)
-	in.obeys, in.follows = n.obeys, n.follows
+	in.obeys, in.follows, in.campaigning = n.obeys, n.follows, n.campaigning
 	in.votes = voteGuard{clock: n.cfg.SinceBoot, standIn: n.standIn}
 	in.logEnd = &logEnd{empty: func() bool { return n.logs.start.Load() == 0 }}
 	if n.cfg.FSMApplied != nil {
@@ -223,6 +223,12 @@ func (n *Node) beyond(index, term uint64) bool {
 	}
 	var l raft.Log
 	return n.logs.GetLog(index, &l) == nil && l.Term == term
+}
+
+// campaigning reports whether Raft is a candidate.
+func (n *Node) campaigning() bool {
+	r := n.running.Load()
+	return r != nil && r.State() == raft.Candidate
 }
 
 // follows reports whether Raft is a follower in a term.

@@ -132,8 +132,12 @@ func (in *intake) install(
 func (in *intake) callInstall(rpc raft.RPC) {
 	req := rpc.Command.(*raft.InstallSnapshotRequest)
 	got := in.call(rpc, req.Term)
-	if r, ok := got.Response.(*raft.InstallSnapshotResponse); ok && got.Error == nil && r.Success {
+	resp, ok := got.Response.(*raft.InstallSnapshotResponse)
+	if ok && got.Error == nil && resp.Success {
 		in.installed.Store(&snapshotAt{req.LastLogIndex, req.LastLogTerm})
+	}
+	if ok && resp.Term == req.Term {
+		in.forgetLeader()
 	}
 	rpc.Respond(got.Response, got.Error)
 }
