@@ -53,6 +53,7 @@ type Broker struct {
 	writes   *leader.Writes // of the client port
 	standby  *leader.Writes // of the standby port; nil without one
 	polls    pollList
+	asked    askedConsumers
 	gather   gatherer
 	notices  notifier
 	moved    leaderChange

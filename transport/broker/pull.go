@@ -86,10 +86,16 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 		p.refuse(answer.Refuse(remoting.ResponseSystemError, "%v", err))
 		return
 	}
-	if f := p.check(); f != nil {
+	if f := p.check(); f == nil {
+		p.begin()
+	} else if !p.awaitSubscription(f) {
 		p.refuse(f)
-		return
 	}
+}
+
+// begin serves a pull that has passed its checks.
+func (p *pull) begin() {
+	b := p.b
 	if p.h.SysFlag&remoting.PullFlagCommitOffset != 0 && p.h.CommitOffset >= 0 && b.leader.Leads() {
 		b.gather.add(p.h.ConsumerGroup, p.h.Topic, p.h.QueueID, p.h.CommitOffset, nil)
 	}

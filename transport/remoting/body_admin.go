@@ -1,6 +1,9 @@
 package remoting
 
-import "strconv"
+import (
+	"encoding/json"
+	"strconv"
+)
 
 // ClientOffsets is what a consumer answers to GET_CONSUMER_STATUS_FROM_CLIENT (221): where it is in each queue (a part
 // of RocketMQ's GetConsumerStatusBody).
@@ -142,15 +145,22 @@ func (b *ConsumeQueueRange) Encode() []byte {
 }
 
 // ConsumerRunningInfo is what a consumer answers to GET_CONSUMER_RUNNING_INFO (307), of which this is read: the queues
-// that it consumes.
+// that it consumes, and its subscriptions.
 type ConsumerRunningInfo struct {
-	Queues []MessageQueue
+	Queues        []MessageQueue
+	Subscriptions []SubscriptionData
 }
 
-// Decode reads b from body.
+// Decode reads b from body. Subscriptions that are in a form of the client's own are left out.
 func (b *ConsumerRunningInfo) Decode(body []byte) error {
-	b.Queues = nil
-	return decodeMQMember(body, "mqTable", "running info", ignoreMember, func(q MessageQueue, _ []byte) error {
+	b.Queues, b.Subscriptions = nil, nil
+	member := func(key string, value []byte) error {
+		if key == "subscriptionSet" && json.Unmarshal(value, &b.Subscriptions) != nil {
+			b.Subscriptions = nil
+		}
+		return nil
+	}
+	return decodeMQMember(body, "mqTable", "running info", member, func(q MessageQueue, _ []byte) error {
 		b.Queues = append(b.Queues, q)
 		return nil
 	})

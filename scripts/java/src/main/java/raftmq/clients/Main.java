@@ -101,7 +101,7 @@ public final class Main {
                 v = new Verdict(seconds(begin), "still running after " + limit + " s\n" + stacks(r.getKey()));
             }
             good &= v.problem == null;
-            System.out.printf(Locale.ROOT, "  %-22s %6.1f s  %s%n", r.getKey(), v.seconds, v.problem == null ? "ok" : "FAILED " + v.problem);
+            System.out.printf(Locale.ROOT, "  %-24s %6.1f s  %s%n", r.getKey(), v.seconds, v.problem == null ? "ok" : "FAILED " + v.problem);
         }
         CountDownLatch closed = new CountDownLatch(kits.size());
         for (Kit kit : kits) {

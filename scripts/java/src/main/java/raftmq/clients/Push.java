@@ -34,6 +34,7 @@ final class Push {
         tests.put("push-broadcast", Push::broadcast);
         tests.put("push-tags", Push::tags);
         tests.put("push-sql92", Push::sql92);
+        tests.put("push-sql92-unannounced", Push::unannounced);
         tests.put("push-where", Push::where);
         tests.put("push-suspend", Push::suspend);
     }
@@ -193,6 +194,28 @@ final class Push {
         }
         k.consumed(seen, wanted);
         check(wanted.containsAll(seen.bodies()) || k.moves(), "not asked for: %s", seen.bodies());
+    }
+
+    /** A subscription's new version that no heartbeat announces, as happens to 5.x after a rebalance, does not stop the consumer. */
+    private static void unannounced(Kit k) throws Exception {
+        String topic = k.topic("t", 1);
+        DefaultMQProducer p = k.producer();
+        Seen seen = new Seen();
+        DefaultMQPushConsumer c = k.push(k.unique("cg"));
+        if (!k.moves()) { // a node that was restarted needs a heartbeat
+            c.setHeartbeatBrokerInterval(3_600_000);
+        }
+        c.subscribe(topic, MessageSelector.bySql("TAGS = 'wanted'"));
+        k.collect(c, seen);
+        k.letMove();
+        for (int i = 0; i < 4; i++) {
+            String body = "body " + i;
+            k.acknowledged(() -> p.send(message(topic, "other", "not " + body)));
+            k.acknowledged(() -> p.send(message(topic, "wanted", body)));
+            Kit.await(body, Kit.LONG, () -> seen.bodies().contains(body));
+            c.getDefaultMQPushConsumerImpl().getSubscriptionInner().get(topic).setSubVersion(System.currentTimeMillis() + i + 1);
+        }
+        check(seen.bodies().size() == 4, "not asked for: %s", seen.bodies());
     }
 
     /**

@@ -1,0 +1,93 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"raftmq/membership/group"
+	"raftmq/transport/answer"
+	"raftmq/transport/remoting"
+)
+
+// A Java consumer announces a new subscription, and each new version that a rebalance gives it, by a heartbeat. A client
+// of 5.x drops that heartbeat if it is sending another one, and the next comes up to 30 s later. Until then its pulls
+// would be refused. So the consumer is asked for its subscriptions, and its pulls wait for the answer.
+
+const (
+	// askSubscriptions is how long a consumer may take to answer. It repeats a refused pull after 3 s.
+	askSubscriptions = time.Second
+	// maxAskedConsumers bounds the consumers that are asked at once.
+	maxAskedConsumers = 256
+)
+
+// askedConsumers are the consumers that are being asked, with their waiting pulls.
+type askedConsumers struct {
+	mu    sync.Mutex
+	pulls map[askedConsumer][]*pull // guarded by mu
+}
+
+type askedConsumer struct {
+	conn  uint64
+	group string
+}
+
+// awaitSubscription takes a pull that would be refused for its subscription, and checks it again when the consumer has
+// been asked. It returns false if the refusal stands.
+func (p *pull) awaitSubscription(f *answer.Refusal) bool {
+	if !p.java || f.Code != remoting.ResponseSubscriptionNotLatest && f.Code != remoting.ResponseSubscriptionNotExist {
+		return false
+	}
+	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.h.ConsumerGroup)}
+	m, ok := b.cfg.Groups.Member(key.group, key.conn)
+	if !ok || m.Version < remoting.VersionMinRunningInfo {
+		return false
+	}
+	a := &b.asked
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	waiting, asked := a.pulls[key]
+	if !asked && (len(a.pulls) >= maxAskedConsumers || !b.leader.Go(func() { b.learnSubscriptions(key, m) })) {
+		return false
+	}
+	if a.pulls == nil {
+		a.pulls = map[askedConsumer][]*pull{}
+	}
+	p.keep()
+	a.pulls[key] = append(waiting, p)
+	return true
+}
+
+// learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are taken:
+// access control has checked no others.
+func (b *Broker) learnSubscriptions(key askedConsumer, m group.Client) {
+	ask := &remoting.Command{Code: remoting.RequestGetConsumerRunningInfo}
+	ask.Set("consumerGroup", key.group)
+	ask.Set("clientId", m.ID)
+	ask.Set("jstackEnable", "false")
+	ctx, cancel := context.WithTimeout(b.ctx, askSubscriptions)
+	defer cancel()
+	var info remoting.ConsumerRunningInfo
+	if resp, err := invokeClient(ctx, m, ask); err != nil || !succeeded(resp) || info.Decode(resp.Body) != nil {
+		b.logger.Debug("a consumer did not tell its subscriptions", "group", key.group, "client", m.ID, "error", err)
+	}
+	told := map[string]*remoting.SubscriptionData{}
+	for i, s := range info.Subscriptions {
+		told[s.Topic] = &info.Subscriptions[i]
+	}
+	b.asked.mu.Lock()
+	pulls := b.asked.pulls[key]
+	delete(b.asked.pulls, key)
+	b.asked.mu.Unlock()
+	for _, p := range pulls {
+		if s := told[string(p.h.Topic)]; s != nil {
+			b.cfg.Groups.Resubscribe(key.group, key.conn, b.subscription(s))
+			delete(told, s.Topic)
+		}
+		if f := p.check(); f != nil {
+			p.refuse(f)
+			continue
+		}
+		p.begin()
+	}
+}
