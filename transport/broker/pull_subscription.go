@@ -10,9 +10,9 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// A Java consumer announces a new subscription, and each new version that a rebalance gives it, by a heartbeat. A client
-// of 5.x drops that heartbeat if it is sending another one, and the next comes up to 30 s later. Until then its pulls
-// would be refused. So the consumer is asked for its subscriptions, and its pulls wait for the answer.
+// A Java consumer announces a new subscription, and each new version that a rebalance gives it, by a heartbeat. A
+// client of 5.x drops that heartbeat if it is sending another one, and the next comes up to 30 s later. Until then its
+// pulls would be refused. So the consumer is asked for its subscriptions, and its pulls wait for the answer.
 
 const (
 	// askSubscriptions is how long a consumer may take to answer. It repeats a refused pull after 3 s.
@@ -58,8 +58,8 @@ func (p *pull) awaitSubscription(f *answer.Refusal) bool {
 	return true
 }
 
-// learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are taken:
-// access control has checked no others.
+// learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are
+// taken: access control has checked no others.
 func (b *Broker) learnSubscriptions(key askedConsumer, m group.Client) {
 	ask := &remoting.Command{Code: remoting.RequestGetConsumerRunningInfo}
 	ask.Set("consumerGroup", key.group)

@@ -59,7 +59,7 @@ type WritesConfig struct {
 	// node leads. nil: never.
 	Send   func(cmd *remoting.Command, done func(*remoting.Command, error)) bool
 	Passes func() bool
-	// OnPassed is called for each write that was passed on. nil: nothing is done.
+	// OnPassed is called before each try to pass a write on. nil: nothing is done.
 	OnPassed func(r transport.Responder, cmd *remoting.Command)
 	// Repeat sends a write again, to the next leader, when the connection to the leader was lost
 	// before its answer, or the leader does not know the outcome: it may be stored twice then, as
@@ -94,9 +94,9 @@ type Writes struct {
 }
 
 type write struct {
-	number   uint64 // in the order of arrival
-	r        transport.Responder
-	cmd      *remoting.Command // owned
+	number uint64 // in the order of arrival
+	r      transport.Responder
+	*writeCopy
 	size     int
 	deadline time.Time
 	// notBefore is when a write that came back may be passed on again.
@@ -185,11 +185,11 @@ func (w *Writes) offer(r transport.Responder, cmd *remoting.Command) bool {
 // newWrite copies cmd, which belongs to the connection's reader.
 func (w *Writes) newWrite(r transport.Responder, cmd *remoting.Command) write {
 	return write{
-		number:   w.arrived.Add(1),
-		r:        r,
-		cmd:      cmd.Clone(),
-		size:     sizeOf(cmd),
-		deadline: time.Now().Add(w.cfg.Hold),
+		number:    w.arrived.Add(1),
+		r:         r,
+		writeCopy: copyWrite(cmd),
+		size:      sizeOf(cmd),
+		deadline:  time.Now().Add(w.cfg.Hold),
 	}
 }
 
@@ -281,7 +281,7 @@ func (w *Writes) settle(x write, verdict gate) bool {
 	case gone(x.r):
 		return true
 	case verdict == gateOpen:
-		return w.cfg.Store(x.r, x.cmd)
+		return w.cfg.Store(x.r, &x.cmd)
 	case verdict == gatePass:
 		return w.pass(x)
 	}
@@ -346,24 +346,21 @@ func (w *Writes) putBack(x write) bool {
 
 // pass passes a write on; false when that is not possible at the moment.
 func (w *Writes) pass(x write) bool {
-	if Forwarded(x.cmd) {
+	if Forwarded(&x.cmd) {
 		w.cfg.Refuse(x.r, NotLeader) // the node that forwarded it looks for the leader again
 		return true
 	}
 	if w.passing.Load()+int64(x.size) > int64(w.cfg.MaxBytes) {
 		return false
 	}
-	request := Forward(x.cmd, remoting.Field{
-		Key:   remoting.BornHostField,
-		Value: []byte(x.r.Conn.RemoteAddr().String()),
-	})
+	if w.cfg.OnPassed != nil {
+		w.cfg.OnPassed(x.r, &x.cmd) // now, since the answer frees x
+	}
+	request := x.forward(x.r.Conn.RemoteAddr())
 	w.passing.Add(int64(x.size))
 	if !w.cfg.Send(request, func(resp *remoting.Command, err error) { w.answered(x, resp, err) }) {
 		w.passing.Add(-int64(x.size))
 		return false
-	}
-	if w.cfg.OnPassed != nil {
-		w.cfg.OnPassed(x.r, x.cmd)
 	}
 	w.passed.Add(1)
 	w.passedAt.Store(time.Now().UnixMilli())
@@ -378,7 +375,9 @@ func (w *Writes) answered(x write, resp *remoting.Command, err error) {
 	meaning := remoting.OutcomeUnknown
 	if err == nil {
 		if resp.Code != remoting.ResponseServiceNotAvailable {
-			x.r.Reply(resp.Clone())
+			x.answer = *resp // Reply changes it
+			x.r.Reply(&x.answer)
+			x.free()
 			return
 		}
 		meaning = remoting.UnavailableOf(resp.Remark)

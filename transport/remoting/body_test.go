@@ -261,6 +261,13 @@ func TestConsumerRunningInfo(t *testing.T) {
 			t.Errorf("%+v, %v", b.Queues, err)
 		}
 	}
+	for set, subscriptions := range map[string]int{`[{"topic":"T","subVersion":7},{"topic":"U"}]`: 2, `{"T":1}`: 0} {
+		var b ConsumerRunningInfo
+		if err := b.Decode([]byte(`{"subscriptionSet":` + set + `}`)); err != nil ||
+			len(b.Subscriptions) != subscriptions {
+			t.Errorf("%s: %+v, %v", set, b.Subscriptions, err)
+		}
+	}
 	var b ConsumerRunningInfo // what a Go client answers now and then
 	if err := b.Decode(nil); !errors.Is(err, ErrBody) {
 		t.Errorf("an empty answer: %v", err)

@@ -129,13 +129,23 @@ func finishHead(dst []byte, at int, serialize SerializeType, bodyLen int) {
 
 // Clone returns a deep copy that owns all its bytes.
 func (c *Command) Clone() *Command {
-	d := *c
+	d := new(Command)
+	c.CloneInto(d, nil)
+	return d
+}
+
+// CloneInto makes d a Clone in the memory of d.Ext and buf, as far as that reaches, and returns the bytes that it uses.
+func (c *Command) CloneInto(d *Command, buf []byte) []byte {
+	ext := d.Ext[:0]
+	*d = *c
 	d.spare = nil
 	size := len(c.Body)
 	for i := range c.Ext {
 		size += len(c.Ext[i].Value)
 	}
-	buf := make([]byte, 0, size)
+	if buf = buf[:0]; buf == nil || cap(buf) < size {
+		buf = make([]byte, 0, size)
+	}
 	own := func(v []byte) []byte {
 		if v == nil {
 			return nil
@@ -145,11 +155,14 @@ func (c *Command) Clone() *Command {
 		return buf[from:len(buf):len(buf)]
 	}
 	if c.Ext != nil {
-		d.Ext = make([]Field, len(c.Ext))
+		if ext == nil || cap(ext) < len(c.Ext) {
+			ext = make([]Field, len(c.Ext))
+		}
+		d.Ext = ext[:len(c.Ext)]
 		for i, f := range c.Ext {
 			d.Ext[i] = Field{Key: f.Key, Value: own(f.Value)}
 		}
 	}
 	d.Body = own(c.Body)
-	return &d
+	return buf
 }

@@ -172,6 +172,10 @@ func internKey(key []byte) string {
 		return "AccessKey"
 	case "Signature":
 		return "Signature"
+	case "raftmqForwarded":
+		return "raftmqForwarded"
+	case BornHostField:
+		return BornHostField
 	case "raftmqRequest":
 		return "raftmqRequest"
 	case "SecurityToken":
