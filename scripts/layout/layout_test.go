@@ -30,7 +30,7 @@ var mayImport = map[string][]string{
 	// tools talk to a cluster over its wire; fsm and metadata: a backup's tables
 	"cmd/raftmq/tool": {"cmd/raftmq/backup", "cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/mappedfile",
 		"commitlog/record", "fsm", "fsm/command", "transport/admin", "transport/admin/survey", "transport/client",
-		"transport/remoting",
+		"transport/remoting", "transport/auth/plainacl", "cmd/raftmq/security",
 		"cmd/raftmq/result"},
 	"cmd/raftmq/storetool": {"cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect", "commitlog/record",
 		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/raftnode", "transport/client",
@@ -60,9 +60,10 @@ var mayImport = map[string][]string{
 		"fsm/raftnode",
 		"membership/group"},
 	"transport/auth": {"transport", "transport/answer", "transport/leader", "transport/remoting", "transport/signature",
-		"fsm/command", "fsm/metadata"},
-	"transport/answer":       {"transport", "transport/remoting"},
-	"transport/broker/sql92": {"commitlog/record"},
+		"transport/auth/plainacl", "fsm/command", "fsm/metadata"},
+	"transport/auth/plainacl": {"fsm/command", "transport/remoting"},
+	"transport/answer":        {"transport", "transport/remoting"},
+	"transport/broker/sql92":  {"commitlog/record"},
 	// metadata: the name of the schedule topic
 	"transport/broker/stats": {"fsm/metadata"},
 	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/metadata", "transport/broker/stats"},

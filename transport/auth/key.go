@@ -10,10 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+
+	"raftmq/transport/remoting"
 )
 
-// NodeUser is the access key of the cluster's own nodes. No user can have it.
-const NodeUser = "raftmq-node"
+// NodeUser is the access key of the cluster's own nodes.
+const NodeUser = remoting.NodeUser
 
 // KeySize is the length of a cluster key in bytes.
 const KeySize = 32

@@ -120,18 +120,11 @@ func userOf(cmd *remoting.Command) (u remoting.UserInfo, err error) {
 	return u, checkUser(u)
 }
 
-const maxUserName = 128
-
 func checkUser(u remoting.UserInfo) error {
+	if err := remoting.CheckUserName(u.Username); err != nil {
+		return invalid("%v", err)
+	}
 	switch {
-	case u.Username == "":
-		return invalid("the username is blank")
-	case u.Username == NodeUser:
-		return invalid("the name %s is reserved for the nodes of the cluster", NodeUser)
-	case len(u.Username) > maxUserName || strings.ContainsFunc(u.Username, func(c rune) bool {
-		return c <= ' ' || c == 0x7f
-	}):
-		return invalid("user names have up to %d characters, and no blanks", maxUserName)
 	case u.UserType != "" && u.UserType != command.UserSuper && u.UserType != command.UserNormal:
 		return invalid("user type %q: allowed: %s, %s", u.UserType, command.UserSuper, command.UserNormal)
 	case u.UserStatus != "" && u.UserStatus != command.UserEnabled && u.UserStatus != command.UserDisabled:
@@ -170,14 +163,49 @@ func (q *Requests) putUser(ctx context.Context, u remoting.UserInfo, create bool
 		Create: create,
 		Millis: q.now(),
 	}
-	if u.Password != "" {
+	if u.Password != "" || u.OldSecret != nil {
 		if err := q.Access.lockSecrets(ctx); err != nil {
 			return err
 		}
 		defer q.Access.unlockSecrets()
-		put.Secret = q.Access.cfg.Key.Seal(u.Username, u.Password)
+		if err := q.seal(&put.User, u, create); err != nil {
+			return err
+		}
 	}
 	return q.Propose(ctx, command.KindUserPut, put)
+}
+
+// seal sets the secrets that a user has after a request. A request that is repeated changes nothing more.
+func (q *Requests) seal(to *command.User, u remoting.UserInfo, create bool) error {
+	key := q.Access.cfg.Key
+	have, _, _ := q.tables().User(u.Username)
+	secret, _ := key.Open(have.Name, have.Secret) // "" if there is none that can be used
+	old, _ := key.Open(have.Name, have.OldSecret)
+	keep := !create && u.OldSecret != nil && *u.OldSecret
+	if u.Password != "" && u.Password != secret {
+		if err := remoting.CheckSecret(u.Password); err != nil {
+			return invalid("%v", err)
+		}
+		switch {
+		case !keep:
+			secret = ""
+		case q.tables().Level() < command.LevelOldSecret:
+			return fmt.Errorf("a user cannot have two secret keys yet: %w", command.ErrLevel)
+		case old != "":
+			return invalid("user %s has two secret keys already: first run raftmq user set %[1]s --drop-old-secret",
+				u.Username)
+		}
+		secret, old = u.Password, secret
+	} else if u.OldSecret != nil && !keep {
+		old = ""
+	}
+	if secret != "" {
+		to.Secret = key.Seal(u.Username, secret)
+	}
+	if old != "" {
+		to.OldSecret = key.Seal(u.Username, old)
+	}
+	return nil
 }
 
 func (q *Requests) updateUser(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
@@ -228,12 +256,16 @@ func (q *Requests) delete(ctx context.Context, name string) (*remoting.Command, 
 }
 
 func userInfo(u command.User) remoting.UserInfo {
-	return remoting.UserInfo{
+	info := remoting.UserInfo{
 		Username:   u.Name,
 		Password:   remoting.HiddenPassword,
 		UserType:   u.Type,
 		UserStatus: u.Status,
 	}
+	if two := len(u.OldSecret) > 0; two {
+		info.OldSecret = &two
+	}
+	return info
 }
 
 func (q *Requests) getUser(_ context.Context, cmd *remoting.Command) (*remoting.Command, error) {

@@ -66,7 +66,9 @@ func TestRequests(t *testing.T) {
 	}{
 		{q.createUser, create("app", `,"password":"secret of app"`), "", false},
 		{q.createUser, create("app", `,"password":"secret of app"`), "", false},
-		{q.createUser, create("app", `,"password":"other"`), "exists already", true},
+		{q.createUser, create("app", `,"password":"another"`), "exists already", true},
+		{q.createUser, create("b", `,"password":"123456"`), "at least 7 characters", true},
+		{q.updateUser, create("app", `,"password":"x"`), "at least 7 characters", true},
 		{q.createUser, create("", `,"password":"x"`), "blank", true},
 		{q.createUser, create("b", ``), "password is blank", true},
 		{q.createUser, create(NodeUser, `,"password":"x"`), "reserved", true},
@@ -92,7 +94,7 @@ func TestRequests(t *testing.T) {
 
 		{q.putAccount, request(50, "accessKey", "old", "secretKey", "secret of old", "admin", "false", "topicPerms",
 			"T=PUB|SUB,U=DENY", "groupPerms", "G=SUB", "defaultTopicPerm", "SUB"), "", false},
-		{q.putAccount, request(50, "accessKey", "old", "secretKey", "secret of old", "topicPerms", "T=PAB"), "PAB",
+		{q.putAccount, request(50, "accessKey", "old", "secretKey", "secret of old", "topicPerms", "T"), `entry "T"`,
 			true},
 		{q.putAccount, request(50, "accessKey", "old", "whiteRemoteAddress", "*"), "bypass", true},
 		{q.noFreeAddresses, request(53, "globalWhiteAddrs", "*"), "bypass", true},

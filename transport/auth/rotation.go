@@ -72,6 +72,9 @@ func (a *Access) reseal(ctx context.Context, propose Proposer, name string) erro
 		return nil
 	}
 	put.Secret = a.cfg.Key.Seal(name, secret)
+	if old, err := a.cfg.Key.Open(name, u.OldSecret); err == nil { // both are always sealed with the same key
+		put.OldSecret = a.cfg.Key.Seal(name, old)
+	}
 	if err := ctx.Err(); err != nil {
 		return err // another leader may have changed the secret
 	}

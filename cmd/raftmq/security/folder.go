@@ -105,7 +105,7 @@ func ReadCredentials(path string) (Credentials, error) {
 	if err != nil {
 		return Credentials{}, err
 	}
-	c, err := parseCredentials(data)
+	c, err := ParseCredentials(data)
 	if err != nil {
 		return Credentials{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -162,7 +162,7 @@ func parse(files map[string][]byte, now time.Time) (*Folder, error) {
 	if f.ClusterKeys, err = parseKeys(files[clusterFile], clusterKeySize); err != nil {
 		return nil, fmt.Errorf("%s: %w", clusterFile, err)
 	}
-	if f.Administrator, err = parseCredentials(files[administratorFile]); err != nil {
+	if f.Administrator, err = ParseCredentials(files[administratorFile]); err != nil {
 		return nil, fmt.Errorf("%s: %w", administratorFile, err)
 	}
 	if f.Tokens, err = parseTokens(files[tokenFile]); err != nil {
@@ -221,7 +221,12 @@ func lines(data []byte) func(yield func(int, string) bool) {
 	}
 }
 
-func parseCredentials(data []byte) (c Credentials, err error) {
+// ParseCredentials reads the content of a tools.yml. Its error follows the file's name.
+func ParseCredentials(data []byte) (c Credentials, err error) {
+	if len(data) == 0 {
+		return Credentials{}, errors.New(`is empty; a shell empties the file after ">" before it runs a command, so ` +
+			"write new keys with --output. The first administrator's are in administrator.yml on each node")
+	}
 	if err := yaml.Unmarshal(data, &c); err != nil {
 		return Credentials{}, errors.New("is no YAML of the form accessKey: NAME, secretKey: SECRET") // err may cite it
 	}

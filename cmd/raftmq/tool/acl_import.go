@@ -4,90 +4,85 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
 	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/auth/plainacl"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 )
-
-// plainACL is a plain_acl.yml of RocketMQ 4.x.
-type plainACL struct {
-	GlobalWhiteAddresses []string       `yaml:"globalWhiteRemoteAddresses"`
-	Accounts             []plainAccount `yaml:"accounts"`
-}
-
-type plainAccount struct {
-	AccessKey        string   `yaml:"accessKey"`
-	SecretKey        string   `yaml:"secretKey"`
-	WhiteAddress     string   `yaml:"whiteRemoteAddress"`
-	Admin            bool     `yaml:"admin"`
-	DefaultTopicPerm string   `yaml:"defaultTopicPerm"`
-	DefaultGroupPerm string   `yaml:"defaultGroupPerm"`
-	TopicPerms       []string `yaml:"topicPerms"`
-	GroupPerms       []string `yaml:"groupPerms"`
-}
-
-func readPlainACL(path string) (acl plainACL, err error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return acl, err
-	}
-	if err := yaml.Unmarshal(text, &acl); err != nil {
-		return acl, fmt.Errorf("%s: %w", path, err)
-	}
-	if len(acl.Accounts) == 0 {
-		return acl, fmt.Errorf("%s has no accounts", path)
-	}
-	return acl, nil
-}
 
 func newACLImportCommand() *cobra.Command {
 	var flags toolFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Take over the accounts of a RocketMQ 4.x plain_acl.yml",
-		Long: `Makes a user of each account in FILE, with its secret key and permissions. Users that exist are
-changed. Addresses that bypass access control are not taken over, and named.`,
+		Long: `Makes a user of each account in FILE, with its secret key and permissions. A user that exists gets
+the permissions of the file and loses all others. All accounts are checked before the first is imported.
+
+No account gets more than it had on RocketMQ. Each entry that means something else than it seems to,
+such as a pattern or a permission in lower case, is named, and so are addresses that bypassed access
+control: they are not taken over.`,
 		Example: `  raftmq acl import /opt/rocketmq/conf/plain_acl.yml`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			acl, err := readPlainACL(args[0])
+			text, err := os.ReadFile(args[0])
 			if err != nil {
 				return err
 			}
-			for _, a := range acl.Accounts {
-				if _, err := flags.manage(cmd, "import "+a.AccessKey, remoting.RequestUpdateAndCreateACLConfig, nil,
-					"accessKey", a.AccessKey, "secretKey", a.SecretKey, "admin", strconv.FormatBool(a.Admin),
-					"defaultTopicPerm", a.DefaultTopicPerm, "defaultGroupPerm", a.DefaultGroupPerm,
-					"topicPerms", strings.Join(a.TopicPerms, ","),
-					"groupPerms", strings.Join(a.GroupPerms, ",")); err != nil {
-					return err
-				}
+			file, err := plainacl.Parse(args[0], text)
+			if err != nil {
+				return fmt.Errorf("nothing was imported:\n%w", err)
 			}
-			return acl.report(cmd.OutOrStdout())
+			return importAccounts(cmd, &flags, file)
 		},
 	}
 	flags.register(cmd, 10*time.Second, "how long to try for each account")
 	return result.Flag(cmd)
 }
 
-// report says what was taken over, and what was not.
-func (acl *plainACL) report(out io.Writer) error {
-	for _, a := range acl.Accounts {
-		if a.WhiteAddress != "" {
-			fmt.Fprintf(out, "not taken over: %s needed no signature from %s\n", a.AccessKey, a.WhiteAddress)
+func importAccounts(cmd *cobra.Command, flags *toolFlags, file plainacl.File) error {
+	users, err := flags.users(cmd)
+	if err != nil {
+		return err
+	}
+	self := client.OptionsOf(cmd.Context()).Credentials
+	for _, a := range file.Accounts {
+		if u, _ := a.Translate(nil); a.AccessKey == self.AccessKey && (!u.Super || a.SecretKey != self.SecretKey) {
+			return fmt.Errorf("nothing was imported: the file would take the rights or the secret key of %s, who runs "+
+				"this command: run it as another administrator", a.AccessKey)
 		}
 	}
-	if len(acl.GlobalWhiteAddresses) > 0 {
-		fmt.Fprintf(out, "not taken over: everybody at %s could do everything\n",
-			strings.Join(acl.GlobalWhiteAddresses, ", "))
+	for i, a := range file.Accounts {
+		if _, err := flags.manage(cmd, "import "+a.AccessKey, remoting.RequestUpdateAndCreateACLConfig, nil,
+			a.Fields()...); err != nil {
+			return fmt.Errorf("%w; the %d accounts before it were imported, and the command can be repeated", err, i)
+		}
 	}
-	result.Set(out, result.Fields{"imported": len(acl.Accounts)})
-	_, err := fmt.Fprintf(out, "%d users were imported\n", len(acl.Accounts))
+	others := []string{}
+	for _, u := range users {
+		if !slices.ContainsFunc(file.Accounts, func(a plainacl.Account) bool { return a.AccessKey == u.Name }) {
+			others = append(others, u.Name)
+		}
+	}
+	return reportImport(cmd.OutOrStdout(), file, others)
+}
+
+// reportImport says what was taken over, and what was not.
+func reportImport(out io.Writer, file plainacl.File, others []string) error {
+	for _, note := range file.Notes {
+		fmt.Fprintln(out, note)
+	}
+	if len(others) > 0 {
+		fmt.Fprintf(out, "users that are not in the file keep their access: %s\n", strings.Join(others, ", "))
+	}
+	result.Set(out, result.Fields{
+		"imported": len(file.Accounts), "notes": append([]string{}, file.Notes...), "otherUsers": others,
+	})
+	_, err := fmt.Fprintf(out, "%d users were imported\n", len(file.Accounts))
 	return err
 }

@@ -129,7 +129,7 @@ func TestUnreachedClusterIsExplained(t *testing.T) {
 func checkExplained(t *testing.T, command, args, addr string, want []string) {
 	if args == "ACL" {
 		args = filepath.Join(t.TempDir(), "plain_acl.yml")
-		if err := os.WriteFile(args, []byte("accounts: [{accessKey: u, secretKey: s}]"), 0o600); err != nil {
+		if err := os.WriteFile(args, []byte("accounts: [{accessKey: u, secretKey: 12345678}]"), 0o600); err != nil {
 			t.Error(err)
 		}
 	}

@@ -1,14 +1,12 @@
 package tool
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -69,50 +67,6 @@ func (f *toolFlags) manage(
 	return out, err
 }
 
-// secretFlags say where a user's secret comes from: never from the command line, which others can read.
-type secretFlags struct{ file string }
-
-func (s *secretFlags) register(cmd *cobra.Command, otherwise string) {
-	cmd.Flags().StringVar(&s.file, "secret-file", "", "read the secret key from this `file`, - for standard input ("+
-		otherwise+")")
-}
-
-// read returns the secret in the file, "" without one.
-func (s *secretFlags) read(cmd *cobra.Command) (string, error) {
-	if s.file == "" {
-		return "", nil
-	}
-	var text []byte
-	var err error
-	if s.file == "-" {
-		text, err = io.ReadAll(cmd.InOrStdin())
-	} else {
-		text, err = os.ReadFile(s.file)
-	}
-	secret := strings.TrimSpace(string(text))
-	if err == nil && secret == "" {
-		err = errors.New("it is empty")
-	}
-	if err != nil {
-		return "", fmt.Errorf("--secret-file: %w", err)
-	}
-	return secret, nil
-}
-
-// credentials are what a client needs, in the form of RocketMQ's tools.yml.
-type credentials struct {
-	AccessKey string `json:"accessKey"`
-	SecretKey string `json:"secretKey"`
-}
-
-func (c credentials) write(out io.Writer, asJSON bool) error {
-	if asJSON {
-		return writeJSON(out, c)
-	}
-	_, err := fmt.Fprintf(out, "accessKey: %s\nsecretKey: %s\n", c.AccessKey, c.SecretKey)
-	return err
-}
-
 func newUserCreateCommand() *cobra.Command {
 	var flags toolFlags
 	var secret secretFlags
@@ -122,7 +76,7 @@ func newUserCreateCommand() *cobra.Command {
 		Short: "Create a user",
 		Long: `Creates a user, whose name is the access key of clients, and prints both keys in the form of
 RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits it.`,
-		Example: `  (umask 077; raftmq user create orders-app > orders-app.yml)
+		Example: `  raftmq user create orders-app --output orders-app.yml
   raftmq user create anna --administrator`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -130,22 +84,14 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 			if err != nil {
 				return err
 			}
-			generated := key == ""
-			if generated {
-				key = rand.Text()
-			}
-			u := remoting.UserInfo{Username: args[0], Password: key, UserType: command.UserNormal}
+			u := remoting.UserInfo{Username: args[0], Password: cmp.Or(key, rand.Text()), UserType: command.UserNormal}
 			if administrator {
 				u.UserType = command.UserSuper
 			}
-			if _, err := flags.manage(cmd, "create user "+args[0], remoting.RequestAuthCreateUser, u); err != nil {
+			return secret.hand(cmd, u, key == "" || asJSON, asJSON, "created", func() error {
+				_, err := flags.manage(cmd, "create user "+args[0], remoting.RequestAuthCreateUser, u)
 				return err
-			}
-			if !generated && !asJSON {
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "user %s was created\n", args[0])
-				return err
-			}
-			return credentials{args[0], key}.write(cmd.OutOrStdout(), asJSON)
+			})
 		},
 	}
 	flags.register(cmd, 10*time.Second, "how long to try")
@@ -160,6 +106,25 @@ type userRow struct {
 	Name          string `json:"name"`
 	Administrator bool   `json:"administrator"`
 	Enabled       bool   `json:"enabled"`
+	OldSecret     bool   `json:"oldSecret,omitempty"` // is valid too
+}
+
+func (f *toolFlags) users(cmd *cobra.Command) ([]userRow, error) {
+	body, err := f.manage(cmd, "list users", remoting.RequestAuthListUser, nil)
+	if err != nil {
+		return nil, err
+	}
+	var users []remoting.UserInfo
+	if err := json.Unmarshal(body, &users); err != nil {
+		return nil, fmt.Errorf("list users: %w", err)
+	}
+	rows := make([]userRow, len(users))
+	for i, u := range users {
+		rows[i] = userRow{
+			u.Username, u.UserType == command.UserSuper, u.UserStatus == command.UserEnabled, u.OldSecret != nil,
+		}
+	}
+	return rows, nil
 }
 
 func newUserListCommand() *cobra.Command {
@@ -171,25 +136,17 @@ func newUserListCommand() *cobra.Command {
 		Example: "  raftmq user list --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			body, err := flags.manage(cmd, "list users", remoting.RequestAuthListUser, nil)
+			rows, err := flags.users(cmd)
 			if err != nil {
 				return err
-			}
-			var users []remoting.UserInfo
-			if err := json.Unmarshal(body, &users); err != nil {
-				return fmt.Errorf("list users: %w", err)
-			}
-			rows := make([]userRow, len(users))
-			for i, u := range users {
-				rows[i] = userRow{u.Username, u.UserType == command.UserSuper, u.UserStatus == command.UserEnabled}
 			}
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), rows)
 			}
 			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "USER\tADMINISTRATOR\tENABLED")
+			fmt.Fprintln(w, "USER\tADMINISTRATOR\tENABLED\tOLD SECRET")
 			for _, r := range rows {
-				fmt.Fprintf(w, "%s\t%s\t%s\n", r.Name, yesNo(r.Administrator), yesNo(r.Enabled))
+				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, yesNo(r.Administrator), yesNo(r.Enabled), yesNo(r.OldSecret))
 			}
 			return w.Flush()
 		},
@@ -206,57 +163,101 @@ func yesNo(b bool) string {
 	return "no"
 }
 
+// userChange is what the flags of "user set" ask for.
+type userChange struct {
+	secret                                              secretFlags
+	administrator, enabled, newSecret, keepOld, dropOld bool
+}
+
+func (c *userChange) request(cmd *cobra.Command, name string) (u remoting.UserInfo, err error) {
+	u.Username = name
+	if u.Password, err = c.secret.read(cmd); err != nil {
+		return u, err
+	}
+	if c.newSecret {
+		if u.Password != "" {
+			return u, errors.New("--new-secret makes a secret key and --secret-file gives one: use one of them")
+		}
+		u.Password = rand.Text()
+	}
+	switch {
+	case c.keepOld && c.dropOld:
+		return u, errors.New("give either --keep-old-secret or --drop-old-secret")
+	case u.Password == "" && (c.keepOld || c.secret.output != ""):
+		return u, errors.New("--keep-old-secret and --output need --new-secret or --secret-file")
+	case c.keepOld || c.dropOld:
+		u.OldSecret = &c.keepOld
+	}
+	if cmd.Flags().Changed("administrator") {
+		u.UserType = choose(c.administrator, command.UserSuper, command.UserNormal)
+	}
+	if cmd.Flags().Changed("enabled") {
+		u.UserStatus = choose(c.enabled, command.UserEnabled, command.UserDisabled)
+	}
+	if u == (remoting.UserInfo{Username: name}) {
+		return u, errors.New("nothing to change: give --enabled, --administrator, --new-secret, --secret-file or " +
+			"--drop-old-secret")
+	}
+	return u, nil
+}
+
 func newUserSetCommand() *cobra.Command {
 	var flags toolFlags
-	var secret secretFlags
-	var administrator, enabled, newSecret, asJSON bool
+	var change userChange
+	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a user",
-		Long: `Changes what is given by flags and keeps the rest. A new secret key counts at once: clients with
-the old one are refused.`,
+		Long: `Changes what is given by flags and keeps the rest. A new secret key counts at once, and the
+connections of clients with the old one are closed. With --keep-old-secret both are valid until
+--drop-old-secret, so that no send fails while clients change.`,
 		Example: `  raftmq user set orders-app --enabled=false
-  (umask 077; raftmq user set orders-app --new-secret > orders-app.yml)`,
+  raftmq user set orders-app --new-secret --keep-old-secret --output orders-app.yml
+  raftmq user set orders-app --drop-old-secret`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			key, err := secret.read(cmd)
+			u, err := change.request(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			if newSecret {
-				if key != "" {
-					return errors.New("--new-secret makes a secret key and --secret-file gives one: use one of them")
+			if change.keepOld { // a node of an earlier version would ignore the wish
+				if err := flags.needLevel(cmd, command.LevelOldSecret, "--keep-old-secret"); err != nil {
+					return err
 				}
-				key = rand.Text()
 			}
-			u := remoting.UserInfo{Username: args[0], Password: key}
-			if cmd.Flags().Changed("administrator") {
-				u.UserType = choose(administrator, command.UserSuper, command.UserNormal)
-			}
-			if cmd.Flags().Changed("enabled") {
-				u.UserStatus = choose(enabled, command.UserEnabled, command.UserDisabled)
-			}
-			if u == (remoting.UserInfo{Username: args[0]}) {
-				return errors.New("nothing to change: give --enabled, --administrator, --new-secret or --secret-file")
-			}
-			if _, err := flags.manage(cmd, "change user "+args[0], remoting.RequestAuthUpdateUser, u); err != nil {
+			return change.secret.hand(cmd, u, change.newSecret, asJSON, "changed", func() error {
+				_, err := flags.manage(cmd, "change user "+args[0], remoting.RequestAuthUpdateUser, u)
 				return err
-			}
-			if newSecret {
-				return credentials{args[0], key}.write(cmd.OutOrStdout(), asJSON)
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "user %s was changed\n", args[0])
-			return err
+			})
 		},
 	}
 	flags.register(cmd, 10*time.Second, "how long to try")
-	secret.register(cmd, "default: unchanged")
+	change.secret.register(cmd, "default: unchanged")
 	fs := cmd.Flags()
-	fs.BoolVar(&newSecret, "new-secret", false, "make a new secret key and print it")
-	fs.BoolVar(&administrator, "administrator", false, "it may do everything")
-	fs.BoolVar(&enabled, "enabled", true, "its requests are served")
+	fs.BoolVar(&change.newSecret, "new-secret", false, "make a new secret key and print it")
+	fs.BoolVar(&change.keepOld, "keep-old-secret", false, "the present secret key stays valid beside the new one")
+	fs.BoolVar(&change.dropOld, "drop-old-secret", false, "the secret key that was kept is no longer valid")
+	fs.BoolVar(&change.administrator, "administrator", false, "it may do everything")
+	fs.BoolVar(&change.enabled, "enabled", true, "its requests are served")
 	fs.BoolVar(&asJSON, "json", false, "print a new secret key as JSON")
 	return cmd
+}
+
+// needLevel returns an error unless the cluster has the feature level that something needs.
+func (f *toolFlags) needLevel(cmd *cobra.Command, level command.Level, what string) error {
+	body, err := f.manage(cmd, what, remoting.RequestNodeStatus, nil)
+	if err != nil {
+		return err
+	}
+	var status remoting.NodeStatus
+	if err := json.Unmarshal(body, &status); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	if status.ClusterLevel < int(level) {
+		return fmt.Errorf(`%s needs feature level %d: run "raftmq cluster upgrade" when all nodes have this version`,
+			what, level)
+	}
+	return nil
 }
 
 func choose(yes bool, ifYes, ifNo string) string {
