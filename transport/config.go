@@ -51,13 +51,22 @@ type Config struct {
 	Guard func(*Conn) Guard
 }
 
-// Guard decides which requests of a connection reach their handlers. It runs on the connection's reader, must not
-// block, and may change the ext fields.
+// Guard decides which requests of a connection reach their handlers, and how much the connection may hold. It runs on
+// the connection's reader: while it waits, the connection is not read from.
 type Guard interface {
-	// Check returns 0 for a request that may be served, otherwise the answer.
+	// Check returns 0 for a request that may be served, otherwise the answer. It may change the ext fields.
 	Check(cmd *remoting.Command) (code int32, remark string)
-	// Received is called with the number of bytes of each read, after their requests were dispatched.
-	Received(n int)
+	// Admit is called after Check for a request that is copied for the worker pool. Its Ticket may be nil.
+	Admit(cmd *remoting.Command) (t Ticket, code int32, remark string)
+	// Reading is called before each read with the size that the read buffer is about to have, and that of the frame
+	// which is being read, 0 for none. It returns the size that the buffer may have, which is at least the frame's;
+	// or 0, and the connection is closed.
+	Reading(buffer, frame int) (allowed int)
+}
+
+// Ticket follows a request until it is answered. It is not told if there is no answer, and may be told twice.
+type Ticket interface {
+	Answered(code int32, remark string)
 }
 
 func (cfg *Config) ensureDefaults() {

@@ -221,6 +221,9 @@ func (c *Conn) readLoop() error {
 		stream = secure
 	}
 	for {
+		if r.guard != nil && !r.makeRoom() {
+			return ErrConnClosed
+		}
 		n, err := r.frames.Fill(stream)
 		if n > 0 {
 			c.active.Add(uint64(n))
@@ -228,14 +231,22 @@ func (c *Conn) readLoop() error {
 			if burstErr := c.burst(); burstErr != nil {
 				return burstErr
 			}
-			if r.guard != nil {
-				r.guard.Received(n)
-			}
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// makeRoom fits the read buffer to what the guard allows, and reports whether it allows any.
+func (r *reader) makeRoom() bool {
+	buffer, frame := r.frames.Room()
+	allowed := r.guard.Reading(buffer, frame)
+	if allowed > 0 && allowed < buffer {
+		r.frames.Shrink(allowed)
+		r.cmd = remoting.Command{} // it refers to the former buffer
+	}
+	return allowed > 0
 }
 
 // burst dispatches all whole frames that one read brought.
@@ -306,7 +317,11 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 	r.requests++
 	h := s.handlers.find(cmd.Code)
 	if r.guard != nil && h.handle != nil {
-		if code, remark := r.guard.Check(cmd); code != remoting.ResponseSuccess {
+		code, remark := r.guard.Check(cmd)
+		if code == remoting.ResponseSuccess && !h.inline {
+			answer.ticket, code, remark = r.guard.Admit(cmd)
+		}
+		if code != remoting.ResponseSuccess {
 			answer.ReplyError(code, remark)
 			return nil
 		}

@@ -23,11 +23,19 @@ type Responder struct {
 	OneWay    bool
 
 	slot, gen uint32 // the connection's record of the owed answer
+	ticket    Ticket // of the guard, nil for none
+}
+
+func (r *Responder) answered(code int32, remark string) {
+	if r.ticket != nil {
+		r.ticket.Answered(code, remark)
+	}
 }
 
 // Reply writes resp as the answer: opaque, response flag, serialisation, language and
 // version are filled in. It drops the answer of a one-way request.
 func (r Responder) Reply(resp *remoting.Command) {
+	r.answered(resp.Code, resp.Remark)
 	if r.OneWay {
 		return
 	}
@@ -53,6 +61,7 @@ func (r Responder) ReplyError(code int32, remark string) {
 // the hot path's way to answer without a Command. The frame must carry r's opaque and the
 // response flag. appendFrame runs under the connection's lock: it appends and nothing else.
 func (r Responder) ReplyRaw(appendFrame func(dst []byte) []byte) {
+	r.answered(remoting.ResponseSuccess, "")
 	if r.OneWay {
 		return
 	}
@@ -73,6 +82,7 @@ func (r Responder) replyRaw(appendFrame func(dst []byte) []byte) (slow bool) {
 // they will not be needed because the connection is gone, the request was one-way or already answered.
 // release may run on the caller's or the writer's goroutine and must not block. bufs itself is not kept.
 func (r Responder) ReplyViews(resp *remoting.Command, bufs [][]byte, release func()) {
+	r.answered(resp.Code, resp.Remark)
 	queued, slow := false, false
 	if !r.OneWay {
 		r.fill(resp)

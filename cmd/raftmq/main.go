@@ -25,6 +25,7 @@ import (
 
 func main() {
 	root := newRoot()
+	keepFilesPrivate(root, os.Args[1:])
 	if err := root.ExecuteContext(context.Background()); err != nil {
 		if !errors.Is(err, cli.ErrReported) {
 			for line := range strings.Lines(err.Error()) {

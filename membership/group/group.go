@@ -30,6 +30,7 @@ type Client struct {
 	Conn     Conn
 	ID       string // the client's own id; several connections may carry the same
 	User     string // who signs its requests, "" if that is not checked
+	Limit    int    // of the bytes that the registry holds for all clients of that user, 0 for none
 	Language uint8
 	Version  int32
 	LastSeen time.Time
@@ -86,6 +87,8 @@ type consumers struct {
 	kind, model, fromWhere string
 	members                map[uint64]*Client // by connection
 	subscriptions          map[string]*Subscription
+	payer                  string // the user for whom the subscriptions count
+	paid                   int
 }
 
 // membership of one connection.
@@ -106,6 +109,7 @@ type Registry struct {
 		conns     map[uint64]*membership
 		// requesters by client id, where replies go: the newest connection of each.
 		requesters map[string]*Client
+		held       map[string]int // bytes by user
 	}
 	locks locks
 }
@@ -120,6 +124,7 @@ func NewRegistry(now func() time.Time) *Registry {
 	r.mu.producers = map[string]map[uint64]*Client{}
 	r.mu.conns = map[uint64]*membership{}
 	r.mu.requesters = map[string]*Client{}
+	r.mu.held = map[string]int{}
 	r.locks.groups = map[string]map[Queue]lease{}
 	return r
 }
@@ -138,14 +143,19 @@ func (r *Registry) changed(groups []string) {
 }
 
 // Heartbeat registers or refreshes a client in all groups that it names (RocketMQ
-// ConsumerManager.registerConsumer, ProducerManager.registerProducer).
-func (r *Registry) Heartbeat(h Heartbeat) { r.register(h, h.Client.ID) }
+// ConsumerManager.registerConsumer, ProducerManager.registerProducer). Beyond Client.Limit it does nothing and
+// returns false.
+func (r *Registry) Heartbeat(h Heartbeat) bool { return r.register(h, h.Client.ID) }
 
 // register is Heartbeat for a client to which replies go under the id requester, unless that is empty.
-func (r *Registry) register(h Heartbeat, requester string) {
+func (r *Registry) register(h Heartbeat, requester string) bool {
 	var changed []string
 	h.Client.LastSeen = r.now()
 	r.mu.Lock()
+	if !r.fitsLocked(&h) {
+		r.mu.Unlock()
+		return false
+	}
 	m := r.memberLocked(h.Client.Conn.ID())
 	if len(h.Producers) > 0 && requester != "" {
 		c := h.Client
@@ -156,7 +166,7 @@ func (r *Registry) register(h Heartbeat, requester string) {
 			r.mu.producers[g] = map[uint64]*Client{}
 		}
 		c := h.Client
-		r.mu.producers[g][c.Conn.ID()] = &c
+		r.putLocked(r.mu.producers[g], g, c.Conn.ID(), &c)
 		m.producers[g] = struct{}{}
 	}
 	for i := range h.Consumers {
@@ -168,6 +178,7 @@ func (r *Registry) register(h Heartbeat, requester string) {
 	r.tidyLocked(h.Client.Conn.ID(), m)
 	r.mu.Unlock()
 	r.changed(changed)
+	return true
 }
 
 // joinLocked reports whether the group's members or topics have changed. A topic's entry is
@@ -181,7 +192,7 @@ func (r *Registry) joinLocked(c *Consumer, client Client) (changed bool) {
 	have := g.members[client.Conn.ID()]
 	changed = have == nil || have.ID != client.ID
 	client.note(have, c)
-	g.members[client.Conn.ID()] = &client
+	r.putLocked(g.members, c.Group, client.Conn.ID(), &client)
 	g.kind, g.model, g.fromWhere = c.Type, c.Model, c.FromWhere
 	named := make(map[string]struct{}, len(c.Subscriptions))
 	for _, s := range c.Subscriptions {
@@ -200,6 +211,7 @@ func (r *Registry) joinLocked(c *Consumer, client Client) (changed bool) {
 			changed = true
 		}
 	}
+	r.payLocked(g, client.User, g.size())
 	return changed
 }
 
@@ -255,7 +267,7 @@ func (r *Registry) forgetLocked(conn uint64) (changed []string) {
 }
 
 func (r *Registry) dropProducerLocked(conn uint64, group string) {
-	delete(r.mu.producers[group], conn)
+	r.putLocked(r.mu.producers[group], group, conn, nil)
 	if len(r.mu.producers[group]) == 0 {
 		delete(r.mu.producers, group)
 	}
@@ -267,8 +279,9 @@ func (r *Registry) dropConsumerLocked(conn uint64, group string) bool {
 	if g == nil || g.members[conn] == nil {
 		return false
 	}
-	delete(g.members, conn)
+	r.putLocked(g.members, group, conn, nil)
 	if len(g.members) == 0 {
+		r.payLocked(g, "", 0)
 		delete(r.mu.consumers, group)
 	}
 	return true

@@ -11,6 +11,5 @@ func (r *Registry) LearnProducer(group []byte, c Client) bool {
 	if known {
 		return false
 	}
-	r.register(Heartbeat{Client: c, Producers: []string{string(group)}}, "") // its client id is not known
-	return true
+	return r.register(Heartbeat{Client: c, Producers: []string{string(group)}}, "") // its client id is not known
 }

@@ -133,7 +133,8 @@ var owners = map[string][]string{
 	"github.com/chromedp/":               {"jepsen"},
 	"github.com/prometheus/":             {"transport/metrics"},
 	"github.com/spf13/":                  {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
-	"go.yaml.in/yaml":                    {"cmd/raftmq/security", "cmd/raftmq/setting", "cmd/raftmq/tool"},
+	"go.yaml.in/yaml": {"cmd/raftmq/security", "cmd/raftmq/setting", "cmd/raftmq/tool",
+		"transport/auth/plainacl"},
 }
 
 func TestImports(t *testing.T) {

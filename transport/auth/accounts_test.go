@@ -118,8 +118,8 @@ func probes() (all []probe) {
 	return all
 }
 
-// changeOf is the request that mqadmin sends for an account.
-func changeOf(a plainacl.Account) *remoting.Command {
+// accountRequest is the request that mqadmin sends for an account.
+func accountRequest(a plainacl.Account) *remoting.Command {
 	cmd := request(remoting.RequestUpdateAndCreateACLConfig, a.Fields()...)
 	cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool { return len(f.Value) == 0 })
 	return cmd
@@ -160,11 +160,12 @@ func TestAccountsAsOnRocketMQ(t *testing.T) {
 	allowedHere, allowedThere := 0, 0
 	for i, change := range changes {
 		imported := file.Accounts[1+i]
+		losesGroup := strings.Contains(fmt.Sprint(imported.TopicPerms), "%RETRY%") // see plainacl's withRetryTopics
 		for _, step := range []struct {
 			account plainacl.Account
 			there   string
 		}{{file.Accounts[0], ""}, {imported, answers[3*i+1]}, {change, answers[3*i+2]}, {imported, answers[3*i+1]}} {
-			if _, err := q.putAccount(t.Context(), changeOf(step.account)); err != nil {
+			if _, err := q.putAccount(t.Context(), accountRequest(step.account)); err != nil {
 				t.Fatalf("%+v: %v", step.account, err)
 			}
 			g := k.guard(home)
@@ -172,7 +173,7 @@ func TestAccountsAsOnRocketMQ(t *testing.T) {
 				p := questions[j]
 				code, remark := g.Check(signedByStock(imported.AccessKey, p.cmd))
 				here, there := code == 0, step.there[j] == '1'
-				if here && !there || p.same && there && !here {
+				if here && !there || p.same && there && !here && (step.account.Whole || !losesGroup) {
 					t.Fatalf("%s %q: RocketMQ allows it: %t, RaftMQ: %t %s\nimported: %+v\nnow: %+v",
 						remoting.RequestCodeName(p.cmd.Code), p.cmd.Ext, there, here, remark, imported, step.account)
 				}
@@ -180,6 +181,7 @@ func TestAccountsAsOnRocketMQ(t *testing.T) {
 					allowedHere++
 				}
 			}
+			g.leave()
 			allowedThere += strings.Count(step.there, "1")
 		}
 	}
@@ -229,7 +231,7 @@ func TestRecordAccounts(t *testing.T) {
 	last := plainacl.Account{AccessKey: "last-account", SecretKey: secretOf("last-account")}
 	for _, a := range append(changes[:accounts:accounts], last) {
 		testkit.Eventually(t, "the broker takes a change", func() bool { // not while it reads its file
-			return invoke(rootAccount, changeOf(a)).Code == 0
+			return invoke(rootAccount, accountRequest(a)).Code == 0
 		})
 	}
 	testkit.Eventually(t, "the broker has read its file again", func() bool {

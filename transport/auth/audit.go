@@ -3,8 +3,11 @@ package auth
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"raftmq/transport/remoting"
 )
@@ -18,23 +21,79 @@ var auditedFields = []string{"topic", "group", "groupName", "consumerGroup", "sr
 // maxAudited bounds what a line shows of a body.
 const maxAudited = 300
 
-// auditRequest writes the audit log's line for a change that a user asks for, on the node that the user has asked.
-func (a *Access) auditRequest(q *question, cmd *remoting.Command) {
-	outcome := "permitted"
-	if q.refusal != "" {
-		outcome = "refused"
-		if !a.Enforces() && !rules[cmd.Code].always {
-			outcome = "served, enforcing would refuse it"
-		}
+// Outcomes of a change.
+const (
+	outcomePermitted = "permitted" // and made
+	outcomeTolerated = "served, enforcing would refuse it"
+	outcomeRefused   = "refused" // by access control
+	outcomeFailed    = "failed"
+	outcomeUnknown   = "unknown"
+)
+
+// change is what a user has asked for.
+type change struct {
+	code       int32
+	what, user string
+	from       netip.Addr
+	tolerated  bool // Enforcing would refuse it
+}
+
+// changeOf returns the change that a request asks for, nil if it gets no line in the audit log.
+func changeOf(q *question, r *rule, cmd *remoting.Command) *change {
+	if !r.change || q.user != nil && q.user.node || cmd.Code == remoting.RequestResendDeadLetters && onlyCounts(cmd) {
+		return nil
 	}
-	name := ""
+	c := &change{code: cmd.Code, what: what(cmd), from: q.from, tolerated: q.refusal != ""}
 	if q.user != nil {
-		name = q.user.name
-	} else if outcome == "refused" { // anybody could fill the log
+		c.user = q.user.name
+	}
+	return c
+}
+
+// auditChange writes the audit log's line for a change, on the node that the user has asked.
+func (a *Access) auditChange(c change, outcome, reason string) {
+	if outcome == outcomePermitted && c.tolerated {
+		outcome = outcomeTolerated
+	}
+	if c.code == remoting.RequestDrain && a.drain.repeats(c, outcome, a.cfg.Now()) {
 		return
 	}
-	a.audit.Info("change requested", "request", remoting.RequestCodeName(cmd.Code), "what", what(cmd),
-		"user", name, "from", q.from, "node", a.cfg.Node, "outcome", outcome)
+	line := []any{"request", remoting.RequestCodeName(c.code), "what", c.what, "user", c.user, "from", c.from,
+		"node", a.cfg.Node, "outcome", outcome}
+	if reason != "" {
+		line = append(line, "reason", reason[:min(len(reason), maxAudited)])
+	}
+	a.audit.Info("change requested", line...)
+}
+
+// pollPause is the longest pause between two requests of one "raftmq node drain", which repeats its request until the
+// node is drained.
+const pollPause = 10 * time.Second
+
+// lastChange recognizes a request that is repeated.
+type lastChange struct {
+	mu      sync.Mutex
+	change  change
+	outcome string
+	at      time.Time
+}
+
+func (l *lastChange) repeats(c change, outcome string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	same := l.change == c && l.outcome == outcome && now.Sub(l.at) < pollPause
+	l.change, l.outcome, l.at = c, outcome, now
+	return same
+}
+
+// FirstSend returns what writes the audit log's line for a topic that a send creates, once that is known to be done.
+func (a *Access) FirstSend(cmd *remoting.Command, topic string) (created func()) {
+	if a.Mode() == Disabled {
+		return func() {}
+	}
+	from, name, _ := requester(cmd)
+	c := change{code: cmd.Code, what: "topic=" + topic + " created by its first send", user: string(name), from: from}
+	return func() { a.auditChange(c, outcomePermitted, "") }
 }
 
 // what describes a change: its known fields and, where a body is settings or an operator's request, that.
@@ -49,6 +108,12 @@ func what(cmd *remoting.Command) string {
 	case remoting.RequestAuthCreateUser, remoting.RequestAuthUpdateUser:
 		if u, err := userOf(cmd); err == nil { // without the password
 			fmt.Fprintf(&b, "user=%s type=%s status=%s", u.Username, u.UserType, u.UserStatus)
+			if u.Password != "" && cmd.Code == remoting.RequestAuthUpdateUser {
+				b.WriteString(" secret=new")
+			}
+			if u.OldSecret != nil {
+				fmt.Fprintf(&b, " old-secret-valid=%t", *u.OldSecret)
+			}
 		}
 	case remoting.RequestUpdateAndCreateSubscriptionGroup, remoting.RequestUpdateAndCreateSubscriptionGroupList,
 		remoting.RequestUpdateAndCreateTopicList:

@@ -34,3 +34,23 @@ func FuzzNamesInBody(f *testing.F) {
 		}
 	})
 }
+
+// TestAuditHasTheOutcome: a line says what became of a change, and a request that a tool repeats gets one.
+func TestAuditHasTheOutcome(t *testing.T) {
+	k := newKit(t, Enforcing)
+	k.user("admin", "Super")
+	k.answer = remoting.Command{Code: remoting.ResponseSystemError, Remark: "it is a system topic"}
+	k.check("admin", request(remoting.RequestDeleteTopicInBroker, "topic", "TBW102"))
+	k.answer = remoting.Command{}
+	for _, body := range []string{`{}`, `{}`, `{}`, `{"cancel":true}`, `{}`} {
+		k.check("admin", &remoting.Command{Code: remoting.RequestDrain, Body: []byte(body)})
+	}
+	k.check("admin", &remoting.Command{Code: remoting.RequestResendDeadLetters, Body: []byte(`{"group":"g"}`)})
+	k.FirstSend(request(remoting.RequestSendMessageV2, UserField, "10.1.2.3 app"), "fresh")()
+	log := k.log.String()
+	if strings.Count(log, " audit: ") != 5 || strings.Count(log, "outcome=permitted") != 4 ||
+		!strings.Contains(log, `outcome=failed reason="it is a system topic"`) ||
+		!strings.Contains(log, `what="topic=fresh created by its first send" user=app from=10.1.2.3`) {
+		t.Error(log)
+	}
+}

@@ -49,8 +49,8 @@ type Config struct {
 	Node        string // id of this node, for the audit log
 	Now         func() time.Time
 	Logger      hclog.Logger
-	// MaxUnauthenticated is how many connections without a signed request each server keeps when Enforcing. 0: all.
-	MaxUnauthenticated int
+	// MaxConns is how many connections the node's servers take together; users get shares of it. 0: any number.
+	MaxConns int
 	// CaughtUp reports whether Tables have once held all that the leader had applied. nil: they have.
 	CaughtUp func() bool
 	// FirstAdministrator returns the administrator of the node's security folder. Needed with CaughtUp.
@@ -74,6 +74,10 @@ type Access struct {
 	mode        atomic.Pointer[Mode]
 	modeChanges atomic.Uint64
 	guards      sync.Map // *guard → nil: those of the open connections
+	waiting     unauthenticated
+	usages      sync.Map     // name → *usage
+	userConns   atomic.Int64 // of all users with limits
+	drain       lastChange
 }
 
 // knownUsers are the users that were needed since the tables' latest change, by name.
@@ -93,6 +97,7 @@ func New(cfg Config) (*Access, error) {
 	a := &Access{cfg: cfg, logger: cfg.Logger.Named("auth"), audit: cfg.Logger.Named("audit")}
 	a.known.Store(&knownUsers{})
 	a.mode.Store(&cfg.Mode)
+	a.waiting.access = a
 	a.sealing = make(chan struct{}, 1)
 	a.nobody = &user{secret: rand.Text()}
 	if cfg.Key != nil {
@@ -103,19 +108,16 @@ func New(cfg Config) (*Access, error) {
 	return a, nil
 }
 
-// Guard is one server's transport.Config.Guard, nil when this node has no users. That server must call Closed.
+// Guard is the transport.Config.Guard of the node's servers, nil when it has no users. They must call Closed.
 func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 	if a.cfg.Key == nil {
 		return nil
 	}
-	waiting := &unauthenticated{limit: a.cfg.MaxUnauthenticated, stats: &a.stats}
 	return func(c *transport.Conn) transport.Guard {
 		g := a.guard(c.RemoteAddr().Addr())
 		g.conn = c
 		a.guards.Store(g, nil)
-		if a.Enforces() {
-			g.newcomer = waiting.add(c)
-		}
+		g.newcomer = a.waiting.add(c)
 		return g
 	}
 }
@@ -124,6 +126,7 @@ func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 func Closed(c *transport.Conn) {
 	if g, ok := c.Guard().(*guard); ok {
 		g.newcomer.remove()
+		g.leave()
 		g.access.guards.Delete(g)
 	}
 }

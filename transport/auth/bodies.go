@@ -28,6 +28,7 @@ func heartbeat(q *question, cmd *remoting.Command) {
 		for _, s := range c.SubscriptionDataSet {
 			q.topic([]byte(s.Topic), Sub)
 		}
+		q.usesGroup([]byte(c.GroupName))
 	}
 }
 
@@ -48,6 +49,7 @@ func queueLocks(q *question, cmd *remoting.Command) {
 	q.group([]byte(in.ConsumerGroup), Sub)
 	for _, queue := range in.MQSet {
 		q.topic([]byte(queue.Topic), Sub)
+		q.usesQueue([]byte(in.ConsumerGroup), []byte(queue.Topic), queue.BrokerName, queue.QueueID)
 	}
 }
 
@@ -97,9 +99,15 @@ func deadLettersInBody(q *question, cmd *remoting.Command) {
 	if q.decided() || !q.readable(json.Unmarshal(cmd.Body, &in)) {
 		return
 	}
-	if in.Max <= 0 { // it only counts them
+	if onlyCounts(cmd) {
 		q.group([]byte(in.Group), describeGroup)
 		return
 	}
 	q.group([]byte(in.Group), Update)
+}
+
+// onlyCounts reports whether a RequestResendDeadLetters asks how many there are and resends none.
+func onlyCounts(cmd *remoting.Command) bool {
+	var in remoting.ResendRequest
+	return json.Unmarshal(cmd.Body, &in) == nil && in.Max <= 0
 }

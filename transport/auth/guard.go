@@ -32,12 +32,6 @@ const maxAge = 15 * time.Minute
 
 const remarkUnsigned = "access control: the request is not signed: give the client an access key and its secret key"
 
-// connection is what a guard needs of a transport.Conn.
-type connection interface {
-	aborter
-	Close() error
-}
-
 // guard checks the requests of one connection, on its reader. It keeps what the newest one needed.
 type guard struct {
 	access   *Access
@@ -52,14 +46,18 @@ type guard struct {
 	variant  signature.Variant
 	identity []byte // value of UserField
 	question question
-	newcomer *newcomer              // nil unless Enforcing
+	newcomer *newcomer              // nil once a user has signed a request
+	usage    *usage                 // of the user for whom the connection counts; nil without limits
+	reserved int                    // of usage.reading
+	surplus  bool                   // the user may not have this connection: it ends after the refusal
+	change   *change                // that the newest request asks for, between Check and Admit
 	signed   atomic.Pointer[Signer] // who has signed the newest request that was; for other goroutines
 }
 
 // Check implements transport.Guard.
 func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	r, known := rules[cmd.Code]
-	if g.access.Mode() == Disabled && !r.always {
+	if g.change = nil; g.access.Mode() == Disabled && !r.always {
 		return remoting.ResponseSuccess, ""
 	}
 	q := &g.question
@@ -71,29 +69,49 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 		q.refusal = "access control: request " + remoting.RequestCodeName(cmd.Code) + " has no rule"
 	default:
 		q.user = g.user
-		if q.refusal = g.bound(cmd, &r); q.refusal == "" {
-			r.ask(q, cmd)
-		}
+		g.ask(q, &r, cmd)
 	}
 	if q.user == nil || !q.user.node {
 		g.identify(cmd, q.user)
 	}
-	if r.change && (q.user == nil || !q.user.node) {
-		g.access.auditRequest(q, cmd)
-	}
-	if q.refusal != "" && g.access.mayBeOutdated(cmd) {
+	switch {
+	case q.refusal == "":
+	case !g.surplus && g.access.mayBeOutdated(cmd):
 		return g.whileCatchingUp(cmd)
-	}
-	if q.refusal != "" && g.access.refuse(q, cmd.Code) {
+	case g.access.refuse(q, cmd.Code):
+		g.refused(q, &r, cmd)
 		return remoting.ResponseNoPermission, q.refusal
 	}
+	g.change = changeOf(q, &r, cmd)
 	return remoting.ResponseSuccess, ""
 }
 
-// Received implements transport.Guard.
-func (g *guard) Received(n int) {
-	if g.newcomer != nil && g.signed.Load() == nil {
-		g.newcomer.received(n)
+// ask decides about a request whose user is known.
+func (g *guard) ask(q *question, r *rule, cmd *remoting.Command) {
+	if q.refusal = g.bound(cmd, r); q.refusal != "" {
+		return
+	}
+	if q.refusal = g.oversize(cmd, r); q.refusal != "" {
+		return
+	}
+	if g.usage != nil && !r.sends && len(cmd.Body) > 0 {
+		g.usage.decoding.Lock()
+		defer g.usage.decoding.Unlock()
+	}
+	r.ask(q, cmd)
+}
+
+// refused notes a refusal. Those of requests without a user get no line in the audit log, which anybody could fill.
+func (g *guard) refused(q *question, r *rule, cmd *remoting.Command) {
+	if q.user == nil {
+		g.newcomer.refused()
+		return
+	}
+	if len(cmd.Body) > maxBody {
+		cmd.Body = nil // it is not decoded for the line
+	}
+	if c := changeOf(q, r, cmd); c != nil {
+		g.access.auditChange(*c, outcomeRefused, "")
 	}
 }
 
@@ -126,8 +144,13 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		return fmt.Sprintf("access control: user %s is disabled", g.user.name)
 	}
 	if s := g.signed.Load(); s == nil || s.user != g.user || s.secret != secret {
-		g.signed.Store(&Signer{g.user, g.version, secret, g.from})
+		if problem := g.countAs(g.access.usageOf(g.user)); problem != "" {
+			g.signed.Store(nil)
+			return problem
+		}
+		g.signed.Store(&Signer{g.user, g.version, secret, g.from, g.usage})
 		g.newcomer.remove()
+		g.newcomer = nil
 	}
 	if secret != g.user.secret {
 		g.access.usedOldSecret(g.user.name, g.from)

@@ -19,9 +19,10 @@ var home = netip.MustParseAddr("10.1.2.3")
 // kit is access control over tables that the test changes.
 type kit struct {
 	*Access
-	t   testing.TB
-	now time.Time
-	log bytes.Buffer
+	t      testing.TB
+	now    time.Time
+	log    bytes.Buffer
+	answer remoting.Command // of the handlers
 }
 
 func newKit(t testing.TB, mode Mode) *kit {
@@ -92,7 +93,14 @@ func (k *kit) as(name string, cmd *remoting.Command) *remoting.Command {
 
 // check sends a request on a new connection.
 func (k *kit) check(name string, cmd *remoting.Command) (remark string) {
-	code, remark := k.guard(home).Check(k.as(name, cmd))
+	g, cmd := k.guard(home), k.as(name, cmd)
+	defer g.leave()
+	code, remark := g.Check(cmd)
+	if code == 0 {
+		if t, _, _ := g.Admit(cmd); t != nil {
+			t.Answered(k.answer.Code, k.answer.Remark)
+		}
+	}
 	if (code == 0) != (remark == "") || code != 0 && code != remoting.ResponseNoPermission {
 		k.t.Errorf("code %d with remark %q", code, remark)
 	}

@@ -16,13 +16,15 @@ type Stats struct {
 	Closed  uint64 // connections that were closed because no user had signed a request on them
 	// OldSecret counts the requests that were signed with a user's old secret.
 	OldSecret uint64
+	Limited   uint64 // requests and connections that were beyond a user's limits
 }
 
-type counters struct{ refused, passed, closed, oldSecret atomic.Uint64 }
+type counters struct{ refused, passed, closed, oldSecret, limited atomic.Uint64 }
 
 // Stats returns a snapshot.
 func (a *Access) Stats() Stats {
-	return Stats{a.stats.refused.Load(), a.stats.passed.Load(), a.stats.closed.Load(), a.stats.oldSecret.Load()}
+	c := &a.stats
+	return Stats{c.refused.Load(), c.passed.Load(), c.closed.Load(), c.oldSecret.Load(), c.limited.Load()}
 }
 
 // usedOldSecret counts a request that was signed with a user's old secret, and logs its client once a minute.

@@ -3,6 +3,7 @@ package auth
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -73,12 +74,12 @@ func TestResealKeepsANewSecret(t *testing.T) {
 			changed, proposals := make(chan error, 1), 0
 			change := func() {
 				if test.inFlight {
-					sealed := keyOf(t, oldKey).Seal("app", "new")
+					sealed := keyOf(t, oldKey).Seal("app", "the new one")
 					changed <- k.cfg.Tables.PutUser(command.UserPut{User: command.User{Name: "app", Secret: sealed}})
 					return
 				}
 				q := Requests{Access: k.Access, Propose: k.apply}
-				changed <- q.putUser(t.Context(), remoting.UserInfo{Username: "app", Password: "new"}, false)
+				changed <- q.putUser(t.Context(), remoting.UserInfo{Username: "app", Password: "the new one"}, false)
 			}
 			err := k.Reseal(t.Context(), func(ctx context.Context, kind command.Kind, payload any) error {
 				if proposals++; proposals == test.proposal {
@@ -91,7 +92,7 @@ func TestResealKeepsANewSecret(t *testing.T) {
 				t.Fatal(err, other)
 			}
 			u, _, _ := k.cfg.Tables.User("app")
-			if secret, err := keyOf(t, newKey).Open("app", u.Secret); secret != "new" {
+			if secret, err := keyOf(t, newKey).Open("app", u.Secret); secret != "the new one" {
 				t.Errorf("%+v: the secret is %q, %v", test, secret, err)
 			}
 		})
@@ -109,4 +110,54 @@ func FuzzOpen(f *testing.F) {
 			t.Errorf("opened %q for %q", secret, user)
 		}
 	})
+}
+
+// TestTwoSecrets: a secret that is kept stays valid, also through a change of the cluster key, until it is dropped.
+func TestTwoSecrets(t *testing.T) {
+	k := newKit(t, Enforcing)
+	k.user("app", "", allow("Topic:T", "Pub"))
+	q := &Requests{Access: k.Access, Propose: k.apply}
+	set := func(body string) error {
+		_, err := q.updateUser(t.Context(), &remoting.Command{Body: []byte(`{"username":"app",` + body + `}`)})
+		return err
+	}
+	valid := func(when string, want ...bool) {
+		t.Helper()
+		for i, secret := range []string{secretOf("app"), "the second"} {
+			cmd := request(remoting.RequestSendMessageV2, "b", "T")
+			signature.NewSigner("app", secret).Sign(cmd, k.now)
+			if code, remark := k.guard(home).Check(cmd); (code == 0) != want[i] {
+				t.Errorf("%s, %s: %d %s", when, secret, code, remark)
+			}
+		}
+	}
+	const keep = `"password":"the second","oldSecret":true`
+	if err := set(keep); !errors.Is(err, command.ErrLevel) {
+		t.Fatalf("below the feature level: %v", err)
+	}
+	if err := k.cfg.Tables.RaiseLevel(command.Raise{Level: command.LevelOldSecret}); err != nil {
+		t.Fatal(err)
+	}
+	old := k.signedIn("app").signed.Load()
+	if err := errors.Join(set(keep), set(keep)); err != nil { // a tool repeats what got no answer
+		t.Fatal(err)
+	}
+	valid("with both", true, true)
+	if set(`"password":"the third","oldSecret":true`) == nil || k.again(old).refusal != "" || k.Stats().OldSecret != 1 {
+		t.Errorf("a third secret was taken, or the first is revoked or not counted: %+v", k.Stats())
+	}
+	first, next := bytes.Repeat([]byte{oldKey}, KeySize), bytes.Repeat([]byte{newKey}, KeySize)
+	for _, keys := range [][][]byte{{next, first}, {next}} {
+		key, _ := NewClusterKey(keys...)
+		k.cfg.Key.Replace(key)
+		if err := k.Reseal(t.Context(), k.apply); err != nil {
+			t.Fatal(err)
+		}
+	}
+	k.user("other", "") // so that the secrets are opened again
+	valid("with another cluster key", true, true)
+	if err := set(`"oldSecret":false`); err != nil || k.again(old).refusal == "" {
+		t.Errorf("dropping the old secret: %v", err)
+	}
+	valid("in the end", false, true)
 }

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"strconv"
 
 	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
@@ -11,6 +12,8 @@ import (
 // groups that it finds (May, Sees, SeesGroup).
 type rule struct {
 	ask func(q *question, cmd *remoting.Command)
+	// sends: it carries messages, and may be as large as they are.
+	sends bool
 	// change: it gets a line in the audit log.
 	change bool
 	// fresh: a recorded one must not be repeated, so that only requests count that RaftMQ's own tools have signed.
@@ -87,6 +90,29 @@ func progress(field string) func(*question, *remoting.Command) {
 	return need(onGroup(field, describeGroup), onTopic("topic", describe)).ask
 }
 
+// send is the rule of a request that stores messages in the topic of an ext field, and may create that topic.
+func send(field string, before ...func(*question, *remoting.Command)) rule {
+	r := need(append(before, onTopic(field, Pub), func(q *question, cmd *remoting.Command) {
+		q.usesTopic(cmd.Get(field))
+	})...)
+	r.sends = true
+	return r
+}
+
+func pulls(q *question, cmd *remoting.Command) {
+	group := cmd.Get("consumerGroup")
+	q.reader(group, Sub)
+	q.topic(cmd.Get("topic"), Sub)
+	q.usesGroup(group)
+}
+
+func commits(q *question, cmd *remoting.Command) {
+	id, _ := strconv.ParseInt(string(cmd.Get("queueId")), 10, 32) // the handler refuses what is no number
+	q.usesQueue(cmd.Get("consumerGroup"), cmd.Get("topic"), "", int32(id))
+}
+
+func sendsBack(q *question, cmd *remoting.Command) { q.usesGroup(cmd.Get("group")) }
+
 // replies: whatever topic a reply names, it is pushed into another client.
 func replies(q *question, _ *remoting.Command) {
 	q.topic([]byte(q.access.cfg.ClusterName+metadata.ReplySuffix), Pub)
@@ -121,25 +147,25 @@ func statistics(q *question, cmd *remoting.Command) {
 // request reveals or changes something, this does.
 var rules = map[int32]rule{
 	// producers
-	remoting.RequestSendMessage:        need(onTopic("topic", Pub)),
-	remoting.RequestSendMessageV2:      need(onTopic("b", Pub)),
-	remoting.RequestSendBatchMessage:   need(onTopic("b", Pub)),
-	remoting.RequestSendReplyMessage:   need(replies, onTopic("topic", Pub)),
-	remoting.RequestSendReplyMessageV2: need(replies, onTopic("b", Pub)),
+	remoting.RequestSendMessage:        send("topic"),
+	remoting.RequestSendMessageV2:      send("b"),
+	remoting.RequestSendBatchMessage:   send("b"),
+	remoting.RequestSendReplyMessage:   send("topic", replies),
+	remoting.RequestSendReplyMessageV2: send("b", replies),
 	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)),
 
 	// consumers
-	remoting.RequestPullMessage:             need(onReader(Sub), onTopic("topic", Sub)),
-	remoting.RequestLitePullMessage:         need(onReader(Sub), onTopic("topic", Sub)),
+	remoting.RequestPullMessage:             need(pulls),
+	remoting.RequestLitePullMessage:         need(pulls),
 	remoting.RequestQueryConsumerOffset:     need(onReader(Read), onTopic("topic", Read)),
-	remoting.RequestUpdateConsumerOffset:    need(onReader(Sub|Update), onTopic("topic", Sub|Update)),
+	remoting.RequestUpdateConsumerOffset:    need(onReader(Sub|Update), onTopic("topic", Sub|Update), commits),
 	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", describe)),
 	remoting.RequestGetMaxOffset:            need(onTopic("topic", describe)),
 	remoting.RequestGetMinOffset:            need(onTopic("topic", describe)),
 	remoting.RequestGetEarliestMsgStoreTime: need(onTopic("topic", describe)),
 	remoting.RequestQueryMessage:            need(messagesByKey),
 	remoting.RequestViewMessageByID:         need(anyUser),
-	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", Sub)),
+	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", Sub), sendsBack),
 	remoting.RequestGetConsumerListByGroup:  need(onReader(Read)),
 	remoting.RequestHeartBeat:               need(heartbeat),
 	remoting.RequestUnregisterClient:        need(onReader(Sub)),

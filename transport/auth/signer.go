@@ -17,6 +17,7 @@ type Signer struct {
 	version uint64 // of the tables that user is from
 	secret  string
 	from    netip.Addr
+	usage   *usage // nil without limits
 }
 
 // SignerOf returns who has signed the newest request of a connection: for an inline handler, its own request.

@@ -4,70 +4,120 @@ import (
 	"container/list"
 	"sync"
 	"time"
+
+	"raftmq/transport/remoting"
 )
 
 // authenticateWithin is how long a connection may stay open without a validly signed request. It equals the server's
 // idle timeout: Java clients keep silent connections to all name servers, which that closes too.
 const authenticateWithin = 2 * time.Minute
 
-// maxUnauthenticatedBytes bounds what the open unauthenticated connections of a server have sent together, and so their
-// read buffers. A user's first request may be a send of several MiB, so the bound is not one for each connection.
-const maxUnauthenticatedBytes = 256 << 20
+const (
+	// maxUnauthenticatedBytes bounds the read buffers of all unauthenticated connections. A user's first request may be
+	// a send of several MiB, so the bound is not one for each connection.
+	maxUnauthenticatedBytes = 96 << 20
+	// refusalBytes is what each refusal counts towards that bound: it may wait in memory for a peer that does not read.
+	refusalBytes = 1 << 10
+	// maxUnauthenticatedConns is reached where the limit of open files is very high.
+	maxUnauthenticatedConns = 16_384
+)
 
-// unauthenticated are the connections of one server on which no user has signed a request yet. Above the limit the
-// oldest is closed, not the newest: otherwise idle connections could keep all users out.
+// unauthenticated are the connections of a node on which no user has signed a request yet. Above the limit the oldest
+// is closed, not the newest: otherwise idle connections could keep all users out. Only Enforcing closes any.
 type unauthenticated struct {
-	limit int // 0: none
-	stats *counters
+	access *Access
 
 	mu    sync.Mutex
 	conns list.List // guarded by mu: of *newcomer, the oldest first
 	bytes int       // guarded by mu: sum over conns
 }
 
-// aborter is a connection. One that is closed gracefully would count for the server's limit while its peer lingers.
-type aborter interface{ Abort() }
+// connection is what access control needs of a transport.Conn.
+type connection interface {
+	Close() error
+	// Abort is for peers that may linger: their connections would still count for the server's limit.
+	Abort()
+}
 
 // newcomer is a connection of unauthenticated.
 type newcomer struct {
-	of    *unauthenticated
-	conn  aborter
-	place *list.Element // guarded by of.mu; nil once it is removed
-	bytes int           // guarded by of.mu: received
-	timer *time.Timer   // guarded by of.mu
+	of     *unauthenticated
+	conn   connection
+	buffer int           // of its reader, which alone uses the field
+	place  *list.Element // guarded by of.mu; nil once it is removed
+	bytes  int           // guarded by of.mu: buffer and refusals
+	timer  *time.Timer   // guarded by of.mu
 }
 
 // add registers a new connection.
-func (u *unauthenticated) add(conn aborter) *newcomer {
-	n := &newcomer{of: u, conn: conn}
+func (u *unauthenticated) add(conn connection) *newcomer {
+	n := &newcomer{of: u, conn: conn, buffer: remoting.SmallReadBuffer}
+	limit, _, _ := connectionLimits(u.access.cfg.MaxConns)
 	u.mu.Lock()
-	n.place, n.timer = u.conns.PushBack(n), time.AfterFunc(authenticateWithin, n.close)
-	oldest, over := u.conns.Front().Value.(*newcomer), u.limit > 0 && u.conns.Len() > u.limit
+	n.place, n.timer = u.conns.PushBack(n), time.AfterFunc(authenticateWithin, n.expire)
+	oldest, over := u.conns.Front().Value.(*newcomer), u.conns.Len() > limit
 	u.mu.Unlock()
-	if over {
+	if over && u.access.Enforces() {
 		oldest.close()
 	}
 	return n
 }
 
-// received counts bytes. Above the bound it closes the connection that has sent the most.
-func (n *newcomer) received(bytes int) {
+// expire closes the connection, or looks again later in case the mode changes.
+func (n *newcomer) expire() {
+	if n.of.access.Enforces() {
+		n.close()
+		return
+	}
+	n.of.mu.Lock()
+	defer n.of.mu.Unlock()
+	if n.place != nil {
+		n.timer.Reset(authenticateWithin)
+	}
+}
+
+// holds notes the size of the connection's read buffer. n may be nil.
+func (n *newcomer) holds(buffer int) {
+	if n != nil && buffer != n.buffer {
+		n.grow(buffer - n.buffer)
+		n.buffer = buffer
+	}
+}
+
+// refused notes a refusal. n may be nil.
+func (n *newcomer) refused() {
+	if n != nil {
+		n.grow(refusalBytes)
+	}
+}
+
+// grow counts bytes, and closes the connections that hold the most until the sum is within the bound.
+func (n *newcomer) grow(bytes int) {
 	u := n.of
-	var largest *newcomer
 	u.mu.Lock()
 	if n.place != nil {
 		n.bytes += bytes
 		u.bytes += bytes
 	}
-	for e := u.conns.Front(); e != nil && u.bytes > maxUnauthenticatedBytes; e = e.Next() {
+	u.mu.Unlock()
+	for largest := u.surplus(); largest != nil; largest = u.surplus() {
+		largest.close()
+	}
+}
+
+// surplus returns the connection that holds the most if all hold too much.
+func (u *unauthenticated) surplus() (largest *newcomer) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.bytes <= maxUnauthenticatedBytes || !u.access.Enforces() {
+		return nil
+	}
+	for e := u.conns.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*newcomer); largest == nil || c.bytes > largest.bytes {
 			largest = c
 		}
 	}
-	u.mu.Unlock()
-	if largest != nil {
-		largest.close()
-	}
+	return largest
 }
 
 // remove lifts the limits from a connection, and reports whether they still applied. n may be nil.
@@ -89,7 +139,7 @@ func (n *newcomer) remove() bool {
 
 func (n *newcomer) close() {
 	if n.remove() {
-		n.of.stats.closed.Add(1)
+		n.of.access.stats.closed.Add(1)
 		n.conn.Abort()
 	}
 }

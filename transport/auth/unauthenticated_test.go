@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"encoding/binary"
 	"io"
 	"net"
 	"sync/atomic"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/scripts/testkit"
 	"raftmq/transport"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -24,11 +26,10 @@ func TestUnauthenticatedConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := newKit(t, Enforcing)
 		k.user("app", "")
-		waiting := &unauthenticated{stats: &k.stats}
 		for name, wantClosed := range map[string]bool{"": true, "unknown": true, "app": false, NodeUser: false} {
 			var closed closeFlag
 			g := k.guard(home)
-			g.newcomer = waiting.add(&closed)
+			g.newcomer = k.waiting.add(&closed)
 			time.Sleep(authenticateWithin - time.Second)
 			g.Check(k.as(name, full(remoting.RequestSendMessage)))
 			if time.Sleep(2 * time.Second); closed.Load() != wantClosed {
@@ -42,7 +43,7 @@ func TestUnauthenticatedConnectionsExpire(t *testing.T) {
 func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	k := newKit(t, Enforcing)
 	k.user("app", "")
-	k.cfg.MaxUnauthenticated = 3
+	k.cfg.MaxConns = 12
 	addr := k.serve()
 	before := k.dial(addr, "app")
 	k.call(before, nil)
@@ -62,22 +63,23 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 	}
 }
 
-// TestUnauthenticatedBytesAreLimited: a peer that only sends unsigned requests is closed, a user who sends as much is
-// not.
+// TestUnauthenticatedBytesAreLimited: peers that begin large requests are closed until the rest fits, on all of a
+// node's servers together, and a user's first request is still read.
 func TestUnauthenticatedBytesAreLimited(t *testing.T) {
 	k := newKit(t, Enforcing)
 	k.user("app", "")
-	addr, body := k.serve(), make([]byte, 4<<20)
-	user, unsigned := k.dial(addr, "app"), k.dial(addr, "")
-	var err error
-	for range maxUnauthenticatedBytes/len(body) + 1 {
-		k.call(user, body)
-		_, err = unsigned.Invoke(t.Context(), &remoting.Command{Code: remoting.RequestListTopics, Body: body})
+	addrs := []string{k.serve(), k.serve()}
+	const size, fit = 12 << 20, maxUnauthenticatedBytes / (12 << 20)
+	for i := range fit + 4 {
+		_, _ = k.connect(addrs[i%2]).Write(unfinished(size)) // it may be closed meanwhile
 	}
-	k.call(k.dial(addr, "app"), body)
-	if closed := k.Stats().Closed; err == nil || closed != 1 {
-		t.Errorf("%d connections were closed, the last unsigned request: %v", closed, err)
-	}
+	testkit.Eventually(t, "the surplus is closed", func() bool { return k.Stats().Closed >= 4 })
+	k.call(k.dial(addrs[0], "app"), make([]byte, 1<<20))
+}
+
+// unfinished is a frame of a size without its last byte.
+func unfinished(size int) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, uint32(size-4)), make([]byte, size-5)...)
 }
 
 // serve starts a server that answers RequestListTopics behind the kit's access control.

@@ -66,6 +66,13 @@ func (r *revocations) look(b *Broker) {
 	})
 }
 
+// clientOf is the sender of a request as a member of groups.
+func (b *Broker) clientOf(r transport.Responder, cmd *remoting.Command, id string) group.Client {
+	c := group.Client{Conn: r.Conn, ID: id, Language: cmd.Language, Version: r.Version}
+	c.User, c.Limit = b.cfg.Access.Member(cmd, r.Conn)
+	return c
+}
+
 // reaches reports whether a message may be sent to a client that has not asked for it.
 func (b *Broker) reaches(c group.Client, do auth.Action, m auth.Message) bool {
 	conn, ok := c.Conn.(*transport.Conn)

@@ -9,14 +9,19 @@ import (
 	"raftmq/transport/remoting"
 )
 
-const maxCachedFilters = 1024
+// Bounds of each half of the cache, which starts again when it is full.
+const (
+	maxCachedFilters = 1024
+	maxCachedText    = 1 << 20 // bytes of expressions
+)
 
 // filterCache keeps compiled expressions by their text, as consumers that carry their
 // expression send the same one with every pull.
 type filterCache struct {
-	mu sync.RWMutex
-	m  map[string]func(tagsCode int64) bool // nil function: everything matches
-	q  map[string]func(properties []byte) bool
+	mu           sync.RWMutex
+	m            map[string]func(tagsCode int64) bool // nil function: everything matches
+	q            map[string]func(properties []byte) bool
+	mText, qText int // bytes of their keys
 }
 
 // sql compiles an SQL92 expression; the error describes what is wrong.
@@ -33,9 +38,10 @@ func (c *filterCache) sql(expression []byte) (func(properties []byte) bool, erro
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.q == nil || len(c.q) >= maxCachedFilters {
-		c.q = map[string]func([]byte) bool{}
+	if c.q == nil || len(c.q) >= maxCachedFilters || c.qText > maxCachedText {
+		c.q, c.qText = map[string]func([]byte) bool{}, 0
 	}
+	c.qText += len(expression)
 	match = e.Match
 	c.q[string(expression)] = match
 	return match, nil
@@ -55,9 +61,10 @@ func (c *filterCache) tag(expression []byte) (func(tagsCode int64) bool, error) 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.m == nil || len(c.m) >= maxCachedFilters {
-		c.m = map[string]func(int64) bool{}
+	if c.m == nil || len(c.m) >= maxCachedFilters || c.mText > maxCachedText {
+		c.m, c.mText = map[string]func(int64) bool{}, 0
 	}
+	c.mText += len(expression)
 	c.m[string(expression)] = match
 	return match, nil
 }

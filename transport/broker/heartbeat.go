@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"strings"
 
 	"raftmq/commitlog/record"
@@ -55,15 +56,7 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 		answer.BadRequest(r, err)
 		return
 	}
-	h := group.Heartbeat{
-		Client: group.Client{
-			Conn:     r.Conn,
-			ID:       in.ClientID,
-			User:     b.cfg.Access.UserOf(r.Conn),
-			Language: cmd.Language,
-			Version:  cmd.Version,
-		},
-	}
+	h := group.Heartbeat{Client: b.clientOf(r, cmd, in.ClientID)}
 	for _, p := range in.ProducerDataSet {
 		h.Producers = append(h.Producers, p.GroupName)
 	}
@@ -81,7 +74,11 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 		}
 		h.Consumers = append(h.Consumers, consumer)
 	}
-	b.cfg.Groups.Heartbeat(h)
+	if !b.cfg.Groups.Heartbeat(h) {
+		r.ReplyError(remoting.ResponseNoPermission, b.cfg.Access.OverLimit(h.Client.User,
+			fmt.Sprintf("%d MiB for its clients' groups and subscriptions", h.Client.Limit>>20)))
+		return
+	}
 	b.dropIfClosed(r.Conn)
 	answer.Success(r)
 }

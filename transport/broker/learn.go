@@ -2,7 +2,6 @@ package broker
 
 import (
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -19,7 +18,7 @@ func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, ad
 	if leader.Forwarded(cmd) {
 		return nil
 	}
-	c := group.Client{Conn: r.Conn, User: b.cfg.Access.UserOf(r.Conn), Language: cmd.Language, Version: r.Version}
+	c := b.clientOf(r, cmd, "")
 	client, tag := splitReplyAddress(address)
 	if len(tag) > 0 && !b.receivesReply(c.User, tag) {
 		return nil // a consumer sends another user's request on
@@ -43,7 +42,7 @@ func (b *Broker) learnProducer(r transport.Responder, cmd *remoting.Command, nam
 	if len(name) == 0 || leader.Forwarded(cmd) {
 		return
 	}
-	c := group.Client{Conn: r.Conn, ID: r.Conn.RemoteAddr().String(), Language: cmd.Language, Version: r.Version}
+	c := b.clientOf(r, cmd, r.Conn.RemoteAddr().String())
 	if b.cfg.Groups.LearnProducer(name, c) {
 		b.dropIfClosed(r.Conn)
 	}

@@ -73,6 +73,10 @@ func (l *pollList) park(p *pull) {
 		p.refuse(answer.Refuse(remoting.ResponseSystemBusy, answer.RemarkOverload))
 		return
 	}
+	if err := l.b.cfg.Access.Park(p.signer, len(p.h.Subscription)); err != nil {
+		p.refuse(answer.Refuse(remoting.ResponseSystemBusy, "%v", err))
+		return
+	}
 	p.keep()
 	pr := l.b.probes.Get().(*probe)
 	pr.set(p)
@@ -87,6 +91,7 @@ func (l *pollList) park(p *pull) {
 	l.mu.Unlock()
 	// From here on p belongs to the list.
 	if closed {
+		l.b.cfg.Access.Unpark(p.signer, len(p.h.Subscription))
 		p.answerRetry(l.b.suggestion())
 		l.b.probes.Put(pr)
 		return
@@ -195,6 +200,7 @@ func (l *pollList) removeLocked(p *pull) {
 	heap.Remove(&l.mu.deadlines, p.heapIndex)
 	p.prev, p.next, p.connPrev, p.connNext = nil, nil, nil, nil
 	l.parked.Add(-1)
+	l.b.cfg.Access.Unpark(p.signer, len(p.h.Subscription))
 }
 
 // wakeOne wakes p if it is still parked in q. p may be another pull by now: then that one runs again, which

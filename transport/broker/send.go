@@ -203,7 +203,7 @@ func (b *Broker) sendTarget(
 	if metadata.SendForbidden(h.Topic) {
 		return 0, answer.Refuse(remoting.ResponseNoPermission, "Sending message to topic[%s] is forbidden.", h.Topic)
 	}
-	topic, f := b.topicForSend(h)
+	topic, f := b.topicForSend(h, cmd)
 	if f != nil {
 		return 0, f
 	}

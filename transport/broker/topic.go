@@ -106,7 +106,7 @@ func rwTopic(name string, queues int32) command.TopicConfig {
 
 // topicForSend finds the topic of a send, or creates it after its default topic
 // (TopicConfigManager.createTopicInSendMessageMethod), without waiting.
-func (b *Broker) topicForSend(h *remoting.SendHeader) (command.TopicConfig, *answer.Refusal) {
+func (b *Broker) topicForSend(h *remoting.SendHeader, cmd *remoting.Command) (command.TopicConfig, *answer.Refusal) {
 	if t, ok := b.cfg.Tables.TopicBytes(h.Topic); ok {
 		return t, nil
 	}
@@ -135,7 +135,7 @@ func (b *Broker) topicForSend(h *remoting.SendHeader) (command.TopicConfig, *ans
 			t.TopicSysFlag = remoting.TopicFlagUnitSub
 		}
 	}
-	return b.topics.create(t)
+	return b.topics.createAnd(t, b.cfg.Access.FirstSend(cmd, name))
 }
 
 func topicNotExist(name string) *answer.Refusal {
@@ -178,6 +178,11 @@ func (o *overlay) findLocked(name string) (command.TopicConfig, bool) {
 
 // create returns the topic as it is or will be when a command proposed from now on is applied.
 func (o *overlay) create(t command.TopicConfig) (command.TopicConfig, *answer.Refusal) {
+	return o.createAnd(t, func() {})
+}
+
+// createAnd is create, and calls made if it is this call that creates the topic.
+func (o *overlay) createAnd(t command.TopicConfig, made func()) (command.TopicConfig, *answer.Refusal) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if have, ok := o.findLocked(t.TopicName); ok {
@@ -186,7 +191,11 @@ func (o *overlay) create(t command.TopicConfig) (command.TopicConfig, *answer.Re
 	// The lock is held while proposing: a send that finds the entry is proposed after it.
 	term := o.b.cfg.Raft.State().Term
 	put := command.TopicPut{Topic: t, OnlyIfAbsent: true, Millis: o.b.cfg.Now().UnixMilli()}
-	err := o.b.proposeTable(command.KindTopicPut, put, func(err error) { o.created(t.TopicName, term, err) })
+	err := o.b.proposeTable(command.KindTopicPut, put, func(err error) {
+		if o.created(t.TopicName, term, err); err == nil {
+			made()
+		}
+	})
 	if err != nil {
 		return t, refusalOf(err, o.b.cfg.MaxMessageSize)
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -112,8 +113,15 @@ func (c *Console) session(_ context.Context, r *request) (any, error) {
 
 // audit writes the line that package auth writes for a user's change. It writes none for requests of nodes, as which
 // the console sends them.
-func (c *Console) audit(r *request, code int32, format string, args ...any) {
+func (c *Console) audit(r *request, err error, code int32, format string, args ...any) {
 	from, _, _ := net.SplitHostPort(r.RemoteAddr)
-	c.cfg.Audit.Info("change requested", "request", remoting.RequestCodeName(code), "what",
-		fmt.Sprintf(format, args...), "user", r.caller.name, "from", from, "node", c.cfg.NodeID, "outcome", "permitted")
+	outcome := []any{"permitted"}
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		outcome = []any{"unknown", "reason", err}
+	} else if err != nil {
+		outcome = []any{"failed", "reason", err}
+	}
+	c.cfg.Audit.Info("change requested", append([]any{"request", remoting.RequestCodeName(code), "what",
+		fmt.Sprintf(format, args...), "user", r.caller.name, "from", from, "node", c.cfg.NodeID, "outcome"},
+		outcome...)...)
 }

@@ -51,8 +51,8 @@ func (c *Console) transfer(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	c.audit(r, remoting.RequestTransferLeadership, "to=%s", url.QueryEscape(fmt.Sprintf("%.64s", body.To)))
 	var answer remoting.TransferAnswer
 	err := client.Operate(ctx, []string{c.cfg.ClientAddr}, remoting.RequestTransferLeadership, body, &answer)
+	c.audit(r, err, remoting.RequestTransferLeadership, "to=%s", url.QueryEscape(fmt.Sprintf("%.64s", body.To)))
 	return answer, err
 }

@@ -90,6 +90,7 @@ func (c *Console) reset(ctx context.Context, r *request) (any, error) {
 	for _, q := range plan.Queues {
 		fmt.Fprintf(&offsets, " %s/%d=%d->%d", q.Broker, q.Queue, q.From, q.To)
 	}
-	c.audit(r, remoting.RequestResetOffsets, "group=%s topic=%s%s", group, topic, &offsets)
-	return plan, c.admin.ApplyReset(ctx, plan)
+	err = c.admin.ApplyReset(ctx, plan)
+	c.audit(r, err, remoting.RequestResetOffsets, "group=%s topic=%s%s", group, topic, &offsets)
+	return plan, err
 }

@@ -62,12 +62,13 @@ func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	c.audit(r, remoting.RequestUpdateAndCreateTopic, "topic=%s queues=%d order=%t", body.Topic, queues, body.Order)
-	return c.admin.ChangeTopic(ctx, admin.TopicChange{
+	made, err := c.admin.ChangeTopic(ctx, admin.TopicChange{
 		Topic:       body.Topic,
 		ReadQueues:  queues,
 		WriteQueues: queues,
 		Order:       &body.Order,
 		New:         true,
 	})
+	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s queues=%d order=%t", body.Topic, queues, body.Order)
+	return made, err
 }

@@ -18,10 +18,12 @@ const MinFrameLength = 4
 // tlsRecord is how a TLS connection begins.
 const tlsRecord = 0x1603
 
+// SmallReadBuffer is the size of the buffer that a connection starts with.
+const SmallReadBuffer = 4 << 10
+
 const (
-	smallReadBuffer = 4 << 10  // what a connection starts with
-	readBufferSize  = 64 << 10 // what a busy one reads at a time
-	shrinkAfter     = 64       // reads that did not need a larger buffer before it is freed
+	readBufferSize = 64 << 10 // what a busy one reads at a time
+	shrinkAfter    = 64       // reads that did not need a larger buffer before it is freed
 )
 
 // FrameReader gathers the bytes of one connection and cuts frames from them.
@@ -40,7 +42,7 @@ type FrameReader struct {
 
 // NewFrameReader returns one that rejects frames of more than maxFrame bytes, length field included.
 func NewFrameReader(maxFrame int) *FrameReader {
-	return &FrameReader{buf: make([]byte, smallReadBuffer), maxFrame: maxFrame}
+	return &FrameReader{buf: make([]byte, SmallReadBuffer), maxFrame: maxFrame}
 }
 
 // Fill reads once from src. Commands returned before are invalid from here on.
@@ -52,23 +54,43 @@ func (f *FrameReader) Fill(src io.Reader) (int, error) {
 	return n, err
 }
 
-// makeRoom leaves at least one free byte at the end and the unread bytes in front.
-func (f *FrameReader) makeRoom() {
-	unread := f.w - f.r
-	size := len(f.buf)
+// Room returns the size that the buffer has in the next Fill, and that of the frame which is being read, 0 for none.
+func (f *FrameReader) Room() (buffer, frame int) {
+	unread, size := f.w-f.r, len(f.buf)
+	frame = f.needed()
 	switch {
-	case unread >= size: // inside a frame larger than the buffer
+	case unread >= size && frame > max(size, readBufferSize): // inside a frame larger than the buffer
+		size = min(2*size, frame)
+	case unread >= size:
 		size *= 2
 	case f.full && size < readBufferSize: // the kernel had more to give
 		size *= 2
 	case size > readBufferSize && f.unneeded >= shrinkAfter && unread < readBufferSize:
 		size = readBufferSize
 	}
-	if f.needed() > readBufferSize {
+	return size, frame
+}
+
+// Shrink gives the buffer a size for the next Fill that is below that of Room, and not below that of its frame.
+// Commands returned before are invalid from here on.
+func (f *FrameReader) Shrink(size int) {
+	f.resize(size)
+	f.full, f.scratch = false, nil
+}
+
+// makeRoom leaves at least one free byte at the end and the unread bytes in front.
+func (f *FrameReader) makeRoom() {
+	size, frame := f.Room()
+	if frame > readBufferSize {
 		f.unneeded = 0
 	} else {
 		f.unneeded++
 	}
+	f.resize(size)
+}
+
+func (f *FrameReader) resize(size int) {
+	unread := f.w - f.r
 	if size != len(f.buf) {
 		grown := make([]byte, size)
 		copy(grown, f.buf[f.r:f.w])

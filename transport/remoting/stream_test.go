@@ -125,7 +125,7 @@ func TestFrameReaderBuffer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if read += n; len(f.buf) > max(2*read, 2*smallReadBuffer) {
+		if read += n; len(f.buf) > max(2*read, 2*SmallReadBuffer) {
 			t.Fatalf("buffer of %d bytes for %d received", len(f.buf), read)
 		}
 	}

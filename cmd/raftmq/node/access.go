@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"raftmq/fsm/command"
@@ -21,9 +22,9 @@ func (n *node) newAccess(maxConns int) (err error) {
 		ClusterName: n.cfg.ClusterName,
 		Node:        n.cfg.NodeID,
 		Logger:      n.logger,
-
-		MaxUnauthenticated: maxConns / 4,
+		MaxConns:    maxConns,
 	}
+	n.checkPrivate()
 	s := n.cfg.secure
 	if s != nil {
 		cfg.Key = s.key
@@ -37,6 +38,17 @@ func (n *node) newAccess(maxConns int) (err error) {
 		s.users.Store(n.access)
 	}
 	return err
+}
+
+// checkPrivate warns of a data folder that every user of the machine can read, as earlier versions made it.
+func (n *node) checkPrivate() {
+	for _, dir := range []string{n.cfg.DataDir, storeFolder(n.cfg)} {
+		if st, err := os.Stat(dir); err != nil || st.Mode().Perm()&0o001 == 0 {
+			return
+		}
+	}
+	n.logger.Warn("every user of this machine can read the messages in the data folder",
+		"repair", "chmod o= "+n.cfg.DataDir)
 }
 
 // checkRules logs the requests that have a handler and no rule in transport/auth. They are refused.
@@ -71,6 +83,16 @@ func (n *node) accessMetrics() []metrics.Metric {
 		Help:  "connections that were closed because no user had signed a request on them",
 		Kind:  metrics.Counter,
 		Value: func() float64 { return float64(n.access.Stats().Closed) },
+	}, {
+		Name:  "access_control_limited_total",
+		Help:  "requests and connections that were refused because their user had reached a limit",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(n.access.Stats().Limited) },
+	}, {
+		Name:  "access_control_old_secret_total",
+		Help:  "requests that were signed with a secret key that was kept by raftmq user set --keep-old-secret",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(n.access.Stats().OldSecret) },
 	}, {
 		Name:  "access_control_secrets_to_reseal",
 		Help:  "users whose secret is sealed with another key of cluster.key than the first",

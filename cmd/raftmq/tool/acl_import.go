@@ -81,7 +81,9 @@ func reportImport(out io.Writer, file plainacl.File, others []string) error {
 		fmt.Fprintf(out, "users that are not in the file keep their access: %s\n", strings.Join(others, ", "))
 	}
 	result.Set(out, result.Fields{
-		"imported": len(file.Accounts), "notes": append([]string{}, file.Notes...), "otherUsers": others,
+		"imported":   len(file.Accounts),
+		"notes":      append([]string{}, file.Notes...),
+		"otherUsers": others,
 	})
 	_, err := fmt.Fprintf(out, "%d users were imported\n", len(file.Accounts))
 	return err

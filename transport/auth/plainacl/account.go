@@ -95,7 +95,7 @@ func (a *Account) Translate(have []command.Permission) (u User, err error) {
 	// An administrator with a list is held to it and to its defaults.
 	listed := len(a.TopicPerms)+len(a.GroupPerms) > 0 || wasHeld ||
 		slices.ContainsFunc(kept, func(p command.Permission) bool { return !p.Default })
-	u.Permissions = append(kept, u.Permissions...)
+	u.Permissions = a.withRetryTopics(have, append(kept, u.Permissions...), &u.Notes)
 	held := a.Admin && listed && restricts(u.Permissions)
 	u.Super = a.Admin && !held
 	if held || wasHeld {
@@ -105,13 +105,47 @@ func (a *Account) Translate(have []command.Permission) (u User, err error) {
 	}
 	if held {
 		u.Permissions = append(u.Permissions, command.Permission{
-			Resource: clusterWide, Actions: []string{"All"}, Decision: command.DecisionAllow, Default: true,
+			Resource: clusterWide,
+			Actions:  []string{"All"},
+			Decision: command.DecisionAllow,
+			Default:  true,
 		})
 		u.Notes = append(u.Notes, "is held to its lists and defaults, as on RocketMQ: it may create and delete topics "+
 			"and groups, but not manage users or nodes; to allow everything: raftmq user set "+a.AccessKey+
 			" --administrator")
 	}
 	return u, nil
+}
+
+// withRetryTopics applies entries such as %RETRY%g=SUB in the list of topics: RocketMQ takes them for group g, in place
+// of what the list of groups says. That is not stored, so g is denied when such an entry goes and the groups stay.
+func (a *Account) withRetryTopics(before, after []command.Permission, notes *[]string) []command.Permission {
+	const retry = topicResource + remoting.RetryTopicPrefix
+	has := func(list []command.Permission, resource string) bool {
+		return slices.ContainsFunc(list, func(p command.Permission) bool { return p.Resource == resource })
+	}
+	set := func(p command.Permission, perm string) {
+		p.Resource = groupResource + strings.TrimPrefix(p.Resource, retry)
+		setActions(&p, perm, false)
+		after = append(slices.DeleteFunc(after, func(e command.Permission) bool { return e.Resource == p.Resource }), p)
+	}
+	isEntry := func(p command.Permission) bool {
+		name, ok := strings.CutPrefix(p.Resource, retry)
+		return ok && !p.Default && legalName.MatchString(name)
+	}
+	for _, p := range before {
+		if isEntry(p) && !has(after, p.Resource) && len(a.GroupPerms) == 0 {
+			set(p, deny)
+			*notes = append(*notes, "group "+strings.TrimPrefix(p.Resource, retry)+" is denied now, since the entry "+
+				"for its retry topic is gone; give the list of groups again")
+		}
+	}
+	for _, p := range slices.Clone(after) {
+		if isEntry(p) {
+			set(p, Shown(p))
+		}
+	}
+	return after
 }
 
 // isMark reports whether a permission is the one that marks an administrator who is held to lists.
@@ -174,13 +208,11 @@ func (a *Account) given(notes *[]string) (permissions []command.Permission, err 
 		}
 		for _, entry := range list.perms {
 			name, perm, err := splitEntry(entry)
-			switch of, retry := strings.CutPrefix(name, remoting.RetryTopicPrefix); {
+			switch {
 			case err != nil:
 				return nil, err
-			case !legalName.MatchString(name) || of == "":
+			case !legalName.MatchString(name) || name == remoting.RetryTopicPrefix:
 				*notes = append(*notes, a.noName(entry, strings.ToLower(list.flag), name, perm))
-			case retry && list.kind == topicResource:
-				add(entry, groupResource+of, perm, false)
 			default:
 				add(entry, list.kind+name, perm, false)
 			}
