@@ -84,6 +84,8 @@ func TestImportFindsMovedLogs(t *testing.T) {
 	write(t, o.BrokerConf, conf+"storePathDLedgerCommitLog="+other)
 	s, _ := imported(t, o)
 	checkEnds(t, s, upgradedEnds)
+	o.CommitLog = []string{filepath.Join(o.Store, "disk2")}
+	refused(t, o, "a folder of the commit log is missing")
 }
 
 func TestImportDamagedDLedger(t *testing.T) {
@@ -129,6 +131,10 @@ func TestImportRocksDBConfig(t *testing.T) {
 	o := history(t, "5.3.3-rocksdb")
 	refused(t, o, "rocksDBConfigToJson", "config/consumerOffsets", "Late: 3 messages")
 	refused(t, Options{Store: o.Store}, "--ignore rocksdb")
+	for _, dir := range []string{"topics", "subscriptionGroups", "consumerOffsets"} {
+		remove(t, filepath.Join(o.Store, "config", dir))
+	}
+	refused(t, o, "--ignore rocksdb")
 	o.Ignore = []string{lossRocksDB}
 	refused(t, o, "Late: 3 messages", "--ignore unknown-topics")
 
@@ -288,4 +294,36 @@ func FuzzConfigAndPop(f *testing.F) {
 			}
 		}
 	})
+}
+
+// TestImportQueueHistories: expired messages leave a queue's end where it was, and a queue that went back by a few
+// offsets keeps the messages before them.
+func TestImportQueueHistories(t *testing.T) {
+	dir := golden.Unpack(t, "4.9.4-clean")
+	whole, _ := imported(t, Options{Store: dir})
+	remove(t, filepath.Join(dir, "commitlog", "00000000000000000000"))
+	expired, _ := imported(t, Options{Store: dir})
+	for id := range int32(4) {
+		checkEnds(t, expired, map[queueKey]int64{{"GoldenA", id}: max(whole.MaxOffset("GoldenA", id), 1)})
+	}
+
+	var log []byte
+	for i, offset := range []int64{0, 1, 2, 3, 2} {
+		log = record.Append(log, &record.Message{
+			Topic:       []byte("GoldenB"),
+			Body:        fmt.Append(nil, "record ", i),
+			QueueOffset: offset,
+			PhyOffset:   int64(len(log)),
+		})
+	}
+	remove(t, filepath.Join(dir, "commitlog"))
+	remove(t, filepath.Join(dir, "consumequeue"))
+	write(t, filepath.Join(dir, backup.SegmentName(0)), string(append(log, make([]byte, goldenSegment-len(log))...)))
+	s, _ := imported(t, Options{Store: dir}, "GoldenB/0: 2 messages")
+	checkEnds(t, s, map[queueKey]int64{{"GoldenB", 0}: 3})
+	for offset, want := range []string{"record 0", "record 1", "record 4"} {
+		if got := bodyOf(t, s, "GoldenB", 0, int64(offset)); got != want {
+			t.Errorf("message %d is %q, want %q", offset, got, want)
+		}
+	}
 }

@@ -103,6 +103,7 @@ func (o *Options) checkSettings(s command.Settings) error {
 		{"cluster-name", s.ClusterName, ". Choose another name with --cluster-name"},
 		{"broker-name", s.BrokerName, ". Choose another name with --broker-name"},
 		{"mapped-file-size-commit-log", strconv.FormatInt(s.SegmentSize, 10), ""},
+		{"default-topic-queues", strconv.Itoa(s.DefaultTopicQueues), ". Change defaultTopicQueueNums in --broker-conf"},
 	} {
 		if err := o.CheckSetting(v.setting, v.value); err != nil {
 			errs = append(errs, fmt.Errorf("no node starts with %s %s: %w%s", v.setting, v.value, err, v.advice))

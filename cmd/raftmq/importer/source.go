@@ -54,7 +54,7 @@ func open(o *Options) (*source, error) {
 		return nil, err
 	}
 	for _, dir := range src.logDirs {
-		if _, err := os.Stat(dir); err != nil && named && src.dledger == nil {
+		if _, err := os.Stat(dir); err != nil && (len(o.CommitLog) > 0 || named && src.dledger == nil) {
 			return nil, fmt.Errorf("a folder of the commit log is missing: %w. If the log was copied, name its "+
 				"folders with --commit-log", err)
 		}
@@ -107,6 +107,9 @@ func (src *source) rocksDBConfig() (dirs []string) {
 		if dir := filepath.Join("config", name); src.has(filepath.Join(dir, "CURRENT")) {
 			dirs = append(dirs, dir)
 		}
+	}
+	if len(dirs) == 0 && src.conf.rocksDB { // the copy may lack them
+		return []string{"config"}
 	}
 	return dirs
 }
