@@ -43,8 +43,12 @@ type load struct {
 		term         uint64    // the highest in which a probe was sent that was then acknowledged
 		acknowledged int
 		longestStall time.Duration
+		stalls       []stall // that are too long and were not judged yet
 	}
 }
+
+// stall is a time without an acknowledgement.
+type stall struct{ from, to time.Time }
 
 func newLoad(path string, seed uint64, cluster int) (*load, error) {
 	rec, err := history.Create(path)
@@ -156,7 +160,10 @@ func (l *load) send(ctx context.Context, n *node, topic string, size int) (ok bo
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.mu.acknowledged++
-		l.mu.longestStall = max(l.mu.longestStall, time.Since(l.mu.lastAck))
+		gap := time.Since(l.mu.lastAck)
+		if l.mu.longestStall = max(l.mu.longestStall, gap); gap > MaxStall {
+			l.mu.stalls = append(l.mu.stalls, stall{l.mu.lastAck, time.Now()})
+		}
 		l.mu.lastAck, l.mu.ends[queue] = time.Now(), offset+1
 		if sent.After(l.mu.lastSent) {
 			l.mu.lastSent = sent
@@ -258,14 +265,18 @@ func (l *load) nextAcknowledged() func() bool {
 	}
 }
 
-// stall is the longest time without an acknowledgement so far, the present one included.
-func (l *load) stall() time.Duration {
+// stalls returns the times without an acknowledgement that were longer than MaxStall and have ended since the last
+// call, and the present one if it is as long.
+func (l *load) stalls() []stall {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.lastAck.IsZero() {
-		return l.mu.longestStall
+	found := l.mu.stalls
+	l.mu.stalls = nil
+	if now := time.Now(); !l.mu.lastAck.IsZero() && now.Sub(l.mu.lastAck) > MaxStall {
+		found = append(found, stall{l.mu.lastAck, now})
+		l.mu.longestStall = max(l.mu.longestStall, now.Sub(l.mu.lastAck))
 	}
-	return max(l.mu.longestStall, time.Since(l.mu.lastAck))
+	return found
 }
 
 func (l *load) totals() (acknowledged int, longestStall time.Duration) {

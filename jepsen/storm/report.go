@@ -38,7 +38,9 @@ type Report struct {
 	Timeout time.Duration // Raft's
 	Tmpfs   bool
 	Took    time.Duration
-	LeftOut []string // faults that the machine cannot make, with what they need
+	// Overloaded is the part of Took in which processes waited for a processor for half a Raft timeout.
+	Overloaded time.Duration
+	LeftOut    []string // faults that the machine cannot make, with what they need
 
 	Clusters map[int]int // by their number of nodes
 	Faults   map[string]FaultCount
@@ -48,9 +50,10 @@ type Report struct {
 	Snapshots, SnapshotsInstalled int
 	Acknowledged                  int // messages
 	Checks                        int
-	LongestStall                  time.Duration
-	RaftBytes, RaftBound          int64 // the most that a check has found in a node's raft/, and what is allowed
-	Violations                    []Violation
+	// LongestStall is the longest time without an acknowledgement, overloaded seconds included.
+	LongestStall         time.Duration
+	RaftBytes, RaftBound int64 // the most that a check has found in a node's raft/, and what is allowed
+	Violations           []Violation
 }
 
 func (r *Report) count(fault string, newTerm bool) {
@@ -114,7 +117,8 @@ func (r *Report) tables() [][][]string {
 	return [][][]string{append(faults, row("all", all)), {
 		{"total", "value"},
 		{"seed", fmt.Sprint(r.Seed)},
-		{"time", r.Took.Round(time.Second).String()},
+		{"time", fmt.Sprintf("%v, of which the machine was overloaded for %v", r.Took.Round(time.Second),
+			r.Overloaded.Round(time.Second))},
 		{"clusters", fmt.Sprintf("%s; Raft timeout %v; data %s", strings.Join(clusters, ", "), r.Timeout, data)},
 		{"leader changes", fmt.Sprint(r.LeaderChanges)},
 		{"snapshots", fmt.Sprintf("%d, of which %d came from a leader", r.Snapshots, r.SnapshotsInstalled)},

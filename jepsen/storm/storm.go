@@ -88,12 +88,13 @@ func examine(cfg *Config) machine {
 
 // storm is what the clusters of one run share.
 type storm struct {
-	cfg     Config
-	machine machine
-	faults  []*fault
-	began   time.Time
-	changes atomic.Int64
-	failed  atomic.Bool
+	cfg      Config
+	machine  machine
+	faults   []*fault
+	began    time.Time
+	changes  atomic.Int64
+	failed   atomic.Bool
+	overload overload
 
 	mu     sync.Mutex
 	report Report
@@ -118,6 +119,10 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 	if s.faults, s.report.LeftOut, err = choose(cfg.Faults, s.machine); err != nil {
 		return nil, err
 	}
+	s.overload.began = s.began
+	watching, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
+	go s.overload.watch(watching, cfg.Timeout/2)
 	errs := make([]error, cfg.Clusters)
 	var wg sync.WaitGroup
 	for slot := range cfg.Clusters {
@@ -132,7 +137,7 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		case <-progress.C:
 			cfg.Logf("%d leader changes", s.changes.Load())
 		case <-done:
-			s.report.Took = time.Since(s.began)
+			s.report.Took, s.report.Overloaded = time.Since(s.began), s.overload.within(s.began, time.Now())
 			return &s.report, cmp.Or(ctx.Err(), errors.Join(errs...))
 		}
 	}

@@ -81,6 +81,23 @@ func TestReportAddsClustersUp(t *testing.T) {
 	}
 }
 
+func TestOverloadCountsItsSeconds(t *testing.T) {
+	o := overload{began: time.Now()}
+	at := func(millis int) time.Time { return o.began.Add(time.Duration(millis) * time.Millisecond) }
+	o.note(at(1100), at(1200))
+	o.note(at(1500), at(1600))
+	o.note(at(4900), at(6100))
+	for span, want := range map[[2]int]time.Duration{
+		{0, 20_000}:  4 * time.Second,
+		{2000, 3999}: 0,
+		{5200, 5500}: 300 * time.Millisecond,
+	} {
+		if got := o.within(at(span[0]), at(span[1])); got != want {
+			t.Errorf("%v: %v, want %v", span, got, want)
+		}
+	}
+}
+
 func server(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
@@ -98,7 +115,8 @@ func TestStormEndsAfterItsLeaderChanges(t *testing.T) {
 	dir := t.TempDir()
 	r, err := Run(t.Context(), Config{
 		Binary: server(t), Dir: dir, LeaderChanges: 6, Clusters: 1, Nodes: []int{3}, CheckEvery: 1, Rounds: 2,
-		Faults: []string{"pause", "kill"},
+		Faults:  []string{"pause", "kill"},
+		Timeout: 400 * time.Millisecond, // other packages are tested meanwhile
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -151,8 +169,9 @@ func TestChecksFindTheirCause(t *testing.T) {
 		},
 	} {
 		t.Run(check, func(t *testing.T) {
-			s := &storm{cfg: Config{Binary: bin, Dir: t.TempDir(), Timeout: 300 * time.Millisecond}}
+			s := &storm{cfg: Config{Binary: bin, Dir: t.TempDir(), Timeout: time.Second}}
 			s.cfg.ensureDefaults()
+			s.overload.began = time.Now()
 			s.machine.tmpfs = canMount(s.cfg.Dir)
 			tr := newTrial(s, 1, 3)
 			defer tr.close(false)

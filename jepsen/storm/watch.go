@@ -155,10 +155,11 @@ func (t *trial) look() error {
 			t.leader, t.term = n, st.Term
 		}
 	}
-	if stall := t.load.stall(); stall > MaxStall {
-		return &Violation{Check: WritesStall,
-			Detail: fmt.Sprintf("no message was acknowledged for %.1f s; %s",
-				stall.Seconds(), t.describe())}
+	for _, s := range t.load.stalls() {
+		if length := s.to.Sub(s.from); length-t.overload.within(s.from, s.to) > MaxStall {
+			return &Violation{Check: WritesStall, Detail: fmt.Sprintf("no message was acknowledged for %.1f s; %s",
+				length.Seconds(), t.describe())}
+		}
 	}
 	return nil
 }
