@@ -499,3 +499,32 @@ func TestClockAhead(t *testing.T) {
 		})
 	}
 }
+
+// Every change of tags raises a node's incarnation in memberlist, and a restart begins at 1 again. The node that
+// stays up remembers the others as dead with their high ones.
+func TestRestartsWithLowerIncarnations(t *testing.T) {
+	t.Parallel()
+	a, b, c := three(t)
+	for term := range uint64(5) {
+		for i, m := range []*Membership{b, c} {
+			if err := m.UpdateTags(func(tags *Tags) { tags.LeaderTerm = term + 1 }); err != nil {
+				t.Fatal(err)
+			}
+			within(t, "the new tags", func() (bool, string) { return a.Members()[i+1].LeaderTerm == term+1, view(a) })
+		}
+	}
+	second, third := addr(b), addr(c)
+	if err := errors.Join(b.Close(), c.Close()); err != nil {
+		t.Fatal(err)
+	}
+	wantView(t, a, "n1=alive n2=failed n3=failed")
+	b, _ = open(t, tags("n2"), func(c *Config) { c.BindAddr = second })
+	c, _ = open(t, tags("n3"), func(c *Config) { c.BindAddr = third })
+	b.KeepJoining([]string{third}) // they meet each other, not the node that could tell them of their death
+	for _, m := range []*Membership{a, b, c} {
+		wantView(t, m, "n1=alive n2=alive n3=alive")
+	}
+	within(t, "the tags of the new start", func() (bool, string) {
+		return a.Members()[1].LeaderTerm == 0 && a.Members()[2].LeaderTerm == 0, fmt.Sprint(a.Members())
+	})
+}

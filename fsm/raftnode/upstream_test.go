@@ -339,11 +339,12 @@ func TestLeaderTakesWritesAfterTransfersThatWereInterrupted(t *testing.T) {
 	if err := write(n, "first"); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
+	for round := range 2 {
 		n.link.note("n3", n.raft.LastIndex()) // its answer has arrived, and Raft has not seen it yet
 		if err := n.handOver("n3", 0); err == nil {
 			t.Fatal("n3 has taken over")
 		}
+		eventually(t, "it has ended", func() bool { return round == 1 || n.State().Ready && !n.handing.Load() })
 	}
 	s.send("n2", raft.AppendEntriesRequest{Term: 3})
 	s.takeOver(3)
