@@ -218,6 +218,10 @@ func (l *Log) EndEntry() error {
 	return nil
 }
 
+// EntrySum returns where the log ends after the entry that was ended last, and the CRC-32C of that
+// entry's bytes. FSM goroutine only.
+func (l *Log) EntrySum() (logEnd int64, sum uint32) { return l.pos, l.entry.crc }
+
 // Publish makes all ended entries readable. Once per Apply batch. It waits for nothing.
 func (l *Log) Publish() {
 	l.published.Lock()

@@ -32,6 +32,8 @@ type Store interface {
 	BeginEntry(raftIndex, raftTerm uint64) error
 	Append(topic []byte, queueID int32, records []byte, n int) (store.Appended, error)
 	EndEntry() error
+	// EntrySum is the log's end after the entry that was ended last, and the checksum of its bytes.
+	EntrySum() (logEnd int64, sum uint32)
 	// Trim moves the log's minimum; store.ErrTrim is a rejection, not a failure.
 	Trim(minOffset int64) error
 	Publish()
@@ -57,9 +59,9 @@ type Config struct {
 	CheckSettings func(command.Settings) error
 	// OnTables is called after an entry changed tables, on the FSM goroutine; it must be quick.
 	OnTables func()
-	// OnMark is called when a Mark is applied, on the FSM goroutine; it must be quick. nil: marks
-	// are ignored.
-	OnMark func(Mark)
+	// OnMark is called when a Mark is applied, on the FSM goroutine; it must be quick. If it wants the
+	// mark, it calls capture before it returns. nil: marks are ignored.
+	OnMark func(capture func() Mark)
 	// OnFatal is called once when the node must stop.
 	OnFatal func(error)
 	Logger  hclog.Logger
@@ -73,6 +75,7 @@ type FSM struct {
 	tables  bool   // the current batch changed tables
 	fatal   atomic.Pointer[error]
 	batches chan struct{}
+	history history
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -82,7 +85,9 @@ func New(cfg Config) (*FSM, error) {
 	if err := cfg.Store.Restore(store.Position{}); err != nil {
 		return nil, fmt.Errorf("fsm: %w", err)
 	}
-	return &FSM{cfg: cfg, batches: make(chan struct{}, 1)}, nil
+	f := &FSM{cfg: cfg, batches: make(chan struct{}, 1)}
+	f.history.begin(0, 0)
+	return f, nil
 }
 
 // Applied is the index of the last applied entry.
@@ -154,6 +159,7 @@ func (f *FSM) applyEntry(l *raft.Log) (r command.Results, appended bool, err err
 		return nil, false, err
 	}
 	r = make(command.Results, 0, command.Count(l.Data))
+	done := effects{index: l.Index}
 	begin := func() error {
 		if appended {
 			return nil
@@ -189,12 +195,17 @@ func (f *FSM) applyEntry(l *raft.Log) (r command.Results, appended bool, err err
 			return nil, appended, err
 		}
 		r = append(r, result)
+		if c.Kind != command.KindAppend {
+			done.addCommand(c, result.Err)
+		}
 	}
 	if appended {
 		if err := f.cfg.Store.EndEntry(); err != nil {
 			return nil, appended, err
 		}
+		done.logEnd, done.log = f.cfg.Store.EntrySum()
 	}
+	f.history.add(done)
 	return r, appended, nil
 }
 

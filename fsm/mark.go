@@ -21,11 +21,8 @@ type Mark struct {
 func (f *FSM) mark(c command.Command, l *raft.Log) (refusal, err error) {
 	return decodeAnd(c, func(m command.Mark) error {
 		if f.cfg.OnMark != nil {
-			f.cfg.OnMark(Mark{
-				ID:       m.ID,
-				Index:    l.Index,
-				Position: f.cfg.Store.Position(),
-				Tables:   f.cfg.Tables.Capture(),
+			f.cfg.OnMark(func() Mark {
+				return Mark{ID: m.ID, Index: l.Index, Position: f.cfg.Store.Position(), Tables: f.cfg.Tables.Capture()}
 			})
 		}
 		return nil

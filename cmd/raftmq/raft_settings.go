@@ -87,7 +87,7 @@ var repairSettings = settings{
 		Name:    "replica-check-interval",
 		Kind:    setting.Duration(time.Second, setting.Day, 0).Or0("never"),
 		Default: "1m",
-		Help:    "Time between two comparisons of all nodes' commit logs by the leader",
+		Help:    "Longest time between full comparisons of the nodes' data; checksums are compared every second",
 	},
 	{
 		Name:    "rejoin-wait",

@@ -89,6 +89,9 @@ func (s *Store) Append(topic []byte, queueID int32, records []byte, n int) (Appe
 // EndEntry writes the entry's journal record if it produced bytes. Readers see it after Publish.
 func (s *Store) EndEntry() error { return s.log.EndEntry() }
 
+// EntrySum returns the log's end after the entry that was ended last, and the CRC-32C of its bytes.
+func (s *Store) EntrySum() (logEnd int64, sum uint32) { return s.log.EntrySum() }
+
 // Publish makes all ended entries readable, or leaves that to the commit thread, and wakes their
 // readers. Once per Apply batch.
 func (s *Store) Publish() {

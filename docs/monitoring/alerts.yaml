@@ -55,11 +55,24 @@ groups:
           summary: "The store of {{ $labels.instance }} cannot read or write: its disk is full or fails"
 
       - alert: RaftMQDamagedData
-        expr: raftmq_damaged_ranges > 0 or raftmq_replicas_differ > 0
+        expr: raftmq_damaged_ranges > 0
         for: 15m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has damaged data that was not repaired from another node"
+
+      # Only the leader reports it. The range keeps the alert firing while the next leader compares again.
+      - alert: RaftMQReplicasDiffer
+        expr: max by (job) (max_over_time(raftmq_replicas_differ[2m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes hold different data; raftmq cluster status says which ones and what to do"
+
+      - alert: RaftMQDataSetAside
+        expr: raftmq_data_aside_folders > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has moved damaged or different data to aside/; examine it, then delete it"
 
       - alert: RaftMQReplicaBehind
         expr: raftmq_catch_up_remaining_bytes > 0

@@ -1,14 +1,16 @@
 // Package audit compares the replicas of a group. It runs on the leader only, and knows other nodes
 // by what they answer.
 //
-// Every Interval the leader appends a mark to the Raft log and asks all members for their state at
-// that entry: the tables, the queues' next offsets, and the log bytes since the last comparison, as
-// they were applied. Bytes that decay later on a disk are found by the store's scrub; the audit
-// finds nodes that applied the same entries with different results. A difference raises an alarm.
-// If a majority of the voters agrees, a node whose log differs is asked to compare those bytes with
-// its peers' and to replace damaged ones. If it still differs in the next comparison, its disk was
-// not the cause but it has applied something else: it is asked to join again as a new member and to
-// copy the others' data.
+// Every second the leader compares each member's running sums with its own at the same entry
+// (watch.go). That is cheap and decides nothing: it only says when to compare in full.
+//
+// For a full comparison the leader appends a mark to the Raft log and asks all members for their
+// state at that entry: the tables, the queues' next offsets, and the log bytes since the last
+// comparison, as they were applied. Bytes that decay later on a disk are found by the store's scrub;
+// the audit finds nodes that have applied something else. A difference raises an alarm. If a majority
+// of the voters agrees, a node that differs is asked to set its data aside and to join again as a new
+// member. A node that differs in log bytes alone first compares them with its peers' and replaces
+// damaged ones. Without such a majority nothing is changed.
 //
 // It also stores the checksum of each full segment in the replicated tables, once a majority of the
 // voters has applied the same bytes: the scrub of every node compares its segments with them.
@@ -16,9 +18,12 @@ package audit
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
 	"time"
 
+	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 
@@ -27,6 +32,9 @@ import (
 
 // Replicas asks a member of the group, which may be this node.
 type Replicas interface {
+	// Progress is another member's at the last entry up to index that it has applied; zero if it has
+	// not caught up. ErrNoProgress: the member answers, but is of a version that keeps none.
+	Progress(ctx context.Context, nodeID string, index uint64) (fsm.Progress, error)
 	// State is what a member held at a mark. It waits until the member has applied the mark.
 	State(ctx context.Context, nodeID, mark string) (State, error)
 	// LogSum is the checksum of log bytes [from, to) as a member applied them.
@@ -39,6 +47,9 @@ type Replicas interface {
 	// Rejoin makes a member set its data aside and join again as a new one.
 	Rejoin(ctx context.Context, nodeID, reason string) error
 }
+
+// ErrNoProgress is an error of Replicas.Progress.
+var ErrNoProgress = errors.New("audit: the node keeps no running sums")
 
 // Store is the leader's store.
 type Store interface {
@@ -60,10 +71,10 @@ type Config struct {
 	Replicas Replicas
 	Members  func() ([]Member, error)
 	Propose  func(ctx context.Context, kind command.Kind, payload any) error
-	// Transfer hands leadership over to a voter.
-	Transfer func(nodeID string) error
+	// Progress is this node's own (fsm.FSM.ProgressAt).
+	Progress func(index uint64) (fsm.Progress, bool)
 
-	Interval time.Duration // between two comparisons; 0: none are made
+	Interval time.Duration // the longest time between two full comparisons; 0: nothing is compared
 	Logger   hclog.Logger
 }
 
@@ -72,11 +83,11 @@ type Auditor struct {
 	cfg    Config
 	logger hclog.Logger
 
-	mu sync.Mutex // guards the fields below, which are kept when leadership changes
-	// last is the last comparison. Only a leader's is fresh.
+	mu sync.Mutex // guards the fields below
+	// last is the last comparison of the present leadership.
 	last    Result
-	differ  []string       // nodes, at the last comparison
-	strikes map[string]int // how often in a row a node has differed
+	differ  []string       // nodes that differed when they were last compared
+	strikes map[string]int // how often in a row a node has differed; kept when leadership changes
 }
 
 // Result of a comparison.
@@ -101,11 +112,19 @@ func New(cfg Config) *Auditor {
 // Run works until ctx ends with the leadership.
 func (a *Auditor) Run(ctx context.Context) {
 	var wg sync.WaitGroup
+	defer a.forget()
 	defer wg.Wait()
 	wg.Go(func() { a.agreeOnSegments(ctx) })
 	if a.cfg.Interval > 0 {
 		wg.Go(func() { a.compareReplicas(ctx) })
 	}
+}
+
+// forget drops the alarm: the next leader finds out whether it still holds.
+func (a *Auditor) forget() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.last, a.differ = Result{}, nil
 }
 
 // Last is the result of the last comparison that this node made as leader.
@@ -115,14 +134,15 @@ func (a *Auditor) Last() Result {
 	return a.last
 }
 
-// Differing is the number of members that differed in the last comparison.
+// Differing is the number of members that differed when they were last compared.
 func (a *Auditor) Differing() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return len(a.differ)
 }
 
-// note stores a comparison. It returns how often in a row each member has differed now.
+// note stores a comparison. It returns how often in a row each member has differed now. An alarm
+// stays while a member that differed cannot be asked, as while it sets its data aside.
 func (a *Auditor) note(r Result, differ []string) map[string]int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -130,6 +150,12 @@ func (a *Auditor) note(r Result, differ []string) map[string]int {
 	for _, id := range differ {
 		strikes[id] = a.strikes[id] + 1
 	}
-	a.last, a.differ, a.strikes = r, differ, strikes
+	if len(differ) == 0 {
+		differ = slices.DeleteFunc(a.differ, func(id string) bool { return !slices.Contains(r.Unasked, id) })
+		if len(differ) > 0 {
+			r.Alarm = a.last.Alarm
+		}
+	}
+	a.last, a.differ, a.strikes = r, slices.Clone(differ), strikes
 	return strikes
 }

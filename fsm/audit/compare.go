@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -45,60 +46,43 @@ func (r *replicaState) key() string {
 	return fmt.Sprintf("%d %s %s %d %08x", r.Index, r.Tables, r.Queues, r.LogEnd, r.sum)
 }
 
-// compareReplicas compares every Interval.
-func (a *Auditor) compareReplicas(ctx context.Context) {
-	tick := time.NewTicker(a.cfg.Interval)
-	defer tick.Stop()
-	compared := int64(-1) // the log is equal up to here
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		end, err := a.compareOnce(ctx, compared)
-		if err != nil {
-			if ctx.Err() == nil {
-				a.logger.Warn("could not compare the replicas", "error", err)
-			}
-			continue
-		}
-		compared = end
-	}
-}
+// errSilent: a member is not asked, since it does not answer or is far behind.
+var errSilent = errors.New("it does not answer, or is far behind")
 
-// compareOnce compares once, from log offset compared on (-1: only the newest part). It returns up to
-// where the members that answered are equal, or compared when some differ.
-func (a *Auditor) compareOnce(ctx context.Context, compared int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+// compareOnce compares all members but the silent ones, from log offset compared on (-1: only the
+// newest part), and has those repaired that a majority contradicts.
+func (a *Auditor) compareOnce(
+	ctx context.Context, members []Member, silent map[string]bool, compared int64,
+) (verdict, error) {
+	asking, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	members, err := a.cfg.Members()
-	if err != nil || len(members) < 2 {
-		return compared, err
-	}
 	mark := rand.Text()
-	if err := a.cfg.Propose(ctx, command.KindMark, command.Mark{ID: mark}); err != nil {
-		return compared, fmt.Errorf("put a mark into the log: %w", err)
+	if err := a.cfg.Propose(asking, command.KindMark, command.Mark{ID: mark}); err != nil {
+		return verdict{}, fmt.Errorf("put a mark into the log: %w", err)
 	}
-	all, from, end := a.ask(ctx, members, mark, compared)
-	v := judge(ctx, all, from, a.logSum)
-	strikes := a.note(v.result, v.differ)
-	if len(v.differ) > 0 {
-		a.logger.Error("replicas differ", "index", v.result.Index, "nodes", v.differ, "difference", v.result.Alarm)
-		if v.majority {
-			a.repair(ctx, &v, strikes)
+	all := make([]replicaState, len(members))
+	for i, m := range members {
+		all[i].node, all[i].voter = m.ID, m.Voter
+		if silent[m.ID] {
+			all[i].err = errSilent
 		}
 	}
-	if v.allEqual() {
-		return end, nil
+	from, end := a.ask(asking, all, mark, compared)
+	v := judge(asking, all, from, a.logSum)
+	v.logEnd = end
+	known := a.Differing() == len(v.differ)
+	strikes := a.note(v.result, v.differ)
+	if len(v.differ) > 0 && (v.majority || !known) {
+		a.logger.Error("replicas differ", "index", v.result.Index, "nodes", v.differ, "difference", v.result.Alarm)
 	}
-	return compared, nil
+	if v.majority {
+		a.repair(asking, &v, strikes)
+	}
+	return v, nil
 }
 
 // ask asks all members what they held at a mark, and for the checksum of log bytes [from, end).
-func (a *Auditor) ask(ctx context.Context, members []Member, mark string, compared int64) (
-	all []replicaState, from, end int64) {
-	all = make([]replicaState, len(members))
+func (a *Auditor) ask(ctx context.Context, all []replicaState, mark string, compared int64) (from, end int64) {
 	each := func(f func(r *replicaState)) {
 		var wg sync.WaitGroup
 		for i := range all {
@@ -107,9 +91,6 @@ func (a *Auditor) ask(ctx context.Context, members []Member, mark string, compar
 			}
 		}
 		wg.Wait()
-	}
-	for i, m := range members {
-		all[i].node, all[i].voter = m.ID, m.Voter
 	}
 	each(func(r *replicaState) { r.State, r.err = a.cfg.Replicas.State(ctx, r.node, mark) })
 	var low int64
@@ -125,7 +106,7 @@ func (a *Auditor) ask(ctx context.Context, members []Member, mark string, compar
 			a.logger.Debug("could not query a replica's state", "node", r.node, "error", r.err)
 		}
 	}
-	return all, from, end
+	return from, end
 }
 
 // logSum is Replicas.LogSum of a range that may be empty.
@@ -140,9 +121,10 @@ func (a *Auditor) logSum(ctx context.Context, nodeID string, from, to int64) (ui
 type verdict struct {
 	result   Result
 	differ   []string            // nodes, sorted
-	ranges   map[string][2]int64 // where in the log each of them differs, if it does there
+	ranges   map[string][2]int64 // where the log differs, of those that differ in nothing else
 	believed []*replicaState     // the largest group
 	majority bool                // more than half of the voters are in it
+	logEnd   int64
 }
 
 // allEqual reports that every member was asked and none differs.
@@ -191,20 +173,28 @@ func judge(ctx context.Context, all []replicaState, from int64, sum sumOf) verdi
 		v.differ = append(v.differ, h.node)
 		text, at := difference(ctx, v.believed[0], h, from, sum)
 		words = append(words, text)
-		if at[1] > at[0] {
+		if good := v.believed[0]; at[1] > at[0] && h.LogEnd == good.LogEnd && h.Queues == good.Queues &&
+			h.Tables == good.Tables {
 			v.ranges[h.node] = at
 		}
 	}
 	result.Alarm = strings.Join(words, "; ")
-	if v.majority {
-		result.Alarm += fmt.Sprintf("; %s agree, the others will be restored from them",
-			nodeNames(v.believed))
-	} else {
-		result.Alarm += "; no majority agrees: stop the cluster's writers, compare the folders (raftmq store " +
-			"compare) " +
-			"and wipe the wrong node"
-	}
+	result.Alarm += "; " + v.advice()
 	return v
+}
+
+// advice says what happens next, or what an operator can do.
+func (v *verdict) advice() string {
+	const unchanged = "no majority agrees, so no data is changed: "
+	switch {
+	case v.majority:
+		return nodeNames(v.believed) + " agree, the others will be restored from them"
+	case len(v.result.Unasked) > 0:
+		return unchanged + "start " + strings.Join(v.result.Unasked, " and ") + ", then the majority decides"
+	}
+	return unchanged + "stop the writers, compare the folders (raftmq store compare) and make the node whose data " +
+		"you keep the leader (raftmq cluster transfer); then start the others, one at a time, with empty data " +
+		"folders until a majority agrees"
 }
 
 // largest is the group with most voters; majority: more than half of all.
@@ -295,24 +285,16 @@ func narrow(ctx context.Context, a, b string, from, to int64, sum sumOf) (low, h
 	return from, to, nil
 }
 
-// repair acts on members that a majority contradicts. Where the log differs, a member first
-// compares those bytes with its peers' (they may have decayed unnoticed); one that still differs,
-// or differs elsewhere, has applied something else and must join again. A leader that differs
-// transfers leadership first; the next leader will find the same difference.
+// repair acts on members that a majority contradicts. One that differs in log bytes alone first
+// compares them with its peers', since they may have decayed unnoticed. One that still differs, or
+// differs in anything else, has applied something else and must join again. This node comes last,
+// since it stops then.
 func (a *Auditor) repair(ctx context.Context, v *verdict, strikes map[string]int) {
-	if strikes[a.cfg.NodeID] > 0 {
-		for _, r := range v.believed {
-			if !r.voter {
-				continue
-			}
-			a.logger.Error("this leader differs from the majority, transferring leadership", "to", r.node)
-			if err := a.cfg.Transfer(r.node); err == nil || ctx.Err() != nil {
-				return
-			}
-		}
-		return
+	order := slices.DeleteFunc(slices.Clone(v.differ), func(id string) bool { return id == a.cfg.NodeID })
+	if len(order) < len(v.differ) {
+		order = append(order, a.cfg.NodeID)
 	}
-	for _, id := range v.differ {
+	for _, id := range order {
 		var err error
 		if at, inLog := v.ranges[id]; inLog && strikes[id] == 1 {
 			err = a.cfg.Replicas.Repair(ctx, id, at[0], at[1], v.result.Alarm)

@@ -93,14 +93,14 @@ func TestReplicasThatDifferAreNamedWithTheirRange(t *testing.T) {
 			"n3": whole,
 		}, func(all []replicaState) {
 			all[2].Tables = "cc"
-		}, []string{"n2", "n3"}, false, []string{"n2"}, []string{"no majority agrees"}},
+		}, []string{"n2", "n3"}, false, []string{"n2"}, []string{"no majority agrees", "cluster transfer"}},
 		{"one of two that answer", replicaLogs{
 			"n1": whole,
 			"n2": other,
 			"n3": whole,
 		}, func(all []replicaState) {
 			all[2].err = errors.New("down")
-		}, []string{"n2"}, false, []string{"n2"}, []string{"no majority agrees"}},
+		}, []string{"n2"}, false, []string{"n2"}, []string{"no majority agrees", "start n3"}},
 		{"one down", replicaLogs{
 			"n1": whole,
 			"n2": other,

@@ -26,7 +26,7 @@ import (
 func TestDivergedReplicaIsReplaced(t *testing.T) {
 	nightly(t)
 	t.Parallel()
-	c := startCluster(t, cluster.Config{Flags: append(jepsen.DefaultFlags(), "--replica-check-interval", "1s")})
+	c := startCluster(t, cluster.Config{Flags: jepsen.DefaultFlags()})
 	topic := topicName(t)
 	createTopic(t, c, topic, 1)
 	leader := leaderOf(t, c)
@@ -47,35 +47,16 @@ func TestDivergedReplicaIsReplaced(t *testing.T) {
 		}
 	}
 	victim := followerOf(t, c)
-	if resp := invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestSnapshot, nil)); resp.Code != 0 {
-		t.Fatalf("snapshot: %d %s", resp.Code, resp.Remark)
-	}
-	if err := victim.Stop(withTimeout(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	changeTables(t, victim, fmt.Sprintf(`"topicName":%q`, topic))
+	makeDifferent(t, victim, topic)
 	if err := victim.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var alarm string
-	eventually(t, 60*time.Second, "the alarm", func() bool {
-		for _, n := range c.Nodes() {
-			if st, err := n.Status(withTimeout(t, 5*time.Second)); err == nil && st.Replicas != nil &&
-				st.Replicas.Alarm != "" {
-				alarm = st.Replicas.Alarm
-				return true
-			}
-		}
-		return false
-	})
-	if !strings.Contains(alarm, victim.ID+" differs from") || !strings.Contains(alarm, "the tables") {
+	alarm := awaitAlarm(t, c, victim.ID+" differs from")
+	if !strings.Contains(alarm, "the tables") {
 		t.Errorf("alarm: %s", alarm)
 	}
 	rejoined(t, c, victim, "raft", "store")
-	eventually(t, 60*time.Second, "a comparison without a difference", func() bool {
-		st, err := leaderOf(t, c).Status(withTimeout(t, 5*time.Second))
-		return err == nil && st.Replicas != nil && st.Replicas.Alarm == "" && st.Replicas.Equal == 3
-	})
+	awaitEqual(t, c)
 	read, err := workload.ReadQueue(withTimeout(t, 60*time.Second), dial(t, victim.Addrs.Client), "g", topic, 0,
 		func(workload.Delivery) {})
 	if err != nil || read != messages {
@@ -86,6 +67,44 @@ func TestDivergedReplicaIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	sameLogs(t, sts)
+}
+
+// makeDifferent stops a node and changes a topic in its tables.
+func makeDifferent(t *testing.T, n *cluster.Node, topic string) {
+	t.Helper()
+	c := dial(t, n.Addrs.Client)
+	eventually(t, time.Minute, n.ID+" has the topic", func() bool {
+		return invoke(t, c, request(remoting.RequestGetRouteInfoByTopic, nil, "topic", topic)).Code == 0
+	})
+	if resp := invoke(t, c, request(remoting.RequestSnapshot, nil)); resp.Code != 0 {
+		t.Fatalf("snapshot: %d %s", resp.Code, resp.Remark)
+	}
+	if err := n.Stop(withTimeout(t, time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	changeTables(t, n, fmt.Sprintf(`"topicName":%q`, topic))
+}
+
+// awaitAlarm returns the leader's alarm when it contains a text.
+func awaitAlarm(t *testing.T, c *cluster.Cluster, text string) (alarm string) {
+	t.Helper()
+	eventually(t, time.Minute, "an alarm with "+text, func() bool {
+		for _, r := range c.Statuses(t.Context(), 5*time.Second) {
+			if r.Err == nil && r.Status.Replicas != nil && strings.Contains(r.Status.Replicas.Alarm, text) {
+				alarm = r.Status.Replicas.Alarm
+			}
+		}
+		return alarm != ""
+	})
+	return alarm
+}
+
+func awaitEqual(t *testing.T, c *cluster.Cluster) {
+	t.Helper()
+	eventually(t, time.Minute, "a comparison without a difference", func() bool {
+		st, err := leaderOf(t, c).Status(withTimeout(t, 5*time.Second))
+		return err == nil && st.Replicas != nil && st.Replicas.Alarm == "" && st.Replicas.Equal == 3
+	})
 }
 
 // rejoined waits until a node is a voter again after it has put its data aside, and checks that the

@@ -12,8 +12,11 @@ import (
 	"raftmq/jepsen/cluster"
 )
 
-// firstRelease is the commit whose stores and nodes every later version works with.
-const firstRelease = "9a09031"
+// The commits whose stores and nodes every later version works with.
+const (
+	firstRelease  = "9a09031"
+	secondRelease = "ac4ea71"
+)
 
 // releasedBinary builds raftmq as it was released; the test is skipped in a clone without history.
 func releasedBinary(t *testing.T, commit string) string {

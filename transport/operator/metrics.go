@@ -1,6 +1,10 @@
 package operator
 
-import "raftmq/transport/metrics"
+import (
+	"slices"
+
+	"raftmq/transport/metrics"
+)
 
 func gauge(name, help string, f func() float64) metrics.Metric {
 	return metrics.Metric{Name: name, Help: help, Kind: metrics.Gauge, Value: f}
@@ -17,7 +21,7 @@ var formerNames = map[string]string{
 
 // Metrics are this node's own figures; raft and memberlist write theirs through go-metrics.
 func (o *Operator) Metrics() []metrics.Metric {
-	list := append(o.mainMetrics(), o.repairMetrics()...)
+	list := slices.Concat(o.mainMetrics(), o.repairMetrics(), AsideMetrics(o.cfg.Aside))
 	for _, m := range list {
 		if former, ok := formerNames[m.Name]; ok {
 			m.Name, m.Help = former, "former name of "+m.Name
@@ -233,7 +237,7 @@ func (o *Operator) repairMetrics() []metrics.Metric {
 			return float64(st.ScrubStats().UnitsRepaired)
 		}),
 		gauge("replicas_differ",
-			"nodes whose data differed from the majority's at this leader's last comparison", func() float64 {
+			"nodes whose data differed when this leader last compared them", func() float64 {
 				return float64(o.cfg.Auditor.Differing())
 			}),
 	}

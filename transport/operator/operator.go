@@ -88,7 +88,9 @@ type Config struct {
 	// ScrubRaft begins a pass over them.
 	ScrubRaft func()
 	// Rejoin stops the node, so that it sets its data aside and joins again as a new member.
-	Rejoin func(reason error)
+	Rejoin func(how string)
+	// Aside lists the data that this node has set aside.
+	Aside func() []remoting.DataAside
 	// Left is called when this node has left its cluster for good.
 	Left func()
 	// Spawn runs f on a goroutine that the node waits for, with a context that ends when the node
@@ -133,6 +135,7 @@ func (o *Operator) Register(s *transport.Server) {
 	here(o, s, remoting.RequestBackupStart, o.backupStart)
 	here(o, s, remoting.RequestSnapshot, o.snapshot)
 	here(o, s, remoting.RequestChecksum, o.checksum)
+	here(o, s, remoting.RequestProgress, o.progress)
 	here(o, s, remoting.RequestRepairLog, o.repairLog)
 	here(o, s, remoting.RequestRejoin, o.rejoin)
 	here(o, s, remoting.RequestScrub, o.scrub)

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
+	"raftmq/transport/metrics"
 	"raftmq/transport/remoting"
 )
 
@@ -50,6 +51,24 @@ func (o *Operator) checksum(ctx context.Context, req remoting.ChecksumRequest) (
 	return answer, nil
 }
 
+// progress returns this node's running sums. A node that has not caught up ignores marks, so it
+// cannot be compared yet.
+func (o *Operator) progress(_ context.Context, req remoting.ProgressRequest) (any, error) {
+	if !o.cfg.CaughtUp() {
+		return remoting.ProgressAnswer{}, nil
+	}
+	p, _ := o.cfg.FSM.ProgressAt(req.Index)
+	return remoting.ProgressAnswer(p), nil
+}
+
+// AsideMetrics are the metrics of data that a node has set aside. A node that is down has them too.
+func AsideMetrics(aside func() []remoting.DataAside) []metrics.Metric {
+	return []metrics.Metric{
+		gauge("data_aside_folders", "folders in aside/ with data that was damaged or differed from the majority's",
+			func() float64 { return float64(len(aside())) }),
+	}
+}
+
 // repairLog compares log bytes with other nodes' and replaces damaged ones.
 func (o *Operator) repairLog(_ context.Context, req remoting.RepairLogRequest) (any, error) {
 	return struct{}{}, o.cfg.Store.QuarantineLog(req.From, req.To,
@@ -64,7 +83,7 @@ func (o *Operator) rejoin(_ context.Context, req remoting.RejoinRequest) (any, e
 	if o.cfg.Raft.State().Role == raftnode.Leader {
 		return nil, fmt.Errorf("%w: this node leads", ErrRefused)
 	}
-	o.cfg.Rejoin(fmt.Errorf("this node holds something else than the majority: %s", req.Reason))
+	o.cfg.Rejoin(req.Reason)
 	return struct{}{}, nil
 }
 

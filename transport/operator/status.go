@@ -85,6 +85,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 		s.Standby = c.StandbyStatus()
 	}
 	o.storeHealth(&s)
+	s.Aside = c.Aside()
 	if state.Role == raftnode.Leader {
 		s.Replicas = replicaStatus(c.Auditor.Last())
 	}

@@ -87,6 +87,7 @@ type NodeStatus struct {
 	Scrub      *ScrubStatus   `json:"scrub,omitempty"`
 	Repair     *RepairStatus  `json:"repair,omitempty"`
 	Replicas   *ReplicaStatus `json:"replicas,omitempty"` // of the leader
+	Aside      []DataAside    `json:"aside,omitempty"`
 	// Unprotected is the address at which everybody who reaches this node can read and change everything, "" when it
 	// has access control or listens on loopback only.
 	Unprotected string `json:"unprotected,omitempty"`

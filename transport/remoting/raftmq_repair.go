@@ -77,3 +77,27 @@ type ReplicaStatus struct {
 	// Unasked are nodes that could not be asked.
 	Unasked []string `json:"unasked,omitempty"`
 }
+
+// RequestProgress returns a node's running sums of what it has applied: body ProgressRequest, answer
+// ProgressAnswer. The leader asks every member once per second.
+const RequestProgress int32 = 9024
+
+// ProgressRequest is the body of RequestProgress.
+type ProgressRequest struct {
+	Index uint64 `json:"index"` // the answer is for the last entry up to this one that the node has applied
+}
+
+// ProgressAnswer is a node's fsm.Progress; it is empty while the node has not caught up.
+type ProgressAnswer struct {
+	Run    string `json:"run"`
+	Index  uint64 `json:"index"`
+	LogEnd int64  `json:"logEnd"`
+	Log    uint64 `json:"log"`
+	Tables uint64 `json:"tables"`
+}
+
+// DataAside is data that a node has set aside, because it was damaged or differed from the majority's.
+type DataAside struct {
+	Folder string `json:"folder"`
+	Reason string `json:"reason"`
+}

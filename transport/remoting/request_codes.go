@@ -248,6 +248,7 @@ var requestNames = map[int32]string{
 	RequestLogSum:                               "LOG_SUM",
 	RequestRepairLog:                            "REPAIR_LOG",
 	RequestRejoin:                               "REJOIN",
+	RequestProgress:                             "PROGRESS",
 	RequestScrub:                                "SCRUB",
 	RequestDiagnostics:                          "DIAGNOSTICS",
 	RequestDrain:                                "DRAIN",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/transport/remoting"
 )
 
 // A node whose data is damaged or differs from its peers' sets it aside (DIR/aside/TIME-INCARNATION/)
@@ -49,7 +50,7 @@ func putAside(dir string, parts []string, reason string, now time.Time) (folder 
 		Next:          *id,
 		Reason:        reason,
 	}
-	plan.Next.Rejoined = id.Incarnation
+	plan.Next.Rejoined, plan.Next.Differs = id.Incarnation, ""
 	if plan.Next.Incarnation, err = newIncarnation(); err != nil {
 		return "", err
 	}
@@ -137,6 +138,19 @@ func asideFolders(dir string) (paths []string, newest time.Time) {
 	}
 	slices.Sort(paths)
 	return paths, newest
+}
+
+// dataAside describes the folders that were put aside, oldest first.
+func dataAside(dir string) (list []remoting.DataAside) {
+	paths, _ := asideFolders(dir)
+	for _, path := range paths {
+		var plan asidePlan
+		if b, err := os.ReadFile(filepath.Join(path, asideMarker)); err == nil {
+			_ = json.Unmarshal(b, &plan) // the folder is listed without a reason
+		}
+		list = append(list, remoting.DataAside{Folder: path, Reason: plan.Reason})
+	}
+	return list
 }
 
 // folderBytes is what the files below dir take, about.

@@ -174,7 +174,7 @@ type Config struct {
 	// RaftHeartbeatTimeout is how long a follower hears nothing before it asks for votes.
 	RaftHeartbeatTimeout time.Duration
 	// ScrubRate is how many bytes of the commit log are verified a second, 0 for none;
-	// ReplicaCheckInterval how often the leader compares what all nodes hold, 0 for never.
+	// ReplicaCheckInterval the longest time between full comparisons of the nodes, 0 for never.
 	ScrubRate            int64
 	ReplicaCheckInterval time.Duration
 	// RejoinWait is how long a node with damaged data waits for a healthy majority before it exits.

@@ -21,6 +21,9 @@ func (n *node) openFolder() (err error) {
 	if n.id, err = openIdentity(n.cfg); err == nil && n.lock == nil {
 		n.lock, err = store.LockFolder(dir)
 	}
+	if err == nil && n.id.Differs != "" {
+		return differsError(n.id.Differs)
+	}
 	return err
 }
 

@@ -31,6 +31,9 @@ type identity struct {
 	// Rejoined is this node's former incarnation while it has not caught up as a newcomer yet:
 	// until then its Raft log may be behind what its commit log holds (rejoin.go).
 	Rejoined string `json:"rejoined,omitempty"`
+	// Differs says how this folder's data differs from the majority's. Such a folder is never served
+	// again: the node sets it aside (rejoin.go).
+	Differs string `json:"differs,omitempty"`
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/transport/broker/usage"
 	"raftmq/transport/operator"
+	"raftmq/transport/remoting"
 )
 
 // newUsage returns what reports traffic and lag by topic and consumer group.
@@ -56,7 +57,8 @@ func (n *node) newOperator() *operator.Operator {
 		PeersFull:       n.peersFull.Load,
 		RaftDamage:      n.raftHealth.problem,
 		ScrubRaft:       n.raftHealth.scrubNow,
-		Rejoin:          func(reason error) { n.die(&rejoinError{reason: reason, log: true}) },
+		Rejoin:          n.differs,
+		Aside:           func() []remoting.DataAside { return dataAside(n.cfg.DataDir) },
 		Left:            func() { n.leftOnce.Do(func() { close(n.left) }) },
 		Spawn:           func(f func(context.Context)) bool { return n.spawn(func() { f(n.ctx) }) },
 		Diagnostics:     n.diagnostics(),

@@ -72,6 +72,14 @@ func (p *partitionGate) sendAway(timer **time.Timer) {
 	p.turnAway(remoting.IsOwn)
 }
 
+// close sends clients away for good.
+func (p *partitionGate) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ended, p.away = true, false // so stop does not let them in again
+	p.turnAway(remoting.IsOwn)
+}
+
 // stop ends it; clients are let go by the server's own shutdown.
 func (p *partitionGate) stop() {
 	p.mu.Lock()

@@ -41,15 +41,7 @@ func Recover(out io.Writer, dir string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s: node %s of cluster %s (%s), broker group %s\n", dir, id.NodeID, id.ClusterName,
-		cmp.Or(id.ClusterID, "-"), id.BrokerName)
-	fmt.Fprintf(out, "Raft log: entries %d to %d, term %d, snapshot at entry %d\n", folder.FirstIndex, folder.LastIndex,
-		folder.Term, folder.SnapshotIndex)
-	if !folder.LastTime.IsZero() {
-		fmt.Fprintf(out, "last entry written: %s; messages that were acknowledged later are not here\n",
-			folder.LastTime.UTC().Format(time.RFC3339))
-	}
-	fmt.Fprintf(out, "members: %s\n", describeServers(folder.Servers))
+	describeFolder(out, dir, id, folder)
 	lost := lostMembers(id, folder.Servers)
 	found := result.Fields{"lastRaftIndex": folder.LastIndex, "term": folder.Term, "lost": lost, "recovered": false}
 	result.Set(out, found)
@@ -68,6 +60,12 @@ func Recover(out io.Writer, dir string, yes bool) error {
 	if err != nil {
 		return err
 	}
+	if id.Differs != "" { // the operator accepts this copy
+		id.Differs = ""
+		if err := id.save(dir); err != nil {
+			return fmt.Errorf("--data-dir %s: %w", dir, err)
+		}
+	}
 	if folder, err = raftnode.Recover(cfg, entry); err != nil {
 		return err
 	}
@@ -76,6 +74,21 @@ func Recover(out io.Writer, dir string, yes bool) error {
 		"before they are started again.\n",
 		describeServers(folder.Servers), folder.LastIndex, folder.Term, id.NodeID, strings.Join(lost, " and "))
 	return nil
+}
+
+func describeFolder(out io.Writer, dir string, id *identity, folder raftnode.Folder) {
+	fmt.Fprintf(out, "%s: node %s of cluster %s (%s), broker group %s\n", dir, id.NodeID, id.ClusterName,
+		cmp.Or(id.ClusterID, "-"), id.BrokerName)
+	fmt.Fprintf(out, "Raft log: entries %d to %d, term %d, snapshot at entry %d\n", folder.FirstIndex, folder.LastIndex,
+		folder.Term, folder.SnapshotIndex)
+	if !folder.LastTime.IsZero() {
+		fmt.Fprintf(out, "last entry written: %s; messages that were acknowledged later are not here\n",
+			folder.LastTime.UTC().Format(time.RFC3339))
+	}
+	fmt.Fprintf(out, "members: %s\n", describeServers(folder.Servers))
+	if id.Differs != "" {
+		fmt.Fprintf(out, "its data differs from the majority's, so prefer another node's folder: %s\n", id.Differs)
+	}
 }
 
 // lostMembers are the ids of all members but this folder's node.

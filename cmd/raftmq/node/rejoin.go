@@ -13,6 +13,7 @@ import (
 	"raftmq/membership"
 	"raftmq/transport/client"
 	"raftmq/transport/metrics"
+	"raftmq/transport/operator"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -207,17 +208,18 @@ func rejoin(ctx context.Context, cfg *Config, logger hclog.Logger, why *rejoinEr
 // downPage serves the HTTP page of a node that is down, and returns what ends it.
 func downPage(cfg *Config, logger hclog.Logger, problem func() error) (end func()) {
 	s, err := metrics.New(metrics.Config{
-		Listen: cfg.HTTPAddress,
-		TLS:    cfg.secure.httpPort(),
-		Access: cfg.secure.access(),
-		Logger: logger.Named("http"),
-		Ready:  problem,
-		Leader: problem,
+		Listen:  cfg.HTTPAddress,
+		TLS:     cfg.secure.httpPort(),
+		Access:  cfg.secure.access(),
+		Logger:  logger.Named("http"),
+		Metrics: operator.AsideMetrics(func() []remoting.DataAside { return dataAside(cfg.DataDir) }),
+		Ready:   problem,
+		Leader:  problem,
 		Status: func() any {
 			s := cfg.status()
 			s.Role, s.Problem = string(raftnode.Stopped), problem().Error()
+			s.Aside = dataAside(cfg.DataDir)
 			return s
-
 		},
 	})
 	if err != nil {
@@ -245,10 +247,21 @@ func (n *node) rejoined() {
 
 // diverged is the scrub's finding that a log segment is whole and not what the replicas have agreed on.
 func (n *node) diverged(from, to int64, err error) {
-	n.die(&rejoinError{
-		reason: fmt.Errorf("log bytes %d to %d are not what the replicas have agreed on: %w", from, to, err),
-		log:    true,
-	})
+	n.differs(fmt.Sprintf("log bytes %d to %d are not what the replicas have agreed on: %v", from, to, err))
+}
+
+// differs stops a node that a majority contradicts. It serves no client from now on, and the note in
+// its folder keeps it so through restarts until the data is aside.
+func (n *node) differs(how string) {
+	n.gate.close()
+	if err := n.folder.change(func(id *identity) { id.Differs = how }); err != nil {
+		n.logger.Error("could not note in the data folder that this node differs", "error", err)
+	}
+	n.die(differsError(how))
+}
+
+func differsError(how string) error {
+	return &rejoinError{reason: errors.New("this node differs from the majority: " + how), log: true}
 }
 
 // logAside says that data which was set aside is still there.

@@ -32,22 +32,33 @@ func (n *node) newAuditor() *audit.Auditor {
 			return members, err
 		},
 		Propose:  n.proposeJSON,
-		Transfer: n.raft.TransferLeadershipTo,
+		Progress: n.fsm.ProgressAt,
 		Interval: n.cfg.ReplicaCheckInterval,
 		Logger:   n.logger,
 	})
 }
 
 // onMark runs on the FSM goroutine.
-func (n *node) onMark(m fsm.Mark) {
+func (n *node) onMark(capture func() fsm.Mark) {
 	if !n.caughtUp() {
 		return // replayed at start: its comparison has ended
 	}
+	m := capture()
 	n.spawn(func() { n.marks.Add(m) })
 }
 
 // replicas is audit.Replicas over the wire.
 type replicas struct{ n *node }
+
+// Progress implements audit.Replicas.
+func (r replicas) Progress(ctx context.Context, nodeID string, index uint64) (fsm.Progress, error) {
+	var a remoting.ProgressAnswer
+	err := r.ask(ctx, nodeID, remoting.RequestProgress, remoting.ProgressRequest{Index: index}, &a)
+	if errors.Is(err, errRefused) {
+		err = fmt.Errorf("%w: %w", audit.ErrNoProgress, err)
+	}
+	return fsm.Progress(a), err
+}
 
 // State implements audit.Replicas.
 func (r replicas) State(ctx context.Context, nodeID, mark string) (audit.State, error) {
@@ -102,6 +113,10 @@ func (r replicas) Repair(ctx context.Context, nodeID string, from, to int64, rea
 
 // Rejoin implements audit.Replicas.
 func (r replicas) Rejoin(ctx context.Context, nodeID, reason string) error {
+	if nodeID == r.n.cfg.NodeID {
+		r.n.differs(reason)
+		return nil
+	}
 	req := remoting.RejoinRequest{NodeID: nodeID, Reason: reason}
 	return r.ask(ctx, nodeID, remoting.RequestRejoin, req, nil)
 }
@@ -113,6 +128,9 @@ func (r replicas) client(ctx context.Context, nodeID string) (*client.Client, er
 	}
 	return r.n.peers.Client(ctx, addr)
 }
+
+// errRefused: another node has answered with an error.
+var errRefused = errors.New("the node refuses")
 
 // ask sends an operator's request to another node.
 func (r replicas) ask(ctx context.Context, nodeID string, code int32, request, answer any) error {
@@ -129,7 +147,7 @@ func (r replicas) ask(ctx context.Context, nodeID string, code int32, request, a
 	case err != nil:
 		return err
 	case resp.Code != remoting.ResponseSuccess:
-		return errors.New(resp.Remark)
+		return fmt.Errorf("%w: %s", errRefused, resp.Remark)
 	case answer == nil:
 		return nil
 	}

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -59,6 +60,10 @@ func writeNodeRemarks(b *strings.Builder, n Node, leader *Status) {
 		}
 	}
 	b.WriteString(replicaText(s))
+	for _, a := range s.Aside {
+		fmt.Fprintf(b, "%s: has set data aside in %s; delete that folder when you no longer need it. The reason: %s\n",
+			s.NodeID, a.Folder, cmp.Or(a.Reason, "not recorded"))
+	}
 	if s.Drain != nil {
 		next := "clients may still send to it, so wait before you stop it"
 		if Drained(*s.Drain, RoutesEvery) {
