@@ -333,6 +333,8 @@ func (c *Cluster) invokeLeader(
 		switch {
 		case err == nil && resp.Code != remoting.ResponseServiceNotAvailable:
 			return resp, nil
+		case err == nil && !repeat && remoting.UnavailableOf(resp.Remark) == remoting.OutcomeUnknown:
+			return resp, nil
 		case err == nil:
 			refused = resp
 		case sent && !repeat:
