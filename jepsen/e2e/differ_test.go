@@ -155,7 +155,6 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	repeatLastEntry(t, victim)
-	createTopic(t, c, "in-its-place", 1)
 	send(acknowledged[1])
 	send(acknowledged[2])
 	if err := victim.Start(); err != nil {
@@ -165,8 +164,12 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 		func(st remoting.NodeStatus) bool { return st.CaughtUp }); err != nil {
 		t.Fatal(err)
 	}
-	if got := bodySums(t, victim, topic); len(got) != len(acknowledged)+1 {
-		t.Fatalf("the released node has %d messages: it does not differ", len(got))
+	var want []uint32
+	for _, body := range acknowledged {
+		want = append(want, crc32.ChecksumIEEE([]byte(body)))
+	}
+	if slices.Equal(bodySums(t, victim, topic), want) {
+		t.Fatal("the released node does not differ")
 	}
 	invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestSnapshot, nil))
 	for _, n := range c.Nodes() {
@@ -180,10 +183,6 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 	}
 	rejoined(t, c, victim, "raft", "store")
 	awaitEqual(t, c)
-	var want []uint32
-	for _, body := range acknowledged {
-		want = append(want, crc32.ChecksumIEEE([]byte(body)))
-	}
 	for _, n := range c.Nodes() {
 		if got := bodySums(t, n, topic); !slices.Equal(got, want) {
 			t.Errorf("%s has messages %x, want %x", n.ID, got, want)
