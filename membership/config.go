@@ -38,10 +38,11 @@ func (m *Membership) encrypt(ml *memberlist.Config, t *transport) (err error) {
 		return fmt.Errorf("membership: gossip key: %w", err)
 	}
 	ml.Keyring = m.ring
-	ml.GossipVerifyIncoming, ml.GossipVerifyOutgoing = !m.cfg.AcceptPlain, !m.cfg.AcceptPlain
-	if m.cfg.AcceptPlain {
-		mixed := newMixedTransport(t, m.ring, m.table.decrypts)
+	if m.cfg.AcceptPlain != nil {
+		ml.GossipVerifyIncoming, ml.GossipVerifyOutgoing = false, false
+		mixed := newMixedTransport(t, m.ring, m.table.decrypts, m.cfg.AcceptPlain)
 		m.wg.Go(mixed.accept)
+		m.wg.Go(mixed.receive)
 		ml.Transport = mixed
 	}
 	return nil

@@ -21,7 +21,7 @@ func (t *table) install(c *memberlist.Config) {
 func (d delegate) NodeMeta(limit int) []byte {
 	d.t.mu.Lock()
 	defer d.t.mu.Unlock()
-	b, err := encodeTags(d.t.mu.self.Tags, d.t.mu.leaving)
+	b, err := d.t.encodeLocked(d.t.mu.self.Tags)
 	if err != nil || len(b) > limit {
 		// Open and UpdateTags have encoded exactly these tags before.
 		panic(fmt.Sprintf("membership: tags that were checked do not encode: %d bytes, limit %d, %v", len(b), limit,
@@ -62,6 +62,9 @@ func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payl
 // NotifyAlive admits a node, or returns why not.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	m, _, err := member(n)
+	if err == nil {
+		err = d.t.checkProof(n, m) // a member of that name stays as it is
+	}
 	if err == nil {
 		d.t.mu.Lock()
 		err = d.t.checkLocked(m)

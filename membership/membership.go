@@ -105,9 +105,12 @@ type Config struct {
 
 	// Keys encrypt gossip, 16, 24 or 32 bytes each; the first one is used for what is sent. None: plain gossip.
 	Keys [][]byte
-	// AcceptPlain is for a cluster in which not all nodes have keys yet: plain gossip is accepted
-	// too, and nodes without keys get it.
-	AcceptPlain bool
+	// AcceptPlain is for a cluster in which not all nodes have keys yet: while it returns true, plain gossip is
+	// accepted too, and nodes without keys get it. nil: never.
+	AcceptPlain func() bool
+	// Proofs returns a MAC of at least 16 bytes with each of the cluster's keys, first with the one in use. Members
+	// must prove their tags with one unless AcceptPlain. Call SetKeys when the keys have changed. nil: no proofs.
+	Proofs func(message []byte) [][]byte
 
 	// ProbeInterval is the interval of failure detection (default 1 s): one member is probed per
 	// interval, and one that cannot be reached is declared failed after about five intervals.
@@ -117,6 +120,8 @@ type Config struct {
 	// KeepFailed is how long a failed member stays listed (default 72 h), KeepLeft a left one (1 h).
 	KeepFailed, KeepLeft time.Duration
 }
+
+func (c *Config) acceptsPlain() bool { return c.AcceptPlain != nil && c.AcceptPlain() }
 
 // ensureDefaults fills in zero values.
 func (c *Config) ensureDefaults() {
@@ -167,7 +172,7 @@ func Open(cfg Config) (*Membership, error) {
 		return nil, fmt.Errorf("membership: node id %q and cluster name %q must both be given", cfg.Tags.NodeID,
 			cfg.Tags.ClusterName)
 	}
-	if _, err := encodeTags(cfg.Tags, false); err != nil {
+	if _, err := newTable(cfg, logger, nil).encodeLocked(cfg.Tags); err != nil {
 		return nil, err
 	}
 	bind, err := resolve("bind", cfg.BindAddr)

@@ -18,7 +18,8 @@ import (
 // While only some of a cluster's nodes have gossip keys (Config.AcceptPlain), a node reads both
 // plain and encrypted gossip, and encrypts what it sends to members that have announced keys.
 // memberlist encrypts for all members or for none, so it is set to none, and this transport
-// encrypts in memberlist's own format (version 1, no label):
+// encrypts in memberlist's own format (version 1, no label). memberlist cannot change its mind while it runs, so this
+// transport also drops what is plain once all nodes have keys.
 //
 //	packet: u8 1 | 12 nonce | AES-GCM of the message
 //	stream: u8 10 | u32 length of the rest | as a packet, with the first 5 bytes authenticated
@@ -34,14 +35,23 @@ type mixedTransport struct {
 	ring *memberlist.Keyring
 	// encrypts reports whether a member with this address is known, and has announced keys.
 	encrypts func(addr string) (known, encrypts bool)
+	plain    func() bool // Config.AcceptPlain
 	streams  chan net.Conn
+	packets  chan *memberlist.Packet
 	dials    atomic.Uint32 // to addresses of no known member
 }
 
 func newMixedTransport(
-	t *transport, ring *memberlist.Keyring, encrypts func(addr string) (known, encrypts bool),
+	t *transport, ring *memberlist.Keyring, encrypts func(addr string) (known, encrypts bool), plain func() bool,
 ) *mixedTransport {
-	return &mixedTransport{transport: t, ring: ring, encrypts: encrypts, streams: make(chan net.Conn)}
+	return &mixedTransport{
+		transport: t,
+		ring:      ring,
+		encrypts:  encrypts,
+		plain:     plain,
+		streams:   make(chan net.Conn),
+		packets:   make(chan *memberlist.Packet),
+	}
 }
 
 // accept passes incoming streams on until the membership ends.
@@ -60,14 +70,61 @@ func (t *mixedTransport) accept() {
 	}
 }
 
+// receive passes incoming packets on until the membership ends.
+func (t *mixedTransport) receive() {
+	for {
+		select {
+		case <-t.ctx.Done():
+			return
+		case p := <-t.transport.PacketCh():
+			if !t.plain() && !t.opens(p.Buf) {
+				continue
+			}
+			select {
+			case t.packets <- p:
+			case <-t.ctx.Done():
+			}
+		}
+	}
+}
+
+// opens reports whether one of the keys has encrypted a packet.
+func (t *mixedTransport) opens(packet []byte) bool {
+	return slices.ContainsFunc(t.ring.GetKeys(), func(key []byte) bool {
+		gcm, err := newGCM(key)
+		if err != nil || len(packet) <= 1+gcm.NonceSize() || packet[0] != encryptionVersion {
+			return false
+		}
+		_, err = gcm.Open(nil, packet[1:1+gcm.NonceSize()], packet[1+gcm.NonceSize():], nil)
+		return err == nil
+	})
+}
+
+// Shutdown takes what the listeners still hand over, or they would never end.
+func (t *mixedTransport) Shutdown() error {
+	ended := make(chan error, 1)
+	go func() { ended <- t.transport.Shutdown() }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-t.transport.PacketCh():
+		case c := <-t.transport.StreamCh():
+			c.Close()
+		}
+	}
+}
+
 func (t *mixedTransport) StreamCh() <-chan net.Conn { return t.streams }
+
+func (t *mixedTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
 func (t *mixedTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
 func (t *mixedTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
-	if _, encrypts := t.encrypts(a.Addr); encrypts {
+	if _, encrypts := t.encrypts(a.Addr); encrypts || !t.plain() {
 		var err error
 		if b, err = t.seal(nil, b); err != nil {
 			return time.Time{}, err
@@ -91,17 +148,20 @@ func (t *mixedTransport) DialAddressTimeout(a memberlist.Address, timeout time.D
 	if !known {
 		encrypts = t.dials.Add(1)%2 == 0
 	}
-	return &mixedConn{Conn: c, t: t, encrypts: encrypts}, nil
+	return &mixedConn{Conn: c, t: t, encrypts: encrypts || !t.plain()}, nil
+}
+
+func newGCM(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
 }
 
 // seal appends the encrypted message to head, which is authenticated with it.
 func (t *mixedTransport) seal(head, message []byte) ([]byte, error) {
-	key := t.ring.GetPrimaryKey()
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, fmt.Errorf("membership: gossip key: %w", err)
-	}
-	gcm, err := cipher.NewGCM(block)
+	gcm, err := newGCM(t.ring.GetPrimaryKey())
 	if err != nil {
 		return nil, fmt.Errorf("membership: gossip key: %w", err)
 	}
@@ -119,12 +179,21 @@ type mixedConn struct {
 	t        *mixedTransport
 	incoming bool
 	encrypts bool
+	begun    bool // its first byte has been read
 }
 
 func (c *mixedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.incoming && n > 0 {
-		c.incoming, c.encrypts = false, b[0] == encryptedStream
+	if c.begun || n == 0 {
+		return n, err
+	}
+	encrypted := b[0] == encryptedStream
+	if c.begun = true; !encrypted && !c.t.plain() {
+		c.Conn.Close()
+		return 0, errors.New("membership: a stream is not encrypted")
+	}
+	if c.incoming {
+		c.encrypts = encrypted
 	}
 	return n, err
 }
@@ -170,5 +239,6 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	if change != nil {
 		return fmt.Errorf("membership: gossip key: %w", change)
 	}
+	signal(m.wakeSpread) // the tags get a proof with the cluster key that is in use now
 	return nil
 }

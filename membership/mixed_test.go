@@ -8,7 +8,7 @@ import (
 
 func withKeys(acceptPlain bool, keys ...string) func(*Config) {
 	return func(c *Config) {
-		c.AcceptPlain = acceptPlain
+		c.AcceptPlain = func() bool { return acceptPlain }
 		for _, k := range keys {
 			c.Keys = append(c.Keys, []byte(k))
 		}

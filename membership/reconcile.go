@@ -47,6 +47,9 @@ type Reconciler struct {
 	// Barred reports that an operator has removed this node while it was alive: it is not added
 	// again. nil: no node is barred.
 	Barred func(m Member) bool
+	// Proves returns why a node that is not in the configuration has not shown who it is; it is not added then, and
+	// replaces no other. nil: gossip is believed.
+	Proves func(m Member) error
 	// DeadTimeout is after how much silence, in both gossip and Raft, a node is removed; 0: never.
 	DeadTimeout time.Duration
 	Logger      hclog.Logger
@@ -149,6 +152,11 @@ func (r *Reconciler) alive(ctx context.Context, m Member, voters []Voter) error 
 	case !found && r.Barred != nil && r.Barred(m):
 		return nil
 	case !found:
+		if r.Proves != nil {
+			if err := r.Proves(m); err != nil {
+				return fmt.Errorf("it is not added: %w", err)
+			}
+		}
 		for _, v := range voters {
 			if v.NodeID == m.NodeID {
 				// Its data folder is gone, and with it everything that it acknowledged under its former incarnation.

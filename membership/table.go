@@ -94,7 +94,7 @@ func (t *table) updateSelf(change func(*Tags)) (changed bool, err error) {
 		t.mu.Unlock()
 		return false, nil
 	}
-	if _, err := encodeTags(tags, t.mu.leaving); err != nil {
+	if _, err := t.encodeLocked(tags); err != nil {
 		t.mu.Unlock()
 		return false, err
 	}

@@ -32,6 +32,7 @@ const (
 	tagLevel        = 12
 	tagClusterLevel = 13
 	tagStandby      = 14
+	tagProof        = 32 // the last field: see proof.go
 )
 
 // Bits of tagFlags.

@@ -226,6 +226,10 @@ func (c *Conn) readLoop() error {
 		}
 		n, err := r.frames.Fill(stream)
 		if n > 0 {
+			if c.secure.Load() == nil && c.server.cfg.TLS.RefusesPlain() { // the mode has changed
+				c.server.notOpened(c, tlsconn.ErrPlain)
+				return tlsconn.ErrPlain
+			}
 			c.active.Add(uint64(n))
 			c.server.stats.bytesRead.Add(uint64(n))
 			if burstErr := c.burst(); burstErr != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// TestRotateClusterKey follows docs/security.md while each node takes sends, two of them over their open connections
+// TestRotateClusterKey changes the files by hand while each node takes sends, two of them over their open connections
 // to the leader. No send is refused, the old key is refused in the end, and nodes start with the new key alone.
 func TestRotateClusterKey(t *testing.T) {
 	t.Parallel()
@@ -122,4 +123,82 @@ func (c *trio) sendAs(ctx context.Context, i int) *remoting.Command {
 		c.t.Fatal(err)
 	}
 	return resp
+}
+
+// TestKeysFromOnePlace: keys are replaced while each node takes sends, steps in a wrong order are refused, and a
+// machine with the keys but another authority's certificate is not added.
+func TestKeysFromOnePlace(t *testing.T) {
+	t.Parallel()
+	c, dir := startSecured(t)
+	args := func(line string) []string {
+		return append(strings.Fields(strings.ReplaceAll(line, "DIR", dir)), "--credentials", dir+"/tools.yml",
+			"--tls-ca", dir+"/ca.pem", "--timeout", "120s", c.nameServers())
+	}
+	run := func(line string) string { return mustRunRaftmq(t, "", args(line)...) }
+	refused := func(line, says string) {
+		t.Helper()
+		if _, _, err := runRaftmq(t, "", args(line)...); err == nil || !strings.Contains(err.Error(), says) {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+	run("cluster wait")
+	run("topic create T")
+	before, err := security.Read(filepath.Join(dir, "n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := remoting.KeyID(before.ClusterKeys[0])
+	run("security keys add DIR --kind gossip")
+	refused("security keys remove DIR "+old, "is in use on n1, n2, n3")
+	refused("security keys use DIR 00000000", "only 0 of 3 nodes")
+	rotated := make(chan error, 1)
+	go func() {
+		_, _, err := runRaftmq(t, "", args("security keys rotate DIR")...)
+		rotated <- err
+	}()
+	admin := client.With(t.Context(), client.Options{Credentials: client.Credentials(before.Administrator)})
+	pace := time.Tick(20 * time.Millisecond)
+	testkit.Eventually(t, "the keys are replaced", func() bool {
+		<-pace
+		done := len(rotated) > 0
+		return c.sendToEach(admin) && done
+	})
+	list := run("security keys list")
+	former, _ := os.ReadFile(filepath.Join(dir, "former-cluster.key"))
+	oldText := base64.StdEncoding.EncodeToString(before.ClusterKeys[0])
+	if err := <-rotated; err != nil || strings.Count(list, "n1,n2,n3") != 4 || strings.Count(list, "\n") != 3 ||
+		strings.Contains(list, old) || string(former) != oldText+"\n" {
+		t.Fatalf("%v\n%s", err, list)
+	}
+	now, _ := security.Read(filepath.Join(dir, "n1"))
+	if log := c.servers[0].stderr.String(); !strings.Contains(log, "remove-key="+old) ||
+		strings.Contains(log, base64.StdEncoding.EncodeToString(now.ClusterKeys[0])) {
+		t.Errorf("the audit log lacks the change, or has a key:\n%s", tail(log))
+	}
+
+	for id, test := range map[string]struct{ files, logged string }{
+		"n8": {"gossip.key", "node without the cluster key"},
+		"n9": {"gossip.key cluster.key", "node n9: it is not added"},
+	} {
+		foreign := filepath.Join(t.TempDir(), "security")
+		mustRunRaftmq(t, "", "security", "init", foreign, "--node", id+"=127.0.0.1")
+		for _, name := range strings.Fields(test.files) {
+			key, _ := os.ReadFile(filepath.Join(dir, name))
+			if err := os.WriteFile(filepath.Join(foreign, id, name), key, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		startServer(t, serverArgs(filepath.Join(foreign, "data"), freePorts(t, 8), "--node-id", id, "--security-dir",
+			filepath.Join(foreign, id), "--join", fmt.Sprint("127.0.0.1:", c.ports[0]+2))...)
+		testkit.Eventually(t, test.logged, func() bool {
+			<-pace
+			return strings.Contains(c.servers[0].stderr.String()+c.servers[1].stderr.String()+
+				c.servers[2].stderr.String(), test.logged)
+		})
+	}
+	ask := &remoting.Command{Code: remoting.RequestGetBrokerClusterInfo}
+	resp, err := client.NewCluster([]string{c.addr(0)}).InvokeAny(admin, ask)
+	if err != nil || regexp.MustCompile(`"[4-9]":`).Match(resp.Body) {
+		t.Errorf("a foreign machine is in the routes: %v %+v", err, resp)
+	}
 }

@@ -60,6 +60,6 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
 	}
 	commands := tool.Commands(importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 		newClusterRecoverCommand())
-	return cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(), security.NewCommand(),
-		storetool.NewCommand(), newVersionCommand())...)
+	return cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(),
+		security.NewCommand(tool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
 }

@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 	"cmd/raftmq/backup":   {"commitlog/mappedfile", "fsm", "fsm/command", "transport/remoting"},
 	"cmd/raftmq/result":   {},
 	"cmd/raftmq/setting":  {"cmd/raftmq/result"},
-	"cmd/raftmq/security": {"cmd/raftmq/result", "cmd/raftmq/setting"},
+	"cmd/raftmq/security": {"cmd/raftmq/result", "cmd/raftmq/setting", "transport/remoting"},
 	"transport":           {"transport/remoting", "transport/tlsconn", "commitlog/throttle"},
 	"transport/tlsconn":   {},
 	// topic and group settings are sent as they are stored

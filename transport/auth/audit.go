@@ -105,6 +105,11 @@ func what(cmd *remoting.Command) string {
 		}
 	}
 	switch cmd.Code {
+	case remoting.RequestSecurityChange: // its body has keys
+		var c remoting.SecurityChange
+		_ = json.Unmarshal(cmd.Body, &c) // the handler refuses a body that cannot be read
+		text := c.String()
+		return text[:min(len(text), maxAudited)]
 	case remoting.RequestAuthCreateUser, remoting.RequestAuthUpdateUser:
 		if u, err := userOf(cmd); err == nil { // without the password
 			fmt.Fprintf(&b, "user=%s type=%s status=%s", u.Username, u.UserType, u.UserStatus)

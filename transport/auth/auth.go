@@ -51,6 +51,8 @@ type Config struct {
 	Logger      hclog.Logger
 	// MaxConns is how many connections the node's servers take together; users get shares of it. 0: any number.
 	MaxConns int
+	// OnPassed is called for each request that is served although Enforcing would refuse it. May be nil.
+	OnPassed func()
 	// CaughtUp reports whether Tables have once held all that the leader had applied. nil: they have.
 	CaughtUp func() bool
 	// FirstAdministrator returns the administrator of the node's security folder. Needed with CaughtUp.

@@ -152,7 +152,7 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		g.newcomer.remove()
 		g.newcomer = nil
 	}
-	if secret != g.user.secret {
+	if !g.user.node && secret != g.user.secret {
 		g.access.usedOldSecret(g.user.name, g.from)
 	}
 	return ""
@@ -173,7 +173,12 @@ func (g *guard) verify(cmd *remoting.Command) (secret string, ok bool) {
 			g.nodeKeys = append(g.nodeKeys, signature.NewKey(secret))
 		}
 	}
-	return "", slices.ContainsFunc(g.nodeKeys, func(k *signature.Key) bool { return k.Verify(cmd, &g.variant) })
+	for i, k := range g.nodeKeys {
+		if k.Verify(cmd, &g.variant) {
+			return g.ring.nodeSecrets[i], true
+		}
+	}
+	return "", false
 }
 
 // shown cuts a name that may be of any length.

@@ -31,6 +31,7 @@ type ClusterKey struct{ ring atomic.Pointer[keyRing] }
 type keyRing struct {
 	seals       []cipher.AEAD
 	nodeSecrets []string
+	proofKeys   [][]byte
 }
 
 // NewClusterKey returns the ClusterKey of one or more keys of 32 random bytes.
@@ -51,7 +52,7 @@ func NewClusterKey(keys ...[]byte) (*ClusterKey, error) {
 		if err != nil {
 			return nil, err
 		}
-		ring.seals = append(ring.seals, seal)
+		ring.seals, ring.proofKeys = append(ring.seals, seal), append(ring.proofKeys, derive(raw, "gossip tags"))
 		ring.nodeSecrets = append(ring.nodeSecrets, base64.StdEncoding.EncodeToString(derive(raw, "node requests")))
 	}
 	k := &ClusterKey{}
@@ -71,6 +72,14 @@ func derive(key []byte, purpose string) []byte {
 
 // NodeSecret is the secret key of NodeUser.
 func (k *ClusterKey) NodeSecret() string { return k.ring.Load().nodeSecrets[0] }
+
+// Proofs returns a MAC of a node's gossip tags with each key (membership.Config.Proofs).
+func (k *ClusterKey) Proofs(tags []byte) (proofs [][]byte) {
+	for _, key := range k.ring.Load().proofKeys {
+		proofs = append(proofs, derive(key, string(tags)))
+	}
+	return proofs
+}
 
 // Seal encrypts a user's secret, differently each time: only who proposes a change may call it (Deterministic-Apply).
 func (k *ClusterKey) Seal(user, secret string) []byte {

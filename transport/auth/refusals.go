@@ -42,6 +42,9 @@ func (a *Access) refuse(q *question, code int32) bool {
 		a.stats.refused.Add(1)
 	} else {
 		a.stats.passed.Add(1)
+		if a.cfg.OnPassed != nil {
+			a.cfg.OnPassed()
+		}
 	}
 	if ok, before := a.refused.first(q.refusal, a.cfg.Now()); ok {
 		text := "refused a request"

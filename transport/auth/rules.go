@@ -45,7 +45,7 @@ func need(steps ...func(q *question, cmd *remoting.Command)) rule {
 func (r rule) isChange() rule  { r.change = true; return r }
 func (r rule) onlyFresh() rule { r.fresh = true; return r }
 
-// users is the rule of requests about users and permissions.
+// users is the rule of requests about users, permissions, keys and modes.
 func users() rule { return rule{ask: administrator, always: true} }
 
 // onTopic needs the right to do one of the given things to the topic in an ext field. Without the field nothing.
@@ -287,6 +287,8 @@ var rules = map[int32]rule{
 	remoting.RequestBackupState:        need(administrator).onlyFresh(),
 	remoting.RequestLogRange:           need(administrator).onlyFresh(),
 	remoting.RequestLogSum:             need(administrator).onlyFresh(),
+	remoting.RequestSecurityState:      users().onlyFresh(),
+	remoting.RequestSecurityChange:     users().isChange().onlyFresh(),
 	remoting.RequestRepairLog:          need(onlyNodes),
 	remoting.RequestRelayReply:         need(onlyNodes),
 	remoting.RequestRelayClient:        need(onlyNodes),

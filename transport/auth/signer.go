@@ -2,6 +2,7 @@ package auth
 
 import (
 	"net/netip"
+	"slices"
 
 	"raftmq/transport"
 	"raftmq/transport/remoting"
@@ -42,7 +43,13 @@ func (a *Access) again(s *Signer) question {
 		return question{access: a, user: a.nobody, refusal: remarkUnsigned}
 	}
 	q := question{access: a, user: s.user, from: s.from}
-	if s.user.node || s.version == a.cfg.Tables.UsersVersion() {
+	if s.user.node {
+		if !slices.Contains(a.cfg.Key.ring.Load().nodeSecrets, s.secret) {
+			q.refusal = "access control: the cluster key of this request was removed"
+		}
+		return q
+	}
+	if s.version == a.cfg.Tables.UsersVersion() {
 		return q
 	}
 	if now, ok := a.user([]byte(s.user.name)); ok && !now.disabled && now.signsWith(s.secret) {
@@ -112,7 +119,8 @@ func (a *Access) Consumes(name string, from netip.Addr, group string, topics []s
 	return q.refusal == ""
 }
 
-// CloseRevoked closes the connections whose user was deleted or disabled, or whose secret was replaced.
+// CloseRevoked closes the connections whose user was deleted or disabled, or whose secret was replaced. Those of
+// nodes stay: they sign their next request with the key that is in use then.
 func (a *Access) CloseRevoked() {
 	if !a.Enforces() {
 		return
@@ -120,7 +128,7 @@ func (a *Access) CloseRevoked() {
 	closed := map[string]int{}
 	for key := range a.guards.Range {
 		g := key.(*guard)
-		if s := g.signed.Load(); s != nil && a.again(s).refusal != "" {
+		if s := g.signed.Load(); s != nil && !s.user.node && a.again(s).refusal != "" {
 			closed[s.user.name]++
 			_ = g.conn.Close() // the answers that are queued were permitted
 		}

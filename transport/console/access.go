@@ -44,7 +44,7 @@ func (c *Console) admit(r *http.Request, needs right) (caller, error) {
 		who = caller{"(http.token)", operate}
 	case c.cfg.Access.Tokens != nil && strings.EqualFold(scheme, "Bearer"):
 		return who, refuse(http.StatusUnauthorized, "the token is not in http.token of node %s", c.cfg.NodeID)
-	case c.cfg.Access.Required:
+	case c.cfg.Access.NeedsToken():
 	case c.cfg.TrustLoopback && direct(r):
 		who = caller{"(loopback)", operate}
 	default:

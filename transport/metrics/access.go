@@ -14,7 +14,12 @@ type Access struct {
 	// Required: without a token only the health checks answer. Otherwise only profiles need one, and not from this
 	// machine.
 	Required bool
+	// Tolerates, if not nil, lifts Required while it returns true. It is asked for each request without a token.
+	Tolerates func() bool
 }
+
+// NeedsToken reports whether a request without a token is refused now.
+func (a Access) NeedsToken() bool { return a.Required && (a.Tolerates == nil || !a.Tolerates()) }
 
 // guard refuses requests that need a token and have none.
 func (a Access) guard(next http.Handler) http.Handler {
@@ -22,7 +27,7 @@ func (a Access) guard(next http.Handler) http.Handler {
 		switch {
 		case r.URL.Path == "/" || strings.HasPrefix(r.URL.Path, "/health/"):
 		case a.Holds(r):
-		case a.Required:
+		case a.NeedsToken():
 			w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)
 			http.Error(w, "this page needs the header Authorization: Bearer TOKEN, with a token of the node's "+
 				"security "+

@@ -252,6 +252,8 @@ var requestNames = map[int32]string{
 	RequestScrub:                                "SCRUB",
 	RequestDiagnostics:                          "DIAGNOSTICS",
 	RequestDrain:                                "DRAIN",
+	RequestSecurityState:                        "SECURITY_STATE",
+	RequestSecurityChange:                       "SECURITY_CHANGE",
 	RequestBackupStart:                          "BACKUP_START",
 	RequestBackupState:                          "BACKUP_STATE",
 	RequestListGroups:                           "LIST_GROUPS",

@@ -34,6 +34,13 @@ type Port struct {
 	Config *tls.Config
 	// Required ports close connections without TLS, without an answer.
 	Required bool
+	// Tolerates, if not nil, lifts Required while it returns true. It is asked whenever a peer sends plain text.
+	Tolerates func() bool
+}
+
+// RefusesPlain reports whether the plain text that a peer has just sent ends its connection. p may be nil.
+func (p *Port) RefusesPlain() bool {
+	return p != nil && p.Required && (p.Tolerates == nil || !p.Tolerates())
 }
 
 // Open waits for the peer's first byte. If it begins a TLS connection, Open returns that after its
@@ -51,7 +58,7 @@ func (p *Port) Open(socket net.Conn) (*Conn, byte, error) {
 		}
 	}
 	if first[0] != recordHandshake {
-		if p.Required {
+		if p.RefusesPlain() {
 			return nil, 0, ErrPlain
 		}
 		return nil, first[0], nil
@@ -132,7 +139,11 @@ func (a *Accepted) Read(b []byte) (int, error) {
 		a.first = a.first[n:]
 		return n, nil
 	}
-	return a.Conn.Read(b)
+	n, err := a.Conn.Read(b)
+	if n > 0 && a.port.RefusesPlain() {
+		return 0, ErrPlain
+	}
+	return n, err
 }
 
 // Write implements net.Conn.
@@ -158,8 +169,8 @@ func (a *Accepted) Close() error {
 type Dialer struct {
 	// Config returns the configuration for a connection to a host.
 	Config func(host string) *tls.Config
-	// OrPlain speaks plain text to a server that has no TLS, as long as not all nodes have it.
-	OrPlain bool
+	// OrPlain reports whether plain text is spoken to a server without TLS, while not all nodes have it. nil: never.
+	OrPlain func() bool
 }
 
 // Dial connects to an address within ctx. connect makes a plain connection.
@@ -183,7 +194,7 @@ func (d *Dialer) Dial(
 		return c, nil
 	}
 	_ = socket.Close()
-	if d.OrPlain && withoutTLS(err) && ctx.Err() == nil {
+	if d.OrPlain != nil && d.OrPlain() && withoutTLS(err) && ctx.Err() == nil {
 		return connect(ctx)
 	}
 	return nil, fmt.Errorf("%s: %w: %w", address, ErrHandshake, err)

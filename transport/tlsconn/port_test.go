@@ -80,9 +80,9 @@ func TestModes(t *testing.T) {
 		{"TLS to disabled", nil, &Dialer{Config: config}, false, false},
 		{"TLS to permissive", &Port{Config: cfg}, &Dialer{Config: config}, true, true},
 		{"TLS to enforcing", &Port{Config: cfg, Required: true}, &Dialer{Config: config}, true, true},
-		{"either to disabled", nil, &Dialer{Config: config, OrPlain: true}, false, true},
-		{"either to permissive", &Port{Config: cfg}, &Dialer{Config: config, OrPlain: true}, true, true},
-		{"either to enforcing", &Port{Config: cfg, Required: true}, &Dialer{Config: config, OrPlain: true}, true, true},
+		{"either to disabled", nil, &Dialer{Config: config, OrPlain: yes}, false, true},
+		{"either to permissive", &Port{Config: cfg}, &Dialer{Config: config, OrPlain: yes}, true, true},
+		{"either to enforcing", &Port{Config: cfg, Required: true}, &Dialer{Config: config, OrPlain: yes}, true, true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			address := echoServer(t, tc.port)
@@ -123,7 +123,7 @@ func echo(c net.Conn, sent []byte) error {
 func TestNoPlainForBadCertificates(t *testing.T) {
 	address := echoServer(t, &Port{Config: testkit.TLS(t)})
 	otherAuthority := testkit.TLS(t)
-	d := &Dialer{Config: func(string) *tls.Config { return otherAuthority }, OrPlain: true}
+	d := &Dialer{Config: func(string) *tls.Config { return otherAuthority }, OrPlain: yes}
 	c, err := d.Dial(t.Context(), address, connector(address))
 	var unknown *tls.CertificateVerificationError
 	if !errors.As(err, &unknown) || !errors.Is(err, ErrHandshake) {
@@ -229,3 +229,5 @@ func FuzzOpen(f *testing.F) {
 		}
 	})
 }
+
+func yes() bool { return true }

@@ -11,13 +11,13 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/metrics"
+	"raftmq/transport/remoting"
 )
 
 // newAccess makes what checks clients' requests. Without a security folder it checks none.
 func (n *node) newAccess(maxConns int) (err error) {
-	n.cfg.AccessControl = cmp.Or(n.cfg.AccessControl, string(auth.Disabled))
 	cfg := auth.Config{
-		Mode:        auth.Mode(n.cfg.AccessControl),
+		Mode:        auth.Mode(cmp.Or(n.cfg.securityModes().AccessControl, string(auth.Disabled))),
 		Tables:      n.tables,
 		ClusterName: n.cfg.ClusterName,
 		Node:        n.cfg.NodeID,
@@ -27,7 +27,7 @@ func (n *node) newAccess(maxConns int) (err error) {
 	n.checkPrivate()
 	s := n.cfg.secure
 	if s != nil {
-		cfg.Key = s.key
+		cfg.Key, cfg.OnPassed = s.key, s.tolerated.passed.note
 		cfg.CaughtUp = func() bool { return n.caughtUp() || n.raft.State().Ready }
 		cfg.FirstAdministrator = func() (name, secret string) {
 			first := s.Folder().Administrator
@@ -35,7 +35,7 @@ func (n *node) newAccess(maxConns int) (err error) {
 		}
 	}
 	if n.access, err = auth.New(cfg); err == nil && s != nil {
-		s.users.Store(n.access)
+		s.setUsers(n.access)
 	}
 	return err
 }
@@ -51,9 +51,12 @@ func (n *node) checkPrivate() {
 		"repair", "chmod o= "+n.cfg.DataDir)
 }
 
-// checkRules logs the requests that have a handler and no rule in transport/auth. They are refused.
-func (n *node) checkRules() {
-	if n.cfg.AccessControl == string(auth.Disabled) {
+// completeAccess registers the last requests, and logs those that have a handler and no rule in transport/auth. They
+// are refused.
+func (n *node) completeAccess() {
+	n.server.Handle(remoting.RequestSecurityState, n.serveSecurity)
+	n.server.Handle(remoting.RequestSecurityChange, n.serveSecurity)
+	if n.cfg.secure == nil {
 		return
 	}
 	for _, s := range []*transport.Server{n.server, n.standbyServer} {
@@ -63,9 +66,9 @@ func (n *node) checkRules() {
 	}
 }
 
-// accessMetrics are given only by nodes that check requests.
+// accessMetrics are given only by nodes that can check requests.
 func (n *node) accessMetrics() []metrics.Metric {
-	if n.cfg.AccessControl == string(auth.Disabled) {
+	if n.cfg.secure == nil {
 		return nil
 	}
 	return []metrics.Metric{{
@@ -106,16 +109,16 @@ func (n *node) checkAccessLevel() {
 	switch {
 	case n.ctx.Err() != nil || level >= command.LevelUsers:
 		return
-	case n.cfg.AccessControl == string(auth.Permissive):
+	case n.access.Mode() == auth.Permissive:
 		n.logger.Warn("the cluster cannot have users yet: run \"raftmq cluster upgrade\" when all nodes have this "+
 			"version", "feature-level", level, "needed", command.LevelUsers)
 		return
-	case n.cfg.AccessControl != string(auth.Enforcing):
+	case !n.access.Enforces():
 		return
 	}
 	n.die(fmt.Errorf("--access-control %s: the cluster has feature level %d, users need %d: run \"raftmq cluster "+
 		"upgrade\" "+
-		"when all nodes have this version, and start this node without access control until then", n.cfg.AccessControl,
+		"when all nodes have this version, and start this node without access control until then", auth.Enforcing,
 		level, command.LevelUsers))
 }
 

@@ -286,10 +286,11 @@ func (c *Config) status() remoting.NodeStatus {
 // Unprotected is an address at which clients or nodes of other machines need no credentials, "" if there is none.
 func (c *Config) Unprotected() string {
 	var open []string
-	if c.AccessControl != string(auth.Enforcing) {
+	modes := c.securityModes()
+	if modes.AccessControl != string(auth.Enforcing) {
 		open = append(open, c.ClientAddress, c.VipChannelAddress, c.StandbyAddress)
 	}
-	if c.PeerTLSMode != TLSEnforcing {
+	if modes.PeerTLS != TLSEnforcing {
 		open = append(open, c.RaftAddress, c.GossipAddress)
 	}
 	for _, address := range open {

@@ -46,6 +46,7 @@ func (n *node) startLeading() {
 		Update:      n.updateNode,
 		Forget:      n.operator.Forget,
 		Barred:      n.barred,
+		Proves:      n.proves,
 		DeadTimeout: n.cfg.DeadServerTimeout,
 		Logger:      n.logger.Named("reconcile"),
 	}

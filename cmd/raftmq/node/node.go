@@ -206,7 +206,7 @@ func (n *node) startParts() (err error) {
 	users.Register(n.standbyServer)
 	n.operator = n.newOperator()
 	n.operator.Register(n.server)
-	n.checkRules()
+	n.completeAccess()
 	n.http, err = metrics.New(metrics.Config{
 		Listen:  n.cfg.HTTPAddress,
 		Metrics: slices.Concat(n.operator.Metrics(), n.cfg.securityMetrics(), n.accessMetrics()),

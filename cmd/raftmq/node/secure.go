@@ -13,6 +13,7 @@ import (
 	"raftmq/transport/client"
 	"raftmq/transport/metrics"
 	"raftmq/transport/raftstream"
+	"raftmq/transport/remoting"
 	"raftmq/transport/tlsconn"
 
 	"github.com/hashicorp/go-hclog"
@@ -40,9 +41,11 @@ var clientAuth = map[string]tls.ClientAuthType{
 // secure is what a process has of --security-dir, for its whole life. Nil: nothing is secured.
 type secure struct {
 	*security.Watcher
-	key                    *auth.ClusterKey // follows the folder
-	clientsOnly, peersOnly bool             // TLS is required of clients, and of nodes
-	usersOnly              bool             // requests need a user, HTTP pages a token
+	key *auth.ClusterKey // follows the folder
+	// settings are the modes without those of the folder, modes those that count now.
+	settings  remoting.SecurityModes
+	modes     atomic.Pointer[remoting.SecurityModes]
+	tolerated tolerated
 
 	users atomic.Pointer[auth.Access] // whose secrets new cluster keys must open; nil before the tables are open
 
@@ -57,13 +60,16 @@ func newSecure(cfg *Config, logger hclog.Logger) *secure {
 		return nil
 	}
 	s := &secure{
-		key:         clusterKey(cfg.Security),
-		gossipKeys:  cfg.Security.GossipKeys,
-		clientsOnly: cfg.TLSMode == TLSEnforcing,
-		peersOnly:   cfg.PeerTLSMode == TLSEnforcing,
-		usersOnly:   cfg.AccessControl == string(auth.Enforcing),
+		key:        clusterKey(cfg.Security),
+		gossipKeys: cfg.Security.GossipKeys,
+		settings:   cfg.securitySettings(),
 	}
-	s.Watcher = security.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, s.useKeys)
+	s.setModes(cfg.securityModes())
+	if modes := cfg.securityModes(); modes != s.settings {
+		logger.Warn(`modes of "raftmq security mode" count in place of the settings; write them into the settings too`,
+			"modes", modes.String(), "settings", s.settings.String())
+	}
+	s.Watcher = security.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, s.use)
 	return s
 }
 
@@ -75,8 +81,8 @@ func clusterKey(f *security.Folder) *auth.ClusterKey {
 	return key
 }
 
-// useKeys changes to the cluster keys and gossip keys of a changed folder.
-func (s *secure) useKeys(f *security.Folder) error {
+// use changes to the keys and modes of a changed folder.
+func (s *secure) use(f *security.Folder) error {
 	next := clusterKey(f)
 	if users := s.users.Load(); users != nil {
 		if err := users.CheckKey(next); err != nil {
@@ -85,13 +91,14 @@ func (s *secure) useKeys(f *security.Folder) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.key.Replace(next) // before gossip announces this node's tags with it
 	if s.members != nil {
 		if err := s.members.SetKeys(f.GossipKeys); err != nil {
 			return fmt.Errorf("gossip.key: %w", err)
 		}
 	}
 	s.gossipKeys = f.GossipKeys
-	s.key.Replace(next)
+	s.setModes(security.Over(s.settings, f.Modes))
 	return nil
 }
 
@@ -100,7 +107,7 @@ func (s *secure) clientPort() *tlsconn.Port {
 	if s == nil {
 		return nil
 	}
-	return &tlsconn.Port{Config: s.Clients(), Required: s.clientsOnly}
+	return &tlsconn.Port{Config: s.Clients(), Required: true, Tolerates: s.tolerated.plainClient.while(s.plainClients)}
 }
 
 // httpPort is how the HTTP port treats connections.
@@ -108,7 +115,7 @@ func (s *secure) httpPort() *tlsconn.Port {
 	if s == nil {
 		return nil
 	}
-	return &tlsconn.Port{Config: s.Pages(), Required: s.clientsOnly}
+	return &tlsconn.Port{Config: s.Pages(), Required: true, Tolerates: s.tolerated.plainHTTP.while(s.plainClients)}
 }
 
 // with returns a context whose requests to other nodes are secured.
@@ -119,7 +126,7 @@ func (s *secure) with(ctx context.Context) context.Context {
 	options := client.OptionsOf(ctx)
 	// Other nodes' access control may be on while this node's is not yet.
 	options.Credentials, options.CurrentSecret = client.Credentials{AccessKey: auth.NodeUser}, s.key.NodeSecret
-	options.TLS = &tlsconn.Dialer{Config: s.Dial, OrPlain: !s.clientsOnly}
+	options.TLS = &tlsconn.Dialer{Config: s.Dial, OrPlain: s.plainClients}
 	return client.With(ctx, options)
 }
 
@@ -128,8 +135,8 @@ func (s *secure) raft(cfg *raftstream.Config) {
 	if s == nil {
 		return
 	}
-	cfg.Port = &tlsconn.Port{Config: s.Peers(), Required: s.peersOnly}
-	cfg.Dialer = &tlsconn.Dialer{Config: s.Dial, OrPlain: !s.peersOnly}
+	cfg.Port = &tlsconn.Port{Config: s.Peers(), Required: true, Tolerates: s.plainPeers}
+	cfg.Dialer = &tlsconn.Dialer{Config: s.Dial, OrPlain: s.plainPeers}
 	cfg.Names = security.Names
 }
 
@@ -140,7 +147,7 @@ func (s *secure) openGossip(cfg membership.Config) (*membership.Membership, erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cfg.Keys, cfg.AcceptPlain = s.gossipKeys, !s.peersOnly
+	cfg.Keys, cfg.AcceptPlain, cfg.Proofs = s.gossipKeys, s.plainPeers, s.key.Proofs
 	members, err := membership.Open(cfg)
 	s.members = members
 	return members, err
@@ -156,7 +163,8 @@ func (s *secure) access() metrics.Access {
 			f := s.Folder()
 			return f.Tokens, f.MetricsTokens
 		},
-		Required: s.usersOnly,
+		Required:  true,
+		Tolerates: s.tolerated.tokenless.while(s.anyUser),
 	}
 }
 

@@ -15,14 +15,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// NewCommand returns "raftmq security".
-func NewCommand() *cobra.Command {
+// NewCommand returns "raftmq security". online are those of its commands that talk to a cluster.
+func NewCommand(online ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "security",
-		Short: "Make certificates, keys and the first administrator",
+		Short: "Make certificates and keys, and change keys and modes of a running cluster",
 	}
 	cmd.AddCommand(result.Flag(newInitCommand()), result.Flag(newAddNodeCommand()), result.Flag(newAddClientCommand()),
 		result.Flag(newRenewCommand()))
+	cmd.AddCommand(online...)
 	return cmd
 }
 

@@ -3,7 +3,6 @@ package security
 import (
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -182,8 +181,4 @@ func build(dir string, fill func(dir string) error) error {
 	return os.Rename(unfinished, dir)
 }
 
-func randomKey() []byte {
-	key := make([]byte, clusterKeySize)
-	rand.Read(key) // never fails
-	return append(base64.StdEncoding.AppendEncode(nil, key), '\n')
-}
+func randomKey() []byte { return keyText(NewKey("").Key) }

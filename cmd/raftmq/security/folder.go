@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/transport/remoting"
+
 	"go.yaml.in/yaml/v3"
 )
 
@@ -26,6 +28,7 @@ const (
 	administratorFile = "administrator.yml"
 	tokenFile         = "http.token"
 	metricsTokenFile  = "metrics.token"
+	modesFile         = "modes.yml" // may be absent
 )
 
 // nodeFiles are all files of a node's folder; those of public certificates may be read by everybody.
@@ -59,6 +62,9 @@ type Folder struct {
 	// Tokens open all HTTP pages, MetricsTokens the metrics only.
 	Tokens, MetricsTokens []string
 
+	// Modes were set by "raftmq security mode", and count in place of the node's settings.
+	Modes remoting.SecurityModes
+
 	files map[string][]byte // as read
 }
 
@@ -83,6 +89,11 @@ func Read(dir string) (*Folder, error) {
 		default:
 			files[f.name] = data
 		}
+	}
+	if data, err := readFile(filepath.Join(dir, modesFile), true); err == nil {
+		files[modesFile] = data
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		errs = append(errs, err)
 	}
 	if len(missing) > 0 {
 		errs = append([]error{fmt.Errorf("%s is no complete security folder: it has no %s", dir,
@@ -170,6 +181,9 @@ func parse(files map[string][]byte, now time.Time) (*Folder, error) {
 	}
 	if f.MetricsTokens, err = parseTokens(files[metricsTokenFile]); err != nil {
 		return nil, fmt.Errorf("%s: %w", metricsTokenFile, err)
+	}
+	if f.Modes, err = parseModes(files[modesFile]); err != nil {
+		return nil, fmt.Errorf("%s: %w", modesFile, err)
 	}
 	return f, nil
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,7 +25,9 @@ type Watcher struct {
 	auth     tls.ClientAuthType
 	current  atomic.Pointer[generation]
 	failing  atomic.Bool
-	logged   string // the last error; only Check uses it
+
+	mu     sync.Mutex // one look or change at a time
+	logged string     // guarded by mu: the last error
 }
 
 // generation is a folder's content with what is made from it once: TLS sessions are resumed within a configuration.
@@ -33,8 +36,8 @@ type generation struct {
 	clients, pages, peers *tls.Config
 }
 
-// NewWatcher begins with a folder that was read. auth says whether clients need a certificate. onChange is called from
-// Run with each changed content before it is used; after an error it is not used, and offered again.
+// NewWatcher begins with a folder that was read. auth says whether clients need a certificate. onChange is called
+// with each changed content before it is used; after an error it is not used, and offered again.
 func NewWatcher(f *Folder, auth tls.ClientAuthType, logger hclog.Logger, onChange func(*Folder) error) *Watcher {
 	w := &Watcher{dir: f.Dir, logger: logger.Named("security"), auth: auth, onChange: onChange}
 	w.use(f)
@@ -74,8 +77,10 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// Check looks for changes once. Not for use beside Run.
+// Check looks for changes once.
 func (w *Watcher) Check() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	f, err := Read(w.dir)
 	if err == nil {
 		err = w.changed(f)

@@ -1,0 +1,223 @@
+package tool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/security"
+	"raftmq/transport/admin/survey"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
+)
+
+// SecurityCommands are the commands of "security" that talk to a cluster.
+func SecurityCommands() []*cobra.Command {
+	return []*cobra.Command{newKeysCommand(), newModeCommand()}
+}
+
+// securedNodes are the nodes of a cluster, with what each has of its security folder.
+type securedNodes struct {
+	addrs  []string
+	states []remoting.SecurityState
+	// silent says which members have not answered; nil if all have.
+	silent error
+}
+
+func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
+	nodes := survey.Ask(ctx, addrs, askTime, true)
+	if survey.FirstAnswer(nodes) == nil {
+		return nil, noLeader(nodes)
+	}
+	s := &securedNodes{}
+	for _, n := range nodes {
+		var state remoting.SecurityState
+		if n.Status == nil {
+			s.silent = errors.Join(s.silent,
+				errors.New(strings.TrimSpace(survey.SilentText(n, survey.Leader(nodes) != nil))))
+		} else if err := client.Operate(ctx, []string{n.Address}, remoting.RequestSecurityState, struct{}{},
+			&state); err != nil {
+			s.silent = errors.Join(s.silent, fmt.Errorf("%s: %w", n.Status.NodeID, err))
+		} else {
+			s.addrs, s.states = append(s.addrs, n.Address), append(s.states, state)
+		}
+	}
+	return s, nil
+}
+
+// askAllSecured is askSecured for a change, which needs every member: one that misses it could be locked out.
+func askAllSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
+	s, err := askSecured(ctx, addrs)
+	if err == nil && s.silent != nil {
+		err = fmt.Errorf("nothing was changed, since every member must take part:\n%w", s.silent)
+	}
+	return s, err
+}
+
+// change makes a change on one node after the other.
+func (s *securedNodes) change(ctx context.Context, c remoting.SecurityChange) error {
+	for i, addr := range s.addrs {
+		var state remoting.SecurityState
+		if err := client.Operate(ctx, []string{addr}, remoting.RequestSecurityChange, c, &state); err != nil {
+			return fmt.Errorf("%s: %s: %w; %d of %d nodes were changed, and the command can be repeated", c,
+				s.states[i].NodeID, err, i, len(s.addrs))
+		}
+		s.states[i] = state
+	}
+	return nil
+}
+
+// await asks the nodes until none has an obstacle, and returns the last obstacles when ctx ends.
+func (s *securedNodes) await(ctx context.Context, obstacle func(remoting.SecurityState) error) error {
+	for {
+		var left error
+		for _, state := range s.states {
+			if err := obstacle(state); err != nil {
+				left = errors.Join(left, fmt.Errorf("%s: %w", state.NodeID, err))
+			}
+		}
+		if left == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return left
+		case <-time.After(250 * time.Millisecond):
+		}
+		for i, addr := range s.addrs {
+			var state remoting.SecurityState
+			if err := client.Operate(ctx, []string{addr}, remoting.RequestSecurityState, struct{}{},
+				&state); err != nil {
+				return errors.Join(left, err)
+			}
+			s.states[i] = state
+		}
+	}
+}
+
+func newModeCommand() *cobra.Command {
+	var modes remoting.SecurityModes
+	var quiet time.Duration
+	var flags *toolFlags
+	cmd, flags := adminCommand(&cobra.Command{
+		Use:   "mode",
+		Short: "Show or change TLS and access control of all nodes, without a restart",
+		Long: `Without flags it shows each node's modes. A change is written to modes.yml in each node's security
+folder, where it counts in place of the node's settings, also after a restart.
+
+Before it enforces TLS or access control, the command waits until no node has served anything for
+--quiet-for that would then be refused: clients without TLS or permission, and HTTP requests without
+TLS or token, such as those of health probes and Prometheus.`,
+		Example: `  raftmq security mode
+  raftmq security mode --peer-tls-mode enforcing
+  raftmq security mode --access-control enforcing --quiet-for 10m --timeout 15m`,
+		Args: cobra.NoArgs,
+	}, needNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+		if modes == (remoting.SecurityModes{}) {
+			s, err := askSecured(ctx, addrs)
+			if err != nil {
+				return err
+			}
+			return errors.Join(s.writeModes(out), s.silent)
+		}
+		if err := security.CheckModes(modes); err != nil {
+			return fmt.Errorf("--%w", err)
+		}
+		if modes.TLS == enforcing && client.OptionsOf(ctx).TLS == nil {
+			return errors.New("--tls-mode enforcing would lock this command out: give it --tls-ca")
+		}
+		s, err := askAllSecured(ctx, addrs)
+		if err != nil {
+			return err
+		}
+		said := false
+		if err := s.await(ctx, func(state remoting.SecurityState) error {
+			err := wouldRefuse(state, modes, quiet)
+			if err != nil && !said {
+				said = true
+				fmt.Fprintf(flags.errOut, "waiting until nothing would be refused for %s; %s: %v\n", quiet,
+					state.NodeID, err)
+			}
+			return err
+		}); err != nil {
+			return fmt.Errorf("nothing was changed; --quiet-for 0 enforces all the same:\n%w", err)
+		}
+		if err := s.change(ctx, remoting.SecurityChange{Modes: modes}); err != nil {
+			return err
+		}
+		return s.writeModes(out)
+	})
+	fs := cmd.Flags()
+	fs.StringVar(&modes.PeerTLS, "peer-tls-mode", "", "`mode` of Raft and gossip: permissive, enforcing")
+	fs.StringVar(&modes.TLS, "tls-mode", "", "`mode` of TLS for clients and HTTP: permissive, enforcing")
+	fs.StringVar(&modes.AccessControl, "access-control", "", "`mode`: disabled, permissive, enforcing")
+	fs.DurationVar(&quiet, "quiet-for", time.Minute, "`duration` for which nothing would have been refused")
+	return onlyByFlags(cmd, "peer-tls-mode", "tls-mode", "access-control")
+}
+
+// onlyByFlags keeps the environment from setting flags: there the same names are the settings of a server.
+func onlyByFlags(cmd *cobra.Command, names ...string) *cobra.Command {
+	read := cmd.PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		given := map[string]bool{}
+		for _, name := range names {
+			given[name] = cmd.Flags().Changed(name)
+		}
+		err := read(cmd, args)
+		for _, name := range names {
+			if !given[name] {
+				err = errors.Join(err, cmd.Flags().Set(name, ""))
+			}
+		}
+		return err
+	}
+	return cmd
+}
+
+const enforcing = "enforcing"
+
+// wouldRefuse says what a node has served within quiet that it would refuse in other modes.
+func wouldRefuse(s remoting.SecurityState, to remoting.SecurityModes, quiet time.Duration) error {
+	tls := to.TLS == enforcing && s.Modes.TLS != enforcing
+	users := to.AccessControl == enforcing && s.Modes.AccessControl != enforcing
+	if users && quiet > 0 && s.Modes.AccessControl == "disabled" {
+		return errors.New("it does not look at requests: set --access-control permissive first")
+	}
+	var seen []string
+	for _, check := range []struct {
+		applies bool
+		millis  int64
+		what    string
+	}{
+		{tls, s.NoPlainClientMillis, "clients without TLS"},
+		{tls, s.NoPlainHTTPMillis, "HTTP requests without TLS (probes, Prometheus)"},
+		{users, s.NoPassedMillis, "requests without permission (its log names them)"},
+		{users, s.NoTokenlessMillis, "HTTP requests without a token (Prometheus, the console)"},
+	} {
+		if ago := time.Duration(check.millis) * time.Millisecond; check.applies && ago < quiet {
+			seen = append(seen, fmt.Sprintf("%s for only %s", check.what, ago.Round(time.Second)))
+		}
+	}
+	if len(seen) == 0 {
+		return nil
+	}
+	return errors.New("it has been free of " + strings.Join(seen, ", and of "))
+}
+
+func (s *securedNodes) writeModes(out io.Writer) error {
+	result.Set(out, s.states)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NODE\tPEER TLS\tTLS\tACCESS CONTROL")
+	for _, state := range s.states {
+		m := state.Modes
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", state.NodeID, m.PeerTLS, m.TLS, m.AccessControl)
+	}
+	return w.Flush()
+}
