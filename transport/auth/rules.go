@@ -290,6 +290,7 @@ var rules = map[int32]rule{
 	remoting.RequestSecurityState:      users().onlyFresh(),
 	remoting.RequestSecurityChange:     users().isChange().onlyFresh(),
 	remoting.RequestRepairLog:          need(onlyNodes),
+	remoting.RequestProgress:           need(onlyNodes),
 	remoting.RequestRelayReply:         need(onlyNodes),
 	remoting.RequestRelayClient:        need(onlyNodes),
 	remoting.RequestStandbyHosts:       need(onlyNodes),
