@@ -249,7 +249,11 @@ func TestImportChecksItsCopy(t *testing.T) {
 
 // FuzzDLedger: whatever a file holds, only whole messages come out of it.
 func FuzzDLedger(f *testing.F) {
-	f.Add(golden.Read(f, "4.9.4-upgraded")["store/dledger-n0/data/00000000000000131072"][:21000])
+	file := golden.Read(f, "4.9.4-upgraded")["store/dledger-n0/data/00000000000000131072"]
+	for range 2 { // the entries of 9 kB would make the search slow
+		file = file[binary.BigEndian.Uint32(file[4:]):]
+	}
+	f.Add(file[:600])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w := dledgerWalk{segmentSize: goldenSegment, visit: func(rec record.View, _ int64) error {
 			if _, err := record.Check(rec, true); err != nil {
