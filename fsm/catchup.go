@@ -45,6 +45,9 @@ type CatchUpConfig struct {
 	Staging *store.Staging
 	// Dial reaches a node's commit log.
 	Dial func(ctx context.Context, nodeID string) (LogSource, error)
+	// MayReplace is asked when this node's log differs from the leader's in [from, to). With an error
+	// the log stays as it is, and the transfer is tried again later. nil: it is always replaced.
+	MayReplace func(ctx context.Context, leader string, from, to int64) error
 	// Rate is how many bytes per second are fetched (0: no limit).
 	Rate int64
 	// Piece is how many bytes are asked for at once (1 MiB).

@@ -137,6 +137,11 @@ func (t *transfer) plan(ctx context.Context, src LogSource) (p plan, err error) 
 			if err != nil {
 				return p, err
 			}
+			if c.cfg.MayReplace != nil {
+				if err := c.cfg.MayReplace(ctx, t.leader, from, to); err != nil {
+					return p, fmt.Errorf("its log differs from that of %s near offset %d: %w", t.leader, differs, err)
+				}
+			}
 			c.cfg.Logger.Error("this node's log differs from the leader's, replacing all of it", "leader", t.leader,
 				"phy-offset", differs, "log-min", ownLow, "log-max", ownEnd)
 			p.from, p.replaces = start, true

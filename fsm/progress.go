@@ -25,7 +25,7 @@ type Progress struct {
 
 // Distance is the difference between the progress of two replicas at the same entry.
 type Distance struct {
-	runs        [2]string
+	Runs        [2]string
 	logEnd      int64
 	log, tables uint64
 }

@@ -25,7 +25,7 @@ const (
 //     installed a snapshot, or when its running sums have moved away from the leader's;
 //   - after a pause, when tables have changed, when there is an alarm, or when the last comparison
 //     missed a member that answers;
-//   - after Interval in any case.
+//   - after Interval in any case, and then with the members that are slow too.
 type watch struct {
 	*Auditor
 	distances map[string]fsm.Distance // of each member from this node
@@ -64,10 +64,15 @@ func (w *watch) step(ctx context.Context) error {
 		return err
 	}
 	own, _ := w.cfg.Progress(math.MaxUint64)
-	silent, moved := w.look(ctx, members, own.Index)
+	silent, news := w.look(ctx, members, own.Index)
 	since, alarm := time.Since(w.at), w.Differing() > 0
-	if urgent := moved && !alarm; !urgent && since < w.cfg.Interval &&
-		(since < w.pause || !w.owed && !alarm && own.Tables == w.tables) {
+	switch {
+	case since >= w.cfg.Interval:
+		clear(silent) // a member that is always slow is compared too
+	case news == newRun, news == moved && !alarm: // the distance of a node that differs moves all the time
+	case since >= leastPause && w.owed:
+	case since >= w.pause && (alarm || own.Tables != w.tables):
+	default:
 		return nil
 	}
 	for id := range silent {
@@ -80,19 +85,24 @@ func (w *watch) step(ctx context.Context) error {
 		return err
 	}
 	w.pause = max(leastPause, costFactor*w.at.Sub(began))
-	if len(v.differ) > 0 && v.majority { // a repair is under way
-		w.pause = leastPause
-	}
+	w.owed = len(v.differ) > 0 && v.majority // to see what the repair has done
 	if v.allEqual() {
 		w.compared = v.logEnd
 	}
 	return nil
 }
 
+// finding is what the running sums show; a later one includes the earlier ones.
+type finding int
+
+const (
+	moved  finding = iota + 1 // a member's distance from this node has changed
+	newRun                    // a member is new, or has restarted or installed a snapshot
+)
+
 // look asks the other members for their running sums. silent are those that do not answer or are far
-// behind: a full comparison would wait for them in vain. moved reports that a member is new, or that
-// its distance from this node has changed.
-func (w *watch) look(ctx context.Context, members []Member, index uint64) (silent map[string]bool, moved bool) {
+// behind: a full comparison would wait for them in vain.
+func (w *watch) look(ctx context.Context, members []Member, index uint64) (silent map[string]bool, news finding) {
 	ctx, cancel := context.WithTimeout(ctx, lookEvery)
 	defer cancel()
 	theirs, errs := make([]fsm.Progress, len(members)), make([]error, len(members))
@@ -117,9 +127,12 @@ func (w *watch) look(ctx context.Context, members []Member, index uint64) (silen
 		default:
 			distance = theirs[i].DistanceFrom(own)
 		}
-		before, seen := w.distances[m.ID]
-		moved = moved || !seen || before != distance
+		if before, seen := w.distances[m.ID]; !seen || before.Runs != distance.Runs {
+			news = newRun
+		} else if before != distance {
+			news = max(news, moved)
+		}
 		w.distances[m.ID] = distance
 	}
-	return silent, moved
+	return silent, news
 }

@@ -270,6 +270,20 @@ func TestWithoutAMajorityNothingIsChanged(t *testing.T) {
 		t.Errorf("alarm %q", alarm)
 	}
 	g.members["n3"].down = false
-	g.tick(true)
+	g.tick(false)
 	g.expect(3, "rejoin n2")
+}
+
+// The member takes too long for the running sums, but answers when it is given time.
+func TestSlowMemberIsComparedAfterTheInterval(t *testing.T) {
+	g := newGroup(t)
+	g.members["n3"].down = true
+	g.apply(message("x"), map[string][]byte{"n3": message("longer")})
+	g.tick(false)
+	g.expect(1)
+	g.at = time.Now().Add(-g.cfg.Interval)
+	if err := g.step(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	g.expect(2, "rejoin n3")
 }

@@ -33,8 +33,8 @@ const (
 // a deadline by the snapshot's size, which is small here. So the call is cut into short ones: the
 // follower answers ErrNotYet within installHold as long as Config.Receive fetches, or its Raft
 // restores, and the leader's link retries while it leads. Raft on the leader sees a single call,
-// and Raft on the follower gets the snapshot only when everything has been fetched. Heartbeats and
-// votes are not delayed.
+// and Raft on the follower gets the snapshot only when everything has been fetched. Votes wait only
+// while Raft restores; the leader's heartbeats do not wait.
 
 // InstallSnapshot implements raft.Transport.
 func (l *link) InstallSnapshot(

@@ -131,6 +131,10 @@ func (in *intake) install(
 // callInstall has Raft install a snapshot that is complete.
 func (in *intake) callInstall(rpc raft.RPC) {
 	req := rpc.Command.(*raft.InstallSnapshotRequest)
+	// Entries may have been stored since take has looked.
+	if in.alreadyCovered(rpc, req, &raft.InstallSnapshotResponse{Term: in.term()}) {
+		return
+	}
 	got := in.call(rpc, req.Term)
 	resp, ok := got.Response.(*raft.InstallSnapshotResponse)
 	if ok && got.Error == nil && resp.Success {

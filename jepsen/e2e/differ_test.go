@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"net"
 	"os"
@@ -141,36 +142,7 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, cluster.Config{Binary: releasedBinary(t, secondRelease), Flags: steadyFlags()})
 	topic := topicName(t)
-	createTopic(t, c, topic, 1)
-	leader, victim := dial(t, leaderOf(t, c).Addrs.Client), followerOf(t, c)
-	acknowledged := []string{"first", "second", "third"}
-	send := func(body string) {
-		if resp := invoke(t, leader, sendRequest(topic, 0, body, "")); resp.Code != 0 {
-			t.Fatalf("send: %d %s", resp.Code, resp.Remark)
-		}
-	}
-	send(acknowledged[0])
-	waitCaughtUp(t, c, victim, time.Minute)
-	if err := victim.Stop(withTimeout(t, time.Minute)); err != nil {
-		t.Fatal(err)
-	}
-	repeatLastEntry(t, victim)
-	send(acknowledged[1])
-	send(acknowledged[2])
-	if err := victim.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := victim.WaitStatus(withTimeout(t, time.Minute), "it has applied all",
-		func(st remoting.NodeStatus) bool { return st.CaughtUp }); err != nil {
-		t.Fatal(err)
-	}
-	var want []uint32
-	for _, body := range acknowledged {
-		want = append(want, crc32.ChecksumIEEE([]byte(body)))
-	}
-	if slices.Equal(bodySums(t, victim, topic), want) {
-		t.Fatal("the released node does not differ")
-	}
+	victim, want := makeLogDifferent(t, c, topic)
 	invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestSnapshot, nil))
 	for _, n := range c.Nodes() {
 		if err := n.Stop(withTimeout(t, time.Minute)); err != nil {
@@ -194,6 +166,83 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 		t.Errorf("the comparison with the old data names no topic:\n%s", out)
 	}
 	t.Logf("%s", out)
+}
+
+// A node needs a snapshot, and its log differs from the leader's. The majority decides which of them gives way.
+func TestDisputeWhileCatchingUp(t *testing.T) {
+	nightly(t)
+	t.Parallel()
+	for _, leaderIsWrong := range []bool{false, true} {
+		t.Run(fmt.Sprint("the leader is wrong: ", leaderIsWrong), func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, cluster.Config{Flags: catchUpFlags("--replica-check-interval", "0")})
+			topic := topicName(t)
+			wrong, want := makeLogDifferent(t, c, topic)
+			createTopic(t, c, "filler", 4)
+			away := wrong
+			if leaderIsWrong {
+				eventually(t, time.Minute, "the wrong node leads", func() bool {
+					operate(t, c, "cluster", "transfer", "--to", wrong.ID)
+					return leaderOf(t, c) == wrong
+				})
+				away = followerOf(t, c)
+			}
+			if err := away.Stop(withTimeout(t, time.Minute)); err != nil {
+				t.Fatal(err)
+			}
+			fill(t, c, "filler", 4<<20)
+			compact(t, c)
+			if err := away.Start(); err != nil {
+				t.Fatal(err)
+			}
+			if !leaderIsWrong {
+				rejoined(t, c, away, "raft", "store")
+			}
+			if _, err := away.WaitStatus(withTimeout(t, time.Minute), "it has caught up",
+				func(st remoting.NodeStatus) bool { return st.CaughtUp }); err != nil {
+				t.Fatal(err)
+			}
+			if got := bodySums(t, away, topic); !slices.Equal(got, want) || leaderOf(t, c) == wrong && leaderIsWrong {
+				t.Errorf("%s has messages %x, want %x; %s leads", away.ID, got, want, leaderOf(t, c).ID)
+			}
+		})
+	}
+}
+
+// makeLogDifferent makes a follower apply another send than its peers. It returns the checksums of the right bodies.
+func makeLogDifferent(t *testing.T, c *cluster.Cluster, topic string) (victim *cluster.Node, want []uint32) {
+	t.Helper()
+	createTopic(t, c, topic, 1)
+	leader := dial(t, leaderOf(t, c).Addrs.Client)
+	victim = followerOf(t, c)
+	acknowledged := []string{"first", "second", "third"}
+	send := func(body string) {
+		if resp := invoke(t, leader, sendRequest(topic, 0, body, "")); resp.Code != 0 {
+			t.Fatalf("send: %d %s", resp.Code, resp.Remark)
+		}
+	}
+	send(acknowledged[0])
+	waitCaughtUp(t, c, victim, time.Minute)
+	if err := victim.Stop(withTimeout(t, time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	repeatLastEntry(t, victim)
+	send(acknowledged[1])
+	send(acknowledged[2])
+	if err := victim.Start(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := victim.WaitStatus(withTimeout(t, time.Minute), "it has applied all",
+		func(st remoting.NodeStatus) bool { return st.CaughtUp }); err != nil {
+		t.Fatal(err)
+	}
+	for _, body := range acknowledged {
+		want = append(want, crc32.ChecksumIEEE([]byte(body)))
+	}
+	if slices.Equal(bodySums(t, victim, topic), want) {
+		t.Fatal("the node does not differ")
+	}
+	return victim, want
 }
 
 // repeatLastEntry appends the last entry of a stopped node's Raft log once more.

@@ -3,7 +3,8 @@ package remoting
 import "strings"
 
 // Unavailable is what an answer with code 14 says about its request. Stock clients treat them all
-// alike, so only the remark tells them apart, in the answers of every released version too.
+// alike, so only the remark tells them apart. That holds for released versions too, with one exception:
+// a released node that is stopping uses the remark of a full disk, so its client gets that answer.
 type Unavailable uint8
 
 // Meanings of code 14.

@@ -78,7 +78,7 @@ func (n *node) openParts() (err error) {
 	n.broker.RegisterStandby(n.standbyServer)
 	n.server.OnClose(auth.Closed)
 	n.standbyServer.OnClose(auth.Closed)
-	n.gate.servers = []*transport.Server{n.server, n.standbyServer}
+	n.gate.guard(n.server, n.standbyServer)
 	n.gate.release = n.broker.ReleaseParked
 	n.gate.deposed = n.raft.QuorumLost
 	n.gate.logger = n.logger
@@ -157,11 +157,12 @@ func (n *node) openStore(staging *store.Staging, sizes diskSizes) error {
 func (n *node) openRaft(staging *store.Staging, sizes diskSizes) (err error) {
 	cfg := n.cfg
 	n.catchUp = fsm.NewCatchUp(fsm.CatchUpConfig{
-		Store:   n.store,
-		Staging: staging,
-		Dial:    n.dialLog,
-		Rate:    cfg.CatchUpRate,
-		Logger:  n.logger.Named("catch-up"),
+		Store:      n.store,
+		Staging:    staging,
+		Dial:       n.dialLog,
+		MayReplace: n.mayReplace,
+		Rate:       cfg.CatchUpRate,
+		Logger:     n.logger.Named("catch-up"),
 	})
 	n.opened = append(n.opened, n.catchUp.Close)
 	n.fsm, err = fsm.New(fsm.Config{

@@ -34,6 +34,15 @@ type partitionGate struct {
 	ended bool
 }
 
+// guard names the servers. The store's scrub may have closed the gate already.
+func (p *partitionGate) guard(servers ...*transport.Server) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.servers = servers; p.ended {
+		p.turnAway(remoting.IsOwn)
+	}
+}
+
 // leader tells whether a leader is known now.
 func (p *partitionGate) leader(known bool) {
 	p.mu.Lock()

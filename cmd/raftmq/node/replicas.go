@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"raftmq/fsm"
@@ -54,7 +55,9 @@ type replicas struct{ n *node }
 func (r replicas) Progress(ctx context.Context, nodeID string, index uint64) (fsm.Progress, error) {
 	var a remoting.ProgressAnswer
 	err := r.ask(ctx, nodeID, remoting.RequestProgress, remoting.ProgressRequest{Index: index}, &a)
-	if errors.Is(err, errRefused) {
+	// A released version does not know the request, nor a rule of access control for it.
+	if r := (*refusal)(nil); errors.As(err, &r) &&
+		(r.code == remoting.ResponseRequestCodeNotSupported || strings.HasSuffix(r.remark, "has no rule")) {
 		err = fmt.Errorf("%w: %w", audit.ErrNoProgress, err)
 	}
 	return fsm.Progress(a), err
@@ -70,6 +73,9 @@ func (r replicas) State(ctx context.Context, nodeID, mark string) (audit.State, 
 	req := remoting.ChecksumRequest{ID: mark, WaitMillis: markTimeout.Milliseconds()}
 	var a remoting.ChecksumAnswer
 	err := r.ask(ctx, nodeID, remoting.RequestChecksum, req, &a)
+	if err == nil && a.NodeID != nodeID { // it must not count twice
+		err = fmt.Errorf("%s answers at the address of %s", a.NodeID, nodeID)
+	}
 	return audit.State{
 		Index:      a.Index,
 		LogMin:     a.LogMin,
@@ -129,8 +135,13 @@ func (r replicas) client(ctx context.Context, nodeID string) (*client.Client, er
 	return r.n.peers.Client(ctx, addr)
 }
 
-// errRefused: another node has answered with an error.
-var errRefused = errors.New("the node refuses")
+// refusal is an error that another node has answered with.
+type refusal struct {
+	code   int32
+	remark string
+}
+
+func (r *refusal) Error() string { return r.remark }
 
 // ask sends an operator's request to another node.
 func (r replicas) ask(ctx context.Context, nodeID string, code int32, request, answer any) error {
@@ -147,7 +158,7 @@ func (r replicas) ask(ctx context.Context, nodeID string, code int32, request, a
 	case err != nil:
 		return err
 	case resp.Code != remoting.ResponseSuccess:
-		return fmt.Errorf("%w: %s", errRefused, resp.Remark)
+		return &refusal{resp.Code, resp.Remark}
 	case answer == nil:
 		return nil
 	}
