@@ -18,13 +18,21 @@ import (
 // any point the next start completes or drops it.
 type SnapshotStore struct {
 	inner   raft.SnapshotStore
-	store   Store
+	store   SnapshotLog
 	staging *store.Staging
 	logger  hclog.Logger
 }
 
+// SnapshotLog is what a SnapshotStore needs of the store.
+type SnapshotLog interface {
+	LogRange() (min, max int64)
+	FlushLog() error
+}
+
 // NewSnapshotStore wraps raft's file snapshot store.
-func NewSnapshotStore(inner raft.SnapshotStore, s Store, staging *store.Staging, logger hclog.Logger) *SnapshotStore {
+func NewSnapshotStore(
+	inner raft.SnapshotStore, s SnapshotLog, staging *store.Staging, logger hclog.Logger,
+) *SnapshotStore {
 	return &SnapshotStore{inner: inner, store: s, staging: staging, logger: logger}
 }
 
@@ -58,11 +66,12 @@ func (s *SnapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // hasLog reports whether the log bytes of a snapshot are in the store, or staged for it.
 func (s *SnapshotStore) hasLog(h *head) bool {
-	if _, end := s.store.LogRange(); h.Position.LogEnd <= end {
+	_, end := s.store.LogRange()
+	if h.Position.LogEnd <= end {
 		return true
 	}
 	seal, ok := s.staging.Sealed()
-	return ok && seal.RaftIndex == h.Applied && seal.To == h.Position.LogEnd
+	return ok && seal.RaftIndex == h.Applied && seal.To == h.Position.LogEnd && (seal.Replaces || seal.From <= end)
 }
 
 func (s *SnapshotStore) readHead(id string) (*head, error) {
@@ -118,6 +127,9 @@ func (s *sink) Close() error {
 		err = fmt.Errorf("%w: %d bytes behind the head", ErrSnapshot, int64(s.bytes.Len())-n)
 	case !s.owner.hasLog(h):
 		err = fmt.Errorf("%w: its log bytes up to %d are not here", ErrNotYet, h.Position.LogEnd)
+	default:
+		// Flush-Before-Truncate: a leader's snapshot also stands for the entries that this node has applied by itself.
+		err = s.owner.store.FlushLog()
 	}
 	if err != nil {
 		return errors.Join(err, s.SnapshotSink.Cancel())

@@ -136,6 +136,22 @@ func (s *Store) FlushAll() error {
 	return nil
 }
 
+// FlushLog makes log and journal durable up to what is published at the call. Unlike FlushAll it does not wait for
+// dispatch, which damaged bytes may hold up. Any goroutine may call it.
+func (s *Store) FlushLog() error {
+	if err := s.alive(); err != nil {
+		return err
+	}
+	if err := s.commitNow(); err != nil {
+		return s.fatal(err)
+	}
+	_, err := flushTarget{s}.Flush(0)
+	if err != nil && !isNoSpace(err) {
+		return s.fatal(err)
+	}
+	return err
+}
+
 // flushAll flushes what is dispatched and moves the points there (Point-Behind-All).
 func (s *Store) flushAll() error {
 	p := &s.points
