@@ -175,6 +175,7 @@ func (p *process) read() {
 // audit stops the clients, waits until all members have applied everything, and compares them with each other and with
 // what the clients were told.
 func (w *world) audit() {
+	w.healLongCut()
 	w.awaitWrite()
 	w.locked(func() { w.clients.stopped = true })
 	defer w.locked(func() { w.clients.stopped = false })

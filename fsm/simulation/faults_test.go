@@ -30,6 +30,7 @@ var unseating = []fault{
 var allFaults = append([]fault{
 	{"power loss of all nodes", 6, loseAllPower},
 	{"cut of one link", 50, cutLink},
+	{"kill and immediate start", 40, func(_ *world, p *process) func() { p.crash(killed); p.start(); return nothing }},
 	{"lossy network", 150, lossyNetwork},
 	{"slow disk", 70, func(_ *world, p *process) func() { return p.slowDown(inRaftDisk, 2) }},
 	{"slow state machine", 50, func(_ *world, p *process) func() { return p.slowDown(inStore, 1) }},
@@ -64,6 +65,7 @@ func (w *world) storm() {
 		w.locked(func() { w.noteLocked(nil, "a fault ends") })
 		end()
 	}
+	w.changeLongCut()
 	if w.plan.chance(0.5) {
 		w.awaitWrite()
 	} else {
@@ -74,11 +76,43 @@ func (w *world) storm() {
 	}
 }
 
+// changeLongCut sometimes begins or ends a cut of one node that lasts for many rounds. The other nodes are a majority,
+// so writes must resume without it, and it falls so far behind that it needs a snapshot.
+func (w *world) changeLongCut() {
+	switch {
+	case w.endLongCut != nil && w.plan.chance(0.2):
+		w.healLongCut()
+	case w.endLongCut == nil && w.plan.chance(0.06) && w.holds(w.settledLocked):
+		m := oneOf(w.plan, w.members()...)
+		w.locked(func() {
+			if w.plan.chance(0.5) {
+				m = w.newestLeaderLocked()
+			}
+			w.tally.faults["cut that lasts many rounds"]++
+			w.noteLocked(m, "FAULT: cut that lasts many rounds")
+		})
+		peers := oneOf(w.plan, m.peers(), m.peers(), oneOf(w.plan, m.peers()...).alone())
+		w.endLongCut = w.cut(m.alone(), peers, w.plan.chance(0.8))
+	}
+}
+
+func (w *world) healLongCut() {
+	if w.endLongCut != nil {
+		w.locked(func() { w.noteLocked(nil, "the long cut ends") })
+		w.endLongCut()
+		w.endLongCut = nil
+	}
+}
+
+func (w *world) newestLeaderLocked() *machine {
+	return w.machineAt(nodeOf(w.history.leaders[w.history.term]))
+}
+
 func (w *world) beginFault(atLeader bool) (end func()) {
 	kinds, victim := allFaults, oneOf(w.plan, w.members()...).process
 	if atLeader {
 		kinds = unseating
-		w.locked(func() { victim = w.machineAt(nodeOf(w.history.leaders[w.history.term])).process })
+		w.locked(func() { victim = w.newestLeaderLocked().process })
 	}
 	if victim == nil {
 		return nil
@@ -231,7 +265,9 @@ func hangDisk(w *world, p *process) func() {
 }
 
 // mayChangeMembers allows one change at a time, as the manual tells operators.
-func (w *world) mayChangeMembers() bool { return w.changesMembers && w.holds(w.settledLocked) }
+func (w *world) mayChangeMembers() bool {
+	return w.changesMembers && w.endLongCut == nil && w.holds(w.settledLocked)
+}
 
 func wipeNode(w *world, p *process) func() {
 	if !w.mayChangeMembers() {

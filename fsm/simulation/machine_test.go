@@ -31,8 +31,9 @@ type machine struct {
 	number      uint64 // from 1
 	name        string
 	incarnation int
-	member      bool // the operator wants it in the cluster
-	silent      bool // it has no power, so it does not even refuse connections
+	member      bool  // the operator wants it in the cluster
+	silent      bool  // it has no power, so it does not even refuse connections
+	flushed     int64 // earlier processes have flushed the commit log up to here
 	disk        *raftDisk
 	files       *faultfile.FS
 	process     *process // nil while none runs
@@ -56,7 +57,7 @@ func (m *machine) wipe() {
 	}
 	m.w.locked(func() {
 		m.incarnation++
-		m.disk, m.files = newRaftDisk(), faultfile.New()
+		m.disk, m.files, m.flushed = newRaftDisk(), faultfile.New(), 0
 		m.w.history.disks[m.id()] = m.disk
 		m.w.noteLocked(m, "has empty disks, incarnation %d", uint64(m.incarnation))
 	})
@@ -85,6 +86,9 @@ func (m *machine) abandon(p *process, how ending) {
 	w := m.w
 	w.locked(func() {
 		w.noteLocked(m, map[ending]string{killed: "is killed", lostAll: "loses power", lostSome: "loses power"}[how])
+		if p.store != nil {
+			m.flushed = max(m.flushed, p.store.Stats().FlushedTo)
+		}
 		p.dead, m.process, m.silent = true, nil, how != killed
 		m.disk = m.disk.clone()
 		w.history.disks[m.id()] = m.disk
@@ -240,6 +244,7 @@ func (p *process) openStore() (err error) {
 		QueueFileSize:   2000,
 		JournalFileSize: 8 << 10,
 		FlushMode:       mode,
+		FlushInterval:   p.w.flushInterval,
 		HotBytes:        1 << 30,
 		KeepCached:      -1,
 		ScrubRate:       -1,

@@ -49,12 +49,18 @@ func (w *world) travel(from, to *machine, request bool, cancel <-chan struct{}) 
 	} else if w.network.lossy > 0 && w.luck.chance(0.3) {
 		d, err = w.mishapLocked()
 	}
+	var timeout <-chan time.Time
 	for err == nil && (l.dropping > 0 || request && to.silent) {
+		if timeout == nil {
+			timeout = time.After(callTimeout)
+		}
 		changed := w.network.changed
 		d = w.luck.upTo(oneOf(w.luck, w.latency, w.timeout/2))
 		w.mu.Unlock()
 		select {
 		case <-changed:
+		case <-timeout:
+			return errTimeout
 		case <-cancel:
 			return errDead
 		}

@@ -91,8 +91,9 @@ func (d *raftDisk) String() string {
 }
 
 // write is one synced write of Raft's. It takes effect at one moment within the call, so a crash during the call may
-// leave it on the disk or not.
-func (p *process) write(effectLocked func() error) (err error) {
+// leave it on the disk or not. risk is the chance that the power fails right after that moment: it is high for the rare
+// writes that are one of several steps.
+func (p *process) write(risk float64, effectLocked func() error) (err error) {
 	w := p.w
 	p.spend(inRaftDisk, w.fsync)
 	w.mu.Lock()
@@ -106,6 +107,10 @@ func (p *process) write(effectLocked func() error) (err error) {
 	}
 	p.crashIn--
 	crashes := p.crashIn == 0
+	if w.stormy && p.machine.process == p && w.luck.chance(risk) {
+		w.tally.faults["power loss between two writes of Raft's"]++
+		crashes = true
+	}
 	if crashes {
 		p.doomLocked()
 	}
@@ -147,7 +152,7 @@ func (s logStore) GetLog(index uint64, l *raft.Log) error {
 func (s logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 func (s logStore) StoreLogs(logs []*raft.Log) error {
-	return s.p.write(func() error {
+	return s.p.write(0, func() error {
 		d := s.p.disk
 		if _, last := d.bounds(); last > 0 && logs[0].Index != last+1 {
 			return fmt.Errorf("entry %d is stored after entry %d", logs[0].Index, last)
@@ -167,7 +172,7 @@ func copyEntries(logs []*raft.Log) []*raft.Log {
 }
 
 func (s logStore) DeleteRange(from, to uint64) error {
-	return s.p.write(func() error {
+	return s.p.write(0.01, func() error {
 		d := s.p.disk
 		first, last := d.bounds()
 		from, to := max(from, first), min(to, last)
@@ -188,14 +193,14 @@ func (logStore) Close() error { return nil }
 type stableStore struct{ p *process }
 
 func (s stableStore) Set(key, value []byte) error {
-	return s.p.write(func() error {
+	return s.p.write(0, func() error {
 		s.p.disk.values[string(key)] = bytes.Clone(value)
 		return nil
 	})
 }
 
 func (s stableStore) SetUint64(key []byte, value uint64) error {
-	return s.p.write(func() error {
+	return s.p.write(0.002, func() error {
 		s.p.checkSavedLocked(string(key), value)
 		s.p.disk.numbers[string(key)] = value
 		return nil
@@ -265,7 +270,11 @@ func (s *snapshotSink) ID() string { return s.meta.ID }
 func (s *snapshotSink) Cancel() error { return nil }
 
 func (s *snapshotSink) Close() error {
-	return s.p.write(func() error {
+	risk := 0.01
+	if s.meta.Index > s.p.fsm.Applied()+2 { // a leader has sent it
+		risk = 0.2
+	}
+	return s.p.write(risk, func() error {
 		d := s.p.disk
 		s.meta.Size = int64(s.Len())
 		s.p.checkSnapshotLocked(position{s.meta.Index, s.meta.Term})

@@ -124,6 +124,11 @@ func (p *process) checkRecovered() {
 			w.failLocked(checkIndex, "%s recovers entry %d with offset %d, and it ends at %d", p.id, at.RaftIndex,
 				end, want)
 		}
+		if low == end { // a log that was being replaced comes back empty
+			p.flushed = 0
+		} else if !w.checkLocked(checkFlush, end >= p.flushed) {
+			w.failLocked(checkFlush, "%s recovers up to offset %d, and had flushed up to %d", p.id, end, p.flushed)
+		}
 	})
 	p.compareBytes()
 }
@@ -161,7 +166,7 @@ func (p *process) compareBytes() {
 // checkFlushedLocked checks that the bytes of the entries up to index are durable, in the commit log or staged for it.
 func (p *process) checkFlushedLocked(index uint64) {
 	w, need := p.w, p.w.history.endAfter(index)
-	flushed := p.store.Stats().FlushedTo
+	flushed := max(p.flushed, p.store.Stats().FlushedTo)
 	if seal, ok := p.staging.Sealed(); ok && (seal.Replaces || seal.From <= flushed) {
 		flushed = max(flushed, seal.To)
 	}

@@ -23,6 +23,7 @@ type scenario struct {
 	rounds, nodes   int
 	timeout         time.Duration // Raft's heartbeat timeout
 	latency, fsync  time.Duration // the usual time of a message and of a write of Raft's
+	flushInterval   time.Duration // of the commit log
 	pauseRate       float64       // the share of calls that pause
 	entryCommands   int
 	snapshotBytes   int64
@@ -42,6 +43,7 @@ func newScenario(seed uint64, rounds int) scenario {
 		timeout:         oneOf(d, 50*ms, 100*ms, 100*ms, 200*ms, 800*ms),
 		latency:         oneOf(d, 50*µs, 500*µs, 3*ms),
 		fsync:           oneOf(d, 100*µs, ms, 3*ms),
+		flushInterval:   oneOf(d, 300*ms, 7*time.Second),
 		pauseRate:       oneOf(d, 0.002, 0.01, 0.03),
 		entryCommands:   oneOf(d, 1, 2, 4096),
 		snapshotBytes:   oneOf[int64](d, 4<<10, 16<<10, 64<<10),
@@ -78,6 +80,8 @@ type world struct {
 	began time.Time
 	wake  chan struct{} // a process waits for its crash, or there is a new leader
 	steps atomic.Int64
+
+	endLongCut func() // nil while there is none
 
 	// mu guards the rest, and all that changes in machines, processes and Raft's disks. No goroutine waits for
 	// simulated time while it holds mu.
@@ -174,6 +178,7 @@ func (w *world) step(d time.Duration) {
 	for _, m := range w.machines {
 		if w.holds(func() bool { return m.process != nil && m.process.doomed }) {
 			m.crash(oneOf(w.plan, lostAll, lostSome))
+			m.start()
 		}
 	}
 	w.locked(w.checkLeasesLocked)
