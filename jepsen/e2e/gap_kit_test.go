@@ -16,6 +16,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/producer"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -197,6 +198,7 @@ func startGapLoad(t *testing.T, c *cluster.Cluster, topic string) *gapLoad {
 			return <-done
 		})
 	})
+	wg.Go(func() { feed(ctx, c, topic) })
 	queues, err := pull.GetTopicRouteInfo(topic)
 	if err != nil {
 		t.Fatal(err)
@@ -217,6 +219,27 @@ func startGapLoad(t *testing.T, c *cluster.Cluster, topic string) *gapLoad {
 	begin := time.Now()
 	eventually(t, time.Minute, "a second of success", func() bool { return l.allGo(begin.Add(time.Second)) })
 	return l
+}
+
+// gapQueues is the number of queues of the topics that feed sends to.
+const gapQueues = 4
+
+// feed sends to each queue in turn and finds a new leader at once: consumers can only be timed with messages to
+// consume.
+func feed(ctx context.Context, c *cluster.Cluster, topic string) {
+	nodes := client.NewCluster(c.ClientAddrs())
+	defer nodes.Close()
+	for i := 0; ctx.Err() == nil; i++ {
+		cmd := &remoting.Command{Code: remoting.RequestSendMessageV2, Body: []byte("feed")}
+		for key, value := range map[string]any{"a": "feeder", "b": topic, "c": "TBW102", "d": gapQueues,
+			"e": i % gapQueues, "f": 0, "g": time.Now().UnixMilli(), "h": 0} {
+			cmd.Set(key, fmt.Sprint(value))
+		}
+		brief, cancel := context.WithTimeout(ctx, 20*callPace)
+		_, _ = nodes.InvokeLeader(brief, cmd) // the next one is tried in any case
+		cancel()
+		time.Sleep(callPace)
+	}
 }
 
 func sendOK(r *primitive.SendResult, err error) error {

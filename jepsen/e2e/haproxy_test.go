@@ -79,7 +79,7 @@ func TestHAProxy(t *testing.T) {
 	c := startCluster(t, cluster.Config{Flags: append(jepsen.DefaultFlags(), "--leader-address", address)})
 	startHAProxy(t, c, address)
 	topic := topicName(t)
-	createTopic(t, c, topic, 4)
+	createTopic(t, c, topic, gapQueues)
 	l := startGapLoad(t, c, topic)
 	const promised, tries = time.Second, 3
 	for try := 1; ; try++ {
@@ -163,7 +163,7 @@ func TestLeaderChangeGaps(t *testing.T) {
 					startHAProxy(t, c, address)
 				}
 				topic := topicName(t)
-				createTopic(t, c, topic, 4)
+				createTopic(t, c, topic, gapQueues)
 				l := startGapLoad(t, c, topic)
 				time.Sleep(clientsPollRoutes) // no event says when they have; a leader rarely dies earlier
 				change, election, _ := leave(t, c, how)

@@ -14,8 +14,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/rlog"
 )
 
-// sendStock sends synchronously with Apache's Go client, from one goroutine for each message in flight. Unlike raftmq
-// bench, that client uses the queues of standby names too.
+// sendStock sends synchronously with Apache's Go client, from one goroutine for each message in flight.
 func sendStock(ctx context.Context, nameServer string, l load) (result, error) {
 	rlog.SetLogLevel("fatal")
 	p, err := producer.NewDefaultProducer(producer.WithNameServer([]string{nameServer}),

@@ -37,6 +37,7 @@ public final class Gap {
     private Gap() {}
 
     private static final int PACE_MILLIS = 10;
+    private static final int FEEDER_MILLIS = 500;
     private static final int QUEUES = 4;
     /** By then clients have asked for their routes again, in groups that have been calm for ten seconds. */
     private static final int CALM_MILLIS = 42_000;
@@ -132,6 +133,11 @@ public final class Gap {
             return t;
         });
         sending(threads, each, "sync", PACE_MILLIS, () -> sync.send(new Message(topic, Kit.bytes("s"))));
+        // Consumers can only be timed with messages to consume: this producer finds a new leader at once, in every way.
+        k.polling = true;
+        DefaultMQProducer feeder = k.producer();
+        k.polling = false;
+        ticking(threads, 2 * PACE_MILLIS, () -> each.submit(() -> feeder.send(new Message(topic, Kit.bytes("f")), FEEDER_MILLIS)));
         // All of one key, whose queue is the first one: it is not a standby name's.
         sending(threads, each, "keyed", 10 * PACE_MILLIS,
                 () -> keyed.send(new Message(topic, Kit.bytes("k")), (queues, m, key) -> queues.get((int) key % queues.size()), 0));

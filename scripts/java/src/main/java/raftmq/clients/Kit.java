@@ -101,7 +101,7 @@ final class Kit {
         return Boolean.getBoolean("raftmq.standby");
     }
 
-    private static final int POLLING_MILLIS = 300;
+    private static final int POLLING_MILLIS = 200;
     private static final int TUNED_MILLIS = 1000;
 
     <C extends ClientConfig> C config(C c) {
