@@ -336,6 +336,14 @@ func (l *gapLoad) settle(t *testing.T) {
 	eventually(t, 90*time.Second, "all clients continue", func() bool { return l.allGo(now) })
 }
 
+// within checks what docs/failover.md promises of a kind.
+func (l *gapLoad) within(t *testing.T, change time.Time, kind string, limit time.Duration) {
+	t.Helper()
+	if after := l.kinds[kind].gap(change).after; after > limit {
+		t.Errorf("%s continued after %v, promised are %v", kind, after, limit)
+	}
+}
+
 // table is a line for each kind.
 func (l *gapLoad) table(change time.Time) string {
 	var b strings.Builder

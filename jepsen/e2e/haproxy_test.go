@@ -170,6 +170,12 @@ func TestLeaderChangeGaps(t *testing.T) {
 				l.settle(t)
 				l.stop()
 				t.Logf("a leader after %.2f s%s", election.Seconds(), l.table(change))
+				if how == "kill" && (way == "plain" || way == "standby") {
+					l.within(t, change, "push", 3*time.Second)
+				}
+				if how == "kill" && way == "standby" {
+					l.within(t, change, "sync", 2*time.Second)
+				}
 			})
 		}
 	}

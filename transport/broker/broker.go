@@ -58,6 +58,7 @@ type Broker struct {
 	notices  notifier
 	moved    leaderChange
 	reach    standbyReach
+	goHosts  goConsumers
 	filters  filterCache
 	counters counters
 	counting stats.Counts

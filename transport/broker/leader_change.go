@@ -25,7 +25,7 @@ import (
 //   - Go's client waits 30 s for the answer to a pull at a node that died without closing its
 //     connections. When it releases a queue and gets it back, it starts a new pull. So after an
 //     unplanned change its consumers briefly get a member list without themselves (lettingGo), and
-//     release their queues.
+//     release their queues. They ask a follower for that list (RouteWithReplicas).
 //   - Java's clients fail their pending requests when the connection is reset, which package
 //     transport ensures. A machine that is down resets nothing, so Java's consumers release their
 //     queues then too.

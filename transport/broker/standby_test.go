@@ -298,6 +298,10 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 	if short(tool, remoting.LanguageJava) || n.broker.RetryRouteWithoutBrokers("h", member, remoting.LanguageGo) {
 		t.Error("without brokers for a tool, or another group")
 	}
+	if with := n.broker.RouteWithReplicas; !with("T", tool, remoting.LanguageGo) ||
+		with("U", tool, remoting.LanguageGo) || with("T", member, remoting.LanguageJava) {
+		t.Error("replicas are listed for others than Go's consumers of the topic, or not for those")
+	}
 	n.raft.follow(2, testOther)
 	if short(member, remoting.LanguageJava) {
 		t.Error("without brokers just after a change of leader")

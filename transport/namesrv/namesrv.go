@@ -125,6 +125,9 @@ type Config struct {
 	// WithoutBrokers reports whether the route of a group's retry topic is to name no broker, for the
 	// client that asks: it asks again then at each rebalance. nil: never.
 	WithoutBrokers func(group string, c *transport.Conn, language uint8) bool
+	// WithReplicas reports whether the route of a topic is to list the followers as a broker of their own too, for the
+	// client that asks: it can then learn its group's members without the leader. nil: never.
+	WithReplicas func(topic string, c *transport.Conn, language uint8) bool
 	// LeaderAddress is published as broker id 0 instead of the leader's own client address: an
 	// address of the operator's that always leads to the leader. "": none.
 	LeaderAddress string

@@ -58,6 +58,11 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 		p.cfg.WithoutBrokers(group, r.Conn, cmd.Language) {
 		body.BrokerDatas, body.OrderTopicConf = nil, cmp.Or(rt.OrderTopicConf, writeQueues(rt.Queues))
 	}
+	// A standby name and a proxy answer without the leader already.
+	if len(body.BrokerDatas) > 0 && len(rt.Standby) == 0 && p.cfg.LeaderAddress == "" && p.cfg.WithReplicas != nil &&
+		p.cfg.WithReplicas(topic, r.Conn, cmd.Language) {
+		body.BrokerDatas = appendReplicas(body.BrokerDatas, rt.Brokers[0], cmd)
+	}
 	if getsStandby(cmd) {
 		for _, s := range rt.Standby {
 			body.BrokerDatas = append(body.BrokerDatas, brokerData(s.Broker, cmd))
@@ -70,6 +75,15 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 		}
 	}
 	return &remoting.Command{Body: body.Encode()}, nil
+}
+
+// appendReplicas adds a group's followers as a broker without a leader, if it has any.
+func appendReplicas(list []remoting.BrokerData, b route.Broker, cmd *remoting.Command) []remoting.BrokerData {
+	b.Name, b.Addrs = b.Name+"-replicas", maps.Clone(b.Addrs)
+	if delete(b.Addrs, 0); len(b.Addrs) == 0 {
+		return list
+	}
+	return append(list, brokerData(b, cmd))
 }
 
 // getsStandby reports whether a client is told of standby names. RaftMQ's own tools follow the leader at once. Old Java

@@ -1,6 +1,7 @@
 package namesrv
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -81,6 +82,23 @@ func TestRetryRouteWithoutBrokers(t *testing.T) {
 		}
 		if len(rt.BrokerDatas) != brokers || len(rt.QueueDatas) != 1 || rt.QueueDatas[0].ReadQueueNums != 2 ||
 			rt.OrderTopicConf != map[int]string{0: "peer-a:2"}[brokers] {
+			t.Errorf("%s: %+v", topic, rt)
+		}
+	}
+}
+
+// TestRouteWithReplicas: the followers are listed once more, without queues and without a leader.
+func TestRouteWithReplicas(t *testing.T) {
+	n := newNode(t)
+	n.putTopics(t, 3, "T", "U")
+	n.cfg.WithReplicas = func(topic string, _ *transport.Conn, _ uint8) bool { return topic == "T" }
+	for topic, brokers := range map[string]int{"T": 2, "U": 1} {
+		var rt remoting.TopicRouteData
+		if err := rt.Decode(n.ask(t, remoting.RequestGetRouteInfoByTopic, "topic", topic).Body); err != nil {
+			t.Fatal(err)
+		}
+		if len(rt.BrokerDatas) != brokers || len(rt.QueueDatas) != 1 || len(rt.BrokerDatas[0].BrokerAddrs) != 2 ||
+			brokers == 2 && !maps.Equal(rt.BrokerDatas[1].BrokerAddrs, map[int64]string{1: "127.0.0.1:12031"}) {
 			t.Errorf("%s: %+v", topic, rt)
 		}
 	}

@@ -190,6 +190,7 @@ func (n *node) startParts() (err error) {
 		Closing:        n.ctx.Done(),
 		RetryQueues:    n.broker.RetryQueues,
 		WithoutBrokers: n.broker.RetryRouteWithoutBrokers,
+		WithReplicas:   n.broker.RouteWithReplicas,
 		LeaderAddress:  n.cfg.LeaderAddress,
 		Properties:     n.properties,
 		Sees:           n.access.Sees,
