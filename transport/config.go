@@ -56,7 +56,7 @@ type Config struct {
 type Guard interface {
 	// Check returns 0 for a request that may be served, otherwise the answer. It may change the ext fields.
 	Check(cmd *remoting.Command) (code int32, remark string)
-	// Admit is called after Check for a request that is copied for the worker pool. Its Ticket may be nil.
+	// Admit is called for a request that has passed Check, before its handler. Its Ticket may be nil.
 	Admit(cmd *remoting.Command) (t Ticket, code int32, remark string)
 	// Reading is called before each read with the size that the read buffer is about to have, and that of the frame
 	// which is being read, 0 for none. It returns the size that the buffer may have, which is at least the frame's;

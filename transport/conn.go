@@ -322,7 +322,7 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 	h := s.handlers.find(cmd.Code)
 	if r.guard != nil && h.handle != nil {
 		code, remark := r.guard.Check(cmd)
-		if code == remoting.ResponseSuccess && !h.inline {
+		if code == remoting.ResponseSuccess {
 			answer.ticket, code, remark = r.guard.Admit(cmd)
 		}
 		if code != remoting.ResponseSuccess {

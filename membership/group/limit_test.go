@@ -34,6 +34,8 @@ func TestLimit(t *testing.T) {
 			r.CloseConn(conn.ID())
 		case n == 1:
 			r.Unregister(conn.ID(), name, name)
+		case n == 2:
+			r.Resubscribe(name, conn.ID(), h.Consumers[0].Subscriptions[0])
 		case !r.Heartbeat(h):
 			refused++
 		case !r.Heartbeat(Heartbeat{Client: h.Client, Producers: h.Producers}):

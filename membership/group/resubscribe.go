@@ -1,6 +1,7 @@
 package group
 
-// Resubscribe takes a member's subscription that is newer than the one from the group's heartbeats.
+// Resubscribe takes a member's subscription that is newer than the one from the group's heartbeats, if it is within
+// the member's limit.
 func (r *Registry) Resubscribe(group string, conn uint64, s *Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -8,7 +9,12 @@ func (r *Registry) Resubscribe(group string, conn uint64, s *Subscription) {
 	if g == nil || g.members[conn] == nil {
 		return
 	}
-	if old := g.subscriptions[s.Topic]; old == nil || s.Version > old.Version {
+	old, member := g.subscriptions[s.Topic], g.members[conn]
+	if old != nil && s.Version <= old.Version {
+		return
+	}
+	if member.Limit == 0 || r.mu.held[member.User]+s.size() <= member.Limit {
 		g.subscriptions[s.Topic] = s
+		r.payLocked(g, member.User, g.size())
 	}
 }

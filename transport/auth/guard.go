@@ -51,6 +51,7 @@ type guard struct {
 	reserved int                    // of usage.reading
 	surplus  bool                   // the user may not have this connection: it ends after the refusal
 	change   *change                // that the newest request asks for, between Check and Admit
+	frequent bool                   // of its rule, likewise
 	signed   atomic.Pointer[Signer] // who has signed the newest request that was; for other goroutines
 }
 
@@ -82,7 +83,9 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 		g.refused(q, &r, cmd)
 		return remoting.ResponseNoPermission, q.refusal
 	}
-	g.change = changeOf(q, &r, cmd)
+	if g.change, g.frequent = changeOf(q, &r, cmd), r.frequent; r.frequent && !r.sends {
+		cmd.Body = nil // it has none, and one that a client adds would be kept while the request waits
+	}
 	return remoting.ResponseSuccess, ""
 }
 

@@ -195,6 +195,11 @@ func headerSize(cmd *remoting.Command) int {
 	return n
 }
 
+// WithinLimits reports whether a JSON body that a user with limits has sent may be decoded.
+func WithinLimits(body []byte) bool {
+	return len(body) <= maxBody && bytes.Count(body, []byte{'{'}) <= maxObjects
+}
+
 // oversize returns why a request of a user with limits is larger than those of any real client.
 func (g *guard) oversize(cmd *remoting.Command, r *rule) (problem string) {
 	switch {
@@ -202,10 +207,9 @@ func (g *guard) oversize(cmd *remoting.Command, r *rule) (problem string) {
 		return ""
 	case headerSize(cmd) > maxHeader:
 		problem = fmt.Sprintf("%d KiB for the header of a request", maxHeader>>10)
-	case len(cmd.Body) > maxBody:
-		problem = fmt.Sprintf("%d MiB for a request that is no send", maxBody>>20)
-	case bytes.Count(cmd.Body, []byte{'{'}) > maxObjects:
-		problem = fmt.Sprintf("%d groups, subscriptions or queues in one request", maxObjects)
+	case !WithinLimits(cmd.Body):
+		problem = fmt.Sprintf("%d MiB and %d groups, subscriptions or queues for a request that is no send",
+			maxBody>>20, maxObjects)
 	default:
 		return ""
 	}

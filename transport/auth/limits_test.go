@@ -128,6 +128,16 @@ func TestRequestsUnderWay(t *testing.T) {
 		if later := admitted(); first != maxUnderWay>>20 || afterAnswer != 1 || later != first {
 			t.Errorf("admitted: %d, after an answer %d, later %d", first, afterAnswer, later)
 		}
+		for code, counts := range map[int32]bool{
+			remoting.RequestGetMaxOffset: true, remoting.RequestGetRouteInfoByTopic: false,
+		} {
+			cmd.Code = code
+			signed := k.as("app", cmd)
+			g.Check(signed)
+			if _, answer, _ := g.Admit(signed); (answer != 0) != counts || !counts && signed.Body != nil {
+				t.Errorf("request %d at the limit: answer %d, a body of %d bytes", code, answer, len(signed.Body))
+			}
+		}
 	})
 }
 

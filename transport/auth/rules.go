@@ -14,6 +14,8 @@ type rule struct {
 	ask func(q *question, cmd *remoting.Command)
 	// sends: it carries messages, and may be as large as they are.
 	sends bool
+	// frequent: clients send so many, some without expecting an answer, that they do not count as under way.
+	frequent bool
 	// change: it gets a line in the audit log.
 	change bool
 	// fresh: a recorded one must not be repeated, so that only requests count that RaftMQ's own tools have signed.
@@ -42,8 +44,9 @@ func need(steps ...func(q *question, cmd *remoting.Command)) rule {
 	}}
 }
 
-func (r rule) isChange() rule  { r.change = true; return r }
-func (r rule) onlyFresh() rule { r.fresh = true; return r }
+func (r rule) isFrequent() rule { r.frequent = true; return r }
+func (r rule) isChange() rule   { r.change = true; return r }
+func (r rule) onlyFresh() rule  { r.fresh = true; return r }
 
 // users is the rule of requests about users, permissions, keys and modes.
 func users() rule { return rule{ask: administrator, always: true} }
@@ -107,8 +110,11 @@ func pulls(q *question, cmd *remoting.Command) {
 }
 
 func commits(q *question, cmd *remoting.Command) {
+	group, topic := cmd.Get("consumerGroup"), cmd.Get("topic")
 	id, _ := strconv.ParseInt(string(cmd.Get("queueId")), 10, 32) // the handler refuses what is no number
-	q.usesQueue(cmd.Get("consumerGroup"), cmd.Get("topic"), "", int32(id))
+	q.reader(group, Sub|Update)
+	q.topic(topic, Sub|Update)
+	q.usesQueue(group, topic, "", int32(id))
 }
 
 func sendsBack(q *question, cmd *remoting.Command) { q.usesGroup(cmd.Get("group")) }
@@ -147,18 +153,18 @@ func statistics(q *question, cmd *remoting.Command) {
 // request reveals or changes something, this does.
 var rules = map[int32]rule{
 	// producers
-	remoting.RequestSendMessage:        send("topic"),
-	remoting.RequestSendMessageV2:      send("b"),
-	remoting.RequestSendBatchMessage:   send("b"),
+	remoting.RequestSendMessage:        send("topic").isFrequent(),
+	remoting.RequestSendMessageV2:      send("b").isFrequent(),
+	remoting.RequestSendBatchMessage:   send("b").isFrequent(),
 	remoting.RequestSendReplyMessage:   send("topic", replies),
 	remoting.RequestSendReplyMessageV2: send("b", replies),
 	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)),
 
 	// consumers
-	remoting.RequestPullMessage:             need(pulls),
-	remoting.RequestLitePullMessage:         need(pulls),
+	remoting.RequestPullMessage:             need(pulls).isFrequent(),
+	remoting.RequestLitePullMessage:         need(pulls).isFrequent(),
 	remoting.RequestQueryConsumerOffset:     need(onReader(Read), onTopic("topic", Read)),
-	remoting.RequestUpdateConsumerOffset:    need(onReader(Sub|Update), onTopic("topic", Sub|Update), commits),
+	remoting.RequestUpdateConsumerOffset:    need(commits).isFrequent(),
 	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", describe)),
 	remoting.RequestGetMaxOffset:            need(onTopic("topic", describe)),
 	remoting.RequestGetMinOffset:            need(onTopic("topic", describe)),
@@ -186,7 +192,7 @@ var rules = map[int32]rule{
 	remoting.RequestGetAllMessageRequestMode:   need(anyUser),
 
 	// name server
-	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", describe)),
+	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", describe)).isFrequent(),
 	remoting.RequestGetBrokerClusterInfo:             need(anyUser),
 	remoting.RequestGetAllTopicListFromNameServer:    need(anyUser),
 	remoting.RequestGetTopicsByCluster:               need(anyUser),

@@ -28,7 +28,7 @@ type ticket struct {
 
 // Admit implements transport.Guard.
 func (g *guard) Admit(cmd *remoting.Command) (_ transport.Ticket, code int32, remark string) {
-	limited := g.usage != nil && g.access.Enforces()
+	limited := g.usage != nil && !g.frequent && g.access.Enforces()
 	if !limited && g.change == nil {
 		return nil, remoting.ResponseSuccess, ""
 	}

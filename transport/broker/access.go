@@ -25,6 +25,14 @@ func (b *Broker) mayUse(cmd *remoting.Command, do auth.Action, rec []byte) error
 	return b.cfg.Access.May(cmd, do, placeOf(rec))
 }
 
+// checkAgain is check for a pull that has waited: its user may have lost the permission meanwhile.
+func (p *pull) checkAgain() *answer.Refusal {
+	if err := p.b.cfg.Access.StillPulls(p.signer, p.h.ConsumerGroup, p.h.Topic); err != nil {
+		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
+	}
+	return p.check()
+}
+
 // withhold cuts what a pull has read before the first copy of a message that its user may not read. If that is the
 // first, the pull is refused: skipping it would lose a retry for the whole group.
 func (p *pull) withhold() *answer.Refusal {

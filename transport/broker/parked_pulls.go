@@ -290,11 +290,7 @@ func (l *pollList) takeWoken(into []*pull) []*pull {
 
 // again runs a pull that was parked.
 func (p *pull) again(mayPark bool) {
-	if err := p.b.cfg.Access.StillPulls(p.signer, p.h.ConsumerGroup, p.h.Topic); err != nil {
-		p.refuse(answer.Refuse(remoting.ResponseNoPermission, "%v", err))
-		return
-	}
-	if f := p.check(); f != nil {
+	if f := p.checkAgain(); f != nil {
 		p.refuse(f)
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/membership/group"
 	"raftmq/transport/answer"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -68,7 +69,8 @@ func (b *Broker) learnSubscriptions(key askedConsumer, m group.Client) {
 	ctx, cancel := context.WithTimeout(b.ctx, askSubscriptions)
 	defer cancel()
 	var info remoting.ConsumerRunningInfo
-	if resp, err := invokeClient(ctx, m, ask); err != nil || !succeeded(resp) || info.Decode(resp.Body) != nil {
+	if resp, err := invokeClient(ctx, m, ask); err != nil || !succeeded(resp) ||
+		m.Limit > 0 && !auth.WithinLimits(resp.Body) || info.Decode(resp.Body) != nil {
 		b.logger.Debug("a consumer did not tell its subscriptions", "group", key.group, "client", m.ID, "error", err)
 	}
 	told := map[string]*remoting.SubscriptionData{}
@@ -84,7 +86,7 @@ func (b *Broker) learnSubscriptions(key askedConsumer, m group.Client) {
 			b.cfg.Groups.Resubscribe(key.group, key.conn, b.subscription(s))
 			delete(told, s.Topic)
 		}
-		if f := p.check(); f != nil {
+		if f := p.checkAgain(); f != nil {
 			p.refuse(f)
 			continue
 		}
