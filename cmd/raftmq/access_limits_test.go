@@ -73,19 +73,16 @@ func (n *securedNode) newUser(name string) client.Credentials {
 // TestUserUnderMemoryCap: a user without permissions and strangers send many times the node's memory. The node stays
 // up under a cap of 1.5 GiB, serves another user meanwhile, and the administrator gets rid of the first.
 func TestUserUnderMemoryCap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it sends some hundred MiB")
+	info, _ := debug.ReadBuildInfo()
+	if testing.Short() || slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("scripts/test runs it without the race detector, which takes several times the node's memory")
 	}
 	n := startSecuredNode(t)
 	greedy := n.newUser("greedy")
 	n.newUser("shop")
 	n.admin("acl set shop --topic orders --allow pub")
 	n.admin("topic create orders")
-	memory := uint64(1536 << 20)
-	info, _ := debug.ReadBuildInfo()
-	if slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		memory *= 4 // the detector's own
-	}
+	const memory = 1536 << 20
 	limit := &unix.Rlimit{Cur: memory, Max: memory}
 	if err := unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_DATA, limit, nil); err != nil {
 		t.Fatal(err)
