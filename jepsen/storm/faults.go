@@ -48,12 +48,12 @@ func faults() []*fault {
 	fuse := needs("root and /dev/fuse", func(m machine) bool { return m.fuse })
 	mounts := needs("root, and tmpfs or /dev/fuse", func(m machine) bool { return m.tmpfs || m.fuse })
 	return []*fault{
-		{name: "pause", weight: 80, atFollower: true, strike: pause},
+		{name: "pause", weight: 130, atFollower: true, strike: pause},
 		{name: "kill", weight: 20, atFollower: true, strike: kill},
 		{name: "stop", weight: 4, strike: stop},
 		{name: "cut", weight: 16, lacks: links, atFollower: true, strike: cut},
 		{name: "one-way", weight: 16, lacks: links, atFollower: true, strike: oneWay},
-		{name: transferFault, weight: 40, strike: transfer},
+		{name: transferFault, weight: 50, strike: transfer},
 		{name: slowDiskFault, weight: 2, lacks: fuse, atFollower: true, alone: true, strike: slowDisk},
 		{name: fullDiskFault, weight: 2, lacks: mounts, alone: true, limit: 5 * time.Second, strike: fullDisk},
 		{name: "leave", weight: 1, alone: true, strike: leave},

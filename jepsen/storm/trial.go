@@ -80,6 +80,9 @@ func (t *trial) run(ctx context.Context) error {
 
 func (t *trial) open() (err error) {
 	cfg := cluster.Config{Nodes: t.size, Dir: t.dir, Binary: t.cfg.Binary, Flags: t.cfg.serverFlags()}
+	if t.number%3 == 0 { // a former leader then passes the waiting writes on
+		cfg.Flags = append([]string{"--forward-writes"}, cfg.Flags...)
+	}
 	if _, err := os.Stat(t.dir); err == nil {
 		dir := t.dir
 		t.dir = "" // not this trial's to remove
