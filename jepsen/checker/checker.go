@@ -193,6 +193,9 @@ func (v *view) add(op *history.Op) {
 		switch {
 		case v.ends[op.Node] == nil:
 		case op.Outcome == history.OK:
+			if copies := v.logs[op.Node][q]; v.ends[op.Node][q] { // a queue was read again: the last reading counts
+				v.logs[op.Node][q] = copies[max(len(copies)-op.Count, 0):]
+			}
 			v.ends[op.Node][q] = true
 			v.first[op.Node][q] = op.First
 		default:

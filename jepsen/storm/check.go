@@ -35,6 +35,7 @@ func Checks() []string {
 // Lines of a node's log.
 const (
 	differsLine  = "differs from the majority" // the node then heals itself, and no other check would notice
+	alarmLine    = "replicas differ:"          // of a leader, also where no version has a majority
 	snapshotLine = "fetched all log bytes"
 )
 
@@ -142,7 +143,6 @@ func (t *trial) atEachNode(ctx context.Context, what string, work func(context.C
 // checkHistory reads the messages and consumer offsets of some topics from every node, and judges all that clients
 // have seen of these topics.
 func (t *trial) checkHistory(ctx context.Context, topics []string) error {
-	began := t.load.rec.Now()
 	err := t.atEachNode(ctx, "the messages and offsets of all nodes", func(ctx context.Context, n *node) {
 		for _, topic := range topics {
 			workload.DrainTopic(ctx, t.load.rec, n.Node, topic, queues)
@@ -163,8 +163,7 @@ func (t *trial) checkHistory(ctx context.Context, topics []string) error {
 		return err
 	}
 	ops := t.load.rec.Select(func(op *history.Op) bool {
-		earlierReading := (op.Kind == history.Drain || op.Kind == history.Drained) && op.Start < began
-		return op.Kind == history.Header || slices.Contains(topics, op.Topic) && !earlierReading
+		return op.Kind == history.Header || slices.Contains(topics, op.Topic)
 	})
 	run, err := checker.FromHistory(ops)
 	if err != nil {
@@ -230,7 +229,7 @@ func (n *node) newLogLines() []byte {
 
 func differs(id string, lines []byte) *Violation {
 	for line := range bytes.Lines(lines) {
-		if bytes.Contains(line, []byte(differsLine)) {
+		if bytes.Contains(line, []byte(differsLine)) || bytes.Contains(line, []byte(alarmLine)) {
 			return &Violation{Check: ReplicasDiffer, Detail: fmt.Sprintf("%s logs: %s", id, bytes.TrimSpace(line))}
 		}
 	}
