@@ -16,7 +16,7 @@ func (l *Log) Trim(minOffset int64) error {
 	case l.failed != nil:
 		return l.failed
 	case minOffset < 0 || minOffset%l.cfg.SegmentSize != 0:
-		return fmt.Errorf("%w: %d is no multiple of the segment size %d", ErrTrim, minOffset, l.cfg.SegmentSize)
+		return fmt.Errorf("%w: %d is not a multiple of the segment size %d", ErrTrim, minOffset, l.cfg.SegmentSize)
 	case minOffset > lastSegment(l.pos, l.cfg.SegmentSize):
 		return fmt.Errorf("%w: %d, the last segment begins at %d", ErrTrim, minOffset,
 			lastSegment(l.pos, l.cfg.SegmentSize))

@@ -185,7 +185,7 @@ func (s *Server) open(socket net.Conn) {
 		_ = socket.Close()
 		s.stats.full.Add(1)
 		if ok, suppressed := s.logs.full.Allow(time.Now()); ok {
-			s.logger.Warn("rejected a connection: the limit of open files allows no more",
+			s.logger.Warn("refused a connection: the limit of open files allows no more",
 				"peer", socket.RemoteAddr().String(),
 				"connections", s.cfg.MaxConns, "suppressed", suppressed)
 		}

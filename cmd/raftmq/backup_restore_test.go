@@ -66,7 +66,7 @@ func TestBackupAndRestoreOneNode(t *testing.T) {
 	}
 	check(m.Segments[1].Name + " has")
 	if out := mustRunRaftmq(t, "", "cluster", "backup", bk, at); !strings.Contains(out,
-		"is not what the cluster has, it is copied again") {
+		"differs from the cluster's data and is copied again") {
 		t.Errorf("backup over a damaged file: %s", out)
 	}
 	check("")

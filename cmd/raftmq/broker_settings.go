@@ -69,7 +69,7 @@ var brokerSettings = settings{
 	{
 		Name:     "message-delay-level",
 		RocketMQ: "messageDelayLevel",
-		Kind:     setting.Text("delays", "durations such as 1s 5m 2h 1d, separated by blanks", delayLevels).Several(),
+		Kind:     setting.Text("delays", "durations such as 1s 5m 2h 1d, separated by spaces", delayLevels).Several(),
 		Default:  command.DefaultDelayLevels,
 		Change:   setting.Never,
 		Help:     "Delays of levels 1, 2 and so on",
@@ -88,7 +88,7 @@ var brokerSettings = settings{
 		Kind:     setting.Duration(100*time.Millisecond, setting.Day, time.Millisecond),
 		Default:  "1m",
 		Change:   setting.WhileRunning,
-		Help:     "Time between two such checks",
+		Help:     "Time between checks of an open transaction",
 	},
 	{
 		Name:     "transaction-check-max",
@@ -125,8 +125,8 @@ var logSettings = settings{
 		Name:    "metrics-max-series",
 		Kind:    setting.Number(0, 10_000_000),
 		Default: "20000",
-		Help: "Time series by topic and consumer group in the leader's /metrics. raftmq_metrics_omitted_series says " +
-			"how many more there would be; 0 leaves all of them out",
+		Help: "Maximum number of time series by topic and consumer group in the leader's /metrics; 0 turns them off. " +
+			"raftmq_metrics_omitted_series counts the series beyond the limit",
 	},
 	{
 		Name:   "test-clock-offset-file",

@@ -38,7 +38,7 @@ func TestClusterAdd(t *testing.T) {
 		}
 	}
 	refused("name the node by its id")
-	refused("is no host:port", "--gossip", "nowhere")
+	refused("is not a host:port", "--gossip", "nowhere")
 	refused("gossip does not know n2; start it with --join", "n2")
 	refused("connection refused", "--gossip", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 0)))
 	// It may still be about to open its port.

@@ -34,7 +34,7 @@ func TestClusterScrub(t *testing.T) {
 	}
 	before := passes(1) // the one that begins with the node; the next would begin in ten minutes
 	if out := mustRunRaftmq(t, "", "cluster", "scrub", at); !strings.HasPrefix(out,
-		"n1 verifies 0.0 MiB of commit log at 16MiB a second, in 0s or so") {
+		"n1 verifies 0.0 MiB of commit log at 16MiB per second, which takes about 0s") {
 		t.Errorf("printed %q", out)
 	}
 	before = passes(before + 1)

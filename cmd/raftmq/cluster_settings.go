@@ -26,7 +26,7 @@ var identitySettings = settings{
 		Kind:     topicName,
 		Default:  "DefaultCluster",
 		Change:   setting.Never,
-		Help:     "RocketMQ cluster name, equal on all nodes",
+		Help:     "RocketMQ cluster name. Use the same name on all nodes",
 	},
 	{
 		Name:     "broker-name",
@@ -35,7 +35,7 @@ var identitySettings = settings{
 		Kind:     topicName,
 		Default:  "raftmq-a",
 		Change:   setting.Never,
-		Help:     "RocketMQ broker name of the Raft group, equal on its members",
+		Help:     "RocketMQ broker name of the Raft group. Use the same name on all nodes",
 		Check: func(c *node.Config) *conflict {
 			if c.ClusterName != c.BrokerName {
 				return nil
@@ -72,18 +72,17 @@ var addressSettings = settings{
 		Kind:    listenOr(node.VipAuto, node.VipOff),
 		Default: node.VipAuto,
 		Help: "Address to listen on for Java clients up to 4.5.0, which connect to the client port - 2. " +
-			node.VipAuto +
-			" is that port if it is free and no other node's, " + node.VipOff + " is none",
+			node.VipAuto + " uses that port if it is free and belongs to no other node. " + node.VipOff + " disables it",
 		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.VipChannelAddress) },
 	},
 	{
 		Name:    "standby-address",
 		Kind:    listenOr(node.StandbyAuto, node.StandbyOff),
 		Default: node.StandbyAuto,
-		Help: "Address to listen on for the standby name (standby-names). " + node.StandbyAuto + " is the client " +
-			"port + 6, on loopback any free port, and is opened only if a topic has a standby name. An address turns " +
-			"standby names on, " + node.StandbyOff + " turns them off for all topics. The port - 2 is opened too, as " +
-			"its VIP channel",
+		Help: "Address to listen on for the standby name (standby-names). " + node.StandbyAuto + " uses the " +
+			"client port + 6, or any free port on loopback, and opens it only if a topic has a standby name. An " +
+			"address turns standby names on. " + node.StandbyOff + " disables the port and the standby names of all " +
+			"topics. The port - 2 is opened too, as its VIP channel",
 		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.StandbyAddress) },
 	},
 	{
@@ -113,26 +112,27 @@ var addressSettings = settings{
 		Replaces:    []string{"brokerIP1", "brokerIP2"},
 		Kind:        setting.Text("host", reachable, setting.AdvertisedHost),
 		DefaultText: "the host that each port listens on, or this machine's first address",
-		Help:        "Host under which clients and other nodes reach all four ports",
+		Help:        "Host under which clients and other nodes reach this node's ports",
 	},
 	{
 		Name:        "client-advertise",
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
-		Help:        "Address for clients, as routes contain it",
+		Help:        "Client address that this node publishes in routes",
 	},
 	{
 		Name:        "standby-advertise",
 		Kind:        advertised,
-		DefaultText: "client-advertise's host with the port that is listened on; none if the client port is mapped",
-		Help:        "Address of the standby port, as routes contain it. It turns standby names on",
+		DefaultText: "client-advertise's host with the listening port; none if the client port is mapped",
+		Help:        "Standby address that this node publishes in routes. Setting it turns standby names on",
 		Check:       func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyAdvertise != "") },
 	},
 	{
 		Name:        "message-id-address",
 		Kind:        setting.Text("IP:port", "an IP address and port that others can reach", setting.IPAddress),
 		DefaultText: "client-advertise, with a host name resolved at start",
-		Help:        "Address in message ids, where clients view a message by its id. The format has no room for names",
+		Help: "Address that is encoded in message ids. Clients connect to it to look up a message by its id. " +
+			"The format cannot hold a host name",
 	},
 	{
 		Name:        "raft-advertise",
@@ -152,7 +152,7 @@ var addressSettings = settings{
 		Name:        "http-advertise",
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
-		Help:        "Address of the HTTP pages, as status output contains it",
+		Help:        "HTTP address that this node publishes in its status",
 		Check:       func(c *node.Config) *conflict { return c.AdvertiseConflict(3) },
 	},
 }
@@ -162,14 +162,14 @@ var clusterSettings = settings{
 		Name:     "join",
 		Replaces: []string{"dLegerPeers", "controllerAddr"},
 		Kind:     setting.List("addresses", "addresses host:port, separated by commas", joinAddress),
-		Help:     "Gossip addresses of other nodes. One that answers is enough",
+		Help:     "Gossip addresses of other nodes. It is enough if one of them answers",
 	},
 	{
 		Name:    "bootstrap-expect",
 		Kind:    setting.Number(0, 9),
 		Default: "0",
-		Help: "Form a new cluster when this number of nodes have met; 0 only joins an existing one. No effect on " +
-			"a node with data",
+		Help: "Form a new cluster when this number of nodes have met; 0 only joins an existing one. It has no effect " +
+			"on a node with data",
 		Check: func(c *node.Config) *conflict {
 			if c.BootstrapExpect != 1 || len(c.Join) == 0 {
 				return nil
@@ -184,7 +184,8 @@ var clusterSettings = settings{
 		Name:    "dead-server-timeout",
 		Kind:    setting.Duration(10*time.Second, 365*setting.Day, 0).Or0("never"),
 		Default: "0s",
-		Help:    "Remove a node that has been silent for this long, if a quorum of the others answers; 0 for never",
+		Help: "Remove a node that has been silent for this long, if a majority of the others answers; 0 never " +
+			"removes a node",
 	},
 	{
 		Name:    "standby-names",
@@ -193,13 +194,14 @@ var clusterSettings = settings{
 		Help: "Give each topic's route a second, write-only broker, on which stock producers retry at once when the " +
 			"leader fails. They then see each queue twice, and half of their sends are forwarded. " + node.StandbyAuto +
 			" is false, unless standby-address or standby-advertise is an address, or the cluster had standby names " +
-			"before feature level 5. Equal on all nodes; raftmq topic set --standby overrides it for a topic",
+			"before feature level 5. Use the same value on all nodes. raftmq topic set --standby " +
+			"overrides it for a topic",
 		Check: func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyNames == "true") },
 	},
 	{
 		Name: "leader-address",
 		Kind: setting.Text("host:port", "host:port as clients reach it", setting.AdvertisedAddress),
-		Help: "Address that routes name as the leader's: that of a proxy that forwards to the node where " +
+		Help: "Address of a proxy that routes name instead of the leader. The proxy must forward to the node whose " +
 			"/health/leader succeeds",
 	},
 }

@@ -96,8 +96,8 @@ func checkOrigin(l *setting.Loader[node.Config], c *node.Config) error {
 	l.Table.Defaults(&defaults)
 	if parent, name := filepath.Split(c.DataDir); name == defaults.DataDir && isNodeFolder(parent) &&
 		!isNodeFolder(c.DataDir) {
-		return l.Refuse("data-dir", c, fmt.Sprintf("holds no data, but the folder above it is a node's: set "+
-			"data-dir to %s, or to a folder outside of it", filepath.Clean(parent)))
+		return l.Refuse("data-dir", c, fmt.Sprintf("holds no data, but the folder above it is a node's data folder: "+
+			"set data-dir to %s, or to a folder outside of it", filepath.Clean(parent)))
 	}
 	if c.BootstrapExpect > 0 || len(c.Join) > 0 {
 		return nil

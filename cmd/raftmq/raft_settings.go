@@ -34,7 +34,7 @@ var raftSettings = settings{
 		Name:    "raft-heartbeat-timeout",
 		Kind:    setting.Duration(50*time.Millisecond, time.Minute, 0),
 		Default: "800ms",
-		Help:    "Start an election when the leader has been silent for this long",
+		Help:    "Start an election when the leader has been silent for one to three times this duration",
 	},
 	{
 		Name:    "raft-election-timeout",
@@ -52,21 +52,22 @@ var raftSettings = settings{
 		Name:    "raft-snapshot-bytes",
 		Kind:    setting.Size(setting.MiB, 64*setting.GiB),
 		Default: "128MiB",
-		Help:    "Take a snapshot after this much Raft log. It bounds what a restart has to apply again",
+		Help: "Take a snapshot when the Raft log has grown by this size. It limits what a restart has " +
+			"to apply again",
 	},
 	{
 		Name:    "raft-trailing-bytes",
 		Kind:    setting.Size(0, 64*setting.GiB),
 		Default: "128MiB",
-		Help: "Raft log that is kept behind a snapshot, so that a follower that was away for a moment needs no " +
-			"snapshot",
+		Help: "Size of the Raft log that is kept after a snapshot, so that a follower that was briefly away " +
+			"needs no snapshot",
 	},
 	{
 		Name:    "catch-up-rate",
 		Kind:    setting.Size(0, 64*setting.GiB),
 		Default: "0",
-		Help: "Maximum bytes per second that this node fetches from the leader while it is far behind; 0 for no " +
-			"limit",
+		Help: "Maximum bytes per second that this node fetches from the leader while it is far behind; 0 " +
+			"means no limit",
 	},
 }
 
@@ -81,7 +82,7 @@ var repairSettings = settings{
 		Name:    "scrub-rate",
 		Kind:    setting.Size(0, 100*setting.GiB),
 		Default: "16MiB",
-		Help:    "Bytes of the commit log per second that are verified in the background; 0 for none",
+		Help:    "Bytes of the commit log per second that are verified in the background; 0 turns the check off",
 	},
 	{
 		Name:    "replica-check-interval",

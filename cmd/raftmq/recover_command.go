@@ -14,14 +14,16 @@ func newClusterRecoverCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Form a cluster again from one node when a majority is gone for good",
-		Long: `Use this when a majority of the voters has lost its disks for good, so that no leader can be elected. It
-makes a remaining, stopped node the only voter of its group. After its next start the node leads and serves the data
-that it has; other machines join it as new members.
+		Short: "Form a cluster again from one node when a majority is permanently lost",
+		Long: `Use this command when a majority of the voters has permanently lost its disks, so that no leader can
+be elected. It makes a remaining, stopped node the only voter. After its next start, that node leads
+and serves its data, and other machines can join it as new members.
 
-It works on the folder of a stopped node and contacts no other one. Choose the node whose Raft log reaches furthest.
-Without --yes it only says what it would do. What the lost nodes had acknowledged and this one does not hold is lost, so
-don't use it while a majority may come back: a node that is only stopped, cut off, or without disk space is not lost.`,
+The command works on the folder of a stopped node and contacts no other node. Choose the node with
+the most recent Raft log. Without --yes, it only prints what it would do.
+
+Acknowledged messages that this node does not hold are lost. Do not use the command while a majority
+may come back: a node that is only stopped, cut off or out of disk space is not lost.`,
 		Example: "  raftmq cluster recover --data-dir /var/lib/raftmq --yes",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return setting.FromEnv(cmd.Flags(), cli.EnvPrefix) },
@@ -33,7 +35,7 @@ don't use it while a majority may come back: a node that is only stopped, cut of
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "`folder` of the stopped node")
-	cmd.Flags().String("raft-log-store", "", "no effect: the folder says which `store` it has")
+	cmd.Flags().String("raft-log-store", "", "has no effect: the type of the Raft log `store` is read from the folder")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do it")
 	return result.Flag(cmd)
 }

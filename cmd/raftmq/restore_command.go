@@ -22,17 +22,20 @@ func newClusterRestoreCommand() *cobra.Command {
 	var check bool
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
-		Short: "Make a node's data folder from a backup",
-		Long: `Creates the data folder of a node of a new cluster from a backup: messages at the same offsets, topics,
-groups, consumer offsets and all other state. It works on files only; start the node afterwards with the same flags.
-The new cluster has an id of its own, so that its nodes and those of the former cluster never mix.
+		Short: "Create a node's data folder from a backup",
+		Long: `Creates the data folder of a node of a new cluster from a backup: messages at the same offsets,
+topics, groups, consumer offsets and all other state. It only writes files; start the node
+afterwards with the same flags. The new cluster has its own id, so its nodes never mix with those of
+the original cluster.
 
-Without --members the node is a cluster of one; others join it empty and are filled by it. With --members and the same
---token, given on each of them, all members start with the data. The token is any text that no other restore has
-had: never use the command to bring one node of a running cluster back, start that one empty.
+Without --members, the node forms a cluster of one; other nodes join it empty and receive the data
+from it. To start all members with the data, run the command on each with the same --members and
+--token. The token is any text that no other restore has used. Never use this command to bring back
+one node of a running cluster: start that node with an empty folder.
 
-It takes the server's flags, environment and configuration file; those that matter are --data-dir, --node-id,
---raft-advertise and the sizes of files. When root runs it, the files go to the owner of the data folder.`,
+The command takes the server's flags, environment and configuration file. It uses --data-dir,
+--node-id, --raft-advertise and the file sizes. When root runs it, the files are given to the owner
+of the data folder.`,
 		Example: `  raftmq cluster restore /backup/raftmq --check
   raftmq cluster restore /backup/raftmq --data-dir /var/lib/raftmq --node-id n1
   raftmq cluster restore /backup/raftmq --config /etc/raftmq.yaml --token may-7 \
@@ -57,11 +60,11 @@ It takes the server's flags, environment and configuration file; those that matt
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "only read the backup and say whether it is whole")
+	cmd.Flags().BoolVar(&check, "check", false, "only check that the backup is complete and undamaged")
 	setting.ListVar(cmd.Flags(), &members, "members",
 		"all first members of the new cluster, `id=host:port,…` of their Raft ports (default: this node alone)")
 	cmd.Flags().StringVar(&token, "token", "",
-		"`text` that tells this restore from others; needed with --members, and the same on all of them")
+		"`text` that identifies this restore; required with --members, and the same on all members")
 	loader.Register(cmd)
 	return result.Flag(cmd)
 }

@@ -27,13 +27,13 @@ func newServerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node",
-		Long: `Runs a node until SIGTERM or SIGINT, which stop it gracefully: it transfers leadership,
-answers waiting clients and flushes. A second signal ends it at once. SIGHUP, SIGUSR1 and SIGUSR2
-are ignored: to change a setting of the configuration file, restart the node.
+		Long: `Runs a node until it gets SIGTERM or SIGINT. It then transfers leadership, answers waiting clients,
+flushes and exits. A second signal stops it at once. SIGHUP, SIGUSR1 and SIGUSR2 are ignored: to
+apply a change of the configuration file, restart the node.
 
-Values come from flags, then from the environment (--node-id is RAFTMQ_NODE_ID), then
-from the YAML file of --config, whose keys are the flags' names. --config also takes RocketMQ's
-broker.conf; each of its lines that has no effect here is logged with the reason.`,
+Values come from flags, then from the environment (--node-id is RAFTMQ_NODE_ID), then from the YAML
+file of --config, whose keys are the flags' names. --config also takes RocketMQ's broker.conf; each
+of its lines that has no effect here is logged with the reason.`,
 		Example: `  # a cluster of one
   raftmq server --bootstrap-expect 1
 
@@ -136,7 +136,7 @@ func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
 			"unsafe-raft-sync-interval", c.UnsafeRaftSyncInterval)
 	}
 	if address := c.Unprotected(); address != "" {
-		logger.Warn("there is no access control: who reaches this address can read and change everything",
+		logger.Warn("there is no access control: anyone who reaches this address can read and change everything",
 			"address", address, "client-address", c.ClientAddress, "see", "docs/security.md")
 	}
 	if c.LogFormat == logJSON {

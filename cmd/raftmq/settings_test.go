@@ -22,7 +22,7 @@ func TestRunningSettings(t *testing.T) {
 		{"cleanFileForciblyEnable", "False", "false", ""}, {"transactionTimeOut", "3000", "3000", ""},
 		{"transactionCheckInterval", "30s", "30000", ""}, {"transactionCheckMax", "3", "3", ""},
 		{"transactionCheckMax", "", "", ""},
-		{"fileReservedTime", "abc", "", "is no duration"}, {"deleteWhen", "25", "", "0 to 23"},
+		{"fileReservedTime", "abc", "", "is not a duration"}, {"deleteWhen", "25", "", "0 to 23"},
 		{"diskMaxUsedSpaceRatio", "99", "", "10 to 95"}, {"diskSpaceCleanForciblyRatio", "95", "", "contradicts"},
 		{"cleanFileForciblyEnable", "perhaps", "", "true or false"}, {"transactionTimeOut", "-1", "", "allowed"},
 		{"transactionCheckMax", "0", "", "allowed: 1 to 1000"},

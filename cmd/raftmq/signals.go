@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// ignoreSignals keeps signals from ending the process that are no wish to end it: SIGHUP of a
+// ignoreSignals ignores signals that do not ask for a shutdown: SIGHUP of a
 // closed terminal, or of a tool that wants a configuration read again; SIGUSR1 and SIGUSR2 of tools
 // that rotate logs; SIGPIPE when what reads the log has gone. The node would be gone without
 // handing leadership over.

@@ -15,7 +15,7 @@ var commitLogSettings = settings{
 		RocketMQ: "flushDiskType",
 		Kind:     setting.Word(node.AsyncFlush+"|async", node.SyncFlush+"|sync"),
 		Default:  node.AsyncFlush,
-		Help: "With SYNC_FLUSH an answer also waits until the leader has flushed its commit log. Both wait for " +
+		Help: "With SYNC_FLUSH an answer also waits until the leader has flushed its commit log. Both modes wait for " +
 			"the fsync of a majority's Raft logs",
 	},
 	{
@@ -38,14 +38,14 @@ var commitLogSettings = settings{
 		RocketMQ: "enableConsumeQueueExt",
 		Obsolete: true,
 		Hidden:   true,
-		Help:     "No effect: this broker needs no extension files",
+		Help:     "This setting has no effect: this broker needs no extension files",
 		Property: func(*node.Config) string { return "false" },
 	},
 	{
 		Name:    "max-mapped-segments",
 		Kind:    setting.Number(4, 30_000), // below vm.max_map_count, with the queues' files
 		Default: "128",
-		Help:    "Commit log segments that are mapped into memory at a time",
+		Help:    "Maximum number of commit log segments that are mapped into memory",
 	},
 	{
 		Name:     "flush-interval-commit-log",
@@ -59,7 +59,7 @@ var commitLogSettings = settings{
 		RocketMQ: "flushCommitLogLeastPages",
 		Kind:     pages,
 		Default:  "4",
-		Help:     "With ASYNC_FLUSH, number of unflushed 4 KiB pages from which on the commit log is flushed",
+		Help:     "With ASYNC_FLUSH, minimum number of unflushed 4 KiB pages for a flush of the commit log",
 	},
 	{
 		Name:     "flush-commit-log-thorough-interval",
@@ -114,7 +114,7 @@ var commitLogSettings = settings{
 		RocketMQ: "commitCommitLogLeastPages",
 		Kind:     pages,
 		Default:  "4",
-		Help:     "Number of 4 KiB pages from which on the commit thread writes",
+		Help:     "Minimum number of 4 KiB pages for a write of the commit thread",
 	},
 	{
 		Name:     "commit-commit-log-thorough-interval",
@@ -145,7 +145,8 @@ var readSettings = settings{
 		RocketMQ: "accessMessageInMemoryMaxRatio",
 		Kind:     setting.Percent(0, 100),
 		Default:  "40",
-		Help:     "Percentage of the machine's memory. Messages within that distance of the log's end count as recent",
+		Help: "Distance from the end of the log within which messages count as recent, as a percentage of the " +
+			"machine's memory",
 	},
 	{
 		Name:     "max-transfer-bytes-on-message-in-memory",
@@ -180,7 +181,7 @@ var readSettings = settings{
 		RocketMQ: "slaveReadEnable",
 		Kind:     setting.Bool(),
 		Default:  "false",
-		Help:     "Send consumers of older messages to a follower",
+		Help:     "Redirect consumers of older messages to a follower",
 	},
 	{
 		Name:     "message-index-enable",

@@ -66,7 +66,7 @@ var essential = map[string][]string{
 var (
 	topicName = setting.Text("name", "1 to 64 letters, digits, '_' and '-', not the name of a system topic",
 		clusterName)
-	hostPort      = setting.Text("host:port", "host:port, an IPv6 host in brackets", setting.ListenAddress)
+	hostPort      = setting.Text("host:port", "host:port, with an IPv6 host in brackets", setting.ListenAddress)
 	advertised    = setting.Text("host:port", reachable, setting.AdvertisedAddress)
 	pages         = setting.Number(0, 1<<20)
 	transferBytes = setting.Size(1, 8*setting.MiB) // with one more message below the frame that clients take (16 MiB)
@@ -74,6 +74,6 @@ var (
 )
 
 const (
-	reachable        = "an address that others can reach, of one interface"
-	advertiseDefault = "advertise-host, with the port that is listened on"
+	reachable        = "an address of one interface that others can reach"
+	advertiseDefault = "advertise-host, with the listening port"
 )

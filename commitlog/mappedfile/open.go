@@ -103,7 +103,8 @@ func checkLayout(o Options, entries []Entry) (firstEmpty int, err error) {
 		case e.Dir || off < 0:
 			return 0, fmt.Errorf("%w: %s: the name is not a %d-digit offset", ErrLayout, path, nameLen)
 		case off%o.FileSize != 0:
-			return 0, fmt.Errorf("%w: %s: the offset is no multiple of the file size %d", ErrLayout, path, o.FileSize)
+			return 0, fmt.Errorf("%w: %s: the offset is not a multiple of the "+
+				"file size %d", ErrLayout, path, o.FileSize)
 		case i < firstEmpty && e.Size != o.FileSize && !mayBeShort(o, off, e.Size):
 			return 0, fmt.Errorf("%w: %s has %d bytes, expected %d", ErrLayout, path, e.Size, o.FileSize)
 		case i > 0 && off != offsetOf(entries[i-1].Name)+o.FileSize:

@@ -222,7 +222,7 @@ var (
 	// ErrDiverged: the log is not what snapshot or entries say. The node must stop.
 	ErrDiverged = commitlog.ErrDiverged
 	// ErrInstall: the bytes of an installation are not a valid log.
-	ErrInstall = errors.New("store: bytes to install are no log")
+	ErrInstall = errors.New("store: bytes to install are not a valid log")
 )
 
 // ReuseKeepsCached is Config.KeepCached where the log reuses its pages of the page cache.

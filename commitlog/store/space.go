@@ -102,7 +102,7 @@ func (s *Store) diskFull(full bool, why string) {
 	}
 	space := s.Space()
 	if full {
-		s.logger.Warn("disk is full, rejecting new messages", "reason", why,
+		s.logger.Warn("disk is full, refusing new messages", "reason", why,
 			"commit-log-ratio", space.CommitLog.Ratio(),
 			"consume-queue-ratio", space.ConsumeQueue.Ratio(), "usable-bytes", space.CommitLog.Usable)
 		return

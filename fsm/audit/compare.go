@@ -302,7 +302,7 @@ func (a *Auditor) repair(ctx context.Context, v *verdict, strikes map[string]int
 			err = a.cfg.Replicas.Rejoin(ctx, id, v.result.Alarm)
 		}
 		if err != nil {
-			a.logger.Error("a node that differs rejected the request to repair itself", "node", id, "error", err)
+			a.logger.Error("a node that differs refused the request to repair itself", "node", id, "error", err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func (b *batch) start(level int, progress int64) {
 }
 
 // errUndeliverable: the message's real topic or queue is invalid.
-var errUndeliverable = errors.New("delay: no topic and queue to go to")
+var errUndeliverable = errors.New("delay: the message has no destination topic and queue")
 
 // maxQueueID is the commit log's bound.
 const maxQueueID = 1 << 20

@@ -117,7 +117,7 @@ type Config struct {
 	// commands itself. After an error the node steps down.
 	Prepare func(apply func(command []byte) error) error
 
-	HeartbeatTimeout time.Duration // (800 ms) follower without contact starts an election after 1–2 of it
+	HeartbeatTimeout time.Duration // (800 ms) a follower starts an election after 1 to 3 times this silence
 	ElectionTimeout  time.Duration // (as HeartbeatTimeout)
 	LeaseTimeout     time.Duration // (15/16 of HeartbeatTimeout) leader without a quorum steps down
 

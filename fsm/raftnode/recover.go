@@ -60,8 +60,8 @@ func Recover(cfg Config, entry []byte) (Folder, error) {
 			}
 		}
 		if self == nil {
-			return fmt.Errorf("raftnode: %s is no member of the configuration in %s, so it holds nothing to recover "+
-				"from", serverID(cfg.NodeID, cfg.Incarnation), cfg.Dir)
+			return fmt.Errorf("raftnode: %s is not a member of the configuration in %s, so it holds nothing to "+
+				"recover from", serverID(cfg.NodeID, cfg.Incarnation), cfg.Dir)
 		}
 		term := f.Term + 1
 		alone := raft.Configuration{

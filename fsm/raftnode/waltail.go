@@ -398,8 +398,8 @@ func notTorn(b []byte, at int64) string {
 		for _, end := range ends[i+1 : min(i+1+laterBatches, len(ends))] {
 			sum, from = crc32.Update(sum, castagnoli, b[from:end]), end
 			if end > begin && binary.LittleEndian.Uint32(b[end+4:]) == sum {
-				return fmt.Sprintf("a batch of entries is not what was written there, and the one at offset %d, "+
-					"written later, is whole", at+int64(begin))
+				return fmt.Sprintf("a batch of entries is damaged, and the later batch at offset "+
+					"%d is intact", at+int64(begin))
 			}
 		}
 	}
@@ -407,7 +407,7 @@ func notTorn(b []byte, at int64) string {
 	if len(ends) == 0 || ends[len(ends)-1]+frameHead != len(b) || framesEnd(b) != len(b) || missesSector(b, at) {
 		return ""
 	}
-	return "the last batch of entries is there with all its sectors, and is not what was written"
+	return "the last batch of entries is damaged although all of its sectors were written"
 }
 
 // framesEnd is where the frames from b's begin on end with the first commit frame, 0 when they do not.

@@ -102,7 +102,7 @@ func ParseDeleteWhen(text string) ([]int, error) {
 	for _, part := range strings.Split(text, ";") {
 		hour, err := strconv.Atoi(strings.TrimSpace(part))
 		if err != nil || hour < 0 || hour > 23 {
-			return nil, fmt.Errorf("retention: %q in %q is no hour of the day, 0 to 23", part, text)
+			return nil, fmt.Errorf("retention: %q in %q is not an hour of the day, 0 to 23", part, text)
 		}
 		hours = append(hours, hour)
 	}

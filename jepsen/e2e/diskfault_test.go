@@ -177,7 +177,7 @@ func standsAside(ctx context.Context, t *testing.T, c *cluster.Cluster, bad *clu
 // the last one that it trusts.
 func reopened(ctx context.Context, bad *cluster.Node) error {
 	for {
-		if strings.Contains(bad.LogTail(1<<20), "the disk takes writes, opening the node again") {
+		if strings.Contains(bad.LogTail(1<<20), "the disk accepts writes again, reopening the node") {
 			return nil
 		}
 		if !bad.Running() {

@@ -79,7 +79,7 @@ func (b *Broker) putRefused(status store.PutStatus) *putRefused {
 			"OS page cache busy, please try another machine"}
 	}
 	if b.cfg.Store.Flags().Writeable() {
-		b.logger.Warn("the store is closed or has failed, rejecting a message")
+		b.logger.Warn("the store is closed or has failed, refusing a message")
 	} else {
 		b.warnRefused("the store is not writeable")
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNoNode: the server at the address does not know RaftMQ's own requests.
-var ErrNoNode = errors.New("this is no RaftMQ node: it does not know the status request")
+var ErrNoNode = errors.New("this is not a RaftMQ node: it does not know the status request")
 
 // Refusal is a node's answer that it does not carry out an operator's request. Its text is for
 // operators.
@@ -71,7 +71,7 @@ func Operate(ctx context.Context, addrs []string, code int32, request, answer an
 		resp, err := c.Invoke(ctx, &remoting.Command{Code: code, Body: append(body, lineEnd...)})
 		c.Close()
 		if err == nil && resp.Code == remoting.ResponseRequestCodeNotSupported {
-			err = fmt.Errorf("%s is no RaftMQ node, or an older one: it does not know request %s", addr,
+			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: it does not know request %s", addr,
 				remoting.RequestCodeName(code))
 		} else if err == nil && resp.Code != remoting.ResponseSuccess {
 			return &Refusal{resp.Code, resp.Remark}

@@ -86,7 +86,7 @@ func (o *Operator) drain(ctx context.Context, req remoting.DrainRequest) (any, e
 			d.since.Store(0)
 			return nil, fmt.Errorf("hand leadership over: %w", err)
 		}
-		o.cfg.Logger.Info("draining, this node has handed leadership over and passes writes on")
+		o.cfg.Logger.Info("draining: this node has transferred leadership and forwards writes")
 	}
 	return o.drainStatus(), nil
 }

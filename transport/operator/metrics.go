@@ -51,7 +51,7 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 			}
 			return 0
 		}),
-		counter("relayed_writes_total", "writes that this node passed on to the leader while it was drained",
+		counter("relayed_writes_total", "writes that this node forwarded to the leader while it was drained",
 			func() float64 {
 				return float64(g.Broker.Stats().RelayedWrites)
 			}),
@@ -59,7 +59,7 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		gauge("raft_applied_index", "last applied Raft entry", func() float64 {
 			return float64(g.Raft.Indexes().Applied)
 		}),
-		gauge("raft_log_bytes", "bytes of the entries in the Raft log, about", func() float64 {
+		gauge("raft_log_bytes", "approximate size of the entries in the Raft log, in bytes", func() float64 {
 			return float64(g.Raft.Indexes().HeldBytes)
 		}),
 		counter("raft_snapshots_total", "snapshots that this node has taken, each with a compaction of its Raft log",
@@ -148,11 +148,12 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		counter("delay_delivered_messages_total", "delayed messages delivered by this node as leader", func() float64 {
 			return float64(g.Delay.Stats().Delivered)
 		}),
-		counter("delay_discarded_messages_total", "delayed messages passed over because they had nowhere to go",
+		counter("delay_discarded_messages_total", "delayed messages that were skipped because they had no "+
+			"valid destination",
 			func() float64 {
 				return float64(g.Delay.Stats().Discarded)
 			}),
-		gauge("delay_pending_messages", "delayed messages that wait", func() float64 {
+		gauge("delay_pending_messages", "delayed messages that are not delivered yet", func() float64 {
 			return float64(g.Delay.Stats().Pending)
 		}),
 		counter("transaction_checks_total", "producers asked about a half message by this node as leader",
@@ -173,17 +174,17 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 			func() float64 {
 				return float64(g.CatchUp.Status().Total)
 			}),
-		gauge("catch_up_remaining_bytes", "log bytes that it still has to fetch", func() float64 {
+		gauge("catch_up_remaining_bytes", "log bytes that this node still has to fetch", func() float64 {
 			s := g.CatchUp.Status()
 			return float64(max(s.To-max(s.At, s.From), 0))
 		}),
-		counter("catch_up_served_bytes_total", "log bytes that this node gave to peers", func() float64 {
+		counter("catch_up_served_bytes_total", "log bytes that this node sent to peers", func() float64 {
 			return float64(o.logRanges.Served.Load())
 		}),
 		gauge("client_connections", "open client connections", func() float64 {
 			return float64(g.Server.Stats().Conns)
 		}),
-		gauge("client_backlog_bytes", "answers that wait to be written to clients, with what they take in memory",
+		gauge("client_backlog_bytes", "memory used by answers that wait to be written to clients, in bytes",
 			func() float64 {
 				return float64(g.Server.Stats().Backlog)
 			}),
@@ -208,10 +209,10 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 func (o *Operator) repairMetrics() []metrics.Metric {
 	st := o.cfg.Store
 	return []metrics.Metric{
-		gauge("scrub_offset_bytes", "physical offset that the scrub has come to", func() float64 {
+		gauge("scrub_offset_bytes", "physical offset that the scrub has reached", func() float64 {
 			return float64(st.ScrubStats().At)
 		}),
-		counter("scrub_passes_total", "whole passes of the scrub, over restarts", func() float64 {
+		counter("scrub_passes_total", "completed passes of the scrub, counted across restarts", func() float64 {
 			return float64(st.ScrubStats().Passes)
 		}),
 		counter("scrub_verified_bytes_total", "log bytes that the scrub has verified", func() float64 {

@@ -173,7 +173,7 @@ func Open(dir string) (*Manifest, []byte, error) {
 	m, err := ReadManifest(dir, ManifestFile)
 	if errors.Is(err, os.ErrNotExist) {
 		if _, other := os.Stat(filepath.Join(dir, ClusterFile)); other == nil {
-			return nil, nil, fmt.Errorf("%w in %s: it was not finished; run raftmq cluster backup again to continue it",
+			return nil, nil, fmt.Errorf("%w in %s: it was not finished; run raftmq cluster backup again to resume",
 				errBackup, dir)
 		}
 		return nil, nil, fmt.Errorf("%w in %s: there is no %s", errBackup, dir, ManifestFile)

@@ -29,7 +29,7 @@ func (n *node) receive(ctx context.Context, leader string, snapshot []byte) erro
 
 // errOldReceiver: nodes of before the catch-up want log bytes within the snapshot.
 var errOldReceiver = errors.New(
-	"the node's raftmq is older and can't fetch the messages that this node's Raft log no longer has; upgrade that " +
+	"the node's raftmq is older and cannot fetch the messages that this node's Raft log no longer has; upgrade that " +
 		"node, or transfer leadership to one of its version")
 
 // canReceive tells by gossip whether a node takes snapshots of this build.

@@ -34,7 +34,7 @@ func (n *node) joinedCluster(s command.Settings) {
 			t.ClusterID = s.ClusterID
 			t.HasData = true
 		}); err != nil {
-			n.logger.Warn("could not spread the cluster id by gossip", "error", err)
+			n.logger.Warn("could not announce the cluster id by gossip", "error", err)
 		}
 	}
 }

@@ -62,7 +62,7 @@ func keepCached(reuse string) int64 {
 	return 0
 }
 
-var errNotWriteable = errors.New("this node's store takes no messages now")
+var errNotWriteable = errors.New("this node's store accepts no messages now")
 
 // proposeRecords is raft.Propose for what stores messages: nothing is proposed that Apply might have no room for.
 func (n *node) proposeRecords(p raftnode.Proposal) error {
@@ -97,7 +97,7 @@ func (n *node) watchDisks() {
 		}
 		if full := !n.store.Flags().Writeable(); full != announced {
 			if err := n.members.UpdateTags(func(t *membership.Tags) { t.DiskFull = full }); err != nil {
-				n.logger.Warn("could not spread by gossip that the disk is full", "full", full, "error", err)
+				n.logger.Warn("could not announce by gossip that the disk is full", "full", full, "error", err)
 			} else {
 				announced = full
 			}
@@ -105,10 +105,9 @@ func (n *node) watchDisks() {
 		short := n.raft.State().Ready && n.majorityFull()
 		switch was := n.peersFull.Swap(short); {
 		case short && !was:
-			n.logger.Warn("the disks of so many voters are full that no majority could store a message, so messages " +
-				"are refused")
+			n.logger.Warn("a majority has no free disk space, so messages are refused")
 		case was && !short:
-			n.logger.Info("messages are taken again, as far as other voters' disks are concerned")
+			n.logger.Info("a majority has free disk space again")
 		}
 	}
 }
@@ -182,7 +181,7 @@ func (n *node) leaveFullDisk(ctx context.Context) {
 		if !ok {
 			continue
 		}
-		n.logger.Warn("handing leadership to a node whose disk takes messages", "to", to, "flags", n.store.Flags())
+		n.logger.Warn("transferring leadership to a node with free disk space", "to", to, "flags", n.store.Flags())
 		if err := n.raft.TransferLeadershipTo(to); err != nil && ctx.Err() == nil {
 			n.logger.Warn("could not transfer leadership", "to", to, "error", err)
 		}

@@ -85,7 +85,7 @@ func (p *parking) wait(ctx context.Context, why error, ran time.Duration) error 
 		}
 	}
 	dropCaches(p.cfg.DataDir)
-	p.logger.Info("the disk takes writes, opening the node again",
+	p.logger.Info("the disk accepts writes again, reopening the node",
 		"down-for", time.Since(began).Round(time.Millisecond))
 	return ctx.Err()
 }

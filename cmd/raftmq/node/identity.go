@@ -101,7 +101,7 @@ func openIdentity(cfg *Config) (*identity, error) {
 func newIdentity(cfg *Config, path string) (*identity, error) {
 	if _, err := os.Stat(filepath.Join(cfg.DataDir, restoreMarker)); err == nil {
 		return nil, fmt.Errorf(
-			"--data-dir %s was being restored from a backup, and that did not end: give raftmq cluster restore again",
+			"--data-dir %s was being restored from a backup, and that did not finish: run raftmq cluster restore again",
 			cfg.DataDir)
 	}
 	// A folder with data but without node.json is another program's, or has lost it (Never-Guess).

@@ -26,7 +26,7 @@ func (n *node) stateChanged(s raftnode.State) {
 			t.LeaderTerm = term
 			t.HasData = t.HasData || s.LeaderID != ""
 		}); err != nil {
-			n.logger.Warn("could not spread leadership by gossip", "error", err)
+			n.logger.Warn("could not announce leadership by gossip", "error", err)
 		}
 	}
 	if s.Ready {

@@ -57,7 +57,7 @@ func (n *node) levelRaised() {
 		"level", int(level))
 	if n.ctx.Err() == nil {
 		if err := n.members.UpdateTags(func(t *membership.Tags) { t.ClusterLevel = int(level) }); err != nil {
-			n.logger.Warn("could not spread the feature level by gossip", "error", err)
+			n.logger.Warn("could not announce the feature level by gossip", "error", err)
 		}
 	}
 }

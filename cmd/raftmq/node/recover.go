@@ -145,7 +145,7 @@ func readIdentity(dir string) (*identity, error) {
 	path := filepath.Join(dir, identityFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("--data-dir %s is no node's folder: it has no %s", dir, identityFile)
+		return nil, fmt.Errorf("--data-dir %s is not a node's data folder: it has no %s", dir, identityFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--data-dir %s: %w", dir, err)

@@ -124,7 +124,7 @@ func (r *rejoining) run(ctx context.Context, why *rejoinError) error {
 // othersCommit returns nil when a majority of the group has committed an entry after the call. This
 // node takes no part in Raft meanwhile, so all that it ever helped to acknowledge is with them too.
 func othersCommit(ctx context.Context, id *identity, members func() []membership.Member) error {
-	err := errors.New("no other member is in reach by gossip")
+	err := errors.New("no other member is reachable by gossip")
 	for _, m := range members() {
 		if m.NodeID == id.NodeID || m.ClusterName != id.ClusterName || m.Group != id.BrokerName ||
 			m.State != membership.Alive || m.ClientAddr == "" {
@@ -223,13 +223,13 @@ func downPage(cfg *Config, logger hclog.Logger, problem func() error) (end func(
 		},
 	})
 	if err != nil {
-		logger.Warn("no http page while the node is down", "error", err)
+		logger.Warn("the HTTP pages are not served while the node is down", "error", err)
 		return func() {}
 	}
 	s.Serve()
 	return func() {
 		if err := s.Close(); err != nil {
-			logger.Warn("http page did not end cleanly", "error", err)
+			logger.Warn("the HTTP server did not stop cleanly", "error", err)
 		}
 	}
 }

@@ -137,7 +137,7 @@ func (n *node) untilStopped(ctx context.Context, signals <-chan os.Signal) error
 		}
 		return fatal
 	case <-n.Left():
-		logger.Info("stopping", "reason", "this node has left its cluster for good")
+		logger.Info("stopping", "reason", "this node has left its cluster permanently")
 	case s := <-signals:
 		logger.Info("stopping", "signal", s.String())
 	case <-ctx.Done():
@@ -185,7 +185,7 @@ func startOrSignal(ctx context.Context, cfg Config, logger hclog.Logger, signals
 			return nil, &finalError{fmt.Errorf("did not stop cleanly: %w", err)}
 		}
 	case <-time.After(startGrace):
-		logger.Warn("the start has not ended, leaving the rest of it to the next one")
+		logger.Warn("stopped during start-up; recovery resumes at the next start")
 	}
 	logger.Info("stopped")
 	return nil, errStopped
@@ -214,7 +214,7 @@ func shutdown(
 			if time.Since(began) < signalRepeat {
 				continue
 			}
-			logger.Warn("second signal, ending at once", "signal", s.String())
+			logger.Warn("received a second signal, exiting at once", "signal", s.String())
 			os.Exit(130)
 		case <-late:
 			return signalled, fmt.Errorf("%w after %s", errBusy, shutdownTimeout)

@@ -141,7 +141,7 @@ func (n *node) othersSuffice(ctx context.Context) error {
 		}
 	}
 	if need := voters/2 + 1; there < need {
-		return errors.Join(append([]error{fmt.Errorf("%d of the other voters are well, %d are needed", there, need)},
+		return errors.Join(append([]error{fmt.Errorf("%d of the other voters are healthy, %d are needed", there, need)},
 			errs...)...)
 	}
 	return nil
@@ -163,7 +163,7 @@ func (n *node) scrubSnapshots() string {
 	if bad = n.badSnapshot(); bad != nil {
 		return bad.Error()
 	}
-	n.logger.Info("a new snapshot stands in for the damaged one", "index", n.raft.Indexes().Snapshot)
+	n.logger.Info("a new snapshot replaces the damaged one", "index", n.raft.Indexes().Snapshot)
 	return ""
 }
 
@@ -177,7 +177,7 @@ func (n *node) badSnapshot() error {
 	if err != nil {
 		return fmt.Errorf("list snapshots: %w", err)
 	}
-	why := fmt.Errorf("the snapshot at entry %d is not there", relied)
+	why := fmt.Errorf("the snapshot at entry %d is missing", relied)
 	for _, meta := range list {
 		_, r, err := n.snapshots.Open(meta.ID) // it compares the file with its checksum
 		if err == nil {

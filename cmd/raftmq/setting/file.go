@@ -57,7 +57,7 @@ func parseFile(b []byte) ([]entry, error) {
 		return nil, nil // only comments
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("line %d: allowed: lines of the form key: value, with a blank behind the colon",
+		return nil, fmt.Errorf("line %d: allowed: lines of the form key: value, with a space after the colon",
 			root.Line)
 	}
 	return entries(root, ""), nil
@@ -69,7 +69,7 @@ func yamlError(err error) error {
 	if !strings.HasPrefix(text, "line ") {
 		text = "line 1: " + text
 	}
-	return errors.New("is no valid YAML: " + text)
+	return errors.New("is not valid YAML: " + text)
 }
 
 // entries lists the keys of a mapping; those of a mapping inside it get its key as prefix.
@@ -90,7 +90,7 @@ func entries(mapping *yaml.Node, prefix string) []entry {
 			list = append(list, entries(value, e.key+".")...)
 			continue
 		case value.Kind == yaml.MappingNode:
-			e.err = errors.New("has keys below it: allowed is one value")
+			e.err = errors.New("has keys below it: a single value is expected")
 		case value.Kind == yaml.SequenceNode:
 			e.list = true
 			e.text, e.err = sequence(value)
@@ -104,7 +104,7 @@ func entries(mapping *yaml.Node, prefix string) []entry {
 	return list
 }
 
-var errNoKey = errors.New("is no key: is it a template that was not filled in?")
+var errNoKey = errors.New("is not a key: is it a template that was not filled in?")
 
 // errNoValue: the default applies.
 var errNoValue = errors.New("has no value")
@@ -117,8 +117,8 @@ func sequence(node *yaml.Node) (string, error) {
 			item = item.Alias
 		}
 		if item.Kind != yaml.ScalarNode || item.ShortTag() == "!!null" {
-			return "", fmt.Errorf("has an item in line %d that is no value: "+
-				"a text with a colon and a blank needs quotation marks", item.Line)
+			return "", fmt.Errorf("has an item in line %d that is not a value: a text with a colon and a space needs "+
+				"quotation marks", item.Line)
 		}
 		items[i] = item.Value
 	}

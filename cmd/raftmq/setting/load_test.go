@@ -175,7 +175,7 @@ func TestLoadRefusals(t *testing.T) {
 	}{
 		{"all at once", "crew: 200\nwatch: 3x\n", []string{"--draught=1", "--boats", "4", "--motr"}, []string{
 			`boat.yaml line 1: crew "200": allowed: 1 to 100`,
-			`boat.yaml line 2: watch "3x": is no duration: there is no unit "x"; allowed: 1m to 7d, or 0: none, with`,
+			`boat.yaml line 2: watch "3x" is not a duration: there is no unit "x"; allowed: 1m to 7d, or 0: none, with`,
 			`--draught "1": allowed: 1KiB to 1GiB`, "there is no flag --boats\n",
 			"there is no flag --motr: did you mean --motor?"}},
 		{"no unit", "watch: 72\n", nil, []string{"ambiguous: write 72s, 72m, 72h or 72d"}},
@@ -191,20 +191,20 @@ func TestLoadRefusals(t *testing.T) {
 			[]string{"line 1: brokerRole: there is no such setting, and none is needed: all row"}},
 		{"RocketMQ's flag", "", []string{"--listenPort=1"}, []string{"RocketMQ's listenPort is --ports here"}},
 		{"template", "ship-name: {{ .Name }}\n", nil, []string{"line 1: ship-name: has a value in braces"}},
-		{"template in text", "ports: ${PORTS}\n", nil, []string{"ports \"${PORTS}\": contains ${"}},
+		{"template in text", "ports: ${PORTS}\n", nil, []string{"ports \"${PORTS}\" contains ${"}},
 		{"quotation marks", "", []string{`--ship-name="a"`}, []string{"quotation marks"}},
 		{"list for one value", "crew: [1, 2]\n", nil, []string{"line 1: crew: is a list; allowed: one value"}},
 		{"bad item", "ports: [a, '']\n", nil, nil}, // an empty item adds nothing
-		{"list with a key", "ports:\n  - a: 1\n", nil, []string{"has an item in line 2 that is no value"}},
+		{"list with a key", "ports:\n  - a: 1\n", nil, []string{"has an item in line 2 that is not a value"}},
 		{"two documents", "crew: 1\n---\ncrew: 2\n", nil, []string{"several YAML documents"}},
-		{"no YAML", "crew: [\n", nil, []string{"--config", "no valid YAML: line"}},
-		{"Markdown", "```yaml\ncrew: 1\n```\n", nil, []string{"no valid YAML: line 1: "}},
-		{"no blank", "crew:1\n", nil, []string{"a blank behind the colon"}},
+		{"no YAML", "crew: [\n", nil, []string{"--config", "not valid YAML: line"}},
+		{"Markdown", "```yaml\ncrew: 1\n```\n", nil, []string{"not valid YAML: line 1: "}},
+		{"no blank", "crew:1\n", nil, []string{"a space after the colon"}},
 		{"broker.conf", "# mine\nbrokerName = a\nwatchHours=long\n--crew=3\n", nil,
 			[]string{`line 3: watchHours "long"`, "line 4: allowed: key=value"}},
 		{"comment in broker.conf", "brokerName = a # mine\n", nil, []string{"a line of its own"}},
 		{"conflict", "crew: 90\n", []string{"--watch=1h"},
-			[]string{`--watch "1h": contradicts --crew 90: allowed: a minute each`}},
+			[]string{`--watch "1h" contradicts --crew 90: allowed: a minute each`}},
 		{"conflict with a refused value", "crew: 900\n", []string{"--watch=1m"}, []string{"crew"}},
 		{"conflict with a refused list", "crew: [90]\n", []string{"--watch=1m"}, []string{"crew"}},
 	} {
@@ -229,7 +229,7 @@ func TestLoadRefusals(t *testing.T) {
 func TestLoadEnvironment(t *testing.T) {
 	t.Setenv("BOAT_CREW", "many")
 	if _, _, err := load(t, ""); err == nil ||
-		!strings.Contains(err.Error(), `environment variable BOAT_CREW "many": is no whole number; allowed: 1 to 100`) {
+		!strings.Contains(err.Error(), `environment variable BOAT_CREW "many" is not a whole number; allowed: 1 to 100`) {
 		t.Errorf("%v", err)
 	}
 	for _, name := range []string{"BOAT_PORT", "BOAT_SERVICE_HOST", "BOAT_SERVICE_PORT", "BOAT_SERVICE_PORT_HTTP",
@@ -252,7 +252,7 @@ func TestChange(t *testing.T) {
 	for _, tc := range []struct{ name, value, property, refused string }{
 		{"watchHours", "48", "48", ""}, {"watchHours", "3d", "72", ""}, {"watchHours", "0.5", "0.5", ""},
 		{"callWhen", "4,16", "04;16", ""}, {"crewNums", "", "", ""}, {"crewNums", "90", "90", ""},
-		{"watchHours", "soon", "", "is no duration"}, {"watchHours", "200", "", "allowed: 1m to 7d"},
+		{"watchHours", "soon", "", "is not a duration"}, {"watchHours", "200", "", "allowed: 1m to 7d"},
 		{"brokerName", "x", "", "fixed when"}, {"maxDraught", "1", "", "restart the nodes"},
 		{"sails", "true", "", "restart the nodes"},
 		{"watchHour", "1", "", "no setting watchHour: did you mean watchHours?; while"},
@@ -321,9 +321,9 @@ func TestAdopt(t *testing.T) {
 		"grop":                         `tool has no command "grop": did you mean group?`,
 		"group create --quues 4":       "there is no flag --quues: did you mean --queues?",
 		"group create --wait 3":        `--wait "3": a number without a unit is ambiguous: write 3s, 3m, 3h or 3d`,
-		"group create --queues 1.5":    `--queues "1.5": is no whole number; allowed: a whole number`,
-		"group create --size much":     `--size "much": is no size; allowed: a number in bytes or with KiB`,
-		"group create --fast=perhaps":  `--fast "perhaps": is neither true nor false`,
+		"group create --queues 1.5":    `--queues "1.5" is not a whole number; allowed: a whole number`,
+		"group create --size much":     `--size "much" is not a size; allowed: a number in bytes or with KiB`,
+		"group create --fast=perhaps":  `--fast "perhaps" is neither true nor false`,
 		"group create --queues":        "--queues needs a value",
 		"group create a b":             `tool group create takes NAME, and got ["a" "b"]`,
 		"group show":                   "tool group show needs NAME; see tool group show --help",

@@ -47,9 +47,9 @@ func TestParseDuration(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"72": "72s, 72m, 72h or 72d", "1h30": `no unit ""`, "": "no duration", "-5s": "no duration",
-		"soon": "no duration", "3M": "minutes or months: write 3m,", "1h30M": "minutes or months",
-		"3x": `no unit "x"`, "04:00": "no duration", "300000w": "too long",
+		"72": "72s, 72m, 72h or 72d", "1h30": `no unit ""`, "": "not a duration", "-5s": "not a duration",
+		"soon": "not a duration", "3M": "minutes or months: write 3m,", "1h30M": "minutes or months",
+		"3x": `no unit "x"`, "04:00": "not a duration", "300000w": "too long",
 	} {
 		if d, err := ParseDuration(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is %s, %v, want %q", text, d, err, want)

@@ -107,11 +107,11 @@ func times(number string, unit, most int64) (int64, bool) {
 func ParseSize(text string) (int64, error) {
 	list, ok := quantities(text)
 	if !ok || len(list) != 1 {
-		return 0, errors.New("is no size")
+		return 0, errors.New("is not a size")
 	}
 	unit, ok := sizeUnits[strings.ToLower(list[0].unit)]
 	if !ok {
-		return 0, fmt.Errorf("is no size: there is no unit %q", list[0].unit)
+		return 0, fmt.Errorf("is not a size: there is no unit %q", list[0].unit)
 	}
 	n, ok := times(list[0].number, unit, math.MaxInt64)
 	if !ok {
@@ -140,7 +140,7 @@ func ParseDuration(text string) (time.Duration, error) { return parseDuration(te
 func parseDuration(text string, bare time.Duration) (time.Duration, error) {
 	list, ok := quantities(strings.TrimPrefix(text, "+"))
 	if !ok {
-		return 0, errors.New("is no duration")
+		return 0, errors.New("is not a duration")
 	}
 	var sum int64
 	for _, q := range list {
@@ -155,7 +155,7 @@ func parseDuration(text string, bare time.Duration) (time.Duration, error) {
 			}
 		}
 		if !known {
-			return 0, fmt.Errorf("is no duration: there is no unit %q", q.unit)
+			return 0, fmt.Errorf("is not a duration: there is no unit %q", q.unit)
 		}
 		n, ok := times(q.number, int64(unit), math.MaxInt64-sum)
 		if !ok {

@@ -1,6 +1,9 @@
 package setting
 
-import "fmt"
+import (
+	"fmt"
+	"regexp"
+)
 
 // Source is where a value was typed.
 type Source struct {
@@ -41,7 +44,15 @@ type Error struct {
 	Err    error  // what is allowed, or the reason
 }
 
-func (e *Error) Error() string { return fmt.Sprintf("%s %q: %s", e.Source, e.Value, e.Err) }
+// predicate matches a reason that continues the sentence of which the value is the subject.
+var predicate = regexp.MustCompile(`^(is|has|holds|names|needs|begins|exists|contains|contradicts|must|cannot) `)
+
+func (e *Error) Error() string {
+	if reason := e.Err.Error(); predicate.MatchString(reason) {
+		return fmt.Sprintf("%s %q %s", e.Source, e.Value, reason)
+	}
+	return fmt.Sprintf("%s %q: %s", e.Source, e.Value, e.Err)
+}
 
 // Unwrap returns the reason.
 func (e *Error) Unwrap() error { return e.Err }

@@ -20,7 +20,7 @@ func SplitList(text string) []string {
 func SplitAddress(text string) (host string, port int, err error) {
 	host, digits, err := net.SplitHostPort(strings.TrimSpace(text))
 	if err != nil {
-		return "", 0, errors.New("is no host:port")
+		return "", 0, errors.New("is not a host:port")
 	}
 	port, err = strconv.Atoi(digits)
 	if err != nil || port < 1 || port > 65535 {
@@ -52,13 +52,13 @@ func ParseNumber(text string) (int64, error) {
 	}
 	plain, ok := plainDigits(digits)
 	if !ok || strings.Contains(plain, ".") {
-		return 0, errors.New("is no whole number")
+		return 0, errors.New("is not a whole number")
 	}
 	n, err := strconv.ParseInt(sign+plain, 10, 64)
 	if errors.Is(err, strconv.ErrRange) {
 		return 0, errors.New("is out of range")
 	} else if err != nil {
-		return 0, errors.New("is no whole number")
+		return 0, errors.New("is not a whole number")
 	}
 	return n, nil
 }
@@ -97,9 +97,9 @@ func ParseHours(text string) (string, error) {
 		n, err := ParseNumber(digits)
 		switch {
 		case err != nil || n < 0 || n > 23:
-			return "", fmt.Errorf("%q is no hour of the day", h)
+			return "", fmt.Errorf("%q is not an hour of the day", h)
 		case clock && strings.Trim(minutes, "0:") != "" || clock && minutes == "":
-			return "", fmt.Errorf("%q is no whole hour", h)
+			return "", fmt.Errorf("%q is not a whole hour", h)
 		}
 		hours[i] = fmt.Sprintf("%02d", n)
 	}

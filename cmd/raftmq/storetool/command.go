@@ -31,12 +31,13 @@ func (f *storeFlags) register(cmd *cobra.Command) {
 	fs.StringSliceVar(&f.commitLog, "commit-log", nil,
 		"`folders` of the segments, if they are not in DIR/commitlog (storePathCommitLog)")
 	setting.SizeVar(fs, &f.segmentSize, "segment-size", 0,
-		"size of a segment, if the files can't tell (mappedFileSizeCommitLog)")
+		"size of a segment, if the files do not show it (mappedFileSizeCommitLog)")
 	setting.SizeVar(fs, &f.queueFileSize, "queue-file-size", 0,
-		"size of a consume queue file, if the files can't tell (mappedFileSizeConsumeQueue)")
-	fs.IntVar(&f.indexSlots, "index-slots", 0, "hash slots of an index file, if the files can't tell (maxHashSlotNum)")
-	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress and no notes on standard error")
-	fs.BoolVar(&f.asJSON, "json", false, "print JSON, one object a line")
+		"size of a consume queue file, if the files do not show it (mappedFileSizeConsumeQueue)")
+	fs.IntVar(&f.indexSlots, "index-slots", 0, "hash slots of an index file, if the files do not show them "+
+		"(maxHashSlotNum)")
+	fs.BoolVarP(&f.quiet, "quiet", "q", false, "print no progress or notes to standard error")
+	fs.BoolVar(&f.asJSON, "json", false, "print JSON, one object per line")
 }
 
 // open opens the folder and says so when a broker is running on it.
@@ -64,10 +65,10 @@ func (f *storeFlags) open(cmd *cobra.Command, dir, doing string) (*inspect.Store
 	switch {
 	case s.InUse.Running && s.InUse.PID > 0:
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"raftmq: process %d is running on %s: what it writes meanwhile is a moving target\n", s.InUse.PID, s.Dir)
+			"raftmq: process %d is running on %s: the files may change while they are read\n", s.InUse.PID, s.Dir)
 	case s.InUse.Running:
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"raftmq: a broker is running on %s: what it writes meanwhile is a moving target\n", s.Dir)
+			"raftmq: a broker is running on %s: the files may change while they are read\n", s.Dir)
 	case s.InUse.Unknown:
 		fmt.Fprintf(cmd.ErrOrStderr(),
 			"raftmq: can't tell whether a broker is running on %s; if so, its newest part may look damaged\n", s.Dir)
@@ -99,13 +100,12 @@ func (p *progress) report(done, total int64) {
 func NewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "store",
-		Short: "Look into a store folder of RocketMQ or RaftMQ",
-		Long: `Reads a store folder that RocketMQ (4.9, 5.x) or RaftMQ wrote: RocketMQ's
-storePathRootDir, a node's --data-dir, or the folder store/ below it. Nothing is written or locked,
-so the commands also work while a broker is running on the folder; they say so then, and leave out
-what it was just writing.
+		Short: "Inspect a store folder of RocketMQ or RaftMQ",
+		Long: `Reads a store folder that RocketMQ (4.9, 5.x) or RaftMQ wrote: RocketMQ's storePathRootDir, a node's
+--data-dir, or the folder store/ below it. The commands write and lock nothing, so they also work
+while a broker is running. They then print a note and skip the data that is being written.
 
-Exit status: 0 all well, 1 damage was found (verify), 2 the folder could not be read.`,
+The exit status is 0 on success, 1 if verify found damage, and 2 if the folder could not be read.`,
 		Example: `  raftmq store stat /var/lib/raftmq
   raftmq store verify /root/store
   raftmq store dump /root/store --topic TopicTest --limit 10 --body text`,

@@ -372,7 +372,7 @@ func TestStoreOfRaftMQ(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, errs, status := storeCommand(t, "verify", node)
-	if status != 0 || !strings.Contains(errs, "moving target") || !strings.Contains(out, "10 records") ||
+	if status != 0 || !strings.Contains(errs, "may change") || !strings.Contains(out, "10 records") ||
 		!strings.Contains(out, "a broker is running") {
 		t.Errorf("running: status %d\n%s%s", status, out, errs)
 	}

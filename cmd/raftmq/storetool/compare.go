@@ -35,12 +35,13 @@ func newStoreCompareCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "compare DIR",
 		Short: "Check that a broker serves what a store folder holds",
-		Long: `Asks a broker for every record of a store folder, by its message id, by its keys and
-by its place in its queue, and compares the bytes; and for the range of each queue. The broker may
-be RocketMQ or RaftMQ, running on a copy of the folder or on one that the messages were brought to.
-What the broker has beyond the folder is no difference.
+		Long: `Asks a broker for every record of a store folder, by message id, by key and by queue offset, and
+compares the bytes. It also compares the range of each queue. The broker may be RocketMQ or RaftMQ,
+running on a copy of the folder or on an import of it. Additional messages on the broker do not
+count as a difference.
 
-Exit status: 0 it serves all of it, 1 something differs, 2 folder or broker can't be read.`,
+The exit status is 0 if the broker serves everything, 1 if something differs, and 2 if the folder or
+the broker cannot be read.`,
 		Example: "  raftmq store compare /var/lib/raftmq --broker 127.0.0.1:10911",
 		Args:    oneFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,8 +74,9 @@ Exit status: 0 it serves all of it, 1 something differs, 2 folder or broker can'
 	o.tls.Register(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&o.broker, "broker", "", "the broker's `address` for clients (required)")
-	fs.Int64Var(&o.every, "every", 1, "ask for every `n`-th record only by id and key; queues are always read whole")
-	fs.BoolVar(&o.noKeys, "no-keys", false, "don't ask by key: the broker keeps no index")
+	fs.Int64Var(&o.every, "every", 1, "look up only every `n`-th record by id and key; queues are always "+
+		"read completely")
+	fs.BoolVar(&o.noKeys, "no-keys", false, "skip lookups by key, for a broker without a key index")
 	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long an answer may take")
 	return cmd
 }

@@ -37,10 +37,9 @@ func newStoreDumpCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "dump DIR",
 		Short: "Print what is in a store",
-		Long: `Prints the records of the commit log, or with --what another part: the units of
-consume queues, the entries of the key index, the checkpoint, the configuration files, or RaftMQ's
-journal. Places that are damaged are skipped and reported on standard error; "store verify" says
-more about them.`,
+		Long: `Prints the records of the commit log. --what selects another part: the units of consume queues, the
+entries of the key index, the checkpoint, the configuration files, or RaftMQ's journal. Damaged
+ranges are skipped and reported on standard error; "store verify" gives details.`,
 		Example: `  raftmq store dump /root/store --topic TopicTest --queue 0 --limit 5 --body text
   raftmq store dump /root/store --json --from 1073741824 | jq .msgId
   raftmq store dump /root/store --what queues --topic TopicTest
@@ -54,11 +53,11 @@ more about them.`,
 	fs := cmd.Flags()
 	fs.StringVar(&flags.what, "what", "records", "records, queues, index, checkpoint, config or journal")
 	fs.StringVarP(&flags.topic, "topic", "t", "", "only this `topic` (records, queues)")
-	fs.Int32Var(&flags.queue, "queue", -1, "only this queue `id` (records, queues)")
-	fs.Int64Var(&flags.from, "from", 0, "only from this physical `offset` on")
-	fs.Int64Var(&flags.to, "to", 0, "only below this physical `offset`")
-	fs.Int64Var(&flags.limit, "limit", 0, "at most so many lines (default all)")
-	fs.StringVar(&flags.body, "body", "none", "bodies of records: none, text or hex")
+	fs.Int32Var(&flags.queue, "queue", -1, "print only this queue `id` (records, queues)")
+	fs.Int64Var(&flags.from, "from", 0, "start at this physical `offset`")
+	fs.Int64Var(&flags.to, "to", 0, "stop before this physical `offset`")
+	fs.Int64Var(&flags.limit, "limit", 0, "print at most this number of lines (default all)")
+	fs.StringVar(&flags.body, "body", "none", "how to print the bodies of records: none, text or hex")
 	return cmd
 }
 

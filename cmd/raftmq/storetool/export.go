@@ -31,11 +31,10 @@ func newStoreExportConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export-config DIR",
 		Short: "Write a stopped node's tables as RocketMQ's configuration files",
-		Long: `Reads the tables of a stopped node from its data folder (the newest Raft snapshot,
-and the entries behind it that the node has in its commit log) and writes topics.json,
-subscriptionGroup.json, consumerOffset.json and delayOffset.json as a RocketMQ broker keeps them in
-its config folder. With these, the folders commitlog, consumequeue and index of the node's store are
-a RocketMQ store.`,
+		Long: `Reads the tables of a stopped node from its data folder: the newest Raft snapshot and the applied
+entries after it. It writes topics.json, subscriptionGroup.json, consumerOffset.json and
+delayOffset.json in the format of a RocketMQ broker's config folder. Together with the node's
+folders commitlog, consumequeue and index, these files form a RocketMQ store.`,
 		Example: "  raftmq store export-config /var/lib/raftmq --out /root/store/config",
 		Args:    oneFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,8 +45,8 @@ a RocketMQ store.`,
 			return unreadable(exportConfig(cmd.OutOrStdout(), s, out))
 		},
 	}
-	cmd.Flags().StringVar(&out, "out", "", "`folder` to write to; it is made (required)")
-	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "no notes on standard error")
+	cmd.Flags().StringVar(&out, "out", "", "`folder` to write to; it is created if necessary (required)")
+	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "print no notes to standard error")
 	if err := cmd.MarkFlagRequired("out"); err != nil {
 		panic(err) // the flag is defined above
 	}

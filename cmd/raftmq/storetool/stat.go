@@ -17,8 +17,8 @@ func newStoreStatCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stat DIR",
 		Short: "Count what is in a store",
-		Long: `Prints sizes, ranges and times, and how many records each topic and queue has. That
-reads the whole log; with --quick only names, sizes and the ends of queues are looked at.`,
+		Long: `Prints sizes, ranges, times and the number of records in each topic and queue. This reads the whole
+log; --quick reads only file names, sizes and the ends of queues.`,
 		Example: "  raftmq store stat /var/lib/raftmq",
 		Args:    oneFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -27,13 +27,13 @@ func newStoreVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
 		Short: "Find damage in a store",
-		Long: `Reads everything and compares it: records with their checksums, lengths and places;
-the log with RaftMQ's apply journal; each record with its consume queue unit and key index entries,
-and the reverse; headers, chains, checkpoint, recovery points; whether configuration files parse.
-Each damaged place is one line with its file and the offset in it; notices are worth knowing but no
+		Long: `Reads the whole store and checks the records' checksums, lengths and positions. It compares the log
+with RaftMQ's apply journal, the consume queues and the key index, in both directions. It also
+checks headers, hash chains, the checkpoint, recovery points and the syntax of configuration files.
+Each finding is one line with the file and the offset in it. A notice is worth knowing, but is not
 damage.
 
-Exit status: 0 no damage, 1 damage, 2 the folder could not be read.`,
+The exit status is 0 without damage, 1 with damage, and 2 if the folder could not be read.`,
 		Example: `  raftmq store verify /root/store
   raftmq store verify --json /var/lib/raftmq | jq -r 'select(.kind) | .file' | sort | uniq -c`,
 		Args: oneFolder,
@@ -50,7 +50,7 @@ Exit status: 0 no damage, 1 damage, 2 the folder could not be read.`,
 		},
 	}
 	flags.register(cmd)
-	cmd.Flags().BoolVar(&strict, "strict", false, "notices count as damage")
+	cmd.Flags().BoolVar(&strict, "strict", false, "count notices as damage")
 	cmd.Flags().BoolVar(&flags.noIndex, "no-index", false,
 		"the store is kept without a key index (messageIndexEnable=false)")
 	cmd.Flags().StringVar(&levels, "delay-levels", "",
@@ -65,7 +65,7 @@ func parseDelayLevels(text string) ([]time.Duration, error) {
 		d, err := setting.ParseDuration(f)
 		if err != nil || d <= 0 {
 			return nil, setting.FlagError("delay-levels", text,
-				"allowed: times such as 1s 5m 2h 1d, separated by blanks")
+				"allowed: times such as 1s 5m 2h 1d, separated by spaces")
 		}
 		levels = append(levels, d)
 	}

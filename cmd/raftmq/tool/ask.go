@@ -33,7 +33,7 @@ func asks[T any](
 		}
 		return show(cmd.OutOrStdout(), answer)
 	}
-	flags.register(cmd, adminTime, "how long to try")
+	flags.register(cmd, adminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }

@@ -33,14 +33,14 @@ func newClusterBackupCommand() *cobra.Command {
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "backup DIR",
 		Short: "Copy the cluster's messages, offsets and settings into a folder",
-		Long: `Copies the cluster into a folder while it runs: the topics, groups, consumer offsets
-and all other tables, and the commit log, both as they were at one moment. Any node can be copied,
-leader or not; by default one that follows is. Bytes are checked on their way and once more at the
-end against what the node applied.
+		Long: `Copies the cluster into a folder while it runs. The backup holds the commit log and all tables
+(topics, groups, consumer offsets and so on) as they were at one moment. Any node can be the source;
+the default is a follower. All bytes are verified in transit, and again at the end against the
+node's checksums.
 
-A backup that was interrupted continues when the command is given again. Into a folder that holds
-one already it copies what is new; the old one stays valid until the new one is whole. Restore it
-with: raftmq cluster restore`,
+If a backup is interrupted, run the command again to resume. If the folder already holds a backup,
+only new data is copied, and the old backup stays valid until the new one is complete. To restore
+it, use "raftmq cluster restore".`,
 		Example: `  raftmq cluster backup /backup/raftmq --name-servers 10.0.0.1:9876
   raftmq cluster backup /backup/raftmq --from n3 --rate 50MiB`,
 		Args: cobra.ExactArgs(1),
@@ -54,7 +54,7 @@ with: raftmq cluster restore`,
 		return b.run(ctx)
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")
-	cmd.Flags().Var(&rate, "rate", "read at most so much in a second, `size`; 0 is no limit")
+	cmd.Flags().Var(&rate, "rate", "maximum `size` to read per second; 0 means no limit")
 	return cmd
 }
 
@@ -177,14 +177,14 @@ func (b *backupRun) run(ctx context.Context) error {
 		m, err = b.copy(ctx, old)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nthe backup is not complete; give the command again to continue it", err)
+		return fmt.Errorf("%w\nthe backup is not complete; run the command again to resume", err)
 	}
 	if err := b.finish(m); err != nil {
 		return err
 	}
 	result.Set(b.out, m)
 	_, err = fmt.Fprintf(b.out,
-		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s kept of before, in %v\n",
+		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s reused, in %v\n",
 		m.ClusterName, m.ClusterID, b.dir, m.RaftIndex, m.LogMin, m.LogEnd, remoting.FormatBytes(b.fetched),
 		remoting.FormatBytes(b.reused), time.Since(b.began).Round(100*time.Millisecond))
 	return err
@@ -329,7 +329,8 @@ func invokeJSON(ctx context.Context, c *client.Client, code int32, request, answ
 	case err != nil:
 		return err
 	case resp.Code == remoting.ResponseRequestCodeNotSupported:
-		return fmt.Errorf("an older raftmq runs there: it does not know request %s", remoting.RequestCodeName(code))
+		return fmt.Errorf("the node runs an older raftmq, which does not "+
+			"know request %s", remoting.RequestCodeName(code))
 	case resp.Code != remoting.ResponseSuccess:
 		return errors.New(resp.Remark)
 	}
@@ -377,7 +378,7 @@ func (b *backupRun) kept(ctx context.Context, path string, from, to int64) (have
 		return 0, 0, err
 	}
 	if hash.Sum32() != want {
-		fmt.Fprintf(b.out, "%s is not what the cluster has, it is copied again\n", path)
+		fmt.Fprintf(b.out, "%s differs from the cluster's data and is copied again\n", path)
 		return 0, 0, nil
 	}
 	b.reused += have

@@ -53,16 +53,16 @@ func newBenchCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bench",
 		Short: "Measure throughput and latency of RaftMQ or any RocketMQ broker",
-		Long: `Sends messages over pipelined connections, or reads a topic, and reports throughput,
-latency percentiles, errors by code and the longest time without an acknowledged send. It speaks the
-plain RocketMQ protocol and follows leader changes.
+		Long: `Sends messages over pipelined connections, or reads a topic. It reports throughput, latency
+percentiles, errors by code and the longest time without an acknowledged send. It uses the plain
+RocketMQ protocol and follows leader changes.
 
-Without --rate each connection keeps --in-flight requests open, as fast as answers come (closed
-loop). With --rate requests leave on schedule whatever the answers do, and latency counts from the
-scheduled time, so that a stall shows in every request that it delayed (open loop).
+Without --rate, each connection keeps --in-flight requests open and sends the next one when an
+answer arrives (closed loop). With --rate, requests are sent on a fixed schedule and latency counts
+from the scheduled time, so a stall shows in every request that it delays (open loop).
 
-Consuming uses one connection for each queue, reads from the first message, and ends when it has
-read what was there at its start.`,
+The consumer uses one connection per queue. It starts at the first message and stops when it has
+read all messages that existed at its start.`,
 		Example: `  raftmq bench --create --topic speed --size 1KiB --duration 30s
   raftmq bench --topic speed --connections 1 --in-flight 1            # one synchronous client
   raftmq bench --topic speed --rate 10000 --duration 60s
@@ -82,7 +82,7 @@ read what was there at its start.`,
 			return runBench(ctx, try, flags.timeout, &o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	flags.register(cmd, 10*time.Second, "a request without an answer for so long has failed")
+	flags.register(cmd, 10*time.Second, "a request fails if it gets no answer within this time")
 	o.register(cmd.Flags())
 	return cmd
 }
@@ -90,21 +90,21 @@ read what was there at its start.`,
 func (o *benchOptions) register(fs *pflag.FlagSet) {
 	fs.StringVar(&o.topic, "topic", "raftmq-bench", "`topic` to send to or read")
 	fs.BoolVar(&o.create, "create", false, "create the topic first if it does not exist, or change it to --queues")
-	fs.IntVar(&o.queues, "queues", 0, "`number` of queues to use (default all; a topic that --create makes has 8)")
+	fs.IntVar(&o.queues, "queues", 0, "`number` of queues to use (default all; a topic that --create creates has 8)")
 	setting.SizeVar(fs, &o.size, "size", setting.KiB, "body of a message, `size`")
 	fs.IntVar(&o.connections, "connections", 4, "`number` of connections that send")
 	fs.IntVar(&o.inFlight, "in-flight", 256, "`number` of requests that each connection keeps open")
-	fs.IntVar(&o.batch, "batch", 1, "`number` of messages in a request")
+	fs.IntVar(&o.batch, "batch", 1, "`number` of messages per request")
 	fs.Float64Var(&o.rate, "rate", 0,
-		"messages per second over all connections, on schedule; 0 is as fast as answers come")
+		"messages per second over all connections, on schedule; 0 sends as fast as answers arrive")
 	fs.DurationVar(&o.duration, "duration", 10*time.Second, "how long to measure")
 	fs.DurationVar(&o.warmup, "warmup", 2*time.Second, "how long to send before measuring")
 	fs.StringVar(&o.mode, "mode", benchProduce, "`mode`: produce, consume or both")
-	fs.IntVar(&o.pullBatch, "pull-batch", 32, "`number` of messages to ask for in a pull")
+	fs.IntVar(&o.pullBatch, "pull-batch", 32, "`number` of messages to request per pull")
 	fs.StringVar(&o.from, "from", "", "where to begin reading: first or last (default first; last with --mode both)")
 	fs.StringVar(&o.group, "group", "raftmq-bench", "consumer `group` to read as; nothing is committed")
 	fs.StringVar(&o.serialize, "serialize", "json",
-		"header `format`: json, as clients have it by default, or rocketmq (binary)")
+		"header `format`: json, the default of stock clients, or rocketmq (binary)")
 	fs.BoolVar(&o.uniqueKeys, "unique-keys", false, "give each message a UNIQ_KEY property, as stock clients do")
 	fs.BoolVar(&o.asJSON, "json", false, "print the result as JSON")
 }
@@ -242,7 +242,7 @@ func (b *bench) prepare(ctx context.Context) error {
 	defer cancel()
 	route, err := routeWithRetry(ctx, b.target.clusters[0], b.o.topic)
 	if cli.AnsweredWith(err, remoting.ResponseTopicNotExist) {
-		return fmt.Errorf("topic %s does not exist; --create makes it", b.o.topic)
+		return fmt.Errorf("topic %s does not exist; --create creates it", b.o.topic)
 	}
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", b.o.topic, err)

@@ -340,7 +340,7 @@ func (r *benchResult) write(out io.Writer, asJSON bool) error {
 	if c := r.Consume; c != nil {
 		fmt.Fprintf(&b, "consume  %s, %d queues, pulls of up to %d, %.1f s\n", r.Topic, c.Queues, c.PullBatch,
 			r.Seconds)
-		fmt.Fprintf(&b, "  read          %s messages  %s msg/s  %.1f MB/s  %.1f messages a pull\n",
+		fmt.Fprintf(&b, "  read          %s messages  %s msg/s  %.1f MB/s  %.1f messages per pull\n",
 			thousands(c.Messages), thousands(int64(c.PerSecond)), c.MBPerSecond, c.PerPull)
 		if c.EndToEnd != nil {
 			fmt.Fprintf(&b, "  end to end    %s\n", c.EndToEnd)

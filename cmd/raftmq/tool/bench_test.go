@@ -261,12 +261,12 @@ func TestBenchRefusals(t *testing.T) {
 		"--connections=0":          `--connections "0": allowed: 1 to 4096`,
 		"--in-flight=65536":        `--in-flight "65536": allowed: 1 to 65535`,
 		"--size=16MiB":             `--size "16MiB": allowed: 1 to 15MiB`,
-		"--size=1MiB --batch=16":   `--batch "16": contradicts --size 1MiB`,
+		"--size=1MiB --batch=16":   `--batch "16" contradicts --size 1MiB`,
 		"--rate=-1":                `--rate "-1"`,
 		"--duration=1ms":           `--duration "1ms"`,
 		"--create --queues=0":      `--queues "0": allowed: 1 to 1024`,
 		"--mode=consume --batch=4": "--batch contradicts --mode consume",
-		"--topic=none":             "topic none does not exist; --create makes it",
+		"--topic=none":             "topic none does not exist; --create creates it",
 		// refused, or the time was up in the middle of the last try
 		"--name-servers=127.0.0.1:1":       "127.0.0.1:1: no answer (connection refused)",
 		"--timeout=-1s":                    `--timeout "-1s"`,
@@ -329,7 +329,7 @@ func TestBenchReport(t *testing.T) {
                 12 × code 14 SERVICE_NOT_AVAILABLE, first: not the leader
   reconnects    3
 consume  t, 8 queues, pulls of up to 32, 10.0 s
-  read          999 messages  99 msg/s  0.1 MB/s  31.5 messages a pull
+  read          999 messages  99 msg/s  0.1 MB/s  31.5 messages per pull
   end to end    p50 1.00 ms  p90 2.00 ms  p99 3.00 ms  p99.9 4.00 ms  max 5.00 ms
   errors        none
 `

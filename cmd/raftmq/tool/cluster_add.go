@@ -21,17 +21,18 @@ func newClusterAddCommand() *cobra.Command {
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "add [NODE]",
 		Short: "Add a node that does not join by itself",
-		Long: `Nodes are added by themselves: start one with --join and the gossip address of any
-member. It becomes a non-voter, gets the data, and becomes a voter when it has caught up. This
-command is for the others:
+		Long: `Nodes normally join without this command: start a node with --join and the gossip address of any
+member. It becomes a non-voter, receives the data, and becomes a voter when it has caught up. Use
+this command in three cases:
 
-  - one that reaches no address in its --join: give its own gossip address with --gossip, and the cluster
-    contacts it;
-  - one that was removed with --force while it was alive, which is kept out since;
-  - a non-voter that is to vote now although it has not caught up: --promote. Writes may then wait for it: use it
-    to get a majority again when other voters are about to go.
+  - The node reaches no address in its --join list. Give its gossip address with --gossip, and the
+    cluster contacts it.
+  - The node was removed with --force while it was running, and has been kept out since.
+  - A non-voter must vote although it has not caught up. Use --promote to keep a majority when other
+    voters are about to stop. Writes may then have to wait for this node.
 
-It says why a node is not added, and waits until it votes, or for --timeout.`,
+The command waits until the node votes or --timeout expires. If the node cannot be added, it prints
+the reason.`,
 		Example: `  raftmq cluster add --gossip 10.0.0.4:9878
   raftmq cluster add n3
   raftmq cluster add n3 --promote`,
@@ -52,8 +53,8 @@ It says why a node is not added, and waits until it votes, or for --timeout.`,
 		return addNode(ctx, addrs, req, detach, out)
 	})
 	cmd.Flags().StringVar(&gossip, "gossip", "", "gossip `host:port` of the node to add")
-	cmd.Flags().BoolVar(&promote, "promote", false, "make it a voter at once, caught up or not")
-	cmd.Flags().BoolVar(&detach, "detach", false, "don't wait until it votes")
+	cmd.Flags().BoolVar(&promote, "promote", false, "make the node a voter at once, even if it has not caught up")
+	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait until the node votes")
 	return cmd
 }
 
@@ -84,7 +85,7 @@ func addNode(ctx context.Context, addrs []string, req remoting.ReadmitRequest, d
 			return tell(a.NodeID + " is a voter")
 		case "nonvoter":
 			if err := tell(a.NodeID +
-				" is a non-voter and is filled with the data; it votes when it has caught up"); err != nil || detach {
+				" is a non-voter and is receiving the data; it votes when it has caught up"); err != nil || detach {
 				return err
 			}
 		default:
@@ -95,7 +96,8 @@ func addNode(ctx context.Context, addrs []string, req remoting.ReadmitRequest, d
 		select {
 		case <-ctx.Done():
 			if a.Suffrage == "nonvoter" {
-				return tell(a.NodeID + " still catches up and becomes a voter by itself; see raftmq cluster status")
+				return tell(a.NodeID + " is still catching up and will become a voter automatically; see raftmq " +
+					"cluster status")
 			}
 			return fmt.Errorf("%s was not added in time: see raftmq cluster status", a.NodeID)
 		case <-time.After(300 * time.Millisecond):

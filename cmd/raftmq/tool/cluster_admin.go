@@ -36,7 +36,7 @@ func adminCommand(
 		}
 		return try.run(ctx, func(ctx context.Context) error { return run(ctx, try.addrs, cmd.OutOrStdout(), args) })
 	}
-	flags.register(cmd, timeout, "how long to wait for the answer; 0 for ever")
+	flags.register(cmd, timeout, "how long to wait for the answer; 0 means no limit")
 	return result.Flag(cmd), flags
 }
 
@@ -44,13 +44,14 @@ func newClusterTransferCommand() *cobra.Command {
 	var to string
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "transfer",
-		Short: "Hand leadership to another node",
-		Long: `Hands leadership to the named node, or to the voter that is most caught up, and
-prints the new leader. A voter that does not answer or lacks much of the Raft log is refused, and
-the leader keeps taking writes. Writes pause for the time of an election that is won at once,
-usually some ten milliseconds. RocketMQ's clients, which ask for routes every 30 s, are refused by
-the old leader until then, unless the servers run with --forward-writes. "raftmq node drain" on the
-leader hands over without that.`,
+		Short: "Transfer leadership to another node",
+		Long: `Transfers leadership to the named node, or to the voter with the most recent log, and prints the new
+leader. If that voter does not answer or is far behind, the transfer is refused and the leader keeps
+accepting writes.
+
+Writes pause during the election, usually for tens of milliseconds. RocketMQ's clients ask for
+routes every 30 s. Until they do, the old leader refuses their writes, unless the servers run with
+--forward-writes. To avoid these failures, run "raftmq node drain" on the leader instead.`,
 		Example: "  raftmq cluster transfer --to n2",
 		Args:    cobra.NoArgs,
 	}, needLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
@@ -63,7 +64,7 @@ leader hands over without that.`,
 		if a.From == a.Leader {
 			return wrote(fmt.Fprintf(out, "%s leads already\n", a.Leader))
 		}
-		return wrote(fmt.Fprintf(out, "%s leads now, before it was %s\n", a.Leader, a.From))
+		return wrote(fmt.Fprintf(out, "%s is now the leader; the previous leader was %s\n", a.Leader, a.From))
 	})
 	cmd.Flags().StringVar(&to, "to", "", "`node id` of the voter to make leader")
 	return cmd
@@ -73,15 +74,14 @@ func newClusterRemoveCommand() *cobra.Command {
 	var force bool
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "remove NODE",
-		Short: "Take a node that is gone out of the cluster",
-		Long: `Takes a node out of the cluster's configuration: one whose machine is gone. A failed
-node stays a member until then, and counts for the majority. It is refused while the node is alive,
-and when too few of those that stay answer the leader. After a node has stopped, the others need some
-ten seconds to notice: the command waits for that. A node that comes back later joins again as a
-newcomer.
+		Short: "Remove a permanently lost node from the cluster",
+		Long: `Removes a node whose machine is permanently lost. Until then, a failed node stays a member and
+counts towards the size of the majority. The removal is refused while the node is running, or if too
+few of the remaining nodes answer the leader. The cluster needs about 10 s to notice that a node has
+stopped, and the command waits for that. A removed node that comes back joins as a new member.
 
---force removes a node that is alive. It is then kept out until "raftmq cluster add NODE", or until
-it comes without its data. A node that can be reached should rather leave: raftmq node leave.`,
+--force removes a running node. It is then kept out until you run "raftmq cluster add NODE" or start
+it with an empty data folder. For a node that you can reach, prefer "raftmq node leave".`,
 		Example: "  raftmq cluster remove n3",
 		Args:    cobra.ExactArgs(1),
 	}, needLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
@@ -95,7 +95,7 @@ it comes without its data. A node that can be reached should rather leave: raftm
 		_, err := fmt.Fprintf(out, "%s is removed\n", args[0])
 		return err
 	})
-	cmd.Flags().BoolVar(&force, "force", false, "also if the node is alive")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if it is running")
 	return cmd
 }
 
@@ -103,8 +103,8 @@ func newClusterSnapshotCommand() *cobra.Command {
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "snapshot",
 		Short: "Take a Raft snapshot on every node now",
-		Long: `Takes a Raft snapshot on every node and compacts its Raft log. Nodes do that by
-themselves, by the size of the log; there is no need for it in daily work.`,
+		Long: `Takes a Raft snapshot on every node and compacts its Raft log. Nodes do this automatically as the
+log grows, so normal operation does not need this command.`,
 		Example: "  raftmq cluster snapshot",
 		Args:    cobra.NoArgs,
 	}, needNode, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {

@@ -21,11 +21,11 @@ func newClusterScrubCommand() *cobra.Command {
 	var node string
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "scrub",
-		Short: "Have nodes verify all that they hold, from now on",
-		Long: `Each node reads what it holds again and again, slowly (--scrub-rate of the server),
-and compares it with its checksums: commit log, consume queues, key index, Raft log, snapshots. This
-command has all nodes, or one, begin a pass now: after a disk has shown errors, say. It does not
-wait for the end: "raftmq cluster status" shows how far it is, and what was found and repaired.`,
+		Short: "Start a check of all stored data on each node",
+		Long: `Each node continuously verifies the checksums of its commit log, consume queues, key index, Raft log
+and snapshots, at the server's --scrub-rate. This command starts a new pass now, for example after a
+disk has reported errors. It does not wait for the pass to end: "raftmq cluster status" shows the
+progress and what was found and repaired.`,
 		Example: `  raftmq cluster scrub
   raftmq cluster scrub --node n2`,
 		Args: cobra.NoArgs,
@@ -36,7 +36,7 @@ wait for the end: "raftmq cluster status" shows how far it is, and what was foun
 		}
 		return scrubNodes(ctx, out, nodes, node)
 	})
-	cmd.Flags().StringVar(&node, "node", "", "only this one, by its `node id`")
+	cmd.Flags().StringVar(&node, "node", "", "check only the node with this `node id`")
 	return cmd
 }
 
@@ -60,7 +60,8 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id stri
 		}
 		begun = append(begun, a)
 		took := (time.Duration(float64(a.Bytes)/float64(max(a.Rate, 1))) * time.Second).Round(time.Second)
-		if _, err := fmt.Fprintf(out, "%s verifies %.1f MiB of commit log at %s a second, in %v or so\n", a.NodeID,
+		if _, err := fmt.Fprintf(out, "%s verifies %.1f MiB of commit log at %s per second, which "+
+			"takes about %v\n", a.NodeID,
 			float64(a.Bytes)/setting.MiB, setting.FormatSize(a.Rate), took); err != nil {
 			return err
 		}

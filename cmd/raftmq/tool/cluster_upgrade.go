@@ -19,15 +19,14 @@ func newClusterUpgradeCommand() *cobra.Command {
 	var check bool
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "upgrade",
-		Short: "Let a cluster use what its upgraded nodes can do",
-		Long: `The last step of an upgrade. First each node is restarted with the new raftmq, one
-after another (scripts/rolling-restart does it for a cluster on one machine). Until this command the
-new nodes write and say nothing that the old raftmq could not read, so any of them can go back to
-it. This command raises the cluster's feature level to what all nodes can apply. From then on an
-older raftmq refuses to start; there is no way back.
+		Short: "Finish an upgrade by raising the cluster's feature level",
+		Long: `Raises the cluster's feature level to the highest one that all nodes support. This is the last step
+of an upgrade: first restart the nodes with the new raftmq, one at a time. Until you run this
+command, upgraded nodes store and send only what the old release can read, so you can roll any of
+them back. Afterwards an older raftmq refuses to start. The step cannot be undone.
 
-It is refused while a member is down: what that one can apply is not known. A new cluster starts
-with the level of its first nodes and needs no such step.`,
+The command is refused while a member is down, because that member's version is unknown. A new
+cluster starts at the level of its first nodes and does not need this step.`,
 		Example: `  raftmq cluster upgrade --check
   raftmq cluster upgrade`,
 		Args: cobra.NoArgs,
@@ -40,7 +39,7 @@ with the level of its first nodes and needs no such step.`,
 		result.Set(out, a)
 		return writeUpgrade(out, a, check)
 	})
-	cmd.Flags().BoolVar(&check, "check", false, "only say what it would do")
+	cmd.Flags().BoolVar(&check, "check", false, "print what would change, and change nothing")
 	return cmd
 }
 

@@ -32,10 +32,10 @@ func newClusterVerifyCommand() *cobra.Command {
 	var tablesOnly bool
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "verify",
-		Short: "Compare what all nodes hold",
-		Long: `Puts a mark into the log and asks each node what it held there: the checksum of the
-replicated tables, of the queues' next offsets, and of the commit log's bytes up to the mark. Writes
-are taken meanwhile. Ends with status 1 if nodes differ, or if one cannot be asked.`,
+		Short: "Compare the data of all nodes",
+		Long: `Writes a mark into the Raft log and compares the nodes' state at that mark: the checksums of the
+replicated tables, of the queues' next offsets and of the commit log. The cluster keeps accepting
+writes. The exit status is 1 if nodes differ or a node does not answer.`,
 		Example: `  raftmq cluster verify
   raftmq cluster verify --last 1GiB`,
 		Args: cobra.NoArgs,
@@ -63,9 +63,9 @@ are taken meanwhile. Ends with status 1 if nodes differ, or if one cannot be ask
 		}
 		return writeVerified(out, rows)
 	})
-	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long a node may take to come to the mark")
-	cmd.Flags().Var(&last, "last", "compare only so many bytes at the log's end, `size`; 0 compares all")
-	cmd.Flags().BoolVar(&tablesOnly, "tables-only", false, "leave the commit log out")
+	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long a node may take to reach the mark")
+	cmd.Flags().Var(&last, "last", "compare only this `size` at the end of the log; 0 compares the whole log")
+	cmd.Flags().BoolVar(&tablesOnly, "tables-only", false, "do not compare the commit log")
 	return cmd
 }
 
@@ -143,9 +143,9 @@ func writeVerified(out io.Writer, rows []verified) error {
 		}
 		fmt.Fprintln(out)
 	case len(order) == 1 && !failed:
-		fmt.Fprintf(out, "all %d nodes hold the same\n", len(kinds[order[0]]))
+		fmt.Fprintf(out, "all %d nodes hold the same data\n", len(kinds[order[0]]))
 	case len(order) == 1:
-		fmt.Fprintf(out, "%v hold the same; the others could not be asked\n", kinds[order[0]])
+		fmt.Fprintf(out, "%v hold the same data; the others could not be asked\n", kinds[order[0]])
 	}
 	result.Set(out, result.Fields{"differ": len(order) > 1, "nodes": answers, "errors": silent})
 	return reported(nil, failed)

@@ -24,9 +24,9 @@ func newClusterWaitCommand() *cobra.Command {
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "wait",
 		Short: "Wait until every node serves and has caught up",
-		Long: `Waits until a leader takes writes and every member answers, follows that leader,
-votes, and has applied what the leader has: the moment at which the next node may be restarted. It
-tells what it waits for. Ends with status 1 when --timeout is over.`,
+		Long: `Waits until a leader accepts writes and every member answers, follows that leader, votes and has
+caught up. It is then safe to restart the next node. The command prints what it is waiting for. The
+exit status is 1 if --timeout expires.`,
 		Example: `  raftmq cluster wait --timeout 5m
   raftmq cluster wait --nodes n3`,
 		Args: cobra.NoArgs,
@@ -52,7 +52,7 @@ tells what it waits for. Ends with status 1 when --timeout is over.`,
 			}
 		}
 	})
-	setting.ListVar(cmd.Flags(), &want, "nodes", "look at these nodes only, `ids` joined by commas")
+	setting.ListVar(cmd.Flags(), &want, "nodes", "check only the nodes with these `ids`, separated by commas")
 	return cmd
 }
 

@@ -33,14 +33,14 @@ func newConsumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume",
 		Short: "Print a topic's messages",
-		Long: `Prints the bodies of a topic's messages, a line each, as they come, until --max
-messages have been printed, none has come for --timeout, or it is interrupted. It begins where the
-group has got to, and commits the group's offsets for what it has printed. It reads all queues and
-does not share them with other consumers of the group.
+		Long: `Prints the bodies of a topic's messages as they arrive, one per line. It stops after --max messages,
+when no message has arrived for --timeout, or when it is interrupted. It starts at the group's
+offsets and commits them for the messages that it has printed. It reads all queues and does not
+share them with other consumers of the group.
 
-Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json a body
-that is not UTF-8 is also in the field bodyBase64, byte for byte; the field body then has U+FFFD for
-each byte that is no text.`,
+Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json, a body
+that is not UTF-8 is also given byte for byte in the field bodyBase64; the field body then has
+U+FFFD for each invalid byte.`,
 		Example: `  raftmq consume --topic greetings --group readers --from first
   raftmq consume --topic greetings --group readers --tag 'en || fr' --max 10 --timeout 5s
   raftmq consume --topic greetings --group readers --json | jq -r .body
@@ -58,13 +58,13 @@ each byte that is no text.`,
 			})
 		},
 	}
-	flags.register(cmd, 0, "end when no message has come for so long; 0 waits for ever")
+	flags.register(cmd, 0, "stop when no message has arrived for this long; 0 means no limit")
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to read")
 	fs.StringVar(&o.group, "group", "", "consumer `group` whose offsets are used")
-	fs.StringVar(&o.from, "from", fromFirst, "where to begin in queues of which the group has no offset: first or last")
-	fs.StringVar(&o.tag, "tag", "*", "`tags` to read, joined by ||; * reads all")
-	fs.IntVar(&o.max, "max", 0, "end after this `number` of messages; 0 is no limit")
+	fs.StringVar(&o.from, "from", fromFirst, "where to begin in queues in which the group has no offset: first or last")
+	fs.StringVar(&o.tag, "tag", "*", "`tags` to read, separated by ||; * reads all")
+	fs.IntVar(&o.max, "max", 0, "stop after this `number` of messages; 0 means no limit")
 	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print queue, offset, time, tag and key before each body")
 	fs.BoolVar(&o.asJSON, "json", false, "print a JSON object for each message")
@@ -88,7 +88,7 @@ func (o *consumeOptions) validate() error {
 		errs = append(errs, setting.FlagError("max", o.max, "allowed: 0 and more"))
 	}
 	if o.verbose && o.asJSON {
-		errs = append(errs, errors.New("--verbose contradicts --json, which prints all there is"))
+		errs = append(errs, errors.New("--verbose contradicts --json, which already prints every field"))
 	}
 	return errors.Join(errs...)
 }
@@ -190,7 +190,7 @@ func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 		}
 	}
 	if len(readers) == 0 {
-		return nil, fmt.Errorf("topic %s has no queue that may be read", p.o.topic)
+		return nil, fmt.Errorf("topic %s has no readable queue", p.o.topic)
 	}
 	return readers, nil
 }

@@ -45,12 +45,12 @@ func newDebugBundleCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle",
 		Short: "Write one archive for a bug report, with the files of all nodes",
-		Long: `Asks every node that can be found and writes one archive for a bug report. For each
-node it holds the status, version, settings with their sources, the end of the log (512 KiB), metrics,
-and profiles of goroutines, memory and CPU. It holds no messages and no keys. The log and the status
-name topics, consumer groups and addresses: look at the files before you publish them.
+		Long: `Writes one archive for a bug report. For each node that can be found, it holds the status, version,
+settings with their sources, the last 512 KiB of the log, metrics, and profiles of goroutines,
+memory and CPU. It holds no messages and no keys. The log and the status name topics, consumer
+groups and addresses, so review the files before you publish them.
 
-A node that does not answer is noted in the archive, and delays it by no more than --timeout.`,
+A node that does not answer is noted in the archive, and delays the command by at most --timeout.`,
 		Example: `  raftmq debug bundle
   raftmq debug bundle --name-servers 10.0.0.1:9876 --output report.tar.gz --cpu-profile 30s`,
 		Args: cobra.NoArgs,
@@ -79,7 +79,7 @@ A node that does not answer is noted in the archive, and delays it by no more th
 	}
 	flags.register(cmd, askTime, "how long to wait for a node's status")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "`file` to write (default raftmq-debug-TIME.tar.gz)")
-	cmd.Flags().DurationVar(&profile, "cpu-profile", 5*time.Second, "how long to profile the CPU; 0 leaves it out")
+	cmd.Flags().DurationVar(&profile, "cpu-profile", 5*time.Second, "how long to profile the CPU; 0 skips the profile")
 	return result.Flag(cmd)
 }
 

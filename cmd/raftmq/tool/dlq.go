@@ -34,7 +34,7 @@ func newDLQListCommand() *cobra.Command {
 	return completing(asks(&cobra.Command{
 		Use:     "list",
 		Short:   "List the groups that have dead letters",
-		Long:    "Lists the groups that have dead letters. WAITING are those that were not resent.",
+		Long:    "Lists the groups that have dead letters. WAITING counts those that have not been resent.",
 		Example: "  raftmq dlq list",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]admin.DeadLetters, error) {
@@ -58,8 +58,9 @@ func newDLQShowCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group's newest dead letters",
-		Long: `Lists the newest dead letters of a group, oldest first. TOPIC is where the message was sent
-first, SENT BACK how often. "raftmq message get ID --topic %DLQ%GROUP" shows one as a whole.`,
+		Long: `Lists the newest dead letters of a group, oldest first. TOPIC is the message's original topic, and
+SENT BACK is how often consumers sent it back. "raftmq message get ID --topic %DLQ%GROUP" shows a
+whole message.`,
 		Example: "  raftmq dlq show billing --max 5",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *admin.Admin, args []string) ([]admin.Message, error) {
@@ -93,7 +94,7 @@ first, SENT BACK how often. "raftmq message get ID --topic %DLQ%GROUP" shows one
 		}
 		return w.Flush()
 	})
-	cmd.Flags().IntVar(&most, "max", most, "show at most this `number` of them")
+	cmd.Flags().IntVar(&most, "max", most, "show at most this `number` of dead letters")
 	return completing(cmd, groupNames)
 }
 
@@ -117,12 +118,12 @@ func newDLQResendCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resend GROUP",
 		Short: "Deliver a group's dead letters to it again",
-		Long: `Delivers the dead letters of a group to its consumers again, oldest first, as if they had
-never failed. Other groups do not get them. Each is resent once, also if the command is interrupted and
-given again: the cluster notes with each copy how far it is. Those that fail again become dead letters
-again, behind the others. Messages that were resent stay in the dead letter queue until they expire.`,
+		Long: `Delivers the dead letters of a group to its consumers again, oldest first, as if they had never
+failed. Other groups do not get them. The cluster stores the progress with each copy, so each dead
+letter is resent once, even if the command is interrupted and run again. A message that fails again
+becomes a new dead letter. Resent messages stay in the dead letter queue until they expire.`,
 		Example: `  raftmq dlq resend billing --max 1      # does it work now?
-  raftmq dlq resend billing --rate 100   # the others, 100 a second`,
+  raftmq dlq resend billing --rate 100   # the others, 100 per second`,
 		Args: groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if most < 0 {
@@ -155,9 +156,10 @@ again, behind the others. Messages that were resent stay in the dead letter queu
 		},
 	}
 	flags.register(cmd, 30*time.Second, "how long to try to resend a message")
-	cmd.Flags().Int64Var(&most, "max", 0, "resend at most this `number` of them; 0 is no limit")
+	cmd.Flags().Int64Var(&most, "max", 0, "resend at most this `number` of dead letters; 0 means no limit")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().Float64Var(&rate, "rate", 0, "resend at most so many a `second`; 0 is no limit")
+	cmd.Flags().Float64Var(&rate, "rate", 0, "resend at most this `number` of dead letters per second; 0 "+
+		"means no limit")
 	return completing(cmd, groupNames)
 }
 
@@ -166,7 +168,7 @@ func newDLQExportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export GROUP",
 		Short: "Print all dead letters of a group as JSON lines",
-		Long: `Prints all dead letters of a group, a JSON object in each line with the fields of "raftmq consume
+		Long: `Prints all dead letters of a group, one JSON object per line, with the fields of "raftmq consume
 --json". It changes nothing.`,
 		Example: `  raftmq dlq export billing > dead-letters.jsonl
   raftmq dlq export billing | jq -r .body | raftmq produce --topic orders-by-hand`,
@@ -177,7 +179,7 @@ func newDLQExportCommand() *cobra.Command {
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to try to begin")
+	flags.register(cmd, adminTime, "how long to keep trying to reach the cluster")
 	return completing(cmd, groupNames)
 }
 

@@ -28,7 +28,7 @@ type toolFlags struct {
 // register adds the flags to a command. Its values may also come from the environment.
 func (f *toolFlags) register(cmd *cobra.Command, timeout time.Duration, timeoutUsage string) {
 	cmd.Flags().StringVarP(&f.nameServers, "name-servers", "n", defaultNameServer,
-		"client `addresses` of any nodes, joined by ; or ,")
+		"client `addresses` of any nodes, separated by ; or ,")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, timeoutUsage)
 	f.tls.Register(cmd)
 	f.credentials.Register(cmd)
@@ -67,7 +67,7 @@ func (f *toolFlags) addresses() ([]string, error) {
 	}
 	if len(list) == 0 {
 		return nil, setting.FlagError("name-servers", f.nameServers,
-			"allowed: addresses host:port, joined by ; or ,")
+			"allowed: addresses host:port, separated by ; or ,")
 	}
 	return list, nil
 }

@@ -35,9 +35,9 @@ func newGroupListCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "list",
 		Short: "List consumer groups with their lag",
-		Long: `Lists consumer groups. LAG counts the messages that a group has not consumed, RETRIES
-those of them that were sent back and are delivered again, DEAD LETTERS those that were sent back too
-often and not resent since.`,
+		Long: `Lists consumer groups. LAG counts the messages that a group has not consumed. RETRIES counts those
+among them that consumers sent back for another delivery. DEAD LETTERS counts the messages that were
+sent back too often and have not been resent.`,
 		Example: `  raftmq group list
   raftmq group list --json | jq '.[] | select(.lag > 1000)'`,
 		Args: cobra.NoArgs,
@@ -63,7 +63,7 @@ often and not resent since.`,
 		}
 		return w.Flush()
 	})
-	cmd.Flags().BoolVar(&all, "all", false, "also the broker's own groups")
+	cmd.Flags().BoolVar(&all, "all", false, "include the broker's own groups")
 	return cmd
 }
 
@@ -91,10 +91,10 @@ func rateText(tps float64) string {
 func newGroupDescribeCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "describe GROUP",
-		Short: "Show a group's members, and how far it is in each queue",
-		Long: `Shows the consumers of a group that are online, and for each queue where the group is
-(OFFSET), where the queue ends (END), how many messages are between them (LAG), since when the next
-one has been waiting (BEHIND), and which consumer has the queue. The topic %RETRY%GROUP holds messages
+		Short: "Show a group's members and its progress in each queue",
+		Long: `Shows the online consumers of a group. For each queue it shows the group's position (OFFSET), the
+end of the queue (END), the number of messages between them (LAG), how long the next message has
+been waiting (BEHIND), and the consumer that owns the queue. The topic %RETRY%GROUP holds messages
 that consumers sent back.`,
 		Example: `  raftmq group describe billing
   raftmq group describe billing --json | jq .lag`,
@@ -128,7 +128,7 @@ func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
 // withHint adds to an error of a kind the command that shows what there is.
 func withHint(err, kind error, command string) error {
 	if errors.Is(err, kind) {
-		return fmt.Errorf("%w; %s shows those there are", err, command)
+		return fmt.Errorf("%w; %s lists the existing ones", err, command)
 	}
 	return err
 }
@@ -138,7 +138,7 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 	if g.ConsumeType != "" {
 		fmt.Fprintf(out, " (%s)", typeText(g.ConsumeType, g.MessageModel))
 	}
-	fmt.Fprintf(out, ", %s behind%s, %s consumed a second\n", counted(g.Lag, "message"), behindFor(g.LagMillis),
+	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", counted(g.Lag, "message"), behindFor(g.LagMillis),
 		rateText(g.ConsumeTPS))
 	if g.Retries+g.DeadLetters > 0 {
 		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", counted(g.Retries, "message"),
@@ -235,9 +235,8 @@ func newGroupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP",
 		Short: "Delete a consumer group with its offsets, retries and dead letters",
-		Long: `Deletes a consumer group, its offsets in all topics, and the topics of its retries and
-dead letters. A group with consumers online is refused, since they would make it again; --force
-deletes it all the same.`,
+		Long: `Deletes a consumer group, its offsets in all topics, and its retry and dead-letter topics. A group
+with online consumers is not deleted without --force, because they would create it again.`,
 		Example: "  raftmq group delete billing",
 		Args:    groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -247,7 +246,7 @@ deletes it all the same.`,
 					return withHint(err, admin.ErrNoGroup, "raftmq group list")
 				}
 				if len(g.Members) > 0 && !force {
-					return fmt.Errorf("group %s has %s online: stop them first, or give --force", g.Group,
+					return fmt.Errorf("group %s has %s online: stop them first, or use --force", g.Group,
 						counted(len(g.Members), "consumer"))
 				}
 				if err := a.DeleteGroup(ctx, args[0]); err != nil {
@@ -258,8 +257,8 @@ deletes it all the same.`,
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to try")
-	cmd.Flags().BoolVar(&force, "force", false, "also if consumers are online")
+	flags.register(cmd, adminTime, "how long to keep trying")
+	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
 	return completing(result.Flag(cmd), groupNames)
 }
 
@@ -275,11 +274,11 @@ func newGroupSetCommand() *cobra.Command {
 	cmd = asks(&cobra.Command{
 		Use:   "set GROUP",
 		Short: "Change a consumer group's settings, or create it",
-		Long: `Changes those settings of a consumer group that are given, and keeps the others. A group
-that does not exist is created. Clients create their groups by themselves unless the cluster runs with
+		Long: `Changes the given settings of a consumer group and keeps the others. A group that does not exist is
+created. Clients create their groups automatically unless the cluster runs with
 --auto-create-group=false.`,
 		Example: `  raftmq group set billing --retry-max-times 3
-  raftmq group set billing --consume-enable=false    # stop deliveries; =true continues them`,
+  raftmq group set billing --consume-enable=false    # stop deliveries; =true resumes them`,
 		Args: groupArgument,
 	}, func(ctx context.Context, a *admin.Admin, args []string) (is groupSettings, err error) {
 		if wanted.RetryMaxTimes < 0 {
@@ -309,11 +308,11 @@ that does not exist is created. Clients create their groups by themselves unless
 	})
 	fs := cmd.Flags()
 	fs.Int32Var(&wanted.RetryMaxTimes, "retry-max-times", 16,
-		"how `often` a message is delivered again before it is a dead letter")
+		"`number` of retries before a message becomes a dead letter")
 	fs.Int32Var(&wanted.RetryQueueNums, "retry-queue-nums", 1, "`number` of queues for retries; 0 switches them off")
 	fs.BoolVar(&wanted.ConsumeEnable, "consume-enable", true, "deliver messages to the group")
 	fs.BoolVar(&wanted.ConsumeBroadcastEnable, "consume-broadcast-enable", true,
-		"allow consumers that each get all messages")
+		"allow broadcasting consumers, which each get all messages")
 	fs.BoolVar(&wanted.ConsumeFromMinEnable, "consume-from-min-enable", true,
 		"let a new group begin with the oldest messages")
 	return completing(cmd, groupNames)

@@ -29,16 +29,16 @@ func newGroupResetCommand() *cobra.Command {
 	var cmd *cobra.Command
 	cmd = asks(&cobra.Command{
 		Use:   "reset GROUP",
-		Short: "Set where a consumer group continues in a topic",
-		Long: `Sets the offsets of a group in all queues of a topic, or in one, and prints them. Consumers
-that are online are notified, and continue there within some ten seconds; they need not be stopped. What a
-queue does not have, because it has expired or was not sent yet, becomes the nearest offset that it has.
+		Short: "Reset a consumer group's offsets in a topic",
+		Long: `Sets the offsets of a group in one queue or all queues of a topic, and prints them. Online consumers
+need not be stopped: they are notified and resume from the new offsets in about 10 s. An offset
+outside a queue's range is replaced by the nearest offset in the range.
 
---to takes first, last, an offset, or a time: 2026-12-24T18:30, 18:30 (today), 2h (two hours ago),
-RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The group then continues with the first
-message that was stored at that time or later.`,
+--to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
+hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The group resumes with
+the first message that was stored at that time or later.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
-  raftmq group reset billing --topic orders --to last            # skip what is there
+  raftmq group reset billing --topic orders --to last            # skip the backlog
   raftmq group reset billing --topic orders --queue 3 --shift-by 1   # skip one message`,
 		Args: groupArgument,
 	}, func(ctx context.Context, a *admin.Admin, args []string) (*admin.Reset, error) {
@@ -58,9 +58,9 @@ message that was stored at that time or later.`,
 	}, writeReset)
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` in which to reset the group")
-	fs.StringVar(&o.to, "to", "", "where to continue: first, last, an offset or a `time`")
-	fs.Int64Var(&o.shiftBy, "shift-by", 0, "continue so many `messages` later, or earlier if it is negative")
-	fs.Int32Var(&o.queue, "queue", -1, "only the queue with this `id`; -1 is all queues")
+	fs.StringVar(&o.to, "to", "", "where to resume: first, last, an offset or a `time`")
+	fs.Int64Var(&o.shiftBy, "shift-by", 0, "move forward by this number of `messages`, or back if it is negative")
+	fs.Int32Var(&o.queue, "queue", -1, "reset only the queue with this `id`; -1 means all queues")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print what would change, and change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"first", "last"},
 		cobra.ShellCompDirectiveNoFileComp))
@@ -133,7 +133,7 @@ func writeReset(out io.Writer, r *admin.Reset) error {
 	case !r.Applied:
 		text = "nothing was changed (--dry-run)"
 	case r.Notified > 0:
-		text = fmt.Sprintf("reset of %s: notified %s, which will continue there within some ten seconds", r.Group,
+		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets in about 10 s", r.Group,
 			counted(r.Notified, "consumer"))
 	}
 	return wrote(fmt.Fprintln(out, text))

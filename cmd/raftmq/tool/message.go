@@ -34,9 +34,9 @@ func newMessageCommand() *cobra.Command {
 	return cmd
 }
 
-const idHelp = `The id is what a client's send result has (msgId, the property UNIQ_KEY), or the
-broker's own (offsetMsgId). A client's id is found in the topic that --topic names, or in all topics
-of a cluster that has up to 1000.`
+const idHelp = `The id is either the one in a client's send result (msgId, the property UNIQ_KEY) or the broker's
+own (offsetMsgId). A client's id is looked up in the topic that --topic names. Without --topic, all
+topics are searched if the cluster has at most 1000.`
 
 func idArgument(cmd *cobra.Command, args []string) error {
 	if len(args) != 1 || strings.TrimSpace(args[0]) == "" {
@@ -51,7 +51,7 @@ func explained(err error) error {
 	case errors.Is(err, admin.ErrNeedTopic):
 		return fmt.Errorf("%w: give --topic", err)
 	case errors.Is(err, admin.ErrNoMessage):
-		return fmt.Errorf("%w: it may have expired, or be of another cluster", err)
+		return fmt.Errorf("%w: it may have expired, or belong to another cluster", err)
 	}
 	return err
 }
@@ -166,8 +166,9 @@ func newMessageFindCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "find",
 		Short: "Find messages by key or time",
-		Long: `Lists messages of a topic, oldest first: the newest with a key (one of their KEYS, or the
-client's id), or the first that were stored from a time on. Times are read as by "group reset".`,
+		Long: `Lists messages of a topic, oldest first. --key finds the newest messages with that key or client's
+id. --from finds the first messages that were stored at or after a time. Times are written as for
+"raftmq group reset".`,
 		Example: `  raftmq message find --topic orders --key 4711
   raftmq message find --topic orders --from 18:30 --to 18:31 --max 10
   raftmq message find --topic orders --from 5m --json | jq -r '.[].body'`,
@@ -204,9 +205,9 @@ client's id), or the first that were stored from a time on. Times are read as by
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to search")
 	fs.StringVar(&o.key, "key", "", "`key` of the messages")
-	fs.StringVar(&o.from, "from", "", "stored at this `time` or later")
-	fs.StringVar(&o.to, "to", "", "stored before this `time`")
-	fs.IntVar(&o.max, "max", 50, "list at most this `number` of messages; by key 64 are the most")
+	fs.StringVar(&o.from, "from", "", "find messages stored at this `time` or later")
+	fs.StringVar(&o.to, "to", "", "find messages stored before this `time`")
+	fs.IntVar(&o.max, "max", 50, "list at most this `number` of messages; the limit with --key is 64")
 	return completing(cmd, nil)
 }
 
@@ -270,10 +271,10 @@ func newMessageTraceCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "trace ID",
 		Short: "Show who sent a message and which groups have consumed it",
-		Long: `Shows a message's way: its producer, and for each group that consumes the topic whether the
-group has consumed it, has not come so far, got it back for a retry, gave it up as a dead letter, or does
-not subscribe to its tag. Clients that write traces (Java: enableMsgTrace; Go: WithTrace) add who sent and
-consumed it, when, and how long that took; the servers need --trace-topic-enable for that.
+		Long: `Shows a message's producer and its state in each group that consumes the topic: consumed, not
+reached yet, sent back for a retry, a dead letter, or filtered out by its tag. If clients write
+traces (Java: enableMsgTrace; Go: WithTrace) and the servers run with --trace-topic-enable, it also
+shows who sent and consumed the message, when, and how long that took.
 
 ` + idHelp,
 		Example: "  raftmq message trace 7F0000010001EC4B7E2A5A0C3A960000",

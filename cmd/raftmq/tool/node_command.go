@@ -23,11 +23,11 @@ func newNodeCommand() *cobra.Command {
 	}
 	leave, _ := adminCommand(&cobra.Command{
 		Use:   "leave",
-		Short: "Make a node leave its cluster for good and end",
-		Long: `Asks the node at the first address to leave: it hands leadership over, is taken out
-of the configuration, announces by gossip that it leaves, and ends with status 0. Drain it first
-(raftmq node drain) if it leads and clients must not notice. To stop a node that comes back later,
-use "raftmq node drain" and SIGTERM: it stays a member then.`,
+		Short: "Remove a running node from its cluster and stop it",
+		Long: `Asks the node at the first address to leave its cluster permanently. The node transfers leadership,
+is removed from the members and exits with status 0. If it is the leader, run "raftmq node drain"
+first so that no send fails. To stop a node that will come back, use "raftmq node drain" and SIGTERM
+instead: it then stays a member.`,
 		Example: "  raftmq node leave --name-servers 10.0.0.3:9876",
 		Args:    cobra.NoArgs,
 	}, needLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
@@ -39,7 +39,7 @@ use "raftmq node drain" and SIGTERM: it stays a member then.`,
 			return err
 		}
 		result.Set(out, result.Fields{"left": status.NodeID})
-		_, err = fmt.Fprintf(out, "%s has left and ends\n", status.NodeID)
+		_, err = fmt.Fprintf(out, "%s has left the cluster and is stopping\n", status.NodeID)
 		return err
 	})
 	cmd.AddCommand(leave, newNodeDrainCommand())
@@ -51,15 +51,15 @@ func newNodeDrainCommand() *cobra.Command {
 	var routes time.Duration
 	cmd, _ := adminCommand(&cobra.Command{
 		Use:   "drain",
-		Short: "Make a node ready to be stopped without a failed send",
-		Long: `Asks the node at the first address to hand leadership over, if it leads, and waits
-until it can be stopped with SIGTERM without a client noticing. RocketMQ's clients ask for routes
-every 30 s and send to the old leader until then; a node that drains passes their writes on to the
-new one. So do producers that know the node's standby port, where they retry. The command returns
-when all have had the time to ask. A node that has not led lately and whose standby port is not in
-use is ready at once.
+		Short: "Prepare a node to stop without failed sends",
+		Long: `Asks the node at the first address to transfer leadership, if it is the leader, and waits until it
+can be stopped with SIGTERM without clients noticing. RocketMQ's clients ask for routes every 30 s
+and send to the old leader until then, so a draining node forwards their writes to the new leader.
+Producers may also be using the node's standby port. The command returns when all clients have had
+time to ask for routes. A node that has not led recently and whose standby port is not in use is
+ready at once.
 
-The node stays a member, and drains until it ends or until --cancel.`,
+The node stays a member, and keeps draining until it stops or you run the command with --cancel.`,
 		Example: `  raftmq node drain --name-servers 10.0.0.1:9876 && systemctl restart raftmq
   raftmq node drain --name-servers 10.0.0.1:9876 --cancel`,
 		Args: cobra.NoArgs,
@@ -91,9 +91,9 @@ The node stays a member, and drains until it ends or until --cancel.`,
 		_, err := fmt.Fprintf(out, "%s is drained: %s\n", s.NodeID, survey.DescribeDrain(s))
 		return err
 	})
-	cmd.Flags().BoolVar(&cancelIt, "cancel", false, "end draining: the node is not going to be stopped")
-	cmd.Flags().BoolVar(&detach, "detach", false, "don't wait for the clients")
+	cmd.Flags().BoolVar(&cancelIt, "cancel", false, "stop draining and return the node to normal service")
+	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait for the clients")
 	cmd.Flags().DurationVar(&routes, "clients-ask-every", survey.RoutesEvery,
-		"how often clients ask for routes, `duration`")
+		"`duration` between two route requests of a client")
 	return cmd
 }

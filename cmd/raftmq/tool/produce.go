@@ -25,15 +25,15 @@ func newProduceCommand() *cobra.Command {
 	var o produceOptions
 	cmd := &cobra.Command{
 		Use:   "produce",
-		Short: "Send the lines of standard input, one message each",
-		Long: `Sends each line of standard input as a message, to the topic's queues by turns. Lines
-that go to the same queue are stored in their order, also when the leader changes; several that are
-ready go together. Empty lines are skipped, since a message needs a body. A send without a clear
-answer is repeated under the same UNIQ_KEY, as RocketMQ clients do: such messages may be stored
-twice.
+		Short: "Send each line of standard input as a message",
+		Long: `Sends each line of standard input as a message, to the topic's queues in turn. Lines that go to the
+same queue are stored in order, even when the leader changes. Lines that are ready at the same time
+are sent as a batch. Empty lines are skipped, because a message needs a body. A send whose outcome
+is unknown is repeated with the same UNIQ_KEY, as RocketMQ's clients do, so its messages may be
+stored twice.
 
-A byte-order mark is left out, and text that begins with that of UTF-16 is sent as UTF-8. All other
-bytes are sent as they are.`,
+A byte-order mark is removed, and text with a UTF-16 byte-order mark is converted to UTF-8. All
+other bytes are sent unchanged.`,
 		Example: `  echo hello | raftmq produce --topic greetings --tag en
   raftmq produce --topic lines --verbose < file.txt`,
 		Args: cobra.NoArgs,
@@ -54,9 +54,9 @@ bytes are sent as they are.`,
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to send to")
 	fs.StringVar(&o.tag, "tag", "", "`tag` of the messages")
-	fs.StringVar(&o.key, "key", "", "`keys` of the messages, separated by blanks")
+	fs.StringVar(&o.key, "key", "", "`keys` of the messages, separated by spaces")
 	fs.StringArrayVar(&o.properties, "property", nil,
-		"a further property of the messages, `name=value`; give the flag again for another one")
+		"additional property of the messages, as `name=value`; may be repeated")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print where each message went: queue, offset, message id")
 	return completing(result.Flag(cmd), nil)
 }

@@ -173,7 +173,7 @@ func (p *lineProducer) showProgress(since time.Duration) {
 	sent := p.sent
 	p.mu.Unlock()
 	if since > time.Second && sent > 1 {
-		p.s.show("%d messages sent, %.0f a second", sent, float64(sent)/since.Seconds())
+		p.s.show("%d messages sent, %.0f per second", sent, float64(sent)/since.Seconds())
 	}
 }
 

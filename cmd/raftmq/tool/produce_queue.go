@@ -53,7 +53,7 @@ func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (qu
 		}
 	}
 	if len(queues) == 0 {
-		return nil, fmt.Errorf("topic %s has no queue that may be written", topic)
+		return nil, fmt.Errorf("topic %s has no writable queue", topic)
 	}
 	return queues, nil
 }
@@ -143,7 +143,7 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 			}
 			return 0, nil
 		case ctx.Err() != nil:
-			return batch[0].number, fmt.Errorf("interrupted, it may have been sent: %w", err)
+			return batch[0].number, fmt.Errorf("interrupted; the message may have been sent: %w", err)
 		case timed.Err() != nil:
 			return batch[0].number, q.p.s.gaveUp(ctx, err)
 		}

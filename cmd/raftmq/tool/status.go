@@ -36,17 +36,17 @@ func newClusterStatusCommand() *cobra.Command {
 	var asJSON, only bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show every node as it sees itself",
-		Long: `Asks every node how it is doing: those named, and the peers they know. Prints two
-tables, the nodes and what they store, and then what is wrong, a sentence each, with what to do.
-It also connects to the addresses that routes name, as a client on this machine would.
-Ends with status 1 if a node does not answer or no leader takes writes.
+		Short: "Show the state of every node and any problems",
+		Long: `Asks the named nodes and their peers for their status. It prints a table of the nodes, a table of
+their stores, and one sentence per problem with what to do. It also connects to the addresses in the
+routes, as a client on this machine would. The exit status is 1 if a node does not answer or no
+leader accepts writes.
 
-BEHIND is how much less than the leader a node has, in Raft entries and in bytes of commit log.
-CONTACT is how long ago it last heard the leader. MODE is durable when SEND_OK means that a majority
-has fsynced the message. LOG is the range of physical offsets that it holds, SCRUB how far the
-present check of all of it is, REPAIR what was found damaged, CATCH-UP how much a node has of a log
-that it is still getting, or of what it fetches because it is far behind.`,
+BEHIND is the node's distance from the leader, in Raft entries and in bytes of commit log. CONTACT
+is the time since it last heard from the leader. MODE is durable if SEND_OK means that a majority
+has fsynced the message. LOG is the range of physical offsets that the node holds. SCRUB is the
+progress of the background check, REPAIR shows the damage that was found, and CATCH-UP is the
+progress of a node that is fetching the log.`,
 		Example: `  raftmq cluster status --name-servers 10.0.0.1:9876
   raftmq cluster status --json | jq '.[].status.appliedIndex'`,
 		Args: cobra.NoArgs,
@@ -113,8 +113,8 @@ func newClusterLeaderCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leader",
 		Short: "Print the leader's node id and client address",
-		Long: `Prints the node id and the client address of the leader that takes writes. Ends with
-status 1 if there is none.`,
+		Long: `Prints the node id and the client address of the leader that accepts writes. The exit status is 1 if
+there is none.`,
 		Example: "  raftmq cluster leader",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -229,13 +229,13 @@ func TestProduceErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"produce"}, `--topic "": is required`},
+		{[]string{"produce"}, `--topic "" is required`},
 		{[]string{"produce", "--topic", "t", "--property", "x"}, `--property "x": allowed: name=value`},
 		{[]string{"produce", "--topic", "t", "--tag", "a\x01b"}, "separators"},
 		{[]string{"produce", "--topic", "t", "--name-servers", "localhost"},
-			`--name-servers "localhost": is no host:port`},
+			`--name-servers "localhost" is not a host:port`},
 		{[]string{"produce", "--topic", "t", "--name-servers", ";"}, `--name-servers ";"`},
-		{[]string{"consume", "--topic", "t"}, `--group "": is required`},
+		{[]string{"consume", "--topic", "t"}, `--group "" is required`},
 		{[]string{"consume", "--topic", "t", "--group", "a b"},
 			`--group "a b": allowed: letters, digits and % | _ -`},
 		{[]string{"consume", "--topic", "t", "--group", strings.Repeat("g", 256)},

@@ -19,10 +19,10 @@ func newTopicCreateCommand() *cobra.Command {
 	cmd := topicChange(&cobra.Command{
 		Use:   "create TOPIC",
 		Short: "Create a topic, or change its queues and permissions",
-		Long: `Creates a topic. If it exists, changes what is given by flags and keeps the rest.
-Fewer queues than hold messages need --yes: consumers no longer read the others.`,
+		Long: `Creates a topic. If it exists, the command changes the given settings and keeps the others. Removing
+queues that hold messages needs --yes, because consumers can no longer read them.`,
 		Example: `  raftmq topic create orders --queues 16
-  raftmq topic create orders --perm r      # no more sends, what is there can be read`,
+  raftmq topic create orders --perm r      # make the topic read-only`,
 	}, &admin.TopicChange{})
 	return completing(cmd, nil)
 }
@@ -32,10 +32,10 @@ func newTopicSetCommand() *cobra.Command {
 	cmd := topicChange(&cobra.Command{
 		Use:   "set TOPIC",
 		Short: "Change a topic's queues, permissions and type",
-		Long: `Changes what is given by flags and keeps the rest. Fewer queues than hold messages need --yes:
-consumers no longer read the others. To shrink a topic without that, lower --write-queue-nums first, and
---read-queue-nums when the other queues have been consumed.`,
-		Example: `  raftmq topic set orders --perm r                # no more sends, what is there can be read
+		Long: `Changes the given settings of a topic and keeps the others. Removing queues that hold messages needs
+--yes, because consumers can no longer read them. To shrink a topic safely, lower --write-queue-nums
+first, and lower --read-queue-nums when the remaining messages have been consumed.`,
+		Example: `  raftmq topic set orders --perm r                # make the topic read-only
   raftmq topic set orders --write-queue-nums 4    # then, once the others are consumed:
   raftmq topic set orders --read-queue-nums 4`,
 	}, spec)
@@ -93,15 +93,15 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 			return changeTopic(ctx, cmd.OutOrStdout(), a, spec)
 		})
 	}
-	flags.register(cmd, adminTime, "how long to try")
+	flags.register(cmd, adminTime, "how long to keep trying")
 	fs := cmd.Flags()
 	fs.IntVar(&queues, "queues", 0,
-		fmt.Sprintf("`number` of queues to write and read (default %d, or as it is)", admin.DefaultTopicQueues))
-	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or as it is)")
+		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", admin.DefaultTopicQueues))
+	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or unchanged)")
 	fs.BoolVar(&order, "order", false,
 		"mark the topic as ordered: clients then see the same queues while a broker is away")
 	standbyFlag(fs, &spec.Standby)
-	fs.BoolVar(&spec.Anyway, "yes", false, "also if messages can no longer be read then")
+	fs.BoolVar(&spec.Anyway, "yes", false, "make the change even if it leaves messages unreadable")
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
 	return result.Flag(cmd)
@@ -125,9 +125,9 @@ func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin
 	is, err := a.ChangeTopic(ctx, *spec)
 	switch {
 	case errors.Is(err, admin.ErrHidden):
-		return fmt.Errorf("%w; --yes does it all the same", err)
+		return fmt.Errorf("%w; --yes makes the change anyway", err)
 	case errors.Is(err, admin.ErrNoTopic):
-		return fmt.Errorf("%w; raftmq topic create makes it", err)
+		return fmt.Errorf("%w; raftmq topic create creates it", err)
 	case err != nil:
 		return err
 	}

@@ -40,7 +40,7 @@ func newTopicListCommand() *cobra.Command {
 	cmd := asks(&cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long:  "Lists the topics that people made; --all also shows RocketMQ's own, retry and dead-letter topics.",
+		Long:  "Lists the topics of applications; --all also shows RocketMQ's own, retry and dead-letter topics.",
 		Example: `  raftmq topic list --all
   raftmq topic list --json | jq -r '.[] | select(.putTps > 0).topic'`,
 		Args: cobra.NoArgs,
@@ -72,7 +72,7 @@ func newTopicListCommand() *cobra.Command {
 			req.After = topics[len(topics)-1].Topic
 		}
 	}, writeTopics)
-	cmd.Flags().BoolVar(&all, "all", false, "also system, retry and dead-letter topics")
+	cmd.Flags().BoolVar(&all, "all", false, "include system, retry and dead-letter topics")
 	return completing(cmd, nil)
 }
 
@@ -160,9 +160,9 @@ func newTopicDescribeCommand() *cobra.Command {
 	return completing(asks(&cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's traffic, size, groups, brokers, queues and offsets",
-		Long: `Shows how much a topic holds and gets, which consumer groups read it and how far they are
-behind, and the offsets of each queue. The size is estimated from some messages of each large queue;
-rates are those of the last minute.`,
+		Long: `Shows a topic's size and traffic, the consumer groups that read it with their lag, and the offsets
+of each queue. The size of a large queue is estimated from a sample of its messages. Rates cover the
+last minute.`,
 		Example: `  raftmq topic describe orders
   raftmq topic describe orders --json | jq .messages`,
 		Args: topicArgument,
@@ -270,7 +270,7 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 	if d.StandbyName != "" {
 		fmt.Fprintf(out, "standby name %s at %s\n", d.StandbyName, d.StandbyAddress)
 	}
-	fmt.Fprintf(out, "%s, about %s; %s sent a second, %s\n", counted(d.Messages, "message"),
+	fmt.Fprintf(out, "%s, about %s; %s sent per second, %s\n", counted(d.Messages, "message"),
 		remoting.FormatBytes(d.Bytes), rateText(d.PutTPS), remoting.FormatBytes(int64(d.PutBytesPerSec)))
 	if len(d.Groups) > 0 {
 		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -322,6 +322,6 @@ func newTopicDeleteCommand() *cobra.Command {
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to try")
+	flags.register(cmd, adminTime, "how long to keep trying")
 	return completing(result.Flag(cmd), topicNames)
 }

@@ -103,7 +103,7 @@ func (r *Reporter) broker(p *page) {
 	}{
 		{"rocketmq_topic_number", "topics", "", int64(topics)},
 		{"rocketmq_consumer_group_number", "consumer groups", "", int64(groups)},
-		{"rocketmq_broker_permission", "6: the broker can be read from and written to", "", 6},
+		{"rocketmq_broker_permission", "permission of the broker; 6 means readable and writable", "", 6},
 		{"rocketmq_storage_size_bytes", "size of the commit log", disk, st.MaxOffset - st.MinOffset},
 		{"rocketmq_storage_flush_behind_bytes", "log bytes that are not flushed on this node yet", disk,
 			st.MaxOffset - st.FlushedTo},
