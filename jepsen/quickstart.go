@@ -200,7 +200,7 @@ func (q *quick) startLoad(ctx context.Context) error {
 	q.watch = WatchLeader(q.cluster, nil)
 	speed := "as fast as they can"
 	if q.cfg.Rate > 0 {
-		speed = fmt.Sprintf("%.0f a second", q.cfg.Rate)
+		speed = fmt.Sprintf("%.0f per second", q.cfg.Rate)
 	}
 	q.say("%d goroutines send %d messages of %d bytes to %d queues, %s; two push consumers of one group",
 		q.cfg.Senders, q.cfg.Messages, q.cfg.BodySize, q.cfg.Queues, speed)

@@ -133,7 +133,7 @@ func TestBackupAndRestoreOneNode(t *testing.T) {
 		}
 		broken := startServer(t, serverArgs(again, port, sizes...)...)
 		if status := broken.exit(); status != 1 ||
-			!strings.Contains(broken.stderr.String(), "give raftmq cluster restore again") {
+			!strings.Contains(broken.stderr.String(), "run raftmq cluster restore again") {
 			t.Fatalf("status %d: %s", status, broken.stderr.String())
 		}
 		if out, err := restoreTo(again); err != nil {

@@ -72,7 +72,8 @@ var addressSettings = settings{
 		Kind:    listenOr(node.VipAuto, node.VipOff),
 		Default: node.VipAuto,
 		Help: "Address to listen on for Java clients up to 4.5.0, which connect to the client port - 2. " +
-			node.VipAuto + " uses that port if it is free and belongs to no other node. " + node.VipOff + " disables it",
+			node.VipAuto + " uses that port if it is free and belongs to no other node. " +
+			node.VipOff + " disables it",
 		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.VipChannelAddress) },
 	},
 	{

@@ -72,7 +72,7 @@ func measure(ctx context.Context) error {
 	flags.IntVar(&l.connections, "connections", 4, "number of connections that send")
 	flags.IntVar(&l.inFlight, "in-flight", 256, "messages without an answer on each connection; in an entry of raft")
 	flags.IntVar(&l.size, "size", 1024, "bytes of a message; raft always has 1024")
-	flags.IntVar(&l.rate, "rate", 0, "messages a second, on schedule; for RaftMQ and RocketMQ only")
+	flags.IntVar(&l.rate, "rate", 0, "messages per second, on schedule; for RaftMQ and RocketMQ only")
 	flags.BoolVar(&l.stock, "stock", false, "send with Apache's Go client; not with --rate or TLS")
 	flags.DurationVar(&l.duration, "duration", 8*time.Second, "how long each turn sends")
 	if err := flags.Parse(os.Args[1:]); err != nil {

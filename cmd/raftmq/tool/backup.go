@@ -184,7 +184,7 @@ func (b *backupRun) run(ctx context.Context) error {
 	}
 	result.Set(b.out, m)
 	_, err = fmt.Fprintf(b.out,
-		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s reused, in %v\n",
+		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s kept from before, in %v\n",
 		m.ClusterName, m.ClusterID, b.dir, m.RaftIndex, m.LogMin, m.LogEnd, remoting.FormatBytes(b.fetched),
 		remoting.FormatBytes(b.reused), time.Since(b.began).Round(100*time.Millisecond))
 	return err
