@@ -23,7 +23,7 @@ func (q *Queue) stageBytes(size int) ([]byte, error) {
 			return nil, err
 		}
 		if size > cap(s.buf) {
-			s.buf = make([]byte, 0, max(size, stageSize))
+			s.buf = make([]byte, 0, max(size, int(min(stageSize, q.o.FileSize))))
 		}
 	}
 	n := len(s.buf)
