@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -52,6 +53,9 @@ func TestStorm(t *testing.T) {
 		if w.violation != "" {
 			t.Errorf("seed %d: %s\ntrace: %s", seed, w.violation, w.keepTrace(*tracesFlag))
 		}
+		// A proposer's sync.Pool keeps its whole node reachable for two more collections. If the collector chose the
+		// times, it would take that for live memory and wait longer each time.
+		runtime.GC()
 		if !*sameSeedFlag {
 			seed++
 		}
