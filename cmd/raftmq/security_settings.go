@@ -47,8 +47,8 @@ var securitySettings = settings{
 		Replaces: []string{"tls.server.need.client.auth", "tls.server.authClient"},
 		Kind:     setting.Word(node.ClientAuthNone, node.ClientAuthOptional, node.ClientAuthRequire),
 		Default:  node.ClientAuthNone,
-		Help: "Whether clients that use TLS need a certificate of an authority in the security folder; optional " +
-			"rejects only wrong ones. Go clients cannot have any",
+		Help: "Whether TLS clients need a certificate from an authority in the security folder; optional refuses " +
+			"only invalid certificates. Go clients cannot present a certificate",
 		Check: func(c *node.Config) *conflict {
 			if c.SecurityDir != "" || c.TLSClientAuth == node.ClientAuthNone {
 				return nil
@@ -61,10 +61,9 @@ var securitySettings = settings{
 		Replaces:    []string{"aclEnable", "authenticationEnabled", "authorizationEnabled"},
 		Kind:        setting.Word(string(auth.Disabled), string(auth.Permissive), string(auth.Enforcing)),
 		DefaultText: tlsModeDefault,
-		Help: "Which requests of clients are served: enforcing only those that are signed by a user who may have " +
-			"them " +
-			"carried out, permissive all, and it logs and counts what enforcing would refuse. Users and " +
-			"permissions: raftmq user, raftmq acl",
+		Help: "Which client requests are served. enforcing serves only requests signed by a user with the required " +
+			"permission. permissive serves all requests, and logs and counts those that enforcing would refuse. " +
+			"Manage users and permissions with raftmq user and raftmq acl",
 		Check: accessConflict,
 	},
 }

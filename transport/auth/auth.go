@@ -119,7 +119,7 @@ func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 		g := a.guard(c.RemoteAddr().Addr())
 		g.conn = c
 		a.guards.Store(g, nil)
-		g.newcomer = a.waiting.add(c)
+		g.pending = a.waiting.add(c)
 		return g
 	}
 }
@@ -127,7 +127,7 @@ func (a *Access) Guard() func(*transport.Conn) transport.Guard {
 // Closed forgets a connection that has ended (transport.Server.OnClose).
 func Closed(c *transport.Conn) {
 	if g, ok := c.Guard().(*guard); ok {
-		g.newcomer.remove()
+		g.pending.remove()
 		g.leave()
 		g.access.guards.Delete(g)
 	}

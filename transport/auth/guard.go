@@ -46,7 +46,7 @@ type guard struct {
 	variant  signature.Variant
 	identity []byte // value of UserField
 	question question
-	newcomer *newcomer              // nil once a user has signed a request
+	pending  *pendingConn           // nil once a user has signed a request
 	usage    *usage                 // of the user for whom the connection counts; nil without limits
 	reserved int                    // of usage.reading
 	surplus  bool                   // the user may not have this connection: it ends after the refusal
@@ -107,7 +107,7 @@ func (g *guard) ask(q *question, r *rule, cmd *remoting.Command) {
 // refused notes a refusal. Those of requests without a user get no line in the audit log, which anybody could fill.
 func (g *guard) refused(q *question, r *rule, cmd *remoting.Command) {
 	if q.user == nil {
-		g.newcomer.refused()
+		g.pending.refused()
 		return
 	}
 	if len(cmd.Body) > maxBody {
@@ -152,8 +152,8 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 			return problem
 		}
 		g.signed.Store(&Signer{g.user, g.version, secret, g.from, g.usage})
-		g.newcomer.remove()
-		g.newcomer = nil
+		g.pending.remove()
+		g.pending = nil
 	}
 	if !g.user.node && secret != g.user.secret {
 		g.access.usedOldSecret(g.user.name, g.from)

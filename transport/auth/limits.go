@@ -162,7 +162,7 @@ func (g *guard) Reading(buffer, frame int) (allowed int) {
 		return buffer
 	}
 	if g.usage == nil {
-		g.newcomer.holds(buffer)
+		g.pending.holds(buffer)
 		return buffer
 	}
 	b := &g.usage.reading

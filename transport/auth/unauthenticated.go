@@ -28,7 +28,7 @@ type unauthenticated struct {
 	access *Access
 
 	mu    sync.Mutex
-	conns list.List // guarded by mu: of *newcomer, the oldest first
+	conns list.List // guarded by mu: of *pendingConn, the oldest first
 	bytes int       // guarded by mu: sum over conns
 }
 
@@ -39,8 +39,8 @@ type connection interface {
 	Abort()
 }
 
-// newcomer is a connection of unauthenticated.
-type newcomer struct {
+// pendingConn is a connection that has not sent a signed request yet.
+type pendingConn struct {
 	of     *unauthenticated
 	conn   connection
 	buffer int           // of its reader, which alone uses the field
@@ -50,12 +50,12 @@ type newcomer struct {
 }
 
 // add registers a new connection.
-func (u *unauthenticated) add(conn connection) *newcomer {
-	n := &newcomer{of: u, conn: conn, buffer: remoting.SmallReadBuffer}
+func (u *unauthenticated) add(conn connection) *pendingConn {
+	n := &pendingConn{of: u, conn: conn, buffer: remoting.SmallReadBuffer}
 	limit, _, _ := connectionLimits(u.access.cfg.MaxConns)
 	u.mu.Lock()
 	n.place, n.timer = u.conns.PushBack(n), time.AfterFunc(authenticateWithin, n.expire)
-	oldest, over := u.conns.Front().Value.(*newcomer), u.conns.Len() > limit
+	oldest, over := u.conns.Front().Value.(*pendingConn), u.conns.Len() > limit
 	u.mu.Unlock()
 	if over && u.access.Enforces() {
 		oldest.close()
@@ -64,7 +64,7 @@ func (u *unauthenticated) add(conn connection) *newcomer {
 }
 
 // expire closes the connection, or looks again later in case the mode changes.
-func (n *newcomer) expire() {
+func (n *pendingConn) expire() {
 	if n.of.access.Enforces() {
 		n.close()
 		return
@@ -77,7 +77,7 @@ func (n *newcomer) expire() {
 }
 
 // holds notes the size of the connection's read buffer. n may be nil.
-func (n *newcomer) holds(buffer int) {
+func (n *pendingConn) holds(buffer int) {
 	if n != nil && buffer != n.buffer {
 		n.grow(buffer - n.buffer)
 		n.buffer = buffer
@@ -85,14 +85,14 @@ func (n *newcomer) holds(buffer int) {
 }
 
 // refused notes a refusal. n may be nil.
-func (n *newcomer) refused() {
+func (n *pendingConn) refused() {
 	if n != nil {
 		n.grow(refusalBytes)
 	}
 }
 
 // grow counts bytes, and closes the connections that hold the most until the sum is within the bound.
-func (n *newcomer) grow(bytes int) {
+func (n *pendingConn) grow(bytes int) {
 	u := n.of
 	u.mu.Lock()
 	if n.place != nil {
@@ -106,14 +106,14 @@ func (n *newcomer) grow(bytes int) {
 }
 
 // surplus returns the connection that holds the most if all hold too much.
-func (u *unauthenticated) surplus() (largest *newcomer) {
+func (u *unauthenticated) surplus() (largest *pendingConn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.bytes <= maxUnauthenticatedBytes || !u.access.Enforces() {
 		return nil
 	}
 	for e := u.conns.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*newcomer); largest == nil || c.bytes > largest.bytes {
+		if c := e.Value.(*pendingConn); largest == nil || c.bytes > largest.bytes {
 			largest = c
 		}
 	}
@@ -121,7 +121,7 @@ func (u *unauthenticated) surplus() (largest *newcomer) {
 }
 
 // remove lifts the limits from a connection, and reports whether they still applied. n may be nil.
-func (n *newcomer) remove() bool {
+func (n *pendingConn) remove() bool {
 	if n == nil {
 		return false
 	}
@@ -137,7 +137,7 @@ func (n *newcomer) remove() bool {
 	return true
 }
 
-func (n *newcomer) close() {
+func (n *pendingConn) close() {
 	if n.remove() {
 		n.of.access.stats.closed.Add(1)
 		n.conn.Abort()

@@ -29,7 +29,7 @@ func TestUnauthenticatedConnectionsExpire(t *testing.T) {
 		for name, wantClosed := range map[string]bool{"": true, "unknown": true, "app": false, NodeUser: false} {
 			var closed closeFlag
 			g := k.guard(home)
-			g.newcomer = k.waiting.add(&closed)
+			g.pending = k.waiting.add(&closed)
 			time.Sleep(authenticateWithin - time.Second)
 			g.Check(k.as(name, full(remoting.RequestSendMessage)))
 			if time.Sleep(2 * time.Second); closed.Load() != wantClosed {

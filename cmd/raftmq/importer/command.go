@@ -18,18 +18,20 @@ func NewCommand(version string, checkSetting func(name, value string) error) *co
 	var ignoreTimers bool
 	cmd := &cobra.Command{
 		Use:   "import STORE DIR",
-		Short: "Make a backup from the store of a stopped RocketMQ broker",
-		Long: `Reads the store folder of a stopped RocketMQ broker (4.9 or 5.x, storePathRootDir; DLedger too) and
-writes a raftmq backup into the folder DIR: messages with their ids and offsets, topics, groups, consumer offsets,
-delayed messages and open transactions. The store is only read. Make the nodes' data folders from the backup
-afterwards, with: raftmq cluster restore. Consumers then continue where they were.
+		Short: "Create a backup from the store of a stopped RocketMQ broker",
+		Long: `Reads the store folder of a stopped RocketMQ broker (storePathRootDir of 4.9 or 5.x, including
+DLedger) and writes a raftmq backup into the folder DIR. The backup holds messages with their ids
+and offsets, topics, groups, consumer offsets, delayed messages and open transactions. The store is
+not changed. Then create the nodes' data folders with "raftmq cluster restore". Consumers resume
+where they were.
 
-Everything is checked before anything is written. What is not taken over as it is, is named in a note. What would
-lose messages or deliver them at another time stops the import, unless --ignore names its kind. Give the broker's
-configuration file with --broker-conf: the store does not show all of its settings.
+Everything is checked before anything is written. A note names whatever is changed or left out.
+Anything that would lose messages or change their delivery time stops the import, unless --ignore
+names its kind. Give the broker's configuration file with --broker-conf, because the store does not
+show all settings.
 
-Import the master's store when the broker has slaves. Each broker group becomes a cluster of its own. If the command
-is interrupted, give it again to continue.`,
+If the broker has slaves, import the master's store. Each broker group becomes a separate cluster.
+If the import is interrupted, run the command again to resume.`,
 		Example: `  raftmq cluster import /root/store /backup/from-rocketmq --broker-conf conf/broker.conf
   raftmq cluster restore /backup/from-rocketmq --config /etc/raftmq/raftmq.yaml`,
 		Args: cobra.ExactArgs(2),
@@ -48,13 +50,13 @@ is interrupted, give it again to continue.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.BrokerConf, "broker-conf", "", "the broker's configuration `file`; other flags override it")
-	f.BoolVar(&o.Check, "check", false, "only read the store and say what an import would do")
+	f.BoolVar(&o.Check, "check", false, "only read the store and print what an import would do")
 	setting.ListVar(f, &o.Ignore, "ignore", "`kinds` of loss to accept: "+strings.Join(losses, ", "))
 	f.StringSliceVar(&o.CommitLog, "commit-log", nil,
 		"`folders` of the commit log's files, if they are not in STORE/commitlog (storePathCommitLog)")
 	f.StringVar(&o.ClusterName, "cluster-name", "",
-		"`name` of the cluster, if the store does not say it (brokerClusterName)")
-	f.StringVar(&o.BrokerName, "broker-name", "", "`name` of the broker, if the store does not say it (brokerName)")
+		"`name` of the cluster, if the store does not show it (brokerClusterName)")
+	f.StringVar(&o.BrokerName, "broker-name", "", "`name` of the broker, if the store does not show it (brokerName)")
 	f.StringVar(&o.MessageDelayLevel, "message-delay-level", "",
 		"the broker's `delays`, if they are not RocketMQ's defaults (messageDelayLevel)")
 	f.BoolVar(&ignoreTimers, "ignore-timer-messages", false, "the same as --ignore "+lossTimers)

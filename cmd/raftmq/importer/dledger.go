@@ -68,8 +68,8 @@ func findDLedger(dirs ...string) (*dledger, error) {
 	case 1:
 		return found[0], nil
 	}
-	return nil, fmt.Errorf("%s and %s both hold a DLedger log: move the one away that is not of the broker's "+
-		"dLegerSelfId", found[0].dir, found[1].dir)
+	return nil, fmt.Errorf("%s and %s both hold a DLedger log: move away the one that does not belong to the "+
+		"broker's dLegerSelfId", found[0].dir, found[1].dir)
 }
 
 func openDLedger(dir string) (*dledger, error) {
@@ -82,7 +82,7 @@ func openDLedger(dir string) (*dledger, error) {
 		path := filepath.Join(dir, "data", f.Name())
 		from, err := strconv.ParseInt(f.Name(), 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("%s is no file of DLedger's log: move it away", path)
+			return nil, fmt.Errorf("%s is not a file of DLedger's log: move it away", path)
 		}
 		if i == 0 {
 			d.from = from

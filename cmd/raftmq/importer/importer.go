@@ -140,7 +140,7 @@ func (p *plan) write(ctx context.Context, dir string, m *backup.Manifest, out io
 		err = checkCopy(ctx, dir, m.SegmentSize, p.log)
 	}
 	if err != nil {
-		return fmt.Errorf("%w\nthe import is not complete; give the command again to continue it", err)
+		return fmt.Errorf("%w\nthe import is not complete; run the command again to resume", err)
 	}
 	if err := p.src.checkStopped(); err != nil { // it may have been started meanwhile
 		return err

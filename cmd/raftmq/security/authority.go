@@ -75,7 +75,7 @@ func readAuthority(dir string) (*authority, error) {
 	key, err := x509.ParsePKCS8PrivateKey(keyBlock.Bytes)
 	signer, ok := key.(crypto.Signer)
 	if err != nil || !ok {
-		return nil, fmt.Errorf("%s is no private key in PKCS #8 format", filepath.Join(dir, authorityKeyFile))
+		return nil, fmt.Errorf("%s is not a private key in PKCS #8 format", filepath.Join(dir, authorityKeyFile))
 	}
 	if public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool }); !ok ||
 		!public.Equal(certificate.PublicKey) {

@@ -149,7 +149,7 @@ func KeysIn(dir string) ([]remoting.KeyState, error) {
 			*into, err = parseKeys(data, keyKinds[k].sizes...)
 		}
 		if err != nil {
-			return nil, fmt.Errorf(`%s is no folder of "raftmq security init": %w`, dir, err)
+			return nil, fmt.Errorf(`%s is not a folder of "raftmq security init": %w`, dir, err)
 		}
 	}
 	return f.Keys(), nil

@@ -19,7 +19,7 @@ import (
 func NewCommand(online ...*cobra.Command) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "security",
-		Short: "Make certificates and keys, and change keys and modes of a running cluster",
+		Short: "Create certificates and keys, and change keys and modes of a running cluster",
 	}
 	cmd.AddCommand(result.Flag(newInitCommand()), result.Flag(newAddNodeCommand()), result.Flag(newAddClientCommand()),
 		result.Flag(newRenewCommand()))
@@ -49,12 +49,13 @@ func newInitCommand() *cobra.Command {
 	var list []string
 	cmd := &cobra.Command{
 		Use:   "init DIR",
-		Short: "Make the security folders of a cluster's nodes",
-		Long: `Makes a certificate authority for the cluster, and in DIR a folder for each node: its certificate
-and key, the keys of gossip and of requests between nodes, the first administrator, and tokens for
-the HTTP pages. Copy each folder to its node and name it there with --security-dir.
+		Short: "Create the security folders of a cluster's nodes",
+		Long: `Creates a certificate authority for the cluster, and one folder per node in DIR. A node's folder
+holds its certificate and key, the gossip key, the cluster key, the first administrator and the
+tokens for the HTTP pages. Copy each folder to its node and name it there with --security-dir.
 
-DIR itself has ca-key.pem, which signs the certificates of further nodes. Keep it on none of the nodes.`,
+DIR itself holds ca-key.pem, which signs the certificates of additional nodes. Do not keep it on a
+node.`,
 		Example: `  raftmq security init ./security --node n1=10.0.0.1 --node n2=10.0.0.2 \
     --node n3=10.0.0.3,n3.example.com`,
 		Args: cobra.ExactArgs(1),
@@ -94,8 +95,8 @@ func newAddNodeCommand() *cobra.Command {
 	var list []string
 	cmd := &cobra.Command{
 		Use:     "add-node DIR",
-		Short:   "Make the security folder of one more node",
-		Long:    `Makes folders for further nodes in a DIR that "raftmq security init" has made.`,
+		Short:   "Create the security folder of an additional node",
+		Long:    `Creates folders for additional nodes in a DIR that "raftmq security init" has created.`,
 		Example: `  raftmq security add-node ./security --node n4=10.0.0.4`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -121,8 +122,9 @@ func newAddClientCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "add-client DIR NAME",
 		Short: "Make a client's certificate",
-		Long: `Makes a folder NAME in DIR with a certificate for a client, its key, and the authority of the nodes'
-certificates. Clients need one only where --tls-client-auth says so. With it nobody can act as a node.`,
+		Long: `Creates a folder NAME in DIR with a client certificate, its key and the certificate of the nodes'
+authority. Clients need a certificate only if the nodes run with --tls-client-auth require. A client
+certificate cannot be used to act as a node.`,
 		Example: `  raftmq security add-client ./security orders-app`,
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -141,7 +143,7 @@ certificates. Clients need one only where --tls-client-auth says so. With it nob
 func newRenewCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew DIR [NODE…]",
-		Short: "Make new certificates before the old ones expire",
+		Short: "Create new certificates before the old ones expire",
 		Long: `Gives each node's folder in DIR, or only those named, a new certificate and key for the same
 addresses. Copy node.pem and node-key.pem to the node: it uses them within seconds, without a restart.`,
 		Example: `  raftmq security renew ./security

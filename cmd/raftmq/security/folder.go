@@ -96,7 +96,7 @@ func Read(dir string) (*Folder, error) {
 		errs = append(errs, err)
 	}
 	if len(missing) > 0 {
-		errs = append([]error{fmt.Errorf("%s is no complete security folder: it has no %s", dir,
+		errs = append([]error{fmt.Errorf("%s is not a complete security folder: it has no %s", dir,
 			strings.Join(missing, ", no "))}, errs...)
 	}
 	if len(errs) > 0 {
@@ -164,7 +164,8 @@ func parse(files map[string][]byte, now time.Time) (*Folder, error) {
 		return nil, fmt.Errorf("%s and %s: %w", certificateFile, keyFile, err)
 	}
 	if err := f.Verify(f.Certificate.Certificate, now); err != nil {
-		return nil, fmt.Errorf("%s is no node's certificate of an authority in %s: %w", certificateFile, authorityFile,
+		return nil, fmt.Errorf("%s is not a node certificate signed by an "+
+			"authority in %s: %w", certificateFile, authorityFile,
 			err)
 	}
 	if f.GossipKeys, err = parseKeys(files[gossipFile], 16, 24, 32); err != nil {
@@ -212,7 +213,7 @@ const minToken = 16
 func parseTokens(data []byte) (tokens []string, err error) {
 	for n, line := range lines(data) {
 		if len(line) < minToken || strings.ContainsAny(line, " \t") {
-			return nil, fmt.Errorf("line %d is no token of at least %d characters without blanks", n, minToken)
+			return nil, fmt.Errorf("line %d is not a token of at least %d characters without blanks", n, minToken)
 		}
 		tokens = append(tokens, line)
 	}
@@ -242,7 +243,8 @@ func ParseCredentials(data []byte) (c Credentials, err error) {
 			"write new keys with --output. The first administrator's are in administrator.yml on each node")
 	}
 	if err := yaml.Unmarshal(data, &c); err != nil {
-		return Credentials{}, errors.New("is no YAML of the form accessKey: NAME, secretKey: SECRET") // err may cite it
+		return Credentials{}, errors.New("is not YAML of the form accessKey: NAME, " +
+			"secretKey: SECRET") // err may cite it
 	}
 	if c.AccessKey == "" || c.SecretKey == "" {
 		return Credentials{}, errors.New("has no accessKey or no secretKey")

@@ -55,7 +55,8 @@ func (l *Loader[C]) translate(path string, list []entry) (t translation) {
 			t.errs = append(t.errs, fmt.Errorf("%s line %d: %w", path, e.line, err))
 			continue
 		case err != nil:
-			t.ignored = append(t.ignored, Ignored{source, "it is no key=value: is it the rest of a comment?", ""})
+			t.ignored = append(t.ignored, Ignored{source, "it is not of the form key=value: is it the rest " +
+				"of a comment?", ""})
 			continue
 		case e.text == "":
 			t.ignored = append(t.ignored, Ignored{source, "it has no value", ""})

@@ -35,10 +35,9 @@ type resourceFlags struct {
 
 func (r *resourceFlags) register(cmd *cobra.Command) {
 	setting.ListVar(cmd.Flags(), &r.topics, "topic",
-		"`name` of a topic, * at its end for all that begin so; may be repeated")
+		"`name` of a topic; a final * matches all names with that prefix; may be repeated")
 	setting.ListVar(cmd.Flags(), &r.groups, "group",
-		"`name` of a consumer group, * at its end for all that begin so; may be "+
-			"repeated")
+		"`name` of a consumer group; a final * matches all names with that prefix; may be repeated")
 	cmd.Flags().BoolVar(&r.cluster, "cluster", false, "the cluster's settings, statistics and lists")
 }
 
@@ -65,14 +64,15 @@ func newACLSetCommand() *cobra.Command {
 	var fallback, adds bool
 	cmd := &cobra.Command{
 		Use:   "set USER",
-		Short: "Allow or deny a user something",
-		Long: `Sets a user's permission for topics and groups. It replaces the one for the same name; of several
-that fit, the one with the longest name decides: --allow gives all that the user may do with that
-name, --deny takes only the given actions away. What no permission allows is denied.
+		Short: "Allow or deny actions to a user",
+		Long: `Sets a user's permission for topics and groups, and replaces an earlier one for the same name. If
+several permissions match, the one with the longest name decides: --allow lists everything that the
+user may do with that name, and --deny removes only the given actions. What no permission allows is
+denied.
 
-Actions: pub (send), sub (consume), get (see settings and progress), create, update, delete, list, all.
-A consumer needs sub for its topics and for its group; that is enough for the group's retry and
-dead-letter topics.`,
+The actions are pub (send), sub (consume), get (see settings and progress), create, update, delete,
+list and all. A consumer needs sub for its topics and for its group, which also covers the group's
+retry and dead-letter topics.`,
 		Example: `  raftmq acl set orders-app --topic 'orders*' --allow pub
   raftmq acl set billing --topic orders --group billing --allow sub --source 10.2.0.0/16
   raftmq acl set orders-app --topic orders-archive --allow sub    # read-only, in spite of orders*`,
@@ -105,13 +105,14 @@ dead-letter topics.`,
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	resources.register(cmd)
 	fs := cmd.Flags()
-	setting.ListVar(fs, &allow, "allow", "`actions` to allow, joined by commas")
-	setting.ListVar(fs, &deny, "deny", "`actions` to deny, joined by commas")
-	setting.ListVar(fs, &sources, "source", "only from these `addresses` or ranges such as 10.0.0.0/8")
-	fs.BoolVar(&fallback, "default", false, "count only for names that no other permission fits")
+	setting.ListVar(fs, &allow, "allow", "`actions` to allow, separated by commas")
+	setting.ListVar(fs, &deny, "deny", "`actions` to deny, separated by commas")
+	setting.ListVar(fs, &sources, "source", "apply only to requests from these `addresses` or ranges such "+
+		"as 10.0.0.0/8")
+	fs.BoolVar(&fallback, "default", false, "apply only to names that no other permission matches")
 	fs.BoolVar(&adds, "additive", false, "add --allow to what permissions for shorter names allow, as RocketMQ 5 does")
 	return result.Flag(cmd)
 }
@@ -190,7 +191,7 @@ func newACLListCommand() *cobra.Command {
 			return writePermissions(cmd.OutOrStdout(), rows)
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -223,8 +224,8 @@ func newACLDeleteCommand() *cobra.Command {
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	resources.register(cmd)
-	cmd.Flags().BoolVar(&all, "all", false, "all permissions of the user")
+	cmd.Flags().BoolVar(&all, "all", false, "delete all permissions of the user")
 	return result.Flag(cmd)
 }

@@ -109,8 +109,8 @@ func newModeCommand() *cobra.Command {
 	cmd, flags := adminCommand(&cobra.Command{
 		Use:   "mode",
 		Short: "Show or change TLS and access control of all nodes, without a restart",
-		Long: `Without flags it shows each node's modes. A change is written to modes.yml in each node's security
-folder, where it counts in place of the node's settings, also after a restart.
+		Long: `Without flags, shows each node's modes. A change is written to modes.yml in each node's security
+folder, where it overrides the node's settings, even after a restart.
 
 Before it enforces TLS or access control, the command waits until no node has served anything for
 --quiet-for that would then be refused: clients without TLS or permission, and HTTP requests without
@@ -147,7 +147,7 @@ TLS or token, such as those of health probes and Prometheus.`,
 			}
 			return err
 		}); err != nil {
-			return fmt.Errorf("nothing was changed; --quiet-for 0 enforces all the same:\n%w", err)
+			return fmt.Errorf("nothing was changed; --quiet-for 0 enforces the mode anyway:\n%w", err)
 		}
 		if err := s.change(ctx, remoting.SecurityChange{Modes: modes}); err != nil {
 			return err
@@ -158,7 +158,7 @@ TLS or token, such as those of health probes and Prometheus.`,
 	fs.StringVar(&modes.PeerTLS, "peer-tls-mode", "", "`mode` of Raft and gossip: permissive, enforcing")
 	fs.StringVar(&modes.TLS, "tls-mode", "", "`mode` of TLS for clients and HTTP: permissive, enforcing")
 	fs.StringVar(&modes.AccessControl, "access-control", "", "`mode`: disabled, permissive, enforcing")
-	fs.DurationVar(&quiet, "quiet-for", time.Minute, "`duration` for which nothing would have been refused")
+	fs.DurationVar(&quiet, "quiet-for", time.Minute, "wait until nothing would have been refused for this `duration`")
 	return onlyByFlags(cmd, "peer-tls-mode", "tls-mode", "access-control")
 }
 

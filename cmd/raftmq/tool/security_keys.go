@@ -43,7 +43,7 @@ folder that "raftmq security init" has made: it is changed too, so that further 
 		return errors.Join(s.writeKeys(out), s.silent)
 	})
 	var kinds []string
-	add := keysCommand("add DIR", "Make new keys, which all nodes accept but do not use yet", "",
+	add := keysCommand("add DIR", "Create new keys, which all nodes accept but do not use yet", "",
 		func(ctx context.Context, k *keyring, _ []string) error {
 			_, err := k.add(ctx, kinds)
 			return err
@@ -51,7 +51,7 @@ folder that "raftmq security init" has made: it is changed too, so that further 
 	rotate := keysCommand("rotate DIR", "Replace the keys: add, use, and remove all others", "",
 		func(ctx context.Context, k *keyring, _ []string) error { return k.rotate(ctx, kinds) })
 	for _, c := range []*cobra.Command{add, rotate} {
-		setting.ListVar(c.Flags(), &kinds, "kind", "only this `kind` of key: gossip, cluster")
+		setting.ListVar(c.Flags(), &kinds, "kind", "change only this `kind` of key: gossip, cluster")
 	}
 	cmd.AddCommand(list, add,
 		keysCommand("use DIR ID…", "Make all nodes encrypt and sign with keys that they have", " 3f9a01c2",
