@@ -157,8 +157,8 @@ func (t *trial) look() error {
 	}
 	for _, s := range t.load.stalls() {
 		if length := s.to.Sub(s.from); length-t.overload.within(s.from, s.to) > MaxStall {
-			return &Violation{Check: WritesStall, Detail: fmt.Sprintf("no message was acknowledged for %.1f s; %s",
-				length.Seconds(), t.describe())}
+			detail := fmt.Sprintf("no message was acknowledged for %.1f s; %s", length.Seconds(), t.describe())
+			return &Violation{Check: WritesStall, Detail: detail}
 		}
 	}
 	return nil
