@@ -57,7 +57,7 @@ var mayImport = map[string][]string{
 		"transport/broker/stats",
 		"transport/remoting",
 		"commitlog/record", "commitlog/store", "commitlog/throttle", "flush", "fsm/command", "fsm/metadata",
-		"fsm/raftnode",
+		"fsm/messaging", "fsm/raftnode",
 		"membership/group"},
 	"transport/auth": {"transport", "transport/answer", "transport/leader", "transport/remoting", "transport/signature",
 		"transport/auth/plainacl", "fsm/command", "fsm/metadata"},
@@ -66,7 +66,8 @@ var mayImport = map[string][]string{
 	"transport/broker/sql92":  {"commitlog/record"},
 	// metadata: the name of the schedule topic
 	"transport/broker/stats": {"fsm/metadata"},
-	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/metadata", "transport/broker/stats"},
+	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
+		"transport/broker/stats"},
 	// KV changes are commands, refused by the tables
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",
 		"fsm/metadata"},
@@ -90,6 +91,7 @@ var mayImport = map[string][]string{
 	// the tables store what commands carry; record: a topic's name
 	"fsm/metadata":           {"fsm/command", "commitlog/record"},
 	"fsm/raftnode":           {},
+	"fsm/messaging":          {},
 	"fsm/arrivals":           {},
 	"fsm/delay":              {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/transaction":        {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},

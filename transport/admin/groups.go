@@ -223,8 +223,7 @@ func (a *Admin) connections(ctx context.Context, broker string, g *Group) error 
 
 // progress adds the group's queues of one broker group.
 func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
-	var all remoting.ConsumeStats
-	err := a.askInto(ctx, broker, remoting.RequestGetConsumeStats, &all, "consumerGroup", g.Group)
+	all, err := a.consumeStats(ctx, broker, g.Group)
 	if err != nil {
 		return err
 	}
@@ -242,9 +241,9 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 		}
 	}
 	found := make([]remoting.ConsumeStats, len(fresh))
-	if err := each(fresh, func(i int, topic string) error {
-		return a.askInto(ctx, broker, remoting.RequestGetConsumeStats, &found[i], "consumerGroup", g.Group, "topic",
-			topic)
+	if err := each(fresh, func(i int, topic string) (err error) {
+		found[i], err = a.consumeStats(ctx, broker, g.Group, "topic", topic)
+		return err
 	}); err != nil {
 		return err
 	}
@@ -268,7 +267,7 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 			Queue:          s.Queue.QueueID,
 			ConsumerOffset: s.ConsumerOffset,
 			MaxOffset:      s.BrokerOffset,
-			Lag:            max(0, s.BrokerOffset-s.ConsumerOffset),
+			Lag:            s.Lag,
 		}
 		if i, _ := slices.BinarySearch(names, q.Topic); q.Lag > 0 {
 			q.LagMillis = ages[i][q.Queue]
@@ -276,6 +275,15 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 		g.Queues = append(g.Queues, q)
 	}
 	return nil
+}
+
+// consumeStats asks for a group's offsets and lag in each queue; more are further fields of the request.
+func (a *Admin) consumeStats(
+	ctx context.Context, broker, group string, more ...string,
+) (stats remoting.ConsumeStats, err error) {
+	fields := append([]string{"consumerGroup", group, remoting.LagField, "true"}, more...)
+	err = a.askInto(ctx, broker, remoting.RequestGetConsumeStats, &stats, fields...)
+	return stats, err
 }
 
 // ages are how long the next message of each queue has been stored, in ms.

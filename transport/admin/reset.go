@@ -155,7 +155,7 @@ func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue i
 			return err
 		}
 		plan[i].aim(wanted, ranges[at])
-		if q.From == 0 && ranges[at].Max > 0 {
+		if q.From <= ranges[at].Min && ranges[at].Max > 0 {
 			_, plan[i].Unset, err = a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
 		}
 		return err

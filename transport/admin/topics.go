@@ -240,13 +240,12 @@ func (a *Admin) TopicGroups(ctx context.Context, topic string) ([]TopicGroup, er
 	return groups, each(groups[:min(len(groups), lagsShown)], func(i int, g TopicGroup) error {
 		groups[i].Lag = 0
 		for _, broker := range brokers {
-			var at remoting.ConsumeStats
-			if err := a.askInto(ctx, broker, remoting.RequestGetConsumeStats, &at, "consumerGroup", g.Group, "topic",
-				topic); err != nil {
+			at, err := a.consumeStats(ctx, broker, g.Group, "topic", topic)
+			if err != nil {
 				return err
 			}
 			for _, q := range at.OffsetTable {
-				groups[i].Lag += max(0, q.BrokerOffset-q.ConsumerOffset)
+				groups[i].Lag += q.Lag
 			}
 		}
 		return nil

@@ -87,7 +87,10 @@ func (b *Broker) consumeStats(r transport.Responder, cmd *remoting.Command) {
 		topics = []string{only}
 	}
 	_, online := b.cfg.Groups.Consumer(name)
-	body := remoting.ConsumeStats{PullOffsets: cmd.Version >= remoting.Version5_0_0}
+	body := remoting.ConsumeStats{
+		PullOffsets: cmd.Version >= remoting.Version5_0_0,
+		Lags:        isTrue(cmd.Get(remoting.LagField)),
+	}
 	for _, topic := range topics {
 		t, ok := b.cfg.Tables.Topic(topic)
 		if _, subscribed := b.cfg.Groups.Subscription(name, topic); !ok || online && !subscribed {
@@ -102,15 +105,16 @@ func (b *Broker) consumeStats(r transport.Responder, cmd *remoting.Command) {
 }
 
 func (b *Broker) queueConsumeStats(topic string, id int32, consumed int64) remoting.QueueConsumeStats {
-	_, next := b.bounds(topic, id)
+	span := b.span(topic, id)
 	last := int64(0)
-	if consumed > 0 {
+	if consumed > span.Floor {
 		last = max(b.cfg.Store.StoreTimeAt(topic, id, consumed-1), 0)
 	}
 	return remoting.QueueConsumeStats{
 		Queue:          b.queue(topic, id),
-		BrokerOffset:   next,
-		ConsumerOffset: consumed,
+		BrokerOffset:   span.End,
+		ConsumerOffset: max(consumed, span.Floor),
+		Lag:            span.Lag(consumed),
 		LastTimestamp:  last,
 	}
 }

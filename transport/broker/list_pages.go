@@ -137,8 +137,7 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 		}
 		lag := int64(0)
 		for q := range int32(t.ReadQueueNums) {
-			first, next := b.bounds(topic, q)
-			lag += max(0, next-max(offsets[topic][q], first))
+			lag += b.span(topic, q).Lag(offsets[topic][q])
 		}
 		s.Lag += lag
 		s.ConsumeTPS += b.consumeTPS(name, topic)
@@ -148,7 +147,6 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 			s.Topics++
 		}
 	}
-	first, next := b.bounds(metadata.DLQPrefix+name, 0)
-	s.DeadLetters = next - max(first, min(resent, next))
+	s.DeadLetters = b.span(metadata.DLQPrefix+name, 0).Lag(resent)
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -378,6 +379,10 @@ func (p *pull) head(code int32, remark string, suggest, next, minOffset, maxOffs
 
 // bounds are a queue's first and next offset, as consumers see them.
 func (b *Broker) bounds(topic string, queueID int32) (minOffset, maxOffset int64) {
-	floor := b.cfg.Tables.QueueFloor([]byte(topic), queueID)
-	return max(b.cfg.Store.MinOffset(topic, queueID), floor), max(b.cfg.Store.MaxOffset(topic, queueID), floor)
+	s := b.span(topic, queueID)
+	return s.First, s.End
+}
+
+func (b *Broker) span(topic string, queueID int32) messaging.Span {
+	return messaging.SpanOf(b.cfg.Store, b.cfg.Tables, topic, queueID)
 }

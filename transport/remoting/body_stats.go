@@ -163,7 +163,13 @@ type QueueConsumeStats struct {
 	BrokerOffset   int64        `json:"brokerOffset"` // the queue's max offset
 	ConsumerOffset int64        `json:"consumerOffset"`
 	LastTimestamp  int64        `json:"lastTimestamp"` // store time of the last consumed message in ms, 0 if gone
+	// Lag leaves out messages that have expired, unlike the difference of the offsets, which RocketMQ's
+	// tools show. Decode takes that difference from a broker that sends no lag.
+	Lag int64 `json:"raftmqLag"`
 }
+
+// LagField, with the value "true", asks GET_CONSUME_STATS for each queue's lag.
+const LagField = "raftmqLag"
 
 // ConsumeStats is the answer's body of GET_CONSUME_STATS (208).
 type ConsumeStats struct {
@@ -172,6 +178,7 @@ type ConsumeStats struct {
 	// PullOffsets adds 5.x's pullOffset, equal to the consumer's offset: 5.x tools print the
 	// difference as messages in flight.
 	PullOffsets bool
+	Lags        bool // adds each queue's Lag
 }
 
 // Decode reads b from body.
@@ -184,9 +191,12 @@ func (b *ConsumeStats) Decode(body []byte) error {
 		return json.Unmarshal(value, &b.ConsumeTPS)
 	}
 	return decodeMQBody(body, "consume stats", member, func(q MessageQueue, value []byte) error {
-		e := QueueConsumeStats{Queue: q}
+		e := QueueConsumeStats{Queue: q, Lag: -1}
 		if err := json.Unmarshal(value, &e); err != nil {
 			return err
+		}
+		if e.Lag < 0 {
+			e.Lag = max(0, e.BrokerOffset-e.ConsumerOffset)
 		}
 		b.OffsetTable = append(b.OffsetTable, e)
 		return nil
@@ -210,6 +220,9 @@ func (b *ConsumeStats) Encode() []byte {
 		dst = strconv.AppendInt(dst, e.ConsumerOffset, 10)
 		dst = append(dst, `,"lastTimestamp":`...)
 		dst = strconv.AppendInt(dst, e.LastTimestamp, 10)
+		if b.Lags {
+			dst = strconv.AppendInt(append(dst, `,"raftmqLag":`...), e.Lag, 10)
+		}
 		if b.PullOffsets {
 			dst = append(dst, `,"pullOffset":`...)
 			dst = strconv.AppendInt(dst, e.ConsumerOffset, 10)

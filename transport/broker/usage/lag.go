@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"raftmq/fsm/messaging"
 )
 
 const (
@@ -79,10 +81,8 @@ func (r *Reporter) updateLags() {
 	}
 	for _, l := range s.list {
 		for i := range l.queues {
-			q, id := &l.queues[i], int32(i)
-			// What was deleted before the group came to it is no lag.
-			q.next = max(q.next, r.cfg.Store.MinOffset(l.topic, id))
-			q.messages = max(r.cfg.Store.MaxOffset(l.topic, id)-q.next, 0)
+			q, span := &l.queues[i], messaging.SpanOf(r.cfg.Store, r.cfg.Tables, l.topic, int32(i))
+			q.next, q.messages = span.Next(q.next), span.Lag(q.next)
 		}
 	}
 	slices.SortFunc(s.list[known:], func(a, b *lag) int {

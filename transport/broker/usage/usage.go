@@ -13,6 +13,7 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/transport/broker/stats"
 )
 
@@ -33,6 +34,7 @@ type Config struct {
 
 // Tables is what this package needs of the replicated tables.
 type Tables interface {
+	messaging.Floors
 	Sizes() (topics, groups int)
 	Topic(name string) (command.TopicConfig, bool)
 	AppendOffsets(dst []command.ConsumerOffset) []command.ConsumerOffset
@@ -40,9 +42,8 @@ type Tables interface {
 
 // Store is what this package needs of the message store.
 type Store interface {
+	messaging.Queues
 	Stats() store.Stats
-	MaxOffset(topic string, queueID int32) int64
-	MinOffset(topic string, queueID int32) int64
 	StoreTimeAt(topic string, queueID int32, offset int64) int64
 }
 

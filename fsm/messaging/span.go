@@ -1,0 +1,39 @@
+// Package messaging holds rules of a broker that do not depend on a protocol: which messages of a
+// queue consumers see, and how far a group is behind. It knows no frame, response code or connection.
+package messaging
+
+// Queues is the part of the store that knows where queues begin and end.
+type Queues interface {
+	MinOffset(topic string, queueID int32) int64
+	MaxOffset(topic string, queueID int32) int64
+}
+
+// Floors is the part of the tables that knows what deleted topics have left in their queues.
+type Floors interface {
+	QueueFloor(topic []byte, queueID int32) int64
+}
+
+// Span is the offsets of a queue that consumers see: First up to, but not including, End.
+type Span struct {
+	// Floor is where the queue ended when its topic was last deleted, else 0. Offsets continue from
+	// there, so it stands for the offset 0 of a new topic.
+	Floor int64
+	// First is above Floor when messages have expired.
+	First, End int64
+}
+
+// SpanOf returns the span of a queue now.
+func SpanOf(queues Queues, floors Floors, topic string, queueID int32) Span {
+	floor := floors.QueueFloor([]byte(topic), queueID)
+	return Span{
+		Floor: floor,
+		First: max(queues.MinOffset(topic, queueID), floor),
+		End:   max(queues.MaxOffset(topic, queueID), floor),
+	}
+}
+
+// Next is the offset of the message that a group gets next. committed is 0 without a commit.
+func (s Span) Next(committed int64) int64 { return min(max(committed, s.First), s.End) }
+
+// Lag is how many messages a group has still to consume. Those that are gone do not count.
+func (s Span) Lag(committed int64) int64 { return s.End - s.Next(committed) }

@@ -1,0 +1,30 @@
+package messaging
+
+import "testing"
+
+// queue is one queue with the floor of its topic.
+type queue struct{ first, end, floor int64 }
+
+func (q queue) MinOffset(string, int32) int64  { return q.first }
+func (q queue) MaxOffset(string, int32) int64  { return q.end }
+func (q queue) QueueFloor([]byte, int32) int64 { return q.floor }
+
+func TestLag(t *testing.T) {
+	for _, tt := range []struct {
+		name                 string
+		queue                queue
+		committed, next, lag int64
+	}{
+		{"behind", queue{0, 10, 0}, 4, 4, 6},
+		{"without a commit", queue{0, 10, 0}, 0, 0, 10},
+		{"beyond the end", queue{0, 10, 0}, 12, 10, 0},
+		{"messages have expired", queue{7, 10, 0}, 4, 7, 3},
+		{"the topic was created again", queue{0, 55, 50}, 0, 50, 5},
+		{"its files are gone too", queue{0, 0, 50}, 0, 50, 0},
+	} {
+		s := SpanOf(tt.queue, tt.queue, "T", 0)
+		if next, lag := s.Next(tt.committed), s.Lag(tt.committed); next != tt.next || lag != tt.lag {
+			t.Errorf("%s: next offset %d and lag %d, want %d and %d", tt.name, next, lag, tt.next, tt.lag)
+		}
+	}
+}
