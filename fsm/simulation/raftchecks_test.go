@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"raftmq/fsm"
 	"raftmq/fsm/command"
 )
 
@@ -24,6 +25,7 @@ const (
 	checkLease        = "Lease-Before-Answer"
 	checkAcknowledged = "nothing acknowledged is lost"
 	checkRefused      = "nothing refused is stored"
+	checkSums         = "running sums of replicas agree"
 	checkResume       = "writes resume"
 	checkConverge     = "all members catch up"
 	checkBounded      = "the Raft log is bounded"
@@ -50,6 +52,7 @@ type history struct {
 
 	committed []uint64                   // the term of each entry up to the newest that was applied
 	results   map[uint64]command.Results // of each entry that was applied
+	progress  map[uint64]fsm.Progress    // what each of them added to the running sums
 	ends      map[uint64]int64           // the end of the commit log after each entry that added bytes
 	bytes     []byte                     // the commit log
 }
@@ -74,6 +77,7 @@ func newHistory() history {
 		configurations: map[position]raft.Configuration{},
 		committed:      []uint64{0},
 		results:        map[uint64]command.Results{},
+		progress:       map[uint64]fsm.Progress{},
 		ends:           map[uint64]int64{},
 	}
 }

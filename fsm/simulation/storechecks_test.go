@@ -88,6 +88,21 @@ func (p *process) checkResultsLocked(logs []*raft.Log, results []any) {
 			w.failLocked(checkBytes, "entry %d results in %v on %s, and in %v on another node", l.Index, own, p.id,
 				first)
 		}
+		p.checkProgressLocked(l.Index)
+	}
+}
+
+// checkProgressLocked checks that an entry adds the same to the running sums of all nodes, after a restart or a
+// snapshot too. Otherwise the comparison of replicas would set a sound node aside.
+func (p *process) checkProgressLocked(index uint64) {
+	w := p.w
+	before, _ := p.fsm.ProgressAt(index - 1)
+	after, _ := p.fsm.ProgressAt(index)
+	own := fsm.Progress{LogEnd: after.LogEnd, Log: after.Log - before.Log, Tables: after.Tables - before.Tables}
+	if first, ok := w.history.progress[index]; !ok {
+		w.history.progress[index] = own
+	} else if !w.checkLocked(checkSums, own == first) {
+		w.failLocked(checkSums, "entry %d adds %+v on %s, and %+v on another node", index, own, p.id, first)
 	}
 }
 
