@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/result"
+	"raftmq/fsm/command"
 	"raftmq/transport/auth/plainacl"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -49,6 +50,12 @@ func importAccounts(cmd *cobra.Command, flags *toolFlags, file plainacl.File) er
 	users, err := flags.users(cmd)
 	if err != nil {
 		return err
+	}
+	if leader, err := flags.leaderStatus(cmd); err != nil {
+		return err
+	} else if leader.Level < int(command.LevelExclusive) {
+		return fmt.Errorf("nothing was imported: the leader %s runs an earlier raftmq, which gives some accounts more "+
+			"than they had: upgrade it first", leader.NodeID)
 	}
 	self := client.OptionsOf(cmd.Context()).Credentials
 	for _, a := range file.Accounts {

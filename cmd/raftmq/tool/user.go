@@ -221,8 +221,11 @@ connections of clients with the old one are closed. With --keep-old-secret both 
 				return err
 			}
 			if change.keepOld { // a node of an earlier version would ignore the wish
-				if err := flags.needLevel(cmd, command.LevelOldSecret, "--keep-old-secret"); err != nil {
+				if leader, err := flags.leaderStatus(cmd); err != nil {
 					return err
+				} else if leader.ClusterLevel < int(command.LevelOldSecret) {
+					return fmt.Errorf(`--keep-old-secret needs feature level %d: run "raftmq cluster upgrade" when `+
+						"all nodes have this version", command.LevelOldSecret)
 				}
 			}
 			return change.secret.hand(cmd, u, change.newSecret, asJSON, "changed", func() error {
@@ -243,21 +246,13 @@ connections of clients with the old one are closed. With --keep-old-secret both 
 	return cmd
 }
 
-// needLevel returns an error unless the cluster has the feature level that something needs.
-func (f *toolFlags) needLevel(cmd *cobra.Command, level command.Level, what string) error {
-	body, err := f.manage(cmd, what, remoting.RequestNodeStatus, nil)
-	if err != nil {
-		return err
+// leaderStatus is the status of the node that carries out changes of users.
+func (f *toolFlags) leaderStatus(cmd *cobra.Command) (status remoting.NodeStatus, err error) {
+	body, err := f.manage(cmd, "ask the leader", remoting.RequestNodeStatus, nil)
+	if err == nil {
+		err = json.Unmarshal(body, &status)
 	}
-	var status remoting.NodeStatus
-	if err := json.Unmarshal(body, &status); err != nil {
-		return fmt.Errorf("%s: %w", what, err)
-	}
-	if status.ClusterLevel < int(level) {
-		return fmt.Errorf(`%s needs feature level %d: run "raftmq cluster upgrade" when all nodes have this version`,
-			what, level)
-	}
-	return nil
+	return status, err
 }
 
 func choose(yes bool, ifYes, ifNo string) string {

@@ -78,7 +78,7 @@ public final class Access {
         boolean old = !exists("org.apache.rocketmq.tools.command.auth.CreateUserSubCommand");
         if (old) {
             mqadmin("create or update", "updateAclConfig -c PeerCluster -a " + APP + " -s " + SECRET + " -u SUB -t " + TOPIC + "=PUB|SUB," + REPLIES
-                + "=PUB," + TRACES + "=SUB");
+                + "=PUB," + TRACES + "=SUB,%DLQ%acc_failing=SUB");
             mqadmin(APP, "getAclConfig -c PeerCluster");
             mqadmin("PeerCluster", "clusterAclConfigVersion -c PeerCluster");
             mqadmin("", "updateAclConfig -c PeerCluster -a short-lived -s " + SECRET);
@@ -111,13 +111,18 @@ public final class Access {
 
     /** Runs a command, which must succeed and print something. */
     private void mqadmin(String expect, String command) {
+        mqadmin(null, expect, command);
+    }
+
+    /** The same as a user; null is the administrator of tools.yml. */
+    private void mqadmin(RPCHook user, String expect, String command) {
         ByteArrayOutputStream text = new ByteArrayOutputStream();
         PrintStream out = System.out, err = System.err, both = new PrintStream(text, true, StandardCharsets.UTF_8);
         System.setOut(both);
         System.setErr(both);
         try {
             System.setProperty("rocketmq.namesrv.addr", nameServers);
-            MQAdminStartup.main0(command.split(" "), null);
+            MQAdminStartup.main0(command.split(" "), user);
         } finally {
             System.setOut(out);
             System.setErr(err);
@@ -180,6 +185,11 @@ public final class Access {
         pulled(app, TOPIC, "plain");
         deadLetter(app);
         traced(app);
+        // No permission on the cluster is needed for one's own topics and groups.
+        mqadmin(app, "#Max Offset", "topicStatus -t " + TOPIC);
+        mqadmin(app, TOPIC, "topicList");
+        mqadmin(app, TOPIC, "consumerProgress -g acc_cg");
+        mqadmin(app, TOPIC, "consumerConnection -g acc_cg");
 
         refused("a topic without permission", app, OTHER, "user " + APP + " may not");
         refused("a wrong secret key", hook(APP, "wrong-secret"), TOPIC, "there is no user " + APP + " with this secret key");
