@@ -81,3 +81,22 @@ func TestRequireKeysWhileRunning(t *testing.T) {
 	wantView(t, n1, "n1=alive n2=alive n3=failed")
 	probeEachOther(t, n1, strict)
 }
+
+// FuzzProof: only the tags that a node has made itself pass as its own.
+func FuzzProof(f *testing.F) {
+	tableOf := func(id string) *table {
+		cfg := Config{Tags: tags(id), Proofs: proofsOf("ours")}
+		cfg.Tags.ClusterLevel = provingLevel
+		return newTable(cfg, nil, nil)
+	}
+	n1, made := tableOf("n1"), delegate{tableOf("n2")}.NodeMeta(maxTags)
+	for _, seed := range [][]byte{made, made[:len(made)-1], made[len(made)-proofField:], nil} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, meta []byte) {
+		err := n1.checkProof(&memberlist.Node{Name: "n2", Meta: meta}, Member{})
+		if (err == nil) != slices.Equal(meta, made) {
+			t.Errorf("%x: %v", meta, err)
+		}
+	})
+}
