@@ -21,7 +21,7 @@ func newACLImportCommand() *cobra.Command {
 	var flags toolFlags
 	cmd := &cobra.Command{
 		Use:   "import FILE",
-		Short: "Take over the accounts of a RocketMQ 4.x plain_acl.yml",
+		Short: "Import the accounts of a RocketMQ 4.x plain_acl.yml",
 		Long: `Makes a user of each account in FILE, with its secret key and permissions. A user that exists gets
 the permissions of the file and loses all others. All accounts are checked before the first is imported.
 
@@ -42,7 +42,7 @@ control: they are not taken over.`,
 			return importAccounts(cmd, &flags, file)
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try for each account")
+	flags.register(cmd, 10*time.Second, "how long to keep trying for each account")
 	return result.Flag(cmd)
 }
 

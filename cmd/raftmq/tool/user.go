@@ -94,9 +94,9 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 			})
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	secret.register(cmd, "default: a new one")
-	cmd.Flags().BoolVar(&administrator, "administrator", false, "it may do everything")
+	cmd.Flags().BoolVar(&administrator, "administrator", false, "make the user an administrator, who may do everything")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -151,7 +151,7 @@ func newUserListCommand() *cobra.Command {
 			return w.Flush()
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -208,9 +208,9 @@ func newUserSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a user",
-		Long: `Changes what is given by flags and keeps the rest. A new secret key counts at once, and the
-connections of clients with the old one are closed. With --keep-old-secret both are valid until
---drop-old-secret, so that no send fails while clients change.`,
+		Long: `Changes the given settings of a user and keeps the others. A new secret key takes effect at once,
+and the connections of clients with the old key are closed. With --keep-old-secret both keys are
+valid until --drop-old-secret, so no send fails while clients switch.`,
 		Example: `  raftmq user set orders-app --enabled=false
   raftmq user set orders-app --new-secret --keep-old-secret --output orders-app.yml
   raftmq user set orders-app --drop-old-secret`,
@@ -234,14 +234,14 @@ connections of clients with the old one are closed. With --keep-old-secret both 
 			})
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	change.secret.register(cmd, "default: unchanged")
 	fs := cmd.Flags()
 	fs.BoolVar(&change.newSecret, "new-secret", false, "make a new secret key and print it")
-	fs.BoolVar(&change.keepOld, "keep-old-secret", false, "the present secret key stays valid beside the new one")
-	fs.BoolVar(&change.dropOld, "drop-old-secret", false, "the secret key that was kept is no longer valid")
-	fs.BoolVar(&change.administrator, "administrator", false, "it may do everything")
-	fs.BoolVar(&change.enabled, "enabled", true, "its requests are served")
+	fs.BoolVar(&change.keepOld, "keep-old-secret", false, "keep the current secret key valid beside the new one")
+	fs.BoolVar(&change.dropOld, "drop-old-secret", false, "revoke the secret key that --keep-old-secret kept")
+	fs.BoolVar(&change.administrator, "administrator", false, "make the user an administrator, who may do everything")
+	fs.BoolVar(&change.enabled, "enabled", true, "serve the user's requests; =false disables the user")
 	fs.BoolVar(&asJSON, "json", false, "print a new secret key as JSON")
 	return cmd
 }
@@ -279,6 +279,6 @@ func newUserDeleteCommand() *cobra.Command {
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to try")
+	flags.register(cmd, 10*time.Second, "how long to keep trying")
 	return result.Flag(cmd)
 }
