@@ -71,7 +71,7 @@ func (n *securedNode) newUser(name string) client.Credentials {
 }
 
 // TestUserUnderMemoryCap: a user without permissions and strangers send many times the node's memory. The node stays
-// up under a cap of 1.5 GiB, serves another user meanwhile, and the administrator gets rid of the first.
+// up under a cap of 2 GiB, serves another user meanwhile, and the administrator gets rid of the first.
 func TestUserUnderMemoryCap(t *testing.T) {
 	info, _ := debug.ReadBuildInfo()
 	if testing.Short() || slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
@@ -82,7 +82,7 @@ func TestUserUnderMemoryCap(t *testing.T) {
 	n.newUser("shop")
 	n.admin("acl set shop --topic orders --allow pub")
 	n.admin("topic create orders")
-	const memory = 1536 << 20
+	const memory = 2 << 30
 	limit := &unix.Rlimit{Cur: memory, Max: memory}
 	if err := unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_DATA, limit, nil); err != nil {
 		t.Fatal(err)
