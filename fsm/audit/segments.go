@@ -42,7 +42,7 @@ func (a *Auditor) agreeOnSegments(ctx context.Context) {
 			}
 			todo--
 			if err := a.agreeOn(ctx, from); ctx.Err() == nil && open.isNew(from, err) {
-				a.logger.Warn("the replicas do not agree on a segment's checksum yet, retrying", "segment", from,
+				a.logger.Warn("no majority has confirmed a segment's checksum yet, retrying", "segment", from,
 					"error", err)
 			}
 		}

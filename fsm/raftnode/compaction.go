@@ -22,13 +22,16 @@ func (n *Node) compact() {
 	defer n.wg.Done()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	// The last process may have died between its snapshot and the compaction.
+	unfinished := n.Indexes().HeldBytes >= n.cfg.SnapshotBytes+n.cfg.TrailingBytes
 	for {
 		select {
 		case <-tick.C:
 		case <-n.stop:
 			return
 		}
-		if at := n.Indexes(); at.LogBytes < n.cfg.SnapshotBytes && n.excessUpTo(at) == 0 {
+		unfinished = unfinished && n.taken.Load() == 0
+		if at := n.Indexes(); at.LogBytes < n.cfg.SnapshotBytes && n.excessUpTo(at) == 0 && !unfinished {
 			continue
 		}
 		if err := n.Snapshot(); err != nil {

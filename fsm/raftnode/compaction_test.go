@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -236,4 +237,22 @@ func TestReadDuringACutIsNoDamage(t *testing.T) {
 	if err := s.read(3, &l); err != nil || l.Term != 2 {
 		t.Errorf("entry of term %d, %v", l.Term, err)
 	}
+}
+
+// The node died when its snapshot was complete and its log was not compacted yet.
+func TestCompactionThatACrashInterrupted(t *testing.T) {
+	s := startScripted(t, nil)
+	s.store("n2", 2, snapshotAt{1, 1}, 101, entries(2, slices.Repeat([]uint64{2}, 100)...))
+	s.configs[0].SnapshotBytes = 4 << 10
+	s.restart(func() {
+		sink, err := s.configs[0].Snapshots.Create(raft.SnapshotVersionMax, 101, 2, s.configuration(), 1, s.peers["n2"])
+		if err == nil {
+			err = sink.Close()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
+	s.store("n2", 2, snapshotAt{101, 2}, 102, entries(102, 2))
+	eventually(t, "the log is compacted", func() bool { first, _ := s.node().logs.bounds(); return first > 80 })
 }
