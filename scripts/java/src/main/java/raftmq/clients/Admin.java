@@ -55,7 +55,12 @@ public final class Admin {
         }
         Admin admin = new Admin(nameServers, broker);
         wakeShutdowns(Thread.currentThread());
-        admin.run();
+        try {
+            admin.run();
+        } catch (Exception | AssertionError e) {
+            e.printStackTrace();
+            System.exit(1); // clients leave threads behind that are no daemons
+        }
         boolean good = true;
         if (write != null) {
             Files.writeString(Path.of(write), Transcripts.format(admin.transcripts));
