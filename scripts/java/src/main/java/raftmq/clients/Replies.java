@@ -15,6 +15,7 @@ import org.apache.rocketmq.client.producer.RequestCallback;
 import org.apache.rocketmq.client.utils.MessageUtil;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
+import org.apache.rocketmq.remoting.exception.RemotingTooMuchRequestException;
 
 /** Request and reply, the requester and the replier being two clients. */
 final class Replies {
@@ -44,7 +45,7 @@ final class Replies {
         Kit.await("a first reply", Kit.LONG, () -> {
             try {
                 return ask(requester, topic, "first");
-            } catch (RequestTimeoutException e) {
+            } catch (RequestTimeoutException | RemotingTooMuchRequestException e) { // the first one also fetches routes
                 return false;
             }
         });
