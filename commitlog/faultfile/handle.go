@@ -184,7 +184,17 @@ func (n *inode) sync(from, to int, err error) {
 			delete(n.lost, at/pageSize)
 		}
 		if at < len(n.disk) {
-			copy(n.disk[at:min(end, len(n.disk))], page)
+			writeBack(n.disk[at:min(end, len(n.disk))], page)
 		}
+	}
+}
+
+// writeBack copies a mapped page as the kernel does, which may be while the program writes to it
+// again. The race detector must not see that, and it would see the built-in copy.
+//
+//go:norace
+func writeBack(disk, page []byte) {
+	for i := range disk {
+		disk[i] = page[i]
 	}
 }
