@@ -192,6 +192,35 @@ func (c *CatchUp) beginInstall() (end func()) {
 	t, done := c.transfer, make(chan struct{})
 	c.installing = done
 	c.mu.Unlock()
+	return c.takeStaging(t, done)
+}
+
+// overtake drops a transfer and its staged bytes when entries have taken this node past their
+// snapshot, as when the next leader's Raft log reaches further back. It does not wait.
+func (c *CatchUp) overtake(applied uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	t := c.transfer
+	seal, pending := c.cfg.Staging.Sealed()
+	index := seal.RaftIndex
+	if t != nil {
+		index, pending = t.head.Applied, true
+	}
+	if !pending || index >= applied || c.closed || c.installing != nil {
+		return
+	}
+	done := make(chan struct{})
+	c.installing = done
+	c.wg.Go(func() {
+		defer c.takeStaging(t, done)()
+		if err := c.cfg.Staging.Clear(); err != nil {
+			c.cfg.Logger.Warn("could not remove fetched log bytes that are no longer needed", "error", err)
+		}
+	})
+}
+
+// takeStaging ends a transfer and holds Staging until end is called. done is c.installing.
+func (c *CatchUp) takeStaging(t *transfer, done chan struct{}) (end func()) {
 	if t != nil {
 		t.cancel()
 		<-t.done

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"raftmq/scripts/testkit"
 )
 
 // Raft drops its log as soon as a leader's snapshot is stored. The bytes that the follower had applied by itself must
@@ -59,5 +61,33 @@ func TestSnapshotWithAGapBeforeItsStagedBytes(t *testing.T) {
 	f.install(t, leader)
 	if got, want := f.store.Position().LogEnd, leader.store.Position().LogEnd; got != want {
 		t.Errorf("the log ends at %d, the leader's at %d", got, want)
+	}
+}
+
+// The bytes were fetched, but the next leader sends entries instead of the snapshot.
+func TestFetchedBytesGoWhenEntriesOvertakeThem(t *testing.T) {
+	logs := script(t, 9)
+	leader := openFollower(t, t.TempDir(), nil)
+	defer leader.close()
+	leader.fsm.ApplyBatch(logs[:40])
+	leader.snapshot(t, logs[39].Index)
+	_, snapshot := leader.newest(t)
+	for _, restart := range []bool{false, true} {
+		dir, peers := t.TempDir(), map[string]*follower{"leader": leader}
+		f := openFollower(t, dir, peers)
+		f.receive(t, "leader", snapshot)
+		if restart {
+			f.close()
+			f = openFollower(t, dir, peers)
+		}
+		f.fsm.ApplyBatch(logs[:40])
+		if len(f.stagedFiles(t)) == 0 {
+			t.Error("the bytes are gone although the snapshot may still be installed")
+		}
+		f.fsm.ApplyBatch(logs[40:41])
+		testkit.Eventually(t, "bytes and status are gone", func() bool {
+			return f.catchUp.Status().State == "" && len(f.stagedFiles(t)) == 0
+		})
+		f.close()
 	}
 }

@@ -125,6 +125,9 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	if wrote {
 		f.cfg.Store.Publish()
 	}
+	if f.cfg.CatchUp != nil {
+		f.cfg.CatchUp.overtake(f.applied.Load())
+	}
 	if f.tables {
 		f.tables = false
 		if f.cfg.OnTables != nil {

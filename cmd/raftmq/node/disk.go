@@ -25,7 +25,7 @@ const (
 // it, so that a node fits a disk of 64 MiB too.
 type diskSizes struct {
 	walSegment   int64 // of the Raft log, taken as a whole
-	allocateStep int64 // of the commit log, taken ahead
+	allocateStep int64 // of the commit log and of fetched log bytes, taken ahead
 	reserve      int64 // reserved for what is in flight when the disk gets full, and for the Raft log's next segment
 	minFree      int64 // below it the disk counts as full
 	// commands that wait for Raft: with one more of the largest, and a segment of the Raft log,

@@ -47,6 +47,7 @@ func (n *node) openParts() (err error) {
 		return err
 	}
 	sizes := sizesFor(store.StatDisk(n.cfg.DataDir).Total)
+	staging.SetPieceSize(sizes.allocateStep)
 	if err := n.openStore(staging, sizes); err != nil {
 		return err
 	}
