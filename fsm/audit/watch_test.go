@@ -287,3 +287,17 @@ func TestSlowMemberIsComparedAfterTheInterval(t *testing.T) {
 	}
 	g.expect(2, "rejoin n3")
 }
+
+// n2 was wiped and loses its vote during the comparison. If n3 stopped now, n1 would be left without a majority.
+func TestNodeThatLosesItsVoteMakesNoMajority(t *testing.T) {
+	g := newGroup(t)
+	g.apply(message("x"), map[string][]byte{"n3": message("longer")})
+	g.cfg.Members = func() ([]Member, error) {
+		return []Member{{"n1", true}, {"n2", g.marks == 0}, {"n3", true}}, nil
+	}
+	if err := g.step(t.Context()); err == nil {
+		t.Error("the comparison counts although the members have changed")
+	}
+	g.tick(true)
+	g.expect(2)
+}

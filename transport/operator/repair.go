@@ -33,13 +33,14 @@ func (o *Operator) checksum(ctx context.Context, req remoting.ChecksumRequest) (
 		return nil, err
 	}
 	answer := remoting.ChecksumAnswer{
-		NodeID:     o.cfg.Self.NodeID,
-		Index:      held.Index,
-		LogMin:     held.LogMin,
-		LogEnd:     held.LogEnd,
-		LogApplied: held.LogApplied,
-		Tables:     held.Tables,
-		Queues:     held.Queues,
+		NodeID:      o.cfg.Self.NodeID,
+		Incarnation: o.cfg.Incarnation,
+		Index:       held.Index,
+		LogMin:      held.LogMin,
+		LogEnd:      held.LogEnd,
+		LogApplied:  held.LogApplied,
+		Tables:      held.Tables,
+		Queues:      held.Queues,
 	}
 	if req.Log {
 		sum, err := o.cfg.Store.Checksum(req.From, held.LogEnd)

@@ -279,6 +279,8 @@ type ChecksumAnswer struct {
 	Index  uint64 `json:"index"`  // Raft index of the mark
 	LogMin int64  `json:"logMin"` // of what the node holds now
 	LogEnd int64  `json:"logEnd"` // at the mark
+	// Incarnation tells the node from an earlier one of the same id; "" from an older node.
+	Incarnation string `json:"incarnation,omitempty"`
 	// LogApplied is where the bytes begin that the node has applied itself; those before came with
 	// a snapshot. 0 from an older node.
 	LogApplied int64 `json:"logApplied,omitempty"`

@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
+	"raftmq/fsm/raftnode"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -73,8 +75,8 @@ func (r replicas) State(ctx context.Context, nodeID, mark string) (audit.State, 
 	req := remoting.ChecksumRequest{ID: mark, WaitMillis: markTimeout.Milliseconds()}
 	var a remoting.ChecksumAnswer
 	err := r.ask(ctx, nodeID, remoting.RequestChecksum, req, &a)
-	if err == nil && a.NodeID != nodeID { // it must not count twice
-		err = fmt.Errorf("%s answers at the address of %s", a.NodeID, nodeID)
+	if err == nil {
+		err = r.checkMember(nodeID, &a)
 	}
 	return audit.State{
 		Index:      a.Index,
@@ -84,6 +86,18 @@ func (r replicas) State(ctx context.Context, nodeID, mark string) (audit.State, 
 		Tables:     a.Tables,
 		Queues:     a.Queues,
 	}, err
+}
+
+// checkMember refuses an answer that is not the member's own. Another node at its address would count
+// twice. A wiped node has no vote yet: a node that stopped on its word would leave no majority.
+func (r replicas) checkMember(nodeID string, a *remoting.ChecksumAnswer) error {
+	servers, err := r.n.raft.Servers()
+	if err == nil && (a.NodeID != nodeID || !slices.ContainsFunc(servers, func(s raftnode.Server) bool {
+		return s.ID == nodeID && (a.Incarnation == "" || a.Incarnation == s.Incarnation)
+	})) {
+		err = fmt.Errorf("%s/%s answers in place of the member %s", a.NodeID, a.Incarnation, nodeID)
+	}
+	return err
 }
 
 // LogSum implements audit.Replicas.
