@@ -12,7 +12,6 @@ import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPullConsumer;
 import org.apache.rocketmq.client.consumer.PullResult;
 import org.apache.rocketmq.client.consumer.PullStatus;
-import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
@@ -39,15 +38,17 @@ final class Pull {
         return i;
     }
 
-    /** Pulls again while a follower cannot confirm where the queue ends. */
-    private static PullResult pull(Kit k, DefaultMQPullConsumer c, MessageQueue q, long offset) throws Exception {
-        return k.until(() -> {
-            PullResult r = c.pull(q, "*", offset, 10);
-            if (k.moves() && r.getPullStatus() == PullStatus.NO_MATCHED_MSG) {
-                throw new MQClientException(20, "no final answer at offset " + offset);
-            }
-            return r;
+    /**
+     * Pulls again while the broker tells the client to: for a moment after its acknowledgement a message is not in its queue yet,
+     * as with RocketMQ, and during an election a follower cannot confirm where the queue ends.
+     */
+    static PullResult pull(Kit k, DefaultMQPullConsumer c, MessageQueue q, long offset) throws Exception {
+        PullResult[] last = new PullResult[1];
+        Kit.await("a final answer at offset " + offset + " of " + q, Kit.LONG, () -> {
+            last[0] = k.until(() -> c.pull(q, "*", offset, 10));
+            return last[0].getPullStatus() != PullStatus.NO_MATCHED_MSG || last[0].getNextBeginOffset() != offset;
         });
+        return last[0];
     }
 
     private static void pull(Kit k) throws Exception {

@@ -71,7 +71,7 @@ final class Routes {
         for (MessageQueue listed : p.fetchPublishMessageQueues(topic)) {
             SendResult r = p.send(message(topic, "T", "for " + listed.getBrokerName()), listed);
             MessageQueue q = r.getMessageQueue();
-            PullResult pulled = c.pull(q, "*", r.getQueueOffset(), 1);
+            PullResult pulled = Pull.pull(k, c, q, r.getQueueOffset());
             check(pulled.getMsgFoundList() != null && pulled.getMsgFoundList().get(0).getMsgId().equals(r.getMsgId()), "%s: %s", q, pulled);
             check(c.maxOffset(q) == r.getQueueOffset() + 1 && c.minOffset(q) == 0 && c.searchOffset(q, 1) == 0, "offsets of %s", q);
         }
