@@ -58,7 +58,7 @@ var mayImport = map[string][]string{
 		"transport/remoting",
 		"commitlog/record", "commitlog/store", "commitlog/throttle", "flush", "fsm/command", "fsm/metadata",
 		"fsm/messaging", "fsm/raftnode",
-		"membership/group"},
+		"membership/clients"},
 	"transport/auth": {"transport", "transport/answer", "transport/leader", "transport/remoting", "transport/signature",
 		"transport/auth/plainacl", "fsm/command", "fsm/metadata"},
 	"transport/auth/plainacl": {"fsm/command", "transport/remoting"},
@@ -81,7 +81,7 @@ var mayImport = map[string][]string{
 	"transport/raftstream": {"transport/tlsconn"},
 	"transport/metrics":    {"transport/tlsconn"},
 	// it looks at all parts of a node
-	"transport/operator": {"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/group",
+	"transport/operator": {"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/clients",
 		"transport",
 		"transport/broker",
 		"transport/client", "transport/metrics", "transport/remoting"},
@@ -114,7 +114,7 @@ var mayImport = map[string][]string{
 	"flush":                     {},
 	"membership":                {},
 	"membership/route":          {"membership", "fsm/metadata", "fsm/command"},
-	"membership/group":          {},
+	"membership/clients":        {},
 	// a module of its own, which the server's cannot import
 	"jepsen":             {"jepsen", "jepsen/...", "transport/client", "transport/remoting"},
 	"jepsen/cmd/compare": {"transport/client", "transport/remoting", "commitlog/record", "commitlog/inspect"},

@@ -2,7 +2,7 @@ package broker
 
 import (
 	"raftmq/commitlog/record"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -69,26 +69,26 @@ func (r *revocations) look(b *Broker) {
 		return
 	}
 	b.cfg.Access.CloseRevoked()
-	b.cfg.Groups.DropConsumers(func(name string, topics []string, c group.Client) bool {
+	b.cfg.Groups.DropConsumers(func(name string, topics []string, c clients.Client) bool {
 		return !b.cfg.Access.Consumes(c.User, c.Conn.RemoteAddr().Addr(), name, topics)
 	})
 }
 
 // clientOf is the sender of a request as a member of groups.
-func (b *Broker) clientOf(r transport.Responder, cmd *remoting.Command, id string) group.Client {
-	c := group.Client{Conn: r.Conn, ID: id, Language: cmd.Language, Version: r.Version}
+func (b *Broker) clientOf(r transport.Responder, cmd *remoting.Command, id string) clients.Client {
+	c := clients.Client{Conn: r.Conn, ID: id, Language: cmd.Language, Version: r.Version}
 	c.User, c.Limit = b.cfg.Access.Member(cmd, r.Conn)
 	return c
 }
 
 // reaches reports whether a message may be sent to a client that has not asked for it.
-func (b *Broker) reaches(c group.Client, do auth.Action, m auth.Message) bool {
+func (b *Broker) reaches(c clients.Client, do auth.Action, m auth.Message) bool {
 	conn, ok := c.Conn.(*transport.Conn)
 	return !ok || b.cfg.Access.Reaches(conn, do, m)
 }
 
 // signedIn reports whether a client's user and secret are still valid.
-func (b *Broker) signedIn(c group.Client) bool {
+func (b *Broker) signedIn(c clients.Client) bool {
 	conn, ok := c.Conn.(*transport.Conn)
 	return !ok || b.cfg.Access.SignedIn(conn)
 }

@@ -11,7 +11,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -35,7 +35,7 @@ func tooOld(version int32) *answer.Refusal {
 func (b *Broker) consumerStatus(r transport.Responder, cmd *remoting.Command) {
 	name, only := cmd.GetString("group"), cmd.GetString("clientAddr")
 	members := b.cfg.Groups.Members(name)
-	known := len(members) > 0 && (only == "" || slices.ContainsFunc(members, func(m group.Client) bool {
+	known := len(members) > 0 && (only == "" || slices.ContainsFunc(members, func(m clients.Client) bool {
 		return m.ID == only
 	}))
 	if !b.looksElsewhere(cmd, known) {
@@ -51,7 +51,7 @@ func (b *Broker) consumerStatus(r transport.Responder, cmd *remoting.Command) {
 	}
 }
 
-func (b *Broker) statusOf(r transport.Responder, cmd *remoting.Command, members []group.Client, others []consumerAt) {
+func (b *Broker) statusOf(r transport.Responder, cmd *remoting.Command, members []clients.Client, others []consumerAt) {
 	name, only := cmd.GetString("group"), cmd.GetString("clientAddr")
 	if len(members)+len(others) == 0 {
 		r.ReplyError(remoting.ResponseSystemError, "No Any Consumer online in the consumer group: ["+name+"]")
@@ -92,7 +92,7 @@ func (b *Broker) statusOf(r transport.Responder, cmd *remoting.Command, members 
 }
 
 // anyTooOld rejects requests that one of a group's consumers does not understand.
-func anyTooOld(members []group.Client, others []consumerAt) *answer.Refusal {
+func anyTooOld(members []clients.Client, others []consumerAt) *answer.Refusal {
 	for _, m := range members {
 		if m.Version < remoting.VersionMinResetOffset {
 			return tooOld(m.Version)
@@ -134,7 +134,7 @@ func (b *Broker) runningInfo(r transport.Responder, cmd *remoting.Command) {
 func (b *Broker) consumeDirectly(r transport.Responder, cmd *remoting.Command) {
 	owned := cmd.Clone()
 	owned.Set("brokerName", b.cfg.BrokerName)
-	b.callConsumer(r, owned, func(m group.Client) *answer.Refusal {
+	b.callConsumer(r, owned, func(m clients.Client) *answer.Refusal {
 		_, at, err := record.ParseMessageID(owned.GetString("msgId"))
 		if err != nil {
 			return answer.Refuse(remoting.ResponseSystemError, "%v", err)
@@ -160,9 +160,9 @@ func (b *Broker) consumeDirectly(r transport.Responder, cmd *remoting.Command) {
 }
 
 // member returns a group's consumer with an id that is connected to this node.
-func (b *Broker) member(name, id string) (m group.Client, ok bool) {
+func (b *Broker) member(name, id string) (m clients.Client, ok bool) {
 	members := b.cfg.Groups.Members(name)
-	i := slices.IndexFunc(members, func(m group.Client) bool { return m.ID == id })
+	i := slices.IndexFunc(members, func(m clients.Client) bool { return m.ID == id })
 	if i < 0 {
 		return m, false
 	}
@@ -172,7 +172,7 @@ func (b *Broker) member(name, id string) (m group.Client, ok bool) {
 // callConsumer passes a request on to the consumer that it names, after prepare, and its answer
 // back (AdminBrokerProcessor.callConsumer). If that is connected to another node, that node does.
 func (b *Broker) callConsumer(
-	r transport.Responder, cmd *remoting.Command, prepare func(group.Client) *answer.Refusal,
+	r transport.Responder, cmd *remoting.Command, prepare func(clients.Client) *answer.Refusal,
 ) {
 	name, id := cmd.GetString("consumerGroup"), cmd.GetString("clientId")
 	m, ok := b.member(name, id)

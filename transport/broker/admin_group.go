@@ -6,7 +6,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -119,7 +119,7 @@ func (b *Broker) queueConsumeStats(topic string, id int32, consumed int64) remot
 	}
 }
 
-func connectionsOf(members []group.Client) []connectionJSON {
+func connectionsOf(members []clients.Client) []connectionJSON {
 	out := make([]connectionJSON, len(members))
 	for i, m := range members {
 		out[i] = connectionJSON{m.Conn.RemoteAddr().String(), m.ID, remoting.LanguageName(m.Language), m.Version}

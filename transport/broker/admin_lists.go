@@ -8,7 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -122,7 +122,7 @@ func (b *Broker) subscriptionOf(r transport.Responder, cmd *remoting.Command) {
 	}
 }
 
-func wireSubscription(s *group.Subscription) remoting.SubscriptionData {
+func wireSubscription(s *clients.Subscription) remoting.SubscriptionData {
 	return remoting.SubscriptionData{
 		ClassFilterMode: s.ClassFilter,
 		CodeSet:         s.Codes,

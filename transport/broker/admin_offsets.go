@@ -13,7 +13,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/broker/stats"
@@ -66,7 +66,7 @@ func (b *Broker) resetOffset(r transport.Responder, cmd *remoting.Command) {
 
 // tellConsumers sends a one-way request to consumers of a group: members are connected to this node, others to
 // other ones.
-func (b *Broker) tellConsumers(name string, members []group.Client, others []consumerAt, tell *remoting.Command) {
+func (b *Broker) tellConsumers(name string, members []clients.Client, others []consumerAt, tell *remoting.Command) {
 	for _, m := range members {
 		c, ok := m.Conn.(oneWaySender)
 		if !ok {

@@ -10,7 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 
@@ -38,7 +38,7 @@ type Config struct {
 	Raft   Raft
 	Store  *store.Store
 	Tables *metadata.Tables
-	Groups *group.Registry // its OnChange is taken by the broker
+	Groups *clients.Registry // its OnChange is taken by the broker
 
 	ClusterName, BrokerName string
 	// Access says which topics the users of requests may use that name a message. nil: all.

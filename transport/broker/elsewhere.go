@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -18,7 +18,7 @@ func itoa(n int32) string { return strconv.Itoa(int(n)) }
 
 // tellOne sends a one-way request to one of the members, that with the id or, if that is "", any.
 // It reports whether the request was sent on a connection.
-func tellOne(members []group.Client, id string, cmd *remoting.Command) bool {
+func tellOne(members []clients.Client, id string, cmd *remoting.Command) bool {
 	for i, first := 0, rand.IntN(max(1, len(members))); i < len(members); i++ {
 		m := members[(first+i)%len(members)]
 		if id != "" && m.ID != id {

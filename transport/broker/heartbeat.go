@@ -6,7 +6,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -14,8 +14,8 @@ import (
 
 // subscription compiles a subscription from a heartbeat. The tag set counts when it is there, else
 // the expression; the hash codes are computed here, as Go clients hash UTF-8 bytes.
-func (b *Broker) subscription(s *remoting.SubscriptionData) *group.Subscription {
-	out := &group.Subscription{
+func (b *Broker) subscription(s *remoting.SubscriptionData) *clients.Subscription {
+	out := &clients.Subscription{
 		Topic:          s.Topic,
 		SubString:      s.SubString,
 		ExpressionType: s.ExpressionType,
@@ -56,14 +56,14 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 		answer.BadRequest(r, err)
 		return
 	}
-	h := group.Heartbeat{Client: b.clientOf(r, cmd, in.ClientID)}
+	h := clients.Heartbeat{Client: b.clientOf(r, cmd, in.ClientID)}
 	for _, p := range in.ProducerDataSet {
 		h.Producers = append(h.Producers, p.GroupName)
 	}
 	for i := range in.ConsumerDataSet {
 		c := &in.ConsumerDataSet[i]
 		b.prepareConsumerGroup(c)
-		consumer := group.Consumer{
+		consumer := clients.Consumer{
 			Group:     c.GroupName,
 			Type:      c.ConsumeType,
 			Model:     c.MessageModel,

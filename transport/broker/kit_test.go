@@ -19,7 +19,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
 	"raftmq/transport/client"
@@ -311,7 +311,7 @@ type node struct {
 	t      testing.TB
 	store  *store.Store
 	tables *metadata.Tables
-	groups *group.Registry
+	groups *clients.Registry
 	raft   *fakeRaft
 	broker *Broker
 	server *transport.Server
@@ -353,7 +353,7 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 		must(n.tables.PutSettings(o.settings))
 	}
 	now := func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) }
-	n.groups = group.NewRegistry(now)
+	n.groups = clients.NewRegistry(now)
 	n.raft = newFakeRaft(n.store, n.tables)
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {

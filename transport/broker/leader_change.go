@@ -9,7 +9,7 @@ import (
 
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
 )
@@ -167,7 +167,7 @@ func (l *leaderChange) notify(former func() condition) {
 	case gone:
 		l.letGo(letGoDelay, letGoTime, false)
 		l.wait(letGoDelay)
-		isGo := func(c group.Client) bool { return c.Language == remoting.LanguageGo }
+		isGo := func(c clients.Client) bool { return c.Language == remoting.LanguageGo }
 		for range 2 { // to release the queues, and to take them back
 			for end := time.Now().Add(letGoTime); time.Now().Before(end) && l.b.ctx.Err() == nil; {
 				sent := l.notifyAll(groups, isGo)
@@ -211,7 +211,7 @@ func (l *leaderChange) conditionOf(nodeID string) condition {
 }
 
 // notifyAll notifies the members of groups that want accepts (nil: all) and returns how many.
-func (l *leaderChange) notifyAll(groups []string, want func(group.Client) bool) (sent int) {
+func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool) (sent int) {
 	for _, g := range groups {
 		sent += l.b.notices.send(g, want)
 	}
@@ -230,7 +230,7 @@ func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, langua
 		return ok
 	}
 	host := c.RemoteAddr().Addr()
-	return b.cfg.Groups.HasMember(name, func(m *group.Client) bool {
+	return b.cfg.Groups.HasMember(name, func(m *clients.Client) bool {
 		return m.Language == language && m.Conn.RemoteAddr().Addr() == host
 	})
 }
@@ -239,7 +239,7 @@ func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, langua
 // retry topic. Clients forget a broker that no route names, and would stop their heartbeats and retries.
 func (b *Broker) subscribesElsewhere(name string) bool {
 	info, _ := b.cfg.Groups.Consumer(name)
-	return slices.ContainsFunc(info.Subscriptions, func(s *group.Subscription) bool {
+	return slices.ContainsFunc(info.Subscriptions, func(s *clients.Subscription) bool {
 		_, exists := b.cfg.Tables.Topic(s.Topic)
 		return exists && !strings.HasPrefix(s.Topic, metadata.RetryPrefix)
 	})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/remoting"
 )
 
@@ -126,7 +126,7 @@ func TestExpiry(t *testing.T) {
 	n := newNode(t)
 	c := n.dial()
 	c.beat("c@1", "g", "T")
-	n.clock.Store(int64(group.Expiry + time.Second))
+	n.clock.Store(int64(clients.Expiry + time.Second))
 	n.groups.Expire()
 	want(t, c.consumers("g"), 1)
 }

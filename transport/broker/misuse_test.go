@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 )
 
 // TestMisuseWarning: the leader warns once an hour about a group whose consumers contradict each other.
@@ -15,12 +15,12 @@ func TestMisuseWarning(t *testing.T) {
 	pass := func(d time.Duration) {
 		n.clock.Add(int64(d))
 		for i, tag := range []string{"A", "B"} {
-			n.groups.Heartbeat(group.Heartbeat{
-				Client: group.Client{Conn: &memberConn{id: uint64(i + 1)}, ID: tag},
-				Consumers: []group.Consumer{{
+			n.groups.Heartbeat(clients.Heartbeat{
+				Client: clients.Client{Conn: &memberConn{id: uint64(i + 1)}, ID: tag},
+				Consumers: []clients.Consumer{{
 					Group:         "g",
-					Type:          group.Passively,
-					Subscriptions: []*group.Subscription{{Topic: "T", SubString: tag}},
+					Type:          clients.Passively,
+					Subscriptions: []*clients.Subscription{{Topic: "T", SubString: tag}},
 				}},
 			})
 		}

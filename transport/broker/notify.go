@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/remoting"
 )
 
@@ -125,7 +125,7 @@ func (n *notifier) notify(group string) {
 }
 
 // send sends the notification to the members that want accepts (nil: all) and returns how many.
-func (n *notifier) send(name string, want func(group.Client) bool) (sent int) {
+func (n *notifier) send(name string, want func(clients.Client) bool) (sent int) {
 	if g, ok := n.b.cfg.Tables.Group(name); ok && !g.NotifyConsumerIDsChangedEnable {
 		return 0
 	}

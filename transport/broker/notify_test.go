@@ -12,7 +12,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/remoting"
 )
 
@@ -38,12 +38,12 @@ func (c *memberConn) SendOneWay(cmd *remoting.Command) error {
 // crowd is a notifier, in a bubble, whose group grows.
 type crowd struct {
 	tables  *metadata.Tables
-	groups  *group.Registry
+	groups  *clients.Registry
 	members []*memberConn
 }
 
 func startCrowd(t *testing.T) *crowd {
-	c := &crowd{tables: metadata.New(), groups: group.NewRegistry(nil)}
+	c := &crowd{tables: metadata.New(), groups: clients.NewRegistry(nil)}
 	b := &Broker{cfg: Config{Tables: c.tables, Groups: c.groups}, logger: testLogger(t)}
 	ctx, cancel := context.WithCancel(t.Context())
 	b.ctx = ctx
@@ -65,9 +65,9 @@ func (c *crowd) join() *memberConn {
 }
 
 func (c *crowd) heartbeat(m *memberConn) {
-	c.groups.Heartbeat(group.Heartbeat{
-		Client:    group.Client{Conn: m, ID: fmt.Sprint("c", m.id)},
-		Consumers: []group.Consumer{{Group: "g"}},
+	c.groups.Heartbeat(clients.Heartbeat{
+		Client:    clients.Client{Conn: m, ID: fmt.Sprint("c", m.id)},
+		Consumers: []clients.Consumer{{Group: "g"}},
 	})
 }
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
@@ -61,7 +61,7 @@ func (p *pull) awaitSubscription(f *answer.Refusal) bool {
 
 // learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are
 // taken: access control has checked no others.
-func (b *Broker) learnSubscriptions(key askedConsumer, m group.Client) {
+func (b *Broker) learnSubscriptions(key askedConsumer, m clients.Client) {
 	ask := &remoting.Command{Code: remoting.RequestGetConsumerRunningInfo}
 	ask.Set("consumerGroup", key.group)
 	ask.Set("clientId", m.ID)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -29,15 +29,15 @@ func (b *Broker) beginLocks() bool {
 	case b.locks.term > s.Term:
 		return false // s is stale
 	}
-	quiet := time.Duration(group.LockQuiet)
+	quiet := time.Duration(clients.LockQuiet)
 	recorded, all := b.cfg.Tables.QueueLocks()
 	if _, end := b.cfg.Store.LogRange(); all || end == 0 {
 		quiet = 0
 	}
-	var owners []group.Lock
+	var owners []clients.Lock
 	for _, l := range recorded {
 		for _, q := range l.Queues {
-			owners = append(owners, group.Lock{Group: l.Group, Owner: l.Owner, Queue: b.lockedQueue(q.QueueName)})
+			owners = append(owners, clients.Lock{Group: l.Group, Owner: l.Owner, Queue: b.lockedQueue(q.QueueName)})
 		}
 	}
 	b.cfg.Groups.BeginLockTerm(quiet, owners)
@@ -60,7 +60,7 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 	}
 	b.adoptLocks()
 	proposed := false
-	record := func(locked []group.Queue, take []group.Lock) error {
+	record := func(locked []clients.Queue, take []clients.Lock) error {
 		proposed = true
 		lock := command.QueueLock{Group: in.ConsumerGroup, Owner: in.ClientID}
 		for _, l := range take {
@@ -81,13 +81,13 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 }
 
 // locked answers when the command of a request has been applied.
-func (b *Broker) locked(r transport.Responder, in *remoting.LockBatchRequest, locked []group.Queue, err error) {
+func (b *Broker) locked(r transport.Responder, in *remoting.LockBatchRequest, locked []clients.Queue, err error) {
 	if err != nil {
 		b.resetLocks()
 		answer.Refused(r, refusalOf(err, 0))
 		return
 	}
-	owned, agree := b.cfg.Groups.ExtendLocks(in.ConsumerGroup, in.ClientID, locked, func(q group.Queue) string {
+	owned, agree := b.cfg.Groups.ExtendLocks(in.ConsumerGroup, in.ClientID, locked, func(q clients.Queue) string {
 		return b.cfg.Tables.QueueLockOwner(in.ConsumerGroup, b.queueName(q))
 	})
 	if !agree {
@@ -105,7 +105,7 @@ func (b *Broker) resetLocks() {
 	b.locks.Unlock()
 }
 
-func replyLocked(r transport.Responder, locked []group.Queue) {
+func replyLocked(r transport.Responder, locked []clients.Queue) {
 	var out remoting.LockBatchResponse
 	for _, q := range locked {
 		out.LockOKMQSet = append(out.LockOKMQSet, remoting.MessageQueue{
@@ -130,7 +130,7 @@ func (b *Broker) unlockQueues(r transport.Responder, cmd *remoting.Command) {
 	}
 	proposed := false
 	err := b.cfg.Groups.UnlockQueues(in.ConsumerGroup, in.ClientID, lockQueuesOf(in.MQSet),
-		func(gone []group.Lock) error {
+		func(gone []clients.Lock) error {
 			proposed = true
 			return b.proposeTable(command.KindQueueUnlock, command.QueueUnlock{Locks: b.byOwner(gone)},
 				func(err error) {
@@ -156,7 +156,7 @@ func (b *Broker) adoptLocks() {
 	if b.cfg.Tables.Level() < replicatedLocks || b.cfg.Tables.AllQueueLocks() {
 		return
 	}
-	if _, err := b.cfg.Groups.RecordLocks(func(all []group.Lock) error {
+	if _, err := b.cfg.Groups.RecordLocks(func(all []clients.Lock) error {
 		return b.proposeTable(command.KindQueueLocksAdopt, command.QueueLocksAdopt{Locks: b.byOwner(all)}, b.recorded)
 	}); err != nil {
 		b.logger.Debug("could not replicate the queue locks, retrying at the next request", "error", err)
@@ -168,7 +168,7 @@ func (b *Broker) expireLocks() {
 	if !b.beginLocks() {
 		return
 	}
-	if err := b.cfg.Groups.ExpireLocks(func(gone []group.Lock) error {
+	if err := b.cfg.Groups.ExpireLocks(func(gone []clients.Lock) error {
 		return b.proposeTable(command.KindQueueUnlock, command.QueueUnlock{Locks: b.byOwner(gone)}, b.recorded)
 	}); err != nil {
 		b.logger.Debug("could not release expired queue locks, retrying", "error", err)
@@ -183,7 +183,7 @@ func (b *Broker) recorded(err error) {
 }
 
 // byOwner gathers locks by group and owner.
-func (b *Broker) byOwner(locks []group.Lock) (out []command.QueueLock) {
+func (b *Broker) byOwner(locks []clients.Lock) (out []command.QueueLock) {
 	type key struct{ group, owner string }
 	at := map[key]int{}
 	for _, l := range locks {
@@ -200,7 +200,7 @@ func (b *Broker) byOwner(locks []group.Lock) (out []command.QueueLock) {
 }
 
 // queueName and lockedQueue turn a queue as clients name it into the tables' form, and back.
-func (b *Broker) queueName(q group.Queue) command.QueueName {
+func (b *Broker) queueName(q clients.Queue) command.QueueName {
 	name := command.QueueName{Topic: q.Topic, Broker: q.BrokerName, QueueID: q.QueueID}
 	if name.Broker == b.cfg.BrokerName {
 		name.Broker = ""
@@ -208,17 +208,17 @@ func (b *Broker) queueName(q group.Queue) command.QueueName {
 	return name
 }
 
-func (b *Broker) lockedQueue(q command.QueueName) group.Queue {
+func (b *Broker) lockedQueue(q command.QueueName) clients.Queue {
 	if q.Broker == "" {
 		q.Broker = b.cfg.BrokerName
 	}
-	return group.Queue{Topic: q.Topic, BrokerName: q.Broker, QueueID: q.QueueID}
+	return clients.Queue{Topic: q.Topic, BrokerName: q.Broker, QueueID: q.QueueID}
 }
 
-func lockQueuesOf(set []remoting.MessageQueue) []group.Queue {
-	queues := make([]group.Queue, len(set))
+func lockQueuesOf(set []remoting.MessageQueue) []clients.Queue {
+	queues := make([]clients.Queue, len(set))
 	for i, q := range set {
-		queues[i] = group.Queue{Topic: q.Topic, BrokerName: q.BrokerName, QueueID: q.QueueID}
+		queues[i] = clients.Queue{Topic: q.Topic, BrokerName: q.BrokerName, QueueID: q.QueueID}
 	}
 	return queues
 }

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport/remoting"
 )
 
@@ -55,9 +55,9 @@ func TestLocks(t *testing.T) {
 	expectLocked(t, "still held", c.lock(lock, "b", 0))
 	c.lock(unlock, "a", 0)
 	expectLocked(t, "after unlock", c.lock(lock, "b", 0), 0)
-	n.clock.Store(int64(group.LockLease - time.Second))
+	n.clock.Store(int64(clients.LockLease - time.Second))
 	expectLocked(t, "lease runs", c.lock(lock, "b", 1))
-	n.clock.Store(int64(group.LockLease + time.Second))
+	n.clock.Store(int64(clients.LockLease + time.Second))
 	expectLocked(t, "lease is over", c.lock(lock, "b", 1), 1)
 
 	// A new leader knows no locks, and grants none while clients may still count on the old ones.
@@ -66,7 +66,7 @@ func TestLocks(t *testing.T) {
 	n.raft.lead(3)
 	expectLocked(t, "quiet", c.lock(lock, "c", 1))
 	expectLocked(t, "quiet for the former owner too", c.lock(lock, "b", 1))
-	n.clock.Add(int64(group.LockQuiet))
+	n.clock.Add(int64(clients.LockQuiet))
 	expectLocked(t, "after the quiet time", c.lock(lock, "c", 1), 1)
 
 	if n.raft.kinds[command.KindQueueLock].Load() != 0 {
@@ -96,12 +96,12 @@ func TestLocksAcrossLeaders(t *testing.T) { // F79
 	expectLocked(t, "a", c.lock(lock, "a", 0, 1, 2), 0, 1, 2)
 	expectLocked(t, "b", c.lock(lock, "b", 2, 3), 3)
 	c.lock(unlock, "a", 2, 3)
-	n.clock.Add(int64(group.LockLease - time.Second))
+	n.clock.Add(int64(clients.LockLease - time.Second))
 	n.raft.follow(2, testOther)
 	n.raft.lead(3)
 	expectLocked(t, "b under the new leader", c.lock(lock, "b", 0, 1, 2, 3), 2, 3)
 	expectLocked(t, "a under the new leader", c.lock(lock, "a", 0, 1, 2, 3), 0, 1)
-	n.clock.Add(int64(group.LockLease - time.Second))
+	n.clock.Add(int64(clients.LockLease - time.Second))
 	expectLocked(t, "a renews one", c.lock(lock, "a", 0), 0)
 	expectLocked(t, "within the lease", c.lock(lock, "b", 1))
 	n.clock.Add(int64(2 * time.Second))
@@ -109,7 +109,7 @@ func TestLocksAcrossLeaders(t *testing.T) { // F79
 	expectLocked(t, "a does not get it back", c.lock(lock, "a", 0, 1), 0)
 
 	// The owners are in the tables, without those that did not renew.
-	n.clock.Add(int64(group.LockLease))
+	n.clock.Add(int64(clients.LockLease))
 	n.broker.expireLocks()
 	eventually(t, "no queue is owned", func() bool {
 		locks, all := n.tables.QueueLocks()
@@ -180,7 +180,7 @@ func TestLocksOfALowerLevel(t *testing.T) { // F79
 	must(second.tables.RaiseLevel(command.Raise{Level: replicatedLocks}))
 	second.raft.lead(3)
 	expectLocked(t, "quiet", yc.lock(lockCode, "b", 0))
-	second.clock.Add(int64(group.LockQuiet))
+	second.clock.Add(int64(clients.LockQuiet))
 	expectLocked(t, "after it", yc.lock(lockCode, "b", 0), 0)
 	eventually(t, "the tables have all", second.tables.AllQueueLocks)
 }
@@ -190,7 +190,7 @@ func TestLocksOfALowerLevel(t *testing.T) { // F79
 // time for which clients believe in a lock.
 func TestOneOwnerAcrossLeaders(t *testing.T) { // F79
 	n, _ := lockingNode(t)
-	const clients, queues = 6, 4
+	const consumers, queues = 6, 4
 	const maxLive = 30 * time.Second // RocketMQ ProcessQueue.REBALANCE_LOCK_MAX_LIVE_TIME
 	now := func() time.Duration { return time.Duration(n.clock.Load()) }
 	type belief struct { // a client's, that it owns a queue
@@ -219,7 +219,7 @@ func TestOneOwnerAcrossLeaders(t *testing.T) { // F79
 	}
 	var wg sync.WaitGroup
 	stop := make(chan struct{})
-	for i := range clients {
+	for i := range consumers {
 		c, id := n.dial(), fmt.Sprint("client-", i)
 		wg.Go(func() {
 			for turn := 0; ; turn++ {
@@ -267,7 +267,7 @@ func TestOneOwnerAcrossLeaders(t *testing.T) { // F79
 			err := raftnode.ErrLeadershipLost
 			n.raft.lose.Store(&err)
 		case 5:
-			n.clock.Add(int64(group.LockLease + time.Second))
+			n.clock.Add(int64(clients.LockLease + time.Second))
 			n.broker.expireLocks()
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
 )
@@ -85,10 +85,10 @@ func (c numberedConn) RemoteAddr() netip.AddrPort {
 func BenchmarkRetryRoute(b *testing.B) {
 	n := newNode(b)
 	conn := benchConn(b, transport.NewServer(transport.Config{}))
-	join := func(name string, c group.Conn, language uint8) {
-		n.groups.Heartbeat(group.Heartbeat{
-			Client:    group.Client{Conn: c, ID: fmt.Sprint(c.ID()), Language: language},
-			Consumers: []group.Consumer{{Group: name}},
+	join := func(name string, c clients.Conn, language uint8) {
+		n.groups.Heartbeat(clients.Heartbeat{
+			Client:    clients.Client{Conn: c, ID: fmt.Sprint(c.ID()), Language: language},
+			Consumers: []clients.Consumer{{Group: name}},
 		})
 	}
 	for i := range 5000 {

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -142,7 +142,7 @@ func (b *Broker) pushReplyHere(ctx context.Context, address string, cmd *remotin
 	return resp.Code
 }
 
-func invokeClient(ctx context.Context, c group.Client, cmd *remoting.Command) (*remoting.Command, error) {
+func invokeClient(ctx context.Context, c clients.Client, cmd *remoting.Command) (*remoting.Command, error) {
 	conn, ok := c.Conn.(invoker)
 	if !ok {
 		return nil, fmt.Errorf("broker: client %s cannot be asked: %w", c.ID, transport.ErrConnClosed)

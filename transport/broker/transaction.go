@@ -10,7 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -178,8 +178,8 @@ func (b *Broker) CheckTransaction(half record.View, times int) bool {
 
 // producersOf returns the producers of a group that may be asked about a half message of a topic. Any client can say in
 // a heartbeat that it belongs to a group, so with access control its user must be allowed to publish to the topic.
-func (b *Broker) producersOf(name string, topic []byte) []group.Client {
-	return slices.DeleteFunc(b.cfg.Groups.Producers(name), func(c group.Client) bool {
+func (b *Broker) producersOf(name string, topic []byte) []clients.Client {
+	return slices.DeleteFunc(b.cfg.Groups.Producers(name), func(c clients.Client) bool {
 		return !b.reaches(c, auth.Pub, auth.Message{Topic: topic})
 	})
 }

@@ -23,7 +23,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
@@ -67,7 +67,7 @@ type Config struct {
 	Marks        *audit.Marks
 	Auditor      *audit.Auditor
 	Members      *membership.Membership
-	Groups       *group.Registry // live clients
+	Groups       *clients.Registry // live clients
 	Broker       *broker.Broker
 	Server       *transport.Server
 	Standby      *transport.Server // of the standby port

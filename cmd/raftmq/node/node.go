@@ -22,7 +22,7 @@ import (
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
-	"raftmq/membership/group"
+	"raftmq/membership/clients"
 	"raftmq/membership/route"
 	"raftmq/transport"
 	"raftmq/transport/auth"
@@ -62,7 +62,7 @@ type node struct {
 	raftLog   atomic.Pointer[raftnode.Node] // as raft, for goroutines that run before it is open
 	snapshots raft.SnapshotStore            // as they are on disk: their heads
 
-	groups        *group.Registry // clients that are connected
+	groups        *clients.Registry // clients that are connected
 	access        *auth.Access
 	broker        *broker.Broker
 	server        *transport.Server
@@ -117,7 +117,7 @@ func startNode(cfg Config, logger hclog.Logger) (*node, error) {
 		cfg:        &cfg,
 		logger:     logger,
 		tables:     metadata.New(),
-		groups:     group.NewRegistry(cfg.Now),
+		groups:     clients.NewRegistry(cfg.Now),
 		left:       make(chan struct{}),
 		fatal:      make(chan error, 1),
 		changed:    make(chan struct{}, 1),
@@ -140,12 +140,12 @@ func (n *node) start() (err error) {
 	}
 	n.folder.open(n.id, n.cfg.DataDir)
 	logAside(n.cfg.DataDir, n.logger)
-	clients, err := listenClients(n.cfg)
+	ports, err := listenClients(n.cfg)
 	if err != nil {
 		return err
 	}
 	if err := n.startParts(); err != nil {
-		clients.close()
+		ports.close()
 		return err
 	}
 	n.spawn(func() {
@@ -154,7 +154,7 @@ func (n *node) start() (err error) {
 		n.rejoined()
 		n.scrubRaft()
 	})
-	n.spawn(func() { n.serve(clients) })
+	n.spawn(func() { n.serve(ports) })
 	n.spawn(n.listenIfFree)
 	n.spawn(n.runStandby)
 	n.spawn(n.watchDisks)

@@ -1,4 +1,4 @@
-package group
+package clients
 
 // Resubscribe takes a member's subscription that is newer than the one from the group's heartbeats, if it is within
 // the member's limit.

@@ -1,4 +1,4 @@
-package group
+package clients
 
 // The registry counts about how many bytes it holds for each user, so that Client.Limit can bound them.
 

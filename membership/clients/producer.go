@@ -1,4 +1,4 @@
-package group
+package clients
 
 // LearnProducer registers a producer that a half message names, unless the connection is registered
 // already, and reports whether it did. Heartbeats may come 30 s after the first message. Known

@@ -1,4 +1,4 @@
-package group
+package clients
 
 // LearnRequester notes that the client with that id waits for replies on a connection
 // (REPLY_TO_CLIENT of a request), unless one is known for it, and reports whether it did: a Go

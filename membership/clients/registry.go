@@ -1,11 +1,11 @@
-// Package group keeps the contents of clients' heartbeats: live producers and consumers of each
+// Package clients keeps the contents of heartbeats: live producers and consumers of each
 // group, their subscriptions, and queue locks. Local to the node and lost on restart.
 //
 // It sends nothing and knows no wire format: the broker passes heartbeats and closed connections to
 // the Registry, and notifies consumers when OnChange reports that the members of their group have
 // changed. Every node keeps a registry of its own, as consumers send their heartbeats to every node
 // of a route.
-package group
+package clients
 
 import (
 	"maps"
