@@ -4,10 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-)
 
-// MaxQueueID bounds the memory that one command can take.
-const MaxQueueID = 1 << 20
+	"raftmq/commitlog/record"
+)
 
 // queueTable holds the next offset of every queue (RocketMQ's topicQueueTable). The writer's.
 type queueTable struct {
@@ -20,8 +19,8 @@ func (t *queueTable) counters(topic []byte, queueID int32) ([]int64, error) {
 	if int(queueID) < len(offsets) && queueID >= 0 {
 		return offsets, nil
 	}
-	if queueID < 0 || queueID > MaxQueueID {
-		return nil, fmt.Errorf("%w: queue id %d, must be 0 to %d", ErrRecords, queueID, MaxQueueID)
+	if queueID < 0 || queueID > record.MaxQueueID {
+		return nil, fmt.Errorf("%w: queue id %d, must be 0 to %d", ErrRecords, queueID, record.MaxQueueID)
 	}
 	for len(offsets) <= int(queueID) {
 		offsets = append(offsets, -1)

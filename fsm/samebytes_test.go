@@ -173,9 +173,9 @@ func script(t *testing.T, seed uint64) []*raft.Log {
 			}
 		case 5:
 			b = message(b, "T8", 0, 3, 9000)
-			b = end(b, command.Committed, 2*round, "T0", metadata.OpHalfTopic)
-			b = end(b, command.Committed, 2*round, "T0", metadata.OpHalfTopic) // again
-			b = deliver(b, 1, round, round+1)                                  // nothing to store
+			b = end(b, command.Committed, 2*round, "T0", record.OpHalfTopic)
+			b = end(b, command.Committed, 2*round, "T0", record.OpHalfTopic) // again
+			b = deliver(b, 1, round, round+1)                                // nothing to store
 		case 6:
 			if i > 40 {
 				b = table(b, command.KindTopicDelete, command.TopicDelete{Topic: "T8", Millis: int64(i)})
@@ -198,10 +198,10 @@ func script(t *testing.T, seed uint64) []*raft.Log {
 				LostBelow: 2*round - 8,
 			})
 			if round%3 == 2 {
-				b = end(b, command.GivenUp, 2*round-1, metadata.CheckMaxTopic)
+				b = end(b, command.GivenUp, 2*round-1, record.CheckMaxTopic)
 			}
 		default:
-			b = end(b, command.RolledBack, 2*round+1+round%2*4, metadata.OpHalfTopic)
+			b = end(b, command.RolledBack, 2*round+1+round%2*4, record.OpHalfTopic)
 			b = message(b, "T0", 1, 1, 1000)
 		}
 		add(b)

@@ -8,7 +8,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/fsm/command"
+	"raftmq/commitlog/record"
 )
 
 var brokerSettings = settings{
@@ -70,7 +70,7 @@ var brokerSettings = settings{
 		Name:     "message-delay-level",
 		RocketMQ: "messageDelayLevel",
 		Kind:     setting.Text("delays", "durations such as 1s 5m 2h 1d, separated by spaces", delayLevels).Several(),
-		Default:  command.DefaultDelayLevels,
+		Default:  record.DefaultDelayLevels,
 		Change:   setting.Never,
 		Help:     "Delays of levels 1, 2 and so on",
 	},
@@ -142,6 +142,6 @@ func maxBodyInSegment(segmentSize int64) int64 { return max(segmentSize-33*setti
 
 func delayLevels(text string) (string, error) {
 	text = strings.Join(setting.SplitList(text), " ")
-	_, err := command.ParseDelayLevels(text)
+	_, err := record.ParseDelayLevels(text)
 	return text, err
 }

@@ -11,6 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/record"
 )
 
 // Values of LogFormat.
@@ -50,7 +51,7 @@ func complete(c *node.Config, typed func(name string) bool) error {
 var namePattern = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,64}$`)
 
 func clusterName(text string) (string, error) {
-	if slices.Contains(cli.ReservedNames, text) {
+	if slices.Contains(record.ReservedTopics, text) {
 		return "", errors.New("is the name of a system topic")
 	}
 	if !namePattern.MatchString(text) {

@@ -24,7 +24,11 @@
 //   - No file outside the folder: topics are checked by ValidTopic before they name one.
 package consumequeue
 
-import "errors"
+import (
+	"errors"
+
+	"raftmq/commitlog/record"
+)
 
 // Errors; they come wrapped with the facts.
 var (
@@ -46,19 +50,7 @@ var (
 // (127, and 255 for retry topics) are not above it.
 const MaxTopicLen = 255
 
-// ValidTopic reports whether a name consists of RocketMQ's topic characters, [%|a-zA-Z0-9_-], and
-// can be a folder: such a name is never empty, `.`, `..` or a path.
+// ValidTopic reports whether a name consists of RocketMQ's topic characters and can name a folder.
 func ValidTopic[T string | []byte](topic T) bool {
-	if len(topic) == 0 || len(topic) > MaxTopicLen {
-		return false
-	}
-	for i := 0; i < len(topic); i++ {
-		switch c := topic[i]; {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9',
-			c == '_', c == '-', c == '%', c == '|':
-		default:
-			return false
-		}
-	}
-	return true
+	return len(topic) <= MaxTopicLen && record.LegalName(topic)
 }

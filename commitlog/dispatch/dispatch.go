@@ -48,7 +48,7 @@ type Log interface {
 
 // Builder is fed by dispatch's goroutine.
 type Builder interface {
-	// Add takes the record at v.PhyOffset; tagsCode is Levels.TagsCode. v is valid until Add
+	// Add takes the record at v.PhyOffset; tagsCode is record.DelayLevels.TagsCode. v is valid until Add
 	// returns.
 	Add(v record.View, tagsCode int64) error
 	// Commit makes everything added readable; to is the end of it.
@@ -60,7 +60,7 @@ type Config struct {
 	Log      Log
 	From     int64 // start of a record (or blank filler), or the published end
 	Builders []Builder
-	Levels   Levels // nil takes DefaultLevels
+	Levels   record.DelayLevels // nil takes record.DefaultLevels
 	// Committed is called after each batch, when To includes it, on dispatch's goroutine.
 	Committed func(to int64)
 	// OnFatal is called once, on dispatch's goroutine, when it has failed.
@@ -101,7 +101,7 @@ func Start(c Config) *Dispatcher {
 		c.BatchBytes = DefaultBatchBytes
 	}
 	if c.Levels == nil {
-		c.Levels = DefaultLevels()
+		c.Levels = record.DefaultLevels()
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

@@ -330,11 +330,12 @@ func TestTagsCode(t *testing.T) {
 		{record.ScheduleTopic, "TAGS\x01a", 97},
 	} {
 		v := record.View(encode(c.topic, c.props, 0, []byte("b")))
-		if got := DefaultLevels().TagsCode(v); got != c.want {
+		if got := record.DefaultLevels().TagsCode(v); got != c.want {
 			t.Errorf("%s %q: %d, want %d", c.topic, c.props, got, c.want)
 		}
 	}
-	if got := (Levels{}).TagsCode(record.View(encode(record.ScheduleTopic, "DELAY\x013\x02TAGS\x01a", 0, nil))); got !=
+	v := record.View(encode(record.ScheduleTopic, "DELAY\x013\x02TAGS\x01a", 0, nil))
+	if got := (record.DelayLevels{}).TagsCode(v); got !=
 		97 {
 		t.Errorf("without a table: %d", got)
 	}

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"raftmq/commitlog"
+	"raftmq/commitlog/record"
 )
 
 // Folders and files of a store. The first group is RocketMQ's (StorePathConfigHelper), the
@@ -56,7 +56,7 @@ type Options struct {
 	IndexSlots int
 	// DelayLevels decide the tags codes of the schedule topic's units (messageDelayLevel);
 	// RocketMQ's eighteen by default.
-	DelayLevels []time.Duration
+	DelayLevels record.DelayLevels
 	// NoIndex says that the store was kept without a key index (messageIndexEnable=false): its absence is no damage.
 	NoIndex bool
 	// Progress is called now and then with how many bytes of the log and of index files were read.
@@ -108,7 +108,7 @@ func (s *Segment) File() string { return s.path }
 func Open(dir string, o Options) (*Store, error) {
 	s := &Store{Dir: filepath.Clean(dir), opts: o}
 	if s.opts.DelayLevels == nil {
-		s.opts.DelayLevels = delayLevels()
+		s.opts.DelayLevels = record.DefaultLevels()
 	}
 	fi, err := os.Stat(s.Dir)
 	if err != nil {

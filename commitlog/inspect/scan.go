@@ -156,7 +156,7 @@ func (s *segmentScan) check(v record.View, phy int64) (Kind, string) {
 	if got, want := record.BodyCRC(v.Body()), v.BodyCRC(); got != want {
 		return KindCRC, fmt.Sprintf("body checksum stored %#08x, computed %#08x", want, got)
 	}
-	if topic := v.Topic(); !validTopic(topic) {
+	if topic := v.Topic(); !record.LegalName(topic) {
 		return KindTopic, fmt.Sprintf("topic %q", topic)
 	}
 	if props := v.Properties(); torn(props) {
@@ -296,16 +296,4 @@ func (s *segmentScan) valid(pos int64) (bool, error) {
 	}
 	_, err = record.Check(b, false)
 	return err == nil, nil
-}
-
-// validTopic: RocketMQ's topic characters (TopicValidator).
-func validTopic(topic []byte) bool {
-	for _, c := range topic {
-		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == '-', c == '%', c == '|':
-		default:
-			return false
-		}
-	}
-	return len(topic) > 0
 }

@@ -80,7 +80,8 @@ func (v *verifier) places(seg *Segment, it *item) error {
 	if !listed(rec) {
 		return nil
 	}
-	want := consumequeue.Unit{PhyOffset: seg.From + it.pos, Size: int32(rec.Size()), TagsCode: v.s.tagsCode(rec)}
+	tagsCode := v.s.opts.DelayLevels.TagsCode(rec)
+	want := consumequeue.Unit{PhyOffset: seg.From + it.pos, Size: int32(rec.Size()), TagsCode: tagsCode}
 	q := v.queue(rec.Topic(), rec.QueueID())
 	n := rec.QueueOffset()
 	if q.next >= 0 && n != q.next {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"raftmq/commitlog/record"
 )
 
 const (
@@ -232,7 +234,7 @@ func TestHash(t *testing.T) {
 	}{
 		{"TopicTest", "k1", 2746024},
 	} {
-		if got := keyHash(javaHash(0, c.topic), c.key); got != c.want {
+		if got := keyHash(record.JavaHash(c.topic), c.key); got != c.want {
 			t.Errorf("%s#%s: %d, want %d", c.topic, c.key, got, c.want)
 		}
 	}
@@ -240,16 +242,16 @@ func TestHash(t *testing.T) {
 		"TagA": 2598919, "TagB": 2598920, "a": 97, "": 0, "order-pay": -392735319, "Aa": 2112, "BB": 2112,
 		"polygenelubricants": math.MinInt32,
 	} {
-		if got := javaHash(0, s); got != want {
+		if got := record.JavaHash(s); got != want {
 			t.Errorf("%s: %d, want %d", s, got, want)
 		}
 	}
 	// A topic and key whose hash has no absolute value: "#" + x, from the tail on.
 	topic, key := minHash(t)
-	if h := javaHash(0, topic+"#"+key); h != math.MinInt32 {
+	if h := record.JavaHash(topic + "#" + key); h != math.MinInt32 {
 		t.Fatalf("%s#%s: %d", topic, key, h)
 	}
-	if got := keyHash(javaHash(0, topic), key); got != 0 {
+	if got := keyHash(record.JavaHash(topic), key); got != 0 {
 		t.Errorf("%s#%s: %d, want 0", topic, key, got)
 	}
 }
@@ -261,7 +263,7 @@ func minHash(t *testing.T) (topic, key string) {
 	// three of them reach 31·31·0xFFFF and more of it.
 	for i := range 1 << 20 {
 		topic := "T" + strconv.Itoa(i)
-		rest := uint32(1<<31) - uint32(javaHash(0, topic+"#"))*31*31*31
+		rest := uint32(1<<31) - uint32(record.JavaHash(topic+"#"))*31*31*31
 		a := rest / (31 * 31)
 		b := rest % (31 * 31) / 31
 		c := rest % 31

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 )
 
 // Defaults of Config (RocketMQ's maxHashSlotNum and maxIndexNum).
@@ -145,7 +146,7 @@ func (ix *Index) Put(topic, uniqKey, keys []byte, phyOffset, storeTime int64) er
 	if phyOffset > ix.next.phyOffset {
 		ix.next = position{phyOffset, 0}
 	}
-	topicHash := javaHash(0, topic)
+	topicHash := record.JavaHash(topic)
 	n := int32(0)
 	if len(uniqKey) > 0 {
 		if err := ix.put(n, keyHash(topicHash, uniqKey), storeTime); err != nil {

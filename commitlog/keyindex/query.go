@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 )
 
 // stepsAtOnce is how many entries are looked at between two looks at the context.
@@ -22,7 +23,7 @@ func (ix *Index) Find(
 	if ix.closed.Load() {
 		return ErrClosed
 	}
-	q := query{ctx, keyHash(javaHash(0, topic), key), begin, end, yield, -1}
+	q := query{ctx, keyHash(record.JavaHash(topic), key), begin, end, yield, -1}
 	files := ix.list()
 	for i := len(files) - 1; i >= 0; i-- {
 		f := files[i]

@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"net/netip"
+	"strconv"
 )
 
 // Property names of messages that the broker stores elsewhere first (RocketMQ's MessageConst).
@@ -16,6 +17,24 @@ const (
 	PropertyCheckTimes      = "TRANSACTION_CHECK_TIMES"
 	PropertyCheckImmunity   = "CHECK_IMMUNITY_TIME_IN_SECONDS"
 )
+
+// RealQueue returns where a message that waits elsewhere is to go. ok is false if its properties name no queue that
+// can exist; topic is whatever they say even then.
+func RealQueue(props []byte) (topic []byte, queueID int32, ok bool) {
+	topic, _ = Property(props, PropertyRealTopic)
+	text, _ := Property(props, PropertyRealQueueID)
+	id, err := strconv.ParseInt(string(text), 10, 32)
+	if err != nil || id < 0 || id > MaxQueueID || !ValidTopic(topic) {
+		return topic, 0, false
+	}
+	return topic, int32(id), true
+}
+
+// AppendRealQueue appends the properties that RealQueue reads.
+func AppendRealQueue(props, topic []byte, queueID int32) []byte {
+	props = AppendProperty(props, PropertyRealTopic, topic)
+	return AppendProperty(props, PropertyRealQueueID, strconv.Itoa(int(queueID)))
+}
 
 // AppendPropertiesWithout appends to dst the well-formed pairs of props but those of the given
 // names, in order, separators only between. An empty dst or one that ends with a separator

@@ -10,8 +10,10 @@ import (
 
 // JavaHash is String.hashCode over the UTF-16 units of UTF-8 text. Invalid UTF-8 counts as
 // U+FFFD a byte.
-func JavaHash[T string | []byte](s T) int32 {
-	var h int32
+func JavaHash[T string | []byte](s T) int32 { return ContinueJavaHash(0, s) }
+
+// ContinueJavaHash is the JavaHash of a text that has the hash h, followed by s.
+func ContinueJavaHash[T string | []byte](h int32, s T) int32 {
 	for i := 0; i < len(s); {
 		if c := s[i]; c < utf8.RuneSelf {
 			h = 31*h + int32(c)
@@ -31,7 +33,7 @@ func JavaHash[T string | []byte](s T) int32 {
 }
 
 // TagsCode is the Java hash of TAGS sign-extended, 0 when absent (for delayed messages
-// RocketMQ stores the delivery time instead: package dispatch does).
+// RocketMQ stores the delivery time instead: see DelayLevels.TagsCode).
 func TagsCode(props []byte) int64 {
 	tags, ok := Property(props, PropertyTags)
 	if !ok {

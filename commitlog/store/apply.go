@@ -53,7 +53,7 @@ func (s *Store) BeginEntry(raftIndex, raftTerm uint64) error {
 // CheckQueue returns an ErrRecords when topic and queueID cannot name a queue. It depends on nothing else: an entry
 // with such records can be rejected on all nodes alike (Deterministic-Apply).
 func CheckQueue(topic []byte, queueID int32) error {
-	if !consumequeue.ValidTopic(topic) || queueID < 0 || queueID > commitlog.MaxQueueID {
+	if !consumequeue.ValidTopic(topic) || queueID < 0 || queueID > record.MaxQueueID {
 		return fmt.Errorf("%w: no queue can be topic %q, queue id %d", ErrRecords, topic, queueID)
 	}
 	return nil

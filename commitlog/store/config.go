@@ -11,9 +11,9 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/consumequeue"
-	"raftmq/commitlog/dispatch"
 	"raftmq/commitlog/keyindex"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 	"raftmq/flush"
 )
 
@@ -97,8 +97,8 @@ type Config struct {
 	OnFatal func(error)
 
 	// DelayLevels decides the deliver times in the schedule topic's queues; the same on all
-	// nodes (RocketMQ's eighteen, dispatch.DefaultLevels).
-	DelayLevels []time.Duration
+	// nodes (RocketMQ's eighteen, record.DefaultLevels).
+	DelayLevels record.DelayLevels
 	// PointInterval is how often queues and log are flushed and the recovery points move, when
 	// there is something new (5 s); PointBytes of new log move them at once (64 MiB). A restart
 	// verifies and dispatches again what is behind the points.
@@ -164,7 +164,7 @@ func (c *Config) ensureDefaults() {
 		c.OnFatal = func(err error) { panic(err) }
 	}
 	if c.DelayLevels == nil {
-		c.DelayLevels = dispatch.DefaultLevels()
+		c.DelayLevels = record.DefaultLevels()
 	}
 	if c.Disk == nil {
 		c.Disk = StatDisk

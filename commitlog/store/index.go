@@ -118,7 +118,7 @@ func (x *index) start(from int64) {
 		Log:         x.s.log,
 		From:        from,
 		Builders:    []dispatch.Builder{indexBuilder{x, x.abort}},
-		Levels:      dispatch.Levels{},
+		Levels:      record.DelayLevels{},
 		SegmentSize: x.s.cfg.SegmentSize,
 		Logger:      x.s.logger.Named("index-dispatch"),
 		Committed:   func(int64) { x.turn.turn() },

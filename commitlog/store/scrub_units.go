@@ -6,7 +6,6 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/consumequeue"
-	"raftmq/commitlog/dispatch"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 )
@@ -53,7 +52,7 @@ func (s *Store) scrubUnitsAt(from, to int64) (done int64, err error) {
 		return 0, err
 	}
 	defer v.Release()
-	levels := dispatch.Levels(s.cfg.DelayLevels)
+	levels := s.cfg.DelayLevels
 	for b := v.Bytes; len(b) > 0; {
 		n, err := record.Check(b, false)
 		if n <= 0 || err != nil && !errors.Is(err, record.ErrBlank) {

@@ -7,7 +7,6 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/consumequeue"
-	"raftmq/commitlog/dispatch"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 )
@@ -151,7 +150,7 @@ func (s *Store) sound(q *consumequeue.Queue, n int64) error {
 		return err
 	}
 	defer v.Release()
-	if u.TagsCode != dispatch.Levels(s.cfg.DelayLevels).TagsCode(record.View(v.Bytes)) {
+	if u.TagsCode != s.cfg.DelayLevels.TagsCode(record.View(v.Bytes)) {
 		return damagedUnit(q, n, u)
 	}
 	return nil
@@ -197,7 +196,7 @@ func (s *Store) soundAbove(q *consumequeue.Queue, n int64) (last, to int64, err 
 // rewriteUnits compares the units of a queue's records in [from, to), which begins and ends between
 // records, and writes those that differ.
 func (s *Store) rewriteUnits(q *consumequeue.Queue, from, to int64) (written int, err error) {
-	levels := dispatch.Levels(s.cfg.DelayLevels)
+	levels := s.cfg.DelayLevels
 	for from < to {
 		if s.stopping() {
 			return written, errStopping
@@ -217,7 +216,7 @@ func (s *Store) rewriteUnits(q *consumequeue.Queue, from, to int64) (written int
 }
 
 func (s *Store) rewriteUnitsOf(
-	q *consumequeue.Queue, log []byte, levels dispatch.Levels, written *int,
+	q *consumequeue.Queue, log []byte, levels record.DelayLevels, written *int,
 ) (done int, err error) {
 	for done < len(log) {
 		n, err := record.Check(log[done:], false)

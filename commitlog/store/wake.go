@@ -4,7 +4,6 @@ import (
 	"errors"
 
 	"raftmq/commitlog/consumequeue"
-	"raftmq/commitlog/dispatch"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 )
@@ -41,7 +40,7 @@ func (s *Store) wakeRecords(from, to int64) {
 	if f == nil {
 		return
 	}
-	levels := dispatch.Levels(s.cfg.DelayLevels)
+	levels := s.cfg.DelayLevels
 	for from < min(to, s.DispatchedTo()) && !s.stopping() {
 		n, err := s.wakeRecordsAt(*f, levels, from, to)
 		if n <= 0 || err != nil {
@@ -52,7 +51,7 @@ func (s *Store) wakeRecords(from, to int64) {
 }
 
 func (s *Store) wakeRecordsAt(
-	f func([]byte, int32, int64, int64), levels dispatch.Levels, from, to int64,
+	f func([]byte, int32, int64, int64), levels record.DelayLevels, from, to int64,
 ) (done int64, err error) {
 	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
 	v, err := s.log.View(from, int(min(to-from, s.cfg.SegmentSize)))

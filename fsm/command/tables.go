@@ -1,6 +1,10 @@
 package command
 
-import "time"
+import (
+	"time"
+
+	"raftmq/commitlog/record"
+)
 
 // Settings are fixed once at bootstrap and equal on all nodes (Same-Bytes needs SegmentSize).
 type Settings struct {
@@ -12,7 +16,7 @@ type Settings struct {
 	AutoCreateGroup bool   `json:"autoCreateGroup"`
 	// DefaultTopicQueues is TBW102's queue count (8).
 	DefaultTopicQueues int `json:"defaultTopicQueues"`
-	// MessageDelayLevel is RocketMQ's setting of that name (see ParseDelayLevels); empty means its default. It
+	// MessageDelayLevel is RocketMQ's setting of that name (see record.ParseDelayLevels); empty means its default. It
 	// decides bytes of the schedule topic's queues.
 	MessageDelayLevel string `json:"messageDelayLevel,omitempty"`
 }
@@ -21,9 +25,9 @@ type Settings struct {
 func (s Settings) DelayLevels() []time.Duration {
 	text := s.MessageDelayLevel
 	if text == "" {
-		text = DefaultDelayLevels
+		text = record.DefaultDelayLevels
 	}
-	levels, err := ParseDelayLevels(text)
+	levels, err := record.ParseDelayLevels(text)
 	if err != nil {
 		panic(err) // checked before it was proposed
 	}

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 )
 
 // batch is a delivery that is being built.
@@ -28,9 +26,6 @@ func (b *batch) start(level int, progress int64) {
 // errUndeliverable: the message's real topic or queue is invalid.
 var errUndeliverable = errors.New("delay: the message has no destination topic and queue")
 
-// maxQueueID is the commit log's bound.
-const maxQueueID = 1 << 20
-
 // add appends the real message of the delayed one in v (ScheduleMessageService.messageTimeup). The
 // properties text stays as it is: DELAY, REAL_TOPIC and REAL_QID remain in it. The store time is
 // set when it is proposed.
@@ -39,27 +34,15 @@ func (b *batch) add(v record.View) error {
 	if _, err := record.Decode(v, &m); err != nil {
 		return err
 	}
-	topic, _ := record.Property(m.Properties, record.PropertyRealTopic)
-	id, _ := record.Property(m.Properties, record.PropertyRealQueueID)
-	queueID, err := strconv.ParseInt(string(id), 10, 32)
-	if err != nil || queueID < 0 || queueID > maxQueueID || !isTopic(topic) || string(topic) == metadata.HalfTopic {
-		return fmt.Errorf("%w: REAL_TOPIC %.200q, REAL_QID %.20q", errUndeliverable, topic, id)
+	topic, queueID, ok := record.RealQueue(m.Properties)
+	if !ok || string(topic) == record.HalfTopic {
+		return fmt.Errorf("%w: its properties are %.300q", errUndeliverable, m.Properties)
 	}
-	m.Topic, m.QueueID = topic, int32(queueID)
+	m.Topic, m.QueueID = topic, queueID
 	m.PreparedTransactionOffset = 0
 	b.Records = record.Append(b.Records, &m)
 	b.Count++
 	return nil
-}
-
-// isTopic reports whether the store accepts a topic name.
-func isTopic(name []byte) bool {
-	for _, c := range name {
-		if (c|0x20 < 'a' || c|0x20 > 'z') && (c < '0' || c > '9') && c != '%' && c != '|' && c != '_' && c != '-' {
-			return false
-		}
-	}
-	return len(name) > 0 && len(name) <= record.MaxTopicLen
 }
 
 // propose waits until the command is applied, rejected or lost, or ctx is done. The batch can be

@@ -44,7 +44,7 @@ func TestDamagedMessageHoldsItsLevelOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.delayed(1, 0, 10, time.Now().Add(-time.Minute))
-	eventually(t, "the queue is built", func() bool { return m.store.ReadableOffset(metadata.ScheduleTopic, 0) == 10 })
+	eventually(t, "the queue is built", func() bool { return m.store.ReadableOffset(record.ScheduleTopic, 0) == 10 })
 	if err := m.store.FlushAll(); err != nil {
 		t.Fatal(err)
 	}

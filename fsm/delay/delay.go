@@ -94,7 +94,7 @@ func New(cfg Config) *Deliverer {
 		d.levels = append(d.levels, l)
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
-		if string(topic) == metadata.ScheduleTopic && int(queueID) < len(d.levels) {
+		if string(topic) == record.ScheduleTopic && int(queueID) < len(d.levels) {
 			l := d.levels[queueID]
 			l.arrivals.Note(next, cfg.Now(), cfg.InStep())
 			select {
@@ -104,7 +104,7 @@ func New(cfg Config) *Deliverer {
 		}
 	})
 	for _, l := range d.levels { // what was dispatched before the listener was there
-		l.arrivals.Note(cfg.Store.MaxOffset(metadata.ScheduleTopic, l.queueID()), cfg.Now(), false)
+		l.arrivals.Note(cfg.Store.MaxOffset(record.ScheduleTopic, l.queueID()), cfg.Now(), false)
 	}
 	return d
 }
@@ -128,7 +128,7 @@ type Stats struct {
 func (d *Deliverer) Stats() Stats {
 	s := Stats{Delivered: d.delivered.Load(), Discarded: d.discarded.Load(), Commands: d.commands.Load()}
 	for _, l := range d.levels {
-		s.Pending += max(0, d.cfg.Store.MaxOffset(metadata.ScheduleTopic, l.queueID())-
+		s.Pending += max(0, d.cfg.Store.MaxOffset(record.ScheduleTopic, l.queueID())-
 			d.cfg.Tables.DelayProgress(l.number))
 	}
 	return s
@@ -147,7 +147,7 @@ type level struct {
 	failed bool // the last delivery
 }
 
-var scheduleTopic = []byte(metadata.ScheduleTopic)
+var scheduleTopic = []byte(record.ScheduleTopic)
 
 func (l *level) queueID() int32 { return int32(l.number - 1) }
 

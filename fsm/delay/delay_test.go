@@ -262,7 +262,7 @@ func TestBacklog(t *testing.T) {
 	m := newMachine(t, levels)
 	due := time.Now().Add(3 * time.Second)
 	m.delayed(1, 0, n, due.Add(-levels[0]))
-	eventually(t, "all wait", func() bool { return m.store.ReadableOffset(metadata.ScheduleTopic, 0) == int64(n) })
+	eventually(t, "all wait", func() bool { return m.store.ReadableOffset(record.ScheduleTopic, 0) == int64(n) })
 	if early := time.Until(due); early < 0 {
 		t.Logf("the messages were stored only %v after they were due", -early)
 		due = time.Now()
@@ -321,12 +321,12 @@ func TestRemovedMessages(t *testing.T) {
 	for i := 0; i < n; i += 100 {
 		m.delayed(1, i, 100, time.Now())
 	}
-	eventually(t, "readable", func() bool { return m.store.ReadableOffset(metadata.ScheduleTopic, 0) == n })
+	eventually(t, "readable", func() bool { return m.store.ReadableOffset(record.ScheduleTopic, 0) == n })
 	if err := m.store.Trim(2 * segment); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "removed", func() bool { return m.store.MinOffset(metadata.ScheduleTopic, 0) > 0 })
-	first := m.store.MinOffset(metadata.ScheduleTopic, 0)
+	eventually(t, "removed", func() bool { return m.store.MinOffset(record.ScheduleTopic, 0) > 0 })
+	first := m.store.MinOffset(record.ScheduleTopic, 0)
 	d, stop := m.lead(levels)
 	defer stop()
 	eventually(t, "the rest is delivered", func() bool { return m.stored("T") == n-first })
@@ -480,7 +480,7 @@ func BenchmarkDeliver(b *testing.B) {
 	levels := []time.Duration{time.Millisecond}
 	m := newMachine(b, levels)
 	m.delayed(1, 0, 50_000, time.Now().Add(-time.Minute))
-	eventually(b, "dispatched", func() bool { return m.store.ReadableOffset(metadata.ScheduleTopic, 0) == 50_000 })
+	eventually(b, "dispatched", func() bool { return m.store.ReadableOffset(record.ScheduleTopic, 0) == 50_000 })
 	l := New(Config{Store: m.store, Tables: m.tables, Propose: m.propose, Levels: levels}).levels[0]
 	b.ReportAllocs()
 	n := 0

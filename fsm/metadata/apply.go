@@ -2,8 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
@@ -27,7 +25,7 @@ func (t *Tables) PutSettings(s command.Settings) error {
 	for _, c := range systemTopics(s) {
 		t.topics[c.TopicName] = c
 	}
-	for _, g := range systemGroups {
+	for _, g := range record.BuiltinGroups {
 		t.groups[g] = command.DefaultGroup(g)
 	}
 	return nil
@@ -38,7 +36,7 @@ func checkSettings(s command.Settings) error {
 	if s.MessageDelayLevel == "" {
 		return nil
 	}
-	_, err := command.ParseDelayLevels(s.MessageDelayLevel)
+	_, err := record.ParseDelayLevels(s.MessageDelayLevel)
 	return err
 }
 
@@ -221,24 +219,6 @@ const RemovedNamespace = "RAFTMQ_REMOVED_NODES"
 // RemovedKey names one incarnation of a node.
 func RemovedKey(nodeID, incarnation string) string { return nodeID + "/" + incarnation }
 
-// Built-in names (RocketMQ TopicValidator, MixAll).
-const (
-	AutoCreateTopic = "TBW102"
-	ScheduleTopic   = record.ScheduleTopic
-	SelfTestTopic   = "SELF_TEST_TOPIC"
-	OffsetMoved     = "OFFSET_MOVED_EVENT"
-	BenchmarkTopic  = "BenchmarkTest"
-	// TransactionGroup is RocketMQ's group whose offset in HalfTopic is how far all transactions have ended.
-	TransactionGroup = "CID_RMQ_SYS_TRANS"
-	HalfTopic        = "RMQ_SYS_TRANS_HALF_TOPIC"
-	OpHalfTopic      = "RMQ_SYS_TRANS_OP_HALF_TOPIC"
-	CheckMaxTopic    = "TRANS_CHECK_MAX_TIME_TOPIC"
-	TraceTopic       = "RMQ_SYS_TRACE_TOPIC"
-	RetryPrefix      = "%RETRY%"
-	DLQPrefix        = "%DLQ%"
-	ReplySuffix      = "_REPLY_TOPIC"
-)
-
 // Permission bits.
 const (
 	PermInherit = 1
@@ -258,48 +238,20 @@ func systemTopics(s command.Settings) []command.TopicConfig {
 	}
 	const rw = PermRead | PermWrite
 	out := []command.TopicConfig{
-		mk(SelfTestTopic, 1, rw), mk(BenchmarkTopic, 1024, rw), mk(s.ClusterName, 16, rw|PermInherit),
+		mk(record.SelfTestTopic, 1, rw), mk(record.BenchmarkTopic, 1024, rw), mk(s.ClusterName, 16, rw|PermInherit),
 		mk(s.BrokerName, 1, rw|PermInherit),
-		mk(OffsetMoved, 1, rw), mk(ScheduleTopic, 18, rw), mk(s.ClusterName+ReplySuffix, 1, rw),
+		mk(record.OffsetMoved, 1, rw), mk(record.ScheduleTopic, 18, rw), mk(s.ClusterName+record.ReplySuffix, 1, rw),
 	}
 	if s.AutoCreateTopic {
-		out = append(out, mk(AutoCreateTopic, int32(s.DefaultTopicQueues), rw|PermInherit))
+		out = append(out, mk(record.AutoCreateTopic, int32(s.DefaultTopicQueues), rw|PermInherit))
 	}
 	return out
-}
-
-var systemGroups = []string{"TOOLS_CONSUMER", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "CID_ONS-HTTP-PROXY",
-	"CID_ONSAPI_PULL", "CID_ONSAPI_PERMISSION", "CID_ONSAPI_OWNER"}
-
-// ResendGroup is the group whose offset in a dead letter topic says which dead letters were delivered again.
-const ResendGroup = SystemGroupPrefix + "DLQ_RESEND"
-
-// SystemGroupPrefix begins the names of groups that need not be created (RocketMQ MixAll.CID_RMQ_SYS_PREFIX).
-const SystemGroupPrefix = "CID_RMQ_SYS_"
-
-// IsSystemGroup reports whether people do not make a group: every broker has it, or its clients' library uses it.
-func IsSystemGroup(name string) bool {
-	return slices.Contains(systemGroups, name) || strings.HasPrefix(name, SystemGroupPrefix)
 }
 
 // IsSystemTopic reports whether a topic is one that only the broker makes (it cannot be created or
 // deleted by clients).
 func (t *Tables) IsSystemTopic(name string) bool {
 	s, _ := t.Settings()
-	switch name {
-	case AutoCreateTopic, ScheduleTopic, SelfTestTopic, OffsetMoved, BenchmarkTopic, HalfTopic, OpHalfTopic,
-		CheckMaxTopic, TraceTopic,
-		s.ClusterName, s.BrokerName, s.ClusterName + ReplySuffix:
-		return true
-	}
-	return strings.HasPrefix(name, "rmq_sys_")
-}
-
-// SendForbidden reports whether clients may not send to a topic.
-func SendForbidden(name []byte) bool {
-	switch string(name) {
-	case ScheduleTopic, HalfTopic, OpHalfTopic, CheckMaxTopic, SelfTestTopic, OffsetMoved:
-		return true
-	}
-	return false
+	return record.IsSystemTopic(name) || name == s.ClusterName || name == s.BrokerName ||
+		name == s.ClusterName+record.ReplySuffix
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
 
@@ -155,7 +156,7 @@ func TestDelayProgress(t *testing.T) {
 	}
 	s := settings
 	s.MessageDelayLevel = "1s 1x"
-	if err := New().PutSettings(s); !errors.Is(err, command.ErrDelayLevels) {
+	if err := New().PutSettings(s); !errors.Is(err, record.ErrDelayLevels) {
 		t.Errorf("settings with illegal levels: %v", err)
 	}
 }

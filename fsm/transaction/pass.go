@@ -12,13 +12,13 @@ import (
 	"raftmq/fsm/metadata"
 )
 
-var halfTopic = []byte(metadata.HalfTopic)
+var halfTopic = []byte(record.HalfTopic)
 
 // pass visits every half message once that is open when it begins.
 func (s *Service) pass(ctx context.Context) error {
 	p := &pass{Service: s, begin: s.cfg.Now(), clockError: s.cfg.ClockError()}
 	s.forgetEnded()
-	end := s.cfg.Store.ReadableOffset(metadata.HalfTopic, 0)
+	end := s.cfg.Store.ReadableOffset(record.HalfTopic, 0)
 	var res store.GetResult
 	defer res.Release()
 	defer func() { s.noteUnreadable(p.unreadable) }()
@@ -164,12 +164,12 @@ func (p *pass) giveUp(ctx context.Context, v record.View, times int) error {
 			"phy-offset", v.PhyOffset(), "error", err)
 		return nil // another leader may have an intact copy
 	}
-	if _, ok := p.cfg.Tables.Topic(metadata.CheckMaxTopic); !ok {
+	if _, ok := p.cfg.Tables.Topic(record.CheckMaxTopic); !ok {
 		if err := p.createTopic(ctx); err != nil {
 			return err
 		}
 	}
-	m.Topic, m.QueueID = []byte(metadata.CheckMaxTopic), 0
+	m.Topic, m.QueueID = []byte(record.CheckMaxTopic), 0
 	if props := withCheckTimes(m.Properties, times); len(props) <= record.MaxPropertiesLen {
 		m.Properties = props
 	}
@@ -206,7 +206,7 @@ func (p *pass) createTopic(ctx context.Context) error {
 		OnlyIfAbsent: true,
 		Millis:       p.cfg.Now().UnixMilli(),
 		Topic: command.TopicConfig{
-			TopicName:       metadata.CheckMaxTopic,
+			TopicName:       record.CheckMaxTopic,
 			ReadQueueNums:   1,
 			WriteQueueNums:  1,
 			Perm:            metadata.PermRead | metadata.PermWrite,

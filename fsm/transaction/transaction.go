@@ -125,12 +125,12 @@ func New(cfg Config) *Service {
 		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
-		if string(topic) == metadata.HalfTopic && queueID == 0 {
+		if string(topic) == record.HalfTopic && queueID == 0 {
 			s.arrivals.Note(next, cfg.Now(), cfg.InStep())
 		}
 	})
 	// What was dispatched before the listener was there.
-	s.arrivals.Note(cfg.Store.MaxOffset(metadata.HalfTopic, 0), cfg.Now(), false)
+	s.arrivals.Note(cfg.Store.MaxOffset(record.HalfTopic, 0), cfg.Now(), false)
 	return s
 }
 
@@ -182,6 +182,6 @@ func (s *Service) Stats() Stats {
 		Checks:  s.checks.Load(),
 		Unasked: s.unasked.Load(),
 		GivenUp: s.givenUp.Load(),
-		Open:    s.cfg.Tables.OpenHalves(s.cfg.Store.MaxOffset(metadata.HalfTopic, 0)),
+		Open:    s.cfg.Tables.OpenHalves(s.cfg.Store.MaxOffset(record.HalfTopic, 0)),
 	}
 }

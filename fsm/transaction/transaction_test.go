@@ -111,7 +111,7 @@ func (m *machine) CheckTransaction(half record.View, times int) bool {
 func (m *machine) half(n int, props string) {
 	m.t.Helper()
 	m.mu.Lock()
-	first := m.store.MaxOffset(metadata.HalfTopic, 0)
+	first := m.store.MaxOffset(record.HalfTopic, 0)
 	for i := range int64(n) {
 		b, start := command.BeginAppend(nil)
 		b = record.Append(b, &record.Message{
@@ -127,7 +127,7 @@ func (m *machine) half(n int, props string) {
 	}
 	m.mu.Unlock() // the service looks at the clock
 	eventually(m.t, "half messages readable", func() bool {
-		return m.store.ReadableOffset(metadata.HalfTopic, 0) == first+int64(n)
+		return m.store.ReadableOffset(record.HalfTopic, 0) == first+int64(n)
 	})
 }
 
@@ -184,11 +184,11 @@ var eventually = testkit.Eventually
 func (m *machine) givenUp(n int64) (out []record.Message) {
 	m.t.Helper()
 	eventually(m.t, "given up messages readable", func() bool {
-		return m.store.ReadableOffset(metadata.CheckMaxTopic, 0) == n
+		return m.store.ReadableOffset(record.CheckMaxTopic, 0) == n
 	})
 	for i := range n {
 		var res store.GetResult
-		m.store.Get(&store.GetRequest{Topic: []byte(metadata.CheckMaxTopic), Offset: i, MaxMsgs: 1}, &res)
+		m.store.Get(&store.GetRequest{Topic: []byte(record.CheckMaxTopic), Offset: i, MaxMsgs: 1}, &res)
 		if res.Status != store.Found {
 			m.t.Fatal(res.Status)
 		}
@@ -233,7 +233,7 @@ func TestChecks(t *testing.T) {
 			"TRAN_MSG\x01true\x02PGROUP\x01pg\x02REAL_TOPIC\x01T\x02REAL_QID\x010\x02TRANSACTION_CHECK_TIMES\x013" {
 		t.Errorf("given up %+v", got)
 	}
-	if c, ok := m.tables.Topic(metadata.CheckMaxTopic); !ok || c.WriteQueueNums != 1 || c.Perm != 6 {
+	if c, ok := m.tables.Topic(record.CheckMaxTopic); !ok || c.WriteQueueNums != 1 || c.Perm != 6 {
 		t.Errorf("topic %+v", c)
 	}
 	if err := m.end(2); !errors.Is(err, metadata.ErrTransactionEnded) {
@@ -387,8 +387,8 @@ func TestRemovedMessages(t *testing.T) {
 	if err := m.store.Trim(segment); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "removed", func() bool { return m.store.MinOffset(metadata.HalfTopic, 0) > 0 })
-	first := m.store.MinOffset(metadata.HalfTopic, 0)
+	eventually(t, "removed", func() bool { return m.store.MinOffset(record.HalfTopic, 0) > 0 })
+	first := m.store.MinOffset(record.HalfTopic, 0)
 	asked := m.after(time.Minute, s)
 	if len(asked) != int(1000-first) || asked[0] != first {
 		t.Errorf("asked about %d from %d on, want %d from %d on", len(asked), asked[0], 1000-first, first)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"raftmq/commitlog/record"
 )
 
 // Problem is a misconfiguration of a group's consumers. It loses or duplicates messages, and no
@@ -107,9 +109,6 @@ func (c *Client) note(have *Client, consumer *Consumer) {
 	}
 }
 
-// retryPrefix begins the name of a group's retry topic, to which clients subscribe automatically.
-const retryPrefix = "%RETRY%"
-
 // subscriptionText is what a push consumer subscribes to, in one form whatever the order; "" for a
 // pull consumer, whose requests carry their own subscription.
 func subscriptionText(c *Consumer) string {
@@ -118,7 +117,7 @@ func subscriptionText(c *Consumer) string {
 	}
 	var topics []string
 	for _, s := range c.Subscriptions {
-		if strings.HasPrefix(s.Topic, retryPrefix) {
+		if strings.HasPrefix(s.Topic, record.RetryPrefix) {
 			continue
 		}
 		expression := cmp.Or(s.SubString, "*")

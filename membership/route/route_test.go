@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
@@ -328,7 +329,7 @@ func TestTopics(t *testing.T) {
 	putTopic(t, w.tables, "%RETRY%cg", 1, 6, 0)
 	putTopic(t, w.tables, "Unit", 1, 6, 1)
 	all, err := w.Topics("", nil)
-	if err != nil || !slices.Contains(all, "%RETRY%cg") || !slices.Contains(all, metadata.AutoCreateTopic) ||
+	if err != nil || !slices.Contains(all, "%RETRY%cg") || !slices.Contains(all, record.AutoCreateTopic) ||
 		!slices.IsSorted(all) {
 		t.Errorf("all: %v, %v", all, err)
 	}

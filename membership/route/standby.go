@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
@@ -140,8 +141,8 @@ func (r *Router) formerStandby(g *Group, t *command.TopicConfig, leaderID string
 // sendsAnywhere reports whether applications write to a topic, and take its queues from the brokers of its route.
 func sendsAnywhere(tables *metadata.Tables, t *command.TopicConfig) bool {
 	if t.Perm&metadata.PermWrite == 0 || t.WriteQueueNums == 0 ||
-		strings.HasPrefix(t.TopicName, metadata.RetryPrefix) ||
-		strings.HasPrefix(t.TopicName, metadata.DLQPrefix) || tables.IsSystemTopic(t.TopicName) {
+		strings.HasPrefix(t.TopicName, record.RetryPrefix) ||
+		strings.HasPrefix(t.TopicName, record.DLQPrefix) || tables.IsSystemTopic(t.TopicName) {
 		return false
 	}
 	_, ordered := tables.KV(metadata.OrderNamespace, t.TopicName)

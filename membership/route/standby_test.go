@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
@@ -107,7 +108,7 @@ func TestTopicsWithoutStandby(t *testing.T) {
 	w.putKV(t, metadata.OrderNamespace, "ordered", "g1:4")
 	w.putKV(t, metadata.AttributesNamespace, "fifo", "message.type=FIFO,queue.type=SimpleCQ")
 	for _, topic := range []string{"read-only", "%RETRY%g", "%DLQ%g", "ordered", "fifo", "one",
-		metadata.AutoCreateTopic, metadata.BenchmarkTopic, "C", "g1"} {
+		record.AutoCreateTopic, record.BenchmarkTopic, "C", "g1"} {
 		w.putKV(t, metadata.StandbyNamespace, topic, "true")
 		w.wantStandby(t, "turned on", topic)
 	}

@@ -15,6 +15,9 @@ import (
 
 const module = "raftmq"
 
+// everybodys is the package that all others may import. It has RocketMQ's names and rules, so that nobody copies them.
+const everybodys = "commitlog/record"
+
 // mayImport lists, for each package, what of this module its non-test files may import. A trailing
 // /... means everything below.
 var mayImport = map[string][]string{
@@ -185,7 +188,7 @@ func checkImport(t *testing.T, file, pkg, imported string) {
 		allowed, known := rule(pkg)
 		if !known {
 			t.Errorf("%s: package %s has no line in the table of packages: which room is it?", file, pkg)
-		} else if !allows(allowed, inner) {
+		} else if inner != everybodys && !allows(allowed, inner) {
 			t.Errorf("%s: %s may not import %s, only %v", file, pkg, inner, allowed)
 		}
 		return

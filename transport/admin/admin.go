@@ -17,13 +17,6 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// Names of topics (RocketMQ MixAll, TopicValidator): the first two belong to a group.
-const (
-	retryPrefix = "%RETRY%"
-	dlqPrefix   = "%DLQ%"
-	traceTopic  = "RMQ_SYS_TRACE_TOPIC"
-)
-
 // atOnce is how many requests one question has in flight.
 const atOnce = 16
 

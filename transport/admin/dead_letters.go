@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -29,7 +30,7 @@ func (a *Admin) DeadLetterQueues(
 ) (found []DeadLetters, more bool, err error) {
 	found = []DeadLetters{}
 	match := strings.ToLower(req.Match)
-	next := remoting.ListRequest{After: dlqPrefix + req.After, Match: dlqPrefix, All: true}
+	next := remoting.ListRequest{After: record.DLQPrefix + req.After, Match: record.DLQPrefix, All: true}
 	for more = true; more && (req.Limit == 0 || len(found) <= req.Limit); {
 		var topics []TopicOn
 		if topics, more, err = a.Topics(ctx, next); err != nil {
@@ -37,7 +38,7 @@ func (a *Admin) DeadLetterQueues(
 		}
 		for _, t := range topics {
 			next.After = t.Topic
-			group, dead := strings.CutPrefix(t.Topic, dlqPrefix)
+			group, dead := strings.CutPrefix(t.Topic, record.DLQPrefix)
 			if dead && t.Messages > 0 && strings.Contains(strings.ToLower(group), match) &&
 				(len(found) == 0 || found[len(found)-1].Group != group) {
 				found = append(found, DeadLetters{Group: group})
@@ -86,7 +87,7 @@ func (a *Admin) deadLetterQueue(ctx context.Context, broker, group string) (s re
 // DeadLetters are the queues that hold a group's dead letters; Read reads their messages, from the topic that is
 // returned. There are none if the group never had any.
 func (a *Admin) DeadLetters(ctx context.Context, group string) (topic string, queues []QueueRange, err error) {
-	topic = dlqPrefix + group
+	topic = record.DLQPrefix + group
 	queues, err = a.Ranges(ctx, topic)
 	if errors.Is(err, ErrNoTopic) {
 		_, err = a.Group(ctx, group) // a mistyped name

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/transport/remoting"
 )
@@ -159,7 +160,7 @@ func (a *Admin) Group(ctx context.Context, name string) (*Group, error) {
 	for _, q := range g.Queues {
 		g.Lag += q.Lag
 		g.LagMillis = max(g.LagMillis, q.LagMillis)
-		if strings.HasPrefix(q.Topic, retryPrefix) {
+		if strings.HasPrefix(q.Topic, record.RetryPrefix) {
 			g.Retries += q.Lag
 		}
 	}
@@ -232,11 +233,11 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 		topics[q.Queue.Topic] = true
 	}
 	var fresh []string // without an offset yet
-	if retry := retryPrefix + g.Group; !topics[retry] {
+	if retry := record.RetryPrefix + g.Group; !topics[retry] {
 		fresh = append(fresh, retry)
 	}
 	for _, s := range g.Subscriptions {
-		if !topics[s.Topic] && s.Topic != retryPrefix+g.Group {
+		if !topics[s.Topic] && s.Topic != record.RetryPrefix+g.Group {
 			fresh = append(fresh, s.Topic)
 		}
 	}
@@ -395,7 +396,7 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string) error {
 			"removeOffset", "true", "cleanOffset", "true"); err != nil {
 			return err
 		}
-		for _, topic := range []string{retryPrefix + name, dlqPrefix + name} {
+		for _, topic := range []string{record.RetryPrefix + name, record.DLQPrefix + name} {
 			if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic); err != nil {
 				return err
 			}

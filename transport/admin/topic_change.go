@@ -11,13 +11,12 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 const (
-	// autoCreateTopic is after which brokers create topics on first use.
-	autoCreateTopic = "TBW102"
 	// orderNamespace is where name servers keep the queues of ordered topics (RocketMQ NamesrvUtil): a topic that
 	// is there is ordered, whatever its settings at brokers say.
 	orderNamespace = "ORDER_TOPIC_CONFIG"
@@ -155,7 +154,7 @@ func plain(err error) error {
 }
 
 func (a *Admin) putTopic(ctx context.Context, broker string, c *TopicChange, t TopicSettings) error {
-	fields := []string{"topic", c.Topic, "defaultTopic", autoCreateTopic, "readQueueNums", itoa(t.ReadQueues),
+	fields := []string{"topic", c.Topic, "defaultTopic", record.AutoCreateTopic, "readQueueNums", itoa(t.ReadQueues),
 		"writeQueueNums", itoa(t.WriteQueues), "perm", itoa(t.Perm), "topicFilterType", t.FilterType,
 		"topicSysFlag", itoa(t.SysFlag), "order", fmt.Sprint(t.Order)}
 	if c.MessageType != "" {

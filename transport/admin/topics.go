@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -214,7 +215,7 @@ func (a *Admin) groupsOf(ctx context.Context, brokers []string, topic string) ([
 			return nil, fmt.Errorf("groups of %s: %w", topic, err)
 		}
 		for _, g := range body.GroupList {
-			if !strings.HasPrefix(g, systemGroupPrefix) {
+			if !strings.HasPrefix(g, record.SystemGroupPrefix) {
 				groups = append(groups, g)
 			}
 		}
@@ -251,6 +252,3 @@ func (a *Admin) TopicGroups(ctx context.Context, topic string) ([]TopicGroup, er
 		return nil
 	})
 }
-
-// systemGroupPrefix begins the names of groups that belong to the broker (RocketMQ MixAll.CID_RMQ_SYS_PREFIX).
-const systemGroupPrefix = "CID_RMQ_SYS_"

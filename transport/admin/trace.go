@@ -90,7 +90,8 @@ func (a *Admin) Trace(ctx context.Context, id, topic string) (*Trace, error) {
 			MaxByKey); err != nil {
 			return nil, err
 		}
-		records, err := a.WithBodyLimit(0).MessagesByKey(ctx, traceTopic, key, time.Time{}, time.Time{}, MaxByKey)
+		records, err := a.WithBodyLimit(0).MessagesByKey(ctx, record.TraceTopic,
+			key, time.Time{}, time.Time{}, MaxByKey)
 		if t.RecordsRefused = answered(err, remoting.ResponseNoPermission); err != nil && !t.RecordsRefused {
 			return nil, err
 		}
@@ -107,20 +108,20 @@ func (a *Admin) follow(
 ) error {
 	m := &t.Message
 	if key := m.UniqueKey(); key != "" {
-		dead, err := a.MessagesByKey(ctx, dlqPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
+		dead, err := a.MessagesByKey(ctx, record.DLQPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
 		if answered(err, remoting.ResponseNoPermission) {
 			g.DeadLettersRefused = true
 		} else if err != nil {
 			return err
 		}
-		retried, err := a.MessagesByKey(ctx, retryPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
+		retried, err := a.MessagesByKey(ctx, record.RetryPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
 		if err != nil {
 			return err
 		}
 		g.Retries = len(retried)
 		waiting := -len(retried)
 		for _, d := range delayed {
-			if d.Properties[record.PropertyRealTopic] == retryPrefix+g.Group {
+			if d.Properties[record.PropertyRealTopic] == record.RetryPrefix+g.Group {
 				waiting++
 			}
 		}

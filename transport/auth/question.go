@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 )
 
 // question is whether a user may do all that one request needs. The first thing that is not permitted is its refusal.
@@ -21,8 +21,8 @@ type question struct {
 const toolsGroup = "TOOLS_CONSUMER"
 
 var (
-	retryPrefix = []byte(metadata.RetryPrefix)
-	dlqPrefix   = []byte(metadata.DLQPrefix)
+	retryPrefix = []byte(record.RetryPrefix)
+	dlqPrefix   = []byte(record.DLQPrefix)
 )
 
 // ruling is a decision with what it is about.
@@ -82,9 +82,9 @@ func ofRetry(do Action) Action {
 // every broker has, to find its leader or to create a topic by a first send.
 func shared(name []byte, do Action) bool {
 	switch string(name) {
-	case metadata.TraceTopic:
+	case record.TraceTopic:
 		return do&Pub != 0
-	case metadata.AutoCreateTopic, metadata.SelfTestTopic:
+	case record.AutoCreateTopic, record.SelfTestTopic:
 		return do&separately != 0
 	}
 	return false
@@ -93,7 +93,7 @@ func shared(name []byte, do Action) bool {
 // ofAllTeams reports whether a topic is one of the broker's own that hold or describe messages of any topic.
 func ofAllTeams(name []byte) bool {
 	switch string(name) {
-	case metadata.ScheduleTopic, metadata.HalfTopic, metadata.OpHalfTopic, metadata.CheckMaxTopic, metadata.TraceTopic:
+	case record.ScheduleTopic, record.HalfTopic, record.OpHalfTopic, record.CheckMaxTopic, record.TraceTopic:
 		return true
 	}
 	return false
@@ -105,7 +105,7 @@ func namesInternal(r ruling) bool {
 }
 
 // HoldsCopies reports whether a topic holds messages that were sent to other topics.
-func HoldsCopies(name []byte) bool { return ofGroup(name) || metadata.SendForbidden(name) }
+func HoldsCopies(name []byte) bool { return ofGroup(name) || record.SendForbidden(name) }
 
 func ofGroup(name []byte) bool {
 	return bytes.HasPrefix(name, retryPrefix) || bytes.HasPrefix(name, dlqPrefix)
@@ -132,7 +132,7 @@ func (q *question) message(m Message, do Action) {
 		}
 	}
 	place := m.Topic
-	if metadata.SendForbidden(place) && len(m.Real) > 0 {
+	if record.SendForbidden(place) && len(m.Real) > 0 {
 		place = m.Real
 		follow(place)
 	}

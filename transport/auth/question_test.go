@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
@@ -66,10 +66,10 @@ func TestInternalTopics(t *testing.T) {
 	k.user("most", "", allow("Topic:*", "Pub", "Sub"), deny("Topic:hr-*", "All"))
 	k.user("letter", "", allow("Topic:S*", "Sub"), allow("Topic:R*", "Sub"), allow("Topic:T*", "Sub"))
 	k.user("all", "", allow("*", "All"))
-	k.user("named", "", allow("Topic:RMQ_SYS_*", "Sub"), allow("Topic:"+metadata.ScheduleTopic, "Sub"),
-		allow("Topic:"+metadata.CheckMaxTopic, "Sub"), allow("Topic:%DLQ%*", "Sub"))
-	for _, name := range []string{metadata.ScheduleTopic, metadata.HalfTopic, metadata.OpHalfTopic,
-		metadata.CheckMaxTopic, metadata.TraceTopic, "%DLQ%hr-g"} {
+	k.user("named", "", allow("Topic:RMQ_SYS_*", "Sub"), allow("Topic:"+record.ScheduleTopic, "Sub"),
+		allow("Topic:"+record.CheckMaxTopic, "Sub"), allow("Topic:%DLQ%*", "Sub"))
+	for _, name := range []string{record.ScheduleTopic, record.HalfTopic, record.OpHalfTopic,
+		record.CheckMaxTopic, record.TraceTopic, "%DLQ%hr-g"} {
 		for who, want := range map[string]bool{"most": false, "letter": false, "all": true, "named": true} {
 			verdicts{
 				{who + " pulls " + name, k.pull(who, name, toolsGroup), want},
@@ -85,7 +85,7 @@ func TestCopies(t *testing.T) {
 	k := newKit(t, Enforcing)
 	k.user("wide", "", allow("Group:*", "Sub"), allow("Topic:mine", "Sub"))
 	k.user("member", "", allow("Group:g", "Sub"), deny("Topic:hr-*", "Sub"), byDefault(deny("Topic:*", "All")))
-	k.user("operator", "", allow("Topic:"+metadata.ScheduleTopic, "Sub"), deny("Topic:hr-*", "All"))
+	k.user("operator", "", allow("Topic:"+record.ScheduleTopic, "Sub"), deny("Topic:hr-*", "All"))
 	for _, test := range []struct {
 		who, topic, real, first string
 		want                    bool
@@ -93,15 +93,15 @@ func TestCopies(t *testing.T) {
 		{"wide", "%RETRY%g", "", "mine", true},
 		{"wide", "%RETRY%g", "", "hr-pay", false},
 		{"wide", "%DLQ%g", "%RETRY%g", "hr-pay", false},
-		{"wide", metadata.ScheduleTopic, "mine", "hr-pay", true}, // its sender has set the property
-		{"wide", metadata.ScheduleTopic, "%RETRY%g", "hr-pay", false},
-		{"wide", metadata.HalfTopic, "other", "", false},
+		{"wide", record.ScheduleTopic, "mine", "hr-pay", true}, // its sender has set the property
+		{"wide", record.ScheduleTopic, "%RETRY%g", "hr-pay", false},
+		{"wide", record.HalfTopic, "other", "", false},
 		{"member", "%RETRY%g", "", "other", true},
 		{"member", "%RETRY%g", "", "hr-pay", false},
 		{"member", "%RETRY%h", "", "other", false},
-		{"operator", metadata.ScheduleTopic, "other", "", true},
-		{"operator", metadata.ScheduleTopic, "hr-pay", "", false},
-		{"operator", metadata.ScheduleTopic, "%RETRY%g", "hr-pay", false},
+		{"operator", record.ScheduleTopic, "other", "", true},
+		{"operator", record.ScheduleTopic, "hr-pay", "", false},
+		{"operator", record.ScheduleTopic, "%RETRY%g", "hr-pay", false},
 	} {
 		cmd := request(remoting.RequestViewMessageByID, UserField, "10.1.2.3 "+test.who)
 		err := k.May(cmd, Read, Message{[]byte(test.topic), []byte(test.real), []byte(test.first)})
@@ -118,10 +118,10 @@ func TestWithoutPermissions(t *testing.T) {
 	k := newKit(t, Enforcing)
 	k.user("none", "")
 	k.user("sender", "", allow("Topic:T", "Pub", "Sub"))
-	k.user("quiet", "", deny("Topic:"+metadata.TraceTopic, "Pub"), allow("Topic:T", "Sub"), deny("Group:*", "All"))
+	k.user("quiet", "", deny("Topic:"+record.TraceTopic, "Pub"), allow("Topic:T", "Sub"), deny("Group:*", "All"))
 	verdicts{
 		{"a reply on the trace topic",
-			k.asks("none", remoting.RequestSendReplyMessage, "topic", metadata.TraceTopic), false},
+			k.asks("none", remoting.RequestSendReplyMessage, "topic", record.TraceTopic), false},
 		{"a reply on its own topic", k.asks("sender", remoting.RequestSendReplyMessageV2, "b", "T"), false},
 		{"a send to the tools' retry topic", k.send("none", "%RETRY%"+toolsGroup), false},
 		{"a send to their dead letters", k.send("none", "%DLQ%"+toolsGroup), false},
@@ -131,7 +131,7 @@ func TestWithoutPermissions(t *testing.T) {
 			false},
 		{"a tool's pull", k.pull("sender", "T", toolsGroup), true},
 		{"a tool's pull that is denied", k.pull("quiet", "T", toolsGroup), false},
-		{"traces that are denied", k.send("quiet", metadata.TraceTopic), false},
+		{"traces that are denied", k.send("quiet", record.TraceTopic), false},
 	}.check(t)
 }
 

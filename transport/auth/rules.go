@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -121,12 +121,12 @@ func sendsBack(q *question, cmd *remoting.Command) { q.usesGroup(cmd.Get("group"
 
 // replies: whatever topic a reply names, it is pushed into another client.
 func replies(q *question, _ *remoting.Command) {
-	q.topic([]byte(q.access.cfg.ClusterName+metadata.ReplySuffix), Pub)
+	q.topic([]byte(q.access.cfg.ClusterName+record.ReplySuffix), Pub)
 }
 
 // messagesByKey: "raftmq message trace" looks for the retries that wait. The handler leaves out those of others.
 func messagesByKey(q *question, cmd *remoting.Command) {
-	if name := cmd.Get("topic"); string(name) != metadata.ScheduleTopic || cmd.Get(remoting.OwnToolField) == nil {
+	if name := cmd.Get("topic"); string(name) != record.ScheduleTopic || cmd.Get(remoting.OwnToolField) == nil {
 		q.topic(name, Read)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -70,7 +71,7 @@ func TestChecksStayWithPublishers(t *testing.T) {
 	}
 	sends := leader.dialAs("shop")
 	sends.half("T", 1, "", "secret")
-	leader.stored(metadata.HalfTopic, 0, 0)
+	leader.stored(record.HalfTopic, 0, 0)
 	check := func() bool {
 		var res store.GetResult
 		defer res.Release()
@@ -259,7 +260,7 @@ func TestOldSecretGetsNothing(t *testing.T) {
 	shop.half("T", 0, "", "secret")
 	want(t, shop.send("T", 0, "REPLY_TO_CLIENT\x01a@1", []byte("question")), 0)
 	want(t, replier.reply("a@1", "without the tag of a request"), remoting.ResponseSystemError)
-	n.stored(metadata.HalfTopic, 0, 0)
+	n.stored(record.HalfTopic, 0, 0)
 	must(replaceSecret(n.tables, "shop"))
 	var res store.GetResult
 	defer res.Release()

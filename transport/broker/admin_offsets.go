@@ -12,7 +12,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -388,11 +387,11 @@ func (b *Broker) queueUnits(topic string, id int32, from int64, n int) (units []
 // systemTopics serves GET_SYSTEM_TOPIC_LIST_FROM_BROKER.
 func (b *Broker) systemTopics(r transport.Responder, _ *remoting.Command) {
 	body := remoting.TopicList{
-		TopicList: []string{metadata.AutoCreateTopic, metadata.ScheduleTopic, metadata.SelfTestTopic,
-			metadata.OffsetMoved,
-			metadata.BenchmarkTopic, metadata.HalfTopic, metadata.OpHalfTopic, metadata.CheckMaxTopic,
-			metadata.TraceTopic,
-			b.cfg.ClusterName, b.cfg.BrokerName, b.cfg.ClusterName + metadata.ReplySuffix},
+		TopicList: []string{record.AutoCreateTopic, record.ScheduleTopic, record.SelfTestTopic,
+			record.OffsetMoved,
+			record.BenchmarkTopic, record.HalfTopic, record.OpHalfTopic, record.CheckMaxTopic,
+			record.TraceTopic,
+			b.cfg.ClusterName, b.cfg.BrokerName, b.cfg.ClusterName + record.ReplySuffix},
 	}
 	slices.Sort(body.TopicList)
 	answer.Body(r, body.Encode())

@@ -101,7 +101,7 @@ func (b *Broker) fillStore(table map[string]string) {
 		table[key] = text
 	}
 	for level := range b.maxDelayLevel() {
-		if end := b.cfg.Store.MaxOffset(metadata.ScheduleTopic, level); end > 0 {
+		if end := b.cfg.Store.MaxOffset(record.ScheduleTopic, level); end > 0 {
 			table[fmt.Sprintf("scheduleMessageOffset_%d", level+1)] = fmt.Sprintf("%d,%d",
 				b.cfg.Tables.DelayProgress(int(level+1)), end)
 		}
@@ -205,7 +205,7 @@ func (b *Broker) brokerConfig(r transport.Responder, _ *remoting.Command) {
 		"brokerRole":                    role,
 		"filterServerNums":              "0",
 		"traceOn":                       "true",
-		"msgTraceTopicName":             metadata.TraceTopic,
+		"msgTraceTopicName":             record.TraceTopic,
 		"useTLS":                        "false",
 		"clientCallbackExecutorThreads": strconv.Itoa(runtime.NumCPU()),
 	})

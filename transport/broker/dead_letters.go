@@ -8,7 +8,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
@@ -58,7 +57,7 @@ func (p *resendProposal) Done(entryResult any, i int, err error) {
 
 // ResendDeadLetters answers remoting.RequestResendDeadLetters.
 func (b *Broker) ResendDeadLetters(ctx context.Context, req remoting.ResendRequest) (any, error) {
-	topic := metadata.DLQPrefix + req.Group
+	topic := record.DLQPrefix + req.Group
 	if _, ok := b.cfg.Tables.Topic(topic); !ok {
 		return remoting.ResendAnswer{}, nil // never had one
 	}
@@ -70,7 +69,7 @@ func (b *Broker) ResendDeadLetters(ctx context.Context, req remoting.ResendReque
 	release := func() { b.resend.free <- struct{}{} }
 	var a remoting.ResendAnswer
 	a.First, a.End = b.bounds(topic, 0)
-	next, _ := b.cfg.Tables.ConsumerOffset(metadata.ResendGroup, topic, 0)
+	next, _ := b.cfg.Tables.ConsumerOffset(record.ResendGroup, topic, 0)
 	a.Next = max(a.First, min(next, a.End))
 	limit := int(min(int64(min(req.Max, maxResend)), min(req.To, a.End)-a.Next))
 	if limit <= 0 {
@@ -109,7 +108,7 @@ func (b *Broker) copyDeadLetters(
 		return nil, fmt.Errorf("group %s takes no messages for a retry: raftmq group set %[1]s --retry-queue-nums 1",
 			group)
 	}
-	retry, f := b.groupTopic(rwTopic(metadata.RetryPrefix+group, g.RetryQueueNums))
+	retry, f := b.groupTopic(rwTopic(record.RetryPrefix+group, g.RetryQueueNums))
 	if f != nil {
 		return nil, fmt.Errorf("%s", f.Remark)
 	}
@@ -147,7 +146,7 @@ func (b *Broker) copyDeadLetters(
 	a.Sent = p.count
 	var err error
 	p.commit, err = command.AppendJSON(nil, command.KindOffsetsCommit, command.OffsetsCommit{
-		Offsets: []command.ConsumerOffset{{Topic: topic, Group: metadata.ResendGroup, Offset: a.Next}},
+		Offsets: []command.ConsumerOffset{{Topic: topic, Group: record.ResendGroup, Offset: a.Next}},
 	})
 	return p, err
 }

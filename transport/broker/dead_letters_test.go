@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/remoting"
 )
@@ -108,7 +108,7 @@ func TestResendDeadLetters(t *testing.T) {
 			t.Errorf("properties of a copy: %v", p)
 		}
 	}
-	if o, ok := n.tables.ConsumerOffset(metadata.ResendGroup, "%DLQ%g", 0); !ok || o != all {
+	if o, ok := n.tables.ConsumerOffset(record.ResendGroup, "%DLQ%g", 0); !ok || o != all {
 		t.Errorf("progress %d", o)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -85,7 +84,7 @@ func TestCheckElsewhere(t *testing.T) {
 	sends.half("T", 1, "", "maybe")
 	_ = sends.Close()
 	eventually(t, "the sender is gone", func() bool { return len(leader.groups.Producers("pg")) == 0 })
-	leader.stored(metadata.HalfTopic, 0, 0)
+	leader.stored(record.HalfTopic, 0, 0)
 	check := func() bool {
 		var res store.GetResult
 		defer res.Release()

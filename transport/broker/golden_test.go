@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -255,7 +255,7 @@ func TestGoldenAnswers(t *testing.T) {
 		n.waitReadable("GoldenErr", 0, n.store.MaxOffset("GoldenErr", 0))
 		if strings.HasPrefix(g.Name, "broker/end transaction") { // the capture's half message is elsewhere in its log
 			g.Request = strings.ReplaceAll(g.Request, `"commitLogOffset":"4229930"`,
-				fmt.Sprintf(`"commitLogOffset":"%d"`, n.stored(metadata.HalfTopic, 0, 0).PhyOffset))
+				fmt.Sprintf(`"commitLogOffset":"%d"`, n.stored(record.HalfTopic, 0, 0).PhyOffset))
 		}
 		wait := waitLong
 		if g.Answer == "" && differences[g.Name].code == 0 {

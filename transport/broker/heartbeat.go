@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -98,7 +97,7 @@ func (b *Broker) prepareConsumerGroup(c *remoting.ConsumerData) {
 	if !ok || !b.leader.Leads() {
 		return
 	}
-	name := metadata.RetryPrefix + c.GroupName
+	name := record.RetryPrefix + c.GroupName
 	if _, ok := b.cfg.Tables.Topic(name); ok || g.RetryQueueNums <= 0 || checkTopicName(name) != nil {
 		return
 	}

@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/broker/stats"
 )
 
@@ -64,7 +64,7 @@ func (b *Broker) makeTraceTopic() {
 	if _, ok := b.cfg.Tables.Settings(); !ok {
 		return
 	}
-	if f := b.topics.require(rwTopic(metadata.TraceTopic, 1)); f != nil {
+	if f := b.topics.require(rwTopic(record.TraceTopic, 1)); f != nil {
 		b.logger.Debug("could not create the trace topic, retrying", "reason", f.Remark)
 	}
 }

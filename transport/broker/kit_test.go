@@ -540,7 +540,7 @@ func want(t testing.TB, resp *remoting.Command, code int32, remark ...string) *r
 
 // sendFields are a send's ext fields in code 10's form.
 func sendFields(topic string, queue int, props string, more ...string) []string {
-	f := []string{"producerGroup", "pg", "topic", topic, "defaultTopic", metadata.AutoCreateTopic,
+	f := []string{"producerGroup", "pg", "topic", topic, "defaultTopic", record.AutoCreateTopic,
 		"defaultTopicQueueNums", "4",
 		"queueId", strconv.Itoa(queue), "sysFlag", "0", "bornTimestamp", "1700000000000", "flag", "0", "properties",
 		props,

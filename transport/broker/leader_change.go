@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -241,7 +241,7 @@ func (b *Broker) subscribesElsewhere(name string) bool {
 	info, _ := b.cfg.Groups.Consumer(name)
 	return slices.ContainsFunc(info.Subscriptions, func(s *clients.Subscription) bool {
 		_, exists := b.cfg.Tables.Topic(s.Topic)
-		return exists && !strings.HasPrefix(s.Topic, metadata.RetryPrefix)
+		return exists && !strings.HasPrefix(s.Topic, record.RetryPrefix)
 	})
 }
 

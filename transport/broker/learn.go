@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -55,7 +55,7 @@ func (b *Broker) learnSender(r transport.Responder, cmd *remoting.Command) {
 		return // the leader will answer what is wrong
 	}
 	props := readSendProperties(h.Properties)
-	if len(props.replyTo) > 0 && !hasPrefix(h.Topic, metadata.RetryPrefix) {
+	if len(props.replyTo) > 0 && !hasPrefix(h.Topic, record.RetryPrefix) {
 		_ = b.learnRequester(r, cmd, props.replyTo) // the write has been passed on already
 	}
 	if props.half {

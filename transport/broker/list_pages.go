@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/auth"
@@ -60,7 +61,7 @@ func (l *topicList) get(t *metadata.Tables) []command.TopicConfig {
 
 // ownTopic reports whether the broker made a topic by itself: its own, and the retry and dead letter topics of groups.
 func (b *Broker) ownTopic(name string) bool {
-	return strings.HasPrefix(name, metadata.RetryPrefix) || strings.HasPrefix(name, metadata.DLQPrefix) ||
+	return strings.HasPrefix(name, record.RetryPrefix) || strings.HasPrefix(name, record.DLQPrefix) ||
 		b.cfg.Tables.IsSystemTopic(name)
 }
 
@@ -107,14 +108,14 @@ func (b *Broker) ListGroups(ctx context.Context, req remoting.ListRequest) (any,
 	all, _ := b.cfg.Tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
-			return (req.All || !metadata.IsSystemGroup(g.GroupName)) &&
+			return (req.All || !record.IsSystemGroup(g.GroupName)) &&
 				b.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
 		})
 	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more}
 	offsets := b.cfg.Tables.AllOffsets()
-	resent := offsets[metadata.ResendGroup]
+	resent := offsets[record.ResendGroup]
 	for i, g := range groups {
-		out.Groups[i] = b.summary(g.GroupName, offsets[g.GroupName], resent[metadata.DLQPrefix+g.GroupName][0])
+		out.Groups[i] = b.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
 	}
 	return out, nil
 }
@@ -125,7 +126,7 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 	if online {
 		s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
 	}
-	retry := metadata.RetryPrefix + name
+	retry := record.RetryPrefix + name
 	topics := slices.Collect(maps.Keys(offsets))
 	if offsets[retry] == nil {
 		topics = append(topics, retry)
@@ -147,6 +148,6 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 			s.Topics++
 		}
 	}
-	s.DeadLetters = b.span(metadata.DLQPrefix+name, 0).Lag(resent)
+	s.DeadLetters = b.span(record.DLQPrefix+name, 0).Lag(resent)
 	return s
 }

@@ -96,7 +96,7 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 // a retry topic they would then begin at the end, and skip messages.
 func (b *Broker) beginsAtTime(group, topic string) bool {
 	return b.cfg.Groups.FromWhere(group) == remoting.ConsumeFromTimestamp &&
-		!strings.HasPrefix(topic, remoting.RetryTopicPrefix)
+		!strings.HasPrefix(topic, record.RetryPrefix)
 }
 
 // youngQueue is where a new group begins in a queue of which nothing has been removed yet and

@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -12,8 +11,8 @@ import (
 
 // The topics in which delayed and half messages wait.
 var (
-	scheduleTopic = []byte(metadata.ScheduleTopic)
-	halfTopic     = []byte(metadata.HalfTopic)
+	scheduleTopic = []byte(record.ScheduleTopic)
+	halfTopic     = []byte(record.HalfTopic)
 )
 
 // relocationRoom is what the command that stores a message again adds to the one that stored it first: its head, a
@@ -29,7 +28,7 @@ const retryRoom = 768
 // retries. Messages sent to a retry topic have used that space already.
 func checkProperties(topic []byte, n int) *answer.Refusal {
 	limit := record.MaxPropertiesLen
-	if !hasPrefix(topic, metadata.RetryPrefix) {
+	if !hasPrefix(topic, record.RetryPrefix) {
 		limit -= retryRoom
 	}
 	if n > limit {
@@ -66,7 +65,7 @@ func (p *sendProposal) prepareDelayed(props *sendProperties) *answer.Refusal {
 // about the group's transactions.
 func (p *sendProposal) prepareHalf(cmd *remoting.Command, props *sendProperties) *answer.Refusal {
 	b := p.b
-	if f := b.topics.require(rwTopic(metadata.HalfTopic, 1)); f != nil {
+	if f := b.topics.require(rwTopic(record.HalfTopic, 1)); f != nil {
 		return f
 	}
 	b.learnProducer(p.r, cmd, props.group)
@@ -104,10 +103,5 @@ func appendHidden(dst, props []byte, cluster string, level int32, topic []byte, 
 	if level > 0 {
 		dst = record.AppendProperty(dst, record.PropertyDelay, strconv.Itoa(int(level)))
 	}
-	return appendReal(dst, topic, queueID)
-}
-
-func appendReal(dst []byte, topic []byte, queueID int32) []byte {
-	dst = record.AppendProperty(dst, record.PropertyRealTopic, topic)
-	return record.AppendProperty(dst, record.PropertyRealQueueID, strconv.Itoa(int(queueID)))
+	return record.AppendRealQueue(dst, topic, queueID)
 }

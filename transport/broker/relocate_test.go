@@ -9,7 +9,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
@@ -57,13 +56,13 @@ func TestDelayedMessage(t *testing.T) {
 		level string
 	}{{"3", 2, "3"}, {"18", 17, "18"}, {"99", 17, "18"}, {"+1", 0, "1"}} {
 		props := "KEYS\x01k\x02DELAY\x01" + tc.delay + "\x02REAL_TOPIC\x01elsewhere\x02WAIT\x01true\x02TAGS\x01a\x02"
-		before := n.store.MaxOffset(metadata.ScheduleTopic, tc.queue)
+		before := n.store.MaxOffset(record.ScheduleTopic, tc.queue)
 		resp := sendResponse(t, c.send("T", 1, props, []byte("late"), "flag", "7", "reconsumeTimes", "2"))
 		if resp.QueueID != 1 || resp.QueueOffset != before {
 			t.Errorf("%s: answered queue %d offset %d, want the requested queue 1 and the schedule queue's offset %d",
 				tc.delay, resp.QueueID, resp.QueueOffset, before)
 		}
-		m := n.stored(metadata.ScheduleTopic, tc.queue, before)
+		m := n.stored(record.ScheduleTopic, tc.queue, before)
 		if m.Flag != 7 || m.ReconsumeTimes != 2 || string(m.Body) != "late" || m.SysFlag != 0 || m.PhyOffset < 0 {
 			t.Errorf("case %d: stored %+v", i, m)
 		}
@@ -95,7 +94,7 @@ func TestDelayLevelsOfTheCluster(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) { o.settings.MessageDelayLevel = "1s 1h" })
 	n.putTopic("T", 1)
 	want(t, n.dial().send("T", 0, "DELAY\x019", []byte("x")), 0)
-	if m := n.stored(metadata.ScheduleTopic, 1, 0); propertiesOf(m.Properties)["DELAY"] != "2" {
+	if m := n.stored(record.ScheduleTopic, 1, 0); propertiesOf(m.Properties)["DELAY"] != "2" {
 		t.Errorf("properties %q", m.Properties)
 	}
 }
@@ -109,13 +108,13 @@ func TestDelayedMessageSizes(t *testing.T) {
 	long := strings.Repeat("t", record.MaxTopicLen)
 	n.putTopic(long, 1)
 	c := n.dial()
-	overhead := record.MinSize + len(metadata.ScheduleTopic) + record.BlankMinSize +
+	overhead := record.MinSize + len(record.ScheduleTopic) + record.BlankMinSize +
 		len("CLUSTER=PeerCluster;DELAY=1;REAL_TOPIC=;REAL_QID=0") + len(long)
 	want(t, c.send(long, 0, "DELAY\x011", make([]byte, segment-overhead)), remoting.ResponseMessageIllegal)
 	want(t, c.send(long, 0, "DELAY\x011", make([]byte, segment-overhead-200)), 0)
 	want(t, c.send(long, 0, "DELAY\x011\x02a\x01"+strings.Repeat("x", 32700), []byte("x")),
 		remoting.ResponseMessageIllegal)
-	if got := n.store.MaxOffset(metadata.ScheduleTopic, 0); got != 1 {
+	if got := n.store.MaxOffset(record.ScheduleTopic, 0); got != 1 {
 		t.Errorf("%d messages wait", got)
 	}
 }
@@ -127,7 +126,7 @@ func TestRetryFallback(t *testing.T) {
 	c := n.dial()
 	props := "RETRY_TOPIC\x01T\x02ORIGIN_MESSAGE_ID\x01id\x02DELAY\x015\x02TRAN_MSG\x01true\x02PGROUP\x01pg"
 	want(t, c.send("%RETRY%g", 0, props, []byte("again"), "reconsumeTimes", "2", "maxReconsumeTimes", "16"), 0)
-	m := n.stored(metadata.ScheduleTopic, 4, 0)
+	m := n.stored(record.ScheduleTopic, 4, 0)
 	if m.ReconsumeTimes != 2 {
 		t.Errorf("reconsume times %d", m.ReconsumeTimes)
 	}
@@ -155,7 +154,7 @@ func TestHalfMessage(t *testing.T) {
 			t.Errorf("answered queue %d offset %d, want 3 and the half queue's offset %d", resp.QueueID,
 				resp.QueueOffset, i)
 		}
-		m := n.stored(metadata.HalfTopic, 0, int64(i))
+		m := n.stored(record.HalfTopic, 0, int64(i))
 		if m.SysFlag != record.SysFlagCompressed || string(m.Body) != "maybe" {
 			t.Errorf("stored %+v", m)
 		}
@@ -169,7 +168,7 @@ func TestHalfMessage(t *testing.T) {
 			"REAL_QID":   "3",
 		})
 	}
-	if topic, ok := n.tables.Topic(metadata.HalfTopic); !ok || topic.WriteQueueNums != 1 || topic.Perm != 6 {
+	if topic, ok := n.tables.Topic(record.HalfTopic); !ok || topic.WriteQueueNums != 1 || topic.Perm != 6 {
 		t.Errorf("half topic %+v", topic)
 	}
 	if n.store.MaxOffset("T", 3) != 0 {

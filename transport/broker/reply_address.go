@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
@@ -60,7 +59,7 @@ func tagRequest(cmd *remoting.Command, user string) {
 	}
 	props := cmd.Get(properties)
 	if !bytes.Contains(props, []byte(propertyReplyTo)) || user == auth.NodeUser ||
-		hasPrefix(cmd.Get(topic), metadata.RetryPrefix) {
+		hasPrefix(cmd.Get(topic), record.RetryPrefix) {
 		return
 	}
 	client, tag := splitReplyAddress(readSendProperties(props).replyTo)

@@ -5,7 +5,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -39,7 +38,7 @@ func (b *Broker) resumeHalf(r transport.Responder, cmd *remoting.Command) {
 		r.ReplyError(remoting.ResponseSystemError, remarkNotResumed)
 		return
 	}
-	if f := b.topics.require(rwTopic(metadata.HalfTopic, 1)); f != nil {
+	if f := b.topics.require(rwTopic(record.HalfTopic, 1)); f != nil {
 		answer.Refused(r, f)
 		return
 	}
@@ -66,9 +65,8 @@ func (b *Broker) resumed(cmd *remoting.Command) ([]byte, error) {
 	if _, err := record.Decode(rec, &m); err != nil {
 		return nil, err
 	}
-	topic, _ := record.Property(m.Properties, record.PropertyRealTopic)
-	if _, ok := record.Property(m.Properties, record.PropertyRealQueueID); !ok || len(topic) == 0 ||
-		string(m.Topic) != metadata.CheckMaxTopic {
+	topic, _, ok := record.RealQueue(m.Properties)
+	if !ok || string(m.Topic) != record.CheckMaxTopic {
 		return nil, errNotGivenUp
 	}
 	m.Topic, m.QueueID, m.StoreHost = halfTopic, 0, b.cfg.StoreHost

@@ -9,7 +9,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -200,7 +199,7 @@ func (b *Broker) sendTarget(
 	if badHeader != nil {
 		return 0, answer.Refuse(remoting.ResponseSystemError, "%v", badHeader)
 	}
-	if metadata.SendForbidden(h.Topic) {
+	if record.SendForbidden(h.Topic) {
 		return 0, answer.Refuse(remoting.ResponseNoPermission, "Sending message to topic[%s] is forbidden.", h.Topic)
 	}
 	topic, f := b.topicForSend(h, cmd)
@@ -238,7 +237,7 @@ func (p *sendProposal) prepareSingle(cmd *remoting.Command) *answer.Refusal {
 		return f
 	}
 	p.unique = append(p.unique[:0], props.unique...)
-	if len(props.replyTo) > 0 && !hasPrefix(h.Topic, metadata.RetryPrefix) {
+	if len(props.replyTo) > 0 && !hasPrefix(h.Topic, record.RetryPrefix) {
 		if f := b.learnRequester(p.r, cmd, props.replyTo); f != nil {
 			return f
 		}
@@ -271,7 +270,7 @@ func (p *sendProposal) prepareSingle(cmd *remoting.Command) *answer.Refusal {
 // could never get past it. One that was stored by an earlier version may still be sent back for a
 // retry.
 func checkBody(topic, body []byte) *answer.Refusal {
-	if len(body) > 0 || hasPrefix(topic, metadata.RetryPrefix) {
+	if len(body) > 0 || hasPrefix(topic, record.RetryPrefix) {
 		return nil
 	}
 	return answer.Refuse(remoting.ResponseMessageIllegal, "the message has no body")
@@ -357,10 +356,10 @@ func (p *sendProposal) checkSize(total int64) *answer.Refusal {
 // (SendMessageProcessor.handleRetryAndDLQ).
 func (p *sendProposal) deadLetter() (dead bool, f *answer.Refusal) {
 	h := &p.h
-	if !hasPrefix(h.Topic, metadata.RetryPrefix) {
+	if !hasPrefix(h.Topic, record.RetryPrefix) {
 		return false, nil
 	}
-	b, name := p.b, h.Topic[len(metadata.RetryPrefix):]
+	b, name := p.b, h.Topic[len(record.RetryPrefix):]
 	g, ok := b.cfg.Tables.GroupBytes(name)
 	if !ok {
 		if !b.mayCreateGroup(name) {
@@ -378,7 +377,7 @@ func (p *sendProposal) deadLetter() (dead bool, f *answer.Refusal) {
 	if h.ReconsumeTimes < limit {
 		return false, nil
 	}
-	t := rwTopic(metadata.DLQPrefix+string(name), 1)
+	t := rwTopic(record.DLQPrefix+string(name), 1)
 	if f := checkTopicName(t.TopicName); f != nil {
 		return false, f
 	}

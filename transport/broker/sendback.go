@@ -75,7 +75,7 @@ func (p *sendBackProposal) prepare() *answer.Refusal {
 	if g.RetryQueueNums <= 0 {
 		return nil
 	}
-	retry := rwTopic(metadata.RetryPrefix+h.Group, g.RetryQueueNums)
+	retry := rwTopic(record.RetryPrefix+h.Group, g.RetryQueueNums)
 	if h.UnitMode {
 		retry.TopicSysFlag = remoting.TopicFlagUnitSub
 	}
@@ -133,7 +133,7 @@ func (b *Broker) groupTopic(t command.TopicConfig) (command.TopicConfig, *answer
 // toRetry makes the copy wait for its next delivery. A message that was stored by a version which left no room for
 // the retry topic's name in the properties is delivered there at once.
 func (p *sendBackProposal) toRetry(m *record.Message, topic []byte, queueID int32, level int32) *answer.Refusal {
-	next := appendReal(nil, topic, queueID)
+	next := record.AppendRealQueue(nil, topic, queueID)
 	kept := record.AppendPropertiesWithout(nil, m.Properties, notKept...)
 	if len(kept)+1+len(next) > record.MaxPropertiesLen {
 		m.Properties = appendOrigin(kept, m, 0, record.MaxPropertiesLen)
@@ -148,7 +148,7 @@ func (p *sendBackProposal) toRetry(m *record.Message, topic []byte, queueID int3
 
 // toDeadLetters makes the copy a dead letter. REAL_TOPIC and REAL_QID of its last retry stay in its text.
 func (p *sendBackProposal) toDeadLetters(m *record.Message, group string) *answer.Refusal {
-	t, f := p.b.groupTopic(rwTopic(metadata.DLQPrefix+group, 1))
+	t, f := p.b.groupTopic(rwTopic(record.DLQPrefix+group, 1))
 	if f != nil {
 		return f
 	}
@@ -203,7 +203,7 @@ func (p *sendBackProposal) Done(entryResult any, i int, err error) {
 		return
 	}
 	p.b.counting.SentBack(p.from, p.of)
-	if v := record.View(p.record); string(v.Topic()) == metadata.ScheduleTopic {
+	if v := record.View(p.record); string(v.Topic()) == record.ScheduleTopic {
 		c := &p.b.counting
 		c.PutTopic(c.Topic(scheduleTopic, p.b.maxDelayLevel()), v.QueueID(), 1, int64(v.Size()))
 	}

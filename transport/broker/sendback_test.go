@@ -42,7 +42,7 @@ func TestSendBack(t *testing.T) {
 	id := string(sendResponse(t, sent).MsgID)
 	source := phyOffset(t, sent)
 	want(t, c.sendBack("g", source, 0), 0)
-	m := n.stored(metadata.ScheduleTopic, 2, 0) // level 3: the first time
+	m := n.stored(record.ScheduleTopic, 2, 0) // level 3: the first time
 	if m.ReconsumeTimes != 1 || m.Flag != 5 || string(m.Body) != "fails" || m.BornTimestamp != 1700000000000 ||
 		m.StoreHost.String() != n.addr {
 		t.Errorf("stored %+v", m)
@@ -71,7 +71,7 @@ func TestSendBack(t *testing.T) {
 	again := c.send("%RETRY%g", 0, string(m.Properties)+"\x02DELAY\x010", []byte("fails"), "reconsumeTimes", "1")
 	retried := phyOffset(t, again)
 	want(t, c.sendBack("g", retried, 99), 0)
-	m = n.stored(metadata.ScheduleTopic, 17, 0)
+	m = n.stored(record.ScheduleTopic, 17, 0)
 	if p := propertiesOf(m.Properties); m.ReconsumeTimes != 2 || p["DELAY"] != "18" || p["RETRY_TOPIC"] != "T" ||
 		p["ORIGIN_MESSAGE_ID"] != id || p["REAL_TOPIC"] != "%RETRY%g" {
 		t.Errorf("second time: %+v", m)
@@ -190,7 +190,7 @@ func TestSendBackElsewhere(t *testing.T) {
 	follower.raft.follow(1, testOther)
 	c := follower.dial()
 	want(t, c.sendBack("g", source, 1), 0)
-	if got := leader.store.MaxOffset(metadata.ScheduleTopic, 0); got != 1 {
+	if got := leader.store.MaxOffset(record.ScheduleTopic, 0); got != 1 {
 		t.Errorf("the leader has %d", got)
 	}
 	answer := make(chan *remoting.Command, 1)
@@ -212,7 +212,7 @@ func TestSendBackElsewhere(t *testing.T) {
 	eventually(t, "it tries again", func() bool { return leader.broker.leader.Waiting() == 1 })
 	leader.raft.refuse.Store(nil)
 	want(t, <-answer, 0)
-	if got := leader.store.MaxOffset(metadata.ScheduleTopic, 0); got != 4 {
+	if got := leader.store.MaxOffset(record.ScheduleTopic, 0); got != 4 {
 		t.Errorf("the leader has %d, want 4", got)
 	}
 
@@ -255,7 +255,7 @@ func (n *node) put(m record.Message) int64 {
 // retry topic themselves, with what they have added to it.
 func TestSendLeavesRoomForRetries(t *testing.T) {
 	n := newNode(t)
-	topic, group := strings.Repeat("t", record.MaxTopicLen), strings.Repeat("g", maxGroupLen)
+	topic, group := strings.Repeat("t", record.MaxTopicLen), strings.Repeat("g", record.MaxGroupLen)
 	n.putTopic(topic, 1)
 	c := n.dial()
 	longest := 0
@@ -275,7 +275,7 @@ func TestSendLeavesRoomForRetries(t *testing.T) {
 	at := phyOffset(t, c.send(topic, 0, props, []byte("x")))
 	for i := range 3 {
 		want(t, c.sendBack(group, at, 18), 0)
-		m := n.stored(metadata.ScheduleTopic, 17, int64(i))
+		m := n.stored(record.ScheduleTopic, 17, int64(i))
 		p := propertiesOf(m.Properties)
 		if p["RETRY_TOPIC"] != topic || p["ORIGIN_MESSAGE_ID"] == "" || p["DELAY"] != "18" {
 			t.Errorf("retry %d: %.300q", i, m.Properties[longest:])
@@ -290,7 +290,7 @@ func TestSendLeavesRoomForRetries(t *testing.T) {
 		"\x02MAX_OFFSET\x011234567890123\x02CONSUME_START_TIME\x011700000000000\x02WAIT\x01true\x02DELAY\x0113"
 	more := []string{"reconsumeTimes", "10", "maxReconsumeTimes", "16"}
 	want(t, c.send("%RETRY%"+group, 0, props+added, []byte("x"), more...), 0)
-	n.stored(metadata.ScheduleTopic, 12, 0)
+	n.stored(record.ScheduleTopic, 12, 0)
 }
 
 // Messages that were stored when sends left no room for retries get as far as others.
@@ -302,9 +302,9 @@ func TestSendBackFullProperties(t *testing.T) {
 		free         int
 		retry, first string // where it waits or is, RETRY_TOPIC
 	}{
-		{300, metadata.ScheduleTopic, "T"},
-		{50, metadata.ScheduleTopic, "T"},
-		{40, metadata.ScheduleTopic, ""},
+		{300, record.ScheduleTopic, "T"},
+		{50, record.ScheduleTopic, "T"},
+		{40, record.ScheduleTopic, ""},
 		{25, "%RETRY%g", "T"},
 		{0, "%RETRY%g", ""},
 	} {
@@ -318,7 +318,7 @@ func TestSendBackFullProperties(t *testing.T) {
 			StoreHost:  host,
 		})
 		queue := int32(0)
-		if tc.retry == metadata.ScheduleTopic {
+		if tc.retry == record.ScheduleTopic {
 			queue = 17
 		}
 		next := n.store.MaxOffset(tc.retry, queue)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -116,9 +116,9 @@ func TestBrokerStats(t *testing.T) {
 	want(t, c.pull("g", "T", 1, 4, flagCarried, 0), remoting.ResponsePullNotFound)
 	want(t, c.sendBack("g", phyOffset(t, want(t, c.send("T", 0, "", []byte("back")), 0)), 1), 0)
 	back := n.stored("T", 0, 0)
-	retried := n.deliver(n.stored(metadata.ScheduleTopic, 0, 0))
+	retried := n.deliver(n.stored(record.ScheduleTopic, 0, 0))
 	want(t, c.sendBack("g", retried, 1), 0)
-	first, second := n.stored(metadata.ScheduleTopic, 0, 0), n.stored(metadata.ScheduleTopic, 0, 1)
+	first, second := n.stored(record.ScheduleTopic, 0, 0), n.stored(record.ScheduleTopic, 0, 1)
 	waiting := first.Size() + second.Size()
 
 	n.broker.counting.Items.Sample(time.Now())
@@ -130,10 +130,10 @@ func TestBrokerStats(t *testing.T) {
 	}{
 		{"TOPIC_PUT_NUMS", "T", 5, 5. / 3}, // a send-back is none, as in RocketMQ
 		{"TOPIC_PUT_SIZE", "T", size, float64(size) / 3},
-		{"TOPIC_PUT_NUMS", metadata.ScheduleTopic, 3, 1},
-		{"QUEUE_PUT_NUMS", metadata.ScheduleTopic + "@0", 2, 1},
-		{"QUEUE_PUT_SIZE", metadata.ScheduleTopic + "@0", int64(waiting), float64(waiting) / 2},
-		{"QUEUE_PUT_NUMS", metadata.ScheduleTopic + "@2", 1, 1},
+		{"TOPIC_PUT_NUMS", record.ScheduleTopic, 3, 1},
+		{"QUEUE_PUT_NUMS", record.ScheduleTopic + "@0", 2, 1},
+		{"QUEUE_PUT_SIZE", record.ScheduleTopic + "@0", int64(waiting), float64(waiting) / 2},
+		{"QUEUE_PUT_NUMS", record.ScheduleTopic + "@2", 1, 1},
 		{"BROKER_PUT_NUMS", testCluster, 6, 6. / 4},
 		{"GROUP_GET_NUMS", "T@g", 4, 4},
 		{"GROUP_GET_SIZE", "T@g", int64(len(p.Body)), float64(len(p.Body))},

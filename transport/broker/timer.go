@@ -3,7 +3,7 @@ package broker
 import (
 	"strconv"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
@@ -22,7 +22,7 @@ const (
 // already due is not a timer message. Neither is a retry, which keeps the original message's
 // properties.
 func (b *Broker) checkTimer(topic []byte, props *sendProperties) *answer.Refusal {
-	if props.timer == nil || props.level > 0 || hasPrefix(topic, metadata.RetryPrefix) {
+	if props.timer == nil || props.level > 0 || hasPrefix(topic, record.RetryPrefix) {
 		return nil
 	}
 	due := int64(0)

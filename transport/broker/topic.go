@@ -12,43 +12,23 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// nameBytes are the characters that topic and group names may have (RocketMQ TopicValidator).
-var nameBytes = func() (t [256]bool) {
-	for _, c := range "%|_-" {
-		t[c] = true
-	}
-	for c := byte('a'); c <= 'z'; c++ {
-		t[c], t[c-'a'+'A'] = true, true
-	}
-	for c := byte('0'); c <= '9'; c++ {
-		t[c] = true
-	}
-	return t
-}()
-
 // checkTopicName is TopicValidator.validateTopic of 4.9.4, where all three are code 1.
 func checkTopicName[T string | []byte](name T) *answer.Refusal {
-	legal := true
 	blank := true
 	for i := 0; i < len(name); i++ {
-		legal = legal && nameBytes[name[i]]
 		blank = blank && (name[i] == ' ' || name[i] >= '\t' && name[i] <= '\r')
 	}
 	switch {
 	case blank:
 		return answer.Refuse(remoting.ResponseSystemError, "The specified topic is blank.")
-	case !legal:
-		return answer.Refuse(remoting.ResponseSystemError, "%s",
-			"The specified topic contains illegal characters, allowing only ^[%|a-zA-Z0-9_-]+$")
+	case !record.LegalName(name):
+		return answer.Refuse(remoting.ResponseSystemError,
+			"The specified topic contains illegal characters, allowing only %s", record.NamePattern)
 	case len(name) > record.MaxTopicLen:
 		return answer.Refuse(remoting.ResponseSystemError, "The specified topic is longer than topic max length.")
 	}
 	return nil
 }
-
-// maxGroupLen is the longest name of a new group: the group's retry topic has it with a prefix, and is a topic like
-// others.
-const maxGroupLen = record.MaxTopicLen - len(metadata.RetryPrefix)
 
 // checkGroup refuses names that no group may get. A group that exists keeps its name: earlier versions took
 // up to 255 characters.
@@ -61,19 +41,15 @@ func (b *Broker) checkGroup(name string) *answer.Refusal {
 
 // checkGroupName refuses names that no client library would use, and those too long for a retry topic.
 func checkGroupName(name string) *answer.Refusal {
-	legal := true
-	for i := 0; i < len(name); i++ {
-		legal = legal && nameBytes[name[i]]
-	}
 	switch {
 	case strings.TrimSpace(name) == "":
 		return answer.Refuse(remoting.ResponseSystemError, "the specified group is blank")
-	case !legal:
+	case !record.LegalName(name):
 		return answer.Refuse(remoting.ResponseSystemError,
-			"the specified group[%s] contains illegal characters, allowing only ^[%%|a-zA-Z0-9_-]+$", name)
-	case len(name) > maxGroupLen:
+			"the specified group[%s] contains illegal characters, allowing only %s", name, record.NamePattern)
+	case len(name) > record.MaxGroupLen:
 		return answer.Refuse(remoting.ResponseSystemError, "the specified group has %d characters, allowed are %d:"+
-			" its retry topic is called %s and the group's name", len(name), maxGroupLen, metadata.RetryPrefix)
+			" its retry topic is called %s and the group's name", len(name), record.MaxGroupLen, record.RetryPrefix)
 	}
 	return nil
 }
@@ -111,7 +87,7 @@ func (b *Broker) topicForSend(h *remoting.SendHeader, cmd *remoting.Command) (co
 		return t, nil
 	}
 	name := string(h.Topic)
-	retry := strings.HasPrefix(name, metadata.RetryPrefix)
+	retry := strings.HasPrefix(name, record.RetryPrefix)
 	like, ok := b.cfg.Tables.TopicBytes(h.DefaultTopic)
 	var t command.TopicConfig
 	switch {
@@ -237,7 +213,7 @@ func (g *groupCreator) init(b *Broker) {
 // mayCreateGroup reports whether an unknown group counts as one with default settings.
 func (b *Broker) mayCreateGroup(name []byte) bool {
 	s, ok := b.cfg.Tables.Settings()
-	return (ok && s.AutoCreateGroup || hasPrefix(name, metadata.SystemGroupPrefix)) &&
+	return (ok && s.AutoCreateGroup || hasPrefix(name, record.SystemGroupPrefix)) &&
 		checkGroupName(string(name)) == nil
 }
 
@@ -248,7 +224,7 @@ func (b *Broker) RetryQueues(name string) (queues int32, ok bool) {
 	if !ok {
 		g, ok = command.DefaultGroup(name), b.mayCreateGroup([]byte(name))
 	}
-	return g.RetryQueueNums, ok && g.RetryQueueNums > 0 && checkTopicName(metadata.RetryPrefix+name) == nil
+	return g.RetryQueueNums, ok && g.RetryQueueNums > 0 && checkTopicName(record.RetryPrefix+name) == nil
 }
 
 // groupConfig finds a group; an unknown one that may be created is returned with default settings, and

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
@@ -36,7 +35,7 @@ func TestTraceProperties(t *testing.T) {
 			"f", "0", "g", "1", "h", "0", "j", "0", "k", "false", "m", "true"), 0)
 		wantProperties(t, n.stored("T", 0, 1).Properties, with(map[string]string{"own": "1"}))
 		want(t, c.send("T", 0, "DELAY\x011", []byte("x")), 0)
-		wantProperties(t, n.stored(metadata.ScheduleTopic, 0, 0).Properties, with(map[string]string{
+		wantProperties(t, n.stored(record.ScheduleTopic, 0, 0).Properties, with(map[string]string{
 			"DELAY":      "1",
 			"REAL_TOPIC": "T",
 			"REAL_QID":   "0",

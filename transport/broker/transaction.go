@@ -81,10 +81,8 @@ func (p *endProposal) prepare(cmd *remoting.Command, h *remoting.EndTransactionH
 		return refusalOf(err, 0)
 	}
 	group, _ := record.Property(m.Properties, record.PropertyProducerGroup)
-	topic, _ := record.Property(m.Properties, record.PropertyRealTopic)
-	id, _ := record.Property(m.Properties, record.PropertyRealQueueID)
-	queueID, err := strconv.ParseInt(string(id), 10, 32)
-	if string(m.Topic) != metadata.HalfTopic || err != nil || len(topic) == 0 {
+	topic, queueID, ok := record.RealQueue(m.Properties)
+	if string(m.Topic) != record.HalfTopic || !ok {
 		return answer.Refuse(remoting.ResponseSystemError, "Find prepared transaction message failed")
 	}
 	if err := b.cfg.Access.May(cmd, auth.Pub, auth.Message{Topic: topic}); err != nil {
@@ -97,13 +95,13 @@ func (p *endProposal) prepare(cmd *remoting.Command, h *remoting.EndTransactionH
 		return answer.Refuse(remoting.ResponseSystemError, "The transaction state table offset wrong")
 	}
 	if p.end.Outcome == command.Committed {
-		m.Topic, m.QueueID = topic, int32(queueID)
+		m.Topic, m.QueueID = topic, queueID
 		m.SysFlag = m.SysFlag&^record.SysFlagTransaction | record.SysFlagCommit
 		m.PreparedTransactionOffset = m.PhyOffset
 		p.add(&m)
 	}
 	p.add(&record.Message{
-		Topic:         []byte(metadata.OpHalfTopic),
+		Topic:         []byte(record.OpHalfTopic),
 		Body:          strconv.AppendInt(nil, p.end.Half, 10),
 		Properties:    []byte("TAGS\x01d\x02WAIT\x01true"),
 		BornTimestamp: b.cfg.Now().UnixMilli(),
@@ -154,14 +152,12 @@ func (b *Broker) CheckTransaction(half record.View, times int) bool {
 		return false
 	}
 	group, _ := record.Property(m.Properties, record.PropertyProducerGroup)
-	topic, _ := record.Property(m.Properties, record.PropertyRealTopic)
-	id, _ := record.Property(m.Properties, record.PropertyRealQueueID)
+	topic, queueID, ok := record.RealQueue(m.Properties)
 	unique, _ := record.Property(m.Properties, record.PropertyUniqKey)
-	queueID, err := strconv.ParseInt(string(id), 10, 32)
-	if err != nil || len(topic) == 0 {
+	if !ok {
 		return false
 	}
-	m.Topic, m.QueueID = topic, int32(queueID)
+	m.Topic, m.QueueID = topic, queueID
 	m.Properties = withCheckTimes(m.Properties, times)
 	cmd := remoting.Command{Code: remoting.RequestCheckTransactionState, Body: record.Append(nil, &m)}
 	msgID := record.AppendMessageID(nil, m.StoreHost, m.PhyOffset)

@@ -10,7 +10,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -66,14 +65,14 @@ func TestCommitAndRollback(t *testing.T) {
 		"REAL_QID":   "2",
 	})
 	for i, h := range []half{first, second} {
-		op := n.stored(metadata.OpHalfTopic, 0, int64(i))
+		op := n.stored(record.OpHalfTopic, 0, int64(i))
 		if string(op.Body) != strconv.FormatInt(h.queueOffset, 10) || op.SysFlag != 0 || op.QueueID != 0 ||
 			op.BornHost.String() != n.addr || op.StoreHost.String() != n.addr {
 			t.Errorf("op record %+v", op)
 		}
 		wantProperties(t, op.Properties, map[string]string{"TAGS": "d", "WAIT": "true"})
 	}
-	if _, ok := n.tables.Topic(metadata.OpHalfTopic); ok {
+	if _, ok := n.tables.Topic(record.OpHalfTopic); ok {
 		t.Error("the op topic has a configuration; 4.9.4 makes none")
 	}
 	// Every further end changes nothing, whatever it says.
@@ -177,7 +176,7 @@ func TestCheckTransaction(t *testing.T) {
 	n.putTopic("T", 4)
 	c, other := n.dial(), n.dial()
 	h := c.half("T", 3, "TRANSACTION_CHECK_TIMES\x011", "maybe")
-	source := n.stored(metadata.HalfTopic, 0, 0)
+	source := n.stored(record.HalfTopic, 0, 0)
 	check := func(times int) bool {
 		var res store.GetResult
 		defer res.Release()
@@ -295,11 +294,11 @@ func BenchmarkEndTransaction(b *testing.B) {
 func TestResumeHalf(t *testing.T) {
 	n := newNode(t)
 	n.putTopic("T", 4)
-	n.putTopic(metadata.CheckMaxTopic, 1)
+	n.putTopic(record.CheckMaxTopic, 1)
 	c := n.dial()
 	h := c.half("T", 2, "TAGS\x01a", "body")
-	stored := n.stored(metadata.HalfTopic, 0, h.queueOffset)
-	stored.Topic, stored.Properties = []byte(metadata.CheckMaxTopic), withCheckTimes(stored.Properties, 15)
+	stored := n.stored(record.HalfTopic, 0, h.queueOffset)
+	stored.Topic, stored.Properties = []byte(record.CheckMaxTopic), withCheckTimes(stored.Properties, 15)
 	end := command.TransactionEnd{
 		Outcome: command.GivenUp,
 		Half:    h.queueOffset,
@@ -310,13 +309,13 @@ func TestResumeHalf(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := func(m record.Message) string { return string(record.AppendMessageID(nil, m.StoreHost, m.PhyOffset)) }
-	given := n.stored(metadata.CheckMaxTopic, 0, 0)
-	for _, bad := range []string{"", "x", "7F0000010000271100000000000000FF", id(n.stored(metadata.HalfTopic, 0, 0)),
+	given := n.stored(record.CheckMaxTopic, 0, 0)
+	for _, bad := range []string{"", "x", "7F0000010000271100000000000000FF", id(n.stored(record.HalfTopic, 0, 0)),
 		string(record.AppendMessageID(nil, given.StoreHost, 1<<40))} {
 		want(t, c.call(remoting.RequestResumeCheckHalfMessage, nil, "msgId", bad), 1, remarkNotResumed)
 	}
 	want(t, c.call(remoting.RequestResumeCheckHalfMessage, nil, "msgId", id(given)), 0, "")
-	again := n.stored(metadata.HalfTopic, 0, 1)
+	again := n.stored(record.HalfTopic, 0, 1)
 	if string(again.Body) != "body" || again.QueueID != 0 || n.tables.HalfEnded(1) || !n.tables.HalfEnded(0) {
 		t.Errorf("half message %+v, ended %v", again, n.tables.HalfEnded(1))
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -88,7 +88,7 @@ func TestTrimmedQueue(t *testing.T) {
 	if info := c.runtimeInfo(); info["commitLogMinOffset"] != "65536" || info["earliestMessageTimeStamp"] == "-1" {
 		t.Errorf("minimum %s, earliest %s", info["commitLogMinOffset"], info["earliestMessageTimeStamp"])
 	}
-	if got := n.store.MaxOffset(metadata.ScheduleTopic, 0); got != 0 {
+	if got := n.store.MaxOffset(record.ScheduleTopic, 0); got != 0 {
 		t.Errorf("%d messages were sent back", got)
 	}
 }

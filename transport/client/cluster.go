@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -23,8 +24,6 @@ const (
 	longestPause  = 200 * time.Millisecond
 
 	leaderID = 0
-	// autoCreateTopic is the topic whose route RocketMQ clients use for topics that do not exist yet.
-	autoCreateTopic = "TBW102"
 )
 
 // ErrNoLeader is returned when no broker of a topic's route has an address under id 0.
@@ -292,13 +291,10 @@ func (c *Cluster) InvokeRepeated(ctx context.Context, cmd *remoting.Command) (*r
 	return c.invokeLeader(ctx, groupOf(cmd), cmd, true)
 }
 
-// everywhere is a topic that every broker has.
-const everywhere = "SELF_TEST_TOPIC"
-
 // BrokerNames are the names of the cluster's broker groups. It asks until a name server knows them, or ctx ends.
 func (c *Cluster) BrokerNames(ctx context.Context) (names []string, err error) {
 	for {
-		route, err := c.Route(ctx, everywhere)
+		route, err := c.Route(ctx, record.SelfTestTopic)
 		if err == nil && len(route.Brokers) > 0 {
 			for _, b := range route.Brokers {
 				names = append(names, b.Name)
@@ -320,7 +316,7 @@ func (c *Cluster) BrokerNames(ctx context.Context) (names []string, err error) {
 
 // InvokeBroker is InvokeRepeated for the leader of a broker group, whatever topic cmd names.
 func (c *Cluster) InvokeBroker(ctx context.Context, name string, cmd *remoting.Command) (*remoting.Command, error) {
-	return c.invokeLeader(ctx, group{everywhere, name}, cmd, true)
+	return c.invokeLeader(ctx, group{record.SelfTestTopic, name}, cmd, true)
 }
 
 func (c *Cluster) invokeLeader(
@@ -389,7 +385,7 @@ func (c *Cluster) leader(ctx context.Context, to group) (string, error) {
 	}
 	route, err := c.Route(ctx, to.topic)
 	if response := (*ResponseError)(nil); errors.As(err, &response) && response.Code == remoting.ResponseTopicNotExist {
-		route, err = c.Route(ctx, autoCreateTopic)
+		route, err = c.Route(ctx, record.AutoCreateTopic)
 	}
 	if err != nil {
 		return "", err
@@ -433,7 +429,7 @@ func groupOf(cmd *remoting.Command) group {
 	}
 	to := group{cmd.GetString(topic), cmd.GetString(brokerName)}
 	if to.topic == "" {
-		to.topic = autoCreateTopic
+		to.topic = record.AutoCreateTopic
 	}
 	if to.brokerName == "" {
 		to.brokerName = cmd.GetString("bname")

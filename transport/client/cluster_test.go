@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/remoting"
 )
 
@@ -55,7 +56,7 @@ func (f *fakeCluster) serve(i int, s *session, cmd *remoting.Command) {
 	case cmd.Code == remoting.RequestGetRouteInfoByTopic:
 		f.routes.Add(1)
 		topic := cmd.GetString("topic")
-		if topic != existing && topic != autoCreateTopic {
+		if topic != existing && topic != record.AutoCreateTopic {
 			s.answer(cmd, &remoting.Command{Code: remoting.ResponseTopicNotExist, Remark: "No topic route info"})
 			return
 		}

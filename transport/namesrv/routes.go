@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
 	"raftmq/membership/route"
 	"raftmq/transport"
@@ -54,7 +55,7 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 			WriteQueueNums: q.Write,
 		}
 	}
-	if group, ok := strings.CutPrefix(topic, metadata.RetryPrefix); ok && p.cfg.WithoutBrokers != nil &&
+	if group, ok := strings.CutPrefix(topic, record.RetryPrefix); ok && p.cfg.WithoutBrokers != nil &&
 		p.cfg.WithoutBrokers(group, r.Conn, cmd.Language) {
 		body.BrokerDatas, body.OrderTopicConf = nil, cmp.Or(rt.OrderTopicConf, writeQueues(rt.Queues))
 	}
@@ -107,7 +108,7 @@ func writeQueues(queues []route.Queue) string {
 
 // ahead is the route that the retry topic of a group will have, nil when nothing is known to make it.
 func (p *Processor) ahead(cmd *remoting.Command) *remoting.Command {
-	group, ok := strings.CutPrefix(cmd.GetString("topic"), metadata.RetryPrefix)
+	group, ok := strings.CutPrefix(cmd.GetString("topic"), record.RetryPrefix)
 	if !ok || p.cfg.RetryQueues == nil {
 		return nil
 	}

@@ -48,6 +48,3 @@ const (
 	ExpressionTag   = "TAG"
 	ExpressionSQL92 = "SQL92"
 )
-
-// RetryTopicPrefix begins the name of a group's retry topic.
-const RetryTopicPrefix = "%RETRY%"

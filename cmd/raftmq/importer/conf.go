@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/fsm/command"
+	"raftmq/commitlog/record"
 )
 
 // brokerConf is what the import needs of the broker's configuration file. The zero value stands for no file.
@@ -81,7 +81,7 @@ func equals(value *bool, word string) func(string) error {
 // delayLevels checks a messageDelayLevel and writes it with single blanks.
 func delayLevels(s string) (string, error) {
 	s = strings.Join(setting.SplitList(s), " ")
-	_, err := command.ParseDelayLevels(s)
+	_, err := record.ParseDelayLevels(s)
 	return s, err
 }
 

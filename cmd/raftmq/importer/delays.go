@@ -7,7 +7,6 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 )
 
 // delays finds out which delay levels the broker had. A delayed message names only its level, but its unit in the
@@ -62,7 +61,7 @@ func (d *delays) addUnit(queueID int32, u inspect.Unit) {
 func (d *delays) check(levels []time.Duration, stated bool, log *logContent, r *report) {
 	var items []string
 	for level, l := range d.levels {
-		waiting := log.next(queueKey{metadata.ScheduleTopic, int32(level - 1)}) - l.firstWaiting.queueOffset
+		waiting := log.next(queueKey{record.ScheduleTopic, int32(level - 1)}) - l.firstWaiting.queueOffset
 		if l.firstWaiting.storeTime == 0 {
 			waiting = 0
 		}

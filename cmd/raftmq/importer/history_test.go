@@ -41,7 +41,7 @@ func checkOffset(t *testing.T, tables *metadata.Tables, group string, k queueKey
 }
 
 var upgradedEnds = map[queueKey]int64{{"Orders", 0}: 15, {"Orders", 1}: 15, {"Again", 0}: 1, {"Again", 1}: 0,
-	{"Later", 0}: 2, {metadata.ScheduleTopic, 17}: 2}
+	{"Later", 0}: 2, {record.ScheduleTopic, 17}: 2}
 
 // TestImportUpgradedToDLedger: both logs are imported, with or without the broker's file, and deletions hold.
 func TestImportUpgradedToDLedger(t *testing.T) {
@@ -184,9 +184,9 @@ func TestOverdueTimerIsCounted(t *testing.T) {
 			Properties:     []byte("REAL_TOPIC\x01T\x02TIMER_OUT_MS\x011000\x02UNIQ_KEY\x01" + key + more),
 		})
 	}
-	add(timerTopic, "late", "")
-	add(timerTopic, "late", "\x02TIMER_ROLL_TIMES\x011")
-	add(timerTopic, "delivered", "")
+	add(record.TimerTopic, "late", "")
+	add(record.TimerTopic, "late", "\x02TIMER_ROLL_TIMES\x011")
+	add(record.TimerTopic, "delivered", "")
 	add("T", "delivered", "")
 	if len(waiting) != 1 || waiting[timerKey{"T", "late", 1000}] != 1 {
 		t.Errorf("waiting: %v", waiting)
@@ -205,7 +205,7 @@ func TestImportTakesTheBrokersSettings(t *testing.T) {
 	if len(levels) != 20 || levels[8] != time.Hour || c.AutoCreateGroup || c.AutoCreateTopic {
 		t.Errorf("settings %+v", c)
 	}
-	if _, ok := tables.Topic(metadata.AutoCreateTopic); ok {
+	if _, ok := tables.Topic(record.AutoCreateTopic); ok {
 		t.Error("topics would be created automatically")
 	}
 
@@ -290,7 +290,7 @@ func FuzzConfigAndPop(f *testing.F) {
 		p := newPops(&rocketTables{})
 		for _, tag := range []string{"ck", "ack", "bAck"} {
 			if !p.add(&record.Message{
-				Topic:      []byte(timerTopic),
+				Topic:      []byte(record.TimerTopic),
 				Body:       b,
 				Properties: []byte("REAL_TOPIC\x01" + revivePrefix + "C\x02TAGS\x01" + tag),
 			}) {

@@ -125,7 +125,7 @@ func TestImportGoldenStores(t *testing.T) {
 				}
 			}
 			if strings.HasSuffix(name, "-clean") {
-				end := s.MaxOffset(metadata.HalfTopic, 0)
+				end := s.MaxOffset(record.HalfTopic, 0)
 				if open := tables.OpenHalves(end); open == 0 || open == end {
 					t.Errorf("%d of %d half messages are open", open, end)
 				}

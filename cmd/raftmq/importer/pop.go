@@ -11,8 +11,8 @@ import (
 // RocketMQ 5 writes a checkpoint for each POP and a message for each acknowledgement. They are timer messages to the
 // revive topic, whose reader puts what lacks an acknowledgement into a retry topic of the group.
 const (
-	revivePrefix = "rmq_sys_REVIVE_LOG_"
-	reviveGroup  = "CID_RMQ_SYS_REVIVE_GROUP"
+	revivePrefix = record.SystemTopicPrefix + "REVIVE_LOG_"
+	reviveGroup  = record.SystemGroupPrefix + "REVIVE_GROUP"
 )
 
 // pops finds the groups that consume with POP, and the messages that they have not acknowledged. A group's consumer
@@ -49,7 +49,8 @@ func newPops(t *rocketTables) *pops {
 // add reports whether the message is a part of POP's state.
 func (p *pops) add(m *record.Message) bool {
 	due := strings.HasPrefix(string(m.Topic), revivePrefix)
-	waits := string(m.Topic) == timerTopic && strings.HasPrefix(property(m, record.PropertyRealTopic), revivePrefix)
+	waits := string(m.Topic) == record.TimerTopic &&
+		strings.HasPrefix(property(m, record.PropertyRealTopic), revivePrefix)
 	if !due && !waits {
 		return false
 	}
@@ -104,7 +105,8 @@ func (p *pops) check(src *source, log *logContent, r *report) {
 	}
 	for key, offsets := range p.tables.offsets {
 		topic, group, _ := strings.Cut(key, "@")
-		if strings.HasPrefix(topic, "%RETRY%"+group+"_") || strings.HasPrefix(topic, "%RETRY%"+group+"+") {
+		if retry := record.RetryPrefix + group; strings.HasPrefix(topic, retry+"_") ||
+			strings.HasPrefix(topic, retry+"+") {
 			if q := log.queues[queueKey{topic, 0}]; q != nil && q.next > max(offsets[0], q.first) {
 				retries[group] += q.next - max(offsets[0], q.first)
 				p.groups[group] = true

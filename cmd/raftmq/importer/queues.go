@@ -10,7 +10,6 @@ import (
 	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
 )
 
 // listing is what the broker's consume queues say. The broker answers clients from them, so they are the second
@@ -38,7 +37,7 @@ func readQueues(ctx context.Context, src *source, d *delays) (*listing, error) {
 		}
 		l.queues[queueKey{q.Topic, q.ID}] = listed{u.Index + 1, u.PhyOffset}
 		l.from = min(l.from, u.PhyOffset)
-		if q.Topic == metadata.ScheduleTopic {
+		if q.Topic == record.ScheduleTopic {
 			d.addUnit(q.ID, u)
 		}
 		return ctx.Err()

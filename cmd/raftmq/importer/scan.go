@@ -12,7 +12,6 @@ import (
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
-	"raftmq/fsm/metadata"
 )
 
 type queueKey struct {
@@ -178,9 +177,9 @@ func (log *logContent) add(m *record.Message, size int, was int64) error {
 		return err
 	}
 	switch string(m.Topic) {
-	case metadata.OpHalfTopic:
+	case record.OpHalfTopic:
 		log.endedHalf = appendOffsets(log.endedHalf, m.Body)
-	case metadata.ScheduleTopic:
+	case record.ScheduleTopic:
 		log.delays.add(m)
 	}
 	if property(m, "INNER_MULTI_DISPATCH") != "" {

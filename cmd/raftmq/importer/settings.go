@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
@@ -25,12 +26,12 @@ func newSettings(o *Options, src *source, t *rocketTables) (command.Settings, er
 		AutoCreateTopic:    conf.autoCreateTopic,
 		AutoCreateGroup:    conf.autoCreateGroup,
 		DefaultTopicQueues: int(conf.defaultTopicQueues),
-		MessageDelayLevel:  cmp.Or(o.MessageDelayLevel, conf.delayLevels, command.DefaultDelayLevels),
+		MessageDelayLevel:  cmp.Or(o.MessageDelayLevel, conf.delayLevels, record.DefaultDelayLevels),
 	}
 	clusters, brokers := t.names()
 	if conf.path == "" {
 		s.AutoCreateGroup, s.DefaultTopicQueues = true, 8
-		if c, ok := t.topics[metadata.AutoCreateTopic]; ok {
+		if c, ok := t.topics[record.AutoCreateTopic]; ok {
 			s.AutoCreateTopic, s.DefaultTopicQueues = true, int(c.WriteQueueNums)
 		}
 	} else if err := conf.checkBelongs(src, brokers, o.BrokerName); err != nil {
@@ -67,9 +68,10 @@ func (c *brokerConf) checkBelongs(src *source, brokers []string, flag string) er
 // from, and for the cluster one for replies.
 func (t *rocketTables) names() (clusters, brokers []string) {
 	for name, c := range t.topics {
-		_, replies := t.topics[name+metadata.ReplySuffix]
+		_, replies := t.topics[name+record.ReplySuffix]
 		switch {
-		case c.Perm&metadata.PermInherit == 0, name == metadata.AutoCreateTopic, strings.HasPrefix(name, "rmq_sys_"):
+		case c.Perm&metadata.PermInherit == 0, name == record.AutoCreateTopic,
+			strings.HasPrefix(name, record.SystemTopicPrefix):
 		case replies:
 			clusters = append(clusters, name)
 		default:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
@@ -22,7 +23,7 @@ func newTables(from *rocketTables, s command.Settings, log *logContent) (*metada
 		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(from.topics)) {
-		if name == metadata.AutoCreateTopic && !s.AutoCreateTopic {
+		if name == record.AutoCreateTopic && !s.AutoCreateTopic {
 			continue // RocketMQ keeps it when the setting is turned off; here it would create topics
 		}
 		if err := t.PutTopic(command.TopicPut{Topic: from.topics[name], Millis: log.lastStore}); err != nil {
@@ -69,12 +70,12 @@ func putOffsets(into *metadata.Tables, from *rocketTables, log *logContent, r *r
 		}
 	}
 	for level, next := range from.delay {
-		k := queueKey{metadata.ScheduleTopic, int32(level - 1)}
+		k := queueKey{record.ScheduleTopic, int32(level - 1)}
 		into.AdvanceDelay(level, limit(fmt.Sprint("delay level ", level), k, next))
 	}
 	r.list("offsets", "These offsets are beyond the end of their queue, and are set to its end", lowered)
-	halves := log.next(queueKey{metadata.HalfTopic, 0})
-	done := min(from.offsets[metadata.HalfTopic+"@"+metadata.TransactionGroup][0], halves)
+	halves := log.next(queueKey{record.HalfTopic, 0})
+	done := min(from.offsets[record.HalfTopic+"@"+record.TransactionGroup][0], halves)
 	if err := into.NoteChecks(command.TransactionCheck{LostBelow: done}); err != nil {
 		return err
 	}

@@ -9,9 +9,6 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// timerTopic is where RocketMQ 5 keeps timer messages until they are due.
-const timerTopic = "rmq_sys_wheel_timer"
-
 // timers counts the timer messages that were neither delivered nor recalled. The time alone does not tell: a broker
 // may be behind with its deliveries.
 type timers map[timerKey]int64
@@ -29,7 +26,7 @@ func (t timers) add(m *record.Message) {
 	due, _ := strconv.ParseInt(string(out), 10, 64)
 	k := timerKey{property(m, record.PropertyRealTopic), property(m, record.PropertyUniqKey), due}
 	switch recalled := property(m, "TIMER_DEL_UNIQKEY"); {
-	case string(m.Topic) != timerTopic:
+	case string(m.Topic) != record.TimerTopic:
 		k.topic = string(m.Topic)
 		if t[k]--; t[k] <= 0 {
 			delete(t, k)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/inspect"
+	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
 )
 
@@ -76,7 +77,7 @@ func (all *exportedTables) consumerOffsets() map[string]map[int64]int64 {
 		put(o.Topic+"@"+o.Group, o.Queue, o.Offset)
 	}
 	if all.Transactions != nil && all.Transactions.Progress > 0 {
-		put(metadata.HalfTopic+"@"+metadata.TransactionGroup, 0, all.Transactions.Progress)
+		put(record.HalfTopic+"@"+record.TransactionGroup, 0, all.Transactions.Progress)
 	}
 	return offsets
 }

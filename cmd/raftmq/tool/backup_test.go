@@ -21,6 +21,7 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/storetool"
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm/command"
@@ -354,7 +355,7 @@ func TestBackupWhileMessagesExpire(t *testing.T) {
 		MaxHashSlotNum:          1000,
 		MaxIndexNum:             2000,
 		MessageIndexEnable:      true,
-		MessageDelayLevel:       command.DefaultDelayLevels,
+		MessageDelayLevel:       record.DefaultDelayLevels,
 	}
 	members := []raftnode.Server{{ID: "n1", RaftAddr: cfg.RaftAdvertise, Voter: true}}
 	if err := node.Restore(t.Context(), dir, &cfg, members, "", t.Output()); err != nil {

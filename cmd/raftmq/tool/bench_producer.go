@@ -117,7 +117,7 @@ func newProducer(b *bench, i int, group groupQueues) *producer {
 	p.header = remoting.SendHeader{
 		ProducerGroup:         []byte("raftmq-bench"),
 		Topic:                 []byte(b.o.topic),
-		DefaultTopic:          []byte(autoCreateTopic),
+		DefaultTopic:          []byte(record.AutoCreateTopic),
 		DefaultTopicQueueNums: 4,
 		Batch:                 b.o.batch > 1,
 		BrokerName:            []byte(group.broker),

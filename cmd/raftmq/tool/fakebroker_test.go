@@ -72,7 +72,7 @@ func startFakeCluster(t *testing.T, n int) *fakeCluster {
 		offsets: map[string]int64{},
 		keys:    map[string]int{},
 	}
-	c.topics[autoCreateTopic] = topicConfigJSON{autoCreateTopic, 8, 8, 7, false}
+	c.topics[record.AutoCreateTopic] = topicConfigJSON{record.AutoCreateTopic, 8, 8, 7, false}
 	c.topics["SELF_TEST_TOPIC"] = topicConfigJSON{"SELF_TEST_TOPIC", 1, 1, 6, false}
 	for i := range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -37,7 +37,7 @@ func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (qu
 	if cli.AnsweredWith(err, remoting.ResponseTopicNotExist) {
 		missing := err
 		most = 4
-		if route, err = routeWithRetry(ctx, cluster, autoCreateTopic); cli.AnsweredWith(err,
+		if route, err = routeWithRetry(ctx, cluster, record.AutoCreateTopic); cli.AnsweredWith(err,
 			remoting.ResponseTopicNotExist) {
 			return nil, missing
 		}
@@ -196,7 +196,7 @@ func (q *queueSender) request(batch []line) *remoting.Command {
 		properties = ""
 	}
 	for _, f := range []struct{ key, value string }{
-		{"a", "raftmq-produce"}, {"b", q.p.o.topic}, {"c", autoCreateTopic}, {"d", "4"},
+		{"a", "raftmq-produce"}, {"b", q.p.o.topic}, {"c", record.AutoCreateTopic}, {"d", "4"},
 		{"e", strconv.Itoa(q.queue.id)}, {"f", "0"}, {"g", strconv.FormatInt(time.Now().UnixMilli(), 10)}, {"h", "0"},
 		{"i", properties}, {"j", "0"}, {"k", "false"}, {"m", strconv.FormatBool(len(batch) > 1)},
 		{"n", q.queue.broker},

@@ -14,10 +14,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// autoCreateTopic is the topic through which RocketMQ creates others; every broker has it
-// unless creation on first use is switched off.
-const autoCreateTopic = "TBW102"
-
 // Permission bits of a topic (RocketMQ's PermName).
 const (
 	permWrite = 2

@@ -14,6 +14,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -78,7 +79,7 @@ func newTopicListCommand() *cobra.Command {
 
 // listTopics asks leaders for all that they have at once, as RocketMQ's tools do.
 func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, error) {
-	route, err := routeWithRetry(ctx, a.Cluster(), autoCreateTopic)
+	route, err := routeWithRetry(ctx, a.Cluster(), record.AutoCreateTopic)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
@@ -111,8 +112,8 @@ func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, erro
 // systemTopic reports whether the topic was not made by hand: the broker's own, those named after
 // clusters and brokers, retry and dead-letter topics.
 func systemTopic(name string, route *client.Route) bool {
-	if strings.HasPrefix(name, "%RETRY%") || strings.HasPrefix(name, "%DLQ%") || strings.HasPrefix(name, "rmq_sys_") ||
-		strings.HasSuffix(name, "_REPLY_TOPIC") || slices.Contains(cli.ReservedNames, name) {
+	if strings.HasPrefix(name, record.RetryPrefix) || strings.HasPrefix(name, record.DLQPrefix) ||
+		strings.HasSuffix(name, record.ReplySuffix) || record.IsSystemTopic(name) {
 		return true
 	}
 	return slices.ContainsFunc(route.Brokers, func(b client.RouteBroker) bool {

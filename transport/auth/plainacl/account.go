@@ -9,11 +9,11 @@ package plainacl
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/transport/remoting"
 )
@@ -120,7 +120,7 @@ func (a *Account) Translate(have []command.Permission) (u User, err error) {
 // withRetryTopics applies entries such as %RETRY%g=SUB in the list of topics: RocketMQ takes them for group g, in place
 // of what the list of groups says. That is not stored, so g is denied when such an entry goes and the groups stay.
 func (a *Account) withRetryTopics(before, after []command.Permission, notes *[]string) []command.Permission {
-	const retry = topicResource + remoting.RetryTopicPrefix
+	const retry = topicResource + record.RetryPrefix
 	has := func(list []command.Permission, resource string) bool {
 		return slices.ContainsFunc(list, func(p command.Permission) bool { return p.Resource == resource })
 	}
@@ -131,7 +131,7 @@ func (a *Account) withRetryTopics(before, after []command.Permission, notes *[]s
 	}
 	isEntry := func(p command.Permission) bool {
 		name, ok := strings.CutPrefix(p.Resource, retry)
-		return ok && !p.Default && legalName.MatchString(name)
+		return ok && !p.Default && record.LegalName(name)
 	}
 	for _, p := range before {
 		if isEntry(p) && !has(after, p.Resource) && len(a.GroupPerms) == 0 {
@@ -180,9 +180,6 @@ func restricts(permissions []command.Permission) bool {
 	return defaults < 2
 }
 
-// legalName matches the names that a topic or group can have.
-var legalName = regexp.MustCompile(`^[%|a-zA-Z0-9_-]+$`)
-
 // given returns the permissions that the account names. Of two for one resource the later one counts.
 func (a *Account) given(notes *[]string) (permissions []command.Permission, err error) {
 	add := func(what, resource, text string, fallback bool) {
@@ -211,7 +208,7 @@ func (a *Account) given(notes *[]string) (permissions []command.Permission, err 
 			switch {
 			case err != nil:
 				return nil, err
-			case !legalName.MatchString(name) || name == remoting.RetryTopicPrefix:
+			case !record.LegalName(name) || name == record.RetryPrefix:
 				*notes = append(*notes, a.noName(entry, strings.ToLower(list.flag), name, perm))
 			default:
 				add(entry, list.kind+name, perm, false)
@@ -224,7 +221,7 @@ func (a *Account) given(notes *[]string) (permissions []command.Permission, err 
 // noName is the note for an entry that matches nothing.
 func (a *Account) noName(entry, kind, name, text string) string {
 	note := fmt.Sprintf("%s has no effect, as on RocketMQ, where it is no pattern and no %s has that name", entry, kind)
-	if prefix, ok := strings.CutSuffix(name, "*"); !ok || prefix != "" && !legalName.MatchString(prefix) {
+	if prefix, ok := strings.CutSuffix(name, "*"); !ok || prefix != "" && !record.LegalName(prefix) {
 		return note
 	}
 	flag := "--deny all"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 )
 
 // Counts is what this broker counts for the statistics of RocketMQ's tools. A send and a pull
@@ -65,7 +65,7 @@ func (c *Counts) Topic(topic []byte, queues int32) *TopicCounts {
 	}
 	name := string(topic)
 	t = &TopicCounts{nums: c.Items.Get(TopicPutNums, name), size: c.Items.Get(TopicPutSize, name)}
-	if name == metadata.ScheduleTopic {
+	if name == record.ScheduleTopic {
 		for id := range queues {
 			key := name + "@" + strconv.Itoa(int(id))
 			t.queues = append(t.queues,

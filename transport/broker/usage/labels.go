@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftmq/fsm/metadata"
+	"raftmq/commitlog/record"
 )
 
 // labelCache has the labels of counters, by their place in the list of counters, which only grows.
@@ -22,7 +22,7 @@ func (c *labelCache) at(i int, key string, labels func(key string) string) strin
 }
 
 func (r *Reporter) topicLabels(topic string) string {
-	if isRetry(topic) || strings.HasPrefix(topic, metadata.DLQPrefix) {
+	if isRetry(topic) || strings.HasPrefix(topic, record.DLQPrefix) {
 		return ""
 	}
 	return "{" + r.common + `,topic="` + topic + `",is_system="` + isSystem(topic) + `"}`
@@ -30,7 +30,7 @@ func (r *Reporter) topicLabels(topic string) string {
 
 // deadLetterLabels are those of a topic of dead letters.
 func (r *Reporter) deadLetterLabels(topic string) string {
-	group, ok := strings.CutPrefix(topic, metadata.DLQPrefix)
+	group, ok := strings.CutPrefix(topic, record.DLQPrefix)
 	if !ok {
 		return ""
 	}
@@ -40,7 +40,7 @@ func (r *Reporter) deadLetterLabels(topic string) string {
 // groupLabels are those of a key topic@group.
 func (r *Reporter) groupLabels(key string) string {
 	topic, group, _ := strings.Cut(key, "@")
-	if isRetry(topic) || strings.HasPrefix(topic, metadata.DLQPrefix) {
+	if isRetry(topic) || strings.HasPrefix(topic, record.DLQPrefix) {
 		return ""
 	}
 	return "{" + r.common + `,topic="` + topic + `",consumer_group="` + group + `",is_system="` + isSystem(topic) + `"}`
@@ -51,6 +51,6 @@ func (r *Reporter) lagLabels(topic, group string) string {
 		strconv.FormatBool(isRetry(topic)) + `",is_system="` + isSystem(topic) + `"}`
 }
 
-func isRetry(topic string) bool { return strings.HasPrefix(topic, metadata.RetryPrefix) }
+func isRetry(topic string) bool { return strings.HasPrefix(topic, record.RetryPrefix) }
 
-func isSystem(topic string) string { return strconv.FormatBool(metadata.SendForbidden([]byte(topic))) }
+func isSystem(topic string) string { return strconv.FormatBool(record.SendForbidden([]byte(topic))) }

@@ -1,4 +1,4 @@
-package command
+package record
 
 import (
 	"errors"
@@ -17,7 +17,17 @@ const MaxDelayLevels = 64
 const maxDelay = 10 * 365 * 24 * time.Hour
 
 // ErrDelayLevels: the text is not a valid messageDelayLevel.
-var ErrDelayLevels = errors.New("command: illegal delay levels")
+var ErrDelayLevels = errors.New("record: illegal delay levels")
+
+// DelayLevels are the delays of levels 1, 2, … (RocketMQ's messageDelayLevel). The table decides bytes of the schedule
+// topic's queues, so all nodes of a cluster have the same.
+type DelayLevels []time.Duration
+
+// DefaultLevels returns the table of DefaultDelayLevels.
+func DefaultLevels() DelayLevels {
+	levels, _ := ParseDelayLevels(DefaultDelayLevels)
+	return levels
+}
 
 // ParseDelayLevels reads RocketMQ's messageDelayLevel: whole numbers with a unit (s, m, h, d), separated by
 // spaces; the first is level 1.
@@ -41,3 +51,20 @@ func ParseDelayLevels(text string) ([]time.Duration, error) {
 }
 
 var delayUnits = map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h': time.Hour, 'd': 24 * time.Hour}
+
+// TagsCode is what a record's consume queue unit carries: the Java hash of TAGS, but for a
+// delayed message in the schedule topic the time it is due, ms (RocketMQ's CommitLog,
+// checkMessageAndReturnSize). A level above the table counts as its last one; a DELAY that is
+// no positive number is none.
+func (l DelayLevels) TagsCode(v View) int64 {
+	props := v.Properties()
+	if string(v.Topic()) == ScheduleTopic && len(l) > 0 {
+		if text, ok := Property(props, PropertyDelay); ok {
+			level, err := strconv.ParseInt(string(text), 10, 32)
+			if err == nil && level > 0 {
+				return v.StoreTimestamp() + l[min(int(level), len(l))-1].Milliseconds()
+			}
+		}
+	}
+	return TagsCode(props)
+}
