@@ -93,3 +93,19 @@ func TestReadSavedRefusals(t *testing.T) {
 		t.Errorf("detach of a cut head: %v", err)
 	}
 }
+
+func TestAHeadKeepsTheSectionsOfParts(t *testing.T) {
+	for tables, layout := range map[string]byte{`{"version":1}`: 1, "{\"version\":1}\x00\x07\x00\x00\x00\x01\xff": 2} {
+		raw, err := appendHead(nil, &head{Version: snapshotVersion, Tables: []byte(tables)})
+		if err != nil || raw[len(snapshotMagic)-1] != layout {
+			t.Fatalf("wrote %q: %v", raw, err)
+		}
+		if h, _, err := readHead(bytes.NewReader(raw)); err != nil || string(h.Tables) != tables {
+			t.Fatalf("read %+v: %v", h, err)
+		}
+		raw[len(snapshotMagic)-1] = 3 - layout
+		if _, _, err := readHead(bytes.NewReader(raw)); !errors.Is(err, ErrSnapshot) {
+			t.Fatalf("with the other layout in the magic: %v", err)
+		}
+	}
+}

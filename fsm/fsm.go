@@ -8,7 +8,6 @@
 package fsm
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync/atomic"
@@ -76,6 +75,7 @@ type FSM struct {
 	fatal   atomic.Pointer[error]
 	batches chan struct{}
 	history history
+	log     entryLog // of the entry that is being applied
 }
 
 var _ raft.BatchingFSM = (*FSM)(nil)
@@ -111,14 +111,14 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 			results[i] = stopped(l.Data)
 			continue
 		}
-		r, appended, err := f.applyEntry(l)
+		r, err := f.applyEntry(l)
 		if err != nil {
 			f.die(fmt.Errorf("fsm: apply entry %d of term %d: %w", l.Index, l.Term, err))
 			results[i] = stopped(l.Data)
 			continue
 		}
 		results[i] = r
-		wrote = wrote || appended
+		wrote = wrote || f.log.begun
 		f.term = l.Term
 		f.applied.Store(l.Index)
 	}
@@ -156,63 +156,96 @@ func (f *FSM) die(err error) {
 	}
 }
 
-func (f *FSM) applyEntry(l *raft.Log) (r command.Results, appended bool, err error) {
+func (f *FSM) applyEntry(l *raft.Log) (r command.Results, err error) {
 	reader, err := command.NewReader(l.Data)
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	r = make(command.Results, 0, command.Count(l.Data))
 	done := effects{index: l.Index}
-	begin := func() error {
-		if appended {
-			return nil
-		}
-		appended = true
-		return f.cfg.Store.BeginEntry(l.Index, l.Term)
-	}
+	f.log = entryLog{store: f.cfg.Store, index: l.Index, term: l.Term}
 	for {
 		c, ok, err := reader.Next()
 		if err != nil {
-			return nil, appended, err
+			return nil, err
 		}
 		if !ok {
 			break
 		}
-		var result command.Result
-		switch c.Kind {
-		case command.KindAppend:
-			if err = begin(); err == nil {
-				result, err = f.applyAppend(c)
-			}
-		case command.KindMark:
-			result.Err, err = f.mark(c, l)
-		case command.KindDelayDeliver, command.KindTransactionEnd:
-			result, err = f.relocate(c, begin)
-		case command.KindLogTrim:
-			result.Err, err = f.applyTrim(c)
-		default:
-			f.tables = true
-			result.Err, err = f.applyTable(c)
-		}
+		result, err := f.applyCommand(c)
 		if err != nil {
-			return nil, appended, err
+			return nil, err
 		}
 		r = append(r, result)
 		if c.Kind != command.KindAppend {
 			done.addCommand(c, result.Err)
 		}
 	}
-	if appended {
+	if f.log.begun {
 		if err := f.cfg.Store.EndEntry(); err != nil {
-			return nil, appended, err
+			return nil, err
 		}
 		done.logEnd, done.log = f.cfg.Store.EntrySum()
 	}
 	f.history.add(done)
-	return r, appended, nil
+	return r, nil
+}
+
+// applyCommand applies what concerns the log or this node, and gives the other commands to the parts of the state.
+func (f *FSM) applyCommand(c command.Command) (command.Result, error) {
+	switch c.Kind {
+	case command.KindAppend:
+		return f.applyAppend(c)
+	case command.KindMark:
+		return command.Result{}, f.mark(c)
+	case command.KindLogTrim:
+		return f.applyTrim(c)
+	}
+	if err := f.checkNode(c); err != nil {
+		return command.Result{}, err
+	}
+	f.tables = f.tables || !c.Kind.MovesMessages()
+	return f.cfg.Tables.Apply(c, &f.log)
+}
+
+// checkNode returns an error if this node cannot be part of the cluster that the command describes.
+func (f *FSM) checkNode(c command.Command) error {
+	switch c.Kind {
+	case command.KindSettings:
+		s, err := command.DecodeJSON[command.Settings](c)
+		if err != nil {
+			return err
+		}
+		return f.checkSettings(s)
+	case command.KindLevel:
+		r, err := command.DecodeJSON[command.Raise](c)
+		if err == nil && r.Level > command.Newest {
+			return command.TooNew(r.Level)
+		}
+		return err
+	}
+	return nil
+}
+
+// applyTrim moves the log's minimum. The store removes the files later.
+func (f *FSM) applyTrim(c command.Command) (command.Result, error) {
+	t, err := command.DecodeJSON[command.LogTrim](c)
+	if err == nil {
+		err = f.cfg.Store.Trim(t.MinOffset)
+	}
+	if errors.Is(err, store.ErrTrim) {
+		return command.Result{Err: err}, nil
+	}
+	if err == nil {
+		f.cfg.Tables.TrimSegments(t.MinOffset)
+	}
+	return command.Result{}, err
 }
 
 func (f *FSM) applyAppend(c command.Command) (command.Result, error) {
+	if err := f.log.begin(); err != nil {
+		return command.Result{}, err
+	}
 	records, n, err := c.Records()
 	if err != nil {
 		return command.Result{}, err
@@ -230,113 +263,6 @@ func (f *FSM) applyAppend(c command.Command) (command.Result, error) {
 		return command.Result{}, err
 	}
 	return command.Result{QueueOffset: at.QueueOffset, PhyOffset: at.PhyOffset}, nil
-}
-
-// applyTrim returns a rejection (the command's result) and an error (this node must stop). The
-// store removes the files later.
-func (f *FSM) applyTrim(c command.Command) (refusal, err error) {
-	return decodeAnd(c, func(t command.LogTrim) error {
-		err := f.cfg.Store.Trim(t.MinOffset)
-		if err != nil && !errors.Is(err, store.ErrTrim) {
-			return fatalError{err}
-		}
-		if err == nil {
-			f.cfg.Tables.TrimSegments(t.MinOffset)
-		}
-		return err
-	})
-}
-
-// applyTable returns a rejection (the command's result) and an error (this node must stop).
-func (f *FSM) applyTable(c command.Command) (refusal, err error) {
-	t := f.cfg.Tables
-	switch c.Kind {
-	case command.KindSettings:
-		return decodeAnd(c, func(s command.Settings) error {
-			if err := f.checkSettings(s); err != nil {
-				return fatalError{err}
-			}
-			return t.PutSettings(s)
-		})
-	case command.KindNodePut:
-		return decodeAnd(c, func(n command.NodePut) error { _, err := t.PutNode(n); return err })
-	case command.KindNodeDelete:
-		return decodeAnd(c, t.DeleteNode)
-	case command.KindTopicPut:
-		return decodeAnd(c, t.PutTopic)
-	case command.KindTopicDelete:
-		return decodeAnd(c, func(d command.TopicDelete) error { return t.DeleteTopic(d, f.nextOffsets(d.Topic)) })
-	case command.KindGroupPut:
-		return decodeAnd(c, t.PutGroup)
-	case command.KindGroupDelete:
-		return decodeAnd(c, t.DeleteGroup)
-	case command.KindOffsetsCommit:
-		return decodeAnd(c, t.CommitOffsets)
-	case command.KindKVPut:
-		return decodeAnd(c, t.PutKV)
-	case command.KindKVDelete:
-		return decodeAnd(c, t.DeleteKV)
-	case command.KindTransactionCheck:
-		return decodeAnd(c, t.NoteChecks)
-	case command.KindSegmentSum:
-		return decodeAnd(c, func(s command.SegmentSum) error {
-			at := f.cfg.Store.Position() // the replicated one: readers may be elsewhere
-			return t.PutSegmentSum(s, at.MinOffset, at.LogEnd)
-		})
-	case command.KindQueueLock:
-		return decodeAnd(c, t.LockQueues)
-	case command.KindQueueUnlock:
-		return decodeAnd(c, t.UnlockQueues)
-	case command.KindQueueLocksAdopt:
-		return decodeAnd(c, t.AdoptQueueLocks)
-	case command.KindUserPut:
-		return decodeAnd(c, t.PutUser)
-	case command.KindUserDelete:
-		return decodeAnd(c, t.DeleteUser)
-	case command.KindPermissionPut:
-		return decodeAnd(c, t.PutPermissions)
-	case command.KindPermissionDelete:
-		return decodeAnd(c, t.DeletePermissions)
-	case command.KindLevel:
-		return decodeAnd(c, func(r command.Raise) error {
-			if r.Level > command.Newest {
-				return fatalError{command.TooNew(r.Level)}
-			}
-			return t.RaiseLevel(r)
-		})
-	}
-	return nil, fmt.Errorf("%w: kind %d", command.ErrUnknown, c.Kind)
-}
-
-// fatalError marks an error of a table command that must stop the node instead of being answered.
-type fatalError struct{ error }
-
-func (e fatalError) Unwrap() error { return e.error }
-
-func decodeAnd[T any](c command.Command, apply func(T) error) (refusal, err error) {
-	var v T
-	if err := json.Unmarshal(c.Payload, &v); err != nil {
-		return nil, fmt.Errorf("%w: kind %d: %w", command.ErrMalformed, c.Kind, err)
-	}
-	if err := apply(v); err != nil {
-		var fatal fatalError
-		if errors.As(err, &fatal) {
-			return nil, fatal.error
-		}
-		return err, nil
-	}
-	return nil, nil
-}
-
-// nextOffsets are the next offsets of a topic's queues.
-func (f *FSM) nextOffsets(topic string) map[int32]int64 {
-	next := map[int32]int64{}
-	for _, q := range f.cfg.Store.Position().QueueOffsets {
-		if q.Topic == topic {
-			next[q.QueueID] = q.Next
-		}
-	}
-	return next
 }
 
 func (f *FSM) checkSettings(s command.Settings) error {

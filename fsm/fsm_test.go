@@ -188,7 +188,7 @@ func TestNewerSnapshotIsNotIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	layout[len(snapshotMagic)-1]++
+	layout[len(snapshotMagic)-1] = sectionsLayout + 1
 	content, err := appendHead(nil, &head{Version: snapshotVersion + 1, Tables: []byte(`{}`)})
 	if err != nil {
 		t.Fatal(err)

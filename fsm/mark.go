@@ -3,8 +3,6 @@ package fsm
 import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-
-	"github.com/hashicorp/raft"
 )
 
 // Mark is this node's state at a command.Mark. Equal replicas have equal marks (Same-Bytes, Deterministic-Apply).
@@ -18,13 +16,12 @@ type Mark struct {
 	Tables func() ([]byte, error)
 }
 
-func (f *FSM) mark(c command.Command, l *raft.Log) (refusal, err error) {
-	return decodeAnd(c, func(m command.Mark) error {
-		if f.cfg.OnMark != nil {
-			f.cfg.OnMark(func() Mark {
-				return Mark{ID: m.ID, Index: l.Index, Position: f.cfg.Store.Position(), Tables: f.cfg.Tables.Capture()}
-			})
-		}
-		return nil
-	})
+func (f *FSM) mark(c command.Command) error {
+	m, err := command.DecodeJSON[command.Mark](c)
+	if err == nil && f.cfg.OnMark != nil {
+		f.cfg.OnMark(func() Mark {
+			return Mark{ID: m.ID, Index: f.log.index, Position: f.cfg.Store.Position(), Tables: f.cfg.Tables.Capture()}
+		})
+	}
+	return err
 }

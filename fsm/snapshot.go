@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,9 +20,12 @@ import (
 // A snapshot is a head; the log's bytes are not in it. They are in the store, or CatchUp fetches
 // them.
 //
-//	8 bytes magic "RMQSNAP\x01" | u32 head length | head JSON | u32 CRC-32C of the head JSON
+//	8 bytes magic "RMQSNAP\x01" | u32 length | head JSON | sections | u32 CRC-32C of the head JSON and the sections
+//
+// The sections are those of metadata.Tables.Export. With any, the last byte of the magic is sectionsLayout.
 const (
 	snapshotMagic   = "RMQSNAP\x01"
+	sectionsLayout  = 2
 	snapshotVersion = 1
 	maxHeadBytes    = 1 << 30
 )
@@ -44,15 +48,21 @@ type head struct {
 	// LogMin and Position describe the commit log at Applied.
 	LogMin   int64           `json:"logMin"`
 	Position store.Position  `json:"position"`
-	Tables   json.RawMessage `json:"tables"`
+	Tables   json.RawMessage `json:"tables"` // as exported; the sections are stored after the JSON
 }
 
 func appendHead(dst []byte, h *head) ([]byte, error) {
-	b, err := json.Marshal(h)
+	plain := *h
+	var sections []byte
+	plain.Tables, sections = metadata.SplitExport(h.Tables)
+	b, err := json.Marshal(&plain)
 	if err != nil {
 		return dst, fmt.Errorf("fsm: encode snapshot: %w", err)
 	}
 	dst = append(dst, snapshotMagic...)
+	if len(sections) > 0 {
+		dst[len(dst)-1], b = sectionsLayout, append(b, sections...)
+	}
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(b)))
 	dst = append(dst, b...)
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(b, castagnoli)), nil
@@ -64,12 +74,12 @@ func readHead(r io.Reader) (*head, int64, error) {
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
-	if m := string(fixed[:len(snapshotMagic)]); m != snapshotMagic {
-		if last := len(snapshotMagic) - 1; m[:last] == snapshotMagic[:last] && m[last] > snapshotMagic[last] {
-			return nil, 0, fmt.Errorf("%w: layout %d, this one reads %d", ErrSnapshotVersion, m[last],
-				snapshotMagic[last])
-		}
+	const last = len(snapshotMagic) - 1
+	if string(fixed[:last]) != snapshotMagic[:last] || fixed[last] == 0 {
 		return nil, 0, fmt.Errorf("%w: magic %x", ErrSnapshot, fixed[:len(snapshotMagic)])
+	}
+	if fixed[last] > sectionsLayout {
+		return nil, 0, fmt.Errorf("%w: layout %d, this one reads %d", ErrSnapshotVersion, fixed[last], sectionsLayout)
 	}
 	n := binary.BigEndian.Uint32(fixed[len(snapshotMagic):])
 	if n > maxHeadBytes {
@@ -84,9 +94,14 @@ func readHead(r io.Reader) (*head, int64, error) {
 		return nil, 0, fmt.Errorf("%w: checksum %08x, expected %08x", ErrSnapshot, got, want)
 	}
 	var h head
-	if err := json.Unmarshal(b[:n], &h); err != nil {
+	text, sections := metadata.SplitExport(b[:n])
+	if err := json.Unmarshal(text, &h); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
+	if (len(sections) > 0) != (fixed[last] == sectionsLayout) {
+		return nil, 0, fmt.Errorf("%w: layout %d with %d bytes of sections", ErrSnapshot, fixed[last], len(sections))
+	}
+	h.Tables = append(h.Tables, sections...)
 	if h.Version != snapshotVersion {
 		return nil, 0, fmt.Errorf("%w: version %d, this one reads %d", ErrSnapshotVersion, h.Version, snapshotVersion)
 	}

@@ -54,6 +54,11 @@ const (
 	KindPermissionDelete Kind = 29 // PermissionsDelete, JSON
 )
 
+// MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.
+func (k Kind) MovesMessages() bool {
+	return k == KindDelayDeliver || k == KindTransactionEnd || k >= 30 && k < 50 // timers and POP
+}
+
 const (
 	entryMagic      = 0xE1
 	envelopeVersion = 1

@@ -7,9 +7,22 @@ import (
 	"raftmq/fsm/command"
 )
 
+func (t *catalog) Commands() command.Handlers {
+	return command.Handlers{
+		command.KindSettings:   command.JSON(t.PutSettings),
+		command.KindLevel:      command.JSON(t.RaiseLevel),
+		command.KindNodePut:    command.JSON(func(n command.NodePut) error { _, err := t.PutNode(n); return err }),
+		command.KindNodeDelete: command.JSON(t.DeleteNode),
+		command.KindTopicPut:   command.JSON(t.PutTopic),
+		command.KindGroupPut:   command.JSON(t.PutGroup),
+		command.KindKVPut:      command.JSON(t.PutKV),
+		command.KindKVDelete:   command.JSON(t.DeleteKV),
+	}
+}
+
 // PutSettings stores the settings once and creates the built-in topics and groups
 // (RocketMQ's TopicConfigManager and SubscriptionGroupManager). The same settings again are accepted.
-func (t *Tables) PutSettings(s command.Settings) error {
+func (t *catalog) PutSettings(s command.Settings) error {
 	if err := checkSettings(s); err != nil {
 		return err
 	}
@@ -42,7 +55,7 @@ func checkSettings(s command.Settings) error {
 
 // RaiseLevel raises the cluster's feature level. The same level again is accepted. The caller must
 // check that this raftmq can apply it.
-func (t *Tables) RaiseLevel(r command.Raise) error {
+func (t *catalog) RaiseLevel(r command.Raise) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if have := t.Level(); r.Level < have {
@@ -53,9 +66,7 @@ func (t *Tables) RaiseLevel(r command.Raise) error {
 	return nil
 }
 
-// Detach makes the tables those of a new cluster with the same content: another id, no nodes yet.
-// It is not a command: use it only on tables that no running cluster uses.
-func (t *Tables) Detach(clusterID string) error {
+func (t *catalog) detach(clusterID string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.requireSettingsLocked(); err != nil {
@@ -63,12 +74,11 @@ func (t *Tables) Detach(clusterID string) error {
 	}
 	t.settings.ClusterID = clusterID
 	t.nodes, t.nextNumber = map[string]Node{}, 1
-	clear(t.locks.owners)
 	return nil
 }
 
 // PutNode stores a node's addresses; a new node gets the next number.
-func (t *Tables) PutNode(n command.NodePut) (Node, error) {
+func (t *catalog) PutNode(n command.NodePut) (Node, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	have, ok := t.nodes[n.ID]
@@ -82,7 +92,7 @@ func (t *Tables) PutNode(n command.NodePut) (Node, error) {
 }
 
 // DeleteNode forgets a node. Its number is not used again.
-func (t *Tables) DeleteNode(n command.NodeDelete) error {
+func (t *catalog) DeleteNode(n command.NodeDelete) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.nodes, n.ID)
@@ -90,7 +100,7 @@ func (t *Tables) DeleteNode(n command.NodeDelete) error {
 }
 
 // PutTopic creates or changes a topic.
-func (t *Tables) PutTopic(p command.TopicPut) error {
+func (t *catalog) PutTopic(p command.TopicPut) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err := t.requireSettingsLocked(); err != nil {
@@ -104,9 +114,7 @@ func (t *Tables) PutTopic(p command.TopicPut) error {
 	return nil
 }
 
-// DeleteTopic removes a topic and its consumer offsets. next are its queues' next offsets
-// (the FSM's): everything below is hidden from now on.
-func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error {
+func (t *catalog) deleteTopic(d command.TopicDelete, next map[int32]int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.topics[d.Topic]; !ok {
@@ -114,11 +122,6 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 	}
 	delete(t.topics, d.Topic)
 	t.topicVersion = DataVersion{t.topicVersion.Counter + 1, d.Millis}
-	for k := range t.offsets {
-		if k.topic == d.Topic {
-			delete(t.offsets, k)
-		}
-	}
 	for q, n := range next {
 		if n == 0 {
 			continue
@@ -132,7 +135,7 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 }
 
 // PutGroup creates or changes a subscription group.
-func (t *Tables) PutGroup(p command.GroupPut) error {
+func (t *catalog) PutGroup(p command.GroupPut) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.groups[p.Group.GroupName]; ok && p.OnlyIfAbsent {
@@ -143,17 +146,9 @@ func (t *Tables) PutGroup(p command.GroupPut) error {
 	return nil
 }
 
-// DeleteGroup removes a group and, if asked, its offsets.
-func (t *Tables) DeleteGroup(d command.GroupDelete) error {
+func (t *catalog) deleteGroup(d command.GroupDelete) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if d.RemoveOffsets {
-		for k := range t.offsets {
-			if k.group == d.Group {
-				delete(t.offsets, k)
-			}
-		}
-	}
 	if _, ok := t.groups[d.Group]; !ok {
 		return fmt.Errorf("%w: %s", ErrNoGroup, d.Group)
 	}
@@ -162,25 +157,8 @@ func (t *Tables) DeleteGroup(d command.GroupDelete) error {
 	return nil
 }
 
-// CommitOffsets stores consumer offsets. Negative ones are ignored, as RocketMQ reads them as none.
-func (t *Tables) CommitOffsets(c command.OffsetsCommit) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, o := range c.Offsets {
-		if o.Offset < 0 {
-			continue
-		}
-		k := offsetKey{o.Topic, o.Group}
-		if t.offsets[k] == nil {
-			t.offsets[k] = map[int32]int64{}
-		}
-		t.offsets[k][o.QueueID] = o.Offset
-	}
-	return nil
-}
-
 // PutKV stores a key.
-func (t *Tables) PutKV(p command.KVPut) error {
+func (t *catalog) PutKV(p command.KVPut) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.kv[p.Namespace] == nil {
@@ -191,7 +169,7 @@ func (t *Tables) PutKV(p command.KVPut) error {
 }
 
 // DeleteKV removes a key.
-func (t *Tables) DeleteKV(d command.KVDelete) error {
+func (t *catalog) DeleteKV(d command.KVDelete) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.kv[d.Namespace][d.Key]; !ok {
@@ -250,7 +228,7 @@ func systemTopics(s command.Settings) []command.TopicConfig {
 
 // IsSystemTopic reports whether a topic is one that only the broker makes (it cannot be created or
 // deleted by clients).
-func (t *Tables) IsSystemTopic(name string) bool {
+func (t *catalog) IsSystemTopic(name string) bool {
 	s, _ := t.Settings()
 	return record.IsSystemTopic(name) || name == s.ClusterName || name == s.BrokerName ||
 		name == s.ClusterName+record.ReplySuffix

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sort"
+	"sync"
 
 	"raftmq/fsm/command"
 )
@@ -18,8 +19,53 @@ var (
 	ErrTransactionEnded = errors.New("metadata: transaction has ended")
 )
 
+// progress is the part that records which delayed messages were delivered and which half messages have ended.
+type progress struct {
+	mu     sync.RWMutex
+	delay  map[int]int64 // by level, next offset of the schedule queue
+	halves halves
+}
+
+func (t *progress) Commands() command.Handlers {
+	return command.Handlers{
+		command.KindDelayDeliver:     t.deliverDelayed,
+		command.KindTransactionEnd:   t.endTransaction,
+		command.KindTransactionCheck: command.JSON(t.NoteChecks),
+	}
+}
+
+// deliverDelayed stores the records and moves the level's progress, or does neither.
+func (t *progress) deliverDelayed(c command.Command, log command.Log) (r command.Result, err error) {
+	d, err := c.DelayDeliver()
+	if err != nil {
+		return r, err
+	}
+	if r.Err = t.CheckDelay(d.Level, d.Expected); r.Err != nil {
+		return r, nil
+	}
+	if r, err = log.Append(d.Records, d.Count); r.Err == nil && err == nil {
+		t.AdvanceDelay(d.Level, d.Next)
+	}
+	return r, err
+}
+
+// endTransaction stores the records and ends the half message, or does neither.
+func (t *progress) endTransaction(c command.Command, log command.Log) (r command.Result, err error) {
+	e, err := c.TransactionEnd()
+	if err != nil {
+		return r, err
+	}
+	if r.Err = t.CheckHalf(e.Half); r.Err != nil {
+		return r, nil
+	}
+	if r, err = log.Append(e.Records, e.Count); r.Err == nil && err == nil {
+		t.EndHalf(e.Half)
+	}
+	return r, err
+}
+
 // CheckDelay rejects a delivery that does not begin at the level's progress.
-func (t *Tables) CheckDelay(level int, expected int64) error {
+func (t *progress) CheckDelay(level int, expected int64) error {
 	if have := t.DelayProgress(level); have != expected {
 		return fmt.Errorf("%w: level %d stands at %d, not %d", ErrDelayProgress, level, have, expected)
 	}
@@ -27,14 +73,14 @@ func (t *Tables) CheckDelay(level int, expected int64) error {
 }
 
 // AdvanceDelay sets a level's progress; the caller has checked it.
-func (t *Tables) AdvanceDelay(level int, next int64) {
+func (t *progress) AdvanceDelay(level int, next int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.delay[level] = next
 }
 
 // DelayProgress is the next offset of a level's schedule queue that was not delivered yet.
-func (t *Tables) DelayProgress(level int) int64 {
+func (t *progress) DelayProgress(level int) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.delay[level]
@@ -110,7 +156,7 @@ func (h *halves) clone() halves {
 }
 
 // CheckHalf rejects the end of a half message that has ended already.
-func (t *Tables) CheckHalf(offset int64) error {
+func (t *progress) CheckHalf(offset int64) error {
 	if t.HalfEnded(offset) {
 		return fmt.Errorf("%w: half message %d", ErrTransactionEnded, offset)
 	}
@@ -118,14 +164,14 @@ func (t *Tables) CheckHalf(offset int64) error {
 }
 
 // EndHalf records the end of a half message; the caller has checked that it is open.
-func (t *Tables) EndHalf(offset int64) {
+func (t *progress) EndHalf(offset int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.halves.end(offset)
 }
 
 // NoteChecks counts checks of open half messages.
-func (t *Tables) NoteChecks(c command.TransactionCheck) error {
+func (t *progress) NoteChecks(c command.TransactionCheck) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.halves.endBelow(c.LostBelow)
@@ -138,14 +184,14 @@ func (t *Tables) NoteChecks(c command.TransactionCheck) error {
 }
 
 // HalfEnded reports whether the half message at a queue offset was committed, rolled back or given up.
-func (t *Tables) HalfEnded(offset int64) bool {
+func (t *progress) HalfEnded(offset int64) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.halves.hasEnded(offset)
 }
 
 // NextOpenHalf is the first offset from from on that has no end.
-func (t *Tables) NextOpenHalf(from int64) int64 {
+func (t *progress) NextOpenHalf(from int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	h := &t.halves
@@ -157,14 +203,14 @@ func (t *Tables) NextOpenHalf(from int64) int64 {
 }
 
 // HalfChecks is how often producers were asked about an open half message.
-func (t *Tables) HalfChecks(offset int64) int {
+func (t *progress) HalfChecks(offset int64) int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.halves.checks[offset]
 }
 
 // OpenHalves counts the half messages below end that have no end.
-func (t *Tables) OpenHalves(end int64) int64 {
+func (t *progress) OpenHalves(end int64) int64 {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	n := max(0, end-t.halves.progress)
@@ -191,42 +237,45 @@ type transactions struct {
 	Checked  []checkedHalf `json:"checked,omitempty"`
 }
 
-// exportProgress adds the tables of this file to a snapshot. Without any of it the snapshot stays
-// of version 1, which older nodes read; a node that does not know these tables must not lose them.
-func (t *Tables) exportProgress(s *snapshot) {
-	for _, level := range slices.Sorted(maps.Keys(t.delay)) {
-		s.Delay = append(s.Delay, delayLevel{level, t.delay[level]})
-	}
-	h := &t.halves
-	if h.progress > 0 || len(h.ended) > 0 || len(h.checks) > 0 {
-		s.Transactions = &transactions{Progress: h.progress, Ended: h.ended}
-		for _, o := range slices.Sorted(maps.Keys(h.checks)) {
-			s.Transactions.Checked = append(s.Transactions.Checked, checkedHalf{o, h.checks[o]})
+func (t *progress) capture() func(*snapshot) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	delay, h := maps.Clone(t.delay), t.halves.clone()
+	return func(s *snapshot) {
+		for _, level := range slices.Sorted(maps.Keys(delay)) {
+			s.Delay = append(s.Delay, delayLevel{level, delay[level]})
 		}
-	}
-	if s.Delay != nil || s.Transactions != nil {
-		s.Version = progressVersion
+		if h.progress > 0 || len(h.ended) > 0 || len(h.checks) > 0 {
+			s.Transactions = &transactions{Progress: h.progress, Ended: h.ended}
+			for _, o := range slices.Sorted(maps.Keys(h.checks)) {
+				s.Transactions.Checked = append(s.Transactions.Checked, checkedHalf{o, h.checks[o]})
+			}
+		}
 	}
 }
 
-func (s *snapshot) progress() (delay map[int]int64, h halves, err error) {
-	delay, h = map[int]int64{}, halves{checks: map[int64]int{}}
-	for _, d := range s.Delay {
-		delay[d.Level] = d.Offset
-	}
-	if s.Transactions == nil {
-		return delay, h, nil
-	}
-	h.progress, h.ended = s.Transactions.Progress, s.Transactions.Ended
-	last := h.progress
-	for _, x := range h.ended {
-		if x.From <= last || x.To <= x.From {
-			return nil, h, fmt.Errorf("metadata: import: ended half messages [%d, %d) behind %d", x.From, x.To, last)
+func (x *transactions) check() error {
+	last := x.Progress
+	for _, s := range x.Ended {
+		if s.From <= last || s.To <= s.From {
+			return fmt.Errorf("metadata: import: ended half messages [%d, %d) behind %d", s.From, s.To, last)
 		}
-		last = x.To
+		last = s.To
 	}
-	for _, c := range s.Transactions.Checked {
-		h.checks[c.Offset] = c.Times
+	return nil
+}
+
+func (t *progress) restore(s *snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.delay, t.halves = map[int]int64{}, halves{checks: map[int64]int{}}
+	for _, d := range s.Delay {
+		t.delay[d.Level] = d.Offset
 	}
-	return delay, h, nil
+	if x := s.Transactions; x != nil {
+		t.halves.progress, t.halves.ended = x.Progress, x.Ended
+		for _, c := range x.Checked {
+			t.halves.checks[c.Offset] = c.Times
+		}
+	}
 }

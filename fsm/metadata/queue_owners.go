@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"sync"
 
 	"raftmq/fsm/command"
 )
@@ -49,9 +50,37 @@ func (l *queueLocks) list() (locks []command.QueueLock) {
 	return locks
 }
 
+// lockTable is the part that holds the queue locks.
+type lockTable struct {
+	mu    sync.RWMutex
+	locks queueLocks
+}
+
+func (t *lockTable) Commands() command.Handlers {
+	return command.Handlers{
+		command.KindQueueLock:       command.JSON(t.LockQueues),
+		command.KindQueueUnlock:     command.JSON(t.UnlockQueues),
+		command.KindQueueLocksAdopt: command.JSON(t.AdoptQueueLocks),
+	}
+}
+
+func (t *lockTable) capture() func(*snapshot) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	l := queueLocks{cloneNested(t.locks.owners), t.locks.all}
+	return func(s *snapshot) { s.Locks, s.AllLocks = l.list(), l.all }
+}
+
+func (t *lockTable) restore(s *snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.locks = queueLocks{map[string]map[command.QueueName]string{}, s.AllLocks}
+	t.locks.take(s.Locks)
+}
+
 // LockQueues makes a consumer the owner of queues. A queue whose owner is not the one that the
 // command expects is skipped: see QueueLockOwner.
-func (t *Tables) LockQueues(l command.QueueLock) error {
+func (t *lockTable) LockQueues(l command.QueueLock) error {
 	if len(l.Queues) == 0 {
 		return nil
 	}
@@ -62,7 +91,7 @@ func (t *Tables) LockQueues(l command.QueueLock) error {
 }
 
 // UnlockQueues releases queues of the given owners.
-func (t *Tables) UnlockQueues(u command.QueueUnlock) error {
+func (t *lockTable) UnlockQueues(u command.QueueUnlock) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, lock := range u.Locks {
@@ -81,7 +110,7 @@ func (t *Tables) UnlockQueues(u command.QueueUnlock) error {
 
 // AdoptQueueLocks adds locks that were granted before locks were replicated. From then on the
 // tables have all.
-func (t *Tables) AdoptQueueLocks(a command.QueueLocksAdopt) error {
+func (t *lockTable) AdoptQueueLocks(a command.QueueLocksAdopt) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.locks.take(a.Locks)
@@ -90,7 +119,7 @@ func (t *Tables) AdoptQueueLocks(a command.QueueLocksAdopt) error {
 }
 
 // QueueLockOwner is the consumer that owns a queue in a group; empty for none.
-func (t *Tables) QueueLockOwner(group string, q command.QueueName) string {
+func (t *lockTable) QueueLockOwner(group string, q command.QueueName) string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.locks.owners[group][q]
@@ -98,14 +127,14 @@ func (t *Tables) QueueLockOwner(group string, q command.QueueName) string {
 
 // QueueLocks lists the owners of all locked queues. all is false as long as clients may rely on
 // locks that are not in the tables.
-func (t *Tables) QueueLocks() (locks []command.QueueLock, all bool) {
+func (t *lockTable) QueueLocks() (locks []command.QueueLock, all bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.locks.list(), t.locks.all
 }
 
 // AllQueueLocks is the second result of QueueLocks.
-func (t *Tables) AllQueueLocks() bool {
+func (t *lockTable) AllQueueLocks() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.locks.all

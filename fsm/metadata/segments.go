@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"raftmq/fsm/command"
 )
@@ -17,17 +18,26 @@ var (
 	ErrSegmentSum = errors.New("metadata: the segment has another checksum")
 )
 
+// segmentTable is the part that holds the checksums of sealed segments.
+type segmentTable struct {
+	mu       sync.RWMutex
+	segments map[int64]uint32 // by first offset
+}
+
+func (t *segmentTable) Commands() command.Handlers { return nil } // PutSegmentSum needs the settings too
+
 // PutSegmentSum stores the checksum of a sealed segment of the log, which has bytes [low, end) at this entry.
 func (t *Tables) PutSegmentSum(s command.SegmentSum, low, end int64) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err := t.requireSettingsLocked(); err != nil {
-		return err
+	settings, ok := t.Settings()
+	if !ok {
+		return ErrNoSettings
 	}
-	size := t.settings.SegmentSize
+	size := settings.SegmentSize
 	if s.From < low || s.From%size != 0 || s.From+size > end {
 		return fmt.Errorf("%w: [%d, %d), the log is [%d, %d)", ErrSegment, s.From, s.From+size, low, end)
 	}
+	t.segmentTable.mu.Lock()
+	defer t.segmentTable.mu.Unlock()
 	if have, ok := t.segments[s.From]; ok && have != s.Sum {
 		return fmt.Errorf("%w: segment %d has %08x, not %08x", ErrSegmentSum, s.From, have, s.Sum)
 	}
@@ -36,14 +46,14 @@ func (t *Tables) PutSegmentSum(s command.SegmentSum, low, end int64) error {
 }
 
 // TrimSegments forgets the checksums of segments below the log's minimum.
-func (t *Tables) TrimSegments(low int64) {
+func (t *segmentTable) TrimSegments(low int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.segments, func(from int64, _ uint32) bool { return from < low })
 }
 
 // SegmentSum is the checksum of the sealed segment that begins at a physical offset, as the replicas have agreed on it.
-func (t *Tables) SegmentSum(from int64) (sum uint32, ok bool) {
+func (t *segmentTable) SegmentSum(from int64) (sum uint32, ok bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	sum, ok = t.segments[from]
@@ -51,16 +61,28 @@ func (t *Tables) SegmentSum(from int64) (sum uint32, ok bool) {
 }
 
 // SegmentSums is how many segments have a checksum.
-func (t *Tables) SegmentSums() int {
+func (t *segmentTable) SegmentSums() int {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return len(t.segments)
 }
 
-// exportSegments lists the checksums by segment.
-func (t *Tables) exportSegments() (list []command.SegmentSum) {
-	for _, from := range slices.Sorted(maps.Keys(t.segments)) {
-		list = append(list, command.SegmentSum{From: from, Sum: t.segments[from]})
+func (t *segmentTable) capture() func(*snapshot) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	sums := maps.Clone(t.segments)
+	return func(s *snapshot) {
+		for _, from := range slices.Sorted(maps.Keys(sums)) {
+			s.Segments = append(s.Segments, command.SegmentSum{From: from, Sum: sums[from]})
+		}
 	}
-	return list
+}
+
+func (t *segmentTable) restore(s *snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.segments = map[int64]uint32{}
+	for _, sum := range s.Segments {
+		t.segments[sum.From] = sum.Sum
+	}
 }

@@ -1,7 +1,9 @@
 package metadata
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -51,35 +53,185 @@ type floor struct {
 	Offset  int64  `json:"offset"`
 }
 
-// Export returns the tables as bytes; equal tables give equal bytes on every node.
+// Export returns the state as bytes; equal states give equal bytes on every node. They are the JSON object of the
+// tables, followed by the section of each part that is not empty:
+//
+//	u8 0 | u8 number of the part | u32 length | bytes
+//
+// JSON has no byte 0. Parts are empty below feature level 5, so that an older raftmq reads what is written there.
 func (t *Tables) Export() ([]byte, error) { return t.Capture()() }
 
-// Capture copies the tables quickly (Raft's Apply waits meanwhile) and returns a function that
-// encodes the copy later.
+const sectionHead = 6
+
+// SplitExport returns the JSON object of an export, and the sections that follow it.
+func SplitExport(b []byte) (tables, sections []byte) {
+	if i := bytes.IndexByte(b, 0); i >= 0 {
+		return b[:i], b[i:]
+	}
+	return b, nil
+}
+
+// Capture copies the state quickly and returns a function that encodes the copy later. Only on the goroutine that
+// applies commands, or while none is applied, is the copy of all parts that of one moment.
 func (t *Tables) Capture() func() ([]byte, error) {
+	var tables []func(*snapshot)
+	for _, p := range t.tables {
+		tables = append(tables, p.capture())
+	}
+	sections := map[byte]func([]byte) []byte{}
+	for number, p := range t.parts {
+		sections[number] = p.Capture()
+	}
+	return func() ([]byte, error) {
+		var s snapshot
+		for _, fill := range tables {
+			fill(&s)
+		}
+		s.setVersion()
+		b, err := json.Marshal(&s)
+		if err != nil {
+			return nil, fmt.Errorf("metadata: export: %w", err)
+		}
+		for _, number := range slices.Sorted(maps.Keys(sections)) {
+			start := len(b)
+			b = sections[number](append(b, 0, number, 0, 0, 0, 0))
+			n := len(b) - start - sectionHead
+			binary.BigEndian.PutUint32(b[start+2:], uint32(n))
+			if n == 0 {
+				b = b[:start]
+			}
+		}
+		return b, nil
+	}
+}
+
+// setVersion chooses the oldest version that holds the snapshot.
+func (s *snapshot) setVersion() {
+	if s.Level <= command.Oldest {
+		s.Level, s.Segments, s.Locks, s.AllLocks = 0, nil, nil, false
+	}
+	switch {
+	case s.UsersVersion != nil:
+		s.Version = usersVersion
+	case s.Level != 0:
+		s.Version = levelVersion
+	case s.Delay != nil || s.Transactions != nil:
+		s.Version = progressVersion
+	default:
+		s.Version = oldestVersion
+	}
+}
+
+// Import replaces the state by an exported one. On error it stays as it was.
+func (t *Tables) Import(b []byte) error {
+	tables, rest := SplitExport(b)
+	var s snapshot
+	if err := json.Unmarshal(tables, &s); err != nil {
+		return fmt.Errorf("metadata: import %d bytes: %w", len(b), err)
+	}
+	if err := s.check(); err != nil {
+		return err
+	}
+	installs, err := t.restoreSections(rest)
+	if err != nil {
+		return err
+	}
+	for _, p := range t.tables {
+		p.restore(&s)
+	}
+	for _, install := range installs {
+		install()
+	}
+	return nil
+}
+
+func (s *snapshot) check() error {
+	if s.Version < oldestVersion || s.Version > snapshotVersion {
+		return fmt.Errorf("metadata: import: snapshot version %d, this raftmq reads %d to %d: %w", s.Version,
+			oldestVersion, snapshotVersion, command.ErrUnknown)
+	}
+	if s.Level > command.Newest {
+		return fmt.Errorf("metadata: import: %w", command.TooNew(s.Level))
+	}
+	if s.Transactions != nil {
+		if err := s.Transactions.check(); err != nil {
+			return err
+		}
+	}
+	if s.Settings != nil {
+		return checkSettings(*s.Settings)
+	}
+	return nil
+}
+
+func (t *Tables) restoreSections(b []byte) (installs []func(), err error) {
+	sections := map[byte][]byte{}
+	for len(b) > 0 {
+		if len(b) < sectionHead || b[0] != 0 || sections[b[1]] != nil ||
+			int64(binary.BigEndian.Uint32(b[2:])) > int64(len(b)-sectionHead) {
+			return nil, fmt.Errorf("metadata: import: the last %d bytes are not a section", len(b))
+		}
+		if t.parts[b[1]] == nil {
+			return nil, fmt.Errorf("metadata: import: section %d needs a newer raftmq: %w", b[1], command.ErrUnknown)
+		}
+		end := sectionHead + int(binary.BigEndian.Uint32(b[2:]))
+		sections[b[1]], b = b[sectionHead:end], b[end:]
+	}
+	for number, p := range t.parts {
+		install, err := p.Restore(sections[number])
+		if err != nil {
+			return nil, fmt.Errorf("metadata: import: section %d: %w", number, err)
+		}
+		installs = append(installs, install)
+	}
+	return installs, nil
+}
+
+func (t *catalog) capture() func(*snapshot) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	c := &Tables{
-		settings:     t.settings,
-		hasSettings:  t.hasSettings,
-		nodes:        maps.Clone(t.nodes),
-		nextNumber:   t.nextNumber,
-		topics:       maps.Clone(t.topics),
-		topicVersion: t.topicVersion,
-		groups:       maps.Clone(t.groups),
-		groupVersion: t.groupVersion,
-		offsets:      cloneNested(t.offsets),
-		floors:       cloneNested(t.floors),
-		kv:           cloneNested(t.kv),
-		delay:        maps.Clone(t.delay),
-		halves:       t.halves.clone(),
-		segments:     maps.Clone(t.segments),
-		locks:        queueLocks{cloneNested(t.locks.owners), t.locks.all},
-		users:        maps.Clone(t.users),
-		usersData:    t.usersData,
+	nodes, topics, groups, floors := maps.Clone(t.nodes), maps.Clone(t.topics), maps.Clone(t.groups),
+		cloneNested(t.floors)
+	settings, hasSettings, nextNumber, level := t.settings, t.hasSettings, t.nextNumber, t.Level()
+	topicVersion, groupVersion, kv := t.topicVersion, t.groupVersion, cloneNested(t.kv)
+	return func(s *snapshot) {
+		s.Nodes, s.Topics, s.Groups = sortedValues(nodes), sortedValues(topics), sortedValues(groups)
+		s.NextNumber, s.Level, s.TopicVersion, s.GroupVersion, s.KV = nextNumber, level, topicVersion, groupVersion, kv
+		if hasSettings {
+			s.Settings = &settings
+		}
+		for _, topic := range slices.Sorted(maps.Keys(floors)) {
+			for _, q := range slices.Sorted(maps.Keys(floors[topic])) {
+				s.Floors = append(s.Floors, floor{topic, q, floors[topic][q]})
+			}
+		}
 	}
-	c.level.Store(t.level.Load())
-	return c.encode
+}
+
+func (t *catalog) restore(s *snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.settings, t.hasSettings = *cmp.Or(s.Settings, &command.Settings{}), s.Settings != nil
+	t.nodes, t.nextNumber = byName(s.Nodes, func(n Node) string { return n.ID }), max(s.NextNumber, 1)
+	t.topics = byName(s.Topics, func(c command.TopicConfig) string { return c.TopicName })
+	t.groups = byName(s.Groups, func(c command.GroupConfig) string { return c.GroupName })
+	t.topicVersion, t.groupVersion, t.kv = s.TopicVersion, s.GroupVersion, cloneNested(s.KV)
+	t.floors = map[string]map[int32]int64{}
+	for _, f := range s.Floors {
+		if t.floors[f.Topic] == nil {
+			t.floors[f.Topic] = map[int32]int64{}
+		}
+		t.floors[f.Topic][f.QueueID] = f.Offset
+	}
+	t.level.Store(int64(max(s.Level, command.Oldest)))
+}
+
+func byName[V any](list []V, name func(V) string) map[string]V {
+	out := make(map[string]V, len(list))
+	for _, v := range list {
+		out[name(v)] = v
+	}
+	return out
 }
 
 func cloneNested[K, L comparable, V any](m map[K]map[L]V) map[K]map[L]V {
@@ -88,126 +240,4 @@ func cloneNested[K, L comparable, V any](m map[K]map[L]V) map[K]map[L]V {
 		out[k] = maps.Clone(v)
 	}
 	return out
-}
-
-// encode writes a captured copy, which no other goroutine uses.
-func (t *Tables) encode() ([]byte, error) {
-	s := snapshot{
-		Version:      oldestVersion,
-		NextNumber:   t.nextNumber,
-		Nodes:        sortedValues(t.nodes),
-		Topics:       sortedValues(t.topics),
-		TopicVersion: t.topicVersion,
-		Groups:       sortedValues(t.groups),
-		GroupVersion: t.groupVersion,
-		KV:           t.kv,
-	}
-	if t.hasSettings {
-		s.Settings = &t.settings
-	}
-	for k, queues := range t.offsets {
-		for q, o := range queues {
-			s.Offsets = append(s.Offsets, command.ConsumerOffset{Topic: k.topic, Group: k.group, QueueID: q, Offset: o})
-		}
-	}
-	slices.SortFunc(s.Offsets, func(a, b command.ConsumerOffset) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group), cmp.Compare(a.QueueID, b.QueueID))
-	})
-	for topic, queues := range t.floors {
-		for q, o := range queues {
-			s.Floors = append(s.Floors, floor{topic, q, o})
-		}
-	}
-	slices.SortFunc(s.Floors, func(a, b floor) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.QueueID, b.QueueID))
-	})
-	t.exportProgress(&s)
-	if l := t.Level(); l > command.Oldest {
-		s.Version, s.Level, s.Segments = max(s.Version, levelVersion), l, t.exportSegments()
-		s.Locks, s.AllLocks = t.locks.list(), t.locks.all
-	}
-	if t.usersData.Counter > 0 {
-		s.Version, s.Users, s.UsersVersion = usersVersion, sortedValues(t.users), &t.usersData
-	}
-	b, err := json.Marshal(&s)
-	if err != nil {
-		return nil, fmt.Errorf("metadata: export: %w", err)
-	}
-	return b, nil
-}
-
-// Import replaces the tables by exported ones. On error they stay as they were.
-func (t *Tables) Import(b []byte) error {
-	var s snapshot
-	if err := json.Unmarshal(b, &s); err != nil {
-		return fmt.Errorf("metadata: import %d bytes: %w", len(b), err)
-	}
-	if s.Version < oldestVersion || s.Version > snapshotVersion {
-		return fmt.Errorf("metadata: import: snapshot version %d, this raftmq reads %d to %d: %w", s.Version,
-			oldestVersion, snapshotVersion, command.ErrUnknown)
-	}
-	if s.Level > command.Newest {
-		return fmt.Errorf("metadata: import: %w", command.TooNew(s.Level))
-	}
-	delay, halves, err := s.progress()
-	if err != nil {
-		return err
-	}
-	if s.Settings != nil {
-		if err := checkSettings(*s.Settings); err != nil {
-			return err
-		}
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.resetLocked()
-	t.takeLocked(&s)
-	t.delay, t.halves = delay, halves
-	return nil
-}
-
-// takeLocked fills empty tables with a checked snapshot's.
-func (t *Tables) takeLocked(s *snapshot) {
-	if s.Settings != nil {
-		t.settings, t.hasSettings = *s.Settings, true
-	}
-	t.nextNumber = max(s.NextNumber, 1)
-	for _, n := range s.Nodes {
-		t.nodes[n.ID] = n
-	}
-	for _, c := range s.Topics {
-		t.topics[c.TopicName] = c
-	}
-	for _, g := range s.Groups {
-		t.groups[g.GroupName] = g
-	}
-	t.topicVersion, t.groupVersion = s.TopicVersion, s.GroupVersion
-	for _, o := range s.Offsets {
-		k := offsetKey{o.Topic, o.Group}
-		if t.offsets[k] == nil {
-			t.offsets[k] = map[int32]int64{}
-		}
-		t.offsets[k][o.QueueID] = o.Offset
-	}
-	for _, f := range s.Floors {
-		if t.floors[f.Topic] == nil {
-			t.floors[f.Topic] = map[int32]int64{}
-		}
-		t.floors[f.Topic][f.QueueID] = f.Offset
-	}
-	for ns, kv := range s.KV {
-		t.kv[ns] = kv
-	}
-	for _, sum := range s.Segments {
-		t.segments[sum.From] = sum.Sum
-	}
-	t.locks.take(s.Locks)
-	t.locks.all = s.AllLocks
-	for _, a := range s.Users {
-		t.users[a.Name] = a
-	}
-	if s.UsersVersion != nil {
-		t.usersData = *s.UsersVersion
-	}
-	t.level.Store(int64(max(s.Level, command.Oldest)))
 }

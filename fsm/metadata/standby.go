@@ -11,7 +11,7 @@ const keptStandbyKey = "*"
 
 // keepStandbyNamesLocked is called before the level is raised. A cluster whose routes have standby names until then
 // keeps them; a new cluster comes from the oldest level, and has none.
-func (t *Tables) keepStandbyNamesLocked(to command.Level) {
+func (t *catalog) keepStandbyNamesLocked(to command.Level) {
 	from := t.Level()
 	if from < command.LevelStandby || from >= command.LevelStandbyChoice || to < command.LevelStandbyChoice ||
 		len(t.nodes) < 3 {
@@ -24,19 +24,19 @@ func (t *Tables) keepStandbyNamesLocked(to command.Level) {
 }
 
 // KeptStandbyNames reports whether the cluster had standby names before they became a choice.
-func (t *Tables) KeptStandbyNames() bool {
+func (t *catalog) KeptStandbyNames() bool {
 	_, ok := t.KV(StandbyNamespace, keptStandbyKey)
 	return ok
 }
 
 // TopicStandby returns a topic's own choice about a standby name, if it has one.
-func (t *Tables) TopicStandby(topic string) (on, chosen bool) {
+func (t *catalog) TopicStandby(topic string) (on, chosen bool) {
 	value, chosen := t.KV(StandbyNamespace, topic)
 	return value == "true", chosen
 }
 
 // AnyTopicStandby reports whether a standby name was turned on for at least one topic.
-func (t *Tables) AnyTopicStandby() bool {
+func (t *catalog) AnyTopicStandby() bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for key, value := range t.kv[StandbyNamespace] {

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"raftmq/fsm/command"
 )
@@ -21,11 +24,49 @@ type account struct {
 	Permissions []command.Permission `json:"permissions,omitempty"` // by resource
 }
 
+// userTable is the part that holds users and their permissions.
+type userTable struct {
+	mu           sync.RWMutex
+	users        map[string]account
+	usersData    DataVersion
+	usersVersion atomic.Uint64 // grows, with mu held, with each change of users; not replicated
+}
+
+func (t *userTable) Commands() command.Handlers {
+	return command.Handlers{
+		command.KindUserPut:          command.JSON(t.PutUser),
+		command.KindUserDelete:       command.JSON(t.DeleteUser),
+		command.KindPermissionPut:    command.JSON(t.PutPermissions),
+		command.KindPermissionDelete: command.JSON(t.DeletePermissions),
+	}
+}
+
+func (t *userTable) capture() func(*snapshot) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	users, version := maps.Clone(t.users), t.usersData
+	return func(s *snapshot) {
+		if version.Counter > 0 {
+			s.Users, s.UsersVersion = sortedValues(users), &version
+		}
+	}
+}
+
+func (t *userTable) restore(s *snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.usersVersion.Add(1)
+	t.users, t.usersData = byName(s.Users, func(a account) string { return a.Name }), DataVersion{}
+	if s.UsersVersion != nil {
+		t.usersData = *s.UsersVersion
+	}
+}
+
 // UsersVersion grows with each change of users or permissions on this node, before the change can be read.
-func (t *Tables) UsersVersion() uint64 { return t.usersVersion.Load() }
+func (t *userTable) UsersVersion() uint64 { return t.usersVersion.Load() }
 
 // User returns a user and its permissions, which must not be changed.
-func (t *Tables) User(name string) (command.User, []command.Permission, bool) {
+func (t *userTable) User(name string) (command.User, []command.Permission, bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	a, ok := t.users[name]
@@ -33,7 +74,7 @@ func (t *Tables) User(name string) (command.User, []command.Permission, bool) {
 }
 
 // Users lists all users by name, with the table's version.
-func (t *Tables) Users() ([]command.User, DataVersion) {
+func (t *userTable) Users() ([]command.User, DataVersion) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	users := make([]command.User, 0, len(t.users))
@@ -44,7 +85,7 @@ func (t *Tables) Users() ([]command.User, DataVersion) {
 }
 
 // PutUser creates or changes a user.
-func (t *Tables) PutUser(p command.UserPut) error {
+func (t *userTable) PutUser(p command.UserPut) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a, ok := t.users[p.Name]
@@ -64,18 +105,18 @@ func (t *Tables) PutUser(p command.UserPut) error {
 	return nil
 }
 
-func (t *Tables) setUserLocked(a account, millis int64) {
+func (t *userTable) setUserLocked(a account, millis int64) {
 	t.usersChangedLocked(millis)
 	t.users[a.Name] = a
 }
 
-func (t *Tables) usersChangedLocked(millis int64) {
+func (t *userTable) usersChangedLocked(millis int64) {
 	t.usersVersion.Add(1)
 	t.usersData = DataVersion{t.usersData.Counter + 1, millis}
 }
 
 // DeleteUser deletes a user and its permissions.
-func (t *Tables) DeleteUser(d command.UserDelete) error {
+func (t *userTable) DeleteUser(d command.UserDelete) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, ok := t.users[d.Name]; !ok {
@@ -87,7 +128,7 @@ func (t *Tables) DeleteUser(d command.UserDelete) error {
 }
 
 // PutPermissions adds permissions to a user's.
-func (t *Tables) PutPermissions(p command.PermissionsPut) error {
+func (t *userTable) PutPermissions(p command.PermissionsPut) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a, ok := t.users[p.User]
@@ -122,7 +163,7 @@ func comparePermissions(a, b command.Permission) int {
 }
 
 // DeletePermissions deletes permissions of a user.
-func (t *Tables) DeletePermissions(d command.PermissionsDelete) error {
+func (t *userTable) DeletePermissions(d command.PermissionsDelete) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a, ok := t.users[d.User]

@@ -36,6 +36,7 @@ func configFiles(t *metadata.Tables, queues []inspect.Queue) (map[string][]byte,
 	if err != nil {
 		return nil, err
 	}
+	b, _ = metadata.SplitExport(b)
 	var all exportedTables
 	if err := json.Unmarshal(b, &all); err != nil {
 		return nil, fmt.Errorf("tables: %w", err)
