@@ -12,9 +12,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
+	"raftmq/cmd/raftmq/accesstool"
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/clustertool"
 	"raftmq/cmd/raftmq/importer"
 	"raftmq/cmd/raftmq/security"
 	"raftmq/cmd/raftmq/storetool"
@@ -58,8 +61,9 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
   # how fast is it?
   raftmq bench --create --topic speed --size 1KiB --duration 10s`,
 	}
-	commands := tool.Commands(importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
-		newClusterRecoverCommand())
+	commands := slices.Concat(tool.Commands(), accesstool.Commands(), clustertool.Commands(
+		importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
+		newClusterRecoverCommand()))
 	return cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(),
-		security.NewCommand(tool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
+		security.NewCommand(accesstool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
 }

@@ -10,10 +10,10 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 
 	"github.com/hashicorp/go-hclog"
@@ -151,7 +151,7 @@ func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "%s\n", readBuildInfo())
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintf(w, "  node\t%s of cluster %s, broker group %s\n", c.NodeID, c.ClusterName, c.BrokerName)
 	for _, p := range c.Ports() {
 		fmt.Fprintf(w, "  %s\t%s\n", p.Name, listenAndAdvertise(*p.Listen, *p.Advertise))

@@ -1,10 +1,11 @@
-// Package result gives --json to commands that tell in sentences what they do. With it the sentences go to standard
+// Package result formats what commands print: tables, JSON, and text that cannot harm a terminal.
+//
+// It also gives --json to commands that tell in sentences what they do. With it the sentences go to standard
 // error, and standard output gets one JSON value when the command ends: the last that it has Set.
 package result
 
 import (
 	"cmp"
-	"encoding/json"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -41,9 +42,7 @@ func Flag(cmd *cobra.Command) *cobra.Command {
 		if c.value == nil {
 			return err
 		}
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return cmp.Or(err, encoder.Encode(c.value))
+		return cmp.Or(err, WriteJSON(out, c.value))
 	}
 	return cmd
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
@@ -78,7 +77,7 @@ node.`,
 }
 
 func explainFolders(out io.Writer, dir string, nodes []Node) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	made := written{Credentials: filepath.Join(dir, "tools.yml"), CAKey: filepath.Join(dir, "ca-key.pem")}
 	for _, n := range nodes {
 		folder := filepath.Join(dir, n.ID)

@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
+
+	"raftmq/cmd/raftmq/result"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -39,7 +40,7 @@ func (l *Loader[C]) Effective(c *C) []Effective {
 
 // WriteEffective writes a line for each setting.
 func WriteEffective(out io.Writer, list []Effective) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "SETTING\tVALUE\tSOURCE")
 	for _, e := range list {
 		where := e.Kind

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
@@ -91,7 +92,7 @@ func (f *dumpFlags) run(cmd *cobra.Command, dir string) error {
 		notes:     cmd.ErrOrStderr(),
 		enc:       json.NewEncoder(w),
 	}
-	d.rows = tabwriter.NewWriter(d.out, 0, 0, 2, ' ', 0)
+	d.rows = result.Table(d.out)
 	d.enc.SetEscapeHTML(false)
 	return errors.Join(print(d), d.rows.Flush(), w.Flush())
 }

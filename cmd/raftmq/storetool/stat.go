@@ -4,10 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
 )
 
@@ -42,7 +42,7 @@ log; --quick reads only file names, sizes and the ends of queues.`,
 }
 
 func writeStat(out io.Writer, st *inspect.Stat) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	writeFacts(w, st)
 	fmt.Fprintln(w)
 	fmt.Fprintln(w, "PART\tFILES\tSIZE\tON DISK")

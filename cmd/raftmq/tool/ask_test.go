@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftmq/cmd/raftmq/cli"
 )
 
 // TestRefusedAtOnce: mistakes in what is typed are named without asking a cluster.
@@ -36,7 +38,7 @@ func TestRefusedAtOnce(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", command, err, want)
 		}
-		if took := time.Since(began); took > patience {
+		if took := time.Since(began); took > cli.Patience {
 			t.Errorf("%s took %v", command, took)
 		}
 	}

@@ -48,7 +48,7 @@ type benchOptions struct {
 }
 
 func newBenchCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var o benchOptions
 	cmd := &cobra.Command{
 		Use:   "bench",
@@ -73,16 +73,16 @@ read all messages that existed at its start.`,
 			if err := o.validate(cmd.Flags().Changed); err != nil {
 				return err
 			}
-			try, err := flags.attempt(needLeader)
+			try, err := flags.Attempt(cli.NeedLeader)
 			if err != nil {
 				return err
 			}
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
-			return runBench(ctx, try, flags.timeout, &o, cmd.OutOrStdout(), cmd.ErrOrStderr())
+			return runBench(ctx, try, flags.Timeout, &o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	flags.register(cmd, 10*time.Second, "a request fails if it gets no answer within this time")
+	flags.Register(cmd, 10*time.Second, "a request fails if it gets no answer within this time")
 	o.register(cmd.Flags())
 	return cmd
 }
@@ -203,15 +203,15 @@ func (b *bench) stop() {
 }
 
 func runBench(
-	ctx context.Context, try *attempt, timeout time.Duration, o *benchOptions, out, progress io.Writer,
+	ctx context.Context, try *cli.Attempt, timeout time.Duration, o *benchOptions, out, progress io.Writer,
 ) error {
-	target := newBenchTarget(try.addrs, o.topic)
+	target := newBenchTarget(try.Addrs, o.topic)
 	defer target.close()
 	b := &bench{o: o, timeout: timeout, target: target, epoch: time.Now(), stopping: make(chan struct{})}
 	if o.serialize == "rocketmq" {
 		b.style.Serialize = remoting.SerializeRocketMQ
 	}
-	if err := try.run(ctx, b.prepare); err != nil {
+	if err := try.Run(ctx, b.prepare); err != nil {
 		return err
 	}
 	result := b.run(ctx, progress)

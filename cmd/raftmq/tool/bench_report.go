@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/remoting"
 
@@ -319,7 +320,7 @@ func codeText(code int32) string {
 
 func (r *benchResult) write(out io.Writer, asJSON bool) error {
 	if asJSON {
-		return writeJSON(out, r)
+		return result.WriteJSON(out, r)
 	}
 	var b strings.Builder
 	if p := r.Produce; p != nil {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
 
@@ -64,8 +65,8 @@ func complete(cmd *cobra.Command, list names, text string) ([]string, cobra.Shel
 	if cmd.PreRunE(cmd, nil) != nil { // reads the environment
 		return nil, cobra.ShellCompDirectiveError
 	}
-	addrs := toolFlags{nameServers: cmd.Flag("name-servers").Value.String()}
-	cluster, err := addrs.connect()
+	addrs := cli.Flags{NameServers: cmd.Flag("name-servers").Value.String()}
+	cluster, err := addrs.Connect()
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
@@ -28,7 +30,7 @@ type consumeOptions struct {
 }
 
 func newConsumeCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var o consumeOptions
 	cmd := &cobra.Command{
 		Use:   "consume",
@@ -50,15 +52,15 @@ U+FFFD for each invalid byte.`,
 			if err := o.validate(); err != nil {
 				return err
 			}
-			return flags.open(cmd, func(ctx context.Context, s *session) error {
-				s.try.persist = false // --timeout is about messages
-				o.terminal = isTerminal(cmd.OutOrStdout())
-				c := &printer{s: s, o: &o, idle: flags.timeout, out: bufio.NewWriter(cmd.OutOrStdout())}
+			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
+				s.Try.Persist = false // --timeout is about messages
+				o.terminal = result.IsTerminal(cmd.OutOrStdout())
+				c := &printer{s: s, o: &o, idle: flags.Timeout, out: bufio.NewWriter(cmd.OutOrStdout())}
 				return c.run(ctx)
 			})
 		},
 	}
-	flags.register(cmd, 0, "stop when no message has arrived for this long; 0 means no limit")
+	flags.Register(cmd, 0, "stop when no message has arrived for this long; 0 means no limit")
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to read")
 	fs.StringVar(&o.group, "group", "", "consumer `group` whose offsets are used")
@@ -95,7 +97,7 @@ func (o *consumeOptions) validate() error {
 
 // printer reads all queues, a goroutine each, and prints under one lock.
 type printer struct {
-	s    *session
+	s    *cli.Session
 	o    *consumeOptions
 	idle time.Duration
 
@@ -112,7 +114,7 @@ const commitEvery = time.Second
 
 func (p *printer) run(ctx context.Context) error {
 	var readers []*queueReader
-	if err := p.s.try.run(ctx, func(ctx context.Context) (err error) {
+	if err := p.s.Try.Run(ctx, func(ctx context.Context) (err error) {
 		readers, err = p.prepare(ctx)
 		return err
 	}); err != nil {
@@ -172,7 +174,7 @@ func (p *printer) watch(ctx context.Context, readers []*queueReader) {
 func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	route, err := routeWithRetry(ctx, p.s.cluster, p.o.topic)
+	route, err := routeWithRetry(ctx, p.s.Cluster, p.o.topic)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +221,7 @@ func (p *printer) print(messages []admin.Message) (int, error) {
 		}
 		m := &messages[i]
 		if m.Problem != "" {
-			p.s.warn(fmt.Sprintf("queue %d offset %d: the body is marked as compressed and cannot be decompressed "+
+			p.s.Warn(fmt.Sprintf("queue %d offset %d: the body is marked as compressed and cannot be decompressed "+
 				"(%s): it is printed as stored", m.Queue, m.Offset, m.Problem))
 		}
 		if err := writeMessage(p.out, m, p.o); err != nil {

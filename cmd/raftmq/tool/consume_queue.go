@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
@@ -21,7 +22,7 @@ import (
 const (
 	// pullPark is how long a pull of "consume" may be parked: short, so that a leader that hangs is noticed.
 	pullPark    = time.Second
-	pullTimeout = pullPark + patience/2
+	pullTimeout = pullPark + cli.Patience/2
 	pullMax     = 32
 )
 
@@ -69,7 +70,7 @@ func (r *queueReader) findOffset(ctx context.Context) error {
 
 func (r *queueReader) askOffset(ctx context.Context, code int32) (int64, error) {
 	// Otherwise a broker answers 0 for a queue of which it still has all messages, whatever --from says.
-	resp, err := r.p.s.cluster.InvokeRepeated(ctx, r.request(code, "setZeroIfNotFound", "false"))
+	resp, err := r.p.s.Cluster.InvokeRepeated(ctx, r.request(code, "setZeroIfNotFound", "false"))
 	what := fmt.Sprintf("%s of queue %d of %s", remoting.RequestCodeName(code), r.id, r.p.o.topic)
 	if resp, err = cli.Invoked(what, resp, err); err != nil {
 		return 0, err
@@ -90,7 +91,7 @@ func (r *queueReader) commit(ctx context.Context) error {
 	if !due {
 		return nil
 	}
-	resp, err := r.p.s.cluster.InvokeRepeated(ctx,
+	resp, err := r.p.s.Cluster.InvokeRepeated(ctx,
 		r.request(remoting.RequestUpdateConsumerOffset, "commitOffset", strconv.FormatInt(printed, 10)))
 	if _, err := cli.Invoked(fmt.Sprintf("commit the offset of queue %d of %s", r.id, r.p.o.topic), resp, err); err !=
 		nil {
@@ -109,7 +110,7 @@ func (r *queueReader) run(ctx context.Context) {
 		var refused *cli.AnswerError
 		switch {
 		case err == nil:
-			r.p.s.works()
+			r.p.s.Works()
 			continue
 		case ctx.Err() != nil:
 			return
@@ -123,9 +124,9 @@ func (r *queueReader) run(ctx context.Context) {
 			return
 		}
 		if refused != nil {
-			err = fmt.Errorf("%w: %w", errRefused, err)
+			err = fmt.Errorf("%w: %w", cli.ErrRefused, err)
 		}
-		r.p.s.failed(ctx, err) // a leader change, most likely
+		r.p.s.Failed(ctx, err) // a leader change, most likely
 		sleep(ctx, retryPause)
 	}
 }
@@ -136,7 +137,7 @@ var errOutput = errors.New("print")
 func (r *queueReader) pull(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	resp, err := r.p.s.cluster.InvokeLeader(ctx, r.request(remoting.RequestPullMessage,
+	resp, err := r.p.s.Cluster.InvokeLeader(ctx, r.request(remoting.RequestPullMessage,
 		"queueOffset", strconv.FormatInt(r.offset, 10), "maxMsgNums", strconv.Itoa(pullMax),
 		"sysFlag", strconv.Itoa(int(remoting.PullFlagSuspend|remoting.PullFlagSubscription)), "commitOffset", "0",
 		"suspendTimeoutMillis", strconv.FormatInt(pullPark.Milliseconds(), 10),
@@ -157,7 +158,7 @@ func (r *queueReader) pull(ctx context.Context) error {
 		return fmt.Errorf("%s: answer without nextBeginOffset: %w", what, err)
 	}
 	if resp.Code == remoting.ResponsePullOffsetMoved {
-		r.p.s.warn(fmt.Sprintf("queue %d of %s: offset %d is outside of the queue, continuing at %d", r.id,
+		r.p.s.Warn(fmt.Sprintf("queue %d of %s: offset %d is outside of the queue, continuing at %d", r.id,
 			r.p.o.topic, r.offset, next))
 	}
 	printed := next
@@ -191,7 +192,7 @@ func decodeMessages(body []byte, tags string) ([]admin.Message, error) {
 // writeMessage prints a message as the options say.
 func writeMessage(w io.Writer, m *admin.Message, o *consumeOptions) error {
 	if o.asJSON {
-		text, err := encodeJSON(m, "")
+		text, err := result.EncodeJSON(m, "")
 		if err == nil {
 			_, err = w.Write(text)
 		}
@@ -201,7 +202,7 @@ func writeMessage(w io.Writer, m *admin.Message, o *consumeOptions) error {
 		head := fmt.Sprintf("queue %d offset %d %s", m.Queue, m.Offset, m.Stored.Format("2006-01-02T15:04:05.000"))
 		for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
 			if name == record.PropertyTags || name == record.PropertyKeys {
-				head += fmt.Sprintf(" %s=%s", strings.ToLower(name), printable(m.Properties[name], false))
+				head += fmt.Sprintf(" %s=%s", strings.ToLower(name), result.Printable(m.Properties[name], false))
 			}
 		}
 		if _, err := io.WriteString(w, head+": "); err != nil {
@@ -210,7 +211,7 @@ func writeMessage(w io.Writer, m *admin.Message, o *consumeOptions) error {
 	}
 	body := m.Body
 	if o.terminal {
-		body = printable(body, true)
+		body = result.Printable(body, true)
 	}
 	_, err := io.WriteString(w, body+"\n")
 	return err

@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
@@ -18,20 +19,16 @@ import (
 )
 
 func newDLQCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "dlq",
 		Short: "List, show, resend and export dead letters",
 		Long: `Dead letters are messages that consumers of a group have sent back too often (16 times unless
 the group or its clients say otherwise). They are kept in the topic %DLQ%GROUP until they expire.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newDLQListCommand(), newDLQShowCommand(), newDLQResendCommand(), newDLQExportCommand())
-	return cmd
+	}, newDLQListCommand(), newDLQShowCommand(), newDLQResendCommand(), newDLQExportCommand())
 }
 
 func newDLQListCommand() *cobra.Command {
-	return completing(asks(&cobra.Command{
+	return completing(cli.Asks(&cobra.Command{
 		Use:     "list",
 		Short:   "List the groups that have dead letters",
 		Long:    "Lists the groups that have dead letters. WAITING counts those that have not been resent.",
@@ -42,9 +39,9 @@ func newDLQListCommand() *cobra.Command {
 		return list, err
 	}, func(out io.Writer, list []admin.DeadLetters) error {
 		if len(list) == 0 {
-			return wrote(fmt.Fprintln(out, "no group has dead letters"))
+			return result.Wrote(fmt.Fprintln(out, "no group has dead letters"))
 		}
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		w := result.Table(out)
 		fmt.Fprintln(w, "GROUP\tDEAD LETTERS\tWAITING\tNEWEST")
 		for _, d := range list {
 			fmt.Fprintf(w, "%s\t%d\t%d\t%s\n", d.Group, d.Total, d.Waiting, timeText(time.UnixMilli(d.LastStored)))
@@ -55,7 +52,7 @@ func newDLQListCommand() *cobra.Command {
 
 func newDLQShowCommand() *cobra.Command {
 	most := 20
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a group's newest dead letters",
 		Long: `Lists the newest dead letters of a group, oldest first. TOPIC is the message's original topic, and
@@ -82,14 +79,15 @@ whole message.`,
 		return found[max(0, len(found)-most):], err
 	}, func(out io.Writer, found []admin.Message) error {
 		if len(found) == 0 {
-			return wrote(fmt.Fprintln(out, "there are no dead letters"))
+			return result.Wrote(fmt.Fprintln(out, "there are no dead letters"))
 		}
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		w := result.Table(out)
 		fmt.Fprintln(w, "STORED\tOFFSET\tTOPIC\tSENT BACK\tID\tBODY")
 		for i := range found {
 			m := &found[i]
 			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%s\n", m.Stored.Format("2006-01-02T15:04:05.000"), m.Offset,
-				printable(m.FirstTopic(), false), m.Reconsumed, cmp.Or(printable(m.UniqueKey(), false), m.ID),
+				result.Printable(m.FirstTopic(), false), m.Reconsumed, cmp.Or(result.Printable(m.UniqueKey(), false),
+					m.ID),
 				beginning(m.Body))
 		}
 		return w.Flush()
@@ -111,7 +109,7 @@ type resent struct {
 }
 
 func newDLQResendCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var most int64
 	var rate float64
 	asJSON := false
@@ -132,30 +130,30 @@ becomes a new dead letter. Resent messages stay in the dead letter queue until t
 			if rate < 0 {
 				return setting.FlagError("rate", rate, "allowed: 0 and more")
 			}
-			return flags.open(cmd, func(ctx context.Context, s *session) error {
-				a := admin.New(s.cluster)
-				if err := s.begin(ctx, flags.timeout, func(ctx context.Context) error {
+			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
+				a := admin.New(s.Cluster)
+				if err := s.Begin(ctx, flags.Timeout, func(ctx context.Context) error {
 					_, _, err := deadLetters(ctx, a, args[0])
 					return err
 				}); err != nil {
 					return err
 				}
-				sent, err := a.Resend(ctx, args[0], most, rate, flags.timeout, func(sent, of int64) {
-					s.show("%d of %s resent", sent, counted(of, "dead letter"))
+				sent, err := a.Resend(ctx, args[0], most, rate, flags.Timeout, func(sent, of int64) {
+					s.Show("%d of %s resent", sent, result.Counted(of, "dead letter"))
 				})
-				s.show("")
+				s.Show("")
 				if err != nil && ctx.Err() == nil {
-					err = s.gaveUp(ctx, err)
+					err = s.GaveUp(ctx, err)
 				}
 				if asJSON {
-					return errors.Join(err, writeJSON(cmd.OutOrStdout(), resent{args[0], sent}))
+					return errors.Join(err, result.WriteJSON(cmd.OutOrStdout(), resent{args[0], sent}))
 				}
-				return errors.Join(err, wrote(fmt.Fprintf(cmd.OutOrStdout(), "%s of %s resent\n",
-					counted(sent, "dead letter"), args[0])))
+				return errors.Join(err, result.Wrote(fmt.Fprintf(cmd.OutOrStdout(), "%s of %s resent\n",
+					result.Counted(sent, "dead letter"), args[0])))
 			})
 		},
 	}
-	flags.register(cmd, 30*time.Second, "how long to try to resend a message")
+	flags.Register(cmd, 30*time.Second, "how long to try to resend a message")
 	cmd.Flags().Int64Var(&most, "max", 0, "resend at most this `number` of dead letters; 0 means no limit")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().Float64Var(&rate, "rate", 0, "resend at most this `number` of dead letters per second; 0 "+
@@ -164,7 +162,7 @@ becomes a new dead letter. Resent messages stay in the dead letter queue until t
 }
 
 func newDLQExportCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	cmd := &cobra.Command{
 		Use:   "export GROUP",
 		Short: "Print all dead letters of a group as JSON lines",
@@ -174,22 +172,22 @@ func newDLQExportCommand() *cobra.Command {
   raftmq dlq export billing | jq -r .body | raftmq produce --topic orders-by-hand`,
 		Args: groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.open(cmd, func(ctx context.Context, s *session) error {
-				return exportDeadLetters(ctx, s, args[0], flags.timeout, cmd.OutOrStdout())
+			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
+				return exportDeadLetters(ctx, s, args[0], flags.Timeout, cmd.OutOrStdout())
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to keep trying to reach the cluster")
+	flags.Register(cmd, cli.AdminTime, "how long to keep trying to reach the cluster")
 	return completing(cmd, groupNames)
 }
 
 func exportDeadLetters(
-	ctx context.Context, s *session, group string, timeout time.Duration, out io.Writer,
+	ctx context.Context, s *cli.Session, group string, timeout time.Duration, out io.Writer,
 ) error {
-	a := admin.New(s.cluster)
+	a := admin.New(s.Cluster)
 	var topic string
 	var queues []admin.QueueRange
-	if err := s.begin(ctx, timeout, func(ctx context.Context) (err error) {
+	if err := s.Begin(ctx, timeout, func(ctx context.Context) (err error) {
 		topic, queues, err = deadLetters(ctx, a, group)
 		return err
 	}); err != nil {
@@ -202,12 +200,12 @@ func exportDeadLetters(
 	}
 	for _, q := range queues {
 		if err := a.Read(ctx, topic, q, func(m admin.Message) error {
-			text, err := encodeJSON(&m, "")
+			text, err := result.EncodeJSON(&m, "")
 			if err == nil {
 				_, err = w.Write(text)
 			}
 			if n++; n%1000 == 0 {
-				s.show("%d of %s", n, counted(all, "dead letter"))
+				s.Show("%d of %s", n, result.Counted(all, "dead letter"))
 			}
 			return err
 		}); err != nil {
@@ -217,6 +215,6 @@ func exportDeadLetters(
 	if err := w.Flush(); err != nil {
 		return fmt.Errorf("standard output: %w", err)
 	}
-	s.note("%s of %s exported", counted(n, "dead letter"), group)
+	s.Note("%s of %s exported", result.Counted(n, "dead letter"), group)
 	return nil
 }

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
@@ -19,20 +19,16 @@ import (
 )
 
 func newGroupCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "group",
 		Short: "List, describe, reset, change and delete consumer groups",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newGroupListCommand(), newGroupDescribeCommand(), newGroupResetCommand(), newGroupSetCommand(),
+	}, newGroupListCommand(), newGroupDescribeCommand(), newGroupResetCommand(), newGroupSetCommand(),
 		newGroupDeleteCommand())
-	return cmd
 }
 
 func newGroupListCommand() *cobra.Command {
 	all := false
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "list",
 		Short: "List consumer groups with their lag",
 		Long: `Lists consumer groups. LAG counts the messages that a group has not consumed. RETRIES counts those
@@ -55,7 +51,7 @@ sent back too often and have not been resent.`,
 			req.After = groups[len(groups)-1].Group
 		}
 	}, func(out io.Writer, groups []remoting.GroupSummary) error {
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		w := result.Table(out)
 		fmt.Fprintln(w, "GROUP\tMEMBERS\tTYPE\tTOPICS\tLAG\tRETRIES\tDEAD LETTERS\tCONSUMED/S")
 		for _, g := range groups {
 			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", g.Group, g.Members, typeText(g.ConsumeType,
@@ -75,7 +71,7 @@ func typeText(kind, model string) string {
 		remoting.ConsumeActively:  "pull",
 		remoting.ConsumePop:       "pop",
 	}[kind]
-	if text = cmp.Or(text, printable(kind, false)); model == remoting.Broadcasting {
+	if text = cmp.Or(text, result.Printable(kind, false)); model == remoting.Broadcasting {
 		text += ", broadcasting"
 	}
 	return text
@@ -89,7 +85,7 @@ func rateText(tps float64) string {
 }
 
 func newGroupDescribeCommand() *cobra.Command {
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "describe GROUP",
 		Short: "Show a group's members and its progress in each queue",
 		Long: `Shows the online consumers of a group. For each queue it shows the group's position (OFFSET), the
@@ -134,24 +130,26 @@ func withHint(err, kind error, command string) error {
 }
 
 func writeGroup(out io.Writer, g *admin.Group) error {
-	fmt.Fprintf(out, "group %s: %s", g.Group, counted(len(g.Members), "consumer"))
+	fmt.Fprintf(out, "group %s: %s", g.Group, result.Counted(len(g.Members), "consumer"))
 	if g.ConsumeType != "" {
 		fmt.Fprintf(out, " (%s)", typeText(g.ConsumeType, g.MessageModel))
 	}
-	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", counted(g.Lag, "message"), behindFor(g.LagMillis),
+	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", result.Counted(g.Lag, "message"),
+		behindFor(g.LagMillis),
 		rateText(g.ConsumeTPS))
 	if g.Retries+g.DeadLetters > 0 {
-		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", counted(g.Retries, "message"),
-			counted(g.DeadLetters, "dead letter"), g.Group)
+		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", result.Counted(g.Retries, "message"),
+			result.Counted(g.DeadLetters, "dead letter"), g.Group)
 	}
 	if s := g.Settings; s != nil {
-		fmt.Fprintf(out, "at most %d retries, %s for retries", s.RetryMaxTimes, counted(s.RetryQueueNums, "queue"))
+		fmt.Fprintf(out, "at most %d retries, %s for retries", s.RetryMaxTimes, result.Counted(s.RetryQueueNums,
+			"queue"))
 		if !s.ConsumeEnable {
 			fmt.Fprint(out, "; CONSUMING IS SWITCHED OFF (consumeEnable)")
 		}
 		fmt.Fprintln(out)
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	if len(g.Members) > 0 {
 		fmt.Fprintln(w, "\nCLIENT ID\tADDRESS\tLANGUAGE\tVERSION\tQUEUES")
 		for _, m := range g.Members {
@@ -159,12 +157,12 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 			if m.Queues >= 0 {
 				queues = fmt.Sprint(m.Queues)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", printable(m.ClientID, false), m.Address,
-				printable(m.Language, false), m.Version, queues)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", result.Printable(m.ClientID, false), m.Address,
+				result.Printable(m.Language, false), m.Version, queues)
 		}
 		fmt.Fprintln(w, "\nSUBSCRIBES TO\tMESSAGES")
 		for _, s := range g.Subscriptions {
-			fmt.Fprintf(w, "%s\t%s\n", printable(s.Topic, false), subscribed(s))
+			fmt.Fprintf(w, "%s\t%s\n", result.Printable(s.Topic, false), subscribed(s))
 		}
 	}
 	if len(g.Queues) == 0 {
@@ -181,7 +179,7 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 			name = q.Broker + "/" + name
 		}
 		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%s\t%s\n", q.Topic, name, q.ConsumerOffset, q.MaxOffset, q.Lag,
-			cmp.Or(durationText(q.LagMillis), "-"), cmp.Or(printable(q.Owner, false), "-"))
+			cmp.Or(durationText(q.LagMillis), "-"), cmp.Or(result.Printable(q.Owner, false), "-"))
 	}
 	return w.Flush()
 }
@@ -189,19 +187,11 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 func subscribed(s admin.Subscription) string {
 	switch {
 	case s.Type != remoting.ExpressionTag:
-		return printable(s.Type+" "+s.Expression, false)
+		return result.Printable(s.Type+" "+s.Expression, false)
 	case s.Expression == "" || s.Expression == "*":
 		return "all"
 	}
-	return "tag " + printable(s.Expression, false)
-}
-
-// counted is a number of things.
-func counted[T int | int32 | int64](n T, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return fmt.Sprintf("%d %s", n, what)
+	return "tag " + result.Printable(s.Expression, false)
 }
 
 // durationText is a time in ms with two units, "" for 0.
@@ -230,7 +220,7 @@ func behindFor(millis int64) string {
 }
 
 func newGroupDeleteCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	force := false
 	cmd := &cobra.Command{
 		Use:   "delete GROUP",
@@ -240,24 +230,24 @@ with online consumers is not deleted without --force, because they would create 
 		Example: "  raftmq group delete billing",
 		Args:    groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
 				g, err := a.Group(ctx, args[0])
 				if err != nil {
 					return withHint(err, admin.ErrNoGroup, "raftmq group list")
 				}
 				if len(g.Members) > 0 && !force {
 					return fmt.Errorf("group %s has %s online: stop them first, or use --force", g.Group,
-						counted(len(g.Members), "consumer"))
+						result.Counted(len(g.Members), "consumer"))
 				}
 				if err := a.DeleteGroup(ctx, args[0]); err != nil {
 					return fmt.Errorf("delete group %s: %w", args[0], err)
 				}
 				result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
-				return wrote(fmt.Fprintf(cmd.OutOrStdout(), "group %s deleted\n", args[0]))
+				return result.Wrote(fmt.Fprintf(cmd.OutOrStdout(), "group %s deleted\n", args[0]))
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to keep trying")
+	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
 	return completing(result.Flag(cmd), groupNames)
 }
@@ -271,7 +261,7 @@ type groupSettings struct {
 func newGroupSetCommand() *cobra.Command {
 	var wanted remoting.SubscriptionGroupConfig
 	var cmd *cobra.Command
-	cmd = asks(&cobra.Command{
+	cmd = cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
 		Short: "Change a consumer group's settings, or create it",
 		Long: `Changes the given settings of a consumer group and keeps the others. A group that does not exist is
@@ -302,7 +292,7 @@ created. Clients create their groups automatically unless the cluster runs with
 		if is.created {
 			how = " created"
 		}
-		return wrote(fmt.Fprintf(out, "group %s%s: retryMaxTimes %d, retryQueueNums %d, consumeEnable %t, "+
+		return result.Wrote(fmt.Fprintf(out, "group %s%s: retryMaxTimes %d, retryQueueNums %d, consumeEnable %t, "+
 			"consumeBroadcastEnable %t, consumeFromMinEnable %t\n", is.GroupName, how, is.RetryMaxTimes,
 			is.RetryQueueNums, is.ConsumeEnable, is.ConsumeBroadcastEnable, is.ConsumeFromMinEnable))
 	})

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
@@ -27,7 +28,7 @@ type resetOptions struct {
 func newGroupResetCommand() *cobra.Command {
 	var o resetOptions
 	var cmd *cobra.Command
-	cmd = asks(&cobra.Command{
+	cmd = cli.Asks(&cobra.Command{
 		Use:   "reset GROUP",
 		Short: "Reset a consumer group's offsets in a topic",
 		Long: `Sets the offsets of a group in one queue or all queues of a topic, and prints them. Online consumers
@@ -104,7 +105,7 @@ func checkTopic(name string) error {
 }
 
 func writeReset(out io.Writer, r *admin.Reset) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "TOPIC\tQUEUE\tFROM\tTO\tCHANGE")
 	limited := 0
 	for _, q := range r.Queues {
@@ -134,7 +135,7 @@ func writeReset(out io.Writer, r *admin.Reset) error {
 		text = "nothing was changed (--dry-run)"
 	case r.Notified > 0:
 		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets in about 10 s", r.Group,
-			counted(r.Notified, "consumer"))
+			result.Counted(r.Notified, "consumer"))
 	}
-	return wrote(fmt.Fprintln(out, text))
+	return result.Wrote(fmt.Fprintln(out, text))
 }

@@ -12,10 +12,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode/utf8"
 
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
@@ -24,14 +25,10 @@ import (
 )
 
 func newMessageCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "message",
 		Short: "Get, find and trace stored messages",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newMessageGetCommand(), newMessageFindCommand(), newMessageTraceCommand())
-	return cmd
+	}, newMessageGetCommand(), newMessageFindCommand(), newMessageTraceCommand())
 }
 
 const idHelp = `The id is either the one in a client's send result (msgId, the property UNIQ_KEY) or the broker's
@@ -58,7 +55,7 @@ func explained(err error) error {
 
 func newMessageGetCommand() *cobra.Command {
 	topic, raw := "", false
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "get ID",
 		Short: "Show a message by its id",
 		Long: `Shows a message with its properties and body: text as it is, JSON with line breaks, anything
@@ -93,31 +90,31 @@ else as hex and ASCII. Bodies that a client compressed (zlib, LZ4, Zstandard) ar
 
 // rawBody is a body as it is, unless it would go to a terminal.
 func rawBody(out io.Writer, m *admin.Message) string {
-	if isTerminal(out) {
-		return printable(m.Body, true) + "\n"
+	if result.IsTerminal(out) {
+		return result.Printable(m.Body, true) + "\n"
 	}
 	return m.Body
 }
 
 // showMessage prints all there is of a message.
 func showMessage(out io.Writer, m *admin.Message) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintf(w, "topic\t%s\n", m.Topic)
 	fmt.Fprintf(w, "queue, offset\t%d, %d\n", m.Queue, m.Offset)
 	fmt.Fprintf(w, "id\t%s\n", m.ID)
 	fmt.Fprintf(w, "stored\t%s\n", timeText(m.Stored))
 	fmt.Fprintf(w, "sent\t%s from %s\n", timeText(m.Born), m.BornHost)
 	if m.Reconsumed > 0 {
-		fmt.Fprintf(w, "sent back\t%s\n", counted(m.Reconsumed, "time"))
+		fmt.Fprintf(w, "sent back\t%s\n", result.Counted(m.Reconsumed, "time"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
-		fmt.Fprintf(w, "%s\t%s\n", printable(name, false), printable(m.Properties[name], false))
+		fmt.Fprintf(w, "%s\t%s\n", result.Printable(name, false), result.Printable(m.Properties[name], false))
 	}
 	kind, text := bodyText(m.Body)
 	if m.Compression != "" {
 		kind += ", compressed with " + m.Compression
 	}
-	fmt.Fprintf(w, "body\t%s, %s\n", kind, counted(len(m.Body), "byte"))
+	fmt.Fprintf(w, "body\t%s, %s\n", kind, result.Counted(len(m.Body), "byte"))
 	if m.Problem != "" {
 		fmt.Fprintf(w, "\tmarked as compressed, and cannot be decompressed (%s)\n", m.Problem)
 	}
@@ -136,11 +133,11 @@ func bodyText(body string) (kind, text string) {
 	if strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[") {
 		var b bytes.Buffer
 		if json.Indent(&b, []byte(body), "", "  ") == nil {
-			return "JSON", printable(b.String(), true)
+			return "JSON", result.Printable(b.String(), true)
 		}
 	}
 	if utf8.ValidString(body) && !strings.ContainsRune(body, 0) {
-		return "text", printable(body, true)
+		return "text", result.Printable(body, true)
 	}
 	return "binary", hex.Dump([]byte(body))
 }
@@ -163,7 +160,7 @@ func (f found) MarshalJSON() ([]byte, error) { return json.Marshal(f.messages) }
 
 func newMessageFindCommand() *cobra.Command {
 	var o findOptions
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "find",
 		Short: "Find messages by key or time",
 		Long: `Lists messages of a topic, oldest first. --key finds the newest messages with that key or client's
@@ -191,7 +188,7 @@ id. --from finds the first messages that were stored at or after a time. Times a
 		return f, withHint(err, admin.ErrNoTopic, "raftmq topic list")
 	}, func(out io.Writer, f found) error {
 		if len(f.messages) == 0 {
-			return wrote(fmt.Fprintln(out, "no message found"))
+			return result.Wrote(fmt.Fprintln(out, "no message found"))
 		}
 		if err := listMessages(out, f.messages); err != nil || !f.more {
 			return err
@@ -200,7 +197,7 @@ id. --from finds the first messages that were stored at or after a time. Times a
 		if o.key != "" {
 			which = "the newest"
 		}
-		return wrote(fmt.Fprintf(out, "%s %d; there may be more\n", which, len(f.messages)))
+		return result.Wrote(fmt.Fprintf(out, "%s %d; there may be more\n", which, len(f.messages)))
 	})
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to search")
@@ -242,13 +239,13 @@ const maxFound = 10_000
 
 // listMessages prints a line for each message.
 func listMessages(out io.Writer, messages []admin.Message) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "STORED\tQUEUE\tOFFSET\tID\tTAG\tKEYS\tBODY")
 	for i := range messages {
 		m := &messages[i]
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\t%s\n", m.Stored.Format("2006-01-02T15:04:05.000"), m.Queue, m.Offset,
-			cmp.Or(printable(m.UniqueKey(), false), m.ID), cmp.Or(printable(m.Tag, false), "-"),
-			cmp.Or(printable(m.Keys, false), "-"), beginning(m.Body))
+			cmp.Or(result.Printable(m.UniqueKey(), false), m.ID), cmp.Or(result.Printable(m.Tag, false), "-"),
+			cmp.Or(result.Printable(m.Keys, false), "-"), beginning(m.Body))
 	}
 	return w.Flush()
 }
@@ -257,18 +254,18 @@ func listMessages(out io.Writer, messages []admin.Message) error {
 func beginning(body string) string {
 	const most = 60
 	if !utf8.ValidString(body) {
-		return fmt.Sprintf("(binary, %s)", counted(len(body), "byte"))
+		return fmt.Sprintf("(binary, %s)", result.Counted(len(body), "byte"))
 	}
 	text := strings.Join(strings.Fields(body), " ")
 	if utf8.RuneCountInString(text) > most {
 		text = string([]rune(text)[:most]) + "…"
 	}
-	return printable(text, false)
+	return result.Printable(text, false)
 }
 
 func newMessageTraceCommand() *cobra.Command {
 	topic := ""
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "trace ID",
 		Short: "Show who sent a message and which groups have consumed it",
 		Long: `Shows a message's producer and its state in each group that consumes the topic: consumed, not
@@ -289,11 +286,11 @@ shows who sent and consumed the message, when, and how long that took.
 
 func writeTrace(out io.Writer, t *admin.Trace) error {
 	m := &t.Message
-	fmt.Fprintf(out, "%s in queue %d of %s, offset %d\n", cmp.Or(printable(m.UniqueKey(), false), m.ID), m.Queue,
+	fmt.Fprintf(out, "%s in queue %d of %s, offset %d\n", cmp.Or(result.Printable(m.UniqueKey(), false), m.ID), m.Queue,
 		m.Topic, m.Offset)
 	fmt.Fprintf(out, "sent %s from %s", timeText(m.Born), m.BornHost)
 	if group := cmp.Or(m.Properties[record.PropertyProducerGroup], sentBy(t.Sent)); group != "" {
-		fmt.Fprintf(out, " by group %s", printable(group, false))
+		fmt.Fprintf(out, " by group %s", result.Printable(group, false))
 	}
 	if t.Sent != nil {
 		fmt.Fprintf(out, ", took %d ms", t.Sent.TookMillis)
@@ -309,9 +306,9 @@ func writeTrace(out io.Writer, t *admin.Trace) error {
 		}
 	}
 	if len(t.Groups) == 0 {
-		return wrote(fmt.Fprintln(out, "no group consumes the topic"))
+		return result.Wrote(fmt.Fprintln(out, "no group consumes the topic"))
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "\nGROUP\tSTATE\tRETRIES\tDELIVERED\tCONSUMER\tTOOK")
 	for _, g := range t.Groups {
 		fmt.Fprintf(w, "%s\t%s\t%d", g.Group, g.State, g.Retries)
@@ -326,7 +323,7 @@ func writeTrace(out io.Writer, t *admin.Trace) error {
 					took += ", failed"
 				}
 			}
-			fmt.Fprintf(w, "\t%s\t%s\t%s", timeText(d.At), cmp.Or(printable(d.Client, false), "-"), took)
+			fmt.Fprintf(w, "\t%s\t%s\t%s", timeText(d.At), cmp.Or(result.Printable(d.Client, false), "-"), took)
 		}
 		if len(g.Deliveries) == 0 {
 			fmt.Fprint(w, "\t-\t-\t-")
@@ -336,7 +333,7 @@ func writeTrace(out io.Writer, t *admin.Trace) error {
 	if err := w.Flush(); err != nil || t.MoreGroups == 0 {
 		return err
 	}
-	return wrote(fmt.Fprintf(out, "and %s that were not asked\n", counted(t.MoreGroups, "group")))
+	return result.Wrote(fmt.Fprintf(out, "and %s that were not asked\n", result.Counted(t.MoreGroups, "group")))
 }
 
 func sentBy(s *admin.TraceSend) string {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
@@ -21,7 +22,7 @@ type produceOptions struct {
 }
 
 func newProduceCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var o produceOptions
 	cmd := &cobra.Command{
 		Use:   "produce",
@@ -42,15 +43,15 @@ other bytes are sent unchanged.`,
 			if err != nil {
 				return err
 			}
-			return flags.open(cmd, func(ctx context.Context, s *session) error {
-				p := newLineProducer(s, &o, properties, flags.timeout, cmd.OutOrStdout())
+			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
+				p := newLineProducer(s, &o, properties, flags.Timeout, cmd.OutOrStdout())
 				err := p.run(ctx, cmd.InOrStdin())
 				p.report()
 				return err
 			})
 		},
 	}
-	flags.register(cmd, 30*time.Second, "how long to try to send a message")
+	flags.Register(cmd, 30*time.Second, "how long to try to send a message")
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to send to")
 	fs.StringVar(&o.tag, "tag", "", "`tag` of the messages")

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 
 	"golang.org/x/sync/semaphore"
@@ -33,7 +34,7 @@ type line struct {
 
 // lineProducer hands lines to the senders of a topic's queues by turns.
 type lineProducer struct {
-	s          *session
+	s          *cli.Session
 	o          *produceOptions
 	properties []byte
 	alone      bool // brokers take these messages only one by one
@@ -54,7 +55,7 @@ type lineProducer struct {
 }
 
 func newLineProducer(
-	s *session, o *produceOptions, properties []byte, timeout time.Duration, out io.Writer,
+	s *cli.Session, o *produceOptions, properties []byte, timeout time.Duration, out io.Writer,
 ) *lineProducer {
 	return &lineProducer{
 		s:          s,
@@ -135,9 +136,9 @@ func (p *lineProducer) run(ctx context.Context, in io.Reader) error {
 
 // first sends the first message, which shows whether the cluster takes any.
 func (p *lineProducer) first(ctx context.Context, l line) bool {
-	err := p.s.begin(ctx, p.timeout, func(ctx context.Context) error {
+	err := p.s.Begin(ctx, p.timeout, func(ctx context.Context) error {
 		if p.senders == nil {
-			queues, err := writeQueues(ctx, p.s.cluster, p.o.topic)
+			queues, err := writeQueues(ctx, p.s.Cluster, p.o.topic)
 			if err != nil {
 				return err
 			}
@@ -173,7 +174,7 @@ func (p *lineProducer) showProgress(since time.Duration) {
 	sent := p.sent
 	p.mu.Unlock()
 	if since > time.Second && sent > 1 {
-		p.s.show("%d messages sent, %.0f per second", sent, float64(sent)/since.Seconds())
+		p.s.Show("%d messages sent, %.0f per second", sent, float64(sent)/since.Seconds())
 	}
 }
 
@@ -227,12 +228,12 @@ func (p *lineProducer) report() {
 	result.Set(p.out, result.Fields{"topic": p.o.topic, "sent": p.sent, "skipped": p.skipped})
 	skipped := ""
 	if p.skipped > 0 {
-		skipped = ", " + counted(p.skipped, "empty line") + " skipped"
+		skipped = ", " + result.Counted(p.skipped, "empty line") + " skipped"
 	}
-	p.s.note("%s sent to %s%s", counted(p.sent, "message"), p.o.topic, skipped)
+	p.s.Note("%s sent to %s%s", result.Counted(p.sent, "message"), p.o.topic, skipped)
 	if p.withCR > 0 {
-		p.s.note("%s with carriage returns inside; if those are line ends, convert them first: tr '\\r' '\\n'",
-			counted(p.withCR, "line"))
+		p.s.Note("%s with carriage returns inside; if those are line ends, convert them first: tr '\\r' '\\n'",
+			result.Counted(p.withCR, "line"))
 	}
 }
 

@@ -123,16 +123,16 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 		defer cancel()
 	}
 	request := q.request(batch)
-	q.p.s.begins()
+	q.p.s.Begins()
 	for {
 		try, cancel := context.WithTimeout(timed, sendTry)
 		err = q.invoke(try, batch, request)
 		cancel()
 		switch {
 		case err == nil:
-			q.p.s.works()
+			q.p.s.Works()
 			return 0, nil
-		case !cli.Unreached(err) && !errors.Is(err, errRefused):
+		case !cli.Unreached(err) && !errors.Is(err, cli.ErrRefused):
 			if len(batch) == 1 {
 				return batch[0].number, err
 			}
@@ -145,9 +145,9 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 		case ctx.Err() != nil:
 			return batch[0].number, fmt.Errorf("interrupted; the message may have been sent: %w", err)
 		case timed.Err() != nil:
-			return batch[0].number, q.p.s.gaveUp(ctx, err)
+			return batch[0].number, q.p.s.GaveUp(ctx, err)
 		}
-		q.p.s.failed(ctx, err)
+		q.p.s.Failed(ctx, err)
 		sleep(timed, retryPause)
 	}
 }
@@ -159,7 +159,7 @@ func (q *queueSender) sendOnce(ctx context.Context, batch []line) error {
 
 func (q *queueSender) invoke(ctx context.Context, batch []line, request *remoting.Command) error {
 	what := "send to " + q.p.o.topic
-	resp, err := q.p.s.cluster.InvokeRepeated(ctx, request)
+	resp, err := q.p.s.Cluster.InvokeRepeated(ctx, request)
 	if err == nil {
 		switch resp.Code {
 		case remoting.ResponseFlushDiskTimeout, remoting.ResponseFlushSlaveTimeout,
@@ -167,7 +167,7 @@ func (q *queueSender) invoke(ctx context.Context, batch []line, request *remotin
 			resp.Code = remoting.ResponseSuccess
 		case remoting.ResponseServiceNotAvailable, remoting.ResponseSystemBusy:
 			_, err := cli.Invoked(what, resp, nil)
-			return fmt.Errorf("%w: %w", errRefused, err)
+			return fmt.Errorf("%w: %w", cli.ErrRefused, err)
 		}
 	}
 	if resp, err = cli.Invoked(what, resp, err); err != nil {

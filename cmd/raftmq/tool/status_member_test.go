@@ -1,36 +1,12 @@
 package tool
 
 import (
-	"bytes"
 	"net"
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
-
-// A node that is refused is named once, though several nodes refuse it.
-func TestRefusedText(t *testing.T) {
-	refused := []remoting.RefusedNode{{NodeID: "n2", GossipAddr: "10.0.0.9:9878", Reason: "node id in use"}}
-	var nodes []survey.Node
-	for _, id := range []string{"n1", "n2"} {
-		nodes = append(nodes, survey.Node{Status: &survey.Status{NodeStatus: remoting.NodeStatus{
-			NodeID:  id,
-			Ready:   id == "n1",
-			Refused: refused,
-			Peers:   []remoting.PeerStatus{{NodeID: "n1", Suffrage: "voter"}, {NodeID: "n2", Suffrage: "voter"}},
-		}}})
-	}
-	var b bytes.Buffer
-	if err := writeRemarks(&b, nodes); err != nil {
-		t.Fatal(err)
-	}
-	if got := b.String(); strings.Count(got, "n2 at 10.0.0.9:9878 is not let in: node id in use\n") != 1 ||
-		strings.Contains(got, "nothing is known to be wrong") {
-		t.Error(got)
-	}
-}
 
 // Gossip lists a removed node for days: commands do not miss it, unless its address is given.
 func TestRemovedNodeIsNotMissed(t *testing.T) {

@@ -1,16 +1,18 @@
 package tool
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"raftmq/cmd/raftmq/accesstool"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
+	"raftmq/cmd/raftmq/clustertool"
 	"raftmq/transport/admin"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
@@ -30,7 +32,8 @@ func mustRun(t *testing.T, stdin string, args ...string) string {
 }
 
 func toolRoot() *cobra.Command {
-	return cli.AsRoot(&cobra.Command{Use: "raftmq"}, Commands()...)
+	return cli.AsRoot(&cobra.Command{Use: "raftmq"}, slices.Concat(Commands(), clustertool.Commands(),
+		accesstool.Commands())...)
 }
 
 func TestTopicCommands(t *testing.T) {
@@ -326,43 +329,5 @@ func TestClusterCommands(t *testing.T) {
 	if _, _, err := runTool(t, "", "cluster", "leader", "--all", "--name-servers="+c.addrs()); err == nil ||
 		!strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("leader --all with a node down: %v", err)
-	}
-}
-
-// A node that is reached under two addresses is one node, and one that is no RaftMQ is reported as such.
-func TestStatusOddities(t *testing.T) {
-	s := &survey.Status{}
-	s.NodeID, s.ClusterID = "n1", "c"
-	if got := survey.Sort([]survey.Node{{
-		Address: "b",
-		Status:  s,
-	}, {
-		Address: "x",
-		Error:   "e",
-	}, {Address: "a", Status: s}}); len(got) != 2 || got[0].Address != "b" || got[1].Address != "x" {
-		t.Errorf("%+v", got)
-	}
-	var b bytes.Buffer
-	for _, test := range []struct{ got, want string }{
-		{diskText(&survey.Status{
-			NodeStatus: remoting.NodeStatus{DiskFree: 256 << 20, DiskTotal: 1 << 30, DiskRatio: 0.76},
-		}), "76% of 1.0 GiB"},
-		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1 << 30, DiskRatio: -1}}), "-"},
-		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1, DiskProblem: "x"}}), "SICK"},
-		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: 1234}}), "1.23s"},
-		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: -1}}), "never"},
-		{remoting.FormatBytes(1536), "1.5 KiB"}, {remoting.FormatBytes(3 << 40), "3.0 TiB"},
-	} {
-		if test.got != test.want {
-			t.Errorf("%q, want %q", test.got, test.want)
-		}
-	}
-	s.Role, s.Problem = "leader", "the disk is slow"
-	if err := writeStatus(&b, []survey.Node{{
-		Address: "a",
-		Status:  s,
-	}}); err != nil || !strings.Contains(b.String(), "leader, not ready") ||
-		!strings.Contains(b.String(), "n1: the disk is slow\n") {
-		t.Errorf("%q, %v", b.String(), err)
 	}
 }

@@ -21,22 +21,11 @@ const (
 )
 
 func newTopicCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "topic",
 		Short: "Create, list, describe, change and delete topics",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newTopicCreateCommand(), newTopicListCommand(), newTopicDescribeCommand(), newTopicSetCommand(),
+	}, newTopicCreateCommand(), newTopicListCommand(), newTopicDescribeCommand(), newTopicSetCommand(),
 		newTopicDeleteCommand())
-	return cmd
-}
-
-// run connects, bounds the command's time by --timeout (0: none) and closes.
-func (f *toolFlags) run(cmd *cobra.Command, do func(ctx context.Context, cluster *client.Cluster) error) error {
-	return f.open(cmd, func(ctx context.Context, s *session) error {
-		return s.begin(ctx, f.timeout, func(ctx context.Context) error { return do(ctx, s.cluster) })
-	})
 }
 
 // noLeaderOf is the broker group or topic whose leader is not known.

@@ -49,7 +49,7 @@ first, and lower --read-queue-nums when the remaining messages have been consume
 
 // topicChange makes cmd a command that creates or changes a topic.
 func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var perm string
 	var order bool
 	var queues int
@@ -89,11 +89,11 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		if spec.Exists && *spec == (admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway}) {
 			return fmt.Errorf("say what to change: %s %s --help lists it", cmd.CommandPath(), spec.Topic)
 		}
-		return flags.administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+		return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
 			return changeTopic(ctx, cmd.OutOrStdout(), a, spec)
 		})
 	}
-	flags.register(cmd, adminTime, "how long to keep trying")
+	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	fs := cmd.Flags()
 	fs.IntVar(&queues, "queues", 0,
 		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", admin.DefaultTopicQueues))
@@ -143,7 +143,7 @@ func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin
 		text += ", " + standbyText(changed.StandbyName, spec.Standby)
 	}
 	result.Set(out, changed)
-	return wrote(fmt.Fprintf(out, "topic %s: %s\n", spec.Topic, text))
+	return result.Wrote(fmt.Fprintf(out, "topic %s: %s\n", spec.Topic, text))
 }
 
 func standbyText(name, choice string) string {
@@ -161,5 +161,5 @@ func settingsText(t admin.TopicSettings) string {
 	if t.ReadQueues != t.WriteQueues {
 		return fmt.Sprintf("%d write and %d read queues, %s", t.WriteQueues, t.ReadQueues, permText(t.Perm))
 	}
-	return counted(t.WriteQueues, "queue") + ", " + permText(t.Perm)
+	return result.Counted(t.WriteQueues, "queue") + ", " + permText(t.Perm)
 }

@@ -38,7 +38,7 @@ type topicRow struct {
 
 func newTopicListCommand() *cobra.Command {
 	all := false
-	cmd := asks(&cobra.Command{
+	cmd := cli.Asks(&cobra.Command{
 		Use:   "list",
 		Short: "List topics",
 		Long:  "Lists the topics of applications; --all also shows RocketMQ's own, retry and dead-letter topics.",
@@ -122,7 +122,7 @@ func systemTopic(name string, route *client.Route) bool {
 }
 
 func writeTopics(out io.Writer, rows []topicRow) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "TOPIC\tBROKER\tWRITE QUEUES\tREAD QUEUES\tPERM\tMESSAGES\tSENT/S")
 	for _, r := range rows {
 		messages, rate := "-", "-"
@@ -158,7 +158,7 @@ type brokerRow struct {
 }
 
 func newTopicDescribeCommand() *cobra.Command {
-	return completing(asks(&cobra.Command{
+	return completing(cli.Asks(&cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's traffic, size, groups, brokers, queues and offsets",
 		Long: `Shows a topic's size and traffic, the consumer groups that read it with their lag, and the offsets
@@ -271,10 +271,10 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 	if d.StandbyName != "" {
 		fmt.Fprintf(out, "standby name %s at %s\n", d.StandbyName, d.StandbyAddress)
 	}
-	fmt.Fprintf(out, "%s, about %s; %s sent per second, %s\n", counted(d.Messages, "message"),
+	fmt.Fprintf(out, "%s, about %s; %s sent per second, %s\n", result.Counted(d.Messages, "message"),
 		remoting.FormatBytes(d.Bytes), rateText(d.PutTPS), remoting.FormatBytes(int64(d.PutBytesPerSec)))
 	if len(d.Groups) > 0 {
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		w := result.Table(out)
 		fmt.Fprintln(w, "\nGROUP\tLAG")
 		for _, g := range d.Groups {
 			lag := "?"
@@ -305,14 +305,14 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 }
 
 func newTopicDeleteCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	cmd := &cobra.Command{
 		Use:     "delete TOPIC",
 		Short:   "Delete a topic and its messages",
 		Example: "  raftmq topic delete orders",
 		Args:    topicArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
 				if err := a.DeleteTopic(ctx, args[0]); err != nil {
 					return fmt.Errorf("delete topic %s: %w", args[0],
 						withHint(err, admin.ErrNoTopic, "raftmq topic list"))
@@ -323,6 +323,6 @@ func newTopicDeleteCommand() *cobra.Command {
 			})
 		},
 	}
-	flags.register(cmd, adminTime, "how long to keep trying")
+	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	return completing(result.Flag(cmd), topicNames)
 }

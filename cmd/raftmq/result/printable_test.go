@@ -1,4 +1,4 @@
-package tool
+package result
 
 import (
 	"encoding/json"
@@ -21,10 +21,10 @@ func TestPrintable(t *testing.T) {
 		{"abc\u202edef", `abc\u202edef`, true},
 		{"caf\xe9 \x7f", `caf\xe9 \u007f`, true},
 	} {
-		if got := printable(test.text, test.lines); got != test.want {
+		if got := Printable(test.text, test.lines); got != test.want {
 			t.Errorf("%q: %q, want %q", test.text, got, test.want)
 		}
-		text, err := encodeJSON(map[string]string{"a": test.text}, "")
+		text, err := EncodeJSON(map[string]string{"a": test.text}, "")
 		var back map[string]string
 		if err != nil || json.Unmarshal(text, &back) != nil || back["a"] != strings.ToValidUTF8(test.text, "\ufffd") {
 			t.Errorf("%q as JSON: %s, %v", test.text, text, err)

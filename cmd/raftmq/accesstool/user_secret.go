@@ -1,4 +1,4 @@
-package tool
+package accesstool
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/security"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -67,7 +68,7 @@ func (s *secretFlags) hand(
 		if show {
 			return keys.write(out, asJSON)
 		}
-		return wrote(fmt.Fprintf(out, "user %s was %s\n", u.Username, done))
+		return result.Wrote(fmt.Fprintf(out, "user %s was %s\n", u.Username, done))
 	}
 	next, err := keys.save(s.output)
 	if err != nil {
@@ -85,9 +86,9 @@ func (s *secretFlags) hand(
 		return fmt.Errorf("user %s was %s, and its keys are in %s: %w", u.Username, done, next, err)
 	}
 	if asJSON {
-		return writeJSON(out, map[string]string{"accessKey": u.Username, "file": s.output})
+		return result.WriteJSON(out, map[string]string{"accessKey": u.Username, "file": s.output})
 	}
-	return wrote(fmt.Fprintf(out, "user %s was %s; its keys are in %s\n", u.Username, done, s.output))
+	return result.Wrote(fmt.Fprintf(out, "user %s was %s; its keys are in %s\n", u.Username, done, s.output))
 }
 
 // credentials are what a client needs, in the form of RocketMQ's tools.yml.
@@ -98,13 +99,13 @@ type credentials struct {
 
 func (c credentials) write(out io.Writer, asJSON bool) error {
 	if asJSON {
-		return writeJSON(out, c)
+		return result.WriteJSON(out, c)
 	}
 	text, err := yaml.Marshal(c)
 	if err != nil {
 		return err
 	}
-	return wrote(out.Write(text))
+	return result.Wrote(out.Write(text))
 }
 
 // save writes the credentials to a new file beside path, and returns its name.

@@ -1,13 +1,13 @@
-package tool
+package clustertool
 
 import (
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
@@ -63,7 +63,7 @@ func writeStatus(out io.Writer, nodes []survey.Node) error {
 
 // writeTable prints one table; silent lists the nodes that don't answer too.
 func writeTable(out io.Writer, nodes []survey.Node, columns []column, silent bool) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprint(w, "NODE")
 	for _, c := range columns {
 		fmt.Fprint(w, "\t", c.title)

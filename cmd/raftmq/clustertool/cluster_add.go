@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/client"
@@ -18,7 +19,7 @@ import (
 func newClusterAddCommand() *cobra.Command {
 	var gossip string
 	var promote, detach bool
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "add [NODE]",
 		Short: "Add a node that does not join by itself",
 		Long: `Nodes normally join without this command: start a node with --join and the gossip address of any
@@ -37,7 +38,7 @@ the reason.`,
   raftmq cluster add n3
   raftmq cluster add n3 --promote`,
 		Args: cobra.MaximumNArgs(1),
-	}, needLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
+	}, cli.NeedLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
 		req := remoting.ReadmitRequest{Gossip: gossip, Promote: promote}
 		if len(args) > 0 {
 			req.NodeID = args[0]
@@ -66,7 +67,7 @@ func addNode(ctx context.Context, addrs []string, req remoting.ReadmitRequest, d
 			return nil
 		}
 		printed = text
-		return wrote(fmt.Fprintln(out, text))
+		return result.Wrote(fmt.Fprintln(out, text))
 	}
 	for {
 		var a remoting.ReadmitAnswer

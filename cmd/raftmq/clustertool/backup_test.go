@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"bytes"
@@ -225,7 +225,7 @@ func backUp(t *testing.T, dir, from string, nodes ...*sourceNode) (string, error
 	if from != "" {
 		args = append(args, "--from", from)
 	}
-	out, _, err := runTool(t, "", args...)
+	out, _, err := clitest.Run(t, cli.AsRoot(&cobra.Command{Use: "raftmq"}, Commands()...), "", args...)
 	return out, err
 }
 

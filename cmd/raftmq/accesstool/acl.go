@@ -1,4 +1,4 @@
-package tool
+package accesstool
 
 import (
 	"encoding/json"
@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/remoting"
@@ -17,14 +17,10 @@ import (
 )
 
 func newACLCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "acl",
 		Short: "Set, list, delete and import the permissions of users",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newACLSetCommand(), newACLListCommand(), newACLDeleteCommand(), newACLImportCommand())
-	return cmd
+	}, newACLSetCommand(), newACLListCommand(), newACLDeleteCommand(), newACLImportCommand())
 }
 
 // resourceFlags name topics and groups.
@@ -58,7 +54,7 @@ func (r *resourceFlags) list() (resources []string) {
 var errNoResource = errors.New("name what the permission is for: --topic, --group or --cluster")
 
 func newACLSetCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var resources resourceFlags
 	var allow, deny, sources []string
 	var fallback, adds bool
@@ -92,7 +88,7 @@ retry and dead-letter topics.`,
 			if len(policy.Entries) == 0 {
 				return errNoResource
 			}
-			if _, err := flags.manage(cmd, "set permissions of "+args[0], remoting.RequestAuthUpdateACL,
+			if _, err := manage(&flags, cmd, "set permissions of "+args[0], remoting.RequestAuthUpdateACL,
 				remoting.ACLInfo{
 					Subject:  remoting.SubjectUser + args[0],
 					Policies: []remoting.PolicyInfo{policy},
@@ -105,7 +101,7 @@ retry and dead-letter topics.`,
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	resources.register(cmd)
 	fs := cmd.Flags()
 	setting.ListVar(fs, &allow, "allow", "`actions` to allow, separated by commas")
@@ -154,7 +150,7 @@ func permissionRows(users []remoting.ACLInfo, only string) []permissionRow {
 }
 
 func writePermissions(out io.Writer, rows []permissionRow) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "USER\tRESOURCE\tDECISION\tACTIONS\tSOURCES\tDEFAULT\tEXCLUSIVE")
 	for _, r := range rows {
 		sources := strings.Join(r.Sources, ",")
@@ -168,7 +164,7 @@ func writePermissions(out io.Writer, rows []permissionRow) error {
 }
 
 func newACLListCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list [USER]",
@@ -176,7 +172,7 @@ func newACLListCommand() *cobra.Command {
 		Example: "  raftmq acl list orders-app",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := flags.manage(cmd, "list permissions", remoting.RequestAuthListACL, nil)
+			body, err := manage(&flags, cmd, "list permissions", remoting.RequestAuthListACL, nil)
 			if err != nil {
 				return err
 			}
@@ -186,18 +182,18 @@ func newACLListCommand() *cobra.Command {
 			}
 			rows := permissionRows(users, strings.Join(args, ""))
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), rows)
+				return result.WriteJSON(cmd.OutOrStdout(), rows)
 			}
 			return writePermissions(cmd.OutOrStdout(), rows)
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
 func newACLDeleteCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var resources resourceFlags
 	var all bool
 	cmd := &cobra.Command{
@@ -214,7 +210,7 @@ func newACLDeleteCommand() *cobra.Command {
 				return fmt.Errorf("%w; or --all", errNoResource)
 			}
 			for _, resource := range list {
-				if _, err := flags.manage(cmd, "delete permissions of "+args[0], remoting.RequestAuthDeleteACL, nil,
+				if _, err := manage(&flags, cmd, "delete permissions of "+args[0], remoting.RequestAuthDeleteACL, nil,
 					"subject", remoting.SubjectUser+args[0], "resource", resource); err != nil {
 					return err
 				}
@@ -224,7 +220,7 @@ func newACLDeleteCommand() *cobra.Command {
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	resources.register(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "delete all permissions of the user")
 	return result.Flag(cmd)

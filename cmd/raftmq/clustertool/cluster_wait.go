@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
@@ -21,7 +22,7 @@ const nearEntries = 64
 
 func newClusterWaitCommand() *cobra.Command {
 	var want []string
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "wait",
 		Short: "Wait until every node serves and has caught up",
 		Long: `Waits until a leader accepts writes and every member answers, follows that leader, votes and has
@@ -30,7 +31,7 @@ exit status is 1 if --timeout expires.`,
 		Example: `  raftmq cluster wait --timeout 5m
   raftmq cluster wait --nodes n3`,
 		Args: cobra.NoArgs,
-	}, needNothing, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedNothing, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		printed := ""
 		for began := time.Now(); ; {
 			asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
@@ -38,7 +39,7 @@ exit status is 1 if --timeout expires.`,
 			cancel()
 			result.Set(out, result.Fields{"ready": missing == "", "waitingFor": missing})
 			if missing == "" {
-				return wrote(fmt.Fprintf(out, "%s with all that the leader has, after %v\n", waitedFor(want),
+				return result.Wrote(fmt.Fprintf(out, "%s with all that the leader has, after %v\n", waitedFor(want),
 					time.Since(began).Round(100*time.Millisecond)))
 			}
 			select {
@@ -70,7 +71,7 @@ func waitedFor(want []string) string {
 func notReady(nodes []survey.Node, want []string) string {
 	leader := survey.Leader(nodes)
 	if leader == nil {
-		return strings.ReplaceAll(noLeader(nodes).Error(), "\n", "; ")
+		return strings.ReplaceAll(cli.NoLeader(nodes).Error(), "\n", "; ")
 	}
 	var missing []string
 	members := map[string]bool{}

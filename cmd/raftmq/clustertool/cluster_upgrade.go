@@ -1,13 +1,13 @@
-package tool
+package clustertool
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -17,7 +17,7 @@ import (
 
 func newClusterUpgradeCommand() *cobra.Command {
 	var check bool
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "upgrade",
 		Short: "Finish an upgrade by raising the cluster's feature level",
 		Long: `Raises the cluster's feature level to the highest one that all nodes support. This is the last step
@@ -30,7 +30,7 @@ cluster starts at the level of its first nodes and does not need this step.`,
 		Example: `  raftmq cluster upgrade --check
   raftmq cluster upgrade`,
 		Args: cobra.NoArgs,
-	}, needLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		var a remoting.UpgradeAnswer
 		if err := client.Operate(ctx, addrs, remoting.RequestUpgrade, remoting.UpgradeRequest{Check: check}, &a); err !=
 			nil {
@@ -44,7 +44,7 @@ cluster starts at the level of its first nodes and does not need this step.`,
 }
 
 func writeUpgrade(out io.Writer, a remoting.UpgradeAnswer, check bool) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "NODE\tVERSION\tCAN APPLY LEVEL")
 	for _, n := range a.Nodes {
 		fmt.Fprintf(w, "%s\t%s\t%d\n", n.NodeID, n.Version, n.Level)

@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"cmp"
@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
@@ -30,7 +30,7 @@ func newClusterVerifyCommand() *cobra.Command {
 	var wait time.Duration
 	var last setting.SizeFlag
 	var tablesOnly bool
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "verify",
 		Short: "Compare the data of all nodes",
 		Long: `Writes a mark into the Raft log and compares the nodes' state at that mark: the checksums of the
@@ -39,10 +39,10 @@ writes. The exit status is 1 if nodes differ or a node does not answer.`,
 		Example: `  raftmq cluster verify
   raftmq cluster verify --last 1GiB`,
 		Args: cobra.NoArgs,
-	}, needLeader, time.Hour, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := survey.Ask(ctx, addrs, askTime, true)
+	}, cli.NeedLeader, time.Hour, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+		nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
 		if survey.FirstAnswer(nodes) == nil {
-			return noLeader(nodes)
+			return cli.NoLeader(nodes)
 		}
 		var mark remoting.MarkRequest
 		if err := client.Operate(ctx, answering(nodes), remoting.RequestMark, mark, &mark); err != nil {
@@ -101,7 +101,7 @@ func askChecksums(ctx context.Context, nodes []survey.Node, request remoting.Che
 }
 
 func writeVerified(out io.Writer, rows []verified) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "NODE\tAT INDEX\tTABLES\tQUEUES\tLOG RANGE\tLOG")
 	kinds := map[string][]string{} // checksums → nodes
 	var order []string
@@ -148,5 +148,5 @@ func writeVerified(out io.Writer, rows []verified) error {
 		fmt.Fprintf(out, "%v hold the same data; the others could not be asked\n", kinds[order[0]])
 	}
 	result.Set(out, result.Fields{"differ": len(order) > 1, "nodes": answers, "errors": silent})
-	return reported(nil, failed)
+	return cli.Reported(nil, failed)
 }

@@ -1,4 +1,4 @@
-package tool
+package accesstool
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/security"
 	"raftmq/cmd/raftmq/setting"
@@ -30,12 +30,12 @@ folder that "raftmq security init" has made: it is changed too, so that further 
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	list, _ := adminCommand(&cobra.Command{
+	list, _ := cli.NodeCommand(&cobra.Command{
 		Use:     "list",
 		Short:   "Show which keys the nodes have and use",
 		Example: "  raftmq security keys list",
 		Args:    cobra.NoArgs,
-	}, needNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		s, err := askSecured(ctx, addrs)
 		if err != nil {
 			return err
@@ -75,12 +75,12 @@ func keysCommand(use, short, id string, run func(ctx context.Context, k *keyring
 	if id != "" {
 		args = cobra.MinimumNArgs(2)
 	}
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:     use,
 		Short:   short,
 		Example: "  raftmq security keys " + name + " ./security" + id,
 		Args:    args,
-	}, needNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
+	}, cli.NeedNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
 		own, err := security.KeysIn(args[0])
 		if err != nil {
 			return err
@@ -233,7 +233,7 @@ func (s *securedNodes) row(id string) keyRow {
 func (s *securedNodes) writeKeys(out io.Writer) error {
 	rows := s.rows()
 	result.Set(out, rows)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "KIND\tID\tACCEPTED BY\tUSED BY")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Kind, r.ID, strings.Join(r.Nodes, ","),

@@ -1,4 +1,4 @@
-package tool
+package result
 
 import (
 	"bytes"
@@ -13,15 +13,15 @@ import (
 	"github.com/mattn/go-isatty"
 )
 
-// isTerminal reports whether w is a terminal.
-func isTerminal(w any) bool {
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// printable escapes what would change a terminal or hide text in it: control and format characters, and bytes that
+// Printable escapes what would change a terminal or hide text in it: control and format characters, and bytes that
 // are no text. lines keeps the ends of lines and tabs.
-func printable(text string, lines bool) string {
+func Printable(text string, lines bool) string {
 	if strings.IndexFunc(text, func(r rune) bool { return !harmless(r) }) < 0 {
 		return text
 	}
@@ -49,8 +49,8 @@ func harmless(r rune) bool {
 	return r != utf8.RuneError && (unicode.IsPrint(r) || r == nonJoiner || r == joiner || unicode.Is(unicode.Zs, r))
 }
 
-// encodeJSON encodes v for people and programs: texts are escaped so that they are the same and change no terminal.
-func encodeJSON(v any, indent string) ([]byte, error) {
+// EncodeJSON encodes v for people and programs: texts are escaped so that they are the same and change no terminal.
+func EncodeJSON(v any, indent string) ([]byte, error) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetIndent("", indent)
@@ -75,8 +75,9 @@ func encodeJSON(v any, indent string) ([]byte, error) {
 // hidden reports whether encoding/json leaves a character as it is that a terminal does not show as itself.
 func hidden(r rune) bool { return r >= 0x7F && r <= 0xFFFF && r != utf8.RuneError && !harmless(r) }
 
-func writeJSON(w io.Writer, v any) error {
-	text, err := encodeJSON(v, "  ")
+// WriteJSON prints v as indented JSON.
+func WriteJSON(w io.Writer, v any) error {
+	text, err := EncodeJSON(v, "  ")
 	if err == nil {
 		_, err = w.Write(text)
 	}

@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"archive/tar"
@@ -11,7 +11,6 @@ import (
 	"os"
 	"path"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -25,21 +24,17 @@ import (
 )
 
 func newDebugCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "debug",
 		Short: "Collect what a bug report needs",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newDebugBundleCommand())
-	return cmd
+	}, newDebugBundleCommand())
 }
 
 // diagnosticsTime is how long a node may take to collect its files, beside the time of a CPU profile.
 const diagnosticsTime = 20 * time.Second
 
 func newDebugBundleCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var output string
 	var profile time.Duration
 	cmd := &cobra.Command{
@@ -58,12 +53,12 @@ A node that does not answer is noted in the archive, and delays the command by a
 			if profile < 0 || profile > time.Minute {
 				return setting.FlagError("cpu-profile", profile, "allowed: 0s to 1m")
 			}
-			nodes, _, err := flags.ask(cmd, true)
+			nodes, _, err := flags.Ask(cmd, true)
 			if err != nil {
 				return err
 			}
 			if survey.FirstAnswer(nodes) == nil {
-				return noLeader(nodes)
+				return cli.NoLeader(nodes)
 			}
 			if output == "" {
 				output = "raftmq-debug-" + time.Now().Format("20060102-150405") + ".tar.gz"
@@ -77,7 +72,7 @@ A node that does not answer is noted in the archive, and delays the command by a
 			return printBundle(cmd.OutOrStdout(), output, reports)
 		},
 	}
-	flags.register(cmd, askTime, "how long to wait for a node's status")
+	flags.Register(cmd, cli.AskTime, "how long to wait for a node's status")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "`file` to write (default raftmq-debug-TIME.tar.gz)")
 	cmd.Flags().DurationVar(&profile, "cpu-profile", 5*time.Second, "how long to profile the CPU; 0 skips the profile")
 	return result.Flag(cmd)
@@ -163,7 +158,7 @@ func packBundle(t *tar.Writer, nodes []survey.Node, reports []nodeReport) error 
 	}
 	var status bytes.Buffer
 	errs := []error{add("README.txt", fmt.Appendf(nil, bundleReadme, now.Format(time.RFC3339))),
-		writeJSON(&status, nodes), add("status.json", status.Bytes())}
+		result.WriteJSON(&status, nodes), add("status.json", status.Bytes())}
 	for _, r := range reports {
 		if r.err != nil {
 			errs = append(errs, add(r.name+"/error.txt", []byte(r.err.Error()+"\n")))
@@ -186,7 +181,7 @@ func unpacked(b []byte) ([]byte, error) {
 
 func printBundle(out io.Writer, name string, reports []nodeReport) error {
 	missing := map[string]string{}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	for _, r := range reports {
 		if r.err != nil {
 			missing[r.name] = r.err.Error()

@@ -1,4 +1,4 @@
-package tool
+package accesstool
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
 	"raftmq/transport/auth/plainacl"
@@ -18,7 +19,7 @@ import (
 )
 
 func newACLImportCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	cmd := &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import the accounts of a RocketMQ 4.x plain_acl.yml",
@@ -42,16 +43,16 @@ control: they are not taken over.`,
 			return importAccounts(cmd, &flags, file)
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying for each account")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying for each account")
 	return result.Flag(cmd)
 }
 
-func importAccounts(cmd *cobra.Command, flags *toolFlags, file plainacl.File) error {
-	users, err := flags.users(cmd)
+func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) error {
+	users, err := users(flags, cmd)
 	if err != nil {
 		return err
 	}
-	if leader, err := flags.leaderStatus(cmd); err != nil {
+	if leader, err := leaderStatus(flags, cmd); err != nil {
 		return err
 	} else if leader.Level < int(command.LevelExclusive) {
 		return fmt.Errorf("nothing was imported: the leader %s runs an earlier raftmq, which gives some accounts more "+
@@ -65,7 +66,7 @@ func importAccounts(cmd *cobra.Command, flags *toolFlags, file plainacl.File) er
 		}
 	}
 	for i, a := range file.Accounts {
-		if _, err := flags.manage(cmd, "import "+a.AccessKey, remoting.RequestUpdateAndCreateACLConfig, nil,
+		if _, err := manage(flags, cmd, "import "+a.AccessKey, remoting.RequestUpdateAndCreateACLConfig, nil,
 			a.Fields()...); err != nil {
 			return fmt.Errorf("%w; the %d accounts before it were imported, and the command can be repeated", err, i)
 		}

@@ -1,4 +1,4 @@
-package tool
+package accesstool
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"text/tabwriter"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -23,19 +22,15 @@ import (
 // be repeated.
 
 func newUserCommand() *cobra.Command {
-	cmd := &cobra.Command{
+	return cli.Parent(&cobra.Command{
 		Use:   "user",
 		Short: "Create, list, change and delete the users of access control",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newUserCreateCommand(), newUserListCommand(), newUserSetCommand(), newUserDeleteCommand())
-	return cmd
+	}, newUserCreateCommand(), newUserListCommand(), newUserSetCommand(), newUserDeleteCommand())
 }
 
 // manage sends a request about users and returns the answer's body.
-func (f *toolFlags) manage(
-	cmd *cobra.Command, what string, code int32, body any, pairs ...string,
+func manage(
+	f *cli.Flags, cmd *cobra.Command, what string, code int32, body any, pairs ...string,
 ) (out []byte, err error) {
 	request := &remoting.Command{Code: code}
 	for i := 0; i < len(pairs); i += 2 {
@@ -48,7 +43,7 @@ func (f *toolFlags) manage(
 			return nil, err
 		}
 	}
-	err = f.run(cmd, func(ctx context.Context, cluster *client.Cluster) error {
+	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error {
 		brokers, err := cluster.BrokerNames(ctx)
 		if err != nil {
 			return fmt.Errorf("%s: %w", what, err)
@@ -68,7 +63,7 @@ func (f *toolFlags) manage(
 }
 
 func newUserCreateCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var secret secretFlags
 	var administrator, asJSON bool
 	cmd := &cobra.Command{
@@ -89,12 +84,12 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 				u.UserType = command.UserSuper
 			}
 			return secret.hand(cmd, u, key == "" || asJSON, asJSON, "created", func() error {
-				_, err := flags.manage(cmd, "create user "+args[0], remoting.RequestAuthCreateUser, u)
+				_, err := manage(&flags, cmd, "create user "+args[0], remoting.RequestAuthCreateUser, u)
 				return err
 			})
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	secret.register(cmd, "default: a new one")
 	cmd.Flags().BoolVar(&administrator, "administrator", false, "make the user an administrator, who may do everything")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
@@ -109,8 +104,8 @@ type userRow struct {
 	OldSecret     bool   `json:"oldSecret,omitempty"` // is valid too
 }
 
-func (f *toolFlags) users(cmd *cobra.Command) ([]userRow, error) {
-	body, err := f.manage(cmd, "list users", remoting.RequestAuthListUser, nil)
+func users(f *cli.Flags, cmd *cobra.Command) ([]userRow, error) {
+	body, err := manage(f, cmd, "list users", remoting.RequestAuthListUser, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +123,7 @@ func (f *toolFlags) users(cmd *cobra.Command) ([]userRow, error) {
 }
 
 func newUserListCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -136,14 +131,14 @@ func newUserListCommand() *cobra.Command {
 		Example: "  raftmq user list --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := flags.users(cmd)
+			rows, err := users(&flags, cmd)
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), rows)
+				return result.WriteJSON(cmd.OutOrStdout(), rows)
 			}
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+			w := result.Table(cmd.OutOrStdout())
 			fmt.Fprintln(w, "USER\tADMINISTRATOR\tENABLED\tOLD SECRET")
 			for _, r := range rows {
 				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, yesNo(r.Administrator), yesNo(r.Enabled), yesNo(r.OldSecret))
@@ -151,7 +146,7 @@ func newUserListCommand() *cobra.Command {
 			return w.Flush()
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -202,7 +197,7 @@ func (c *userChange) request(cmd *cobra.Command, name string) (u remoting.UserIn
 }
 
 func newUserSetCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var change userChange
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -221,7 +216,7 @@ valid until --drop-old-secret, so no send fails while clients switch.`,
 				return err
 			}
 			if change.keepOld { // a node of an earlier version would ignore the wish
-				if leader, err := flags.leaderStatus(cmd); err != nil {
+				if leader, err := leaderStatus(&flags, cmd); err != nil {
 					return err
 				} else if leader.ClusterLevel < int(command.LevelOldSecret) {
 					return fmt.Errorf(`--keep-old-secret needs feature level %d: run "raftmq cluster upgrade" when `+
@@ -229,12 +224,12 @@ valid until --drop-old-secret, so no send fails while clients switch.`,
 				}
 			}
 			return change.secret.hand(cmd, u, change.newSecret, asJSON, "changed", func() error {
-				_, err := flags.manage(cmd, "change user "+args[0], remoting.RequestAuthUpdateUser, u)
+				_, err := manage(&flags, cmd, "change user "+args[0], remoting.RequestAuthUpdateUser, u)
 				return err
 			})
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	change.secret.register(cmd, "default: unchanged")
 	fs := cmd.Flags()
 	fs.BoolVar(&change.newSecret, "new-secret", false, "make a new secret key and print it")
@@ -247,8 +242,8 @@ valid until --drop-old-secret, so no send fails while clients switch.`,
 }
 
 // leaderStatus is the status of the node that carries out changes of users.
-func (f *toolFlags) leaderStatus(cmd *cobra.Command) (status remoting.NodeStatus, err error) {
-	body, err := f.manage(cmd, "ask the leader", remoting.RequestNodeStatus, nil)
+func leaderStatus(f *cli.Flags, cmd *cobra.Command) (status remoting.NodeStatus, err error) {
+	body, err := manage(f, cmd, "ask the leader", remoting.RequestNodeStatus, nil)
 	if err == nil {
 		err = json.Unmarshal(body, &status)
 	}
@@ -263,14 +258,14 @@ func choose(yes bool, ifYes, ifNo string) string {
 }
 
 func newUserDeleteCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Short:   "Delete a user and its permissions",
 		Example: "  raftmq user delete orders-app",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := flags.manage(cmd, "delete user "+args[0], remoting.RequestAuthDeleteUser, nil,
+			if _, err := manage(&flags, cmd, "delete user "+args[0], remoting.RequestAuthDeleteUser, nil,
 				"username", args[0]); err != nil {
 				return err
 			}
@@ -279,6 +274,6 @@ func newUserDeleteCommand() *cobra.Command {
 			return err
 		},
 	}
-	flags.register(cmd, 10*time.Second, "how long to keep trying")
+	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	return result.Flag(cmd)
 }

@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"context"
@@ -30,7 +30,7 @@ import (
 func newClusterBackupCommand() *cobra.Command {
 	var from string
 	var rate setting.SizeFlag
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "backup DIR",
 		Short: "Copy the cluster's messages, offsets and settings into a folder",
 		Long: `Copies the cluster into a folder while it runs. The backup holds the commit log and all tables
@@ -44,7 +44,7 @@ it, use "raftmq cluster restore".`,
 		Example: `  raftmq cluster backup /backup/raftmq --name-servers 10.0.0.1:9876
   raftmq cluster backup /backup/raftmq --from n3 --rate 50MiB`,
 		Args: cobra.ExactArgs(1),
-	}, needNode, 0, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
+	}, cli.NeedNode, 0, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
 		src, err := findSource(ctx, addrs, from)
 		if err != nil {
 			return err
@@ -71,9 +71,9 @@ type source struct {
 
 // findSource prefers a follower that has caught up.
 func findSource(ctx context.Context, addrs []string, from string) (*source, error) {
-	nodes := survey.Ask(ctx, addrs, askTime, true)
+	nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
 	if survey.FirstAnswer(nodes) == nil {
-		return nil, noLeader(nodes)
+		return nil, cli.NoLeader(nodes)
 	}
 	s := &source{peer: "backup-" + rand.Text()}
 	rank := func(n survey.Node) int {
@@ -94,7 +94,7 @@ func findSource(ctx context.Context, addrs []string, from string) (*source, erro
 	}
 	switch {
 	case len(well) == 0 && survey.Leader(nodes) == nil:
-		return nil, noLeader(nodes)
+		return nil, cli.NoLeader(nodes)
 	case len(well) == 0:
 		return nil, errors.New("no node has caught up with its cluster")
 	case from != "" && well[0].Status.NodeID != from:

@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"bytes"
@@ -94,5 +94,65 @@ func TestStatusIsReadable(t *testing.T) {
 		!strings.Contains(b.String(),
 			"all nodes can apply feature level 3, the cluster uses 2: raftmq cluster upgrade") {
 		t.Errorf("%v\n%s", err, b.String())
+	}
+}
+
+// A node that is reached under two addresses is one node, and one that is no RaftMQ is reported as such.
+func TestStatusOddities(t *testing.T) {
+	s := &survey.Status{}
+	s.NodeID, s.ClusterID = "n1", "c"
+	if got := survey.Sort([]survey.Node{{
+		Address: "b",
+		Status:  s,
+	}, {
+		Address: "x",
+		Error:   "e",
+	}, {Address: "a", Status: s}}); len(got) != 2 || got[0].Address != "b" || got[1].Address != "x" {
+		t.Errorf("%+v", got)
+	}
+	var b bytes.Buffer
+	for _, test := range []struct{ got, want string }{
+		{diskText(&survey.Status{
+			NodeStatus: remoting.NodeStatus{DiskFree: 256 << 20, DiskTotal: 1 << 30, DiskRatio: 0.76},
+		}), "76% of 1.0 GiB"},
+		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1 << 30, DiskRatio: -1}}), "-"},
+		{diskText(&survey.Status{NodeStatus: remoting.NodeStatus{DiskTotal: 1, DiskProblem: "x"}}), "SICK"},
+		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: 1234}}), "1.23s"},
+		{contactText(&survey.Status{NodeStatus: remoting.NodeStatus{LastContactMillis: -1}}), "never"},
+		{remoting.FormatBytes(1536), "1.5 KiB"}, {remoting.FormatBytes(3 << 40), "3.0 TiB"},
+	} {
+		if test.got != test.want {
+			t.Errorf("%q, want %q", test.got, test.want)
+		}
+	}
+	s.Role, s.Problem = "leader", "the disk is slow"
+	if err := writeStatus(&b, []survey.Node{{
+		Address: "a",
+		Status:  s,
+	}}); err != nil || !strings.Contains(b.String(), "leader, not ready") ||
+		!strings.Contains(b.String(), "n1: the disk is slow\n") {
+		t.Errorf("%q, %v", b.String(), err)
+	}
+}
+
+// A node that is refused is named once, though several nodes refuse it.
+func TestRefusedText(t *testing.T) {
+	refused := []remoting.RefusedNode{{NodeID: "n2", GossipAddr: "10.0.0.9:9878", Reason: "node id in use"}}
+	var nodes []survey.Node
+	for _, id := range []string{"n1", "n2"} {
+		nodes = append(nodes, survey.Node{Status: &survey.Status{NodeStatus: remoting.NodeStatus{
+			NodeID:  id,
+			Ready:   id == "n1",
+			Refused: refused,
+			Peers:   []remoting.PeerStatus{{NodeID: "n1", Suffrage: "voter"}, {NodeID: "n2", Suffrage: "voter"}},
+		}}})
+	}
+	var b bytes.Buffer
+	if err := writeRemarks(&b, nodes); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.String(); strings.Count(got, "n2 at 10.0.0.9:9878 is not let in: node id in use\n") != 1 ||
+		strings.Contains(got, "nothing is known to be wrong") {
+		t.Error(got)
 	}
 }

@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
@@ -21,7 +22,7 @@ func newNodeCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	leave, _ := adminCommand(&cobra.Command{
+	leave, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "leave",
 		Short: "Remove a running node from its cluster and stop it",
 		Long: `Asks the node at the first address to leave its cluster permanently. The node transfers leadership,
@@ -30,7 +31,7 @@ first so that no send fails. To stop a node that will come back, use "raftmq nod
 instead: it then stays a member.`,
 		Example: "  raftmq node leave --name-servers 10.0.0.3:9876",
 		Args:    cobra.NoArgs,
-	}, needLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		status, err := survey.Fetch(ctx, addrs[0])
 		if err != nil {
 			return err
@@ -49,7 +50,7 @@ instead: it then stays a member.`,
 func newNodeDrainCommand() *cobra.Command {
 	var cancelIt, detach bool
 	var routes time.Duration
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "drain",
 		Short: "Prepare a node to stop without failed sends",
 		Long: `Asks the node at the first address to transfer leadership, if it is the leader, and waits until it
@@ -63,7 +64,7 @@ The node stays a member, and keeps draining until it stops or you run the comman
 		Example: `  raftmq node drain --name-servers 10.0.0.1:9876 && systemctl restart raftmq
   raftmq node drain --name-servers 10.0.0.1:9876 --cancel`,
 		Args: cobra.NoArgs,
-	}, needNode, 3*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedNode, 3*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		var s remoting.DrainStatus
 		ask := func() error {
 			return client.Operate(ctx, addrs[:1], remoting.RequestDrain, remoting.DrainRequest{Cancel: cancelIt}, &s)

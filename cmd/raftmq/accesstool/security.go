@@ -1,4 +1,5 @@
-package tool
+// Package accesstool has the commands that change users, permissions, keys and security modes of a running cluster.
+package accesstool
 
 import (
 	"context"
@@ -6,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"text/tabwriter"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/security"
 	"raftmq/transport/admin/survey"
@@ -17,6 +18,9 @@ import (
 
 	"github.com/spf13/cobra"
 )
+
+// Commands returns "user" and "acl".
+func Commands() []*cobra.Command { return []*cobra.Command{newUserCommand(), newACLCommand()} }
 
 // SecurityCommands are the commands of "security" that talk to a cluster.
 func SecurityCommands() []*cobra.Command {
@@ -32,9 +36,9 @@ type securedNodes struct {
 }
 
 func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
-	nodes := survey.Ask(ctx, addrs, askTime, true)
+	nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
 	if survey.FirstAnswer(nodes) == nil {
-		return nil, noLeader(nodes)
+		return nil, cli.NoLeader(nodes)
 	}
 	s := &securedNodes{}
 	for _, n := range nodes {
@@ -105,8 +109,8 @@ func (s *securedNodes) await(ctx context.Context, obstacle func(remoting.Securit
 func newModeCommand() *cobra.Command {
 	var modes remoting.SecurityModes
 	var quiet time.Duration
-	var flags *toolFlags
-	cmd, flags := adminCommand(&cobra.Command{
+	var flags *cli.Flags
+	cmd, flags := cli.NodeCommand(&cobra.Command{
 		Use:   "mode",
 		Short: "Show or change TLS and access control of all nodes, without a restart",
 		Long: `Without flags, shows each node's modes. A change is written to modes.yml in each node's security
@@ -119,7 +123,7 @@ TLS or token, such as those of health probes and Prometheus.`,
   raftmq security mode --peer-tls-mode enforcing
   raftmq security mode --access-control enforcing --quiet-for 10m --timeout 15m`,
 		Args: cobra.NoArgs,
-	}, needNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		if modes == (remoting.SecurityModes{}) {
 			s, err := askSecured(ctx, addrs)
 			if err != nil {
@@ -142,7 +146,7 @@ TLS or token, such as those of health probes and Prometheus.`,
 			err := wouldRefuse(state, modes, quiet)
 			if err != nil && !said {
 				said = true
-				fmt.Fprintf(flags.errOut, "waiting until nothing would be refused for %s; %s: %v\n", quiet,
+				fmt.Fprintf(flags.ErrOut, "waiting until nothing would be refused for %s; %s: %v\n", quiet,
 					state.NodeID, err)
 			}
 			return err
@@ -213,7 +217,7 @@ func wouldRefuse(s remoting.SecurityState, to remoting.SecurityModes, quiet time
 
 func (s *securedNodes) writeModes(out io.Writer) error {
 	result.Set(out, s.states)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "NODE\tPEER TLS\tTLS\tACCESS CONTROL")
 	for _, state := range s.states {
 		m := state.Modes

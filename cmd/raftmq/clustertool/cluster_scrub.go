@@ -1,4 +1,4 @@
-package tool
+package clustertool
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin/survey"
@@ -19,7 +20,7 @@ import (
 
 func newClusterScrubCommand() *cobra.Command {
 	var node string
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "scrub",
 		Short: "Start a check of all stored data on each node",
 		Long: `Each node continuously verifies the checksums of its commit log, consume queues, key index, Raft log
@@ -29,10 +30,10 @@ progress and what was found and repaired.`,
 		Example: `  raftmq cluster scrub
   raftmq cluster scrub --node n2`,
 		Args: cobra.NoArgs,
-	}, needNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := survey.Ask(ctx, addrs, askTime, true)
+	}, cli.NeedNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+		nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
 		if survey.FirstAnswer(nodes) == nil {
-			return noLeader(nodes)
+			return cli.NoLeader(nodes)
 		}
 		return scrubNodes(ctx, out, nodes, node)
 	})

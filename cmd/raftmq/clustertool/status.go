@@ -1,4 +1,5 @@
-package tool
+// Package clustertool has the commands that inspect and administer a running cluster and its nodes.
+package clustertool
 
 import (
 	"cmp"
@@ -6,33 +7,27 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin/survey"
 
 	"github.com/spf13/cobra"
 )
 
-// newClusterCommand is "cluster"; more are subcommands that work on a stopped node's folder.
-func newClusterCommand(more ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "cluster",
-		Short: "Inspect and administer a cluster",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newClusterStatusCommand(), newClusterPeersCommand(), newClusterLeaderCommand(),
+// Commands returns "cluster", "node" and "debug". offline are subcommands of "cluster" that work on the folder of a
+// stopped node.
+func Commands(offline ...*cobra.Command) []*cobra.Command {
+	cluster := cli.Parent(&cobra.Command{Use: "cluster", Short: "Inspect and administer a cluster"}, offline...)
+	cluster.AddCommand(newClusterStatusCommand(), newClusterPeersCommand(), newClusterLeaderCommand(),
 		newClusterTransferCommand(), newClusterRemoveCommand(), newClusterAddCommand(), newClusterSnapshotCommand(),
 		newClusterWaitCommand(), newClusterVerifyCommand(), newClusterScrubCommand(), newClusterUpgradeCommand(),
 		newClusterBackupCommand())
-	cmd.AddCommand(more...)
-	return cmd
+	return []*cobra.Command{cluster, newNodeCommand(), newDebugCommand()}
 }
 
 func newClusterStatusCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var asJSON, only bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -51,17 +46,17 @@ progress of a node that is fetching the log.`,
   raftmq cluster status --json | jq '.[].status.appliedIndex'`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, _, err := flags.ask(cmd, !only)
+			nodes, _, err := flags.Ask(cmd, !only)
 			if err != nil {
 				return err
 			}
 			if !only {
 				ctx, cancel := cli.UntilSignal(cmd)
 				defer cancel()
-				survey.DialRoutes(ctx, nodes, flags.timeout)
+				survey.DialRoutes(ctx, nodes, flags.Timeout)
 			}
 			if asJSON {
-				err = writeJSON(cmd.OutOrStdout(), nodes)
+				err = result.WriteJSON(cmd.OutOrStdout(), nodes)
 			} else {
 				err = writeStatus(cmd.OutOrStdout(), nodes)
 			}
@@ -71,14 +66,14 @@ progress of a node that is fetching the log.`,
 			return err
 		},
 	}
-	flags.register(cmd, askTime, "how long to wait for a node")
+	flags.Register(cmd, cli.AskTime, "how long to wait for a node")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&only, "only", false, "ask the named nodes only, and succeed even without a leader")
 	return cmd
 }
 
 func newClusterPeersCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "peers",
@@ -88,27 +83,27 @@ the first node that answers if there is no leader.`,
 		Example: "  raftmq cluster peers",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, _, err := flags.ask(cmd, true)
+			nodes, _, err := flags.Ask(cmd, true)
 			if err != nil {
 				return err
 			}
 			view := survey.View(nodes)
 			if view == nil {
-				return noLeader(nodes)
+				return cli.NoLeader(nodes)
 			}
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), view.Peers)
+				return result.WriteJSON(cmd.OutOrStdout(), view.Peers)
 			}
 			return writePeers(cmd.OutOrStdout(), view)
 		},
 	}
-	flags.register(cmd, askTime, "how long to wait for a node")
+	flags.Register(cmd, cli.AskTime, "how long to wait for a node")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return cmd
 }
 
 func newClusterLeaderCommand() *cobra.Command {
-	var flags toolFlags
+	var flags cli.Flags
 	var asJSON, all bool
 	cmd := &cobra.Command{
 		Use:   "leader",
@@ -118,13 +113,13 @@ there is none.`,
 		Example: "  raftmq cluster leader",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			nodes, addrs, err := flags.ask(cmd, true)
+			nodes, addrs, err := flags.Ask(cmd, true)
 			if err != nil {
 				return err
 			}
 			leader := survey.Leader(nodes)
 			if leader == nil {
-				return noLeader(nodes)
+				return cli.NoLeader(nodes)
 			}
 			if all {
 				if err := checkAgreement(nodes, addrs, leader); err != nil {
@@ -133,30 +128,17 @@ there is none.`,
 			}
 			self := leader.Self()
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), self)
+				return result.WriteJSON(cmd.OutOrStdout(), self)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s\t%s\n", self.NodeID, self.ClientAddr)
 			return err
 		},
 	}
-	flags.register(cmd, askTime, "how long to wait for a node")
+	flags.Register(cmd, cli.AskTime, "how long to wait for a node")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&all, "all", false, "each named node must answer and know this leader")
 	return cmd
 }
-
-// ask asks the nodes that the flags name, and with peers those that they know; addrs are the named ones.
-func (f *toolFlags) ask(cmd *cobra.Command, peers bool) (nodes []survey.Node, addrs []string, err error) {
-	if addrs, err = f.addresses(); err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := cli.UntilSignal(cmd)
-	defer cancel()
-	return survey.Ask(ctx, addrs, f.timeout, peers), addrs, nil
-}
-
-// askTime is how long a node may take to say how it is: less than people wait before they wonder.
-const askTime = 2500 * time.Millisecond
 
 func allAnswered(nodes []survey.Node) bool {
 	return !slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Status == nil })
@@ -199,7 +181,7 @@ func writeRemarks(out io.Writer, nodes []survey.Node) error {
 
 // writePeers prints the table of "cluster peers".
 func writePeers(out io.Writer, view *survey.Status) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := result.Table(out)
 	fmt.Fprintln(w, "NODE\tBROKER ID\tRAFT ROLE\tGOSSIP\tCLIENT\tRAFT\tGOSSIP ADDRESS\tHTTP")
 	for _, p := range view.Peers {
 		role := p.Suffrage

@@ -1,10 +1,9 @@
-package tool
+package clustertool
 
 import (
 	"context"
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -16,33 +15,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// adminCommand is a command that asks one node for one thing.
-func adminCommand(
-	cmd *cobra.Command, needs need, timeout time.Duration,
-	run func(ctx context.Context, addrs []string, out io.Writer, args []string) error,
-) (*cobra.Command, *toolFlags) {
-	flags := new(toolFlags)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		try, err := flags.attempt(needs)
-		if err != nil {
-			return err
-		}
-		ctx, cancel := cli.UntilSignal(cmd)
-		defer cancel()
-		if flags.timeout > 0 {
-			var end context.CancelFunc
-			ctx, end = context.WithTimeout(ctx, flags.timeout)
-			defer end()
-		}
-		return try.run(ctx, func(ctx context.Context) error { return run(ctx, try.addrs, cmd.OutOrStdout(), args) })
-	}
-	flags.register(cmd, timeout, "how long to wait for the answer; 0 means no limit")
-	return result.Flag(cmd), flags
-}
-
 func newClusterTransferCommand() *cobra.Command {
 	var to string
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "transfer",
 		Short: "Transfer leadership to another node",
 		Long: `Transfers leadership to the named node, or to the voter with the most recent log, and prints the new
@@ -54,7 +29,7 @@ routes every 30 s. Until they do, the old leader refuses their writes, unless th
 --forward-writes. To avoid these failures, run "raftmq node drain" on the leader instead.`,
 		Example: "  raftmq cluster transfer --to n2",
 		Args:    cobra.NoArgs,
-	}, needLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+	}, cli.NeedLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		var a remoting.TransferAnswer
 		if err := client.Operate(ctx, addrs, remoting.RequestTransferLeadership, remoting.TransferRequest{To: to},
 			&a); err != nil {
@@ -62,9 +37,9 @@ routes every 30 s. Until they do, the old leader refuses their writes, unless th
 		}
 		result.Set(out, a)
 		if a.From == a.Leader {
-			return wrote(fmt.Fprintf(out, "%s leads already\n", a.Leader))
+			return result.Wrote(fmt.Fprintf(out, "%s leads already\n", a.Leader))
 		}
-		return wrote(fmt.Fprintf(out, "%s is now the leader; the previous leader was %s\n", a.Leader, a.From))
+		return result.Wrote(fmt.Fprintf(out, "%s is now the leader; the previous leader was %s\n", a.Leader, a.From))
 	})
 	cmd.Flags().StringVar(&to, "to", "", "`node id` of the voter to make leader")
 	return cmd
@@ -72,7 +47,7 @@ routes every 30 s. Until they do, the old leader refuses their writes, unless th
 
 func newClusterRemoveCommand() *cobra.Command {
 	var force bool
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a permanently lost node from the cluster",
 		Long: `Removes a node whose machine is permanently lost. Until then, a failed node stays a member and
@@ -84,7 +59,7 @@ stopped, and the command waits for that. A removed node that comes back joins as
 it with an empty data folder. For a node that you can reach, prefer "raftmq node leave".`,
 		Example: "  raftmq cluster remove n3",
 		Args:    cobra.ExactArgs(1),
-	}, needLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
+	}, cli.NeedLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
 		if err := client.Operate(ctx, addrs, remoting.RequestRemoveNode, remoting.RemoveRequest{
 			NodeID: args[0],
 			Force:  force,
@@ -100,20 +75,20 @@ it with an empty data folder. For a node that you can reach, prefer "raftmq node
 }
 
 func newClusterSnapshotCommand() *cobra.Command {
-	cmd, _ := adminCommand(&cobra.Command{
+	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "snapshot",
 		Short: "Take a Raft snapshot on every node now",
 		Long: `Takes a Raft snapshot on every node and compacts its Raft log. Nodes do this automatically as the
 log grows, so normal operation does not need this command.`,
 		Example: "  raftmq cluster snapshot",
 		Args:    cobra.NoArgs,
-	}, needNode, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		nodes := survey.Ask(ctx, addrs, askTime, true)
+	}, cli.NeedNode, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
+		nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
 		if survey.FirstAnswer(nodes) == nil {
-			return noLeader(nodes)
+			return cli.NoLeader(nodes)
 		}
 		failed, taken := false, []remoting.SnapshotAnswer{}
-		w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+		w := result.Table(out)
 		fmt.Fprintln(w, "NODE\tSNAPSHOT AT")
 		for _, n := range nodes {
 			if n.Status == nil {
@@ -131,18 +106,7 @@ log grows, so normal operation does not need this command.`,
 			taken = append(taken, a)
 		}
 		result.Set(out, taken)
-		return reported(w.Flush(), failed)
+		return cli.Reported(w.Flush(), failed)
 	})
 	return cmd
 }
-
-// reported is err, or cli.ErrReported when a command has said itself what failed.
-func reported(err error, failed bool) error {
-	if err == nil && failed {
-		return cli.ErrReported
-	}
-	return err
-}
-
-// wrote is the error of a Fprintf.
-func wrote(_ int, err error) error { return err }

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/admin"
+	"raftmq/transport/admin/survey"
+	"raftmq/transport/client"
+
+	"github.com/spf13/cobra"
+)
+
+// AdminTime is how long commands about topics, groups and messages try.
+const AdminTime = 10 * time.Second
+
+// Asks makes cmd a command that asks the cluster for a T and shows it: as JSON with --json, otherwise by show.
+func Asks[T any](
+	cmd *cobra.Command, ask func(ctx context.Context, a *admin.Admin, args []string) (T, error),
+	show func(out io.Writer, answer T) error,
+) *cobra.Command {
+	flags, asJSON := new(Flags), false
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var answer T
+		if err := flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+			answer, err = ask(ctx, a, args)
+			return err
+		}); err != nil {
+			return err
+		}
+		if asJSON {
+			return result.WriteJSON(cmd.OutOrStdout(), answer)
+		}
+		return show(cmd.OutOrStdout(), answer)
+	}
+	flags.Register(cmd, AdminTime, "how long to keep trying")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+// Administer is run for what package admin does.
+func (f *Flags) Administer(cmd *cobra.Command, do func(ctx context.Context, a *admin.Admin) error) error {
+	return f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error { return do(ctx, admin.New(cluster)) })
+}
+
+// NodeCommand is a command that asks one node for one thing.
+func NodeCommand(
+	cmd *cobra.Command, needs Need, timeout time.Duration,
+	run func(ctx context.Context, addrs []string, out io.Writer, args []string) error,
+) (*cobra.Command, *Flags) {
+	flags := new(Flags)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		try, err := flags.Attempt(needs)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := UntilSignal(cmd)
+		defer cancel()
+		if flags.Timeout > 0 {
+			var end context.CancelFunc
+			ctx, end = context.WithTimeout(ctx, flags.Timeout)
+			defer end()
+		}
+		return try.Run(ctx, func(ctx context.Context) error { return run(ctx, try.Addrs, cmd.OutOrStdout(), args) })
+	}
+	flags.Register(cmd, timeout, "how long to wait for the answer; 0 means no limit")
+	return result.Flag(cmd), flags
+}
+
+// Ask asks the nodes that the flags name, and with peers those that they know; addrs are the named ones.
+func (f *Flags) Ask(cmd *cobra.Command, peers bool) (nodes []survey.Node, addrs []string, err error) {
+	if addrs, err = f.Addresses(); err != nil {
+		return nil, nil, err
+	}
+	ctx, cancel := UntilSignal(cmd)
+	defer cancel()
+	return survey.Ask(ctx, addrs, f.Timeout, peers), addrs, nil
+}

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"io"
+	"os"
+	"time"
+
+	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/client"
+
+	"github.com/spf13/cobra"
+)
+
+const defaultNameServer = "127.0.0.1:9876"
+
+// Flags are common to the commands that talk to a cluster.
+type Flags struct {
+	NameServers string
+	Timeout     time.Duration
+	tls         TLS
+	credentials Credentials
+
+	timeoutGiven bool // by a flag or the environment
+	ErrOut       io.Writer
+}
+
+// Register adds the flags to a command. Its values may also come from the environment.
+func (f *Flags) Register(cmd *cobra.Command, timeout time.Duration, timeoutUsage string) {
+	cmd.Flags().StringVarP(&f.NameServers, "name-servers", "n", defaultNameServer,
+		"client `addresses` of any nodes, separated by ; or ,")
+	cmd.Flags().DurationVar(&f.Timeout, "timeout", timeout, timeoutUsage)
+	f.tls.Register(cmd)
+	f.credentials.Register(cmd)
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		// RocketMQ's own variable, for people who have it set.
+		if addrs := os.Getenv("NAMESRV_ADDR"); addrs != "" &&
+			os.Getenv(setting.EnvName(EnvPrefix, "name-servers")) == "" &&
+			!cmd.Flags().Changed("name-servers") {
+			f.NameServers = addrs
+		}
+		if err := setting.FromEnv(cmd.Flags(), EnvPrefix); err != nil {
+			return err
+		}
+		f.timeoutGiven, f.ErrOut = cmd.Flags().Changed("timeout"), cmd.ErrOrStderr()
+		if f.Timeout < 0 {
+			return setting.FlagError("timeout", f.Timeout, "allowed: durations of 0 and more")
+		}
+		if _, err := f.Addresses(); err != nil {
+			return err
+		}
+		if err := f.credentials.Use(cmd); err != nil {
+			return err
+		}
+		return f.tls.Use(cmd)
+	}
+}
+
+// Addresses lists the name servers.
+func (f *Flags) Addresses() ([]string, error) {
+	var list []string
+	for _, a := range setting.SplitList(f.NameServers) {
+		if _, _, err := setting.SplitAddress(a); err != nil {
+			return nil, setting.FlagError("name-servers", a, err.Error())
+		}
+		list = append(list, a)
+	}
+	if len(list) == 0 {
+		return nil, setting.FlagError("name-servers", f.NameServers,
+			"allowed: addresses host:port, separated by ; or ,")
+	}
+	return list, nil
+}
+
+// Connect returns the cluster behind the name servers; nothing is contacted yet.
+func (f *Flags) Connect() (*client.Cluster, error) {
+	addrs, err := f.Addresses()
+	if err != nil {
+		return nil, err
+	}
+	return client.NewCluster(addrs), nil
+}
