@@ -2,6 +2,7 @@ package transport
 
 import (
 	"cmp"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,9 @@ type Config struct {
 	OnFault func(error)
 	// Guard makes what checks the requests of a new connection. nil, or a nil Guard: all are served.
 	Guard func(*Conn) Guard
+	// HTTP2 serves a connection whose peer speaks HTTP/2, and returns when it has ended. stream is its plain text.
+	// nil: only remoting is served. With it the server has TLS for HTTP/2 even if TLS is nil (tlsconn.Port.WithHTTP2).
+	HTTP2 func(c *Conn, stream net.Conn)
 }
 
 // Guard decides which requests of a connection reach their handlers, and how much the connection may hold. It runs on
@@ -80,4 +84,7 @@ func (cfg *Config) ensureDefaults() {
 	cfg.OpenConns = cmp.Or(cfg.OpenConns, new(atomic.Int64))
 	cfg.Version = cmp.Or(cfg.Version, defaultVersion)
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
+	if cfg.HTTP2 != nil {
+		cfg.TLS = cfg.TLS.WithHTTP2()
+	}
 }

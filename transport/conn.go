@@ -194,7 +194,7 @@ func (c *Conn) run() {
 	c.out.abandon()
 }
 
-// begin finds out whether the peer speaks TLS, where the server does.
+// begin finds out whether the peer speaks TLS or HTTP/2, where the server does. It serves HTTP/2 to its end.
 func (c *Conn) begin() error {
 	port := c.server.cfg.TLS
 	if port == nil {
@@ -205,12 +205,28 @@ func (c *Conn) begin() error {
 		c.server.notOpened(c, err)
 		return err
 	}
-	if secure == nil {
+	switch {
+	case secure != nil:
+		if c.secure.Store(secure); c.server.cfg.HTTP2 != nil && secure.HTTP2() {
+			return c.serveHTTP2(secure, nil)
+		}
+	case first == http2Preface && c.server.cfg.HTTP2 != nil:
+		return c.serveHTTP2(c.socket, []byte{first})
+	default:
 		_, err = c.reader.frames.Fill(bytes.NewReader([]byte{first}))
-		return err
 	}
-	c.secure.Store(secure)
-	return nil
+	return err
+}
+
+// received counts bytes that were read. It returns false if they are plain text, which the port no longer accepts.
+func (c *Conn) received(n int) bool {
+	if c.secure.Load() == nil && c.server.cfg.TLS.RefusesPlain() {
+		c.server.notOpened(c, tlsconn.ErrPlain)
+		return false
+	}
+	c.active.Add(uint64(n))
+	c.server.stats.bytesRead.Add(uint64(n))
+	return true
 }
 
 // readLoop returns why no more requests come.
@@ -226,12 +242,9 @@ func (c *Conn) readLoop() error {
 		}
 		n, err := r.frames.Fill(stream)
 		if n > 0 {
-			if c.secure.Load() == nil && c.server.cfg.TLS.RefusesPlain() { // the mode has changed
-				c.server.notOpened(c, tlsconn.ErrPlain)
+			if !c.received(n) {
 				return tlsconn.ErrPlain
 			}
-			c.active.Add(uint64(n))
-			c.server.stats.bytesRead.Add(uint64(n))
 			if burstErr := c.burst(); burstErr != nil {
 				return burstErr
 			}
