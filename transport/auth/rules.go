@@ -300,4 +300,5 @@ var rules = map[int32]rule{
 	remoting.RequestRelayReply:         need(onlyNodes),
 	remoting.RequestRelayClient:        need(onlyNodes),
 	remoting.RequestStandbyHosts:       need(onlyNodes),
+	remoting.RequestForwardedCall:      need(onlyNodes),
 }

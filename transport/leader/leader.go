@@ -7,6 +7,7 @@
 //	Values  requests for one value, behind the one-way requests that set it
 //	Writes  the writes of one port, in the order in which each connection sent them
 //	Link    the one connection over which Writes reach the leader
+//	Remote  calls of a front end that has no frame to forward
 //
 // Invariants: Never-Guess (a node that does not know waits or refuses with a code that clients
 // retry), Lease-Before-Answer (a read is answered only by a node that is certain to lead).

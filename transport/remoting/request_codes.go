@@ -241,6 +241,7 @@ var requestNames = map[int32]string{
 	RequestChecksum:                             "CHECKSUM",
 	RequestRelayReply:                           "RELAY_REPLY",
 	RequestStandbyHosts:                         "STANDBY_HOSTS",
+	RequestForwardedCall:                        "FORWARDED_CALL",
 	RequestRelayClient:                          "RELAY_CLIENT",
 	RequestLeave:                                "LEAVE",
 	RequestUpgrade:                              "UPGRADE",

@@ -1,0 +1,111 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"raftmq/fsm/raftnode"
+	"raftmq/transport"
+)
+
+// remoteNode is a Remote whose leader the test names.
+type remoteNode struct {
+	*Remote
+	raft   fakeRaft
+	addr   string
+	leader atomic.Pointer[string]
+}
+
+func newRemoteNode(t *testing.T, state raftnode.State, serve Serve) *remoteNode {
+	t.Helper()
+	n := &remoteNode{}
+	n.raft.become(state)
+	n.leader.Store(new(string))
+	router := New(Config{Raft: &n.raft})
+	n.Remote = NewRemote(router, LinkConfig{
+		Self:   "me",
+		Leader: func() (string, string) { return "other", *n.leader.Load() },
+		Spawn:  router.Spawn,
+	})
+	server := transport.NewServer(transport.Config{})
+	n.Register(server, serve)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server.Serve(l)
+	n.addr = l.Addr().String()
+	t.Cleanup(func() {
+		router.Stop()
+		server.CloseConns()
+		_ = server.Shutdown(context.Background())
+		router.Wait()
+		_ = n.Close()
+	})
+	return n
+}
+
+func (n *remoteNode) follow(leader *remoteNode) {
+	n.leader.Store(&leader.addr)
+	n.raft.become(follows)
+	n.router.StateChanged()
+}
+
+func answers(text string) Serve {
+	return func(_ context.Context, name string, request []byte) ([]byte, bool, error) {
+		return []byte(text + " " + name + " " + string(request)), true, nil
+	}
+}
+
+func (n *remoteNode) call(ctx context.Context) (string, error) {
+	answer, err := n.Do(ctx, &Call{
+		Name:    "Send",
+		Local:   func(context.Context) bool { return true },
+		Request: func() []byte { return []byte("hello") },
+	})
+	if answer == nil && err == nil {
+		return "local", nil
+	}
+	return string(answer), err
+}
+
+func TestRemoteHoldsACallThroughAnElection(t *testing.T) {
+	other := newRemoteNode(t, leads, answers("other"))
+	for want, elect := range map[string]func(n *remoteNode){
+		"other Send hello": func(n *remoteNode) { n.follow(other) },
+		"local":            func(n *remoteNode) { n.raft.become(leads); n.router.StateChanged() },
+	} {
+		n := newRemoteNode(t, election, nil)
+		time.AfterFunc(20*time.Millisecond, func() { elect(n) })
+		if got, err := n.call(t.Context()); got != want || err != nil {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
+	}
+}
+
+func TestRemoteLeavesALeaderThatDoesNotAnswer(t *testing.T) {
+	next, n := newRemoteNode(t, leads, answers("next")), newRemoteNode(t, election, nil)
+	n.follow(newRemoteNode(t, leads, func(ctx context.Context, _ string, _ []byte) ([]byte, bool, error) {
+		n.follow(next)
+		<-ctx.Done()
+		return nil, false, nil
+	}))
+	if got, err := n.call(t.Context()); got != "next Send hello" || err != nil {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
+func TestRemoteCallIsNotForwardedTwice(t *testing.T) {
+	second, n := newRemoteNode(t, election, answers("second")), newRemoteNode(t, election, nil)
+	second.follow(newRemoteNode(t, leads, answers("leader")))
+	n.follow(second)
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	if got, err := n.call(ctx); !errors.Is(err, ErrNoLeader) {
+		t.Errorf("%q, %v", got, err)
+	}
+}
