@@ -143,6 +143,11 @@ func (g *guard) authenticate(cmd *remoting.Command) (problem string) {
 		g.user = nil
 		return fmt.Sprintf("access control: there is no user %s with this secret key", shown(accessKey))
 	}
+	return g.signIn(secret)
+}
+
+// signIn makes the connection one of g.user, who has signed with a secret, or returns why that is refused.
+func (g *guard) signIn(secret string) (problem string) {
 	if g.user.disabled {
 		return fmt.Sprintf("access control: user %s is disabled", g.user.name)
 	}

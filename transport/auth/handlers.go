@@ -41,9 +41,11 @@ func (q *question) aboutMessage(code int32) error {
 	if q.refusal == "" || !q.access.refuse(q, code) {
 		return nil
 	}
-	return &Refusal{fmt.Sprintf("access control: user %s has no permission for the topic of this message; the node's "+
-		"log names the topic", q.user.name)}
+	return &Refusal{fmt.Sprintf(remarkMessage, q.user.name)}
 }
+
+const remarkMessage = "access control: user %s has no permission for the topic of this message; the node's log " +
+	"names the topic"
 
 // shows reports whether a list may have what ask asks for.
 func (a *Access) shows(cmd *remoting.Command, ask func(q *question)) bool {

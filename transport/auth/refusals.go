@@ -37,7 +37,11 @@ func (a *Access) usedOldSecret(name string, from netip.Addr) {
 
 // refuse counts and logs a refusal, and reports whether it is one: permissive mode serves the request.
 func (a *Access) refuse(q *question, code int32) bool {
-	enforced := a.Enforces() || rules[code].always
+	return a.refuseNamed(q, remoting.RequestCodeName(code), a.Enforces() || rules[code].always)
+}
+
+// refuseNamed is refuse for a request of any protocol. It returns enforced.
+func (a *Access) refuseNamed(q *question, request string, enforced bool) bool {
 	if enforced {
 		a.stats.refused.Add(1)
 	} else {
@@ -51,8 +55,7 @@ func (a *Access) refuse(q *question, code int32) bool {
 		if !enforced {
 			text = "served a request that --access-control enforcing refuses"
 		}
-		a.logger.Warn(text, "request", remoting.RequestCodeName(code), "from", q.from, "reason", q.refusal,
-			"not-logged-before", before)
+		a.logger.Warn(text, "request", request, "from", q.from, "reason", q.refusal, "not-logged-before", before)
 	}
 	return enforced
 }

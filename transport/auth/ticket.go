@@ -16,6 +16,8 @@ const (
 	changeEnds  = 11 * time.Minute
 )
 
+var limitUnderWay = fmt.Sprintf("%d requests or %d MiB under way", maxUnderWay/minUnderWay, maxUnderWay>>20)
+
 // ticket is a request that is under way: it holds a part of its user's budget, or owes the audit log a line, or both.
 type ticket struct {
 	access *Access
@@ -36,8 +38,7 @@ func (g *guard) Admit(cmd *remoting.Command) (_ transport.Ticket, code int32, re
 	if limited {
 		t.bytes, ends = max(minUnderWay, headerSize(cmd)+len(cmd.Body)), requestEnds
 		if !g.usage.underWay.take(t.bytes, roomWait) {
-			remark = g.access.OverLimit(g.usage.name, fmt.Sprintf("%d requests or %d MiB under way",
-				maxUnderWay/minUnderWay, maxUnderWay>>20))
+			remark = g.access.OverLimit(g.usage.name, limitUnderWay)
 			t.end(outcomeRefused, remark)
 			return nil, remoting.ResponseSystemBusy, remark
 		}
