@@ -44,12 +44,12 @@ func awaitRoute(ctx context.Context, addr, topic string, queues int) error {
 	for {
 		route, err := cl.Route(ctx, topic)
 		if err == nil {
-			for _, q := range route.Queues {
-				if q.WriteQueues == queues && q.ReadQueues == queues {
+			for _, q := range route.QueueDatas {
+				if int(q.WriteQueueNums) == queues && int(q.ReadQueueNums) == queues {
 					return nil
 				}
 			}
-			err = fmt.Errorf("queues %+v", route.Queues)
+			err = fmt.Errorf("queues %+v", route.QueueDatas)
 		}
 		if !sleep(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("workload: route of %s at %s: %w: %w", topic, addr, ctx.Err(), err)

@@ -11,10 +11,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
 
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // atOnce is how many requests one question has in flight.
@@ -116,23 +117,12 @@ func answered(err error, codes ...int32) bool {
 	return false
 }
 
-// each calls do for each element, several at a time, and returns the first error in order.
+// each calls do for each element, several at a time, and returns the first error.
 func each[T any](list []T, do func(i int, e T) error) error {
-	errs := make([]error, len(list))
-	free := make(chan struct{}, atOnce)
-	var wg sync.WaitGroup
+	var g errgroup.Group
+	g.SetLimit(atOnce)
 	for i, e := range list {
-		free <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-free }()
-			errs[i] = do(i, e)
-		})
+		g.Go(func() error { return do(i, e) })
 	}
-	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return g.Wait()
 }

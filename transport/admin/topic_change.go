@@ -183,7 +183,7 @@ func (a *Admin) AwaitStandby(ctx context.Context, topic, choice string) (name st
 			return "", plain(err)
 		}
 		if name = ""; b != nil {
-			name = b.Name
+			name = b.BrokerName
 		}
 		if choice == fmt.Sprint(b != nil) || time.Now().After(end) || pause(ctx, routePause) != nil {
 			return name, nil
@@ -288,9 +288,10 @@ func (a *Admin) awaitRoute(ctx context.Context, topic string, wanted map[string]
 	for {
 		route, err := a.cluster.Route(ctx, topic)
 		if err == nil {
-			shown := slices.ContainsFunc(route.Queues, func(q client.RouteQueue) bool {
-				t, ok := wanted[q.Broker]
-				return ok && q.WriteQueues == t.WriteQueues && q.ReadQueues == t.ReadQueues && q.Perm == t.Perm
+			shown := slices.ContainsFunc(route.QueueDatas, func(q remoting.QueueData) bool {
+				t, ok := wanted[q.BrokerName]
+				return ok && int(q.WriteQueueNums) == t.WriteQueues && int(q.ReadQueueNums) == t.ReadQueues &&
+					int(q.Perm) == t.Perm
 			})
 			if _, ok := route.Leader(""); ok && shown {
 				return nil

@@ -22,8 +22,6 @@ const (
 	repeatTimeout = 2 * time.Second
 	firstPause    = 10 * time.Millisecond
 	longestPause  = 200 * time.Millisecond
-
-	leaderID = 0
 )
 
 // ErrNoLeader is returned when no broker of a topic's route has an address under id 0.
@@ -43,53 +41,6 @@ func (e *ResponseError) Error() string {
 		s += ": " + strings.TrimSpace(remark)
 	}
 	return s
-}
-
-// Route lists the brokers and queues of a topic, in the form that this package's callers need.
-type Route struct {
-	OrderTopicConf string
-	Brokers        []RouteBroker
-	Queues         []RouteQueue
-}
-
-// RouteBroker is one broker group. Id 0 is the leader.
-type RouteBroker struct {
-	Name, Cluster string
-	Addrs         map[int64]string
-}
-
-// RouteQueue is a topic's queues in one broker group.
-type RouteQueue struct {
-	Broker                  string
-	ReadQueues, WriteQueues int
-	Perm, SysFlag           int
-}
-
-func routeOf(data *remoting.TopicRouteData) *Route {
-	r := &Route{OrderTopicConf: data.OrderTopicConf}
-	for _, b := range data.BrokerDatas {
-		r.Brokers = append(r.Brokers, RouteBroker{Name: b.BrokerName, Cluster: b.Cluster, Addrs: b.BrokerAddrs})
-	}
-	for _, q := range data.QueueDatas {
-		r.Queues = append(r.Queues, RouteQueue{
-			Broker:      q.BrokerName,
-			ReadQueues:  int(q.ReadQueueNums),
-			WriteQueues: int(q.WriteQueueNums),
-			Perm:        int(q.Perm),
-			SysFlag:     int(q.TopicSysFlag),
-		})
-	}
-	return r
-}
-
-// Leader returns the leader's address of the named broker group, of the first group that has one when name is "".
-func (r *Route) Leader(name string) (string, bool) {
-	for _, b := range r.Brokers {
-		if addr := b.Addrs[leaderID]; addr != "" && (name == "" || b.Name == name) {
-			return addr, true
-		}
-	}
-	return "", false
 }
 
 // Cluster finds topics and leaders through name servers and caches one connection per
@@ -196,12 +147,12 @@ func (c *Cluster) drop(addr string, d *dialled) {
 
 // Route asks one name server after the other for a topic's route. An answer such as 17 (topic does
 // not exist) is returned as a ResponseError when no other name server has the topic.
-func (c *Cluster) Route(ctx context.Context, topic string) (*Route, error) {
+func (c *Cluster) Route(ctx context.Context, topic string) (*remoting.TopicRouteData, error) {
 	return c.route(ctx, topic, remoting.Field{Key: remoting.OwnToolField, Value: []byte("true")})
 }
 
 // StandbyName returns the standby name that producers get for a topic, nil if they get none.
-func (c *Cluster) StandbyName(ctx context.Context, topic string) (*RouteBroker, error) {
+func (c *Cluster) StandbyName(ctx context.Context, topic string) (*remoting.BrokerData, error) {
 	own, err := c.Route(ctx, topic)
 	if err != nil {
 		return nil, err
@@ -210,15 +161,16 @@ func (c *Cluster) StandbyName(ctx context.Context, topic string) (*RouteBroker, 
 	if err != nil {
 		return nil, err
 	}
-	for _, b := range stock.Brokers {
-		if !slices.ContainsFunc(own.Brokers, func(o RouteBroker) bool { return o.Name == b.Name }) {
+	for _, b := range stock.BrokerDatas {
+		if !slices.ContainsFunc(own.BrokerDatas,
+			func(o remoting.BrokerData) bool { return o.BrokerName == b.BrokerName }) {
 			return &b, nil
 		}
 	}
 	return nil, nil
 }
 
-func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Field) (*Route, error) {
+func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Field) (*remoting.TopicRouteData, error) {
 	cmd := &remoting.Command{Code: remoting.RequestGetRouteInfoByTopic, Ext: fields}
 	cmd.Set("topic", topic)
 	cmd.Set("acceptStandardJsonOnly", "true")
@@ -230,7 +182,7 @@ func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Fi
 	if err := data.Decode(resp.Body); err != nil {
 		return nil, fmt.Errorf("client: route of topic %q: %w", topic, err)
 	}
-	return routeOf(&data), nil
+	return &data, nil
 }
 
 // InvokeAny sends cmd to one name server after the other until one answers with code 0. For
@@ -295,9 +247,9 @@ func (c *Cluster) InvokeRepeated(ctx context.Context, cmd *remoting.Command) (*r
 func (c *Cluster) BrokerNames(ctx context.Context) (names []string, err error) {
 	for {
 		route, err := c.Route(ctx, record.SelfTestTopic)
-		if err == nil && len(route.Brokers) > 0 {
-			for _, b := range route.Brokers {
-				names = append(names, b.Name)
+		if err == nil && len(route.BrokerDatas) > 0 {
+			for _, b := range route.BrokerDatas {
+				names = append(names, b.BrokerName)
 			}
 			return names, nil
 		}

@@ -195,8 +195,8 @@ func TestNameServersThatAreDownAreSkipped(t *testing.T) {
 	defer l.Close()
 	f.nodes[0].stop()
 	c := newCluster(t, f.nodes[0].addr, l.Addr().String(), f.nodes[1].addr)
-	if route, err := c.Route(testContext(t), existing); err != nil || route.Queues[0].WriteQueues != 8 ||
-		route.Brokers[0].Addrs[0] != f.nodes[2].addr {
+	if route, err := c.Route(testContext(t), existing); err != nil || route.QueueDatas[0].WriteQueueNums != 8 ||
+		route.BrokerDatas[0].BrokerAddrs[0] != f.nodes[2].addr {
 		t.Errorf("route %+v, %v", route, err)
 	}
 	start := time.Now()
@@ -284,13 +284,13 @@ func TestRouteBodyOfRocketMQ(t *testing.T) {
 				t.Errorf("leader of %q is %q, %v", name, addr, ok)
 			}
 		}
-		if want := (RouteQueue{
-			Broker:      "peer-a",
-			ReadQueues:  8,
-			WriteQueues: 4,
-			Perm:        6,
-		}); len(route.Queues) != 1 || route.Queues[0] != want {
-			t.Errorf("queues %+v", route.Queues)
+		if want := (remoting.QueueData{
+			BrokerName:     "peer-a",
+			ReadQueueNums:  8,
+			WriteQueueNums: 4,
+			Perm:           6,
+		}); len(route.QueueDatas) != 1 || route.QueueDatas[0] != want {
+			t.Errorf("queues %+v", route.QueueDatas)
 		}
 	}
 	for _, body := range []string{"", "{", "[]"} {

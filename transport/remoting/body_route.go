@@ -85,3 +85,13 @@ func (b *ClusterInfo) Encode() []byte {
 	}
 	return encodeBody(&c)
 }
+
+// Leader returns the leader's address of the named broker, or of the first broker that has one if name is "".
+func (b *TopicRouteData) Leader(name string) (string, bool) {
+	for _, d := range b.BrokerDatas {
+		if addr := d.BrokerAddrs[0]; addr != "" && (name == "" || d.BrokerName == name) {
+			return addr, true
+		}
+	}
+	return "", false
+}

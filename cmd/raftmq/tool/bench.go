@@ -12,7 +12,6 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/admin"
-	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -264,15 +263,17 @@ type groupQueues struct {
 	queues int
 }
 
-func (b *bench) groups(route *client.Route, perm int, queues func(client.RouteQueue) int) ([]groupQueues, error) {
+func (b *bench) groups(
+	route *remoting.TopicRouteData, perm int, queues func(remoting.QueueData) int,
+) ([]groupQueues, error) {
 	var groups []groupQueues
-	for _, q := range route.Queues {
+	for _, q := range route.QueueDatas {
 		n := queues(q)
 		if b.o.queues > 0 {
 			n = min(n, b.o.queues)
 		}
-		if q.Perm&perm != 0 && n > 0 {
-			groups = append(groups, groupQueues{q.Broker, n})
+		if int(q.Perm)&perm != 0 && n > 0 {
+			groups = append(groups, groupQueues{q.BrokerName, n})
 		}
 	}
 	if len(groups) == 0 {
@@ -281,8 +282,8 @@ func (b *bench) groups(route *client.Route, perm int, queues func(client.RouteQu
 	return groups, nil
 }
 
-func (b *bench) prepareProducers(route *client.Route) error {
-	groups, err := b.groups(route, permWrite, func(q client.RouteQueue) int { return q.WriteQueues })
+func (b *bench) prepareProducers(route *remoting.TopicRouteData) error {
+	groups, err := b.groups(route, permWrite, func(q remoting.QueueData) int { return int(q.WriteQueueNums) })
 	if err != nil {
 		return err
 	}
@@ -292,8 +293,8 @@ func (b *bench) prepareProducers(route *client.Route) error {
 	return nil
 }
 
-func (b *bench) prepareConsumers(ctx context.Context, route *client.Route) error {
-	groups, err := b.groups(route, permRead, func(q client.RouteQueue) int { return q.ReadQueues })
+func (b *bench) prepareConsumers(ctx context.Context, route *remoting.TopicRouteData) error {
+	groups, err := b.groups(route, permRead, func(q remoting.QueueData) int { return int(q.ReadQueueNums) })
 	if err != nil {
 		return err
 	}

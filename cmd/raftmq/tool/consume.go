@@ -179,12 +179,12 @@ func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 		return nil, err
 	}
 	var readers []*queueReader
-	for _, q := range route.Queues {
-		if q.Perm&permRead == 0 {
+	for _, q := range route.QueueDatas {
+		if q.Perm&remoting.PermRead == 0 {
 			continue
 		}
-		for id := range q.ReadQueues {
-			r := &queueReader{p: p, broker: q.Broker, id: id}
+		for id := range int(q.ReadQueueNums) {
+			r := &queueReader{p: p, broker: q.BrokerName, id: id}
 			if err := r.findOffset(ctx); err != nil {
 				return nil, err
 			}

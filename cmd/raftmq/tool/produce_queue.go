@@ -45,10 +45,10 @@ func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (qu
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range route.Queues {
-		if q.Perm&permWrite != 0 {
-			for id := range min(q.WriteQueues, most) {
-				queues = append(queues, brokerQueue{q.Broker, id})
+	for _, q := range route.QueueDatas {
+		if q.Perm&remoting.PermWrite != 0 {
+			for id := range min(int(q.WriteQueueNums), most) {
+				queues = append(queues, brokerQueue{q.BrokerName, id})
 			}
 		}
 	}

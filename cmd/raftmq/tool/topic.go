@@ -16,8 +16,8 @@ import (
 
 // Permission bits of a topic (RocketMQ's PermName).
 const (
-	permWrite = 2
-	permRead  = 4
+	permWrite = int(remoting.PermWrite)
+	permRead  = int(remoting.PermRead)
 )
 
 func newTopicCommand() *cobra.Command {
@@ -63,7 +63,7 @@ func permText(perm int) string {
 const retryPause = 100 * time.Millisecond
 
 // routeWithRetry asks for a route until there is an answer with a leader, or a final one, or ctx ends.
-func routeWithRetry(ctx context.Context, cluster *client.Cluster, topic string) (*client.Route, error) {
+func routeWithRetry(ctx context.Context, cluster *client.Cluster, topic string) (*remoting.TopicRouteData, error) {
 	for {
 		route, err := cluster.Route(ctx, topic)
 		if err == nil {

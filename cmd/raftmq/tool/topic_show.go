@@ -84,8 +84,8 @@ func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, erro
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
 	rows := []topicRow{}
-	for _, b := range route.Brokers {
-		topics, err := a.AllTopics(ctx, b.Name)
+	for _, b := range route.BrokerDatas {
+		topics, err := a.AllTopics(ctx, b.BrokerName)
 		if err != nil {
 			return nil, fmt.Errorf("list topics: %w", err)
 		}
@@ -93,7 +93,7 @@ func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, erro
 			if system := systemTopic(name, route); all || !system {
 				rows = append(rows, topicRow{
 					Topic:       name,
-					Broker:      b.Name,
+					Broker:      b.BrokerName,
 					ReadQueues:  t.ReadQueues,
 					WriteQueues: t.WriteQueues,
 					Perm:        permText(t.Perm),
@@ -111,13 +111,13 @@ func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, erro
 
 // systemTopic reports whether the topic was not made by hand: the broker's own, those named after
 // clusters and brokers, retry and dead-letter topics.
-func systemTopic(name string, route *client.Route) bool {
+func systemTopic(name string, route *remoting.TopicRouteData) bool {
 	if strings.HasPrefix(name, record.RetryPrefix) || strings.HasPrefix(name, record.DLQPrefix) ||
 		strings.HasSuffix(name, record.ReplySuffix) || record.IsSystemTopic(name) {
 		return true
 	}
-	return slices.ContainsFunc(route.Brokers, func(b client.RouteBroker) bool {
-		return b.Name == name || b.Cluster == name
+	return slices.ContainsFunc(route.BrokerDatas, func(b remoting.BrokerData) bool {
+		return b.BrokerName == name || b.Cluster == name
 	})
 }
 
@@ -178,21 +178,21 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 		return nil, err
 	}
 	d := &topicDescription{Topic: topic}
-	for _, q := range route.Queues {
+	for _, q := range route.QueueDatas {
 		row := brokerRow{
-			Broker:      q.Broker,
-			ReadQueues:  q.ReadQueues,
-			WriteQueues: q.WriteQueues,
-			Perm:        permText(q.Perm),
+			Broker:      q.BrokerName,
+			ReadQueues:  int(q.ReadQueueNums),
+			WriteQueues: int(q.WriteQueueNums),
+			Perm:        permText(int(q.Perm)),
 			Addresses:   map[string]string{},
 		}
-		row.Leader, _ = route.Leader(q.Broker)
-		for _, b := range route.Brokers {
-			if b.Name != q.Broker {
+		row.Leader, _ = route.Leader(q.BrokerName)
+		for _, b := range route.BrokerDatas {
+			if b.BrokerName != q.BrokerName {
 				continue
 			}
 			row.Cluster = b.Cluster
-			for id, addr := range b.Addrs {
+			for id, addr := range b.BrokerAddrs {
 				row.Addresses[strconv.FormatInt(id, 10)] = addr
 			}
 		}
@@ -203,7 +203,7 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 		return nil, err
 	}
 	if standby != nil {
-		d.StandbyName, d.StandbyAddress = standby.Name, standby.Addrs[0]
+		d.StandbyName, d.StandbyAddress = standby.BrokerName, standby.BrokerAddrs[0]
 	}
 	if d.Queues, err = a.Ranges(ctx, topic); err != nil {
 		return nil, err
