@@ -31,7 +31,7 @@ func (l *Log) floor(why error) (Position, error) {
 	}
 	f, err := l.cfg.Snapshot()
 	if err != nil {
-		return f, fmt.Errorf("%w; and the newest snapshot can't be read: %w", why, err)
+		return f, fmt.Errorf("%w; and the newest snapshot cannot be read: %w", why, err)
 	}
 	return f, nil
 }

@@ -118,7 +118,7 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 				"when the old address has been found dead; otherwise give one of the two nodes another id",
 				ErrNameConflict, existing.Name, existing.Address(), other.Address())
 		} else {
-			err = fmt.Errorf("%w: node id %s is in use at %s, rejecting the node at %s; if the node has moved, it "+
+			err = fmt.Errorf("%w: node id %s is in use at %s, refusing the node at %s; if the node has moved, it "+
 				"joins when the old address has been found dead; otherwise give one of the two nodes another id",
 				ErrNameConflict, existing.Name, existing.Address(), other.Address())
 		}

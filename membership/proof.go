@@ -52,6 +52,6 @@ func (t *table) checkProof(n *memberlist.Node, m Member) error {
 		return nil
 	}
 	return fmt.Errorf("%w: node %s at %s has the gossip key but no key of this node's cluster.key, or runs an older "+
-		"raftmq than the cluster allows; if it is none of your nodes, replace the gossip key", ErrNoProof, m.NodeID,
+		"raftmq than the cluster allows; if it is not one of your nodes, replace the gossip key", ErrNoProof, m.NodeID,
 		m.GossipAddr)
 }

@@ -242,7 +242,7 @@ func (t *table) checkLocked(m Member) error {
 			ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, own.ClusterName)
 	case m.ClusterID != "" && own.ClusterID != "" && m.ClusterID != own.ClusterID:
 		return fmt.Errorf("%w: node %s at %s belongs to a cluster with the same name %q but the id %s, this node's "+
-			"is %s; they were bootstrapped apart",
+			"is %s; they were bootstrapped separately",
 			ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, m.ClusterID, own.ClusterID)
 	}
 	return nil

@@ -57,7 +57,7 @@ func encodeTags(t Tags, leaving bool) ([]byte, error) {
 			continue
 		}
 		if !utf8.ValidString(f.v) {
-			return nil, fmt.Errorf("membership: tag %q is no valid text", f.v)
+			return nil, fmt.Errorf("membership: tag %q is not valid text", f.v)
 		}
 		b = append(b, f.id)
 		b = binary.AppendUvarint(b, uint64(len(f.v)))
@@ -151,7 +151,7 @@ func decodeTags(nodeID string, b []byte) (t Tags, leaving bool, err error) {
 		case tagExpect, tagFlags, tagTerm, tagLevel, tagClusterLevel:
 			num, l := binary.Uvarint(v)
 			if l <= 0 || l != len(v) {
-				return Tags{}, false, fmt.Errorf("%w: field %d is no number", ErrBadTags, id)
+				return Tags{}, false, fmt.Errorf("%w: field %d is not a number", ErrBadTags, id)
 			}
 			switch id {
 			case tagExpect:

@@ -27,7 +27,7 @@ const (
 	KindProperties Kind = "record-properties" // zeroes where properties should be: a torn write
 	KindFiller     Kind = "filler-length"     // a filler that does not end with its segment
 	KindFillerData Kind = "filler-bytes"      // bytes in a filler that are not zero
-	KindHole       Kind = "log-hole"          // zeroes, and records behind them
+	KindHole       Kind = "log-hole"          // zeroes, followed by more records
 	KindGarbage    Kind = "log-garbage"       // bytes behind the last record that are none
 	KindQueueJump  Kind = "queue-offset"      // the log's queue offsets of one queue are not consecutive
 	KindStoreTime  Kind = "store-time"        // a store time below the one before

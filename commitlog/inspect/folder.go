@@ -242,7 +242,7 @@ func (s *Store) listSegments() error {
 				s.note(Finding{
 					Kind:   KindFileName,
 					File:   s.rel(path),
-					Detail: "not a segment: the name is no 20-digit offset",
+					Detail: "not a segment: the name is not a 20-digit offset",
 				})
 				continue
 			}
@@ -283,7 +283,7 @@ func (s *Store) sizeSegments() error {
 			s.note(Finding{
 				Kind:   KindFileName,
 				File:   seg.Path,
-				Detail: fmt.Sprintf("the offset is no multiple of the segment size %d", s.SegmentSize),
+				Detail: fmt.Sprintf("the offset is not a multiple of the segment size %d", s.SegmentSize),
 			})
 		}
 		return wrong

@@ -71,7 +71,7 @@ func (s *Store) indexFiles(note func(Finding)) ([]IndexFile, error) {
 				Kind:   KindFileName,
 				Notice: true,
 				File:   s.rel(path),
-				Detail: "not an index file: the name is no number",
+				Detail: "not an index file: the name is not a number",
 			})
 			continue
 		}

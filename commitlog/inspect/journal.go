@@ -123,7 +123,7 @@ func (s *Store) journalFiles(note func(Finding)) ([]journalFile, error) {
 			note(Finding{
 				Kind:   KindFileName,
 				File:   s.rel(path),
-				Detail: "not a journal file: the name is no 20-digit offset",
+				Detail: "not a journal file: the name is not a 20-digit offset",
 			})
 			continue
 		}
@@ -237,7 +237,7 @@ func (c *journalCursor) next() (r JournalRecord, damage error, ok bool, err erro
 			if err != nil || !more {
 				return r, nil, false, err
 			}
-			damage = errors.New("damaged journal record: zeroes, and records behind them")
+			damage = errors.New("damaged journal record: zeroes, followed by more records")
 		}
 		r.File, r.Offset = c.s.rel(c.files[c.i].path), c.pos
 		c.pos += journalSize

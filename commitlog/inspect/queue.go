@@ -59,7 +59,7 @@ func (s *Store) checkQueueFiles(q *Queue) {
 		at := Finding{File: f.Path, Topic: q.Topic, QueueID: q.ID, QueueOffset: f.From / consumequeue.UnitSize}
 		switch {
 		case f.From%s.QueueFileSize != 0:
-			at.Kind, at.Detail = KindFileName, fmt.Sprintf("the offset is no multiple of the queue file size %d",
+			at.Kind, at.Detail = KindFileName, fmt.Sprintf("the offset is not a multiple of the queue file size %d",
 				s.QueueFileSize)
 			s.note(at)
 		case f.Size == 0:
@@ -123,7 +123,7 @@ func (s *Store) listQueueFolders(name string) ([]Queue, error) {
 						File:    s.rel(path),
 						Topic:   q.Topic,
 						QueueID: q.ID,
-						Detail:  "not a queue file: the name is no 20-digit offset",
+						Detail:  "not a queue file: the name is not a 20-digit offset",
 					})
 					continue
 				}

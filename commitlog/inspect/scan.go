@@ -114,7 +114,7 @@ func (s *segmentScan) zeroes(pos int64) (item, error) {
 		pos:      first,
 		size:     last - first,
 		kind:     KindGarbage,
-		detail:   fmt.Sprintf("%d bytes behind the last record, which ends at %d", last-first, s.from+pos),
+		detail:   fmt.Sprintf("%d bytes after the last record, which ends at %d", last-first, s.from+pos),
 	}, nil
 }
 
@@ -128,7 +128,7 @@ func (s *segmentScan) record(pos, size int64) (item, error) {
 		return s.bad(pos, KindLength, fmt.Sprintf("total size %d, at least %d", size, record.MinSize))
 	case size > maxRecord:
 		return s.bad(pos, KindLength,
-			fmt.Sprintf("total size %d, no broker takes more than %d", size, int64(maxRecord)))
+			fmt.Sprintf("total size %d, no broker accepts more than %d", size, int64(maxRecord)))
 	case size > room:
 		return s.bad(pos, KindLength, fmt.Sprintf("total size %d, %d bytes remain of the file", size, room))
 	}

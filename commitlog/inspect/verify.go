@@ -203,7 +203,7 @@ func (v *verifier) walkLog() error {
 			File:      seg.Path,
 			PhyOffset: seg.From,
 			Length:    v.s.SegmentSize,
-			Detail:    "the segment vanished while it was to be read",
+			Detail:    "the segment was removed before it could be read",
 		})
 	}
 	return walk.run(0)
@@ -489,7 +489,7 @@ func (v *verifier) checkCheckpointFields(c *Checkpoint) {
 			Notice: true,
 			File:   checkpointName,
 			Offset: checkpointFields,
-			Detail: "bytes behind the known fields",
+			Detail: "there are bytes after the known fields",
 		})
 	}
 }

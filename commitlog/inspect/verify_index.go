@@ -83,7 +83,8 @@ func newIndexCheck(v *verifier) (*indexCheck, error) {
 	for _, f := range files {
 		v.s.total += min(f.Size, indexHeaderSize+f.Slots*slotSize+(f.entries()+1)*entrySize)
 		if f.Slots == 0 && f.entries() > 0 {
-			v.r.add(Finding{Kind: KindIndexHeader, File: f.Path, Detail: "header and entries fit for no slot count"})
+			v.r.add(Finding{Kind: KindIndexHeader, File: f.Path,
+				Detail: "no slot count fits the header and the entries"})
 		}
 		if f.MaxEntries > 0 {
 			x.files = append(x.files, f)
@@ -130,7 +131,7 @@ func (x *indexCheck) vouched(files []IndexFile) []IndexFile {
 					File:   f.Path,
 					Offset: 36,
 					Length: 4,
-					Detail: fmt.Sprintf("it counts %d, the index point %d; the next start writes it anew", f.Count,
+					Detail: fmt.Sprintf("it counts %d, the index point %d; the next start writes it again", f.Count,
 						w.Header.Count),
 				})
 			}

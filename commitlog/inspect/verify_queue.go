@@ -404,10 +404,11 @@ func (v *verifier) stray(q *queueState, n int64, u consumequeue.Unit) error {
 	phy := u.PhyOffset
 	switch {
 	case u.IsFiller():
-		v.unit(q, n, KindUnitFiller, 0, "a filler unit behind units of records")
+		v.unit(q, n, KindUnitFiller, 0, "a filler unit after units of records")
 		return nil
 	case !u.IsRecord():
-		v.unit(q, n, KindUnitNowhere, phy, fmt.Sprintf("physical offset %d and size %d are no record's", phy, u.Size))
+		v.unit(q, n, KindUnitNowhere, phy, fmt.Sprintf("physical offset %d and size %d do not belong to a record", phy,
+			u.Size))
 		return nil
 	case v.damaged.has(phy):
 		return nil // reported with the damage itself

@@ -51,7 +51,8 @@ func (ix *Index) load(low, end int64) error {
 	case !ok:
 		why = errors.New("there is no complete recovery point")
 	case int(p.Slots) != ix.c.Slots || int(p.Entries) != ix.c.Entries:
-		why = fmt.Errorf("files have %d slots and %d entries, configured are %d and %d", p.Slots, p.Entries, ix.c.Slots,
+		why = fmt.Errorf("files have %d slots and %d entries, but the settings say %d and %d", p.Slots, p.Entries,
+			ix.c.Slots,
 			ix.c.Entries)
 	case p.next.phyOffset > end:
 		why = fmt.Errorf("recovery point is at physical offset %d, the log ends at %d", p.next.phyOffset, end)

@@ -103,7 +103,7 @@ func FileSize(slots, entries int) int64 {
 // entry.
 func NewTable(b []byte, slots int) (Table, error) {
 	if rest := int64(len(b)) - FileSize(slots, 0); slots < 1 || rest < 0 || rest%EntrySize != 0 {
-		return Table{}, fmt.Errorf("%w: %d bytes can't be a file of %d slots", ErrDamaged, len(b), slots)
+		return Table{}, fmt.Errorf("%w: %d bytes cannot be a file of %d slots", ErrDamaged, len(b), slots)
 	}
 	return Table{b, slots}, nil
 }

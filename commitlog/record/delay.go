@@ -42,7 +42,7 @@ func ParseDelayLevels(text string) ([]time.Duration, error) {
 		n, err := strconv.ParseInt(f[:len(f)-1], 10, 32)
 		if !ok || err != nil || n < 1 || time.Duration(n) > maxDelay/unit {
 			return nil, fmt.Errorf(
-				"%w: level %d is %q; wanted is a number and s, m, h or d, such as 30s, at most ten years",
+				"%w: level %d is %q; expected a number and s, m, h or d, such as 30s, at most ten years",
 				ErrDelayLevels, i+1, f)
 		}
 		levels[i] = time.Duration(n) * unit

@@ -54,7 +54,7 @@ func (s *Store) BeginEntry(raftIndex, raftTerm uint64) error {
 // with such records can be rejected on all nodes alike (Deterministic-Apply).
 func CheckQueue(topic []byte, queueID int32) error {
 	if !consumequeue.ValidTopic(topic) || queueID < 0 || queueID > record.MaxQueueID {
-		return fmt.Errorf("%w: no queue can be topic %q, queue id %d", ErrRecords, topic, queueID)
+		return fmt.Errorf("%w: topic %q with queue id %d is not a valid queue", ErrRecords, topic, queueID)
 	}
 	return nil
 }

@@ -155,7 +155,8 @@ func (f *folder) checkMeta(cfg *Config) error {
 		return fmt.Errorf("%w: %s has format version %d, this program reads %d", ErrFolder, path, v, formatVersion)
 	}
 	if size := f.meta.SegmentSize; size != cfg.SegmentSize {
-		return fmt.Errorf("%w: %s has segment size %d, configured is %d; it is the same on all nodes and never changes",
+		return fmt.Errorf(
+			"%w: %s has segment size %d, but the setting is %d; it is the same on all nodes and never changes",
 			ErrFolder, path, size, cfg.SegmentSize)
 	}
 	return nil
@@ -178,7 +179,7 @@ func (f *folder) createMeta(cfg *Config, path string, why error) error {
 		for _, e := range segments {
 			if info, err := e.Info(); err == nil && info.Size() > 0 && info.Size() != cfg.SegmentSize &&
 				len(segments) > 1 {
-				return fmt.Errorf("%w: %s is unusable (%w), and %s has %d bytes, configured are segments of %d",
+				return fmt.Errorf("%w: %s is unusable (%w), and %s has %d bytes, but the segment size is set to %d",
 					ErrFolder, path, why, e.Name(), info.Size(), cfg.SegmentSize)
 			}
 		}

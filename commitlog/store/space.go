@@ -159,7 +159,7 @@ func (s *Store) fullness(space Space, more int64) string {
 			return fmt.Sprintf("%s: ratio %.2f, limit %.2f", d.Path, ratio, warning)
 		}
 		if d.Total > 0 && d.Usable < s.cfg.MinFreeBytes {
-			return fmt.Sprintf("%s: %d bytes usable, least %d", d.Path, d.Usable, s.cfg.MinFreeBytes)
+			return fmt.Sprintf("%s: %d bytes are usable, and the minimum is %d", d.Path, d.Usable, s.cfg.MinFreeBytes)
 		}
 	}
 	s.space.mu.Lock()

@@ -307,7 +307,7 @@ func (s *Staging) sync() error {
 // Seal makes the bytes durable and declares those up to to complete for the snapshot at index.
 func (s *Staging) Seal(index uint64, to int64) error {
 	if to < s.from || to > s.to || !s.opened {
-		return fmt.Errorf("%w: seal of [%d, %d), staged is up to %d", ErrInstall, s.from, to, s.to)
+		return fmt.Errorf("%w: seal of [%d, %d), but bytes are staged up to %d", ErrInstall, s.from, to, s.to)
 	}
 	if s.broken != nil {
 		return s.broken

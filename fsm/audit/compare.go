@@ -69,7 +69,7 @@ func (a *Auditor) compareOnce(
 	}
 	from, end := a.ask(asking, all, mark, compared)
 	if now, err := a.cfg.Members(); err != nil || !slices.Equal(now, members) {
-		return verdict{}, errors.Join(errors.New("the members have changed meanwhile"), err)
+		return verdict{}, errors.Join(errors.New("the members changed during the comparison"), err)
 	}
 	v := judge(asking, all, from, a.logSum)
 	v.logEnd = end

@@ -107,7 +107,7 @@ func TestRollingUpgrade(t *testing.T) { // F83
 		}
 		s.cluster("stop", back)
 		if out, err := s.try(s.bin, "cluster", "upgrade", "--name-servers", strings.Join(s.addrs(), ",")); err == nil ||
-			!strings.Contains(out, "n"+back+" cannot be asked") {
+			!strings.Contains(out, "n"+back+" is unknown") {
 			t.Errorf("upgrade with one node down: %v, %s", err, out)
 		}
 		s.cluster("start", back)

@@ -29,7 +29,7 @@ const (
 var (
 	ErrNoMessage = errors.New("no such message")
 	// ErrNeedTopic: a client's id is found only with the topic's name, since there are many topics.
-	ErrNeedTopic = errors.New("the topic's name is needed")
+	ErrNeedTopic = errors.New("a topic name is required")
 )
 
 // MessageByID returns the message with an id: the broker's (offsetMsgId), or the client's (msgId,

@@ -299,7 +299,7 @@ func (a *Admin) awaitRoute(ctx context.Context, topic string, wanted map[string]
 			err = errors.New("the route does not show it yet")
 		}
 		if pause(ctx, routePause) != nil {
-			return fmt.Errorf("topic %s was created, but clients can't see it: %w", topic, plain(err))
+			return fmt.Errorf("topic %s was created, but clients cannot see it: %w", topic, plain(err))
 		}
 	}
 }

@@ -77,7 +77,8 @@ func (p *Processor) propose(cmd *remoting.Command, kind command.Kind, payload an
 	}
 	switch {
 	case err != nil && !errors.Is(err, metadata.ErrNoKey):
-		return refuse(remoting.ResponseSystemError, "the change was not confirmed, look and retry: "+err.Error())
+		return refuse(remoting.ResponseSystemError,
+			"the change was not confirmed; check whether it took effect, then retry: "+err.Error())
 	case resp != nil:
 		return resp
 	}

@@ -21,7 +21,7 @@ import (
 // backupStart takes a snapshot and returns its position.
 func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
 	if !o.cfg.CaughtUp() {
-		return nil, fmt.Errorf("%w: this node has not caught up: ask another one", ErrRefused)
+		return nil, fmt.Errorf("%w: this node has not caught up: ask another node", ErrRefused)
 	}
 	if err := o.cfg.Raft.Snapshot(); err != nil {
 		return nil, err
@@ -61,12 +61,12 @@ func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
 			LogEnd:      saved.Position.LogEnd,
 		}, nil
 	}
-	return nil, errors.New("this node has nothing to save yet")
+	return nil, errors.New("this node has nothing to back up yet")
 }
 
 func (o *Operator) readHead(id string) ([]byte, error) {
 	if id == "" || filepath.Base(id) != id {
-		return nil, fmt.Errorf("%q is no snapshot's id", id)
+		return nil, fmt.Errorf("%q is not the id of a snapshot", id)
 	}
 	_, r, err := o.cfg.Snapshots.Open(id)
 	if err != nil {

@@ -84,7 +84,7 @@ func (o *Operator) drain(ctx context.Context, req remoting.DrainRequest) (any, e
 		}
 		if _, err := o.transfer(ctx, remoting.TransferRequest{}); err != nil && !errors.Is(err, raftnode.ErrNotLeader) {
 			d.since.Store(0)
-			return nil, fmt.Errorf("hand leadership over: %w", err)
+			return nil, fmt.Errorf("transfer leadership: %w", err)
 		}
 		o.cfg.Logger.Info("draining: this node has transferred leadership and forwards writes")
 	}

@@ -22,7 +22,8 @@ func (o *Operator) transfer(ctx context.Context, req remoting.TransferRequest) (
 	}
 	switch err := raft.TransferLeadershipTo(req.To); {
 	case errors.Is(err, raftnode.ErrNoVoter):
-		return nil, fmt.Errorf("%w: %s is no voter of this group; raftmq cluster peers lists them", ErrRefused, req.To)
+		return nil, fmt.Errorf("%w: %s is not a voter of this group; raftmq cluster peers lists them", ErrRefused,
+			req.To)
 	case err != nil && !errors.Is(err, raftnode.ErrNotLeader):
 		return nil, err
 	}
@@ -37,7 +38,7 @@ func (o *Operator) transfer(ctx context.Context, req remoting.TransferRequest) (
 		}
 		select {
 		case <-waiting.Done():
-			return nil, errors.New("leadership was handed over, but no new leader is known yet")
+			return nil, errors.New("leadership was transferred, but no new leader is known yet")
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -66,7 +67,7 @@ func (o *Operator) removeNode(ctx context.Context, req remoting.RemoveRequest) (
 		return nil, fmt.Errorf("%w: %s is not in the configuration of this group", ErrRefused, req.NodeID)
 	case req.NodeID == o.cfg.Self.NodeID:
 		return nil, fmt.Errorf(
-			"%w: %s leads; hand leadership over first (raftmq cluster transfer), or let it leave (raftmq node leave)",
+			"%w: %s leads; transfer leadership first (raftmq cluster transfer), or let it leave (raftmq node leave)",
 			ErrRefused, req.NodeID)
 	}
 	if err := o.awaitQuorumWithout(ctx, *target, list); err != nil {
@@ -189,7 +190,7 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 	}
 	if member {
 		if voters == 1 && o.cfg.Raft.State().Role == raftnode.Leader {
-			return nil, fmt.Errorf("%w: %s is the only voter: what it holds is nowhere else; stop it instead",
+			return nil, fmt.Errorf("%w: %s is the only voter: no other node has its data; stop it instead",
 				ErrRefused,
 				o.cfg.Self.NodeID)
 		}
@@ -198,7 +199,7 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 		}
 	}
 	if err := o.cfg.Members.Leave(gossipTimeout); err != nil {
-		o.cfg.Logger.Warn("leave message may not have reached all members", "error", err)
+		o.cfg.Logger.Warn("the message that this node is leaving may not have reached all members", "error", err)
 	}
 	o.cfg.Left()
 	return struct{}{}, nil
@@ -211,7 +212,7 @@ func (o *Operator) askToBeRemoved(ctx context.Context) error {
 		if removed, err := o.askOnceToBeRemoved(ctx); removed || err != nil {
 			return err
 		}
-		o.cfg.Logger.Info("leadership came back while this node was leaving, handing it over again")
+		o.cfg.Logger.Info("leadership came back while this node was leaving; transferring it again")
 	}
 }
 
@@ -224,7 +225,7 @@ func (o *Operator) askOnceToBeRemoved(ctx context.Context) (removed bool, err er
 		}
 		select {
 		case <-ctx.Done():
-			return false, fmt.Errorf("hand leadership over: %w", ctx.Err())
+			return false, fmt.Errorf("transfer leadership: %w", ctx.Err())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

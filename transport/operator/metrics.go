@@ -43,7 +43,7 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		gauge("feature_level", "feature level that the cluster uses", func() float64 {
 			return float64(g.Tables.Level())
 		}),
-		gauge("clock_difference_seconds", "largest difference between this node's clock and another one's",
+		gauge("clock_difference_seconds", "largest difference between the clocks of this node and another node",
 			func() float64 { return o.cfg.Members.ClockDifference().Seconds() }),
 		gauge("draining", "1 while this node is being drained", func() float64 {
 			if g.Drain.On() {
@@ -153,7 +153,7 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 			func() float64 {
 				return float64(g.Delay.Stats().Discarded)
 			}),
-		gauge("delay_pending_messages", "delayed messages that are not delivered yet", func() float64 {
+		gauge("delay_pending_messages", "delayed messages that have not been delivered yet", func() float64 {
 			return float64(g.Delay.Stats().Pending)
 		}),
 		counter("transaction_checks_total", "producers asked about a half message by this node as leader",

@@ -79,10 +79,11 @@ func (o *Operator) candidate(req remoting.ReadmitRequest) (membership.Member, er
 				"%w: the raftmq %s of %s can apply feature level %d, this cluster has %d: start a newer raftmq there",
 				ErrRefused, m.Version, m.NodeID, LevelOf(m), o.cfg.Tables.Level())
 		case m.Leaving || m.State == membership.Left:
-			return m, fmt.Errorf("%w: %s has left; wipe its data folder and start it, then it joins as a new one",
+			return m, fmt.Errorf("%w: %s has left; wipe its data folder and start it, and it joins as a new member",
 				ErrRefused, m.NodeID)
 		case m.State == membership.Failed:
-			return m, fmt.Errorf("%w: %s is down since %v; start it, the rest happens by itself", ErrRefused, m.NodeID,
+			return m, fmt.Errorf("%w: %s is down since %v; start it, and it rejoins automatically", ErrRefused,
+				m.NodeID,
 				time.Since(m.Since).Round(time.Second))
 		}
 		return m, nil

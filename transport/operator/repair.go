@@ -79,7 +79,8 @@ func (o *Operator) repairLog(_ context.Context, req remoting.RepairLogRequest) (
 // rejoin serves the leader's request to join again: this node's state differs from the majority's.
 func (o *Operator) rejoin(_ context.Context, req remoting.RejoinRequest) (any, error) {
 	if req.NodeID != o.cfg.Self.NodeID {
-		return nil, fmt.Errorf("%w: this is %s, meant is %s", ErrRefused, o.cfg.Self.NodeID, req.NodeID)
+		return nil, fmt.Errorf("%w: this node is %s, but the request is for %s", ErrRefused, o.cfg.Self.NodeID,
+			req.NodeID)
 	}
 	if o.cfg.Raft.State().Role == raftnode.Leader {
 		return nil, fmt.Errorf("%w: this node leads", ErrRefused)

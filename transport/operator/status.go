@@ -243,14 +243,14 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 	case repair.Problem() != "":
 		return repair.Problem()
 	case len(down) > 0:
-		return fmt.Sprintf("voters down: %v; start them, the cluster works while a majority is up", down)
+		return fmt.Sprintf("voters down: %v; start them; the cluster works while a majority is up", down)
 	case !o.cfg.Store.Flags().Writeable():
 		space := o.cfg.Store.Space().CommitLog
-		return fmt.Sprintf("this node's store rejects messages (%s): %.0f %% of the disk of %s is in use, %s are "+
+		return fmt.Sprintf("this node's store refuses messages (%s): %.0f %% of the disk of %s is in use, %s are "+
 			"usable; free some space, then it accepts messages again",
 			o.cfg.Store.Flags(), 100*space.Ratio(), space.Path, remoting.FormatBytes(space.Usable))
 	case o.cfg.PeersFull():
-		return "messages are rejected, since the disks of other voters are full and no majority could store them; " +
+		return "messages are refused because the disks of other voters are full and no majority could store them; " +
 			"free some space there, then they are accepted again"
 	case !o.cfg.CaughtUp() && o.catchUpStatus() == nil: // whose status is more precise
 		return "catching up with what it had applied before it stopped"

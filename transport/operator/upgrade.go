@@ -124,7 +124,7 @@ func (o *Operator) upgrade(ctx context.Context, req remoting.UpgradeRequest) (an
 	switch {
 	case len(missing) > 0:
 		return nil, fmt.Errorf(
-			"%w: %s cannot be asked what it can apply, and would not start any more if that is too little; start "+
+			"%w: the feature level of %s is unknown, and it would no longer start if its level is too low; start "+
 				"it, or remove it (raftmq cluster remove)",
 			ErrRefused, strings.Join(missing, " and "))
 	case req.Check || level <= have:

@@ -166,7 +166,7 @@ func (l *Layer) welcome(c net.Conn) (nodeID string, err error) {
 		return "", err
 	}
 	if reason != "" {
-		return "", fmt.Errorf("%w: rejected node %s of cluster %s: %s", ErrPeer, h.NodeID, h.ClusterName, reason)
+		return "", fmt.Errorf("%w: refused node %s of cluster %s: %s", ErrPeer, h.NodeID, h.ClusterName, reason)
 	}
 	return h.NodeID, c.SetDeadline(time.Time{})
 }

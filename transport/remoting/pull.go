@@ -25,7 +25,7 @@ type PullHeader struct {
 func (h *PullHeader) Decode(c *Command) error {
 	*h = PullHeader{}
 	if c.Code != RequestPullMessage && c.Code != RequestLitePullMessage {
-		return fmt.Errorf("%w: %d is no pull", ErrRequestCode, c.Code)
+		return fmt.Errorf("%w: code %d is not a pull", ErrRequestCode, c.Code)
 	}
 	d := fieldDecoder{}
 	var hasQueue, hasOffset, hasMax, hasFlag bool

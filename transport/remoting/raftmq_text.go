@@ -20,7 +20,7 @@ func (r *RepairStatus) Problem() string {
 		return text + ": they are being fetched from another node, everything else is served"
 	}
 	return text + ", and no other node could help (" + d.Tried +
-		"): start the other nodes, or restore one that has them whole; everything else is served"
+		"): start the other nodes, or restore a node that has an intact copy; everything else is served"
 }
 
 // FormatBytes formats a size with a rounded number and its unit.

@@ -43,7 +43,7 @@ func (h *SendHeader) Decode(c *Command) error {
 	case RequestSendMessageV2, RequestSendBatchMessage, RequestSendReplyMessageV2:
 		hasQueue = h.decodeLetters(&d, c.Ext)
 	default:
-		return fmt.Errorf("%w: %d is no send", ErrRequestCode, c.Code)
+		return fmt.Errorf("%w: code %d is not a send", ErrRequestCode, c.Code)
 	}
 	if !hasQueue && d.bad == nil {
 		return missing("queueId")

@@ -75,8 +75,8 @@ func TestStatusIsReadable(t *testing.T) {
 		}
 	}
 	for _, want := range []string{"node4: no answer at 10.20.30.44:9876 (connection refused): start it",
-		"raftmq cluster remove node4", "what SEND_OK means depends on who leads",
-		"node2: is being drained: it led until 5s ago, and has passed 3 writes on, the last 0s ago; clients may " +
+		"raftmq cluster remove node4", "what SEND_OK means depends on which node leads",
+		"node2: is being drained: it led until 5s ago, and has forwarded 3 writes, the last 0s ago; clients may " +
 			"still send to it, so wait before you stop it, or end that",
 		"node3: is far behind and is fetching messages from node1: 99.0 GiB of 100.0 GiB (99.0 %), 100.0 MiB/s, 10s " +
 			"left"} {

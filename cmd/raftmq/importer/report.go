@@ -66,7 +66,7 @@ func (r *report) lose(kind, text, advice string, items []string) {
 	if slices.Contains(r.ignore, kind) {
 		r.list(kind, text, items)
 	} else if len(items) > 0 {
-		text = fmt.Sprintf("%s. %s. To import all the same, add --ignore %s:", text, advice, kind)
+		text = fmt.Sprintf("%s. %s. To import anyway, add --ignore %s:", text, advice, kind)
 		r.obstacles = append(r.obstacles, note{kind, text, slices.Sorted(slices.Values(items))})
 	}
 }

@@ -107,7 +107,7 @@ func (log *logContent) scanSegments(ctx context.Context, src *source, r *report)
 		}
 	})
 	if err == nil && damage != nil {
-		r.say("torn-tail", fmt.Sprintf("The log ends with bytes that are no whole message, at byte %d of %s (%s). "+
+		r.say("torn-tail", fmt.Sprintf("The log ends with bytes that are not a whole message, at byte %d of %s (%s). "+
 			"They are left out, as RocketMQ would.", damage.Offset, damage.File, damage.Kind))
 	}
 	return err

@@ -71,7 +71,8 @@ func (f *storeFlags) open(cmd *cobra.Command, dir, doing string) (*inspect.Store
 			"raftmq: a broker is running on %s: the files may change while they are read\n", s.Dir)
 	case s.InUse.Unknown:
 		fmt.Fprintf(cmd.ErrOrStderr(),
-			"raftmq: can't tell whether a broker is running on %s; if so, its newest part may look damaged\n", s.Dir)
+			"raftmq: it is unknown whether a broker is running on %s; if one is, the newest data may look damaged\n",
+			s.Dir)
 	}
 	return s, nil
 }

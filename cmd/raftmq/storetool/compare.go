@@ -77,7 +77,7 @@ the broker cannot be read.`,
 	fs.Int64Var(&o.every, "every", 1, "look up only every `n`-th record by id and key; queues are always "+
 		"read completely")
 	fs.BoolVar(&o.noKeys, "no-keys", false, "skip lookups by key, for a broker without a key index")
-	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long an answer may take")
+	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to wait for each answer")
 	return cmd
 }
 
@@ -318,7 +318,7 @@ func (p *comparison) queue(ctx context.Context, q *inspect.Queue, low, end int64
 		case v.PhyOffset() != u.PhyOffset || int64(v.Size()) != int64(u.Size) || v.QueueOffset() != u.Index ||
 			string(v.Topic()) != q.Topic:
 			return p.differs("%s/%d offset %d: the broker has the record at %d of %d bytes with offset %d, the "+
-				"folder that at %d of %d", q.Topic, q.ID, u.Index,
+				"folder has the record at %d of %d bytes", q.Topic, q.ID, u.Index,
 				v.PhyOffset(), v.Size(), v.QueueOffset(), u.PhyOffset, u.Size)
 		}
 		return nil

@@ -144,7 +144,7 @@ func (d *dumper) indexHeader(f *inspect.IndexFile) error {
 	if f.Slots > 0 {
 		slots = fmt.Sprint(f.Slots)
 	}
-	fmt.Fprintf(d.out, "%s: %d entries at most, %s slots; %d entries in %d slots, of records %d to %d stored %s to "+
+	fmt.Fprintf(d.out, "%s: at most %d entries, %s slots; %d entries in %d slots, of records %d to %d stored %s to "+
 		"%s\n", f.Path, max(f.MaxEntries-1, 0), slots,
 		max(f.Count, 1)-1, f.SlotCount, f.BeginPhyOffset, f.EndPhyOffset, storeTime(f.BeginTimestamp),
 		storeTime(f.EndTimestamp))

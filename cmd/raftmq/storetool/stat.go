@@ -37,7 +37,7 @@ log; --quick reads only file names, sizes and the ends of queues.`,
 		},
 	}
 	flags.register(cmd)
-	cmd.Flags().BoolVar(&quick, "quick", false, "don't read the log")
+	cmd.Flags().BoolVar(&quick, "quick", false, "do not read the log")
 	return cmd
 }
 

@@ -140,7 +140,8 @@ func writeSummary(w io.Writer, s *inspect.Store, sum *inspect.Summary) error {
 		what += fmt.Sprintf(", %d configuration files", sum.ConfigFiles)
 	}
 	if !sum.Complete {
-		what += fmt.Sprintf("; a broker is running, so only what it had finished when this began, up to %d, was judged",
+		what += fmt.Sprintf(
+			"; a broker is running, so only what it had written before this check, up to offset %d, was checked",
 			sum.JudgedTo)
 	}
 	_, err := fmt.Fprintf(w, "%s: %s; %s; took %s\n", s.Dir, verdict, what, time.Duration(sum.Millis)*time.Millisecond)

@@ -51,7 +51,7 @@ func TestBadFlags(t *testing.T) {
 		{[]string{"matrix", "--rates", "quux=5"}, "quux"},
 		{[]string{"matrix", "--rates", "queue=fast"}, "a number of messages"},
 		{[]string{"matrix", "--rates", "queue=0"}, "a number of messages"},
-		{[]string{"matrix", "--rounds", "0"}, "at least one"},
+		{[]string{"matrix", "--rounds", "0"}, "must be at least 1"},
 		{[]string{"matrix", "--cells", "queue"}, "WORKLOAD:NEMESIS"},
 		{[]string{"matrix", "--cells", "queue:kill,delay:quux"}, "quux"},
 		{[]string{"matrix", "--nodes", "2"}, "an odd number"},

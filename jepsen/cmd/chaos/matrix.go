@@ -118,18 +118,18 @@ Status 0: all cells passed; 1: some failed; 3: none failed, some are void.`,
 	fs.SortFlags = false
 	fs.StringVar(&loads, "workloads", "all", "`names` of workloads, separated by commas")
 	fs.StringVar(&faults, "nemeses", "all",
-		"`names` of nemeses, separated by commas; A+B is one of both at the same time")
-	fs.StringSliceVar(&pairs, "cells", nil, "these alone, as `WORKLOAD:NEMESIS,…`")
-	fs.IntVar(&draw, "draw", 0, "run this `number` of cells only, drawn by the seed (0: all)")
+		"`names` of nemeses, separated by commas; A+B runs both at once")
+	fs.StringSliceVar(&pairs, "cells", nil, "run only these cells, given as `WORKLOAD:NEMESIS,…`")
+	fs.IntVar(&draw, "draw", 0, "run only this `number` of cells, chosen by the seed (0 runs all)")
 	f.register(fs)
 	fs.StringToStringVar(&rates, "rates", nil,
-		"messages per second of single workloads, as `NAME=RATE,…`; the others have --rate's")
+		"messages per second of single workloads, as `NAME=RATE,…`; the others use --rate")
 	fs.IntVar(&rounds, "rounds", 1, "how `often` each cell is run, each time with another seed")
 	fs.StringVar(&results, "results", "chaos-results.jsonl",
 		"`file` of results; cells that are in it are not run again")
-	fs.StringVar(&dir, "dir", "", "`folder` for what is kept of failed cells (default beside the results)")
-	fs.DurationVar(&limit, "limit", 0, "begin no cell after this `duration`; 0 for none")
-	fs.BoolVar(&again, "again", false, "run cells again that failed before, or were void")
+	fs.StringVar(&dir, "dir", "", "`folder` for the histories and logs of failed cells (default next to the results)")
+	fs.DurationVar(&limit, "limit", 0, "start no cell after this `duration`; 0 means no limit")
+	fs.BoolVar(&again, "again", false, "repeat cells that failed or whose fault had no effect")
 	return cmd
 }
 
@@ -185,7 +185,7 @@ func plan(loads, faults string, cfg *jepsen.Config, rounds int) (cells []jepsen.
 		nemeses = strings.Split(faults, ",")
 	}
 	if rounds < 1 {
-		return nil, fmt.Errorf("--rounds %d: at least one", rounds)
+		return nil, fmt.Errorf("--rounds %d: the value must be at least 1", rounds)
 	}
 	for round := range rounds {
 		begin := len(cells)

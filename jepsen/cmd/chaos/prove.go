@@ -80,10 +80,10 @@ Bugs:
 		"`number` of runs, each twice as long as the one before, until a bug counts as not found")
 	f.BoolVar(&p.Control, "control", true, "run each cell without its bug too")
 	f.Uint64Var(&p.Seed, "seed", 1, "`number` that repeats the runs' plans")
-	f.IntVar(&parallel, "parallel", 2, "`number` of proofs at a time: they mostly wait")
+	f.IntVar(&parallel, "parallel", 2, "`number` of proofs that run at the same time")
 	f.StringVar(&server, "binary", "",
 		"raftmq `executable` for the runs without a bug (default: RAFTMQ_BIN, or built from this source)")
-	f.StringVar(&dir, "dir", "", "`folder` for what is left of a proof that failed (default a temporary one)")
+	f.StringVar(&dir, "dir", "", "`folder` for the histories and logs of failed proofs (default a temporary one)")
 	f.BoolVar(&verbose, "verbose", false, "write what happens")
 	return cmd
 }

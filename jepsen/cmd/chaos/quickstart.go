@@ -15,7 +15,7 @@ func newQuickstart() *cobra.Command {
 	var cfg jepsen.QuickConfig
 	cmd := &cobra.Command{
 		Use:   "quickstart",
-		Short: "Three nodes, 20,000 messages, a killed leader, and what became of the messages",
+		Short: "Start three nodes, send 20,000 messages, kill the leader and check the messages",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tmp, err := os.MkdirTemp("", "raftmq-quickstart-")

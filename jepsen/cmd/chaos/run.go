@@ -28,7 +28,7 @@ type runFlags struct {
 
 func (f *runFlags) register(fs *pflag.FlagSet) {
 	fs.DurationVar(&f.cfg.Time, "time", time.Minute,
-		"`duration` of load and faults; starting, healing and reading come on top")
+		"`duration` of load and faults; starting, healing and reading take extra time")
 	fs.IntVar(&f.cfg.Nodes, "nodes", 3, "`number` of nodes: 3 or 5")
 	fs.Uint64Var(&f.cfg.Seed, "seed", 0, "`number` that repeats a run's plan (default random)")
 	fs.Float64Var(&f.cfg.Workload.Rate, "rate", 0,
@@ -135,10 +135,10 @@ order, an offset holds one value, and all logs are equal, and what else the work
 	fs.SortFlags = false
 	fs.StringVar(&load, "workload", "queue", "`name` of the workload; chaos list shows all")
 	fs.StringVar(&faults, "nemesis", "kill,pause,isolate",
-		"`faults`, one after the other, separated by commas; A+B are at the same time; none")
+		"`faults`, one after the other, separated by commas; A+B runs both at once, and none runs no fault")
 	f.register(fs)
 	fs.StringVar(&f.cfg.Dir, "dir", "", "`folder` for data, logs and history (default a temporary one)")
-	fs.BoolVar(&f.cfg.Keep, "keep", false, "keep that folder even if all is well")
+	fs.BoolVar(&f.cfg.Keep, "keep", false, "keep that folder even if the run passes")
 	fs.StringVar(&page, "html", "", "write a page of the run to this `file`, and keep its folder")
 	return cmd
 }

@@ -68,7 +68,7 @@ func (f *stormFlags) check(cmd *cobra.Command, args []string) error {
 	c := &f.cfg
 	switch {
 	case len(args) > 0 && cmd.ArgsLenAtDash() != 0:
-		return fmt.Errorf("%q is no flag; flags of the servers follow --", args[0])
+		return fmt.Errorf("%q is not a flag; put the flags of the servers after --", args[0])
 	case c.Time < 0 || c.LeaderChanges < 0:
 		return fmt.Errorf("--time %v, --leader-changes %d: neither may be negative", c.Time, c.LeaderChanges)
 	case c.Clusters < 1 || c.Clusters > 32:

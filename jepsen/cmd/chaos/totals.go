@@ -10,7 +10,7 @@ func newTotals() *cobra.Command {
 	var markdown bool
 	cmd := &cobra.Command{
 		Use:   "totals RESULTS…",
-		Short: "Add up what matrices have found",
+		Short: "Summarize the results of matrix runs",
 		Long: `totals prints the table of one or more files of results of chaos matrix, also of ones that are under
 way. Of several results of a cell the last one counts; runs that failed are listed in any case.`,
 		Args: cobra.MinimumNArgs(1),

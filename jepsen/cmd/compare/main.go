@@ -22,9 +22,10 @@ func main() {
 	theirs := target{who: "RocketMQ"}
 	ours := target{who: "RaftMQ"}
 	flag.StringVar(&theirs.broker, "rocketmq", "",
-		"`address` of a RocketMQ 4.9.4 broker of cluster PeerCluster, named peer-a, that is new")
+		"`address` of a new RocketMQ 4.9.4 broker named peer-a in cluster PeerCluster")
 	flag.StringVar(&theirs.names, "rocketmq-names", "", "`address` of its name server")
-	flag.StringVar(&ours.broker, "raftmq", "", "client `address` of a leader of a cluster called so too, new too")
+	flag.StringVar(&ours.broker, "raftmq", "",
+		"client `address` of the leader of a new RaftMQ cluster with the same names")
 	flag.StringVar(&theirs.store, "rocketmq-store", "",
 		"RocketMQ's store `folder`; with -raftmq-store: stored records are compared too")
 	flag.StringVar(&ours.store, "raftmq-store", "", "RaftMQ's data `folder`")

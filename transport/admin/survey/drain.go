@@ -35,7 +35,7 @@ func DescribeDrain(s remoting.DrainStatus) string {
 			inflect(s.StandbyClients == 1, "producer knows", "producers know"))
 	}
 	if s.RelayedWrites > 0 {
-		text += fmt.Sprintf(", and has passed %d %s on, the last %v ago", s.RelayedWrites,
+		text += fmt.Sprintf(", and has forwarded %d %s, the last %v ago", s.RelayedWrites,
 			inflect(s.RelayedWrites == 1, "write", "writes"),
 			(time.Duration(s.RelayedMillis) * time.Millisecond).Round(100*time.Millisecond))
 	}

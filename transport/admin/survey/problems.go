@@ -127,8 +127,8 @@ func UnprotectedText(nodes []Node) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return "access: who reaches the ports of " + strings.Join(open, ", ") +
-		" can read and change everything, there is no access control (docs/security.md)\n"
+	return "access: anyone who reaches the ports of " + strings.Join(open, ", ") +
+		" can read and change everything; there is no access control (docs/security.md)\n"
 }
 
 // differences says where nodes should be alike and are not.
@@ -154,8 +154,9 @@ func differences(nodes []Node) string {
 			"upgrade; until then each node can go back to the older raftmq\n", newest, level)
 	}
 	if len(modes) > 1 {
-		b.WriteString("some nodes fsync before they acknowledge and some do not: what SEND_OK means depends on who " +
-			"leads; give all the same --unsafe-raft-sync-interval\n")
+		b.WriteString(
+			"some nodes fsync before they acknowledge and some do not: what SEND_OK means depends on which node " +
+				"leads; give all nodes the same --unsafe-raft-sync-interval\n")
 	}
 	return b.String()
 }

@@ -126,8 +126,10 @@ func routesText(nodes []Node) string {
 		}
 	}
 	if len(defaults) > 1 {
-		fmt.Fprintf(&b, "standby names are on at %s and off at %s, so a producer has them only at times: give all "+
-			"nodes the same --standby-names\n", strings.Join(defaults[true], ", "), strings.Join(defaults[false], ", "))
+		fmt.Fprintf(&b,
+			"standby names are on at %s and off at %s, so a producer has them only part of the time: give all "+
+				"nodes the same --standby-names\n", strings.Join(defaults[true], ", "), strings.Join(defaults[false],
+				", "))
 	}
 	return b.String()
 }

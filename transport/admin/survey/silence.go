@@ -20,7 +20,7 @@ func Silence(err error) (reason, cure string) {
 	var refused *client.ResponseError
 	switch {
 	case errors.As(err, &refused) && refused.Code == remoting.ResponseNoPermission:
-		return refused.Error(), "name a user who may: --credentials FILE"
+		return refused.Error(), "name a user with the required permission: --credentials FILE"
 	case errors.Is(err, client.ErrHTTP):
 		return "this port speaks HTTP", "name the node's client port, 9876 by default"
 	case errors.As(err, &dns) && dns.IsNotFound:
