@@ -36,7 +36,7 @@ func (d Decision) String() string {
 // subsets of the others, no rule that uses gossip alone is safe.
 func Bootstrap(self Tags, members []Member, expect int) (decision Decision, reason string) {
 	if self.HasData || self.ClusterID != "" {
-		return NeverHere, "this node holds the data of a cluster and starts from that data"
+		return NeverHere, "this node holds data of a cluster and starts from that data"
 	}
 	if expect <= 0 {
 		return NeverHere, "bootstrap-expect is 0: this node waits to be added by a cluster's leader"

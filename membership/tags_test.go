@@ -69,9 +69,9 @@ func TestTagsDecodeErrors(t *testing.T) {
 		{"field past the end", "01010243", "past the end"},
 		{"length of ten bytes", "0101ffffffffffffffffffff01", "past the end"},
 		{"length near 2^64", "0101ffffffffffffffffff0143", "past the end"},
-		{"number with a tail", "0108020303", "no number"},
-		{"number unfinished", "01080180", "no number"},
-		{"number empty", "010800", "no number"},
+		{"number with a tail", "0108020303", "not a number"},
+		{"number unfinished", "01080180", "not a number"},
+		{"number empty", "010800", "not a number"},
 		{"expect beyond reason", "010805ffffffff0f", "bootstrap-expect"},
 		{"level beyond reason", "010c05ffffffff0f", "feature level"},
 	} {

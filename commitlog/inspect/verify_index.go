@@ -83,8 +83,7 @@ func newIndexCheck(v *verifier) (*indexCheck, error) {
 	for _, f := range files {
 		v.s.total += min(f.Size, indexHeaderSize+f.Slots*slotSize+(f.entries()+1)*entrySize)
 		if f.Slots == 0 && f.entries() > 0 {
-			v.r.add(Finding{Kind: KindIndexHeader, File: f.Path,
-				Detail: "no slot count fits the header and the entries"})
+			v.r.add(Finding{Kind: KindIndexHeader, File: f.Path, Detail: "no slot count fits header and entries"})
 		}
 		if f.MaxEntries > 0 {
 			x.files = append(x.files, f)

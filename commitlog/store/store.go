@@ -5,6 +5,9 @@
 // It does not decide what is committed (the FSM calls it for committed entries only), and it
 // keeps no topics and no consumer progress.
 //
+// The package is large because recovery, installation, repair and the scrub all stop and start the
+// same parts in a fixed order. In packages of their own they would need the Store's private state.
+//
 // Invariants it adds to those of its parts (DESIGN.md has the reasons):
 //
 //   - The log is the truth: queues that are damaged, missing or of another file size are built

@@ -12,6 +12,9 @@
 // AppendFrame, AppendFrameHead, AppendSendResponse, RequestStyle.AppendSend and
 // RequestStyle.AppendPull.
 //
+// The package has many files because the protocol has many headers and bodies. They share the
+// private field codec and depend on nothing else, so each file can be read by itself.
+//
 // Formats: RocketMQ 4.9.4 and 5.3.3, classes RemotingCommand, RocketMQSerializable,
 // RemotingSerializable and those of package protocol.
 package remoting

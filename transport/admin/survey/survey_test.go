@@ -102,7 +102,7 @@ func TestDrained(t *testing.T) {
 		{remoting.DrainStatus{LedMillis: -1, RelayedMillis: -1}, true, "has not led"},
 		{remoting.DrainStatus{LedMillis: 0, Leading: true, RelayedMillis: -1}, false, "led until 0s ago"},
 		{remoting.DrainStatus{LedMillis: 31_000, RelayedMillis: -1}, false, "led until 31s ago"},
-		{remoting.DrainStatus{LedMillis: 34_000, RelayedMillis: 10, RelayedWrites: 7}, true, "passed 7 writes on"},
+		{remoting.DrainStatus{LedMillis: 34_000, RelayedMillis: 10, RelayedWrites: 7}, true, "forwarded 7 writes"},
 		{remoting.DrainStatus{
 			LedMillis:      -1,
 			DrainingMillis: 33_000,
