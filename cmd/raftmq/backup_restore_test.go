@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/cmd/raftmq/backup"
+	"raftmq/fsm/backup"
 )
 
 // TestBackupAndRestoreOneNode: a backup of a node while it runs, what is done with damaged and

@@ -13,12 +13,12 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"

@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/cmd/raftmq/node"
@@ -24,6 +23,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"

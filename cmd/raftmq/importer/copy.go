@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/backup"
 	"raftmq/transport/remoting"
 )
 

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/golden"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/metadata"
 )
 

@@ -16,10 +16,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"

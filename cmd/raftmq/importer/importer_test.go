@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/consumequeue"
 	"raftmq/commitlog/golden"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/metadata"
 
 	"golang.org/x/sys/unix"

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/backup"
 )
 
 // listing is what the broker's consume queues say. The broker answers clients from them, so they are the second

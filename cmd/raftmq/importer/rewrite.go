@@ -11,8 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/backup"
 )
 
 // rewriter writes the messages of a DLedger log as the segments of a backup.

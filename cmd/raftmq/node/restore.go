@@ -11,12 +11,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"raftmq/cmd/raftmq/backup"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/raftnode"
+	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -31,7 +32,7 @@ func CheckBackup(dir string, out io.Writer) error {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": m})
-	_, err = fmt.Fprintf(out, "%s is whole: %s\n", dir, m.Describe())
+	_, err = fmt.Fprintf(out, "%s is whole: %s\n", dir, describeBackup(m))
 	return err
 }
 
@@ -125,7 +126,7 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	result.Set(r.out, result.Fields{"backup": m, "nodeId": id.NodeID, "clusterId": id.ClusterID})
 	_, err = fmt.Fprintf(r.out, "%s holds %s\nas node %s of the new cluster %s, members: %s\n", r.cfg.DataDir,
-		m.Describe(), id.NodeID, id.ClusterID, describeServers(r.members))
+		describeBackup(m), id.NodeID, id.ClusterID, describeServers(r.members))
 	return err
 }
 
@@ -222,4 +223,11 @@ func (c cancelled) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return c.Writer.Write(p)
+}
+
+// describeBackup says whose backup it is, and from when.
+func describeBackup(m *backup.Manifest) string {
+	return fmt.Sprintf("cluster %s (%s), broker group %s, of %s by %s, Raft index %d, log [%d, %d), %s", m.ClusterName,
+		m.ClusterID, m.BrokerName, m.Time.Format("2006-01-02 15:04:05 MST"), m.Node, m.RaftIndex, m.LogMin, m.LogEnd,
+		remoting.FormatBytes(m.LogEnd-m.LogMin))
 }

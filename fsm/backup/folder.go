@@ -1,4 +1,5 @@
-// Package backup is the format of a backup's folder. Package tool writes it, package node restores it.
+// Package backup is the format of a backup's folder. The commands that back up and import write it, and package datadir
+// restores it.
 package backup
 
 import (
@@ -16,7 +17,6 @@ import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
-	"raftmq/transport/remoting"
 )
 
 // A backup is a folder:
@@ -242,11 +242,3 @@ func SegmentName(offset int64) string {
 
 // SnapshotName is the file of the tables at a Raft index.
 func SnapshotName(index uint64) string { return "snapshot-" + strconv.FormatUint(index, 10) }
-
-// Describe says in words whose backup it is, and of when.
-func (m *Manifest) Describe() string {
-	return fmt.Sprintf("cluster %s (%s), broker group %s, of %s by %s, Raft index %d, log [%d, %d), %s", m.ClusterName,
-		m.ClusterID, m.BrokerName,
-		m.Time.Format("2006-01-02 15:04:05 MST"), m.Node, m.RaftIndex, m.LogMin, m.LogEnd,
-		remoting.FormatBytes(m.LogEnd-m.LogMin))
-}
