@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/scripts/testkit"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 
 	"golang.org/x/sys/unix"
@@ -63,11 +63,11 @@ func (n *securedNode) admin(line string) string {
 func (n *securedNode) newUser(name string) client.Credentials {
 	n.t.Helper()
 	n.admin("user create " + name + " --output " + n.path(name+".yml"))
-	keys, err := security.ReadCredentials(n.path(name + ".yml"))
+	credentials, err := keys.ReadCredentials(n.path(name + ".yml"))
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return client.Credentials(keys)
+	return client.Credentials(credentials)
 }
 
 // TestUserUnderMemoryCap: a user without permissions and strangers send many times the node's memory. The node stays

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/scripts/testkit"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 )
 
@@ -19,11 +19,11 @@ import (
 func startSecured(t *testing.T) (c *trio, dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "security")
-	var nodes []security.Node
+	var nodes []keys.Node
 	for i := range 3 {
-		nodes = append(nodes, security.Node{ID: fmt.Sprintf("n%d", i+1), Hosts: []string{"127.0.0.1"}})
+		nodes = append(nodes, keys.Node{ID: fmt.Sprintf("n%d", i+1), Hosts: []string{"127.0.0.1"}})
 	}
-	if err := security.Create(dir, nodes); err != nil {
+	if err := keys.Create(dir, nodes); err != nil {
 		t.Fatal(err)
 	}
 	var data [3]string
@@ -52,15 +52,15 @@ func TestAccessControl(t *testing.T) {
 	if strings.Contains(all(0, "cluster", "leader"), c.addr(0)) {
 		follower = 1
 	}
-	keys := filepath.Join(t.TempDir(), "app.yml")
-	if err := os.WriteFile(keys, []byte(all(follower, "user", "create", "app")), 0o600); err != nil {
+	credentials := filepath.Join(t.TempDir(), "app.yml")
+	if err := os.WriteFile(credentials, []byte(all(follower, "user", "create", "app")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	all(follower, "topic", "create", "mine")
 	all(follower, "topic", "create", "other")
 	all(follower, "acl", "set", "app", "--topic", "mine", "--allow", "pub")
 
-	app, err := security.ReadCredentials(keys)
+	app, err := keys.ReadCredentials(credentials)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestAccessControl(t *testing.T) {
 	if rows := all(follower, "topic", "list"); !strings.Contains(rows, "other") {
 		t.Errorf("an administrator sees\n%s", rows)
 	}
-	if rows := mustRunRaftmq(t, "", "topic", "list", "--credentials", keys, "--name-servers",
+	if rows := mustRunRaftmq(t, "", "topic", "list", "--credentials", credentials, "--name-servers",
 		c.addr(follower)); strings.Contains(rows, "other") || !strings.Contains(rows, "mine") {
 		t.Errorf("the user sees\n%s", rows)
 	}

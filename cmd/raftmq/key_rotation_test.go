@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/scripts/testkit"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 )
 
@@ -30,7 +30,7 @@ func TestRotateClusterKey(t *testing.T) {
 	tools := "--credentials=" + filepath.Join(dir, "tools.yml")
 	mustRunRaftmq(t, "", "cluster", "wait", "--timeout", "60s", tools, c.nameServers())
 	mustRunRaftmq(t, "", "topic", "create", "T", tools, c.nameServers())
-	folder, err := security.Read(filepath.Join(dir, "n1"))
+	folder, err := keys.Read(filepath.Join(dir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestKeysFromOnePlace(t *testing.T) {
 	}
 	run("cluster wait")
 	run("topic create T")
-	before, err := security.Read(filepath.Join(dir, "n1"))
+	before, err := keys.Read(filepath.Join(dir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +170,7 @@ func TestKeysFromOnePlace(t *testing.T) {
 		strings.Contains(list, old) || string(former) != oldText+"\n" {
 		t.Fatalf("%v\n%s", err, list)
 	}
-	now, _ := security.Read(filepath.Join(dir, "n1"))
+	now, _ := keys.Read(filepath.Join(dir, "n1"))
 	if log := c.servers[0].stderr.String(); !strings.Contains(log, "remove-key="+old) ||
 		strings.Contains(log, base64.StdEncoding.EncodeToString(now.ClusterKeys[0])) {
 		t.Errorf("the audit log lacks the change, or has a key:\n%s", tail(log))

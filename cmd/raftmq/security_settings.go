@@ -4,9 +4,9 @@ import (
 	"net"
 
 	"raftmq/cmd/raftmq/node"
-	"raftmq/cmd/raftmq/security"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/auth"
+	"raftmq/transport/keys"
 )
 
 const (
@@ -103,7 +103,7 @@ func readSecurity(l *setting.Loader[node.Config], c *node.Config) error {
 	if c.SecurityDir == "" || l.Refused("security-dir") {
 		return nil
 	}
-	f, err := security.Read(c.SecurityDir)
+	f, err := keys.Read(c.SecurityDir)
 	if err != nil {
 		return l.Refuse("security-dir", c, err.Error())
 	}

@@ -23,17 +23,16 @@ const everybodys = "commitlog/record"
 var mayImport = map[string][]string{
 	// the binary: settings and the server's start
 	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata",
-		"transport/auth",
-		"fsm/raftnode", "fsm/retention"},
+		"transport/auth", "transport/keys", "fsm/raftnode", "fsm/retention"},
 	// builds all parts of a server; only cmd/raftmq imports it
-	"cmd/raftmq/node": {"fsm/backup", "cmd/raftmq/security", "cmd/raftmq/setting", "commitlog/...", "fsm/...",
+	"cmd/raftmq/node": {"fsm/backup", "transport/keys", "cmd/raftmq/setting", "commitlog/...", "fsm/...",
 		"flush", "membership/...",
 		"transport/...", "commitlog", "fsm", "membership", "transport",
 		"cmd/raftmq/result"},
 	// these three talk to a cluster over its wire
 	"cmd/raftmq/tool": {"cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting", "commitlog/record", "fsm/command",
 		"transport/admin", "transport/client", "transport/remoting"},
-	"cmd/raftmq/accesstool": {"cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/security", "cmd/raftmq/setting",
+	"cmd/raftmq/accesstool": {"cmd/raftmq/cli", "cmd/raftmq/result", "transport/keys", "cmd/raftmq/setting",
 		"fsm/command", "transport/admin/survey", "transport/auth/plainacl", "transport/client", "transport/remoting"},
 	"cmd/raftmq/clustertool": {"fsm/backup", "cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting",
 		"commitlog/mappedfile", "fsm", "fsm/command", "transport/admin/survey", "transport/client",
@@ -42,7 +41,7 @@ var mayImport = map[string][]string{
 		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/raftnode", "transport/client",
 		"transport/admin/survey", "transport/remoting",
 		"cmd/raftmq/result"},
-	"cmd/raftmq/cli": {"cmd/raftmq/security", "cmd/raftmq/setting", "fsm/metadata", "transport/client",
+	"cmd/raftmq/cli": {"transport/keys", "cmd/raftmq/setting", "fsm/metadata", "transport/client",
 		"transport/admin", "transport/admin/survey", "transport/remoting", "transport/tlsconn", "cmd/raftmq/result"},
 	"cmd/raftmq/cli/clitest": {},
 	"cmd/raftmq/importer": {"fsm/backup", "cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect",
@@ -51,7 +50,8 @@ var mayImport = map[string][]string{
 		"cmd/raftmq/result"},
 	"cmd/raftmq/result":   {},
 	"cmd/raftmq/setting":  {"cmd/raftmq/result"},
-	"cmd/raftmq/security": {"cmd/raftmq/result", "cmd/raftmq/setting", "transport/remoting"},
+	"cmd/raftmq/security": {"cmd/raftmq/result", "cmd/raftmq/setting", "transport/keys"},
+	"transport/keys":      {"transport/remoting"},
 	"transport":           {"transport/remoting", "transport/tlsconn", "commitlog/throttle"},
 	"transport/tlsconn":   {},
 	// topic and group settings are sent as they are stored
@@ -141,7 +141,7 @@ var owners = map[string][]string{
 	"github.com/chromedp/":               {"jepsen"},
 	"github.com/prometheus/":             {"transport/metrics"},
 	"github.com/spf13/":                  {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
-	"go.yaml.in/yaml": {"cmd/raftmq/security", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
+	"go.yaml.in/yaml": {"transport/keys", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
 		"transport/auth/plainacl"},
 }
 

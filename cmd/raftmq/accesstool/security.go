@@ -11,9 +11,9 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/security"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -131,7 +131,7 @@ TLS or token, such as those of health probes and Prometheus.`,
 			}
 			return errors.Join(s.writeModes(out), s.silent)
 		}
-		if err := security.CheckModes(modes); err != nil {
+		if err := keys.CheckModes(modes); err != nil {
 			return fmt.Errorf("--%w", err)
 		}
 		if modes.TLS == enforcing && client.OptionsOf(ctx).TLS == nil {

@@ -12,9 +12,9 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/security"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -81,7 +81,7 @@ func keysCommand(use, short, id string, run func(ctx context.Context, k *keyring
 		Example: "  raftmq security keys " + name + " ./security" + id,
 		Args:    args,
 	}, cli.NeedNode, 2*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
-		own, err := security.KeysIn(args[0])
+		own, err := keys.KeysIn(args[0])
 		if err != nil {
 			return err
 		}
@@ -117,11 +117,11 @@ func (k *keyring) add(ctx context.Context, kinds []string) (ids []string, err er
 	}
 	for _, kind := range all {
 		if len(kinds) == 0 || slices.Contains(kinds, kind) {
-			key := security.NewKey(kind)
+			key := keys.NewKey(kind)
 			c.Add, ids = append(c.Add, key), append(ids, remoting.KeyID(key.Key))
 		}
 	}
-	if err := security.ChangeKeys(k.dir, c); err != nil {
+	if err := keys.ChangeKeys(k.dir, c); err != nil {
 		return nil, err
 	}
 	return ids, k.change(ctx, c)
@@ -135,7 +135,7 @@ func (k *keyring) use(ctx context.Context, ids []string) error {
 		}
 	}
 	c := remoting.SecurityChange{Use: ids}
-	if err := security.ChangeKeys(k.dir, c); err != nil {
+	if err := keys.ChangeKeys(k.dir, c); err != nil {
 		return err
 	}
 	return k.change(ctx, c)
@@ -145,7 +145,7 @@ func (k *keyring) use(ctx context.Context, ids []string) error {
 const inFlight = 2 * time.Second
 
 func (k *keyring) remove(ctx context.Context, ids []string) error {
-	own, _ := security.KeysIn(k.dir)
+	own, _ := keys.KeysIn(k.dir)
 	for _, id := range ids {
 		if row := k.row(id); len(row.InUse) > 0 {
 			return fmt.Errorf("key %s is in use on %s: use another one first", id, strings.Join(row.InUse, ", "))
@@ -166,7 +166,7 @@ func (k *keyring) remove(ctx context.Context, ids []string) error {
 		return err
 	}
 	c := remoting.SecurityChange{Remove: ids}
-	if err := security.ChangeKeys(k.dir, c); err != nil {
+	if err := keys.ChangeKeys(k.dir, c); err != nil {
 		return err
 	}
 	return k.change(ctx, c)
@@ -180,15 +180,15 @@ func (k *keyring) rotate(ctx context.Context, kinds []string) error {
 	if err := k.use(ctx, fresh); err != nil {
 		return err
 	}
-	keys, err := security.KeysIn(k.dir)
+	listed, err := keys.KeysIn(k.dir)
 	if err != nil {
 		return err
 	}
 	for _, s := range k.states {
-		keys = append(keys, s.Keys...)
+		listed = append(listed, s.Keys...)
 	}
 	var others []string
-	for _, key := range keys {
+	for _, key := range listed {
 		if !key.InUse && (len(kinds) == 0 || slices.Contains(kinds, key.Kind)) && !slices.Contains(others, key.ID) {
 			others = append(others, key.ID)
 		}

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/security"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -40,7 +40,7 @@ func (s *secretFlags) read(cmd *cobra.Command) (string, error) {
 		text, err = os.ReadFile(s.file)
 	}
 	secret := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
-	if both, notYAML := security.ParseCredentials(text); notYAML == nil {
+	if both, notYAML := keys.ParseCredentials(text); notYAML == nil {
 		secret = both.SecretKey
 	}
 	switch {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"os"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 
 	"github.com/spf13/cobra"
 )
@@ -31,7 +31,7 @@ func (c *Credentials) Register(cmd *cobra.Command) {
 func (c *Credentials) Use(cmd *cobra.Command) error {
 	who := client.Credentials{AccessKey: os.Getenv(AccessKeyVariable), SecretKey: os.Getenv(SecretKeyVariable)}
 	if c.file != "" {
-		read, err := security.ReadCredentials(c.file)
+		read, err := keys.ReadCredentials(c.file)
 		if err != nil {
 			return fmt.Errorf("--credentials: %w", err)
 		}

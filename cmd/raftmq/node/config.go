@@ -6,10 +6,10 @@ import (
 	"net"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/transport/auth"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 )
 
@@ -73,7 +73,7 @@ type Config struct {
 	// SecurityDir is the folder with this node's certificate and the cluster's secrets, "" for
 	// none, and Security what was read there.
 	SecurityDir string
-	Security    *security.Folder
+	Security    *keys.Folder
 	// TLSMode is RocketMQ's tls.server.mode for the ports of clients and the HTTP page; PeerTLSMode
 	// the same for the Raft port and gossip. Both are TLSDisabled without a SecurityDir, and never
 	// with one.

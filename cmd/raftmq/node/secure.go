@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/membership"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
+	"raftmq/transport/keys"
 	"raftmq/transport/metrics"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/remoting"
@@ -40,7 +40,7 @@ var clientAuth = map[string]tls.ClientAuthType{
 
 // secure is what a process has of --security-dir, for its whole life. Nil: nothing is secured.
 type secure struct {
-	*security.Watcher
+	*keys.Watcher
 	key *auth.ClusterKey // follows the folder
 	// settings are the modes without those of the folder, modes those that count now.
 	settings  remoting.SecurityModes
@@ -69,11 +69,11 @@ func newSecure(cfg *Config, logger hclog.Logger) *secure {
 		logger.Warn(`modes of "raftmq security mode" count in place of the settings; write them into the settings too`,
 			"modes", modes.String(), "settings", s.settings.String())
 	}
-	s.Watcher = security.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, s.use)
+	s.Watcher = keys.NewWatcher(cfg.Security, clientAuth[cfg.TLSClientAuth], logger, s.use)
 	return s
 }
 
-func clusterKey(f *security.Folder) *auth.ClusterKey {
+func clusterKey(f *keys.Folder) *auth.ClusterKey {
 	key, err := auth.NewClusterKey(f.ClusterKeys...)
 	if err != nil {
 		panic(err) // the lengths were checked when the folder was read
@@ -82,7 +82,7 @@ func clusterKey(f *security.Folder) *auth.ClusterKey {
 }
 
 // use changes to the keys and modes of a changed folder.
-func (s *secure) use(f *security.Folder) error {
+func (s *secure) use(f *keys.Folder) error {
 	next := clusterKey(f)
 	if users := s.users.Load(); users != nil {
 		if err := users.CheckKey(next); err != nil {
@@ -98,7 +98,7 @@ func (s *secure) use(f *security.Folder) error {
 		}
 	}
 	s.gossipKeys = f.GossipKeys
-	s.setModes(security.Over(s.settings, f.Modes))
+	s.setModes(keys.Over(s.settings, f.Modes))
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (s *secure) raft(cfg *raftstream.Config) {
 	}
 	cfg.Port = &tlsconn.Port{Config: s.Peers(), Required: true, Tolerates: s.plainPeers}
 	cfg.Dialer = &tlsconn.Dialer{Config: s.Dial, OrPlain: s.plainPeers}
-	cfg.Names = security.Names
+	cfg.Names = keys.Names
 }
 
 // openGossip opens the membership with this process's keys, which change while it runs.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
+	"raftmq/transport/keys"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/tlsconn"
 
@@ -19,19 +19,19 @@ import (
 )
 
 // folders makes security folders for nodes on loopback and reads them.
-func folders(t *testing.T, ids ...string) map[string]*security.Folder {
+func folders(t *testing.T, ids ...string) map[string]*keys.Folder {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "security")
-	var nodes []security.Node
+	var nodes []keys.Node
 	for _, id := range ids {
-		nodes = append(nodes, security.Node{ID: id, Hosts: []string{"127.0.0.1"}})
+		nodes = append(nodes, keys.Node{ID: id, Hosts: []string{"127.0.0.1"}})
 	}
-	if err := security.Create(dir, nodes); err != nil {
+	if err := keys.Create(dir, nodes); err != nil {
 		t.Fatal(err)
 	}
-	read := map[string]*security.Folder{}
+	read := map[string]*keys.Folder{}
 	for _, id := range ids {
-		f, err := security.Read(filepath.Join(dir, id))
+		f, err := keys.Read(filepath.Join(dir, id))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,7 +41,7 @@ func folders(t *testing.T, ids ...string) map[string]*security.Folder {
 }
 
 // raftPort opens the Raft port of a node; without a folder it is a plain one.
-func raftPort(t *testing.T, id, mode string, f *security.Folder, expected string) *raftstream.Layer {
+func raftPort(t *testing.T, id, mode string, f *keys.Folder, expected string) *raftstream.Layer {
 	t.Helper()
 	cfg := raftstream.Config{
 		Bind:   "127.0.0.1:0",
@@ -65,9 +65,9 @@ func TestRaftPortAdmits(t *testing.T) {
 	for _, tc := range []struct {
 		name           string
 		id, mode       string
-		folder         *security.Folder
+		folder         *keys.Folder
 		listener       string // mode of n1
-		listenerFolder *security.Folder
+		listenerFolder *keys.Folder
 		expected       string // the node that the dialler expects
 		refused        string // part of the reason
 	}{
@@ -122,7 +122,7 @@ func echoed(c net.Conn) error {
 func TestClientCertificates(t *testing.T) {
 	ours, foreign := folders(t, "n1", "n2"), folders(t, "n2")
 	dir := filepath.Dir(ours["n1"].Dir)
-	if err := security.AddClient(dir, "app"); err != nil {
+	if err := keys.AddClient(dir, "app"); err != nil {
 		t.Fatal(err)
 	}
 	app, err := tls.LoadX509KeyPair(filepath.Join(dir, "app", "client.pem"),
@@ -196,14 +196,14 @@ func TestClientCertificates(t *testing.T) {
 // TestSecurityFolderIsReadAgain: new files are used as soon as they are complete, and not before.
 func TestSecurityFolderIsReadAgain(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "security")
-	if err := security.Create(dir, []security.Node{{ID: "n1", Hosts: []string{"127.0.0.1"}}}); err != nil {
+	if err := keys.Create(dir, []keys.Node{{ID: "n1", Hosts: []string{"127.0.0.1"}}}); err != nil {
 		t.Fatal(err)
 	}
-	first, err := security.Read(filepath.Join(dir, "n1"))
+	first, err := keys.Read(filepath.Join(dir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := security.Renew(dir, "n1"); err != nil {
+	if err := keys.Renew(dir, "n1"); err != nil {
 		t.Fatal(err)
 	}
 	certificate := filepath.Join(dir, "n1", "node.pem")

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftmq/cmd/raftmq/security"
 	"raftmq/membership"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
+	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 )
 
@@ -23,7 +23,7 @@ func (c *Config) securityModes() remoting.SecurityModes {
 	case c.secure != nil:
 		return *c.secure.modes.Load()
 	case c.Security != nil:
-		return security.Over(c.securitySettings(), c.Security.Modes)
+		return keys.Over(c.securitySettings(), c.Security.Modes)
 	}
 	return c.securitySettings()
 }

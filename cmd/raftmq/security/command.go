@@ -1,3 +1,4 @@
+// Package security has the commands that make security folders. Package keys has their format.
 package security
 
 import (
@@ -10,6 +11,7 @@ import (
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/keys"
 
 	"github.com/spf13/cobra"
 )
@@ -63,7 +65,7 @@ node.`,
 			if err != nil {
 				return err
 			}
-			if err := Create(args[0], nodes); errors.Is(err, ErrExists) {
+			if err := keys.Create(args[0], nodes); errors.Is(err, keys.ErrExists) {
 				return fmt.Errorf("%w; for one more node use: raftmq security add-node %s --node NAME=ADDRESS", err,
 					args[0])
 			} else if err != nil {
@@ -76,7 +78,7 @@ node.`,
 	return cmd
 }
 
-func explainFolders(out io.Writer, dir string, nodes []Node) error {
+func explainFolders(out io.Writer, dir string, nodes []keys.Node) error {
 	w := result.Table(out)
 	made := written{Credentials: filepath.Join(dir, "tools.yml"), CAKey: filepath.Join(dir, "ca-key.pem")}
 	for _, n := range nodes {
@@ -105,7 +107,7 @@ func newAddNodeCommand() *cobra.Command {
 			}
 			var made written
 			for _, n := range nodes {
-				if err := AddNode(args[0], n); err != nil {
+				if err := keys.AddNode(args[0], n); err != nil {
 					return err
 				}
 				made.add(cmd.OutOrStdout(), filepath.Join(args[0], n.ID))
@@ -130,7 +132,7 @@ certificate cannot be used to act as a node.`,
 			if _, err := setting.NodeID(args[1]); err != nil {
 				return fmt.Errorf("client %q: allowed: 1 to 64 letters, digits, '.', '_' and '-'", args[1])
 			}
-			if err := AddClient(args[0], args[1]); err != nil {
+			if err := keys.AddClient(args[0], args[1]); err != nil {
 				return err
 			}
 			new(written).add(cmd.OutOrStdout(), filepath.Join(args[0], args[1]))
@@ -150,7 +152,7 @@ addresses. Copy node.pem and node-key.pem to the node: it uses them within secon
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, ids := args[0], args[1:]
-			known, err := Nodes(dir)
+			known, err := keys.Nodes(dir)
 			if err != nil {
 				return err
 			}
@@ -164,7 +166,7 @@ addresses. Copy node.pem and node-key.pem to the node: it uses them within secon
 			}
 			var made written
 			for _, id := range ids {
-				if err := Renew(dir, id); err != nil {
+				if err := keys.Renew(dir, id); err != nil {
 					return err
 				}
 				made.add(cmd.OutOrStdout(), filepath.Join(dir, id))
@@ -175,17 +177,17 @@ addresses. Copy node.pem and node-key.pem to the node: it uses them within secon
 }
 
 // parseNodes reads --node. All of a node's certificates are valid for loopback too, for tools that run beside it.
-func parseNodes(list []string) (nodes []Node, err error) {
+func parseNodes(list []string) (nodes []keys.Node, err error) {
 	for _, item := range list {
 		id, host, first := strings.Cut(item, "=")
 		if !first && len(nodes) > 0 {
 			host = id
 		} else if _, err := setting.NodeID(id); !first || err != nil {
 			return nil, setting.FlagError("node", item, "allowed: NAME=ADDRESS, such as n1=10.0.0.1")
-		} else if slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id }) {
+		} else if slices.ContainsFunc(nodes, func(n keys.Node) bool { return n.ID == id }) {
 			return nil, setting.FlagError("node", item, "names a node twice")
 		} else {
-			nodes = append(nodes, Node{ID: id, Hosts: []string{"localhost", "127.0.0.1", "::1"}})
+			nodes = append(nodes, keys.Node{ID: id, Hosts: []string{"localhost", "127.0.0.1", "::1"}})
 		}
 		host = strings.Trim(host, "[]")
 		if _, err := setting.AdvertisedHost(host); err != nil {

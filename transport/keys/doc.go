@@ -1,4 +1,4 @@
-// Package security makes and reads the folder that --security-dir names: a node's certificate, the
+// Package keys makes and reads the folder that --security-dir names: a node's certificate, the
 // certificate authority that signs all nodes' certificates, and the cluster's shared secrets.
 //
 //	ca.pem             certificates of the authorities that sign nodes' certificates
@@ -12,4 +12,4 @@
 //	modes.yml          modes that "raftmq security mode" has set; may be absent
 //
 // A folder is complete or refused. Secrets that every user of the machine can read are refused too.
-package security
+package keys

@@ -1,4 +1,4 @@
-package security
+package keys
 
 import (
 	"crypto/tls"
