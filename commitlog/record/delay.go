@@ -55,9 +55,12 @@ var delayUnits = map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h':
 // TagsCode is what a record's consume queue unit carries: the Java hash of TAGS, but for a
 // delayed message in the schedule topic the time it is due, ms (RocketMQ's CommitLog,
 // checkMessageAndReturnSize). A level above the table counts as its last one; a DELAY that is
-// no positive number is none.
+// no positive number is none. In the timer queue it is Timer.TagsCode.
 func (l DelayLevels) TagsCode(v View) int64 {
 	props := v.Properties()
+	if string(v.Topic()) == TimerTopic && v.QueueID() == TimerQueueID {
+		return TimerOf(props).TagsCode(v.QueueOffset())
+	}
 	if string(v.Topic()) == ScheduleTopic && len(l) > 0 {
 		if text, ok := Property(props, PropertyDelay); ok {
 			level, err := strconv.ParseInt(string(text), 10, 32)

@@ -69,7 +69,7 @@ func IsSystemTopic(name string) bool {
 // SendForbidden reports whether clients may not send to a topic.
 func SendForbidden(name []byte) bool {
 	switch string(name) {
-	case ScheduleTopic, HalfTopic, OpHalfTopic, CheckMaxTopic, SelfTestTopic, OffsetMoved:
+	case ScheduleTopic, TimerTopic, HalfTopic, OpHalfTopic, CheckMaxTopic, SelfTestTopic, OffsetMoved:
 		return true
 	}
 	return false

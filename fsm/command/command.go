@@ -52,6 +52,7 @@ const (
 	KindUserDelete       Kind = 27 // UserDelete, JSON
 	KindPermissionPut    Kind = 28 // PermissionsPut, JSON
 	KindPermissionDelete Kind = 29 // PermissionsDelete, JSON
+	KindTimerAdvance     Kind = 30 // TimerAdvance
 )
 
 // MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.

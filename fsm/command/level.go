@@ -15,7 +15,7 @@ import (
 //	2  kinds 17 and above; tables of version 3 and above
 //	3  routes with standby names, which a node of level 2 would leave out
 //	4  kinds 26 to 29: users and permissions; tables of version 4
-//	5  standby names are a choice and have all queues of their topic
+//	5  standby names are a choice and have all queues of their topic; kind 30: timer messages
 //
 // Anything new in entries, tables, snapshots or files of a node's folder belongs to a level that no
 // released raftmq has: write it only when the cluster's level (metadata.Tables.Level) has reached
@@ -53,6 +53,8 @@ func (k Kind) level(version uint8) Level {
 		return 2
 	case k >= KindUserPut && k <= KindPermissionDelete:
 		return LevelUsers
+	case k == KindTimerAdvance:
+		return LevelTimers
 	}
 	return 0
 }

@@ -38,6 +38,7 @@ type Tables struct {
 	segmentTable
 	lockTable
 	userTable
+	timers timerPart
 
 	tables   []table
 	parts    map[byte]Part // by the number of the section, which is part of the format
@@ -48,7 +49,7 @@ type Tables struct {
 func New() *Tables {
 	t := &Tables{}
 	t.tables = []table{&t.catalog, &t.offsetTable, &t.progress, &t.segmentTable, &t.lockTable, &t.userTable}
-	t.parts = map[byte]Part{}
+	t.parts = map[byte]Part{timerSection: &t.timers}
 	t.handlers = t.commandsOfSeveralParts()
 	for _, p := range t.tables {
 		p.restore(&snapshot{})
@@ -83,7 +84,11 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 	return command.Handlers{
 		command.KindGroupDelete: command.JSON(t.DeleteGroup),
 		command.KindTopicDelete: command.JSONWithLog(func(d command.TopicDelete, log command.Log) error {
-			return t.DeleteTopic(d, log.NextOffsets(d.Topic))
+			err := t.DeleteTopic(d, log.NextOffsets(d.Topic))
+			if err == nil {
+				t.timers.deleteTopic(d.Topic, log, t.Level())
+			}
+			return err
 		}),
 		command.KindSegmentSum: command.JSONWithLog(func(s command.SegmentSum, log command.Log) error {
 			low, end := log.Range()

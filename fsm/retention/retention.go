@@ -63,6 +63,9 @@ type Config struct {
 	// Spare is called before forced cleaning: true when another node that could lead has free
 	// space. nil: none has.
 	Spare func(ctx context.Context) bool
+	// Keep is called before the log is trimmed up to an offset. It saves the records below it that are still needed,
+	// and returns how far the log can be trimmed, also with an error. nil: no record is needed.
+	Keep func(ctx context.Context, to int64) (safe int64, err error)
 
 	Interval time.Duration  // cleanResourceInterval (10 s)
 	Location *time.Location // of DeleteWhen (time.Local)
@@ -173,6 +176,9 @@ func (l *Loop) round(ctx context.Context) {
 	}
 	low, _ := l.cfg.Store.LogRange()
 	to, newest := l.reach(&trigger)
+	if to > low && l.cfg.Keep != nil {
+		to, newest = l.keep(ctx, low, to, newest)
+	}
 	if to <= low {
 		return
 	}
@@ -186,6 +192,18 @@ func (l *Loop) round(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		l.logger.Warn("could not trim the log, retrying in the next round", "to", to, "error", err)
 	}
+}
+
+// keep has the needed records below a boundary saved. It returns what reach does, as far as that succeeded.
+func (l *Loop) keep(ctx context.Context, low, to, newest int64) (int64, int64) {
+	safe, err := l.cfg.Keep(ctx, to)
+	if err != nil && ctx.Err() == nil {
+		l.logger.Warn("waiting timer messages hold up the deletion of old segments", "at", safe, "error", err)
+	}
+	if safe -= safe % l.cfg.Store.SegmentSize(); safe > low && safe < to {
+		newest, _ = l.cfg.Store.NewestBefore(safe) // it is only logged
+	}
+	return min(safe, to), newest
 }
 
 // trigger is why a round deletes.

@@ -368,3 +368,25 @@ func TestCurrentLimits(t *testing.T) {
 		t.Errorf("trimmed to %v, want %v", got, want)
 	}
 }
+
+func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
+	for safe, want := range map[int64]int64{segment - 1: 0, 2*segment + 7: 2 * segment, 3 * segment: 3 * segment} {
+		var asked, trimmed int64
+		l := New(Config{
+			Store: &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(80), now: time.Now},
+			Keep: func(_ context.Context, to int64) (int64, error) {
+				asked = to
+				return safe, nil
+			},
+			Propose: func(_ context.Context, encoded []byte) error {
+				trim, err := command.DecodeJSON[command.LogTrim](command.Command{Payload: encoded[6:]})
+				trimmed = trim.MinOffset
+				return err
+			},
+		})
+		l.round(t.Context())
+		if asked != 3*segment || trimmed != want {
+			t.Errorf("needed from %d on: asked about %d, trimmed to %d, want %d", safe, asked, trimmed, want)
+		}
+	}
+}
