@@ -111,6 +111,12 @@ type result struct {
 // version are filled in. An answer with any response code is no error. The error is that of ctx
 // or wraps ErrConnClosed; in both cases the server may have done what cmd asks.
 func (c *Client) Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+	if check := OptionsOf(ctx).Check; check != nil {
+		var err error
+		if cmd, err = check(cmd); err != nil {
+			return &remoting.Command{Code: remoting.ResponseNoPermission, Remark: err.Error()}, nil
+		}
+	}
 	answer := make(chan result, 1)
 	opaque := c.send(cmd, func(resp *remoting.Command, err error) {
 		if err == nil {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 	"raftmq/transport/tlsconn"
 )
@@ -19,6 +20,9 @@ type Options struct {
 	TLS         *tlsconn.Dialer // nil: plain text
 	// CurrentSecret, if not nil, gives a Client the secret key for each request, in place of that of Credentials.
 	CurrentSecret func() string
+	// Check, if not nil, is asked by Client.Invoke with the options of its own context. It returns the request that is
+	// sent instead. Its error becomes the answer NO_PERMISSION, and nothing is sent.
+	Check func(cmd *remoting.Command) (*remoting.Command, error)
 }
 
 type optionsKey struct{}
