@@ -46,7 +46,7 @@ var mayImport = map[string][]string{
 	"cmd/raftmq/cli/clitest": {},
 	"cmd/raftmq/importer": {"fsm/backup", "cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect",
 		"commitlog/mappedfile", "commitlog/record",
-		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "transport/remoting",
+		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/timer", "transport/remoting",
 		"cmd/raftmq/result"},
 	"cmd/raftmq/result":   {},
 	"cmd/raftmq/setting":  {"cmd/raftmq/result"},

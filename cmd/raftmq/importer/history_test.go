@@ -149,21 +149,15 @@ func TestImportRocksDBConfig(t *testing.T) {
 	}
 }
 
-// TestImportNamesTimersAndPop: each is counted under its own name, and has its own consent.
+// TestImportNamesTimersAndPop: each is counted under its own name.
 func TestImportNamesTimersAndPop(t *testing.T) {
 	o := history(t, "5.3.3-pop")
 	timers := "Orders: 2 timer messages"
 	pop := []string{"group workers: 3 messages are not acknowledged, 0 wait",
 		"group slow: 0 messages are not acknowledged, 2 wait"}
-	if text := refused(t, o, append(pop, timers)...); strings.Count(text, " timer messages,") != 1 {
-		t.Errorf("delivered timer messages or POP's records are counted:\n%s", text)
-	}
-	o.Ignore = []string{lossTimers}
 	refused(t, o, pop...)
-	o.Ignore = []string{lossPop}
-	refused(t, o, timers)
 
-	o.Ignore = []string{lossTimers, lossPop}
+	o.Ignore = []string{lossPop}
 	write(t, filepath.Join(o.Store, "config", "future.json"), `{"a":1}`)
 	write(t, filepath.Join(o.Store, "commitlog", "00000000000000065536"), "")
 	replace(t, filepath.Join(o.Store, "config", "delayOffset.json"), "9:0", "9:7")
@@ -172,25 +166,6 @@ func TestImportNamesTimersAndPop(t *testing.T) {
 		"delay level 9 in SCHEDULE_TOPIC_XXXX/8: 7 becomes 1")...)
 	checkEnds(t, s, map[queueKey]int64{{"Orders", 0}: 5, {"Jobs", 0}: 8, {"Payments", 0}: 3})
 	checkOffset(t, tables, "billing", queueKey{"Orders", 0}, 5)
-}
-
-// TestOverdueTimerIsCounted: a timer message waits until it is delivered, however late that is.
-func TestOverdueTimerIsCounted(t *testing.T) {
-	waiting := timers{}
-	add := func(topic, key, more string) {
-		waiting.add(&record.Message{
-			Topic:          []byte(topic),
-			StoreTimestamp: 9000,
-			Properties:     []byte("REAL_TOPIC\x01T\x02TIMER_OUT_MS\x011000\x02UNIQ_KEY\x01" + key + more),
-		})
-	}
-	add(record.TimerTopic, "late", "")
-	add(record.TimerTopic, "late", "\x02TIMER_ROLL_TIMES\x011")
-	add(record.TimerTopic, "delivered", "")
-	add("T", "delivered", "")
-	if len(waiting) != 1 || waiting[timerKey{"T", "late", 1000}] != 1 {
-		t.Errorf("waiting: %v", waiting)
-	}
 }
 
 // TestImportTakesTheBrokersSettings: they come from its file, and the store shows when the delay levels are others.

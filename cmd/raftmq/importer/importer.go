@@ -123,7 +123,10 @@ func newPlan(ctx context.Context, o *Options, r *report, out io.Writer) (*plan, 
 	}
 	p.equal = queues.compare(src, p.log, func(topic string) bool { return hasTopic(p.tables, topic) }, r)
 	p.log.delays.check(p.settings.DelayLevels(), o.MessageDelayLevel != "" || o.BrokerConf != "", p.log, r)
-	p.log.timers.check(r)
+	p.log.timers.check(p.tables, src.SegmentSize, r)
+	if end := p.log.next(timerQueue); end > 0 { // the store was RaftMQ's once
+		p.tables.SkipTimers(end)
+	}
 	p.log.pops.check(src, p.log, r)
 	checkFeatures(src, from, p.log, r)
 	if err := putOffsets(p.tables, from, p.log, r); err != nil {
@@ -137,6 +140,10 @@ func (p *plan) write(ctx context.Context, dir string, m *backup.Manifest, out io
 		return err
 	}
 	if m.Segments, err = copyLog(ctx, p.src, p.log, dir, out); err == nil {
+		m.Segments, err = appendTimers(ctx, dir, m.SegmentSize, m.Segments, p.log)
+	}
+	if err == nil {
+		m.LogEnd = p.log.end
 		err = checkCopy(ctx, dir, m.SegmentSize, p.log)
 	}
 	if err != nil {

@@ -116,10 +116,7 @@ const lightPrefix = "%LMQ%"
 
 // checkCopy reads the log of the backup, and compares the end of each queue in it with the source's.
 func checkCopy(ctx context.Context, dir string, segmentSize int64, log *logContent) error {
-	written, err := inspect.Open(dir, inspect.Options{
-		CommitLogDirs: []string{filepath.Join(dir, backup.LogDir)},
-		SegmentSize:   segmentSize,
-	})
+	written, err := openCopy(dir, segmentSize)
 	if err != nil {
 		return err
 	}
@@ -141,4 +138,12 @@ func checkCopy(ctx context.Context, dir string, segmentSize int64, log *logConte
 		}
 	}
 	return nil
+}
+
+// openCopy opens the log of the backup in dir for reading.
+func openCopy(dir string, segmentSize int64) (*inspect.Store, error) {
+	return inspect.Open(dir, inspect.Options{
+		CommitLogDirs: []string{filepath.Join(dir, backup.LogDir)},
+		SegmentSize:   segmentSize,
+	})
 }

@@ -15,7 +15,7 @@ import (
 	"raftmq/fsm/backup"
 )
 
-// rewriter writes the messages of a DLedger log as the segments of a backup.
+// rewriter writes records as the segments of a backup: those of a DLedger log, and waiting timer messages.
 type rewriter struct {
 	dir         string
 	segmentSize int64

@@ -53,7 +53,7 @@ type logContent struct {
 	endedHalf []int64          // queue offsets of half messages that were committed or rolled back
 	light     map[string]int64 // by topic: messages that are also listed in light message queues
 	delays    *delays
-	timers    timers
+	timers    *timers
 	pops      *pops
 }
 
@@ -63,7 +63,7 @@ func scan(ctx context.Context, src *source, tables *rocketTables, r *report) (*l
 		queues: map[queueKey]*queue{},
 		light:  map[string]int64{},
 		delays: newDelays(tables),
-		timers: timers{},
+		timers: newTimers(),
 		pops:   newPops(tables),
 	}
 	if len(src.Segments) > 0 {

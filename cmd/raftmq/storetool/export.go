@@ -82,7 +82,14 @@ func exportConfig(out io.Writer, s *inspect.Store, dir string) error {
 	result.Set(out, result.Fields{"topics": len(topics), "groups": len(groups), "raftIndex": t.applied})
 	_, err = fmt.Fprintf(out, "%s: %d topics, %d groups, as of raft index %d\n", dir, len(topics), len(groups),
 		t.applied)
+	if slices.ContainsFunc(s.Queues, isTimerQueue) {
+		fmt.Fprintln(out, "note: RocketMQ does not deliver the timer messages that still wait in this store")
+	}
 	return err
+}
+
+func isTimerQueue(q inspect.Queue) bool {
+	return q.Topic == record.TimerTopic && q.ID == record.TimerQueueID
 }
 
 // nodeTables are a stopped node's tables.
