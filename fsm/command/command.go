@@ -53,6 +53,13 @@ const (
 	KindPermissionPut    Kind = 28 // PermissionsPut, JSON
 	KindPermissionDelete Kind = 29 // PermissionsDelete, JSON
 	KindTimerAdvance     Kind = 30 // TimerAdvance
+
+	// The commands of POP are described in package inflight.
+	KindPopTake   Kind = 35
+	KindPopAck    Kind = 36
+	KindPopChange Kind = 37
+	KindPopExpire Kind = 38
+	KindPopMode   Kind = 39
 )
 
 // MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.

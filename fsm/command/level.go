@@ -33,6 +33,9 @@ const LevelStandby Level = 3
 // LevelStandbyChoice is the level from which on standby names are a choice, and a topic has one with all its queues.
 const LevelStandbyChoice Level = 5
 
+// LevelPop is the level from which on consumers may pop.
+const LevelPop Level = 5
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`
@@ -55,6 +58,8 @@ func (k Kind) level(version uint8) Level {
 		return LevelUsers
 	case k == KindTimerAdvance:
 		return LevelTimers
+	case k >= KindPopTake && k <= KindPopMode:
+		return LevelPop
 	}
 	return 0
 }

@@ -17,9 +17,7 @@ type offsetTable struct {
 	offsets map[offsetKey]map[int32]int64
 }
 
-func (t *offsetTable) Commands() command.Handlers {
-	return command.Handlers{command.KindOffsetsCommit: command.JSON(t.CommitOffsets)}
-}
+func (t *offsetTable) Commands() command.Handlers { return nil } // a commit concerns POP too
 
 func (t *offsetTable) capture() func(*snapshot) {
 	list := t.AppendOffsets(nil)
@@ -61,6 +59,11 @@ func (t *offsetTable) CommitOffsets(c command.OffsetsCommit) error {
 		t.offsets[k][o.QueueID] = o.Offset
 	}
 	return nil
+}
+
+// SetOffset implements inflight.Offsets.
+func (t *offsetTable) SetOffset(o command.ConsumerOffset) {
+	_ = t.CommitOffsets(command.OffsetsCommit{Offsets: []command.ConsumerOffset{o}})
 }
 
 // ConsumerOffset returns the committed offset of a group in a queue.

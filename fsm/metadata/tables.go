@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
 )
 
 // Part is replicated state with a binary section of its own in snapshots, and with them in backups and in the
@@ -40,6 +41,9 @@ type Tables struct {
 	userTable
 	timers timerPart
 
+	// Pop holds what consumers have popped and not acknowledged.
+	Pop *inflight.State
+
 	tables   []table
 	parts    map[byte]Part // by the number of the section, which is part of the format
 	handlers command.Handlers
@@ -49,7 +53,8 @@ type Tables struct {
 func New() *Tables {
 	t := &Tables{}
 	t.tables = []table{&t.catalog, &t.offsetTable, &t.progress, &t.segmentTable, &t.lockTable, &t.userTable}
-	t.parts = map[byte]Part{timerSection: &t.timers}
+	t.Pop = inflight.New(&t.offsetTable)
+	t.parts = map[byte]Part{timerSection: &t.timers, popSection: t.Pop}
 	t.handlers = t.commandsOfSeveralParts()
 	for _, p := range t.tables {
 		p.restore(&snapshot{})
@@ -82,8 +87,15 @@ func (t *Tables) Apply(c command.Command, log command.Log) (command.Result, erro
 // commandsOfSeveralParts returns the handlers that read or change more than one part.
 func (t *Tables) commandsOfSeveralParts() command.Handlers {
 	return command.Handlers{
-		command.KindGroupDelete: command.JSON(t.DeleteGroup),
+		command.KindOffsetsCommit: command.JSON(t.CommitOffsets),
+		command.KindGroupDelete: command.JSONWithLog(func(d command.GroupDelete, log command.Log) error {
+			if d.RemoveOffsets {
+				t.deleteRetryTopics(func(_, group string) bool { return group == d.Group }, d.Millis, log)
+			}
+			return t.DeleteGroup(d)
+		}),
 		command.KindTopicDelete: command.JSONWithLog(func(d command.TopicDelete, log command.Log) error {
+			t.deleteRetryTopics(func(topic, _ string) bool { return topic == d.Topic }, d.Millis, log)
 			err := t.DeleteTopic(d, log.NextOffsets(d.Topic))
 			if err == nil {
 				t.timers.deleteTopic(d.Topic, log, t.Level())
@@ -103,15 +115,19 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 	if err := t.deleteTopic(d, next); err != nil {
 		return err
 	}
-	t.dropOffsets(func(topic, _ string) bool { return topic == d.Topic })
+	match := func(topic, _ string) bool { return topic == d.Topic }
+	t.dropProgress(match)
+	t.Pop.DropModes(match)
 	return nil
 }
 
 // DeleteGroup removes a group and, if asked, its offsets.
 func (t *Tables) DeleteGroup(d command.GroupDelete) error {
+	match := func(_, group string) bool { return group == d.Group }
 	if d.RemoveOffsets {
-		t.dropOffsets(func(_, group string) bool { return group == d.Group })
+		t.dropProgress(match)
 	}
+	t.Pop.DropModes(match)
 	return t.deleteGroup(d)
 }
 

@@ -94,7 +94,9 @@ var mayImport = map[string][]string{
 	"fsm":         {"fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/command": {},
 	// the tables store what commands carry; record: a topic's name
-	"fsm/metadata":           {"fsm/command", "commitlog/record"},
+	"fsm/pop":                {"fsm/command", "fsm/metadata", "fsm/pop/inflight", "commitlog/store"},
+	"fsm/pop/inflight":       {"fsm/command"},
+	"fsm/metadata":           {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
 	"fsm/raftnode":           {},
 	"fsm/messaging":          {},
 	"fsm/backup":             {"commitlog/mappedfile", "fsm", "fsm/command"},

@@ -1,0 +1,26 @@
+package record
+
+import "strings"
+
+// Properties of messages that are consumed by POP (RocketMQ's MessageConst).
+const (
+	PropertyShardingKey        = "__SHARDINGKEY" // the message group of a FIFO message
+	PropertyFirstPopTime       = "1ST_POP_TIME"
+	PropertyDLQOriginTopic     = "DLQ_ORIGIN_TOPIC"
+	PropertyDLQOriginMessageID = "DLQ_ORIGIN_MESSAGE_ID"
+)
+
+// PopRetryTopic is the topic in which the messages that a group has popped from a topic are delivered again. The name
+// may be too long for a topic.
+func PopRetryTopic(group, topic string) string { return RetryPrefix + group + "_" + topic }
+
+// PopOrigin returns the topic whose PopRetryTopic a name is for the group. For any other name it returns that name and
+// false.
+func PopOrigin(group, name string) (topic string, retry bool) {
+	if rest, ok := strings.CutPrefix(name, RetryPrefix); ok {
+		if rest, ok = strings.CutPrefix(rest, group); ok && len(rest) > 1 && rest[0] == '_' {
+			return rest[1:], true
+		}
+	}
+	return name, false
+}

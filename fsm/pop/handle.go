@@ -1,0 +1,105 @@
+package pop
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/pop/inflight"
+)
+
+// Handle names one delivery of a message to a group. It is valid on every node and across leader changes.
+type Handle struct {
+	// Retry means that the message is in the subscription's retry topic.
+	Retry bool
+	// Ordered means that a FIFO receive has delivered it.
+	Ordered bool
+	QueueID int32
+	Offset  int64
+	// PopTime, in Unix milliseconds, identifies the delivery. It lasts for Invisible milliseconds.
+	PopTime, Invisible int64
+}
+
+// ErrHandle means that a text or the numbers in it are not those of a handle.
+var ErrHandle = errors.New("the receipt handle is malformed")
+
+const (
+	// orderedReviveQueue is how RocketMQ's handles mark FIFO.
+	orderedReviveQueue = 999
+	handleFields       = 8
+	// maxHandleNumber keeps sums of a handle's numbers from overflowing.
+	maxHandleNumber = 1 << 60
+)
+
+// ReviveQueue is the handle's field that RocketMQ calls so.
+func (h Handle) ReviveQueue() int {
+	if h.Ordered {
+		return orderedReviveQueue
+	}
+	return 0
+}
+
+// RetryFlag is 1 for a message of the retry topic, as RocketMQ's formats have it, else 0.
+func (h Handle) RetryFlag() int {
+	if h.Retry {
+		return 1
+	}
+	return 0
+}
+
+// Text is the handle in RocketMQ's form: start offset, pop time, invisible time, revive queue, retry flag, broker name,
+// queue id and offset, with spaces between them.
+func (h Handle) Text(brokerName string) string {
+	return fmt.Sprintf("%d %d %d %d %d %s %d %d", h.Offset, h.PopTime, h.Invisible, h.ReviveQueue(), h.RetryFlag(),
+		brokerName, h.QueueID, h.Offset)
+}
+
+// ParseHandle reads what Text writes, and what RocketMQ's clients build from the answer to a pop. Its proxy adds a
+// ninth field, which is ignored.
+func ParseHandle(text string) (Handle, error) {
+	var n [handleFields]int64
+	rest := text
+	for i := range n {
+		var field string
+		field, rest, _ = strings.Cut(rest, " ")
+		var err error
+		if n[i], err = strconv.ParseInt(field, 10, 64); err != nil && i != 5 {
+			return Handle{}, fmt.Errorf("%w: field %d of %.200q is not a number", ErrHandle, i+1, text)
+		}
+	}
+	h := Handle{
+		Retry:     n[4] == 1,
+		Ordered:   n[3] == orderedReviveQueue,
+		QueueID:   int32(n[6]),
+		Offset:    n[7],
+		PopTime:   n[1],
+		Invisible: n[2],
+	}
+	if n[4] != int64(h.RetryFlag()) || n[6] != int64(h.QueueID) || !h.possible() {
+		return Handle{}, fmt.Errorf("%w: a number in %.200q is out of range", ErrHandle, text)
+	}
+	return h, nil
+}
+
+func (h Handle) possible() bool {
+	return h.QueueID >= 0 && h.QueueID <= record.MaxQueueID && min(h.Offset, h.PopTime, h.Invisible) >= 0 &&
+		max(h.Offset, h.PopTime, h.Invisible) <= maxHandleNumber
+}
+
+func (h Handle) place() inflight.Place { return inflight.Place{Retry: h.Retry, QueueID: h.QueueID} }
+
+func refsOf(handles []Handle) ([]inflight.Ref, error) {
+	if len(handles) > MaxHandles {
+		return nil, fmt.Errorf("%w: %d handles in one request, at most %d", ErrLimit, len(handles), MaxHandles)
+	}
+	refs := make([]inflight.Ref, len(handles))
+	for i, h := range handles {
+		if !h.possible() {
+			return nil, fmt.Errorf("%w: a number in %q is out of range", ErrHandle, h.Text("-"))
+		}
+		refs[i] = inflight.Ref{Place: h.place(), Offset: h.Offset, PopTime: h.PopTime, Until: h.PopTime + h.Invisible}
+	}
+	return refs, nil
+}

@@ -1,0 +1,393 @@
+package inflight
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+)
+
+// ErrOutdated refuses a command that was built on another state.
+var ErrOutdated = errors.New("inflight: the queue has changed since the command was built")
+
+// Stale lists, by their positions in the command, the handles that had no effect: their time is over, or their messages
+// were delivered again.
+type Stale struct{ At []int }
+
+func (s *Stale) Error() string {
+	return fmt.Sprintf("inflight: %d handles are no longer valid", len(s.At))
+}
+
+func staleAt(at []int) command.Result {
+	if at == nil {
+		return command.Result{}
+	}
+	return command.Result{Err: &Stale{at}}
+}
+
+// Commands implements metadata.Part.
+func (s *State) Commands() command.Handlers {
+	return command.Handlers{
+		command.KindPopTake:   s.take,
+		command.KindPopAck:    s.ack,
+		command.KindPopChange: s.change,
+		command.KindPopExpire: s.expire,
+		command.KindPopMode:   command.JSON(s.SetMode),
+	}
+}
+
+// SetMode stores a mode.
+func (s *State) SetMode(m Mode) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.modes[m.Subscription] = m
+	return nil
+}
+
+// edit returns a queue that may be changed; settle must follow. Both run with mu held.
+func (s *State) edit(k Key) *queue {
+	q := s.queues[k]
+	if q == nil {
+		q = &queue{next: s.next(k), due: math.MaxInt64}
+		s.queues[k] = q
+	}
+	if q.captured {
+		q.entries, q.captured = slices.Clone(q.entries), false
+	}
+	s.entries -= len(q.entries)
+	return q
+}
+
+// settle stores the group's consumer offset, from which a consumer that pulls would continue: the first message that
+// neither is finished nor will come through the retry topic.
+func (s *State) settle(k Key, q *queue) {
+	offset := q.next
+	if q.staying > 0 {
+		offset = q.entries[slices.IndexFunc(q.entries, func(e Entry) bool { return e.Flags&Stays != 0 })].Offset
+	}
+	s.offsets.SetOffset(command.ConsumerOffset{Topic: k.Stored(), Group: k.Group, QueueID: k.QueueID, Offset: offset})
+	if s.entries += len(q.entries); len(q.entries) == 0 {
+		delete(s.queues, k)
+	}
+}
+
+// remove deletes an entry, and the acknowledged ones of its chain that only waited for it.
+func (q *queue) remove(i int) {
+	gone := q.entries[i]
+	if i < len(q.entries)/2 { // most are near the beginning
+		copy(q.entries[1:], q.entries[:i])
+		q.entries = q.entries[1:]
+	} else {
+		q.entries = slices.Delete(q.entries, i, i+1)
+	}
+	if gone.Flags&Stays == 0 {
+		return
+	}
+	q.staying--
+	if head := q.head(gone.Chain); head >= 0 && q.entries[head].Flags&acked != 0 {
+		q.remove(head)
+	}
+}
+
+// head is the position of a chain's first entry, or -1.
+func (q *queue) head(chain uint64) int {
+	return slices.IndexFunc(q.entries, func(e Entry) bool { return e.Flags&Stays != 0 && e.Chain == chain })
+}
+
+func (q *queue) removeAll(match func(Entry) bool) {
+	q.entries = slices.DeleteFunc(q.entries, func(e Entry) bool {
+		if !match(e) {
+			return false
+		}
+		if e.Flags&Stays != 0 {
+			q.staying--
+		}
+		return true
+	})
+}
+
+func (s *State) take(c command.Command, _ command.Log) (r command.Result, err error) {
+	var t Take
+	if err := decode(c.Payload, "take", t.code); err != nil {
+		return r, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen := make(map[Place]bool, len(t.Queues))
+	for i := range t.Queues {
+		in := &t.Queues[i]
+		if seen[in.Place] || !s.mayTake(&t, in) {
+			return command.Result{Err: ErrOutdated}, nil
+		}
+		seen[in.Place] = true
+	}
+	for i := range t.Queues {
+		k := Key{t.Subscription, t.Queues[i].Place}
+		q := s.edit(k)
+		q.take(&t, &t.Queues[i])
+		s.settle(k, q)
+	}
+	return r, nil
+}
+
+// mayTake reports whether a queue is as a take expects it, and whether the take keeps the order of all chains.
+func (s *State) mayTake(t *Take, in *Taken) bool {
+	k := Key{t.Subscription, in.Place}
+	if s.next(k) != in.Expected {
+		return false
+	}
+	var entries []Entry
+	low, chains := in.Expected, map[uint64]bool{} // chains are those of which something is delivered
+	if q := s.queues[k]; q != nil {
+		if in.Next <= q.entries[len(q.entries)-1].Offset {
+			return false
+		}
+		from, _ := q.find(in.First)
+		entries = q.entries[from:]
+	}
+	for _, p := range in.New {
+		if p.Offset < low || p.Offset >= in.Next {
+			return false
+		}
+		if low = p.Offset + 1; p.Flags&Stays != 0 && !p.Waits {
+			chains[p.Chain] = true
+		}
+	}
+	if len(in.Again) == 0 && len(chains) == 0 {
+		return true
+	}
+	blocked, again := blockedChains(entries, t.Now, t.Attempt), in.Again
+	for i := range entries {
+		switch e := &entries[i]; {
+		case e.Flags&Stays == 0:
+		case len(again) == 0 || again[0].Offset != e.Offset:
+			blocked[e.Chain] = true
+		case blocked[e.Chain] || e.PopTime >= t.PopTime:
+			return false
+		default:
+			again = again[1:]
+		}
+	}
+	for chain := range chains {
+		if blocked[chain] {
+			return false
+		}
+	}
+	return len(again) == 0
+}
+
+func (q *queue) take(t *Take, in *Taken) {
+	deliver := func(e *Entry, flags Flags) {
+		if t.Attempt == 0 || e.Attempt != t.Attempt || !e.held(t.Now) {
+			e.Count++
+		}
+		e.PopTime, e.Deadline, e.Promised = t.PopTime, t.Deadline, max(e.Promised, t.Deadline)
+		e.Attempt, e.Flags, q.due = t.Attempt, flags, min(q.due, t.Deadline)
+	}
+	if q.staying > 0 && q.entries[0].Offset < in.First {
+		q.removeAll(func(e Entry) bool { return e.Flags&Stays != 0 && e.Offset < in.First })
+	}
+	repeated := map[uint64]bool{}
+	for _, p := range in.Again {
+		i, _ := q.find(p.Offset)
+		deliver(&q.entries[i], p.Flags|Stays)
+		repeated[q.entries[i].Chain] = true
+	}
+	for i := 0; i < len(q.entries) && len(repeated) > 0; i++ {
+		// What follows a message that comes again must come again too, or it would be finished out of order.
+		if e := &q.entries[i]; e.Flags&acked != 0 && repeated[e.Chain] {
+			e.Flags, e.Deadline = Stays, 0
+		}
+	}
+	for _, p := range in.New {
+		e := Entry{Offset: p.Offset, Chain: p.Chain, Flags: Stays}
+		if !p.Waits {
+			deliver(&e, p.Flags)
+		}
+		if q.entries = append(q.entries, e); e.Flags&Stays != 0 {
+			q.staying++
+		}
+	}
+	q.next = in.Next
+}
+
+// lookup returns the position of the entry that a handle names, if that entry exists and is of the handle's delivery.
+func (s *State) lookup(k Key, r Ref) (e *Entry, i int, valid bool) {
+	q := s.queues[k]
+	if q == nil {
+		return nil, 0, false
+	}
+	i, ok := q.find(r.Offset)
+	if !ok {
+		return nil, 0, false
+	}
+	return &q.entries[i], i, q.entries[i].PopTime == r.PopTime
+}
+
+func (s *State) ack(c command.Command, _ command.Log) (command.Result, error) {
+	var a Ack
+	if err := decode(c.Payload, "ack", a.code); err != nil {
+		return command.Result{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var stale []int
+	var q *queue // is being edited, as long as handles of the same queue follow each other
+	for n, r := range a.Refs {
+		k := Key{a.Subscription, r.Place}
+		switch e, i, valid := s.lookup(k, r); {
+		case e == nil && s.wasAcked(k, r, a.Now), valid && e.Flags&acked != 0:
+		case !valid || !e.held(a.Now):
+			stale = append(stale, n)
+		default:
+			if q == nil {
+				q = s.edit(k)
+			}
+			if e.Flags&Stays != 0 && q.head(e.Chain) != i {
+				q.entries[i].Flags |= acked
+			} else {
+				q.remove(i)
+			}
+		}
+		if q != nil && (n+1 == len(a.Refs) || a.Refs[n+1].Place != r.Place) {
+			s.settle(k, q)
+			q = nil
+		}
+	}
+	return staleAt(stale), nil
+}
+
+// wasAcked reports whether a message without an entry is certain to be finished.
+func (s *State) wasAcked(k Key, r Ref, now int64) bool {
+	return r.Until > max(now, s.horizon) && r.Offset < s.next(k) &&
+		!slices.ContainsFunc(s.voids, func(v void) bool { return v.offset == r.Offset && v.key == k })
+}
+
+func (s *State) change(c command.Command, _ command.Log) (command.Result, error) {
+	var x Change
+	if err := decode(c.Payload, "change", x.code); err != nil {
+		return command.Result{}, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var stale []int
+	for n, r := range x.Refs {
+		k := Key{x.Subscription, r.Place}
+		e, i, valid := s.lookup(k, r)
+		if !valid || !e.held(x.Now) {
+			stale = append(stale, n)
+			continue
+		}
+		q := s.edit(k)
+		e = &q.entries[i]
+		e.Deadline, q.due = x.Deadline, min(q.due, x.Deadline)
+		if x.PopTime != 0 {
+			e.PopTime, e.Promised = x.PopTime, max(e.Promised, x.Deadline)
+		}
+		s.settle(k, q)
+	}
+	return staleAt(stale), nil
+}
+
+func (s *State) expire(c command.Command, log command.Log) (r command.Result, err error) {
+	var x Expire
+	if err := decode(c.Payload, "expiry", x.code); err != nil {
+		return r, err
+	}
+	k := Key{x.Subscription, x.Place}
+	copies, ok := s.mayExpire(k, &x)
+	if !ok {
+		return command.Result{Err: ErrOutdated}, nil
+	}
+	// Only this goroutine changes entries, so the check still holds after the records were stored without the lock.
+	if r, err = log.Append(x.Records, copies); r.Err != nil || err != nil {
+		return r, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if retry := (Key{x.Subscription, Place{Retry: true}}); copies > 0 && s.next(retry) == NoOffset &&
+		string(record.View(x.Records).Topic()) == retry.Stored() {
+		s.offsets.SetOffset(command.ConsumerOffset{Topic: retry.Stored(), Group: k.Group, Offset: r.QueueOffset})
+	}
+	s.horizon = max(s.horizon, x.Now)
+	q := s.edit(k)
+	for _, exit := range x.Exits {
+		i, _ := q.find(exit.Offset)
+		if e := &q.entries[i]; exit.Fate == Kept {
+			if e.Flags&Stays == 0 {
+				q.staying, e.Chain = q.staying+1, ^uint64(e.Offset)
+			}
+			e.Flags, e.Deadline = Stays, min(e.Deadline, x.Now)
+		} else {
+			s.noteVoid(void{k, e.Offset, e.Promised})
+			q.remove(i)
+		}
+	}
+	s.settle(k, q)
+	return r, nil
+}
+
+func (s *State) mayExpire(k Key, x *Expire) (copies int, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for n, exit := range x.Exits {
+		e, _, valid := s.lookup(k, Ref{Offset: exit.Offset, PopTime: exit.PopTime})
+		if !valid || e.held(x.Now) != x.Early || !x.Early && !e.leaves() ||
+			n > 0 && exit.Offset <= x.Exits[n-1].Offset {
+			return 0, false
+		}
+		if exit.Fate == Copied {
+			copies++
+		}
+	}
+	return copies, len(x.Exits) > 0
+}
+
+// noteVoid remembers a message that leaves its queue, for as long as a handle of it looks valid. Forgetting one moves
+// the horizon, so that a doubt always ends in "stale", never in "acknowledged".
+func (s *State) noteVoid(v void) {
+	for len(s.voids) > 0 && (s.voids[0].until <= s.horizon || len(s.voids) >= maxVoids) {
+		s.horizon, s.voids = max(s.horizon, s.voids[0].until), s.voids[1:]
+	}
+	if v.until > s.horizon {
+		s.voids = append(s.voids, v)
+	}
+}
+
+// Committed takes a consumer offset that was stored by somebody else: a reset, or a consumer that pulls. The group
+// continues there. Messages below it that are with a consumer still come through the retry topic if nobody
+// acknowledges them; all other entries are dropped.
+func (s *State) Committed(o command.ConsumerOffset) {
+	k := KeyOf(o.Group, o.Topic, o.QueueID)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.queues[k] != nil {
+		q := s.edit(k)
+		q.removeAll(func(e Entry) bool { return e.Flags&Stays != 0 || e.Offset >= o.Offset })
+		q.next = o.Offset
+		s.settle(k, q)
+	}
+}
+
+// Drop deletes the entries of the topics and groups that match. A retry topic is named as it is stored.
+func (s *State) Drop(match func(topic, group string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k, q := range s.queues {
+		if match(k.Stored(), k.Group) {
+			s.entries -= len(q.entries)
+			delete(s.queues, k)
+		}
+	}
+}
+
+// DropModes deletes the modes of the topics and groups that match.
+func (s *State) DropModes(match func(topic, group string) bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.modes, func(sub Subscription, _ Mode) bool { return match(sub.Topic, sub.Group) })
+}

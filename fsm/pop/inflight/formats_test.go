@@ -1,0 +1,166 @@
+package inflight
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"testing"
+
+	"raftmq/fsm/command"
+)
+
+type offsets map[command.ConsumerOffset]int64
+
+func (t offsets) ConsumerOffset(group, topic string, queueID int32) (int64, bool) {
+	o, ok := t[command.ConsumerOffset{Topic: topic, Group: group, QueueID: queueID}]
+	return o, ok
+}
+
+func (t offsets) SetOffset(o command.ConsumerOffset) {
+	t[command.ConsumerOffset{Topic: o.Topic, Group: o.Group, QueueID: o.QueueID}] = o.Offset
+}
+
+// noLog stores nothing.
+type noLog struct{ command.Log }
+
+func (noLog) Append(_ []byte, n int) (command.Result, error) {
+	if n > 0 {
+		return command.Result{}, command.ErrMalformed
+	}
+	return command.Result{}, nil
+}
+
+var (
+	head  = Head{Subscription{"T", "g"}, 1000}
+	third = Place{QueueID: 3}
+	// history is one command of each binary kind, each of which is accepted.
+	history = [][]byte{
+		(&Take{head, 1000, 2000, 7, []Taken{
+			{Place: third, Expected: NoOffset, Next: 9, New: []Pick{
+				{Offset: 1}, {Offset: 2, Flags: Last}, {4, Stays, false, 5}, {6, Stays, false, 5}, {8, Stays, true, 6},
+			}},
+			{Place: Place{Retry: true}, Expected: NoOffset, Next: 1, New: []Pick{{}}},
+		}}).Encode(nil, 0),
+		(&Ack{head, []Ref{{third, 6, 1000, 2000}}}).Encode(nil, 0),
+		(&Change{head, 1500, 1001, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
+		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost}}}).Encode(nil, 0),
+	}
+)
+
+func apply(s *State, encoded []byte) (command.Result, error) {
+	return s.Commands()[command.Kind(encoded[0])](command.Command{Payload: encoded[6:]}, noLog{})
+}
+
+func filled(t testing.TB) *State {
+	s := New(offsets{})
+	for _, encoded := range history {
+		if r, err := apply(s, encoded); r.Err != nil || err != nil {
+			t.Fatalf("kind %d: %v, %v", encoded[0], r.Err, err)
+		}
+	}
+	_ = s.SetMode(Mode{head.Subscription, true, 8})
+	return s
+}
+
+func TestGoldenFormats(t *testing.T) {
+	golden := []string{
+		"23010000004602540267d00fd00fa01f0000000000000007040c000112000a0200040408020000000000000000050c020000" +
+			"0000000000000510020200000000000000060200010200020000",
+		"24010000000d02540267d00f020c0cd00fa01f",
+		"25010000001102540267d00fb817d20f020c04d00fa01f",
+		"26010000000d02540267d00f0c020202d00f02",
+		"01d00f0202540267021002025402670c02a01f040254026702020200d00fa01fa01f02000000000000000007025402670c12" +
+			"0804d20fb817a01f0204000000000000000708d00fa01fa01f0202000000000000000700000000000000050cd00fa01fa01f" +
+			"020a0000000000000007000000000000000510000000000200000000000000000000000000000006",
+	}
+	for i, got := range append(history[:4:4], filled(t).Capture()(nil)) {
+		if hex.EncodeToString(got) != golden[i] {
+			t.Errorf("format %d is\n%x", i, got)
+		}
+	}
+}
+
+func TestACaptureIsOfItsMoment(t *testing.T) {
+	s := filled(t)
+	want, capture := s.Capture()(nil), s.Capture()
+	if r, err := apply(s, (&Ack{head, []Ref{{third, 4, 1000, 2000}}}).Encode(nil, 0)); r.Err != nil || err != nil {
+		t.Fatal(r.Err, err)
+	}
+	if !bytes.Equal(capture(nil), want) || s.Entries() != 3 {
+		t.Fatalf("the capture has changed, or %d entries are left", s.Entries())
+	}
+	if _, err := s.Restore([]byte{sectionVersion + 1}); !errors.Is(err, command.ErrUnknown) {
+		t.Fatalf("a newer section: %v", err)
+	}
+}
+
+func TestATakeThatWouldBreakAnOrderIsRefused(t *testing.T) {
+	late := Head{head.Subscription, 3000}
+	for name, take := range map[string]Take{
+		"another offset": {late, 3000, 4000, 0, []Taken{{Place: third, Expected: 8, Next: 9}}},
+		"still held":     {head, 1001, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil}}},
+		"overtakes":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 6}}, nil}}},
+		"new overtakes":  {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{9, Stays, false, 6}}}}},
+		"same pop time":  {late, 1000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil}}},
+		"no entry":       {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 5}}, nil}}},
+	} {
+		if r, err := apply(filled(t), take.Encode(nil, 0)); !errors.Is(r.Err, ErrOutdated) || err != nil {
+			t.Errorf("%s: %v, %v", name, r.Err, err)
+		}
+	}
+}
+
+func TestForgettingAVoidMakesItsHandleStale(t *testing.T) {
+	s := filled(t)
+	k, r := Key{head.Subscription, third}, Ref{third, 1, 1000, 2000}
+	for i := range int64(maxVoids) {
+		s.noteVoid(void{k, 100 + i, 9000})
+	}
+	if len(s.voids) > maxVoids || s.wasAcked(k, r, 1000) {
+		t.Fatalf("%d voids, horizon %d", len(s.voids), s.horizon)
+	}
+}
+
+// sound checks that a state can be saved, and is the same when it is restored.
+func sound(t *testing.T, s *State) {
+	saved, other := s.Capture()(nil), New(offsets{})
+	install, err := other.Restore(saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if install(); !bytes.Equal(other.Capture()(nil), saved) || other.Entries() != s.Entries() {
+		t.Fatalf("%x changes when it is restored", saved)
+	}
+	for k, q := range s.queues {
+		if other.queues[k].staying != q.staying {
+			t.Fatalf("%v counts %d staying entries of %+v", k, q.staying, q.entries)
+		}
+	}
+}
+
+func FuzzCommands(f *testing.F) {
+	for _, encoded := range history {
+		f.Add(encoded[0], encoded[6:])
+	}
+	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
+		s := filled(t)
+		if h := s.Commands()[command.Kind(kind)]; h != nil {
+			_, _ = h(command.Command{Payload: payload}, noLog{})
+			sound(t, s)
+		}
+	})
+}
+
+func FuzzSection(f *testing.F) {
+	f.Add(filled(f).Capture()(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		s := New(offsets{})
+		if install, err := s.Restore(b); err == nil {
+			install()
+			for _, encoded := range history {
+				_, _ = apply(s, encoded)
+			}
+			sound(t, s)
+		}
+	})
+}

@@ -1,0 +1,309 @@
+// Package inflight is the replicated state of POP: which messages were handed to consumers and are not acknowledged
+// yet, and which groups pop. It is a part of the state machine (metadata.Part) with its commands and their formats.
+// Package pop proposes the commands.
+//
+// Invariants: Deterministic-Apply (every time comes in a command). Each command checks the state that it was built on,
+// so that it does not matter which leader proposes it, or how often.
+package inflight
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sync"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+)
+
+// Subscription names a consumer group in a topic.
+type Subscription struct {
+	Topic string `json:"topic"`
+	Group string `json:"group"`
+}
+
+// Place names a queue of a subscription: one of its topic, or of its retry topic.
+type Place struct {
+	Retry   bool
+	QueueID int32
+}
+
+// Key names a queue as a group consumes it.
+type Key struct {
+	Subscription
+	Place
+}
+
+// KeyOf returns the key of a queue whose topic may be a retry topic of the group.
+func KeyOf(group, topic string, queueID int32) Key {
+	origin, retry := record.PopOrigin(group, topic)
+	return Key{Subscription{origin, group}, Place{retry, queueID}}
+}
+
+// Stored is the topic under which the store has the queue.
+func (k Key) Stored() string {
+	if k.Retry {
+		return record.PopRetryTopic(k.Group, k.Topic)
+	}
+	return k.Topic
+}
+
+// Flags describe an entry. The values are part of the formats.
+type Flags uint8
+
+const (
+	// Stays means that the message is delivered again from its own queue, in the order of its Chain. Any other message
+	// is copied to the retry topic when its time is over.
+	Stays Flags = 1 << iota
+	// Last means that the message becomes a dead letter when its time is over.
+	Last
+	// acked means that the message was acknowledged before an earlier one of its chain.
+	acked
+)
+
+// Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
+type Entry struct {
+	Offset int64
+	// PopTime identifies the present delivery; it is 0 before the first. Deadline is when the message becomes visible
+	// again, and Promised the latest deadline that any handle of it shows. All are Unix milliseconds.
+	PopTime, Deadline, Promised int64
+	// Chain is the hash of the message group, Attempt that of the receive's attempt id, and Count the number of
+	// deliveries from this queue. They matter only with Stays.
+	Chain, Attempt uint64
+	Count          int32
+	Flags          Flags
+}
+
+// held reports whether the message is with a consumer.
+func (e *Entry) held(now int64) bool { return e.Flags&acked == 0 && e.Deadline > now }
+
+// leaves reports whether the message leaves its queue when its time is over.
+func (e *Entry) leaves() bool { return e.Flags&acked == 0 && e.Flags&(Stays|Last) != Stays }
+
+// queue is the entries of a key. It exists while it has any.
+type queue struct {
+	entries []Entry // by offset
+	next    int64   // the first offset that was never taken
+	staying int     // entries with Stays
+
+	// These are not replicated.
+	due      int64 // no deadline that Due has not reported is earlier
+	captured bool  // a capture shares entries
+}
+
+func (q *queue) find(offset int64) (int, bool) {
+	return slices.BinarySearchFunc(q.entries, offset, func(e Entry, o int64) int { return cmp.Compare(e.Offset, o) })
+}
+
+// void is a message that has left its queue while a handle of it still looked valid.
+type void struct {
+	key           Key
+	offset, until int64
+}
+
+// maxVoids bounds State.voids.
+const maxVoids = 4096
+
+// Mode says how the consumers of a subscription consume that ask the broker for their queues.
+type Mode struct {
+	Subscription
+	Pop bool `json:"pop"`
+	// Share is RocketMQ's popShareQueueNum.
+	Share int32 `json:"share"`
+}
+
+// Offsets is the table of consumer offsets.
+type Offsets interface {
+	ConsumerOffset(group, topic string, queueID int32) (int64, bool)
+	SetOffset(command.ConsumerOffset)
+}
+
+// State is the part. Any goroutine may read it.
+type State struct {
+	offsets Offsets // its lock is taken after mu
+
+	mu      sync.RWMutex
+	queues  map[Key]*queue
+	entries int
+	modes   map[Subscription]Mode
+	// A handle whose message has no entry was acknowledged already, unless its deadline is at or before horizon, or its
+	// message is in voids: then the message may have been delivered again.
+	horizon int64
+	voids   []void
+}
+
+// New returns an empty state.
+func New(offsets Offsets) *State {
+	return &State{offsets: offsets, queues: map[Key]*queue{}, modes: map[Subscription]Mode{}}
+}
+
+// NoOffset is the next offset of a group that has never consumed a queue.
+const NoOffset = -1
+
+// Next returns the first offset of a queue that the group has never taken, and the number of entries below it.
+func (s *State) Next(k Key) (next int64, entries int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if q := s.queues[k]; q != nil {
+		entries = len(q.entries)
+	}
+	return s.next(k), entries
+}
+
+func (s *State) next(k Key) int64 {
+	if q := s.queues[k]; q != nil {
+		return q.next
+	}
+	if next, ok := s.offsets.ConsumerOffset(k.Group, k.Stored(), k.QueueID); ok {
+		return next
+	}
+	return NoOffset
+}
+
+// Entries is the number of entries of all queues.
+func (s *State) Entries() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.entries
+}
+
+// Entry returns the entry of a message.
+func (s *State) Entry(k Key, offset int64) (Entry, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if q := s.queues[k]; q != nil {
+		if i, ok := q.find(offset); ok {
+			return q.entries[i], true
+		}
+	}
+	return Entry{}, false
+}
+
+// Progress is how far a group has come in a queue in which it has unfinished messages.
+type Progress struct {
+	// Lowest is the offset of the first unfinished message, Next the first that was never taken.
+	Lowest, Next int64
+	// Unfinished counts the messages between them that are not acknowledged, InFlight those that were delivered.
+	Unfinished, InFlight int64
+}
+
+// Progress describes a queue whose messages begin at first. It returns false if no message is unfinished.
+func (s *State) Progress(k Key, first int64) (p Progress, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	q := s.queues[k]
+	if q == nil {
+		return p, false
+	}
+	from, _ := q.find(first)
+	p.Lowest, p.Next = q.next, q.next
+	for i := from; i < len(q.entries); i++ {
+		e := &q.entries[i]
+		p.Lowest = min(p.Lowest, e.Offset)
+		if e.Flags&acked == 0 {
+			p.Unfinished++
+			if e.Deadline > 0 {
+				p.InFlight++
+			}
+		}
+	}
+	return p, true
+}
+
+// Mode returns the mode that was set for a subscription.
+func (s *State) Mode(sub Subscription) (Mode, bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	m, ok := s.modes[sub]
+	return m, ok
+}
+
+// Modes lists the modes that were set, by topic and group.
+func (s *State) Modes() []Mode {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	list := make([]Mode, 0, len(s.modes))
+	for _, m := range s.modes {
+		list = append(list, m)
+	}
+	slices.SortFunc(list, func(a, b Mode) int { return a.compare(b.Subscription) })
+	return list
+}
+
+func (s Subscription) compare(o Subscription) int {
+	return cmp.Or(cmp.Compare(s.Topic, o.Topic), cmp.Compare(s.Group, o.Group))
+}
+
+// Ready returns at most limit staying entries from first on that a receive may take now, in order, and the chains of
+// which it may take nothing. With an attempt that is not 0, it returns instead the entries which that attempt holds.
+func (s *State) Ready(k Key, first, now int64, attempt uint64, limit int) (ready []Entry, blocked map[uint64]bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	q := s.queues[k]
+	if q == nil || q.staying == 0 {
+		return nil, nil
+	}
+	from, _ := q.find(first)
+	entries := q.entries[from:]
+	blocked = blockedChains(entries, now, attempt)
+	for i := 0; i < len(entries) && len(ready) < limit; i++ {
+		switch e := &entries[i]; {
+		case e.Flags&Stays == 0 || blocked[e.Chain]:
+		case attempt == 0 || e.Attempt == attempt && e.held(now):
+			ready = append(ready, *e)
+		default:
+			blocked[e.Chain] = true // what follows must not overtake it
+		}
+	}
+	return ready, blocked
+}
+
+// blockedChains returns the chains of which another attempt holds a message, or one is about to become a dead letter.
+func blockedChains(entries []Entry, now int64, attempt uint64) map[uint64]bool {
+	blocked := map[uint64]bool{}
+	for i := range entries {
+		e := &entries[i]
+		repeated := attempt != 0 && e.Attempt == attempt && e.held(now)
+		if e.Flags&Stays != 0 && !repeated && (e.held(now) || e.leaves()) {
+			blocked[e.Chain] = true
+		}
+	}
+	return blocked
+}
+
+// Overdue is a queue in which a deadline has passed.
+type Overdue struct {
+	Key
+	// Leaving are the first entries that must be moved to the retry topic or the dead letters.
+	Leaving []Entry
+}
+
+// Due returns the queues in which a deadline has passed since the last call, or which still have entries that must
+// leave, with at most limit of those each.
+func (s *State) Due(now int64, limit int) (all []Overdue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k, q := range s.queues {
+		if q.due > now {
+			continue
+		}
+		o, visible := Overdue{Key: k}, false
+		since := q.due
+		q.due = math.MaxInt64
+		for i := range q.entries {
+			e := &q.entries[i]
+			switch {
+			case e.held(now):
+				q.due = min(q.due, e.Deadline)
+			case !e.leaves():
+				visible = visible || e.Deadline >= since
+			case len(o.Leaving) < limit:
+				o.Leaving, q.due = append(o.Leaving, *e), min(q.due, e.Deadline)
+			}
+		}
+		if visible || len(o.Leaving) > 0 {
+			all = append(all, o)
+		}
+	}
+	return all
+}

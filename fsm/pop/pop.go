@@ -1,0 +1,216 @@
+// Package pop is the engine of POP consumption, for remoting and gRPC alike. On the leader it chooses the messages of a
+// receive, lets receives wait, and delivers again what was not acknowledged in time. It keeps nothing that must
+// survive: each delivery, acknowledgement and deadline is a command of package inflight, and is answered when it is
+// applied. DESIGN.md gives the reasons.
+//
+// Invariants: an acknowledged message is not delivered again; a message is with one consumer at a time; a message that
+// is not acknowledged comes again or becomes a dead letter, once; Views-Are-Counted (Batch.Release).
+package pop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// Limits.
+const (
+	// MaxMessages is the most messages of one receive.
+	MaxMessages = 32
+	// MaxHandles is the most handles of one call.
+	MaxHandles = 1024
+	// MaxInvisible is the longest time for which one call makes a message invisible.
+	MaxInvisible = 24 * time.Hour
+	// MaxUnfinished is the most unfinished messages of a group in one queue, and MaxUnfinishedTotal the most of all
+	// groups. Beyond them, a queue gives no new messages.
+	MaxUnfinished      = 10_000
+	MaxUnfinishedTotal = 1_000_000
+	// MaxWaiting is the most receives of a group in one topic, and MaxWaitingTotal the most of all groups.
+	MaxWaiting      = 1024
+	MaxWaitingTotal = 20_000
+)
+
+// Errors, beside ErrHandle and those of Config.Propose.
+var (
+	// ErrStale means that a handle's time is over, or that its message was acknowledged or delivered again.
+	ErrStale = errors.New("the receipt handle is no longer valid")
+	// ErrLimit means that a number in a request is out of range.
+	ErrLimit = errors.New("the request is out of range")
+	// ErrTooManyWaiting means that a receive would exceed MaxWaiting or MaxWaitingTotal.
+	ErrTooManyWaiting = errors.New("too many receives are waiting")
+	// ErrReleased ends a receive that waited when Release was called.
+	ErrReleased = errors.New("the receive must continue at the next leader")
+	// ErrNoCopy means that a dead letter cannot be stored, because it or its topic's name is too long.
+	ErrNoCopy = errors.New("the message cannot be stored as a dead letter")
+)
+
+// Config of an Engine.
+type Config struct {
+	Store  *store.Store
+	Tables *metadata.Tables
+	// Propose proposes a command. ProposeRecords does so for one that stores messages, and may refuse that.
+	Propose, ProposeRecords func(*command.Proposal) error
+	// EnsureTopic makes sure that a retry topic or a dead letter topic exists before the next command is applied.
+	EnsureTopic func(name string) error
+	// Delivered is told what a receive has got from a queue. It may be nil.
+	Delivered func(k inflight.Key, messages []Message)
+	// StoreHost is this node as the records that it builds name it.
+	StoreHost netip.AddrPort
+	Now       func() time.Time
+	Logger    hclog.Logger
+}
+
+// Engine serves POP on the leader. Any goroutine may call its methods.
+type Engine struct {
+	cfg   Config
+	state *inflight.State
+
+	mu       sync.Mutex
+	topics   map[string][]*subscription // that have receives, under the name of their topic and of their retry topic
+	released chan struct{}              // Release closes and replaces it
+	receives atomic.Int64               // changes with mu held
+
+	delivered, acked, stale, retried, deadLetters, lost atomic.Uint64
+}
+
+// New returns an engine that listens for arrivals. Run must run while this node leads.
+func New(cfg Config) *Engine {
+	e := &Engine{cfg: cfg, state: cfg.Tables.Pop, topics: map[string][]*subscription{}, released: make(chan struct{})}
+	cfg.Store.OnArrival(e.arrived)
+	return e
+}
+
+// Stats are counters since the start, and gauges.
+type Stats struct {
+	Delivered, Acked, Stale, Retried, DeadLetters, Lost uint64
+	Receives, Unfinished                                int64
+}
+
+// Stats returns the present figures.
+func (e *Engine) Stats() Stats {
+	return Stats{
+		Delivered:   e.delivered.Load(),
+		Acked:       e.acked.Load(),
+		Stale:       e.stale.Load(),
+		Retried:     e.retried.Load(),
+		DeadLetters: e.deadLetters.Load(),
+		Lost:        e.lost.Load(),
+		Receives:    e.receives.Load(),
+		Unfinished:  int64(e.state.Entries()),
+	}
+}
+
+func (e *Engine) head(group, topic string) inflight.Head {
+	return inflight.Head{Subscription: inflight.Subscription{Topic: topic, Group: group}, Now: e.cfg.Now().UnixMilli()}
+}
+
+// Ack finishes messages, and calls done once, perhaps before it returns. stale[i] means that handles[i] had no effect,
+// and that its message may come again. A repeated acknowledgement is not stale while the handle's time lasts.
+func (e *Engine) Ack(group, topic string, handles []Handle, done func(stale []bool, err error)) {
+	refs, err := refsOf(handles)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	a := inflight.Ack{Head: e.head(group, topic), Refs: refs}
+	e.propose(a.Encode, len(refs), func(stale []bool, n int, err error) {
+		if err == nil {
+			e.acked.Add(uint64(len(refs) - n))
+			e.stale.Add(uint64(n))
+			e.wakeFor(a.Subscription, true)
+		}
+		done(stale, err)
+	})
+}
+
+// Extend makes messages visible again after d from now, and calls done as Ack does. Their handles stay valid.
+func (e *Engine) Extend(group, topic string, handles []Handle, d time.Duration, done func(stale []bool, err error)) {
+	e.change(e.head(group, topic), handles, d, 0, done)
+}
+
+// Change makes a message visible again after d from now, and calls done once with the handle that replaces h.
+func (e *Engine) Change(group, topic string, h Handle, d time.Duration, done func(Handle, error)) {
+	head, next := e.head(group, topic), h
+	if !h.Ordered { // RocketMQ's clients keep the pop time of a FIFO handle
+		next.PopTime = max(head.Now, h.PopTime+1)
+	}
+	next.Invisible = max(0, head.Now+d.Milliseconds()-next.PopTime)
+	e.change(head, []Handle{h}, d, next.PopTime, func(stale []bool, err error) {
+		if err == nil && stale[0] {
+			err = ErrStale
+		}
+		if err != nil {
+			next = h
+		}
+		done(next, err)
+	})
+}
+
+func (e *Engine) change(
+	head inflight.Head, handles []Handle, d time.Duration, popTime int64, done func([]bool, error),
+) {
+	refs, err := refsOf(handles)
+	if err == nil {
+		err = checkInvisible(d)
+	}
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	x := inflight.Change{Head: head, Deadline: head.Now + d.Milliseconds(), PopTime: popTime, Refs: refs}
+	e.propose(x.Encode, len(refs), func(stale []bool, _ int, err error) { done(stale, err) })
+}
+
+func checkInvisible(d time.Duration) error {
+	if d < 0 || d > MaxInvisible {
+		return fmt.Errorf("%w: the invisible time is %v, allowed is 0 to %v", ErrLimit, d, MaxInvisible)
+	}
+	return nil
+}
+
+// propose proposes a command of some handles, and tells done which of them, and how many, were stale.
+func (e *Engine) propose(encode func([]byte, int64) []byte, handles int, done func(stale []bool, n int, err error)) {
+	applied := func(_ command.Result, err error) {
+		stale := make([]bool, handles)
+		refusal, ok := err.(*inflight.Stale)
+		if !ok {
+			done(stale, 0, err)
+			return
+		}
+		for _, i := range refusal.At {
+			stale[i] = true
+		}
+		done(stale, len(refusal.At), nil)
+	}
+	if err := e.cfg.Propose(&command.Proposal{Encode: encode, Applied: applied}); err != nil {
+		done(nil, 0, err)
+	}
+}
+
+// Await makes a blocking call of one that takes a function for its result, such as Ack.
+func Await[T any](ctx context.Context, call func(done func(T, error))) (T, error) {
+	type outcome struct {
+		value T
+		err   error
+	}
+	done := make(chan outcome, 1)
+	call(func(v T, err error) { done <- outcome{v, err} })
+	select {
+	case o := <-done:
+		return o.value, o.err
+	case <-ctx.Done():
+		var none T
+		return none, ctx.Err()
+	}
+}

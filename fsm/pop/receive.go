@@ -1,0 +1,237 @@
+package pop
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
+)
+
+// AllQueues is the queue id that stands for all queues of a topic.
+const AllQueues = -1
+
+const (
+	defaultMaxBytes = 4 << 20
+	// lookAgain is how often a waiting receive looks at its queues although nothing has woken it. So it notices resets,
+	// changed topics, and that a queue is below its limit again.
+	lookAgain = time.Second
+	// maxRounds bounds the takes without a message that a receive makes after its time is over.
+	maxRounds = 16
+)
+
+// Request is a receive.
+type Request struct {
+	Group, Topic string
+	QueueID      int32 // negative for all queues
+	// Max is the most messages, from 1 to MaxMessages. MaxBytes bounds their size, but the first always comes; 0 means
+	// 4 MiB.
+	Max, MaxBytes int
+	// Invisible is for how long no other receive gets the messages. Wait is how long this one waits for any.
+	Invisible, Wait time.Duration
+	// Match and MatchProperties are the filter, as the store takes it.
+	Match           func(tagsCode int64) bool
+	MatchProperties func(properties []byte) bool
+	// FromFirst makes a new group begin with the first message of each queue. Otherwise it begins at the end, unless
+	// the queue is so new that its very first message is still in memory.
+	FromFirst bool
+	// Ordered delivers the messages of a message group in order, to one consumer at a time. A receive with the
+	// AttemptID of an earlier one gets the messages which that one holds.
+	Ordered   bool
+	AttemptID string
+	// Deliveries is after how many deliveries a message becomes a dead letter; 0 means never.
+	Deliveries int32
+	// Check is called before each look at the queues, and May for each message. Their errors end the receive. Both
+	// may be nil.
+	Check func() error
+	May   func(record.View) error
+}
+
+// Message is a delivery.
+type Message struct {
+	// Record is valid until Batch.Release. Its topic is the retry topic if the handle says so.
+	Record record.View
+	Handle Handle
+	// Attempt counts the deliveries of the message from 1, this one included.
+	Attempt int32
+}
+
+// Batch is what a receive has got. Messages of one queue follow each other, in the order of their offsets.
+type Batch struct {
+	Messages []Message
+	// Rest is how many messages the queues have behind what was taken, whether or not they match.
+	Rest int64
+
+	views []*store.GetResult
+}
+
+// Release gives the records back.
+func (b *Batch) Release() {
+	for _, v := range b.views {
+		v.Release()
+	}
+	b.views = nil
+}
+
+// Handles returns the handles of all messages.
+func (b *Batch) Handles() []Handle {
+	handles := make([]Handle, len(b.Messages))
+	for i := range b.Messages {
+		handles[i] = b.Messages[i].Handle
+	}
+	return handles
+}
+
+// Receive hands messages to a consumer, and waits for some if there are none. The caller has checked that the group may
+// consume the topic. The batch is empty when the time is over. ctx ends when the consumer is gone.
+func (e *Engine) Receive(ctx context.Context, req Request) (*Batch, error) {
+	if req.Max < 1 || req.Max > MaxMessages {
+		return nil, fmt.Errorf("%w: %d messages were asked for, allowed is 1 to %d", ErrLimit, req.Max, MaxMessages)
+	}
+	if err := checkInvisible(req.Invisible); err != nil {
+		return nil, err
+	}
+	return e.await(ctx, &req, func(s *subscription, w *waiter) (*Batch, bool, error) { return e.try(ctx, s, w) })
+}
+
+// Notify waits as Receive does, until there is something to receive, and takes nothing.
+func (e *Engine) Notify(ctx context.Context, req Request) (bool, error) {
+	req.Max = 1
+	b, err := e.await(ctx, &req, func(s *subscription, w *waiter) (*Batch, bool, error) {
+		b, err := e.peek(s, &req)
+		if err != nil || len(b.Messages) > 0 {
+			e.unlisten(s, w, true)
+		}
+		return b, false, err
+	})
+	if err != nil {
+		return false, err
+	}
+	defer b.Release()
+	return len(b.Messages) > 0, nil
+}
+
+// Peek returns what a receive would get now, and takes nothing. The handles are not valid.
+func (e *Engine) Peek(req Request) (*Batch, error) {
+	s, _, err := e.join(inflight.Subscription{Topic: req.Topic, Group: req.Group})
+	if err != nil {
+		return nil, err
+	}
+	defer e.leave(s)
+	req.Max = min(max(req.Max, 1), MaxMessages)
+	return e.peek(s, &req)
+}
+
+func (e *Engine) peek(s *subscription, req *Request) (*Batch, error) {
+	s.choosing.Lock()
+	defer s.choosing.Unlock()
+	c, err := e.choose(s, req)
+	return c.batch, err
+}
+
+// look is one look at the queues by a waiter that listens. It has stopped listening if it returns messages, again or an
+// error. again means that another look may find something at once.
+type look func(s *subscription, w *waiter) (b *Batch, again bool, err error)
+
+func (e *Engine) await(ctx context.Context, req *Request, look look) (*Batch, error) {
+	deadline := time.Now().Add(req.Wait)
+	s, released, err := e.join(inflight.Subscription{Topic: req.Topic, Group: req.Group})
+	if err != nil {
+		return nil, err
+	}
+	defer e.leave(s)
+	w := &waiter{req: req, woken: make(chan struct{}, 1)}
+	for late := 0; ; {
+		if err := ctx.Err(); err != nil {
+			e.wakeFor(s.Subscription, false) // in case this one was woken for a message
+			return nil, err
+		}
+		e.listen(s, w)
+		b, again, err := look(s, w)
+		if err != nil || len(b.Messages) > 0 {
+			return b, err
+		}
+		b.Release()
+		left := time.Until(deadline)
+		if left <= 0 {
+			late++
+		}
+		if !again {
+			err = w.sleep(ctx, released, min(left, lookAgain))
+			e.unlisten(s, w, false)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if left <= 0 && (!again || late == maxRounds) {
+			return b, nil
+		}
+	}
+}
+
+func (w *waiter) sleep(ctx context.Context, released <-chan struct{}, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-released:
+		return ErrReleased
+	case <-w.woken:
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return nil
+}
+
+// try is the look of a receive: it proposes a take, if there is anything to take, and waits until that is applied.
+func (e *Engine) try(ctx context.Context, s *subscription, w *waiter) (b *Batch, again bool, err error) {
+	applied := make(chan error, 1)
+	s.choosing.Lock()
+	c, err := e.choose(s, w.req)
+	takes := err == nil && len(c.take.Queues) > 0
+	if takes {
+		e.begin(s, &c.take, w.req.Ordered)
+		done := func(_ command.Result, err error) {
+			e.end(s, &c.take, err == nil)
+			applied <- err
+		}
+		if err := e.cfg.Propose(&command.Proposal{Encode: c.take.Encode, Applied: done}); err != nil {
+			done(command.Result{}, err)
+		}
+	}
+	s.choosing.Unlock()
+	if err != nil || takes {
+		e.unlisten(s, w, err != nil || c.batch.Rest > 0 || c.room == 0)
+	}
+	if !takes {
+		return c.batch, false, err
+	}
+	if err = <-applied; err == nil && ctx.Err() == nil {
+		e.count(s, c.batch.Messages)
+		return c.batch, true, nil
+	}
+	if err == nil && len(c.batch.Messages) > 0 {
+		e.Extend(s.Group, s.Topic, c.batch.Handles(), 0, func([]bool, error) {}) // nobody gets them
+	}
+	c.batch.Release()
+	if err == nil || errors.Is(err, inflight.ErrOutdated) {
+		return &Batch{}, true, nil
+	}
+	return nil, false, err
+}
+
+func (e *Engine) count(s *subscription, messages []Message) {
+	e.delivered.Add(uint64(len(messages)))
+	for from, i := 0, 1; i <= len(messages) && e.cfg.Delivered != nil; i++ {
+		if place := messages[from].Handle.place(); i == len(messages) || messages[i].Handle.place() != place {
+			e.cfg.Delivered(inflight.Key{Subscription: s.Subscription, Place: place}, messages[from:i])
+			from = i
+		}
+	}
+}
