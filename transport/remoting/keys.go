@@ -14,7 +14,9 @@ var knownKeys = func() map[string]string {
 		boundaryType committed setZeroIfNotFound clientID clientId group delayLevel originMsgId originTopic
 		tranStateTableOffset commitLogOffset commitOrRollback fromTransactionCheck offsetMsgId
 		acceptStandardJsonOnly readQueueNums writeQueueNums perm topicFilterType order attributes force AccessKey
-		Signature raftmqForwarded raftmqRequest SecurityToken IS_SUPPORT_HEART_BEAT_V2 IS_SUB_CHANGE`) {
+		Signature raftmqForwarded raftmqRequest SecurityToken IS_SUPPORT_HEART_BEAT_V2 IS_SUB_CHANGE extraInfo
+		invisibleTime pollTime bornTime initMode expType exp attemptId popTime reviveQid restNum startOffsetInfo
+		msgOffsetInfo orderCountInfo`) {
 		keys[key] = key
 	}
 	return keys

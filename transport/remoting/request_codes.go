@@ -119,6 +119,7 @@ const (
 	RequestChangeMessageInvisibleTime           int32 = 200053
 	RequestNotification                         int32 = 200054
 	RequestPollingInfo                          int32 = 200055
+	RequestPopRollback                          int32 = 200056
 	RequestBatchAckMessage                      int32 = 200151
 )
 
@@ -267,6 +268,7 @@ var requestNames = map[int32]string{
 	RequestChangeMessageInvisibleTime:           "CHANGE_MESSAGE_INVISIBLETIME",
 	RequestNotification:                         "NOTIFICATION",
 	RequestPollingInfo:                          "POLLING_INFO",
+	RequestPopRollback:                          "POP_ROLLBACK",
 	RequestBatchAckMessage:                      "BATCH_ACK_MESSAGE",
 }
 
