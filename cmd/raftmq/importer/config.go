@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"raftmq/commitlog/inspect"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/transport/remoting"
 )
 
 // rocketTables are RocketMQ's configuration files (its ConfigManagers').
@@ -20,7 +22,8 @@ type rocketTables struct {
 	groups        map[string]command.GroupConfig
 	offsets       map[string]map[int32]int64 // by topic@group
 	delay         map[int]int64              // by level
-	popGroups     []string
+	modes         []inflight.Mode
+	keys          []command.KVPut // types of topics, and what groups have in 5.x only
 
 	// What has no place in the new cluster, in words.
 	otherTopicTypes, batchTopics, forbidden, unused []string
@@ -57,19 +60,15 @@ func (o object) takeFields(into any) error {
 	return err
 }
 
-// harmless are members that say nothing: bookkeeping ("" for any value), and the defaults of RocketMQ 5.
-var harmless = map[string]string{
-	"dataVersion": "", "groupTopicMap": "", "pullOffsetTable": "",
-	"consumeTimeoutMinute": "15", "groupRetryPolicy": `{"type":"CUSTOMIZED"}`,
-}
+// harmless are members that hold only bookkeeping.
+var harmless = []string{"dataVersion", "groupTopicMap", "pullOffsetTable"}
 
 // rest lists the members that are left and have a value.
 func (o object) rest(owner string) (items []string) {
 	for name, raw := range o {
 		var value bytes.Buffer
 		_ = json.Compact(&value, raw) // it was read from JSON
-		usual, ok := harmless[name]
-		if ok && (usual == "" || usual == value.String()) ||
+		if slices.Contains(harmless, name) ||
 			slices.Contains([]string{"null", "{}", "[]", "false", "0", `""`}, value.String()) {
 			continue
 		}
@@ -136,6 +135,13 @@ func parseConfig(f inspect.ConfigFile, o *object) error {
 	return json.Unmarshal(f.JSON, o)
 }
 
+// messageTypes are the values of a topic's message.type that RaftMQ keeps. A topic without one takes all types.
+var messageTypes = []string{"NORMAL", "FIFO", "DELAY", "TRANSACTION"}
+
+func (t *rocketTables) putKey(namespace, key, value string) {
+	t.keys = append(t.keys, command.KVPut{Namespace: namespace, Key: key, Value: value})
+}
+
 func (t *rocketTables) readTopics(file object) error {
 	var table map[string]object
 	var version struct{ Timestamp int64 }
@@ -157,6 +163,8 @@ func (t *rocketTables) readTopics(file object) error {
 		for key, value := range attributes {
 			switch attribute := key + "=" + value; {
 			case attribute == "queue.type=SimpleCQ", attribute == "cleanup.policy=DELETE":
+			case key == "message.type" && slices.Contains(messageTypes, value):
+				t.putKey(metadata.AttributesNamespace, name, attribute)
 			case key == "queue.type":
 				t.batchTopics = append(t.batchTopics, fmt.Sprintf("topic %s has queues of type %s", name, value))
 			case key == "cleanup.policy":
@@ -180,8 +188,12 @@ func (t *rocketTables) readGroups(file object) error {
 	t.groups = map[string]command.GroupConfig{}
 	for name, o := range table {
 		g := command.DefaultGroup(name)
-		if err := o.takeFields(&g); err != nil {
+		var more remoting.GroupExtensions
+		if err := errors.Join(o.takeFields(&g), o.takeFields(&more)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
+		}
+		if text, _ := json.Marshal(more); string(text) != "{}" { // it was read from JSON
+			t.putKey(metadata.GroupSettingsNamespace, name, string(text))
 		}
 		g.GroupName = name
 		t.groups[name], t.unused = g, append(t.unused, o.rest("group "+name)...)
@@ -197,28 +209,20 @@ func (t *rocketTables) readGroups(file object) error {
 }
 
 func (t *rocketTables) readModes(file object) error {
-	var modes map[string]map[string]struct{ Mode string } // by topic and group
+	var modes map[string]map[string]remoting.RequestMode // by topic and group
 	err := file.take("messageRequestModeMap", &modes)
-	for _, groups := range modes {
+	for topic, groups := range modes {
 		for group, m := range groups {
-			if m.Mode == "POP" {
-				t.popGroups = append(t.popGroups, group)
-			}
+			name := inflight.Subscription{Topic: topic, Group: group}
+			pops := m.Mode == remoting.ModePop
+			t.modes = append(t.modes, inflight.Mode{Subscription: name, Pop: pops, Share: m.Share})
 		}
 	}
 	return err
 }
 
-// readOrderInfo finds the groups that POP in order; they write no checkpoints.
-func (t *rocketTables) readOrderInfo(file object) error {
-	var table object // by topic@group
-	err := file.take("table", &table)
-	for key := range table {
-		_, group, _ := strings.Cut(key, "@")
-		t.popGroups = append(t.popGroups, group)
-	}
-	return err
-}
+// readOrderInfo takes nothing: the consumer offset of a group that pops in order is its first unacknowledged message.
+func (t *rocketTables) readOrderInfo(file object) error { return file.take("table", &object{}) }
 
 func (t *rocketTables) readStaticTopics(file object) error {
 	var table object

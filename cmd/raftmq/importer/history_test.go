@@ -153,17 +153,12 @@ func TestImportRocksDBConfig(t *testing.T) {
 func TestImportNamesTimersAndPop(t *testing.T) {
 	o := history(t, "5.3.3-pop")
 	timers := "Orders: 2 timer messages"
-	pop := []string{"group workers: 3 messages are not acknowledged, 0 wait",
-		"group slow: 0 messages are not acknowledged, 2 wait"}
-	refused(t, o, pop...)
-
-	o.Ignore = []string{lossPop}
 	write(t, filepath.Join(o.Store, "config", "future.json"), `{"a":1}`)
 	write(t, filepath.Join(o.Store, "commitlog", "00000000000000065536"), "")
 	replace(t, filepath.Join(o.Store, "config", "delayOffset.json"), "9:0", "9:7")
-	s, tables := imported(t, o, append(pop, timers, "group billing, topic Payments", "message.type=FIFO",
-		"group ledger: consumeMessageOrderly=true", "config/future.json", "billing in Orders/0: 40 becomes 5",
-		"delay level 9 in SCHEDULE_TOPIC_XXXX/8: 7 becomes 1")...)
+	s, tables := imported(t, o, timers, "group workers: 3 messages", "group billing, topic Payments",
+		"config/future.json", "billing in Orders/0: 40 becomes 5",
+		"delay level 9 in SCHEDULE_TOPIC_XXXX/8: 7 becomes 1")
 	checkEnds(t, s, map[queueKey]int64{{"Orders", 0}: 5, {"Jobs", 0}: 8, {"Payments", 0}: 3})
 	checkOffset(t, tables, "billing", queueKey{"Orders", 0}, 5)
 }

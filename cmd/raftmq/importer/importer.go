@@ -127,7 +127,9 @@ func newPlan(ctx context.Context, o *Options, r *report, out io.Writer) (*plan, 
 	if end := p.log.next(timerQueue); end > 0 { // the store was RaftMQ's once
 		p.tables.SkipTimers(end)
 	}
-	p.log.pops.check(src, p.log, r)
+	if err := p.log.pops.put(p.tables, src, p.log, r); err != nil {
+		return nil, err
+	}
 	checkFeatures(src, from, p.log, r)
 	if err := putOffsets(p.tables, from, p.log, r); err != nil {
 		return nil, err

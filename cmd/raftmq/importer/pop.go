@@ -3,9 +3,12 @@ package importer
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
 )
 
 // RocketMQ 5 writes a checkpoint for each POP and a message for each acknowledgement. They are timer messages to the
@@ -15,12 +18,11 @@ const (
 	reviveGroup  = record.SystemGroupPrefix + "REVIVE_GROUP"
 )
 
-// pops finds the groups that consume with POP, and the messages that they have not acknowledged. A group's consumer
+// pops finds the messages that groups have popped and not acknowledged. A group's consumer
 // offset is behind those already.
 type pops struct {
 	tables     *rocketTables
 	open       map[popKey]map[int64]bool // queue offsets
-	groups     map[string]bool
 	unreadable int64
 }
 
@@ -43,7 +45,7 @@ type popBody struct {
 }
 
 func newPops(t *rocketTables) *pops {
-	return &pops{tables: t, open: map[popKey]map[int64]bool{}, groups: map[string]bool{}}
+	return &pops{tables: t, open: map[popKey]map[int64]bool{}}
 }
 
 // add reports whether the message is a part of POP's state.
@@ -59,7 +61,6 @@ func (p *pops) add(m *record.Message) bool {
 		p.unreadable++
 		return true
 	}
-	p.groups[b.Group] = true
 	switch tag := property(m, record.PropertyTags); {
 	case tag == "ck" && due:
 		// The reader commits the offset of the last checkpoint that it has handled, not that of the next one.
@@ -95,39 +96,80 @@ func (b *popBody) unacknowledged() map[int64]bool {
 	return offsets
 }
 
-func (p *pops) check(src *source, log *logContent, r *report) {
-	for _, group := range p.tables.popGroups {
-		p.groups[group] = true
-	}
-	open, retries := map[string]int{}, map[string]int64{}
+// put adds the modes and the unacknowledged messages to tables that have no consumer offsets yet. The time of these
+// messages is over, so the new cluster delivers them again at once.
+func (p *pops) put(into *metadata.Tables, src *source, log *logContent, r *report) error {
+	p.putModes(into, src, r)
+	open, counts, lost := map[inflight.Key][]int64{}, map[string]int{}, map[string]int64{}
 	for k, offsets := range p.open {
-		open[k.Group] += len(offsets)
-	}
-	for key, offsets := range p.tables.offsets {
-		topic, group, _ := strings.Cut(key, "@")
-		if retry := record.RetryPrefix + group; strings.HasPrefix(topic, retry+"_") ||
-			strings.HasPrefix(topic, retry+"+") {
-			if q := log.queues[queueKey{topic, 0}]; q != nil && q.next > max(offsets[0], q.first) {
-				retries[group] += q.next - max(offsets[0], q.first)
-				p.groups[group] = true
+		if isSecondKind(k.Topic, k.Group) {
+			lost[k.Group] += int64(len(offsets))
+			continue
+		}
+		for offset := range offsets {
+			if offset >= 0 && offset < log.next(queueKey{k.Topic, k.QueueID}) && hasTopic(into, k.Topic) {
+				key := inflight.KeyOf(k.Group, k.Topic, k.QueueID)
+				open[key] = append(open[key], offset)
 			}
 		}
 	}
+	for k, offsets := range open {
+		slices.Sort(offsets)
+		offsets = slices.Compact(offsets)
+		if err := into.Pop.Adopt(k, offsets, log.lastStore); err != nil {
+			return fmt.Errorf("unacknowledged messages of group %s in %s: %w", k.Group, k.Stored(), err)
+		}
+		counts[k.Group] += len(offsets)
+	}
 	var items []string
-	for group := range p.groups {
-		items = append(items, fmt.Sprintf("group %s: %d messages are not acknowledged, %d wait in POP retry topics",
-			group, open[group], retries[group]))
+	for group, n := range counts {
+		items = append(items, fmt.Sprintf("group %s: %d messages", group, n))
+	}
+	r.list("pop-unacknowledged", "These messages were popped and not acknowledged. They are delivered again", items)
+	p.reportLost(lost, src, log, r)
+	return nil
+}
+
+func (p *pops) putModes(into *metadata.Tables, src *source, r *report) {
+	if src.conf.pop {
+		for key := range p.tables.offsets {
+			if topic, group, _ := strings.Cut(key, "@"); !strings.HasPrefix(topic, record.RetryPrefix) &&
+				!record.IsSystemGroup(group) {
+				name := inflight.Subscription{Topic: topic, Group: group}
+				_ = into.Pop.SetMode(inflight.Mode{Subscription: name, Pop: true})
+			}
+		}
+		r.say("pop-default", src.conf.path+" has defaultMessageRequestMode=POP. Each group gets that mode for the "+
+			"topics in which it has offsets. Set it for others with raftmq group mode.")
+	}
+	for _, m := range p.tables.modes {
+		_ = into.Pop.SetMode(m)
+	}
+}
+
+// isSecondKind reports whether a topic is a group's retry topic as enableRetryTopicV2 names it.
+func isSecondKind(topic, group string) bool {
+	return strings.HasPrefix(topic, record.RetryPrefix+group+"+")
+}
+
+func (p *pops) reportLost(lost map[string]int64, src *source, log *logContent, r *report) {
+	for key, offsets := range p.tables.offsets {
+		topic, group, _ := strings.Cut(key, "@")
+		if q := log.queues[queueKey{topic, 0}]; isSecondKind(topic, group) && q != nil &&
+			q.next > max(offsets[0], q.first) {
+			lost[group] += q.next - max(offsets[0], q.first)
+		}
+	}
+	var items []string
+	for group, n := range lost {
+		items = append(items, fmt.Sprintf("group %s: %d messages are in retry topics of enableRetryTopicV2", group, n))
 	}
 	if p.unreadable > 0 {
 		items = append(items, fmt.Sprintf("%d records of POP's state cannot be read", p.unreadable))
 	}
-	if src.conf.pop {
-		items = append(items, "all groups: "+src.conf.path+" has defaultMessageRequestMode=POP")
-	}
 	if src.has("kvStore") {
 		items = append(items, "kvStore may hold messages that are not acknowledged, and is not read")
 	}
-	r.lose(lossPop, "Groups consume with POP, which RaftMQ does not serve. They get no messages until their consumers "+
-		"pull, and none of those counted here", "Let the groups acknowledge all messages on RocketMQ, and change "+
-		"their consumers to pull (setClientRebalance(true))", items)
+	r.lose(lossPop, "Some messages that were popped and not acknowledged cannot be imported. They are never "+
+		"delivered again", "Let the groups acknowledge all messages on RocketMQ", items)
 }

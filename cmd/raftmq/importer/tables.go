@@ -35,6 +35,9 @@ func newTables(from *rocketTables, s command.Settings, log *logContent) (*metada
 			return nil, fmt.Errorf("group %s: %w", name, err)
 		}
 	}
+	for _, key := range from.keys {
+		_ = t.PutKV(key)
+	}
 	return t, nil
 }
 

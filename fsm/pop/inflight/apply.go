@@ -358,6 +358,20 @@ func (s *State) noteVoid(v void) {
 	}
 }
 
+// Adopt adds messages that another broker has delivered at some time, and whose time is over. The offsets ascend, and
+// the group has no offset in the queue yet. It is not a command: use it only on a state that no running cluster uses.
+func (s *State) Adopt(k Key, offsets []int64, millis int64) error {
+	in := Taken{Place: k.Place, Expected: NoOffset}
+	for _, offset := range offsets {
+		in.New, in.Next = append(in.New, Pick{Offset: offset}), offset+1
+	}
+	t := Take{Head: Head{k.Subscription, millis}, PopTime: millis, Deadline: millis, Queues: []Taken{in}}
+	c := codec{}
+	t.code(&c)
+	r, err := s.take(command.Command{Payload: c.b}, nil)
+	return errors.Join(r.Err, err)
+}
+
 // Committed takes a consumer offset that was stored by somebody else: a reset, or a consumer that pulls. The group
 // continues there. Messages below it that are with a consumer still come through the retry topic if nobody
 // acknowledges them; all other entries are dropped.
