@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 )
@@ -18,7 +18,7 @@ var brokerSettings = settings{
 		Kind:     setting.Size(setting.KiB, 7*setting.MiB), // far below what one Raft command may be, with properties
 		Default:  "4MiB",
 		Help:     "Maximum size of a message body, and of a batch. Small segments lower the default",
-		Check: func(c *node.Config) *conflict {
+		Check: func(c *config.Node) *conflict {
 			most := maxBodyInSegment(c.MappedFileSizeCommitLog)
 			if c.MaxMessageSize <= most {
 				return nil

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 )
 
@@ -36,7 +36,7 @@ var identitySettings = settings{
 		Default:  "raftmq-a",
 		Change:   setting.Never,
 		Help:     "RocketMQ broker name of the Raft group. Use the same name on all nodes",
-		Check: func(c *node.Config) *conflict {
+		Check: func(c *config.Node) *conflict {
 			if c.ClusterName != c.BrokerName {
 				return nil
 			}
@@ -50,7 +50,7 @@ var identitySettings = settings{
 		Kind:     setting.Text("folder", "a folder that this process can create and write", folder),
 		Default:  "raftmq-data",
 		Help:     "Folder for all data of this node",
-		Property: func(c *node.Config) string { return filepath.Join(c.DataDir, "store") },
+		Property: func(c *config.Node) string { return filepath.Join(c.DataDir, "store") },
 	},
 }
 
@@ -62,29 +62,29 @@ var addressSettings = settings{
 		Kind:     hostPort,
 		Default:  "0.0.0.0:9876",
 		Help:     "Address to listen on for clients. It serves the requests of brokers and of name servers",
-		Property: func(c *node.Config) string {
+		Property: func(c *config.Node) string {
 			_, port, _ := net.SplitHostPort(c.ClientAdvertise)
 			return port
 		},
 	},
 	{
 		Name:    "vip-channel-address",
-		Kind:    listenOr(node.VipAuto, node.VipOff),
-		Default: node.VipAuto,
+		Kind:    listenOr(config.Auto, config.Off),
+		Default: config.Auto,
 		Help: "Address to listen on for Java clients up to 4.5.0, which connect to the client port - 2. " +
-			node.VipAuto + " uses that port if it is free and belongs to no other node. " +
-			node.VipOff + " disables it",
-		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.VipChannelAddress) },
+			config.Auto + " uses that port if it is free and belongs to no other node. " +
+			config.Off + " disables it",
+		Check: func(c *config.Node) *conflict { return c.BesideConflict(c.VipChannelAddress) },
 	},
 	{
 		Name:    "standby-address",
-		Kind:    listenOr(node.StandbyAuto, node.StandbyOff),
-		Default: node.StandbyAuto,
-		Help: "Address to listen on for the standby name (standby-names). " + node.StandbyAuto + " uses the " +
+		Kind:    listenOr(config.Auto, config.Off),
+		Default: config.Auto,
+		Help: "Address to listen on for the standby name (standby-names). " + config.Auto + " uses the " +
 			"client port + 6, or any free port on loopback, and opens it only if a topic has a standby name. An " +
-			"address turns standby names on. " + node.StandbyOff + " disables the port and the standby names of all " +
+			"address turns standby names on. " + config.Off + " disables the port and the standby names of all " +
 			"topics. The port - 2 is opened too, as its VIP channel",
-		Check: func(c *node.Config) *conflict { return c.BesideConflict(c.StandbyAddress) },
+		Check: func(c *config.Node) *conflict { return c.BesideConflict(c.StandbyAddress) },
 	},
 	{
 		Name:     "raft-address",
@@ -92,21 +92,21 @@ var addressSettings = settings{
 		Kind:     hostPort,
 		Default:  "0.0.0.0:9877",
 		Help:     "Address to listen on for Raft",
-		Check:    func(c *node.Config) *conflict { return c.ListenConflict(1) },
+		Check:    func(c *config.Node) *conflict { return c.ListenConflict(1) },
 	},
 	{
 		Name:    "gossip-address",
 		Kind:    hostPort,
 		Default: "0.0.0.0:9878",
 		Help:    "Address to listen on for gossip, TCP and UDP",
-		Check:   func(c *node.Config) *conflict { return c.ListenConflict(2) },
+		Check:   func(c *config.Node) *conflict { return c.ListenConflict(2) },
 	},
 	{
 		Name:    "http-address",
 		Kind:    hostPort,
 		Default: "0.0.0.0:9879",
 		Help:    "Address to listen on for status, health checks, metrics and the web console",
-		Check:   func(c *node.Config) *conflict { return c.ListenConflict(3) },
+		Check:   func(c *config.Node) *conflict { return c.ListenConflict(3) },
 	},
 	{
 		Name:        "advertise-host",
@@ -126,7 +126,7 @@ var addressSettings = settings{
 		Kind:        advertised,
 		DefaultText: "client-advertise's host with the listening port; none if the client port is mapped",
 		Help:        "Standby address that this node publishes in routes. Setting it turns standby names on",
-		Check:       func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyAdvertise != "") },
+		Check:       func(c *config.Node) *conflict { return c.StandbyConflict(c.StandbyAdvertise != "") },
 	},
 	{
 		Name:        "message-id-address",
@@ -140,21 +140,21 @@ var addressSettings = settings{
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
 		Help:        "Raft address for the other nodes",
-		Check:       func(c *node.Config) *conflict { return c.AdvertiseConflict(1) },
+		Check:       func(c *config.Node) *conflict { return c.AdvertiseConflict(1) },
 	},
 	{
 		Name:        "gossip-advertise",
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
 		Help:        "Gossip address for the other nodes. A host name is resolved at start",
-		Check:       func(c *node.Config) *conflict { return c.AdvertiseConflict(2) },
+		Check:       func(c *config.Node) *conflict { return c.AdvertiseConflict(2) },
 	},
 	{
 		Name:        "http-advertise",
 		Kind:        advertised,
 		DefaultText: advertiseDefault,
 		Help:        "HTTP address that this node publishes in its status",
-		Check:       func(c *node.Config) *conflict { return c.AdvertiseConflict(3) },
+		Check:       func(c *config.Node) *conflict { return c.AdvertiseConflict(3) },
 	},
 }
 
@@ -171,7 +171,7 @@ var clusterSettings = settings{
 		Default: "0",
 		Help: "Form a new cluster when this number of nodes have met; 0 only joins an existing one. It has no effect " +
 			"on a node with data",
-		Check: func(c *node.Config) *conflict {
+		Check: func(c *config.Node) *conflict {
 			if c.BootstrapExpect != 1 || len(c.Join) == 0 {
 				return nil
 			}
@@ -191,13 +191,13 @@ var clusterSettings = settings{
 	{
 		Name:    "standby-names",
 		Kind:    setting.BoolOrAuto(),
-		Default: node.StandbyAuto,
+		Default: config.Auto,
 		Help: "Give each topic's route a second, write-only broker, on which stock producers retry at once when the " +
-			"leader fails. They then see each queue twice, and half of their sends are forwarded. " + node.StandbyAuto +
+			"leader fails. They then see each queue twice, and half of their sends are forwarded. " + config.Auto +
 			" is false, unless standby-address or standby-advertise is an address, or the cluster had standby names " +
 			"before feature level 5. Use the same value on all nodes. raftmq topic set --standby " +
 			"overrides it for a topic",
-		Check: func(c *node.Config) *conflict { return c.StandbyConflict(c.StandbyNames == "true") },
+		Check: func(c *config.Node) *conflict { return c.StandbyConflict(c.StandbyNames == "true") },
 	},
 	{
 		Name: "leader-address",

@@ -9,9 +9,10 @@ import (
 	"slices"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/datadir"
 )
 
 // Values of LogFormat.
@@ -21,8 +22,8 @@ const (
 )
 
 // newLoader reads a node's configuration from flags, environment and file.
-func newLoader() *setting.Loader[node.Config] {
-	return &setting.Loader[node.Config]{
+func newLoader() *setting.Loader[config.Node] {
+	return &setting.Loader[config.Node]{
 		Table:     table,
 		Prefix:    cli.EnvPrefix,
 		FileFlag:  "config",
@@ -33,7 +34,7 @@ func newLoader() *setting.Loader[node.Config] {
 }
 
 // complete fills in what is derived from other values.
-func complete(c *node.Config, typed func(name string) bool) error {
+func complete(c *config.Node, typed func(name string) bool) error {
 	dir, err := filepath.Abs(c.DataDir)
 	if err != nil {
 		return setting.FlagError("data-dir", c.DataDir, err.Error())
@@ -85,18 +86,13 @@ func defaultNodeID() string {
 	return name
 }
 
-func isNodeFolder(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, "node.json"))
-	return err == nil
-}
-
 // checkOrigin refuses a server that could never serve: no data yet, no node to join, and no new cluster to form. It
 // also refuses to begin empty inside a node's folder, as a service would whose file has lost the line data-dir.
-func checkOrigin(l *setting.Loader[node.Config], c *node.Config) error {
-	var defaults node.Config
+func checkOrigin(l *setting.Loader[config.Node], c *config.Node) error {
+	var defaults config.Node
 	l.Table.Defaults(&defaults)
-	if parent, name := filepath.Split(c.DataDir); name == defaults.DataDir && isNodeFolder(parent) &&
-		!isNodeFolder(c.DataDir) {
+	if parent, name := filepath.Split(c.DataDir); name == defaults.DataDir &&
+		datadir.Dir(parent).BelongsToNode() && !c.Dir().BelongsToNode() {
 		return l.Refuse("data-dir", c, fmt.Sprintf("holds no data, but the folder above it is a node's data folder: "+
 			"set data-dir to %s, or to a folder outside of it", filepath.Clean(parent)))
 	}

@@ -12,8 +12,9 @@ import (
 	"time"
 	"unicode"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/keys"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -22,9 +23,9 @@ import (
 var update = flag.Bool("update", false, "write docs/settings.md")
 
 // parse runs the server command's way from arguments to a configuration.
-func parse(t *testing.T, args ...string) (node.Config, error) {
+func parse(t *testing.T, args ...string) (config.Node, error) {
 	t.Helper()
-	var c node.Config
+	var c config.Node
 	l := newLoader()
 	cmd := &cobra.Command{Use: "server", SilenceErrors: true, SilenceUsage: true, Args: l.Args}
 	cmd.RunE = func(*cobra.Command, []string) error { return l.Load(&c) }
@@ -50,9 +51,9 @@ var base = []string{"--node-id", "n1", "--client-address", "127.0.0.1:9876", "--
 // TestEveryFieldIsInTheTable: what a node is configured with can be typed, and what is typed reaches the node.
 func TestEveryFieldIsInTheTable(t *testing.T) {
 	fields := map[string]bool{}
-	for f := range reflect.TypeFor[node.Config]().Fields() {
+	for f := range reflect.TypeFor[config.Node]().Fields() {
 		fields[strings.ToLower(f.Name)] = f.IsExported() &&
-			!slices.Contains([]string{"Now", "Settings", "Diagnostics", "Security"}, f.Name)
+			!slices.Contains([]string{"Now", "Settings", "Diagnostics", "Keys"}, f.Name)
 	}
 	rocketMQ := map[string]bool{}
 	for s := range table.All() {
@@ -144,16 +145,16 @@ func TestConfigDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := node.Config{
+	want := config.Node{
 		NodeID: "n1", ClusterName: "DefaultCluster", BrokerName: "raftmq-a", DataDir: c.DataDir,
 		ClientAddress: "127.0.0.1:9876", RaftAddress: "127.0.0.1:9877", GossipAddress: "127.0.0.1:9878",
 		HTTPAddress: "127.0.0.1:9879", ClientAdvertise: "127.0.0.1:9876", MessageIDAddress: "127.0.0.1:9876",
 		Console:           true,
-		VipChannelAddress: node.VipAuto, TLSMode: node.TLSDisabled, PeerTLSMode: node.TLSDisabled,
-		TLSClientAuth:  node.ClientAuthNone,
+		VipChannelAddress: config.Auto, TLSMode: keys.Disabled, PeerTLSMode: keys.Disabled,
+		TLSClientAuth:  keys.ClientAuthNone,
 		AccessControl:  "disabled",
-		StandbyAddress: node.StandbyAuto,
-		StandbyNames:   node.StandbyAuto,
+		StandbyAddress: config.Auto,
+		StandbyNames:   config.Auto,
 		RaftAdvertise:  "127.0.0.1:9877", GossipAdvertise: "127.0.0.1:9878", HTTPAdvertise: "127.0.0.1:9879",
 		FlushDiskType: "ASYNC_FLUSH", MappedFileSizeCommitLog: 1 << 30, MappedFileSizeConsumeQueue: 6_000_000,
 		MaxMappedSegments: 128, TransientStorePoolSize: 5, FlushIntervalCommitLog: 500 * time.Millisecond,
@@ -258,49 +259,49 @@ func TestConfigRefusals(t *testing.T) {
 }
 
 func TestConfigAccepts(t *testing.T) {
-	for args, check := range map[string]func(c *node.Config) bool{
-		"--mapped-file-size-commit-log=64KiB": func(c *node.Config) bool {
+	for args, check := range map[string]func(c *config.Node) bool{
+		"--mapped-file-size-commit-log=64KiB": func(c *config.Node) bool {
 			return c.MappedFileSizeCommitLog == 65536 && c.MaxMessageSize == 31<<10
 		},
-		"--mapped-file-size-commit-log=1G": func(c *node.Config) bool { return c.MappedFileSizeCommitLog == 1<<30 },
-		"--join=127.0.0.1:1,127.0.0.1:2 --join=[::1]:3;": func(c *node.Config) bool {
+		"--mapped-file-size-commit-log=1G": func(c *config.Node) bool { return c.MappedFileSizeCommitLog == 1<<30 },
+		"--join=127.0.0.1:1,127.0.0.1:2 --join=[::1]:3;": func(c *config.Node) bool {
 			return slices.Equal(c.Join, []string{"127.0.0.1:1", "127.0.0.1:2", "[::1]:3"})
 		},
-		"--advertise-host=10.1.2.3": func(c *node.Config) bool {
+		"--advertise-host=10.1.2.3": func(c *config.Node) bool {
 			return c.ClientAdvertise == "10.1.2.3:9876" && c.HTTPAdvertise == "10.1.2.3:9879" &&
 				c.MessageIDAddress == "10.1.2.3:9876" && c.GossipAdvertise == "10.1.2.3:9878"
 		},
-		"--advertise-host=2001:db8::1 --client-advertise=10.1.2.3:80": func(c *node.Config) bool {
+		"--advertise-host=2001:db8::1 --client-advertise=10.1.2.3:80": func(c *config.Node) bool {
 			return c.ClientAdvertise == "10.1.2.3:80" && c.RaftAdvertise == "[2001:db8::1]:9877"
 		},
 		// Clients and peers take names; message ids and gossip get an IP address. This name resolves nowhere.
-		"--advertise-host=broker-0.mq.invalid --message-id-address=10.1.2.3:9876": func(c *node.Config) bool {
+		"--advertise-host=broker-0.mq.invalid --message-id-address=10.1.2.3:9876": func(c *config.Node) bool {
 			return c.ClientAdvertise == "broker-0.mq.invalid:9876" && c.RaftAdvertise == "broker-0.mq.invalid:9877" &&
 				c.MessageIDAddress == "10.1.2.3:9876" && c.GossipAdvertise == "127.0.0.1:9878"
 		},
-		"--client-advertise=localhost:80": func(c *node.Config) bool {
+		"--client-advertise=localhost:80": func(c *config.Node) bool {
 			return c.ClientAdvertise == "localhost:80" &&
 				(c.MessageIDAddress == "127.0.0.1:80" || c.MessageIDAddress == "[::1]:80")
 		},
-		"--raft-advertise=mq_1:1 --http-advertise=mq-0.svc.local.:2 --leader-address=": func(c *node.Config) bool {
+		"--raft-advertise=mq_1:1 --http-advertise=mq-0.svc.local.:2 --leader-address=": func(c *config.Node) bool {
 			return c.RaftAdvertise == "mq_1:1" && c.HTTPAdvertise == "mq-0.svc.local.:2" && c.LeaderAddress == ""
 		},
-		"--client-address=[::1]:9876": func(c *node.Config) bool { return c.ClientAdvertise == "[::1]:9876" },
+		"--client-address=[::1]:9876": func(c *config.Node) bool { return c.ClientAdvertise == "[::1]:9876" },
 		// The same port of another interface is another listener.
-		"--raft-address=127.0.0.2:9876": func(c *node.Config) bool {
+		"--raft-address=127.0.0.2:9876": func(c *config.Node) bool {
 			return c.RaftAdvertise == "127.0.0.2:9876"
 		},
-		"--bootstrap-expect=3 --join=a:1":      func(c *node.Config) bool { return c.BootstrapExpect == 3 },
-		"--enable-consume-queue-ext":           func(*node.Config) bool { return true }, // released, without effect
-		"--enable-consume-queue-ext=false":     func(*node.Config) bool { return true },
-		"--file-reserved-time=1d12h":           func(c *node.Config) bool { return c.FileReservedTime == 36*time.Hour },
-		"--delete-when=4,16":                   func(c *node.Config) bool { return c.DeleteWhen == "04;16" },
-		"--log-level=WARNING":                  func(c *node.Config) bool { return c.LogLevel == "warn" },
-		"--message-delay-level=1s,5s":          func(c *node.Config) bool { return c.MessageDelayLevel == "1s 5s" },
-		"--disk-space-warning-level-ratio=95%": func(c *node.Config) bool { return c.DiskSpaceWarningLevelRatio == 95 },
+		"--bootstrap-expect=3 --join=a:1":      func(c *config.Node) bool { return c.BootstrapExpect == 3 },
+		"--enable-consume-queue-ext":           func(*config.Node) bool { return true }, // released, without effect
+		"--enable-consume-queue-ext=false":     func(*config.Node) bool { return true },
+		"--file-reserved-time=1d12h":           func(c *config.Node) bool { return c.FileReservedTime == 36*time.Hour },
+		"--delete-when=4,16":                   func(c *config.Node) bool { return c.DeleteWhen == "04;16" },
+		"--log-level=WARNING":                  func(c *config.Node) bool { return c.LogLevel == "warn" },
+		"--message-delay-level=1s,5s":          func(c *config.Node) bool { return c.MessageDelayLevel == "1s 5s" },
+		"--disk-space-warning-level-ratio=95%": func(c *config.Node) bool { return c.DiskSpaceWarningLevelRatio == 95 },
 		"--flush-disk-type=sync_flush --raft-log-store=bolt --hold-writes=0 --auto-create-topic=no": func(
-			c *node.Config) bool {
-			return c.FlushDiskType == node.SyncFlush && c.RaftLogStore == node.RaftLogBolt && c.HoldWrites == 0 &&
+			c *config.Node) bool {
+			return c.FlushDiskType == config.SyncFlush && c.RaftLogStore == "bolt" && c.HoldWrites == 0 &&
 				!c.AutoCreateTopic
 		},
 	} {
@@ -482,14 +483,14 @@ func TestCheckOrigin(t *testing.T) {
 	}
 	for _, test := range []struct {
 		name string
-		c    node.Config
+		c    config.Node
 		ok   bool
 	}{
-		{"nothing to go by", node.Config{DataDir: empty}, false},
-		{"no folder", node.Config{DataDir: filepath.Join(empty, "missing")}, false},
-		{"data", node.Config{DataDir: full}, true},
-		{"bootstrap", node.Config{DataDir: empty, BootstrapExpect: 1}, true},
-		{"join", node.Config{DataDir: empty, Join: []string{"127.0.0.1:1"}}, true},
+		{"nothing to go by", config.Node{DataDir: empty}, false},
+		{"no folder", config.Node{DataDir: filepath.Join(empty, "missing")}, false},
+		{"data", config.Node{DataDir: full}, true},
+		{"bootstrap", config.Node{DataDir: empty, BootstrapExpect: 1}, true},
+		{"join", config.Node{DataDir: empty, Join: []string{"127.0.0.1:1"}}, true},
 	} {
 		if err := checkOrigin(newLoader(), &test.c); (err == nil) != test.ok {
 			t.Errorf("%s: %v", test.name, err)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli/clitest"
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -187,7 +187,7 @@ func TestServerLife(t *testing.T) {
 	dir, port := filepath.Join(t.TempDir(), "data"), freePorts(t, 3)
 	s := startServer(t, serverArgs(dir, port, "--bootstrap-expect", "1")...)
 	s.ready(port)
-	for _, want := range []string{"raftmq " + node.Version, "n1 of cluster DefaultCluster, broker group raftmq-a",
+	for _, want := range []string{"raftmq " + config.Version, "n1 of cluster DefaultCluster, broker group raftmq-a",
 		fmt.Sprintf("127.0.0.1:%d\n", port), dir,
 		"SEND_OK after a majority has fsynced the Raft log", "formed by this node alone"} {
 		if !strings.Contains(s.stdout.String(), want) {

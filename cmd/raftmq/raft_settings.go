@@ -3,15 +3,16 @@ package main
 import (
 	"time"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/raftnode"
 )
 
 var raftSettings = settings{
 	{
 		Name:    "raft-log-store",
-		Kind:    setting.Word(node.RaftLogWAL, node.RaftLogBolt),
-		Default: node.RaftLogWAL,
+		Kind:    setting.Word(string(raftnode.WAL), string(raftnode.Bolt)),
+		Default: string(raftnode.WAL),
 		Help:    "Format of the Raft log. It cannot be changed in a data folder that is in use",
 	},
 	{
@@ -20,8 +21,8 @@ var raftSettings = settings{
 		Default: "0s",
 		Help: "Fsync the Raft log on a timer; 0 fsyncs before each acknowledgement. A timer is faster, but when a " +
 			"majority loses power, acknowledged messages can be lost",
-		Check: func(c *node.Config) *conflict {
-			if c.UnsafeRaftSyncInterval == 0 || c.RaftLogStore != node.RaftLogBolt {
+		Check: func(c *config.Node) *conflict {
+			if c.UnsafeRaftSyncInterval == 0 || c.RaftLogStore != string(raftnode.Bolt) {
 				return nil
 			}
 			return &conflict{
@@ -41,7 +42,7 @@ var raftSettings = settings{
 		Kind:    setting.Duration(50*time.Millisecond, time.Minute, 0),
 		Default: "800ms",
 		Help:    "Time that a candidate waits for votes",
-		Check: func(c *node.Config) *conflict {
+		Check: func(c *config.Node) *conflict {
 			if c.RaftElectionTimeout >= c.RaftHeartbeatTimeout {
 				return nil
 			}

@@ -1,10 +1,17 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/datadir"
+	"raftmq/fsm/raftnode"
 
 	"github.com/spf13/cobra"
 )
@@ -31,11 +38,72 @@ may come back: a node that is only stopped, cut off or out of disk space is not 
 			if dir == "" {
 				return setting.FlagError("data-dir", dir, "is required: the folder of the stopped node that is left")
 			}
-			return keepOwner(dir, func() error { return node.Recover(cmd.OutOrStdout(), dir, yes) })
+			return keepOwner(dir, func() error { return recoverNode(cmd.OutOrStdout(), datadir.Dir(dir), yes) })
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "`folder` of the stopped node")
 	cmd.Flags().String("raft-log-store", "", "has no effect: the type of the Raft log `store` is read from the folder")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do it")
 	return result.Flag(cmd)
+}
+
+// recoverNode makes the stopped node of a folder the only voter of its group, or only says what it would do.
+func recoverNode(out io.Writer, dir datadir.Dir, yes bool) error {
+	s, err := dir.Inspect()
+	if err != nil {
+		return err
+	}
+	describeFolder(out, dir, s)
+	others := s.Others()
+	lost := strings.Join(others, " and ")
+	found := result.Fields{"lastRaftIndex": s.LastIndex, "term": s.Term, "lost": others, "recovered": false}
+	result.Set(out, found)
+	if len(s.Servers) == 1 && len(others) == 0 {
+		fmt.Fprintf(out, "%s is the only member already: start it, it needs no other node\n", s.NodeID)
+		return nil
+	}
+	if !yes {
+		fmt.Fprintf(out, "\nWith --yes %s becomes the only member, and all of its log counts as committed. What "+
+			"only %s held is lost.\n"+
+			"They must never be started again with the data that they have: wipe them, and they join as newcomers.\n"+
+			"Nothing has been changed.\n", s.NodeID, lost)
+		return nil
+	}
+	if err := s.Recover(); err != nil {
+		return err
+	}
+	found["recovered"] = true
+	fmt.Fprintf(out, "\ndone: members: %s, Raft log up to entry %d of term %d\nNow start %s. Wipe the data of %s "+
+		"before they are started again.\n", describeServers(s.Servers), s.LastIndex, s.Term, s.NodeID, lost)
+	return nil
+}
+
+func describeFolder(out io.Writer, dir datadir.Dir, s *datadir.Stopped) {
+	fmt.Fprintf(out, "%s: node %s of cluster %s (%s), broker group %s\n", dir, s.NodeID, s.ClusterName,
+		cmp.Or(s.ClusterID, "-"), s.BrokerName)
+	fmt.Fprintf(out, "Raft log: entries %d to %d, term %d, snapshot at entry %d\n", s.FirstIndex, s.LastIndex,
+		s.Term, s.SnapshotIndex)
+	if !s.LastTime.IsZero() {
+		fmt.Fprintf(out, "last entry written: %s; messages that were acknowledged later are not here\n",
+			s.LastTime.UTC().Format(time.RFC3339))
+	}
+	fmt.Fprintf(out, "members: %s\n", describeServers(s.Servers))
+	if s.Differs != "" {
+		fmt.Fprintf(out, "its data differs from the majority's, so prefer another node's folder: %s\n", s.Differs)
+	}
+}
+
+func describeServers(servers []raftnode.Server) string {
+	if len(servers) == 0 {
+		return "none"
+	}
+	var list []string
+	for _, s := range servers {
+		role := "no vote"
+		if s.Voter {
+			role = "voter"
+		}
+		list = append(list, fmt.Sprintf("%s (%s, %s)", s.ID, s.RaftAddr, role))
+	}
+	return strings.Join(list, ", ")
 }

@@ -1,16 +1,22 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/backup"
+	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
+	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -43,9 +49,9 @@ of the data folder.`,
 		Args: loader.ArgsBeside(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if check {
-				return node.CheckBackup(args[0], cmd.OutOrStdout())
+				return checkBackup(args[0], cmd.OutOrStdout())
 			}
-			var cfg node.Config
+			var cfg config.Node
 			if err := errors.Join(setting.FromEnv(cmd.Flags(), cli.EnvPrefix), loader.Load(&cfg)); err != nil {
 				return err
 			}
@@ -56,7 +62,7 @@ of the data folder.`,
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
 			return keepOwner(cfg.DataDir, func() error {
-				return node.Restore(ctx, args[0], &cfg, list, token, cmd.OutOrStdout())
+				return restoreNode(ctx, args[0], &cfg, list, token, cmd.OutOrStdout())
 			})
 		},
 	}
@@ -70,7 +76,7 @@ of the data folder.`,
 }
 
 // parseMembers reads --members; this node must be among them.
-func parseMembers(cfg *node.Config, members []string, token string) ([]raftnode.Server, error) {
+func parseMembers(cfg *config.Node, members []string, token string) ([]raftnode.Server, error) {
 	if len(members) == 0 {
 		return []raftnode.Server{{ID: cfg.NodeID, RaftAddr: cfg.RaftAdvertise, Voter: true}}, nil
 	}
@@ -95,4 +101,46 @@ func parseMembers(cfg *node.Config, members []string, token string) ([]raftnode.
 			"must name this node, --node-id "+cfg.NodeID)
 	}
 	return list, nil
+}
+
+// checkBackup reads all of a backup.
+func checkBackup(dir string, out io.Writer) error {
+	m, _, err := backup.Open(dir)
+	if err != nil {
+		return err
+	}
+	if err := m.CopyLog(dir, io.Discard); err != nil {
+		return err
+	}
+	result.Set(out, result.Fields{"backup": m})
+	_, err = fmt.Fprintf(out, "%s is whole: %s\n", dir, describeBackup(m))
+	return err
+}
+
+// restoreNode makes a node's data folder from the backup in dir.
+func restoreNode(
+	ctx context.Context, dir string, cfg *config.Node, members []raftnode.Server, token string, out io.Writer,
+) error {
+	m, clusterID, err := cfg.Dir().Restore(ctx, datadir.Restoration{
+		Backup:  dir,
+		NodeID:  cfg.NodeID,
+		Members: members,
+		Token:   token,
+		Store:   cfg.Store(),
+		Check:   cfg.CheckCluster,
+	})
+	if err != nil {
+		return err
+	}
+	result.Set(out, result.Fields{"backup": m, "nodeId": cfg.NodeID, "clusterId": clusterID})
+	_, err = fmt.Fprintf(out, "%s holds %s\nas node %s of the new cluster %s, members: %s\n", cfg.DataDir,
+		describeBackup(m), cfg.NodeID, clusterID, describeServers(members))
+	return err
+}
+
+// describeBackup says whose backup it is, and from when.
+func describeBackup(m *backup.Manifest) string {
+	return fmt.Sprintf("cluster %s (%s), broker group %s, of %s by %s, Raft index %d, log [%d, %d), %s", m.ClusterName,
+		m.ClusterID, m.BrokerName, m.Time.Format("2006-01-02 15:04:05 MST"), m.Node, m.RaftIndex, m.LogMin, m.LogEnd,
+		remoting.FormatBytes(m.LogEnd-m.LogMin))
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"net"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/auth"
 	"raftmq/transport/keys"
@@ -28,29 +28,29 @@ var securitySettings = settings{
 	{
 		Name:        "tls-mode",
 		Replaces:    []string{"tls.server.mode"},
-		Kind:        setting.Word(node.TLSDisabled, node.TLSPermissive, node.TLSEnforcing),
+		Kind:        setting.Word(keys.Disabled, keys.Permissive, keys.Enforcing),
 		DefaultText: tlsModeDefault,
 		Help: "TLS for clients and on the HTTP port: enforcing closes connections without TLS, permissive accepts " +
 			"them too",
-		Check: func(c *node.Config) *conflict { return tlsConflict(c, c.TLSMode) },
+		Check: func(c *config.Node) *conflict { return tlsConflict(c, c.TLSMode) },
 	},
 	{
 		Name:        "peer-tls-mode",
-		Kind:        setting.Word(node.TLSDisabled, node.TLSPermissive, node.TLSEnforcing),
+		Kind:        setting.Word(keys.Disabled, keys.Permissive, keys.Enforcing),
 		DefaultText: tlsModeDefault,
 		Help: "TLS between nodes on the Raft port, and encryption of gossip: permissive accepts nodes without them " +
 			"too, until all nodes have a security folder",
-		Check: func(c *node.Config) *conflict { return tlsConflict(c, c.PeerTLSMode) },
+		Check: func(c *config.Node) *conflict { return tlsConflict(c, c.PeerTLSMode) },
 	},
 	{
 		Name:     "tls-client-auth",
 		Replaces: []string{"tls.server.need.client.auth", "tls.server.authClient"},
-		Kind:     setting.Word(node.ClientAuthNone, node.ClientAuthOptional, node.ClientAuthRequire),
-		Default:  node.ClientAuthNone,
+		Kind:     setting.Word(keys.ClientAuthNone, keys.ClientAuthOptional, keys.ClientAuthRequire),
+		Default:  keys.ClientAuthNone,
 		Help: "Whether TLS clients need a certificate from an authority in the security folder; optional refuses " +
 			"only invalid certificates. Go clients cannot present a certificate",
-		Check: func(c *node.Config) *conflict {
-			if c.SecurityDir != "" || c.TLSClientAuth == node.ClientAuthNone {
+		Check: func(c *config.Node) *conflict {
+			if c.SecurityDir != "" || c.TLSClientAuth == keys.ClientAuthNone {
 				return nil
 			}
 			return &conflict{Reason: needsFolder}
@@ -68,44 +68,44 @@ var securitySettings = settings{
 	},
 }
 
-func accessConflict(c *node.Config) *conflict {
+func accessConflict(c *config.Node) *conflict {
 	if c.SecurityDir == "" && c.AccessControl != string(auth.Disabled) {
 		return &conflict{Reason: "needs --security-dir, the folder with the cluster's key and the first administrator"}
 	}
 	return nil
 }
 
-func tlsConflict(c *node.Config, mode string) *conflict {
+func tlsConflict(c *config.Node, mode string) *conflict {
 	switch {
-	case c.SecurityDir == "" && mode != node.TLSDisabled:
+	case c.SecurityDir == "" && mode != keys.Disabled:
 		return &conflict{Reason: needsFolder}
-	case c.SecurityDir != "" && mode == node.TLSDisabled:
+	case c.SecurityDir != "" && mode == keys.Disabled:
 		return &conflict{With: "security-dir", Reason: onePortOnly}
 	}
 	return nil
 }
 
 // completeSecurity turns everything on where there is a folder.
-func completeSecurity(c *node.Config) {
+func completeSecurity(c *config.Node) {
 	for _, mode := range []*string{&c.TLSMode, &c.PeerTLSMode, &c.AccessControl} {
 		switch {
 		case *mode != "":
 		case c.SecurityDir != "":
-			*mode = node.TLSEnforcing
+			*mode = keys.Enforcing
 		default:
-			*mode = node.TLSDisabled
+			*mode = keys.Disabled
 		}
 	}
 }
 
 // readSecurity reads the security folder, and refuses one that is incomplete or another node's.
-func readSecurity(l *setting.Loader[node.Config], c *node.Config) error {
+func readSecurity(l *setting.Loader[config.Node], c *config.Node) (*keys.Folder, error) {
 	if c.SecurityDir == "" || l.Refused("security-dir") {
-		return nil
+		return nil, nil
 	}
 	f, err := keys.Read(c.SecurityDir)
 	if err != nil {
-		return l.Refuse("security-dir", c, err.Error())
+		return nil, l.Refuse("security-dir", c, err.Error())
 	}
 	var hosts []string
 	for _, address := range []string{c.ClientAdvertise, c.RaftAdvertise} {
@@ -114,8 +114,7 @@ func readSecurity(l *setting.Loader[node.Config], c *node.Config) error {
 		}
 	}
 	if err := f.CheckNode(c.NodeID, hosts...); err != nil {
-		return l.Refuse("security-dir", c, err.Error())
+		return nil, l.Refuse("security-dir", c, err.Error())
 	}
-	c.Security = f
-	return nil
+	return f, nil
 }

@@ -12,9 +12,11 @@ import (
 	"syscall"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/keys"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
@@ -44,32 +46,23 @@ of its lines that has no effect here is logged with the reason.`,
   raftmq server --config /etc/raftmq.yaml --check`,
 		Args: loader.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var cfg node.Config
+			var cfg config.Node
 			err := loader.Load(&cfg)
 			if !loader.Refused("bootstrap-expect", "join", "data-dir") {
 				err = errors.Join(err, checkOrigin(loader, &cfg))
 			}
-			err = errors.Join(err, readSecurity(loader, &cfg))
-			if err != nil {
+			secrets, refused := readSecurity(loader, &cfg)
+			if err = errors.Join(err, refused); err != nil {
 				return err
 			}
 			tail := node.NewLogTail()
 			logger := newLogger(&cfg, io.MultiWriter(cmd.ErrOrStderr(), tail))
-			for _, v := range loader.UnknownVariables(append(flagVariables(cmd.Root()), cli.EnvPrefix+"_BIN",
-				cli.AccessKeyVariable, cli.SecretKeyVariable)...) {
-				logger.Warn("environment variable has no effect: there is no such setting", "variable", v.Name,
-					"meant", v.Meant)
-			}
-			for _, line := range loader.Ignored() {
-				logger.Warn("setting has no effect", "key", line.Source.Key, "file", line.Source.File,
-					"line", line.Source.Line, "reason", line.Reason)
-			}
-			for _, line := range loader.Adjusted() {
-				logger.Warn("setting is used with another value", "key", line.Source.Key, "file", line.Source.File,
-					"line", line.Source.Line, "value", line.Value, "used", line.Used, "allowed", line.Allowed)
-			}
+			warnAboutSettings(cmd, loader, logger)
 			if check {
 				return printSettings(loader.Effective(&cfg), asJSON, cmd.OutOrStdout())
+			}
+			if secrets != nil {
+				cfg.Keys = keys.NewKeyring(secrets, cfg.SecurityModes(), cfg.TLSClientAuth, logger)
 			}
 			cfg.Diagnostics = map[string]func(io.Writer) error{
 				"log.txt":      tail.Dump,
@@ -86,6 +79,23 @@ of its lines that has no effect here is logged with the reason.`,
 	cmd.Flags().BoolVar(&check, "check", false, "print each setting's value and source, and start nothing")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "with --check: print JSON")
 	return cmd
+}
+
+// warnAboutSettings logs what the operator has set without the effect that they may expect.
+func warnAboutSettings(cmd *cobra.Command, loader *setting.Loader[config.Node], logger hclog.Logger) {
+	for _, v := range loader.UnknownVariables(append(flagVariables(cmd.Root()), cli.EnvPrefix+"_BIN",
+		cli.AccessKeyVariable, cli.SecretKeyVariable)...) {
+		logger.Warn("environment variable has no effect: there is no such setting", "variable", v.Name,
+			"meant", v.Meant)
+	}
+	for _, line := range loader.Ignored() {
+		logger.Warn("setting has no effect", "key", line.Source.Key, "file", line.Source.File,
+			"line", line.Source.Line, "reason", line.Reason)
+	}
+	for _, line := range loader.Adjusted() {
+		logger.Warn("setting is used with another value", "key", line.Source.Key, "file", line.Source.File,
+			"line", line.Source.Line, "value", line.Value, "used", line.Used, "allowed", line.Allowed)
+	}
 }
 
 // flagVariables are the environment's names of all flags of cmd and the commands below it. They may
@@ -107,7 +117,7 @@ func printSettings(list []setting.Effective, asJSON bool, out io.Writer) error {
 	return encoder.Encode(list)
 }
 
-func newLogger(c *node.Config, out io.Writer) hclog.Logger {
+func newLogger(c *config.Node, out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name:       "raftmq",
 		Level:      hclog.LevelFromString(c.LogLevel),
@@ -118,7 +128,7 @@ func newLogger(c *node.Config, out io.Writer) hclog.Logger {
 }
 
 // runServer runs the node until a signal, the end of ctx, or a fatal error.
-func runServer(ctx context.Context, cfg node.Config, logger hclog.Logger, out io.Writer) error {
+func runServer(ctx context.Context, cfg config.Node, logger hclog.Logger, out io.Writer) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
@@ -130,7 +140,7 @@ func runServer(ctx context.Context, cfg node.Config, logger hclog.Logger, out io
 
 // announce says who starts, where, and what an acknowledgement will mean: a block of lines
 // for people on out, or one event where logs are JSON.
-func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
+func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 	if c.UnsafeRaftSyncInterval > 0 {
 		logger.Warn("acknowledged messages can be lost when a majority loses power",
 			"unsafe-raft-sync-interval", c.UnsafeRaftSyncInterval)
@@ -140,7 +150,7 @@ func announce(c *node.Config, logger hclog.Logger, out io.Writer) {
 			"address", address, "client-address", c.ClientAddress, "see", "docs/security.md")
 	}
 	if c.LogFormat == logJSON {
-		args := []any{"version", node.Version, "node-id", c.NodeID, "cluster-name", c.ClusterName, "broker-name",
+		args := []any{"version", config.Version, "node-id", c.NodeID, "cluster-name", c.ClusterName, "broker-name",
 			c.BrokerName, "data-dir", c.DataDir,
 			"durability", c.Durability(), "raft-log-store", c.RaftLogStore, "bootstrap-expect", c.BootstrapExpect,
 			"join", c.Join}
@@ -177,7 +187,7 @@ func listenAndAdvertise(listen, advertise string) string {
 }
 
 // origin says in words where the cluster comes from, if this node has no data.
-func origin(c *node.Config) string {
+func origin(c *config.Node) string {
 	join := "joins " + strings.Join(c.Join, ", ")
 	switch {
 	case c.BootstrapExpect == 0:

@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/keyindex"
 	"raftmq/commitlog/store"
@@ -13,8 +13,8 @@ var commitLogSettings = settings{
 	{
 		Name:     "flush-disk-type",
 		RocketMQ: "flushDiskType",
-		Kind:     setting.Word(node.AsyncFlush+"|async", node.SyncFlush+"|sync"),
-		Default:  node.AsyncFlush,
+		Kind:     setting.Word(config.AsyncFlush+"|async", config.SyncFlush+"|sync"),
+		Default:  config.AsyncFlush,
 		Help: "With SYNC_FLUSH an answer also waits until the leader has flushed its commit log. Both modes wait for " +
 			"the fsync of a majority's Raft logs",
 	},
@@ -39,7 +39,7 @@ var commitLogSettings = settings{
 		Obsolete: true,
 		Hidden:   true,
 		Help:     "This setting has no effect: this broker needs no extension files",
-		Property: func(*node.Config) string { return "false" },
+		Property: func(*config.Node) string { return "false" },
 	},
 	{
 		Name:    "max-mapped-segments",
@@ -88,8 +88,8 @@ var commitLogSettings = settings{
 		Kind:     setting.Bool(),
 		Default:  "false",
 		Help:     "Write the commit log through a pool of buffers and a commit thread",
-		Check: func(c *node.Config) *conflict {
-			if !c.TransientStorePoolEnable || c.FlushDiskType != node.SyncFlush {
+		Check: func(c *config.Node) *conflict {
+			if !c.TransientStorePoolEnable || c.FlushDiskType != config.SyncFlush {
 				return nil
 			}
 			return &conflict{With: "flush-disk-type", Reason: "the pool works with ASYNC_FLUSH only, as in RocketMQ"}
@@ -262,7 +262,7 @@ var retentionSettings = settings{
 		Kind:     setting.Percent(35, 98),
 		Default:  "90",
 		Help:     "Percentage of this node's disk in use above which it accepts no messages",
-		Check: func(c *node.Config) *conflict {
+		Check: func(c *config.Node) *conflict {
 			if c.DiskSpaceWarningLevelRatio >= c.DiskSpaceCleanForciblyRatio {
 				return nil
 			}

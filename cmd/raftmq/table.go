@@ -1,19 +1,19 @@
 package main
 
 import (
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 )
 
 type (
-	settings = []*setting.Setting[node.Config]
+	settings = []*setting.Setting[config.Node]
 	conflict = setting.Conflict
 )
 
 // table describes every setting once: flags, file, environment, mqadmin's settings, help texts and
 // docs/settings.md come from it. Its sections are in the files *_settings.go. A value has one range
 // there; where a part of the server has a limit, the range is that part's constant.
-var table = setting.Table[node.Config]{
+var table = setting.Table[config.Node]{
 	{Title: "Identity and data", Settings: identitySettings},
 	{Title: "Addresses", Settings: addressSettings},
 	{Title: "Cluster", Settings: clusterSettings},

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
@@ -22,7 +22,7 @@ func TestUnprotectedNodeSaysSo(t *testing.T) {
 		{"10.0.0.1:9876", "permissive", true},
 		{"0.0.0.0:9876", "enforcing", false},
 	} {
-		c := &node.Config{ClientAddress: test.address, AccessControl: test.mode}
+		c := &config.Node{ClientAddress: test.address, AccessControl: test.mode}
 		var log strings.Builder
 		announce(c, newLogger(c, &log), io.Discard)
 		answered := &survey.Status{NodeStatus: remoting.NodeStatus{Unprotected: c.Unprotected()}}
@@ -38,15 +38,15 @@ func TestUnprotectedNodeSaysSo(t *testing.T) {
 func TestEveryOpenPortCountsAsUnprotected(t *testing.T) {
 	const open = "10.0.0.1:1"
 	for i, test := range []struct {
-		config node.Config
+		config config.Node
 		want   string
 	}{
-		{node.Config{StandbyAddress: "auto", VipChannelAddress: "off", RaftAddress: "127.0.0.1:1"}, ""},
-		{node.Config{StandbyAddress: open}, open},
-		{node.Config{VipChannelAddress: open}, open},
-		{node.Config{GossipAddress: open}, open},
-		{node.Config{RaftAddress: open, AccessControl: "enforcing", PeerTLSMode: "permissive"}, open},
-		{node.Config{RaftAddress: open, GossipAddress: open, PeerTLSMode: "enforcing"}, ""},
+		{config.Node{StandbyAddress: "auto", VipChannelAddress: "off", RaftAddress: "127.0.0.1:1"}, ""},
+		{config.Node{StandbyAddress: open}, open},
+		{config.Node{VipChannelAddress: open}, open},
+		{config.Node{GossipAddress: open}, open},
+		{config.Node{RaftAddress: open, AccessControl: "enforcing", PeerTLSMode: "permissive"}, open},
+		{config.Node{RaftAddress: open, GossipAddress: open, PeerTLSMode: "enforcing"}, ""},
 	} {
 		test.config.ClientAddress = "127.0.0.1:9876"
 		if got := test.config.Unprotected(); got != test.want {

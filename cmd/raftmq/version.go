@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"raftmq/cmd/raftmq/node"
+	"raftmq/cmd/raftmq/config"
 
 	"github.com/spf13/cobra"
 )
@@ -20,7 +20,7 @@ type buildInfo struct {
 }
 
 func readBuildInfo() buildInfo {
-	b := buildInfo{Version: node.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	b := buildInfo{Version: config.Version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b

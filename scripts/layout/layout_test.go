@@ -23,12 +23,16 @@ const everybodys = "commitlog/record"
 var mayImport = map[string][]string{
 	// the binary: settings and the server's start
 	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata",
-		"transport/auth", "transport/keys", "fsm/raftnode", "fsm/retention"},
-	// builds all parts of a server; only cmd/raftmq imports it
-	"cmd/raftmq/node": {"fsm/backup", "transport/keys", "cmd/raftmq/setting", "commitlog/...", "fsm/...",
-		"flush", "membership/...",
-		"transport/...", "commitlog", "fsm", "membership", "transport",
-		"cmd/raftmq/result"},
+		"fsm/backup", "fsm/datadir", "fsm/raftnode", "transport/auth", "transport/keys", "transport/remoting"},
+	"cmd/raftmq/config": {"cmd/raftmq/setting", "commitlog/store", "fsm/...", "membership/route", "transport/keys",
+		"transport/remoting"},
+	// the process: it opens and closes a replica
+	"cmd/raftmq/node": {"cmd/raftmq/config", "cmd/raftmq/replica", "commitlog/...", "fsm/datadir", "fsm/raftnode",
+		"membership", "transport/client", "transport/console", "transport/keys", "transport/metrics",
+		"transport/operator", "transport/remoting"},
+	// builds and connects all parts of a replica
+	"cmd/raftmq/replica": {"cmd/raftmq/config", "commitlog/...", "fsm", "fsm/...", "membership", "membership/...",
+		"transport", "transport/..."},
 	// these three talk to a cluster over its wire
 	"cmd/raftmq/tool": {"cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting", "commitlog/record", "fsm/command",
 		"transport/admin", "transport/client", "transport/remoting"},
@@ -52,9 +56,11 @@ var mayImport = map[string][]string{
 	"cmd/raftmq/result":   {},
 	"cmd/raftmq/setting":  {"cmd/raftmq/result"},
 	"cmd/raftmq/security": {"cmd/raftmq/result", "cmd/raftmq/setting", "transport/keys"},
-	"transport/keys":      {"transport/remoting"},
-	"transport":           {"transport/remoting", "transport/tlsconn", "commitlog/throttle"},
-	"transport/tlsconn":   {},
+	// it secures each port
+	"transport/keys": {"membership", "transport/auth", "transport/client", "transport/metrics", "transport/raftstream",
+		"transport/remoting", "transport/tlsconn"},
+	"transport":         {"transport/remoting", "transport/tlsconn", "commitlog/throttle"},
+	"transport/tlsconn": {},
 	// topic and group settings are sent as they are stored
 	"transport/remoting": {"fsm/command"},
 	"transport/leader":   {"transport", "transport/remoting", "transport/client", "fsm/raftnode"},
@@ -88,9 +94,12 @@ var mayImport = map[string][]string{
 	"transport/metrics":    {"transport/tlsconn"},
 	// it looks at all parts of a node
 	"transport/operator": {"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/clients",
-		"transport",
+		"membership/peers", "transport",
 		"transport/broker",
 		"transport/client", "transport/metrics", "transport/remoting"},
+	// the data folder of a replica as a whole
+	"fsm/datadir": {"commitlog/mappedfile", "commitlog/store", "fsm", "fsm/backup", "fsm/command", "fsm/metadata",
+		"fsm/raftnode"},
 	// commitlog/store: its position and append types
 	"fsm":         {"fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/command": {},
@@ -123,6 +132,7 @@ var mayImport = map[string][]string{
 	"commitlog/throttle":        {},
 	"flush":                     {},
 	"membership":                {},
+	"membership/peers":          {"membership", "fsm/metadata", "fsm/raftnode"},
 	"membership/route":          {"membership", "fsm/metadata", "fsm/command"},
 	"membership/clients":        {},
 	// a module of its own, which the server's cannot import

@@ -1,5 +1,6 @@
 // Package keys makes and reads the folder that --security-dir names: a node's certificate, the
 // certificate authority that signs all nodes' certificates, and the cluster's shared secrets.
+// A Keyring follows the folder while a server runs and secures each of its ports.
 //
 //	ca.pem             certificates of the authorities that sign nodes' certificates
 //	node.pem           this node's certificate, with its chain

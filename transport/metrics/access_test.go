@@ -42,21 +42,21 @@ func TestAccess(t *testing.T) {
 		{"required", Access{tokens, true, nil}, "/debug/pprof/cmdline", here, "", 401},
 		{"required", Access{tokens, true, nil}, "/debug/pprof/cmdline", there, all, 200},
 	} {
-		s := serve(t, Config{Access: tc.access, Status: func() any { return 1 }})
+		s := serve(t, Config{Access: tc.access}, Pages{Status: func() any { return 1 }})
 		r := httptest.NewRequest(http.MethodGet, tc.path, nil)
 		r.RemoteAddr = tc.peer
 		if tc.authorization != "" {
 			r.Header.Set("Authorization", tc.authorization)
 		}
 		w := httptest.NewRecorder()
-		s.handler().ServeHTTP(w, r)
+		s.http.Handler.ServeHTTP(w, r)
 		if w.Code != tc.want {
 			t.Errorf("%s: %s from %s with %q: %d, want %d", tc.name, tc.path, tc.peer, tc.authorization, w.Code,
 				tc.want)
 		}
 		r.Header.Set("X-Forwarded-For", "10.0.0.9")
 		if proxied := httptest.NewRecorder(); tc.want == 200 && tc.peer != there && tc.path != "/" {
-			if s.handler().ServeHTTP(proxied, r); proxied.Code != 403 {
+			if s.http.Handler.ServeHTTP(proxied, r); proxied.Code != 403 {
 				t.Errorf("%s: %s through a proxy of this machine: %d", tc.name, tc.path, proxied.Code)
 			}
 		}

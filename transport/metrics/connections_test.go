@@ -18,7 +18,7 @@ func (c *closedConn) Close() error {
 
 // TestConnectionsAreLimited: the first connection is in use and the second has ended, so the third makes room.
 func TestConnectionsAreLimited(t *testing.T) {
-	changed := serve(t, Config{}).http.ConnState
+	changed := serve(t, Config{}, Pages{}).http.ConnState
 	conns := make([]closedConn, maxConnections+2)
 	for i := range conns {
 		changed(&conns[i], http.StateNew)

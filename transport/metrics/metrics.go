@@ -13,21 +13,33 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/tlsconn"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// Config of New. The functions are called for each request, from several goroutines, and
-// must not block.
+// Config of New.
 type Config struct {
 	// Listen is host:port of the HTTP page. Port 0 takes a free one (see Addr).
 	Listen string
 	// Namespace is put before the names of Metrics and of go-metrics (default "raftmq").
 	Namespace string
+	// NoPprof leaves /debug/pprof out.
+	NoPprof bool
+	// Access says who may see which page.
+	Access Access
+	// TLS, if any, is served beside plain text or instead of it.
+	TLS    *tlsconn.Port
+	Logger hclog.Logger
+}
+
+// Pages is what a Server shows. The functions are called for each request, from several goroutines, and must not block.
+type Pages struct {
 	// Metrics are the parts' own figures, read at each scrape.
 	Metrics []Metric
 	// Text appends further figures to dst, in Prometheus's text format with their HELP and TYPE lines: for many series,
@@ -38,15 +50,8 @@ type Config struct {
 	// Live, Ready and Leader are the health checks: nil error is 200, an error 503 with its text as
 	// the reason. A nil function always succeeds.
 	Live, Ready, Leader func() error
-	// NoPprof leaves /debug/pprof out.
-	NoPprof bool
-	// Access says who may see which page.
-	Access Access
 	// Console, if any, answers below /ui/ and /v1/, except for /v1/status. It checks access by itself.
 	Console http.Handler
-	// TLS, if any, is served beside plain text or instead of it.
-	TLS    *tlsconn.Port
-	Logger hclog.Logger
 }
 
 // ensureDefaults fills in zero values.
@@ -80,12 +85,14 @@ const drainTimeout = time.Second
 
 // Server is the HTTP page. New opens it, Close ends it.
 type Server struct {
-	cfg      Config
-	registry *prometheus.Registry
-	listener net.Listener
-	http     *http.Server
-	sink     *sink
-	wg       sync.WaitGroup
+	cfg       Config
+	registry  *prometheus.Registry // has the figures of the process, which outlast any Pages
+	shown     atomic.Pointer[shown]
+	serveOnce sync.Once
+	listener  net.Listener
+	http      *http.Server
+	sink      *sink
+	wg        sync.WaitGroup
 
 	closeOnce sync.Once
 	closeErr  error
@@ -95,10 +102,9 @@ type Server struct {
 // Raft and gossip wrote before is lost. Nothing is answered until Serve.
 func New(cfg Config) (*Server, error) {
 	cfg.ensureDefaults()
-	registry, err := newRegistry(cfg.Namespace, cfg.Metrics)
-	if err != nil {
-		return nil, err
-	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("metrics: listen on %s: %w", cfg.Listen, err)
@@ -113,7 +119,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, registry: registry, listener: l, sink: sink}
 	s.http = &http.Server{
-		Handler:           s.handler(),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			s.shown.Load().all.ServeHTTP(w, r)
+		}),
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		ConnState:         new(connections).changed,
@@ -126,13 +134,25 @@ func New(cfg Config) (*Server, error) {
 // Addr is the address it listens on.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Serve answers requests until Close; it returns at once.
-func (s *Server) Serve() {
-	s.wg.Go(func() {
-		if err := s.http.Serve(s.listener); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			s.cfg.Logger.Error("http page stopped", "address", s.listener.Addr().String(), "error", err)
-		}
+// shown has the handlers of the present Pages.
+type shown struct{ all, metrics http.Handler }
+
+// Serve answers requests with these pages until the next call, or Close. It returns at once.
+func (s *Server) Serve(p Pages) error {
+	own, err := newRegistry(s.cfg.Namespace, p.Metrics)
+	if err != nil {
+		return err
+	}
+	metrics := s.metrics(own, p.Text)
+	s.shown.Store(&shown{s.handler(p, metrics), metrics})
+	s.serveOnce.Do(func() {
+		s.wg.Go(func() {
+			if err := s.http.Serve(s.listener); err != nil && !errors.Is(err, http.ErrServerClosed) {
+				s.cfg.Logger.Error("the HTTP server has stopped", "address", s.Addr().String(), "error", err)
+			}
+		})
 	})
+	return nil
 }
 
 // Close stops the page and removes the go-metrics sink. A second call is harmless.

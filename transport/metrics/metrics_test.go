@@ -14,14 +14,16 @@ import (
 	gometrics "github.com/hashicorp/go-metrics"
 )
 
-func serve(t *testing.T, cfg Config) *Server {
+func serve(t *testing.T, cfg Config, pages Pages) *Server {
 	t.Helper()
 	cfg.Listen = "127.0.0.1:0"
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Serve()
+	if err := s.Serve(pages); err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
 		if err := s.Close(); err != nil {
 			t.Error(err)
@@ -47,7 +49,7 @@ func get(t *testing.T, s *Server, path string) (code int, body string, header ht
 
 func TestMetricsPage(t *testing.T) {
 	n := 7.0
-	s := serve(t, Config{
+	s := serve(t, Config{}, Pages{
 		Text: func(dst []byte) []byte { return append(dst, "other 1\n"...) },
 		Metrics: []Metric{
 			{Name: "log_max_bytes", Help: "Log end.", Value: func() float64 { return n }},
@@ -80,7 +82,7 @@ func TestMetricsPage(t *testing.T) {
 func TestHealth(t *testing.T) {
 	bad := errors.New("no leader is known")
 	var ready error
-	s := serve(t, Config{Ready: func() error { return ready }, Leader: func() error { return bad }})
+	s := serve(t, Config{}, Pages{Ready: func() error { return ready }, Leader: func() error { return bad }})
 	for _, tt := range []struct {
 		path  string
 		ready error
@@ -101,7 +103,7 @@ func TestHealth(t *testing.T) {
 }
 
 func TestStatusAndOtherPages(t *testing.T) {
-	s := serve(t, Config{Status: func() any { return map[string]any{"nodeId": "n1"} }})
+	s := serve(t, Config{}, Pages{Status: func() any { return map[string]any{"nodeId": "n1"} }})
 	code, body, _ := get(t, s, "/v1/status")
 	var v map[string]string
 	if err := json.Unmarshal([]byte(body), &v); code != 200 || err != nil || v["nodeId"] != "n1" {
@@ -127,13 +129,13 @@ func TestStatusAndOtherPages(t *testing.T) {
 		t.Errorf("POST: %d", r.StatusCode)
 	}
 
-	plain := serve(t, Config{NoPprof: true})
+	plain := serve(t, Config{NoPprof: true}, Pages{})
 	for _, path := range []string{"/v1/status", "/debug/pprof/"} {
 		if code, _, _ := get(t, plain, path); code != 404 {
 			t.Errorf("%s where it is off: %d", path, code)
 		}
 	}
-	unencodable := serve(t, Config{Status: func() any { return func() {} }})
+	unencodable := serve(t, Config{}, Pages{Status: func() any { return func() {} }})
 	if code, body, _ := get(t, unencodable, "/v1/status"); code != 500 || !strings.Contains(body, "encode") {
 		t.Errorf("status that isn't JSON: %d %q", code, body)
 	}
@@ -149,22 +151,23 @@ func TestNewErrors(t *testing.T) {
 		return Metric{Name: name, Help: name, Value: func() float64 { return 0 }}
 	}
 	for _, tt := range []struct {
-		name string
-		cfg  Config
-		says string
+		name    string
+		cfg     Config
+		metrics []Metric
+		says    string
 	}{
-		{"port in use", Config{Listen: l.Addr().String()}, l.Addr().String()},
-		{"twice the same", Config{Listen: "127.0.0.1:0", Metrics: []Metric{m("a"), m("a")}}, "register a"},
-		{"bad name", Config{Listen: "127.0.0.1:0", Metrics: []Metric{m("")}, Namespace: "x y"}, "register"},
-		{"no value", Config{Listen: "127.0.0.1:0", Metrics: []Metric{{Name: "a"}}}, "a has no value"},
-		{"no kind", Config{
-			Listen:  "127.0.0.1:0",
-			Metrics: []Metric{{Name: "a", Kind: 9, Value: func() float64 { return 0 }}},
-		}, "kind 9"},
+		{"port in use", Config{Listen: l.Addr().String()}, nil, l.Addr().String()},
+		{"twice the same", Config{Listen: "127.0.0.1:0"}, []Metric{m("a"), m("a")}, "register a"},
+		{"bad name", Config{Listen: "127.0.0.1:0", Namespace: "x y"}, []Metric{m("")}, "register"},
+		{"no value", Config{Listen: "127.0.0.1:0"}, []Metric{{Name: "a"}}, "a has no value"},
+		{"no kind", Config{Listen: "127.0.0.1:0"}, []Metric{{Name: "a", Kind: 9, Value: m("a").Value}}, "kind 9"},
 	} {
 		s, err := New(tt.cfg)
 		if err == nil {
+			err = s.Serve(Pages{Metrics: tt.metrics})
 			s.Close()
+		}
+		if err == nil {
 			t.Errorf("%s: no error", tt.name)
 		} else if !strings.Contains(err.Error(), tt.says) {
 			t.Errorf("%s: %v", tt.name, err)
@@ -172,11 +175,31 @@ func TestNewErrors(t *testing.T) {
 	}
 }
 
+// Serve replaces the pages while the port stays open. The figures of the libraries keep counting.
+func TestServeReplacesThePages(t *testing.T) {
+	one := func(name string) []Metric {
+		return []Metric{{Name: name, Help: name, Value: func() float64 { return 1 }}}
+	}
+	s := serve(t, Config{}, Pages{Metrics: one("first")})
+	gometrics.IncrCounter([]string{"x"}, 1)
+	if err := s.Serve(Pages{Metrics: one("second"), Ready: func() error { return errors.New("down") }}); err != nil {
+		t.Fatal(err)
+	}
+	gometrics.IncrCounter([]string{"x"}, 1)
+	if _, body, _ := get(t, s, "/metrics"); strings.Contains(body, "raftmq_first") ||
+		!strings.Contains(body, "raftmq_second 1\n") || !strings.Contains(body, "raftmq_x 2\n") {
+		t.Errorf("metrics:\n%s", body)
+	}
+	if code, _, _ := get(t, s, "/health/ready"); code != http.StatusServiceUnavailable {
+		t.Errorf("ready answers %d", code)
+	}
+}
+
 // The process has one metrics sink: the newest server owns it, and closing an older one does not remove it.
 func TestSinkGoesWithItsServer(t *testing.T) {
 	before := gometrics.Default()
-	a := serve(t, Config{})
-	b := serve(t, Config{})
+	a := serve(t, Config{}, Pages{})
+	b := serve(t, Config{}, Pages{})
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +233,7 @@ func TestClose(t *testing.T) {
 
 	entered := make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
-	s = serve(t, Config{Status: func() any { close(entered); <-ctx.Done(); return nil }})
+	s = serve(t, Config{}, Pages{Status: func() any { close(entered); <-ctx.Done(); return nil }})
 	asked := make(chan struct{})
 	go func() {
 		defer close(asked)

@@ -3,12 +3,14 @@ package metrics
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/pprof"
 	"sync"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
@@ -20,14 +22,16 @@ const indexPage = `/metrics        Prometheus metrics
 /debug/pprof/   profiles
 `
 
-func (s *Server) handler() http.Handler {
+func (s *Server) handler(p Pages, metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", s.metrics())
-	mux.HandleFunc("GET /health/live", health("live", s.cfg.Live))
-	mux.HandleFunc("GET /health/ready", health("ready", s.cfg.Ready))
-	mux.HandleFunc("GET /health/leader", health("leader", s.cfg.Leader))
-	if s.cfg.Status != nil {
-		mux.HandleFunc("GET /v1/status", s.status)
+	mux.Handle("GET /metrics", metrics)
+	mux.HandleFunc("GET /health/live", health("live", p.Live))
+	mux.HandleFunc("GET /health/ready", health("ready", p.Ready))
+	mux.HandleFunc("GET /health/leader", health("leader", p.Leader))
+	if p.Status != nil {
+		mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
+			writeJSON(w, http.StatusOK, p.Status())
+		})
 	}
 	if !s.cfg.NoPprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -42,21 +46,21 @@ func (s *Server) handler() http.Handler {
 		fmt.Fprint(w, indexPage)
 	})
 	pages := s.cfg.Access.guard(mux)
-	if s.cfg.Console == nil {
+	if p.Console == nil {
 		return pages
 	}
 	all := http.NewServeMux()
 	all.Handle("/", pages)
 	all.Handle("/v1/status", pages)
-	all.Handle("/v1/", s.cfg.Console)
-	all.Handle("/ui/", s.cfg.Console)
+	all.Handle("/v1/", p.Console)
+	all.Handle("/ui/", p.Console)
 	return all
 }
 
 // metrics answers in the text format, whatever else a scraper accepts, so that Text can follow the registry's figures.
 // It does not compress: that would cost several times more than writing a page of many series.
-func (s *Server) metrics() http.Handler {
-	registry := promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
+func (s *Server) metrics(own prometheus.Gatherer, text func([]byte) []byte) http.Handler {
+	registry := promhttp.HandlerFor(prometheus.Gatherers{s.registry, own}, promhttp.HandlerOpts{
 		// One bad figure must not hide the others.
 		ErrorHandling:      promhttp.ContinueOnError,
 		ErrorLog:           promLogger{s},
@@ -66,14 +70,14 @@ func (s *Server) metrics() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Del("Accept")
 		registry.ServeHTTP(w, r)
-		if s.cfg.Text == nil {
+		if text == nil {
 			return
 		}
 		page, ok := scratch.Get().(*[]byte)
 		if !ok {
 			page = new([]byte)
 		}
-		*page = s.cfg.Text((*page)[:0])
+		*page = text((*page)[:0])
 		// The error of a client that has disconnected is ignored.
 		_, _ = w.Write(*page)
 		scratch.Put(page)
@@ -86,8 +90,12 @@ func (s *Server) WriteMetrics(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	shown := s.shown.Load()
+	if shown == nil {
+		return errors.New("no metrics are served yet")
+	}
 	page := &writtenPage{w: w, header: http.Header{}}
-	s.metrics().ServeHTTP(page, r)
+	shown.metrics.ServeHTTP(page, r)
 	return page.err
 }
 
@@ -123,10 +131,6 @@ func health(name string, check func() error) http.HandlerFunc {
 		}
 		writeJSON(w, code, a)
 	}
-}
-
-func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, s.cfg.Status())
 }
 
 func writeJSON(w http.ResponseWriter, code int, v any) {

@@ -4,29 +4,18 @@ import (
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
 // newRegistry holds the Go runtime's, the process's and the parts' figures.
 func newRegistry(namespace string, ms []Metric) (*prometheus.Registry, error) {
 	r := prometheus.NewRegistry()
-	cs := []prometheus.Collector{
-		collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	}
 	for _, m := range ms {
 		c, err := m.collector(namespace)
 		if err != nil {
 			return nil, err
 		}
-		cs = append(cs, c)
-	}
-	for i, c := range cs {
 		if err := r.Register(c); err != nil {
-			if own := i - (len(cs) - len(ms)); own >= 0 {
-				return nil, fmt.Errorf("metrics: register %s: %w", ms[own].Name, err)
-			}
-			return nil, fmt.Errorf("metrics: register: %w", err)
+			return nil, fmt.Errorf("metrics: register %s: %w", m.Name, err)
 		}
 	}
 	return r, nil

@@ -20,7 +20,7 @@ import (
 
 // backupStart takes a snapshot and returns its position.
 func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
-	if !o.cfg.CaughtUp() {
+	if !o.cfg.Peers.CaughtUp() {
 		return nil, fmt.Errorf("%w: this node has not caught up: ask another node", ErrRefused)
 	}
 	if err := o.cfg.Raft.Snapshot(); err != nil {

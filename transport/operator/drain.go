@@ -77,7 +77,7 @@ func (o *Operator) drain(ctx context.Context, req remoting.DrainRequest) (any, e
 		}
 	}
 	if o.cfg.Raft.State().Role == raftnode.Leader {
-		if !o.hasPeers() {
+		if o.cfg.Peers.Alone() {
 			d.since.Store(0)
 			return nil, fmt.Errorf("%w: %s is the only member: no other node could take over", ErrRefused,
 				o.cfg.Self.NodeID)
@@ -94,10 +94,4 @@ func (o *Operator) drain(ctx context.Context, req remoting.DrainRequest) (any, e
 // announceDrain makes routes name another node's standby port, or this one's again.
 func (o *Operator) announceDrain(drains bool) error {
 	return o.cfg.Members.UpdateTags(func(t *membership.Tags) { t.Draining = drains })
-}
-
-// hasPeers reports whether another node could lead.
-func (o *Operator) hasPeers() bool {
-	servers, err := o.cfg.Raft.Servers()
-	return err != nil || len(servers) > 1
 }

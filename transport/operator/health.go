@@ -7,7 +7,7 @@ import (
 
 // Ready is the rule behind /health/ready: nil when this node can serve clients.
 func (o *Operator) Ready() error {
-	if !o.cfg.CaughtUp() {
+	if !o.cfg.Peers.CaughtUp() {
 		return errors.New("this node has not caught up, or knows no leader yet")
 	}
 	if o.cfg.Raft.State().LeaderID == "" {

@@ -201,7 +201,7 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 	if err := o.cfg.Members.Leave(gossipTimeout); err != nil {
 		o.cfg.Logger.Warn("the message that this node is leaving may not have reached all members", "error", err)
 	}
-	o.cfg.Left()
+	o.leftOnce.Do(func() { close(o.left) })
 	return struct{}{}, nil
 }
 

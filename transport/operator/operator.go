@@ -12,18 +12,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
 	"raftmq/fsm/command"
+	"raftmq/fsm/datadir"
 	"raftmq/fsm/delay"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
 	"raftmq/membership/clients"
+	"raftmq/membership/peers"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
@@ -56,7 +59,9 @@ type Config struct {
 	KeyIndex        bool  // the store has a key index
 	Now             func() time.Time
 
+	DataDir      datadir.Dir
 	Raft         *raftnode.Node
+	RaftScrub    RaftScrub
 	FSM          *fsm.FSM
 	Snapshots    raft.SnapshotStore // as they are on disk
 	Store        *store.Store
@@ -67,32 +72,19 @@ type Config struct {
 	Marks        *audit.Marks
 	Auditor      *audit.Auditor
 	Members      *membership.Membership
+	Peers        *peers.Peers
 	Groups       *clients.Registry // live clients
 	Broker       *broker.Broker
 	Server       *transport.Server
 	Standby      *transport.Server // of the standby port
-	// StandbyStatus is what the node knows about standby names. nil: nothing.
+	// StandbyStatus is what the node knows about its standby port.
 	StandbyStatus func() *remoting.StandbyStatus
 	Drain         *Drain
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error
-	// ClientAddr is a member's client address, "" when it is not known.
-	ClientAddr func(nodeID string) string
-	// CaughtUp reports whether this node has held all that its leader had applied when they met.
-	CaughtUp func() bool
-	// PeersFull reports whether so many other disks are full that no majority could store a message.
-	PeersFull func() bool
-	// RaftDamage describes damage of the Raft log and the snapshots, "" when there is none.
-	RaftDamage func() string
-	// ScrubRaft begins a pass over them.
-	ScrubRaft func()
 	// Rejoin stops the node, so that it sets its data aside and joins again as a new member.
 	Rejoin func(how string)
-	// Aside lists the data that this node has set aside.
-	Aside func() []remoting.DataAside
-	// Left is called when this node has left its cluster for good.
-	Left func()
 	// Spawn runs f on a goroutine that the node waits for, with a context that ends when the node
 	// stops; false when it is stopping.
 	Spawn func(f func(ctx context.Context)) bool
@@ -103,17 +95,30 @@ type Config struct {
 	Logger hclog.Logger
 }
 
+// RaftScrub verifies the Raft log and the snapshots in the background.
+type RaftScrub interface {
+	// Begin starts a pass now.
+	Begin()
+	// Problem describes the damage that was found, or returns "".
+	Problem() string
+}
+
 // Operator answers the requests of one node.
 type Operator struct {
 	cfg       Config
 	started   time.Time
 	logRanges LogRanges
+	left      chan struct{}
+	leftOnce  sync.Once
 }
 
 // New returns an Operator; Register makes a server use it.
 func New(cfg Config) *Operator {
-	return &Operator{cfg: cfg, started: time.Now(), logRanges: LogRanges{Store: cfg.Store}}
+	return &Operator{cfg: cfg, started: time.Now(), logRanges: LogRanges{Store: cfg.Store}, left: make(chan struct{})}
 }
+
+// Left is closed when this node has left its cluster permanently.
+func (o *Operator) Left() <-chan struct{} { return o.left }
 
 // Register answers RaftMQ's own requests on a server.
 func (o *Operator) Register(s *transport.Server) {

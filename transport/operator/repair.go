@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/metrics"
 	"raftmq/transport/remoting"
@@ -55,7 +56,7 @@ func (o *Operator) checksum(ctx context.Context, req remoting.ChecksumRequest) (
 // progress returns this node's running sums. A node that has not caught up ignores marks, so it
 // cannot be compared yet.
 func (o *Operator) progress(_ context.Context, req remoting.ProgressRequest) (any, error) {
-	if !o.cfg.CaughtUp() {
+	if !o.cfg.Peers.CaughtUp() {
 		return remoting.ProgressAnswer{}, nil
 	}
 	p, _ := o.cfg.FSM.ProgressAt(req.Index)
@@ -63,11 +64,19 @@ func (o *Operator) progress(_ context.Context, req remoting.ProgressRequest) (an
 }
 
 // AsideMetrics are the metrics of data that a node has set aside. A node that is down has them too.
-func AsideMetrics(aside func() []remoting.DataAside) []metrics.Metric {
+func AsideMetrics(dir datadir.Dir) []metrics.Metric {
 	return []metrics.Metric{
 		gauge("data_aside_folders", "folders in aside/ with data that was damaged or differed from the majority's",
-			func() float64 { return float64(len(aside())) }),
+			func() float64 { return float64(len(dir.Aside())) }),
 	}
+}
+
+// Aside lists the data that a node has set aside, as its status shows it.
+func Aside(dir datadir.Dir) (list []remoting.DataAside) {
+	for _, a := range dir.Aside() {
+		list = append(list, remoting.DataAside{Folder: a.Folder, Reason: a.Reason})
+	}
+	return list
 }
 
 // repairLog compares log bytes with other nodes' and replaces damaged ones.

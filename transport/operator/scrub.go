@@ -13,7 +13,7 @@ func (o *Operator) scrub(context.Context, struct{}) (any, error) {
 		return nil, fmt.Errorf("%w: the scrub of %s is switched off (--scrub-rate 0)", ErrRefused, o.cfg.Self.NodeID)
 	}
 	o.cfg.Store.ScrubNow()
-	o.cfg.ScrubRaft()
+	o.cfg.RaftScrub.Begin()
 	low, end := o.cfg.Store.LogRange()
 	return remoting.ScrubAnswer{NodeID: o.cfg.Self.NodeID, Bytes: end - low, Rate: o.cfg.ScrubRate}, nil
 }

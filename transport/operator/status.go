@@ -55,7 +55,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 	s.Role, s.Term, s.LeaderID, s.Ready = string(state.Role), state.Term, state.LeaderID, state.Ready
 	s.AppliedIndex, s.CommitIndex = c.FSM.Applied(), idx.Commit
 	s.LastRaftIndex, s.SnapshotIndex = idx.Last, idx.Snapshot
-	s.CaughtUp, s.LastContactMillis = c.CaughtUp(), contactMillis(state, idx.LastContact)
+	s.CaughtUp, s.LastContactMillis = c.Peers.CaughtUp(), contactMillis(state, idx.LastContact)
 
 	s.LogMin, s.LogMax, s.LogFileMin = st.MinOffset, st.MaxOffset, st.FileMin
 	s.FlushedTo, s.DispatchedTo = st.FlushedTo, st.DispatchedTo
@@ -81,11 +81,10 @@ func (o *Operator) Status() remoting.NodeStatus {
 	for _, p := range c.Groups.Problems() {
 		s.GroupProblems = append(s.GroupProblems, remoting.GroupProblem{Group: p.Group, Problem: p.Text})
 	}
-	if c.StandbyStatus != nil {
-		s.Standby = c.StandbyStatus()
-	}
+	s.Standby = c.StandbyStatus()
+	s.Standby.Unreached = c.Broker.StandbyUnreached()
 	o.storeHealth(&s)
-	s.Aside = c.Aside()
+	s.Aside = Aside(c.DataDir)
 	if state.Role == raftnode.Leader {
 		s.Replicas = replicaStatus(c.Auditor.Last())
 	}
@@ -238,8 +237,8 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 		return fmt.Sprintf("no quorum: %d of %d voters answer gossip; start %v", alive, voters, down)
 	case state.LeaderID == "":
 		return "no leader: an election is under way, or this node is cut off from the Raft ports of its peers"
-	case o.cfg.RaftDamage() != "":
-		return o.cfg.RaftDamage()
+	case o.cfg.RaftScrub.Problem() != "":
+		return o.cfg.RaftScrub.Problem()
 	case repair.Problem() != "":
 		return repair.Problem()
 	case len(down) > 0:
@@ -249,10 +248,10 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 		return fmt.Sprintf("this node's store refuses messages (%s): %.0f %% of the disk of %s is in use, %s are "+
 			"usable; free some space, then it accepts messages again",
 			o.cfg.Store.Flags(), 100*space.Ratio(), space.Path, remoting.FormatBytes(space.Usable))
-	case o.cfg.PeersFull():
+	case o.cfg.Peers.DisksFull():
 		return "messages are refused because the disks of other voters are full and no majority could store them; " +
 			"free some space there, then they are accepted again"
-	case !o.cfg.CaughtUp() && o.catchUpStatus() == nil: // whose status is more precise
+	case !o.cfg.Peers.CaughtUp() && o.catchUpStatus() == nil: // whose status is more precise
 		return "catching up with what it had applied before it stopped"
 	}
 	return ""

@@ -62,7 +62,7 @@ func (o *Operator) askedLevels(ctx context.Context) ([]memberLevel, error) {
 		wg.Go(func() {
 			asking, cancel := context.WithTimeout(ctx, levelTimeout)
 			defer cancel()
-			s, err := client.NodeStatus(asking, o.cfg.ClientAddr(m.nodeID))
+			s, err := client.NodeStatus(asking, o.cfg.Peers.ClientAddr(m.nodeID))
 			if m.level = 0; err == nil && s.NodeID == m.nodeID {
 				m.version, m.level = s.Version, max(command.Level(s.Level), command.Oldest)
 			}
@@ -149,7 +149,7 @@ func (o *Operator) awaitLevel(ctx context.Context, members []memberLevel, level 
 	for _, m := range members {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				if s, err := client.NodeStatus(ctx, o.cfg.ClientAddr(m.nodeID)); err == nil &&
+				if s, err := client.NodeStatus(ctx, o.cfg.Peers.ClientAddr(m.nodeID)); err == nil &&
 					command.Level(s.ClusterLevel) >= level {
 					return
 				}

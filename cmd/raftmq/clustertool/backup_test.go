@@ -18,13 +18,12 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
-	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/storetool"
-	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
+	"raftmq/fsm/datadir"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
@@ -345,20 +344,13 @@ func TestBackupWhileMessagesExpire(t *testing.T) {
 
 	// It can be restored like any other: the log begins where it did there.
 	data := filepath.Join(t.TempDir(), "data")
-	cfg := node.Config{
-		NodeID:                  "n1",
-		DataDir:                 data,
-		RaftAdvertise:           "127.0.0.1:1",
-		ClusterName:             "C",
-		BrokerName:              "B",
-		MappedFileSizeCommitLog: 1 << 20,
-		MaxHashSlotNum:          1000,
-		MaxIndexNum:             2000,
-		MessageIndexEnable:      true,
-		MessageDelayLevel:       record.DefaultDelayLevels,
-	}
-	members := []raftnode.Server{{ID: "n1", RaftAddr: cfg.RaftAdvertise, Voter: true}}
-	if err := node.Restore(t.Context(), dir, &cfg, members, "", t.Output()); err != nil {
+	if _, _, err := datadir.Dir(data).Restore(t.Context(), datadir.Restoration{
+		Backup:  dir,
+		NodeID:  "n1",
+		Members: []raftnode.Server{{ID: "n1", RaftAddr: "127.0.0.1:1", Voter: true}},
+		Store:   store.Config{SegmentSize: 1 << 20, MaxHashSlotNum: 1000, MaxIndexNum: 2000, MessageIndexEnable: true},
+		Check:   func(command.Settings) error { return nil },
+	}); err != nil {
 		t.Fatal(err)
 	}
 	clitest.MustRun(t, cli.AsRoot(&cobra.Command{Use: "raftmq"}, storetool.NewCommand()), "", "store", "verify",

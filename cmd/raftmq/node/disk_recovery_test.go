@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/cmd/raftmq/config"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm/raftnode"
 
@@ -45,10 +46,9 @@ func TestParkingPauses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := parking{
-		cfg:    &Config{NodeID: "n1", DataDir: dir, RaftLogStore: RaftLogWAL, HTTPAddress: "127.0.0.1:0"},
-		logger: hclog.NewNullLogger(),
-	}
+	cfg, logger := &config.Node{NodeID: "n1", DataDir: dir, HTTPAddress: "127.0.0.1:0"}, hclog.NewNullLogger()
+	p := node{cfg: cfg, logger: logger, http: &httpPort{cfg: cfg, logger: logger}}
+	defer p.http.close()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for i, step := range []struct {
@@ -60,18 +60,18 @@ func TestParkingPauses(t *testing.T) {
 		{syscall.EIO, time.Second, 4 * time.Second},
 		{syscall.ENOSPC, time.Second, 2 * time.Second}, {syscall.EIO, time.Hour, time.Second},
 	} {
-		if err := p.wait(ended, step.why, step.ran); !errors.Is(err, context.Canceled) || p.pause != step.want {
+		if err := p.awaitDisk(ended, step.why, step.ran); !errors.Is(err, context.Canceled) || p.pause != step.want {
 			t.Errorf("step %d: pause %v, want %v; %v", i, p.pause, step.want, err)
 		}
 	}
-	if err := p.probe(t.Context()); err != nil {
+	if err := p.probeAfter(t.Context(), 0); err != nil {
 		t.Errorf("probe of a disk that is well: %v", err)
 	}
 	if files, err := filepath.Glob(filepath.Join(dir, "*", "*")); err != nil || len(files) != 0 {
 		t.Errorf("the probe left %v, %v", files, err)
 	}
 	p.cfg.DataDir = filepath.Join(dir, "gone")
-	if err := p.probe(t.Context()); err == nil {
+	if err := p.probeAfter(t.Context(), 0); err == nil {
 		t.Error("the probe of a folder that is not there succeeds")
 	}
 }

@@ -1,308 +1,246 @@
-// Package node builds, runs and closes a server: its broker group (store, state machine, Raft, broker)
-// and what a process has once (gossip, routes, the HTTP page). Run is one process's life, over the
-// failures of its disk; Restore and Recover make a stopped node's folder ready. A Config that gets here
-// is complete and consistent: package main reads and checks it.
+// Package node is the life of a server process. It has what outlasts a replica: signals, the HTTP port, the security
+// folder and the limit of open files. It opens the replica, and opens it again after a disk error or after it has set
+// damaged data aside. DESIGN.md describes the life cycle.
 package node
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"raftmq/commitlog/store"
-	"raftmq/fsm"
-	"raftmq/fsm/audit"
-	"raftmq/fsm/delay"
-	"raftmq/fsm/metadata"
+	"raftmq/cmd/raftmq/config"
+	"raftmq/cmd/raftmq/replica"
 	"raftmq/fsm/raftnode"
-	"raftmq/fsm/retention"
-	"raftmq/fsm/transaction"
-	"raftmq/membership"
-	"raftmq/membership/clients"
-	"raftmq/membership/route"
-	"raftmq/transport"
-	"raftmq/transport/auth"
-	"raftmq/transport/broker"
-	"raftmq/transport/client"
-	"raftmq/transport/console"
-	"raftmq/transport/leader"
-	"raftmq/transport/metrics"
-	"raftmq/transport/namesrv"
-	"raftmq/transport/operator"
-	"raftmq/transport/raftstream"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 )
 
-// node is one RocketMQ broker of a Raft group, and a name server.
-//
-// Start order: the folder's lock and identity (refuse the wrong folder before touching it), client port
-// (find a port in use early), the parts bottom up (openParts), gossip (it tells others that this folder has data, so
-// it needs Raft's stores open), the HTTP page, Raft and the client port, and last the loops that
-// change the cluster (bootstrap, reconcile). Stop order is the reverse; see Shutdown.
-type node struct {
-	cfg    *Config
-	logger hclog.Logger
-	id     *identity // as it was at start
-	folder folderIdentity
-	lock   *store.Lock // of the store's folder, until the store has it
+const (
+	// shutdownTimeout limits a graceful stop. After it the process exits as if it had been killed, which loses nothing.
+	shutdownTimeout = 30 * time.Second
+	// startGrace is how long a start may take to finish after a signal, so that the replica can be shut down in order.
+	startGrace = 2 * time.Second
+	// signalRepeat is the time after a signal in which further ones count as the same. timeout(1), for example, signals
+	// a process and then its whole group.
+	signalRepeat = time.Second
+)
 
-	store     *store.Store
-	tables    *metadata.Tables
-	fsm       *fsm.FSM
-	catchUp   *fsm.CatchUp
-	stream    *raftstream.Layer
-	trans     *raft.NetworkTransport
-	raft      *raftnode.Node
-	raftLog   atomic.Pointer[raftnode.Node] // as raft, for goroutines that run before it is open
-	snapshots raft.SnapshotStore            // as they are on disk: their heads
+// errBusy says that a replica did not stop in time, so its files and ports may still be in use.
+var errBusy = errors.New("still busy")
 
-	groups        *clients.Registry // clients that are connected
-	access        *auth.Access
-	broker        *broker.Broker
-	server        *transport.Server
-	standbyServer *transport.Server // of the standby port
-	standby       standbyState
-	peers         *client.Cluster // connections to other nodes' client ports
-	link          *leader.Link
-	standbyLink   *leader.Link // the same for the standby port
-	drain         operator.Drain
-	gate          partitionGate
-
-	delay        *delay.Deliverer
-	transactions *transaction.Service
-	retention    *retention.Loop
-
-	members    *membership.Membership
-	changed    chan struct{} // members changed
-	routes     *route.Router
-	marks      *audit.Marks
-	auditor    *audit.Auditor
-	operator   *operator.Operator
-	raftHealth raftHealth
-	http       *metrics.Server
-	console    *console.Console // nil if it is off
-
-	opened    []func() error // closes what was opened, while openParts runs
-	open      bool           // openParts has succeeded
-	started   atomic.Bool    // Raft has started
-	caught    atomic.Bool    // see caughtUp
-	joined    sync.Once      // joinedCluster
-	peersFull atomic.Bool    // so many other voters' disks are full that no majority could store a message
-	// clockError is how far a store time may be off, in nanoseconds; see the function
-	clockError atomic.Int64
-	step       stepWatch
-
-	left      chan struct{} // closed when this node has left its cluster for good
-	leftOnce  sync.Once
-	fatal     chan error
-	fatalOnce sync.Once
-	ctx       context.Context
-	cancel    context.CancelFunc
-	spawning  sync.Mutex // a goroutine starts before Shutdown waits, or not at all
-	wg        sync.WaitGroup
-	leading   leaderLoops
-	stopOnce  sync.Once
-	stopErr   error
+// failure is the error of a replica that has closed all of its files while the process is not asked to end. Another
+// replica can be opened if the cause can be removed.
+type failure struct {
+	starting bool
+	cause    error
 }
 
-// startNode builds and starts everything, or returns an error with nothing left running.
-func startNode(cfg Config, logger hclog.Logger) (*node, error) {
-	n := &node{
-		cfg:        &cfg,
-		logger:     logger,
-		tables:     metadata.New(),
-		groups:     clients.NewRegistry(cfg.Now),
-		left:       make(chan struct{}),
-		fatal:      make(chan error, 1),
-		changed:    make(chan struct{}, 1),
-		raftHealth: raftHealth{wake: make(chan struct{}, 1)},
+func (f *failure) Error() string { return f.cause.Error() }
+
+// node is a server process.
+type node struct {
+	cfg      *config.Node
+	logger   hclog.Logger
+	signals  <-chan os.Signal
+	maxConns int
+	http     *httpPort
+	pause    time.Duration // the last pause after a disk error
+}
+
+// Run runs a server until a signal, the end of ctx, or an error that it cannot recover from.
+func Run(ctx context.Context, cfg config.Node, logger hclog.Logger, signals <-chan os.Signal) error {
+	ctx, cancel := context.WithCancel(cfg.Keys.With(ctx))
+	var watchers sync.WaitGroup
+	defer watchers.Wait()
+	defer cancel()
+	cfg.Now = time.Now
+	if cfg.TestClockOffsetFile != "" {
+		clock, err := openTestClock(cfg.TestClockOffsetFile)
+		if err != nil {
+			return fmt.Errorf("--test-clock-offset-file: %w", err)
+		}
+		defer clock.close()
+		cfg.Now = clock.now
+		logger.Warn("this node's clock is off on purpose: for tests only",
+			"test-clock-offset-file", cfg.TestClockOffsetFile)
 	}
-	n.ctx, n.cancel = context.WithCancel(cfg.secure.with(context.Background()))
-	if err := n.start(); err != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		_ = n.Shutdown(ctx)
+	if cfg.Keys != nil {
+		watchers.Go(func() { cfg.Keys.Run(ctx) })
+	}
+	n := &node{cfg: &cfg, logger: logger, signals: signals, maxConns: descriptors(logger)}
+	n.http = &httpPort{cfg: n.cfg, logger: logger}
+	defer n.http.close()
+	cfg.Diagnostics["metrics.txt"] = n.http.writeMetrics
+	return n.run(ctx)
+}
+
+// run opens one replica after another, as long as it can remove what has ended the last one.
+func (n *node) run(ctx context.Context) error {
+	for first := true; ; first = false {
+		began := time.Now()
+		err := n.runReplica(ctx)
+		f, ok := err.(*failure)
+		if !ok {
+			return err
+		}
+		switch {
+		case mustRejoin(f.cause):
+			err := n.untilSignal(ctx, func(ctx context.Context) error { return n.rejoin(ctx, f.cause) })
+			if err != nil {
+				return n.ended(&failure{cause: err})
+			}
+		// The operator is there to see a disk error at the first start.
+		case isDiskError(f.cause) && !(first && f.starting):
+			ran := time.Since(began)
+			if n.untilSignal(ctx, func(ctx context.Context) error { return n.awaitDisk(ctx, n.ended(f), ran) }) != nil {
+				return n.ended(f)
+			}
+		default:
+			return n.ended(f)
+		}
+	}
+}
+
+// ended returns the error with which the process ends because of a failure.
+func (n *node) ended(f *failure) error {
+	if f.starting {
+		return fmt.Errorf("node %s did not start: %w", n.cfg.NodeID, f.cause)
+	}
+	return fmt.Errorf("node %s stopped: %w", n.cfg.NodeID, f.cause)
+}
+
+// untilSignal runs f with a context that ends at a signal.
+func (n *node) untilSignal(ctx context.Context, f func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- f(ctx) }()
+	select {
+	case err := <-done:
+		return err
+	case s := <-n.signals:
+		n.logger.Info("stopping", "signal", s.String())
+		cancel()
+		return errors.Join(<-done, context.Canceled)
+	}
+}
+
+// runReplica opens a replica and runs it until it stops. After a signal during the start, the process may end as if it
+// had been killed: no client has been served yet, and the next start recovers.
+func (n *node) runReplica(ctx context.Context) error {
+	var r *replica.Replica
+	started := make(chan error, 1)
+	go func() {
+		var err error
+		r, err = n.startReplica(ctx)
+		started <- err
+	}()
+	select {
+	case err := <-started:
+		if err != nil {
+			return &failure{starting: true, cause: err}
+		}
+		return n.untilStopped(ctx, r)
+	case s := <-n.signals:
+		n.logger.Info("stopping while the node starts", "signal", s.String())
+	case <-ctx.Done():
+		n.logger.Info("stopping while the node starts", "reason", ctx.Err())
+	}
+	select {
+	case err := <-started:
+		if err != nil {
+			return n.ended(&failure{starting: true, cause: err})
+		}
+		return n.stop(r)
+	case <-time.After(startGrace):
+		n.logger.Warn("stopped during start-up; recovery resumes at the next start")
+		n.logger.Info("stopped")
+		return nil
+	}
+}
+
+// startReplica returns a running replica, or an error with nothing of the replica left open.
+func (n *node) startReplica(ctx context.Context) (*replica.Replica, error) {
+	r, err := replica.Open(n.cfg, n.maxConns, n.logger)
+	if err != nil {
 		return nil, err
 	}
-	return n, nil
-}
-
-func (n *node) start() (err error) {
-	defer func() { _ = n.lock.Close() }()
-	if err := n.openFolder(); err != nil {
-		return err
+	if err = n.http.listen(); err == nil {
+		err = r.Start()
 	}
-	n.folder.open(n.id, n.cfg.DataDir)
-	logAside(n.cfg.DataDir, n.logger)
-	ports, err := listenClients(n.cfg)
+	if err == nil {
+		err = n.http.showReplica(ctx, r)
+	}
 	if err != nil {
-		return err
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		_ = r.Shutdown(ctx)
+		return nil, err
 	}
-	if err := n.startParts(); err != nil {
-		ports.close()
-		return err
-	}
-	n.spawn(func() {
-		n.catchUpWithLeader()
-		n.checkAccessLevel()
-		n.rejoined()
-		n.scrubRaft()
-	})
-	n.spawn(func() { n.serve(ports) })
-	n.spawn(n.listenIfFree)
-	n.spawn(n.runStandby)
-	n.spawn(n.watchDisks)
-	n.spawn(n.watchClocks)
-	n.spawn(n.watchStep)
-	n.http.Serve()
-	if len(n.cfg.Join) > 0 {
-		n.members.KeepJoining(n.cfg.Join)
-	}
-	if !n.raft.HasState() {
-		n.spawn(n.bootstrap)
-	}
-	return nil
+	return r, nil
 }
 
-// startParts returns when this node takes part in Raft. It does not serve clients yet.
-func (n *node) startParts() (err error) {
-	if err := n.openParts(); err != nil {
-		return err
-	}
-	n.marks = audit.NewMarks(n.store)
-	n.auditor = n.newAuditor()
-	if err := n.openGossip(); err != nil {
-		return err
-	}
-	n.routes = route.New(route.Config{Groups: []route.Group{n.routeGroup()}, Gossip: n.members.Members})
-	namesrv.New(namesrv.Config{
-		Routes:         n.routes,
-		KV:             n.tables,
-		Propose:        n.propose,
-		Leader:         n.broker.Leader(),
-		Spawn:          n.spawn,
-		Closing:        n.ctx.Done(),
-		RetryQueues:    n.broker.RetryQueues,
-		WithoutBrokers: n.broker.RetryRouteWithoutBrokers,
-		WithReplicas:   n.broker.RouteWithReplicas,
-		LeaderAddress:  n.cfg.LeaderAddress,
-		Properties:     n.properties,
-		Sees:           n.access.Sees,
-		Logger:         n.logger,
-	}).Register(n.server)
-	users := &auth.Requests{
-		Access:     n.access,
-		Leader:     n.broker.Leader(),
-		Propose:    n.proposeJSON,
-		BrokerName: n.cfg.BrokerName,
-		ClientAddr: n.cfg.ClientAdvertise,
-	}
-	users.Register(n.server)
-	users.Register(n.standbyServer)
-	n.operator = n.newOperator()
-	n.operator.Register(n.server)
-	n.completeAccess()
-	n.http, err = metrics.New(metrics.Config{
-		Listen:  n.cfg.HTTPAddress,
-		Metrics: slices.Concat(n.operator.Metrics(), n.cfg.securityMetrics(), n.accessMetrics()),
-		Text:    n.newUsage().Append,
-		Status:  func() any { return n.operator.Status() },
-		Live:    n.live,
-		Ready:   n.operator.Ready,
-		Leader:  n.operator.Leading,
-		TLS:     n.cfg.secure.httpPort(),
-		Access:  n.cfg.secure.access(),
-		Console: n.openConsole(),
-		Logger:  n.logger.Named("http"),
-	})
-	if err != nil {
-		return fmt.Errorf("--http-address %s: %w", n.cfg.HTTPAddress, err)
-	}
-	n.raft.OnState(n.stateChanged)
-	n.gate.leader(false)
-	if err := n.raft.Start(); err != nil { // it restores the latest snapshot
-		return err
-	}
-	n.started.Store(true)
-	return nil
+// running is a replica that has started.
+type running interface {
+	Failed() <-chan error
+	Left() <-chan struct{}
+	Shutdown(context.Context) error
 }
 
-// Fatal delivers the error that this node must stop for.
-func (n *node) Fatal() <-chan error { return n.fatal }
-
-func (n *node) die(err error) {
-	n.fatalOnce.Do(func() {
-		n.logger.Error("fatal, this node stops", "error", err)
-		n.fatal <- err
-	})
-}
-
-// Shutdown stops everything: loops that change the cluster first, then the parts, then what tells
-// others about this node. Stopping is not leaving: the node keeps its place in the Raft configuration.
-func (n *node) Shutdown(ctx context.Context) error {
-	n.stopOnce.Do(func() {
-		n.spawning.Lock()
-		n.cancel()
-		n.spawning.Unlock()
-		n.leading.stop()
-		n.leading.wg.Wait()
-		n.wg.Wait()
-		var errs []error
-		if n.open {
-			errs = append(errs, n.closeParts(ctx))
-		}
-		if n.http != nil {
-			errs = append(errs, n.http.Close())
-		}
-		if n.console != nil {
-			errs = append(errs, n.console.Close())
-		}
-		if n.members != nil {
-			errs = append(errs, n.members.Close())
-		}
-		n.stopErr = errors.Join(errs...)
-	})
-	return n.stopErr
-}
-
-// closeParts hands leadership over first, then closes connections of clients (parked pulls are answered
-// before), then those of peers, and the store last, when nothing can write to it any more.
-func (n *node) closeParts(ctx context.Context) error {
-	if err := n.raft.TransferLeadership(); err != nil && n.hasPeers() {
-		n.logger.Warn("could not transfer leadership, the followers will elect a leader", "error", err)
-	}
-	n.gate.stop()
-	n.broker.Close()
-	return errors.Join(n.server.Shutdown(ctx), n.standbyServer.Shutdown(ctx), n.catchUp.Close(), n.raft.Close(),
-		n.trans.Close(), n.stream.Close(),
-		n.peers.Close(), n.link.Close(), n.standbyLink.Close(), n.store.Close())
-}
-
-// spawn runs f in a goroutine that Shutdown waits for; false when that has begun.
-func (n *node) spawn(f func()) bool {
-	n.spawning.Lock()
-	defer n.spawning.Unlock()
-	if n.ctx.Err() != nil {
-		return false
-	}
-	n.wg.Go(f)
-	return true
-}
-
-// Left is closed when this node has left its cluster for good: the process has nothing left to do.
-func (n *node) Left() <-chan struct{} { return n.left }
-
-func (n *node) live() error {
+// untilStopped waits for a reason to stop the replica, and stops it.
+func (n *node) untilStopped(ctx context.Context, r running) error {
 	select {
-	case <-n.ctx.Done():
-		return errors.New("stopping")
-	default:
-		return nil
+	case cause := <-r.Failed():
+		f := &failure{cause: cause}
+		signalled, err := n.shutdown(r, false)
+		if signalled || errors.Is(err, errBusy) || errors.Is(err, raftnode.ErrHangs) {
+			return n.ended(f)
+		}
+		return f
+	case <-r.Left():
+		n.logger.Info("stopping", "reason", "this node has left its cluster permanently")
+	case s := <-n.signals:
+		n.logger.Info("stopping", "signal", s.String())
+	case <-ctx.Done():
+		n.logger.Info("stopping", "reason", ctx.Err())
+	}
+	return n.stop(r)
+}
+
+// stop shuts the replica down because the process is to end.
+func (n *node) stop(r running) error {
+	if _, err := n.shutdown(r, true); err != nil {
+		return fmt.Errorf("node %s did not stop cleanly: %w", n.cfg.NodeID, err)
+	}
+	n.logger.Info("stopped")
+	return nil
+}
+
+// shutdown stops the replica gracefully. signalled says whether a signal has asked the process to end before the call,
+// and the result whether one has by its end. A further signal ends the process at once.
+func (n *node) shutdown(r running, signalled bool) (bool, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- r.Shutdown(ctx) }()
+	began, late := time.Now(), time.After(shutdownTimeout+time.Second)
+	for {
+		select {
+		case err := <-done:
+			return signalled, err
+		case s := <-n.signals:
+			if !signalled {
+				n.logger.Info("stopping", "signal", s.String())
+				signalled, began = true, time.Now()
+			} else if time.Since(began) >= signalRepeat {
+				n.logger.Warn("received a second signal, exiting at once", "signal", s.String())
+				os.Exit(130)
+			}
+		case <-late:
+			return signalled, fmt.Errorf("%w after %s", errBusy, shutdownTimeout)
+		}
 	}
 }

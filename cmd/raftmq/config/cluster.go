@@ -1,0 +1,90 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/command"
+	"raftmq/fsm/datadir"
+)
+
+// ClusterSettings returns the settings that a cluster fixes if this node is its first leader. They have no cluster id.
+func (c *Node) ClusterSettings() command.Settings {
+	return command.Settings{
+		ClusterName:        c.ClusterName,
+		BrokerName:         c.BrokerName,
+		SegmentSize:        c.MappedFileSizeCommitLog,
+		AutoCreateTopic:    c.AutoCreateTopic,
+		AutoCreateGroup:    c.AutoCreateGroup,
+		DefaultTopicQueues: c.DefaultTopicQueues,
+		MessageDelayLevel:  c.MessageDelayLevel,
+	}
+}
+
+// DelayLevels returns the delays of MessageDelayLevel.
+func (c *Node) DelayLevels() []time.Duration { return c.ClusterSettings().DelayLevels() }
+
+// CheckCluster refuses a configuration that differs from what the cluster has fixed (Same-Bytes).
+func (c *Node) CheckCluster(s command.Settings) error {
+	switch {
+	case s.SegmentSize != c.MappedFileSizeCommitLog:
+		return fmt.Errorf("--mapped-file-size-commit-log is %d here and %d in this cluster, where it was fixed at "+
+			"bootstrap: start the node with %d", c.MappedFileSizeCommitLog, s.SegmentSize, s.SegmentSize)
+	case !slices.Equal(s.DelayLevels(), c.DelayLevels()):
+		return fmt.Errorf("--message-delay-level is %q here and %v in this cluster, where it was fixed at bootstrap",
+			c.MessageDelayLevel, s.DelayLevels())
+	case s.ClusterName != c.ClusterName:
+		return fmt.Errorf("--cluster-name is %s here and %s in this cluster", c.ClusterName, s.ClusterName)
+	case s.BrokerName != c.BrokerName:
+		return fmt.Errorf("--broker-name is %s here and %s in this group", c.BrokerName, s.BrokerName)
+	}
+	return nil
+}
+
+// Dir returns the data folder.
+func (c *Node) Dir() datadir.Dir { return datadir.Dir(c.DataDir) }
+
+// OpenFolder locks the data folder, and refuses one that belongs to another node.
+func (c *Node) OpenFolder() (*datadir.Folder, error) {
+	f, err := datadir.Open(c.Dir(), datadir.Identity{
+		NodeID:      c.NodeID,
+		ClusterName: c.ClusterName,
+		BrokerName:  c.BrokerName,
+		SegmentSize: c.MappedFileSizeCommitLog,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := c.checkIdentity(f.Identity()); err != nil {
+		_ = f.Lock.Close()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (c *Node) checkIdentity(id datadir.Identity) error {
+	for _, f := range []struct {
+		flag, folder string
+		configured   *string
+	}{
+		{"node-id", id.NodeID, &c.NodeID},
+		{"cluster-name", id.ClusterName, &c.ClusterName},
+		{"broker-name", id.BrokerName, &c.BrokerName},
+	} {
+		switch f.folder {
+		case *f.configured:
+		case setting.YAMLNumber(*f.configured):
+			*f.configured = f.folder // The first release read 007 in its file as 7.
+		default:
+			return fmt.Errorf("--data-dir %s belongs to --%s %s, started with %s: name the right folder, or the "+
+				"right %s", c.DataDir, f.flag, f.folder, *f.configured, f.flag)
+		}
+	}
+	if id.SegmentSize != c.MappedFileSizeCommitLog {
+		return fmt.Errorf("--mapped-file-size-commit-log is %d, --data-dir %s was made with %d: the size is fixed at "+
+			"bootstrap because it decides physical offsets", c.MappedFileSizeCommitLog, c.DataDir, id.SegmentSize)
+	}
+	return nil
+}

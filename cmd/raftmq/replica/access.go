@@ -1,0 +1,146 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/transport"
+	"raftmq/transport/answer"
+	"raftmq/transport/auth"
+	"raftmq/transport/metrics"
+	"raftmq/transport/remoting"
+)
+
+// newAccess makes what checks clients' requests. Without a security folder it checks none.
+func (r *Replica) newAccess(maxConns int) (err error) {
+	r.access, err = r.cfg.Keys.NewAccess(auth.Config{
+		Tables:      r.tables,
+		ClusterName: r.cfg.ClusterName,
+		Node:        r.cfg.NodeID,
+		CaughtUp:    func() bool { return r.peers.CaughtUp() || r.raft.State().Ready },
+		Logger:      r.logger,
+		MaxConns:    maxConns,
+	})
+	return err
+}
+
+// completeAccess registers the last requests. It logs those that have a handler but no access rule: they are refused.
+func (r *Replica) completeAccess() {
+	r.ports.server.Handle(remoting.RequestSecurityState, r.serveSecurity)
+	r.ports.server.Handle(remoting.RequestSecurityChange, r.serveSecurity)
+	for _, s := range []*transport.Server{r.ports.server, r.ports.standbyServer} {
+		if names := auth.WithoutRule(s.Codes()); len(names) > 0 && r.cfg.Keys != nil {
+			r.logger.Error("requests without an access rule are refused", "requests", names)
+		}
+	}
+}
+
+// serveSecurity answers RequestSecurityState and RequestSecurityChange.
+func (r *Replica) serveSecurity(to transport.Responder, cmd *remoting.Command) {
+	if r.cfg.Keys == nil {
+		to.ReplyError(remoting.ResponseSystemError, "it has no security folder: restart it with --security-dir")
+		return
+	}
+	if cmd.Code == remoting.RequestSecurityChange {
+		var change remoting.SecurityChange
+		err := json.Unmarshal(cmd.Body, &change)
+		if err == nil {
+			err = r.cfg.Keys.Change(change)
+		}
+		if err != nil {
+			to.ReplyError(remoting.ResponseSystemError, err.Error())
+			return
+		}
+	}
+	answer.JSON(to, r.cfg.Keys.State(r.cfg.NodeID))
+}
+
+// securityMetrics are figures about access to this node. Only the first exists without a security folder.
+func (r *Replica) securityMetrics() []metrics.Metric {
+	keys, flag := r.cfg.Keys, map[bool]float64{true: 1}
+	unprotected := metrics.Metric{
+		Name:  "unprotected",
+		Help:  "1 if clients or nodes of other machines need no credentials",
+		Value: func() float64 { return flag[r.cfg.Unprotected() != ""] },
+	}
+	if keys == nil {
+		return []metrics.Metric{unprotected}
+	}
+	return []metrics.Metric{unprotected, {
+		Name:  "tls_certificate_expiry_timestamp_seconds",
+		Help:  "when this node's certificate expires, Unix time",
+		Value: func() float64 { return float64(keys.Folder().Certificate.Leaf.NotAfter.Unix()) },
+	}, {
+		Name:  "security_dir_invalid",
+		Help:  "1 while the files of --security-dir cannot be used; what was read before stays in use",
+		Value: func() float64 { return flag[keys.Failing()] },
+	}, {
+		Name:  "access_control_refused_total",
+		Help:  "requests that access control refused",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(r.access.Stats().Refused) },
+	}, {
+		Name:  "access_control_passed_total",
+		Help:  "requests that were served although --access-control enforcing would refuse them",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(r.access.Stats().Passed) },
+	}, {
+		Name:  "access_control_closed_connections_total",
+		Help:  "connections that were closed because no user had signed a request on them",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(r.access.Stats().Closed) },
+	}, {
+		Name:  "access_control_limited_total",
+		Help:  "requests and connections that were refused because their user had reached a limit",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(r.access.Stats().Limited) },
+	}, {
+		Name:  "access_control_old_secret_total",
+		Help:  "requests that were signed with a secret key that was kept by raftmq user set --keep-old-secret",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(r.access.Stats().OldSecret) },
+	}, {
+		Name:  "access_control_secrets_to_reseal",
+		Help:  "users whose secret is sealed with another key of cluster.key than the first",
+		Value: func() float64 { return float64(len(r.access.ToReseal())) },
+	}}
+}
+
+// checkAccessLevel ends a node that would refuse everybody because its cluster cannot have users yet.
+func (r *Replica) checkAccessLevel() {
+	switch level := r.tables.Level(); {
+	case level >= command.LevelUsers:
+	case r.access.Mode() == auth.Permissive:
+		r.logger.Warn("the cluster cannot have users yet: run \"raftmq cluster upgrade\" when all nodes have this "+
+			"version", "feature-level", level, "needed", command.LevelUsers)
+	case r.access.Enforces():
+		r.fail(fmt.Errorf("--access-control %s: the cluster has feature level %d, users need %d: run \"raftmq cluster "+
+			"upgrade\" when all nodes have this version, and start this node without access control until then",
+			auth.Enforcing, level, command.LevelUsers))
+	}
+}
+
+// maintainUsers is a leader's loop. It creates the first administrator of the security folder as soon as the cluster
+// can have users, and seals the users' secrets again when the cluster key is rotated.
+func (r *Replica) maintainUsers(ctx context.Context) {
+	if r.cfg.Keys == nil {
+		return
+	}
+	created := false
+	await(ctx, time.Second, func() bool {
+		if !created && r.tables.Level() >= command.LevelUsers {
+			first := r.cfg.Keys.Folder().Administrator
+			err := r.access.EnsureAdministrator(ctx, r.proposeJSON, first.AccessKey, first.SecretKey)
+			if created = err == nil; !created && ctx.Err() == nil {
+				r.logger.Warn("could not create the first administrator", "error", err)
+			}
+		}
+		if err := r.access.Reseal(ctx, r.proposeJSON); err != nil && ctx.Err() == nil {
+			r.logger.Warn("could not seal users' secrets with the first cluster key, trying again", "error", err)
+		}
+		return false
+	})
+}

@@ -1,0 +1,81 @@
+package replica
+
+import (
+	"fmt"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/datadir"
+	"raftmq/membership"
+)
+
+// formCluster runs on a new leader before it accepts writes. The first leader of a cluster fixes its settings, and its
+// feature level: the highest that all of its first nodes can apply.
+func (r *Replica) formCluster(apply func([]byte) error) error {
+	if _, ok := r.tables.Settings(); ok {
+		return nil
+	}
+	settings := r.cfg.ClusterSettings()
+	settings.ClusterID = datadir.NewClusterID()
+	b, err := command.AppendJSON(nil, command.KindSettings, settings)
+	if level := r.operator.FirstLevel(); err == nil && level > command.Oldest {
+		b, err = command.AppendJSON(b, command.KindLevel, command.Raise{Level: level})
+	}
+	if err != nil {
+		return err
+	}
+	return apply(b)
+}
+
+// checkCluster refuses a cluster that does not fit this node's settings or its folder.
+func (r *Replica) checkCluster(s command.Settings) error {
+	if err := r.cfg.CheckCluster(s); err != nil {
+		return err
+	}
+	if own := r.folder.Identity().ClusterID; own != "" && own != s.ClusterID {
+		return fmt.Errorf("--data-dir %s belongs to cluster %s, its peers to cluster %s: join the right cluster or "+
+			"wipe the node", r.cfg.DataDir, own, s.ClusterID)
+	}
+	return nil
+}
+
+// tablesChanged runs on the FSM goroutine.
+func (r *Replica) tablesChanged() {
+	s, ok := r.tables.Settings()
+	if !ok {
+		return
+	}
+	r.joined.Do(func() { r.spawn(func() { r.joinedCluster(s) }) })
+	if r.folder.Identity().Behind(r.tables.Level()) {
+		r.spawn(r.levelRaised)
+	}
+}
+
+// joinedCluster records and announces the cluster's id. It warns about settings that the cluster has fixed otherwise.
+func (r *Replica) joinedCluster(s command.Settings) {
+	for _, f := range []struct {
+		flag          string
+		here, cluster any
+	}{
+		{"auto-create-topic", r.cfg.AutoCreateTopic, s.AutoCreateTopic},
+		{"auto-create-group", r.cfg.AutoCreateGroup, s.AutoCreateGroup},
+		{"default-topic-queues", r.cfg.DefaultTopicQueues, s.DefaultTopicQueues},
+	} {
+		if f.here != f.cluster {
+			r.logger.Warn("flag has no effect, the cluster's value was fixed at bootstrap", "flag", "--"+f.flag,
+				"value", f.here, "cluster-value", f.cluster)
+		}
+	}
+	if r.note("the cluster's id", func(id *datadir.Identity) { id.ClusterID = s.ClusterID }) {
+		r.announce("the cluster id", func(t *membership.Tags) { t.ClusterID, t.HasData = s.ClusterID, true })
+	}
+}
+
+// levelRaised records and announces the cluster's feature level, so that an older raftmq refuses to start or to join.
+func (r *Replica) levelRaised() {
+	level := r.tables.Level()
+	if r.note("the cluster's feature level", func(id *datadir.Identity) { id.Raise(level) }) {
+		r.logger.Info("the cluster has a new feature level, an older raftmq cannot start with this folder any more",
+			"level", int(level))
+		r.announce("the feature level", func(t *membership.Tags) { t.ClusterLevel = int(level) })
+	}
+}

@@ -1,0 +1,100 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"raftmq/commitlog/store"
+	"raftmq/fsm/raftnode"
+	"raftmq/transport/remoting"
+)
+
+const (
+	mib = 1 << 20
+	gib = 1 << 30
+
+	checkDisksEvery = 250 * time.Millisecond
+	// A leader with a full disk first tries to transfer leadership after leaveAfter, and then every leaveAgain.
+	leaveAfter = 2 * time.Second
+	leaveAgain = 10 * time.Second
+)
+
+// diskSizes are the bytes that a replica allocates ahead or reserves. On a disk of less than 2.5 GB each is a fraction
+// of the disk, so that a node also fits on 64 MiB.
+type diskSizes struct {
+	walSegment   int64 // a segment of the Raft log, which is allocated as a whole
+	allocateStep int64 // what is allocated ahead for the commit log and for fetched log bytes
+	reserve      int64 // holds what is in flight when the disk gets full, and the Raft log's next segment
+	minFree      int64 // the disk counts as full with less free space
+	inFlight     int64 // the commands that wait for Raft; the reserve must hold one more of the largest
+	raftLog      int64 // the upper limit of --raft-snapshot-bytes and --raft-trailing-bytes
+}
+
+// sizesFor fits the sizes to a disk of total bytes, which is 0 if it is not known.
+func sizesFor(total int64) diskSizes {
+	if total <= 0 {
+		total = 64 * gib
+	}
+	part := max(total/16/mib, 1) * mib
+	return diskSizes{
+		walSegment:   min(64*mib, part),
+		allocateStep: min(64*mib, part),
+		reserve:      min(144*mib, part),
+		minFree:      min(128*mib, 2*part),
+		inFlight:     min(56*mib, max(part/2, mib)),
+		raftLog:      max(2*part, mib),
+	}
+}
+
+var errNotWriteable = errors.New("this node's store accepts no messages now")
+
+// proposeRecords is raft.Propose for what stores messages: nothing is proposed that Apply might have no room for.
+func (r *Replica) proposeRecords(p raftnode.Proposal) error {
+	if r.peers.DisksFull() {
+		return fmt.Errorf("%w: the disks of a majority are full", errNotWriteable)
+	}
+	if r.store.PutStatus() != store.PutOK {
+		return fmt.Errorf("%w (%s)", errNotWriteable, r.store.Flags())
+	}
+	return r.raft.Propose(p)
+}
+
+// leaveFullDisk is a leader's loop. It transfers leadership when this node's store accepts no messages and another
+// voter's does.
+func (r *Replica) leaveFullDisk(ctx context.Context) {
+	var next time.Time // of the next attempt; zero while the store accepts messages
+	await(ctx, time.Second, func() bool {
+		switch {
+		case r.store.Flags().Writeable():
+			next = time.Time{}
+		case next.IsZero():
+			next = time.Now().Add(leaveAfter)
+		case !time.Now().Before(next):
+			next = time.Now().Add(leaveAgain)
+			r.transferToFreeDisk(ctx)
+		}
+		return false
+	})
+}
+
+func (r *Replica) transferToFreeDisk(ctx context.Context) {
+	to := r.calls.findFollower(ctx, func(s *remoting.NodeStatus) bool {
+		return s.RunningFlags == "" && r.raft.CanTakeOver(s.NodeID) == nil
+	})
+	if to == "" {
+		return
+	}
+	r.logger.Warn("transferring leadership to a node with free disk space", "to", to, "flags", r.store.Flags())
+	if err := r.raft.TransferLeadershipTo(to); err != nil && ctx.Err() == nil {
+		r.logger.Warn("could not transfer leadership", "to", to, "error", err)
+	}
+}
+
+// followerHasSpace reports whether another voter has enough disk space to keep all messages until they expire.
+func (r *Replica) followerHasSpace(ctx context.Context) bool {
+	return r.calls.findFollower(ctx, func(s *remoting.NodeStatus) bool {
+		return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= float64(r.cfg.DiskSpaceCleanForciblyRatio)/100
+	}) != ""
+}

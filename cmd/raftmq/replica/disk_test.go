@@ -1,0 +1,17 @@
+package replica
+
+import "testing"
+
+// TestDiskSizes: what is taken ahead fits small disks, and at most so much on large ones.
+func TestDiskSizes(t *testing.T) {
+	for total, want := range map[int64]diskSizes{
+		0:          {64 * mib, 64 * mib, 144 * mib, 128 * mib, 56 * mib, 8 * gib},
+		1000 * gib: {64 * mib, 64 * mib, 144 * mib, 128 * mib, 56 * mib, 125 * gib},
+		64 * mib:   {4 * mib, 4 * mib, 4 * mib, 8 * mib, 2 * mib, 8 * mib},
+		5 * mib:    {mib, mib, mib, 2 * mib, mib, 2 * mib},
+	} {
+		if got := sizesFor(total); got != want {
+			t.Errorf("%d: %+v, want %+v", total, got, want)
+		}
+	}
+}

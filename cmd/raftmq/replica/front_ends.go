@@ -1,0 +1,227 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"raftmq/fsm/audit"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+	"raftmq/membership/route"
+	"raftmq/transport/auth"
+	"raftmq/transport/broker"
+	"raftmq/transport/broker/usage"
+	"raftmq/transport/leader"
+	"raftmq/transport/metrics"
+	"raftmq/transport/namesrv"
+	"raftmq/transport/operator"
+)
+
+// standbyLastAnswers is how long a former leader may take to answer what the standby port has sent it. After that the
+// next leader gets all of it again.
+const standbyLastAnswers = 250 * time.Millisecond
+
+// openFrontEnds builds what answers clients and operators, and registers it with the ports.
+func (r *Replica) openFrontEnds(maxConns int) error {
+	r.routes = route.New(route.Config{Groups: []route.Group{r.routeGroup()}, Gossip: r.members.Members})
+	if err := r.newAccess(maxConns); err != nil {
+		return err
+	}
+	if err := r.newBroker(); err != nil {
+		return err
+	}
+	r.marks = audit.NewMarks(r.store)
+	r.raftScrub = newRaftScrub(r)
+	r.newServices()
+	r.ports.newServers(maxConns, r.store, r.access)
+	server, standby := r.ports.server, r.ports.standbyServer
+	r.ports.gate.guard(r.broker.ReleaseParked, r.raft.QuorumLost, server, standby)
+	r.broker.Register(server)
+	r.broker.RegisterStandby(standby)
+	namesrv.New(namesrv.Config{
+		Routes:         r.routes,
+		KV:             r.tables,
+		Propose:        r.propose,
+		Leader:         r.broker.Leader(),
+		Spawn:          r.spawn,
+		Closing:        r.ctx.Done(),
+		RetryQueues:    r.broker.RetryQueues,
+		WithoutBrokers: r.broker.RetryRouteWithoutBrokers,
+		WithReplicas:   r.broker.RouteWithReplicas,
+		LeaderAddress:  r.cfg.LeaderAddress,
+		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
+		Sees:           r.access.Sees,
+		Logger:         r.logger,
+	}).Register(server)
+	users := &auth.Requests{
+		Access:     r.access,
+		Leader:     r.broker.Leader(),
+		Propose:    r.proposeJSON,
+		BrokerName: r.cfg.BrokerName,
+		ClientAddr: r.cfg.ClientAdvertise,
+	}
+	users.Register(server)
+	users.Register(standby)
+	r.operator = r.newOperator()
+	r.operator.Register(server)
+	r.completeAccess()
+	return nil
+}
+
+func (r *Replica) routeGroup() route.Group {
+	return route.Group{
+		Name:        r.cfg.BrokerName,
+		ClusterName: r.cfg.ClusterName,
+		Tables:      r.tables,
+		Leader: func() (string, bool) {
+			id := r.raft.State().LeaderID
+			return id, id != ""
+		},
+		CaughtUp: r.peers.CaughtUp,
+		Standby:  r.cfg.StandbyChoice(),
+		Deposed:  r.raft.QuorumLost,
+		Members:  r.peers.Members,
+	}
+}
+
+func (r *Replica) newBroker() error {
+	cfg := r.cfg
+	storeHost, err := netip.ParseAddrPort(cfg.MessageIDAddress)
+	if err != nil {
+		return fmt.Errorf("--message-id-address %q: %w", cfg.MessageIDAddress, err)
+	}
+	link := leader.LinkConfig{Self: cfg.NodeID, Leader: r.peers.Leader, Dial: r.calls.dial, Spawn: r.spawn}
+	r.link = leader.NewLink(link)
+	link.LastAnswers = standbyLastAnswers
+	r.standbyLink = leader.NewLink(link)
+	r.broker, err = broker.New(broker.Config{
+		Raft:             r.raft,
+		Store:            r.store,
+		Tables:           r.tables,
+		Groups:           r.groups,
+		Access:           r.access,
+		ClusterName:      cfg.ClusterName,
+		BrokerName:       cfg.BrokerName,
+		StoreHost:        storeHost,
+		ClientAddr:       cfg.ClientAdvertise,
+		SlaveReadEnable:  cfg.SlaveReadEnable,
+		TraceTopicEnable: cfg.TraceTopicEnable,
+		Replicas:         r.peers.ReplicaIDs,
+		LeaderAddr:       r.peers.Leader,
+		LeaderAddress:    cfg.LeaderAddress,
+		Forward:          r.calls.Forward,
+		Relay:            r.link.Send,
+		StandbyInUse:     r.ports.standbyInUse.Load,
+		HasStandby:       r.hasStandby,
+		StandbyRelay:     r.standbyLink.Send,
+		Relays:           func() bool { return cfg.ForwardWrites || r.drain.On() },
+		Peers:            r.peers.ClientAddrs,
+		Ask:              r.calls.Ask,
+		BrokerIDOf:       r.peers.BrokerID,
+		CaughtUp:         r.peers.CaughtUp,
+		PeersFull:        r.peers.DisksFull,
+		HoldWrites:       cmp.Or(cfg.HoldWrites, -1),
+		MaxMessageSize:   int(cfg.MaxMessageSize),
+		Properties:       cfg.Settings.Properties(cfg),
+		CheckSetting: func(name, value string) (string, error) {
+			return cfg.Settings.CheckChange(cfg, r.tables.KVNamespace(metadata.SettingsNamespace), name, value)
+		},
+		DeleteExpired:      func() { r.services.retention.Arm() },
+		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
+		Now:                cfg.Now,
+		Logger:             r.logger,
+	})
+	return err
+}
+
+// hasStandby reports whether a topic's route has a standby name.
+func (r *Replica) hasStandby(topic string) bool {
+	found, err := r.routes.Topic(topic)
+	return err == nil && len(found.Standby) > 0
+}
+
+func (r *Replica) newOperator() *operator.Operator {
+	return operator.New(operator.Config{
+		Self:            r.cfg.Status(),
+		Incarnation:     r.folder.Identity().Incarnation,
+		BootstrapExpect: r.cfg.BootstrapExpect,
+		ScrubRate:       r.cfg.ScrubRate,
+		KeyIndex:        r.cfg.MessageIndexEnable,
+		Now:             r.cfg.Now,
+		DataDir:         r.folder.Dir,
+		Raft:            r.raft,
+		RaftScrub:       r.raftScrub,
+		FSM:             r.fsm,
+		Snapshots:       r.snapshots,
+		Store:           r.store,
+		Tables:          r.tables,
+		CatchUp:         r.catchUp,
+		Delay:           r.services.delay,
+		Transactions:    r.services.transactions,
+		Marks:           r.marks,
+		Auditor:         r.services.auditor,
+		Members:         r.members,
+		Peers:           r.peers,
+		Groups:          r.groups,
+		Broker:          r.broker,
+		Server:          r.ports.server,
+		Drain:           &r.drain,
+		StandbyStatus:   r.ports.standbyStatus,
+		Standby:         r.ports.standbyServer,
+		Propose:         r.proposeJSON,
+		Rejoin:          r.differs,
+		Spawn:           r.run,
+		Diagnostics:     r.cfg.Diagnostics,
+		Logger:          r.logger,
+	})
+}
+
+// Pages returns the replica's metrics, status and health checks. They can be served after Start.
+func (r *Replica) Pages() metrics.Pages {
+	return metrics.Pages{
+		Metrics: slices.Concat(r.operator.Metrics(), r.securityMetrics()),
+		Text: usage.New(usage.Config{
+			ClusterName: r.cfg.ClusterName,
+			BrokerName:  r.cfg.BrokerName,
+			MaxSeries:   r.cfg.MetricsMaxSeries,
+			Leads:       func() bool { return r.raft.State().Ready },
+			Tables:      r.tables,
+			Store:       r.store,
+			Groups:      r.groups,
+			Counts:      r.broker.Counts(),
+			Now:         r.cfg.Now,
+		}).Append,
+		Status: func() any { return r.operator.Status() },
+		Live: func() error {
+			if r.ctx.Err() != nil {
+				return errors.New("stopping")
+			}
+			return nil
+		},
+		Ready:  r.operator.Ready,
+		Leader: r.operator.Leading,
+	}
+}
+
+// propose applies one command and returns the tables' answer to it. This node must lead.
+func (r *Replica) propose(ctx context.Context, encoded []byte) error {
+	result, i, err := r.raft.ProposeWait(ctx, encoded)
+	if err != nil {
+		return err
+	}
+	return result.(command.Results)[i].Err
+}
+
+// proposeJSON is propose for a command of the tables.
+func (r *Replica) proposeJSON(ctx context.Context, kind command.Kind, payload any) error {
+	b, err := command.AppendJSON(nil, kind, payload)
+	if err != nil {
+		return err
+	}
+	return r.propose(ctx, b)
+}

@@ -1,0 +1,185 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"raftmq/cmd/raftmq/config"
+	"raftmq/fsm/audit"
+	"raftmq/fsm/command"
+	"raftmq/fsm/delay"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftnode"
+	"raftmq/fsm/retention"
+	"raftmq/fsm/transaction"
+	"raftmq/membership"
+	"raftmq/transport/operator"
+)
+
+// services are the parts whose loops only a leader runs. newServices makes them, and startLeading lists their loops.
+type services struct {
+	delay        *delay.Deliverer
+	transactions *transaction.Service
+	retention    *retention.Loop
+	auditor      *audit.Auditor
+}
+
+func (r *Replica) newServices() {
+	cfg := r.cfg
+	inStep := func() bool { return r.step.inStep(time.Now()) }
+	r.services.delay = delay.New(delay.Config{
+		Store:      r.store,
+		Tables:     r.tables,
+		Levels:     cfg.DelayLevels(),
+		InStep:     inStep,
+		ClockError: r.peers.ClockError,
+		Now:        cfg.Now,
+		Logger:     r.logger,
+		Propose:    func(p delay.Proposal) error { return r.proposeRecords(p) },
+	})
+	r.services.transactions = transaction.New(transaction.Config{
+		Store:      r.store,
+		Tables:     r.tables,
+		Checker:    r.broker,
+		Propose:    func(p transaction.Proposal) error { return r.proposeRecords(p) },
+		Current:    func() transaction.Limits { return r.running().Transactions() },
+		InStep:     inStep,
+		ClockError: r.peers.ClockError,
+		Now:        cfg.Now,
+		Logger:     r.logger,
+	})
+	r.services.retention = retention.New(retention.Config{
+		Store:    r.store,
+		Propose:  r.propose,
+		Interval: cfg.CleanResourceInterval,
+		Current:  func() retention.Limits { return r.running().Retention() },
+		Spare:    r.followerHasSpace,
+		Now:      cfg.Now,
+		Logger:   r.logger,
+	})
+	r.services.auditor = r.newAuditor()
+}
+
+// running returns the configuration with the settings that were changed while the cluster runs.
+func (r *Replica) running() *config.Node {
+	return r.cfg.Settings.Running(r.cfg, r.tables.KVNamespace(metadata.SettingsNamespace))
+}
+
+// stateChanged publishes at once who leads, and runs the leader's loops while this node is a ready leader.
+func (r *Replica) stateChanged(s raftnode.State) {
+	r.ports.gate.leader(s.LeaderID != "")
+	r.drain.StateChanged(s)
+	r.link.LeaderChanged()
+	r.standbyLink.LeaderChanged()
+	r.broker.StateChanged(s)
+	r.routes.LeaderChanged()
+	r.announce("leadership", func(t *membership.Tags) {
+		if t.LeaderTerm = 0; s.Role == raftnode.Leader {
+			t.LeaderTerm = s.Term
+		}
+		t.HasData = t.HasData || s.LeaderID != ""
+	})
+	if s.Ready {
+		r.startLeading()
+	} else {
+		r.leading.stop()
+	}
+}
+
+// startLeading starts the leader's loops, unless they run.
+func (r *Replica) startLeading() {
+	reconciler := membership.Reconciler{
+		Self:        r.members.Self().Tags,
+		Members:     r.members.Members,
+		Voters:      operator.Voters{Raft: r.raft},
+		Changed:     r.changed,
+		Update:      r.updateNode,
+		Forget:      r.operator.Forget,
+		Barred:      r.barred,
+		Proves:      r.proves,
+		DeadTimeout: r.cfg.DeadServerTimeout,
+		Logger:      r.logger.Named("reconcile"),
+	}
+	r.leading.start(r.ctx,
+		reconciler.Run,
+		r.services.delay.Run,
+		r.services.transactions.Run,
+		r.services.retention.Run,
+		r.services.auditor.Run,
+		r.leaveFullDisk,
+		r.maintainUsers,
+	)
+}
+
+// updateNode stores a member's addresses in the tables if they differ.
+func (r *Replica) updateNode(ctx context.Context, m membership.Member) error {
+	want := command.NodePut{
+		ID:         m.NodeID,
+		ClientAddr: m.ClientAddr,
+		RaftAddr:   m.RaftAddr,
+		HTTPAddr:   m.HTTPAddr,
+		Version:    m.Version,
+	}
+	if have, ok := r.tables.Node(m.NodeID); ok && have.NodePut == want {
+		return nil
+	}
+	return r.proposeJSON(ctx, command.KindNodePut, want)
+}
+
+// barred reports whether an operator has removed a node while it was alive, or its raftmq is too old for this cluster.
+func (r *Replica) barred(m membership.Member) bool {
+	_, removed := r.tables.KV(metadata.RemovedNamespace, metadata.RemovedKey(m.NodeID, m.Incarnation))
+	return removed || operator.LevelOf(m) < r.tables.Level()
+}
+
+// proves returns an error if nodes need a certificate and a node that gossip names does not show one.
+func (r *Replica) proves(m membership.Member) error {
+	if r.cfg.Keys.PlainPeers() {
+		return nil
+	}
+	return r.stream.Prove(m.RaftAddr, m.NodeID, 2*time.Second)
+}
+
+// leaderLoops run while this node is a ready leader.
+type leaderLoops struct {
+	mu     sync.Mutex
+	cancel context.CancelFunc // guarded by mu: ends the loops; nil while none is to run
+	ended  []chan struct{}    // guarded by mu: closed when the loop at this place, of the latest start, has ended
+	wg     sync.WaitGroup
+}
+
+// start runs the loops until stop or the end of ctx. It must always get the same ones, in the same order. Leadership
+// returns within milliseconds when a transfer has failed, so each loop waits for its predecessor to end: two at once
+// would share their state.
+func (l *leaderLoops) start(ctx context.Context, loops ...func(context.Context)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cancel != nil || ctx.Err() != nil {
+		return
+	}
+	ctx, l.cancel = context.WithCancel(ctx)
+	former := l.ended
+	l.ended = make([]chan struct{}, len(loops))
+	for i, run := range loops {
+		ended := make(chan struct{})
+		l.ended[i] = ended
+		l.wg.Go(func() {
+			defer close(ended)
+			if former != nil {
+				<-former[i]
+			}
+			run(ctx)
+		})
+	}
+}
+
+// stop ends the loops and does not wait for that.
+func (l *leaderLoops) stop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cancel != nil {
+		l.cancel()
+		l.cancel = nil
+	}
+}

@@ -1,0 +1,224 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"raftmq/cmd/raftmq/config"
+	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/store"
+	"raftmq/fsm"
+	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
+	"raftmq/membership/peers"
+	"raftmq/transport/raftstream"
+	"raftmq/transport/remoting"
+)
+
+// openParts builds the parts bottom up. The client ports come first, so that a port in use is found before the store
+// recovers. Gossip tells the others whether this folder has data, so it needs Raft's files open.
+func (r *Replica) openParts(maxConns int) (err error) {
+	if r.ports, err = listen(r.cfg, r.logger); err != nil {
+		return err
+	}
+	r.opened = append(r.opened, r.ports.closeListeners, r.calls.conns.Close)
+	staging, err := store.OpenStaging(mappedfile.OS{}, filepath.Join(r.folder.Raft(), "staging"))
+	if err != nil {
+		return err
+	}
+	if r.snapshots, err = r.folder.OpenSnapshots(raftnode.QuietLogger(r.logger.Named("raft"))); err != nil {
+		return err
+	}
+	sizes := sizesFor(store.StatDisk(r.cfg.DataDir).Total)
+	staging.SetPieceSize(sizes.allocateStep)
+	if err := r.openStore(staging, sizes); err != nil {
+		return err
+	}
+	if err := r.openStateMachine(staging); err != nil {
+		return err
+	}
+	if err := r.openRaft(staging, sizes); err != nil {
+		return err
+	}
+	if r.members, err = OpenGossip(r.cfg, r.folder.Identity(), r.raft.HasState(), r.logger); err != nil {
+		return err
+	}
+	r.opened = append(r.opened, r.members.Close)
+	r.peers = peers.New(peers.Config{
+		Self:           r.cfg.NodeID,
+		Tables:         r.tables,
+		Raft:           r.raft,
+		Members:        r.members,
+		ClockTolerance: remoting.ClockTolerance,
+		Logger:         r.logger,
+	})
+	r.calls.peers = r.peers
+	r.ports.peers, r.ports.members, r.ports.tables = r.peers, r.members, r.tables
+	return r.openFrontEnds(maxConns)
+}
+
+func (r *Replica) openStore(staging *store.Staging, sizes diskSizes) (err error) {
+	cfg := r.cfg.Store()
+	cfg.Lock, cfg.OnFatal, cfg.Logger = r.folder.Lock, r.fail, r.logger
+	cfg.AllocateStep, cfg.ReserveBytes, cfg.MinFreeBytes = sizes.allocateStep, sizes.reserve, sizes.minFree
+	cfg.Snapshot = func() (store.Position, error) { return fsm.NewestPosition(r.snapshots, staging) }
+	cfg.Sums = r.tables.SegmentSum
+	cfg.OnDiverged = func(from, to int64, err error) {
+		r.differs(fmt.Sprintf("log bytes %d to %d are not what the replicas have agreed on: %v", from, to, err))
+	}
+	cfg.Copies = func(context.Context) []store.Copy {
+		if !r.started.Load() {
+			return nil
+		}
+		return r.calls.copies()
+	}
+	// A Raft log that syncs on a timer is synced before the store calls applied entries durable. After a loss of power
+	// the store must not be ahead of it.
+	cfg.BeforePoint = func() error {
+		if raft := r.raftLog.Load(); raft != nil {
+			return raft.SyncLog()
+		}
+		return nil
+	}
+	last, unsafe, err := raftnode.UnsafeLast(r.folder.Raft())
+	if err != nil {
+		return err
+	}
+	if unsafe {
+		cfg.RaftLast = func() (uint64, error) { return last, nil }
+	}
+	if r.store, err = store.Open(cfg); err != nil {
+		return err
+	}
+	r.opened = append(r.opened, r.store.Close)
+	return r.folder.RemoveUnfinishedSnapshots(r.logger)
+}
+
+func (r *Replica) openStateMachine(staging *store.Staging) (err error) {
+	r.catchUp = fsm.NewCatchUp(fsm.CatchUpConfig{
+		Store:      r.store,
+		Staging:    staging,
+		Dial:       r.calls.dialLog,
+		MayReplace: r.mayReplace,
+		Rate:       r.cfg.CatchUpRate,
+		Logger:     r.logger.Named("catch-up"),
+	})
+	r.opened = append(r.opened, r.catchUp.Close)
+	r.fsm, err = fsm.New(fsm.Config{
+		Store:         r.store,
+		Tables:        r.tables,
+		CatchUp:       r.catchUp,
+		CheckSettings: r.checkCluster,
+		OnTables:      r.tablesChanged,
+		OnMark:        r.onMark,
+		OnFatal:       r.fail,
+		Logger:        r.logger.Named("fsm"),
+	})
+	return err
+}
+
+func (r *Replica) openRaft(staging *store.Staging, sizes diskSizes) (err error) {
+	cfg, id := r.cfg, r.folder.Identity()
+	if err := r.openRaftPort(id.ClusterID); err != nil {
+		return err
+	}
+	// The Raft log or a snapshot must reach what the store holds, unless the node has set them aside to rejoin.
+	var applied uint64
+	if id.Rejoined == "" {
+		applied = r.store.Recovered().RaftIndex
+	}
+	r.raft, err = raftnode.Open(raftnode.Config{
+		NodeID:               cfg.NodeID,
+		Incarnation:          id.Incarnation,
+		Dir:                  r.folder.Raft(),
+		LogStore:             raftnode.LogStoreKind(cfg.RaftLogStore),
+		UnsafeSyncInterval:   cfg.UnsafeRaftSyncInterval,
+		FSM:                  r.fsm,
+		Snapshots:            fsm.NewSnapshotStore(r.snapshots, r.store, staging, r.logger.Named("fsm")),
+		Transport:            r.trans,
+		PeerAddr:             func(nodeID string) string { return r.peers.RaftAddr(nodeID) },
+		Receive:              r.receive,
+		ReadSnapshot:         fsm.ReadSnapshot,
+		FSMApplied:           r.fsm.Applied,
+		FSMBatches:           r.fsm.Batches(),
+		EntryHead:            command.AppendEntryHead,
+		Prepare:              r.formCluster,
+		Admit:                func(encoded []byte) error { return command.Admit(encoded, r.tables.Level()) },
+		HeartbeatTimeout:     cfg.RaftHeartbeatTimeout,
+		PeerHeartbeatTimeout: r.stream.PeerHeartbeatTimeout,
+		Connected:            r.stream.Connected,
+		ElectionTimeout:      cfg.RaftElectionTimeout,
+		DiskStallTimeout:     cfg.DiskStallTimeout,
+		DiskBusy:             r.flushing,
+		OnFatal:              r.fail,
+		WALSegmentBytes:      int(sizes.walSegment),
+		InFlightBytes:        sizes.inFlight,
+		Applied:              applied,
+		SnapshotBytes:        min(cfg.RaftSnapshotBytes, sizes.raftLog),
+		TrailingBytes:        min(cfg.RaftTrailingBytes, sizes.raftLog),
+		Now:                  cfg.Now,
+		Logger:               r.logger.Named("raft"),
+	})
+	if err != nil {
+		return err
+	}
+	r.opened = append(r.opened, r.raft.Close)
+	r.raftLog.Store(r.raft)
+	if id.ClusterID != "" && id.Rejoined == "" && !r.raft.HasState() {
+		// The node has voted and acknowledged before. Without its log it could contradict itself.
+		return fmt.Errorf("%w: --data-dir %s belongs to a member of cluster %s, but its Raft log in raft/ is gone",
+			raftnode.ErrLogDamaged, cfg.DataDir, id.ClusterID)
+	}
+	return nil
+}
+
+func (r *Replica) openRaftPort(clusterID string) (err error) {
+	cfg := r.cfg
+	r.stream, err = cfg.Keys.OpenRaftPort(raftstream.Config{
+		Bind:      cfg.RaftAddress,
+		Advertise: cfg.RaftAdvertise,
+		Self: func() raftstream.Hello {
+			s, _ := r.tables.Settings()
+			return raftstream.Hello{
+				NodeID:      cfg.NodeID,
+				ClusterName: cfg.ClusterName,
+				Group:       cfg.BrokerName,
+				ClusterID:   cmp.Or(s.ClusterID, clusterID),
+			}
+		},
+		Expect:           func(address string) string { return r.raft.NodeAt(address) },
+		HeartbeatTimeout: cfg.RaftHeartbeatTimeout,
+		Logger:           r.logger,
+	})
+	if err != nil {
+		return fmt.Errorf("--raft-address %s: %w", cfg.RaftAddress, err)
+	}
+	r.trans = raftnode.NewTransport(r.stream, raftnode.QuietLogger(r.logger.Named("raft")))
+	r.opened = append(r.opened, r.trans.Close, r.stream.Close)
+	return nil
+}
+
+// receive takes a leader's snapshot before Raft does.
+func (r *Replica) receive(ctx context.Context, leader string, snapshot []byte) error {
+	err := r.catchUp.Receive(ctx, leader, snapshot)
+	if errors.Is(err, fsm.ErrNotYet) {
+		return fmt.Errorf("%w: %w", raftnode.ErrNotYet, err)
+	}
+	return err
+}
+
+// flushing names the commit log's flush that is under way. With ASYNC_FLUSH no answer waits for it and it writes much
+// at once, so it may take six times as long.
+func (r *Replica) flushing() (what string, since time.Time) {
+	if since = r.store.FlushingSince(); since.IsZero() {
+		return "", since
+	}
+	if r.cfg.FlushDiskType != config.SyncFlush {
+		since = since.Add(5 * r.cfg.DiskStallTimeout)
+	}
+	return "flush of the commit log", since
+}

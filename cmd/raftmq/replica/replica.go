@@ -1,0 +1,203 @@
+// Package replica builds, runs and closes this process's replica of a broker group: its store, state machine and Raft
+// node, the ports for clients, gossip, and the loops that a leader runs. A Replica is used once. When it fails, package
+// node decides whether to open another one. ../node/DESIGN.md describes the life cycle.
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"raftmq/cmd/raftmq/config"
+	"raftmq/commitlog/store"
+	"raftmq/fsm"
+	"raftmq/fsm/audit"
+	"raftmq/fsm/datadir"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftnode"
+	"raftmq/membership"
+	"raftmq/membership/clients"
+	"raftmq/membership/peers"
+	"raftmq/membership/route"
+	"raftmq/transport/auth"
+	"raftmq/transport/broker"
+	"raftmq/transport/client"
+	"raftmq/transport/leader"
+	"raftmq/transport/operator"
+	"raftmq/transport/raftstream"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// ErrDiffers ends a replica whose data the majority contradicts.
+var ErrDiffers = errors.New("this node differs from the majority")
+
+// Replica holds the parts and connects them. Each part owns its state.
+type Replica struct {
+	*lifetime
+	cfg    *config.Node
+	folder *datadir.Folder
+
+	// The replicated state.
+	store     *store.Store
+	tables    *metadata.Tables
+	fsm       *fsm.FSM
+	catchUp   *fsm.CatchUp
+	snapshots raft.SnapshotStore
+	stream    *raftstream.Layer
+	trans     *raft.NetworkTransport
+	raft      *raftnode.Node
+	raftLog   atomic.Pointer[raftnode.Node] // the same, for the store's goroutines, which run before it is open
+	started   atomic.Bool                   // Raft has started
+
+	// The other nodes.
+	members *membership.Membership
+	changed chan struct{} // is signalled when members change
+	joined  sync.Once
+	peers   *peers.Peers
+	calls   *peerClient
+
+	// What faces clients and operators.
+	ports       *ports
+	groups      *clients.Registry
+	routes      *route.Router
+	access      *auth.Access
+	broker      *broker.Broker
+	link        *leader.Link // forwards writes from the client port to the leader
+	standbyLink *leader.Link // does so for the standby port
+	drain       operator.Drain
+	operator    *operator.Operator
+
+	// What runs in the background.
+	leading   leaderLoops
+	services  services
+	step      stepWatch
+	marks     *audit.Marks
+	raftScrub *raftScrub
+
+	opened []func() error // closes what Open has opened so far, if it fails
+}
+
+// Open locks the data folder, binds the ports and builds all parts bottom up. The replica neither takes part in Raft
+// nor serves clients until Start. maxConns limits the connections of clients. After an error nothing is left open.
+func Open(cfg *config.Node, maxConns int, logger hclog.Logger) (_ *Replica, err error) {
+	folder, err := cfg.OpenFolder()
+	if err != nil {
+		return nil, err
+	}
+	defer folder.Lock.Close() // This has no effect once the store has taken it over.
+	if how := folder.Identity().Differs; how != "" {
+		return nil, fmt.Errorf("%w: %s", ErrDiffers, how)
+	}
+	logFolder(folder.Dir, logger)
+	r := &Replica{
+		lifetime: newLifetime(cfg.Keys.With(context.Background()), logger),
+		cfg:      cfg,
+		folder:   folder,
+		tables:   metadata.New(),
+		groups:   clients.NewRegistry(cfg.Now),
+		changed:  make(chan struct{}, 1),
+		calls:    &peerClient{self: cfg.NodeID, keys: cfg.Keys, conns: client.NewCluster(nil)},
+	}
+	if err := r.openParts(maxConns); err != nil {
+		r.end()
+		for _, closePart := range slices.Backward(r.opened) {
+			err = errors.Join(err, closePart())
+		}
+		return nil, err
+	}
+	return r, nil
+}
+
+// logFolder tells the operator what needs attention in the data folder.
+func logFolder(dir datadir.Dir, logger hclog.Logger) {
+	var folders []string
+	for _, a := range dir.Aside() {
+		folders = append(folders, a.Folder)
+	}
+	if len(folders) > 0 {
+		logger.Info("data that was set aside is still there; remove it when it is not needed any more",
+			"folders", folders)
+	}
+	if dir.IsPublic() {
+		logger.Warn("every user of this machine can read the messages in the data folder",
+			"repair", "chmod o= "+string(dir))
+	}
+}
+
+// Start takes part in Raft, and serves clients as soon as the replica has caught up. Call Shutdown even if it fails.
+func (r *Replica) Start() error {
+	r.raft.OnState(r.stateChanged)
+	r.watchMembers()
+	r.ports.gate.leader(false)
+	if err := r.raft.Start(); err != nil { // It restores the latest snapshot.
+		return err
+	}
+	r.started.Store(true)
+	r.run(func(ctx context.Context) {
+		if r.catchUpWithLeader(ctx) {
+			r.checkAccessLevel()
+			// From now on the Raft log of a node that has rejoined must reach what its store holds.
+			r.note("that the node has joined again", func(id *datadir.Identity) { id.Rejoined = "" })
+			r.raftScrub.loop(ctx)
+		}
+	})
+	r.run(r.ports.serve)
+	r.run(r.ports.runStandby)
+	r.run(r.watchStep)
+	r.every(checkDisksEvery, func() { r.peers.CheckDisks(!r.store.Flags().Writeable()) })
+	r.every(checkClocksEvery, r.peers.CheckClocks)
+	if len(r.cfg.Join) > 0 {
+		r.members.KeepJoining(r.cfg.Join)
+	}
+	if !r.raft.HasState() {
+		r.run(r.bootstrap)
+	}
+	return nil
+}
+
+// Shutdown ends the loops that change the cluster and transfers leadership. It then answers parked pulls and closes the
+// connections of clients, those of peers, the store when nothing can write to it any more, and gossip. Stopping is not
+// leaving: the node keeps its place in the Raft configuration.
+func (r *Replica) Shutdown(ctx context.Context) error {
+	r.cancel()
+	r.leading.stop()
+	r.leading.wg.Wait()
+	r.end()
+	if err := r.raft.TransferLeadership(); err != nil && !r.peers.Alone() {
+		r.logger.Warn("could not transfer leadership, the followers will elect a leader", "error", err)
+	}
+	r.ports.gate.stop()
+	r.broker.Close()
+	return errors.Join(r.ports.shutdown(ctx), r.catchUp.Close(), r.raft.Close(), r.trans.Close(), r.stream.Close(),
+		r.calls.conns.Close(), r.link.Close(), r.standbyLink.Close(), r.store.Close(), r.members.Close())
+}
+
+// Left is closed when the node has left its cluster permanently.
+func (r *Replica) Left() <-chan struct{} { return r.operator.Left() }
+
+// KnowsLeader reports whether the replica knows a leader now.
+func (r *Replica) KnowsLeader() bool { return r.raft.State().LeaderID != "" }
+
+// note changes node.json, and ends the replica if that fails.
+func (r *Replica) note(what string, change func(*datadir.Identity)) bool {
+	err := r.folder.Change(change)
+	if err != nil {
+		r.fail(fmt.Errorf("record %s: %w", what, err))
+	}
+	return err == nil
+}
+
+// differs ends a replica that a majority contradicts. It serves no client from now on, and a note in its folder keeps
+// it so through restarts until the data is set aside.
+func (r *Replica) differs(how string) {
+	r.ports.gate.close()
+	if err := r.folder.Change(func(id *datadir.Identity) { id.Differs = how }); err != nil {
+		r.logger.Error("could not note in the data folder that this node differs", "error", err)
+	}
+	r.fail(fmt.Errorf("%w: %s", ErrDiffers, how))
+}

@@ -1,0 +1,127 @@
+package datadir
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"raftmq/commitlog/mappedfile"
+	"raftmq/fsm/command"
+)
+
+// Identity is the content of node.json, which says whose folder this is.
+type Identity struct {
+	FormatVersion int    `json:"formatVersion"`
+	NodeID        string `json:"nodeId"`
+	Incarnation   string `json:"incarnation"` // see raftnode.Config
+	ClusterName   string `json:"clusterName"`
+	BrokerName    string `json:"brokerName"`
+	ClusterID     string `json:"clusterId,omitempty"`
+	SegmentSize   int64  `json:"mappedFileSizeCommitLog"`
+	// Level is the cluster's feature level as this node last knew it. Format 1 has none, which means command.Oldest.
+	Level command.Level `json:"level,omitempty"`
+	// Rejoined is the node's former incarnation until it has caught up as a new member. Until then its Raft log may be
+	// behind its commit log.
+	Rejoined string `json:"rejoined,omitempty"`
+	// Differs says how the folder's data differs from the majority's. Such data is set aside and never served again.
+	Differs string `json:"differs,omitempty"`
+}
+
+const (
+	identityFile   = "node.json"
+	plainFormat    = 1
+	levelFormat    = 2 // with Level
+	incarnationLen = 4
+	clusterIDLen   = 8
+)
+
+// Behind reports whether the identity does not record this feature level yet.
+func (id Identity) Behind(level command.Level) bool { return level > max(id.Level, command.Oldest) }
+
+// Raise records the cluster's feature level. From level 2 on, the format version makes a raftmq that knows no levels
+// refuse the folder.
+func (id *Identity) Raise(level command.Level) {
+	if id.Behind(level) {
+		id.Level, id.FormatVersion = level, levelFormat
+	}
+}
+
+// ReadIdentity reads node.json.
+func (d Dir) ReadIdentity() (id Identity, err error) {
+	b, err := os.ReadFile(d.join(identityFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return id, fmt.Errorf("--data-dir %s is not a node's data folder: it has no %s", d, identityFile)
+	}
+	if err != nil {
+		return id, d.wrap(err)
+	}
+	if err := json.Unmarshal(b, &id); err != nil {
+		return id, fmt.Errorf("%s is damaged: %w; restore it from a backup, or wipe the node so that it joins again",
+			d.join(identityFile), err)
+	}
+	return id, nil
+}
+
+// openIdentity reads node.json, or writes it in a new folder. It refuses the folder of a newer raftmq.
+func (d Dir) openIdentity(fresh Identity) (Identity, error) {
+	if err := (mappedfile.OS{}).MkdirAll(string(d)); err != nil {
+		return Identity{}, d.wrap(err)
+	}
+	if err := d.finishAside(); err != nil {
+		return Identity{}, d.wrap(fmt.Errorf("finish setting data aside: %w", err))
+	}
+	path := d.join(identityFile)
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		fresh.FormatVersion, fresh.Incarnation = plainFormat, randomID(incarnationLen)
+		return fresh, d.create(fresh)
+	}
+	id, err := d.ReadIdentity()
+	switch {
+	case id.FormatVersion > levelFormat:
+		err = fmt.Errorf("%s has format version %d, this raftmq reads up to %d: start the newer raftmq that wrote it",
+			path, id.FormatVersion, levelFormat)
+	case id.Level > command.Newest:
+		err = fmt.Errorf("%s: %w", path, command.TooNew(id.Level))
+	}
+	return id, err
+}
+
+// create gives a new folder its identity.
+func (d Dir) create(id Identity) error {
+	if d.has(restoreMarker) {
+		return fmt.Errorf("--data-dir %s was being restored from a backup, and that did not finish: run raftmq "+
+			"cluster restore again", d)
+	}
+	// A folder with data but without node.json is another program's, or has lost that file (Never-Guess).
+	for _, part := range []string{raftPart, storePart} {
+		if d.has(part) {
+			return fmt.Errorf("--data-dir %s holds %s/ but no %s: restore that file from a backup, or wipe the node "+
+				"so that it joins again", d, part, identityFile)
+		}
+	}
+	return d.save(id)
+}
+
+// save replaces node.json durably.
+func (d Dir) save(id Identity) error { return d.wrap(writeJSON(d.join(identityFile), id)) }
+
+func writeJSON(path string, value any) error {
+	b, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	return mappedfile.ReplaceFile(path, append(b, '\n'))
+}
+
+// NewClusterID returns the random id of a new cluster.
+func NewClusterID() string { return randomID(clusterIDLen) }
+
+func randomID(bytes int) string {
+	b := make([]byte, bytes)
+	rand.Read(b) // It never fails.
+	return hex.EncodeToString(b)
+}

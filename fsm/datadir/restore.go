@@ -1,0 +1,168 @@
+package datadir
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/store"
+	"raftmq/fsm"
+	"raftmq/fsm/backup"
+	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// restoreMarker is in a data folder until a restore has ended. The folder has no node.json then, so no server starts
+// with it.
+const restoreMarker = "restoring"
+
+// Restoration describes how a node of a new cluster is made from a backup.
+type Restoration struct {
+	Backup string // the backup's folder
+	NodeID string
+	// Members are the first members of the new cluster. Restore fills in their incarnations.
+	Members []raftnode.Server
+	// Token is a text that all members were given; "" for a cluster of one.
+	Token string
+	// Store has the node's settings of the store.
+	Store store.Config
+	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
+	Check func(command.Settings) error
+}
+
+// Restore fills the folder from a backup. It returns the backup's manifest and the id of the new cluster.
+func (d Dir) Restore(ctx context.Context, r Restoration) (m *backup.Manifest, clusterID string, err error) {
+	m, head, err := backup.Open(r.Backup)
+	if err != nil {
+		return nil, "", err
+	}
+	saved, err := fsm.ReadSaved(head)
+	if err != nil {
+		return nil, "", err
+	}
+	id := r.identify(m)
+	id.Raise(saved.Level)
+	if err := r.Check(saved.Settings); err != nil {
+		return nil, "", err
+	}
+	if err := d.beginRestore(); err != nil {
+		return nil, "", err
+	}
+	if err := d.fillStore(ctx, r, m, saved.Position); err != nil {
+		return nil, "", err
+	}
+	if head, err = fsm.Detach(head, id.ClusterID); err != nil {
+		return nil, "", err
+	}
+	snapshots, err := d.OpenSnapshots(hclog.NewNullLogger())
+	if err != nil {
+		return nil, "", err
+	}
+	err = raftnode.Seed(raftnode.Config{Dir: d.Raft(), Snapshots: snapshots}, m.RaftIndex, m.RaftTerm, r.Members, head)
+	if err == nil {
+		err = syncDir(d.Raft())
+	}
+	if err == nil {
+		err = d.save(id) // This comes last, because it makes the folder a node's.
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	return m, id.ClusterID, errors.Join(os.Remove(d.join(restoreMarker)), syncDir(string(d)))
+}
+
+// identify derives the new cluster's id and its members' incarnations from what all members were given, so that they
+// agree on them. It returns this node's identity.
+func (r *Restoration) identify(m *backup.Manifest) Identity {
+	given := []string{m.ID, cmp.Or(r.Token, randomID(16))}
+	for _, s := range r.Members {
+		given = append(given, s.ID, s.RaftAddr)
+	}
+	derive := func(size int, what ...string) string {
+		sum := sha256.Sum256([]byte(strings.Join(append(what, given...), "\x00")))
+		return hex.EncodeToString(sum[:size])
+	}
+	for i, s := range r.Members {
+		r.Members[i].Incarnation = derive(incarnationLen, "incarnation", s.ID)
+	}
+	return Identity{
+		FormatVersion: plainFormat,
+		NodeID:        r.NodeID,
+		Incarnation:   derive(incarnationLen, "incarnation", r.NodeID),
+		ClusterName:   m.ClusterName,
+		BrokerName:    m.BrokerName,
+		ClusterID:     derive(clusterIDLen, "cluster"),
+		SegmentSize:   m.SegmentSize,
+	}
+}
+
+// beginRestore makes the folder and removes what an unfinished restore has left in it.
+func (d Dir) beginRestore() error {
+	if err := os.MkdirAll(string(d), 0o755); err != nil {
+		return d.wrap(err)
+	}
+	_, whole := os.Stat(d.join(identityFile)) // A node may have run since, even if the marker is there.
+	if d.has(restoreMarker) && errors.Is(whole, os.ErrNotExist) {
+		lock, err := store.LockFolder(d.Store()) // Another restore may be filling it.
+		if err == nil {
+			err = errors.Join(os.RemoveAll(d.Store()), os.RemoveAll(d.Raft()), lock.Close())
+		}
+		if err != nil {
+			return d.wrap(err)
+		}
+	}
+	for _, name := range []string{identityFile, storePart, raftPart} {
+		if _, err := os.Stat(d.join(name)); !errors.Is(err, os.ErrNotExist) {
+			return errors.Join(fmt.Errorf("--data-dir %s has %s: it is a node's folder; name another one, or remove it",
+				d, name), err)
+		}
+	}
+	return mappedfile.ReplaceFile(d.join(restoreMarker), nil)
+}
+
+// fillStore copies the log into a new store, which checks each message and builds the queues and the key index.
+func (d Dir) fillStore(ctx context.Context, r Restoration, m *backup.Manifest, at store.Position) (err error) {
+	var failed error
+	cfg := r.Store
+	cfg.Dir, cfg.OnFatal = d.Store(), func(err error) { failed = err }
+	// These serve a running node only.
+	cfg.TransientStorePoolSize, cfg.WarmMappedFile = 0, false
+	s, err := store.Open(cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close(), failed) }()
+	if err := s.Restore(store.Position{}); err != nil || m.LogEnd == 0 {
+		return err
+	}
+	in, err := s.Install(m.LogMin, m.LogEnd)
+	if err != nil {
+		return err
+	}
+	if err := m.CopyLog(r.Backup, contextWriter{ctx, in}); err != nil {
+		return errors.Join(err, in.Abort())
+	}
+	return in.Commit(at)
+}
+
+// contextWriter fails once its context has ended.
+type contextWriter struct {
+	ctx context.Context
+	io.Writer
+}
+
+func (c contextWriter) Write(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.Writer.Write(p)
+}
