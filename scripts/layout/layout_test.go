@@ -84,7 +84,8 @@ var mayImport = map[string][]string{
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",
 		"fsm/metadata"},
 	// what tools and HTTP pages ask; command: a new group's settings
-	"transport/admin":        {"commitlog/record", "fsm/command", "transport/client", "transport/remoting"},
+	"transport/admin":        {"transport/compression", "fsm/command", "transport/client", "transport/remoting"},
+	"transport/compression":  {"transport/remoting"},
 	"transport/admin/survey": {"transport/client", "transport/remoting", "transport/tlsconn"},
 	"transport/console": {"transport/admin", "transport/admin/survey", "transport/client", "transport/metrics",
 		"transport/remoting"},

@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"raftmq/commitlog/record"
+	"raftmq/transport/compression"
 )
 
 // Message is a stored message as commands and HTTP pages show it.
@@ -80,9 +81,9 @@ func messageOf(m *record.Message, bodyLimit int) Message {
 		Tag:         properties[record.PropertyTags],
 		Keys:        properties[record.PropertyKeys],
 		Properties:  properties,
-		Compression: compressionName(m.SysFlag),
+		Compression: compression.Name(m.SysFlag),
 	}
-	text, err := plainBody(m, bodyLimit)
+	text, err := compression.Body(m, bodyLimit)
 	if err != nil { // some clients mark bodies that they do not compress
 		text, shown.Problem, shown.Compression = m.Body, err.Error(), ""
 	}

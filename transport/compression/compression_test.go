@@ -1,4 +1,4 @@
-package admin
+package compression
 
 import (
 	"encoding/hex"
@@ -10,7 +10,7 @@ import (
 )
 
 // Bodies as RocketMQ 5.3.3 compresses them (CompressorFactory.getCompressor(type).compress(body, 5)).
-func TestPlainBody(t *testing.T) {
+func TestBody(t *testing.T) {
 	var want strings.Builder
 	for i := range 40 {
 		fmt.Fprintf(&want, "Grüße, message %d; ", i%5)
@@ -35,15 +35,15 @@ func TestPlainBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := record.Message{SysFlag: test.sysFlag, Body: body}
-			if got, err := plainBody(&m, 0); string(got) != want.String() || err != nil {
+			if got, err := Body(&m, 0); string(got) != want.String() || err != nil {
 				t.Errorf("%q, %v", got, err)
 			}
 			m.Body = body[:len(body)/2]
-			if _, err := plainBody(&m, 0); err == nil {
+			if _, err := Body(&m, 0); err == nil {
 				t.Error("half a body was taken")
 			}
 			m.SysFlag ^= 0x400
-			if _, err := plainBody(&m, 0); err == nil {
+			if _, err := Body(&m, 0); err == nil {
 				t.Error("an unknown type was taken")
 			}
 		})

@@ -1,4 +1,5 @@
-package admin
+// Package compression decompresses the bodies that remoting clients have compressed, for tools and gRPC consumers.
+package compression
 
 import (
 	"bytes"
@@ -14,10 +15,9 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Bits of sysFlag about compression: whether, and with what (RocketMQ's MessageSysFlag).
+// Bits of sysFlag that name the kind of compression (RocketMQ's MessageSysFlag).
 const (
-	sysFlagCompressed = 0x1
-	compressionMask   = 0x7 << 8
+	compressionMask = 0x7 << 8
 
 	compressionDefault = 0 << 8 // zlib, of clients older than the bits
 	compressionLZ4     = 1 << 8 // frame format, as lz4-java's LZ4FrameOutputStream writes it
@@ -25,9 +25,9 @@ const (
 	compressionZlib    = 3 << 8
 )
 
-// compressionName names what a body was compressed with, "" for nothing.
-func compressionName(sysFlag int32) string {
-	if sysFlag&sysFlagCompressed == 0 {
+// Name names what a body was compressed with, "" for nothing.
+func Name(sysFlag int32) string {
+	if sysFlag&record.SysFlagCompressed == 0 {
 		return ""
 	}
 	switch sysFlag & compressionMask {
@@ -44,10 +44,10 @@ func compressionName(sysFlag int32) string {
 // maxPlainBody bounds what a small body may become.
 const maxPlainBody = 8 * remoting.MaxFrameSize
 
-// plainBody decompresses a body that a client has compressed. The result may share m's bytes. With a
+// Body decompresses a body that a client has compressed. The result may share m's bytes. With a
 // limit other than 0 it stops one byte behind it.
-func plainBody(m *record.Message, limit int) ([]byte, error) {
-	if m.SysFlag&sysFlagCompressed == 0 {
+func Body(m *record.Message, limit int) ([]byte, error) {
+	if m.SysFlag&record.SysFlagCompressed == 0 {
 		return m.Body, nil
 	}
 	r, err := decompressor(m.SysFlag&compressionMask, bytes.NewReader(m.Body))
