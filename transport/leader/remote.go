@@ -1,9 +1,12 @@
 package leader
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,13 +25,17 @@ const (
 	maxServed = 64 << 10
 )
 
-// ErrOverloaded is the error of a call that was not forwarded or not run, because too many are under way.
-var ErrOverloaded = errors.New("too many calls are on their way to the leader; retry in a moment")
+// Errors of Remote.Do, beside ErrNoLeader.
+var (
+	ErrOverloaded     = errors.New("too many calls are on their way to the leader; retry in a moment")
+	ErrEarlierRelease = errors.New("the leader runs a release that does not take forwarded calls")
+)
 
 // Call is a call that only the leader can answer.
 type Call struct {
 	Name string
-	// Waits is set if the leader may keep the call for seconds. Such calls have a connection of their own.
+	// Waits is set if the leader may keep the call for seconds. Such calls have a connection of their own, and are
+	// cancelled at the leader when their context ends.
 	Waits bool
 	// Local runs the call on this node. It returns false if this node does not lead; the call is then repeated.
 	Local func(ctx context.Context) bool
@@ -41,8 +48,11 @@ type Call struct {
 type Remote struct {
 	router       *Router
 	short, waits remoteLink
-	served       atomic.Int64
 	forwarded    atomic.Uint64
+	lastID       atomic.Uint64
+
+	served  atomic.Int64
+	waiting sync.Map // waitingCall → context.CancelFunc
 }
 
 type remoteLink struct {
@@ -68,11 +78,11 @@ func (r *Remote) Forwarded() uint64 { return r.forwarded.Load() }
 // answer of another node, or nil if call.Local has run. A call whose answer was lost is repeated.
 func (r *Remote) Do(ctx context.Context, call *Call) (answer []byte, err error) {
 	for {
+		changed, pause := r.router.changed(), retryPause
 		s := r.router.cfg.Raft.State()
 		if s.Ready && call.Local(ctx) {
 			return nil, nil
 		}
-		changed, pause := r.router.changed(), retryPause
 		if s.Role != raftnode.Leader && s.LeaderID != "" {
 			resp, err := r.forward(ctx, call)
 			switch {
@@ -87,8 +97,9 @@ func (r *Remote) Do(ctx context.Context, call *Call) (answer []byte, err error) 
 		case <-changed:
 		case <-time.After(pause):
 		case <-ctx.Done():
-			return nil, ErrNoLeader
 		case <-r.router.ctx.Done():
+		}
+		if ctx.Err() != nil || r.router.ctx.Err() != nil {
 			return nil, ErrNoLeader
 		}
 	}
@@ -103,36 +114,36 @@ func answerOf(resp *remoting.Command) ([]byte, error) {
 		return resp.Body, nil
 	case remoting.ResponseSystemBusy:
 		return nil, ErrOverloaded
+	case remoting.ResponseRequestCodeNotSupported:
+		return nil, ErrEarlierRelease
 	}
 	return nil, fmt.Errorf("the leader refused the forwarded call: %s", resp.Remark)
+}
+
+type outcome struct {
+	resp *remoting.Command
+	err  error
 }
 
 // forward sends a call to the leader once.
 func (r *Remote) forward(ctx context.Context, call *Call) (*remoting.Command, error) {
 	link := &r.short
-	if call.Waits {
+	cmd := &remoting.Command{Code: remoting.RequestForwardedCall, Serialize: remoting.SerializeRocketMQ}
+	if cmd.Set(remoting.CallField, call.Name); call.Waits {
 		link = &r.waits
+		cmd.Set(remoting.CallIDField, strconv.FormatUint(r.lastID.Add(1), 10))
 	}
 	if link.calls.Add(1) > maxForwarded {
 		link.calls.Add(-1)
 		return nil, ErrOverloaded
 	}
-	type result struct {
-		resp *remoting.Command
-		err  error
-	}
-	done := make(chan result, 1)
-	changed := r.router.changed()
-	if !link.Send(&remoting.Command{
-		Code:      remoting.RequestForwardedCall,
-		Serialize: remoting.SerializeRocketMQ,
-		Ext:       []remoting.Field{{Key: remoting.CallField, Value: []byte(call.Name)}},
-		Body:      call.Request(),
-	}, func(resp *remoting.Command, err error) {
+	cmd.Body = call.Request()
+	done, changed := make(chan outcome, 1), r.router.changed()
+	if !link.Send(cmd, func(resp *remoting.Command, err error) {
 		if link.calls.Add(-1); err == nil {
 			resp = resp.Clone()
 		}
-		done <- result{resp, err}
+		done <- outcome{resp, err}
 	}) {
 		link.calls.Add(-1)
 		return nil, ErrNoLeader
@@ -146,43 +157,89 @@ func (r *Remote) forward(ctx context.Context, call *Call) (*remoting.Command, er
 			changed = r.router.changed()
 			link.LeaderChanged()
 		case <-ctx.Done():
+			if call.Waits {
+				return link.cancel(cmd.GetString(remoting.CallIDField), done)
+			}
 			return nil, ctx.Err()
 		}
 	}
 }
 
-// Serve runs a forwarded call on the leader. ctx ends when the node that sent it is gone. leads is false if this node
-// does not lead; the other node then repeats the call.
+// cancel ends a call that waits at the leader. It still returns the answer, which may have crossed the request.
+func (l *remoteLink) cancel(id string, done <-chan outcome) (*remoting.Command, error) {
+	cmd := &remoting.Command{Code: remoting.RequestForwardedCall, Serialize: remoting.SerializeRocketMQ}
+	cmd.Set(remoting.CallIDField, id)
+	l.Send(cmd, func(*remoting.Command, error) {}) // if the connection is gone, so is the call
+	select {
+	case got := <-done:
+		return got.resp, got.err
+	case <-time.After(remoteLastAnswers):
+		return nil, context.Canceled
+	}
+}
+
+// Serve runs a forwarded call on the leader. ctx ends when the node that sent it is gone, or has cancelled it. leads
+// is false if this node does not lead; the other node then repeats the call.
 type Serve func(ctx context.Context, name string, request []byte) (answer []byte, leads bool, err error)
+
+// waitingCall names a forwarded call that may be cancelled.
+type waitingCall struct {
+	conn uint64
+	id   string
+}
 
 // Register makes a server run the calls that other nodes forward. Each call gets a goroutine.
 func (r *Remote) Register(s *transport.Server, serve Serve) {
 	s.HandleInline(remoting.RequestForwardedCall, func(reply transport.Responder, cmd *remoting.Command) {
-		if !r.router.Leads() {
-			reply.ReplyError(remoting.ResponseServiceNotAvailable, ErrNotLeader.Error())
+		name := cmd.GetString(remoting.CallField)
+		key := waitingCall{reply.Conn.ID(), cmd.GetString(remoting.CallIDField)}
+		if name == "" {
+			if cancel, ok := r.waiting.Load(key); ok {
+				cancel.(context.CancelFunc)()
+			}
+			reply.Reply(&remoting.Command{})
 			return
 		}
-		name, request := cmd.GetString(remoting.CallField), append([]byte(nil), cmd.Body...)
-		if r.served.Add(1) > maxServed {
-			r.served.Add(-1)
+		ctx, end := r.begin(reply.Conn, key)
+		request := bytes.Clone(cmd.Body)
+		switch {
+		case r.served.Load() > maxServed:
 			reply.ReplyError(remoting.ResponseSystemBusy, ErrOverloaded.Error())
-		} else if !r.router.Spawn(func() { r.serve(reply, serve, name, request) }) {
-			r.served.Add(-1)
-			reply.ReplyError(remoting.ResponseServiceNotAvailable, ErrNotLeader.Error())
+		case r.router.Leads() && r.router.Spawn(func() {
+			defer end()
+			reply.Reply(responseOf(serve(ctx, name, request)))
+		}):
+			return
+		default:
+			reply.Reply(responseOf(nil, false, nil))
 		}
+		end()
 	})
 }
 
-func (r *Remote) serve(reply transport.Responder, serve Serve, name string, request []byte) {
-	defer r.served.Add(-1)
-	switch answer, leads, err := serve(connContext{context.Background(), reply.Conn}, name, request); {
-	case err != nil:
-		reply.ReplyError(remoting.ResponseSystemError, err.Error())
-	case !leads:
-		reply.ReplyError(remoting.ResponseServiceNotAvailable, ErrNotLeader.Error())
-	default:
-		reply.Reply(&remoting.Command{Body: answer})
+// begin returns the context of a forwarded call, and what must be called at its end.
+func (r *Remote) begin(conn *transport.Conn, key waitingCall) (_ context.Context, end func()) {
+	r.served.Add(1)
+	if key.id == "" {
+		return connContext{context.Background(), conn}, func() { r.served.Add(-1) }
 	}
+	ctx, cancel := context.WithCancel(connContext{context.Background(), conn})
+	r.waiting.Store(key, cancel)
+	return ctx, func() {
+		r.waiting.Delete(key)
+		cancel()
+		r.served.Add(-1)
+	}
+}
+
+func responseOf(answer []byte, leads bool, err error) *remoting.Command {
+	switch {
+	case err != nil:
+		return &remoting.Command{Code: remoting.ResponseSystemError, Remark: err.Error()}
+	case !leads:
+		return &remoting.Command{Code: remoting.ResponseServiceNotAvailable, Remark: ErrNotLeader.Error()}
+	}
+	return &remoting.Command{Body: answer}
 }
 
 // connContext ends with a connection.

@@ -109,3 +109,16 @@ func TestRemoteCallIsNotForwardedTwice(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+func TestRemoteCancelsACallThatWaits(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	n, ended := newRemoteNode(t, election, nil), make(chan struct{})
+	n.follow(newRemoteNode(t, leads, func(ctx context.Context, _ string, _ []byte) ([]byte, bool, error) {
+		cancel()
+		<-ctx.Done()
+		close(ended)
+		return nil, true, nil
+	}))
+	_, _ = n.Do(ctx, &Call{Name: "Receive", Waits: true, Request: func() []byte { return nil }})
+	<-ended
+}

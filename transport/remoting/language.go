@@ -51,6 +51,9 @@ func LanguageName(l uint8) string {
 	return "OTHER"
 }
 
+// LanguageOf returns the number of a language by its name.
+func LanguageOf(name string) uint8 { return languageOf([]byte(name)) }
+
 // languageOf is the inverse of LanguageName; a name it does not know is OTHER, as
 // no answer depends on the client's language.
 func languageOf(name []byte) uint8 {

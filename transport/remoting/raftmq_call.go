@@ -4,5 +4,8 @@ package remoting
 // and of its answer mean nothing to remoting. Answer 14 says that the node does not lead and has done nothing.
 const RequestForwardedCall int32 = 9080
 
-// CallField is the ext field of RequestForwardedCall that names the call.
-const CallField = "call"
+// Ext fields of RequestForwardedCall. A call that may wait has an id. A request with only that id cancels the call.
+const (
+	CallField   = "call"
+	CallIDField = "callId"
+)
