@@ -94,6 +94,19 @@ func offsetsInBody(q *question, cmd *remoting.Command) {
 	q.topic([]byte(in.Topic), Update)
 }
 
+func historyInBody(q *question, cmd *remoting.Command) {
+	var in remoting.HistoryRequest
+	switch {
+	case q.decided() || !q.readable(json.Unmarshal(cmd.Body, &in)):
+	case in.Topic != "":
+		q.topic([]byte(in.Topic), describe)
+	case in.Group != "":
+		q.group([]byte(in.Group), describeGroup)
+	default:
+		q.cluster(Get)
+	}
+}
+
 func deadLettersInBody(q *question, cmd *remoting.Command) {
 	var in remoting.ResendRequest
 	if q.decided() || !q.readable(json.Unmarshal(cmd.Body, &in)) {

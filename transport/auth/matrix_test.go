@@ -28,7 +28,7 @@ var (
 		9002, 9003, 9004, 9005, 9006, 9007, 9008, 9009, 9010, 9022, 9023, 9030, 9031, 9032, 9033, 9060,
 		9070, 9071, 50, 51, 52, 53, 54, 3001, 3002, 3003, 3004, 3005, 3006, 3007, 3008, 3009, 3010,
 	}
-	forNodes = []int32{9021, 9024, 9040, 9041, 9045, 9080}
+	forNodes = []int32{9021, 9024, 9040, 9041, 9045, 9080, 9100}
 )
 
 // full is a request of any code that names topic T and group G wherever a request can.
@@ -53,7 +53,7 @@ func full(code int32) *remoting.Command {
 		cmd.Body = []byte(`{"topicConfigList":[{"topicName":"T"}]}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:
 		cmd.Body = []byte(`{"groupName":"G"}`)
-	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters:
+	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters, remoting.RequestHistory:
 		cmd.Body = []byte(`{"group":"G","topic":"T"}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroupList:
 		cmd.Body = []byte(`{"groupConfigList":[{"groupName":"G"}]}`)

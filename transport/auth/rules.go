@@ -275,6 +275,8 @@ var rules = map[int32]rule{
 	remoting.RequestNodeStatus:         need(onCluster(Get)),
 	remoting.RequestListGroups:         need(anyUser),
 	remoting.RequestListTopics:         need(anyUser),
+	remoting.RequestHistory:            need(historyInBody),
+	remoting.RequestHistorySample:      need(onlyNodes),
 	remoting.RequestResetOffsets:       need(offsetsInBody).isChange().onlyFresh(),
 	remoting.RequestResendDeadLetters:  need(deadLettersInBody).isChange().onlyFresh(),
 	remoting.RequestTransferLeadership: need(administrator).isChange().onlyFresh(),

@@ -26,12 +26,15 @@ type ListRequest struct {
 	Match string `json:"match,omitempty"`
 	// All includes what was not made by people: the broker's own, retry and dead letter topics.
 	All bool `json:"all,omitempty"`
+	// Sort, a key of TopicOrders or GroupOrders, asks for the entries with the largest figure instead.
+	Sort string `json:"sort,omitempty"`
 }
 
 // GroupPage is a page of a broker group's consumer groups, by name.
 type GroupPage struct {
 	Groups []GroupSummary `json:"groups"`
 	More   bool           `json:"more,omitempty"`
+	Sort   string         `json:"sort,omitempty"` // of the request; an earlier release ignores it, and leaves this empty
 }
 
 // GroupSummary is a consumer group in short.
@@ -48,12 +51,17 @@ type GroupSummary struct {
 	// DeadLetters are those that "dlq resend" has not delivered again.
 	DeadLetters int64   `json:"deadLetters"`
 	ConsumeTPS  float64 `json:"consumeTps"` // messages a second, over the last minute
+	// FailTPS is how many messages per second its consumers have sent back, over the last minute.
+	FailTPS float64 `json:"failTps"`
+	// LagMillis is how long the oldest message of the lag has been stored.
+	LagMillis int64 `json:"lagMillis"`
 }
 
 // TopicPage is a page of a broker group's topics, by name.
 type TopicPage struct {
 	Topics []TopicSummary `json:"topics"`
 	More   bool           `json:"more,omitempty"`
+	Sort   string         `json:"sort,omitempty"` // as in GroupPage
 }
 
 // TopicSummary is a topic in short.

@@ -261,6 +261,8 @@ var requestNames = map[int32]string{
 	RequestListGroups:                           "LIST_GROUPS",
 	RequestListTopics:                           "LIST_TOPICS",
 	RequestResetOffsets:                         "RESET_OFFSETS",
+	RequestHistorySample:                        "HISTORY_SAMPLE",
+	RequestHistory:                              "HISTORY",
 	RequestResendDeadLetters:                    "RESEND_DEAD_LETTERS",
 	RequestPopMessage:                           "POP_MESSAGE",
 	RequestAckMessage:                           "ACK_MESSAGE",
