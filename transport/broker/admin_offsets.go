@@ -12,10 +12,10 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
-	"raftmq/transport/broker/stats"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )

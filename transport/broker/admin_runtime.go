@@ -12,10 +12,10 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
-	"raftmq/transport/broker/stats"
 	"raftmq/transport/remoting"
 )
 

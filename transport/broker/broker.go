@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
-	"raftmq/transport/broker/stats"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 

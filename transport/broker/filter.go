@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging/sql92"
 	"raftmq/transport/answer"
-	"raftmq/transport/broker/sql92"
 	"raftmq/transport/remoting"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/broker/stats"
+	"raftmq/fsm/messaging/stats"
 )
 
 const expiryScan = 10 // seconds

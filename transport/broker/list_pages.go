@@ -10,9 +10,9 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/auth"
-	"raftmq/transport/broker/stats"
 	"raftmq/transport/remoting"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/transport"
-	"raftmq/transport/broker/stats"
 	"raftmq/transport/remoting"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/broker/stats"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/transport/remoting"
 )
 

@@ -3,7 +3,7 @@ package usage
 import (
 	"strconv"
 
-	"raftmq/transport/broker/stats"
+	"raftmq/fsm/messaging/stats"
 )
 
 // page is text in Prometheus's exposition format 0.0.4. Names of topics and groups have no character that a label's

@@ -14,7 +14,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
-	"raftmq/transport/broker/stats"
+	"raftmq/fsm/messaging/stats"
 )
 
 // Config of New.

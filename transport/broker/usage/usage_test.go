@@ -10,8 +10,8 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/broker/stats"
 )
 
 // log is a store that holds queues' ends only; the message at an offset was stored at that second.
