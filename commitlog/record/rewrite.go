@@ -36,6 +36,16 @@ func AppendRealQueue(props, topic []byte, queueID int32) []byte {
 	return AppendProperty(props, PropertyRealQueueID, strconv.Itoa(int(queueID)))
 }
 
+// WithCheckTimes returns a copy of props in which TRANSACTION_CHECK_TIMES is set, unless there is no room for it.
+func WithCheckTimes(props []byte, times int) []byte {
+	out := AppendPropertiesWithout(nil, props, PropertyCheckTimes)
+	out = AppendProperty(out, PropertyCheckTimes, strconv.Itoa(times))
+	if len(out) > MaxPropertiesLen {
+		return bytes.Clone(props)
+	}
+	return out
+}
+
 // AppendPropertiesWithout appends to dst the well-formed pairs of props but those of the given
 // names, in order, separators only between. An empty dst or one that ends with a separator
 // gets none before the first pair.

@@ -47,33 +47,9 @@ func (b *batch) add(v record.View) error {
 
 // propose waits until the command is applied, rejected or lost, or ctx is done. The batch can be
 // reused then: the command was taken while it was proposed.
-func (b *batch) propose(ctx context.Context, propose func(Proposal) error) error {
-	p := &proposal{batch: b, done: make(chan error, 1)}
-	if err := propose(p); err != nil {
-		return err
-	}
-	select {
-	case err := <-p.done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// proposal is a batch that is being proposed.
-type proposal struct {
-	batch *batch // until Propose has returned
-	done  chan error
-}
-
-// AppendCommand implements raftnode.Proposal.
-func (p *proposal) AppendCommand(dst []byte, storeMillis int64) []byte {
-	record.PatchStoreTimestamps(p.batch.Records, storeMillis)
-	return command.AppendDelayDeliver(dst, &p.batch.DelayDeliver)
-}
-
-// Done implements raftnode.Proposal.
-func (p *proposal) Done(entryResult any, i int, err error) {
-	_, err = command.ResultOf(entryResult, i, err)
-	p.done <- err
+func (b *batch) propose(ctx context.Context, propose func(*command.Proposal) error) error {
+	return command.Await(ctx, propose, func(dst []byte, storeMillis int64) []byte {
+		record.PatchStoreTimestamps(b.Records, storeMillis)
+		return command.AppendDelayDeliver(dst, &b.DelayDeliver)
+	})
 }

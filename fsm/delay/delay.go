@@ -22,6 +22,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/arrivals"
+	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
@@ -41,18 +42,12 @@ const (
 	longestWait = 10 * time.Second
 )
 
-// Proposal is raftnode's.
-type Proposal interface {
-	AppendCommand(dst []byte, storeMillis int64) []byte
-	Done(entryResult any, i int, err error)
-}
-
 // Config of a Deliverer.
 type Config struct {
 	Store  *store.Store
 	Tables *metadata.Tables
-	// Propose proposes a command, as raftnode.Node.Propose does.
-	Propose func(Proposal) error
+	// Propose proposes a command, as messaging.Service.ProposeRecords does.
+	Propose func(*command.Proposal) error
 	// Levels are the delays of levels 1, 2, …; those of the store and of the cluster's settings.
 	Levels []time.Duration
 	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.

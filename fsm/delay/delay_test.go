@@ -90,7 +90,7 @@ func (m *machine) apply(encode func(dst []byte) []byte) any {
 }
 
 // propose is raftnode.Node.Propose.
-func (m *machine) propose(p Proposal) error {
+func (m *machine) propose(p *command.Proposal) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.count++

@@ -1,5 +1,3 @@
-// Package messaging holds rules of a broker that do not depend on a protocol: which messages of a
-// queue consumers see, and how far a group is behind. It knows no frame, response code or connection.
 package messaging
 
 // Queues is the part of the store that knows where queues begin and end.
@@ -30,6 +28,11 @@ func SpanOf(queues Queues, floors Floors, topic string, queueID int32) Span {
 		First: max(queues.MinOffset(topic, queueID), floor),
 		End:   max(queues.MaxOffset(topic, queueID), floor),
 	}
+}
+
+// Span returns the span of a queue of this node now.
+func (s *Service) Span(topic string, queueID int32) Span {
+	return SpanOf(s.Store, s.Tables, topic, queueID)
 }
 
 // Next is the offset of the message that a group gets next. committed is 0 without a commit.

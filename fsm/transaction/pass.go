@@ -153,7 +153,7 @@ func (p *pass) count(ctx context.Context, c command.TransactionCheck) error {
 	if err != nil {
 		return err
 	}
-	return p.propose(ctx, &proposal{encode: func(dst []byte, _ int64) []byte { return append(dst, encoded...) }})
+	return command.Await(ctx, p.cfg.Propose, command.Encoded(encoded))
 }
 
 // giveUp moves a half message to TRANS_CHECK_MAX_TIME_TOPIC, whose first use creates it.
@@ -170,19 +170,17 @@ func (p *pass) giveUp(ctx context.Context, v record.View, times int) error {
 		}
 	}
 	m.Topic, m.QueueID = []byte(record.CheckMaxTopic), 0
-	if props := withCheckTimes(m.Properties, times); len(props) <= record.MaxPropertiesLen {
-		m.Properties = props
-	}
+	m.Properties = record.WithCheckTimes(m.Properties, times)
 	end := command.TransactionEnd{
 		Outcome: command.GivenUp,
 		Half:    v.QueueOffset(),
 		Count:   1,
 		Records: record.Append(nil, &m),
 	}
-	err := p.propose(ctx, &proposal{encode: func(dst []byte, storeMillis int64) []byte {
+	err := command.Await(ctx, p.cfg.Propose, func(dst []byte, storeMillis int64) []byte {
 		record.PatchStoreTimestamps(end.Records, storeMillis)
 		return command.AppendTransactionEnd(dst, &end)
-	}})
+	})
 	switch {
 	case errors.Is(err, metadata.ErrTransactionEnded):
 		return nil
@@ -194,11 +192,6 @@ func (p *pass) giveUp(ctx context.Context, v record.View, times int) error {
 		"phy-offset", v.PhyOffset(),
 		"checks", times)
 	return nil
-}
-
-func withCheckTimes(props []byte, times int) []byte {
-	out := record.AppendPropertiesWithout(nil, props, record.PropertyCheckTimes)
-	return record.AppendProperty(out, record.PropertyCheckTimes, strconv.Itoa(times))
 }
 
 func (p *pass) createTopic(ctx context.Context) error {
@@ -217,36 +210,5 @@ func (p *pass) createTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.propose(ctx, &proposal{encode: func(dst []byte, _ int64) []byte { return append(dst, encoded...) }})
-}
-
-// propose waits until the command is applied, rejected or lost, or ctx is done.
-func (p *pass) propose(ctx context.Context, pr *proposal) error {
-	pr.done = make(chan error, 1)
-	if err := p.cfg.Propose(pr); err != nil {
-		return err
-	}
-	select {
-	case err := <-pr.done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// proposal is a command that is being proposed.
-type proposal struct {
-	encode func(dst []byte, storeMillis int64) []byte
-	done   chan error
-}
-
-// AppendCommand implements raftnode.Proposal.
-func (p *proposal) AppendCommand(dst []byte, storeMillis int64) []byte {
-	return p.encode(dst, storeMillis)
-}
-
-// Done implements raftnode.Proposal.
-func (p *proposal) Done(entryResult any, i int, err error) {
-	_, err = command.ResultOf(entryResult, i, err)
-	p.done <- err
+	return command.Await(ctx, p.cfg.Propose, command.Encoded(encoded))
 }

@@ -24,6 +24,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/arrivals"
+	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
@@ -42,12 +43,6 @@ const (
 	arrivalSpan = 10 * time.Minute
 )
 
-// Proposal is raftnode's.
-type Proposal interface {
-	AppendCommand(dst []byte, storeMillis int64) []byte
-	Done(entryResult any, i int, err error)
-}
-
 // Checker asks producers.
 type Checker interface {
 	// CheckTransaction asks one live producer of the half message's group for its state, without
@@ -61,8 +56,8 @@ type Config struct {
 	Store   *store.Store
 	Tables  *metadata.Tables
 	Checker Checker
-	// Propose proposes a command, as raftnode.Node.Propose does.
-	Propose func(Proposal) error
+	// Propose proposes a command, as messaging.Service.ProposeRecords does.
+	Propose func(*command.Proposal) error
 	// age of a half message without a CHECK_IMMUNITY_TIME_IN_SECONDS of its own at its first check (6 s)
 	Timeout  time.Duration
 	Interval time.Duration // between two passes (60 s)

@@ -84,7 +84,7 @@ func (m *machine) apply(encoded []byte) command.Results {
 	return r
 }
 
-func (m *machine) propose(p Proposal) error {
+func (m *machine) propose(p *command.Proposal) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.refuse != nil {

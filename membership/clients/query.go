@@ -174,14 +174,14 @@ func (r *Registry) GroupsOfTopic(topic string) []string {
 
 // Stats are gauges.
 type Stats struct {
-	ConsumerGroups, Consumers, ProducerGroups, Producers, Locks int
+	ConsumerGroups, Consumers, ProducerGroups, Producers int
 }
 
 // Stats returns a snapshot.
 func (r *Registry) Stats() Stats {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	s := Stats{ConsumerGroups: len(r.mu.consumers), ProducerGroups: len(r.mu.producers), Locks: r.locks.count()}
+	s := Stats{ConsumerGroups: len(r.mu.consumers), ProducerGroups: len(r.mu.producers)}
 	for _, g := range r.mu.consumers {
 		s.Consumers += len(g.members)
 	}

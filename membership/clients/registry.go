@@ -1,5 +1,5 @@
 // Package clients keeps the contents of heartbeats: live producers and consumers of each
-// group, their subscriptions, and queue locks. Local to the node and lost on restart.
+// group, and their subscriptions. They are local to the node and lost on a restart.
 //
 // It sends nothing and knows no wire format: the broker passes heartbeats and closed connections to
 // the Registry, and notifies consumers when OnChange reports that the members of their group have
@@ -111,7 +111,6 @@ type Registry struct {
 		requesters map[string]*Client
 		held       map[string]int // bytes by user
 	}
-	locks locks
 }
 
 // NewRegistry returns an empty registry. now is the clock (time.Now when nil).
@@ -125,7 +124,6 @@ func NewRegistry(now func() time.Time) *Registry {
 	r.mu.conns = map[uint64]*membership{}
 	r.mu.requesters = map[string]*Client{}
 	r.mu.held = map[string]int{}
-	r.locks.groups = map[string]map[Queue]lease{}
 	return r
 }
 

@@ -160,7 +160,6 @@ func TestConcurrent(t *testing.T) {
 				g := fmt.Sprintf("g%d", i%3)
 				r.Heartbeat(beat(conn, fmt.Sprint(conn), g, sub("T", int64(i))))
 				r.Lookup([]byte(g), []byte("T"))
-				_, _ = r.LockQueues(g, fmt.Sprint(conn), []Queue{{Topic: "T"}}, nil)
 				if i%50 == 0 {
 					r.CloseConn(conn)
 					r.Expire()

@@ -21,8 +21,9 @@ const (
 type Refusal struct {
 	Code   int32
 	Remark string
-	Cause  error // of another package, nil for a check of our own
 }
+
+func (f *Refusal) Error() string { return f.Remark }
 
 // Refuse returns a refusal with a remark.
 func Refuse(code int32, format string, args ...any) *Refusal {

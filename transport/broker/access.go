@@ -2,9 +2,9 @@ package broker
 
 import (
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/membership/clients"
 	"raftmq/transport"
-	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -20,40 +20,9 @@ func placeOf(rec []byte) auth.Message {
 	return m
 }
 
-// mayUse returns nil if the user of a request may do something with a stored message that the request names.
-func (b *Broker) mayUse(cmd *remoting.Command, do auth.Action, rec []byte) error {
-	return b.cfg.Access.May(cmd, do, placeOf(rec))
-}
-
-// checkAgain is check for a pull that has waited: its user may have lost the permission meanwhile.
-func (p *pull) checkAgain() *answer.Refusal {
-	if err := p.b.cfg.Access.StillPulls(p.signer, p.h.ConsumerGroup, p.h.Topic); err != nil {
-		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
-	}
-	return p.check()
-}
-
-// withhold cuts what a pull has read before the first copy of a message that its user may not read. If that is the
-// first, the pull is refused: skipping it would lose a retry for the whole group.
-func (p *pull) withhold() *answer.Refusal {
-	if p.signer == nil || !auth.HoldsCopies(p.h.Topic) {
-		return nil
-	}
-	for i, rec := range split(p.res.Buffers) {
-		err := p.b.cfg.Access.MayPull(p.signer, placeOf(rec))
-		if err == nil {
-			continue
-		}
-		at := record.View(rec).QueueOffset()
-		p.res.Release()
-		if i == 0 {
-			return answer.Refuse(remoting.ResponseNoPermission, "%v (offset %d of %s)", err, at, p.h.Topic)
-		}
-		p.req.MaxMsgs = i
-		p.b.cfg.Store.Get(&p.req, &p.res)
-		return p.withhold()
-	}
-	return nil
+// permission checks whether the user of a request may do something with a stored message that the request names.
+func (b *Broker) permission(cmd *remoting.Command, do auth.Action) messaging.Permission {
+	return func(v record.View) error { return b.cfg.Access.May(cmd, do, placeOf(v)) }
 }
 
 // revocations ends what users have under way when they lose the right to it.

@@ -75,7 +75,7 @@ func TestChecksStayWithPublishers(t *testing.T) {
 	check := func() bool {
 		var res store.GetResult
 		defer res.Release()
-		leader.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
+		leader.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
 		return leader.broker.CheckTransaction(res.Buffers[0], 1)
 	}
 	beat := []byte(`{"clientID":"x","producerDataSet":[{"groupName":"pg"}]}`)
@@ -264,7 +264,7 @@ func TestOldSecretGetsNothing(t *testing.T) {
 	must(replaceSecret(n.tables, "shop"))
 	var res store.GetResult
 	defer res.Release()
-	n.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
+	n.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
 	if n.broker.CheckTransaction(res.Buffers[0], 1) {
 		t.Error("a connection with the old secret was asked")
 	}

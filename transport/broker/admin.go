@@ -70,9 +70,7 @@ func (b *Broker) registerAdmin(s *transport.Server) {
 // deleted now, whatever the hour (AdminBrokerProcessor.deleteExpiredCommitLog). It runs on all
 // nodes, so any node may be asked.
 func (b *Broker) deleteExpired(r transport.Responder, _ *remoting.Command) {
-	if b.cfg.DeleteExpired != nil {
-		b.cfg.DeleteExpired()
-	}
+	b.cfg.DeleteExpired()
 	answer.Success(r)
 }
 
@@ -87,7 +85,7 @@ func (b *Broker) applyAnswering(
 ) {
 	ctx, cancel := context.WithTimeout(b.ctx, changeTimeout)
 	defer cancel()
-	err := b.change(ctx, kind, payload)
+	err := b.svc.Change(ctx, kind, payload)
 	for _, accepted := range done {
 		if errors.Is(err, accepted) {
 			err = nil
@@ -97,7 +95,7 @@ func (b *Broker) applyAnswering(
 	case err == nil:
 		r.Reply(success)
 	case isUnavailable(err):
-		answer.Refused(r, refusalOf(err, b.cfg.MaxMessageSize))
+		answer.Refused(r, refusalOf(err))
 	default:
 		r.ReplyError(remoting.ResponseSystemError, err.Error())
 	}
@@ -108,8 +106,8 @@ func (b *Broker) applyAll(r transport.Responder, kind command.Kind, payloads []a
 	ctx, cancel := context.WithTimeout(b.ctx, changeTimeout)
 	defer cancel()
 	for i, payload := range payloads {
-		if err := b.change(ctx, kind, payload); err != nil {
-			f := refusalOf(err, b.cfg.MaxMessageSize)
+		if err := b.svc.Change(ctx, kind, payload); err != nil {
+			f := refusalOf(err)
 			if !isUnavailable(err) {
 				f.Code, f.Remark = remoting.ResponseSystemError, err.Error()
 			}

@@ -133,21 +133,21 @@ func (b *Broker) runningInfo(r transport.Responder, cmd *remoting.Command) {
 // now, and its verdict is the answer.
 func (b *Broker) consumeDirectly(r transport.Responder, cmd *remoting.Command) {
 	owned := cmd.Clone()
-	owned.Set("brokerName", b.cfg.BrokerName)
+	owned.Set("brokerName", b.svc.BrokerName)
 	b.callConsumer(r, owned, func(m clients.Client) *answer.Refusal {
 		_, at, err := record.ParseMessageID(owned.GetString("msgId"))
 		if err != nil {
 			return answer.Refuse(remoting.ResponseSystemError, "%v", err)
 		}
-		rec, release, err := b.cfg.Store.RecordAt(at)
+		rec, release, err := b.svc.Store.RecordAt(at)
 		switch {
 		case errors.Is(err, store.ErrNotFound):
 			return answer.Refuse(remoting.ResponseSystemError, "can not find message by the offset, %d", at)
 		case err != nil:
-			return refusalOf(err, b.cfg.MaxMessageSize)
+			return refusalOf(err)
 		}
 		defer release()
-		if err := b.mayUse(owned, auth.Sub, rec); err != nil {
+		if err := b.permission(owned, auth.Sub)(rec); err != nil {
 			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 		}
 		if !b.reaches(m, auth.Sub, placeOf(rec)) {
@@ -255,7 +255,7 @@ func (b *Broker) producerConnections(r transport.Responder, cmd *remoting.Comman
 	if topic := cmd.Get("topic"); leader.Forwarded(cmd) && len(topic) > 0 { // see producersAt
 		members = b.producersOf(name, topic)
 	}
-	if len(members) > 0 || leader.Forwarded(cmd) || b.cfg.Peers == nil {
+	if len(members) > 0 || leader.Forwarded(cmd) {
 		replyProducers(r, name, connectionsOf(members))
 		return
 	}
@@ -323,7 +323,7 @@ func (b *Broker) allProducers(r transport.Responder, cmd *remoting.Command) {
 					"/" + m.Conn.RemoteAddr().String(), m.Version})
 		}
 	}
-	if leader.Forwarded(cmd) || b.cfg.Peers == nil {
+	if leader.Forwarded(cmd) {
 		answer.JSON(r, all)
 		return
 	}

@@ -268,8 +268,8 @@ func TestProducersElsewhere(t *testing.T) {
 	one := newNode(t)
 	var peer atomic.Pointer[client.Client]
 	two := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) {
-			c.Peers = func() []string { return []string{"one", "down"} }
+		o.config = func(c *testConfig) {
+			c.others = func() []string { return []string{"one", "down"} }
 			c.Ask = func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
 				if addr == "down" {
 					return nil, errTest

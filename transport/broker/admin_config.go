@@ -18,11 +18,8 @@ import (
 func (b *Broker) updateConfig(r transport.Responder, cmd *remoting.Command) {
 	changes := parseProperties(string(cmd.Body))
 	for i, c := range changes {
-		err := errNoSettings
-		if b.cfg.CheckSetting != nil {
-			changes[i].value, err = b.cfg.CheckSetting(c.key, c.value)
-		}
-		if err != nil {
+		var err error
+		if changes[i].value, err = b.cfg.CheckSetting(c.key, c.value); err != nil {
 			r.ReplyError(remoting.ResponseSystemError, err.Error())
 			return
 		}
@@ -42,12 +39,13 @@ func (b *Broker) updateConfig(r transport.Responder, cmd *remoting.Command) {
 func (b *Broker) changeSetting(ctx context.Context, c property) *answer.Refusal {
 	var err error
 	if c.value == "" {
-		if _, ok := b.cfg.Tables.KV(metadata.SettingsNamespace, c.key); !ok {
+		if _, ok := b.svc.Tables.KV(metadata.SettingsNamespace, c.key); !ok {
 			return nil
 		}
-		err = b.change(ctx, command.KindKVDelete, command.KVDelete{Namespace: metadata.SettingsNamespace, Key: c.key})
+		err = b.svc.Change(ctx, command.KindKVDelete,
+			command.KVDelete{Namespace: metadata.SettingsNamespace, Key: c.key})
 	} else {
-		err = b.change(ctx, command.KindKVPut, command.KVPut{
+		err = b.svc.Change(ctx, command.KindKVPut, command.KVPut{
 			Namespace: metadata.SettingsNamespace,
 			Key:       c.key,
 			Value:     c.value,
@@ -57,7 +55,7 @@ func (b *Broker) changeSetting(ctx context.Context, c property) *answer.Refusal 
 	case err == nil:
 		return nil
 	case isUnavailable(err):
-		return refusalOf(err, b.cfg.MaxMessageSize)
+		return refusalOf(err)
 	}
 	return answer.Refuse(remoting.ResponseSystemError, "%v", err)
 }

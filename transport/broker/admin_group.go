@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -30,7 +31,7 @@ func (b *Broker) putGroup(r transport.Responder, cmd *remoting.Command) {
 		answer.Refused(r, f)
 		return
 	}
-	b.apply(r, "", command.KindGroupPut, command.GroupPut{Group: in.GroupConfig, Millis: b.cfg.Now().UnixMilli()})
+	b.apply(r, "", command.KindGroupPut, command.GroupPut{Group: in.GroupConfig, Millis: b.svc.Now().UnixMilli()})
 }
 
 // checkGroupConfig rejects invalid settings of a group.
@@ -48,27 +49,27 @@ func (b *Broker) checkGroupConfig(g *command.GroupConfig) *answer.Refusal {
 // deleteGroup serves DELETE_SUBSCRIPTIONGROUP; an unknown group is deleted already.
 func (b *Broker) deleteGroup(r transport.Responder, cmd *remoting.Command) {
 	settings := kvChange{namespace: metadata.GroupSettingsNamespace, key: cmd.GetString("groupName")}
-	settings.was, _ = b.cfg.Tables.KV(settings.namespace, settings.key)
+	settings.was, _ = b.svc.Tables.KV(settings.namespace, settings.key)
 	if f := b.putKV(settings); f != nil {
 		answer.Refused(r, f)
 		return
 	}
 	d := command.GroupDelete{
 		Group:         cmd.GetString("groupName"),
-		Millis:        b.cfg.Now().UnixMilli(),
-		RemoveOffsets: isTrue(cmd.Get("removeOffset")) || isTrue(cmd.Get("cleanOffset")),
+		Millis:        b.svc.Now().UnixMilli(),
+		RemoveOffsets: messaging.IsTrue(cmd.Get("removeOffset")) || messaging.IsTrue(cmd.Get("cleanOffset")),
 	}
 	b.apply(r, "", command.KindGroupDelete, d, metadata.ErrNoGroup)
 }
 
 // allGroups serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG.
 func (b *Broker) allGroups(r transport.Responder, cmd *remoting.Command) {
-	groups, version := b.cfg.Tables.Groups()
+	groups, version := b.svc.Tables.Groups()
 	body := remoting.SubscriptionGroupTable{
 		DataVersion:            remoting.DataVersion{Counter: version.Counter, Timestamp: version.Timestamp},
 		SubscriptionGroupTable: make(map[string]remoting.SubscriptionGroupConfig, len(groups)),
 	}
-	extensions := b.cfg.Tables.KVNamespace(metadata.GroupSettingsNamespace)
+	extensions := b.svc.Tables.KVNamespace(metadata.GroupSettingsNamespace)
 	for _, g := range groups {
 		if b.cfg.Access.ListsGroup(cmd, g.GroupName) {
 			body.SubscriptionGroupTable[g.GroupName] = withExtensions(g, extensions[g.GroupName])
@@ -81,7 +82,7 @@ func (b *Broker) allGroups(r transport.Responder, cmd *remoting.Command) {
 // offsets (or of the one named) where the queue ends and where the group is.
 func (b *Broker) consumeStats(r transport.Responder, cmd *remoting.Command) {
 	name := cmd.GetString("consumerGroup")
-	offsets := b.cfg.Tables.GroupOffsets(name)
+	offsets := b.svc.Tables.GroupOffsets(name)
 	topics := slices.Sorted(maps.Keys(offsets))
 	if only := cmd.GetString("topic"); only != "" {
 		topics = []string{only}
@@ -89,10 +90,10 @@ func (b *Broker) consumeStats(r transport.Responder, cmd *remoting.Command) {
 	_, online := b.cfg.Groups.Consumer(name)
 	body := remoting.ConsumeStats{
 		PullOffsets: cmd.Version >= remoting.Version5_0_0,
-		Lags:        isTrue(cmd.Get(remoting.LagField)),
+		Lags:        messaging.IsTrue(cmd.Get(remoting.LagField)),
 	}
 	for _, topic := range topics {
-		t, ok := b.cfg.Tables.Topic(topic)
+		t, ok := b.svc.Tables.Topic(topic)
 		if _, subscribed := b.cfg.Groups.Subscription(name, topic); !ok || online && !subscribed {
 			continue
 		}
@@ -105,10 +106,10 @@ func (b *Broker) consumeStats(r transport.Responder, cmd *remoting.Command) {
 }
 
 func (b *Broker) queueConsumeStats(topic string, id int32, consumed int64) remoting.QueueConsumeStats {
-	span := b.span(topic, id)
+	span := b.svc.Span(topic, id)
 	last := int64(0)
 	if consumed > span.Floor {
-		last = max(b.cfg.Store.StoreTimeAt(topic, id, consumed-1), 0)
+		last = max(b.svc.Store.StoreTimeAt(topic, id, consumed-1), 0)
 	}
 	return remoting.QueueConsumeStats{
 		Queue:          b.queue(topic, id),

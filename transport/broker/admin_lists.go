@@ -34,7 +34,7 @@ func (b *Broker) putTopics(r transport.Responder, cmd *remoting.Command) {
 			answer.Refused(r, f)
 			return
 		}
-		puts[i] = command.TopicPut{Topic: t.TopicConfig, Millis: b.cfg.Now().UnixMilli()}
+		puts[i] = command.TopicPut{Topic: t.TopicConfig, Millis: b.svc.Now().UnixMilli()}
 	}
 	for _, c := range attributes {
 		if f := b.putKV(c); f != nil {
@@ -64,7 +64,7 @@ func (b *Broker) putGroups(r transport.Responder, cmd *remoting.Command) {
 			answer.Refused(r, f)
 			return
 		}
-		puts[i] = command.GroupPut{Group: in.Groups[i].GroupConfig, Millis: b.cfg.Now().UnixMilli()}
+		puts[i] = command.GroupPut{Group: in.Groups[i].GroupConfig, Millis: b.svc.Now().UnixMilli()}
 	}
 	for _, c := range extensions {
 		if f := b.putKV(c); f != nil {
@@ -78,18 +78,18 @@ func (b *Broker) putGroups(r transport.Responder, cmd *remoting.Command) {
 // oneGroup serves GET_SUBSCRIPTIONGROUP_CONFIG of 5.x.
 func (b *Broker) oneGroup(r transport.Responder, cmd *remoting.Command) {
 	name := cmd.GetString("group")
-	g, ok := b.cfg.Tables.Group(name)
+	g, ok := b.svc.Tables.Group(name)
 	if !ok {
 		r.ReplyError(remoting.ResponseSubscriptionGroupNotExist, "the consumer group["+name+"] not exist")
 		return
 	}
-	extensions, _ := b.cfg.Tables.KV(metadata.GroupSettingsNamespace, name)
+	extensions, _ := b.svc.Tables.KV(metadata.GroupSettingsNamespace, name)
 	answer.JSON(r, withExtensions(g, extensions))
 }
 
 // topicsOfGroup serves QUERY_TOPICS_BY_CONSUMER of 5.x: those in which the group has offsets.
 func (b *Broker) topicsOfGroup(r transport.Responder, cmd *remoting.Command) {
-	body := remoting.TopicList{TopicList: slices.Sorted(maps.Keys(b.cfg.Tables.GroupOffsets(cmd.GetString("group"))))}
+	body := remoting.TopicList{TopicList: slices.Sorted(maps.Keys(b.svc.Tables.GroupOffsets(cmd.GetString("group"))))}
 	answer.Body(r, body.Encode())
 }
 

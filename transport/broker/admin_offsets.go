@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -91,14 +92,14 @@ func (b *Broker) tellConsumers(name string, members []clients.Client, others []c
 func (b *Broker) resetTargets(
 	h *remoting.ResetOffsetHeader, v5 bool,
 ) (offsets []remoting.QueueOffset, f *answer.Refusal) {
-	t, ok := b.cfg.Tables.Topic(h.Topic)
+	t, ok := b.svc.Tables.Topic(h.Topic)
 	if !ok {
 		return nil, answer.Refuse(remoting.ResponseSystemError,
 			"[reset-offset] reset offset failed, no topic in this broker. topic=%s",
 			h.Topic)
 	}
-	consumed := b.cfg.Tables.GroupOffsets(h.Group)[h.Topic]
-	if _, ok := b.cfg.Tables.Group(h.Group); len(consumed) == 0 && !(ok && v5) {
+	consumed := b.svc.Tables.GroupOffsets(h.Group)[h.Topic]
+	if _, ok := b.svc.Tables.Group(h.Group); len(consumed) == 0 && !(ok && v5) {
 		return nil, answer.Refuse(remoting.ResponseSystemError, "THe consumer group <%s> not exist", h.Group)
 	}
 	from, end := int32(0), t.ReadQueueNums
@@ -136,7 +137,7 @@ func (b *Broker) resetTarget(h *remoting.ResetOffsetHeader, queue int32) (int64,
 	case h.Timestamp < 0:
 		return next, nil
 	}
-	n, err := b.cfg.Store.OffsetByTime(h.Topic, queue, h.Timestamp)
+	n, err := b.svc.Store.OffsetByTime(h.Topic, queue, h.Timestamp)
 	if err != nil {
 		return 0, answer.Refuse(remoting.ResponseSystemBusy,
 			"[reset-offset] the offset of queue %d is not known now: %v",
@@ -149,7 +150,7 @@ func (b *Broker) resetTarget(h *remoting.ResetOffsetHeader, queue int32) (int64,
 // themselves when the answer is that no consumer is online.
 func (b *Broker) storeReset(r transport.Responder, group string, offsets []remoting.QueueOffset) {
 	if err := b.storeOffsets(b.ctx, group, offsets); err != nil {
-		answer.Refused(r, refusalOf(err, b.cfg.MaxMessageSize))
+		answer.Refused(r, refusalOf(err))
 		return
 	}
 	answer.Body(r, (&remoting.OffsetTable{OffsetTable: offsets}).Encode())
@@ -167,13 +168,13 @@ func (b *Broker) storeOffsets(ctx context.Context, group string, offsets []remot
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	return b.change(ctx, command.KindOffsetsCommit, c)
+	return b.svc.Change(ctx, command.KindOffsetsCommit, c)
 }
 
 // timeSpan serves QUERY_CONSUME_TIME_SPAN.
 func (b *Broker) timeSpan(r transport.Responder, cmd *remoting.Command) {
 	topic, group := cmd.GetString("topic"), cmd.GetString("group")
-	t, ok := b.cfg.Tables.Topic(topic)
+	t, ok := b.svc.Tables.Topic(topic)
 	if !ok {
 		r.ReplyError(remoting.ResponseTopicNotExist, "topic["+topic+"] not exist")
 		return
@@ -185,14 +186,14 @@ func (b *Broker) timeSpan(r transport.Responder, cmd *remoting.Command) {
 			if offset < first || offset >= next {
 				return -1
 			}
-			return b.cfg.Store.StoreTimeAt(topic, q, offset)
+			return b.svc.Store.StoreTimeAt(topic, q, offset)
 		}
 		span := remoting.QueueTimeSpan{
 			MessageQueue: b.queue(topic, q),
 			MinTimeStamp: at(first),
 			MaxTimeStamp: at(next - 1),
 		}
-		consumed, ok := b.cfg.Tables.ConsumerOffset(group, topic, q)
+		consumed, ok := b.svc.Tables.ConsumerOffset(group, topic, q)
 		if !ok {
 			consumed = -1
 		}
@@ -201,7 +202,7 @@ func (b *Broker) timeSpan(r transport.Responder, cmd *remoting.Command) {
 			span.ConsumeTimeStamp = at(consumed - 1)
 		}
 		if consumed < next {
-			span.DelayTime = b.cfg.Now().UnixMilli() - at(consumed)
+			span.DelayTime = b.svc.Now().UnixMilli() - at(consumed)
 		}
 		span.MinTimeStampStr, span.MaxTimeStampStr, span.ConsumeTimeStampStr = spanTime(span.MinTimeStamp), spanTime(
 			span.MaxTimeStamp), spanTime(span.ConsumeTimeStamp)
@@ -222,7 +223,7 @@ func spanTime(millis int64) string {
 func (b *Broker) correctionOffsets(r transport.Responder, cmd *remoting.Command) {
 	topic := cmd.GetString("topic")
 	without := strings.Split(cmd.GetString("filterGroups"), ",")
-	all := b.cfg.Tables.TopicOffsets(topic)
+	all := b.svc.Tables.TopicOffsets(topic)
 	least := map[int32]int64{}
 	for group, queues := range all {
 		if slices.Contains(without, group) {
@@ -254,11 +255,11 @@ func (b *Broker) cloneOffsets(r transport.Responder, cmd *remoting.Command) {
 	}
 	_, online := b.cfg.Groups.Consumer(from)
 	var c command.OffsetsCommit
-	offsets := b.cfg.Tables.GroupOffsets(from)
+	offsets := b.svc.Tables.GroupOffsets(from)
 	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
-		_, exists := b.cfg.Tables.Topic(topic)
+		_, exists := b.svc.Tables.Topic(topic)
 		_, subscribed := b.cfg.Groups.Subscription(from, topic)
-		if only != "" && topic != only || !exists || online && !subscribed && !isTrue(cmd.Get("offline")) {
+		if only != "" && topic != only || !exists || online && !subscribed && !messaging.IsTrue(cmd.Get("offline")) {
 			continue
 		}
 		for _, q := range slices.Sorted(maps.Keys(offsets[topic])) {
@@ -279,16 +280,16 @@ func (b *Broker) cloneOffsets(r transport.Responder, cmd *remoting.Command) {
 
 // brokerConsumeStats serves GET_BROKER_CONSUME_STATS: every group in every topic in which it has offsets.
 func (b *Broker) brokerConsumeStats(r transport.Responder, cmd *remoting.Command) {
-	ordered := isTrue(cmd.Get("isOrder"))
-	body := remoting.BrokerConsumeStats{BrokerAddr: b.cfg.StoreHost.String()}
-	groups, _ := b.cfg.Tables.Groups()
-	byGroup := b.cfg.Tables.AllOffsets()
+	ordered := messaging.IsTrue(cmd.Get("isOrder"))
+	body := remoting.BrokerConsumeStats{BrokerAddr: b.svc.StoreHost.String()}
+	groups, _ := b.svc.Tables.Groups()
+	byGroup := b.svc.Tables.AllOffsets()
 	for _, g := range groups {
 		one := remoting.GroupConsumeStats{Group: g.GroupName}
 		_, online := b.cfg.Groups.Consumer(g.GroupName)
 		offsets := byGroup[g.GroupName]
 		for _, topic := range slices.Sorted(maps.Keys(offsets)) {
-			t, ok := b.cfg.Tables.Topic(topic)
+			t, ok := b.svc.Tables.Topic(topic)
 			_, subscribed := b.cfg.Groups.Subscription(g.GroupName, topic)
 			if !ok || ordered && !t.Order || online && !subscribed {
 				continue
@@ -308,7 +309,7 @@ func (b *Broker) brokerConsumeStats(r transport.Responder, cmd *remoting.Command
 
 // consumeTPS is how many messages a second this node gave to a group in the last minute.
 func (b *Broker) consumeTPS(group, topic string) float64 {
-	item := b.counting.Items.Find(stats.GroupGetNums, topic+"@"+group)
+	item := b.svc.Counts.Items.Find(stats.GroupGetNums, topic+"@"+group)
 	if item == nil {
 		return 0
 	}
@@ -357,14 +358,14 @@ func (b *Broker) queueUnits(topic string, id int32, from int64, n int) (units []
 			QueueID:  id,
 			Offset:   from,
 			MaxMsgs:  n - len(units),
-			MinFloor: b.cfg.Tables.QueueFloor([]byte(topic), id),
+			MinFloor: b.svc.Tables.QueueFloor([]byte(topic), id),
 			Match: func(code int64) bool {
 				codes[next] = code
 				next++
 				return true
 			},
 		}
-		b.cfg.Store.Get(&req, &res)
+		b.svc.Store.Get(&req, &res)
 		if res.Status != store.Found && res.NextBeginOffset <= from {
 			return units
 		}
@@ -391,7 +392,7 @@ func (b *Broker) systemTopics(r transport.Responder, _ *remoting.Command) {
 			record.OffsetMoved,
 			record.BenchmarkTopic, record.HalfTopic, record.OpHalfTopic, record.CheckMaxTopic,
 			record.TraceTopic,
-			b.cfg.ClusterName, b.cfg.BrokerName, b.cfg.ClusterName + record.ReplySuffix},
+			b.svc.ClusterName, b.svc.BrokerName, b.svc.ClusterName + record.ReplySuffix},
 	}
 	slices.Sort(body.TopicList)
 	answer.Body(r, body.Encode())

@@ -199,7 +199,7 @@ func TestLists(t *testing.T) {
 		t.Errorf("%s", r.Body)
 	}
 	want(t, c.call(remoting.RequestGetSubscriptionGroupConfig, nil, "group", "none"), 26)
-	n.raft.lose.Store(errPointer(errTest))
+	n.raft.Lose.Store(errPointer(errTest))
 	if r := want(t, c.call(remoting.RequestUpdateAndCreateTopicList, []byte(`{"topicConfigList":[{"topicName":"E"}]}`)),
 		1); !strings.HasPrefix(r.Remark, "0 of 1 were changed: ") {
 		t.Errorf("%+v", r)
@@ -228,7 +228,7 @@ func TestLists(t *testing.T) {
 func TestUpdateConfig(t *testing.T) {
 	checked := map[string]string{}
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.Properties = map[string]string{"good": "flag"}
 			c.CheckSetting = func(name, value string) (string, error) {
 				checked[name] = value
@@ -260,6 +260,6 @@ func TestUpdateConfig(t *testing.T) {
 		t.Errorf("checked %v", checked)
 	}
 	want(t, update(""), 0)
-	n.raft.lose.Store(errPointer(errTest))
+	n.raft.Lose.Store(errPointer(errTest))
 	want(t, update("good=3"), 1)
 }

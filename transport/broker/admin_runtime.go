@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
@@ -28,14 +29,14 @@ func (b *Broker) runtimeInfo(r transport.Responder, _ *remoting.Command) {
 
 func (b *Broker) runtimeTable() map[string]string {
 	table := map[string]string{
-		"brokerVersionDesc": "V" + strings.ReplaceAll(remoting.VersionName(b.cfg.Version), ".", "_"),
-		"brokerVersion":     strconv.Itoa(int(b.cfg.Version)),
+		"brokerVersionDesc": "V" + strings.ReplaceAll(remoting.VersionName(remoting.Version4_9_4), ".", "_"),
+		"brokerVersion":     strconv.Itoa(int(remoting.Version4_9_4)),
 		"brokerActive":      strconv.FormatBool(b.leader.Leads()),
 		"bootTimestamp":     strconv.FormatInt(b.start.UnixMilli(), 10),
-		"runtime":           runtimeText(b.cfg.Now().Sub(b.start)),
+		"runtime":           runtimeText(b.svc.Now().Sub(b.start)),
 
 		"heldWrites":  strconv.FormatInt(b.writes.Stats().Waiting, 10),
-		"parkedPulls": strconv.FormatInt(b.polls.parked.Load(), 10),
+		"parkedPulls": strconv.FormatInt(b.svc.Stats().ParkedPulls, 10),
 	}
 	for _, key := range zeroRuntimeKeys {
 		table[key] = "0"
@@ -47,7 +48,7 @@ func (b *Broker) runtimeTable() map[string]string {
 
 // fillTraffic fills in the numbers of stored and consumed messages.
 func (b *Broker) fillTraffic(table map[string]string) {
-	c, st := &b.counting, b.cfg.Store.Stats()
+	c, st := &b.svc.Counts, b.svc.Store.Stats()
 	put := max(st.PutMessages, 1) // as RocketMQ, which divides by it
 	given := c.Rates.TPS(false, stats.RateGiven)
 	for key, text := range map[string]string{
@@ -60,7 +61,7 @@ func (b *Broker) fillTraffic(table map[string]string) {
 
 		"putMessageEntireTimeMax":  strconv.FormatInt(c.Puts.Slowest(), 10),
 		"putMessageTimesTotal":     strconv.FormatUint(put, 10),
-		"putMessageFailedTimes":    strconv.FormatUint(b.counters.failedWrites.Load(), 10),
+		"putMessageFailedTimes":    strconv.FormatUint(b.svc.Stats().FailedWrites, 10),
 		"putMessageSizeTotal":      strconv.FormatUint(st.PutBytes, 10),
 		"putMessageAverageSize":    stats.JavaDouble(float64(st.PutBytes) / float64(put)),
 		"putMessageDistributeTime": c.Puts.Distribution(),
@@ -68,11 +69,11 @@ func (b *Broker) fillTraffic(table map[string]string) {
 		"putLatency999":            fmt.Sprintf("%.2f", c.Puts.Percentile(0.999)),
 		"getMessageEntireTimeMax":  strconv.FormatInt(c.SlowGet.Value(), 10),
 
-		"msgGetTotalTodayNow": strconv.FormatUint(b.counters.pulledMessages.Load(), 10),
+		"msgGetTotalTodayNow": strconv.FormatUint(b.svc.Stats().PulledMessages, 10),
 
 		"sendThreadPoolQueueSize":     strconv.FormatInt(b.writes.Stats().Waiting, 10),
 		"sendThreadPoolQueueCapacity": strconv.Itoa(b.cfg.MaxHeldWrites),
-		"pageCacheLockTimeMills":      strconv.FormatInt(b.cfg.Store.LockTime().Milliseconds(), 10),
+		"pageCacheLockTimeMills":      strconv.FormatInt(b.svc.Store.LockTime().Milliseconds(), 10),
 	} {
 		table[key] = text
 	}
@@ -81,7 +82,7 @@ func (b *Broker) fillTraffic(table map[string]string) {
 
 // fillStore fills in the store's offsets and disk use.
 func (b *Broker) fillStore(table map[string]string) {
-	st, space := b.cfg.Store.Stats(), b.cfg.Store.Space()
+	st, space := b.svc.Store.Stats(), b.svc.Store.Space()
 	ratio := stats.JavaDouble(space.CommitLog.Ratio())
 	for key, text := range map[string]string{
 		"commitLogMinOffset":                         strconv.FormatInt(st.MinOffset, 10),
@@ -96,14 +97,14 @@ func (b *Broker) fillStore(table map[string]string) {
 		"remainHowManyDataToFlush":        strconv.FormatInt(st.MaxOffset-st.FlushedTo, 10) + " B",
 		"remainTransientStoreBufferNumbs": strconv.Itoa(freeBuffers(st)),
 		"remainHowManyDataToCommit":       strconv.FormatInt(st.Uncommitted, 10) + " B",
-		"runningFlags":                    b.cfg.Store.Flags().String(),
+		"runningFlags":                    b.svc.Store.Flags().String(),
 	} {
 		table[key] = text
 	}
-	for level := range b.maxDelayLevel() {
-		if end := b.cfg.Store.MaxOffset(record.ScheduleTopic, level); end > 0 {
+	for level := range b.svc.MaxDelayLevel() {
+		if end := b.svc.Store.MaxOffset(record.ScheduleTopic, level); end > 0 {
 			table[fmt.Sprintf("scheduleMessageOffset_%d", level+1)] = fmt.Sprintf("%d,%d",
-				b.cfg.Tables.DelayProgress(int(level+1)), end)
+				b.svc.Tables.DelayProgress(int(level+1)), end)
 		}
 	}
 }
@@ -128,7 +129,7 @@ func gibibytes(n int64) string {
 
 // earliestStored is the store time of the log's first record, -1 without one.
 func (b *Broker) earliestStored(st store.Stats) int64 {
-	rec, release, err := b.cfg.Store.RecordAt(st.MinOffset)
+	rec, release, err := b.svc.Store.RecordAt(st.MinOffset)
 	if err != nil {
 		return -1
 	}
@@ -151,7 +152,7 @@ var zeroRuntimeKeys = [...]string{
 // brokerStats serves VIEW_BROKER_STATS_DATA: one item's minute, hour and day, of this node.
 func (b *Broker) brokerStats(r transport.Responder, cmd *remoting.Command) {
 	name, key := cmd.GetString("statsName"), cmd.GetString("statsKey")
-	item := b.counting.Items.Find(name, key)
+	item := b.svc.Counts.Items.Find(name, key)
 	if item == nil {
 		answer.EmptyExt(r, remoting.ResponseSystemError, fmt.Sprintf("The stats <%s> <%s> not exist", name, key))
 		return
@@ -171,28 +172,28 @@ func runtimeText(d time.Duration) string {
 
 // brokerConfig serves GET_BROKER_CONFIG: properties text, one key=value a line, sorted.
 func (b *Broker) brokerConfig(r transport.Responder, _ *remoting.Command) {
-	s, _ := b.cfg.Tables.Settings()
+	s, _ := b.svc.Tables.Settings()
 	flush := "ASYNC_FLUSH"
-	if b.syncFlush() {
+	if b.svc.Store.Mode() == store.SyncFlush {
 		flush = "SYNC_FLUSH"
 	}
 	id, role := int64(0), "SYNC_MASTER" // a message is on a majority before it is acknowledged
 	if !b.leader.Leads() {
-		id, role = max(b.cfg.BrokerIDOf(b.nodeOfAddr()), 1), "SLAVE"
+		id, role = max(b.cfg.Peers.BrokerID(b.nodeOfAddr()), 1), "SLAVE"
 	}
 	lines := maps.Clone(b.cfg.Properties)
 	if lines == nil {
 		lines = map[string]string{}
 	}
 	maps.Copy(lines, map[string]string{
-		"brokerClusterName":           b.cfg.ClusterName,
-		"brokerName":                  b.cfg.BrokerName,
+		"brokerClusterName":           b.svc.ClusterName,
+		"brokerName":                  b.svc.BrokerName,
 		"brokerId":                    strconv.FormatInt(id, 10),
-		"brokerIP1":                   b.cfg.StoreHost.Addr().String(),
-		"listenPort":                  strconv.Itoa(int(b.cfg.StoreHost.Port())),
+		"brokerIP1":                   b.svc.StoreHost.Addr().String(),
+		"listenPort":                  strconv.Itoa(int(b.svc.StoreHost.Port())),
 		"flushDiskType":               flush,
-		"maxMessageSize":              strconv.Itoa(b.cfg.MaxMessageSize),
-		"regionId":                    b.cfg.Region,
+		"maxMessageSize":              strconv.Itoa(b.svc.MaxMessageSize),
+		"regionId":                    messaging.Region,
 		"mappedFileSizeCommitLog":     strconv.FormatInt(s.SegmentSize, 10),
 		"autoCreateTopicEnable":       strconv.FormatBool(s.AutoCreateTopic),
 		"autoCreateSubscriptionGroup": strconv.FormatBool(s.AutoCreateGroup),
@@ -200,7 +201,7 @@ func (b *Broker) brokerConfig(r transport.Responder, _ *remoting.Command) {
 		"enablePropertyFilter":        "true",
 		"longPollingEnable":           "true",
 		"slaveReadEnable":             strconv.FormatBool(b.cfg.SlaveReadEnable),
-		"traceTopicEnable":            strconv.FormatBool(b.cfg.TraceTopicEnable),
+		"traceTopicEnable":            strconv.FormatBool(b.svc.TraceTopicEnable),
 		// mqadmin's exportConfigs fails without these, and exportMetrics takes the last for the number of CPUs.
 		"brokerRole":                    role,
 		"filterServerNums":              "0",
@@ -209,12 +210,12 @@ func (b *Broker) brokerConfig(r transport.Responder, _ *remoting.Command) {
 		"useTLS":                        "false",
 		"clientCallbackExecutorThreads": strconv.Itoa(runtime.NumCPU()),
 	})
-	maps.Copy(lines, b.cfg.Tables.KVNamespace(metadata.SettingsNamespace))
+	maps.Copy(lines, b.svc.Tables.KVNamespace(metadata.SettingsNamespace))
 	var body strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(lines)) {
 		body.WriteString(key + "=" + propertyEscape.Replace(lines[key]) + "\n")
 	}
-	_, version := b.cfg.Tables.Topics()
+	_, version := b.svc.Tables.Topics()
 	text := fmt.Sprintf(`{"counter":%d,"timestamp":%d}`, version.Counter, version.Timestamp)
 	resp := remoting.Command{Body: []byte(body.String())}
 	resp.Set("version", text)
@@ -225,7 +226,7 @@ var propertyEscape = strings.NewReplacer("\\", "\\\\", "\n", "\\n", "\r", "\\r")
 
 // nodeOfAddr finds this node in the tables by its client address.
 func (b *Broker) nodeOfAddr() string {
-	for _, n := range b.cfg.Tables.Nodes() {
+	for _, n := range b.svc.Tables.Nodes() {
 		if n.ClientAddr == b.cfg.ClientAddr {
 			return n.ID
 		}

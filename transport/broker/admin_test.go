@@ -170,7 +170,7 @@ func TestGroupAdministration(t *testing.T) {
 
 func TestRuntimeInfo(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.Properties = map[string]string{"note": "a\nb"} }
+		o.config = func(c *testConfig) { c.Properties = map[string]string{"note": "a\nb"} }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()
@@ -219,7 +219,7 @@ func TestRuntimeInfo(t *testing.T) {
 func TestAdministrationLost(t *testing.T) {
 	n := newNode(t)
 	c := n.dial()
-	n.raft.lose.Store(errPointer(errTest))
+	n.raft.Lose.Store(errPointer(errTest))
 	if r := c.call(remoting.RequestUpdateAndCreateTopic, nil, topicFields("A")...); r.Code != 1 ||
 		!strings.Contains(r.Remark, "test error") {
 		t.Errorf("%d %q", r.Code, r.Remark)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -40,7 +41,7 @@ func (b *Broker) putTopic(r transport.Responder, cmd *remoting.Command) {
 	if choice != "" {
 		success.Set(remoting.StandbyField, choice)
 	}
-	b.applyAnswering(r, success, command.KindTopicPut, command.TopicPut{Topic: t, Millis: b.cfg.Now().UnixMilli()})
+	b.applyAnswering(r, success, command.KindTopicPut, command.TopicPut{Topic: t, Millis: b.svc.Now().UnixMilli()})
 }
 
 func (b *Broker) topicConfigOf(cmd *remoting.Command) (command.TopicConfig, *answer.Refusal) {
@@ -86,10 +87,10 @@ func (b *Broker) checkTopicConfig(t *command.TopicConfig) *answer.Refusal {
 // checkOwnTopic rejects illegal names and those of topics that only the broker creates
 // (TopicValidator.isSystemTopic).
 func (b *Broker) checkOwnTopic(name string) *answer.Refusal {
-	if f := checkTopicName(name); f != nil {
-		return f
+	if err := messaging.CheckTopicName(name); err != nil {
+		return refusalOf(err)
 	}
-	if b.cfg.Tables.IsSystemTopic(name) {
+	if b.svc.Tables.IsSystemTopic(name) {
 		return answer.Refuse(remoting.ResponseSystemError, "The topic[%s] is conflict with system topic.", name)
 	}
 	return nil
@@ -103,7 +104,7 @@ func (b *Broker) deleteTopic(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	for _, namespace := range []string{metadata.AttributesNamespace, metadata.StandbyNamespace} {
-		was, _ := b.cfg.Tables.KV(namespace, name)
+		was, _ := b.svc.Tables.KV(namespace, name)
 		if f := b.putKV(kvChange{namespace: namespace, key: name, was: was}); f != nil {
 			answer.Refused(r, f)
 			return
@@ -111,19 +112,19 @@ func (b *Broker) deleteTopic(r transport.Responder, cmd *remoting.Command) {
 	}
 	b.apply(r, "", command.KindTopicDelete, command.TopicDelete{
 		Topic:  name,
-		Millis: b.cfg.Now().UnixMilli(),
+		Millis: b.svc.Now().UnixMilli(),
 	}, metadata.ErrNoTopic)
 }
 
 // allTopics serves GET_ALL_TOPIC_CONFIG.
 func (b *Broker) allTopics(r transport.Responder, cmd *remoting.Command) {
-	topics, version := b.cfg.Tables.Topics()
+	topics, version := b.svc.Tables.Topics()
 	body := remoting.TopicConfigSerializeWrapper{
 		DataVersion:      remoting.DataVersion{Counter: version.Counter, Timestamp: version.Timestamp},
 		TopicConfigTable: make(map[string]remoting.TopicConfig, len(topics)),
 	}
-	ordered := b.cfg.Tables.KVNamespace(metadata.OrderNamespace)
-	attributes := b.cfg.Tables.KVNamespace(metadata.AttributesNamespace)
+	ordered := b.svc.Tables.KVNamespace(metadata.OrderNamespace)
+	attributes := b.svc.Tables.KVNamespace(metadata.AttributesNamespace)
 	for _, t := range topics {
 		if !b.cfg.Access.Sees(cmd, t.TopicName) {
 			continue
@@ -140,14 +141,14 @@ func (b *Broker) allTopics(r transport.Responder, cmd *remoting.Command) {
 // topicConfig serves GET_TOPIC_CONFIG, which the 5.x tools ask before topicStatus and consumerProgress.
 func (b *Broker) topicConfig(cmd *remoting.Command) func(transport.Responder) {
 	name := cmd.GetString("topic")
-	t, ok := b.cfg.Tables.Topic(name)
+	t, ok := b.svc.Tables.Topic(name)
 	if !ok {
 		return func(r transport.Responder) {
 			r.ReplyError(remoting.ResponseTopicNotExist, "topic["+name+"] not exist")
 		}
 	}
-	_, t.Order = b.cfg.Tables.KV(metadata.OrderNamespace, name)
-	attributes, _ := b.cfg.Tables.KV(metadata.AttributesNamespace, name)
+	_, t.Order = b.svc.Tables.KV(metadata.OrderNamespace, name)
+	attributes, _ := b.svc.Tables.KV(metadata.AttributesNamespace, name)
 	body := remoting.TopicConfig{TopicConfig: t, Attributes: parseAttributes(attributes)}
 	return func(r transport.Responder) { answer.Body(r, body.Encode()) }
 }
@@ -155,7 +156,7 @@ func (b *Broker) topicConfig(cmd *remoting.Command) func(transport.Responder) {
 // topicStats serves GET_TOPIC_STATS_INFO: one entry for each queue that can be written or read.
 func (b *Broker) topicStats(r transport.Responder, cmd *remoting.Command) {
 	name := cmd.GetString("topic")
-	t, ok := b.cfg.Tables.Topic(name)
+	t, ok := b.svc.Tables.Topic(name)
 	if !ok {
 		r.ReplyError(remoting.ResponseTopicNotExist, "topic["+name+"] not exist")
 		return
@@ -165,7 +166,7 @@ func (b *Broker) topicStats(r transport.Responder, cmd *remoting.Command) {
 		first, next := b.bounds(name, q)
 		last := int64(0)
 		if next > first {
-			last = max(b.cfg.Store.StoreTimeAt(name, q, next-1), 0)
+			last = max(b.svc.Store.StoreTimeAt(name, q, next-1), 0)
 		}
 		body.OffsetTable = append(body.OffsetTable, remoting.TopicStats{
 			Queue:               b.queue(name, q),
@@ -183,7 +184,7 @@ func queuesOf(t command.TopicConfig) int32 { return max(t.WriteQueueNums, t.Read
 
 // queue names a queue of this broker.
 func (b *Broker) queue(topic string, id int32) remoting.MessageQueue {
-	return remoting.MessageQueue{BrokerName: b.cfg.BrokerName, QueueID: id, Topic: topic}
+	return remoting.MessageQueue{BrokerName: b.svc.BrokerName, QueueID: id, Topic: topic}
 }
 
 // groupsOfTopic serves QUERY_TOPIC_CONSUME_BY_WHO: groups that subscribe now, and those with offsets.
@@ -193,7 +194,7 @@ func (b *Broker) groupsOfTopic(r transport.Responder, cmd *remoting.Command) {
 	for _, g := range b.cfg.Groups.GroupsOfTopic(topic) {
 		names[g] = struct{}{}
 	}
-	for g := range b.cfg.Tables.TopicOffsets(topic) {
+	for g := range b.svc.Tables.TopicOffsets(topic) {
 		names[g] = struct{}{}
 	}
 	maps.DeleteFunc(names, func(g string, _ struct{}) bool { return !b.cfg.Access.SeesGroup(cmd, g) })

@@ -40,8 +40,8 @@ func TestReadsWaitForAMajority(t *testing.T) {
 				return ctx.Err()
 			}
 		}
-		n.raft.confirm.Store(&confirm)
-		n.raft.stale.Store(true)
+		n.raft.OnConfirm.Store(&confirm)
+		n.raft.Stale.Store(true)
 		answer := make(chan *remoting.Command, 1)
 		c := n.dial()
 		go func() { answer <- c.call(code, nil, readFields()...) }()
@@ -54,8 +54,8 @@ func TestReadsWaitForAMajority(t *testing.T) {
 		verdict <- errors.New("not heard") // it asks again
 		verdict <- nil
 		want(t, <-answer, 0)
-		n.raft.confirm.Store(nil)
-		n.raft.stale.Store(false)
+		n.raft.OnConfirm.Store(nil)
+		n.raft.Stale.Store(false)
 		want(t, c.call(code, nil, readFields()...), 0)
 	}
 }
@@ -67,29 +67,29 @@ func TestDeposedLeaderDoesNotAnswerReads(t *testing.T) {
 	n.putTopic("T", 1)
 	c := n.dial()
 	c.commitOffset(t, "g", "T", 0, 7)
-	n.raft.stale.Store(true)
+	n.raft.Stale.Store(true)
 	asked, verdict := make(chan struct{}, 1), make(chan error)
 	confirm := func(ctx context.Context) error {
 		signal(asked)
 		return <-verdict
 	}
-	n.raft.confirm.Store(&confirm)
+	n.raft.OnConfirm.Store(&confirm)
 	answer := make(chan *remoting.Command, 1)
 	go func() { answer <- c.queryOffset("g", "T", 0) }()
 	<-asked
-	n.raft.follow(2, "")
+	n.raft.Follow(2, "")
 	verdict <- raftnode.ErrNotLeader
-	n.raft.lead(3)
+	n.raft.Lead(3)
 	n.dial().commitOffset(t, "g", "T", 0, 9)
 	verdict <- raftnode.ErrNotLeader // whatever it had read by then
 	verdict <- nil
 	if got := want(t, <-answer, 0).GetString("offset"); got != "9" {
 		t.Errorf("offset %s", got)
 	}
-	n.raft.stale.Store(false)
-	n.raft.confirm.Store(nil)
+	n.raft.Stale.Store(false)
+	n.raft.OnConfirm.Store(nil)
 	// And without a leader there is no answer at all.
-	n.raft.follow(4, "")
+	n.raft.Follow(4, "")
 	ctx, cancel := context.WithTimeout(context.Background(), waitLong)
 	defer cancel()
 	if _, err := n.dial().Invoke(ctx,
@@ -103,9 +103,9 @@ func TestWritesNeedNoCertainty(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	n.putTopic("T", 1)
-	n.raft.stale.Store(true)
+	n.raft.Stale.Store(true)
 	confirm := func(context.Context) error { t.Error("a write asked a majority by itself"); return nil }
-	n.raft.confirm.Store(&confirm)
+	n.raft.OnConfirm.Store(&confirm)
 	c := n.dial()
 	want(t, c.send("T", 0, "", []byte("x")), 0)
 	c.commitOffset(t, "g", "T", 0, 3)
@@ -117,7 +117,7 @@ func TestWritesNeedNoCertainty(t *testing.T) {
 	if got := r.GetString("nextBeginOffset"); got != "50" {
 		t.Errorf("moved to %s", got)
 	}
-	n.raft.stale.Store(false)
+	n.raft.Stale.Store(false)
 	want(t, c.call(remoting.RequestPullMessage, nil, pullFields("g", "T", 0, 50, 4, 0)...),
 		remoting.ResponsePullOffsetMoved)
 }

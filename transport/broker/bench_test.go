@@ -11,6 +11,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
@@ -18,10 +19,10 @@ import (
 
 // batchRaft takes proposals as the proposer does and completes them on command, applying nothing.
 type batchRaft struct {
-	*fakeRaft
+	*messagingtest.Raft
 	buf       []byte
 	proposals []raftnode.Proposal
-	results   command.Results
+	results   any
 }
 
 func (f *batchRaft) Propose(p raftnode.Proposal) error {
@@ -31,12 +32,8 @@ func (f *batchRaft) Propose(p raftnode.Proposal) error {
 }
 
 func (f *batchRaft) complete() {
-	for len(f.results) < len(f.proposals) {
-		f.results = append(f.results, command.Result{})
-	}
-	var result any = f.results
 	for i, p := range f.proposals {
-		p.Done(result, i, nil)
+		p.Done(f.results, i, nil)
 	}
 	f.buf, f.proposals = f.buf[:0], f.proposals[:0]
 }
@@ -94,72 +91,46 @@ func sendView(tb testing.TB, size int) (*remoting.Command, []byte) {
 	return cmd, frame
 }
 
-// TestSendAllocations: checking, encoding and completing a send allocates nothing.
+// TestSendAllocations: decoding, checking, proposing, completing and answering a send allocates nothing.
 func TestSendAllocations(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 1)
+	if raceDetector {
+		t.Skip("the race detector makes sync.Pool forget at random")
+	}
+	n, raft := batchNode(t)
 	cmd, _ := sendView(t, 1024)
-	conn := benchConn(t, transport.NewServer(transport.Config{}))
-	results := command.Results{{QueueOffset: 5, PhyOffset: 1 << 40}}
-	var entryResult any = results
-	buf := make([]byte, 0, 4096)
-	p := newSendProposal(n.broker)
+	r := transport.Responder{Conn: benchConn(t, transport.NewServer(transport.Config{})), OneWay: true, Version: 401}
+	frame := make([]byte, 0, 512)
 	allocs := testing.AllocsPerRun(1000, func() {
-		p.r = transport.Responder{Conn: conn, OneWay: true}
-		if f := p.prepare(cmd); f != nil {
-			t.Fatal(f.Remark)
+		n.broker.send(r, cmd)
+		if len(raft.proposals) != 1 {
+			t.Fatal("the send was refused")
 		}
-		buf = p.AppendCommand(buf[:0], 1)
-		result, err := command.ResultOf(entryResult, 0, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.queueOffset = result.QueueOffset
-		p.appendIDs(result.PhyOffset)
-		buf = p.appendAnswer(buf[:0])
+		raft.complete()
+		m := n.broker.sends.Get().(*send) // the answer of a one-way send is not encoded otherwise
+		frame = m.appendAnswer(frame[:0])
+		m.free()
 	})
 	if allocs > 0 {
 		t.Errorf("%v allocations per send", allocs)
 	}
 }
 
-// BenchmarkSend: one send from the decoded frame to the encoded command, its completion and the encoded answer.
-func BenchmarkSend(b *testing.B) {
-	for _, size := range []int{100, 1024, 4096} {
-		b.Run(fmt.Sprintf("size=%d", size), func(b *testing.B) {
-			n := newNode(b)
-			n.putTopic("T", 1)
-			cmd, frame := sendView(b, size)
-			conn := benchConn(b, transport.NewServer(transport.Config{}))
-			var entryResult any = command.Results{{}}
-			buf, answer := make([]byte, 0, 2*size+4096), make([]byte, 0, 512)
-			p := newSendProposal(n.broker)
-			b.SetBytes(int64(len(frame)))
-			b.ReportAllocs()
-			for b.Loop() {
-				p.r = transport.Responder{Conn: conn}
-				if f := p.prepare(cmd); f != nil {
-					b.Fatal(f.Remark)
-				}
-				buf = p.AppendCommand(buf[:0], 1)
-				result, _ := command.ResultOf(entryResult, 0, nil)
-				p.queueOffset = result.QueueOffset
-				p.appendIDs(result.PhyOffset)
-				answer = p.appendAnswer(answer[:0])
-			}
-		})
-	}
+// batchNode returns a leader with the topic T, whose proposals wait for the test.
+func batchNode(t testing.TB) (*node, *batchRaft) {
+	raft := &batchRaft{results: make(command.Results, 256)}
+	n := newNode(t, func(o *nodeOptions) {
+		o.config = func(c *testConfig) { raft.Raft, c.Raft = c.node.raft, raft }
+	})
+	n.putTopic("T", 1)
+	return n, raft
 }
 
 // BenchmarkHandleSend: the handler with a Raft that completes in batches, as under load, one-way so that
 // no socket counts.
 func BenchmarkHandleSend(b *testing.B) {
-	n := newNode(b)
-	n.putTopic("T", 1)
+	n, raft := batchNode(b)
 	cmd, frame := sendView(b, 1024)
 	conn := benchConn(b, transport.NewServer(transport.Config{}))
-	raft := &batchRaft{fakeRaft: n.raft}
-	n.broker.cfg.Raft = raft
 	b.SetBytes(int64(len(frame)))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -236,7 +207,7 @@ func BenchmarkHandlePull(b *testing.B) {
 			for b.Loop() {
 				n.broker.handlePull(r, cmd)
 			}
-			if n.broker.counters.pulledMessages.Load() == 0 {
+			if n.svc.Stats().PulledMessages == 0 {
 				b.Fatal("nothing was pulled")
 			}
 		})
@@ -255,9 +226,9 @@ func BenchmarkPark(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		n.broker.handlePull(r, cmd)
-		if n.broker.polls.parked.Load() != 1 {
+		if n.svc.Stats().ParkedPulls != 1 {
 			b.Fatal("not parked")
 		}
-		n.broker.polls.drop(conn.ID())
+		n.svc.DropReads(conn.Done())
 	}
 }

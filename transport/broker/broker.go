@@ -1,29 +1,24 @@
-// Package broker holds the broker's request processors, one file per request family: send,
-// send-back, ends of transactions, pull and its hold list, consumer offsets, queue offsets, queries
-// by key, heartbeats and membership, queue locks, topic, group and status administration.
+// Package broker is the front end for RocketMQ's remoting protocol. It decodes the requests of producers and consumers,
+// calls fsm/messaging, and encodes the results; transport/answer has the table from errors to codes and remarks. It
+// also has the standby port, and the measures that move stock clients to a new leader.
 //
-// It turns requests into commands for Raft and reads what has been applied; it never writes the
-// store or the tables itself. It stores delayed and half messages; fsm/delay and fsm/transaction
-// deliver them.
-//
-// Invariants: a write is answered only by a leader that has applied its barrier, after Apply
-// (Quorum-Durable); what goes into a record is stamped here or by the proposer, never by Apply
-// (Deterministic-Apply); a node that may lack data answers a retryable error, waits for a leader or
-// closes the connection, but never answers "not found" (Never-Guess); bodies of pulls are counted
-// views (Views-Are-Counted); every request is answered once (F93), sends of one connection are
-// proposed in the order they came (F95).
+// Invariants: a node that may lack data answers an error that clients retry, waits for a leader or closes the
+// connection, but never answers "not found" (Never-Guess). Every request is answered once. The sends of one connection
+// are proposed in the order in which they came.
 package broker
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"raftmq/commitlog/store"
-	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
+	"raftmq/transport/answer"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -33,107 +28,65 @@ import (
 // Broker serves the broker's request codes of one group.
 type Broker struct {
 	cfg    Config
+	svc    *messaging.Service
 	logger hclog.Logger
-	region []byte
 	start  time.Time
 
-	proposals sync.Pool // *sendProposal
-	pulls     sync.Pool // *pull
-	probes    sync.Pool // *probe
+	sends, pulls sync.Pool
 
-	segmentSize atomic.Int64              // from the cluster settings, 0 until they are known
-	delayLevels atomic.Int32              // their number, likewise
-	knewLeader  atomic.Bool               // a leader has been known since start
-	readySince  atomic.Pointer[time.Time] // when this node's newest leadership began, nil for never
+	readySince    atomic.Pointer[time.Time] // when this node's newest leadership began, nil for never
+	refusedWrites atomic.Uint64
 
-	topics   overlay
-	groups   groupCreator
-	leader   *leader.Router
-	offsets  *leader.Values // commits and queries of consumer offsets
-	writes   *leader.Writes // of the client port
-	standby  *leader.Writes // of the standby port; nil without one
-	polls    pollList
-	asked    askedConsumers
-	gather   gatherer
-	notices  notifier
-	moved    leaderChange
-	reach    standbyReach
-	goHosts  goConsumers
-	filters  filterCache
-	counters counters
-	counting stats.Counts
-	refused  refusedPuts
-	located  remembered // addresses of the nodes that have producers of a group
-	others   rounds     // ids of a group's consumers
-	sorted   topicList
-	resend   resender
+	leader  *leader.Router
+	offsets *leader.Values // commits and queries of consumer offsets
+	writes  *leader.Writes // of the client port
+	standby *leader.Writes // of the standby port
+	asked   askedConsumers
+	notices notifier
+	moved   leaderChange
+	reach   standbyReach
+	goHosts goConsumers
+	located remembered // addresses of the nodes that have producers of a group
+	others  rounds     // ids of a group's consumers
+	sorted  topicList
 
-	locks struct {
-		sync.Mutex        // taken before the registry's
-		term       uint64 // the term whose leases the registry has, 0 for none
-	}
+	lastState raftnode.State // of StateChanged
 
-	lastState atomic.Pointer[raftnode.State] // of StateChanged
-
-	ctx      context.Context // ends with Drain: the Router's
-	wg       sync.WaitGroup
-	drained  sync.Once
-	closeOne sync.Once
+	ctx       context.Context // ends with Close
+	wg        sync.WaitGroup
+	closeOnce sync.Once
 }
 
-// counters since start.
-type counters struct {
-	pulledMessages, pulledBytes, pullFound, pullMiss atomic.Uint64
-	refusedWrites, failedWrites                      atomic.Uint64
-}
-
-// New returns a broker whose loops run; Register makes it serve, Close ends it.
-func New(cfg Config) (*Broker, error) {
-	cfg.ensureDefaults()
-	if err := cfg.validate(); err != nil {
-		return nil, err
-	}
-	b := &Broker{cfg: cfg, logger: cfg.Logger.Named("broker"), region: []byte(cfg.Region), start: cfg.Now()}
+// New returns a broker whose loops run. Register makes it serve, and Close ends it.
+func New(cfg Config) *Broker {
+	cfg.MaxHeldWrites, cfg.MaxHeldBytes = cmp.Or(cfg.MaxHeldWrites, 8192), cmp.Or(cfg.MaxHeldBytes, 16<<20)
+	svc := cfg.Messaging
+	b := &Broker{cfg: cfg, svc: svc, logger: svc.Logger, start: svc.Now()}
 	b.leader = leader.New(leader.Config{
-		Raft:   cfg.Raft,
+		Raft:   svc.Raft,
 		Invoke: cfg.Forward,
 		Refuse: b.refuseUnavailable,
 		Logger: b.logger,
 	})
 	b.ctx = b.leader.Context()
 	b.offsets = b.leader.Values(offsetName)
-	b.writes = leader.NewWrites(b.writesConfig())
-	if cfg.StandbyRelay != nil {
-		b.standby = leader.NewWrites(b.standbyConfig())
-	}
-	b.proposals.New = func() any { return newSendProposal(b) }
-	b.pulls.New = func() any { return newPull(b) }
-	b.probes.New = func() any { return new(probe) }
-	b.topics.init(b)
-	b.groups.init(b)
-	b.polls.init(b)
-	b.gather.init(b)
-	b.counting.Init(cfg.ClusterName)
+	b.writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
+	b.sends.New = func() any { return b.newSend() }
+	b.pulls.New = func() any { return b.newPull() }
 	b.notices.init(b)
 	b.moved.init(b)
 	b.reach.init(b)
-	b.resend.init()
 	cfg.Groups.OnChange(func(name string) {
 		b.moved.membersChanged(name)
 		b.notices.mark(name)
 	})
-	cfg.Store.OnArrival(b.polls.arrived)
-	if s := cfg.Raft.State(); s.LeaderID != "" {
+	if s := svc.Raft.State(); s.LeaderID != "" {
 		b.StateChanged(s)
 	}
-	for _, loop := range []func(){b.polls.run, b.gather.run, b.notices.run, b.housekeep} {
-		b.wg.Go(loop)
-	}
-	return b, nil
+	b.wg.Go(b.notices.run)
+	b.wg.Go(b.housekeep)
+	return b
 }
-
-// Counts are the figures of RocketMQ's tools, which this broker adds to.
-func (b *Broker) Counts() *stats.Counts { return &b.counting }
 
 // Register registers all handlers at the client port's server, before it serves.
 func (b *Broker) Register(s *transport.Server) {
@@ -144,7 +97,7 @@ func (b *Broker) Register(s *transport.Server) {
 
 // closed forgets a connection that has ended.
 func (b *Broker) closed(c *transport.Conn) {
-	b.polls.drop(c.ID())
+	b.svc.DropReads(c.Done())
 	b.cfg.Groups.CloseConn(c.ID())
 }
 
@@ -179,123 +132,78 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	s.Handle(remoting.RequestUnregisterClient, b.unregister)
 	s.Handle(remoting.RequestCheckClientConfig, b.checkClientConfig)
 	s.Handle(remoting.RequestLockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
-	s.Handle(remoting.RequestUnlockBatchMQ, b.leader.Only(b.refuseUnavailable, b.unlockQueues))
+	s.Handle(remoting.RequestUnlockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
 	b.registerAdmin(s)
 }
 
 // StateChanged takes a change of leadership, in order, from one goroutine (raftnode.Node.OnState).
 func (b *Broker) StateChanged(s raftnode.State) {
-	last := raftnode.State{}
-	if p := b.lastState.Swap(&s); p != nil {
-		last = *p
-	}
+	last := b.lastState
+	b.lastState = s
 	b.leader.StateChanged()
-	if s.LeaderID != "" {
-		b.knewLeader.Store(true)
-	}
 	if s.Ready && (!last.Ready || last.Term != s.Term) {
-		now := b.cfg.Now()
+		now := b.svc.Now()
 		b.readySince.Store(&now)
 	}
-	b.beginLocks()
-	if last.Ready && (!s.Ready || last.Term != s.Term) {
-		b.gather.lose()
-	}
 	b.writes.StateChanged()
-	if b.standby != nil {
-		b.standby.StateChanged()
-	}
-	b.polls.leaderChanged(last, s)
+	b.standby.StateChanged()
 	b.moved.stateChanged(s)
 }
 
 // Leader is the router to the leader, for this node's other request handlers.
 func (b *Broker) Leader() *leader.Router { return b.leader }
 
-// recovering reports whether this node has not caught up with a leader since start: its data may be
-// outdated (Never-Guess).
-func (b *Broker) recovering() bool {
-	if b.cfg.CaughtUp != nil {
-		return !b.cfg.CaughtUp()
-	}
-	if b.knewLeader.Load() {
-		return false
-	}
-	if b.cfg.Raft.State().LeaderID == "" {
-		return true
-	}
-	b.knewLeader.Store(true)
-	return false
-}
-
-// recordLimit is the largest total of one command's records: they share a commit log segment (Same-Bytes).
-func (b *Broker) recordLimit() int64 {
-	size := b.segmentSize.Load()
-	if size == 0 {
-		s, ok := b.cfg.Tables.Settings()
-		if !ok {
-			return 0
-		}
-		size = s.SegmentSize
-		b.segmentSize.Store(size)
-	}
-	return size
-}
-
-// Drain answers all waiting requests: parked pulls, held writes. New ones are answered at once.
-// Call it before the server shuts down, so that clients get answers before their connections close.
-func (b *Broker) Drain() {
-	b.drained.Do(func() {
+// Close answers the requests that wait and ends all goroutines. Later requests are answered at once. Call it before the
+// server shuts down, so that clients get answers before their connections close.
+func (b *Broker) Close() {
+	b.closeOnce.Do(func() {
 		b.leader.Stop()
 		b.writes.Refuse()
-		if b.standby != nil {
-			b.standby.Refuse()
-		}
-		b.polls.close()
-		b.gather.close()
-	})
-}
-
-// Close drains and waits for all goroutines to end.
-func (b *Broker) Close() {
-	b.Drain()
-	b.closeOne.Do(func() {
+		b.standby.Refuse()
 		b.writes.Close()
-		if b.standby != nil {
-			b.standby.Close()
-		}
+		b.standby.Close()
 		b.leader.Wait()
 		b.wg.Wait()
 	})
 }
 
-// Stats are counters since start and gauges now.
+// sleep waits for a time, or until Close.
+func (b *Broker) sleep(d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-b.ctx.Done():
+	}
+}
+
+// Stats has counters since the start and gauges now.
 type Stats struct {
-	PulledMessages, PulledBytes             uint64
-	PullFound, PullMiss                     uint64
-	HeldWrites, RefusedWrites, FailedWrites uint64
-	RelayedWrites                           uint64    // passed on to the leader
-	RelayedAt                               time.Time // time of the newest one, zero for none
-	WaitingWrites, ParkedPulls              int64
+	messaging.Stats
+	HeldWrites, RefusedWrites uint64
+	RelayedWrites             uint64    // forwarded to the leader
+	RelayedAt                 time.Time // when the newest one was forwarded, zero for none
+	WaitingWrites             int64
 }
 
 // Stats returns a snapshot.
 func (b *Broker) Stats() Stats {
-	c, writes := &b.counters, b.writes.Stats()
-	return Stats{
-		RelayedWrites:  writes.Passed,
-		RelayedAt:      writes.PassedAt,
-		PulledMessages: c.pulledMessages.Load(),
-		PulledBytes:    c.pulledBytes.Load(),
-		PullFound:      c.pullFound.Load(),
-		PullMiss:       c.pullMiss.Load(),
-		HeldWrites:     writes.Held,
-		RefusedWrites:  c.refusedWrites.Load(),
-		FailedWrites:   c.failedWrites.Load(),
-		WaitingWrites:  writes.Waiting,
-		ParkedPulls:    b.polls.parked.Load(),
-	}
+	w := b.writes.Stats()
+	return Stats{b.svc.Stats(), w.Held, b.refusedWrites.Load(), w.Passed, w.PassedAt, w.Waiting}
 }
 
-// syncFlush reports whether answers wait for the local flush.
-func (b *Broker) syncFlush() bool { return b.cfg.Store.Mode() == store.SyncFlush }
+// unavailable is the answer of a node that may not write. It names the leader if that is known.
+func (b *Broker) unavailable() error {
+	if b.ctx.Err() != nil {
+		return b.svc.Stopping()
+	}
+	remark := "No leader is known, an election may be under way."
+	if node, addr := b.cfg.Peers.Leader(); node != "" {
+		remark = fmt.Sprintf("This node does not lead; the leader is node %s at %s.", node, addr)
+	}
+	return &answer.Refusal{Code: remoting.ResponseServiceNotAvailable, Remark: answer.RemarkUnavailable + remark}
+}
+
+func (b *Broker) refuseUnavailable(r transport.Responder) { answer.Result(r, b.unavailable()) }
+
+// closeConnection ends a request whose clients take every error code for an answer. For example, Java reads any error
+// to QUERY_CONSUMER_OFFSET as "no offset yet", and skips or replays the queue.
+func closeConnection(r transport.Responder) { _ = r.Conn.Close() }

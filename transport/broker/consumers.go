@@ -34,7 +34,7 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	elsewhere := b.looksElsewhere(cmd, len(ids) > 0)
-	wait := len(ids) == 0 && b.cfg.Now().Sub(b.start) < learnTime && !leader.Forwarded(cmd)
+	wait := len(ids) == 0 && b.svc.Now().Sub(b.start) < learnTime && !leader.Forwarded(cmd)
 	if !elsewhere && !wait {
 		replyConsumers(r, group, ids)
 		return

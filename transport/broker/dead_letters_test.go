@@ -59,15 +59,15 @@ func TestResendDeadLetters(t *testing.T) {
 		t.Errorf("two: %+v, %v", a, err)
 	}
 	// The entry is lost with the leadership: neither copies nor progress are stored.
-	n.raft.lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	n.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
 	if _, err := n.resend(all, 3); !errors.Is(err, raftnode.ErrLeadershipLost) {
 		t.Errorf("lost: %v", err)
 	}
-	n.raft.refuse.Store(errPointer(raftnode.ErrBusy))
+	n.raft.Refuse.Store(errPointer(raftnode.ErrBusy))
 	if _, err := n.resend(all, 3); !errors.Is(err, raftnode.ErrBusy) {
 		t.Errorf("refused: %v", err)
 	}
-	n.raft.refuse.Store(nil)
+	n.raft.Refuse.Store(nil)
 	if a, err := n.resend(5, 100); err != nil || a.Sent != 3 || a.Next != 5 {
 		t.Errorf("up to an offset: %+v, %v", a, err)
 	}

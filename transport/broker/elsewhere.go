@@ -42,7 +42,7 @@ const (
 // producersAt returns nodes with producers of a group, and whether that was known from before: a
 // pass over half messages asks for each message. Only those count that may publish to the topic, unless that is "".
 func (b *Broker) producersAt(ctx context.Context, name, topic string) (addrs []string, remembered bool) {
-	return b.located.get(locationKey(name, topic), b.cfg.Now(), func() (addrs []string, keep time.Duration) {
+	return b.located.get(locationKey(name, topic), b.svc.Now(), func() (addrs []string, keep time.Duration) {
 		for _, a := range b.askPeers(ctx, forwardedRequest(remoting.RequestGetProducerConnectionList,
 			"producerGroup", name, "topic", topic), succeeded) {
 			if succeeded(a.resp) {
@@ -61,9 +61,6 @@ func locationKey(name, topic string) string { return name + "\x00" + topic }
 // tellProducerElsewhere passes a one-way request about a message of a topic on to one producer of a group that is
 // connected to another node.
 func (b *Broker) tellProducerElsewhere(name, topic string, cmd *remoting.Command) bool {
-	if b.cfg.Peers == nil {
-		return false
-	}
 	if !b.cfg.Access.Enforces() {
 		topic = "" // one answer for all topics of the group
 	}

@@ -41,8 +41,8 @@ func newNetOf(t *testing.T, access bool, names ...string) (*peerNet, []*node) {
 	for _, name := range names {
 		n := newNode(t, func(o *nodeOptions) {
 			o.access = access
-			o.config = func(c *Config) {
-				c.Peers = func() (others []string) {
+			o.config = func(c *testConfig) {
+				c.others = func() (others []string) {
 					for _, other := range names {
 						if other != name {
 							others = append(others, other)
@@ -88,7 +88,7 @@ func TestCheckElsewhere(t *testing.T) {
 	check := func() bool {
 		var res store.GetResult
 		defer res.Release()
-		leader.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
+		leader.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
 		return leader.broker.CheckTransaction(res.Buffers[0], 1)
 	}
 	if check() {
@@ -284,7 +284,7 @@ func TestConsumersElsewhere(t *testing.T) {
 	if got := members(); got != "[a@1]" {
 		t.Errorf("members of a grown node %s", got)
 	}
-	leader.raft.lead(2)
+	leader.raft.Lead(2)
 	if got := members(); got != "[a@1 b@2]" {
 		t.Errorf("members of a new leader %s", got)
 	}
@@ -338,7 +338,7 @@ func TestRelayedSenderKnown(t *testing.T) {
 	to := leader.dial().Client
 	follower := newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.Relays = func() bool { return true }
 			c.Relay = func(cmd *remoting.Command, done func(*remoting.Command, error)) bool {
 				to.Go(cmd, done)
@@ -346,7 +346,7 @@ func TestRelayedSenderKnown(t *testing.T) {
 			}
 		}
 	})
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	c := follower.dial()
 	c.half("T", 0, "REPLY_TO_CLIENT\x01a@1", "x")
 	if got := follower.groups.Producers("pg"); len(got) != 1 {

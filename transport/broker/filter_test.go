@@ -56,7 +56,7 @@ func TestSQL92(t *testing.T) {
 				pullFields("g", "T", 0, 4, flagPark, 9*time.Second, carried...)...))
 		answer <- resp
 	}()
-	eventually(t, "it is parked", func() bool { return n.broker.polls.parked.Load() == 1 })
+	eventually(t, "it is parked", func() bool { return n.svc.Stats().ParkedPulls == 1 })
 	want(t, c.send("T", 0, "a\x012", []byte("x")), 0)
 	n.waitReadable("T", 0, 5)
 	want(t, c.send("T", 0, "a\x0199", []byte("x")), 0)
@@ -71,7 +71,7 @@ func TestSQL92(t *testing.T) {
 	go func() {
 		answer <- c.pull("g", "T", 0, 6, flagPark, 300*time.Millisecond, carried...)
 	}()
-	eventually(t, "it is parked", func() bool { return n.broker.polls.parked.Load() == 1 })
+	eventually(t, "it is parked", func() bool { return n.svc.Stats().ParkedPulls == 1 })
 	other := n.dial()
 	want(t, other.send("T", 0, "a\x012", []byte("x")), 0)
 	if r := <-answer; r.Code != remoting.ResponsePullNotFound && r.Code != remoting.ResponsePullRetryImmediately ||

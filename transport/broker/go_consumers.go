@@ -33,7 +33,7 @@ func (b *Broker) RouteWithReplicas(topic string, c *transport.Conn, language uin
 	if language != remoting.LanguageGo {
 		return false
 	}
-	g, now := &b.goHosts, b.cfg.Now()
+	g, now := &b.goHosts, b.svc.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if now.Sub(g.listed).Abs() > goConsumersAge {

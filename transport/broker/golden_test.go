@@ -240,7 +240,7 @@ func TestGoldenAnswers(t *testing.T) {
 			c = n.dialRaw(t)
 			at = c
 		case g.Name == "slave/send":
-			n.raft.follow(9, testOther)
+			n.raft.Follow(9, testOther)
 		}
 		// The queue of "send queueId negative" is random, so the end of queue 0 is not that of the capture.
 		if _, behind, ok := strings.Cut(g.Name, "broker/pull at max"); ok || g.Name == "broker/pull beyond max" {

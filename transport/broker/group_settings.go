@@ -16,7 +16,7 @@ import (
 // changeExtensions returns the change of these settings that a group's new configuration makes.
 func (b *Broker) changeExtensions(in *remoting.SubscriptionGroupConfig) (kvChange, *answer.Refusal) {
 	c := kvChange{namespace: metadata.GroupSettingsNamespace, key: in.GroupName}
-	c.was, _ = b.cfg.Tables.KV(c.namespace, c.key)
+	c.was, _ = b.svc.Tables.KV(c.namespace, c.key)
 	text, err := json.Marshal(in.GroupExtensions)
 	if err != nil {
 		return c, answer.Refuse(remoting.ResponseSystemError, "group configuration: %v", err)

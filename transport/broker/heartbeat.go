@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -22,12 +23,12 @@ func (b *Broker) subscription(s *remoting.SubscriptionData) *clients.Subscriptio
 		ClassFilter:    s.ClassFilterMode,
 		Version:        s.SubVersion,
 	}
-	if isSQL(s.ExpressionType) {
-		f, err := b.filters.sql([]byte(s.SubString))
-		out.MatchProperties, out.Unreadable = f, err != nil
+	if messaging.IsSQL(s.ExpressionType) {
+		f, err := b.svc.Compile([]byte(s.ExpressionType), []byte(s.SubString))
+		out.MatchProperties, out.Unreadable = f.Properties, err != nil
 		return out
 	}
-	if s.ClassFilterMode || !isTag(s.ExpressionType) || s.SubString == "" || s.SubString == "*" {
+	if s.ClassFilterMode || !messaging.IsTag(s.ExpressionType) || s.SubString == "" || s.SubString == "*" {
 		return out
 	}
 	tags := s.TagsSet
@@ -61,7 +62,7 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 	}
 	for i := range in.ConsumerDataSet {
 		c := &in.ConsumerDataSet[i]
-		b.prepareConsumerGroup(c)
+		b.svc.PrepareGroup(c.GroupName, c.UnitMode)
 		consumer := clients.Consumer{
 			Group:     c.GroupName,
 			Type:      c.ConsumeType,
@@ -91,26 +92,6 @@ func (b *Broker) dropIfClosed(c *transport.Conn) {
 	}
 }
 
-// prepareConsumerGroup has the group and its retry topic created if they are missing.
-func (b *Broker) prepareConsumerGroup(c *remoting.ConsumerData) {
-	g, ok := b.groupConfig([]byte(c.GroupName))
-	if !ok || !b.leader.Leads() {
-		return
-	}
-	name := record.RetryPrefix + c.GroupName
-	if _, ok := b.cfg.Tables.Topic(name); ok || g.RetryQueueNums <= 0 || checkTopicName(name) != nil {
-		return
-	}
-	t := rwTopic(name, g.RetryQueueNums)
-	if c.UnitMode {
-		t.TopicSysFlag = remoting.TopicFlagUnitSub
-	}
-	if f := b.topics.require(t); f != nil {
-		b.logger.Warn("could not create the retry topic, retrying at the next heartbeat", "topic", name,
-			"reason", f.Remark)
-	}
-}
-
 // unregister serves UNREGISTER_CLIENT.
 func (b *Broker) unregister(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.UnregisterClientHeader
@@ -129,15 +110,9 @@ func (b *Broker) checkClientConfig(r transport.Responder, cmd *remoting.Command)
 		answer.BadRequest(r, err)
 		return
 	}
-	switch expression := &in.SubscriptionData; {
-	case isSQL(expression.ExpressionType):
-		if _, err := b.filters.sql([]byte(expression.SubString)); err != nil {
-			answer.Refused(r, answer.Refuse(remoting.ResponseSubscriptionParseFailed, "%v", err))
-			return
-		}
-	case !isTag(expression.ExpressionType):
-		answer.Refused(r, noFilter(expression.ExpressionType))
-		return
+	var err error
+	if s := &in.SubscriptionData; !messaging.IsTag(s.ExpressionType) {
+		_, err = b.svc.Compile([]byte(s.ExpressionType), []byte(s.SubString))
 	}
-	answer.Success(r)
+	answer.Result(r, err)
 }

@@ -1,70 +1,52 @@
 package broker
 
 import (
+	"maps"
 	"time"
-
-	"raftmq/commitlog/record"
-	"raftmq/fsm/messaging/stats"
 )
 
-const expiryScan = 10 // seconds
+const (
+	// expiryScan is the number of seconds between two searches for members that have expired.
+	expiryScan = 10
+	// misuseRepeat is the least time between two warnings about the same misconfigured group.
+	misuseRepeat = time.Hour
+)
 
-// housekeep expires members and samples counters, once a second; it ends with the broker.
+// housekeep does the periodic work until Close.
 func (b *Broker) housekeep() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	b.sample(0)
-	var misuse misuse
+	warned := map[string]time.Time{}
 	var revoked revocations
-	for turns := 1; ; turns++ {
+	for seconds := 1; ; seconds++ {
 		select {
 		case <-tick.C:
-			b.sample(turns)
-			b.makeTraceTopic()
-			revoked.look(b)
-			if turns%reachReport == 0 {
-				b.reach.report()
-			}
-			if turns%expiryScan == 0 {
-				b.cfg.Groups.Expire()
-				misuse.look(b)
-				b.expireLocks()
-			}
 		case <-b.ctx.Done():
 			return
+		}
+		revoked.look(b)
+		if seconds%reachReport == 0 {
+			b.reach.report()
+		}
+		if seconds%expiryScan == 0 {
+			b.cfg.Groups.Expire()
+			b.warnOfMisuse(warned)
 		}
 	}
 }
 
-// sample is called once a second, with the number of calls before it.
-func (b *Broker) sample(calls int) {
-	b.counting.Sample(b.cfg.Now(), calls, stats.Totals{
-		Put:   int64(b.cfg.Store.Stats().PutMessages),
-		Found: int64(b.counters.pullFound.Load()),
-		Miss:  int64(b.counters.pullMiss.Load()),
-		Given: int64(b.counters.pulledMessages.Load()),
-	})
-	if calls > 0 && calls%60 == 0 {
-		b.minute()
-	}
-}
-
-func (b *Broker) minute() {
-	if line := b.counting.Minute(); line != nil {
-		b.logger.Info("traffic of the last minute", line...)
-	}
-}
-
-// makeTraceTopic proposes the topic of message traces if it is wanted and missing. Before the
-// cluster has settings no topic can be made.
-func (b *Broker) makeTraceTopic() {
-	if !b.cfg.TraceTopicEnable || !b.leader.Authoritative() {
+// warnOfMisuse logs mistakes in consumer groups that cost their users messages, and notes in warned when it did. Only
+// the leader does so, because consumers send heartbeats to every node.
+func (b *Broker) warnOfMisuse(warned map[string]time.Time) {
+	if !b.leader.Leads() {
 		return
 	}
-	if _, ok := b.cfg.Tables.Settings(); !ok {
-		return
-	}
-	if f := b.topics.require(rwTopic(record.TraceTopic, 1)); f != nil {
-		b.logger.Debug("could not create the trace topic, retrying", "reason", f.Remark)
+	now := b.svc.Now()
+	maps.DeleteFunc(warned, func(_ string, at time.Time) bool { return now.Sub(at) >= misuseRepeat })
+	for _, p := range b.cfg.Groups.Problems() {
+		if _, ok := warned[p.Group]; !ok {
+			warned[p.Group] = now
+			b.logger.Warn("consumer group is misconfigured", "group", p.Group, "problem", p.Text)
+		}
 	}
 }

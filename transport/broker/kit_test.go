@@ -1,9 +1,7 @@
 package broker
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -17,8 +15,9 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/metadata"
-	"raftmq/fsm/raftnode"
 	"raftmq/membership/clients"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
@@ -46,368 +45,123 @@ func testLogger(t testing.TB) hclog.Logger {
 
 var eventually = testkit.Eventually
 
-// fakeRaft is a cluster of one without a log: it batches proposals into entries, applies them to
-// store and tables on one goroutine, and completes them in order, like raftnode and the FSM.
-type fakeRaft struct {
-	store  *store.Store
-	tables *metadata.Tables
-
-	state   atomic.Pointer[raftnode.State]
-	watcher atomic.Pointer[func(raftnode.State)]
-	refuse  atomic.Pointer[error] // what Propose says
-	paused  atomic.Bool           // entries wait
-	lose    atomic.Pointer[error] // what entries in flight end with
-	stale   atomic.Bool           // whatever State says, another node may lead
-	confirm atomic.Pointer[func(ctx context.Context) error]
-
-	mu struct {
-		sync.Mutex
-		buf       []byte
-		proposals []raftnode.Proposal
-		millis    int64
-	}
-	wake  chan struct{}
-	stop  chan struct{}
-	done  chan struct{}
-	index uint64
-	kinds [64]atomic.Int64 // applied commands by kind
-}
-
-func newFakeRaft(s *store.Store, tables *metadata.Tables) *fakeRaft {
-	f := &fakeRaft{
-		store:  s,
-		tables: tables,
-		wake:   make(chan struct{}, 1),
-		stop:   make(chan struct{}),
-		done:   make(chan struct{}),
-	}
-	f.state.Store(&raftnode.State{Role: raftnode.Follower})
-	go f.run()
-	return f
-}
-
-func (f *fakeRaft) close() {
-	close(f.stop)
-	<-f.done
-}
-
-func (f *fakeRaft) State() raftnode.State { return *f.state.Load() }
-
-func (f *fakeRaft) Certain() bool { return f.State().Ready && !f.stale.Load() }
-
-func (f *fakeRaft) Confirm(ctx context.Context) error {
-	if confirm := f.confirm.Load(); confirm != nil {
-		return (*confirm)(ctx)
-	}
-	if !f.Certain() {
-		return raftnode.ErrNotLeader
-	}
-	return nil
-}
-
-// become changes the state as raftnode does: first the state, then the watcher.
-func (f *fakeRaft) become(s raftnode.State) {
-	f.state.Store(&s)
-	if w := f.watcher.Load(); w != nil {
-		(*w)(s)
-	}
-}
-
-func (f *fakeRaft) lead(term uint64) {
-	f.become(raftnode.State{Role: raftnode.Leader, Term: term, LeaderID: testSelf, Ready: true})
-}
-
-func (f *fakeRaft) follow(term uint64, leader string) {
-	f.become(raftnode.State{Role: raftnode.Follower, Term: term, LeaderID: leader})
-}
-
-func (f *fakeRaft) Propose(p raftnode.Proposal) error {
-	if err := f.refuse.Load(); err != nil {
-		return *err
-	}
-	if !f.State().Ready {
-		return raftnode.ErrNotLeader
-	}
-	f.mu.Lock()
-	f.mu.millis = max(f.mu.millis, time.Now().UnixMilli())
-	if len(f.mu.proposals) == 0 {
-		f.mu.buf = command.AppendEntryHead(f.mu.buf[:0])
-	}
-	f.mu.buf = p.AppendCommand(f.mu.buf, f.mu.millis)
-	f.mu.proposals = append(f.mu.proposals, p)
-	f.mu.Unlock()
-	signal(f.wake)
-	return nil
-}
-
-type waitProposal struct {
-	command []byte
-	done    chan struct{}
-	result  any
-	i       int
-	err     error
-}
-
-func (w *waitProposal) AppendCommand(dst []byte, _ int64) []byte { return append(dst, w.command...) }
-func (w *waitProposal) Done(result any, i int, err error) {
-	w.result, w.i, w.err = result, i, err
-	close(w.done)
-}
-
-func (f *fakeRaft) ProposeWait(ctx context.Context, encoded []byte) (any, int, error) {
-	w := &waitProposal{command: encoded, done: make(chan struct{})}
-	if err := f.Propose(w); err != nil {
-		return nil, 0, err
-	}
-	select {
-	case <-w.done:
-		return w.result, w.i, w.err
-	case <-ctx.Done():
-		return nil, 0, ctx.Err()
-	}
-}
-
-func (f *fakeRaft) run() {
-	defer close(f.done)
-	for {
-		select {
-		case <-f.wake:
-		case <-f.stop:
-			return
-		}
-		for f.paused.Load() {
-			select {
-			case <-f.stop:
-				return
-			case <-time.After(time.Millisecond):
-			}
-		}
-		f.mu.Lock()
-		entry, proposals := bytes.Clone(f.mu.buf), f.mu.proposals
-		f.mu.proposals = nil
-		f.mu.Unlock()
-		if len(proposals) == 0 {
-			continue
-		}
-		if err := f.lose.Swap(nil); err != nil {
-			for i, p := range proposals {
-				p.Done(nil, i, *err)
-			}
-			continue
-		}
-		results := f.apply(entry)
-		i := 0
-		for _, p := range proposals {
-			p.Done(results, i, nil)
-			if g, ok := p.(raftnode.Group); ok {
-				i += g.Commands() - 1
-			}
-			i++
-		}
-	}
-}
-
-func (f *fakeRaft) apply(entry []byte) (results command.Results) {
-	f.index++
-	must(f.store.BeginEntry(f.index, 1))
-	reader, err := command.NewReader(entry)
-	must(err)
-	for {
-		c, ok, err := reader.Next()
-		must(err)
-		if !ok {
-			break
-		}
-		f.kinds[c.Kind].Add(1)
-		if c.Kind == command.KindTransactionEnd {
-			results = append(results, f.endTransaction(c))
-			continue
-		}
-		if c.Kind != command.KindAppend {
-			results = append(results, command.Result{Err: applyTable(f.tables, f.store, c)})
-			continue
-		}
-		records, n, err := c.Records()
-		must(err)
-		v := record.View(records)
-		at, err := f.store.Append(v.Topic(), v.QueueID(), records, n)
-		must(err)
-		results = append(results, command.Result{QueueOffset: at.QueueOffset, PhyOffset: at.PhyOffset})
-	}
-	must(f.store.EndEntry())
-	f.store.Publish()
-	return results
-}
-
-func (f *fakeRaft) endTransaction(c command.Command) (result command.Result) {
-	e, err := c.TransactionEnd()
-	must(err)
-	if err := f.tables.CheckHalf(e.Half); err != nil {
-		return command.Result{Err: err}
-	}
-	f.tables.EndHalf(e.Half)
-	for rest, i := e.Records, 0; i < e.Count; i++ {
-		v := record.View(rest[:record.View(rest).Size()])
-		at, err := f.store.Append(v.Topic(), v.QueueID(), v, 1)
-		must(err)
-		if i == 0 {
-			result = command.Result{QueueOffset: at.QueueOffset, PhyOffset: at.PhyOffset}
-		}
-		rest = rest[v.Size():]
-	}
-	return result
-}
-
-func applyTable(t *metadata.Tables, s *store.Store, c command.Command) error {
-	switch c.Kind {
-	case command.KindSettings:
-		return decoded(c, t.PutSettings)
-	case command.KindTopicPut:
-		return decoded(c, t.PutTopic)
-	case command.KindTopicDelete:
-		return decoded(c, func(d command.TopicDelete) error {
-			next := map[int32]int64{}
-			for _, q := range s.Position().QueueOffsets {
-				if q.Topic == d.Topic {
-					next[q.QueueID] = q.Next
-				}
-			}
-			return t.DeleteTopic(d, next)
-		})
-	case command.KindGroupPut:
-		return decoded(c, t.PutGroup)
-	case command.KindGroupDelete:
-		return decoded(c, t.DeleteGroup)
-	case command.KindKVPut:
-		return decoded(c, t.PutKV)
-	case command.KindKVDelete:
-		return decoded(c, t.DeleteKV)
-	case command.KindOffsetsCommit:
-		return decoded(c, t.CommitOffsets)
-	case command.KindQueueLock:
-		return decoded(c, t.LockQueues)
-	case command.KindQueueUnlock:
-		return decoded(c, t.UnlockQueues)
-	case command.KindQueueLocksAdopt:
-		return decoded(c, t.AdoptQueueLocks)
-	}
-	panic(fmt.Sprintf("kind %d is not for this broker", c.Kind))
-}
-
-func decoded[T any](c command.Command, apply func(T) error) error {
-	var v T
-	must(json.Unmarshal(c.Payload, &v))
-	return apply(v)
-}
-
 func must(err error) {
 	if err != nil {
 		panic(err)
 	}
 }
 
-// node is a broker over real store, tables, registry and TCP server, with a fake Raft.
+// node is a broker with the real store, state machine, registry and TCP server. Only Raft's log is missing.
 type node struct {
 	t      testing.TB
 	store  *store.Store
 	tables *metadata.Tables
 	groups *clients.Registry
-	raft   *fakeRaft
+	raft   *messagingtest.Raft
+	svc    *messaging.Service
 	broker *Broker
 	server *transport.Server
 	addr   string
-	clock  atomic.Int64 // added to the time
+	clock  *atomic.Int64 // added to the time
 }
 
 type nodeOptions struct {
 	settings command.Settings
 	store    store.Config
-	config   func(*Config)
+	config   func(*testConfig)
 	follower bool // starts without a leader
 	access   bool // control it
 }
 
-func testSettings() command.Settings {
-	return command.Settings{ClusterID: "c", ClusterName: testCluster, BrokerName: testBroker, SegmentSize: testSegment,
-		AutoCreateTopic: true, AutoCreateGroup: true, DefaultTopicQueues: 8}
+type serviceConfig = messaging.Config
+
+// testConfig has all that a test may change. It is also the node's Peers.
+type testConfig struct {
+	Config
+	*serviceConfig
+	node     *node
+	others   func() []string
+	replicas func() []int64
+}
+
+func (c *testConfig) ClientAddrs() []string { return c.others() }
+func (c *testConfig) ReplicaIDs() []int64   { return c.replicas() }
+
+func (c *testConfig) BrokerID(id string) int64 {
+	if id == testOther {
+		return 2
+	}
+	return 1
+}
+
+func (c *testConfig) Leader() (nodeID, clientAddr string) {
+	id := c.node.raft.State().LeaderID
+	return id, map[string]string{testSelf: c.node.addr, testOther: "10.0.0.2:10911"}[id]
+}
+
+// aloneConfig is the configuration of a node that reaches no other node.
+func (n *node) aloneConfig() *testConfig {
+	c := &testConfig{node: n, others: func() []string { return nil }, replicas: func() []int64 { return nil }}
+	never := func() bool { return false }
+	noLink := func(*remoting.Command, func(*remoting.Command, error)) bool { return false }
+	c.Config = Config{
+		Groups:             n.groups,
+		Peers:              c,
+		ClientAddr:         n.addr,
+		Forward:            func(context.Context, *remoting.Command) (*remoting.Command, error) { return nil, errTest },
+		Relay:              noLink,
+		StandbyRelay:       noLink,
+		Relays:             never,
+		StandbyInUse:       never,
+		TransactionUnknown: func(int64) {},
+		HoldWrites:         time.Second,
+		DeleteExpired:      func() {},
+		CheckSetting:       func(string, string) (string, error) { return "", errNoSettings },
+	}
+	c.Ask = func(context.Context, string, *remoting.Command) (*remoting.Command, error) { return nil, errTest }
+	return c
 }
 
 // newNode starts a node that leads in term 1, unless an option changes that.
 func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	t.Helper()
-	o := nodeOptions{settings: testSettings(), store: store.Config{SegmentSize: testSegment}}
+	o := nodeOptions{settings: messagingtest.Settings(), config: func(*testConfig) {}}
 	for _, f := range change {
 		f(&o)
 	}
-	o.store.Dir, o.store.Logger = t.TempDir(), testLogger(t)
-	o.store.OnFatal = func(err error) { t.Errorf("store: %v", err) }
-	n := &node{t: t, tables: metadata.New()}
-	var err error
-	if n.store, err = store.Open(o.store); err != nil {
-		t.Fatal(err)
-	}
-	if err := n.store.Restore(store.Position{}); err != nil {
-		t.Fatal(err)
-	}
-	if o.settings.ClusterID != "" {
-		must(n.tables.PutSettings(o.settings))
-	}
-	now := func() time.Time { return time.Now().Add(time.Duration(n.clock.Load())) }
-	n.groups = clients.NewRegistry(now)
-	n.raft = newFakeRaft(n.store, n.tables)
+	raft := messagingtest.Open(t, o.settings, o.store)
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.addr = listener.Addr().String()
-	cfg := Config{
-		Raft:         n.raft,
-		Store:        n.store,
-		Tables:       n.tables,
-		Groups:       n.groups,
-		ClusterName:  testCluster,
-		BrokerName:   testBroker,
-		StoreHost:    netip.MustParseAddrPort(n.addr),
-		OffsetGather: 5 * time.Millisecond,
-		Logger:       testLogger(t),
-		Now:          now,
-		LeaderAddr: func() (string, string) {
-			switch n.raft.State().LeaderID {
-			case testSelf:
-				return testSelf, n.addr
-			case testOther:
-				return testOther, "10.0.0.2:10911"
-			}
-			return "", ""
-		},
-		BrokerIDOf: func(id string) int64 {
-			if id == testOther {
-				return 2
-			}
-			return 1
-		},
-	}
-	server := transport.Config{Logger: testLogger(t)}
+	n := &node{t: t, raft: raft, store: raft.Store, tables: raft.Tables, clock: &raft.Clock}
+	n.groups, n.addr = clients.NewRegistry(raft.Now), listener.Addr().String()
+	cfg, server := n.aloneConfig(), transport.Config{Logger: testLogger(t)}
 	if o.access {
 		cfg.Access = n.controlAccess()
 		server.Guard = cfg.Access.Guard()
 	}
-	if o.config != nil {
-		o.config(&cfg)
-	}
-	if n.broker, err = New(cfg); err != nil {
-		t.Fatal(err)
-	}
-	watcher := n.broker.StateChanged
-	n.raft.watcher.Store(&watcher)
+	n.svc = raft.Service(func(c *messaging.Config) {
+		c.StoreHost, cfg.serviceConfig = netip.MustParseAddrPort(n.addr), c
+		o.config(cfg)
+	})
+	cfg.Messaging = n.svc
+	n.broker = New(cfg.Config)
+	raft.Watch(n.broker.StateChanged)
 	n.server = transport.NewServer(server)
 	n.broker.Register(n.server)
 	n.server.Serve(listener)
 	if !o.follower {
-		n.raft.lead(1)
+		raft.Lead(1)
 	}
 	t.Cleanup(n.close)
 	return n
+}
+
+// stop ends what waits, as a node does before it closes its ports.
+func (n *node) stop() {
+	n.svc.Close()
+	n.broker.Close()
 }
 
 // followerOf is a follower that forwards to the leader.
@@ -416,7 +170,7 @@ func followerOf(t *testing.T, leader *node) *node {
 	to := leader.dial().Client
 	return newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.Forward = func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 				return to.Invoke(ctx, cmd)
 			}
@@ -425,8 +179,8 @@ func followerOf(t *testing.T, leader *node) *node {
 }
 
 func (n *node) close() {
-	n.broker.Close()
-	n.broker.Close() // harmless
+	n.stop()
+	n.stop() // harmless
 	ctx, cancel := context.WithTimeout(context.Background(), waitLong)
 	defer cancel()
 	if err := n.server.Shutdown(ctx); err != nil {
@@ -435,10 +189,6 @@ func (n *node) close() {
 	if s := n.server.Stats(); s.DoubleAnswers > 0 || s.Panics > 0 || s.FailedAnswers > 0 {
 		n.t.Errorf("server stats %+v", s)
 	}
-	n.raft.close()
-	if err := n.store.Close(); err != nil {
-		n.t.Errorf("store: %v", err)
-	}
 	if s := n.broker.Stats(); s.ParkedPulls != 0 || s.WaitingWrites != 0 {
 		n.t.Errorf("left over after close: %+v", s)
 	}
@@ -446,7 +196,7 @@ func (n *node) close() {
 
 // putTopic creates a topic at once.
 func (n *node) putTopic(name string, queues int32) {
-	must(n.tables.PutTopic(command.TopicPut{Topic: rwTopic(name, queues)}))
+	must(n.tables.PutTopic(command.TopicPut{Topic: messaging.NewTopic(name, queues)}))
 }
 
 // dial opens a client connection.
@@ -595,4 +345,4 @@ func (n *node) waitReadable(topic string, queue int32, next int64) {
 
 func errPointer(err error) *error { return &err }
 
-var errTest = errors.New("test error")
+var errTest, errNoSettings = errors.New("test error"), errors.New("no setting can be changed here")

@@ -24,12 +24,12 @@ func (b *Broker) putKV(c kvChange) *answer.Refusal {
 	defer cancel()
 	var err error
 	if c.becomes == "" {
-		err = b.change(ctx, command.KindKVDelete, command.KVDelete{Namespace: c.namespace, Key: c.key})
+		err = b.svc.Change(ctx, command.KindKVDelete, command.KVDelete{Namespace: c.namespace, Key: c.key})
 	} else {
-		err = b.change(ctx, command.KindKVPut, command.KVPut{Namespace: c.namespace, Key: c.key, Value: c.becomes})
+		err = b.svc.Change(ctx, command.KindKVPut, command.KVPut{Namespace: c.namespace, Key: c.key, Value: c.becomes})
 	}
 	if err != nil {
-		return refusalOf(err, b.cfg.MaxMessageSize)
+		return refusalOf(err)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (l *leaderChange) stateChanged(s raftnode.State) {
 	former := l.mu.leader
 	l.mu.leader = s.LeaderID
 	if former != "" && former != s.LeaderID {
-		l.mu.since = l.b.cfg.Now()
+		l.mu.since = l.b.svc.Now()
 	}
 	l.mu.Unlock()
 	if former == "" || former == s.LeaderID {
@@ -108,14 +108,14 @@ func (b *Broker) ReplicaLost() {
 		return
 	}
 	b.moved.mu.Lock()
-	b.moved.mu.since = b.cfg.Now()
+	b.moved.mu.since = b.svc.Now()
 	b.moved.mu.Unlock()
 	b.leader.Go(func() { b.moved.notify(func() condition { return gone }) })
 }
 
 // membersChanged records that a group's members have changed.
 func (l *leaderChange) membersChanged(name string) {
-	now := l.b.cfg.Now()
+	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.members.note(name, now)
@@ -123,7 +123,7 @@ func (l *leaderChange) membersChanged(name string) {
 
 // calm reports whether a group has had the same members, and the cluster the same leader, for a while.
 func (l *leaderChange) calm(name string) bool {
-	now := l.b.cfg.Now()
+	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	changed, ok := l.mu.members.changed(name)
@@ -132,14 +132,14 @@ func (l *leaderChange) calm(name string) bool {
 
 // lettingGo reports whether consumers of a client language are to release their queues now.
 func (l *leaderChange) lettingGo(language uint8) bool {
-	now := l.b.cfg.Now()
+	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return now.After(l.mu.letFrom) && now.Before(l.mu.letTo) && (l.mu.letAll || language == remoting.LanguageGo)
 }
 
 func (l *leaderChange) letGo(from, length time.Duration, all bool) {
-	now := l.b.cfg.Now()
+	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.letFrom, l.mu.letTo, l.mu.letAll = now.Add(from), now.Add(from+length), all
@@ -166,7 +166,7 @@ func (l *leaderChange) notify(former func() condition) {
 	switch now {
 	case gone:
 		l.letGo(letGoDelay, letGoTime, false)
-		l.wait(letGoDelay)
+		l.b.sleep(letGoDelay)
 		isGo := func(c clients.Client) bool { return c.Language == remoting.LanguageGo }
 		for range 2 { // to release the queues, and to take them back
 			for end := time.Now().Add(letGoTime); time.Now().Before(end) && l.b.ctx.Err() == nil; {
@@ -174,28 +174,21 @@ func (l *leaderChange) notify(former func() condition) {
 				if sent == 0 {
 					break
 				}
-				l.wait(max(letGoTime/5, notifyPause(sent)))
+				l.b.sleep(max(letGoTime/5, notifyPause(sent)))
 			}
 		}
 	case silent:
 		l.letGo(0, notifyAgain-letGoDelay, true)
 		l.notifyAll(groups, nil)
 	}
-	l.wait(notifyAgain)
+	l.b.sleep(notifyAgain)
 	l.notifyAll(groups, nil)
-}
-
-func (l *leaderChange) wait(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-l.b.ctx.Done():
-	}
 }
 
 // conditionOf determines the state of a node.
 func (l *leaderChange) conditionOf(nodeID string) condition {
-	n, ok := l.b.cfg.Tables.Node(nodeID)
-	if !ok || l.b.cfg.Ask == nil {
+	n, ok := l.b.svc.Tables.Node(nodeID)
+	if !ok {
 		return gone
 	}
 	ctx, cancel := context.WithTimeout(l.b.ctx, silence)
@@ -240,7 +233,7 @@ func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, langua
 func (b *Broker) subscribesElsewhere(name string) bool {
 	info, _ := b.cfg.Groups.Consumer(name)
 	return slices.ContainsFunc(info.Subscriptions, func(s *clients.Subscription) bool {
-		_, exists := b.cfg.Tables.Topic(s.Topic)
+		_, exists := b.svc.Tables.Topic(s.Topic)
 		return exists && !strings.HasPrefix(s.Topic, record.RetryPrefix)
 	})
 }

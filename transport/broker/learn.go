@@ -1,9 +1,10 @@
 package broker
 
 import (
-	"raftmq/commitlog/record"
+	"fmt"
+
+	"raftmq/fsm/messaging"
 	"raftmq/transport"
-	"raftmq/transport/answer"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -14,7 +15,7 @@ import (
 // learnRequester registers the connection of a request as the one to which its reply goes. Retried
 // messages and those that another node has forwarded do not come from the requester's own
 // connection. It refuses a request whose client id another user has connected.
-func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, address []byte) *answer.Refusal {
+func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, address []byte) error {
 	if leader.Forwarded(cmd) {
 		return nil
 	}
@@ -29,8 +30,8 @@ func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, ad
 	}
 	if b.cfg.Access.Enforces() {
 		if holder, ok := b.cfg.Groups.Requester(string(client)); ok && holder.User != c.User {
-			return answer.Refuse(remoting.ResponseNoPermission,
-				"access control: the reply would go to client %s, which another user has connected", client)
+			return fmt.Errorf("access control: the reply would go to client %s, which another user has connected",
+				client)
 		}
 	}
 	return nil
@@ -54,11 +55,9 @@ func (b *Broker) learnSender(r transport.Responder, cmd *remoting.Command) {
 	if h.Decode(cmd) != nil {
 		return // the leader will answer what is wrong
 	}
-	props := readSendProperties(h.Properties)
-	if len(props.replyTo) > 0 && !hasPrefix(h.Topic, record.RetryPrefix) {
-		_ = b.learnRequester(r, cmd, props.replyTo) // the write has been passed on already
+	replyTo, group := messaging.Sender(h.Topic, h.Properties)
+	if len(replyTo) > 0 {
+		_ = b.learnRequester(r, cmd, replyTo) // the write has been forwarded already
 	}
-	if props.half {
-		b.learnProducer(r, cmd, props.group)
-	}
+	b.learnProducer(r, cmd, group)
 }

@@ -62,17 +62,17 @@ func (l *topicList) get(t *metadata.Tables) []command.TopicConfig {
 // ownTopic reports whether the broker made a topic by itself: its own, and the retry and dead letter topics of groups.
 func (b *Broker) ownTopic(name string) bool {
 	return strings.HasPrefix(name, record.RetryPrefix) || strings.HasPrefix(name, record.DLQPrefix) ||
-		b.cfg.Tables.IsSystemTopic(name)
+		b.svc.Tables.IsSystemTopic(name)
 }
 
 // ListTopics answers remoting.RequestListTopics.
 func (b *Broker) ListTopics(ctx context.Context, req remoting.ListRequest) (any, error) {
-	topics, more := page(b.sorted.get(b.cfg.Tables), func(t command.TopicConfig) string { return t.TopicName }, req,
+	topics, more := page(b.sorted.get(b.svc.Tables), func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
 			return (req.All || !b.ownTopic(t.TopicName)) && b.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
 	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more}
-	ordered := b.cfg.Tables.KVNamespace(metadata.OrderNamespace)
+	ordered := b.svc.Tables.KVNamespace(metadata.OrderNamespace)
 	for i, t := range topics {
 		_, order := ordered[t.TopicName]
 		s := remoting.TopicSummary{
@@ -95,7 +95,7 @@ func (b *Broker) ListTopics(ctx context.Context, req remoting.ListRequest) (any,
 
 // rate is an item's value a second, over the last minute.
 func (b *Broker) rate(name, key string) float64 {
-	item := b.counting.Items.Find(name, key)
+	item := b.svc.Counts.Items.Find(name, key)
 	if item == nil {
 		return 0
 	}
@@ -105,14 +105,14 @@ func (b *Broker) rate(name, key string) float64 {
 
 // ListGroups answers remoting.RequestListGroups.
 func (b *Broker) ListGroups(ctx context.Context, req remoting.ListRequest) (any, error) {
-	all, _ := b.cfg.Tables.Groups()
+	all, _ := b.svc.Tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
 			return (req.All || !record.IsSystemGroup(g.GroupName)) &&
 				b.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
 		})
 	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more}
-	offsets := b.cfg.Tables.AllOffsets()
+	offsets := b.svc.Tables.AllOffsets()
 	resent := offsets[record.ResendGroup]
 	for i, g := range groups {
 		out.Groups[i] = b.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
@@ -132,13 +132,13 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 		topics = append(topics, retry)
 	}
 	for _, topic := range topics {
-		t, ok := b.cfg.Tables.Topic(topic)
+		t, ok := b.svc.Tables.Topic(topic)
 		if _, subscribed := b.cfg.Groups.Subscription(name, topic); !ok || online && !subscribed {
 			continue
 		}
 		lag := int64(0)
 		for q := range int32(t.ReadQueueNums) {
-			lag += b.span(topic, q).Lag(offsets[topic][q])
+			lag += b.svc.Span(topic, q).Lag(offsets[topic][q])
 		}
 		s.Lag += lag
 		s.ConsumeTPS += b.consumeTPS(name, topic)
@@ -148,6 +148,6 @@ func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent
 			s.Topics++
 		}
 	}
-	s.DeadLetters = b.span(record.DLQPrefix+name, 0).Lag(resent)
+	s.DeadLetters = b.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
 	return s
 }

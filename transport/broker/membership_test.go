@@ -57,7 +57,7 @@ func TestHeartbeat(t *testing.T) {
 		t.Errorf("retry topic %+v", r)
 	}
 	b.beat("a@1", "g", "T")
-	if got := n.raft.kinds[command.KindGroupPut].Load() + n.raft.kinds[command.KindTopicPut].Load(); got != 2 {
+	if got := n.raft.Kinds[command.KindGroupPut].Load() + n.raft.Kinds[command.KindTopicPut].Load(); got != 2 {
 		t.Errorf("%d table commands", got)
 	}
 	var list remoting.ConsumerList
@@ -99,7 +99,7 @@ func TestHeartbeatBad(t *testing.T) {
 	// A group whose name cannot be stored does no harm.
 	c.beat("c@1", strings.Repeat("x", 300), "T")
 	c.beat("c@1", "a b", "T")
-	if n.raft.kinds[command.KindGroupPut].Load() != 0 {
+	if n.raft.Kinds[command.KindGroupPut].Load() != 0 {
 		t.Error("an illegal group was created")
 	}
 }

@@ -10,8 +10,8 @@ import (
 // TestMisuseWarning: the leader warns once an hour about a group whose consumers contradict each other.
 func TestMisuseWarning(t *testing.T) {
 	var log lineCounter
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.Logger = log.logger() } })
-	var m misuse
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.Logger = log.logger() } })
+	warned := map[string]time.Time{}
 	pass := func(d time.Duration) {
 		n.clock.Add(int64(d))
 		for i, tag := range []string{"A", "B"} {
@@ -24,7 +24,7 @@ func TestMisuseWarning(t *testing.T) {
 				}},
 			})
 		}
-		m.look(n.broker)
+		n.broker.warnOfMisuse(warned)
 	}
 	warnings := func() int { return log.count("group=g") }
 	pass(0)
@@ -40,7 +40,7 @@ func TestMisuseWarning(t *testing.T) {
 	if warnings() != 2 {
 		t.Errorf("%d warnings an hour later, want 2", warnings())
 	}
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	pass(2 * misuseRepeat)
 	if warnings() != 2 {
 		t.Errorf("%d warnings, the last by a follower", warnings())

@@ -102,7 +102,9 @@ func (n *notifier) take(now time.Time) (groups []string, next time.Time) {
 	next = now.Add(time.Hour)
 	for g, at := range n.mu.due {
 		if now.Before(at) {
-			next = earlier(next, at)
+			if at.Before(next) {
+				next = at
+			}
 			continue
 		}
 		n.beginLocked(g, now)
@@ -126,7 +128,7 @@ func (n *notifier) notify(group string) {
 
 // send sends the notification to the members that want accepts (nil: all) and returns how many.
 func (n *notifier) send(name string, want func(clients.Client) bool) (sent int) {
-	if g, ok := n.b.cfg.Tables.Group(name); ok && !g.NotifyConsumerIDsChangedEnable {
+	if g, ok := n.b.svc.Tables.Group(name); ok && !g.NotifyConsumerIDsChangedEnable {
 		return 0
 	}
 	cmd := remoting.Command{Code: remoting.RequestNotifyConsumerIDsChanged}
@@ -143,4 +145,11 @@ func (n *notifier) send(name string, want func(clients.Client) bool) (sent int) 
 		}
 	}
 	return sent
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

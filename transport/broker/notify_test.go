@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/membership/clients"
 	"raftmq/transport/remoting"
@@ -44,7 +45,8 @@ type crowd struct {
 
 func startCrowd(t *testing.T) *crowd {
 	c := &crowd{tables: metadata.New(), groups: clients.NewRegistry(nil)}
-	b := &Broker{cfg: Config{Tables: c.tables, Groups: c.groups}, logger: testLogger(t)}
+	b := &Broker{cfg: Config{Groups: c.groups}, svc: &messaging.Service{}, logger: testLogger(t)}
+	b.svc.Tables = c.tables
 	ctx, cancel := context.WithCancel(t.Context())
 	b.ctx = ctx
 	b.notices.init(b)

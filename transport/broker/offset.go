@@ -1,10 +1,6 @@
 package broker
 
 import (
-	"strings"
-
-	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -48,11 +44,12 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	case h.CommitOffset < 0:
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:
-		b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
+		b.svc.CommitOffset(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
 	default:
-		gathered := b.gather.add(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, &r)
+		done := func(err error) { answer.ResultWithExt(r, err) }
+		gathered := b.svc.CommitOffset(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)
 		if gathered && leader.Forwarded(cmd) {
-			signal(b.gather.soon) // the follower holds the queue's next requests until this one is answered
+			b.svc.HurryCommits() // the follower holds the queue's next requests until this one is answered
 		}
 	}
 }
@@ -65,7 +62,7 @@ func (b *Broker) queryConsumerOffset(r transport.Responder, cmd *remoting.Comman
 		answer.BadRequest(r, err)
 		return
 	}
-	if owned := cmd.Clone(); b.gather.settled(h.ConsumerGroup, h.Topic, h.QueueID, func(error) {
+	if owned := cmd.Clone(); b.svc.AfterCommits(h.ConsumerGroup, h.Topic, h.QueueID, func(error) {
 		b.leader.Only(closeConnection, b.queryConsumerOffset)(r, owned)
 	}) {
 		return
@@ -78,9 +75,10 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 	if err := h.Decode(cmd); err != nil {
 		return func(r transport.Responder) { answer.BadRequest(r, err) }
 	}
-	offset, ok := b.cfg.Tables.ConsumerOffset(h.ConsumerGroup, h.Topic, h.QueueID)
+	offset, ok := b.svc.Tables.ConsumerOffset(h.ConsumerGroup, h.Topic, h.QueueID)
 	if !ok && h.SetZeroIfNotFound {
-		offset, ok = b.youngQueue(h.ConsumerGroup, h.Topic, h.QueueID)
+		atTime := b.cfg.Groups.FromWhere(h.ConsumerGroup) == remoting.ConsumeFromTimestamp
+		offset, ok = b.svc.FirstOffset(h.Topic, h.QueueID, atTime)
 	}
 	if !ok {
 		return func(r transport.Responder) {
@@ -89,36 +87,4 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 		}
 	}
 	return answerOffset(offset)
-}
-
-// beginsAtTime reports whether a group that has no offset begins at a time
-// (CONSUME_FROM_TIMESTAMP). Its clients search for the offset of that time when none is stored. In
-// a retry topic they would then begin at the end, and skip messages.
-func (b *Broker) beginsAtTime(group, topic string) bool {
-	return b.cfg.Groups.FromWhere(group) == remoting.ConsumeFromTimestamp &&
-		!strings.HasPrefix(topic, record.RetryPrefix)
-}
-
-// youngQueue is where a new group begins in a queue of which nothing has been removed yet and
-// whose first record is still in memory: at its start, unless it begins at a time.
-func (b *Broker) youngQueue(group, topic string, queueID int32) (int64, bool) {
-	floor := b.cfg.Tables.QueueFloor([]byte(topic), queueID)
-	first, next := b.bounds(topic, queueID)
-	if first > floor {
-		return 0, false
-	}
-	if first >= next {
-		return first, true
-	}
-	if b.beginsAtTime(group, topic) {
-		return 0, false
-	}
-	req := store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: first, MaxMsgs: 1, MinFloor: floor}
-	var res store.GetResult
-	b.cfg.Store.Get(&req, &res)
-	defer res.Release()
-	if res.Status != store.Found || len(res.Buffers) == 0 {
-		return 0, false
-	}
-	return first, b.cfg.Store.Hot(record.View(res.Buffers[0]).PhyOffset())
 }

@@ -53,7 +53,7 @@ func TestOffsets(t *testing.T) {
 
 // TestGather: offsets that come together are one command, and every one is answered after it.
 func TestGather(t *testing.T) {
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = 100 * time.Millisecond } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.OffsetGather = 100 * time.Millisecond } })
 	n.putTopic("T", 8)
 	c := n.dial()
 	var wg sync.WaitGroup
@@ -74,13 +74,13 @@ func TestGather(t *testing.T) {
 			t.Errorf("queue %d: offset %d", q, o)
 		}
 	}
-	if got := n.raft.kinds[command.KindOffsetsCommit].Load(); got > 4 {
+	if got := n.raft.Kinds[command.KindOffsetsCommit].Load(); got > 4 {
 		t.Errorf("%d commands for %d updates", got, queues*rounds)
 	}
 	// More offsets than one command should carry are proposed at once.
-	n2 := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = time.Hour } })
+	n2 := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.OffsetGather = time.Hour } })
 	c2 := n2.dial()
-	for i := range gatherFull {
+	for i := range 1024 {
 		wg.Add(1)
 		c2.Go(request(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", i, 1)...),
 			func(*remoting.Command, error) {
@@ -92,7 +92,7 @@ func TestGather(t *testing.T) {
 
 // TestQuerySeesUpdate: a query waits for what was gathered before it, also from a one-way request.
 func TestQuerySeesUpdate(t *testing.T) {
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = time.Hour } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.OffsetGather = time.Hour } })
 	n.putTopic("T", 1)
 	c := n.dial()
 	for i := range int64(50) {
@@ -165,7 +165,7 @@ func TestBeginAtTime(t *testing.T) {
 
 // TestLostUpdate: what was gathered when leadership went is refused, not forgotten.
 func TestLostUpdate(t *testing.T) {
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = time.Hour } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.OffsetGather = time.Hour } })
 	c := n.dial()
 	answer := make(chan *remoting.Command, 1)
 	c.Go(request(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 7)...),
@@ -175,14 +175,10 @@ func TestLostUpdate(t *testing.T) {
 			}
 			answer <- r.Clone()
 		})
-	eventually(t, "gathered", func() bool {
-		n.broker.gather.mu.Lock()
-		defer n.broker.gather.mu.Unlock()
-		return len(n.broker.gather.mu.waiters) == 1
-	})
-	n.raft.follow(2, "")
+	want(t, c.call(remoting.RequestGetMaxOffset, nil, "topic", "T", "queueId", "0"), 0) // it comes after the commit
+	n.raft.Follow(2, "")
 	want(t, <-answer, remoting.ResponseServiceNotAvailable)
-	n.raft.lead(3)
+	n.raft.Lead(3)
 	if _, ok := n.tables.ConsumerOffset("g", "T", 0); ok {
 		t.Error("stored all the same")
 	}
@@ -208,10 +204,10 @@ func TestQueryWithoutLeader(t *testing.T) {
 	answer := make(chan *remoting.Command, 1)
 	go func() { answer <- c.queryOffset("g", "T", 0) }()
 	eventually(t, "it waits", func() bool { return n.broker.leader.Waiting() == 1 })
-	n.raft.lead(1)
+	n.raft.Lead(1)
 	want(t, <-answer, 0)
 	// Other reads are refused.
-	n.raft.follow(2, "")
+	n.raft.Follow(2, "")
 	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
 		remoting.RequestGetEarliestMsgStoreTime} {
 		go func() { answer <- c.call(code, nil, "topic", "T", "queueId", "0") }()
@@ -224,13 +220,13 @@ func TestQueryWithoutLeader(t *testing.T) {
 // TestQuerySeesUpdateThroughAFollower: Java's client replaces its own offset with the answer to a
 // query, so it would never send an overtaken commit again.
 func TestQuerySeesUpdateThroughAFollower(t *testing.T) {
-	leader := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.OffsetGather = time.Hour } })
+	leader := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.OffsetGather = time.Hour } })
 	leader.putTopic("T", 1)
 	follower := newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) { c.Forward = leader.dial().Invoke }
+		o.config = func(c *testConfig) { c.Forward = leader.dial().Invoke }
 	})
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	c := follower.dial()
 	commit := func(offset int64) {
 		if err := c.SendOneWay(request(remoting.RequestUpdateConsumerOffset, nil,
@@ -263,7 +259,7 @@ func TestForward(t *testing.T) {
 	var target atomic.Pointer[client.Client]
 	follower := newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.Forward = func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 				k := target.Load()
 				if k == nil {
@@ -274,7 +270,7 @@ func TestForward(t *testing.T) {
 		}
 	})
 	leader.putTopic("T", 1)
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	c := follower.dial()
 	// The leader cannot be reached for a moment.
 	answer := make(chan *remoting.Command, 1)
@@ -304,10 +300,10 @@ func TestForward(t *testing.T) {
 
 	// The leader answers "not me": the follower tries again and does not take it for an answer, and a
 	// forwarded request is not forwarded again.
-	leader.raft.follow(2, testOther)
+	leader.raft.Follow(2, testOther)
 	go func() { answer <- c.queryOffset("g", "T", 0) }()
 	eventually(t, "it waits", func() bool { return follower.broker.leader.Waiting() == 1 })
-	leader.raft.lead(3)
+	leader.raft.Lead(3)
 	want(t, <-answer, 0)
 }
 
@@ -352,28 +348,11 @@ func TestQueueOffsets(t *testing.T) {
 	want(t, c.call(remoting.RequestViewMessageByID, nil, "offset", "-1"), 1, "can not find message by the offset, -1")
 	want(t, c.call(remoting.RequestViewMessageByID, nil), 1)
 	// On a follower "not there" may only mean "not yet".
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	if r := want(t, c.call(remoting.RequestViewMessageByID, nil, "offset", "0"), 0); len(records(t, r.Body)) != 1 {
 		t.Errorf("body %q", r.Body)
 	}
 	want(t, c.call(remoting.RequestViewMessageByID, nil, "offset", "1"), remoting.ResponseServiceNotAvailable)
-}
-
-func TestGatherForgetsIdleQueues(t *testing.T) {
-	n := newNode(t)
-	g := &n.broker.gather
-	for i := range gatherKept + 10 {
-		g.add([]byte("g"), []byte("T"), int32(i), 1, nil)
-	}
-	eventually(t, "all are committed and forgotten", func() bool {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return len(g.mu.dirty) == 0 && g.mu.queues < gatherKept
-	})
-	eventually(t, "the last is committed too", func() bool {
-		o, _ := n.tables.ConsumerOffset("g", "T", gatherKept+9)
-		return o == 1
-	})
 }
 
 // TestAfterClose: whatever comes between Close and the server's shutdown is answered, or the
@@ -382,7 +361,7 @@ func TestAfterClose(t *testing.T) {
 	n := newNode(t)
 	n.putTopic("T", 1)
 	c := n.dial()
-	n.broker.Close()
+	n.stop()
 	for name, call := range map[string]func() *remoting.Command{
 		"send": func() *remoting.Command { return c.send("T", 0, "", []byte("x")) },
 		"pull": func() *remoting.Command { return c.pull("g", "T", 0, 0, flagPark, time.Minute) },
@@ -403,7 +382,7 @@ func TestAfterClose(t *testing.T) {
 			t.Errorf("%s: no answer", name)
 		}
 	}
-	n.raft.follow(2, "")
+	n.raft.Follow(2, "")
 	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
 	want(t, c.call(remoting.RequestGetMaxOffset, nil, "topic", "T", "queueId", "0"),
 		remoting.ResponseServiceNotAvailable)

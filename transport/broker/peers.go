@@ -28,7 +28,7 @@ const (
 
 // learning reports whether this node may not know all clients that are connected to the cluster.
 func (b *Broker) learning() bool {
-	now := b.cfg.Now()
+	now := b.svc.Now()
 	if now.Sub(b.start) < learnTime {
 		return true
 	}
@@ -44,7 +44,7 @@ func (b *Broker) looksElsewhere(cmd *remoting.Command, known bool) bool {
 
 // othersMayKnow reports whether other nodes may know clients that this one does not. known: it knows some.
 func (b *Broker) othersMayKnow(known bool) bool {
-	return b.cfg.Peers != nil && (!known || b.learning())
+	return !known || b.learning()
 }
 
 // peerAnswer is what another node answered.
@@ -60,14 +60,11 @@ func succeeded(resp *remoting.Command) bool { return resp.Code == remoting.Respo
 func (b *Broker) askPeers(
 	ctx context.Context, request func() *remoting.Command, enough func(*remoting.Command) bool,
 ) (answers []peerAnswer) {
-	if b.cfg.Peers == nil {
-		return nil
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, addr := range b.cfg.Peers() {
+	for _, addr := range b.cfg.Peers.ClientAddrs() {
 		wg.Go(func() {
 			resp, err := b.cfg.Ask(ctx, addr, request())
 			if err != nil {

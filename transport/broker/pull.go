@@ -1,320 +1,157 @@
 package broker
 
 import (
+	"context"
+	"slices"
 	"strconv"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
-	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
-// maxPullMessages bounds one answer, whatever the client asks for.
-const maxPullMessages = 1024
+// maxSuspend bounds the time for which a pull may ask to be parked. Clients give up after 30 s.
+const maxSuspend = 60 * time.Second
 
-// pull is one PULL_MESSAGE that is being served. It is pooled; its header is a view of the request
-// until it is parked, then of own.
+// pull is one PULL_MESSAGE or LITE_PULL_MESSAGE. It is pooled, and its functions are made once, so that a pull
+// allocates nothing.
 type pull struct {
-	b *Broker
-	r transport.Responder
-	h remoting.PullHeader
-	// java: a client that says in a pull what kind of filter it has, and checks tags itself.
-	java bool
-	// signer is who has sent it, nil without access control.
-	signer *auth.Signer
-
-	match func(tagsCode int64) bool
-	wants func(properties []byte) bool // of an SQL92 expression
-	// home and slow are the group's brokerId and whichBrokerWhenConsumeSlowly.
-	home, slow int64
-
-	req  store.GetRequest
-	res  store.GetResult
-	end  queueEnd
-	read time.Time     // when
-	took time.Duration // and how long it took
+	messaging.Read
+	b      *Broker
+	r      transport.Responder
+	h      remoting.PullHeader // the contents of its slices are valid only until handlePull returns
+	signer *auth.Signer        // nil without access control
+	java   bool
+	// checksTags is true for a client that says in its pull that it has a tag filter, and checks tags itself.
+	checksTags bool
 
 	resp    remoting.Command
 	ext     [4]remoting.Field
 	numbers [4 * 20]byte
-	release func() // method value, made once
-
-	// While parked; guarded by pollList.mu.
-	own        []byte // what h points to
-	deadline   time.Time
-	queue      *pollQueue
-	heapIndex  int
-	prev, next *pull // in queue
-	connPrev   *pull // of the same connection
-	connNext   *pull
+	mayCopy messaging.Permission
+	release func()
 }
 
-func newPull(b *Broker) *pull {
+func (b *Broker) newPull() *pull {
 	p := &pull{b: b}
-	p.release = p.onReleased
+	p.Done, p.Recheck, p.release = p.answer, p.checkAgain, p.free
+	p.Park = func() error { return b.cfg.Access.Park(p.signer, len(p.h.Subscription)) }
+	p.Unpark = func() { b.cfg.Access.Unpark(p.signer, len(p.h.Subscription)) }
+	p.mayCopy = func(v record.View) error { return b.cfg.Access.MayPull(p.signer, placeOf(v)) }
 	return p
 }
 
-// free returns p to the pool; it must not be used any more.
+// free releases the records and returns p to the pool.
 func (p *pull) free() {
-	p.r, p.h, p.match, p.wants = transport.Responder{}, remoting.PullHeader{}, nil, nil
-	p.req, p.signer = store.GetRequest{}, nil
-	p.resp = remoting.Command{}
-	p.queue, p.end = nil, endUnknown
-	if cap(p.own) > keptScratch {
-		p.own = nil
-	}
+	p.Reset()
+	p.r, p.h, p.signer, p.resp = transport.Responder{}, remoting.PullHeader{}, nil, remoting.Command{}
 	p.b.pulls.Put(p)
 }
 
-// onReleased is called when the kernel has taken the records.
-func (p *pull) onReleased() {
-	p.res.Release()
-	p.free()
-}
-
-// handlePull serves PULL_MESSAGE and LITE_PULL_MESSAGE (RocketMQ PullMessageProcessor) on the
-// connection's reader. Followers serve it too: they show what they have applied.
+// handlePull serves a pull on the connection's reader, on any node.
 func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p := b.pulls.Get().(*pull)
-	p.r, p.java = r, cmd.Language == remoting.LanguageJava
-	p.signer = b.cfg.Access.SignerOf(r.Conn)
-	if err := p.h.Decode(cmd); err != nil {
-		p.refuse(answer.Refuse(remoting.ResponseSystemError, "%v", err))
+	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, b.cfg.Access.SignerOf(r.Conn)
+	h := &p.h
+	if err := h.Decode(cmd); err != nil {
+		p.answer(err)
 		return
 	}
-	if f := p.check(); f == nil {
+	p.checksTags = p.java && len(h.ExpressionType) > 0 && messaging.IsTag(h.ExpressionType)
+	p.Query = messaging.Query{
+		Group:     h.ConsumerGroup,
+		Topic:     h.Topic,
+		QueueID:   h.QueueID,
+		Offset:    h.QueueOffset,
+		Max:       int(h.MaxMsgNums),
+		SkipEmpty: p.java && r.Version < remoting.VersionMinEmptyBody,
+		Gone:      r.Conn.Done(),
+	}
+	if p.signer != nil && auth.HoldsCopies(h.Topic) {
+		p.May = p.mayCopy
+	}
+	err := p.check()
+	if err == nil && h.SysFlag&remoting.PullFlagSubscription != 0 {
+		p.Filter, err = b.svc.Compile(h.ExpressionType, h.Subscription)
+	}
+	if err == nil {
 		p.begin()
-	} else if !p.awaitSubscription(f) {
-		p.refuse(f)
+	} else if !p.awaitSubscription(err) {
+		p.answer(err)
 	}
 }
 
 // begin serves a pull that has passed its checks.
 func (p *pull) begin() {
-	b := p.b
-	if p.h.SysFlag&remoting.PullFlagCommitOffset != 0 && p.h.CommitOffset >= 0 && b.leader.Leads() {
-		b.gather.add(p.h.ConsumerGroup, p.h.Topic, p.h.QueueID, p.h.CommitOffset, nil)
-	}
-	if p.h.SysFlag&remoting.PullFlagSuspend != 0 && p.h.SuspendTimeoutMillis > 0 {
-		millis := min(p.h.SuspendTimeoutMillis, maxSuspend.Milliseconds())
-		p.deadline = time.Now().Add(time.Duration(millis) * time.Millisecond)
-	} else {
-		p.deadline = time.Time{}
-	}
-	p.run(!p.deadline.IsZero())
-}
-
-// check is the order of checks of PullMessageProcessor.processRequest. It fills p.match in.
-func (p *pull) check() *answer.Refusal {
 	b, h := p.b, &p.h
-	if b.recovering() {
-		return answer.Refuse(remoting.ResponseServiceNotAvailable,
-			"service not available now. This node has not heard of a leader since it started.")
+	if h.SysFlag&remoting.PullFlagCommitOffset != 0 && h.CommitOffset >= 0 && b.leader.Leads() {
+		b.svc.CommitOffset(p.Group, p.Topic, p.QueueID, h.CommitOffset, nil)
 	}
-	group, ok := b.groupConfig(h.ConsumerGroup)
-	if !ok {
-		return p.unknownGroup()
+	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 {
+		millis := min(h.SuspendTimeoutMillis, maxSuspend.Milliseconds())
+		p.Deadline = time.Now().Add(time.Duration(millis) * time.Millisecond)
 	}
-	if !group.ConsumeEnable {
-		return answer.Refuse(remoting.ResponseNoPermission, "subscription group no permission, %s", h.ConsumerGroup)
-	}
-	p.home, p.slow = group.BrokerID, group.WhichBrokerWhenConsumeSlowly
-	topic, ok := b.cfg.Tables.TopicBytes(h.Topic)
-	if !ok {
-		return p.unknown(remoting.ResponseTopicNotExist, "topic[%s] not exist, apply first please! %s", h.Topic,
-			answer.FAQHint)
-	}
-	if topic.Perm&metadata.PermRead == 0 {
-		return answer.Refuse(remoting.ResponseNoPermission, "the topic[%s] pulling message is forbidden", h.Topic)
-	}
-	if h.QueueID < 0 || h.QueueID >= topic.ReadQueueNums {
-		return p.unknown(remoting.ResponseSystemError,
-			"queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d] consumer:[/%s]",
-			h.QueueID, h.Topic, topic.ReadQueueNums, p.r.Conn.RemoteAddr())
-	}
-	if h.SysFlag&remoting.PullFlagSubscription != 0 {
-		return p.checkCarried()
-	}
-	return p.checkHeartbeat(group.ConsumeBroadcastEnable)
+	b.svc.Read(&p.Read)
 }
 
-// unknownGroup rejects a group that does not exist, and adds the reason if its name prevents its
-// creation.
-func (p *pull) unknownGroup() *answer.Refusal {
-	reason := ""
-	if f := checkGroupName(string(p.h.ConsumerGroup)); f != nil {
-		reason = f.Remark
+// check has the order of RocketMQ's PullMessageProcessor. A pull that carries no expression gets the filter from its
+// group's heartbeats.
+func (p *pull) check() error {
+	if err := p.b.svc.CheckRead(&p.Read); err != nil || p.h.SysFlag&remoting.PullFlagSubscription != 0 {
+		return err
 	}
-	return p.unknown(remoting.ResponseSubscriptionGroupNotExist, "subscription group [%s] does not exist, %s%s",
-		p.h.ConsumerGroup, reason, answer.FAQHint)
-}
-
-// checkCarried takes the expression that the request carries.
-func (p *pull) checkCarried() *answer.Refusal {
-	var err error
-	p.match, p.wants = nil, nil
-	switch {
-	case isSQL(p.h.ExpressionType):
-		p.wants, err = p.b.filters.sql(p.h.Subscription)
-	case isTag(p.h.ExpressionType):
-		p.match, err = p.b.filters.tag(p.h.Subscription)
-	default:
-		return noFilter(p.h.ExpressionType)
-	}
-	if err != nil {
-		return answer.Refuse(remoting.ResponseSubscriptionParseFailed, "parse the consumer's subscription failed")
-	}
-	return nil
-}
-
-// checkHeartbeat uses the subscription from the group's heartbeats.
-func (p *pull) checkHeartbeat(broadcastEnabled bool) *answer.Refusal {
-	sub, online, broadcasting := p.b.cfg.Groups.Lookup(p.h.ConsumerGroup, p.h.Topic)
+	sub, online, broadcasting := p.b.cfg.Groups.Lookup(p.Group, p.Topic)
 	switch {
 	case !online:
-		return answer.Refuse(remoting.ResponseSubscriptionNotExist, "the consumer's group info not exist%s",
-			answer.FAQHint)
-	case broadcasting && !broadcastEnabled:
+		return answer.Refuse(remoting.ResponseSubscriptionNotExist,
+			"the consumer's group info not exist"+answer.FAQHint)
+	case broadcasting && !p.GroupConfig.ConsumeBroadcastEnable:
 		return answer.Refuse(remoting.ResponseNoPermission, "the consumer group[%s] can not consume by broadcast way",
-			p.h.ConsumerGroup)
+			p.Group)
 	case sub == nil:
-		return answer.Refuse(remoting.ResponseSubscriptionNotExist, "the consumer's subscription not exist%s",
-			answer.FAQHint)
-	case sub.Version < p.h.SubVersion && p.java && isTag(sub.ExpressionType) && len(p.h.ExpressionType) > 0 &&
-		isTag(p.h.ExpressionType):
-		// The client's subscription differs from the one in its heartbeats or, usually, is the same
-		// with a new version: every rebalance creates one, and a Java 5.x client that is just
-		// sending a heartbeat then sends the new version only 30 s later. Answering 25, as RocketMQ
-		// does, would stop it for that time. Clients check tags too, so unfiltered messages are
-		// always correct. (Go clients send TAG in pulls whatever they subscribed to.)
-		p.match, p.wants = nil, nil
-		return nil
+		return answer.Refuse(remoting.ResponseSubscriptionNotExist,
+			"the consumer's subscription not exist"+answer.FAQHint)
+	case sub.Version < p.h.SubVersion && p.checksTags && messaging.IsTag(sub.ExpressionType):
+		// Every rebalance gives the subscription a new version, which a Java 5.x client may announce only 30 s later.
+		// RocketMQ's answer 25 would stop the client for that time. Unfiltered messages are always correct for it.
+		p.Filter = messaging.Filter{}
 	case sub.Version < p.h.SubVersion:
 		return answer.Refuse(remoting.ResponseSubscriptionNotLatest, "the consumer's subscription not latest")
 	case sub.Unreadable:
 		return answer.Refuse(remoting.ResponseFilterDataNotExist,
 			"The broker's consumer filter data is not exist!Your expression may be wrong!")
-	case !isTag(sub.ExpressionType) && !isSQL(sub.ExpressionType):
-		return noFilter(sub.ExpressionType)
+	case !messaging.IsTag(sub.ExpressionType) && !messaging.IsSQL(sub.ExpressionType):
+		return &messaging.Error{Reason: messaging.ErrFilterType, Name: sub.ExpressionType}
+	default:
+		p.Filter = messaging.Filter{Tags: sub.Match, Properties: sub.MatchProperties}
 	}
-	p.match, p.wants = sub.Match, sub.MatchProperties
 	return nil
 }
 
-// unknown rejects a pull whose topic or group is not in the tables. A node that is not the leader
-// may not have the entry yet (Never-Guess): the client retries.
-func (p *pull) unknown(code int32, format string, args ...any) *answer.Refusal {
-	if p.b.leader.Authoritative() {
-		return answer.Refuse(code, format, args...)
+// checkAgain is check for a pull that has waited. Its user may have lost the permission meanwhile.
+func (p *pull) checkAgain() error {
+	if err := p.b.cfg.Access.StillPulls(p.signer, p.Group, p.Topic); err != nil {
+		return &messaging.Error{Reason: messaging.ErrForbidden, Cause: err}
 	}
-	f := answer.Refuse(code, format, args...)
-	f.Remark = "service not available now. This node may be behind: " + f.Remark
-	f.Code = remoting.ResponseServiceNotAvailable
-	return f
+	return p.check()
 }
 
-func (p *pull) refuse(f *answer.Refusal) {
-	r := p.r
-	p.free()
-	answer.EmptyExt(r, f.Code, f.Remark)
+// pullCodes are the response codes of the outcomes that are answered.
+var pullCodes = [...]int32{
+	messaging.Found:       remoting.ResponseSuccess,
+	messaging.ReadAgain:   remoting.ResponsePullRetryImmediately,
+	messaging.NothingNew:  remoting.ResponsePullNotFound,
+	messaging.OffsetMoved: remoting.ResponsePullOffsetMoved,
+	messaging.Released:    remoting.ResponsePullRetryImmediately,
 }
 
-// get reads the queue at the pull's offset.
-func (p *pull) get() {
-	p.req = store.GetRequest{
-		Topic:           p.h.Topic,
-		QueueID:         p.h.QueueID,
-		Offset:          p.h.QueueOffset,
-		MaxMsgs:         int(min(max(p.h.MaxMsgNums, 1), maxPullMessages)),
-		MinFloor:        p.b.cfg.Tables.QueueFloor(p.h.Topic, p.h.QueueID),
-		Match:           p.match,
-		MatchProperties: p.wants,
-		SkipEmpty:       p.java && p.r.Version < remoting.VersionMinEmptyBody,
-	}
-	began := time.Now()
-	p.b.cfg.Store.Get(&p.req, &p.res)
-	p.read = time.Now()
-	p.took = p.read.Sub(began)
-	p.b.counting.SlowGet.Observe(p.took.Milliseconds())
-}
-
-// run reads and answers, or parks the pull when there is nothing to answer yet.
-func (p *pull) run(mayPark bool) {
-	if !p.b.cfg.Store.Flags().Readable() {
-		p.refuse(answer.Refuse(remoting.ResponseSystemError, "store getMessage return null"))
-		return
-	}
-	p.get()
-	if f := p.withhold(); f != nil {
-		p.refuse(f)
-		return
-	}
-	code, next := verdict(&p.res, p.h.QueueOffset, p.res.Status != store.Found && p.b.leader.Authoritative())
-	if mayPark && p.wants != nil && p.res.Status == store.NoMatchedMessage && next >= p.res.MaxOffset {
-		// Every message wakes a pull with an SQL92 expression. A message that does not match is
-		// skipped here, not by the client.
-		p.h.QueueOffset, p.req.Offset = next, next
-		code = remoting.ResponsePullNotFound
-	}
-	if mayPark && (code == remoting.ResponsePullNotFound || code == codeBehind) {
-		p.res.Release()
-		if code == codeBehind {
-			p.deadline = earlier(p.deadline, time.Now().Add(behindWait))
-		}
-		p.b.polls.park(p)
-		return
-	}
-	if code == remoting.ResponsePullNotFound && p.confirmEnd() {
-		return
-	}
-	// Messages that are acknowledged and not yet dispatched can be read in a moment: 19 would mean
-	// that the consumer has read everything (F94).
-	if code == codeBehind ||
-		code == remoting.ResponsePullNotFound && (next < p.res.MaxOffset || p.end == endBeyond) {
-		code = remoting.ResponsePullRetryImmediately
-	}
-	suggest := int64(0)
-	if code == remoting.ResponseSuccess || p.res.Status == store.NoMatchedMessage {
-		suggest = p.suggest() // the other codes concern the queue's ends, which the leader knows best
-	}
-	p.answer(code, next, suggest)
-}
-
-// behindWait is how long a pull for an offset that this node does not have is parked at most: the
-// answer sends the client to broker id 0.
-const behindWait = time.Second
-
-// codeBehind stands for an offset that this node does not have but the leader may.
-const codeBehind int32 = -1
-
-// verdict turns a store status into code and nextBeginOffset. Only an authoritative node answers
-// that an offset is wrong; any other may be behind, so it never moves a consumer (Never-Guess).
-func verdict(res *store.GetResult, offset int64, authoritative bool) (code int32, next int64) {
-	next = res.NextBeginOffset
-	switch res.Status {
-	case store.Found:
-		return remoting.ResponseSuccess, next
-	case store.NoMatchedMessage, store.MessageWasRemoving:
-		return remoting.ResponsePullRetryImmediately, next
-	case store.OffsetFoundNull, store.OffsetOverflowOne:
-		return remoting.ResponsePullNotFound, next
-	case store.NoMatchedLogicQueue, store.NoMessageInQueue:
-		if offset == 0 {
-			return remoting.ResponsePullNotFound, 0
-		}
-	}
-	if !authoritative {
-		return codeBehind, offset
-	}
-	return remoting.ResponsePullOffsetMoved, next
-}
-
-// statusNames are the remarks of pull answers (RocketMQ GetMessageStatus).
+// statusNames are the remarks of the answers (RocketMQ's GetMessageStatus).
 var statusNames = [...]string{
 	store.Found:               "FOUND",
 	store.NoMatchedMessage:    "NO_MATCHED_MESSAGE",
@@ -323,66 +160,91 @@ var statusNames = [...]string{
 	store.OffsetOverflowBadly: "OFFSET_OVERFLOW_BADLY",
 	store.OffsetOverflowOne:   "OFFSET_OVERFLOW_ONE",
 	store.OffsetTooSmall:      "OFFSET_TOO_SMALL",
-	// RocketMQ's lookup makes the queue, so it never says NO_MATCHED_LOGIC_QUEUE
-	store.NoMatchedLogicQueue: "NO_MESSAGE_IN_QUEUE",
+	store.NoMatchedLogicQueue: "NO_MESSAGE_IN_QUEUE", // RocketMQ's lookup creates the queue
 	store.NoMessageInQueue:    "NO_MESSAGE_IN_QUEUE",
 }
 
-// answer sends the messages in p.res. p belongs to the connection afterwards.
-func (p *pull) answer(code int32, next, suggest int64) {
-	c := &p.b.counters
-	if code == remoting.ResponseSuccess {
-		c.pullFound.Add(1)
-		c.pulledMessages.Add(uint64(p.res.Count))
-		c.pulledBytes.Add(uint64(p.res.Bytes))
-		count := p.b.counting.Pull(p.h.Topic, p.h.ConsumerGroup, p.h.QueueID)
-		p.b.counting.Got(count, int64(p.res.Count), int64(p.res.Bytes), p.took,
-			p.res.BehindBytes, p.read.UnixMilli()-p.res.LastStored)
-		if p.res.ColdCount > 0 {
-			p.b.counting.Cold(count, int64(p.res.ColdCount), int64(p.res.ColdBytes))
+// answer ends the pull, unless the leader has to be asked first. The records go to the socket as views.
+func (p *pull) answer(err error) {
+	switch res := &p.Result; {
+	case err != nil:
+		answer.ResultWithExt(p.r, err)
+		p.free()
+	case p.Outcome == messaging.Dropped:
+		p.free()
+	case p.Outcome == messaging.Unconfirmed:
+		if !p.b.leader.Go(p.askForEnd) {
+			p.b.svc.ContinueRead(&p.Read, 0, false)
 		}
-	} else {
-		c.pullMiss.Add(1)
+	case len(res.Buffers) > 0:
+		p.r.ReplyViews(p.head(), res.Buffers, p.release)
+	default:
+		p.r.Reply(p.head())
+		p.free()
 	}
-	p.head(code, statusNames[p.res.Status], suggest, next, p.res.MinOffset, p.res.MaxOffset)
-	if len(p.res.Buffers) > 0 {
-		p.r.ReplyViews(&p.resp, p.res.Buffers, p.release)
-		return
-	}
-	p.r.Reply(&p.resp)
-	p.onReleased()
 }
 
-// answerRetry makes the client pull again at once at the same offset, at broker id suggest. For a
-// pull that was parked: p.res holds nothing.
-func (p *pull) answerRetry(suggest int64) {
-	minOffset, maxOffset := p.b.bounds(p.queue.topic, p.queue.id)
-	p.head(remoting.ResponsePullRetryImmediately, "", suggest, p.h.QueueOffset, minOffset, maxOffset)
-	p.r.Reply(&p.resp)
-	p.free()
-}
-
-// head fills the response in without allocating.
-func (p *pull) head(code int32, remark string, suggest, next, minOffset, maxOffset int64) {
+// head fills in the answer without allocating.
+func (p *pull) head() *remoting.Command {
 	text := p.numbers[:0]
 	field := func(i int, key string, n int64) {
 		start := len(text)
 		text = strconv.AppendInt(text, n, 10)
 		p.ext[i] = remoting.Field{Key: key, Value: text[start:len(text):len(text)]}
 	}
-	field(0, "suggestWhichBrokerId", suggest)
-	field(1, "nextBeginOffset", next)
-	field(2, "maxOffset", maxOffset)
-	field(3, "minOffset", minOffset)
-	p.resp = remoting.Command{Code: code, Remark: remark, Ext: p.ext[:]}
+	field(0, "suggestWhichBrokerId", p.suggestedBroker())
+	field(1, "nextBeginOffset", p.Next)
+	field(2, "maxOffset", p.Result.MaxOffset)
+	field(3, "minOffset", p.Result.MinOffset)
+	p.resp = remoting.Command{Code: pullCodes[p.Outcome], Ext: p.ext[:]}
+	if p.Outcome != messaging.Released {
+		p.resp.Remark = statusNames[p.Result.Status]
+	}
+	return &p.resp
 }
 
-// bounds are a queue's first and next offset, as consumers see them.
-func (b *Broker) bounds(topic string, queueID int32) (minOffset, maxOffset int64) {
-	s := b.span(topic, queueID)
-	return s.First, s.End
+// suggestedBroker is the broker id at which the client should pull next. After a released pull it is the new leader's.
+//
+// A consumer that reads messages which have left the leader's memory displaces newer ones, which other consumers and
+// followers need. So SlaveReadEnable sends it to the replica that its group names, or else to one by its queue's
+// number. When it has caught up, it is sent back. Answers about the ends of a queue send it to the leader.
+func (p *pull) suggestedBroker() int64 {
+	b, status := p.b, p.Result.Status
+	if p.Outcome == messaging.Released {
+		if s := b.svc.Raft.State(); s.Role != raftnode.Leader && s.LeaderID != "" {
+			return b.cfg.Peers.BrokerID(s.LeaderID)
+		}
+		return 0
+	}
+	if !b.cfg.SlaveReadEnable || status != store.Found && status != store.NoMatchedMessage {
+		return 0
+	}
+	replicas, wanted := b.cfg.Peers.ReplicaIDs(), p.GroupConfig.BrokerID
+	if p.Result.Lagging {
+		wanted = p.GroupConfig.WhichBrokerWhenConsumeSlowly
+	}
+	switch {
+	case slices.Contains(replicas, wanted):
+		return wanted
+	case p.Result.Lagging && len(replicas) > 0:
+		return replicas[int(p.QueueID)%len(replicas)]
+	}
+	return 0
 }
 
-func (b *Broker) span(topic string, queueID int32) messaging.Span {
-	return messaging.SpanOf(b.cfg.Store, b.cfg.Tables, topic, queueID)
+// askForEnd asks the leader where the pull's queue ends, and continues the pull.
+func (p *pull) askForEnd() {
+	b, topic := p.b, string(p.Topic)
+	ctx, cancel := context.WithTimeout(b.ctx, messaging.BehindWait)
+	defer cancel()
+	ask := &remoting.Command{Code: remoting.RequestGetMaxOffset}
+	ask.Set("topic", topic)
+	ask.Set("queueId", strconv.Itoa(int(p.QueueID)))
+	var end remoting.OffsetResponse
+	resp, err := b.leader.Do(ctx, messaging.BehindWait, ask, func(ctx context.Context) bool {
+		end.Offset = b.svc.Span(topic, p.QueueID).End
+		return b.svc.Raft.Confirm(ctx) == nil
+	})
+	reached := err == nil && (resp == nil || resp.Code == remoting.ResponseSuccess && end.Decode(resp) == nil)
+	b.svc.ContinueRead(&p.Read, end.Offset, reached)
 }

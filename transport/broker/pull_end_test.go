@@ -12,7 +12,7 @@ func TestFollowerConfirmsTheEndOfAQueue(t *testing.T) {
 	t.Parallel()
 	leader := newNode(t)
 	follower := followerOf(t, leader)
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	for _, n := range []*node{leader, follower} {
 		n.putTopic("T", 2)
 	}
@@ -34,13 +34,13 @@ func TestFollowerConfirmsTheEndOfAQueue(t *testing.T) {
 	answer := make(chan *remoting.Command, 1)
 	go func() { answer <- pull(1, 0) }()
 	eventually(t, "the pull is parked", func() bool { return follower.broker.Stats().ParkedPulls == 1 })
-	follower.raft.lead(2)
+	follower.raft.Lead(2)
 	want(t, follower.dial().send("T", 1, "", []byte("x")), 0)
 	want(t, <-answer, 0)
 	// A node that leads no longer, and knows no leader, can't say that this was all.
 	follower.waitReadable("T", 1, 1)
-	leader.raft.follow(3, "")
-	follower.raft.follow(3, testOther)
+	leader.raft.Follow(3, "")
+	follower.raft.Follow(3, testOther)
 	began := time.Now()
 	want(t, pull(1, 1), remoting.ResponsePullRetryImmediately)
 	if took := time.Since(began); took > waitLong/2 {

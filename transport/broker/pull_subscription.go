@@ -35,11 +35,13 @@ type askedConsumer struct {
 
 // awaitSubscription takes a pull that would be refused for its subscription, and checks it again when the consumer has
 // been asked. It returns false if the refusal stands.
-func (p *pull) awaitSubscription(f *answer.Refusal) bool {
-	if !p.java || f.Code != remoting.ResponseSubscriptionNotLatest && f.Code != remoting.ResponseSubscriptionNotExist {
+func (p *pull) awaitSubscription(err error) bool {
+	f, ok := err.(*answer.Refusal)
+	if !ok || !p.java ||
+		f.Code != remoting.ResponseSubscriptionNotLatest && f.Code != remoting.ResponseSubscriptionNotExist {
 		return false
 	}
-	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.h.ConsumerGroup)}
+	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.Group)}
 	m, ok := b.cfg.Groups.Member(key.group, key.conn)
 	if !ok || m.Version < remoting.VersionMinRunningInfo {
 		return false
@@ -54,7 +56,7 @@ func (p *pull) awaitSubscription(f *answer.Refusal) bool {
 	if a.pulls == nil {
 		a.pulls = map[askedConsumer][]*pull{}
 	}
-	p.keep()
+	p.Keep()
 	a.pulls[key] = append(waiting, p)
 	return true
 }
@@ -82,12 +84,12 @@ func (b *Broker) learnSubscriptions(key askedConsumer, m clients.Client) {
 	delete(b.asked.pulls, key)
 	b.asked.mu.Unlock()
 	for _, p := range pulls {
-		if s := told[string(p.h.Topic)]; s != nil {
+		if s := told[string(p.Topic)]; s != nil {
 			b.cfg.Groups.Resubscribe(key.group, key.conn, b.subscription(s))
 			delete(told, s.Topic)
 		}
-		if f := p.checkAgain(); f != nil {
-			p.refuse(f)
+		if err := p.checkAgain(); err != nil {
+			p.answer(err)
 			continue
 		}
 		p.begin()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/remoting"
 )
@@ -212,37 +213,6 @@ func TestPullChecks(t *testing.T) {
 	}
 }
 
-// The search for the next deadline reads parked pulls only, not one that was removed and is reused for
-// another request at the same time (found by the race detector).
-func TestDeadlineOfAParkedPull(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 1)
-	c := n.dial()
-	n.fill(c, "T", 0, "")
-	stop := make(chan struct{})
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			select {
-			case <-stop:
-				return
-			default:
-				n.broker.polls.expire(time.Now())
-			}
-		}
-	})
-	defer wg.Wait()
-	defer close(stop)
-	for i := range int64(300) {
-		answered := make(chan *remoting.Command, 1)
-		go func() { answered <- c.pull("g", "T", 0, i+1, flagPark, 20*time.Second) }()
-		eventually(t, "parked", func() bool { return n.broker.Stats().ParkedPulls == 1 })
-		n.broker.ReleaseParked()
-		want(t, <-answered, 20)
-		want(t, c.send("T", 0, "", []byte("x")), 0)
-	}
-}
-
 // TestLongPoll: parked, woken by a message that the filter lets through, answered 19 at the timeout.
 func TestLongPoll(t *testing.T) {
 	n := newNode(t)
@@ -280,17 +250,10 @@ func TestLongPoll(t *testing.T) {
 		answer <- p.pull("g", "T", 0, 4, flagPark, 0, "suspendTimeoutMillis", strconv.FormatInt(math.MaxInt64, 10))
 	}()
 	eventually(t, "parked", func() bool { return n.broker.Stats().ParkedPulls == 1 || len(answer) > 0 })
-	n.broker.ReleaseParked()
+	n.svc.ReleaseReads()
 	want(t, <-answer, 20)
 	// Nothing is parked without the flag.
 	want(t, p.pull("g", "T", 0, 4, flagCarried, time.Minute), 19)
-	// The sweep advances a pull whose filter rejects all messages.
-	park("none", 4, time.Minute)
-	n.fill(c, "T", 0, "a", "a")
-	n.broker.polls.sweep()
-	if got := pullResponse(t, want(t, <-answer, 20, "NO_MATCHED_MESSAGE")); got.NextBeginOffset != 6 {
-		t.Errorf("%+v", got)
-	}
 }
 
 // TestWakeRace is F77: a pull that is parked in the same moment as a message arrives is woken at once.
@@ -366,7 +329,7 @@ func TestParkedPullsOfClosedConnection(t *testing.T) {
 }
 
 func TestParkedPullsAreBounded(t *testing.T) {
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.MaxHeldPulls = 2 } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.MaxParkedReads = 2 } })
 	n.putTopic("T", 1)
 	c := n.dial()
 	for range 2 {
@@ -406,36 +369,36 @@ func TestSteer(t *testing.T) {
 	}
 	answers := make(chan pullAnswer, 4)
 	park(answers)
-	n.raft.follow(2, "") // lost; who is next is not known
+	n.raft.Follow(2, "") // lost; who is next is not known
 	select {
 	case r := <-answers:
 		t.Fatalf("answered before the next leader was known: %+v", r)
 	case <-time.After(20 * time.Millisecond):
 	}
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	expect("new leader known", <-answers, 2)
 
 	// A follower parks as well and is not disturbed by other changes.
 	park(answers)
-	n.raft.follow(3, "")
-	n.raft.follow(3, "n3")
+	n.raft.Follow(3, "")
+	n.raft.Follow(3, "n3")
 	select {
 	case r := <-answers:
 		t.Fatalf("a follower's pull was answered: %+v", r)
 	case <-time.After(20 * time.Millisecond):
 	}
-	n.raft.lead(4)
-	n.raft.follow(5, testOther) // at once
+	n.raft.Lead(4)
+	n.raft.Follow(5, testOther) // at once
 	expect("lost and known", <-answers, 2)
 
-	n.raft.lead(6)
+	n.raft.Lead(6)
 	park(answers)
-	n.raft.follow(7, "")
+	n.raft.Follow(7, "")
 	expect("no leader in time", <-answers, 0)
 
-	n.raft.follow(7, testOther)
+	n.raft.Follow(7, testOther)
 	park(answers)
-	n.broker.Close()
+	n.stop()
 	expect("shutdown", <-answers, 2)
 	wg.Wait()
 	expect("after shutdown", pullResponse(t, c.pull("g", "T", 0, 1, flagPark, time.Minute)), 2)
@@ -448,7 +411,7 @@ func TestFollowerPull(t *testing.T) {
 	n.putTopic("T", 1)
 	c := n.dial()
 	n.fill(c, "T", 0, "", "")
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	if m := records(t, want(t, c.pull("g", "T", 0, 0, flagCarried, 0), 0).Body); len(m) != 2 {
 		t.Errorf("%d messages", len(m))
 	}
@@ -458,7 +421,7 @@ func TestFollowerPull(t *testing.T) {
 	}
 	started := time.Now()
 	if p := pullResponse(t, c.pull("g", "T", 0, 100, flagPark, time.Minute)); p.Code != 20 ||
-		p.NextBeginOffset != 100 || time.Since(started) < behindWait/2 {
+		p.NextBeginOffset != 100 || time.Since(started) < messaging.BehindWait/2 {
 		t.Errorf("beyond, parked: %+v after %v", p, time.Since(started))
 	}
 	for name, r := range map[string]*remoting.Command{
@@ -470,7 +433,7 @@ func TestFollowerPull(t *testing.T) {
 	}
 	// No commit is taken here.
 	c.pull("g", "T", 0, 0, flagCarried|remoting.PullFlagCommitOffset, 0, "commitOffset", "2")
-	n.raft.lead(3)
+	n.raft.Lead(3)
 	if _, ok := n.tables.ConsumerOffset("g", "T", 0); ok {
 		t.Error("a follower took an offset")
 	}
@@ -482,11 +445,11 @@ func TestRecovering(t *testing.T) {
 	n.putTopic("T", 1)
 	c := n.dial()
 	want(t, c.pull("g", "T", 0, 0, flagCarried, 0), remoting.ResponseServiceNotAvailable)
-	n.raft.become(raftnode.State{Role: raftnode.Candidate, Term: 1})
+	n.raft.Become(raftnode.State{Role: raftnode.Candidate, Term: 1})
 	want(t, c.pull("g", "T", 0, 0, flagCarried, 0), remoting.ResponseServiceNotAvailable)
-	n.raft.follow(2, testOther) // which can't be asked whether that is all
+	n.raft.Follow(2, testOther) // which can't be asked whether that is all
 	want(t, c.pull("g", "T", 0, 0, flagCarried, 0), remoting.ResponsePullRetryImmediately)
-	n.raft.follow(3, "") // an election later on is another matter
+	n.raft.Follow(3, "") // an election later on is another matter
 	want(t, c.pull("g", "T", 0, 0, flagCarried, 0), remoting.ResponsePullRetryImmediately)
 }
 
@@ -500,7 +463,7 @@ func TestPullCommits(t *testing.T) {
 		o, _ := n.tables.ConsumerOffset("g", "T", 0)
 		return o == 2
 	})
-	before := n.raft.kinds[command.KindOffsetsCommit].Load()
+	before := n.raft.Kinds[command.KindOffsetsCommit].Load()
 	c.pull("g", "T", 0, 2, flagCarried|remoting.PullFlagCommitOffset, 0, "commitOffset", "-1")
 	c.pull("g", "T", 0, 2, flagCarried|remoting.PullFlagCommitOffset, 0, "commitOffset", "2")
 	c.pull("g", "T", 0, 3, flagCarried|remoting.PullFlagCommitOffset, 0, "commitOffset", "3")
@@ -508,7 +471,7 @@ func TestPullCommits(t *testing.T) {
 		o, _ := n.tables.ConsumerOffset("g", "T", 0)
 		return o == 3
 	})
-	if got := n.raft.kinds[command.KindOffsetsCommit].Load(); got != before+1 {
+	if got := n.raft.Kinds[command.KindOffsetsCommit].Load(); got != before+1 {
 		t.Errorf("%d commands, an offset that does not change needs none", got-before)
 	}
 }

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	"fmt"
+	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,7 +10,7 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/raftnode"
+	"raftmq/fsm/messaging"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 
@@ -74,7 +74,7 @@ func TestDiskFull(t *testing.T) {
 	want(t, c.call(remoting.RequestSendMessage, batchBody("a", "b"), sendFields("T", 0, "", "batch", "true")...),
 		remoting.ResponseServiceNotAvailable, text)
 	want(t, c.end(h, remoting.TransactionCommit), remoting.ResponseServiceNotAvailable, "Service not available now.")
-	if got := n.raft.kinds[command.KindAppend].Load(); got != 2 {
+	if got := n.raft.Kinds[command.KindAppend].Load(); got != 2 {
 		t.Errorf("%d appends were proposed", got)
 	}
 	// Reads still work.
@@ -102,9 +102,7 @@ func TestPageCacheBusy(t *testing.T) {
 	}
 	ahead.Store(int64(2 * time.Second))
 	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseSystemBusy, answer.RemarkRejected)
-	if err := n.broker.propose(nil); err == nil || refusalOf(err, 0).Code != remoting.ResponseSystemError ||
-		refusalOf(err, 0).Remark != "[PC_SYNCHRONIZED]broker busy, start flow control for a while" ||
-		endRefusalOf(err, 0).Remark != "OS page cache busy, please try another machine" {
+	if err := n.svc.MayStore(); !errors.Is(err, messaging.ErrStoreStalled) {
 		t.Errorf("behind the gate: %v", err)
 	}
 	ahead.Store(int64(10_000 * time.Second)) // the guard: so long is no hold of a lock
@@ -117,36 +115,6 @@ func TestPageCacheBusy(t *testing.T) {
 	n.store.Publish()
 }
 
-// TestPutStatuses is the table above putRefused, for what the store says before anything is proposed.
-func TestPutStatuses(t *testing.T) {
-	n := newNode(t)
-	for _, c := range []struct {
-		status        store.PutStatus
-		code          int32
-		remark, ofEnd string
-	}{
-		{store.CreateMappedFileFailed, 1, "create mapped file failed, server is busy or broken.",
-			"Create mapped file failed."},
-		{store.OSPageCacheBusy, 1, "[PC_SYNCHRONIZED]broker busy, start flow control for a while",
-			"OS page cache busy, please try another machine"},
-		{store.ServiceNotAvailable, 14, n.broker.serviceNotAvailable(), "Service not available now."},
-	} {
-		err := fmt.Errorf("wrapped: %w", n.broker.putRefused(c.status))
-		if f := refusalOf(err, 0); f.Code != c.code || f.Remark != c.remark {
-			t.Errorf("%d: %d %q", c.status, f.Code, f.Remark)
-		}
-		if f := endRefusalOf(err, 0); f.Code != c.code || f.Remark != c.ofEnd {
-			t.Errorf("%d: end: %d %q", c.status, f.Code, f.Remark)
-		}
-	}
-	if f := refusalOf(command.ErrNoResult, 0); f.Code != 1 || f.Remark != "UNKNOWN_ERROR" {
-		t.Errorf("no result: %d %q", f.Code, f.Remark)
-	}
-	if f := endRefusalOf(raftnode.ErrTooLarge, 100); f.Code != 13 || f.Remark[:20] != "The message is illeg" {
-		t.Errorf("too large: %d %q", f.Code, f.Remark)
-	}
-}
-
 // TestClosedStore: a store that was shut down is RocketMQ's third reason.
 func TestClosedStore(t *testing.T) {
 	n := newNode(t)
@@ -156,63 +124,9 @@ func TestClosedStore(t *testing.T) {
 	if err := n.store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable, n.broker.serviceNotAvailable())
-}
-
-// TestRefusalWarnings: the first of consecutive refusals is logged, and each 50,000th, whatever the reason; a
-// successful put ends the row.
-func TestRefusalWarnings(t *testing.T) {
-	var disk fullDisk
-	var lines lineCounter
-	n := newNode(t, func(o *nodeOptions) {
-		o.store.Disk, o.store.SpaceInterval = disk.stat, time.Millisecond
-		o.config = func(c *Config) { c.Logger = lines.logger() }
-	})
-	n.putTopic("T", 1)
-	c := n.dial()
-	disk.used.Store(95)
-	eventually(t, "disk full", func() bool { return !n.store.Flags().Writeable() })
-	for range 3 {
-		want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	}
-	if got := lines.count("rejecting messages"); got != 1 {
-		t.Errorf("%d lines for three refusals", got)
-	}
-	n.raft.follow(2, testOther)
-	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	if got := lines.count("rejecting messages"); got != 1 {
-		t.Errorf("%d lines, a follower counts on", got)
-	}
-	n.broker.refused.row.Store(refusalsPerWarning)
-	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	if got := lines.count("rejecting messages"); got != 2 {
-		t.Errorf("%d lines at the 50,000th", got)
-	}
-	n.raft.lead(3)
-	disk.used.Store(10)
-	eventually(t, "space", func() bool { return n.store.Flags().Writeable() })
-	want(t, c.send("T", 0, "", []byte("x")), 0)
-	if row := n.broker.refused.row.Load(); row != 0 {
-		t.Errorf("%d in a row after a put", row)
-	}
-	disk.used.Store(95)
-	eventually(t, "disk full", func() bool { return !n.store.Flags().Writeable() })
-	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	if got := lines.count("rejecting messages"); got != 3 {
-		t.Errorf("%d lines, a new row begins with one", got)
-	}
-	// Slow puts: logged once in ten seconds.
-	for range 5 {
-		n.broker.warnSlow(slowPut+time.Millisecond, 100)
-	}
-	n.broker.warnSlow(slowPut, 100)
-	if got := lines.count("storing a message was slow"); got != 1 {
-		t.Errorf("%d lines for five slow puts", got)
-	}
-	n.clock.Add(int64(11 * time.Second))
-	n.broker.warnSlow(time.Second, 100)
-	if got := lines.count("suppressed=4"); got != 1 {
-		t.Errorf("%d lines say how many were suppressed", got)
+	r := want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
+	if !strings.Contains(r.Remark, "message store has been shut down") {
+		t.Errorf("remark %q", r.Remark)
 	}
 }
 
@@ -220,12 +134,13 @@ func TestRefusalWarnings(t *testing.T) {
 // and reads and offset commits still work (F27).
 func TestPeersFull(t *testing.T) {
 	var full atomic.Bool
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.PeersFull = full.Load } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.PeersFull = full.Load } })
 	n.putTopic("T", 1)
 	c := n.dial()
 	want(t, c.send("T", 0, "", []byte("x")), 0)
 	full.Store(true)
-	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable, remarkPeersFull)
+	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable, "service not available now. "+
+		"The disks of so many replicas are full that no majority could store the message")
 	n.waitReadable("T", 0, 1)
 	want(t, c.pull("g", "T", 0, 0, flagCarried, 0), 0)
 	want(t, c.call(remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", "g", "topic", "T", "queueId", "0",

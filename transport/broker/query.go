@@ -46,18 +46,13 @@ func (b *Broker) searchOffset(cmd *remoting.Command) func(transport.Responder) {
 	if err := h.Decode(cmd); err != nil {
 		return func(r transport.Responder) { answer.BadRequest(r, err) }
 	}
-	first, next := b.bounds(h.Topic, h.QueueID)
-	search := b.cfg.Store.OffsetByTime
-	if strings.EqualFold(h.BoundaryType, "upper") {
-		search = b.cfg.Store.LastOffsetByTime
-	}
-	offset, err := search(h.Topic, h.QueueID, h.Timestamp)
+	offset, err := b.svc.OffsetAt(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
 	if err != nil {
 		return func(r transport.Responder) {
 			r.ReplyError(remoting.ResponseSystemBusy, "the offset cannot be looked up now: "+err.Error())
 		}
 	}
-	return answerOffset(min(max(offset, first), next))
+	return answerOffset(offset)
 }
 
 // earliestStoreTime serves GET_EARLIEST_MSG_STORETIME: -1 for an empty queue.
@@ -65,7 +60,7 @@ func (b *Broker) earliestStoreTime(cmd *remoting.Command) func(transport.Respond
 	return b.onQueue(cmd, func(h *remoting.QueueHeader, first, next int64) func(transport.Responder) {
 		t := int64(-1)
 		if first < next {
-			t = b.cfg.Store.StoreTimeAt(h.Topic, h.QueueID, first)
+			t = b.svc.Store.StoreTimeAt(h.Topic, h.QueueID, first)
 		}
 		return func(r transport.Responder) {
 			resp := remoting.Command{}
@@ -102,14 +97,14 @@ func (b *Broker) replyRecord(r transport.Responder, cmd *remoting.Command, offse
 	if offset < 0 {
 		return false, nil
 	}
-	rec, release, err := b.cfg.Store.RecordAt(offset)
+	rec, release, err := b.svc.Store.RecordAt(offset)
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return false, nil
 	case err != nil:
 		return false, err
 	}
-	if err := b.mayUse(cmd, auth.Read, rec); err != nil {
+	if err := b.permission(cmd, auth.Read)(rec); err != nil {
 		release()
 		r.ReplyError(remoting.ResponseNoPermission, err.Error())
 		return true, nil

@@ -77,7 +77,7 @@ func (b *Broker) queryMessage(r transport.Responder, cmd *remoting.Command) {
 func (b *Broker) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
 	ctx, cancel := context.WithTimeout(b.ctx, queryWait)
 	defer cancel()
-	res, err := b.cfg.Store.Query(ctx, q)
+	res, err := b.svc.Store.Query(ctx, q)
 	if err != nil || !auth.HoldsCopies([]byte(q.Topic)) {
 		return res, err
 	}

@@ -83,7 +83,7 @@ func TestQueryMessage(t *testing.T) {
 		t.Errorf("without maxNum: %d %q", r.Code, r.Remark)
 	}
 	// A follower gives what it has; "nothing" only the leader may say.
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	r := want(t, c.call(remoting.RequestQueryMessage, nil, queryFields("T", "k4", 32, false)...), 0)
 	if got := bodies(r); !slices.Equal(got, []byte{4}) {
 		t.Errorf("follower: %v", got)

@@ -11,7 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
+	"raftmq/transport"
+	"raftmq/transport/answer"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -39,12 +42,12 @@ func newRelay(t *testing.T, hold time.Duration) (leader, follower *node, link *r
 	link.on.Store(true)
 	follower = newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.HoldWrites, c.MaxHeldWrites = hold, 20_000
 			c.Relay, c.Relays = link.relay, link.on.Load
 		}
 	})
-	follower.raft.follow(2, testOther)
+	follower.raft.Follow(2, testOther)
 	return leader, follower, link
 }
 
@@ -131,17 +134,17 @@ func TestRelay(t *testing.T) {
 func TestRelayWhileTheLeaderChanges(t *testing.T) {
 	leader, follower, link := newRelay(t, 300*time.Millisecond)
 	c := follower.dial()
-	leader.raft.follow(3, testOther)
-	time.AfterFunc(50*time.Millisecond, func() { leader.raft.lead(4) })
+	leader.raft.Follow(3, testOther)
+	time.AfterFunc(50*time.Millisecond, func() { leader.raft.Lead(4) })
 	want(t, c.send("T", 0, "", []byte("x")), 0)
 
-	leader.raft.follow(5, testOther)
+	leader.raft.Follow(5, testOther)
 	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	leader.raft.lead(6)
+	leader.raft.Lead(6)
 
 	want(t, c.send("T", 0, "", []byte("x"), forwardedField, "true"), remoting.ResponseServiceNotAvailable)
 
-	leader.raft.paused.Store(true)
+	leader.raft.Paused.Store(true)
 	answer := make(chan *remoting.Command, 1)
 	go func() { answer <- c.send("T", 0, "", []byte("x")) }()
 	eventually(t, "a write is in flight", func() bool { return follower.broker.writes.Stats().Passing > 0 })
@@ -150,7 +153,7 @@ func TestRelayWhileTheLeaderChanges(t *testing.T) {
 		"outcome is unknown") {
 		t.Errorf("remark %q", resp.Remark)
 	}
-	leader.raft.paused.Store(false)
+	leader.raft.Paused.Store(false)
 	eventually(t, "nothing is owed", func() bool { return follower.broker.writes.Stats().Passing == 0 })
 	if got := leader.store.MaxOffset("T", 0); got > 2 {
 		t.Errorf("%d messages stored: some were passed on twice", got)
@@ -165,7 +168,7 @@ func TestRelayEnds(t *testing.T) {
 	answer := make(chan *remoting.Command, 1)
 	go func() { answer <- c.send("T", 0, "", []byte("x")) }()
 	eventually(t, "a write waits", func() bool { return follower.broker.Stats().WaitingWrites == 1 })
-	follower.broker.Close()
+	follower.stop()
 	ctx, cancel := context.WithTimeout(context.Background(), waitLong)
 	defer cancel()
 	select {
@@ -186,10 +189,10 @@ func TestRelayTellsTheMeaningsOf14Apart(t *testing.T) {
 		remark string
 		again  bool
 	}{
-		{"leadership lost", func(n *node) { n.raft.lose.Store(&raftnode.ErrLeadershipLost) }, "in flight", false},
-		{"apply failed", func(n *node) { n.raft.lose.Store(&io.ErrShortWrite) }, "short write", false},
-		{"disks full", func(n *node) { n.broker.cfg.PeersFull = func() bool { return true } }, "are full", false},
-		{"deposed", func(n *node) { n.raft.follow(3, testOther) }, "does not lead", true},
+		{"leadership lost", func(n *node) { n.raft.Lose.Store(&raftnode.ErrLeadershipLost) }, "in flight", false},
+		{"apply failed", func(n *node) { n.raft.Lose.Store(&io.ErrShortWrite) }, "short write", false},
+		{"disks full", func(n *node) { n.svc.PeersFull = func() bool { return true } }, "are full", false},
+		{"deposed", func(n *node) { n.raft.Follow(3, testOther) }, "does not lead", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			leader, follower, _ := newRelay(t, hold)
@@ -212,22 +215,25 @@ func TestRelayTellsTheMeaningsOf14Apart(t *testing.T) {
 
 // TestMeaningsOfTheBrokersRemarks: a node that forwards reads the remark, so each must keep its meaning.
 func TestMeaningsOfTheBrokersRemarks(t *testing.T) {
-	b := newNode(t).broker
-	for remark, want := range map[string]remoting.Unavailable{
-		b.unavailable().Remark:                          remoting.NotLeader,
-		refusalOf(raftnode.ErrNotLeader, 0).Remark:      remoting.NotLeader,
-		refusalOf(raftnode.ErrClosed, 0).Remark:         remoting.NotLeader,
-		refusalOf(raftnode.ErrLeadershipLost, 0).Remark: remoting.OutcomeUnknown,
-		refusalOf(io.EOF, 0).Remark:                     remoting.OutcomeUnknown,
-		b.serviceNotAvailable():                         remoting.StoreRefuses,
-		remarkPeersFull:                                 remoting.StoreRefuses,
-	} {
-		if got := remoting.UnavailableOf(remark); got != want {
-			t.Errorf("%q means %d, want %d", remark, got, want)
+	n := newNode(t)
+	means := func(err error, want remoting.Unavailable) {
+		t.Helper()
+		if f := answer.Of(transport.Responder{}, err); f.Code != 14 || remoting.UnavailableOf(f.Remark) != want {
+			t.Errorf("%d %q does not mean %d", f.Code, f.Remark, want)
 		}
 	}
-	b.Close()
-	if remark := b.unavailable().Remark; remoting.UnavailableOf(remark) != remoting.NotLeader {
-		t.Errorf("a node that stops says %q", remark)
+	for cause, want := range map[error]remoting.Unavailable{
+		raftnode.ErrNotLeader:      remoting.NotLeader,
+		raftnode.ErrClosed:         remoting.NotLeader,
+		raftnode.ErrLeadershipLost: remoting.OutcomeUnknown,
+		io.EOF:                     remoting.OutcomeUnknown,
+	} {
+		n.raft.Refuse.Store(&cause)
+		means(n.svc.ProposeRecords(nil), want)
 	}
+	means(&messaging.Error{Reason: messaging.ErrNotWriteable}, remoting.StoreRefuses)
+	means(&messaging.Error{Reason: messaging.ErrPeersFull}, remoting.StoreRefuses)
+	means(n.broker.unavailable(), remoting.NotLeader)
+	n.stop()
+	means(n.broker.unavailable(), remoting.NotLeader)
 }

@@ -8,17 +8,14 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
 
-// Names of the properties of request-reply (RocketMQ MessageConst).
-const (
-	propertyReplyTo       = "REPLY_TO_CLIENT"
-	propertyPushReplyTime = "PUSH_REPLY_TIME"
-)
+const propertyPushReplyTime = "PUSH_REPLY_TIME"
 
 // askClient is how long a client may take to answer a request of the broker (RocketMQ Broker2Client.callClient).
 const askClient = 10 * time.Second
@@ -28,70 +25,63 @@ type invoker interface {
 	Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error)
 }
 
-// replyProposal is one reply: handed to the producer that waits for it, and then stored, as
-// RocketMQ does with storeReplyMessageEnable. The stored reply is only a record and is never
-// consumed, so only a leader stores it.
-type replyProposal struct {
-	b       *Broker
-	r       transport.Responder
-	code    int32
-	remark  string
-	queueID int32
-	record  []byte
-}
-
 // sendReply serves SEND_REPLY_MESSAGE and its v2 form (RocketMQ ReplyMessageProcessor) on any node:
 // the waiting producer may be connected to any.
 func (b *Broker) sendReply(r transport.Responder, cmd *remoting.Command) {
 	owned := cmd.Clone()
 	if !b.leader.Go(func() { b.reply(r, owned) }) {
-		b.replySend(r, answer.Refuse(remoting.ResponseSystemBusy, answer.RemarkOverload))
+		refuseSend(r, answer.Refuse(remoting.ResponseSystemBusy, answer.RemarkOverload))
 	}
 }
 
+// reply hands a reply to the producer that waits for it, and then stores it. The stored reply is never consumed, so a
+// node that cannot store it answers with the id 0, as RocketMQ does without storeReplyMessageEnable.
 func (b *Broker) reply(r transport.Responder, cmd *remoting.Command) {
-	var h remoting.SendHeader
-	queueID, f := b.sendTarget(&h, r, cmd)
-	if f == nil && len(cmd.Body) > b.cfg.MaxMessageSize {
-		f = messageIllegal(b.cfg.MaxMessageSize)
+	s := b.sends.Get().(*send)
+	defer s.free()
+	err := s.decode(r, cmd)
+	if err == nil {
+		err = b.svc.ChooseQueue(&s.Send)
 	}
-	if f != nil {
-		b.replySend(r, f)
+	if err == nil && len(cmd.Body) > b.svc.MaxMessageSize {
+		err = &messaging.Error{Reason: messaging.ErrTooLarge, Number: int64(b.svc.MaxMessageSize)}
+	}
+	if err != nil {
+		refuseSend(r, err)
 		return
 	}
-	m := record.Message{
-		Topic:          h.Topic,
-		QueueID:        queueID,
-		Flag:           h.Flag,
-		SysFlag:        h.SysFlag &^ record.SysFlagTransaction,
-		BornTimestamp:  h.BornTimestamp,
-		BornHost:       r.Conn.RemoteAddr(),
-		StoreHost:      b.cfg.StoreHost,
-		ReconsumeTimes: h.ReconsumeTimes,
-		Body:           cmd.Body,
-		Properties:     record.AppendPropertiesWithout(nil, h.Properties),
+	m := &s.Message
+	m.SysFlag, m.BornHost = m.SysFlag&^record.SysFlagTransaction, r.Conn.RemoteAddr()
+	m.Properties = record.AppendPropertiesWithout(nil, m.Properties)
+	resp := &remoting.Command{}
+	if resp.Remark = b.pushReply(&s.h, m); resp.Remark != "" {
+		resp.Code = remoting.ResponseSystemError
 	}
-	p := &replyProposal{b: b, r: r, queueID: queueID}
-	if remark := b.pushReply(&h, &m); remark != "" {
-		p.code, p.remark = remoting.ResponseSystemError, remark
+	resp.Set("queueId", itoa(m.QueueID))
+	resp.Set(messaging.PropertyTraceSwitch, "true")
+	resp.Set(messaging.PropertyRegion, messaging.Region)
+	stored := func(at command.Result, err error) {
+		resp.Set("msgId", "0")
+		if err == nil {
+			resp.Set("msgId", string(record.AppendMessageID(nil, b.svc.StoreHost, at.PhyOffset)))
+		}
+		resp.Set("queueOffset", strconv.FormatInt(at.QueueOffset, 10))
+		r.Reply(resp)
 	}
-	if len(m.Body) == 0 || len(m.Properties) > record.MaxPropertiesLen || !b.fits(&m, 0) {
-		p.answer("0", 0)
+	if len(m.Body) == 0 {
+		stored(command.Result{}, messaging.ErrIllegalMessage)
 		return
 	}
-	p.record = record.Append(nil, &m)
-	if err := b.propose(p); err != nil {
-		p.answer("0", 0)
-	}
+	b.svc.StoreMessage(m, stored)
 }
 
 // pushReply delivers a reply and returns why that failed, "" if it did not.
 func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark string) {
-	to, ok := record.Property(m.Properties, propertyReplyTo)
+	to, ok := record.Property(m.Properties, messaging.PropertyReplyTo)
 	if !ok {
-		return "reply message properties[" + propertyReplyTo + "] is null"
+		return "reply message properties[" + messaging.PropertyReplyTo + "] is null"
 	}
-	client, now := string(to), strconv.FormatInt(b.cfg.Now().UnixMilli(), 10)
+	client, now := string(to), strconv.FormatInt(b.svc.Now().UnixMilli(), 10)
 	push := remoting.PushReplyHeader{
 		ProducerGroup:         string(h.ProducerGroup),
 		Topic:                 string(h.Topic),
@@ -106,8 +96,8 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 		ReconsumeTimes: h.ReconsumeTimes,
 		UnitMode:       h.UnitMode,
 		BornHost:       m.BornHost.String(),
-		StoreHost:      b.cfg.StoreHost.String(),
-		StoreTimestamp: b.cfg.Now().UnixMilli(),
+		StoreHost:      b.svc.StoreHost.String(),
+		StoreTimestamp: b.svc.Now().UnixMilli(),
 	}
 	cmd := &remoting.Command{Code: remoting.RequestPushReplyMessageToClient, Body: m.Body}
 	push.Encode(cmd)
@@ -184,42 +174,4 @@ func (b *Broker) relayReply(r transport.Responder, cmd *remoting.Command) {
 	}) {
 		answer.Busy(r)
 	}
-}
-
-// AppendCommand implements raftnode.Proposal.
-func (p *replyProposal) AppendCommand(dst []byte, storeMillis int64) []byte {
-	record.PatchStoreTimestamp(p.record, storeMillis)
-	dst, start := command.BeginAppend(dst)
-	return command.EndAppend(append(dst, p.record...), start, 1)
-}
-
-// Done implements raftnode.Proposal.
-func (p *replyProposal) Done(entryResult any, i int, err error) {
-	result, err := command.ResultOf(entryResult, i, err)
-	if err != nil {
-		p.b.counters.failedWrites.Add(1)
-		p.answer("0", 0)
-		return
-	}
-	p.answer(string(record.AppendMessageID(nil, p.b.cfg.StoreHost, result.PhyOffset)), result.QueueOffset)
-}
-
-// answer sends the outcome of the delivery. A reply that was not stored has the id 0, as in
-// RocketMQ without storeReplyMessageEnable.
-func (p *replyProposal) answer(id string, queueOffset int64) {
-	resp := &remoting.Command{
-		Code:   p.code,
-		Remark: p.remark,
-		Ext: []remoting.Field{
-			{
-				Key:   "queueId",
-				Value: strconv.AppendInt(nil, int64(p.queueID), 10),
-			}, {Key: "TRACE_ON", Value: []byte("true")},
-			{
-				Key:   "MSG_REGION",
-				Value: p.b.region,
-			}, {Key: "msgId", Value: []byte(id)}, {Key: "queueOffset", Value: strconv.AppendInt(nil, queueOffset, 10)},
-		},
-	}
-	p.r.Reply(resp)
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
@@ -58,15 +59,15 @@ func tagRequest(cmd *remoting.Command, user string) {
 		topic, properties = "topic", "properties"
 	}
 	props := cmd.Get(properties)
-	if !bytes.Contains(props, []byte(propertyReplyTo)) || user == auth.NodeUser ||
-		hasPrefix(cmd.Get(topic), record.RetryPrefix) {
+	if !bytes.Contains(props, []byte(messaging.PropertyReplyTo)) || user == auth.NodeUser {
 		return
 	}
-	client, tag := splitReplyAddress(readSendProperties(props).replyTo)
+	replyTo, _ := messaging.Sender(cmd.Get(topic), props)
+	client, tag := splitReplyAddress(replyTo)
 	if len(client) == 0 || len(tag) > 0 {
 		return
 	}
-	tagged := record.AppendPropertiesWithout(nil, props, propertyReplyTo)
-	tagged = record.AppendProperty(tagged, propertyReplyTo, string(client)+userTagPrefix+userTag(user))
+	tagged := record.AppendPropertiesWithout(nil, props, messaging.PropertyReplyTo)
+	tagged = record.AppendProperty(tagged, messaging.PropertyReplyTo, string(client)+userTagPrefix+userTag(user))
 	cmd.Set(properties, string(tagged))
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -31,7 +32,7 @@ func TestReplyGoesToTheUserWhoAsked(t *testing.T) {
 	want(t, connect(nodes[1], "other").send("T", 0, request, []byte("question")), 0)
 	shop := connect(nodes[0], "shop")
 	want(t, shop.send("T", 0, request, []byte("question")), 0)
-	address, _ := record.Property(nodes[0].stored("T", 0, 0).Properties, propertyReplyTo)
+	address, _ := record.Property(nodes[0].stored("T", 0, 0).Properties, messaging.PropertyReplyTo)
 	replyEverywhere := func(code int32) {
 		t.Helper()
 		for i, n := range nodes {
@@ -103,8 +104,10 @@ func FuzzTagRequest(f *testing.F) {
 		cmd := &remoting.Command{Code: remoting.RequestSendMessageV2}
 		cmd.Set("i", props)
 		tagRequest(cmd, "shop")
-		before, _ := splitReplyAddress(readSendProperties([]byte(props)).replyTo)
-		client, tag := splitReplyAddress(readSendProperties(cmd.Get("i")).replyTo)
+		sent, _ := messaging.Sender(nil, []byte(props))
+		tagged, _ := messaging.Sender(nil, cmd.Get("i"))
+		before, _ := splitReplyAddress(sent)
+		client, tag := splitReplyAddress(tagged)
 		if !bytes.Equal(client, before) || len(client) > 0 && len(tag) == 0 {
 			t.Errorf("%q became %q", props, cmd.Get("i"))
 		}

@@ -102,13 +102,13 @@ func TestReplyNotStored(t *testing.T) {
 		_, topic := n.tables.Topic("%RETRY%g")
 		return group && topic
 	})
-	n.raft.lose.Store(errPointer(errTest)) // of the next entry, which is the reply's then
+	n.raft.Lose.Store(errPointer(errTest)) // of the next entry, which is the reply's then
 	if resp := want(t, replier.reply("a@1", "x"), 0); resp.GetString("msgId") != "0" ||
 		resp.GetString("queueOffset") != "0" {
 		t.Errorf("%v", resp.Ext)
 	}
 	<-pushed
-	n.raft.refuse.Store(errPointer(command.ErrNoResult))
+	n.raft.Refuse.Store(errPointer(command.ErrNoResult))
 	if resp := want(t, replier.reply("a@1", "x"), 0); resp.GetString("msgId") != "0" {
 		t.Errorf("%v", resp.Ext)
 	}
@@ -121,8 +121,8 @@ func TestReplyElsewhere(t *testing.T) {
 	one.putTopic("T", 1)
 	var peer atomic.Pointer[client.Client]
 	two := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) {
-			c.Peers = func() []string { return []string{"one", "down"} }
+		o.config = func(c *testConfig) {
+			c.others = func() []string { return []string{"one", "down"} }
 			c.Ask = func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
 				if addr == "down" || unreachable.Load() {
 					return nil, errTest
@@ -147,7 +147,7 @@ func TestReplyElsewhere(t *testing.T) {
 	refuses.beat("c@3", "g", "T")
 	want(t, replier.reply("c@3", "x"), 1, "push reply message to c@3fail.")
 	// A follower hands over too; only a leader stores.
-	two.raft.follow(2, testOther)
+	two.raft.Follow(2, testOther)
 	if resp := want(t, replier.reply("a@1", "again"), 0); resp.GetString("msgId") != "0" {
 		t.Errorf("%v", resp.Ext)
 	}
@@ -167,7 +167,7 @@ func TestRetryQueues(t *testing.T) {
 		ok     bool
 	}{{n, "new", 1, true}, {n, "three", 3, true}, {n, "none", 0, false}, {n, "a b", 1, false}, {n, "", 1, false},
 		{n, strings.Repeat("x", 121), 1, false}, {closed, "new", 1, false}} {
-		if queues, ok := tc.n.broker.RetryQueues(tc.group); queues != tc.queues || ok != tc.ok {
+		if queues, ok := tc.n.svc.RetryQueues(tc.group); queues != tc.queues || ok != tc.ok {
 			t.Errorf("%q: %d, %v; want %d, %v", tc.group, queues, ok, tc.queues, tc.ok)
 		}
 	}

@@ -51,11 +51,11 @@ func (b *Broker) ResetOffsets(ctx context.Context, req remoting.ResetRequest) (a
 
 // checkReset rejects offsets that a queue does not have.
 func (b *Broker) checkReset(req *remoting.ResetRequest) (offsets []remoting.QueueOffset, err error) {
-	t, ok := b.cfg.Tables.Topic(req.Topic)
+	t, ok := b.svc.Tables.Topic(req.Topic)
 	if !ok {
 		return nil, fmt.Errorf("topic %s does not exist", req.Topic)
 	}
-	if _, ok := b.cfg.Tables.Group(req.Group); !ok {
+	if _, ok := b.svc.Tables.Group(req.Group); !ok {
 		return nil, fmt.Errorf("group %s does not exist", req.Group)
 	}
 	for _, q := range slices.Sorted(maps.Keys(req.Offsets)) {
@@ -69,4 +69,10 @@ func (b *Broker) checkReset(req *remoting.ResetRequest) (offsets []remoting.Queu
 		offsets = append(offsets, remoting.QueueOffset{Queue: b.queue(req.Topic, q), Offset: to})
 	}
 	return offsets, nil
+}
+
+// ResendDeadLetters answers remoting.RequestResendDeadLetters.
+func (b *Broker) ResendDeadLetters(ctx context.Context, req remoting.ResendRequest) (any, error) {
+	r, err := b.svc.ResendDeadLetters(ctx, req.Group, req.To, req.Max)
+	return remoting.ResendAnswer{First: r.First, End: r.End, Next: r.Next, Sent: r.Sent}, err
 }

@@ -80,7 +80,7 @@ func TestSendMaxOffset(t *testing.T) {
 // time without a leader and for a topic that the first of them creates. It is F93 too: each gets one answer.
 func TestSendOrder(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.HoldWrites, c.MaxHeldWrites = 5*time.Second, 20_000 }
+		o.config = func(c *testConfig) { c.HoldWrites, c.MaxHeldWrites = 5*time.Second, 20_000 }
 	})
 	const conns, each = 4, 3000
 	var wg sync.WaitGroup
@@ -111,9 +111,9 @@ func TestSendOrder(t *testing.T) {
 	}
 	for term := uint64(2); term < 6; term++ {
 		time.Sleep(3 * time.Millisecond)
-		n.raft.become(raftnode.State{Role: raftnode.Candidate, Term: term})
+		n.raft.Become(raftnode.State{Role: raftnode.Candidate, Term: term})
 		time.Sleep(3 * time.Millisecond)
-		n.raft.lead(term)
+		n.raft.Lead(term)
 	}
 	wg.Wait()
 	if len(answered) != conns*each {
@@ -129,8 +129,8 @@ func TestSendOrder(t *testing.T) {
 			last = offsets[body]
 		}
 	}
-	if n.raft.kinds[command.KindTopicPut].Load() < 1 || n.store.MaxOffset("Order", 0) != conns*each {
-		t.Errorf("topic puts %d, max offset %d", n.raft.kinds[command.KindTopicPut].Load(),
+	if n.raft.Kinds[command.KindTopicPut].Load() < 1 || n.store.MaxOffset("Order", 0) != conns*each {
+		t.Errorf("topic puts %d, max offset %d", n.raft.Kinds[command.KindTopicPut].Load(),
 			n.store.MaxOffset("Order", 0))
 	}
 }
@@ -176,7 +176,7 @@ func batchBody(bodies ...string) (out []byte) {
 // TestSendSizes is F71: exact limits, the right text, nothing else harmed.
 func TestSendSizes(t *testing.T) { // F71
 	const limit = 100_000
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.MaxMessageSize = limit } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.MaxMessageSize = limit } })
 	n.putTopic("T", 1)
 	c := n.dial()
 	text := fmt.Sprintf(
@@ -288,7 +288,7 @@ func TestEmptyBody(t *testing.T) {
 	}
 
 	// Earlier versions have stored some.
-	host := n.broker.cfg.StoreHost
+	host := n.svc.StoreHost
 	for _, body := range []string{"", "a", "", "", "b", ""} {
 		n.put(record.Message{Topic: []byte("T"), Body: []byte(body), BornHost: host, StoreHost: host})
 	}
@@ -376,7 +376,7 @@ func TestBatch(t *testing.T) {
 		}
 	}
 	// One command, so that nothing comes between.
-	if got := n.raft.kinds[command.KindAppend].Load(); got != 1 {
+	if got := n.raft.Kinds[command.KindAppend].Load(); got != 1 {
 		t.Errorf("%d append commands", got)
 	}
 	for name, body := range map[string][]byte{
@@ -460,13 +460,13 @@ func TestTransactionTypes(t *testing.T) {
 
 func TestGate(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.HoldWrites = 150 * time.Millisecond; c.MaxHeldWrites = 3 }
+		o.config = func(c *testConfig) { c.HoldWrites = 150 * time.Millisecond; c.MaxHeldWrites = 3 }
 		o.follower = true
 	})
 	n.putTopic("T", 1)
 	c := n.dial()
 	// Another node leads: refused at once, with its name and address.
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	resp := want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
 	if !strings.HasPrefix(resp.Remark, "service not available now.") || !strings.Contains(resp.Remark, testOther) ||
 		!strings.Contains(resp.Remark, "10.0.0.2:10911") {
@@ -479,7 +479,7 @@ func TestGate(t *testing.T) {
 	want(t, c.send("bad topic!", 0, "", nil), remoting.ResponseServiceNotAvailable)
 
 	// No leader known: held, then refused.
-	n.raft.follow(3, "")
+	n.raft.Follow(3, "")
 	started := time.Now()
 	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
 	if d := time.Since(started); d < 100*time.Millisecond || d > 2*time.Second {
@@ -493,26 +493,26 @@ func TestGate(t *testing.T) {
 		eventually(t, "a write is held", func() bool { return n.broker.Stats().HeldWrites > before })
 	}
 	hold()
-	n.raft.follow(3, testOther)
+	n.raft.Follow(3, testOther)
 	want(t, <-answer, remoting.ResponseServiceNotAvailable)
 	// Held, then this node leads; not before its barrier.
-	n.raft.become(raftnode.State{Role: raftnode.Candidate, Term: 4})
+	n.raft.Become(raftnode.State{Role: raftnode.Candidate, Term: 4})
 	hold()
-	n.raft.become(raftnode.State{Role: raftnode.Leader, Term: 4, LeaderID: testSelf})
+	n.raft.Become(raftnode.State{Role: raftnode.Leader, Term: 4, LeaderID: testSelf})
 	select {
 	case r := <-answer:
 		t.Fatalf("answered before the barrier: %d %q", r.Code, r.Remark)
 	case <-time.After(20 * time.Millisecond):
 	}
-	n.raft.lead(4)
+	n.raft.Lead(4)
 	want(t, <-answer, 0)
 	// The number of held writes is bounded.
-	n.raft.follow(5, "")
+	n.raft.Follow(5, "")
 	for range 3 {
 		hold()
 	}
 	want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
-	n.raft.lead(6)
+	n.raft.Lead(6)
 	for range 3 {
 		want(t, <-answer, 0)
 	}
@@ -535,16 +535,16 @@ func TestSendErrors(t *testing.T) {
 		{raftnode.ErrClosed, remoting.ResponseServiceNotAvailable, ""},
 		{errTest, remoting.ResponseServiceNotAvailable, ""},
 	} {
-		n.raft.refuse.Store(errPointer(fmt.Errorf("wrapped: %w", tc.err)))
+		n.raft.Refuse.Store(errPointer(fmt.Errorf("wrapped: %w", tc.err)))
 		resp := want(t, c.send("T", 0, "", []byte("x")), tc.code)
 		if tc.remark != "" && resp.Remark != tc.remark {
 			t.Errorf("%v: remark %q", tc.err, resp.Remark)
 		}
-		n.raft.refuse.Store(nil)
+		n.raft.Refuse.Store(nil)
 	}
 	// Lost in flight: the outcome is unknown, 14 whichever it is.
 	for _, err := range []error{raftnode.ErrLeadershipLost, raftnode.ErrNotLeader} {
-		n.raft.lose.Store(errPointer(err))
+		n.raft.Lose.Store(errPointer(err))
 		want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
 	}
 	want(t, c.send("T", 0, "", []byte("x")), 0)
@@ -577,13 +577,10 @@ func TestSyncFlush(t *testing.T) {
 func TestLateFlush(t *testing.T) {
 	n := newNode(t)
 	n.server.HandleInline(9999, func(r transport.Responder, _ *remoting.Command) {
-		p := newSendProposal(n.broker)
-		p.r, p.queueID, p.queueOffset = r, 3, 7
-		p.sizes, p.count, p.began = []int32{100}, n.broker.counting.Topic([]byte("T"), 0), time.Now()
-		if end := p.appendIDs(500); end != 600 {
-			t.Errorf("end %d", end)
-		}
-		p.onFlushed(store.ErrFlushTimeout)
+		m := n.broker.newSend()
+		m.r, m.QueueID, m.QueueOffset, m.Unflushed = r, 3, 7, true
+		m.IDs = record.AppendMessageID(nil, n.svc.StoreHost, 500)
+		m.Done(nil)
 	})
 	s := sendResponse(t, want(t, n.dial().call(9999, nil), remoting.ResponseFlushDiskTimeout, ""))
 	_, phy, err := record.ParseMessageID(string(s.MsgID))
@@ -624,7 +621,7 @@ func TestAutoCreate(t *testing.T) {
 func TestOverlay(t *testing.T) {
 	n := newNode(t)
 	c := n.dial()
-	n.raft.paused.Store(true)
+	n.raft.Paused.Store(true)
 	const sends = 200
 	var wg sync.WaitGroup
 	wg.Add(sends)
@@ -637,19 +634,15 @@ func TestOverlay(t *testing.T) {
 				}
 			})
 	}
-	eventually(t, "all are proposed", func() bool {
-		n.raft.mu.Lock()
-		defer n.raft.mu.Unlock()
-		return len(n.raft.mu.proposals) == sends+1
-	})
-	n.raft.paused.Store(false)
+	eventually(t, "all are proposed", func() bool { return n.raft.Waiting() == sends+1 })
+	n.raft.Paused.Store(false)
 	wg.Wait()
-	if got := n.raft.kinds[command.KindTopicPut].Load(); got != 1 {
+	if got := n.raft.Kinds[command.KindTopicPut].Load(); got != 1 {
 		t.Errorf("%d topic commands", got)
 	}
 	// A creation that was lost with its leadership is proposed again in the next.
-	n.raft.paused.Store(true)
-	n.raft.lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	n.raft.Paused.Store(true)
+	n.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
 	answered := make(chan *remoting.Command, 1)
 	c.Go(request(remoting.RequestSendMessage, []byte("x"), sendFields("Lost", 0, "")...),
 		func(resp *remoting.Command, err error) {
@@ -658,14 +651,10 @@ func TestOverlay(t *testing.T) {
 			}
 			answered <- resp
 		})
-	eventually(t, "creation and send are in one entry", func() bool {
-		n.raft.mu.Lock()
-		defer n.raft.mu.Unlock()
-		return len(n.raft.mu.proposals) == 2
-	})
-	n.raft.paused.Store(false)
+	eventually(t, "creation and send are in one entry", func() bool { return n.raft.Waiting() == 2 })
+	n.raft.Paused.Store(false)
 	want(t, <-answered, remoting.ResponseServiceNotAvailable)
-	n.raft.lead(2)
+	n.raft.Lead(2)
 	want(t, c.send("Lost", 0, "", []byte("x")), 0)
 	if _, ok := n.tables.Topic("Lost"); !ok {
 		t.Error("the topic is missing")
@@ -675,7 +664,7 @@ func TestOverlay(t *testing.T) {
 func TestCloseAnswersHeldWrites(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) { c.HoldWrites = time.Minute }
+		o.config = func(c *testConfig) { c.HoldWrites = time.Minute }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()
@@ -690,7 +679,7 @@ func TestCloseAnswersHeldWrites(t *testing.T) {
 		answer <- resp
 	}()
 	eventually(t, "held", func() bool { return n.broker.Stats().WaitingWrites == 1 })
-	n.broker.Close()
+	n.stop()
 	if resp := <-answer; resp == nil || resp.Code != remoting.ResponseServiceNotAvailable {
 		t.Errorf("answer %+v", resp)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/remoting"
@@ -152,7 +153,7 @@ func TestSendBackRefusals(t *testing.T) {
 	longGroup := strings.Repeat("g", 125) // made by an earlier version
 	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup(longGroup)}))
 	for _, name := range []string{"%RETRY%sealed", "%DLQ%g"} {
-		sealed := rwTopic(name, 1)
+		sealed := messaging.NewTopic(name, 1)
 		sealed.Perm = metadata.PermRead
 		must(n.tables.PutTopic(command.TopicPut{Topic: sealed}))
 	}
@@ -187,7 +188,7 @@ func TestSendBackElsewhere(t *testing.T) {
 	leader.putTopic("T", 1)
 	follower := followerOf(t, leader)
 	source := phyOffset(t, leader.dial().send("T", 0, "", []byte("x")))
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	c := follower.dial()
 	want(t, c.sendBack("g", source, 1), 0)
 	if got := leader.store.MaxOffset(record.ScheduleTopic, 0); got != 1 {
@@ -197,28 +198,28 @@ func TestSendBackElsewhere(t *testing.T) {
 	back := func() { answer <- c.sendBack("g", source, 1) }
 
 	// The leader loses its leadership before it has proposed, and while the command is in flight.
-	leader.raft.follow(2, testOther)
+	leader.raft.Follow(2, testOther)
 	go back()
 	eventually(t, "it waits", func() bool {
 		return leader.broker.leader.Waiting()+follower.broker.leader.Waiting() >= 1
 	})
-	leader.raft.lead(3)
+	leader.raft.Lead(3)
 	want(t, <-answer, 0)
-	leader.raft.lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	leader.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
 	go back()
 	want(t, <-answer, 0)
-	leader.raft.refuse.Store(errPointer(raftnode.ErrBusy))
+	leader.raft.Refuse.Store(errPointer(raftnode.ErrBusy))
 	go back()
 	eventually(t, "it tries again", func() bool { return leader.broker.leader.Waiting() == 1 })
-	leader.raft.refuse.Store(nil)
+	leader.raft.Refuse.Store(nil)
 	want(t, <-answer, 0)
 	if got := leader.store.MaxOffset(record.ScheduleTopic, 0); got != 4 {
 		t.Errorf("the leader has %d, want 4", got)
 	}
 
 	// Without a leader for long, the connection closes, and there is no error code.
-	leader.raft.follow(4, "")
-	follower.raft.follow(4, "")
+	leader.raft.Follow(4, "")
+	follower.raft.Follow(4, "")
 	closed := follower.dial()
 	if resp, err := closed.Invoke(t.Context(),
 		request(remoting.RequestConsumerSendMsgBack, nil, backFields("g", source, 1)...)); err == nil {
@@ -263,7 +264,7 @@ func TestSendLeavesRoomForRetries(t *testing.T) {
 		for _, more := range []string{"", "\x02DELAY\x011"} {
 			props := "a\x01" + strings.Repeat("x", size-len("a=")-len(more)) + more
 			sent := c.send(topic, 0, props, []byte("x"))
-			if size <= record.MaxPropertiesLen-retryRoom {
+			if size <= record.MaxPropertiesLen-768 {
 				want(t, sent, 0)
 				longest = size
 			} else {
@@ -309,7 +310,7 @@ func TestSendBackFullProperties(t *testing.T) {
 		{0, "%RETRY%g", ""},
 	} {
 		props := []byte("a\x01" + strings.Repeat("x", record.MaxPropertiesLen-tc.free-2))
-		host := n.broker.cfg.StoreHost
+		host := n.svc.StoreHost
 		at := n.put(record.Message{
 			Topic:      []byte("T"),
 			Properties: props,

@@ -19,7 +19,7 @@ import (
 func (b *Broker) shownHost() (netip.AddrPort, bool) {
 	addr := b.cfg.LeaderAddress
 	if addr == "" {
-		_, addr = b.cfg.LeaderAddr()
+		_, addr = b.cfg.Peers.Leader()
 	}
 	host, err := netip.ParseAddrPort(addr)
 	return host, err == nil
@@ -50,7 +50,7 @@ func (b *Broker) byMessageID(q *store.QueryRequest) (rec []byte) {
 	if err != nil || !q.Unique || offset < 0 {
 		return nil
 	}
-	found, release, err := b.cfg.Store.RecordAt(offset)
+	found, release, err := b.svc.Store.RecordAt(offset)
 	if err != nil {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (b *Broker) byMessageID(q *store.QueryRequest) (rec []byte) {
 func (b *Broker) ownHost(host netip.AddrPort) bool {
 	addr := host.String()
 	return addr == b.cfg.LeaderAddress ||
-		slices.ContainsFunc(b.cfg.Tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
+		slices.ContainsFunc(b.svc.Tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
 }
 
 // queryAnswer is the head of an answer to QUERY_MESSAGE.

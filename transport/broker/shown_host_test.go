@@ -56,14 +56,14 @@ func TestToolsSeeTheLeaderAsStoreHost(t *testing.T) {
 		host   string
 	}{
 		{func() {}, n.addr},
-		{func() { n.raft.follow(2, testOther) }, "10.0.0.2:10911"},
+		{func() { n.raft.Follow(2, testOther) }, "10.0.0.2:10911"},
 	} {
 		leader.become()
 		check("by offset", view(at), leader.host, "u")
 		check("by key", query("k", false), leader.host, "u")
 		check("by unique key", query("u", true), leader.host, "u")
 	}
-	n.raft.lead(3)
+	n.raft.Lead(3)
 	// The node in the id does not answer: tools ask any other for a unique key like this. It is the one that led when
 	// the message was stored, or when a tool got it.
 	check("by message id", query(id, true), n.addr, id)
@@ -93,7 +93,7 @@ func TestToolsSeeTheLeaderAsStoreHost(t *testing.T) {
 // Routes may show an operator's address for broker 0, which tools compare then.
 func TestToolsSeeTheAddressOfRoutes(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.LeaderAddress = "10.1.1.1:999" }
+		o.config = func(c *testConfig) { c.LeaderAddress = "10.1.1.1:999" }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()

@@ -86,11 +86,11 @@ func (b *Broker) standbyReset(r transport.Responder, cmd *remoting.Command) {
 // standbyChange is the change of a topic's choice that UPDATE_AND_CREATE_TOPIC asks for with remoting.StandbyField.
 func (b *Broker) standbyChange(topic, choice string) (c kvChange, f *answer.Refusal) {
 	c.namespace, c.key = metadata.StandbyNamespace, topic
-	c.was, _ = b.cfg.Tables.KV(c.namespace, topic)
+	c.was, _ = b.svc.Tables.KV(c.namespace, topic)
 	switch {
 	case choice == "":
 		c.becomes = c.was
-	case b.cfg.Tables.Level() < command.LevelStandbyChoice:
+	case b.svc.Tables.Level() < command.LevelStandbyChoice:
 		f = answer.Refuse(remoting.ResponseSystemError, "a choice of standby names by topic needs feature level %d: "+
 			"run raftmq cluster upgrade when all nodes have this version", command.LevelStandbyChoice)
 	case choice == "true" || choice == "false":

@@ -52,7 +52,7 @@ func (s *standbyReach) init(b *Broker) { s.b, s.hosts = b, map[netip.Addr]*sende
 
 // watch notes who sends at the client port. Behind a proxy all sends come from the proxy's address, which says nothing.
 func (s *standbyReach) watch(next transport.Handler) transport.Handler {
-	if s.b.cfg.StandbyInUse == nil || s.b.cfg.LeaderAddress != "" {
+	if s.b.cfg.LeaderAddress != "" {
 		return next
 	}
 	return func(r transport.Responder, cmd *remoting.Command) {
@@ -64,7 +64,7 @@ func (s *standbyReach) watch(next transport.Handler) transport.Handler {
 }
 
 func (s *standbyReach) sent(c *transport.Conn, cmd *remoting.Command) {
-	host, now := c.RemoteAddr().Addr(), s.b.cfg.Now()
+	host, now := c.RemoteAddr().Addr(), s.b.svc.Now()
 	s.mu.RLock()
 	h := s.hosts[host]
 	skip := h != nil && now.Sub(h.looked) < reachSample || h == nil && len(s.hosts) >= maxReachHosts
@@ -102,14 +102,14 @@ func (s *standbyReach) change(host netip.Addr, f func(*senderHost)) {
 
 // report tells the leader who is connected to this node's standby port, and forgets hosts that are gone.
 func (s *standbyReach) report() {
-	now := s.b.cfg.Now()
+	now := s.b.svc.Now()
 	s.mu.Lock()
 	maps.DeleteFunc(s.hosts, func(_ netip.Addr, h *senderHost) bool {
 		return now.Sub(h.looked) > reachMemory && now.Sub(h.reached) > reachMemory
 	})
 	s.mu.Unlock()
 	server := s.server.Load()
-	if server == nil || s.b.cfg.Tables.Level() < command.LevelStandbyChoice {
+	if server == nil || s.b.svc.Tables.Level() < command.LevelStandbyChoice {
 		return
 	}
 	hosts := server.Hosts()
@@ -141,7 +141,7 @@ func (s *standbyReach) handleHosts(r transport.Responder, cmd *remoting.Command)
 }
 
 func (s *standbyReach) reached(hosts []netip.Addr) {
-	now := s.b.cfg.Now()
+	now := s.b.svc.Now()
 	for _, host := range hosts {
 		s.change(host, func(h *senderHost) { h.reached = now })
 	}
@@ -150,10 +150,10 @@ func (s *standbyReach) reached(hosts []netip.Addr) {
 // StandbyUnreached lists the first few hosts whose producers have sent to this node, the leader, for long enough to
 // know the standby name, and have not connected to a standby port.
 func (b *Broker) StandbyUnreached() []string {
-	if !b.leader.Leads() || b.cfg.Tables.Level() < command.LevelStandbyChoice {
+	if !b.leader.Leads() || b.svc.Tables.Level() < command.LevelStandbyChoice {
 		return nil
 	}
-	s, now := &b.reach, b.cfg.Now()
+	s, now := &b.reach, b.svc.Now()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var found []string

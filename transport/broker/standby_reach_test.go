@@ -12,7 +12,7 @@ import (
 // has not, and no longer when it has.
 func TestStandbyUnreached(t *testing.T) {
 	first := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.StandbyInUse = func() bool { return true }
 			c.HasStandby = func(topic string) bool { return topic == "with" }
 		}

@@ -31,7 +31,7 @@ func newStandby(t *testing.T, of *node) *standbyNode {
 	s.link.Store(of.dial().Client)
 	s.node = newNode(t, func(o *nodeOptions) {
 		o.follower = true
-		o.config = func(c *Config) {
+		o.config = func(c *testConfig) {
 			c.StandbyRelay = func(cmd *remoting.Command, done func(*remoting.Command, error)) bool {
 				to := s.link.Load()
 				if to.Err() != nil {
@@ -45,7 +45,7 @@ func newStandby(t *testing.T, of *node) *standbyNode {
 			}
 		}
 	})
-	s.raft.follow(2, testOther)
+	s.raft.Follow(2, testOther)
 	server := transport.NewServer(transport.Config{Logger: testLogger(t)})
 	s.broker.RegisterStandby(server)
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
@@ -126,23 +126,23 @@ func TestStandbyTakesWrites(t *testing.T) {
 	if at := sendResponse(t, want(t, c.send("T", 3, "", []byte("a")), 0)); at.QueueID != 3 || at.QueueOffset != 0 {
 		t.Errorf("stored at %+v", at)
 	}
-	first.raft.paused.Store(true)
+	first.raft.Paused.Store(true)
 	answers := make(chan *remoting.Command, 2)
 	send := func() { answers <- c.send("T", 1, "", []byte("b")) }
 	go send()
 	eventually(t, "a write is under way", func() bool { return s.broker.standby.Stats().Passing > 0 })
-	s.raft.follow(3, "")
+	s.raft.Follow(3, "")
 	_ = s.link.Load().Close()
 	eventually(t, "it waits for the next leader", func() bool { return s.broker.standby.Stats().Waiting == 1 })
 	go send()
 	eventually(t, "a later one too", func() bool { return s.broker.standby.Stats().Waiting == 2 })
 	s.link.Store(second.dial().Client)
-	s.raft.follow(4, testOther)
+	s.raft.Follow(4, testOther)
 	for range 2 {
 		want(t, <-answers, 0)
 	}
 	second.waitReadable("T", 1, 2)
-	s.raft.lead(5)
+	s.raft.Lead(5)
 	want(t, c.send("T", 2, "", []byte("c")), 0)
 	s.waitReadable("T", 2, 1)
 	if n := s.broker.Stats().RelayedWrites; n != 0 {
@@ -225,8 +225,8 @@ func TestNewLeaderIsAnnounced(t *testing.T) {
 			}
 			all := []string{"me@1", "other@2"}
 			before := c.pushed(remoting.RequestNotifyConsumerIDsChanged)
-			s.raft.follow(3, "")
-			s.raft.follow(4, "n3")
+			s.raft.Follow(3, "")
+			s.raft.Follow(4, "n3")
 			if len(tt.gives) > 0 {
 				eventually(t, "queues are given up", func() bool {
 					return !slices.ContainsFunc(tt.gives, func(language uint8) bool {
@@ -256,7 +256,7 @@ func TestAnnouncementEndsWithBroker(t *testing.T) {
 	n.server.Handle(9999, func(r transport.Responder, _ *remoting.Command) { answer.Success(r) })
 	c.beat("me@1", "g", "T")
 	n.broker.moved.notify(func() condition {
-		n.broker.Drain()
+		n.broker.leader.Stop()
 		return gone
 	})
 	want(t, c.call(9999, nil), 0) // what was sent before has arrived
@@ -302,7 +302,7 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		with("U", tool, remoting.LanguageGo) || with("T", member, remoting.LanguageJava) {
 		t.Error("replicas are listed for others than Go's consumers of the topic, or not for those")
 	}
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	if short(member, remoting.LanguageJava) {
 		t.Error("without brokers just after a change of leader")
 	}
@@ -318,7 +318,7 @@ func TestStandbyWithoutLeader(t *testing.T) {
 		t.Errorf("a write waits %v; clients wait 3 s, and elections take up to 2", standbyHold)
 	}
 	s := newStandby(t, newNode(t))
-	s.raft.follow(3, "")
+	s.raft.Follow(3, "")
 	want(t, s.dialStandby().send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
 }
 
@@ -327,7 +327,7 @@ func must2[T any](_ T, err error) { must(err) }
 // TestReplicaLost: consumers that are sent to replicas are notified when one has died, others need not care.
 func TestReplicaLost(t *testing.T) {
 	for _, slaveRead := range []bool{true, false} {
-		n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.SlaveReadEnable = slaveRead } })
+		n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.SlaveReadEnable = slaveRead } })
 		c := n.dial()
 		c.beat("me@1", "g", "T")
 		eventually(t, "the join is announced", func() bool {

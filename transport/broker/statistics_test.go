@@ -121,7 +121,7 @@ func TestBrokerStats(t *testing.T) {
 	first, second := n.stored(record.ScheduleTopic, 0, 0), n.stored(record.ScheduleTopic, 0, 1)
 	waiting := first.Size() + second.Size()
 
-	n.broker.counting.Items.Sample(time.Now())
+	n.svc.Counts.Items.Sample(time.Now())
 	size := after - before + int64(back.Size())
 	for _, w := range []struct {
 		name, key string
@@ -163,17 +163,17 @@ func TestBrokerStats(t *testing.T) {
 // TestMinuteLine: a minute without traffic is not logged.
 func TestMinuteLine(t *testing.T) {
 	var lines lineCounter
-	n := newNode(t, func(o *nodeOptions) { o.config = func(c *Config) { c.Logger = lines.logger() } })
+	n := newNode(t, func(o *nodeOptions) { o.config = func(c *testConfig) { c.Logger = lines.logger() } })
 	n.putTopic("T", 1)
 	c := n.dial()
 	for range 3 {
-		n.broker.minute()
+		n.svc.LogMinute()
 	}
 	if got := lines.count("traffic"); got != 0 {
 		t.Errorf("%d lines about nothing", got)
 	}
 	want(t, c.send("T", 0, "", []byte("x")), 0)
-	n.broker.minute()
+	n.svc.LogMinute()
 	if got := lines.count("puts=1"); got != 1 {
 		t.Errorf("%d lines about a put", got)
 	}
@@ -181,7 +181,7 @@ func TestMinuteLine(t *testing.T) {
 		strings.Count(got, ":0") != 12 {
 		t.Errorf("distribution %q", got)
 	}
-	n.broker.minute()
+	n.svc.LogMinute()
 	if got := lines.count("traffic"); got != 1 {
 		t.Errorf("%d lines, the last minute was idle", got)
 	}

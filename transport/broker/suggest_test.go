@@ -19,8 +19,8 @@ func TestSuggestReplica(t *testing.T) {
 	replicas.Store(&[]int64{})
 	n := newNode(t, func(o *nodeOptions) {
 		o.store.HotBytes = hot
-		o.config = func(c *Config) {
-			c.SlaveReadEnable, c.Replicas = true, func() []int64 { return *replicas.Load() }
+		o.config = func(c *testConfig) {
+			c.SlaveReadEnable, c.replicas = true, func() []int64 { return *replicas.Load() }
 		}
 	})
 	n.putTopic("T", 2)
@@ -77,7 +77,7 @@ func TestSuggestReplica(t *testing.T) {
 	// A follower sends a reader of cold messages to a replica too, and who is ahead of it to the leader.
 	list := []int64{1, 3}
 	replicas.Store(&list)
-	n.raft.follow(2, testOther)
+	n.raft.Follow(2, testOther)
 	if p := pullResponse(t,
 		c.pull("plain", "T", 0, 0, flagCarried, 0, "subscription", "a", "maxMsgNums", "2")); p.Code != 0 ||
 		p.SuggestWhichBrokerID != 1 {
@@ -92,12 +92,12 @@ func TestSuggestReplica(t *testing.T) {
 		value     int64
 	}{{stats.GroupColdNums, "T@plain", 13}, {stats.BrokerColdNums, testCluster, 15},
 		{stats.GroupColdNums, "T@three", 2}} {
-		it := n.broker.counting.Items.Find(item.name, item.key)
+		it := n.svc.Counts.Items.Find(item.name, item.key)
 		if it == nil || it.Value() != item.value {
 			t.Errorf("%s %s: %+v, want %d", item.name, item.key, it, item.value)
 		}
 	}
-	if size := n.broker.counting.Items.Find(stats.BrokerColdSize, testCluster); size == nil ||
+	if size := n.svc.Counts.Items.Find(stats.BrokerColdSize, testCluster); size == nil ||
 		uint64(size.Value()) != n.store.Stats().ColdBytes {
 		t.Errorf("cold bytes %+v, the store counts %d", size, n.store.Stats().ColdBytes)
 	}
@@ -107,7 +107,7 @@ func TestSuggestReplica(t *testing.T) {
 func TestSuggestOff(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
 		o.store.HotBytes = -1
-		o.config = func(c *Config) { c.Replicas = func() []int64 { return []int64{1} } }
+		o.config = func(c *testConfig) { c.replicas = func() []int64 { return []int64{1} } }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()

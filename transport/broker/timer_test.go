@@ -34,7 +34,7 @@ func TestTimerMessages(t *testing.T) {
 		{"T", "TIMER_DELAY_MS\x011500\x02DELAY\x013", false},
 		{"%RETRY%g", "TIMER_DELAY_MS\x011500", false},
 	} {
-		before := n.raft.kinds[command.KindAppend].Load()
+		before := n.raft.Kinds[command.KindAppend].Load()
 		resp := c.send(tc.topic, 0, tc.props, []byte("x"))
 		if !tc.refused {
 			want(t, resp, 0)
@@ -44,7 +44,7 @@ func TestTimerMessages(t *testing.T) {
 		if !strings.HasPrefix(resp.Remark, "timer messages are not supported: property ") {
 			t.Errorf("%q: remark %q", tc.props, resp.Remark)
 		}
-		if n.raft.kinds[command.KindAppend].Load() != before {
+		if n.raft.Kinds[command.KindAppend].Load() != before {
 			t.Errorf("%q: something was stored", tc.props)
 		}
 		if strings.Contains(tc.props, "TRAN_MSG") {

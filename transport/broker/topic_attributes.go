@@ -55,8 +55,8 @@ func splitAttributes(text string) map[string]string {
 // AttributeUtil). Attributes that are not named stay; a new topic has none.
 func (b *Broker) alterAttributes(topic string, changes map[string]string) (c kvChange, f *answer.Refusal) {
 	c.namespace, c.key = metadata.AttributesNamespace, topic
-	c.was, _ = b.cfg.Tables.KV(metadata.AttributesNamespace, topic)
-	_, exists := b.cfg.Tables.Topic(topic)
+	c.was, _ = b.svc.Tables.KV(metadata.AttributesNamespace, topic)
+	_, exists := b.svc.Tables.Topic(topic)
 	have := map[string]string{}
 	if exists {
 		maps.Copy(have, parseAttributes(c.was))

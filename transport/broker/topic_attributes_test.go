@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
@@ -65,10 +66,10 @@ func TestTopicAttributes(t *testing.T) {
 	want(t, put("A", ""), 0)
 	check("A", nil)
 
-	b := rwTopic("B", 1)
+	b := messaging.NewTopic("B", 1)
 	b.Order = true // only an entry in metadata.OrderNamespace makes a topic ordered
 	list, err := json.Marshal(map[string]any{"topicConfigList": []remoting.TopicConfig{
-		{TopicConfig: rwTopic("A", 1), Attributes: map[string]string{"+message.type": "FIFO"}},
+		{TopicConfig: messaging.NewTopic("A", 1), Attributes: map[string]string{"+message.type": "FIFO"}},
 		{TopicConfig: b},
 	}})
 	if err != nil {
@@ -77,7 +78,7 @@ func TestTopicAttributes(t *testing.T) {
 	want(t, c.call(remoting.RequestUpdateAndCreateTopicList, list), 0)
 	check("A", map[string]string{"message.type": "FIFO"})
 	check("B", map[string]string{"queue.type": "SimpleCQ", "message.type": "NORMAL"})
-	if stored, _ := n.tables.Topic("B"); stored != rwTopic("B", 1) {
+	if stored, _ := n.tables.Topic("B"); stored != messaging.NewTopic("B", 1) {
 		t.Errorf("stored: %+v", stored)
 	}
 }

@@ -11,14 +11,14 @@ import (
 // it, whatever it came with; without, what 4.9.4 stores.
 func TestTraceProperties(t *testing.T) {
 	traced := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.TraceTopicEnable, c.Region = true, "here" }
+		o.config = func(c *testConfig) { c.TraceTopicEnable = true }
 	})
 	plain := newNode(t)
 	batch := record.AppendBatchEntry(nil, record.BatchEntry{Body: []byte("x"), Properties: []byte("own\x011\x02")})
 	for _, tc := range []struct {
 		n    *node
 		want map[string]string
-	}{{traced, map[string]string{"MSG_REGION": "here", "TRACE_ON": "true"}}, {plain, nil}} {
+	}{{traced, map[string]string{"MSG_REGION": "DefaultRegion", "TRACE_ON": "true"}}, {plain, nil}} {
 		with := func(more map[string]string) map[string]string {
 			more["CLUSTER"] = testCluster
 			for k, v := range tc.want {

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -93,17 +92,13 @@ func TestEndTransactionTwiceInFlight(t *testing.T) {
 	n.putTopic("T", 1)
 	c := n.dial()
 	h := c.half("T", 0, "", "once")
-	n.raft.paused.Store(true)
+	n.raft.Paused.Store(true)
 	answers := make(chan *remoting.Command, 2)
 	for range 2 {
 		go func() { answers <- c.end(h, remoting.TransactionCommit) }()
 	}
-	eventually(t, "both are proposed", func() bool {
-		n.raft.mu.Lock()
-		defer n.raft.mu.Unlock()
-		return len(n.raft.mu.proposals) == 2
-	})
-	n.raft.paused.Store(false)
+	eventually(t, "both are proposed", func() bool { return n.raft.Waiting() == 2 })
+	n.raft.Paused.Store(false)
 	for range 2 {
 		want(t, <-answers, 0, "")
 	}
@@ -145,7 +140,7 @@ func TestEndTransactionRefusals(t *testing.T) {
 	if n.store.MaxOffset("T", 0) != 1 || n.tables.HalfEnded(h.queueOffset) {
 		t.Error("a refused end had an effect")
 	}
-	n.raft.lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	n.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
 	if resp := c.end(h, remoting.TransactionCommit); resp.Code != remoting.ResponseServiceNotAvailable {
 		t.Errorf("lost in flight: %d %q", resp.Code, resp.Remark)
 	}
@@ -157,7 +152,7 @@ func TestEndTransactionElsewhere(t *testing.T) {
 	leader.putTopic("T", 1)
 	follower := followerOf(t, leader)
 	h := leader.dial().half("T", 0, "", "x")
-	follower.raft.follow(1, testOther)
+	follower.raft.Follow(1, testOther)
 	// One-way, as Java and Go send it.
 	cmd := request(remoting.RequestEndTransaction, nil, endFields(h, remoting.TransactionCommit)...)
 	if err := follower.dial().SendOneWay(cmd); err != nil {
@@ -171,7 +166,7 @@ func TestCheckTransaction(t *testing.T) {
 	var unknown atomic.Int64
 	unknown.Store(-1)
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *Config) { c.TransactionUnknown = unknown.Store }
+		o.config = func(c *testConfig) { c.TransactionUnknown = unknown.Store }
 	})
 	n.putTopic("T", 4)
 	c, other := n.dial(), n.dial()
@@ -180,7 +175,7 @@ func TestCheckTransaction(t *testing.T) {
 	check := func(times int) bool {
 		var res store.GetResult
 		defer res.Release()
-		n.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
+		n.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
 		return n.broker.CheckTransaction(res.Buffers[0], times)
 	}
 	if !check(2) {
@@ -195,7 +190,7 @@ func TestCheckTransaction(t *testing.T) {
 	c.mu.Unlock()
 	var header remoting.CheckTransactionHeader
 	must(header.Decode(asked))
-	id := string(record.AppendMessageID(nil, n.broker.cfg.StoreHost, h.phyOffset))
+	id := string(record.AppendMessageID(nil, n.svc.StoreHost, h.phyOffset))
 	if wantHeader := (remoting.CheckTransactionHeader{
 		TranStateTableOffset: h.queueOffset,
 		CommitLogOffset:      h.phyOffset,
@@ -252,41 +247,12 @@ func TestCheckTransaction(t *testing.T) {
 
 func TestCheckTimesWithoutRoom(t *testing.T) {
 	props := []byte("a\x01" + strings.Repeat("x", record.MaxPropertiesLen-2))
-	if got := withCheckTimes(props, 3); string(got) != string(props) {
+	if got := record.WithCheckTimes(props, 3); string(got) != string(props) {
 		t.Errorf("%d bytes", len(got))
 	}
-	if got := withCheckTimes([]byte("TRANSACTION_CHECK_TIMES\x0114\x02a\x011"), 15); string(got) !=
+	if got := record.WithCheckTimes([]byte("TRANSACTION_CHECK_TIMES\x0114\x02a\x011"), 15); string(got) !=
 		"a\x011\x02TRANSACTION_CHECK_TIMES\x0115" {
 		t.Errorf("%q", got)
-	}
-}
-
-func BenchmarkEndTransaction(b *testing.B) {
-	n := newNode(b)
-	n.putTopic("T", 1)
-	c := n.dial()
-	const halves = 1000
-	var known []half
-	for i := range halves {
-		known = append(known, c.half("T", 0, "", fmt.Sprint(i)))
-	}
-	b.ReportAllocs()
-	i := 0
-	for b.Loop() {
-		h := remoting.EndTransactionHeader{
-			ProducerGroup:        "pg",
-			TranStateTableOffset: known[i%halves].queueOffset,
-			CommitLogOffset:      known[i%halves].phyOffset,
-		}
-		p := &endProposal{
-			b:   n.broker,
-			end: command.TransactionEnd{Outcome: command.Committed, Half: h.TranStateTableOffset},
-		}
-		if f := p.prepare(new(remoting.Command), &h); f != nil {
-			b.Fatal(f.Remark)
-		}
-		_ = p.AppendCommand(nil, 1)
-		i++
 	}
 }
 
@@ -298,7 +264,7 @@ func TestResumeHalf(t *testing.T) {
 	c := n.dial()
 	h := c.half("T", 2, "TAGS\x01a", "body")
 	stored := n.stored(record.HalfTopic, 0, h.queueOffset)
-	stored.Topic, stored.Properties = []byte(record.CheckMaxTopic), withCheckTimes(stored.Properties, 15)
+	stored.Topic, stored.Properties = []byte(record.CheckMaxTopic), record.WithCheckTimes(stored.Properties, 15)
 	end := command.TransactionEnd{
 		Outcome: command.GivenUp,
 		Half:    h.queueOffset,
@@ -312,7 +278,7 @@ func TestResumeHalf(t *testing.T) {
 	given := n.stored(record.CheckMaxTopic, 0, 0)
 	for _, bad := range []string{"", "x", "7F0000010000271100000000000000FF", id(n.stored(record.HalfTopic, 0, 0)),
 		string(record.AppendMessageID(nil, given.StoreHost, 1<<40))} {
-		want(t, c.call(remoting.RequestResumeCheckHalfMessage, nil, "msgId", bad), 1, remarkNotResumed)
+		want(t, c.call(remoting.RequestResumeCheckHalfMessage, nil, "msgId", bad), 1, answer.RemarkNotResumed)
 	}
 	want(t, c.call(remoting.RequestResumeCheckHalfMessage, nil, "msgId", id(given)), 0, "")
 	again := n.stored(record.HalfTopic, 0, 1)

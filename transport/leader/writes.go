@@ -66,7 +66,7 @@ type WritesConfig struct {
 	// when a client sends again. False: the client gets the answer that the outcome is unknown.
 	Repeat bool
 
-	Hold     time.Duration // how long a write waits for a leader; negative: not at all
+	Hold     time.Duration // how long a write waits for a leader; 0: not at all
 	MaxHeld  int           // writes that wait at once
 	MaxBytes int           // their bytes, and those of what was passed on and not answered yet
 }
@@ -176,7 +176,7 @@ func (w *Writes) gate() gate {
 
 // offer takes a copy of cmd, or reports false when no more can wait.
 func (w *Writes) offer(r transport.Responder, cmd *remoting.Command) bool {
-	if w.cfg.Hold < 0 {
+	if w.cfg.Hold <= 0 {
 		return false
 	}
 	return w.add(w.newWrite(r, cmd))

@@ -7,12 +7,6 @@ const (
 	PermRead    int32 = 4
 )
 
-// Bits of a topic's topicSysFlag (RocketMQ TopicSysFlag).
-const (
-	TopicFlagUnit    int32 = 1
-	TopicFlagUnitSub int32 = 2
-)
-
 // Values of topicFilterType.
 const (
 	FilterSingleTag = "SINGLE_TAG"

@@ -34,7 +34,7 @@ func (r *Replica) newAuditor() *audit.Auditor {
 			}
 			return members, err
 		},
-		Propose:  r.proposeJSON,
+		Propose:  r.messaging.Change,
 		Progress: r.fsm.ProgressAt,
 		Interval: r.cfg.ReplicaCheckInterval,
 		Logger:   r.logger,

@@ -2,12 +2,8 @@ package replica
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
-	"raftmq/commitlog/store"
-	"raftmq/fsm/raftnode"
 	"raftmq/transport/remoting"
 )
 
@@ -46,19 +42,6 @@ func sizesFor(total int64) diskSizes {
 		inFlight:     min(56*mib, max(part/2, mib)),
 		raftLog:      max(2*part, mib),
 	}
-}
-
-var errNotWriteable = errors.New("this node's store accepts no messages now")
-
-// proposeRecords is raft.Propose for what stores messages: nothing is proposed that Apply might have no room for.
-func (r *Replica) proposeRecords(p raftnode.Proposal) error {
-	if r.peers.DisksFull() {
-		return fmt.Errorf("%w: the disks of a majority are full", errNotWriteable)
-	}
-	if r.store.PutStatus() != store.PutOK {
-		return fmt.Errorf("%w (%s)", errNotWriteable, r.store.Flags())
-	}
-	return r.raft.Propose(p)
 }
 
 // leaveFullDisk is a leader's loop. It transfers leadership when this node's store accepts no messages and another

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 
 	"raftmq/fsm/audit"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/membership/route"
 	"raftmq/transport/auth"
@@ -40,7 +40,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.newServices()
 	r.ports.newServers(maxConns, r.store, r.access)
 	server, standby := r.ports.server, r.ports.standbyServer
-	r.ports.gate.guard(r.broker.ReleaseParked, r.raft.QuorumLost, server, standby)
+	r.ports.gate.guard(r.messaging.ReleaseReads, r.raft.QuorumLost, server, standby)
 	r.broker.Register(server)
 	r.broker.RegisterStandby(standby)
 	namesrv.New(namesrv.Config{
@@ -50,7 +50,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		Leader:         r.broker.Leader(),
 		Spawn:          r.spawn,
 		Closing:        r.ctx.Done(),
-		RetryQueues:    r.broker.RetryQueues,
+		RetryQueues:    r.messaging.RetryQueues,
 		WithoutBrokers: r.broker.RetryRouteWithoutBrokers,
 		WithReplicas:   r.broker.RouteWithReplicas,
 		LeaderAddress:  r.cfg.LeaderAddress,
@@ -61,7 +61,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	users := &auth.Requests{
 		Access:     r.access,
 		Leader:     r.broker.Leader(),
-		Propose:    r.proposeJSON,
+		Propose:    r.messaging.Change,
 		BrokerName: r.cfg.BrokerName,
 		ClientAddr: r.cfg.ClientAdvertise,
 	}
@@ -99,44 +99,44 @@ func (r *Replica) newBroker() error {
 	r.link = leader.NewLink(link)
 	link.LastAnswers = standbyLastAnswers
 	r.standbyLink = leader.NewLink(link)
-	r.broker, err = broker.New(broker.Config{
+	r.messaging = messaging.New(messaging.Config{
 		Raft:             r.raft,
 		Store:            r.store,
 		Tables:           r.tables,
-		Groups:           r.groups,
-		Access:           r.access,
 		ClusterName:      cfg.ClusterName,
 		BrokerName:       cfg.BrokerName,
 		StoreHost:        storeHost,
-		ClientAddr:       cfg.ClientAdvertise,
-		SlaveReadEnable:  cfg.SlaveReadEnable,
+		MaxMessageSize:   int(cfg.MaxMessageSize),
 		TraceTopicEnable: cfg.TraceTopicEnable,
-		Replicas:         r.peers.ReplicaIDs,
-		LeaderAddr:       r.peers.Leader,
-		LeaderAddress:    cfg.LeaderAddress,
-		Forward:          r.calls.Forward,
-		Relay:            r.link.Send,
-		StandbyInUse:     r.ports.standbyInUse.Load,
-		HasStandby:       r.hasStandby,
-		StandbyRelay:     r.standbyLink.Send,
-		Relays:           func() bool { return cfg.ForwardWrites || r.drain.On() },
-		Peers:            r.peers.ClientAddrs,
-		Ask:              r.calls.Ask,
-		BrokerIDOf:       r.peers.BrokerID,
 		CaughtUp:         r.peers.CaughtUp,
 		PeersFull:        r.peers.DisksFull,
-		HoldWrites:       cmp.Or(cfg.HoldWrites, -1),
-		MaxMessageSize:   int(cfg.MaxMessageSize),
-		Properties:       cfg.Settings.Properties(cfg),
+		Now:              cfg.Now,
+		Logger:           r.logger,
+	})
+	r.broker = broker.New(broker.Config{
+		Messaging:       r.messaging,
+		Groups:          r.groups,
+		Access:          r.access,
+		ClientAddr:      cfg.ClientAdvertise,
+		SlaveReadEnable: cfg.SlaveReadEnable,
+		LeaderAddress:   cfg.LeaderAddress,
+		Forward:         r.calls.Forward,
+		Relay:           r.link.Send,
+		StandbyInUse:    r.ports.standbyInUse.Load,
+		HasStandby:      r.hasStandby,
+		StandbyRelay:    r.standbyLink.Send,
+		Relays:          func() bool { return cfg.ForwardWrites || r.drain.On() },
+		Peers:           r.peers,
+		Ask:             r.calls.Ask,
+		HoldWrites:      cfg.HoldWrites,
+		Properties:      cfg.Settings.Properties(cfg),
 		CheckSetting: func(name, value string) (string, error) {
 			return cfg.Settings.CheckChange(cfg, r.tables.KVNamespace(metadata.SettingsNamespace), name, value)
 		},
 		DeleteExpired:      func() { r.services.retention.Arm() },
 		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
-		Now:                cfg.Now,
-		Logger:             r.logger,
 	})
-	return err
+	return nil
 }
 
 // hasStandby reports whether a topic's route has a standby name.
@@ -173,7 +173,7 @@ func (r *Replica) newOperator() *operator.Operator {
 		Drain:           &r.drain,
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
-		Propose:         r.proposeJSON,
+		Propose:         r.messaging.Change,
 		Rejoin:          r.differs,
 		Spawn:           r.run,
 		Diagnostics:     r.cfg.Diagnostics,
@@ -193,7 +193,7 @@ func (r *Replica) Pages() metrics.Pages {
 			Tables:      r.tables,
 			Store:       r.store,
 			Groups:      r.groups,
-			Counts:      r.broker.Counts(),
+			Counts:      &r.messaging.Counts,
 			Now:         r.cfg.Now,
 		}).Append,
 		Status: func() any { return r.operator.Status() },
@@ -210,18 +210,6 @@ func (r *Replica) Pages() metrics.Pages {
 
 // propose applies one command and returns the tables' answer to it. This node must lead.
 func (r *Replica) propose(ctx context.Context, encoded []byte) error {
-	result, i, err := r.raft.ProposeWait(ctx, encoded)
-	if err != nil {
-		return err
-	}
-	return result.(command.Results)[i].Err
-}
-
-// proposeJSON is propose for a command of the tables.
-func (r *Replica) proposeJSON(ctx context.Context, kind command.Kind, payload any) error {
-	b, err := command.AppendJSON(nil, kind, payload)
-	if err != nil {
-		return err
-	}
-	return r.propose(ctx, b)
+	_, err := command.ResultOf(r.raft.ProposeWait(ctx, encoded))
+	return err
 }

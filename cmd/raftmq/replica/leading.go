@@ -36,13 +36,13 @@ func (r *Replica) newServices() {
 		ClockError: r.peers.ClockError,
 		Now:        cfg.Now,
 		Logger:     r.logger,
-		Propose:    func(p delay.Proposal) error { return r.proposeRecords(p) },
+		Propose:    r.messaging.ProposeRecords,
 	})
 	r.services.transactions = transaction.New(transaction.Config{
 		Store:      r.store,
 		Tables:     r.tables,
 		Checker:    r.broker,
-		Propose:    func(p transaction.Proposal) error { return r.proposeRecords(p) },
+		Propose:    r.messaging.ProposeRecords,
 		Current:    func() transaction.Limits { return r.running().Transactions() },
 		InStep:     inStep,
 		ClockError: r.peers.ClockError,
@@ -72,6 +72,7 @@ func (r *Replica) stateChanged(s raftnode.State) {
 	r.drain.StateChanged(s)
 	r.link.LeaderChanged()
 	r.standbyLink.LeaderChanged()
+	r.messaging.StateChanged(s)
 	r.broker.StateChanged(s)
 	r.routes.LeaderChanged()
 	r.announce("leadership", func(t *membership.Tags) {
@@ -124,7 +125,7 @@ func (r *Replica) updateNode(ctx context.Context, m membership.Member) error {
 	if have, ok := r.tables.Node(m.NodeID); ok && have.NodePut == want {
 		return nil
 	}
-	return r.proposeJSON(ctx, command.KindNodePut, want)
+	return r.messaging.Change(ctx, command.KindNodePut, want)
 }
 
 // barred reports whether an operator has removed a node while it was alive, or its raftmq is too old for this cluster.

@@ -16,6 +16,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
@@ -66,6 +67,7 @@ type Replica struct {
 	groups      *clients.Registry
 	routes      *route.Router
 	access      *auth.Access
+	messaging   *messaging.Service
 	broker      *broker.Broker
 	link        *leader.Link // forwards writes from the client port to the leader
 	standbyLink *leader.Link // does so for the standby port
@@ -172,6 +174,7 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 		r.logger.Warn("could not transfer leadership, the followers will elect a leader", "error", err)
 	}
 	r.ports.gate.stop()
+	r.messaging.Close()
 	r.broker.Close()
 	return errors.Join(r.ports.shutdown(ctx), r.catchUp.Close(), r.raft.Close(), r.trans.Close(), r.stream.Close(),
 		r.calls.conns.Close(), r.link.Close(), r.standbyLink.Close(), r.store.Close(), r.members.Close())

@@ -1,0 +1,22 @@
+package messaging
+
+import "time"
+
+const (
+	GatherKept         = gatherKept
+	RefusalsPerWarning = refusalsPerWarning
+	ReplicatedLocks    = replicatedLocks
+	SlowSend           = slowSend
+)
+
+func (s *Service) Sweep()  { s.parked.sweep() }
+func (s *Service) Expire() { s.parked.expire(time.Now()) }
+
+func (s *Service) GatheredQueues() int {
+	s.offsets.mu.Lock()
+	defer s.offsets.mu.Unlock()
+	return len(s.offsets.queues)
+}
+
+// FinishLate ends a send again, as if its flush had failed.
+func (m *Send) FinishLate(err error) { m.finish(err) }

@@ -1,0 +1,219 @@
+package messaging
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
+)
+
+const (
+	// gatherFull is how many gathered offsets are proposed without further waiting.
+	gatherFull = 1024
+	// gatherKept is how many queues are remembered before idle ones are forgotten.
+	gatherKept = 50_000
+	// gatherSoon is the wait after HurryCommits. It still gathers the commits that a client sends for all its queues.
+	gatherSoon = 5 * time.Millisecond
+)
+
+// offsetGatherer collects consumer offsets for a moment and proposes them in one command. Only the leader gathers.
+type offsetGatherer struct {
+	s      *Service
+	wake   chan struct{} // an offset is dirty
+	soon   chan struct{} // propose after gatherSoon
+	urgent chan struct{} // propose now
+
+	mu      sync.Mutex
+	queues  map[offsetKey]*gatheredOffset
+	dirty   []*gatheredOffset
+	waiters []func(error) // are called when the dirty offsets are applied
+	closed  bool
+}
+
+type offsetKey struct {
+	group, topic string
+	queueID      int32
+}
+
+type gatheredOffset struct {
+	command.ConsumerOffset
+	dirty    bool
+	inFlight int // commands with an offset of this queue that are proposed and not yet applied
+}
+
+func (o *gatheredOffset) pending() bool { return o.dirty || o.inFlight > 0 }
+
+func (g *offsetGatherer) init(s *Service) {
+	g.s, g.queues = s, map[offsetKey]*gatheredOffset{}
+	g.wake, g.soon, g.urgent = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
+}
+
+// CommitOffset stores a group's offset in a queue, on the leader, and reports whether that needs a command. It calls
+// done, unless that is nil, once the offset is applied or lost. It allocates nothing for a queue that it knows.
+func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
+	g := &s.offsets
+	g.mu.Lock()
+	o, closed := g.queues[offsetKey{string(group), string(topic), queueID}], g.closed
+	if o == nil {
+		o = &gatheredOffset{}
+		o.Group, o.Topic, o.QueueID = string(group), string(topic), queueID
+		g.queues[offsetKey{o.Group, o.Topic, queueID}] = o
+	}
+	if gathered = !closed; gathered && !o.pending() {
+		have, ok := s.Tables.ConsumerOffset(o.Group, o.Topic, queueID)
+		gathered = !ok || have != offset
+	}
+	if gathered {
+		o.Offset = offset
+		g.markLocked(o, done)
+	}
+	g.mu.Unlock()
+	switch {
+	case gathered || done == nil:
+	case closed:
+		done(s.Stopping())
+	default:
+		done(nil)
+	}
+	return gathered
+}
+
+// HurryCommits shortens the wait of the offsets that are gathered now.
+func (s *Service) HurryCommits() { signal(s.offsets.soon) }
+
+// AfterCommits calls done once every offset that was gathered for a queue is applied or lost. It returns false, and
+// does not call done, if there is none.
+func (s *Service) AfterCommits(group, topic string, queueID int32, done func(error)) bool {
+	g := &s.offsets
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	o := g.queues[offsetKey{group, topic, queueID}]
+	if o == nil || !o.pending() || g.closed {
+		return false
+	}
+	g.markLocked(o, done) // an offset in flight is proposed once more; the log's order makes that wait for the first
+	signal(g.urgent)
+	return true
+}
+
+func (g *offsetGatherer) markLocked(o *gatheredOffset, done func(error)) {
+	if !o.dirty {
+		o.dirty = true
+		g.dirty = append(g.dirty, o)
+	}
+	if done != nil {
+		g.waiters = append(g.waiters, done)
+	}
+	signal(g.wake)
+	if len(g.dirty) >= gatherFull {
+		signal(g.urgent)
+	}
+}
+
+// run proposes what was gathered until the Service is closed.
+func (g *offsetGatherer) run() {
+	for {
+		select {
+		case <-g.wake:
+		case <-g.s.ctx.Done():
+			return
+		}
+		due, soon := time.After(g.s.OffsetGather), g.soon
+		for due != nil {
+			select {
+			case <-soon:
+				due, soon = time.After(gatherSoon), nil
+			case <-due:
+				due = nil
+			case <-g.urgent:
+				due = nil
+			case <-g.s.ctx.Done():
+				return
+			}
+		}
+		if commit, done := g.take(); len(commit.Offsets) > 0 {
+			if err := g.s.proposeChange(command.KindOffsetsCommit, commit, done); err != nil {
+				done(err)
+			}
+		}
+	}
+}
+
+// take returns the command of the dirty offsets and the function that takes its outcome. The offsets of a command that
+// failed are dropped, because clients send them again every 5 s.
+func (g *offsetGatherer) take() (commit command.OffsetsCommit, done func(error)) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	offsets, waiters := g.dirty, g.waiters
+	g.dirty, g.waiters = nil, nil
+	select {
+	case <-g.soon: // it was meant for these offsets
+	default:
+	}
+	for _, o := range offsets {
+		o.dirty = false
+		o.inFlight++
+		commit.Offsets = append(commit.Offsets, o.ConsumerOffset)
+	}
+	return commit, func(err error) {
+		g.mu.Lock()
+		for _, o := range offsets {
+			o.inFlight--
+		}
+		if len(g.queues) > gatherKept {
+			maps.DeleteFunc(g.queues, func(_ offsetKey, o *gatheredOffset) bool { return !o.pending() })
+		}
+		g.mu.Unlock()
+		for _, done := range waiters {
+			done(err)
+		}
+	}
+}
+
+// drop fails the gathered offsets that were not proposed yet, when this node does not lead any more.
+func (g *offsetGatherer) drop() {
+	_, done := g.take()
+	done(g.s.typed(raftnode.ErrNotLeader))
+}
+
+// close fails all gathered and later offsets.
+func (g *offsetGatherer) close() {
+	g.mu.Lock()
+	g.closed = true
+	g.mu.Unlock()
+	g.drop()
+}
+
+// FirstOffset returns where a group without an offset begins in a queue: at its start, if nothing has expired yet and
+// its first record is still in memory. Otherwise it returns false, and the client decides. So does a client that begins
+// at a time, except in a retry topic, where it would begin at the end and skip messages.
+func (s *Service) FirstOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
+	span := s.Span(topic, queueID)
+	switch {
+	case span.First > span.Floor:
+		return 0, false
+	case span.First >= span.End:
+		return span.First, true
+	case beginsAtTime && !isRetryTopic([]byte(topic)):
+		return 0, false
+	}
+	var res store.GetResult
+	defer res.Release()
+	s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: span.First, MaxMsgs: 1}, &res)
+	return span.First, len(res.Buffers) > 0 && s.Store.Hot(record.View(res.Buffers[0]).PhyOffset())
+}
+
+// OffsetAt returns the offset of the first message that was stored at or after a time, or the queue's end if all are
+// older. With last, it returns the offset of the last message that was stored at or before the time.
+func (s *Service) OffsetAt(topic string, queueID int32, millis int64, last bool) (int64, error) {
+	search := s.Store.OffsetByTime
+	if last {
+		search = s.Store.LastOffsetByTime
+	}
+	offset, err := search(topic, queueID, millis)
+	return s.Span(topic, queueID).Next(offset), s.typed(err)
+}

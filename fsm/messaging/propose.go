@@ -1,0 +1,157 @@
+package messaging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
+)
+
+// refusalsPerWarning is how many messages that are refused in a row share one line of the log.
+const refusalsPerWarning = 50_000
+
+// MayStore returns nil if this node may propose messages now. Messages for which Apply might have no space must not be
+// proposed. Changes of tables need no such check, because they take no space in the commit log.
+func (s *Service) MayStore() error {
+	switch status := s.Store.PutStatus(); {
+	case status == store.OSPageCacheBusy:
+		return &Error{Reason: ErrStoreStalled}
+	case status == store.CreateMappedFileFailed:
+		return s.NoteRefused(&Error{Reason: ErrNoSegment})
+	case status != store.PutOK:
+		return s.NoteRefused(s.withDiskUse(ErrNotWriteable))
+	case s.PeersFull():
+		return s.NoteRefused(&Error{Reason: ErrPeersFull})
+	}
+	if s.refusedInARow.Load() != 0 {
+		s.refusedInARow.Store(0)
+	}
+	return nil
+}
+
+// Stopping returns the error of a call that is refused because this node stops.
+func (s *Service) Stopping() error { return s.withDiskUse(ErrStopping) }
+
+func (s *Service) withDiskUse(reason Reason) error {
+	space := s.Store.Space()
+	use := fmt.Sprintf("CL: %5.2f CQ: %5.2f INDEX: %5.2f",
+		space.CommitLog.Ratio(), space.ConsumeQueue.Ratio(), space.Index.Ratio())
+	return &Error{Reason: reason, Value: use}
+}
+
+// NoteRefused counts a message that this node could not take, and returns why. It logs the first one in a row, and then
+// one in refusalsPerWarning.
+func (s *Service) NoteRefused(why error) error {
+	if n := s.refusedInARow.Add(1) - 1; n%refusalsPerWarning == 0 {
+		s.Logger.Warn("refusing messages", "reason", why, "flags", s.Store.Flags(), "refused-in-a-row", n)
+	}
+	return why
+}
+
+// ProposeRecords proposes a command that stores messages, if MayStore allows it.
+func (s *Service) ProposeRecords(p *command.Proposal) error { return s.proposeRecords(p) }
+
+func (s *Service) proposeRecords(p raftnode.Proposal) error {
+	if err := s.MayStore(); err != nil {
+		return err
+	}
+	return s.typed(s.Raft.Propose(p))
+}
+
+// StoreMessage stores a message as it is, in the queue that it names. It calls done once, perhaps before it returns.
+func (s *Service) StoreMessage(m *record.Message, done func(command.Result, error)) {
+	if len(m.Properties) > record.MaxPropertiesLen || !s.Fits(m, 0) {
+		done(command.Result{}, s.tooLarge())
+		return
+	}
+	encoded := record.Append(nil, m)
+	err := s.ProposeRecords(&command.Proposal{
+		Encode:  func(dst []byte, millis int64) []byte { return appendRecords(dst, encoded, 1, millis) },
+		Applied: func(r command.Result, err error) { done(r, s.written(err)) },
+	})
+	if err != nil {
+		done(command.Result{}, err)
+	}
+}
+
+// appendRecords appends the command that stores count records of one queue.
+func appendRecords(dst, records []byte, count int, storeMillis int64) []byte {
+	record.PatchStoreTimestamps(records, storeMillis)
+	dst, start := command.BeginAppend(dst)
+	return command.EndAppend(append(dst, records...), start, count)
+}
+
+// written counts a write that failed after it was proposed, and returns its Error.
+func (s *Service) written(err error) error {
+	if err != nil {
+		s.failedWrites.Add(1)
+	}
+	return s.typed(err)
+}
+
+// proposeChange proposes a change of the tables without waiting. Unless it returns an error, it calls done once, later.
+func (s *Service) proposeChange(kind command.Kind, payload any, done func(error)) error {
+	encoded, err := command.AppendJSON(nil, kind, payload)
+	if err == nil {
+		err = s.Raft.Propose(&command.Proposal{
+			Encode:  command.Encoded(encoded),
+			Applied: func(_ command.Result, err error) { done(s.typed(err)) },
+		})
+	}
+	return s.typed(err)
+}
+
+// Change proposes a change of the tables and waits until it is applied here. If the tables refuse it, the reason is
+// ErrFailed, and their error is the cause.
+func (s *Service) Change(ctx context.Context, kind command.Kind, payload any) error {
+	encoded, err := command.AppendJSON(nil, kind, payload)
+	if err == nil {
+		_, err = command.ResultOf(s.Raft.ProposeWait(ctx, encoded))
+	}
+	return s.typed(err)
+}
+
+// RecordLimit is the largest total size of the records of one command, which share a commit log segment (Same-Bytes).
+// It is 0 until the cluster's settings are known.
+func (s *Service) RecordLimit() int64 {
+	size := s.segmentSize.Load()
+	if size == 0 {
+		if settings, ok := s.Tables.Settings(); ok {
+			size = settings.SegmentSize
+			s.segmentSize.Store(size)
+		}
+	}
+	return size
+}
+
+// ReadMessage calls use with the message at an offset of the commit log, and returns its error. The record and the
+// message's slices are valid until use returns.
+func (s *Service) ReadMessage(phyOffset int64, use func(record.View, *record.Message) error) error {
+	rec, release, err := s.Store.RecordAt(phyOffset)
+	if errors.Is(err, store.ErrNotFound) {
+		return &Error{Reason: ErrNoMessage, Number: phyOffset}
+	} else if err != nil {
+		return s.typed(err)
+	}
+	defer release()
+	var m record.Message
+	if _, err := record.Decode(rec, &m); err != nil {
+		s.Logger.Error("a message is damaged on this node", "phy-offset", phyOffset, "error", err)
+		return s.typed(err)
+	}
+	return use(rec, &m)
+}
+
+// Permission is a caller's check whether its user may use a stored message. nil allows all messages.
+type Permission func(record.View) error
+
+func (may Permission) check(v record.View) error {
+	if may == nil {
+		return nil
+	}
+	return forbidden(may(v))
+}

@@ -1,0 +1,168 @@
+package messaging
+
+import (
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
+)
+
+const (
+	// slowSend is how long a send may take before a warning is logged.
+	slowSend = 500 * time.Millisecond
+	// keptScratch is how many bytes of buffers a Send or a Read keeps for its next use.
+	keptScratch = 64 << 10
+)
+
+// RetryLimit is a client's own number of retries, which takes precedence over its group's if Set is true.
+type RetryLimit struct {
+	Times int32
+	Set   bool
+}
+
+func (l RetryLimit) or(g command.GroupConfig) int32 {
+	if l.Set {
+		return l.Times
+	}
+	return g.RetryMaxTimes
+}
+
+// SendOptions are the parts of a send that are not stored.
+type SendOptions struct {
+	// Batch says that the body holds several messages, as record.NextBatchEntry reads them.
+	Batch bool
+	// DefaultTopic is the topic like which a missing one is created, with DefaultQueues queues at most.
+	DefaultTopic  []byte
+	DefaultQueues int32
+	UnitMode      bool
+	// RetryLimit decides when a message for a retry topic becomes a dead letter.
+	RetryLimit RetryLimit
+}
+
+// Send is one message or batch on its way into the log. A front end that keeps it in a pool allocates nothing per
+// message. The slices of Message and Options are read only until Service.Send returns.
+type Send struct {
+	// Message has what the producer says. A negative QueueID stands for any queue. The Service changes it.
+	Message record.Message
+	Options SendOptions
+
+	// Done is called once if Service.Send returned nil, perhaps before it has returned. It must not block.
+	Done func(error)
+	// OnCreate, if not nil, is called before a topic is created for this send. Its result is called once it exists.
+	OnCreate func(topic string) (created func())
+	// OnRequest, if not nil, is called for a message that waits for a reply. An error refuses the message.
+	OnRequest func(replyTo []byte) error
+	// OnHalf, if not nil, is called for a message that begins a transaction.
+	OnHalf func(producerGroup []byte)
+
+	// The remaining exported fields are the results when Done gets nil.
+	QueueID                int32  // the one that was asked for, also if the message waits elsewhere
+	QueueOffset, PhyOffset int64  // of the first message, in the queue in which it is stored
+	IDs                    []byte // the offset message ids, separated by commas
+	UniqueKey              []byte // the property UNIQ_KEY
+	Unflushed              bool   // a majority has the message, but this node's commit log was not flushed in time
+
+	s       *Service
+	wait    bool    // Done waits for the flush under SYNC_FLUSH
+	sizes   []int32 // of the records
+	props   []byte  // the stored properties; of a batch, those that each entry gets
+	merged  []byte  // the properties of one batch entry
+	traced  []byte  // the producer's properties with those for tracing
+	began   time.Time
+	count   *stats.TopicCounts
+	flushed func(error) // a method value, made once
+}
+
+// Reset forgets the request, and keeps the functions and the small buffers for the next one.
+func (m *Send) Reset() {
+	m.Message, m.Options = record.Message{}, SendOptions{}
+	if cap(m.props)+cap(m.merged)+cap(m.traced)+cap(m.UniqueKey)+cap(m.IDs)+4*cap(m.sizes) > keptScratch {
+		m.props, m.merged, m.traced, m.UniqueKey, m.IDs, m.sizes = nil, nil, nil, nil, nil, nil
+	}
+}
+
+// Send checks a message and proposes it. It never waits. Sends are stored in the order of the calls. After a nil
+// result, m belongs to the Service until it calls m.Done.
+func (s *Service) Send(m *Send) error {
+	if s.Store.PageCacheBusy() || s.Store.TransientStorePoolDeficient() {
+		return &Error{Reason: ErrBusy}
+	}
+	if err := s.ChooseQueue(m); err != nil {
+		return err
+	}
+	if err := m.prepare(); err != nil {
+		return err
+	}
+	m.count = s.Counts.Topic(m.Message.Topic, s.MaxDelayLevel())
+	return s.proposeRecords(sendProposal{m})
+}
+
+// sendProposal is a Send as a raftnode.Proposal.
+type sendProposal struct{ *Send }
+
+// AppendCommand appends the records in their stored form, straight from the request's bytes. Apply assigns the offsets.
+func (p sendProposal) AppendCommand(dst []byte, storeMillis int64) []byte {
+	dst, start := command.BeginAppend(dst)
+	p.Message.StoreTimestamp, p.began = storeMillis, p.s.Now()
+	if !p.Options.Batch {
+		dst = record.Append(dst, &p.Message)
+		return command.EndAppend(dst, start, 1)
+	}
+	one, rest := p.Message, p.Message.Body
+	for len(rest) > 0 {
+		var e record.BatchEntry
+		e, rest, _ = record.NextBatchEntry(rest) // prepareBatch has checked all entries
+		p.merged = record.JoinProperties(p.merged[:0], e.Properties, p.props)
+		one.Flag, one.Body, one.Properties = e.Flag, e.Body, p.merged
+		dst = record.Append(dst, &one)
+	}
+	return command.EndAppend(dst, start, len(p.sizes))
+}
+
+// Done computes the ids from the sizes that were noted, because the request's bytes may be gone.
+func (p sendProposal) Done(entryResult any, i int, err error) {
+	result, err := command.ResultOf(entryResult, i, err)
+	if err != nil {
+		p.s.Counts.Puts.Observe(p.s.Now().Sub(p.began))
+		p.Send.Done(p.s.written(err))
+		return
+	}
+	p.QueueOffset, p.PhyOffset, p.IDs = result.QueueOffset, result.PhyOffset, p.IDs[:0]
+	end := result.PhyOffset
+	for i, size := range p.sizes {
+		if i > 0 {
+			p.IDs = append(p.IDs, ',')
+		}
+		p.IDs = record.AppendMessageID(p.IDs, p.s.StoreHost, end)
+		end += int64(size)
+	}
+	if !p.wait || p.s.Store.Mode() != store.SyncFlush {
+		p.finish(nil)
+		return
+	}
+	if p.flushed == nil {
+		p.flushed = p.Send.finish
+	}
+	p.s.Store.WaitFlushed(end, p.flushed)
+}
+
+// finish ends a send that is stored.
+func (m *Send) finish(flushErr error) {
+	s, bytes := m.s, int64(0)
+	for _, size := range m.sizes {
+		bytes += int64(size)
+	}
+	now := s.Now()
+	took := now.Sub(m.began)
+	s.Counts.Puts.Observe(took)
+	s.Counts.Put(m.count, m.Message.QueueID, int64(len(m.sizes)), bytes)
+	if took > slowSend {
+		if ok, suppressed := s.slowSends.Allow(now); ok {
+			s.Logger.Warn("storing a message was slow", "took", took, "bytes", bytes, "suppressed", suppressed)
+		}
+	}
+	m.Unflushed = flushErr != nil
+	m.Done(nil)
+}

@@ -1,0 +1,196 @@
+// Package messaging is what a broker does, whatever the protocol: it stores messages, sends them back for a retry,
+// ends transactions, reads queues and waits for new messages, keeps consumer offsets and queue locks, and creates
+// topics and groups at their first use. It knows no frame, response code or connection. A front end decodes a request,
+// calls the Service, and encodes the result or the Error.
+//
+// The Service turns calls into commands for Raft and reads what has been applied. It never writes the store or the
+// tables itself. It stores delayed and half messages; fsm/delay and fsm/transaction deliver them.
+//
+// Invariants: a write is reported as done only after Apply (Quorum-Durable). What goes into a record is stamped here or
+// by the proposer, never by Apply (Deterministic-Apply). A node that may lack data never reports that something does
+// not exist (Never-Guess). Reads return counted views (Views-Are-Counted).
+package messaging
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/commitlog/throttle"
+	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftnode"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// Raft is what the Service needs of raftnode.Node, which describes the methods.
+type Raft interface {
+	State() raftnode.State
+	Certain() bool
+	Confirm(ctx context.Context) error
+	Propose(p raftnode.Proposal) error
+	ProposeWait(ctx context.Context, command []byte) (entryResult any, i int, err error)
+}
+
+// Config describes a Service. A field is required unless it has a default in parentheses.
+type Config struct {
+	Raft   Raft
+	Store  *store.Store
+	Tables *metadata.Tables
+
+	ClusterName, BrokerName string
+	// StoreHost is this node's client address as clients reach it. It goes into records and message ids.
+	StoreHost netip.AddrPort
+	// MaxMessageSize is the largest body of a message or of a whole batch, in bytes.
+	MaxMessageSize int
+	// TraceTopicEnable makes the leader create the topic of message traces, and store the region and the trace switch
+	// with each message.
+	TraceTopicEnable bool
+	// CaughtUp reports whether this node has once held all that a leader had applied since this node started.
+	CaughtUp func() bool
+	// PeersFull reports whether so many other voters' disks are full that a majority could not store a message. It is
+	// called for each message.
+	PeersFull func() bool
+	Logger    hclog.Logger
+	Now       func() time.Time
+
+	MaxParkedReads int           // how many reads may wait at once (100,000)
+	OffsetGather   time.Duration // how long consumer offsets gather before one command takes them (100 ms)
+}
+
+// Service is the broker of one Raft group. Its methods may be called from any goroutine. Front ends read its Config
+// and do not change it.
+type Service struct {
+	Config
+	// Counts has the figures that RocketMQ's tools show.
+	Counts stats.Counts
+
+	segmentSize atomic.Int64 // from the cluster's settings, 0 until they are known
+	delayLevels atomic.Int32 // their number, likewise
+	lastState   raftnode.State
+
+	creations creations
+	filters   filterCache
+	parked    parkedReads
+	offsets   offsetGatherer
+	locks     queueLocks
+	resending chan struct{} // has an element while dead letters are being resent
+
+	readMessages, readBytes, readsFound, readsMissed, failedWrites atomic.Uint64
+
+	refusedInARow atomic.Int64
+	slowSends     throttle.Throttle
+
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+}
+
+// New returns a running Service. Close ends it.
+func New(cfg Config) *Service {
+	cfg.MaxParkedReads = cmp.Or(cfg.MaxParkedReads, 100_000)
+	cfg.OffsetGather = cmp.Or(cfg.OffsetGather, 100*time.Millisecond)
+	cfg.Logger = cfg.Logger.Named("broker")
+	s := &Service{Config: cfg, resending: make(chan struct{}, 1)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.Counts.Init(cfg.ClusterName)
+	s.creations.topics, s.creations.groups = map[string]pendingTopic{}, map[string]bool{}
+	s.parked.init(s)
+	s.offsets.init(s)
+	s.locks.s = s
+	cfg.Store.OnArrival(s.parked.arrived)
+	s.StateChanged(cfg.Raft.State())
+	for _, loop := range []func(){s.parked.run, s.offsets.run, s.housekeep} {
+		s.wg.Go(loop)
+	}
+	return s
+}
+
+// StateChanged takes the changes of leadership, in order and from one goroutine.
+func (s *Service) StateChanged(now raftnode.State) {
+	last := s.lastState
+	s.lastState = now
+	_ = s.locks.whileLeading(func(time.Time) error { return nil }) // a new leader's leases begin now
+	if last.Ready && (!now.Ready || last.Term != now.Term) {
+		s.offsets.drop()
+	}
+	s.parked.leaderChanged(last, now)
+}
+
+// Close ends the reads and offset commits that wait; later ones end at once. Call it before the front ends close their
+// connections, so that clients get answers. It may be called again.
+func (s *Service) Close() {
+	s.cancel()
+	s.wg.Wait()
+	s.parked.close()
+	s.offsets.close()
+}
+
+// Stats has counters since the start, and the number of reads that wait now.
+type Stats struct {
+	PulledMessages, PulledBytes, FailedWrites uint64
+	ParkedPulls                               int64
+}
+
+// Stats returns a snapshot.
+func (s *Service) Stats() Stats {
+	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.parked.count.Load()}
+}
+
+// housekeep does the periodic work until Close.
+func (s *Service) housekeep() {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for seconds := 0; ; seconds++ {
+		s.Counts.Sample(s.Now(), seconds, stats.Totals{
+			Put:   int64(s.Store.Stats().PutMessages),
+			Found: int64(s.readsFound.Load()),
+			Miss:  int64(s.readsMissed.Load()),
+			Given: int64(s.readMessages.Load()),
+		})
+		if seconds%10 == 9 {
+			s.ExpireLocks()
+		}
+		if seconds > 0 && seconds%60 == 0 {
+			s.LogMinute()
+		}
+		select {
+		case <-tick.C:
+			s.createTraceTopic()
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// LogMinute ends a minute of the statistics and logs its traffic, if there was any.
+func (s *Service) LogMinute() {
+	if line := s.Counts.Minute(); line != nil {
+		s.Logger.Info("traffic of the last minute", line...)
+	}
+}
+
+// createTraceTopic proposes the topic of message traces if it is wanted and missing. No topic can be created before the
+// cluster has its settings.
+func (s *Service) createTraceTopic() {
+	if !s.TraceTopicEnable || !s.Raft.Certain() || s.RecordLimit() == 0 {
+		return
+	}
+	if _, err := s.EnsureTopic(NewTopic(record.TraceTopic, 1)); err != nil {
+		s.Logger.Debug("could not create the trace topic, retrying", "error", err)
+	}
+}
+
+// signal wakes the loop that waits for c. The loop is woken once for any number of signals.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
