@@ -11,6 +11,7 @@ const (
 	Delay       = "delay"
 	Transaction = "transaction"
 	Retry       = "retry"
+	Pop         = "pop"
 	Topics      = "topics"
 	Sizes       = "sizes"
 	Retention   = "retention"
@@ -42,6 +43,7 @@ func checks() []check {
 		{"delay not kept", delayKept},
 		{"transaction not kept", transactionKept},
 		{"retry not kept", retryKept},
+		{"pop not kept", popKept},
 		{"offsets not linearizable", offsetsLinearizable},
 		{"topics not linearizable", topicsLinearizable},
 		{"nothing expired", nothingExpired},
@@ -98,6 +100,8 @@ func Checks(workload string) []string {
 			ended)
 	case Retry:
 		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "retry not kept"}, ended)
+	case Pop:
+		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "pop not kept"}, ended)
 	case Offsets:
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
 	case Storm:

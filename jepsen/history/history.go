@@ -36,6 +36,9 @@ const (
 	Load    Kind = "load"    // the time in which clients began new operations
 	State   Kind = "state"   // a node's log at the end, in Log
 	Header  Kind = "run"     // what the run was, in Run; the first operation of a history
+
+	// Acknowledge is the acknowledgement of a message that was popped; it has the fields of its Receive.
+	Acknowledge Kind = "acknowledge"
 )
 
 // Outcome of an operation.

@@ -73,6 +73,10 @@ func Kinds() []Kind {
 			About: "messages that consumers send back: they come again, and the hopeless become dead letters",
 			Flags: []string{"--message-delay-level", "1s 1s 1s 1s 1s 1s"},
 		},
+		{
+			Name:  checker.Pop,
+			About: "one group pops concurrently and one in order: acknowledged is final, all else comes again in time",
+		},
 		{Name: checker.Topics, About: "topics are created, changed, deleted and looked up: linearizable", Tables: true},
 		{Name: checker.Sizes, About: "bodies of a few bytes to 4 MiB"},
 		{

@@ -63,7 +63,7 @@ func (p *plan) message() *Message {
 	}
 	m := NewMessage(fmt.Sprintf("%s-%d", p.process, p.seq), size)
 	switch p.cfg.Kind {
-	case checker.Ordered:
+	case checker.Ordered, checker.Pop:
 		m.Key = fmt.Sprintf("%s-key-%d", p.process, p.rng.IntN(keysEach))
 	case checker.Delay:
 		m.Level = 1 + p.rng.IntN(len(delays))

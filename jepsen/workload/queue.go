@@ -51,6 +51,8 @@ func (c *Config) ensureDefaults() {
 		rate = 100
 	case checker.Ordered, checker.Transaction, checker.Delay, checker.Membership:
 		rate = 400
+	case checker.Pop:
+		rate, client = 200, Raw // Apache's Go client for remoting has no POP
 	case checker.Retry:
 		rate = 50
 		c.Groups = cmp.Or(c.Groups, 1)
@@ -173,6 +175,8 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 	name := fmt.Sprintf("%s-c%d", group, i+1)
 	deliver := func(d Delivery) { w.deliver(name, group, d, history.OK) }
 	switch {
+	case w.cfg.Kind == checker.Pop:
+		return w.newPopConsumer(addrs, name, group, g+i, g%2 == 1), nil
 	case w.cfg.Kind == checker.Retry: // sending back is the stock client's business
 		return newStockConsumer(addrs, name, group, w.cfg.Topic, stockConsumption{
 			tries: retryTries,

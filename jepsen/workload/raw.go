@@ -124,9 +124,15 @@ func appendBatchEntry(dst []byte, m *Message) []byte {
 	return append(dst, props...)
 }
 
+// shardingKey is the property that names the message group.
+const shardingKey = "__SHARDINGKEY"
+
 // properties are the message's in the form of the wire.
 func properties(m *Message) string {
 	p := "UNIQ_KEY\x01" + m.UniqKey
+	if m.Key != "" {
+		p += "\x02" + shardingKey + "\x01" + m.Key
+	}
 	if m.Level > 0 {
 		p += "\x02DELAY\x01" + strconv.Itoa(m.Level)
 	}

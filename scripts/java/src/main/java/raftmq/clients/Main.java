@@ -50,6 +50,7 @@ public final class Main {
         Push.register(tests);
         Pull.register(tests);
         Later.register(tests);
+        Pop.register(tests);
         Queries.register(tests);
         Replies.register(tests);
         if (move == null) {

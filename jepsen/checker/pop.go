@@ -1,0 +1,94 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/jepsen/history"
+)
+
+// popped is what happened to one stored message in one group.
+type popped struct {
+	deliveries []*history.Op // by attempt
+	acks       []*history.Op
+}
+
+// popKept: a message that was acknowledged does not come again, no attempt is delivered twice, a message is invisible
+// for its time, and an orderly group gets a message only with or after the acknowledgement of the one before it.
+func popKept(v *view) Result {
+	r := Result{Name: "pop not kept", Valid: true}
+	type name struct {
+		group  string
+		offset int64
+	}
+	all, again := map[name]*popped{}, 0
+	for i := range v.run.Ops {
+		op := &v.run.Ops[i]
+		if op.Kind != history.Receive && op.Kind != history.Acknowledge {
+			continue
+		}
+		n := name{op.Group, op.Offset}
+		m := cmp.Or(all[n], &popped{})
+		if all[n] = m; op.Kind == history.Receive {
+			m.deliveries = append(m.deliveries, op)
+		} else {
+			m.acks = append(m.acks, op)
+		}
+	}
+	clocksHold := !slices.ContainsFunc(v.faults, func(f *history.Op) bool { return strings.Contains(f.Fault, "clock") })
+	before := map[[2]string]*popped{} // by group and key
+	for _, n := range slices.SortedFunc(maps.Keys(all), func(a, b name) int {
+		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.group, b.group))
+	}) {
+		m := all[n]
+		if len(m.deliveries) == 0 {
+			continue
+		}
+		again += len(m.deliveries) - 1
+		m.check(&r, clocksHold)
+		if key := [2]string{n.group, m.deliveries[0].Key}; key[1] != "" {
+			m.checkOrder(&r, before[key])
+			before[key] = m
+		}
+	}
+	if again == 0 {
+		r.problem("no message was delivered again")
+	}
+	r.Summary = fmt.Sprintf("%d; %d messages, %d further deliveries", r.Count, len(all), again)
+	return r
+}
+
+func (m *popped) check(r *Result, clocksHold bool) {
+	slices.SortStableFunc(m.deliveries, func(a, b *history.Op) int { return cmp.Compare(a.Tries, b.Tries) })
+	for i, d := range m.deliveries[1:] {
+		switch last := m.deliveries[i]; {
+		case d.Tries == last.Tries:
+			r.problem("%s: attempt %d came to %s at %v and to %s at %v", d.Value, d.Tries+1, last.Process, last.End,
+				d.Process, d.End)
+		case clocksHold && d.End < last.Start+last.Delay-time.Millisecond:
+			r.problem("%s: invisible for %v from %v on, came to %s at %v", d.Value, last.Delay, last.Start, d.Process,
+				d.End)
+		}
+	}
+	last := m.deliveries[len(m.deliveries)-1]
+	for _, ack := range m.acks {
+		if ack.Outcome == history.OK && last.Tries > ack.Tries {
+			r.problem("%s: acknowledged by %s at %v, came to %s at %v", ack.Value, ack.Process, ack.End, last.Process,
+				last.End)
+		}
+	}
+}
+
+func (m *popped) checkOrder(r *Result, before *popped) {
+	for _, d := range m.deliveries {
+		if before != nil && !slices.ContainsFunc(before.acks, func(a *history.Op) bool { return a.Start <= d.End }) &&
+			!slices.ContainsFunc(before.deliveries, func(o *history.Op) bool { return o.Batch == d.Batch }) {
+			r.problem("%s: came to %s at %v, before %s of key %s was acknowledged", d.Value, d.Process, d.End,
+				before.deliveries[0].Value, d.Key)
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apache/rocketmq-client-go/v2/primitive"
+
+	"raftmq/jepsen/history"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+const (
+	popInvisible = 4 * time.Second
+	popPoll      = time.Second
+	popTimeout   = 3 * time.Second
+	// popFailEvery says that one first delivery in so many is not acknowledged.
+	popFailEvery = 60
+)
+
+// popConsumer pops and acknowledges at one node, whether or not that leads, and takes the next node after an error. As
+// Java's consumer does, it never repeats an acknowledgement.
+type popConsumer struct {
+	w           *Queue
+	name, group string
+	ordered     bool
+	conn        *client.Client
+	pops        int
+
+	stop context.CancelFunc
+	done chan struct{}
+}
+
+func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, ordered bool) Consumer {
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &popConsumer{w: w, name: name, group: group, ordered: ordered, stop: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(c.done)
+		for i := first; sleep(ctx, 50*time.Millisecond); i++ {
+			dialing, cancel := context.WithTimeout(ctx, time.Second)
+			conn, err := client.Dial(dialing, addrs[i%len(addrs)])
+			if cancel(); err != nil {
+				continue
+			}
+			for c.conn = conn; err == nil; {
+				err = c.consume(ctx)
+			}
+			_ = conn.Close()
+		}
+	}()
+	return c
+}
+
+func (c *popConsumer) Close() {
+	c.stop()
+	<-c.done
+}
+
+func (c *popConsumer) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+	ctx, cancel := context.WithTimeout(ctx, popTimeout)
+	defer cancel()
+	resp, err := c.conn.Invoke(ctx, cmd)
+	if err == nil && resp.Code != remoting.ResponseSuccess && resp.Code != remoting.ResponsePollingTimeout {
+		err = fmt.Errorf("workload: request %d answered %d: %s", cmd.Code, resp.Code, resp.Remark)
+	}
+	return resp, err
+}
+
+// consume pops once and works on what it gets.
+func (c *popConsumer) consume(ctx context.Context) error {
+	cmd := &remoting.Command{Code: remoting.RequestPopMessage}
+	(&remoting.PopHeader{
+		ConsumerGroup: c.group,
+		Topic:         c.w.cfg.Topic,
+		QueueID:       -1,
+		MaxMsgNums:    16,
+		InvisibleTime: popInvisible.Milliseconds(),
+		PollTime:      popPoll.Milliseconds(),
+		FromFirst:     true,
+		Order:         c.ordered,
+	}).Encode(cmd)
+	began := c.w.rec.Now()
+	resp, err := c.invoke(ctx, cmd)
+	var h remoting.PopResponseHeader
+	if err == nil {
+		err = h.Decode(resp)
+	}
+	if err != nil {
+		return err
+	}
+	c.pops++
+	came, stopped := c.w.rec.Now(), map[string]bool{}
+	for _, m := range primitive.DecodeMessage(resp.Body) {
+		op := c.delivery(m, &h)
+		op.Start, op.End = began, came
+		// An orderly consumer does not go on with a message group after a failure.
+		fails := op.Tries == 0 && op.Sum%popFailEvery == 0
+		if fails || stopped[op.Key] || err != nil {
+			op.Outcome, stopped[op.Key] = history.Fail, c.ordered
+		}
+		givesBack := fails && err == nil && op.Sum/popFailEvery%2 == 0
+		if givesBack {
+			op.Delay = 0
+		}
+		c.w.rec.Add(op)
+		switch {
+		case givesBack:
+			_, _ = c.invoke(ctx, c.about(remoting.RequestChangeMessageInvisibleTime, m, &h))
+		case op.Outcome == history.OK:
+			var counts bool
+			counts, err = c.ack(ctx, op, c.about(remoting.RequestAckMessage, m, &h))
+			stopped[op.Key] = c.ordered && !counts
+		}
+	}
+	return err
+}
+
+// delivery describes a message. Its offset is that of its first record in the commit log.
+func (c *popConsumer) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader) history.Op {
+	op := history.Op{
+		Kind:    history.Receive,
+		Process: c.name,
+		Group:   c.group,
+		Outcome: history.OK,
+		Value:   ValueOf(m.Body),
+		Topic:   c.w.cfg.Topic,
+		Queue:   -1,
+		Offset:  m.CommitLogOffset,
+		Size:    len(m.Body),
+		Sum:     crc32.ChecksumIEEE(m.Body),
+		Tries:   int(m.ReconsumeTimes),
+		Batch:   fmt.Sprint(c.name, "-", c.pops),
+		Delay:   popInvisible,
+	}
+	if id, err := primitive.UnmarshalMsgID([]byte(m.GetProperty(primitive.PropertyOriginMessageId))); err == nil {
+		op.Offset = id.Offset
+	}
+	if c.ordered {
+		op.Key = m.GetProperty(shardingKey)
+		for count := range strings.SplitSeq(h.OrderCounts, ";") {
+			if n, ok := strings.CutPrefix(count, fmt.Sprintf("0 qo%d%%%d ", m.Queue.QueueId, m.QueueOffset)); ok {
+				op.Tries, _ = strconv.Atoi(n)
+			}
+		}
+	}
+	return op
+}
+
+// about returns an acknowledgement of a message, or the change that gives it back.
+func (c *popConsumer) about(code int32, m *primitive.MessageExt, h *remoting.PopResponseHeader) *remoting.Command {
+	retry := 0
+	if m.Topic != c.w.cfg.Topic {
+		retry = 1
+	}
+	cmd := &remoting.Command{Code: code}
+	(&remoting.AckHeader{
+		ConsumerGroup: c.group,
+		Topic:         m.Topic,
+		QueueID:       int32(m.Queue.QueueId),
+		Offset:        m.QueueOffset,
+		Handle: fmt.Sprintf("%d %d %d %d %d broker %d %[1]d", m.QueueOffset, h.PopTime, h.InvisibleTime,
+			h.ReviveQueueID, retry, m.Queue.QueueId),
+		InvisibleTime: 200,
+	}).Encode(cmd)
+	return cmd
+}
+
+// ack acknowledges a delivery, and reports whether that is known to count.
+func (c *popConsumer) ack(ctx context.Context, of history.Op, cmd *remoting.Command) (counts bool, err error) {
+	of.Kind, of.Outcome = history.Acknowledge, history.Unknown
+	op := c.w.rec.Begin(of)
+	defer c.w.rec.End(op)
+	resp, err := c.invoke(ctx, cmd)
+	switch {
+	case err != nil:
+		op.Error = err.Error()
+	case resp.Remark == remoting.RemarkStaleAck:
+		op.Error = resp.Remark // an earlier attempt of the node that forwarded it may have counted
+	default:
+		op.Outcome = history.OK
+	}
+	c.w.mu.Lock()
+	defer c.w.mu.Unlock()
+	c.w.mu.received[c.group][op.Value] = true
+	return op.Outcome == history.OK, err
+}
