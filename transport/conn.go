@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -105,6 +106,25 @@ func (c *Conn) LocalAddr() netip.AddrPort { return c.local }
 
 // Done is closed when the connection is gone.
 func (c *Conn) Done() <-chan struct{} { return c.done }
+
+// Context ends when Done is closed.
+func (c *Conn) Context() context.Context { return connContext{context.Background(), c.done} }
+
+type connContext struct {
+	context.Context
+	done <-chan struct{}
+}
+
+func (c connContext) Done() <-chan struct{} { return c.done }
+
+func (c connContext) Err() error {
+	select {
+	case <-c.done:
+		return context.Canceled
+	default:
+		return nil
+	}
+}
 
 // Close closes the connection after what is queued has been written, at the latest after a second.
 // It does not wait, so a handler may call it; Done is closed when it has ended.

@@ -31,6 +31,7 @@ const (
 	ErrRecovering     Reason = "this node has not caught up with a leader since it started"
 	ErrBehind         Reason = "this node may be behind" // Unconfirmed: what it has found
 	ErrTooManyReads   Reason = "too many reads are waiting"
+	ErrTooManyWaiting Reason = "too many receives are waiting"
 	ErrUserLimit      Reason = "the user has reached a limit"
 )
 
@@ -56,13 +57,15 @@ const (
 	ErrWrongProducerGroup Reason = "the half message belongs to another producer group"
 	ErrWrongHalfOffset    Reason = "the half message has another queue offset"
 	ErrNotResumable       Reason = "the message is not a half message that was given up"
+	ErrStaleHandle        Reason = "the receipt handle is no longer valid"
+	ErrLevel              Reason = "the cluster's feature level is too low"
 	ErrFilterType         Reason = "the type of the filter is not supported"
 	ErrFilter             Reason = "the filter expression is invalid"
 )
 
 var temporary = []Reason{ErrNotLeader, ErrOutcomeUnknown, ErrFailed, ErrNoResult, ErrBusy, ErrStopping, ErrNotWriteable,
 	ErrPeersFull, ErrNoSegment, ErrStoreStalled, ErrNotReadable, ErrNoSettings, ErrRecovering, ErrBehind,
-	ErrTooManyReads, ErrUserLimit}
+	ErrTooManyReads, ErrTooManyWaiting, ErrUserLimit}
 
 // Temporary reports whether a call that failed with err may succeed when it is repeated.
 func Temporary(err error) bool {

@@ -24,6 +24,7 @@ import (
 	"raftmq/commitlog/throttle"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop"
 	"raftmq/fsm/raftnode"
 
 	"github.com/hashicorp/go-hclog"
@@ -80,6 +81,7 @@ type Service struct {
 	parked    parkedReads
 	offsets   offsetGatherer
 	locks     queueLocks
+	pop       popping
 	resending chan struct{} // has an element while dead letters are being resent
 
 	readMessages, readBytes, readsFound, readsMissed, failedWrites atomic.Uint64
@@ -104,9 +106,10 @@ func New(cfg Config) *Service {
 	s.parked.init(s)
 	s.offsets.init(s)
 	s.locks.s = s
+	s.pop.init(s)
 	cfg.Store.OnArrival(s.parked.arrived)
 	s.StateChanged(cfg.Raft.State())
-	for _, loop := range []func(){s.parked.run, s.offsets.run, s.housekeep} {
+	for _, loop := range []func(){s.parked.run, s.offsets.run, s.runPop, s.housekeep} {
 		s.wg.Go(loop)
 	}
 	return s
@@ -121,6 +124,7 @@ func (s *Service) StateChanged(now raftnode.State) {
 		s.offsets.drop()
 	}
 	s.parked.leaderChanged(last, now)
+	s.pop.leaderChanged(s.ctx, last, now)
 }
 
 // Close ends the reads and offset commits that wait; later ones end at once. Call it before the front ends close their
@@ -136,11 +140,13 @@ func (s *Service) Close() {
 type Stats struct {
 	PulledMessages, PulledBytes, FailedWrites uint64
 	ParkedPulls                               int64
+	Pop                                       pop.Stats
 }
 
 // Stats returns a snapshot.
 func (s *Service) Stats() Stats {
-	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.parked.count.Load()}
+	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.parked.count.Load(),
+		s.pop.engine.Stats()}
 }
 
 // housekeep does the periodic work until Close.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -195,4 +196,18 @@ func (t *catalog) requireSettingsLocked() error {
 		return fmt.Errorf("%w", ErrNoSettings)
 	}
 	return nil
+}
+
+// FIFO is the message type of a topic whose messages are consumed in order.
+const FIFO = "FIFO"
+
+// MessageType returns a topic's attribute message.type, or "" if it has none.
+func (t *catalog) MessageType(topic string) string {
+	attributes, _ := t.KV(AttributesNamespace, topic)
+	for pair := range strings.SplitSeq(attributes, ",") {
+		if value, ok := strings.CutPrefix(pair, "message.type="); ok {
+			return value
+		}
+	}
+	return ""
 }

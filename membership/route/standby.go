@@ -152,8 +152,7 @@ func sendsAnywhere(tables *metadata.Tables, t *command.TopicConfig) bool {
 // keepsOrder reports whether producers rely on the order of a topic's sends without waiting for each. Sends on two
 // connections would overtake each other.
 func keepsOrder(tables *metadata.Tables, t *command.TopicConfig) bool {
-	attributes, _ := tables.KV(metadata.AttributesNamespace, t.TopicName)
-	return t.WriteQueueNums == 1 || slices.Contains(strings.Split(attributes, ","), "message.type=FIFO")
+	return t.WriteQueueNums == 1 || tables.MessageType(t.TopicName) == metadata.FIFO
 }
 
 // standbyNodes are the nodes of a group that have announced a standby port: live followers first, then the leader, then

@@ -64,7 +64,8 @@ var mayImport = map[string][]string{
 	// topic and group settings are sent as they are stored
 	"transport/remoting": {"fsm/command"},
 	"transport/leader":   {"transport", "transport/remoting", "transport/client", "fsm/raftnode"},
-	"transport/broker": {"transport", "transport/answer", "transport/auth", "transport/leader", "transport/remoting",
+	"transport/broker": {"fsm/pop", "fsm/pop/inflight",
+		"transport", "transport/answer", "transport/auth", "transport/leader", "transport/remoting",
 		"commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/messaging/stats", "fsm/raftnode",
 		"membership/clients"},
 	"transport/auth": {"transport", "transport/answer", "transport/leader", "transport/remoting", "transport/signature",
@@ -106,7 +107,8 @@ var mayImport = map[string][]string{
 	"fsm/metadata":     {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
 	"fsm/raftnode":     {},
 	// no frame, code, connection or client: nothing of transport and membership
-	"fsm/messaging": {"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
+	"fsm/messaging": {"fsm/pop", "fsm/pop/inflight",
+		"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
 		"fsm/messaging/stats", "fsm/metadata", "fsm/raftnode"},
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",
 		"fsm/raftnode", "scripts/testkit"},

@@ -56,9 +56,10 @@ var byReason = refusals{
 	messaging.ErrNoSettings:   {unavailable, RemarkUnavailable + "The cluster settings are not known yet."},
 	messaging.ErrRecovering: {unavailable,
 		RemarkUnavailable + "This node has not heard of a leader since it started."},
-	messaging.ErrBehind:       {unavailable, RemarkUnavailable + "This node may be behind: "},
-	messaging.ErrTooManyReads: {busy, RemarkOverload},
-	messaging.ErrUserLimit:    {busy, "{error}"},
+	messaging.ErrBehind:         {unavailable, RemarkUnavailable + "This node may be behind: "},
+	messaging.ErrTooManyReads:   {busy, RemarkOverload},
+	messaging.ErrTooManyWaiting: {remoting.ResponsePollingFull, "NO_MESSAGE_IN_QUEUE"},
+	messaging.ErrUserLimit:      {busy, "{error}"},
 
 	messaging.ErrForbidden:  {forbidden, "{error}"},
 	messaging.ErrInvalid:    {failed, "{error}"},
@@ -81,6 +82,8 @@ var byReason = refusals{
 	messaging.ErrWrongProducerGroup: {failed, "The producer group wrong"},
 	messaging.ErrWrongHalfOffset:    {failed, "The transaction state table offset wrong"},
 	messaging.ErrNotResumable:       {failed, RemarkNotResumed},
+	messaging.ErrStaleHandle:        {remoting.ResponseNoMessage, "{error}"},
+	messaging.ErrLevel:              {remoting.ResponseRequestCodeNotSupported, "{error}"},
 	messaging.ErrFilterType:         {failed, "The broker does not support consumer to filter message by {name}"},
 	messaging.ErrFilter:             {badFilter, "{error}"},
 }
@@ -93,10 +96,30 @@ var ofPull = refusals{
 	messaging.ErrFilter: {badFilter, "parse the consumer's subscription failed"},
 }
 
+var ofPop = refusals{
+	messaging.ErrNoTopic: ofPull[messaging.ErrNoTopic],
+	messaging.ErrNoGroup: ofPull[messaging.ErrNoGroup],
+	messaging.ErrNoQueue: {remoting.ResponseInvalidParameter, ofPull[messaging.ErrNoQueue].Remark},
+	messaging.ErrInvalid: {remoting.ResponseInvalidParameter, "{error}"},
+}
+
+var ofAck = refusals{
+	messaging.ErrNoQueue:   {illegal, ofPull[messaging.ErrNoQueue].Remark},
+	messaging.ErrNoMessage: {remoting.ResponseNoMessage, "offset {number} is not in the queue"},
+	messaging.ErrInvalid:   ofPop[messaging.ErrInvalid],
+}
+
 // byRequest has the answers in which one of RocketMQ's processors differs from byReason.
 var byRequest = map[int32]refusals{
-	remoting.RequestPullMessage:     ofPull,
-	remoting.RequestLitePullMessage: ofPull,
+	remoting.RequestPullMessage:                ofPull,
+	remoting.RequestLitePullMessage:            ofPull,
+	remoting.RequestPopMessage:                 ofPop,
+	remoting.RequestPeekMessage:                ofPop,
+	remoting.RequestNotification:               ofPop,
+	remoting.RequestPollingInfo:                ofPop,
+	remoting.RequestAckMessage:                 ofAck,
+	remoting.RequestBatchAckMessage:            ofAck,
+	remoting.RequestChangeMessageInvisibleTime: ofAck,
 	remoting.RequestConsumerSendMsgBack: {
 		messaging.ErrNoMessage: {failed, "look message by offset failed, {number}"},
 		messaging.ErrTooLarge:  {failed, "MESSAGE_ILLEGAL"},

@@ -124,3 +124,29 @@ func onlyCounts(cmd *remoting.Command) bool {
 	var in remoting.ResendRequest
 	return json.Unmarshal(cmd.Body, &in) == nil && in.Max <= 0
 }
+
+func acksInBody(q *question, cmd *remoting.Command) {
+	var in remoting.BatchAcks
+	if q.decided() || !q.readable(in.Decode(cmd.Body)) {
+		return
+	}
+	for _, a := range in.Acks {
+		q.pops(a.ConsumerGroup, a.Topic)
+	}
+}
+
+func assignmentInBody(q *question, cmd *remoting.Command) {
+	var in remoting.AssignmentQuery
+	if !q.decided() && q.readable(json.Unmarshal(cmd.Body, &in)) {
+		q.pops(in.ConsumerGroup, in.Topic)
+	}
+}
+
+func modeInBody(q *question, cmd *remoting.Command) {
+	var in remoting.RequestMode
+	if !q.decided() && q.readable(json.Unmarshal(cmd.Body, &in)) {
+		q.group([]byte(in.ConsumerGroup), Update)
+		q.topic([]byte(in.Topic), describe)
+		q.usesGroup([]byte(in.ConsumerGroup))
+	}
+}

@@ -12,11 +12,8 @@ import (
 // fails the test.
 var (
 	forAnyUser = []int32{
-		remoting.RequestPopMessage, remoting.RequestAckMessage, remoting.RequestPeekMessage,
-		remoting.RequestChangeMessageInvisibleTime, remoting.RequestNotification, remoting.RequestPollingInfo,
-		remoting.RequestBatchAckMessage, remoting.RequestQueryAssignment, remoting.RequestSetMessageRequestMode,
-		remoting.RequestGetAllMessageRequestMode,
 		// their handlers look at each topic
+		remoting.RequestGetAllMessageRequestMode,
 		remoting.RequestViewMessageByID, remoting.RequestListTopics, remoting.RequestGetAllTopicConfig,
 		remoting.RequestGetAllTopicListFromNameServer,
 		remoting.RequestGetTopicsByCluster, remoting.RequestListGroups, remoting.RequestGetAllSubscriptionGroupConfig,
@@ -49,6 +46,10 @@ func full(code int32) *remoting.Command {
 			ConsumerGroup: "G",
 			MQSet:         []remoting.MessageQueue{{Topic: "T"}},
 		}).Encode()
+	case remoting.RequestBatchAckMessage:
+		cmd.Body = []byte(`{"acks":[{"c":"G","t":"T"}]}`)
+	case remoting.RequestQueryAssignment, remoting.RequestSetMessageRequestMode:
+		cmd.Body = []byte(`{"consumerGroup":"G","topic":"T"}`)
 	case remoting.RequestUpdateAndCreateTopicList:
 		cmd.Body = []byte(`{"topicConfigList":[{"topicName":"T"}]}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:

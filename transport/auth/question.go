@@ -48,7 +48,7 @@ func (q *question) topic(name []byte, do Action) {
 // others: a retry topic belongs to its group, and so does a dead letter topic unless a permission names it.
 func (q *question) ruleTopic(name []byte, do Action) ruling {
 	if of, ok := bytes.CutPrefix(name, retryPrefix); ok {
-		return q.rule(group, of, ofRetry(do))
+		return q.ruleRetry(of, do)
 	}
 	r := q.rule(topic, name, do)
 	if of, ok := bytes.CutPrefix(name, dlqPrefix); ok {
@@ -65,6 +65,30 @@ func (q *question) ruleTopic(name []byte, do Action) ruling {
 	case r.verdict == allowed && do&separately == 0 && do&Read != 0 && ofAllTeams(name):
 		if !namesInternal(r) && (r.byName() || q.user.restricted) {
 			r.verdict = unnamed
+		}
+	}
+	return r
+}
+
+// ruleRetry decides about the retry topic of a group. If there is no such group, the name may be that of a retry topic
+// of POP: a group, "_" and a topic. Whoever may consume as that group may read it.
+func (q *question) ruleRetry(of []byte, do Action) ruling {
+	r, tables := q.rule(group, of, ofRetry(do)), q.access.cfg.Tables
+	if r.verdict == allowed || do&Read == 0 {
+		return r
+	}
+	if _, exists := tables.GroupBytes(of); exists {
+		return r
+	}
+	for i := range min(len(of), record.MaxGroupLen+1) {
+		if of[i] != '_' {
+			continue
+		}
+		_, isGroup := tables.GroupBytes(of[:i])
+		if _, isTopic := tables.TopicBytes(of[i+1:]); isGroup && isTopic {
+			if ofPop := q.rule(group, of[:i], ofRetry(do)); ofPop.verdict == allowed {
+				return ofPop
+			}
 		}
 	}
 	return r

@@ -109,6 +109,23 @@ func pulls(q *question, cmd *remoting.Command) {
 	q.usesGroup(group)
 }
 
+// pops is pulls without the exception for the group of tools, because a pop changes what the group gets.
+func pops(q *question, cmd *remoting.Command) {
+	q.pops(cmd.GetString("consumerGroup"), cmd.GetString("topic"))
+	q.usesGroup(cmd.Get("consumerGroup"))
+}
+
+func acks(q *question, cmd *remoting.Command) {
+	group := cmd.GetString("consumerGroup")
+	topic, _ := record.PopOrigin(group, cmd.GetString("topic"))
+	q.pops(group, topic)
+}
+
+func (q *question) pops(group, topic string) {
+	q.group([]byte(group), Sub)
+	q.topic([]byte(topic), Sub)
+}
+
 func commits(q *question, cmd *remoting.Command) {
 	group, topic := cmd.Get("consumerGroup"), cmd.Get("topic")
 	id, _ := strconv.ParseInt(string(cmd.Get("queueId")), 10, 32) // the handler refuses what is no number
@@ -179,17 +196,18 @@ var rules = map[int32]rule{
 	remoting.RequestLockBatchMQ:             need(queueLocks),
 	remoting.RequestUnlockBatchMQ:           need(queueLocks),
 
-	// POP is not served, which every client may learn
-	remoting.RequestPopMessage:                 need(anyUser),
-	remoting.RequestAckMessage:                 need(anyUser),
-	remoting.RequestPeekMessage:                need(anyUser),
-	remoting.RequestChangeMessageInvisibleTime: need(anyUser),
-	remoting.RequestNotification:               need(anyUser),
-	remoting.RequestPollingInfo:                need(anyUser),
-	remoting.RequestBatchAckMessage:            need(anyUser),
-	remoting.RequestQueryAssignment:            need(anyUser),
-	remoting.RequestSetMessageRequestMode:      need(anyUser),
+	// POP
+	remoting.RequestPopMessage:                 need(pops).isFrequent(),
+	remoting.RequestPeekMessage:                need(pops),
+	remoting.RequestNotification:               need(pops).isFrequent(),
+	remoting.RequestPollingInfo:                need(pops),
+	remoting.RequestAckMessage:                 need(acks).isFrequent(),
+	remoting.RequestChangeMessageInvisibleTime: need(acks).isFrequent(),
+	remoting.RequestBatchAckMessage:            need(acksInBody),
+	remoting.RequestQueryAssignment:            need(assignmentInBody),
+	remoting.RequestSetMessageRequestMode:      need(modeInBody).isChange(),
 	remoting.RequestGetAllMessageRequestMode:   need(anyUser),
+	remoting.RequestPopRollback:                need(onCluster(Update)),
 
 	// name server
 	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", describe)).isFrequent(),

@@ -57,13 +57,6 @@ func (b *Broker) registerAdmin(s *transport.Server) {
 	for _, code := range []int32{remoting.RequestCleanExpiredConsumeQueue, remoting.RequestCleanUnusedTopic} {
 		s.Handle(code, b.nothingToClean)
 	}
-	for _, code := range []int32{remoting.RequestPopMessage, remoting.RequestAckMessage, remoting.RequestPeekMessage,
-		remoting.RequestChangeMessageInvisibleTime,
-		remoting.RequestNotification, remoting.RequestPollingInfo, remoting.RequestBatchAckMessage,
-		remoting.RequestQueryAssignment,
-		remoting.RequestSetMessageRequestMode, remoting.RequestGetAllMessageRequestMode} {
-		s.Handle(code, b.noPop)
-	}
 }
 
 // deleteExpired serves DELETE_EXPIRED_COMMITLOG and TRIGGER_DELETE_FILES: expired messages are

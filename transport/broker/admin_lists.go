@@ -134,13 +134,6 @@ func wireSubscription(s *clients.Subscription) remoting.SubscriptionData {
 	}
 }
 
-// noPop rejects requests of consumers in POP mode, which this broker does not support.
-func (b *Broker) noPop(r transport.Responder, cmd *remoting.Command) {
-	r.ReplyError(remoting.ResponseRequestCodeNotSupported,
-		"raftmq does not serve POP consumption ("+remoting.RequestCodeName(cmd.Code)+
-			"): use push consumers with client-side rebalance, the default, or pull consumers")
-}
-
 // nothingToClean serves CLEAN_EXPIRED_CONSUMEQUEUE and CLEAN_UNUSED_TOPIC: raftmq cleans up by
 // itself, and queues of deleted topics keep their offsets forever.
 func (b *Broker) nothingToClean(r transport.Responder, _ *remoting.Command) { answer.Success(r) }

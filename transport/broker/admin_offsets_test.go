@@ -218,10 +218,6 @@ func TestLists(t *testing.T) {
 		0); !strings.Contains(string(r.Body), `"subscriptionData":{`) {
 		t.Errorf("%s", r.Body)
 	}
-	if r := want(t, c.call(remoting.RequestPopMessage, nil), 3); !strings.Contains(r.Remark,
-		"does not serve POP consumption (POP_MESSAGE)") {
-		t.Errorf("%+v", r)
-	}
 }
 
 // TestUpdateConfig: all changes are checked before the first is made, and what was changed is shown.

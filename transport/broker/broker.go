@@ -36,6 +36,7 @@ type Broker struct {
 
 	readySince    atomic.Pointer[time.Time] // when this node's newest leadership began, nil for never
 	refusedWrites atomic.Uint64
+	pops          atomic.Int64 // pops that are being served or forwarded
 
 	leader  *leader.Router
 	offsets *leader.Values // commits and queries of consumer offsets
@@ -133,6 +134,7 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	s.Handle(remoting.RequestCheckClientConfig, b.checkClientConfig)
 	s.Handle(remoting.RequestLockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
 	s.Handle(remoting.RequestUnlockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
+	b.registerPop(s)
 	b.registerAdmin(s)
 }
 

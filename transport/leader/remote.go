@@ -221,9 +221,9 @@ func (r *Remote) Register(s *transport.Server, serve Serve) {
 func (r *Remote) begin(conn *transport.Conn, key waitingCall) (_ context.Context, end func()) {
 	r.served.Add(1)
 	if key.id == "" {
-		return connContext{context.Background(), conn}, func() { r.served.Add(-1) }
+		return conn.Context(), func() { r.served.Add(-1) }
 	}
-	ctx, cancel := context.WithCancel(connContext{context.Background(), conn})
+	ctx, cancel := context.WithCancel(conn.Context())
 	r.waiting.Store(key, cancel)
 	return ctx, func() {
 		r.waiting.Delete(key)
@@ -240,21 +240,4 @@ func responseOf(answer []byte, leads bool, err error) *remoting.Command {
 		return &remoting.Command{Code: remoting.ResponseServiceNotAvailable, Remark: ErrNotLeader.Error()}
 	}
 	return &remoting.Command{Body: answer}
-}
-
-// connContext ends with a connection.
-type connContext struct {
-	context.Context
-	conn *transport.Conn
-}
-
-func (c connContext) Done() <-chan struct{} { return c.conn.Done() }
-
-func (c connContext) Err() error {
-	select {
-	case <-c.conn.Done():
-		return context.Canceled
-	default:
-		return nil
-	}
 }

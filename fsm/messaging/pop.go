@@ -1,0 +1,305 @@
+package messaging
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/raftnode"
+)
+
+// popping runs POP's engine while this node leads.
+type popping struct {
+	engine *pop.Engine
+	terms  chan context.Context // the newest leadership, until run takes it
+	end    context.CancelFunc   // of that one
+}
+
+func (p *popping) init(s *Service) {
+	p.terms, p.end = make(chan context.Context, 1), func() {}
+	p.engine = pop.New(pop.Config{
+		Store:          s.Store,
+		Tables:         s.Tables,
+		Propose:        func(p *command.Proposal) error { return s.Raft.Propose(p) },
+		ProposeRecords: s.ProposeRecords,
+		EnsureTopic: func(name string) error {
+			_, err := s.EnsureTopic(NewTopic(name, 1))
+			return err
+		},
+		Delivered: s.countPopped,
+		StoreHost: s.StoreHost,
+		Now:       s.Now,
+		Logger:    s.Logger.Named("pop"),
+	})
+}
+
+func (p *popping) leaderChanged(ctx context.Context, last, now raftnode.State) {
+	if last.Ready == now.Ready && last.Term == now.Term {
+		return
+	}
+	p.end()
+	select {
+	case <-p.terms:
+		p.engine.Release()
+	default:
+	}
+	if now.Ready {
+		ctx, p.end = context.WithCancel(ctx)
+		p.terms <- ctx
+	}
+}
+
+func (s *Service) runPop() {
+	for {
+		select {
+		case term := <-s.pop.terms:
+			s.pop.engine.Run(term)
+		case <-s.ctx.Done():
+			s.pop.engine.Release()
+			return
+		}
+	}
+}
+
+func (s *Service) countPopped(k inflight.Key, messages []pop.Message) {
+	size := 0
+	for i := range messages {
+		size += len(messages[i].Record)
+	}
+	s.readsFound.Add(1)
+	s.readMessages.Add(uint64(len(messages)))
+	s.readBytes.Add(uint64(size))
+	last := messages[len(messages)-1].Record
+	_, end := s.Store.LogRange()
+	s.Counts.Got(s.Counts.Pull(last.Topic(), []byte(k.Group), k.QueueID), int64(len(messages)), int64(size), 0,
+		end-last.PhyOffset(), s.Now().UnixMilli()-last.StoreTimestamp())
+}
+
+// popError turns an error of POP's engine into an Error.
+func (s *Service) popError(err error) error {
+	for cause, reason := range popReasons {
+		if errors.Is(err, cause) {
+			return &Error{Reason: reason, Cause: err}
+		}
+	}
+	return s.typed(err)
+}
+
+var popReasons = map[error]Reason{
+	pop.ErrStale:          ErrStaleHandle,
+	pop.ErrHandle:         ErrInvalid,
+	pop.ErrLimit:          ErrInvalid,
+	pop.ErrNoCopy:         ErrIllegalMessage,
+	pop.ErrTooManyWaiting: ErrTooManyWaiting,
+	pop.ErrReleased:       ErrNotLeader,
+}
+
+// mayPop returns nil if this node leads a cluster that has POP.
+func (s *Service) mayPop() error {
+	switch {
+	case s.ctx.Err() != nil || !s.Raft.State().Ready:
+		return &Error{Reason: ErrNotLeader}
+	case s.Tables.Level() < command.LevelPop:
+		return failure(ErrLevel, "POP needs feature level %d, and the cluster has level %d: upgrade all nodes, then "+
+			"run raftmq cluster upgrade", command.LevelPop, s.Tables.Level())
+	}
+	return nil
+}
+
+// PopGroup returns a group's settings, and whether it consumes in order. It creates a missing group if that is allowed.
+// The new group is orderly if one of the topics is a FIFO topic.
+func (s *Service) PopGroup(
+	ctx context.Context, name string, topics ...string,
+) (g command.GroupConfig, orderly bool, err error) {
+	if _, ok := s.Tables.Group(name); !ok && s.mayCreateGroup(name) && slices.ContainsFunc(topics, s.isFIFO) {
+		if err := s.createOrderlyGroup(ctx, name); err != nil {
+			return g, false, s.typed(err)
+		}
+	}
+	if g, err = s.Group([]byte(name)); err != nil {
+		return g, false, s.notFound(err.(*Error))
+	}
+	var settings struct{ ConsumeMessageOrderly bool }
+	if text, _ := s.Tables.KV(metadata.GroupSettingsNamespace, name); strings.Contains(text, "true") {
+		_ = json.Unmarshal([]byte(text), &settings) // what cannot be read has the defaults, as in tools
+	}
+	return g, settings.ConsumeMessageOrderly, nil
+}
+
+func (s *Service) isFIFO(topic string) bool { return s.Tables.MessageType(topic) == metadata.FIFO }
+
+// createOrderlyGroup stores the setting before the group, so that nobody sees the group without it.
+func (s *Service) createOrderlyGroup(ctx context.Context, name string) error {
+	const settings = `{"consumeMessageOrderly":true}`
+	orderly := command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: name, Value: settings}
+	if err := s.Change(ctx, command.KindKVPut, orderly); err != nil {
+		return err
+	}
+	put := command.GroupPut{Group: command.DefaultGroup(name), OnlyIfAbsent: true, Millis: s.Now().UnixMilli()}
+	err := s.Change(ctx, command.KindGroupPut, put)
+	if err == nil {
+		s.Logger.Info("subscription group created on first use", "group", name, "orderly", true)
+	}
+	return err
+}
+
+// CheckPop returns the group's settings if it may pop from a queue of the topic, or from all with a negative id.
+func (s *Service) CheckPop(group, topic string, queueID int32) (command.GroupConfig, error) {
+	if err := s.mayPop(); err != nil {
+		return command.GroupConfig{}, err
+	}
+	if strings.HasPrefix(topic, record.RetryPrefix) {
+		return command.GroupConfig{}, failure(ErrForbidden, "%s is a retry topic: pop from the topic itself", topic)
+	}
+	var r Read
+	r.Group, r.Topic, r.QueueID = []byte(group), []byte(topic), max(queueID, 0)
+	err := s.CheckRead(&r)
+	return r.GroupConfig, err
+}
+
+// checked adds to a request the checks that are repeated while it waits.
+func (s *Service) checked(req pop.Request) pop.Request {
+	check, may := req.Check, Permission(req.May)
+	req.Check = func() error {
+		_, err := s.CheckPop(req.Group, req.Topic, req.QueueID)
+		if err == nil && check != nil {
+			err = forbidden(check())
+		}
+		return err
+	}
+	if may != nil {
+		req.May = may.check
+	}
+	return req
+}
+
+// Receive hands messages to a consumer; see pop.Engine.Receive. An error of the request's Check or May becomes
+// ErrForbidden. After ErrNotLeader and ErrOutcomeUnknown, the receive continues at the next leader.
+func (s *Service) Receive(ctx context.Context, req pop.Request) (*pop.Batch, error) {
+	b, err := s.pop.engine.Receive(ctx, s.checked(req))
+	if err != nil {
+		return nil, s.popError(err)
+	}
+	return b, nil
+}
+
+// Peek returns what a receive would get, and takes nothing.
+func (s *Service) Peek(req pop.Request) (*pop.Batch, error) {
+	b, err := s.pop.engine.Peek(s.checked(req))
+	return b, s.popError(err)
+}
+
+// Notify waits until a receive would get something, and reports whether that happened in time.
+func (s *Service) Notify(ctx context.Context, req pop.Request) (bool, error) {
+	has, err := s.pop.engine.Notify(ctx, s.checked(req))
+	return has, s.popError(err)
+}
+
+// WaitingReceives is the number of a group's receives that wait for exactly this queue id.
+func (s *Service) WaitingReceives(group, topic string, queueID int32) int {
+	return s.pop.engine.Waiting(group, topic, queueID)
+}
+
+// CheckHandle returns nil if the queue of a handle exists and its offset is at most beyond the last message. Acks and
+// changes need no such check; it is for front ends that report these cases.
+func (s *Service) CheckHandle(group, topic string, h pop.Handle, beyond int64) error {
+	if h.Retry {
+		topic = record.PopRetryTopic(group, topic)
+	}
+	t, ok := s.Tables.Topic(topic)
+	if !ok {
+		return s.notFound(&Error{Reason: ErrNoTopic, Name: topic})
+	}
+	if h.QueueID < 0 || h.QueueID >= t.ReadQueueNums {
+		return s.notFound(&Error{Reason: ErrNoQueue, Name: topic, Number: int64(h.QueueID), Topic: t})
+	}
+	if span := s.Span(topic, h.QueueID); h.Offset < span.First || h.Offset >= span.End+beyond {
+		return s.notFound(&Error{Reason: ErrNoMessage, Number: h.Offset})
+	}
+	return nil
+}
+
+// popCall makes a call of the engine if that is allowed, and gives done an Error.
+func popCall[T any](s *Service, done func(T, error), call func(done func(T, error))) {
+	if err := s.mayPop(); err != nil {
+		var none T
+		done(none, err)
+		return
+	}
+	call(func(v T, err error) {
+		if err != nil {
+			err = s.popError(err)
+		}
+		done(v, err)
+	})
+}
+
+// StartAck is pop.Engine.Ack.
+func (s *Service) StartAck(group, topic string, handles []pop.Handle, done func(stale []bool, err error)) {
+	popCall(s, done, func(done func([]bool, error)) { s.pop.engine.Ack(group, topic, handles, done) })
+}
+
+// StartChange is pop.Engine.Change.
+func (s *Service) StartChange(group, topic string, h pop.Handle, d time.Duration, done func(pop.Handle, error)) {
+	popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, done) })
+}
+
+// Ack is StartAck for a caller that waits.
+func (s *Service) Ack(ctx context.Context, group, topic string, handles []pop.Handle) (stale []bool, err error) {
+	stale, err = pop.Await(ctx, func(done func([]bool, error)) { s.StartAck(group, topic, handles, done) })
+	return stale, s.typed(err)
+}
+
+// ChangeInvisible is StartChange for a caller that waits.
+func (s *Service) ChangeInvisible(
+	ctx context.Context, group, topic string, h pop.Handle, d time.Duration,
+) (pop.Handle, error) {
+	next, err := pop.Await(ctx, func(done func(pop.Handle, error)) { s.StartChange(group, topic, h, d, done) })
+	if err != nil {
+		return h, s.typed(err)
+	}
+	return next, nil
+}
+
+// Extend is pop.Engine.Extend for a caller that waits.
+func (s *Service) Extend(
+	ctx context.Context, group, topic string, handles []pop.Handle, d time.Duration,
+) (stale []bool, err error) {
+	stale, err = pop.Await(ctx, func(done func([]bool, error)) {
+		popCall(s, done, func(done func([]bool, error)) { s.pop.engine.Extend(group, topic, handles, d, done) })
+	})
+	return stale, s.typed(err)
+}
+
+// DeadLetter moves a message that a consumer holds to the group's dead letters.
+func (s *Service) DeadLetter(ctx context.Context, group, topic string, h pop.Handle) error {
+	if err := s.mayPop(); err != nil {
+		return err
+	}
+	return s.popError(s.pop.engine.DeadLetter(ctx, group, topic, h))
+}
+
+// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic.
+func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
+	if err := s.mayPop(); err != nil {
+		return err
+	}
+	if strings.HasPrefix(m.Topic, record.RetryPrefix) {
+		return failure(ErrForbidden, "%s is a retry topic, which is always pulled", m.Topic)
+	}
+	if _, ok := s.Tables.Topic(m.Topic); !ok {
+		return s.notFound(&Error{Reason: ErrNoTopic, Name: m.Topic})
+	}
+	if _, err := s.Group([]byte(m.Group)); err != nil {
+		return s.notFound(err.(*Error))
+	}
+	return s.Change(ctx, command.KindPopMode, m)
+}

@@ -1,0 +1,262 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/pop"
+	"raftmq/transport"
+	"raftmq/transport/answer"
+	"raftmq/transport/auth"
+	"raftmq/transport/leader"
+	"raftmq/transport/remoting"
+)
+
+const (
+	// maxPollTime bounds how long a pop waits.
+	maxPollTime = time.Minute
+	// forwardedPollTime is how long the leader waits for a pop that another node has forwarded. The leader does not see
+	// that client leave, and must not pop for nobody.
+	forwardedPollTime = time.Second
+)
+
+func (b *Broker) registerPop(s *transport.Server) {
+	for _, code := range []int32{remoting.RequestPopMessage, remoting.RequestPeekMessage, remoting.RequestNotification,
+		remoting.RequestPollingInfo} {
+		s.HandleInline(code, b.handlePop)
+	}
+	for _, code := range []int32{remoting.RequestAckMessage, remoting.RequestBatchAckMessage,
+		remoting.RequestChangeMessageInvisibleTime} {
+		s.HandleInline(code, b.handleAck)
+	}
+	s.Handle(remoting.RequestQueryAssignment, b.queryAssignment)
+	s.Handle(remoting.RequestSetMessageRequestMode, b.leader.Only(b.refuseUnavailable, b.setMode))
+	s.Handle(remoting.RequestGetAllMessageRequestMode, b.leader.Reads(b.refuseUnavailable, b.allModes))
+	s.HandleInline(remoting.RequestPopRollback, func(r transport.Responder, _ *remoting.Command) { answer.Success(r) })
+}
+
+// popRequest is a pop, or one of the requests that look at what a pop would get.
+type popRequest struct {
+	b        *Broker
+	r        transport.Responder
+	cmd      *remoting.Command // owned
+	h        remoting.PopHeader
+	signer   *auth.Signer
+	deadline time.Time
+}
+
+// handlePop serves a request on a goroutine of its own. Every node takes it and holds it through an election: a client
+// that is refused would ask the same node again, every 3 s, until it renews its route.
+func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
+	p := &popRequest{b: b, r: r, cmd: cmd.Clone(), signer: b.cfg.Access.SignerOf(r.Conn)}
+	if err := p.h.Decode(cmd); err != nil {
+		refusePop(r, err)
+		return
+	}
+	p.deadline = time.Now().Add(millis(p.h.PollTime, maxPollTime))
+	if b.pops.Add(1) > pop.MaxWaitingTotal {
+		b.pops.Add(-1)
+		refusePop(r, &messaging.Error{Reason: messaging.ErrTooManyWaiting})
+	} else if !b.leader.Spawn(p.run) {
+		b.pops.Add(-1)
+		refusePop(r, b.unavailable())
+	}
+}
+
+// millis converts a request's milliseconds. They are limited to [-1 ms, most].
+func millis(n int64, most time.Duration) time.Duration {
+	return time.Duration(min(max(n, -1), most.Milliseconds())) * time.Millisecond
+}
+
+// refusePop answers with the header that Java clients decode before they look at the code.
+func refusePop(r transport.Responder, err error) {
+	f := answer.Of(r, err)
+	resp := &remoting.Command{Code: f.Code, Remark: f.Remark}
+	(&remoting.PopResponseHeader{}).Encode(resp)
+	r.Reply(resp)
+}
+
+func (p *popRequest) run() {
+	b := p.b
+	defer b.pops.Add(-1)
+	for {
+		poll := min(max(time.Until(p.deadline), 0), forwardedPollTime)
+		p.cmd.Set("pollTime", strconv.FormatInt(poll.Milliseconds(), 10))
+		ctx, cancel := context.WithTimeout(b.ctx, poll+leader.Patience)
+		resp, err := b.leader.Do(ctx, leader.Patience, p.cmd, func(context.Context) bool { return p.serve() })
+		cancel()
+		if err == nil && resp == nil {
+			return
+		}
+		if denied := p.stillMay(); denied != nil {
+			refusePop(p.r, answer.Refuse(remoting.ResponseNoPermission, "%v", denied))
+			return
+		}
+		last := time.Until(p.deadline) < time.Millisecond || b.ctx.Err() != nil || p.r.Conn.Context().Err() != nil
+		switch {
+		case err == nil && (last || !foundNothing(resp)):
+			p.r.Reply(resp)
+			return
+		case err != nil && (last || leader.Forwarded(p.cmd)):
+			refusePop(p.r, b.unavailable())
+			return
+		}
+	}
+}
+
+func foundNothing(resp *remoting.Command) bool {
+	return resp.Code == remoting.ResponsePollingTimeout ||
+		resp.GetString("hasMsg") == "false" && resp.GetString("pollingFull") != "true"
+}
+
+// stillMay returns nil unless the user has lost the permission while the request waited.
+func (p *popRequest) stillMay() error {
+	return p.b.cfg.Access.StillPulls(p.signer, []byte(p.h.ConsumerGroup), []byte(p.h.Topic))
+}
+
+// serve answers on the leader. It returns false, with nothing answered, if the request must go to another leader.
+func (p *popRequest) serve() bool {
+	req, err := p.request()
+	svc, ctx, code := p.b.svc, p.r.Conn.Context(), p.cmd.Code
+	var batch *pop.Batch
+	switch {
+	case err != nil:
+	case code == remoting.RequestPopMessage:
+		batch, err = svc.Receive(ctx, req)
+	case code == remoting.RequestPeekMessage:
+		batch, err = svc.Peek(req)
+	case code == remoting.RequestNotification:
+		var has bool
+		has, err = svc.Notify(ctx, req)
+		if full := errors.Is(err, messaging.ErrTooManyWaiting); err == nil || full {
+			p.replyFields("hasMsg", strconv.FormatBool(has), "pollingFull", strconv.FormatBool(full))
+			return true
+		}
+	default:
+		p.replyFields("pollingNum", strconv.Itoa(svc.WaitingReceives(req.Group, req.Topic, req.QueueID)))
+		return true
+	}
+	switch {
+	case err == nil:
+		p.reply(batch)
+	case ctx.Err() == nil && worthRepeating(err):
+		return false
+	default:
+		refusePop(p.r, err)
+	}
+	return true
+}
+
+// worthRepeating reports whether a call has failed only because of a change of the leader.
+func worthRepeating(err error) bool {
+	return errors.Is(err, messaging.ErrNotLeader) || errors.Is(err, messaging.ErrOutcomeUnknown) ||
+		errors.Is(err, messaging.ErrBehind) || errors.Is(err, messaging.ErrBusy)
+}
+
+func (p *popRequest) replyFields(keysAndValues ...string) {
+	var resp remoting.Command
+	for i := 0; i < len(keysAndValues); i += 2 {
+		resp.Set(keysAndValues[i], keysAndValues[i+1])
+	}
+	p.r.Reply(&resp)
+}
+
+func (p *popRequest) request() (req pop.Request, err error) {
+	h, svc := &p.h, p.b.svc
+	g, err := svc.CheckPop(h.ConsumerGroup, h.Topic, h.QueueID)
+	if err != nil {
+		return req, err
+	}
+	filter, err := svc.Compile([]byte(h.ExpressionType), []byte(h.Expression))
+	if h.Expression == "" {
+		filter, err = messaging.Filter{}, nil
+	}
+	req = pop.Request{
+		Group:           h.ConsumerGroup,
+		Topic:           h.Topic,
+		QueueID:         max(h.QueueID, pop.AllQueues),
+		Max:             int(h.MaxMsgNums),
+		Invisible:       millis(h.InvisibleTime, pop.MaxInvisible+time.Second),
+		Wait:            time.Until(p.deadline),
+		Match:           filter.Tags,
+		MatchProperties: filter.Properties,
+		FromFirst:       h.FromFirst,
+		Ordered:         h.Order,
+		AttemptID:       h.AttemptID,
+		Check:           p.stillMay,
+	}
+	if !h.Order {
+		// One delivery fewer than RetryMaxTimes + 1: Java's consumer acknowledges a failure of that last one, and the
+		// message would be lost instead of becoming a dead letter.
+		req.Deliveries = max(g.RetryMaxTimes, 1)
+	}
+	if auth.HoldsCopies([]byte(h.Topic)) {
+		req.May = p.b.permission(p.cmd, auth.Sub)
+	}
+	return req, err
+}
+
+// reply sends the records as they are stored, and gives the batch to the connection.
+func (p *popRequest) reply(batch *pop.Batch) {
+	h := remoting.PopResponseHeader{Rest: batch.Rest}
+	resp := &remoting.Command{Remark: "FOUND"}
+	if len(batch.Messages) == 0 {
+		resp.Code, resp.Remark = remoting.ResponsePollingTimeout, "NO_MESSAGE_IN_QUEUE"
+		if p.cmd.Code == remoting.RequestPeekMessage {
+			resp.Code = remoting.ResponsePullNotFound
+		}
+	} else if p.cmd.Code == remoting.RequestPopMessage {
+		describe(&h, batch.Messages)
+	}
+	h.Encode(resp)
+	views := make([][]byte, 0, len(batch.Messages))
+	for _, m := range batch.Messages {
+		view := []byte(m.Record)
+		if !m.Handle.Ordered && m.Attempt > max(m.Record.ReconsumeTimes(), 0)+1 {
+			counted := m.Record.Message() // it has stayed in its queue, and clients read the count from the record
+			counted.ReconsumeTimes = m.Attempt - 1
+			view = record.Append(nil, &counted)
+		}
+		views = append(views, view)
+	}
+	p.r.ReplyViews(resp, views, batch.Release)
+}
+
+// describe fills in the lists from which the client builds the handles.
+func describe(h *remoting.PopResponseHeader, messages []pop.Message) {
+	first := messages[0].Handle
+	h.PopTime, h.InvisibleTime, h.ReviveQueueID = first.PopTime, first.Invisible, int32(first.ReviveQueue())
+	var starts, offsets, counts []byte
+	element := func(list []byte, of pop.Handle, name string, value int64) []byte {
+		if len(list) > 0 {
+			list = append(list, ';')
+		}
+		list = append(strconv.AppendInt(list, int64(of.RetryFlag()), 10), ' ')
+		return strconv.AppendInt(append(append(list, name...), ' '), value, 10)
+	}
+	for len(messages) > 0 {
+		of, least := messages[0].Handle, messages[0].Attempt
+		queue := strconv.Itoa(int(of.QueueID))
+		starts, offsets = element(starts, of, queue, of.Offset), element(offsets, of, queue, of.Offset)
+		for ; len(messages) > 0; messages = messages[1:] {
+			m := &messages[0]
+			if m.Handle.QueueID != of.QueueID || m.Handle.Retry != of.Retry {
+				break
+			}
+			if m.Handle.Offset != of.Offset {
+				offsets = strconv.AppendInt(append(offsets, ','), m.Handle.Offset, 10)
+			}
+			if least = min(least, m.Attempt); of.Ordered && m.Attempt > 1 {
+				counts = element(counts, of, "qo"+queue+"%"+strconv.FormatInt(m.Handle.Offset, 10), int64(m.Attempt-1))
+			}
+		}
+		if of.Ordered {
+			counts = element(counts, of, queue, int64(least-1))
+		}
+	}
+	h.StartOffsets, h.Offsets, h.OrderCounts = string(starts), string(offsets), string(counts)
+}

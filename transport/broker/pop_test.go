@@ -1,0 +1,329 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/raftnode"
+	"raftmq/transport/remoting"
+)
+
+// popNode is a leader that has POP and a topic T.
+func popNode(t *testing.T, queues int32, change ...func(*nodeOptions)) *node {
+	n := newNode(t, change...)
+	must(n.tables.RaiseLevel(command.Raise{Level: command.LevelPop}))
+	n.putTopic("T", queues)
+	return n
+}
+
+func popFields(more ...string) []string {
+	return append([]string{"consumerGroup", "g", "topic", "T", "queueId", "-1", "maxMsgNums", "32",
+		"invisibleTime", "600000", "pollTime", "0", "initMode", "0"}, more...)
+}
+
+// popped is the answer to a pop.
+type popped struct {
+	remoting.PopResponseHeader
+	bodies string
+}
+
+// pop pops, and wants the header that clients decode whatever the code.
+func (c *conn) pop(code int32, more ...string) (p popped) {
+	c.t.Helper()
+	resp := want(c.t, c.call(remoting.RequestPopMessage, nil, popFields(more...)...), code)
+	if err := p.Decode(resp); err != nil {
+		c.t.Fatal(err)
+	}
+	for _, m := range records(c.t, resp.Body) {
+		p.bodies += string(m.Body)
+	}
+	return p
+}
+
+const patient = "50000" // a pollTime that no test waits for
+
+// about sends an ack or a change for a message of a pop, with a handle as Java builds it.
+func (c *conn) about(code int32, p popped, offset int, more ...string) *remoting.Command {
+	c.t.Helper()
+	handle := fmt.Sprintf("0 %d %d %d 0 b 0 %d", p.PopTime, p.InvisibleTime, p.ReviveQueueID, offset)
+	return c.call(code, nil, append([]string{"consumerGroup", "g", "topic", "T", "queueId", "0", "extraInfo", handle,
+		"offset", fmt.Sprint(offset)}, more...)...)
+}
+
+// sendLetters sends one message for each letter to queue 0, with that letter as its tag.
+func (n *node) sendLetters(letters string) {
+	c := n.dial()
+	for _, letter := range letters {
+		want(n.t, c.send("T", 0, "TAGS\x01"+string(letter), []byte{byte(letter)}), 0)
+	}
+	n.waitReadable("T", 0, n.store.MaxOffset("T", 0))
+}
+
+const ack, change = remoting.RequestAckMessage, remoting.RequestChangeMessageInvisibleTime
+
+func TestPopAckAndRedelivery(t *testing.T) {
+	n := popNode(t, 2)
+	n.sendLetters("abc")
+	c := n.dial()
+	want(t, c.send("T", 1, "", []byte("d")), 0)
+	n.waitReadable("T", 1, 1)
+	first := c.pop(0, "queueId", "0", "maxMsgNums", "2")
+	if first.bodies != "ab" || first.StartOffsets != "0 0 0" || first.Offsets != "0 0 0,1" || first.Rest != 1 {
+		t.Fatalf("popped %+v", first)
+	}
+	second := c.pop(0)
+	if lists := strings.Split(second.Offsets, ";"); len(lists) != 2 || !slices.Contains(lists, "0 1 0") {
+		t.Fatalf("popped %+v", second)
+	}
+	want(t, c.about(ack, first, 0), 0, "")
+	want(t, c.about(ack, first, 0), 0, "")
+	want(t, c.about(ack, popped{}, 1), 0, remoting.RemarkStaleAck)
+	want(t, c.about(change, first, 0, "invisibleTime", "0"), remoting.ResponseNoMessage)
+	want(t, c.about(change, first, 1, "invisibleTime", "0"), 0)
+	again := c.pop(0, "pollTime", patient)
+	if again.bodies != "b" || again.Offsets != "1 0 0" {
+		t.Fatalf("popped %+v", again)
+	}
+	want(t, c.about(ack, again, 0, "topic", "%RETRY%g_T"), 0, "")
+	if left := n.tables.Pop.Entries(); left != 2 {
+		t.Fatalf("%d messages are in flight", left)
+	}
+}
+
+func TestPopRefusals(t *testing.T) {
+	n := popNode(t, 2, func(o *nodeOptions) { o.settings.AutoCreateGroup = false })
+	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
+	c := n.dial()
+	c.pop(remoting.ResponsePollingTimeout, "pollTime", "20")
+	c.pop(29, "maxMsgNums", "33")
+	c.pop(29, "invisibleTime", "9223372036854775807")
+	c.pop(29, "queueId", "2")
+	c.pop(17, "topic", "none")
+	c.pop(26, "consumerGroup", "none")
+	c.pop(16, "topic", "%RETRY%g")
+	c.pop(23, "expType", "SQL92", "exp", "a >")
+	c.pop(1, "pollTime", "soon")
+	n.sendLetters("a")
+	p := c.pop(0)
+	want(t, c.about(ack, p, 1), 0)
+	want(t, c.about(ack, p, 2), 208)
+	want(t, c.about(ack, p, 0, "queueId", "2"), 13)
+	want(t, c.about(ack, p, 0, "topic", "none"), 17)
+	want(t, c.about(ack, p, 0, "extraInfo", "garbage"), 1)
+	if err := p.Decode(want(t, c.about(change, p, 1, "invisibleTime", "5"), 208)); err != nil {
+		t.Fatal(err)
+	}
+	for body, code := range map[string]int32{"": 208, `{"acks":[]}`: 208, "{": 1, `{"acks":[{"t":"T","r":"3"}]}`: 1,
+		`{"acks":[{"c":"g","t":"none","r":"0","b":"AQ=="}]}`:                          0,
+		`{"acks":[{"c":"g","t":"T","r":"0","b":"` + strings.Repeat("/", 200) + `"}]}`: 29} {
+		want(t, c.call(remoting.RequestBatchAckMessage, []byte(body)), code)
+	}
+}
+
+func TestPopBelowItsFeatureLevel(t *testing.T) {
+	n := newNode(t)
+	n.putTopic("T", 1)
+	c := n.dial()
+	resp := want(t, c.call(remoting.RequestPopMessage, nil, popFields()...), remoting.ResponseRequestCodeNotSupported)
+	if !strings.Contains(resp.Remark, "raftmq cluster upgrade") {
+		t.Errorf("the remark is %q", resp.Remark)
+	}
+	want(t, c.setMode("POP"), remoting.ResponseRequestCodeNotSupported)
+	if got := c.assignment("BROADCASTING"); !strings.Contains(got, `"mode":"PULL"`) {
+		t.Errorf("the assignment is %s", got)
+	}
+}
+
+func TestPopWithAFilterAndABatchAck(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("abbabbabba")
+	c := n.dial()
+	p := c.pop(0, "exp", "a")
+	if p.Offsets != "0 0 0,3,6,9" {
+		t.Fatalf("popped %+v", p)
+	}
+	one := remoting.BatchAck{ConsumerGroup: "g", Topic: "T", Retry: "0", PopTime: p.PopTime, Bits: []byte{0b1001, 0b10}}
+	body := (&remoting.BatchAcks{Acks: []remoting.BatchAck{one}}).Encode()
+	want(t, c.call(remoting.RequestBatchAckMessage, body), 0, "")
+	if _, held := n.tables.Pop.Entry(inflight.KeyOf("g", "T", 0), 6); !held || n.tables.Pop.Entries() != 1 {
+		t.Fatalf("%d messages are in flight", n.tables.Pop.Entries())
+	}
+}
+
+func TestOrderedPopCountsDeliveries(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("abcd")
+	c := n.dial()
+	p := c.pop(0, "order", "true", "maxMsgNums", "3", "attemptId", "x")
+	c.pop(remoting.ResponsePollingTimeout, "order", "true", "attemptId", "y")
+	if p = c.pop(0, "order", "true", "attemptId", "x"); p.bodies != "abc" || p.OrderCounts != "0 0 0" {
+		t.Fatalf("the same attempt gets %+v", p)
+	}
+	want(t, c.about(ack, p, 0), 0, "")
+	want(t, c.about(ack, p, 2), 0, "")
+	want(t, c.about(change, p, 1, "invisibleTime", "1"), 0)
+	p = c.pop(0, "order", "true", "pollTime", patient)
+	if p.bodies != "bcd" || p.OrderCounts != "0 qo0%1 1;0 qo0%2 1;0 0 0" || p.ReviveQueueID != 999 {
+		t.Fatalf("popped %+v", p)
+	}
+}
+
+func TestAPoppedMessageBecomesADeadLetter(t *testing.T) {
+	for _, group := range []string{"g", strings.Repeat("g", 120)} { // the second has no retry topic
+		n := popNode(t, 1)
+		g := command.DefaultGroup(group)
+		g.RetryMaxTimes = 3
+		must(n.tables.PutGroup(command.GroupPut{Group: g}))
+		n.sendLetters("a")
+		c := n.dial()
+		for times := range int32(3) {
+			fields := popFields("consumerGroup", group, "invisibleTime", "1", "pollTime", patient)
+			got := records(t, want(t, c.call(remoting.RequestPopMessage, nil, fields...), 0).Body)
+			if got[0].ReconsumeTimes != times {
+				t.Fatalf("delivery %d is %+v", times+1, got[0])
+			}
+		}
+		n.waitReadable("%DLQ%"+group, 0, 1)
+		c.pop(remoting.ResponsePollingTimeout, "consumerGroup", group)
+	}
+}
+
+func TestPeekAndNotificationTakeNothing(t *testing.T) {
+	n := popNode(t, 1)
+	c := n.dial()
+	want(t, c.call(remoting.RequestPeekMessage, nil, popFields()...), remoting.ResponsePullNotFound)
+	notified := c.start(remoting.RequestNotification, popFields("pollTime", patient)...)
+	eventually(t, "a waiter", func() bool {
+		return c.call(remoting.RequestPollingInfo, nil, popFields()...).GetString("pollingNum") == "1"
+	})
+	n.sendLetters("a")
+	if resp := <-notified; resp.GetString("hasMsg") != "true" {
+		t.Fatalf("notified %+v", resp)
+	}
+	if len(records(t, want(t, c.call(remoting.RequestPeekMessage, nil, popFields()...), 0).Body)) != 1 {
+		t.Fatal("the peek shows nothing")
+	}
+	c.pop(0)
+}
+
+// start sends a request and does not wait. The answer is nil after an error.
+func (c *conn) start(code int32, fields ...string) <-chan *remoting.Command {
+	out := make(chan *remoting.Command, 1)
+	go func() {
+		resp, _ := c.Invoke(context.Background(), request(code, nil, fields...))
+		out <- resp
+	}()
+	return out
+}
+
+func TestAPopThatWaitsFollowsTheLeadership(t *testing.T) {
+	next := popNode(t, 1)
+	to := next.dial().Client
+	old := popNode(t, 1, func(o *nodeOptions) { o.config = func(c *testConfig) { c.Forward = to.Invoke } })
+	c := old.dial()
+	answer := c.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
+	eventually(t, "a waiter", func() bool { return old.svc.WaitingReceives("g", "T", -1) == 1 })
+	old.raft.Follow(2, "")
+	old.raft.Follow(2, "n2")
+	eventually(t, "a waiter at the next leader", func() bool { return next.svc.WaitingReceives("g", "T", -1) == 1 })
+	next.sendLetters("a")
+	var p popped
+	if err := p.Decode(want(t, <-answer, 0)); err != nil {
+		t.Fatal(err)
+	}
+	want(t, c.about(ack, p, 0), 0, "")
+	if n := next.tables.Pop.Entries(); n != 0 {
+		t.Fatalf("%d messages are in flight", n)
+	}
+}
+
+func TestAnAckWhoseEntryIsLostIsRepeated(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("a")
+	c := n.dial()
+	p := c.pop(0)
+	n.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	want(t, c.about(ack, p, 0), 0, "")
+	if left := n.tables.Pop.Entries(); left != 0 {
+		t.Fatalf("%d messages are in flight", left)
+	}
+}
+
+func TestAPopEndsWithItsConnection(t *testing.T) {
+	n := popNode(t, 1)
+	c := n.dial()
+	c.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
+	eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == 1 })
+	_ = c.Close()
+	eventually(t, "its end", func() bool { return n.broker.pops.Load() == 0 })
+	n.sendLetters("a")
+	n.dial().pop(0)
+}
+
+func (c *conn) setMode(mode string) *remoting.Command {
+	body := `{"topic":"T","consumerGroup":"g","mode":"` + mode + `","popShareQueueNum":8}`
+	return c.call(remoting.RequestSetMessageRequestMode, []byte(body))
+}
+
+func (c *conn) assignment(model string) string {
+	body, _ := json.Marshal(remoting.AssignmentQuery{Topic: "T", ConsumerGroup: "g", MessageModel: model})
+	return string(want(c.t, c.call(remoting.RequestQueryAssignment, body), 0).Body)
+}
+
+func TestModesDecideAssignments(t *testing.T) {
+	n := popNode(t, 4)
+	c := n.dial()
+	if got := c.assignment("CLUSTERING"); got != "{}" {
+		t.Errorf("a client that is no member gets %s", got)
+	}
+	want(t, c.setMode("PUSH"), 29)
+	want(t, c.setMode("POP"), 0)
+	n.raft.Follow(2, "")
+	all := fmt.Sprintf(`{"messageQueueAssignments":[{"messageQueue":{"brokerName":%q,"queueId":-1,"topic":"T"},`+
+		`"mode":"POP"}]}`, n.svc.BrokerName)
+	if got := c.assignment("CLUSTERING"); got != all {
+		t.Errorf("during an election the assignment is %s", got)
+	}
+	n.raft.Lead(3)
+	modes := `{"messageRequestModeMap":{"T":{"g":{"consumerGroup":"g","mode":"POP","popShareQueueNum":8,"topic":"T"}}}}`
+	if got := string(c.call(remoting.RequestGetAllMessageRequestMode, nil).Body); got != modes {
+		t.Errorf("the modes are %s", got)
+	}
+}
+
+func TestAssign(t *testing.T) {
+	members := []string{"a", "b", "c", "d"}
+	for _, c := range []struct {
+		strategy string
+		pop      bool
+		share    int32
+		queues   int32
+		want     string
+	}{
+		{"AVG", false, 0, 6, "[0 1][2 3][4][5]"},
+		{"AVG", false, 0, 2, "[0][1][][]"},
+		{"AVG_BY_CIRCLE", false, 0, 6, "[0 4][1 5][2][3]"},
+		{"AVG", true, 1, 6, "[0 1 2 3][2 3 4][4 5][0 1 5]"},
+		{"AVG", true, 1, 3, "[0][1][2][0]"},
+		{"AVG", true, 3, 6, "[-1][-1][-1][-1]"},
+	} {
+		got := ""
+		for _, id := range members {
+			q := &remoting.AssignmentQuery{ClientID: id, Strategy: c.strategy}
+			got += fmt.Sprint(assign(q, inflight.Mode{Pop: c.pop, Share: c.share}, c.queues, members))
+		}
+		if got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+	unknown := &remoting.AssignmentQuery{ClientID: "a", Strategy: "HASH"}
+	if ids := assign(unknown, inflight.Mode{}, 4, members); ids != nil {
+		t.Errorf("an unknown strategy gives %v", ids)
+	}
+}
