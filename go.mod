@@ -10,7 +10,7 @@ require (
 	github.com/hashicorp/memberlist v0.7.0
 	github.com/hashicorp/raft v1.8.0
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0
-	github.com/hashicorp/raft-wal v0.4.1
+	github.com/hashicorp/raft-wal v0.4.1 // pinned: fsm/raftlog relies on its private file format
 	github.com/klauspost/compress v1.21.0
 	github.com/mattn/go-isatty v0.0.14
 	github.com/pierrec/lz4/v4 v4.2.0

@@ -5,14 +5,14 @@ import (
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/fsm/raftnode"
+	"raftmq/fsm/raftlog"
 )
 
 var raftSettings = settings{
 	{
 		Name:    "raft-log-store",
-		Kind:    setting.Word(string(raftnode.WAL), string(raftnode.Bolt)),
-		Default: string(raftnode.WAL),
+		Kind:    setting.Word(string(raftlog.WAL), string(raftlog.Bolt)),
+		Default: string(raftlog.WAL),
 		Help:    "Format of the Raft log. It cannot be changed in a data folder that is in use",
 	},
 	{
@@ -22,7 +22,7 @@ var raftSettings = settings{
 		Help: "Fsync the Raft log on a timer; 0 fsyncs before each acknowledgement. A timer is faster, but when a " +
 			"majority loses power, acknowledged messages can be lost",
 		Check: func(c *config.Node) *conflict {
-			if c.UnsafeRaftSyncInterval == 0 || c.RaftLogStore != string(raftnode.Bolt) {
+			if c.UnsafeRaftSyncInterval == 0 || c.RaftLogStore != string(raftlog.Bolt) {
 				return nil
 			}
 			return &conflict{

@@ -17,7 +17,7 @@ import (
 
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/store"
-	"raftmq/fsm/raftnode"
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -110,7 +110,7 @@ func (f *Folder) Change(apply func(*Identity)) error {
 
 // OpenSnapshots opens Raft's snapshots, of which the newest two are kept.
 func (d Dir) OpenSnapshots(logger hclog.Logger) (raft.SnapshotStore, error) {
-	return raftnode.OpenSnapshotFiles(d.Raft(), 2, logger)
+	return raftlog.OpenSnapshotFiles(d.Raft(), 2, logger)
 }
 
 // RemoveUnfinishedSnapshots removes the snapshots that a killed process was taking or receiving. Raft never finishes or
@@ -141,7 +141,7 @@ func (d Dir) IsPublic() bool {
 
 // Probe tests whether the disk accepts writes again, in Raft's folder and in the store's.
 func (d Dir) Probe() error {
-	raftErr := raftnode.Probe(raftnode.Config{Dir: d.Raft(), LogStore: raftnode.LogStoreIn(d.Raft())})
+	raftErr := raftlog.Probe(raftlog.Config{Dir: d.Raft(), Kind: raftlog.KindIn(d.Raft())})
 	f, err := os.CreateTemp(d.Store(), "probe-*.tmp")
 	if err != nil {
 		return errors.Join(raftErr, err)

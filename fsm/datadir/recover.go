@@ -8,6 +8,7 @@ import (
 	"raftmq/fsm/raftnode"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // Stopped is what the folder of a stopped node says about the node and its group.
@@ -15,8 +16,8 @@ type Stopped struct {
 	Identity
 	raftnode.Folder
 
-	dir  Dir
-	raft raftnode.Config
+	dir       Dir
+	snapshots raft.SnapshotStore
 }
 
 // Inspect reads the folder of a stopped node.
@@ -25,17 +26,11 @@ func (d Dir) Inspect() (s *Stopped, err error) {
 	if s.Identity, err = d.ReadIdentity(); err != nil {
 		return nil, err
 	}
-	s.raft = raftnode.Config{
-		NodeID:      s.NodeID,
-		Incarnation: s.Incarnation,
-		Dir:         d.Raft(),
-		LogStore:    raftnode.LogStoreIn(d.Raft()),
-	}
 	// Only the snapshots' own descriptions are read here. The next start checks whether their log is complete.
-	if s.raft.Snapshots, err = d.OpenSnapshots(hclog.NewNullLogger()); err != nil {
+	if s.snapshots, err = d.OpenSnapshots(hclog.NewNullLogger()); err != nil {
 		return nil, err
 	}
-	s.Folder, err = raftnode.Inspect(s.raft)
+	s.Folder, err = raftnode.Inspect(d.Raft(), s.snapshots)
 	return s, err
 }
 
@@ -76,6 +71,6 @@ func (s *Stopped) Recover() (err error) {
 			return err
 		}
 	}
-	s.Folder, err = raftnode.Recover(s.raft, entry)
+	s.Folder, err = raftnode.Recover(s.dir.Raft(), s.snapshots, s.NodeID, s.Incarnation, entry)
 	return err
 }

@@ -67,7 +67,7 @@ func (d Dir) Restore(ctx context.Context, r Restoration) (m *backup.Manifest, cl
 	if err != nil {
 		return nil, "", err
 	}
-	err = raftnode.Seed(raftnode.Config{Dir: d.Raft(), Snapshots: snapshots}, m.RaftIndex, m.RaftTerm, r.Members, head)
+	err = raftnode.Seed(d.Raft(), snapshots, m.RaftIndex, m.RaftTerm, r.Members, head)
 	if err == nil {
 		err = syncDir(d.Raft())
 	}

@@ -68,7 +68,8 @@ func (c *testCluster) wipe(tb testing.TB, i int, incarnation string) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	c.configs[i].Dir, c.configs[i].Snapshots, c.configs[i].Incarnation = filepath.Join(dir, "raft"), snaps, incarnation
+	c.configs[i].Log.Dir = filepath.Join(dir, "raft")
+	c.configs[i].Snapshots, c.configs[i].Incarnation = snaps, incarnation
 }
 
 func (c *testCluster) close(tb testing.TB, i int) {
@@ -161,7 +162,8 @@ func TestMajorityWithoutItsData(t *testing.T) {
 		t.Errorf("%+v", lost)
 	}
 	c.close(t, lead)
-	if _, err := Recover(c.configs[lead], nil); err != nil {
+	stopped := c.configs[lead]
+	if _, err := Recover(stopped.Log.Dir, stopped.Snapshots, stopped.NodeID, stopped.Incarnation, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.reopen(t, lead)

@@ -2,11 +2,7 @@ package raftnode
 
 import (
 	"fmt"
-	"slices"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 const messageSize = 1024
@@ -54,43 +50,5 @@ func BenchmarkPropose(b *testing.B) {
 				b.ReportMetric(float64(s.Commands)/float64(s.Entries), "msg/entry")
 			})
 		}
-	}
-}
-
-// BenchmarkLogStore stores entries one after the other and compacts the log as a node does.
-func BenchmarkLogStore(b *testing.B) {
-	for _, size := range []int{messageSize, 256 * messageSize} {
-		b.Run(fmt.Sprintf("size=%dKiB", size>>10), func(b *testing.B) {
-			cfg := Config{NodeID: "n", Dir: b.TempDir()}
-			cfg.ensureDefaults()
-			s, err := openLogStore(cfg)
-			if err != nil {
-				b.Fatal(err)
-			}
-			b.SetBytes(int64(size))
-			b.ReportAllocs()
-			var took []time.Duration
-			index, stored := uint64(0), int64(0)
-			for b.Loop() {
-				index++
-				begin := time.Now()
-				if err := s.StoreLog(&raft.Log{Index: index, Term: 1, Data: make([]byte, size)}); err != nil {
-					b.Fatal(err)
-				}
-				if stored += int64(size); stored >= cfg.SnapshotBytes {
-					if err := s.DeleteRange(1, index-8); err != nil {
-						b.Fatal(err)
-					}
-					stored = 0
-				}
-				took = append(took, time.Since(begin))
-			}
-			slices.Sort(took)
-			b.ReportMetric(float64(took[len(took)*99/100].Microseconds())/1000, "p99-ms")
-			b.ReportMetric(float64(took[len(took)-1].Microseconds())/1000, "max-ms")
-			if err := s.Close(); err != nil {
-				b.Fatal(err)
-			}
-		})
 	}
 }

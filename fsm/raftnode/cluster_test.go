@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/raftlog"
 	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/go-hclog"
@@ -107,6 +109,38 @@ func (c *testCluster) reopen(tb testing.TB, i int) {
 	c.nodes[i] = n
 }
 
+// complete gives the settings that a test has left out their usual values.
+func complete(cfg *Config) {
+	cfg.HeartbeatTimeout = cmp.Or(cfg.HeartbeatTimeout, 800*time.Millisecond)
+	cfg.ElectionTimeout = cmp.Or(cfg.ElectionTimeout, cfg.HeartbeatTimeout)
+	cfg.DiskStallTimeout = cmp.Or(cfg.DiskStallTimeout, 5*time.Second)
+	cfg.SnapshotBytes = cmp.Or(cfg.SnapshotBytes, 128<<20)
+}
+
+// streams is a Streams whose peers are connected and have the usual timeout, unless a function says otherwise.
+type streams struct {
+	connected func(nodeID string) bool
+	timeout   func(address string) time.Duration
+}
+
+func (s streams) Connected(nodeID string) bool { return s.connected == nil || s.connected(nodeID) }
+
+func (s streams) PeerHeartbeatTimeout(address string) time.Duration {
+	if s.timeout == nil {
+		return 800 * time.Millisecond
+	}
+	return s.timeout(address)
+}
+
+// openStable opens a store of term and vote in a folder.
+func openStable(dir string) (raftlog.Stable, error) {
+	logs, stable, err := raftlog.Open(raftlog.Config{Dir: dir, SegmentBytes: 64 << 10})
+	if err != nil {
+		return nil, err
+	}
+	return stable, logs.Close()
+}
+
 // startCluster starts three voters over loopback TCP, with real log stores in a test folder.
 func startCluster(tb testing.TB, change func(i int, c *Config)) *testCluster {
 	tb.Helper()
@@ -123,7 +157,7 @@ func startCluster(tb testing.TB, change func(i int, c *Config)) *testCluster {
 		cfg := Config{
 			NodeID:      fmt.Sprintf("n%d", i+1),
 			Incarnation: "test",
-			Dir:         filepath.Join(dir, "raft"),
+			Log:         raftlog.Config{Dir: filepath.Join(dir, "raft")},
 			FSM:         fsm,
 			Snapshots:   snaps,
 			Transport:   NewTransport(tcpStream{l}, hclog.NewNullLogger()),
@@ -131,6 +165,7 @@ func startCluster(tb testing.TB, change func(i int, c *Config)) *testCluster {
 		if change != nil {
 			change(i, &cfg)
 		}
+		complete(&cfg)
 		servers = append(servers, Server{ID: cfg.NodeID, Incarnation: "test", RaftAddr: l.Addr().String()})
 		c.configs, c.addrs = append(c.configs, cfg), append(c.addrs, l.Addr().String())
 		c.fsms = append(c.fsms, fsm)

@@ -43,7 +43,7 @@ func (n *Node) compact() {
 // excessUpTo is the last entry to remove because the log has too many files; 0 when it has not, or
 // when a snapshot would free none of them yet.
 func (n *Node) excessUpTo(at Indexes) uint64 {
-	oldest, upTo := n.logs.files.excess(n.cfg.SnapshotBytes+n.cfg.TrailingBytes, n.cfg.TrailingBytes)
+	oldest, upTo := n.logs.Excess(n.cfg.SnapshotBytes+n.cfg.TrailingBytes, n.cfg.TrailingBytes)
 	if oldest > at.Applied || oldest+n.leastTrailing() > at.Last {
 		return 0
 	}
@@ -57,7 +57,7 @@ func (n *Node) Snapshot() error {
 	}
 	defer n.link.intake.unlockSnapshots()
 	at := n.Indexes()
-	upTo := max(n.logs.indexBehind(n.cfg.TrailingBytes), n.excessUpTo(at))
+	upTo := max(n.logs.IndexBehind(n.cfg.TrailingBytes), n.excessUpTo(at))
 	trailing := max(at.Last-min(upTo, at.Last), n.leastTrailing())
 	if err := n.reconfigure(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing }); err != nil {
 		return err

@@ -4,25 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // TestDeposedLeaderFollowsASnapshotAmongItsEntries: the next leader's snapshot ends at the last entry that the former
 // one has and that never committed.
 func TestDeposedLeaderFollowsASnapshotAmongItsEntries(t *testing.T) {
-	for _, kind := range []LogStoreKind{WAL, Bolt} {
+	for _, kind := range []raftlog.Kind{raftlog.WAL, raftlog.Bolt} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			var cut atomic.Int32 // the node that is cut off, counted from 1
 			c := startCluster(t, func(i int, cfg *Config) {
-				cfg.LogStore, cfg.InFlightEntries, cfg.MaxEntryCommands = kind, 8, 1
+				cfg.Log.Kind, cfg.InFlightEntries, cfg.MaxEntryCommands = kind, 8, 1
 				cfg.PeerAddr = func(nodeID string) string {
 					if off := cut.Load(); off == int32(i+1) || nodeID == fmt.Sprintf("n%d", off) {
 						return "127.0.0.1:1"
@@ -67,11 +67,11 @@ func TestDeposedLeaderFollowsASnapshotAmongItsEntries(t *testing.T) {
 
 // TestRestartAfterAnInstalledSnapshot: a follower that got a snapshot has its Raft log at the next start.
 func TestRestartAfterAnInstalledSnapshot(t *testing.T) {
-	for _, kind := range []LogStoreKind{WAL, Bolt} {
+	for _, kind := range []raftlog.Kind{raftlog.WAL, raftlog.Bolt} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, func(_ int, cfg *Config) {
-				cfg.LogStore = kind
+				cfg.Log.Kind = kind
 				// As in the product: without it Raft installs a snapshot again whose answer was late.
 				cfg.Receive = func(context.Context, string, []byte) error { return nil }
 			})
@@ -97,7 +97,7 @@ func TestRestartAfterAnInstalledSnapshot(t *testing.T) {
 				eventually(t, "it follows", func() bool {
 					return c.nodes[away].raft.AppliedIndex() >= c.nodes[c.leader(t)].raft.CommitIndex()
 				})
-				first, last := c.nodes[away].logs.bounds()
+				first, last := c.nodes[away].logs.Bounds()
 				if snapshot := c.nodes[away].Indexes().Snapshot; snapshot == 0 || first <= snapshot {
 					t.Errorf("entries %d to %d, snapshot at %d", first, last, snapshot)
 				}
@@ -110,68 +110,15 @@ func TestRestartAfterAnInstalledSnapshot(t *testing.T) {
 	}
 }
 
-// TestBoltLogWithAGap: earlier builds left the old entries before the gap that a snapshot fills.
-func TestBoltLogWithAGap(t *testing.T) {
-	for _, tt := range []struct {
-		name             string
-		from, to, hole   uint64 // entries behind the gap, and one that lacks
-		damaged          bool
-		snapshot, before uint64
-	}{
-		{"one snapshot", 101, 160, 0, false, 100, 20},
-		{"a later snapshot above the gap", 101, 160, 0, false, 130, 20},
-		{"an entry behind the snapshot is lost", 101, 104, 103, true, 100, 20},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			cfg := damageConfig(t.TempDir(), Bolt)
-			b, err := raftboltdb.New(raftboltdb.Options{Path: filepath.Join(cfg.Dir, "log.db")})
-			if err != nil {
-				t.Fatal(err)
-			}
-			var logs []*raft.Log
-			for i := uint64(1); i <= tt.to; i++ {
-				if i <= tt.before || i >= tt.from && i != tt.hole {
-					logs = append(logs, entryOf(i))
-				}
-			}
-			if err := errors.Join(b.StoreLogs(withSums(logs)), b.Close()); err != nil {
-				t.Fatal(err)
-			}
-			snaps := raft.NewInmemSnapshotStore()
-			sink, err := snaps.Create(raft.SnapshotVersionMax, tt.snapshot, 1, raft.Configuration{}, 1, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := sink.Close(); err != nil {
-				t.Fatal(err)
-			}
-			cfg.Snapshots = snaps
-			s, err := openLogStore(cfg)
-			if err == nil {
-				defer s.Close()
-				for i := tt.from; i <= tt.to && err == nil; i++ {
-					err = s.GetLog(i, &raft.Log{})
-				}
-				if gap := s.GetLog(tt.before+1, &raft.Log{}); !errors.Is(gap, raft.ErrLogNotFound) {
-					t.Errorf("in the gap: %v", gap)
-				}
-			}
-			if errors.Is(err, ErrLogDamaged) != tt.damaged || err != nil && !tt.damaged {
-				t.Error(err)
-			}
-		})
-	}
-}
-
 // Each new leader cuts the follower's last entry, so raft-wal begins a file for a few bytes. Their
 // number stays bounded, also in a folder that has too many when it is opened.
 func TestCutsLeaveABoundedNumberOfFiles(t *testing.T) {
 	const segment = 1 << 20
 	s := startScripted(t, func(c *Config, _ []Server) {
-		c.WALSegmentBytes, c.SnapshotBytes, c.TrailingBytes = segment, 1000*segment, 2*segment
+		c.Log.SegmentBytes, c.SnapshotBytes, c.TrailingBytes = segment, 1000*segment, 2*segment
 	})
 	files := func() int {
-		names, err := filepath.Glob(filepath.Join(s.configs[0].Dir, "wal", "*"+walFileSuffix))
+		names, err := filepath.Glob(filepath.Join(s.configs[0].Log.Dir, "wal", "*.wal"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -199,46 +146,6 @@ func TestCutsLeaveABoundedNumberOfFiles(t *testing.T) {
 	s.store("n2", term, prev, prev.index, nil)
 }
 
-// cutStore is a log store whose next read meets a file that a cut has closed.
-type cutStore struct {
-	backingStore
-	during func()
-}
-
-func (s *cutStore) GetLog(index uint64, l *raft.Log) error {
-	if during := s.during; during != nil {
-		s.during = nil
-		during()
-		return &os.PathError{Op: "read", Path: "segment", Err: os.ErrClosed}
-	}
-	return s.backingStore.GetLog(index, l)
-}
-
-// A former leader's goroutine, or the scrub, reads an entry while the next leader replaces it.
-func TestReadDuringACutIsNoDamage(t *testing.T) {
-	cut := &cutStore{}
-	cfg := Config{Dir: t.TempDir(), WALSegmentBytes: 1 << 20}
-	cfg.wrapStore = func(b backingStore) backingStore { cut.backingStore = b; return cut }
-	cfg.ensureDefaults()
-	s, err := openLogStore(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	if err := s.StoreLogs(entries(1, 1, 1, 1)); err != nil {
-		t.Fatal(err)
-	}
-	cut.during = func() {
-		if err := errors.Join(s.DeleteRange(2, 3), s.StoreLogs(entries(2, 2, 2))); err != nil {
-			t.Error(err)
-		}
-	}
-	var l raft.Log
-	if err := s.read(3, &l); err != nil || l.Term != 2 {
-		t.Errorf("entry of term %d, %v", l.Term, err)
-	}
-}
-
 // The node died when its snapshot was complete and its log was not compacted yet.
 func TestCompactionThatACrashInterrupted(t *testing.T) {
 	s := startScripted(t, nil)
@@ -254,5 +161,21 @@ func TestCompactionThatACrashInterrupted(t *testing.T) {
 		}
 	})
 	s.store("n2", 2, snapshotAt{101, 2}, 102, entries(102, 2))
-	eventually(t, "the log is compacted", func() bool { first, _ := s.node().logs.bounds(); return first > 80 })
+	eventually(t, "the log is compacted", func() bool { first, _ := s.node().logs.Bounds(); return first > 80 })
+}
+
+// TestSmallEntriesTakeLittleMemory: the log's cache keeps entries for long, so they must not hold on to the proposer's
+// buffers.
+func TestSmallEntriesTakeLittleMemory(t *testing.T) {
+	c := startCluster(t, nil)
+	n := c.nodes[c.leader(t)]
+	for _, size := range []int{100 << 10, 100, 100} {
+		if _, _, err := n.ProposeWait(t.Context(), make([]byte, size)); err != nil {
+			t.Fatal(err)
+		}
+		l, err := n.logs.Entry(n.Indexes().Last)
+		if err != nil || len(l.Data) != size || cap(l.Data) > size+size/4 {
+			t.Errorf("an entry of %d bytes has %d and takes %d: %v", size, len(l.Data), cap(l.Data), err)
+		}
+	}
 }

@@ -65,7 +65,7 @@ func (n *Node) checkLeader() time.Duration {
 	}
 	dead := deadLeader{id, term, heard}
 	if known := n.dead.Load(); known == nil || *known != dead {
-		if nodeID, _ := splitServerID(id); n.cfg.Connected(nodeID) {
+		if nodeID, _ := splitServerID(id); n.cfg.Streams.Connected(nodeID) {
 			return timeout / 16
 		}
 		n.dead.Store(&dead)

@@ -19,14 +19,14 @@ func alive() func(i int, cfg *Config) {
 	var addrs sync.Map
 	return func(_ int, cfg *Config) {
 		addrs.Store(cfg.NodeID, string(cfg.Transport.LocalAddr()))
-		cfg.Connected = func(nodeID string) bool {
+		cfg.Streams = streams{connected: func(nodeID string) bool {
 			at, _ := addrs.Load(nodeID)
 			c, err := net.DialTimeout("tcp", at.(string), time.Second)
 			if err == nil {
 				_ = c.Close()
 			}
 			return !errors.Is(err, syscall.ECONNREFUSED)
-		}
+		}}
 	}
 }
 
@@ -102,7 +102,7 @@ func TestLeaderGoneForOneFollower(t *testing.T) {
 	var cut atomic.Pointer[raft.ServerAddress]
 	c := startCluster(t, func(_ int, cfg *Config) {
 		cfg.Transport = cutTransport{cfg.Transport.(*raft.NetworkTransport), &cut}
-		cfg.Connected = func(string) bool { return cut.Load() == nil }
+		cfg.Streams = streams{connected: func(string) bool { return cut.Load() == nil }}
 	})
 	lead := c.leader(t)
 	leader, behind := c.nodes[lead], c.nodes[(lead+1)%3]

@@ -6,16 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
 )
 
 // badStore is a log store whose writes can be made to hang or to fail.
 type badStore struct {
-	backingStore
+	raftlog.Entries
 	fault *storeFault
 }
 
@@ -32,12 +35,12 @@ func (s *badStore) StoreLogs(logs []*raft.Log) error {
 	if s.fault.fail.Load() || s.fault.failures.Add(-1) >= 0 {
 		return errInjected
 	}
-	return s.backingStore.StoreLogs(logs)
+	return s.Entries.StoreLogs(logs)
 }
 
 func (s *badStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-func (s *badStore) IsMonotonic() bool { return s.backingStore.(raft.MonotonicLogStore).IsMonotonic() }
+func (s *badStore) IsMonotonic() bool { return s.Entries.(raft.MonotonicLogStore).IsMonotonic() }
 
 // startBadCluster is three nodes with a fault each and a stall timeout of half a second.
 func startBadCluster(t *testing.T) (*testCluster, []*storeFault, []chan error) {
@@ -46,7 +49,7 @@ func startBadCluster(t *testing.T) (*testCluster, []*storeFault, []chan error) {
 	c := startCluster(t, func(i int, cfg *Config) {
 		cfg.DiskStallTimeout = 500 * time.Millisecond
 		cfg.OnFatal = func(err error) { fatal[i] <- err }
-		cfg.wrapStore = func(s backingStore) backingStore { return &badStore{s, faults[i]} }
+		cfg.Log.Wrap = func(s raftlog.Entries) raftlog.Entries { return &badStore{s, faults[i]} }
 	})
 	return c, faults, fatal
 }
@@ -172,12 +175,12 @@ func TestLeaderWithABadDiskDoesNotCampaign(t *testing.T) { // F29
 	if s := c.nodes[leader].State(); s.Term != term || !s.Ready {
 		t.Errorf("term %d became %d, leader ready: %v: the bad node disturbed", term, s.Term, s.Ready)
 	}
-	if err := Probe(c.configs[old]); !errors.Is(err, errInjected) {
+	if err := raftlog.Probe(c.configs[old].Log); !errors.Is(err, errInjected) {
 		t.Errorf("probe of the bad disk: %v", err)
 	}
 	c.propose(t, "meanwhile")
 	faults[old].fail.Store(false)
-	if err := Probe(c.configs[old]); err != nil {
+	if err := raftlog.Probe(c.configs[old].Log); err != nil {
 		t.Errorf("probe of the disk, which is well again: %v", err)
 	}
 	if err := c.nodes[old].Close(); err != nil {
@@ -280,4 +283,50 @@ func TestCommitLogStallHandsLeadershipOver(t *testing.T) {
 	}
 	busy[old].Store(0)
 	eventually(t, "the node's disk is usable again", func() bool { return c.nodes[old].DiskProblem() == nil })
+}
+
+// TestCommittedEntriesAreNotCut: a leader whose log contradicts what is committed here has lost
+// something. The node stops with all of its entries.
+func TestCommittedEntriesAreNotCut(t *testing.T) {
+	s, stable, err := raftlog.Open(raftlog.Config{Dir: t.TempDir(), SegmentBytes: 64 << 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stable.Close()
+	defer s.Close()
+	for i := uint64(1); i <= 10; i++ {
+		if err := s.StoreLog(&raft.Log{Index: i, Term: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := newDisk(time.Now)
+	g := &guardedLog{Log: s, disk: d, committed: func() uint64 { return 7 }}
+	if err := g.DeleteRange(8, 10); err != nil {
+		t.Fatalf("entries that are not committed: %v", err)
+	}
+	ended := make(chan bool, 1)
+	go func() {
+		defer func() { ended <- false }()
+		_ = g.DeleteRange(7, 7)
+		ended <- true
+	}()
+	if <-ended {
+		t.Fatal("a committed entry was cut")
+	}
+	if err := d.failure(); !errors.Is(err, raftlog.ErrDamaged) ||
+		!strings.Contains(err.Error(), "entries up to 7 are committed here") {
+		t.Errorf("the failure: %v", err)
+	}
+	if err := g.StoreLog(&raft.Log{Index: 8, Term: 1}); !errors.Is(err, raftlog.ErrDamaged) {
+		t.Errorf("it still writes: %v", err)
+	}
+	if _, last := s.Bounds(); last != 7 {
+		t.Errorf("last entry %d", last)
+	}
+	// Compaction cuts at the other end.
+	d = newDisk(time.Now)
+	g = &guardedLog{Log: s, disk: d, committed: func() uint64 { return 7 }}
+	if err := g.DeleteRange(1, 5); err != nil {
+		t.Errorf("compaction: %v", err)
+	}
 }

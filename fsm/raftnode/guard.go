@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -76,6 +78,18 @@ func (d *disk) do(what string, write func() error) error {
 	return nil
 }
 
+// refused ends Raft's own goroutine when an entry cannot be read: Raft would panic, or skip an
+// entry that it must not skip. Its pending requests get no answer, and the node stops.
+func (d *disk) refused(err error) {
+	d.mu.Lock()
+	if d.mu.err == nil {
+		d.mu.err = err
+		close(d.failed)
+	}
+	d.mu.Unlock()
+	runtime.Goexit()
+}
+
 // oldest is the write that has been under way for longest; what is "" when none is.
 func (d *disk) oldest() (what string, since time.Time) {
 	d.mu.Lock()
@@ -97,7 +111,7 @@ func (d *disk) failure() error {
 
 // guardedLog is the log store as Raft sees it.
 type guardedLog struct {
-	*logStore
+	*raftlog.Log
 	disk *disk
 	// committed is the last entry that is known to be committed here.
 	committed func() uint64
@@ -112,8 +126,8 @@ func (g *guardedLog) GetLog(index uint64, l *raft.Log) error {
 		*l = raft.Log{Index: index} // its term differs from every marker's
 		return nil
 	}
-	err := g.logStore.GetLog(index, l)
-	if errors.Is(err, ErrLogDamaged) {
+	err := g.Log.GetLog(index, l)
+	if errors.Is(err, raftlog.ErrDamaged) {
 		g.disk.refused(fmt.Errorf("read of Raft log entry %d: %w", index, err))
 	}
 	return err
@@ -131,7 +145,7 @@ func (g *guardedLog) StoreLogs(logs []*raft.Log) error {
 		if g.storing != nil {
 			g.storing(logs)
 		}
-		return g.logStore.StoreLogs(logs)
+		return g.Log.StoreLogs(logs)
 	})
 }
 
@@ -146,9 +160,18 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 	if committed := g.committed(); from > first && from <= committed {
 		g.disk.refused(fmt.Errorf(
 			"%w: the leader's log contradicts this node's from entry %d on, and entries up to %d are committed here",
-			ErrLogDamaged, from, committed))
+			raftlog.ErrDamaged, from, committed))
 	}
-	return g.disk.do("cut of the Raft log", func() error { return g.logStore.DeleteRange(from, to) })
+	return g.disk.do("cut of the Raft log", func() error { return g.Log.DeleteRange(from, to) })
+}
+
+// SyncLog makes a log that syncs on a timer durable as far as it is written. Call it before anything that entries have
+// produced is declared durable: after a loss of power nothing may be ahead of the Raft log.
+func (n *Node) SyncLog() error {
+	if n.cfg.Log.UnsafeSyncInterval <= 0 {
+		return nil
+	}
+	return n.disk.do("sync of the Raft log", n.logs.Sync)
 }
 
 // guardedStable is the stable store (term and vote) as Raft sees it.
@@ -157,11 +180,8 @@ type guardedStable struct {
 	disk *disk
 }
 
-// Keys of hashicorp/raft.
-var (
-	keyCurrentTerm  = []byte("CurrentTerm")
-	keyLastVoteCand = []byte("LastVoteCand")
-)
+// keyLastVoteCand is hashicorp/raft's key of the candidate that got this node's last vote.
+var keyLastVoteCand = []byte("LastVoteCand")
 
 // Get implements raft.StableStore. It never shows Raft the candidate of its last vote, so Raft
 // refuses every further request in that term. Raft would grant one from the same address without
@@ -184,7 +204,7 @@ func (g *guardedStable) Set(key, val []byte) error {
 // error and open everything again.
 func (g *guardedStable) SetUint64(key []byte, val uint64) error {
 	err := g.disk.do("write of term or vote", func() error { return g.StableStore.SetUint64(key, val) })
-	if err != nil && bytes.Equal(key, keyCurrentTerm) {
+	if err != nil && bytes.Equal(key, raftlog.KeyCurrentTerm) {
 		runtime.Goexit()
 	}
 	return err

@@ -167,7 +167,7 @@ func (n *Node) hinders(s raft.ServerID) error {
 	case now.Sub(c.stored) > answersWithin:
 		return fmt.Errorf("%s answers, but has stored no entries lately: it is catching up, or its disk is slow", id)
 	}
-	if behind := n.logs.bytesSince(c.last); behind > maxAppendBytes { // more than one call can bring
+	if behind := n.logs.BytesSince(c.last); behind > maxAppendBytes { // more than one call can bring
 		return fmt.Errorf("%s is %d MiB of Raft log behind", id, behind>>20)
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -109,7 +111,7 @@ func TestTransferToAFollowerThatIsBehind(t *testing.T) {
 	c := startCluster(t, func(i int, cfg *Config) {
 		cfg.DiskStallTimeout = -1
 		cfg.HeartbeatTimeout = 4 * time.Second // no election, however busy the machine is
-		cfg.wrapStore = func(s backingStore) backingStore { return &badStore{s, faults[i]} }
+		cfg.Log.Wrap = func(s raftlog.Entries) raftlog.Entries { return &badStore{s, faults[i]} }
 	})
 	from := c.leader(t)
 	leader, slow := c.nodes[from], (from+1)%3

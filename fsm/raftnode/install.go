@@ -41,10 +41,6 @@ func (l *link) InstallSnapshot(
 	id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
 	data io.Reader,
 ) error {
-	nodeID, _ := splitServerID(id)
-	if err := l.canReceive(nodeID); err != nil {
-		return err
-	}
 	snapshot, err := io.ReadAll(io.LimitReader(data, maxSnapshotBytes))
 	if err != nil {
 		return fmt.Errorf("raftnode: read the snapshot: %w", err)

@@ -40,7 +40,7 @@ func sender(r *remote) (l *link, leads *atomic.Bool, stop chan struct{}) {
 	leads, stop = &atomic.Bool{}, make(chan struct{})
 	leads.Store(true)
 	l.leads = func(term uint64, id raft.ServerID) bool { return leads.Load() && term == 3 && id == "n2/x" }
-	l.stop, l.canReceive = stop, func(string) error { return nil }
+	l.stop = stop
 	return l, leads, stop
 }
 
@@ -118,17 +118,6 @@ func TestLeaderSendsASnapshotAgain(t *testing.T) {
 func TestSnapshotIsNotSent(t *testing.T) {
 	r := &remote{answer: func(int, []byte, *raft.InstallSnapshotResponse) error { return nil }}
 	l, _, _ := sender(r)
-	old := errors.New("an older raftmq")
-	l.canReceive = func(nodeID string) error {
-		if nodeID != "n2" {
-			t.Errorf("asked about %s", nodeID)
-		}
-		return old
-	}
-	if _, err := send(l); !errors.Is(err, old) || r.calls != 0 {
-		t.Errorf("to an older raftmq: %v, %d calls", err, r.calls)
-	}
-	l.canReceive = func(string) error { return nil }
 	l.shut.Store(true)
 	if _, err := send(l); !errors.Is(err, errSuspended) || r.calls != 0 {
 		t.Errorf("with a sick disk: %v, %d calls", err, r.calls)

@@ -10,8 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"golang.org/x/sys/unix"
 )
 
@@ -211,7 +212,7 @@ var keyPromised = []byte("RaftMQHeartbeatTimeout")
 func (n *Node) promised() (guard time.Duration, settled func() error, err error) {
 	now := uint64(n.cfg.HeartbeatTimeout)
 	before, err := n.stable.GetUint64(keyPromised)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if err != nil && !errors.Is(err, raftlog.ErrKeyNotFound) {
 		return 0, nil, fmt.Errorf("raftnode: read heartbeat timeout: %w", err)
 	}
 	save := func() error {

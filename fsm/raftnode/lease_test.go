@@ -3,7 +3,6 @@ package raftnode
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -282,7 +281,7 @@ func TestLeaderWithALongTimeoutIsNotCertain(t *testing.T) {
 			cfg.HeartbeatTimeout = long
 		}
 		timeouts[string(cfg.Transport.LocalAddr())] = cfg.HeartbeatTimeout
-		cfg.PeerHeartbeatTimeout = func(address string) time.Duration { return timeouts[address] }
+		cfg.Streams = streams{timeout: func(address string) time.Duration { return timeouts[address] }}
 		cfg.PeerAddr = func(nodeID string) string {
 			if cut.Load() && (i == 1 || nodeID == "n2") {
 				return "127.0.0.1:1"
@@ -311,7 +310,7 @@ func TestLeaderWithALongTimeoutIsNotCertain(t *testing.T) {
 func TestVotesAfterAShorterTimeout(t *testing.T) {
 	var n Node
 	var err error
-	if n.stable, err = openStable(filepath.Join(t.TempDir(), "stable.db"), nil); err != nil {
+	if n.stable, err = openStable(t.TempDir()); err != nil {
 		t.Fatal(err)
 	}
 	defer n.stable.Close()

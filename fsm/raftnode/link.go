@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -39,9 +41,7 @@ type link struct {
 	// turn and campaigns order the candidates after a leader has ended (see deadleader.go)
 	turn      func(term uint64) (from, until time.Time)
 	campaigns func(term uint64) bool
-	// canReceive returns why a node cannot receive a snapshot
-	canReceive func(nodeID string) error
-	lease      *lease // gets each answer; nil: not needed
+	lease     *lease // gets each answer; nil: not needed
 	// heartbeatTimeout is that of the node at an address, 0 when it is not known
 	heartbeatTimeout func(address string) time.Duration
 	notices          *commitNotices
@@ -217,7 +217,7 @@ func (l *link) awaitHeartbeat(id raft.ServerID, term uint64) {
 // firstBytes is a head of entries of at most limit bytes, the first one in any case.
 func firstBytes(entries []*raft.Log, limit int64) []*raft.Log {
 	for i, e := range entries {
-		if limit -= entrySize(e); limit < 0 && i > 0 {
+		if limit -= raftlog.EntrySize(e); limit < 0 && i > 0 {
 			return entries[:i]
 		}
 	}

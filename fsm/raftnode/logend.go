@@ -1,8 +1,6 @@
 package raftnode
 
 import (
-	"errors"
-	"fmt"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -42,45 +40,4 @@ func (e *logEnd) correct(next *raft.AppendEntriesRequest, ask func(any) raft.RPC
 // replaces reports whether a marker for this index is being handled. e may be nil.
 func (e *logEnd) replaces(index uint64) bool {
 	return e != nil && index > 0 && e.marking.Load() == index
-}
-
-// dropReplacedLog finishes the installation of a snapshot whose receiver died before Raft removed the
-// older log. A log that ends before the snapshot would get a gap, which raft-wal refuses. A log with
-// another term at the snapshot's end was never committed from there on, and Raft would refuse what
-// follows the snapshot.
-func dropReplacedLog(logs *logStore, cfg Config) error {
-	snaps, err := cfg.Snapshots.List()
-	if err != nil {
-		return fmt.Errorf("raftnode: list snapshots: %w", err)
-	}
-	first, err := logs.FirstIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	last, err := logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	if len(snaps) == 0 || last == 0 || snaps[0].Index < first {
-		return nil
-	}
-	if snaps[0].Index <= last {
-		var l raft.Log
-		// Earlier builds left a gap in a raft-boltdb log where they installed a snapshot.
-		if err := logs.GetLog(snaps[0].Index, &l); errors.Is(err, raft.ErrLogNotFound) {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("raftnode: read log entry %d: %w", snaps[0].Index, err)
-		}
-		if l.Term == snaps[0].Term {
-			return nil
-		}
-	}
-	cfg.Logger.Info("dropping a raft log that the installed snapshot has replaced", "last-index", last,
-		"snapshot-index", snaps[0].Index)
-	if err := logs.DeleteRange(first, last); err != nil {
-		return fmt.Errorf("raftnode: drop log entries %d to %d behind snapshot %d: %w", first, last, snaps[0].Index,
-			err)
-	}
-	return nil
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
 )
@@ -19,8 +19,8 @@ import (
 type Node struct {
 	cfg      Config
 	raft     *raft.Raft
-	logs     *logStore
-	stable   Stable
+	logs     *raftlog.Log
+	stable   raftlog.Stable
 	disk     *disk // times and guards both stores
 	link     *link
 	lease    *lease
@@ -49,15 +49,12 @@ type Node struct {
 	closeErr error
 }
 
-// Open opens the stores of cfg.Dir and prepares a node that does not take part in the cluster yet;
+// Open opens the stores of cfg.Log.Dir and prepares a node that does not take part in the cluster yet;
 // see Start.
 func Open(cfg Config) (*Node, error) {
 	cfg.ensureDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
-	}
-	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
-		return nil, fmt.Errorf("raftnode: %w", err)
 	}
 	n := &Node{
 		cfg:      cfg,
@@ -67,43 +64,24 @@ func Open(cfg Config) (*Node, error) {
 		disk:     newDisk(time.Now),
 		stop:     make(chan struct{}),
 	}
+	var err error
+	cfg.Log.Snapshots, cfg.Log.Logger = cfg.Snapshots, cfg.Logger
+	if n.logs, n.stable, err = raftlog.Open(cfg.Log); err != nil {
+		return nil, err
+	}
 	n.link = newLink(cfg.Transport, newBallots(n.otherVoters, cfg.ElectionTimeout, cfg.Logger), cfg.PeerAddr, time.Now)
-	n.link.stop, n.link.leads, n.link.canReceive = n.stop, n.leadsTo, cfg.CanReceive
+	n.link.stop, n.link.leads = n.stop, n.leadsTo
 	n.link.turn, n.link.campaigns = n.turn, n.campaigns
-	n.link.heartbeatTimeout = cfg.PeerHeartbeatTimeout
+	n.link.heartbeatTimeout = func(string) time.Duration { return cfg.HeartbeatTimeout }
+	if cfg.Streams != nil {
+		n.link.heartbeatTimeout = cfg.Streams.PeerHeartbeatTimeout
+	}
 	n.link.term = n.term
 	n.link.intake = n.newIntake()
 	n.lease = newLease(cfg.LeaseTimeout, n.voters)
 	n.lease.clock = cfg.SinceBoot
 	n.link.lease = n.lease
 	n.state.Store(&State{Role: Follower, Since: cfg.Now()})
-	var err error
-	if n.stable = cfg.Stable; n.stable == nil {
-		if n.stable, err = openStable(filepath.Join(cfg.Dir, "stable.db"), nil); err != nil {
-			return nil, err
-		}
-	}
-	if cfg.lazyTail, err = settleUnsafe(cfg); err != nil {
-		_ = n.stable.Close()
-		return nil, err
-	}
-	n.logs, err = openLogStore(cfg)
-	if err != nil {
-		_ = n.stable.Close()
-		return nil, err
-	}
-	if err := syncFolders(cfg.Dir); err != nil {
-		_ = n.closeStores()
-		return nil, err
-	}
-	if err := n.checkState(cfg.Applied); err != nil {
-		_ = n.closeStores()
-		return nil, err
-	}
-	if err := dropReplacedLog(n.logs, cfg); err != nil {
-		_ = n.closeStores()
-		return nil, err
-	}
 	n.hadState, err = raft.HasExistingState(n.logs, n.stable, cfg.Snapshots)
 	if err != nil {
 		_ = n.closeStores()
@@ -116,24 +94,15 @@ func (n *Node) newIntake() *intake {
 	in := newIntake(n.cfg.ReadSnapshot, n.cfg.Receive, n.term, n.beyond)
 	in.obeys, in.follows, in.campaigning = n.obeys, n.follows, n.campaigning
 	in.votes = voteGuard{clock: n.cfg.SinceBoot, standIn: n.standIn}
-	in.logEnd = &logEnd{empty: func() bool { return n.logs.start.Load() == 0 }}
+	in.logEnd = &logEnd{empty: n.logs.Empty}
 	if n.cfg.FSMApplied != nil {
 		in.settle = n.awaitFSM
 	}
 	return in
 }
 
-// syncFolders makes the names in dir, and of dir itself, durable: a file that is synced is not
-// there after a loss of power if its name was not (F35). Neither store of Raft's, nor a snapshot,
-// syncs the folder that it was made in.
-func syncFolders(dir string) error {
-	for _, d := range []string{dir, filepath.Dir(dir)} {
-		if err := syncPath(d); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// Log returns the Raft log, for reading.
+func (n *Node) Log() *raftlog.Log { return n.logs }
 
 // HasState reports whether the folder held Raft state when it was opened: such a node never bootstraps.
 func (n *Node) HasState() bool { return n.hadState }
@@ -178,7 +147,7 @@ func (n *Node) Start() error {
 		return false
 	})
 	r.RegisterObserver(n.observer)
-	if n.cfg.Connected != nil {
+	if n.cfg.Streams != nil {
 		n.wg.Add(1)
 		go n.watchLeader()
 	}
@@ -331,13 +300,13 @@ func (n *Node) Indexes() Indexes {
 	snap, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	first, _ := n.logs.FirstIndex()
 	return Indexes{
-		HeldBytes:   n.logs.bytesSince(max(first, 1) - 1),
+		HeldBytes:   n.logs.BytesSince(max(first, 1) - 1),
 		Applied:     n.raft.AppliedIndex(),
 		Commit:      n.raft.CommitIndex(),
 		Last:        n.raft.LastIndex(),
 		Snapshot:    snap,
 		LastContact: n.raft.LastContact(),
-		LogBytes:    n.logs.bytesSince(snap),
+		LogBytes:    n.logs.BytesSince(snap),
 	}
 }
 

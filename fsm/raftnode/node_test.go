@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
 )
@@ -18,7 +18,7 @@ import (
 func TestProposalsKeepTheirOrderAndFindTheirResult(t *testing.T) {
 	c := startCluster(t, func(_ int, cfg *Config) {
 		cfg.MaxEntryCommands = 100
-		cfg.EntryHead = func(b []byte) []byte { return append(b, "H:"...) }
+		cfg.EntryHead = []byte("H:")
 	})
 	leader := c.leader(t)
 	for _, f := range c.fsms {
@@ -191,7 +191,7 @@ func TestSnapshotsFollowBytes(t *testing.T) {
 	c := startCluster(t, func(_ int, cfg *Config) {
 		cfg.SnapshotBytes, cfg.TrailingBytes = 4<<20, 2<<20
 		cfg.InFlightEntries = 2 // so that leastTrailing does not decide
-		cfg.LogStore = Bolt
+		cfg.Log.Kind = raftlog.Bolt
 	})
 	leader := c.nodes[c.leader(t)]
 	for range 24 {
@@ -219,21 +219,6 @@ func TestSnapshotsFollowBytes(t *testing.T) {
 	}
 }
 
-func TestLogStoreKindIsKept(t *testing.T) {
-	for _, tc := range []struct {
-		have string
-		want LogStoreKind
-	}{{"wal", Bolt}, {"log.db", WAL}} {
-		dir := t.TempDir()
-		if err := os.MkdirAll(filepath.Join(dir, tc.have), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := openLogStore(Config{Dir: dir, LogStore: tc.want}); err == nil {
-			t.Errorf("a folder with %s was opened as %s", tc.have, tc.want)
-		}
-	}
-}
-
 // TestFollowerStoreFaultHeals is the pipeline deadlock of hashicorp/raft: a follower whose log store fails for a second
 // and heals must get entries again without help. Its first failed write poisons the store (F33), so
 // its owner opens it again when a probe passes, as the server does.
@@ -243,8 +228,8 @@ func TestFollowerStoreFaultHeals(t *testing.T) { // F91
 	var fatal [3]atomic.Int32
 	c := startCluster(t, func(i int, cfg *Config) {
 		cfg.OnFatal = func(error) { fatal[i].Add(1) }
-		cfg.wrapStore = func(s backingStore) backingStore {
-			return &faultyStore{backingStore: s, failing: func() bool { return faulty.Load() == int32(i) }}
+		cfg.Log.Wrap = func(s raftlog.Entries) raftlog.Entries {
+			return &faultyStore{Entries: s, failing: func() bool { return faulty.Load() == int32(i) }}
 		}
 	})
 	rounds := 4
@@ -276,7 +261,7 @@ func TestFollowerStoreFaultHeals(t *testing.T) { // F91
 		faultEnded := time.Now()
 		commit := c.nodes[leader].raft.CommitIndex()
 		if fatal[follower].Swap(0) > 0 {
-			if err := Probe(c.configs[follower]); err != nil {
+			if err := raftlog.Probe(c.configs[follower].Log); err != nil {
 				t.Fatal(err)
 			}
 			if err := c.nodes[follower].Close(); err != nil {
@@ -296,7 +281,7 @@ func TestFollowerStoreFaultHeals(t *testing.T) { // F91
 }
 
 type faultyStore struct {
-	backingStore
+	raftlog.Entries
 	failing func() bool
 }
 
@@ -305,11 +290,11 @@ func (s *faultyStore) StoreLogs(logs []*raft.Log) error {
 		time.Sleep(200 * time.Millisecond) // the fault: each write hangs this long and fails
 		return errInjected
 	}
-	return s.backingStore.StoreLogs(logs)
+	return s.Entries.StoreLogs(logs)
 }
 
 func (s *faultyStore) IsMonotonic() bool {
-	return s.backingStore.(raft.MonotonicLogStore).IsMonotonic()
+	return s.Entries.(raft.MonotonicLogStore).IsMonotonic()
 }
 
 // TestBarrierOfAnEarlierTermEndsLate: it must not hide that the barrier of this term has been applied.

@@ -7,12 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
 )
 
 // hookedStore calls a function before it stores entries.
 type hookedStore struct {
-	backingStore
+	raftlog.Entries
 	before *atomic.Pointer[func(logs []*raft.Log) error]
 }
 
@@ -22,7 +24,7 @@ func (s *hookedStore) StoreLogs(logs []*raft.Log) error {
 			return err
 		}
 	}
-	return s.backingStore.StoreLogs(logs)
+	return s.Entries.StoreLogs(logs)
 }
 
 func (s *hookedStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
@@ -37,7 +39,7 @@ func startHooked(t *testing.T) (*testCluster, []*atomic.Pointer[func(logs []*raf
 		cfg.HeartbeatTimeout = 2400 * time.Millisecond // a busy machine must not cause an election
 		hook := &atomic.Pointer[func(logs []*raft.Log) error]{}
 		hooks = append(hooks, hook)
-		cfg.wrapStore = func(s backingStore) backingStore { return &hookedStore{s, hook} }
+		cfg.Log.Wrap = func(s raftlog.Entries) raftlog.Entries { return &hookedStore{s, hook} }
 		cfg.FSM.(*logFSM).keep = true
 	})
 	return c, hooks

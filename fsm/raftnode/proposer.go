@@ -85,12 +85,12 @@ func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 		cfg:       cfg,
 		raft:      r,
 		committed: committed,
-		head:      len(cfg.EntryHead(nil)),
+		head:      len(cfg.EntryHead),
 		wake:      make(chan struct{}, 1),
 		inFlight:  make(chan flight, cfg.InFlightEntries),
 		stop:      make(chan struct{}),
 	}
-	p.batches.New = func() any { return &batch{buf: cfg.EntryHead(nil)} }
+	p.batches.New = func() any { return &batch{buf: slices.Clone(cfg.EntryHead)} }
 	p.mu.accepting = ErrNotLeader
 	p.wg.Add(2)
 	go p.send()

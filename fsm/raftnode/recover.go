@@ -1,16 +1,13 @@
 package raftnode
 
 import (
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 )
 
 // Folder describes a stopped node's Raft folder.
@@ -21,15 +18,10 @@ type Folder struct {
 	Servers                     []Server
 }
 
-// ErrInUse: a running process uses the folder.
-var ErrInUse = errors.New("raftnode: the folder is in use by a running node")
-
-// Inspect reads the Raft folder of a stopped node. cfg needs Dir, LogStore and Snapshots.
-func Inspect(cfg Config) (Folder, error) {
-	var f Folder
-	err := withStores(cfg, func(s stores) error {
-		var err error
-		f, err = s.read(cfg)
+// Inspect reads the Raft folder of a stopped node.
+func Inspect(dir string, snapshots raft.SnapshotStore) (f Folder, err error) {
+	err = raftlog.WithStopped(dir, snapshots, func(logs *raftlog.Log, stable raftlog.Stable) error {
+		f, err = readFolder(logs, stable)
 		return err
 	})
 	return f, err
@@ -42,27 +34,20 @@ func Inspect(cfg Config) (Folder, error) {
 //
 // It appends a configuration to the log, in a new term, and behind it the given commands' entry, if
 // any. It may be repeated without harm.
-func Recover(cfg Config, entry []byte) (Folder, error) {
-	var f Folder
-	cfg.ensureDefaults()
-	err := withStores(cfg, func(s stores) error {
-		err := dropReplacedLog(s.logs, cfg)
-		if err != nil {
+func Recover(dir string, snapshots raft.SnapshotStore, nodeID, incarnation string, entry []byte) (f Folder, err error) {
+	err = raftlog.WithStopped(dir, snapshots, func(logs *raftlog.Log, stable raftlog.Stable) error {
+		if err := logs.DropReplaced(); err != nil {
 			return err
 		}
-		if f, err = s.read(cfg); err != nil {
+		if f, err = readFolder(logs, stable); err != nil {
 			return err
 		}
-		var self *Server
-		for i := range f.Servers {
-			if f.Servers[i].ID == cfg.NodeID && f.Servers[i].Incarnation == cfg.Incarnation {
-				self = &f.Servers[i]
-			}
-		}
-		if self == nil {
+		i := slices.IndexFunc(f.Servers, func(s Server) bool { return s.ID == nodeID && s.Incarnation == incarnation })
+		if i < 0 {
 			return fmt.Errorf("raftnode: %s is not a member of the configuration in %s, so it holds nothing to "+
-				"recover from", serverID(cfg.NodeID, cfg.Incarnation), cfg.Dir)
+				"recover from", serverID(nodeID, incarnation), dir)
 		}
+		self := f.Servers[i]
 		term := f.Term + 1
 		alone := raft.Configuration{
 			Servers: []raft.Server{{
@@ -72,7 +57,7 @@ func Recover(cfg Config, entry []byte) (Folder, error) {
 			}},
 		}
 		at := max(f.LastIndex, f.SnapshotIndex) + 1
-		logs := []*raft.Log{{
+		added := []*raft.Log{{
 			Index:      at,
 			Term:       term,
 			Type:       raft.LogConfiguration,
@@ -80,7 +65,7 @@ func Recover(cfg Config, entry []byte) (Folder, error) {
 			AppendedAt: time.Now(),
 		}}
 		if len(entry) > 0 {
-			logs = append(logs, &raft.Log{
+			added = append(added, &raft.Log{
 				Index:      at + 1,
 				Term:       term,
 				Type:       raft.LogCommand,
@@ -89,78 +74,39 @@ func Recover(cfg Config, entry []byte) (Folder, error) {
 			})
 		}
 		// The term first: an entry of a term that the node does not know yet must not exist.
-		if err := s.stable.SetUint64(keyCurrentTerm, term); err != nil {
+		if err := stable.SetUint64(raftlog.KeyCurrentTerm, term); err != nil {
 			return fmt.Errorf("raftnode: save term %d: %w", term, err)
 		}
-		if err := s.logs.StoreLogs(logs); err != nil {
+		if err := logs.StoreLogs(added); err != nil {
 			return fmt.Errorf("raftnode: append the new configuration: %w", err)
 		}
-		f, err = s.read(cfg)
+		f, err = readFolder(logs, stable)
 		return err
 	})
 	return f, err
 }
 
-type stores struct {
-	logs   *logStore
-	stable *raftboltdb.BoltStore
-}
-
-// withStores opens the stores of a folder that exists, and closes them.
-func withStores(cfg Config, f func(stores) error) (err error) {
-	cfg.ensureDefaults()
-	path := filepath.Join(cfg.Dir, "stable.db")
-	if _, err := os.Stat(path); err != nil {
-		return fmt.Errorf("raftnode: no Raft folder: %w", err)
+// readFolder finds the end of the log and the latest configuration, committed or not, as Raft does at its start.
+func readFolder(logs *raftlog.Log, stable raftlog.Stable) (f Folder, err error) {
+	if f.FirstIndex, f.LastIndex, err = logs.Range(); err != nil {
+		return f, err
 	}
-	stable, err := openStable(path, &bbolt.Options{Timeout: time.Second})
-	if errors.Is(err, bbolt.ErrTimeout) {
-		return fmt.Errorf("%w: %s", ErrInUse, cfg.Dir)
+	if f.Term, err = raftlog.Term(stable); err != nil {
+		return f, err
 	}
+	snapshot, err := logs.NewestSnapshot()
 	if err != nil {
-		return err
+		return f, err
 	}
-	defer func() { err = errors.Join(err, stable.Close()) }()
-	cfg.Logger = hclog.NewNullLogger()
-	logs, err := openLogStore(cfg)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, logs.Close()) }()
-	return f(stores{logs, stable})
-}
-
-// read finds the end of the log and the latest configuration, committed or not, as Raft does at
-// start.
-func (s stores) read(cfg Config) (f Folder, err error) {
-	if f.FirstIndex, err = s.logs.FirstIndex(); err != nil {
-		return f, fmt.Errorf("raftnode: read log: %w", err)
-	}
-	if f.LastIndex, err = s.logs.LastIndex(); err != nil {
-		return f, fmt.Errorf("raftnode: read log: %w", err)
-	}
-	if f.Term, err = s.stable.GetUint64(keyCurrentTerm); err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return f, fmt.Errorf("raftnode: read term: %w", err)
-	}
-	snaps, err := cfg.Snapshots.List()
-	if err != nil {
-		return f, fmt.Errorf("raftnode: list snapshots: %w", err)
-	}
-	var l raft.Log
-	if f.LastIndex > 0 {
-		if err := s.logs.GetLog(f.LastIndex, &l); err != nil {
-			return f, fmt.Errorf("raftnode: read log entry %d: %w", f.LastIndex, err)
-		}
-		f.LastTime = l.AppendedAt
-	}
-	var latest raft.Configuration
-	if len(snaps) > 0 {
-		f.SnapshotIndex, latest = snaps[0].Index, snaps[0].Configuration
-		f.Term = max(f.Term, snaps[0].Term)
-	}
+	f.SnapshotIndex, f.Term = snapshot.Index, max(f.Term, snapshot.Term)
+	latest := snapshot.Configuration
 	for i := f.LastIndex; i > 0 && i >= f.FirstIndex; i-- {
-		if err := s.logs.GetLog(i, &l); err != nil {
-			return f, fmt.Errorf("raftnode: read log entry %d: %w", i, err)
+		l, err := logs.Entry(i)
+		if err != nil {
+			return f, err
+		}
+		if i == f.LastIndex {
+			f.LastTime = l.AppendedAt
 		}
 		f.Term = max(f.Term, l.Term)
 		if l.Type == raft.LogConfiguration {

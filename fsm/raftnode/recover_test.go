@@ -4,15 +4,17 @@ import (
 	"errors"
 	"testing"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
 )
 
 // Two of three nodes are lost; the third becomes the only voter and continues with its data.
 func TestRecoverFromLostQuorum(t *testing.T) {
-	for _, kind := range []LogStoreKind{WAL, Bolt} {
+	for _, kind := range []raftlog.Kind{raftlog.WAL, raftlog.Bolt} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, func(_ int, cfg *Config) { cfg.LogStore = kind })
+			c := startCluster(t, func(_ int, cfg *Config) { cfg.Log.Kind = kind })
 			c.keep()
 			c.propose(t, "before")
 			const last = 1
@@ -22,24 +24,23 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 			}
 			c.propose(t, "behind the snapshot")
 			eventually(t, "n2 has it", func() bool { return c.fsms[last].has("behind the snapshot") })
-			if _, err := Recover(c.configs[last], nil); !errors.Is(err, ErrInUse) {
+			dir, snaps := c.configs[last].Log.Dir, c.configs[last].Snapshots
+			if _, err := Recover(dir, snaps, "n2", "test", nil); !errors.Is(err, raftlog.ErrInUse) {
 				t.Errorf("recovery of a running node: %v", err)
 			}
 			for i := range c.nodes {
 				c.close(t, i)
 			}
-			before, err := Inspect(c.configs[last])
+			before, err := Inspect(dir, snaps)
 			if err != nil || len(before.Servers) != 3 || before.SnapshotIndex == 0 ||
 				before.LastIndex <= before.SnapshotIndex {
 				t.Fatalf("before: %+v, %v", before, err)
 			}
-			other := c.configs[last]
-			other.Incarnation = "another"
-			if _, err := Recover(other, nil); err == nil {
+			if _, err := Recover(dir, snaps, "n2", "another", nil); err == nil {
 				t.Error("a folder was recovered for a node that is no member")
 			}
 			for range 2 { // again it does no harm
-				after, err := Recover(c.configs[last], []byte("given to Recover"))
+				after, err := Recover(dir, snaps, "n2", "test", []byte("given to Recover"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -69,11 +70,7 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 }
 
 func TestInspectOfNoFolder(t *testing.T) {
-	if _, err := Inspect(Config{
-		NodeID:    "n1",
-		Dir:       t.TempDir(),
-		Snapshots: raft.NewDiscardSnapshotStore(),
-	}); err == nil {
+	if _, err := Inspect(t.TempDir(), raft.NewDiscardSnapshotStore()); err == nil {
 		t.Error("an empty folder was read as a node's")
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
@@ -38,7 +40,7 @@ func startScripted(t *testing.T, change func(c *Config, servers []Server)) *scri
 	}
 	cfg := Config{
 		NodeID:           "n1",
-		Dir:              filepath.Join(dir, "raft"),
+		Log:              raftlog.Config{Dir: filepath.Join(dir, "raft")},
 		Snapshots:        snaps,
 		HeartbeatTimeout: time.Hour,
 		DiskStallTimeout: -1,
@@ -47,6 +49,7 @@ func startScripted(t *testing.T, change func(c *Config, servers []Server)) *scri
 	if change != nil {
 		change(&cfg, s.servers)
 	}
+	complete(&cfg)
 	_ = l.Close()
 	s.testCluster = &testCluster{
 		nodes:   make([]*Node, 1),

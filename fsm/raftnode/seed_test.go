@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
@@ -58,22 +60,23 @@ func TestSeededNodesFormACluster(t *testing.T) {
 		cfg := Config{
 			NodeID:      servers[i].ID,
 			Incarnation: "seeded",
-			Dir:         filepath.Join(dir, "raft"),
+			Log:         raftlog.Config{Dir: filepath.Join(dir, "raft")},
 			FSM:         fsm,
 			Snapshots:   snaps,
 			Transport:   NewTransport(tcpStream{l}, hclog.NewNullLogger()),
 		}
-		if err := Seed(cfg, index, term, servers, state); err != nil {
+		if err := Seed(cfg.Log.Dir, snaps, index, term, servers, state); err != nil {
 			t.Fatal(err)
 		}
-		if err := Seed(cfg, index, term, servers, state); !errors.Is(err, ErrNotEmpty) {
+		if err := Seed(cfg.Log.Dir, snaps, index, term, servers, state); !errors.Is(err, raftlog.ErrNotEmpty) {
 			t.Fatalf("seeded twice: %v", err)
 		}
-		f, err := Inspect(cfg)
+		f, err := Inspect(cfg.Log.Dir, snaps)
 		if err != nil || f.Term != term || f.SnapshotIndex != index || f.LastIndex != 0 || len(f.Servers) != 3 ||
 			f.Servers[i] != servers[i] {
 			t.Fatalf("folder %+v, %v", f, err)
 		}
+		complete(&cfg)
 		n, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -152,7 +153,7 @@ func (n *Node) barrier(term uint64) {
 	}
 	if n.cfg.Prepare != nil {
 		apply := func(command []byte) error {
-			entry := append(n.cfg.EntryHead(nil), command...)
+			entry := slices.Concat(n.cfg.EntryHead, command)
 			return await(n.raft.Apply(entry, 0), n.stop)
 		}
 		if err := n.cfg.Prepare(apply); err != nil {

@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
 )
@@ -35,7 +36,7 @@ func TestDeposedLeaderStoresNothingInTheNewTerm(t *testing.T) {
 
 // slowStable is a stable store whose writes of the term wait.
 type slowStable struct {
-	Stable
+	raftlog.Stable
 	entered, release chan struct{}
 	slow             atomic.Bool
 }
@@ -55,10 +56,10 @@ func TestHeartbeatDuringAVote(t *testing.T) {
 		stable := &slowStable{entered: make(chan struct{}), release: make(chan struct{})}
 		s := startScripted(t, func(c *Config, _ []Server) {
 			var err error
-			if stable.Stable, err = openStable(filepath.Join(t.TempDir(), "stable.db"), nil); err != nil {
+			if stable.Stable, err = openStable(t.TempDir()); err != nil {
 				t.Fatal(err)
 			}
-			c.Stable = stable
+			c.Log.Stable = stable
 		})
 		stable.slow.Store(true)
 		var wg sync.WaitGroup
@@ -81,7 +82,7 @@ func TestHeartbeatDuringAVote(t *testing.T) {
 func TestHeartbeatsWhileEntriesAreStored(t *testing.T) {
 	fault := &storeFault{}
 	s := startScripted(t, func(c *Config, _ []Server) {
-		c.wrapStore = func(b backingStore) backingStore { return &badStore{b, fault} }
+		c.Log.Wrap = func(b raftlog.Entries) raftlog.Entries { return &badStore{b, fault} }
 	})
 	hang := make(chan struct{})
 	fault.hang.Store(&hang)
@@ -111,7 +112,7 @@ func TestHeartbeatsWhileEntriesAreStored(t *testing.T) {
 
 // slowStore takes a second for each write.
 type slowStore struct {
-	backingStore
+	raftlog.Entries
 	slow *atomic.Bool
 }
 
@@ -119,14 +120,14 @@ func (s slowStore) StoreLogs(logs []*raft.Log) error {
 	if s.slow.Load() {
 		time.Sleep(time.Second)
 	}
-	return s.backingStore.StoreLogs(logs)
+	return s.Entries.StoreLogs(logs)
 }
 
 // With the default timeouts, both followers take longer for each write than the leader's lease lasts.
 func TestSlowFollowersUnseatNoLeader(t *testing.T) {
 	slow := make([]atomic.Bool, 3)
 	c := startCluster(t, func(i int, cfg *Config) {
-		cfg.wrapStore = func(b backingStore) backingStore { return slowStore{b, &slow[i]} }
+		cfg.Log.Wrap = func(b raftlog.Entries) raftlog.Entries { return slowStore{b, &slow[i]} }
 	})
 	lead := c.leader(t)
 	leader, term := c.nodes[lead], c.nodes[lead].State().Term
@@ -262,11 +263,11 @@ func TestVoteThatWasHalfWritten(t *testing.T) {
 	}
 	s.store("n3", 3, snapshotAt{1, 1}, 2, entries(2, 3))
 	s.restart(func() {
-		stable, err := openStable(filepath.Join(s.configs[0].Dir, "stable.db"), nil)
+		stable, err := openStable(s.configs[0].Log.Dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(stable.SetUint64(keyCurrentTerm, 4), stable.SetUint64([]byte("LastVoteTerm"), 4),
+		if err := errors.Join(stable.SetUint64(raftlog.KeyCurrentTerm, 4), stable.SetUint64([]byte("LastVoteTerm"), 4),
 			stable.Close()); err != nil {
 			t.Fatal(err)
 		}

@@ -3,14 +3,11 @@ package raftnode
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	walfs "github.com/hashicorp/raft-wal/fs"
 )
 
 // DiskProblem is why this node is suspended: it accepts no writes, does not lead and does not stand
@@ -63,7 +60,7 @@ func (n *Node) watchDisk() {
 			w.look()
 		case <-n.disk.failed:
 			err := n.disk.failure()
-			if errors.Is(err, ErrLogDamaged) {
+			if errors.Is(err, raftlog.ErrDamaged) {
 				n.cfg.Logger.Error("the Raft log is damaged: this node no longer acknowledges entries or votes",
 					"error", err)
 			} else {
@@ -131,8 +128,7 @@ func (w *watchdog) probe() {
 		}
 		w.probed = time.Now()
 		result := make(chan error, 1)
-		cfg := w.n.cfg
-		go func() { result <- Probe(cfg) }() // not waited for: it may hang as the disk does
+		go func() { result <- raftlog.Probe(w.n.cfg.Log) }() // not waited for: it may hang as the disk does
 		w.probing = result
 		return
 	}
@@ -189,44 +185,4 @@ func (n *Node) leaveSuspension() {
 	n.link.shut.Store(false)
 	n.suspended.Store(nil)
 	signal(n.wake)
-}
-
-const probeDir = "probe"
-
-// Probe writes, syncs and reads an entry as the log store does, in a folder of its own inside
-// cfg.Dir (it uses only Dir and LogStore). It returns what failed; it may hang as long as the disk
-// does.
-func Probe(cfg Config) error {
-	cfg.ensureDefaults()
-	dir := filepath.Join(cfg.Dir, probeDir)
-	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("raftnode: probe: %w", err)
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return fmt.Errorf("raftnode: probe: %w", err)
-	}
-	defer os.RemoveAll(dir)
-	s, err := openProbe(cfg.LogStore, dir)
-	if err != nil {
-		return fmt.Errorf("raftnode: probe: %w", err)
-	}
-	if cfg.wrapStore != nil {
-		s = cfg.wrapStore(s)
-	}
-	defer s.Close()
-	if err := s.StoreLogs([]*raft.Log{{Index: 1, Term: 1, Data: make([]byte, 64<<10)}}); err != nil {
-		return fmt.Errorf("raftnode: probe: %w", err)
-	}
-	var back raft.Log
-	if err := s.GetLog(1, &back); err != nil {
-		return fmt.Errorf("raftnode: probe: read back: %w", err)
-	}
-	return nil
-}
-
-func openProbe(kind LogStoreKind, dir string) (backingStore, error) {
-	if kind == Bolt {
-		return raftboltdb.New(raftboltdb.Options{Path: filepath.Join(dir, "log.db")})
-	}
-	return openWAL(dir, 1<<20, hclog.NewNullLogger(), walfs.New(), nil)
 }

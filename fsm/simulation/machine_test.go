@@ -18,6 +18,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/raftlog"
 	"raftmq/fsm/raftnode"
 )
 
@@ -197,11 +198,15 @@ func (p *process) open() error {
 	}
 	p.fsm = machine
 	p.node, err = raftnode.Open(raftnode.Config{
-		NodeID:           p.name,
-		Incarnation:      p.server().Incarnation,
-		Dir:              filepath.Join(p.dir(), "raft"),
-		Log:              logStore{p},
-		Stable:           stableStore{p},
+		NodeID:      p.name,
+		Incarnation: p.server().Incarnation,
+		Log: raftlog.Config{
+			Dir:        filepath.Join(p.dir(), "raft"),
+			Entries:    logStore{p},
+			Stable:     stableStore{p},
+			CacheBytes: w.cacheBytes,
+			Applied:    p.store.Recovered().RaftIndex,
+		},
 		Snapshots:        fsm.NewSnapshotStore(snapshotStore{p}, p.store, p.staging, quiet),
 		FSM:              checkedFSM{machine, p},
 		Transport:        transport{p},
@@ -209,13 +214,13 @@ func (p *process) open() error {
 		ReadSnapshot:     fsm.ReadSnapshot,
 		FSMApplied:       machine.Applied,
 		FSMBatches:       machine.Batches(),
-		Connected:        p.connected,
-		EntryHead:        command.AppendEntryHead,
+		Streams:          p,
+		EntryHead:        command.AppendEntryHead(nil),
 		HeartbeatTimeout: w.timeout,
+		ElectionTimeout:  w.timeout,
+		DiskStallTimeout: 5 * time.Second,
 		MaxEntryCommands: w.entryCommands,
 		SnapshotBytes:    w.snapshotBytes,
-		CacheBytes:       w.cacheBytes,
-		Applied:          p.store.Recovered().RaftIndex,
 		OnFatal:          p.fatal,
 		SinceBoot:        func() time.Duration { return time.Since(w.began) },
 		Logger:           logger{Logger: quiet.Logger, p: p, pauses: true},
@@ -226,6 +231,8 @@ func (p *process) open() error {
 	p.node.OnState(p.stateChanged)
 	return p.node.Start()
 }
+
+func (p *process) PeerHeartbeatTimeout(string) time.Duration { return p.w.timeout }
 
 func (p *process) openStore() (err error) {
 	files, quiet := storeFiles{p.files}, logger{Logger: hclog.NewNullLogger(), p: p}
@@ -278,7 +285,7 @@ func (p *process) receive(ctx context.Context, leader string, snapshot []byte) e
 // fatal is called when the node gives up. Only a failing disk is a reason for that.
 func (p *process) fatal(err error) {
 	p.w.locked(func() {
-		if !p.dead && (!p.failing || errors.Is(err, raftnode.ErrLogDamaged)) {
+		if !p.dead && (!p.failing || errors.Is(err, raftlog.ErrDamaged)) {
 			p.w.failLocked(checkRuns, "%s stops: %v", p.name, err)
 		}
 		p.doomLocked()

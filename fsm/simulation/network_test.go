@@ -120,8 +120,8 @@ func (p *process) hear(peer *process) error {
 	return nil
 }
 
-// connected reports whether a peer's connections to this process are open. A machine without power closes none.
-func (p *process) connected(nodeID string) bool {
+// Connected reports whether a peer's connections to this process are open. A machine without power closes none.
+func (p *process) Connected(nodeID string) bool {
 	w, peer := p.w, p.w.machineAt(nodeID)
 	return w.holds(func() bool {
 		return p.resumed != nil || (peer.process != nil || peer.silent) && w.network.link(peer, p.machine).refusing == 0

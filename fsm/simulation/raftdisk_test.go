@@ -10,8 +10,9 @@ import (
 	"slices"
 	"strconv"
 
+	"raftmq/fsm/raftlog"
+
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // Keys of hashicorp/raft in the stable store.
@@ -218,7 +219,7 @@ func lookUp[T any](w *world, table map[string]T, key []byte) (T, error) {
 	defer w.mu.Unlock()
 	value, ok := table[string(key)]
 	if !ok {
-		return value, raftboltdb.ErrKeyNotFound
+		return value, raftlog.ErrKeyNotFound
 	}
 	return value, nil
 }

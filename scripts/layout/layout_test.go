@@ -23,13 +23,14 @@ const everybodys = "commitlog/record"
 var mayImport = map[string][]string{
 	// the binary: settings and the server's start
 	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata",
-		"fsm/backup", "fsm/datadir", "fsm/raftnode", "transport/auth", "transport/keys", "transport/remoting"},
+		"fsm/backup", "fsm/datadir", "fsm/raftlog", "fsm/raftnode", "transport/auth", "transport/keys",
+		"transport/remoting"},
 	"cmd/raftmq/config": {"cmd/raftmq/setting", "commitlog/store", "fsm/...", "membership/route", "transport/keys",
 		"transport/remoting"},
 	// the process: it opens and closes a replica
-	"cmd/raftmq/node": {"cmd/raftmq/config", "cmd/raftmq/replica", "commitlog/...", "fsm/datadir", "fsm/raftnode",
-		"membership", "transport/client", "transport/console", "transport/keys", "transport/metrics",
-		"transport/operator", "transport/remoting"},
+	"cmd/raftmq/node": {"cmd/raftmq/config", "cmd/raftmq/replica", "commitlog/...", "fsm/datadir", "fsm/raftlog",
+		"fsm/raftnode", "membership", "transport/client", "transport/console", "transport/keys",
+		"transport/metrics", "transport/operator", "transport/remoting"},
 	// builds and connects all parts of a replica
 	"cmd/raftmq/replica": {"cmd/raftmq/config", "commitlog/...", "fsm", "fsm/...", "membership", "membership/...",
 		"transport", "transport/..."},
@@ -42,7 +43,7 @@ var mayImport = map[string][]string{
 		"commitlog/mappedfile", "fsm", "fsm/command", "transport/admin/survey", "transport/client",
 		"transport/remoting"},
 	"cmd/raftmq/storetool": {"cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect", "commitlog/record",
-		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/raftnode", "transport/client",
+		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/raftlog", "transport/client",
 		"transport/admin/survey", "transport/remoting",
 		"cmd/raftmq/result"},
 	"cmd/raftmq/cli": {"transport/keys", "cmd/raftmq/setting", "fsm/metadata", "transport/client",
@@ -95,9 +96,10 @@ var mayImport = map[string][]string{
 		"membership/peers", "transport",
 		"transport/broker",
 		"transport/client", "transport/metrics", "transport/remoting"},
-	// the data folder of a replica as a whole
+	// the Raft log on disk, and the data folder of a replica as a whole
+	"fsm/raftlog": {},
 	"fsm/datadir": {"commitlog/mappedfile", "commitlog/store", "fsm", "fsm/backup", "fsm/command", "fsm/metadata",
-		"fsm/raftnode"},
+		"fsm/raftlog", "fsm/raftnode"},
 	// commitlog/store: its position and append types
 	"fsm":         {"fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/command": {},
@@ -105,7 +107,7 @@ var mayImport = map[string][]string{
 	"fsm/pop":          {"fsm/command", "fsm/metadata", "fsm/pop/inflight", "commitlog/store"},
 	"fsm/pop/inflight": {"fsm/command"},
 	"fsm/metadata":     {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
-	"fsm/raftnode":     {},
+	"fsm/raftnode":     {"fsm/raftlog"},
 	// no frame, code, connection or client: nothing of transport and membership
 	"fsm/messaging": {"fsm/pop", "fsm/pop/inflight",
 		"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
@@ -149,8 +151,8 @@ var mayImport = map[string][]string{
 var owners = map[string][]string{
 	"github.com/edsrzf/mmap-go":        {"commitlog/mappedfile"},
 	"github.com/hashicorp/memberlist":  {"membership"},
-	"github.com/hashicorp/raft-boltdb": {"fsm/raftnode"},
-	"github.com/hashicorp/raft-wal":    {"fsm/raftnode"},
+	"github.com/hashicorp/raft-boltdb": {"fsm/raftlog"},
+	"github.com/hashicorp/raft-wal":    {"fsm/raftlog"},
 	// cmd/raftmq opens the file snapshot store, transport/operator reads it for backups
 	"github.com/hashicorp/raft": {"fsm", "fsm/raftnode", "transport/raftstream", "transport/operator",
 		"cmd/raftmq"},

@@ -9,7 +9,7 @@ import (
 	"raftmq/cmd/raftmq/replica"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/datadir"
-	"raftmq/fsm/raftnode"
+	"raftmq/fsm/raftlog"
 	"raftmq/membership"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -28,7 +28,7 @@ const (
 var errCannotRejoin = errors.New("it cannot be filled again from the others now")
 
 // mustRejoin reports whether err has ended a replica that can only come back as a new member (DESIGN.md).
-func mustRejoin(err error) bool { return storeIsWrong(err) || errors.Is(err, raftnode.ErrLogDamaged) }
+func mustRejoin(err error) bool { return storeIsWrong(err) || errors.Is(err, raftlog.ErrDamaged) }
 
 // storeIsWrong reports whether the store must be set aside too. Otherwise its messages need not be fetched again.
 func storeIsWrong(err error) bool { return isAny(err, replica.ErrDiffers, store.ErrDiverged) }

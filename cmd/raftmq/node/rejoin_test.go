@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/replica"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/raftlog"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
 
@@ -42,9 +43,9 @@ func TestNothingIsPutAsideWithoutAMajorityOfTheOthers(t *testing.T) {
 		now:    time.Now,
 		proof:  func(context.Context) error { asked++; return errors.New("no leader could be asked") },
 	}
-	why := fmt.Errorf("%w: test", raftnode.ErrLogDamaged)
+	why := fmt.Errorf("%w: test", raftlog.ErrDamaged)
 	err = r.run(t.Context(), why)
-	if !errors.Is(err, errCannotRejoin) || !errors.Is(err, raftnode.ErrLogDamaged) || asked == 0 {
+	if !errors.Is(err, errCannotRejoin) || !errors.Is(err, raftlog.ErrDamaged) || asked == 0 {
 		t.Fatalf("asked %d times: %v", asked, err)
 	}
 	for _, want := range []string{"Nothing was changed", "Start the other nodes", "no leader could be asked"} {
@@ -86,7 +87,7 @@ func TestErrorsThatCauseARejoin(t *testing.T) {
 		{nil, false, false},
 		{errors.New("other"), false, false},
 		{fmt.Errorf("node n1 stopped: %w", store.ErrDiverged), true, true},
-		{fmt.Errorf("node n1 did not start: %w", raftnode.ErrLogDamaged), true, false},
+		{fmt.Errorf("node n1 did not start: %w", raftlog.ErrDamaged), true, false},
 		{fmt.Errorf("node n1 stopped: %w", replica.ErrDiffers), true, true},
 		{fmt.Errorf("node n1 stopped: %w", raftnode.ErrDisk), false, false},
 	} {

@@ -13,6 +13,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
+	"raftmq/fsm/raftlog"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/peers"
 	"raftmq/transport/raftstream"
@@ -84,7 +85,7 @@ func (r *Replica) openStore(staging *store.Staging, sizes diskSizes) (err error)
 		}
 		return nil
 	}
-	last, unsafe, err := raftnode.UnsafeLast(r.folder.Raft())
+	last, unsafe, err := raftlog.UnsafeLast(r.folder.Raft())
 	if err != nil {
 		return err
 	}
@@ -132,36 +133,37 @@ func (r *Replica) openRaft(staging *store.Staging, sizes diskSizes) (err error) 
 		applied = r.store.Recovered().RaftIndex
 	}
 	r.raft, err = raftnode.Open(raftnode.Config{
-		NodeID:               cfg.NodeID,
-		Incarnation:          id.Incarnation,
-		Dir:                  r.folder.Raft(),
-		LogStore:             raftnode.LogStoreKind(cfg.RaftLogStore),
-		UnsafeSyncInterval:   cfg.UnsafeRaftSyncInterval,
-		FSM:                  r.fsm,
-		Snapshots:            fsm.NewSnapshotStore(r.snapshots, r.store, staging, r.logger.Named("fsm")),
-		Transport:            r.trans,
-		PeerAddr:             func(nodeID string) string { return r.peers.RaftAddr(nodeID) },
-		Receive:              r.receive,
-		ReadSnapshot:         fsm.ReadSnapshot,
-		FSMApplied:           r.fsm.Applied,
-		FSMBatches:           r.fsm.Batches(),
-		EntryHead:            command.AppendEntryHead,
-		Prepare:              r.formCluster,
-		Admit:                func(encoded []byte) error { return command.Admit(encoded, r.tables.Level()) },
-		HeartbeatTimeout:     cfg.RaftHeartbeatTimeout,
-		PeerHeartbeatTimeout: r.stream.PeerHeartbeatTimeout,
-		Connected:            r.stream.Connected,
-		ElectionTimeout:      cfg.RaftElectionTimeout,
-		DiskStallTimeout:     cfg.DiskStallTimeout,
-		DiskBusy:             r.flushing,
-		OnFatal:              r.fail,
-		WALSegmentBytes:      int(sizes.walSegment),
-		InFlightBytes:        sizes.inFlight,
-		Applied:              applied,
-		SnapshotBytes:        min(cfg.RaftSnapshotBytes, sizes.raftLog),
-		TrailingBytes:        min(cfg.RaftTrailingBytes, sizes.raftLog),
-		Now:                  cfg.Now,
-		Logger:               r.logger.Named("raft"),
+		NodeID:      cfg.NodeID,
+		Incarnation: id.Incarnation,
+		Log: raftlog.Config{
+			Dir:                r.folder.Raft(),
+			Kind:               raftlog.Kind(cfg.RaftLogStore),
+			Applied:            applied,
+			UnsafeSyncInterval: cfg.UnsafeRaftSyncInterval,
+			SegmentBytes:       int(sizes.walSegment),
+		},
+		FSM:              r.fsm,
+		Snapshots:        fsm.NewSnapshotStore(r.snapshots, r.store, staging, r.logger.Named("fsm")),
+		Transport:        r.trans,
+		Streams:          r.stream,
+		PeerAddr:         func(nodeID string) string { return r.peers.RaftAddr(nodeID) },
+		Receive:          r.receive,
+		ReadSnapshot:     fsm.ReadSnapshot,
+		FSMApplied:       r.fsm.Applied,
+		FSMBatches:       r.fsm.Batches(),
+		EntryHead:        command.AppendEntryHead(nil),
+		Prepare:          r.formCluster,
+		Admit:            func(encoded []byte) error { return command.Admit(encoded, r.tables.Level()) },
+		HeartbeatTimeout: cfg.RaftHeartbeatTimeout,
+		ElectionTimeout:  cfg.RaftElectionTimeout,
+		DiskStallTimeout: cfg.DiskStallTimeout,
+		DiskBusy:         r.flushing,
+		OnFatal:          r.fail,
+		InFlightBytes:    sizes.inFlight,
+		SnapshotBytes:    min(cfg.RaftSnapshotBytes, sizes.raftLog),
+		TrailingBytes:    min(cfg.RaftTrailingBytes, sizes.raftLog),
+		Now:              cfg.Now,
+		Logger:           r.logger.Named("raft"),
 	})
 	if err != nil {
 		return err
@@ -171,7 +173,7 @@ func (r *Replica) openRaft(staging *store.Staging, sizes diskSizes) (err error) 
 	if id.ClusterID != "" && id.Rejoined == "" && !r.raft.HasState() {
 		// The node has voted and acknowledged before. Without its log it could contradict itself.
 		return fmt.Errorf("%w: --data-dir %s belongs to a member of cluster %s, but its Raft log in raft/ is gone",
-			raftnode.ErrLogDamaged, cfg.DataDir, id.ClusterID)
+			raftlog.ErrDamaged, cfg.DataDir, id.ClusterID)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/raftlog"
 	"raftmq/fsm/raftnode"
 
 	"github.com/hashicorp/raft"
@@ -76,7 +77,7 @@ func (s *raftScrub) checkLog(ctx context.Context) error {
 		return nil
 	}
 	var owed int64
-	err := s.raft.CheckLog(ctx, func(ctx context.Context, bytes int64) error {
+	err := s.raft.Log().Check(ctx, func(ctx context.Context, bytes int64) error {
 		if owed += bytes; owed < mib {
 			return ctx.Err()
 		}
@@ -92,7 +93,7 @@ func (s *raftScrub) checkLog(ctx context.Context) error {
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return nil
-	case !errors.Is(err, raftnode.ErrLogDamaged):
+	case !errors.Is(err, raftlog.ErrDamaged):
 		s.logger.Warn("the Raft log could not be scrubbed", "error", err)
 		return nil
 	}

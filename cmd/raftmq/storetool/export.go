@@ -18,7 +18,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/fsm/raftnode"
+	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -134,7 +134,7 @@ func readTables(s *inspect.Store) (t *nodeTables, err error) {
 	if err := restoreNewest(dir, machine); err != nil {
 		return nil, err
 	}
-	err = raftnode.ReadLog(dir, machine.Applied()+1, hclog.NewNullLogger(), func(l *raft.Log) error {
+	err = raftlog.Read(dir, machine.Applied()+1, func(l *raft.Log) error {
 		if l.Type == raft.LogCommand && l.Index > journalled && storesRecords(l.Data) {
 			return errBehindLog
 		}
@@ -199,7 +199,7 @@ func lastJournalled(s *inspect.Store) (last uint64, err error) {
 
 // restoreNewest restores the newest snapshot that is whole; a node without any starts empty.
 func restoreNewest(dir string, machine *fsm.FSM) error {
-	snapshots, err := raftnode.OpenSnapshotFiles(dir, 2, hclog.NewNullLogger())
+	snapshots, err := raftlog.OpenSnapshotFiles(dir, 2, hclog.NewNullLogger())
 	if err != nil {
 		return err
 	}

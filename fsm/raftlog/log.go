@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -19,14 +19,12 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// backingStore is what both log stores are.
-type backingStore = Log
-
-// logStore is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
+// Log is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
 // bytes (an entry may have megabytes, so raft.LogCache's bound by count says nothing), for Apply on
 // followers and for replication on the leader; and it counts bytes per entry for compaction.
-type logStore struct {
-	backing backingStore
+type Log struct {
+	cfg     Config
+	backing Entries
 	lazy    *lazySync     // nil: what is stored is durable
 	files   *segmentFiles // nil: the store is not raft-wal
 	// cutting is held while entries are removed, and while a read that has failed is repeated.
@@ -42,7 +40,6 @@ type logStore struct {
 
 	mu sync.RWMutex
 	// guarded by mu; entries[first..last] form a contiguous window
-	limit   int64
 	entries map[uint64]*raft.Log
 	first   uint64
 	last    uint64
@@ -61,43 +58,35 @@ type mark struct {
 
 const markEvery = 1 << 20
 
-func openLogStore(cfg Config) (*logStore, error) {
-	s := &logStore{limit: cfg.CacheBytes, entries: map[uint64]*raft.Log{}, cutting: make(chan struct{}, 1)}
+func openLog(cfg Config) (*Log, error) {
+	cfg.ensureDefaults()
+	s := &Log{cfg: cfg, entries: map[uint64]*raft.Log{}, cutting: make(chan struct{}, 1)}
 	// One folder is never read by two kinds of log store: an operator who changes --raft-log-store on a
 	// folder with data would otherwise start with an empty log and forget what it acknowledged.
 	walDir, boltPath := filepath.Join(cfg.Dir, "wal"), filepath.Join(cfg.Dir, "log.db")
 	switch {
-	case cfg.Log != nil:
-		s.backing = cfg.Log
-	case cfg.LogStore == Bolt:
+	case cfg.Entries != nil:
+		s.backing = cfg.Entries
+	case cfg.Kind == Bolt:
 		if _, err := os.Stat(walDir); err == nil {
-			return nil, fmt.Errorf(
-				"raftnode: %s holds this node's Raft log, written with --raft-log-store wal: start the node with "+
-					"that value",
-				walDir)
+			return nil, otherKind(walDir, WAL)
 		}
 		b, err := openBolt(boltPath)
 		if err != nil {
-			return nil, asDamage(fmt.Errorf("raftnode: open %s: %w", boltPath, err))
+			return nil, asDamage(fmt.Errorf("raftlog: open %s: %w", boltPath, err))
 		}
 		s.backing = b
-		if s.covered, err = newestSnapshot(cfg.Snapshots); err != nil {
-			_ = b.Close()
-			return nil, err
+		snapshot, err := s.NewestSnapshot()
+		if err != nil {
+			return nil, errors.Join(err, b.Close())
 		}
+		s.covered = snapshot.Index
 	default:
 		if _, err := os.Stat(boltPath); err == nil {
-			return nil, fmt.Errorf(
-				"raftnode: %s holds this node's Raft log, written with --raft-log-store bolt: start the node with "+
-					"that value",
-				boltPath)
+			return nil, otherKind(boltPath, Bolt)
 		}
 		if err := os.MkdirAll(walDir, 0o755); err != nil {
-			return nil, fmt.Errorf("raftnode: %w", err)
-		}
-		size := cfg.WALSegmentBytes
-		if size <= 0 {
-			size = wal.DefaultSegmentSize
+			return nil, fmt.Errorf("raftlog: %w", err)
 		}
 		if err := checkWAL(walDir, cfg.Applied, cfg.lazyTail || cfg.UnsafeSyncInterval > 0, cfg.Logger); err != nil {
 			return nil, err
@@ -109,14 +98,14 @@ func openLogStore(cfg Config) (*logStore, error) {
 		if cfg.UnsafeSyncInterval > 0 {
 			s.lazy = startLazySync(cfg.UnsafeSyncInterval)
 		}
-		w, err := openWAL(walDir, size, cfg.Logger.Named("wal"), vfs, s.lazy)
+		w, err := openWAL(walDir, cfg.SegmentBytes, cfg.Logger.Named("wal"), vfs, s.lazy)
 		if err != nil {
-			return nil, asDamage(fmt.Errorf("raftnode: open %s: %w", walDir, err))
+			return nil, asDamage(fmt.Errorf("raftlog: open %s: %w", walDir, err))
 		}
 		s.backing, s.files = w, w.files
 	}
-	if cfg.wrapStore != nil {
-		s.backing = cfg.wrapStore(s.backing)
+	if cfg.Wrap != nil {
+		s.backing = cfg.Wrap(s.backing)
 	}
 	if err := s.countExisting(); err != nil {
 		_ = s.backing.Close()
@@ -125,35 +114,17 @@ func openLogStore(cfg Config) (*logStore, error) {
 	return s, nil
 }
 
-// newestSnapshot is the last entry in it, 0 without one.
-func newestSnapshot(store raft.SnapshotStore) (uint64, error) {
-	if store == nil {
-		return 0, nil
-	}
-	snaps, err := store.List()
-	if err != nil {
-		return 0, fmt.Errorf("raftnode: list snapshots: %w", err)
-	}
-	if len(snaps) == 0 {
-		return 0, nil
-	}
-	return snaps[0].Index, nil
+func otherKind(path string, kind Kind) error {
+	return fmt.Errorf("raftlog: %s holds this node's Raft log, written with --raft-log-store %s: start the node with "+
+		"that value", path, kind)
 }
 
 // countExisting estimates the bytes of the log found at start from its newest entries, so that compaction
 // does not wait for a whole SnapshotBytes after every restart.
-func (s *logStore) countExisting() error {
-	first, err := s.backing.FirstIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	last, err := s.backing.LastIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	s.start.Store(first)
-	if last == 0 {
-		return nil
+func (s *Log) countExisting() error {
+	first, last, err := s.Range()
+	if s.start.Store(first); err != nil || last == 0 {
+		return err
 	}
 	const sample = 64
 	var sizes []int64 // of one entry in each step, 0 in a gap
@@ -163,9 +134,9 @@ func (s *logStore) countExisting() error {
 	for i := first; i <= last; i += step {
 		size := int64(0)
 		if err := s.read(i, &l); err == nil {
-			size, n = entrySize(&l), n+1
+			size, n = EntrySize(&l), n+1
 		} else if !errors.Is(err, raft.ErrLogNotFound) {
-			return fmt.Errorf("raftnode: read log entry %d: %w", i, err)
+			return fmt.Errorf("raftlog: read log entry %d: %w", i, err)
 		}
 		sizes, bytes = append(sizes, size), bytes+size
 	}
@@ -194,25 +165,29 @@ func openBolt(path string) (b *raftboltdb.BoltStore, err error) {
 	return b, err
 }
 
-func entrySize(l *raft.Log) int64 { return int64(len(l.Data)) + 64 }
+// EntrySize returns the approximate size of an entry on disk and on the wire.
+func EntrySize(l *raft.Log) int64 { return int64(len(l.Data)) + 64 }
 
 // cacheCost is what an entry in memory takes: on the leader Raft's future, which the entry is a part of, the FSM's
 // results that hang on it, and the map's slot.
 func cacheCost(l *raft.Log) int64 { return int64(cap(l.Data)) + 512 }
 
 // FirstIndex implements raft.LogStore.
-func (s *logStore) FirstIndex() (uint64, error) { return s.backing.FirstIndex() }
+func (s *Log) FirstIndex() (uint64, error) { return s.backing.FirstIndex() }
 
 // LastIndex implements raft.LogStore.
-func (s *logStore) LastIndex() (uint64, error) { return s.backing.LastIndex() }
+func (s *Log) LastIndex() (uint64, error) { return s.backing.LastIndex() }
+
+// Empty reports whether the log has no entry, without reading the disk.
+func (s *Log) Empty() bool { return s.start.Load() == 0 }
 
 // IsMonotonic implements raft.MonotonicLogStore: Raft drops the whole log when it installs a
 // snapshot. raft-boltdb accepts a log with a gap, but a gap cannot be distinguished from lost
 // entries.
-func (s *logStore) IsMonotonic() bool { return true }
+func (s *Log) IsMonotonic() bool { return true }
 
-// GetLog implements raft.LogStore: raft.ErrLogNotFound for what was compacted away.
-func (s *logStore) GetLog(index uint64, l *raft.Log) error {
+// GetLog implements raft.Kind: raft.ErrLogNotFound for what was compacted away.
+func (s *Log) GetLog(index uint64, l *raft.Log) error {
 	if start := s.start.Load(); start == 0 || index < start {
 		return raft.ErrLogNotFound
 	}
@@ -226,12 +201,12 @@ func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	return s.read(index, l)
 }
 
-// read takes an entry from the durable store, and compares it with its checksum: ErrLogDamaged when
+// read takes an entry from the durable store, and compares it with its checksum: ErrDamaged when
 // it differs from what was stored. raft-wal may close a file under a reader when entries are removed,
 // so only a read that fails while none are being removed shows damage.
-func (s *logStore) read(index uint64, l *raft.Log) error {
+func (s *Log) read(index uint64, l *raft.Log) error {
 	err := s.readOnce(index, l)
-	if !errors.Is(err, ErrLogDamaged) && !errors.Is(err, os.ErrClosed) {
+	if !errors.Is(err, ErrDamaged) && !errors.Is(err, os.ErrClosed) {
 		return err
 	}
 	s.cutting <- struct{}{}
@@ -239,7 +214,7 @@ func (s *logStore) read(index uint64, l *raft.Log) error {
 	return s.readOnce(index, l)
 }
 
-func (s *logStore) readOnce(index uint64, l *raft.Log) error {
+func (s *Log) readOnce(index uint64, l *raft.Log) error {
 	err := guarded(func() error { return s.backing.GetLog(index, l) })
 	if err == nil {
 		err = checkEntry(index, l)
@@ -247,14 +222,14 @@ func (s *logStore) readOnce(index uint64, l *raft.Log) error {
 	if err == nil {
 		return nil
 	}
-	if first, last := s.bounds(); last > 0 && index < first { // compacted while it was read
+	if first, last := s.Bounds(); last > 0 && index < first { // compacted while it was read
 		return raft.ErrLogNotFound
 	}
-	if errors.Is(err, ErrLogDamaged) {
+	if errors.Is(err, ErrDamaged) {
 		return err
 	}
 	if errors.Is(err, raft.ErrLogNotFound) {
-		if first, last := s.bounds(); index < first || index > last || last == 0 {
+		if first, last := s.Bounds(); index < first || index > last || last == 0 {
 			return err
 		}
 		if index <= s.covered {
@@ -267,26 +242,20 @@ func (s *logStore) readOnce(index uint64, l *raft.Log) error {
 		errors.Is(err, bbolt.ErrTxClosed) {
 		return asDamage(err) // the disk's, or this process's, but for a file that is gone
 	}
-	return fmt.Errorf("%w: entry %d: %w", ErrLogDamaged, index, err) // a library could not parse the stored bytes
+	return fmt.Errorf("%w: entry %d: %w", ErrDamaged, index, err) // a library could not parse the stored bytes
 }
 
-// bounds are the first and the last entry, 0 without any.
-func (s *logStore) bounds() (first, last uint64) {
-	first, err := s.backing.FirstIndex()
-	if err == nil {
-		last, err = s.backing.LastIndex()
-	}
-	if err != nil {
-		return 0, 0
-	}
+// Bounds is Range for callers that treat a log that cannot be read as empty.
+func (s *Log) Bounds() (first, last uint64) {
+	first, last, _ = s.Range()
 	return first, last
 }
 
 // StoreLog implements raft.LogStore.
-func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs implements raft.LogStore: durable when it returns nil.
-func (s *logStore) StoreLogs(logs []*raft.Log) error {
+// StoreLogs implements raft.Kind: durable when it returns nil.
+func (s *Log) StoreLogs(logs []*raft.Log) error {
 	if err := s.backing.StoreLogs(withSums(logs)); err != nil {
 		return err
 	}
@@ -301,7 +270,7 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-func (s *logStore) addLocked(l *raft.Log) {
+func (s *Log) addLocked(l *raft.Log) {
 	if len(s.entries) > 0 && l.Index != s.last+1 {
 		s.dropLocked()
 	}
@@ -310,7 +279,7 @@ func (s *logStore) addLocked(l *raft.Log) {
 	}
 	s.entries[l.Index], s.last = l, l.Index
 	s.size += cacheCost(l)
-	for s.size > s.limit && s.first < s.last {
+	for s.size > s.cfg.CacheBytes && s.first < s.last {
 		s.size -= cacheCost(s.entries[s.first])
 		delete(s.entries, s.first)
 		s.first++
@@ -318,20 +287,20 @@ func (s *logStore) addLocked(l *raft.Log) {
 	if len(s.marks) == 0 {
 		s.marks = append(s.marks, mark{l.Index - 1, s.total})
 	}
-	s.total += entrySize(l)
+	s.total += EntrySize(l)
 	s.end = l.Index
 	if s.total-s.marks[len(s.marks)-1].total >= markEvery {
 		s.marks = append(s.marks, mark{l.Index, s.total})
 	}
 }
 
-func (s *logStore) dropLocked() {
+func (s *Log) dropLocked() {
 	clear(s.entries)
 	s.size, s.first, s.last = 0, 0, 0
 }
 
 // DeleteRange implements raft.LogStore.
-func (s *logStore) DeleteRange(from, to uint64) error {
+func (s *Log) DeleteRange(from, to uint64) error {
 	s.cutting <- struct{}{}
 	defer func() { <-s.cutting }()
 	s.mu.Lock()
@@ -349,14 +318,14 @@ func (s *logStore) DeleteRange(from, to uint64) error {
 	defer s.mu.Unlock()
 	first, err := s.backing.FirstIndex()
 	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
+		return fmt.Errorf("raftlog: read log: %w", err)
 	}
 	s.start.Store(first)
 	return nil
 }
 
 // dropMarksLocked counts entries as gone, a prefix or a suffix.
-func (s *logStore) dropMarksLocked(from, to uint64) {
+func (s *Log) dropMarksLocked(from, to uint64) {
 	if to >= s.end && from > s.start.Load() { // a suffix
 		s.total, s.end = s.estimateTotalLocked(from-1), from-1
 		s.marks = slices.DeleteFunc(s.marks, func(m mark) bool { return m.index >= from })
@@ -366,14 +335,14 @@ func (s *logStore) dropMarksLocked(from, to uint64) {
 	s.marks = slices.Insert(slices.DeleteFunc(s.marks, func(m mark) bool { return m.index <= to }), 0, gone)
 }
 
-// bytesSince is about how many log bytes lie behind index.
-func (s *logStore) bytesSince(index uint64) int64 {
+// BytesSince returns approximately how many bytes the entries after index have.
+func (s *Log) BytesSince(index uint64) int64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.total - s.totalAtLocked(index)
 }
 
-func (s *logStore) totalAtLocked(index uint64) int64 {
+func (s *Log) totalAtLocked(index uint64) int64 {
 	if index >= s.end {
 		return s.total
 	}
@@ -386,7 +355,7 @@ func (s *logStore) totalAtLocked(index uint64) int64 {
 }
 
 // estimateTotalLocked is totalAtLocked with a share of the bytes between the two marks around index.
-func (s *logStore) estimateTotalLocked(index uint64) int64 {
+func (s *Log) estimateTotalLocked(index uint64) int64 {
 	above := mark{s.end, s.total}
 	for _, below := range slices.Backward(s.marks) {
 		if below.index <= index && index < above.index {
@@ -397,9 +366,9 @@ func (s *logStore) estimateTotalLocked(index uint64) int64 {
 	return s.totalAtLocked(index)
 }
 
-// indexBehind is about the index that has the given bytes behind it, 0 when the log is shorter. No
-// bytes: the last index, or a later one.
-func (s *logStore) indexBehind(bytes int64) uint64 {
+// IndexBehind returns approximately the index after which the log has so many bytes, or 0 if it is shorter. For no
+// bytes it returns the last index or a later one.
+func (s *Log) IndexBehind(bytes int64) uint64 {
 	if bytes <= 0 {
 		return math.MaxUint64
 	}
@@ -414,4 +383,4 @@ func (s *logStore) indexBehind(bytes int64) uint64 {
 }
 
 // Close closes the durable store.
-func (s *logStore) Close() error { return s.backing.Close() }
+func (s *Log) Close() error { return s.backing.Close() }

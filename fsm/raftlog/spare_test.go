@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 )
 
 // waitForSpares waits until all emptied segments of s can be used.
-func waitForSpares(t *testing.T, s *logStore) {
+func waitForSpares(t *testing.T, s *Log) {
 	t.Helper()
 	spares := s.backing.(*segmentLog).spares
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -39,7 +39,7 @@ func waitForSpares(t *testing.T, s *logStore) {
 
 // spareSteps fills and compacts segments, so that each is used several times, with batches that end
 // anywhere, on sector boundaries too.
-func spareSteps(t *testing.T, s *logStore, m *crashModel) error {
+func spareSteps(t *testing.T, s *Log, m *crashModel) error {
 	next := uint64(1)
 	for round := range uint64(12) {
 		for range 4 {
@@ -229,7 +229,7 @@ func TestPowerLossAtEveryWriteOfTheRaftLog(t *testing.T) {
 		}
 		return p
 	}
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +267,7 @@ func TestEmptiedSegmentsAreUsedAgain(t *testing.T) {
 		}
 		inodes[fi.Sys().(*syscall.Stat_t).Ino] = true
 	}
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -309,15 +309,15 @@ func TestEmptiedSegmentsAreUsedAgain(t *testing.T) {
 func TestSparesOfLargeBatchesAreEmpty(t *testing.T) {
 	t.Parallel()
 	cfg := crashConfig(t.TempDir())
-	cfg.WALSegmentBytes = 64 * largeBatch
+	cfg.SegmentBytes = 64 * largeBatch
 	data := func(i uint64) []byte { return bytes.Repeat([]byte{byte(i)}, 8*largeBatch) }
 	next := uint64(1)
 	for range 4 {
-		s, err := openLogStore(cfg)
+		s, err := openLog(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, last := s.bounds()
+		first, last := s.Bounds()
 		if last != next-1 {
 			t.Fatalf("the log ends with entry %d, expected %d", last, next-1)
 		}

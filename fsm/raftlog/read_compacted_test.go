@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -54,13 +54,13 @@ func TestReadOfAnEntryThatIsCompacted(t *testing.T) {
 		release: make(chan struct{}),
 		closed:  sync.OnceFunc(func() { close(closed) }),
 	}
-	cfg := Config{NodeID: "n", Dir: t.TempDir(), WALSegmentBytes: 1 << 20, CacheBytes: 1}
+	cfg := Config{Dir: t.TempDir(), SegmentBytes: 1 << 20, CacheBytes: 1}
 	cfg.ensureDefaults()
 	cfg.wrapVFS = func(v types.VFS) types.VFS {
 		held.VFS = v
 		return held
 	}
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -13,21 +13,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
 // damageConfig is a log of small files.
-func damageConfig(dir string, kind LogStoreKind) Config {
+func damageConfig(dir string, kind Kind) Config {
 	cfg := Config{
-		NodeID:          "n",
-		Dir:             dir,
-		LogStore:        kind,
-		WALSegmentBytes: 64 << 10,
-		CacheBytes:      1,
-		Logger:          hclog.NewNullLogger(),
+		Dir:          dir,
+		Kind:         kind,
+		SegmentBytes: 64 << 10,
+		CacheBytes:   1,
+		Logger:       hclog.NewNullLogger(),
 	}
 	cfg.ensureDefaults()
 	return cfg
@@ -51,7 +49,7 @@ const lastEntry = 200 // more than one file full
 
 func fillLog(t *testing.T, cfg Config) {
 	t.Helper()
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +219,7 @@ func TestDamageOfTheRaftLogIsNotTakenForATornWrite(t *testing.T) {
 			last, err := readAll(t, cfg, lastEntry)
 			switch tt.want {
 			case damage:
-				if !errors.Is(err, ErrLogDamaged) {
+				if !errors.Is(err, ErrDamaged) {
 					t.Fatalf("last entry %d: %v", last, err)
 				}
 				for path, sum := range digests(t, f.dir) {
@@ -234,7 +232,7 @@ func TestDamageOfTheRaftLogIsNotTakenForATornWrite(t *testing.T) {
 					t.Errorf("last entry %d: %v", last, err)
 				}
 			case torn:
-				if !errors.Is(err, ErrLogDamaged) {
+				if !errors.Is(err, ErrDamaged) {
 					t.Fatalf("last entry %d, one more was applied: %v", last, err)
 				}
 				if got := digests(t, f.dir)[f.tail]; got != before[f.tail] {
@@ -244,7 +242,7 @@ func TestDamageOfTheRaftLogIsNotTakenForATornWrite(t *testing.T) {
 				if last, err = readAll(t, cfg, lastEntry-1); last != lastEntry-1 || err != nil {
 					t.Fatalf("last entry %d: %v", last, err)
 				}
-				s, err := openLogStore(cfg)
+				s, err := openLog(cfg)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -266,30 +264,26 @@ func TestDamageOfTheRaftLogIsNotTakenForATornWrite(t *testing.T) {
 func readAll(t *testing.T, cfg Config, applied uint64) (last uint64, err error) {
 	t.Helper()
 	cfg.Applied = applied
-	n := &Node{cfg: cfg}
-	if n.cfg.Snapshots == nil {
-		n.cfg.Snapshots = raft.NewInmemSnapshotStore()
-	}
-	if n.stable, err = openStable(filepath.Join(cfg.Dir, "stable.db"), nil); err != nil {
+	stable, err := openStable(filepath.Join(cfg.Dir, stableFile), nil)
+	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, n.stable.Close()) }()
-	if term, _ := n.stable.GetUint64(keyCurrentTerm); term == 0 {
-		if err := n.stable.SetUint64(keyCurrentTerm, 10); err != nil {
-			t.Fatal(err)
-		}
+	defer func() { err = errors.Join(err, stable.Close()) }()
+	if err := stable.SetUint64(KeyCurrentTerm, 10); err != nil {
+		t.Fatal(err)
 	}
-	if n.logs, err = openLogStore(cfg); err != nil {
+	s, err := openLog(cfg)
+	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, n.logs.Close()) }()
-	if err := n.checkState(applied); err != nil {
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if err := s.checkState(stable); err != nil {
 		return 0, err
 	}
-	first, last := n.logs.bounds()
+	first, last := s.Bounds()
 	for i := first; i <= last; i++ {
 		var l raft.Log
-		if err := n.logs.GetLog(i, &l); err != nil {
+		if err := s.GetLog(i, &l); err != nil {
 			return last, err
 		}
 		if want := entryOf(i); l.Term != want.Term || l.Extensions != nil ||
@@ -303,12 +297,12 @@ func readAll(t *testing.T, cfg Config, applied uint64) (last uint64, err error) 
 // TestFlipAnywhereInTheRaftLogIsNoticed: one bit, at places all over the log's files, is noticed
 // before a wrong entry is handed out, or it changes nothing.
 func TestFlipAnywhereInTheRaftLogIsNoticed(t *testing.T) {
-	for _, kind := range []LogStoreKind{WAL, Bolt} {
+	for _, kind := range []Kind{WAL, Bolt} {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			fillLog(t, damageConfig(dir, kind))
-			list, err := filepath.Glob(filepath.Join(dir, map[LogStoreKind]string{
+			list, err := filepath.Glob(filepath.Join(dir, map[Kind]string{
 				WAL:  "wal/*.wal",
 				Bolt: "log.db",
 			}[kind]))
@@ -334,7 +328,7 @@ func TestFlipAnywhereInTheRaftLogIsNoticed(t *testing.T) {
 					t.Fatal(err)
 				}
 				last, err := readAll(t, damageConfig(copyDir, kind), lastEntry)
-				if errors.Is(err, ErrLogDamaged) {
+				if errors.Is(err, ErrDamaged) {
 					noticed++
 				} else if err != nil || last != lastEntry {
 					t.Errorf("byte %d of %s: last entry %d, %v", at, rel, last, err)
@@ -354,26 +348,21 @@ func TestLostVoteIsDamage(t *testing.T) {
 	fillLog(t, cfg)
 	stable := filepath.Join(dir, "stable.db")
 	check := func() error {
-		n := &Node{cfg: cfg}
-		n.cfg.Snapshots = raft.NewInmemSnapshotStore()
-		var err error
-		if n.stable, err = openStable(stable, nil); err != nil {
+		cfg.Applied = lastEntry
+		s, stable, err := Open(cfg)
+		if err != nil {
 			return err
 		}
-		if n.logs, err = openLogStore(cfg); err != nil {
-			t.Fatal(err)
-		}
-		err = n.checkState(lastEntry)
-		return errors.Join(err, n.closeStores())
+		return errors.Join(s.Close(), stable.Close())
 	}
-	if err := check(); !errors.Is(err, ErrLogDamaged) {
+	if err := check(); !errors.Is(err, ErrDamaged) {
 		t.Errorf("without a term: %v", err)
 	}
 	s, err := openStable(stable, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(s.SetUint64(keyCurrentTerm, 7), s.Close()); err != nil {
+	if err := errors.Join(s.SetUint64(KeyCurrentTerm, 7), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if err := check(); err != nil {
@@ -388,7 +377,7 @@ func TestLostVoteIsDamage(t *testing.T) {
 		if err := os.WriteFile(stable, bad, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if err := check(); !errors.Is(err, ErrLogDamaged) {
+		if err := check(); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%d bytes of stable.db: %v", len(bad), err)
 		}
 	}
@@ -425,7 +414,7 @@ func TestEntrySum(t *testing.T) {
 		"sum":        func(e *raft.Log) { e.Extensions[len(e.Extensions)-1]++ },
 	} {
 		e := *withSums([]*raft.Log{l})[0]
-		if change(&e); !errors.Is(checkEntry(5, &e), ErrLogDamaged) {
+		if change(&e); !errors.Is(checkEntry(5, &e), ErrDamaged) {
 			t.Errorf("%s changed, and that is not noticed", name)
 		}
 	}
@@ -447,7 +436,7 @@ func FuzzEntrySum(f *testing.F) {
 // FuzzWALTail: whatever the last file holds, looking at it ends, and what is whole at its begin is not touched.
 func FuzzWALTail(f *testing.F) {
 	dir := f.TempDir()
-	s, err := openLogStore(damageConfig(dir, WAL))
+	s, err := openLog(damageConfig(dir, WAL))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -482,49 +471,4 @@ func FuzzWALTail(f *testing.F) {
 		rest := b[good:]
 		_ = notTorn(rest[:len(rest)/frameHead*frameHead], good)
 	})
-}
-
-// TestCommittedEntriesAreNotCut: a leader whose log contradicts what is committed here has lost
-// something. The node stops with all of its entries.
-func TestCommittedEntriesAreNotCut(t *testing.T) {
-	s, err := openLogStore(damageConfig(t.TempDir(), WAL))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	for i := uint64(1); i <= 10; i++ {
-		if err := s.StoreLog(entryOf(i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	d := newDisk(time.Now)
-	g := &guardedLog{logStore: s, disk: d, committed: func() uint64 { return 7 }}
-	if err := g.DeleteRange(8, 10); err != nil {
-		t.Fatalf("entries that are not committed: %v", err)
-	}
-	ended := make(chan bool, 1)
-	go func() {
-		defer func() { ended <- false }()
-		_ = g.DeleteRange(7, 7)
-		ended <- true
-	}()
-	if <-ended {
-		t.Fatal("a committed entry was cut")
-	}
-	if err := d.failure(); !errors.Is(err, ErrLogDamaged) ||
-		!strings.Contains(err.Error(), "entries up to 7 are committed here") {
-		t.Errorf("the failure: %v", err)
-	}
-	if err := g.StoreLog(entryOf(8)); !errors.Is(err, ErrLogDamaged) {
-		t.Errorf("it still writes: %v", err)
-	}
-	if _, last := s.bounds(); last != 7 {
-		t.Errorf("last entry %d", last)
-	}
-	// Compaction cuts at the other end.
-	d = newDisk(time.Now)
-	g = &guardedLog{logStore: s, disk: d, committed: func() uint64 { return 7 }}
-	if err := g.DeleteRange(1, 5); err != nil {
-		t.Errorf("compaction: %v", err)
-	}
 }

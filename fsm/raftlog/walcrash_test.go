@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 const crashSegment = 4 << 10
 
 func crashConfig(dir string) Config {
-	cfg := Config{NodeID: "n", Dir: dir, WALSegmentBytes: crashSegment, CacheBytes: 1, Logger: hclog.NewNullLogger()}
+	cfg := Config{Dir: dir, SegmentBytes: crashSegment, CacheBytes: 1, Logger: hclog.NewNullLogger()}
 	cfg.ensureDefaults()
 	return cfg
 }
@@ -63,7 +63,7 @@ func crashEntries(from, to, term uint64) (logs []*raft.Log) {
 }
 
 // crashSteps fills several files, compacts, cuts conflicting ends and begins behind a snapshot.
-func crashSteps(s *logStore, m *crashModel) error {
+func crashSteps(s *Log, m *crashModel) error {
 	store := func(term, from, to uint64) error {
 		logs := crashEntries(from, to, term)
 		return m.step(func() error { return s.StoreLogs(logs) }, func(entries map[uint64]uint64) {
@@ -108,11 +108,11 @@ func checkCrashed(dir string, before, after map[uint64]uint64) error {
 	var mine map[uint64]uint64
 	for start := range 3 {
 		cfg := crashConfig(dir)
-		s, err := openLogStore(cfg)
+		s, err := openLog(cfg)
 		if err != nil {
 			return fmt.Errorf("start %d: %w", start+1, err)
 		}
-		first, last := s.bounds()
+		first, last := s.Bounds()
 		found := map[uint64]uint64{}
 		for i := first; i <= last && last > 0; i++ {
 			var l raft.Log
@@ -270,7 +270,7 @@ func TestKillAtEveryOperationOfTheRaftLog(t *testing.T) {
 			images = append(images, image{what, dir, m.before, m.after})
 		}}
 	}
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -340,7 +340,7 @@ func TestFullDiskAtEveryOperationOfTheRaftLog(t *testing.T) {
 				return n == at+1
 			}}
 		}
-		s, err := openLogStore(cfg)
+		s, err := openLog(cfg)
 		if err == nil {
 			if err := crashSteps(s, m); err != nil && !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("operation %d: the full disk is called %v", at+1, err)
@@ -376,8 +376,8 @@ func TestRaftLogFileWithoutItsSize(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg := crashConfig(t.TempDir())
-			cfg.WALSegmentBytes = 64 << 10
-			s, err := openLogStore(cfg)
+			cfg.SegmentBytes = 64 << 10
+			s, err := openLog(cfg)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -404,7 +404,7 @@ func TestRaftLogFileWithoutItsSize(t *testing.T) {
 			}
 			got, err := readAll(t, cfg, tt.applied)
 			if tt.damaged {
-				if !errors.Is(err, ErrLogDamaged) {
+				if !errors.Is(err, ErrDamaged) {
 					t.Errorf("last entry %d: %v", got, err)
 				}
 				return
@@ -412,7 +412,7 @@ func TestRaftLogFileWithoutItsSize(t *testing.T) {
 			if got != last || err != nil {
 				t.Errorf("last entry %d: %v", got, err)
 			}
-			if fi, err := os.Stat(files[0]); err != nil || fi.Size() != int64(cfg.WALSegmentBytes) {
+			if fi, err := os.Stat(files[0]); err != nil || fi.Size() != int64(cfg.SegmentBytes) {
 				t.Errorf("%d bytes: %v", fi.Size(), err)
 			}
 		})
@@ -439,7 +439,7 @@ func TestFirstStartThatWasKilled(t *testing.T) {
 			t.Errorf("%d bytes: %v", n, err)
 			continue
 		}
-		if err := errors.Join(s.SetUint64(keyCurrentTerm, 3), s.Close()); err != nil {
+		if err := errors.Join(s.SetUint64(KeyCurrentTerm, 3), s.Close()); err != nil {
 			t.Error(err)
 		}
 		if _, err := os.Stat(path + ".tmp"); !errors.Is(err, os.ErrNotExist) {

@@ -1,12 +1,13 @@
-package raftnode
+package raftlog
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"runtime/debug"
 
 	"github.com/hashicorp/raft"
@@ -15,27 +16,27 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// ErrLogDamaged: entries that this node may have acknowledged, or its term and vote, are not on its
-// disk as they were written. The node no longer takes part in the cluster: it cannot know what it
+// ErrDamaged says that entries that this node may have acknowledged, or its term and vote, are not
+// on its disk as they were written. The node no longer takes part in the cluster: it cannot know what it
 // has promised (Never-Guess), and nothing is removed from its disk (Never-Clean-Up). It can join
 // again as a new member and copy the others' data.
-var ErrLogDamaged = errors.New("raftnode: the Raft log is damaged")
+var ErrDamaged = errors.New("raftlog: the Raft log is damaged")
 
 func damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", ErrLogDamaged, fmt.Errorf(format, args...))
+	return fmt.Errorf("%w: %w", ErrDamaged, fmt.Errorf(format, args...))
 }
 
-// asDamage turns an error of reading or opening a store into ErrLogDamaged if the stored bytes are
+// asDamage turns an error of reading or opening a store into ErrDamaged if the stored bytes are
 // the cause, and not the disk or this process.
 func asDamage(err error) error {
-	if err == nil || errors.Is(err, ErrLogDamaged) {
+	if err == nil || errors.Is(err, ErrDamaged) {
 		return err
 	}
 	for _, bad := range []error{wal.ErrCorrupt, io.EOF, io.ErrUnexpectedEOF, io.ErrShortBuffer, os.ErrNotExist,
 		errFault,
 		bbolt.ErrInvalid, bbolt.ErrChecksum, bbolt.ErrVersionMismatch, bbolt.ErrBucketNotFound} {
 		if errors.Is(err, bad) {
-			return fmt.Errorf("%w: %w", ErrLogDamaged, err)
+			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}
 	}
 	return err
@@ -89,75 +90,69 @@ func openStable(path string, options *bbolt.Options) (s *raftboltdb.BoltStore, e
 		if s, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options}); err != nil {
 			return err
 		}
-		_, err := s.GetUint64(keyCurrentTerm)
-		if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-			err = nil
-		}
+		_, err = Term(s)
 		return err
 	})
 	if err != nil {
 		if s != nil {
 			_ = guarded(s.Close)
 		}
-		return nil, asDamage(fmt.Errorf("raftnode: open stable store %s: %w", path, err))
+		return nil, asDamage(fmt.Errorf("raftlog: open stable store %s: %w", path, err))
 	}
 	return s, nil
 }
 
-// checkState checks that log, stable store and snapshots are consistent, before Raft uses them.
-// applied is the last entry whose effect the FSM's store holds.
-func (n *Node) checkState(applied uint64) error {
-	first, err := n.logs.FirstIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
+// checkState checks that the log, the term, the snapshots and what was applied agree, before Raft uses them.
+func (s *Log) checkState(stable Stable) error {
+	first, last, rangeErr := s.Range()
+	term, termErr := Term(stable)
+	meta, err := s.NewestSnapshot()
+	if err = cmp.Or(rangeErr, termErr, err); err != nil {
+		return err
 	}
-	last, err := n.logs.LastIndex()
-	if err != nil {
-		return fmt.Errorf("raftnode: read log: %w", err)
-	}
-	term, err := n.stable.GetUint64(keyCurrentTerm)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return fmt.Errorf("raftnode: read term: %w", err)
-	}
-	snaps, err := n.cfg.Snapshots.List()
-	if err != nil {
-		return fmt.Errorf("raftnode: list snapshots: %w", err)
-	}
-	var snapshot, newest uint64
-	if len(snaps) > 0 {
-		snapshot, newest = snaps[0].Index, snaps[0].Term
-	}
+	snapshot, newest, applied := meta.Index, meta.Term, s.cfg.Applied
 	if last > 0 {
-		var l raft.Log
-		if err := n.logs.GetLog(last, &l); err != nil {
-			return fmt.Errorf("raftnode: read log entry %d: %w", last, err)
+		l, err := s.Entry(last)
+		if err != nil {
+			return err
 		}
 		newest = max(newest, l.Term)
 	}
 	switch {
 	case last > 0 && first > snapshot+1:
 		return damaged("the log in %s starts at entry %d, and no usable snapshot covers what came before (the "+
-			"newest is at entry %d)", n.cfg.Dir, first, snapshot)
+			"newest is at entry %d)", s.cfg.Dir, first, snapshot)
 	case max(last, snapshot) == 0 && applied > 0:
-		return damaged("its Raft log in %s is gone, and this node has applied entries up to %d", n.cfg.Dir, applied)
+		return damaged("its Raft log in %s is gone, and this node has applied entries up to %d", s.cfg.Dir, applied)
 	case max(last, snapshot) < applied:
-		return damaged("log and snapshots in %s end at entry %d, and this node has applied entries up to %d", n.cfg.Dir,
+		return damaged("log and snapshots in %s end at entry %d, and this node has applied entries up to %d", s.cfg.Dir,
 			max(last, snapshot), applied)
 	case term < newest:
-		return damaged("%s has entries of term %d and stable.db knows only term %d: the vote is lost", n.cfg.Dir,
+		return damaged("%s has entries of term %d and stable.db knows only term %d: the vote is lost", s.cfg.Dir,
 			newest, term)
 	}
 	return nil
 }
 
-// refused ends Raft's own goroutine when an entry cannot be read: Raft would panic, or skip an
-// entry that it must not skip. Its pending requests get no answer, and the node stops.
-func (d *disk) refused(err error) {
-	d.mu.Lock()
-	if d.mu.err == nil {
-		d.mu.err = err
-		close(d.failed)
+// Check reads the whole log from the disk and compares each entry with its checksum. ErrDamaged names the first entry
+// that differs. pace gets the size of each entry and may wait; its error ends the check. The log may grow and be
+// compacted meanwhile.
+func (s *Log) Check(ctx context.Context, pace func(ctx context.Context, bytes int64) error) error {
+	first, last := s.Bounds()
+	for i := first; i <= last && last > 0; i++ {
+		var l raft.Log
+		if err := s.read(i, &l); err != nil {
+			if now, end := s.Bounds(); i < now || i > end {
+				continue // It was compacted or cut meanwhile.
+			}
+			if errors.Is(err, ErrDamaged) {
+				return err
+			}
+			return fmt.Errorf("raftlog: read log entry %d: %w", i, err)
+		}
+		if err := pace(ctx, EntrySize(&l)); err != nil {
+			return err
+		}
 	}
-	d.mu.Unlock()
-	runtime.Goexit()
+	return nil
 }

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -34,7 +34,7 @@ import (
 // that nameSegments finds it.
 const spareSuffix = ".spare"
 
-// maxSpares bounds the disk space that spares take: one compaction empties that many segments.
+// maxSpares Bounds the disk space that spares take: one compaction empties that many segments.
 const maxSpares = 3
 
 type spare struct {
@@ -77,7 +77,7 @@ func newSpareFS(vfs types.VFS, dir string, size int, direct bool, logger hclog.L
 	// What an earlier process has left may have any content.
 	left, err := filepath.Glob(filepath.Join(dir, "*"+spareSuffix))
 	if err != nil {
-		return nil, fmt.Errorf("raftnode: %w", err)
+		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	for _, path := range left {
 		if err := v.keepLocked(filepath.Base(path)); err != nil {
@@ -94,11 +94,11 @@ func (v *spareFS) keepLocked(name string) error {
 	path := filepath.Join(v.dir, name)
 	fi, err := os.Stat(path)
 	if err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	if fi.Size() < v.size || fi.Size() > wholeBlocks(2*v.size) || len(v.emptied)+len(v.ready) >= maxSpares {
 		if err := os.Remove(path); err != nil {
-			return fmt.Errorf("raftnode: %w", err)
+			return fmt.Errorf("raftlog: %w", err)
 		}
 		return nil
 	}
@@ -112,7 +112,7 @@ func (v *spareFS) Delete(dir, name string) error {
 	defer v.mu.Unlock()
 	path := filepath.Join(dir, name)
 	if err := os.Rename(path, path+spareSuffix); err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	defer signal(v.wake)
 	return v.keepLocked(name + spareSuffix)
@@ -131,10 +131,10 @@ func (v *spareFS) Create(dir, name string, size uint64) (types.WritableFile, err
 	}
 	next, path := v.ready[0], filepath.Join(dir, name)
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("raftnode: create %s: %w", path, errors.Join(os.ErrExist, err))
+		return nil, fmt.Errorf("raftlog: create %s: %w", path, errors.Join(os.ErrExist, err))
 	}
 	if err := os.Rename(filepath.Join(dir, next.name), path); err != nil {
-		return nil, fmt.Errorf("raftnode: %w", err)
+		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	v.ready, v.renamed = v.ready[1:], true
 	signal(v.wake)
@@ -231,7 +231,7 @@ func (v *spareFS) makeSpare() bool {
 		return false
 	}
 	written, err := v.clear(next, create)
-	if errors.Is(err, ErrClosed) {
+	if errors.Is(err, os.ErrClosed) {
 		return false
 	}
 	v.mu.Lock()
@@ -252,7 +252,7 @@ func (v *spareFS) makeSpare() bool {
 // clearPiece is cleared in one step: the log's own writes wait for at most that.
 const clearPiece = 1 << 20
 
-// clear makes a file zeros, durably, and returns how many it wrote. ErrClosed when it was interrupted.
+// clear makes a file zeros, durably, and returns how many it wrote. os.ErrClosed when it was interrupted.
 func (v *spareFS) clear(s spare, create bool) (written int64, err error) {
 	var file types.WritableFile
 	if create {
@@ -273,7 +273,7 @@ func (v *spareFS) clear(s spare, create bool) (written int64, err error) {
 	for at := int64(0); at < s.size; at += clearPiece {
 		select {
 		case <-v.stop:
-			return 0, ErrClosed
+			return 0, os.ErrClosed
 		default:
 		}
 		v.syncNames()
@@ -347,7 +347,7 @@ func nameSegments(dir string, segments []types.SegmentInfo) error {
 		if errors.Is(err, os.ErrNotExist) {
 			missing[id{walMagic, info.BaseIndex, info.ID}] = name
 		} else if err != nil {
-			return fmt.Errorf("raftnode: %w", err)
+			return fmt.Errorf("raftlog: %w", err)
 		}
 	}
 	if len(missing) == 0 {
@@ -355,7 +355,7 @@ func nameSegments(dir string, segments []types.SegmentInfo) error {
 	}
 	files, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	for _, e := range files {
 		if listed[e.Name()] || !strings.HasSuffix(strings.TrimSuffix(e.Name(), spareSuffix), walFileSuffix) {
@@ -364,12 +364,12 @@ func nameSegments(dir string, segments []types.SegmentInfo) error {
 		path := filepath.Join(dir, e.Name())
 		var head [walHead]byte
 		if err := readHead(path, head[:]); err != nil {
-			return fmt.Errorf("raftnode: %w", err)
+			return fmt.Errorf("raftlog: %w", err)
 		}
 		magic, base, number := readWALHead(head[:])
 		if name, ok := missing[id{magic, base, number}]; ok {
 			if err := os.Rename(path, filepath.Join(dir, name)); err != nil {
-				return fmt.Errorf("raftnode: %w", err)
+				return fmt.Errorf("raftlog: %w", err)
 			}
 		}
 	}
@@ -384,4 +384,12 @@ func readHead(path string, b []byte) error {
 	}
 	_, err = io.ReadFull(f, b)
 	return errors.Join(notEnd(err), f.Close())
+}
+
+// signal wakes the loop that waits for c, once for any number of signals.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

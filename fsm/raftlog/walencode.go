@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bytes"
@@ -67,7 +67,7 @@ type encodingWriter struct {
 func (w encodingWriter) Append(entries []types.LogEntry) error {
 	e := w.encoder
 	if len(entries) != len(e.batch) {
-		return fmt.Errorf("raftnode: raft-wal appends %d entries of a batch of %d", len(entries), len(e.batch))
+		return fmt.Errorf("raftlog: raft-wal appends %d entries of a batch of %d", len(entries), len(e.batch))
 	}
 	for i, l := range e.batch {
 		start := e.buf.Len()

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -13,12 +13,12 @@ import (
 
 func lazyConfig(t *testing.T, interval time.Duration) Config {
 	t.Helper()
-	cfg := Config{NodeID: "n", Dir: t.TempDir(), UnsafeSyncInterval: interval, WALSegmentBytes: 64 << 10}
+	cfg := Config{Dir: t.TempDir(), UnsafeSyncInterval: interval, SegmentBytes: 64 << 10}
 	cfg.ensureDefaults()
 	return cfg
 }
 
-func storeEntries(t *testing.T, s *logStore, from, to uint64) {
+func storeEntries(t *testing.T, s *Log, from, to uint64) {
 	t.Helper()
 	for i := from; i <= to; i++ {
 		if err := s.StoreLog(&raft.Log{Index: i, Term: 1, Data: make([]byte, 1000)}); err != nil {
@@ -33,11 +33,11 @@ func (l *lazySync) waiting() int {
 	return len(l.dirty)
 }
 
-// TestLazySync: writes are only noted, SyncLog and the timer make them durable, a new segment needs
+// TestLazySync: writes are only noted, Sync and the timer make them durable, a new segment needs
 // that for the one before it, and all is there after Close.
 func TestLazySync(t *testing.T) {
 	cfg := lazyConfig(t, time.Hour)
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,8 +45,8 @@ func TestLazySync(t *testing.T) {
 	if s.lazy.waiting() != 1 {
 		t.Fatalf("%d files wait for their sync", s.lazy.waiting())
 	}
-	if err := (&Node{logs: s, disk: newDisk(time.Now)}).SyncLog(); err != nil || s.lazy.waiting() != 0 {
-		t.Fatalf("%v, %d files wait after SyncLog", err, s.lazy.waiting())
+	if err := s.Sync(); err != nil || s.lazy.waiting() != 0 {
+		t.Fatalf("%v, %d files wait after Sync", err, s.lazy.waiting())
 	}
 	storeEntries(t, s, 11, 300) // several segments
 	if s.lazy.waiting() != 1 {
@@ -55,7 +55,7 @@ func TestLazySync(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if s, err = openLogStore(cfg); err != nil {
+	if s, err = openLog(cfg); err != nil {
 		t.Fatal(err)
 	}
 	if last, err := s.LastIndex(); last != 300 || err != nil {
@@ -65,7 +65,7 @@ func TestLazySync(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.UnsafeSyncInterval = time.Millisecond
-	if s, err = openLogStore(cfg); err != nil {
+	if s, err = openLog(cfg); err != nil {
 		t.Fatal(err)
 	}
 	storeEntries(t, s, 301, 301)
@@ -87,7 +87,7 @@ type brokenFile struct {
 func (f *brokenFile) Sync() error  { return f.err }
 func (f *brokenFile) Close() error { return nil }
 
-// TestLazySyncFails is F33 for the weaker mode: a sync on the timer that fails poisons what comes after it.
+// TestLazySyncFails checks that a sync on the timer that fails poisons what comes after it.
 func TestLazySyncFails(t *testing.T) {
 	l := startLazySync(time.Hour)
 	bad := &brokenFile{err: errors.New("EIO")}
@@ -120,7 +120,7 @@ func TestUnsafeMark(t *testing.T) {
 	if _, err := settleUnsafe(cfg); err != nil {
 		t.Fatal(err)
 	}
-	s, err := openLogStore(cfg)
+	s, err := openLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,9 +146,8 @@ func TestUnsafeMark(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(cfg.Dir, unsafeMark)); !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
-	cfg.LogStore, cfg.UnsafeSyncInterval = Bolt, time.Second
-	cfg.Transport, cfg.FSM, cfg.Snapshots = nil, nil, nil
-	if err := cfg.validate(); err == nil {
+	cfg.Kind, cfg.UnsafeSyncInterval = Bolt, time.Second
+	if _, _, err := Open(cfg); err == nil {
 		t.Fatal("bolt without syncs accepted")
 	}
 }

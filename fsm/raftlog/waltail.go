@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"bufio"
@@ -53,7 +53,7 @@ const (
 func checkWAL(dir string, applied uint64, lazy bool, logger hclog.Logger) error {
 	files, err := filepath.Glob(filepath.Join(dir, "*"+walFileSuffix))
 	if err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	meta := filepath.Join(dir, metadb.FileName)
 	if _, err := os.Stat(meta); errors.Is(err, os.ErrNotExist) {
@@ -103,7 +103,7 @@ func listWAL(dir string, change func(*types.PersistentState)) (state types.Persi
 		return db.CommitState(state)
 	})
 	if err != nil {
-		return state, asDamage(fmt.Errorf("raftnode: open %s: %w", filepath.Join(dir, metadb.FileName), err))
+		return state, asDamage(fmt.Errorf("raftlog: open %s: %w", filepath.Join(dir, metadb.FileName), err))
 	}
 	return state, nil
 }
@@ -138,19 +138,19 @@ func completeRotation(dir string, end tailEnd, applied uint64, logger hclog.Logg
 func checkSealed(path string, info types.SegmentInfo) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return asDamage(fmt.Errorf("raftnode: %w", err))
+		return asDamage(fmt.Errorf("raftlog: %w", err))
 	}
 	defer f.Close()
 	fi, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	if need := int64(info.IndexStart) + 4*int64(info.MaxIndex-info.BaseIndex+1); fi.Size() < need {
 		return damaged("%s has %d bytes, its entries and their index take %d", path, fi.Size(), need)
 	}
 	var head [walHead]byte
 	if _, err := f.ReadAt(head[:], 0); err != nil {
-		return asDamage(fmt.Errorf("raftnode: read %s: %w", path, err))
+		return asDamage(fmt.Errorf("raftlog: read %s: %w", path, err))
 	}
 	return checkWALHead(path, head[:], info)
 }
@@ -188,22 +188,22 @@ func checkTail(path string, info types.SegmentInfo, applied uint64, lazy bool, l
 		f, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	}
 	if err != nil {
-		return tailEnd{}, fmt.Errorf("raftnode: %w", err)
+		return tailEnd{}, fmt.Errorf("raftlog: %w", err)
 	}
 	defer f.Close()
 	fi, err := f.Stat()
 	if err != nil {
-		return tailEnd{}, fmt.Errorf("raftnode: %w", err)
+		return tailEnd{}, fmt.Errorf("raftlog: %w", err)
 	}
 	end, err := wholeBatches(f, info.BaseIndex)
 	if err != nil {
-		return end, fmt.Errorf("raftnode: read %s: %w", path, err)
+		return end, fmt.Errorf("raftlog: read %s: %w", path, err)
 	}
 	short := fi.Size() < int64(info.SizeLimit)
 	if end.batches > 0 {
 		var head [walHead]byte
 		if _, err := f.ReadAt(head[:], 0); err != nil {
-			return end, fmt.Errorf("raftnode: read %s: %w", path, err)
+			return end, fmt.Errorf("raftlog: read %s: %w", path, err)
 		}
 		if err := checkWALHead(path, head[:], info); err != nil {
 			return end, err
@@ -226,12 +226,12 @@ func checkTail(path string, info types.SegmentInfo, applied uint64, lazy bool, l
 	}
 	if short {
 		if err := reserve(f, int64(info.SizeLimit)); err != nil {
-			return end, fmt.Errorf("raftnode: reserve %d bytes for %s: %w", info.SizeLimit, path, err)
+			return end, fmt.Errorf("raftlog: reserve %d bytes for %s: %w", info.SizeLimit, path, err)
 		}
 	}
 	// What a killed process has written and not synced is in the log from here on, and will be acknowledged.
 	if err := f.Sync(); err != nil {
-		return end, fmt.Errorf("raftnode: sync %s: %w", path, err)
+		return end, fmt.Errorf("raftlog: sync %s: %w", path, err)
 	}
 	return end, nil
 }
@@ -250,11 +250,11 @@ func reserve(f *os.File, size int64) error {
 	}
 }
 
-// tornRest is how many bytes a crash has left behind the whole batches: ErrLogDamaged when it cannot be that.
+// tornRest is how many bytes a crash has left behind the whole batches: ErrDamaged when it cannot be that.
 func tornRest(f *os.File, from, size int64, lazy bool) (int64, error) {
 	rest, err := dataBehind(f, from, size)
 	if err != nil {
-		return 0, fmt.Errorf("raftnode: read %s: %w", f.Name(), err)
+		return 0, fmt.Errorf("raftlog: read %s: %w", f.Name(), err)
 	}
 	if why := notTorn(rest, from); why != "" && !lazy {
 		return 0, damaged("%s at offset %d, %d bytes before its end: %s", f.Name(), from, len(rest), why)
@@ -270,7 +270,7 @@ func cutTorn(f *os.File, from, n int64, logger hclog.Logger) error {
 	logger.Info("the end of the Raft log was torn by a crash before it was acknowledged, and is cut",
 		"file", f.Name(), "offset", from, "bytes", n)
 	if err := errors.Join(zeroOut(f, from, n), f.Sync()); err != nil {
-		return fmt.Errorf("raftnode: cut the torn end of %s: %w", f.Name(), err)
+		return fmt.Errorf("raftlog: cut the torn end of %s: %w", f.Name(), err)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"fmt"
@@ -11,7 +11,7 @@ import (
 // snapshotFiles is raft's file store, whose snapshots survive a loss of power: it syncs a
 // snapshot's files and the folder that holds the snapshots, but not the names in a snapshot's own
 // folder, and Raft gives up the log behind a snapshot as soon as its sink is closed
-// (Flush-Before-Truncate, F35).
+// (Flush-Before-Truncate).
 type snapshotFiles struct {
 	*raft.FileSnapshotStore
 	dir string

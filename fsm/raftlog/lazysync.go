@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -21,7 +21,7 @@ import (
 type lazySync struct {
 	mu    sync.Mutex // held through a sync
 	dirty map[*lazyFile]struct{}
-	err   error // of the first sync that failed: the success of a later one proves nothing (F33)
+	err   error // of the first sync that failed: the success of a later one proves nothing
 
 	stop chan struct{}
 	done chan struct{}
@@ -134,15 +134,8 @@ func (m lazyMeta) CommitState(s types.PersistentState) error {
 	return m.MetaStore.CommitState(s)
 }
 
-// SyncLog makes the Raft log durable as far as it is written; at once where it always is. In the
-// weaker mode call it before anything that entries have produced is declared durable: after a power
-// cut nothing else may be ahead of the Raft log.
-func (n *Node) SyncLog() error {
-	if n.logs.lazy == nil {
-		return nil
-	}
-	return n.disk.do("sync of the Raft log", n.logs.lazy.sync)
-}
+// Sync makes a log that syncs on a timer durable as far as it is written.
+func (s *Log) Sync() error { return s.lazy.sync() }
 
 // unsafeMark is a file beside the log while it may lack what was acknowledged.
 const unsafeMark = "unsafe-sync"
@@ -155,7 +148,7 @@ func settleUnsafe(cfg Config) (marked bool, err error) {
 	_, err = os.Stat(path)
 	marked = err == nil
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return marked, fmt.Errorf("raftnode: %w", err)
+		return marked, fmt.Errorf("raftlog: %w", err)
 	}
 	if marked {
 		files, err := filepath.Glob(filepath.Join(cfg.Dir, "wal", "*"))
@@ -163,7 +156,7 @@ func settleUnsafe(cfg Config) (marked bool, err error) {
 			err = errors.Join(err, syncPath(f))
 		}
 		if err != nil {
-			return marked, fmt.Errorf("raftnode: sync what an earlier start left: %w", err)
+			return marked, fmt.Errorf("raftlog: sync what an earlier start left: %w", err)
 		}
 	}
 	switch unsafe := cfg.UnsafeSyncInterval > 0; {
@@ -175,7 +168,7 @@ func settleUnsafe(cfg Config) (marked bool, err error) {
 		err = os.Remove(path)
 	}
 	if err != nil {
-		return marked, fmt.Errorf("raftnode: %w", err)
+		return marked, fmt.Errorf("raftlog: %w", err)
 	}
 	return marked, syncPath(cfg.Dir)
 }
@@ -184,7 +177,7 @@ func settleUnsafe(cfg Config) (marked bool, err error) {
 func syncPath(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("raftnode: %w", err)
+		return fmt.Errorf("raftlog: %w", err)
 	}
 	return errors.Join(f.Sync(), f.Close())
 }
@@ -196,11 +189,9 @@ func UnsafeLast(dir string) (last uint64, unsafe bool, err error) {
 	if _, err := os.Stat(filepath.Join(dir, unsafeMark)); errors.Is(err, os.ErrNotExist) {
 		return 0, false, nil
 	} else if err != nil {
-		return 0, false, fmt.Errorf("raftnode: %w", err)
+		return 0, false, fmt.Errorf("raftlog: %w", err)
 	}
-	cfg := Config{NodeID: "x", Dir: dir, lazyTail: true}
-	cfg.ensureDefaults()
-	logs, err := openLogStore(cfg)
+	logs, err := openLog(Config{Dir: dir, lazyTail: true})
 	if err != nil {
 		return 0, true, err
 	}

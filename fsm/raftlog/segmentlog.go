@@ -1,4 +1,4 @@
-package raftnode
+package raftlog
 
 import (
 	"errors"
@@ -125,10 +125,10 @@ func (f *segmentFiles) note(s types.PersistentState) {
 	f.firsts.Store(&firsts)
 }
 
-// excess returns the last entry of the oldest file, and the last entry to remove so that files for
-// keep bytes remain. Both are 0 while the files are no more than a log of limit bytes needs. f may
-// be nil.
-func (f *segmentFiles) excess(limit, keep int64) (oldest, upTo uint64) {
+// Excess returns the last entry of the oldest file, and the last entry to remove so that files for
+// keep bytes remain. Both are 0 while the files are no more than a log of limit bytes needs.
+func (s *Log) Excess(limit, keep int64) (oldest, upTo uint64) {
+	f := s.files
 	if f == nil {
 		return 0, 0
 	}
