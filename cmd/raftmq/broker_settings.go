@@ -9,6 +9,7 @@ import (
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/timer"
 )
 
 var brokerSettings = settings{
@@ -73,6 +74,13 @@ var brokerSettings = settings{
 		Default:  record.DefaultDelayLevels,
 		Change:   setting.Never,
 		Help:     "Delays of levels 1, 2 and so on",
+	},
+	{
+		Name:     "timer-max-delay",
+		RocketMQ: "timerMaxDelaySec",
+		Kind:     setting.Duration(time.Second, timer.Longest, time.Second).Or0("3d, and 24h over gRPC"),
+		Default:  "0",
+		Help:     "How far ahead a timer message may be due. Use the same value on all nodes",
 	},
 	{
 		Name:     "transaction-timeout",

@@ -59,6 +59,10 @@ const (
 	ErrNotResumable       Reason = "the message is not a half message that was given up"
 	ErrStaleHandle        Reason = "the receipt handle is no longer valid"
 	ErrLevel              Reason = "the cluster's feature level is too low"
+	ErrTimerTime          Reason = "the timer message's time is invalid"
+	ErrTimerLevel         Reason = "timer messages need feature level 5; run raftmq cluster upgrade"
+	ErrRecallHandle       Reason = "the recall handle is invalid"
+	ErrRecallLate         Reason = "the message's time has come, so it may have been delivered"
 	ErrFilterType         Reason = "the type of the filter is not supported"
 	ErrFilter             Reason = "the filter expression is invalid"
 )

@@ -39,7 +39,7 @@ func (m *Send) prepareDelayed(props *sendProperties) error {
 
 // prepareHalf hides the message until its transaction ends. It has no transaction type there, so that it gets a place
 // in the half topic's queue.
-func (m *Send) prepareHalf(props *sendProperties) error {
+func (m *Send) prepareHalf(props *sendProperties, timed bool) error {
 	if _, err := m.s.EnsureTopic(NewTopic(record.HalfTopic, 1)); err != nil {
 		return err
 	}
@@ -47,7 +47,12 @@ func (m *Send) prepareHalf(props *sendProperties) error {
 		m.OnHalf(props.group)
 	}
 	m.Message.SysFlag &^= record.SysFlagTransaction
-	return m.hide(halfTopic, 0, 0)
+	realTopic := len(m.Message.Topic)
+	err := m.hide(halfTopic, 0, 0)
+	if err == nil && timed && !m.s.Fits(&m.Message, realTopic+timerRoom) {
+		return m.s.tooLarge()
+	}
+	return err
 }
 
 // hide makes the message wait in a queue, with a delay level unless that is 0. WAIT stays among its properties, as in
@@ -74,30 +79,4 @@ func (m *Send) hide(topic []byte, queueID, level int32) error {
 func (s *Service) Fits(m *record.Message, realTopic int) bool {
 	size := m.Size() + max(0, realTopic-len(m.Topic)) + len(record.PropertyCheckTimes) + len("=1000;")
 	return int64(size+record.BlankMinSize) <= s.RecordLimit() && size+relocationRoom <= raftnode.MaxCommandBytes
-}
-
-// With these properties, 5.x clients ask for delivery after any time or at any moment.
-const (
-	propertyDelaySeconds     = "TIMER_DELAY_SEC"
-	propertyDelayMillis      = "TIMER_DELAY_MS"
-	propertyDeliverMillis    = "TIMER_DELIVER_MS"
-	propertyStartDeliverTime = "__STARTDELIVERTIME"
-)
-
-// checkTimer refuses timer messages, which would be delivered at once. As in 5.x, a delay level takes precedence, and a
-// message that is already due is not a timer message. Neither is a retry, which keeps the original's properties.
-func (s *Service) checkTimer(topic []byte, props *sendProperties) error {
-	if props.timer == nil || props.level > 0 || isRetryTopic(topic) {
-		return nil
-	}
-	due := int64(0)
-	switch string(props.timer) {
-	case propertyDeliverMillis, propertyStartDeliverTime:
-		due = s.Now().UnixMilli()
-	}
-	if n, err := strconv.ParseInt(string(props.time), 10, 64); err == nil && n <= due {
-		return nil
-	}
-	return failure(ErrIllegalMessage, "timer messages are not supported: property %s is %s; use one of the delay "+
-		"levels 1 to %d (property DELAY)", props.timer, props.time, s.MaxDelayLevel())
 }

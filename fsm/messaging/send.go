@@ -39,6 +39,8 @@ type SendOptions struct {
 	UnitMode      bool
 	// RetryLimit decides when a message for a retry topic becomes a dead letter.
 	RetryLimit RetryLimit
+	// LongestDelay is how far ahead a timer message may be due; 0 is the limit of the remoting protocol.
+	LongestDelay time.Duration
 }
 
 // Send is one message or batch on its way into the log. A front end that keeps it in a pool allocates nothing per
@@ -62,13 +64,14 @@ type Send struct {
 	QueueOffset, PhyOffset int64  // of the first message, in the queue in which it is stored
 	IDs                    []byte // the offset message ids, separated by commas
 	UniqueKey              []byte // the property UNIQ_KEY
+	RecallHandle           string // of a timer message that has a unique key
 	Unflushed              bool   // a majority has the message, but this node's commit log was not flushed in time
 
 	s       *Service
 	wait    bool    // Done waits for the flush under SYNC_FLUSH
 	sizes   []int32 // of the records
 	props   []byte  // the stored properties; of a batch, those that each entry gets
-	merged  []byte  // the properties of one batch entry
+	merged  []byte  // the properties of one batch entry, or of a timer message before it is hidden
 	traced  []byte  // the producer's properties with those for tracing
 	began   time.Time
 	count   *stats.TopicCounts

@@ -43,8 +43,7 @@ type sendProperties struct {
 	group    []byte // the producer's
 	replyTo  []byte
 	unique   []byte
-	timer    []byte // the name of the property that asks for delivery at a time of its own
-	time     []byte // its value
+	timer    bool // a property asks for a time
 }
 
 func readSendProperties(props []byte) sendProperties {
@@ -63,8 +62,9 @@ func readSendProperties(props []byte) sendProperties {
 			p.delay = value
 		case record.PropertyUniqKey:
 			p.unique = value
-		case propertyDelaySeconds, propertyDelayMillis, propertyDeliverMillis, propertyStartDeliverTime:
-			p.timer, p.time = name, value
+		case record.PropertyTimerDelaySeconds, record.PropertyTimerDelayMillis, record.PropertyTimerDeliverMillis,
+			record.PropertyStartDeliverTime:
+			p.timer = true
 		}
 		return true
 	})
@@ -132,6 +132,7 @@ func (m *Send) prepare() error {
 	}
 	props := readSendProperties(msg.Properties)
 	m.wait, m.UniqueKey, m.sizes = props.wait, append(m.UniqueKey[:0], props.unique...), m.sizes[:0]
+	m.RecallHandle = ""
 	if m.Options.Batch {
 		return m.prepareBatch(&props)
 	}
@@ -147,7 +148,8 @@ func (m *Send) prepareSingle(props *sendProperties) error {
 	if err := checkProperties(topic, len(msg.Properties)); err != nil {
 		return err
 	}
-	if err := s.checkTimer(topic, props); err != nil {
+	due, err := m.timerDue(msg.Properties, props)
+	if err != nil {
 		return err
 	}
 	if len(props.replyTo) > 0 && !isRetryTopic(topic) && m.OnRequest != nil {
@@ -160,11 +162,13 @@ func (m *Send) prepareSingle(props *sendProperties) error {
 	case props.badDelay:
 		return badDelay(props)
 	case half:
-		return m.prepareHalf(props)
+		return m.prepareHalf(props, due > 0)
 	case kind == record.SysFlagPrepared, kind == record.SysFlagRollback:
 		return failure(ErrIllegalMessage, "a prepared or rollback message (sysFlag %d) cannot be sent", msg.SysFlag)
 	case props.level > 0 && !dead:
 		return m.prepareDelayed(props)
+	case due > 0 && !dead:
+		return m.prepareTimer(due)
 	}
 	m.props = record.AppendStoredProperties(m.props[:0], msg.Properties, s.ClusterName)
 	msg.Properties = m.props
@@ -184,7 +188,7 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 	if props.badDelay {
 		return badDelay(props)
 	}
-	if err := s.checkTimer(msg.Topic, props); err != nil {
+	if _, err := m.timerDue(msg.Properties, props); err != nil {
 		return err
 	}
 	m.props = record.AppendRequestProperties(m.props[:0], msg.Properties, s.ClusterName)
@@ -196,7 +200,7 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 			return &Error{Reason: ErrInvalid, Cause: err}
 		}
 		rest = more
-		if err := s.checkBatchEntry(msg.Topic, &e); err != nil {
+		if err := m.checkBatchEntry(&e); err != nil {
 			return err
 		}
 		m.merged = record.JoinProperties(m.merged[:0], e.Properties, m.props)
@@ -215,15 +219,16 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 }
 
 // checkBatchEntry refuses a message with a delay, because all messages of a batch are stored in one queue.
-func (s *Service) checkBatchEntry(topic []byte, e *record.BatchEntry) error {
-	if err := checkBody(topic, e.Body); err != nil {
+func (m *Send) checkBatchEntry(e *record.BatchEntry) error {
+	if err := checkBody(m.Message.Topic, e.Body); err != nil {
 		return err
 	}
 	props := readSendProperties(e.Properties)
 	if props.level > 0 {
 		return failure(ErrIllegalMessage, "a message of a batch has a delay level, send it alone")
 	}
-	return s.checkTimer(topic, &props)
+	_, err := m.timerDue(e.Properties, &props)
+	return err
 }
 
 func badDelay(props *sendProperties) error {

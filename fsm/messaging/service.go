@@ -26,6 +26,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/timer"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -53,6 +54,8 @@ type Config struct {
 	// TraceTopicEnable makes the leader create the topic of message traces, and store the region and the trace switch
 	// with each message.
 	TraceTopicEnable bool
+	// TimerMaxDelay is how far ahead a timer message may be due (each protocol's own limit).
+	TimerMaxDelay time.Duration
 	// CaughtUp reports whether this node has once held all that a leader had applied since this node started.
 	CaughtUp func() bool
 	// PeersFull reports whether so many other voters' disks are full that a majority could not store a message. It is
@@ -71,6 +74,8 @@ type Service struct {
 	Config
 	// Counts has the figures that RocketMQ's tools show.
 	Counts stats.Counts
+	// Timers delivers timer messages while its Run runs.
+	Timers *timer.Service
 
 	segmentSize atomic.Int64 // from the cluster's settings, 0 until they are known
 	delayLevels atomic.Int32 // their number, likewise
@@ -108,6 +113,8 @@ func New(cfg Config) *Service {
 	s.locks.s = s
 	s.pop.init(s)
 	cfg.Store.OnArrival(s.parked.arrived)
+	s.Timers = s.newTimers()
+	s.wg.Go(func() { s.Timers.Follow(s.ctx) })
 	s.StateChanged(cfg.Raft.State())
 	for _, loop := range []func(){s.parked.run, s.offsets.run, s.runPop, s.housekeep} {
 		s.wg.Go(loop)

@@ -64,6 +64,7 @@ func (s *Service) endCommand(req *End) (*command.TransactionEnd, error) {
 		case req.Commit:
 			m.SysFlag = m.SysFlag&^record.SysFlagTransaction | record.SysFlagCommit
 			m.PreparedTransactionOffset = m.PhyOffset
+			s.startTimer(m)
 			end.Outcome, end.Records, end.Count = command.Committed, record.Append(nil, m), 2
 		}
 		end.Records = record.Append(end.Records, &record.Message{

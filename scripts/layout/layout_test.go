@@ -22,7 +22,7 @@ const everybodys = "commitlog/record"
 // /... means everything below.
 var mayImport = map[string][]string{
 	// the binary: settings and the server's start
-	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata",
+	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/timer",
 		"fsm/backup", "fsm/datadir", "fsm/raftlog", "fsm/raftnode", "transport/auth", "transport/keys",
 		"transport/remoting"},
 	"cmd/raftmq/config": {"cmd/raftmq/setting", "commitlog/store", "fsm/...", "membership/route", "transport/keys",
@@ -109,7 +109,7 @@ var mayImport = map[string][]string{
 	"fsm/metadata":     {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
 	"fsm/raftnode":     {"fsm/raftlog"},
 	// no frame, code, connection or client: nothing of transport and membership
-	"fsm/messaging": {"fsm/pop", "fsm/pop/inflight",
+	"fsm/messaging": {"fsm/pop", "fsm/pop/inflight", "fsm/timer",
 		"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
 		"fsm/messaging/stats", "fsm/metadata", "fsm/raftnode"},
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",

@@ -84,6 +84,10 @@ var byReason = refusals{
 	messaging.ErrNotResumable:       {failed, RemarkNotResumed},
 	messaging.ErrStaleHandle:        {remoting.ResponseNoMessage, "{error}"},
 	messaging.ErrLevel:              {remoting.ResponseRequestCodeNotSupported, "{error}"},
+	messaging.ErrTimerTime:          {illegal, "{error}"},
+	messaging.ErrTimerLevel:         {illegal, "{error}"},
+	messaging.ErrRecallHandle:       {remoting.ResponseIllegalOperation, "recall failed: {error}"},
+	messaging.ErrRecallLate:         {remoting.ResponseIllegalOperation, "recall failed: {error}"},
 	messaging.ErrFilterType:         {failed, "The broker does not support consumer to filter message by {name}"},
 	messaging.ErrFilter:             {badFilter, "{error}"},
 }

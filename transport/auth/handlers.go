@@ -62,6 +62,11 @@ func (a *Access) Sees(cmd *remoting.Command, topic string) bool {
 	return a.shows(cmd, func(q *question) { q.topic([]byte(topic), describe|List) })
 }
 
+// Reads reports whether the user of a request may read a topic's messages. Unlike May, it counts no refusal.
+func (a *Access) Reads(cmd *remoting.Command, topic []byte) bool {
+	return a.shows(cmd, func(q *question) { q.topic(topic, Read) })
+}
+
 // SeesGroup reports whether the user of a request may see a group's progress.
 func (a *Access) SeesGroup(cmd *remoting.Command, group string) bool {
 	return a.shows(cmd, func(q *question) { q.group([]byte(group), describeGroup) })

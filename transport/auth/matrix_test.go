@@ -15,7 +15,7 @@ var (
 		// their handlers look at each topic
 		remoting.RequestGetAllMessageRequestMode,
 		remoting.RequestViewMessageByID, remoting.RequestListTopics, remoting.RequestGetAllTopicConfig,
-		remoting.RequestGetAllTopicListFromNameServer,
+		remoting.RequestGetAllTopicListFromNameServer, remoting.RequestListTimers,
 		remoting.RequestGetTopicsByCluster, remoting.RequestListGroups, remoting.RequestGetAllSubscriptionGroupConfig,
 		// they show the names and addresses that every route has
 		remoting.RequestGetBrokerClusterInfo, remoting.RequestGetSystemTopicListFromBroker,

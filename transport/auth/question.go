@@ -117,7 +117,8 @@ func shared(name []byte, do Action) bool {
 // ofAllTeams reports whether a topic is one of the broker's own that hold or describe messages of any topic.
 func ofAllTeams(name []byte) bool {
 	switch string(name) {
-	case record.ScheduleTopic, record.HalfTopic, record.OpHalfTopic, record.CheckMaxTopic, record.TraceTopic:
+	case record.ScheduleTopic, record.HalfTopic, record.OpHalfTopic, record.CheckMaxTopic, record.TraceTopic,
+		record.TimerTopic:
 		return true
 	}
 	return false

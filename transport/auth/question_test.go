@@ -67,8 +67,9 @@ func TestInternalTopics(t *testing.T) {
 	k.user("letter", "", allow("Topic:S*", "Sub"), allow("Topic:R*", "Sub"), allow("Topic:T*", "Sub"))
 	k.user("all", "", allow("*", "All"))
 	k.user("named", "", allow("Topic:RMQ_SYS_*", "Sub"), allow("Topic:"+record.ScheduleTopic, "Sub"),
-		allow("Topic:"+record.CheckMaxTopic, "Sub"), allow("Topic:%DLQ%*", "Sub"))
-	for _, name := range []string{record.ScheduleTopic, record.HalfTopic, record.OpHalfTopic,
+		allow("Topic:"+record.CheckMaxTopic, "Sub"), allow("Topic:%DLQ%*", "Sub"),
+		allow("Topic:"+record.TimerTopic, "Sub"))
+	for _, name := range []string{record.ScheduleTopic, record.TimerTopic, record.HalfTopic, record.OpHalfTopic,
 		record.CheckMaxTopic, record.TraceTopic, "%DLQ%hr-g"} {
 		for who, want := range map[string]bool{"most": false, "letter": false, "all": true, "named": true} {
 			verdicts{
@@ -96,6 +97,8 @@ func TestCopies(t *testing.T) {
 		{"wide", record.ScheduleTopic, "mine", "hr-pay", true}, // its sender has set the property
 		{"wide", record.ScheduleTopic, "%RETRY%g", "hr-pay", false},
 		{"wide", record.HalfTopic, "other", "", false},
+		{"wide", record.TimerTopic, "mine", "", true},
+		{"wide", record.TimerTopic, "other", "", false},
 		{"member", "%RETRY%g", "", "other", true},
 		{"member", "%RETRY%g", "", "hr-pay", false},
 		{"member", "%RETRY%h", "", "other", false},

@@ -175,6 +175,7 @@ var rules = map[int32]rule{
 	remoting.RequestSendBatchMessage:   send("b").isFrequent(),
 	remoting.RequestSendReplyMessage:   send("topic", replies),
 	remoting.RequestSendReplyMessageV2: send("b", replies),
+	remoting.RequestRecallMessage:      need(onTopic("topic", Pub)),
 	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)),
 
 	// consumers
@@ -292,6 +293,7 @@ var rules = map[int32]rule{
 	// RaftMQ's own
 	remoting.RequestNodeStatus:         need(onCluster(Get)),
 	remoting.RequestListGroups:         need(anyUser),
+	remoting.RequestListTimers:         need(anyUser),
 	remoting.RequestListTopics:         need(anyUser),
 	remoting.RequestHistory:            need(historyInBody),
 	remoting.RequestHistorySample:      need(onlyNodes),

@@ -128,6 +128,7 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	s.Handle(remoting.RequestQueryMessage, b.queryMessage)
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
 	s.Handle(remoting.RequestEndTransaction, b.leader.Only(b.refuseUnavailable, b.endTransaction))
+	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.refuseUnavailable, b.recall))
 	s.Handle(remoting.RequestResumeCheckHalfMessage, b.leader.Only(b.refuseUnavailable, b.resumeHalf))
 	s.Handle(remoting.RequestHeartBeat, b.heartbeat)
 	s.Handle(remoting.RequestUnregisterClient, b.unregister)

@@ -159,6 +159,7 @@ func (m *send) appendAnswer(dst []byte) []byte {
 		Region:      region,
 		TraceOn:     true,
 	}
+	resp.RecallHandle = m.RecallHandle
 	if m.Unflushed {
 		resp.Code = remoting.ResponseFlushDiskTimeout
 	}

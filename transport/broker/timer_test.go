@@ -1,69 +1,58 @@
 package broker
 
 import (
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/transport/remoting"
 )
 
-// A message that is to come later must not come at once.
-func TestTimerMessages(t *testing.T) {
+func TestTimerMessageAndItsRecall(t *testing.T) {
+	n := newNode(t)
+	n.putTopic("T", 2)
+	c := n.dial()
+	const props = "UNIQ_KEY\x01key\x02TIMER_DELAY_SEC\x013600"
+	resp := want(t, c.send("T", 1, props, []byte("x")), remoting.ResponseMessageIllegal)
+	if !strings.Contains(resp.Remark, "raftmq cluster upgrade") {
+		t.Errorf("below the feature level the remark is %q", resp.Remark)
+	}
+	must(n.tables.RaiseLevel(command.Raise{Level: command.LevelTimers}))
+	sent := want(t, c.send("T", 1, props, []byte("x")), 0)
+	handle := sent.GetString("recallHandle")
+	if sent.GetString("queueId") != "1" || handle == "" {
+		t.Fatalf("the answer has %v", sent.Ext)
+	}
+	if resp := want(t, c.send("T", 1, "UNIQ_KEY\x01other", []byte("x")), 0); resp.Get("recallHandle") != nil {
+		t.Error("an ordinary message has a recall handle")
+	}
+	recall := func(topic, handle string, code int32) *remoting.Command {
+		t.Helper()
+		return want(t, c.call(remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle), code)
+	}
+	if id := recall("T", handle, 0).GetString("msgId"); id != "key" {
+		t.Errorf("the recall answers the id %q", id)
+	}
+	recall("T", "garbage", remoting.ResponseIllegalOperation)
+	recall("None", handle, remoting.ResponseTopicNotExist)
+	want(t, c.send("T", 0, "TIMER_DELAY_SEC\x01259201", []byte("x")), remoting.ResponseMessageIllegal)
+}
+
+// The messages of a batch are stored in one queue, so one that is to come later would come at once.
+func TestBatchWithALaterMessageIsRefused(t *testing.T) {
 	n := newNode(t)
 	n.putTopic("T", 1)
+	must(n.tables.RaiseLevel(command.Raise{Level: command.LevelTimers}))
 	c := n.dial()
-	later := strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10)
-	past := strconv.FormatInt(time.Now().Add(-time.Hour).UnixMilli(), 10)
-	for _, tc := range []struct {
-		topic, props string
-		refused      bool
-	}{
-		{"T", "TIMER_DELAY_MS\x011500", true},
-		{"T", "TIMER_DELAY_SEC\x017", true},
-		{"T", "TIMER_DELIVER_MS\x01" + later, true},
-		{"T", "__STARTDELIVERTIME\x01" + later, true},
-		{"T", "__STARTDELIVERTIME\x01soon", true},
-		{"T", "TRAN_MSG\x01true\x02PGROUP\x01pg\x02TIMER_DELAY_SEC\x017", true},
-		{"T", "TIMER_DELAY_MS\x010", false},
-		{"T", "TIMER_DELIVER_MS\x01" + past, false},
-		{"T", "__STARTDELIVERTIME\x01" + past, false},
-		{"T", "TIMER_DELAY_MS\x011500\x02DELAY\x013", false},
-		{"%RETRY%g", "TIMER_DELAY_MS\x011500", false},
-	} {
-		before := n.raft.Kinds[command.KindAppend].Load()
-		resp := c.send(tc.topic, 0, tc.props, []byte("x"))
-		if !tc.refused {
-			want(t, resp, 0)
-			continue
-		}
-		want(t, resp, remoting.ResponseMessageIllegal)
-		if !strings.HasPrefix(resp.Remark, "timer messages are not supported: property ") {
-			t.Errorf("%q: remark %q", tc.props, resp.Remark)
-		}
-		if n.raft.Kinds[command.KindAppend].Load() != before {
-			t.Errorf("%q: something was stored", tc.props)
-		}
-		if strings.Contains(tc.props, "TRAN_MSG") {
-			continue // no part of a batch
-		}
+	for _, props := range []string{"TIMER_DELAY_MS\x011500", "DELAY\x013"} {
 		entries := record.AppendBatchEntry(batchBody("a"), record.BatchEntry{
 			Body:       []byte("b"),
-			Properties: []byte(tc.props),
+			Properties: []byte(props),
 		})
-		resp = c.send(tc.topic, 0, "", entries, "batch", "true")
-		want(t, resp, remoting.ResponseMessageIllegal)
-		resp = c.send(tc.topic, 0, tc.props, batchBody("a"), "batch", "true")
-		want(t, resp, remoting.ResponseMessageIllegal)
+		want(t, c.send("T", 0, "", entries, "batch", "true"), remoting.ResponseMessageIllegal)
+		want(t, c.send("T", 0, props, batchBody("a"), "batch", "true"), remoting.ResponseMessageIllegal)
 	}
-	entries := record.AppendBatchEntry(batchBody("a"), record.BatchEntry{
-		Body:       []byte("b"),
-		Properties: []byte("DELAY\x013"),
-	})
-	want(t, c.send("T", 0, "", entries, "batch", "true"), remoting.ResponseMessageIllegal)
 }
 
 // To 5.x clients transactionId of an answer is the message's own id, whatever kind of message it is.

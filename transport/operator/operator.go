@@ -23,6 +23,7 @@ import (
 	"raftmq/fsm/delay"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/timer"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
 	"raftmq/membership/clients"
@@ -68,6 +69,7 @@ type Config struct {
 	Tables       *metadata.Tables
 	CatchUp      *fsm.CatchUp
 	Delay        *delay.Deliverer
+	Timers       *timer.Service
 	Transactions *transaction.Service
 	Marks        *audit.Marks
 	Auditor      *audit.Auditor
@@ -133,6 +135,7 @@ func (o *Operator) Register(s *transport.Server) {
 	onLeader(o, s, remoting.RequestUpgrade, o.upgrade)
 	onLeader(o, s, remoting.RequestListGroups, o.cfg.Broker.ListGroups)
 	onLeader(o, s, remoting.RequestListTopics, o.cfg.Broker.ListTopics)
+	onLeader(o, s, remoting.RequestListTimers, o.cfg.Broker.ListTimers)
 	onLeader(o, s, remoting.RequestResetOffsets, o.cfg.Broker.ResetOffsets)
 	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Broker.ResendDeadLetters)
 

@@ -259,6 +259,7 @@ var requestNames = map[int32]string{
 	RequestBackupStart:                          "BACKUP_START",
 	RequestBackupState:                          "BACKUP_STATE",
 	RequestListGroups:                           "LIST_GROUPS",
+	RequestListTimers:                           "LIST_TIMERS",
 	RequestListTopics:                           "LIST_TOPICS",
 	RequestResetOffsets:                         "RESET_OFFSETS",
 	RequestHistorySample:                        "HISTORY_SAMPLE",

@@ -25,6 +25,8 @@ type SendResponse struct {
 	// TransactionID is what a 5.x broker adds (the message's UNIQ_KEY); nil leaves it
 	// out, as 4.9 does.
 	TransactionID []byte
+	// RecallHandle names a timer message for its recall; empty leaves it out.
+	RecallHandle string
 }
 
 // AppendSendResponse appends the whole frame of s, length included, without
@@ -77,6 +79,9 @@ func (s *SendResponse) appendJSONExt(dst []byte) []byte {
 		dst = strconv.AppendInt(dst, s.QueueOffset, 10)
 		dst = append(dst, '"')
 	}
+	if s.RecallHandle != "" {
+		dst = appendJSONString(append(dst, `,"recallHandle":`...), []byte(s.RecallHandle))
+	}
 	return append(dst, '}')
 }
 
@@ -101,6 +106,9 @@ func (s *SendResponse) appendBinaryExt(dst []byte) []byte {
 	}
 	if s.TransactionID != nil {
 		dst = appendBinaryField(dst, "transactionId", s.TransactionID)
+	}
+	if s.RecallHandle != "" {
+		dst = appendBinaryField(dst, "recallHandle", []byte(s.RecallHandle))
 	}
 	dst = appendBinaryBool(dst, "TRACE_ON", s.TraceOn)
 	if s.Region != nil {
@@ -135,6 +143,8 @@ func (s *SendResponse) Decode(c *Command) error {
 			s.QueueOffset, hasOffset = d.int64(f), true
 		case "transactionId":
 			s.TransactionID = f.Value
+		case "recallHandle":
+			s.RecallHandle = string(f.Value)
 		case "MSG_REGION":
 			s.Region = f.Value
 		case "TRACE_ON":

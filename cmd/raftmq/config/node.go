@@ -108,6 +108,7 @@ type Node struct {
 	AutoCreateGroup          bool
 	DefaultTopicQueues       int
 	MessageDelayLevel        string
+	TimerMaxDelay            time.Duration
 	TransactionTimeout       time.Duration
 	TransactionCheckInterval time.Duration
 	TransactionCheckMax      int

@@ -55,6 +55,7 @@ func (r *Replica) newServices() {
 		Interval: cfg.CleanResourceInterval,
 		Current:  func() retention.Limits { return r.running().Retention() },
 		Spare:    r.followerHasSpace,
+		Keep:     r.messaging.Timers.Keep,
 		Now:      cfg.Now,
 		Logger:   r.logger,
 	})
@@ -105,6 +106,7 @@ func (r *Replica) startLeading() {
 	r.leading.start(r.ctx,
 		reconciler.Run,
 		r.services.delay.Run,
+		r.messaging.Timers.Run,
 		r.services.transactions.Run,
 		r.services.retention.Run,
 		r.services.auditor.Run,

@@ -2,6 +2,7 @@ package tool
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
+	"raftmq/transport/admin"
 
 	"github.com/spf13/cobra"
 )
@@ -18,6 +20,8 @@ type produceOptions struct {
 	topic      string
 	tag, key   string
 	properties []string
+	delay      time.Duration
+	at         string
 	verbose    bool
 }
 
@@ -36,7 +40,8 @@ stored twice.
 A byte-order mark is removed, and text with a UTF-16 byte-order mark is converted to UTF-8. All
 other bytes are sent unchanged.`,
 		Example: `  echo hello | raftmq produce --topic greetings --tag en
-  raftmq produce --topic lines --verbose < file.txt`,
+  raftmq produce --topic lines --verbose < file.txt
+  echo "call back" | raftmq produce --topic reminders --delay 90m`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			properties, err := o.propertiesText()
@@ -58,7 +63,11 @@ other bytes are sent unchanged.`,
 	fs.StringVar(&o.key, "key", "", "`keys` of the messages, separated by spaces")
 	fs.StringArrayVar(&o.properties, "property", nil,
 		"additional property of the messages, as `name=value`; may be repeated")
-	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print where each message went: queue, offset, message id")
+	fs.DurationVar(&o.delay, "delay", 0, "deliver each message this long after it is stored")
+	fs.StringVar(&o.at, "at", "", "deliver the messages at this `time`, such as 18:30 or 2027-03-01T08:00:00Z")
+	cmd.MarkFlagsMutuallyExclusive("delay", "at")
+	fs.BoolVarP(&o.verbose, "verbose", "v", false,
+		"print where each message went: queue, offset, message id, and the recall handle of a timer message")
 	return completing(result.Flag(cmd), nil)
 }
 
@@ -94,5 +103,24 @@ func (o *produceOptions) propertiesText() ([]byte, error) {
 			return nil, err
 		}
 	}
-	return text, nil
+	return o.appendTime(text, time.Now())
+}
+
+// appendTime adds the property that --delay or --at asks for.
+func (o *produceOptions) appendTime(text []byte, now time.Time) ([]byte, error) {
+	switch {
+	case o.delay < 0:
+		return nil, setting.FlagError("delay", o.delay, "allowed: a duration that is not negative")
+	case o.delay > 0:
+		millis := (o.delay + time.Millisecond - 1).Milliseconds()
+		return record.AppendProperty(text, record.PropertyTimerDelayMillis, strconv.FormatInt(millis, 10)), nil
+	case o.at == "":
+		return text, nil
+	}
+	at, err := admin.ParseTime(o.at, now)
+	if err != nil || !at.After(now) {
+		return nil, setting.FlagError("at", o.at, "allowed: a time in the future, such as 18:30 (today), "+
+			"2027-03-01 08:00 or 2027-03-01T08:00:00Z; for a duration use --delay")
+	}
+	return record.AppendProperty(text, record.PropertyTimerDeliverMillis, strconv.FormatInt(at.UnixMilli(), 10)), nil
 }

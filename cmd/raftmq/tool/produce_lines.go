@@ -71,7 +71,7 @@ func newLineProducer(
 
 // notInBatches reports whether brokers take such messages only one by one.
 func notInBatches(o *produceOptions) bool {
-	if strings.HasPrefix(o.topic, "%") { // retries and dead letters
+	if strings.HasPrefix(o.topic, "%") || o.delay > 0 || o.at != "" { // "%" begins retry and dead letter topics
 		return true
 	}
 	for _, p := range o.properties {

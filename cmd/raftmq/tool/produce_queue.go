@@ -175,9 +175,13 @@ func (q *queueSender) invoke(ctx context.Context, batch []line, request *remotin
 	}
 	ids := strings.Split(resp.GetString("msgId"), ",")
 	first, _ := strconv.ParseInt(resp.GetString("queueOffset"), 10, 64)
+	handle := resp.GetString("recallHandle")
+	if handle != "" {
+		handle = " handle " + handle
+	}
 	return q.p.stored(batch, func(i int) string {
-		return fmt.Sprintf("%s/%s offset %d id %s\n", q.queue.broker, resp.GetString("queueId"), first+int64(i),
-			ids[min(i, len(ids)-1)])
+		return fmt.Sprintf("%s/%s offset %d id %s%s\n", q.queue.broker, resp.GetString("queueId"), first+int64(i),
+			ids[min(i, len(ids)-1)], handle)
 	})
 }
 

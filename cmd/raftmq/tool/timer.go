@@ -1,0 +1,101 @@
+package tool
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
+)
+
+func newTimerCommand() *cobra.Command {
+	return cli.Parent(&cobra.Command{
+		Use:   "timer",
+		Short: "List and recall timer messages",
+		Long: `A timer message waits until the time that its producer has chosen. "raftmq produce" sends one with
+--delay or --at.`,
+	}, newTimerListCommand(), newTimerRecallCommand())
+}
+
+func newTimerListCommand() *cobra.Command {
+	topic, most, handles := "", 20, false
+	cmd := cli.Asks(&cobra.Command{
+		Use:   "list",
+		Short: "List the timer messages that wait",
+		Long: `Lists the timer messages that wait, the earliest first. "raftmq message get ID" shows a whole
+message. The count at the end is that of all topics, and includes recalled messages until their time.`,
+		Example: "  raftmq timer list --topic reminders --max 5",
+		Args:    cobra.NoArgs,
+	}, func(ctx context.Context, a *admin.Admin, _ []string) (admin.Timers, error) {
+		if most < 0 || most > remoting.MaxTimers {
+			return admin.Timers{}, setting.FlagError("max", most, fmt.Sprint("allowed: 0 to ", remoting.MaxTimers))
+		}
+		return a.Timers(ctx, topic, most)
+	}, func(out io.Writer, list admin.Timers) error { return writeTimers(out, list, handles) })
+	cmd.Flags().StringVar(&topic, "topic", "", "list only the messages for this `topic`")
+	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
+	cmd.Flags().BoolVar(&handles, "handles", false, "show the handles that \"raftmq timer recall\" needs")
+	return completing(cmd, nil)
+}
+
+func writeTimers(out io.Writer, list admin.Timers, handles bool) error {
+	w := result.Table(out)
+	last := "ID"
+	if handles {
+		last = "RECALL HANDLE"
+	}
+	if len(list.Messages) > 0 {
+		fmt.Fprintln(w, "DUE\tTOPIC\tQUEUE\tTAG\tKEYS\t"+last)
+	}
+	for _, m := range list.Messages {
+		if last = m.ID; handles {
+			last = m.RecallHandle
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%s\n", timeText(m.Due), m.Topic, m.QueueID,
+			result.Printable(m.Tag, false), result.Printable(m.Keys, false), last)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	more := ""
+	if list.More {
+		more = "; the list ends before the last one"
+	}
+	return result.Wrote(fmt.Fprintf(out, "%d listed, %d pending in all topics%s\n", len(list.Messages), list.Pending,
+		more))
+}
+
+// recalled is the result of "timer recall".
+type recalled struct {
+	Topic     string `json:"topic"`
+	UniqueKey string `json:"uniqueKey"`
+}
+
+func newTimerRecallCommand() *cobra.Command {
+	var topic string
+	cmd := cli.Asks(&cobra.Command{
+		Use:   "recall HANDLE",
+		Short: "Keep a timer message from being delivered",
+		Long: `Recalls a timer message before its time. Its producer got the handle with the answer to the send, and
+"raftmq timer list --handles" shows it too. A recall can be repeated.`,
+		Example: "  raftmq timer recall --topic reminders djEgcmVtaW5kZXJzIGJyb2tlci1hIDE4MDAwMDAwMDAwMDAgQUI=",
+		Args:    cobra.ExactArgs(1),
+	}, func(ctx context.Context, a *admin.Admin, args []string) (recalled, error) {
+		if err := checkTopic(topic); err != nil {
+			return recalled{}, err
+		}
+		key, err := a.Recall(ctx, topic, args[0])
+		return recalled{topic, key}, err
+	}, func(out io.Writer, r recalled) error {
+		return result.Wrote(fmt.Fprintf(out, "message %s of topic %s will not be delivered\n",
+			result.Printable(r.UniqueKey, false), r.Topic))
+	})
+	cmd.Flags().StringVar(&topic, "topic", "", "`topic` that the message is for")
+	return completing(cmd, nil)
+}

@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"raftmq/transport/remoting"
+)
+
+// Timer is a timer message that waits.
+type Timer struct {
+	remoting.TimerSummary
+	Due    time.Time `json:"due"`
+	Broker string    `json:"broker"`
+}
+
+// Timers are the earliest timer messages that wait.
+type Timers struct {
+	// Pending counts the messages of all topics. A recalled message counts until its time.
+	Pending  int64   `json:"pending"`
+	Messages []Timer `json:"messages"`
+	// More says that later messages may wait too.
+	More bool `json:"more"`
+}
+
+// Timers lists up to limit messages, at most remoting.MaxTimers, by their time. An empty topic stands for all that the
+// user may read.
+func (a *Admin) Timers(ctx context.Context, topic string, limit int) (Timers, error) {
+	all := Timers{Messages: []Timer{}}
+	brokers, err := a.cluster.BrokerNames(ctx)
+	if err != nil {
+		return all, err
+	}
+	for _, broker := range brokers {
+		var page remoting.TimerPage
+		req := remoting.TimersRequest{Topic: topic, Limit: limit}
+		if err := a.operate(ctx, broker, remoting.RequestListTimers, req, &page); err != nil {
+			return all, err
+		}
+		all.Pending, all.More = all.Pending+page.Pending, all.More || page.More
+		for _, m := range page.Messages {
+			all.Messages = append(all.Messages, Timer{m, time.UnixMilli(m.DueMillis), broker})
+		}
+	}
+	slices.SortStableFunc(all.Messages, func(a, b Timer) int { return cmp.Compare(a.DueMillis, b.DueMillis) })
+	if len(all.Messages) > limit {
+		all.Messages, all.More = all.Messages[:limit], true
+	}
+	return all, nil
+}
+
+// Recall keeps a timer message from being delivered, and returns its unique key.
+func (a *Admin) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
+	resp, err := a.ask(ctx, "", remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle)
+	if answered(err, remoting.ResponseIllegalOperation) {
+		return "", errors.New(resp.Remark) // a text for people
+	} else if err != nil {
+		return "", err
+	}
+	return resp.GetString("msgId"), nil
+}

@@ -1,0 +1,38 @@
+package remoting
+
+// RequestListTimers returns the earliest timer messages that wait; body TimersRequest, answer TimerPage.
+const RequestListTimers int32 = 9090
+
+// MaxTimers is the most messages of a TimerPage.
+const MaxTimers = 1000
+
+// TimersRequest is the body of RequestListTimers.
+type TimersRequest struct {
+	// Topic is empty for all topics that the user may read.
+	Topic string `json:"topic,omitempty"`
+	// Limit is 0 to MaxTimers. With 0 the answer has only the count.
+	Limit int `json:"limit"`
+}
+
+// TimerPage is the answer to RequestListTimers.
+type TimerPage struct {
+	// Pending counts the messages of all topics. A recalled message counts until its time.
+	Pending  int64          `json:"pending"`
+	Messages []TimerSummary `json:"messages"`
+	// More says that later messages may wait too.
+	More bool `json:"more"`
+}
+
+// TimerSummary describes a timer message that waits.
+type TimerSummary struct {
+	Topic        string `json:"topic"`
+	QueueID      int32  `json:"queue"`
+	DueMillis    int64  `json:"dueMillis"`
+	ID           string `json:"id"` // the offset message id
+	UniqueKey    string `json:"uniqueKey"`
+	Keys         string `json:"keys"`
+	Tag          string `json:"tag"`
+	Size         int    `json:"size"` // of the stored body, in bytes
+	RecallHandle string `json:"recallHandle"`
+}
+
