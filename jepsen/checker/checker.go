@@ -214,7 +214,7 @@ func (v *view) expired(node string, op *history.Op) bool {
 // acked calls f for every acknowledged send that is to be visible, by process and in order of sending.
 func (v *view) acked(f func(*history.Op)) {
 	for _, value := range v.values {
-		if op := v.sends[value]; op.Outcome == history.OK && op.Wish != history.WishRollback {
+		if op := v.sends[value]; op.Outcome == history.OK && op.Expected() {
 			f(op)
 		}
 	}

@@ -9,6 +9,7 @@ const (
 	Offsets     = "offsets"
 	Batch       = "batch"
 	Delay       = "delay"
+	Timer       = "timer"
 	Transaction = "transaction"
 	Retry       = "retry"
 	Pop         = "pop"
@@ -41,6 +42,7 @@ func checks() []check {
 		{"key out of order", keyOrder},
 		{"two owners of a queue", twoOwners},
 		{"delay not kept", delayKept},
+		{"recall not kept", recallKept},
 		{"transaction not kept", transactionKept},
 		{"retry not kept", retryKept},
 		{"pop not kept", popKept},
@@ -95,6 +97,8 @@ func Checks(workload string) []string {
 		return slices.Concat(stored, placed, []string{"key out of order", "two owners of a queue"}, ended)
 	case Delay:
 		return slices.Concat(stored, []string{"delivered again", "never delivered to a group", "delay not kept"}, ended)
+	case Timer:
+		return append(Checks(Delay), "recall not kept")
 	case Transaction:
 		return slices.Concat(stored, []string{"delivered again", "never delivered to a group", "transaction not kept"},
 			ended)

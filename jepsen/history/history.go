@@ -111,7 +111,14 @@ const (
 	WishRollback = "rollback" // one that is never to be
 	WishRetry    = "retry"    // fails at the first deliveries and is to come again
 	WishDead     = "dead"     // fails always and is to end as a dead letter
+	WishRecalled = "recalled" // a timer message whose recall was acknowledged
+	WishEither   = "either"   // a timer message whose recall may have come too late
 )
+
+// Expected reports whether the message of a send must be delivered once the send is acknowledged.
+func (op *Op) Expected() bool {
+	return op.Wish != WishRollback && op.Wish != WishRecalled && op.Wish != WishEither
+}
 
 // RunInfo tells what is needed to check a history without the program that made it.
 type RunInfo struct {

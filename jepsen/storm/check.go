@@ -14,6 +14,7 @@ import (
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/remoting"
 )
 
 // The storm's own checks. Those of the history are checker.Checks(checker.Storm).
@@ -67,6 +68,9 @@ func (t *trial) check(ctx context.Context, all bool) error {
 	if found := t.inspectNodes(); len(found) > 0 {
 		return found
 	}
+	if err := t.awaitTimers(ctx); err != nil {
+		return err
+	}
 	if err := t.compareLogs(ctx); err != nil {
 		return err
 	}
@@ -79,6 +83,23 @@ func (t *trial) check(ctx context.Context, all bool) error {
 	}
 	t.report.Checks++
 	return t.checkRaftFiles(ctx)
+}
+
+// awaitTimers waits until the leader has delivered all timer messages.
+func (t *trial) awaitTimers(ctx context.Context) error {
+	return t.during(ctx, "the delivery of all timer messages", func(ctx context.Context) error {
+		for i := 0; ctx.Err() == nil; i++ {
+			n := t.nodes[i%len(t.nodes)]
+			var page remoting.TimerPage
+			try, cancel := context.WithTimeout(ctx, requestTimeout)
+			err := n.Admin(try, remoting.RequestListTimers, remoting.TimersRequest{Limit: 1}, &page)
+			if cancel(); err == nil && len(page.Messages) == 0 {
+				break
+			}
+			time.Sleep(lookEvery)
+		}
+		return nil
+	})
 }
 
 // compareLogs waits until all nodes have applied the same entries, and compares their commit logs.

@@ -18,6 +18,8 @@ const (
 	group  = "storm"
 	// requestTimeout is how long a client waits for an answer, as stock clients do.
 	requestTimeout = 3 * time.Second
+	// timerEvery is how many sends have one timer message, which falls due during the next faults.
+	timerEvery = 7
 	// probeEvery is the time between two sends that only show that the cluster still takes writes.
 	probeEvery = 100 * time.Millisecond
 )
@@ -153,8 +155,12 @@ func (l *load) send(ctx context.Context, n *node, topic string, size int) (ok bo
 	l.call(ctx, n, func(ctx context.Context, c *workload.Caller) {
 		serial, sent := l.serial.Add(1), time.Now()
 		queue := int32(serial % queues)
+		m := workload.NewMessage(fmt.Sprint("m", serial), size)
+		if serial%timerEvery == 0 {
+			m.Delay = time.Duration(1+serial%300) * time.Millisecond
+		}
 		var offset int64
-		if offset, ok = c.Send(ctx, l.rec, topic, queue, workload.NewMessage(fmt.Sprint("m", serial), size)); !ok {
+		if offset, ok = c.Send(ctx, l.rec, topic, queue, m); !ok {
 			return
 		}
 		l.mu.Lock()
@@ -164,7 +170,7 @@ func (l *load) send(ctx context.Context, n *node, topic string, size int) (ok bo
 		if l.mu.longestStall = max(l.mu.longestStall, gap); gap > MaxStall {
 			l.mu.stalls = append(l.mu.stalls, stall{l.mu.lastAck, time.Now()})
 		}
-		l.mu.lastAck, l.mu.ends[queue] = time.Now(), offset+1
+		l.mu.lastAck, l.mu.ends[queue] = time.Now(), max(l.mu.ends[queue], offset+1)
 		if sent.After(l.mu.lastSent) {
 			l.mu.lastSent = sent
 		}

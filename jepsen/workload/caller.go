@@ -28,7 +28,7 @@ func (c *Caller) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 	return resp, err
 }
 
-// Send sends a message once and returns its queue offset, if it was acknowledged.
+// Send sends a message once and returns its queue offset, if it was acknowledged; -1 for a timer message.
 func (c *Caller) Send(
 	ctx context.Context, rec *history.Recorder, topic string, queue int32, m *Message,
 ) (offset int64, ok bool) {
@@ -43,6 +43,7 @@ func (c *Caller) Send(
 		Queue:    queue,
 		Offset:   -1,
 		Attempts: 1,
+		Delay:    m.Delay,
 		Size:     len(m.Body),
 		Sum:      crc32.ChecksumIEEE(m.Body),
 	})
@@ -53,6 +54,8 @@ func (c *Caller) Send(
 		ack, err = sendAnswer(resp, c.Node)
 	}
 	switch {
+	case err == nil && m.Delay > 0: // the offset is that of the queue in which it waits
+		op.Outcome, op.Queue, ack.Offset = history.OK, -1, -1
 	case err == nil:
 		op.Outcome, op.Queue, op.Offset = history.OK, ack.Queue, ack.Offset
 	case errors.Is(err, ErrRefused):

@@ -62,6 +62,7 @@ func Kinds() []Kind {
 		{Name: checker.Batch, About: "batches of 2 to 12: whole or not at all"},
 		{Name: checker.Delay, About: "delay levels of 1 to 7 s: not early, not late, once",
 			Flags: []string{"--message-delay-level", strings.Join(levels, " ")}},
+		{Name: checker.Timer, About: "timer messages of up to 6 s: not early, not late, once, never after a recall"},
 		{
 			Name:  checker.Transaction,
 			About: "transactions: committed, rolled back, or not known at first and asked for",

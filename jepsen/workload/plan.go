@@ -29,6 +29,7 @@ type plan struct {
 	cfg     *Config
 	process string
 	largest int // body
+	stock   bool
 	rng     *rand.Rand
 	seq     int
 }
@@ -38,7 +39,7 @@ func newPlan(cfg *Config, process string, stock bool) *plan {
 	_, _ = h.Write([]byte(process))
 	p := &plan{cfg: cfg, process: process, largest: largest, rng: rand.New(rand.NewPCG(cfg.Seed, h.Sum64()))}
 	if stock {
-		p.largest -= packing
+		p.stock, p.largest = true, largest-packing
 	}
 	return p
 }
@@ -68,6 +69,12 @@ func (p *plan) message() *Message {
 	case checker.Delay:
 		m.Level = 1 + p.rng.IntN(len(delays))
 		m.Delay = delays[m.Level-1]
+	case checker.Timer:
+		m.Delay = time.Duration(1+p.rng.Int64N(longestTimer.Milliseconds())) * time.Millisecond
+		if !p.stock && p.rng.IntN(4) == 0 { // Apache's Go client cannot recall
+			m.Wish = history.WishRecalled
+			m.Delay = max(m.Delay>>p.rng.IntN(10), time.Millisecond).Truncate(time.Millisecond) // some just in time
+		}
 	case checker.Transaction:
 		m.Wish = history.WishCommit
 		if p.rng.IntN(3) == 0 {

@@ -49,7 +49,7 @@ func (c *Config) ensureDefaults() {
 	switch c.Kind {
 	case checker.Sizes:
 		rate = 100
-	case checker.Ordered, checker.Transaction, checker.Delay, checker.Membership:
+	case checker.Ordered, checker.Transaction, checker.Delay, checker.Timer, checker.Membership:
 		rate = 400
 	case checker.Pop:
 		rate, client = 200, Raw // Apache's Go client for remoting has no POP
@@ -331,27 +331,7 @@ func (w *Queue) produce(ctx, giveUp context.Context, i int, s Sender) {
 
 // send tries until the messages are acknowledged or ctx ends.
 func (w *Queue) send(ctx context.Context, process string, s Sender, batch ...*Message) {
-	ops := make([]*history.Op, len(batch))
-	for i, m := range batch {
-		w.wish(m)
-		op := history.Op{
-			Kind:    history.Send,
-			Process: process,
-			Value:   m.Value,
-			Topic:   w.cfg.Topic,
-			Queue:   -1,
-			Offset:  -1,
-			Size:    len(m.Body),
-			Sum:     crc32.ChecksumIEEE(m.Body),
-			Key:     m.Key,
-			Wish:    m.Wish,
-			Delay:   m.Delay,
-		}
-		if len(batch) > 1 {
-			op.Batch = batch[0].Value
-		}
-		ops[i] = w.rec.Begin(op)
-	}
+	ops := w.begin(process, batch)
 	defer func() {
 		for _, op := range ops {
 			w.rec.End(op)
@@ -367,6 +347,10 @@ func (w *Queue) send(ctx context.Context, process string, s Sender, batch ...*Me
 		}
 		if err == nil {
 			w.acknowledged(ops, ack)
+			// After several attempts, an earlier one may still be stored when it is due already.
+			if raw, ok := s.(*rawSender); ok && batch[0].Wish == history.WishRecalled && ops[0].Attempts == 1 {
+				ops[0].Wish = raw.recall(ctx, batch[0], ack.RecallHandle)
+			}
 			return
 		}
 		for _, op := range ops {
@@ -391,6 +375,35 @@ func (w *Queue) send(ctx context.Context, process string, s Sender, batch ...*Me
 	}
 }
 
+// begin records that the messages are being sent.
+func (w *Queue) begin(process string, batch []*Message) []*history.Op {
+	ops := make([]*history.Op, len(batch))
+	for i, m := range batch {
+		w.wish(m)
+		op := history.Op{
+			Kind:    history.Send,
+			Process: process,
+			Value:   m.Value,
+			Topic:   w.cfg.Topic,
+			Queue:   -1,
+			Offset:  -1,
+			Size:    len(m.Body),
+			Sum:     crc32.ChecksumIEEE(m.Body),
+			Key:     m.Key,
+			Wish:    m.Wish,
+			Delay:   m.Delay,
+		}
+		if m.Wish == history.WishRecalled {
+			op.Wish = history.WishEither // until the recall is acknowledged
+		}
+		if len(batch) > 1 {
+			op.Batch = batch[0].Value
+		}
+		ops[i] = w.rec.Begin(op)
+	}
+	return ops
+}
+
 // wish notes what is to become of a message.
 func (w *Queue) wish(m *Message) {
 	if m.Wish == "" {
@@ -412,7 +425,7 @@ func (w *Queue) acknowledged(ops []*history.Op, ack Ack) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, op := range ops {
-		if op.Wish != history.WishRollback {
+		if op.Expected() {
 			w.mu.acked[op.Value] = true
 		}
 	}

@@ -135,6 +135,9 @@ func properties(m *Message) string {
 	}
 	if m.Level > 0 {
 		p += "\x02DELAY\x01" + strconv.Itoa(m.Level)
+	} else if m.Delay > 0 {
+		name, value := m.timerProperty()
+		p += "\x02" + name + "\x01" + value
 	}
 	return p
 }
@@ -209,7 +212,7 @@ func sendAnswer(resp *remoting.Command, node string) (Ack, error) {
 	if err := errors.Join(qerr, oerr); err != nil {
 		return Ack{}, fmt.Errorf("workload: answer without place: %w", err)
 	}
-	return Ack{Queue: int32(queue), Offset: offset, Node: node}, nil
+	return Ack{Queue: int32(queue), Offset: offset, Node: node, RecallHandle: resp.GetString("recallHandle")}, nil
 }
 
 func (s *rawSender) Close() { _ = s.cl.Close() }

@@ -91,6 +91,8 @@ func stockMessage(topic string, m *Message) *primitive.Message {
 		}
 		if m.Level > 0 {
 			m.stock.WithDelayTimeLevel(m.Level)
+		} else if m.Delay > 0 {
+			m.stock.WithProperty(m.timerProperty())
 		}
 	}
 	return m.stock

@@ -37,10 +37,11 @@ var ErrRefused = errors.New("workload: send refused")
 type Message struct {
 	Value   string
 	Body    []byte
-	UniqKey string // set by the first attempt
-	Key     string // messages of one key go to one queue; "" for any queue
-	Level   int    // of delay, 0 for none
-	Delay   time.Duration
+	UniqKey string             // set by the first attempt
+	Key     string             // messages of one key go to one queue; "" for any queue
+	Level   int                // of delay, 0 for none
+	Delay   time.Duration      // without a Level it makes a timer message
+	due     time.Time          // of a message that is to be recalled
 	Wish    string             // see package history
 	stock   *primitive.Message // of the stock client's attempts
 }
@@ -71,9 +72,10 @@ func ValueOf(body []byte) string {
 
 // Ack is what an acknowledgement says.
 type Ack struct {
-	Queue  int32
-	Offset int64
-	Node   string // that answered, "" where the client can't tell
+	RecallHandle string
+	Queue        int32
+	Offset       int64
+	Node         string // that answered, "" where the client can't tell
 }
 
 // Sender makes attempts to send messages. It is used by one goroutine.

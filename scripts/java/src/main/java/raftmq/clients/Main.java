@@ -51,6 +51,7 @@ public final class Main {
         Pull.register(tests);
         Later.register(tests);
         Pop.register(tests);
+        Timers.register(tests);
         Queries.register(tests);
         Replies.register(tests);
         if (move == null) {

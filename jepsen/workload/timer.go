@@ -1,0 +1,50 @@
+package workload
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/jepsen/history"
+	"raftmq/transport/remoting"
+)
+
+// longestTimer is the longest delay in the timer workload.
+const longestTimer = 6 * time.Second
+
+// timerProperty asks for the message's delay. A message that is to be recalled names a point in time, so that the
+// copies from all attempts to send it have the same one.
+func (m *Message) timerProperty() (name, value string) {
+	if m.Wish != history.WishRecalled {
+		return record.PropertyTimerDelayMillis, strconv.FormatInt(m.Delay.Milliseconds(), 10)
+	}
+	if m.due.IsZero() {
+		m.due = time.Now().Add(m.Delay + time.Millisecond)
+	}
+	return record.PropertyTimerDeliverMillis, strconv.FormatInt(m.due.UnixMilli(), 10)
+}
+
+// recall tries to recall a message whose send was acknowledged, and returns what may become of it.
+func (s *rawSender) recall(ctx context.Context, m *Message, handle string) (wish string) {
+	cmd := &remoting.Command{Code: remoting.RequestRecallMessage}
+	cmd.Set("topic", s.topic)
+	cmd.Set("recallHandle", handle)
+	for handle != "" && time.Now().Before(m.due) {
+		s.asked++ // any node takes a recall
+		try, cancel := context.WithTimeout(ctx, s.timeout)
+		c, err := s.cl.Client(try, s.addrs[s.asked%len(s.addrs)])
+		var resp *remoting.Command
+		if err == nil {
+			resp, err = c.Invoke(try, cmd)
+		}
+		cancel()
+		if err == nil && resp.Code == remoting.ResponseSuccess {
+			return history.WishRecalled
+		}
+		if !sleep(ctx, 20*time.Millisecond) {
+			break
+		}
+	}
+	return history.WishEither
+}
