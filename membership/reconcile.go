@@ -32,7 +32,7 @@ type Voters interface {
 // node becomes a non-voter, and a voter once it has caught up; changed addresses are updated; a
 // node that has left is removed; a wiped node replaces its former entry. A failed or suspect node
 // stays (F65): an operator removes it, or the reconciler does when it has not answered Raft either
-// for DeadTimeout.
+// for DeadTimeout, or when SizeFile leaves no place for it.
 type Reconciler struct {
 	Self    Tags
 	Members func() []Member
@@ -52,6 +52,7 @@ type Reconciler struct {
 	Proves func(m Member) error
 	// DeadTimeout is after how much silence, in both gossip and Raft, a node is removed; 0: never.
 	DeadTimeout time.Duration
+	SizeFile    SizeFile
 	Logger      hclog.Logger
 
 	leads time.Time // since when; earlier contacts are not known here
@@ -121,7 +122,7 @@ func (r *Reconciler) pass(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("node %s: %w", m.NodeID, err))
 		}
 	}
-	return errors.Join(append(errs, r.dead(ctx, voters, there))...)
+	return errors.Join(append(errs, r.dead(ctx, voters, there), r.surplus(ctx, there))...)
 }
 
 // taken reports whether another server of the configuration has this address, as when two nodes
@@ -208,7 +209,7 @@ func (r *Reconciler) dead(ctx context.Context, voters []Voter, there map[string]
 		return nil
 	}
 	for _, v := range voters {
-		silent := time.Since(latest(r.leads, r.Voters.LastContact(v.NodeID)))
+		silent := r.silence(v)
 		if v.NodeID == r.Self.NodeID || there[v.NodeID+"/"+v.Incarnation] || silent < r.DeadTimeout {
 			continue
 		}
@@ -220,6 +221,39 @@ func (r *Reconciler) dead(ctx context.Context, voters []Voter, there map[string]
 		return r.remove(ctx, v)
 	}
 	return nil
+}
+
+// surplus removes one node that is gone and for which the wanted size leaves no place.
+func (r *Reconciler) surplus(ctx context.Context, there map[string]bool) error {
+	if r.SizeFile == "" {
+		return nil
+	}
+	isSurplus, err := r.SizeFile.Surplus(r.Self.NodeID)
+	if err != nil {
+		return fmt.Errorf("--cluster-size-file: %w", err)
+	}
+	voters, err := r.Voters.List() // This pass may have changed them.
+	if err != nil {
+		return err
+	}
+	for _, v := range voters {
+		if !isSurplus(v.NodeID) || v.NodeID == r.Self.NodeID || there[v.NodeID+"/"+v.Incarnation] ||
+			r.silence(v) < healthyWithin {
+			continue
+		}
+		if err := CheckRemoval(r.Self.NodeID, v, voters, r.Voters.LastContact); err != nil {
+			return fmt.Errorf("node %s: %w", v.NodeID, err)
+		}
+		r.Logger.Info("node is gone and the cluster's size leaves no place for it, removing it", "node", v.NodeID,
+			"cluster-size-file", r.SizeFile)
+		return r.remove(ctx, v)
+	}
+	return nil
+}
+
+// silence is how long a node has not answered this leader.
+func (r *Reconciler) silence(v Voter) time.Duration {
+	return time.Since(latest(r.leads, r.Voters.LastContact(v.NodeID)))
 }
 
 func latest(a, b time.Time) time.Time {

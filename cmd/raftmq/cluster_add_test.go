@@ -60,7 +60,7 @@ func TestClusterAdd(t *testing.T) {
 	}
 	mustRunRaftmq(t, "", "cluster", "wait", name)
 	// A drain is seen in the status, and can be taken back.
-	if out := mustRunRaftmq(t, "", "node", "drain", "--clients-ask-every", "0s",
+	if out := mustRunRaftmq(t, "", "node", "drain", "--force", "--clients-ask-every", "0s",
 		"--name-servers="+at(4)); !strings.Contains(out, "n2 is drained") {
 		t.Errorf("drain says %s", out)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/membership"
 )
 
 var identitySettings = settings{
@@ -187,6 +188,28 @@ var clusterSettings = settings{
 		Default: "0s",
 		Help: "Remove a node that has been silent for this long, if a majority of the others answers; 0 never " +
 			"removes a node",
+	},
+	{
+		Name: "cluster-size-file",
+		Kind: setting.Text("file", "a file that holds the number of nodes", func(path string) (string, error) {
+			_, err := membership.SizeFile(path).Read()
+			return path, err
+		}),
+		Help: "File with the number of nodes that the cluster should have; it may change at any time. Node ids must " +
+			"end in -0, -1 and so on. The leader removes a node whose number is too high once that node is gone",
+		Check: func(c *config.Node) *conflict {
+			if _, _, ok := membership.Ordinal(c.NodeID); ok || c.ClusterSizeFile == "" {
+				return nil
+			}
+			return &conflict{With: "node-id", Reason: "the node's id must end in a hyphen and its number, as mq-0 does"}
+		},
+	},
+	{
+		Name:    "drain-on-stop",
+		Kind:    setting.Duration(time.Second, time.Hour, 0).Or0("no drain"),
+		Default: "0s",
+		Help: "Longest time for which SIGTERM drains the node before it stops, as raftmq node drain does; 40s is " +
+			"enough for stock clients. Allow 35 s more before the process is killed. A second signal ends the wait",
 	},
 	{
 		Name:    "standby-names",

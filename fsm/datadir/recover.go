@@ -65,8 +65,8 @@ func (s *Stopped) Recover() (err error) {
 			return err
 		}
 	}
-	if s.Differs != "" { // The operator accepts this copy.
-		s.Differs = ""
+	if s.Differs != "" || s.Left != "" { // The operator accepts this copy.
+		s.Differs, s.Left = "", ""
 		if err := s.dir.save(s.Identity); err != nil {
 			return err
 		}

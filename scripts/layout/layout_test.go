@@ -24,7 +24,7 @@ var mayImport = map[string][]string{
 	// the binary: settings and the server's start
 	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/timer",
 		"fsm/backup", "fsm/datadir", "fsm/raftlog", "fsm/raftnode", "transport/auth", "transport/keys",
-		"transport/remoting"},
+		"transport/remoting", "membership"},
 	"cmd/raftmq/config": {"cmd/raftmq/setting", "commitlog/store", "fsm/...", "membership/route", "transport/keys",
 		"transport/remoting"},
 	// the process: it opens and closes a replica
@@ -92,7 +92,8 @@ var mayImport = map[string][]string{
 	"transport/raftstream": {"transport/tlsconn"},
 	"transport/metrics":    {"transport/tlsconn"},
 	// it looks at all parts of a node
-	"transport/operator": {"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/clients",
+	"transport/operator": {"transport/admin/survey",
+		"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/clients",
 		"membership/peers", "transport",
 		"transport/broker",
 		"transport/client", "transport/metrics", "transport/remoting"},

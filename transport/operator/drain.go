@@ -1,14 +1,17 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
+	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
 )
 
@@ -18,11 +21,16 @@ import (
 // get another node's with their next route. When all clients have fetched new routes, this node is
 // no longer needed (raftmq node drain waits for that).
 
+// drainPatience is how long a request to drain waits for the other voters. One of them may just be slow.
+const drainPatience = 2 * time.Second
+
 // Drain records whether a node drains, and when it last led.
 type Drain struct {
 	since atomic.Int64 // Unix ms of the beginning, 0: not draining
 	led   atomic.Int64 // Unix ms at which this node last led, 0: never
 	leads atomic.Bool
+
+	stopping atomic.Bool // the process was told to stop
 }
 
 // On reports whether this node drains.
@@ -63,32 +71,110 @@ func (o *Operator) drainStatus() remoting.DrainStatus {
 	return s
 }
 
-// drain begins or ends draining. If it is called again, it transfers leadership again if this node
-// leads again.
+// drain begins or ends draining. If it is called again, it checks the majority again, and transfers leadership again if
+// this node leads again.
 func (o *Operator) drain(ctx context.Context, req remoting.DrainRequest) (any, error) {
-	d := o.cfg.Drain
 	if req.Cancel {
-		d.since.Store(0)
-		return o.drainStatus(), o.announceDrain(false)
+		err := o.endDrain()
+		return o.drainStatus(), err
 	}
-	if d.since.CompareAndSwap(0, time.Now().UnixMilli()) {
-		if err := o.announceDrain(true); err != nil {
+	if o.cfg.Peers.Alone() && o.hasVote() {
+		return nil, fmt.Errorf("%w: %s is the only member: no other node could take over", ErrRefused,
+			o.cfg.Self.NodeID)
+	}
+	deadline := time.Now().Add(drainPatience)
+	for {
+		err := o.drainOnce(ctx, req.Force)
+		switch {
+		case err == nil:
+			return o.drainStatus(), nil
+		case !errors.Is(err, ErrRefused):
 			return nil, err
+		case time.Now().Before(deadline) && pause(ctx):
+		case o.cfg.Drain.On():
+			return nil, fmt.Errorf("%w; it keeps draining, but do not stop it now", err)
+		default:
+			return nil, fmt.Errorf("%w; bring the other nodes back first, or drain it anyway with --force", err)
 		}
 	}
-	if o.cfg.Raft.State().Role == raftnode.Leader {
-		if o.cfg.Peers.Alone() {
-			d.since.Store(0)
-			return nil, fmt.Errorf("%w: %s is the only member: no other node could take over", ErrRefused,
-				o.cfg.Self.NodeID)
+}
+
+// drainOnce makes this node drain if the cluster can do without it.
+func (o *Operator) drainOnce(ctx context.Context, force bool) error {
+	check := func() error {
+		if force {
+			return nil
 		}
-		if _, err := o.transfer(ctx, remoting.TransferRequest{}); err != nil && !errors.Is(err, raftnode.ErrNotLeader) {
-			d.since.Store(0)
-			return nil, fmt.Errorf("transfer leadership: %w", err)
-		}
-		o.cfg.Logger.Info("draining: this node has transferred leadership and forwards writes")
+		return o.checkMajority(ctx)
 	}
-	return o.drainStatus(), nil
+	if err := check(); err != nil {
+		return err
+	}
+	if o.cfg.Drain.since.CompareAndSwap(0, time.Now().UnixMilli()) {
+		// Another node may have begun since the check. Each now shows its drain before it looks again, so at least
+		// one of the two sees the other's.
+		if err := cmp.Or(check(), o.announceDrain(true)); err != nil {
+			return errors.Join(err, o.endDrain())
+		}
+	}
+	if o.cfg.Raft.State().Role != raftnode.Leader {
+		return nil
+	}
+	if _, err := o.transfer(ctx, remoting.TransferRequest{}); err != nil && !errors.Is(err, raftnode.ErrNotLeader) {
+		return errors.Join(fmt.Errorf("transfer leadership: %w", err), o.endDrain())
+	}
+	o.cfg.Logger.Info("draining: this node has transferred leadership and forwards writes")
+	return nil
+}
+
+func (o *Operator) endDrain() error {
+	o.cfg.Drain.since.Store(0)
+	return o.announceDrain(false)
+}
+
+// pause waits between two attempts, for a random time so that two nodes do not keep refusing each other. It returns
+// false if ctx ends first.
+func pause(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(100*time.Millisecond + rand.N(200*time.Millisecond)):
+		return true
+	}
+}
+
+// DrainToStop drains a node that was told to stop. It returns when clients no longer need the node, when waiting would
+// serve nobody, or when ctx ends. While the cluster has no majority without this node, the node goes on serving.
+func (o *Operator) DrainToStop(ctx context.Context) {
+	o.cfg.Drain.stopping.Store(true)
+	var err error
+	for logged := false; o.clusterGoesOn(ctx); {
+		if err = o.drainOnce(ctx, false); err == nil && survey.Drained(o.drainStatus(), survey.RoutesEvery) {
+			o.cfg.Logger.Info("drained", "state", survey.DescribeDrain(o.drainStatus()))
+			return
+		}
+		if err != nil && !logged && ctx.Err() == nil {
+			logged = true
+			o.cfg.Logger.Warn("this node cannot be drained now, so it goes on serving for a while", "reason", err)
+		}
+		if !pause(ctx) {
+			o.cfg.Logger.Warn("stopping before the node is drained; clients may notice",
+				"state", survey.DescribeDrain(o.drainStatus()), "error", err)
+			return
+		}
+	}
+}
+
+// clusterGoesOn reports whether this node belongs to a majority in which another node is not stopping.
+func (o *Operator) clusterGoesOn(ctx context.Context) bool {
+	others := o.ask(context.WithoutCancel(ctx), o.otherVoters())
+	up, stays := 1, false
+	for _, v := range others {
+		if v.NodeStatus != nil {
+			up, stays = up+1, stays || !v.Stopping
+		}
+	}
+	return stays && up > (len(others)+1)/2
 }
 
 // announceDrain makes routes name another node's standby port, or this one's again.

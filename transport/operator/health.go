@@ -5,13 +5,17 @@ import (
 	"fmt"
 )
 
-// Ready is the rule behind /health/ready: nil when this node can serve clients.
+// Ready is the rule behind /health/ready: nil when this node can serve clients and counts toward the majority.
 func (o *Operator) Ready() error {
 	if !o.cfg.Peers.CaughtUp() {
 		return errors.New("this node has not caught up, or knows no leader yet")
 	}
 	if o.cfg.Raft.State().LeaderID == "" {
 		return errors.New("no leader is known")
+	}
+	// An orchestrator stops the next node when this one is ready.
+	if !o.hasVote() {
+		return errors.New("this node has no vote yet")
 	}
 	return nil
 }

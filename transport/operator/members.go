@@ -20,7 +20,13 @@ func (o *Operator) transfer(ctx context.Context, req remoting.TransferRequest) (
 	if req.To == o.cfg.Self.NodeID {
 		return remoting.TransferAnswer{From: o.cfg.Self.NodeID, Leader: o.cfg.Self.NodeID}, nil
 	}
-	switch err := raft.TransferLeadershipTo(req.To); {
+	var err error
+	if req.To == "" {
+		err = o.HandOver(ctx)
+	} else {
+		err = raft.TransferLeadershipTo(req.To)
+	}
+	switch {
 	case errors.Is(err, raftnode.ErrNoVoter):
 		return nil, fmt.Errorf("%w: %s is not a voter of this group; raftmq cluster peers lists them", ErrRefused,
 			req.To)
@@ -198,6 +204,7 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 			return nil, errors.Join(err, o.cfg.Members.AnnounceLeave(false))
 		}
 	}
+	o.cfg.NoteLeft()
 	if err := o.cfg.Members.Leave(gossipTimeout); err != nil {
 		o.cfg.Logger.Warn("the message that this node is leaving may not have reached all members", "error", err)
 	}
@@ -220,7 +227,7 @@ func (o *Operator) askToBeRemoved(ctx context.Context) error {
 func (o *Operator) askOnceToBeRemoved(ctx context.Context) (removed bool, err error) {
 	raft := o.cfg.Raft
 	for raft.State().Role == raftnode.Leader {
-		if err := raft.TransferLeadershipTo(""); err != nil {
+		if err := o.HandOver(ctx); err != nil {
 			o.cfg.Logger.Warn("could not transfer leadership yet", "error", err)
 		}
 		select {

@@ -56,6 +56,7 @@ type Config struct {
 	// Incarnation tells this node from an earlier one of the same id, whose data is gone.
 	Incarnation     string
 	BootstrapExpect int
+	SizeFile        membership.SizeFile
 	ScrubRate       int64 // bytes a second, 0 when the scrub is off
 	KeyIndex        bool  // the store has a key index
 	Now             func() time.Time
@@ -85,6 +86,8 @@ type Config struct {
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error
+	// NoteLeft records in the data folder that this node has left its cluster.
+	NoteLeft func()
 	// Rejoin stops the node, so that it sets its data aside and joins again as a new member.
 	Rejoin func(how string)
 	// Spawn runs f on a goroutine that the node waits for, with a context that ends when the node

@@ -69,6 +69,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 		d := o.drainStatus()
 		s.Drain = &d
 	}
+	s.Stopping = c.Drain.stopping.Load()
 	s.CatchUp = o.catchUpStatus()
 	s.Peers = o.peers(state)
 	for _, r := range c.Members.Refused() {

@@ -104,6 +104,8 @@ type NodeStatus struct {
 
 	// Drain is set while the node is being drained.
 	Drain *DrainStatus `json:"drain,omitempty"`
+	// Stopping is set from the moment that a node with --drain-on-stop is told to stop.
+	Stopping bool `json:"stopping,omitempty"`
 
 	Peers []PeerStatus `json:"peers"`
 	// Refused are nodes that have tried to join within the last 15 seconds and were rejected.
@@ -314,6 +316,7 @@ type NodeLevel struct {
 // DrainRequest is the body of RequestDrain.
 type DrainRequest struct {
 	Cancel bool `json:"cancel,omitempty"` // the node is not going to be stopped after all
+	Force  bool `json:"force,omitempty"`  // drain even if the other voters are no majority
 }
 
 // DrainStatus is how far a node is with being drained.

@@ -28,7 +28,7 @@ func newNodeCommand() *cobra.Command {
 		Long: `Asks the node at the first address to leave its cluster permanently. The node transfers leadership,
 is removed from the members and exits with status 0. If it is the leader, run "raftmq node drain"
 first so that no send fails. To stop a node that will come back, use "raftmq node drain" and SIGTERM
-instead: it then stays a member.`,
+instead: it then stays a member. A node that has left starts again only with an empty data folder.`,
 		Example: "  raftmq node leave --name-servers 10.0.0.3:9876",
 		Args:    cobra.NoArgs,
 	}, cli.NeedLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
@@ -48,7 +48,7 @@ instead: it then stays a member.`,
 }
 
 func newNodeDrainCommand() *cobra.Command {
-	var cancelIt, detach bool
+	var cancelIt, detach, force bool
 	var routes time.Duration
 	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "drain",
@@ -58,7 +58,7 @@ can be stopped with SIGTERM without clients noticing. RocketMQ's clients ask for
 and send to the old leader until then, so a draining node forwards their writes to the new leader.
 Producers may also be using the node's standby port. The command returns when all clients have had
 time to ask for routes. A node that has not led recently and whose standby port is not in use is
-ready at once.
+ready at once. The command fails if the other voters are no majority without this node.
 
 The node stays a member, and keeps draining until it stops or you run the command with --cancel.`,
 		Example: `  raftmq node drain --name-servers 10.0.0.1:9876 && systemctl restart raftmq
@@ -67,7 +67,8 @@ The node stays a member, and keeps draining until it stops or you run the comman
 	}, cli.NeedNode, 3*time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
 		var s remoting.DrainStatus
 		ask := func() error {
-			return client.Operate(ctx, addrs[:1], remoting.RequestDrain, remoting.DrainRequest{Cancel: cancelIt}, &s)
+			request := remoting.DrainRequest{Cancel: cancelIt, Force: force}
+			return client.Operate(ctx, addrs[:1], remoting.RequestDrain, request, &s)
 		}
 		if err := ask(); err != nil {
 			return err
@@ -93,6 +94,7 @@ The node stays a member, and keeps draining until it stops or you run the comman
 		return err
 	})
 	cmd.Flags().BoolVar(&cancelIt, "cancel", false, "stop draining and return the node to normal service")
+	cmd.Flags().BoolVar(&force, "force", false, "drain even if the cluster has no majority without the node")
 	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait for the clients")
 	cmd.Flags().DurationVar(&routes, "clients-ask-every", survey.RoutesEvery,
 		"`duration` between two route requests of a client")

@@ -43,6 +43,8 @@ type Node struct {
 	Join              []string
 	BootstrapExpect   int
 	DeadServerTimeout time.Duration
+	ClusterSizeFile   string
+	DrainOnStop       time.Duration
 
 	SecurityDir   string
 	TLSMode       string

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"raftmq/cmd/raftmq/config"
@@ -187,6 +188,7 @@ func (n *node) startReplica(ctx context.Context) (*replica.Replica, error) {
 type running interface {
 	Failed() <-chan error
 	Left() <-chan struct{}
+	Drain(context.Context)
 	Shutdown(context.Context) error
 }
 
@@ -204,10 +206,38 @@ func (n *node) untilStopped(ctx context.Context, r running) error {
 		n.logger.Info("stopping", "reason", "this node has left its cluster permanently")
 	case s := <-n.signals:
 		n.logger.Info("stopping", "signal", s.String())
+		if s == syscall.SIGTERM && n.cfg.DrainOnStop > 0 {
+			n.drain(ctx, r)
+		}
 	case <-ctx.Done():
 		n.logger.Info("stopping", "reason", ctx.Err())
 	}
 	return n.stop(r)
+}
+
+// drain lets the replica drain until it is done, its time is up, it fails, or a second signal comes.
+func (n *node) drain(ctx context.Context, r running) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.DrainOnStop)
+	var draining sync.WaitGroup
+	defer draining.Wait()
+	defer cancel()
+	draining.Go(func() {
+		r.Drain(ctx)
+		cancel()
+	})
+	for began := time.Now(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.Failed():
+			return
+		case s := <-n.signals:
+			if time.Since(began) >= signalRepeat {
+				n.logger.Info("received a second signal, ending the drain", "signal", s.String())
+				return
+			}
+		}
+	}
 }
 
 // stop shuts the replica down because the process is to end.

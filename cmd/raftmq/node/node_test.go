@@ -22,6 +22,7 @@ type failing struct {
 
 func (f failing) Failed() <-chan error           { return f.cause }
 func (f failing) Left() <-chan struct{}          { return nil }
+func (f failing) Drain(context.Context)          {}
 func (f failing) Shutdown(context.Context) error { return f.shutdown() }
 
 // TestFailureThatEndsTheProcess: another replica follows one that has failed, unless a signal comes while it is shut

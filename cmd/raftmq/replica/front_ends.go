@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/membership"
 	"raftmq/membership/route"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
@@ -151,6 +152,7 @@ func (r *Replica) newOperator() *operator.Operator {
 		Self:            r.cfg.Status(),
 		Incarnation:     r.folder.Identity().Incarnation,
 		BootstrapExpect: r.cfg.BootstrapExpect,
+		SizeFile:        membership.SizeFile(r.cfg.ClusterSizeFile),
 		ScrubRate:       r.cfg.ScrubRate,
 		KeyIndex:        r.cfg.MessageIndexEnable,
 		Now:             r.cfg.Now,
@@ -176,6 +178,7 @@ func (r *Replica) newOperator() *operator.Operator {
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
 		Propose:         r.messaging.Change,
+		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,
 		Spawn:           r.run,
 		Diagnostics:     r.cfg.Diagnostics,

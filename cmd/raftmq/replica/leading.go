@@ -101,6 +101,7 @@ func (r *Replica) startLeading() {
 		Barred:      r.barred,
 		Proves:      r.proves,
 		DeadTimeout: r.cfg.DeadServerTimeout,
+		SizeFile:    membership.SizeFile(r.cfg.ClusterSizeFile),
 		Logger:      r.logger.Named("reconcile"),
 	}
 	r.leading.start(r.ctx,

@@ -162,6 +162,9 @@ func (r *Replica) Start() error {
 	return nil
 }
 
+// Drain prepares a stop that clients do not notice, for as long as ctx allows.
+func (r *Replica) Drain(ctx context.Context) { r.operator.DrainToStop(r.cfg.Keys.With(ctx)) }
+
 // Shutdown ends the loops that change the cluster and transfers leadership. It then answers parked pulls and closes the
 // connections of clients, those of peers, the store when nothing can write to it any more, and gossip. Stopping is not
 // leaving: the node keeps its place in the Raft configuration.
@@ -170,7 +173,7 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 	r.leading.stop()
 	r.leading.wg.Wait()
 	r.end()
-	if err := r.raft.TransferLeadership(); err != nil && !r.peers.Alone() {
+	if err := r.operator.HandOver(r.cfg.Keys.With(ctx)); err != nil && !r.peers.Alone() {
 		r.logger.Warn("could not transfer leadership, the followers will elect a leader", "error", err)
 	}
 	r.ports.gate.stop()
@@ -193,6 +196,11 @@ func (r *Replica) note(what string, change func(*datadir.Identity)) bool {
 		r.fail(fmt.Errorf("record %s: %w", what, err))
 	}
 	return err == nil
+}
+
+// noteLeft keeps a node that has left its cluster out of it when a supervisor starts the process again.
+func (r *Replica) noteLeft() {
+	r.note("that the node has left", func(id *datadir.Identity) { id.Left = id.Incarnation })
 }
 
 // differs ends a replica that a majority contradicts. It serves no client from now on, and a note in its folder keeps

@@ -1,0 +1,55 @@
+package operator
+
+import (
+	"testing"
+
+	"raftmq/transport/remoting"
+)
+
+func voterUpFor(id string, seconds float64, change ...func(*remoting.NodeStatus)) voterStatus {
+	s := &remoting.NodeStatus{
+		UptimeSeconds: seconds,
+		CaughtUp:      true,
+		Peers:         []remoting.PeerStatus{{NodeID: id, Suffrage: "voter"}},
+	}
+	for _, f := range change {
+		f(s)
+	}
+	return voterStatus{id, s}
+}
+
+func TestChooseSuccessor(t *testing.T) {
+	draining := func(s *remoting.NodeStatus) { s.Drain = &remoting.DrainStatus{} }
+	stopping := func(s *remoting.NodeStatus) { s.Stopping = true }
+	for _, test := range []struct {
+		name, want string
+		voters     []voterStatus
+	}{
+		{"clients know one", "b", []voterStatus{voterUpFor("a", 34), voterUpFor("b", 9000)}},
+		{"one is restarted already", "b", []voterStatus{voterUpFor("a", 9000), voterUpFor("b", 36)}},
+		{"clients know none", "a", []voterStatus{voterUpFor("a", 20), voterUpFor("b", 3)}},
+		{"one drains", "b", []voterStatus{voterUpFor("a", 90, draining), voterUpFor("b", 3)}},
+		{"one is about to stop", "b", []voterStatus{voterUpFor("a", 90, stopping), voterUpFor("b", 3)}},
+		{"one is above the size", "b", []voterStatus{voterUpFor("surplus", 90), voterUpFor("b", 3)}},
+		{"none is fit", "", []voterStatus{{id: "a"}, voterUpFor("b", 90, draining)}},
+	} {
+		if got := chooseSuccessor(test.voters, func(id string) bool { return id == "surplus" }); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
+func TestMajorityWithout(t *testing.T) {
+	for _, test := range []struct {
+		up, down int
+		ok       bool
+	}{{0, 0, false}, {1, 0, false}, {2, 0, true}, {1, 1, false}, {2, 1, false}, {3, 1, true}, {2, 2, false}} {
+		others := make([]voterStatus, test.down)
+		for range test.up {
+			others = append(others, voterUpFor("up", 1))
+		}
+		if err := majorityWithout("self", others); (err == nil) != test.ok {
+			t.Errorf("%d others up and %d down: %v", test.up, test.down, err)
+		}
+	}
+}
