@@ -39,6 +39,14 @@ groups:
           summary: "{{ $labels.consumer_group }} has given up messages"
           description: They are in the topic %DLQ%{{ $labels.consumer_group }}.
 
+      - alert: RaftMQTimersOverdue
+        expr: min(raftmq_timer_overdue_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Timer messages are {{ $value | humanizeDuration }} late"
+          description: They wait while a disk is full or a message is damaged. The leader's log says why.
+
       - alert: RaftMQDiskFilling
         expr: raftmq_disk_used_ratio > 0.85
         for: 10m
