@@ -6,6 +6,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
 )
 
 // One entry resends at most maxResend dead letters of maxResendBytes together.
@@ -50,9 +51,13 @@ func (s *Service) ResendDeadLetters(ctx context.Context, group string, to int64,
 	commit, err := command.AppendJSON(nil, command.KindOffsetsCommit, command.OffsetsCommit{
 		Offsets: []command.ConsumerOffset{{Topic: topic, Group: record.ResendGroup, Offset: r.Next}},
 	})
+	count := 2
+	if begin := s.beginPopRetries(group, record.View(records).Topic()); begin != nil {
+		commit, count = begin.Encode(commit, 0), 3
+	}
 	encode := func(dst []byte, ms int64) []byte { return append(appendRecords(dst, records, r.Sent, ms), commit...) }
 	if err == nil {
-		err = s.ProposeRecords(&command.Proposal{Encode: encode, Count: 2, Applied: finish})
+		err = s.ProposeRecords(&command.Proposal{Encode: encode, Count: count, Applied: finish})
 	}
 	if err != nil {
 		finish(command.Result{}, err)
@@ -76,10 +81,8 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 		return nil, failure(ErrInvalid,
 			"group %s takes no messages for a retry: raftmq group set %[1]s --retry-queue-nums 1", group)
 	}
-	retryTopic, queueID, err := s.retryQueue(g, false)
-	if err != nil {
-		return nil, err
-	}
+	var retryTopic []byte
+	var queueID int32
 	var found store.GetResult // it has no records while they are not dispatched yet
 	defer found.Release()
 	s.Get(&store.GetRequest{
@@ -88,11 +91,22 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 		MaxMsgs:  int(limit),
 		MaxBytes: maxResendBytes,
 	}, &found)
-	dropped := append([]string{"RECONSUME_TIME"}, renewedProperties...) // a client sets the first one itself
+	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
+		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyFirstPopTime,
+	}, renewedProperties...)
+	popped := ""
 	for v := range Records(&found) {
 		var m record.Message
 		if _, err := record.Decode(v, &m); err != nil {
 			return nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", r.Next, group, err)
+		}
+		if to := s.popRetryTopicOf(group, m.Properties); r.Sent == 0 {
+			popped = to
+			if retryTopic, queueID, err = s.resendQueue(g, to); err != nil {
+				return nil, err
+			}
+		} else if to != popped {
+			break // the next call takes it
 		}
 		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
 		m.Topic, m.QueueID, m.ReconsumeTimes = retryTopic, queueID, 0
@@ -107,4 +121,36 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 		records, r.Next, r.Sent = record.Append(records, &m), m.QueueOffset+1, r.Sent+1
 	}
 	return records, nil
+}
+
+// popRetryTopicOf returns the retry topic of POP to which a dead letter goes back, or "" for the group's own retry
+// topic. Consumers over gRPC never read that one.
+func (s *Service) popRetryTopicOf(group string, props []byte) string {
+	origin, popped := record.Property(props, record.PropertyDLQOriginTopic)
+	name := inflight.Subscription{Topic: string(origin), Group: group}
+	if mode, set := s.Tables.Pop.Mode(name); !popped || set && !mode.Pop || s.Tables.Level() < command.LevelPop {
+		return ""
+	}
+	return s.pop.engine.RetryTopic(name)
+}
+
+func (s *Service) resendQueue(g command.GroupConfig, popRetryTopic string) (topic []byte, queueID int32, err error) {
+	if popRetryTopic == "" {
+		return s.retryQueue(g, false)
+	}
+	_, err = s.GroupTopic(NewTopic(popRetryTopic, 1))
+	return []byte(popRetryTopic), 0, err
+}
+
+// beginPopRetries returns the command that gives a group an offset in a retry topic of POP, and that is refused if it
+// has one. For any other topic it returns nil.
+func (s *Service) beginPopRetries(group string, topic []byte) *inflight.Take {
+	k := inflight.KeyOf(group, string(topic), 0)
+	if !k.Retry {
+		return nil
+	}
+	return &inflight.Take{
+		Head:   inflight.Head{Subscription: k.Subscription},
+		Queues: []inflight.Taken{{Place: k.Place, Expected: inflight.NoOffset, Next: s.Span(k.Stored(), 0).End}},
+	}
 }

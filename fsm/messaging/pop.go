@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
@@ -35,6 +36,10 @@ func (p *popping) init(s *Service) {
 			return err
 		},
 		Delivered: s.countPopped,
+		Copied: func(of inflight.Subscription, to string, messages, bytes int) {
+			s.Counts.Items.Get(stats.SendBackNums, of.Topic+"@"+of.Group).Add(int64(messages))
+			s.Counts.PutTopic(s.Counts.Topic([]byte(to), 1), 0, int64(messages), int64(bytes))
+		},
 		StoreHost: s.StoreHost,
 		Now:       s.Now,
 		Logger:    s.Logger.Named("pop"),

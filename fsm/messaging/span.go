@@ -1,5 +1,7 @@
 package messaging
 
+import "raftmq/fsm/pop/inflight"
+
 // Queues is the part of the store that knows where queues begin and end.
 type Queues interface {
 	MinOffset(topic string, queueID int32) int64
@@ -40,3 +42,20 @@ func (s Span) Next(committed int64) int64 { return min(max(committed, s.First), 
 
 // Lag is how many messages a group has still to consume. Those that are gone do not count.
 func (s Span) Lag(committed int64) int64 { return s.End - s.Next(committed) }
+
+// Backlog is how far a group is behind in a queue.
+type Backlog struct {
+	// Oldest is the offset of the first message that the group has not consumed.
+	Oldest int64
+	// Lag counts the messages that it has not consumed. InFlight of them were popped and are not acknowledged.
+	Lag, InFlight int64
+}
+
+// Backlog returns the backlog of a group that pulls or pops. committed is 0 without a commit.
+func (s Span) Backlog(popped *inflight.State, group, topic string, queueID int32, committed int64) Backlog {
+	p, ok := popped.Progress(inflight.KeyOf(group, topic, queueID), s.First)
+	if !ok {
+		return Backlog{Oldest: s.Next(committed), Lag: s.Lag(committed)}
+	}
+	return Backlog{Oldest: s.Next(p.Lowest), Lag: s.Lag(p.Next) + p.Unfinished, InFlight: p.InFlight}
+}

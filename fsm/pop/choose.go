@@ -117,7 +117,8 @@ func (c *choice) queue(p inflight.Place, repeat bool) {
 			in.Next, repeat = next, true // nothing new may overtake what could not be read
 		}
 	}
-	if free := min(MaxUnfinished-entries, MaxUnfinishedTotal-c.e.state.Entries()); repeat {
+	free := min(MaxUnfinished-entries, max(MaxUnfinishedTotal-c.e.state.Entries(), MaxMessages-entries))
+	if repeat {
 		in.Next = next
 	} else if c.room > 0 && free > 0 && in.Next < r.end {
 		c.fresh(&r, &in, ordered, blocked, free)

@@ -98,7 +98,7 @@ func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) 
 func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries []inflight.Entry, early bool) error {
 	x := inflight.Expire{Head: inflight.Head{Subscription: k.Subscription, Now: now}, Place: k.Place, Early: early}
 	dead := entries[0].Flags&inflight.Last != 0
-	to, counter := e.retryTopic(k.Subscription), &e.retried
+	to, counter := e.RetryTopic(k.Subscription), &e.retried
 	if dead {
 		to, counter = record.DLQPrefix+k.Group, &e.deadLetters
 	}
@@ -133,7 +133,9 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 	if err := command.Await(ctx, propose, x.Encode); err != nil {
 		return err
 	}
-	counter.Add(fates[inflight.Copied])
+	if counter.Add(fates[inflight.Copied]); len(x.Records) > 0 && e.cfg.Copied != nil {
+		e.cfg.Copied(k.Subscription, to, int(fates[inflight.Copied]), len(x.Records))
+	}
 	if n := fates[inflight.Lost]; n > 0 {
 		e.lost.Add(n)
 		e.cfg.Logger.Warn("unacknowledged messages are no longer in the log and cannot be delivered again",
@@ -143,11 +145,11 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 	return nil
 }
 
-// retryTopic is where a subscription's messages are delivered again, or empty if that name is the retry topic of
-// another group. Messages that can go nowhere stay in their queues.
-func (e *Engine) retryTopic(s inflight.Subscription) string {
+// RetryTopic is where a subscription's messages are delivered again, or empty if that name is too long or is the retry
+// topic of another group. Messages that can go nowhere stay in their queues.
+func (e *Engine) RetryTopic(s inflight.Subscription) string {
 	name := record.PopRetryTopic(s.Group, s.Topic)
-	if _, taken := e.cfg.Tables.Group(name[len(record.RetryPrefix):]); taken {
+	if _, taken := e.cfg.Tables.Group(name[len(record.RetryPrefix):]); taken || !record.ValidTopic(name) {
 		return ""
 	}
 	return name

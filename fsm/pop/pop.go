@@ -32,8 +32,8 @@ const (
 	MaxHandles = 1024
 	// MaxInvisible is the longest time for which one call makes a message invisible.
 	MaxInvisible = 24 * time.Hour
-	// MaxUnfinished is the most unfinished messages of a group in one queue, and MaxUnfinishedTotal the most of all
-	// groups. Beyond them, a queue gives no new messages.
+	// MaxUnfinished is the most unfinished messages of a group in one queue; beyond it, the queue gives no new
+	// messages. While all groups together have MaxUnfinishedTotal, each queue is limited to one batch instead.
 	MaxUnfinished      = 10_000
 	MaxUnfinishedTotal = 1_000_000
 	// MaxWaiting is the most receives of a group in one topic, and MaxWaitingTotal the most of all groups.
@@ -65,6 +65,8 @@ type Config struct {
 	EnsureTopic func(name string) error
 	// Delivered is told what a receive has got from a queue. It may be nil.
 	Delivered func(k inflight.Key, messages []Message)
+	// Copied is told how many copies were stored in a retry topic or among the dead letters. It may be nil.
+	Copied func(of inflight.Subscription, to string, messages, bytes int)
 	// StoreHost is this node as the records that it builds name it.
 	StoreHost netip.AddrPort
 	Now       func() time.Time

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"raftmq/commitlog/record"
 )
 
 // Consumers lists the client ids of a consumer group, sorted, each once: the list that every
@@ -48,12 +50,13 @@ func (r *Registry) Subscription(group, topic string) (*Subscription, bool) {
 }
 
 // Reads reports whether a group reads a topic: false when its online members subscribe to others only, or broadcast,
-// because then the broker does not have their offsets.
+// because then the broker does not have their offsets. Whoever reads a topic reads its retry topic of POP too.
 func (r *Registry) Reads(group, topic string) bool {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	g := r.mu.consumers[group]
-	return g == nil || g.model != Broadcasting && g.subscriptions[topic] != nil
+	origin, _ := record.PopOrigin(group, topic)
+	return g == nil || g.model != Broadcasting && (g.subscriptions[topic] != nil || g.subscriptions[origin] != nil)
 }
 
 // Produces reports whether a connection's heartbeats have named a producer group.

@@ -42,7 +42,8 @@ var mayImport = map[string][]string{
 	"cmd/raftmq/clustertool": {"fsm/backup", "cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting",
 		"commitlog/mappedfile", "fsm", "fsm/command", "transport/admin/survey", "transport/client",
 		"transport/remoting"},
-	"cmd/raftmq/storetool": {"cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect", "commitlog/record",
+	"cmd/raftmq/storetool": {"fsm/pop/inflight",
+		"cmd/raftmq/cli", "cmd/raftmq/setting", "commitlog/inspect", "commitlog/record",
 		"commitlog/store", "fsm", "fsm/command", "fsm/metadata", "fsm/raftlog", "transport/client",
 		"transport/admin/survey", "transport/remoting",
 		"cmd/raftmq/result"},
@@ -76,7 +77,8 @@ var mayImport = map[string][]string{
 	"fsm/messaging/sql92":     {"commitlog/record"},
 	// metadata: the name of the schedule topic
 	"fsm/messaging/stats": {"fsm/metadata"},
-	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
+	"transport/broker/usage": {"fsm/pop/inflight",
+		"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
 		"fsm/messaging/stats"},
 	// KV changes are commands, refused by the tables
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/inspect"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
 )
 
 // TestConfigFilesForm: the text is RocketMQ's, byte for byte, but for the order of map entries,
@@ -131,5 +132,16 @@ func TestFastjsonEmpty(t *testing.T) {
 	}
 	if got, want := string(files["delayOffset.json"]), "{\n\t\"offsetTable\":{}\n}"; got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestAnExportContinuesAtTheFirstUnacknowledgedMessage(t *testing.T) {
+	tables := metadata.New()
+	if err := tables.Pop.Adopt(inflight.KeyOf("g", "T", 0), []int64{17, 40}, 1); err != nil {
+		t.Fatal(err)
+	}
+	files, err := configFiles(tables, nil)
+	if text := string(files["consumerOffset.json"]); err != nil || !strings.Contains(text, "0:17") {
+		t.Fatalf("%s, error %v", text, err)
 	}
 }

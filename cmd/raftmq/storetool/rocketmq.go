@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
 )
 
 // exportedTables is the part of metadata's exported form that RocketMQ has files for.
@@ -60,13 +61,14 @@ func configFiles(t *metadata.Tables, queues []inspect.Queue) (map[string][]byte,
 			"dataVersion":            all.GroupVersion,
 			"subscriptionGroupTable": groups,
 		}),
-		"consumerOffset.json": fastjson(map[string]any{"offsetTable": all.consumerOffsets()}),
+		"consumerOffset.json": fastjson(map[string]any{"offsetTable": all.consumerOffsets(t.Pop)}),
 		"delayOffset.json":    fastjson(map[string]any{"offsetTable": delay}),
 	}, nil
 }
 
-// consumerOffsets are offsets by queue, by topic@group.
-func (all *exportedTables) consumerOffsets() map[string]map[int64]int64 {
+// consumerOffsets are offsets by queue, by topic@group. RocketMQ does not get POP's state, so a group continues at its
+// first unacknowledged message.
+func (all *exportedTables) consumerOffsets(popped *inflight.State) map[string]map[int64]int64 {
 	offsets := map[string]map[int64]int64{}
 	put := func(key string, queue, offset int64) {
 		if offsets[key] == nil {
@@ -75,6 +77,9 @@ func (all *exportedTables) consumerOffsets() map[string]map[int64]int64 {
 		offsets[key][queue] = offset
 	}
 	for _, o := range all.Offsets {
+		if p, ok := popped.Progress(inflight.KeyOf(o.Group, o.Topic, int32(o.Queue)), 0); ok {
+			o.Offset = p.Lowest
+		}
 		put(o.Topic+"@"+o.Group, o.Queue, o.Offset)
 	}
 	if all.Transactions != nil && all.Transactions.Progress > 0 {

@@ -23,7 +23,7 @@ func newGroupCommand() *cobra.Command {
 		Use:   "group",
 		Short: "List, describe, reset, change and delete consumer groups",
 	}, newGroupListCommand(), newGroupDescribeCommand(), newGroupResetCommand(), newGroupSetCommand(),
-		newGroupDeleteCommand())
+		newGroupModeCommand(), newGroupDeleteCommand())
 }
 
 func newGroupListCommand() *cobra.Command {
@@ -144,6 +144,7 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 	if s := g.Settings; s != nil {
 		fmt.Fprintf(out, "at most %d retries, %s for retries", s.RetryMaxTimes, result.Counted(s.RetryQueueNums,
 			"queue"))
+		fmt.Fprint(out, orderlyText(s))
 		if !s.ConsumeEnable {
 			fmt.Fprint(out, "; CONSUMING IS SWITCHED OFF (consumeEnable)")
 		}
@@ -260,6 +261,7 @@ type groupSettings struct {
 
 func newGroupSetCommand() *cobra.Command {
 	var wanted remoting.SubscriptionGroupConfig
+	var orderly bool
 	var cmd *cobra.Command
 	cmd = cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
@@ -285,6 +287,7 @@ created. Clients create their groups automatically unless the cluster runs with
 				take(&s.ConsumeEnable, wanted.ConsumeEnable, given("consume-enable"))
 				take(&s.ConsumeBroadcastEnable, wanted.ConsumeBroadcastEnable, given("consume-broadcast-enable"))
 				take(&s.ConsumeFromMinEnable, wanted.ConsumeFromMinEnable, given("consume-from-min-enable"))
+				take(&s.ConsumeMessageOrderly, &orderly, given("orderly"))
 			})
 		return is, err
 	}, func(out io.Writer, is groupSettings) error {
@@ -293,8 +296,9 @@ created. Clients create their groups automatically unless the cluster runs with
 			how = " created"
 		}
 		return result.Wrote(fmt.Fprintf(out, "group %s%s: retryMaxTimes %d, retryQueueNums %d, consumeEnable %t, "+
-			"consumeBroadcastEnable %t, consumeFromMinEnable %t\n", is.GroupName, how, is.RetryMaxTimes,
-			is.RetryQueueNums, is.ConsumeEnable, is.ConsumeBroadcastEnable, is.ConsumeFromMinEnable))
+			"consumeBroadcastEnable %t, consumeFromMinEnable %t%s\n", is.GroupName, how, is.RetryMaxTimes,
+			is.RetryQueueNums, is.ConsumeEnable, is.ConsumeBroadcastEnable, is.ConsumeFromMinEnable,
+			orderlyText(is.SubscriptionGroupConfig)))
 	})
 	fs := cmd.Flags()
 	fs.Int32Var(&wanted.RetryMaxTimes, "retry-max-times", 16,
@@ -305,7 +309,15 @@ created. Clients create their groups automatically unless the cluster runs with
 		"allow broadcasting consumers, which each get all messages")
 	fs.BoolVar(&wanted.ConsumeFromMinEnable, "consume-from-min-enable", true,
 		"let a new group begin with the oldest messages")
+	fs.BoolVar(&orderly, "orderly", false, "give gRPC consumers the messages of each message group in order (FIFO)")
 	return completing(cmd, groupNames)
+}
+
+func orderlyText(s *remoting.SubscriptionGroupConfig) string {
+	if s.ConsumeMessageOrderly != nil && *s.ConsumeMessageOrderly {
+		return ", orderly"
+	}
+	return ""
 }
 
 func take[T any](into *T, value T, given bool) {

@@ -29,12 +29,14 @@ type groupTopic struct{ group, topic string }
 type lag struct {
 	groupTopic
 	labels string
+	pops   bool       // a scrape has seen messages in flight
 	scrape int        // that saw it last
 	queues []queueLag // by queue id
 }
 
 type queueLag struct {
 	messages       int64
+	inFlight       int64
 	next           int64 // offset of the first message that is not consumed
 	known, written int64 // an offset, and when its message was stored, ms; written is 0 before the first read
 }
@@ -57,6 +59,17 @@ func (r *Reporter) lag(p *page) {
 	for _, l := range r.lags.list {
 		if since, known := l.since(now); known {
 			p.series(latency, l.labels, now-since)
+		}
+	}
+	const inFlight = "rocketmq_consumer_inflight_messages"
+	p.family(inFlight, "gauge", "messages of a topic that a group has popped and not acknowledged")
+	for _, l := range r.lags.list {
+		sum := int64(0)
+		for i := range l.queues {
+			sum += l.queues[i].inFlight
+		}
+		if l.pops = l.pops || sum > 0; l.pops {
+			p.series(inFlight, l.labels, sum)
 		}
 	}
 }
@@ -82,7 +95,8 @@ func (r *Reporter) updateLags() {
 	for _, l := range s.list {
 		for i := range l.queues {
 			q, span := &l.queues[i], messaging.SpanOf(r.cfg.Store, r.cfg.Tables, l.topic, int32(i))
-			q.next, q.messages = span.Next(q.next), span.Lag(q.next)
+			b := span.Backlog(r.cfg.Popped, l.group, l.topic, int32(i), q.next)
+			q.next, q.messages, q.inFlight = b.Oldest, b.Lag, b.InFlight
 		}
 	}
 	slices.SortFunc(s.list[known:], func(a, b *lag) int {

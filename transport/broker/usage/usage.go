@@ -15,6 +15,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/pop/inflight"
 )
 
 // Config of New.
@@ -26,6 +27,7 @@ type Config struct {
 	// Leads reports whether this node leads and has applied everything.
 	Leads  func() bool
 	Tables Tables
+	Popped *inflight.State
 	Store  Store
 	Groups Groups
 	Counts *stats.Counts

@@ -75,6 +75,7 @@ func newKit(t testing.TB, limit int) *kit {
 		MaxSeries:   limit,
 		Leads:       func() bool { return k.leads },
 		Tables:      k.tables,
+		Popped:      k.tables.Pop,
 		Store:       k.log,
 		Groups:      k.groups,
 		Counts:      k.counts,

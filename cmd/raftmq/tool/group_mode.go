@@ -1,0 +1,49 @@
+package tool
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
+)
+
+func newGroupModeCommand() *cobra.Command {
+	var topic string
+	cmd := cli.Asks(&cobra.Command{
+		Use:   "mode GROUP [pop|pull] --topic TOPIC",
+		Short: "Show or set whether a group's Java consumers pop or pull a topic",
+		Long: `Shows or sets how a group consumes a topic, as mqadmin's setConsumeMode does. With pop, all consumers
+share all queues and acknowledge each message. The mode applies to push consumers of Java 5.x with
+setClientRebalance(false), which follow it without a restart. Consumers over gRPC always pop.`,
+		Example: `  raftmq group mode billing pop --topic orders
+  raftmq group mode billing --topic orders`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return groupArgument(cmd, args)
+			}
+			if mode := strings.ToUpper(args[1]); mode != remoting.ModePop && mode != remoting.ModePull {
+				return fmt.Errorf("the mode is %q, allowed are pop and pull", args[1])
+			}
+			return groupArgument(cmd, args[:1])
+		},
+	}, func(ctx context.Context, a *admin.Admin, args []string) (remoting.RequestMode, error) {
+		if len(args) == 1 {
+			return a.Mode(ctx, args[0], topic)
+		}
+		mode := remoting.RequestMode{ConsumerGroup: args[0], Mode: strings.ToUpper(args[1]), Topic: topic}
+		return mode, a.SetMode(ctx, mode)
+	}, func(out io.Writer, m remoting.RequestMode) error {
+		return result.Wrote(fmt.Fprintf(out, "group %s consumes topic %s by %s\n", m.ConsumerGroup,
+			result.Printable(m.Topic, false), strings.ToLower(m.Mode)))
+	})
+	cmd.Flags().StringVar(&topic, "topic", "", "the `topic` to which the mode applies")
+	_ = cmd.MarkFlagRequired("topic")
+	return completing(cmd, groupNames)
+}

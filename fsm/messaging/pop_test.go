@@ -1,0 +1,101 @@
+package messaging_test
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop"
+)
+
+func popNode(t *testing.T) *node {
+	n := newNode(t)
+	n.change(command.KindLevel, command.Raise{Level: command.LevelPop})
+	return n
+}
+
+func receiveOf(group string) pop.Request {
+	return pop.Request{Group: group, Topic: "T", QueueID: pop.AllQueues, Max: 1, Invisible: time.Hour, Wait: time.Minute}
+}
+
+// receive waits for one message and wants its body.
+func (n *node) receive(req pop.Request, body string) pop.Message {
+	n.t.Helper()
+	b, err := n.Receive(n.t.Context(), req)
+	is(n.t, err, nil)
+	defer b.Release()
+	if len(b.Messages) != 1 || string(b.Messages[0].Record.Body()) != body {
+		n.t.Fatalf("received %+v, want %q", b.Messages, body)
+	}
+	return pop.Message{Handle: b.Messages[0].Handle, Attempt: b.Messages[0].Attempt}
+}
+
+func TestAGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
+	n := popNode(t)
+	fifo := command.KVPut{Namespace: metadata.AttributesNamespace, Key: "F", Value: "message.type=FIFO"}
+	n.change(command.KindKVPut, fifo)
+	n.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("old")})
+	for _, c := range []struct {
+		group, topic string
+		orderly      bool
+	}{{"new", "F", true}, {"new", "T", true}, {"old", "F", false}, {"plain", "T", false}} {
+		if _, orderly, err := n.PopGroup(t.Context(), c.group, c.topic); err != nil || orderly != c.orderly {
+			t.Errorf("%+v: orderly %v, error %v", c, orderly, err)
+		}
+	}
+}
+
+func TestAReceiveThatWaitsEndsWithTheLeadershipOrTheGroupsPermission(t *testing.T) {
+	disabled := command.DefaultGroup("g")
+	disabled.ConsumeEnable = false
+	for want, event := range map[error]func(*node){
+		messaging.ErrNotLeader:     func(n *node) { n.raft.Follow(2, "n2") },
+		messaging.ErrGroupDisabled: func(n *node) { n.change(command.KindGroupPut, command.GroupPut{Group: disabled}) },
+		messaging.ErrNoTopic:       func(n *node) { n.change(command.KindTopicDelete, command.TopicDelete{Topic: "T"}) },
+	} {
+		n, ended := popNode(t), make(chan error, 1)
+		go func() {
+			_, err := n.Receive(t.Context(), receiveOf("g"))
+			ended <- err
+		}()
+		eventually(t, "the receive has begun", func() bool { return len(n.Tables.GroupOffsets("g")) > 0 })
+		event(n)
+		is(t, <-ended, want)
+	}
+}
+
+func TestTheBacklogCountsWhatIsNotAcknowledged(t *testing.T) {
+	for _, ordered := range []bool{false, true} {
+		n, req := popNode(t), receiveOf("g")
+		req.Ordered = ordered
+		for _, key := range []string{"a", "b", "c", "a"} {
+			n.put("T", record.PropertyShardingKey+"="+key, key)
+		}
+		n.receive(req, "a")
+		_, err := n.Ack(t.Context(), "g", "T", []pop.Handle{n.receive(req, "b").Handle})
+		is(t, err, nil)
+		committed, _ := n.Tables.ConsumerOffset("g", "T", 0)
+		got := n.Span("T", 0).Backlog(n.Tables.Pop, "g", "T", 0, committed)
+		if want := (messaging.Backlog{Oldest: 0, Lag: 3, InFlight: 1}); got != want {
+			t.Errorf("ordered %v: the backlog is %+v", ordered, got)
+		}
+	}
+}
+
+func TestADeadLetterOfPopIsResentToAConsumerThatPops(t *testing.T) {
+	n, req := popNode(t), receiveOf("g")
+	for i, body := range []string{"a", "b"} {
+		n.put("T", "", body)
+		is(t, n.DeadLetter(t.Context(), "g", "T", n.receive(req, body).Handle), nil)
+		n.stored("%DLQ%g", 0, int64(i))
+		if r, err := n.ResendDeadLetters(t.Context(), "g", 10, 10); err != nil || r.Sent != 1 {
+			t.Fatalf("resent %+v, error %v", r, err)
+		}
+		if m := n.receive(req, body); m.Attempt != 1 {
+			t.Fatalf("it comes as attempt %d", m.Attempt)
+		}
+	}
+}

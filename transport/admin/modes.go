@@ -1,0 +1,40 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+
+	"raftmq/transport/remoting"
+)
+
+// SetMode sets whether the consumers of a group that ask the broker for their queues pop or pull a topic.
+func (a *Admin) SetMode(ctx context.Context, mode remoting.RequestMode) error {
+	brokers, err := a.cluster.BrokerNames(ctx)
+	if err != nil {
+		return err
+	}
+	body, _ := json.Marshal(mode) // it has only texts and a number
+	return each(brokers, func(_ int, broker string) error {
+		_, err := a.ask(ctx, broker, remoting.RequestSetMessageRequestMode, body)
+		return err
+	})
+}
+
+// Mode returns the mode of a group in a topic, which is ModePull unless another was set.
+func (a *Admin) Mode(ctx context.Context, group, topic string) (remoting.RequestMode, error) {
+	mode := remoting.RequestMode{ConsumerGroup: group, Mode: remoting.ModePull, Topic: topic}
+	brokers, err := a.cluster.BrokerNames(ctx)
+	if err != nil {
+		return mode, err
+	}
+	resp, err := a.ask(ctx, brokers[0], remoting.RequestGetAllMessageRequestMode, nil)
+	if err != nil {
+		return mode, err
+	}
+	var all remoting.RequestModes
+	err = json.Unmarshal(resp.Body, &all)
+	if set, ok := all.ByTopicAndGroup[topic][group]; ok {
+		mode = set
+	}
+	return mode, err
+}
