@@ -17,8 +17,10 @@ func popNode(t *testing.T) *node {
 	return n
 }
 
+const patience = time.Minute
+
 func receiveOf(group string) pop.Request {
-	return pop.Request{Group: group, Topic: "T", QueueID: pop.AllQueues, Max: 1, Invisible: time.Hour, Wait: time.Minute}
+	return pop.Request{Group: group, Topic: "T", QueueID: pop.AllQueues, Max: 1, Invisible: time.Hour, Wait: patience}
 }
 
 // receive waits for one message and wants its body.
@@ -49,11 +51,10 @@ func TestAGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
 }
 
 func TestAReceiveThatWaitsEndsWithTheLeadershipOrTheGroupsPermission(t *testing.T) {
-	disabled := command.DefaultGroup("g")
-	disabled.ConsumeEnable = false
+	disabled := command.GroupPut{Group: command.GroupConfig{GroupName: "g"}}
 	for want, event := range map[error]func(*node){
 		messaging.ErrNotLeader:     func(n *node) { n.raft.Follow(2, "n2") },
-		messaging.ErrGroupDisabled: func(n *node) { n.change(command.KindGroupPut, command.GroupPut{Group: disabled}) },
+		messaging.ErrGroupDisabled: func(n *node) { n.change(command.KindGroupPut, disabled) },
 		messaging.ErrNoTopic:       func(n *node) { n.change(command.KindTopicDelete, command.TopicDelete{Topic: "T"}) },
 	} {
 		n, ended := popNode(t), make(chan error, 1)

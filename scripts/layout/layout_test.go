@@ -77,8 +77,7 @@ var mayImport = map[string][]string{
 	"fsm/messaging/sql92":     {"commitlog/record"},
 	// metadata: the name of the schedule topic
 	"fsm/messaging/stats": {"fsm/metadata"},
-	"transport/broker/usage": {"fsm/pop/inflight",
-		"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
+	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
 		"fsm/messaging/stats"},
 	// KV changes are commands, refused by the tables
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",

@@ -216,6 +216,10 @@ func (g *guard) oversize(cmd *remoting.Command, r *rule) (problem string) {
 	return g.access.OverLimit(g.usage.name, problem)
 }
 
+// PopWeight is added to the size of a waiting pop's expression, so that it counts as five pulls. One user can then have
+// half of the pops that may wait.
+const PopWeight = 4 * parkedUnit
+
 // Park counts a pull with a filter expression of some bytes as parked, or returns a Refusal. Unpark must follow.
 func (a *Access) Park(s *Signer, expression int) error {
 	if s == nil || s.usage == nil {

@@ -83,6 +83,12 @@ func refusePop(r transport.Responder, err error) {
 func (p *popRequest) run() {
 	b := p.b
 	defer b.pops.Add(-1)
+	weight := len(p.h.Expression) + len(p.h.AttemptID) + auth.PopWeight
+	if err := b.cfg.Access.Park(p.signer, weight); err != nil {
+		refusePop(p.r, answer.Refuse(remoting.ResponsePollingFull, "%v", err))
+		return
+	}
+	defer b.cfg.Access.Unpark(p.signer, weight)
 	for {
 		poll := min(max(time.Until(p.deadline), 0), forwardedPollTime)
 		p.cmd.Set("pollTime", strconv.FormatInt(poll.Milliseconds(), 10))

@@ -95,7 +95,7 @@ func (r *Reporter) updateLags() {
 	for _, l := range s.list {
 		for i := range l.queues {
 			q, span := &l.queues[i], messaging.SpanOf(r.cfg.Store, r.cfg.Tables, l.topic, int32(i))
-			b := span.Backlog(r.cfg.Popped, l.group, l.topic, int32(i), q.next)
+			b := span.Backlog(r.cfg.Tables.Pop, l.group, l.topic, int32(i), q.next)
 			q.next, q.messages, q.inFlight = b.Oldest, b.Lag, b.InFlight
 		}
 	}

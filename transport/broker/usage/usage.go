@@ -15,7 +15,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
-	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/metadata"
 )
 
 // Config of New.
@@ -26,20 +26,11 @@ type Config struct {
 
 	// Leads reports whether this node leads and has applied everything.
 	Leads  func() bool
-	Tables Tables
-	Popped *inflight.State
+	Tables *metadata.Tables
 	Store  Store
 	Groups Groups
 	Counts *stats.Counts
 	Now    func() time.Time
-}
-
-// Tables is what this package needs of the replicated tables.
-type Tables interface {
-	messaging.Floors
-	Sizes() (topics, groups int)
-	Topic(name string) (command.TopicConfig, bool)
-	AppendOffsets(dst []command.ConsumerOffset) []command.ConsumerOffset
 }
 
 // Store is what this package needs of the message store.

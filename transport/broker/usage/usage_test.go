@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
 )
 
 // log is a store that holds queues' ends only; the message at an offset was stored at that second.
@@ -75,7 +76,6 @@ func newKit(t testing.TB, limit int) *kit {
 		MaxSeries:   limit,
 		Leads:       func() bool { return k.leads },
 		Tables:      k.tables,
-		Popped:      k.tables.Pop,
 		Store:       k.log,
 		Groups:      k.groups,
 		Counts:      k.counts,
@@ -267,4 +267,19 @@ func BenchmarkScrape(b *testing.B) {
 		page = k.Append(page[:0])
 	}
 	b.ReportMetric(float64(len(page)), "page-bytes")
+}
+
+func TestPoppedMessagesAreLagAndInFlight(t *testing.T) {
+	k := newKit(t, 100)
+	k.log.ends["T"] = []int64{50}
+	if err := k.tables.Pop.Adopt(inflight.KeyOf("g", "T", 0), []int64{10, 30}, 1); err != nil {
+		t.Fatal(err)
+	}
+	k.commit(t, "g", "T", 45)
+	k.commit(t, "pulls", "T", 45)
+	got := k.scrape(t)
+	if _, ofPull := got["consumer_inflight_messages T pulls"]; ofPull || got["consumer_inflight_messages T g"] != 2 ||
+		got["consumer_lag_messages T g"] != 7 || got["consumer_lag_latency_milliseconds T g"] != 990_000 {
+		t.Errorf("scraped %v", got)
+	}
 }
