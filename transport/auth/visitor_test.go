@@ -54,7 +54,8 @@ func TestVisitorAddress(t *testing.T) {
 	office := allow("Topic:t", "Pub")
 	office.Sources = []string{"10.0.0.0/8"}
 	k.user("anna", command.UserNormal, office)
-	if !k.visit("anna", home).MayTopic("t", Pub) || k.visit("anna", netip.MustParseAddr("192.0.2.1")).MayTopic("t", Pub) {
+	elsewhere := netip.MustParseAddr("192.0.2.1")
+	if !k.visit("anna", home).MayTopic("t", Pub) || k.visit("anna", elsewhere).MayTopic("t", Pub) {
 		t.Error("the browser's address must decide")
 	}
 }
@@ -95,7 +96,8 @@ func TestSignInIsRefused(t *testing.T) {
 	k.user("anna", command.UserNormal)
 	for _, keys := range [][2]string{{"anna", ""}, {"anna", "wrong"}, {"bert", ""}, {NodeUser, secretOf(NodeUser)},
 		{NodeUser, ""}} {
-		if _, err := k.SignIn(keys[0], keys[1], home); err == nil || !strings.Contains(err.Error(), "there is no user") {
+		_, err := k.SignIn(keys[0], keys[1], home)
+		if err == nil || !strings.Contains(err.Error(), "there is no user") {
 			t.Errorf("%q: %v", keys, err)
 		}
 	}
