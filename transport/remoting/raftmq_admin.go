@@ -34,7 +34,7 @@ type ListRequest struct {
 type GroupPage struct {
 	Groups []GroupSummary `json:"groups"`
 	More   bool           `json:"more,omitempty"`
-	Sort   string         `json:"sort,omitempty"` // of the request; an earlier release ignores it, and leaves this empty
+	Sort   string         `json:"sort,omitempty"` // of the request; empty from a release that cannot sort
 }
 
 // GroupSummary is a consumer group in short.
