@@ -14,6 +14,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // ErrDamaged says that entries that this node may have acknowledged, or its term and vote, are not
@@ -34,7 +35,7 @@ func asDamage(err error) error {
 	}
 	for _, bad := range []error{wal.ErrCorrupt, io.EOF, io.ErrUnexpectedEOF, io.ErrShortBuffer, os.ErrNotExist,
 		errFault,
-		bbolt.ErrInvalid, bbolt.ErrChecksum, bbolt.ErrVersionMismatch, bbolt.ErrBucketNotFound} {
+		bolterrors.ErrInvalid, bolterrors.ErrChecksum, bolterrors.ErrVersionMismatch, bolterrors.ErrBucketNotFound} {
 		if errors.Is(err, bad) {
 			return fmt.Errorf("%w: %w", ErrDamaged, err)
 		}

@@ -16,7 +16,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
-	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // Log is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
@@ -238,8 +238,8 @@ func (s *Log) readOnce(index uint64, l *raft.Log) error {
 		return damaged("entry %d is not there", index)
 	}
 	var errno syscall.Errno
-	if errors.As(err, &errno) || errors.Is(err, wal.ErrClosed) || errors.Is(err, bbolt.ErrDatabaseNotOpen) ||
-		errors.Is(err, bbolt.ErrTxClosed) {
+	if errors.As(err, &errno) || errors.Is(err, wal.ErrClosed) || errors.Is(err, bolterrors.ErrDatabaseNotOpen) ||
+		errors.Is(err, bolterrors.ErrTxClosed) {
 		return asDamage(err) // the disk's, or this process's, but for a file that is gone
 	}
 	return fmt.Errorf("%w: entry %d: %w", ErrDamaged, index, err) // a library could not parse the stored bytes

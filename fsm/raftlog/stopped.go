@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 var (
@@ -33,7 +34,7 @@ func WithStopped(dir string, snapshots raft.SnapshotStore, f func(*Log, Stable) 
 		return fmt.Errorf("raftlog: no Raft folder: %w", err)
 	}
 	stable, err := openStable(path, &bbolt.Options{Timeout: time.Second})
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return fmt.Errorf("%w: %s", ErrInUse, dir)
 	}
 	if err != nil {
