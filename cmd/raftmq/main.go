@@ -61,6 +61,9 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
   # how fast is it?
   raftmq bench --create --topic speed --size 1KiB --duration 10s`,
 	}
+	root.Version = readBuildInfo().String()
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.Flags().Bool("version", false, "print the version")
 	commands := slices.Concat(tool.Commands(), accesstool.Commands(), clustertool.Commands(
 		importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 		newClusterRecoverCommand()))

@@ -13,9 +13,6 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// Version is RaftMQ's own version, as peers and operators see it.
-const Version = "0.1.0"
-
 // Node is the configuration of a server. Each field has the value of the setting of the same name, in the order of the
 // table's sections. Sizes are bytes. Package main completes and checks it before a node starts.
 type Node struct {
@@ -158,7 +155,7 @@ func (c *Node) Status() remoting.NodeStatus {
 	}
 	return remoting.NodeStatus{
 		NodeID:        c.NodeID,
-		Version:       Version,
+		Version:       Build(),
 		ClusterName:   c.ClusterName,
 		Group:         c.BrokerName,
 		Level:         int(command.Newest),

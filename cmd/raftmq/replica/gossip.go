@@ -33,7 +33,7 @@ func OpenGossip(
 			ClientAddr:      cfg.ClientAdvertise,
 			RaftAddr:        cfg.RaftAdvertise,
 			HTTPAddr:        cfg.HTTPAdvertise,
-			Version:         config.Version,
+			Version:         config.Build(),
 			Incarnation:     id.Incarnation,
 			BootstrapExpect: cfg.BootstrapExpect,
 			HasData:         hasData,

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"raftmq/cmd/raftmq/config"
+	"raftmq/fsm/command"
+)
+
+func TestVersionFlagAndCommandPrintTheSame(t *testing.T) {
+	for _, arg := range []string{"--version", "version"} {
+		var out strings.Builder
+		root := newRoot()
+		root.SetOut(&out)
+		root.SetArgs([]string{arg})
+		if err := root.Execute(); err != nil || out.String() != readBuildInfo().String()+"\n" ||
+			!strings.HasPrefix(out.String(), "raftmq "+config.Version) {
+			t.Errorf("raftmq %s printed %q, %v", arg, out.String(), err)
+		}
+	}
+}
+
+func TestUpgradePageNamesThisVersionAndItsLevel(t *testing.T) {
+	page, err := os.ReadFile("../../docs/upgrade.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(page)) {
+		if strings.HasPrefix(line, "| "+strings.TrimSuffix(config.Version, ".0")+" |") &&
+			strings.Contains(line, fmt.Sprintf("| %d |", command.Newest)) {
+			return
+		}
+	}
+	t.Errorf("docs/upgrade.md has no row for version %s with feature level %d", config.Version, command.Newest)
+}
