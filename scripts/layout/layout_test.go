@@ -145,6 +145,7 @@ var mayImport = map[string][]string{
 	// a module of its own, which the server's cannot import
 	"jepsen":             {"jepsen", "jepsen/...", "transport/client", "transport/remoting"},
 	"jepsen/cmd/compare": {"transport/client", "transport/remoting", "commitlog/record", "commitlog/inspect"},
+	"scripts/formats":    {},
 	"scripts/layout":     {},
 	"scripts/testkit":    {},
 }
