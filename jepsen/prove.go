@@ -64,6 +64,7 @@ func Proofs() []Proof {
 		{Bug: "swap-batch", Workload: checker.Batch, Time: 5 * time.Second, By: "out of order"},
 		{Bug: "half-batch", Workload: checker.Batch, Time: 5 * time.Second, By: "half a batch"},
 		{Bug: "early-delay", Workload: checker.Delay, Time: 6 * time.Second, By: "delay not kept"},
+		{Bug: "ignore-recall", Workload: checker.Timer, Time: 6 * time.Second, By: "recall not kept"},
 		{Bug: "half-visible", Workload: checker.Transaction, Time: 6 * time.Second, By: "transaction not kept"},
 		{Bug: "offset-back", Workload: checker.Offsets, Time: 5 * time.Second, By: "offsets not linearizable"},
 		{Bug: "early-trim", Workload: checker.Retention, Time: 40 * time.Second, Rate: 1500, By: "expired too early"},

@@ -34,11 +34,11 @@ func TestImportedGroupGetsNextMessage(t *testing.T) {
 	startServer(t, args...).ready(port)
 	names := fmt.Sprintf("--name-servers=127.0.0.1:%d", port)
 	mustRunRaftmq(t, "after the move\n", "produce", "--topic=Orders", names)
-	for range 3 { // the store's two delayed messages may come first
+	for range 5 { // the store's two delayed messages and its two timer messages may come first
 		got := mustRunRaftmq(t, "", "consume", "--topic=Orders", "--group=billing", "--max=1", "--timeout=1m", names)
 		if got == "after the move\n" {
 			return
-		} else if !strings.HasPrefix(got, "level ") {
+		} else if !strings.HasPrefix(got, "level ") && got != "timer 7200\n" && got != "timer 9000\n" {
 			t.Fatalf("the group got %q", got)
 		}
 	}

@@ -28,7 +28,7 @@ func TestImportKeepsWaitingTimers(t *testing.T) {
 		bodies = append(bodies, string(v.Body()))
 		return true
 	})
-	if err != nil || len(bodies) != 2 || bodies[0] == bodies[1] {
+	if err != nil || !slices.Equal(bodies, []string{"timer 7200", "timer 9000"}) {
 		t.Fatalf("waiting are %q: %v", bodies, err)
 	}
 }
