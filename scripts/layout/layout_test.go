@@ -66,7 +66,13 @@ var mayImport = map[string][]string{
 	// topic and group settings are sent as they are stored
 	"transport/remoting": {"fsm/command"},
 	"transport/leader":   {"transport", "transport/remoting", "transport/client", "fsm/raftnode"},
-	"transport/broker": {"fsm/pop", "fsm/pop/inflight",
+	"transport/mqadmin": {"transport", "transport/answer", "transport/auth", "transport/clientcall", "transport/leader",
+		"transport/remoting", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/messaging/stats",
+		"membership/clients"},
+	"transport/clientcall": {"transport", "transport/answer", "transport/auth", "transport/leader",
+		"transport/remoting", "fsm/metadata", "membership/clients"},
+	"transport/broker": {"transport/clientcall",
+		"fsm/pop", "fsm/pop/inflight",
 		"transport", "transport/answer", "transport/auth", "transport/leader", "transport/remoting",
 		"commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/messaging/stats", "fsm/raftnode",
 		"membership/clients"},
@@ -96,7 +102,7 @@ var mayImport = map[string][]string{
 	"transport/operator": {"transport/admin/survey",
 		"transport/auth", "commitlog/store", "fsm", "fsm/...", "membership", "membership/clients",
 		"membership/peers", "transport",
-		"transport/broker",
+		"transport/broker", "transport/mqadmin",
 		"transport/client", "transport/metrics", "transport/remoting"},
 	// the Raft log on disk, and the data folder of a replica as a whole
 	"fsm/raftlog": {},

@@ -189,18 +189,7 @@ func (a *Admin) connections(ctx context.Context, broker string, g *Group) error 
 	} else if err != nil {
 		return err
 	}
-	var body struct {
-		ConnectionSet []struct {
-			ClientAddr string `json:"clientAddr"`
-			ClientID   string `json:"clientId"`
-			Language   string `json:"language"`
-			Version    int32  `json:"version"`
-		} `json:"connectionSet"`
-		ConsumeFromWhere  string                               `json:"consumeFromWhere"`
-		ConsumeType       string                               `json:"consumeType"`
-		MessageModel      string                               `json:"messageModel"`
-		SubscriptionTable map[string]remoting.SubscriptionData `json:"subscriptionTable"`
-	}
+	var body remoting.ConsumerConnections
 	if err := json.Unmarshal(resp.Body, &body); err != nil {
 		return fmt.Errorf("members of %s: %w", g.Group, err)
 	}

@@ -143,6 +143,16 @@ type Message struct {
 	First []byte // RETRY_TOPIC: where a retry or dead letter was sent at first
 }
 
+// PlaceOf returns where a stored message belongs.
+func PlaceOf(v record.View) Message {
+	m := Message{Topic: v.Topic()}
+	if HoldsCopies(m.Topic) {
+		m.Real, _ = record.Property(v.Properties(), record.PropertyRealTopic)
+		m.First, _ = record.Property(v.Properties(), record.PropertyRetryTopic)
+	}
+	return m
+}
+
 // message asks for a stored message. A copy needs the permission for the topic that it was sent to. A permission that
 // names the place of the copy is enough too, unless another one denies that topic by name.
 func (q *question) message(m Message, do Action) {

@@ -22,7 +22,7 @@ type Signer struct {
 }
 
 // SignerOf returns who has signed the newest request of a connection: for an inline handler, its own request.
-func (a *Access) SignerOf(c *transport.Conn) *Signer {
+func SignerOf(c *transport.Conn) *Signer {
 	if g, ok := c.Guard().(*guard); ok {
 		return g.signed.Load()
 	}
@@ -31,7 +31,7 @@ func (a *Access) SignerOf(c *transport.Conn) *Signer {
 
 // UserOf returns the name of SignerOf, "" for nobody.
 func (a *Access) UserOf(c *transport.Conn) string {
-	if s := a.SignerOf(c); s != nil {
+	if s := SignerOf(c); s != nil {
 		return s.user.name
 	}
 	return ""
@@ -84,20 +84,20 @@ func (a *Access) MayPull(s *Signer, m Message) error {
 	return q.aboutMessage(remoting.RequestPullMessage)
 }
 
-// Reaches reports whether a message may be sent to a client that has not asked for it: whether the user who signs the
-// requests of its connection may do something with the message now.
-func (a *Access) Reaches(c *transport.Conn, do Action, m Message) bool {
+// Reaches reports whether a message may be sent to a client that has not asked for it: whether its
+// signer may do something with the message now.
+func (a *Access) Reaches(s *Signer, do Action, m Message) bool {
 	if !a.Enforces() {
 		return true
 	}
-	q := a.again(a.SignerOf(c))
+	q := a.again(s)
 	q.message(m, do)
 	return q.refusal == ""
 }
 
-// SignedIn reports whether the user and the secret of a connection are still valid.
-func (a *Access) SignedIn(c *transport.Conn) bool {
-	return !a.Enforces() || a.again(a.SignerOf(c)).refusal == ""
+// SignedIn reports whether the user and the secret of a signer are still valid.
+func (a *Access) SignedIn(s *Signer) bool {
+	return !a.Enforces() || a.again(s).refusal == ""
 }
 
 // Consumes reports whether a user at an address may be a member of a group that subscribes to topics.

@@ -1,28 +1,20 @@
 package broker
 
 import (
+	"bytes"
+
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/auth"
+	"raftmq/transport/clientcall"
 	"raftmq/transport/remoting"
 )
 
-// placeOf says for access control where a stored message belongs.
-func placeOf(rec []byte) auth.Message {
-	v := record.View(rec)
-	m := auth.Message{Topic: v.Topic()}
-	if auth.HoldsCopies(m.Topic) {
-		m.Real, _ = record.Property(v.Properties(), record.PropertyRealTopic)
-		m.First, _ = record.Property(v.Properties(), record.PropertyRetryTopic)
-	}
-	return m
-}
-
 // permission checks whether the user of a request may do something with a stored message that the request names.
 func (b *Broker) permission(cmd *remoting.Command, do auth.Action) messaging.Permission {
-	return func(v record.View) error { return b.cfg.Access.May(cmd, do, placeOf(v)) }
+	return func(v record.View) error { return b.cfg.Access.May(cmd, do, auth.PlaceOf(v)) }
 }
 
 // revocations ends what users have under way when they lose the right to it.
@@ -45,19 +37,35 @@ func (r *revocations) look(b *Broker) {
 
 // clientOf is the sender of a request as a member of groups.
 func (b *Broker) clientOf(r transport.Responder, cmd *remoting.Command, id string) clients.Client {
-	c := clients.Client{Conn: r.Conn, ID: id, Language: cmd.Language, Version: r.Version}
+	c := clients.Client{Conn: clientcall.Remoting{Conn: r.Conn}, ID: id, Language: cmd.Language, Version: r.Version}
 	c.User, c.Limit = b.cfg.Access.Member(cmd, r.Conn)
 	return c
 }
 
-// reaches reports whether a message may be sent to a client that has not asked for it.
-func (b *Broker) reaches(c clients.Client, do auth.Action, m auth.Message) bool {
-	conn, ok := c.Conn.(*transport.Conn)
-	return !ok || b.cfg.Access.Reaches(conn, do, m)
+// tagRequests returns a handler of sends that gives each reply address the tag of its user, before next stores or
+// forwards the send.
+func (b *Broker) tagRequests(next transport.Handler) transport.Handler {
+	return func(r transport.Responder, cmd *remoting.Command) {
+		if user := b.cfg.Access.UserOf(r.Conn); user != "" && b.cfg.Access.Mode() != auth.Disabled {
+			tagRequest(cmd, user)
+		}
+		next(r, cmd)
+	}
 }
 
-// signedIn reports whether a client's user and secret are still valid.
-func (b *Broker) signedIn(c clients.Client) bool {
-	conn, ok := c.Conn.(*transport.Conn)
-	return !ok || b.cfg.Access.SignedIn(conn)
+// tagRequest allocates nothing for a send without a reply address.
+func tagRequest(cmd *remoting.Command, user string) {
+	topic, properties := "b", "i"
+	if cmd.Code == remoting.RequestSendMessage {
+		topic, properties = "topic", "properties"
+	}
+	props := cmd.Get(properties)
+	if !bytes.Contains(props, []byte(messaging.PropertyReplyTo)) || user == auth.NodeUser {
+		return
+	}
+	replyTo, _ := messaging.Sender(cmd.Get(topic), props)
+	if address, ok := clientcall.TagReplyAddress(replyTo, user); ok {
+		others := record.AppendPropertiesWithout(nil, props, messaging.PropertyReplyTo)
+		cmd.Set(properties, string(record.AppendProperty(others, messaging.PropertyReplyTo, address)))
+	}
 }

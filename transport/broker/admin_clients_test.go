@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
@@ -288,7 +289,7 @@ func TestProducersElsewhere(t *testing.T) {
 	}
 	want(t, c.call(remoting.RequestGetProducerConnectionList, nil, "producerGroup", "none"), 1,
 		"the producer group[none] not exist")
-	var all producersJSON
+	var all remoting.AllProducers
 	if err := json.Unmarshal(want(t, c.call(remoting.RequestGetAllProducerInfo, nil), 0).Body, &all); err != nil ||
 		len(all.Data) != 2 {
 		t.Fatalf("%+v %v", all, err)
@@ -297,10 +298,12 @@ func TestProducersElsewhere(t *testing.T) {
 		!strings.HasPrefix(p[0].RemoteIP, "/127.0.0.1:") || p[0].LastUpdate == 0 {
 		t.Errorf("%+v", p)
 	}
-	if p := mergeProducers([]producerJSON{{
-		ClientID:   "x",
-		LastUpdate: 1,
-	}}, []producerJSON{{ClientID: "x", LastUpdate: 2}, {ClientID: "w"}}); len(p) != 2 || p[1].LastUpdate != 2 {
+	// A client that two nodes know is listed once, with its newest heartbeat.
+	two.clock.Add(int64(time.Second))
+	c.beat("a@1", "g", "T")
+	before := all.Data["pg-g"][0].LastUpdate
+	must(json.Unmarshal(want(t, c.call(remoting.RequestGetAllProducerInfo, nil), 0).Body, &all))
+	if p := all.Data["pg-g"]; len(p) != 1 || p[0].LastUpdate <= before {
 		t.Errorf("merged %+v", p)
 	}
 }

@@ -225,8 +225,8 @@ func TestUpdateConfig(t *testing.T) {
 	checked := map[string]string{}
 	n := newNode(t, func(o *nodeOptions) {
 		o.config = func(c *testConfig) {
-			c.Properties = map[string]string{"good": "flag"}
-			c.CheckSetting = func(name, value string) (string, error) {
+			c.admin.Properties = map[string]string{"good": "flag"}
+			c.admin.CheckSetting = func(name, value string) (string, error) {
 				checked[name] = value
 				if name == "bad" {
 					return "", errors.New("bad cannot be changed")

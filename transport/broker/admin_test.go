@@ -170,7 +170,7 @@ func TestGroupAdministration(t *testing.T) {
 
 func TestRuntimeInfo(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *testConfig) { c.Properties = map[string]string{"note": "a\nb"} }
+		o.config = func(c *testConfig) { c.admin.Properties = map[string]string{"note": "a\nb"} }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()

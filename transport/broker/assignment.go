@@ -47,9 +47,10 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		answer.JSON(r, out)
 	}
 	members := b.cfg.Groups.Consumers(q.ConsumerGroup)
-	if mode.Pop && mode.Share <= 0 || !b.looksElsewhere(cmd, slices.Contains(members, q.ClientID)) {
+	if mode.Pop && mode.Share <= 0 || leader.Forwarded(cmd) ||
+		!b.Calls.OthersMayKnow(slices.Contains(members, q.ClientID)) {
 		reply(members)
-	} else if !b.leader.Go(func() { reply(append(members, b.idsElsewhere(q.ConsumerGroup)...)) }) {
+	} else if !b.leader.Go(func() { reply(append(members, b.Calls.OtherConsumerIDs(q.ConsumerGroup)...)) }) {
 		answer.JSON(r, remoting.Assignments{})
 	}
 }
@@ -121,7 +122,7 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	defer cancel()
 	err := b.svc.SetMode(ctx, m)
 	if err == nil {
-		b.notices.mark(m.Group) // its consumers ask for their queues at once
+		b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
 	}
 	answer.Result(r, err)
 }

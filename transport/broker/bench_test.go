@@ -134,7 +134,7 @@ func BenchmarkHandleSend(b *testing.B) {
 	b.SetBytes(int64(len(frame)))
 	b.ReportAllocs()
 	for b.Loop() {
-		n.broker.writes.Handle(transport.Responder{Conn: conn, OneWay: true, Version: 401}, cmd)
+		n.broker.Writes.Handle(transport.Responder{Conn: conn, OneWay: true, Version: 401}, cmd)
 		if len(raft.proposals) == 256 {
 			raft.complete()
 		}

@@ -19,6 +19,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/clientcall"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -27,34 +28,29 @@ import (
 
 // Broker serves the broker's request codes of one group.
 type Broker struct {
+	Calls  *clientcall.Calls // to the clients of all front ends
+	Writes *leader.Writes    // of the client port
+
 	cfg    Config
 	svc    *messaging.Service
 	logger hclog.Logger
-	start  time.Time
 
-	sends, pulls sync.Pool
-
-	readySince    atomic.Pointer[time.Time] // when this node's newest leadership began, nil for never
+	sends, pulls  sync.Pool
 	refusedWrites atomic.Uint64
 	pops          atomic.Int64 // pops that are being served or forwarded
 
-	leader  *leader.Router
-	offsets *leader.Values // commits and queries of consumer offsets
-	writes  *leader.Writes // of the client port
-	standby *leader.Writes // of the standby port
-	asked   askedConsumers
-	notices notifier
-	moved   leaderChange
-	reach   standbyReach
-	goHosts goConsumers
-	located remembered // addresses of the nodes that have producers of a group
-	others  rounds     // ids of a group's consumers
-	sorted  topicList
+	leader         *leader.Router
+	offsets        *leader.Values // commits and queries of consumer offsets
+	standby        *leader.Writes // of the standby port
+	standbyClients sync.Map       // the client id of each connection to the standby port
+	asked          askedConsumers
+	leaderChange   leaderChange
+	reach          standbyReach
+	goHosts        goConsumers
 
 	lastState raftnode.State // of StateChanged
 
 	ctx       context.Context // ends with Close
-	wg        sync.WaitGroup
 	closeOnce sync.Once
 }
 
@@ -62,7 +58,7 @@ type Broker struct {
 func New(cfg Config) *Broker {
 	cfg.MaxHeldWrites, cfg.MaxHeldBytes = cmp.Or(cfg.MaxHeldWrites, 8192), cmp.Or(cfg.MaxHeldBytes, 16<<20)
 	svc := cfg.Messaging
-	b := &Broker{cfg: cfg, svc: svc, logger: svc.Logger, start: svc.Now()}
+	b := &Broker{cfg: cfg, svc: svc, logger: svc.Logger}
 	b.leader = leader.New(leader.Config{
 		Raft:   svc.Raft,
 		Invoke: cfg.Forward,
@@ -71,27 +67,35 @@ func New(cfg Config) *Broker {
 	})
 	b.ctx = b.leader.Context()
 	b.offsets = b.leader.Values(offsetName)
-	b.writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
+	b.Writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
 	b.sends.New = func() any { return b.newSend() }
 	b.pulls.New = func() any { return b.newPull() }
-	b.notices.init(b)
-	b.moved.init(b)
+	b.Calls = clientcall.New(clientcall.Config{
+		Clients: cfg.Groups,
+		Tables:  svc.Tables,
+		Access:  cfg.Access,
+		Leader:  b.leader,
+		Nodes:   cfg.Peers.ClientAddrs,
+		Ask:     cfg.Ask,
+		Now:     svc.Now,
+		Logger:  b.logger,
+	})
+	b.leaderChange.init(b)
 	b.reach.init(b)
 	cfg.Groups.OnChange(func(name string) {
-		b.moved.membersChanged(name)
-		b.notices.mark(name)
+		b.leaderChange.membersChanged.Add(name, svc.Now())
+		b.Calls.GroupChanged(name)
 	})
 	if s := svc.Raft.State(); s.LeaderID != "" {
 		b.StateChanged(s)
 	}
-	b.wg.Go(b.notices.run)
-	b.wg.Go(b.housekeep)
+	b.leader.Spawn(b.housekeep)
 	return b
 }
 
 // Register registers all handlers at the client port's server, before it serves.
 func (b *Broker) Register(s *transport.Server) {
-	b.register(s, b.reach.watch(b.writes.Handle))
+	b.register(s, b.reach.watch(b.Writes.Handle))
 	s.Handle(remoting.RequestStandbyHosts, b.reach.handleHosts)
 	s.OnClose(b.closed)
 }
@@ -110,22 +114,20 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	for _, code := range []int32{remoting.RequestSendReplyMessage, remoting.RequestSendReplyMessageV2} {
 		s.Handle(code, b.sendReply)
 	}
-	s.Handle(remoting.RequestRelayReply, b.relayReply)
-	s.Handle(remoting.RequestRelayClient, b.relayClient)
+	b.Calls.Register(s)
 	for _, code := range []int32{remoting.RequestPullMessage, remoting.RequestLitePullMessage} {
 		s.HandleInline(code, b.handlePull)
 	}
 	s.HandleInline(remoting.RequestUpdateConsumerOffset,
 		dropIgnoredCommits(b.offsets.Set(b.refuseUnavailable, b.updateConsumerOffset)))
 	s.HandleInline(remoting.RequestQueryConsumerOffset, b.offsets.Get(closeConnection, b.queryConsumerOffset))
-	s.HandleInline(remoting.RequestGetMaxOffset, b.leader.Reads(b.refuseUnavailable, b.maxOffset))
-	s.HandleInline(remoting.RequestGetMinOffset, b.leader.Reads(b.refuseUnavailable, b.minOffset))
-	s.HandleInline(remoting.RequestGetEarliestMsgStoreTime, b.leader.Reads(b.refuseUnavailable, b.earliestStoreTime))
+	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
+		remoting.RequestGetEarliestMsgStoreTime} {
+		s.HandleInline(code, b.leader.Reads(b.refuseUnavailable, b.queueOffset))
+	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
 	// These may read cold pages.
 	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.leader.Reads(b.refuseUnavailable, b.searchOffset))
-	s.Handle(remoting.RequestViewMessageByID, b.viewMessage)
-	s.Handle(remoting.RequestQueryMessage, b.queryMessage)
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
 	s.Handle(remoting.RequestEndTransaction, b.leader.Only(b.refuseUnavailable, b.endTransaction))
 	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.refuseUnavailable, b.recall))
@@ -136,7 +138,6 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	s.Handle(remoting.RequestLockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
 	s.Handle(remoting.RequestUnlockBatchMQ, b.leader.Only(b.refuseUnavailable, b.lockQueues))
 	b.registerPop(s)
-	b.registerAdmin(s)
 }
 
 // StateChanged takes a change of leadership, in order, from one goroutine (raftnode.Node.OnState).
@@ -145,12 +146,11 @@ func (b *Broker) StateChanged(s raftnode.State) {
 	b.lastState = s
 	b.leader.StateChanged()
 	if s.Ready && (!last.Ready || last.Term != s.Term) {
-		now := b.svc.Now()
-		b.readySince.Store(&now)
+		b.Calls.BecameLeader()
 	}
-	b.writes.StateChanged()
+	b.Writes.StateChanged()
 	b.standby.StateChanged()
-	b.moved.stateChanged(s)
+	b.leaderChange.stateChanged(s)
 }
 
 // Leader is the router to the leader, for this node's other request handlers.
@@ -161,12 +161,11 @@ func (b *Broker) Leader() *leader.Router { return b.leader }
 func (b *Broker) Close() {
 	b.closeOnce.Do(func() {
 		b.leader.Stop()
-		b.writes.Refuse()
+		b.Writes.Refuse()
 		b.standby.Refuse()
-		b.writes.Close()
+		b.Writes.Close()
 		b.standby.Close()
 		b.leader.Wait()
-		b.wg.Wait()
 	})
 }
 
@@ -189,7 +188,7 @@ type Stats struct {
 
 // Stats returns a snapshot.
 func (b *Broker) Stats() Stats {
-	w := b.writes.Stats()
+	w := b.Writes.Stats()
 	return Stats{b.svc.Stats(), w.Held, b.refusedWrites.Load(), w.Passed, w.PassedAt, w.Waiting}
 }
 

@@ -29,8 +29,6 @@ type Config struct {
 	Access    *auth.Access
 	Peers     Peers
 
-	// ClientAddr is this node's client address as routes name it.
-	ClientAddr string
 	// LeaderAddress is what routes show for broker 0 (the leader's own address).
 	LeaderAddress string
 
@@ -55,12 +53,4 @@ type Config struct {
 	MaxHeldBytes  int           // how many bytes they may have together (16 MiB)
 	// SlaveReadEnable sends a consumer whose messages have left memory to a replica, and back when it has caught up.
 	SlaveReadEnable bool
-
-	// DeleteExpired makes this node, the leader, delete expired messages now, whatever the hour. It must be quick.
-	DeleteExpired func()
-	// Properties are the settings that this node was started with, under RocketMQ's names.
-	Properties map[string]string
-	// CheckSetting returns an error if a setting may not be changed to a value while the cluster runs. Otherwise it
-	// returns the value in the form that all releases read.
-	CheckSetting func(name, value string) (property string, err error)
 }

@@ -26,22 +26,22 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 	}
 	group := h.ConsumerGroup
 	ids := b.cfg.Groups.Consumers(group)
-	if b.moved.lettingGo(cmd.Language) {
+	if b.leaderChange.lettingGo(cmd.Language) {
 		r.Reply(&remoting.Command{
 			Ext:  []remoting.Field{},
 			Body: (&remoting.ConsumerList{ConsumerIDList: b.without(ids, group, r.Conn)}).Encode(),
 		})
 		return
 	}
-	elsewhere := b.looksElsewhere(cmd, len(ids) > 0)
-	wait := len(ids) == 0 && b.svc.Now().Sub(b.start) < learnTime && !leader.Forwarded(cmd)
+	elsewhere := !leader.Forwarded(cmd) && b.Calls.OthersMayKnow(len(ids) > 0)
+	wait := len(ids) == 0 && b.Calls.JustStarted() && !leader.Forwarded(cmd)
 	if !elsewhere && !wait {
 		replyConsumers(r, group, ids)
 		return
 	}
 	if !b.leader.Go(func() {
 		if elsewhere {
-			ids = append(ids, b.idsElsewhere(group)...)
+			ids = append(ids, b.Calls.OtherConsumerIDs(group)...)
 		}
 		if len(ids) == 0 && wait {
 			ids = b.awaitConsumers(group)

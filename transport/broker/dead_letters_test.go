@@ -14,7 +14,7 @@ import (
 
 // resend asks for dead letters of group g.
 func (n *node) resend(to int64, most int) (remoting.ResendAnswer, error) {
-	a, err := n.broker.ResendDeadLetters(n.t.Context(), remoting.ResendRequest{Group: "g", To: to, Max: most})
+	a, err := n.admin.ResendDeadLetters(n.t.Context(), remoting.ResendRequest{Group: "g", To: to, Max: most})
 	if err != nil {
 		return remoting.ResendAnswer{}, err
 	}
@@ -135,7 +135,7 @@ func TestListPages(t *testing.T) {
 	var topics []string
 	messages := map[string]int64{}
 	for req := (remoting.ListRequest{Limit: 7, Match: "orders"}); ; {
-		a, err := n.broker.ListTopics(t.Context(), req)
+		a, err := n.admin.ListTopics(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,13 +157,13 @@ func TestListPages(t *testing.T) {
 		t.Errorf("%s, %v", got, messages)
 	}
 	n.putTopic("New", 1) // the sorted list is made again
-	a, err := n.broker.ListTopics(t.Context(), remoting.ListRequest{Match: "n", All: true})
+	a, err := n.admin.ListTopics(t.Context(), remoting.ListRequest{Match: "n", All: true})
 	if page := a.(remoting.TopicPage); err != nil || page.Topics[0].Topic != "%DLQ%billing-03" ||
 		!page.Topics[0].System || !containsTopic(page, "New") {
 		t.Errorf("%+v, %v", page, err)
 	}
 
-	a, err = n.broker.ListGroups(t.Context(), remoting.ListRequest{Limit: 2, After: "billing-02"})
+	a, err = n.admin.ListGroups(t.Context(), remoting.ListRequest{Limit: 2, After: "billing-02"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func TestListPages(t *testing.T) {
 	}) || page.Groups[1].Members != 1 || page.Groups[1].ConsumeType != remoting.ConsumePassively {
 		t.Errorf("%+v", page)
 	}
-	if a, err := n.broker.ListGroups(t.Context(), remoting.ListRequest{}); err != nil ||
+	if a, err := n.admin.ListGroups(t.Context(), remoting.ListRequest{}); err != nil ||
 		len(a.(remoting.GroupPage).Groups) != 25 {
 		t.Errorf("the broker's own groups are listed: %+v, %v", a, err)
 	}
@@ -201,7 +201,7 @@ func TestResetOffsets(t *testing.T) {
 	c := n.dial()
 	n.fill(c, "T", 0, "", "", "")
 	reset := func(topic string, offsets map[int32]int64) (int, error) {
-		a, err := n.broker.ResetOffsets(t.Context(), remoting.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
+		a, err := n.admin.ResetOffsets(t.Context(), remoting.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
 		if err != nil {
 			return 0, err
 		}

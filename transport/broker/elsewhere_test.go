@@ -89,7 +89,7 @@ func TestCheckElsewhere(t *testing.T) {
 		var res store.GetResult
 		defer res.Release()
 		leader.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
-		return leader.broker.CheckTransaction(res.Buffers[0], 1)
+		return leader.broker.Calls.CheckTransaction(res.Buffers[0], 1)
 	}
 	if check() {
 		t.Error("a producer was asked, though none is connected")
@@ -165,8 +165,8 @@ func TestRelayClientRefusals(t *testing.T) {
 	c := n.dial()
 	c.beat("a@1", "g", "T")
 	relay := func(code int32, group, id string) *remoting.Command {
-		return c.call(remoting.RequestRelayClient, nil, remoting.RelayCodeField, itoa(code), remoting.RelayGroupField,
-			group, remoting.RelayClientField, id, // and what only nodes may see:
+		return c.call(remoting.RequestRelayClient, nil, remoting.RelayCodeField, fmt.Sprint(code),
+			remoting.RelayGroupField, group, remoting.RelayClientField, id, // and what only nodes may see:
 			signature.AccessKeyField, auth.NodeUser, signature.SignatureField, "s", signature.RequestField, "1 2",
 			signature.SecurityTokenField, "t", auth.UserField, "10.0.0.1 app", forwardedField, "true")
 	}
@@ -217,7 +217,7 @@ func TestConsumersElsewhere(t *testing.T) {
 			id)
 	}
 	type connections struct {
-		ConnectionSet     []connectionJSON                     `json:"connectionSet"`
+		ConnectionSet     []remoting.Connection                `json:"connectionSet"`
 		ConsumeType       string                               `json:"consumeType"`
 		SubscriptionTable map[string]remoting.SubscriptionData `json:"subscriptionTable"`
 	}
@@ -317,7 +317,7 @@ func TestConsumersElsewhere(t *testing.T) {
 	asked = net.asks(remoting.RequestGetConsumerListByGroup)
 	var wg sync.WaitGroup
 	for range 50 {
-		wg.Go(func() { leader.broker.idsElsewhere("g") })
+		wg.Go(func() { leader.broker.Calls.OtherConsumerIDs("g") })
 	}
 	wg.Wait()
 	if n := net.asks(remoting.RequestGetConsumerListByGroup) - asked; n > 80 {

@@ -9,6 +9,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
 
@@ -115,4 +116,37 @@ func (b *Broker) checkClientConfig(r transport.Responder, cmd *remoting.Command)
 		_, err = b.svc.Compile([]byte(s.ExpressionType), []byte(s.SubString))
 	}
 	answer.Result(r, err)
+}
+
+// A Go client's first heartbeat may come half a minute after its first message. So this node also learns about
+// connections from the messages that they send, unless another node has forwarded those.
+
+// learnRequester registers the connection of a request as the one to which its reply goes.
+func (b *Broker) learnRequester(r transport.Responder, cmd *remoting.Command, address []byte) error {
+	if leader.Forwarded(cmd) {
+		return nil
+	}
+	defer b.dropIfClosed(r.Conn)
+	return b.Calls.LearnRequester(b.clientOf(r, cmd, ""), address)
+}
+
+// learnProducer registers the connection of a half message as one that can be asked about its group's transactions.
+func (b *Broker) learnProducer(r transport.Responder, cmd *remoting.Command, group []byte) {
+	if len(group) > 0 && !leader.Forwarded(cmd) &&
+		b.cfg.Groups.LearnProducer(group, b.clientOf(r, cmd, r.Conn.RemoteAddr().String())) {
+		b.dropIfClosed(r.Conn)
+	}
+}
+
+// learnSender does both for a write that this node forwards, because only this node has the client's connection.
+func (b *Broker) learnSender(r transport.Responder, cmd *remoting.Command) {
+	var h remoting.SendHeader
+	if h.Decode(cmd) != nil {
+		return // the leader answers what is wrong
+	}
+	replyTo, group := messaging.Sender(h.Topic, h.Properties)
+	if len(replyTo) > 0 {
+		_ = b.learnRequester(r, cmd, replyTo) // the write has been forwarded already
+	}
+	b.learnProducer(r, cmd, group)
 }

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
@@ -23,6 +25,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/client"
 	"raftmq/transport/leader"
+	"raftmq/transport/mqadmin"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -37,6 +40,10 @@ const (
 	waitLong    = time.Minute
 
 	forwardedField = leader.ForwardedField
+
+	// These are facts of clientcall that clients and other nodes can observe.
+	learnTime, followTime, nowhereTime = 35 * time.Second, 65 * time.Second, 2 * time.Second
+	userTagPrefix                      = "#raftmq-user:"
 )
 
 func testLogger(t testing.TB) hclog.Logger {
@@ -44,6 +51,18 @@ func testLogger(t testing.TB) hclog.Logger {
 }
 
 var eventually = testkit.Eventually
+
+func userTag(user string) string {
+	sum := sha256.Sum256([]byte(user))
+	return hex.EncodeToString(sum[:16])
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
 
 func must(err error) {
 	if err != nil {
@@ -60,6 +79,7 @@ type node struct {
 	raft   *messagingtest.Raft
 	svc    *messaging.Service
 	broker *Broker
+	admin  *mqadmin.Admin
 	server *transport.Server
 	addr   string
 	clock  *atomic.Int64 // added to the time
@@ -79,6 +99,7 @@ type serviceConfig = messaging.Config
 type testConfig struct {
 	Config
 	*serviceConfig
+	admin    mqadmin.Config
 	node     *node
 	others   func() []string
 	replicas func() []int64
@@ -107,7 +128,6 @@ func (n *node) aloneConfig() *testConfig {
 	c.Config = Config{
 		Groups:             n.groups,
 		Peers:              c,
-		ClientAddr:         n.addr,
 		Forward:            func(context.Context, *remoting.Command) (*remoting.Command, error) { return nil, errTest },
 		Relay:              noLink,
 		StandbyRelay:       noLink,
@@ -115,8 +135,13 @@ func (n *node) aloneConfig() *testConfig {
 		StandbyInUse:       never,
 		TransactionUnknown: func(int64) {},
 		HoldWrites:         time.Second,
-		DeleteExpired:      func() {},
-		CheckSetting:       func(string, string) (string, error) { return "", errNoSettings },
+	}
+	c.admin = mqadmin.Config{
+		Groups:        n.groups,
+		LeaderAddr:    c.Leader,
+		BrokerID:      func() int64 { return 1 },
+		DeleteExpired: func() {},
+		CheckSetting:  func(string, string) (string, error) { return "", errNoSettings },
 	}
 	c.Ask = func(context.Context, string, *remoting.Command) (*remoting.Command, error) { return nil, errTest }
 	return c
@@ -149,7 +174,12 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	n.broker = New(cfg.Config)
 	raft.Watch(n.broker.StateChanged)
 	n.server = transport.NewServer(server)
+	a := cfg.admin
+	a.Messaging, a.Calls, a.Leader, a.Writes = n.svc, n.broker.Calls, n.broker.Leader(), n.broker.Writes
+	a.Access, a.LeaderAddress, a.SlaveReadEnable = cfg.Access, cfg.LeaderAddress, cfg.SlaveReadEnable
+	n.admin = mqadmin.New(a)
 	n.broker.Register(n.server)
+	n.admin.Register(n.server)
 	n.server.Serve(listener)
 	if !o.follower {
 		raft.Lead(1)

@@ -7,10 +7,14 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"raftmq/commitlog/record"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/clients"
 	"raftmq/transport"
+	"raftmq/transport/clientcall"
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
 
@@ -52,35 +56,16 @@ type leaderChange struct {
 		letFrom time.Time // consumers release their queues from then on
 		letTo   time.Time // and until then
 		letAll  bool      // all consumers do, not only Go's
-		members changedGroups
 	}
-	standby sync.Map // connection id at the standby port → client id
+	membersChanged *lru.Cache[string, time.Time] // when the members of a group last changed
 }
+
+// maxChangedGroups bounds the groups whose last change is remembered.
+const maxChangedGroups = 1 << 14
 
 func (l *leaderChange) init(b *Broker) {
 	l.b = b
-	l.mu.members = changedGroups{latest: map[string]time.Time{}}
-}
-
-// changedGroups are groups whose members have changed, and when, for calmTime at least. After a
-// change of the leader all of them change at once, so nothing looks through the maps.
-type changedGroups struct {
-	latest, former map[string]time.Time
-	begin          time.Time // of latest
-}
-
-func (c *changedGroups) note(name string, now time.Time) {
-	if now.Sub(c.begin) > calmTime {
-		c.former, c.latest, c.begin = c.latest, map[string]time.Time{}, now
-	}
-	c.latest[name] = now
-}
-
-func (c *changedGroups) changed(name string) (at time.Time, ok bool) {
-	if at, ok = c.latest[name]; !ok {
-		at, ok = c.former[name]
-	}
-	return at, ok
+	l.membersChanged, _ = lru.New[string, time.Time](maxChangedGroups) // it fails only for a size below 1
 }
 
 // stateChanged takes a change of Raft's state.
@@ -107,18 +92,10 @@ func (b *Broker) ReplicaLost() {
 	if !b.cfg.SlaveReadEnable {
 		return
 	}
-	b.moved.mu.Lock()
-	b.moved.mu.since = b.svc.Now()
-	b.moved.mu.Unlock()
-	b.leader.Go(func() { b.moved.notify(func() condition { return gone }) })
-}
-
-// membersChanged records that a group's members have changed.
-func (l *leaderChange) membersChanged(name string) {
-	now := l.b.svc.Now()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.members.note(name, now)
+	b.leaderChange.mu.Lock()
+	b.leaderChange.mu.since = b.svc.Now()
+	b.leaderChange.mu.Unlock()
+	b.leader.Go(func() { b.leaderChange.notify(func() condition { return gone }) })
 }
 
 // calm reports whether a group has had the same members, and the cluster the same leader, for a while.
@@ -126,7 +103,7 @@ func (l *leaderChange) calm(name string) bool {
 	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	changed, ok := l.mu.members.changed(name)
+	changed, ok := l.membersChanged.Peek(name)
 	return now.Sub(l.mu.since) > calmTime && (!ok || now.Sub(changed) > calmTime)
 }
 
@@ -174,7 +151,7 @@ func (l *leaderChange) notify(former func() condition) {
 				if sent == 0 {
 					break
 				}
-				l.b.sleep(max(letGoTime/5, notifyPause(sent)))
+				l.b.sleep(max(letGoTime/5, clientcall.NotifyPause(sent)))
 			}
 		}
 	case silent:
@@ -193,7 +170,8 @@ func (l *leaderChange) conditionOf(nodeID string) condition {
 	}
 	ctx, cancel := context.WithTimeout(l.b.ctx, silence)
 	defer cancel()
-	_, err := l.b.cfg.Ask(ctx, n.ClientAddr, forwardedRequest(remoting.RequestGetConsumerListByGroup)())
+	ask := leader.Forward(&remoting.Command{Code: remoting.RequestGetConsumerListByGroup})
+	_, err := l.b.cfg.Ask(ctx, n.ClientAddr, ask)
 	switch {
 	case err == nil:
 		return well
@@ -206,7 +184,7 @@ func (l *leaderChange) conditionOf(nodeID string) condition {
 // notifyAll notifies the members of groups that want accepts (nil: all) and returns how many.
 func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool) (sent int) {
 	for _, g := range groups {
-		sent += l.b.notices.send(g, want)
+		sent += l.b.Calls.Notify(g, want)
 	}
 	return sent
 }
@@ -216,7 +194,7 @@ func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool
 // complete one: they are on connections that no member of the group has. Go's client asks on
 // another connection than it consumes on.
 func (b *Broker) RetryRouteWithoutBrokers(name string, c *transport.Conn, language uint8) bool {
-	if !b.moved.calm(name) || !b.subscribesElsewhere(name) {
+	if !b.leaderChange.calm(name) || !b.subscribesElsewhere(name) {
 		return false
 	}
 	if _, ok := b.cfg.Groups.Member(name, c.ID()); ok || language != remoting.LanguageGo {
@@ -240,7 +218,7 @@ func (b *Broker) subscribesElsewhere(name string) bool {
 
 // without removes the client that asks on c from its group's list.
 func (b *Broker) without(ids []string, name string, c *transport.Conn) []string {
-	own, ok := b.moved.standby.Load(c.ID())
+	own, ok := b.standbyClients.Load(c.ID())
 	if !ok {
 		member, ok := b.cfg.Groups.Member(name, c.ID())
 		if !ok {

@@ -16,7 +16,7 @@ func TestMisuseWarning(t *testing.T) {
 		n.clock.Add(int64(d))
 		for i, tag := range []string{"A", "B"} {
 			n.groups.Heartbeat(clients.Heartbeat{
-				Client: clients.Client{Conn: &memberConn{id: uint64(i + 1)}, ID: tag},
+				Client: clients.Client{Conn: numberedConn(i + 1), ID: tag},
 				Consumers: []clients.Consumer{{
 					Group:         "g",
 					Type:          clients.Passively,

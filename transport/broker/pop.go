@@ -52,7 +52,7 @@ type popRequest struct {
 // handlePop serves a request on a goroutine of its own. Every node takes it and holds it through an election: a client
 // that is refused would ask the same node again, every 3 s, until it renews its route.
 func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
-	p := &popRequest{b: b, r: r, cmd: cmd.Clone(), signer: b.cfg.Access.SignerOf(r.Conn)}
+	p := &popRequest{b: b, r: r, cmd: cmd.Clone(), signer: auth.SignerOf(r.Conn)}
 	if err := p.h.Decode(cmd); err != nil {
 		refusePop(r, err)
 		return

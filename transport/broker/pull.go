@@ -43,7 +43,7 @@ func (b *Broker) newPull() *pull {
 	p.Done, p.Recheck, p.release = p.answer, p.checkAgain, p.free
 	p.Park = func() error { return b.cfg.Access.Park(p.signer, len(p.h.Subscription)) }
 	p.Unpark = func() { b.cfg.Access.Unpark(p.signer, len(p.h.Subscription)) }
-	p.mayCopy = func(v record.View) error { return b.cfg.Access.MayPull(p.signer, placeOf(v)) }
+	p.mayCopy = func(v record.View) error { return b.cfg.Access.MayPull(p.signer, auth.PlaceOf(v)) }
 	return p
 }
 
@@ -57,7 +57,7 @@ func (p *pull) free() {
 // handlePull serves a pull on the connection's reader, on any node.
 func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p := b.pulls.Get().(*pull)
-	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, b.cfg.Access.SignerOf(r.Conn)
+	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, auth.SignerOf(r.Conn)
 	h := &p.h
 	if err := h.Decode(cmd); err != nil {
 		p.answer(err)

@@ -1,13 +1,11 @@
 package broker
 
 import (
-	"context"
 	"sync"
 	"time"
 
 	"raftmq/membership/clients"
 	"raftmq/transport/answer"
-	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -64,20 +62,9 @@ func (p *pull) awaitSubscription(err error) bool {
 // learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are
 // taken: access control has checked no others.
 func (b *Broker) learnSubscriptions(key askedConsumer, m clients.Client) {
-	ask := &remoting.Command{Code: remoting.RequestGetConsumerRunningInfo}
-	ask.Set("consumerGroup", key.group)
-	ask.Set("clientId", m.ID)
-	ask.Set("jstackEnable", "false")
-	ctx, cancel := context.WithTimeout(b.ctx, askSubscriptions)
-	defer cancel()
-	var info remoting.ConsumerRunningInfo
-	if resp, err := invokeClient(ctx, m, ask); err != nil || !succeeded(resp) ||
-		m.Limit > 0 && !auth.WithinLimits(resp.Body) || info.Decode(resp.Body) != nil {
-		b.logger.Debug("a consumer did not tell its subscriptions", "group", key.group, "client", m.ID, "error", err)
-	}
 	told := map[string]*remoting.SubscriptionData{}
-	for i, s := range info.Subscriptions {
-		told[s.Topic] = &info.Subscriptions[i]
+	for _, s := range b.Calls.Subscriptions(key.group, m, askSubscriptions) {
+		told[s.Topic] = &s
 	}
 	b.asked.mu.Lock()
 	pulls := b.asked.pulls[key]

@@ -1,29 +1,17 @@
 package broker
 
 import (
-	"context"
-	"fmt"
 	"strconv"
-	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
-	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
 
 const propertyPushReplyTime = "PUSH_REPLY_TIME"
-
-// askClient is how long a client may take to answer a request of the broker (RocketMQ Broker2Client.callClient).
-const askClient = 10 * time.Second
-
-// invoker is the part of a client's connection that requests to it need.
-type invoker interface {
-	Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error)
-}
 
 // sendReply serves SEND_REPLY_MESSAGE and its v2 form (RocketMQ ReplyMessageProcessor) on any node:
 // the waiting producer may be connected to any.
@@ -57,7 +45,7 @@ func (b *Broker) reply(r transport.Responder, cmd *remoting.Command) {
 	if resp.Remark = b.pushReply(&s.h, m); resp.Remark != "" {
 		resp.Code = remoting.ResponseSystemError
 	}
-	resp.Set("queueId", itoa(m.QueueID))
+	resp.Set("queueId", strconv.Itoa(int(m.QueueID)))
 	resp.Set(messaging.PropertyTraceSwitch, "true")
 	resp.Set(messaging.PropertyRegion, messaging.Region)
 	stored := func(at command.Result, err error) {
@@ -99,79 +87,11 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 		StoreHost:      b.svc.StoreHost.String(),
 		StoreTimestamp: b.svc.Now().UnixMilli(),
 	}
-	cmd := &remoting.Command{Code: remoting.RequestPushReplyMessageToClient, Body: m.Body}
-	push.Encode(cmd)
-	ctx, cancel := context.WithTimeout(b.ctx, askClient)
-	defer cancel()
-	code := b.pushReplyHere(ctx, client, cmd)
-	if code == remoting.ResponseConsumerNotOnline {
-		code = b.pushReplyElsewhere(ctx, client, cmd)
-	}
-	switch code {
+	switch b.Calls.PushReply(client, &push, m.Body) {
 	case remoting.ResponseSuccess:
 		return ""
 	case remoting.ResponseConsumerNotOnline:
 		return "push reply message fail, channel of <" + client + "> not found."
 	}
 	return "push reply message to " + client + "fail."
-}
-
-// pushReplyHere hands a reply to a producer that is connected to this node: 206 if there is none with the id and the
-// user of that address.
-func (b *Broker) pushReplyHere(ctx context.Context, address string, cmd *remoting.Command) (code int32) {
-	client, tag := splitReplyAddress([]byte(address))
-	c, ok := b.cfg.Groups.Requester(string(client))
-	if !ok || !b.receivesReply(c.User, tag) || !b.signedIn(c) {
-		return remoting.ResponseConsumerNotOnline
-	}
-	resp, err := invokeClient(ctx, c, cmd)
-	if err != nil {
-		b.logger.Debug("could not deliver a reply", "client", c.ID, "error", err)
-		return remoting.ResponseSystemError
-	}
-	return resp.Code
-}
-
-func invokeClient(ctx context.Context, c clients.Client, cmd *remoting.Command) (*remoting.Command, error) {
-	conn, ok := c.Conn.(invoker)
-	if !ok {
-		return nil, fmt.Errorf("broker: client %s cannot be asked: %w", c.ID, transport.ErrConnClosed)
-	}
-	return conn.Invoke(ctx, cmd)
-}
-
-// pushReplyElsewhere asks all other nodes at once. 206: none of them knows the client.
-func (b *Broker) pushReplyElsewhere(ctx context.Context, client string, push *remoting.Command) (code int32) {
-	code = remoting.ResponseConsumerNotOnline
-	for _, a := range b.askPeers(ctx, func() *remoting.Command {
-		relay := &remoting.Command{
-			Code: remoting.RequestRelayReply,
-			Ext:  append([]remoting.Field{}, push.Ext...),
-			Body: push.Body,
-		}
-		relay.Set(remoting.RelayClientField, client)
-		return relay
-	}, succeeded) {
-		switch a.resp.Code {
-		case remoting.ResponseSuccess:
-			return a.resp.Code
-		case remoting.ResponseConsumerNotOnline:
-		default:
-			code = a.resp.Code
-		}
-	}
-	return code
-}
-
-// relayReply serves RequestRelayReply: another node has a reply for a producer that may be connected to this one.
-func (b *Broker) relayReply(r transport.Responder, cmd *remoting.Command) {
-	client := cmd.GetString(remoting.RelayClientField)
-	push := carried(cmd, remoting.RequestPushReplyMessageToClient)
-	if !b.leader.Go(func() {
-		ctx, cancel := context.WithTimeout(b.ctx, askClient)
-		defer cancel()
-		r.ReplyError(b.pushReplyHere(ctx, client, push), "")
-	}) {
-		answer.Busy(r)
-	}
 }

@@ -106,8 +106,8 @@ func FuzzTagRequest(f *testing.F) {
 		tagRequest(cmd, "shop")
 		sent, _ := messaging.Sender(nil, []byte(props))
 		tagged, _ := messaging.Sender(nil, cmd.Get("i"))
-		before, _ := splitReplyAddress(sent)
-		client, tag := splitReplyAddress(tagged)
+		before, _, _ := bytes.Cut(sent, []byte(userTagPrefix))
+		client, tag, _ := bytes.Cut(tagged, []byte(userTagPrefix))
 		if !bytes.Equal(client, before) || len(client) > 0 && len(tag) == 0 {
 			t.Errorf("%q became %q", props, cmd.Get("i"))
 		}

@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/client"
+	"raftmq/transport/clientcall"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -48,6 +48,7 @@ func newStandby(t *testing.T, of *node) *standbyNode {
 	s.raft.Follow(2, testOther)
 	server := transport.NewServer(transport.Config{Logger: testLogger(t)})
 	s.broker.RegisterStandby(server)
+	s.admin.RegisterStandby(server)
 	l, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -167,12 +168,12 @@ func TestStandbyForgetsConnections(t *testing.T) {
 	}
 	kept := func() bool {
 		_, requests := s.groups.Requester("me@1")
-		_, beats := s.broker.moved.standby.Load(requester.Conn.ID())
+		_, beats := s.broker.standbyClients.Load(requester.Conn.ID())
 		return requests || beats || len(s.groups.Producers("pg")) > 0
 	}
 	_ = c.Close()
 	eventually(t, "the connection is forgotten", func() bool { return !kept() })
-	late := transport.Responder{Conn: requester.Conn.(*transport.Conn), OneWay: true}
+	late := transport.Responder{Conn: requester.Conn.(clientcall.Remoting).Conn, OneWay: true}
 	<-late.Conn.Done()
 	s.broker.standbyHeartbeat(late, request(remoting.RequestHeartBeat, heartbeatBody("me@1", "g", "T")))
 	if kept() {
@@ -255,7 +256,7 @@ func TestAnnouncementEndsWithBroker(t *testing.T) {
 	c := n.dial()
 	n.server.Handle(9999, func(r transport.Responder, _ *remoting.Command) { answer.Success(r) })
 	c.beat("me@1", "g", "T")
-	n.broker.moved.notify(func() condition {
+	n.broker.leaderChange.notify(func() condition {
 		n.broker.leader.Stop()
 		return gone
 	})
@@ -334,33 +335,15 @@ func TestReplicaLost(t *testing.T) {
 			return c.pushed(remoting.RequestNotifyConsumerIDsChanged) == 1
 		})
 		n.clock.Add(int64(calmTime + time.Second))
-		calm := n.broker.moved.calm("g")
+		calm := n.broker.leaderChange.calm("g")
 		n.broker.ReplicaLost()
-		if still := n.broker.moved.calm("g"); !calm || still == slaveRead {
+		if still := n.broker.leaderChange.calm("g"); !calm || still == slaveRead {
 			t.Errorf("slaveReadEnable %v: the group is calm: before %v, after %v", slaveRead, calm, still)
 		}
 		if slaveRead {
 			eventually(t, "it is notified", func() bool {
 				return c.pushed(remoting.RequestNotifyConsumerIDsChanged) > 1
 			})
-		}
-	}
-}
-
-// TestChangedGroups: a change is remembered for calmTime at least, and not for ever.
-func TestChangedGroups(t *testing.T) {
-	c, now := changedGroups{latest: map[string]time.Time{}}, time.Now()
-	const step = calmTime / 7
-	for i := range 100 {
-		now = now.Add(step)
-		c.note(fmt.Sprint(i), now)
-		for age := range min(i, 7) + 1 {
-			if at, ok := c.changed(fmt.Sprint(i - age)); !ok || now.Sub(at) != time.Duration(age)*step {
-				t.Fatalf("change %d, %d steps ago: %v, %v", i-age, age, now.Sub(at), ok)
-			}
-		}
-		if n := len(c.latest) + len(c.former); n > 20 {
-			t.Fatalf("%d groups are remembered after %d changes", n, i+1)
 		}
 	}
 }

@@ -1,14 +1,9 @@
 package broker
 
 import (
-	"context"
-	"fmt"
-
-	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
-	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -24,62 +19,4 @@ func (b *Broker) recall(r transport.Responder, cmd *remoting.Command) {
 				{Key: "msgId", Value: []byte(uniqueKey)}, {Key: messaging.PropertyRegion, Value: region},
 			}})
 		})
-}
-
-// maxTimersPassed is how many timer messages of other topics one list passes over.
-const maxTimersPassed = 1_000_000
-
-// ListTimers answers remoting.RequestListTimers.
-func (b *Broker) ListTimers(ctx context.Context, req remoting.TimersRequest) (any, error) {
-	cmd := auth.RequestIn(ctx)
-	page := remoting.TimerPage{Pending: b.svc.Timers.Stats().Pending, Messages: []remoting.TimerSummary{}}
-	if req.Limit < 0 || req.Limit > remoting.MaxTimers {
-		return nil, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, remoting.MaxTimers)
-	}
-	if req.Topic != "" {
-		if err := b.cfg.Access.May(cmd, auth.Read, auth.Message{Topic: []byte(req.Topic)}); err != nil {
-			return nil, err
-		}
-		if _, ok := b.svc.Tables.Topic(req.Topic); !ok {
-			return nil, fmt.Errorf("topic %.127q does not exist", req.Topic)
-		}
-	}
-	if req.Limit == 0 {
-		page.More = page.Pending > 0
-		return page, nil
-	}
-	passed := 0
-	err := b.svc.Timers.Each(ctx, func(due int64, v record.View) bool {
-		topic, queueID, _ := record.RealQueue(v.Properties())
-		if req.Topic != "" && req.Topic != string(topic) || !b.cfg.Access.Reads(cmd, topic) {
-			passed++
-			page.More = passed == maxTimersPassed
-		} else if page.More = len(page.Messages) == req.Limit; !page.More {
-			page.Messages = append(page.Messages, b.timerSummary(v, topic, queueID, due))
-		}
-		return !page.More
-	})
-	page.Pending = max(page.Pending, int64(len(page.Messages))) // the count may be a moment older
-	return page, err
-}
-
-func (b *Broker) timerSummary(v record.View, topic []byte, queueID int32, due int64) remoting.TimerSummary {
-	property := func(name string) string {
-		value, _ := record.Property(v.Properties(), name)
-		return string(value[:min(len(value), 1024)])
-	}
-	s := remoting.TimerSummary{
-		Topic:     string(topic),
-		QueueID:   queueID,
-		DueMillis: due,
-		ID:        string(record.AppendMessageID(nil, v.StoreHost(), v.PhyOffset())),
-		UniqueKey: property(record.PropertyUniqKey),
-		Keys:      property(record.PropertyKeys),
-		Tag:       property(record.PropertyTags),
-		Size:      len(v.Body()),
-	}
-	if s.UniqueKey != "" {
-		s.RecallHandle = b.svc.RecallHandle(topic, []byte(s.UniqueKey), due)
-	}
-	return s
 }

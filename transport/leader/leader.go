@@ -103,6 +103,9 @@ func (l *Router) Leads() bool { return l.cfg.Raft.State().Ready }
 // may also answer that something does not exist (raftnode's Lease-Before-Answer).
 func (l *Router) Authoritative() bool { return l.cfg.Raft.Certain() }
 
+// Refuse answers that this node does not lead.
+func (l *Router) Refuse(r transport.Responder) { l.cfg.Refuse(r) }
+
 // StateChanged wakes the requests that wait for a leader. Call it at each change of Raft's state.
 func (l *Router) StateChanged() {
 	l.mu.Lock()

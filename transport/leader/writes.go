@@ -124,16 +124,18 @@ type WritesStats struct {
 	Held, Passed uint64
 	PassedAt     time.Time // the newest write that was passed on, zero for none
 	Waiting      int64
+	MaxWaiting   int
 	Passing      int64 // bytes of what was passed on and not answered yet
 }
 
 // Stats returns a snapshot.
 func (w *Writes) Stats() WritesStats {
 	s := WritesStats{
-		Held:    w.held.Load(),
-		Passed:  w.passed.Load(),
-		Waiting: w.pending.Load(),
-		Passing: w.passing.Load(),
+		Held:       w.held.Load(),
+		Passed:     w.passed.Load(),
+		Waiting:    w.pending.Load(),
+		MaxWaiting: w.cfg.MaxHeld,
+		Passing:    w.passing.Load(),
 	}
 	if ms := w.passedAt.Load(); ms > 0 {
 		s.PassedAt = time.UnixMilli(ms)

@@ -31,6 +31,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
+	"raftmq/transport/mqadmin"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -78,6 +79,7 @@ type Config struct {
 	Peers        *peers.Peers
 	Groups       *clients.Registry // live clients
 	Broker       *broker.Broker
+	Admin        *mqadmin.Admin
 	Server       *transport.Server
 	Standby      *transport.Server // of the standby port
 	// StandbyStatus is what the node knows about its standby port.
@@ -136,11 +138,11 @@ func (o *Operator) Register(s *transport.Server) {
 	onLeader(o, s, remoting.RequestReadmitNode, o.readmit)
 	onLeader(o, s, remoting.RequestMark, o.mark)
 	onLeader(o, s, remoting.RequestUpgrade, o.upgrade)
-	onLeader(o, s, remoting.RequestListGroups, o.cfg.Broker.ListGroups)
-	onLeader(o, s, remoting.RequestListTopics, o.cfg.Broker.ListTopics)
-	onLeader(o, s, remoting.RequestListTimers, o.cfg.Broker.ListTimers)
-	onLeader(o, s, remoting.RequestResetOffsets, o.cfg.Broker.ResetOffsets)
-	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Broker.ResendDeadLetters)
+	onLeader(o, s, remoting.RequestListGroups, o.cfg.Admin.ListGroups)
+	onLeader(o, s, remoting.RequestListTopics, o.cfg.Admin.ListTopics)
+	onLeader(o, s, remoting.RequestListTimers, o.cfg.Admin.ListTimers)
+	onLeader(o, s, remoting.RequestResetOffsets, o.cfg.Admin.ResetOffsets)
+	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Admin.ResendDeadLetters)
 
 	here(o, s, remoting.RequestDrain, o.drain)
 	here(o, s, remoting.RequestBackupStart, o.backupStart)

@@ -19,6 +19,7 @@ import (
 	"raftmq/transport/broker/usage"
 	"raftmq/transport/leader"
 	"raftmq/transport/metrics"
+	"raftmq/transport/mqadmin"
 	"raftmq/transport/namesrv"
 	"raftmq/transport/operator"
 )
@@ -44,6 +45,9 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.ports.gate.guard(r.messaging.ReleaseReads, r.raft.QuorumLost, server, standby)
 	r.broker.Register(server)
 	r.broker.RegisterStandby(standby)
+	admin := r.newAdmin()
+	admin.Register(server)
+	admin.RegisterStandby(standby)
 	namesrv.New(namesrv.Config{
 		Routes:         r.routes,
 		KV:             r.tables,
@@ -68,7 +72,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	}
 	users.Register(server)
 	users.Register(standby)
-	r.operator = r.newOperator()
+	r.operator = r.newOperator(admin)
 	r.operator.Register(server)
 	r.completeAccess()
 	return nil
@@ -116,29 +120,44 @@ func (r *Replica) newBroker() error {
 		Logger:           r.logger,
 	})
 	r.broker = broker.New(broker.Config{
+		Messaging:          r.messaging,
+		Groups:             r.groups,
+		Access:             r.access,
+		SlaveReadEnable:    cfg.SlaveReadEnable,
+		LeaderAddress:      cfg.LeaderAddress,
+		Forward:            r.calls.Forward,
+		Relay:              r.link.Send,
+		StandbyInUse:       r.ports.standbyInUse.Load,
+		HasStandby:         r.hasStandby,
+		StandbyRelay:       r.standbyLink.Send,
+		Relays:             func() bool { return cfg.ForwardWrites || r.drain.On() },
+		Peers:              r.peers,
+		Ask:                r.calls.Ask,
+		HoldWrites:         cfg.HoldWrites,
+		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
+	})
+	return nil
+}
+
+func (r *Replica) newAdmin() *mqadmin.Admin {
+	cfg := r.cfg
+	return mqadmin.New(mqadmin.Config{
 		Messaging:       r.messaging,
 		Groups:          r.groups,
+		Calls:           r.broker.Calls,
 		Access:          r.access,
-		ClientAddr:      cfg.ClientAdvertise,
-		SlaveReadEnable: cfg.SlaveReadEnable,
+		Leader:          r.broker.Leader(),
+		Writes:          r.broker.Writes,
+		LeaderAddr:      r.peers.Leader,
 		LeaderAddress:   cfg.LeaderAddress,
-		Forward:         r.calls.Forward,
-		Relay:           r.link.Send,
-		StandbyInUse:    r.ports.standbyInUse.Load,
-		HasStandby:      r.hasStandby,
-		StandbyRelay:    r.standbyLink.Send,
-		Relays:          func() bool { return cfg.ForwardWrites || r.drain.On() },
-		Peers:           r.peers,
-		Ask:             r.calls.Ask,
-		HoldWrites:      cfg.HoldWrites,
+		SlaveReadEnable: cfg.SlaveReadEnable,
+		BrokerID:        func() int64 { return r.peers.BrokerID(cfg.NodeID) },
+		DeleteExpired:   func() { r.services.retention.Arm() },
 		Properties:      cfg.Settings.Properties(cfg),
 		CheckSetting: func(name, value string) (string, error) {
 			return cfg.Settings.CheckChange(cfg, r.tables.KVNamespace(metadata.SettingsNamespace), name, value)
 		},
-		DeleteExpired:      func() { r.services.retention.Arm() },
-		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
 	})
-	return nil
 }
 
 // hasStandby reports whether a topic's route has a standby name.
@@ -147,7 +166,7 @@ func (r *Replica) hasStandby(topic string) bool {
 	return err == nil && len(found.Standby) > 0
 }
 
-func (r *Replica) newOperator() *operator.Operator {
+func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 	return operator.New(operator.Config{
 		Self:            r.cfg.Status(),
 		Incarnation:     r.folder.Identity().Incarnation,
@@ -173,6 +192,7 @@ func (r *Replica) newOperator() *operator.Operator {
 		Peers:           r.peers,
 		Groups:          r.groups,
 		Broker:          r.broker,
+		Admin:           admin,
 		Server:          r.ports.server,
 		Drain:           &r.drain,
 		StandbyStatus:   r.ports.standbyStatus,

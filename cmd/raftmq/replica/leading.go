@@ -41,7 +41,7 @@ func (r *Replica) newServices() {
 	r.services.transactions = transaction.New(transaction.Config{
 		Store:      r.store,
 		Tables:     r.tables,
-		Checker:    r.broker,
+		Checker:    r.broker.Calls,
 		Propose:    r.messaging.ProposeRecords,
 		Current:    func() transaction.Limits { return r.running().Transactions() },
 		InStep:     inStep,

@@ -58,8 +58,10 @@ type Raft struct {
 	knewLeader atomic.Bool
 	wake       chan struct{}
 
+	changing sync.Mutex // watchers get one change at a time
+	watchers []func(raftnode.State)
+
 	mu        sync.Mutex
-	watchers  []func(raftnode.State)
 	entry     []byte
 	proposals []raftnode.Proposal
 	millis    int64
@@ -132,21 +134,20 @@ func (r *Raft) Service(change ...func(*messaging.Config)) *messaging.Service {
 
 // Watch adds a function that gets each change of state.
 func (r *Raft) Watch(f func(raftnode.State)) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	r.changing.Lock()
+	defer r.changing.Unlock()
 	r.watchers = append(r.watchers, f)
 }
 
 // Become changes the state and then tells the watchers, as raftnode does.
 func (r *Raft) Become(s raftnode.State) {
+	r.changing.Lock()
+	defer r.changing.Unlock()
 	if s.LeaderID != "" {
 		r.knewLeader.Store(true)
 	}
 	r.state.Store(&s)
-	r.mu.Lock()
-	watchers := r.watchers
-	r.mu.Unlock()
-	for _, f := range watchers {
+	for _, f := range r.watchers {
 		f(s)
 	}
 }

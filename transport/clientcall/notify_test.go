@@ -1,7 +1,6 @@
-package broker
+package clientcall
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -10,11 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/membership/clients"
-	"raftmq/transport/remoting"
+	"raftmq/transport/auth"
+	"raftmq/transport/leader"
 )
 
 // memberConn is a consumer's connection that notes when it was notified.
@@ -27,10 +27,13 @@ type memberConn struct {
 func (c *memberConn) ID() uint64                 { return c.id }
 func (c *memberConn) RemoteAddr() netip.AddrPort { return netip.AddrPort{} }
 
-func (c *memberConn) SendOneWay(cmd *remoting.Command) error {
-	if cmd.Code == remoting.RequestNotifyConsumerIDsChanged && cmd.GetString("consumerGroup") == "g" {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+func (c *memberConn) CheckTransaction(*record.Message) error { return nil }
+func (c *memberConn) Signer() *auth.Signer                   { return nil }
+
+func (c *memberConn) GroupChanged(group string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if group == "g" {
 		c.notified = append(c.notified, time.Now())
 	}
 	return nil
@@ -45,17 +48,8 @@ type crowd struct {
 
 func startCrowd(t *testing.T) *crowd {
 	c := &crowd{tables: metadata.New(), groups: clients.NewRegistry(nil)}
-	b := &Broker{cfg: Config{Groups: c.groups}, svc: &messaging.Service{}, logger: testLogger(t)}
-	b.svc.Tables = c.tables
-	ctx, cancel := context.WithCancel(t.Context())
-	b.ctx = ctx
-	b.notices.init(b)
-	c.groups.OnChange(b.notices.mark)
-	b.wg.Go(b.notices.run)
-	t.Cleanup(func() {
-		cancel()
-		b.wg.Wait()
-	})
+	calls := New(Config{Clients: c.groups, Tables: c.tables, Leader: leader.New(leader.Config{}), Now: time.Now})
+	c.groups.OnChange(calls.GroupChanged)
 	return c
 }
 
@@ -122,7 +116,7 @@ func TestNotifyBeforeTheAnswer(t *testing.T) {
 					t.Fatalf("%d members: one is not notified when the heartbeat is answered", len(c.members))
 				}
 			}
-			time.Sleep(notifyPause(len(c.members)) + time.Millisecond)
+			time.Sleep(NotifyPause(len(c.members)) + time.Millisecond)
 		}
 	})
 }
@@ -139,7 +133,7 @@ func TestNotifyTogether(t *testing.T) {
 				go c.heartbeat(m)
 			}
 			synctest.Wait()
-			time.Sleep(notifyPause(size))
+			time.Sleep(NotifyPause(size))
 			synctest.Wait()
 			for _, m := range c.members {
 				if len(m.notified) == 0 {
@@ -186,7 +180,9 @@ func TestNotifyUnwanted(t *testing.T) {
 		c := startCrowd(t)
 		off := command.DefaultGroup("g")
 		off.NotifyConsumerIDsChangedEnable = false
-		must(c.tables.PutGroup(command.GroupPut{Group: off}))
+		if err := c.tables.PutGroup(command.GroupPut{Group: off}); err != nil {
+			t.Fatal(err)
+		}
 		m := c.join()
 		time.Sleep(time.Minute)
 		synctest.Wait()

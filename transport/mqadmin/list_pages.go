@@ -1,4 +1,4 @@
-package broker
+package mqadmin
 
 import (
 	"cmp"
@@ -60,19 +60,20 @@ func (l *topicList) get(t *metadata.Tables) []command.TopicConfig {
 }
 
 // ownTopic reports whether the broker made a topic by itself: its own, and the retry and dead letter topics of groups.
-func (b *Broker) ownTopic(name string) bool {
+func (a *Admin) ownTopic(name string) bool {
 	return strings.HasPrefix(name, record.RetryPrefix) || strings.HasPrefix(name, record.DLQPrefix) ||
-		b.svc.Tables.IsSystemTopic(name)
+		a.svc.Tables.IsSystemTopic(name)
 }
 
 // ListTopics answers remoting.RequestListTopics.
-func (b *Broker) ListTopics(ctx context.Context, req remoting.ListRequest) (any, error) {
-	topics, more := page(b.sorted.get(b.svc.Tables), func(t command.TopicConfig) string { return t.TopicName }, req,
+func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, error) {
+	all := a.sortedTopics.get(a.svc.Tables)
+	topics, more := page(all, func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
-			return (req.All || !b.ownTopic(t.TopicName)) && b.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
+			return (req.All || !a.ownTopic(t.TopicName)) && a.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
 	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more}
-	ordered := b.svc.Tables.KVNamespace(metadata.OrderNamespace)
+	ordered := a.svc.Tables.KVNamespace(metadata.OrderNamespace)
 	for i, t := range topics {
 		_, order := ordered[t.TopicName]
 		s := remoting.TopicSummary{
@@ -81,21 +82,20 @@ func (b *Broker) ListTopics(ctx context.Context, req remoting.ListRequest) (any,
 			WriteQueues: t.WriteQueueNums,
 			Perm:        t.Perm,
 			Order:       order,
-			System:      b.ownTopic(t.TopicName),
-			PutTPS:      b.rate(stats.TopicPutNums, t.TopicName),
+			System:      a.ownTopic(t.TopicName),
+			PutTPS:      a.rate(stats.TopicPutNums, t.TopicName),
 		}
 		for q := range queuesOf(t) {
-			first, next := b.bounds(t.TopicName, q)
-			s.Messages += next - first
+			s.Messages += a.svc.Span(t.TopicName, q).Lag(0)
 		}
 		out.Topics[i] = s
 	}
 	return out, nil
 }
 
-// rate is an item's value a second, over the last minute.
-func (b *Broker) rate(name, key string) float64 {
-	item := b.svc.Counts.Items.Find(name, key)
+// rate returns by how much an item of the statistics has grown per second in the last minute.
+func (a *Admin) rate(name, key string) float64 {
+	item := a.svc.Counts.Items.Find(name, key)
 	if item == nil {
 		return 0
 	}
@@ -104,50 +104,48 @@ func (b *Broker) rate(name, key string) float64 {
 }
 
 // ListGroups answers remoting.RequestListGroups.
-func (b *Broker) ListGroups(ctx context.Context, req remoting.ListRequest) (any, error) {
-	all, _ := b.svc.Tables.Groups()
+func (a *Admin) ListGroups(ctx context.Context, req remoting.ListRequest) (any, error) {
+	all, _ := a.svc.Tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
 			return (req.All || !record.IsSystemGroup(g.GroupName)) &&
-				b.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
+				a.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
 		})
 	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more}
-	offsets := b.svc.Tables.AllOffsets()
+	offsets := a.svc.Tables.AllOffsets()
 	resent := offsets[record.ResendGroup]
 	for i, g := range groups {
-		out.Groups[i] = b.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
+		out.Groups[i] = a.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
 	}
 	return out, nil
 }
 
-func (b *Broker) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
+func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
 	s := remoting.GroupSummary{Group: name}
-	info, online := b.cfg.Groups.Consumer(name)
-	if online {
-		s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
-	}
+	info, _ := a.cfg.Groups.Consumer(name)
+	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
 	retry := record.RetryPrefix + name
 	topics := slices.Collect(maps.Keys(offsets))
 	if offsets[retry] == nil {
 		topics = append(topics, retry)
 	}
 	for _, topic := range topics {
-		t, ok := b.svc.Tables.Topic(topic)
-		if _, subscribed := b.cfg.Groups.Subscription(name, topic); !ok || online && !subscribed {
+		t, ok := a.consumedTopic(name, topic)
+		if !ok {
 			continue
 		}
 		lag := int64(0)
 		for q := range int32(t.ReadQueueNums) {
-			lag += b.svc.Span(topic, q).Lag(offsets[topic][q])
+			lag += a.svc.Span(topic, q).Lag(offsets[topic][q])
 		}
 		s.Lag += lag
-		s.ConsumeTPS += b.consumeTPS(name, topic)
+		s.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+name)
 		if topic == retry {
 			s.Retries = lag
 		} else {
 			s.Topics++
 		}
 	}
-	s.DeadLetters = b.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
+	s.DeadLetters = a.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
 	return s
 }

@@ -1,4 +1,4 @@
-package broker
+package clientcall
 
 import (
 	"fmt"
@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// TestRounds: requests share a round, and none gets the answer of a round that began before the request came.
-func TestRounds(t *testing.T) {
+// TestSharedAnswers: requests share a round, and none gets the answer of a round that began before the request came.
+func TestSharedAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var r rounds
+		var r sharedAnswers
 		var wg sync.WaitGroup
 		asked := 0
 		for i := range 100 {

@@ -1,11 +1,11 @@
-package broker
+package clientcall
 
 import "sync"
 
-// rounds lets requests about one group share the answers of other nodes. A request gets the answer
+// sharedAnswers lets requests about one group share the answers of other nodes. A request gets the answer
 // of a round that begins after its arrival, so it never misses a change of which the client was
 // notified; one round of a group runs at a time.
-type rounds struct {
+type sharedAnswers struct {
 	mu     sync.Mutex
 	groups map[string]*groupRounds
 }
@@ -18,7 +18,7 @@ type round struct {
 }
 
 // get returns the result of ask in the group's next round.
-func (r *rounds) get(group string, ask func() []string) []string {
+func (r *sharedAnswers) get(group string, ask func() []string) []string {
 	r.mu.Lock()
 	if r.groups == nil {
 		r.groups = map[string]*groupRounds{}

@@ -1,0 +1,214 @@
+// Package clientcall finds a client on any node of a group and calls it. It checks transactions, notifies consumers,
+// delivers replies, and sends the requests of tools to consumers.
+//
+// Each node knows only the clients that are connected to it. Consumers send heartbeats to all brokers of their last
+// route, producers only to the leader, and both fetch routes every 30 s. So a node that has just started or become the
+// leader lacks clients that other nodes still know. It asks those nodes, and has them forward its calls.
+package clientcall
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/metadata"
+	"raftmq/membership/clients"
+	"raftmq/transport"
+	"raftmq/transport/answer"
+	"raftmq/transport/auth"
+	"raftmq/transport/leader"
+	"raftmq/transport/remoting"
+
+	"github.com/hashicorp/go-hclog"
+	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/singleflight"
+)
+
+const (
+	// learnTime is for how long after its start a node may not know all clients, which send heartbeats every 30 s.
+	learnTime = 35 * time.Second
+	// followTime is the same for a new leader and its producers, which must first fetch a new route.
+	followTime = 65 * time.Second
+	// askWhere is how long other nodes may take to say which clients they have.
+	askWhere = 500 * time.Millisecond
+	// askClient is how long a client may take to answer a request.
+	askClient = 10 * time.Second
+)
+
+// Config describes Calls. All fields are required.
+type Config struct {
+	Clients *clients.Registry
+	Tables  *metadata.Tables
+	Access  *auth.Access
+	// Leader runs the goroutines that wait, and ends them when it stops.
+	Leader *leader.Router
+	// Nodes returns the client addresses of the other nodes, and Ask sends a request to one of them.
+	Nodes  func() []string
+	Ask    func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error)
+	Now    func() time.Time
+	Logger hclog.Logger
+}
+
+// Calls calls the clients of one group of nodes. Its methods may be called from any goroutine.
+type Calls struct {
+	cfg        Config
+	start      time.Time
+	leadsSince atomic.Pointer[time.Time] // nil if this node has never led
+
+	notifier      notifier
+	consumerIDs   sharedAnswers
+	producerNodes *lru.Cache[string, producerNodes]
+	locating      singleflight.Group
+}
+
+// New returns Calls.
+func New(cfg Config) *Calls {
+	c := &Calls{cfg: cfg, start: cfg.Now()}
+	c.notifier.pausing = map[string]bool{}
+	c.producerNodes, _ = lru.New[string, producerNodes](maxLocatedGroups) // it fails only for a size below 1
+	return c
+}
+
+// Register registers the requests by which other nodes reach this node's clients.
+func (c *Calls) Register(s *transport.Server) {
+	s.Handle(remoting.RequestRelayReply, c.forwardReply)
+	s.Handle(remoting.RequestRelayClient, c.forwardToClient)
+}
+
+// BecameLeader notes that this node has begun to lead.
+func (c *Calls) BecameLeader() {
+	now := c.cfg.Now()
+	c.leadsSince.Store(&now)
+}
+
+// JustStarted reports whether some clients may not have sent a heartbeat since this node started.
+func (c *Calls) JustStarted() bool { return c.cfg.Now().Sub(c.start) < learnTime }
+
+// OthersMayKnow reports whether other nodes may know clients that this one does not. known says whether it knows some
+// of those that are looked for.
+func (c *Calls) OthersMayKnow(known bool) bool {
+	at := c.leadsSince.Load()
+	return !known || c.JustStarted() || at != nil && c.cfg.Now().Sub(*at) < followTime
+}
+
+// NodeAnswer is what another node has answered.
+type NodeAnswer struct {
+	Addr string
+	*remoting.Command
+}
+
+// AskNodes sends a request with ext fields, as name and value in turn, to all other nodes, which answer it from what
+// they know themselves. It returns the successful answers that came within the limit.
+func (c *Calls) AskNodes(limit time.Duration, code int32, fields ...string) []NodeAnswer {
+	return slices.DeleteFunc(c.askNodes(limit, forwarded(code, fields...), false), func(a NodeAnswer) bool {
+		return a.Code != remoting.ResponseSuccess
+	})
+}
+
+// askNodes sends a request to all other nodes at once. With firstSuccess, it waits for no answer after a success.
+func (c *Calls) askNodes(limit time.Duration, request *remoting.Command, firstSuccess bool) (answers []NodeAnswer) {
+	ctx, cancel := context.WithTimeout(c.cfg.Leader.Context(), limit)
+	defer cancel()
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	for _, addr := range c.cfg.Nodes() {
+		wg.Go(func() {
+			resp, err := c.cfg.Ask(ctx, addr, request.Clone())
+			if err != nil {
+				c.cfg.Logger.Debug("could not reach a node", "address", addr, "error", err)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answers = append(answers, NodeAnswer{addr, resp})
+			if firstSuccess && resp.Code == remoting.ResponseSuccess {
+				cancel()
+			}
+		})
+	}
+	wg.Wait()
+	return answers
+}
+
+// request returns a request with ext fields, as name and value in turn.
+func request(code int32, fields ...string) *remoting.Command {
+	cmd := &remoting.Command{Code: code}
+	for pair := range slices.Chunk(fields, 2) {
+		cmd.Set(pair[0], pair[1])
+	}
+	return cmd
+}
+
+// forwarded returns a request that another node answers without asking further nodes.
+func forwarded(code int32, fields ...string) *remoting.Command {
+	return leader.Forward(request(code, fields...))
+}
+
+// wrap returns the request by which another node forwards cmd to a client of a group, or to any if id is "".
+func wrap(group, id string, cmd *remoting.Command) *remoting.Command {
+	wrapped := &remoting.Command{Code: remoting.RequestRelayClient, Ext: slices.Clone(cmd.Ext), Body: cmd.Body}
+	wrapped.Set(remoting.RelayCodeField, strconv.Itoa(int(cmd.Code)))
+	wrapped.Set(remoting.RelayGroupField, group)
+	wrapped.Set(remoting.RelayClientField, id)
+	return wrapped
+}
+
+// unwrap returns an owned copy of the request to a client that another node's request carries.
+func unwrap(wrapped *remoting.Command, code int32) *remoting.Command {
+	owned := wrapped.Clone()
+	ext := slices.DeleteFunc(forClient(owned.Ext), func(f remoting.Field) bool {
+		return f.Key == remoting.RelayClientField || f.Key == remoting.RelayGroupField ||
+			f.Key == remoting.RelayCodeField
+	})
+	return &remoting.Command{Code: code, Ext: ext, Body: owned.Body}
+}
+
+// forClient leaves out the fields that are only for nodes. A client must not get the signature of a node or of another
+// client, with which it could send a request as that user.
+func forClient(ext []remoting.Field) []remoting.Field {
+	return slices.DeleteFunc(slices.Clone(ext), func(f remoting.Field) bool {
+		return f.Key == leader.ForwardedField || auth.IsField(f.Key)
+	})
+}
+
+// forwardToClient serves RequestRelayClient.
+func (c *Calls) forwardToClient(r transport.Responder, cmd *remoting.Command) {
+	name, id := cmd.GetString(remoting.RelayGroupField), cmd.GetString(remoting.RelayClientField)
+	text := cmd.GetString(remoting.RelayCodeField)
+	number, _ := strconv.ParseInt(text, 10, 32)
+	call, sent := unwrap(cmd, int32(number)), false
+	switch call.Code {
+	case remoting.RequestCheckTransactionState:
+		var half record.Message
+		_, err := record.Decode(call.Body, &half)
+		sent = err == nil && c.checkHere(name, &half)
+	case remoting.RequestResetConsumerClientOffset:
+		sent = slices.ContainsFunc(c.cfg.Clients.Members(name), func(m clients.Client) bool {
+			return (id == "" || m.ID == id) && tell(m, call) == nil
+		})
+	case remoting.RequestGetConsumerStatusFromClient:
+		if m, ok := c.Group(name).Member(id); ok {
+			c.answerLater(r, func() *remoting.Command { return m.ask(askOffsets, call) })
+			return
+		}
+	default:
+		r.ReplyError(remoting.ResponseRequestCodeNotSupported, "request "+text+" is not passed on to clients")
+		return
+	}
+	if !sent {
+		r.ReplyError(remoting.ResponseConsumerNotOnline, "no client "+id+" of group "+name+" is connected to this node")
+		return
+	}
+	answer.Success(r)
+}
+
+// answerLater answers with the result of a function that may wait for a client.
+func (c *Calls) answerLater(r transport.Responder, wait func() *remoting.Command) {
+	if !c.cfg.Leader.Go(func() { r.Reply(wait()) }) {
+		answer.Busy(r)
+	}
+}

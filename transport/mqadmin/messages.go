@@ -1,0 +1,225 @@
+package mqadmin
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/metadata"
+	"raftmq/transport"
+	"raftmq/transport/answer"
+	"raftmq/transport/auth"
+	"raftmq/transport/remoting"
+)
+
+const (
+	// defaultQueryMaxNum is how many messages a query for a unique key may get, whatever it asks for (RocketMQ's
+	// BrokerConfig.defaultQueryMaxNum).
+	defaultQueryMaxNum = 32
+	// queryWait is how long a query waits until the index includes all published messages; clients
+	// wait 3 s or more.
+	queryWait = 2 * time.Second
+
+	remarkNoMessage = "can not find message, maybe time range not correct"
+)
+
+// queryMessage serves QUERY_MESSAGE: records by key or unique key and store time. Any node answers
+// from what it has applied; when it finds nothing, only the leader may answer that (Never-Guess).
+func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
+	var h remoting.QueryMessageHeader
+	if err := h.Decode(cmd); err != nil {
+		answer.BadRequest(r, err)
+		return
+	}
+	q := store.QueryRequest{
+		Topic:  h.Topic,
+		Key:    h.Key,
+		Unique: h.UniqueKey,
+		Max:    int(h.MaxNum),
+		Begin:  h.BeginTimestamp,
+		End:    h.EndTimestamp,
+	}
+	if q.Unique {
+		q.Max = defaultQueryMaxNum
+	}
+	if !a.cfg.Leader.Authoritative() {
+		if res, err := a.query(cmd, q); err == nil && len(res.Records) > 0 {
+			a.replyQuery(r, res)
+			return
+		}
+	}
+	a.onLeader(func(r transport.Responder, cmd *remoting.Command) {
+		res, err := a.query(cmd, q)
+		if err != nil || len(res.Records) == 0 {
+			if rec := a.byMessageID(&q); rec != nil && a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
+				resp := queryAnswer(&store.QueryResult{})
+				resp.Body = rec
+				r.Reply(resp)
+				return
+			}
+		}
+		switch {
+		case errors.Is(err, store.ErrIndexOff):
+			r.ReplyError(remoting.ResponseSystemError,
+				"the broker keeps no key index, messageIndexEnable is false there")
+		case errors.Is(err, store.ErrIndexBehind), errors.Is(err, context.DeadlineExceeded):
+			r.ReplyError(remoting.ResponseSystemBusy, "the query cannot be answered now: "+err.Error())
+		case err != nil:
+			r.ReplyError(remoting.ResponseSystemError, "the query failed: "+err.Error())
+		default:
+			a.replyQuery(r, res)
+		}
+	})(r, cmd)
+}
+
+// query leaves out the copies of messages that the user of a request may not read.
+func (a *Admin) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
+	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), queryWait)
+	defer cancel()
+	res, err := a.svc.Store.Query(ctx, q)
+	if err != nil || !auth.HoldsCopies([]byte(q.Topic)) {
+		return res, err
+	}
+	res.Records = slices.DeleteFunc(res.Records, func(rec []byte) bool {
+		return !a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec))
+	})
+	if len(res.Records) == 0 {
+		res.Release()
+	}
+	return res, nil
+}
+
+func (a *Admin) replyQuery(r transport.Responder, res *store.QueryResult) {
+	resp := queryAnswer(res)
+	if len(res.Records) == 0 {
+		resp.Code, resp.Remark = remoting.ResponseQueryNotFound, remarkNoMessage
+		r.Reply(resp)
+		return
+	}
+	r.ReplyViews(resp, a.shown(res.Records), res.Release)
+}
+
+// queryAnswer is the head of an answer to QUERY_MESSAGE.
+func queryAnswer(res *store.QueryResult) *remoting.Command {
+	resp := &remoting.Command{}
+	(&remoting.QueryMessageResponse{
+		IndexLastUpdateTimestamp: res.LastUpdateTimestamp,
+		IndexLastUpdatePhyOffset: res.LastUpdatePhyOffset,
+	}).Encode(resp)
+	return resp
+}
+
+// viewMessage serves VIEW_MESSAGE_BY_ID. Every node has all records whose ids clients know, unless
+// it is behind: then the leader is asked.
+func (a *Admin) viewMessage(r transport.Responder, cmd *remoting.Command) {
+	var h remoting.ViewMessageHeader
+	if err := h.Decode(cmd); err != nil {
+		answer.BadRequest(r, err)
+		return
+	}
+	offset := h.Offset
+	if done, _ := a.replyRecord(r, cmd, offset); done {
+		return
+	}
+	a.onLeader(func(r transport.Responder, cmd *remoting.Command) {
+		if done, err := a.replyRecord(r, cmd, offset); err != nil {
+			r.ReplyError(remoting.ResponseSystemError, "the message could not be read: "+err.Error())
+		} else if !done {
+			r.ReplyError(remoting.ResponseSystemError,
+				"can not find message by the offset, "+strconv.FormatInt(offset, 10))
+		}
+	})(r, cmd)
+}
+
+// replyRecord answers with the record at a physical offset, if there is one.
+func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset int64) (done bool, err error) {
+	if offset < 0 {
+		return false, nil
+	}
+	rec, release, err := a.svc.Store.RecordAt(offset)
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	if err := a.cfg.Access.May(cmd, auth.Read, auth.PlaceOf(rec)); err != nil {
+		release()
+		r.ReplyError(remoting.ResponseNoPermission, err.Error())
+		return true, nil
+	}
+	r.ReplyViews(&remoting.Command{}, a.shown([][]byte{rec}), release)
+	return true, nil
+}
+
+// mqadmin and RocketMQ's dashboard compare a message's store host with the address of broker 0 to
+// determine whether a group has consumed it, and later request it from that host. The record names
+// the node that led when it was stored. So answers to tools name the present leader; pulls give the
+// record as it is.
+
+// shownHost is the address of broker 0 as routes show it. false: it is not known, or not an IP address.
+func (a *Admin) shownHost() (netip.AddrPort, bool) {
+	addr := a.cfg.LeaderAddress
+	if addr == "" {
+		_, addr = a.cfg.LeaderAddr()
+	}
+	host, err := netip.ParseAddrPort(addr)
+	return host, err == nil
+}
+
+// shown are records as tools get them: views, except for their heads.
+func (a *Admin) shown(records [][]byte) [][]byte {
+	host, ok := a.shownHost()
+	if !ok {
+		return records
+	}
+	out := make([][]byte, 0, 2*len(records))
+	for _, rec := range records {
+		if head, rest, ok := record.WithStoreHost(rec, host); ok {
+			out = append(out, head, rest)
+		} else {
+			out = append(out, rec)
+		}
+	}
+	return out
+}
+
+// byMessageID finds the message that a tool asks for by its offset message id as if that were a
+// unique key: it does so when the node that the id names does not answer. Tools take only a message
+// whose UNIQ_KEY is what they asked for, so the copy has the id there.
+func (a *Admin) byMessageID(q *store.QueryRequest) (rec []byte) {
+	host, offset, err := record.ParseMessageID(q.Key)
+	if err != nil || !q.Unique || offset < 0 {
+		return nil
+	}
+	found, release, err := a.svc.Store.RecordAt(offset)
+	if err != nil {
+		return nil
+	}
+	defer release()
+	var m record.Message
+	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic ||
+		m.StoreHost != host && !a.ownHost(host) {
+		return nil
+	}
+	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyUniqKey)
+	if props = record.AppendProperty(props, record.PropertyUniqKey, q.Key); len(props) <= record.MaxPropertiesLen {
+		m.Properties = props
+	}
+	if leader, ok := a.shownHost(); ok {
+		m.StoreHost = leader
+	}
+	return record.Append(nil, &m)
+}
+
+// ownHost reports whether this group's routes may have shown an address for broker 0.
+func (a *Admin) ownHost(host netip.AddrPort) bool {
+	addr := host.String()
+	return addr == a.cfg.LeaderAddress ||
+		slices.ContainsFunc(a.svc.Tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
+}

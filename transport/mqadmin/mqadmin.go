@@ -1,0 +1,257 @@
+// Package mqadmin serves the administration requests of RocketMQ's mqadmin and dashboard, and the lists, resets and
+// resends that RaftMQ's own tools ask for. The leader serves changes and the answers that must be up to date; other
+// nodes forward those requests to it. DESIGN.md lists the request codes.
+package mqadmin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/membership/clients"
+	"raftmq/transport"
+	"raftmq/transport/answer"
+	"raftmq/transport/auth"
+	"raftmq/transport/clientcall"
+	"raftmq/transport/leader"
+	"raftmq/transport/remoting"
+)
+
+// changeTimeout bounds how long a change may take. Tools wait for 5 s or more.
+const changeTimeout = 4 * time.Second
+
+// Config describes an Admin. A field is required unless it has a default in parentheses.
+type Config struct {
+	Messaging *messaging.Service
+	Groups    *clients.Registry
+	Calls     *clientcall.Calls
+	Access    *auth.Access
+	Leader    *leader.Router
+	// Writes are those of the client port.
+	Writes *leader.Writes
+	// LeaderAddr returns the leader's id and client address, or empty strings if none is known.
+	LeaderAddr func() (nodeID, clientAddr string)
+	// LeaderAddress is what routes show for broker 0 (the leader's own address).
+	LeaderAddress string
+	// SlaveReadEnable is shown among the settings.
+	SlaveReadEnable bool
+	// BrokerID returns this node's stable broker id as a replica, or 0 if it is not known.
+	BrokerID func() int64
+	// DeleteExpired makes this node, the leader, delete expired messages now, whatever the hour. It must be quick.
+	DeleteExpired func()
+	// Properties are the settings that this node was started with, under RocketMQ's names.
+	Properties map[string]string
+	// CheckSetting returns an error if a setting may not be changed to a value while the cluster runs. Otherwise it
+	// returns the value in the form that all releases read.
+	CheckSetting func(name, value string) (property string, err error)
+}
+
+// Admin serves the administration requests of one group.
+type Admin struct {
+	cfg          Config
+	svc          *messaging.Service
+	start        time.Time
+	sortedTopics topicList
+}
+
+// New returns an Admin.
+func New(cfg Config) *Admin { return &Admin{cfg: cfg, svc: cfg.Messaging, start: cfg.Messaging.Now()} }
+
+// handler returns the answer to a request.
+type handler func(cmd *remoting.Command) *remoting.Command
+
+func (h handler) serve(r transport.Responder, cmd *remoting.Command) { r.Reply(h(cmd)) }
+
+// Register registers the requests at the client port's server.
+func (a *Admin) Register(s *transport.Server) {
+	for code, h := range map[int32]handler{
+		remoting.RequestUpdateAndCreateTopic:                 a.putTopic,
+		remoting.RequestUpdateAndCreateTopicList:             a.putTopics,
+		remoting.RequestDeleteTopicInBroker:                  a.deleteTopic,
+		remoting.RequestGetTopicStatsInfo:                    a.topicStats,
+		remoting.RequestUpdateAndCreateSubscriptionGroup:     a.putGroup,
+		remoting.RequestUpdateAndCreateSubscriptionGroupList: a.putGroups,
+		remoting.RequestDeleteSubscriptionGroup:              a.deleteGroup,
+		remoting.RequestGetSubscriptionGroupConfig:           a.oneGroup,
+		remoting.RequestQueryTopicsByConsumer:                a.topicsOfGroup,
+		remoting.RequestGetConsumeStats:                      a.consumeStats,
+		remoting.RequestGetBrokerConsumeStats:                a.brokerConsumeStats,
+		remoting.RequestInvokeBrokerToResetOffset:            a.resetOffset,
+		remoting.RequestQueryConsumeTimeSpan:                 a.timeSpan,
+		remoting.RequestQueryCorrectionOffset:                a.correctionOffsets,
+		remoting.RequestCloneGroupOffset:                     a.cloneOffsets,
+		remoting.RequestQueryConsumeQueue:                    a.consumeQueue,
+		remoting.RequestUpdateBrokerConfig:                   a.updateConfig,
+		remoting.RequestDeleteExpiredCommitLog:               a.deleteExpired,
+		remoting.RequestTriggerDeleteFiles:                   a.deleteExpired,
+	} {
+		s.Handle(code, a.onLeader(h.serve))
+	}
+	for code, h := range map[int32]transport.Handler{
+		remoting.RequestGetAllTopicConfig:               handler(a.allTopics).serve,
+		remoting.RequestGetTopicConfig:                  a.cfg.Leader.Reads(a.cfg.Leader.Refuse, a.topicConfig),
+		remoting.RequestGetSystemTopicListFromBroker:    handler(a.systemTopics).serve,
+		remoting.RequestQueryTopicConsumeByWho:          handler(a.groupsOfTopic).serve,
+		remoting.RequestGetAllSubscriptionGroupConfig:   handler(a.allGroups).serve,
+		remoting.RequestGetBrokerRuntimeInfo:            handler(a.runtimeInfo).serve,
+		remoting.RequestGetBrokerConfig:                 handler(a.brokerConfig).serve,
+		remoting.RequestViewBrokerStatsData:             handler(a.brokerStats).serve,
+		remoting.RequestCleanExpiredConsumeQueue:        always(success),
+		remoting.RequestCleanUnusedTopic:                always(success),
+		remoting.RequestGetConsumerConnectionList:       a.askingNodes(a.consumerConnections),
+		remoting.RequestQuerySubscriptionByConsumer:     a.askingNodes(a.subscriptionOf),
+		remoting.RequestGetProducerConnectionList:       a.askingNodes(a.producerConnections),
+		remoting.RequestGetAllProducerInfo:              a.askingNodes(a.allProducers),
+		remoting.RequestInvokeBrokerToGetConsumerStatus: a.waiting(a.consumerStatus),
+		remoting.RequestGetConsumerRunningInfo:          a.waiting(a.callConsumer),
+		remoting.RequestConsumeMessageDirectly:          a.waiting(a.callConsumer),
+		remoting.RequestViewMessageByID:                 a.viewMessage,
+		remoting.RequestQueryMessage:                    a.queryMessage,
+	} {
+		s.Handle(code, h)
+	}
+}
+
+// RegisterStandby registers the requests at the standby port's server. Tools take its name for a broker like any other,
+// so it answers as the client port does (Whole-Broker). The exceptions are the requests that tools send to each broker
+// in order to add up or append the answers.
+func (a *Admin) RegisterStandby(s *transport.Server) {
+	a.Register(s)
+	for code, resp := range map[int32]func() *remoting.Command{
+		remoting.RequestGetConsumeStats:      func() *remoting.Command { return encoded(&remoting.ConsumeStats{}) },
+		remoting.RequestQueryConsumeTimeSpan: func() *remoting.Command { return encoded(&remoting.TimeSpans{}) },
+		remoting.RequestViewBrokerStatsData:  func() *remoting.Command { return asJSON(remoting.BrokerStatsData{}) },
+		remoting.RequestGetBrokerRuntimeInfo: a.standbyRuntimeInfo,
+		remoting.RequestQueryMessage: func() *remoting.Command {
+			return refusal(remoting.ResponseQueryNotFound, remarkNoMessage)
+		},
+	} {
+		s.Handle(code, always(resp))
+	}
+	s.Handle(remoting.RequestInvokeBrokerToResetOffset, func(r transport.Responder, cmd *remoting.Command) {
+		if h := (remoting.ResetOffsetHeader{}); h.Decode(cmd) == nil && h.QueueID < 0 {
+			r.Reply(encoded(&remoting.OffsetTable{})) // consumers that were told twice would go back twice
+			return
+		}
+		a.onLeader(handler(a.resetOffset).serve)(r, cmd)
+	})
+}
+
+func (a *Admin) onLeader(h transport.Handler) transport.Handler {
+	return a.cfg.Leader.Only(a.cfg.Leader.Refuse, h)
+}
+
+// waiting runs a handler that waits for clients or other nodes on a goroutine of its own, with its own request.
+func (a *Admin) waiting(h handler) transport.Handler {
+	return func(r transport.Responder, cmd *remoting.Command) {
+		if owned := cmd.Clone(); !a.cfg.Leader.Go(func() { h.serve(r, owned) }) {
+			answer.Busy(r)
+		}
+	}
+}
+
+// askingNodes is waiting for a handler that waits only for other nodes, and so never for a request that one forwarded.
+func (a *Admin) askingNodes(h handler) transport.Handler {
+	return func(r transport.Responder, cmd *remoting.Command) {
+		if leader.Forwarded(cmd) {
+			h.serve(r, cmd)
+		} else {
+			a.waiting(h)(r, cmd)
+		}
+	}
+}
+
+func always(resp func() *remoting.Command) transport.Handler {
+	return func(r transport.Responder, _ *remoting.Command) { r.Reply(resp()) }
+}
+
+func success() *remoting.Command { return &remoting.Command{} }
+
+func encoded(body interface{ Encode() []byte }) *remoting.Command {
+	return &remoting.Command{Body: body.Encode()}
+}
+
+func asJSON(body any) *remoting.Command {
+	text, err := json.Marshal(body)
+	if err != nil {
+		return result(fmt.Errorf("the answer cannot be written: %w", err))
+	}
+	return &remoting.Command{Body: text}
+}
+
+func refusal(code int32, format string, args ...any) *remoting.Command {
+	return &remoting.Command{Code: code, Remark: fmt.Sprintf(format, args...)}
+}
+
+// result is the answer 0 if err is nil, and otherwise the refusal that answer.Of gives it.
+func result(err error) *remoting.Command {
+	if err == nil {
+		return success()
+	}
+	f := answer.Of(transport.Responder{}, err)
+	return &remoting.Command{Code: f.Code, Remark: f.Remark}
+}
+
+// withExt gives an answer an empty ext map, as a Java broker does for some handlers and for every exception.
+func withExt(resp *remoting.Command) *remoting.Command {
+	resp.Ext = []remoting.Field{}
+	return resp
+}
+
+// change changes a table and waits for that.
+func (a *Admin) change(kind command.Kind, payload any) error {
+	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
+	defer cancel()
+	return a.svc.Change(ctx, kind, payload)
+}
+
+// final gives a change that the tables have refused its own error, so that its answer is not one that clients retry.
+func final(err error) error {
+	if errors.Is(err, messaging.ErrFailed) {
+		return errors.Unwrap(err)
+	}
+	return err
+}
+
+// entry is a new value in the KV table; "" deletes the key. Nodes of all releases have that table, so it holds the
+// settings that topics and groups have gained since the first one.
+type entry struct{ namespace, key, value string }
+
+// putEntries stores the entries whose values are new, up to the first failure.
+func (a *Admin) putEntries(entries ...entry) (err error) {
+	for _, e := range entries {
+		switch was, _ := a.svc.Tables.KV(e.namespace, e.key); {
+		case was == e.value || err != nil:
+		case e.value == "":
+			err = a.change(command.KindKVDelete, command.KVDelete{Namespace: e.namespace, Key: e.key})
+		default:
+			err = a.change(command.KindKVPut, command.KVPut{Namespace: e.namespace, Key: e.key, Value: e.value})
+		}
+	}
+	return err
+}
+
+// putList stores the entries and then the topics or groups of a list, in order, up to the first failure.
+func (a *Admin) putList(entries []entry, kind command.Kind, puts []any) *remoting.Command {
+	if err := a.putEntries(entries...); err != nil {
+		return result(err)
+	}
+	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
+	defer cancel()
+	for i, put := range puts {
+		if resp := result(final(a.svc.Change(ctx, kind, put))); resp.Code != remoting.ResponseSuccess {
+			return refusal(resp.Code, "%d of %d were changed: %s", i, len(puts), resp.Remark)
+		}
+	}
+	return success()
+}
+
+// deleteExpired serves DELETE_EXPIRED_COMMITLOG and TRIGGER_DELETE_FILES. The deletion takes effect on all nodes.
+func (a *Admin) deleteExpired(*remoting.Command) *remoting.Command {
+	a.cfg.DeleteExpired()
+	return success()
+}

@@ -1,0 +1,212 @@
+package mqadmin
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/stats"
+	"raftmq/transport/answer"
+	"raftmq/transport/remoting"
+)
+
+// consumedTopic returns a topic if it exists and counts for a group's progress. It does not count while the group's
+// members are online and subscribe to other topics only.
+func (a *Admin) consumedTopic(group, topic string) (command.TopicConfig, bool) {
+	t, ok := a.svc.Tables.Topic(topic)
+	subscription, online, _ := a.cfg.Groups.Lookup([]byte(group), []byte(topic))
+	return t, ok && (!online || subscription != nil)
+}
+
+// consumeStats serves GET_CONSUME_STATS. For each read queue of the named topic, or of the topics in which the group
+// has offsets, it says where the queue ends and where the group is.
+func (a *Admin) consumeStats(cmd *remoting.Command) *remoting.Command {
+	group := cmd.GetString("consumerGroup")
+	offsets := a.svc.Tables.GroupOffsets(group)
+	topics := slices.Sorted(maps.Keys(offsets))
+	if only := cmd.GetString("topic"); only != "" {
+		topics = []string{only}
+	}
+	body := &remoting.ConsumeStats{
+		PullOffsets: cmd.Version >= remoting.Version5_0_0,
+		Lags:        messaging.IsTrue(cmd.Get(remoting.LagField)),
+	}
+	for _, topic := range topics {
+		if t, ok := a.consumedTopic(group, topic); ok {
+			a.addProgress(body, group, topic, t.ReadQueueNums, offsets[topic])
+		}
+	}
+	return encoded(body)
+}
+
+// addProgress adds a group's progress in the first queues of a topic.
+func (a *Admin) addProgress(to *remoting.ConsumeStats, group, topic string, queues int32, consumed map[int32]int64) {
+	to.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+group)
+	for q := range queues {
+		span := a.svc.Span(topic, q)
+		to.OffsetTable = append(to.OffsetTable, remoting.QueueConsumeStats{
+			Queue:          a.queue(topic, q),
+			BrokerOffset:   span.End,
+			ConsumerOffset: max(consumed[q], span.Floor),
+			Lag:            span.Lag(consumed[q]),
+			LastTimestamp:  max(a.svc.StoreTime(topic, q, consumed[q]-1), 0),
+		})
+	}
+}
+
+// brokerConsumeStats serves GET_BROKER_CONSUME_STATS with every group in every topic in which it has offsets.
+func (a *Admin) brokerConsumeStats(cmd *remoting.Command) *remoting.Command {
+	onlyOrdered := messaging.IsTrue(cmd.Get("isOrder"))
+	body := &remoting.BrokerConsumeStats{BrokerAddr: a.svc.StoreHost.String()}
+	groups, _ := a.svc.Tables.Groups()
+	offsets := a.svc.Tables.AllOffsets()
+	for _, g := range groups {
+		one := remoting.GroupConsumeStats{Group: g.GroupName}
+		for _, topic := range slices.Sorted(maps.Keys(offsets[g.GroupName])) {
+			t, ok := a.consumedTopic(g.GroupName, topic)
+			if !ok || onlyOrdered && !t.Order {
+				continue
+			}
+			var progress remoting.ConsumeStats
+			a.addProgress(&progress, g.GroupName, topic, queuesOf(t), offsets[g.GroupName][topic])
+			for _, q := range progress.OffsetTable {
+				body.TotalDiff += q.BrokerOffset - q.ConsumerOffset
+			}
+			one.Topics = append(one.Topics, progress)
+		}
+		body.Groups = append(body.Groups, one)
+	}
+	return encoded(body)
+}
+
+// timeSpan serves QUERY_CONSUME_TIME_SPAN.
+func (a *Admin) timeSpan(cmd *remoting.Command) *remoting.Command {
+	return a.withTopic(cmd, func(t command.TopicConfig) *remoting.Command {
+		body := &remoting.TimeSpans{}
+		for q := range queuesOf(t) {
+			span := a.svc.Span(t.TopicName, q)
+			at := func(offset int64) int64 { return a.svc.StoreTime(t.TopicName, q, offset) }
+			s := remoting.QueueTimeSpan{MessageQueue: a.queue(t.TopicName, q)}
+			s.MinTimeStamp, s.MaxTimeStamp, s.ConsumeTimeStamp = at(span.First), at(span.End-1), at(span.First)
+			consumed, ok := a.svc.Tables.ConsumerOffset(cmd.GetString("group"), t.TopicName, q)
+			if !ok {
+				consumed = -1
+			}
+			if consumed > 0 {
+				s.ConsumeTimeStamp = at(consumed - 1)
+			}
+			if consumed < span.End {
+				s.DelayTime = a.svc.Now().UnixMilli() - at(consumed)
+			}
+			s.MinTimeStampStr, s.MaxTimeStampStr = spanTime(s.MinTimeStamp), spanTime(s.MaxTimeStamp)
+			s.ConsumeTimeStampStr = spanTime(s.ConsumeTimeStamp)
+			body.Queues = append(body.Queues, s)
+		}
+		return encoded(body)
+	})
+}
+
+// spanTime prints a local time as RocketMQ's UtilAll.formatDate does.
+func spanTime(millis int64) string {
+	return strings.Replace(time.UnixMilli(millis).Format("2006-01-02#15:04:05.000"), ".", ":", 1)
+}
+
+// correctionOffsets serves QUERY_CORRECTION_OFFSET with the least offset of all groups in each queue. Where the group
+// to compare with is behind that, it answers the largest number instead.
+func (a *Admin) correctionOffsets(cmd *remoting.Command) *remoting.Command {
+	topic := cmd.GetString("topic")
+	without := strings.Split(cmd.GetString("filterGroups"), ",")
+	all := a.svc.Tables.TopicOffsets(topic)
+	least := map[int32]int64{}
+	for group, queues := range all {
+		for q, offset := range queues {
+			have, ok := least[q]
+			if (!ok || offset < have) && !slices.Contains(without, group) && offset >= a.svc.Span(topic, q).First {
+				least[q] = offset
+			}
+		}
+	}
+	for q, offset := range all[cmd.GetString("compareGroup")] {
+		if have, ok := least[q]; ok && have > offset {
+			least[q] = math.MaxInt64
+		}
+	}
+	return asJSON(map[string]map[int32]int64{"correctionOffsets": least})
+}
+
+// cloneOffsets serves CLONE_GROUP_OFFSET, which copies the offsets of one group to another.
+func (a *Admin) cloneOffsets(cmd *remoting.Command) *remoting.Command {
+	from, to, only := cmd.GetString("srcGroup"), cmd.GetString("destGroup"), cmd.GetString("topic")
+	var copies []remoting.QueueOffset
+	offsets := a.svc.Tables.GroupOffsets(from)
+	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
+		_, wanted := a.consumedTopic(from, topic)
+		if messaging.IsTrue(cmd.Get("offline")) {
+			_, wanted = a.svc.Tables.Topic(topic)
+		}
+		if !wanted || only != "" && topic != only {
+			continue
+		}
+		for _, q := range slices.Sorted(maps.Keys(offsets[topic])) {
+			copies = append(copies, remoting.QueueOffset{Queue: a.queue(topic, q), Offset: offsets[topic][q]})
+		}
+	}
+	if err := a.checkGroupName(to); err != nil || len(copies) == 0 {
+		return result(err)
+	}
+	return result(final(a.storeOffsets(to, copies)))
+}
+
+// maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.
+const maxQueueUnits = 4096
+
+// consumeQueue serves QUERY_CONSUME_QUEUE with the queue's units, one per message.
+func (a *Admin) consumeQueue(cmd *remoting.Command) *remoting.Command {
+	var h remoting.ConsumeQueueHeader
+	if err := h.Decode(cmd); err != nil {
+		return withExt(result(err))
+	}
+	span := a.svc.Span(h.Topic, h.QueueID)
+	if h.Index < span.First || h.Index >= span.End {
+		return refusal(remoting.ResponseSuccess, "Index %d of %d@%s is not exist!", h.Index, h.QueueID, h.Topic)
+	}
+	body := remoting.ConsumeQueueRange{MinQueueIndex: span.First, MaxQueueIndex: span.End}
+	if h.ConsumerGroup != "" {
+		body.FilterData = h.ConsumerGroup + "@" + h.Topic + " is not online!"
+		if data, ok := a.cfg.Calls.Group(h.ConsumerGroup).SubscriptionTable[h.Topic]; ok {
+			body.Subscription, body.FilterData = &data, "null"
+		}
+	}
+	body.QueueData = a.queueUnits(h.Topic, h.QueueID, h.Index, int(min(h.Count, maxQueueUnits)))
+	return &remoting.Command{Remark: answer.RemarkNoCode, Body: body.Encode()}
+}
+
+// queueUnits reads up to n units of a queue from an offset on. It leaves out messages that have expired meanwhile.
+func (a *Admin) queueUnits(topic string, id int32, from int64, n int) (units []remoting.ConsumeQueueUnit) {
+	var res store.GetResult
+	for ; len(units) < n; from = res.NextBeginOffset {
+		codes := map[int64]int64{}
+		req := store.GetRequest{Topic: []byte(topic), QueueID: id, Offset: from, MaxMsgs: n - len(units)}
+		req.Match = func(code int64) bool {
+			codes[from+int64(len(codes))] = code
+			return true
+		}
+		a.svc.Get(&req, &res)
+		for v := range messaging.Records(&res) {
+			units = append(units, remoting.ConsumeQueueUnit{
+				PhysicalOffset: v.PhyOffset(),
+				PhysicalSize:   int32(v.Size()),
+				TagsCode:       codes[v.QueueOffset()],
+			})
+		}
+		if res.Release(); res.NextBeginOffset <= from {
+			break
+		}
+	}
+	return units
+}

@@ -1,0 +1,155 @@
+package mqadmin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftmq/fsm/command"
+	"raftmq/transport/answer"
+	"raftmq/transport/remoting"
+)
+
+// resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET. Consumers that are online get their new offsets and store them
+// themselves. If none is online, the offsets are stored here for a 5.x tool; an older tool stores them itself.
+func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
+	var h remoting.ResetOffsetHeader
+	if err := h.Decode(cmd); err != nil {
+		return withExt(result(err))
+	}
+	v5 := cmd.Version >= remoting.Version5_0_0
+	offsets, err := a.resetTargets(&h, v5)
+	if err != nil {
+		return result(err)
+	}
+	resp, g := encoded(&remoting.OffsetTable{OffsetTable: offsets}), a.cfg.Calls.Group(h.Group)
+	if a.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
+		g.AddOtherNodes()
+	}
+	switch {
+	case len(g.Members) == 0 && !v5:
+		return refusal(remoting.ResponseConsumerNotOnline,
+			"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
+			h.Timestamp)
+	case len(g.Members) == 0:
+		err = a.storeOffsets(h.Group, offsets)
+	default:
+		body := resp.Body
+		if cmd.Language == remoting.LanguageCPP {
+			body = (&remoting.ResetOffsetForC{OffsetTable: offsets}).Encode()
+		}
+		h.Force, resp.Remark = false, answer.RemarkNoCode // as 4.9.4 does
+		if err = checkVersions(g); err == nil {
+			g.ResetOffsets(&h, body)
+		}
+	}
+	if err != nil {
+		return result(err)
+	}
+	return resp
+}
+
+// resetTargets returns the offsets that a group goes to. A queue in which it has no offset gets one, as in 5.x. For
+// older tools, a group that has never consumed the topic does not exist.
+func (a *Admin) resetTargets(h *remoting.ResetOffsetHeader, v5 bool) (offsets []remoting.QueueOffset, err error) {
+	t, ok := a.svc.Tables.Topic(h.Topic)
+	if !ok {
+		return nil, fmt.Errorf("[reset-offset] reset offset failed, no topic in this broker. topic=%s", h.Topic)
+	}
+	consumed := a.svc.Tables.GroupOffsets(h.Group)[h.Topic]
+	if _, ok := a.svc.Tables.Group(h.Group); len(consumed) == 0 && !(ok && v5) {
+		return nil, answer.Refuse(remoting.ResponseSystemError, "THe consumer group <%s> not exist", h.Group)
+	}
+	from, end := int32(0), t.ReadQueueNums
+	if h.QueueID >= end {
+		return nil, noQueue(t, h.QueueID)
+	} else if h.QueueID >= 0 {
+		from, end = h.QueueID, h.QueueID+1
+	}
+	for q := from; q < end; q++ {
+		span := a.svc.Span(h.Topic, q)
+		to := span.End
+		if h.QueueID >= 0 && h.Offset >= 0 {
+			if to = h.Offset; to != span.Next(to) {
+				return nil, answer.Refuse(remoting.ResponseSystemError,
+					"Target offset %d not in consume queue range [%d-%d]", to, span.First, span.End)
+			}
+		} else if h.Timestamp >= 0 {
+			if to, err = a.svc.OffsetAt(h.Topic, q, h.Timestamp, false); err != nil {
+				return nil, answer.Refuse(remoting.ResponseSystemBusy,
+					"[reset-offset] the offset of queue %d is not known now: %v", q, err)
+			}
+		}
+		if have, ok := consumed[q]; ok && !h.Force && h.Offset < 0 {
+			to = min(to, have)
+		}
+		offsets = append(offsets, remoting.QueueOffset{Queue: a.queue(h.Topic, q), Offset: to})
+	}
+	return offsets, nil
+}
+
+func noQueue(t command.TopicConfig, id int32) error {
+	return fmt.Errorf("topic %s has %d read queues, none with id %d", t.TopicName, t.ReadQueueNums, id)
+}
+
+func (a *Admin) storeOffsets(group string, offsets []remoting.QueueOffset) error {
+	var c command.OffsetsCommit
+	for _, o := range offsets {
+		offset := command.ConsumerOffset{Topic: o.Queue.Topic, Group: group, QueueID: o.Queue.QueueID, Offset: o.Offset}
+		c.Offsets = append(c.Offsets, offset)
+	}
+	return a.change(command.KindOffsetsCommit, c)
+}
+
+// ResetOffsets answers remoting.RequestResetOffsets, which is resetOffset with an offset for each queue.
+func (a *Admin) ResetOffsets(_ context.Context, req remoting.ResetRequest) (any, error) {
+	offsets, err := a.checkReset(&req)
+	if err != nil {
+		return nil, err
+	}
+	g := a.cfg.Calls.Group(req.Group)
+	g.AddOtherNodes()
+	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed { // members would ignore the new offsets
+		return remoting.ResetAnswer{}, a.storeOffsets(req.Group, offsets)
+	}
+	if g.ConsumeType == remoting.ConsumeActively {
+		return nil, fmt.Errorf(
+			"the consumers of %s pull by themselves and cannot be notified of new offsets: stop them first", req.Group)
+	}
+	if err := checkVersions(g); err != nil {
+		return nil, err
+	}
+	h := remoting.ResetOffsetHeader{Topic: req.Topic, Group: req.Group, QueueID: -1, Offset: -1}
+	g.ResetOffsets(&h, (&remoting.OffsetTable{OffsetTable: offsets}).Encode())
+	return remoting.ResetAnswer{Notified: len(g.Members)}, nil
+}
+
+// checkReset refuses offsets that a queue does not have.
+func (a *Admin) checkReset(req *remoting.ResetRequest) (offsets []remoting.QueueOffset, err error) {
+	t, ok := a.svc.Tables.Topic(req.Topic)
+	if !ok {
+		return nil, fmt.Errorf("topic %s does not exist", req.Topic)
+	}
+	if _, ok := a.svc.Tables.Group(req.Group); !ok {
+		return nil, fmt.Errorf("group %s does not exist", req.Group)
+	}
+	for _, q := range slices.Sorted(maps.Keys(req.Offsets)) {
+		if q < 0 || q >= t.ReadQueueNums {
+			return nil, noQueue(t, q)
+		}
+		to, span := req.Offsets[q], a.svc.Span(req.Topic, q)
+		if to != span.Next(to) {
+			return nil, fmt.Errorf("queue %d of %s has offsets %d to %d, not %d", q, req.Topic, span.First, span.End,
+				to)
+		}
+		offsets = append(offsets, remoting.QueueOffset{Queue: a.queue(req.Topic, q), Offset: to})
+	}
+	return offsets, nil
+}
+
+// ResendDeadLetters answers remoting.RequestResendDeadLetters.
+func (a *Admin) ResendDeadLetters(ctx context.Context, req remoting.ResendRequest) (any, error) {
+	r, err := a.svc.ResendDeadLetters(ctx, req.Group, req.To, req.Max)
+	return remoting.ResendAnswer{First: r.First, End: r.End, Next: r.Next, Sent: r.Sent}, err
+}

@@ -1,0 +1,177 @@
+package mqadmin
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging/stats"
+	"raftmq/transport/remoting"
+)
+
+// runtimeInfo serves GET_BROKER_RUNTIME_INFO with the keys that tools read. This broker has no
+// thread pools, so their queues are shown as empty; writes that wait for a leader are shown as the
+// send queue.
+func (a *Admin) runtimeInfo(*remoting.Command) *remoting.Command {
+	return encoded(&remoting.KVTable{Table: a.runtimeTable()})
+}
+
+// standbyRuntimeInfo is runtimeInfo without traffic, which the leader's client port reports.
+func (a *Admin) standbyRuntimeInfo() *remoting.Command {
+	table := a.runtimeTable()
+	table["brokerActive"] = "true"
+	for key := range table {
+		switch {
+		case strings.HasSuffix(key, "Tps") && table[key] != "0":
+			table[key] = "0.0 0.0 0.0"
+		case key == "putMessageTimesTotal":
+			table[key] = "1" // as RocketMQ, which divides by it
+		case strings.Contains(key, "Total"):
+			table[key] = "0"
+		}
+	}
+	return encoded(&remoting.KVTable{Table: table})
+}
+
+func (a *Admin) runtimeTable() map[string]string {
+	table := map[string]string{
+		"brokerVersionDesc": "V" + strings.ReplaceAll(remoting.VersionName(remoting.Version4_9_4), ".", "_"),
+		"brokerVersion":     strconv.Itoa(int(remoting.Version4_9_4)),
+		"brokerActive":      strconv.FormatBool(a.cfg.Leader.Leads()),
+		"bootTimestamp":     strconv.FormatInt(a.start.UnixMilli(), 10),
+		"runtime":           runtimeText(a.svc.Now().Sub(a.start)),
+
+		"heldWrites":  strconv.FormatInt(a.cfg.Writes.Stats().Waiting, 10),
+		"parkedPulls": strconv.FormatInt(a.svc.Stats().ParkedPulls, 10),
+	}
+	for _, key := range zeroRuntimeKeys {
+		table[key] = "0"
+	}
+	a.fillTraffic(table)
+	a.fillStore(table)
+	return table
+}
+
+// fillTraffic fills in the numbers of stored and consumed messages.
+func (a *Admin) fillTraffic(table map[string]string) {
+	c, st := &a.svc.Counts, a.svc.Store.Stats()
+	put := max(st.PutMessages, 1) // as RocketMQ, which divides by it
+	given := c.Rates.TPS(false, stats.RateGiven)
+	maps.Copy(table, map[string]string{
+		"putTps":            c.Rates.TPS(false, stats.RatePut),
+		"getFoundTps":       c.Rates.TPS(false, stats.RateFound),
+		"getMissTps":        c.Rates.TPS(false, stats.RateMiss),
+		"getTotalTps":       c.Rates.TPS(true, stats.RateFound, stats.RateMiss),
+		"getTransferedTps":  given,
+		"getTransferredTps": given, // 4.9 and 5.x spelling
+
+		"putMessageEntireTimeMax":  strconv.FormatInt(c.Puts.Slowest(), 10),
+		"putMessageTimesTotal":     strconv.FormatUint(put, 10),
+		"putMessageFailedTimes":    strconv.FormatUint(a.svc.Stats().FailedWrites, 10),
+		"putMessageSizeTotal":      strconv.FormatUint(st.PutBytes, 10),
+		"putMessageAverageSize":    stats.JavaDouble(float64(st.PutBytes) / float64(put)),
+		"putMessageDistributeTime": c.Puts.Distribution(),
+		"putLatency99":             fmt.Sprintf("%.2f", c.Puts.Percentile(0.99)),
+		"putLatency999":            fmt.Sprintf("%.2f", c.Puts.Percentile(0.999)),
+		"getMessageEntireTimeMax":  strconv.FormatInt(c.SlowGet.Value(), 10),
+
+		"msgGetTotalTodayNow": strconv.FormatUint(a.svc.Stats().PulledMessages, 10),
+
+		"sendThreadPoolQueueSize":     strconv.FormatInt(a.cfg.Writes.Stats().Waiting, 10),
+		"sendThreadPoolQueueCapacity": strconv.Itoa(a.cfg.Writes.Stats().MaxWaiting),
+		"pageCacheLockTimeMills":      strconv.FormatInt(a.svc.Store.LockTime().Milliseconds(), 10),
+	})
+	c.FillTotals(table)
+}
+
+// fillStore fills in the store's offsets and disk use.
+func (a *Admin) fillStore(table map[string]string) {
+	st, space := a.svc.Store.Stats(), a.svc.Store.Space()
+	ratio := stats.JavaDouble(space.CommitLog.Ratio())
+	maps.Copy(table, map[string]string{
+		"commitLogMinOffset":                         strconv.FormatInt(st.MinOffset, 10),
+		"commitLogMaxOffset":                         strconv.FormatInt(st.MaxOffset, 10),
+		"commitLogDiskRatio":                         ratio,
+		"commitLogDiskRatio_" + space.CommitLog.Path: ratio,
+		"consumeQueueDiskRatio":                      stats.JavaDouble(space.ConsumeQueue.Ratio()),
+		"commitLogDirCapacity": fmt.Sprintf("Total : %s, Free : %s.",
+			gibibytes(space.CommitLog.Total), gibibytes(space.CommitLog.Free)),
+		"earliestMessageTimeStamp":        strconv.FormatInt(a.earliestStored(st), 10),
+		"dispatchBehindBytes":             strconv.FormatInt(st.MaxOffset-st.DispatchedTo, 10),
+		"remainHowManyDataToFlush":        strconv.FormatInt(st.MaxOffset-st.FlushedTo, 10) + " B",
+		"remainTransientStoreBufferNumbs": strconv.Itoa(freeBuffers(st)),
+		"remainHowManyDataToCommit":       strconv.FormatInt(st.Uncommitted, 10) + " B",
+		"runningFlags":                    a.svc.Store.Flags().String(),
+	})
+	for level := range a.svc.MaxDelayLevel() {
+		if end := a.svc.Store.MaxOffset(record.ScheduleTopic, level); end > 0 {
+			table[fmt.Sprintf("scheduleMessageOffset_%d", level+1)] = fmt.Sprintf("%d,%d",
+				a.svc.Tables.DelayProgress(int(level+1)), end)
+		}
+	}
+}
+
+// freeBuffers is how many buffers of the transient store pool are free; RocketMQ's number where there is no pool.
+func freeBuffers(st store.Stats) int {
+	if st.FreeBuffers < 0 {
+		return math.MaxInt32
+	}
+	return st.FreeBuffers
+}
+
+// gibibytes prints a size as RocketMQ's MixAll.humanReadableByteCount does for disks.
+func gibibytes(n int64) string {
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
+	size, unit := float64(n), 0
+	for size >= 1024 && unit < len(units)-1 {
+		size, unit = size/1024, unit+1
+	}
+	return fmt.Sprintf("%.1f %s", size, units[unit])
+}
+
+// earliestStored is the store time of the log's first record, -1 without one.
+func (a *Admin) earliestStored(st store.Stats) int64 {
+	rec, release, err := a.svc.Store.RecordAt(st.MinOffset)
+	if err != nil {
+		return -1
+	}
+	defer release()
+	return record.View(rec).StoreTimestamp()
+}
+
+// zeroRuntimeKeys must be there for clusterList, brokerStatus and the dashboard, and have no
+// meaning here.
+var zeroRuntimeKeys = [...]string{
+	"sendThreadPoolQueueHeadWaitTimeMills", "pullThreadPoolQueueSize", "pullThreadPoolQueueCapacity",
+	"pullThreadPoolQueueHeadWaitTimeMills",
+	"queryThreadPoolQueueSize", "queryThreadPoolQueueCapacity", "queryThreadPoolQueueHeadWaitTimeMills",
+	"EndTransactionQueueSize", "EndTransactionThreadPoolQueueCapacity", "ackThreadPoolQueueSize",
+	"ackThreadPoolQueueCapacity", "ackThreadPoolQueueHeadWaitTimeMills",
+	"timerReadBehind", "timerOffsetBehind", "timerCongestNum", "timerEnqueueTps", "timerDequeueTps",
+	"dispatchMaxBuffer", "startAcceptSendRequestTimeStamp",
+}
+
+// brokerStats serves VIEW_BROKER_STATS_DATA: one item's minute, hour and day, of this node.
+func (a *Admin) brokerStats(cmd *remoting.Command) *remoting.Command {
+	name, key := cmd.GetString("statsName"), cmd.GetString("statsKey")
+	item := a.svc.Counts.Items.Find(name, key)
+	if item == nil {
+		return withExt(refusal(remoting.ResponseSystemError, "The stats <%s> <%s> not exist", name, key))
+	}
+	minute, hour, day := item.Windows()
+	return asJSON(remoting.BrokerStatsData{Minute: statsItem(minute), Hour: statsItem(hour), Day: statsItem(day)})
+}
+
+func statsItem(w stats.Window) remoting.BrokerStatsItem {
+	return remoting.BrokerStatsItem{Sum: w.Sum, TPS: w.TPS, Average: w.Average}
+}
+
+func runtimeText(d time.Duration) string {
+	s := int64(d.Seconds())
+	return fmt.Sprintf("[ %d days, %d hours, %d minutes, %d seconds ]", s/86400, s/3600%24, s/60%60, s%60)
+}

@@ -1,0 +1,93 @@
+package mqadmin
+
+import (
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/transport/remoting"
+)
+
+// updateConfig serves UPDATE_BROKER_CONFIG. The settings that can change while the cluster runs are kept in the tables
+// and count on all nodes; an empty value restores each node's own. Any other setting is refused with the reason, and
+// then nothing is changed.
+func (a *Admin) updateConfig(cmd *remoting.Command) *remoting.Command {
+	var changes []entry
+	for line := range strings.Lines(string(cmd.Body)) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == '!' {
+			continue
+		}
+		key, value, _ := strings.Cut(line, "=")
+		key = strings.TrimSpace(key)
+		value, err := a.cfg.CheckSetting(key, strings.TrimSpace(value))
+		if err != nil {
+			return result(err)
+		}
+		changes = append(changes, entry{metadata.SettingsNamespace, key, value})
+	}
+	for _, e := range changes {
+		if err := a.putEntries(e); err != nil {
+			return result(final(err))
+		}
+		a.svc.Logger.Info("setting changed on all nodes", "setting", e.key, "value", e.value)
+	}
+	return success()
+}
+
+// brokerConfig serves GET_BROKER_CONFIG with one key=value per line, sorted.
+func (a *Admin) brokerConfig(*remoting.Command) *remoting.Command {
+	s, _ := a.svc.Tables.Settings()
+	flush := "ASYNC_FLUSH"
+	if a.svc.Store.Mode() == store.SyncFlush {
+		flush = "SYNC_FLUSH"
+	}
+	id, role := int64(0), "SYNC_MASTER" // a message is on a majority before it is acknowledged
+	if !a.cfg.Leader.Leads() {
+		id, role = max(a.cfg.BrokerID(), 1), "SLAVE"
+	}
+	lines := maps.Collect(maps.All(a.cfg.Properties))
+	maps.Copy(lines, map[string]string{
+		"brokerClusterName":           a.svc.ClusterName,
+		"brokerName":                  a.svc.BrokerName,
+		"brokerId":                    strconv.FormatInt(id, 10),
+		"brokerIP1":                   a.svc.StoreHost.Addr().String(),
+		"listenPort":                  strconv.Itoa(int(a.svc.StoreHost.Port())),
+		"flushDiskType":               flush,
+		"maxMessageSize":              strconv.Itoa(a.svc.MaxMessageSize),
+		"regionId":                    messaging.Region,
+		"mappedFileSizeCommitLog":     strconv.FormatInt(s.SegmentSize, 10),
+		"autoCreateTopicEnable":       strconv.FormatBool(s.AutoCreateTopic),
+		"autoCreateSubscriptionGroup": strconv.FormatBool(s.AutoCreateGroup),
+		"defaultTopicQueueNums":       strconv.Itoa(s.DefaultTopicQueues),
+		"enablePropertyFilter":        "true",
+		"longPollingEnable":           "true",
+		"slaveReadEnable":             strconv.FormatBool(a.cfg.SlaveReadEnable),
+		"traceTopicEnable":            strconv.FormatBool(a.svc.TraceTopicEnable),
+		// mqadmin's exportConfigs fails without these, and exportMetrics takes the last for the number of CPUs.
+		"brokerRole":                    role,
+		"filterServerNums":              "0",
+		"traceOn":                       "true",
+		"msgTraceTopicName":             record.TraceTopic,
+		"useTLS":                        "false",
+		"clientCallbackExecutorThreads": strconv.Itoa(runtime.NumCPU()),
+	})
+	maps.Copy(lines, a.svc.Tables.KVNamespace(metadata.SettingsNamespace))
+	var body strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(lines)) {
+		body.WriteString(key + "=" + propertyEscape.Replace(lines[key]) + "\n")
+	}
+	version := a.svc.Tables.TopicVersion()
+	text := fmt.Sprintf(`{"counter":%d,"timestamp":%d}`, version.Counter, version.Timestamp)
+	resp := &remoting.Command{Body: []byte(body.String())}
+	resp.Set("version", text)
+	return resp
+}
+
+var propertyEscape = strings.NewReplacer("\\", "\\\\", "\n", "\\n", "\r", "\\r")
