@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"net/netip"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -41,6 +42,8 @@ type SendOptions struct {
 	RetryLimit RetryLimit
 	// LongestDelay is how far ahead a timer message may be due; 0 is the limit of the remoting protocol.
 	LongestDelay time.Duration
+	// Repeat says whether a node, and not the client, sends this again.
+	Repeat Repeat
 }
 
 // Send is one message or batch on its way into the log. A front end that keeps it in a pool allocates nothing per
@@ -68,6 +71,8 @@ type Send struct {
 	Unflushed              bool   // a majority has the message, but this node's commit log was not flushed in time
 
 	s       *Service
+	topic   string  // the one that the producer named
+	claim   uint64  // the hash under which duplicates knows this send, or 0
 	wait    bool    // Done waits for the flush under SYNC_FLUSH
 	sizes   []int32 // of the records
 	props   []byte  // the stored properties; of a batch, those that each entry gets
@@ -76,18 +81,20 @@ type Send struct {
 	began   time.Time
 	count   *stats.TopicCounts
 	flushed func(error) // a method value, made once
+	resent  resent
 }
 
 // Reset forgets the request, and keeps the functions and the small buffers for the next one.
 func (m *Send) Reset() {
-	m.Message, m.Options = record.Message{}, SendOptions{}
+	m.Message, m.Options, m.resent.records = record.Message{}, SendOptions{}, nil
 	if cap(m.props)+cap(m.merged)+cap(m.traced)+cap(m.UniqueKey)+cap(m.IDs)+4*cap(m.sizes) > keptScratch {
 		m.props, m.merged, m.traced, m.UniqueKey, m.IDs, m.sizes = nil, nil, nil, nil, nil, nil
 	}
 }
 
-// Send checks a message and proposes it. It never waits. Sends are stored in the order of the calls. After a nil
-// result, m belongs to the Service until it calls m.Done.
+// Send checks a message and proposes it, unless it is a duplicate. It never waits, except that the first checks for
+// duplicates in a term wait for the key index. Sends are stored in the order of the calls. After a nil result, m belongs
+// to the Service until it calls m.Done.
 func (s *Service) Send(m *Send) error {
 	if s.Store.PageCacheBusy() || s.Store.TransientStorePoolDeficient() {
 		return &Error{Reason: ErrBusy}
@@ -98,8 +105,15 @@ func (s *Service) Send(m *Send) error {
 	if err := m.prepare(); err != nil {
 		return err
 	}
+	if s.duplicates.takes(m) {
+		return nil
+	}
 	m.count = s.Counts.Topic(m.Message.Topic, s.MaxDelayLevel())
-	return s.proposeRecords(sendProposal{m})
+	err := s.proposeRecords(sendProposal{m})
+	if err != nil {
+		s.duplicates.settle(m, 0, err)
+	}
+	return err
 }
 
 // sendProposal is a Send as a raftnode.Proposal.
@@ -109,19 +123,22 @@ type sendProposal struct{ *Send }
 func (p sendProposal) AppendCommand(dst []byte, storeMillis int64) []byte {
 	dst, start := command.BeginAppend(dst)
 	p.Message.StoreTimestamp, p.began = storeMillis, p.s.Now()
-	if !p.Options.Batch {
-		dst = record.Append(dst, &p.Message)
-		return command.EndAppend(dst, start, 1)
+	return command.EndAppend(p.appendRecords(dst), start, len(p.sizes))
+}
+
+func (m *Send) appendRecords(dst []byte) []byte {
+	if !m.Options.Batch {
+		return record.Append(dst, &m.Message)
 	}
-	one, rest := p.Message, p.Message.Body
+	one, rest := m.Message, m.Message.Body
 	for len(rest) > 0 {
 		var e record.BatchEntry
 		e, rest, _ = record.NextBatchEntry(rest) // prepareBatch has checked all entries
-		p.merged = record.JoinProperties(p.merged[:0], e.Properties, p.props)
-		one.Flag, one.Body, one.Properties = e.Flag, e.Body, p.merged
+		m.merged = record.JoinProperties(m.merged[:0], e.Properties, m.props)
+		one.Flag, one.Body, one.Properties = e.Flag, e.Body, m.merged
 		dst = record.Append(dst, &one)
 	}
-	return command.EndAppend(dst, start, len(p.sizes))
+	return dst
 }
 
 // Done computes the ids from the sizes that were noted, because the request's bytes may be gone.
@@ -129,18 +146,13 @@ func (p sendProposal) Done(entryResult any, i int, err error) {
 	result, err := command.ResultOf(entryResult, i, err)
 	if err != nil {
 		p.s.Counts.Puts.Observe(p.s.Now().Sub(p.began))
-		p.Send.Done(p.s.written(err))
+		err = p.s.written(err)
+		p.s.duplicates.settle(p.Send, 0, err)
+		p.Send.Done(err)
 		return
 	}
-	p.QueueOffset, p.PhyOffset, p.IDs = result.QueueOffset, result.PhyOffset, p.IDs[:0]
-	end := result.PhyOffset
-	for i, size := range p.sizes {
-		if i > 0 {
-			p.IDs = append(p.IDs, ',')
-		}
-		p.IDs = record.AppendMessageID(p.IDs, p.s.StoreHost, end)
-		end += int64(size)
-	}
+	end := p.place(p.s.StoreHost, result.PhyOffset, result.QueueOffset)
+	p.s.duplicates.settle(p.Send, result.PhyOffset, nil)
 	if !p.wait || p.s.Store.Mode() != store.SyncFlush {
 		p.finish(nil)
 		return
@@ -151,13 +163,30 @@ func (p sendProposal) Done(entryResult any, i int, err error) {
 	p.s.Store.WaitFlushed(end, p.flushed)
 }
 
-// finish ends a send that is stored.
-func (m *Send) finish(flushErr error) {
-	s, bytes := m.s, int64(0)
+// place sets the results of a send whose records begin at phyOffset, and returns where they end.
+func (m *Send) place(storeHost netip.AddrPort, phyOffset, queueOffset int64) (end int64) {
+	m.QueueOffset, m.PhyOffset, m.IDs, end = queueOffset, phyOffset, m.IDs[:0], phyOffset
+	for i, size := range m.sizes {
+		if i > 0 {
+			m.IDs = append(m.IDs, ',')
+		}
+		m.IDs = record.AppendMessageID(m.IDs, storeHost, end)
+		end += int64(size)
+	}
+	return end
+}
+
+// size returns the bytes of all records of the send.
+func (m *Send) size() (bytes int64) {
 	for _, size := range m.sizes {
 		bytes += int64(size)
 	}
-	now := s.Now()
+	return bytes
+}
+
+// finish ends a send that is stored.
+func (m *Send) finish(flushErr error) {
+	s, bytes, now := m.s, m.size(), m.s.Now()
 	took := now.Sub(m.began)
 	s.Counts.Puts.Observe(took)
 	s.Counts.Put(m.count, m.Message.QueueID, int64(len(m.sizes)), bytes)

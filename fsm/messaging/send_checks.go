@@ -113,7 +113,7 @@ func (s *Service) ChooseQueue(m *Send) error {
 	case msg.QueueID < 0:
 		msg.QueueID = rand.Int32N(t.WriteQueueNums)
 	}
-	m.s, m.QueueID, msg.StoreHost = s, msg.QueueID, s.StoreHost
+	m.s, m.topic, m.QueueID, msg.StoreHost = s, t.TopicName, msg.QueueID, s.StoreHost
 	return nil
 }
 

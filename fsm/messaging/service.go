@@ -81,13 +81,14 @@ type Service struct {
 	delayLevels atomic.Int32 // their number, likewise
 	lastState   raftnode.State
 
-	creations creations
-	filters   filterCache
-	parked    parkedReads
-	offsets   offsetGatherer
-	locks     queueLocks
-	pop       popping
-	resending chan struct{} // has an element while dead letters are being resent
+	creations  creations
+	duplicates duplicates
+	filters    filterCache
+	parked     parkedReads
+	offsets    offsetGatherer
+	locks      queueLocks
+	pop        popping
+	resending  chan struct{} // has an element while dead letters are being resent
 
 	readMessages, readBytes, readsFound, readsMissed, failedWrites atomic.Uint64
 
@@ -108,6 +109,7 @@ func New(cfg Config) *Service {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.Counts.Init(cfg.ClusterName)
 	s.creations.topics, s.creations.groups = map[string]pendingTopic{}, map[string]bool{}
+	s.duplicates.init(s)
 	s.parked.init(s)
 	s.offsets.init(s)
 	s.locks.s = s
@@ -169,6 +171,7 @@ func (s *Service) housekeep() {
 		})
 		if seconds%10 == 9 {
 			s.ExpireLocks()
+			s.duplicates.forgetEnded()
 		}
 		if seconds > 0 && seconds%60 == 0 {
 			s.LogMinute()

@@ -23,7 +23,7 @@ type End struct {
 // message. It calls done once, perhaps before it returns.
 func (s *Service) EndTransaction(req End, done func(error)) {
 	end, err := s.endCommand(&req)
-	if err != nil || s.Tables.HalfEnded(end.Half) {
+	if err != nil || !s.duplicates.beginEnd(end.Half, req.Commit) {
 		done(err)
 		return
 	}
@@ -33,6 +33,7 @@ func (s *Service) EndTransaction(req End, done func(error)) {
 			return command.AppendTransactionEnd(dst, end)
 		},
 		Applied: func(_ command.Result, err error) {
+			s.duplicates.finishEnd(end.Half)
 			if errors.Is(err, metadata.ErrTransactionEnded) {
 				err = nil
 			}
@@ -40,6 +41,7 @@ func (s *Service) EndTransaction(req End, done func(error)) {
 		},
 	})
 	if err != nil {
+		s.duplicates.finishEnd(end.Half)
 		done(err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"raftmq/fsm/command"
 )
@@ -202,10 +203,29 @@ func (t *catalog) requireSettingsLocked() error {
 const FIFO = "FIFO"
 
 // MessageType returns a topic's attribute message.type, or "" if it has none.
-func (t *catalog) MessageType(topic string) string {
+func (t *catalog) MessageType(topic string) string { return t.attribute(topic, "message.type=") }
+
+// DedupAttribute is the attribute of a topic that says for how long a retried send is recognized, such as 2m.
+const DedupAttribute = "dedup.window"
+
+// The limits of a topic's window for duplicates.
+const (
+	MinDedupWindow = time.Second
+	MaxDedupWindow = time.Hour
+)
+
+// DedupWindow returns for how long a send to the topic is compared with earlier ones, or 0 if it is not.
+func (t *catalog) DedupWindow(topic string) (window time.Duration) {
+	if text := t.attribute(topic, DedupAttribute+"="); text != "" {
+		window, _ = time.ParseDuration(text) // it was checked when it was set
+	}
+	return window
+}
+
+func (t *catalog) attribute(topic, prefix string) string {
 	attributes, _ := t.KV(AttributesNamespace, topic)
 	for pair := range strings.SplitSeq(attributes, ",") {
-		if value, ok := strings.CutPrefix(pair, "message.type="); ok {
+		if value, ok := strings.CutPrefix(pair, prefix); ok {
 			return value
 		}
 	}

@@ -118,6 +118,7 @@ func ParseHandle(text string) (h Handle, err error) {
 func (h Handle) RecallProperties(producerGroup string) []byte {
 	props := record.AppendProperty(nil, record.PropertyTimerRecall, h.Topic+"+"+h.UniqueKey)
 	props = record.AppendProperty(props, record.PropertyTags, "_RECALL_TAG_")
+	props = record.AppendProperty(props, record.PropertyKeys, h.UniqueKey) // so that the check for duplicates finds it
 	if record.LegalName(producerGroup) && len(producerGroup) <= maxHandleLen {
 		props = record.AppendProperty(props, record.PropertyProducerGroup, producerGroup)
 	}

@@ -130,6 +130,11 @@ func (m *send) decode(r transport.Responder, cmd *remoting.Command) error {
 		UnitMode:      h.UnitMode,
 		RetryLimit:    retryLimit(r, h.MaxReconsumeTimes, h.HasMaxReconsumeTimes),
 	}
+	if h.Repeated {
+		if m.Options.Repeat = messaging.RepeatToQueue; h.QueueID < 0 {
+			m.Options.Repeat = messaging.RepeatToAnyQueue
+		}
+	}
 	return nil
 }
 

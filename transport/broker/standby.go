@@ -11,7 +11,7 @@ import (
 
 // The standby port accepts writes and forwards them to the current leader. Routes name it as a second, write-only
 // broker (membership/route), on which stock producers retry at once when a send has failed. A write there waits for the
-// next leader and is sent again when the last one did not answer: the same at-least-once as a client's own retry.
+// next leader and is sent again when the last one did not answer. That leader stores it only if the first copy is lost.
 //
 // Applications and tools take the name for a broker like any other, so the port answers what the client port answers
 // (Whole-Broker).

@@ -62,8 +62,9 @@ type WritesConfig struct {
 	// OnPassed is called before each try to pass a write on. nil: nothing is done.
 	OnPassed func(r transport.Responder, cmd *remoting.Command)
 	// Repeat sends a write again, to the next leader, when the connection to the leader was lost
-	// before its answer, or the leader does not know the outcome: it may be stored twice then, as
-	// when a client sends again. False: the client gets the answer that the outcome is unknown.
+	// before its answer, or the leader does not know the outcome. It is marked with
+	// remoting.RepeatedField, so that the leader looks for its first copy. False: the client gets the
+	// answer that the outcome is unknown.
 	Repeat bool
 
 	Hold     time.Duration // how long a write waits for a leader; 0: not at all
@@ -384,7 +385,10 @@ func (w *Writes) answered(x write, resp *remoting.Command, err error) {
 		}
 		meaning = remoting.UnavailableOf(resp.Remark)
 	}
-	x.unknown = x.unknown || meaning == remoting.OutcomeUnknown
+	if !x.unknown && meaning == remoting.OutcomeUnknown {
+		x.unknown = true
+		x.cmd.Ext = append(x.cmd.Ext, remoting.Field{Key: remoting.RepeatedField, Value: forwardedValue})
+	}
 	x.notBefore = time.Now().Add(passPause)
 	again := meaning == remoting.NotLeader || meaning == remoting.OutcomeUnknown && w.cfg.Repeat
 	switch {

@@ -24,10 +24,15 @@ type SendHeader struct {
 	BrokerName            []byte
 	// BornHost is the client's ip:port when another node has passed its request on (BornHostField), else nil.
 	BornHost []byte
+	// Repeated says that a node sends the request again because it got no answer (RepeatedField).
+	Repeated bool
 }
 
-// BornHostField is RaftMQ's ext field for SendHeader.BornHost.
-const BornHostField = "raftmqBornHost"
+// RaftMQ's ext fields for SendHeader.BornHost and SendHeader.Repeated.
+const (
+	BornHostField = "raftmqBornHost"
+	RepeatedField = "raftmqRepeated"
+)
 
 // Decode fills h from a command of code 10, 310, 320 (also 324, 325) without
 // allocating. Absent fields are zero, except that queueId must be there: without it
@@ -86,6 +91,8 @@ func (h *SendHeader) decodeNames(d *fieldDecoder, ext []Field) (hasQueue bool) {
 			h.BrokerName = f.Value
 		case BornHostField:
 			h.BornHost = f.Value
+		case RepeatedField:
+			h.Repeated = true
 		}
 	}
 	return hasQueue
@@ -98,6 +105,7 @@ func (h *SendHeader) decodeLetters(d *fieldDecoder, ext []Field) (hasQueue bool)
 			if f.Key == BornHostField {
 				h.BornHost = f.Value
 			}
+			h.Repeated = h.Repeated || f.Key == RepeatedField
 			continue
 		}
 		switch f.Key[0] {

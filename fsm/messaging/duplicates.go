@@ -1,0 +1,285 @@
+package messaging
+
+import (
+	"context"
+	"hash/maphash"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+)
+
+// The leader decides before it proposes whether a send is a duplicate; Apply knows nothing of it. Earlier copies are
+// found in the key index. Those that the index does not have yet are found among the claims, by a hash of their
+// content. Both only name candidates: duplicate_match.go compares them with the stored bytes (Equal-Or-Stored).
+
+// Repeat says that a node sends a request again because a leader did not answer. Such a send is checked on all topics.
+type Repeat uint8
+
+const (
+	// FirstTry is a request as the client has sent it.
+	FirstTry Repeat = iota
+	// RepeatToQueue is a repeated request that names its queue.
+	RepeatToQueue
+	// RepeatToAnyQueue is a repeated request whose queue the leader chooses.
+	RepeatToAnyQueue
+)
+
+const (
+	// maxCandidates is how many stored records are compared with one send.
+	maxCandidates = 8
+	// maxStoredClaims bounds the claims that wait for the index. It is reached only if the index is off or stalled.
+	maxStoredClaims = 1 << 16
+	// maxWaitingBytes bounds the copies of sends that wait for the outcome of an equal one.
+	maxWaitingBytes = 32 << 20
+	// indexPatience is how long a new leader waits for its index before it stores messages in doubt.
+	indexPatience = time.Second
+)
+
+// duplicates recognizes sends that are stored already.
+type duplicates struct {
+	s    *Service
+	seed maphash.Seed
+
+	// The index is awaited again when the term or the number of recalls has changed. awaited is their sum at that time.
+	recalls, awaited atomic.Uint64
+	awaiting         sync.Mutex
+
+	mu sync.Mutex // guards what follows
+	// needed is how far the index must be, so that it has every record that has no claim.
+	needed       int64
+	claims       map[uint64]claim
+	stored       []storedClaim // the applied claims, oldest first
+	waitingBytes int
+	halves
+}
+
+// claim stands for a send that is proposed, or applied and perhaps not indexed.
+type claim struct {
+	phyOffset int64     // notApplied until it is
+	waiting   []*resent // equal sends that get its outcome
+}
+
+const notApplied = -1
+
+type storedClaim struct {
+	hash           uint64
+	phyOffset, end int64
+}
+
+func (d *duplicates) init(s *Service) {
+	d.s, d.seed, d.claims = s, maphash.MakeSeed(), map[uint64]claim{}
+	d.ending, d.shared = map[int64]int{}, map[int64]int{}
+}
+
+// takes reports whether m is a duplicate, which is then answered instead of being proposed. Otherwise settle must
+// follow. Sends to retry and dead letter topics keep the key of their original and are never checked.
+func (d *duplicates) takes(m *Send) bool {
+	m.claim = 0
+	window := d.s.Tables.DedupWindow(m.topic)
+	if window == 0 && m.Options.Repeat == FirstTry ||
+		strings.HasPrefix(m.topic, record.RetryPrefix) || strings.HasPrefix(m.topic, record.DLQPrefix) {
+		return false
+	}
+	state := d.s.Raft.State()
+	if !state.Ready {
+		return false
+	}
+	r := &m.resent
+	*r = resent{Send: m, window: window, try: r.try}
+	key := r.key()
+	taken, sure := false, false
+	if len(key) > 0 {
+		taken, sure = d.check(r, key, state.Term)
+	}
+	if !taken && !sure {
+		d.s.Counts.Topic([]byte(m.topic), 0).InDoubt.Add(int64(len(m.sizes)))
+	}
+	return taken
+}
+
+// check looks for an earlier copy among the claims, and then in the index. sure is false if one may have been missed.
+func (d *duplicates) check(r *resent, key []byte, term uint64) (taken, sure bool) {
+	hash := r.hash(d.seed)
+	d.awaitIndex(term + d.recalls.Load())
+	d.mu.Lock()
+	indexed := d.s.Store.Indexed()
+	d.dropClaimsLocked(indexed)
+	sure = indexed >= d.needed
+	c, claimed := d.claims[hash]
+	if claimed && c.phyOffset == notApplied {
+		defer d.mu.Unlock()
+		return d.waitLocked(hash, r), false
+	}
+	// The claim comes before the search, so that one of two equal sends always sees the other.
+	d.claims[hash], r.claim = claim{phyOffset: notApplied}, hash
+	d.mu.Unlock()
+
+	found := claimed && c.phyOffset+r.size() > indexed && r.matches(c.phyOffset)
+	if !found {
+		var complete bool
+		found, complete = r.search(key)
+		sure = sure && complete
+	}
+	if !found {
+		return false, sure && !r.unread
+	}
+	d.settle(r.Send, r.PhyOffset, nil)
+	r.answer()
+	return true, true
+}
+
+// awaitIndex waits until the index has the records that have no claim: those of former leaders, and recalls. It does
+// not wait for an index that is known to be behind.
+func (d *duplicates) awaitIndex(epoch uint64) {
+	if d.awaited.Load() >= epoch {
+		return
+	}
+	d.awaiting.Lock()
+	defer d.awaiting.Unlock()
+	if d.awaited.Load() >= epoch {
+		return
+	}
+	ctx, cancel := context.WithTimeout(d.s.ctx, indexPatience)
+	defer cancel()
+	d.mu.Lock()
+	behind := d.s.Store.Indexed() < d.needed
+	d.mu.Unlock()
+	if behind {
+		cancel()
+	}
+	end, err := d.s.Store.AwaitIndex(ctx)
+	if err != nil && (!behind || d.awaited.Load() == 0) {
+		d.s.Logger.Warn("retried sends may be stored twice until the key index has all messages", "error", err)
+	}
+	d.mu.Lock()
+	d.needed = max(d.needed, end)
+	d.mu.Unlock()
+	d.awaited.Store(epoch)
+}
+
+// dropClaimsLocked forgets the claims of records that are indexed, and the oldest if there are too many.
+func (d *duplicates) dropClaimsLocked(indexed int64) {
+	for len(d.stored) > 0 && (d.stored[0].end <= indexed || len(d.stored) > maxStoredClaims) {
+		oldest := d.stored[0]
+		d.stored, d.needed = d.stored[1:], max(d.needed, oldest.end)
+		if c, ok := d.claims[oldest.hash]; ok && c.phyOffset == oldest.phyOffset {
+			delete(d.claims, oldest.hash)
+		}
+	}
+}
+
+// waitLocked lets a send wait for the outcome of the one that has the claim. It returns false if too many wait.
+func (d *duplicates) waitLocked(hash uint64, r *resent) bool {
+	if d.waitingBytes+int(r.size()) > maxWaitingBytes {
+		return false
+	}
+	kept := &resent{Send: r.Send, window: r.window, records: r.encoded()} // the request's bytes will be gone
+	c := d.claims[hash]
+	c.waiting = append(c.waiting, kept)
+	d.claims[hash], d.waitingBytes = c, d.waitingBytes+len(kept.records)
+	return true
+}
+
+// settle takes the outcome of a send that may have a claim: its records begin at phyOffset, or it has failed. Equal
+// sends that have waited for it get the same outcome.
+func (d *duplicates) settle(m *Send, phyOffset int64, err error) {
+	hash := m.claim
+	if hash == 0 {
+		return
+	}
+	m.claim = 0
+	d.mu.Lock()
+	waiting := d.claims[hash].waiting
+	for _, r := range waiting {
+		d.waitingBytes -= len(r.records)
+	}
+	if err != nil {
+		delete(d.claims, hash)
+	} else {
+		d.claims[hash] = claim{phyOffset: phyOffset}
+		d.stored = append(d.stored, storedClaim{hash, phyOffset, phyOffset + m.size()})
+	}
+	d.mu.Unlock()
+	for _, r := range waiting {
+		switch {
+		case err != nil:
+			r.Done(err)
+		case r.matches(phyOffset):
+			r.answer()
+		default: // It is too late to store it in its order, so the client has to send it again.
+			r.Done(&Error{Reason: ErrBusy})
+		}
+	}
+}
+
+// answer ends a send whose results name its earlier copy.
+func (r *resent) answer() {
+	s, m := r.s, r.Send
+	s.Counts.Topic([]byte(m.topic), 0).Duplicates.Add(int64(len(m.sizes)))
+	finish := func(flushErr error) {
+		m.Unflushed = flushErr != nil
+		m.Done(nil)
+	}
+	if m.wait && s.Store.Mode() == store.SyncFlush {
+		s.Store.WaitFlushed(m.PhyOffset+m.size(), finish)
+	} else {
+		finish(nil)
+	}
+}
+
+// halves keeps a half message from standing for two transactions with the wrong outcome. An application may roll a
+// transaction back and send the same object in a new one at once. Its rollback is one-way and may arrive after the new
+// half message, which then looks like a retry.
+type halves struct {
+	ending map[int64]int // by queue offset, the ends that are proposed
+	shared map[int64]int // by queue offset, the duplicates that were answered and have not cancelled a rollback yet
+}
+
+// share reports whether a half message is open, so that it can stand for a duplicate.
+func (d *duplicates) share(half int64, repeat Repeat) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ending[half] > 0 || d.s.Tables.HalfEnded(half) {
+		return false
+	}
+	if repeat == FirstTry {
+		d.shared[half]++
+	}
+	return true
+}
+
+// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then. One rollback per
+// duplicate leaves the transaction open, as if it had been lost: the next end decides, or the producer is asked.
+func (d *duplicates) beginEnd(half int64, commit bool) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch {
+	case d.s.Tables.HalfEnded(half):
+		return false
+	case !commit && d.shared[half] > 0:
+		d.shared[half]--
+		return false
+	}
+	d.ending[half]++
+	return true
+}
+
+func (d *duplicates) finishEnd(half int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.ending[half]--; d.ending[half] == 0 {
+		delete(d.ending, half)
+	}
+}
+
+// forgetEnded drops what is known of half messages that have ended.
+func (d *duplicates) forgetEnded() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.shared, func(half int64, _ int) bool { return d.s.Tables.HalfEnded(half) })
+}
