@@ -72,7 +72,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Config struct {
 	Dir         string // segments
 	JournalDir  string // journal and recovery point
-	SegmentSize int64  // mappedFileSizeCommitLog, bytes, cluster-wide (1 GiB)
+	SegmentSize int64  // mappedFileSizeCommitLog, bytes, cluster-wide
 	// AllocateStep is how many bytes of a segment are reserved at once, ahead of need (64 MiB).
 	AllocateStep    int64
 	JournalFileSize int64 // bytes, a multiple of 64 (4 MiB)
@@ -83,7 +83,7 @@ type Config struct {
 	// consumers that lag further behind still read. A page before that is given back for each new one (0: none is).
 	KeepCached int64
 	// MaxMapped bounds how many segments are mapped at a time; others are mapped again when they
-	// are read (128; negative: all are mapped).
+	// are read (0: all are mapped).
 	MaxMapped int
 	// Warm brings segments that were made ahead into memory and locks them there until the writer
 	// has left them (warmMapedFileEnable).
@@ -117,12 +117,9 @@ type Config struct {
 }
 
 func (c *Config) ensureDefaults() {
-	c.SegmentSize = cmp.Or(c.SegmentSize, 1<<30)
 	c.AllocateStep = cmp.Or(c.AllocateStep, 64<<20)
 	c.JournalFileSize = cmp.Or(c.JournalFileSize, 4<<20)
 	c.VerifyBytes = cmp.Or(c.VerifyBytes, 64<<20)
-	c.MaxMapped = cmp.Or(c.MaxMapped, 128)
-	c.MaxMapped = max(c.MaxMapped, 0)
 	c.QuarantineDir = cmp.Or(c.QuarantineDir, filepath.Join(c.JournalDir, "quarantine"))
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	if c.FS == nil {

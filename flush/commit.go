@@ -13,13 +13,12 @@ type CommitTarget interface {
 	CommitBuffers(leastPages int) (readable int64, err error)
 }
 
-// CommitConfig of a Commit. Zero values take the defaults in parentheses, which are RocketMQ's.
+// CommitConfig of a Commit.
 type CommitConfig struct {
 	Target     CommitTarget
-	Interval   time.Duration // commitIntervalCommitLog (200 ms)
-	LeastPages int           // commitCommitLogLeastPages (4; negative: 0)
-	// commitCommitLogThoroughInterval (200 ms): after this time without a commit, a single page is
-	// enough
+	Interval   time.Duration // commitIntervalCommitLog
+	LeastPages int           // commitCommitLogLeastPages
+	// commitCommitLogThoroughInterval: after this time without a commit, a single page is enough
 	ThoroughInterval time.Duration
 	Committed        func(readable int64)
 	OnError          func(error)
@@ -45,16 +44,6 @@ func (c commitAsTarget) Flush(leastPages int) (int64, error) { return c.CommitBu
 
 // NewCommit starts the service; Close ends it.
 func NewCommit(c CommitConfig) *Commit {
-	if c.Interval <= 0 {
-		c.Interval = 200 * time.Millisecond
-	}
-	if c.LeastPages == 0 {
-		c.LeastPages = 4
-	}
-	c.LeastPages = max(c.LeastPages, 0)
-	if c.ThoroughInterval <= 0 {
-		c.ThoroughInterval = 200 * time.Millisecond
-	}
 	if c.Committed == nil {
 		c.Committed = func(int64) {}
 	}

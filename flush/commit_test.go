@@ -51,7 +51,7 @@ func TestCommitThread(t *testing.T) {
 		f := &fakeBuffers{}
 		var mu sync.Mutex
 		var committed []int64
-		c := NewCommit(CommitConfig{Target: f, Committed: func(end int64) {
+		c := newCommit(CommitConfig{Target: f, Committed: func(end int64) {
 			mu.Lock()
 			defer mu.Unlock()
 			committed = append(committed, end)
@@ -101,7 +101,7 @@ func TestCommitThreadFails(t *testing.T) {
 		bad := errors.New("disk")
 		f := &fakeBuffers{err: bad}
 		failures := 0
-		c := NewCommit(CommitConfig{Target: f, OnError: func(err error) {
+		c := newCommit(CommitConfig{Target: f, OnError: func(err error) {
 			if !errors.Is(err, bad) {
 				t.Error(err)
 			}
@@ -118,4 +118,10 @@ func TestCommitThreadFails(t *testing.T) {
 			t.Fatalf("%v, reported %d times, %d calls", err, failures, f.calls)
 		}
 	})
+}
+
+// newCommit commits at RocketMQ's intervals.
+func newCommit(c CommitConfig) *Commit {
+	c.Interval, c.LeastPages, c.ThoroughInterval = 200*time.Millisecond, 4, 200*time.Millisecond
+	return NewCommit(c)
 }

@@ -78,7 +78,7 @@ func (a *answers) get() []error {
 func TestGroupCommitServesAllWithOneFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{takes: 20 * time.Millisecond}
-		g := NewGroupCommit(GroupCommitConfig{Target: f})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f})
 		var a answers
 		f.write(1)
 		g.Wait(1, a.done)
@@ -107,7 +107,7 @@ func TestGroupCommitServesAllWithOneFlush(t *testing.T) {
 func TestStatsSinceIncludesAHangingFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{hang: make(chan struct{})}
-		g := NewGroupCommit(GroupCommitConfig{Target: f})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f})
 		began := time.Now()
 		f.write(1)
 		g.Wait(1, func(error) {})
@@ -129,7 +129,7 @@ func TestStatsSinceIncludesAHangingFlush(t *testing.T) {
 func TestGroupCommitNilMeansDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{takes: time.Millisecond}
-		g := NewGroupCommit(GroupCommitConfig{Target: f})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f})
 		var wg sync.WaitGroup
 		for range 8 {
 			wg.Go(func() {
@@ -163,7 +163,7 @@ func TestGroupCommitNilMeansDurable(t *testing.T) {
 func TestGroupCommitTimeoutWhileFlushHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{hang: make(chan struct{})}
-		g := NewGroupCommit(GroupCommitConfig{Target: f})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f})
 		start := time.Now()
 		var a, b answers
 		g.Wait(0, a.done)
@@ -203,7 +203,7 @@ func TestGroupCommitFailureIsForEver(t *testing.T) {
 		bad := errors.New("disk")
 		f := &fakeTarget{err: bad}
 		var reported answers
-		g := NewGroupCommit(GroupCommitConfig{Target: f, OnError: reported.done})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f, OnError: reported.done})
 		var a answers
 		g.Wait(0, a.done)
 		synctest.Wait()
@@ -232,7 +232,7 @@ func TestGroupCommitFailureIsForEver(t *testing.T) {
 func TestGroupCommitWakeAndClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{}
-		g := NewGroupCommit(GroupCommitConfig{Target: f})
+		g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: f})
 		synctest.Wait()
 		if f.count() != 0 {
 			t.Fatalf("%d flushes without a reason", f.count())
@@ -275,7 +275,7 @@ func TestGroupCommitWakeAndClose(t *testing.T) {
 func TestTimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTarget{start: time.Now()}
-		s := NewTimed(TimedConfig{Target: f})
+		s := newTimed(f, nil)
 		time.Sleep(21*time.Second + 100*time.Millisecond)
 		synctest.Wait()
 		if len(f.calls) != 42 {
@@ -306,7 +306,7 @@ func TestTimedFailure(t *testing.T) {
 		bad := errors.New("disk")
 		f := &fakeTarget{err: bad}
 		var reported answers
-		s := NewTimed(TimedConfig{Target: f, OnError: reported.done})
+		s := newTimed(f, reported.done)
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
 		if f.count() != 1 || len(reported.get()) != 1 {
@@ -323,7 +323,7 @@ type nothing struct{ end int64 }
 func (n *nothing) Flush(int) (int64, error) { return n.end, nil }
 
 func BenchmarkGroupCommitWait(b *testing.B) {
-	g := NewGroupCommit(GroupCommitConfig{Target: &nothing{end: 1}})
+	g := NewGroupCommit(GroupCommitConfig{Timeout: 5 * time.Second, Target: &nothing{end: 1}})
 	defer g.Close()
 	answer := make(chan error, 64)
 	done := func(err error) { answer <- err }
@@ -338,4 +338,15 @@ func BenchmarkGroupCommitWait(b *testing.B) {
 			}
 		}
 	}
+}
+
+// newTimed flushes at RocketMQ's intervals.
+func newTimed(target Target, onError func(error)) *Timed {
+	return NewTimed(TimedConfig{
+		Target:     target,
+		Interval:   500 * time.Millisecond,
+		LeastPages: 4,
+		Thorough:   10 * time.Second,
+		OnError:    onError,
+	})
 }

@@ -7,10 +7,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// GroupCommitConfig configures a GroupCommit. Zero values take the defaults in parentheses.
+// GroupCommitConfig configures a GroupCommit.
 type GroupCommitConfig struct {
 	Target  Target
-	Timeout time.Duration // syncFlushTimeout (5 s)
+	Timeout time.Duration // syncFlushTimeout
 	// OnError is called once, by the flush goroutine, with the first error of the target. The node should stop.
 	OnError func(error)
 	Logger  hclog.Logger
@@ -45,9 +45,6 @@ type waiter struct {
 
 // NewGroupCommit starts the service. Close ends it.
 func NewGroupCommit(cfg GroupCommitConfig) *GroupCommit {
-	if cfg.Timeout == 0 {
-		cfg.Timeout = 5 * time.Second
-	}
 	g := &GroupCommit{
 		flusher:   newFlusher(cfg.Target, cfg.OnError, cfg.Logger),
 		timeout:   cfg.Timeout,

@@ -7,12 +7,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// TimedConfig configures a Timed. Zero values take the defaults in parentheses.
+// TimedConfig configures a Timed.
 type TimedConfig struct {
 	Target     Target
-	Interval   time.Duration // flushIntervalCommitLog (500 ms)
-	LeastPages int           // flushCommitLogLeastPages: less than that waits for Thorough (4; negative: 0)
-	Thorough   time.Duration // flushCommitLogThoroughInterval: a single page is flushed after this time (10 s)
+	Interval   time.Duration // flushIntervalCommitLog
+	LeastPages int           // flushCommitLogLeastPages: less than that waits for Thorough
+	Thorough   time.Duration // flushCommitLogThoroughInterval: a single page is flushed after this time
 	// OnError is called once, by the flush goroutine, with the first error of the target. The node should stop.
 	OnError func(error)
 	Logger  hclog.Logger
@@ -30,16 +30,6 @@ type Timed struct {
 
 // NewTimed starts the service. Close ends it.
 func NewTimed(cfg TimedConfig) *Timed {
-	if cfg.Interval == 0 {
-		cfg.Interval = 500 * time.Millisecond
-	}
-	if cfg.LeastPages == 0 {
-		cfg.LeastPages = 4
-	}
-	cfg.LeastPages = max(cfg.LeastPages, 0)
-	if cfg.Thorough == 0 {
-		cfg.Thorough = 10 * time.Second
-	}
 	t := &Timed{flusher: newFlusher(cfg.Target, cfg.OnError, cfg.Logger), cfg: cfg, stop: make(chan struct{})}
 	t.joined.Go(t.loop)
 	return t

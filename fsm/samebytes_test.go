@@ -18,6 +18,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 
@@ -41,14 +42,14 @@ func openReplica(t *testing.T, dir string, wrap func(Store) Store) *replica {
 	r := &replica{dir: dir, tables: metadata.New()}
 	onFatal := func(err error) { r.fatal = err }
 	var err error
-	r.store, err = store.Open(store.Config{
+	r.store, err = store.Open(storetest.Complete(store.Config{
 		Dir:           dir,
 		SegmentSize:   testSegment,
 		QueueFileSize: 2000,
 		FS:            lazyFS{},
 		OnFatal:       onFatal,
 		Logger:        hclog.NewNullLogger(),
-	})
+	}))
 	if err != nil {
 		t.Fatalf("open store: %v", err)
 	}

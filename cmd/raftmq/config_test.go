@@ -14,6 +14,8 @@ import (
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/transport/keys"
 
 	"github.com/spf13/cobra"
@@ -495,5 +497,20 @@ func TestCheckOrigin(t *testing.T) {
 		if err := checkOrigin(newLoader(), &test.c); (err == nil) != test.ok {
 			t.Errorf("%s: %v", test.name, err)
 		}
+	}
+}
+
+// TestStoreTakesSettingsAsTheyAre: other packages' tests run with a server's defaults, and a 0 reaches the store as 0.
+func TestStoreTakesSettingsAsTheyAre(t *testing.T) {
+	c, err := parse(t, "--page-cache-reuse=off")
+	want := storetest.Complete(store.Config{Dir: c.Dir().Store(), MessageIndexEnable: true})
+	if got := c.Store(); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("a server has %+v (%v), tests have %+v", got, err, want)
+	}
+	c, err = parse(t, "--page-cache-reuse=on", "--scrub-rate=0", "--flush-commit-log-least-pages=0",
+		"--commit-commit-log-least-pages=0", "--access-message-in-memory-max-ratio=0")
+	want.KeepCached, want.ScrubRate, want.FlushLeastPages, want.CommitLeastPages, want.HotBytes = 64<<20, 0, 0, 0, 0
+	if got := c.Store(); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("with zeros a server has %+v (%v), want %+v", got, err, want)
 	}
 }

@@ -13,16 +13,16 @@ import (
 	"raftmq/commitlog/mappedfile"
 )
 
-// Defaults of Config.
-const (
-	DefaultFileSize     = 300_000 * UnitSize // RocketMQ's mappedFileSizeConsumeQueue
-	DefaultAllocateStep = 64 << 10
-)
+// RocketMQFileSize is the size of a queue file in a RocketMQ store with default settings.
+const RocketMQFileSize = 300_000 * UnitSize
+
+// DefaultAllocateStep is the default of Config.AllocateStep.
+const DefaultAllocateStep = 64 << 10
 
 // Config of a Set. Zero values take the defaults.
 type Config struct {
 	Dir      string // holds the topics' folders
-	FileSize int64  // rounded up to whole units (6,000,000)
+	FileSize int64  // rounded up to whole units
 	// AllocateStep is how much disk a queue takes ahead of its end (64 KiB), so that thousands
 	// of short queues don't take a whole file each.
 	AllocateStep int64
@@ -81,9 +81,6 @@ type Point struct {
 }
 
 func (c Config) options() mappedfile.Options {
-	if c.FileSize <= 0 {
-		c.FileSize = DefaultFileSize
-	}
 	if c.AllocateStep <= 0 {
 		c.AllocateStep = DefaultAllocateStep
 	}

@@ -459,7 +459,7 @@ func TestClear(t *testing.T) {
 func BenchmarkBatch(b *testing.B) {
 	for _, queues := range []int{1, 8, 1000} {
 		b.Run(fmt.Sprintf("queues=%d/batch=1000", queues), func(b *testing.B) {
-			s, err := Open(Config{Dir: b.TempDir()}, Point{}, 0)
+			s, err := Open(Config{Dir: b.TempDir(), FileSize: RocketMQFileSize}, Point{}, 0)
 			if err != nil {
 				b.Fatal(err)
 			}

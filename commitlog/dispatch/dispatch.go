@@ -60,7 +60,7 @@ type Config struct {
 	Log      Log
 	From     int64 // start of a record (or blank filler), or the published end
 	Builders []Builder
-	Levels   record.DelayLevels // nil takes record.DefaultLevels
+	Levels   record.DelayLevels
 	// Committed is called after each batch, when To includes it, on dispatch's goroutine.
 	Committed func(to int64)
 	// OnFatal is called once, on dispatch's goroutine, when it has failed.
@@ -99,9 +99,6 @@ type waiter struct {
 func Start(c Config) *Dispatcher {
 	if c.BatchBytes <= 0 {
 		c.BatchBytes = DefaultBatchBytes
-	}
-	if c.Levels == nil {
-		c.Levels = record.DefaultLevels()
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()

@@ -7,13 +7,14 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 )
 
 // manyRecords is a closed store of n small records with a key each.
 func manyRecords(t testing.TB, n int) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "store")
-	s, err := store.Open(store.Config{
+	s, err := store.Open(storetest.Complete(store.Config{
 		Dir:                dir,
 		SegmentSize:        1 << 20,
 		QueueFileSize:      20_000,
@@ -21,7 +22,7 @@ func manyRecords(t testing.TB, n int) string {
 		MaxHashSlotNum:     500,
 		MaxIndexNum:        1000,
 		OnFatal:            func(err error) { t.Errorf("fatal: %v", err) },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func (s *Store) listQueues() error {
 	case s.Meta.QueueFileSize > 0:
 		s.QueueFileSize = s.Meta.QueueFileSize
 	default:
-		s.QueueFileSize = usualSize(sizes, consumequeue.DefaultFileSize)
+		s.QueueFileSize = usualSize(sizes, consumequeue.RocketMQFileSize)
 	}
 	for _, q := range s.Queues {
 		s.checkQueueFiles(&q)

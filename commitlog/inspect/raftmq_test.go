@@ -15,6 +15,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 )
 
 const (
@@ -27,7 +28,7 @@ var testHost = netip.MustParseAddrPort("127.0.0.1:10911")
 // writeStore appends entries to a new store of RaftMQ, of several queues, with tags, keys, delay and transactions.
 func writeStore(t testing.TB, dir string, entries int) *store.Store {
 	t.Helper()
-	s, err := store.Open(store.Config{
+	s, err := store.Open(storetest.Complete(store.Config{
 		Dir:                dir,
 		SegmentSize:        raftSegment,
 		QueueFileSize:      raftQueueFile,
@@ -36,7 +37,7 @@ func writeStore(t testing.TB, dir string, entries int) *store.Store {
 		MaxIndexNum:        100,
 		PointInterval:      time.Hour, // a running store's folder is copied: its points must not move during the copy
 		OnFatal:            func(err error) { t.Errorf("fatal: %v", err) },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -146,7 +146,7 @@ var damageCases = map[string]func(k *killed) []place{
 	},
 	"nocq": func(k *killed) []place {
 		k.remove("consumequeue")
-		return k.missingFrom(0, consumequeue.DefaultFileSize)
+		return k.missingFrom(0, consumequeue.RocketMQFileSize)
 	},
 	"noindex": func(k *killed) []place {
 		k.remove("index")
@@ -163,7 +163,7 @@ var damageCases = map[string]func(k *killed) []place{
 	"noabortcq": func(k *killed) []place {
 		k.remove("abort")
 		k.remove("consumequeue")
-		return append(k.missingFrom(0, consumequeue.DefaultFileSize), place{KindAbort, "abort", 0})
+		return append(k.missingFrom(0, consumequeue.RocketMQFileSize), place{KindAbort, "abort", 0})
 	},
 	"shortcq": func(k *killed) (list []place) {
 		k.lastUnits(func(_, file string, at int64) {

@@ -17,6 +17,8 @@ func benchKeys(n int) [][]byte {
 	return keys
 }
 
+const usualSlots, usualEntries = 5_000_000, 20_000_000
+
 func benchConfig(b *testing.B, slots, entries int) Config {
 	dir := b.TempDir()
 	return Config{Dir: dir + "/index", Point: dir + "/indexpoint", Slots: slots, Entries: entries}
@@ -39,7 +41,7 @@ func fill(b *testing.B, ix *Index, keys [][]byte, n int) {
 
 // BenchmarkPut is one record with one key, into files of RocketMQ's size, rolls included.
 func BenchmarkPut(b *testing.B) {
-	for _, slots := range []int{DefaultSlots, 50_000} {
+	for _, slots := range []int{usualSlots, 50_000} {
 		b.Run("slots="+strconv.Itoa(slots), func(b *testing.B) {
 			ix, err := Open(benchConfig(b, slots, 4*slots), 0, 0)
 			if err != nil {
@@ -64,7 +66,7 @@ func BenchmarkPut(b *testing.B) {
 func BenchmarkFind(b *testing.B) {
 	for _, n := range []int{100_000, 5_000_000} {
 		b.Run("entries="+strconv.Itoa(n), func(b *testing.B) {
-			ix, err := Open(benchConfig(b, DefaultSlots, DefaultEntries), 0, 0)
+			ix, err := Open(benchConfig(b, usualSlots, usualEntries), 0, 0)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -92,7 +94,7 @@ func BenchmarkFind(b *testing.B) {
 func BenchmarkOpen(b *testing.B) {
 	for _, n := range []int{1_000_000, 10_000_000} {
 		b.Run("entries="+strconv.Itoa(n), func(b *testing.B) {
-			c := benchConfig(b, DefaultSlots, DefaultEntries)
+			c := benchConfig(b, usualSlots, usualEntries)
 			ix, err := Open(c, 0, 0)
 			if err != nil {
 				b.Fatal(err)
@@ -116,7 +118,7 @@ func BenchmarkOpen(b *testing.B) {
 
 // BenchmarkFlush is a flush of 100,000 new entries.
 func BenchmarkFlush(b *testing.B) {
-	ix, err := Open(benchConfig(b, DefaultSlots, DefaultEntries), 0, 0)
+	ix, err := Open(benchConfig(b, usualSlots, usualEntries), 0, 0)
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -14,19 +14,15 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// Defaults of Config (RocketMQ's maxHashSlotNum and maxIndexNum).
-const (
-	DefaultSlots        = 5_000_000
-	DefaultEntries      = 20_000_000
-	DefaultAllocateStep = 4 << 20
-)
+// DefaultAllocateStep is the default of Config.AllocateStep.
+const DefaultAllocateStep = 4 << 20
 
 // Config of an Index. Zero values take the defaults.
 type Config struct {
 	Dir     string // holds the index files
 	Point   string // recovery point: two files, this path with ".0" and ".1"; not in Dir
-	Slots   int    // maxHashSlotNum (5,000,000)
-	Entries int    // maxIndexNum (20,000,000); one less can be used
+	Slots   int    // maxHashSlotNum
+	Entries int    // maxIndexNum; one less can be used
 	// AllocateStep is how many bytes of entries are taken with fallocate ahead of the last one
 	// (4 MiB).
 	AllocateStep int64
@@ -36,8 +32,6 @@ type Config struct {
 }
 
 func (c *Config) ensureDefaults() {
-	c.Slots = cmp.Or(c.Slots, DefaultSlots)
-	c.Entries = cmp.Or(c.Entries, DefaultEntries)
 	c.AllocateStep = cmp.Or(c.AllocateStep, DefaultAllocateStep)
 	if c.Now == nil {
 		c.Now = time.Now
@@ -55,12 +49,12 @@ const (
 	MinEntries = 2
 )
 
-// Validate reports whether slots and entries can make a file. Zero is a default and so fine.
+// Validate reports whether slots and entries can make a file.
 func (c *Config) Validate() error {
 	switch {
-	case c.Slots < 0 || c.Slots > MaxSlots:
+	case c.Slots < 1 || c.Slots > MaxSlots:
 		return fmt.Errorf("keyindex: %d slots: must be 1 to %d", c.Slots, MaxSlots)
-	case c.Entries != 0 && (c.Entries < MinEntries || c.Entries > MaxEntries):
+	case c.Entries < MinEntries || c.Entries > MaxEntries:
 		return fmt.Errorf("keyindex: %d entries: must be %d to %d", c.Entries, MinEntries, MaxEntries)
 	case c.AllocateStep < 0:
 		return fmt.Errorf("keyindex: allocate step %d: must be positive", c.AllocateStep)

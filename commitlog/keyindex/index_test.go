@@ -436,7 +436,10 @@ func TestFindEnds(t *testing.T) {
 }
 
 func TestConfigRefused(t *testing.T) {
-	for _, c := range []Config{{Slots: -1}, {Slots: 1 << 30}, {Entries: 1}, {Entries: -4}, {AllocateStep: -1}} {
+	for _, c := range []Config{
+		{Slots: 0, Entries: 9}, {Slots: 1 << 30, Entries: 9}, {Slots: 9, Entries: 1}, {Slots: 9, Entries: -4},
+		{Slots: 9, Entries: 9, AllocateStep: -1},
+	} {
 		k := newKit(t, 0, 0)
 		c.Dir, c.Point, c.FS = k.c.Dir, k.c.Point, k.fs
 		if _, err := Open(c, 0, 0); err == nil {

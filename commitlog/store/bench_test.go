@@ -9,13 +9,13 @@ import (
 // benchStore has sizes like a server's.
 func benchStore(b *testing.B, dir string) *Store {
 	b.Helper()
-	s, err := Open(Config{
+	s, err := Open(complete(Config{
 		Dir:           dir,
 		SegmentSize:   256 << 20,
 		PointInterval: time.Hour,
 		PointBytes:    1 << 60,
 		FlushInterval: time.Hour,
-	})
+	}))
 	if err != nil {
 		b.Fatal(err)
 	}

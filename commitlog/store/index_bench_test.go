@@ -12,14 +12,14 @@ import (
 // indexedStore holds messages of 1 KiB with a unique key and a key each, in files of RocketMQ's size.
 func indexedStore(b *testing.B, messages int) *Store {
 	b.Helper()
-	s, err := Open(Config{
+	s, err := Open(complete(Config{
 		Dir:                b.TempDir(),
 		SegmentSize:        256 << 20,
 		PointInterval:      time.Hour,
 		PointBytes:         1 << 60,
 		FlushInterval:      time.Hour,
 		MessageIndexEnable: true,
-	})
+	}))
 	if err != nil {
 		b.Fatal(err)
 	}

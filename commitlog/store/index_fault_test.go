@@ -259,7 +259,7 @@ func TestIndexDamageWhileRunning(t *testing.T) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
-	cfg.ScrubRate = -1 // it could be first
+	cfg.ScrubRate = 0 // it could be first
 	s = open(t, cfg)
 	behind := 0
 	q := QueryRequest{Topic: "T1", Key: "none", Max: 64, End: math.MaxInt64}

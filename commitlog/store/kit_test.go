@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -49,14 +50,40 @@ func leakCheck(t testing.TB) {
 	})
 }
 
+// complete is storetest.Complete, which this package cannot import.
+func complete(c Config) Config {
+	c.SegmentSize = cmp.Or(c.SegmentSize, 1<<30)
+	c.QueueFileSize = cmp.Or(c.QueueFileSize, 6_000_000)
+	c.MaxMappedSegments = cmp.Or(c.MaxMappedSegments, 128)
+	c.FlushInterval = cmp.Or(c.FlushInterval, 500*time.Millisecond)
+	c.FlushLeastPages = cmp.Or(c.FlushLeastPages, 4)
+	c.FlushThorough = cmp.Or(c.FlushThorough, 10*time.Second)
+	c.SyncFlushTimeout = cmp.Or(c.SyncFlushTimeout, 5*time.Second)
+	c.CommitInterval = cmp.Or(c.CommitInterval, 200*time.Millisecond)
+	c.CommitLeastPages = cmp.Or(c.CommitLeastPages, 4)
+	c.CommitThoroughInterval = cmp.Or(c.CommitThoroughInterval, 200*time.Millisecond)
+	c.PageCacheBusyTimeout = cmp.Or(c.PageCacheBusyTimeout, time.Second)
+	c.HotBytes = cmp.Or(c.HotBytes, MemoryBytes()/100*40)
+	c.TransferInMemory = cmp.Or(c.TransferInMemory, Transfer{Bytes: 256 << 10, Msgs: 32})
+	c.TransferOnDisk = cmp.Or(c.TransferOnDisk, Transfer{Bytes: 64 << 10, Msgs: 8})
+	c.MaxHashSlotNum = cmp.Or(c.MaxHashSlotNum, 5_000_000)
+	c.MaxIndexNum = cmp.Or(c.MaxIndexNum, 20_000_000)
+	c.DiskWarningRatio = cmp.Or(c.DiskWarningRatio, 90)
+	c.ScrubRate = max(cmp.Or(c.ScrubRate, 16<<20), 0)
+	if c.DelayLevels == nil {
+		c.DelayLevels = record.DefaultLevels()
+	}
+	return c
+}
+
 // testConfig binds log and failures to the test.
 func testConfig(t testing.TB, dir string) Config {
-	return Config{
+	return complete(Config{
 		Dir: dir, SegmentSize: testSegment, QueueFileSize: testQueueFile,
 		MessageIndexEnable: true, MaxHashSlotNum: testSlots, MaxIndexNum: testEntries,
 		Logger:  hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: testkit.Output(t)}),
 		OnFatal: func(err error) { t.Errorf("fatal: %v", err) },
-	}
+	})
 }
 
 // lazyFS makes nothing durable: for tests that kill processes, not machines, a sync is only

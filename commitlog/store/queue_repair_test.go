@@ -85,7 +85,7 @@ func TestQueueFileLostWhileOpen(t *testing.T) {
 			}
 			// What a store that was let alone has.
 			other := quiet(t, t.TempDir())
-			other.ScrubRate = -1
+			other.ScrubRate = 0
 			o := open(t, other)
 			for i := range uint64(130) {
 				apply(t, o, i+1, command{

@@ -54,7 +54,7 @@ var eventually = testkit.Eventually
 func repairWorld(t *testing.T) (cfg Config, p *peers, m *model, at Position, good string) {
 	t.Helper()
 	cfg = quiet(t, t.TempDir())
-	cfg.ScrubRate = -1
+	cfg.ScrubRate = 0
 	s := open(t, cfg)
 	m = fill(t, s, 41, 200)
 	at = s.Position()
@@ -215,7 +215,7 @@ func TestDispatchMeetsDamage(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	cfg.ScrubRate = -1
+	cfg.ScrubRate = 0
 	s = open(t, cfg)
 	if len(s.RepairStats().Damaged) != 1 {
 		t.Fatal("forgotten over a restart")

@@ -17,8 +17,6 @@ import (
 
 const (
 	scrubName = "scrub"
-	// DefaultScrubRate is how many bytes of log are verified a second: a terabyte in 18 hours.
-	DefaultScrubRate = 16 << 20
 	// scrubStep is how much is verified at once.
 	scrubStep = 1 << 20
 	// scrubRest is the least time from the begin of one pass to that of the next.
@@ -81,7 +79,7 @@ func (s *Store) ScrubStats() ScrubStats {
 	out := ScrubStats{
 		At:            st.At,
 		End:           end,
-		Rate:          max(s.cfg.ScrubRate, 0),
+		Rate:          s.cfg.ScrubRate,
 		Passes:        st.Passes,
 		Verified:      s.verified.Load(),
 		UnitsRepaired: s.unitsRepaired.Load(),
@@ -129,7 +127,7 @@ func (s *Store) writeScrub() {
 
 // scrubLoop ends with the store.
 func (s *Store) scrubLoop() {
-	if s.cfg.ScrubRate < 0 {
+	if s.cfg.ScrubRate <= 0 {
 		return
 	}
 	noted := s.cfg.Now()

@@ -1,9 +1,6 @@
 package store
 
-import (
-	"cmp"
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // A message counts as in memory while it is within Config.HotBytes of the log's end, and as on disk
 // behind that: RocketMQ's test. The real content of the page cache is not checked; that would cost
@@ -12,17 +9,6 @@ import (
 // Transfer bounds what one Get returns. The first message is returned whatever its size.
 type Transfer struct {
 	Bytes, Msgs int
-}
-
-// RocketMQ's maxTransferBytesOnMessageInMemory and the like.
-var (
-	transferInMemory = Transfer{Bytes: 262144, Msgs: 32}
-	transferOnDisk   = Transfer{Bytes: 65536, Msgs: 8}
-)
-
-func (t *Transfer) ensureDefaults(preset Transfer) {
-	t.Bytes = cmp.Or(t.Bytes, preset.Bytes)
-	t.Msgs = cmp.Or(t.Msgs, preset.Msgs)
 }
 
 // coldReads counts what Get returned from behind HotBytes.

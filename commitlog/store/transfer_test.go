@@ -77,7 +77,7 @@ func TestTransferLimits(t *testing.T) {
 func TestTransferSettings(t *testing.T) {
 	leakCheck(t)
 	cfg := testConfig(t, t.TempDir())
-	cfg.HotBytes, cfg.TransferOnDisk, cfg.TransferInMemory = -1, Transfer{Msgs: 3}, Transfer{Bytes: 1, Msgs: 1}
+	cfg.HotBytes, cfg.TransferOnDisk.Msgs, cfg.TransferInMemory = 0, 3, Transfer{Bytes: 1, Msgs: 1}
 	s := open(t, cfg)
 	apply(t, s, 1, command{topic: "A", bodies: [][]byte{body(1), body(2), body(3), body(4)}})
 	settle(t, s)
@@ -86,7 +86,7 @@ func TestTransferSettings(t *testing.T) {
 	if s.Get(&GetRequest{
 		Topic:   []byte("A"),
 		MaxMsgs: 32,
-	}, &res); res.Count != 3 || res.ColdCount != 3 || s.cfg.TransferOnDisk.Bytes != 65536 {
+	}, &res); res.Count != 3 || res.ColdCount != 3 {
 		t.Errorf("%d messages, %+v", res.Count, s.cfg.TransferOnDisk)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -41,7 +42,8 @@ type group struct {
 func newGroup(t *testing.T) *group {
 	g := &group{t: t, members: map[string]*member{}}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		s, err := store.Open(store.Config{Dir: t.TempDir(), SegmentSize: 1 << 20, QueueFileSize: 2000})
+		files := storetest.Complete(store.Config{Dir: t.TempDir(), SegmentSize: 1 << 20, QueueFileSize: 2000})
+		s, err := store.Open(files)
 		if err != nil {
 			t.Fatal(err)
 		}

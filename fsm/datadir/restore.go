@@ -135,7 +135,7 @@ func (d Dir) fillStore(ctx context.Context, r Restoration, m *backup.Manifest, a
 	cfg := r.Store
 	cfg.Dir, cfg.OnFatal = d.Store(), func(err error) { failed = err }
 	// These serve a running node only.
-	cfg.TransientStorePoolSize, cfg.WarmMappedFile = 0, false
+	cfg.TransientStorePoolSize, cfg.WarmMappedFile, cfg.ScrubRate = 0, false, 0
 	s, err := store.Open(cfg)
 	if err != nil {
 		return err

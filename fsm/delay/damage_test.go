@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/metadata"
 
@@ -28,14 +29,14 @@ func TestDamagedMessageHoldsItsLevelOnly(t *testing.T) {
 	var copies atomic.Pointer[[]store.Copy]
 	copies.Store(&[]store.Copy{})
 	var err error
-	m.store, err = store.Open(store.Config{
+	m.store, err = store.Open(storetest.Complete(store.Config{
 		Dir:         dir,
 		SegmentSize: segment,
 		DelayLevels: levels,
 		ScrubRate:   -1,
 		OnFatal:     func(err error) { t.Errorf("fatal: %v", err) },
 		Copies:      func(context.Context) []store.Copy { return *copies.Load() },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

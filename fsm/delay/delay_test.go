@@ -13,6 +13,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
@@ -62,12 +63,12 @@ func newMachineOf(t testing.TB, levels []time.Duration, segment int64) *machine 
 	m := &machine{t: t, tables: metadata.New()}
 	onFatal := func(err error) { t.Errorf("fatal: %v", err) }
 	var err error
-	m.store, err = store.Open(store.Config{
+	m.store, err = store.Open(storetest.Complete(store.Config{
 		Dir:         t.TempDir(),
 		SegmentSize: segment,
 		DelayLevels: levels,
 		OnFatal:     onFatal,
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

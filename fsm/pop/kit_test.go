@@ -15,6 +15,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -65,7 +66,8 @@ func newCluster(t testing.TB) *cluster {
 		r := &replica{tables: metadata.New()}
 		onFatal := func(err error) { t.Errorf("fatal: %v", err) }
 		var err error
-		r.store, err = store.Open(store.Config{Dir: t.TempDir(), SegmentSize: 1 << 20, OnFatal: onFatal})
+		files := storetest.Complete(store.Config{Dir: t.TempDir(), SegmentSize: 1 << 20, OnFatal: onFatal})
+		r.store, err = store.Open(files)
 		if err != nil {
 			t.Fatal(err)
 		}

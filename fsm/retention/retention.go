@@ -53,12 +53,7 @@ type Config struct {
 	Store   Store
 	Propose func(ctx context.Context, command []byte) error
 
-	FileReservedTime   time.Duration // fileReservedTime (72 h)
-	DeleteWhen         []int         // deleteWhen: hours of the day, 0 to 23 (4)
-	MaxUsedRatio       int           // diskMaxUsedSpaceRatio, percent (75)
-	CleanForciblyRatio int           // diskSpaceCleanForciblyRatio, percent (85)
-	CleanForcibly      bool          // cleanFileForciblyEnable
-	// Current gives the five above as they are now, asked at each round. nil: they do not change.
+	// Current returns the limits as they are now. It is called in each round.
 	Current func() Limits
 	// Spare is called before forced cleaning: true when another node that could lead has free
 	// space. nil: none has.
@@ -67,29 +62,22 @@ type Config struct {
 	// and returns how far the log can be trimmed, also with an error. nil: no record is needed.
 	Keep func(ctx context.Context, to int64) (safe int64, err error)
 
-	Interval time.Duration  // cleanResourceInterval (10 s)
+	Interval time.Duration  // between two rounds
 	Location *time.Location // of DeleteWhen (time.Local)
 	Now      func() time.Time
 	Logger   hclog.Logger
 }
 
-// Limits are what may change while a Loop runs; see Config.
+// Limits are the settings that may change while a Loop runs.
 type Limits struct {
 	FileReservedTime   time.Duration
-	DeleteWhen         []int
-	MaxUsedRatio       int
-	CleanForciblyRatio int
+	DeleteWhen         []int // hours of the day, 0 to 23
+	MaxUsedRatio       int   // percent
+	CleanForciblyRatio int   // percent
 	CleanForcibly      bool
 }
 
 func (c *Config) ensureDefaults() {
-	c.FileReservedTime = cmp.Or(c.FileReservedTime, 72*time.Hour)
-	c.MaxUsedRatio = cmp.Or(c.MaxUsedRatio, 75)
-	c.CleanForciblyRatio = cmp.Or(c.CleanForciblyRatio, 85)
-	c.Interval = cmp.Or(c.Interval, 10*time.Second)
-	if c.DeleteWhen == nil {
-		c.DeleteWhen = []int{4}
-	}
 	if c.Location == nil {
 		c.Location = time.Local
 	}
@@ -124,6 +112,7 @@ const (
 
 // Loop is the decision maker. One Run at a time.
 type Loop struct {
+	limits Limits // of the present round
 	cfg    Config
 	logger hclog.Logger
 	manual atomic.Int32 // rounds left that an operator has asked for
@@ -163,13 +152,7 @@ func (l *Loop) Run(ctx context.Context) {
 }
 
 func (l *Loop) round(ctx context.Context) {
-	if l.cfg.Current != nil {
-		now := l.cfg.Current()
-		l.cfg.FileReservedTime = now.FileReservedTime
-		l.cfg.DeleteWhen = now.DeleteWhen
-		l.cfg.MaxUsedRatio = now.MaxUsedRatio
-		l.cfg.CleanForciblyRatio, l.cfg.CleanForcibly = now.CleanForciblyRatio, now.CleanForcibly
-	}
+	l.limits = l.cfg.Current()
 	trigger := l.trigger(ctx)
 	if trigger.reason == "" {
 		return
@@ -218,13 +201,13 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 	case l.manual.Load() > 0:
 		l.manual.Add(-1)
 		t.reason = "manual"
-	case slices.Contains(l.cfg.DeleteWhen, l.cfg.Now().In(l.cfg.Location).Hour()):
+	case slices.Contains(l.limits.DeleteWhen, l.cfg.Now().In(l.cfg.Location).Hour()):
 		t.reason = "time"
 	}
 	if full {
 		t.reason = "space"
 	}
-	if segments == 0 || !l.cfg.CleanForcibly {
+	if segments == 0 || !l.limits.CleanForcibly {
 		l.over, l.waited = 0, 0
 		return t
 	}
@@ -247,12 +230,12 @@ func (l *Loop) space() (full bool, segments int64) {
 	s := l.cfg.Store.Space()
 	for _, d := range []store.Disk{s.CommitLog, s.ConsumeQueue} {
 		ratio := d.Ratio()
-		if ratio > float64(l.cfg.CleanForciblyRatio)/100 {
+		if ratio > float64(l.limits.CleanForciblyRatio)/100 {
 			used := d.Total - d.Free
-			over := float64(used) - float64(used+d.Usable)*float64(l.cfg.CleanForciblyRatio)/100
+			over := float64(used) - float64(used+d.Usable)*float64(l.limits.CleanForciblyRatio)/100
 			segments = max(segments, int64(math.Ceil(over/float64(l.cfg.Store.SegmentSize()))), 1)
 		}
-		full = full || ratio < 0 || ratio > float64(l.cfg.MaxUsedRatio)/100
+		full = full || ratio < 0 || ratio > float64(l.limits.MaxUsedRatio)/100
 	}
 	return full, segments
 }
@@ -264,7 +247,7 @@ func (l *Loop) reach(t *trigger) (to, newest int64) {
 	low, end := l.cfg.Store.LogRange()
 	to = low
 	last := (max(end, 1) - 1) / size * size
-	oldest := l.cfg.Now().Add(-l.cfg.FileReservedTime).UnixMilli()
+	oldest := l.cfg.Now().Add(-l.limits.FileReservedTime).UnixMilli()
 	for n := int64(0); n < mostSegments; n++ {
 		boundary := (low/size + 1 + n) * size
 		if boundary > last {

@@ -182,13 +182,12 @@ func TestRounds(t *testing.T) {
 				now:      func() time.Time { return c.now },
 			}
 			var got []int64
-			l := New(Config{
-				Store:         f,
-				Propose:       collect(t, &got),
-				DeleteWhen:    c.when,
-				CleanForcibly: !c.noForce,
-				Location:      time.UTC,
-				Now:           f.now,
+			l := newLoop(Config{
+				Store:    f,
+				Propose:  collect(t, &got),
+				Current:  usual(c.when, !c.noForce),
+				Location: time.UTC,
+				Now:      f.now,
 			})
 			if c.manual {
 				l.Arm()
@@ -230,7 +229,7 @@ func TestManualRounds(t *testing.T) {
 	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
 	f := &fakeStore{ages: hours(100, 1), space: used(10), now: func() time.Time { return now }}
 	var got []int64
-	l := New(Config{Store: f, Propose: collect(t, &got), Location: time.UTC, Now: f.now})
+	l := newLoop(Config{Store: f, Propose: collect(t, &got), Location: time.UTC, Now: f.now})
 	l.Arm()
 	for range manualRounds + 5 {
 		l.round(context.Background())
@@ -245,7 +244,7 @@ func TestPatience(t *testing.T) {
 	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
 	f := &fakeStore{ages: hours(1, 1, 1, 1), space: used(88), cleaning: true, now: func() time.Time { return now }}
 	var got []int64
-	l := New(Config{Store: f, Propose: collect(t, &got), CleanForcibly: true, Location: time.UTC, Now: f.now})
+	l := newLoop(Config{Store: f, Propose: collect(t, &got), Current: usual(nil, true), Location: time.UTC, Now: f.now})
 	l.over = grace
 	for round := 1; round <= 2*(patience+1); round++ {
 		l.round(context.Background())
@@ -261,13 +260,13 @@ func TestGrace(t *testing.T) {
 	f := &fakeStore{ages: hours(1, 1, 1, 1), space: used(88), now: func() time.Time { return now }}
 	var got []int64
 	spare := false
-	l := New(Config{
-		Store:         f,
-		Propose:       collect(t, &got),
-		CleanForcibly: true,
-		Spare:         func(context.Context) bool { return spare },
-		Location:      time.UTC,
-		Now:           f.now,
+	l := newLoop(Config{
+		Store:    f,
+		Propose:  collect(t, &got),
+		Current:  usual(nil, true),
+		Spare:    func(context.Context) bool { return spare },
+		Location: time.UTC,
+		Now:      f.now,
 	})
 	rounds := func(n, want int) {
 		t.Helper()
@@ -297,7 +296,7 @@ func TestRun(t *testing.T) {
 	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
 	f := &fakeStore{ages: hours(100, 1), space: used(10), now: func() time.Time { return now }}
 	calls := make(chan struct{})
-	l := New(Config{
+	l := newLoop(Config{
 		Store:    f,
 		Interval: time.Hour,
 		Location: time.UTC,
@@ -347,7 +346,7 @@ func TestCurrentLimits(t *testing.T) {
 	f := &fakeStore{ages: hours(100, 20, 1, 0), space: used(10), now: func() time.Time { return now }}
 	limits := Limits{FileReservedTime: 48 * time.Hour, DeleteWhen: []int{3}, MaxUsedRatio: 75, CleanForciblyRatio: 85}
 	var got []int64
-	l := New(Config{
+	l := newLoop(Config{
 		Store:    f,
 		Propose:  collect(t, &got),
 		Location: time.UTC,
@@ -372,7 +371,7 @@ func TestCurrentLimits(t *testing.T) {
 func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
 	for safe, want := range map[int64]int64{segment - 1: 0, 2*segment + 7: 2 * segment, 3 * segment: 3 * segment} {
 		var asked, trimmed int64
-		l := New(Config{
+		l := newLoop(Config{
 			Store: &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(80), now: time.Now},
 			Keep: func(_ context.Context, to int64) (int64, error) {
 				asked = to
@@ -389,4 +388,19 @@ func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
 			t.Errorf("needed from %d on: asked about %d, trimmed to %d, want %d", safe, asked, trimmed, want)
 		}
 	}
+}
+
+// usual returns RocketMQ's default limits, with other hours unless when is nil.
+func usual(when []int, forcibly bool) func() Limits {
+	if when == nil {
+		when = []int{4}
+	}
+	return func() Limits { return Limits{72 * time.Hour, when, 75, 85, forcibly} }
+}
+
+func newLoop(cfg Config) *Loop {
+	if cfg.Current == nil {
+		cfg.Current = usual(nil, false)
+	}
+	return New(cfg)
 }

@@ -15,6 +15,7 @@ import (
 
 	"raftmq/commitlog/faultfile"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -244,7 +245,7 @@ func (p *process) openStore() (err error) {
 	if p.w.syncFlush {
 		mode = store.SyncFlush
 	}
-	p.store, err = store.Open(store.Config{
+	p.store, err = store.Open(storetest.Complete(store.Config{
 		Dir:             filepath.Join(p.dir(), "store"),
 		FS:              files,
 		SegmentSize:     segmentSize,
@@ -253,14 +254,13 @@ func (p *process) openStore() (err error) {
 		FlushMode:       mode,
 		FlushInterval:   p.w.flushInterval,
 		HotBytes:        1 << 30,
-		KeepCached:      -1,
 		ScrubRate:       -1,
 		SpaceInterval:   time.Hour,
 		Disk:            func(path string) store.Disk { return store.Disk{Path: path} },
 		Snapshot:        func() (store.Position, error) { return fsm.NewestPosition(snapshotStore{p}, p.staging) },
 		OnFatal:         p.fatal,
 		Logger:          quiet,
-	})
+	}))
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -77,7 +78,7 @@ func newMachine(t testing.TB, change ...func(*store.Config)) *machine {
 // open opens the store and applies all entries again, as a node does at its start.
 func (m *machine) open() {
 	var err error
-	if m.store, err = store.Open(m.config); err != nil {
+	if m.store, err = store.Open(storetest.Complete(m.config)); err != nil {
 		m.t.Fatal(err)
 	}
 	m.tables = metadata.New()

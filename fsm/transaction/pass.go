@@ -114,13 +114,13 @@ func (p *pass) consider(ctx context.Context, v record.View) (asked bool, err err
 		return false, nil
 	}
 	times := p.cfg.Tables.HalfChecks(half)
-	if age >= p.cfg.MaxAge {
+	if age >= p.limits.MaxAge {
 		return false, p.giveUp(ctx, v, times)
 	}
 	if !p.due(half) {
 		return false, nil
 	}
-	if times >= p.cfg.MaxCheck {
+	if times >= p.limits.MaxCheck {
 		return false, p.giveUp(ctx, v, times)
 	}
 	if !p.cfg.Checker.CheckTransaction(v, times+1) {
@@ -144,7 +144,7 @@ func (p *pass) immunity(v record.View) time.Duration {
 			return time.Duration(seconds) * time.Second
 		}
 	}
-	return p.cfg.Timeout
+	return p.limits.Timeout
 }
 
 // count stores the number of checks in the replicated tables.

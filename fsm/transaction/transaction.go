@@ -58,14 +58,7 @@ type Config struct {
 	Checker Checker
 	// Propose proposes a command, as messaging.Service.ProposeRecords does.
 	Propose func(*command.Proposal) error
-	// age of a half message without a CHECK_IMMUNITY_TIME_IN_SECONDS of its own at its first check (6 s)
-	Timeout  time.Duration
-	Interval time.Duration // between two passes (60 s)
-	MaxCheck int           // checks before a half message is given up (15)
-	// MaxAge is the age at which a half message is given up, however often it was checked (72 h,
-	// RocketMQ's fileReservedTime).
-	MaxAge time.Duration
-	// Current gives the four above as they are now, asked before each pass. nil: they do not change.
+	// Current returns the limits as they are now. It is called before each pass.
 	Current func() Limits
 	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.
 	InStep func() bool
@@ -76,15 +69,17 @@ type Config struct {
 	Logger     hclog.Logger     // (none)
 }
 
-// Limits are what may change while a Service runs; see Config.
+// Limits are the settings that may change while a Service runs.
 type Limits struct {
-	Timeout, Interval time.Duration
-	MaxCheck          int
-	MaxAge            time.Duration
+	Timeout  time.Duration // the age at the first check, unless the message has CHECK_IMMUNITY_TIME_IN_SECONDS
+	Interval time.Duration // between two passes
+	MaxCheck int           // the checks after which a half message is given up
+	MaxAge   time.Duration // the age at which it is given up, however often it was checked
 }
 
 // Service checks while Run runs.
 type Service struct {
+	limits Limits // of the present pass
 	cfg    Config
 	logger hclog.Logger
 	// arrivals are those of half messages
@@ -99,10 +94,6 @@ type Service struct {
 
 // New returns a service. Run starts it.
 func New(cfg Config) *Service {
-	cfg.Timeout = cmp.Or(cfg.Timeout, 6*time.Second)
-	cfg.Interval = cmp.Or(cfg.Interval, time.Minute)
-	cfg.MaxAge = cmp.Or(cfg.MaxAge, 72*time.Hour)
-	cfg.MaxCheck = cmp.Or(cfg.MaxCheck, 15)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -115,6 +106,7 @@ func New(cfg Config) *Service {
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	s := &Service{
 		cfg:      cfg,
+		limits:   cfg.Current(),
 		logger:   cfg.Logger.Named("transaction"),
 		waiting:  map[int64]*asked{},
 		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
@@ -134,8 +126,8 @@ func (s *Service) Run(ctx context.Context) {
 	s.mu.Lock()
 	clear(s.waiting)
 	s.mu.Unlock()
-	s.refresh()
-	tick := time.NewTicker(s.cfg.Interval)
+	s.limits = s.cfg.Current()
+	tick := time.NewTicker(s.limits.Interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -143,24 +135,14 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if s.refresh() {
-			tick.Reset(s.cfg.Interval)
+		before := s.limits.Interval
+		if s.limits = s.cfg.Current(); s.limits.Interval != before {
+			tick.Reset(s.limits.Interval)
 		}
 		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
 			s.logger.Warn("a round of transaction checks ended early, the next round continues", "error", err)
 		}
 	}
-}
-
-// refresh reads the current limits, and reports whether the interval has changed. Run's goroutine
-// only.
-func (s *Service) refresh() (interval bool) {
-	if s.cfg.Current == nil {
-		return false
-	}
-	now, before := s.cfg.Current(), s.cfg.Interval
-	s.cfg.Timeout, s.cfg.Interval, s.cfg.MaxCheck, s.cfg.MaxAge = now.Timeout, now.Interval, now.MaxCheck, now.MaxAge
-	return s.cfg.Interval != before
 }
 
 // Stats are counters since start and gauges now.

@@ -19,6 +19,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -53,7 +54,8 @@ func newMachine(t testing.TB) *machine {
 	m := &machine{t: t, tables: metadata.New(), absent: map[int64]bool{}, now: time.UnixMilli(1_700_000_000_000)}
 	onFatal := func(err error) { t.Errorf("fatal: %v", err) }
 	var err error
-	m.store, err = store.Open(store.Config{Dir: t.TempDir(), SegmentSize: segment, OnFatal: onFatal})
+	files := storetest.Complete(store.Config{Dir: t.TempDir(), SegmentSize: segment, OnFatal: onFatal})
+	m.store, err = store.Open(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,16 +142,23 @@ func (m *machine) end(half int64) error {
 	}))[0].Err
 }
 
-func (m *machine) service(change ...func(*Config)) *Service {
+func (m *machine) service(change ...func(*setup)) *Service {
 	cfg := Config{Store: m.store, Tables: m.tables, Checker: m, Propose: m.propose, Now: func() time.Time {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		return m.now
 	}}
+	s := setup{cfg, Limits{Timeout: 6 * time.Second, Interval: time.Minute, MaxCheck: 15, MaxAge: 72 * time.Hour}}
+	s.Current = func() Limits { return s.Limits }
 	for _, f := range change {
-		f(&cfg)
+		f(&s)
 	}
-	return New(cfg)
+	return New(s.Config)
+}
+
+type setup struct {
+	Config
+	Limits
 }
 
 func (m *machine) set(now time.Time) {
@@ -204,7 +213,7 @@ func (m *machine) givenUp(n int64) (out []record.Message) {
 
 func TestChecks(t *testing.T) {
 	m := newMachine(t)
-	s := m.service(func(c *Config) { c.MaxCheck = 3 })
+	s := m.service(func(c *setup) { c.MaxCheck = 3 })
 	m.answer = s.Unknown
 	m.half(3, "")
 	m.wantAsked("too recent", m.after(5999*time.Millisecond, s))
@@ -268,7 +277,7 @@ func TestImmunity(t *testing.T) {
 // before a producer could be asked, unless it is very old.
 func TestOnlyRealChecksCount(t *testing.T) { // F21
 	m := newMachine(t)
-	s := m.service(func(c *Config) { c.MaxCheck, c.MaxAge = 2, time.Hour })
+	s := m.service(func(c *setup) { c.MaxCheck, c.MaxAge = 2, time.Hour })
 	m.half(2, "")
 	m.absent[0], m.absent[1] = true, true
 	for range 20 {
@@ -292,7 +301,7 @@ func TestOnlyRealChecksCount(t *testing.T) { // F21
 // the checks of others.
 func TestCheckBackOff(t *testing.T) { // F19
 	m := newMachine(t)
-	s := m.service(func(c *Config) { c.MaxCheck = 5 })
+	s := m.service(func(c *setup) { c.MaxCheck = 5 })
 	m.answer = func(half int64) {
 		if half%2 == 1 {
 			s.Unknown(half)
@@ -341,7 +350,7 @@ func TestTransactionsAroundABadOne(t *testing.T) { // F19
 // TestLeaderChange: the new leader continues the count, and checks that a deposed leader sends too are counted once.
 func TestLeaderChange(t *testing.T) {
 	m := newMachine(t)
-	limit := func(c *Config) { c.MaxCheck = 2 }
+	limit := func(c *setup) { c.MaxCheck = 2 }
 	a, b := m.service(limit), m.service(limit)
 	m.half(1, "")
 	m.wantAsked("first leader", m.after(time.Minute, a), 0)
@@ -404,23 +413,23 @@ func TestClockWasAhead(t *testing.T) {
 	m.ahead = time.Hour
 	m.half(1, "")
 	m.awaitArrival(s)
-	m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
+	m.wantAsked("younger than the timeout", m.after(s.limits.Timeout-time.Second, s))
 	m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 }
 
 // TestClockWasBehind: a half message that a leader with a slow clock stored is neither checked nor given up early.
 func TestClockWasBehind(t *testing.T) {
 	for _, behind := range []time.Duration{10 * time.Minute, 100 * time.Hour} {
-		for _, known := range []func(*Config){
-			func(c *Config) { c.ClockError = func() time.Duration { return behind } },
-			func(c *Config) { c.InStep = func() bool { return true } },
+		for _, known := range []func(*setup){
+			func(c *setup) { c.ClockError = func() time.Duration { return behind } },
+			func(c *setup) { c.InStep = func() bool { return true } },
 		} {
 			m := newMachine(t)
 			s := m.service(known)
 			m.ahead = -behind
 			m.half(1, "")
 			m.awaitArrival(s)
-			m.wantAsked("younger than the timeout", m.after(s.cfg.Timeout-time.Second, s))
+			m.wantAsked("younger than the timeout", m.after(s.limits.Timeout-time.Second, s))
 			m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 		}
 	}
@@ -437,7 +446,7 @@ func (m *machine) awaitArrival(s *Service) {
 // TestRun passes by itself and ends with its context; what another leadership remembered is forgotten.
 func TestRun(t *testing.T) {
 	m := newMachine(t)
-	s := m.service(func(c *Config) { c.Interval = 10 * time.Millisecond })
+	s := m.service(func(c *setup) { c.Interval = 10 * time.Millisecond })
 	m.half(1, "")
 	m.set(m.now.Add(time.Minute))
 	for round := range 2 {
@@ -476,7 +485,7 @@ func TestCurrentLimits(t *testing.T) {
 	var mu sync.Mutex
 	limits := Limits{Timeout: time.Hour, Interval: 10 * time.Millisecond, MaxCheck: 15, MaxAge: 100 * time.Hour}
 	passes := 0
-	s := m.service(func(c *Config) {
+	s := m.service(func(c *setup) {
 		c.Interval = time.Hour
 		c.Current = func() Limits {
 			mu.Lock()
@@ -519,13 +528,13 @@ func TestDamagedHalfBlocksNoOther(t *testing.T) {
 	var copies atomic.Pointer[[]store.Copy]
 	copies.Store(&[]store.Copy{})
 	var err error
-	m.store, err = store.Open(store.Config{
+	m.store, err = store.Open(storetest.Complete(store.Config{
 		Dir:         dir,
 		SegmentSize: segment,
 		ScrubRate:   -1,
 		OnFatal:     func(err error) { t.Errorf("fatal: %v", err) },
 		Copies:      func(context.Context) []store.Copy { return *copies.Load() },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -534,7 +543,7 @@ func TestDamagedHalfBlocksNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log bytes.Buffer
-	s := m.service(func(c *Config) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: &log}) })
+	s := m.service(func(c *setup) { c.Logger = hclog.New(&hclog.LoggerOptions{Output: &log}) })
 	m.half(5, "")
 	if err := m.store.FlushAll(); err != nil {
 		t.Fatal(err)

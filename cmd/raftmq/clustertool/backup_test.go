@@ -348,18 +348,23 @@ func TestBackupWhileMessagesExpire(t *testing.T) {
 		Backup:  dir,
 		NodeID:  "n1",
 		Members: []raftnode.Server{{ID: "n1", RaftAddr: "127.0.0.1:1", Voter: true}},
-		Store:   store.Config{SegmentSize: 1 << 20, MaxHashSlotNum: 1000, MaxIndexNum: 2000, MessageIndexEnable: true},
-		Check:   func(command.Settings) error { return nil },
+		Store: storetest.Complete(store.Config{
+			SegmentSize:        1 << 20,
+			MaxHashSlotNum:     1000,
+			MaxIndexNum:        2000,
+			MessageIndexEnable: true,
+		}),
+		Check: func(command.Settings) error { return nil },
 	}); err != nil {
 		t.Fatal(err)
 	}
 	clitest.MustRun(t, cli.AsRoot(&cobra.Command{Use: "raftmq"}, storetool.NewCommand()), "", "store", "verify",
 		filepath.Join(data, "store"))
-	s, err := store.Open(store.Config{
+	s, err := store.Open(storetest.Complete(store.Config{
 		Dir:         filepath.Join(data, "store"),
 		SegmentSize: 1 << 20,
 		OnFatal:     func(err error) { t.Error(err) },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,7 @@
 package config
 
 import (
-	"cmp"
-
+	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
@@ -16,15 +15,15 @@ func (c *Node) Store() store.Config {
 		QueueFileSize:          c.MappedFileSizeConsumeQueue,
 		MaxMappedSegments:      c.MaxMappedSegments,
 		FlushInterval:          c.FlushIntervalCommitLog,
-		FlushLeastPages:        cmp.Or(c.FlushCommitLogLeastPages, -1),
+		FlushLeastPages:        c.FlushCommitLogLeastPages,
 		FlushThorough:          c.FlushCommitLogThoroughInterval,
 		SyncFlushTimeout:       c.SyncFlushTimeout,
 		PageCacheBusyTimeout:   c.OSPageCacheBusyTimeout,
 		CommitInterval:         c.CommitIntervalCommitLog,
-		CommitLeastPages:       cmp.Or(c.CommitCommitLogLeastPages, -1),
+		CommitLeastPages:       c.CommitCommitLogLeastPages,
 		CommitThoroughInterval: c.CommitCommitLogThoroughInterval,
 		WarmMappedFile:         c.WarmMappedFileEnable,
-		HotBytes:               cmp.Or(store.MemoryBytes()/100*int64(c.AccessMessageInMemoryMaxRatio), -1),
+		HotBytes:               store.MemoryBytes() / 100 * int64(c.AccessMessageInMemoryMaxRatio),
 		TransferInMemory: store.Transfer{
 			Bytes: int(c.MaxTransferBytesOnMessageInMemory),
 			Msgs:  c.MaxTransferCountOnMessageInMemory,
@@ -37,8 +36,7 @@ func (c *Node) Store() store.Config {
 		MaxHashSlotNum:     c.MaxHashSlotNum,
 		MaxIndexNum:        c.MaxIndexNum,
 		DiskWarningRatio:   c.DiskSpaceWarningLevelRatio,
-		ScrubRate:          cmp.Or(c.ScrubRate, -1),
-		MaxMessageSize:     int(c.MaxMessageSize),
+		ScrubRate:          c.ScrubRate,
 		DelayLevels:        c.DelayLevels(),
 		Now:                c.Now,
 	}
@@ -48,11 +46,8 @@ func (c *Node) Store() store.Config {
 	if c.TransientStorePoolEnable {
 		s.TransientStorePoolSize = c.TransientStorePoolSize
 	}
-	switch c.PageCacheReuse {
-	case "on":
-		s.KeepCached = store.ReuseKeepsCached
-	case "off":
-		s.KeepCached = -1
+	if c.PageCacheReuse == "on" || c.PageCacheReuse == Auto && mappedfile.FreeMemoryLeaves() {
+		s.KeepCached = 64 << 20
 	}
 	return s
 }

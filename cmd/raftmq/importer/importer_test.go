@@ -14,6 +14,7 @@ import (
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/metadata"
@@ -49,12 +50,12 @@ func imported(t *testing.T, o Options, says ...string) (*store.Store, *metadata.
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := store.Open(store.Config{
+	s, err := store.Open(storetest.Complete(store.Config{
 		Dir:            t.TempDir(),
 		SegmentSize:    m.SegmentSize,
 		MaxHashSlotNum: 50,
 		MaxIndexNum:    100,
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 	"raftmq/commitlog/golden"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 
 	"github.com/spf13/cobra"
 )
@@ -336,7 +337,7 @@ func TestStoreStat(t *testing.T) {
 // TestStoreOfRaftMQ: a store of ours, by its own folder and by a node's, while it is open and afterwards.
 func TestStoreOfRaftMQ(t *testing.T) {
 	node := t.TempDir()
-	s, err := store.Open(store.Config{
+	s, err := store.Open(storetest.Complete(store.Config{
 		Dir:                filepath.Join(node, "store"),
 		SegmentSize:        65536,
 		QueueFileSize:      1000,
@@ -344,7 +345,7 @@ func TestStoreOfRaftMQ(t *testing.T) {
 		MaxHashSlotNum:     50,
 		MaxIndexNum:        100,
 		OnFatal:            func(err error) { t.Error(err) },
-	})
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
@@ -78,7 +79,7 @@ func Open(t testing.TB, settings command.Settings, cfg store.Config) *Raft {
 	fatal := func(err error) { t.Errorf("the node stops: %v", err) }
 	cfg.Dir, cfg.Logger, cfg.OnFatal = t.TempDir(), r.logger(), fatal
 	var err error
-	if r.Store, err = store.Open(cfg); err == nil {
+	if r.Store, err = store.Open(storetest.Complete(cfg)); err == nil {
 		r.fsm, err = fsm.New(fsm.Config{Store: r.Store, Tables: r.Tables, OnFatal: fatal, Logger: r.logger()})
 	}
 	if err == nil && settings.ClusterID != "" {
