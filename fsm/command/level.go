@@ -36,6 +36,9 @@ const LevelStandbyChoice Level = 5
 // LevelPop is the level from which on consumers may pop.
 const LevelPop Level = 5
 
+// LevelDedup is the level from which on a topic may have a window for retried sends.
+const LevelDedup Level = 5
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`

@@ -11,6 +11,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/messaging/stats"
 )
 
 // The leader decides before it proposes whether a send is a duplicate; Apply knows nothing of it. Earlier copies are
@@ -97,7 +98,7 @@ func (d *duplicates) takes(m *Send) bool {
 		taken, sure = d.check(r, key, state.Term)
 	}
 	if !taken && !sure {
-		d.s.Counts.Topic([]byte(m.topic), 0).InDoubt.Add(int64(len(m.sizes)))
+		d.s.Counts.Items.Get(stats.TopicInDoubt, m.topic).Add(int64(len(m.sizes)))
 	}
 	return taken
 }
@@ -220,7 +221,7 @@ func (d *duplicates) settle(m *Send, phyOffset int64, err error) {
 // answer ends a send whose results name its earlier copy.
 func (r *resent) answer() {
 	s, m := r.s, r.Send
-	s.Counts.Topic([]byte(m.topic), 0).Duplicates.Add(int64(len(m.sizes)))
+	s.Counts.Items.Get(stats.TopicDuplicates, m.topic).Add(int64(len(m.sizes)))
 	finish := func(flushErr error) {
 		m.Unflushed = flushErr != nil
 		m.Done(nil)

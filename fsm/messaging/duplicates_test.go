@@ -11,6 +11,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 )
@@ -61,8 +62,9 @@ func (n *node) sendsAs(m, first *messaging.Send) {
 
 func (n *node) counted(topic string, duplicates, inDoubt int64) {
 	n.t.Helper()
-	if c := n.Counts.Topic([]byte(topic), 0); c.Duplicates.Load() != duplicates || c.InDoubt.Load() != inDoubt {
-		n.t.Errorf("%d duplicates and %d in doubt, want %d and %d", c.Duplicates.Load(), c.InDoubt.Load(), duplicates,
+	dropped, doubted := n.Counts.Items.Get(stats.TopicDuplicates, topic), n.Counts.Items.Get(stats.TopicInDoubt, topic)
+	if dropped.Value() != duplicates || doubted.Value() != inDoubt {
+		n.t.Errorf("%d duplicates and %d in doubt, want %d and %d", dropped.Value(), doubted.Value(), duplicates,
 			inDoubt)
 	}
 }

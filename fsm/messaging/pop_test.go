@@ -55,7 +55,10 @@ func TestAReceiveThatWaitsEndsWithTheLeadershipOrTheGroupsPermission(t *testing.
 	for want, event := range map[error]func(*node){
 		messaging.ErrNotLeader:     func(n *node) { n.raft.Follow(2, "n2") },
 		messaging.ErrGroupDisabled: func(n *node) { n.change(command.KindGroupPut, disabled) },
-		messaging.ErrNoTopic:       func(n *node) { n.change(command.KindTopicDelete, command.TopicDelete{Topic: "T"}) },
+		messaging.ErrNoTopic: func(n *node) {
+			n.change(command.KindTopicDelete,
+				command.TopicDelete{Topic: "T"})
+		},
 	} {
 		n, ended := popNode(t), make(chan error, 1)
 		go func() {

@@ -93,8 +93,8 @@ func (m *Send) Reset() {
 }
 
 // Send checks a message and proposes it, unless it is a duplicate. It never waits, except that the first checks for
-// duplicates in a term wait for the key index. Sends are stored in the order of the calls. After a nil result, m belongs
-// to the Service until it calls m.Done.
+// duplicates in a term wait for the key index. Sends are stored in the order of the calls. After a nil result, m
+// belongs to the Service until it calls m.Done.
 func (s *Service) Send(m *Send) error {
 	if s.Store.PageCacheBusy() || s.Store.TransientStorePoolDeficient() {
 		return &Error{Reason: ErrBusy}

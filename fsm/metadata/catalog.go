@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
 
@@ -205,19 +206,10 @@ const FIFO = "FIFO"
 // MessageType returns a topic's attribute message.type, or "" if it has none.
 func (t *catalog) MessageType(topic string) string { return t.attribute(topic, "message.type=") }
 
-// DedupAttribute is the attribute of a topic that says for how long a retried send is recognized, such as 2m.
-const DedupAttribute = "dedup.window"
-
-// The limits of a topic's window for duplicates.
-const (
-	MinDedupWindow = time.Second
-	MaxDedupWindow = time.Hour
-)
-
 // DedupWindow returns for how long a send to the topic is compared with earlier ones, or 0 if it is not.
 func (t *catalog) DedupWindow(topic string) (window time.Duration) {
-	if text := t.attribute(topic, DedupAttribute+"="); text != "" {
-		window, _ = time.ParseDuration(text) // it was checked when it was set
+	if text := t.attribute(topic, record.DedupAttribute+"="); text != "" {
+		window, _ = record.ParseDedupWindow(text) // it was checked when it was set
 	}
 	return window
 }

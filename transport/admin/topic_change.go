@@ -47,6 +47,7 @@ type TopicChange struct {
 	Perm                    int
 	Order                   *bool
 	MessageType             string // the attribute message.type of 5.x
+	DedupWindow             string // the attribute dedup.window, such as 2m; 0 removes it
 	Standby                 string // whether it gets a standby name (remoting.StandbyField)
 	// Exists: the topic must exist. New: it must not.
 	Exists, New bool
@@ -63,6 +64,18 @@ func (c *TopicChange) of(t TopicSettings) TopicSettings {
 		t.Order = *c.Order
 	}
 	return t
+}
+
+// attributes returns the changes of attributes in RocketMQ's form.
+func (c *TopicChange) attributes() string {
+	var changes []string
+	if c.MessageType != "" {
+		changes = append(changes, "+message.type="+strings.ToUpper(c.MessageType))
+	}
+	if c.DedupWindow != "" {
+		changes = append(changes, "+"+record.DedupAttribute+"="+c.DedupWindow)
+	}
+	return strings.Join(changes, ",")
 }
 
 // ErrHidden: a change after which messages could no longer be read; TopicChange.Anyway does it all the same.
@@ -129,7 +142,7 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		is = c.of(t)
 		wanted[broker] = is
 		ordered = ordered || is.Order != t.Order || is.Order && (is != t || !ok)
-		if ok && is == t && c.MessageType == "" && c.Standby == "" {
+		if ok && is == t && c.attributes() == "" && c.Standby == "" {
 			continue
 		}
 		if err := a.putTopic(ctx, broker, &c, is); err != nil {
@@ -157,8 +170,8 @@ func (a *Admin) putTopic(ctx context.Context, broker string, c *TopicChange, t T
 	fields := []string{"topic", c.Topic, "defaultTopic", record.AutoCreateTopic, "readQueueNums", itoa(t.ReadQueues),
 		"writeQueueNums", itoa(t.WriteQueues), "perm", itoa(t.Perm), "topicFilterType", t.FilterType,
 		"topicSysFlag", itoa(t.SysFlag), "order", fmt.Sprint(t.Order)}
-	if c.MessageType != "" {
-		fields = append(fields, "attributes", "+message.type="+strings.ToUpper(c.MessageType))
+	if attributes := c.attributes(); attributes != "" {
+		fields = append(fields, "attributes", attributes)
 	}
 	if c.Standby != "" {
 		fields = append(fields, remoting.StandbyField, c.Standby)

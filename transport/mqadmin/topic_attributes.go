@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 )
 
@@ -60,6 +62,10 @@ func (a *Admin) alterAttributes(topic string, changes map[string]string) (e entr
 		attribute, known := topicAttributes[name]
 		old, had := have[name]
 		switch {
+		case name == record.DedupAttribute:
+			if err := a.setDedupWindow(have, value, add); err != nil {
+				return e, fmt.Errorf("attribute %s is %q: %w", name, value, err)
+			}
 		case !known:
 			return e, fmt.Errorf("unsupported key: %s", name)
 		case !add && !had:
@@ -81,4 +87,21 @@ func (a *Admin) alterAttributes(topic string, changes map[string]string) (e entr
 	}
 	e.value = strings.Join(pairs, ",")
 	return e, nil
+}
+
+// setDedupWindow changes a topic's window for retried sends. Every node that may lead must know the attribute.
+func (a *Admin) setDedupWindow(attributes map[string]string, value string, add bool) error {
+	window, err := record.ParseDedupWindow(value)
+	switch {
+	case !add || err == nil && window == 0:
+		delete(attributes, record.DedupAttribute)
+	case err != nil:
+		return err
+	case a.svc.Tables.Level() < command.LevelDedup:
+		return fmt.Errorf("it needs feature level %d: run raftmq cluster upgrade when all nodes have this version",
+			command.LevelDedup)
+	default:
+		attributes[record.DedupAttribute] = value
+	}
+	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -161,6 +163,14 @@ func (a *Admin) withTopic(cmd *remoting.Command, f func(command.TopicConfig) *re
 // topicConfig serves GET_TOPIC_CONFIG.
 func (a *Admin) topicConfig(cmd *remoting.Command) func(transport.Responder) {
 	resp := a.withTopic(cmd, func(t command.TopicConfig) *remoting.Command { return encoded(new(a.describeTopic(t))) })
+	for field, name := range map[string]string{
+		remoting.DuplicatesField: stats.TopicDuplicates,
+		remoting.InDoubtField:    stats.TopicInDoubt,
+	} {
+		if item := a.svc.Counts.Items.Find(name, cmd.GetString("topic")); item != nil {
+			resp.Set(field, strconv.FormatInt(item.Value(), 10))
+		}
+	}
 	return func(r transport.Responder) { r.Reply(resp) }
 }
 

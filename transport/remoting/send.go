@@ -34,6 +34,13 @@ const (
 	RepeatedField = "raftmqRepeated"
 )
 
+// The answer to GET_TOPIC_CONFIG has these fields once the leader has dropped a duplicate for the topic, or has stored
+// a message in doubt.
+const (
+	DuplicatesField = "raftmqDuplicates"
+	InDoubtField    = "raftmqInDoubt"
+)
+
 // Decode fills h from a command of code 10, 310, 320 (also 324, 325) without
 // allocating. Absent fields are zero, except that queueId must be there: without it
 // a RocketMQ broker fails too. On ErrFieldMissing or ErrFieldValue every field that

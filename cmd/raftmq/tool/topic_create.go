@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
 
 	"github.com/spf13/cobra"
@@ -71,6 +73,11 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 				return err
 			}
 		}
+		if given("dedup-window") {
+			if spec.DedupWindow, err = parseDedupWindow(spec.DedupWindow); err != nil {
+				return err
+			}
+		}
 		if given("queues") && (given("read-queue-nums") || given("write-queue-nums")) {
 			return errors.New("--queues contradicts --read-queue-nums and --write-queue-nums")
 		}
@@ -95,6 +102,8 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	fs := cmd.Flags()
+	fs.StringVar(&spec.DedupWindow, "dedup-window", "",
+		"`duration` for which a retried send is stored only once: 1s to 1h, or 0 for off (default 0, or unchanged)")
 	fs.IntVar(&queues, "queues", 0,
 		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", admin.DefaultTopicQueues))
 	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or unchanged)")
@@ -111,6 +120,20 @@ func standbyFlag(fs *pflag.FlagSet, choice *string) {
 	fs.StringVar(choice, "standby", "", "give the topic a standby name for quick failover; --standby=false gives it "+
 		"none, --standby=auto follows the servers' --standby-names")
 	fs.Lookup("standby").NoOptDefVal = "true"
+}
+
+func parseDedupWindow(text string) (string, error) {
+	if strings.EqualFold(text, "off") {
+		text = "0"
+	}
+	window, err := setting.ParseDuration(text)
+	if err == nil {
+		_, err = record.ParseDedupWindow(window.String())
+	}
+	if err != nil {
+		return "", setting.FlagError("dedup-window", text, err.Error())
+	}
+	return window.String(), nil
 }
 
 func parseStandby(text string) (string, error) {
@@ -136,6 +159,9 @@ func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin
 		StandbyName string `json:"standbyName,omitempty"`
 	}{TopicSettings: is}
 	text := settingsText(is)
+	if spec.DedupWindow != "" {
+		text += ", dedup window " + spec.DedupWindow
+	}
 	if spec.Standby != "" {
 		if changed.StandbyName, err = a.AwaitStandby(ctx, spec.Topic, spec.Standby); err != nil {
 			return fmt.Errorf("topic %s was changed, but its route is not known: %w", spec.Topic, err)

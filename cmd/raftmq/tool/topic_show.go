@@ -141,6 +141,7 @@ type topicDescription struct {
 	Brokers []brokerRow        `json:"brokers"`
 	Queues  []admin.QueueRange `json:"queues"`
 	admin.Traffic
+	admin.Dedup
 	Groups []admin.TopicGroup `json:"groups"`
 	// StandbyName is the second broker that producers see, at StandbyAddress.
 	StandbyName    string `json:"standbyName,omitempty"`
@@ -197,6 +198,9 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 			}
 		}
 		d.Brokers = append(d.Brokers, row)
+		if d.Dedup, err = a.Dedup(ctx, q.BrokerName, topic); err != nil {
+			return nil, err
+		}
 	}
 	standby, err := a.Cluster().StandbyName(ctx, topic)
 	if err != nil {
@@ -273,6 +277,11 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 	}
 	fmt.Fprintf(out, "%s, about %s; %s sent per second, %s\n", result.Counted(d.Messages, "message"),
 		remoting.FormatBytes(d.Bytes), rateText(d.PutTPS), remoting.FormatBytes(int64(d.PutBytesPerSec)))
+	if d.Dedup != (admin.Dedup{}) {
+		fmt.Fprintf(out, "dedup window %v; since the leader started: %s dropped, %s stored in doubt\n",
+			time.Duration(d.WindowMillis)*time.Millisecond, result.Counted(d.Dropped, "duplicate"),
+			result.Counted(d.InDoubt, "message"))
+	}
 	if len(d.Groups) > 0 {
 		w := result.Table(out)
 		fmt.Fprintln(w, "\nGROUP\tLAG")

@@ -3,7 +3,6 @@ package stats
 import (
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -31,10 +30,6 @@ type Counts struct {
 
 // TopicCounts is where puts to a topic are counted.
 type TopicCounts struct {
-	// Duplicates counts messages that were answered with an earlier copy. InDoubt counts those that were stored although
-	// the check for duplicates was not complete.
-	Duplicates, InDoubt atomic.Int64
-
 	nums, size *Item
 	// queues are of the schedule topic only, as in RocketMQ: by queue id.
 	queues []queueCount

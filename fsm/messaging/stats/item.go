@@ -34,6 +34,10 @@ const (
 	GroupColdSize  = "GROUP_GET_FROM_DISK_SIZE"  // topic@group
 	BrokerColdNums = "BROKER_GET_FROM_DISK_NUMS" // cluster
 	BrokerColdSize = "BROKER_GET_FROM_DISK_SIZE" // cluster
+	// These are RaftMQ's own: messages that were answered with an earlier copy, and messages that were stored although
+	// the check for one was not complete.
+	TopicDuplicates = "TOPIC_DUPLICATE_NUMS" // topic
+	TopicInDoubt    = "TOPIC_IN_DOUBT_NUMS"  // topic
 )
 
 // Item counts a value and how often it was added to.

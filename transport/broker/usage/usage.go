@@ -55,7 +55,7 @@ type Reporter struct {
 	offsets []command.ConsumerOffset // scratch
 	lags    lags
 
-	topics, groups, deadLetters labelCache
+	topics, groups, deadLetters, duplicates, inDoubt labelCache
 }
 
 // New returns a reporter.
@@ -126,6 +126,10 @@ func (r *Reporter) traffic(p *page) {
 			stats.GroupGetSize, &r.groups, r.groupLabels},
 		{"rocketmq_send_to_dlq_messages_total", "messages that a group has given up", stats.TopicPutNums,
 			&r.deadLetters, r.deadLetterLabels},
+		{"raftmq_duplicates_dropped_total", "retried messages that were answered with their first copy",
+			stats.TopicDuplicates, &r.duplicates, r.topicLabels},
+		{"raftmq_stored_in_doubt_total", "messages that were stored although the check for a first copy was incomplete",
+			stats.TopicInDoubt, &r.inDoubt, r.topicLabels},
 	} {
 		p.family(f.name, "counter", f.help)
 		for i, it := range counts.Named(f.items) {
