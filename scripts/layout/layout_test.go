@@ -89,7 +89,10 @@ var mayImport = map[string][]string{
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",
 		"fsm/metadata"},
 	// what tools and HTTP pages ask; command: a new group's settings
-	"transport/admin":        {"transport/compression", "fsm/command", "transport/client", "transport/remoting"},
+	"transport/admin": {"transport/compression", "fsm/command", "transport/client", "transport/remoting"},
+	"transport/grpc": {"fsm/command", "fsm/messaging", "fsm/metadata", "fsm/pop", "fsm/raftnode", "fsm/timer",
+		"commitlog/throttle", "membership/clients", "transport", "transport/auth", "transport/clientcall",
+		"transport/compression", "transport/leader", "transport/metrics"},
 	"transport/compression":  {"transport/remoting"},
 	"transport/admin/survey": {"transport/client", "transport/remoting", "transport/tlsconn"},
 	"transport/console": {"transport/admin", "transport/admin/survey", "transport/client", "transport/metrics",
@@ -165,10 +168,12 @@ var owners = map[string][]string{
 	// cmd/raftmq opens the file snapshot store, transport/operator reads it for backups
 	"github.com/hashicorp/raft": {"fsm", "fsm/raftnode", "transport/raftstream", "transport/operator",
 		"cmd/raftmq"},
-	"github.com/apache/rocketmq-client-": {"jepsen", "scripts/peers"},
-	"github.com/chromedp/":               {"jepsen"},
-	"github.com/prometheus/":             {"transport/metrics"},
-	"github.com/spf13/":                  {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
+	"github.com/apache/rocketmq-client-":  {"jepsen", "scripts/peers"},
+	"github.com/apache/rocketmq-clients/": {"jepsen", "transport/grpc"},
+	"google.golang.org/":                  {"jepsen", "transport/grpc"},
+	"github.com/chromedp/":                {"jepsen"},
+	"github.com/prometheus/":              {"transport/metrics"},
+	"github.com/spf13/":                   {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
 	"go.yaml.in/yaml": {"transport/keys", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
 		"transport/auth/plainacl"},
 }

@@ -17,11 +17,13 @@ import (
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/broker/usage"
+	"raftmq/transport/grpc"
 	"raftmq/transport/leader"
 	"raftmq/transport/metrics"
 	"raftmq/transport/mqadmin"
 	"raftmq/transport/namesrv"
 	"raftmq/transport/operator"
+	"raftmq/transport/remoting"
 )
 
 // standbyLastAnswers is how long a former leader may take to answer what the standby port has sent it. After that the
@@ -40,7 +42,8 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.marks = audit.NewMarks(r.store)
 	r.raftScrub = newRaftScrub(r)
 	r.newServices()
-	r.ports.newServers(maxConns, r.store, r.access)
+	r.newGRPC()
+	r.ports.newServers(maxConns, r.store, r.access, r.grpc)
 	server, standby := r.ports.server, r.ports.standbyServer
 	r.ports.gate.guard(r.messaging.ReleaseReads, r.raft.QuorumLost, server, standby)
 	r.broker.Register(server)
@@ -48,6 +51,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	admin := r.newAdmin()
 	admin.Register(server)
 	admin.RegisterStandby(standby)
+	r.grpc.Register(server)
 	namesrv.New(namesrv.Config{
 		Routes:         r.routes,
 		KV:             r.tables,
@@ -160,6 +164,25 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 	})
 }
 
+func (r *Replica) newGRPC() {
+	router := r.broker.Leader()
+	r.remote = leader.NewRemote(router, leader.LinkConfig{
+		Self:   r.cfg.NodeID,
+		Leader: r.peers.Leader,
+		Dial:   r.calls.dial,
+		Spawn:  router.Spawn, // which, unlike r.spawn, works until the last calls have been answered
+	})
+	r.grpc = grpc.New(grpc.Config{
+		Messaging: r.messaging,
+		Remote:    r.remote,
+		Clients:   r.groups,
+		Access:    r.access,
+		Draining:  r.drain.On,
+		Language:  remoting.LanguageOf,
+		Logger:    r.logger,
+	})
+}
+
 // hasStandby reports whether a topic's route has a standby name.
 func (r *Replica) hasStandby(topic string) bool {
 	found, err := r.routes.Topic(topic)
@@ -209,7 +232,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 // Pages returns the replica's metrics, status and health checks. They can be served after Start.
 func (r *Replica) Pages() metrics.Pages {
 	return metrics.Pages{
-		Metrics: slices.Concat(r.operator.Metrics(), r.securityMetrics()),
+		Metrics: slices.Concat(r.operator.Metrics(), r.grpc.Metrics(), r.securityMetrics()),
 		Text: usage.New(usage.Config{
 			ClusterName: r.cfg.ClusterName,
 			BrokerName:  r.cfg.BrokerName,

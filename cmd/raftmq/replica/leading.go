@@ -75,6 +75,7 @@ func (r *Replica) stateChanged(s raftnode.State) {
 	r.standbyLink.LeaderChanged()
 	r.messaging.StateChanged(s)
 	r.broker.StateChanged(s)
+	r.grpc.StateChanged(s)
 	r.routes.LeaderChanged()
 	r.announce("leadership", func(t *membership.Tags) {
 		if t.LeaderTerm = 0; s.Role == raftnode.Leader {

@@ -17,6 +17,7 @@ import (
 	"raftmq/membership/peers"
 	"raftmq/transport"
 	"raftmq/transport/auth"
+	"raftmq/transport/grpc"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -79,7 +80,7 @@ func (p *ports) closeListeners() error {
 }
 
 // newServers makes the two servers, which share the limit of connections.
-func (p *ports) newServers(maxConns int, store *store.Store, access *auth.Access) {
+func (p *ports) newServers(maxConns int, store *store.Store, access *auth.Access, calls *grpc.Server) {
 	cfg := transport.Config{
 		Logger:    p.logger,
 		OnFault:   store.Fault,
@@ -87,9 +88,10 @@ func (p *ports) newServers(maxConns int, store *store.Store, access *auth.Access
 		OpenConns: new(atomic.Int64),
 		TLS:       p.cfg.Keys.ClientPort(),
 		Guard:     access.Guard(),
+		HTTP2:     calls.Serve,
 	}
 	p.server = transport.NewServer(cfg)
-	cfg.Logger, cfg.Guard = p.logger.Named("standby"), access.Guard()
+	cfg.Logger, cfg.Guard, cfg.HTTP2 = p.logger.Named("standby"), access.Guard(), nil
 	p.standbyServer = transport.NewServer(cfg)
 	p.server.OnClose(auth.Closed)
 	p.standbyServer.OnClose(auth.Closed)

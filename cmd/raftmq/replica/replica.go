@@ -26,6 +26,7 @@ import (
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
+	"raftmq/transport/grpc"
 	"raftmq/transport/leader"
 	"raftmq/transport/operator"
 	"raftmq/transport/raftstream"
@@ -71,6 +72,8 @@ type Replica struct {
 	broker      *broker.Broker
 	link        *leader.Link // forwards writes from the client port to the leader
 	standbyLink *leader.Link // does so for the standby port
+	grpc        *grpc.Server
+	remote      *leader.Remote // forwards its calls
 	drain       operator.Drain
 	operator    *operator.Operator
 
@@ -177,10 +180,12 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 		r.logger.Warn("could not transfer leadership, the followers will elect a leader", "error", err)
 	}
 	r.ports.gate.stop()
+	r.grpc.Close()
 	r.messaging.Close()
 	r.broker.Close()
 	return errors.Join(r.ports.shutdown(ctx), r.catchUp.Close(), r.raft.Close(), r.trans.Close(), r.stream.Close(),
-		r.calls.conns.Close(), r.link.Close(), r.standbyLink.Close(), r.store.Close(), r.members.Close())
+		r.calls.conns.Close(), r.link.Close(), r.standbyLink.Close(), r.remote.Close(), r.store.Close(),
+		r.members.Close())
 }
 
 // Left is closed when the node has left its cluster permanently.

@@ -1,0 +1,175 @@
+package grpc
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"time"
+
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/pop"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+)
+
+// Push consumers repeat a call that has failed each second, without end. Only INVALID_RECEIPT_HANDLE stops that for an
+// acknowledgement or a change, and only OK for a dead letter.
+
+var errStale = fail(pb.Code_INVALID_RECEIPT_HANDLE,
+	"the receipt handle is no longer valid: its invisible duration is over, or the message was acknowledged")
+
+// receipts are messages that a consumer has received, as the leader gets them.
+type receipts struct {
+	Group   string       `json:"group"`
+	Topic   string       `json:"topic"`
+	Handles []pop.Handle `json:"handles"`
+	// Invisible is how long from now on they shall be invisible, for the operations that change it.
+	Invisible time.Duration `json:"invisible,omitempty"`
+}
+
+// staleHandles says for each handle whether it is no longer valid.
+type staleHandles []bool
+
+func parseHandle(text string) (pop.Handle, error) {
+	handle, err := pop.ParseHandle(text)
+	if err != nil {
+		err = fail(pb.Code_INVALID_RECEIPT_HANDLE, "%s is not a receipt handle of this cluster", shown(text))
+	}
+	return handle, err
+}
+
+// receiptOf checks a call about one message.
+func (c *call) receiptOf(group, topic *pb.Resource, text string) (r *receipts, err error) {
+	r = &receipts{Handles: make([]pop.Handle, 1)}
+	if r.Group, r.Topic, err = c.consumes(group, topic); err == nil {
+		r.Handles[0], err = parseHandle(text)
+	}
+	return r, err
+}
+
+// ack answers one result per entry.
+func (c *call) ack(ctx context.Context, request *pb.AckMessageRequest) (*pb.AckMessageResponse, error) {
+	if n := len(request.Entries); n == 0 || n > pop.MaxHandles {
+		return nil, fail(pb.Code_BAD_REQUEST, "the request has %d entries, allowed are 1 to %d", n, pop.MaxHandles)
+	}
+	errs := make([]error, len(request.Entries))
+	if err := c.ackEntries(ctx, request, errs); err != nil {
+		for i := range errs {
+			errs[i] = cmp.Or(errs[i], err)
+		}
+	}
+	response := &pb.AckMessageResponse{}
+	for i, entry := range request.Entries {
+		response.Entries = append(response.Entries, &pb.AckMessageResultEntry{
+			MessageId:     entry.MessageId,
+			ReceiptHandle: entry.ReceiptHandle,
+			Status:        statusOf(errs[i]),
+		})
+	}
+	return response, summary(errs)
+}
+
+// ackEntries sets the errors of single entries, and returns one that concerns all others.
+func (c *call) ackEntries(ctx context.Context, request *pb.AckMessageRequest, errs []error) (err error) {
+	r := &receipts{}
+	if r.Group, r.Topic, err = c.consumes(request.Group, request.Topic); err != nil {
+		return err
+	}
+	var places []int
+	for i, entry := range request.Entries {
+		var handle pop.Handle
+		if handle, errs[i] = parseHandle(entry.GetReceiptHandle()); errs[i] == nil {
+			r.Handles, places = append(r.Handles, handle), append(places, i)
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	c.session.drop(r.Group, r.Topic, r.Handles) // a client that gives up must not leave them invisible for hours
+	stale, err := ackHandles.ask(ctx, c.server, c.from(), r)
+	if err != nil {
+		return err
+	}
+	for i, isStale := range *stale {
+		if isStale {
+			errs[places[i]] = errStale
+		}
+	}
+	return nil
+}
+
+var ackHandles = operation[receipts, staleHandles]{
+	name: "Ack",
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*staleHandles, error) {
+		stale, err := s.messaging.Ack(ctx, r.Group, r.Topic, r.Handles)
+		return (*staleHandles)(&stale), staleIfGone(err)
+	},
+}
+
+// staleIfGone returns errStale for the errors that show that a handle will never be valid again.
+func staleIfGone(err error) error {
+	if isAny(err, messaging.ErrStaleHandle, messaging.ErrNoTopic, messaging.ErrNoGroup, messaging.ErrInvalid) {
+		return errStale
+	}
+	return err
+}
+
+// changeInvisible answers a handle in every case, because clients replace theirs by it even after an error.
+func (c *call) changeInvisible(
+	ctx context.Context, request *pb.ChangeInvisibleDurationRequest,
+) (*pb.ChangeInvisibleDurationResponse, error) {
+	response := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: request.ReceiptHandle}
+	r, err := c.receiptOf(request.Group, request.Topic, request.ReceiptHandle)
+	if err != nil {
+		return response, err
+	}
+	if r.Invisible = request.InvisibleDuration.AsDuration(); r.Invisible < 0 || r.Invisible > maxInvisible {
+		return response, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are 0s to %s",
+			r.Invisible, maxInvisible)
+	}
+	c.session.drop(r.Group, r.Topic, r.Handles)
+	handle, err := changeHandle.ask(ctx, c.server, c.from(), r)
+	if err == nil {
+		response.ReceiptHandle = handle.Text(c.server.messaging.BrokerName)
+	}
+	return response, err
+}
+
+var changeHandle = operation[receipts, pop.Handle]{
+	name: "ChangeInvisible",
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*pop.Handle, error) {
+		if len(r.Handles) != 1 {
+			return nil, errMalformed
+		}
+		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], r.Invisible)
+		return &handle, staleIfGone(err)
+	},
+}
+
+// deadLetter succeeds without effect for a message that is no longer the caller's.
+func (c *call) deadLetter(
+	ctx context.Context, request *pb.ForwardMessageToDeadLetterQueueRequest,
+) (*pb.ForwardMessageToDeadLetterQueueResponse, error) {
+	r, err := c.receiptOf(request.Group, request.Topic, request.ReceiptHandle)
+	if err != nil {
+		return nil, err
+	}
+	c.session.drop(r.Group, r.Topic, r.Handles)
+	_, err = buryHandle.ask(ctx, c.server, c.from(), r)
+	return nil, err
+}
+
+var buryHandle = operation[receipts, nothing]{
+	name: "DeadLetter",
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*nothing, error) {
+		if len(r.Handles) != 1 {
+			return nil, errMalformed
+		}
+		err := staleIfGone(s.messaging.DeadLetter(ctx, r.Group, r.Topic, r.Handles[0]))
+		if errors.Is(err, errStale) {
+			err = nil
+		}
+		return &nothing{}, err
+	},
+}

@@ -1,0 +1,136 @@
+package grpc
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/pop"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+var fuzzHost = netip.MustParseAddrPort("10.0.0.1:9876")
+
+// FuzzMessage: what is accepted can be stored, and a consumer gets the same id, tag and user properties. So no text of
+// a producer becomes a property of the broker.
+func FuzzMessage(f *testing.F) {
+	f.Add(appendPayload(nil, newMessage("body", func(m *pb.Message, s *pb.SystemProperties) {
+		m.UserProperties, s.Tag, s.Keys = map[string]string{"a": "b"}, proto.String("tag"), []string{"key"}
+		s.DeliveryTimestamp, s.MessageType = timestamp(1), pb.MessageType_TRANSACTION
+	})))
+	f.Add(appendPayload(nil, newMessage("", func(m *pb.Message, s *pb.SystemProperties) {
+		m.Body, s.BodyEncoding, s.BornHost = gzipped([]byte("body")), pb.Encoding_GZIP, "host"
+	})))
+	f.Fuzz(func(t *testing.T, encoded []byte) {
+		sent := &pb.Message{}
+		if proto.Unmarshal(encoded, sent) != nil || !record.ValidTopic(sent.GetTopic().GetName()) {
+			return
+		}
+		stored, err := toRecord(sent, 1<<10, time.Now())
+		if err != nil {
+			if code := failureOf(err).code; code/10000 != 4 && code != pb.Code_NOT_IMPLEMENTED {
+				t.Fatalf("%s: %v", code, err)
+			}
+			return
+		}
+		stored.BornHost, stored.StoreHost = fuzzHost, fuzzHost
+		got, err := fromRecord(&stored, sent.Topic)
+		maps.DeleteFunc(sent.UserProperties, func(name, value string) bool {
+			return value == "" || name == record.PropertyShardingKey || name == propertyTraceContext
+		})
+		if a, b := got.SystemProperties, sent.SystemProperties; err != nil || stored.Validate() != nil ||
+			a.MessageId != b.MessageId || a.GetTag() != b.GetTag() ||
+			!maps.Equal(got.UserProperties, sent.UserProperties) {
+			t.Fatalf("sent %v\ngot %v, %v", sent, got, err)
+		}
+	})
+}
+
+// FuzzStoredMessage: whatever a remoting producer has stored can be sent to a consumer.
+func FuzzStoredMessage(f *testing.F) {
+	f.Add([]byte("KEYS\x01a b\x02TIMER_DELIVER_MS\x01-5\x02\xff\x01\xff"), []byte("body"), int32(0))
+	f.Add([]byte("DLQ_ORIGIN_TOPIC\x01\xc3"), []byte("\x78\x9c\x03\x00\x00\x00\x00\x01"), int32(0x301))
+	f.Fuzz(func(t *testing.T, properties, body []byte, sysFlag int32) {
+		stored := record.Message{Properties: properties, Body: body, SysFlag: sysFlag, StoreHost: fuzzHost}
+		m, _ := fromRecord(&stored, nil)
+		if _, err := proto.Marshal(m); err != nil || m.SystemProperties.MessageId == "" {
+			t.Fatalf("%v, %v", m, err)
+		}
+	})
+}
+
+func FuzzTexts(f *testing.F) {
+	f.Add("MQv2-HMAC-SHA1 Credential=key//Rocketmq, SignedHeaders=x-mq-date-time, Signature=AB")
+	f.Add(transactionID(3, 70))
+	f.Add(pop.Handle{Offset: 3, PopTime: 4, Invisible: 5}.Text("broker"))
+	f.Fuzz(func(t *testing.T, text string) {
+		if c := parseAuthorization(text); !strings.Contains(text, c.AccessKey) || strings.Contains(c.AccessKey, "/") {
+			t.Fatalf("%+v", c)
+		}
+		if _, phyOffset, ok := parseTransactionID(text); ok && phyOffset < 0 {
+			t.Fatalf("offset %d", phyOffset)
+		}
+		if _, err := parseHandle(text); err != nil && statusOf(err).Code != pb.Code_INVALID_RECEIPT_HANDLE {
+			t.Fatal(err)
+		}
+	})
+}
+
+// FuzzForwarded: no request makes the leader panic, and no answer the node that has asked.
+func FuzzForwarded(f *testing.F) {
+	names := slices.Sorted(maps.Keys(operations))
+	stored := record.Message{Topic: []byte("T"), BornHost: fuzzHost, StoreHost: fuzzHost}
+	handles := &receipts{Group: "G", Topic: "T", Handles: []pop.Handle{{PopTime: 1}}}
+	for _, payload := range []any{
+		handles,
+		&take{Group: "G", Topic: "T", Max: 1, Invisible: time.Minute},
+		&consumer{Group: "G", Filters: map[string]filter{"T": {Expression: "a"}}},
+		&pb.SendMessageRequest{Messages: []*pb.Message{newMessage("body")}},
+		&pb.EndTransactionRequest{Topic: named("T"), TransactionId: "0-0", Resolution: 1},
+		&taken{{record: record.Append(nil, &stored)}},
+	} {
+		for i := range names {
+			f.Add(uint8(i), appendPayload(nil, payload))
+		}
+	}
+	n := newLeader(f)
+	f.Fuzz(func(t *testing.T, i uint8, payload []byte) {
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		request := append(protowire.AppendString(nil, fuzzHost.String()), payload...)
+		if _, _, err := n.serveForwarded(ctx, names[int(i)%len(names)], request); err != nil {
+			t.Fatal(err)
+		}
+		_ = decodeAnswer(payload, &taken{})
+		_ = decodePayload(payload, &taken{})
+	})
+}
+
+// TestForwardedFormat holds what passes between nodes, which may run different releases.
+func TestForwardedFormat(t *testing.T) {
+	for want, payload := range map[string]any{
+		`{"name":"T","queues":4,"readable":true,"writable":true,"type":2}`: &topicInfo{"T", 4, true, true, 2, 4},
+		`{"orderly":true,"deliveries":17}`:                                 &groupInfo{true, 17},
+
+		`{"group":"G","topic":"T","filter":{"sql":true,"expression":"e"},"max":1,"invisible":2,"wait":3,` +
+			`"attemptId":"a"}`: &take{"G", "T", filter{true, "e"}, 1, 2, 3, "a", time.Now()},
+		`{"group":"G","push":true,"filters":{"T":{}},"clientId":"c","language":9,"user":"u",` +
+			`"limit":1}`: &consumer{"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1},
+		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +
+			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2},
+		"\x0f1 0 0 0 0 - 0 1\x02\x01r": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, record: []byte("r")}},
+	} {
+		if got := appendPayload(nil, payload); !bytes.Equal(got, []byte(want)) {
+			t.Errorf("got  %q\nwant %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package grpc
+
+import (
+	"context"
+	"encoding"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/transport/leader"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// level is the feature level from which on gRPC is served: every node that may become the leader runs its operations.
+const level = command.LevelPop
+
+// operation is the part of a call that runs on the leader. The node that has the client has checked the client's
+// rights. Its name and the encodings of Q and A pass between nodes, so they only change compatibly.
+type operation[Q, A any] struct {
+	name  string
+	waits bool // see leader.Call
+	run   func(s *Server, ctx context.Context, from netip.AddrPort, request *Q) (*A, error)
+}
+
+// forwardable is an operation of any types.
+type forwardable interface {
+	// serve decodes a request, and runs the operation.
+	serve(ctx context.Context, s *Server, from netip.AddrPort, request []byte) (answer any, err error)
+}
+
+var operations = map[string]forwardable{
+	describeTopic.name: describeTopic,
+	storeMessages.name: storeMessages,
+	endHalf.name:       endHalf,
+	recallTimer.name:   recallTimer,
+	joinGroup.name:     joinGroup,
+	leaveGroup.name:    leaveGroup,
+	takeMessages.name:  takeMessages,
+	ackHandles.name:    ackHandles,
+	extendHandles.name: extendHandles,
+	changeHandle.name:  changeHandle,
+	buryHandle.name:    buryHandle,
+}
+
+// nothing is the answer of an operation that only succeeds or fails.
+type nothing struct{}
+
+// retried is a request that changes from one attempt to the next.
+type retried interface{ beforeAttempt() }
+
+// ask has the leader run the operation for a client at an address.
+func (o operation[Q, A]) ask(ctx context.Context, s *Server, from netip.AddrPort, request *Q) (answer *A, err error) {
+	prepare := func() {
+		if r, ok := any(request).(retried); ok {
+			r.beforeAttempt()
+		}
+	}
+	encoded, askErr := s.cfg.Remote.Do(ctx, &leader.Call{
+		Name:  o.name,
+		Waits: o.waits,
+		Local: func(ctx context.Context) bool {
+			prepare()
+			answer, err = o.runHere(ctx, s, from, request)
+			return !notLeading(err)
+		},
+		Request: func() []byte {
+			prepare()
+			return appendPayload(protowire.AppendBytes(nil, from.AppendTo(nil)), request)
+		},
+	})
+	switch {
+	case askErr != nil:
+		return nil, askErr
+	case encoded == nil:
+		return answer, err
+	}
+	answer = new(A)
+	if err := decodeAnswer(encoded, answer); err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+func (o operation[Q, A]) runHere(ctx context.Context, s *Server, from netip.AddrPort, request *Q) (*A, error) {
+	if s.messaging.Tables.Level() < level {
+		return nil, errLevel
+	}
+	return o.run(s, ctx, from, request)
+}
+
+func (o operation[Q, A]) serve(ctx context.Context, s *Server, from netip.AddrPort, encoded []byte) (any, error) {
+	request := new(Q)
+	if err := decodePayload(encoded, request); err != nil {
+		return nil, err
+	}
+	return o.runHere(ctx, s, from, request)
+}
+
+// repeatable are the errors of a node that does not lead, or cannot be sure that it does.
+var repeatable = []error{messaging.ErrNotLeader, messaging.ErrOutcomeUnknown, messaging.ErrStopping,
+	messaging.ErrRecovering, messaging.ErrBehind}
+
+// notLeading reports whether an operation must be repeated at the next leader.
+func notLeading(err error) bool { return err != nil && isAny(err, repeatable...) }
+
+// serveForwarded is leader.Serve. A request is the client's address and the payload. An answer is the code, and then
+// the payload or the reason.
+func (s *Server) serveForwarded(ctx context.Context, name string, request []byte) (_ []byte, leads bool, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = s.panicked(name, cause)
+		}
+	}()
+	op, ok := operations[name]
+	address, n := protowire.ConsumeBytes(request)
+	from, err := netip.ParseAddrPort(string(address))
+	if !ok || err != nil {
+		return nil, true, fmt.Errorf("this node does not understand the operation %s", shown(name))
+	}
+	answer, err := op.serve(ctx, s, from, request[n:])
+	switch {
+	case notLeading(err):
+		return nil, false, nil
+	case err != nil:
+		f := failureOf(err)
+		return append(protowire.AppendVarint(nil, uint64(f.code)), f.reason...), true, nil
+	}
+	return appendPayload(protowire.AppendVarint(nil, uint64(pb.Code_OK)), answer), true, nil
+}
+
+var errMalformed = errors.New("a forwarded call or its answer is malformed")
+
+func decodeAnswer(encoded []byte, answer any) error {
+	code, n := protowire.ConsumeVarint(encoded)
+	switch {
+	case n < 0:
+		return errMalformed
+	case pb.Code(code) != pb.Code_OK:
+		return &failure{pb.Code(code), string(encoded[n:])}
+	}
+	return decodePayload(encoded[n:], answer)
+}
+
+// appendPayload encodes what carries messages in a binary form, and all else as JSON.
+func appendPayload(dst []byte, payload any) []byte {
+	var err error
+	switch p := payload.(type) {
+	case proto.Message:
+		dst, err = proto.MarshalOptions{}.MarshalAppend(dst, p)
+	case encoding.BinaryAppender:
+		dst, err = p.AppendBinary(dst)
+	default:
+		var encoded []byte
+		encoded, err = json.Marshal(p)
+		dst = append(dst, encoded...)
+	}
+	if err != nil {
+		panic(err) // a message was decoded or built of valid text, and the other types always encode
+	}
+	return dst
+}
+
+func decodePayload(encoded []byte, payload any) error {
+	switch p := payload.(type) {
+	case proto.Message:
+		return proto.Unmarshal(encoded, p)
+	case encoding.BinaryUnmarshaler:
+		return p.UnmarshalBinary(encoded)
+	}
+	return json.Unmarshal(encoded, payload)
+}
+
+// from is the address of the call's client.
+func (c *call) from() netip.AddrPort { return c.connection.conn.RemoteAddr() }
+
+// await waits for the result of a call of fsm/messaging that reports through a callback.
+func await(ctx context.Context, start func(done func(error))) error {
+	result := make(chan error, 1)
+	start(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,300 @@
+package grpc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"net/netip"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/pop"
+	"raftmq/transport/auth"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+)
+
+const (
+	// maxReceiveMessages is the most that one receive returns. A client may ask for more.
+	maxReceiveMessages = pop.MaxMessages
+	minInvisible       = 10 * time.Second
+	maxInvisible       = 12 * time.Hour
+	maxAttemptID       = 128
+
+	// defaultWait is how long a receive waits if it has neither a polling time nor a deadline. Clients ask again at
+	// once after an empty answer, so every receive waits for at least minWait.
+	defaultWait = 20 * time.Second
+	minWait     = 100 * time.Millisecond
+	maxWait     = time.Minute
+	// takeTime is left of the client's deadline when the wait ends. Messages that arrive after the deadline reach
+	// nobody, and stay invisible. Without a polling time it is assumedRequestTime, which Go adds to its user's wait.
+	takeTime           = 500 * time.Millisecond
+	assumedRequestTime = 3 * time.Second
+)
+
+var errNothingNew = fail(pb.Code_MESSAGE_NOT_FOUND, "no new message")
+
+// take is a receive, as the leader gets it.
+type take struct {
+	Group     string        `json:"group"`
+	Topic     string        `json:"topic"`
+	Filter    filter        `json:"filter"`
+	Max       int           `json:"max"`
+	Invisible time.Duration `json:"invisible"`
+	Wait      time.Duration `json:"wait"`
+	AttemptID string        `json:"attemptId,omitempty"`
+
+	until time.Time // end of the wait, on the node that has the client
+}
+
+// beforeAttempt leaves a new leader only the rest of the wait.
+func (t *take) beforeAttempt() { t.Wait = max(time.Until(t.until), 0) }
+
+// receive answers a status, then the messages, then the time.
+func (c *call) receive() (pb.Code, error) {
+	var request pb.ReceiveMessageRequest
+	var t *take
+	var got *taken
+	err := c.begin()
+	if err == nil {
+		if _, err := c.read(&request); err != nil {
+			return pb.Code_BAD_REQUEST, err
+		}
+		t, err = c.takeOf(&request)
+	}
+	if err == nil {
+		got, err = c.take(t, request.AutoRenew)
+	}
+	result := c.statusOf(err)
+	sendErr := c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Status{Status: result}})
+	for i := 0; err == nil && sendErr == nil && i < len(*got); i++ {
+		m := c.deliverable(&(*got)[i], request.MessageQueue.Topic, t.Invisible)
+		sendErr = c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}})
+	}
+	if sendErr == nil {
+		sendErr = c.stream.SendMsg(&pb.ReceiveMessageResponse{
+			Content: &pb.ReceiveMessageResponse_DeliveryTimestamp{DeliveryTimestamp: timestamppb.Now()},
+		})
+	}
+	if err == nil && (sendErr != nil || c.stream.Context().Err() != nil) {
+		c.giveBack(t, got.handles()) // clients drop all messages of an answer that is not complete
+	}
+	return result.Code, sendErr
+}
+
+// takeOf checks a receive.
+func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
+	t = &take{
+		Max:       min(int(request.BatchSize), maxReceiveMessages),
+		Invisible: request.InvisibleDuration.AsDuration(),
+		AttemptID: request.GetAttemptId(),
+	}
+	if t.Group, t.Topic, err = c.consumes(request.Group, request.GetMessageQueue().GetTopic()); err != nil {
+		return nil, err
+	}
+	if t.Filter, err = filterOf(request.FilterExpression); err != nil {
+		return nil, err
+	}
+	switch {
+	case t.Max <= 0:
+		return nil, fail(pb.Code_BAD_REQUEST, "the batch size is %d, but must be at least 1", t.Max)
+	case len(t.AttemptID) > maxAttemptID:
+		return nil, fail(pb.Code_BAD_REQUEST, "the attempt id has more than %d bytes", maxAttemptID)
+	case request.AutoRenew:
+		t.Invisible = lease
+	case t.Invisible < minInvisible || t.Invisible > maxInvisible:
+		return nil, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are %s to %s",
+			t.Invisible, minInvisible, maxInvisible)
+	}
+	now := time.Now()
+	left := time.Duration(-1)
+	if deadline, ok := c.stream.Context().Deadline(); ok {
+		left = max(deadline.Sub(now), 0)
+	}
+	wait, err := waitOf(request.LongPollingTimeout, left)
+	t.until = now.Add(wait)
+	return t, err
+}
+
+// waitOf returns how long a receive waits for messages. left is the time until its deadline, negative without one.
+func waitOf(polling *durationpb.Duration, left time.Duration) (time.Duration, error) {
+	wait := defaultWait
+	if polling != nil {
+		wait = polling.AsDuration()
+	} else if left >= 0 {
+		wait = max(left-assumedRequestTime, left/2)
+	}
+	wait = min(max(wait, minWait), maxWait)
+	switch {
+	case left < 0:
+		return wait, nil
+	case left < 2*minWait:
+		return 0, fail(pb.Code_ILLEGAL_POLLING_TIME, "the call's deadline is in %s, but a receive needs at least %s",
+			left.Round(time.Millisecond), 2*minWait)
+	}
+	return min(wait, max(left-takeTime, left/2)), nil
+}
+
+// take waits for messages. It returns an error instead of none.
+func (c *call) take(t *take, renew bool) (*taken, error) {
+	if err := c.access.Wait(len(t.Filter.Expression)); err != nil {
+		return nil, err
+	}
+	c.server.counters.waiting.Add(1)
+	defer c.server.counters.waiting.Add(-1)
+	end := t.until.Add(assumedRequestTime)
+	if deadline, ok := c.stream.Context().Deadline(); ok && deadline.Add(-answerTime).Before(end) {
+		end = deadline.Add(-answerTime)
+	}
+	ctx, cancel := context.WithDeadline(c.stream.Context(), end)
+	defer cancel()
+	leaving := c.connection.generation.leaving
+	defer context.AfterFunc(leaving, cancel)()
+	if c.session.receives(t.Group, t.Topic, renew, t.Filter) {
+		c.session.announce(ctx)
+	}
+	got, err := takeMessages.ask(ctx, c.server, c.from(), t)
+	switch {
+	case err != nil && leaving.Err() != nil, err == nil && len(*got) == 0:
+		return nil, errNothingNew
+	case err != nil:
+		return nil, err
+	}
+	if err := c.mayReceive(t, *got); err != nil {
+		return nil, err
+	}
+	if renew {
+		c.session.hold(t.Group, t.Topic, got.handles())
+	}
+	return got, nil
+}
+
+// mayReceive checks the caller's rights again: they may have changed while the call waited.
+func (c *call) mayReceive(t *take, got taken) error {
+	if err := c.access.Subscribes(t.Group, t.Topic); err != nil {
+		c.giveBack(t, got.handles())
+		return err
+	}
+	if !auth.HoldsCopies([]byte(t.Topic)) {
+		return nil
+	}
+	for _, d := range got {
+		first, _ := record.Property(d.message.Properties, record.PropertyRetryTopic)
+		if err := c.access.Receives(auth.Message{Topic: []byte(t.Topic), First: first}); err != nil {
+			return err // they stay invisible, or the same caller would take them again at once
+		}
+	}
+	return nil
+}
+
+func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Duration) *pb.Message {
+	s := c.server
+	m, err := fromRecord(&d.message, topic)
+	if err != nil {
+		if ok, suppressed := s.logs.compressed.Allow(time.Now()); ok {
+			s.logger.Warn("a body cannot be decompressed, so its consumer gets the stored bytes", "topic", topic.Name,
+				"message-id", m.SystemProperties.MessageId, "error", err, "suppressed", suppressed)
+		}
+	}
+	m.SystemProperties.ReceiptHandle = proto.String(d.handle.Text(s.messaging.BrokerName))
+	m.SystemProperties.DeliveryAttempt = proto.Int32(d.attempt)
+	m.SystemProperties.InvisibleDuration = durationpb.New(invisible)
+	return m
+}
+
+var takeMessages = operation[take, taken]{name: "Receive", waits: true, run: (*Server).take}
+
+func (s *Server) take(ctx context.Context, _ netip.AddrPort, t *take) (*taken, error) {
+	if _, err := s.existingTopic(ctx, t.Topic); err != nil {
+		return nil, err
+	}
+	subscription, err := s.subscription(t.Topic, t.Filter)
+	if err != nil {
+		return nil, err
+	}
+	group, orderly, err := s.messaging.PopGroup(ctx, t.Group, t.Topic)
+	if err != nil {
+		return nil, err
+	}
+	batch, err := s.messaging.Receive(ctx, pop.Request{
+		Group:           t.Group,
+		Topic:           t.Topic,
+		QueueID:         pop.AllQueues,
+		Max:             t.Max,
+		Invisible:       t.Invisible,
+		Wait:            t.Wait,
+		Match:           subscription.Match,
+		MatchProperties: subscription.MatchProperties,
+		Ordered:         orderly,
+		AttemptID:       t.AttemptID,
+		Deliveries:      deliveries(group.RetryMaxTimes),
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer batch.Release()
+	got := make(taken, len(batch.Messages))
+	for i, m := range batch.Messages {
+		got[i] = delivery{handle: m.Handle, attempt: m.Attempt, record: bytes.Clone(m.Record)}
+		if _, err := record.Decode(got[i].record, &got[i].message); err != nil {
+			return nil, err
+		}
+	}
+	return &got, nil
+}
+
+// delivery is a message that was taken. The node that has the client translates it, which spares the leader that work.
+type delivery struct {
+	handle  pop.Handle
+	attempt int32
+	record  []byte
+	message record.Message // a view of record
+}
+
+type taken []delivery
+
+func (t taken) handles() []pop.Handle {
+	handles := make([]pop.Handle, len(t))
+	for i := range t {
+		handles[i] = t[i].handle
+	}
+	return handles
+}
+
+// AppendBinary writes the handle, the attempt and the record of each message.
+func (t *taken) AppendBinary(dst []byte) ([]byte, error) {
+	for i := range *t {
+		d := &(*t)[i]
+		dst = protowire.AppendString(dst, d.handle.Text("-"))
+		dst = protowire.AppendVarint(dst, uint64(d.attempt))
+		dst = protowire.AppendBytes(dst, d.record)
+	}
+	return dst, nil
+}
+
+// UnmarshalBinary reads what AppendBinary has written, and keeps views of it.
+func (t *taken) UnmarshalBinary(b []byte) error {
+	for len(b) > 0 {
+		handle, n := protowire.ConsumeString(b)
+		b = b[max(n, 0):]
+		attempt, m := protowire.ConsumeVarint(b)
+		b = b[max(m, 0):]
+		stored, k := protowire.ConsumeBytes(b)
+		if n < 0 || m < 0 || k < 0 {
+			return errMalformed
+		}
+		b = b[k:]
+		d := delivery{attempt: int32(attempt), record: stored}
+		var handleErr error
+		d.handle, handleErr = pop.ParseHandle(handle)
+		if _, err := record.Decode(stored, &d.message); err != nil || handleErr != nil {
+			return errors.Join(errMalformed, err, handleErr)
+		}
+		*t = append(*t, d)
+	}
+	return nil
+}

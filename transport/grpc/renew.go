@@ -1,0 +1,157 @@
+package grpc
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"raftmq/fsm/pop"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// A push consumer does not say how long it needs for a message. The node that has handed the message to it keeps the
+// message invisible for as long as the consumer is connected and makes calls. The handle stays the same.
+
+const (
+	// lease is how long a message is invisible from its delivery or its last renewal on.
+	lease = 30 * time.Second
+	// renewAfter is when a lease is renewed. The rest of it is enough for an election.
+	renewAfter    = 10 * time.Second
+	renewInterval = 2 * time.Second
+	// maxRenewal is how long one delivery can last.
+	maxRenewal = 3 * time.Hour
+	// maxSilence is how long a consumer may make no call before its messages are no longer renewed. Clients send a
+	// heartbeat at least every 30 s.
+	maxSilence = 45 * time.Second
+	// lastAcks is how long a consumer that is shutting down may still acknowledge messages.
+	lastAcks = 3 * time.Second
+)
+
+type subscriptionKey struct{ group, topic string }
+
+type heldKey struct {
+	subscriptionKey
+	handle pop.Handle
+}
+
+// heldMessage is a message that a push consumer is working on.
+type heldMessage struct{ delivered, renewed time.Time }
+
+func (s *session) hold(group, topic string, handles []pop.Handle) {
+	now := time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.held == nil {
+		s.held = map[heldKey]*heldMessage{}
+	}
+	for _, handle := range handles {
+		s.held[heldKey{subscriptionKey{group, topic}, handle}] = &heldMessage{now, now}
+	}
+}
+
+// drop ends the renewal of messages.
+func (s *session) drop(group, topic string, handles []pop.Handle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, handle := range handles {
+		delete(s.held, heldKey{subscriptionKey{group, topic}, handle})
+	}
+}
+
+// due returns the messages that were last renewed before a time. It forgets those that were held for too long.
+func (s *session) due(now, renewedBefore time.Time) map[subscriptionKey][]pop.Handle {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := map[subscriptionKey][]pop.Handle{}
+	for key, m := range s.held {
+		switch {
+		case now.Sub(m.delivered) > maxRenewal:
+			delete(s.held, key)
+		case !m.renewed.After(renewedBefore):
+			due[key.subscriptionKey] = append(due[key.subscriptionKey], key.handle)
+		}
+	}
+	return due
+}
+
+// extend makes messages invisible for a time from now on. What fails is due again at the next look.
+func (s *session) extend(ctx context.Context, now time.Time, due map[subscriptionKey][]pop.Handle, by time.Duration) {
+	for key, all := range due {
+		for handles := range slices.Chunk(all, pop.MaxHandles) {
+			r := &receipts{Group: key.group, Topic: key.topic, Handles: handles, Invisible: by}
+			stale, err := extendHandles.ask(ctx, s.connection.server, s.RemoteAddr(), r)
+			if err != nil {
+				s.connection.server.logger.Debug("could not renew messages", "client", s.clientID, "error", err)
+				continue
+			}
+			s.mu.Lock()
+			for i, handle := range handles {
+				if m := s.held[heldKey{key, handle}]; i < len(*stale) && (*stale)[i] {
+					delete(s.held, heldKey{key, handle})
+				} else if m != nil {
+					m.renewed = now
+				}
+			}
+			s.mu.Unlock()
+		}
+	}
+}
+
+// release lets the leases of a consumer that is shutting down end soon.
+func (s *session) release(ctx context.Context) {
+	now := time.Now()
+	s.extend(ctx, now, s.due(now, now.Add(maxRenewal)), lastAcks)
+}
+
+// giveBack makes messages visible again that have not reached their consumer.
+func (c *call) giveBack(t *take, handles []pop.Handle) {
+	c.session.drop(t.Group, t.Topic, handles)
+	ctx, cancel := context.WithTimeout(context.Background(), announceTime)
+	defer cancel()
+	c.session.extend(ctx, time.Now(), map[subscriptionKey][]pop.Handle{{t.Group, t.Topic}: handles}, 0)
+}
+
+func (s *Server) renewUntil(ctx context.Context) {
+	tick := time.NewTicker(renewInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case now := <-tick.C:
+			s.renew(ctx, now)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renew renews the leases that are due.
+func (s *Server) renew(ctx context.Context, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, renewAfter)
+	defer cancel()
+	var all errgroup.Group
+	all.SetLimit(announcers)
+	for _, one := range s.sessions() {
+		due := one.due(now, now.Add(-renewAfter))
+		if len(due) > 0 && now.Sub(time.Unix(0, one.heardAt.Load())) <= maxSilence {
+			all.Go(func() error {
+				one.extend(ctx, now, due, lease)
+				return nil
+			})
+		}
+	}
+	_ = all.Wait() // no function fails
+}
+
+var extendHandles = operation[receipts, staleHandles]{
+	name: "Extend",
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*staleHandles, error) {
+		stale, err := s.messaging.Extend(ctx, r.Group, r.Topic, r.Handles, r.Invisible)
+		if errors.Is(staleIfGone(err), errStale) {
+			stale, err = slices.Repeat([]bool{true}, len(r.Handles)), nil
+		}
+		return (*staleHandles)(&stale), err
+	},
+}

@@ -1,0 +1,167 @@
+package grpc
+
+import (
+	"context"
+	"net/netip"
+
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+)
+
+const (
+	// maxAddresses bounds the addresses that a client is configured with, and maxHost the length of each.
+	maxAddresses = 32
+	maxHost      = 255
+	// maxRouteQueues bounds the queues that a route lists. The leader chooses the queue of a send or a receive.
+	maxRouteQueues = 256
+)
+
+// topicInfo is what a route says about a topic.
+type topicInfo struct {
+	Name     string `json:"name"`
+	Queues   int32  `json:"queues,omitempty"`
+	Readable bool   `json:"readable,omitempty"`
+	Writable bool   `json:"writable,omitempty"`
+	// Type is the only type of message that the topic takes, or MESSAGE_TYPE_UNSPECIFIED if it takes all.
+	Type        pb.MessageType `json:"type,omitempty"`
+	writeQueues int32
+}
+
+// topic looks a topic up in this node's tables.
+func (s *Server) topic(name string) (*topicInfo, bool) {
+	tables := s.messaging.Tables
+	t, ok := tables.Topic(name)
+	return &topicInfo{
+		Name:        name,
+		Queues:      max(t.ReadQueueNums, t.WriteQueueNums),
+		Readable:    t.Perm&metadata.PermRead != 0 && t.ReadQueueNums > 0,
+		Writable:    t.Perm&metadata.PermWrite != 0 && t.WriteQueueNums > 0,
+		Type:        pb.MessageType(pb.MessageType_value[tables.MessageType(name)]),
+		writeQueues: t.WriteQueueNums,
+	}, ok
+}
+
+// existingTopic is topic on the leader, which alone can say that a topic does not exist (Lease-Before-Answer).
+func (s *Server) existingTopic(ctx context.Context, name string) (*topicInfo, error) {
+	if t, ok := s.topic(name); ok {
+		return t, nil
+	}
+	if raft := s.messaging.Raft; !raft.Certain() && raft.Confirm(ctx) != nil {
+		return nil, messaging.ErrNotLeader
+	}
+	return nil, fail(pb.Code_TOPIC_NOT_FOUND, `topic %s does not exist: create it with "raftmq topic create %[1]s"`,
+		name)
+}
+
+var describeTopic = operation[topicInfo, topicInfo]{
+	name: "DescribeTopic",
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, wanted *topicInfo) (*topicInfo, error) {
+		return s.existingTopic(ctx, wanted.Name)
+	},
+}
+
+// describe asks the leader only about a topic that this node does not know, so routes are answered during elections.
+func (c *call) describe(ctx context.Context, name string) (*topicInfo, error) {
+	if t, ok := c.server.topic(name); ok && c.server.messaging.Tables.Level() >= level {
+		return t, nil
+	}
+	return describeTopic.ask(ctx, c.server, c.from(), &topicInfo{Name: name})
+}
+
+// queryRoute answers one broker at the addresses that the client has asked with. So the client needs no address that
+// it does not know already, and keeps its connection when the leader changes.
+func (c *call) queryRoute(ctx context.Context, request *pb.QueryRouteRequest) (*pb.QueryRouteResponse, error) {
+	name, err := topicName(request.GetTopic())
+	if err != nil {
+		return nil, err
+	}
+	if err := c.access.Describes(name); err != nil {
+		return nil, err
+	}
+	broker, err := c.brokerAt(request.GetEndpoints())
+	if err != nil {
+		return nil, err
+	}
+	t, err := c.describe(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if !t.Readable && !t.Writable {
+		return nil, fail(pb.Code_FORBIDDEN, "topic %s may be neither read nor written", name)
+	}
+	response := &pb.QueryRouteResponse{}
+	for id := range min(t.Queues, maxRouteQueues) {
+		response.MessageQueues = append(response.MessageQueues, t.queue(request.Topic, id, broker))
+	}
+	return response, nil
+}
+
+// queryAssignment gives every push consumer the whole topic: the members of a group share messages, not queues.
+func (c *call) queryAssignment(
+	ctx context.Context, request *pb.QueryAssignmentRequest,
+) (*pb.QueryAssignmentResponse, error) {
+	_, name, err := c.consumes(request.GetGroup(), request.GetTopic())
+	if err != nil {
+		return nil, err
+	}
+	broker, err := c.brokerAt(request.GetEndpoints())
+	if err != nil {
+		return nil, err
+	}
+	t, err := c.describe(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if !t.Readable {
+		return nil, fail(pb.Code_FORBIDDEN, "topic %s may not be read", name)
+	}
+	return &pb.QueryAssignmentResponse{
+		Assignments: []*pb.Assignment{{MessageQueue: t.queue(request.Topic, pop.AllQueues, broker)}},
+	}, nil
+}
+
+func (t *topicInfo) queue(topic *pb.Resource, id int32, broker *pb.Broker) *pb.MessageQueue {
+	q := &pb.MessageQueue{Topic: topic, Id: id, Permission: pb.Permission_READ_WRITE, Broker: broker}
+	switch {
+	case !t.Writable:
+		q.Permission = pb.Permission_READ
+	case !t.Readable:
+		q.Permission = pb.Permission_WRITE
+	}
+	q.AcceptMessageTypes = []pb.MessageType{t.Type}
+	if t.Type == pb.MessageType_MESSAGE_TYPE_UNSPECIFIED {
+		q.AcceptMessageTypes = []pb.MessageType{
+			pb.MessageType_NORMAL, pb.MessageType_FIFO, pb.MessageType_DELAY, pb.MessageType_TRANSACTION,
+		}
+	}
+	return q
+}
+
+// brokerAt returns this broker at the client's addresses, or at that of the connection if the client names none.
+func (c *call) brokerAt(endpoints *pb.Endpoints) (*pb.Broker, error) {
+	addresses := endpoints.GetAddresses()
+	if len(addresses) > maxAddresses {
+		return nil, fail(pb.Code_ILLEGAL_ACCESS_POINT, "the client has %d addresses, allowed are %d", len(addresses),
+			maxAddresses)
+	}
+	for _, a := range addresses {
+		if len(a.GetHost()) > maxHost {
+			return nil, fail(pb.Code_ILLEGAL_ACCESS_POINT, "the host name %s has more than %d characters",
+				shown(a.Host), maxHost)
+		}
+	}
+	if len(addresses) == 0 {
+		local := c.connection.conn.LocalAddr()
+		endpoints = &pb.Endpoints{
+			Scheme:    pb.AddressScheme_IPv4,
+			Addresses: []*pb.Address{{Host: local.Addr().String(), Port: int32(local.Port())}},
+		}
+		if local.Addr().Is6() {
+			endpoints.Scheme = pb.AddressScheme_IPv6
+		}
+	}
+	return &pb.Broker{Name: c.server.messaging.BrokerName, Endpoints: endpoints}, nil
+}

@@ -1,0 +1,187 @@
+package grpc
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/timer"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+)
+
+// maxSendMessages bounds the messages of one request.
+const maxSendMessages = 1024
+
+// send answers one entry per message. A request with an invalid message is refused as a whole.
+func (c *call) send(ctx context.Context, request *pb.SendMessageRequest) (*pb.SendMessageResponse, error) {
+	topic, err := topicOfAll(request.Messages)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.access.Publishes(topic); err != nil {
+		return nil, err
+	}
+	response, err := storeMessages.ask(ctx, c.server, c.from(), request)
+	if err != nil {
+		return nil, err
+	}
+	if len(response.Entries) > 0 && response.Entries[0].TransactionId != "" {
+		c.session.publishes(topic) // the Java client names a new topic only in its next settings, after minutes
+	}
+	for _, entry := range response.Entries {
+		if entry.Status.GetCode() != response.Entries[0].Status.GetCode() {
+			return response, fail(pb.Code_MULTIPLE_RESULTS, "only some of the messages were stored")
+		}
+	}
+	return response, nil
+}
+
+// topicOfAll returns the topic of a request's messages.
+func topicOfAll(messages []*pb.Message) (string, error) {
+	switch {
+	case len(messages) == 0:
+		return "", fail(pb.Code_MESSAGE_CORRUPTED, "the request has no message")
+	case len(messages) > maxSendMessages:
+		return "", fail(pb.Code_PAYLOAD_TOO_LARGE, "the request has %d messages, allowed are %d", len(messages),
+			maxSendMessages)
+	}
+	for _, m := range messages[1:] {
+		if m.GetTopic().GetName() != messages[0].GetTopic().GetName() {
+			return "", fail(pb.Code_MESSAGE_CORRUPTED, "the messages of one request must have the same topic")
+		}
+	}
+	return topicName(messages[0].GetTopic())
+}
+
+var storeMessages = operation[pb.SendMessageRequest, pb.SendMessageResponse]{name: "Send", run: (*Server).store}
+
+// store proposes the messages of a request in their order, and waits for all. It fails if none was stored.
+func (s *Server) store(
+	ctx context.Context, from netip.AddrPort, request *pb.SendMessageRequest,
+) (*pb.SendMessageResponse, error) {
+	sends, err := s.prepare(ctx, from, request.Messages)
+	if err != nil {
+		return nil, err
+	}
+	errs, done := make([]error, len(sends)), make(chan struct{}, len(sends))
+	proposed := 0
+	var refused error
+	for i := range sends {
+		sends[i].Done = func(err error) {
+			errs[i] = err
+			done <- struct{}{}
+		}
+		if refused == nil { // no message may overtake one that was refused
+			refused = s.messaging.Send(&sends[i])
+		}
+		if refused != nil {
+			errs[i] = refused
+		} else {
+			proposed++
+		}
+	}
+	for range proposed {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	response, stored := &pb.SendMessageResponse{}, false
+	for i, err := range errs {
+		if notLeading(err) {
+			return nil, err
+		}
+		stored = stored || err == nil
+		response.Entries = append(response.Entries, resultOf(request.Messages[i], &sends[i], err))
+	}
+	if !stored {
+		return nil, errs[0]
+	}
+	return response, nil
+}
+
+// prepare checks the messages of a request and chooses their queues.
+func (s *Server) prepare(ctx context.Context, from netip.AddrPort, messages []*pb.Message) ([]messaging.Send, error) {
+	name, err := topicOfAll(messages)
+	if err != nil {
+		return nil, err
+	}
+	topic, err := s.existingTopic(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if !topic.Writable {
+		return nil, fail(pb.Code_FORBIDDEN, "topic %s may not be written", name)
+	}
+	cfg := &s.messaging.Config
+	sends, anyQueue, total := make([]messaging.Send, len(messages)), rand.Int32N(topic.writeQueues), 0
+	for i, m := range messages {
+		send := &sends[i]
+		if send.Message, err = toRecord(m, cfg.MaxMessageSize, cfg.Now()); err != nil {
+			return nil, err
+		}
+		if total += len(send.Message.Body); total > maxRequestBytes {
+			return nil, fail(pb.Code_PAYLOAD_TOO_LARGE, "the decompressed bodies of the request have more than %d MiB",
+				maxRequestBytes>>20)
+		}
+		kind := typeOf(m.SystemProperties)
+		if topic.Type != pb.MessageType_MESSAGE_TYPE_UNSPECIFIED && topic.Type != kind {
+			return nil, fail(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "the message is of type %s, but topic %s "+
+				"has the attribute message.type=%s", kind, name, topic.Type)
+		}
+		send.Message.BornHost, send.Message.QueueID = from, anyQueue
+		if group := m.SystemProperties.GetMessageGroup(); group != "" {
+			send.Message.QueueID = queueOf(group, topic.writeQueues)
+		}
+		send.Options.LongestDelay = s.messaging.LongestDelay(timer.DefaultLongestGRPC)
+	}
+	return sends, nil
+}
+
+// queueOf returns the queue of a message group. The client's choice is ignored, because each language has its own hash.
+// This is the queue that remoting's SelectMessageQueueByHash chooses for the same text.
+func queueOf(group string, queues int32) int32 {
+	id := record.JavaHash(group) % queues
+	return max(id, -id)
+}
+
+func resultOf(m *pb.Message, send *messaging.Send, err error) *pb.SendResultEntry {
+	entry := &pb.SendResultEntry{Status: statusOf(err), MessageId: m.SystemProperties.MessageId}
+	if err != nil {
+		return entry
+	}
+	entry.Offset, entry.RecallHandle = send.QueueOffset, send.RecallHandle
+	if typeOf(m.SystemProperties) == pb.MessageType_TRANSACTION {
+		entry.TransactionId = transactionID(send.QueueOffset, send.PhyOffset)
+	}
+	return entry
+}
+
+func (c *call) recall(ctx context.Context, request *pb.RecallMessageRequest) (*pb.RecallMessageResponse, error) {
+	if _, err := c.publishes(request.GetTopic()); err != nil {
+		return nil, err
+	}
+	return recallTimer.ask(ctx, c.server, c.from(), request)
+}
+
+var recallTimer = operation[pb.RecallMessageRequest, pb.RecallMessageResponse]{
+	name: "Recall",
+	run: func(
+		s *Server, ctx context.Context, from netip.AddrPort, request *pb.RecallMessageRequest,
+	) (*pb.RecallMessageResponse, error) {
+		topic, response := request.GetTopic().GetName(), &pb.RecallMessageResponse{}
+		if err := await(ctx, func(done func(error)) {
+			s.messaging.Recall(topic, request.RecallHandle, topic, from, func(id string, err error) {
+				response.MessageId = text(id)
+				done(err)
+			})
+		}); err != nil {
+			return nil, err
+		}
+		return response, nil
+	},
+}

@@ -1,0 +1,223 @@
+// Package grpc serves RocketMQ 5's gRPC protocol (apache.rocketmq.v2.MessagingService) on the client port. It checks a
+// call, has the leader run it with fsm/messaging, and translates the result. DESIGN.md gives the reasons.
+//
+// Every node takes every call. No call depends on an earlier one having reached the same node, or on the client's
+// settings. A node that does not know the answer holds the call until a leader does (Never-Guess).
+package grpc
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"raftmq/commitlog/throttle"
+	"raftmq/fsm/messaging"
+	"raftmq/membership/clients"
+	"raftmq/transport"
+	"raftmq/transport/auth"
+	"raftmq/transport/leader"
+
+	"github.com/hashicorp/go-hclog"
+	grpcgo "google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
+)
+
+const (
+	// maxRequestBytes bounds a request. With its caller it fits a frame to the leader.
+	maxRequestBytes = 15 << 20
+	maxHeaderBytes  = 16 << 10
+	// maxCalls is how many calls a connection may have open. A client queues further ones.
+	maxCalls = 4096
+	// The windows of HTTP/2 are fixed, so that a call which is not read holds at most callWindow bytes.
+	callWindow       = 256 << 10
+	connectionWindow = 8 << 20
+	// callWorkers keep their grown stacks from call to call. Further calls get goroutines of their own.
+	callWorkers = 128
+	// minPingPause is far below the 60 s of the C++ client, which pings most often.
+	minPingPause = 5 * time.Second
+
+	// leaveNotice is the time between the notice that sends clients to other nodes and the end of their waiting calls,
+	// so that they do not repeat those calls here. Calls that are under way get lastAnswers more.
+	leaveNotice = 100 * time.Millisecond
+	lastAnswers = 2 * time.Second
+	// lookInterval is how often the server looks whether the node drains or the leader has changed.
+	lookInterval = 200 * time.Millisecond
+)
+
+// Config of New. All fields are required.
+type Config struct {
+	Messaging *messaging.Service
+	Remote    *leader.Remote
+	Clients   *clients.Registry
+	Access    *auth.Access
+	// Draining reports whether the node is about to be stopped.
+	Draining func() bool
+	// Language returns clients.Client.Language for a name such as JAVA.
+	Language func(name string) uint8
+	Logger   hclog.Logger
+}
+
+// Server serves gRPC on the connections that it is given. It has no goroutine before the first one.
+type Server struct {
+	cfg       Config
+	messaging *messaging.Service
+	logger    hclog.Logger
+	counters  counters
+	logs      struct{ panics, failed, compressed throttle.Throttle }
+
+	mu          sync.Mutex // guards what follows
+	current     *generation
+	connections map[*connection]struct{}
+	closed      bool
+
+	wg sync.WaitGroup // generations, and what they start
+}
+
+// generation is a gRPC server from its first connection until the node sends its clients away. The library's server
+// cannot serve again after it has stopped, but a node can: a drain can be cancelled.
+type generation struct {
+	server   *grpcgo.Server
+	listener *listener
+	// leaving ends when calls that wait must end.
+	leaving context.Context
+	leave   context.CancelFunc
+	stop    chan struct{} // closed by Server.Close
+}
+
+// New returns a Server. Close must follow.
+func New(cfg Config) *Server {
+	return &Server{
+		cfg:         cfg,
+		messaging:   cfg.Messaging,
+		logger:      cfg.Logger.Named("grpc"),
+		counters:    counters{calls: make([]callCounters, len(calls))},
+		connections: map[*connection]struct{}{},
+	}
+}
+
+// Register makes the server of the client port run the calls that other nodes forward.
+func (s *Server) Register(port *transport.Server) { s.cfg.Remote.Register(port, s.serveForwarded) }
+
+// Serve is transport.Config.HTTP2. A node that drains or stops returns at once, so the client tries its next address.
+func (s *Server) Serve(conn *transport.Conn, stream net.Conn) {
+	c := s.open(conn, stream)
+	if c == nil {
+		return
+	}
+	if c.generation.listener.offer(c) {
+		<-conn.Done()
+	}
+	s.mu.Lock()
+	delete(s.connections, c)
+	s.mu.Unlock()
+	c.ended()
+}
+
+func (s *Server) open(conn *transport.Conn, stream net.Conn) *connection {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.cfg.Draining() {
+		return nil
+	}
+	if s.current == nil {
+		s.current = s.newGeneration()
+	}
+	c := newConnection(s, s.current, conn, stream)
+	s.connections[c] = struct{}{}
+	return c
+}
+
+func (s *Server) newGeneration() *generation {
+	g := &generation{
+		server: grpcgo.NewServer(
+			grpcgo.MaxRecvMsgSize(maxRequestBytes),
+			grpcgo.MaxHeaderListSize(maxHeaderBytes),
+			grpcgo.MaxConcurrentStreams(maxCalls),
+			grpcgo.StaticStreamWindowSize(callWindow),
+			grpcgo.StaticConnWindowSize(connectionWindow),
+			grpcgo.NumStreamWorkers(callWorkers),
+			grpcgo.WaitForHandlers(true),
+			grpcgo.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+				MinTime:             minPingPause,
+				PermitWithoutStream: true,
+			}),
+		),
+		listener: newListener(),
+		stop:     make(chan struct{}),
+	}
+	g.leaving, g.leave = context.WithCancel(context.Background())
+	g.server.RegisterService(s.service(), nil)
+	s.wg.Go(func() {
+		_ = g.server.Serve(g.listener) // it ends with the listener, which has no other error
+	})
+	s.wg.Go(func() { s.renewUntil(g.leaving) })
+	s.wg.Go(func() {
+		s.watch(g)
+		s.retire(g)
+	})
+	return g
+}
+
+// watch returns when the node must send its clients away. Until then it tells each new leader about the consumers.
+func (s *Server) watch(g *generation) {
+	tick := time.NewTicker(lookInterval)
+	defer tick.Stop()
+	term := s.messaging.Raft.State().Term
+	for {
+		select {
+		case <-g.stop:
+			return
+		case <-tick.C:
+		}
+		if s.cfg.Draining() {
+			s.logger.Info("this node drains, so gRPC clients are sent to other nodes")
+			return
+		}
+		if state := s.messaging.Raft.State(); state.LeaderID != "" && state.Term != term {
+			term = state.Term
+			s.wg.Go(func() { s.announceAll(g.leaving) })
+		}
+	}
+}
+
+// retire closes the connections of a generation. Calls that are under way get their answers first.
+func (s *Server) retire(g *generation) {
+	s.mu.Lock()
+	s.current = nil
+	s.mu.Unlock()
+	notice := time.AfterFunc(leaveNotice, g.leave)
+	late := time.AfterFunc(leaveNotice+lastAnswers, func() {
+		for _, c := range s.openConnections() {
+			if c.generation == g {
+				c.conn.Abort()
+			}
+		}
+	})
+	g.server.GracefulStop()
+	notice.Stop()
+	late.Stop()
+	g.leave()
+}
+
+func (s *Server) openConnections() []*connection {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make([]*connection, 0, len(s.connections))
+	for c := range s.connections {
+		all = append(all, c)
+	}
+	return all
+}
+
+// Close sends the clients to other nodes, and returns when their connections have ended, after about two seconds at
+// the latest. Call it while the node can still reach a leader, so that calls under way succeed.
+func (s *Server) Close() {
+	s.mu.Lock()
+	if !s.closed && s.current != nil {
+		close(s.current.stop)
+	}
+	s.closed = true
+	s.mu.Unlock()
+	s.wg.Wait()
+}

@@ -1,0 +1,210 @@
+package grpc
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// maxQueuedCommands bounds the commands that wait for a client to read them.
+const maxQueuedCommands = 1024
+
+// telemetry serves the stream on which a client gets its settings, and is asked about transactions.
+func (c *call) telemetry() (pb.Code, error) {
+	err := c.begin()
+	if err == nil {
+		err = c.access.Wait(0)
+	}
+	if err != nil {
+		return c.endTelemetry(err)
+	}
+	q := &commandQueue{commands: make(chan *pb.TelemetryCommand, maxQueuedCommands)}
+	c.session.attach(q)
+	defer c.session.detach(q)
+	settings, ended := make(chan *pb.Settings), make(chan error, 1)
+	go func() { ended <- c.readSettings(settings) }()
+	for {
+		select {
+		case asked := <-settings:
+			answer, err := c.settings(asked)
+			if err != nil {
+				return c.endTelemetry(err)
+			}
+			// The Python client takes settings only together with a status.
+			command := &pb.TelemetryCommand{
+				Status:  statusOf(nil),
+				Command: &pb.TelemetryCommand_Settings{Settings: answer},
+			}
+			if err := c.stream.SendMsg(command); err != nil {
+				return pb.Code_OK, err
+			}
+		case command := <-q.commands:
+			q.bytes.Add(-int64(proto.Size(command)))
+			if err := c.stream.SendMsg(command); err != nil {
+				return pb.Code_OK, err
+			}
+		case err := <-ended:
+			return pb.Code_OK, err
+		case <-c.connection.generation.leaving.Done():
+			return pb.Code_OK, status.Error(codes.Unavailable, "this node is draining or stopping")
+		}
+	}
+}
+
+// readSettings reads the stream to its end. All else that clients send answers commands which this server never sends.
+func (c *call) readSettings(settings chan<- *pb.Settings) error {
+	for {
+		var command pb.TelemetryCommand
+		if _, err := c.read(&command); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if command.GetSettings() == nil {
+			continue
+		}
+		select {
+		case settings <- command.GetSettings():
+		case <-c.stream.Context().Done():
+			return nil
+		}
+	}
+}
+
+// endTelemetry ends the stream with an error of gRPC, since clients look at no other one there.
+func (c *call) endTelemetry(err error) (pb.Code, error) {
+	result := c.statusOf(err)
+	code := codes.InvalidArgument
+	switch {
+	case result.Code == pb.Code_UNAUTHORIZED:
+		code = codes.PermissionDenied
+	case result.Code == pb.Code_TOO_MANY_REQUESTS:
+		code = codes.ResourceExhausted
+	case result.Code >= pb.Code_INTERNAL_ERROR:
+		code = codes.Unavailable
+	}
+	return result.Code, status.Error(code, result.Message)
+}
+
+// attach makes a stream the one on which the client gets commands.
+func (s *session) attach(q *commandQueue) {
+	s.mu.Lock()
+	s.commands = q
+	s.mu.Unlock()
+	s.registerProducer()
+}
+
+func (s *session) detach(q *commandQueue) {
+	s.mu.Lock()
+	if s.commands == q {
+		s.commands = nil
+	}
+	s.mu.Unlock()
+	s.registerProducer()
+}
+
+// settings completes a client's settings with those of the server.
+func (c *call) settings(settings *pb.Settings) (_ *pb.Settings, err error) {
+	switch kind := settings.GetClientType(); {
+	case kind == pb.ClientType_PULL_CONSUMER || kind > pb.ClientType_PULL_CONSUMER:
+		err = fail(pb.Code_UNRECOGNIZED_CLIENT_TYPE, "clients of type %s are not supported", kind)
+	case settings.GetPublishing() != nil:
+		err = c.producerSettings(settings)
+	case settings.GetSubscription() != nil:
+		err = c.consumerSettings(settings)
+	default:
+		err = fail(pb.Code_UNRECOGNIZED_CLIENT_TYPE, "the settings are neither a producer's nor a consumer's")
+	}
+	settings.Metric = &pb.Metric{}
+	return settings, err
+}
+
+func (c *call) producerSettings(settings *pb.Settings) error {
+	publishing := settings.GetPublishing()
+	if len(publishing.Topics) > maxTopics {
+		return fail(pb.Code_BAD_REQUEST, "the producer has %d topics, allowed are %d", len(publishing.Topics),
+			maxTopics)
+	}
+	topics := make([]string, len(publishing.Topics))
+	for i, topic := range publishing.Topics {
+		var err error
+		if topics[i], err = topicName(topic); err != nil {
+			return err
+		}
+	}
+	c.session.publishes(topics...)
+	publishing.MaxBodySize, publishing.ValidateMessageType = int32(c.server.messaging.MaxMessageSize), true
+	// Producers for Java and Node.js accept no other strategy.
+	attempts := settings.GetBackoffPolicy().GetMaxAttempts()
+	if attempts <= 0 {
+		attempts = sendAttempts
+	}
+	settings.BackoffPolicy = exponential(attempts, 10*time.Millisecond, time.Second)
+	return nil
+}
+
+// sendAttempts is how often a producer tries a send unless its application says otherwise.
+const sendAttempts = 3
+
+func (c *call) consumerSettings(settings *pb.Settings) error {
+	subscription := settings.GetSubscription()
+	group, err := groupName(subscription.Group)
+	if err != nil {
+		return err
+	}
+	subscriptions, err := c.subscriptions(group, subscription.Subscriptions)
+	if err != nil {
+		return err
+	}
+	c.session.subscribes(group, settings.GetClientType() == pb.ClientType_PUSH_CONSUMER, subscriptions)
+	ctx, cancel := holding(c.stream.Context())
+	defer cancel()
+	info, err := c.session.join(ctx)
+	if err != nil {
+		return err
+	}
+	subscription.Fifo = proto.Bool(info.Orderly)
+	subscription.ReceiveBatchSize = proto.Int32(maxReceiveMessages)
+	if subscription.LongPollingTimeout.AsDuration() <= 0 {
+		subscription.LongPollingTimeout = durationpb.New(defaultWait)
+	}
+	settings.BackoffPolicy = retryPolicy(info.Deliveries, settings.GetUserAgent().GetLanguage())
+	return nil
+}
+
+// retryDelays are the pauses of a push consumer after a message's first, second and further failures, as in RocketMQ.
+var retryDelays = []time.Duration{
+	time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 3 * time.Minute,
+	4 * time.Minute, 5 * time.Minute, 6 * time.Minute, 7 * time.Minute, 8 * time.Minute, 9 * time.Minute,
+	10 * time.Minute, 20 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour,
+}
+
+// retryPolicy returns a policy in the form that a client understands: Node.js knows only exponential ones, and Python
+// only lists.
+func retryPolicy(attempts int32, language pb.Language) *pb.RetryPolicy {
+	if language == pb.Language_NODE_JS {
+		return exponential(attempts, retryDelays[0], retryDelays[len(retryDelays)-1])
+	}
+	list := &pb.CustomizedBackoff{}
+	for _, delay := range retryDelays {
+		list.Next = append(list.Next, durationpb.New(delay))
+	}
+	return &pb.RetryPolicy{MaxAttempts: attempts, Strategy: &pb.RetryPolicy_CustomizedBackoff{CustomizedBackoff: list}}
+}
+
+func exponential(attempts int32, first, longest time.Duration) *pb.RetryPolicy {
+	return &pb.RetryPolicy{
+		MaxAttempts: attempts,
+		Strategy: &pb.RetryPolicy_ExponentialBackoff{ExponentialBackoff: &pb.ExponentialBackoff{
+			Initial:    durationpb.New(first),
+			Max:        durationpb.New(longest),
+			Multiplier: 2,
+		}},
+	}
+}

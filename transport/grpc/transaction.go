@@ -1,0 +1,88 @@
+package grpc
+
+import (
+	"bytes"
+	"context"
+	"net/netip"
+	"strconv"
+	"strings"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+)
+
+// transactionID says where a half message is stored, so that any node can end its transaction at any time.
+func transactionID(queueOffset, phyOffset int64) string {
+	return strconv.FormatInt(queueOffset, 10) + "-" + strconv.FormatInt(phyOffset, 10)
+}
+
+func parseTransactionID(id string) (queueOffset, phyOffset int64, ok bool) {
+	first, second, _ := strings.Cut(id, "-")
+	queueOffset, firstErr := strconv.ParseInt(first, 10, 64)
+	phyOffset, secondErr := strconv.ParseInt(second, 10, 64)
+	return queueOffset, phyOffset, firstErr == nil && secondErr == nil && phyOffset >= 0
+}
+
+func (c *call) endTransaction(
+	ctx context.Context, request *pb.EndTransactionRequest,
+) (*pb.EndTransactionResponse, error) {
+	if _, err := c.publishes(request.GetTopic()); err != nil {
+		return nil, err
+	}
+	_, err := endHalf.ask(ctx, c.server, c.from(), request)
+	return nil, err
+}
+
+var endHalf = operation[pb.EndTransactionRequest, nothing]{name: "EndTransaction", run: (*Server).endHalf}
+
+func (s *Server) endHalf(ctx context.Context, _ netip.AddrPort, request *pb.EndTransactionRequest) (*nothing, error) {
+	topic := request.GetTopic().GetName()
+	unknown := fail(pb.Code_INVALID_TRANSACTION_ID, "topic %s has no transaction %s with the message %s", topic,
+		shown(request.TransactionId), shown(request.MessageId))
+	queueOffset, phyOffset, ok := parseTransactionID(request.TransactionId)
+	how := request.Resolution
+	switch {
+	case !ok:
+		return nil, unknown
+	case how == pb.TransactionResolution_TRANSACTION_RESOLUTION_UNSPECIFIED:
+		return &nothing{}, nil // the Go client's answer to a check whose outcome it does not know yet
+	case how != pb.TransactionResolution_COMMIT && how != pb.TransactionResolution_ROLLBACK:
+		return nil, fail(pb.Code_BAD_REQUEST, "the resolution is %s, allowed are COMMIT and ROLLBACK", how)
+	}
+	err := await(ctx, func(done func(error)) {
+		s.messaging.EndTransaction(messaging.End{
+			PhyOffset:   phyOffset,
+			QueueOffset: queueOffset,
+			Group:       topic,
+			Commit:      how == pb.TransactionResolution_COMMIT,
+			May: func(half *record.Message) error { // the id comes from outside, and only the topic was checked
+				id, _ := record.Property(half.Properties, record.PropertyUniqKey)
+				if string(half.Topic) != topic || string(id) != request.MessageId {
+					return unknown
+				}
+				return nil
+			},
+		}, done)
+	})
+	if isAny(err, messaging.ErrNoMessage, messaging.ErrWrongProducerGroup, messaging.ErrWrongHalfOffset) {
+		err = unknown
+	}
+	return &nothing{}, err
+}
+
+// CheckTransaction implements clientcall.Conn: it asks the producer how a transaction has ended.
+func (s *session) CheckTransaction(half *record.Message) error {
+	m, _ := fromRecord(half, &pb.Resource{Name: text(half.Topic)}) // the producer needs no body to decide
+	m.Body = bytes.Clone(m.Body)
+	return s.tell(&pb.TelemetryCommand{
+		Status: statusOf(nil),
+		Command: &pb.TelemetryCommand_RecoverOrphanedTransactionCommand{
+			RecoverOrphanedTransactionCommand: &pb.RecoverOrphanedTransactionCommand{
+				Message:       m,
+				TransactionId: transactionID(half.QueueOffset, half.PhyOffset),
+			},
+		},
+	})
+}
