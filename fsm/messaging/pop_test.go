@@ -83,7 +83,7 @@ func TestTheBacklogCountsWhatIsNotAcknowledged(t *testing.T) {
 		is(t, err, nil)
 		committed, _ := n.Tables.ConsumerOffset("g", "T", 0)
 		got := n.Span("T", 0).Backlog(n.Tables.Pop, "g", "T", 0, committed)
-		if want := (messaging.Backlog{Oldest: 0, Lag: 3, InFlight: 1}); got != want {
+		if want := (messaging.Backlog{Oldest: 0, Lag: 3, InFlight: 1, Unfinished: true}); got != want {
 			t.Errorf("ordered %v: the backlog is %+v", ordered, got)
 		}
 	}

@@ -57,6 +57,8 @@ type Backlog struct {
 	Oldest int64
 	// Lag counts the messages that it has not consumed. InFlight of them were popped and are not acknowledged.
 	Lag, InFlight int64
+	// Unfinished means that the group has popped messages after Oldest, so that offsets alone do not give the lag.
+	Unfinished bool
 }
 
 // Backlog returns the backlog of a group that pulls or pops. committed is 0 without a commit.
@@ -65,5 +67,5 @@ func (s Span) Backlog(popped *inflight.State, group, topic string, queueID int32
 	if !ok {
 		return Backlog{Oldest: s.Next(committed), Lag: s.Lag(committed)}
 	}
-	return Backlog{Oldest: s.Next(p.Lowest), Lag: s.Lag(p.Next) + p.Unfinished, InFlight: p.InFlight}
+	return Backlog{s.Next(p.Lowest), s.Lag(p.Next) + p.Unfinished, p.InFlight, true}
 }

@@ -66,7 +66,8 @@ var mayImport = map[string][]string{
 	// topic and group settings are sent as they are stored
 	"transport/remoting": {"fsm/command"},
 	"transport/leader":   {"transport", "transport/remoting", "transport/client", "fsm/raftnode"},
-	"transport/mqadmin": {"transport", "transport/answer", "transport/auth", "transport/clientcall", "transport/leader",
+	"transport/mqadmin": {"fsm/pop/inflight",
+		"transport", "transport/answer", "transport/auth", "transport/clientcall", "transport/leader",
 		"transport/remoting", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/messaging/stats",
 		"membership/clients"},
 	"transport/clientcall": {"transport", "transport/answer", "transport/auth", "transport/leader",

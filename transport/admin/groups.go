@@ -47,6 +47,7 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 		sum.ConsumeType = cmp.Or(sum.ConsumeType, g.ConsumeType)
 		sum.MessageModel = cmp.Or(sum.MessageModel, g.MessageModel)
 		sum.Lag += g.Lag
+		sum.InFlight += g.InFlight
 		sum.Retries += g.Retries
 		sum.DeadLetters += g.DeadLetters
 		sum.ConsumeTPS += g.ConsumeTPS
@@ -92,6 +93,9 @@ type Group struct {
 	DeadLetters int64   `json:"deadLetters"`
 	ConsumeTPS  float64 `json:"consumeTps"`
 
+	// InFlight is the part of the lag that was popped and is not acknowledged.
+	InFlight int64 `json:"inFlight,omitempty"`
+
 	// Settings are RocketMQ's SubscriptionGroupConfig.
 	Settings *remoting.SubscriptionGroupConfig `json:"settings,omitempty"`
 }
@@ -121,6 +125,8 @@ type GroupQueue struct {
 	ConsumerOffset int64  `json:"consumerOffset"` // of the next message
 	MaxOffset      int64  `json:"maxOffset"`
 	Lag            int64  `json:"lag"`
+	// InFlight is the part of the lag that was popped and is not acknowledged.
+	InFlight int64 `json:"inFlight,omitempty"`
 	// LagMillis is how long the next message has been stored, 0 without a lag.
 	LagMillis int64 `json:"lagMillis"`
 	// Owner is the client id of the consumer that has the queue, "" if none said that it has.
@@ -159,6 +165,7 @@ func (a *Admin) Group(ctx context.Context, name string) (*Group, error) {
 	})
 	for _, q := range g.Queues {
 		g.Lag += q.Lag
+		g.InFlight += q.InFlight
 		g.LagMillis = max(g.LagMillis, q.LagMillis)
 		if strings.HasPrefix(q.Topic, record.RetryPrefix) {
 			g.Retries += q.Lag
@@ -258,6 +265,7 @@ func (a *Admin) progress(ctx context.Context, broker string, g *Group) error {
 			ConsumerOffset: s.ConsumerOffset,
 			MaxOffset:      s.BrokerOffset,
 			Lag:            s.Lag,
+			InFlight:       s.InFlight,
 		}
 		if i, _ := slices.BinarySearch(names, q.Topic); q.Lag > 0 {
 			q.LagMillis = ages[i][q.Queue]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -325,5 +326,58 @@ func TestAssign(t *testing.T) {
 	unknown := &remoting.AssignmentQuery{ClientID: "a", Strategy: "HASH"}
 	if ids := assign(unknown, inflight.Mode{}, 4, members); ids != nil {
 		t.Errorf("an unknown strategy gives %v", ids)
+	}
+}
+
+func TestToolsSeeTheLagOfAGroupThatPops(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("abcde")
+	c := n.dial()
+	n.popsOnline(c)
+	p := c.pop(0, "maxMsgNums", "4")
+	want(t, c.about(ack, p, 1), 0, "")
+	want(t, c.about(change, p, 2, "invisibleTime", "0"), 0)
+	n.waitReadable("%RETRY%g_T", 0, 1)
+	stats := string(c.callAs(remoting.Version5_0_0, remoting.RequestGetConsumeStats, nil, "consumerGroup", "g").Body)
+	origin := regexp.MustCompile(`"brokerOffset":5,"consumerOffset":2,"lastTimestamp":\d+,"pullOffset":4`)
+	if !origin.MatchString(stats) ||
+		!strings.Contains(stats, `"%RETRY%g_T"}:{"brokerOffset":1,"consumerOffset":0`) {
+		t.Errorf("mqadmin sees %s", stats)
+	}
+	page, err := n.admin.ListGroups(t.Context(), remoting.ListRequest{})
+	if g := page.(remoting.GroupPage).Groups[0]; err != nil || g.Lag != 4 || g.InFlight != 2 || g.Retries != 1 ||
+		g.Topics != 1 {
+		t.Errorf("the list has %+v, error %v", g, err)
+	}
+}
+
+// popsOnline makes a connection a member of group g, which pops T.
+func (n *node) popsOnline(c *conn) {
+	want(n.t, c.setMode("POP"), 0)
+	beat := remoting.HeartbeatData{ClientID: "c", ConsumerDataSet: []remoting.ConsumerData{{
+		GroupName:           "g",
+		ConsumeType:         remoting.ConsumePassively,
+		SubscriptionDataSet: []remoting.SubscriptionData{{Topic: "T", SubString: "*"}},
+	}}}
+	want(n.t, c.call(remoting.RequestHeartBeat, beat.Encode()), 0)
+}
+
+func TestAResetTakesEffectWhileConsumersPop(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("abc")
+	c := n.dial()
+	n.popsOnline(c)
+	before := c.pop(0)
+	reset := remoting.ResetRequest{Group: "g", Topic: "T", Offsets: map[int32]int64{0: 2}}
+	_, err := n.admin.ResetOffsets(t.Context(), reset)
+	must(err)
+	want(t, c.about(ack, before, 2), 0, remoting.RemarkStaleAck)
+	if p := c.pop(0); p.bodies != "c" {
+		t.Fatalf("popped %+v", p)
+	}
+	want(t, c.call(remoting.RequestInvokeBrokerToResetOffset, nil, "group", "g", "topic", "T", "timestamp", "0",
+		"isForce", "true"), 0)
+	if p := c.pop(0); p.bodies != "abc" {
+		t.Fatalf("popped %+v", p)
 	}
 }

@@ -136,12 +136,13 @@ func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent 
 		}
 		lag := int64(0)
 		for q := range int32(t.ReadQueueNums) {
-			lag += a.svc.Span(topic, q).Lag(offsets[topic][q])
+			b := a.svc.Span(topic, q).Backlog(a.svc.Tables.Pop, name, topic, q, offsets[topic][q])
+			lag, s.InFlight = lag+b.Lag, s.InFlight+b.InFlight
 		}
 		s.Lag += lag
 		s.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+name)
-		if topic == retry {
-			s.Retries = lag
+		if _, ofPop := record.PopOrigin(name, topic); ofPop || topic == retry {
+			s.Retries += lag
 		} else {
 			s.Topics++
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
@@ -20,6 +21,9 @@ import (
 func (a *Admin) consumedTopic(group, topic string) (command.TopicConfig, bool) {
 	t, ok := a.svc.Tables.Topic(topic)
 	subscription, online, _ := a.cfg.Groups.Lookup([]byte(group), []byte(topic))
+	if origin, retry := record.PopOrigin(group, topic); retry && subscription == nil {
+		subscription, _, _ = a.cfg.Groups.Lookup([]byte(group), []byte(origin))
+	}
 	return t, ok && (!online || subscription != nil)
 }
 
@@ -49,11 +53,18 @@ func (a *Admin) addProgress(to *remoting.ConsumeStats, group, topic string, queu
 	to.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+group)
 	for q := range queues {
 		span := a.svc.Span(topic, q)
+		backlog, offset := span.Backlog(a.svc.Tables.Pop, group, topic, q, consumed[q]), max(consumed[q], span.Floor)
+		if backlog.Unfinished && to.Lags {
+			offset = backlog.Oldest
+		} else if backlog.Unfinished {
+			offset = span.End - backlog.Lag // RocketMQ's tools subtract the offsets to get the lag
+		}
 		to.OffsetTable = append(to.OffsetTable, remoting.QueueConsumeStats{
 			Queue:          a.queue(topic, q),
 			BrokerOffset:   span.End,
-			ConsumerOffset: max(consumed[q], span.Floor),
-			Lag:            span.Lag(consumed[q]),
+			ConsumerOffset: offset,
+			Lag:            backlog.Lag,
+			InFlight:       backlog.InFlight,
 			LastTimestamp:  max(a.svc.StoreTime(topic, q, consumed[q]-1), 0),
 		})
 	}
@@ -94,7 +105,9 @@ func (a *Admin) timeSpan(cmd *remoting.Command) *remoting.Command {
 			s := remoting.QueueTimeSpan{MessageQueue: a.queue(t.TopicName, q)}
 			s.MinTimeStamp, s.MaxTimeStamp, s.ConsumeTimeStamp = at(span.First), at(span.End-1), at(span.First)
 			consumed, ok := a.svc.Tables.ConsumerOffset(cmd.GetString("group"), t.TopicName, q)
-			if !ok {
+			if b := span.Backlog(a.svc.Tables.Pop, cmd.GetString("group"), t.TopicName, q, consumed); b.Unfinished {
+				consumed = b.Oldest
+			} else if !ok {
 				consumed = -1
 			}
 			if consumed > 0 {

@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
 	"raftmq/transport/answer"
+	"raftmq/transport/clientcall"
 	"raftmq/transport/remoting"
 )
 
@@ -34,6 +36,8 @@ func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
 			h.Timestamp)
 	case len(g.Members) == 0:
 		err = a.storeOffsets(h.Group, offsets)
+	case a.pops(g, h.Topic):
+		err = a.resetPopping(g, h.Topic, offsets)
 	default:
 		body := resp.Body
 		if cmd.Language == remoting.LanguageCPP {
@@ -102,6 +106,29 @@ func (a *Admin) storeOffsets(group string, offsets []remoting.QueueOffset) error
 	return a.change(command.KindOffsetsCommit, c)
 }
 
+// pops reports whether members of a group may pop a topic: its mode says so, or they do not speak remoting.
+func (a *Admin) pops(g *clientcall.Group, topic string) bool {
+	mode, _ := a.svc.Tables.Pop.Mode(inflight.Subscription{Topic: topic, Group: g.Name})
+	return mode.Pop || slices.ContainsFunc(g.Members, otherProtocol)
+}
+
+func otherProtocol(m clientcall.Member) bool {
+	_, remotes := m.Client.Conn.(clientcall.Remoting)
+	return m.Node == "" && !remotes
+}
+
+// resetPopping stores the offsets, because consumers that pop keep none. It tells the members too: those that assign
+// their queues themselves pull, whatever the mode is.
+func (a *Admin) resetPopping(g *clientcall.Group, topic string, offsets []remoting.QueueOffset) error {
+	if err := a.storeOffsets(g.Name, offsets); err != nil {
+		return err
+	}
+	g.Members = slices.DeleteFunc(g.Members, otherProtocol)
+	h := remoting.ResetOffsetHeader{Topic: topic, Group: g.Name, QueueID: -1, Offset: -1}
+	g.ResetOffsets(&h, (&remoting.OffsetTable{OffsetTable: offsets}).Encode())
+	return nil
+}
+
 // ResetOffsets answers remoting.RequestResetOffsets, which is resetOffset with an offset for each queue.
 func (a *Admin) ResetOffsets(_ context.Context, req remoting.ResetRequest) (any, error) {
 	offsets, err := a.checkReset(&req)
@@ -112,6 +139,9 @@ func (a *Admin) ResetOffsets(_ context.Context, req remoting.ResetRequest) (any,
 	g.AddOtherNodes()
 	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed { // members would ignore the new offsets
 		return remoting.ResetAnswer{}, a.storeOffsets(req.Group, offsets)
+	}
+	if a.pops(g, req.Topic) {
+		return remoting.ResetAnswer{}, a.resetPopping(g, req.Topic, offsets)
 	}
 	if g.ConsumeType == remoting.ConsumeActively {
 		return nil, fmt.Errorf(

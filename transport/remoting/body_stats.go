@@ -166,6 +166,8 @@ type QueueConsumeStats struct {
 	// Lag leaves out messages that have expired, unlike the difference of the offsets, which RocketMQ's
 	// tools show. Decode takes that difference from a broker that sends no lag.
 	Lag int64 `json:"raftmqLag"`
+	// InFlight counts the messages that were popped and are not acknowledged. They are part of the lag.
+	InFlight int64 `json:"raftmqInFlight"`
 }
 
 // LagField, with the value "true", asks GET_CONSUME_STATS for each queue's lag.
@@ -175,8 +177,8 @@ const LagField = "raftmqLag"
 type ConsumeStats struct {
 	ConsumeTPS  float64
 	OffsetTable []QueueConsumeStats
-	// PullOffsets adds 5.x's pullOffset, equal to the consumer's offset: 5.x tools print the
-	// difference as messages in flight.
+	// PullOffsets adds 5.x's pullOffset. Its tools print the difference from the consumer's offset as the messages in
+	// flight.
 	PullOffsets bool
 	Lags        bool // adds each queue's Lag
 }
@@ -223,9 +225,12 @@ func (b *ConsumeStats) Encode() []byte {
 		if b.Lags {
 			dst = strconv.AppendInt(append(dst, `,"raftmqLag":`...), e.Lag, 10)
 		}
+		if b.Lags && e.InFlight > 0 {
+			dst = strconv.AppendInt(append(dst, `,"raftmqInFlight":`...), e.InFlight, 10)
+		}
 		if b.PullOffsets {
 			dst = append(dst, `,"pullOffset":`...)
-			dst = strconv.AppendInt(dst, e.ConsumerOffset, 10)
+			dst = strconv.AppendInt(dst, e.ConsumerOffset+e.InFlight, 10)
 		}
 		dst = append(dst, '}')
 	}

@@ -48,6 +48,8 @@ type GroupSummary struct {
 	// Lag counts messages that the group has not consumed, Retries those of them that wait in its retry topic.
 	Lag     int64 `json:"lag"`
 	Retries int64 `json:"retries"`
+	// InFlight counts those of the lag that were popped and are not acknowledged.
+	InFlight int64 `json:"inFlight,omitempty"`
 	// DeadLetters are those that "dlq resend" has not delivered again.
 	DeadLetters int64   `json:"deadLetters"`
 	ConsumeTPS  float64 `json:"consumeTps"` // messages a second, over the last minute

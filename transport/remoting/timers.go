@@ -35,4 +35,3 @@ type TimerSummary struct {
 	Size         int    `json:"size"` // of the stored body, in bytes
 	RecallHandle string `json:"recallHandle"`
 }
-

@@ -91,7 +91,7 @@ func newGroupDescribeCommand() *cobra.Command {
 		Long: `Shows the online consumers of a group. For each queue it shows the group's position (OFFSET), the
 end of the queue (END), the number of messages between them (LAG), how long the next message has
 been waiting (BEHIND), and the consumer that owns the queue. The topic %RETRY%GROUP holds messages
-that consumers sent back.`,
+that consumers sent back, and %RETRY%GROUP_TOPIC those that they popped and did not acknowledge.`,
 		Example: `  raftmq group describe billing
   raftmq group describe billing --json | jq .lag`,
 		Args: groupArgument,
@@ -137,6 +137,9 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", result.Counted(g.Lag, "message"),
 		behindFor(g.LagMillis),
 		rateText(g.ConsumeTPS))
+	if g.InFlight > 0 {
+		fmt.Fprintf(out, "%s in flight: popped and not acknowledged\n", result.Counted(g.InFlight, "message"))
+	}
 	if g.Retries+g.DeadLetters > 0 {
 		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", result.Counted(g.Retries, "message"),
 			result.Counted(g.DeadLetters, "dead letter"), g.Group)
