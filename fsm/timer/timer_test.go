@@ -166,6 +166,21 @@ func TestAFullDiskDelaysTimersAndKeepsTheirSegments(t *testing.T) {
 	}
 }
 
+// Otherwise one waiting message would keep a full disk full for good.
+func TestANodeThatRefusesSendsForItsDiskStillFreesIt(t *testing.T) {
+	m := newMachine(t, func(c *store.Config) { c.MinFreeBytes = 1 << 60 })
+	s := m.service()
+	m.send(timed{topic: "T", key: "far", due: epoch + 1e9})
+	m.send(numbered("k", 8000, func(int) int64 { return epoch })...)
+	m.drain(s)
+	m.full.Store(true)
+	testkit.Eventually(t, "the store refuses messages", func() bool { return !m.store.Flags().Writeable() })
+	err := m.trim(s)
+	if low, _ := m.store.LogRange(); err != nil || low == 0 || s.Stats().Renewed != 1 {
+		t.Fatalf("the log begins at %d; %+v, %v", low, s.Stats(), err)
+	}
+}
+
 func TestRunWakesForAnEarlierTimer(t *testing.T) {
 	m := newMachine(t)
 	s := m.service()

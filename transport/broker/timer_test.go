@@ -27,6 +27,9 @@ func TestTimerMessageAndItsRecall(t *testing.T) {
 	if resp := want(t, c.send("T", 1, "UNIQ_KEY\x01other", []byte("x")), 0); resp.Get("recallHandle") != nil {
 		t.Error("an ordinary message has a recall handle")
 	}
+	eventually(t, "mqadmin's brokerStatus counts the message", func() bool {
+		return strings.Contains(string(c.call(remoting.RequestGetBrokerRuntimeInfo, nil).Body), `"timerCongestNum":"1"`)
+	})
 	recall := func(topic, handle string, code int32) *remoting.Command {
 		t.Helper()
 		return want(t, c.call(remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle), code)

@@ -31,7 +31,7 @@ func (a *Admin) standbyRuntimeInfo() *remoting.Command {
 			table[key] = "0.0 0.0 0.0"
 		case key == "putMessageTimesTotal":
 			table[key] = "1" // as RocketMQ, which divides by it
-		case strings.Contains(key, "Total"):
+		case strings.Contains(key, "Total"), key == "timerCongestNum":
 			table[key] = "0"
 		}
 	}
@@ -108,6 +108,9 @@ func (a *Admin) fillStore(table map[string]string) {
 		"remainHowManyDataToCommit":       strconv.FormatInt(st.Uncommitted, 10) + " B",
 		"runningFlags":                    a.svc.Store.Flags().String(),
 	})
+	timers := a.svc.Timers.Stats()
+	table["timerCongestNum"] = strconv.FormatInt(timers.Pending, 10)
+	table["timerReadBehind"] = strconv.FormatInt(int64(timers.Overdue.Seconds()), 10)
 	for level := range a.svc.MaxDelayLevel() {
 		if end := a.svc.Store.MaxOffset(record.ScheduleTopic, level); end > 0 {
 			table[fmt.Sprintf("scheduleMessageOffset_%d", level+1)] = fmt.Sprintf("%d,%d",
@@ -152,7 +155,7 @@ var zeroRuntimeKeys = [...]string{
 	"queryThreadPoolQueueSize", "queryThreadPoolQueueCapacity", "queryThreadPoolQueueHeadWaitTimeMills",
 	"EndTransactionQueueSize", "EndTransactionThreadPoolQueueCapacity", "ackThreadPoolQueueSize",
 	"ackThreadPoolQueueCapacity", "ackThreadPoolQueueHeadWaitTimeMills",
-	"timerReadBehind", "timerOffsetBehind", "timerCongestNum", "timerEnqueueTps", "timerDequeueTps",
+	"timerOffsetBehind", "timerEnqueueTps", "timerDequeueTps",
 	"dispatchMaxBuffer", "startAcceptSendRequestTimeStamp",
 }
 
