@@ -21,6 +21,7 @@ import (
 var ErrNoGroup = errors.New("does not exist")
 
 // Groups returns a page of the cluster's consumer groups, by name; the next one begins after the last of it.
+// With req.Sort it returns the largest ones.
 func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting.GroupPage, error) {
 	brokers, err := a.cluster.BrokerNames(ctx)
 	if err != nil {
@@ -28,13 +29,15 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 	}
 	pages := make([]remoting.GroupPage, len(brokers))
 	err = each(brokers, func(i int, broker string) error {
-		return a.operate(ctx, broker, remoting.RequestListGroups, req, &pages[i])
+		err := a.operate(ctx, broker, remoting.RequestListGroups, req, &pages[i])
+		return cmp.Or(err, checkSort(req, broker, pages[i].Sort))
 	})
 	if err != nil {
 		return nil, err
 	}
-	merged, more := merge(pages, func(p remoting.GroupPage) ([]remoting.GroupSummary, bool) { return p.Groups, p.More },
-		func(g remoting.GroupSummary) string { return g.Group })
+	merged, more := merge(pages, func(p remoting.GroupPage) ([]remoting.GroupSummary, bool) {
+		return p.Groups, p.More && req.Sort == ""
+	}, func(g remoting.GroupSummary) string { return g.Group })
 	out := &remoting.GroupPage{Groups: []remoting.GroupSummary{}, More: more}
 	for _, g := range merged {
 		last := len(out.Groups) - 1
@@ -51,6 +54,12 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 		sum.Retries += g.Retries
 		sum.DeadLetters += g.DeadLetters
 		sum.ConsumeTPS += g.ConsumeTPS
+		sum.FailTPS += g.FailTPS
+		sum.LagMillis = max(sum.LagMillis, g.LagMillis)
+	}
+	if figure := remoting.GroupOrders[req.Sort]; figure != nil {
+		more = slices.ContainsFunc(pages, func(p remoting.GroupPage) bool { return p.More })
+		out.Groups, out.More = largest(out.Groups, more, req, figure)
 	}
 	return out, nil
 }

@@ -23,6 +23,7 @@ type TopicOn struct {
 }
 
 // Topics returns a page of the cluster's topics, by name and broker group; the next one begins after the last of it.
+// With req.Sort it returns the largest ones.
 func (a *Admin) Topics(ctx context.Context, req remoting.ListRequest) (topics []TopicOn, more bool, err error) {
 	brokers, err := a.cluster.BrokerNames(ctx)
 	if err != nil {
@@ -30,7 +31,8 @@ func (a *Admin) Topics(ctx context.Context, req remoting.ListRequest) (topics []
 	}
 	pages := make([]remoting.TopicPage, len(brokers))
 	if err := each(brokers, func(i int, broker string) error {
-		return a.operate(ctx, broker, remoting.RequestListTopics, req, &pages[i])
+		err := a.operate(ctx, broker, remoting.RequestListTopics, req, &pages[i])
+		return cmp.Or(err, checkSort(req, broker, pages[i].Sort))
 	}); err != nil {
 		return nil, false, err
 	}
@@ -47,8 +49,12 @@ func (a *Admin) Topics(ctx context.Context, req remoting.ListRequest) (topics []
 		for i, t := range p.Topics {
 			list[i] = TopicOn{t, p.broker}
 		}
-		return list, p.More
+		return list, p.More && req.Sort == ""
 	}, func(t TopicOn) string { return t.Topic })
+	if figure := remoting.TopicOrders[req.Sort]; figure != nil {
+		more = slices.ContainsFunc(pages, func(p remoting.TopicPage) bool { return p.More })
+		topics, more = largest(topics, more, req, func(t *TopicOn) float64 { return figure(&t.TopicSummary) })
+	}
 	return topics, more, nil
 }
 
@@ -194,7 +200,7 @@ func (a *Admin) averageSize(ctx context.Context, topic string, queues []QueueRan
 // TopicGroup is a group that consumes a topic, or has.
 type TopicGroup struct {
 	Group string `json:"group"`
-	Lag   int64  `json:"lag"` // -1 when there are so many groups that it was not asked for
+	Lag   int64  `json:"lag"` // -1 when there are too many groups to ask for it, or the user may not see it
 }
 
 // lagsShown is how many groups of a topic are asked for their lag.
@@ -242,7 +248,10 @@ func (a *Admin) TopicGroups(ctx context.Context, topic string) ([]TopicGroup, er
 		groups[i].Lag = 0
 		for _, broker := range brokers {
 			at, err := a.consumeStats(ctx, broker, g.Group, "topic", topic)
-			if err != nil {
+			if answered(err, remoting.ResponseNoPermission) {
+				groups[i].Lag = -1
+				return nil
+			} else if err != nil {
 				return err
 			}
 			for _, q := range at.OffsetTable {

@@ -3,6 +3,7 @@ package mqadmin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,13 +17,14 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// page returns the entries of a list, which is sorted by name, that a request asks for.
+// page returns the entries of a list, which is sorted by name, that a request asks for. For a request with an order it
+// returns all that match; ranked cuts them once their figures are known.
 func page[T any](
 	sorted []T, name func(T) string, req remoting.ListRequest, wanted func(T) bool,
 ) (found []T, more bool) {
-	limit := remoting.MaxListPage
-	if req.Limit > 0 {
-		limit = min(limit, req.Limit)
+	limit := req.PageSize()
+	if req.Sort != "" {
+		limit = len(sorted)
 	}
 	from, exact := slices.BinarySearchFunc(sorted, req.After, func(e T, after string) int {
 		return cmp.Compare(name(e), after)
@@ -41,6 +43,21 @@ func page[T any](
 		found = append(found, e)
 	}
 	return found, false
+}
+
+// ranked puts a page into the order of a request, if that has one.
+func ranked[T any](
+	entries *[]T, more *bool, req remoting.ListRequest, orders map[string]func(*T) float64,
+) error {
+	if req.Sort == "" {
+		return nil
+	}
+	figure := orders[req.Sort]
+	if figure == nil {
+		return fmt.Errorf("the leader cannot sort this list by %.40q", req.Sort)
+	}
+	*entries, *more = remoting.Largest(*entries, figure, req.PageSize())
+	return nil
 }
 
 // topicList is the sorted list of topics of the last request: sorting a large table costs more than a page.
@@ -72,7 +89,7 @@ func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, 
 		func(t command.TopicConfig) bool {
 			return (req.All || !a.ownTopic(t.TopicName)) && a.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
-	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more}
+	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more, Sort: req.Sort}
 	ordered := a.svc.Tables.KVNamespace(metadata.OrderNamespace)
 	for i, t := range topics {
 		_, order := ordered[t.TopicName]
@@ -90,7 +107,8 @@ func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, 
 		}
 		out.Topics[i] = s
 	}
-	return out, nil
+	err := ranked(&out.Topics, &out.More, req, remoting.TopicOrders)
+	return out, err
 }
 
 // rate returns by how much an item of the statistics has grown per second in the last minute.
@@ -109,44 +127,73 @@ func (a *Admin) ListGroups(ctx context.Context, req remoting.ListRequest) (any, 
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
 			return (req.All || !record.IsSystemGroup(g.GroupName)) &&
+				(!req.Online || len(a.cfg.Groups.Consumers(g.GroupName)) > 0) &&
 				a.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
 		})
-	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more}
+	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more, Sort: req.Sort}
 	offsets := a.svc.Tables.AllOffsets()
 	resent := offsets[record.ResendGroup]
 	for i, g := range groups {
 		out.Groups[i] = a.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
 	}
-	return out, nil
+	err := ranked(&out.Groups, &out.More, req, remoting.GroupOrders)
+	return out, err
+}
+
+// eachConsumed visits the topics that count for a group's lag, with their numbers of queues.
+func (a *Admin) eachConsumed(group string, offsets map[string]map[int32]int64, visit func(topic string, queues int32)) {
+	topics := slices.Collect(maps.Keys(offsets))
+	if retry := record.RetryPrefix + group; offsets[retry] == nil {
+		topics = append(topics, retry)
+	}
+	for _, topic := range topics {
+		if t, ok := a.consumedTopic(group, topic); ok {
+			visit(topic, int32(t.ReadQueueNums))
+		}
+	}
+}
+
+// Lags reports the lag of each group in each of its topics, as the list of groups adds it up.
+func (a *Admin) Lags(report func(group, topic string, lag int64)) {
+	groups, _ := a.svc.Tables.Groups()
+	all := a.svc.Tables.AllOffsets()
+	for _, g := range groups {
+		offsets := all[g.GroupName]
+		a.eachConsumed(g.GroupName, offsets, func(topic string, queues int32) {
+			lag := int64(0)
+			for q := range queues {
+				lag += a.svc.Span(topic, q).Backlog(a.svc.Tables.Pop, g.GroupName, topic, q, offsets[topic][q]).Lag
+			}
+			report(g.GroupName, topic, lag)
+		})
+	}
 }
 
 func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
 	s := remoting.GroupSummary{Group: name}
 	info, _ := a.cfg.Groups.Consumer(name)
 	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
-	retry := record.RetryPrefix + name
-	topics := slices.Collect(maps.Keys(offsets))
-	if offsets[retry] == nil {
-		topics = append(topics, retry)
-	}
-	for _, topic := range topics {
-		t, ok := a.consumedTopic(name, topic)
-		if !ok {
-			continue
-		}
+	now := a.svc.Now().UnixMilli()
+	a.eachConsumed(name, offsets, func(topic string, queues int32) {
 		lag := int64(0)
-		for q := range int32(t.ReadQueueNums) {
+		for q := range queues {
 			b := a.svc.Span(topic, q).Backlog(a.svc.Tables.Pop, name, topic, q, offsets[topic][q])
-			lag, s.InFlight = lag+b.Lag, s.InFlight+b.InFlight
+			if lag, s.InFlight = lag+b.Lag, s.InFlight+b.InFlight; b.Lag == 0 {
+				continue
+			}
+			if stored := a.svc.Store.StoreTimeAt(topic, q, b.Oldest); stored > 0 {
+				s.LagMillis = max(s.LagMillis, now-stored)
+			}
 		}
 		s.Lag += lag
 		s.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+name)
-		if _, ofPop := record.PopOrigin(name, topic); ofPop || topic == retry {
+		s.FailTPS += a.rate(stats.SendBackNums, topic+"@"+name)
+		if _, ofPop := record.PopOrigin(name, topic); ofPop || topic == record.RetryPrefix+name {
 			s.Retries += lag
 		} else {
 			s.Topics++
 		}
-	}
+	})
 	s.DeadLetters = a.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
 	return s
 }

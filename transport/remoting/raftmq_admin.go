@@ -26,8 +26,18 @@ type ListRequest struct {
 	Match string `json:"match,omitempty"`
 	// All includes what was not made by people: the broker's own, retry and dead letter topics.
 	All bool `json:"all,omitempty"`
+	// Online leaves out consumer groups without members. An earlier release ignores it.
+	Online bool `json:"online,omitempty"`
 	// Sort, a key of TopicOrders or GroupOrders, asks for the entries with the largest figure instead.
 	Sort string `json:"sort,omitempty"`
+}
+
+// PageSize is the most entries that the answer has.
+func (r *ListRequest) PageSize() int {
+	if r.Limit > 0 {
+		return min(r.Limit, MaxListPage)
+	}
+	return MaxListPage
 }
 
 // GroupPage is a page of a broker group's consumer groups, by name.
