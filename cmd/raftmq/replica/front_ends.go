@@ -18,6 +18,7 @@ import (
 	"raftmq/transport/broker"
 	"raftmq/transport/broker/usage"
 	"raftmq/transport/grpc"
+	"raftmq/transport/history"
 	"raftmq/transport/leader"
 	"raftmq/transport/metrics"
 	"raftmq/transport/mqadmin"
@@ -78,6 +79,10 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	users.Register(standby)
 	r.operator = r.newOperator(admin)
 	r.operator.Register(server)
+	if r.cfg.Console {
+		r.history = r.newHistory(admin)
+		r.history.Register(server)
+	}
 	r.completeAccess()
 	return nil
 }
@@ -187,6 +192,18 @@ func (r *Replica) newGRPC() {
 func (r *Replica) hasStandby(topic string) bool {
 	found, err := r.routes.Topic(topic)
 	return err == nil && len(found.Standby) > 0
+}
+
+func (r *Replica) newHistory(admin *mqadmin.Admin) *history.History {
+	return history.New(history.Config{
+		NodeID: r.cfg.NodeID,
+		Raft:   r.raft,
+		Leader: r.broker.Leader(),
+		Counts: &r.messaging.Counts,
+		Lags:   admin.Lags,
+		Disk:   func() float64 { return r.store.Space().CommitLog.Ratio() },
+		Now:    r.messaging.Now,
+	})
 }
 
 func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {

@@ -27,6 +27,7 @@ import (
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
 	"raftmq/transport/grpc"
+	"raftmq/transport/history"
 	"raftmq/transport/leader"
 	"raftmq/transport/operator"
 	"raftmq/transport/raftstream"
@@ -68,6 +69,7 @@ type Replica struct {
 	groups      *clients.Registry
 	routes      *route.Router
 	access      *auth.Access
+	history     *history.History // nil without the console
 	messaging   *messaging.Service
 	broker      *broker.Broker
 	link        *leader.Link // forwards writes from the client port to the leader
@@ -154,6 +156,9 @@ func (r *Replica) Start() error {
 	r.run(r.ports.serve)
 	r.run(r.ports.runStandby)
 	r.run(r.watchStep)
+	if r.history != nil {
+		r.run(r.history.Run)
+	}
 	r.every(checkDisksEvery, func() { r.peers.CheckDisks(!r.store.Flags().Writeable()) })
 	r.every(checkClocksEvery, r.peers.CheckClocks)
 	if len(r.cfg.Join) > 0 {
@@ -190,6 +195,9 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 
 // Left is closed when the node has left its cluster permanently.
 func (r *Replica) Left() <-chan struct{} { return r.operator.Left() }
+
+// Access returns the replica's access control, whose users sign in to the console.
+func (r *Replica) Access() *auth.Access { return r.access }
 
 // KnowsLeader reports whether the replica knows a leader now.
 func (r *Replica) KnowsLeader() bool { return r.raft.State().LeaderID != "" }

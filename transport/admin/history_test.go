@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"encoding/json"
+	"testing"
+
+	"raftmq/transport/remoting"
+)
+
+// TestMergeHistory: another node's points fill the gaps at their own times, and each leader change stands once.
+func TestMergeHistory(t *testing.T) {
+	read := func(text string) *remoting.History {
+		h := new(remoting.History)
+		if err := json.Unmarshal([]byte(text), h); err != nil {
+			t.Fatal(err)
+		}
+		return h
+	}
+	h := read(`{"start":20,"step":10,"series":{"in":[null,2.5,null]},"disks":{"n1":[null,1,1]},
+		"leaderChanges":[{"at":33,"leader":"n1","term":3}]}`)
+	mergeHistory(h, read(`{"start":10,"step":10,"series":{"in":[7,1,9]},"disks":{"n2":[0.1,0.2,0.3]},
+		"leaderChanges":[{"at":21,"leader":"n2","term":2},{"at":32,"leader":"n1","term":3}]}`))
+	const want = `{"start":20,"step":10,"series":{"in":[1,2.5,null]},"disks":{"n1":[null,1,1],"n2":[0.2,0.3,null]},` +
+		`"leaderChanges":[{"at":21,"leader":"n2","term":2},{"at":32,"leader":"n1","term":3}]}`
+	if got, err := json.Marshal(h); string(got) != want {
+		t.Errorf("%s, %v, want %s", got, err, want)
+	}
+}
