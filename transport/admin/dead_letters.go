@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,10 +49,13 @@ func (a *Admin) DeadLetterQueues(
 	if more = req.Limit > 0 && len(found) > req.Limit; more {
 		found = found[:req.Limit]
 	}
-	return found, more, each(found, func(i int, d DeadLetters) (err error) {
-		found[i], err = a.CountDeadLetters(ctx, d.Group)
+	err = each(found, func(i int, d DeadLetters) (err error) {
+		if found[i], err = a.CountDeadLetters(ctx, d.Group); answered(err, remoting.ResponseNoPermission) {
+			found[i], err = DeadLetters{}, nil // the user may list the topic, but not see the group
+		}
 		return err
 	})
+	return slices.DeleteFunc(found, func(d DeadLetters) bool { return d.Group == "" }), more, err
 }
 
 // CountDeadLetters counts those of one group.

@@ -33,6 +33,7 @@ type Message struct {
 	Truncated bool `json:"truncated,omitempty"`
 
 	broker string // known if it was read from a queue
+	size   int    // of the body as it is stored
 }
 
 // UniqueKey is the id that the producer gave the message, "" for none.
@@ -82,20 +83,28 @@ func messageOf(m *record.Message, bodyLimit int) Message {
 		Keys:        properties[record.PropertyKeys],
 		Properties:  properties,
 		Compression: compression.Name(m.SysFlag),
+		size:        len(m.Body),
 	}
 	text, err := compression.Body(m, bodyLimit)
 	if err != nil { // some clients mark bodies that they do not compress
 		text, shown.Problem, shown.Compression = m.Body, err.Error(), ""
 	}
-	if bodyLimit > 0 && len(text) > bodyLimit {
-		end := bodyLimit
-		for end > max(0, bodyLimit-utf8.UTFMax) && !utf8.RuneStart(text[end]) {
+	shown.setBody(text, bodyLimit)
+	return shown
+}
+
+// Cut keeps only the first bytes of the body.
+func (m *Message) Cut(limit int) { m.setBody([]byte(m.Body[:min(len(m.Body), limit+1)]), limit) }
+
+func (m *Message) setBody(text []byte, limit int) {
+	if limit > 0 && len(text) > limit {
+		end := limit
+		for end > max(0, limit-utf8.UTFMax) && !utf8.RuneStart(text[end]) {
 			end-- // half a character would make a text binary
 		}
-		text, shown.Truncated = text[:end], true
+		text, m.Truncated = text[:end], true
 	}
-	if shown.Body = string(text); !utf8.Valid(text) {
-		shown.BodyBase64 = []byte(shown.Body)
+	if m.Body, m.BodyBase64 = string(text), nil; !utf8.Valid(text) {
+		m.BodyBase64 = []byte(m.Body)
 	}
-	return shown
 }

@@ -3,10 +3,10 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -56,7 +56,7 @@ func (a *Admin) Timers(ctx context.Context, topic string, limit int) (Timers, er
 func (a *Admin) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
 	resp, err := a.ask(ctx, "", remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle)
 	if answered(err, remoting.ResponseIllegalOperation) {
-		return "", errors.New(resp.Remark) // a text for people
+		return "", &client.Refusal{Code: resp.Code, Remark: resp.Remark} // a text for people
 	} else if err != nil {
 		return "", err
 	}
