@@ -19,10 +19,10 @@ import (
 
 // securityPage has the commands and settings of docs/security.md.
 type securityPage struct {
-	create  string   // makes the nodes' folders
-	restart string   // restarts a node
-	steps   []string // raftmq.yaml, for turning security on in a running cluster
-	exports []string // for tools: once TLS is required, and once a user is
+	create   string   // makes the nodes' folders
+	settings string   // raftmq.yaml, for turning security on in a running cluster
+	export   string   // for tools, once nodes require keys
+	modes    []string // enforce TLS between nodes, TLS for clients, and access control
 }
 
 var fence = regexp.MustCompile("(?ms)^ *```([a-z]*)\n(.*?)^ *```$")
@@ -36,17 +36,20 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 	_, section, ok := strings.Cut(string(text), "\n## A running cluster\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, m := range fence.FindAllStringSubmatch(section, -1) {
-		switch block := strings.TrimSpace(regexp.MustCompile(`(?m)^ +`).ReplaceAllString(m[2], "")); {
-		case m[1] == "yaml":
-			p.steps = append(p.steps, block)
-		case strings.HasPrefix(block, "export "):
-			p.exports = append(p.exports, strings.TrimPrefix(block, "export "))
-		default:
-			p.restart = block
+		block := strings.TrimSpace(regexp.MustCompile(`(?m)^ +`).ReplaceAllString(m[2], ""))
+		if m[1] == "yaml" {
+			p.settings = block
+		}
+		for line := range strings.SplitSeq(block, "\n") {
+			if strings.HasPrefix(line, "export RAFTMQ_TLS_CA") {
+				p.export = strings.TrimPrefix(line, "export ")
+			} else if strings.HasPrefix(line, "raftmq security mode ") {
+				p.modes = append(p.modes, line)
+			}
 		}
 	}
 	p.create = regexp.MustCompile(`(?m)^raftmq security init .*$`).FindString(string(text))
-	if !ok || p.create == "" || p.restart == "" || len(p.exports) != 2 || len(p.steps) != 4 {
+	if !ok || p.create == "" || p.settings == "" || p.export == "" || len(p.modes) != 3 {
 		t.Fatalf("docs/security.md has not what this test types: %+v", p)
 	}
 	return p
@@ -56,7 +59,6 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 type securedCluster struct {
 	t    *testing.T
 	c    *cluster.Cluster
-	page securityPage
 	env  []string // of the commands
 }
 
@@ -95,21 +97,17 @@ func (s *securedCluster) configure(yaml string) {
 		}
 	}
 	for _, n := range append(nodes, leader) {
-		for line := range strings.SplitSeq(s.page.restart, " && ") {
-			if line != "systemctl restart raftmq" {
-				s.run(n, line)
-				continue
-			}
-			ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
-			err := n.Stop(ctx)
-			cancel()
-			if err == nil {
-				err = n.Start()
-			}
-			if err != nil {
-				s.t.Fatal(err)
-			}
+		s.run(n, "raftmq node drain")
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+		err := n.Stop(ctx)
+		cancel()
+		if err == nil {
+			err = n.Start()
 		}
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.run(n, "raftmq cluster wait")
 	}
 }
 
@@ -143,7 +141,7 @@ func TestTurnSecurityOn(t *testing.T) {
 			n.Flags = []string{"--config", filepath.Join(etc, "raftmq.yaml")}
 		}
 	})
-	s := &securedCluster{t: t, c: c, page: page}
+	s := &securedCluster{t: t, c: c}
 	topic := topicName(t)
 	createTopic(t, c, topic, 4)
 	s.run(c.Node("n1"), page.create)
@@ -157,23 +155,23 @@ func TestTurnSecurityOn(t *testing.T) {
 	// These producers ask for routes again as soon as they are refused.
 	s.env = []string{"RAFTMQ_CLIENTS_ASK_EVERY=1s"}
 	load := startLoad(t, c.ClientAddrs(), topic, 0)
-	s.configure(page.steps[0])
-	s.configure(page.steps[1])
+	s.configure(page.settings)
+	n1 := c.Node("n1")
+	s.env = strings.Fields(s.here(page.export, n1))
+	s.run(n1, page.modes[0])
 	load.noFailure(t, "plain text")
 
 	load = startLoad(t, c.ClientAddrs(), topic, 2, producer.WithTls(true))
-	s.env = []string{s.here(page.exports[0], c.Node("n1"))} // the drain waits for these clients: they ask every 30 s
-	s.configure(page.steps[2])
+	const quiet = " --quiet-for 3s"
+	s.run(n1, page.modes[1]+quiet)
 	load.noFailure(t, "TLS")
 
-	n1 := c.Node("n1")
-	s.env = append(s.env, s.here(page.exports[1], n1))
 	_, secret, _ := strings.Cut(s.run(n1, "raftmq user create app"), "secretKey: ")
 	s.run(n1, "raftmq topic create signed")
 	s.run(n1, "raftmq acl set app --topic signed --allow pub")
 	load = startLoad(t, c.ClientAddrs(), "signed", 2, producer.WithTls(true),
 		producer.WithCredentials(primitive.Credentials{AccessKey: "app", SecretKey: strings.Fields(secret)[0]}))
-	s.configure(page.steps[3])
+	s.run(n1, page.modes[2]+quiet)
 	load.noFailure(t, "signed")
 
 	if _, err := c.Node("n1").Status(withTimeout(t, 10*time.Second)); err == nil {
