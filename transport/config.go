@@ -68,6 +68,9 @@ type Guard interface {
 	Reading(buffer, frame int) (allowed int)
 }
 
+// SmallReadBuffer is the size of the read buffer that every connection may have.
+const SmallReadBuffer = remoting.SmallReadBuffer
+
 // Ticket follows a request until it is answered. It is not told if there is no answer, and may be told twice.
 type Ticket interface {
 	Answered(code int32, remark string)

@@ -9,6 +9,9 @@ const LevelExclusive Level = 5
 // LevelOldSecret is the level from which on a user can have two secrets.
 const LevelOldSecret Level = 5
 
+// NodeUser is the access key of the cluster's own nodes. No user can have it.
+const NodeUser = "raftmq-node"
+
 // Types and states of a user (RocketMQ UserType, UserStatus).
 const (
 	UserSuper    = "Super"

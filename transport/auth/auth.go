@@ -1,6 +1,5 @@
-// Package auth is access control on the client ports: it finds out who sent a request, and whether
-// that user may have it carried out, before the request's handler runs. One table (rules.go) says
-// what each request code needs; a code that is not in it is refused.
+// Package auth is access control for all protocols: it knows the users, and decides whether one may do something and
+// how much one may hold on a node. Package guard knows what each remoting request needs; Calls serves gRPC.
 //
 // Users and their permissions are replicated tables (fsm/metadata), so every node decides by
 // itself, as of what it has applied. Their secrets are sealed with the cluster key, since
@@ -16,13 +15,11 @@ package auth
 import (
 	"crypto/rand"
 	"fmt"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"raftmq/fsm/metadata"
-	"raftmq/transport"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -70,12 +67,12 @@ type Access struct {
 	stats    counters
 	refused  refusalLog
 	outdated refusalLog // of clients with an old secret
-	// sealing has an element while a user's secret is being changed on this node; see lockSecrets.
+	// sealing has an element while a user's secret is being changed on this node; see LockSecrets.
 	sealing chan struct{}
 
 	mode        atomic.Pointer[Mode]
 	modeChanges atomic.Uint64
-	guards      sync.Map // *guard → nil: those of the open connections
+	sessions    sync.Map // *Session → nil: those of the open connections
 	waiting     unauthenticated
 	usages      sync.Map     // name → *usage
 	userConns   atomic.Int64 // of all users with limits
@@ -110,30 +107,8 @@ func New(cfg Config) (*Access, error) {
 	return a, nil
 }
 
-// Guard is the transport.Config.Guard of the node's servers, nil when it has no users. They must call Closed.
-func (a *Access) Guard() func(*transport.Conn) transport.Guard {
-	if a.cfg.Key == nil {
-		return nil
-	}
-	return func(c *transport.Conn) transport.Guard {
-		g := a.guard(c.RemoteAddr().Addr())
-		g.conn = c
-		a.guards.Store(g, nil)
-		g.pending = a.waiting.add(c)
-		return g
-	}
-}
-
-// Closed forgets a connection that has ended (transport.Server.OnClose).
-func Closed(c *transport.Conn) {
-	if g, ok := c.Guard().(*guard); ok {
-		g.pending.remove()
-		g.leave()
-		g.access.guards.Delete(g)
-	}
-}
-
-func (a *Access) guard(from netip.Addr) *guard { return &guard{access: a, from: from} }
+// Config returns what the Access was made with. Callers do not change it.
+func (a *Access) Config() *Config { return &a.cfg }
 
 // user returns who has an access key; false when nobody has it.
 func (a *Access) user(accessKey []byte) (*user, bool) {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"raftmq/transport"
-	"raftmq/transport/remoting"
 )
 
 // A gRPC call has no frame and no request code, and the calls of one connection run at the same time. They get the
@@ -21,7 +20,8 @@ import (
 const maxCallAge = 24 * time.Hour
 
 // ErrCatchingUp refuses a call that may be permitted by a change which this node has not applied yet.
-var ErrCatchingUp = errors.New(remarkCatchingUp)
+var ErrCatchingUp = errors.New("access control: this node has not caught up with its cluster and may not know the " +
+	"user or its permissions yet: retry in a moment or ask another node")
 
 // LimitReached is the error of a call that would take its user beyond a limit.
 type LimitReached struct{ Remark string }
@@ -39,7 +39,7 @@ func (c *Credential) signedWith(secret string) bool {
 	mac := hmac.New(sha1.New, []byte(secret))
 	mac.Write([]byte(c.SignedAt))
 	signature, err := hex.DecodeString(c.Signature)
-	return err == nil && hmac.Equal(signature, mac.Sum(nil))
+	return err == nil && hmac.Equal(signature, mac.Sum(nil)) && c.AccessKey != NodeUser // nodes make no calls
 }
 
 // outdated returns why the signed text is not a recent time. Without this check the signature of any recorded frame
@@ -51,24 +51,29 @@ func (c *Credential) outdated(now time.Time) (problem string) {
 		}
 	}
 	return fmt.Sprintf("access control: the call was signed at %s, which is not a time within %.0f hours of this "+
-		"node's clock", shown([]byte(c.SignedAt)), maxCallAge.Hours())
+		"node's clock", Shown([]byte(c.SignedAt)), maxCallAge.Hours())
 }
 
 // Calls checks the calls of one connection. It is safe for concurrent use. nil permits everything.
 type Calls struct {
 	access *Access
 
-	mu    sync.Mutex
-	guard *guard // guarded by mu; nil once the connection has ended
+	mu      sync.Mutex
+	session *Session // guarded by mu; nil once the connection has ended
 }
 
 // Calls returns what checks the calls of a connection, nil if the node has no users. Close must follow before the
 // server reports the connection as closed.
 func (a *Access) Calls(c *transport.Conn) *Calls {
-	if g, ok := c.Guard().(*guard); ok {
-		return &Calls{access: a, guard: g}
+	return sessionOf(c).Calls()
+}
+
+// Calls is Access.Calls for the connection of a session, which may be nil.
+func (s *Session) Calls() *Calls {
+	if s == nil {
+		return nil
 	}
-	return nil
+	return &Calls{access: s.access, session: s}
 }
 
 // Close refuses further calls.
@@ -76,7 +81,7 @@ func (c *Calls) Close() {
 	if c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.guard = nil
+		c.session = nil
 	}
 }
 
@@ -87,8 +92,8 @@ func (c *Calls) Reading(bytes int) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	bytes += remoting.SmallReadBuffer
-	return c.guard != nil && c.guard.Reading(bytes, bytes) > 0
+	bytes += transport.SmallReadBuffer
+	return c.session != nil && c.session.Reading(bytes, bytes) > 0
 }
 
 // Begin finds out who has signed a call. The Call is nil if nothing has to be checked. End must follow.
@@ -98,57 +103,35 @@ func (c *Calls) Begin(name string, credential *Credential) (*Call, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	g := c.guard
-	if g == nil {
+	s := c.session
+	if s == nil {
 		return nil, transport.ErrConnClosed
 	}
-	call := &Call{access: c.access, name: name, signed: credential.AccessKey != ""}
-	q := question{access: c.access, from: g.from, refusal: g.authenticateCall(credential)}
-	if q.refusal == "" {
-		call.signer = g.signed.Load()
+	call := &Call{access: c.access, name: name, accessKey: credential.AccessKey}
+	q := Question{access: c.access, from: s.from, Refusal: credential.outdated(c.access.cfg.Now())}
+	if q.Refusal == "" || credential.AccessKey == "" {
+		q = s.Authenticate([]byte(credential.AccessKey), credential.signedWith)
+	}
+	if q.Refusal == "" {
+		call.signer = s.signed.Load()
 		return call, nil
 	}
 	err := call.decide(&q)
 	if err != nil {
-		g.pending.refused()
+		s.pending.refused()
 	}
 	return nil, err
-}
-
-// authenticateCall is authenticate for a call. Nodes do not make calls.
-func (g *guard) authenticateCall(c *Credential) (problem string) {
-	if c.AccessKey == "" {
-		return remarkUnsigned
-	}
-	a := g.access
-	version := a.cfg.Tables.UsersVersion()
-	u, ok := a.user([]byte(c.AccessKey))
-	if !ok || u.node {
-		u = a.nobody // it takes as long to check
-	}
-	secret := u.secret
-	if ok = c.signedWith(secret); !ok && u.old != "" {
-		secret, ok = u.old, c.signedWith(u.old)
-	}
-	if !ok || u == a.nobody {
-		return fmt.Sprintf("access control: there is no user %s with this secret key", shown([]byte(c.AccessKey)))
-	}
-	if problem := c.outdated(a.cfg.Now()); problem != "" {
-		return problem
-	}
-	g.user, g.version = u, version
-	return g.signIn(secret)
 }
 
 // Call is a call whose user is known. Each of its questions is answered by the permissions of that moment, with nil,
 // a Refusal or ErrCatchingUp. A nil Call may do everything.
 type Call struct {
-	access *Access
-	name   string
-	signed bool
-	signer *Signer
-	held   int // bytes of the user's budget for requests under way
-	parked int // 1 + the bytes that Wait has counted, 0 for none
+	access    *Access
+	name      string
+	accessKey string
+	signer    *Signer
+	held      int // bytes of the user's budget for requests under way
+	parked    int // 1 + the bytes that Wait has counted, 0 for none
 }
 
 // Signer returns who has signed the call.
@@ -173,34 +156,34 @@ func (c *Call) User() (name string, limit int) {
 
 // Describes asks for the route of a topic.
 func (c *Call) Describes(topic string) error {
-	return c.ask(func(q *question) { q.topic([]byte(topic), describe) })
+	return c.ask(func(q *Question) { q.Topic([]byte(topic), Describe) })
 }
 
 // Publishes asks for sending to a topic, and for ending or recalling what was sent.
 func (c *Call) Publishes(topic string) error {
-	return c.ask(func(q *question) { q.topic([]byte(topic), Pub) })
+	return c.ask(func(q *Question) { q.Topic([]byte(topic), Pub) })
 }
 
 // Subscribes asks for consuming topics as a member of a group.
 func (c *Call) Subscribes(group string, topics ...string) error {
-	return c.ask(func(q *question) {
-		q.group([]byte(group), Sub)
+	return c.ask(func(q *Question) {
+		q.Group([]byte(group), Sub)
 		for _, topic := range topics {
-			q.topic([]byte(topic), Sub)
+			q.Topic([]byte(topic), Sub)
 		}
-		q.usesGroup([]byte(group))
+		q.UsesGroup([]byte(group))
 	})
 }
 
 // Receives asks for a message that was found in a topic that HoldsCopies.
 func (c *Call) Receives(m Message) error {
-	if err := c.ask(func(q *question) { q.message(m, Sub) }); err != nil {
+	if err := c.ask(func(q *Question) { q.Message(m, Sub) }); err != nil {
 		return &Refusal{fmt.Sprintf(remarkMessage, c.signer.user.name)}
 	}
 	return nil
 }
 
-func (c *Call) ask(ask func(q *question)) error {
+func (c *Call) ask(ask func(q *Question)) error {
 	if c == nil {
 		return nil
 	}
@@ -209,30 +192,25 @@ func (c *Call) ask(ask func(q *question)) error {
 	return c.decide(&q)
 }
 
-func (c *Call) decide(q *question) error {
+func (c *Call) decide(q *Question) error {
 	a := c.access
 	switch {
-	case q.refusal == "":
+	case q.Refusal == "":
 		return nil
-	case c.signed && a.Enforces() && a.cfg.CaughtUp != nil && !a.cfg.CaughtUp():
+	case a.MayBeOutdated(c.accessKey):
 		return ErrCatchingUp
-	case a.refuseNamed(q, c.name, a.Enforces()):
-		return &Refusal{q.refusal}
+	case a.Refuse(q, c.name, a.Enforces()):
+		return &Refusal{q.Refusal}
 	}
 	return nil
 }
 
 // Hold counts the call as under way with the bytes of its request, or returns LimitReached. It may be called once.
-func (c *Call) Hold(bytes int) error {
-	if c == nil || c.signer.usage == nil || !c.access.Enforces() {
-		return nil
+func (c *Call) Hold(bytes int) (err error) {
+	if c != nil {
+		c.held, err = c.access.Hold(c.signer, bytes)
 	}
-	bytes = max(bytes, minUnderWay)
-	if !c.signer.usage.underWay.take(bytes, roomWait) {
-		return &LimitReached{c.access.OverLimit(c.signer.usage.name, limitUnderWay)}
-	}
-	c.held = bytes
-	return nil
+	return err
 }
 
 // Wait counts a call that stays open as a waiting pull, or returns LimitReached. It may be called once.
@@ -252,9 +230,7 @@ func (c *Call) End() {
 	if c == nil {
 		return
 	}
-	if c.held > 0 {
-		c.signer.usage.underWay.give(c.held)
-	}
+	c.access.Release(c.signer, c.held)
 	if c.parked > 0 {
 		c.access.Unpark(c.signer, c.parked-1)
 	}

@@ -11,11 +11,11 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"raftmq/transport/remoting"
+	"raftmq/fsm/command"
 )
 
 // NodeUser is the access key of the cluster's own nodes.
-const NodeUser = remoting.NodeUser
+const NodeUser = command.NodeUser
 
 // KeySize is the length of a cluster key in bytes.
 const KeySize = 32

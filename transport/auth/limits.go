@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"hash/maphash"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"raftmq/transport"
-	"raftmq/transport/remoting"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -33,11 +31,6 @@ const (
 	// maxNew bounds the topics, groups and queues that do not exist and that a user uses within newWindow.
 	maxNew    = 10_000
 	newWindow = time.Hour
-
-	// Bounds of a request that is no send. Decoding takes many times the bytes of a small JSON object.
-	maxHeader  = 64 << 10
-	maxBody    = 2 << 20
-	maxObjects = 20_000
 
 	// roomWait is how long a connection waits for other ones of its user to give bytes back.
 	roomWait = 3 * time.Second
@@ -115,17 +108,17 @@ func (a *Access) OverLimit(user, limit string) (remark string) {
 }
 
 // countAs makes the connection one of a user's, or returns why the user may have no further one. to may be nil.
-func (g *guard) countAs(to *usage) (problem string) {
-	if to == g.usage {
+func (s *Session) countAs(to *usage) (problem string) {
+	if to == s.usage {
 		return ""
 	}
-	a := g.access
-	g.leave()
+	a := s.access
+	s.leave()
 	if to == nil {
 		return ""
 	}
 	own, all := to.conns.Add(1), a.userConns.Add(1)
-	g.usage = to
+	s.usage = to
 	_, oneUser, allUsers := connectionLimits(a.cfg.MaxConns)
 	switch {
 	case !a.Enforces():
@@ -137,88 +130,86 @@ func (g *guard) countAs(to *usage) (problem string) {
 	default:
 		return ""
 	}
-	g.leave()
-	g.surplus = true
+	s.leave()
+	s.surplus = true
 	return a.OverLimit(to.name, problem)
 }
 
 // leave gives back what the connection holds of its user's limits.
-func (g *guard) leave() {
-	if g.usage == nil {
+func (s *Session) leave() {
+	if s.usage == nil {
 		return
 	}
-	g.usage.conns.Add(-1)
-	g.access.userConns.Add(-1)
-	g.usage.reading.give(g.reserved)
-	g.usage, g.reserved = nil, 0
+	s.usage.conns.Add(-1)
+	s.access.userConns.Add(-1)
+	s.usage.reading.give(s.reserved)
+	s.usage, s.reserved = nil, 0
 }
 
 // Reading implements transport.Guard. A frame's whole size is taken before it is read, so that connections which have
 // begun one never wait for each other.
-func (g *guard) Reading(buffer, frame int) (allowed int) {
-	const small = remoting.SmallReadBuffer
-	if g.surplus { // its refusal has been written
-		_ = g.conn.Close()
+func (s *Session) Reading(buffer, frame int) (allowed int) {
+	const small = transport.SmallReadBuffer
+	if s.surplus { // its refusal has been written
+		_ = s.conn.Close()
 		return buffer
 	}
-	if g.usage == nil {
-		g.pending.holds(buffer)
+	if s.usage == nil {
+		s.pending.holds(buffer)
 		return buffer
 	}
-	b := &g.usage.reading
+	b := &s.usage.reading
 	needed, wanted := max(frame, small), max(buffer, frame)
 	if wanted > needed && b.used.Load() > maxReading/2 {
 		wanted = needed
 	}
-	if more := wanted - small - g.reserved; more > 0 && !b.take(more, 0) {
+	if more := wanted - small - s.reserved; more > 0 && !b.take(more, 0) {
 		wanted = needed
-		if more = needed - small - g.reserved; more > 0 && !g.access.Enforces() {
+		if more = needed - small - s.reserved; more > 0 && !s.access.Enforces() {
 			return buffer
 		} else if more > 0 && !b.take(more, roomWait) {
-			g.access.OverLimit(g.usage.name, fmt.Sprintf("%d MiB of requests that are being read", maxReading>>20))
+			s.access.OverLimit(s.usage.name, fmt.Sprintf("%d MiB of requests that are being read", maxReading>>20))
 			return 0
 		}
 	}
-	if less := g.reserved - (wanted - small); less > 0 {
+	if less := s.reserved - (wanted - small); less > 0 {
 		b.give(less)
 	}
-	g.reserved = wanted - small
+	s.reserved = wanted - small
 	return wanted
-}
-
-// headerSize is about how many bytes a request's header takes.
-func headerSize(cmd *remoting.Command) int {
-	n := len(cmd.Remark)
-	for i := range cmd.Ext {
-		n += len(cmd.Ext[i].Key) + len(cmd.Ext[i].Value)
-	}
-	return n
-}
-
-// WithinLimits reports whether a JSON body that a user with limits has sent may be decoded.
-func WithinLimits(body []byte) bool {
-	return len(body) <= maxBody && bytes.Count(body, []byte{'{'}) <= maxObjects
-}
-
-// oversize returns why a request of a user with limits is larger than those of any real client.
-func (g *guard) oversize(cmd *remoting.Command, r *rule) (problem string) {
-	switch {
-	case r.sends || g.usage == nil:
-		return ""
-	case headerSize(cmd) > maxHeader:
-		problem = fmt.Sprintf("%d KiB for the header of a request", maxHeader>>10)
-	case !WithinLimits(cmd.Body):
-		problem = fmt.Sprintf("%d MiB and %d groups, subscriptions or queues for a request that is no send",
-			maxBody>>20, maxObjects)
-	default:
-		return ""
-	}
-	return g.access.OverLimit(g.usage.name, problem)
 }
 
 // PopWeight is added to the size of a waiting pop's expression, so that it counts as five pulls. One user can then have
 // half of the pops that may wait.
 const PopWeight = 4 * parkedUnit
+
+// Hold counts a request as under way with its bytes. It returns how many to Release, or LimitReached.
+func (a *Access) Hold(s *Signer, bytes int) (held int, err error) {
+	if s == nil || s.usage == nil || !a.Enforces() {
+		return 0, nil
+	}
+	if held = max(bytes, minUnderWay); !s.usage.underWay.take(held, roomWait) {
+		limit := fmt.Sprintf("%d requests or %d MiB under way", maxUnderWay/minUnderWay, maxUnderWay>>20)
+		return 0, &LimitReached{a.OverLimit(s.usage.name, limit)}
+	}
+	return held, nil
+}
+
+// Release undoes Hold.
+func (a *Access) Release(s *Signer, held int) {
+	if held > 0 {
+		s.usage.underWay.give(held)
+	}
+}
+
+// Decode calls a function that decodes a body. A user with limits decodes one body at a time.
+func (s *Session) Decode(decode func()) {
+	if s.usage != nil {
+		s.usage.decoding.Lock()
+		defer s.usage.decoding.Unlock()
+	}
+	decode()
+}
 
 // Park counts a pull with a filter expression of some bytes as parked, or returns a Refusal. Unpark must follow.
 func (a *Access) Park(s *Signer, expression int) error {
@@ -241,7 +232,7 @@ func (a *Access) Unpark(s *Signer, expression int) {
 
 // Member returns the user of a request that puts its connection into groups, and how many bytes the places of that
 // user's clients in groups may take, 0 for any number.
-func (a *Access) Member(cmd *remoting.Command, c *transport.Conn) (name string, limit int) {
+func (a *Access) Member(cmd Request, c *transport.Conn) (name string, limit int) {
 	q, ok := a.asker(cmd)
 	switch {
 	case !ok:
@@ -262,7 +253,7 @@ type newName struct {
 }
 
 // uses counts a new name, and refuses the request if the user has used too many.
-func (q *question) uses(name newName) {
+func (q *Question) uses(name newName) {
 	u, now, hash := q.access.usageOf(q.user), q.access.cfg.Now(), maphash.Comparable(nameSeed, name)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -273,11 +264,12 @@ func (q *question) uses(name newName) {
 		u.fresh[hash] = struct{}{}
 		return
 	}
-	q.refusal = q.access.OverLimit(u.name, fmt.Sprintf("%d new topics, groups and queues per hour", maxNew))
+	q.Refusal = q.access.OverLimit(u.name, fmt.Sprintf("%d new topics, groups and queues per hour", maxNew))
 }
 
-func (q *question) usesTopic(name []byte) {
-	if q.decided() {
+// UsesTopic counts a topic that does not exist.
+func (q *Question) UsesTopic(name []byte) {
+	if q.Decided() {
 		return
 	}
 	if _, ok := q.access.cfg.Tables.TopicBytes(name); !ok {
@@ -285,8 +277,9 @@ func (q *question) usesTopic(name []byte) {
 	}
 }
 
-func (q *question) usesGroup(name []byte) {
-	if q.decided() {
+// UsesGroup counts a group that does not exist.
+func (q *Question) UsesGroup(name []byte) {
+	if q.Decided() {
 		return
 	}
 	if _, ok := q.access.cfg.Tables.GroupBytes(name); !ok {
@@ -294,9 +287,9 @@ func (q *question) usesGroup(name []byte) {
 	}
 }
 
-// usesQueue counts a group's offset or lock of a queue that this broker does not have. broker may be "" for this one.
-func (q *question) usesQueue(group, topic []byte, broker string, id int32) {
-	if q.usesGroup(group); q.decided() {
+// UsesQueue counts a group's offset or lock of a queue that this broker does not have. broker may be "" for this one.
+func (q *Question) UsesQueue(group, topic []byte, broker string, id int32) {
+	if q.UsesGroup(group); q.Decided() {
 		return
 	}
 	t, ok := q.access.cfg.Tables.TopicBytes(topic)

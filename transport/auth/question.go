@@ -9,13 +9,29 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// question is whether a user may do all that one request needs. The first thing that is not permitted is its refusal.
-type question struct {
-	access  *Access
-	user    *user
-	from    netip.Addr
-	refusal string
+// Question is whether a user may do all that one request needs. Its methods ask for one thing each, and the first one
+// that is not permitted sets Refusal.
+type Question struct {
+	Refusal string
+
+	access *Access
+	user   *user // nil if it is not known who has signed
+	from   netip.Addr
 }
+
+// User returns the name of the user, or "" if it is not known.
+func (q *Question) User() string {
+	if q.user == nil {
+		return ""
+	}
+	return q.user.name
+}
+
+// ByNode reports whether a node of the cluster asks.
+func (q *Question) ByNode() bool { return q.user != nil && q.user.node }
+
+// Replies asks for sending a reply, which is pushed into another client whatever topic it names.
+func (q *Question) Replies() { q.Topic([]byte(q.access.cfg.ClusterName+record.ReplySuffix), Pub) }
 
 // toolsGroup is the group of RocketMQ's and RaftMQ's tools (MixAll.TOOLS_CONSUMER_GROUP).
 const toolsGroup = "TOOLS_CONSUMER"
@@ -33,20 +49,20 @@ type ruling struct {
 	do   Action
 }
 
-func (q *question) rule(k kind, name []byte, do Action) ruling {
+func (q *Question) rule(k kind, name []byte, do Action) ruling {
 	return ruling{q.user.decide(k, name, do, q.from), k, name, do}
 }
 
-// topic asks for a topic.
-func (q *question) topic(name []byte, do Action) {
-	if !q.decided() {
+// Topic asks for a topic.
+func (q *Question) Topic(name []byte, do Action) {
+	if !q.Decided() {
 		q.settle(q.ruleTopic(name, do))
 	}
 }
 
 // ruleTopic decides about a topic. A permission for all topics does not reach into those that hold the messages of
 // others: a retry topic belongs to its group, and so does a dead letter topic unless a permission names it.
-func (q *question) ruleTopic(name []byte, do Action) ruling {
+func (q *Question) ruleTopic(name []byte, do Action) ruling {
 	if of, ok := bytes.CutPrefix(name, retryPrefix); ok {
 		return q.ruleRetry(of, do)
 	}
@@ -72,7 +88,7 @@ func (q *question) ruleTopic(name []byte, do Action) ruling {
 
 // ruleRetry decides about the retry topic of a group. If there is no such group, the name may be that of a retry topic
 // of POP: a group, "_" and a topic. Whoever may consume as that group may read it.
-func (q *question) ruleRetry(of []byte, do Action) ruling {
+func (q *Question) ruleRetry(of []byte, do Action) ruling {
 	r, tables := q.rule(group, of, ofRetry(do)), q.access.cfg.Tables
 	if r.verdict == allowed || do&Read == 0 {
 		return r
@@ -153,10 +169,10 @@ func PlaceOf(v record.View) Message {
 	return m
 }
 
-// message asks for a stored message. A copy needs the permission for the topic that it was sent to. A permission that
+// Message asks for a stored message. A copy needs the permission for the topic that it was sent to. A permission that
 // names the place of the copy is enough too, unless another one denies that topic by name.
-func (q *question) message(m Message, do Action) {
-	if q.decided() {
+func (q *Question) Message(m Message, do Action) {
+	if q.Decided() {
 		return
 	}
 	r := q.ruleTopic(m.Topic, do)
@@ -177,16 +193,17 @@ func (q *question) message(m Message, do Action) {
 	q.settle(r)
 }
 
-func (q *question) group(name []byte, do Action) {
-	if !q.decided() {
+// Group asks for a consumer group.
+func (q *Question) Group(name []byte, do Action) {
+	if !q.Decided() {
 		q.settle(q.rule(group, name, do))
 	}
 }
 
-// reader asks for the group under which a client reads. Every user may read under the tools' group, unless a permission
+// Reader asks for the group under which a client reads. Every user may read under the tools' group, unless a permission
 // says otherwise; the topic decides then.
-func (q *question) reader(name []byte, do Action) {
-	if q.decided() {
+func (q *Question) Reader(name []byte, do Action) {
+	if q.Decided() {
 		return
 	}
 	r := q.rule(group, name, do)
@@ -195,29 +212,31 @@ func (q *question) reader(name []byte, do Action) {
 	}
 }
 
-func (q *question) cluster(do Action) {
-	if !q.decided() {
+// Cluster asks for the cluster.
+func (q *Question) Cluster(do Action) {
+	if !q.Decided() {
 		q.settle(q.rule(cluster, []byte(q.access.cfg.ClusterName), do))
 	}
 }
 
-// administrator asks for what only a Super user may do.
-func (q *question) administrator() {
-	if !q.decided() {
-		q.refusal = fmt.Sprintf("access control: this needs an administrator, user %s is none", q.user.name)
+// Administrator asks for what only a Super user may do.
+func (q *Question) Administrator() {
+	if !q.Decided() {
+		q.Refusal = fmt.Sprintf("access control: this needs an administrator, user %s is none", q.user.name)
 	}
 }
 
-// onlyNodes asks for what only a node of the cluster may do.
-func (q *question) onlyNodes() {
+// OnlyNodes asks for what only a node of the cluster may do.
+func (q *Question) OnlyNodes() {
 	if !q.user.node {
-		q.refusal = fmt.Sprintf("access control: only nodes of the cluster may do this, user %s is none", q.user.name)
+		q.Refusal = fmt.Sprintf("access control: only nodes of the cluster may do this, user %s is none", q.user.name)
 	}
 }
 
-func (q *question) decided() bool { return q.refusal != "" || q.user.super || q.user.node }
+// Decided reports whether asking for more can no longer change the answer.
+func (q *Question) Decided() bool { return q.Refusal != "" || q.user.super || q.user.node }
 
-func (q *question) settle(r ruling) {
+func (q *Question) settle(r ruling) {
 	why := "no permission for it"
 	switch r.verdict {
 	case allowed:
@@ -227,8 +246,17 @@ func (q *question) settle(r ruling) {
 	case unnamed:
 		why = "it has messages of all topics, so it needs a permission with its own name"
 	}
-	q.refusal = fmt.Sprintf("access control: user %s may not %s %s %s from %s: %s", q.user.name, r.do, lower[r.kind],
-		shown(r.name), q.from, why)
+	q.Refusal = fmt.Sprintf("access control: user %s may not %s %s %s from %s: %s", q.user.name, r.do, lower[r.kind],
+		Shown(r.name), q.from, why)
 }
 
 var lower = [kinds]string{"cluster", "topic", "group"}
+
+// Shown cuts a name of any length for a log line or a refusal.
+func Shown(name []byte) string {
+	const most = 64
+	if len(name) > most {
+		return fmt.Sprintf("%q…", name[:most])
+	}
+	return string(name)
+}

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"raftmq/transport/remoting"
 )
 
 // Stats are counters since the start of the node.
@@ -35,13 +33,8 @@ func (a *Access) usedOldSecret(name string, from netip.Addr) {
 	}
 }
 
-// refuse counts and logs a refusal, and reports whether it is one: permissive mode serves the request.
-func (a *Access) refuse(q *question, code int32) bool {
-	return a.refuseNamed(q, remoting.RequestCodeName(code), a.Enforces() || rules[code].always)
-}
-
-// refuseNamed is refuse for a request of any protocol. It returns enforced.
-func (a *Access) refuseNamed(q *question, request string, enforced bool) bool {
+// Refuse counts and logs the refusal of a question. It returns enforced: without that, the request is served.
+func (a *Access) Refuse(q *Question, request string, enforced bool) bool {
 	if enforced {
 		a.stats.refused.Add(1)
 	} else {
@@ -50,12 +43,12 @@ func (a *Access) refuseNamed(q *question, request string, enforced bool) bool {
 			a.cfg.OnPassed()
 		}
 	}
-	if ok, before := a.refused.first(q.refusal, a.cfg.Now()); ok {
+	if ok, before := a.refused.first(q.Refusal, a.cfg.Now()); ok {
 		text := "refused a request"
 		if !enforced {
 			text = "served a request that --access-control enforcing refuses"
 		}
-		a.logger.Warn(text, "request", request, "from", q.from, "reason", q.refusal, "not-logged-before", before)
+		a.logger.Warn(text, "request", request, "from", q.from, "reason", q.Refusal, "not-logged-before", before)
 	}
 	return enforced
 }

@@ -12,6 +12,9 @@ import (
 // The cluster key is rotated in three steps, each on all nodes: they accept the new key, they use it, they drop the
 // old one. After the second the leader seals all users' secrets again.
 
+// Proposer has one change committed and applied, and returns what the tables say to it.
+type Proposer func(ctx context.Context, kind command.Kind, payload any) error
+
 // ToReseal lists the users whose secrets are sealed with another of the cluster's keys than the first.
 func (a *Access) ToReseal() (names []string) {
 	if len(a.cfg.Key.ring.Load().seals) == 1 {
@@ -58,10 +61,10 @@ func (a *Access) Reseal(ctx context.Context, propose Proposer) error {
 // reseal must not bring back a secret that an administrator replaces meanwhile. The lock keeps new changes out. A
 // change whose request has timed out may still be in flight, so an empty change is applied before the secret is read.
 func (a *Access) reseal(ctx context.Context, propose Proposer, name string) error {
-	if err := a.lockSecrets(ctx); err != nil {
+	if err := a.LockSecrets(ctx); err != nil {
 		return err
 	}
-	defer a.unlockSecrets()
+	defer a.UnlockSecrets()
 	put := command.UserPut{User: command.User{Name: name}, Millis: a.cfg.Now().UnixMilli()}
 	if err := propose(ctx, command.KindUserPut, put); err != nil {
 		return err
@@ -81,8 +84,8 @@ func (a *Access) reseal(ctx context.Context, propose Proposer, name string) erro
 	return propose(ctx, command.KindUserPut, put)
 }
 
-// lockSecrets waits until no other goroutine changes a user's secret, or until ctx ends.
-func (a *Access) lockSecrets(ctx context.Context) error {
+// LockSecrets waits until no other goroutine changes a user's secret, or until ctx ends.
+func (a *Access) LockSecrets(ctx context.Context) error {
 	select {
 	case a.sealing <- struct{}{}:
 		return nil
@@ -91,4 +94,5 @@ func (a *Access) lockSecrets(ctx context.Context) error {
 	}
 }
 
-func (a *Access) unlockSecrets() { <-a.sealing }
+// UnlockSecrets undoes LockSecrets.
+func (a *Access) UnlockSecrets() { <-a.sealing }

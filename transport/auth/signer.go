@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"raftmq/transport"
-	"raftmq/transport/remoting"
 )
 
 // A request is checked when it arrives, but some things outlast it: a parked pull, a consumer's place in its group, a
@@ -23,8 +22,8 @@ type Signer struct {
 
 // SignerOf returns who has signed the newest request of a connection: for an inline handler, its own request.
 func SignerOf(c *transport.Conn) *Signer {
-	if g, ok := c.Guard().(*guard); ok {
-		return g.signed.Load()
+	if s := sessionOf(c); s != nil {
+		return s.Signer()
 	}
 	return nil
 }
@@ -38,14 +37,14 @@ func (a *Access) UserOf(c *transport.Conn) string {
 }
 
 // again returns the question of a signer as the tables are now. It is refused if the signature would be.
-func (a *Access) again(s *Signer) question {
+func (a *Access) again(s *Signer) Question {
 	if s == nil {
-		return question{access: a, user: a.nobody, refusal: remarkUnsigned}
+		return Question{access: a, user: a.nobody, Refusal: remarkUnsigned}
 	}
-	q := question{access: a, user: s.user, from: s.from}
+	q := Question{access: a, user: s.user, from: s.from}
 	if s.user.node {
 		if !slices.Contains(a.cfg.Key.ring.Load().nodeSecrets, s.secret) {
-			q.refusal = "access control: the cluster key of this request was removed"
+			q.Refusal = "access control: the cluster key of this request was removed"
 		}
 		return q
 	}
@@ -55,10 +54,13 @@ func (a *Access) again(s *Signer) question {
 	if now, ok := a.user([]byte(s.user.name)); ok && !now.disabled && now.signsWith(s.secret) {
 		q.user = now
 	} else {
-		q.refusal = "access control: user " + s.user.name + " or its secret key is no longer valid"
+		q.Refusal = "access control: user " + s.user.name + " or its secret key is no longer valid"
 	}
 	return q
 }
+
+// pullRequest names a read in the log.
+const pullRequest = "PULL_MESSAGE"
 
 // StillPulls returns a Refusal if a pull that was parked would be refused now.
 func (a *Access) StillPulls(s *Signer, group, topic []byte) error {
@@ -66,12 +68,12 @@ func (a *Access) StillPulls(s *Signer, group, topic []byte) error {
 		return nil
 	}
 	q := a.again(s)
-	q.reader(group, Sub)
-	q.topic(topic, Sub)
-	if q.refusal == "" || !a.refuse(&q, remoting.RequestPullMessage) {
+	q.Reader(group, Sub)
+	q.Topic(topic, Sub)
+	if q.Refusal == "" || !a.Refuse(&q, pullRequest, true) {
 		return nil
 	}
-	return &Refusal{q.refusal}
+	return &Refusal{q.Refusal}
 }
 
 // MayPull is May for a message that a pull has found in a topic that HoldsCopies.
@@ -80,8 +82,8 @@ func (a *Access) MayPull(s *Signer, m Message) error {
 		return nil // the pull itself was decided
 	}
 	q := a.again(s)
-	q.message(m, Sub)
-	return q.aboutMessage(remoting.RequestPullMessage)
+	q.Message(m, Sub)
+	return q.aboutMessage(pullRequest)
 }
 
 // Reaches reports whether a message may be sent to a client that has not asked for it: whether its
@@ -91,13 +93,13 @@ func (a *Access) Reaches(s *Signer, do Action, m Message) bool {
 		return true
 	}
 	q := a.again(s)
-	q.message(m, do)
-	return q.refusal == ""
+	q.Message(m, do)
+	return q.Refusal == ""
 }
 
 // SignedIn reports whether the user and the secret of a signer are still valid.
 func (a *Access) SignedIn(s *Signer) bool {
-	return !a.Enforces() || a.again(s).refusal == ""
+	return !a.Enforces() || a.again(s).Refusal == ""
 }
 
 // Consumes reports whether a user at an address may be a member of a group that subscribes to topics.
@@ -109,14 +111,14 @@ func (a *Access) Consumes(name string, from netip.Addr, group string, topics []s
 	if !ok || u.disabled {
 		return false
 	}
-	q := question{access: a, user: u, from: from}
-	q.reader([]byte(group), Sub)
+	q := Question{access: a, user: u, from: from}
+	q.Reader([]byte(group), Sub)
 	for _, t := range topics {
 		if group != toolsGroup { // its members have nothing in common
-			q.topic([]byte(t), Sub)
+			q.Topic([]byte(t), Sub)
 		}
 	}
-	return q.refusal == ""
+	return q.Refusal == ""
 }
 
 // CloseRevoked closes the connections whose user was deleted or disabled, or whose secret was replaced. Those of
@@ -126,11 +128,11 @@ func (a *Access) CloseRevoked() {
 		return
 	}
 	closed := map[string]int{}
-	for key := range a.guards.Range {
-		g := key.(*guard)
-		if s := g.signed.Load(); s != nil && !s.user.node && a.again(s).refusal != "" {
+	for key := range a.sessions.Range {
+		session := key.(*Session)
+		if s := session.Signer(); s != nil && !s.user.node && a.again(s).Refusal != "" {
 			closed[s.user.name]++
-			_ = g.conn.Close() // the answers that are queued were permitted
+			_ = session.conn.Close() // the answers that are queued were permitted
 		}
 	}
 	for name, n := range closed {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/transport/remoting"
+	"raftmq/transport"
 )
 
 // authenticateWithin is how long a connection may stay open without a validly signed request. It equals the server's
@@ -32,8 +32,8 @@ type unauthenticated struct {
 	bytes int       // guarded by mu: sum over conns
 }
 
-// connection is what access control needs of a transport.Conn.
-type connection interface {
+// Connection is what access control needs of a transport.Conn.
+type Connection interface {
 	Close() error
 	// Abort is for peers that may linger: their connections would still count for the server's limit.
 	Abort()
@@ -42,7 +42,7 @@ type connection interface {
 // pendingConn is a connection that has not sent a signed request yet.
 type pendingConn struct {
 	of     *unauthenticated
-	conn   connection
+	conn   Connection
 	buffer int           // of its reader, which alone uses the field
 	place  *list.Element // guarded by of.mu; nil once it is removed
 	bytes  int           // guarded by of.mu: buffer and refusals
@@ -50,8 +50,8 @@ type pendingConn struct {
 }
 
 // add registers a new connection.
-func (u *unauthenticated) add(conn connection) *pendingConn {
-	n := &pendingConn{of: u, conn: conn, buffer: remoting.SmallReadBuffer}
+func (u *unauthenticated) add(conn Connection) *pendingConn {
+	n := &pendingConn{of: u, conn: conn, buffer: transport.SmallReadBuffer}
 	limit, _, _ := connectionLimits(u.access.cfg.MaxConns)
 	u.mu.Lock()
 	n.place, n.timer = u.conns.PushBack(n), time.AfterFunc(authenticateWithin, n.expire)

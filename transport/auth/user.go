@@ -31,10 +31,10 @@ const separately Action = All + 1
 const (
 	// Read is what shows messages.
 	Read = Sub | Get
-	// describe is what shows routes, settings, offsets and statistics: whoever uses a topic may see them.
-	describe = Pub | Sub | Get | separately
-	// describeGroup is the same for a group, to which nobody publishes.
-	describeGroup = describe &^ Pub
+	// Describe is what shows routes, settings, offsets and statistics: whoever uses a topic may see them.
+	Describe = Pub | Sub | Get | separately
+	// DescribeGroup is the same for a group, to which nobody publishes.
+	DescribeGroup = Describe &^ Pub
 )
 
 var actionNames = []struct {

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"raftmq/transport/remoting"
 )
 
 // A user of the web console signs no frames. The console's node checks each request that it sends for him by the same
@@ -74,20 +72,20 @@ func (a *Access) visitor(name, print string, from netip.Addr) (*Visitor, error) 
 	at := slices.IndexFunc(secrets, func(secret string) bool {
 		return secret != "" && subtle.ConstantTimeCompare([]byte(fingerprint(secret)), []byte(print)) == 1
 	})
-	q := question{access: a, from: from}
+	q := Question{access: a, from: from}
 	switch {
 	case at < 0 || u == a.nobody:
-		q.refusal = fmt.Sprintf("access control: there is no user %s with this secret key", shown([]byte(name)))
+		q.Refusal = fmt.Sprintf("access control: there is no user %s with this secret key", Shown([]byte(name)))
 	case u.disabled:
-		q.refusal = fmt.Sprintf("access control: user %s is disabled", name)
+		q.Refusal = fmt.Sprintf("access control: user %s is disabled", name)
 	default:
 		return &Visitor{a, &Signer{user: u, version: version, secret: secrets[at], from: from}}, nil
 	}
 	if a.cfg.CaughtUp != nil && !a.cfg.CaughtUp() {
 		return nil, ErrCatchingUp
 	}
-	a.refuseNamed(&q, "console", true)
-	return nil, &Refusal{q.refusal}
+	a.Refuse(&q, "console", true)
+	return nil, &Refusal{q.Refusal}
 }
 
 // Visitor is a user who has signed in to the console. His permissions of the moment decide, in every mode.
@@ -99,46 +97,37 @@ type Visitor struct {
 // Name returns the user's name.
 func (v *Visitor) Name() string { return v.signer.user.name }
 
-// Forward returns a request as the node may send it for the user, or a Refusal. cmd is not changed.
-func (v *Visitor) Forward(cmd *remoting.Command) (*remoting.Command, error) {
-	q, name := v.access.again(v.signer), remoting.RequestCodeName(cmd.Code)
-	if r, known := rules[cmd.Code]; !known {
-		q.refusal = "access control: request " + name + " has no rule"
-	} else if q.refusal == "" {
-		r.ask(&q, cmd)
-	}
-	if q.refusal != "" {
-		v.access.refuseNamed(&q, name, true)
-		return nil, &Refusal{q.refusal}
-	}
-	named := *cmd
-	named.Ext = append(slices.Clip(cmd.Ext),
-		remoting.Field{Key: UserField, Value: fmt.Appendf(nil, "%s %s", v.signer.from, v.Name())})
-	return &named, nil
+// Question returns the user's question by the permissions of this moment.
+func (v *Visitor) Question() Question { return v.access.again(v.signer) }
+
+// Refuse counts and logs a refusal, and returns it as an error.
+func (v *Visitor) Refuse(q *Question, request string) error {
+	v.access.Refuse(q, request, true)
+	return &Refusal{q.Refusal}
 }
 
-func (v *Visitor) may(ask func(q *question)) bool {
-	q := v.access.again(v.signer)
+func (v *Visitor) may(ask func(q *Question)) bool {
+	q := v.Question()
 	ask(&q)
-	return q.refusal == ""
+	return q.Refusal == ""
 }
 
 // Administers reports whether the user is an administrator.
-func (v *Visitor) Administers() bool { return v.may((*question).administrator) }
+func (v *Visitor) Administers() bool { return v.may((*Question).Administrator) }
 
 // MayCluster reports whether the user may do something with the cluster.
-func (v *Visitor) MayCluster(do Action) bool { return v.may(func(q *question) { q.cluster(do) }) }
+func (v *Visitor) MayCluster(do Action) bool { return v.may(func(q *Question) { q.Cluster(do) }) }
 
 // MayTopic reports whether the user may do something with a topic.
 func (v *Visitor) MayTopic(name string, do Action) bool {
-	return v.may(func(q *question) { q.topic([]byte(name), do) })
+	return v.may(func(q *Question) { q.Topic([]byte(name), do) })
 }
 
 // MayGroup reports whether the user may do something with a consumer group.
 func (v *Visitor) MayGroup(name string, do Action) bool {
-	return v.may(func(q *question) { q.group([]byte(name), do) })
+	return v.may(func(q *Question) { q.Group([]byte(name), do) })
 }
 
 // Reads reports whether the user may see a stored message. The console must ask this for each message that it shows,
 // because the leader checks the copies in a pull against the connection, which is the node's.
-func (v *Visitor) Reads(m Message) bool { return v.may(func(q *question) { q.message(m, Read) }) }
+func (v *Visitor) Reads(m Message) bool { return v.may(func(q *Question) { q.Message(m, Read) }) }

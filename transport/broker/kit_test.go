@@ -23,6 +23,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
@@ -164,7 +165,7 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	cfg, server := n.aloneConfig(), transport.Config{Logger: testLogger(t)}
 	if o.access {
 		cfg.Access = n.controlAccess()
-		server.Guard = cfg.Access.Guard()
+		server.Guard = guard.New(cfg.Access)
 	}
 	n.svc = raft.Service(func(c *messaging.Config) {
 		c.StoreHost, cfg.serviceConfig = netip.MustParseAddrPort(n.addr), c

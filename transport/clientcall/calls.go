@@ -20,6 +20,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -171,7 +172,7 @@ func unwrap(wrapped *remoting.Command, code int32) *remoting.Command {
 // client, with which it could send a request as that user.
 func forClient(ext []remoting.Field) []remoting.Field {
 	return slices.DeleteFunc(slices.Clone(ext), func(f remoting.Field) bool {
-		return f.Key == leader.ForwardedField || auth.IsField(f.Key)
+		return f.Key == leader.ForwardedField || guard.IsField(f.Key)
 	})
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftmq/membership/clients"
-	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -179,7 +179,7 @@ func (c *Calls) Subscriptions(group string, m clients.Client, limit time.Duratio
 	var info remoting.ConsumerRunningInfo
 	resp, err := invoke(ctx, m, request(remoting.RequestGetConsumerRunningInfo,
 		"consumerGroup", group, "clientId", m.ID, "jstackEnable", "false"))
-	if err != nil || resp.Code != remoting.ResponseSuccess || m.Limit > 0 && !auth.WithinLimits(resp.Body) ||
+	if err != nil || resp.Code != remoting.ResponseSuccess || m.Limit > 0 && !guard.WithinLimits(resp.Body) ||
 		info.Decode(resp.Body) != nil {
 		c.cfg.Logger.Debug("a consumer did not tell its subscriptions", "group", group, "client", m.ID, "error", err)
 	}

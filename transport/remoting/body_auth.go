@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"raftmq/fsm/command"
 )
 
 // NodeUser is the access key of the cluster's own nodes. No user can have it.
-const NodeUser = "raftmq-node"
+const NodeUser = command.NodeUser
 
 const (
 	maxUserName = 128

@@ -89,3 +89,6 @@ func (c *Command) Set(key, value string) {
 	}
 	c.Ext = append(c.Ext, Field{Key: key, Value: []byte(value)})
 }
+
+// Name returns the name of a request's code.
+func (c *Command) Name() string { return RequestCodeName(c.Code) }

@@ -10,6 +10,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/metrics"
 	"raftmq/transport/remoting"
 )
@@ -32,7 +33,7 @@ func (r *Replica) completeAccess() {
 	r.ports.server.Handle(remoting.RequestSecurityState, r.serveSecurity)
 	r.ports.server.Handle(remoting.RequestSecurityChange, r.serveSecurity)
 	for _, s := range []*transport.Server{r.ports.server, r.ports.standbyServer} {
-		if names := auth.WithoutRule(s.Codes()); len(names) > 0 && r.cfg.Keys != nil {
+		if names := guard.WithoutRule(s.Codes()); len(names) > 0 && r.cfg.Keys != nil {
 			r.logger.Error("requests without an access rule are refused", "requests", names)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
 	"raftmq/membership/route"
-	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/broker"
 	"raftmq/transport/broker/usage"
 	"raftmq/transport/grpc"
@@ -65,10 +65,10 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		WithReplicas:   r.broker.RouteWithReplicas,
 		LeaderAddress:  r.cfg.LeaderAddress,
 		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
-		Sees:           r.access.Sees,
+		Sees:           func(cmd *remoting.Command, topic string) bool { return r.access.Sees(cmd, topic) },
 		Logger:         r.logger,
 	}).Register(server)
-	users := &auth.Requests{
+	users := &guard.Requests{
 		Access:     r.access,
 		Leader:     r.broker.Leader(),
 		Propose:    r.messaging.Change,

@@ -17,6 +17,7 @@ import (
 	"raftmq/membership/peers"
 	"raftmq/transport"
 	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/grpc"
 
 	"github.com/hashicorp/go-hclog"
@@ -87,11 +88,11 @@ func (p *ports) newServers(maxConns int, store *store.Store, access *auth.Access
 		MaxConns:  maxConns,
 		OpenConns: new(atomic.Int64),
 		TLS:       p.cfg.Keys.ClientPort(),
-		Guard:     access.Guard(),
+		Guard:     guard.New(access),
 		HTTP2:     calls.Serve,
 	}
 	p.server = transport.NewServer(cfg)
-	cfg.Logger, cfg.Guard, cfg.HTTP2 = p.logger.Named("standby"), access.Guard(), nil
+	cfg.Logger, cfg.Guard, cfg.HTTP2 = p.logger.Named("standby"), guard.New(access), nil
 	p.standbyServer = transport.NewServer(cfg)
 	p.server.OnClose(auth.Closed)
 	p.standbyServer.OnClose(auth.Closed)

@@ -1,8 +1,9 @@
-package auth
+package guard
 
 import (
 	"testing"
 
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 )
@@ -10,7 +11,7 @@ import (
 // TestWhileCatchingUp: no answer calls a user's keys wrong, and only the status is served.
 func TestWhileCatchingUp(t *testing.T) {
 	const served, later, refused = 0, remoting.ResponseServiceNotAvailable, remoting.ResponseNoPermission
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	caughtUp, folderSecret := false, secretOf("first")
 	k.cfg.CaughtUp = func() bool { return caughtUp }
 	k.cfg.FirstAdministrator = func() (string, string) { return "first", folderSecret }

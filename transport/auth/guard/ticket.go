@@ -1,11 +1,11 @@
-package auth
+package guard
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
 	"raftmq/transport"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -16,35 +16,32 @@ const (
 	changeEnds  = 11 * time.Minute
 )
 
-var limitUnderWay = fmt.Sprintf("%d requests or %d MiB under way", maxUnderWay/minUnderWay, maxUnderWay>>20)
-
 // ticket is a request that is under way: it holds a part of its user's budget, or owes the audit log a line, or both.
 type ticket struct {
-	access *Access
-	budget *budget // nil without limits
-	bytes  int
-	change *change // nil for a request that changes nothing
+	access *auth.Access
+	signer *auth.Signer
+	held   int          // bytes of the signer's budget
+	change *auth.Change // nil for a request that changes nothing
 	timer  *time.Timer
 	ended  atomic.Bool
 }
 
 // Admit implements transport.Guard.
 func (g *guard) Admit(cmd *remoting.Command) (_ transport.Ticket, code int32, remark string) {
-	limited := g.usage != nil && !g.frequent && g.access.Enforces()
+	limited := g.Limited() && !g.frequent && g.access.Enforces()
 	if !limited && g.change == nil {
 		return nil, remoting.ResponseSuccess, ""
 	}
-	t, ends := &ticket{access: g.access, change: g.change}, changeEnds
+	t, ends := &ticket{access: g.access, signer: g.Signer(), change: g.change}, changeEnds
 	if limited {
-		t.bytes, ends = max(minUnderWay, headerSize(cmd)+len(cmd.Body)), requestEnds
-		if !g.usage.underWay.take(t.bytes, roomWait) {
-			remark = g.access.OverLimit(g.usage.name, limitUnderWay)
-			t.end(outcomeRefused, remark)
-			return nil, remoting.ResponseSystemBusy, remark
+		var err error
+		if t.held, err = g.access.Hold(t.signer, headerSize(cmd)+len(cmd.Body)); err != nil {
+			t.end(auth.OutcomeRefused, err.Error())
+			return nil, remoting.ResponseSystemBusy, err.Error()
 		}
-		t.budget = &g.usage.underWay
+		ends = requestEnds
 	}
-	t.timer = time.AfterFunc(ends, func() { t.end(outcomeUnknown, "the request was not answered") })
+	t.timer = time.AfterFunc(ends, func() { t.end(auth.OutcomeUnknown, "the request was not answered") })
 	return t, remoting.ResponseSuccess, ""
 }
 
@@ -53,11 +50,11 @@ func (t *ticket) Answered(code int32, remark string) {
 	t.timer.Stop()
 	switch code {
 	case remoting.ResponseSuccess:
-		t.end(outcomePermitted, "")
+		t.end(auth.OutcomePermitted, "")
 	case remoting.ResponseServiceNotAvailable: // also when leadership was lost while the change was being stored
-		t.end(outcomeUnknown, remark)
+		t.end(auth.OutcomeUnknown, remark)
 	default:
-		t.end(outcomeFailed, remark)
+		t.end(auth.OutcomeFailed, remark)
 	}
 }
 
@@ -65,10 +62,8 @@ func (t *ticket) end(outcome, reason string) {
 	if t.ended.Swap(true) {
 		return
 	}
-	if t.budget != nil {
-		t.budget.give(t.bytes)
-	}
+	t.access.Release(t.signer, t.held)
 	if t.change != nil {
-		t.access.auditChange(*t.change, outcome, reason)
+		t.access.Audit(*t.change, outcome, reason)
 	}
 }

@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/auth"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -23,15 +24,12 @@ const changeTimeout = 4 * time.Second
 // (3001 to 3010), which raftmq user and raftmq acl send too. The leader answers them. mqadmin sends a change to each
 // node of a cluster, so a change that is there already is a success.
 type Requests struct {
-	Access     *Access
+	Access     *auth.Access
 	Leader     *leader.Router
-	Propose    Proposer
+	Propose    auth.Proposer
 	BrokerName string
 	ClientAddr string
 }
-
-// Proposer has one change committed and applied, and returns what the tables say to it.
-type Proposer func(ctx context.Context, kind command.Kind, payload any) error
 
 // service answers one request.
 type service func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error)
@@ -83,7 +81,7 @@ func (e *parameterError) Error() string { return e.text }
 func invalid(format string, args ...any) error { return &parameterError{fmt.Sprintf(format, args...)} }
 
 func (q *Requests) serve(ctx context.Context, cmd *remoting.Command, serve service) (*remoting.Command, error) {
-	if q.Access.cfg.Key == nil {
+	if q.Access.Config().Key == nil {
 		return nil, errNoKey
 	}
 	return serve(ctx, cmd)
@@ -103,9 +101,9 @@ func refusalOf(err error) *answer.Refusal {
 	return answer.Refuse(code, "%v", err)
 }
 
-func (q *Requests) now() int64 { return q.Access.cfg.Now().UnixMilli() }
+func (q *Requests) now() int64 { return q.Access.Config().Now().UnixMilli() }
 
-func (q *Requests) tables() *metadata.Tables { return q.Access.cfg.Tables }
+func (q *Requests) tables() *metadata.Tables { return q.Access.Config().Tables }
 
 // userOf reads a user from a request's body, and its name from there or from the field that RocketMQ's tools set.
 func userOf(cmd *remoting.Command) (u remoting.UserInfo, err error) {
@@ -152,7 +150,7 @@ func (q *Requests) createUser(ctx context.Context, cmd *remoting.Command) (*remo
 // equal reports whether a user is as a request wants to create it.
 func (q *Requests) equal(u remoting.UserInfo) bool {
 	have, _, _ := q.tables().User(u.Username)
-	secret, err := q.Access.cfg.Key.Open(have.Name, have.Secret)
+	secret, err := q.Access.Config().Key.Open(have.Name, have.Secret)
 	return err == nil && secret == u.Password && (u.UserType == "" || u.UserType == have.Type)
 }
 
@@ -164,10 +162,10 @@ func (q *Requests) putUser(ctx context.Context, u remoting.UserInfo, create bool
 		Millis: q.now(),
 	}
 	if u.Password != "" || u.OldSecret != nil {
-		if err := q.Access.lockSecrets(ctx); err != nil {
+		if err := q.Access.LockSecrets(ctx); err != nil {
 			return err
 		}
-		defer q.Access.unlockSecrets()
+		defer q.Access.UnlockSecrets()
 		if err := q.seal(&put.User, u, create); err != nil {
 			return err
 		}
@@ -177,7 +175,7 @@ func (q *Requests) putUser(ctx context.Context, u remoting.UserInfo, create bool
 
 // seal sets the secrets that a user has after a request. A request that is repeated changes nothing more.
 func (q *Requests) seal(to *command.User, u remoting.UserInfo, create bool) error {
-	key := q.Access.cfg.Key
+	key := q.Access.Config().Key
 	have, _, _ := q.tables().User(u.Username)
 	secret, _ := key.Open(have.Name, have.Secret) // "" if there is none that can be used
 	old, _ := key.Open(have.Name, have.OldSecret)

@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -24,12 +25,11 @@ func (c *closeFlag) Close() error { c.Abort(); return nil }
 // TestUnauthenticatedConnectionsExpire: requests keep a connection open only if a user has signed one.
 func TestUnauthenticatedConnectionsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := newKit(t, Enforcing)
+		k := newKit(t, auth.Enforcing)
 		k.user("app", "")
-		for name, wantClosed := range map[string]bool{"": true, "unknown": true, "app": false, NodeUser: false} {
+		for name, wantClosed := range map[string]bool{"": true, "unknown": true, "app": false, auth.NodeUser: false} {
 			var closed closeFlag
-			g := k.guard(home)
-			g.pending = k.waiting.add(&closed)
+			g := open(k.Access, &closed, home)
 			time.Sleep(authenticateWithin - time.Second)
 			g.Check(k.as(name, full(remoting.RequestSendMessage)))
 			if time.Sleep(2 * time.Second); closed.Load() != wantClosed {
@@ -41,7 +41,7 @@ func TestUnauthenticatedConnectionsExpire(t *testing.T) {
 
 // TestUnauthenticatedConnectionsAreLimited: the oldest silent connections are closed, and users are served.
 func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "")
 	k.cfg.MaxConns = 12
 	addr := k.serve()
@@ -66,7 +66,7 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 // TestUnauthenticatedBytesAreLimited: peers that begin large requests are closed until the rest fits, on all of a
 // node's servers together, and a user's first request is still read.
 func TestUnauthenticatedBytesAreLimited(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "")
 	addrs := []string{k.serve(), k.serve()}
 	const size, fit = 12 << 20, maxUnauthenticatedBytes / (12 << 20)
@@ -84,8 +84,8 @@ func unfinished(size int) []byte {
 
 // serve starts a server that answers RequestListTopics behind the kit's access control.
 func (k *kit) serve() (addr string) {
-	s := transport.NewServer(transport.Config{Guard: k.Guard()})
-	s.OnClose(Closed)
+	s := transport.NewServer(transport.Config{Guard: New(k.Access)})
+	s.OnClose(auth.Closed)
 	s.Handle(remoting.RequestListTopics, func(r transport.Responder, _ *remoting.Command) {
 		r.Reply(&remoting.Command{})
 	})

@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"bytes"
@@ -13,13 +13,14 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // TestConnectionsOfUsers: one user gets half of a node's connections, and all together leave some for administrators.
 func TestConnectionsOfUsers(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.cfg.MaxConns = 100
 	for _, name := range []string{"first", "second"} {
 		k.user(name, "")
@@ -50,8 +51,10 @@ func TestConnectionsOfUsers(t *testing.T) {
 	}
 	k.call(k.dial(addr, "admin"), nil)
 	_ = first[0].Close()
-	testkit.Eventually(t, "a closed connection counts no more", func() bool { return k.userConns.Load() == 58 })
-	k.call(k.dial(addr, "second"), nil)
+	testkit.Eventually(t, "a closed connection counts no more", func() bool {
+		resp, err := k.dial(addr, "second").Invoke(t.Context(), request(remoting.RequestListTopics))
+		return err == nil && resp.Code == 0
+	})
 }
 
 // signedIn returns the guard of a connection on which a user has signed a request.
@@ -66,7 +69,7 @@ func (k *kit) signedIn(name string) *guard {
 // TestBytesBeingRead: a connection beyond its user's bytes waits for others, and is closed if they do not finish.
 func TestBytesBeingRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := newKit(t, Enforcing)
+		k := newKit(t, auth.Enforcing)
 		k.user("app", "")
 		k.user("other", "")
 		const small, frame = remoting.SmallReadBuffer, 8 << 20
@@ -95,7 +98,7 @@ func TestBytesBeingRead(t *testing.T) {
 		}
 		waits.Wait()
 		for _, g := range reading[2:] {
-			g.leave()
+			g.Close()
 		}
 		if got := reading[1].Reading(frame, 0); got != frame {
 			t.Errorf("with room to spare a buffer shrinks to %d bytes", got)
@@ -106,7 +109,7 @@ func TestBytesBeingRead(t *testing.T) {
 // TestRequestsUnderWay: they count until they are answered, or for a while if they never are.
 func TestRequestsUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := newKit(t, Enforcing)
+		k := newKit(t, auth.Enforcing)
 		k.user("app", "")
 		g, cmd := k.signedIn("app"), &remoting.Command{Body: make([]byte, 1<<20)}
 		var last transport.Ticket
@@ -142,7 +145,7 @@ func TestRequestsUnderWay(t *testing.T) {
 }
 
 func TestSizesOfRequests(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("*", "Pub", "Sub"))
 	k.user("admin", command.UserSuper)
 	beat := func(groups int) *remoting.Command {
@@ -166,7 +169,7 @@ func TestSizesOfRequests(t *testing.T) {
 
 // TestNewNames: a user cannot fill the tables with topics, groups and offsets, and keeps those that exist.
 func TestNewNames(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("*", "Pub", "Sub"))
 	if err := errors.Join(k.cfg.Tables.PutSettings(command.Settings{ClusterID: "c", ClusterName: "C", BrokerName: "b"}),
 		k.cfg.Tables.PutTopic(command.TopicPut{
@@ -196,9 +199,9 @@ func TestNewNames(t *testing.T) {
 }
 
 func TestParkedPulls(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "")
-	s := k.signedIn("app").signed.Load()
+	s := k.signedIn("app").Signer()
 	const filter = 99 * parkedUnit
 	for range maxParked / 100 {
 		if err := k.Park(s, filter); err != nil {

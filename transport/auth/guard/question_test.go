@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -40,7 +41,7 @@ func (v verdicts) check(t *testing.T) {
 
 // TestNarrowerPermissions: a topic under a prefix can be made read-only or write-only, by an allowance or a denial.
 func TestNarrowerPermissions(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:eu-*", "Pub", "Sub", "Get"), allow("Group:g", "Sub"), only("Topic:eu-rates", "Sub"),
 		deny("Topic:eu-old*", "Pub"), deny("Topic:eu-drop", "Sub"), allow("Topic:eu-more", "Create"))
 	k.user("old", "", byDefault(allow("Topic:*", "Pub", "Sub")), allow("Topic:rates", "Sub"), deny("Topic:x", "Pub"),
@@ -62,7 +63,7 @@ func TestNarrowerPermissions(t *testing.T) {
 
 // TestInternalTopics: a permission for all topics opens none that holds the messages of denied ones.
 func TestInternalTopics(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("most", "", allow("Topic:*", "Pub", "Sub"), deny("Topic:hr-*", "All"))
 	k.user("letter", "", allow("Topic:S*", "Sub"), allow("Topic:R*", "Sub"), allow("Topic:T*", "Sub"))
 	k.user("all", "", allow("*", "All"))
@@ -83,7 +84,7 @@ func TestInternalTopics(t *testing.T) {
 
 // TestCopies: who may read a copy of a message in a retry, dead letter or waiting topic.
 func TestCopies(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("wide", "", allow("Group:*", "Sub"), allow("Topic:mine", "Sub"))
 	k.user("member", "", allow("Group:g", "Sub"), deny("Topic:hr-*", "Sub"), byDefault(deny("Topic:*", "All")))
 	k.user("operator", "", allow("Topic:"+record.ScheduleTopic, "Sub"), deny("Topic:hr-*", "All"))
@@ -106,8 +107,9 @@ func TestCopies(t *testing.T) {
 		{"operator", record.ScheduleTopic, "hr-pay", "", false},
 		{"operator", record.ScheduleTopic, "%RETRY%g", "hr-pay", false},
 	} {
-		cmd := request(remoting.RequestViewMessageByID, UserField, "10.1.2.3 "+test.who)
-		err := k.May(cmd, Read, Message{[]byte(test.topic), []byte(test.real), []byte(test.first)})
+		cmd := request(remoting.RequestViewMessageByID, auth.UserField, "10.1.2.3 "+test.who)
+		m := auth.Message{Topic: []byte(test.topic), Real: []byte(test.real), First: []byte(test.first)}
+		err := k.May(cmd, auth.Read, m)
 		if (err == nil) != test.want {
 			t.Errorf("%+v: %v", test, err)
 		} else if err != nil && strings.Contains(err.Error(), "hr-") {
@@ -118,7 +120,7 @@ func TestCopies(t *testing.T) {
 
 // TestWithoutPermissions: the tools' group and the trace topic are open for their purpose only.
 func TestWithoutPermissions(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("none", "")
 	k.user("sender", "", allow("Topic:T", "Pub", "Sub"))
 	k.user("quiet", "", deny("Topic:"+record.TraceTopic, "Pub"), allow("Topic:T", "Sub"), deny("Group:*", "All"))
@@ -140,7 +142,7 @@ func TestWithoutPermissions(t *testing.T) {
 
 // TestOwnThings: whoever uses a topic or group may see how it stands, and nothing of the others.
 func TestOwnThings(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("source", "", allow("Topic:T", "Pub"))
 	k.user("sink", "", allow("Topic:T", "Sub"), allow("Group:G", "Sub"))
 	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
@@ -155,7 +157,7 @@ func TestOwnThings(t *testing.T) {
 	stats := func(name, key string) bool {
 		return k.asks("sink", remoting.RequestViewBrokerStatsData, "statsName", name, "statsKey", key)
 	}
-	list := request(remoting.RequestListGroups, UserField, "10.1.2.3 sink")
+	list := request(remoting.RequestListGroups, auth.UserField, "10.1.2.3 sink")
 	verdicts{
 		{"its group's progress", k.asks("sink", remoting.RequestGetConsumeStats, "consumerGroup", "G"), true},
 		{"another's", k.asks("sink", remoting.RequestGetConsumeStats, "consumerGroup", "H", "topic", "T"), false},

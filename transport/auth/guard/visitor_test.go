@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"encoding/base64"
@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
-func (k *kit) visit(name string, from netip.Addr) *Visitor {
+func (k *kit) visit(name string, from netip.Addr) *auth.Visitor {
 	k.t.Helper()
 	pass, err := k.SignIn(name, secretOf(name), from)
 	if err != nil {
@@ -26,7 +27,7 @@ func (k *kit) visit(name string, from netip.Addr) *Visitor {
 
 // TestVisitorIsAClient: in every mode each request gets the decision that enforcing gives the user's client.
 func TestVisitorIsAClient(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", command.UserSuper)
 	k.user("reader", command.UserNormal, allow("Topic:t", "Sub"), allow("Group:g", "Sub"))
 	k.user("owner", command.UserNormal, allow("*", "All"), deny("Topic:t", "Delete"))
@@ -34,15 +35,16 @@ func TestVisitorIsAClient(t *testing.T) {
 		v := k.visit(name, home)
 		for code := range rules {
 			cmd := request(code, "topic", "t", "b", "t", "group", "g", "groupName", "g", "consumerGroup", "g")
-			k.SetMode(Enforcing)
+			k.SetMode(auth.Enforcing)
 			want := k.check(name, cmd)
-			for _, mode := range []Mode{Enforcing, Permissive, Disabled} {
+			for _, mode := range []auth.Mode{auth.Enforcing, auth.Permissive, auth.Disabled} {
 				k.SetMode(mode)
-				sent, err := v.Forward(cmd)
+				sent, err := Forward(v, cmd)
 				if err != nil && err.Error() != want || err == nil && want != "" {
 					t.Errorf("%s, %s, %s: %v, want %q", name, remoting.RequestCodeName(code), mode, err, want)
-				} else if err == nil && (sent.GetString(UserField) != "10.1.2.3 "+name || cmd.Get(UserField) != nil) {
-					t.Errorf("%s: the user is named as %q", name, sent.GetString(UserField))
+				} else if err == nil &&
+					(sent.GetString(auth.UserField) != "10.1.2.3 "+name || cmd.Get(auth.UserField) != nil) {
+					t.Errorf("%s: the user is named as %q", name, sent.GetString(auth.UserField))
 				}
 			}
 		}
@@ -50,12 +52,12 @@ func TestVisitorIsAClient(t *testing.T) {
 }
 
 func TestVisitorAddress(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	office := allow("Topic:t", "Pub")
 	office.Sources = []string{"10.0.0.0/8"}
 	k.user("anna", command.UserNormal, office)
 	elsewhere := netip.MustParseAddr("192.0.2.1")
-	if !k.visit("anna", home).MayTopic("t", Pub) || k.visit("anna", elsewhere).MayTopic("t", Pub) {
+	if !k.visit("anna", home).MayTopic("t", auth.Pub) || k.visit("anna", elsewhere).MayTopic("t", auth.Pub) {
 		t.Error("the browser's address must decide")
 	}
 }
@@ -75,10 +77,10 @@ func TestPassEnds(t *testing.T) {
 		"secret":   change(command.User{Name: "anna", Secret: []byte{}}),
 		"deleted":  func(k *kit) error { return k.cfg.Tables.DeleteUser(command.UserDelete{Name: "anna"}) },
 	} {
-		k := newKit(t, Permissive)
+		k := newKit(t, auth.Permissive)
 		k.user("anna", command.UserNormal)
 		pass, _ := k.SignIn("anna", secretOf("anna"), home)
-		k.now = k.now.Add(PassLife - time.Second)
+		k.now = k.now.Add(auth.PassLife - time.Second)
 		if _, err := k.Visit(pass, home); err != nil {
 			t.Fatal(err)
 		}
@@ -92,10 +94,10 @@ func TestPassEnds(t *testing.T) {
 }
 
 func TestSignInIsRefused(t *testing.T) {
-	k := newKit(t, Disabled)
+	k := newKit(t, auth.Disabled)
 	k.user("anna", command.UserNormal)
-	for _, keys := range [][2]string{{"anna", ""}, {"anna", "wrong"}, {"bert", ""}, {NodeUser, secretOf(NodeUser)},
-		{NodeUser, ""}} {
+	for _, keys := range [][2]string{{"anna", ""}, {"anna", "wrong"}, {"bert", ""},
+		{auth.NodeUser, secretOf(auth.NodeUser)}, {auth.NodeUser, ""}} {
 		_, err := k.SignIn(keys[0], keys[1], home)
 		if err == nil || !strings.Contains(err.Error(), "there is no user") {
 			t.Errorf("%q: %v", keys, err)
@@ -105,7 +107,7 @@ func TestSignInIsRefused(t *testing.T) {
 
 // FuzzPass: no text makes its holder another user than the one who has signed in.
 func FuzzPass(f *testing.F) {
-	k := newKit(f, Enforcing)
+	k := newKit(f, auth.Enforcing)
 	k.user("anna", command.UserNormal)
 	k.user("admin", command.UserSuper)
 	pass, _ := k.SignIn("anna", secretOf("anna"), home)

@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"crypto/hmac"
@@ -12,7 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/auth"
 	"raftmq/transport/auth/plainacl"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -94,7 +96,7 @@ func probes() (all []probe) {
 		return all[len(all)-1].cmd
 	}
 	for _, topic := range askedTopics {
-		plain := !HoldsCopies([]byte(topic)) && !ofAllTeams([]byte(topic))
+		plain := !auth.HoldsCopies([]byte(topic)) && topic != record.TraceTopic
 		ask(plain, remoting.RequestSendMessageV2, "a", "billing", "b", topic)
 		ask(plain, remoting.RequestSendMessage, "topic", topic)
 		ask(plain, remoting.RequestQueryMessage, "topic", topic)
@@ -155,7 +157,7 @@ func TestAccountsAsOnRocketMQ(t *testing.T) {
 	if len(answers) != 3*accounts {
 		t.Fatalf("%s has %d words", answersFile, len(answers))
 	}
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	q, questions := &Requests{Access: k.Access, Propose: k.apply}, probes()
 	allowedHere, allowedThere := 0, 0
 	for i, change := range changes {
@@ -181,7 +183,7 @@ func TestAccountsAsOnRocketMQ(t *testing.T) {
 					allowedHere++
 				}
 			}
-			g.leave()
+			g.Close()
 			allowedThere += strings.Count(step.there, "1")
 		}
 	}

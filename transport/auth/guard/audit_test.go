@@ -1,9 +1,10 @@
-package auth
+package guard
 
 import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -29,7 +30,7 @@ func FuzzNamesInBody(f *testing.F) {
 	f.Add([]byte(`{"groupName":"` + strings.Repeat("g", 5000) + `"}`))
 	f.Add([]byte(`{"topicConfigList":[` + strings.Repeat(`{"topicName":"T"},`, 500) + `{}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if names := namesInBody(body); len(names) > 3*maxAudited {
+		if names := namesInBody(body); len(names) > 3*auth.MaxAudited {
 			t.Errorf("%d bytes: %s", len(names), names)
 		}
 	})
@@ -37,7 +38,7 @@ func FuzzNamesInBody(f *testing.F) {
 
 // TestAuditHasTheOutcome: a line says what became of a change, and a request that a tool repeats gets one.
 func TestAuditHasTheOutcome(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", "Super")
 	k.answer = remoting.Command{Code: remoting.ResponseSystemError, Remark: "it is a system topic"}
 	k.check("admin", request(remoting.RequestDeleteTopicInBroker, "topic", "TBW102"))
@@ -46,7 +47,7 @@ func TestAuditHasTheOutcome(t *testing.T) {
 		k.check("admin", &remoting.Command{Code: remoting.RequestDrain, Body: []byte(body)})
 	}
 	k.check("admin", &remoting.Command{Code: remoting.RequestResendDeadLetters, Body: []byte(`{"group":"g"}`)})
-	k.FirstSend(request(remoting.RequestSendMessageV2, UserField, "10.1.2.3 app"), "fresh")()
+	k.FirstSend(request(remoting.RequestSendMessageV2, auth.UserField, "10.1.2.3 app"), "fresh")()
 	log := k.log.String()
 	if strings.Count(log, " audit: ") != 5 || strings.Count(log, "outcome=permitted") != 4 ||
 		!strings.Contains(log, `outcome=failed reason="it is a system topic"`) ||

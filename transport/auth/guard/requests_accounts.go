@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"context"
@@ -47,8 +47,8 @@ func (q *Requests) putAccount(ctx context.Context, cmd *remoting.Command) (*remo
 	}
 	for _, note := range translated.Notes {
 		if !imported { // mqadmin shows nothing of a success
-			q.Access.logger.Warn("an account gets something else than its text suggests", "user", u.Username,
-				"note", note)
+			q.Access.Config().Logger.Named("auth").Warn("an account gets something else than its text suggests",
+				"user", u.Username, "note", note)
 		}
 	}
 	return &remoting.Command{}, q.proposePermissions(ctx, command.PermissionsPut{
@@ -79,7 +79,7 @@ func (q *Requests) accountsVersion(context.Context, *remoting.Command) (*remotin
 	resp.Set("allAclFileVersion", string(all))
 	resp.Set("brokerName", q.BrokerName)
 	resp.Set("brokerAddr", q.ClientAddr)
-	resp.Set("clusterName", q.Access.cfg.ClusterName)
+	resp.Set("clusterName", q.Access.Config().ClusterName)
 	return resp, err
 }
 

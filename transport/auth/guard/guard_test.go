@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
@@ -21,7 +22,7 @@ func (k *kit) pull(name, topic, group string) (allowed bool) {
 
 // TestPermissions: which permission decides.
 func TestPermissions(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	fallback := deny("Topic:*", "All")
 	fallback.Default = true
 	from := allow("Topic:near", "Pub")
@@ -74,7 +75,7 @@ func TestPermissions(t *testing.T) {
 
 // TestUnknownAndWrong: a wrong secret and an unknown user get the same answer.
 func TestUnknownAndWrong(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "Super")
 	cmd := request(remoting.RequestSendMessageV2, "b", "T")
 	wrong := k.as("app", cmd)
@@ -88,7 +89,7 @@ func TestUnknownAndWrong(t *testing.T) {
 
 // TestChangesCountAtOnce: on an open connection too.
 func TestChangesCountAtOnce(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:T", "Pub"))
 	g := k.guard(home)
 	cmd := k.as("app", request(remoting.RequestSendMessageV2, "b", "T"))
@@ -124,7 +125,7 @@ func TestChangesCountAtOnce(t *testing.T) {
 
 // TestReplay: a recorded request of an operator or a node is not another one, and an operator's not one of today.
 func TestReplay(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", "Super")
 	for _, test := range []struct {
 		name      string
@@ -138,8 +139,9 @@ func TestReplay(t *testing.T) {
 		{"admin", remoting.RequestDrain, remoting.RequestDrain, -time.Hour, false},
 		{"admin", remoting.RequestSendMessage, remoting.RequestDeleteTopicInBroker, 0, false},
 		{"admin", remoting.RequestSendMessage, remoting.RequestSendMessage, time.Hour, true},
-		{NodeUser, remoting.RequestSendMessage, remoting.RequestPullMessage, 0, false},
-		{NodeUser, remoting.RequestSendMessage, remoting.RequestSendMessage, time.Hour, true}, // its clock may be off
+		{auth.NodeUser, remoting.RequestSendMessage, remoting.RequestPullMessage, 0, false},
+		// A node's clock may be off.
+		{auth.NodeUser, remoting.RequestSendMessage, remoting.RequestSendMessage, time.Hour, true},
 	} {
 		k.now = time.Unix(1_700_000_000, 0)
 		cmd := k.as(test.name, request(test.from))
@@ -166,10 +168,10 @@ func TestReplay(t *testing.T) {
 // TestFieldsOfNodes: a user cannot pass a send off as one that a node forwards for another address.
 func TestFieldsOfNodes(t *testing.T) {
 	for _, test := range []struct {
-		mode Mode
+		mode auth.Mode
 		user string
 		kept bool
-	}{{Enforcing, "admin", false}, {Enforcing, NodeUser, true}, {Permissive, "", true}} {
+	}{{auth.Enforcing, "admin", false}, {auth.Enforcing, auth.NodeUser, true}, {auth.Permissive, "", true}} {
 		k := newKit(t, test.mode)
 		k.user("admin", command.UserSuper)
 		cmd := k.as(test.user, request(remoting.RequestSendMessageV2, "b", "T", leader.ForwardedField, "true",
@@ -184,7 +186,7 @@ func TestFieldsOfNodes(t *testing.T) {
 // TestRequester: a handler that finds a topic asks for the user who has sent the request, also when another node has
 // passed it on; clients cannot set that user themselves.
 func TestRequester(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:mine", "Sub"))
 	k.user("admin", "Super")
 	pass := func(name string, cmd *remoting.Command) *remoting.Command {
@@ -195,39 +197,39 @@ func TestRequester(t *testing.T) {
 		}
 		return cmd
 	}
-	view := request(remoting.RequestViewMessageByID, UserField, "10.1.2.3 admin")
+	view := request(remoting.RequestViewMessageByID, auth.UserField, "10.1.2.3 admin")
 	for _, test := range []struct {
 		who         string
 		mine, other bool
-	}{{"app", true, false}, {"admin", true, true}, {NodeUser, true, true}} {
+	}{{"app", true, false}, {"admin", true, true}, {auth.NodeUser, true, true}} {
 		asked := pass(test.who, request(remoting.RequestViewMessageByID))
 		if test.who == "app" {
 			asked = pass("app", view)
 		}
-		for where, cmd := range map[string]*remoting.Command{"here": asked, "passed on": pass(NodeUser, asked)} {
-			if err := k.May(cmd, Read, Message{Topic: []byte("mine")}); (err == nil) != test.mine ||
+		for where, cmd := range map[string]*remoting.Command{"here": asked, "passed on": pass(auth.NodeUser, asked)} {
+			if err := k.May(cmd, auth.Read, auth.Message{Topic: []byte("mine")}); (err == nil) != test.mine ||
 				k.Sees(cmd, "mine") != test.mine {
 				t.Errorf("%s, %s: its topic: %v", test.who, where, err)
 			}
-			if err := k.May(cmd, Read, Message{Topic: []byte("other")}); (err == nil) != test.other ||
+			if err := k.May(cmd, auth.Read, auth.Message{Topic: []byte("other")}); (err == nil) != test.other ||
 				k.Sees(cmd, "other") != test.other {
 				t.Errorf("%s, %s: another topic: %v", test.who, where, err)
 			}
 		}
 	}
-	send := pass("admin", request(remoting.RequestSendMessageV2, "b", "T", UserField, "10.1.2.3 somebody"))
-	if send.GetString(UserField) != "10.1.2.3 admin" {
+	send := pass("admin", request(remoting.RequestSendMessageV2, "b", "T", auth.UserField, "10.1.2.3 somebody"))
+	if send.GetString(auth.UserField) != "10.1.2.3 admin" {
 		t.Errorf("a client's claim reaches the handler: %+v", send)
 	}
-	var off *Access
-	if off.May(view, Pub, Message{Topic: []byte("T")}) != nil || !off.Sees(view, "T") {
+	var off *auth.Access
+	if off.May(view, auth.Pub, auth.Message{Topic: []byte("T")}) != nil || !off.Sees(view, "T") {
 		t.Error("without access control something is refused")
 	}
 }
 
 // TestAudit: one line for each change that a user asks for, without secrets.
 func TestAudit(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", "Super")
 	k.user("app", "")
 	remove := request(remoting.RequestRemoveNode)
@@ -241,7 +243,7 @@ func TestAudit(t *testing.T) {
 	}
 	k.check("app", request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
 	k.check("", request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
-	k.check(NodeUser, request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
+	k.check(auth.NodeUser, request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
 	var lines []string
 	for line := range strings.Lines(k.log.String()) {
 		if strings.Contains(line, " audit: ") {
@@ -263,7 +265,7 @@ func TestAudit(t *testing.T) {
 
 // TestAuditOfARefusalInPermissiveMode: requests about users are refused in every mode, and the line says so.
 func TestAuditOfARefusalInPermissiveMode(t *testing.T) {
-	k := newKit(t, Permissive)
+	k := newKit(t, auth.Permissive)
 	k.user("app", "")
 	create := request(remoting.RequestAuthCreateUser, "username", "new")
 	create.Body = []byte(`{"password":"p"}`)
@@ -277,7 +279,7 @@ func TestAuditOfARefusalInPermissiveMode(t *testing.T) {
 }
 
 func TestChecksAllocateNothing(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:T*", "Pub", "Sub"), allow("Group:g", "Sub"))
 	for _, cmd := range []*remoting.Command{
 		request(remoting.RequestSendMessageV2, "b", "T1"),
@@ -298,7 +300,7 @@ func TestChecksAllocateNothing(t *testing.T) {
 
 // FuzzCheck: whatever a peer sends, it does not pass without a signature and does not stop the node.
 func FuzzCheck(f *testing.F) {
-	k := newKit(f, Enforcing)
+	k := newKit(f, auth.Enforcing)
 	k.user("app", "", allow("*", "All"))
 	for code := range rules {
 		f.Add(remoting.AppendFrame(nil, full(code))[remoting.LengthSize:])
@@ -314,13 +316,13 @@ func FuzzCheck(f *testing.F) {
 		if code == 0 && len(signed) != signature.Length || code != 0 && remark == "" {
 			t.Fatalf("answer %d %q to %+v", code, remark, cmd)
 		}
-		_ = k.May(&cmd, Pub, Message{Topic: []byte("T")})
+		_ = k.May(&cmd, auth.Pub, auth.Message{Topic: []byte("T")})
 		_ = what(&cmd)
 	})
 }
 
 func BenchmarkCheck(b *testing.B) {
-	k := newKit(b, Enforcing)
+	k := newKit(b, auth.Enforcing)
 	k.user("app", "", allow("Topic:T", "Pub"))
 	cmd := request(remoting.RequestSendMessageV2, "b", "T", "a", "pg", "i", "WAIT\x01true\x02", "g", "1700000000000")
 	cmd.Body = make([]byte, 1024)
@@ -337,7 +339,7 @@ func BenchmarkCheck(b *testing.B) {
 }
 
 func TestAuditOfUnsignedChanges(t *testing.T) {
-	k := newKit(t, Permissive)
+	k := newKit(t, auth.Permissive)
 	k.check("", request(remoting.RequestDeleteTopicInBroker, "topic", "orders"))
 	k.check("", request(remoting.RequestAuthCreateUser, "username", "new")) // refused in every mode
 	log := k.log.String()

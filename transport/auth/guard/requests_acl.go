@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -50,7 +51,7 @@ func (q *Requests) putPermissions(ctx context.Context, cmd *remoting.Command) (*
 			} else {
 				p.Exclusive = e.Exclusive && e.Decision == command.DecisionAllow
 			}
-			if err := CheckPermission(&p); err != nil {
+			if err := auth.CheckPermission(&p); err != nil {
 				return nil, invalid("%v", err)
 			}
 			put.Permissions = append(put.Permissions, p)

@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -46,7 +47,7 @@ func applied[T any](b []byte, apply func(T) error) error {
 // TestRequests is a history of what mqadmin sends, with parts of the answers. A change that comes a second time, for
 // another node of the cluster, is a success.
 func TestRequests(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", command.UserSuper)
 	q := &Requests{Access: k.Access, Propose: k.apply, BrokerName: "b", ClientAddr: "10.0.0.1:9876"}
 	body := func(cmd *remoting.Command, text string) *remoting.Command {
@@ -71,7 +72,7 @@ func TestRequests(t *testing.T) {
 		{q.updateUser, create("app", `,"password":"x"`), "at least 7 characters", true},
 		{q.createUser, create("", `,"password":"x"`), "blank", true},
 		{q.createUser, create("b", ``), "password is blank", true},
-		{q.createUser, create(NodeUser, `,"password":"x"`), "reserved", true},
+		{q.createUser, create(auth.NodeUser, `,"password":"x"`), "reserved", true},
 		{q.createUser, create("a b", `,"password":"x"`), "no blanks", true},
 		{q.createUser, create("b", `,"password":"x","userType":"King"`), "allowed: Super, Normal", true},
 		{q.updateUser, create("nobody", `,"userStatus":"disable"`), "does not exist", true},
@@ -127,7 +128,7 @@ func TestRequests(t *testing.T) {
 // TestFirstAdministrator: there is one as soon as the cluster can have users, and again after it was restored into a
 // cluster with another key.
 func TestFirstAdministrator(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	ensure := func() {
 		t.Helper()
 		if err := k.EnsureAdministrator(t.Context(), k.apply, "admin", "secret of admin"); err != nil {

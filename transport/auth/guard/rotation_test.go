@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 )
@@ -16,13 +17,13 @@ import (
 // Keys of these tests, by the byte that they repeat. A kit begins with oldKey.
 const oldKey, newKey = 7, 8
 
-func keyOf(t testing.TB, fills ...byte) *ClusterKey {
+func keyOf(t testing.TB, fills ...byte) *auth.ClusterKey {
 	t.Helper()
 	var keys [][]byte
 	for _, b := range fills {
-		keys = append(keys, bytes.Repeat([]byte{b}, KeySize))
+		keys = append(keys, bytes.Repeat([]byte{b}, auth.KeySize))
 	}
-	key, err := NewClusterKey(keys...)
+	key, err := auth.NewClusterKey(keys...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +32,7 @@ func keyOf(t testing.TB, fills ...byte) *ClusterKey {
 
 // TestRotation: in each step users are served, and an open connection of a node may sign with the keys of that step.
 func TestRotation(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("admin", command.UserSuper)
 	k.user("app", "", allow("Topic:T", "Pub"))
 	open := k.guard(home)
@@ -52,7 +53,7 @@ func TestRotation(t *testing.T) {
 		}
 		for _, with := range []byte{oldKey, newKey} {
 			cmd := request(remoting.RequestRepairLog)
-			signature.NewSigner(NodeUser, keyOf(t, with).NodeSecret()).Sign(cmd, k.now)
+			signature.NewSigner(auth.NodeUser, keyOf(t, with).NodeSecret()).Sign(cmd, k.now)
 			if _, remark := open.Check(cmd); (remark == "") != slices.Contains(keys, with) {
 				t.Errorf("keys %v, a node signs with %d: %q", keys, with, remark)
 			}
@@ -68,7 +69,7 @@ func TestResealKeepsANewSecret(t *testing.T) {
 		inFlight bool
 	}{{1, true}, {1, false}, {2, false}} {
 		synctest.Test(t, func(t *testing.T) {
-			k := newKit(t, Enforcing)
+			k := newKit(t, auth.Enforcing)
 			k.user("app", "")
 			k.cfg.Key.Replace(keyOf(t, newKey, oldKey))
 			changed, proposals := make(chan error, 1), 0
@@ -114,7 +115,7 @@ func FuzzOpen(f *testing.F) {
 
 // TestTwoSecrets: a secret that is kept stays valid, also through a change of the cluster key, until it is dropped.
 func TestTwoSecrets(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:T", "Pub"))
 	q := &Requests{Access: k.Access, Propose: k.apply}
 	set := func(body string) error {
@@ -138,17 +139,17 @@ func TestTwoSecrets(t *testing.T) {
 	if err := k.cfg.Tables.RaiseLevel(command.Raise{Level: command.LevelOldSecret}); err != nil {
 		t.Fatal(err)
 	}
-	old := k.signedIn("app").signed.Load()
+	old := k.signedIn("app").Signer()
 	if err := errors.Join(set(keep), set(keep)); err != nil { // a tool repeats what got no answer
 		t.Fatal(err)
 	}
 	valid("with both", true, true)
-	if set(`"password":"the third","oldSecret":true`) == nil || k.again(old).refusal != "" || k.Stats().OldSecret != 1 {
+	if set(`"password":"the third","oldSecret":true`) == nil || !k.SignedIn(old) || k.Stats().OldSecret != 1 {
 		t.Errorf("a third secret was taken, or the first is revoked or not counted: %+v", k.Stats())
 	}
-	first, next := bytes.Repeat([]byte{oldKey}, KeySize), bytes.Repeat([]byte{newKey}, KeySize)
+	first, next := bytes.Repeat([]byte{oldKey}, auth.KeySize), bytes.Repeat([]byte{newKey}, auth.KeySize)
 	for _, keys := range [][][]byte{{next, first}, {next}} {
-		key, _ := NewClusterKey(keys...)
+		key, _ := auth.NewClusterKey(keys...)
 		k.cfg.Key.Replace(key)
 		if err := k.Reseal(t.Context(), k.apply); err != nil {
 			t.Fatal(err)
@@ -156,7 +157,7 @@ func TestTwoSecrets(t *testing.T) {
 	}
 	k.user("other", "") // so that the secrets are opened again
 	valid("with another cluster key", true, true)
-	if err := set(`"oldSecret":false`); err != nil || k.again(old).refusal == "" {
+	if err := set(`"oldSecret":false`); err != nil || k.SignedIn(old) {
 		t.Errorf("dropping the old secret: %v", err)
 	}
 	valid("in the end", false, true)

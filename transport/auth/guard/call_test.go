@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"crypto/hmac"
@@ -8,30 +8,32 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftmq/transport/auth"
 )
 
-func credential(name, secret, signedAt string) *Credential {
+func credential(name, secret, signedAt string) *auth.Credential {
 	mac := hmac.New(sha1.New, []byte(secret))
 	mac.Write([]byte(signedAt))
-	return &Credential{AccessKey: name, SignedAt: signedAt, Signature: hex.EncodeToString(mac.Sum(nil))}
+	return &auth.Credential{AccessKey: name, SignedAt: signedAt, Signature: hex.EncodeToString(mac.Sum(nil))}
 }
 
-func (k *kit) credential(name string) *Credential {
+func (k *kit) credential(name string) *auth.Credential {
 	return credential(name, secretOf(name), k.now.UTC().Format("20060102T150405Z"))
 }
 
-func (k *kit) calls() *Calls { return &Calls{access: k.Access, guard: k.guard(home)} }
+func (k *kit) calls() *auth.Calls { return k.guard(home).Calls() }
 
 func TestCallSignatures(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "")
-	at := func(d time.Duration, layout string) *Credential {
+	at := func(d time.Duration, layout string) *auth.Credential {
 		return credential("app", secretOf("app"), k.now.Add(d).UTC().Format(layout))
 	}
 	upper := k.credential("app")
 	upper.Signature = strings.ToUpper(upper.Signature)
 	for name, c := range map[string]struct {
-		credential *Credential
+		credential *auth.Credential
 		refusal    string
 	}{
 		"lower case":     {k.credential("app"), ""},
@@ -42,8 +44,8 @@ func TestCallSignatures(t *testing.T) {
 		"text of frame":  {credential("app", secretOf("app"), "apporders0"), "not a time within 24 hours"},
 		"wrong secret":   {credential("app", "guess", upper.SignedAt), "no user app with this secret key"},
 		"unknown user":   {k.credential("stranger"), "no user stranger with this secret key"},
-		"a node's name":  {k.credential(NodeUser), "with this secret key"},
-		"no credentials": {&Credential{}, "is not signed"},
+		"a node's name":  {k.credential(auth.NodeUser), "with this secret key"},
+		"no credentials": {&auth.Credential{}, "is not signed"},
 	} {
 		_, err := k.calls().Begin("SendMessage", c.credential)
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
@@ -53,7 +55,7 @@ func TestCallSignatures(t *testing.T) {
 }
 
 func TestCallPermissions(t *testing.T) {
-	for _, mode := range []Mode{Enforcing, Permissive, Disabled} {
+	for _, mode := range []auth.Mode{auth.Enforcing, auth.Permissive, auth.Disabled} {
 		k := newKit(t, mode)
 		k.user("app", "", allow("Topic:out", "Pub"), allow("Topic:in", "Sub"), allow("Group:G", "Sub"))
 		c, err := k.calls().Begin("ReceiveMessage", k.credential("app"))
@@ -65,22 +67,22 @@ func TestCallPermissions(t *testing.T) {
 			t.Errorf("%s: %v", mode, permitted)
 		}
 		for i, err := range []error{c.Describes("other"), c.Publishes("in"), c.Subscribes("G", "out"),
-			c.Subscribes("H", "in"), c.Receives(Message{Topic: []byte("%DLQ%H"), First: []byte("other")})} {
-			if (err != nil) != (mode == Enforcing) {
+			c.Subscribes("H", "in"), c.Receives(auth.Message{Topic: []byte("%DLQ%H"), First: []byte("other")})} {
+			if (err != nil) != (mode == auth.Enforcing) {
 				t.Errorf("%s, question %d: %v", mode, i, err)
 			}
 		}
-		if logged := strings.Contains(k.log.String(), "request=ReceiveMessage"); logged != (mode != Disabled) {
+		if logged := strings.Contains(k.log.String(), "request=ReceiveMessage"); logged != (mode != auth.Disabled) {
 			t.Errorf("%s: the log has %q", mode, k.log.String())
 		}
 	}
 }
 
 func TestCallLimits(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("app", "")
 	calls := k.calls()
-	begin := func() *Call {
+	begin := func() *auth.Call {
 		c, err := calls.Begin("ReceiveMessage", k.credential("app"))
 		if err != nil {
 			t.Fatal(err)
@@ -91,7 +93,7 @@ func TestCallLimits(t *testing.T) {
 	if err := errors.Join(first.Wait((maxParked-1)*parkedUnit), first.Hold(maxUnderWay)); err != nil {
 		t.Fatal(err)
 	}
-	var limit *LimitReached
+	var limit *auth.LimitReached
 	if err := second.Wait(0); !errors.As(err, &limit) {
 		t.Errorf("one waiting call too many: %v", err)
 	}

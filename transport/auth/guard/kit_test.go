@@ -1,4 +1,4 @@
-package auth
+package guard
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
 
@@ -16,23 +17,35 @@ import (
 
 var home = netip.MustParseAddr("10.1.2.3")
 
+// These are the limits that docs/access-control.md states.
+const (
+	maxReading, maxUnderWay = 256 << 20, 64 << 20
+	maxParked, parkedUnit   = 50_000, 256
+	maxNew, newWindow       = 10_000, time.Hour
+	authenticateWithin      = 2 * time.Minute
+	maxUnauthenticatedBytes = 96 << 20
+)
+
+const toolsGroup = "TOOLS_CONSUMER"
+
 // kit is access control over tables that the test changes.
 type kit struct {
-	*Access
+	*auth.Access
+	cfg    *auth.Config
 	t      testing.TB
 	now    time.Time
 	log    bytes.Buffer
 	answer remoting.Command // of the handlers
 }
 
-func newKit(t testing.TB, mode Mode) *kit {
+func newKit(t testing.TB, mode auth.Mode) *kit {
 	t.Helper()
-	key, err := NewClusterKey(bytes.Repeat([]byte{7}, KeySize))
+	key, err := auth.NewClusterKey(bytes.Repeat([]byte{7}, auth.KeySize))
 	if err != nil {
 		t.Fatal(err)
 	}
 	k := &kit{t: t, now: time.Unix(1_700_000_000, 0)}
-	k.Access, err = New(Config{
+	k.Access, err = auth.New(auth.Config{
 		Mode:        mode,
 		Key:         key,
 		Tables:      metadata.New(),
@@ -44,12 +57,16 @@ func newKit(t testing.TB, mode Mode) *kit {
 	if err != nil {
 		t.Fatal(err)
 	}
+	k.cfg = k.Config()
 	return k
 }
 
+// guard returns the guard of a new connection.
+func (k *kit) guard(from netip.Addr) *guard { return open(k.Access, new(closeFlag), from) }
+
 func secretOf(name string) string {
-	if name == NodeUser {
-		key, _ := NewClusterKey(bytes.Repeat([]byte{7}, KeySize))
+	if name == auth.NodeUser {
+		key, _ := auth.NewClusterKey(bytes.Repeat([]byte{7}, auth.KeySize))
 		return key.NodeSecret()
 	}
 	return "secret of " + name
@@ -65,7 +82,7 @@ func (k *kit) user(name, kind string, permissions ...command.Permission) {
 		k.t.Fatal(err)
 	}
 	for i := range permissions {
-		if err := CheckPermission(&permissions[i]); err != nil {
+		if err := auth.CheckPermission(&permissions[i]); err != nil {
 			k.t.Fatal(err)
 		}
 	}
@@ -94,7 +111,7 @@ func (k *kit) as(name string, cmd *remoting.Command) *remoting.Command {
 // check sends a request on a new connection.
 func (k *kit) check(name string, cmd *remoting.Command) (remark string) {
 	g, cmd := k.guard(home), k.as(name, cmd)
-	defer g.leave()
+	defer g.Close()
 	code, remark := g.Check(cmd)
 	if code == 0 {
 		if t, _, _ := g.Admit(cmd); t != nil {

@@ -1,17 +1,18 @@
-package auth
+package guard
 
 import (
 	"bytes"
 	"strconv"
 
 	"raftmq/commitlog/record"
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
 // rule says what a request needs. Where it names a message or asks for a list, its handler asks for the topics and
 // groups that it finds (May, Sees, SeesGroup).
 type rule struct {
-	ask func(q *question, cmd *remoting.Command)
+	ask func(q *auth.Question, cmd *remoting.Command)
 	// sends: it carries messages, and may be as large as they are.
 	sends bool
 	// frequent: clients send so many, some without expecting an answer, that they do not count as under way.
@@ -36,8 +37,8 @@ func WithoutRule(codes []int32) (names []string) {
 }
 
 // need makes a rule of the steps that must all pass.
-func need(steps ...func(q *question, cmd *remoting.Command)) rule {
-	return rule{ask: func(q *question, cmd *remoting.Command) {
+func need(steps ...func(q *auth.Question, cmd *remoting.Command)) rule {
+	return rule{ask: func(q *auth.Question, cmd *remoting.Command) {
 		for _, step := range steps {
 			step(q, cmd)
 		}
@@ -52,117 +53,115 @@ func (r rule) onlyFresh() rule  { r.fresh = true; return r }
 func users() rule { return rule{ask: administrator, always: true} }
 
 // onTopic needs the right to do one of the given things to the topic in an ext field. Without the field nothing.
-func onTopic(field string, do Action) func(*question, *remoting.Command) {
-	return func(q *question, cmd *remoting.Command) {
+func onTopic(field string, do auth.Action) func(*auth.Question, *remoting.Command) {
+	return func(q *auth.Question, cmd *remoting.Command) {
 		if name := cmd.Get(field); len(name) > 0 {
-			q.topic(name, do)
+			q.Topic(name, do)
 		}
 	}
 }
 
-func onGroup(field string, do Action) func(*question, *remoting.Command) {
-	return func(q *question, cmd *remoting.Command) {
+func onGroup(field string, do auth.Action) func(*auth.Question, *remoting.Command) {
+	return func(q *auth.Question, cmd *remoting.Command) {
 		if name := cmd.Get(field); len(name) > 0 {
-			q.group(name, do)
+			q.Group(name, do)
 		}
 	}
 }
 
-func onCluster(do Action) func(*question, *remoting.Command) {
-	return func(q *question, _ *remoting.Command) { q.cluster(do) }
+func onCluster(do auth.Action) func(*auth.Question, *remoting.Command) {
+	return func(q *auth.Question, _ *remoting.Command) { q.Cluster(do) }
 }
 
-func administrator(q *question, _ *remoting.Command) { q.administrator() }
+func administrator(q *auth.Question, _ *remoting.Command) { q.Administrator() }
 
-func onlyNodes(q *question, _ *remoting.Command) { q.onlyNodes() }
+func onlyNodes(q *auth.Question, _ *remoting.Command) { q.OnlyNodes() }
 
 // anyUser: the signature is enough.
-func anyUser(*question, *remoting.Command) {}
+func anyUser(*auth.Question, *remoting.Command) {}
 
 // onReader is onGroup for the requests with which tools read messages.
-func onReader(do Action) func(*question, *remoting.Command) {
-	return func(q *question, cmd *remoting.Command) {
+func onReader(do auth.Action) func(*auth.Question, *remoting.Command) {
+	return func(q *auth.Question, cmd *remoting.Command) {
 		if name := cmd.Get("consumerGroup"); len(name) > 0 {
-			q.reader(name, do)
+			q.Reader(name, do)
 		}
 	}
 }
 
 // progress needs the right to see how far the group in an ext field is with the request's topic.
-func progress(field string) func(*question, *remoting.Command) {
-	return need(onGroup(field, describeGroup), onTopic("topic", describe)).ask
+func progress(field string) func(*auth.Question, *remoting.Command) {
+	return need(onGroup(field, auth.DescribeGroup), onTopic("topic", auth.Describe)).ask
 }
 
 // send is the rule of a request that stores messages in the topic of an ext field, and may create that topic.
-func send(field string, before ...func(*question, *remoting.Command)) rule {
-	r := need(append(before, onTopic(field, Pub), func(q *question, cmd *remoting.Command) {
-		q.usesTopic(cmd.Get(field))
+func send(field string, before ...func(*auth.Question, *remoting.Command)) rule {
+	r := need(append(before, onTopic(field, auth.Pub), func(q *auth.Question, cmd *remoting.Command) {
+		q.UsesTopic(cmd.Get(field))
 	})...)
 	r.sends = true
 	return r
 }
 
-func pulls(q *question, cmd *remoting.Command) {
+func pulls(q *auth.Question, cmd *remoting.Command) {
 	group := cmd.Get("consumerGroup")
-	q.reader(group, Sub)
-	q.topic(cmd.Get("topic"), Sub)
-	q.usesGroup(group)
+	q.Reader(group, auth.Sub)
+	q.Topic(cmd.Get("topic"), auth.Sub)
+	q.UsesGroup(group)
 }
 
 // pops is pulls without the exception for the group of tools, because a pop changes what the group gets.
-func pops(q *question, cmd *remoting.Command) {
-	q.pops(cmd.GetString("consumerGroup"), cmd.GetString("topic"))
-	q.usesGroup(cmd.Get("consumerGroup"))
+func pops(q *auth.Question, cmd *remoting.Command) {
+	popsFrom(q, cmd.GetString("consumerGroup"), cmd.GetString("topic"))
+	q.UsesGroup(cmd.Get("consumerGroup"))
 }
 
-func acks(q *question, cmd *remoting.Command) {
+func acks(q *auth.Question, cmd *remoting.Command) {
 	group := cmd.GetString("consumerGroup")
 	topic, _ := record.PopOrigin(group, cmd.GetString("topic"))
-	q.pops(group, topic)
+	popsFrom(q, group, topic)
 }
 
-func (q *question) pops(group, topic string) {
-	q.group([]byte(group), Sub)
-	q.topic([]byte(topic), Sub)
+func popsFrom(q *auth.Question, group, topic string) {
+	q.Group([]byte(group), auth.Sub)
+	q.Topic([]byte(topic), auth.Sub)
 }
 
-func commits(q *question, cmd *remoting.Command) {
+func commits(q *auth.Question, cmd *remoting.Command) {
 	group, topic := cmd.Get("consumerGroup"), cmd.Get("topic")
 	id, _ := strconv.ParseInt(string(cmd.Get("queueId")), 10, 32) // the handler refuses what is no number
-	q.reader(group, Sub|Update)
-	q.topic(topic, Sub|Update)
-	q.usesQueue(group, topic, "", int32(id))
+	q.Reader(group, auth.Sub|auth.Update)
+	q.Topic(topic, auth.Sub|auth.Update)
+	q.UsesQueue(group, topic, "", int32(id))
 }
 
-func sendsBack(q *question, cmd *remoting.Command) { q.usesGroup(cmd.Get("group")) }
+func sendsBack(q *auth.Question, cmd *remoting.Command) { q.UsesGroup(cmd.Get("group")) }
 
-// replies: whatever topic a reply names, it is pushed into another client.
-func replies(q *question, _ *remoting.Command) {
-	q.topic([]byte(q.access.cfg.ClusterName+record.ReplySuffix), Pub)
-}
+func replies(q *auth.Question, _ *remoting.Command) { q.Replies() }
 
 // messagesByKey: "raftmq message trace" looks for the retries that wait. The handler leaves out those of others.
-func messagesByKey(q *question, cmd *remoting.Command) {
+func messagesByKey(q *auth.Question, cmd *remoting.Command) {
 	if name := cmd.Get("topic"); string(name) != record.ScheduleTopic || cmd.Get(remoting.OwnToolField) == nil {
-		q.topic(name, Read)
+		q.Topic(name, auth.Read)
 	}
 }
 
 // statistics are about the cluster, a topic (TOPIC_…), or a topic and a group (GROUP_…, key TOPIC@GROUP).
-func statistics(q *question, cmd *remoting.Command) {
-	if q.decided() || q.rule(cluster, []byte(q.access.cfg.ClusterName), Get).verdict == allowed {
+func statistics(q *auth.Question, cmd *remoting.Command) {
+	trial := *q
+	if trial.Cluster(auth.Get); trial.Refusal == "" {
 		return
 	}
 	key := cmd.Get("statsKey")
 	switch name := cmd.GetString("statsName"); name {
 	case "TOPIC_PUT_NUMS", "TOPIC_PUT_SIZE":
-		q.topic(key, describe)
+		q.Topic(key, auth.Describe)
 	case "GROUP_GET_NUMS", "GROUP_GET_SIZE", "SNDBCK_PUT_NUMS":
 		ofTopic, ofGroup, _ := bytes.Cut(key, []byte{'@'})
-		q.topic(ofTopic, describe)
-		q.group(ofGroup, describeGroup)
+		q.Topic(ofTopic, auth.Describe)
+		q.Group(ofGroup, auth.DescribeGroup)
 	default:
-		q.cluster(Get)
+		q.Cluster(auth.Get)
 	}
 }
 
@@ -175,24 +174,24 @@ var rules = map[int32]rule{
 	remoting.RequestSendBatchMessage:   send("b").isFrequent(),
 	remoting.RequestSendReplyMessage:   send("topic", replies),
 	remoting.RequestSendReplyMessageV2: send("b", replies),
-	remoting.RequestRecallMessage:      need(onTopic("topic", Pub)),
-	remoting.RequestEndTransaction:     need(onTopic("topic", Pub)),
+	remoting.RequestRecallMessage:      need(onTopic("topic", auth.Pub)),
+	remoting.RequestEndTransaction:     need(onTopic("topic", auth.Pub)),
 
 	// consumers
 	remoting.RequestPullMessage:             need(pulls).isFrequent(),
 	remoting.RequestLitePullMessage:         need(pulls).isFrequent(),
-	remoting.RequestQueryConsumerOffset:     need(onReader(Read), onTopic("topic", Read)),
+	remoting.RequestQueryConsumerOffset:     need(onReader(auth.Read), onTopic("topic", auth.Read)),
 	remoting.RequestUpdateConsumerOffset:    need(commits).isFrequent(),
-	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", describe)),
-	remoting.RequestGetMaxOffset:            need(onTopic("topic", describe)),
-	remoting.RequestGetMinOffset:            need(onTopic("topic", describe)),
-	remoting.RequestGetEarliestMsgStoreTime: need(onTopic("topic", describe)),
+	remoting.RequestSearchOffsetByTimestamp: need(onTopic("topic", auth.Describe)),
+	remoting.RequestGetMaxOffset:            need(onTopic("topic", auth.Describe)),
+	remoting.RequestGetMinOffset:            need(onTopic("topic", auth.Describe)),
+	remoting.RequestGetEarliestMsgStoreTime: need(onTopic("topic", auth.Describe)),
 	remoting.RequestQueryMessage:            need(messagesByKey),
 	remoting.RequestViewMessageByID:         need(anyUser),
-	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", Sub), sendsBack),
-	remoting.RequestGetConsumerListByGroup:  need(onReader(Read)),
+	remoting.RequestConsumerSendMsgBack:     need(onGroup("group", auth.Sub), sendsBack),
+	remoting.RequestGetConsumerListByGroup:  need(onReader(auth.Read)),
 	remoting.RequestHeartBeat:               need(heartbeat),
-	remoting.RequestUnregisterClient:        need(onReader(Sub)),
+	remoting.RequestUnregisterClient:        need(onReader(auth.Sub)),
 	remoting.RequestCheckClientConfig:       need(clientConfig),
 	remoting.RequestLockBatchMQ:             need(queueLocks),
 	remoting.RequestUnlockBatchMQ:           need(queueLocks),
@@ -208,70 +207,71 @@ var rules = map[int32]rule{
 	remoting.RequestQueryAssignment:            need(assignmentInBody),
 	remoting.RequestSetMessageRequestMode:      need(modeInBody).isChange(),
 	remoting.RequestGetAllMessageRequestMode:   need(anyUser),
-	remoting.RequestPopRollback:                need(onCluster(Update)),
+	remoting.RequestPopRollback:                need(onCluster(auth.Update)),
 
 	// name server
-	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", describe)).isFrequent(),
+	remoting.RequestGetRouteInfoByTopic:              need(onTopic("topic", auth.Describe)).isFrequent(),
 	remoting.RequestGetBrokerClusterInfo:             need(anyUser),
 	remoting.RequestGetAllTopicListFromNameServer:    need(anyUser),
 	remoting.RequestGetTopicsByCluster:               need(anyUser),
 	remoting.RequestGetSystemTopicListFromNameServer: need(anyUser),
-	remoting.RequestGetUnitTopicList:                 need(onCluster(Get)),
-	remoting.RequestGetHasUnitSubTopicList:           need(onCluster(Get)),
-	remoting.RequestGetHasUnitSubUnunitTopicList:     need(onCluster(Get)),
-	remoting.RequestGetKVConfig:                      need(onCluster(Get)),
-	remoting.RequestGetKVListByNamespace:             need(onCluster(Get)),
-	remoting.RequestGetNameServerConfig:              need(onCluster(Get)),
-	remoting.RequestPutKVConfig:                      need(onCluster(Update)).isChange(),
-	remoting.RequestDeleteKVConfig:                   need(onCluster(Update)).isChange(),
-	remoting.RequestWipeWritePermOfBroker:            need(onCluster(Update)).isChange(),
-	remoting.RequestAddWritePermOfBroker:             need(onCluster(Update)).isChange(),
-	remoting.RequestUpdateNameServerConfig:           need(onCluster(Update)).isChange(),
-	remoting.RequestDeleteTopicInNameServer:          need(onTopic("topic", Delete)).isChange(),
+	remoting.RequestGetUnitTopicList:                 need(onCluster(auth.Get)),
+	remoting.RequestGetHasUnitSubTopicList:           need(onCluster(auth.Get)),
+	remoting.RequestGetHasUnitSubUnunitTopicList:     need(onCluster(auth.Get)),
+	remoting.RequestGetKVConfig:                      need(onCluster(auth.Get)),
+	remoting.RequestGetKVListByNamespace:             need(onCluster(auth.Get)),
+	remoting.RequestGetNameServerConfig:              need(onCluster(auth.Get)),
+	remoting.RequestPutKVConfig:                      need(onCluster(auth.Update)).isChange(),
+	remoting.RequestDeleteKVConfig:                   need(onCluster(auth.Update)).isChange(),
+	remoting.RequestWipeWritePermOfBroker:            need(onCluster(auth.Update)).isChange(),
+	remoting.RequestAddWritePermOfBroker:             need(onCluster(auth.Update)).isChange(),
+	remoting.RequestUpdateNameServerConfig:           need(onCluster(auth.Update)).isChange(),
+	remoting.RequestDeleteTopicInNameServer:          need(onTopic("topic", auth.Delete)).isChange(),
 
 	// topics and groups
-	remoting.RequestUpdateAndCreateTopic:                 need(onTopic("topic", Create)).isChange(),
+	remoting.RequestUpdateAndCreateTopic:                 need(onTopic("topic", auth.Create)).isChange(),
 	remoting.RequestUpdateAndCreateTopicList:             need(topicsInBody).isChange(),
-	remoting.RequestDeleteTopicInBroker:                  need(onTopic("topic", Delete)).isChange(),
+	remoting.RequestDeleteTopicInBroker:                  need(onTopic("topic", auth.Delete)).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroup:     need(groupInBody).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroupList: need(groupsInBody).isChange(),
-	remoting.RequestDeleteSubscriptionGroup:              need(onGroup("groupName", Delete)).isChange(),
+	remoting.RequestDeleteSubscriptionGroup:              need(onGroup("groupName", auth.Delete)).isChange(),
 	remoting.RequestGetAllTopicConfig:                    need(anyUser),
 	remoting.RequestGetAllSubscriptionGroupConfig:        need(anyUser),
 	remoting.RequestGetSystemTopicListFromBroker:         need(anyUser),
-	remoting.RequestGetTopicConfig:                       need(onTopic("topic", describe)),
-	remoting.RequestGetSubscriptionGroupConfig:           need(onGroup("group", describeGroup)),
-	remoting.RequestGetTopicStatsInfo:                    need(onTopic("topic", describe)),
-	remoting.RequestQueryTopicConsumeByWho:               need(onTopic("topic", describe)),
+	remoting.RequestGetTopicConfig:                       need(onTopic("topic", auth.Describe)),
+	remoting.RequestGetSubscriptionGroupConfig:           need(onGroup("group", auth.DescribeGroup)),
+	remoting.RequestGetTopicStatsInfo:                    need(onTopic("topic", auth.Describe)),
+	remoting.RequestQueryTopicConsumeByWho:               need(onTopic("topic", auth.Describe)),
 	remoting.RequestGetConsumeStats:                      need(progress("consumerGroup")),
 	remoting.RequestQueryConsumeTimeSpan:                 need(progress("group")),
 	remoting.RequestQueryConsumeQueue:                    need(progress("consumerGroup")),
 	remoting.RequestQuerySubscriptionByConsumer:          need(progress("group")),
-	remoting.RequestQueryTopicsByConsumer:                need(onGroup("group", describeGroup)),
-	remoting.RequestGetConsumerConnectionList:            need(onGroup("consumerGroup", describeGroup)),
-	remoting.RequestGetConsumerRunningInfo:               need(onGroup("consumerGroup", Get)),
-	remoting.RequestInvokeBrokerToGetConsumerStatus:      need(onGroup("group", Get), onTopic("topic", Get)),
-	remoting.RequestQueryCorrectionOffset:                need(onGroup("compareGroup", Get), onTopic("topic", Get)),
-	remoting.RequestInvokeBrokerToResetOffset: need(onGroup("group", Update),
-		onTopic("topic", Update)).isChange(),
-	remoting.RequestCloneGroupOffset: need(onGroup("srcGroup", Get), onGroup("destGroup", Update),
-		onTopic("topic", Update)).isChange(),
-	remoting.RequestConsumeMessageDirectly: need(onGroup("consumerGroup", Sub),
-		onTopic("topic", Sub)).isChange(),
-	remoting.RequestResumeCheckHalfMessage: need(onTopic("topic", Update)).isChange(),
+	remoting.RequestQueryTopicsByConsumer:                need(onGroup("group", auth.DescribeGroup)),
+	remoting.RequestGetConsumerConnectionList:            need(onGroup("consumerGroup", auth.DescribeGroup)),
+	remoting.RequestGetConsumerRunningInfo:               need(onGroup("consumerGroup", auth.Get)),
+	remoting.RequestInvokeBrokerToGetConsumerStatus:      need(onGroup("group", auth.Get), onTopic("topic", auth.Get)),
+	remoting.RequestQueryCorrectionOffset: need(onGroup("compareGroup", auth.Get),
+		onTopic("topic", auth.Get)),
+	remoting.RequestInvokeBrokerToResetOffset: need(onGroup("group", auth.Update),
+		onTopic("topic", auth.Update)).isChange(),
+	remoting.RequestCloneGroupOffset: need(onGroup("srcGroup", auth.Get), onGroup("destGroup", auth.Update),
+		onTopic("topic", auth.Update)).isChange(),
+	remoting.RequestConsumeMessageDirectly: need(onGroup("consumerGroup", auth.Sub),
+		onTopic("topic", auth.Sub)).isChange(),
+	remoting.RequestResumeCheckHalfMessage: need(onTopic("topic", auth.Update)).isChange(),
 
 	// broker
-	remoting.RequestGetBrokerRuntimeInfo:      need(onCluster(Get)),
-	remoting.RequestGetBrokerConfig:           need(onCluster(Get)),
+	remoting.RequestGetBrokerRuntimeInfo:      need(onCluster(auth.Get)),
+	remoting.RequestGetBrokerConfig:           need(onCluster(auth.Get)),
 	remoting.RequestViewBrokerStatsData:       need(statistics),
-	remoting.RequestGetBrokerConsumeStats:     need(onCluster(Get)),
-	remoting.RequestGetProducerConnectionList: need(onCluster(Get)),
-	remoting.RequestGetAllProducerInfo:        need(onCluster(Get)),
-	remoting.RequestUpdateBrokerConfig:        need(onCluster(Update)).isChange(),
-	remoting.RequestDeleteExpiredCommitLog:    need(onCluster(Update)).isChange(),
-	remoting.RequestTriggerDeleteFiles:        need(onCluster(Update)).isChange(),
-	remoting.RequestCleanExpiredConsumeQueue:  need(onCluster(Update)).isChange(),
-	remoting.RequestCleanUnusedTopic:          need(onCluster(Update)).isChange(),
+	remoting.RequestGetBrokerConsumeStats:     need(onCluster(auth.Get)),
+	remoting.RequestGetProducerConnectionList: need(onCluster(auth.Get)),
+	remoting.RequestGetAllProducerInfo:        need(onCluster(auth.Get)),
+	remoting.RequestUpdateBrokerConfig:        need(onCluster(auth.Update)).isChange(),
+	remoting.RequestDeleteExpiredCommitLog:    need(onCluster(auth.Update)).isChange(),
+	remoting.RequestTriggerDeleteFiles:        need(onCluster(auth.Update)).isChange(),
+	remoting.RequestCleanExpiredConsumeQueue:  need(onCluster(auth.Update)).isChange(),
+	remoting.RequestCleanUnusedTopic:          need(onCluster(auth.Update)).isChange(),
 
 	// users and permissions
 	remoting.RequestAuthCreateUser:               users().isChange(),
@@ -291,7 +291,7 @@ var rules = map[int32]rule{
 	remoting.RequestGetBrokerClusterACLConfig:    users(),
 
 	// RaftMQ's own
-	remoting.RequestNodeStatus:         need(onCluster(Get)),
+	remoting.RequestNodeStatus:         need(onCluster(auth.Get)),
 	remoting.RequestListGroups:         need(anyUser),
 	remoting.RequestListTimers:         need(anyUser),
 	remoting.RequestListTopics:         need(anyUser),

@@ -1,10 +1,11 @@
-package auth
+package guard
 
 import (
 	"slices"
 	"strings"
 	"testing"
 
+	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -65,7 +66,7 @@ func full(code int32) *remoting.Command {
 // TestMatrix: each request, unsigned, and signed by a user without and one with permissions, an
 // administrator and a node.
 func TestMatrix(t *testing.T) {
-	k := newKit(t, Enforcing)
+	k := newKit(t, auth.Enforcing)
 	k.user("without", "", allow("Topic:other", "All"), allow("Group:other*", "All"))
 	k.user("with", "", allow("Topic:T", "All"), allow("Group:G", "All"), allow("Cluster:C", "All"),
 		allow("Topic:C_REPLY_TOPIC", "Pub"))
@@ -82,7 +83,7 @@ func TestMatrix(t *testing.T) {
 			{"without", any},
 			{"with", !admins && !nodes},
 			{"admin", !nodes},
-			{NodeUser, true},
+			{auth.NodeUser, true},
 		} {
 			if remark := k.check(who.name, full(code)); (remark == "") != who.may {
 				t.Errorf("%s from %q: %q, want allowed: %t", remoting.RequestCodeName(code), who.name, remark, who.may)
@@ -91,7 +92,7 @@ func TestMatrix(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"", "with", "admin", NodeUser} {
+	for _, name := range []string{"", "with", "admin", auth.NodeUser} {
 		if remark := k.check(name, full(12345)); remark == "" {
 			t.Errorf("a request without a rule is served to %q", name)
 		}
@@ -100,7 +101,7 @@ func TestMatrix(t *testing.T) {
 
 // TestAlways: in the other modes only requests about users are refused, and the rest is counted where it would be.
 func TestAlways(t *testing.T) {
-	for _, mode := range []Mode{Disabled, Permissive} {
+	for _, mode := range []auth.Mode{auth.Disabled, auth.Permissive} {
 		k := newKit(t, mode)
 		k.user("app", "")
 		k.user("admin", "Super")
@@ -111,7 +112,7 @@ func TestAlways(t *testing.T) {
 				}
 			}
 		}
-		if s := k.Stats(); s.Refused == 0 || (s.Passed > 0) != (mode == Permissive) {
+		if s := k.Stats(); s.Refused == 0 || (s.Passed > 0) != (mode == auth.Permissive) {
 			t.Errorf("%s: %+v", mode, s)
 		}
 	}
