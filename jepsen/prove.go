@@ -64,6 +64,7 @@ func Proofs() []Proof {
 		{Bug: "swap-batch", Workload: checker.Batch, Time: 5 * time.Second, By: "out of order"},
 		{Bug: "half-batch", Workload: checker.Batch, Time: 5 * time.Second, By: "half a batch"},
 		{Bug: "early-delay", Workload: checker.Delay, Time: 6 * time.Second, By: "delay not kept"},
+		{Bug: "ignore-key", Workload: checker.Dedup, Nemesis: "kill", Time: 12 * time.Second, By: "stored twice"},
 		{Bug: "ignore-recall", Workload: checker.Timer, Time: 6 * time.Second, By: "recall not kept"},
 		{Bug: "half-visible", Workload: checker.Transaction, Time: 6 * time.Second, By: "transaction not kept"},
 		{Bug: "offset-back", Workload: checker.Offsets, Time: 5 * time.Second, By: "offsets not linearizable"},

@@ -123,6 +123,7 @@ func (q *quick) open() error {
 		return err
 	}
 	q.load = workload.NewQueue(q.cluster, q.rec, workload.Config{
+		Kind:      checker.Dedup,
 		Topic:     quickTopic,
 		Queues:    q.cfg.Queues,
 		Producers: q.cfg.Senders,
@@ -197,6 +198,7 @@ func (q *quick) startLoad(ctx context.Context) error {
 	if err := within(ctx, startTimeout, q.load.SetUp); err != nil {
 		return err
 	}
+	q.say("the topic has a dedup window (--dedup-window), so a send that is retried is stored once")
 	q.watch = WatchLeader(q.cluster, nil)
 	speed := "as fast as they can"
 	if q.cfg.Rate > 0 {
@@ -316,6 +318,7 @@ func (q *quick) judge() error {
 		Nodes:    []string{"n1", "n2", "n3"},
 		Groups:   q.load.Groups(),
 		Statuses: q.statuses,
+		Checks:   checker.Checks(checker.Dedup),
 	})
 	for _, g := range checker.Gaps(q.ops) {
 		q.gap = max(q.gap, g.Length)
@@ -357,8 +360,8 @@ func (q *quick) print() error {
 	row("acknowledged", acked)
 	row("consumed", len(consumed))
 	row("lost", max(count["missing on a node"], count["never delivered to a group"]))
-	row("duplicated", fmt.Sprintf("%d\t(%d sent again without an answer to the first try, %d delivered again)",
-		deliveries-len(consumed), count["duplicates"], count["delivered again"]))
+	row("stored twice", count["duplicates"])
+	row("duplicated", fmt.Sprintf("%d\t(deliveries that a consumer got again)", deliveries-len(consumed)))
 	row("seconds without a leader", fmt.Sprintf("%.1f", q.leader.Total.Seconds()))
 	row("seconds without an acknowledged send",
 		fmt.Sprintf("%.1f", q.gap.Seconds()))

@@ -97,7 +97,7 @@ func (d *duplicates) takes(m *Send) bool {
 	if len(key) > 0 {
 		taken, sure = d.check(r, key, state.Term)
 	}
-	if !taken && !sure {
+	if !taken && (!sure || m.overdue) {
 		d.s.Counts.Items.Get(stats.TopicInDoubt, m.topic).Add(int64(len(m.sizes)))
 	}
 	return taken

@@ -72,6 +72,7 @@ type Send struct {
 
 	s       *Service
 	topic   string  // the one that the producer named
+	overdue bool    // its time of delivery has passed, so an earlier try may be stored as a timer message
 	claim   uint64  // the hash under which duplicates knows this send, or 0
 	wait    bool    // Done waits for the flush under SYNC_FLUSH
 	sizes   []int32 // of the records

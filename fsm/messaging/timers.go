@@ -55,6 +55,7 @@ func (m *Send) timerDue(text []byte, props *sendProperties) (due int64, err erro
 	case due <= now && r.Recall:
 		return 0, failure(ErrTimerTime, "the message recalls a timer message whose time has passed")
 	case due <= now:
+		m.overdue = true
 		return 0, nil
 	case due-now > longest.Milliseconds():
 		return 0, failure(ErrTimerTime, "property %s is %s, but a message may be due at most %d s ahead (the "+

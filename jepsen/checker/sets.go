@@ -13,6 +13,7 @@ const (
 	Transaction = "transaction"
 	Retry       = "retry"
 	Pop         = "pop"
+	Dedup       = "dedup"
 	Topics      = "topics"
 	Sizes       = "sizes"
 	Retention   = "retention"
@@ -36,6 +37,7 @@ func checks() []check {
 		{"two values at one offset", oneValue},
 		{"holes in a queue", holes},
 		{"duplicates", duplicates},
+		{"stored twice", storedTwice},
 		{"delivered again", redelivered},
 		{"never delivered to a group", undelivered},
 		{"half a batch", halfBatch},
@@ -89,6 +91,8 @@ func Checks(workload string) []string {
 	switch workload {
 	case Queue, Sizes, Membership:
 		return slices.Concat(stored, placed, ended)
+	case Dedup:
+		return append(Checks(Queue), "stored twice")
 	case Batch:
 		return slices.Concat(stored, placed, []string{"half a batch"}, ended)
 	case Retention:
@@ -109,7 +113,8 @@ func Checks(workload string) []string {
 	case Offsets:
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
 	case Storm:
-		return slices.Concat(stored, placed[:2], []string{"offsets not linearizable", "two leaders in a term"})
+		return slices.Concat(stored, placed[:2],
+			[]string{"stored twice", "offsets not linearizable", "two leaders in a term"})
 	case Topics:
 		return slices.Concat([]string{"topics not linearizable"}, ended)
 	}

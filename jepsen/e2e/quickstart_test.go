@@ -39,7 +39,7 @@ func TestQuickstart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"acknowledged  ", "consumed  ", "lost  ", "duplicated  ",
+	for _, want := range []string{"acknowledged  ", "consumed  ", "lost  ", "stored twice  ", "duplicated  ",
 		"seconds without a leader  ",
 		"seconds without an acknowledged send  ", "log end", "checksum", "was killed", "standby names are on"} {
 		if !strings.Contains(out.String(), want) {

@@ -45,7 +45,8 @@ func (t *trial) nextTopic(ctx context.Context) error {
 	topic := fmt.Sprint("storm-", len(t.load.topics)+1)
 	err := t.during(ctx, "topic "+topic, func(ctx context.Context) error {
 		// A busy machine has elections of its own, which a request may meet.
-		for ctx.Err() == nil && workload.CreateTopic(ctx, t.cluster.ClientAddrs(), topic, queues) != nil {
+		for ctx.Err() == nil &&
+			workload.CreateTopic(ctx, t.cluster.ClientAddrs(), topic, queues, workload.DedupWindow) != nil {
 			time.Sleep(lookAtLeastEvery)
 		}
 		return nil

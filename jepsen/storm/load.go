@@ -20,16 +20,20 @@ const (
 	requestTimeout = 3 * time.Second
 	// timerEvery is how many sends have one timer message, which falls due during the next faults.
 	timerEvery = 7
+	// retryTime is how long a send with an unknown outcome is retried, with retryPause between the attempts.
+	retryTime, retryPause = 2 * time.Second, 40 * time.Millisecond
 	// probeEvery is the time between two sends that only show that the cluster still takes writes.
 	probeEvery = 100 * time.Millisecond
 )
 
-// load is the clients of one cluster. Each request is made once, on a connection that has no other one waiting.
+// load is the clients of one cluster. Each request has a connection on which no other one waits. It is made once,
+// except that some sends with an unknown outcome are retried.
 // The rounds between two checks have a topic of their own, so that a check reads only what is new.
 type load struct {
 	rec    *history.Recorder
 	rng    *rand.Rand // of the trial's goroutine
-	topics []string   // the last one is in use
+	nodes  []*node
+	topics []string // the last one is in use
 	serial atomic.Int64
 	wg     sync.WaitGroup // requests under way
 
@@ -70,6 +74,7 @@ func (l *load) describe(seed uint64, nodes []*node) {
 		Checks:   checker.Checks(checker.Storm),
 		Began:    l.rec.Began().UnixMilli(),
 	}
+	l.nodes = nodes
 	for _, n := range nodes {
 		info.Nodes = append(info.Nodes, n.ID)
 	}
@@ -151,16 +156,19 @@ func (l *load) call(ctx context.Context, n *node, request func(context.Context, 
 }
 
 // send sends one message and reports whether it was acknowledged.
-func (l *load) send(ctx context.Context, n *node, topic string, size int) (ok bool) {
+func (l *load) send(ctx context.Context, n *node, topic string, size int, retried bool) (ok bool) {
 	l.call(ctx, n, func(ctx context.Context, c *workload.Caller) {
 		serial, sent := l.serial.Add(1), time.Now()
 		queue := int32(serial % queues)
 		m := workload.NewMessage(fmt.Sprint("m", serial), size)
+		var again func(func(context.Context, *workload.Caller, int32)) bool
 		if serial%timerEvery == 0 {
 			m.Delay = time.Duration(1+serial%300) * time.Millisecond
+		} else if retried && serial%3 != 0 {
+			again = l.retries(context.WithoutCancel(ctx))
 		}
 		var offset int64
-		if offset, ok = c.Send(ctx, l.rec, topic, queue, m); !ok {
+		if offset, ok = c.Send(ctx, l.rec, topic, queue, m, again); !ok {
 			return
 		}
 		l.mu.Lock()
@@ -170,12 +178,32 @@ func (l *load) send(ctx context.Context, n *node, topic string, size int) (ok bo
 		if l.mu.longestStall = max(l.mu.longestStall, gap); gap > MaxStall {
 			l.mu.stalls = append(l.mu.stalls, stall{l.mu.lastAck, time.Now()})
 		}
-		l.mu.lastAck, l.mu.ends[queue] = time.Now(), max(l.mu.ends[queue], offset+1)
+		if l.mu.lastAck = time.Now(); again == nil { // a retried message may be in another queue
+			l.mu.ends[queue] = max(l.mu.ends[queue], offset+1)
+		}
 		if sent.After(l.mu.lastSent) {
 			l.mu.lastSent = sent
 		}
 	})
 	return ok
+}
+
+// retries returns what makes the further attempts of one send: at one node after the other, for some seconds.
+func (l *load) retries(ctx context.Context) func(func(context.Context, *workload.Caller, int32)) bool {
+	tries := 0
+	var end time.Time
+	return func(attempt func(context.Context, *workload.Caller, int32)) bool {
+		if tries++; tries == 1 {
+			end = time.Now().Add(retryTime)
+		}
+		time.Sleep(retryPause)
+		ctx, cancel := context.WithTimeout(ctx, retryTime/4)
+		defer cancel()
+		l.call(ctx, l.nodes[tries%len(l.nodes)], func(ctx context.Context, c *workload.Caller) {
+			attempt(ctx, c, int32(tries%queues))
+		})
+		return time.Now().Before(end)
+	}
 }
 
 func (l *load) topic() string { return l.topics[len(l.topics)-1] }
@@ -188,7 +216,7 @@ func (l *load) burst(ctx context.Context, n *node, count int) {
 		kind, queue, size := l.rng.IntN(20), l.rng.Int32N(queues), 16<<l.rng.IntN(8)
 		l.wg.Go(func() {
 			if kind > 3 {
-				l.send(ctx, n, topic, size)
+				l.send(ctx, n, topic, size, true)
 				return
 			}
 			l.call(ctx, n, func(ctx context.Context, c *workload.Caller) {
@@ -218,7 +246,7 @@ func (l *load) commit(ctx context.Context, n *node) {
 // bulk sends more bytes than lie between two snapshots, in more entries than stay behind one.
 func (l *load) bulk(ctx context.Context, n *node) {
 	for range 20 {
-		if !l.send(ctx, n, l.topic(), 56<<10) {
+		if !l.send(ctx, n, l.topic(), 56<<10, false) {
 			return
 		}
 	}
@@ -236,7 +264,7 @@ func (l *load) probe(ctx context.Context, leader *node, term uint64) {
 	l.mu.probing[leader] = true
 	topic := l.topic()
 	l.wg.Go(func() {
-		ok := l.send(ctx, leader, topic, 64)
+		ok := l.send(ctx, leader, topic, 64, false)
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.mu.probing[leader] = false

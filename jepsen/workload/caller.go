@@ -28,38 +28,49 @@ func (c *Caller) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 	return resp, err
 }
 
-// Send sends a message once and returns its queue offset, if it was acknowledged; -1 for a timer message.
+// Send sends a message and returns its queue offset, if it was acknowledged; -1 for a timer message. While an attempt
+// may have stored it, Send calls again, which makes another attempt with any Caller and to any queue, and
+// returns false if that was the last one. again may be nil.
 func (c *Caller) Send(
 	ctx context.Context, rec *history.Recorder, topic string, queue int32, m *Message,
+	again func(attempt func(ctx context.Context, c *Caller, queue int32)) bool,
 ) (offset int64, ok bool) {
 	m.UniqKey = m.Value
 	op := rec.Begin(history.Op{
-		Kind:     history.Send,
-		Process:  c.Name,
-		Node:     c.Node,
-		Value:    m.Value,
-		UniqKey:  m.UniqKey,
-		Topic:    topic,
-		Queue:    queue,
-		Offset:   -1,
-		Attempts: 1,
-		Delay:    m.Delay,
-		Size:     len(m.Body),
-		Sum:      crc32.ChecksumIEEE(m.Body),
+		Kind:    history.Send,
+		Process: c.Name,
+		Node:    c.Node,
+		Value:   m.Value,
+		UniqKey: m.UniqKey,
+		Topic:   topic,
+		Queue:   queue,
+		Offset:  -1,
+		Delay:   m.Delay,
+		Size:    len(m.Body),
+		Sum:     crc32.ChecksumIEEE(m.Body),
 	})
 	defer rec.End(op)
 	var ack Ack
-	resp, err := c.invoke(ctx, sendRequest(topic, "jepsen-caller", queue, m))
-	if err == nil {
-		ack, err = sendAnswer(resp, c.Node)
+	var err error
+	attempt := func(ctx context.Context, c *Caller, queue int32) {
+		var resp *remoting.Command
+		if resp, err = c.invoke(ctx, sendRequest(topic, "jepsen-caller", queue, m)); err == nil {
+			ack, err = sendAnswer(resp, c.Node)
+		}
+		if op.Attempts, op.Node = op.Attempts+1, c.Node; errors.Is(err, ErrRefused) {
+			op.Refused++
+		}
+	}
+	attempt(ctx, c, queue)
+	for err != nil && op.Refused < op.Attempts && again != nil && again(attempt) {
 	}
 	switch {
 	case err == nil && m.Delay > 0: // the offset is that of the queue in which it waits
 		op.Outcome, op.Queue, ack.Offset = history.OK, -1, -1
 	case err == nil:
 		op.Outcome, op.Queue, op.Offset = history.OK, ack.Queue, ack.Offset
-	case errors.Is(err, ErrRefused):
-		op.Outcome, op.Refused, op.Error = history.Fail, 1, err.Error()
+	case op.Refused == op.Attempts:
+		op.Outcome, op.Error = history.Fail, err.Error()
 	default:
 		op.Error = err.Error()
 	}

@@ -59,6 +59,7 @@ func Kinds() []Kind {
 			About: "messages with keys, read by Apache's ordered consumer: order of each key, one owner of a queue",
 		},
 		{Name: checker.Offsets, About: "consumer offsets are committed and read: linearizable", Tables: true},
+		{Name: checker.Dedup, About: "as queue, on a topic with a dedup window: no retried message is stored twice"},
 		{Name: checker.Batch, About: "batches of 2 to 12: whole or not at all"},
 		{Name: checker.Delay, About: "delay levels of 1 to 7 s: not early, not late, once",
 			Flags: []string{"--message-delay-level", strings.Join(levels, " ")}},

@@ -127,8 +127,12 @@ func (w *Queue) Info() history.RunInfo {
 // SetUp creates the topics and starts the consumers.
 func (w *Queue) SetUp(ctx context.Context) error {
 	addrs := w.cluster.ClientAddrs()
+	var attributes []string
+	if w.cfg.Kind == checker.Dedup {
+		attributes = []string{DedupWindow}
+	}
 	for _, t := range w.topics() {
-		if err := CreateTopic(ctx, w.cluster.RunningAddrs(), t.name, t.queues); err != nil {
+		if err := CreateTopic(ctx, w.cluster.RunningAddrs(), t.name, t.queues, attributes...); err != nil {
 			return err
 		}
 	}

@@ -4,15 +4,19 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
+// DedupWindow is the attribute of a topic whose retried sends are stored once.
+const DedupWindow = "+dedup.window=10m"
+
 // CreateTopic creates a topic through the leader and waits until each of the nodes answers its
 // route with that many queues.
-func CreateTopic(ctx context.Context, addrs []string, topic string, queues int) error {
+func CreateTopic(ctx context.Context, addrs []string, topic string, queues int, attributes ...string) error {
 	cl := client.NewCluster(addrs)
 	defer cl.Close()
 	cmd := &remoting.Command{Code: remoting.RequestUpdateAndCreateTopic}
@@ -22,6 +26,9 @@ func CreateTopic(ctx context.Context, addrs []string, topic string, queues int) 
 		{"topicFilterType", "SINGLE_TAG"}, {"topicSysFlag", "0"}, {"order", "false"},
 	} {
 		cmd.Set(kv[0], kv[1])
+	}
+	if len(attributes) > 0 {
+		cmd.Set("attributes", strings.Join(attributes, ","))
 	}
 	resp, err := cl.InvokeRepeated(ctx, cmd)
 	if err != nil {

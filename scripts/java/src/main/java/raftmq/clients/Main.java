@@ -52,6 +52,7 @@ public final class Main {
         Later.register(tests);
         Pop.register(tests);
         Timers.register(tests);
+        Dedup.register(tests);
         Queries.register(tests);
         Replies.register(tests);
         if (move == null) {

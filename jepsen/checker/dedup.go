@@ -1,0 +1,29 @@
+package checker
+
+import "fmt"
+
+// storedTwice holds where the topic has a window for retried sends: however often a message was sent, each node has
+// one copy of it.
+func storedTwice(v *view) Result {
+	r := Result{Name: "stored twice", Valid: true}
+	for _, node := range v.run.Nodes {
+		seen := map[string]bool{}
+		for _, list := range v.logs[node] {
+			for _, c := range list {
+				if seen[c.value] {
+					r.problem("%s: %s is stored again", node, c.value)
+				}
+				seen[c.value] = true
+			}
+		}
+	}
+	retried := 0
+	for _, op := range v.sends {
+		if op.Attempts-op.Refused > 1 {
+			retried++
+		}
+	}
+	r.Summary = fmt.Sprintf("%d extra copies on all nodes; %d messages were sent again after an unknown outcome",
+		r.Count, retried)
+	return r
+}
