@@ -5,6 +5,7 @@ package testkit
 import (
 	"bytes"
 	"io"
+	"os"
 	"testing"
 	"time"
 )
@@ -23,8 +24,14 @@ func Eventually(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-// Output is where a test's loggers write: to the test's own log, and nowhere once the test is over.
-func Output(t testing.TB) io.Writer { return output{t} }
+// Output is where a test's loggers write: to the test's own log, and nowhere once the test is over. A fuzz test
+// must not use its own log while its target runs, so its lines go to standard error.
+func Output(t testing.TB) io.Writer {
+	if _, fuzz := t.(*testing.F); fuzz {
+		return os.Stderr
+	}
+	return output{t}
+}
 
 type output struct{ t testing.TB }
 
