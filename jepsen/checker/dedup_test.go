@@ -8,7 +8,7 @@ import (
 
 func TestStoredTwice(t *testing.T) {
 	deduplicated := func() *Run {
-		run := goodRun()
+		run := cleanRun()
 		run.Info.Workload = Dedup
 		return run
 	}
