@@ -26,6 +26,8 @@ type operation[Q, A any] struct {
 	name  string
 	waits bool // see leader.Call
 	run   func(s *Server, ctx context.Context, from netip.AddrPort, request *Q) (*A, error)
+	// again, if not nil, takes the place of this operation from the second attempt on.
+	again *operation[Q, A]
 }
 
 // forwardable is an operation of any types.
@@ -37,6 +39,7 @@ type forwardable interface {
 var operations = map[string]forwardable{
 	describeTopic.name: describeTopic,
 	storeMessages.name: storeMessages,
+	storeAgain.name:    storeAgain,
 	endHalf.name:       endHalf,
 	recallTimer.name:   recallTimer,
 	joinGroup.name:     joinGroup,
@@ -56,24 +59,25 @@ type retried interface{ beforeAttempt() }
 
 // ask has the leader run the operation for a client at an address.
 func (o operation[Q, A]) ask(ctx context.Context, s *Server, from netip.AddrPort, request *Q) (answer *A, err error) {
-	prepare := func() {
+	call := &leader.Call{Name: o.name, Waits: o.waits}
+	attempt := func() (this operation[Q, A]) {
 		if r, ok := any(request).(retried); ok {
 			r.beforeAttempt()
 		}
+		if this = o; o.again != nil {
+			o, call.Name = *o.again, o.again.name
+		}
+		return this
 	}
-	encoded, askErr := s.cfg.Remote.Do(ctx, &leader.Call{
-		Name:  o.name,
-		Waits: o.waits,
-		Local: func(ctx context.Context) bool {
-			prepare()
-			answer, err = o.runHere(ctx, s, from, request)
-			return !notLeading(err)
-		},
-		Request: func() []byte {
-			prepare()
-			return appendPayload(protowire.AppendBytes(nil, from.AppendTo(nil)), request)
-		},
-	})
+	call.Local = func(ctx context.Context) bool {
+		answer, err = attempt().runHere(ctx, s, from, request)
+		return !notLeading(err)
+	}
+	call.Request = func() []byte {
+		attempt()
+		return appendPayload(protowire.AppendBytes(nil, from.AppendTo(nil)), request)
+	}
+	encoded, askErr := s.cfg.Remote.Do(ctx, call)
 	switch {
 	case askErr != nil:
 		return nil, askErr

@@ -56,11 +56,26 @@ func topicOfAll(messages []*pb.Message) (string, error) {
 	return topicName(messages[0].GetTopic())
 }
 
-var storeMessages = operation[pb.SendMessageRequest, pb.SendMessageResponse]{name: "Send", run: (*Server).store}
+type sendOperation = operation[pb.SendMessageRequest, pb.SendMessageResponse]
+
+// When a node repeats a send, the leader looks for its first copy.
+var (
+	storeMessages = storing("Send", messaging.FirstTry, &storeAgain)
+	storeAgain    = storing("SendAgain", messaging.RepeatToAnyQueue, nil)
+)
+
+func storing(name string, repeat messaging.Repeat, again *sendOperation) sendOperation {
+	run := func(
+		s *Server, ctx context.Context, from netip.AddrPort, request *pb.SendMessageRequest,
+	) (*pb.SendMessageResponse, error) {
+		return s.store(ctx, from, request, repeat)
+	}
+	return sendOperation{name: name, run: run, again: again}
+}
 
 // store proposes the messages of a request in their order, and waits for all. It fails if none was stored.
 func (s *Server) store(
-	ctx context.Context, from netip.AddrPort, request *pb.SendMessageRequest,
+	ctx context.Context, from netip.AddrPort, request *pb.SendMessageRequest, repeat messaging.Repeat,
 ) (*pb.SendMessageResponse, error) {
 	sends, err := s.prepare(ctx, from, request.Messages)
 	if err != nil {
@@ -70,6 +85,7 @@ func (s *Server) store(
 	proposed := 0
 	var refused error
 	for i := range sends {
+		sends[i].Options.Repeat = repeat
 		sends[i].Done = func(err error) {
 			errs[i] = err
 			done <- struct{}{}

@@ -39,7 +39,7 @@ type Call struct {
 	Waits bool
 	// Local runs the call on this node. It returns false if this node does not lead; the call is then repeated.
 	Local func(ctx context.Context) bool
-	// Request encodes the call for another node. It is called for each attempt.
+	// Request encodes the call for another node. It is called for each attempt, after Name was read.
 	Request func() []byte
 }
 
