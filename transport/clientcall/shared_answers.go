@@ -2,9 +2,9 @@ package clientcall
 
 import "sync"
 
-// sharedAnswers lets requests about one group share the answers of other nodes. A request gets the answer
-// of a round that begins after its arrival, so it never misses a change of which the client was
-// notified; one round of a group runs at a time.
+// sharedAnswers lets requests about one group share the answers of other nodes. A request gets the answer of a round
+// that begins after its arrival, so it never misses a change of which its client was notified. One round of a group
+// runs at a time.
 type sharedAnswers struct {
 	mu     sync.Mutex
 	groups map[string]*groupRounds

@@ -28,8 +28,8 @@ const (
 	remarkNoMessage = "can not find message, maybe time range not correct"
 )
 
-// queryMessage serves QUERY_MESSAGE: records by key or unique key and store time. Any node answers
-// from what it has applied; when it finds nothing, only the leader may answer that (Never-Guess).
+// queryMessage serves QUERY_MESSAGE, which finds records by a key and their store time. Any node answers from what it
+// has applied, but only the leader may answer that there is none (Never-Guess).
 func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.QueryMessageHeader
 	if err := h.Decode(cmd); err != nil {
@@ -104,7 +104,7 @@ func (a *Admin) replyQuery(r transport.Responder, res *store.QueryResult) {
 	r.ReplyViews(resp, a.shown(res.Records), res.Release)
 }
 
-// queryAnswer is the head of an answer to QUERY_MESSAGE.
+// queryAnswer returns the head of an answer to QUERY_MESSAGE.
 func queryAnswer(res *store.QueryResult) *remoting.Command {
 	resp := &remoting.Command{}
 	(&remoting.QueryMessageResponse{
@@ -114,8 +114,7 @@ func queryAnswer(res *store.QueryResult) *remoting.Command {
 	return resp
 }
 
-// viewMessage serves VIEW_MESSAGE_BY_ID. Every node has all records whose ids clients know, unless
-// it is behind: then the leader is asked.
+// viewMessage serves VIEW_MESSAGE_BY_ID. A node that lacks the record may be behind, so it asks the leader.
 func (a *Admin) viewMessage(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.ViewMessageHeader
 	if err := h.Decode(cmd); err != nil {
@@ -162,7 +161,7 @@ func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset
 // the node that led when it was stored. So answers to tools name the present leader; pulls give the
 // record as it is.
 
-// shownHost is the address of broker 0 as routes show it. false: it is not known, or not an IP address.
+// shownHost returns the address of broker 0 as routes show it, or false if that is unknown or not an IP address.
 func (a *Admin) shownHost() (netip.AddrPort, bool) {
 	addr := a.cfg.LeaderAddress
 	if addr == "" {
@@ -172,7 +171,7 @@ func (a *Admin) shownHost() (netip.AddrPort, bool) {
 	return host, err == nil
 }
 
-// shown are records as tools get them: views, except for their heads.
+// shown returns records as tools get them. Only their heads are copied.
 func (a *Admin) shown(records [][]byte) [][]byte {
 	host, ok := a.shownHost()
 	if !ok {

@@ -119,7 +119,7 @@ func (a *Admin) fillStore(table map[string]string) {
 	}
 }
 
-// freeBuffers is how many buffers of the transient store pool are free; RocketMQ's number where there is no pool.
+// freeBuffers returns how many buffers of the transient store pool are free, or RocketMQ's number if there is no pool.
 func freeBuffers(st store.Stats) int {
 	if st.FreeBuffers < 0 {
 		return math.MaxInt32
@@ -137,7 +137,7 @@ func gibibytes(n int64) string {
 	return fmt.Sprintf("%.1f %s", size, units[unit])
 }
 
-// earliestStored is the store time of the log's first record, -1 without one.
+// earliestStored returns the store time of the log's first record, or -1 if there is none.
 func (a *Admin) earliestStored(st store.Stats) int64 {
 	rec, release, err := a.svc.Store.RecordAt(st.MinOffset)
 	if err != nil {
@@ -159,7 +159,7 @@ var zeroRuntimeKeys = [...]string{
 	"dispatchMaxBuffer", "startAcceptSendRequestTimeStamp",
 }
 
-// brokerStats serves VIEW_BROKER_STATS_DATA: one item's minute, hour and day, of this node.
+// brokerStats serves VIEW_BROKER_STATS_DATA with this node's figures of one item for a minute, an hour and a day.
 func (a *Admin) brokerStats(cmd *remoting.Command) *remoting.Command {
 	name, key := cmd.GetString("statsName"), cmd.GetString("statsKey")
 	item := a.svc.Counts.Items.Find(name, key)
