@@ -52,7 +52,10 @@ type Tags struct {
 	Level, ClusterLevel int
 	// StandbyAddr is where the node accepts writes and forwards them to the leader; "": nowhere.
 	StandbyAddr string
-	Draining    bool // the node is about to be stopped: clients should use other nodes
+	// ExternalAddr and ExternalStandbyAddr are the client and standby addresses for clients outside; "": none. No node
+	// connects to them (Inside-Stays-Inside).
+	ExternalAddr, ExternalStandbyAddr string
+	Draining                          bool // the node is about to be stopped: clients should use other nodes
 	// Decrypts: the node has gossip keys. Open sets it.
 	Decrypts bool
 }

@@ -18,21 +18,23 @@ const (
 	tagsVersion = 1
 	maxTags     = 512 // memberlist.MetaMaxSize
 
-	tagCluster      = 1
-	tagClusterID    = 2
-	tagGroup        = 3
-	tagClient       = 4
-	tagRaft         = 5
-	tagHTTP         = 6
-	tagVersion      = 7
-	tagExpect       = 8
-	tagFlags        = 9
-	tagTerm         = 10
-	tagIncarnation  = 11
-	tagLevel        = 12
-	tagClusterLevel = 13
-	tagStandby      = 14
-	tagProof        = 32 // the last field: see proof.go
+	tagCluster         = 1
+	tagClusterID       = 2
+	tagGroup           = 3
+	tagClient          = 4
+	tagRaft            = 5
+	tagHTTP            = 6
+	tagVersion         = 7
+	tagExpect          = 8
+	tagFlags           = 9
+	tagTerm            = 10
+	tagIncarnation     = 11
+	tagLevel           = 12
+	tagClusterLevel    = 13
+	tagStandby         = 14
+	tagExternal        = 15
+	tagExternalStandby = 16
+	tagProof           = 32 // the last field: see proof.go
 )
 
 // Bits of tagFlags.
@@ -45,23 +47,33 @@ const (
 	flagKeys    = 32 // Tags.Decrypts
 )
 
+// textTag is a field whose value is text.
+type textTag struct {
+	id uint8
+	v  *string
+}
+
+// texts lists those fields in the order in which they are written.
+func (t *Tags) texts() []textTag {
+	return []textTag{
+		{tagCluster, &t.ClusterName}, {tagClusterID, &t.ClusterID}, {tagGroup, &t.Group}, {tagClient, &t.ClientAddr},
+		{tagRaft, &t.RaftAddr}, {tagHTTP, &t.HTTPAddr}, {tagVersion, &t.Version}, {tagIncarnation, &t.Incarnation},
+		{tagStandby, &t.StandbyAddr}, {tagExternal, &t.ExternalAddr}, {tagExternalStandby, &t.ExternalStandbyAddr},
+	}
+}
+
 func encodeTags(t Tags, leaving bool) ([]byte, error) {
 	b := append(make([]byte, 0, maxTags), tagsVersion)
-	for _, f := range []struct {
-		id uint8
-		v  string
-	}{{tagCluster, t.ClusterName}, {tagClusterID, t.ClusterID}, {tagGroup, t.Group}, {tagClient, t.ClientAddr},
-		{tagRaft, t.RaftAddr},
-		{tagHTTP, t.HTTPAddr}, {tagVersion, t.Version}, {tagIncarnation, t.Incarnation}, {tagStandby, t.StandbyAddr}} {
-		if f.v == "" {
+	for _, f := range t.texts() {
+		if *f.v == "" {
 			continue
 		}
-		if !utf8.ValidString(f.v) {
-			return nil, fmt.Errorf("membership: tag %q is not valid text", f.v)
+		if !utf8.ValidString(*f.v) {
+			return nil, fmt.Errorf("membership: tag %q is not valid text", *f.v)
 		}
 		b = append(b, f.id)
-		b = binary.AppendUvarint(b, uint64(len(f.v)))
-		b = append(b, f.v...)
+		b = binary.AppendUvarint(b, uint64(len(*f.v)))
+		b = append(b, *f.v...)
 	}
 	if t.BootstrapExpect < 0 {
 		return nil, fmt.Errorf("membership: bootstrap-expect is %d", t.BootstrapExpect)
@@ -129,25 +141,12 @@ func decodeTags(nodeID string, b []byte) (t Tags, leaving bool, err error) {
 		}
 		v := rest[1+l : 1+l+int(n)]
 		rest = rest[1+l+int(n):]
+		for _, f := range t.texts() {
+			if f.id == id {
+				*f.v = string(v)
+			}
+		}
 		switch id {
-		case tagCluster:
-			t.ClusterName = string(v)
-		case tagClusterID:
-			t.ClusterID = string(v)
-		case tagGroup:
-			t.Group = string(v)
-		case tagClient:
-			t.ClientAddr = string(v)
-		case tagRaft:
-			t.RaftAddr = string(v)
-		case tagHTTP:
-			t.HTTPAddr = string(v)
-		case tagVersion:
-			t.Version = string(v)
-		case tagIncarnation:
-			t.Incarnation = string(v)
-		case tagStandby:
-			t.StandbyAddr = string(v)
 		case tagExpect, tagFlags, tagTerm, tagLevel, tagClusterLevel:
 			num, l := binary.Uvarint(v)
 			if l <= 0 || l != len(v) {

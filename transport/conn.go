@@ -27,6 +27,8 @@ const (
 // errUnwanted ends the reader of a connection that dispatches no more requests.
 var errUnwanted = errors.New("transport: connection is closing")
 
+var externalField = remoting.Field{Key: remoting.ExternalField, Value: []byte("true")}
+
 // Conn is one client connection. It has two goroutines: the reader, which owns the
 // connection and runs inline handlers, and the writer, which the reader joins.
 type Conn struct {
@@ -36,6 +38,8 @@ type Conn struct {
 	secure atomic.Pointer[tlsconn.Conn] // TLS over the socket, set before the first request; nil: plain text
 	remote netip.AddrPort
 	local  netip.AddrPort
+
+	external bool // it was accepted at an external port
 
 	out     outbox
 	done    chan struct{} // closed when the socket is
@@ -343,6 +347,7 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 		Version:   cmd.Version,
 		Serialize: cmd.Serialize,
 		OneWay:    cmd.IsOneWay(),
+		External:  c.external || cmd.IsExternal(),
 	}
 	if !answer.OneWay {
 		if err := c.waitRoom(); err != nil {
@@ -362,6 +367,9 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 			answer.ReplyError(code, remark)
 			return nil
 		}
+	}
+	if c.external { // The guard has checked the signature, which does not cover this field.
+		cmd.Ext = append(cmd.Ext, externalField)
 	}
 	switch {
 	case h.handle == nil:

@@ -21,6 +21,9 @@ type Responder struct {
 	Version   int32 // of the request
 	Serialize remoting.SerializeType
 	OneWay    bool
+	// External is set if the request came in at an external port, of this node or of one that has forwarded it. The
+	// answer then names external addresses.
+	External bool
 
 	slot, gen uint32 // the connection's record of the owed answer
 	ticket    Ticket // of the guard, nil for none

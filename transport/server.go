@@ -119,7 +119,12 @@ func (s *Server) TurnAway(keep func(code int32) bool) {
 
 // Serve accepts on l until Shutdown, which closes l; it returns at once with the accept loop
 // running. Several listeners may be served.
-func (s *Server) Serve(l net.Listener) {
+func (s *Server) Serve(l net.Listener) { s.serve(l, false) }
+
+// ServeExternal is Serve for a port of clients outside. Its requests are marked, see Responder.External.
+func (s *Server) ServeExternal(l net.Listener) { s.serve(l, true) }
+
+func (s *Server) serve(l net.Listener, external bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
@@ -132,17 +137,17 @@ func (s *Server) Serve(l net.Listener) {
 		s.wg.Go(s.sweep)
 	}
 	s.listeners[l] = struct{}{}
-	s.wg.Go(func() { s.accept(l) })
+	s.wg.Go(func() { s.accept(l, external) })
 }
 
-func (s *Server) accept(l net.Listener) {
+func (s *Server) accept(l net.Listener, external bool) {
 	pause := time.Duration(0)
 	for {
 		socket, err := l.Accept()
 		switch {
 		case err == nil:
 			pause = 0
-			s.open(socket)
+			s.open(socket, external)
 			continue
 		case errors.Is(err, net.ErrClosed) || s.isStopping():
 			s.mu.Lock()
@@ -173,7 +178,7 @@ func (s *Server) isStopping() bool {
 }
 
 // open starts a connection. TCP_NODELAY is on, as Go sets it.
-func (s *Server) open(socket net.Conn) {
+func (s *Server) open(socket net.Conn, external bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopping {
@@ -193,6 +198,7 @@ func (s *Server) open(socket net.Conn) {
 	}
 	s.lastID++
 	c := newConn(s, s.idBase|s.lastID&0xffffffff, socket)
+	c.external = external
 	s.conns[c] = struct{}{}
 	s.stats.accepted.Add(1)
 	onClose := s.onClose

@@ -155,7 +155,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 			c.BrokerName, "data-dir", c.DataDir,
 			"durability", c.Durability(), "raft-log-store", c.RaftLogStore, "bootstrap-expect", c.BootstrapExpect,
 			"join", c.Join}
-		for _, p := range c.Ports() {
+		for _, p := range append(c.Ports(), c.ExternalPorts()...) {
 			args = append(args, p.Name+"-address", *p.Listen, p.Name+"-advertise", *p.Advertise)
 		}
 		logger.Info("starting", args...)
@@ -164,7 +164,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 	fmt.Fprintf(out, "%s\n", readBuildInfo())
 	w := result.Table(out)
 	fmt.Fprintf(w, "  node\t%s of cluster %s, broker group %s\n", c.NodeID, c.ClusterName, c.BrokerName)
-	for _, p := range c.Ports() {
+	for _, p := range append(c.Ports(), c.ExternalPorts()...) {
 		fmt.Fprintf(w, "  %s\t%s\n", p.Name, listenAndAdvertise(*p.Listen, *p.Advertise))
 	}
 	if c.Console {

@@ -274,9 +274,9 @@ func TestStandbyNameBehindPortMapping(t *testing.T) {
 		t.Fatalf("the standby name is at %s, want %s", last.addr, standby)
 	}
 	c.roundTrip("far", last)
-	if status := c.run("cluster", "status"); strings.Contains(status, "does not work from here") {
+	if status := c.run("cluster", "status"); strings.Contains(status, "does not answer from here") {
 		t.Errorf("with all mappings the status says %s", status)
 	}
 	_ = mapping.Close()
-	c.awaitStatus("n2: routes name " + standby + ", which does not work from here")
+	c.awaitStatus("n2: routes name " + standby + ", which does not answer from here")
 }

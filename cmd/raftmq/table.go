@@ -16,6 +16,7 @@ type (
 var table = setting.Table[config.Node]{
 	{Title: "Identity and data", Settings: identitySettings},
 	{Title: "Addresses", Settings: addressSettings},
+	{Title: "External clients", Settings: externalSettings},
 	{Title: "Cluster", Settings: clusterSettings},
 	{Title: "Security", Settings: securitySettings},
 	{Title: "Web console", Settings: consoleSettings},

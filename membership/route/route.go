@@ -89,10 +89,11 @@ type Config struct {
 
 // Router answers routes. Its methods may be called from any goroutine.
 type Router struct {
-	cfg   Config
-	start time.Time
+	cfg      Config
+	start    time.Time
+	external bool
 
-	mu   sync.Mutex
+	mu   *sync.Mutex  // shared with the external Router, as last is
 	last []lastLeader // guarded by mu; of cfg.Groups[i]
 }
 
@@ -111,7 +112,7 @@ func New(cfg Config) *Router {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Router{cfg: cfg, start: cfg.Now(), last: make([]lastLeader, len(cfg.Groups))}
+	return &Router{cfg: cfg, start: cfg.Now(), mu: new(sync.Mutex), last: make([]lastLeader, len(cfg.Groups))}
 }
 
 // LeaderChanged notes a changed leadership. Call it when Raft reports one: the grace period of the
@@ -314,15 +315,16 @@ const gossipSettles = 30 * time.Second
 
 // groupNodes is what is known of a group's nodes, for one answer.
 type groupNodes struct {
-	tables *metadata.Tables
-	gossip []membership.Member // of this group only
+	tables   *metadata.Tables
+	gossip   []membership.Member // of this group only
+	external bool                // the tables' addresses are those of the other side
 	// complete: gossip reaches other nodes and has had time to meet all. A node that it does not
 	// know is dead then: gossip forgets nodes that died long ago, or before this process started.
 	complete bool
 }
 
 func (r *Router) nodes(g *Group) *groupNodes {
-	nodes := &groupNodes{tables: g.Tables}
+	nodes := &groupNodes{tables: g.Tables, external: r.external}
 	if r.cfg.Gossip == nil {
 		return nodes
 	}
@@ -350,7 +352,7 @@ func (n *groupNodes) member(id string) (membership.Member, bool) {
 
 // addr is a node's client address: the tables' first, gossip's when they have none.
 func (n *groupNodes) addr(id string) string {
-	if node, ok := n.tables.Node(id); ok && clientAddr(node.ClientAddr) {
+	if node, ok := n.tables.Node(id); ok && !n.external && clientAddr(node.ClientAddr) {
 		return node.ClientAddr
 	}
 	if m, ok := n.member(id); ok && clientAddr(m.ClientAddr) {

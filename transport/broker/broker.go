@@ -193,18 +193,22 @@ func (b *Broker) Stats() Stats {
 }
 
 // unavailable is the answer of a node that may not write. It names the leader if that is known.
-func (b *Broker) unavailable() error {
+func (b *Broker) unavailable(r transport.Responder) error {
 	if b.ctx.Err() != nil {
 		return b.svc.Stopping()
 	}
 	remark := "No leader is known, an election may be under way."
 	if node, addr := b.cfg.Peers.Leader(); node != "" {
+		if r.External {
+			external, _ := b.cfg.ExternalLeader()
+			addr = cmp.Or(external, addr)
+		}
 		remark = fmt.Sprintf("This node does not lead; the leader is node %s at %s.", node, addr)
 	}
 	return &answer.Refusal{Code: remoting.ResponseServiceNotAvailable, Remark: answer.RemarkUnavailable + remark}
 }
 
-func (b *Broker) refuseUnavailable(r transport.Responder) { answer.Result(r, b.unavailable()) }
+func (b *Broker) refuseUnavailable(r transport.Responder) { answer.Result(r, b.unavailable(r)) }
 
 // closeConnection ends a request whose clients take every error code for an answer. For example, Java reads any error
 // to QUERY_CONSUMER_OFFSET as "no offset yet", and skips or replays the queue.

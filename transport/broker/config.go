@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
 	"raftmq/fsm/messaging"
@@ -31,6 +32,8 @@ type Config struct {
 
 	// LeaderAddress is what routes show for broker 0 (the leader's own address).
 	LeaderAddress string
+	// ExternalLeader returns the leader's external address, also as message ids can hold it; zero if there is none.
+	ExternalLeader func() (address string, host netip.AddrPort)
 
 	// Forward sends a request to the leader and returns its answer. It fails if no leader is known.
 	Forward func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error)

@@ -63,7 +63,7 @@ func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
 		refusePop(r, &messaging.Error{Reason: messaging.ErrTooManyWaiting})
 	} else if !b.leader.Spawn(p.run) {
 		b.pops.Add(-1)
-		refusePop(r, b.unavailable())
+		refusePop(r, b.unavailable(r))
 	}
 }
 
@@ -108,7 +108,7 @@ func (p *popRequest) run() {
 			p.r.Reply(resp)
 			return
 		case err != nil && (last || leader.Forwarded(p.cmd)):
-			refusePop(p.r, b.unavailable())
+			refusePop(p.r, b.unavailable(p.r))
 			return
 		}
 	}

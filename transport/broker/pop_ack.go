@@ -164,7 +164,7 @@ func (a *ackRequest) finish(resp *remoting.Command, err error) {
 		}
 	}
 	if errors.Is(err, messaging.ErrNotLeader) {
-		err = a.b.unavailable()
+		err = a.b.unavailable(a.r)
 	}
 	refusePop(a.r, err)
 }

@@ -51,7 +51,7 @@ func (b *Broker) reply(r transport.Responder, cmd *remoting.Command) {
 	stored := func(at command.Result, err error) {
 		resp.Set("msgId", "0")
 		if err == nil {
-			resp.Set("msgId", string(record.AppendMessageID(nil, b.svc.StoreHost, at.PhyOffset)))
+			resp.Set("msgId", string(b.idsFor(r, record.AppendMessageID(nil, b.svc.StoreHost, at.PhyOffset))))
 		}
 		resp.Set("queueOffset", strconv.FormatInt(at.QueueOffset, 10))
 		r.Reply(resp)

@@ -42,7 +42,7 @@ func (b *Broker) refuseWrite(r transport.Responder, why leader.Refusal) {
 			answer.RemarkUnavailable+"The connection to the leader was lost, the outcome is unknown."))
 	default:
 		b.refusedWrites.Add(1)
-		refuseSend(r, b.svc.NoteRefused(b.unavailable()))
+		refuseSend(r, b.svc.NoteRefused(b.unavailable(r)))
 	}
 }
 
@@ -158,7 +158,7 @@ func (m *send) appendAnswer(dst []byte) []byte {
 		Opaque:      m.r.Opaque,
 		Version:     remoting.Version4_9_4,
 		Language:    remoting.LanguageJava,
-		MsgID:       m.IDs,
+		MsgID:       m.b.idsFor(m.r, m.IDs),
 		QueueID:     m.QueueID,
 		QueueOffset: m.QueueOffset,
 		Region:      region,

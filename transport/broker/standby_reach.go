@@ -50,13 +50,15 @@ type senderHost struct {
 
 func (s *standbyReach) init(b *Broker) { s.b, s.hosts = b, map[netip.Addr]*senderHost{} }
 
-// watch notes who sends at the client port. Behind a proxy all sends come from the proxy's address, which says nothing.
+// watch notes who sends at the client port. Behind a proxy or at an external port, the address of a send
+// says nothing about its sender.
 func (s *standbyReach) watch(next transport.Handler) transport.Handler {
 	if s.b.cfg.LeaderAddress != "" {
 		return next
 	}
 	return func(r transport.Responder, cmd *remoting.Command) {
-		if s.b.cfg.StandbyInUse() && cmd.Version > remoting.VersionMaxVIPChannel && !leader.Forwarded(cmd) {
+		if s.b.cfg.StandbyInUse() && cmd.Version > remoting.VersionMaxVIPChannel && !leader.Forwarded(cmd) &&
+			!r.External {
 			s.sent(r.Conn, cmd)
 		}
 		next(r, cmd)

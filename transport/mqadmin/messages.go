@@ -56,7 +56,7 @@ func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	a.onLeader(func(r transport.Responder, cmd *remoting.Command) {
 		res, err := a.query(cmd, q)
 		if err != nil || len(res.Records) == 0 {
-			if rec := a.byMessageID(&q); rec != nil && a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
+			if rec := a.byMessageID(r, &q); rec != nil && a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
 				resp := queryAnswer(&store.QueryResult{})
 				resp.Body = rec
 				r.Reply(resp)
@@ -101,7 +101,7 @@ func (a *Admin) replyQuery(r transport.Responder, res *store.QueryResult) {
 		r.Reply(resp)
 		return
 	}
-	r.ReplyViews(resp, a.shown(res.Records), res.Release)
+	r.ReplyViews(resp, a.shown(r, res.Records), res.Release)
 }
 
 // queryAnswer returns the head of an answer to QUERY_MESSAGE.
@@ -152,7 +152,7 @@ func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset
 		r.ReplyError(remoting.ResponseNoPermission, err.Error())
 		return true, nil
 	}
-	r.ReplyViews(&remoting.Command{}, a.shown([][]byte{rec}), release)
+	r.ReplyViews(&remoting.Command{}, a.shown(r, [][]byte{rec}), release)
 	return true, nil
 }
 
@@ -162,7 +162,12 @@ func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset
 // record as it is.
 
 // shownHost returns the address of broker 0 as routes show it, or false if that is unknown or not an IP address.
-func (a *Admin) shownHost() (netip.AddrPort, bool) {
+func (a *Admin) shownHost(r transport.Responder) (netip.AddrPort, bool) {
+	if r.External {
+		if address, host := a.cfg.ExternalLeader(); address != "" {
+			return host, host.IsValid()
+		}
+	}
 	addr := a.cfg.LeaderAddress
 	if addr == "" {
 		_, addr = a.cfg.LeaderAddr()
@@ -172,8 +177,8 @@ func (a *Admin) shownHost() (netip.AddrPort, bool) {
 }
 
 // shown returns records as tools get them. Only their heads are copied.
-func (a *Admin) shown(records [][]byte) [][]byte {
-	host, ok := a.shownHost()
+func (a *Admin) shown(r transport.Responder, records [][]byte) [][]byte {
+	host, ok := a.shownHost(r)
 	if !ok {
 		return records
 	}
@@ -191,7 +196,7 @@ func (a *Admin) shown(records [][]byte) [][]byte {
 // byMessageID finds the message that a tool asks for by its offset message id as if that were a
 // unique key: it does so when the node that the id names does not answer. Tools take only a message
 // whose UNIQ_KEY is what they asked for, so the copy has the id there.
-func (a *Admin) byMessageID(q *store.QueryRequest) (rec []byte) {
+func (a *Admin) byMessageID(r transport.Responder, q *store.QueryRequest) (rec []byte) {
 	host, offset, err := record.ParseMessageID(q.Key)
 	if err != nil || !q.Unique || offset < 0 {
 		return nil
@@ -203,14 +208,14 @@ func (a *Admin) byMessageID(q *store.QueryRequest) (rec []byte) {
 	defer release()
 	var m record.Message
 	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic ||
-		m.StoreHost != host && !a.ownHost(host) {
+		m.StoreHost != host && !a.ownHost(host) && !(r.External && a.cfg.IsExternalHost(host)) {
 		return nil
 	}
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyUniqKey)
 	if props = record.AppendProperty(props, record.PropertyUniqKey, q.Key); len(props) <= record.MaxPropertiesLen {
 		m.Properties = props
 	}
-	if leader, ok := a.shownHost(); ok {
+	if leader, ok := a.shownHost(r); ok {
 		m.StoreHost = leader
 	}
 	return record.Append(nil, &m)

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"raftmq/fsm/command"
@@ -37,6 +38,10 @@ type Config struct {
 	LeaderAddr func() (nodeID, clientAddr string)
 	// LeaderAddress is what routes show for broker 0 (the leader's own address).
 	LeaderAddress string
+	// ExternalLeader returns the leader's external address, also as message ids can hold it; zero if there is none.
+	ExternalLeader func() (address string, host netip.AddrPort)
+	// IsExternalHost reports whether the host of a message id may be a node's external address.
+	IsExternalHost func(host netip.AddrPort) bool
 	// SlaveReadEnable is shown among the settings.
 	SlaveReadEnable bool
 	// BrokerID returns this node's stable broker id as a replica, or 0 if it is not known.

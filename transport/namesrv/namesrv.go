@@ -102,7 +102,9 @@ type KV interface {
 // Config of New.
 type Config struct {
 	Routes Routes
-	KV     KV
+	// ExternalRoutes answers requests that came in at an external port.
+	ExternalRoutes Routes
+	KV             KV
 	// Propose has one encoded command (fsm/command) committed and applied, and returns the tables'
 	// result; leader.ErrNotLeader when this node does not lead.
 	Propose func(ctx context.Context, command []byte) error

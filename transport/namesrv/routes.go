@@ -24,10 +24,26 @@ const (
 // faqHint is what a 4.9.4 name server appends (FAQUrl.APPLY_TOPIC_URL); operators know and search for it.
 const faqHint = "\nSee http://rocketmq.apache.org/docs/faq/ for further details."
 
+// routes returns the router of the side on which a request was made.
+func (p *Processor) routes(cmd *remoting.Command) Routes {
+	if cmd.IsExternal() && p.cfg.ExternalRoutes != nil {
+		return p.cfg.ExternalRoutes
+	}
+	return p.cfg.Routes
+}
+
+// proxy returns the address that routes name instead of the leader's, or "". It belongs to the inside.
+func (p *Processor) proxy(cmd *remoting.Command) string {
+	if cmd.IsExternal() {
+		return ""
+	}
+	return p.cfg.LeaderAddress
+}
+
 // topicRoute builds the answer to 105. The error is why there is none.
 func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*remoting.Command, error) {
 	topic := cmd.GetString("topic")
-	rt, err := p.cfg.Routes.Topic(topic)
+	rt, err := p.routes(cmd).Topic(topic)
 	switch {
 	case errors.Is(err, route.ErrNoTopic):
 		if cmd.Get("topic") == nil {
@@ -60,7 +76,7 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 		body.BrokerDatas, body.OrderTopicConf = nil, cmp.Or(rt.OrderTopicConf, writeQueues(rt.Queues))
 	}
 	// A standby name and a proxy answer without the leader already.
-	if len(body.BrokerDatas) > 0 && len(rt.Standby) == 0 && p.cfg.LeaderAddress == "" && p.cfg.WithReplicas != nil &&
+	if len(body.BrokerDatas) > 0 && len(rt.Standby) == 0 && p.proxy(cmd) == "" && p.cfg.WithReplicas != nil &&
 		p.cfg.WithReplicas(topic, r.Conn, cmd.Language) {
 		body.BrokerDatas = appendReplicas(body.BrokerDatas, rt.Brokers[0], cmd)
 	}
@@ -116,7 +132,7 @@ func (p *Processor) ahead(cmd *remoting.Command) *remoting.Command {
 	if !ok {
 		return nil
 	}
-	brokers, err := p.cfg.Routes.Clusters()
+	brokers, err := p.routes(cmd).Clusters()
 	if err != nil {
 		return nil
 	}
@@ -136,9 +152,9 @@ func (p *Processor) ahead(cmd *remoting.Command) *remoting.Command {
 // brokerData is a group as clients see it. If the operator has configured an address for the
 // leader, that is broker 0, and clients do not need the leader's own.
 func (p *Processor) brokerData(b route.Broker, cmd *remoting.Command) remoting.BrokerData {
-	if p.cfg.LeaderAddress != "" {
+	if proxy := p.proxy(cmd); proxy != "" {
 		b.Addrs = maps.Clone(b.Addrs)
-		b.Addrs[0] = p.cfg.LeaderAddress
+		b.Addrs[0] = proxy
 	}
 	return brokerData(b, cmd)
 }
@@ -155,7 +171,7 @@ func brokerData(b route.Broker, cmd *remoting.Command) remoting.BrokerData {
 
 // clusterInfo answers 106.
 func (p *Processor) clusterInfo(cmd *remoting.Command) *remoting.Command {
-	brokers, err := p.cfg.Routes.Clusters()
+	brokers, err := p.routes(cmd).Clusters()
 	if err != nil {
 		return unknown(err)
 	}
@@ -171,7 +187,7 @@ func (p *Processor) clusterInfo(cmd *remoting.Command) *remoting.Command {
 		add(p.brokerData(b, cmd))
 	}
 	if getsStandby(cmd) {
-		for _, b := range p.cfg.Routes.StandbyBrokers() {
+		for _, b := range p.routes(cmd).StandbyBrokers() {
 			add(brokerData(b, cmd))
 		}
 	}
@@ -217,7 +233,7 @@ func (p *Processor) topicsByFlag(keep func(sysFlag int32) bool) answer {
 // systemTopics answers 304: the cluster names and then the broker names, which are topics too,
 // and the address of one broker, which knows the rest (305).
 func (p *Processor) systemTopics(cmd *remoting.Command) *remoting.Command {
-	brokers, err := p.cfg.Routes.Clusters()
+	brokers, err := p.routes(cmd).Clusters()
 	if err != nil {
 		return unknown(err)
 	}
@@ -247,7 +263,7 @@ func (p *Processor) deleteTopic(*remoting.Command) *remoting.Command { return &r
 func (p *Processor) writePerm(countField string) answer {
 	return func(cmd *remoting.Command) *remoting.Command {
 		name := cmd.GetString("brokerName")
-		brokers, err := p.cfg.Routes.Clusters()
+		brokers, err := p.routes(cmd).Clusters()
 		if err != nil {
 			return unknown(err)
 		}

@@ -88,6 +88,8 @@ type Config struct {
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error
+	// Advertise changes this node's external address.
+	Advertise func(address string) error
 	// NoteLeft records in the data folder that this node has left its cluster.
 	NoteLeft func()
 	// Rejoin stops the node, so that it sets its data aside and joins again as a new member.
@@ -145,6 +147,7 @@ func (o *Operator) Register(s *transport.Server) {
 	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Admin.ResendDeadLetters)
 
 	here(o, s, remoting.RequestDrain, o.drain)
+	here(o, s, remoting.RequestAdvertise, o.advertise)
 	here(o, s, remoting.RequestBackupStart, o.backupStart)
 	here(o, s, remoting.RequestSnapshot, o.snapshot)
 	here(o, s, remoting.RequestChecksum, o.checksum)

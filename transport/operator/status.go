@@ -18,6 +18,9 @@ import (
 // answerStatus answers remoting.RequestNodeStatus.
 func (o *Operator) answerStatus(r transport.Responder, cmd *remoting.Command) {
 	status := o.Status()
+	if r.External {
+		o.showExternal(&status)
+	}
 	if to := cmd.GetString("checksumTo"); to != "" {
 		end, err := strconv.ParseInt(to, 10, 64)
 		if err == nil {
@@ -165,7 +168,7 @@ func (o *Operator) peers(state raftnode.State) []remoting.PeerStatus {
 		}
 		p := list.of(m.NodeID)
 		p.Gossip, p.GossipAddr, p.ClientAddr, p.HTTPAddr = string(m.State), m.GossipAddr, m.ClientAddr, m.HTTPAddr
-		p.ClockAheadMillis = m.ClockAhead.Milliseconds()
+		p.ExternalAddr, p.ClockAheadMillis = m.ExternalAddr, m.ClockAhead.Milliseconds()
 		if p.RaftAddr == "" {
 			p.RaftAddr = m.RaftAddr
 		}

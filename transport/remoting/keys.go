@@ -16,7 +16,7 @@ var knownKeys = func() map[string]string {
 		acceptStandardJsonOnly readQueueNums writeQueueNums perm topicFilterType order attributes force AccessKey
 		Signature raftmqForwarded raftmqRequest SecurityToken IS_SUPPORT_HEART_BEAT_V2 IS_SUB_CHANGE extraInfo
 		invisibleTime pollTime bornTime initMode expType exp attemptId popTime reviveQid restNum startOffsetInfo
-		msgOffsetInfo orderCountInfo`) {
+		msgOffsetInfo orderCountInfo raftmqExternal`) {
 		keys[key] = key
 	}
 	return keys

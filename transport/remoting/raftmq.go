@@ -104,6 +104,8 @@ type NodeStatus struct {
 
 	// Drain is set while the node is being drained.
 	Drain *DrainStatus `json:"drain,omitempty"`
+	// External is set if the status was requested at an external port. Client and standby addresses are then external.
+	External bool `json:"external,omitempty"`
 	// Stopping is set from the moment that a node with --drain-on-stop is told to stop.
 	Stopping bool `json:"stopping,omitempty"`
 
@@ -144,6 +146,8 @@ type PeerStatus struct {
 	Gossip     string `json:"gossip"`   // alive, suspect, failed, left, unknown
 	Suffrage   string `json:"suffrage"` // voter, nonvoter, none
 	Leader     bool   `json:"leader"`
+	// ExternalAddr is where clients outside reach the node, "" if it has no external port.
+	ExternalAddr string `json:"externalAddr,omitempty"`
 	// Of other members as the leader knows them: how long ago one last answered it (-1 for not in
 	// its term), and the end of the Raft log that it is known to hold.
 	LastContactMillis int64  `json:"lastContactMillis,omitempty"`

@@ -253,6 +253,7 @@ var requestNames = map[int32]string{
 	RequestProgress:                             "PROGRESS",
 	RequestScrub:                                "SCRUB",
 	RequestDiagnostics:                          "DIAGNOSTICS",
+	RequestAdvertise:                            "ADVERTISE",
 	RequestDrain:                                "DRAIN",
 	RequestSecurityState:                        "SECURITY_STATE",
 	RequestSecurityChange:                       "SECURITY_CHANGE",

@@ -58,14 +58,22 @@ func NoLeader(nodes []survey.Node) *noLeaderError {
 func diagnose(ctx context.Context, addrs []string, needs Need) *noLeaderError {
 	nodes := survey.Ask(ctx, addrs, diagnosisTime, true)
 	switch {
-	case survey.Leader(nodes) != nil,
-		needs == NeedNode && survey.FirstAnswer(nodes) != nil,
+	case needs == NeedNode && survey.FirstAnswer(nodes) != nil,
 		slices.ContainsFunc(nodes, func(n survey.Node) bool {
 			return errors.Is(n.Cause, client.ErrNoNode) || AnsweredWith(n.Cause, remoting.ResponseNoPermission)
 		}):
 		return nil
 	}
-	return NoLeader(nodes)
+	astray := survey.LeaderUnreachable(ctx, nodes, diagnosisTime)
+	switch {
+	case survey.Leader(nodes) == nil:
+		why := NoLeader(nodes)
+		why.text = strings.TrimSuffix(why.text+"\n"+astray, "\n")
+		return why
+	case astray != "" && needs == NeedLeader:
+		return &noLeaderError{text: astray}
+	}
+	return nil
 }
 
 // Attempt is a part of a command that needs the cluster.

@@ -43,7 +43,7 @@ instead: it then stays a member. A node that has left starts again only with an 
 		_, err = fmt.Fprintf(out, "%s has left the cluster and is stopping\n", status.NodeID)
 		return err
 	})
-	cmd.AddCommand(leave, newNodeDrainCommand())
+	cmd.AddCommand(leave, newNodeDrainCommand(), newNodeAdvertiseCommand())
 	return cmd
 }
 

@@ -11,7 +11,7 @@ import (
 // CompleteAddresses derives the advertised address of each port that has none. Message ids and
 // gossip need IP addresses; clients and other nodes take host names too.
 func (c *Node) CompleteAddresses() error {
-	for _, p := range c.Ports() {
+	for _, p := range append(c.Ports(), c.ExternalPorts()...) {
 		if *p.Advertise != "" {
 			continue
 		}
@@ -26,6 +26,7 @@ func (c *Node) CompleteAddresses() error {
 		}
 		*p.Advertise = net.JoinHostPort(host, portNumber)
 	}
+	c.completeExternal()
 	var err error
 	if c.GossipAdvertise, err = withIP(c.GossipAdvertise, c.GossipAddress); err != nil {
 		return badListener("gossip", c.GossipAddress, err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"raftmq/fsm/command"
@@ -36,6 +37,11 @@ type Node struct {
 	GossipAdvertise   string
 	HTTPAdvertise     string
 	LeaderAddress     string
+
+	ExternalAddress          string
+	ExternalAdvertise        string
+	ExternalStandbyAddress   string
+	ExternalStandbyAdvertise string
 
 	Join              []string
 	BootstrapExpect   int
@@ -128,6 +134,8 @@ type Node struct {
 	Now func() time.Time
 	// Diagnostics write the files of a bug report that only the process can write, such as its log, by their names.
 	Diagnostics map[string]func(io.Writer) error
+
+	external *atomic.Pointer[External] // nil without an external port
 }
 
 // Values of FlushDiskType, as RocketMQ names them.
@@ -195,7 +203,8 @@ func (c *Node) Unprotected() string {
 	var open []string
 	modes := c.SecurityModes()
 	if modes.AccessControl != keys.Enforcing {
-		open = append(open, c.ClientAddress, c.VipChannelAddress, c.StandbyAddress)
+		open = append(open, c.ClientAddress, c.VipChannelAddress, c.StandbyAddress, c.ExternalAddress,
+			c.ExternalStandbyAddress)
 	}
 	if modes.PeerTLS != keys.Enforcing {
 		open = append(open, c.RaftAddress, c.GossipAddress)

@@ -15,7 +15,7 @@ const (
 	Off  = "off"
 )
 
-// Port is one of the four ports that every node has.
+// Port is one of the four ports that every node has, or an external one.
 type Port struct {
 	Name      string // Its settings are NAME-address and NAME-advertise.
 	Listen    *string
@@ -81,7 +81,7 @@ func (c *Node) StandbyChoice() route.StandbyChoice {
 		return route.StandbyNever
 	case c.StandbyNames == "false":
 		return route.StandbyOff
-	case c.StandbyNames == "true" || c.StandbyGiven():
+	case c.StandbyNames == "true" || c.StandbyGiven() || c.ExternalStandbyAdvertise != "":
 		return route.StandbyOn
 	}
 	return route.StandbyKept

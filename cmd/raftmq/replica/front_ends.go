@@ -55,6 +55,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.grpc.Register(server)
 	namesrv.New(namesrv.Config{
 		Routes:         r.routes,
+		ExternalRoutes: r.routes.External(),
 		KV:             r.tables,
 		Propose:        r.propose,
 		Leader:         r.broker.Leader(),
@@ -134,6 +135,7 @@ func (r *Replica) newBroker() error {
 		Access:             r.access,
 		SlaveReadEnable:    cfg.SlaveReadEnable,
 		LeaderAddress:      cfg.LeaderAddress,
+		ExternalLeader:     r.externalLeader,
 		Forward:            r.calls.Forward,
 		Relay:              r.link.Send,
 		StandbyInUse:       r.ports.standbyInUse.Load,
@@ -159,6 +161,8 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 		Writes:          r.broker.Writes,
 		LeaderAddr:      r.peers.Leader,
 		LeaderAddress:   cfg.LeaderAddress,
+		ExternalLeader:  r.externalLeader,
+		IsExternalHost:  r.isExternalHost,
 		SlaveReadEnable: cfg.SlaveReadEnable,
 		BrokerID:        func() int64 { return r.peers.BrokerID(cfg.NodeID) },
 		DeleteExpired:   func() { r.services.retention.Arm() },
@@ -238,6 +242,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
 		Propose:         r.messaging.Change,
+		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,
 		Spawn:           r.run,

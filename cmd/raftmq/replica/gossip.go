@@ -34,6 +34,7 @@ func OpenGossip(
 			RaftAddr:        cfg.RaftAdvertise,
 			HTTPAddr:        cfg.HTTPAdvertise,
 			Version:         config.Build(),
+			ExternalAddr:    cfg.External().Address,
 			Incarnation:     id.Incarnation,
 			BootstrapExpect: cfg.BootstrapExpect,
 			HasData:         hasData,

@@ -31,7 +31,8 @@ const vipDistance = 2
 // that Java clients allow for a route query.
 const serveHold = 2500 * time.Millisecond
 
-// ports owns the listeners and servers for clients: the client port, the standby port, and the VIP channel of each.
+// ports owns the listeners and servers for clients: the client port, the standby port, their external counterparts,
+// and the VIP channel of each.
 type ports struct {
 	cfg     *config.Node
 	logger  hclog.Logger
@@ -48,6 +49,8 @@ type ports struct {
 	standbyInUse atomic.Bool  // routes may have standby names
 	standbyPort  atomic.Int32 // 0 while it is not served
 
+	advertising sync.Mutex // one change of the external address at a time
+
 	mu                          sync.Mutex
 	standbyAddr, standbyProblem string // guarded by mu: the address that is announced, or why none is
 }
@@ -59,6 +62,8 @@ func listen(cfg *config.Node, logger hclog.Logger) (*ports, error) {
 		{"client-address", cfg.ClientAddress},
 		{"vip-channel-address", cfg.VipChannelAddress},
 		{"standby-address", cfg.StandbyAddress},
+		{"external-address", cfg.ExternalAddress},
+		{"external-standby-address", cfg.ExternalStandbyAddress},
 	} {
 		if port.address == config.Auto || port.address == config.Off {
 			continue
@@ -111,16 +116,22 @@ func (p *ports) serve(ctx context.Context) {
 		return
 	}
 	for setting, l := range p.named {
-		if setting == "standby-address" {
+		switch external := p.externalServer(setting); {
+		case external != nil:
+			external.ServeExternal(l)
+		case setting == "standby-address":
 			p.serveStandby(l)
-		} else {
+		default:
 			p.server.Serve(l)
 		}
 	}
 	// The default VIP channel is opened only if it is free, which is known once the other nodes' ports are.
+	if !await(ctx, 100*time.Millisecond, p.peers.CaughtUp) {
+		return
+	}
+	p.listenBelowExternal()
 	host, port := config.SplitPort(p.cfg.ClientAddress)
-	if p.cfg.VipChannelAddress != config.Auto || port <= vipDistance ||
-		!await(ctx, 100*time.Millisecond, p.peers.CaughtUp) {
+	if p.cfg.VipChannelAddress != config.Auto || port <= vipDistance {
 		return
 	}
 	l, err := p.listenUnowned(host, port-vipDistance)
@@ -162,7 +173,7 @@ func portOwner(self membership.Member, port int, nodes []membership.Member) stri
 		if port >= first && port < first+usualPorts {
 			return m.NodeID
 		}
-		for _, addr := range []string{m.RaftAddr, m.GossipAddr, m.HTTPAddr, m.StandbyAddr} {
+		for _, addr := range []string{m.RaftAddr, m.GossipAddr, m.HTTPAddr, m.StandbyAddr, m.ExternalAddr} {
 			if _, p := config.SplitPort(addr); p == port {
 				return m.NodeID
 			}

@@ -43,6 +43,10 @@ func (p *ports) runStandby(ctx context.Context) {
 	if choice == route.StandbyNever || !await(ctx, 100*time.Millisecond, p.peers.CaughtUp) {
 		return
 	}
+	external := p.cfg.ExternalStandbyAdvertise
+	if err := p.members.UpdateTags(func(t *membership.Tags) { t.ExternalStandbyAddr = external }); err != nil {
+		p.logger.Warn("the external standby port is not announced", "error", err)
+	}
 	var failed error
 	opened := false
 	await(ctx, standbyCheck, func() bool {

@@ -51,6 +51,7 @@ var clusterCommands = map[string]string{
 	"message find":     "--topic t --key k",
 	"message get":      "00",
 	"message trace":    "00",
+	"node advertise":   "localhost:9",
 	"node drain":       "",
 	"node leave":       "",
 	"produce":          "--topic t",
@@ -69,7 +70,7 @@ var clusterCommands = map[string]string{
 
 // oneNodeWillDo are those that do their work without a majority.
 var oneNodeWillDo = []string{"cluster peers", "cluster scrub", "cluster snapshot", "debug bundle",
-	"node drain"}
+	"node advertise", "node drain"}
 
 func leafCommands(cmd *cobra.Command, path string) (names []string) {
 	for _, sub := range cmd.Commands() {

@@ -44,7 +44,19 @@ func DialRoutes(ctx context.Context, nodes []Node, timeout time.Duration) {
 	wg.Wait()
 }
 
-const clientSetting = "client-advertise"
+// Settings that change the address under which routes name a node.
+const (
+	clientSetting   = "client-advertise"
+	externalSetting = "external-advertise"
+)
+
+// settingOf returns the setting that changes a peer's address, on the side on which this status was requested.
+func (s *Status) settingOf(p remoting.PeerStatus) string {
+	if s.External && p.ExternalAddr != "" {
+		return externalSetting
+	}
+	return clientSetting
+}
 
 // routeAddresses are the addresses that routes may name for a node, by their settings, but for the one at which it has
 // answered.
@@ -55,11 +67,15 @@ func routeAddresses(n *Node) map[string]string {
 	}
 	for _, p := range s.Peers {
 		if p.NodeID == s.NodeID && p.ClientAddr != "" && p.ClientAddr != n.Address {
-			named[clientSetting] = p.ClientAddr
+			named[s.settingOf(p)] = p.ClientAddr
 		}
 	}
 	if s.Standby != nil && s.Standby.InUse && s.Standby.Address != "" {
-		named["standby-advertise"] = s.Standby.Address
+		setting := "standby-advertise"
+		if s.External {
+			setting = "external-" + setting
+		}
+		named[setting] = s.Standby.Address
 	}
 	if s.Ready && s.LeaderAddress != "" {
 		named["leader-address"] = s.LeaderAddress
@@ -71,7 +87,7 @@ func routeAddresses(n *Node) map[string]string {
 // behind it, so a request must be answered too.
 func dialRoute(ctx context.Context, address, setting, nodeID string) (reason string) {
 	var err error
-	if setting == clientSetting {
+	if setting == clientSetting || setting == externalSetting {
 		var s *Status
 		if s, err = Fetch(ctx, address); err == nil && s.NodeID != nodeID {
 			return s.NodeID + " answers there"
@@ -100,15 +116,61 @@ func StandbyText(nodes []Node) string {
 	return "standby names: on for chosen topics (docs/failover.md)\n"
 }
 
+func (u Unreachable) text(nodeID string) string {
+	cure := "open that port to clients, or correct --" + u.Setting
+	switch u.Setting {
+	case clientSetting:
+		cure += "; clients behind NAT need a port of their own (--external-address, --external-advertise)"
+	case externalSetting:
+		cure += " (raftmq node advertise changes it in a running node)"
+	}
+	return fmt.Sprintf("%s: routes name %s, which does not answer from here (%s): %s\n", nodeID, u.Address, u.Error,
+		cure)
+}
+
+// hiddenText is the line about a node that is silent here although the others see it alive, or "".
+func hiddenText(n Node, view *Status) string {
+	if n.Status != nil || view == nil {
+		return ""
+	}
+	for _, p := range view.Peers {
+		if p.ClientAddr == n.Address && p.Gossip == "alive" {
+			why := view.NodeID + " still sees the node alive"
+			return Unreachable{n.Address, view.settingOf(p), why}.text(p.NodeID)
+		}
+	}
+	return ""
+}
+
+// LeaderUnreachable says why routes do not lead to the leader from here, a line each, or returns "".
+func LeaderUnreachable(ctx context.Context, nodes []Node, timeout time.Duration) string {
+	var b strings.Builder
+	view := View(nodes)
+	for _, n := range nodes {
+		if view == nil || n.NodeID == "" || n.NodeID != view.LeaderID {
+			continue
+		}
+		b.WriteString(hiddenText(n, view))
+		leader := []Node{n}
+		DialRoutes(ctx, leader, timeout)
+		for _, u := range leader[0].Unreachable {
+			if !strings.Contains(u.Setting, "standby") { // Commands do not use that port.
+				b.WriteString(u.text(n.NodeID))
+			}
+		}
+	}
+	return strings.TrimSuffix(b.String(), "\n")
+}
+
 // routesText says what is wrong with the addresses in routes, a line each.
 func routesText(nodes []Node) string {
 	var b strings.Builder
 	defaults := map[bool][]string{}
 	for _, n := range nodes {
 		for _, u := range n.Unreachable {
-			fmt.Fprintf(&b, "%s: routes name %s, which does not work from here (%s): open that port to clients, or "+
-				"correct --%s\n", n.NodeID, u.Address, u.Error, u.Setting)
+			b.WriteString(u.text(n.NodeID))
 		}
+		b.WriteString(hiddenText(n, View(nodes)))
 		if n.Status == nil || n.Status.Standby == nil {
 			continue
 		}

@@ -304,6 +304,7 @@ var rules = map[int32]rule{
 	remoting.RequestReadmitNode:        need(administrator).isChange().onlyFresh(),
 	remoting.RequestLeave:              need(administrator).isChange().onlyFresh(),
 	remoting.RequestUpgrade:            need(administrator).isChange().onlyFresh(),
+	remoting.RequestAdvertise:          need(administrator).isChange().onlyFresh(),
 	remoting.RequestDrain:              need(administrator).isChange().onlyFresh(),
 	remoting.RequestRejoin:             need(administrator).isChange().onlyFresh(),
 	remoting.RequestScrub:              need(administrator).isChange().onlyFresh(),

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"cmp"
+
+	"raftmq/cmd/raftmq/config"
+)
+
+var externalSettings = settings{
+	{
+		Name:    "external-address",
+		Kind:    listenOr(config.Off),
+		Default: config.Off,
+		Help: "Address to listen on for clients that reach this node through NAT, a published port or a load " +
+			"balancer. They get routes with the nodes' external addresses. The port - 2 is opened too, as its VIP " +
+			"channel",
+		Check: func(c *config.Node) *conflict { return c.ExternalConflict("external") },
+	},
+	{
+		Name:        "external-advertise",
+		Kind:        advertised,
+		DefaultText: advertiseDefault,
+		Help: "Address under which those clients reach external-address. Nodes never connect to it. " +
+			"raftmq node advertise changes it in a running node",
+		Check: func(c *config.Node) *conflict {
+			return config.NeedsPort(c.ExternalAdvertise != "", "external", c.ExternalAddress)
+		},
+	},
+	{
+		Name:    "external-standby-address",
+		Kind:    listenOr(config.Off),
+		Default: config.Off,
+		Help: "Address to listen on for the standby name of external clients, who get no standby name without it. " +
+			"An address turns standby names on. The port - 2 is opened too",
+		Check: func(c *config.Node) *conflict {
+			given := c.ExternalStandbyAddress != config.Off
+			return cmp.Or(config.NeedsPort(given, "external", c.ExternalAddress), c.StandbyConflict(given),
+				c.ExternalConflict("external-standby"))
+		},
+	},
+	{
+		Name:        "external-standby-advertise",
+		Kind:        advertised,
+		DefaultText: advertiseDefault,
+		Help:        "Address under which external clients reach external-standby-address",
+		Check: func(c *config.Node) *conflict {
+			return config.NeedsPort(c.ExternalStandbyAdvertise != "", "external-standby", c.ExternalStandbyAddress)
+		},
+	},
+}

@@ -1,0 +1,29 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"raftmq/transport/remoting"
+)
+
+// advertise changes this node's external address.
+func (o *Operator) advertise(_ context.Context, req remoting.Advertisement) (any, error) {
+	if err := o.cfg.Advertise(req.Address); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+	}
+	self := o.cfg.Members.Self()
+	o.cfg.Logger.Info("the external address has changed", "external-advertise", self.ExternalAddr)
+	return remoting.Advertisement{NodeID: self.NodeID, Address: self.ExternalAddr}, nil
+}
+
+// showExternal gives a status the addresses of the external side, so that a tool outside finds the other nodes.
+func (o *Operator) showExternal(s *remoting.NodeStatus) {
+	s.External, s.LeaderAddress = true, ""
+	s.Standby.Address, s.Standby.Problem = o.cfg.Members.Self().ExternalStandbyAddr, ""
+	for i := range s.Peers {
+		p := &s.Peers[i]
+		p.ClientAddr = cmp.Or(p.ExternalAddr, p.ClientAddr)
+	}
+}
