@@ -183,6 +183,14 @@ var clusterSettings = settings{
 		},
 	},
 	{
+		Name:    "standalone",
+		Kind:    setting.Bool(),
+		Default: "false",
+		Help: "Form a cluster of one for clients on this machine, as the container image does. It changes the " +
+			"defaults of advertise-host (127.0.0.1), external-address (:9886) and mapped-file-size-commit-log " +
+			"(64MiB). It has no effect with join or bootstrap-expect, or on data that was made without it",
+	},
+	{
 		Name:    "dead-server-timeout",
 		Kind:    setting.Duration(10*time.Second, 365*setting.Day, 0).Or0("never"),
 		Default: "0s",

@@ -40,6 +40,7 @@ func complete(c *config.Node, typed func(name string) bool) error {
 		return setting.FlagError("data-dir", c.DataDir, err.Error())
 	}
 	c.DataDir = dir
+	c.CompleteStandalone(typed)
 	if most := maxBodyInSegment(c.MappedFileSizeCommitLog); !typed("max-message-size") {
 		c.MaxMessageSize = min(c.MaxMessageSize, most)
 	}

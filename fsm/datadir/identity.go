@@ -29,6 +29,8 @@ type Identity struct {
 	Rejoined string `json:"rejoined,omitempty"`
 	// Differs says how the folder's data differs from the majority's. Such data is set aside and never served again.
 	Differs string `json:"differs,omitempty"`
+	// Standalone says that the folder was made with the defaults of --standalone.
+	Standalone bool `json:"standalone,omitempty"`
 	// Left is the incarnation that has left its cluster for good. The folder does not start while it has that one.
 	Left string `json:"left,omitempty"`
 }

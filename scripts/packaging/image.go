@@ -95,12 +95,13 @@ func (r *release) buildImage(arch, binary string) (v1.Image, error) {
 		User:       fmt.Sprintf("%d:%[1]d", imageUser),
 		Env:        []string{"PATH=/usr/bin", "HOME=/var/lib/raftmq", "RAFTMQ_DATA_DIR=/var/lib/raftmq"},
 		Entrypoint: []string{"/usr/bin/raftmq"},
-		Cmd:        []string{"server"},
+		Cmd:        []string{"server", "--standalone"},
 		WorkingDir: "/var/lib/raftmq",
 		StopSignal: "SIGTERM",
 		Volumes:    map[string]struct{}{"/var/lib/raftmq": {}},
 		ExposedPorts: map[string]struct{}{
 			"9876/tcp": {}, "9877/tcp": {}, "9878/tcp": {}, "9878/udp": {}, "9879/tcp": {}, "9882/tcp": {},
+			"9886/tcp": {},
 		},
 		Labels: map[string]string{
 			"org.opencontainers.image.title":    "RaftMQ",

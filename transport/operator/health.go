@@ -7,6 +7,9 @@ import (
 
 // Ready is the rule behind /health/ready: nil when this node can serve clients and counts toward the majority.
 func (o *Operator) Ready() error {
+	if !o.cfg.Peers.CaughtUp() && len(o.cfg.Peers.Members()) == 0 && o.cfg.Raft.State().LeaderID == "" {
+		return errors.New(o.NoClusterText())
+	}
 	if !o.cfg.Peers.CaughtUp() {
 		return errors.New("this node has not caught up, or knows no leader yet")
 	}

@@ -57,6 +57,7 @@ type Config struct {
 	// Incarnation tells this node from an earlier one of the same id, whose data is gone.
 	Incarnation     string
 	BootstrapExpect int
+	Joins           bool // the node has addresses to join
 	SizeFile        membership.SizeFile
 	ScrubRate       int64 // bytes a second, 0 when the scrub is off
 	KeyIndex        bool  // the store has a key index

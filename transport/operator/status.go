@@ -234,7 +234,7 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 		return fmt.Sprintf("not a member of the group: the leader adds it when gossip reaches it, unless it was "+
 			"removed by force (then: raftmq cluster add %s)", o.cfg.Self.NodeID)
 	case voters == 0:
-		return noClusterText(o.cfg.BootstrapExpect)
+		return o.NoClusterText()
 	case lost != nil:
 		return lostMajorityText(lost)
 	case state.LeaderID == "" && alive*2 <= voters:
@@ -261,8 +261,13 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 	return ""
 }
 
-// noClusterText describes what a node without a configuration waits for.
-func noClusterText(bootstrapExpect int) string {
+// NoClusterText describes what a node without a configuration waits for.
+func (o *Operator) NoClusterText() string {
+	bootstrapExpect := o.cfg.BootstrapExpect
+	if bootstrapExpect == 0 && !o.cfg.Joins {
+		return "not part of a cluster, and it waits until one adds it (raftmq cluster add --gossip): start it with " +
+			"--bootstrap-expect 1 for a cluster of this node alone, or with --join and the gossip address of a member"
+	}
 	const check = "check that --join names the gossip port, 9878 by default, of "
 	if bootstrapExpect == 0 {
 		return "not part of a cluster yet: no leader has added it; " + check + "a running member"

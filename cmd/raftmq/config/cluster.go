@@ -53,6 +53,7 @@ func (c *Node) OpenFolder() (*datadir.Folder, error) {
 		ClusterName: c.ClusterName,
 		BrokerName:  c.BrokerName,
 		SegmentSize: c.MappedFileSizeCommitLog,
+		Standalone:  c.Standalone,
 	})
 	if err != nil {
 		return nil, err

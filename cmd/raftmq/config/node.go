@@ -45,6 +45,7 @@ type Node struct {
 
 	Join              []string
 	BootstrapExpect   int
+	Standalone        bool
 	DeadServerTimeout time.Duration
 	ClusterSizeFile   string
 	DrainOnStop       time.Duration

@@ -215,6 +215,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		Self:            r.cfg.Status(),
 		Incarnation:     r.folder.Identity().Incarnation,
 		BootstrapExpect: r.cfg.BootstrapExpect,
+		Joins:           len(r.cfg.Join) > 0,
 		SizeFile:        membership.SizeFile(r.cfg.ClusterSizeFile),
 		ScrubRate:       r.cfg.ScrubRate,
 		KeyIndex:        r.cfg.MessageIndexEnable,

@@ -88,6 +88,9 @@ func (r *Replica) checkLevels() {
 
 // bootstrap waits until the expected nodes have met. Exactly one of them then forms the cluster.
 func (r *Replica) bootstrap(ctx context.Context) {
+	if r.cfg.BootstrapExpect == 0 && len(r.cfg.Join) == 0 {
+		r.logger.Warn("this node is " + r.operator.NoClusterText())
+	}
 	var last string
 	joined := false
 	tick := time.NewTicker(250 * time.Millisecond)

@@ -4,33 +4,51 @@
 #   docker compose up -d
 #   docker compose exec n1 raftmq cluster status
 #
-# A client's name servers are 172.29.76.11:9876;172.29.76.12:9876;172.29.76.13:9876. Programs on a Linux host reach them
-# there. Where containers run in a virtual machine (macOS, Windows), run the clients in containers of the network raftmq.
+# Name servers for programs on the host:          127.0.0.1:9876;127.0.0.1:9886;127.0.0.1:9896
+# Name servers for containers of network raftmq:  172.29.76.11:9876;172.29.76.12:9876;172.29.76.13:9876
+# The console:                                    http://localhost:9879/ui/
+#
+# There is no access control, so the ports are published only on the host's loopback.
 name: raftmq
 
 x-node: &node
   image: raftmq:VERSION
   restart: unless-stopped
-  stop_grace_period: 45s # a graceful stop takes at most 30 s
+  stop_grace_period: 75s # a stop drains the node for at most 40 s, and then flushes for at most 30 s
   ulimits: {nofile: 1048576}
-  environment:
-    RAFTMQ_BOOTSTRAP_EXPECT: "3"
-    RAFTMQ_JOIN: 172.29.76.11:9878,172.29.76.12:9878,172.29.76.13:9878
+
+x-settings: &settings
+  RAFTMQ_BOOTSTRAP_EXPECT: "3"
+  RAFTMQ_JOIN: 172.29.76.11:9878,172.29.76.12:9878,172.29.76.13:9878
+  RAFTMQ_EXTERNAL_ADDRESS: ":9886"
+  RAFTMQ_DRAIN_ON_STOP: 40s
 
 services:
   n1:
     <<: *node
     hostname: n1
+    environment:
+      <<: *settings
+      RAFTMQ_EXTERNAL_ADVERTISE: 127.0.0.1:9876
+    ports: ["127.0.0.1:9876:9886", "127.0.0.1:9879:9879"]
     networks: {raftmq: {ipv4_address: 172.29.76.11}}
     volumes: ["n1:/var/lib/raftmq"]
   n2:
     <<: *node
     hostname: n2
+    environment:
+      <<: *settings
+      RAFTMQ_EXTERNAL_ADVERTISE: 127.0.0.1:9886
+    ports: ["127.0.0.1:9886:9886", "127.0.0.1:9889:9879"]
     networks: {raftmq: {ipv4_address: 172.29.76.12}}
     volumes: ["n2:/var/lib/raftmq"]
   n3:
     <<: *node
     hostname: n3
+    environment:
+      <<: *settings
+      RAFTMQ_EXTERNAL_ADVERTISE: 127.0.0.1:9896
+    ports: ["127.0.0.1:9896:9886", "127.0.0.1:9899:9879"]
     networks: {raftmq: {ipv4_address: 172.29.76.13}}
     volumes: ["n3:/var/lib/raftmq"]
 
