@@ -288,7 +288,7 @@ func records(got *store.GetResult) iter.Seq[record.View] {
 		for _, buf := range got.Buffers {
 			for len(buf) > 0 {
 				n := record.View(buf).Size()
-				if !yield(buf[:n:n]) {
+				if !yield(buf[:n]) {
 					return
 				}
 				buf = buf[n:]

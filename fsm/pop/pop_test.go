@@ -450,3 +450,21 @@ func BenchmarkReceiveAndAck(b *testing.B) {
 	}
 	b.ReportMetric(float64(acked.Load())/b.Elapsed().Seconds(), "messages/s")
 }
+
+func TestAnAckOfManyHandlesJudgesEach(t *testing.T) {
+	c := withMessages(t, "a b c d e f g")
+	got := c.expect("a b c d e f g")
+	if _, err := c.changeInvisible(got[3].Handle, time.Second); err != nil {
+		t.Fatal(err)
+	}
+	var handles []Handle
+	for _, i := range []int{1, 2, 3, 4, 6, 1} {
+		handles = append(handles, got[i].Handle)
+	}
+	stale, err := Await(t.Context(), func(done func([]bool, error)) { c.engine.Ack("g", "T", handles, done) })
+	if err != nil || !slices.Equal(stale, []bool{false, false, true, false, false, false}) {
+		t.Fatal(stale, err)
+	}
+	c.pass(invisible)
+	c.expect("a#2 d#2 f#2")
+}

@@ -53,7 +53,8 @@ type Request struct {
 
 // Message is a delivery.
 type Message struct {
-	// Record is valid until Batch.Release. Its topic is the retry topic if the handle says so.
+	// Record is a view of the log, valid until Batch.Release. Its topic is the retry topic if the handle says
+	// so.
 	Record record.View
 	Handle Handle
 	// Attempt counts the deliveries of the message from 1, this one included.

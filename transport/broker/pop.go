@@ -89,6 +89,9 @@ func (p *popRequest) run() {
 		return
 	}
 	defer b.cfg.Access.Unpark(p.signer, weight)
+	if b.leader.Leads() && p.serve() {
+		return
+	}
 	for {
 		poll := min(max(time.Until(p.deadline), 0), forwardedPollTime)
 		p.cmd.Set("pollTime", strconv.FormatInt(poll.Milliseconds(), 10))
@@ -227,10 +230,17 @@ func (p *popRequest) reply(batch *pop.Batch) {
 			counted.ReconsumeTimes = m.Attempt - 1
 			view = record.Append(nil, &counted)
 		}
-		views = append(views, view)
+		if n := len(views) - 1; n >= 0 && follows(views[n], view) {
+			views[n] = views[n][:len(views[n])+len(view)]
+		} else {
+			views = append(views, view)
+		}
 	}
 	p.r.ReplyViews(resp, views, batch.Release)
 }
+
+// follows reports whether b begins in memory where a ends, within the capacity of a.
+func follows(a, b []byte) bool { return cap(a)-len(a) >= len(b) && &a[:len(a)+1][len(a)] == &b[0] }
 
 // describe fills in the lists from which the client builds the handles.
 func describe(h *remoting.PopResponseHeader, messages []pop.Message) {

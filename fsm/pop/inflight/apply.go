@@ -78,18 +78,22 @@ func (s *State) settle(k Key, q *queue) {
 // remove deletes an entry, and the acknowledged ones of its chain that only waited for it.
 func (q *queue) remove(i int) {
 	gone := q.entries[i]
-	if i < len(q.entries)/2 { // most are near the beginning
-		copy(q.entries[1:], q.entries[:i])
-		q.entries = q.entries[1:]
-	} else {
-		q.entries = slices.Delete(q.entries, i, i+1)
-	}
-	if gone.Flags&Stays == 0 {
+	if q.cut(i, 1); gone.Flags&Stays == 0 {
 		return
 	}
 	q.staying--
 	if head := q.head(gone.Chain); head >= 0 && q.entries[head].Flags&acked != 0 {
 		q.remove(head)
+	}
+}
+
+// cut takes n entries out. It moves the shorter side, since most are near the beginning.
+func (q *queue) cut(i, n int) {
+	if i < len(q.entries)-i-n {
+		copy(q.entries[n:], q.entries[:i])
+		q.entries = q.entries[n:]
+	} else {
+		q.entries = slices.Delete(q.entries, i, i+n)
 	}
 }
 
@@ -203,6 +207,7 @@ func (q *queue) take(t *Take, in *Taken) {
 			e.Flags, e.Deadline = Stays, 0
 		}
 	}
+	q.entries = slices.Grow(q.entries, len(in.New))
 	for _, p := range in.New {
 		e := Entry{Offset: p.Offset, Chain: p.Chain, Flags: Stays}
 		if !p.Waits {
@@ -236,29 +241,41 @@ func (s *State) ack(c command.Command, _ command.Log) (command.Result, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var stale []int
-	var q *queue // is being edited, as long as handles of the same queue follow each other
-	for n, r := range a.Refs {
+	for n := 0; n < len(a.Refs); n++ {
+		r := a.Refs[n]
 		k := Key{a.Subscription, r.Place}
 		switch e, i, valid := s.lookup(k, r); {
 		case e == nil && s.wasAcked(k, r, a.Now), valid && e.Flags&acked != 0:
 		case !valid || !e.held(a.Now):
 			stale = append(stale, n)
 		default:
-			if q == nil {
-				q = s.edit(k)
-			}
-			if e.Flags&Stays != 0 && q.head(e.Chain) != i {
-				q.entries[i].Flags |= acked
-			} else {
-				q.remove(i)
-			}
-		}
-		if q != nil && (n+1 == len(a.Refs) || a.Refs[n+1].Place != r.Place) {
+			q := s.edit(k)
+			n += q.ack(i, a.Refs[n+1:], r.Place, a.Now)
 			s.settle(k, q)
-			q = nil
 		}
 	}
 	return staleAt(stale), nil
+}
+
+// ack finishes an entry. It finishes the entries behind it too, as long as they do not stay and the next handles are
+// theirs, and returns how many those are.
+func (q *queue) ack(i int, next []Ref, place Place, now int64) (more int) {
+	if e := &q.entries[i]; e.Flags&Stays != 0 {
+		if q.head(e.Chain) == i {
+			q.remove(i)
+		} else {
+			e.Flags |= acked
+		}
+		return 0
+	}
+	for ; more < min(len(next), len(q.entries)-i-1); more++ {
+		e, r := &q.entries[i+1+more], &next[more]
+		if r.Place != place || r.Offset != e.Offset || r.PopTime != e.PopTime || e.Flags&Stays != 0 || !e.held(now) {
+			break
+		}
+	}
+	q.cut(i, 1+more)
+	return more
 }
 
 // wasAcked reports whether a message without an entry is certain to be finished.

@@ -215,20 +215,34 @@ func (t *Take) code(c *codec) {
 	list(c, &t.Queues, (*Taken).code)
 }
 
-func (r *Ref) code(c *codec) {
-	r.Place.code(c)
-	c.counts(&r.Offset, &r.PopTime, &r.Until)
+// refs codes the numbers of each handle as differences from the handle before, which mostly is of the same receive.
+func (c *codec) refs(v *[]Ref) {
+	var last Ref
+	list(c, v, func(r *Ref, c *codec) {
+		r.Place.code(c)
+		c.after(last.Offset, &r.Offset)
+		c.after(last.PopTime, &r.PopTime)
+		c.after(last.Until, &r.Until)
+		last = *r
+	})
+}
+
+func (c *codec) after(last int64, v *int64) {
+	difference := *v - last
+	if number(c, &difference, -last, math.MaxInt64-last); c.reading && !c.bad {
+		*v = last + difference
+	}
 }
 
 func (a *Ack) code(c *codec) {
 	a.Head.code(c)
-	list(c, &a.Refs, (*Ref).code)
+	c.refs(&a.Refs)
 }
 
 func (x *Change) code(c *codec) {
 	x.Head.code(c)
 	c.counts(&x.Deadline, &x.PopTime)
-	list(c, &x.Refs, (*Ref).code)
+	c.refs(&x.Refs)
 }
 
 func (x *Exit) code(c *codec) {

@@ -41,7 +41,7 @@ var (
 			}},
 			{Place: Place{Retry: true}, Expected: NoOffset, Next: 1, New: []Pick{{}}},
 		}}).Encode(nil, 0),
-		(&Ack{head, []Ref{{third, 6, 1000, 2000}}}).Encode(nil, 0),
+		(&Ack{head, []Ref{{third, 6, 1000, 2000}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
 		(&Change{head, 1500, 1001, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
 		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost}}}).Encode(nil, 0),
 	}
@@ -66,7 +66,7 @@ func TestGoldenFormats(t *testing.T) {
 	golden := []string{
 		"23010000004602540267d00fd00fa01f0000000000000007040c000112000a0200040408020000000000000000050c020000" +
 			"0000000000000510020200000000000000060200010200020000",
-		"24010000000d02540267d00f020c0cd00fa01f",
+		"24010000001102540267d00f040c0cd00fa01f0c000001",
 		"25010000001102540267d00fb817d20f020c04d00fa01f",
 		"26010000000d02540267d00f0c020202d00f02",
 		"01d00f0202540267021002025402670c02a01f040254026702020200d00fa01fa01f02000000000000000007025402670c12" +
