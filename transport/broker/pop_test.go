@@ -381,3 +381,33 @@ func TestAResetTakesEffectWhileConsumersPop(t *testing.T) {
 		t.Fatalf("popped %+v", p)
 	}
 }
+
+func TestPopNeedsTheTopicAndTheGroup(t *testing.T) {
+	n := popNode(t, 1, func(o *nodeOptions) { o.access = true })
+	for _, name := range []string{"worker", "stranger"} {
+		n.putUser(name)
+		n.grant(name, "Topic:T", command.DecisionAllow, "Pub", "Sub")
+	}
+	n.grant("worker", "Group:g", command.DecisionAllow, "Sub")
+	worker, stranger := n.dialAs("worker"), n.dialAs("stranger")
+	want(t, worker.send("T", 0, "", []byte("a")), 0)
+	p := worker.pop(0, "pollTime", patient)
+	want(t, stranger.call(remoting.RequestPopMessage, nil, popFields()...), remoting.ResponseNoPermission)
+	want(t, stranger.about(ack, p, 0), remoting.ResponseNoPermission)
+	want(t, worker.setMode("POP"), remoting.ResponseNoPermission)
+
+	// A consumer that has changed to pulling reads the retry topic of POP by its name.
+	want(t, worker.about(change, p, 0, "invisibleTime", "0"), 0)
+	n.waitReadable("%RETRY%g_T", 0, 1)
+	retries := pullFields("g", "%RETRY%g_T", 0, 0, flagCarried, 0)
+	want(t, worker.call(remoting.RequestPullMessage, nil, retries...), 0)
+	n.grant("stranger", "Group:h", command.DecisionAllow, "Sub")
+	want(t, stranger.call(remoting.RequestPullMessage, nil, append(retries, "consumerGroup", "h")...),
+		remoting.ResponseNoPermission)
+	want(t, worker.about(ack, worker.pop(0), 0, "topic", "%RETRY%g_T"), 0, "")
+
+	waiting := worker.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
+	eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == 1 })
+	n.grant("worker", "Group:g", command.DecisionDeny, "Sub")
+	want(t, <-waiting, remoting.ResponseNoPermission)
+}
