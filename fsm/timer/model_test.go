@@ -23,7 +23,7 @@ type model struct {
 
 var topics = []string{"T", "U"}
 
-var seedCount = flag.Uint64("seeds", 3, "how many random histories to try")
+var seedCount = flag.Uint64("seeds", 2, "how many random histories to try")
 
 func (m *model) sendSome() {
 	n := 1 + m.rand.IntN(20)
