@@ -28,7 +28,7 @@ func popKept(v *view) Result {
 	all, again := map[name]*popped{}, 0
 	for i := range v.run.Ops {
 		op := &v.run.Ops[i]
-		if op.Kind != history.Receive && op.Kind != history.Acknowledge {
+		if op.Kind != history.Receive && op.Kind != history.Acknowledge || op.Batch == "" { // a pull names no batch
 			continue
 		}
 		n := name{op.Group, op.Offset}
@@ -39,7 +39,8 @@ func popKept(v *view) Result {
 			m.acks = append(m.acks, op)
 		}
 	}
-	clocksHold := !slices.ContainsFunc(v.faults, func(f *history.Op) bool { return strings.Contains(f.Fault, "clock") })
+	clocksHold := v.run.Info.Workload != Storm &&
+		!slices.ContainsFunc(v.faults, func(f *history.Op) bool { return strings.Contains(f.Fault, "clock") })
 	before := map[[2]string]*popped{} // by group and key
 	for _, n := range slices.SortedFunc(maps.Keys(all), func(a, b name) int {
 		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.group, b.group))
@@ -55,7 +56,7 @@ func popKept(v *view) Result {
 			before[key] = m
 		}
 	}
-	if again == 0 {
+	if again == 0 && v.run.Info.Workload != Storm {
 		r.problem("no message was delivered again")
 	}
 	r.Summary = fmt.Sprintf("%d; %d messages, %d further deliveries", r.Count, len(all), again)

@@ -20,7 +20,7 @@ func TestPopKept(t *testing.T) {
 			Start:   second * time.Second,
 			End:     second * time.Second,
 			Delay:   4 * time.Second,
-			Batch:   batch,
+			Batch:   "pop " + batch,
 		}
 	}
 	const got, ack = history.Receive, history.Acknowledge

@@ -114,7 +114,7 @@ func Checks(workload string) []string {
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
 	case Storm:
 		return slices.Concat(stored, placed[:2],
-			[]string{"stored twice", "offsets not linearizable", "two leaders in a term"})
+			[]string{"stored twice", "offsets not linearizable", "pop not kept", "two leaders in a term"})
 	case Topics:
 		return slices.Concat([]string{"topics not linearizable"}, ended)
 	}

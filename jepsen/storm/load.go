@@ -215,7 +215,7 @@ func (l *load) burst(ctx context.Context, n *node, count int) {
 	for range count {
 		kind, queue, size := l.rng.IntN(20), l.rng.Int32N(queues), 16<<l.rng.IntN(8)
 		l.wg.Go(func() {
-			if kind > 3 {
+			if kind > 5 {
 				l.send(ctx, n, topic, size, true)
 				return
 			}
@@ -225,6 +225,8 @@ func (l *load) burst(ctx context.Context, n *node, count int) {
 					c.Commit(ctx, l.rec, group, topic, queue, l.serial.Add(1))
 				case 1:
 					c.Pull(ctx, l.rec, group, topic, queue, max(l.end(queue)-2, 0))
+				case 4, 5:
+					c.Pop(ctx, l.rec, fmt.Sprint(group, "-pops-", kind), topic, kind == 5)
 				default:
 					c.Fetch(ctx, l.rec, group, topic, queue)
 				}

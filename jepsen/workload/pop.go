@@ -23,22 +23,49 @@ const (
 	popFailEvery = 60
 )
 
-// popConsumer pops and acknowledges at one node, whether or not that leads, and takes the next node after an error. As
-// Java's consumer does, it never repeats an acknowledgement.
-type popConsumer struct {
-	w           *Queue
-	name, group string
-	ordered     bool
-	conn        *client.Client
-	pops        int
+// popper pops and acknowledges on one connection. As Java's consumer does, it never repeats an acknowledgement.
+type popper struct {
+	*Caller
+	rec    *history.Recorder
+	header remoting.PopHeader
+	// acked is called after each acknowledgement, whatever its outcome.
+	acked func(value string)
+}
 
+// Pop pops a few messages without waiting, and acknowledges most of them.
+func (c *Caller) Pop(ctx context.Context, rec *history.Recorder, group, topic string, ordered bool) {
+	p := popper{c, rec, popHeader(group, topic, ordered), func(string) {}}
+	p.header.MaxMsgNums, p.header.InvisibleTime, p.header.PollTime = 4, 300, 0
+	_ = p.consume(ctx)
+}
+
+func popHeader(group, topic string, ordered bool) remoting.PopHeader {
+	return remoting.PopHeader{
+		ConsumerGroup: group,
+		Topic:         topic,
+		QueueID:       -1,
+		MaxMsgNums:    16,
+		InvisibleTime: popInvisible.Milliseconds(),
+		PollTime:      popPoll.Milliseconds(),
+		FromFirst:     true,
+		Order:         ordered,
+	}
+}
+
+// popConsumer pops at one node, whether or not that leads, and takes the next node after an error.
+type popConsumer struct {
 	stop context.CancelFunc
 	done chan struct{}
 }
 
 func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, ordered bool) Consumer {
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &popConsumer{w: w, name: name, group: group, ordered: ordered, stop: cancel, done: make(chan struct{})}
+	c := &popConsumer{stop: cancel, done: make(chan struct{})}
+	p := popper{&Caller{Name: name}, w.rec, popHeader(group, w.cfg.Topic, ordered), func(value string) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.mu.received[group][value] = true
+	}}
 	go func() {
 		defer close(c.done)
 		for i := first; sleep(ctx, 50*time.Millisecond); i++ {
@@ -47,8 +74,8 @@ func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, or
 			if cancel(); err != nil {
 				continue
 			}
-			for c.conn = conn; err == nil; {
-				err = c.consume(ctx)
+			for p.Conn = conn; err == nil; {
+				err = p.consume(ctx)
 			}
 			_ = conn.Close()
 		}
@@ -61,10 +88,10 @@ func (c *popConsumer) Close() {
 	<-c.done
 }
 
-func (c *popConsumer) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+func (c *popper) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, popTimeout)
 	defer cancel()
-	resp, err := c.conn.Invoke(ctx, cmd)
+	resp, err := c.Caller.invoke(ctx, cmd)
 	if err == nil && resp.Code != remoting.ResponseSuccess && resp.Code != remoting.ResponsePollingTimeout {
 		err = fmt.Errorf("workload: request %d answered %d: %s", cmd.Code, resp.Code, resp.Remark)
 	}
@@ -72,19 +99,10 @@ func (c *popConsumer) invoke(ctx context.Context, cmd *remoting.Command) (*remot
 }
 
 // consume pops once and works on what it gets.
-func (c *popConsumer) consume(ctx context.Context) error {
+func (c *popper) consume(ctx context.Context) error {
 	cmd := &remoting.Command{Code: remoting.RequestPopMessage}
-	(&remoting.PopHeader{
-		ConsumerGroup: c.group,
-		Topic:         c.w.cfg.Topic,
-		QueueID:       -1,
-		MaxMsgNums:    16,
-		InvisibleTime: popInvisible.Milliseconds(),
-		PollTime:      popPoll.Milliseconds(),
-		FromFirst:     true,
-		Order:         c.ordered,
-	}).Encode(cmd)
-	began := c.w.rec.Now()
+	c.header.Encode(cmd)
+	began := c.rec.Now()
 	resp, err := c.invoke(ctx, cmd)
 	var h remoting.PopResponseHeader
 	if err == nil {
@@ -93,54 +111,52 @@ func (c *popConsumer) consume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.pops++
-	came, stopped := c.w.rec.Now(), map[string]bool{}
+	came, stopped := c.rec.Now(), map[string]bool{}
 	for _, m := range primitive.DecodeMessage(resp.Body) {
 		op := c.delivery(m, &h)
-		op.Start, op.End = began, came
+		op.Start, op.End, op.Batch = began, came, fmt.Sprint(c.Name, "@", came)
 		// An orderly consumer does not go on with a message group after a failure.
 		fails := op.Tries == 0 && op.Sum%popFailEvery == 0
 		if fails || stopped[op.Key] || err != nil {
-			op.Outcome, stopped[op.Key] = history.Fail, c.ordered
+			op.Outcome, stopped[op.Key] = history.Fail, c.header.Order
 		}
 		givesBack := fails && err == nil && op.Sum/popFailEvery%2 == 0
 		if givesBack {
 			op.Delay = 0
 		}
-		c.w.rec.Add(op)
+		c.rec.Add(op)
 		switch {
 		case givesBack:
 			_, _ = c.invoke(ctx, c.about(remoting.RequestChangeMessageInvisibleTime, m, &h))
 		case op.Outcome == history.OK:
 			var counts bool
 			counts, err = c.ack(ctx, op, c.about(remoting.RequestAckMessage, m, &h))
-			stopped[op.Key] = c.ordered && !counts
+			stopped[op.Key] = c.header.Order && !counts
 		}
 	}
 	return err
 }
 
 // delivery describes a message. Its offset is that of its first record in the commit log.
-func (c *popConsumer) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader) history.Op {
+func (c *popper) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader) history.Op {
 	op := history.Op{
 		Kind:    history.Receive,
-		Process: c.name,
-		Group:   c.group,
+		Process: c.Name,
+		Group:   c.header.ConsumerGroup,
 		Outcome: history.OK,
 		Value:   ValueOf(m.Body),
-		Topic:   c.w.cfg.Topic,
+		Topic:   c.header.Topic,
 		Queue:   -1,
 		Offset:  m.CommitLogOffset,
 		Size:    len(m.Body),
 		Sum:     crc32.ChecksumIEEE(m.Body),
 		Tries:   int(m.ReconsumeTimes),
-		Batch:   fmt.Sprint(c.name, "-", c.pops),
-		Delay:   popInvisible,
+		Delay:   time.Duration(c.header.InvisibleTime) * time.Millisecond,
 	}
 	if id, err := primitive.UnmarshalMsgID([]byte(m.GetProperty(primitive.PropertyOriginMessageId))); err == nil {
 		op.Offset = id.Offset
 	}
-	if c.ordered {
+	if c.header.Order {
 		op.Key = m.GetProperty(shardingKey)
 		for count := range strings.SplitSeq(h.OrderCounts, ";") {
 			if n, ok := strings.CutPrefix(count, fmt.Sprintf("0 qo%d%%%d ", m.Queue.QueueId, m.QueueOffset)); ok {
@@ -152,14 +168,14 @@ func (c *popConsumer) delivery(m *primitive.MessageExt, h *remoting.PopResponseH
 }
 
 // about returns an acknowledgement of a message, or the change that gives it back.
-func (c *popConsumer) about(code int32, m *primitive.MessageExt, h *remoting.PopResponseHeader) *remoting.Command {
+func (c *popper) about(code int32, m *primitive.MessageExt, h *remoting.PopResponseHeader) *remoting.Command {
 	retry := 0
-	if m.Topic != c.w.cfg.Topic {
+	if m.Topic != c.header.Topic {
 		retry = 1
 	}
 	cmd := &remoting.Command{Code: code}
 	(&remoting.AckHeader{
-		ConsumerGroup: c.group,
+		ConsumerGroup: c.header.ConsumerGroup,
 		Topic:         m.Topic,
 		QueueID:       int32(m.Queue.QueueId),
 		Offset:        m.QueueOffset,
@@ -171,10 +187,10 @@ func (c *popConsumer) about(code int32, m *primitive.MessageExt, h *remoting.Pop
 }
 
 // ack acknowledges a delivery, and reports whether that is known to count.
-func (c *popConsumer) ack(ctx context.Context, of history.Op, cmd *remoting.Command) (counts bool, err error) {
+func (c *popper) ack(ctx context.Context, of history.Op, cmd *remoting.Command) (counts bool, err error) {
 	of.Kind, of.Outcome = history.Acknowledge, history.Unknown
-	op := c.w.rec.Begin(of)
-	defer c.w.rec.End(op)
+	op := c.rec.Begin(of)
+	defer c.rec.End(op)
 	resp, err := c.invoke(ctx, cmd)
 	switch {
 	case err != nil:
@@ -184,8 +200,6 @@ func (c *popConsumer) ack(ctx context.Context, of history.Op, cmd *remoting.Comm
 	default:
 		op.Outcome = history.OK
 	}
-	c.w.mu.Lock()
-	defer c.w.mu.Unlock()
-	c.w.mu.received[c.group][op.Value] = true
+	c.acked(op.Value)
 	return op.Outcome == history.OK, err
 }

@@ -1,4 +1,4 @@
-// Command popbench compares POP with pulling on three nodes of this machine. In each turn a new group reads the same
+// Command pop compares POP with pulling on three nodes of this machine. In each turn a new group reads the same
 // messages in batches of 32, first by pulling with commits, then by popping with one acknowledgement per batch.
 package main
 
@@ -35,7 +35,7 @@ func main() {
 	consumers := flag.Int("consumers", 64, "how many consumers pop; each queue has one that pulls")
 	flag.Parse()
 	if err := run(context.Background(), *binary, *turns, *fill, *consumers); err != nil {
-		fmt.Fprintln(os.Stderr, "popbench:", err)
+		fmt.Fprintln(os.Stderr, "pop:", err)
 		os.Exit(1)
 	}
 }
