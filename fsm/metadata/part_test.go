@@ -13,7 +13,7 @@ type notes struct{ text []byte }
 
 const (
 	kindNote     command.Kind = 200
-	notesSection              = 200
+	notesSection byte         = 200
 )
 
 func (n *notes) Commands() command.Handlers {
