@@ -113,7 +113,8 @@ final class Pop {
         k.letMove();
         await("the second delivery", Kit.LONG, () -> seen.size() >= 2);
         MessageExt first = seen.messages().get(0), second = seen.messages().get(1);
-        check(second.getReconsumeTimes() == 1 && second.getTopic().equals(topic) && second.getTags().equals("a")
+        int times = second.getReconsumeTimes(); // a delivery that was lost with a leader counts too
+        check((times == 1 || k.moves() && times > 1) && second.getTopic().equals(topic) && second.getTags().equals("a")
                 && second.getMsgId().equals(first.getMsgId()), "after %s came %s", first, second);
         awaitNoLag(k, a, group);
         check(seen.size() == 2 || k.moves(), "delivered %d times", seen.size());
