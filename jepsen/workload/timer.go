@@ -13,12 +13,9 @@ import (
 // longestTimer is the longest delay in the timer workload.
 const longestTimer = 6 * time.Second
 
-// timerProperty asks for the message's delay. A message that is to be recalled names a point in time, so that the
-// copies from all attempts to send it have the same one.
+// timerProperty asks for the message's delay as a point in time. So the copies from all attempts to send it have the
+// same time, and a leader whose clock is an hour ahead does not put it off by an hour.
 func (m *Message) timerProperty() (name, value string) {
-	if m.Wish != history.WishRecalled {
-		return record.PropertyTimerDelayMillis, strconv.FormatInt(m.Delay.Milliseconds(), 10)
-	}
 	if m.due.IsZero() {
 		m.due = time.Now().Add(m.Delay + time.Millisecond)
 	}

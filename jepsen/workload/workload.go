@@ -41,7 +41,7 @@ type Message struct {
 	Key     string             // messages of one key go to one queue; "" for any queue
 	Level   int                // of delay, 0 for none
 	Delay   time.Duration      // without a Level it makes a timer message
-	due     time.Time          // of a message that is to be recalled
+	due     time.Time          // of a timer message
 	Wish    string             // see package history
 	stock   *primitive.Message // of the stock client's attempts
 }
