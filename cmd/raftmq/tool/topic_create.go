@@ -44,8 +44,6 @@ first, and lower --read-queue-nums when the remaining messages have been consume
 	fs := cmd.Flags()
 	fs.IntVar(&spec.ReadQueues, "read-queue-nums", 0, "`number` of queues that consumers read")
 	fs.IntVar(&spec.WriteQueues, "write-queue-nums", 0, "`number` of queues that producers write")
-	fs.StringVar(&spec.MessageType, "message-type", "",
-		"`type` that tools show: NORMAL, FIFO, DELAY, TRANSACTION or UNSPECIFIED")
 	return completing(cmd, topicNames)
 }
 
@@ -106,6 +104,8 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		"`duration` for which a retried send is stored only once: 1s to 1h, or 0 for off (default 0, or unchanged)")
 	fs.IntVar(&queues, "queues", 0,
 		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", admin.DefaultTopicQueues))
+	fs.StringVar(&spec.MessageType, "message-type", "", "the only `type` of message that gRPC clients may send: "+
+		"NORMAL, FIFO, DELAY or TRANSACTION; UNSPECIFIED allows all (default UNSPECIFIED, or unchanged)")
 	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or unchanged)")
 	fs.BoolVar(&order, "order", false,
 		"mark the topic as ordered: clients then see the same queues while a broker is away")
