@@ -10,10 +10,10 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// TestSignIn: with access control a link shows nothing before the sign-in, and its page after it.
-func TestSignIn(t *testing.T) {
-	s := newSite(t, 2)
-	dir := filepath.Join(s.Dir(), "security")
+// startSecuredSite starts two nodes with access control, and returns their security folder.
+func startSecuredSite(t *testing.T) (s *site, dir string) {
+	s = newSite(t, 2)
+	dir = filepath.Join(s.Dir(), "security")
 	s.run("", "security init "+dir+" --node n1=127.0.0.1 --node n2=127.0.0.1")
 	for _, n := range s.Nodes() {
 		n.Flags = []string{"--security-dir", filepath.Join(dir, n.ID)}
@@ -24,6 +24,12 @@ func TestSignIn(t *testing.T) {
 		_, err := s.try("", "cluster leader --all")
 		return err
 	})
+	return s, dir
+}
+
+// TestSignIn: with access control a link shows nothing before the sign-in, and its page after it.
+func TestSignIn(t *testing.T) {
+	s, dir := startSecuredSite(t)
 	s.run("", "topic create orders")
 	s.run("confidential\n", "produce --topic orders")
 	s.run("", "consume --topic orders --group billing --max 1")
@@ -55,6 +61,7 @@ func TestSignIn(t *testing.T) {
 	b.press("Create topic")
 	b.enter("topic", "payments"+kb.Enter)
 	b.sees("was created")
+	b.visit("users", "only to an administrator")
 	b.visit("cluster", "2 of 2")
 	b.press("Move leader")
 	b.confirmMove("Leadership was moved")
@@ -77,6 +84,10 @@ func TestOtherHosts(t *testing.T) {
 	b := openTab(t, strings.Replace(consoleOf(n), "127.0.0.1", "mq.test", 1))
 	b.sees("Overview only", "SSH tunnel")
 	b.visit("messages?topic=orders", "Messages are hidden")
+	b.visit("topics/orders/live", "Messages are hidden")
+	b.visit("timers", "Messages are hidden")
+	b.visit("topics/orders", "Messages per second")
+	b.enabledActions("Find messages")
 	b.visit("dead-letters/billing", "Waiting 3", "Messages are hidden")
 	b.picture("overview")
 	b.until(`document.querySelector('#actions button').disabled`)

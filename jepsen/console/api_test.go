@@ -1,6 +1,7 @@
 package console
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,6 +36,14 @@ func TestAPIAnswers(t *testing.T) {
 		{"/v1/groups/new/reset", fmt.Sprintf(offsets, "raftmq-a", "0"), 200, `"unset":true}],"applied":true`},
 		{"/v1/groups/new/reset", fmt.Sprintf(offsets, "raftmq-a", "0"), 200, `"to":0}],"applied":false`},
 		{"/v1/messages/AAAAAAAA000000010000000000000000?topic=fifo", "", 404, "in topic fifo"},
+		{"/v1/topics/order", `{"perm":4}`, 404, "topic order does not exist"},
+		{"/v1/topics/order/delete", `{}`, 404, "topic order does not exist"},
+		{"/v1/groups/bill/delete", `{}`, 404, "group bill does not exist"},
+		{"/v1/messages", `{"topic":"order","body":"b"}`, 404, "topic order does not exist"},
+		{"/v1/messages", `{"topic":"orders","queue":4,"body":"b"}`, 404, "has no queue 4"},
+		{"/v1/topics/orders/newest?limit=1&text=%22order%22:3,", "", 200, `"searched":`},
+		{"/v1/timers/recall", `{"topic":"orders","recallHandle":"h"}`, 409, "handle"},
+		{"/v1/users", "", 403, "only to an administrator"},
 		{"/v1/dead-letters/bill/resend", `{"limit":9}`, 404, "group bill does not exist"},
 		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":3}`},
 		{"/v1/dead-letters/billing/resend", `{"limit":9}`, 200, `{"resent":0}`},
@@ -63,6 +72,8 @@ func TestAPIPages(t *testing.T) {
 		"/v1/messages?topic=orders&queue=1&": 30,
 		"/v1/topics?all=true&match=dlq&":     4,
 		"/v1/messages?topic=wide&":           90,
+		"/v1/groups?sort=deadLetters&":       4,
+		"/v1/topics?sort=messages&":          2,
 		"/v1/groups?":                        4,
 		"/v1/dead-letters?":                  4,
 		"/v1/dead-letters?match=L&":          2,
@@ -74,4 +85,43 @@ func TestAPIPages(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestAPINewest: the newest messages are found in whichever queues they are, and a cursor gives each later one once.
+func TestAPINewest(t *testing.T) {
+	s := startSite(t, 1)
+	s.run("", "topic create events --queues 5")
+	s.call("/v1/messages", `{"topic":"events","queue":3,"body":"`+strings.Repeat("x", 1000)+` Needle"}`)
+	s.run(strings.Repeat("old\n", 300), "produce --topic events")
+	for range 30 {
+		s.call("/v1/messages", `{"topic":"events","queue":1,"body":"new"}`)
+	}
+	s.await("/v1/topics/events", `"messages":331`)
+	next := ""
+	expect := func(query string, count int, begin string, skipped bool) {
+		t.Helper()
+		var found struct {
+			Items   []struct{ Body string }
+			Next    string
+			Skipped bool
+		}
+		_, answer := s.call("/v1/topics/events/newest?"+query, "")
+		must(t, json.Unmarshal([]byte(answer), &found))
+		if next = found.Next; len(found.Items) != count || found.Skipped != skipped ||
+			slices.ContainsFunc(found.Items, func(m struct{ Body string }) bool {
+				return !strings.HasPrefix(m.Body, begin) || len(m.Body) > 256
+			}) {
+			t.Errorf("%s: %.2000s", query, answer)
+		}
+	}
+	expect("limit=25", 25, "new", true)
+	expect("text=needle", 1, "xxx", false)
+	expect("after="+next, 0, "", false)
+	s.run(strings.Repeat("later\n", 7), "produce --topic events")
+	s.await("/v1/topics/events", `"messages":338`)
+	expect("after="+next, 7, "later", false)
+	s.run(strings.Repeat("flood\n", 6000), "produce --topic events")
+	s.await("/v1/topics/events", `"messages":6338`)
+	expect("text=absent", 0, "", true)
+	s.await("/v1/groups", `{"items":[]}`)
 }

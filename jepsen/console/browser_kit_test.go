@@ -141,7 +141,7 @@ func (b *tab) filter(text string) {
 // focus puts the focus on the control with a text or a name, which the Tab key must be able to reach.
 func (b *tab) focus(name string) {
 	b.t.Helper()
-	b.until(fmt.Sprintf(`[...document.querySelectorAll('a, button, input, select')].some(e => {
+	b.until(fmt.Sprintf(`[...document.querySelectorAll('a, button, input, select, textarea')].some(e => {
 		if (![e.textContent, e.name, e.id].includes(%q) || e.tabIndex < 0) return false;
 		e.focus();
 		e.select?.();
@@ -187,7 +187,7 @@ func (b *tab) rows(want int) {
 
 func (b *tab) picture(name string) {
 	if *screenshots != "" {
-		png, err := run(b, chromedp.CaptureScreenshot())
+		png, err := run(b, chromedp.FullScreenshot(100))
 		must(b.t, cmp.Or(err, os.WriteFile(filepath.Join(*screenshots, name+".png"), png, 0o644)))
 	}
 }

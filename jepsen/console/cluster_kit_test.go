@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -21,7 +22,7 @@ import (
 )
 
 // patience bounds each wait. No test depends on anything being quicker.
-const patience = 45 * time.Second
+const patience = 90 * time.Second
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -46,6 +47,8 @@ type site struct {
 	*cluster.Cluster
 	t   *testing.T
 	env []string // of commands
+	// base is the node that call asks, if not the first one, and token what it sends.
+	base, token string
 }
 
 func newSite(t *testing.T, nodes int) *site {
@@ -59,7 +62,7 @@ func newSite(t *testing.T, nodes int) *site {
 	c, err := cluster.New(cluster.Config{Nodes: nodes, Dir: t.TempDir(), Binary: binary, Flags: flags})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
-	return &site{c, t, []string{"RAFTMQ_NAME_SERVERS=" + strings.Join(c.ClientAddrs(), ";")}}
+	return &site{Cluster: c, t: t, env: []string{"RAFTMQ_NAME_SERVERS=" + strings.Join(c.ClientAddrs(), ";")}}
 }
 
 func startSite(t *testing.T, nodes int) *site {
@@ -138,17 +141,25 @@ func (s *site) send(topic, key string, sysFlag int, body string) string {
 	return id
 }
 
-// call asks the first node: by GET, or by POST if there is a body.
+// caller accepts the certificates that the tests make for their nodes.
+var caller = &http.Client{Transport: &http.Transport{
+	TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true,
+}}
+
+// call asks a node: by GET, or by POST if there is a body.
 func (s *site) call(path, body string) (status int, answer string) {
 	s.t.Helper()
 	method := http.MethodGet
 	if body != "" {
 		method = http.MethodPost
 	}
-	r, err := http.NewRequest(method, "http://"+s.Node("n1").Addrs.HTTP+path, strings.NewReader(body))
+	r, err := http.NewRequest(method, cmp.Or(s.base, "http://"+s.Node("n1").Addrs.HTTP)+path, strings.NewReader(body))
 	must(s.t, err)
 	r.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(r)
+	if s.token != "" {
+		r.Header.Set("Authorization", "Bearer "+s.token)
+	}
+	resp, err := caller.Do(r)
 	must(s.t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)

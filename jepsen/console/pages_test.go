@@ -27,19 +27,22 @@ func TestPages(t *testing.T) {
 	b := openTab(t, consoleOf(s.Node("n1")))
 	emptyPages(b)
 	s.fill()
-	for _, step := range []func(*site, *tab){topics, members, resets, searches, bodies, deadLetters, looks} {
+	for _, step := range []func(*site, *tab){topics, members, resets, searches, bodies, strangeText, deadLetters,
+		changes, live, timers, troubles, orders, languages, looks} {
 		step(s, b)
 	}
 	b.until(`performance.getEntriesByType('resource').every(r => r.name.startsWith(location.origin))`)
 }
 
 func emptyPages(b *tab) {
-	b.sees("Leader n1", "1 of 1")
+	b.sees("Leader n1", "1 of 1", "Nothing is known to be wrong")
 	b.press("Topics", "No topics yet")
 	b.picture("empty")
 	b.press("Groups", "No consumer groups yet")
 	b.press("Messages", "Find a message")
 	b.press("Dead letters", "No dead letters")
+	b.press("Producers", "No producer is connected")
+	b.press("Consumers", "No consumer is online")
 	b.visit("topics/%RETRY%x", "Not found", "topic %RETRY%x does not exist")
 	b.visit("groups/x", "group x does not exist")
 	b.visit("dead-letters/y", "group y does not exist")
@@ -78,7 +81,7 @@ func members(s *site, b *tab) {
 		}))
 	must(s.t, c.Start())
 	s.t.Cleanup(func() { must(s.t, c.Shutdown()) })
-	b.visit("groups", "billing offline 1 0", "shipping 1 online")
+	b.visit("groups", "billing dead letters offline 1 0", "shipping 1 online")
 	b.press("shipping", "@packer 127.0.0.1:", " GO ", "orders TAG new", "@packer orders 3")
 }
 
@@ -177,28 +180,36 @@ func deadLetters(s *site, b *tab) {
 		"topic=payments queues=2", "group=billing topic=orders raftmq-a/2=30->23"))
 }
 
-// looks: each page follows the system's theme, fits its screen, and has names for its fields.
-func looks(s *site, b *tab) {
-	const dark = `getComputedStyle(document.body).backgroundColor.match(/\d+/)[0] < 128`
-	id := all[struct{ ID string }](s, "/v1/messages?topic=orders")[0].ID
+const dark = `getComputedStyle(document.body).backgroundColor.match(/\d+/)[0] < 128`
+
+// everyLook: each page follows the system's theme, fits its screen, and has names for its fields.
+func (b *tab) everyLook(places ...string) {
+	b.t.Helper()
 	for _, screen := range []struct {
 		theme string
 		width int64
-	}{{"dark", 1280}, {"light", 1280}, {"light", 360}} {
+	}{{"dark", 1280}, {"light", 360}, {"light", 1280}} {
 		_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: screen.theme}},
 		})
-		must(s.t, err)
+		must(b.t, err)
 		b.do(chromedp.EmulateViewport(screen.width, 800))
 		b.until(fmt.Sprintf("(%s) === %t", dark, screen.theme == "dark"))
-		for i, place := range []string{"cluster", "topics", "topics/orders", "groups", "groups/shipping",
-			"messages?topic=orders", "messages/" + id, "dead-letters", "dead-letters/billing"} {
+		for _, place := range places {
 			b.visit(place)
-			b.picture(fmt.Sprintf("%s-%d-%d", screen.theme, screen.width, i))
 			b.until(`document.querySelector('main table') && document.documentElement.scrollWidth <= innerWidth &&
-				[...document.querySelectorAll('input, select')].every(e => e.ariaLabel || e.labels[0].innerText)`)
+				[...document.querySelectorAll('input, select')].every(e => e.ariaLabel || e.labels[0].innerText) &&
+				[...document.querySelectorAll('figure')].every(e => e.querySelector('canvas'))`)
+			name := strings.NewReplacer("/", "-", "?", "-").Replace(place)
+			b.picture(fmt.Sprintf("%s-%d-%.24s", screen.theme, screen.width, name))
 		}
 	}
+}
+
+func looks(s *site, b *tab) {
+	id := all[struct{ ID string }](s, "/v1/messages?topic=orders")[0].ID
+	b.everyLook("cluster", "topics", "topics/orders", "topics/clicks/live", "groups", "groups/shipping",
+		"messages?topic=orders", "messages/"+id, "dead-letters", "dead-letters/billing", "timers", "producers", "consumers")
 	b.enter("theme", "D")
 	b.until(dark)
 	b.do(chromedp.Reload())

@@ -34,17 +34,22 @@ func TestManyTopics(t *testing.T) {
 		place string
 		rows  int
 	}{
-		{"cluster", 1}, {"topics", 50}, {"topics?match=" + last, 1}, {"topics/topic-00000", 5}, {"groups", 50},
+		{"cluster", -1}, {"topics", 50}, {"topics?sort=messages", 50}, {"topics?sort=putTps", 50},
+		{"groups?sort=trouble", 50}, {"groups?sort=lag", 50}, {"topics/topic-00000/live", 100}, {"consumers", 0},
+		{"producers", 0}, {"timers", 0}, {"topics?match=" + last, 1}, {"topics/topic-00000", 5}, {"groups", 50},
 		{"groups/group-00000", 4}, {"messages?topic=topic-00000", 50}, {"dead-letters", 0},
 	} {
 		var api, shown []time.Duration
 		for range *rounds {
 			b.visit("messages")
 			began := time.Now()
-			s.call("/v1/"+page.place, "")
+			s.call("/v1/"+strings.Replace(page.place, "/live", "/newest", 1), "")
 			answered := time.Now()
 			b.visit(page.place)
-			b.rows(page.rows)
+			if page.rows >= 0 { // the first page also lists the groups that are behind by now
+				b.rows(page.rows)
+			}
+			b.until(`[...document.querySelectorAll('figure')].every(e => e.querySelector('canvas'))`)
 			api, shown = append(api, answered.Sub(began)), append(shown, time.Since(answered))
 		}
 		slices.Sort(api)
@@ -83,6 +88,10 @@ func populate(s *site) {
 					ask(remoting.RequestUpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"}`)
 					ask(remoting.RequestUpdateConsumerOffset, "", "consumerGroup", group, "topic", topic,
 						"queueId", "0", "commitOffset", "0")
+					for queue := range 4 { // the group is behind in each
+						ask(remoting.RequestSendMessageV2, "body", "a", "test", "b", topic, "c", "TBW102", "d", "4",
+							"e", fmt.Sprint(queue), "f", "0", "g", "1", "h", "0")
+					}
 				}
 			}
 		})

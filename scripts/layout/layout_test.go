@@ -98,7 +98,7 @@ var mayImport = map[string][]string{
 	"transport/admin/survey": {"transport/client", "transport/remoting", "transport/tlsconn"},
 	"transport/history": {"fsm/messaging/stats", "fsm/raftnode", "transport", "transport/answer", "transport/leader",
 		"transport/remoting"},
-	"transport/console": {"fsm/command", "transport/auth",
+	"transport/console": {"fsm/command", "transport/auth", "transport/auth/guard",
 		"transport/admin", "transport/admin/survey", "transport/client", "transport/metrics",
 		"transport/remoting"},
 	"transport/client":     {"transport/remoting", "transport/signature", "transport/tlsconn"},

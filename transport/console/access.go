@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/transport/auth"
 	"raftmq/transport/metrics"
 	"raftmq/transport/remoting"
 )
@@ -18,18 +20,20 @@ import (
 type right int
 
 const (
-	anybody  right = iota // the console's files, and how to sign in
-	overview              // names, figures and states, for all who may see /metrics without a token
-	operate               // messages and changes
+	anybody    right = iota // the console's files, and how to sign in
+	overview                // names, figures and states, for all who may see /metrics without a token
+	operate                 // messages and changes
+	administer              // users and permissions; only an administrator of access control has it
 	rights
 )
 
-var rightNames = [rights]string{"none", "overview", "operate"}
+var rightNames = [rights]string{"none", "overview", "operate", "administer"}
 
 // caller is who sent a request.
 type caller struct {
 	name string // in the audit log
 	may  right
+	user *auth.Visitor // if not nil, his permissions narrow the right
 }
 
 // admit refuses a request of another site's page, and one of a caller who lacks a right.
@@ -38,21 +42,29 @@ func (c *Console) admit(r *http.Request, needs right) (caller, error) {
 		return caller{}, err
 	}
 	var who caller
-	scheme, _, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	switch {
 	case c.cfg.Access.Holds(r):
-		who = caller{"(http.token)", operate}
+		who = caller{name: "(http.token)", may: operate}
+	case c.cfg.Users.HasUsers() && strings.EqualFold(scheme, "Bearer") && auth.IsPass(token):
+		var err error
+		if who, err = c.visitor(r, token); err != nil {
+			return who, err
+		}
 	case c.cfg.Access.Tokens != nil && strings.EqualFold(scheme, "Bearer"):
 		return who, refuse(http.StatusUnauthorized, "the token is not in http.token of node %s", c.cfg.NodeID)
 	case c.cfg.Access.NeedsToken():
 	case c.cfg.TrustLoopback && direct(r):
-		who = caller{"(loopback)", operate}
+		who = caller{name: "(loopback)", may: operate}
 	default:
 		who.may = overview
 	}
 	switch {
 	case who.may >= needs:
 		return who, nil
+	case needs == administer && who.may > anybody:
+		return who, refuse(http.StatusForbidden, "users and permissions are served only to an administrator of "+
+			"access control who has signed in (docs/console.md)")
 	case c.cfg.Access.Tokens != nil:
 		return who, refuse(http.StatusUnauthorized, "this request needs the header Authorization: Bearer TOKEN, with "+
 			"a token of http.token in the node's security folder")
@@ -104,7 +116,12 @@ func checkOrigin(r *http.Request) error {
 
 // session tells a caller where it is and what it may do.
 func (c *Console) session(_ context.Context, r *request) (any, error) {
-	answer := map[string]any{"right": rightNames[r.caller.may], "tokens": c.cfg.Access.Tokens != nil}
+	answer := map[string]any{
+		"right": rightNames[r.caller.may], "tokens": c.cfg.Access.Tokens != nil, "users": c.cfg.Users.HasUsers(),
+	}
+	if r.caller.user != nil {
+		answer["user"] = r.caller.name
+	}
 	if r.caller.may >= overview {
 		answer["node"], answer["cluster"] = c.cfg.NodeID, c.cfg.ClusterName
 	}
@@ -118,10 +135,18 @@ func (c *Console) audit(r *request, err error, code int32, format string, args .
 	outcome := []any{"permitted"}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		outcome = []any{"unknown", "reason", err}
+	} else if _, refused := deniedBy(err); refused {
+		outcome = []any{"refused"}
 	} else if err != nil {
 		outcome = []any{"failed", "reason", err}
 	}
 	c.cfg.Audit.Info("change requested", append([]any{"request", remoting.RequestCodeName(code), "what",
 		fmt.Sprintf(format, args...), "user", r.caller.name, "from", from, "node", c.cfg.NodeID, "outcome"},
 		outcome...)...)
+}
+
+// asked is the body of a change as the audit log shows it. The body must have no secret.
+func asked(body any) string {
+	text, _ := json.Marshal(body) // it was decoded from JSON
+	return fmt.Sprintf("%.300s", text)
 }

@@ -30,7 +30,7 @@ func local(method, path, body string) *http.Request {
 	return r
 }
 
-func record(c *Console, r *http.Request) *httptest.ResponseRecorder {
+func answerTo(c *Console, r *http.Request) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	c.ServeHTTP(w, r)
 	return w
@@ -72,10 +72,14 @@ func TestRights(t *testing.T) {
 		c := detached(t, tc.cfg)
 		for _, to := range routes {
 			needs := overview // stated again, so that a mistake in the table shows
-			if to.method != "GET" || strings.HasPrefix(to.path, "/v1/messages") {
-				needs = operate
-			} else if to.path == "/v1/session" {
+			switch {
+			case to.path == "/v1/session":
 				needs = anybody
+			case strings.HasPrefix(to.path, "/v1/users"):
+				needs = administer
+			case to.method != "GET", strings.HasPrefix(to.path, "/v1/messages"), to.path == "/v1/timers",
+				strings.HasSuffix(to.path, "/newest"):
+				needs = operate
 			}
 			r := local(to.method, to.path+"?unknown=1", "{}") // if admitted, it ends at its input
 			switch r.RemoteAddr = tc.peer; tc.header {
@@ -86,7 +90,7 @@ func TestRights(t *testing.T) {
 			default:
 				r.Header.Set(tc.header, tc.value)
 			}
-			w := record(c, r)
+			w := answerTo(c, r)
 			if refused := w.Code == 401 || w.Code == 403; refused != (tc.want < needs) || w.Code > 403 {
 				t.Errorf("case %d, %s %s: %d %s", i, to.method, to.path, w.Code, w.Body)
 			}

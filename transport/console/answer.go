@@ -8,7 +8,9 @@ import (
 	"net/http"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/auth"
 	"raftmq/transport/client"
+	"raftmq/transport/remoting"
 )
 
 // refusal is an error with its HTTP status.
@@ -34,15 +36,21 @@ func statusOf(err error) int {
 	case errors.Is(err, admin.ErrNoTopic), errors.Is(err, admin.ErrNoGroup), errors.Is(err, admin.ErrNoMessage),
 		errors.Is(err, admin.ErrNoQueue):
 		return http.StatusNotFound
-	case errors.Is(err, client.ErrNoLeader):
+	case errors.Is(err, client.ErrNoLeader), errors.Is(err, auth.ErrCatchingUp):
 		return http.StatusServiceUnavailable
-	case errors.Is(err, admin.ErrTopicExists), errors.As(err, &answered), errors.As(err, &declined):
+	case errors.As(err, &answered) && answered.Code == remoting.ResponseInvalidParameter:
+		return http.StatusBadRequest
+	case errors.Is(err, admin.ErrTopicExists), errors.Is(err, admin.ErrHidden), errors.Is(err, admin.ErrOldNode),
+		errors.As(err, &answered), errors.As(err, &declined):
 		return http.StatusConflict
 	}
 	return http.StatusBadGateway
 }
 
 func writeError(w http.ResponseWriter, err error) {
+	if remark, denied := deniedBy(err); denied {
+		err = refuse(http.StatusForbidden, "%s", remark)
+	}
 	status := statusOf(err)
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)
@@ -83,4 +91,9 @@ func pageOf[T any](items []T, more bool, cursor func(T) string) page[T] {
 		p.Next = cursor(items[len(items)-1])
 	}
 	return p
+}
+
+// pageFrom is the page of a list that begins at a position. Its cursor is the next position.
+func pageFrom[T any](items []T, skip int, more bool) page[T] {
+	return pageOf(items[min(skip, len(items)):], more, func(T) string { return fmt.Sprint(len(items)) })
 }

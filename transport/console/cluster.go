@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/transport/admin/survey"
+	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -27,6 +28,9 @@ type clusterAnswer struct {
 func (c *Console) cluster(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
+	}
+	if user := r.caller.user; user != nil && !user.MayCluster(auth.Get) { // else all nodes would seem to be silent
+		return nil, refuse(http.StatusForbidden, "access control: user %s may not see the cluster", r.caller.name)
 	}
 	nodes := survey.Ask(ctx, []string{c.cfg.ClientAddr}, statusTime, true)
 	if survey.FirstAnswer(nodes) == nil {
@@ -55,4 +59,21 @@ func (c *Console) transfer(ctx context.Context, r *request) (any, error) {
 	err := client.Operate(ctx, []string{c.cfg.ClientAddr}, remoting.RequestTransferLeadership, body, &answer)
 	c.audit(r, err, remoting.RequestTransferLeadership, "to=%s", url.QueryEscape(fmt.Sprintf("%.64s", body.To)))
 	return answer, err
+}
+
+func (c *Console) history(ctx context.Context, r *request) (any, error) {
+	req := remoting.HistoryRequest{Topic: r.text("topic"), Group: r.text("group")}
+	if req.Topic != "" && req.Group != "" {
+		r.wrong("give either topic or group")
+	}
+	switch span := r.text("span"); span {
+	case "", "hour", "day":
+		req.Day = span == "day"
+	default:
+		r.wrong("span %q: allowed: hour, day", span)
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	return c.admin.History(ctx, req)
 }

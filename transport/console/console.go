@@ -1,8 +1,9 @@
 // Package console is the web console: plain files below /ui/, and the HTTP API below /v1/ that they use.
 //
 // It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package admin, so
-// every node gives the leader's answers. It asks with the node's own credentials, which may do everything: what a
-// caller may do is decided here alone, by the table of routes and access.go.
+// every node gives the leader's answers. It asks with the node's own credentials, which may do everything, so what a
+// caller may do is decided here: by the table of routes and access.go, and for a user of access control also by
+// that user's permissions, against which each request to the cluster is checked before it is sent (user.go).
 package console
 
 import (
@@ -13,8 +14,11 @@ import (
 	"time"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/auth"
+	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
 	"raftmq/transport/metrics"
+	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -30,6 +34,8 @@ type Config struct {
 	// Hosts are the names under which it answers, beside IP addresses and localhost.
 	Hosts  []string
 	Access metrics.Access
+	// Users lets the users of access control sign in. It may be nil.
+	Users *auth.Access
 	// TrustLoopback lets callers on this machine do everything unless Access requires a token. It must be false if the
 	// client port would refuse them.
 	TrustLoopback bool
@@ -47,10 +53,11 @@ const (
 
 // Console is an http.Handler.
 type Console struct {
-	cfg     Config
-	admin   *admin.Admin
-	mux     *http.ServeMux
-	working [rights]chan struct{} // by right, so that callers without a token cannot hold up a change
+	cfg      Config
+	admin    *admin.Admin
+	mux      *http.ServeMux
+	working  [rights]chan struct{} // by right, so that callers without a token cannot hold up a change
+	forUsers chan struct{}         // the same for users who are no administrators
 }
 
 // route is one request of the API. What answer returns is sent as JSON.
@@ -62,22 +69,42 @@ type route struct {
 
 var routes = []route{
 	{"GET", "/v1/session", anybody, (*Console).session},
+	{"POST", "/v1/session", anybody, (*Console).signIn},
+	{"GET", "/v1/allowed", overview, (*Console).allowed},
 	{"GET", "/v1/cluster", overview, (*Console).cluster},
 	{"POST", "/v1/cluster/transfer", operate, (*Console).transfer},
+	{"GET", "/v1/history", overview, (*Console).history},
 	{"GET", "/v1/topics", overview, (*Console).topics},
 	{"POST", "/v1/topics", operate, (*Console).createTopic},
 	{"GET", "/v1/topics/{topic}", overview, (*Console).topic},
+	{"POST", "/v1/topics/{topic}", operate, (*Console).changeTopic},
+	{"POST", "/v1/topics/{topic}/delete", operate, (*Console).deleteTopic},
+	{"GET", "/v1/topics/{topic}/newest", operate, (*Console).newest},
 	{"GET", "/v1/groups", overview, (*Console).groups},
 	{"GET", "/v1/groups/{group}", overview, (*Console).group},
+	{"POST", "/v1/groups/{group}", operate, (*Console).changeGroup},
+	{"POST", "/v1/groups/{group}/delete", operate, (*Console).deleteGroup},
 	{"GET", "/v1/groups/{group}/reset", overview, (*Console).planReset},
 	{"POST", "/v1/groups/{group}/reset", operate, (*Console).reset},
 	{"GET", "/v1/messages", operate, (*Console).messages},
+	{"POST", "/v1/messages", operate, (*Console).send},
 	{"GET", "/v1/messages/{id}", operate, (*Console).message},
 	{"GET", "/v1/messages/{id}/body", operate, (*Console).body},
 	{"GET", "/v1/messages/{id}/trace", operate, (*Console).trace},
 	{"GET", "/v1/dead-letters", overview, (*Console).deadLetterQueues},
 	{"GET", "/v1/dead-letters/{group}", overview, (*Console).deadLetters},
 	{"POST", "/v1/dead-letters/{group}/resend", operate, (*Console).resend},
+	{"GET", "/v1/timers", operate, (*Console).timers},
+	{"POST", "/v1/timers/recall", operate, (*Console).recall},
+	{"GET", "/v1/producers", overview, (*Console).producers},
+	{"GET", "/v1/consumers", overview, (*Console).consumers},
+	{"GET", "/v1/users", administer, (*Console).users},
+	{"POST", "/v1/users", administer, (*Console).createUser},
+	{"GET", "/v1/users/{user}", administer, (*Console).user},
+	{"POST", "/v1/users/{user}", administer, (*Console).changeUser},
+	{"POST", "/v1/users/{user}/delete", administer, (*Console).deleteUser},
+	{"POST", "/v1/users/{user}/permissions", administer, (*Console).setPermission},
+	{"POST", "/v1/users/{user}/permissions/delete", administer, (*Console).deletePermission},
 }
 
 // New returns a console. It connects to the cluster with its first request.
@@ -86,6 +113,7 @@ func New(cfg Config) *Console {
 	for i := range c.working {
 		c.working[i] = make(chan struct{}, atOnce)
 	}
+	c.forUsers = make(chan struct{}, atOnce)
 	c.mux.Handle("GET /ui/", files())
 	methods := map[string][]string{}
 	for _, to := range routes {
@@ -146,7 +174,14 @@ func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
 
 // work carries out a request that was admitted, within the limits of time and of requests at once.
 func (c *Console) work(to route, r *request) (any, error) {
-	ctx, cancel := context.WithTimeout(client.With(r.Context(), c.cfg.Options), answerTime)
+	options, working := c.cfg.Options, c.working[to.needs]
+	if user := r.caller.user; user != nil {
+		options.Check = func(cmd *remoting.Command) (*remoting.Command, error) { return guard.Forward(user, cmd) }
+		if r.caller.may < administer {
+			working = c.forUsers
+		}
+	}
+	ctx, cancel := context.WithTimeout(client.With(r.Context(), options), answerTime)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -158,8 +193,8 @@ func (c *Console) work(to route, r *request) (any, error) {
 	var answer any
 	var err error
 	select {
-	case c.working[to.needs] <- struct{}{}:
-		defer func() { <-c.working[to.needs] }()
+	case working <- struct{}{}:
+		defer func() { <-working }()
 		answer, err = to.answer(c, ctx, r)
 	case <-ctx.Done():
 		err = errors.New("the console is busy with other requests")

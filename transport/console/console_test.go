@@ -2,9 +2,11 @@ package console
 
 import (
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,23 +18,52 @@ import (
 // TestFiles: each file is served without a token, with its type and the content policy, and keeps to 120 columns.
 func TestFiles(t *testing.T) {
 	c := detached(t, Config{Access: metrics.Access{Tokens: tokens, Required: true}})
-	list, err := embedded.ReadDir("ui")
-	if err != nil {
-		t.Fatal(err)
+	own, _ := fs.Glob(embedded, "ui/*.*")
+	library, _ := fs.Glob(embedded, "ui/uplot/*")
+	if len(own) == 0 || !slices.Contains(library, "ui/uplot/LICENSE") {
+		t.Fatalf("the files are %v and %v", own, library)
 	}
-	for _, f := range list {
-		r := local("GET", "/ui/"+f.Name(), "")
-		w := record(c, r)
+	for _, name := range slices.Concat(own, library) {
+		r := local("GET", "/"+name, "")
+		w := answerTo(c, r)
 		if h := w.Header(); w.Code != 200 || h.Get("Content-Type") == "" || h.Get("Content-Security-Policy") == "" {
-			t.Errorf("%s: %d %v", f.Name(), w.Code, h)
+			t.Errorf("%s: %d %v", name, w.Code, h)
 		}
-		if long := regexp.MustCompile(`.{121}`).FindString(w.Body.String()); long != "" {
-			t.Errorf("%s: more than 120 columns: %s", f.Name(), long)
+		if long := regexp.MustCompile(`.{121}`).FindString(w.Body.String()); long != "" && slices.Contains(own, name) {
+			t.Errorf("%s: more than 120 columns: %s", name, long)
 		}
 		r.Header.Set("If-None-Match", w.Header().Get("Etag"))
-		if w := record(c, r); w.Code != http.StatusNotModified {
-			t.Errorf("%s again: %d", f.Name(), w.Code)
+		if w := answerTo(c, r); w.Code != http.StatusNotModified {
+			t.Errorf("%s again: %d", name, w.Code)
 		}
+	}
+}
+
+// TestTranslations: each text of the pages has a Chinese one with the same values, and none is left over.
+func TestTranslations(t *testing.T) {
+	var (
+		text        = regexp.MustCompile(`\b(?:t|rich)\(\s*'([^']*)'[,)]|\bcounted\([^']*'[^']*',\s*'([^']*)'`)
+		translation = regexp.MustCompile(`'([^']*)':\s+'([^']+)',`)
+		value       = regexp.MustCompile(`\{\w+\}`)
+	)
+	used := map[string]bool{}
+	names, _ := fs.Glob(embedded, "ui/*.js")
+	for _, name := range names {
+		source, _ := embedded.ReadFile(name)
+		for _, m := range text.FindAllStringSubmatch(string(source), -1) {
+			used[m[1]+m[2]] = true
+		}
+	}
+	valuesOf := func(text string) []string { return slices.Sorted(slices.Values(value.FindAllString(text, -1))) }
+	source, _ := embedded.ReadFile("ui/chinese.js")
+	for _, m := range translation.FindAllStringSubmatch(string(source), -1) {
+		if !used[m[1]] || !slices.Equal(valuesOf(m[1]), valuesOf(m[2])) {
+			t.Errorf("%q is not used, or %q has other values", m[1], m[2])
+		}
+		delete(used, m[1])
+	}
+	for english := range used {
+		t.Errorf("chinese.js lacks %q", english)
 	}
 }
 
@@ -58,7 +89,7 @@ func TestUnansweredRequests(t *testing.T) {
 			var wg sync.WaitGroup
 			for range 3 * atOnce {
 				wg.Go(func() {
-					w := record(c, local("GET", "/v1/topics", ""))
+					w := answerTo(c, local("GET", "/v1/topics", ""))
 					if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), want) {
 						t.Errorf("%d %s, want %s", w.Code, w.Body, want)
 					}

@@ -33,7 +33,7 @@ func (c *Console) messages(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	found, more, err := a.MessagesByTime(ctx, topic, from, to, after, int(limit))
-	return pageOf(found, more, func(m admin.Message) string { return cursorOf(m.Position()) }), err
+	return r.readable(pageOf(found, more, func(m admin.Message) string { return cursorOf(m.Position()) })), err
 }
 
 // period takes the parameters "from" and "to", each zero if it is missing.
@@ -75,7 +75,7 @@ func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request
 		return nil, err
 	}
 	found, err := a.SearchKey(ctx, topic, key, from, to, int(limit))
-	return pageOf(found, false, nil), err
+	return r.readable(pageOf(found, false, nil)), err
 }
 
 // messagesOfQueue lists them from the newest on.
@@ -106,7 +106,8 @@ func messagesOfQueue(ctx context.Context, a *admin.Admin, topic string, r *reque
 		return nil
 	})
 	slices.Reverse(found)
-	return pageOf(found, part.Min > queues[at].Min, func(m admin.Message) string { return fmt.Sprint(m.Offset) }), err
+	cursor := func(m admin.Message) string { return fmt.Sprint(m.Offset) }
+	return r.readable(pageOf(found, part.Min > queues[at].Min, cursor)), err
 }
 
 // messageID takes all input of a request about one message.
@@ -117,13 +118,22 @@ func (r *request) messageID() (id, topic string, err error) {
 	return r.PathValue("id"), topic, r.check()
 }
 
+// messagesWith returns those with an id that the caller may read, at least one, with bodies as short as in lists.
+func (c *Console) messagesWith(ctx context.Context, r *request, id, topic string) ([]admin.Message, error) {
+	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	if found = r.readable(page[admin.Message]{Items: found}).Items; err == nil && len(found) == 0 {
+		return nil, errUnreadable
+	}
+	return found, err
+}
+
 // message has several items if a producer's id was stored several times.
 func (c *Console) message(ctx context.Context, r *request) (any, error) {
 	id, topic, err := r.messageID()
 	if err != nil {
 		return nil, err
 	}
-	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && len(found) == 1 && found[0].Truncated {
 		found, err = c.admin.WithBodyLimit(shownBody).MessageByID(ctx, found[0].ID, found[0].Topic)
 	}
@@ -135,7 +145,7 @@ func (c *Console) body(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && found[0].Truncated {
 		found, err = c.admin.MessageByID(ctx, found[0].ID, found[0].Topic)
 	}
@@ -150,5 +160,9 @@ func (c *Console) trace(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.admin.WithBodyLimit(listedBody).Trace(ctx, id, topic)
+	trace, err := c.admin.WithBodyLimit(listedBody).Trace(ctx, id, topic)
+	if err == nil && !r.reads(&trace.Message) {
+		return nil, errUnreadable
+	}
+	return trace, err
 }

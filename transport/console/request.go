@@ -117,6 +117,29 @@ func (r *request) list() remoting.ListRequest {
 	}
 }
 
+// sorted takes the parameters of a list that has orders. In a sorted list "after" counts the entries to skip, and the
+// request asks for those too.
+func sorted[T any](r *request, orders map[string]func(*T) float64) (list remoting.ListRequest, skip int) {
+	list = r.list()
+	if list.Sort = r.text("sort"); list.Sort == "" {
+		return list, 0
+	}
+	if orders[list.Sort] == nil {
+		r.wrong("sort %q: allowed: %s", list.Sort, strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
+	}
+	skip = int(r.within("after", cmp.Or(list.After, "0"), 0, remoting.MaxListPage-1))
+	list.After, list.Limit = "", min(skip+list.Limit, remoting.MaxListPage)
+	return list, skip
+}
+
+// optional reads a number of a body, and returns whether the body has it.
+func (r *request) optional(name string, n json.Number, least, most int64) (int64, bool) {
+	if n == "" {
+		return 0, false
+	}
+	return r.within(name, n.String(), least, most), true
+}
+
 // decode reads the body. It must be declared as JSON, which the form of another site cannot do.
 func (r *request) decode(into any) {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
 )
 
 var mistakes = []struct {
@@ -33,23 +34,35 @@ var mistakes = []struct {
 	{"GET", "/v1/messages?topic=t&from=1h&to=2h", "", 400, "earlier than from"},
 	{"POST", "/v1/topics", `{"topic":7}`, 400, "topic cannot be a JSON number"},
 	{"POST", "/v1/topics", `{"topic":"t"}{}`, 400, "more than one"},
+	{"GET", "/v1/topics?sort=lag", "", 400, "allowed: "},
+	{"GET", "/v1/groups?sort=lag&after=billing", "", 400, "from 0 to 4999"},
+	{"GET", "/v1/history?span=week", "", 400, "allowed: hour, day"},
+	{"GET", "/v1/history?topic=t&group=g", "", 400, "either topic or group"},
+	{"GET", "/v1/topics/t/newest?after=1.-2", "", 400, "the answer before"},
+	{"POST", "/v1/topics/t", `{"perm":5}`, 400, "allowed: 2 (write)"},
+	{"POST", "/v1/topics/t/delete", `{"dryRun":true}`, 400, "unknown field"},
+	{"POST", "/v1/groups/g", `{"retryMaxTimes":-1}`, 400, "from 0 to"},
+	{"POST", "/v1/messages", `{"topic":"t"}`, 400, "body is required"},
+	{"POST", "/v1/messages", `{"topic":"t","body":"b","tag":"a\u0002DELAY"}`, 400, "without the characters"},
+	{"POST", "/v1/timers/recall", `{"topic":"t"}`, 400, "recallHandle is required"},
+	{"POST", "/v1/session", `{"user":"u","secret":"s"}`, 409, "has no users"},
 	{"POST", "/v1/dead-letters/g/resend", `{}`, 400, "from 1 to 10000"},
 }
 
 func TestMistakes(t *testing.T) {
 	c := detached(t, Config{TrustLoopback: true})
 	for _, tc := range mistakes {
-		w := record(c, local(tc.method, tc.path, tc.body))
+		w := answerTo(c, local(tc.method, tc.path, tc.body))
 		if w.Code != tc.status || !strings.Contains(w.Body.String(), tc.want) {
 			t.Errorf("%+v: %d %s", tc, w.Code, w.Body)
 		}
 	}
 	form := local("POST", "/v1/topics", `{"topic":"t"}`)
 	form.Header.Set("Content-Type", "text/plain")
-	if w := record(c, form); w.Code != http.StatusUnsupportedMediaType {
+	if w := answerTo(c, form); w.Code != http.StatusUnsupportedMediaType {
 		t.Errorf("a form: %d %s", w.Code, w.Body)
 	}
-	w := record(c, local("POST", "/v1/topics", strings.Repeat(" ", maxRequest)+"{}"))
+	w := answerTo(c, local("POST", "/v1/topics", strings.Repeat(" ", maxRequest)+"{}"))
 	if !strings.Contains(w.Body.String(), "too large") {
 		t.Errorf("a large body: %d %s", w.Code, w.Body)
 	}
@@ -67,6 +80,11 @@ func FuzzRequest(f *testing.F) {
 		for name, valid := range map[string]func(r *request) bool{
 			"list":   func(r *request) bool { l := r.list(); return l.Limit >= 1 && l.Limit <= maxPage },
 			"target": func(r *request) bool { to := r.target(); return to.Offset == nil || *to.Offset >= 0 },
+			"sorted": func(r *request) bool {
+				l, skip := sorted(r, remoting.GroupOrders)
+				return skip >= 0 && skip < l.Limit && l.Limit <= remoting.MaxListPage
+			},
+			"ends": func(r *request) bool { return slices.Min(append(r.ends(), 0)) == 0 },
 			"position": func(r *request) bool {
 				p := r.position()
 				return p == nil || cursorOf(*p) == r.URL.Query().Get("after")

@@ -4,16 +4,20 @@ import (
 	"context"
 	"encoding/json"
 
+	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
 )
 
 func (c *Console) topics(ctx context.Context, r *request) (any, error) {
-	list := r.list()
+	list, skip := sorted(r, remoting.TopicOrders)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	topics, more, err := c.admin.Topics(ctx, list)
+	if list.Sort != "" {
+		return pageFrom(topics, skip, more && len(topics) < remoting.MaxListPage), err
+	}
 	return pageOf(topics, more, func(t admin.TopicOn) string { return t.Topic }), err
 }
 
@@ -21,6 +25,7 @@ type topicAnswer struct {
 	Topic    string              `json:"topic"`
 	Settings admin.TopicSettings `json:"settings"`
 	admin.Traffic
+	admin.Dedup
 	Queues []admin.QueueRange `json:"queues"`
 	Groups []admin.TopicGroup `json:"groups"`
 }
@@ -37,6 +42,9 @@ func (c *Console) topic(ctx context.Context, r *request) (any, error) {
 	if len(queues) > 0 {
 		t.Queues = queues
 		if t.Settings, _, err = c.admin.TopicSettings(ctx, queues[0].Broker, t.Topic); err != nil {
+			return nil, err
+		}
+		if t.Dedup, err = c.admin.Dedup(ctx, queues[0].Broker, t.Topic); err != nil {
 			return nil, err
 		}
 	}
@@ -71,4 +79,52 @@ func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
 	})
 	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s queues=%d order=%t", body.Topic, queues, body.Order)
 	return made, err
+}
+
+func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
+	var body struct {
+		ReadQueues  json.Number `json:"readQueues,omitempty"`
+		WriteQueues json.Number `json:"writeQueues,omitempty"`
+		Perm        json.Number `json:"perm,omitempty"`
+		Order       *bool       `json:"order,omitempty"`
+		DedupWindow string      `json:"dedupWindow,omitempty"`
+		Anyway      bool        `json:"anyway,omitempty"`
+	}
+	r.decode(&body)
+	read, _ := r.optional("readQueues", body.ReadQueues, 1, admin.MaxTopicQueues)
+	write, _ := r.optional("writeQueues", body.WriteQueues, 1, admin.MaxTopicQueues)
+	perm, _ := r.optional("perm", body.Perm, 2, 6)
+	if perm%2 != 0 {
+		r.wrong("perm %d: allowed: 2 (write), 4 (read), 6 (both)", perm)
+	}
+	if _, err := record.ParseDedupWindow(body.DedupWindow); err != nil && body.DedupWindow != "" {
+		r.wrong("dedupWindow %.40q: %v", body.DedupWindow, err)
+	}
+	change := admin.TopicChange{
+		Topic:       r.topic(r.PathValue("topic")),
+		ReadQueues:  int(read),
+		WriteQueues: int(write),
+		Perm:        int(perm),
+		Order:       body.Order,
+		DedupWindow: body.DedupWindow,
+		Exists:      true,
+		Anyway:      body.Anyway,
+	}
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	is, err := c.admin.ChangeTopic(ctx, change)
+	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s %s", change.Topic, asked(body))
+	return is, err
+}
+
+func (c *Console) deleteTopic(ctx context.Context, r *request) (any, error) {
+	r.decode(&struct{}{})
+	topic := r.topic(r.PathValue("topic"))
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	err := c.admin.DeleteTopic(ctx, topic)
+	c.audit(r, err, remoting.RequestDeleteTopicInBroker, "topic=%s", topic)
+	return map[string]string{"deleted": topic}, err
 }

@@ -87,6 +87,7 @@ func (h *httpPort) showReplica(ctx context.Context, r *replica.Replica) error {
 		KnowsLeader:   r.KnowsLeader,
 		Hosts:         hosts,
 		Access:        h.cfg.Keys.HTTPAccess(),
+		Users:         r.Access(),
 		TrustLoopback: h.cfg.TLSClientAuth != keys.ClientAuthRequire,
 		Audit:         h.logger.Named("audit"),
 	}))

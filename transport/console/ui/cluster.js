@@ -1,103 +1,151 @@
-// The cluster: its nodes, what is wrong, and moving the leader.
+// The first page: what is wrong with nodes and groups, the worst first; graphs; the nodes, and moving the leader.
 
-import {get, post, session} from './api.js';
+import {allowed, failureOf, get, post, session} from './api.js';
 import {openDialog} from './dialog.js';
 import {h} from './dom.js';
 import {bytes, difference, duration, number} from './format.js';
-import {action, badge, choice, facts, figures, howToOperate, mayOperate, notice, section, table} from './parts.js';
+import {charts, graphsHere, graphsOf} from './graphs.js';
+import {troubleTable} from './groups.js';
+import {
+  action, badge, choice, facts, figures, link, mayOperate, muted, notice, section, table, whyNot,
+} from './parts.js';
+import {counted, t} from './text.js';
 
-let peers = []; // as last seen
+const worstGroups = 10;
 
-// viewOf is the status that speaks for the cluster.
-const viewOf = ({nodes, leader}) => nodes.find(n => n.status && (!leader || n.nodeId === leader)).status;
+/** @type {Peer[]} as last seen */
+let peers = [];
+
+/** @type {(cluster: Cluster) => NodeStatus} The status that speaks for the cluster. */
+const viewOf = ({nodes, leader}) =>
+  /** @type {NodeStatus} */ (nodes.find(n => n.status && (!leader || n.nodeId === leader))?.status);
+/** @param {ClusterNode} node */
 const votes = node => peers.some(p => p.nodeId === node.nodeId && p.suffrage === 'voter');
 
 export async function loadCluster() {
+  /** @type {Cluster} */
   const cluster = await get(['cluster']);
   peers = viewOf(cluster).peers ?? [];
   return cluster;
 }
 
-// otherConsoles links to the same page on the other nodes, for when this one is gone.
+/** Links to the same page on the other nodes, for when this one is gone. */
 export function otherConsoles() {
   const others = peers.filter(p => p.httpAddr && p.nodeId !== session.node && p.suffrage !== 'none');
-  return others.length > 0 && ['This page on another node:',
+  return others.length > 0 && [t('This page on another node:'),
     others.map(p => [' ', h('a', {href: `//${p.httpAddr}/ui/${location.hash}`}, p.nodeId)])];
 }
 
+/** The cluster is missing for a user who may not see it. Without a leader nothing is known about the groups. */
+async function load() {
+  const may = await allowed(), cluster = may.seeCluster ? await loadCluster() : undefined;
+  /** @type {GroupSummary[]} */
+  let troubled = [];
+  let unknown = '';
+  try {
+    /** @type {List<GroupSummary>} */
+    const worst = cluster?.leader === '' ? {items: []} :
+      await get(['groups'], {sort: 'trouble', limit: worstGroups + 1});
+    troubled = worst.items.filter(g => g.troubles);
+  } catch (error) {
+    unknown = failureOf(error).message;
+  }
+  return {may, cluster, troubled, unknown};
+}
+
+/** @returns {Page<Awaited<ReturnType<typeof load>>>} */
 export const clusterPage = () => ({
-  title: 'Cluster',
-  load: loadCluster,
-  actions({nodes, leader}) {
-    const candidates = nodes.filter(n => n.status && n.nodeId !== leader && votes(n));
-    return action('Move leader', () => moveLeader(leader, candidates), leader !== '' && candidates.length > 0);
+  title: t('Cluster'),
+  graphs: graphsOf({}, charts.traffic, charts.lag, charts.failures, charts.latency, charts.disk),
+  load,
+  actions({may, cluster}) {
+    if (!cluster) return null;
+    const {nodes, leader} = cluster, candidates = nodes.filter(n => n.status && n.nodeId !== leader && votes(n));
+    return action(t('Move leader'), () => moveLeader(leader, candidates), may.moveLeader,
+      {possible: leader !== '' && candidates.length > 0});
   },
-  show(cluster) {
-    const {nodes, leader, problems} = cluster, view = viewOf(cluster), up = nodes.filter(n => n.status).length;
+  show({cluster, troubled, unknown}) {
+    const well = !cluster?.problems.length && troubled.length === 0 && !unknown;
     return [
       h('div', {id: 'problems'},
-        problems.map(text => notice(leader ? 'warn' : 'bad', text)),
-        problems.length === 0 && notice('good', 'Nothing is known to be wrong.'),
-        cluster.unprotected && notice('warn', cluster.unprotected),
-        !mayOperate() && notice('', howToOperate())),
-      figures(
-        ['Leader', leader || 'none', !leader && 'bad'],
-        ['Nodes that answer', `${up} of ${nodes.length}`, up < nodes.length && 'warn'],
-        ['Commit log', bytes(difference(view.logMax, view.logMin))],
-        ['Queues in use', number(view.queues)]),
-      section('Nodes', nodeTable(nodes)),
-      section('Details', facts([
-        ['Cluster', `${view.clusterName} (${view.clusterId || 'not formed yet'})`],
-        ['Broker group', view.group],
-        ['Raft term', number(view.term)],
-        ['Feature level', view.clusterLevel ?? 1],
-        ['Durability', view.durability],
-      ])),
+        cluster?.problems.map(text => notice(cluster.leader ? 'warn' : 'bad', text)),
+        unknown && notice('warn', t('The state of the groups is not known: {reason}', {reason: unknown})),
+        troubled.length > 0 && section(t('Groups that need attention'), troubleTable(troubled.slice(0, worstGroups)),
+          troubled.length > worstGroups &&
+            muted(link(t('All groups, the worst first'), ['groups'], {sort: 'trouble'}))),
+        well && notice('good', cluster ? t('Nothing is known to be wrong.') : t('None of your groups is in trouble.')),
+        cluster?.unprotected && notice('warn', cluster.unprotected),
+        !mayOperate() && notice('', whyNot())),
+      cluster ? describe(cluster) : muted(t('The nodes are shown to users with the permission get on the cluster.')),
     ];
   },
 });
 
-function nodeTable(nodes) {
-  const known = cell => node => node.status && cell(node.status);
-  return table('Nodes', nodes,
-    ['Node', n => h('strong', {}, n.nodeId ?? '?')],
-    ['Role', role],
-    ['Replication lag', n => n.behind && lag(n.behind)],
-    ['Up', known(s => duration(s.uptimeSeconds * 1000))],
-    ['Disk', known(disk), 'wide'],
-    ['Version', known(s => s.version), 'wide'],
-    ['Client address', n => n.address, 'wide']);
+/** @param {Cluster} cluster */
+function describe(cluster) {
+  const {nodes, leader} = cluster, view = viewOf(cluster), up = nodes.filter(n => n.status).length;
+  return [
+    figures(
+      [t('Leader'), leader || t('none'), !leader && 'bad'],
+      [t('Nodes that answer'), t('{up} of {all}', {up, all: nodes.length}), up < nodes.length && 'warn'],
+      [t('Commit log'), bytes(difference(view.logMax, view.logMin))],
+      [t('Queues in use'), number(view.queues)]),
+    graphsHere(),
+    section(t('Nodes'), table(t('Nodes'), nodes,
+      [t('Node'), n => h('strong', {}, n.nodeId ?? '?')],
+      [t('Role'), role],
+      [t('Replication lag'), lag],
+      [t('Up'), n => n.status && duration(n.status.uptimeSeconds * 1000)],
+      [t('Disk'), n => n.status && disk(n.status), 'wide'],
+      [t('Version'), n => n.status?.version, 'wide'],
+      [t('Client address'), n => n.address, 'wide'])),
+    section(t('Details'), facts([
+      [t('Cluster'), `${view.clusterName} (${view.clusterId || t('not formed yet')})`],
+      [t('Broker group'), view.group],
+      [t('Raft term'), number(view.term)],
+      [t('Feature level'), view.clusterLevel ?? 1],
+      [t('Durability'), view.durability],
+    ])),
+  ];
 }
 
-const lag = behind => behind.entries > 0 ?
-  `${number(behind.entries)} ${behind.entries > 1 ? 'entries' : 'entry'}, ${bytes(behind.bytes)}` : 'none';
+/** @param {ClusterNode} node */
+const lag = ({behind}) => !behind ? '' : behind.entries > 0 ?
+  `${counted(behind.entries, '{n} entry', '{n} entries')}, ${bytes(behind.bytes)}` : t('none');
 
+/** @type {Values} */
+const roles = {leader: t('leader'), follower: t('follower'), candidate: t('candidate'), stopped: t('stopped')};
+
+/** @param {ClusterNode} node */
 function role(node) {
   const s = node.status;
-  if (!s) return badge('no answer', 'bad');
+  if (!s) return badge(t('no answer'), 'bad');
   return [
-    badge(s.role, s.ready ? 'good' : s.role === 'follower' ? '' : 'warn'),
-    !votes(node) && badge('no vote', 'warn'),
-    s.drain && badge('draining', 'warn'),
+    badge(roles[s.role] ?? s.role, s.ready ? 'good' : s.role === 'follower' ? '' : 'warn'),
+    !votes(node) && badge(t('no vote'), 'warn'),
+    s.drain && badge(t('draining'), 'warn'),
   ];
 }
 
-function disk(s) {
-  if (s.diskProblem) return badge('failing', 'bad');
-  return s.diskTotal > 0 && s.diskRatio >= 0 && [
-    h('meter', {value: s.diskRatio, low: .75, high: .9, optimum: 0, 'aria-label': 'Disk in use'}),
-    `${Math.round(100 * s.diskRatio)}% of ${bytes(s.diskTotal)}`,
+/** @param {NodeStatus} status */
+function disk({diskProblem, diskRatio, diskTotal = 0}) {
+  if (diskProblem) return badge(t('disk error'), 'bad');
+  return diskTotal > 0 && diskRatio >= 0 && [
+    h('meter', {value: diskRatio, low: .75, high: .9, optimum: 0, 'aria-label': t('Disk in use')}),
+    t('{percent}% of {size}', {percent: Math.round(100 * diskRatio), size: bytes(diskTotal)}),
   ];
 }
 
+/** @type {(leader: string, candidates: ClusterNode[]) => void} */
 function moveLeader(leader, candidates) {
   openDialog({
-    title: 'Move the leader',
+    title: t('Move the leader'),
     content: [
-      h('p', {}, `${leader} leads now. Writes pause for the time of one election.`),
-      choice('New leader', {name: 'to'}, candidates.map(n => [n.nodeId, `${n.nodeId} (lag: ${lag(n.behind)})`])),
+      h('p', {}, t('{leader} leads now. Writes pause for the time of one election.', {leader})),
+      choice(t('New leader'), {name: 'to'},
+        candidates.map(n => [n.nodeId ?? '', t('{node} (lag: {lag})', {node: n.nodeId, lag: lag(n)})])),
     ],
-    confirm: 'Move',
-    submit: async ({to}) => `Leadership was moved to ${(await post(['cluster', 'transfer'], {to})).leader}.`,
+    confirm: t('Move'),
+    submit: async ({to}) => t('Leadership was moved to {leader}.', await post(['cluster', 'transfer'], {to})),
   });
 }

@@ -1,87 +1,108 @@
 // Dead letters: the groups that have some, those of one group, and resending them.
 
-import {get, post} from './api.js';
+import {allowed, get, post} from './api.js';
 import {openDialog} from './dialog.js';
 import {h} from './dom.js';
-import {counted, difference, number, time} from './format.js';
+import {difference, number, time} from './format.js';
 import {listPage} from './list.js';
 import {
-  action, badge, empty, field, figures, howToOperate, link, linkButton, mayOperate, notice, pager, section, table,
+  action, badge, empty, field, figures, groupLink, link, linkButton, notice, pager, section, table, topicLink, whyNot,
 } from './parts.js';
 import {messageTable} from './search.js';
+import {counted, rich, t} from './text.js';
 
+/** @param {DeadLetters} letters */
 const topicOf = ({group}) => '%DLQ%' + group;
-const none = () => empty('No dead letters', 'A message becomes one when its consumers have failed too often.');
+const none = () => empty(t('No dead letters'), t('A message becomes one when its consumers have failed too often.'));
 
+/** @type {(place: Place) => Page<List<DeadLetters>>} */
 export const deadLetterQueuesPage = place => listPage(place, {
-  title: 'Dead letters',
+  title: t('Dead letters'),
   none,
-  show: queues => table('Dead letters', queues,
-    ['Group', d => link(d.group, ['dead-letters', d.group])],
-    ['Waiting', d => number(d.waiting), 'number'],
-    ['Resent', d => number(d.resent), 'number'],
-    ['Newest', d => time(d.lastStored), 'wide']),
+  show: queues => table(t('Dead letters'), queues,
+    [t('Group'), d => link(d.group, ['dead-letters', d.group])],
+    [t('Waiting'), d => number(d.waiting), 'number'],
+    [t('Resent'), d => number(d.resent), 'number'],
+    [t('Newest'), d => time(d.lastStored), 'wide']),
 });
 
-// loader asks for the messages again only when there are others: the node reads their whole bodies.
+/** @typedef {DeadLetters & {may: Allowed, brokers: string[], broker: string, found?: List<Message>}} Loaded */
+
+/**
+ * Asks for the messages again only when there are others: the node reads their whole bodies.
+ * @type {(place: Place) => () => Promise<Loaded>}
+ */
 function loader(place) {
-  let found, known;
+  /** @type {List<Message> | undefined} */
+  let found;
+  let known = '';
   return async () => {
-    const d = await get(place.path), brokers = Object.keys(d.firstWaiting), broker = place.query.broker ?? brokers[0];
-    const state = [d.total, d.lastStored, broker, place.query.after, mayOperate()].join();
-    if (state !== known || found?.items?.length === 0) {
-      found = d.total > 0 && mayOperate() &&
-        await get(['messages'], {topic: topicOf(d), broker, queue: 0, after: place.query.after});
+    /** @type {[DeadLetters, Allowed]} */
+    const [d, may] = await Promise.all([get(place.path), allowed({group: place.path[1]})]);
+    const brokers = Object.keys(d.firstWaiting), broker = place.query.broker ?? brokers[0];
+    const state = [d.total, d.lastStored, broker, place.query.after, may.readDeadLetters].join();
+    if (state !== known || found?.items.length === 0) {
+      found = d.total > 0 && may.readDeadLetters ?
+        await get(['messages'], {topic: topicOf(d), broker, queue: 0, after: place.query.after}) : undefined;
       known = state;
     }
-    return {...d, brokers, broker, found};
+    return {...d, may, brokers, broker, found};
   };
 }
 
+/** @type {(place: Place) => Page<Loaded>} */
 export const deadLettersPage = place => ({
-  title: `Dead letters of ${place.path[1]}`,
+  title: t('Dead letters of {group}', {group: place.path[1]}),
   load: loader(place),
-  actions: d => action('Resend dead letters', () => resend(d), d.waiting > 0),
+  actions: d =>
+    action(t('Resend dead letters'), () => resend(d), d.may.resend, {possible: d.waiting > 0, kind: 'primary'}),
   show: d => d.total === 0 ? none() : [
-    difference(d.total, d.waiting) > d.resent && notice('warn', 'The topic ', link(topicOf(d), ['topics', topicOf(d)]),
-      ' also has messages in other queues than 0. They are not listed here, and not resent.'),
+    difference(d.total, d.waiting) > d.resent && notice('warn',
+      rich('The topic {topic} also has messages in other queues than 0. They are not listed here, and not resent.',
+        {topic: topicLink({topic: topicOf(d)})})),
     figures(
-      ['Waiting', number(d.waiting), d.waiting > 0 && 'warn'],
-      ['Resent', number(d.resent)],
-      ['Group', link(d.group, ['groups', d.group])]),
+      [t('Waiting'), number(d.waiting), d.waiting > 0 && 'warn'],
+      [t('Resent'), number(d.resent)],
+      [t('Group'), groupLink(d)]),
     d.brokers.length > 1 && h('div', {class: 'bar'}, d.brokers.map(broker => linkButton(broker, place.path, {broker}))),
-    !d.found ? empty('Messages are hidden', howToOperate()) : section(`Newest first, on ${d.broker}`,
+    !d.found ? empty(t('Messages are hidden'), whyNot()) : section(t('Newest first, on {broker}', {broker: d.broker}),
       messageTable(d.found.items,
-        ['State', m => m.offset < d.firstWaiting[d.broker] ? badge('resent') : badge('waiting', 'warn')],
-        ['Sent to', m => m.properties.RETRY_TOPIC]),
+        [t('State'), m => m.offset < d.firstWaiting[d.broker] ? badge(t('resent')) : badge(t('waiting'), 'warn')],
+        [t('Sent to'), m => m.properties.RETRY_TOPIC]),
       pager(place, d.found.next)),
   ],
 });
 
-// resend sends one request a second, so that it shows its progress and ends when the dialog is closed.
+/**
+ * Sends one request per second, so that it shows its progress and ends when the dialog is closed.
+ * @param {DeadLetters} letters
+ */
 function resend({group, waiting}) {
   const progress = h('p', {role: 'status'});
   const {dialog, form} = openDialog({
-    title: `Resend dead letters of ${group}`,
+    title: t('Resend dead letters of {group}', {group}),
     content: [
-      h('p', {}, 'They are delivered to this group only, oldest first, each of them once.'),
-      field('How many', {name: 'count', type: 'number', value: waiting, min: 1, max: waiting, required: true}),
-      field('Per second', {name: 'rate', type: 'number', value: 1000, min: 1, max: 10000, required: true}),
+      h('p', {}, t('They are delivered to this group only, oldest first, each of them once.')),
+      field(t('How many'), {name: 'count', type: 'number', value: waiting, min: 1, max: waiting, required: true}),
+      field(t('Per second'), {name: 'rate', type: 'number', value: 1000, min: 1, max: 10000, required: true}),
       progress,
     ],
-    confirm: 'Resend',
-    async submit({count, rate}) {
+    confirm: t('Resend'),
+    async submit(values) {
+      const count = Number(values.count), rate = Number(values.rate);
       let sent = 0;
       while (dialog.open) {
         const second = new Promise(resolve => setTimeout(resolve, 1000));
+        /** @type {{resent: number}} */
         const {resent} = await post(['dead-letters', group, 'resend'], {limit: Math.min(rate, count - sent)});
         sent += resent;
         if (resent === 0 || sent >= count) break;
-        form.elements.count.value = count - sent; // for another try after a failure
-        progress.textContent = `${number(sent)} of ${number(count)} resent. Cancel stops here.`;
+        form.count.value = count - sent; // for another try after a failure
+        progress.textContent =
+          t('{sent} of {count} resent. Cancel stops here.', {sent: number(sent), count: number(count)});
         await second;
       }
-      return `Resent ${counted(sent, 'dead letter')}.`;
+      return counted(sent, 'Resent {n} dead letter.', 'Resent {n} dead letters.');
     },
   });
 }

@@ -1,30 +1,46 @@
-// Writes numbers and times for people. Whole numbers may be BigInts.
+// Writes numbers and times for people.
 
-export const number = new Intl.NumberFormat('en', {maximumFractionDigits: 1}).format;
-export const counted = (n, what) => `${number(n)} ${what}${Number(n) === 1 ? '' : 's'}`;
+import {language, t} from './text.js';
+
+const plain = new Intl.NumberFormat(language, {maximumFractionDigits: 1});
+const small = new Intl.NumberFormat(language, {maximumSignificantDigits: 2});
+
+/** @type {(n: Whole) => string} A rate that is not 0 is never shown as 0. */
+export const number = n => (n > 0 && n < 1 ? small : plain).format(n);
+
+/** @type {(a: Whole, b: Whole) => bigint} */
 export const difference = (a, b) => BigInt(a) - BigInt(b);
 
+/** @param {Whole} count */
 export function bytes(count) {
   const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'];
   const power = Math.floor(Math.log2(Math.max(Number(count), 1)) / 10);
   return `${number(Number(count) / 1024 ** power)} ${units[power]}`;
 }
 
+/** @param {number} millis */
 export function duration(millis) {
-  const seconds = Math.floor(millis / 1000), minutes = Math.floor(seconds / 60), hours = Math.floor(minutes / 60);
-  if (seconds < 1) return `${Math.round(millis)} ms`;
-  if (minutes < 1) return `${seconds} s`;
-  if (hours < 1) return `${minutes} min ${seconds % 60} s`;
-  return hours < 24 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} d ${hours % 24} h`;
+  const s = Math.floor(millis / 1000), min = Math.floor(s / 60), h = Math.floor(min / 60);
+  if (s < 1) return t('{ms} ms', {ms: Math.round(millis)});
+  if (min < 1) return t('{s} s', {s});
+  if (h < 1) return t('{min} min {s} s', {min, s: s % 60});
+  return h < 24 ? t('{h} h {min} min', {h, min: min % 60}) : t('{d} d {h} h', {d: Math.floor(h / 24), h: h % 24});
 }
 
-// localTime is a time in the browser's zone, as an input element takes it; '' for none.
+/**
+ * A time in the browser's zone, as an input element takes it, and '' for none.
+ * @param {string | number | undefined} value
+ */
 export function localTime(value, length = 19) {
-  const date = new Date(value || NaN);
-  return isNaN(date) ? '' : new Date(date - date.getTimezoneOffset() * 60000).toISOString().slice(0, length);
+  const date = new Date(value || NaN), millis = date.getTime() - date.getTimezoneOffset() * 60000;
+  return isNaN(millis) ? '' : new Date(millis).toISOString().slice(0, length);
 }
 
-// universalTime is the value of an input element as the API and links take it.
+/** @type {(local: string | undefined) => string | undefined} The value of an input element as the API takes it. */
 export const universalTime = local => local && new Date(local).toISOString();
 
+/** @param {string | number | undefined} value */
 export const time = value => localTime(value, 23).replace('T', ' ') || '–';
+
+/** @param {boolean | undefined} value */
+export const yesNo = value => value ? t('yes') : t('no');

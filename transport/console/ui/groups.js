@@ -1,62 +1,156 @@
-// Consumer groups: the list, and one group with its queues and members.
+// Consumer groups: the list, one group with its queues and members, and changing and deleting one.
 
-import {get} from './api.js';
-import {duration, number} from './format.js';
+import {allowed, get, post} from './api.js';
+import {clientColumns} from './clients.js';
+import {confirmDeletion, openDialog} from './dialog.js';
+import {duration, number, yesNo} from './format.js';
+import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
-import {action, badge, brokerColumn, code, empty, figures, link, notice, pagedTable, section, table} from './parts.js';
+import {
+  action, badge, brokerColumn, checkbox, code, empty, facts, field, figures, groupLink, link, notice, section, table,
+  tableSection, topicLink,
+} from './parts.js';
 import {resetOffsets} from './reset.js';
+import {t} from './text.js';
 
+/** @param {Progress} g */
 const deadLetters = g => g.deadLetters > 0 ? link(number(g.deadLetters), ['dead-letters', g.group]) : '0';
+/** @param {{lag: Whole, lagMillis: number}} progress */
 const age = ({lag, lagMillis}) => lag > 0 ? duration(lagMillis) : '–';
-const topicLink = ({topic}) => link(topic, ['topics', topic]);
+/** @param {GroupSummary} g */
+const members = g =>
+  g.members > 0 ? badge(t('{n} online', {n: g.members}), 'good') : badge(t('offline'), g.lag > 0 ? 'warn' : '');
 
+/** @type {Record<string, [string, string]>} The text and tone of what the node finds wrong with a group. */
+const troubleBadges = {
+  failing: [t('failing'), 'bad'],
+  behind: [t('behind'), 'warn'],
+  deadLetters: [t('dead letters'), 'warn'],
+};
+/** @param {GroupSummary} g */
+const troubles = g => g.troubles?.map(name => [badge(...troubleBadges[name] ?? [name, 'warn']), ' ']);
+
+/** @param {GroupSummary[]} groups */
+export const troubleTable = groups => table(t('Groups that need attention'), groups,
+  [t('Group'), groupLink],
+  [t('Trouble'), troubles, 'wide'],
+  [t('Members'), members],
+  [t('Lag'), g => number(g.lag), 'number'],
+  [t('Lag in time'), age, 'number'],
+  [t('Failed/s'), g => number(g.failTps), 'number'],
+  [t('Dead letters'), deadLetters, 'number']);
+
+/** @type {(place: Place) => Page<List<GroupSummary>>} */
 export const groupsPage = place => listPage(place, {
-  title: 'Groups',
-  all: 'Include system groups',
-  none: () => empty('No consumer groups yet', 'A group is listed here when its first consumer has connected.'),
-  show: groups => table('Groups', groups,
-    ['Group', g => link(g.group, ['groups', g.group])],
-    ['Members', g => g.members > 0 ? badge(`${g.members} online`, 'good') : badge('offline', g.lag > 0 ? 'warn' : '')],
-    ['Topics', g => number(g.topics), 'number'],
-    ['Lag', g => number(g.lag), 'number'],
-    ['Consumed/s', g => number(g.consumeTps), 'number'],
-    ['Retries', g => number(g.retries), 'number'],
-    ['Dead letters', deadLetters, 'number']),
+  title: t('Groups'),
+  all: t('Include system groups'),
+  orders: {
+    trouble: t('Trouble'), members: t('Members'), lag: t('Lag'), lagMillis: t('Lag in time'),
+    consumeTps: t('Consumed/s'), failTps: t('Failed/s'), retries: t('Retries'), deadLetters: t('Dead letters'),
+  },
+  none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
+  show: (groups, sortable) => table(t('Groups'), groups,
+    [t('Group'), g => [groupLink(g), ' ', troubles(g)]],
+    sortable('members', members),
+    [t('Topics'), g => number(g.topics), 'number'],
+    sortable('lag', g => number(g.lag)),
+    sortable('lagMillis', age),
+    groups.some(g => g.inFlight) && [t('In flight'), g => number(g.inFlight ?? 0), 'number'],
+    sortable('consumeTps', g => number(g.consumeTps)),
+    sortable('failTps', g => number(g.failTps)),
+    sortable('retries', g => number(g.retries)),
+    sortable('deadLetters', deadLetters)),
 });
 
+/** @type {[keyof GroupSettings & `consume${string}`, string][]} */
+const switches = [
+  ['consumeEnable', t('Deliver messages')],
+  ['consumeBroadcastEnable', t('Allow broadcasting')],
+  ['consumeFromMinEnable', t('May begin with the oldest messages')],
+  ['consumeMessageOrderly', t('In order for gRPC consumers')],
+];
+
+/** @type {(place: Place) => Page<[Group, Allowed]>} */
 export const groupPage = place => ({
   title: place.path[1],
-  load: () => get(place.path),
-  actions: g => action('Reset offsets', () => resetOffsets(g)),
-  show: g => [
+  graphs: graphsOf({group: place.path[1]}, charts.traffic, charts.lag, charts.failures),
+  load: () => Promise.all([get(place.path), allowed({group: place.path[1]})]),
+  actions: ([g, may]) => [
+    action(t('Reset offsets'), () => resetOffsets(g), may.reset),
+    action(t('Change'), () => changeGroup(g), may.changeGroup, {possible: Boolean(g.settings)}),
+    action(t('Delete'), () => deleteGroup(g), may.deleteGroup, {kind: 'bad'}),
+  ],
+  show: ([g]) => [
     g.messageModel === 'BROADCASTING' &&
-      notice('', 'This group broadcasts: each member keeps its own offsets, which the cluster does not know.'),
-    g.settings?.consumeEnable === false && notice('warn', 'Consumption is turned off for this group.'),
+      notice('', t('This group broadcasts: each member keeps its own offsets, which the cluster does not know.')),
+    g.settings?.consumeEnable === false && notice('warn', t('Consumption is turned off for this group.')),
     figures(
-      ['Lag', number(g.lag)],
-      ['Lag in time', age(g)],
-      ['Consumed/s', number(g.consumeTps)],
-      ['Retries', number(g.retries)],
-      ['Dead letters', deadLetters(g)]),
-    section('Queues', g.queues.length === 0 ? empty('The group has no offsets yet') :
-      pagedTable(place, 'Queues', g.queues,
-        ['Topic', topicLink],
-        brokerColumn(g.queues),
-        ['Queue', q => q.queue, 'number'],
-        ['Offset', q => number(q.consumerOffset), 'number'],
-        ['End', q => number(q.maxOffset), 'number'],
-        ['Lag', q => number(q.lag), 'number'],
-        ['Lag in time', age, 'number'],
-        ['Owner', q => q.owner, 'wide'])),
-    section('Members', g.members.length === 0 ?
-      empty('No consumer is online', 'raftmq consume reads without becoming a member.') :
-      pagedTable(place, 'Members', g.members,
-        ['Client id', m => m.clientId],
-        ['Address', m => m.address, 'wide'],
-        ['Language', m => m.language],
-        ['Version', m => m.version],
-        ['Queues', m => m.queues < 0 ? '–' : m.queues, 'number'])),
-    g.subscriptions.length > 0 && section('Subscriptions', pagedTable(place, 'Subscriptions', g.subscriptions,
-      ['Topic', topicLink], ['Filter', s => s.type], ['Expression', s => code(s.expression), 'wide'])),
+      [t('Lag'), number(g.lag)],
+      [t('Lag in time'), age(g)],
+      Boolean(g.inFlight) && [t('In flight'), number(g.inFlight ?? 0)],
+      [t('Consumed/s'), number(g.consumeTps)],
+      [t('Retries'), number(g.retries)],
+      [t('Dead letters'), deadLetters(g)]),
+    graphsHere(),
+    tableSection(place, {title: t('Queues'), parameter: 'queues', none: empty(t('The group has no offsets yet'))},
+      g.queues,
+      [t('Topic'), topicLink],
+      brokerColumn(g.queues),
+      [t('Queue'), q => q.queue, 'number'],
+      [t('Offset'), q => number(q.consumerOffset), 'number'],
+      [t('End'), q => number(q.maxOffset), 'number'],
+      [t('Lag'), q => number(q.lag), 'number'],
+      [t('Lag in time'), age, 'number'],
+      Boolean(g.inFlight) && [t('In flight'), q => number(q.inFlight ?? 0), 'number'],
+      [t('Owner'), q => q.owner, 'wide']),
+    tableSection(place, {
+      title: t('Members'),
+      parameter: 'members',
+      none: empty(t('No consumer is online'), t('raftmq consume reads without becoming a member.')),
+    }, g.members, ...clientColumns, [t('Queues'), m => m.queues < 0 ? '–' : m.queues, 'number']),
+    tableSection(place, {title: t('Subscriptions'), parameter: 'subscriptions'}, g.subscriptions,
+      [t('Topic'), topicLink], [t('Filter'), s => s.type], [t('Expression'), s => code(s.expression), 'wide']),
+    g.settings && settingsSection(g.settings),
   ],
 });
+
+/** @param {GroupSettings} settings */
+const settingsSection = settings => section(t('Settings'), facts([
+  [t('Retries at most'), settings.retryMaxTimes],
+  [t('Queues for retries'), settings.retryQueueNums],
+  ...switches.map(([name, text]) => /** @type {[string, Child]} */ ([text, yesNo(settings[name])])),
+]));
+
+/** @param {Group} group */
+function changeGroup({group, settings}) {
+  const count = {type: 'number', min: 0, required: true};
+  openDialog({
+    title: t('Change {name}', {name: group}),
+    content: [
+      field(t('Retries at most'), {...count, name: 'retryMaxTimes', value: settings?.retryMaxTimes},
+        t('After that a message becomes a dead letter.')),
+      field(t('Queues for retries'), {...count, name: 'retryQueueNums', value: settings?.retryQueueNums},
+        t('0 switches retries off.')),
+      switches.map(([name, text]) => checkbox(text, {name, checked: settings?.[name]})),
+    ],
+    confirm: t('Save'),
+    async submit(values) {
+      const switched = switches.filter(([name]) => name in values !== Boolean(settings?.[name]));
+      await post(['groups', group], {
+        retryMaxTimes: values.retryMaxTimes,
+        retryQueueNums: values.retryQueueNums,
+        ...Object.fromEntries(switched.map(([name]) => [name, name in values])),
+      });
+      return t('{name} was changed.', {name: group});
+    },
+  });
+}
+
+/** @param {Group} g */
+function deleteGroup(g) {
+  confirmDeletion(['groups', g.group], [
+    t('Its offsets are lost (lag: {lag}), with its retries ({retries}) and waiting dead letters ({dead}).',
+      {lag: number(g.lag), retries: number(g.retries), dead: number(g.deadLetters)}), ' ',
+    g.members.length > 0 && t('Consumers are online, and may create the group again.'),
+  ]);
+}

@@ -1,39 +1,52 @@
-// Shows the page that the address names, and keeps it up to date.
-//
-// A page is made by a function of the place ({path, query}). It has a title, and load(), whose result is given to
-// show() and, if there is one, to actions(). It may have a form, which a refresh leaves alone. With once, it is not
-// loaded again after a success.
+// Shows the page that the address names, and keeps it up to date. types.d.ts says what a page is.
 
-import {get, session, token} from './api.js';
+import {failureOf, get, session, token} from './api.js';
+import {consumersPage, producersPage} from './clients.js';
 import {clusterPage, loadCluster, otherConsoles} from './cluster.js';
 import {deadLettersPage, deadLetterQueuesPage} from './dead-letters.js';
-import {h, update} from './dom.js';
+import {h, part, update} from './dom.js';
 import {groupPage, groupsPage} from './groups.js';
+import {livePage} from './live.js';
 import {messagePage} from './message.js';
-import {empty, howToOperate, link, mayOperate, notice} from './parts.js';
+import {empty, href, link, mayOperate, notice, whyNot} from './parts.js';
 import {searchPage} from './search.js';
 import {signInPage} from './sign-in.js';
+import {language, t} from './text.js';
+import {timersPage} from './timers.js';
 import {topicPage, topicsPage} from './topics.js';
+import {userPage, usersPage} from './users.js';
 
 const refreshMillis = 2000;
 
-// The pages of a list and of one of its entries, by the first part of the path.
-const pages = new Map([
-  ['cluster', [clusterPage]],
-  ['topics', [topicsPage, topicPage]],
-  ['groups', [groupsPage, groupPage]],
-  ['messages', [searchPage, messagePage]],
-  ['dead-letters', [deadLetterQueuesPage, deadLettersPage]],
-]);
+/**
+ * The entries of the menu by the first part of the path, each with its pages by the length of the path.
+ * @type {[string, [string, ...((place: Place) => Page<any> | undefined)[]]][]}
+ */
+const entries = [
+  ['cluster', [t('Cluster'), clusterPage]],
+  ['topics', [t('Topics'), topicsPage, topicPage, place => place.path[2] === 'live' ? livePage(place) : undefined]],
+  ['groups', [t('Groups'), groupsPage, groupPage]],
+  ['messages', [t('Messages'), searchPage, messagePage]],
+  ['dead-letters', [t('Dead letters'), deadLetterQueuesPage, deadLettersPage]],
+  ['timers', [t('Timers'), timersPage]],
+  ['producers', [t('Producers'), producersPage]],
+  ['consumers', [t('Consumers'), consumersPage]],
+  ['users', [t('Users'), usersPage, userPage]],
+];
+const menu = new Map(entries);
 
-const part = id => document.getElementById(id);
+/** @type {(title: string, content: Child) => Page<null>} */
 const plainPage = (title, content) => ({title, once: true, load: () => null, show: () => content});
 
-let page, timer;
+/** @type {Page<any> | undefined} */
+let page;
+let timer = 0;
 let loads = 0; // only the answer to the newest one is shown
 
+/** @returns {Place} */
 function currentPlace() {
-  const [, path, search] = location.hash.match(/^#?\/?([^?]*?)\/?(?:\?(.*))?$/);
+  const [, path, search] = location.hash.match(/^#?\/?([^?]*?)\/?(?:\?(.*))?$/) ?? [];
+  /** @param {string} text */
   const decode = text => {
     try {
       return decodeURIComponent(text);
@@ -44,37 +57,41 @@ function currentPlace() {
   return {path: (path || 'cluster').split('/').map(decode), query: Object.fromEntries(new URLSearchParams(search))};
 }
 
+/** @type {(place: Place) => Page<any>} */
 function pageAt(place) {
   if (session.right === 'none') return signInPage(start);
-  if (place.path[0] === 'messages' && !mayOperate()) {
-    return plainPage('Messages', empty('Messages are hidden', howToOperate()));
+  if ((['messages', 'timers'].includes(place.path[0]) || place.path[2] === 'live') && !mayOperate()) {
+    return plainPage(t('Messages'), empty(t('Messages are hidden'), whyNot()));
   }
-  return pages.get(place.path[0])?.[place.path.length - 1]?.(place) ??
-    plainPage('Not found', empty('The console has no such page', link('Go to the cluster', ['cluster'])));
+  const [, ...pages] = menu.get(place.path[0]) ?? [];
+  return pages[place.path.length - 1]?.(place) ??
+    plainPage(t('Not found'), empty(t('The console has no such page'), link(t('Go to the cluster'), ['cluster'])));
 }
 
+/** @param {Page<any>} [wanted] is shown instead of the page of the address */
 function open(wanted) {
-  const place = currentPlace(), home = `#/${place.path[0]}`;
+  const place = currentPlace(), [first, second] = place.path;
+  page?.graphs?.close();
   page = wanted ?? pageAt(place);
   document.title = `${page.title} · ${session.cluster ?? 'RaftMQ'}`;
   document.querySelector('dialog')?.close();
-  let parent;
-  for (const a of document.querySelectorAll('header nav a')) {
-    a.ariaCurrent = a.hash === home ? 'page' : null;
-    if (a.hash === home && place.path.length > 1) parent = h('a', {href: home}, `‹ ${a.textContent}`);
-  }
+  update(part('pages'), entries.map(([name, [text]]) => (name !== 'users' || session.right === 'administer') &&
+    h('a', {href: href([name]), 'aria-current': name === first && 'page'}, text)));
+  const above = place.path.length > 2 ? second : second && menu.get(first)?.[0];
   const title = h('h1', {tabindex: -1}, page.title);
-  part('head').replaceChildren(
-    h('div', {class: 'title'}, h('div', {}, parent, title), h('div', {id: 'actions'})), page.form ?? '');
+  part('head').replaceChildren(h('div', {class: 'title'},
+    h('div', {}, above && link(`‹ ${above}`, place.path.slice(0, -1)), title), h('div', {id: 'actions'})),
+  page.form ?? '');
   update(part('done'));
   update(part('failure'));
-  part('content').replaceChildren(h('p', {id: 'loading', class: 'muted'}, 'Loading…'));
+  part('content').replaceChildren(h('p', {id: 'loading', class: 'muted'}, t('Loading…')));
   scrollTo(0, 0);
-  (page.form?.querySelector('[type=password]') ?? title).focus();
+  (page.form?.querySelector('.sign-in')?.querySelector('input') ?? title).focus();
   refresh();
 }
 
 async function refresh() {
+  if (!page) return;
   clearTimeout(timer);
   const load = ++loads;
   try {
@@ -84,48 +101,57 @@ async function refresh() {
     update(part('actions'), page.actions?.(data));
     update(part('failure'));
     part('content').className = '';
+    page.graphs?.refresh();
     if (page.once) return;
   } catch (error) {
     if (load !== loads) return;
-    if (error.status === 401) return start();
+    if (failureOf(error).status === 401) return start();
     if (!showFailure(error) && page.once) return;
   }
   timer = setTimeout(() => document.hidden || refresh(), refreshMillis);
 }
 
-// showFailure returns whether the failure may pass. What was loaded before it then stays, dimmed.
+/**
+ * Returns whether the failure may pass. What was loaded before it then stays, dimmed.
+ * @param {unknown} error
+ */
 function showFailure(error) {
-  const passing = error.status === 0 || error.status >= 500;
-  part('loading')?.remove();
+  const {status, message, passing} = failureOf(error);
+  document.getElementById('loading')?.remove();
   part('content').className = 'stale';
   if (passing) {
-    update(part('failure'), notice('bad', error.message, h('br', {}), 'Trying again. ',
-      error.status === 0 ? otherConsoles() : link('Show the cluster', ['cluster'])));
+    update(part('failure'), notice('bad', message, h('br', {}), t('Trying again.'), ' ',
+      status === 0 ? otherConsoles() : link(t('Show the cluster'), ['cluster'])));
   } else {
     update(part('content'));
-    update(part('actions'));
-    update(part('failure'), empty(error.status === 404 ? 'Not found' : 'This page cannot be shown', error.message));
+    document.getElementById('actions')?.replaceChildren();
+    const title = {403: t('No permission'), 404: t('Not found')}[status] ?? t('This page cannot be shown');
+    update(part('failure'), empty(title, message));
   }
   return passing;
 }
 
-// start finds out what the visitor may do, and opens the page.
+/**
+ * Finds out what the visitor may do, and opens the page.
+ * @returns {Promise<void>}
+ */
 async function start() {
   clearTimeout(timer);
   try {
-    Object.assign(session, {node: null, cluster: null}, await get(['session']));
+    Object.assign(session, {node: undefined, cluster: undefined, user: undefined}, await get(['session']));
   } catch (error) {
-    if (error.status === 401 && token.get()) return signOut();
+    if (failureOf(error).status === 401 && token.get()) return signOut();
     showFailure(error);
     timer = setTimeout(start, refreshMillis);
     return;
   }
   update(part('place'), session.node && `${session.cluster} · ${session.node}`,
-    session.right === 'overview' && h('div', {title: howToOperate()}, 'Overview only'));
-  part('account').hidden = !session.tokens || !token.get() && session.right !== 'overview';
-  part('account').textContent = token.get() ? 'Sign out' : 'Sign in';
+    session.user && h('div', {}, t('Signed in as {user}', {user: session.user})),
+    session.right === 'overview' && h('div', {title: whyNot()}, t('Overview only')));
+  part('account').hidden = !session.tokens || !token.get() && session.right === 'none';
+  part('account').textContent = token.get() ? t('Sign out') : t('Sign in');
   open();
-  // For otherConsoles. If it fails, so does the page, which says why.
+  // This is for otherConsoles. If it fails, so does the page, which says why.
   if (session.node) loadCluster().catch(() => {});
 }
 
@@ -134,20 +160,31 @@ function signOut() {
   return start();
 }
 
-function setTheme(theme) {
-  document.documentElement.dataset.theme = part('theme').value = theme;
-  localStorage.setItem('theme', theme);
+function offerThemes() {
+  const select = /** @type {HTMLSelectElement} */ (part('theme'));
+  update(select, [['', t('System theme')], ['light', t('Light')], ['dark', t('Dark')]].map(([value, text]) =>
+    h('option', {value}, text)));
+  select.ariaLabel = t('Theme');
+  document.documentElement.dataset.theme = select.value = localStorage.getItem('theme') ?? '';
+  const repaint = () => page?.graphs?.refresh();
+  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', repaint);
+  select.onchange = () => {
+    localStorage.setItem('theme', document.documentElement.dataset.theme = select.value);
+    repaint();
+  };
 }
 
-setTheme(localStorage.getItem('theme') ?? '');
-part('theme').onchange = event => setTheme(event.target.value);
+document.documentElement.lang = language;
+part('pages').ariaLabel = t('Pages');
+offerThemes();
 part('account').onclick = () => token.get() ? signOut() : open(signInPage(start));
 addEventListener('hashchange', () => page && open());
 addEventListener('outdated', refresh);
-document.addEventListener('visibilitychange', () => page && !document.hidden && refresh());
+document.addEventListener('visibilitychange', () => !document.hidden && refresh());
 addEventListener('keydown', event => {
-  const search = document.querySelector('#head input');
-  if (event.key !== '/' || event.ctrlKey || event.metaKey || !search || event.target.closest('input, dialog')) return;
+  const search = part('head').querySelector('input');
+  const typing = event.target instanceof Element && event.target.closest('input, dialog');
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || !search || typing) return;
   event.preventDefault();
   search.focus();
 });

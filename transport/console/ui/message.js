@@ -1,65 +1,84 @@
 // One message: where it is, its body and properties, and which groups have consumed it.
 
-import {download, get} from './api.js';
+import {download, failureOf, get} from './api.js';
 import {bodySection} from './body.js';
 import {report} from './dialog.js';
 import {h} from './dom.js';
-import {counted, duration, number, time} from './format.js';
-import {badge, code, empty, facts, link, notice, section, table} from './parts.js';
+import {duration, number, time} from './format.js';
+import {badge, code, empty, facts, groupLink, muted, notice, section, table, topicLink} from './parts.js';
 import {messageTable} from './search.js';
+import {counted, rich, t} from './text.js';
 
+/** @type {(place: Place) => Page<{items: Message[], trace?: Trace | Error}>} The trace is that of a single message. */
 export const messagePage = place => ({
-  title: 'Message',
+  title: t('Message'),
   once: true,
   async load() {
+    /** @type {List<Message>} */
     const {items} = await get(place.path, place.query);
+    if (items.length !== 1) return {items};
     // A message is shown also if its trace fails.
-    const trace = items.length === 1 && await get(['messages', items[0].id, 'trace']).catch(error => ({error}));
+    const trace = await /** @type {Promise<Trace>} */ (get(['messages', items[0].id, 'trace'])).catch(failureOf);
     return {items, trace};
   },
-  actions: ({items}) => items.length === 1 && h('button', {onclick: () => save(items[0].id)}, 'Download body'),
-  show: ({items, trace}) => items.length === 1 ? describe(items[0], trace) :
-    [notice('', `${items.length} messages have this id.`), messageTable(items, ['Topic', m => m.topic])],
+  actions: ({items}) => items.length === 1 && h('button', {onclick: () => save(items[0].id)}, t('Download body')),
+  show: ({items, trace}) => trace ? describe(items[0], trace) :
+    [notice('', t('{n} messages have this id.', {n: items.length})), messageTable(items, [t('Topic'), m => m.topic])],
 });
 
+/** @type {(m: Message, trace: Trace | Error) => Child} */
 const describe = (m, trace) => [
   facts([
-    ['Id', code(m.id)],
-    ['Topic', [link(m.topic, ['topics', m.topic]), `, queue ${m.queue}, offset ${number(m.offset)}`]],
-    ['Sent', `${time(m.born)} from ${m.bornHost}`],
-    trace.sent && ['Producer group', trace.sent.group],
-    ['Stored', time(m.stored)],
-    m.reconsumeTimes && ['Sent back', counted(m.reconsumeTimes, 'time')],
+    [t('Id'), code(m.id)],
+    [t('Topic'), rich('{topic}, queue {queue}, offset {offset}',
+      {topic: topicLink(m), queue: m.queue, offset: number(m.offset)})],
+    [t('Sent'), t('{time} from {host}', {time: time(m.born), host: m.bornHost})],
+    'sent' in trace && [t('Producer group'), trace.sent?.group],
+    [t('Stored'), time(m.stored)],
+    Boolean(m.reconsumeTimes) && [t('Sent back'), counted(m.reconsumeTimes ?? 0, '{n} time', '{n} times')],
   ]),
   bodySection(m),
-  section('Properties', facts(Object.entries(m.properties).map(([name, value]) => [name, code(value)]))),
-  section('Consumer groups', consumers(trace)),
+  section(t('Properties'), facts(Object.entries(m.properties).map(([name, value]) => [name, code(value)]))),
+  section(t('Consumer groups'), trace instanceof Error ? notice('bad', trace.message) : consumers(trace)),
 ];
 
-const tones = {'consumed': 'good', 'retrying': 'warn', 'dead letter': 'bad'};
+/** @type {Record<string, [string, string?]>} The text and tone of each state. */
+const states = {
+  'consumed': [t('consumed'), 'good'],
+  'waiting': [t('waiting')],
+  'filtered': [t('filtered')],
+  'retrying': [t('retrying'), 'warn'],
+  'dead letter': [t('dead letter'), 'bad'],
+};
 
-function consumers({error, groups, moreGroups}) {
-  if (error) return notice('bad', error.message);
-  if (groups.length === 0) return empty('No group consumes this topic');
-  const outcome = d => d.tookMillis < 0 ? 'not ended' : `${d.success ? 'done' : 'failed'} in ${duration(d.tookMillis)}`;
+/** @param {Delivery} delivery */
+function outcome({tookMillis, success}) {
+  if (tookMillis < 0) return t('not ended');
+  const took = {time: duration(tookMillis)};
+  return success ? t('done in {time}', took) : t('failed in {time}', took);
+}
+
+/** @param {Trace} trace */
+function consumers({groups, moreGroups}) {
+  if (groups.length === 0) return empty(t('No group consumes this topic'));
   return [
-    table('Consumer groups', groups,
-      ['Group', g => link(g.group, ['groups', g.group])],
-      ['State', g => badge(g.state, tones[g.state])],
-      ['Retries', g => g.retries ?? 0, 'number'],
+    table(t('Consumer groups'), groups,
+      [t('Group'), groupLink],
+      [t('State'), g => badge(...states[g.state] ?? [g.state])],
+      [t('Retries'), g => g.retries ?? 0, 'number'],
       groups.some(g => g.deliveries) &&
-        ['Deliveries', g => g.deliveries?.map(d => h('div', {}, `${time(d.at)}, ${outcome(d)}`)), 'wide']),
-    moreGroups && h('p', {class: 'muted'}, `and ${counted(moreGroups, 'more group')}`),
+        [t('Deliveries'), g => g.deliveries?.map(d => h('div', {}, `${time(d.at)}, ${outcome(d)}`)), 'wide']),
+    moreGroups && muted(counted(moreGroups, 'and {n} more group', 'and {n} more groups')),
   ];
 }
 
-// save fetches the body, since a plain link would not carry the token.
+/** @param {string} id of the message whose body is fetched. A plain link would not carry the token. */
 async function save(id) {
   try {
     const url = URL.createObjectURL(await download(['messages', id, 'body']));
     h('a', {href: url, download: id + '.bin'}).click();
     setTimeout(() => URL.revokeObjectURL(url), 60000);
   } catch (error) {
-    report(notice('bad', error.message));
+    report(notice('bad', failureOf(error).message));
   }
 }

@@ -1,73 +1,139 @@
-// Topics: the list, one topic, and creating one.
+// Topics: the list, one topic, and creating, changing and deleting one.
 
-import {get, post} from './api.js';
-import {openDialog} from './dialog.js';
-import {bytes, counted, difference, number, time} from './format.js';
+import {allowed, get, post} from './api.js';
+import {confirmDeletion, openDialog} from './dialog.js';
+import {bytes, difference, duration, number, time, yesNo} from './format.js';
+import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
-  action, badge, brokerColumn, checkbox, empty, facts, field, figures, link, linkButton, pagedTable, section, table,
+  action, badge, brokerColumn, checkbox, choice, empty, facts, field, figures, groupLink, link, linkButton, mayOperate,
+  section, table, tableSection, topicLink,
 } from './parts.js';
+import {sendAction} from './send.js';
+import {counted, rich, t} from './text.js';
 
-// permission reads RocketMQ's bits.
-const permission = perm => ({6: 'read, write', 4: 'read only', 2: 'write only', 0: 'none'})[perm & 6];
-const queues = (write, read) => write === read ? number(write) : `${write} write, ${read} read`;
+/** @type {Record<number, string>} by RocketMQ's bits */
+const permissions = {6: t('read, write'), 4: t('read only'), 2: t('write only'), 0: t('none')};
 
+/** @type {(write: number, read: number) => string} */
+const queuesOf = (write, read) => write === read ? number(write) : t('{write} write, {read} read', {write, read});
+
+/** @type {(place: Place) => Page<List<TopicSummary>>} */
 export const topicsPage = place => listPage(place, {
-  title: 'Topics',
-  all: 'Include system topics',
-  actions: () => action('Create topic', createTopic),
-  none: () => empty('No topics yet', 'Topics that you or your producers create are listed here.'),
-  show: topics => table('Topics', topics,
-    ['Topic', t => [link(t.topic, ['topics', t.topic]), ' ', t.order && badge('ordered'), t.system && badge('system')]],
+  title: t('Topics'),
+  all: t('Include system topics'),
+  orders: {messages: t('Messages'), putTps: t('Sent/s')},
+  actions: () => action(t('Create topic'), createTopic, mayOperate(), {kind: 'primary'}),
+  none: () => empty(t('No topics yet'), t('Topics that you or your producers create are listed here.')),
+  show: (topics, sortable) => table(t('Topics'), topics,
+    [t('Topic'), row => [topicLink(row), ' ', row.order && badge(t('ordered')), row.system && badge(t('system'))]],
     brokerColumn(topics),
-    ['Queues', t => queues(t.writeQueues, t.readQueues), 'number'],
-    ['Messages', t => number(t.messages), 'number'],
-    ['Sent/s', t => number(t.putTps), 'number'],
-    ['Permission', t => permission(t.perm)]),
+    [t('Queues'), row => queuesOf(row.writeQueues, row.readQueues), 'number'],
+    sortable('messages', row => number(row.messages)),
+    sortable('putTps', row => number(row.putTps)),
+    [t('Permission'), row => permissions[row.perm & 6]]),
 });
 
+/** @type {(place: Place) => Page<[Topic, Allowed]>} */
 export const topicPage = place => ({
   title: place.path[1],
-  load: () => get(place.path),
-  actions: t => linkButton('Find messages', ['messages'], {topic: t.topic}),
-  show: t => [
+  graphs: graphsOf({topic: place.path[1]}, charts.traffic, charts.lag),
+  load: () => Promise.all([get(place.path), allowed({topic: place.path[1]})]),
+  actions: ([topic, may]) => [
+    may.read && linkButton(t('Live messages'), [...place.path, 'live']),
+    linkButton(t('Find messages'), ['messages'], {topic: topic.topic}),
+    sendAction(topic.topic, may),
+    action(t('Change'), () => changeTopic(topic), may.changeTopic),
+    action(t('Delete'), () => deleteTopic(topic), may.deleteTopic, {kind: 'bad'}),
+  ],
+  show: ([{topic, settings, queues, groups, ...use}]) => [
     figures(
-      ['Messages', number(t.messages)],
-      ['Estimated size', bytes(t.bytes)],
-      ['Sent/s', number(t.putTps)],
-      ['Traffic', bytes(t.putBytesPerSecond) + '/s']),
-    section('Consumer groups', t.groups.length === 0 ? empty('No group consumes this topic') :
-      pagedTable(place, 'Groups', t.groups,
-        ['Group', g => link(g.group, ['groups', g.group])],
-        ['Lag', g => g.lag < 0 ? '–' : number(g.lag), 'number'])),
-    section('Queues', pagedTable(place, 'Queues', t.queues,
-      ['Queue', q => link(`Queue ${q.queue}`, ['messages'], {topic: t.topic, broker: q.broker, queue: q.queue})],
-      brokerColumn(t.queues),
-      ['First offset', q => number(q.minOffset), 'number'],
-      ['End', q => number(q.maxOffset), 'number'],
-      ['Messages', q => number(difference(q.maxOffset, q.minOffset)), 'number'],
-      ['Newest message', q => time(q.lastStored), 'wide'])),
-    section('Settings', facts([
-      ['Queues', queues(t.settings.writeQueueNums, t.settings.readQueueNums)],
-      ['Permission', permission(t.settings.perm)],
-      ['Ordered', t.settings.order ? 'yes' : 'no'],
+      [t('Messages'), number(use.messages)],
+      [t('Estimated size'), bytes(use.bytes)],
+      [t('Sent/s'), number(use.putTps)],
+      [t('Traffic'), bytes(use.putBytesPerSecond) + '/s']),
+    graphsHere(),
+    tableSection(place,
+      {title: t('Consumer groups'), parameter: 'groups', none: empty(t('No group consumes this topic'))},
+      groups.toSorted((a, b) => Number(difference(b.lag, a.lag))),
+      [t('Group'), groupLink],
+      [t('Lag'), g => g.lag < 0 ? '–' : number(g.lag), 'number']),
+    tableSection(place, {title: t('Queues'), parameter: 'queues'}, queues,
+      [t('Queue'), ({broker, queue}) => link(t('Queue {queue}', {queue}), ['messages'], {topic, broker, queue})],
+      brokerColumn(queues),
+      [t('First offset'), q => number(q.minOffset), 'number'],
+      [t('End'), q => number(q.maxOffset), 'number'],
+      [t('Messages'), q => number(difference(q.maxOffset, q.minOffset)), 'number'],
+      [t('Newest message'), q => time(q.lastStored), 'wide']),
+    section(t('Settings'), facts([
+      [t('Queues'), queuesOf(settings.writeQueueNums, settings.readQueueNums)],
+      [t('Permission'), permissions[settings.perm & 6]],
+      [t('Ordered'), yesNo(settings.order)],
+      [t('Dedup window'), use.dedupWindowMillis > 0 ? duration(use.dedupWindowMillis) : t('none')],
+      use.dedupWindowMillis > 0 && [t('Repeated sends'),
+        t('{dropped} dropped and {doubts} stored in doubt by this leader',
+          {dropped: number(use.duplicatesDropped), doubts: number(use.storedInDoubt)})],
     ])),
   ],
 });
 
+/** @param {boolean} checked */
+const orderBox = checked =>
+  checkbox(t('Ordered: clients keep the same queues while a broker is away'), {name: 'order', checked});
+
 function createTopic() {
   openDialog({
-    title: 'Create a topic',
+    title: t('Create a topic'),
     content: [
-      field('Name', {name: 'topic', required: true}, 'Letters, digits and % | _ -'),
-      field('Queues', {name: 'queues', type: 'number', value: 8, min: 1, required: true},
-        'At most this many consumers of a group share the work.'),
-      checkbox('Ordered: clients keep the same queues while a broker is away', {name: 'order'}),
+      field(t('Name'), {name: 'topic', required: true}, t('Letters, digits and % | _ -')),
+      field(t('Queues'), {name: 'queues', type: 'number', value: 8, min: 1, required: true},
+        t('At most this many consumers of a group share the work.')),
+      orderBox(false),
     ],
-    confirm: 'Create',
+    confirm: t('Create'),
     async submit({topic, queues, order}) {
+      /** @type {TopicSettings} */
       const made = await post(['topics'], {topic, queues: Number(queues), order: Boolean(order)});
-      return ['Topic ', link(topic, ['topics', topic]), ` was created with ${counted(made.writeQueueNums, 'queue')}.`];
+      return rich('Topic {topic} was created with {queues}.',
+        {topic: topicLink({topic}), queues: counted(made.writeQueueNums, '{n} queue', '{n} queues')});
     },
   });
+}
+
+/** @param {Topic} topic */
+function changeTopic({topic, settings, dedupWindowMillis}) {
+  const count = {type: 'number', min: 1, required: true}, was = String(settings.perm & 6);
+  openDialog({
+    title: t('Change {name}', {name: topic}),
+    content: [
+      field(t('Queues for writing'), {...count, name: 'writeQueues', value: settings.writeQueueNums},
+        t('Another number sends keys to other queues, so their order is lost once.')),
+      field(t('Queues for reading'), {...count, name: 'readQueues', value: settings.readQueueNums}),
+      choice(t('Permission'), {name: 'perm'},
+        [...new Set(['6', '4', '2', was])].map(bits => [bits, permissions[Number(bits)]]), was),
+      field(t('Dedup window in seconds'),
+        {...count, name: 'dedup', min: 0, step: 'any', value: dedupWindowMillis / 1000},
+        t('A send that is repeated within this time is stored once. 0 switches this off.')),
+      orderBox(settings.order),
+      checkbox(t('Reduce the queues for reading even if messages can no longer be read'), {name: 'anyway'}),
+    ],
+    confirm: t('Save'),
+    async submit({writeQueues, readQueues, perm, dedup, order, anyway}) {
+      await post(['topics', topic], {
+        writeQueues, readQueues, perm: perm === was ? undefined : perm, order: Boolean(order), anyway: Boolean(anyway),
+        dedupWindow: Number(dedup) === dedupWindowMillis / 1000 ? undefined : `${Number(dedup)}s`,
+      });
+      return t('{name} was changed.', {name: topic});
+    },
+  });
+}
+
+/** @param {Topic} topic */
+function deleteTopic({topic, messages, groups}) {
+  const behind = groups.filter(g => g.lag > 0).map(g => `${g.group} (${number(g.lag)})`);
+  confirmDeletion(['topics', topic], [
+    counted(messages, 'The topic has {n} message, which is lost.', 'The topic has {n} messages, which are lost.'), ' ',
+    behind.length > 0 && t('Groups that have not consumed all of them: {groups}.',
+      {groups: behind.slice(0, 10).join(', ') + (behind.length > 10 ? ', …' : '')}),
+  ]);
 }

@@ -1,0 +1,82 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"raftmq/transport/remoting"
+)
+
+// total waits until the points of a rate add up to about a number of messages. Steps are not all of exactly the same
+// length, least of all on a busy machine.
+func (s *site) total(query, series string, want float32) {
+	s.t.Helper()
+	eventually(s.t, func() error {
+		var h remoting.History
+		_, answer := s.call("/v1/history?"+query, "")
+		err := json.Unmarshal([]byte(answer), &h)
+		sum := float32(0)
+		for _, point := range slices.DeleteFunc(h.Series[series], func(p float32) bool { return !remoting.Known(p) }) {
+			sum += point * float32(h.Step) / 1000
+		}
+		if err != nil || sum < want/4 || sum > want*1.2 {
+			return fmt.Errorf("%s of %q adds up to %v, want %v (%v)", series, query, sum, want, err)
+		}
+		return nil
+	})
+}
+
+// painted waits until a graph has pixels in the color of a CSS variable.
+func (b *tab) painted(title, color string) {
+	b.t.Helper()
+	b.until(fmt.Sprintf(`(() => {
+		const place = document.querySelector('[aria-label=%q]'), canvas = place.querySelector('canvas');
+		place.style.color = 'var(--%s)';
+		const want = getComputedStyle(place).color.match(/\d+/g);
+		const pixels = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data;
+		return pixels.some((_, i) => i %% 4 === 0 && pixels[i + 3] > 100 &&
+			want.every((part, j) => Math.abs(pixels[i + j] - part) < 8));
+	})()`, title, color))
+}
+
+// TestGraphs: what happened before the leader died is still shown, also by a node that has restarted since.
+func TestGraphs(t *testing.T) {
+	s := startSite(t, 3)
+	first := s.leader()
+	second, third := s.Nodes()[first.Index%3], s.Nodes()[(first.Index+1)%3]
+	s.base = "http://" + second.Addrs.HTTP
+	s.fill()
+	s.run(strings.Repeat("unread\n", 37), "produce --topic orders")
+	b := openTab(t, consoleOf(second))
+	s.total("", "in", 160)
+	s.total("topic=orders", "in", 157)
+	s.total("group=billing", "out", 120)
+	b.sees("Lag in messages lag 37", "Disk in use, in % n1", " n2 ", " n3 ")
+	b.painted("Time of a send in ms", "line0")
+	b.visit("topics/orders", "Lag in messages lag 37")
+	b.painted("Messages per second", "line1")
+
+	must(t, first.Kill())
+	next := s.leader()
+	b.visit("groups/billing", "Leader changes:", " "+next.ID)
+	b.painted("Lag in messages", "warn")
+	b.painted("Lag in messages", "line0")
+	b.press("Last day")
+	b.until(`document.querySelector('[aria-pressed=true]').textContent === 'Last day'`)
+	s.await("/v1/history?group=billing&span=day", `"step":600000`)
+	b.sees("lag 37")
+	b.picture("graphs-day")
+
+	must(t, first.Start())
+	s.base = "http://" + first.Addrs.HTTP
+	eventually(t, func() error {
+		_, err := s.try("", "cluster leader --all")
+		return err
+	})
+	s.total("topic=orders", "in", 157)
+	s.await("/v1/history", `"`+third.ID+`":[`)
+	s.await("/v1/history", `"leader":"`+next.ID+`"`)
+}

@@ -1,0 +1,120 @@
+// The types that the JSDoc comments in ui/ use: the parts of a page, and the answers of the HTTP API.
+
+/** What an element can contain. false, null, undefined and '' are left out. */
+type Child = Node | string | number | boolean | null | undefined | Child[];
+type Attributes = Record<string, string | number | bigint | boolean | null | undefined | ((event: any) => unknown)>;
+type Query = Record<string, string | number | boolean | null | undefined>;
+type Values = Record<string, string>;
+/** A whole number. One that a Number would round is a BigInt. */
+type Whole = number | bigint;
+
+/** What the address names. */
+interface Place { path: string[]; query: Values }
+
+interface Page<T> {
+  title: string;
+  /** Its result is given to show and actions. */
+  load(): T | Promise<T>;
+  show(data: T): Child;
+  actions?(data: T): Child;
+  /** A refresh leaves it alone. */
+  form?: HTMLElement;
+  /** The page is not loaded again after a success. */
+  once?: boolean;
+  graphs?: Graphs;
+}
+
+interface Graphs {
+  /** Puts the graphs into their place on the page, if it has one, and brings them up to date. */
+  refresh(): void;
+  close(): void;
+}
+
+/** Title, cell and class of a column, and the link that sorts by it. */
+type Column<T> = [string, (row: T) => Child, string?, {href: string, active: boolean}?];
+
+interface Session {
+  right: 'none' | 'overview' | 'operate' | 'administer';
+  tokens?: boolean; users?: boolean; user?: string; node?: string; cluster?: string;
+}
+type Allowed = Partial<Record<'seeCluster' | 'moveLeader' | 'read' | 'send' | 'changeTopic' | 'deleteTopic' |
+  'changeGroup' | 'deleteGroup' | 'reset' | 'resend' | 'readDeadLetters', boolean>>;
+interface List<T> { items: T[]; next?: string }
+
+interface Peer { nodeId: string; httpAddr?: string; suffrage: string }
+interface NodeStatus {
+  clusterName: string; clusterId: string; clusterLevel?: number; group: string; version: string; durability: string;
+  role: string; ready: boolean; term: Whole; uptimeSeconds: number; drain?: object; peers?: Peer[];
+  logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
+}
+interface ClusterNode { address: string; nodeId?: string; status?: NodeStatus; behind?: {entries: Whole, bytes: Whole} }
+interface Cluster { leader: string; nodes: ClusterNode[]; problems: string[]; unprotected?: string }
+
+type Points = (number | null)[];
+interface FigureHistory {
+  start: number; step: number; series: Record<string, Points>; disks?: Record<string, Points>; leftOut?: boolean;
+  leaderChanges: {at: number, leader: string}[];
+}
+
+interface TopicSummary {
+  topic: string; broker: string; readQueues: number; writeQueues: number; perm: number;
+  order?: boolean; system?: boolean; messages: Whole; putTps: number;
+}
+interface TopicSettings { readQueueNums: number; writeQueueNums: number; perm: number; order: boolean }
+interface Topic {
+  topic: string; settings: TopicSettings; messages: Whole; bytes: Whole; putTps: number; putBytesPerSecond: number;
+  dedupWindowMillis: number; duplicatesDropped: Whole; storedInDoubt: Whole;
+  queues: {broker: string, queue: number, minOffset: Whole, maxOffset: Whole, lastStored: number}[];
+  groups: {group: string, lag: Whole}[];
+}
+
+interface Progress {
+  group: string; lag: Whole; lagMillis: number; retries: Whole; deadLetters: Whole; consumeTps: number;
+  inFlight?: number;
+}
+interface GroupSummary extends Progress { members: number; topics: number; failTps: number; troubles?: string[] }
+interface GroupSettings {
+  retryMaxTimes: number; retryQueueNums: number;
+  consumeEnable: boolean; consumeBroadcastEnable: boolean; consumeFromMinEnable: boolean;
+  consumeMessageOrderly?: boolean;
+}
+interface GroupQueue {
+  topic: string; broker: string; queue: number; consumerOffset: Whole; maxOffset: Whole; lag: Whole; lagMillis: number;
+  owner?: string; inFlight?: number;
+}
+interface Client { clientId: string; address: string; language: string; version: string }
+interface Connection extends Client { group: string; lastSeen?: number }
+interface Group extends Progress {
+  messageModel?: string; settings?: GroupSettings; queues: GroupQueue[]; members: (Client & {queues: number})[];
+  subscriptions: {topic: string, type: string, expression: string}[];
+}
+interface ResetQueue { broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean }
+interface Reset { topic: string; queues: ResetQueue[]; applied: boolean; notified: number }
+interface DeadLetters {
+  group: string; total: Whole; waiting: number; resent: Whole; lastStored: number; firstWaiting: Record<string, Whole>;
+}
+
+interface Message {
+  id: string; topic: string; queue: number; offset: Whole; born: string; bornHost: string; stored: string;
+  tag?: string; keys?: string; properties: Values; reconsumeTimes?: number;
+  body: string; bodyBase64?: string; compression?: string; problem?: string; truncated?: boolean;
+}
+interface Newest extends List<Message> { searched: number; skipped: boolean }
+interface Delivery { at: string; tookMillis: number; success: boolean }
+interface Trace {
+  sent?: {group: string}; moreGroups?: number;
+  groups: {group: string, state: string, retries?: number, deliveries?: Delivery[]}[];
+}
+
+interface Timer {
+  topic: string; id: string; uniqueKey: string; dueMillis: number; tag: string; keys: string; size: number;
+  recallHandle: string; mayRecall: boolean;
+}
+interface Timers { pending: Whole; messages: Timer[]; more: boolean }
+
+interface User { name: string; administrator: boolean; enabled: boolean; oldSecret?: boolean }
+interface Permission {
+  resource: string; decision: 'allow' | 'deny'; actions: string[]; sources?: string[];
+  default?: boolean; exclusive?: boolean;
+}
+interface Keys { accessKey: string; secretKey?: string }

@@ -1,0 +1,110 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"raftmq/commitlog/record"
+	"raftmq/transport/admin"
+	"raftmq/transport/auth"
+	"raftmq/transport/client"
+)
+
+// What is special about a caller who has signed in as a user of access control.
+
+// addressOf is where a request comes from, for permissions with sources. Headers of proxies are not believed.
+func addressOf(r *http.Request) netip.Addr {
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is in no range
+	return peer.Addr().Unmap()
+}
+
+// unauthorized gives a refused sign-in its status.
+func unauthorized(err error) error {
+	if refused := (*auth.Refusal)(nil); errors.As(err, &refused) {
+		return refuse(http.StatusUnauthorized, "%s", refused.Remark)
+	}
+	return err
+}
+
+func (c *Console) signIn(_ context.Context, r *request) (any, error) {
+	var body struct {
+		User   string `json:"user"`
+		Secret string `json:"secret"`
+	}
+	r.decode(&body)
+	if err := r.check(); err != nil {
+		return nil, err
+	}
+	if !c.cfg.Users.HasUsers() {
+		return nil, refuse(http.StatusConflict, "node %s has no users: it runs without a security folder", c.cfg.NodeID)
+	}
+	pass, err := c.cfg.Users.SignIn(body.User, body.Secret, addressOf(r.Request))
+	return map[string]any{"token": pass, "validSeconds": auth.PassLife.Seconds()}, unauthorized(err)
+}
+
+// visitor returns the caller who has a token of signIn.
+func (c *Console) visitor(r *http.Request, pass string) (caller, error) {
+	user, err := c.cfg.Users.Visit(pass, addressOf(r))
+	if err != nil {
+		return caller{}, unauthorized(err)
+	}
+	if user.Administers() {
+		return caller{user.Name(), administer, user}, nil
+	}
+	return caller{user.Name(), operate, user}, nil
+}
+
+// deniedBy returns the remark of an error that is a refusal of access control.
+func deniedBy(err error) (remark string, denied bool) {
+	var answered *client.ResponseError
+	var declined *client.Refusal
+	if errors.As(err, &answered) {
+		remark = answered.Remark
+	} else if errors.As(err, &declined) {
+		remark = declined.Remark
+	}
+	return remark, strings.HasPrefix(remark, "access control: ")
+}
+
+var errUnreadable = refuse(http.StatusForbidden, "access control: you have no permission for the topic of this message")
+
+// reads reports whether the caller may see a message. Each message that an answer has must pass it.
+func (r *request) reads(m *admin.Message) bool {
+	return r.caller.user == nil || r.caller.user.Reads(auth.Message{
+		Topic: []byte(m.Topic),
+		Real:  []byte(m.Properties[record.PropertyRealTopic]),
+		First: []byte(m.Properties[record.PropertyRetryTopic]),
+	})
+}
+
+// readable leaves the messages out of a page that the caller may not see.
+func (r *request) readable(p page[admin.Message]) page[admin.Message] {
+	p.Items = slices.DeleteFunc(p.Items, func(m admin.Message) bool { return !r.reads(&m) })
+	return p
+}
+
+// allowed tells the pages which of their buttons will work for a topic or group. It decides nothing.
+func (c *Console) allowed(_ context.Context, r *request) (any, error) {
+	topic, group, user := r.text("topic"), r.text("group"), r.caller.user
+	operates := r.caller.may >= operate
+	onTopic := func(name string, do auth.Action) bool { return operates && (user == nil || user.MayTopic(name, do)) }
+	onGroup := func(do auth.Action) bool { return operates && (user == nil || user.MayGroup(group, do)) }
+	may := map[string]bool{
+		"seeCluster": user == nil || user.MayCluster(auth.Get),
+		"moveLeader": operates && (user == nil || user.Administers()),
+	}
+	if topic != "" {
+		may["read"], may["send"] = onTopic(topic, auth.Sub), onTopic(topic, auth.Pub)
+		may["changeTopic"], may["deleteTopic"] = onTopic(topic, auth.Create), onTopic(topic, auth.Delete)
+	}
+	if group != "" {
+		may["changeGroup"], may["deleteGroup"] = onGroup(auth.Create), onGroup(auth.Delete)
+		may["reset"], may["resend"] = onGroup(auth.Update), onGroup(auth.Update)
+		may["readDeadLetters"] = onTopic(record.DLQPrefix+group, auth.Sub)
+	}
+	return may, r.check()
+}
