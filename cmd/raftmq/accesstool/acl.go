@@ -1,7 +1,7 @@
 package accesstool
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -113,43 +114,7 @@ retry and dead-letter topics.`,
 	return result.Flag(cmd)
 }
 
-// permissionRow is what "acl list --json" prints.
-type permissionRow struct {
-	User     string   `json:"user"`
-	Resource string   `json:"resource"`
-	Decision string   `json:"decision"`
-	Actions  []string `json:"actions"`
-	Sources  []string `json:"sources,omitempty"`
-	Default  bool     `json:"default,omitempty"`
-	// Exclusive: permissions for shorter names add no actions to it.
-	Exclusive bool `json:"exclusive,omitempty"`
-}
-
-func permissionRows(users []remoting.ACLInfo, only string) []permissionRow {
-	rows := []permissionRow{}
-	for _, u := range users {
-		name := strings.TrimPrefix(u.Subject, remoting.SubjectUser)
-		if only != "" && name != only {
-			continue
-		}
-		for _, policy := range u.Policies {
-			for _, e := range policy.Entries {
-				rows = append(rows, permissionRow{
-					User:      name,
-					Resource:  e.Resource,
-					Decision:  strings.ToLower(e.Decision),
-					Actions:   e.Actions,
-					Sources:   e.SourceIPs,
-					Default:   policy.PolicyType == remoting.PolicyDefault,
-					Exclusive: e.Exclusive,
-				})
-			}
-		}
-	}
-	return rows
-}
-
-func writePermissions(out io.Writer, rows []permissionRow) error {
+func writePermissions(out io.Writer, rows []admin.Permission) error {
 	w := result.Table(out)
 	fmt.Fprintln(w, "USER\tRESOURCE\tDECISION\tACTIONS\tSOURCES\tDEFAULT\tEXCLUSIVE")
 	for _, r := range rows {
@@ -172,15 +137,13 @@ func newACLListCommand() *cobra.Command {
 		Example: "  raftmq acl list orders-app",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := manage(&flags, cmd, "list permissions", remoting.RequestAuthListACL, nil)
+			rows, err := listed(&flags, cmd, "list permissions",
+				func(a *admin.Admin, ctx context.Context) ([]admin.Permission, error) {
+					return a.Permissions(ctx, strings.Join(args, ""))
+				})
 			if err != nil {
 				return err
 			}
-			var users []remoting.ACLInfo
-			if err := json.Unmarshal(body, &users); err != nil {
-				return fmt.Errorf("list permissions: %w", err)
-			}
-			rows := permissionRows(users, strings.Join(args, ""))
 			if asJSON {
 				return result.WriteJSON(cmd.OutOrStdout(), rows)
 			}

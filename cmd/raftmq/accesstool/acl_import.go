@@ -11,6 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
+	"raftmq/transport/admin"
 	"raftmq/transport/auth/plainacl"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -48,7 +49,7 @@ control: they are not taken over.`,
 }
 
 func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) error {
-	users, err := users(flags, cmd)
+	users, err := listed(flags, cmd, "list users", (*admin.Admin).Users)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
+	"raftmq/transport/admin"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -32,30 +33,13 @@ func newUserCommand() *cobra.Command {
 func manage(
 	f *cli.Flags, cmd *cobra.Command, what string, code int32, body any, pairs ...string,
 ) (out []byte, err error) {
-	request := &remoting.Command{Code: code}
-	for i := 0; i < len(pairs); i += 2 {
-		if pairs[i+1] != "" {
-			request.Set(pairs[i], pairs[i+1])
-		}
-	}
-	if body != nil {
-		if request.Body, err = json.Marshal(body); err != nil {
-			return nil, err
-		}
-	}
 	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error {
-		brokers, err := cluster.BrokerNames(ctx)
-		if err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+		resp, err := admin.New(cluster).Manage(ctx, code, body, pairs...)
+		if resp, err = cli.Invoked(what, resp, err); err != nil {
+			return err
 		}
-		for _, broker := range brokers { // each has its own tables
-			resp, err := cluster.InvokeBroker(ctx, broker, request)
-			if resp, err = cli.Invoked(what, resp, err); err != nil {
-				return err
-			}
-			if out = resp.Body; resp.Remark != "" {
-				fmt.Fprintln(cmd.ErrOrStderr(), "note:", resp.Remark)
-			}
+		if out = resp.Body; resp.Remark != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "note:", resp.Remark)
 		}
 		return nil
 	})
@@ -96,30 +80,17 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 	return cmd
 }
 
-// userRow is what "user list --json" prints.
-type userRow struct {
-	Name          string `json:"name"`
-	Administrator bool   `json:"administrator"`
-	Enabled       bool   `json:"enabled"`
-	OldSecret     bool   `json:"oldSecret,omitempty"` // is valid too
-}
-
-func users(f *cli.Flags, cmd *cobra.Command) ([]userRow, error) {
-	body, err := manage(f, cmd, "list users", remoting.RequestAuthListUser, nil)
-	if err != nil {
-		return nil, err
-	}
-	var users []remoting.UserInfo
-	if err := json.Unmarshal(body, &users); err != nil {
-		return nil, fmt.Errorf("list users: %w", err)
-	}
-	rows := make([]userRow, len(users))
-	for i, u := range users {
-		rows[i] = userRow{
-			u.Username, u.UserType == command.UserSuper, u.UserStatus == command.UserEnabled, u.OldSecret != nil,
+// listed returns the result of a call of package admin.
+func listed[T any](
+	f *cli.Flags, cmd *cobra.Command, what string, list func(*admin.Admin, context.Context) (T, error),
+) (found T, err error) {
+	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) (err error) {
+		if found, err = list(admin.New(cluster), ctx); err != nil {
+			return fmt.Errorf("%s: %w", what, cli.PlainError(err))
 		}
-	}
-	return rows, nil
+		return nil
+	})
+	return found, err
 }
 
 func newUserListCommand() *cobra.Command {
@@ -131,7 +102,7 @@ func newUserListCommand() *cobra.Command {
 		Example: "  raftmq user list --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := users(&flags, cmd)
+			rows, err := listed(&flags, cmd, "list users", (*admin.Admin).Users)
 			if err != nil {
 				return err
 			}
