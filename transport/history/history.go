@@ -55,6 +55,7 @@ func (h *History) Run(ctx context.Context) {
 	counters.advance(h.cfg.Now(), nil)
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
+	var last declined
 	for {
 		select {
 		case <-ctx.Done():
@@ -68,11 +69,20 @@ func (h *History) Run(ctx context.Context) {
 		h.mu.Unlock()
 		if slotOf(now) != slotOf(counters.at) {
 			h.endStep(&counters, now, state.Ready)
-		} else if !state.Ready && fetched != slotOf(now)-1 {
-			h.fetch(ctx, fetched)
+		} else if !state.Ready && fetched != slotOf(now)-1 && !last.holds(state.Term) && !h.fetch(ctx, fetched) {
+			last = declined{state.Term, time.Now()}
 		}
 	}
 }
+
+// declined is when the leader of a term has last refused the request for a sample. It runs without the console, or is
+// of an earlier release, which would count each try as refused by access control.
+type declined struct {
+	term uint64
+	at   time.Time
+}
+
+func (d declined) holds(term uint64) bool { return term == d.term && time.Since(d.at) < dayStep }
 
 // endStep records the step that has just ended. Followers advance their counters too, because they may lead next.
 func (h *History) endStep(counters *sampler, now time.Time, leads bool) {
@@ -102,19 +112,22 @@ type sampleRequest struct {
 }
 
 // fetch asks the leader for its newest sample. A failure leaves a gap in the graphs, unless the next try succeeds.
-func (h *History) fetch(ctx context.Context, have int64) {
+// It returns false if the leader does not serve the request.
+func (h *History) fetch(ctx context.Context, have int64) (served bool) {
 	ctx, cancel := context.WithTimeout(ctx, leader.Patience)
 	defer cancel()
 	body, _ := json.Marshal(sampleRequest{have}) // a number is always encoded
 	cmd := &remoting.Command{Code: remoting.RequestHistorySample, Body: body}
 	resp, err := h.cfg.Leader.Do(ctx, 0, cmd, func(context.Context) bool { return true })
-	var s sample
-	if err != nil || resp == nil || resp.Code != remoting.ResponseSuccess || json.Unmarshal(resp.Body, &s) != nil {
-		return
+	if err != nil || resp == nil {
+		return true
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.kept.add(&s)
+	if s := new(sample); resp.Code == remoting.ResponseSuccess && json.Unmarshal(resp.Body, s) == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.kept.add(s)
+	}
+	return resp.Code != remoting.ResponseRequestCodeNotSupported && resp.Code != remoting.ResponseNoPermission
 }
 
 // Register answers the requests of this package on a server.
