@@ -105,7 +105,7 @@ class Graph {
     return {
       width: this.canvas.clientWidth,
       height,
-      padding: [8, 14, 0, 0],
+      padding: [8, 18, 0, 0],
       legend: {show: false},
       cursor: {y: false, drag: {x: false, y: false}, sync: {key: 'page'}},
       scales: {

@@ -50,7 +50,7 @@ export const groupsPage = place => listPage(place, {
   },
   none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
   show: (groups, sortable) => table(t('Groups'), groups,
-    [t('Group'), g => [groupLink(g), ' ', troubles(g)]],
+    [t('Group'), g => [groupLink(g), ' ', troubles(g)], 'name'],
     sortable('members', members),
     [t('Topics'), g => number(g.topics), 'number'],
     sortable('lag', g => number(g.lag)),

@@ -19,7 +19,7 @@ export const timersPage = place => ({
   load: () => get(['timers'], {topic: place.query.topic, limit: shownTimers}),
   show: ({pending, messages, more}) => [
     figures([t('Pending in all topics'), number(pending)]),
-    messages.length === 0 ? empty(t('No timer message waits'), t('A recalled message counts until its time.')) :
+    messages.length === 0 ? empty(t('No timer message waits')) :
       table(t('Timers'), messages,
         [t('Due'), m => link(time(m.dueMillis), ['messages', m.id])],
         [t('Time left'), m => duration(Math.max(m.dueMillis - Date.now(), 0)), 'number'],
@@ -28,7 +28,8 @@ export const timersPage = place => ({
         [t('Keys'), m => shortened(m.keys)],
         [t('Size'), m => bytes(m.size), 'number'],
         ['', m => action(t('Recall'), () => recall(m), m.mayRecall, {kind: 'bad'}), 'number wide']),
-    more && muted(t('These are the earliest. Later ones are not listed.')),
+    muted(more && t('These are the earliest. Later ones are not listed.'), ' ',
+      t('A recalled message counts until its time.')),
   ],
 });
 
