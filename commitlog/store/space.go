@@ -66,6 +66,9 @@ func (s *Store) Space() Space {
 	}
 }
 
+// MissingReserve returns how many bytes the store must reserve again before it accepts messages.
+func (s *Store) MissingReserve() int64 { return s.reserve.missing() }
+
 // spaceWatch is the state of the disk check.
 type spaceWatch struct {
 	// ahead: the next segment could not be created because the disk is full. Set and cleared by the

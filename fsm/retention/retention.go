@@ -44,6 +44,7 @@ type Store interface {
 	// NewestBefore is the store time of the newest record below a segment boundary, ms.
 	NewestBefore(boundary int64) (millis int64, err error)
 	Space() store.Space
+	MissingReserve() int64
 	// Cleaning: segments of what was trimmed still take space.
 	Cleaning() bool
 }
@@ -227,8 +228,10 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 // space reports whether the disk asks for cleaning, and how many segments it is above
 // CleanForciblyRatio. A disk whose usage cannot be read asks for cleaning, as in RocketMQ.
 func (l *Loop) space() (full bool, segments int64) {
-	s := l.cfg.Store.Space()
+	s, reserve := l.cfg.Store.Space(), l.cfg.Store.MissingReserve()
 	for _, d := range []store.Disk{s.CommitLog, s.ConsumeQueue} {
+		// A store that has released its reserve stays full until there is room for a new one.
+		d.Free, d.Usable = d.Free-reserve, d.Usable-reserve
 		ratio := d.Ratio()
 		if ratio > float64(l.limits.CleanForciblyRatio)/100 {
 			used := d.Total - d.Free

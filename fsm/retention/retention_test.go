@@ -18,6 +18,8 @@ const segment = 1 << 20
 
 // fakeStore is a log of segments with one store time each.
 type fakeStore struct {
+	missingReserve int64
+
 	mu       sync.Mutex
 	low      int64
 	ages     []time.Duration // of the newest record of each segment from offset 0 on; the last segment is being written
@@ -41,6 +43,8 @@ func (f *fakeStore) NewestBefore(boundary int64) (int64, error) {
 	}
 	return f.now().Add(-f.ages[boundary/segment-1]).UnixMilli(), f.unread
 }
+
+func (f *fakeStore) MissingReserve() int64 { return f.missingReserve }
 
 func (f *fakeStore) Space() store.Space { return f.space }
 func (f *fakeStore) Cleaning() bool     { return f.cleaning }
@@ -403,4 +407,17 @@ func newLoop(cfg Config) *Loop {
 		cfg.Current = usual(nil, false)
 	}
 	return New(cfg)
+}
+
+// TestMissingReserveCountsAsUsed: a disk that is just below the limit only because its reserve was released is cleaned.
+func TestMissingReserveCountsAsUsed(t *testing.T) {
+	disk := store.Disk{Total: 1000, Free: 180, Usable: 180}
+	for reserve, forced := range map[int64]bool{0: false, 62: true} {
+		space := store.Space{CommitLog: disk, ConsumeQueue: disk}
+		l := New(Config{Store: &fakeStore{missingReserve: reserve, space: space}})
+		l.limits = Limits{MaxUsedRatio: 75, CleanForciblyRatio: 85}
+		if _, segments := l.space(); segments > 0 != forced {
+			t.Errorf("with %d bytes of the reserve missing, %d segments must go", reserve, segments)
+		}
+	}
 }
