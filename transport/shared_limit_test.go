@@ -18,7 +18,7 @@ func TestServersShareTheLimitOfConnections(t *testing.T) {
 	connect := func(s *Server, want int) net.Conn {
 		t.Helper()
 		peer, socket := net.Pipe()
-		if s.open(socket); len(s.snapshot()) != want {
+		if s.open(socket, false); len(s.snapshot()) != want {
 			t.Errorf("%d connections, want %d", len(s.snapshot()), want)
 		}
 		return peer

@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +16,11 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 	"github.com/apache/rocketmq-client-go/v2/producer"
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"go.yaml.in/yaml/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 )
 
 // onHost runs a command of raftmq on the host.
@@ -43,7 +50,40 @@ func (e *engine) stockRoundTrip(topic string, nameServers []string, earlier ...s
 	box := &inbox{}
 	_, stop := startPush(t, names, group, pushInstance(group), topic, consumer.MessageSelector{}, box.add)
 	defer stop()
-	box.await(t, append(earlier, body))
+	box.await(t, append(slices.Clone(earlier), body))
+	return body
+}
+
+// grpcSend asks an endpoint on the host for a route, and sends a message to the address in it, as the SDKs do.
+func (e *engine) grpcSend(topic, endpoint string) (body string) {
+	t := e.t
+	service := func(address string) pb.MessagingServiceClient {
+		conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithNoProxy(),
+			grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		return pb.NewMessagingServiceClient(conn)
+	}
+	ctx := metadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", "host", "x-mq-language", "GO")
+	asked, name := netip.MustParseAddrPort(endpoint), &pb.Resource{Name: topic}
+	route, err := service(endpoint).QueryRoute(ctx, &pb.QueryRouteRequest{Topic: name, Endpoints: &pb.Endpoints{
+		Scheme:    pb.AddressScheme_IPv4,
+		Addresses: []*pb.Address{{Host: asked.Addr().String(), Port: int32(asked.Port())}},
+	}})
+	if len(route.GetMessageQueues()) == 0 {
+		t.Fatalf("gRPC route at %s: %v, %v", endpoint, route, err)
+	}
+	broker := route.MessageQueues[0].Broker.Endpoints.Addresses[0]
+	body = "over gRPC to " + endpoint
+	message := &pb.Message{Topic: name, Body: []byte(body)}
+	message.SystemProperties = &pb.SystemProperties{MessageId: rand.Text()}
+	sent, err := service(fmt.Sprint(broker.Host, ":", broker.Port)).SendMessage(ctx,
+		&pb.SendMessageRequest{Messages: []*pb.Message{message}})
+	if sent.GetStatus().GetCode() != pb.Code_OK {
+		t.Fatalf("gRPC send at %s: %v, %v", endpoint, sent, err)
+	}
 	return body
 }
 
@@ -66,7 +106,8 @@ func TestImageWithoutArguments(t *testing.T) {
 	e.awaitPage("http://localhost:9879/ui/")
 	first.must(e.bin, "topic", "create", "orders")
 	e.awaitPage("http://localhost:9879/v1/topics/orders")
-	kept := e.stockRoundTrip("orders", []string{"127.0.0.1:9876"})
+	kept := []string{e.grpcSend("orders", "127.0.0.1:9876")}
+	kept = append(kept, e.stockRoundTrip("orders", []string{"127.0.0.1:9876"}, kept...))
 	e.stop(first)
 
 	second := e.create("b77e01c4a5d2", "172.29.76.3")
@@ -78,8 +119,9 @@ func TestImageWithoutArguments(t *testing.T) {
 		!strings.Contains(out, "raftmq node advertise") {
 		t.Errorf("before the node knows its published port: %v\n%s", err, out)
 	}
+	kept = append(kept, e.grpcSend("orders", address))
 	second.must(e.bin, "node", "advertise", address)
-	e.stockRoundTrip("orders", []string{address}, kept)
+	e.stockRoundTrip("orders", []string{address}, kept...)
 	second.must(e.bin, "topic", "describe", "orders")
 }
 
