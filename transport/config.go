@@ -21,6 +21,7 @@ const (
 	defaultMaxPending     = 8192
 	defaultMaxWriteBuffer = 64 << 20
 	defaultMaxBacklog     = 256 << 20
+	defaultMemory         = 1 << 30
 	defaultVersion        = 401
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	MaxConns int
 	// counts the connections that MaxConns limits; servers with the same counter share the limit (its own)
 	OpenConns *atomic.Int64
+	// bounds large requests; servers with the same Memory share the limit (its own, of 1 GiB)
+	Memory *Memory
 	// TLS, if any, is served beside plain text or instead of it. It applies to all listeners.
 	TLS     *tlsconn.Port
 	Version int32        // version in response headers (401)
@@ -85,6 +88,7 @@ func (cfg *Config) ensureDefaults() {
 	cfg.MaxWriteBuffer = cmp.Or(cfg.MaxWriteBuffer, defaultMaxWriteBuffer)
 	cfg.MaxBacklog = cmp.Or(cfg.MaxBacklog, defaultMaxBacklog)
 	cfg.OpenConns = cmp.Or(cfg.OpenConns, new(atomic.Int64))
+	cfg.Memory = cmp.Or(cfg.Memory, NewMemory(defaultMemory))
 	cfg.Version = cmp.Or(cfg.Version, defaultVersion)
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
 	if cfg.HTTP2 != nil {

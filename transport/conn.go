@@ -64,6 +64,9 @@ type reader struct {
 	batch      batch    // when the reader writes
 	vectors    vectors
 	guard      Guard // nil: all requests are served; set with the connection, see Conn.Guard
+
+	reservation *Reservation // of the frame that is being read, if it is large
+	kept        int64        // what the buffer counts in Memory.kept
 }
 
 // Guard returns what checks the connection's requests, nil if nothing does.
@@ -260,8 +263,9 @@ func (c *Conn) readLoop() error {
 	if secure := c.secure.Load(); secure != nil {
 		stream = secure
 	}
+	defer c.keepBuffer(0)
 	for {
-		if r.guard != nil && !r.makeRoom() {
+		if r.guard != nil && !r.makeRoom() || c.awaitMemory() != nil {
 			return ErrConnClosed
 		}
 		n, err := r.frames.Fill(stream)
@@ -321,9 +325,14 @@ func (c *Conn) dispatchAll() error {
 		}
 		if r.cmd.IsResponse() {
 			c.calls.answer(&r.cmd)
-			continue
+		} else {
+			err = c.dispatch(&r.cmd)
 		}
-		if err := c.dispatch(&r.cmd); err != nil {
+		if r.reservation != nil { // No answer will release it.
+			r.reservation.Release()
+			r.reservation = nil
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -368,9 +377,19 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 			return nil
 		}
 	}
+	if r.reservation != nil && !answer.OneWay {
+		r.reservation.Arrived()
+		answer.ticket, r.reservation = reservedTicket{r.reservation, answer.ticket}, nil
+	}
 	if c.external { // The guard has checked the signature, which does not cover this field.
 		cmd.Ext = append(cmd.Ext, externalField)
 	}
+	s.hand(h, answer, cmd)
+	return nil
+}
+
+// hand runs a request's handler, or has a worker run it.
+func (s *Server) hand(h handler, answer Responder, cmd *remoting.Command) {
 	switch {
 	case h.handle == nil:
 		s.unsupported(answer)
@@ -379,7 +398,6 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 	case !s.workers.submit(job{handle: h.handle, answer: answer, cmd: cmd.Clone()}):
 		s.busy(answer)
 	}
-	return nil
 }
 
 // waitRoom holds the reader back while too many answers or bytes are outstanding. The count of

@@ -215,6 +215,9 @@ func (s *Server) open(socket net.Conn, external bool) {
 	})
 }
 
+// Memory returns what bounds the large requests of this server.
+func (s *Server) Memory() *Memory { return s.cfg.Memory }
+
 // Hosts lists the addresses from which connections are open, each once.
 func (s *Server) Hosts() []netip.Addr {
 	var hosts []netip.Addr

@@ -53,6 +53,13 @@ var identitySettings = settings{
 		Help:     "Folder for all data of this node",
 		Property: func(c *config.Node) string { return filepath.Join(c.DataDir, "store") },
 	},
+	{
+		Name:    "memory-limit",
+		Kind:    setting.Size(128*setting.MiB, 1<<50).Or0("the container's limit, or the machine's memory"),
+		Default: "0",
+		Help: "Memory that this node may use; 0 takes the container's limit, or else the machine's memory. " +
+			"The limits of the heap and of large requests are derived from it",
+	},
 }
 
 var addressSettings = settings{

@@ -119,7 +119,13 @@ func serverArgs(dir string, port int, more ...string) []string {
 
 func startServer(t *testing.T, args ...string) *server {
 	t.Helper()
-	s := &server{t: t, cmd: exec.Command(os.Args[0], args...), done: make(chan struct{})}
+	return startProcess(t, exec.Command(os.Args[0], args...))
+}
+
+// startProcess runs a command that ends in this test binary as raftmq.
+func startProcess(t *testing.T, cmd *exec.Cmd) *server {
+	t.Helper()
+	s := &server{t: t, cmd: cmd, done: make(chan struct{})}
 	s.cmd.Env = processEnv()
 	s.cmd.Stdout, s.cmd.Stderr = &s.stdout, &s.stderr
 	if err := s.cmd.Start(); err != nil {

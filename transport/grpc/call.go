@@ -54,6 +54,7 @@ type call struct {
 	server     *Server
 	connection *connection
 	stream     grpcgo.ServerStream
+	release    func() // gives back the memory of the last large request; only read uses it
 	// Set by begin.
 	session *session
 	access  *auth.Call
@@ -113,10 +114,13 @@ func unary[Q, A any, PQ message[Q], PA message[A]](
 		if err == nil {
 			request := PQ(new(Q))
 			size, readErr := c.read(request)
-			if readErr != nil {
+			if _, refused := errors.AsType[*failure](readErr); readErr != nil && !refused {
 				return pb.Code_BAD_REQUEST, readErr
 			}
-			if err = c.access.Hold(size); err == nil {
+			if err = readErr; err == nil {
+				err = c.access.Hold(size)
+			}
+			if err == nil {
 				ctx, cancel := holding(c.stream.Context())
 				defer cancel()
 				response, err = answer(c, ctx, request)
@@ -165,16 +169,6 @@ func (c *call) begin() (err error) {
 		c.session.heard(c.access)
 	}
 	return err
-}
-
-// read reads the next request, and returns its size if that counts towards a limit.
-func (c *call) read(request proto.Message) (size int, err error) {
-	err = c.stream.RecvMsg(request)
-	if c.connection.access != nil {
-		size = proto.Size(request)
-		c.connection.completed(size)
-	}
-	return size, err
 }
 
 func header(ctx context.Context, name string) string {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/throttle"
@@ -65,6 +66,8 @@ type Server struct {
 	logger    hclog.Logger
 	counters  counters
 	logs      struct{ panics, failed, compressed throttle.Throttle }
+
+	waitingForMemory atomic.Int64 // calls
 
 	mu          sync.Mutex // guards what follows
 	current     *generation
@@ -131,7 +134,6 @@ func (s *Server) open(conn *transport.Conn, stream net.Conn) *connection {
 func (s *Server) newGeneration() *generation {
 	g := &generation{
 		server: grpcgo.NewServer(
-			grpcgo.MaxRecvMsgSize(maxRequestBytes),
 			grpcgo.MaxHeaderListSize(maxHeaderBytes),
 			grpcgo.MaxConcurrentStreams(maxCalls),
 			grpcgo.StaticStreamWindowSize(callWindow),

@@ -21,7 +21,8 @@ var formerNames = map[string]string{
 
 // Metrics are this node's own figures; raft and memberlist write theirs through go-metrics.
 func (o *Operator) Metrics() []metrics.Metric {
-	list := slices.Concat(o.mainMetrics(), o.repairMetrics(), o.popMetrics(), AsideMetrics(o.cfg.DataDir),
+	list := slices.Concat(o.mainMetrics(), o.repairMetrics(), memoryMetrics(o.cfg.Server.Memory()),
+		o.popMetrics(), AsideMetrics(o.cfg.DataDir),
 		timerMetrics(o.cfg.Timers.Stats))
 	for _, m := range list {
 		if former, ok := formerNames[m.Name]; ok {

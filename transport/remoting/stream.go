@@ -71,6 +71,9 @@ func (f *FrameReader) Room() (buffer, frame int) {
 	return size, frame
 }
 
+// Size returns the size that the buffer has now.
+func (f *FrameReader) Size() int { return len(f.buf) }
+
 // Shrink gives the buffer a size for the next Fill that is below that of Room, and not below that of its frame.
 // Commands returned before are invalid from here on.
 func (f *FrameReader) Shrink(size int) {

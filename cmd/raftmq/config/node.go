@@ -21,6 +21,7 @@ type Node struct {
 	ClusterName string
 	BrokerName  string
 	DataDir     string
+	MemoryLimit int64
 
 	ClientAddress     string
 	VipChannelAddress string

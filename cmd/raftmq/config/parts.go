@@ -23,7 +23,7 @@ func (c *Node) Store() store.Config {
 		CommitLeastPages:       c.CommitCommitLogLeastPages,
 		CommitThoroughInterval: c.CommitCommitLogThoroughInterval,
 		WarmMappedFile:         c.WarmMappedFileEnable,
-		HotBytes:               store.MemoryBytes() / 100 * int64(c.AccessMessageInMemoryMaxRatio),
+		HotBytes:               c.Memory().Total / 100 * int64(c.AccessMessageInMemoryMaxRatio),
 		TransferInMemory: store.Transfer{
 			Bytes: int(c.MaxTransferBytesOnMessageInMemory),
 			Msgs:  c.MaxTransferCountOnMessageInMemory,

@@ -85,16 +85,19 @@ func (p *ports) closeListeners() error {
 	return nil
 }
 
-// newServers makes the two servers, which share the limit of connections.
+// newServers makes the two servers, which share the limits of connections and of memory.
 func (p *ports) newServers(maxConns int, store *store.Store, access *auth.Access, calls *grpc.Server) {
+	memory := p.cfg.Memory()
 	cfg := transport.Config{
-		Logger:    p.logger,
-		OnFault:   store.Fault,
-		MaxConns:  maxConns,
-		OpenConns: new(atomic.Int64),
-		TLS:       p.cfg.Keys.ClientPort(),
-		Guard:     guard.New(access),
-		HTTP2:     calls.Serve,
+		Memory:     transport.NewMemory(memory.Requests),
+		MaxBacklog: int(memory.Backlog),
+		Logger:     p.logger,
+		OnFault:    store.Fault,
+		MaxConns:   maxConns,
+		OpenConns:  new(atomic.Int64),
+		TLS:        p.cfg.Keys.ClientPort(),
+		Guard:      guard.New(access),
+		HTTP2:      calls.Serve,
 	}
 	p.server = transport.NewServer(cfg)
 	cfg.Logger, cfg.Guard, cfg.HTTP2 = p.logger.Named("standby"), guard.New(access), nil

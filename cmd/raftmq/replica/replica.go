@@ -92,6 +92,9 @@ type Replica struct {
 // Open locks the data folder, binds the ports and builds all parts bottom up. The replica neither takes part in Raft
 // nor serves clients until Start. maxConns limits the connections of clients. After an error nothing is left open.
 func Open(cfg *config.Node, maxConns int, logger hclog.Logger) (_ *Replica, err error) {
+	if err := checkVolume(cfg, logger); err != nil {
+		return nil, err
+	}
 	folder, err := cfg.OpenFolder()
 	if err != nil {
 		return nil, err

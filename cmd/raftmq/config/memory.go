@@ -1,0 +1,26 @@
+package config
+
+import (
+	"cmp"
+
+	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/store"
+)
+
+// Memory divides the memory that a node may use.
+type Memory struct {
+	Total int64
+	// Heap is Go's soft limit. The rest is for the binary, the kernel's buffers and the page cache.
+	Heap int64
+	// Requests bounds the large requests that are being read or wait for their answers. Each is copied several times on
+	// its way into the logs.
+	Requests int64
+	// Backlog bounds the answers that wait for slow clients.
+	Backlog int64
+}
+
+// Memory returns the shares of MemoryLimit, or else of the container's limit or the machine's memory.
+func (c *Node) Memory() Memory {
+	total := cmp.Or(c.MemoryLimit, store.MemoryBytes())
+	return Memory{Total: total, Heap: total / 2, Requests: total / 8, Backlog: min(total/4, 256*setting.MiB)}
+}

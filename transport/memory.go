@@ -1,0 +1,163 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"raftmq/transport/remoting"
+
+	"golang.org/x/sync/semaphore"
+)
+
+const (
+	// LargeRequest is the size above which a request needs a Reservation. Smaller ones fit an ordinary read buffer.
+	LargeRequest = 64 << 10
+	// stallTimeout is how long a peer may take to deliver a request for which memory is reserved, if others wait.
+	stallTimeout = 10 * time.Second
+)
+
+// Memory bounds the bytes of large requests on all ports of a node, from the moment that they are read until they are
+// answered. A request that does not fit is not read yet, so TCP slows its sender down.
+type Memory struct {
+	limit int64
+	free  *semaphore.Weighted
+	stall time.Duration
+
+	reserved, waiting atomic.Int64
+	waits             atomic.Uint64
+	// kept are the bytes of large read buffers that connections keep for their next request, at most limit/2.
+	kept atomic.Int64
+}
+
+// NewMemory returns a Memory of limit bytes. A request that is larger still is read when it is the only one.
+func NewMemory(limit int64) *Memory {
+	return &Memory{limit: limit, free: semaphore.NewWeighted(limit), stall: stallTimeout}
+}
+
+// MemoryStats describes a Memory.
+type MemoryStats struct {
+	Limit, Reserved int64  // bytes
+	Waiting         int64  // requests that wait now
+	Waits           uint64 // requests that have had to wait, since the start
+}
+
+// Stats returns the present figures.
+func (m *Memory) Stats() MemoryStats {
+	return MemoryStats{m.limit, m.reserved.Load(), m.waiting.Load(), m.waits.Load()}
+}
+
+// Memory returns what bounds the connection's large requests.
+func (c *Conn) Memory() *Memory { return c.server.cfg.Memory }
+
+// Reservation is the memory of one request. It is released at the latest when its connection ends.
+type Reservation struct {
+	memory   *Memory
+	bytes    int64
+	released atomic.Bool
+	arrived  atomic.Bool
+	watch    atomic.Pointer[time.Timer]
+	forget   func() bool // ends the release at the connection's end
+}
+
+// Reserve waits until a request of this connection may be read, or until ctx ends. Requests get their turns in order.
+// Arrived must follow when the request has been read, and Release when it has been answered.
+func (c *Conn) Reserve(ctx context.Context, bytes int) (*Reservation, error) {
+	m := c.Memory()
+	r := &Reservation{memory: m, bytes: min(int64(bytes), m.limit)}
+	if !m.free.TryAcquire(r.bytes) {
+		m.waits.Add(1)
+		m.waiting.Add(1)
+		err := m.free.Acquire(ctx, r.bytes)
+		if m.waiting.Add(-1); err != nil {
+			return nil, err
+		}
+	}
+	m.reserved.Add(r.bytes)
+	r.forget = context.AfterFunc(c.Context(), r.giveBack)
+	r.watchFor(c)
+	return r, nil
+}
+
+// watchFor closes a connection whose peer has stopped in the middle of the request while others wait for the memory.
+func (r *Reservation) watchFor(c *Conn) {
+	r.watch.Store(time.AfterFunc(r.memory.stall, func() {
+		switch {
+		case r.arrived.Load() || r.released.Load():
+		case r.memory.waiting.Load() == 0:
+			r.watchFor(c)
+		case c.kill(fmt.Errorf("%w: its request has stalled", ErrConnClosed)):
+			c.server.logger.Warn("closed a connection that delivers a large request too slowly while others wait",
+				"peer", c.remote, "bytes", r.bytes)
+		}
+	}))
+}
+
+// Arrived notes that the whole request has been read.
+func (r *Reservation) Arrived() {
+	r.arrived.Store(true)
+	r.watch.Load().Stop()
+}
+
+// Release gives the memory back. It may be called more than once, and on nil.
+func (r *Reservation) Release() {
+	if r != nil {
+		r.Arrived()
+		r.forget()
+		r.giveBack()
+	}
+}
+
+func (r *Reservation) giveBack() {
+	if !r.released.Swap(true) {
+		r.memory.reserved.Add(-r.bytes)
+		r.memory.free.Release(r.bytes)
+	}
+}
+
+// reservedTicket releases a Reservation when its request is answered.
+type reservedTicket struct {
+	reservation *Reservation
+	guards      Ticket // may be nil
+}
+
+// Answered implements Ticket.
+func (t reservedTicket) Answered(code int32, remark string) {
+	t.reservation.Release()
+	if t.guards != nil {
+		t.guards.Answered(code, remark)
+	}
+}
+
+// awaitMemory runs before each read. It returns when the frame that is being read may take its memory.
+func (c *Conn) awaitMemory() (err error) {
+	r := &c.reader
+	if buffer, _ := r.frames.Room(); r.reservation != nil || buffer <= LargeRequest && r.kept == 0 {
+		return nil
+	}
+	if !c.keepBuffer(r.frames.Size()) {
+		r.frames.Shrink(max(LargeRequest, len(r.frames.Pending())))
+		r.cmd = remoting.Command{} // It refers to the former buffer.
+	}
+	if buffer, frame := r.frames.Room(); buffer > LargeRequest && frame > LargeRequest {
+		r.reservation, err = c.Reserve(c.Context(), frame)
+	}
+	return err
+}
+
+// keepBuffer reports whether the connection may keep a read buffer of a size between requests.
+func (c *Conn) keepBuffer(size int) bool {
+	m, r := c.Memory(), &c.reader
+	wanted := int64(size)
+	if size <= LargeRequest {
+		wanted = 0
+	}
+	total := m.kept.Add(wanted - r.kept)
+	if r.kept = wanted; wanted == 0 || total <= m.limit/2 {
+		return true
+	}
+	m.kept.Add(-wanted)
+	r.kept = 0
+	return false
+}
