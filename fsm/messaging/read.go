@@ -109,6 +109,7 @@ func (r *Read) Keep() {
 	n := len(r.Topic)
 	r.own = append(append(r.own[:0], r.Topic...), r.Group...)
 	r.Topic, r.Group = r.own[:n:n], r.own[n:]
+	r.request.Topic = r.Topic
 }
 
 // CheckRead returns nil if the group may read the queue. It creates the group at its first use.

@@ -37,18 +37,6 @@ func (r *Registry) Lookup(group, topic []byte) (s *Subscription, online, broadca
 	return g.subscriptions[string(topic)], true, g.model == Broadcasting
 }
 
-// Subscription returns a group's subscription to a topic.
-func (r *Registry) Subscription(group, topic string) (*Subscription, bool) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	g := r.mu.consumers[group]
-	if g == nil {
-		return nil, false
-	}
-	s := g.subscriptions[topic]
-	return s, s != nil
-}
-
 // Reads reports whether a group reads a topic: false when its online members subscribe to others only, or broadcast,
 // because then the broker does not have their offsets. Whoever reads a topic reads its retry topic of POP too.
 func (r *Registry) Reads(group, topic string) bool {

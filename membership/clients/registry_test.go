@@ -100,10 +100,10 @@ func TestSubscriptions(t *testing.T) {
 			t.Errorf("%s, %d changes; want %s, %d", got, len(*changes), step.want, step.changes)
 		}
 	}
-	if s, ok := r.Subscription("g", "B"); !ok || s.Topic != "B" {
-		t.Errorf("%+v %v", s, ok)
+	if s, _, _ := r.Lookup([]byte("g"), []byte("B")); s == nil || s.Topic != "B" {
+		t.Errorf("%+v", s)
 	}
-	if _, ok := r.Subscription("none", "B"); ok {
+	if s, _, _ := r.Lookup([]byte("none"), []byte("B")); s != nil {
 		t.Error("a group that is not online has no subscription")
 	}
 	if got := r.GroupsOfTopic("B"); !slices.Equal(got, []string{"g"}) {

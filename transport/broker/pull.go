@@ -25,11 +25,12 @@ type pull struct {
 	messaging.Read
 	b      *Broker
 	r      transport.Responder
-	h      remoting.PullHeader // the contents of its slices are valid only until handlePull returns
+	h      remoting.PullHeader // without its slices once handlePull has read them
 	signer *auth.Signer        // nil without access control
 	java   bool
 	// checksTags is true for a client that says in its pull that it has a tag filter, and checks tags itself.
-	checksTags bool
+	checksTags      bool
+	expressionBytes int
 
 	resp    remoting.Command
 	ext     [4]remoting.Field
@@ -41,8 +42,8 @@ type pull struct {
 func (b *Broker) newPull() *pull {
 	p := &pull{b: b}
 	p.Done, p.Recheck, p.release = p.answer, p.checkAgain, p.free
-	p.Park = func() error { return b.cfg.Access.Park(p.signer, len(p.h.Subscription)) }
-	p.Unpark = func() { b.cfg.Access.Unpark(p.signer, len(p.h.Subscription)) }
+	p.Park = func() error { return b.cfg.Access.Park(p.signer, p.expressionBytes) }
+	p.Unpark = func() { b.cfg.Access.Unpark(p.signer, p.expressionBytes) }
 	p.mayCopy = func(v record.View) error { return b.cfg.Access.MayPull(p.signer, auth.PlaceOf(v)) }
 	return p
 }
@@ -80,6 +81,9 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	if err == nil && h.SysFlag&remoting.PullFlagSubscription != 0 {
 		p.Filter, err = b.svc.Compile(h.ExpressionType, h.Subscription)
 	}
+	// A pull that waits must not keep the connection's read buffer alive.
+	p.expressionBytes = len(h.Subscription)
+	h.ConsumerGroup, h.Topic, h.Subscription, h.ExpressionType, h.BrokerName = nil, nil, nil, nil, nil
 	if err == nil {
 		p.begin()
 	} else if !p.awaitSubscription(err) {

@@ -54,7 +54,7 @@ func TestPullAheadOfTheHeartbeat(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	if _, ok := n.groups.Subscription("g", "unasked"); ok {
+	if s, _, _ := n.groups.Lookup([]byte("g"), []byte("unasked")); s != nil {
 		t.Error("a subscription was taken that no pull has named")
 	}
 	want(t, pull("T", "10"), remoting.ResponseSubscriptionNotLatest)
