@@ -76,20 +76,8 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 				return err
 			}
 		}
-		if given("queues") && (given("read-queue-nums") || given("write-queue-nums")) {
-			return errors.New("--queues contradicts --read-queue-nums and --write-queue-nums")
-		}
-		for name, n := range map[string]int{
-			"queues":           queues,
-			"read-queue-nums":  spec.ReadQueues,
-			"write-queue-nums": spec.WriteQueues,
-		} {
-			if given(name) && (n < 1 || n > cli.MaxTopicQueues) {
-				return setting.FlagError(name, n, fmt.Sprintf("allowed: 1 to %d", cli.MaxTopicQueues))
-			}
-		}
-		if given("queues") {
-			spec.ReadQueues, spec.WriteQueues = queues, queues
+		if err := takeQueues(spec, queues, given); err != nil {
+			return err
 		}
 		if spec.Exists && *spec == (admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway}) {
 			return fmt.Errorf("say what to change: %s %s --help lists it", cmd.CommandPath(), spec.Topic)
@@ -114,6 +102,26 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
 	return result.Flag(cmd)
+}
+
+// takeQueues checks the flags that give numbers of queues, and applies --queues.
+func takeQueues(spec *admin.TopicChange, queues int, given func(flag string) bool) error {
+	if given("queues") && (given("read-queue-nums") || given("write-queue-nums")) {
+		return errors.New("--queues contradicts --read-queue-nums and --write-queue-nums")
+	}
+	for name, n := range map[string]int{
+		"queues":           queues,
+		"read-queue-nums":  spec.ReadQueues,
+		"write-queue-nums": spec.WriteQueues,
+	} {
+		if given(name) && (n < 1 || n > cli.MaxTopicQueues) {
+			return setting.FlagError(name, n, fmt.Sprintf("allowed: 1 to %d", cli.MaxTopicQueues))
+		}
+	}
+	if given("queues") {
+		spec.ReadQueues, spec.WriteQueues = queues, queues
+	}
+	return nil
 }
 
 func standbyFlag(fs *pflag.FlagSet, choice *string) {
