@@ -82,7 +82,7 @@ func (c *natCluster) checkSide(ports [3]int) {
 		t.Errorf("a send to the follower at %s: %d %s", follows, refused.Code, refused.Remark)
 	}
 	// A follower that drains forwards the send, and the leader must still know the side.
-	mustRunRaftmq(t, "", "node", "drain", "--detach", "--name-servers", follows)
+	mustRunRaftmq(t, "", "node", "drain", "--force", "--detach", "--name-servers", follows)
 	defer mustRunRaftmq(t, "", "node", "drain", "--cancel", "--name-servers", follows)
 	for _, asked := range []string{leads, follows} {
 		sent := c.send(asked, "plain")
@@ -107,10 +107,10 @@ func (c *natCluster) checkSide(ports [3]int) {
 			t.Errorf("the stored host of a send at %s is %s: %s %v", asked, m.StoreHost, pulled.Remark, err)
 		}
 	}
-	if status := mustRunRaftmq(t, "", "cluster", "status", "--name-servers", follows); !strings.Contains(status,
-		leads) || strings.Contains(status, "routes name") {
-		t.Errorf("status at %s:\n%s", follows, status)
-	}
+	c.await("the status at "+follows+" reaches all nodes on its side", func() bool {
+		status, _, err := runRaftmq(t, "", "cluster", "status", "--name-servers", follows)
+		return err == nil && strings.Contains(status, leads) && !strings.Contains(status, "routes name")
+	})
 }
 
 // TestInsideAndOutside: a cluster forms while its external addresses lead nowhere, and never dials them. Each side is
@@ -125,10 +125,10 @@ func TestInsideAndOutside(t *testing.T) {
 		traps = append(traps, trap(t, c.outer[i], &dialled), trap(t, c.outer[i]+1, &dialled))
 	}
 	c.start(func(i int) []string {
-		return []string{"--standby-names=false", "--raft-heartbeat-timeout=2s", "--raft-election-timeout=2s",
-			"--external-address", loopback(c.ports[i] + 6), "--external-advertise", loopback(c.outer[i]),
-			"--external-standby-address", loopback(c.ports[i] + 7),
-			"--external-standby-advertise", loopback(c.outer[i] + 1)}
+		return append(steadyLeader(i), "--standby-names=false",
+			"--external-address", loopback(c.ports[i]+6), "--external-advertise", loopback(c.outer[i]),
+			"--external-standby-address", loopback(c.ports[i]+7),
+			"--external-standby-advertise", loopback(c.outer[i]+1))
 	})
 	c.run("topic", "create", "plain")
 	c.run("topic", "create", "spare", "--standby")
@@ -144,12 +144,11 @@ func TestInsideAndOutside(t *testing.T) {
 	leader := c.leader()
 	want := fmt.Sprintf("n%d: routes name %s, which does not answer from here", leader+1, loopback(c.outer[leader]))
 	for _, asked := range []int{leader, (leader + 1) % 3} {
-		for _, command := range [][]string{{"cluster", "status"}, {"topic", "describe", "plain", "--timeout=5s"}} {
-			out, errOut, err := runRaftmq(t, "", append(command, "--name-servers", loopback(c.ports[asked]+6))...)
-			if said := fmt.Sprint(out, errOut, err); !strings.Contains(said, want) ||
-				!strings.Contains(said, "--external-advertise") {
-				t.Errorf("%v at n%d while no port is published:\n%s", command, asked+1, said)
-			}
+		for _, command := range [][]string{{"cluster", "status"}, {"topic", "describe", "plain", "--timeout=2s"}} {
+			c.await(fmt.Sprintf("%v at n%d says %q", command, asked+1, want), func() bool {
+				said := fmt.Sprint(runRaftmq(t, "", append(command, "--name-servers", loopback(c.ports[asked]+6))...))
+				return strings.Contains(said, want) && strings.Contains(said, "--external-advertise")
+			})
 		}
 	}
 

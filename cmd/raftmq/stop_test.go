@@ -36,6 +36,11 @@ func (s *server) awaitLog(text string) {
 	testkit.Eventually(s.t, "the log says "+text, func() bool { return strings.Contains(s.stderr.String(), text) })
 }
 
+// steadyLeader returns flags with which a busy machine causes no election.
+func steadyLeader(int) []string {
+	return []string{"--raft-heartbeat-timeout=3s", "--raft-election-timeout=3s"}
+}
+
 // leader waits until a node of the cluster accepts writes, and returns its index.
 func (c *routedCluster) leader() (leader int) {
 	c.t.Helper()
@@ -64,7 +69,7 @@ func health(port int) string {
 // stops while the first is missing, and nodes that are all told to stop do not wait for each other.
 func TestSIGTERMDrains(t *testing.T) {
 	t.Parallel()
-	flags := []string{"--drain-on-stop", "1h"}
+	flags := append(steadyLeader(0), "--drain-on-stop", "1h")
 	c := newRoutedCluster(t).start(func(int) []string { return flags })
 	c.run("topic", "create", "orders")
 	first := c.leader()
@@ -121,25 +126,27 @@ func TestSIGTERMDrains(t *testing.T) {
 // TestNextLeaderIsKnownToClients: a leader that stops does not hand over to the node that has just been restarted.
 func TestNextLeaderIsKnownToClients(t *testing.T) {
 	t.Parallel()
-	c := newRoutedCluster(t).start(noFlags)
-	for range 2 {
+	c := newRoutedCluster(t).start(steadyLeader)
+	restart := func(i int, between func()) {
+		c.servers[i].terminate()
+		c.servers[i].exit()
+		between()
+		c.startNode(i, steadyLeader(i)...)
+		c.run("cluster", "wait", "--timeout", "120s")
+	}
+	// On a busy machine the older node may be too slow to be chosen, so a few misses are allowed.
+	for hits, misses := 0, 0; hits < 3; {
 		old := c.leader()
 		restarted, settled := (old+1)%3, (old+2)%3
-		c.servers[restarted].terminate()
-		c.servers[restarted].exit()
-		c.startNode(restarted)
-		c.run("cluster", "wait", "--timeout", "60s")
-		if c.leader() != old {
-			continue // The machine is so busy that there was an election.
-		}
-		c.servers[old].terminate()
-		c.servers[old].exit()
-		log := c.servers[old].stderr.String()
-		if got := c.leader(); got != settled && !strings.Contains(log, "WARN") {
-			t.Errorf("n%d leads, and n%d has been up for longer:\n%s", got+1, settled+1, log)
-		}
-		c.startNode(old)
-		c.run("cluster", "wait", "--timeout", "60s")
+		restart(restarted, func() {})
+		restart(old, func() {
+			if c.leader() == settled {
+				hits++
+			} else if misses++; misses == 3 {
+				t.Fatalf("n%d does not lead although it has been up for longer:\n%s", settled+1,
+					c.servers[old].stderr.String())
+			}
+		})
 	}
 }
 

@@ -114,11 +114,11 @@ func TestImageWithoutArguments(t *testing.T) {
 	second.start(volume)
 	address := second.publish("127.0.0.1:0", "9886")
 	e.awaitPage("http://" + second.publish("127.0.0.1:0", "9879") + "/health/ready")
-	out, err := e.onHost("topic", "describe", "orders", "--timeout=5s", "--name-servers", address)
-	if err == nil || !strings.Contains(out, "routes name 127.0.0.1:9886, which does not answer from here") ||
-		!strings.Contains(out, "raftmq node advertise") {
-		t.Errorf("before the node knows its published port: %v\n%s", err, out)
-	}
+	eventually(t, 2*time.Minute, "a command says that the node does not know its published port", func() bool {
+		out, err := e.onHost("topic", "describe", "orders", "--timeout=2s", "--name-servers", address)
+		return err != nil && strings.Contains(out, "routes name 127.0.0.1:9886, which does not answer from here") &&
+			strings.Contains(out, "raftmq node advertise")
+	})
 	kept = append(kept, e.grpcSend("orders", address))
 	second.must(e.bin, "node", "advertise", address)
 	e.stockRoundTrip("orders", []string{address}, kept...)

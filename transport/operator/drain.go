@@ -22,7 +22,7 @@ import (
 // no longer needed (raftmq node drain waits for that).
 
 // drainPatience is how long a request to drain waits for the other voters. One of them may just be slow.
-const drainPatience = 2 * time.Second
+const drainPatience = 2 * statusTimeout
 
 // Drain records whether a node drains, and when it last led.
 type Drain struct {
@@ -147,9 +147,9 @@ func pause(ctx context.Context) bool {
 // serve nobody, or when ctx ends. While the cluster has no majority without this node, the node goes on serving.
 func (o *Operator) DrainToStop(ctx context.Context) {
 	o.cfg.Drain.stopping.Store(true)
-	var err error
-	for logged := false; o.clusterGoesOn(ctx); {
-		if err = o.drainOnce(ctx, false); err == nil && survey.Drained(o.drainStatus(), survey.RoutesEvery) {
+	for logged := false; o.clusterGoesOn(ctx); pause(ctx) {
+		err := o.drainOnce(ctx, false)
+		if err == nil && survey.Drained(o.drainStatus(), survey.RoutesEvery) {
 			o.cfg.Logger.Info("drained", "state", survey.DescribeDrain(o.drainStatus()))
 			return
 		}
@@ -157,24 +157,33 @@ func (o *Operator) DrainToStop(ctx context.Context) {
 			logged = true
 			o.cfg.Logger.Warn("this node cannot be drained now, so it goes on serving for a while", "reason", err)
 		}
-		if !pause(ctx) {
-			o.cfg.Logger.Warn("stopping before the node is drained; clients may notice",
-				"state", survey.DescribeDrain(o.drainStatus()), "error", err)
-			return
-		}
 	}
+	if ctx.Err() != nil {
+		o.cfg.Logger.Warn("stopping before the node is drained; clients may notice",
+			"state", survey.DescribeDrain(o.drainStatus()))
+		return
+	}
+	o.cfg.Logger.Info("not draining: the other voters are stopping too, or are no majority")
 }
 
-// clusterGoesOn reports whether this node belongs to a majority in which another node is not stopping.
+// clusterGoesOn reports whether this node belongs to a majority in which another node is not stopping. It asks again
+// before it says no, because the others may just have been slow.
 func (o *Operator) clusterGoesOn(ctx context.Context) bool {
-	others := o.ask(context.WithoutCancel(ctx), o.otherVoters())
-	up, stays := 1, false
-	for _, v := range others {
-		if v.NodeStatus != nil {
-			up, stays = up+1, stays || !v.Stopping
+	for attempt := 1; ; attempt++ {
+		others := o.ask(ctx, o.otherVoters())
+		up, stays := 1, false
+		for _, v := range others {
+			if v.NodeStatus != nil {
+				up, stays = up+1, stays || !v.Stopping
+			}
+		}
+		if stays && up > (len(others)+1)/2 {
+			return true
+		}
+		if len(others) == 0 || attempt == 3 || !pause(ctx) {
+			return false
 		}
 	}
-	return stays && up > (len(others)+1)/2
 }
 
 // announceDrain makes routes name another node's standby port, or this one's again.

@@ -14,7 +14,7 @@ import (
 )
 
 // statusTimeout is how long another voter may take to answer with its status.
-const statusTimeout = time.Second
+const statusTimeout = 2 * time.Second
 
 // voterStatus is what another voter says about itself. The status is nil if it does not answer.
 type voterStatus struct {
