@@ -154,7 +154,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 		args := []any{"version", config.Version, "node-id", c.NodeID, "cluster-name", c.ClusterName, "broker-name",
 			c.BrokerName, "data-dir", c.DataDir,
 			"durability", c.Durability(), "raft-log-store", c.RaftLogStore, "bootstrap-expect", c.BootstrapExpect,
-			"join", c.Join}
+			"join", c.Join, "memory-limit", c.Memory().Total}
 		for _, p := range append(c.Ports(), c.ExternalPorts()...) {
 			args = append(args, p.Name+"-address", *p.Listen, p.Name+"-advertise", *p.Advertise)
 		}
@@ -173,6 +173,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 	fmt.Fprintf(w, "  data\t%s (segments of %s, Raft log %s)\n", c.DataDir,
 		setting.FormatSize(c.MappedFileSizeCommitLog),
 		c.RaftLogStore)
+	fmt.Fprintf(w, "  memory\t%d MiB\n", c.Memory().Total/setting.MiB)
 	fmt.Fprintf(w, "  durability\t%s\n", c.Durability())
 	if c.BootstrapExpect > 0 || len(c.Join) > 0 {
 		fmt.Fprintf(w, "  cluster\t%s\n", origin(c))

@@ -3,17 +3,11 @@ package node
 import (
 	"os"
 	"runtime/debug"
-
-	"raftmq/cmd/raftmq/config"
-
-	"github.com/hashicorp/go-hclog"
 )
 
-// limitHeap makes the garbage collector work harder before the process reaches its limit, unless GOMEMLIMIT is set.
-func limitHeap(memory config.Memory, logger hclog.Logger) {
+// limitHeap makes the garbage collector work harder before the heap reaches a size, unless GOMEMLIMIT is set.
+func limitHeap(bytes int64) {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memory.Heap)
+		debug.SetMemoryLimit(bytes)
 	}
-	logger.Info("memory", "limit-mib", memory.Total>>20, "heap-mib", debug.SetMemoryLimit(-1)>>20,
-		"large-requests-mib", memory.Requests>>20)
 }

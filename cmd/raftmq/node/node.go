@@ -71,7 +71,7 @@ func Run(ctx context.Context, cfg config.Node, logger hclog.Logger, signals <-ch
 	if cfg.Keys != nil {
 		watchers.Go(func() { cfg.Keys.Run(ctx) })
 	}
-	limitHeap(cfg.Memory(), logger)
+	limitHeap(cfg.Memory().Heap)
 	n := &node{cfg: &cfg, logger: logger, signals: signals, maxConns: descriptors(logger)}
 	n.http = &httpPort{cfg: n.cfg, logger: logger}
 	defer n.http.close()
