@@ -146,7 +146,7 @@ func (c *call) take(t *take, renew bool) (*taken, error) {
 	}
 	c.server.counters.waiting.Add(1)
 	defer c.server.counters.waiting.Add(-1)
-	end := t.until.Add(assumedRequestTime)
+	end := t.until.Add(maxHold)
 	if deadline, ok := c.stream.Context().Deadline(); ok && deadline.Add(-answerTime).Before(end) {
 		end = deadline.Add(-answerTime)
 	}

@@ -248,6 +248,7 @@ func TestLeaderKnowsTheConsumersOfAllNodes(t *testing.T) {
 		})
 	}
 	c.expect(pb.Code_OK)(c.Heartbeat(c.ctx, &pb.HeartbeatRequest{Group: named("G")}))
+	c.expect(pb.Code_OK)(c.QueryRoute(c.ctx, &pb.QueryRouteRequest{Topic: named("T")})) // the nodes are connected now
 	for _, one := range []*client{c, c.leader.connect(t, c.leader)} {
 		c.expect(pb.Code_MESSAGE_NOT_FOUND)(one.tryReceive())
 	}
@@ -270,8 +271,11 @@ func TestDrainSendsClientsAway(t *testing.T) {
 		got <- r
 	}()
 	c.waitingAtLeader(1)
+	began := time.Now()
 	c.node.draining.Store(true)
-	c.expect(pb.Code_MESSAGE_NOT_FOUND)(<-got, nil)
+	if r := <-got; time.Since(began) < lastAnswers { // after that time the node closes the connection in any case
+		c.expect(pb.Code_MESSAGE_NOT_FOUND)(r, nil)
+	}
 	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
 		t.Errorf("the stream: %v", err)
 	}

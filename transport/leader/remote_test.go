@@ -122,3 +122,18 @@ func TestRemoteCancelsACallThatWaits(t *testing.T) {
 	_, _ = n.Do(ctx, &Call{Name: "Receive", Waits: true, Request: func() []byte { return nil }})
 	<-ended
 }
+
+func TestRemoteRecognizesALeaderOfAnEarlierRelease(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	earlier := transport.NewServer(transport.Config{})
+	earlier.Serve(l)
+	t.Cleanup(func() { _ = earlier.Shutdown(context.Background()) })
+	n := newRemoteNode(t, election, nil)
+	n.follow(&remoteNode{addr: l.Addr().String()})
+	if got, err := n.call(t.Context()); !errors.Is(err, ErrEarlierRelease) {
+		t.Errorf("%q, %v", got, err)
+	}
+}
