@@ -32,7 +32,8 @@ var mayImport = map[string][]string{
 		"fsm/raftnode", "membership", "transport/client", "transport/console", "transport/keys",
 		"transport/metrics", "transport/operator", "transport/remoting"},
 	// builds and connects all parts of a replica
-	"cmd/raftmq/replica": {"cmd/raftmq/config", "commitlog/...", "fsm", "fsm/...", "membership", "membership/...",
+	"cmd/raftmq/replica": {"cmd/raftmq/config", "cmd/raftmq/setting",
+		"commitlog/...", "fsm", "fsm/...", "membership", "membership/...",
 		"transport", "transport/..."},
 	// these three talk to a cluster over its wire
 	"cmd/raftmq/tool": {"cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting", "commitlog/record", "fsm/command",
