@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/jepsen/cluster"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -24,6 +26,25 @@ func (s *site) total(query, series string, want float32) {
 		}
 		if err != nil || sum < want/4 || sum > want*1.2 {
 			return fmt.Errorf("%s of %q adds up to %v, want %v (%v)", series, query, sum, want, err)
+		}
+		return nil
+	})
+}
+
+// pullAt has the group reader pull 20 messages at a node, as consumers do at one that led before.
+func pullAt(s *site, n *cluster.Node) {
+	s.run("", "group set reader")
+	c, err := client.Dial(s.t.Context(), n.Addrs.Client)
+	must(s.t, err)
+	defer c.Close()
+	cmd := &remoting.Command{Code: remoting.RequestPullMessage}
+	for pair := range slices.Chunk(strings.Fields("consumerGroup reader topic orders queueId 0 queueOffset 0 "+
+		"maxMsgNums 20 sysFlag 4 commitOffset 0 suspendTimeoutMillis 0 subscription * subVersion 0"), 2) {
+		cmd.Set(pair[0], pair[1])
+	}
+	eventually(s.t, func() error {
+		if resp, err := c.Invoke(s.t.Context(), cmd); err != nil || resp.Code != remoting.ResponseSuccess {
+			return fmt.Errorf("pull: %+v, %v", resp, err)
 		}
 		return nil
 	})
@@ -50,7 +71,9 @@ func TestGraphs(t *testing.T) {
 	s.base = "http://" + second.Addrs.HTTP
 	s.fill()
 	s.run(strings.Repeat("unread\n", 37), "produce --topic orders")
+	pullAt(s, third)
 	b := openTab(t, consoleOf(second))
+	s.total("group=reader", "out", 20)
 	s.total("", "in", 160)
 	s.total("topic=orders", "in", 157)
 	s.total("group=billing", "out", 120)

@@ -1,8 +1,9 @@
 // Package history keeps the last hour and day of a broker group's figures in memory, for the graphs of the console.
 //
-// Only the leader counts sends and pulls. It makes a sample of its counters every 15 seconds, and each node fetches and
-// keeps the samples, so the history outlives the leader whose failure it is to explain. A node that restarts begins
-// with none; readers ask all nodes and put their answers together (admin.History).
+// Each node counts what it serves itself, and followers serve pulls too. Every 15 seconds they send their part to the
+// leader, which adds the parts and the lag up to a sample. Each node fetches and keeps the samples, so the history
+// outlives the leader whose failure it is to explain. A node that restarts begins with none; readers ask all nodes and
+// put their answers together (admin.History).
 //
 // Memory is allocated as the history fills, and is bounded: see maxTracks. Nothing here is replicated state.
 package history
@@ -40,22 +41,30 @@ type History struct {
 
 	mu     sync.Mutex // guards what follows
 	kept   kept
-	newest *sample // that this node has made as the leader
+	newest *sample   // that this node has made as the leader
+	parts  []*sample // that other nodes have sent since
 }
 
 // New returns an empty history. Run fills it.
 func New(cfg Config) *History { return &History{cfg: cfg} }
 
-// tickEvery is how often Run looks at the clock and at who leads.
-const tickEvery = time.Second
+const (
+	// tickEvery is how often Run looks at the clock and at who leads.
+	tickEvery = time.Second
+	// partsTime is how long after the end of a step the leader waits for the parts of the other nodes. One that comes
+	// later counts for the next step.
+	partsTime = 2 * tickEvery
+	maxParts  = 16
+)
 
 // Run takes and fetches samples until ctx ends.
 func (h *History) Run(ctx context.Context) {
 	counters := sampler{counts: h.cfg.Counts}
-	counters.advance(h.cfg.Now(), nil)
+	counters.advance(h.cfg.Now(), newSample(0))
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
 	var last declined
+	var own *sample // this node's part of the last step, until it is in a sample or was sent to the leader
 	for {
 		select {
 		case <-ctx.Done():
@@ -63,17 +72,59 @@ func (h *History) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 		now, state := h.cfg.Now(), h.cfg.Raft.State()
+		if slotOf(now) != slotOf(counters.at) {
+			own = h.endStep(&counters, now)
+		}
 		h.mu.Lock()
 		h.kept.noteLeader(now, state.LeaderID, state.Term)
-		fetched := h.kept.slot
+		have := h.kept.slot
 		h.mu.Unlock()
-		if slotOf(now) != slotOf(counters.at) {
-			h.endStep(&counters, now, state.Ready)
-		} else if !state.Ready && fetched != slotOf(now)-1 && !last.holds(state.Term) && !h.fetch(ctx, fetched) {
-			last = declined{state.Term, time.Now()}
+		switch {
+		case state.Ready && own != nil && slotOf(now.Add(-partsTime)) > own.Slot:
+			h.publish(own)
+			own = nil
+		case !state.Ready && (own != nil || have != slotOf(now)-1) && state.LeaderID != "" && !last.holds(state.Term):
+			if !h.fetch(ctx, have, own) {
+				last = declined{state.Term, time.Now()}
+			}
+			own = nil
 		}
 	}
 }
+
+// endStep records the disk, and returns what this node has served in the step that has just ended.
+func (h *History) endStep(counters *sampler, now time.Time) *sample {
+	own, disk := newSample(slotOf(now)-1), h.cfg.Disk()
+	counters.advance(now, own)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if disk >= 0 {
+		h.kept.disk.put(own.Slot, float32(disk), true)
+	}
+	return own
+}
+
+// publish completes the leader's own part to the sample of the step.
+func (h *History) publish(s *sample) {
+	h.mu.Lock()
+	parts := h.parts
+	h.parts = nil
+	h.mu.Unlock()
+	for _, part := range parts {
+		if part.Slot >= s.Slot-staleSlots {
+			s.include(part)
+		}
+	}
+	h.cfg.Lags(s.addLag)
+	s.finish()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.newest = s
+	h.kept.add(s)
+}
+
+// staleSlots is the age at which a part is taken to be left over from an earlier leadership of this node.
+const staleSlots = 4
 
 // declined is when the leader of a term has last refused the request for a sample. It runs without the console, or is
 // of an earlier release, which would count each try as refused by access control.
@@ -84,39 +135,21 @@ type declined struct {
 
 func (d declined) holds(term uint64) bool { return term == d.term && time.Since(d.at) < dayStep }
 
-// endStep records the step that has just ended. Followers advance their counters too, because they may lead next.
-func (h *History) endStep(counters *sampler, now time.Time, leads bool) {
-	var s *sample
-	if leads {
-		s = newSample(slotOf(now) - 1)
-		h.cfg.Lags(s.addLag)
-	}
-	counters.advance(now, s)
-	disk := h.cfg.Disk()
-	if s != nil {
-		s.finish()
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if disk >= 0 {
-		h.kept.disk.put(slotOf(now)-1, float32(disk), true)
-	}
-	if h.newest = s; s != nil {
-		h.kept.add(s)
-	}
-}
-
 // sampleRequest is the body of remoting.RequestHistorySample. The answer is empty if the newest sample has this slot.
 type sampleRequest struct {
-	Have int64 `json:"have"`
+	Have int64   `json:"have"`
+	Part *sample `json:"part,omitempty"` // what the sender has served in the last step
 }
 
 // fetch asks the leader for its newest sample. A failure leaves a gap in the graphs, unless the next try succeeds.
-// It returns false if the leader does not serve the request.
-func (h *History) fetch(ctx context.Context, have int64) (served bool) {
+// part, which may be nil, is sent once. It returns false if the leader does not serve the request.
+func (h *History) fetch(ctx context.Context, have int64, part *sample) (served bool) {
+	if part != nil {
+		part.finish()
+	}
 	ctx, cancel := context.WithTimeout(ctx, leader.Patience)
 	defer cancel()
-	body, _ := json.Marshal(sampleRequest{have}) // a number is always encoded
+	body, _ := json.Marshal(sampleRequest{have, part}) // its numbers are finite
 	cmd := &remoting.Command{Code: remoting.RequestHistorySample, Body: body}
 	resp, err := h.cfg.Leader.Do(ctx, 0, cmd, func(context.Context) bool { return true })
 	if err != nil || resp == nil {
@@ -140,6 +173,9 @@ func (h *History) Register(s *transport.Server) {
 		}
 		h.mu.Lock()
 		newest := h.newest // it does not change once it is finished
+		if req.Part != nil && len(h.parts) < maxParts {
+			h.parts = append(h.parts, req.Part)
+		}
 		h.mu.Unlock()
 		if newest == nil || newest.Slot == req.Have {
 			answer.Success(r)

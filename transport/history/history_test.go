@@ -53,7 +53,7 @@ func TestCountersBecomeRates(t *testing.T) {
 		counts.Got(counts.Pull([]byte("orders"), []byte(group), 0), n, 1, 0, 0, 0)
 	}
 	put(1e6) // while it led earlier
-	counters.advance(c.now, nil)
+	counters.advance(c.now, newSample(0))
 
 	put(150)
 	pull("billing", 30)
@@ -78,6 +78,24 @@ func TestCountersBecomeRates(t *testing.T) {
 	c.ends(t, remoting.HistoryRequest{Topic: "orders"}, "out", 2, "[5,0]")
 	c.ends(t, remoting.HistoryRequest{Group: "mail"}, "failed", 2, "[1,0]")
 	c.ends(t, remoting.HistoryRequest{Group: "billing"}, "out", 2, "[2,0]")
+}
+
+// TestPartsAddUp: what followers have served counts, unless it is left over from an earlier leadership.
+func TestPartsAddUp(t *testing.T) {
+	c := newClock()
+	part := func(age int64, rate float32) *sample {
+		s := newSample(slotOf(c.now) - age)
+		s.addUse("g", "t", out, rate)
+		return s
+	}
+	h := New(Config{Lags: func(report func(group, topic string, lag int64)) { report("g", "t", 9) }})
+	h.parts = []*sample{part(0, 20), part(1, 300), part(100, 4000)}
+	h.publish(part(0, 1))
+	c.kept, c.now = h.kept, c.now.Add(step)
+	for _, req := range []remoting.HistoryRequest{{}, {Topic: "t"}, {Group: "g"}} {
+		c.ends(t, req, "out", 1, "[321]")
+		c.ends(t, req, "lag", 1, "[9]")
+	}
 }
 
 // TestQuietIsNotUnknown: a name without traffic has zeros, and a time without a leader has a gap.

@@ -85,12 +85,34 @@ func (s *sample) addLag(group, topic string, messages int64) {
 	s.addUse(group, topic, lag, float32(messages))
 }
 
+// include adds what another node has served. Send times cannot be added, so the longer ones count.
+func (s *sample) include(part *sample) {
+	for m, value := range part.Cluster {
+		if measure(m) >= sendMean {
+			s.Cluster[m] = max(s.Cluster[m], value)
+		} else {
+			s.Cluster[m] += value
+		}
+	}
+	s.Topics.include(&part.Topics)
+	s.Groups.include(&part.Groups)
+}
+
+func (e *entries) include(part *entries) {
+	e.Cut = e.Cut || part.Cut
+	for _, entry := range part.List {
+		for m, value := range entry.Figures {
+			e.add(entry.Name, measure(m), value)
+		}
+	}
+}
+
 // finish keeps the heaviest entries.
 func (s *sample) finish() {
 	for _, e := range []*entries{&s.Topics, &s.Groups} {
 		slices.SortFunc(e.List, func(a, b entry) int { return cmp.Compare(b.Figures.weight(), a.Figures.weight()) })
-		if e.index, e.Cut = nil, len(e.List) > maxEntries; e.Cut {
-			e.List = slices.Clone(e.List[:maxEntries])
+		if e.index = nil; len(e.List) > maxEntries {
+			e.List, e.Cut = slices.Clone(e.List[:maxEntries]), true
 		}
 	}
 }
@@ -106,16 +128,12 @@ type sampler struct {
 	seconds float64 // of all sends
 }
 
-// advance ends a step, and adds its rates to a sample unless that is nil.
+// advance ends a step, and adds its rates to a sample.
 func (c *sampler) advance(now time.Time, s *sample) {
 	seconds := float32(max(now.Sub(c.at), step-tickEvery).Seconds()) // the first step of a node is shorter
 	c.at = now
 	each := func(name string, report func(key string, rate float32)) {
-		c.growth(name, func(key string, n int64) {
-			if s != nil {
-				report(key, float32(n)/seconds)
-			}
-		})
+		c.growth(name, func(key string, n int64) { report(key, float32(n)/seconds) })
 	}
 	use := func(m measure) func(string, float32) {
 		return func(key string, rate float32) {
@@ -127,9 +145,7 @@ func (c *sampler) advance(now time.Time, s *sample) {
 	each(stats.TopicPutNums, func(topic string, rate float32) { s.Topics.add(topic, in, rate) })
 	each(stats.GroupGetNums, use(out))
 	each(stats.SendBackNums, use(failed))
-	if mean, p99 := c.sendTimes(); s != nil {
-		s.Cluster[sendMean], s.Cluster[send99] = mean, p99
-	}
+	s.Cluster[sendMean], s.Cluster[send99] = c.sendTimes()
 }
 
 // growth reports the items of a name that have grown since the last call.
