@@ -23,6 +23,11 @@ func TestLeaderChanges(t *testing.T) {
 	s.run("late\n", "produce --topic orders")
 	b.sees("Lag 1 ")
 	b.visit("cluster", "2 of 3", second.ID+": no answer at "+second.Addrs.Client, "start it")
+	s.base = "http://" + third.Addrs.HTTP
+	s.await("/v1/cluster", "voters down")
+	b.visit("topics")
+	b.visit("cluster", second.ID+": no answer")
+	b.until(`!document.body.innerText.includes('voters down')`)
 	b.picture("node-down")
 
 	// The page's node is the leader, and the majority goes with it.

@@ -68,7 +68,7 @@ export const clusterPage = () => ({
     const well = !cluster?.problems.length && troubled.length === 0 && !unknown;
     return [
       h('div', {id: 'problems'},
-        cluster?.problems.map(text => notice(cluster.leader ? 'warn' : 'bad', text)),
+        cluster && problemsOf(cluster).map(text => notice(cluster.leader ? 'warn' : 'bad', text)),
         unknown && notice('warn', t('The state of the groups is not known: {reason}', {reason: unknown})),
         troubled.length > 0 && section(t('Groups that need attention'), troubleTable(troubled.slice(0, worstGroups)),
           troubled.length > worstGroups &&
@@ -80,6 +80,14 @@ export const clusterPage = () => ({
     ];
   },
 });
+
+/**
+ * Each healthy node reports the voters that are down. That is left out if these have a sentence of their own.
+ * @param {Cluster} cluster
+ */
+const problemsOf = ({problems, nodes}) => problems.filter(text =>
+  !text.match(/^\S+: voters down: \[(.+?)\]; start them; [^;]*$/)?.[1].split(' ')
+    .every(id => nodes.some(n => n.nodeId === id && !n.status)));
 
 /** @param {Cluster} cluster */
 function describe(cluster) {
