@@ -22,8 +22,6 @@ import (
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
-
-	"golang.org/x/sys/unix"
 )
 
 // securedNode is a cluster of one that enforces access control.
@@ -83,10 +81,7 @@ func TestUserUnderMemoryCap(t *testing.T) {
 	n.admin("acl set shop --topic orders --allow pub")
 	n.admin("topic create orders")
 	const memory = 2 << 30
-	limit := &unix.Rlimit{Cur: memory, Max: memory}
-	if err := unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_DATA, limit, nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.CapMemory(t, n.cmd.Process.Pid, memory)
 	unfinished := append(binary.BigEndian.AppendUint32(nil, 15<<20), make([]byte, 15<<20-1)...)
 	hello := greedy.Frames().Sign(remoting.AppendFrame(nil, &remoting.Command{Code: remoting.RequestListTopics}))
 	var writers sync.WaitGroup

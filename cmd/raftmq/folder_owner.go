@@ -6,7 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	"raftmq/commitlog/platform"
 )
 
 // keepOwner runs a command that writes into a node's data folder. If root runs it, what it creates goes to the user who
@@ -25,12 +26,12 @@ func keepOwner(dir string, write func() error) error {
 	if err != nil || os.Geteuid() != 0 {
 		return write()
 	}
-	owner := info.Sys().(*syscall.Stat_t)
-	if owner.Uid == 0 {
+	owner := platform.Describe(info)
+	if owner.UID == 0 {
 		return write()
 	}
 	failed := write()
-	if err := giveAway(dir, int(owner.Uid), int(owner.Gid)); err != nil {
+	if err := giveAway(dir, owner.UID, owner.GID); err != nil {
 		return errors.Join(failed, fmt.Errorf("give %s to the owner of %s: %w", dir, existing, err))
 	}
 	return failed

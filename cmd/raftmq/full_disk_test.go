@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/scripts/testkit"
 )
 
 // F27, one node: a full disk refuses sends, or takes the node down; within 10 s of space coming
@@ -24,14 +25,7 @@ func TestFullDiskComesBack(t *testing.T) { // F27
 	if err := os.Mkdir(disk, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=112m"); err != nil {
-		t.Skipf("no file system of a limited size: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(disk, 0); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	})
+	testkit.SmallDisk(t, disk, 112)
 	port := freePorts(t, 3)
 	s := startServer(t, serverArgs(filepath.Join(disk, "data"), port, "--bootstrap-expect", "1",
 		"--mapped-file-size-commit-log", "1MiB", "--max-message-size", "512KiB",
@@ -89,7 +83,7 @@ func fill(t *testing.T, path string, leave int64) {
 	if err := syscall.Statfs(filepath.Dir(path), &st); err != nil {
 		t.Fatal(err)
 	}
-	n := int64(st.Bavail)*st.Bsize - leave
+	n := int64(st.Bavail)*int64(st.Bsize) - leave
 	if n < 0 {
 		t.Fatalf("only %d bytes are left before the disk is filled", n+leave)
 	}

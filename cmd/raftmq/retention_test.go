@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/scripts/testkit"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -285,14 +285,7 @@ func TestLeaderLeavesItsFullDisk(t *testing.T) { // F27
 		if err := os.Mkdir(disk, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=96m"); err != nil {
-			t.Skipf("no file system of a limited size: %v", err)
-		}
-		t.Cleanup(func() {
-			if err := syscall.Unmount(disk, syscall.MNT_DETACH); err != nil {
-				t.Errorf("unmount: %v", err)
-			}
-		})
+		testkit.SmallDisk(t, disk, 96)
 		dirs[i] = filepath.Join(disk, "data")
 	}
 	c := startTrio(t, dirs, "--mapped-file-size-commit-log", "1MiB", "--max-message-size", "256KiB",

@@ -16,6 +16,7 @@ import (
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/platform"
 	"raftmq/transport/keys"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,6 +62,9 @@ of its lines that has no effect here is logged with the reason.`,
 			warnAboutSettings(cmd, loader, logger)
 			if check {
 				return printSettings(loader.Effective(&cfg), asJSON, cmd.OutOrStdout())
+			}
+			if !platform.Unix {
+				return errors.New("the server does not run on Windows: use the container image, or WSL 2")
 			}
 			if secrets != nil {
 				cfg.Keys = keys.NewKeyring(secrets, cfg.SecurityModes(), cfg.TLSClientAuth, logger)

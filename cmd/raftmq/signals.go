@@ -5,6 +5,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"raftmq/commitlog/platform"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -14,7 +16,8 @@ import (
 // handing leadership over.
 func ignoreSignals(logger hclog.Logger) (stop func()) {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGALRM)
+	signal.Notify(signals, append([]os.Signal{syscall.SIGHUP, syscall.SIGPIPE, syscall.SIGALRM},
+		platform.UserSignals...)...)
 	done := make(chan struct{})
 	go func() {
 		for {

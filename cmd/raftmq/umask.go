@@ -2,7 +2,8 @@ package main
 
 import (
 	"strings"
-	"syscall"
+
+	"raftmq/commitlog/platform"
 
 	"github.com/spf13/cobra"
 )
@@ -11,6 +12,6 @@ import (
 // hold the messages of all users. Settings are left to the caller's umask, since another user's node may read them.
 func keepFilesPrivate(root *cobra.Command, args []string) {
 	if cmd, _, err := root.Find(args); err != nil || !strings.HasPrefix(cmd.CommandPath(), root.Name()+" config") {
-		syscall.Umask(0o077)
+		platform.KeepFilesPrivate()
 	}
 }

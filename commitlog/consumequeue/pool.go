@@ -3,9 +3,9 @@ package consumequeue
 import (
 	"fmt"
 	"sync"
-	"syscall"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
 )
 
 // pool bounds how many queue files are open: each costs a descriptor and a mapping, and since all
@@ -31,11 +31,11 @@ const (
 // otherwise: two fifths of the descriptors that the process may have; the rest is for connections
 // and for what is not counted here.
 func DefaultOpenFiles() int {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
+	limit, err := platform.OpenFilesLimit()
+	if err != nil {
 		return minOpenFiles
 	}
-	return int(min(max(l.Cur/5*2, minOpenFiles), maxOpenFiles))
+	return int(min(max(limit/5*2, minOpenFiles), maxOpenFiles))
 }
 
 // get returns the open files of a queue that has some, or is to get some. They may be closed

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
-	"golang.org/x/sys/unix"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
 )
 
 // RocketMQFileSize is the size of a queue file in a RocketMQ store with default settings.
@@ -128,7 +128,7 @@ func Open(c Config, point Point, begin int64) (*Set, error) {
 		s.pool.close() // the first error is the one to report
 		return nil, err
 	}
-	s.whole = openForSyncfs(s.opts.Dir)
+	s.whole = platform.OpenForSyncfs(s.opts.Dir)
 	return s, nil
 }
 
@@ -325,7 +325,7 @@ func (s *Set) flushAll(queues []*Queue) error {
 			q.rw.RUnlock()
 		}
 	}()
-	if err := unix.Syncfs(int(s.whole.Fd())); err != nil {
+	if err := platform.Syncfs(s.whole); err != nil {
 		return fmt.Errorf("consumequeue: sync file system of %s: %w", s.opts.Dir, err)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // Table is the extent of every queue in one small file, so that a start need not read a hundred thousand files to
@@ -52,16 +52,17 @@ type tableID struct {
 
 // identify reads the identity of a folder on the running machine.
 func identify(dir string) (id tableID, err error) {
-	var st unix.Stat_t
-	if err := unix.Stat(dir, &st); err != nil {
-		return id, &os.PathError{Op: "stat", Path: dir, Err: err}
-	}
-	text, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	info, err := os.Stat(dir)
 	if err != nil {
 		return id, err
 	}
-	copy(id.boot[:], strings.ReplaceAll(string(text), "-", "")) // half of its digits are enough
-	id.device, id.ino = uint64(st.Dev), st.Ino
+	boot, err := platform.BootID()
+	if err != nil {
+		return id, err
+	}
+	copy(id.boot[:], strings.ReplaceAll(boot, "-", "")) // half of its digits are enough
+	folder := platform.Describe(info)
+	id.device, id.ino = folder.Device, folder.Inode
 	return id, nil
 }
 
@@ -151,7 +152,7 @@ func OpenTable(c Config, path string, point Point, begin, end int64, killed bool
 		s.pool.close() // the first error is the one to tell
 		return nil, 0, err
 	}
-	s.whole = openForSyncfs(s.opts.Dir)
+	s.whole = platform.OpenForSyncfs(s.opts.Dir)
 	return s, from, nil
 }
 

@@ -2,15 +2,13 @@ package inspect
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // InUse reports whether a broker runs on the folder.
@@ -30,26 +28,15 @@ func Used(dir string) InUse {
 		return InUse{Unknown: !errors.Is(err, fs.ErrNotExist)}
 	}
 	defer file.Close()
-	lock := unix.Flock_t{Type: unix.F_RDLCK, Whence: io.SeekStart} // all bytes; only a write lock is in its way
-	if err := unix.FcntlFlock(file.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
-		return InUse{Unknown: true}
+	held, pid, err := platform.LockHolder(file)
+	if !held {
+		return InUse{Unknown: err != nil}
 	}
-	if lock.Type == unix.F_UNLCK {
-		return InUse{}
-	}
-	u := InUse{Running: true, PID: max(int(lock.Pid), 0)}
-	if lock.Pid == -1 {
+	u := InUse{Running: true, PID: max(pid, 0)}
+	if pid == -1 {
 		if b, err := readHead(filepath.Join(dir, abortName), 32); err == nil {
 			u.PID, _ = strconv.Atoi(strings.TrimSpace(string(b)))
 		}
 	}
 	return u
-}
-
-// diskBytes is what a file takes from the disk.
-func diskBytes(info os.FileInfo) int64 {
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return st.Blocks * 512
-	}
-	return info.Size()
 }

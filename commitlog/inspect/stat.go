@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/consumequeue"
+	"raftmq/commitlog/platform"
 )
 
 // Stat is what a store holds.
@@ -326,7 +327,7 @@ func (s *Store) parts() ([]Part, error) {
 		}
 		p.Files++
 		p.Bytes += info.Size()
-		p.Disk += diskBytes(info)
+		p.Disk += platform.Describe(info).DiskBytes
 		return nil
 	})
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"syscall"
+
+	"raftmq/commitlog/platform"
 )
 
 // source is a file, or bytes in a test.
@@ -142,17 +143,15 @@ func (w *window) lastByte(from, to int64) (int64, error) {
 	return last, nil
 }
 
-const seekData = 3 // SEEK_DATA of lseek(2)
-
 // skipHole returns where data begins at or behind pos; pos itself if that is not known.
 func (w *window) skipHole(pos int64) int64 {
 	f, ok := w.src.(*fileSource)
 	if !ok {
 		return pos
 	}
-	data, err := f.Seek(pos, seekData)
+	data, err := platform.NextData(f, pos)
 	switch {
-	case errors.Is(err, syscall.ENXIO):
+	case errors.Is(err, io.EOF):
 		return w.size
 	case err != nil || data < pos:
 		return pos

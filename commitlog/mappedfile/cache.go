@@ -1,12 +1,11 @@
 package mappedfile
 
 import (
-	"errors"
 	"os"
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // uncacher is a Handle whose file can leave the page cache.
@@ -40,14 +39,10 @@ func (h *osHandle) Uncache(off, n int64) error {
 	if start >= end {
 		return nil
 	}
-	if err := unix.Madvise(h.data[start:end], unix.MADV_DONTNEED); err != nil {
+	if err := platform.Advise(h.data[start:end], platform.Forget); err != nil {
 		return &os.PathError{Op: "madvise", Path: h.file.Name(), Err: err}
 	}
-	if err := unix.Fadvise(int(h.file.Fd()), start, end-start, unix.FADV_DONTNEED); err != nil &&
-		!errors.Is(err, unix.ENOSYS) {
-		return &os.PathError{Op: "fadvise", Path: h.file.Name(), Err: err}
-	}
-	return nil
+	return platform.DropCache(h.file, start, end-start)
 }
 
 // StartWriteback has the kernel begin to write [from, to) to the disk, as far as it is not flushed. For speed only: it
@@ -56,8 +51,7 @@ func (q *Queue) StartWriteback(from, to int64) {
 	_ = q.eachPart(q.list(), max(from, q.FlushedOffset()), to, func(h Handle, at, n int64) error {
 		if h, ok := h.(*osHandle); ok {
 			h.unmapPages(at, n)
-			// Without the flags that wait: those would take the error of a failed write away from the flush.
-			return unix.SyncFileRange(int(h.file.Fd()), at, n, unix.SYNC_FILE_RANGE_WRITE)
+			return platform.StartWriteback(h.file, at, n)
 		}
 		return nil
 	})
@@ -71,7 +65,7 @@ const unmapFrom = 64 << 10
 // the page cache, and dirty.
 func (h *osHandle) unmapPages(off, n int64) {
 	if page := int64(os.Getpagesize()); n >= unmapFrom {
-		_ = unix.Madvise(h.data[off/page*page:(off+n)/page*page], unix.MADV_DONTNEED) // refused for locked pages
+		_ = platform.Advise(h.data[off/page*page:(off+n)/page*page], platform.Forget) // refused for locked pages
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build linux && !raftmq_portable
+
 package mappedfile
 
 import (

@@ -3,8 +3,9 @@ package mappedfile
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // ErrLockLimit: the limit on locked memory (RLIMIT_MEMLOCK) forbids it.
@@ -12,17 +13,16 @@ var ErrLockLimit = errors.New("mappedfile: not allowed to lock memory")
 
 // Lock keeps b in memory (mlock).
 func Lock(b []byte) error {
-	err := unix.Mlock(b)
+	err := platform.LockMemory(b)
 	if err == nil {
 		return nil
 	}
-	if !errors.Is(err, unix.ENOMEM) && !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.EAGAIN) {
+	if !errors.Is(err, syscall.ENOMEM) && !errors.Is(err, syscall.EPERM) && !errors.Is(err, syscall.EAGAIN) {
 		return fmt.Errorf("mappedfile: mlock of %d bytes: %w", len(b), err)
 	}
-	var l unix.Rlimit
 	limit := "unknown"
-	if unix.Getrlimit(unix.RLIMIT_MEMLOCK, &l) == nil {
-		limit = fmt.Sprintf("%d bytes", l.Cur)
+	if most, err := platform.LockedMemoryLimit(); err == nil {
+		limit = fmt.Sprintf("%d bytes", most)
 	}
 	return fmt.Errorf("%w: %d bytes, the process's limit is %s: raise it (ulimit -l unlimited, "+
 		"LimitMEMLOCK=infinity in a systemd unit) or give the process CAP_IPC_LOCK: %w",

@@ -4,14 +4,18 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"syscall"
+
+	"raftmq/commitlog/platform"
 
 	"github.com/edsrzf/mmap-go"
-	"golang.org/x/sys/unix"
 )
 
-// OS is the operating system's file system (Linux).
+// OS is the operating system's file system.
 type OS struct{}
 
 var _ FS = OS{}
@@ -87,6 +91,9 @@ func (OS) Rename(from, to string) error { return os.Rename(from, to) }
 
 // SyncDir implements FS.
 func (OS) SyncDir(dir string) error {
+	if !platform.Unix {
+		return nil
+	}
 	d, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -119,31 +126,11 @@ type osHandle struct {
 func (h *osHandle) Truncate(size int64) error { return noSpace(h.file.Truncate(size)) }
 
 func (h *osHandle) Allocate(off, n int64) error {
-	// The mode without KEEP_SIZE would do as well: the size is the file's already.
-	err := h.fallocate(unix.FALLOC_FL_KEEP_SIZE, off, n)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
+	err := platform.Allocate(h.file, off, n)
+	if errors.Is(err, errors.ErrUnsupported) {
 		return fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
-	var st unix.Statfs_t
-	if err == nil && unix.Fstatfs(int(h.file.Fd()), &st) == nil && st.Type == zfsMagic {
-		return fmt.Errorf("%w: ZFS does not reserve blocks in advance", ErrUnsupported)
-	}
 	return noSpace(err)
-}
-
-// zfsMagic is ZFS_SUPER_MAGIC, f_type of statfs.
-const zfsMagic = 0x2fc12fc1
-
-func (h *osHandle) fallocate(mode uint32, off, n int64) error {
-	for {
-		err := unix.Fallocate(int(h.file.Fd()), mode, off, n)
-		if err == nil {
-			return nil
-		}
-		if !errors.Is(err, unix.EINTR) {
-			return &os.PathError{Op: "fallocate", Path: h.file.Name(), Err: err}
-		}
-	}
 }
 
 // Zero clears what is left of the first page by hand and punches out the rest: writing
@@ -153,25 +140,36 @@ func (h *osHandle) Zero(off, n int64) (changed bool, err error) {
 	page := int64(os.Getpagesize())
 	end := off + n
 	head := min(end, (off+page-1)/page*page)
-	err = Guard(func() error {
-		if b := h.data[off:head]; len(bytes.TrimLeft(b, "\x00")) > 0 {
-			changed = true
-			clear(b)
-		}
-		return nil
-	})
-	if err != nil || head == end {
+	if changed, err = h.clearPages(off, head); err != nil || head == end {
 		return changed, err
 	}
-	if at, err := unix.Seek(int(h.file.Fd()), head, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) ||
-		err == nil && at >= end {
+	switch at, err := platform.NextData(h.file, head); {
+	case errors.Is(err, io.EOF), err == nil && at >= end:
 		return changed, nil // nothing was ever written there
+	case errors.Is(err, errors.ErrUnsupported):
+		cleared, err := h.clearPages(head, end)
+		return changed || cleared, err
 	}
-	err = h.fallocate(unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, head, end-head)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
+	err = platform.PunchHole(h.file, head, end-head)
+	if errors.Is(err, errors.ErrUnsupported) {
 		err = Guard(func() error { clear(h.data[head:end]); return nil })
 	}
 	return true, err
+}
+
+// clearPages clears the pages of [from, to) that are not zero, so that holes stay holes.
+func (h *osHandle) clearPages(from, to int64) (changed bool, err error) {
+	var zeros [PageSize]byte
+	err = Guard(func() error {
+		for b := range slices.Chunk(h.data[from:to], PageSize) {
+			if !bytes.Equal(b, zeros[:len(b)]) {
+				changed = true
+				clear(b)
+			}
+		}
+		return nil
+	})
+	return changed, err
 }
 
 func (h *osHandle) Map(size int64, random bool) ([]byte, error) {
@@ -184,7 +182,7 @@ func (h *osHandle) Map(size int64, random bool) ([]byte, error) {
 		return nil, &os.PathError{Op: "mmap", Path: h.file.Name(), Err: err}
 	}
 	if random {
-		if err := unix.Madvise(data, unix.MADV_RANDOM); err != nil {
+		if err := platform.Advise(data, platform.Random); err != nil {
 			return nil, errors.Join(&os.PathError{Op: "madvise", Path: h.file.Name(), Err: err}, data.Unmap())
 		}
 	}
@@ -217,7 +215,7 @@ func (h *osHandle) WriteAt(b []byte, off int64) (err error) {
 		page := int64(os.Getpagesize())
 		end := min((off+int64(len(b))+page-1)/page*page, int64(len(h.data)))
 		// Where this fails the copy finds out why.
-		_ = unix.Madvise(h.data[off/page*page:end], unix.MADV_POPULATE_WRITE)
+		_ = platform.Advise(h.data[off/page*page:end], platform.PopulateWrite)
 	}
 	copy(dst, b)
 	return nil
@@ -248,7 +246,7 @@ func (h *osHandle) SyncRange(off, n int64) error {
 	if err := h.data[start : off+n].Flush(); err != nil {
 		return &os.PathError{Op: "msync", Path: h.file.Name(), Err: err}
 	}
-	return nil
+	return platform.FinishMsync(h.file)
 }
 
 func (h *osHandle) Close() error {
@@ -259,14 +257,14 @@ func (h *osHandle) Close() error {
 	// Some file systems (FUSE, NFS) write back at close and report what failed then, or before.
 	// Such errors can be ignored: all durable bytes were synced, and a failed sync was reported and
 	// has poisoned the file. An invalid descriptor is a bug in raftmq.
-	if cerr := h.file.Close(); errors.Is(cerr, os.ErrClosed) || errors.Is(cerr, unix.EBADF) {
+	if cerr := h.file.Close(); errors.Is(cerr, os.ErrClosed) || errors.Is(cerr, syscall.EBADF) {
 		err = errors.Join(err, cerr)
 	}
 	return err
 }
 
 func noSpace(err error) error {
-	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
 	}
 	return err

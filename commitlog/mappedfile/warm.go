@@ -1,11 +1,10 @@
 package mappedfile
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // warmChunk is how much is warmed between two checks whether to continue: RocketMQ's 4096 pages.
@@ -84,12 +83,8 @@ func (q *Queue) UnlockBehind(grace time.Duration) {
 }
 
 func (h *osHandle) Populate(off, n int64) error {
-	err := unix.Madvise(h.data[off:off+n], unix.MADV_POPULATE_READ)
-	if errors.Is(err, unix.EINVAL) { // before Linux 5.14
-		err = unix.Madvise(h.data[off:off+n], unix.MADV_WILLNEED)
-	}
-	return err
+	return platform.Advise(h.data[off:off+n], platform.PopulateRead)
 }
 
 func (h *osHandle) Lock() error   { return Lock(h.data) }
-func (h *osHandle) Unlock() error { return unix.Munlock(h.data) }
+func (h *osHandle) Unlock() error { return platform.UnlockMemory(h.data) }

@@ -5,14 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
 )
 
 // Names below the data folder.
@@ -105,19 +103,16 @@ func (l *Lock) Close() error {
 	return file.Close()
 }
 
-// takeLock takes the lock that keeps a second process out; it goes with the process. It is the lock
-// of RocketMQ, of byte 0 of the file, so that neither starts on the other's folder; but it belongs
-// to the open file and not to the process, because a lock of the process would admit a second store
-// in the same process.
+// takeLock takes the lock that keeps a second store out; it goes with the process. It is the lock of RocketMQ, so that
+// neither starts on the other's folder.
 func (f *folder) takeLock() error {
 	file, err := os.OpenFile(filepath.Join(f.dir, lockName), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return fmt.Errorf("store: data folder: %w", err)
 	}
-	byte0 := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart, Start: 0, Len: 1}
-	if err := unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &byte0); err != nil {
+	if taken, err := platform.TryLock(file); !taken {
 		defer file.Close()
-		if !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.EACCES) {
+		if err != nil {
 			return fmt.Errorf("store: lock %s: %w", file.Name(), err)
 		}
 		return f.lockedBy()

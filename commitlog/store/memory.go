@@ -6,16 +6,15 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // MemoryBytes is the memory that this process may use: the machine's, or what its container (cgroup
 // v1 or v2) is limited to when that is less. 24 GiB when nothing is known (as in RocketMQ).
 func MemoryBytes() int64 {
-	machine := int64(24 << 30)
-	var info unix.Sysinfo_t
-	if err := unix.Sysinfo(&info); err == nil {
-		machine = int64(info.Totalram) * int64(info.Unit)
+	machine, err := platform.MemoryBytes()
+	if err != nil {
+		machine = 24 << 30
 	}
 	return min(machine, memoryLimit("/", machine))
 }

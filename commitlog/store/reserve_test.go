@@ -8,25 +8,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestDiskCountsFragments: statfs counts in f_frsize, which f_bsize is not on every file system.
-func TestDiskCountsFragments(t *testing.T) {
-	for _, c := range []struct {
-		frsize, bsize int64
-		want          Disk
-	}{
-		{4096, 4096, Disk{Total: 100 << 12, Free: 50 << 12, Usable: 40 << 12}},
-		{4096, 1 << 20, Disk{Total: 100 << 12, Free: 50 << 12, Usable: 40 << 12}}, // FUSE, NFS
-		{512, 131072, Disk{Total: 100 << 9, Free: 50 << 9, Usable: 40 << 9}},      // ZFS
-		{0, 1024, Disk{Total: 100 << 10, Free: 50 << 10, Usable: 40 << 10}},
-	} {
-		var d Disk
-		d.fillIn(&unix.Statfs_t{Frsize: c.frsize, Bsize: c.bsize, Blocks: 100, Bfree: 50, Bavail: 40})
-		if d != c.want {
-			t.Errorf("frsize %d, bsize %d: %+v, want %+v", c.frsize, c.bsize, d, c.want)
-		}
-	}
-}
-
 // TestReserveTakesBlocks: whatever fallocate does, the reserve has its blocks, or it would have nothing to give up.
 func TestReserveTakesBlocks(t *testing.T) {
 	const size = 3 << 20

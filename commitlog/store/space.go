@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"raftmq/commitlog/platform"
 )
 
 // Disk is how full one partition is, bytes.
@@ -39,22 +39,8 @@ type Space struct{ CommitLog, ConsumeQueue, Index Disk }
 
 // StatDisk asks the operating system. A path that is not there has no figures.
 func StatDisk(path string) Disk {
-	d := Disk{Path: path}
-	var st unix.Statfs_t
-	if err := unix.Statfs(path, &st); err == nil {
-		d.fillIn(&st)
-	}
-	return d
-}
-
-// fillIn takes what statfs says. Its counts are of f_frsize, the fragment size, and not of f_bsize, the best size of a
-// transfer: both are equal on ext4 and XFS, and differ on FUSE, NFS and ZFS.
-func (d *Disk) fillIn(st *unix.Statfs_t) {
-	block := int64(st.Frsize)
-	if block <= 0 { // a file system that does not say it
-		block = int64(st.Bsize)
-	}
-	d.Total, d.Free, d.Usable = int64(st.Blocks)*block, int64(st.Bfree)*block, int64(st.Bavail)*block
+	space, _ := platform.SpaceOf(path)
+	return Disk{Path: path, Total: space.Total, Free: space.Free, Usable: space.Usable}
 }
 
 // Space returns the present use of the disks.
@@ -191,9 +177,8 @@ const reserveName = "reserve"
 func (r *reserve) adopt() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var st unix.Stat_t
-	if err := unix.Stat(r.path, &st); err == nil && r.size > 0 {
-		r.have = st.Size == r.size && st.Blocks*512 >= r.size
+	if info, err := os.Stat(r.path); err == nil && r.size > 0 {
+		r.have = info.Size() == r.size && platform.Describe(info).DiskBytes >= r.size
 	}
 }
 
@@ -249,18 +234,18 @@ func (r *reserve) allocateFile() (err error) {
 		return err
 	}
 	err = r.allocate(f, r.size)
-	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOSYS) {
+	if errors.Is(err, errors.ErrUnsupported) {
 		return writeNoise(f, r.size)
 	}
 	if err != nil {
 		return err
 	}
 	// ZFS reports success and reserves nothing.
-	var st unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+	info, err := f.Stat()
+	if err != nil {
 		return err
 	}
-	if st.Blocks*512 < r.size {
+	if platform.Describe(info).DiskBytes < r.size {
 		return writeNoise(f, r.size)
 	}
 	return nil
@@ -279,10 +264,4 @@ func writeNoise(f *os.File, size int64) error {
 	return f.Sync()
 }
 
-func fallocate(f *os.File, size int64) error {
-	for {
-		if err := unix.Fallocate(int(f.Fd()), 0, 0, size); !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
-}
+func fallocate(f *os.File, size int64) error { return platform.Extend(f, size) }

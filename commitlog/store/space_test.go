@@ -18,6 +18,8 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
+	"raftmq/scripts/testkit"
 )
 
 // TestDiskRatio has RocketMQ's way to count: whole percents, rounded up, of what is not kept for root.
@@ -338,18 +340,8 @@ func (f *noRoomFS) WriteFile(path string, b []byte) error {
 // mountTmpfs mounts a file system of so many MiB, or skips the test.
 func mountTmpfs(t *testing.T, mib int) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("a small file system can be mounted by root only")
-	}
 	dir := t.TempDir()
-	if err := unix.Mount("raftmq-test", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mib)); err != nil {
-		t.Skipf("mount a tmpfs: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
-			t.Error(err)
-		}
-	})
+	testkit.SmallDisk(t, dir, mib)
 	return dir
 }
 
@@ -379,6 +371,9 @@ func fillUp(t *testing.T, dir string, keep int64) (free func()) {
 // reserve, is applied; the store lives, flushes, and is writeable again within ten seconds of
 // space.
 func TestFullDisk(t *testing.T) { // F27
+	if platform.Portable {
+		t.Skip("without reserved blocks a full disk is a fault, which stops the store")
+	}
 	leakCheck(t)
 	disk := mountTmpfs(t, 64)
 	cfg := testConfig(t, filepath.Join(disk, "store"))

@@ -16,12 +16,12 @@ import (
 	"sync"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -158,7 +158,7 @@ func (d Dir) DropCaches() {
 	d.walk("", func(path string, _ fs.DirEntry) {
 		if f, err := os.Open(path); err == nil {
 			_ = f.Sync()
-			_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+			_ = platform.DropCache(f, 0, 0)
 			_ = f.Close()
 		}
 	})

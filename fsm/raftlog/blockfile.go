@@ -7,8 +7,9 @@ import (
 	"sync"
 	"unsafe"
 
+	"raftmq/commitlog/platform"
+
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -38,23 +39,12 @@ type blockFile struct {
 	last   [blockBytes]byte
 }
 
-// openDirect opens f once more, for direct writes. It returns nil on file systems other than ext4 and XFS: those two
-// keep the page cache coherent with such writes.
+// openDirect opens f once more, for direct writes. It returns nil where they cannot be used.
 func openDirect(f types.WritableFile) *os.File {
-	file, ok := f.(interface {
-		Name() string
-		Fd() uintptr
-	})
-	var st unix.Statfs_t
-	if !ok || unix.Fstatfs(int(file.Fd()), &st) != nil || st.Bsize > blockBytes ||
-		st.Type != unix.EXT4_SUPER_MAGIC && st.Type != unix.XFS_SUPER_MAGIC {
-		return nil
+	if file, ok := f.(platform.Descriptor); ok {
+		return platform.OpenDirect(file, blockBytes)
 	}
-	direct, err := os.OpenFile(file.Name(), os.O_WRONLY|unix.O_DIRECT, 0)
-	if err != nil {
-		return nil // not with these mount options, or out of descriptors
-	}
-	return direct
+	return nil
 }
 
 // ReadAt implements types.WritableFile.
@@ -119,7 +109,7 @@ func (f *blockFile) writeLocked(blocks []byte, at int64) error {
 // dataSync makes the content durable, and of the file's attributes only what that needs. Direct writes need it too:
 // they may be in the disk's cache.
 func (f *blockFile) dataSync() error {
-	err := f.call("fdatasync", unix.Fdatasync)
+	err := f.call(platform.DataSync)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return f.WritableFile.Sync()
 	}
@@ -132,8 +122,8 @@ func (f *blockFile) dataSync() error {
 // A file system may also discard the blocks on the device, and the log's writes wait meanwhile: so it goes in pieces.
 func (f *blockFile) markUnwritten(n int64) error {
 	for at := int64(0); at < n; at += clearPiece {
-		err := f.call("fallocate", func(fd int) error {
-			return unix.Fallocate(fd, unix.FALLOC_FL_ZERO_RANGE, at, min(clearPiece, n-at))
+		err := f.call(func(file platform.Descriptor) error {
+			return platform.ZeroRange(file, at, min(clearPiece, n-at))
 		})
 		if err != nil {
 			return err
@@ -143,16 +133,11 @@ func (f *blockFile) markUnwritten(n int64) error {
 }
 
 // call makes a system call with the file's descriptor.
-func (f *blockFile) call(name string, call func(fd int) error) error {
-	file, ok := f.WritableFile.(interface{ Fd() uintptr })
-	if !ok {
-		return errors.ErrUnsupported
+func (f *blockFile) call(call func(platform.Descriptor) error) error {
+	if file, ok := f.WritableFile.(platform.Descriptor); ok {
+		return call(file)
 	}
-	for {
-		if err := call(int(file.Fd())); !errors.Is(err, unix.EINTR) {
-			return os.NewSyscallError(name, err)
-		}
-	}
+	return errors.ErrUnsupported
 }
 
 // Close implements types.WritableFile.

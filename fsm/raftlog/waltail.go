@@ -12,11 +12,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"raftmq/commitlog/platform"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
-	"golang.org/x/sys/unix"
 )
 
 // raft-wal treats anything invalid at the end of its last file as a write that a crash has torn,
@@ -238,16 +239,11 @@ func checkTail(path string, info types.SegmentInfo, applied uint64, lazy bool, l
 
 // reserve sets a file's size, and reserves the disk space where the file system supports that.
 func reserve(f *os.File, size int64) error {
-	for {
-		err := unix.Fallocate(int(f.Fd()), 0, 0, size)
-		switch {
-		case errors.Is(err, unix.EINTR):
-		case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS):
-			return f.Truncate(size)
-		default:
-			return err
-		}
+	err := platform.Extend(f, size)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return f.Truncate(size)
 	}
+	return err
 }
 
 // tornRest is how many bytes a crash has left behind the whole batches: ErrDamaged when it cannot be that.
@@ -351,9 +347,9 @@ func dataBehind(f *os.File, from, size int64) ([]byte, error) {
 	buf, zeros := make([]byte, 256<<10), make([]byte, 256<<10)
 	for at := from; at < size; {
 		if holes {
-			next, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
+			next, err := platform.NextData(f, at)
 			switch {
-			case errors.Is(err, unix.ENXIO):
+			case errors.Is(err, io.EOF):
 				at = size
 				continue
 			case err != nil:

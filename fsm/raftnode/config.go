@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/platform"
 	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
@@ -136,7 +137,7 @@ func (c *Config) ensureDefaults() {
 		c.Now = time.Now
 	}
 	if c.SinceBoot == nil {
-		c.SinceBoot = sinceBoot
+		c.SinceBoot = platform.SinceBoot
 	}
 	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
 	if c.Receive == nil {

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/commitlog/platform"
 	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
-	"golang.org/x/sys/unix"
 )
 
 // Lease-Before-Answer: State.Ready is what Raft's loop knew when it last ran. A leader whose
@@ -52,21 +52,12 @@ type grant struct {
 func newLease(length time.Duration, voters func() ([]raft.ServerID, bool)) *lease {
 	return &lease{
 		length: length,
-		clock:  sinceBoot,
+		clock:  platform.SinceBoot,
 		voters: voters,
 		heard:  -1,
 		asked:  map[raft.ServerID]time.Duration{},
 		bound:  map[raft.ServerID]time.Duration{},
 	}
-}
-
-// sinceBoot is a monotonic clock that counts the time in which the machine was suspended, which Go's does not.
-func sinceBoot() time.Duration {
-	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic(fmt.Sprintf("raftnode: CLOCK_BOOTTIME: %v", err)) // Linux has it since 2.6.39
-	}
-	return time.Duration(t.Nano())
 }
 
 // leaseOf is how much of a voter's heartbeat timeout a lease uses: clocks do not run at the same speed.

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/platform"
+
 	"github.com/hashicorp/raft"
 )
 
@@ -118,12 +120,12 @@ func TestConfirmed(t *testing.T) {
 
 // The clock is the machine's since boot, and costs nothing to speak of.
 func TestSinceBoot(t *testing.T) {
-	a := sinceBoot()
+	a := platform.SinceBoot()
 	time.Sleep(2 * time.Millisecond)
-	if b := sinceBoot(); a <= 0 || b-a < 2*time.Millisecond || b-a > time.Minute {
+	if b := platform.SinceBoot(); a <= 0 || b-a < 2*time.Millisecond || b-a > time.Minute {
 		t.Errorf("%v, then %v", a, b)
 	}
-	if n := testing.AllocsPerRun(100, func() { sinceBoot() }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { platform.SinceBoot() }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
@@ -133,7 +135,7 @@ func TestSinceBoot(t *testing.T) {
 func TestCertain(t *testing.T) {
 	var asleep [3]atomic.Int64
 	c := startCluster(t, func(i int, cfg *Config) {
-		cfg.SinceBoot = func() time.Duration { return sinceBoot() + time.Duration(asleep[i].Load()) }
+		cfg.SinceBoot = func() time.Duration { return platform.SinceBoot() + time.Duration(asleep[i].Load()) }
 	})
 	lead := c.leader(t)
 	leader, slept := c.nodes[lead], &asleep[lead]
@@ -152,7 +154,7 @@ func TestCertain(t *testing.T) {
 		if leader.State().Ready && leader.Certain() {
 			// An answer to a call that began after the sleep may have come in between.
 			g := leader.lease.granted.Load()
-			if g == nil || g.until < sinceBoot()+time.Duration(slept.Load()) {
+			if g == nil || g.until < platform.SinceBoot()+time.Duration(slept.Load()) {
 				t.Fatal("certain with a lease from before")
 			}
 		}
@@ -226,7 +228,7 @@ func TestVoteGuard(t *testing.T) {
 
 func BenchmarkCertain(b *testing.B) {
 	l := newLease(time.Hour, func() ([]raft.ServerID, bool) { return []raft.ServerID{"b"}, true })
-	l.answered("b", 2, sinceBoot(), time.Hour)
+	l.answered("b", 2, platform.SinceBoot(), time.Hour)
 	b.ReportAllocs()
 	for b.Loop() {
 		if !l.holds(2) {

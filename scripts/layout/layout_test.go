@@ -15,8 +15,9 @@ import (
 
 const module = "raftmq"
 
-// everybodys is the package that all others may import. It has RocketMQ's names and rules, so that nobody copies them.
-const everybodys = "commitlog/record"
+// everybodys are the packages that all others may import: RocketMQ's names and rules, so that nobody copies them, and
+// the system calls that differ between operating systems.
+var everybodys = []string{"commitlog/record", "commitlog/platform"}
 
 // mayImport lists, for each package, what of this module its non-test files may import. A trailing
 // /... means everything below.
@@ -140,6 +141,7 @@ var mayImport = map[string][]string{
 	"fsm/audit":              {"fsm", "fsm/command", "fsm/metadata"},
 	"commitlog":              {"commitlog/record", "commitlog/mappedfile"},
 	"commitlog/record":       {},
+	"commitlog/platform":     {},
 	"commitlog/golden":       {},
 	"commitlog/mappedfile":   {},
 	"commitlog/faultfile":    {"commitlog/mappedfile"},
@@ -177,6 +179,7 @@ var owners = map[string][]string{
 	"github.com/apache/rocketmq-client-":  {"jepsen", "scripts/peers"},
 	"github.com/apache/rocketmq-clients/": {"jepsen", "transport/grpc"},
 	"google.golang.org/":                  {"jepsen", "transport/grpc"},
+	"golang.org/x/sys":                    {"commitlog/platform", "cmd/raftmq", "jepsen", "scripts/testkit"},
 	"github.com/chromedp/":                {"jepsen"},
 	"github.com/prometheus/":              {"transport/metrics"},
 	"github.com/spf13/":                   {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
@@ -230,7 +233,7 @@ func checkImport(t *testing.T, file, pkg, imported string) {
 		allowed, known := rule(pkg)
 		if !known {
 			t.Errorf("%s: package %s has no line in the table of packages: which room is it?", file, pkg)
-		} else if inner != everybodys && !allows(allowed, inner) {
+		} else if !slices.Contains(everybodys, inner) && !allows(allowed, inner) {
 			t.Errorf("%s: %s may not import %s, only %v", file, pkg, inner, allowed)
 		}
 		return

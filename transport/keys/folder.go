@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/platform"
 	"raftmq/transport/remoting"
 
 	"go.yaml.in/yaml/v3"
@@ -138,10 +139,10 @@ func readFile(path string, public bool) ([]byte, error) {
 		return nil, fmt.Errorf("%s is no file", path)
 	case st.Size() > maxFile:
 		return nil, fmt.Errorf("%s has %d bytes, at most %d are expected", path, st.Size(), maxFile)
-	case !public && mode&0o007 != 0:
+	case platform.Unix && !public && mode&0o007 != 0:
 		return nil, fmt.Errorf("%s is a secret that every user of this machine can read (mode %04o): chmod o= %s", path,
 			mode, path)
-	case mode&0o002 != 0:
+	case platform.Unix && mode&0o002 != 0:
 		return nil, fmt.Errorf("%s can be changed by every user of this machine (mode %04o): chmod o-w %s", path, mode,
 			path)
 	}

@@ -12,14 +12,13 @@ import (
 	"raftmq/commitlog/consumequeue"
 	"raftmq/commitlog/golden"
 	"raftmq/commitlog/inspect"
+	"raftmq/commitlog/platform"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/metadata"
-
-	"golang.org/x/sys/unix"
 )
 
 const goldenSegment = 65536
@@ -238,7 +237,7 @@ func TestImportRefusals(t *testing.T) {
 			file, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o644)
 			if err == nil {
 				t.Cleanup(func() { file.Close() })
-				err = unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK, Len: 1})
+				_, err = platform.TryLock(file)
 			}
 			if err != nil {
 				t.Fatal(err)

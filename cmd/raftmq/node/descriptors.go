@@ -1,9 +1,8 @@
 package node
 
 import (
-	"syscall"
-
 	"raftmq/commitlog/consumequeue"
+	"raftmq/commitlog/platform"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -25,15 +24,15 @@ func connectionLimit(files uint64, queueFiles int) int {
 // descriptors returns the limit of connections, and says when it is low. Go has raised the soft
 // limit of open files to the hard one.
 func descriptors(logger hclog.Logger) int {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
+	limit, err := platform.OpenFilesLimit()
+	if err != nil {
 		logger.Warn("the limit of open files is not known, so connections are not limited", "error", err)
 		return 0
 	}
-	conns := connectionLimit(l.Cur, consumequeue.DefaultOpenFiles())
+	conns := connectionLimit(limit, consumequeue.DefaultOpenFiles())
 	if conns < manyConns {
 		logger.Warn("the limit of open files is low: raise it to 65536 or more (ulimit -Hn, LimitNOFILE= of the "+
-			"systemd unit)", "open-files", l.Cur,
+			"systemd unit)", "open-files", limit,
 			"queue-files-at-once", consumequeue.DefaultOpenFiles(), "connections-at-once", conns)
 	}
 	return conns

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/platform"
 	"raftmq/fsm/raftnode"
 )
 
@@ -24,7 +25,7 @@ const (
 // isDiskError reports whether err comes from the disk, which may recover.
 func isDiskError(err error) bool {
 	return isFull(err) || isAny(err, raftnode.ErrDisk, mappedfile.ErrFault, syscall.EIO, syscall.EROFS, syscall.ENXIO,
-		syscall.ENODEV, syscall.EUCLEAN)
+		syscall.ENODEV, platform.ErrCorruptFileSystem)
 }
 
 func isFull(err error) bool { return isAny(err, mappedfile.ErrNoSpace, syscall.ENOSPC, syscall.EDQUOT) }

@@ -1,4 +1,6 @@
-package consumequeue
+//go:build !raftmq_portable
+
+package platform
 
 import (
 	"testing"

@@ -1,0 +1,29 @@
+package testkit
+
+import (
+	"fmt"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// SmallDisk mounts a file system of so many MiB at dir until the test ends, or skips the test.
+func SmallDisk(t *testing.T, dir string, mib int) {
+	t.Helper()
+	if err := unix.Mount("raftmq-test", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mib)); err != nil {
+		t.Skipf("no file system of a limited size: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
+			t.Errorf("unmount: %v", err)
+		}
+	})
+}
+
+// CapMemory limits the memory of a running process.
+func CapMemory(t *testing.T, pid int, bytes uint64) {
+	t.Helper()
+	if err := unix.Prlimit(pid, unix.RLIMIT_DATA, &unix.Rlimit{Cur: bytes, Max: bytes}, nil); err != nil {
+		t.Fatal(err)
+	}
+}
