@@ -23,6 +23,14 @@ func TestVersionFlagAndCommandPrintTheSame(t *testing.T) {
 	}
 }
 
+func TestChartHasThisVersion(t *testing.T) {
+	chart, err := os.ReadFile("../../scripts/helm/raftmq/Chart.yaml")
+	want := fmt.Sprintf("\nversion: %s\nappVersion: %[1]s\n", config.Version)
+	if !strings.Contains(string(chart), want) {
+		t.Errorf("Chart.yaml lacks %q: %v", want, err)
+	}
+}
+
 func TestUpgradePageNamesThisVersionAndItsLevel(t *testing.T) {
 	page, err := os.ReadFile("../../docs/upgrade.md")
 	if err != nil {

@@ -1,0 +1,32 @@
+# Values that use every option of the chart. scripts/test-helm lets the API server check the result.
+replicas: 5
+image: {repository: registry.example.com/raftmq, tag: "1.0", pullPolicy: Always, pullSecrets: [registry]}
+settings: {file-reserved-time: 7d, max-index-num: 20000000, forward-writes: false}
+storage: {size: 1.5Ti, className: fast}
+resources: {limits: {memory: 4Gi}}
+external:
+  enabled: true
+  type: LoadBalancer
+  hosts: [a.example.com, b.example.com, c.example.com, 192.0.2.7, "2001:db8::7"]
+  port: 19876
+  sourceRanges: [192.0.2.0/24]
+  trafficPolicy: Local
+  annotations: {external-dns.alpha.kubernetes.io/hostname: $(HOST)}
+security: {secret: keys, tlsSecret: certificate}
+console: {hosts: [console.example.com]}
+monitoring: {serviceMonitor: true, alerts: true, interval: 1m, labels: {release: prometheus}}
+antiAffinity: preferred
+nodeAffinity:
+  requiredDuringSchedulingIgnoredDuringExecution:
+    nodeSelectorTerms: [{matchExpressions: [{key: disk, operator: Exists}]}]
+nodeSelector: {kubernetes.io/os: linux}
+tolerations: [{key: brokers, operator: Exists}]
+topologySpreadConstraints:
+  - {maxSkew: 1, topologyKey: rack, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {tier: data}}}
+priorityClassName: brokers
+podAnnotations: {team: orders}
+podLabels: {tier: data}
+env: [{name: TZ, value: Europe/Berlin}]
+podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
+clusterDomain: example.internal
+fullnameOverride: queue

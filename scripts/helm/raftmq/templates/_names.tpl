@@ -1,0 +1,46 @@
+{{- define "raftmq.name" -}}
+{{- $default := ternary .Release.Name (printf "%s-raftmq" .Release.Name) (contains "raftmq" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $default -}}
+{{- end -}}
+
+{{/* What follows the name of a Service in its host name. */}}
+{{- define "raftmq.domain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end -}}
+
+{{- define "raftmq.selector" -}}
+app.kubernetes.io/name: raftmq
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "raftmq.labels" -}}
+{{ include "raftmq.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+{{- end -}}
+
+{{/* The scheme of the HTTP port. */}}
+{{- define "raftmq.scheme" -}}
+{{- $mode := get .Values.settings "tls-mode" | toString | lower -}}
+{{- if and .Values.security.secret (ne $mode "disabled") }}https{{ else }}http{{ end -}}
+{{- end -}}
+
+{{/* The external host of a pod. It takes (list $ ordinal). */}}
+{{- define "raftmq.externalHost" -}}
+{{- $hosts := (first .).Values.external.hosts -}}
+{{- index $hosts (min (last .) (sub (len $hosts) 1)) -}}
+{{- end -}}
+
+{{/* The external host and port of a pod. It takes (list $ ordinal). */}}
+{{- define "raftmq.externalAddress" -}}
+{{- $external := (first .).Values.external -}}
+{{- $host := include "raftmq.externalHost" . -}}
+{{- if contains ":" $host }}[{{ $host }}]{{ else }}{{ $host }}{{ end }}:
+{{- if eq $external.type "NodePort" }}{{ add $external.firstNodePort (last .) }}{{ else }}{{ $external.port }}{{ end -}}
+{{- end -}}
+
+{{/* The number of replicas before this upgrade. It is 0 for a new release, and for helm template. */}}
+{{- define "raftmq.replicasBefore" -}}
+{{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "raftmq.name" .) | dig "spec" "replicas" 0 -}}
+{{- end -}}
