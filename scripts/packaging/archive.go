@@ -2,10 +2,12 @@ package main
 
 import (
 	"archive/tar"
+	"archive/zip"
 	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,22 +15,66 @@ import (
 	"time"
 )
 
-// archive writes raftmq-VERSION-linux-ARCH.tar.gz, with one folder of that name.
-func (r *release) archive(arch, binary string) error {
-	name := fmt.Sprintf("raftmq-%s-linux-%s", r.version, arch)
-	return r.write(name+".tar.gz", func(f *os.File) error {
-		zip, err := gzip.NewWriterLevel(f, gzip.BestCompression)
-		if err != nil {
-			return err
-		}
-		t := &tree{Writer: tar.NewWriter(zip), time: r.time}
+// archive writes raftmq-VERSION-SYSTEM-ARCH.tar.gz, with one folder of that name.
+func (r *release) archive(system, arch, binary string) error {
+	name := fmt.Sprintf("raftmq-%s-%s-%s", r.version, system, arch)
+	return r.writeTree(name+".tar.gz", func(t *tree) {
 		t.folder(name, 0o755, 0)
 		t.file(name+"/raftmq", binary, 0o755)
 		t.file(name+"/LICENSE", filepath.Join(r.root, "LICENSE"), 0o644)
-		t.file(name+"/raftmq.service", r.file("raftmq.service"), 0o644)
-		t.file(name+"/raftmq.yaml", r.file("raftmq.yaml"), 0o644)
-		t.files(name+"/monitoring", filepath.Join(r.root, "docs", "monitoring"))
-		return errors.Join(t.close(), zip.Close())
+		if system == "linux" {
+			t.file(name+"/raftmq.service", r.file("raftmq.service"), 0o644)
+			t.file(name+"/raftmq.yaml", r.file("raftmq.yaml"), 0o644)
+			t.files(name+"/monitoring", filepath.Join(r.root, "docs", "monitoring"))
+		}
+	})
+}
+
+// windowsArchive writes raftmq-VERSION-windows-ARCH.zip, with one folder of that name.
+func (r *release) windowsArchive(arch, binary string) error {
+	name := fmt.Sprintf("raftmq-%s-windows-%s", r.version, arch)
+	return r.write(name+".zip", func(f *os.File) error {
+		z := zip.NewWriter(f)
+		add := func(file, path string) error {
+			content, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			w, err := z.CreateHeader(&zip.FileHeader{Name: name + "/" + file, Method: zip.Deflate, Modified: r.time})
+			if err == nil {
+				_, err = w.Write(content)
+			}
+			return err
+		}
+		return errors.Join(add("raftmq.exe", binary), add("LICENSE", filepath.Join(r.root, "LICENSE")), z.Close())
+	})
+}
+
+// chart writes the Helm chart as "helm package" does, but with the same bytes each time.
+func (r *release) chart() error {
+	dir := filepath.Join(r.root, "scripts", "helm", "raftmq")
+	return r.writeTree("raftmq-"+r.version+".tgz", func(t *tree) {
+		err := fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+			if err == nil && !d.IsDir() {
+				t.file("raftmq/"+name, filepath.Join(dir, name), 0o644)
+			}
+			return err
+		})
+		t.err = errors.Join(t.err, err)
+		t.file("raftmq/LICENSE", filepath.Join(r.root, "LICENSE"), 0o644)
+	})
+}
+
+// writeTree writes a compressed tar file.
+func (r *release) writeTree(name string, fill func(*tree)) error {
+	return r.write(name, func(f *os.File) error {
+		compressed, err := gzip.NewWriterLevel(f, gzip.BestCompression)
+		if err != nil {
+			return err
+		}
+		t := &tree{Writer: tar.NewWriter(compressed), time: r.time}
+		fill(t)
+		return errors.Join(t.close(), compressed.Close())
 	})
 }
 

@@ -1,8 +1,9 @@
 // Command packaging makes the files of a release from binaries that scripts/release has built: archives, deb and rpm
-// packages, and container images. The same binaries and time give the same bytes.
+// packages, container images and the Helm chart. The same binaries and time give the same bytes.
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -24,19 +25,26 @@ func main() {
 	seconds := flag.Int64("time", 0, "modification time of all files, in seconds since 1970")
 	flag.StringVar(&r.root, "root", "../..", "folder of the source")
 	flag.StringVar(&r.out, "out", "", "folder for the packages")
+	system := flag.String("system", "linux", "operating system of the binary, as Go names it")
 	arch := flag.String("arch", "amd64", "architecture of the binary, as Go names it")
 	binary := flag.String("binary", "", "the raftmq binary")
 	flag.Parse()
 	r.time = time.Unix(*seconds, 0).UTC()
-	if err := r.pack(*arch, *binary); err != nil {
+	if err := r.pack(*system, *arch, *binary); err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
 		os.Exit(1)
 	}
 }
 
-// pack writes all packages for one architecture.
-func (r *release) pack(arch, binary string) error {
-	if err := r.archive(arch, binary); err != nil {
+// pack writes all packages for one system and architecture.
+func (r *release) pack(system, arch, binary string) error {
+	switch system {
+	case "windows":
+		return r.windowsArchive(arch, binary)
+	case "darwin":
+		return r.archive(system, arch, binary)
+	}
+	if err := errors.Join(r.archive(system, arch, binary), r.chart()); err != nil {
 		return err
 	}
 	for _, format := range []string{"deb", "rpm"} {
