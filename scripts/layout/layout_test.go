@@ -164,6 +164,7 @@ var mayImport = map[string][]string{
 	"jepsen/cmd/compare": {"transport/client", "transport/remoting", "commitlog/record", "commitlog/inspect"},
 	"scripts/formats":    {},
 	"scripts/layout":     {},
+	"scripts/typecheck":  {},
 	"scripts/testkit":    {},
 }
 
