@@ -15,12 +15,13 @@ public final class Grpc {
     ClientServiceProvider provider = ClientServiceProvider.loadService();
     ClientConfiguration configuration = ClientConfiguration.newBuilder().setEndpoints(args[1]).build();
     for (String topic : List.of(args[0] + "-plain", args[0] + "-keyed")) {
-      provider.newPushConsumerBuilder().setClientConfiguration(configuration).setConsumerGroup(topic)
+      Traffic.started(provider.newPushConsumerBuilder().setClientConfiguration(configuration).setConsumerGroup(topic)
           .setSubscriptionExpressions(Map.of(topic, FilterExpression.SUB_ALL)).setMessageListener(m -> {
             Traffic.report("received", topic, UTF_8.decode(m.getBody()).toString());
             return ConsumeResult.SUCCESS;
-          }).build();
-      Producer producer = provider.newProducerBuilder().setClientConfiguration(configuration).setTopics(topic).build();
+          })::build);
+      Producer producer =
+          Traffic.started(provider.newProducerBuilder().setClientConfiguration(configuration).setTopics(topic)::build);
       Traffic.start(topic, (body, key) -> {
         MessageBuilder m = provider.newMessageBuilder().setTopic(topic).setBody(body);
         producer.send((topic.endsWith("keyed") ? m.setMessageGroup(key) : m).build());

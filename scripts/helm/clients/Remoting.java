@@ -15,25 +15,36 @@ import org.apache.rocketmq.common.message.Message;
 public final class Remoting {
   public static void main(String[] args) throws Exception {
     for (String topic : List.of(args[0] + "-plain", args[0] + "-keyed")) {
-      DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(topic);
-      consumer.setNamesrvAddr(args[1]);
-      consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
-      consumer.subscribe(topic, "*");
-      consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
-        messages.forEach(m -> Traffic.report("received", topic, new String(m.getBody(), UTF_8)));
-        return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
-      });
-      consumer.start();
+      Traffic.started(() -> consume(topic, args[1]));
       DefaultMQProducer producer = new DefaultMQProducer(topic);
       producer.setNamesrvAddr(args[1]);
       producer.start();
       Traffic.start(topic, (body, key) -> {
         Message m = new Message(topic, body);
-        SendResult r = topic.endsWith("keyed") ? producer.send(m, new SelectMessageQueueByHash(), key) : producer.send(m);
+        SendResult r =
+            topic.endsWith("keyed") ? producer.send(m, new SelectMessageQueueByHash(), key) : producer.send(m);
         if (r.getSendStatus() != SendStatus.SEND_OK) {
           throw new IllegalStateException(r.toString());
         }
       });
     }
+  }
+
+  private static DefaultMQPushConsumer consume(String topic, String nameServers) throws Exception {
+    DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(topic);
+    consumer.setNamesrvAddr(nameServers);
+    consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
+    consumer.subscribe(topic, "*");
+    consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
+      messages.forEach(m -> Traffic.report("received", topic, new String(m.getBody(), UTF_8)));
+      return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+    });
+    try {
+      consumer.start();
+    } catch (Exception e) {
+      consumer.shutdown();
+      throw e;
+    }
+    return consumer;
   }
 }

@@ -1,5 +1,7 @@
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.util.concurrent.Callable;
+
 /** Sends and prints as jepsen/cmd/traffic describes. */
 final class Traffic {
   interface Sender {
@@ -8,6 +10,20 @@ final class Traffic {
 
   static void report(String event, String topic, String message) {
     System.out.println(System.currentTimeMillis() + " " + event + " " + topic + " " + message);
+  }
+
+  /** Starts a client. On a busy machine a new JVM needs longer for its first request than the client waits. */
+  static <T> T started(Callable<T> start) throws Exception {
+    for (int attempt = 1; ; attempt++) {
+      try {
+        return start.call();
+      } catch (Exception e) {
+        if (attempt == 10) {
+          throw e;
+        }
+        System.err.println("the client did not start: " + e);
+      }
+    }
   }
 
   static void start(String topic, Sender sender) {
