@@ -14,7 +14,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -34,10 +33,7 @@ import (
 func TestSmallVolume(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()
-	if err := syscall.Mount("tmpfs", volume, "tmpfs", 0, "size=160m"); err != nil {
-		t.Skipf("no file system of a limited size: %v", err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(volume, syscall.MNT_DETACH) })
+	testkit.SmallDisk(t, volume, 160)
 	port := freePorts(t, 3)
 	args := serverArgs(filepath.Join(volume, "mq", "data"), port, "--bootstrap-expect=1",
 		"--clean-resource-interval=100ms")
