@@ -61,12 +61,20 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
   # how fast is it?
   raftmq bench --create --topic speed --size 1KiB --duration 10s`,
 	}
-	root.Version = readBuildInfo().String()
-	root.SetVersionTemplate("{{.Version}}\n")
-	root.Flags().Bool("version", false, "print the version")
 	commands := slices.Concat(tool.Commands(), accesstool.Commands(), clustertool.Commands(
 		importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 		newClusterRecoverCommand()))
-	return cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(),
+	cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(),
 		security.NewCommand(accesstool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
+	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
+	// of every type, which costs each node about 4 MB of memory.
+	version := root.Flags().Bool("version", false, "print the version")
+	root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if !*version {
+			return cmd.Help()
+		}
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), readBuildInfo())
+		return err
+	}
+	return root
 }
