@@ -172,8 +172,15 @@ func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
 	writeAnswer(w, http.StatusOK, answer)
 }
 
+// maxSignIn bounds the body of a request that needs no token, in bytes.
+const maxSignIn = 16 << 10
+
 // work carries out a request that was admitted, within the limits of time and of requests at once.
 func (c *Console) work(to route, r *request) (any, error) {
+	if to.needs == anybody { // These ask nothing of the cluster. A stranger's unfinished body must not hold up a sign-in.
+		r.Body = http.MaxBytesReader(nil, r.Body, maxSignIn)
+		return to.answer(c, r.Context(), r)
+	}
 	options, working := c.cfg.Options, c.working[to.needs]
 	if user := r.caller.user; user != nil {
 		options.Check = func(cmd *remoting.Command) (*remoting.Command, error) { return guard.Forward(user, cmd) }

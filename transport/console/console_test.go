@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -98,4 +99,21 @@ func TestUnansweredRequests(t *testing.T) {
 			wg.Wait()
 		})
 	}
+}
+
+func TestUnfinishedSignInsHoldUpNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := detached(t, Config{})
+		for range 3 * atOnce {
+			body, sender := io.Pipe()
+			defer sender.Close()
+			r := local("POST", "/v1/session", "{}")
+			r.Body = body
+			go answerTo(c, r)
+		}
+		synctest.Wait()
+		if w := answerTo(c, local("GET", "/v1/session", "")); w.Code != http.StatusOK {
+			t.Errorf("%d %s", w.Code, w.Body)
+		}
+	})
 }
