@@ -57,9 +57,9 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 
 // securedCluster is a cluster whose operator follows the page. /etc/raftmq of each node is a folder of the test.
 type securedCluster struct {
-	t    *testing.T
-	c    *cluster.Cluster
-	env  []string // of the commands
+	t   *testing.T
+	c   *cluster.Cluster
+	env []string // of the commands
 }
 
 // here puts the test's paths and addresses into a text of the page.
