@@ -177,6 +177,7 @@ func namedQueue(m *record.Message) int32 {
 // since, or its transaction has ended.
 func (r *resent) adopt(first *record.Message) bool {
 	if first.QueueOffset < r.s.Tables.QueueFloor(first.Topic, first.QueueID) ||
+		bytes.Equal(first.Topic, timerTopic) && r.s.Tables.Timers().TopicDeleted([]byte(r.topic), first.QueueOffset) ||
 		bytes.Equal(first.Topic, halfTopic) && !r.s.duplicates.share(first.QueueOffset, r.Options.Repeat) {
 		return false
 	}

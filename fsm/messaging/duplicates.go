@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"bytes"
 	"context"
 	"hash/maphash"
 	"maps"
@@ -112,6 +113,10 @@ func (d *duplicates) check(r *resent, key []byte, term uint64) (taken, sure bool
 	d.dropClaimsLocked(indexed)
 	sure = indexed >= d.needed
 	c, claimed := d.claims[hash]
+	if !sure && bytes.Equal(r.Message.Topic, timerTopic) { // Only the index tells whether a first copy was recalled.
+		d.mu.Unlock()
+		return false, false
+	}
 	if claimed && c.phyOffset == notApplied {
 		defer d.mu.Unlock()
 		return d.waitLocked(hash, r), false

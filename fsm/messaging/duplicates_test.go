@@ -321,11 +321,18 @@ func TestCopyThatNobodyWillConsumeDoesNotCount(t *testing.T) {
 		n.sendsAs(retry("T", props, "body"), again)
 	}
 
+	// A recall may also be a timer message that names the key.
+	const timed = "TIMER_DELAY_SEC=600,UNIQ_KEY=t"
+	n.put("T", timed, "body")
+	n.put("T", "TIMER_DELAY_SEC=600,UNIQ_KEY=recall,TIMER_DEL_UNIQKEY=t", "0")
+	n.sendsAs(retry("T", timed, "body"), nil)
+
 	n.put("T", "UNIQ_KEY=k", "body")
 	n.change(command.KindTopicDelete, command.TopicDelete{Topic: "T"})
 	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("T", 4)})
 	n.setWindow("T")
 	n.sendsAs(retry("T", "UNIQ_KEY=k", "body"), nil)
+	n.sendsAs(retry("T", timed, "body"), nil)
 }
 
 func TestWithoutAnIndexSendsAreInDoubt(t *testing.T) {
@@ -333,6 +340,11 @@ func TestWithoutAnIndexSendsAreInDoubt(t *testing.T) {
 	first := n.put("T", "UNIQ_KEY=k", "body")
 	n.sendsAs(retry("T", "UNIQ_KEY=k", "body"), first) // this leader still has the claim
 	n.counted("T", 1, 1)
+
+	const timed = "TIMER_DELAY_SEC=600,UNIQ_KEY=t"
+	_, err := n.recall("T", n.put("T", timed, "body").RecallHandle)
+	is(t, err, nil)
+	n.sendsAs(retry("T", timed, "body"), nil)
 }
 
 // BenchmarkSendWithWindow shows what the check costs a send of 1 KiB that is not a duplicate.

@@ -73,6 +73,7 @@ type Send struct {
 	s       *Service
 	topic   string  // the one that the producer named
 	overdue bool    // its time of delivery has passed, so an earlier try may be stored as a timer message
+	recalls bool    // it recalls a timer message
 	claim   uint64  // the hash under which duplicates knows this send, or 0
 	wait    bool    // Done waits for the flush under SYNC_FLUSH
 	sizes   []int32 // of the records
@@ -154,6 +155,9 @@ func (p sendProposal) Done(entryResult any, i int, err error) {
 	}
 	end := p.place(p.s.StoreHost, result.PhyOffset, result.QueueOffset)
 	p.s.duplicates.settle(p.Send, result.PhyOffset, nil)
+	if p.recalls {
+		p.s.duplicates.recalls.Add(1)
+	}
 	if !p.wait || p.s.Store.Mode() != store.SyncFlush {
 		p.finish(nil)
 		return

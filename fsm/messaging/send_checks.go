@@ -132,7 +132,7 @@ func (m *Send) prepare() error {
 	}
 	props := readSendProperties(msg.Properties)
 	m.wait, m.UniqueKey, m.sizes = props.wait, append(m.UniqueKey[:0], props.unique...), m.sizes[:0]
-	m.RecallHandle, m.overdue = "", false
+	m.RecallHandle, m.overdue, m.recalls = "", false, false
 	if m.Options.Batch {
 		return m.prepareBatch(&props)
 	}

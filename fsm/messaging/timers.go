@@ -66,7 +66,8 @@ func (m *Send) timerDue(text []byte, props *sendProperties) (due int64, err erro
 		return 0, failure(ErrIllegalMessage, "a batch cannot hold a timer message (property %s); send it alone",
 			r.Property)
 	}
-	return due, checkProperties(m.Message.Topic, len(text)+timerRoom)
+	m.recalls = r.Recall
+	return due, checkProperties(m.Message.Topic, len(text)+timerRoom+len(timer.RecalledKey(text, m.Message.Topic)))
 }
 
 // prepareTimer hides the message in the timer queue.

@@ -1,12 +1,14 @@
 package messaging
 
 import (
+	"bytes"
 	"errors"
 	"strconv"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/timer"
 )
 
 // End names a half message and the outcome of its transaction.
@@ -34,6 +36,10 @@ func (s *Service) EndTransaction(req End, done func(error)) {
 		},
 		Applied: func(_ command.Result, err error) {
 			s.duplicates.finishEnd(end.Half)
+			if first := record.View(end.Records); bytes.Equal(first.Topic(), timerTopic) &&
+				len(timer.RecalledKey(first.Properties(), nil)) > 0 {
+				s.duplicates.recalls.Add(1)
+			}
 			if errors.Is(err, metadata.ErrTransactionEnded) {
 				err = nil
 			}

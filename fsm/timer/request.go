@@ -73,6 +73,8 @@ func (r Request) Due(now int64) (due int64, ok bool) {
 func AppendWaiting(dst, props, topic []byte, queueID int32, due int64) []byte {
 	dst = record.AppendPropertiesWithout(dst, props, record.PropertyRealTopic, record.PropertyRealQueueID,
 		record.PropertyTimerOut, record.PropertyTimerEnqueued, record.PropertyTimerDequeued, record.PropertyTimerRolls)
+	// The check for duplicates finds a recall by the key that it names.
+	dst = record.AppendProperty(dst, record.PropertyKeys, RecalledKey(props, topic))
 	return record.AppendRealQueue(appendNumber(dst, record.PropertyTimerOut, due-1), topic, queueID)
 }
 
@@ -118,7 +120,6 @@ func ParseHandle(text string) (h Handle, err error) {
 func (h Handle) RecallProperties(producerGroup string) []byte {
 	props := record.AppendProperty(nil, record.PropertyTimerRecall, h.Topic+"+"+h.UniqueKey)
 	props = record.AppendProperty(props, record.PropertyTags, "_RECALL_TAG_")
-	props = record.AppendProperty(props, record.PropertyKeys, h.UniqueKey) // so that the check for duplicates finds it
 	if record.LegalName(producerGroup) && len(producerGroup) <= maxHandleLen {
 		props = record.AppendProperty(props, record.PropertyProducerGroup, producerGroup)
 	}
