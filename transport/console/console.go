@@ -177,7 +177,8 @@ const maxSignIn = 16 << 10
 
 // work carries out a request that was admitted, within the limits of time and of requests at once.
 func (c *Console) work(to route, r *request) (any, error) {
-	if to.needs == anybody { // These ask nothing of the cluster. A stranger's unfinished body must not hold up a sign-in.
+	if to.needs == anybody {
+		// These ask nothing of the cluster, and a stranger's unfinished body must not hold up a sign-in.
 		r.Body = http.MaxBytesReader(nil, r.Body, maxSignIn)
 		return to.answer(c, r.Context(), r)
 	}
