@@ -208,7 +208,10 @@ func (n *node) untilStopped(ctx context.Context, r running) error {
 	case s := <-n.signals:
 		n.logger.Info("stopping", "signal", s.String())
 		if s == syscall.SIGTERM && n.cfg.DrainOnStop > 0 {
-			n.drain(ctx, r)
+			if cause := n.drain(ctx, r); cause != nil {
+				_, _ = n.shutdown(r, false) // the cause says more than what follows from it
+				return n.ended(&failure{cause: cause})
+			}
 		}
 	case <-ctx.Done():
 		n.logger.Info("stopping", "reason", ctx.Err())
@@ -216,8 +219,9 @@ func (n *node) untilStopped(ctx context.Context, r running) error {
 	return n.stop(r)
 }
 
-// drain lets the replica drain until it is done, its time is up, it fails, or a second signal comes.
-func (n *node) drain(ctx context.Context, r running) {
+// drain lets the replica drain until it is done, its time is up, a second signal comes, or it fails. It returns the
+// cause of a failure.
+func (n *node) drain(ctx context.Context, r running) error {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DrainOnStop)
 	var draining sync.WaitGroup
 	defer draining.Wait()
@@ -229,13 +233,13 @@ func (n *node) drain(ctx context.Context, r running) {
 	for began := time.Now(); ; {
 		select {
 		case <-ctx.Done():
-			return
-		case <-r.Failed():
-			return
+			return nil
+		case cause := <-r.Failed():
+			return cause
 		case s := <-n.signals:
 			if time.Since(began) >= signalRepeat {
 				n.logger.Info("received a second signal, ending the drain", "signal", s.String())
-				return
+				return nil
 			}
 		}
 	}
