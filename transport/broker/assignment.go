@@ -19,6 +19,10 @@ import (
 // queryAssignment tells a consumer which queues it consumes, and whether by pop or pull. Every node answers, and says
 // "not known" where it would refuse another request: after one error, Java clients up to 5.3.1 never ask again.
 func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
+	if err := checkPopSize(cmd); err != nil {
+		answer.Result(r, err)
+		return
+	}
 	var q remoting.AssignmentQuery
 	if err := json.Unmarshal(cmd.Body, &q); err != nil {
 		answer.BadRequest(r, err)

@@ -22,6 +22,9 @@ const (
 	// forwardedPollTime is how long the leader waits for a pop that another node has forwarded. The leader does not see
 	// that client leave, and must not pop for nobody.
 	forwardedPollTime = time.Second
+	// maxPopHeader and maxPopBody bound the requests of POP, which stay in memory while they wait or are repeated.
+	maxPopHeader = 64 << 10
+	maxPopBody   = 1 << 20
 )
 
 func (b *Broker) registerPop(s *transport.Server) {
@@ -52,7 +55,13 @@ type popRequest struct {
 // handlePop serves a request on a goroutine of its own. Every node takes it and holds it through an election: a client
 // that is refused would ask the same node again, every 3 s, until it renews its route.
 func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
-	p := &popRequest{b: b, r: r, cmd: cmd.Clone(), signer: auth.SignerOf(r.Conn)}
+	head := *cmd
+	head.Body = nil // none of these requests has a use for one
+	if err := checkPopSize(&head); err != nil {
+		refusePop(r, err)
+		return
+	}
+	p := &popRequest{b: b, r: r, cmd: head.Clone(), signer: auth.SignerOf(r.Conn)}
 	if err := p.h.Decode(cmd); err != nil {
 		refusePop(r, err)
 		return
@@ -65,6 +74,26 @@ func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
 		b.pops.Add(-1)
 		refusePop(r, b.unavailable(r))
 	}
+}
+
+// headerMemory is about how many bytes the copy of a request's header takes.
+func headerMemory(cmd *remoting.Command) int {
+	const perField = 40
+	n := len(cmd.Remark)
+	for _, f := range cmd.Ext {
+		n += perField + len(f.Key) + len(f.Value)
+	}
+	return n
+}
+
+// checkPopSize refuses a request that is too large to be kept.
+func checkPopSize(cmd *remoting.Command) error {
+	if headerMemory(cmd) <= maxPopHeader && len(cmd.Body) <= maxPopBody {
+		return nil
+	}
+	return answer.Refuse(remoting.ResponseInvalidParameter,
+		"the request is too large: allowed are %d KiB for its header and %d MiB for its body",
+		maxPopHeader>>10, maxPopBody>>20)
 }
 
 // millis converts a request's milliseconds. They are limited to [-1 ms, most].
@@ -83,7 +112,7 @@ func refusePop(r transport.Responder, err error) {
 func (p *popRequest) run() {
 	b := p.b
 	defer b.pops.Add(-1)
-	weight := len(p.h.Expression) + len(p.h.AttemptID) + auth.PopWeight
+	weight := len(p.h.Expression) + len(p.h.AttemptID) + max(headerMemory(p.cmd), auth.PopWeight)
 	if err := b.cfg.Access.Park(p.signer, weight); err != nil {
 		refusePop(p.r, answer.Refuse(remoting.ResponsePollingFull, "%v", err))
 		return

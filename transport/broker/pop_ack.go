@@ -33,13 +33,7 @@ type ackRequest struct {
 
 func (b *Broker) handleAck(r transport.Responder, cmd *remoting.Command) {
 	a := &ackRequest{b: b, r: r, forwarded: leader.Forwarded(cmd)}
-	var err error
-	if cmd.Code == remoting.RequestBatchAckMessage {
-		err = a.batch.Decode(cmd.Body)
-	} else {
-		err = a.h.Decode(cmd)
-	}
-	switch {
+	switch err := a.decode(cmd); {
 	case err != nil:
 		a.finish(nil, err)
 	case b.leader.Leads():
@@ -47,6 +41,26 @@ func (b *Broker) handleAck(r transport.Responder, cmd *remoting.Command) {
 	default:
 		a.finish(nil, &messaging.Error{Reason: messaging.ErrNotLeader})
 	}
+}
+
+// decode reads the request, and refuses one that is too large to be kept through an election.
+func (a *ackRequest) decode(cmd *remoting.Command) error {
+	if err := checkPopSize(cmd); err != nil {
+		return err
+	}
+	if cmd.Code != remoting.RequestBatchAckMessage {
+		return a.h.Decode(cmd)
+	}
+	err := a.batch.Decode(cmd.Body)
+	if err == nil && len(a.batch.Acks) > pop.MaxHandles {
+		return tooManyAcks()
+	}
+	return err
+}
+
+func tooManyAcks() error {
+	return answer.Refuse(remoting.ResponseInvalidParameter, "a request may acknowledge at most %d messages",
+		pop.MaxHandles)
 }
 
 // serve proposes the request and does not wait.
@@ -128,8 +142,7 @@ func batchHandles(acks []remoting.BatchAck) (map[inflight.Subscription][]pop.Han
 		handles := all[name]
 		for h.Offset = range in.Offsets {
 			if count++; count > pop.MaxHandles {
-				return nil, answer.Refuse(remoting.ResponseInvalidParameter,
-					"a request may acknowledge at most %d messages", pop.MaxHandles)
+				return nil, tooManyAcks()
 			}
 			handles = append(handles, h)
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -410,4 +411,40 @@ func TestPopNeedsTheTopicAndTheGroup(t *testing.T) {
 	eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == 1 })
 	n.grant("worker", "Group:g", command.DecisionDeny, "Sub")
 	want(t, <-waiting, remoting.ResponseNoPermission)
+}
+
+func TestPopRequestsThatAreTooLargeAreRefused(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("a")
+	c := n.dial()
+	c.pop(29, "padding", strings.Repeat("x", maxPopHeader))
+	p := c.pop(0, "padding", strings.Repeat("x", maxPopHeader/2))
+	want(t, c.about(ack, p, 0, "consumerGroup", strings.Repeat("g", maxPopHeader)), 29)
+	spaces := strings.Repeat(" ", maxPopBody)
+	many := `{"acks":[` + strings.Repeat(`{"t":"T","r":"0"},`, 1024) + `{"t":"T","r":"0"}]}`
+	want(t, c.call(remoting.RequestBatchAckMessage, []byte(many)), 29)
+	want(t, c.call(remoting.RequestBatchAckMessage, []byte(`{"acks":[]}`+spaces)), 29)
+	want(t, c.call(remoting.RequestQueryAssignment, []byte(`{}`+spaces)), 29)
+}
+
+func TestAWaitingPopDoesNotKeepItsBody(t *testing.T) {
+	const pops, size = 32, 4 << 20
+	n := popNode(t, 1)
+	c, body := n.dial(), make([]byte, size)
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for i := range pops {
+		go func() {
+			_, _ = c.Invoke(t.Context(), request(remoting.RequestPopMessage, body, popFields("pollTime", patient)...))
+		}()
+		eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == i+1 })
+	}
+	eventually(t, "the bodies to be freed", func() bool {
+		return heap()-before < pops*size/2 && n.svc.WaitingReceives("g", "T", -1) == pops
+	})
 }
