@@ -106,6 +106,13 @@ func (c *choice) queue(p inflight.Place, repeat bool) {
 	if ordered && underWay {
 		return
 	}
+	if underWay && c.hasReady(k, r.first) {
+		// A staying message can be taken only while no take is under way, so no further one may follow these.
+		if !c.e.drain(c.s, p) {
+			c.queue(p, repeat)
+		}
+		return
+	}
 	if entries > 0 && !underWay && c.room > 0 {
 		var ready []inflight.Entry
 		attempt := uint64(0)
@@ -127,6 +134,12 @@ func (c *choice) queue(p inflight.Place, repeat bool) {
 	if in.Next != next || len(in.Again) > 0 {
 		c.take.Queues = append(c.take.Queues, in)
 	}
+}
+
+// hasReady reports whether a staying message of a queue may be delivered again.
+func (c *choice) hasReady(k inflight.Key, first int64) bool {
+	ready, _ := c.e.state.Ready(k, first, c.take.Now, 0, 1)
+	return len(ready) > 0
 }
 
 // again adds staying entries. It reports whether it has added all of them.

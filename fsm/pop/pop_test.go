@@ -468,3 +468,27 @@ func TestAnAckOfManyHandlesJudgesEach(t *testing.T) {
 	c.pass(invisible)
 	c.expect("a#2 d#2 f#2")
 }
+
+func TestTakesThatFollowEachOtherDoNotStarveAMessageThatStayed(t *testing.T) {
+	c := withMessages(t, "a b c")
+	c.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("g_T")}) // g has no retry topic
+	c.expect("a", atMost(1))
+	c.pass(invisible)
+	c.expect("a#2", atMost(1), ordered) // it stays when its time is over, without a command
+	c.holdProposals()
+	first := c.later(t.Context(), atMost(1))
+	c.awaitHeld(1)
+	c.clock.Add(invisible.Milliseconds())
+	b, err := c.engine.Peek(request())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b.Release(); len(b.Messages) > 0 {
+		t.Error("a further take would pass the message that is ready")
+	}
+	second := c.later(t.Context(), atMost(1), waiting)
+	c.flush()
+	if got := <-first + " " + <-second; got != "b a#3" {
+		t.Fatalf("received %q", got)
+	}
+}

@@ -182,6 +182,18 @@ func (e *Engine) position(s *subscription, p inflight.Place) (next int64, entrie
 	return a.next, entries + a.entries, true, !a.exclusive
 }
 
+// drain lets no further take of a queue begin until those that are under way are applied, which wakes a receive. It
+// returns false if none is under way any more.
+func (e *Engine) drain(s *subscription, p inflight.Place) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	a := s.ahead[p]
+	if a != nil {
+		a.exclusive = true
+	}
+	return a != nil
+}
+
 // begin notes a take that is about to be proposed; end must follow.
 func (e *Engine) begin(s *subscription, t *inflight.Take, ordered bool) {
 	e.mu.Lock()
