@@ -10,6 +10,10 @@ const (
 	PropertyDLQOriginMessageID = "DLQ_ORIGIN_MESSAGE_ID"
 )
 
+// PropertyFirstTopic is the first topic of a dead letter in a copy whose RETRY_TOPIC names the dead letter topic.
+// Access control reads it. RocketMQ has no such property.
+const PropertyFirstTopic = "RAFTMQ_FIRST_TOPIC"
+
 // PopRetryTopic is the topic in which the messages that a group has popped from a topic are delivered again. The name
 // may be too long for a topic.
 func PopRetryTopic(group, topic string) string { return RetryPrefix + group + "_" + topic }

@@ -1,10 +1,12 @@
 package pop
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -189,8 +191,11 @@ func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry,
 // copyProperties returns the properties of a message's copy. They say where it came from.
 func copyProperties(m *record.Message, topic string, entry inflight.Entry) []byte {
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyRetryTopic, record.PropertyDLQOriginTopic,
-		record.PropertyDLQOriginMessageID)
+		record.PropertyDLQOriginMessageID, record.PropertyFirstTopic)
 	props = record.AppendProperty(props, record.PropertyRetryTopic, topic)
+	if first := firstTopic(m.Properties); strings.HasPrefix(topic, record.DLQPrefix) && len(first) > 0 {
+		props = record.AppendProperty(props, record.PropertyFirstTopic, first) // without room for it there is no copy
+	}
 	add := func(name string, value []byte) {
 		_, has := record.Property(props, name)
 		if !has && len(props)+len(name)+len(value)+2 <= record.MaxPropertiesLen {
@@ -208,4 +213,14 @@ func copyProperties(m *record.Message, topic string, entry inflight.Entry) []byt
 		add(record.PropertyDLQOriginMessageID, id)
 	}
 	return props
+}
+
+// firstTopic returns the topic that a dead letter, or a copy of one, was sent to at first.
+func firstTopic(props []byte) []byte {
+	first, _ := record.Property(props, record.PropertyRetryTopic)
+	if kept, ok := record.Property(props, record.PropertyFirstTopic); ok &&
+		bytes.HasPrefix(first, []byte(record.DLQPrefix)) {
+		return kept
+	}
+	return first
 }

@@ -157,6 +157,8 @@ type Message struct {
 	Topic []byte // in which it is stored
 	Real  []byte // REAL_TOPIC: for which it waits in one of the broker's topics
 	First []byte // RETRY_TOPIC: where a retry or dead letter was sent at first
+	// Origin is record.PropertyFirstTopic: where the message was sent at first if First is a dead letter topic.
+	Origin []byte
 }
 
 // PlaceOf returns where a stored message belongs.
@@ -165,6 +167,7 @@ func PlaceOf(v record.View) Message {
 	if HoldsCopies(m.Topic) {
 		m.Real, _ = record.Property(v.Properties(), record.PropertyRealTopic)
 		m.First, _ = record.Property(v.Properties(), record.PropertyRetryTopic)
+		m.Origin, _ = record.Property(v.Properties(), record.PropertyFirstTopic)
 	}
 	return m
 }
@@ -189,6 +192,13 @@ func (q *Question) Message(m Message, do Action) {
 	}
 	if r.verdict == allowed && ofGroup(place) && len(m.First) > 0 {
 		follow(m.First)
+	}
+	if r.verdict == allowed && bytes.HasPrefix(m.First, dlqPrefix) && len(m.Origin) > 0 {
+		if bytes.HasPrefix(place, retryPrefix) { // the retry of a dead letter needs all that the dead letter needs
+			q.Message(Message{Topic: m.First, First: m.Origin}, do)
+			return
+		}
+		follow(m.Origin)
 	}
 	q.settle(r)
 }

@@ -86,6 +86,20 @@ func (a *Access) MayPull(s *Signer, m Message) error {
 	return q.aboutMessage(pullRequest)
 }
 
+// MayTake is MayPull on the leader, for a user at an address whose signature another node has checked.
+func (a *Access) MayTake(name string, from netip.Addr, m Message) error {
+	if !a.Enforces() {
+		return nil
+	}
+	u, ok := a.user([]byte(name))
+	if !ok || u.disabled {
+		return &Refusal{"access control: user " + name + " is no longer valid"}
+	}
+	q := Question{access: a, user: u, from: from}
+	q.Message(m, Sub)
+	return q.aboutMessage(pullRequest)
+}
+
 // Reaches reports whether a message may be sent to a client that has not asked for it: whether its
 // signer may do something with the message now.
 func (a *Access) Reaches(s *Signer, do Action, m Message) bool {

@@ -75,9 +75,10 @@ var errUnreadable = refuse(http.StatusForbidden, "access control: you have no pe
 // reads reports whether the caller may see a message. Each message that an answer has must pass it.
 func (r *request) reads(m *admin.Message) bool {
 	return r.caller.user == nil || r.caller.user.Reads(auth.Message{
-		Topic: []byte(m.Topic),
-		Real:  []byte(m.Properties[record.PropertyRealTopic]),
-		First: []byte(m.Properties[record.PropertyRetryTopic]),
+		Topic:  []byte(m.Topic),
+		Real:   []byte(m.Properties[record.PropertyRealTopic]),
+		First:  []byte(m.Properties[record.PropertyRetryTopic]),
+		Origin: []byte(m.Properties[record.PropertyFirstTopic]),
 	})
 }
 

@@ -122,7 +122,7 @@ func TestForwardedFormat(t *testing.T) {
 		`{"orderly":true,"deliveries":17}`:                                 &groupInfo{true, 17},
 
 		`{"group":"G","topic":"T","filter":{"sql":true,"expression":"e"},"max":1,"invisible":2,"wait":3,` +
-			`"attemptId":"a"}`: &take{"G", "T", filter{true, "e"}, 1, 2, 3, "a", time.Now()},
+			`"attemptId":"a","user":"u"}`: &take{"G", "T", filter{true, "e"}, 1, 2, 3, "a", "u", time.Now()},
 		`{"group":"G","push":true,"filters":{"T":{}},"clientId":"c","language":9,"user":"u",` +
 			`"limit":1}`: &consumer{"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1},
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +

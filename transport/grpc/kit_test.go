@@ -40,7 +40,7 @@ type node struct {
 }
 
 // newNode returns a node that forwards calls to an address while it does not lead.
-func newNode(t testing.TB, leaderAddr string) *node {
+func newNode(t testing.TB, leaderAddr string, change ...func(*Config, *transport.Config)) *node {
 	t.Helper()
 	n := &node{raft: messagingtest.Open(t, messagingtest.Settings(), store.Config{})}
 	router := leader.New(leader.Config{Raft: n.raft})
@@ -49,19 +49,25 @@ func newNode(t testing.TB, leaderAddr string) *node {
 		Leader: func() (string, string) { return n.raft.State().LeaderID, leaderAddr },
 		Spawn:  router.Spawn,
 	})
-	n.Server = New(Config{
+	cfg := Config{
 		Messaging: n.raft.Service(),
 		Remote:    remote,
 		Clients:   clients.NewRegistry(nil),
 		Draining:  n.draining.Load,
 		Language:  remoting.LanguageOf,
 		Logger:    hclog.New(&hclog.LoggerOptions{Output: testkit.Output(t)}),
-	})
+	}
+	var portConfig transport.Config
+	for _, f := range change {
+		f(&cfg, &portConfig)
+	}
+	n.Server = New(cfg)
+	portConfig.HTTP2 = n.Serve
 	n.raft.Watch(func(s raftnode.State) {
 		router.StateChanged()
 		n.StateChanged(s)
 	})
-	port := transport.NewServer(transport.Config{HTTP2: n.Serve})
+	port := transport.NewServer(portConfig)
 	n.Register(port)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -81,8 +87,8 @@ func newNode(t testing.TB, leaderAddr string) *node {
 }
 
 // newLeader returns a leader with the topic T.
-func newLeader(t testing.TB) *node {
-	n := newNode(t, "")
+func newLeader(t testing.TB, change ...func(*Config, *transport.Config)) *node {
+	n := newNode(t, "", change...)
 	n.raft.Lead(1)
 	n.change(t, command.KindLevel, command.Raise{Level: level})
 	n.topic(t, "T", "")

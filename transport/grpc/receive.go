@@ -47,6 +47,7 @@ type take struct {
 	Invisible time.Duration `json:"invisible"`
 	Wait      time.Duration `json:"wait"`
 	AttemptID string        `json:"attemptId,omitempty"`
+	User      string        `json:"user,omitempty"` // empty if the call needs no permissions
 
 	until time.Time // end of the wait, on the node that has the client
 }
@@ -93,6 +94,7 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 		Invisible: request.InvisibleDuration.AsDuration(),
 		AttemptID: request.GetAttemptId(),
 	}
+	t.User, _ = c.access.User()
 	if t.Group, t.Topic, err = c.consumes(request.Group, request.GetMessageQueue().GetTopic()); err != nil {
 		return nil, err
 	}
@@ -183,8 +185,7 @@ func (c *call) mayReceive(t *take, got taken) error {
 		return nil
 	}
 	for _, d := range got {
-		first, _ := record.Property(d.message.Properties, record.PropertyRetryTopic)
-		if err := c.access.Receives(auth.Message{Topic: []byte(t.Topic), First: first}); err != nil {
+		if err := c.access.Receives(auth.PlaceOf(d.record)); err != nil {
 			return err // they stay invisible, or the same caller would take them again at once
 		}
 	}
@@ -208,7 +209,7 @@ func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Durat
 
 var takeMessages = operation[take, taken]{name: "Receive", waits: true, run: (*Server).take}
 
-func (s *Server) take(ctx context.Context, _ netip.AddrPort, t *take) (*taken, error) {
+func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken, error) {
 	if _, err := s.existingTopic(ctx, t.Topic); err != nil {
 		return nil, err
 	}
@@ -219,6 +220,10 @@ func (s *Server) take(ctx context.Context, _ netip.AddrPort, t *take) (*taken, e
 	group, orderly, err := s.messaging.PopGroup(ctx, t.Group, t.Topic)
 	if err != nil {
 		return nil, err
+	}
+	var may func(record.View) error
+	if t.User != "" && auth.HoldsCopies([]byte(t.Topic)) {
+		may = func(v record.View) error { return s.cfg.Access.MayTake(t.User, from.Addr().Unmap(), auth.PlaceOf(v)) }
 	}
 	batch, err := s.messaging.Receive(ctx, pop.Request{
 		Group:           t.Group,
@@ -232,6 +237,7 @@ func (s *Server) take(ctx context.Context, _ netip.AddrPort, t *take) (*taken, e
 		Ordered:         orderly,
 		AttemptID:       t.AttemptID,
 		Deliveries:      deliveries(group.RetryMaxTimes),
+		May:             may,
 	})
 	if err != nil {
 		return nil, err
