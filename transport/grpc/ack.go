@@ -62,8 +62,8 @@ func (c *call) ack(ctx context.Context, request *pb.AckMessageRequest) (*pb.AckM
 	response := &pb.AckMessageResponse{}
 	for i, entry := range request.Entries {
 		response.Entries = append(response.Entries, &pb.AckMessageResultEntry{
-			MessageId:     entry.MessageId,
-			ReceiptHandle: entry.ReceiptHandle,
+			MessageId:     echoed(entry.MessageId),
+			ReceiptHandle: echoed(entry.ReceiptHandle),
 			Status:        statusOf(errs[i]),
 		})
 	}
@@ -119,7 +119,7 @@ func staleIfGone(err error) error {
 func (c *call) changeInvisible(
 	ctx context.Context, request *pb.ChangeInvisibleDurationRequest,
 ) (*pb.ChangeInvisibleDurationResponse, error) {
-	response := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: request.ReceiptHandle}
+	response := &pb.ChangeInvisibleDurationResponse{ReceiptHandle: echoed(request.ReceiptHandle)}
 	r, err := c.receiptOf(request.Group, request.Topic, request.ReceiptHandle)
 	if err != nil {
 		return response, err

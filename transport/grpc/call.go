@@ -132,7 +132,7 @@ func unary[Q, A any, PQ message[Q], PA message[A]](
 		result := c.statusOf(err)
 		fields := response.ProtoReflect()
 		fields.Set(fields.Descriptor().Fields().ByName("status"), protoreflect.ValueOfMessage(result.ProtoReflect()))
-		return result.Code, c.stream.SendMsg(response)
+		return result.Code, c.answer(response)
 	}
 }
 

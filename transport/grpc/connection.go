@@ -26,6 +26,7 @@ type connection struct {
 	conn       *transport.Conn
 	access     *auth.Calls  // nil without access control
 	incomplete atomic.Int64 // about how many bytes were read that belong to no complete request yet
+	unread     unreadAnswers
 
 	mu       sync.Mutex
 	sessions map[string]*session // guarded by mu: by client id; nil once the connection has ended

@@ -120,9 +120,10 @@ type client struct {
 	leader *node
 }
 
-func (n *node) connect(t testing.TB, leader *node) *client {
-	conn, err := grpcgo.NewClient("passthrough:///"+n.addr, grpcgo.WithTransportCredentials(insecure.NewCredentials()),
+func (n *node) connect(t testing.TB, leader *node, options ...grpcgo.DialOption) *client {
+	options = append(options, grpcgo.WithTransportCredentials(insecure.NewCredentials()),
 		grpcgo.WithNoProxy(), grpcgo.WithDefaultCallOptions(grpcgo.MaxCallRecvMsgSize(64<<20)))
+	conn, err := grpcgo.NewClient("passthrough:///"+n.addr, options...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,12 +13,21 @@ import (
 // defaultGroup is the name that RocketMQ's remoting clients have until the application sets one.
 const defaultGroup = "DEFAULT_CONSUMER"
 
+const (
+	// maxNamespace bounds the namespace of a topic, which answers repeat for each queue and message.
+	maxNamespace = 255
+	// maxEchoed bounds a message id or receipt handle that an answer repeats. Real ones are far shorter.
+	maxEchoed = 512
+)
+
 // topicName returns the name of a topic that clients may use. Namespaces are ignored, as RocketMQ's proxy does.
 func topicName(topic *pb.Resource) (string, error) {
 	switch name := topic.GetName(); {
 	case !record.ValidTopic(name):
 		return "", fail(pb.Code_ILLEGAL_TOPIC, "topic %s: a name has 1 to %d letters, digits, %%, |, _ or -",
 			shown(name), record.MaxTopicLen)
+	case len(topic.GetResourceNamespace()) > maxNamespace:
+		return "", fail(pb.Code_ILLEGAL_TOPIC, "the namespace of topic %s has more than %d bytes", name, maxNamespace)
 	case record.IsSystemTopic(name):
 		return "", fail(pb.Code_ILLEGAL_TOPIC, "topic %s belongs to the broker", name)
 	default:
@@ -69,4 +78,12 @@ func shown(s string) string {
 		return fmt.Sprintf("%q…", s[:most])
 	}
 	return fmt.Sprintf("%q", s)
+}
+
+// echoed cuts a client's text that an answer repeats.
+func echoed(s string) string {
+	if len(s) > maxEchoed {
+		return strings.ToValidUTF8(s[:maxEchoed], "")
+	}
+	return s
 }

@@ -11,11 +11,11 @@ import (
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	grpcgo "google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/encoding"
-	protocodec "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // requestCopies is how many times a request's size counts in the node's memory. It is copied when its pieces are
@@ -41,12 +41,16 @@ func (c *call) read(request proto.Message) (size int, err error) {
 		return 0, err
 	}
 	length := binary.BigEndian.Uint32(header[1:])
+	limit := uint32(maxOtherBytes)
+	if _, ok := request.(*pb.SendMessageRequest); ok {
+		limit = maxRequestBytes
+	}
 	switch {
 	case header[0] != 0:
 		return 0, status.Error(codes.Unimplemented, "gRPC compression is not supported")
-	case length > maxRequestBytes:
-		return 0, status.Errorf(codes.ResourceExhausted, "the request has %d bytes, and the limit is %d", length,
-			maxRequestBytes)
+	case length > limit:
+		c.connection.completed(callWindow)
+		return 0, status.Errorf(codes.ResourceExhausted, "the request has %d bytes, and the limit is %d", length, limit)
 	}
 	if size = int(length); size > transport.LargeRequest {
 		reservation, err := c.reserve(size)
@@ -65,10 +69,59 @@ func (c *call) read(request proto.Message) (size int, err error) {
 	}
 	defer data.Free()
 	c.connection.completed(size)
-	if err := encoding.GetCodecV2(protocodec.Name).Unmarshal(data, request); err != nil {
-		return 0, status.Errorf(codes.Internal, "the request cannot be decoded: %v", err)
+	joined := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer joined.Free()
+	return size, decodeRequest(joined.ReadOnlyData(), request)
+}
+
+// decodeRequest leaves out unknown fields, because answers repeat parts of a request.
+func decodeRequest(encoded []byte, request proto.Message) error {
+	if !new(fieldCount).add(encoded, request.ProtoReflect().Descriptor()) {
+		return status.Errorf(codes.ResourceExhausted, "the request has more than %d fields or %d nested structures",
+			maxFields, maxStructures)
 	}
-	return size, nil
+	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(encoded, request); err != nil {
+		return status.Errorf(codes.Internal, "the request cannot be decoded: %v", err)
+	}
+	return nil
+}
+
+// An empty structure takes two bytes in a request, and about a hundred when it is decoded. A send of 1,024 messages
+// with 128 properties each has about 420,000 fields, and settings with 4,096 topics have about 12,300 structures.
+const (
+	maxFields     = 512 << 10
+	maxStructures = 16 << 10
+)
+
+type fieldCount struct{ fields, structures int }
+
+// add counts the fields of an encoded structure at all depths, and reports whether they are within the limits. It
+// stops at malformed bytes, where decoding fails too.
+func (c *fieldCount) add(b []byte, structure protoreflect.MessageDescriptor) bool {
+	for len(b) > 0 {
+		number, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			break
+		}
+		b = b[n:]
+		if n = protowire.ConsumeFieldValue(number, kind, b); n < 0 {
+			break
+		}
+		if c.fields++; c.fields > maxFields {
+			return false
+		}
+		field := structure.Fields().ByNumber(number)
+		if kind == protowire.BytesType && field != nil && field.Message() != nil {
+			if !field.IsMap() {
+				c.structures++
+			}
+			if nested, _ := protowire.ConsumeBytes(b); c.structures > maxStructures || !c.add(nested, field.Message()) {
+				return false
+			}
+		}
+		b = b[n:]
+	}
+	return true
 }
 
 // reserve waits for the memory of a large request. Each waiting call holds a window of unread bytes, so their number is

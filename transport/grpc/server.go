@@ -25,8 +25,10 @@ import (
 )
 
 const (
-	// maxRequestBytes bounds a request. With its caller it fits a frame to the leader.
+	// maxRequestBytes bounds a send. With its caller it fits a frame to the leader. maxOtherBytes bounds all other
+	// requests, parts of which come back in their answers.
 	maxRequestBytes = 15 << 20
+	maxOtherBytes   = 1 << 20
 	maxHeaderBytes  = 16 << 10
 	// maxCalls is how many calls a connection may have open. A client queues further ones.
 	maxCalls = 4096
@@ -140,6 +142,7 @@ func (s *Server) newGeneration() *generation {
 			grpcgo.StaticConnWindowSize(connectionWindow),
 			grpcgo.NumStreamWorkers(callWorkers),
 			grpcgo.WaitForHandlers(true),
+			grpcgo.ForceServerCodecV2(newAnswerCodec()),
 			grpcgo.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
 				MinTime:             minPingPause,
 				PermitWithoutStream: true,

@@ -41,7 +41,7 @@ func (c *call) telemetry() (pb.Code, error) {
 				Status:  statusOf(nil),
 				Command: &pb.TelemetryCommand_Settings{Settings: answer},
 			}
-			if err := c.stream.SendMsg(command); err != nil {
+			if err := c.answer(command); err != nil {
 				return pb.Code_OK, err
 			}
 		case command := <-q.commands:

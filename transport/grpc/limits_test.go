@@ -1,0 +1,100 @@
+package grpc
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/scripts/testkit"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	grpcgo "google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+func TestAnswersRepeatLittleOfARequest(t *testing.T) {
+	c := atFollower(t)
+	topic := &pb.Resource{Name: "T", ResourceNamespace: "shop"}
+	padded := proto.CloneOf(topic)
+	padded.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, 99, protowire.BytesType),
+		make([]byte, 1000)))
+	route, err := c.QueryRoute(c.ctx, &pb.QueryRouteRequest{Topic: padded})
+	c.expect(pb.Code_OK)(route, err)
+	equal(t, route.MessageQueues[0].Topic, topic)
+	topic.ResourceNamespace = strings.Repeat("n", maxNamespace+1)
+	c.expect(pb.Code_ILLEGAL_TOPIC)(c.QueryRoute(c.ctx, &pb.QueryRouteRequest{Topic: topic}))
+
+	long := strings.Repeat("€", maxEchoed)
+	if r, err := c.ack(long); err != nil || len(r.Entries[0].ReceiptHandle) > maxEchoed {
+		t.Errorf("%v, %v", r, err)
+	}
+	if r, err := c.changeInvisible(long, 0); err != nil || len(r.ReceiptHandle) > maxEchoed {
+		t.Errorf("%v, %v", r, err)
+	}
+	if _, err := c.ack(strings.Repeat("x", maxOtherBytes)); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("a large acknowledgement: %v", err)
+	}
+}
+
+func TestUnreadAnswersAreBounded(t *testing.T) {
+	n := newLeader(t)
+	n.change(t, command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("wide", maxRouteQueues)})
+	c := n.connect(t, n, grpcgo.WithStaticStreamWindowSize(64<<10)) // a window that grows would take whole answers
+	request := &pb.QueryRouteRequest{Topic: named("wide"), Endpoints: &pb.Endpoints{
+		Addresses: slices.Repeat([]*pb.Address{{Host: strings.Repeat("h", maxHost)}}, maxAddresses),
+	}}
+	c.expect(pb.Code_OK)(c.QueryRoute(c.ctx, request))
+	connection := n.openConnections()[0]
+	ask := func(ctx context.Context) {
+		stream, err := c.conn.NewStream(ctx, &grpcgo.StreamDesc{}, "/apache.rocketmq.v2.MessagingService/QueryRoute")
+		if err == nil && stream.SendMsg(request) == nil {
+			_, _ = stream.Header() // it fails once the connection is closed
+		}
+	}
+	ctx, cancel := context.WithCancel(c.ctx)
+	ask(ctx)
+	cancel()
+	testkit.Eventually(t, "answers that were read or cancelled no longer count", func() bool {
+		return connection.unread.bytes.Load() == 0
+	})
+	for range maxUnread/(maxRouteQueues*maxAddresses*maxHost) + 2 {
+		ask(c.ctx)
+	}
+	testkit.Eventually(t, "the connection is closed", func() bool {
+		return !slices.Contains(n.openConnections(), connection)
+	})
+}
+
+func TestFieldsAreCountedBeforeDecoding(t *testing.T) {
+	full := newMessage("body", func(m *pb.Message, _ *pb.SystemProperties) {
+		m.UserProperties = map[string]string{}
+		for i := range 128 {
+			m.UserProperties[strconv.Itoa(i)] = "value"
+		}
+	})
+	keys := newMessage("body", func(_ *pb.Message, s *pb.SystemProperties) { s.Keys = make([]string, maxFields) })
+	encode := func(messages ...*pb.Message) []byte {
+		return appendPayload(nil, &pb.SendMessageRequest{Messages: messages})
+	}
+	for name, c := range map[string]struct {
+		encoded []byte
+		want    codes.Code
+	}{
+		"largest send":   {bytes.Repeat(encode(full), maxSendMessages), codes.OK},
+		"empty messages": {bytes.Repeat(encode(&pb.Message{}), maxStructures+1), codes.ResourceExhausted},
+		"empty keys":     {encode(keys), codes.ResourceExhausted},
+		"cut":            {encode(full)[:20], codes.Internal},
+	} {
+		if err := decodeRequest(c.encoded, &pb.SendMessageRequest{}); status.Code(err) != c.want {
+			t.Errorf("%s: %v, want %s", name, err, c.want)
+		}
+	}
+}
