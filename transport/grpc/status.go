@@ -63,6 +63,7 @@ var codesOf = []struct {
 	{messaging.ErrNotWriteable, pb.Code_HA_NOT_AVAILABLE},
 	{leader.ErrNoLeader, pb.Code_HA_NOT_AVAILABLE},
 	{leader.ErrOverloaded, pb.Code_TOO_MANY_REQUESTS},
+	{leader.ErrTooLarge, pb.Code_PAYLOAD_TOO_LARGE},
 	{auth.ErrCatchingUp, pb.Code_HA_NOT_AVAILABLE},
 	{transport.ErrConnClosed, pb.Code_HA_NOT_AVAILABLE},
 }

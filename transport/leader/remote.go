@@ -23,12 +23,16 @@ const (
 	maxForwarded = 8000
 	// maxServed bounds the forwarded calls that a leader runs at once.
 	maxServed = 64 << 10
+	// maxCallBytes leaves room in a frame for its header. The leader closes a connection that sends a larger frame, and
+	// with it the calls of all other clients.
+	maxCallBytes = remoting.MaxFrameSize - 64<<10
 )
 
 // Errors of Remote.Do, beside ErrNoLeader.
 var (
 	ErrOverloaded     = errors.New("too many calls are on their way to the leader; retry in a moment")
 	ErrEarlierRelease = errors.New("the leader runs a release that does not take forwarded calls")
+	ErrTooLarge       = errors.New("the call is too large to be forwarded to the leader")
 )
 
 // Call is a call that only the leader can answer.
@@ -86,7 +90,7 @@ func (r *Remote) Do(ctx context.Context, call *Call) (answer []byte, err error) 
 		if s.Role != raftnode.Leader && s.LeaderID != "" {
 			resp, err := r.forward(ctx, call)
 			switch {
-			case errors.Is(err, ErrOverloaded):
+			case errors.Is(err, ErrOverloaded), errors.Is(err, ErrTooLarge):
 				return nil, err
 			case err == nil && resp.Code != remoting.ResponseServiceNotAvailable:
 				return answerOf(resp)
@@ -137,7 +141,10 @@ func (r *Remote) forward(ctx context.Context, call *Call) (*remoting.Command, er
 		link.calls.Add(-1)
 		return nil, ErrOverloaded
 	}
-	cmd.Body = call.Request()
+	if cmd.Body = call.Request(); len(cmd.Body) > maxCallBytes {
+		link.calls.Add(-1)
+		return nil, ErrTooLarge
+	}
 	done, changed := make(chan outcome, 1), r.router.changed()
 	if !link.Send(cmd, func(resp *remoting.Command, err error) {
 		if link.calls.Add(-1); err == nil {

@@ -137,3 +137,16 @@ func TestRemoteRecognizesALeaderOfAnEarlierRelease(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+func TestRemoteRefusesACallThatFitsNoFrame(t *testing.T) {
+	n := newRemoteNode(t, election, nil)
+	n.follow(newRemoteNode(t, leads, func(context.Context, string, []byte) ([]byte, bool, error) {
+		return nil, true, nil
+	}))
+	for size, want := range map[int]error{maxCallBytes: nil, maxCallBytes + 1: ErrTooLarge} {
+		_, err := n.Do(t.Context(), &Call{Name: "Join", Request: func() []byte { return make([]byte, size) }})
+		if !errors.Is(err, want) {
+			t.Errorf("%d bytes: %v, want %v", size, err, want)
+		}
+	}
+}
