@@ -21,12 +21,13 @@ const (
 // connection is a client's connection as the gRPC library reads and writes it.
 type connection struct {
 	net.Conn
-	server     *Server
-	generation *generation
-	conn       *transport.Conn
-	access     *auth.Calls  // nil without access control
-	incomplete atomic.Int64 // about how many bytes were read that belong to no complete request yet
-	unread     unreadAnswers
+	server      *Server
+	generation  *generation
+	conn        *transport.Conn
+	access      *auth.Calls  // nil without access control
+	incomplete  atomic.Int64 // about how many bytes were read that belong to no complete request yet
+	unread      unreadAnswers
+	filterBytes atomic.Int64 // of the consumers of all sessions
 
 	mu       sync.Mutex
 	sessions map[string]*session // guarded by mu: by client id; nil once the connection has ended

@@ -25,12 +25,13 @@ func filterOf(e *pb.FilterExpression) (filter, error) {
 	switch {
 	case e.GetType() < 0 || e.GetType() > pb.FilterType_SQL:
 		return f, fail(pb.Code_ILLEGAL_FILTER_EXPRESSION, "the filter's type is %s, allowed are TAG and SQL", e.Type)
-	case len(f.Expression) > maxExpression:
-		return f, fail(pb.Code_ILLEGAL_FILTER_EXPRESSION, "the filter has %d bytes, allowed are %d", len(f.Expression),
-			maxExpression)
+	case len(e.GetExpression()) > maxExpression:
+		return f, fail(pb.Code_ILLEGAL_FILTER_EXPRESSION, "the filter has %d bytes, allowed are %d",
+			len(e.Expression), maxExpression)
 	case f.Expression == "" || f.Expression == "*":
 		return filter{}, nil
 	}
+	f.Expression = strings.Clone(f.Expression)
 	return f, nil
 }
 

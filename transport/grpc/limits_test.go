@@ -15,6 +15,7 @@ import (
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	grpcgo "google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -96,5 +97,44 @@ func TestFieldsAreCountedBeforeDecoding(t *testing.T) {
 		if err := decodeRequest(c.encoded, &pb.SendMessageRequest{}); status.Code(err) != c.want {
 			t.Errorf("%s: %v, want %s", name, err, c.want)
 		}
+	}
+}
+
+func TestFiltersOfAConnectionAreBounded(t *testing.T) {
+	c := atFollower(t)
+	subscribe := func(kind pb.FilterType, expression string) error {
+		settings := consumerSettings("T", 0)
+		entry := settings.GetSubscription().Subscriptions[0]
+		entry.Expression = &pb.FilterExpression{Type: kind, Expression: expression}
+		_, _, err := c.settings(settings)
+		return err
+	}
+	if err := subscribe(pb.FilterType_TAG, "kept"); err != nil {
+		t.Fatal(err)
+	}
+	s := c.node.sessions()[0]
+	for _, wrong := range []string{"name =", "a = 1" + strings.Repeat(" ", maxExpression)} {
+		if err := subscribe(pb.FilterType_SQL, wrong); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("%s: %v", shown(wrong), err)
+		}
+		c.expect(pb.Code_ILLEGAL_FILTER_EXPRESSION)(c.tryReceive(func(r *pb.ReceiveMessageRequest) {
+			r.FilterExpression = &pb.FilterExpression{Type: pb.FilterType_SQL, Expression: wrong}
+		}))
+		if known, _ := s.asConsumer(); known.Filters["T"].Expression != "kept" {
+			t.Errorf("after a refusal the session has %s", shown(known.Filters["T"].Expression))
+		}
+	}
+	long := strings.Repeat("t", maxExpression-filterOverhead-len("T"))
+	var last context.Context
+	for i := 1; i <= maxFilterBytes/maxExpression; i++ { // the first client leaves no room for the last one
+		last, c.ctx = c.ctx, grpcmetadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", nextID())
+		err := subscribe(pb.FilterType_TAG, long)
+		if (status.Code(err) == codes.ResourceExhausted) != (i == maxFilterBytes/maxExpression) {
+			t.Fatalf("client %d: %v", i, err)
+		}
+	}
+	c.expect(pb.Code_OK)(c.NotifyClientTermination(last, &pb.NotifyClientTerminationRequest{}))
+	if err := subscribe(pb.FilterType_TAG, long); err != nil {
+		t.Errorf("after a client has left: %v", err)
 	}
 }

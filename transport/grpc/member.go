@@ -25,6 +25,10 @@ const (
 	announceTime = time.Second
 	// announcers is how many consumers are announced to a new leader at once.
 	announcers = 16
+	// maxFilterBytes bounds the subscriptions of all clients on one connection. Each counts with its topic, its
+	// expression and filterOverhead.
+	maxFilterBytes = 8 << 20
+	filterOverhead = 64
 )
 
 // consumer is a member of a group, as the leader is told about it.
@@ -39,6 +43,13 @@ type consumer struct {
 }
 
 func (c *consumer) topics() []string { return slices.Sorted(maps.Keys(c.Filters)) }
+
+func (c *consumer) filterBytes() (n int64) {
+	for topic, f := range c.Filters {
+		n += int64(len(topic) + len(f.Expression) + filterOverhead)
+	}
+	return n
+}
 
 // groupInfo is what a consumer must know about its group.
 type groupInfo struct {
@@ -64,29 +75,62 @@ func (c *call) subscriptions(group string, entries []*pb.SubscriptionEntry) (map
 	return filters, c.access.Subscribes(group, slices.Collect(maps.Keys(filters))...)
 }
 
-// subscribes notes all subscriptions of a consumer.
-func (s *session) subscribes(group string, push bool, filters map[string]filter) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.consumer = consumer{Group: group, Push: push, Filters: filters}
-}
-
-// receives notes the subscription that a receive shows, and reports whether it is new. After a change of node, some
-// clients send their settings only minutes later, and others never.
-func (s *session) receives(group, topic string, push bool, f filter) (isNew bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.consumer.Group != group {
-		s.consumer = consumer{Group: group, Push: push}
+// setConsumer replaces the subscriptions, and reports whether the connection has room for them. The caller holds mu.
+func (s *session) setConsumer(c consumer) bool {
+	if s.left {
+		c.Filters = nil // nothing would give their room back
 	}
-	known, ok := s.consumer.Filters[topic]
-	if ok && known == f || !ok && len(s.consumer.Filters) >= maxTopics {
+	more := c.filterBytes() - s.consumer.filterBytes()
+	if s.connection.filterBytes.Add(more) > maxFilterBytes && more > 0 {
+		s.connection.filterBytes.Add(-more)
 		return false
 	}
-	filters := map[string]filter{}
-	maps.Copy(filters, s.consumer.Filters)
-	filters[topic], s.consumer.Filters = f, filters
+	s.consumer = c
+	s.changes++
 	return true
+}
+
+// tryConsumer is setConsumer for subscriptions that the leader may still refuse. It returns nil if there is no room,
+// and otherwise a function that restores the earlier ones unless there are newer ones. The caller holds mu.
+func (s *session) tryConsumer(c consumer) (undo func()) {
+	earlier := s.consumer
+	if !s.setConsumer(c) {
+		return nil
+	}
+	change := s.changes
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.changes == change && !s.setConsumer(earlier) {
+			s.setConsumer(consumer{})
+		}
+	}
+}
+
+// subscribes notes all subscriptions of a consumer; see tryConsumer.
+func (s *session) subscribes(group string, push bool, filters map[string]filter) (undo func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tryConsumer(consumer{Group: group, Push: push, Filters: filters})
+}
+
+// receives notes the subscription that a receive shows; see tryConsumer. It also returns nil if that is not new. After
+// a change of node, some clients send their settings only minutes later, and others never.
+func (s *session) receives(group, topic string, push bool, f filter) (undo func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.consumer
+	if c.Group != group {
+		c = consumer{Group: group, Push: push}
+	}
+	known, ok := c.Filters[topic]
+	if ok && known == f || !ok && len(c.Filters) >= maxTopics {
+		return nil
+	}
+	filters := map[string]filter{}
+	maps.Copy(filters, c.Filters)
+	filters[topic], c.Filters = f, filters
+	return s.tryConsumer(c)
 }
 
 // asConsumer returns the client as a member of its group; false if none is known.
@@ -104,13 +148,16 @@ func (s *session) join(ctx context.Context) (*groupInfo, error) {
 	return joinGroup.ask(ctx, s.connection.server, s.RemoteAddr(), c)
 }
 
-// announce is join for callers that can do without the result.
-func (s *session) announce(ctx context.Context) {
+// announce is join for callers that can do without the result. It reports whether the consumer was refused, as opposed
+// to accepted or not answered in time.
+func (s *session) announce(ctx context.Context) (refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
-	if _, err := s.join(ctx); err != nil {
+	_, err := s.join(ctx)
+	if err != nil {
 		s.connection.server.logger.Debug("could not announce a consumer", "client", s.clientID, "error", err)
 	}
+	return err != nil && ctx.Err() == nil
 }
 
 // announceAll tells a new leader about the consumers of this node.

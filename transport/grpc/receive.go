@@ -156,8 +156,8 @@ func (c *call) take(t *take, renew bool) (*taken, error) {
 	defer cancel()
 	leaving := c.connection.generation.leaving
 	defer context.AfterFunc(leaving, cancel)()
-	if c.session.receives(t.Group, t.Topic, renew, t.Filter) {
-		c.session.announce(ctx)
+	if undo := c.session.receives(t.Group, t.Topic, renew, t.Filter); undo != nil && c.session.announce(ctx) {
+		undo()
 	}
 	got, err := takeMessages.ask(ctx, c.server, c.from(), t)
 	switch {

@@ -48,7 +48,8 @@ type session struct {
 	limit    int // see clients.Client
 	commands *commandQueue
 	topics   map[string]struct{} // of a producer
-	consumer consumer
+	consumer consumer            // changed only by setConsumer
+	changes  uint64              // of consumer
 	held     map[heldKey]*heldMessage
 	left     bool
 }
@@ -154,6 +155,7 @@ func (s *session) reachable() bool {
 func (s *session) leave(ctx context.Context) {
 	s.mu.Lock()
 	s.left = true
+	s.setConsumer(s.consumer) // which drops its filters
 	s.mu.Unlock()
 	s.registerProducer()
 	if c, ok := s.asConsumer(); ok {

@@ -162,11 +162,16 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	if err != nil {
 		return err
 	}
-	c.session.subscribes(group, settings.GetClientType() == pb.ClientType_PUSH_CONSUMER, subscriptions)
+	undo := c.session.subscribes(group, settings.GetClientType() == pb.ClientType_PUSH_CONSUMER, subscriptions)
+	if undo == nil {
+		return fail(pb.Code_TOO_MANY_REQUESTS, "the subscriptions on this connection would have more than %d MiB",
+			maxFilterBytes>>20)
+	}
 	ctx, cancel := holding(c.stream.Context())
 	defer cancel()
 	info, err := c.session.join(ctx)
 	if err != nil {
+		undo()
 		return err
 	}
 	subscription.Fifo = proto.Bool(info.Orderly)
