@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
@@ -32,7 +33,8 @@ func newSecured(t *testing.T) *secured {
 		t.Fatal(err)
 	}
 	s.leader = newLeader(t, func(cfg *Config, _ *transport.Config) {
-		if s.access, err = auth.New(auth.Config{Mode: auth.Enforcing, Key: key, Tables: cfg.Messaging.Tables}); err != nil {
+		s.access, err = auth.New(auth.Config{Mode: auth.Enforcing, Key: key, Tables: cfg.Messaging.Tables})
+		if err != nil {
 			t.Fatal(err)
 		}
 		cfg.Access = s.access
@@ -90,4 +92,27 @@ func TestDeadLetterNeedsItsFirstTopic(t *testing.T) {
 		}
 		s.leader.raft.Clock.Add(int64(2 * time.Hour))
 	}
+}
+
+func TestConsumerWithoutPermissionLosesItsMessagesAndItsPlace(t *testing.T) {
+	s := newSecured(t)
+	c := s.user("leaver", "Group:G", "Topic:T")
+	s.leader.connect(t, s.leader).send(newMessage("held"))
+	c.receive(1, func(r *pb.ReceiveMessageRequest) { r.AutoRenew = true })
+	for want, resources := range [][]string{{"Group:G"}, {"Group:G", "Topic:T"}} {
+		s.grant("leaver", resources...)
+		s.leader.StateChanged(raftnode.State{}) // it forgets its consumers, as in an election
+		s.follower.announceAll(t.Context())
+		if got := len(s.leader.cfg.Clients.Members("G")); got != want {
+			t.Errorf("with %v the group has %d members, want %d", resources, got, want)
+		}
+	}
+	s.grant("leaver", "Group:G")
+	s.leader.raft.Clock.Add(int64(lease / 2))
+	s.follower.renew(t.Context(), time.Now().Add(renewAfter))
+	if held := s.follower.sessions()[0].due(time.Now(), time.Now().Add(time.Hour)); len(held) > 0 {
+		t.Errorf("the node still renews %v", held)
+	}
+	s.leader.raft.Clock.Add(int64(lease / 2))
+	s.user("next", "Group:G", "Topic:T").receive(1)
 }

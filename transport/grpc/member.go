@@ -142,6 +142,18 @@ func (s *session) asConsumer() (*consumer, bool) {
 	return &c, c.Group != ""
 }
 
+// stillConsumes reports whether the client's user has the permissions for its subscriptions now.
+func (s *session) stillConsumes(group string, topics ...string) bool {
+	access, signer := s.connection.server.cfg.Access, s.Signer()
+	if len(topics) == 0 {
+		c, _ := s.asConsumer()
+		return access.Consumes(c.User, s.RemoteAddr().Addr().Unmap(), group, nil)
+	}
+	return !slices.ContainsFunc(topics, func(topic string) bool {
+		return access.StillPulls(signer, []byte(group), []byte(topic)) != nil
+	})
+}
+
 // join tells the leader about the consumer.
 func (s *session) join(ctx context.Context) (*groupInfo, error) {
 	c, _ := s.asConsumer()
@@ -165,7 +177,7 @@ func (s *Server) announceAll(ctx context.Context) {
 	var all errgroup.Group
 	all.SetLimit(announcers)
 	for _, one := range s.sessions() {
-		if _, ok := one.asConsumer(); ok {
+		if c, ok := one.asConsumer(); ok && one.stillConsumes(c.Group, c.topics()...) {
 			all.Go(func() error {
 				one.announce(ctx)
 				return nil

@@ -135,6 +135,12 @@ func (s *Server) renew(ctx context.Context, now time.Time) {
 	all.SetLimit(announcers)
 	for _, one := range s.sessions() {
 		due := one.due(now, now.Add(-renewAfter))
+		for key, handles := range due {
+			if !one.stillConsumes(key.group, key.topic) {
+				one.drop(key.group, key.topic, handles)
+				delete(due, key)
+			}
+		}
 		if len(due) > 0 && now.Sub(time.Unix(0, one.heardAt.Load())) <= maxSilence {
 			all.Go(func() error {
 				one.extend(ctx, now, due, lease)
