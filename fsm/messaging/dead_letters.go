@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"context"
+	"strconv"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -92,7 +93,7 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 		MaxBytes: maxResendBytes,
 	}, &found)
 	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
-		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyFirstPopTime,
+		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID,
 	}, renewedProperties...)
 	popped := ""
 	for v := range Records(&found) {
@@ -109,6 +110,10 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 			break // the next call takes it
 		}
 		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
+		if popped != "" { // a receive accepts only copies that have this property
+			now := strconv.FormatInt(s.Now().UnixMilli(), 10)
+			m.Properties = record.AppendProperty(m.Properties, record.PropertyFirstPopTime, now)
+		}
 		m.Topic, m.QueueID, m.ReconsumeTimes = retryTopic, queueID, 0
 		m.StoreHost, m.PreparedTransactionOffset = s.StoreHost, 0
 		if !s.Fits(&m, 0) {

@@ -67,9 +67,9 @@ func (s *Service) storeCopy(m *record.Message, retryTopic int, origin, group str
 	return nil
 }
 
-// renewedProperties are those that each retry sets anew.
+// renewedProperties are those that a retry does not inherit. The time of the first pop marks the retries of POP.
 var renewedProperties = []string{record.PropertyWait, record.PropertyDelay, record.PropertyRealTopic,
-	record.PropertyRealQueueID}
+	record.PropertyRealQueueID, record.PropertyFirstPopTime}
 
 // toRetry turns a stored message into the copy that waits for its next delivery. If an earlier release left no room for
 // the retry topic's name among its properties, the copy goes to that topic at once.

@@ -212,9 +212,20 @@ func (c *choice) fresh(r *reader, in *inflight.Taken, ordered bool, blocked map[
 	}
 }
 
-// isForeign reports whether a record of the retry topic belongs to another subscription with the same retry topic:
-// group a_b in topic c shares it with group a in topic b_c.
+// isPopRetry reports whether POP has stored a record in a retry topic. That topic may also belong to a group that
+// pulls, whose retries have no time of a first pop, or have waited for this topic.
+func isPopRetry(props []byte, retryTopic string) bool {
+	_, popped := record.Property(props, record.PropertyFirstPopTime)
+	waitedFor, _ := record.Property(props, record.PropertyRealTopic)
+	return popped && string(waitedFor) != retryTopic
+}
+
+// isForeign reports whether a record of the retry topic belongs to somebody else with the same retry topic: group a_b
+// in topic c shares it with group a in topic b_c, and with a group a_b_c that pulls.
 func (s *subscription) isForeign(props []byte) bool {
+	if !isPopRetry(props, s.retryTopic) {
+		return true
+	}
 	origin, _ := record.Property(props, record.PropertyRetryTopic)
 	rest, ends := bytes.CutSuffix([]byte(s.retryTopic), origin)
 	return ends && string(origin) != s.Topic && bytes.HasSuffix(rest, []byte("_"))

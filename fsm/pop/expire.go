@@ -179,6 +179,9 @@ func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry,
 		return inflight.Lost, nil
 	}
 	m.Properties = copyProperties(&m, x.Topic, entry)
+	if to == record.PopRetryTopic(x.Group, x.Topic) && !isPopRetry(m.Properties, to) {
+		return inflight.Kept, nil // no receive would accept the copy
+	}
 	m.ReconsumeTimes = attemptOf(got.Buffers[0], entry.Count-1)
 	m.Topic, m.QueueID, m.StoreHost, m.PreparedTransactionOffset = []byte(to), 0, e.cfg.StoreHost, 0
 	if len(m.Properties) > record.MaxPropertiesLen || int64(m.Size()+record.BlankMinSize) > r.store.SegmentSize() {

@@ -492,3 +492,31 @@ func TestTakesThatFollowEachOtherDoNotStarveAMessageThatStayed(t *testing.T) {
 		t.Fatalf("received %q", got)
 	}
 }
+
+func TestTheRetriesOfAGroupThatPullsAreNotPopped(t *testing.T) {
+	const retries, first, popTime = "%RETRY%g_T", record.PropertyRetryTopic, record.PropertyFirstPopTime
+	c := withMessages(t, "a")
+	c.expect("a")
+	c.pass(invisible)
+	c.send(retries, 0, "resent", first, "T")
+	c.send(retries, 0, "secret", first, "other", record.PropertyRealTopic, retries)
+	c.send(retries, 0, "sent-by-client", first, "T", popTime, "1", record.PropertyRealTopic, retries)
+	c.send(retries, 0, "imported", popTime, "1")
+	c.expect("a#2 imported")
+}
+
+func TestAMessageWhoseCopyWouldLookForeignStays(t *testing.T) {
+	c := newCluster(t)
+	c.topic("T", 1)
+	c.send("T", 0, "a", record.PropertyRealTopic, "%RETRY%g_T")
+	c.send("T", 0, "b", "full", strings.Repeat("x", record.MaxPropertiesLen-30))
+	c.send("T", 0, "c", record.PropertyRealTopic, "T")
+	c.expect("a b c")
+	c.pass(invisible)
+	if copies := c.stored("%RETRY%g_T").String(); copies != "c" {
+		t.Fatalf("the copies are %q", copies)
+	}
+	if got, err := c.receive(t.Context()); err != nil || len(got) != 3 {
+		t.Fatalf("received %q (error %v)", got, err)
+	}
+}

@@ -448,3 +448,23 @@ func TestAWaitingPopDoesNotKeepItsBody(t *testing.T) {
 		return heap()-before < pops*size/2 && n.svc.WaitingReceives("g", "T", -1) == pops
 	})
 }
+
+func TestAPopGetsItsResentDeadLettersButNoRetriesOfAnotherGroup(t *testing.T) {
+	n := popNode(t, 1)
+	g := command.DefaultGroup("g")
+	g.RetryMaxTimes = 1
+	must(n.tables.PutGroup(command.GroupPut{Group: g}))
+	n.sendLetters("a")
+	c := n.dial()
+	c.pop(0, "invisibleTime", "1")
+	n.waitReadable("%DLQ%g", 0, 1)
+	if _, err := n.resend(1, 1); err != nil {
+		t.Fatal(err)
+	}
+	if got := c.pop(0, "pollTime", patient); got.bodies != "a" {
+		t.Fatalf("popped %+v", got)
+	}
+	want(t, c.send("%RETRY%g_T", 0, "RETRY_TOPIC\x01T", []byte("b")), 0)
+	n.waitReadable("%RETRY%g_T", 0, 2)
+	c.pop(remoting.ResponsePollingTimeout)
+}
