@@ -308,3 +308,13 @@ func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	}
 	return s.Change(ctx, command.KindPopMode, m)
 }
+
+// WaitingPopRetries is how many messages wait in a subscription's retry topic of POP. Only a receive gets them.
+func (s *Service) WaitingPopRetries(name inflight.Subscription) int64 {
+	k := inflight.Key{Subscription: name, Place: inflight.Place{Retry: true}}
+	next, _ := s.Tables.Pop.Next(k)
+	if next == inflight.NoOffset {
+		return 0
+	}
+	return s.Span(k.Stored(), k.QueueID).Lag(next)
+}

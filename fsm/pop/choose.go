@@ -253,6 +253,9 @@ func (c *choice) add(p inflight.Place, v record.View, earlier int32) (flags infl
 	if c.req.Deliveries > 0 && m.Attempt >= c.req.Deliveries {
 		flags = inflight.Last
 	}
+	if c.req.FollowsMode {
+		flags |= inflight.FollowsMode
+	}
 	return flags, true
 }
 

@@ -99,15 +99,18 @@ func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) 
 // expire moves the first entries that have the same destination, and waits until that is applied.
 func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries []inflight.Entry, early bool) error {
 	x := inflight.Expire{Head: inflight.Head{Subscription: k.Subscription, Now: now}, Place: k.Place, Early: early}
-	dead := entries[0].Flags&inflight.Last != 0
+	const destination = inflight.Last | inflight.FollowsMode
+	flags := entries[0].Flags & destination
 	to, counter := e.RetryTopic(k.Subscription), &e.retried
-	if dead {
+	if flags&inflight.Last != 0 {
 		to, counter = record.DLQPrefix+k.Group, &e.deadLetters
+	} else if flags&inflight.FollowsMode != 0 && e.pullsRetries(k.Subscription) {
+		to = record.RetryPrefix + k.Group
 	}
 	r := e.reader(k)
 	var fates [inflight.Kept + 1]uint64
 	for _, entry := range entries {
-		if (entry.Flags&inflight.Last != 0) != dead {
+		if entry.Flags&destination != flags {
 			continue
 		}
 		fate, err := e.appendCopy(&x, &r, entry, to)
@@ -147,6 +150,13 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 	return nil
 }
 
+// pullsRetries reports whether a subscription was told to pull, and its group takes messages for a retry.
+func (e *Engine) pullsRetries(s inflight.Subscription) bool {
+	mode, set := e.state.Mode(s)
+	g, known := e.cfg.Tables.Group(s.Group)
+	return set && !mode.Pop && (!known || g.RetryQueueNums > 0)
+}
+
 // RetryTopic is where a subscription's messages are delivered again, or empty if that name is too long or is the retry
 // topic of another group. Messages that can go nowhere stay in their queues.
 func (e *Engine) RetryTopic(s inflight.Subscription) string {
@@ -179,7 +189,9 @@ func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry,
 		return inflight.Lost, nil
 	}
 	m.Properties = copyProperties(&m, x.Topic, entry)
-	if to == record.PopRetryTopic(x.Group, x.Topic) && !isPopRetry(m.Properties, to) {
+	if to == record.RetryPrefix+x.Group { // a group that pops may share this topic
+		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, record.PropertyFirstPopTime)
+	} else if to == record.PopRetryTopic(x.Group, x.Topic) && !isPopRetry(m.Properties, to) {
 		return inflight.Kept, nil // no receive would accept the copy
 	}
 	m.ReconsumeTimes = attemptOf(got.Buffers[0], entry.Count-1)

@@ -520,3 +520,28 @@ func TestAMessageWhoseCopyWouldLookForeignStays(t *testing.T) {
 		t.Fatalf("received %q (error %v)", got, err)
 	}
 }
+
+func TestAfterAChangeToPullingOnlyConsumersThatFollowGetRetriesByPull(t *testing.T) {
+	follows := func(r *Request) { r.FollowsMode = true }
+	c := withMessages(t, "a b c")
+	c.expect("a", atMost(1), follows)
+	c.expect("b", atMost(1), func(r *Request) { r.Invisible = 2 * invisible })
+	c.pass(invisible)
+	if got, err := c.receive(t.Context(), follows); err != nil || len(got) != 2 {
+		t.Fatalf("received %q (error %v)", got, err)
+	}
+	c.failOver()
+	c.change(command.KindPopMode, inflight.Mode{Subscription: inflight.Subscription{Topic: "T", Group: "g"}})
+	c.pass(invisible)
+	var pulled []string
+	for _, d := range c.stored("%RETRY%g") {
+		topic, _ := record.Property(d.props, record.PropertyRetryTopic)
+		if pulled = append(pulled, d.body); string(topic) != "T" || isPopRetry(d.props, "%RETRY%g") {
+			t.Errorf("the copy of %s has the properties %q", d.body, d.props)
+		}
+	}
+	if slices.Sort(pulled); !slices.Equal(pulled, []string{"a", "c"}) {
+		t.Fatalf("pullers get %q", pulled)
+	}
+	c.expect("b#2")
+}

@@ -45,6 +45,8 @@ type Request struct {
 	AttemptID string
 	// Deliveries is after how many deliveries a message becomes a dead letter; 0 means never.
 	Deliveries int32
+	// FollowsMode says that the consumer pulls once the group's mode says so. Consumers over gRPC never do.
+	FollowsMode bool
 	// Check is called before each look at the queues, and May for each message. Their errors end the receive. Both
 	// may be nil.
 	Check func() error

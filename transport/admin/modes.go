@@ -3,21 +3,30 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"strconv"
+	"sync/atomic"
 
 	"raftmq/transport/remoting"
 )
 
-// SetMode sets whether the consumers of a group that ask the broker for their queues pop or pull a topic.
-func (a *Admin) SetMode(ctx context.Context, mode remoting.RequestMode) error {
+// SetMode sets whether the consumers of a group that ask the broker for their queues pop or pull a topic. It
+// returns how many messages wait for a retry by pop although the group now pulls.
+func (a *Admin) SetMode(ctx context.Context, mode remoting.RequestMode) (int64, error) {
 	brokers, err := a.cluster.BrokerNames(ctx)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	body, _ := json.Marshal(mode) // it has only texts and a number
-	return each(brokers, func(_ int, broker string) error {
-		_, err := a.ask(ctx, broker, remoting.RequestSetMessageRequestMode, body)
+	var waiting atomic.Int64
+	err = each(brokers, func(_ int, broker string) error {
+		resp, err := a.ask(ctx, broker, remoting.RequestSetMessageRequestMode, body)
+		if err == nil {
+			n, _ := strconv.ParseInt(resp.GetString(remoting.WaitingRetriesField), 10, 64) // 0 if it is absent
+			waiting.Add(n)
+		}
 		return err
 	})
+	return waiting.Load(), err
 }
 
 // Mode returns the mode of a group in a topic, which is ModePull unless another was set.

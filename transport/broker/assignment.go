@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftmq/commitlog/record"
@@ -124,11 +125,18 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, leader.Patience)
 	defer cancel()
-	err := b.svc.SetMode(ctx, m)
-	if err == nil {
-		b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
+	if err := b.svc.SetMode(ctx, m); err != nil {
+		answer.Result(r, err)
+		return
 	}
-	answer.Result(r, err)
+	b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
+	var resp remoting.Command
+	if n := b.svc.WaitingPopRetries(m.Subscription); n > 0 && !m.Pop {
+		b.logger.Warn("a group now pulls, but some of its messages wait for a retry by pop: set the mode to pop until "+
+			"they are consumed", "group", m.Group, "topic", m.Topic, "messages", n)
+		resp.Set(remoting.WaitingRetriesField, strconv.FormatInt(n, 10))
+	}
+	r.Reply(&resp)
 }
 
 // allModes serves GET_ALL_MESSAGE_REQUEST_MODE.

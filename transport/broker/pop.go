@@ -225,6 +225,7 @@ func (p *popRequest) request() (req pop.Request, err error) {
 		FromFirst:       h.FromFirst,
 		Ordered:         h.Order,
 		AttemptID:       h.AttemptID,
+		FollowsMode:     true,
 		Check:           p.stillMay,
 	}
 	if !h.Order {

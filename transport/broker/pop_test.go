@@ -468,3 +468,23 @@ func TestAPopGetsItsResentDeadLettersButNoRetriesOfAnotherGroup(t *testing.T) {
 	n.waitReadable("%RETRY%g_T", 0, 2)
 	c.pop(remoting.ResponsePollingTimeout)
 }
+
+func TestAChangeToPullingRedirectsRetriesAndCountsThoseThatWait(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("ab")
+	c := n.dial()
+	p := c.pop(0)
+	want(t, c.about(change, p, 0, "invisibleTime", "0"), 0)
+	n.waitReadable("%RETRY%g_T", 0, 1)
+	for _, step := range [][2]string{{"POP", ""}, {"PULL", "1"}} {
+		if got := want(t, c.setMode(step[0]), 0).GetString(remoting.WaitingRetriesField); got != step[1] {
+			t.Errorf("with mode %s, %q messages wait", step[0], got)
+		}
+	}
+	want(t, c.about(change, p, 1, "invisibleTime", "0"), 0)
+	n.waitReadable("%RETRY%g", 0, 1)
+	resp := want(t, c.call(remoting.RequestPullMessage, nil, pullFields("g", "%RETRY%g", 0, 0, flagCarried, 0)...), 0)
+	if got := records(t, resp.Body); len(got) != 1 || string(got[0].Body) != "b" {
+		t.Fatalf("pulled %+v", got)
+	}
+}

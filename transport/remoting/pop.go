@@ -252,6 +252,10 @@ type RequestMode struct {
 	Topic string `json:"topic"`
 }
 
+// WaitingRetriesField is RaftMQ's field in the answer to SET_MESSAGE_REQUEST_MODE: how many messages wait in the retry
+// topic of POP for a group that now pulls. It is absent if there are none.
+const WaitingRetriesField = "waitingRetries"
+
 // RequestModes is the answer to GET_ALL_MESSAGE_REQUEST_MODE (402).
 type RequestModes struct {
 	ByTopicAndGroup map[string]map[string]RequestMode `json:"messageRequestModeMap"`

@@ -33,17 +33,32 @@ setClientRebalance(false), which follow it without a restart. Consumers over gRP
 			}
 			return groupArgument(cmd, args[:1])
 		},
-	}, func(ctx context.Context, a *admin.Admin, args []string) (remoting.RequestMode, error) {
+	}, func(ctx context.Context, a *admin.Admin, args []string) (m groupMode, err error) {
 		if len(args) == 1 {
-			return a.Mode(ctx, args[0], topic)
+			m.RequestMode, err = a.Mode(ctx, args[0], topic)
+			return m, err
 		}
-		mode := remoting.RequestMode{ConsumerGroup: args[0], Mode: strings.ToUpper(args[1]), Topic: topic}
-		return mode, a.SetMode(ctx, mode)
-	}, func(out io.Writer, m remoting.RequestMode) error {
-		return result.Wrote(fmt.Fprintf(out, "group %s consumes topic %s by %s\n", m.ConsumerGroup,
-			result.Printable(m.Topic, false), strings.ToLower(m.Mode)))
-	})
+		m.RequestMode = remoting.RequestMode{ConsumerGroup: args[0], Mode: strings.ToUpper(args[1]), Topic: topic}
+		m.WaitingRetries, err = a.SetMode(ctx, m.RequestMode)
+		return m, err
+	}, showGroupMode)
 	cmd.Flags().StringVar(&topic, "topic", "", "the `topic` to which the mode applies")
 	_ = cmd.MarkFlagRequired("topic")
 	return completing(cmd, groupNames)
+}
+
+// groupMode is the result of the command.
+type groupMode struct {
+	remoting.RequestMode
+	WaitingRetries int64 `json:"waitingRetries,omitempty"`
+}
+
+func showGroupMode(out io.Writer, m groupMode) error {
+	text := fmt.Sprintf("group %s consumes topic %s by %s\n", m.ConsumerGroup, result.Printable(m.Topic, false),
+		strings.ToLower(m.Mode))
+	if m.WaitingRetries > 0 {
+		text += fmt.Sprintf("Messages that still wait for a retry by pop: %d. Consumers that pull do not get them.\n"+
+			"Set the mode to pop until they are consumed, then to pull again.\n", m.WaitingRetries)
+	}
+	return result.Wrote(io.WriteString(out, text))
 }

@@ -192,7 +192,10 @@ func (p *Place) code(c *codec) {
 
 func (p *Pick) code(c *codec) {
 	c.counts(&p.Offset)
-	number(c, &p.Flags, 0, int64(Stays|Last))
+	number(c, &p.Flags, 0, int64(Stays|Last|FollowsMode))
+	if c.reading && p.Flags&acked != 0 {
+		c.b, c.bad = nil, true
+	}
 	if p.Flags&Stays != 0 {
 		c.flag(&p.Waits)
 		c.hash(&p.Chain)

@@ -59,6 +59,8 @@ const (
 	Last
 	// acked means that the message was acknowledged before an earlier one of its chain.
 	acked
+	// FollowsMode means that the message's consumer pulls once the subscription's mode says so.
+	FollowsMode
 )
 
 // Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
