@@ -214,9 +214,12 @@ func (r *Replica) note(what string, change func(*datadir.Identity)) bool {
 	return err == nil
 }
 
-// noteLeft keeps a node that has left its cluster out of it when a supervisor starts the process again.
+// noteLeft keeps a node that has left its cluster out of it when an orchestrator, which passes the size file, starts
+// the process again. A node that an operator starts again joins again.
 func (r *Replica) noteLeft() {
-	r.note("that the node has left", func(id *datadir.Identity) { id.Left = id.Incarnation })
+	if r.cfg.ClusterSizeFile != "" {
+		r.note("that the node has left", func(id *datadir.Identity) { id.Left = id.Incarnation })
+	}
 }
 
 // differs ends a replica that a majority contradicts. It serves no client from now on, and a note in its folder keeps
