@@ -96,7 +96,7 @@ func sceneTag(t *testing.T, s *stage) {
 	box.await(t, want)
 }
 
-// Level 3 is 2 s here. A message with a time of delivery (5.x) is refused.
+// Level 3 is 2 s here. A timer message (5.x) waits for its time.
 func sceneDelay(t *testing.T, s *stage) {
 	topic := s.topic(t, 4)
 	p := s.producer(t)
@@ -123,10 +123,8 @@ func sceneDelay(t *testing.T, s *stage) {
 	for _, body := range numbered("level", 10) {
 		send(body, primitive.NewMessage(topic, []byte(body)).WithDelayTimeLevel(3))
 	}
-	timed := primitive.NewMessage(topic, []byte("ms")).WithDelayTimestamp(time.Now().Add(time.Hour))
-	if res, err := p.SendSync(t.Context(), timed); err == nil && res.Status == primitive.SendOK {
-		t.Errorf("a message with a time of delivery was taken: %v", res)
-	}
+	// This timer message is accepted, and is not among those that arrive.
+	s.send(t, p, primitive.NewMessage(topic, []byte("ms")).WithDelayTimestamp(time.Now().Add(time.Hour)))
 	eventually(t, 90*time.Second, "10 messages", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
@@ -135,7 +133,7 @@ func sceneDelay(t *testing.T, s *stage) {
 	mu.Lock()
 	defer mu.Unlock()
 	for body, d := range after {
-		if strings.HasPrefix(body, "level") && d < 2*time.Second {
+		if body == "ms" || d < 2*time.Second {
 			t.Errorf("%s came after %v", body, d)
 		}
 	}

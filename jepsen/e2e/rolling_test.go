@@ -217,7 +217,7 @@ func TestRollingRestart(t *testing.T) {
 	if after := strings.TrimSpace(s.cluster("leader")); after == before {
 		t.Errorf("n%s led and leads: it was not restarted last, or took leadership back", after)
 	}
-	if !strings.Contains(out, "restarted: ") || !strings.Contains(out, "writes on") {
+	if !strings.Contains(out, "restarted: ") || !strings.Contains(out, "has forwarded") {
 		t.Errorf("the script says\n%s", out)
 	}
 	l.check(t, s, topic, queues)
