@@ -65,8 +65,8 @@ func health(port int) string {
 	return resp.Status + " " + string(body)
 }
 
-// TestSIGTERMDrains: a leader that is told to stop hands over and forwards writes. A second node neither drains nor
-// stops while the first is missing, and nodes that are all told to stop do not wait for each other.
+// TestSIGTERMDrains: a leader that is told to stop transfers leadership and forwards writes. A second node neither
+// drains nor stops while the first is missing, and nodes that are all told to stop do not wait for each other.
 func TestSIGTERMDrains(t *testing.T) {
 	t.Parallel()
 	flags := append(steadyLeader(0), "--drain-on-stop", "1h")

@@ -59,7 +59,7 @@ func NewTopic(name string, queues int32) command.TopicConfig {
 // creations are the topics and groups whose creation is proposed and not yet applied. A send that is proposed after the
 // creation of its topic is applied after it, so it need not wait.
 type creations struct {
-	mu     sync.Mutex // held while proposing, so that nobody finds an entry before its command is proposed
+	mu     sync.Mutex // held while proposing, so that no send finds an entry before its command is proposed
 	topics map[string]pendingTopic
 	groups map[string]bool
 }

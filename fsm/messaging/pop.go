@@ -141,7 +141,7 @@ func (s *Service) PopGroup(
 
 func (s *Service) isFIFO(topic string) bool { return s.Tables.MessageType(topic) == metadata.FIFO }
 
-// createOrderlyGroup stores the setting before the group, so that nobody sees the group without it.
+// createOrderlyGroup stores the setting before the group, so that no receive sees the group without it.
 func (s *Service) createOrderlyGroup(ctx context.Context, name string) error {
 	const settings = `{"consumeMessageOrderly":true}`
 	orderly := command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: name, Value: settings}

@@ -220,7 +220,7 @@ func isPopRetry(props []byte, retryTopic string) bool {
 	return popped && string(waitedFor) != retryTopic
 }
 
-// isForeign reports whether a record of the retry topic belongs to somebody else with the same retry topic: group a_b
+// isForeign reports whether a record of the retry topic belongs to another group with the same retry topic: group a_b
 // in topic c shares it with group a in topic b_c, and with a group a_b_c that pulls.
 func (s *subscription) isForeign(props []byte) bool {
 	if !isPopRetry(props, s.retryTopic) {

@@ -14,7 +14,7 @@ import (
 )
 
 // The pause before a replica is opened again grows while it keeps failing within ranWell. A full disk is tried at short
-// intervals, because a try costs little and somebody is probably making room.
+// intervals, because a try costs little and an operator is probably freeing space.
 const (
 	firstPause = time.Second
 	longPause  = time.Minute

@@ -389,9 +389,9 @@ func (s *State) Adopt(k Key, offsets []int64, millis int64) error {
 	return errors.Join(r.Err, err)
 }
 
-// Committed takes a consumer offset that was stored by somebody else: a reset, or a consumer that pulls. The group
-// continues there. Messages below it that are with a consumer still come through the retry topic if nobody
-// acknowledges them; all other entries are dropped.
+// Committed takes a consumer offset that a reset or a pulling consumer has stored. The group
+// continues there. Messages below it that are with a consumer still come through the retry topic if they
+// are not acknowledged; all other entries are dropped.
 func (s *State) Committed(o command.ConsumerOffset) {
 	k := KeyOf(o.Group, o.Topic, o.QueueID)
 	s.mu.Lock()
