@@ -37,8 +37,5 @@ const (
 	PullFlagSubscription int32 = 4 // the request carries its expression
 )
 
-// Values of expressionType.
-const (
-	ExpressionTag   = "TAG"
-	ExpressionSQL92 = "SQL92"
-)
+// ExpressionTag is the type of a filter by tags.
+const ExpressionTag = "TAG"
