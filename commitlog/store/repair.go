@@ -37,6 +37,9 @@ type repairer struct {
 
 	mu       sync.Mutex
 	attempts map[int64]attempt // by begin of the range; guarded by mu
+	// current is the range that is being repaired; guarded by mu. The log forgets it a moment before it is counted as
+	// repaired, and the statistics must show it as one or the other.
+	current *commitlog.Damage
 
 	found, repaired, repairedBytes atomic.Uint64
 }
@@ -154,20 +157,19 @@ func (s *Store) repairRound(ctx context.Context, damaged []commitlog.Damage) (al
 		if ctx.Err() != nil || s.alive() != nil {
 			return false
 		}
-		switch why := s.repairRange(ctx, d, copies); {
-		case why == "":
-			s.forgetAttempt(d)
-			s.repairer.repaired.Add(1)
-			s.repairer.repairedBytes.Add(uint64(d.To - d.From))
+		s.repairer.begin(d)
+		why := s.repairRange(ctx, d, copies)
+		if why == "" {
 			s.logger.Warn("repaired damaged log bytes", "from", d.From, "to", d.To, "file", d.File, "offset", d.Pos)
 			s.scrubber.again.Store(true)
 			s.scrubber.forgetSums(d.From, d.To, s.cfg.SegmentSize)
 			s.wakeBlocked()
 			s.wakeRecords(d.From, d.To)
-		default:
+		} else {
 			all = false
 			s.noteAttempt(d, why)
 		}
+		s.repairer.end(d, why == "")
 	}
 	return all
 }
@@ -252,19 +254,35 @@ func (s *Store) noteAttempt(d commitlog.Damage, why string) {
 	}
 }
 
-func (s *Store) forgetAttempt(d commitlog.Damage) {
-	s.repairer.mu.Lock()
-	defer s.repairer.mu.Unlock()
-	delete(s.repairer.attempts, d.From)
+func (r *repairer) begin(d commitlog.Damage) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.current = &d
+}
+
+func (r *repairer) end(d commitlog.Damage, repaired bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.current = nil
+	if repaired {
+		delete(r.attempts, d.From)
+		r.repaired.Add(1)
+		r.repairedBytes.Add(uint64(d.To - d.From))
+	}
 }
 
 // RepairStats returns a snapshot.
 func (s *Store) RepairStats() RepairStats {
 	r := &s.repairer
-	out := RepairStats{Found: r.found.Load(), Repaired: r.repaired.Load(), RepairedBytes: r.repairedBytes.Load()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, d := range s.log.Damaged() {
+	damaged := s.log.Damaged()
+	if c := r.current; c != nil &&
+		!slices.ContainsFunc(damaged, func(d commitlog.Damage) bool { return d.From < c.To && c.From < d.To }) {
+		damaged = append([]commitlog.Damage{*c}, damaged...)
+	}
+	out := RepairStats{Found: r.found.Load(), Repaired: r.repaired.Load(), RepairedBytes: r.repairedBytes.Load()}
+	for _, d := range damaged {
 		a := r.attempts[d.From]
 		x := DamagedRange{
 			From:      d.From,

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,11 +134,10 @@ func TestReadOfDamagedRecord(t *testing.T) {
 			settle(t, s)
 			p.set(down, bad, goodCopy(t, good))
 			signal(s.repairer.wake)
-			eventually(t, "the repair", func() bool { // the range is good shortly before it is counted
-				st := s.RepairStats()
-				return len(st.Damaged) == 0 && st.RepairedBytes > 0
-			})
-			if st := s.RepairStats(); st.Found != 1 || st.Repaired != 1 || st.RepairedBytes != uint64(d.To-d.From) {
+			for st = s.RepairStats(); len(st.Damaged) > 0; st = s.RepairStats() {
+				runtime.Gosched() // no moment may show the range as neither damaged nor repaired
+			}
+			if st.Found != 1 || st.Repaired != 1 || st.RepairedBytes != uint64(d.To-d.From) {
 				t.Fatalf("%+v", st)
 			}
 			m.check(t, s)
