@@ -34,6 +34,8 @@ type ResetQueue struct {
 	Limited bool `json:"limited,omitempty"`
 	// Unset: the queue has messages, and the group no offset in it. From is 0, but consumers may begin elsewhere.
 	Unset bool `json:"unset,omitempty"`
+
+	first int64 // the oldest offset that the queue has
 }
 
 // Reset is a change of a group's offsets in a topic.
@@ -50,6 +52,21 @@ type Reset struct {
 // Changes reports whether any queue's offset changes.
 func (r *Reset) Changes() bool {
 	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset })
+}
+
+// Skipped counts the stored messages that the group would never get, and the queues that hold them.
+func (r *Reset) Skipped() (messages int64, queues int) {
+	for _, q := range r.Queues {
+		if n := q.To - max(q.From, q.first); n > 0 {
+			messages, queues = messages+n, queues+1
+		}
+	}
+	return messages, queues
+}
+
+// Limited reports whether a queue does not have the offset that was asked for.
+func (r *Reset) Limited() bool {
+	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.Limited })
 }
 
 // PlanReset returns what a reset would change. queue -1 is all queues.
@@ -111,7 +128,7 @@ func (a *Admin) PlanOffsets(ctx context.Context, group, topic string, wanted []R
 // aim sets To to the offset of the queue that is nearest to the wanted one.
 func (q *ResetQueue) aim(wanted int64, has QueueRange) {
 	q.To = min(max(wanted, has.Min), has.Max)
-	q.Limited = q.To != wanted
+	q.Limited, q.first = q.To != wanted, has.Min
 }
 
 func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue int32, to Target) ([]ResetQueue, error) {

@@ -172,6 +172,18 @@ func newACLDeleteCommand() *cobra.Command {
 			if len(list) == 0 {
 				return fmt.Errorf("%w; or --all", errNoResource)
 			}
+			if all {
+				if err := flags.Confirm(cmd, func(ctx context.Context, a *admin.Admin) (cli.Question, error) {
+					rows, err := a.Permissions(ctx, args[0])
+					has := result.Counted(len(rows), "permission")
+					return cli.Question{
+						Loss:   []string{"User " + args[0] + " has " + has + "."},
+						Action: "Delete all permissions of " + args[0],
+					}, err
+				}); err != nil {
+					return err
+				}
+			}
 			for _, resource := range list {
 				if _, err := manage(&flags, cmd, "delete permissions of "+args[0], remoting.RequestAuthDeleteACL, nil,
 					"subject", remoting.SubjectUser+args[0], "resource", resource); err != nil {
@@ -186,5 +198,5 @@ func newACLDeleteCommand() *cobra.Command {
 	flags.Register(cmd, 10*time.Second, "how long to keep trying")
 	resources.register(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "delete all permissions of the user")
-	return result.Flag(cmd)
+	return cli.Confirming(result.Flag(cmd))
 }

@@ -236,6 +236,12 @@ func newUserDeleteCommand() *cobra.Command {
 		Example: "  raftmq user delete orders-app",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := flags.Put(cmd, cli.Question{
+				Loss:   []string{"The user's secret key and permissions would be deleted, and its clients refused."},
+				Action: "Delete user " + args[0],
+			}); err != nil {
+				return err
+			}
 			if _, err := manage(&flags, cmd, "delete user "+args[0], remoting.RequestAuthDeleteUser, nil,
 				"username", args[0]); err != nil {
 				return err
@@ -246,5 +252,5 @@ func newUserDeleteCommand() *cobra.Command {
 		},
 	}
 	flags.Register(cmd, 10*time.Second, "how long to keep trying")
-	return result.Flag(cmd)
+	return cli.Confirming(result.Flag(cmd))
 }

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/admin"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -47,7 +48,7 @@ routes every 30 s. Until they do, the old leader refuses their writes, unless th
 
 func newClusterRemoveCommand() *cobra.Command {
 	var force bool
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	cmd, flags := cli.NodeCommand(&cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a permanently lost node from the cluster",
 		Long: `Removes a node whose machine is permanently lost. Until then, a failed node stays a member and
@@ -71,7 +72,17 @@ it with an empty data folder. For a node that you can reach, prefer "raftmq node
 		return err
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if it is running")
-	return cmd
+	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *admin.Admin, args []string) (cli.Question, error) {
+		return removal(args[0]), nil
+	})
+}
+
+// removal is the question before a node stops being a member.
+func removal(node string) cli.Question {
+	return cli.Question{
+		Loss:   []string{"The cluster would keep one copy less of all messages."},
+		Action: "Remove " + node + " permanently from the cluster",
+	}
 }
 
 func newClusterSnapshotCommand() *cobra.Command {

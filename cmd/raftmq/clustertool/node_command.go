@@ -8,6 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/admin"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -22,7 +23,7 @@ func newNodeCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	leave, _ := cli.NodeCommand(&cobra.Command{
+	leave, flags := cli.NodeCommand(&cobra.Command{
 		Use:   "leave",
 		Short: "Remove a running node from its cluster and stop it",
 		Long: `Asks the node at the first address to leave its cluster permanently. The node transfers leadership,
@@ -42,6 +43,14 @@ instead: it then stays a member. A node that has left starts again only with an 
 		result.Set(out, result.Fields{"left": status.NodeID})
 		_, err = fmt.Fprintf(out, "%s has left the cluster and is stopping\n", status.NodeID)
 		return err
+	})
+	flags.ConfirmFirst(leave, func(ctx context.Context, _ *admin.Admin, _ []string) (cli.Question, error) {
+		addrs, _ := flags.Addresses() // they have been checked
+		status, err := survey.Fetch(ctx, addrs[0])
+		if err != nil {
+			return cli.Question{}, err
+		}
+		return removal(status.NodeID), nil
 	})
 	cmd.AddCommand(leave, newNodeDrainCommand(), newNodeAdvertiseCommand())
 	return cmd

@@ -230,18 +230,28 @@ func newGroupDeleteCommand() *cobra.Command {
 		Use:   "delete GROUP",
 		Short: "Delete a consumer group with its offsets, retries and dead letters",
 		Long: `Deletes a consumer group, its offsets in all topics, and its retry and dead-letter topics. A group
-with online consumers is not deleted without --force, because they would create it again.`,
+with online consumers is not deleted without --force, because they would create it again. On a
+terminal, the command says what would be lost and asks first.`,
 		Example: "  raftmq group delete billing",
 		Args:    groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			look := func(ctx context.Context, a *admin.Admin) (cli.Question, error) {
 				g, err := a.Group(ctx, args[0])
 				if err != nil {
-					return withHint(err, admin.ErrNoGroup, "raftmq group list")
+					return cli.Question{}, withHint(err, admin.ErrNoGroup, "raftmq group list")
 				}
 				if len(g.Members) > 0 && !force {
-					return fmt.Errorf("group %s has %s online: stop them first, or use --force", g.Group,
-						result.Counted(len(g.Members), "consumer"))
+					return cli.Question{}, fmt.Errorf("group %s has %s online: stop them first, or use --force",
+						g.Group, result.Counted(len(g.Members), "consumer"))
+				}
+				return groupLoss(g), nil
+			}
+			if err := flags.Confirm(cmd, look); err != nil {
+				return err
+			}
+			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+				if _, err := look(ctx, a); err != nil {
+					return err
 				}
 				if err := a.DeleteGroup(ctx, args[0]); err != nil {
 					return fmt.Errorf("delete group %s: %w", args[0], err)
@@ -253,7 +263,7 @@ with online consumers is not deleted without --force, because they would create 
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
-	return completing(result.Flag(cmd), groupNames)
+	return completing(cli.Confirming(result.Flag(cmd)), groupNames)
 }
 
 // groupSettings are a group's settings after a change.

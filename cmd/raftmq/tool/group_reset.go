@@ -23,12 +23,13 @@ type resetOptions struct {
 	shiftBy int64
 	queue   int32
 	dryRun  bool
+	asJSON  bool
+	flags   cli.Flags
 }
 
 func newGroupResetCommand() *cobra.Command {
 	var o resetOptions
-	var cmd *cobra.Command
-	cmd = cli.Asks(&cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "reset GROUP",
 		Short: "Reset a consumer group's offsets in a topic",
 		Long: `Sets the offsets of a group in one queue or all queues of a topic, and prints them. Online consumers
@@ -37,27 +38,18 @@ outside a queue's range is replaced by the nearest offset in the range.
 
 --to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
 hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The group resumes with
-the first message that was stored at that time or later.`,
+the first message that was stored at that time or later.
+
+On a terminal, a reset that skips messages says how many and asks first.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
   raftmq group reset billing --topic orders --to last            # skip the backlog
   raftmq group reset billing --topic orders --queue 3 --shift-by 1   # skip one message`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (*admin.Reset, error) {
-		to, err := o.target(cmd, time.Now())
-		if err != nil {
-			return nil, err
-		}
-		r, err := a.PlanReset(ctx, args[0], o.topic, o.queue, to)
-		if err != nil {
-			return nil, withHint(withHint(err, admin.ErrNoGroup, "raftmq group list"), admin.ErrNoTopic,
-				"raftmq topic list")
-		}
-		if o.dryRun || !r.Changes() {
-			return r, nil
-		}
-		return r, a.ApplyReset(ctx, r)
-	}, writeReset)
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
+	}
+	o.flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	fs := cmd.Flags()
+	fs.BoolVar(&o.asJSON, "json", false, "print JSON")
 	fs.StringVar(&o.topic, "topic", "", "`topic` in which to reset the group")
 	fs.StringVar(&o.to, "to", "", "where to resume: first, last, an offset or a `time`")
 	fs.Int64Var(&o.shiftBy, "shift-by", 0, "move forward by this number of `messages`, or back if it is negative")
@@ -65,7 +57,42 @@ the first message that was stored at that time or later.`,
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print what would change, and change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"first", "last"},
 		cobra.ShellCompDirectiveNoFileComp))
-	return completing(cmd, groupNames)
+	return completing(cli.Confirming(cmd), groupNames)
+}
+
+func (o *resetOptions) run(cmd *cobra.Command, group string) error {
+	now := time.Now()
+	to, err := o.target(cmd, now)
+	if err != nil {
+		return err
+	}
+	var r *admin.Reset
+	if err := o.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+		r, err = a.PlanReset(ctx, group, o.topic, o.queue, to)
+		return withHint(withHint(err, admin.ErrNoGroup, "raftmq group list"), admin.ErrNoTopic, "raftmq topic list")
+	}); err != nil {
+		return err
+	}
+	doubt := doubtfulTarget(o.to, to, r, now)
+	question := resetLoss(r, doubt)
+	if doubt != "" && question.Action != "" && (o.dryRun || !cli.WillAsk(cmd)) {
+		cmd.PrintErrln("raftmq: " + doubt)
+	}
+	if !o.dryRun && r.Changes() {
+		if err := o.flags.Put(cmd, question); err != nil {
+			return err
+		}
+		// The plan is not made again, so messages that arrived during the question are not skipped.
+		if err := o.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return a.ApplyReset(ctx, r)
+		}); err != nil {
+			return err
+		}
+	}
+	if o.asJSON {
+		return result.WriteJSON(cmd.OutOrStdout(), r)
+	}
+	return writeReset(cmd.OutOrStdout(), r)
 }
 
 // target reads the flags.

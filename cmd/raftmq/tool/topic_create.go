@@ -82,9 +82,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		if spec.Exists && *spec == (admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway}) {
 			return fmt.Errorf("say what to change: %s %s --help lists it", cmd.CommandPath(), spec.Topic)
 		}
-		return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
-			return changeTopic(ctx, cmd.OutOrStdout(), a, spec)
-		})
+		return changeTopicAsking(cmd, &flags, spec)
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	fs := cmd.Flags()
@@ -98,7 +96,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	fs.BoolVar(&order, "order", false,
 		"mark the topic as ordered: clients then see the same queues while a broker is away")
 	standbyFlag(fs, &spec.Standby)
-	fs.BoolVar(&spec.Anyway, "yes", false, "make the change even if it leaves messages unreadable")
+	fs.BoolVarP(&spec.Anyway, "yes", "y", false, "make the change even if it leaves messages unreadable")
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
 	return result.Flag(cmd)
@@ -152,11 +150,27 @@ func parseStandby(text string) (string, error) {
 	return choice.(string), nil
 }
 
+// changeTopicAsking makes the change. If that leaves messages unreadable, a person at a terminal is asked.
+func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicChange) error {
+	change := func(ctx context.Context, a *admin.Admin) error { return changeTopic(ctx, cmd.OutOrStdout(), a, spec) }
+	err := flags.Administer(cmd, change)
+	if !errors.Is(err, admin.ErrHidden) {
+		return err
+	}
+	if !cli.WillAsk(cmd) {
+		return fmt.Errorf("%w; --yes makes the change anyway", err)
+	}
+	question := cli.Question{Loss: []string{err.Error()}, Action: "Change topic " + spec.Topic}
+	if err := flags.Put(cmd, question); err != nil {
+		return err
+	}
+	spec.Anyway = true
+	return flags.Administer(cmd, change)
+}
+
 func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin.TopicChange) error {
 	is, err := a.ChangeTopic(ctx, *spec)
 	switch {
-	case errors.Is(err, admin.ErrHidden):
-		return fmt.Errorf("%w; --yes makes the change anyway", err)
 	case errors.Is(err, admin.ErrNoTopic):
 		return fmt.Errorf("%w; raftmq topic create creates it", err)
 	case err != nil:

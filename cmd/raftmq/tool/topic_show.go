@@ -318,6 +318,7 @@ func newTopicDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "delete TOPIC",
 		Short:   "Delete a topic and its messages",
+		Long:    "Deletes a topic and its messages. On a terminal, the command says what would be lost and asks first.",
 		Example: "  raftmq topic delete orders",
 		Args:    topicArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -333,5 +334,8 @@ func newTopicDeleteCommand() *cobra.Command {
 		},
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
+	flags.ConfirmFirst(cmd, func(ctx context.Context, a *admin.Admin, args []string) (cli.Question, error) {
+		return topicLoss(ctx, a, args[0])
+	})
 	return completing(result.Flag(cmd), topicNames)
 }

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"raftmq/transport/admin"
+)
+
+func (s shell) terminal(command string) *terminal {
+	s.t.Helper()
+	return onTerminal(s.t, s.args(command)...)
+}
+
+func TestDestructiveCommandsAsk(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.run("", "topic create orders --queues 2")
+	s.run(strings.Repeat("m\n", 10), "produce --topic orders")
+	s.run("", "consume --topic orders --group billing --max 3")
+	s.run("", "topic create %DLQ%billing --queues 1")
+	s.run("a\nb\n", "produce --topic %DLQ%billing --property RETRY_TOPIC=orders")
+	const reset = "group reset billing --topic orders "
+
+	tomorrow := time.Now().AddDate(0, 0, 1).Format(time.DateOnly)
+	s.terminal(reset+"--to "+tomorrow).shows("in the future", "Skip 7 messages at "+s.address).answer("\n").ends(1)
+	s.terminal(reset+"--to 20261225").shows("write --to 2026-12-25", "never get 7 messages").answer("no\n").ends(1)
+	s.terminal(reset + "--to last").answer("\x04").shows("nothing was changed").ends(1)
+	s.terminal(reset + "--to last").answer("\x03").ends(-1)
+	s.terminal(reset + "--to last --dry-run").ends(0)
+	s.terminal("group delete billing").shows("2 dead letters", "7 messages behind").answer("n\n").ends(1)
+	s.terminal("topic delete orders").shows("holds 10 messages", "billing has not consumed 7").answer("n\n").ends(1)
+	s.terminal("topic set orders --queues 1").shows("hold 5 messages").answer("n\n").ends(1)
+	s.terminal("node leave").shows("Remove n1").answer("n\n").ends(1)
+	s.terminal("cluster remove n7").shows("Remove n7").answer("n\n").ends(1)
+	s.terminal("user delete app").shows("Delete user app").answer("n\n").ends(1)
+	s.run("", "topic describe orders", "2 read queues", "10 messages", "billing 7")
+
+	// What arrives during the question is not skipped, and standard output holds only the JSON.
+	term := s.terminal(reset + "--to last --json").answer("perhaps\n").shows("Answer y or n.")
+	s.run("late\n", "produce --topic orders")
+	var r admin.Reset
+	if err := json.Unmarshal([]byte(term.answer(" Yes\n").ends(0)), &r); err != nil || !r.Applied {
+		t.Errorf("%+v, %v", r, err)
+	}
+	s.run("", "topic describe orders", "billing 1")
+
+	// Nothing asks when no message is skipped, with --yes, in the background, and without a terminal.
+	s.terminal(reset + "--to first").ends(0)
+	s.terminal(reset + "--shift-by 1 --yes").ends(0)
+	job := append([]string{"-c", `set -m; "$@" & wait $!`, "sh", os.Args[0]}, s.args(reset+"--shift-by 1")...)
+	runOnTerminal(t, exec.Command("bash", job...)).ends(0)
+	s.run("", "topic describe orders", "billing 7")
+	if _, errOut, err := runRaftmq(t, "n\n", s.args(reset+"--to 20261225")...); err != nil ||
+		!strings.Contains(errOut, "is an offset") {
+		t.Errorf("without a terminal: %s%v", errOut, err)
+	}
+	s.run("", "topic describe orders", "billing 0")
+
+	s.terminal("topic set orders --queues 1").answer("y\n").ends(0)
+	s.run("", "topic describe orders", "1 read queues")
+	s.terminal("group delete billing").answer("y\n").ends(0)
+	s.terminal("topic delete orders").answer("y\n").ends(0)
+	s.terminal("topic delete orders").shows("does not exist").ends(1)
+	s.refused("", "group describe billing", "does not exist")
+}
