@@ -237,7 +237,7 @@ func (f *FSM) applyTrim(c command.Command) (command.Result, error) {
 		return command.Result{Err: err}, nil
 	}
 	if err == nil {
-		f.cfg.Tables.TrimSegments(t.MinOffset)
+		f.cfg.Tables.Trimmed(t)
 	}
 	return command.Result{}, err
 }

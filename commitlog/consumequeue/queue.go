@@ -128,6 +128,20 @@ func (q *Queue) Search(f func(int64, Unit) (bool, error)) (int64, error) {
 	})
 }
 
+// OffsetAt returns the first offset in [Min, Max] whose record begins at or after a physical offset.
+func (q *Queue) OffsetAt(position int64) (int64, error) {
+	if first := q.Min(); position <= q.from.Load() && first == q.Min() {
+		return first, nil
+	}
+	return search(q.Min(), q.Max(), func(n int64) (bool, error) {
+		u, err := q.At(n)
+		if n < q.Min() { // The minimum was raised meanwhile.
+			return false, nil
+		}
+		return u.PhyOffset >= position, err
+	})
+}
+
 // search is sort.Search over [lo, hi) with errors.
 func search(lo, hi int64, f func(int64) (bool, error)) (int64, error) {
 	for lo < hi {

@@ -48,6 +48,17 @@ func (s *Store) LastOffsetByTime(topic string, queueID int32, millis int64) (int
 	return max(n-1, low), err
 }
 
+// OffsetAtPosition is the first offset of a queue whose record begins at or after a physical offset, or the end of the
+// readable units. It reads no record.
+func (s *Store) OffsetAtPosition(topic string, queueID int32, position int64) (n int64, err error) {
+	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
+	b := s.boundsOf(topic, queueID)
+	if b.queue == nil {
+		return b.min, nil
+	}
+	return b.queue.OffsetAt(position)
+}
+
 // searchTime is the first offset of a queue whose store time is as wanted, which must hold for all
 // later ones too, or the end of the readable units; low is the queue's minimum.
 func (s *Store) searchTime(topic string, queueID int32, wanted func(storeTime int64) bool) (n, low int64, err error) {

@@ -55,6 +55,9 @@ func (s *Store) Space() Space {
 // MissingReserve returns how many bytes the store must reserve again before it accepts messages.
 func (s *Store) MissingReserve() int64 { return s.reserve.missing() }
 
+// MinFreeBytes is the usable space below which the disk counts as full, whatever its size.
+func (s *Store) MinFreeBytes() int64 { return s.cfg.MinFreeBytes }
+
 // spaceWatch is the state of the disk check.
 type spaceWatch struct {
 	// ahead: the next segment could not be created because the disk is full. Set and cleared by the

@@ -40,6 +40,7 @@ type Tables struct {
 	lockTable
 	userTable
 	timers timerPart
+	losses lossPart
 
 	// Pop holds what consumers have popped and not acknowledged.
 	Pop *inflight.State
@@ -54,7 +55,7 @@ func New() *Tables {
 	t := &Tables{}
 	t.tables = []table{&t.catalog, &t.offsetTable, &t.progress, &t.segmentTable, &t.lockTable, &t.userTable}
 	t.Pop = inflight.New(&t.offsetTable)
-	t.parts = map[byte]Part{timerSection: &t.timers, popSection: t.Pop}
+	t.parts = map[byte]Part{timerSection: &t.timers, popSection: t.Pop, lossSection: &t.losses}
 	t.handlers = t.commandsOfSeveralParts()
 	for _, p := range t.tables {
 		p.restore(&snapshot{})
@@ -118,6 +119,7 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 	match := func(topic, _ string) bool { return topic == d.Topic }
 	t.dropProgress(match)
 	t.Pop.DropModes(match)
+	t.losses.drop(match)
 	return nil
 }
 
@@ -128,6 +130,7 @@ func (t *Tables) DeleteGroup(d command.GroupDelete) error {
 		t.dropProgress(match)
 	}
 	t.Pop.DropModes(match)
+	t.losses.drop(match)
 	return t.deleteGroup(d)
 }
 

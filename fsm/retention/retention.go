@@ -18,6 +18,9 @@
 //
 // A follower whose disk is fuller than the leader's has no influence: it reports that in its own
 // log and status, and suffers no harm before its disk is full.
+//
+// Each trim carries the number of messages that each group has not consumed in its range (Counter), so the loss is on
+// record exactly when the messages are gone. Each node forecasts when its disk will reach the limit (Watch).
 package retention
 
 import (
@@ -33,11 +36,12 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
 )
 
-// Store is the leader's store.
+// Store is this node's store.
 type Store interface {
 	LogRange() (min, max int64)
 	SegmentSize() int64
@@ -45,6 +49,9 @@ type Store interface {
 	NewestBefore(boundary int64) (millis int64, err error)
 	Space() store.Space
 	MissingReserve() int64
+	MinFreeBytes() int64
+	Flags() store.RunningFlags
+	Stats() store.Stats
 	// Cleaning: segments of what was trimmed still take space.
 	Cleaning() bool
 }
@@ -52,6 +59,7 @@ type Store interface {
 // Config of a Loop. Zero values take the defaults in parentheses.
 type Config struct {
 	Store   Store
+	Tables  *metadata.Tables
 	Propose func(ctx context.Context, command []byte) error
 
 	// Current returns the limits as they are now. It is called in each round.
@@ -62,6 +70,12 @@ type Config struct {
 	// Keep is called before the log is trimmed up to an offset. It saves the records below it that are still needed,
 	// and returns how far the log can be trimmed, also with an error. nil: no record is needed.
 	Keep func(ctx context.Context, to int64) (safe int64, err error)
+	// Unread is Counter.Unread.
+	Unread func(from, expiredTo, to int64) ([]command.Loss, error)
+	// CaughtUp reports whether this node has caught up with a leader since it started.
+	CaughtUp func() bool
+	// Describe returns the warning about a disk that is filling.
+	Describe func(*Outlook) string
 
 	Interval time.Duration  // between two rounds
 	Location *time.Location // of DeleteWhen (time.Local)
@@ -76,6 +90,7 @@ type Limits struct {
 	MaxUsedRatio       int   // percent
 	CleanForciblyRatio int   // percent
 	CleanForcibly      bool
+	RefuseRatio        int // percent above which this node's store refuses messages
 }
 
 func (c *Config) ensureDefaults() {
@@ -85,7 +100,7 @@ func (c *Config) ensureDefaults() {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger())
+	c.Logger = cmp.Or(c.Logger, hclog.NewNullLogger()).Named("retention")
 }
 
 // ParseDeleteWhen reads RocketMQ's deleteWhen: hours of the day separated by ';', such as 04 or 02;14.
@@ -107,12 +122,17 @@ const (
 	manualRounds = 20
 	// patience is how many rounds forced cleaning waits for segments that are still being read.
 	patience = 12
+	// mostLosses is how many losses of one trim are recorded by name, which keeps its command small enough.
+	mostLosses = 25_000
 	// grace is how many rounds the disk must have been too full before forced cleaning.
 	grace = 3
 )
 
 // Loop is the decision maker. One Run at a time.
 type Loop struct {
+	// Watch runs on every node, also while the Loop does not.
+	Watch *Watch
+
 	limits Limits // of the present round
 	cfg    Config
 	logger hclog.Logger
@@ -125,7 +145,7 @@ type Loop struct {
 // New returns a loop; Run runs it.
 func New(cfg Config) *Loop {
 	cfg.ensureDefaults()
-	return &Loop{cfg: cfg, logger: cfg.Logger.Named("retention"), wake: make(chan struct{}, 1)}
+	return &Loop{Watch: &Watch{cfg: cfg}, cfg: cfg, logger: cfg.Logger, wake: make(chan struct{}, 1)}
 }
 
 // Arm makes the next rounds delete what is old enough at any hour (DELETE_EXPIRED_COMMITLOG).
@@ -159,35 +179,70 @@ func (l *Loop) round(ctx context.Context) {
 		return
 	}
 	low, _ := l.cfg.Store.LogRange()
-	to, newest := l.reach(&trigger)
+	expiredTo, to := l.reach(trigger.segments)
 	if to > low && l.cfg.Keep != nil {
-		to, newest = l.keep(ctx, low, to, newest)
+		to = l.keep(ctx, to)
 	}
 	if to <= low {
 		return
 	}
-	l.logger.Info("deleting expired messages", "reason", trigger.reason, "forced", trigger.segments > 0, "from", low,
-		"to", to,
-		"newest", time.UnixMilli(newest).UTC().Format(time.RFC3339))
-	encoded, err := command.AppendJSON(nil, command.KindLogTrim, command.LogTrim{MinOffset: to})
-	if err == nil {
-		err = l.cfg.Propose(ctx, encoded)
+	d := &command.Deletion{From: low, ExpiredTo: min(expiredTo, to), Millis: l.cfg.Now().UnixMilli()}
+	newest, _ := l.cfg.Store.NewestBefore(to) // It is only logged.
+	var err error
+	if d.Losses, err = l.cfg.Unread(low, d.ExpiredTo, to); err != nil {
+		l.logger.Warn("could not count all unread messages before their deletion", "error", err)
 	}
-	if err != nil && ctx.Err() == nil {
-		l.logger.Warn("could not trim the log, retrying in the next round", "to", to, "error", err)
+	if err := l.trim(ctx, *d, to); err != nil {
+		if ctx.Err() == nil {
+			l.logger.Warn("could not trim the log, retrying in the next round", "to", to, "error", err)
+		}
+		return
+	}
+	l.report(d, to, trigger.reason, newest)
+	if to > d.ExpiredTo {
+		l.Watch.forced.Store(d.Millis)
 	}
 }
 
-// keep has the needed records below a boundary saved. It returns what reach does, as far as that succeeded.
-func (l *Loop) keep(ctx context.Context, low, to, newest int64) (int64, int64) {
+func (l *Loop) trim(ctx context.Context, d command.Deletion, to int64) error {
+	trim := command.LogTrim{MinOffset: to}
+	if l.cfg.Tables.Level() >= command.LevelLosses {
+		d.Losses, trim.Deletion = d.Losses[:min(len(d.Losses), mostLosses)], &d
+	}
+	encoded, err := command.AppendJSON(nil, command.KindLogTrim, trim)
+	if err != nil {
+		return err
+	}
+	return l.cfg.Propose(ctx, encoded)
+}
+
+// report logs a deletion. It is a warning unless all messages had expired and everybody had consumed them.
+func (l *Loop) report(d *command.Deletion, to int64, reason string, newest int64) {
+	who, unread := describeLosses(d.Losses)
+	stored := time.UnixMilli(newest).UTC().Format(time.RFC3339)
+	args := []any{"from", d.From, "to", to, "newest", stored, "unread", unread}
+	if unread > 0 {
+		args = append(args, "unread-by", who)
+	}
+	switch {
+	case to > d.ExpiredTo:
+		l.logger.Warn("deleted messages that had not expired, because the disk is too full", append(args,
+			"unexpired-bytes", to-d.ExpiredTo, "disk-space-clean-forcibly-ratio", l.limits.CleanForciblyRatio)...)
+	case unread > 0:
+		l.logger.Warn("deleted expired messages that had not been consumed", append(args,
+			"file-reserved-time", l.limits.FileReservedTime.String())...)
+	default:
+		l.logger.Info("deleted expired messages", append(args, "reason", reason)...)
+	}
+}
+
+// keep has the needed records below a boundary saved. It returns the boundary up to which that succeeded.
+func (l *Loop) keep(ctx context.Context, to int64) int64 {
 	safe, err := l.cfg.Keep(ctx, to)
 	if err != nil && ctx.Err() == nil {
 		l.logger.Warn("waiting timer messages hold up the deletion of old segments", "at", safe, "error", err)
 	}
-	if safe -= safe % l.cfg.Store.SegmentSize(); safe > low && safe < to {
-		newest, _ = l.cfg.Store.NewestBefore(safe) // it is only logged
-	}
-	return min(safe, to), newest
+	return min(safe-safe%l.cfg.Store.SegmentSize(), to)
 }
 
 // trigger is why a round deletes.
@@ -212,6 +267,7 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 		l.over, l.waited = 0, 0
 		return t
 	}
+	l.Watch.look() // The warning comes before the deletion.
 	if l.over++; l.over <= grace || l.cfg.Spare != nil && l.cfg.Spare(ctx) {
 		return t
 	}
@@ -228,10 +284,7 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 // space reports whether the disk asks for cleaning, and how many segments it is above
 // CleanForciblyRatio. A disk whose usage cannot be read asks for cleaning, as in RocketMQ.
 func (l *Loop) space() (full bool, segments int64) {
-	s, reserve := l.cfg.Store.Space(), l.cfg.Store.MissingReserve()
-	for _, d := range []store.Disk{s.CommitLog, s.ConsumeQueue} {
-		// A store that has released its reserve stays full until there is room for a new one.
-		d.Free, d.Usable = d.Free-reserve, d.Usable-reserve
+	for _, d := range disks(l.cfg.Store) {
 		ratio := d.Ratio()
 		if ratio > float64(l.limits.CleanForciblyRatio)/100 {
 			used := d.Total - d.Free
@@ -243,13 +296,28 @@ func (l *Loop) space() (full bool, segments int64) {
 	return full, segments
 }
 
-// reach is the segment boundary up to which a round may trim, and the newest store time below it. The last segment
-// stays, and the first that is too young ends it.
-func (l *Loop) reach(t *trigger) (to, newest int64) {
+// disks returns the disks that retention frees. A store that has released its reserve stays full until there is room
+// for a new one.
+func disks(s Store) []store.Disk {
+	space, reserve := s.Space(), s.MissingReserve()
+	list := []store.Disk{space.CommitLog, space.ConsumeQueue}
+	for i := range list {
+		list[i].Free, list[i].Usable = list[i].Free-reserve, list[i].Usable-reserve
+	}
+	return list
+}
+
+// lastSegment is where the segment begins that is being written.
+func lastSegment(end, size int64) int64 { return (max(end, 1) - 1) / size * size }
+
+// reach returns the segment boundary up to which a round may trim, and the one up to which segments have expired. The
+// first forced segments go whatever their age. The last segment stays, and so does one whose messages are not in their
+// queues yet: they could not be counted, and the store would keep its file.
+func (l *Loop) reach(forced int64) (expiredTo, to int64) {
 	size := l.cfg.Store.SegmentSize()
 	low, end := l.cfg.Store.LogRange()
-	to = low
-	last := (max(end, 1) - 1) / size * size
+	expiredTo, to = low, low
+	last := min(lastSegment(end, size), l.cfg.Store.Stats().DispatchedTo)
 	oldest := l.cfg.Now().Add(-l.limits.FileReservedTime).UnixMilli()
 	for n := int64(0); n < mostSegments; n++ {
 		boundary := (low/size + 1 + n) * size
@@ -261,10 +329,13 @@ func (l *Loop) reach(t *trigger) (to, newest int64) {
 			l.logger.Warn("could not determine the age of a segment", "before", boundary, "error", err)
 			break
 		}
-		if millis > oldest && n >= t.segments {
+		if millis > oldest && n >= forced {
 			break
 		}
-		to, newest = boundary, millis
+		if millis <= oldest && expiredTo == to {
+			expiredTo = boundary
+		}
+		to = boundary
 	}
-	return to, newest
+	return expiredTo, to
 }

@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 )
 
 const segment = 1 << 20
@@ -19,6 +20,8 @@ const segment = 1 << 20
 // fakeStore is a log of segments with one store time each.
 type fakeStore struct {
 	missingReserve int64
+	written        uint64
+	flags          store.RunningFlags
 
 	mu       sync.Mutex
 	low      int64
@@ -45,6 +48,12 @@ func (f *fakeStore) NewestBefore(boundary int64) (int64, error) {
 }
 
 func (f *fakeStore) MissingReserve() int64 { return f.missingReserve }
+
+func (f *fakeStore) MinFreeBytes() int64       { return 0 }
+func (f *fakeStore) Flags() store.RunningFlags { return f.flags }
+func (f *fakeStore) Stats() store.Stats {
+	return store.Stats{PutBytes: f.written, DispatchedTo: int64(len(f.ages)) * segment}
+}
 
 func (f *fakeStore) Space() store.Space { return f.space }
 func (f *fakeStore) Cleaning() bool     { return f.cleaning }
@@ -399,13 +408,19 @@ func usual(when []int, forcibly bool) func() Limits {
 	if when == nil {
 		when = []int{4}
 	}
-	return func() Limits { return Limits{72 * time.Hour, when, 75, 85, forcibly} }
+	return func() Limits { return Limits{72 * time.Hour, when, 75, 85, forcibly, 90} }
 }
 
 func newLoop(cfg Config) *Loop {
 	if cfg.Current == nil {
 		cfg.Current = usual(nil, false)
 	}
+	if cfg.Tables == nil {
+		cfg.Tables = metadata.New()
+	}
+	cfg.Unread = func(_, _, _ int64) ([]command.Loss, error) { return nil, nil }
+	cfg.CaughtUp = func() bool { return true }
+	cfg.Describe = func(o *Outlook) string { return fmt.Sprint("pressure ", o.Pressure) }
 	return New(cfg)
 }
 

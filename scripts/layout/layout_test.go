@@ -138,7 +138,7 @@ var mayImport = map[string][]string{
 	"fsm/delay":              {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/timer":              {"fsm/command", "fsm/metadata", "commitlog/store"},
 	"fsm/transaction":        {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
-	"fsm/retention":          {"fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
+	"fsm/retention":          {"fsm/command", "fsm/messaging", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/audit":              {"fsm", "fsm/command", "fsm/metadata"},
 	"commitlog":              {"commitlog/record", "commitlog/mappedfile"},
 	"commitlog/record":       {},

@@ -22,7 +22,7 @@ var formerNames = map[string]string{
 // Metrics are this node's own figures; raft and memberlist write theirs through go-metrics.
 func (o *Operator) Metrics() []metrics.Metric {
 	list := slices.Concat(o.mainMetrics(), o.repairMetrics(), memoryMetrics(o.cfg.Server.Memory()),
-		o.popMetrics(), AsideMetrics(o.cfg.DataDir),
+		o.popMetrics(), o.diskMetrics(), AsideMetrics(o.cfg.DataDir),
 		timerMetrics(o.cfg.Timers.Stats))
 	for _, m := range list {
 		if former, ok := formerNames[m.Name]; ok {

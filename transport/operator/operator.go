@@ -23,6 +23,7 @@ import (
 	"raftmq/fsm/delay"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/retention"
 	"raftmq/fsm/timer"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
@@ -74,6 +75,7 @@ type Config struct {
 	Delay        *delay.Deliverer
 	Timers       *timer.Service
 	Transactions *transaction.Service
+	Disk         *retention.Watch
 	Marks        *audit.Marks
 	Auditor      *audit.Auditor
 	Members      *membership.Membership

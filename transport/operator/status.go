@@ -65,6 +65,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 	s.Queues, s.Segments = st.Queues, st.Segments
 	s.RunningFlags = c.Store.Flags().String()
 	s.DiskRatio, s.DiskFree, s.DiskTotal = disk.Ratio(), disk.Usable, disk.Total
+	s.Disk, s.Lost = DiskOutlook(c.Disk.Outlook()), o.recentLosses()
 	if p := c.Raft.DiskProblem(); p != nil {
 		s.DiskProblem = p.Reason
 	}

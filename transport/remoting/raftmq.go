@@ -69,6 +69,9 @@ type NodeStatus struct {
 	DiskFree    int64  `json:"diskFree,omitempty"`
 	DiskTotal   int64  `json:"diskTotal,omitempty"`
 	DiskProblem string `json:"diskProblem,omitempty"`
+	// Disk is the forecast for this node's disk. Lost has the groups that have lost messages within LossIsRecent.
+	Disk *DiskOutlook `json:"disk,omitempty"`
+	Lost *LossList    `json:"lost,omitempty"`
 	// LogChecksum is CRC-32C over [LogMin, ChecksumTo) when it was asked for.
 	ChecksumTo  int64  `json:"checksumTo,omitempty"`
 	LogChecksum string `json:"logChecksum,omitempty"` // 8 hex digits

@@ -61,6 +61,7 @@ func (c *Node) Retention() retention.Limits {
 		MaxUsedRatio:       c.DiskMaxUsedSpaceRatio,
 		CleanForciblyRatio: c.DiskSpaceCleanForciblyRatio,
 		CleanForcibly:      c.CleanFileForciblyEnable,
+		RefuseRatio:        c.DiskSpaceWarningLevelRatio,
 	}
 }
 

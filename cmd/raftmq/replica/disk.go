@@ -77,7 +77,8 @@ func (r *Replica) transferToFreeDisk(ctx context.Context) {
 
 // followerHasSpace reports whether another voter has enough disk space to keep all messages until they expire.
 func (r *Replica) followerHasSpace(ctx context.Context) bool {
+	limit := float64(r.running().DiskSpaceCleanForciblyRatio) / 100
 	return r.calls.findFollower(ctx, func(s *remoting.NodeStatus) bool {
-		return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= float64(r.cfg.DiskSpaceCleanForciblyRatio)/100
+		return s.RunningFlags == "" && s.DiskRatio >= 0 && s.DiskRatio <= limit
 	}) != ""
 }

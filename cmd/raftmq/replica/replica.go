@@ -159,6 +159,7 @@ func (r *Replica) Start() error {
 	r.run(r.ports.serve)
 	r.run(r.ports.runStandby)
 	r.run(r.watchStep)
+	r.run(r.services.retention.Watch.Run)
 	if r.history != nil {
 		r.run(r.history.Run)
 	}

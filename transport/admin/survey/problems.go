@@ -19,6 +19,7 @@ func Problems(nodes []Node) []string {
 	for _, n := range nodes {
 		writeNodeRemarks(&b, n, leader)
 	}
+	b.WriteString(diskText(nodes) + lossText(view))
 	b.WriteString(refusedText(nodes))
 	if view != nil {
 		for _, p := range view.GroupProblems {

@@ -30,6 +30,8 @@ type Config struct {
 	Store  Store
 	Groups Groups
 	Counts *stats.Counts
+	// AtRisk returns the unread messages that a filling disk would cost first. It may be nil.
+	AtRisk func() []command.Loss
 	Now    func() time.Time
 }
 
@@ -73,6 +75,7 @@ func (r *Reporter) Append(dst []byte) []byte {
 	if r.cfg.Leads() {
 		r.broker(&p)
 		if r.cfg.MaxSeries > 0 {
+			r.losses(&p)
 			r.lag(&p)
 			r.traffic(&p)
 		}

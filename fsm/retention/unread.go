@@ -1,0 +1,132 @@
+package retention
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+)
+
+// Queues is what a Counter needs of the store.
+type Queues interface {
+	messaging.Queues
+	// OffsetAtPosition is the first offset of a queue whose record begins at or after a physical offset.
+	OffsetAtPosition(topic string, queueID int32, position int64) (int64, error)
+}
+
+// Counter counts the messages in a range of the log that somebody still needs. For a consumer group, these are the
+// messages by which its lag would fall if the range were deleted.
+type Counter struct {
+	Queues Queues
+	Tables *metadata.Tables
+	// Reads reports whether a group reads a topic, as far as its connected members say.
+	Reads func(group, topic string) bool
+}
+
+// Unread returns who has not consumed messages between two physical offsets, the largest loss first. Messages below
+// expiredTo count as lost by age. With an error, the queues that could be read are counted.
+func (c *Counter) Unread(from, expiredTo, to int64) ([]command.Loss, error) {
+	n := count{Counter: c, positions: [3]int64{from, expiredTo, to}, cuts: map[queueName][3]int64{}}
+	offsets := c.Tables.AllOffsets()
+	groups, _ := c.Tables.Groups()
+	for _, g := range groups {
+		if !record.IsSystemGroup(g.GroupName) {
+			n.group(g.GroupName, offsets)
+		}
+	}
+	n.waiting()
+	slices.SortStableFunc(n.losses, func(a, b command.Loss) int { return cmp.Compare(b.Messages(), a.Messages()) })
+	return n.losses, n.err
+}
+
+type queueName struct {
+	topic string
+	id    int32
+}
+
+// count is one call of Unread.
+type count struct {
+	*Counter
+	positions [3]int64
+	cuts      map[queueName][3]int64 // the queue offsets at positions
+	losses    []command.Loss
+	err       error
+}
+
+// group counts in the group's topics, its retry topics and its dead letters.
+func (n *count) group(group string, all map[string]map[string]map[int32]int64) {
+	offsets, retries, deadLetters := all[group], record.RetryPrefix+group, record.DLQPrefix+group
+	topics := slices.AppendSeq([]string{retries}, maps.Keys(offsets))
+	slices.Sort(topics)
+	for _, topic := range slices.Compact(topics) {
+		t, ok := n.Tables.Topic(topic)
+		if !ok || topic == deadLetters || topic != retries && !n.Reads(group, topic) {
+			continue
+		}
+		n.topic(group, topic, int32(t.ReadQueueNums), func(queue int32, s messaging.Span) int64 {
+			return s.Backlog(n.Tables.Pop, group, topic, queue, offsets[topic][queue]).Lag
+		})
+	}
+	if _, ok := n.Tables.Topic(deadLetters); ok {
+		done := max(all[record.ResendGroup][deadLetters][0], offsets[deadLetters][0])
+		n.topic(group, deadLetters, 1, func(_ int32, s messaging.Span) int64 { return s.Lag(done) })
+	}
+}
+
+// waiting counts the messages that wait for their delay or for the end of their transaction. Timer messages are not
+// among them, because they are stored again before a trim.
+func (n *count) waiting() {
+	settings, _ := n.Tables.Settings()
+	n.topic("", record.ScheduleTopic, int32(len(settings.DelayLevels())), func(queue int32, s messaging.Span) int64 {
+		return s.Lag(n.Tables.DelayProgress(int(queue) + 1))
+	})
+	n.topic("", record.HalfTopic, 1, func(_ int32, s messaging.Span) (open int64) {
+		for at := n.Tables.NextOpenHalf(s.First); at < s.End; at = n.Tables.NextOpenHalf(at + 1) {
+			open++
+		}
+		return open
+	})
+}
+
+// topic adds one loss. needed returns how many messages of a span are still needed.
+func (n *count) topic(group, topic string, queues int32, needed func(queue int32, s messaging.Span) int64) {
+	loss := command.Loss{Group: group, Topic: topic}
+	for queue := range queues {
+		span := messaging.SpanOf(n.Queues, n.Tables, topic, queue)
+		if needed(queue, span) == 0 {
+			continue
+		}
+		cut := n.cut(queueName{topic, queue})
+		// A consumer that continues between two readings must not look like a loss, so the larger span is read last.
+		between := func(first, end int64) int64 {
+			if first, end = span.Next(first), span.Next(end); first == end {
+				return 0
+			}
+			rest := needed(queue, messaging.Span{Floor: span.Floor, First: end, End: span.End})
+			return max(needed(queue, messaging.Span{Floor: span.Floor, First: first, End: span.End})-rest, 0)
+		}
+		loss.ByAge += between(cut[0], cut[1])
+		loss.ByDisk += between(cut[1], cut[2])
+	}
+	if loss.Messages() > 0 {
+		n.losses = append(n.losses, loss)
+	}
+}
+
+// cut returns where a queue is at each of the positions.
+func (n *count) cut(q queueName) (offsets [3]int64) {
+	offsets, known := n.cuts[q]
+	for i := 0; i < len(offsets) && !known; i++ {
+		var err error
+		if offsets[i], err = n.Queues.OffsetAtPosition(q.topic, q.id, n.positions[i]); err != nil {
+			offsets, known, n.err = [3]int64{}, true, fmt.Errorf("queue %s/%d: %w", q.topic, q.id, err)
+		}
+	}
+	n.cuts[q] = offsets
+	return offsets
+}

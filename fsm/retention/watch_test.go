@@ -1,0 +1,94 @@
+package retention
+
+import (
+	"bytes"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"raftmq/commitlog/store"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// TestForecast has a disk of 100 segments whose limit is 85, and keeps messages for 72 hours.
+func TestForecast(t *testing.T) {
+	never := math.Inf(1)
+	for name, c := range map[string]struct {
+		percent  int64
+		ages     []time.Duration
+		perHour  float64 // segments
+		writing  time.Duration
+		refuses  bool
+		pressure Pressure
+		hours    float64
+	}{
+		"idle":                         {50, hours(9, 8, 0), 0, time.Hour, false, Fine, never},
+		"idle near the limit":          {81, hours(9, 8, 0), 0, time.Hour, false, Filling, never},
+		"above the limit":              {86, hours(9, 8, 0), 0, time.Hour, false, Filling, 0},
+		"five hours":                   {35, hours(9, 8, 0), 10, time.Hour, false, Filling, 5},
+		"ten hours":                    {35, hours(9, 8, 0), 5, time.Hour, false, Fine, 10},
+		"messages expire in time":      {35, hours(9, 8, 0), 0.5, time.Hour, false, Fine, never},
+		"expired segments go first":    {75, hours(append(repeat(80, 20), 1, 0)...), 10, time.Hour, false, Filling, 3},
+		"some expire meanwhile":        {75, hours(71, 71, 2, 0), 4, time.Hour, false, Filling, 3},
+		"a burst":                      {35, hours(9, 8, 0), 50, 10 * time.Second, false, Fine, 60},
+		"a burst that fills the disk":  {35, hours(9, 8, 0), 1000, 10 * time.Second, false, Filling, 0.05},
+		"messages are refused instead": {40, hours(9, 8, 0), 10, time.Hour, true, Filling, 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+			end := now.Add(c.writing)
+			f := &fakeStore{ages: c.ages, space: used(c.percent), now: func() time.Time { return end }}
+			w := newLoop(Config{Store: f, Current: usual(nil, !c.refuses), Now: func() time.Time { return now }}).Watch
+			for ; !now.After(end); now = now.Add(time.Second) {
+				w.look()
+				f.written += uint64(c.perHour * segment / 3600)
+			}
+			o := w.Outlook()
+			got := o.Seconds / 3600
+			if o.Pressure != c.pressure || got != c.hours && !(math.Abs(got/c.hours-1) < 0.02) {
+				t.Errorf("pressure %d after %.3f hours, want %d after %v", o.Pressure, got, c.pressure, c.hours)
+			}
+		})
+	}
+}
+
+func TestPressureLastsWhileDeletionHoldsTheDisk(t *testing.T) {
+	now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+	f := &fakeStore{ages: hours(1, 1, 1, 1, 1), space: used(87), now: func() time.Time { return now }}
+	var log bytes.Buffer
+	var trims []int64
+	l := newLoop(Config{
+		Store:   f,
+		Propose: collect(t, &trims),
+		Current: usual(nil, true),
+		Now:     f.now,
+		Logger:  hclog.New(&hclog.LoggerOptions{Output: &log}),
+	})
+	for range grace + 1 {
+		l.round(t.Context())
+	}
+	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if len(lines) != 2 || !strings.Contains(lines[0], "[WARN]  retention: pressure 1") ||
+		!strings.Contains(lines[1], "[WARN]  retention: deleted messages that had not expired") {
+		t.Fatalf("want a warning, then the deletion:\n%s", log.String())
+	}
+	for _, step := range []struct {
+		after   time.Duration
+		percent int64
+		flags   store.RunningFlags
+		want    Pressure
+	}{
+		{0, 84, 0, Deleting},
+		{time.Minute, 40, 0, Fine},
+		{time.Minute, 84, 0, Deleting},
+		{time.Minute, 91, store.FlagDiskFull, Refusing},
+		{deletingFor, 84, 0, Filling},
+	} {
+		now, f.space, f.flags = now.Add(step.after), used(step.percent), step.flags
+		if l.Watch.look(); l.Watch.Outlook().Pressure != step.want {
+			t.Errorf("%+v: pressure %d", step, l.Watch.Outlook().Pressure)
+		}
+	}
+}

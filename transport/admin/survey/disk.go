@@ -1,0 +1,46 @@
+package survey
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/transport/remoting"
+)
+
+// diskText has one line for the nodes whose disks are filling, with the figures of the worst. A node that refuses
+// messages reports that as its own problem.
+func diskText(nodes []Node) string {
+	var names []string
+	var disks []*remoting.DiskOutlook
+	for _, n := range nodes {
+		if s := n.Status; s != nil && s.Disk != nil &&
+			(s.Disk.State == remoting.DiskFilling || s.Disk.State == remoting.DiskDeleting) {
+			names, disks = append(names, s.NodeID), append(disks, s.Disk)
+		}
+	}
+	if len(disks) == 0 {
+		return ""
+	}
+	worst := slices.MinFunc(disks, func(a, b *remoting.DiskOutlook) int {
+		// "deleting" sorts before "filling", and -1 seconds last.
+		return cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(uint64(a.SecondsLeft), uint64(b.SecondsLeft)))
+	})
+	return strings.Join(names, ", ") + ": " + worst.Problem() + "\n"
+}
+
+// lossText names the groups that have lost messages lately.
+func lossText(view *Status) string {
+	if view == nil || view.Lost == nil {
+		return ""
+	}
+	last := int64(0)
+	for _, l := range view.Lost.Losses {
+		last = max(last, l.LastMillis)
+	}
+	list := view.Lost.Describe(func(l remoting.Loss) string { return fmt.Sprintf("%v (%s)", l, l.Reason()) })
+	return fmt.Sprintf("messages were deleted unread, last at %s: %s. Have their producers send them again; delete a "+
+		"group that is not needed any more\n", time.UnixMilli(last).UTC().Format(time.RFC3339), list)
+}

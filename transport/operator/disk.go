@@ -1,0 +1,83 @@
+package operator
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/retention"
+	"raftmq/transport/metrics"
+	"raftmq/transport/mqadmin"
+	"raftmq/transport/remoting"
+)
+
+// maxLosses is how many losses a status names.
+const maxLosses = 20
+
+var diskStates = map[retention.Pressure]string{
+	retention.Fine:     remoting.DiskFine,
+	retention.Filling:  remoting.DiskFilling,
+	retention.Deleting: remoting.DiskDeleting,
+	retention.Refusing: remoting.DiskRefusing,
+}
+
+// DiskOutlook returns an outlook as a status shows it.
+func DiskOutlook(o *retention.Outlook) *remoting.DiskOutlook {
+	out := &remoting.DiskOutlook{
+		State:          diskStates[o.Pressure],
+		UsedPercent:    o.Percent,
+		LimitPercent:   o.LimitPercent,
+		Deletes:        o.Deletes,
+		SecondsLeft:    -1,
+		BytesPerSecond: o.BytesPerSecond,
+	}
+	if !math.IsInf(o.Seconds, 1) {
+		out.SecondsLeft = int64(math.Ceil(o.Seconds))
+	}
+	var losses []remoting.Loss
+	for _, l := range o.AtRisk {
+		losses = append(losses, remoting.Loss{Group: l.Group, Topic: l.Topic, Messages: l.Messages()})
+	}
+	out.AtRisk = largestLosses(losses)
+	return out
+}
+
+// recentLosses returns the groups that have lost messages lately, or nil.
+func (o *Operator) recentLosses() *remoting.LossList {
+	since := o.cfg.Now().Add(-remoting.LossIsRecent).UnixMilli()
+	return largestLosses(slices.DeleteFunc(mqadmin.Losses(o.cfg.Tables.Losses().Groups),
+		func(l remoting.Loss) bool { return l.LastMillis < since }))
+}
+
+func largestLosses(all []remoting.Loss) *remoting.LossList {
+	if len(all) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(all, func(a, b remoting.Loss) int { return cmp.Compare(b.Messages, a.Messages) })
+	n := min(len(all), maxLosses)
+	return &remoting.LossList{Losses: all[:n], More: len(all) - n}
+}
+
+// diskMetrics are the forecast of this node's disk, and what the cluster has deleted.
+func (o *Operator) diskMetrics() []metrics.Metric {
+	list := []metrics.Metric{
+		gauge("disk_pressure", "0 fine, 1 the disk is filling, 2 unexpired messages are being deleted, 3 new messages "+
+			"are refused", func() float64 { return float64(o.cfg.Disk.Outlook().Pressure) }),
+		gauge("disk_deletion_seconds", "time until the disk is so full that unexpired messages are deleted or new "+
+			"ones refused; +Inf if it is not filling", func() float64 { return o.cfg.Disk.Outlook().Seconds }),
+	}
+	for reason, of := range map[string]func(metadata.ByReason) int64{
+		"age":  func(n metadata.ByReason) int64 { return n.Age },
+		"disk": func(n metadata.ByReason) int64 { return n.Disk },
+	} {
+		lost := counter("lost_messages_total", "messages that the cluster deleted unread, counted once per group",
+			func() float64 { return float64(of(o.cfg.Tables.Losses().Messages)) })
+		deleted := counter("retention_deleted_bytes_total", "bytes of the commit log that the cluster deleted",
+			func() float64 { return float64(of(o.cfg.Tables.Losses().Bytes)) })
+		lost.Labels = map[string]string{"reason": reason}
+		deleted.Labels = lost.Labels
+		list = append(list, lost, deleted)
+	}
+	return list
+}

@@ -1,0 +1,133 @@
+package remoting
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/record"
+)
+
+// Values of DiskOutlook.State.
+const (
+	DiskFine     = "fine"
+	DiskFilling  = "filling"
+	DiskDeleting = "deleting"
+	DiskRefusing = "refusing"
+)
+
+// DiskOutlook says how near a node's disk is to costing messages.
+type DiskOutlook struct {
+	State string `json:"state"`
+	// Above LimitPercent, unexpired messages are deleted if Deletes is set, and otherwise new messages are refused.
+	UsedPercent  int  `json:"usedPercent"`
+	LimitPercent int  `json:"limitPercent"`
+	Deletes      bool `json:"deletes"`
+	// SecondsLeft is the time until the disk reaches the limit at BytesPerSecond, or -1 if it does not.
+	SecondsLeft    int64 `json:"secondsLeft"`
+	BytesPerSecond int64 `json:"bytesPerSecond,omitempty"`
+	// AtRisk has the unread messages in the older half of the log, which would be deleted first.
+	AtRisk *LossList `json:"atRisk,omitempty"`
+}
+
+// Loss counts messages of a topic that were or would be deleted before a group has consumed them. Group is empty for
+// messages that wait in the broker.
+type Loss struct {
+	Group    string `json:"group,omitempty"`
+	Topic    string `json:"topic"`
+	Messages int64  `json:"messages"`
+	// ByDisk of the messages were deleted because the disk was full, and the others because they had expired.
+	ByDisk int64 `json:"byDisk,omitempty"`
+	// LastMillis is the time of the last loss, in Unix milliseconds.
+	LastMillis int64 `json:"lastMillis,omitempty"`
+}
+
+// LossIsRecent is how long a loss counts as a problem. It stays on record afterwards.
+const LossIsRecent = 24 * time.Hour
+
+// LossList has the largest losses first. More is the number of further ones.
+type LossList struct {
+	Losses []Loss `json:"losses"`
+	More   int    `json:"more,omitempty"`
+}
+
+// Reason says why the messages were deleted.
+func (l Loss) Reason() string {
+	switch l.ByDisk {
+	case 0:
+		return "expired"
+	case l.Messages:
+		return "disk full"
+	}
+	return fmt.Sprintf("%d disk full, %d expired", l.ByDisk, l.Messages-l.ByDisk)
+}
+
+func (l Loss) String() string {
+	switch {
+	case l.Topic == record.HalfTopic:
+		return fmt.Sprintf("%d of open transactions", l.Messages)
+	case l.Group == "":
+		return fmt.Sprintf("%d delayed or waiting for a retry", l.Messages)
+	case l.Topic == record.DLQPrefix+l.Group:
+		return fmt.Sprintf("%d dead letters of group %s", l.Messages, l.Group)
+	}
+	return fmt.Sprintf("%d of group %s in %s", l.Messages, l.Group, l.Topic)
+}
+
+// Describe names the first few losses, each by a function.
+func (l *LossList) Describe(each func(Loss) string) string {
+	const most = 5
+	var names []string
+	for _, loss := range l.Losses[:min(len(l.Losses), most)] {
+		names = append(names, each(loss))
+	}
+	if more := len(l.Losses) - len(names) + l.More; more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// Problem says what happens to the disk, who would lose messages and what to do. It is empty if all is well.
+func (o *DiskOutlook) Problem() string {
+	if o == nil || o.State == DiskFine {
+		return ""
+	}
+	const space = "Free or add disk space, or keep messages for a shorter time (raftmq config set file-reserved-time)"
+	used := fmt.Sprintf("the disk is %d %% full", o.UsedPercent)
+	if !o.Deletes {
+		if o.State == DiskRefusing {
+			return used + " and new messages are refused. No unexpired message is deleted. " + space
+		}
+		return fmt.Sprintf("%s. Above %d %% new messages are refused%s. %s", used, o.LimitPercent, o.when(), space)
+	}
+	text := fmt.Sprintf("%s. Above %d %% the oldest messages are deleted, read or not%s", used, o.LimitPercent,
+		o.when())
+	if o.State == DiskDeleting {
+		text = fmt.Sprintf("%s, and the oldest messages are being deleted, read or not, to keep it at %d %%", used,
+			o.LimitPercent)
+	}
+	risk := "No group has unread messages in the older half of the log"
+	if o.AtRisk != nil {
+		risk = "Unread messages that would go first: " + o.AtRisk.Describe(Loss.String)
+	}
+	return text + ". " + risk + ". " + space + ", or refuse new messages instead (raftmq config set " +
+		"clean-file-forcibly-enable false)"
+}
+
+func (o *DiskOutlook) when() string {
+	left := time.Duration(o.SecondsLeft) * time.Second
+	var text string
+	switch {
+	case left < 0:
+		return "; at the present rate it stays below that"
+	case left == 0:
+		return "; that can begin at any moment"
+	case left < 2*time.Minute:
+		text = fmt.Sprintf("%d s", o.SecondsLeft)
+	case left < 2*time.Hour:
+		text = fmt.Sprintf("%.0f minutes", left.Minutes())
+	default:
+		text = fmt.Sprintf("%.0f hours", left.Hours())
+	}
+	return fmt.Sprintf("; at %s/s that begins in about %s", FormatBytes(o.BytesPerSecond), text)
+}
