@@ -87,6 +87,12 @@ type GroupConfig struct {
 	NotifyConsumerIDsChangedEnable bool   `json:"notifyConsumerIdsChangedEnable"`
 }
 
+// DefaultRetries is the number of retries of a new group, and of a stock consumer.
+const DefaultRetries = 16
+
+// LimitsRetries reports whether an operator has set RetryMaxTimes, so that no consumer gets more.
+func (g GroupConfig) LimitsRetries() bool { return g.RetryMaxTimes != DefaultRetries }
+
 // DefaultGroup is what an automatically created group gets.
 func DefaultGroup(name string) GroupConfig {
 	return GroupConfig{
@@ -95,7 +101,7 @@ func DefaultGroup(name string) GroupConfig {
 		ConsumeFromMinEnable:           true,
 		ConsumeBroadcastEnable:         true,
 		RetryQueueNums:                 1,
-		RetryMaxTimes:                  16,
+		RetryMaxTimes:                  DefaultRetries,
 		WhichBrokerWhenConsumeSlowly:   1,
 		NotifyConsumerIDsChangedEnable: true,
 	}

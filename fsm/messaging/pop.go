@@ -10,7 +10,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
@@ -37,7 +36,7 @@ func (p *popping) init(s *Service) {
 		},
 		Delivered: s.countPopped,
 		Copied: func(of inflight.Subscription, to string, messages, bytes int) {
-			s.Counts.Items.Get(stats.SendBackNums, of.Topic+"@"+of.Group).Add(int64(messages))
+			s.Counts.SentBack(of.Topic, of.Group, int64(messages))
 			s.Counts.PutTopic(s.Counts.Topic([]byte(to), 1), 0, int64(messages), int64(bytes))
 		},
 		StoreHost: s.StoreHost,
@@ -75,10 +74,14 @@ func (s *Service) runPop() {
 }
 
 func (s *Service) countPopped(k inflight.Key, messages []pop.Message) {
-	size := 0
+	size, again := 0, int64(0)
 	for i := range messages {
-		size += len(messages[i].Record)
+		m := &messages[i]
+		if size += len(m.Record); m.Attempt-1 > max(m.Record.ReconsumeTimes(), 0) {
+			again++ // it has stayed in its queue, so no copy has counted the failure
+		}
 	}
+	s.Counts.Failed(k.Group, again)
 	s.readsFound.Add(1)
 	s.readMessages.Add(uint64(len(messages)))
 	s.readBytes.Add(uint64(size))
@@ -252,9 +255,9 @@ func (s *Service) StartAck(group, topic string, handles []pop.Handle, done func(
 	popCall(s, done, func(done func([]bool, error)) { s.pop.engine.Ack(group, topic, handles, done) })
 }
 
-// StartChange is pop.Engine.Change.
+// StartChange is pop.Engine.Change for a consumer that returns a message which it has failed to consume.
 func (s *Service) StartChange(group, topic string, h pop.Handle, d time.Duration, done func(pop.Handle, error)) {
-	popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, done) })
+	popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, true, done) })
 }
 
 // Ack is StartAck for a caller that waits.
@@ -263,11 +266,13 @@ func (s *Service) Ack(ctx context.Context, group, topic string, handles []pop.Ha
 	return stale, s.typed(err)
 }
 
-// ChangeInvisible is StartChange for a caller that waits.
+// ChangeInvisible is pop.Engine.Change for a caller that waits.
 func (s *Service) ChangeInvisible(
-	ctx context.Context, group, topic string, h pop.Handle, d time.Duration,
+	ctx context.Context, group, topic string, h pop.Handle, d time.Duration, failed bool,
 ) (pop.Handle, error) {
-	next, err := pop.Await(ctx, func(done func(pop.Handle, error)) { s.StartChange(group, topic, h, d, done) })
+	next, err := pop.Await(ctx, func(done func(pop.Handle, error)) {
+		popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, failed, done) })
+	})
 	if err != nil {
 		return h, s.typed(err)
 	}

@@ -199,6 +199,9 @@ func (s *Service) read(r *Read, mayPark bool) {
 		// Every message wakes a read with an SQL92 expression. It skips one that does not match, and stays parked.
 		r.Outcome, r.Offset, r.request.Offset = NothingNew, r.Next, r.Next
 	}
+	if r.Outcome == Found || r.Outcome == NothingNew {
+		s.pulled.note(&r.Query, r.Next)
+	}
 	switch {
 	case mayPark && (r.Outcome == NothingNew || r.Outcome == behind):
 		if limit := ended.Add(BehindWait); r.Outcome == behind && limit.Before(r.Deadline) {

@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"net/netip"
+	"strings"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -16,19 +17,6 @@ const (
 	// keptScratch is how many bytes of buffers a Send or a Read keeps for its next use.
 	keptScratch = 64 << 10
 )
-
-// RetryLimit is a client's own number of retries, which takes precedence over its group's if Set is true.
-type RetryLimit struct {
-	Times int32
-	Set   bool
-}
-
-func (l RetryLimit) or(g command.GroupConfig) int32 {
-	if l.Set {
-		return l.Times
-	}
-	return g.RetryMaxTimes
-}
 
 // SendOptions are the parts of a send that are not stored.
 type SendOptions struct {
@@ -195,6 +183,9 @@ func (m *Send) finish(flushErr error) {
 	took := now.Sub(m.began)
 	s.Counts.Puts.Observe(took)
 	s.Counts.Put(m.count, m.Message.QueueID, int64(len(m.sizes)), bytes)
+	if group, retry := strings.CutPrefix(m.topic, record.RetryPrefix); retry { // a consumer's own way to send back
+		s.Counts.Failed(group, int64(len(m.sizes)))
+	}
 	if took > slowSend {
 		if ok, suppressed := s.slowSends.Allow(now); ok {
 			s.Logger.Warn("storing a message was slow", "took", took, "bytes", bytes, "suppressed", suppressed)

@@ -23,6 +23,9 @@ type SendBack struct {
 func (s *Service) SendBack(req SendBack, done func(error)) {
 	g, err := s.Group([]byte(req.Group))
 	if err != nil || g.RetryQueueNums <= 0 {
+		if err == nil {
+			s.Counts.Failed(req.Group, 1)
+		}
 		done(err)
 		return
 	}
@@ -36,7 +39,7 @@ func (s *Service) SendBack(req SendBack, done func(error)) {
 			if first, ok := record.Property(m.Properties, record.PropertyRetryTopic); ok {
 				origin = string(first)
 			}
-			if m.ReconsumeTimes < req.RetryLimit.or(g) && req.DelayLevel >= 0 {
+			if m.ReconsumeTimes < req.RetryLimit.ofSendBack(g) && req.DelayLevel >= 0 {
 				s.toRetry(m, topic, queueID, req.DelayLevel)
 			} else if err := s.ToDeadLetter(m, req.Group); err != nil {
 				return err
@@ -57,7 +60,7 @@ func (s *Service) storeCopy(m *record.Message, retryTopic int, origin, group str
 	}
 	s.StoreMessage(m, func(_ command.Result, err error) {
 		if err == nil {
-			s.Counts.SentBack(origin, group)
+			s.Counts.SentBack(origin, group, 1)
 		}
 		if err == nil && waits {
 			s.Counts.PutTopic(s.Counts.Topic(scheduleTopic, s.MaxDelayLevel()), queueID, 1, size)

@@ -276,7 +276,7 @@ func (m *Send) redirectDeadLetter() (dead bool, err error) {
 		return false, nil
 	}
 	g, err := m.s.Group(msg.Topic[len(record.RetryPrefix):])
-	if err != nil || msg.ReconsumeTimes < m.Options.RetryLimit.or(g) {
+	if err != nil || msg.ReconsumeTimes < m.Options.RetryLimit.within(g) {
 		return false, err
 	}
 	t, err := m.s.EnsureTopic(NewTopic(record.DLQPrefix+g.GroupName, 1))

@@ -86,6 +86,8 @@ type Service struct {
 	filters    filterCache
 	parked     parkedReads
 	offsets    offsetGatherer
+	pulled     pulledOffsets
+	retries    waitingRetries
 	locks      queueLocks
 	pop        popping
 	resending  chan struct{} // has an element while dead letters are being resent
@@ -112,6 +114,7 @@ func New(cfg Config) *Service {
 	s.duplicates.init(s)
 	s.parked.init(s)
 	s.offsets.init(s)
+	s.pulled.queues = map[offsetKey]*atomic.Int64{}
 	s.locks.s = s
 	s.pop.init(s)
 	cfg.Store.OnArrival(s.parked.arrived)
@@ -175,10 +178,12 @@ func (s *Service) housekeep() {
 		}
 		if seconds > 0 && seconds%60 == 0 {
 			s.LogMinute()
+			s.forgetPulled()
 		}
 		select {
 		case <-tick.C:
 			s.createTraceTopic()
+			s.countRetries()
 		case <-s.ctx.Done():
 			return
 		}

@@ -55,8 +55,9 @@ func (s Span) Lag(committed int64) int64 { return s.End - s.Next(committed) }
 type Backlog struct {
 	// Oldest is the offset of the first message that the group has not consumed.
 	Oldest int64
-	// Lag counts the messages that it has not consumed. InFlight of them were popped and are not acknowledged.
-	Lag, InFlight int64
+	// Lag counts the messages that it has not consumed. InFlight of them are with a consumer, and Returned were
+	// popped, have failed, and wait in their queue for the retry.
+	Lag, InFlight, Returned int64
 	// Unfinished means that the group has popped messages after Oldest, so that offsets alone do not give the lag.
 	Unfinished bool
 }
@@ -67,5 +68,5 @@ func (s Span) Backlog(popped *inflight.State, group, topic string, queueID int32
 	if !ok {
 		return Backlog{Oldest: s.Next(committed), Lag: s.Lag(committed)}
 	}
-	return Backlog{s.Next(p.Lowest), s.Lag(p.Next) + p.Unfinished, p.InFlight, true}
+	return Backlog{s.Next(p.Lowest), s.Lag(p.Next) + p.Unfinished, p.InFlight, p.Returned, true}
 }

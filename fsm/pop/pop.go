@@ -138,17 +138,19 @@ func (e *Engine) Ack(group, topic string, handles []Handle, done func(stale []bo
 
 // Extend makes messages visible again after d from now, and calls done as Ack does. Their handles stay valid.
 func (e *Engine) Extend(group, topic string, handles []Handle, d time.Duration, done func(stale []bool, err error)) {
-	e.change(e.head(group, topic), handles, d, 0, done)
+	e.change(inflight.Change{Head: e.head(group, topic)}, handles, d, done)
 }
 
-// Change makes a message visible again after d from now, and calls done once with the handle that replaces h.
-func (e *Engine) Change(group, topic string, h Handle, d time.Duration, done func(Handle, error)) {
+// Change makes a message visible again after d from now, and calls done once with the handle that replaces h. failed
+// means that the consumer returns the message for a retry.
+func (e *Engine) Change(group, topic string, h Handle, d time.Duration, failed bool, done func(Handle, error)) {
 	head, next := e.head(group, topic), h
 	if !h.Ordered { // RocketMQ's clients keep the pop time of a FIFO handle
 		next.PopTime = max(head.Now, h.PopTime+1)
 	}
 	next.Invisible = max(0, head.Now+d.Milliseconds()-next.PopTime)
-	e.change(head, []Handle{h}, d, next.PopTime, func(stale []bool, err error) {
+	x := inflight.Change{Head: head, PopTime: next.PopTime, Failed: failed}
+	e.change(x, []Handle{h}, d, func(stale []bool, err error) {
 		if err == nil && stale[0] {
 			err = ErrStale
 		}
@@ -159,9 +161,7 @@ func (e *Engine) Change(group, topic string, h Handle, d time.Duration, done fun
 	})
 }
 
-func (e *Engine) change(
-	head inflight.Head, handles []Handle, d time.Duration, popTime int64, done func([]bool, error),
-) {
+func (e *Engine) change(x inflight.Change, handles []Handle, d time.Duration, done func([]bool, error)) {
 	refs, err := refsOf(handles)
 	if err == nil {
 		err = checkInvisible(d)
@@ -170,7 +170,7 @@ func (e *Engine) change(
 		done(nil, err)
 		return
 	}
-	x := inflight.Change{Head: head, Deadline: head.Now + d.Milliseconds(), PopTime: popTime, Refs: refs}
+	x.Deadline, x.Refs = x.Now+d.Milliseconds(), refs
 	e.propose(x.Encode, len(refs), func(stale []bool, _ int, err error) { done(stale, err) })
 }
 

@@ -89,7 +89,7 @@ var mayImport = map[string][]string{
 	// metadata: the name of the schedule topic
 	"fsm/messaging/stats": {"fsm/metadata"},
 	"transport/broker/usage": {"commitlog/store", "fsm/command", "fsm/messaging", "fsm/metadata",
-		"fsm/messaging/stats"},
+		"fsm/messaging/stats", "transport/remoting"},
 	// KV changes are commands, refused by the tables
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",
 		"fsm/metadata"},

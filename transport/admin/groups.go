@@ -52,6 +52,7 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 		sum.Lag += g.Lag
 		sum.InFlight += g.InFlight
 		sum.Retries += g.Retries
+		sum.WaitingRetries += g.WaitingRetries
 		sum.DeadLetters += g.DeadLetters
 		sum.ConsumeTPS += g.ConsumeTPS
 		sum.FailTPS += g.FailTPS
@@ -102,8 +103,12 @@ type Group struct {
 	DeadLetters int64   `json:"deadLetters"`
 	ConsumeTPS  float64 `json:"consumeTps"`
 
-	// InFlight is the part of the lag that was popped and is not acknowledged.
-	InFlight int64 `json:"inFlight,omitempty"`
+	// These are as in remoting.GroupSummary.
+	InFlight       int64   `json:"inFlight"`
+	WaitingRetries int64   `json:"waitingRetries"`
+	FailTPS        float64 `json:"failTps"`
+	// Troubles names what is wrong with the group, the worst first.
+	Troubles []string `json:"troubles,omitempty"`
 
 	// Settings are RocketMQ's SubscriptionGroupConfig.
 	Settings *remoting.SubscriptionGroupConfig `json:"settings,omitempty"`
@@ -117,6 +122,8 @@ type Member struct {
 	Version  string `json:"version"`
 	// Queues is how many it consumes, -1 if it did not say.
 	Queues int `json:"queues"`
+	// Silent is set if it is connected and did not answer in time: its process is frozen or overloaded.
+	Silent bool `json:"silent,omitempty"`
 }
 
 // Subscription is a topic that the group consumes now, and which of its messages.
@@ -134,7 +141,7 @@ type GroupQueue struct {
 	ConsumerOffset int64  `json:"consumerOffset"` // of the next message
 	MaxOffset      int64  `json:"maxOffset"`
 	Lag            int64  `json:"lag"`
-	// InFlight is the part of the lag that was popped and is not acknowledged.
+	// InFlight is the part of the lag that a consumer has got, and has not acknowledged or committed.
 	InFlight int64 `json:"inFlight,omitempty"`
 	// LagMillis is how long the next message has been stored, 0 without a lag.
 	LagMillis int64 `json:"lagMillis"`
@@ -168,6 +175,9 @@ func (a *Admin) Group(ctx context.Context, name string) (*Group, error) {
 	if g.Settings == nil && len(g.Members)+len(g.Queues) == 0 {
 		return nil, fmt.Errorf("group %s %w", name, ErrNoGroup)
 	}
+	if err := a.addFigures(ctx, g); err != nil {
+		return nil, err
+	}
 	a.owners(ctx, brokers[0], g)
 	slices.SortFunc(g.Queues, func(x, y GroupQueue) int {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Broker, y.Broker), cmp.Compare(x.Queue, y.Queue))
@@ -181,6 +191,23 @@ func (a *Admin) Group(ctx context.Context, name string) (*Group, error) {
 		}
 	}
 	return g, nil
+}
+
+// addFigures adds what the list of groups says of a group and its queues do not show.
+func (a *Admin) addFigures(ctx context.Context, g *Group) error {
+	page, err := a.Groups(ctx, remoting.ListRequest{Group: g.Group, Match: g.Group, All: true})
+	if errors.Is(err, ErrOldNode) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	for _, s := range page.Groups {
+		if s.Group == g.Group {
+			g.WaitingRetries, g.FailTPS, g.ConsumeTPS = s.WaitingRetries, s.FailTPS, s.ConsumeTPS
+			g.Troubles = s.Troubles()
+		}
+	}
+	return nil
 }
 
 // groupSettings returns a group's configuration, nil if it has none.
@@ -337,9 +364,12 @@ func (a *Admin) owners(ctx context.Context, broker string, g *Group) {
 			return nil
 		}
 		var info remoting.ConsumerRunningInfo
+		began := time.Now()
 		if a.askInto(ctx, broker, remoting.RequestGetConsumerRunningInfo, &info, "consumerGroup", g.Group, "clientId",
 			m.ClientID, "jstackEnable", "false") == nil {
 			found[i], g.Members[i].Queues = info.Queues, len(info.Queues)
+		} else {
+			g.Members[i].Silent = time.Since(began) > ownersTime/2 // a client that cannot say it refuses at once
 		}
 		return nil
 	})

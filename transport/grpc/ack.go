@@ -26,6 +26,8 @@ type receipts struct {
 	Handles []pop.Handle `json:"handles"`
 	// Invisible is how long from now on they shall be invisible, for the operations that change it.
 	Invisible time.Duration `json:"invisible,omitempty"`
+	// Failed means that a push consumer returns the message. A simple consumer may just need more time.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // staleHandles says for each handle whether it is no longer valid.
@@ -128,7 +130,7 @@ func (c *call) changeInvisible(
 		return response, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are 0s to %s",
 			r.Invisible, maxInvisible)
 	}
-	c.session.drop(r.Group, r.Topic, r.Handles)
+	r.Failed = c.session.drop(r.Group, r.Topic, r.Handles)
 	handle, err := changeHandle.ask(ctx, c.server, c.from(), r)
 	if err == nil {
 		response.ReceiptHandle = handle.Text(c.server.messaging.BrokerName)
@@ -142,7 +144,7 @@ var changeHandle = operation[receipts, pop.Handle]{
 		if len(r.Handles) != 1 {
 			return nil, errMalformed
 		}
-		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], r.Invisible)
+		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], r.Invisible, r.Failed)
 		return &handle, staleIfGone(err)
 	},
 }

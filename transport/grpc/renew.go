@@ -52,13 +52,15 @@ func (s *session) hold(group, topic string, handles []pop.Handle) {
 	}
 }
 
-// drop ends the renewal of messages.
-func (s *session) drop(group, topic string, handles []pop.Handle) {
+// drop ends the renewal of messages. It reports whether any of them was being renewed.
+func (s *session) drop(group, topic string, handles []pop.Handle) (held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	before := len(s.held)
 	for _, handle := range handles {
 		delete(s.held, heldKey{subscriptionKey{group, topic}, handle})
 	}
+	return len(s.held) < before
 }
 
 // due returns the messages that were last renewed before a time. It forgets those that were held for too long.

@@ -60,7 +60,7 @@ func TestCountersBecomeRates(t *testing.T) {
 	pull("mail", 45)
 	pull("TOOLS_CONSUMER", 900)
 	for range 15 {
-		counts.SentBack("orders", "mail")
+		counts.SentBack("orders", "mail", 1)
 	}
 	for i := range 100 {
 		counts.Puts.Observe(time.Duration(4+i/99*100) * time.Millisecond)

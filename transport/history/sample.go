@@ -135,16 +135,16 @@ func (c *sampler) advance(now time.Time, s *sample) {
 	each := func(name string, report func(key string, rate float32)) {
 		c.growth(name, func(key string, n int64) { report(key, float32(n)/seconds) })
 	}
-	use := func(m measure) func(string, float32) {
-		return func(key string, rate float32) {
-			topic, group, _ := strings.Cut(key, "@")
-			s.addUse(group, topic, m, rate)
-		}
-	}
 	each(stats.BrokerPutNums, func(_ string, rate float32) { s.Cluster[in] += rate })
 	each(stats.TopicPutNums, func(topic string, rate float32) { s.Topics.add(topic, in, rate) })
-	each(stats.GroupGetNums, use(out))
-	each(stats.SendBackNums, use(failed))
+	each(stats.GroupGetNums, func(key string, rate float32) {
+		topic, group, _ := strings.Cut(key, "@")
+		s.addUse(group, topic, out, rate)
+	})
+	each(stats.GroupFailNums, func(group string, rate float32) {
+		s.Cluster[failed] += rate
+		s.Groups.add(group, failed, rate)
+	})
 	s.Cluster[sendMean], s.Cluster[send99] = c.sendTimes()
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -126,74 +125,18 @@ func (a *Admin) ListGroups(ctx context.Context, req remoting.ListRequest) (any, 
 	all, _ := a.svc.Tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
-			return (req.All || !record.IsSystemGroup(g.GroupName)) &&
+			return (req.All || !record.IsSystemGroup(g.GroupName)) && (req.Group == "" || req.Group == g.GroupName) &&
 				(!req.Online || len(a.cfg.Groups.Consumers(g.GroupName)) > 0) &&
 				a.cfg.Access.ListsGroup(auth.RequestIn(ctx), g.GroupName)
 		})
-	out := remoting.GroupPage{Groups: make([]remoting.GroupSummary, len(groups)), More: more, Sort: req.Sort}
-	offsets := a.svc.Tables.AllOffsets()
-	resent := offsets[record.ResendGroup]
+	names := make([]string, len(groups))
 	for i, g := range groups {
-		out.Groups[i] = a.summary(g.GroupName, offsets[g.GroupName], resent[record.DLQPrefix+g.GroupName][0])
+		names[i] = g.GroupName
+	}
+	out := remoting.GroupPage{Groups: a.summaries(names), More: more, Sort: req.Sort}
+	for i := 0; i < len(out.Groups) && req.Sort == remoting.OrderTrouble; i++ {
+		out.InTrouble += min(len(out.Groups[i].Troubles()), 1)
 	}
 	err := ranked(&out.Groups, &out.More, req, remoting.GroupOrders)
 	return out, err
-}
-
-// eachConsumed visits the topics that count for a group's lag, with their numbers of queues.
-func (a *Admin) eachConsumed(group string, offsets map[string]map[int32]int64, visit func(topic string, queues int32)) {
-	topics := slices.Collect(maps.Keys(offsets))
-	if retry := record.RetryPrefix + group; offsets[retry] == nil {
-		topics = append(topics, retry)
-	}
-	for _, topic := range topics {
-		if t, ok := a.consumedTopic(group, topic); ok {
-			visit(topic, int32(t.ReadQueueNums))
-		}
-	}
-}
-
-// Lags reports the lag of each group in each of its topics, as the list of groups adds it up.
-func (a *Admin) Lags(report func(group, topic string, lag int64)) {
-	groups, _ := a.svc.Tables.Groups()
-	all := a.svc.Tables.AllOffsets()
-	for _, g := range groups {
-		offsets := all[g.GroupName]
-		a.eachConsumed(g.GroupName, offsets, func(topic string, queues int32) {
-			lag := int64(0)
-			for q := range queues {
-				lag += a.svc.Span(topic, q).Backlog(a.svc.Tables.Pop, g.GroupName, topic, q, offsets[topic][q]).Lag
-			}
-			report(g.GroupName, topic, lag)
-		})
-	}
-}
-
-func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
-	s := remoting.GroupSummary{Group: name}
-	info, _ := a.cfg.Groups.Consumer(name)
-	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
-	now := a.svc.Now().UnixMilli()
-	a.eachConsumed(name, offsets, func(topic string, queues int32) {
-		lag := int64(0)
-		for q := range queues {
-			b := a.svc.Span(topic, q).Backlog(a.svc.Tables.Pop, name, topic, q, offsets[topic][q])
-			if lag, s.InFlight = lag+b.Lag, s.InFlight+b.InFlight; b.Lag == 0 {
-				continue
-			}
-			if stored := a.svc.Store.StoreTimeAt(topic, q, b.Oldest); stored > 0 {
-				s.LagMillis = max(s.LagMillis, now-stored)
-			}
-		}
-		s.Lag += lag
-		s.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+name)
-		s.FailTPS += a.rate(stats.SendBackNums, topic+"@"+name)
-		if _, ofPop := record.PopOrigin(name, topic); ofPop || topic == record.RetryPrefix+name {
-			s.Retries += lag
-		} else {
-			s.Topics++
-		}
-	})
-	s.DeadLetters = a.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
-	return s
 }

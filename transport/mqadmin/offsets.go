@@ -53,7 +53,7 @@ func (a *Admin) addProgress(to *remoting.ConsumeStats, group, topic string, queu
 	to.ConsumeTPS += a.rate(stats.GroupGetNums, topic+"@"+group)
 	for q := range queues {
 		span := a.svc.Span(topic, q)
-		backlog, offset := span.Backlog(a.svc.Tables.Pop, group, topic, q, consumed[q]), max(consumed[q], span.Floor)
+		backlog, offset := a.Backlog(group, topic, q, consumed[q]), max(consumed[q], span.Floor)
 		if backlog.Unfinished && to.Lags {
 			offset = backlog.Oldest
 		} else if backlog.Unfinished {

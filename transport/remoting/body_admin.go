@@ -149,14 +149,22 @@ func (b *ConsumeQueueRange) Encode() []byte {
 type ConsumerRunningInfo struct {
 	Queues        []MessageQueue
 	Subscriptions []SubscriptionData
+	// FailTPS is how many messages per second the consumer has failed lately, by its own count.
+	FailTPS float64
 }
 
 // Decode reads b from body. Subscriptions that are in a form of the client's own are left out.
 func (b *ConsumerRunningInfo) Decode(body []byte) error {
-	b.Queues, b.Subscriptions = nil, nil
+	*b = ConsumerRunningInfo{}
 	member := func(key string, value []byte) error {
 		if key == "subscriptionSet" && json.Unmarshal(value, &b.Subscriptions) != nil {
 			b.Subscriptions = nil
+		}
+		var topics map[string]struct{ ConsumeFailedTPS float64 }
+		if key == "statusTable" && json.Unmarshal(value, &topics) == nil {
+			for _, t := range topics {
+				b.FailTPS += t.ConsumeFailedTPS
+			}
 		}
 		return nil
 	}

@@ -24,6 +24,8 @@ type ListRequest struct {
 	Limit int    `json:"limit,omitempty"` // 0: MaxListPage
 	// Match leaves out names that do not contain it; upper and lower case are alike.
 	Match string `json:"match,omitempty"`
+	// Group leaves out all consumer groups but this one. An earlier release ignores it.
+	Group string `json:"group,omitempty"`
 	// All includes what was not made by people: the broker's own, retry and dead letter topics.
 	All bool `json:"all,omitempty"`
 	// Online leaves out consumer groups without members. An earlier release ignores it.
@@ -45,6 +47,8 @@ type GroupPage struct {
 	Groups []GroupSummary `json:"groups"`
 	More   bool           `json:"more,omitempty"`
 	Sort   string         `json:"sort,omitempty"` // of the request; empty from a release that cannot sort
+	// InTrouble counts the groups that have a trouble, on all pages. It is set for OrderTrouble only.
+	InTrouble int `json:"inTrouble,omitempty"`
 }
 
 // GroupSummary is a consumer group in short.
@@ -58,12 +62,15 @@ type GroupSummary struct {
 	// Lag counts messages that the group has not consumed, Retries those of them that wait in its retry topic.
 	Lag     int64 `json:"lag"`
 	Retries int64 `json:"retries"`
-	// InFlight counts those of the lag that were popped and are not acknowledged.
-	InFlight int64 `json:"inFlight,omitempty"`
+	// InFlight counts those of the lag that consumers have got, and have not acknowledged or committed.
+	InFlight int64 `json:"inFlight"`
+	// WaitingRetries counts failed messages that wait for the delay of their retry. Those that were popped are part of
+	// the lag. The others become part of it when their delay is over.
+	WaitingRetries int64 `json:"waitingRetries"`
 	// DeadLetters are those that "dlq resend" has not delivered again.
 	DeadLetters int64   `json:"deadLetters"`
 	ConsumeTPS  float64 `json:"consumeTps"` // messages a second, over the last minute
-	// FailTPS is how many messages per second its consumers have sent back, over the last minute.
+	// FailTPS is how many messages per second its consumers have failed, over the last minute.
 	FailTPS float64 `json:"failTps"`
 	// LagMillis is how long the oldest message of the lag has been stored.
 	LagMillis int64 `json:"lagMillis"`

@@ -14,14 +14,16 @@ var TopicOrders = map[string]func(*TopicSummary) float64{
 
 // GroupOrders are the same for consumer groups.
 var GroupOrders = map[string]func(*GroupSummary) float64{
-	"members":     func(g *GroupSummary) float64 { return float64(g.Members) },
-	"lag":         func(g *GroupSummary) float64 { return float64(g.Lag) },
-	"lagMillis":   func(g *GroupSummary) float64 { return float64(g.LagMillis) },
-	"consumeTps":  func(g *GroupSummary) float64 { return g.ConsumeTPS },
-	"failTps":     func(g *GroupSummary) float64 { return g.FailTPS },
-	"retries":     func(g *GroupSummary) float64 { return float64(g.Retries) },
-	"deadLetters": func(g *GroupSummary) float64 { return float64(g.DeadLetters) },
-	OrderTrouble:  (*GroupSummary).severity,
+	"members":        func(g *GroupSummary) float64 { return float64(g.Members) },
+	"lag":            func(g *GroupSummary) float64 { return float64(g.Lag) },
+	"lagMillis":      func(g *GroupSummary) float64 { return float64(g.LagMillis) },
+	"consumeTps":     func(g *GroupSummary) float64 { return g.ConsumeTPS },
+	"failTps":        func(g *GroupSummary) float64 { return g.FailTPS },
+	"retries":        func(g *GroupSummary) float64 { return float64(g.Retries) },
+	"deadLetters":    func(g *GroupSummary) float64 { return float64(g.DeadLetters) },
+	"inFlight":       func(g *GroupSummary) float64 { return float64(g.InFlight) },
+	"waitingRetries": func(g *GroupSummary) float64 { return float64(g.WaitingRetries) },
+	OrderTrouble:     (*GroupSummary).severity,
 }
 
 // OrderTrouble sorts groups by their worst trouble, and those with the same one by its size.
@@ -30,19 +32,53 @@ const OrderTrouble = "trouble"
 // Behind is how long a group's next message must have waited for the group to count as behind.
 const Behind = time.Minute
 
+// Names of the troubles of a group, as JSON and metrics have them.
+const (
+	TroubleFailing     = "failing"
+	TroubleBehind      = "behind"
+	TroubleRetrying    = "retrying"
+	TroubleDeadLetters = "deadLetters"
+)
+
+// A few failures are normal. They are a trouble from this share of the last minute's deliveries, and retries that wait
+// only from this number.
+const (
+	failingShare = 0.1
+	manyRetries  = 10
+)
+
 // troubles is what can be wrong with a group, the worst first. size is 0 for a group that does not have the trouble.
 var troubles = []struct {
 	name string
 	size func(*GroupSummary) float64
 }{
-	{"failing", func(g *GroupSummary) float64 { return g.FailTPS }},
-	{"behind", func(g *GroupSummary) float64 {
+	{TroubleFailing, func(g *GroupSummary) float64 {
+		if g.FailTPS < failingShare*g.ConsumeTPS {
+			return 0
+		}
+		return g.FailTPS
+	}},
+	{TroubleBehind, func(g *GroupSummary) float64 {
 		if g.LagMillis < Behind.Milliseconds() || g.MessageModel == Broadcasting {
 			return 0
 		}
 		return float64(g.LagMillis) / 1000
 	}},
-	{"deadLetters", func(g *GroupSummary) float64 { return float64(g.DeadLetters) }},
+	{TroubleRetrying, func(g *GroupSummary) float64 {
+		if float64(g.WaitingRetries) < max(manyRetries, failingShare*60*g.ConsumeTPS) {
+			return 0
+		}
+		return float64(g.WaitingRetries)
+	}},
+	{TroubleDeadLetters, func(g *GroupSummary) float64 { return float64(g.DeadLetters) }},
+}
+
+// AllTroubles names what can be wrong with a group, the worst first.
+func AllTroubles() (names []string) {
+	for _, t := range troubles {
+		names = append(names, t.name)
+	}
+	return names
 }
 
 // Troubles names what is wrong with a group, the worst first.

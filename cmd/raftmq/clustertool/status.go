@@ -35,7 +35,8 @@ func newClusterStatusCommand() *cobra.Command {
 		Long: `Asks the named nodes and their peers for their status. It prints a table of the nodes, a table of
 their stores, and one sentence per problem with what to do. It also connects to the addresses in the
 routes, as a client on this machine would. The exit status is 1 if a node does not answer or no
-leader accepts writes.
+leader accepts writes. Consumer groups that fail, are behind or have dead letters are named too, the
+worst first, but do not change the exit status.
 
 BEHIND is the node's distance from the leader, in Raft entries and in bytes of commit log. CONTACT
 is the time since it last heard from the leader. MODE is durable if SEND_OK means that a majority
@@ -54,6 +55,7 @@ progress of a node that is fetching the log.`,
 				ctx, cancel := cli.UntilSignal(cmd)
 				defer cancel()
 				survey.DialRoutes(ctx, nodes, flags.Timeout)
+				survey.AskGroups(ctx, nodes, flags.Timeout)
 			}
 			if asJSON {
 				err = result.WriteJSON(cmd.OutOrStdout(), nodes)
@@ -170,7 +172,7 @@ func writeRemarks(out io.Writer, nodes []survey.Node) error {
 	}
 	b.WriteString(survey.StandbyText(nodes))
 	b.WriteString(survey.UnprotectedText(nodes))
-	problems := survey.Problems(nodes)
+	problems := append(survey.Problems(nodes), survey.GroupProblems(nodes)...)
 	if len(problems) == 0 {
 		problems = []string{"nothing is known to be wrong"}
 	}

@@ -50,6 +50,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.broker.Register(server)
 	r.broker.RegisterStandby(standby)
 	admin := r.newAdmin()
+	r.admin = admin
 	admin.Register(server)
 	admin.RegisterStandby(standby)
 	r.grpc.Register(server)
@@ -265,6 +266,7 @@ func (r *Replica) Pages() metrics.Pages {
 			Tables:      r.tables,
 			Store:       r.store,
 			Groups:      r.groups,
+			Figures:     r.admin,
 			Counts:      &r.messaging.Counts,
 			AtRisk:      func() []command.Loss { return r.services.retention.Watch.Outlook().AtRisk },
 			Now:         r.cfg.Now,

@@ -119,6 +119,7 @@ func (r *Replica) startLeading() {
 		r.services.auditor.Run,
 		r.leaveFullDisk,
 		r.maintainUsers,
+		r.admin.CountOrderlyFailures,
 	)
 }
 

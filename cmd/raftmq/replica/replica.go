@@ -29,6 +29,7 @@ import (
 	"raftmq/transport/grpc"
 	"raftmq/transport/history"
 	"raftmq/transport/leader"
+	"raftmq/transport/mqadmin"
 	"raftmq/transport/operator"
 	"raftmq/transport/raftstream"
 
@@ -77,6 +78,7 @@ type Replica struct {
 	grpc        *grpc.Server
 	remote      *leader.Remote // forwards its calls
 	drain       operator.Drain
+	admin       *mqadmin.Admin
 	operator    *operator.Operator
 
 	// What runs in the background.

@@ -144,9 +144,17 @@ func (c *Counts) Got(p *PullCounts, messages, bytes int64, took time.Duration, b
 	c.brokerGet.AddTimes(messages, 1)
 }
 
-// SentBack counts a message that a group sent back.
-func (c *Counts) SentBack(topic, group string) {
-	c.Items.Get(SendBackNums, topic+"@"+group).Add(1)
+// SentBack counts failed messages of a topic, of which copies were stored for a group.
+func (c *Counts) SentBack(topic, group string, messages int64) {
+	c.Items.Get(SendBackNums, topic+"@"+group).Add(messages)
+	c.Failed(group, messages)
+}
+
+// Failed counts deliveries that a group has failed to consume.
+func (c *Counts) Failed(group string, messages int64) {
+	if messages > 0 {
+		c.Items.Get(GroupFailNums, group).Add(messages)
+	}
 }
 
 // Places of the counters in Rates.

@@ -38,6 +38,8 @@ const (
 	// the check for one was not complete.
 	TopicDuplicates = "TOPIC_DUPLICATE_NUMS" // topic
 	TopicInDoubt    = "TOPIC_IN_DOUBT_NUMS"  // topic
+	// GroupFailNums is RaftMQ's own too: deliveries that failed, whatever the way of consuming.
+	GroupFailNums = "GROUP_FAIL_NUMS" // group
 )
 
 // Item counts a value and how often it was added to.
@@ -139,6 +141,20 @@ func (it *Item) Windows() (minute, hour, day Window) {
 	it.mu.Lock()
 	defer it.mu.Unlock()
 	return it.minute.window(), it.hour.window(), it.day.window()
+}
+
+// Rate is the growth per second over about the last minute, up to now. It is 0 for a nil item.
+func (it *Item) Rate(now time.Time) float64 {
+	if it == nil {
+		return 0
+	}
+	it.mu.Lock()
+	defer it.mu.Unlock()
+	first := snapshot{at: now}
+	if len(it.minute.snapshots) > 0 {
+		first = it.minute.snapshots[0]
+	}
+	return float64(it.Value()-first.value) / max(now.Sub(first.at), minuteEvery).Seconds()
 }
 
 // Items are the items of all names and keys.

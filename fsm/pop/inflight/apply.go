@@ -302,6 +302,9 @@ func (s *State) change(c command.Command, _ command.Log) (command.Result, error)
 		q := s.edit(k)
 		e = &q.entries[i]
 		e.Deadline, q.due = x.Deadline, min(q.due, x.Deadline)
+		if x.Failed {
+			e.Flags |= returned
+		}
 		if x.PopTime != 0 {
 			e.PopTime, e.Promised = x.PopTime, max(e.Promised, x.Deadline)
 		}

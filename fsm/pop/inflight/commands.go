@@ -65,7 +65,9 @@ type Change struct {
 	Deadline int64
 	// PopTime replaces the entry's, unless it is 0. Then the consumer gets no new handle.
 	PopTime int64
-	Refs    []Ref
+	// Failed means that the consumer returns the messages. Otherwise it needs more time for them.
+	Failed bool
+	Refs   []Ref
 }
 
 // Expire takes messages out of a queue and stores their copies, or does nothing at all (ErrOutdated).
@@ -245,6 +247,7 @@ func (a *Ack) code(c *codec) {
 func (x *Change) code(c *codec) {
 	x.Head.code(c)
 	c.counts(&x.Deadline, &x.PopTime)
+	c.flag(&x.Failed)
 	c.refs(&x.Refs)
 }
 

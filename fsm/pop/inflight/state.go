@@ -61,6 +61,8 @@ const (
 	acked
 	// FollowsMode means that the message's consumer pulls once the subscription's mode says so.
 	FollowsMode
+	// returned means that the consumer has failed, and that the deadline is the time of the retry.
+	returned
 )
 
 // Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
@@ -185,8 +187,9 @@ func (s *State) Entry(k Key, offset int64) (Entry, bool) {
 type Progress struct {
 	// Lowest is the offset of the first unfinished message, Next the first that was never taken.
 	Lowest, Next int64
-	// Unfinished counts the messages between them that are not acknowledged, InFlight those that were delivered.
-	Unfinished, InFlight int64
+	// Unfinished counts the messages between them that are not acknowledged, InFlight those that are with a
+	// consumer, and Returned those that have failed and wait for their retry.
+	Unfinished, InFlight, Returned int64
 }
 
 // Progress describes a queue whose messages begin at first. It returns false if no message is unfinished.
@@ -204,7 +207,9 @@ func (s *State) Progress(k Key, first int64) (p Progress, ok bool) {
 		p.Lowest = min(p.Lowest, e.Offset)
 		if e.Flags&acked == 0 {
 			p.Unfinished++
-			if e.Deadline > 0 {
+			if e.Flags&returned != 0 {
+				p.Returned++
+			} else if e.Deadline > 0 {
 				p.InFlight++
 			}
 		}

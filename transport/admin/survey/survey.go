@@ -22,6 +22,8 @@ type Node struct {
 	Error  string `json:"error,omitempty"`
 	// Unreachable are its addresses in routes that do not work (DialRoutes).
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
+	// Groups is set for the leader (AskGroups).
+	Groups *Groups `json:"consumerGroups,omitempty"`
 
 	Cause error `json:"-"` // of Error
 	gone  bool  // a silent one that is no longer a member

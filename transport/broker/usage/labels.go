@@ -28,15 +28,6 @@ func (r *Reporter) topicLabels(topic string) string {
 	return "{" + r.common + `,topic="` + topic + `",is_system="` + isSystem(topic) + `"}`
 }
 
-// deadLetterLabels are those of a topic of dead letters.
-func (r *Reporter) deadLetterLabels(topic string) string {
-	group, ok := strings.CutPrefix(topic, record.DLQPrefix)
-	if !ok {
-		return ""
-	}
-	return "{" + r.common + `,consumer_group="` + group + `"}`
-}
-
 // groupLabels are those of a key topic@group.
 func (r *Reporter) groupLabels(key string) string {
 	topic, group, _ := strings.Cut(key, "@")

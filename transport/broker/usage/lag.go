@@ -3,25 +3,17 @@ package usage
 import (
 	"cmp"
 	"slices"
-	"time"
 
-	"raftmq/fsm/messaging"
-)
-
-const (
-	// maxReads and maxReadTime bound what a scrape reads of the log to learn how old messages are. What it has no
-	// room for keeps its former time until the next one.
-	maxReads    = 4000
-	maxReadTime = 100 * time.Millisecond
+	"raftmq/commitlog/record"
+	"raftmq/transport/remoting"
 )
 
 // lags are what is known of each group in each topic, in the order in which they were first seen, which decides what
-// the limit leaves out.
+// the limit leaves out among series of the same rank.
 type lags struct {
 	byName map[groupTopic]*lag
 	list   []*lag
 	scrape int
-	next   int // where the reads of the next scrape begin
 }
 
 type groupTopic struct{ group, topic string }
@@ -29,9 +21,10 @@ type groupTopic struct{ group, topic string }
 type lag struct {
 	groupTopic
 	labels string
-	pops   bool       // a scrape has seen messages in flight
 	scrape int        // that saw it last
 	queues []queueLag // by queue id
+
+	messages, inFlight, millis int64 // of all queues
 }
 
 type queueLag struct {
@@ -44,34 +37,36 @@ type queueLag struct {
 // lag writes how far consumer groups are behind.
 func (r *Reporter) lag(p *page) {
 	r.updateLags()
-	r.readTimes()
+	now := r.cfg.Now().UnixMilli()
+	for _, l := range r.lags.list {
+		l.sum(r.cfg.Store, now)
+	}
 	const messages, latency = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
 	p.family(messages, "gauge", "messages of a topic that a group has not consumed yet")
 	for _, l := range r.lags.list {
-		sum := int64(0)
-		for i := range l.queues {
-			sum += l.queues[i].messages
-		}
-		p.series(messages, l.labels, sum)
+		p.ranked(l.rank(detail), messages, l.labels, l.messages)
 	}
 	p.family(latency, "gauge", "age of the oldest message that a group has not consumed yet, 0 without one")
-	now := r.cfg.Now().UnixMilli()
 	for _, l := range r.lags.list {
-		if since, known := l.since(now); known {
-			p.series(latency, l.labels, now-since)
-		}
+		p.ranked(l.rank(alarm), latency, l.labels, l.millis)
 	}
 	const inFlight = "rocketmq_consumer_inflight_messages"
-	p.family(inFlight, "gauge", "messages of a topic that a group has popped and not acknowledged")
+	p.family(inFlight, "gauge", "messages of a topic that a group has got, and has not acknowledged or committed")
 	for _, l := range r.lags.list {
-		sum := int64(0)
-		for i := range l.queues {
-			sum += l.queues[i].inFlight
+		rank := quiet
+		if l.inFlight > 0 {
+			rank = l.rank(detail)
 		}
-		if l.pops = l.pops || sum > 0; l.pops {
-			p.series(inFlight, l.labels, sum)
-		}
+		p.ranked(rank, inFlight, l.labels, l.inFlight)
 	}
+}
+
+// rank returns ifBehind for a group that is behind in the topic.
+func (l *lag) rank(ifBehind rank) rank {
+	if l.millis >= remoting.Behind.Milliseconds() {
+		return ifBehind
+	}
+	return ordinary
 }
 
 // updateLags compares the committed offsets with the queues' ends.
@@ -85,6 +80,9 @@ func (r *Reporter) updateLags() {
 	known := len(s.list)
 	var l *lag
 	for _, o := range r.offsets { // those of a group in a topic follow each other
+		if record.IsSystemGroup(o.Group) {
+			continue // its offsets are bookmarks of the broker or of a tool
+		}
 		if l == nil || l.topic != o.Topic || l.group != o.Group {
 			l = s.find(r, groupTopic{o.Group, o.Topic})
 		}
@@ -94,8 +92,8 @@ func (r *Reporter) updateLags() {
 	}
 	for _, l := range s.list {
 		for i := range l.queues {
-			q, span := &l.queues[i], messaging.SpanOf(r.cfg.Store, r.cfg.Tables, l.topic, int32(i))
-			b := span.Backlog(r.cfg.Tables.Pop, l.group, l.topic, int32(i), q.next)
+			q := &l.queues[i]
+			b := r.cfg.Figures.Backlog(l.group, l.topic, int32(i), q.next)
 			q.next, q.messages, q.inFlight = b.Oldest, b.Lag, b.InFlight
 		}
 	}
@@ -134,37 +132,22 @@ func (s *lags) find(r *Reporter, name groupTopic) *lag {
 	return l
 }
 
-// since is when the oldest message was stored that is not consumed, now without one; false when it was not read yet.
-func (l *lag) since(now int64) (oldest int64, known bool) {
-	oldest, known = now, true
+// sum adds up the queues. It reads when a queue's next message was stored, unless that is the same one as before.
+func (l *lag) sum(st Store, now int64) {
+	l.messages, l.inFlight, l.millis = 0, 0, 0
 	for i := range l.queues {
-		if q := &l.queues[i]; q.messages > 0 {
-			if q.written == 0 {
-				return 0, false
-			}
-			oldest = min(oldest, q.written)
+		q := &l.queues[i]
+		if q.messages == 0 {
+			continue
 		}
-	}
-	return oldest, known
-}
-
-// readTimes reads when the first messages that are not consumed were stored, where that has changed.
-func (r *Reporter) readTimes() {
-	s, reads, began := &r.lags, 0, time.Now()
-	for range len(s.list) {
-		s.next = (s.next + 1) % len(s.list)
-		l := s.list[s.next]
-		for i := range l.queues {
-			q := &l.queues[i]
-			if q.messages == 0 || q.written > 0 && q.known == q.next {
-				continue
-			}
-			if t := r.cfg.Store.StoreTimeAt(l.topic, int32(i), q.next); t > 0 {
+		l.messages, l.inFlight = l.messages+q.messages, l.inFlight+q.inFlight
+		if q.written == 0 || q.known != q.next {
+			if t := st.StoreTimeAt(l.topic, int32(i), q.next); t > 0 {
 				q.known, q.written = q.next, t
 			}
-			if reads++; reads == maxReads || time.Since(began) > maxReadTime {
-				return
-			}
+		}
+		if q.written > 0 {
+			l.millis = max(l.millis, now-q.written)
 		}
 	}
 }

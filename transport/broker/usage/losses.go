@@ -9,12 +9,12 @@ func (r *Reporter) losses(p *page) {
 	const last, lost = "raftmq_consumer_last_loss_timestamp_seconds", "raftmq_consumer_lost_messages_total"
 	p.family(last, "gauge", "when messages of a topic were last deleted before a group had consumed them")
 	for _, l := range recorded {
-		p.series(last, labels(l.Group, l.Topic)+"}", l.LastMillis/1000)
+		p.ranked(alarm, last, labels(l.Group, l.Topic)+"}", l.LastMillis/1000)
 	}
 	p.family(lost, "counter", "messages of a topic that were deleted before a group had consumed them")
 	for _, l := range recorded {
-		p.series(lost, labels(l.Group, l.Topic)+`,reason="age"}`, l.ByAge)
-		p.series(lost, labels(l.Group, l.Topic)+`,reason="disk"}`, l.ByDisk)
+		p.ranked(alarm, lost, labels(l.Group, l.Topic)+`,reason="age"}`, l.ByAge)
+		p.ranked(alarm, lost, labels(l.Group, l.Topic)+`,reason="disk"}`, l.ByDisk)
 	}
 	if r.cfg.AtRisk == nil {
 		return
@@ -22,6 +22,6 @@ func (r *Reporter) losses(p *page) {
 	const atRisk = "raftmq_consumer_at_risk_messages"
 	p.family(atRisk, "gauge", "unread messages of a group in the older half of the log, while the disk is filling")
 	for _, l := range r.cfg.AtRisk() {
-		p.series(atRisk, labels(l.Group, l.Topic)+"}", l.Messages())
+		p.ranked(alarm, atRisk, labels(l.Group, l.Topic)+"}", l.Messages())
 	}
 }

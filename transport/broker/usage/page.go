@@ -9,10 +9,31 @@ import (
 // page is text in Prometheus's exposition format 0.0.4. Names of topics and groups have no character that a label's
 // value must escape.
 type page struct {
-	b       []byte
-	common  string
-	room    int // series by topic and group that may still be written
+	b      []byte
+	common string
+	limit  int // of the series by topic and group
+
+	lines   []line     // those series, until cut
+	counts  [ranks]int // of lines
 	omitted int
+}
+
+// rank says which series the limit keeps: those of the lowest rank, and among them the first ones.
+type rank uint8
+
+const (
+	verdict  rank = iota // it names a trouble
+	alarm                // it is the figure that makes a trouble
+	detail               // it belongs to a trouble, or counts failures
+	ordinary             // lag and traffic
+	quiet                // a count of something that has not happened
+	ranks
+)
+
+// line is where a series is in a page.
+type line struct {
+	from, to int
+	rank     rank
 }
 
 func (p *page) family(name, kind, help string) {
@@ -26,14 +47,47 @@ func (p *page) value(name, labels string, v int64) {
 	p.b = append(strconv.AppendInt(p.b, v, 10), '\n')
 }
 
-// series writes one by topic or group, if the limit allows it.
-func (p *page) series(name, labels string, v int64) {
-	if p.room == 0 {
+// series writes an ordinary one by topic or group.
+func (p *page) series(name, labels string, v int64) { p.ranked(ordinary, name, labels, v) }
+
+// ranked writes a series by topic or group, which cut may remove again.
+func (p *page) ranked(r rank, name, labels string, v int64) {
+	before := 0
+	for _, n := range p.counts[:r+1] {
+		before += n
+	}
+	if before >= p.limit {
 		p.omitted++
 		return
 	}
-	p.room--
+	from := len(p.b)
 	p.value(name, labels, v)
+	p.lines = append(p.lines, line{from, len(p.b), r})
+	p.counts[r]++
+}
+
+// cut removes the series that are beyond the limit.
+func (p *page) cut() {
+	if len(p.lines) <= p.limit {
+		return
+	}
+	var room [ranks]int
+	left := p.limit
+	for r, n := range p.counts {
+		room[r] = min(n, left)
+		left -= room[r]
+	}
+	end, next := 0, 0 // of the text that is kept, and where the text begins that was not looked at
+	for _, l := range p.lines {
+		if room[l.rank] > 0 {
+			room[l.rank]--
+			continue
+		}
+		end += copy(p.b[end:], p.b[next:l.from])
+		next = l.to
+		p.omitted++
+	}
+	p.b = p.b[:end+copy(p.b[end:], p.b[next:])]
 }
 
 // sendDurations writes how long sends took from the proposal to the answer.

@@ -1,14 +1,15 @@
 // Package usage reports traffic and lag by topic and consumer group for Prometheus, under the names that RocketMQ 5's
 // brokers use, so that their dashboards work.
 //
-// The leader alone reports them: sums over all nodes count each message once. The number of series is limited, and
-// those that the limit leaves out are counted. A scrape costs a few microseconds a group, whatever the number of topics
-// beyond the limit: text is written without an object for each series, labels are kept, and store times are read again
-// only for queues whose consumers have moved.
+// The leader alone reports them: sums over all nodes count each message once. The number of series is limited. Those
+// that show trouble are kept first, and those that the limit leaves out are counted. A scrape costs some microseconds
+// per group, whatever the number of topics beyond the limit: text is written without an object for each series, and
+// labels are kept.
 package usage
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/store"
@@ -16,6 +17,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/remoting"
 )
 
 // Config of New.
@@ -25,11 +27,12 @@ type Config struct {
 	MaxSeries int
 
 	// Leads reports whether this node leads and has applied everything.
-	Leads  func() bool
-	Tables *metadata.Tables
-	Store  Store
-	Groups Groups
-	Counts *stats.Counts
+	Leads   func() bool
+	Tables  *metadata.Tables
+	Store   Store
+	Groups  Groups
+	Figures Figures
+	Counts  *stats.Counts
 	// AtRisk returns the unread messages that a filling disk would cost first. It may be nil.
 	AtRisk func() []command.Loss
 	Now    func() time.Time
@@ -48,16 +51,24 @@ type Groups interface {
 	Reads(group, topic string) bool
 }
 
+// Figures has what the commands and the console show of groups; see mqadmin.Admin.
+type Figures interface {
+	Summaries() []remoting.GroupSummary
+	Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog
+}
+
 // Reporter writes the figures. One scrape runs at a time.
 type Reporter struct {
 	cfg    Config
 	common string // labels of all series
 
+	omitted atomic.Int64
+
 	mu      sync.Mutex
 	offsets []command.ConsumerOffset // scratch
 	lags    lags
 
-	topics, groups, deadLetters, duplicates, inDoubt labelCache
+	topics, groups, duplicates, inDoubt labelCache
 }
 
 // New returns a reporter.
@@ -71,23 +82,31 @@ func New(cfg Config) *Reporter {
 func (r *Reporter) Append(dst []byte) []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := page{b: dst, common: r.common, room: r.cfg.MaxSeries}
+	p := page{b: dst, common: r.common, limit: r.cfg.MaxSeries}
 	if r.cfg.Leads() {
 		r.broker(&p)
+		groups := r.cfg.Figures.Summaries()
+		r.troubles(&p, groups)
 		if r.cfg.MaxSeries > 0 {
 			r.losses(&p)
+			r.failures(&p, groups)
 			r.lag(&p)
 			r.traffic(&p)
 		}
 	} else {
 		r.lags = lags{} // they are out of date when it leads again
 	}
+	p.cut()
+	r.omitted.Store(int64(p.omitted))
 	p.family("raftmq_metrics_omitted_series", "gauge",
 		"series by topic and consumer group that --metrics-max-series leaves out")
 	p.value("raftmq_metrics_omitted_series", "", int64(p.omitted))
 	p.sendDurations(&r.cfg.Counts.Puts)
 	return p.b
 }
+
+// Omitted is how many series the limit has left out of the last scrape.
+func (r *Reporter) Omitted() int { return int(r.omitted.Load()) }
 
 // broker writes what there is once.
 func (r *Reporter) broker(p *page) {
@@ -127,8 +146,6 @@ func (r *Reporter) traffic(p *page) {
 			r.groupLabels},
 		{"rocketmq_throughput_out_total", "bytes of messages that a group has pulled from a topic",
 			stats.GroupGetSize, &r.groups, r.groupLabels},
-		{"rocketmq_send_to_dlq_messages_total", "messages that a group has given up", stats.TopicPutNums,
-			&r.deadLetters, r.deadLetterLabels},
 		{"raftmq_duplicates_dropped_total", "retried messages that were answered with their first copy",
 			stats.TopicDuplicates, &r.duplicates, r.topicLabels},
 		{"raftmq_stored_in_doubt_total", "messages that were stored although the check for a first copy was incomplete",

@@ -3,6 +3,7 @@ package usage
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -10,9 +11,11 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/transport/remoting"
 )
 
 // log is a store that holds queues' ends only; the message at an offset was stored at that second.
@@ -49,6 +52,7 @@ type kit struct {
 	tables *metadata.Tables
 	counts *stats.Counts
 	groups subscriptions
+	listed []remoting.GroupSummary
 	leads  bool
 	now    time.Time
 }
@@ -78,10 +82,17 @@ func newKit(t testing.TB, limit int) *kit {
 		Tables:      k.tables,
 		Store:       k.log,
 		Groups:      k.groups,
+		Figures:     k,
 		Counts:      k.counts,
 		Now:         func() time.Time { return k.now },
 	})
 	return k
+}
+
+func (k *kit) Summaries() []remoting.GroupSummary { return k.listed }
+
+func (k *kit) Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog {
+	return messaging.SpanOf(k.log, k.tables, topic, queueID).Backlog(k.tables.Pop, group, topic, queueID, committed)
 }
 
 func (k *kit) commit(t testing.TB, group, topic string, offsets ...int64) {
@@ -105,6 +116,8 @@ func (k *kit) commit(t testing.TB, group, topic string, offsets ...int64) {
 
 var sample = regexp.MustCompile(`^([a-z_]+)(?:\{(.*)\})? (\S+)$`)
 
+var telling = []string{"topic", "consumer_group", "le", "trouble"}
+
 // scrape returns the value of each series, by its name and those labels that say what it is about.
 func (k *kit) scrape(t testing.TB) map[string]float64 {
 	t.Helper()
@@ -119,7 +132,7 @@ func (k *kit) scrape(t testing.TB) map[string]float64 {
 		}
 		name := strings.TrimPrefix(m[1], "rocketmq_")
 		for label := range strings.SplitSeq(m[2], ",") {
-			if key, value, _ := strings.Cut(label, "="); key == "topic" || key == "consumer_group" || key == "le" {
+			if key, value, _ := strings.Cut(label, "="); slices.Contains(telling, key) {
 				name += " " + strings.Trim(value, `"`)
 			}
 		}
@@ -163,7 +176,6 @@ func TestTrafficAndLag(t *testing.T) {
 		"messages_in_total orders":                     3,
 		"throughput_in_total orders":                   300,
 		"messages_in_total %DLQ%g":                     absent,
-		"send_to_dlq_messages_total g":                 2,
 		"messages_in_total %RETRY%g":                   absent,
 		"messages_out_total orders g":                  7,
 		"throughput_out_total orders g":                700,
@@ -221,13 +233,14 @@ func TestLimit(t *testing.T) {
 		k.log.ends[topic] = []int64{9}
 		k.commit(t, "g", topic, 1)
 	}
+	k.now = time.UnixMilli(30_000)
 	want := map[string]float64{
 		"consumer_lag_messages t0 g":             8,
 		"consumer_lag_messages t3 g":             8,
-		"consumer_lag_latency_milliseconds t0 g": 999_000,
+		"consumer_lag_latency_milliseconds t0 g": 29_000,
 		"consumer_lag_latency_milliseconds t1 g": absent,
 		"messages_in_total t0":                   absent,
-		"raftmq_metrics_omitted_series":          3 + 8,
+		"raftmq_metrics_omitted_series":          3 + 8 + 4,
 	}
 	k.expect(t, want)
 	k.expect(t, want)
@@ -235,6 +248,38 @@ func TestLimit(t *testing.T) {
 	none := newKit(t, 0)
 	none.counts.Put(none.counts.Topic([]byte("t"), 18), 0, 1, 10)
 	none.expect(t, map[string]float64{"messages_in_total t": absent, "consumer_group_number": 7})
+}
+
+// With 5,000 groups there are twice as many series as the limit allows. The groups in trouble come last by name.
+func TestLimitKeepsTheSeriesThatShowTrouble(t *testing.T) {
+	const limit = 20_000
+	k := newKit(t, limit)
+	for i := range 5000 {
+		group := fmt.Sprintf("g%04d", i)
+		k.log.ends["T"], k.log.ends["%RETRY%"+group] = []int64{500}, []int64{0}
+		k.commit(t, group, "T", 500)
+		k.commit(t, group, "%RETRY%"+group, 0)
+		k.listed = append(k.listed, remoting.GroupSummary{Group: group})
+	}
+	k.commit(t, "g4999", "T", 100)
+	k.listed[4999].LagMillis, k.listed[4998].WaitingRetries, k.listed[4997].DeadLetters = 900_000, 70, 3
+	k.log.ends["%DLQ%g4997"] = []int64{5}
+	k.expect(t, map[string]float64{
+		"consumer_lag_messages T g4999":                 400,
+		"consumer_lag_latency_milliseconds T g4999":     900_000,
+		"raftmq_consumer_trouble g4999 behind":          1,
+		"raftmq_consumer_waiting_retries g4998":         70,
+		"raftmq_consumer_dead_letters g4997":            3,
+		"send_to_dlq_messages_total g4997":              5,
+		"raftmq_consumer_groups_in_trouble deadLetters": 1,
+		"raftmq_consumer_groups_in_trouble failing":     0,
+		"consumer_lag_latency_milliseconds T g4996":     absent,
+		"consumer_lag_latency_milliseconds T g0000":     0,
+	})
+	written := strings.Count(string(k.Append(nil)), "consumer_group=")
+	if all := 5000*(2*3+4) + 3; written != limit || k.Omitted() != all-limit {
+		t.Errorf("%d series were written and %d omitted, of %d", written, k.Omitted(), all)
+	}
 }
 
 // BenchmarkScrape: 60,000 topics with traffic and 5,000 groups, each with 8 queues and behind in one of them, half of
@@ -278,7 +323,7 @@ func TestPoppedMessagesAreLagAndInFlight(t *testing.T) {
 	k.commit(t, "g", "T", 45)
 	k.commit(t, "pulls", "T", 45)
 	got := k.scrape(t)
-	if _, ofPull := got["consumer_inflight_messages T pulls"]; ofPull || got["consumer_inflight_messages T g"] != 2 ||
+	if got["consumer_inflight_messages T pulls"] != 0 || got["consumer_inflight_messages T g"] != 2 ||
 		got["consumer_lag_messages T g"] != 7 || got["consumer_lag_latency_milliseconds T g"] != 990_000 {
 		t.Errorf("scraped %v", got)
 	}

@@ -1,0 +1,129 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+// groupsNamed is how many groups in trouble get a sentence of their own.
+const groupsNamed = 10
+
+// Groups is what the leader knows of consumer groups in trouble. Their troubles are never the cluster's: no exit
+// status, wait or health check depends on them.
+type Groups struct {
+	// InTrouble counts them, and Worst has the first ones.
+	InTrouble int             `json:"inTrouble"`
+	Worst     []TroubledGroup `json:"worst"`
+	// Error says why the leader has not answered.
+	Error string `json:"error,omitempty"`
+}
+
+// TroubledGroup is a group with the names of its troubles, the worst first.
+type TroubledGroup struct {
+	remoting.GroupSummary
+	Troubles []string `json:"troubles"`
+}
+
+// AskGroups asks the leader, if there is one, and sets Groups of its node. An earlier release has no answer.
+func AskGroups(ctx context.Context, nodes []Node, timeout time.Duration) {
+	leader := Leader(nodes)
+	for i := range nodes {
+		if n := &nodes[i]; leader != nil && n.Status == leader {
+			n.Groups = askGroups(ctx, n.Address, timeout)
+		}
+	}
+}
+
+func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	var page remoting.GroupPage
+	req := remoting.ListRequest{Sort: remoting.OrderTrouble, Limit: groupsNamed}
+	groups := &Groups{Worst: []TroubledGroup{}}
+	if err := client.Operate(ctx, []string{addr}, remoting.RequestListGroups, req, &page); err != nil {
+		groups.Error, _ = Silence(err)
+		return groups
+	}
+	if page.Sort != req.Sort {
+		return nil
+	}
+	groups.InTrouble = page.InTrouble
+	for _, g := range page.Groups {
+		if troubles := g.Troubles(); len(troubles) > 0 {
+			groups.Worst = append(groups.Worst, TroubledGroup{g, troubles})
+		}
+	}
+	return groups
+}
+
+// GroupsOf returns what AskGroups has learned, nil if nothing.
+func GroupsOf(nodes []Node) *Groups {
+	for _, n := range nodes {
+		if n.Groups != nil {
+			return n.Groups
+		}
+	}
+	return nil
+}
+
+// GroupProblems has a sentence for each of the groups with the worst troubles.
+func GroupProblems(nodes []Node) (sentences []string) {
+	groups := GroupsOf(nodes)
+	if groups == nil {
+		return nil
+	}
+	if groups.Error != "" {
+		return []string{fmt.Sprintf("the state of the consumer groups is not known (%s): raftmq group list asks again",
+			groups.Error)}
+	}
+	for _, g := range groups.Worst {
+		var parts []string
+		for _, trouble := range g.Troubles {
+			parts = append(parts, describeTrouble(&g.GroupSummary, trouble))
+		}
+		command := "group describe"
+		if g.Troubles[0] == remoting.TroubleDeadLetters {
+			command = "dlq show"
+		}
+		sentences = append(sentences, fmt.Sprintf("consumer group %s %s; see raftmq %s %[1]s", g.Group,
+			strings.Join(parts, "; it "), command))
+	}
+	if more := groups.InTrouble - len(groups.Worst); more > 0 {
+		sentences = append(sentences, fmt.Sprintf("%d consumer groups are in trouble, %d more than are named here: "+
+			"raftmq group list shows all", groups.InTrouble, more))
+	}
+	return sentences
+}
+
+// describeTrouble continues a sentence whose subject is the group.
+func describeTrouble(g *remoting.GroupSummary, trouble string) string {
+	switch trouble {
+	case remoting.TroubleFailing:
+		return fmt.Sprintf("is failing: %s messages per second fail, and %s are delivered", rate(g.FailTPS),
+			rate(g.ConsumeTPS))
+	case remoting.TroubleBehind:
+		text := fmt.Sprintf("is behind: its lag is %d, and the oldest message has waited for %v", g.Lag,
+			(time.Duration(g.LagMillis) * time.Millisecond).Round(time.Second))
+		if g.Members == 0 {
+			text += ", with no consumer online"
+		}
+		return text
+	case remoting.TroubleRetrying:
+		return fmt.Sprintf("is retrying: %d failed messages wait for their next delivery", g.WaitingRetries)
+	case remoting.TroubleDeadLetters:
+		return fmt.Sprintf("has dead letters: %d waiting", g.DeadLetters)
+	}
+	return "has the trouble " + trouble
+}
+
+func rate(perSecond float64) string {
+	if perSecond < 10 {
+		return fmt.Sprintf("%.2g", perSecond)
+	}
+	return fmt.Sprintf("%.0f", perSecond)
+}

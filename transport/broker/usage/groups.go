@@ -1,0 +1,74 @@
+package usage
+
+import (
+	"slices"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/stats"
+	"raftmq/transport/remoting"
+)
+
+// failures writes what each group has failed to consume. A group has each series from its creation, so that increase()
+// sees the first failure and the first dead letter.
+func (r *Reporter) failures(p *page, groups []remoting.GroupSummary) {
+	labels := make([]string, len(groups))
+	for i := range groups {
+		labels[i] = "{" + r.common + `,consumer_group="` + groups[i].Group + `"}`
+	}
+	for _, f := range []struct {
+		name, kind, help string
+		trouble          string // which the series shows
+		value            func(*remoting.GroupSummary) int64
+	}{
+		{"rocketmq_send_to_dlq_messages_total", "counter", "messages that a group has given up since it was created",
+			remoting.TroubleDeadLetters, r.givenUp},
+		{"raftmq_consumer_dead_letters", "gauge", "dead letters of a group that wait for an operator",
+			remoting.TroubleDeadLetters, func(g *remoting.GroupSummary) int64 { return g.DeadLetters }},
+		{"raftmq_consumer_failed_messages_total", "counter", "deliveries to a group that failed while this node led",
+			remoting.TroubleFailing, r.failed},
+		{"raftmq_consumer_waiting_retries", "gauge", "failed messages of a group that wait for their retry's delay",
+			remoting.TroubleRetrying, func(g *remoting.GroupSummary) int64 { return g.WaitingRetries }},
+	} {
+		p.family(f.name, f.kind, f.help)
+		for i := range groups {
+			value, rank := f.value(&groups[i]), quiet
+			if value > 0 && slices.Contains(groups[i].Troubles(), f.trouble) {
+				rank = alarm
+			} else if value > 0 {
+				rank = detail
+			}
+			p.ranked(rank, f.name, labels[i], value)
+		}
+	}
+}
+
+// givenUp is derived from the end of the group's dead letter queue, so every leader has the same value.
+func (r *Reporter) givenUp(g *remoting.GroupSummary) int64 {
+	span := messaging.SpanOf(r.cfg.Store, r.cfg.Tables, record.DLQPrefix+g.Group, 0)
+	return span.End - span.Floor
+}
+
+func (r *Reporter) failed(g *remoting.GroupSummary) int64 {
+	if item := r.cfg.Counts.Items.Find(stats.GroupFailNums, g.Group); item != nil {
+		return item.Value()
+	}
+	return 0
+}
+
+// troubles writes what "cluster status" and the console say of the groups.
+func (r *Reporter) troubles(p *page, groups []remoting.GroupSummary) {
+	const name, total = "raftmq_consumer_trouble", "raftmq_consumer_groups_in_trouble"
+	counts := map[string]int64{}
+	p.family(name, "gauge", "1 while a group has a trouble that cluster status names")
+	for i := range groups {
+		for _, trouble := range groups[i].Troubles() {
+			counts[trouble]++
+			p.ranked(verdict, name, "{"+r.common+`,consumer_group="`+groups[i].Group+`",trouble="`+trouble+`"}`, 1)
+		}
+	}
+	p.family(total, "gauge", "consumer groups that have a trouble")
+	for _, trouble := range remoting.AllTroubles() {
+		p.value(total, "{"+r.common+`,trouble="`+trouble+`"}`, counts[trouble])
+	}
+}

@@ -1,0 +1,99 @@
+package mqadmin
+
+import (
+	"maps"
+	"slices"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/stats"
+	"raftmq/transport/remoting"
+)
+
+// Backlog returns how far a group is behind in a queue. committed is 0 without a commit.
+func (a *Admin) Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog {
+	_, online, broadcasting := a.cfg.Groups.Lookup([]byte(group), nil)
+	return a.svc.Backlog(group, topic, queueID, committed, online && !broadcasting)
+}
+
+// eachConsumed visits the topics that count for a group's lag, with their numbers of queues.
+func (a *Admin) eachConsumed(group string, offsets map[string]map[int32]int64, visit func(topic string, queues int32)) {
+	topics := slices.Collect(maps.Keys(offsets))
+	if retry := record.RetryPrefix + group; offsets[retry] == nil {
+		topics = append(topics, retry)
+	}
+	for _, topic := range topics {
+		if t, ok := a.consumedTopic(group, topic); ok {
+			visit(topic, int32(t.ReadQueueNums))
+		}
+	}
+}
+
+// Lags reports the lag of each group in each of its topics, as the list of groups adds it up.
+func (a *Admin) Lags(report func(group, topic string, lag int64)) {
+	groups, _ := a.svc.Tables.Groups()
+	all := a.svc.Tables.AllOffsets()
+	for _, g := range groups {
+		offsets := all[g.GroupName]
+		a.eachConsumed(g.GroupName, offsets, func(topic string, queues int32) {
+			lag := int64(0)
+			for q := range queues {
+				lag += a.svc.Backlog(g.GroupName, topic, q, offsets[topic][q], false).Lag
+			}
+			report(g.GroupName, topic, lag)
+		})
+	}
+}
+
+// Summaries returns the figures of all groups but the broker's own, by name.
+func (a *Admin) Summaries() []remoting.GroupSummary {
+	groups, _ := a.svc.Tables.Groups()
+	var names []string
+	for _, g := range groups {
+		if !record.IsSystemGroup(g.GroupName) {
+			names = append(names, g.GroupName)
+		}
+	}
+	return a.summaries(names)
+}
+
+// summaries returns the figures of groups. Commands, console, status and metrics all get them from here.
+func (a *Admin) summaries(names []string) []remoting.GroupSummary {
+	out := make([]remoting.GroupSummary, len(names))
+	offsets, waiting := a.svc.Tables.AllOffsets(), a.svc.WaitingRetries()
+	for i, name := range names {
+		out[i] = a.summary(name, offsets[name], offsets[record.ResendGroup][record.DLQPrefix+name][0])
+		out[i].WaitingRetries += waiting[name]
+	}
+	return out
+}
+
+func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
+	s := remoting.GroupSummary{Group: name}
+	info, _ := a.cfg.Groups.Consumer(name)
+	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
+	now := a.svc.Now()
+	a.eachConsumed(name, offsets, func(topic string, queues int32) {
+		lag := int64(0)
+		for q := range queues {
+			b := a.Backlog(name, topic, q, offsets[topic][q])
+			if b.Lag == 0 {
+				continue
+			}
+			lag, s.InFlight, s.WaitingRetries = lag+b.Lag, s.InFlight+b.InFlight, s.WaitingRetries+b.Returned
+			if stored := a.svc.Store.StoreTimeAt(topic, q, b.Oldest); stored > 0 {
+				s.LagMillis = max(s.LagMillis, now.UnixMilli()-stored)
+			}
+		}
+		s.Lag += lag
+		s.ConsumeTPS += a.svc.Counts.Items.Find(stats.GroupGetNums, topic+"@"+name).Rate(now)
+		if _, ofPop := record.PopOrigin(name, topic); ofPop || topic == record.RetryPrefix+name {
+			s.Retries += lag
+		} else {
+			s.Topics++
+		}
+	})
+	s.FailTPS = a.svc.Counts.Items.Find(stats.GroupFailNums, name).Rate(now)
+	s.DeadLetters = a.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
+	return s
+}
