@@ -174,6 +174,7 @@ func TestListPages(t *testing.T) {
 		Lag:         3,
 		Retries:     1,
 		DeadLetters: 3,
+		FailTPS:     max(page.Groups[0].FailTPS, 0.001),
 		LagMillis:   page.Groups[0].LagMillis,
 	}) || page.Groups[1].Members != 1 || page.Groups[1].ConsumeType != remoting.ConsumePassively {
 		t.Errorf("%+v", page)

@@ -422,7 +422,8 @@ func TestRetryAndDeadLetter(t *testing.T) {
 	for _, tc := range []struct {
 		reconsume, limit, topic string
 	}{
-		{"2", "", "%RETRY%g"}, {"3", "", "%DLQ%g"}, {"3", "5", "%RETRY%g"}, {"5", "5", "%DLQ%g"}, {"0", "0", "%DLQ%g"},
+		{"2", "", "%RETRY%g"}, {"3", "", "%DLQ%g"}, {"3", "5", "%DLQ%g"}, {"2", "16", "%RETRY%g"},
+		{"1", "1", "%DLQ%g"}, {"0", "0", "%DLQ%g"},
 	} {
 		var more []string
 		if tc.limit != "" {

@@ -121,6 +121,10 @@ func TestSendBackTargets(t *testing.T) {
 		{"g", "16", 5, nil, "%DLQ%g/0"},
 		{"g", "16", 5, []string{"maxReconsumeTimes", "20"}, "SCHEDULE_TOPIC_XXXX/4"},
 		{"g", "0", 5, []string{"maxReconsumeTimes", "0"}, "%DLQ%g/0"},
+		{"limited", "1", 5, []string{"maxReconsumeTimes", "16"}, "SCHEDULE_TOPIC_XXXX/4"},
+		{"limited", "2", 5, []string{"maxReconsumeTimes", "16"}, "%DLQ%limited/0"},
+		{"limited", "2", 5, []string{"maxReconsumeTimes", "40"}, "%DLQ%limited/0"},
+		{"limited", "1", 5, []string{"maxReconsumeTimes", "1"}, "%DLQ%limited/0"},
 		{"limited", "1", 5, nil, "SCHEDULE_TOPIC_XXXX/4"},
 		{"limited", "2", 5, nil, "%DLQ%limited/0"},
 	} {

@@ -26,6 +26,9 @@ func (e *Refusal) Is(target error) bool {
 	return target == ErrNoLeader && e.Code == remoting.ResponseServiceNotAvailable
 }
 
+// ErrUnknownRequest is wrapped by the error of an operator's request that a node of an earlier release gets.
+var ErrUnknownRequest = errors.New("it does not know request")
+
 // lineEnd ends the bodies of operators' requests, where it has no meaning: an HTTP server answers
 // an invalid request only after the end of a line.
 var lineEnd = []byte("\r\n\r\n")
@@ -71,7 +74,7 @@ func Operate(ctx context.Context, addrs []string, code int32, request, answer an
 		resp, err := c.Invoke(ctx, &remoting.Command{Code: code, Body: append(body, lineEnd...)})
 		c.Close()
 		if err == nil && resp.Code == remoting.ResponseRequestCodeNotSupported {
-			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: it does not know request %s", addr,
+			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: %w %s", addr, ErrUnknownRequest,
 				remoting.RequestCodeName(code))
 		} else if err == nil && resp.Code != remoting.ResponseSuccess {
 			return &Refusal{resp.Code, resp.Remark}

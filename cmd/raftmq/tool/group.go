@@ -32,8 +32,10 @@ func newGroupListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List consumer groups with their lag",
 		Long: `Lists consumer groups. LAG counts the messages that a group has not consumed. RETRIES counts those
-among them that consumers sent back for another delivery. DEAD LETTERS counts the messages that were
-sent back too often and have not been resent.`,
+among them that have failed before and are due again, and IN FLIGHT those that consumers are working
+on. WAITING RETRIES counts failed messages whose delay is not over yet. DEAD LETTERS counts the
+messages that have failed too often and have not been resent. The rates are those of the last minute;
+CONSUMED/S counts every delivery, also one that fails. TROUBLE is what cluster status says of a group.`,
 		Example: `  raftmq group list
   raftmq group list --json | jq '.[] | select(.lag > 1000)'`,
 		Args: cobra.NoArgs,
@@ -52,10 +54,13 @@ sent back too often and have not been resent.`,
 		}
 	}, func(out io.Writer, groups []remoting.GroupSummary) error {
 		w := result.Table(out)
-		fmt.Fprintln(w, "GROUP\tMEMBERS\tTYPE\tTOPICS\tLAG\tRETRIES\tDEAD LETTERS\tCONSUMED/S")
+		fmt.Fprintln(w, "GROUP\tMEMBERS\tTYPE\tTOPICS\tLAG\tRETRIES\tDEAD LETTERS\tCONSUMED/S\tFAILED/S\t"+
+			"WAITING RETRIES\tIN FLIGHT\tTROUBLE")
 		for _, g := range groups {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\n", g.Group, g.Members, typeText(g.ConsumeType,
-				g.MessageModel), g.Topics, g.Lag, g.Retries, g.DeadLetters, rateText(g.ConsumeTPS))
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%d\t%s\n", g.Group, g.Members,
+				typeText(g.ConsumeType, g.MessageModel), g.Topics, g.Lag, g.Retries, g.DeadLetters,
+				rateText(g.ConsumeTPS), rateText(g.FailTPS), g.WaitingRetries, g.InFlight,
+				cmp.Or(troublesText(g.Troubles()), "-"))
 		}
 		return w.Flush()
 	})
@@ -81,7 +86,7 @@ func rateText(tps float64) string {
 	if tps == 0 || tps >= 10 {
 		return fmt.Sprintf("%.0f", tps)
 	}
-	return fmt.Sprintf("%.1f", tps)
+	return fmt.Sprintf("%.1f", max(tps, 0.1)) // a rate that is not 0 is never shown as 0
 }
 
 func newGroupDescribeCommand() *cobra.Command {
@@ -137,16 +142,9 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", result.Counted(g.Lag, "message"),
 		behindFor(g.LagMillis),
 		rateText(g.ConsumeTPS))
-	if g.InFlight > 0 {
-		fmt.Fprintf(out, "%s in flight: popped and not acknowledged\n", result.Counted(g.InFlight, "message"))
-	}
-	if g.Retries+g.DeadLetters > 0 {
-		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", result.Counted(g.Retries, "message"),
-			result.Counted(g.DeadLetters, "dead letter"), g.Group)
-	}
+	writeFailures(out, g)
 	if s := g.Settings; s != nil {
-		fmt.Fprintf(out, "at most %d retries, %s for retries", s.RetryMaxTimes, result.Counted(s.RetryQueueNums,
-			"queue"))
+		fmt.Fprintf(out, "%s; %s for retries", retryLimitText(s), result.Counted(s.RetryQueueNums, "queue"))
 		fmt.Fprint(out, orderlyText(s))
 		if !s.ConsumeEnable {
 			fmt.Fprint(out, "; CONSUMING IS SWITCHED OFF (consumeEnable)")
@@ -160,6 +158,8 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 			queues := "?"
 			if m.Queues >= 0 {
 				queues = fmt.Sprint(m.Queues)
+			} else if m.Silent {
+				queues = "no answer"
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", result.Printable(m.ClientID, false), m.Address,
 				result.Printable(m.Language, false), m.Version, queues)
@@ -186,6 +186,42 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 			cmp.Or(durationText(q.LagMillis), "-"), cmp.Or(result.Printable(q.Owner, false), "-"))
 	}
 	return w.Flush()
+}
+
+// writeFailures prints the lines about what is in flight, fails or was given up, as far as there is any.
+func writeFailures(out io.Writer, g *admin.Group) {
+	if len(g.Troubles) > 0 {
+		fmt.Fprintf(out, "trouble: %s\n", troublesText(g.Troubles))
+	}
+	if g.InFlight > 0 {
+		fmt.Fprintf(out, "%s in flight: delivered, and not acknowledged or committed yet\n",
+			result.Counted(g.InFlight, "message"))
+	}
+	if g.FailTPS > 0 || g.WaitingRetries > 0 {
+		fmt.Fprintf(out, "%s failed per second, %s waiting for the delay of a retry\n", rateText(g.FailTPS),
+			result.Counted(g.WaitingRetries, "message"))
+	}
+	if g.Retries+g.DeadLetters > 0 {
+		fmt.Fprintf(out, "%s for a retry, %s (raftmq dlq show %s)\n", result.Counted(g.Retries, "message"),
+			result.Counted(g.DeadLetters, "dead letter"), g.Group)
+	}
+	for _, m := range g.Members {
+		if m.Silent {
+			fmt.Fprintf(out, "consumer %s is connected and does not answer: its process is frozen or overloaded, and "+
+				"its queues wait\n", result.Printable(m.ClientID, false))
+		}
+	}
+}
+
+func troublesText(names []string) string {
+	return strings.Replace(strings.Join(names, ", "), remoting.TroubleDeadLetters, "dead letters", 1)
+}
+
+func retryLimitText(s *remoting.SubscriptionGroupConfig) string {
+	if s.LimitsRetries() {
+		return fmt.Sprintf("at most %d retries", s.RetryMaxTimes)
+	}
+	return fmt.Sprintf("%d retries unless a consumer asks for another number", s.RetryMaxTimes)
 }
 
 func subscribed(s admin.Subscription) string {
@@ -315,7 +351,7 @@ created. Clients create their groups automatically unless the cluster runs with
 	})
 	fs := cmd.Flags()
 	fs.Int32Var(&wanted.RetryMaxTimes, "retry-max-times", 16,
-		"`number` of retries before a message becomes a dead letter")
+		"`number` of retries before a message becomes a dead letter; with 16, consumers may ask for more")
 	fs.Int32Var(&wanted.RetryQueueNums, "retry-queue-nums", 1, "`number` of queues for retries; 0 switches them off")
 	fs.BoolVar(&wanted.ConsumeEnable, "consume-enable", true, "deliver messages to the group")
 	fs.BoolVar(&wanted.ConsumeBroadcastEnable, "consume-broadcast-enable", true,

@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -45,7 +46,8 @@ func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups 
 	var page remoting.GroupPage
 	req := remoting.ListRequest{Sort: remoting.OrderTrouble, Limit: groupsNamed}
 	groups := &Groups{Worst: []TroubledGroup{}}
-	if err := client.Operate(ctx, []string{addr}, remoting.RequestListGroups, req, &page); err != nil {
+	err := client.Operate(ctx, []string{addr}, remoting.RequestListGroups, req, &page)
+	if err != nil && !errors.Is(err, client.ErrUnknownRequest) {
 		groups.Error, _ = Silence(err)
 		return groups
 	}
