@@ -32,6 +32,7 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 	s.terminal(reset + "--to last").answer("\x04").shows("nothing was changed").ends(1)
 	s.terminal(reset + "--to last").answer("\x03").ends(-1)
 	s.terminal(reset + "--to last --dry-run").ends(0)
+	s.terminal("dlq discard billing --offset 1").shows("never get 1 of its 2 waiting").answer("n\n").ends(1)
 	s.terminal("group delete billing").shows("2 dead letters", "7 messages behind").answer("n\n").ends(1)
 	s.terminal("topic delete orders").shows("holds 10 messages", "billing has not consumed 7").answer("n\n").ends(1)
 	s.terminal("topic set orders --queues 1").shows("hold 5 messages").answer("n\n").ends(1)

@@ -60,6 +60,8 @@ const (
 	KindPopChange Kind = 37
 	KindPopExpire Kind = 38
 	KindPopMode   Kind = 39
+
+	KindDeadLettersSettle Kind = 41 // DeadLettersSettle, JSON
 )
 
 // MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.

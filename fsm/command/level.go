@@ -59,6 +59,8 @@ func (k Kind) level(version uint8) Level {
 		return 2
 	case k >= KindUserPut && k <= KindPermissionDelete:
 		return LevelUsers
+	case k == KindDeadLettersSettle:
+		return LevelChosenDeadLetters
 	case k == KindTimerAdvance:
 		return LevelTimers
 	case k >= KindPopTake && k <= KindPopMode:

@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"context"
+	"iter"
 	"strconv"
 
 	"raftmq/commitlog/record"
@@ -16,95 +17,199 @@ const (
 	maxResendBytes = 1 << 20
 )
 
-// Resent describes a group's dead letter queue after a call of ResendDeadLetters.
-type Resent struct {
-	First, End int64 // the offsets that the queue has
-	Next       int64 // the offset of the first dead letter that was not resent yet
-	Sent       int   // how many this call has resent
+// maxSettled is how many stretches of chosen dead letters a group may have, which bounds the replicated state.
+const maxSettled = 20_000
+
+// DeadLetters says what has become of a group's dead letters. Every count of those that wait comes from here.
+func (s *Service) DeadLetters(group string) command.DeadLetterQueue {
+	topic := record.DLQPrefix + group
+	span := s.Span(topic, 0)
+	next, _ := s.Tables.ConsumerOffset(record.ResendGroup, topic, 0)
+	return command.DeadLetterQueue{
+		First:   span.First,
+		Next:    span.Next(next),
+		End:     span.End,
+		Settled: s.Tables.SettledDeadLetters(topic),
+	}
 }
 
-// ResendDeadLetters delivers a group's next dead letters below the offset to again, at most limit of them. Each is
-// resent once, because one Raft entry stores the copies and the offset up to which they were made. A call reads that
-// offset only when the outcome of the call before is known, and a new leader has applied all entries of earlier ones.
-func (s *Service) ResendDeadLetters(ctx context.Context, group string, to int64, limit int) (Resent, error) {
+// Resent describes a group's dead letter queue after a call of ResendDeadLetters.
+type Resent struct {
+	command.DeadLetterQueue
+	Sent int // how many this call has resent
+}
+
+// ResendDeadLetters delivers a group's next waiting dead letters below the offset to again, at most limit of them.
+func (s *Service) ResendDeadLetters(ctx context.Context, group string, to int64, limit int) (r Resent, err error) {
 	topic := record.DLQPrefix + group
 	if _, ok := s.Tables.Topic(topic); !ok {
-		return Resent{}, nil
+		return r, nil
 	}
+	err = s.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
+		r.DeadLetterQueue = q
+		records, copied, err := s.copyDeadLetters(group, q.Waiting().Within(0, to).Oldest(int64(limit)))
+		if err != nil || len(copied) == 0 {
+			return nil, nil, 0, err
+		}
+		r.Next, r.Sent = copied[len(copied)-1].To, int(copied.Count())
+		mark, err = command.AppendJSON(nil, command.KindOffsetsCommit, command.OffsetsCommit{
+			Offsets: []command.ConsumerOffset{{Topic: topic, Group: record.ResendGroup, Offset: r.Next}},
+		})
+		return records, mark, r.Sent, err
+	})
+	if waiting := r.Waiting(); len(waiting) > 0 {
+		r.Next = waiting[0].From
+	} else {
+		r.Next = r.End
+	}
+	return r, err
+}
+
+// SettleDeadLetters discards or resends those of the chosen dead letters that wait. It may stop early: none of the
+// chosen ones below the returned offset waits any more.
+func (s *Service) SettleDeadLetters(
+	ctx context.Context, group string, chosen command.Stretches, discard bool,
+) (next int64, err error) {
+	switch level := s.Tables.Level(); {
+	case level < command.LevelChosenDeadLetters:
+		return 0, failure(ErrInvalid, "discarding or choosing dead letters needs feature level %d, and the cluster "+
+			"has %d: run \"raftmq cluster upgrade\" when all nodes have this version",
+			command.LevelChosenDeadLetters, level)
+	case len(chosen) == 0 || len(chosen) > maxSettled || !chosen.Valid():
+		return 0, failure(ErrInvalid, "choose 1 to %d stretches of offsets that ascend and do not overlap", maxSettled)
+	}
+	next = chosen[len(chosen)-1].To
+	err = s.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
+		todo := chosen.Within(q.Next, q.End).Without(q.Settled)
+		for i := range todo {
+			todo[i].Discarded = discard
+		}
+		if !discard && len(todo) > 0 {
+			var copied command.Stretches
+			if records, copied, err = s.copyDeadLetters(group, todo); err != nil {
+				return nil, nil, 0, err
+			}
+			if rest := todo.Without(copied); len(rest) > 0 {
+				next = rest[0].From
+			}
+			todo, n = copied, int(copied.Count())
+		}
+		if len(todo) == 0 {
+			return nil, nil, 0, nil
+		}
+		if after := len(q.Settled.With(todo).Within(q.First, q.End)); after > maxSettled && after > len(q.Settled) {
+			return nil, nil, 0, failure(ErrInvalid, "the chosen dead letters of group %s would form more than %d "+
+				"separate stretches: resend the waiting ones in order, or delete topic %s%[1]s", group, maxSettled,
+				record.DLQPrefix)
+		}
+		mark, err = command.AppendJSON(nil, command.KindDeadLettersSettle,
+			command.DeadLettersSettle{Topic: record.DLQPrefix + group, First: q.First, Settled: todo})
+		return records, mark, n, err
+	})
+	return next, err
+}
+
+// settle proposes what plan makes of the present state: n copies of dead letters, and the command that marks them, or
+// nothing if mark is nil. Each dead letter is resent once, because one Raft entry holds both. A call reads the state
+// only when the outcome of the call before is known, and a new leader has applied all entries of earlier ones.
+func (s *Service) settle(
+	ctx context.Context, group string, plan func(command.DeadLetterQueue) (records, mark []byte, n int, err error),
+) error {
 	select {
 	case s.resending <- struct{}{}:
 	case <-ctx.Done():
-		return Resent{}, s.typed(ctx.Err())
+		return s.typed(ctx.Err())
 	}
-	span := s.Span(topic, 0)
-	next, _ := s.Tables.ConsumerOffset(record.ResendGroup, topic, 0)
-	r := Resent{First: span.First, End: span.End, Next: span.Next(next)}
+	records, mark, n, err := plan(s.DeadLetters(group))
+	if err != nil || mark == nil {
+		<-s.resending
+		return err
+	}
 	done := make(chan error, 1)
-	finish := func(_ command.Result, err error) {
+	p := &command.Proposal{Encode: command.Encoded(mark)}
+	p.Applied = func(_ command.Result, err error) {
 		<-s.resending
 		done <- s.typed(err)
 	}
-	records, err := s.copyDeadLetters(group, &r, min(int64(min(limit, maxResend)), min(to, r.End)-r.Next))
-	if err != nil || r.Sent == 0 {
-		<-s.resending
-		return r, err
-	}
-	commit, err := command.AppendJSON(nil, command.KindOffsetsCommit, command.OffsetsCommit{
-		Offsets: []command.ConsumerOffset{{Topic: topic, Group: record.ResendGroup, Offset: r.Next}},
-	})
-	count := 2
-	if begin := s.beginPopRetries(group, record.View(records).Topic()); begin != nil {
-		commit, count = begin.Encode(commit, 0), 3
-	}
-	encode := func(dst []byte, ms int64) []byte { return append(appendRecords(dst, records, r.Sent, ms), commit...) }
-	if err == nil {
-		err = s.ProposeRecords(&command.Proposal{Encode: encode, Count: count, Applied: finish})
+	if n == 0 {
+		err = s.Raft.Propose(p) // a discard takes no space, so it works on a full disk
+	} else {
+		p.Count = 2
+		if begin := s.beginPopRetries(group, record.View(records).Topic()); begin != nil {
+			mark, p.Count = begin.Encode(mark, 0), 3
+		}
+		p.Encode = func(dst []byte, ms int64) []byte { return append(appendRecords(dst, records, n, ms), mark...) }
+		err = s.ProposeRecords(p)
 	}
 	if err != nil {
-		finish(command.Result{}, err)
+		p.Applied(command.Result{}, err)
 	}
 	select {
 	case err := <-done:
-		return r, err
+		return err
 	case <-ctx.Done():
-		return r, s.typed(ctx.Err())
+		return s.typed(ctx.Err())
 	}
 }
 
-// copyDeadLetters makes up to limit records for the group's retry topic, and sets r to what it will be when they are
-// stored. Consumers get each copy as if it had never failed, under its first topic.
-func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records []byte, err error) {
-	if limit <= 0 {
-		return nil, nil
+// storedDeadLetters yields the first of the wanted dead letters, as many as one entry may resend.
+func (s *Service) storedDeadLetters(group string, wanted command.Stretches) iter.Seq[record.View] {
+	return func(yield func(record.View) bool) {
+		bytes := 0
+		read := func(r command.Stretch) bool {
+			var found store.GetResult // it has no records while they are not dispatched yet
+			defer found.Release()
+			s.Get(&store.GetRequest{
+				Topic:    []byte(record.DLQPrefix + group),
+				Offset:   r.From,
+				MaxMsgs:  int(r.To - r.From),
+				MaxBytes: maxResendBytes,
+			}, &found)
+			for v := range Records(&found) {
+				if v.QueueOffset() >= r.To || bytes > 0 && bytes+len(v) > maxResendBytes || !yield(v) {
+					return false
+				}
+				r.From, bytes = v.QueueOffset()+1, bytes+len(v)
+			}
+			return r.From == r.To
+		}
+		for _, r := range wanted.Oldest(maxResend) {
+			if !read(r) {
+				return
+			}
+		}
+	}
+}
+
+// copyDeadLetters makes records for the group's retry topic of the first wanted dead letters, and says of which.
+// Consumers get each copy as if it had never failed, under its first topic.
+func (s *Service) copyDeadLetters(
+	group string, wanted command.Stretches,
+) (records []byte, copied command.Stretches, err error) {
+	if len(wanted) == 0 {
+		return nil, nil, nil
 	}
 	g, err := s.Group([]byte(group))
 	if err != nil || g.RetryQueueNums <= 0 {
-		return nil, failure(ErrInvalid,
+		return nil, nil, failure(ErrInvalid,
 			"group %s takes no messages for a retry: raftmq group set %[1]s --retry-queue-nums 1", group)
 	}
 	var retryTopic []byte
 	var queueID int32
-	var found store.GetResult // it has no records while they are not dispatched yet
-	defer found.Release()
-	s.Get(&store.GetRequest{
-		Topic:    []byte(record.DLQPrefix + group),
-		Offset:   r.Next,
-		MaxMsgs:  int(limit),
-		MaxBytes: maxResendBytes,
-	}, &found)
 	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
 		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID,
 	}, renewedProperties...)
 	popped := ""
-	for v := range Records(&found) {
+	for v := range s.storedDeadLetters(group, wanted) {
 		var m record.Message
 		if _, err := record.Decode(v, &m); err != nil {
-			return nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", r.Next, group, err)
+			return nil, nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", v.QueueOffset(),
+				group, err)
 		}
-		if to := s.popRetryTopicOf(group, m.Properties); r.Sent == 0 {
+		if to := s.popRetryTopicOf(group, m.Properties); copied == nil {
 			popped = to
 			if retryTopic, queueID, err = s.resendQueue(g, to); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
 		} else if to != popped {
 			break // the next call takes it
@@ -117,15 +222,16 @@ func (s *Service) copyDeadLetters(group string, r *Resent, limit int64) (records
 		m.Topic, m.QueueID, m.ReconsumeTimes = retryTopic, queueID, 0
 		m.StoreHost, m.PreparedTransactionOffset = s.StoreHost, 0
 		if !s.Fits(&m, 0) {
-			return nil, failure(ErrIllegalMessage, "dead letter %d of %s is too large to be delivered again",
+			return nil, nil, failure(ErrIllegalMessage, "dead letter %d of %s is too large to be delivered again",
 				m.QueueOffset, group)
 		}
 		if int64(len(records)+m.Size()+record.BlankMinSize) > s.RecordLimit() {
 			break // the next call takes it
 		}
-		records, r.Next, r.Sent = record.Append(records, &m), m.QueueOffset+1, r.Sent+1
+		records = record.Append(records, &m)
+		copied = copied.Append(command.Stretch{From: m.QueueOffset, To: m.QueueOffset + 1})
 	}
-	return records, nil
+	return records, copied, nil
 }
 
 // popRetryTopicOf returns the retry topic of POP to which a dead letter goes back, or "" for the group's own retry

@@ -208,9 +208,10 @@ func TestWayOfAFailedMessage(t *testing.T) {
 	if dead := n.stored("%DLQ%g", 0, 0); string(dead.Body) != "poison" || property(dead, "RETRY_TOPIC") != "T" {
 		t.Errorf("the dead letter is %q, %q", dead.Body, dead.Properties)
 	}
-	for _, want := range []messaging.Resent{{End: 1, Next: 1, Sent: 1}, {End: 1, Next: 1}} {
-		if got, err := n.ResendDeadLetters(t.Context(), "g", 9, 9); err != nil || got != want {
-			t.Errorf("resent %+v, %v; want %+v", got, err, want)
+	for _, want := range []int{1, 0} {
+		got, err := n.ResendDeadLetters(t.Context(), "g", 9, 9)
+		if err != nil || got.Sent != want || got.Next != 1 || got.End != 1 {
+			t.Errorf("resent %+v, %v; want %d", got, err, want)
 		}
 	}
 	if again := n.stored("%RETRY%g", 0, 0); again.ReconsumeTimes != 0 || property(again, "KEYS") != "k" {

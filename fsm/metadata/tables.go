@@ -45,6 +45,8 @@ type Tables struct {
 	// Pop holds what consumers have popped and not acknowledged.
 	Pop *inflight.State
 
+	deadLetters deadLetterPart
+
 	tables   []table
 	parts    map[byte]Part // by the number of the section, which is part of the format
 	handlers command.Handlers
@@ -61,6 +63,7 @@ func New() *Tables {
 		p.restore(&snapshot{})
 		t.handle(p.Commands())
 	}
+	t.parts[deadLetterSection] = &t.deadLetters
 	for _, p := range t.parts {
 		t.handle(p.Commands())
 	}
@@ -116,6 +119,7 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 	if err := t.deleteTopic(d, next); err != nil {
 		return err
 	}
+	t.deadLetters.deleteTopic(d.Topic)
 	match := func(topic, _ string) bool { return topic == d.Topic }
 	t.dropProgress(match)
 	t.Pop.DropModes(match)

@@ -74,7 +74,10 @@ func (n *count) group(group string, all map[string]map[string]map[int32]int64) {
 	}
 	if _, ok := n.Tables.Topic(deadLetters); ok {
 		done := max(all[record.ResendGroup][deadLetters][0], offsets[deadLetters][0])
-		n.topic(group, deadLetters, 1, func(_ int32, s messaging.Span) int64 { return s.Lag(done) })
+		settled := n.Tables.SettledDeadLetters(deadLetters)
+		n.topic(group, deadLetters, 1, func(_ int32, s messaging.Span) int64 {
+			return command.DeadLetterQueue{Next: s.Next(done), End: s.End, Settled: settled}.Waiting().Count()
+		})
 	}
 }
 

@@ -1,28 +1,36 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/transport/remoting"
 )
 
 // DeadLetters is a group's dead letter queue in short.
 type DeadLetters struct {
 	Group string `json:"group"`
-	Total int64  `json:"total"`
-	// Waiting are those that were not delivered again.
+	// Total does not count those that were discarded.
+	Total int64 `json:"total"`
+	// Waiting are those that were neither delivered again nor discarded.
 	Waiting int64 `json:"waiting"`
-	// Resent are those that were. Both count queue 0, the only one that brokers write.
-	Resent int64 `json:"resent"`
+	// Resent and Discarded are the others. All three count queue 0, the only one that brokers write.
+	Resent    int64 `json:"resent"`
+	Discarded int64 `json:"discarded"`
 	// LastStored is when the newest came, Unix ms.
 	LastStored int64 `json:"lastStored"`
-	// FirstWaiting is, by broker group, the offset of the first one that was not delivered again.
+	// FirstWaiting is, by broker group, the offset of the first one that waits.
 	FirstWaiting map[string]int64 `json:"firstWaiting"`
+	// Settled has, by broker group, those that were chosen and then resent or discarded. Lists leave it out.
+	Settled map[string]command.Stretches `json:"settled,omitempty"`
 }
 
 // DeadLetterQueues lists the groups that have dead letters, by name. Limit 0 is all of them.
@@ -53,6 +61,7 @@ func (a *Admin) DeadLetterQueues(
 		if found[i], err = a.CountDeadLetters(ctx, d.Group); answered(err, remoting.ResponseNoPermission) {
 			found[i], err = DeadLetters{}, nil // the user may list the topic, but not see the group
 		}
+		found[i].Settled = nil
 		return err
 	})
 	return slices.DeleteFunc(found, func(d DeadLetters) bool { return d.Group == "" }), more, err
@@ -60,7 +69,7 @@ func (a *Admin) DeadLetterQueues(
 
 // CountDeadLetters counts those of one group.
 func (a *Admin) CountDeadLetters(ctx context.Context, group string) (DeadLetters, error) {
-	d := DeadLetters{Group: group, FirstWaiting: map[string]int64{}}
+	d := DeadLetters{Group: group, FirstWaiting: map[string]int64{}, Settled: map[string]command.Stretches{}}
 	_, queues, err := a.DeadLetters(ctx, group)
 	if err != nil {
 		return d, err
@@ -75,9 +84,14 @@ func (a *Admin) CountDeadLetters(ctx context.Context, group string) (DeadLetters
 		if err != nil {
 			return d, err
 		}
-		d.Waiting += state.End - state.Next
-		d.Resent += state.Next - state.First
-		d.FirstWaiting[q.Broker] = state.Next
+		waiting, discarded := state.Waiting().Count(), state.Discarded().Count()
+		d.Waiting += waiting
+		d.Discarded += discarded
+		d.Total -= discarded
+		d.Resent += state.End - state.First - waiting - discarded
+		if d.FirstWaiting[q.Broker] = state.Next; len(state.Settled) > 0 {
+			d.Settled[q.Broker] = state.Settled
+		}
 	}
 	return d, nil
 }
@@ -100,80 +114,81 @@ func (a *Admin) DeadLetters(ctx context.Context, group string) (topic string, qu
 }
 
 const (
-	resendBatch = 256
+	resendBatch  = 256
+	discardBatch = 20_000
 	// resendPause is how long to wait for dead letters that were stored just now.
 	resendPause = 20 * time.Millisecond
 )
 
-// Resend delivers dead letters to their group again, oldest first: up to most of them (0: all that
-// there are now), and no more than rate a second (0: no limit). Each is delivered once, also if a
-// call is interrupted and repeated. patience bounds each step (0: no limit); after it progress is
-// called with the number so far and the number to be delivered.
-func (a *Admin) Resend(
-	ctx context.Context, group string, most int64, rate float64, patience time.Duration,
-	progress func(sent, of int64),
-) (sent int64, err error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+// Pace bounds the work on dead letters. Zero values are no limits.
+type Pace struct {
+	Rate     float64       // dead letters per second
+	Patience time.Duration // for each request
+	// Progress, if it is set, is called after each request.
+	Progress func(done, of int64)
+}
+
+// Resend delivers dead letters to their group again, oldest first: up to most of them (0: all that wait now). Each is
+// delivered once, also if a call is interrupted and repeated.
+func (a *Admin) Resend(ctx context.Context, group string, most int64, pace Pace) (sent int64, err error) {
+	chosen, err := a.ChooseDeadLetters(ctx, group, &Selection{}, most, nil)
 	if err != nil {
 		return 0, err
 	}
-	type part struct {
-		broker   string
-		next, to int64
-	}
-	var parts []part
-	of := int64(0)
-	for _, broker := range brokers {
-		s, err := a.deadLetterQueue(ctx, broker, group)
-		if err != nil {
-			return 0, err
-		}
-		n := s.End - s.Next
-		if most > 0 {
-			n = min(n, most-of)
-		}
-		of += n
-		parts = append(parts, part{broker, s.Next, s.Next + n})
-	}
-	began := time.Now()
-	for _, p := range parts {
-		for p.next < p.to {
-			batch := resendBatch
-			if rate > 0 {
-				batch = max(1, min(batch, int(rate/10)))
-				due := began.Add(time.Duration(float64(sent) / rate * float64(time.Second)))
-				if err := pause(ctx, time.Until(due)); err != nil {
-					return sent, err
-				}
-			}
-			s, err := a.resendSome(ctx, p.broker, remoting.ResendRequest{Group: group, To: p.to, Max: batch}, patience)
-			if err != nil {
-				return sent, err
-			}
-			if s.Next <= p.next {
-				if err := pause(ctx, resendPause); err != nil {
-					return sent, err
-				}
-				continue
-			}
-			sent += min(s.Next, p.to) - p.next
-			p.next = s.Next
-			progress(sent, of)
-		}
-	}
-	return sent, nil
+	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
+		var s remoting.ResendAnswer
+		req := remoting.ResendRequest{Group: group, To: part[len(part)-1].To, Max: int(part.Count())}
+		err := a.operate(ctx, broker, remoting.RequestResendDeadLetters, req, &s)
+		return s.Next, err
+	}, resendBatch)
 }
 
-func (a *Admin) resendSome(
-	ctx context.Context, broker string, req remoting.ResendRequest, patience time.Duration,
-) (s remoting.ResendAnswer, err error) {
-	if patience > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, patience)
-		defer cancel()
+// Settle resends or discards the chosen dead letters that still wait.
+func (a *Admin) Settle(ctx context.Context, chosen *Chosen, discard bool, pace Pace) (done int64, err error) {
+	batch := int64(resendBatch)
+	if discard {
+		batch = discardBatch
 	}
-	err = a.operate(ctx, broker, remoting.RequestResendDeadLetters, req, &s)
-	return s, err
+	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
+		var s remoting.SettleAnswer
+		req := remoting.SettleRequest{Group: chosen.Group, Discard: discard, Chosen: part}
+		err := a.operate(ctx, broker, remoting.RequestSettleDeadLetters, req, &s)
+		return s.Next, err
+	}, batch)
+}
+
+// each gives the chosen dead letters to step in batches. step returns the offset below which they are done.
+func (c *Chosen) each(
+	ctx context.Context, pace Pace, step func(context.Context, string, command.Stretches) (int64, error), batch int64,
+) (done int64, err error) {
+	if pace.Rate > 0 {
+		batch = max(1, int64(min(float64(batch), pace.Rate/10)))
+	}
+	began, of := time.Now(), c.Count()
+	for _, broker := range slices.Sorted(maps.Keys(c.byBroker)) {
+		for left := c.byBroker[broker]; len(left) > 0; {
+			if pace.Rate > 0 {
+				due := began.Add(time.Duration(float64(done) / pace.Rate * float64(time.Second)))
+				if err := pause(ctx, time.Until(due)); err != nil {
+					return done, err
+				}
+			}
+			timed, cancel := context.WithTimeout(ctx, cmp.Or(pace.Patience, math.MaxInt64))
+			next, err := step(timed, broker, left.Oldest(batch))
+			cancel()
+			if err == nil && next <= left[0].From {
+				err = pause(ctx, resendPause)
+			}
+			if err != nil {
+				return done, err
+			}
+			done, left = done+left.Within(0, next).Count(), left.Within(next, math.MaxInt64)
+			if pace.Progress != nil {
+				pace.Progress(done, of)
+			}
+		}
+	}
+	return done, nil
 }
 
 func pause(ctx context.Context, d time.Duration) error {

@@ -393,7 +393,7 @@ func (a *Admin) deadLetters(ctx context.Context, broker, group string) (int64, e
 	if errors.Is(err, ErrOldNode) {
 		return 0, nil
 	}
-	return state.End - state.Next, err
+	return state.Waiting().Count(), err
 }
 
 // SetGroup creates a group or changes its settings: change gets them as they are, or as those of a new group.

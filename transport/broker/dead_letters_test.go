@@ -37,7 +37,7 @@ func (n *node) retried() map[string]int {
 // TestResendDeadLetters: each dead letter is delivered to its group once, whatever becomes of the requests for it.
 func TestResendDeadLetters(t *testing.T) {
 	n := newNode(t)
-	if a, err := n.resend(5, 5); err != nil || a != (remoting.ResendAnswer{}) {
+	if a, err := n.resend(5, 5); err != nil || !isResent(a, 0, 0, 0) {
 		t.Errorf("without dead letters: %+v, %v", a, err)
 	}
 	n.putTopic("T", 1)
@@ -52,10 +52,10 @@ func TestResendDeadLetters(t *testing.T) {
 	}
 	n.waitReadable("%DLQ%g", 0, all)
 
-	if a, err := n.resend(all, 0); err != nil || a != (remoting.ResendAnswer{End: all}) {
+	if a, err := n.resend(all, 0); err != nil || !isResent(a, 0, 0, all) {
 		t.Errorf("asking changes nothing: %+v, %v", a, err)
 	}
-	if a, err := n.resend(all, 2); err != nil || a != (remoting.ResendAnswer{Sent: 2, Next: 2, End: all}) {
+	if a, err := n.resend(all, 2); err != nil || !isResent(a, 2, 2, all) {
 		t.Errorf("two: %+v, %v", a, err)
 	}
 	// The entry is lost with the leadership: neither copies nor progress are stored.
@@ -85,7 +85,7 @@ func TestResendDeadLetters(t *testing.T) {
 	if total := <-sent + <-sent + <-sent + <-sent; total != 4 {
 		t.Errorf("%d of the last four were sent", total)
 	}
-	if a, err := n.resend(all, 100); err != nil || a != (remoting.ResendAnswer{Next: all, End: all}) {
+	if a, err := n.resend(all, 100); err != nil || !isResent(a, 0, all, all) {
 		t.Errorf("after the last: %+v, %v", a, err)
 	}
 	found := n.retried()
@@ -249,5 +249,49 @@ func TestResetOffsets(t *testing.T) {
 	if err := got.Decode(a.request(remoting.RequestResetConsumerClientOffset).Body); err != nil ||
 		len(got.OffsetTable) != 1 || got.OffsetTable[0].Offset != 3 {
 		t.Errorf("sent %+v, %v", got, err)
+	}
+}
+
+func isResent(a remoting.ResendAnswer, sent int, next, end int64) bool {
+	return a.Sent == sent && a.First == 0 && a.Next == next && a.End == end
+}
+
+// A chosen dead letter is resent once or discarded, whatever becomes of the requests for it.
+func TestSettleDeadLetters(t *testing.T) {
+	n := newNode(t)
+	n.putTopic("T", 1)
+	c := n.dial()
+	const all = 6
+	for i := range all {
+		want(t, c.sendBack("g", phyOffset(t, c.send("T", 0, "", fmt.Append(nil, i), "reconsumeTimes", "16")), 1), 0)
+	}
+	n.waitReadable("%DLQ%g", 0, all)
+	settle := func(discard bool, chosen ...command.Stretch) error {
+		_, err := n.admin.SettleDeadLetters(t.Context(),
+			remoting.SettleRequest{Group: "g", Discard: discard, Chosen: chosen})
+		return err
+	}
+	early, late := command.Stretch{From: 1, To: 2}, command.Stretch{From: 3, To: 5}
+	if err := settle(true, early); err == nil || !strings.Contains(err.Error(), "raftmq cluster upgrade") {
+		t.Errorf("below the feature level: %v", err)
+	}
+	must(n.tables.RaiseLevel(command.Raise{Level: command.LevelChosenDeadLetters}))
+	if settle(true) == nil || settle(true, late, early) == nil {
+		t.Error("a choice that is empty or descends was accepted")
+	}
+	n.raft.Lose.Store(errPointer(raftnode.ErrLeadershipLost))
+	if err := settle(false, early, late); !errors.Is(err, raftnode.ErrLeadershipLost) {
+		t.Errorf("lost: %v", err)
+	}
+	errs := make(chan error)
+	for range 3 {
+		go func() { errs <- settle(false, early, late) }()
+	}
+	must(errors.Join(<-errs, <-errs, <-errs, settle(true, command.Stretch{From: 2, To: 5})))
+	if a, err := n.resend(all, 100); err != nil || !isResent(a, 2, all, all) {
+		t.Errorf("the others: %+v, %v", a, err)
+	}
+	if got := fmt.Sprint(n.retried()); got != "map[0:1 1:1 3:1 4:1 5:1]" {
+		t.Errorf("delivered again: %s", got)
 	}
 }

@@ -41,7 +41,7 @@ func (c *Console) resend(ctx context.Context, r *request) (any, error) {
 	if _, _, err := c.admin.DeadLetters(ctx, group); err != nil { // Resend takes an unknown group for one without any
 		return nil, err
 	}
-	sent, err := c.admin.Resend(ctx, group, limit, 0, 0, func(_, _ int64) {})
+	sent, err := c.admin.Resend(ctx, group, limit, admin.Pace{})
 	c.audit(r, err, remoting.RequestResendDeadLetters, "group=%s limit=%d", group, limit)
 	if err != nil {
 		return nil, fmt.Errorf("after %d dead letters: %w", sent, err)

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -21,17 +20,16 @@ type newestAnswer struct {
 // newest lists the newest messages of a topic. Its cursor leads forward in time, so that a page can follow the topic.
 func (c *Console) newest(ctx context.Context, r *request) (any, error) {
 	topic, after, limit := r.topic(r.PathValue("topic")), r.ends(), r.number("limit", defaultPage, 1, maxMessages)
-	tag, key, text := r.text("tag"), r.text("key"), strings.ToLower(r.text("text"))
+	filter := admin.Filter{Tag: r.text("tag"), Key: r.text("key"), Text: r.text("text")}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	a := c.admin.WithBodyLimit(listedBody)
-	if text != "" {
+	if filter.Text != "" {
 		a = c.admin.WithBodyLimit(searchedBody)
 	}
 	found, err := a.Newest(ctx, topic, after, int(limit), func(m *admin.Message) bool {
-		wanted := r.reads(m) && admin.TagMatches(tag, m.Tag) && strings.Contains(strings.ToLower(m.Body), text) &&
-			(key == "" || slices.Contains(strings.Fields(m.Keys), key) || m.Keys == key || m.UniqueKey() == key)
+		wanted := r.reads(m) && filter.Matches(m)
 		m.Cut(listedBody)
 		return wanted
 	})

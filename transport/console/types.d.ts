@@ -92,6 +92,7 @@ interface ResetQueue { broker: string; queue: number; from: Whole; to: Whole; li
 interface Reset { topic: string; queues: ResetQueue[]; applied: boolean; notified: number }
 interface DeadLetters {
   group: string; total: Whole; waiting: number; resent: Whole; lastStored: number; firstWaiting: Record<string, Whole>;
+  discarded: Whole; settled?: Record<string, {from: Whole, to: Whole, discarded?: boolean}[]>;
 }
 
 interface Message {

@@ -62,13 +62,13 @@ func (a *Admin) summaries(names []string) []remoting.GroupSummary {
 	out := make([]remoting.GroupSummary, len(names))
 	offsets, waiting := a.svc.Tables.AllOffsets(), a.svc.WaitingRetries()
 	for i, name := range names {
-		out[i] = a.summary(name, offsets[name], offsets[record.ResendGroup][record.DLQPrefix+name][0])
+		out[i] = a.summary(name, offsets[name])
 		out[i].WaitingRetries += waiting[name]
 	}
 	return out
 }
 
-func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent int64) remoting.GroupSummary {
+func (a *Admin) summary(name string, offsets map[string]map[int32]int64) remoting.GroupSummary {
 	s := remoting.GroupSummary{Group: name}
 	info, _ := a.cfg.Groups.Consumer(name)
 	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
@@ -94,6 +94,6 @@ func (a *Admin) summary(name string, offsets map[string]map[int32]int64, resent 
 		}
 	})
 	s.FailTPS = a.svc.Counts.Items.Find(stats.GroupFailNums, name).Rate(now)
-	s.DeadLetters = a.svc.Span(record.DLQPrefix+name, 0).Lag(resent)
+	s.DeadLetters = a.svc.DeadLetters(name).Waiting().Count()
 	return s
 }

@@ -181,5 +181,14 @@ func (a *Admin) checkReset(req *remoting.ResetRequest) (offsets []remoting.Queue
 // ResendDeadLetters answers remoting.RequestResendDeadLetters.
 func (a *Admin) ResendDeadLetters(ctx context.Context, req remoting.ResendRequest) (any, error) {
 	r, err := a.svc.ResendDeadLetters(ctx, req.Group, req.To, req.Max)
-	return remoting.ResendAnswer{First: r.First, End: r.End, Next: r.Next, Sent: r.Sent}, err
+	if req.Max > 0 {
+		r.Settled = nil
+	}
+	return remoting.ResendAnswer{DeadLetterQueue: r.DeadLetterQueue, Sent: r.Sent}, err
+}
+
+// SettleDeadLetters answers remoting.RequestSettleDeadLetters.
+func (a *Admin) SettleDeadLetters(ctx context.Context, req remoting.SettleRequest) (any, error) {
+	next, err := a.svc.SettleDeadLetters(ctx, req.Group, req.Chosen, req.Discard)
+	return remoting.SettleAnswer{Next: next}, err
 }

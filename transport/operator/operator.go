@@ -148,6 +148,7 @@ func (o *Operator) Register(s *transport.Server) {
 	onLeader(o, s, remoting.RequestListTimers, o.cfg.Admin.ListTimers)
 	onLeader(o, s, remoting.RequestResetOffsets, o.cfg.Admin.ResetOffsets)
 	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Admin.ResendDeadLetters)
+	onLeader(o, s, remoting.RequestSettleDeadLetters, o.cfg.Admin.SettleDeadLetters)
 
 	here(o, s, remoting.RequestDrain, o.drain)
 	here(o, s, remoting.RequestAdvertise, o.advertise)

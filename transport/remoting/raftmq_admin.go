@@ -1,5 +1,7 @@
 package remoting
 
+import "raftmq/fsm/command"
+
 // RaftMQ's requests for the administration of groups, topics and dead letters, where those of RocketMQ's tools are
 // too slow for a large cluster or cannot say what is needed. Bodies are JSON. The leader answers; other nodes pass
 // them on to it.
@@ -122,8 +124,6 @@ type ResendRequest struct {
 // ResendAnswer is the state of a group's dead letter queue.
 type ResendAnswer struct {
 	Sent int `json:"sent"` // by this request
-	// Next is the first that was not delivered again, End the end of the queue, First its first message.
-	First int64 `json:"first"`
-	Next  int64 `json:"next"`
-	End   int64 `json:"end"`
+	// Next is the first dead letter that waits. Settled is given only if the request's Max is 0.
+	command.DeadLetterQueue
 }

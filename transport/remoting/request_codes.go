@@ -266,6 +266,7 @@ var requestNames = map[int32]string{
 	RequestHistorySample:                        "HISTORY_SAMPLE",
 	RequestHistory:                              "HISTORY",
 	RequestResendDeadLetters:                    "RESEND_DEAD_LETTERS",
+	RequestSettleDeadLetters:                    "SETTLE_DEAD_LETTERS",
 	RequestPopMessage:                           "POP_MESSAGE",
 	RequestAckMessage:                           "ACK_MESSAGE",
 	RequestPeekMessage:                          "PEEK_MESSAGE",

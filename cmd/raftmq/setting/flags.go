@@ -206,6 +206,16 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	return fmt.Errorf("%s has no command %q; it has %s", cmd.CommandPath(), args[0], strings.Join(names, ", "))
 }
 
+const notFromEnv = "not-from-env"
+
+// NotFromEnv keeps FromEnv from setting some flags: a variable that is meant for other commands must not choose what
+// this one changes.
+func NotFromEnv(fs *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		_ = fs.SetAnnotation(name, notFromEnv, []string{}) // the caller has registered the flag
+	}
+}
+
 // FromEnv gives each flag that is not on the command line its value from the environment. Its error names all that is
 // wrong.
 func FromEnv(fs *pflag.FlagSet, prefix string) error {
@@ -213,7 +223,8 @@ func FromEnv(fs *pflag.FlagSet, prefix string) error {
 	fs.VisitAll(func(f *pflag.Flag) {
 		name := EnvName(prefix, f.Name)
 		text := os.Getenv(name)
-		if _, known := f.Value.(*typedFlag); f.Changed || text == "" || f.Name == "help" || known {
+		_, known := f.Value.(*typedFlag)
+		if f.Changed || text == "" || f.Name == "help" || known || f.Annotations[notFromEnv] != nil {
 			return
 		}
 		err := fs.Set(f.Name, text)

@@ -218,20 +218,8 @@ func (o *findOptions) validate(now time.Time) (err error) {
 	if o.max < 1 || o.max > maxFound {
 		return setting.FlagError("max", o.max, fmt.Sprintf("allowed: 1 to %d; \"raftmq consume\" reads all", maxFound))
 	}
-	for _, f := range []struct {
-		name, text string
-		into       *time.Time
-	}{{"from", o.from, &o.begin}, {"to", o.to, &o.end}} {
-		if f.text != "" {
-			if *f.into, err = admin.ParseTime(f.text, now); err != nil {
-				return setting.FlagError(f.name, f.text, "allowed: "+err.Error())
-			}
-		}
-	}
-	if !o.end.IsZero() && o.begin.After(o.end) {
-		return fmt.Errorf("--from %s is after --to %s", timeText(o.begin), timeText(o.end))
-	}
-	return nil
+	o.begin, o.end, err = parsePeriod(o.from, o.to, now)
+	return err
 }
 
 // maxFound is the most messages that are listed at once.

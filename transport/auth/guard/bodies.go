@@ -120,6 +120,13 @@ func deadLettersInBody(q *auth.Question, cmd *remoting.Command) {
 	q.Group([]byte(in.Group), auth.Update)
 }
 
+func chosenDeadLettersInBody(q *auth.Question, cmd *remoting.Command) {
+	var in remoting.SettleRequest
+	if !q.Decided() && readable(q, json.Unmarshal(cmd.Body, &in)) {
+		q.Group([]byte(in.Group), auth.Update)
+	}
+}
+
 // onlyCounts reports whether a RequestResendDeadLetters asks how many there are and resends none.
 func onlyCounts(cmd *remoting.Command) bool {
 	var in remoting.ResendRequest

@@ -55,7 +55,8 @@ func full(code int32) *remoting.Command {
 		cmd.Body = []byte(`{"topicConfigList":[{"topicName":"T"}]}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:
 		cmd.Body = []byte(`{"groupName":"G"}`)
-	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters, remoting.RequestHistory:
+	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters, remoting.RequestHistory,
+		remoting.RequestSettleDeadLetters:
 		cmd.Body = []byte(`{"group":"G","topic":"T"}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroupList:
 		cmd.Body = []byte(`{"groupConfigList":[{"groupName":"G"}]}`)

@@ -299,6 +299,7 @@ var rules = map[int32]rule{
 	remoting.RequestHistorySample:      need(onlyNodes),
 	remoting.RequestResetOffsets:       need(offsetsInBody).isChange().onlyFresh(),
 	remoting.RequestResendDeadLetters:  need(deadLettersInBody).isChange().onlyFresh(),
+	remoting.RequestSettleDeadLetters:  need(chosenDeadLettersInBody).isChange().onlyFresh(),
 	remoting.RequestTransferLeadership: need(administrator).isChange().onlyFresh(),
 	remoting.RequestRemoveNode:         need(administrator).isChange().onlyFresh(),
 	remoting.RequestReadmitNode:        need(administrator).isChange().onlyFresh(),

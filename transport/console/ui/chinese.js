@@ -258,6 +258,8 @@ export const chinese = {
   'Remove the permission for {resource}? This takes effect at once.': '要移除 {resource} 的权限吗？此操作立即生效。',
   'Repeated sends': '重复发送',
   'Replication lag': '复制延迟',
+  'Discarded': '已丢弃',
+  'discarded': '已丢弃',
   'Resend': '重发',
   'Resend dead letters': '重发死信',
   'Resend dead letters of {group}': '重发 {group} 的死信',

@@ -50,6 +50,13 @@ function loader(place) {
   };
 }
 
+/** @type {(d: Loaded, m: Message) => ReturnType<typeof badge>} */
+function stateBadge(d, {offset}) {
+  const chosen = d.settled?.[d.broker]?.find(({from, to}) => from <= offset && offset < to);
+  if (chosen?.discarded) return badge(t('discarded'));
+  return chosen || offset < d.firstWaiting[d.broker] ? badge(t('resent')) : badge(t('waiting'), 'warn');
+}
+
 /** @type {(place: Place) => Page<Loaded>} */
 export const deadLettersPage = place => ({
   title: t('Dead letters of {group}', {group: place.path[1]}),
@@ -63,11 +70,12 @@ export const deadLettersPage = place => ({
     figures(
       [t('Waiting'), number(d.waiting), d.waiting > 0 && 'warn'],
       [t('Resent'), number(d.resent)],
+      [t('Discarded'), number(d.discarded)],
       [t('Group'), groupLink(d)]),
     d.brokers.length > 1 && h('div', {class: 'bar'}, d.brokers.map(broker => linkButton(broker, place.path, {broker}))),
     !d.found ? empty(t('Messages are hidden'), whyNot()) : section(t('Newest first, on {broker}', {broker: d.broker}),
       messageTable(d.found.items,
-        [t('State'), m => m.offset < d.firstWaiting[d.broker] ? badge(t('resent')) : badge(t('waiting'), 'warn')],
+        [t('State'), m => stateBadge(d, m)],
         [t('Sent to'), m => m.properties.RETRY_TOPIC]),
       pager(place, d.found.next)),
   ],
