@@ -37,6 +37,8 @@ type Queue struct {
 	rw    sync.RWMutex
 	dirty atomic.Bool // has units that no flush has covered yet; set with rw held
 
+	meter meter
+
 	// The rest belongs to Batch's goroutine.
 	name []byte // topic, for callbacks
 	slot int    // place in the running batch, -1 when it has no unit there
@@ -264,6 +266,7 @@ func (q *Queue) write(s *Set, units Units, first int64) (grew int64, err error) 
 	if end <= old {
 		return 0, nil
 	}
+	q.meter.wrote(units, first, made)
 	q.max.Store(end)
 	return end - old, nil
 }

@@ -39,6 +39,9 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 		return p.Groups, p.More && req.Sort == ""
 	}, func(g remoting.GroupSummary) string { return g.Group })
 	out := &remoting.GroupPage{Groups: []remoting.GroupSummary{}, More: more}
+	for _, p := range pages {
+		out.Losses = append(out.Losses, p.Losses...)
+	}
 	for _, g := range merged {
 		last := len(out.Groups) - 1
 		if last < 0 || out.Groups[last].Group != g.Group {
@@ -50,6 +53,7 @@ func (a *Admin) Groups(ctx context.Context, req remoting.ListRequest) (*remoting
 		sum.ConsumeType = cmp.Or(sum.ConsumeType, g.ConsumeType)
 		sum.MessageModel = cmp.Or(sum.MessageModel, g.MessageModel)
 		sum.Lag += g.Lag
+		sum.AddLosses(g.GroupLosses)
 		sum.InFlight += g.InFlight
 		sum.Retries += g.Retries
 		sum.WaitingRetries += g.WaitingRetries
@@ -107,6 +111,9 @@ type Group struct {
 	InFlight       int64   `json:"inFlight"`
 	WaitingRetries int64   `json:"waitingRetries"`
 	FailTPS        float64 `json:"failTps"`
+	remoting.GroupLosses
+	// Losses has the lost messages by topic.
+	Losses []remoting.Loss `json:"losses,omitempty"`
 	// Troubles names what is wrong with the group, the worst first.
 	Troubles []string `json:"troubles,omitempty"`
 
@@ -204,7 +211,7 @@ func (a *Admin) addFigures(ctx context.Context, g *Group) error {
 	for _, s := range page.Groups {
 		if s.Group == g.Group {
 			g.WaitingRetries, g.FailTPS, g.ConsumeTPS = s.WaitingRetries, s.FailTPS, s.ConsumeTPS
-			g.Troubles = s.Troubles()
+			g.Troubles, g.GroupLosses, g.Losses = s.Troubles(), s.GroupLosses, page.Losses
 		}
 	}
 	return nil

@@ -110,7 +110,7 @@ func (a *Admin) ranges(ctx context.Context, broker, topic string) ([]QueueRange,
 // Traffic is a topic's use.
 type Traffic struct {
 	Messages int64 `json:"messages"`
-	// Bytes is about how much room they take in the commit log, from a sample of them.
+	// Bytes is how much room they take in the commit log of each node.
 	Bytes int64 `json:"bytes"`
 	// Of the last minute, a second.
 	PutTPS         float64 `json:"putTps"`
@@ -138,9 +138,23 @@ func (a *Admin) Traffic(ctx context.Context, topic string, queues []QueueRange) 
 			*into += rate
 		}
 	}
+	if t.Bytes = a.listedBytes(ctx, topic); t.Bytes > 0 {
+		return t, nil
+	}
 	size, err := a.averageSize(ctx, topic, queues)
 	t.Bytes = int64(size * float64(t.Messages))
 	return t, err
+}
+
+// listedBytes is a topic's size in the list of topics, or 0 if that does not have it, as in earlier releases.
+func (a *Admin) listedBytes(ctx context.Context, topic string) (bytes int64) {
+	listed, _, _ := a.Topics(ctx, remoting.ListRequest{Topic: topic, Match: topic, All: true})
+	for _, t := range listed {
+		if t.Topic == topic {
+			bytes += t.Bytes
+		}
+	}
+	return bytes
 }
 
 // rate is one of the broker's figures a second, over the last minute.

@@ -69,7 +69,7 @@ func (a *Admin) summaries(names []string) []remoting.GroupSummary {
 }
 
 func (a *Admin) summary(name string, offsets map[string]map[int32]int64) remoting.GroupSummary {
-	s := remoting.GroupSummary{Group: name}
+	s := remoting.GroupSummary{Group: name, GroupLosses: a.groupLosses(name)}
 	info, _ := a.cfg.Groups.Consumer(name)
 	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
 	now := a.svc.Now()

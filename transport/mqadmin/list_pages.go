@@ -86,7 +86,8 @@ func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, 
 	all := a.sortedTopics.get(a.svc.Tables)
 	topics, more := page(all, func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
-			return (req.All || !a.ownTopic(t.TopicName)) && a.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
+			return (req.Topic == "" || req.Topic == t.TopicName) && (req.All || !a.ownTopic(t.TopicName)) &&
+				a.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
 	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more, Sort: req.Sort}
 	ordered := a.svc.Tables.KVNamespace(metadata.OrderNamespace)
@@ -102,7 +103,13 @@ func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, 
 			PutTPS:      a.rate(stats.TopicPutNums, t.TopicName),
 		}
 		for q := range queuesOf(t) {
-			s.Messages += a.svc.Span(t.TopicName, q).Lag(0)
+			span := a.svc.Span(t.TopicName, q)
+			if span.Lag(0) == 0 {
+				continue
+			}
+			// A damaged queue counts as empty until it is repaired. It must not fail the list of all topics.
+			bytes, _ := a.svc.Store.QueueBytes(t.TopicName, q, span.First)
+			s.Messages, s.Bytes = s.Messages+span.Lag(0), s.Bytes+bytes
 		}
 		out.Topics[i] = s
 	}
@@ -136,6 +143,9 @@ func (a *Admin) ListGroups(ctx context.Context, req remoting.ListRequest) (any, 
 	out := remoting.GroupPage{Groups: a.summaries(names), More: more, Sort: req.Sort}
 	for i := 0; i < len(out.Groups) && req.Sort == remoting.OrderTrouble; i++ {
 		out.InTrouble += min(len(out.Groups[i].Troubles()), 1)
+	}
+	if req.Group != "" && len(groups) > 0 {
+		out.Losses = Losses(a.svc.Tables.Losses().Of(req.Group))
 	}
 	err := ranked(&out.Groups, &out.More, req, remoting.GroupOrders)
 	return out, err

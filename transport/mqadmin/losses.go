@@ -5,6 +5,20 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// groupLosses adds up the recorded losses of a group.
+func (a *Admin) groupLosses(group string) (sum remoting.GroupLosses) {
+	recent := a.svc.Now().Add(-remoting.LossIsRecent).UnixMilli()
+	for _, l := range a.svc.Tables.Losses().Of(group) {
+		sum.AddLosses(remoting.GroupLosses{
+			Lost:           l.Messages(),
+			LostByDisk:     l.ByDisk,
+			LastLossMillis: l.LastMillis,
+			LostRecently:   l.LastMillis >= recent,
+		})
+	}
+	return sum
+}
+
 // Losses returns recorded losses as answers show them.
 func Losses(recorded []metadata.GroupLoss) (list []remoting.Loss) {
 	for _, l := range recorded {

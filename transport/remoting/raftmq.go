@@ -69,7 +69,8 @@ type NodeStatus struct {
 	DiskFree    int64  `json:"diskFree,omitempty"`
 	DiskTotal   int64  `json:"diskTotal,omitempty"`
 	DiskProblem string `json:"diskProblem,omitempty"`
-	// Disk is the forecast for this node's disk. Lost has the groups that have lost messages within LossIsRecent.
+	// Disk is the forecast for this node's disk. Lost counts the delayed messages and open transactions that were
+	// deleted, if that has happened within LossIsRecent. The list of groups has the losses of groups.
 	Disk *DiskOutlook `json:"disk,omitempty"`
 	Lost *LossList    `json:"lost,omitempty"`
 	// LogChecksum is CRC-32C over [LogMin, ChecksumTo) when it was asked for.

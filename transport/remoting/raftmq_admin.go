@@ -28,6 +28,8 @@ type ListRequest struct {
 	Match string `json:"match,omitempty"`
 	// Group leaves out all consumer groups but this one. An earlier release ignores it.
 	Group string `json:"group,omitempty"`
+	// Topic asks for one topic only. An earlier release ignores it.
+	Topic string `json:"topic,omitempty"`
 	// All includes what was not made by people: the broker's own, retry and dead letter topics.
 	All bool `json:"all,omitempty"`
 	// Online leaves out consumer groups without members. An earlier release ignores it.
@@ -47,8 +49,10 @@ func (r *ListRequest) PageSize() int {
 // GroupPage is a page of a broker group's consumer groups, by name.
 type GroupPage struct {
 	Groups []GroupSummary `json:"groups"`
-	More   bool           `json:"more,omitempty"`
-	Sort   string         `json:"sort,omitempty"` // of the request; empty from a release that cannot sort
+	// Losses has the losses in each topic, if the request names one group.
+	Losses []Loss `json:"losses,omitempty"`
+	More   bool   `json:"more,omitempty"`
+	Sort   string `json:"sort,omitempty"` // of the request; empty from a release that cannot sort
 	// InTrouble counts the groups that have a trouble, on all pages. It is set for OrderTrouble only.
 	InTrouble int `json:"inTrouble,omitempty"`
 }
@@ -76,6 +80,7 @@ type GroupSummary struct {
 	FailTPS float64 `json:"failTps"`
 	// LagMillis is how long the oldest message of the lag has been stored.
 	LagMillis int64 `json:"lagMillis"`
+	GroupLosses
 }
 
 // TopicPage is a page of a broker group's topics, by name.
@@ -95,6 +100,8 @@ type TopicSummary struct {
 	System      bool    `json:"system,omitempty"`
 	Messages    int64   `json:"messages"`
 	PutTPS      float64 `json:"putTps"` // messages a second, over the last minute
+	// Bytes is what the messages take in the commit log of each node. An earlier release leaves it out.
+	Bytes int64 `json:"bytes"`
 }
 
 // ResetRequest is the body of RequestResetOffsets.

@@ -45,21 +45,37 @@ type Loss struct {
 // LossIsRecent is how long a loss counts as a problem. It stays on record afterwards.
 const LossIsRecent = 24 * time.Hour
 
+// GroupLosses adds up what a group has lost since it was created.
+type GroupLosses struct {
+	// Lost counts messages that were deleted before the group had consumed them, LostByDisk as in Loss.
+	Lost       int64 `json:"lost"`
+	LostByDisk int64 `json:"lostByDisk,omitempty"`
+	// LastLossMillis is the time of the last loss. LostRecently says that it is within LossIsRecent.
+	LastLossMillis int64 `json:"lastLossMillis,omitempty"`
+	LostRecently   bool  `json:"lostRecently,omitempty"`
+}
+
+// AddLosses adds those of another topic or broker group.
+func (g *GroupLosses) AddLosses(o GroupLosses) {
+	g.Lost, g.LostByDisk = g.Lost+o.Lost, g.LostByDisk+o.LostByDisk
+	g.LastLossMillis, g.LostRecently = max(g.LastLossMillis, o.LastLossMillis), g.LostRecently || o.LostRecently
+}
+
 // LossList has the largest losses first. More is the number of further ones.
 type LossList struct {
 	Losses []Loss `json:"losses"`
 	More   int    `json:"more,omitempty"`
 }
 
-// Reason says why the messages were deleted.
-func (l Loss) Reason() string {
-	switch l.ByDisk {
+// LossReason says why some messages were deleted, of which byDisk had not expired.
+func LossReason(messages, byDisk int64) string {
+	switch byDisk {
 	case 0:
 		return "expired"
-	case l.Messages:
+	case messages:
 		return "disk full"
 	}
-	return fmt.Sprintf("%d disk full, %d expired", l.ByDisk, l.Messages-l.ByDisk)
+	return fmt.Sprintf("%d disk full, %d expired", byDisk, messages-byDisk)
 }
 
 func (l Loss) String() string {

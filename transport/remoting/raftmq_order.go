@@ -9,6 +9,7 @@ import (
 // TopicOrders are the values of ListRequest.Sort for topics, each with the figure that it compares.
 var TopicOrders = map[string]func(*TopicSummary) float64{
 	"messages": func(t *TopicSummary) float64 { return float64(t.Messages) },
+	"bytes":    func(t *TopicSummary) float64 { return float64(t.Bytes) },
 	"putTps":   func(t *TopicSummary) float64 { return t.PutTPS },
 }
 
@@ -23,6 +24,7 @@ var GroupOrders = map[string]func(*GroupSummary) float64{
 	"deadLetters":    func(g *GroupSummary) float64 { return float64(g.DeadLetters) },
 	"inFlight":       func(g *GroupSummary) float64 { return float64(g.InFlight) },
 	"waitingRetries": func(g *GroupSummary) float64 { return float64(g.WaitingRetries) },
+	"lost":           func(g *GroupSummary) float64 { return float64(g.Lost) },
 	OrderTrouble:     (*GroupSummary).severity,
 }
 
@@ -34,6 +36,7 @@ const Behind = time.Minute
 
 // Names of the troubles of a group, as JSON and metrics have them.
 const (
+	TroubleLosing      = "losing"
 	TroubleFailing     = "failing"
 	TroubleBehind      = "behind"
 	TroubleRetrying    = "retrying"
@@ -52,6 +55,12 @@ var troubles = []struct {
 	name string
 	size func(*GroupSummary) float64
 }{
+	{TroubleLosing, func(g *GroupSummary) float64 {
+		if !g.LostRecently {
+			return 0
+		}
+		return float64(g.Lost)
+	}},
 	{TroubleFailing, func(g *GroupSummary) float64 {
 		if g.FailTPS < failingShare*g.ConsumeTPS {
 			return 0

@@ -35,7 +35,8 @@ func newGroupListCommand() *cobra.Command {
 among them that have failed before and are due again, and IN FLIGHT those that consumers are working
 on. WAITING RETRIES counts failed messages whose delay is not over yet. DEAD LETTERS counts the
 messages that have failed too often and have not been resent. The rates are those of the last minute;
-CONSUMED/S counts every delivery, also one that fails. TROUBLE is what cluster status says of a group.`,
+CONSUMED/S counts every delivery, also one that fails. LOST counts the messages that were deleted
+before the group had consumed them, by age or by a full disk. TROUBLE is what cluster status says of a group.`,
 		Example: `  raftmq group list
   raftmq group list --json | jq '.[] | select(.lag > 1000)'`,
 		Args: cobra.NoArgs,
@@ -55,11 +56,11 @@ CONSUMED/S counts every delivery, also one that fails. TROUBLE is what cluster s
 	}, func(out io.Writer, groups []remoting.GroupSummary) error {
 		w := result.Table(out)
 		fmt.Fprintln(w, "GROUP\tMEMBERS\tTYPE\tTOPICS\tLAG\tRETRIES\tDEAD LETTERS\tCONSUMED/S\tFAILED/S\t"+
-			"WAITING RETRIES\tIN FLIGHT\tTROUBLE")
+			"WAITING RETRIES\tIN FLIGHT\tLOST\tTROUBLE")
 		for _, g := range groups {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%d\t%s\n", g.Group, g.Members,
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%d\t%d\t%s\n", g.Group, g.Members,
 				typeText(g.ConsumeType, g.MessageModel), g.Topics, g.Lag, g.Retries, g.DeadLetters,
-				rateText(g.ConsumeTPS), rateText(g.FailTPS), g.WaitingRetries, g.InFlight,
+				rateText(g.ConsumeTPS), rateText(g.FailTPS), g.WaitingRetries, g.InFlight, g.Lost,
 				cmp.Or(troublesText(g.Troubles()), "-"))
 		}
 		return w.Flush()
@@ -192,6 +193,10 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 func writeFailures(out io.Writer, g *admin.Group) {
 	if len(g.Troubles) > 0 {
 		fmt.Fprintf(out, "trouble: %s\n", troublesText(g.Troubles))
+	}
+	for _, l := range g.Losses {
+		fmt.Fprintf(out, "lost: %s of %s deleted unread (%s), last at %s\n", result.Counted(l.Messages, "message"),
+			l.Topic, remoting.LossReason(l.Messages, l.ByDisk), timeText(time.UnixMilli(l.LastMillis)))
 	}
 	if g.InFlight > 0 {
 		fmt.Fprintf(out, "%s in flight: delivered, and not acknowledged or committed yet\n",

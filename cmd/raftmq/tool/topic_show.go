@@ -14,6 +14,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
 	"raftmq/transport/client"
@@ -34,47 +35,76 @@ type topicRow struct {
 	// Messages and PutTPS are left out by nodes of older versions.
 	Messages *int64   `json:"messages,omitempty"`
 	PutTPS   *float64 `json:"putTps,omitempty"` // messages a second, over the last minute
+	// Bytes is what the messages take in the commit log of each node. Older versions leave it out too.
+	Bytes *int64 `json:"bytes,omitempty"`
+}
+
+// topicOrders are the values of --sort. All but the name put the largest first.
+var topicOrders = map[string]func(topicRow) float64{
+	"name":     func(topicRow) float64 { return 0 },
+	"size":     func(r topicRow) float64 { return float64(*cmp.Or(r.Bytes, new(int64))) },
+	"messages": func(r topicRow) float64 { return float64(*cmp.Or(r.Messages, new(int64))) },
+	"rate":     func(r topicRow) float64 { return *cmp.Or(r.PutTPS, new(float64)) },
 }
 
 func newTopicListCommand() *cobra.Command {
-	all := false
+	all, order := false, "name"
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long:  "Lists the topics of applications; --all also shows RocketMQ's own, retry and dead-letter topics.",
-		Example: `  raftmq topic list --all
+		Long: `Lists the topics of applications; --all also shows RocketMQ's own, retry and dead-letter topics. SIZE
+is what a topic's messages take in the commit log of each node.`,
+		Example: `  raftmq topic list --all --sort size | head
   raftmq topic list --json | jq -r '.[] | select(.putTps > 0).topic'`,
-		Args: cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) (rows []topicRow, err error) {
-		rows = []topicRow{}
-		for req := (remoting.ListRequest{All: all}); ; {
-			topics, more, err := a.Topics(ctx, req)
-			if errors.Is(err, admin.ErrOldNode) {
-				return listTopics(ctx, a, all)
-			} else if err != nil {
-				return nil, fmt.Errorf("list topics: %w", err)
+		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error {
+			if topicOrders[order] == nil {
+				return setting.FlagError("sort", order, "allowed: name, size, messages or rate")
 			}
-			for _, t := range topics {
-				rows = append(rows, topicRow{
-					Topic:       t.Topic,
-					Broker:      t.Broker,
-					ReadQueues:  int(t.ReadQueues),
-					WriteQueues: int(t.WriteQueues),
-					Perm:        permText(int(t.Perm)),
-					Order:       t.Order,
-					System:      t.System,
-					Messages:    &t.Messages,
-					PutTPS:      &t.PutTPS,
-				})
-			}
-			if !more {
-				return rows, nil
-			}
-			req.After = topics[len(topics)-1].Topic
-		}
+			return nil
+		}),
+	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]topicRow, error) {
+		rows, err := topicRows(ctx, a, all)
+		figure := topicOrders[order]
+		slices.SortStableFunc(rows, func(a, b topicRow) int { return cmp.Compare(figure(b), figure(a)) })
+		return rows, err
 	}, writeTopics)
 	cmd.Flags().BoolVar(&all, "all", false, "include system, retry and dead-letter topics")
+	cmd.Flags().StringVar(&order, "sort", order, "sort by name, or by size, messages or rate with the largest first")
 	return completing(cmd, nil)
+}
+
+// topicRows returns the topics by name.
+func topicRows(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, error) {
+	rows := []topicRow{}
+	for req := (remoting.ListRequest{All: all}); ; {
+		topics, more, err := a.Topics(ctx, req)
+		if errors.Is(err, admin.ErrOldNode) {
+			return listTopics(ctx, a, all)
+		} else if err != nil {
+			return nil, fmt.Errorf("list topics: %w", err)
+		}
+		for _, t := range topics {
+			row := topicRow{
+				Topic:       t.Topic,
+				Broker:      t.Broker,
+				ReadQueues:  int(t.ReadQueues),
+				WriteQueues: int(t.WriteQueues),
+				Perm:        permText(int(t.Perm)),
+				Order:       t.Order,
+				System:      t.System,
+				Messages:    &t.Messages,
+				PutTPS:      &t.PutTPS,
+			}
+			if t.Bytes > 0 || t.Messages == 0 {
+				row.Bytes = &t.Bytes
+			}
+			rows = append(rows, row)
+		}
+		if !more {
+			return rows, nil
+		}
+		req.After = topics[len(topics)-1].Topic
+	}
 }
 
 // listTopics asks leaders for all that they have at once, as RocketMQ's tools do.
@@ -123,14 +153,17 @@ func systemTopic(name string, route *remoting.TopicRouteData) bool {
 
 func writeTopics(out io.Writer, rows []topicRow) error {
 	w := result.Table(out)
-	fmt.Fprintln(w, "TOPIC\tBROKER\tWRITE QUEUES\tREAD QUEUES\tPERM\tMESSAGES\tSENT/S")
+	fmt.Fprintln(w, "TOPIC\tBROKER\tWRITE QUEUES\tREAD QUEUES\tPERM\tMESSAGES\tSENT/S\tSIZE")
 	for _, r := range rows {
-		messages, rate := "-", "-"
+		messages, rate, size := "-", "-", "-"
+		if r.Bytes != nil {
+			size = remoting.FormatBytes(*r.Bytes)
+		}
 		if r.Messages != nil && r.PutTPS != nil {
 			messages, rate = fmt.Sprint(*r.Messages), rateText(*r.PutTPS)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%s\n", r.Topic, r.Broker, r.WriteQueues, r.ReadQueues, r.Perm,
-			messages, rate)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", r.Topic, r.Broker, r.WriteQueues, r.ReadQueues, r.Perm,
+			messages, rate, size)
 	}
 	return w.Flush()
 }

@@ -31,16 +31,20 @@ func diskText(nodes []Node) string {
 	return strings.Join(names, ", ") + ": " + worst.Problem() + "\n"
 }
 
-// lossText names the groups that have lost messages lately.
+// lossText reports the loss of messages that belong to no group.
 func lossText(view *Status) string {
 	if view == nil || view.Lost == nil {
 		return ""
 	}
-	last := int64(0)
+	var all remoting.GroupLosses
 	for _, l := range view.Lost.Losses {
-		last = max(last, l.LastMillis)
+		all.AddLosses(remoting.GroupLosses{Lost: l.Messages, LostByDisk: l.ByDisk, LastLossMillis: l.LastMillis})
 	}
-	list := view.Lost.Describe(func(l remoting.Loss) string { return fmt.Sprintf("%v (%s)", l, l.Reason()) })
-	return fmt.Sprintf("messages were deleted unread, last at %s: %s. Have their producers send them again; delete a "+
-		"group that is not needed any more\n", time.UnixMilli(last).UTC().Format(time.RFC3339), list)
+	return fmt.Sprintf("%s: %s. They will not be delivered unless their producers send them again\n", describeLoss(all),
+		view.Lost.Describe(remoting.Loss.String))
+}
+
+func describeLoss(l remoting.GroupLosses) string {
+	return fmt.Sprintf("messages were deleted unread, last at %s (%s)",
+		time.UnixMilli(l.LastLossMillis).UTC().Format(time.RFC3339), remoting.LossReason(l.Lost, l.LostByDisk))
 }

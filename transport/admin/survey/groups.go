@@ -105,6 +105,8 @@ func GroupProblems(nodes []Node) (sentences []string) {
 // describeTrouble continues a sentence whose subject is the group.
 func describeTrouble(g *remoting.GroupSummary, trouble string) string {
 	switch trouble {
+	case remoting.TroubleLosing:
+		return fmt.Sprintf("is losing messages: %d %s", g.Lost, describeLoss(g.GroupLosses))
 	case remoting.TroubleFailing:
 		return fmt.Sprintf("is failing: %s messages per second fail, and %s are delivered", rate(g.FailTPS),
 			rate(g.ConsumeTPS))
