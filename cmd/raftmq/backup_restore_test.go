@@ -30,6 +30,7 @@ func TestBackupAndRestoreOneNode(t *testing.T) {
 	mustRunRaftmq(t, "", "topic", "create", "t", "--queues", "2", at)
 	mustRunRaftmq(t, lines(0, 3000), "produce", "--topic", "t", at)
 	mustRunRaftmq(t, "", "consume", "--topic", "t", "--group", "g", "--max", "500", at)
+	mustRunRaftmq(t, "", "config", "set", "file-reserved-time", "11d", at)
 
 	bk := filepath.Join(base, "backup")
 	first := mustRunRaftmq(t, "", "cluster", "backup", bk, at)
@@ -151,6 +152,9 @@ func TestBackupAndRestoreOneNode(t *testing.T) {
 		t.Errorf("after the restored ones comes %q", out)
 	}
 	mustRunRaftmq(t, "", "cluster", "verify", at)
+	if out := mustRunRaftmq(t, "", "config", "get", "file-reserved-time", at); !strings.Contains(out, "11d") {
+		t.Errorf("a setting of the cluster was not restored: %s", out)
+	}
 	// It is another cluster now, and its backup does not go into the folder of the old one's.
 	if _, _, err := runRaftmq(t, "", "cluster", "backup", bk, at); err == nil ||
 		!strings.Contains(err.Error(), "name another folder") {

@@ -64,7 +64,8 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
 	commands := slices.Concat(tool.Commands(), accesstool.Commands(), clustertool.Commands(
 		importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 		newClusterRecoverCommand()))
-	cli.AsRoot(root, append(commands, newServerCommand(), newLoader().NewConfigCommand(),
+	settings := cli.Parent(newLoader().NewConfigCommand(), tool.ConfigCommands(table)...)
+	cli.AsRoot(root, append(commands, newServerCommand(), settings,
 		security.NewCommand(accesstool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
 	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
 	// of every type, which costs each node about 4 MB of memory.

@@ -252,7 +252,7 @@ type trigger struct {
 }
 
 func (l *Loop) trigger(ctx context.Context) (t trigger) {
-	full, segments := l.space()
+	full, segments := space(l.cfg.Store, l.limits)
 	switch {
 	case l.manual.Load() > 0:
 		l.manual.Add(-1)
@@ -283,15 +283,15 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 
 // space reports whether the disk asks for cleaning, and how many segments it is above
 // CleanForciblyRatio. A disk whose usage cannot be read asks for cleaning, as in RocketMQ.
-func (l *Loop) space() (full bool, segments int64) {
-	for _, d := range disks(l.cfg.Store) {
+func space(s Store, limits Limits) (full bool, segments int64) {
+	for _, d := range disks(s) {
 		ratio := d.Ratio()
-		if ratio > float64(l.limits.CleanForciblyRatio)/100 {
+		if ratio > float64(limits.CleanForciblyRatio)/100 {
 			used := d.Total - d.Free
-			over := float64(used) - float64(used+d.Usable)*float64(l.limits.CleanForciblyRatio)/100
-			segments = max(segments, int64(math.Ceil(over/float64(l.cfg.Store.SegmentSize()))), 1)
+			over := float64(used) - float64(used+d.Usable)*float64(limits.CleanForciblyRatio)/100
+			segments = max(segments, int64(math.Ceil(over/float64(s.SegmentSize()))), 1)
 		}
-		full = full || ratio < 0 || ratio > float64(l.limits.MaxUsedRatio)/100
+		full = full || ratio < 0 || ratio > float64(limits.MaxUsedRatio)/100
 	}
 	return full, segments
 }

@@ -428,10 +428,8 @@ func newLoop(cfg Config) *Loop {
 func TestMissingReserveCountsAsUsed(t *testing.T) {
 	disk := store.Disk{Total: 1000, Free: 180, Usable: 180}
 	for reserve, forced := range map[int64]bool{0: false, 62: true} {
-		space := store.Space{CommitLog: disk, ConsumeQueue: disk}
-		l := New(Config{Store: &fakeStore{missingReserve: reserve, space: space}})
-		l.limits = Limits{MaxUsedRatio: 75, CleanForciblyRatio: 85}
-		if _, segments := l.space(); segments > 0 != forced {
+		f := &fakeStore{missingReserve: reserve, space: store.Space{CommitLog: disk, ConsumeQueue: disk}}
+		if _, segments := space(f, Limits{MaxUsedRatio: 75, CleanForciblyRatio: 85}); segments > 0 != forced {
 			t.Errorf("with %d bytes of the reserve missing, %d segments must go", reserve, segments)
 		}
 	}

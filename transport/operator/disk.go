@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/retention"
 	"raftmq/transport/metrics"
@@ -31,22 +32,27 @@ func DiskOutlook(o *retention.Outlook) *remoting.DiskOutlook {
 		Deletes:        o.Deletes,
 		SecondsLeft:    -1,
 		BytesPerSecond: o.BytesPerSecond,
+		AtRisk:         Unread(o.AtRisk),
 	}
 	if !math.IsInf(o.Seconds, 1) {
 		out.SecondsLeft = int64(math.Ceil(o.Seconds))
 	}
-	var losses []remoting.Loss
-	for _, l := range o.AtRisk {
-		losses = append(losses, remoting.Loss{Group: l.Group, Topic: l.Topic, Messages: l.Messages()})
-	}
-	out.AtRisk = largestLosses(losses)
 	return out
 }
 
-// recentLosses returns the groups that have lost messages lately, or nil.
+// Unread returns the largest counts of unread messages, or nil if there are none.
+func Unread(counts []command.Loss) *remoting.LossList {
+	var losses []remoting.Loss
+	for _, l := range counts {
+		losses = append(losses, remoting.Loss{Group: l.Group, Topic: l.Topic, Messages: l.Messages()})
+	}
+	return largestLosses(losses)
+}
+
+// recentLosses returns the recent losses that belong to no group, or nil.
 func (o *Operator) recentLosses() *remoting.LossList {
 	since := o.cfg.Now().Add(-remoting.LossIsRecent).UnixMilli()
-	return largestLosses(slices.DeleteFunc(mqadmin.Losses(o.cfg.Tables.Losses().Groups),
+	return largestLosses(slices.DeleteFunc(mqadmin.Losses(o.cfg.Tables.Losses().Of("")),
 		func(l remoting.Loss) bool { return l.LastMillis < since }))
 }
 

@@ -91,6 +91,8 @@ type Config struct {
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error
+	// Settings answers remoting.RequestSettings.
+	Settings func(context.Context, remoting.SettingsRequest) (any, error)
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
 	// NoteLeft records in the data folder that this node has left its cluster.
@@ -150,6 +152,7 @@ func (o *Operator) Register(s *transport.Server) {
 	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Admin.ResendDeadLetters)
 	onLeader(o, s, remoting.RequestSettleDeadLetters, o.cfg.Admin.SettleDeadLetters)
 
+	here(o, s, remoting.RequestSettings, o.cfg.Settings)
 	here(o, s, remoting.RequestDrain, o.drain)
 	here(o, s, remoting.RequestAdvertise, o.advertise)
 	here(o, s, remoting.RequestBackupStart, o.backupStart)

@@ -260,6 +260,7 @@ var requestNames = map[int32]string{
 	RequestBackupStart:                          "BACKUP_START",
 	RequestBackupState:                          "BACKUP_STATE",
 	RequestListGroups:                           "LIST_GROUPS",
+	RequestSettings:                             "SETTINGS",
 	RequestListTimers:                           "LIST_TIMERS",
 	RequestListTopics:                           "LIST_TOPICS",
 	RequestResetOffsets:                         "RESET_OFFSETS",

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
@@ -153,6 +154,8 @@ type Settings interface {
 	Properties(c *Node) map[string]string
 	// Running returns a configuration with the changed values. Values that this version cannot read are left out.
 	Running(c *Node, changed map[string]string) *Node
+	// Current lists the values that are in effect, and the node's own.
+	Current(c *Node, changed map[string]string) []setting.Current
 	// CheckChange returns a value in RocketMQ's form, or why the setting cannot have it while the cluster runs.
 	CheckChange(c *Node, changed map[string]string, name, value string) (property string, err error)
 }

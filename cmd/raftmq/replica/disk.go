@@ -11,7 +11,8 @@ const (
 	mib = 1 << 20
 	gib = 1 << 30
 
-	checkDisksEvery = 250 * time.Millisecond
+	checkDisksEvery    = 250 * time.Millisecond
+	measureQueuesEvery = 10 * time.Second
 	// A leader with a full disk first tries to transfer leadership after leaveAfter, and then every leaveAgain.
 	leaveAfter = 2 * time.Second
 	leaveAgain = 10 * time.Second

@@ -245,6 +245,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
 		Propose:         r.messaging.Change,
+		Settings:        r.showSettings,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,

@@ -153,6 +153,7 @@ func (r *Replica) Start() error {
 	r.run(func(ctx context.Context) {
 		if r.catchUpWithLeader(ctx) {
 			r.checkAccessLevel()
+			r.logOverrides()
 			// From now on the Raft log of a node that has rejoined must reach what its store holds.
 			r.note("that the node has joined again", func(id *datadir.Identity) { id.Rejoined = "" })
 			r.raftScrub.loop(ctx)
@@ -166,6 +167,7 @@ func (r *Replica) Start() error {
 		r.run(r.history.Run)
 	}
 	r.every(checkDisksEvery, func() { r.peers.CheckDisks(!r.store.Flags().Writeable()) })
+	r.every(measureQueuesEvery, func() { r.store.MeasureQueues(r.ctx) })
 	r.every(checkClocksEvery, r.peers.CheckClocks)
 	if len(r.cfg.Join) > 0 {
 		r.members.KeepJoining(r.cfg.Join)

@@ -266,7 +266,7 @@ func List(kind, allowed string, check func(item string) error) Kind {
 func (k Kind) readProperty(text string) (any, error) {
 	if k.unit != 0 {
 		if d, err := parseDuration(text, k.unit); err == nil {
-			text = FormatDuration(d)
+			text = FormatDuration(d.Round(time.Microsecond)) // 20 minutes are 0.333… hours
 		}
 	}
 	return k.Read(text)

@@ -140,7 +140,7 @@ func (t Table[C]) Page(prefix string) string {
 
 var changes = map[When]string{
 	AtRestart:    "with a restart of the node",
-	WhileRunning: "with a restart, or on all nodes at once with `mqadmin updateBrokerConfig`",
+	WhileRunning: "with a restart, or on all nodes at once with `raftmq config set`",
 	Never:        "never; it is fixed when the cluster is bootstrapped and must be equal on all nodes",
 }
 

@@ -16,7 +16,7 @@ type When int
 // Values of When.
 const (
 	AtRestart    When = iota // of the node
-	WhileRunning             // on all nodes, with mqadmin updateBrokerConfig
+	WhileRunning             // on all nodes, with raftmq config set or mqadmin updateBrokerConfig
 	Never                    // fixed when the cluster is bootstrapped
 )
 

@@ -292,6 +292,7 @@ var rules = map[int32]rule{
 
 	// RaftMQ's own
 	remoting.RequestNodeStatus:         need(onCluster(auth.Get)),
+	remoting.RequestSettings:           need(onCluster(auth.Get)),
 	remoting.RequestListGroups:         need(anyUser),
 	remoting.RequestListTimers:         need(anyUser),
 	remoting.RequestListTopics:         need(anyUser),

@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"raftmq/fsm/metadata"
+	"raftmq/transport/operator"
+	"raftmq/transport/remoting"
+)
+
+// showSettings answers remoting.RequestSettings.
+func (r *Replica) showSettings(_ context.Context, req remoting.SettingsRequest) (any, error) {
+	table, stored := r.cfg.Settings, r.tables.KVNamespace(metadata.SettingsNamespace)
+	answer := remoting.SettingsAnswer{NodeID: r.cfg.NodeID}
+	for _, s := range table.Current(r.cfg, stored) {
+		answer.Settings = append(answer.Settings, remoting.NodeSetting{
+			Name:       s.Name,
+			Value:      s.Value,
+			Own:        s.Own,
+			ForCluster: s.ForCluster,
+			Changes:    s.Change.String(),
+		})
+	}
+	changed := maps.Collect(maps.All(stored))
+	for _, name := range slices.Sorted(maps.Keys(req.Changes)) {
+		value, err := table.CheckChange(r.cfg, changed, name, req.Changes[name])
+		if err != nil {
+			return nil, err
+		}
+		if changed[name] = value; value == "" {
+			delete(changed, name)
+		}
+	}
+	limits := table.Running(r.cfg, changed).Retention()
+	if !limits.Stricter(table.Running(r.cfg, stored).Retention()) {
+		return answer, nil
+	}
+	p, err := r.services.retention.Preview(limits)
+	answer.Deletion = &remoting.Deletion{
+		Bytes:        p.Bytes,
+		LogBytes:     p.LogBytes,
+		NewestMillis: p.NewestMillis,
+		Unread:       operator.Unread(p.Unread),
+	}
+	if !p.Begins.IsZero() {
+		answer.Deletion.BeginsMillis = p.Begins.UnixMilli()
+	}
+	return answer, err
+}
+
+// logOverrides tells an operator who has changed a flag that the cluster's value counts instead.
+func (r *Replica) logOverrides() {
+	for _, s := range r.cfg.Settings.Current(r.cfg, r.tables.KVNamespace(metadata.SettingsNamespace)) {
+		if s.Value != s.Own {
+			r.logger.Warn("a value that was set for the cluster overrides this node's own", "setting", s.Name,
+				"value", s.Value, "own", s.Own, "undo", "raftmq config unset "+s.Name)
+		}
+	}
+}

@@ -1,0 +1,181 @@
+package tool
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
+
+	"github.com/spf13/cobra"
+)
+
+func newConfigSetCommand(table SettingsTable) *cobra.Command {
+	return changingSettings(&cobra.Command{
+		Use:   "set SETTING VALUE | SETTING=VALUE...",
+		Short: "Change settings on all nodes of a running cluster",
+		Long: `Sets values for the whole cluster. They take effect without a restart, are stored with the cluster's
+data, and override every node's flags, environment and file until "raftmq config unset" removes them.
+"raftmq config get" lists the settings that can change in this way.
+
+If the new values let messages be deleted sooner, the command says how much that is and who has not
+read it, and on a terminal it asks first.`,
+		Example: `  raftmq config set file-reserved-time 36h --dry-run
+  raftmq config set file-reserved-time=7d clean-file-forcibly-enable=false`,
+	}, func(args []string) (changes []setting.Change, err error) {
+		for len(args) > 0 {
+			name, value, joined := strings.Cut(args[0], "=")
+			if args = args[1:]; !joined && len(args) > 0 {
+				value, args = args[0], args[1:]
+			}
+			change, err := table.Unset(name)
+			if err == nil && value == "" {
+				err = fmt.Errorf("%s needs a value; raftmq config unset %[1]s restores each node's own", change.Name)
+			} else if err == nil {
+				change, err = table.Set(name, value)
+			}
+			if err != nil {
+				return nil, err
+			}
+			changes = append(changes, change)
+		}
+		return changes, nil
+	})
+}
+
+func newConfigUnsetCommand(table SettingsTable) *cobra.Command {
+	return changingSettings(&cobra.Command{
+		Use:   "unset SETTING...",
+		Short: "Return to the values of the nodes' own flags and files",
+		Long: `Removes values that were set for the whole cluster, so that each node uses its flags, environment
+and file again. If messages can then be deleted sooner, the command says how much that is, and on a
+terminal it asks first.`,
+		Example: "  raftmq config unset file-reserved-time",
+	}, func(args []string) (changes []setting.Change, err error) {
+		changes = make([]setting.Change, len(args))
+		for i := 0; i < len(args) && err == nil; i++ {
+			changes[i], err = table.Unset(args[i])
+		}
+		return changes, err
+	})
+}
+
+// settingsChange is one run of "config set" or "config unset".
+type settingsChange struct {
+	names      []string
+	properties map[string]string
+	// deletions has what the change lets each broker group delete, and loss says it in sentences.
+	deletions []remoting.Deletion
+	loss      []string
+}
+
+// changingSettings completes a command whose arguments are changes of settings.
+func changingSettings(cmd *cobra.Command, parse func(args []string) ([]setting.Change, error)) *cobra.Command {
+	var flags cli.Flags
+	dryRun := false
+	cmd.Args = cobra.MinimumNArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		changes, err := parse(args)
+		if err != nil {
+			return err
+		}
+		c := &settingsChange{properties: map[string]string{}}
+		for _, change := range changes {
+			if slices.Contains(c.names, change.Name) {
+				return fmt.Errorf("%s is named twice", change.Name)
+			}
+			c.names, c.properties[change.Key] = append(c.names, change.Name), change.Property
+		}
+		if err := flags.Administer(cmd, c.preview); err != nil {
+			return err
+		}
+		out := cmd.OutOrStdout()
+		asks := len(c.loss) > 0 && !dryRun && cli.WillAsk(cmd)
+		if asks {
+			err = flags.Put(cmd, cli.Question{Loss: c.loss, Action: "Change " + strings.Join(c.names, " and ")})
+		} else if len(c.loss) > 0 {
+			fmt.Fprintln(out, strings.Join(c.loss, "\n"))
+		}
+		if dryRun {
+			result.Set(out, result.Fields{"dryRun": true, "deletions": c.deletions})
+			_, err = fmt.Fprintln(out, "nothing was changed (--dry-run)")
+		}
+		if dryRun || err != nil {
+			return err
+		}
+		return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error { return c.apply(ctx, a, out) })
+	}
+	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the values and say what would be deleted, but change nothing")
+	return cli.Confirming(result.Flag(cmd))
+}
+
+// unseen reports whether settings could not be read although they may be changed.
+func unseen(err error) bool {
+	return errors.Is(err, admin.ErrOldNode) || cli.AnsweredWith(err, remoting.ResponseNoPermission)
+}
+
+func (c *settingsChange) preview(ctx context.Context, a *admin.Admin) error {
+	c.deletions, c.loss = []remoting.Deletion{}, nil
+	groups, err := a.PreviewSettings(ctx, c.properties)
+	if unseen(err) {
+		c.loss = []string{"It is not known whether this deletes messages: " + cli.PlainError(err).Error()}
+		return nil
+	}
+	for _, g := range groups {
+		if g.Deletion != nil {
+			c.deletions = append(c.deletions, *g.Deletion)
+			c.loss = append(c.loss, deletionText(g.Broker, g.Deletion)...)
+		}
+	}
+	return err
+}
+
+func deletionText(broker string, d *remoting.Deletion) []string {
+	if d.Bytes == 0 {
+		return []string{fmt.Sprintf("Messages can be deleted sooner than before, read or not. None of the %s in %s is "+
+			"affected yet.", remoting.FormatBytes(d.LogBytes), broker)}
+	}
+	begins := "within a minute"
+	if d.BeginsMillis > 0 {
+		begins = "at " + timeText(time.UnixMilli(d.BeginsMillis)) + " (delete-when)"
+	}
+	unread := "No group has unread messages among them."
+	if d.Unread != nil {
+		unread = "Unread among them: " + d.Unread.Describe(remoting.Loss.String) + "."
+	}
+	return []string{fmt.Sprintf("This deletes %s of the %s in %s: the messages of all topics up to %s.",
+		remoting.FormatBytes(d.Bytes), remoting.FormatBytes(d.LogBytes), broker,
+		timeText(time.UnixMilli(d.NewestMillis))), unread, "The deletion begins " + begins + "."}
+}
+
+// apply makes the change, and shows the values that are in effect afterwards.
+func (c *settingsChange) apply(ctx context.Context, a *admin.Admin, out io.Writer) error {
+	if err := a.ChangeSettings(ctx, c.properties); err != nil {
+		return fmt.Errorf("change %s: %w", strings.Join(c.names, " and "), err)
+	}
+	groups, err := a.Settings(ctx)
+	rows := settingRows(groups, func(s remoting.NodeSetting) bool { return slices.Contains(c.names, s.Name) })
+	result.Set(out, result.Fields{"changed": c.names, "settings": rows, "deletions": c.deletions})
+	if err != nil { // The change was made all the same.
+		_, err = fmt.Fprintf(out, "changed %s on all nodes\n", strings.Join(c.names, " and "))
+		return err
+	}
+	for _, r := range rows {
+		if r.Source == "cluster" {
+			fmt.Fprintf(out, "%s is %s on all nodes of %s; raftmq config unset %[1]s restores their own (%[4]s)\n",
+				r.Name, r.Value, r.Broker, r.ownText())
+		} else {
+			fmt.Fprintf(out, "the nodes of %s use their own value of %s (%s)\n", r.Broker, r.Name, r.ownText())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package retention
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"raftmq/fsm/command"
+)
+
+// Preview is what other limits would delete of the log as it is now.
+type Preview struct {
+	// Bytes would be deleted of the LogBytes that there are. NewestMillis is the store time of the newest of them.
+	Bytes, LogBytes, NewestMillis int64
+	// Begins is when the deletion would begin. It is zero if that is at once.
+	Begins time.Time
+	Unread []command.Loss
+}
+
+// Stricter reports whether messages can be deleted that the former limits would keep.
+func (l Limits) Stricter(former Limits) bool {
+	return l.FileReservedTime < former.FileReservedTime ||
+		l.CleanForcibly && (!former.CleanForcibly || l.CleanForciblyRatio < former.CleanForciblyRatio)
+}
+
+// Preview may be called while Run runs.
+func (l *Loop) Preview(limits Limits) (p Preview, err error) {
+	s, now := l.cfg.Store, l.cfg.Now().In(l.cfg.Location)
+	size := s.SegmentSize()
+	low, end := s.LogRange()
+	boundary := func(segments int64) int64 { return max(low, (low/size+segments)*size) }
+	sealed := lastSegment(end, size)/size - low/size
+	expired := int64(sort.Search(int(sealed), func(i int) bool {
+		millis, readErr := s.NewestBefore(boundary(int64(i) + 1))
+		if readErr != nil {
+			err = readErr
+		}
+		return millis > now.Add(-limits.FileReservedTime).UnixMilli()
+	}))
+	full, forced := space(s, limits)
+	if !limits.CleanForcibly {
+		forced = 0
+	}
+	to := boundary(max(expired, min(forced, sealed)))
+	if p.Bytes, p.LogBytes = to-low, end-low; p.Bytes == 0 || err != nil {
+		return p, err
+	}
+	if !full && forced == 0 {
+		p.Begins = nextHour(now, limits.DeleteWhen)
+	}
+	if p.NewestMillis, err = s.NewestBefore(to); err == nil {
+		p.Unread, err = l.cfg.Unread(low, boundary(expired), to)
+	}
+	return p, err
+}
+
+// nextHour returns when the next of some hours of the day begins, or zero if it is one of them now.
+func nextHour(now time.Time, hours []int) time.Time {
+	for ahead := 1; ahead <= 48 && !slices.Contains(hours, now.Hour()); ahead++ {
+		at := time.Date(now.Year(), now.Month(), now.Day(), now.Hour()+ahead, 0, 0, 0, now.Location())
+		if slices.Contains(hours, at.Hour()) {
+			return at
+		}
+	}
+	return time.Time{}
+}
