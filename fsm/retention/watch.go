@@ -34,7 +34,7 @@ const (
 	deletingFor = 10 * time.Minute
 	// longestWindow is the longest time over which the rate is measured.
 	longestWindow = 10 * time.Minute
-	// repeatEvery is the time between two warnings about the same pressure, and calmAfter how long the disk must have
+	// repeatEvery is the time between two warnings about the same stage, and calmAfter how long the disk must have
 	// been fine before the log says so.
 	repeatEvery = 10 * time.Minute
 	calmAfter   = time.Minute
@@ -68,12 +68,12 @@ type Watch struct {
 	outlook atomic.Pointer[Outlook]
 	forced  atomic.Int64 // when this node last deleted unexpired messages, for a cluster that does not record it
 
-	mu               sync.Mutex
-	samples          []sample
-	ages             map[int64]int64 // store times by segment boundary
-	counted          time.Time       // when AtRisk was
-	warned           Pressure
-	warnedAt, lastAt time.Time // of the last warning, and of the last look that found pressure
+	mu      sync.Mutex
+	samples []sample
+	ages    map[int64]int64 // store times by segment boundary
+	counted time.Time       // when AtRisk was
+	warned  map[stage]time.Time
+	pressed time.Time // when a look last found pressure
 }
 
 // sample has two figures that only grow while the disk fills, whatever retention deletes.
@@ -180,7 +180,7 @@ func (w *Watch) forecast(o *Outlook, now time.Time, keep time.Duration, room int
 		if near {
 			grown = max(grown, last.used-first.used)
 		}
-		rate := float64(grown) / window.Seconds()
+		rate := float64(max(grown, 0)) / window.Seconds()
 		seconds := w.secondsLeft(now, keep, room, rate)
 		trusted := window == longestWindow || seconds <= float64(Notice/longestWindow)*window.Seconds()
 		if trusted && seconds < o.Seconds {
@@ -199,20 +199,23 @@ func (w *Watch) secondsLeft(now time.Time, keep time.Duration, room int64, rate 
 	low -= low % size
 	step := size * (1 + (end-low)/size/maxAges)
 	for start := low; start+size < end; start += step {
-		seconds := 0.0
-		if free := room + start - low; free >= 0 {
-			seconds = float64(free+1) / rate
-		}
+		seconds := lasts(room+start-low, rate)
 		if seconds < time.UnixMilli(w.age(start+size)).Add(keep).Sub(now).Seconds() {
 			return seconds
 		}
 	}
-	if free := room + max(end-1-low, 0)/size*size; free < 0 {
-		return 0
-	} else if seconds := float64(free+1) / rate; seconds < keep.Seconds() {
+	if seconds := lasts(room+lastSegment(end, size)-low, rate); seconds < keep.Seconds() {
 		return seconds
 	}
 	return math.Inf(1)
+}
+
+// lasts returns the seconds until more than free bytes are written, which is +Inf at a rate of 0.
+func lasts(free int64, rate float64) float64 {
+	if free < 0 {
+		return 0
+	}
+	return float64(free+1) / rate
 }
 
 // age returns the store time of the newest record below a boundary. A segment that cannot be read counts as new.
@@ -244,21 +247,34 @@ func (w *Watch) atRisk(now time.Time) []command.Loss {
 	return losses
 }
 
-// announce warns when the pressure rises, and repeats the warning while it lasts. The store reports a full disk itself.
+// stage is what one warning is about: a pressure, and how many of the urgencies the time that is left has reached.
+type stage struct {
+	pressure Pressure
+	urgency  int
+}
+
+var urgencies = []time.Duration{0, time.Minute, 10 * time.Minute, time.Hour}
+
+// announce warns at each new stage, and repeats the warning while it lasts. The store reports a full disk itself.
 func (w *Watch) announce(now time.Time, o *Outlook) {
 	if o.Pressure == Fine {
-		if w.warned != Fine && now.Sub(w.lastAt) >= calmAfter {
-			w.warned = Fine
+		if w.warned != nil && now.Sub(w.pressed) >= calmAfter {
+			w.warned = nil
 			w.cfg.Logger.Info("the disk is not filling any more", "used-percent", o.Percent)
 		}
 		return
 	}
-	w.lastAt = now
-	if o.Pressure <= w.warned && now.Sub(w.warnedAt) < repeatEvery {
-		return
+	s := stage{pressure: o.Pressure}
+	for _, left := range urgencies {
+		if o.Seconds <= left.Seconds() {
+			s.urgency++
+		}
 	}
-	w.warned, w.warnedAt = o.Pressure, now
-	if o.Pressure != Refusing {
+	if w.pressed = now; w.warned == nil {
+		w.warned = map[stage]time.Time{}
+	}
+	if o.Pressure != Refusing && now.Sub(w.warned[s]) >= repeatEvery {
+		w.warned[s] = now
 		w.cfg.Logger.Warn(w.cfg.Describe(o))
 	}
 }

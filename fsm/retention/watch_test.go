@@ -92,3 +92,30 @@ func TestPressureLastsWhileDeletionHoldsTheDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestPreview(t *testing.T) {
+	noon := time.Date(2024, 5, 6, 12, 30, 0, 0, time.UTC)
+	four := time.Date(2024, 5, 7, 4, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		keep     time.Duration
+		percent  int64
+		forcibly bool
+		segments int64
+		begins   time.Time
+	}{
+		"nothing is that old":      {50 * time.Hour, 10, true, 0, time.Time{}},
+		"at the next hour":         {25 * time.Hour, 10, true, 2, four},
+		"at once on a fuller disk": {25 * time.Hour, 80, true, 2, time.Time{}},
+		"never the last segment":   {time.Second, 10, true, 4, four},
+		"what the disk is over by": {35 * time.Hour, 88, true, 3, time.Time{}},
+		"unless that is off":       {35 * time.Hour, 88, false, 1, time.Time{}},
+	} {
+		f := &fakeStore{ages: hours(40, 30, 20, 10, 1), space: used(c.percent), now: func() time.Time { return noon }}
+		limits := usual(nil, c.forcibly)()
+		limits.FileReservedTime = c.keep
+		p, err := newLoop(Config{Store: f, Now: f.now, Location: time.UTC}).Preview(limits)
+		if err != nil || p.Bytes != c.segments*segment || !p.Begins.Equal(c.begins) {
+			t.Errorf("%s: %+v, %v", name, p, err)
+		}
+	}
+}

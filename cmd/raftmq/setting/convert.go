@@ -16,7 +16,7 @@ import (
 
 // NewConfigCommand returns "config convert", which translates RocketMQ's broker.conf by the table.
 func (l *Loader[C]) NewConfigCommand() *cobra.Command {
-	config := &cobra.Command{Use: "config", Short: "Show and change the settings of a cluster, and convert RocketMQ's"}
+	config := &cobra.Command{Use: "config", Short: "Show and change a cluster's settings, or convert a broker.conf"}
 	config.AddCommand(result.Flag(&cobra.Command{
 		Use:   "convert FILE",
 		Short: "Write a configuration file for the server from RocketMQ's broker.conf",
