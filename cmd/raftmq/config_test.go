@@ -91,6 +91,7 @@ file that ` + "`--config`" + ` names (` + "`node-id: n1`" +
 		`). If several of them have a value, the first in this order applies.
 ` + "`raftmq server --check`" + ` prints the value of each setting and where it comes from, and starts nothing.
 The file may also be [RocketMQ's broker.conf](migration.md#brokerconf).
+A value that was [set for the running cluster](configuration.md) overrides all of them.
 
 | kind of value | spellings |
 |---|---|
