@@ -39,6 +39,9 @@ const LevelPop Level = 5
 // LevelDedup is the level from which on a topic may have a window for retried sends.
 const LevelDedup Level = 5
 
+// LevelSkips is the level from which on the cluster remembers which messages a reset of offsets has skipped.
+const LevelSkips Level = 5
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`

@@ -188,6 +188,9 @@ const AttributesNamespace = "RAFTMQ_TOPIC_ATTRIBUTES"
 // GroupSettingsNamespace is the KV namespace of what subscription groups have in 5.x only, as JSON.
 const GroupSettingsNamespace = "RAFTMQ_GROUP_SETTINGS"
 
+// SkipsNamespace is the KV namespace of the offsets that resets have moved each group past, as JSON.
+const SkipsNamespace = "RAFTMQ_SKIPPED_OFFSETS"
+
 // SettingsNamespace is the KV namespace of settings that were changed while the cluster runs.
 const SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
 

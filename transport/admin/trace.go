@@ -35,10 +35,12 @@ type TraceSend struct {
 
 // States of a message in a group.
 const (
-	StateConsumed = "consumed"
-	StateWaiting  = "waiting"     // the group has not come so far
+	StateConsumed = remoting.StateConsumed
+	StateWaiting  = remoting.StateWaiting
+	StateInFlight = remoting.StateInFlight
+	StateSkipped  = remoting.StateSkipped
+	StateRetrying = remoting.StateRetrying
 	StateFiltered = "filtered"    // the group does not subscribe to its tag
-	StateRetrying = "retrying"    // it was sent back, and waits to be delivered again
 	StateDead     = "dead letter" // it was sent back too often
 )
 
@@ -118,8 +120,15 @@ func (a *Admin) follow(
 		if err != nil {
 			return err
 		}
-		g.Retries = len(retried)
 		waiting := -len(retried)
+		popRetries := record.PopRetryTopic(g.Group, m.FirstTopic())
+		if len(retried) == 0 && record.ValidTopic(popRetries) {
+			retried, err = a.MessagesByKey(ctx, popRetries, key, time.Time{}, time.Time{}, MaxByKey)
+			if err != nil && !answered(err, remoting.ResponseNoPermission) {
+				return err
+			}
+		}
+		g.Retries = len(retried)
 		for _, d := range delayed {
 			if d.Properties[record.PropertyRealTopic] == record.RetryPrefix+g.Group {
 				waiting++
@@ -136,23 +145,44 @@ func (a *Admin) follow(
 			m = &retried[len(retried)-1]
 		}
 	}
+	return a.locate(ctx, brokers, t, g, m)
+}
+
+// locate sets a group's state from where it is in the queue of m, which is the message or its last retry.
+func (a *Admin) locate(ctx context.Context, brokers []string, t *Trace, g *TraceGroup, m *Message) error {
+	g.State = StateWaiting
 	for _, broker := range brokers {
-		offset, _, err := a.committed(ctx, broker, g.Group, m.Topic, m.Queue)
+		state, err := a.stateAt(ctx, broker, g.Group, m)
 		if err != nil {
 			return err
 		}
-		if offset > m.Offset {
-			g.State = StateConsumed
+		if state != StateWaiting {
+			g.State = state
 		}
 	}
-	if g.State == "" {
-		g.State = StateWaiting
-		if len(t.Groups) > 0 && g.Retries > 0 {
-			g.State = StateRetrying
-		}
-		return nil
+	switch {
+	case g.State == StateSkipped && slices.ContainsFunc(g.Deliveries, func(d TraceDelivery) bool { return d.Success }):
+		g.State = StateConsumed // before the reset, which came before its commit or went back and forth
+	case g.State == StateWaiting && g.Retries > 0:
+		g.State = StateRetrying
+	case g.State == StateConsumed, g.State == StateInFlight:
+		return a.checkFiltered(ctx, brokers[0], t, g)
 	}
-	return a.checkFiltered(ctx, brokers[0], t, g)
+	return nil
+}
+
+// stateAt asks a broker group how far a consumer group is with a message. Of an earlier release only the offset tells.
+func (a *Admin) stateAt(ctx context.Context, broker, group string, m *Message) (string, error) {
+	resp, err := a.ask(ctx, broker, remoting.RequestGetConsumeStats, nil, "consumerGroup", group, "topic", m.Topic,
+		remoting.StateQueueField, itoa(m.Queue), remoting.StateOffsetField, itoa(m.Offset))
+	if err == nil && resp.GetString(remoting.StateField) != "" {
+		return resp.GetString(remoting.StateField), nil
+	}
+	offset, _, err := a.committed(ctx, broker, group, m.Topic, m.Queue)
+	if offset > m.Offset {
+		return StateConsumed, err
+	}
+	return StateWaiting, err
 }
 
 // checkFiltered changes the state if the group's consumers do not get the message's tag.

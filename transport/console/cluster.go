@@ -21,6 +21,8 @@ type clusterAnswer struct {
 	Leader   string        `json:"leader"` // "" if none takes writes
 	Nodes    []survey.Node `json:"nodes"`
 	Problems []string      `json:"problems"`
+	// Groups are the consumer groups in trouble. They are missing without a leader.
+	Groups *survey.Groups `json:"groups,omitempty"`
 	// Unprotected names the nodes without access control, in a sentence.
 	Unprotected string `json:"unprotected,omitempty"`
 }
@@ -39,6 +41,7 @@ func (c *Console) cluster(ctx context.Context, r *request) (any, error) {
 			nodes[0].Error)
 	}
 	answer := clusterAnswer{
+		Groups:      survey.AskGroups(ctx, nodes, statusTime),
 		Nodes:       nodes,
 		Problems:    survey.Problems(nodes),
 		Unprotected: strings.TrimSpace(survey.UnprotectedText(nodes)),

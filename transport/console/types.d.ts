@@ -48,7 +48,9 @@ interface NodeStatus {
   logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
 }
 interface ClusterNode { address: string; nodeId?: string; status?: NodeStatus; behind?: {entries: Whole, bytes: Whole} }
-interface Cluster { leader: string; nodes: ClusterNode[]; problems: string[]; unprotected?: string }
+interface Cluster {
+  leader: string; nodes: ClusterNode[]; problems: string[]; groups?: TroubledGroups; unprotected?: string;
+}
 
 type Points = (number | null)[];
 interface FigureHistory {
@@ -70,9 +72,10 @@ interface Topic {
 
 interface Progress {
   group: string; lag: Whole; lagMillis: number; retries: Whole; deadLetters: Whole; consumeTps: number;
-  inFlight?: number;
+  inFlight: Whole; waitingRetries: Whole; failTps: number; troubles?: string[];
 }
-interface GroupSummary extends Progress { members: number; topics: number; failTps: number; troubles?: string[] }
+interface GroupSummary extends Progress { members: number; topics: number }
+interface TroubledGroups { inTrouble: number; worst: GroupSummary[]; error?: string }
 interface GroupSettings {
   retryMaxTimes: number; retryQueueNums: number;
   consumeEnable: boolean; consumeBroadcastEnable: boolean; consumeFromMinEnable: boolean;
@@ -84,8 +87,9 @@ interface GroupQueue {
 }
 interface Client { clientId: string; address: string; language: string; version: string }
 interface Connection extends Client { group: string; lastSeen?: number }
+interface Member extends Client { queues: number; silent?: boolean }
 interface Group extends Progress {
-  messageModel?: string; settings?: GroupSettings; queues: GroupQueue[]; members: (Client & {queues: number})[];
+  messageModel?: string; settings?: GroupSettings; queues: GroupQueue[]; members: Member[];
   subscriptions: {topic: string, type: string, expression: string}[];
 }
 interface ResetQueue { broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean }

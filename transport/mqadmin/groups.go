@@ -75,7 +75,7 @@ func (a *Admin) checkGroupName(name string) error {
 // deleteGroup serves DELETE_SUBSCRIPTIONGROUP. Deleting an unknown group succeeds.
 func (a *Admin) deleteGroup(cmd *remoting.Command) *remoting.Command {
 	name := cmd.GetString("groupName")
-	err := a.putEntries(entry{metadata.GroupSettingsNamespace, name, ""})
+	err := a.putEntries(entry{metadata.GroupSettingsNamespace, name, ""}, entry{metadata.SkipsNamespace, name, ""})
 	if err == nil {
 		err = final(a.change(command.KindGroupDelete, command.GroupDelete{
 			Group:         name,

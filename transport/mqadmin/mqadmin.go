@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync"
 	"time"
 
 	"raftmq/fsm/command"
@@ -61,6 +62,7 @@ type Admin struct {
 	svc          *messaging.Service
 	start        time.Time
 	sortedTopics topicList
+	skipping     sync.Mutex // is held while the skips of a group are changed
 }
 
 // New returns an Admin.

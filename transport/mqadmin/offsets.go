@@ -45,7 +45,9 @@ func (a *Admin) consumeStats(cmd *remoting.Command) *remoting.Command {
 			a.addProgress(body, group, topic, t.ReadQueueNums, offsets[topic])
 		}
 	}
-	return encoded(body)
+	resp := encoded(body)
+	a.answerState(cmd, resp)
+	return resp
 }
 
 // addProgress adds a group's progress in the first queues of a topic.
@@ -172,7 +174,12 @@ func (a *Admin) cloneOffsets(cmd *remoting.Command) *remoting.Command {
 	if err := a.checkGroupName(to); err != nil || len(copies) == 0 {
 		return result(err)
 	}
-	return result(final(a.storeOffsets(to, copies)))
+	before := a.svc.Tables.GroupOffsets(to)
+	err := final(a.storeOffsets(to, copies))
+	if err == nil {
+		a.noteMoves(to, before, copies)
+	}
+	return result(err)
 }
 
 // maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.

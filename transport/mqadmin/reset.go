@@ -25,12 +25,14 @@ func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
 	if err != nil {
 		return result(err)
 	}
+	before := a.svc.Tables.GroupOffsets(h.Group)
 	resp, g := encoded(&remoting.OffsetTable{OffsetTable: offsets}), a.cfg.Calls.Group(h.Group)
 	if a.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
 	}
 	switch {
 	case len(g.Members) == 0 && !v5:
+		a.noteMoves(h.Group, before, offsets)
 		return refusal(remoting.ResponseConsumerNotOnline,
 			"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
 			h.Timestamp)
@@ -51,6 +53,7 @@ func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
 	if err != nil {
 		return result(err)
 	}
+	a.noteMoves(h.Group, before, offsets)
 	return resp
 }
 
@@ -135,6 +138,16 @@ func (a *Admin) ResetOffsets(_ context.Context, req remoting.ResetRequest) (any,
 	if err != nil {
 		return nil, err
 	}
+	before := a.svc.Tables.GroupOffsets(req.Group)
+	moved, err := a.moveGroup(&req, offsets)
+	if err == nil {
+		a.noteMoves(req.Group, before, offsets)
+	}
+	return moved, err
+}
+
+// moveGroup stores the offsets of a reset, or has the group's members store them.
+func (a *Admin) moveGroup(req *remoting.ResetRequest, offsets []remoting.QueueOffset) (any, error) {
 	g := a.cfg.Calls.Group(req.Group)
 	g.AddOtherNodes()
 	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed { // members would ignore the new offsets

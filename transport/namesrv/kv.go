@@ -47,6 +47,9 @@ func ownNamespace(namespace string) *remoting.Command {
 	case metadata.GroupSettingsNamespace:
 		return refuse(remoting.ResponseSystemError,
 			"namespace "+namespace+" holds settings of groups: change them with updateSubGroup")
+	case metadata.SkipsNamespace:
+		return refuse(remoting.ResponseSystemError,
+			"namespace "+namespace+" says what resets of offsets have skipped: only a reset changes it")
 	case metadata.AttributesNamespace:
 		return refuse(remoting.ResponseSystemError,
 			"namespace "+namespace+" holds the topics' attributes: change them with updateTopic")

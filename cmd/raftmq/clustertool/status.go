@@ -55,7 +55,7 @@ progress of a node that is fetching the log.`,
 				ctx, cancel := cli.UntilSignal(cmd)
 				defer cancel()
 				survey.DialRoutes(ctx, nodes, flags.Timeout)
-				survey.AskGroups(ctx, nodes, flags.Timeout)
+				survey.AddGroups(ctx, nodes, flags.Timeout)
 			}
 			if asJSON {
 				err = result.WriteJSON(cmd.OutOrStdout(), nodes)

@@ -257,7 +257,8 @@ func newMessageTraceCommand() *cobra.Command {
 		Use:   "trace ID",
 		Short: "Show who sent a message and which groups have consumed it",
 		Long: `Shows a message's producer and its state in each group that consumes the topic: consumed, not
-reached yet, sent back for a retry, a dead letter, or filtered out by its tag. If clients write
+reached yet (waiting), with a consumer (in flight), failed and to be delivered again (retrying), a
+dead letter, skipped by a reset of the offsets, or filtered out by its tag. If clients write
 traces (Java: enableMsgTrace; Go: WithTrace) and the servers run with --trace-topic-enable, it also
 shows who sent and consumed the message, when, and how long that took.
 

@@ -205,16 +205,26 @@ func (s *State) Progress(k Key, first int64) (p Progress, ok bool) {
 	for i := from; i < len(q.entries); i++ {
 		e := &q.entries[i]
 		p.Lowest = min(p.Lowest, e.Offset)
-		if e.Flags&acked == 0 {
-			p.Unfinished++
-			if e.Flags&returned != 0 {
-				p.Returned++
-			} else if e.Deadline > 0 {
-				p.InFlight++
-			}
-		}
+		p.count(e)
 	}
 	return p, true
+}
+
+// Progress counts one entry.
+func (e Entry) Progress() (p Progress) {
+	p.count(&e)
+	return p
+}
+
+func (p *Progress) count(e *Entry) {
+	if e.Flags&acked != 0 {
+		return
+	}
+	if p.Unfinished++; e.Flags&returned != 0 {
+		p.Returned++
+	} else if e.Deadline > 0 {
+		p.InFlight++
+	}
 }
 
 // Mode returns the mode that was set for a subscription.

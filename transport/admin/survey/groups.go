@@ -30,14 +30,29 @@ type TroubledGroup struct {
 	Troubles []string `json:"troubles"`
 }
 
-// AskGroups asks the leader, if there is one, and sets Groups of its node. An earlier release has no answer.
-func AskGroups(ctx context.Context, nodes []Node, timeout time.Duration) {
+// AskGroups asks the leader. It returns nil without one, and for one of an earlier release.
+func AskGroups(ctx context.Context, nodes []Node, timeout time.Duration) *Groups {
+	if n := leaderNode(nodes); n != nil {
+		return askGroups(ctx, n.Address, timeout)
+	}
+	return nil
+}
+
+// AddGroups sets Groups of the leader's node.
+func AddGroups(ctx context.Context, nodes []Node, timeout time.Duration) {
+	if n := leaderNode(nodes); n != nil {
+		n.Groups = askGroups(ctx, n.Address, timeout)
+	}
+}
+
+func leaderNode(nodes []Node) *Node {
 	leader := Leader(nodes)
 	for i := range nodes {
-		if n := &nodes[i]; leader != nil && n.Status == leader {
-			n.Groups = askGroups(ctx, n.Address, timeout)
+		if leader != nil && nodes[i].Status == leader {
+			return &nodes[i]
 		}
 	}
+	return nil
 }
 
 func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups {
@@ -63,22 +78,13 @@ func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups 
 	return groups
 }
 
-// GroupsOf returns what AskGroups has learned, nil if nothing.
-func GroupsOf(nodes []Node) *Groups {
-	for _, n := range nodes {
-		if n.Groups != nil {
-			return n.Groups
-		}
-	}
-	return nil
-}
-
 // GroupProblems has a sentence for each of the groups with the worst troubles.
 func GroupProblems(nodes []Node) (sentences []string) {
-	groups := GroupsOf(nodes)
-	if groups == nil {
+	leader := leaderNode(nodes)
+	if leader == nil || leader.Groups == nil {
 		return nil
 	}
+	groups := leader.Groups
 	if groups.Error != "" {
 		return []string{fmt.Sprintf("the state of the consumer groups is not known (%s): raftmq group list asks again",
 			groups.Error)}

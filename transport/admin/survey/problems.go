@@ -3,6 +3,8 @@ package survey
 import (
 	"cmp"
 	"fmt"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +19,7 @@ func Problems(nodes []Node) []string {
 		b.WriteString(NoLeaderText(nodes) + "\n")
 	}
 	for _, n := range nodes {
-		writeNodeRemarks(&b, n, leader)
+		writeNodeRemarks(&b, withoutEcho(n, nodes), leader)
 	}
 	b.WriteString(diskText(nodes) + lossText(view))
 	b.WriteString(refusedText(nodes))
@@ -30,6 +32,27 @@ func Problems(nodes []Node) []string {
 	b.WriteString(clockText(view))
 	b.WriteString(differences(nodes))
 	return strings.FieldsFunc(b.String(), func(r rune) bool { return r == '\n' })
+}
+
+var votersDown = regexp.MustCompile(`^voters down: \[(.+?)\]; start them; [^;]*$`)
+
+// withoutEcho drops a node's report of voters that are down if each of those gets a sentence of its own.
+func withoutEcho(n Node, nodes []Node) Node {
+	if n.Status == nil {
+		return n
+	}
+	found := votersDown.FindStringSubmatch(n.Status.Problem)
+	if found == nil {
+		return n
+	}
+	for id := range strings.FieldsSeq(found[1]) {
+		if !slices.ContainsFunc(nodes, func(other Node) bool { return other.NodeID == id && other.Status == nil }) {
+			return n
+		}
+	}
+	status := *n.Status
+	status.Problem, n.Status = "", &status
+	return n
 }
 
 // writeNodeRemarks prints what is to be said of one node; leader is nil when there is none.

@@ -22,7 +22,7 @@ type Node struct {
 	Error  string `json:"error,omitempty"`
 	// Unreachable are its addresses in routes that do not work (DialRoutes).
 	Unreachable []Unreachable `json:"unreachable,omitempty"`
-	// Groups is set for the leader (AskGroups).
+	// Groups is set for the leader (AddGroups).
 	Groups *Groups `json:"consumerGroups,omitempty"`
 
 	Cause error `json:"-"` // of Error

@@ -36,21 +36,26 @@ export function otherConsoles() {
     others.map(p => [' ', h('a', {href: `//${p.httpAddr}/ui/${location.hash}`}, p.nodeId)])];
 }
 
+/**
+ * The groups in trouble among those that a user may see, for one who may not see the cluster.
+ * @returns {Promise<TroubledGroups>}
+ */
+async function ownGroups() {
+  try {
+    /** @type {List<GroupSummary>} */
+    const {items} = await get(['groups'], {sort: 'trouble', limit: worstGroups + 1});
+    const worst = items.filter(g => g.troubles);
+    return {inTrouble: worst.length, worst: worst.slice(0, worstGroups)};
+  } catch (error) {
+    return {inTrouble: 0, worst: [], error: failureOf(error).message};
+  }
+}
+
 /** The cluster is missing for a user who may not see it. Without a leader nothing is known about the groups. */
 async function load() {
   const may = await allowed(), cluster = may.seeCluster ? await loadCluster() : undefined;
-  /** @type {GroupSummary[]} */
-  let troubled = [];
-  let unknown = '';
-  try {
-    /** @type {List<GroupSummary>} */
-    const worst = cluster?.leader === '' ? {items: []} :
-      await get(['groups'], {sort: 'trouble', limit: worstGroups + 1});
-    troubled = worst.items.filter(g => g.troubles);
-  } catch (error) {
-    unknown = failureOf(error).message;
-  }
-  return {may, cluster, troubled, unknown};
+  const {worst = [], inTrouble = 0, error = ''} = (cluster ? cluster.groups : await ownGroups()) ?? {};
+  return {may, cluster, troubled: worst, more: inTrouble > worst.length, unknown: error};
 }
 
 /** @returns {Page<Awaited<ReturnType<typeof load>>>} */
@@ -64,15 +69,14 @@ export const clusterPage = () => ({
     return action(t('Move leader'), () => moveLeader(leader, candidates), may.moveLeader,
       {possible: leader !== '' && candidates.length > 0});
   },
-  show({cluster, troubled, unknown}) {
+  show({cluster, troubled, more, unknown}) {
     const well = !cluster?.problems.length && troubled.length === 0 && !unknown;
     return [
       h('div', {id: 'problems'},
-        cluster && problemsOf(cluster).map(text => notice(cluster.leader ? 'warn' : 'bad', text)),
+        cluster?.problems.map(text => notice(cluster.leader ? 'warn' : 'bad', text)),
         unknown && notice('warn', t('The state of the groups is not known: {reason}', {reason: unknown})),
-        troubled.length > 0 && section(t('Groups that need attention'), troubleTable(troubled.slice(0, worstGroups)),
-          troubled.length > worstGroups &&
-            muted(link(t('All groups, the worst first'), ['groups'], {sort: 'trouble'}))),
+        troubled.length > 0 && section(t('Groups that need attention'), troubleTable(troubled),
+          more && muted(link(t('All groups, the worst first'), ['groups'], {sort: 'trouble'}))),
         well && notice('good', cluster ? t('Nothing is known to be wrong.') : t('None of your groups is in trouble.')),
         cluster?.unprotected && notice('warn', cluster.unprotected),
         !mayOperate() && notice('', whyNot())),
@@ -80,14 +84,6 @@ export const clusterPage = () => ({
     ];
   },
 });
-
-/**
- * Each healthy node reports the voters that are down. That is left out if these have a sentence of their own.
- * @param {Cluster} cluster
- */
-const problemsOf = ({problems, nodes}) => problems.filter(text =>
-  !text.match(/^\S+: voters down: \[(.+?)\]; start them; [^;]*$/)?.[1].split(' ')
-    .every(id => nodes.some(n => n.nodeId === id && !n.status)));
 
 /** @param {Cluster} cluster */
 function describe(cluster) {

@@ -25,9 +25,10 @@ const members = g =>
 const troubleBadges = {
   failing: [t('failing'), 'bad'],
   behind: [t('behind'), 'warn'],
+  retrying: [t('retrying'), 'warn'],
   deadLetters: [t('dead letters'), 'warn'],
 };
-/** @param {GroupSummary} g */
+/** @param {Progress} g */
 const troubles = g => g.troubles?.map(name => [badge(...troubleBadges[name] ?? [name, 'warn']), ' ']);
 
 /** @param {GroupSummary[]} groups */
@@ -38,6 +39,7 @@ export const troubleTable = groups => table(t('Groups that need attention'), gro
   [t('Lag'), g => number(g.lag), 'number'],
   [t('Lag in time'), age, 'number'],
   [t('Failed/s'), g => number(g.failTps), 'number'],
+  [t('Waiting retries'), g => number(g.waitingRetries), 'number'],
   [t('Dead letters'), deadLetters, 'number']);
 
 /** @type {(place: Place) => Page<List<GroupSummary>>} */
@@ -46,7 +48,8 @@ export const groupsPage = place => listPage(place, {
   all: t('Include system groups'),
   orders: {
     trouble: t('Trouble'), members: t('Members'), lag: t('Lag'), lagMillis: t('Lag in time'),
-    consumeTps: t('Consumed/s'), failTps: t('Failed/s'), retries: t('Retries'), deadLetters: t('Dead letters'),
+    inFlight: t('In flight'), consumeTps: t('Consumed/s'), failTps: t('Failed/s'),
+    waitingRetries: t('Waiting retries'), retries: t('Due retries'), deadLetters: t('Dead letters'),
   },
   none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
   show: (groups, sortable) => table(t('Groups'), groups,
@@ -55,9 +58,10 @@ export const groupsPage = place => listPage(place, {
     [t('Topics'), g => number(g.topics), 'number'],
     sortable('lag', g => number(g.lag)),
     sortable('lagMillis', age),
-    groups.some(g => g.inFlight) && [t('In flight'), g => number(g.inFlight ?? 0), 'number'],
+    sortable('inFlight', g => number(g.inFlight)),
     sortable('consumeTps', g => number(g.consumeTps)),
     sortable('failTps', g => number(g.failTps)),
+    sortable('waitingRetries', g => number(g.waitingRetries)),
     sortable('retries', g => number(g.retries)),
     sortable('deadLetters', deadLetters)),
 });
@@ -84,13 +88,9 @@ export const groupPage = place => ({
     g.messageModel === 'BROADCASTING' &&
       notice('', t('This group broadcasts: each member keeps its own offsets, which the cluster does not know.')),
     g.settings?.consumeEnable === false && notice('warn', t('Consumption is turned off for this group.')),
-    figures(
-      [t('Lag'), number(g.lag)],
-      [t('Lag in time'), age(g)],
-      Boolean(g.inFlight) && [t('In flight'), number(g.inFlight ?? 0)],
-      [t('Consumed/s'), number(g.consumeTps)],
-      [t('Retries'), number(g.retries)],
-      [t('Dead letters'), deadLetters(g)]),
+    g.members.filter(m => m.silent).map(m => notice('warn',
+      t('The consumer {id} is connected and does not answer. Its process is frozen or overloaded.', {id: m.clientId}))),
+    groupFigures(g),
     graphsHere(),
     tableSection(place, {title: t('Queues'), parameter: 'queues', none: empty(t('The group has no offsets yet'))},
       g.queues,
@@ -101,22 +101,44 @@ export const groupPage = place => ({
       [t('End'), q => number(q.maxOffset), 'number'],
       [t('Lag'), q => number(q.lag), 'number'],
       [t('Lag in time'), age, 'number'],
-      Boolean(g.inFlight) && [t('In flight'), q => number(q.inFlight ?? 0), 'number'],
+      [t('In flight'), q => number(q.inFlight ?? 0), 'number'],
       [t('Owner'), q => q.owner, 'wide']),
     tableSection(place, {
       title: t('Members'),
       parameter: 'members',
       none: empty(t('No consumer is online'), t('raftmq consume reads without becoming a member.')),
-    }, g.members, ...clientColumns, [t('Queues'), m => m.queues < 0 ? '–' : m.queues, 'number']),
+    }, g.members, ...clientColumns, [t('Queues'), queuesOf, 'number']),
     tableSection(place, {title: t('Subscriptions'), parameter: 'subscriptions'}, g.subscriptions,
       [t('Topic'), topicLink], [t('Filter'), s => s.type], [t('Expression'), s => code(s.expression), 'wide']),
     g.settings && settingsSection(g.settings),
   ],
 });
 
+/** @param {Group} g */
+function groupFigures(g) {
+  /** @param {string} trouble */
+  const tone = trouble => Boolean(g.troubles?.includes(trouble)) && troubleBadges[trouble][1];
+  return figures(
+    [t('Lag'), number(g.lag), tone('behind')],
+    [t('Lag in time'), age(g), tone('behind')],
+    [t('In flight'), number(g.inFlight)],
+    [t('Consumed/s'), number(g.consumeTps)],
+    [t('Failed/s'), number(g.failTps), tone('failing')],
+    [t('Waiting retries'), number(g.waitingRetries), tone('retrying')],
+    [t('Due retries'), number(g.retries)],
+    [t('Dead letters'), deadLetters(g), tone('deadLetters')]);
+}
+
+/** @param {Member} member */
+const queuesOf = ({queues, silent}) => silent ? badge(t('no answer'), 'warn') : queues < 0 ? '–' : queues;
+
+/** With this number of retries in a group's settings, the number that a consumer asks for counts. */
+const defaultRetries = 16;
+
 /** @param {GroupSettings} settings */
 const settingsSection = settings => section(t('Settings'), facts([
-  [t('Retries at most'), settings.retryMaxTimes],
+  [t('Retries at most'), settings.retryMaxTimes === defaultRetries ?
+    t('{n}, unless a consumer asks for another number', {n: defaultRetries}) : settings.retryMaxTimes],
   [t('Queues for retries'), settings.retryQueueNums],
   ...switches.map(([name, text]) => /** @type {[string, Child]} */ ([text, yesNo(settings[name])])),
 ]));
@@ -150,7 +172,8 @@ function changeGroup({group, settings}) {
 function deleteGroup(g) {
   confirmDeletion(['groups', g.group], [
     t('Its offsets are lost (lag: {lag}), with its retries ({retries}) and waiting dead letters ({dead}).',
-      {lag: number(g.lag), retries: number(g.retries), dead: number(g.deadLetters)}), ' ',
+      {lag: number(g.lag), retries: number(BigInt(g.retries) + BigInt(g.waitingRetries)),
+        dead: number(g.deadLetters)}), ' ',
     g.members.length > 0 && t('Consumers are online, and may create the group again.'),
   ]);
 }

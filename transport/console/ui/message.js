@@ -46,6 +46,8 @@ const describe = (m, trace) => [
 const states = {
   'consumed': [t('consumed'), 'good'],
   'waiting': [t('waiting')],
+  'in flight': [t('in flight')],
+  'skipped': [t('skipped by a reset'), 'warn'],
   'filtered': [t('filtered')],
   'retrying': [t('retrying'), 'warn'],
   'dead letter': [t('dead letter'), 'bad'],
