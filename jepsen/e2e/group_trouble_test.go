@@ -239,6 +239,7 @@ func TestFailuresThatConsumersKeepToThemselves(t *testing.T) {
 	w.shows(w.name, 1, 0, 0)
 
 	g := newConsumerGroup(t, w.c, "frozen", 1, time.Second)
+	w.raftmq("group", "set", "g-"+g.topic)
 	child := g.start("a")
 	w.prints("group describe g-"+g.topic, "1 consumer")
 	g.signal(child, syscall.SIGSTOP)
