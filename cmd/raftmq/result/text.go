@@ -1,13 +1,6 @@
 package result
 
-import (
-	"fmt"
-	"io"
-	"text/tabwriter"
-)
-
-// Table aligns the tab-separated cells that are written to it until it is flushed.
-func Table(out io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(out, 0, 0, 2, ' ', 0) }
+import "fmt"
 
 // Wrote is the error of a Fprintf.
 func Wrote(_ int, err error) error { return err }

@@ -10,7 +10,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode/utf8"
 
@@ -104,7 +103,7 @@ type dumper struct {
 	out   *interleaved
 	notes io.Writer
 	enc   *json.Encoder
-	rows  *tabwriter.Writer
+	rows  *result.Columns
 	n     int64
 
 	bodies int // bytes of bodies in rows

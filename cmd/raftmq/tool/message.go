@@ -1,10 +1,8 @@
 package tool
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
@@ -127,21 +124,6 @@ func showMessage(out io.Writer, m *admin.Message) error {
 
 func timeText(t time.Time) string { return t.Format("2006-01-02T15:04:05.000Z07:00") }
 
-// bodyText shows a body as what it is.
-func bodyText(body string) (kind, text string) {
-	trimmed := strings.TrimSpace(body)
-	if strings.HasPrefix(trimmed, "{") || strings.HasPrefix(trimmed, "[") {
-		var b bytes.Buffer
-		if json.Indent(&b, []byte(body), "", "  ") == nil {
-			return "JSON", result.Printable(b.String(), true)
-		}
-	}
-	if utf8.ValidString(body) && !strings.ContainsRune(body, 0) {
-		return "text", result.Printable(body, true)
-	}
-	return "binary", hex.Dump([]byte(body))
-}
-
 // findOptions are the flags of "message find".
 type findOptions struct {
 	topic, key, from, to string
@@ -236,19 +218,6 @@ func listMessages(out io.Writer, messages []admin.Message) error {
 			cmp.Or(result.Printable(m.Keys, false), "-"), beginning(m.Body))
 	}
 	return w.Flush()
-}
-
-// beginning is so much of a body as fits a table.
-func beginning(body string) string {
-	const most = 60
-	if !utf8.ValidString(body) {
-		return fmt.Sprintf("(binary, %s)", result.Counted(len(body), "byte"))
-	}
-	text := strings.Join(strings.Fields(body), " ")
-	if utf8.RuneCountInString(text) > most {
-		text = string([]rune(text)[:most]) + "…"
-	}
-	return result.Printable(text, false)
 }
 
 func newMessageTraceCommand() *cobra.Command {
