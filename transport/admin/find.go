@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// pullGroup is the group for which RocketMQ's tools read messages; it has no members and commits nothing.
-	pullGroup = "TOOLS_CONSUMER"
+	// PullGroup is the group for which RocketMQ's tools read messages; it has no members and commits nothing.
+	PullGroup = "TOOLS_CONSUMER"
 	pullMax   = 256
 	// MaxByKey is the most messages that a search by key returns: the newest ones.
 	MaxByKey = 64
@@ -268,7 +268,7 @@ func (a *Admin) Read(ctx context.Context, topic string, q QueueRange, emit func(
 
 // pull reads some messages of a queue, and returns the offset of the next one.
 func (a *Admin) pull(ctx context.Context, topic string, q *QueueRange, at int64) (int64, []Message, error) {
-	resp, err := a.invoke(ctx, q.Broker, remoting.RequestPullMessage, nil, "consumerGroup", pullGroup, "topic", topic,
+	resp, err := a.invoke(ctx, q.Broker, remoting.RequestPullMessage, nil, "consumerGroup", PullGroup, "topic", topic,
 		"queueId", itoa(q.Queue), "queueOffset", itoa(at), "maxMsgNums", itoa(min(q.Max-at, pullMax)),
 		"sysFlag", itoa(remoting.PullFlagSubscription), "commitOffset", "0", "suspendTimeoutMillis", "0",
 		"subscription", "*", "subVersion", "0", "expressionType", remoting.ExpressionTag)

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"time"
 	"unicode/utf8"
 
@@ -21,6 +22,10 @@ type Message struct {
 	Tag        string            `json:"tag,omitempty"`
 	Keys       string            `json:"keys,omitempty"`
 	Properties map[string]string `json:"properties"`
+	// PropertiesBase64 is the properties as they are stored, when they are not UTF-8.
+	PropertiesBase64 []byte `json:"propertiesBase64,omitempty"`
+	// Flag is a number of the application's.
+	Flag int32 `json:"flag,omitempty"`
 	// Compression is zlib, lz4 or zstd if the producer compressed the body, which is decompressed here.
 	Compression string `json:"compression,omitempty"`
 	Body        string `json:"body"`
@@ -83,7 +88,11 @@ func messageOf(m *record.Message, bodyLimit int) Message {
 		Keys:        properties[record.PropertyKeys],
 		Properties:  properties,
 		Compression: compression.Name(m.SysFlag),
+		Flag:        m.Flag,
 		size:        len(m.Body),
+	}
+	if !utf8.Valid(m.Properties) {
+		shown.PropertiesBase64 = bytes.Clone(m.Properties)
 	}
 	text, err := compression.Body(m, bodyLimit)
 	if err != nil { // some clients mark bodies that they do not compress

@@ -19,6 +19,8 @@ type Newest struct {
 	Messages []Message // newest first
 	// Ends are where the queues ended, in the order of Ranges. A call that gets them returns only later messages.
 	Ends []int64
+	// Queues are what Ranges has returned.
+	Queues []QueueRange
 	// Searched is how many messages were read. With Skipped there are others, which were not read or not returned.
 	Searched int
 	Skipped  bool
@@ -39,13 +41,13 @@ func (a *Admin) Newest(
 	if err != nil {
 		return nil, err
 	}
-	n := &Newest{Messages: []Message{}}
+	n := &Newest{Messages: []Message{}, Queues: queues}
 	var tails []*tail
 	for i, q := range queues {
 		if n.Ends = append(n.Ends, q.Max); len(after) == len(queues) {
 			q.Min = max(q.Min, after[i])
 		}
-		if q.Min < q.Max {
+		if q.Min < q.Max && most > 0 {
 			tails = append(tails, &tail{q, firstPart})
 		}
 	}

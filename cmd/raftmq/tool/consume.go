@@ -15,6 +15,7 @@ import (
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // consumeOptions are consume's flags.
@@ -42,7 +43,7 @@ share them with other consumers of the group.
 
 Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json, a body
 that is not UTF-8 is also given byte for byte in the field bodyBase64; the field body then has
-U+FFFD for each invalid byte.`,
+U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
 		Example: `  raftmq consume --topic greetings --group readers --from first
   raftmq consume --topic greetings --group readers --tag 'en || fr' --max 10 --timeout 5s
   raftmq consume --topic greetings --group readers --json | jq -r .body
@@ -66,11 +67,16 @@ U+FFFD for each invalid byte.`,
 	fs.StringVar(&o.group, "group", "", "consumer `group` whose offsets are used")
 	fs.StringVar(&o.from, "from", fromFirst, "where to begin in queues in which the group has no offset: first or last")
 	fs.StringVar(&o.tag, "tag", "*", "`tags` to read, separated by ||; * reads all")
+	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets, and don't create the group")
+	o.outputFlags(fs)
+	return completing(cmd, nil)
+}
+
+// outputFlags adds the flags that "tail" has too.
+func (o *consumeOptions) outputFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&o.max, "max", 0, "stop after this `number` of messages; 0 means no limit")
-	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print queue, offset, time, tag and key before each body")
 	fs.BoolVar(&o.asJSON, "json", false, "print a JSON object for each message")
-	return completing(cmd, nil)
 }
 
 func (o *consumeOptions) validate() error {
@@ -86,6 +92,11 @@ func (o *consumeOptions) validate() error {
 	if o.from != fromFirst && o.from != fromLast {
 		errs = append(errs, setting.FlagError("from", o.from, "allowed: first and last"))
 	}
+	return errors.Join(append(errs, o.validateOutput())...)
+}
+
+func (o *consumeOptions) validateOutput() error {
+	var errs []error
 	if o.max < 0 {
 		errs = append(errs, setting.FlagError("max", o.max, "allowed: 0 and more"))
 	}
@@ -184,7 +195,7 @@ func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 			continue
 		}
 		for id := range int(q.ReadQueueNums) {
-			r := &queueReader{p: p, broker: q.BrokerName, id: id}
+			r := &queueReader{p: p, broker: q.BrokerName, id: id, asTool: p.o.noCommit}
 			if err := r.findOffset(ctx); err != nil {
 				return nil, err
 			}

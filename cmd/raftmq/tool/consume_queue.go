@@ -32,6 +32,8 @@ type queueReader struct {
 	broker string
 	id     int
 	offset int64 // next to pull; only run's goroutine uses it
+	// asTool: pulls name the group of RocketMQ's tools, because a pull creates its group and counts as its consumption.
+	asTool bool
 
 	mu      sync.Mutex // guards what follows
 	printed int64      // next to commit
@@ -134,14 +136,26 @@ func (r *queueReader) run(ctx context.Context) {
 // errOutput: printing failed; a retry would not help.
 var errOutput = errors.New("print")
 
-func (r *queueReader) pull(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
-	resp, err := r.p.s.Cluster.InvokeLeader(ctx, r.request(remoting.RequestPullMessage,
+func (r *queueReader) pullRequest() *remoting.Command {
+	cmd := r.request(remoting.RequestPullMessage,
 		"queueOffset", strconv.FormatInt(r.offset, 10), "maxMsgNums", strconv.Itoa(pullMax),
 		"sysFlag", strconv.Itoa(int(remoting.PullFlagSuspend|remoting.PullFlagSubscription)), "commitOffset", "0",
 		"suspendTimeoutMillis", strconv.FormatInt(pullPark.Milliseconds(), 10),
-		"subscription", r.p.o.tag, "subVersion", "0", "expressionType", "TAG"))
+		"subscription", r.p.o.tag, "subVersion", "0", "expressionType", "TAG")
+	if r.asTool {
+		cmd.Set("consumerGroup", admin.PullGroup)
+	}
+	return cmd
+}
+
+func (r *queueReader) pull(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	resp, err := r.p.s.Cluster.InvokeLeader(ctx, r.pullRequest())
+	if err == nil && resp.Code == remoting.ResponseNoPermission && r.asTool {
+		r.asTool = false // the user may be allowed only its own group
+		return nil
+	}
 	what := fmt.Sprintf("pull queue %d of %s", r.id, r.p.o.topic)
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -211,7 +225,7 @@ func writeMessage(w io.Writer, m *admin.Message, o *consumeOptions) error {
 	}
 	body := m.Body
 	if o.terminal {
-		body = result.Printable(body, true)
+		body = onTerminal(body)
 	}
 	_, err := io.WriteString(w, body+"\n")
 	return err

@@ -2,6 +2,9 @@ package tool
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -23,38 +26,44 @@ type produceOptions struct {
 	delay      time.Duration
 	at         string
 	verbose    bool
+	input      string // lines or json
+	file       string // "" for standard input
+	keepIDs    bool
 }
+
+// Values of --input.
+const inputLines, inputJSON = "lines", "json"
+
+const produceHelp = `Sends each line of a file, or of standard input, as a message, to the topic's queues in turn. Lines
+that go to the same queue are stored in order, even when the leader changes. Lines that are ready at
+the same time are sent as a batch. Empty lines are skipped, because a message needs a body. A send
+whose outcome is unknown is repeated with the same UNIQ_KEY, as RocketMQ's clients do, so its
+messages may be stored twice.
+
+A byte-order mark is removed, and text with a UTF-16 byte-order mark is converted to UTF-8. All
+other bytes are sent unchanged.
+
+With --input json each line is a JSON object, as "raftmq consume --json", "raftmq tail --json" and
+"raftmq dlq export" write them. The new message has the same body, tag, keys, flag and properties,
+byte for byte, and messages of one queue stay together and in order. Only body or bodyBase64 is
+required. Flags take precedence over the lines. The command stops at the first line that is wrong.
+
+The properties of an earlier retry, delay or transaction are left out. Each message gets a new
+UNIQ_KEY; with --keep-ids it keeps the old one, and a topic's dedup window may then drop it.`
 
 func newProduceCommand() *cobra.Command {
 	var flags cli.Flags
 	var o produceOptions
 	cmd := &cobra.Command{
-		Use:   "produce",
+		Use:   "produce [FILE]",
 		Short: "Send each line of standard input as a message",
-		Long: `Sends each line of standard input as a message, to the topic's queues in turn. Lines that go to the
-same queue are stored in order, even when the leader changes. Lines that are ready at the same time
-are sent as a batch. Empty lines are skipped, because a message needs a body. A send whose outcome
-is unknown is repeated with the same UNIQ_KEY, as RocketMQ's clients do, so its messages may be
-stored twice.
-
-A byte-order mark is removed, and text with a UTF-16 byte-order mark is converted to UTF-8. All
-other bytes are sent unchanged.`,
+		Long:  produceHelp,
 		Example: `  echo hello | raftmq produce --topic greetings --tag en
   raftmq produce --topic lines --verbose < file.txt
-  echo "call back" | raftmq produce --topic reminders --delay 90m`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			properties, err := o.propertiesText()
-			if err != nil {
-				return err
-			}
-			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
-				p := newLineProducer(s, &o, properties, flags.Timeout, cmd.OutOrStdout())
-				err := p.run(ctx, cmd.InOrStdin())
-				p.report()
-				return err
-			})
-		},
+  echo "call back" | raftmq produce --topic reminders --delay 90m
+  raftmq produce --topic orders --input json dead-letters.jsonl`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, &flags, args) },
 	}
 	flags.Register(cmd, 30*time.Second, "how long to try to send a message")
 	fs := cmd.Flags()
@@ -68,7 +77,39 @@ other bytes are sent unchanged.`,
 	cmd.MarkFlagsMutuallyExclusive("delay", "at")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false,
 		"print where each message went: queue, offset, message id, and the recall handle of a timer message")
-	return completing(result.Flag(cmd), nil)
+	fs.StringVar(&o.input, "input", inputLines, "`format` of a line: lines (it is the body) or json")
+	fs.BoolVar(&o.keepIDs, "keep-ids", false, "with --input json, keep each message's UNIQ_KEY")
+	_ = cmd.RegisterFlagCompletionFunc("input", cobra.FixedCompletions([]string{inputLines, inputJSON},
+		cobra.ShellCompDirectiveNoFileComp))
+	completing(result.Flag(cmd), nil).ValidArgsFunction = nil // the shell completes files
+	return cmd
+}
+
+func (o *produceOptions) run(cmd *cobra.Command, flags *cli.Flags, args []string) error {
+	properties, err := o.propertiesText()
+	switch {
+	case err != nil:
+		return err
+	case o.input != inputLines && o.input != inputJSON:
+		return setting.FlagError("input", o.input, "allowed: lines and json")
+	case o.keepIDs && o.input != inputJSON:
+		return errors.New("--keep-ids needs --input json")
+	}
+	in := cmd.InOrStdin()
+	if len(args) > 0 && args[0] != "-" {
+		file, err := os.Open(args[0])
+		if err != nil {
+			return fmt.Errorf("%w; the argument is a file whose lines are sent", err)
+		}
+		defer file.Close()
+		in, o.file = file, args[0]
+	}
+	return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
+		p := newLineProducer(s, o, properties, flags.Timeout, cmd.OutOrStdout())
+		err := p.run(ctx, in)
+		p.report()
+		return err
+	})
 }
 
 // propertiesText puts the flags into the wire's form.

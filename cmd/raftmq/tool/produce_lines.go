@@ -2,16 +2,19 @@ package tool
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/commitlog/record"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -30,6 +33,11 @@ type line struct {
 	number   int // of the line, from 1
 	sequence int // of the message, from 0
 	body     string
+	// turn chooses the queue: it is the sequence, or the queue that the message was in before.
+	turn int
+	flag int32
+	// properties has a UNIQ_KEY only if the input names it.
+	properties []byte
 }
 
 // lineProducer hands lines to the senders of a topic's queues by turns.
@@ -46,6 +54,7 @@ type lineProducer struct {
 	mu      sync.Mutex // guards what follows
 	skipped int        // empty lines
 	withCR  int        // lines with a carriage return that does not end them
+	leftOut []string   // names of properties
 	sent    int
 	last    int // the last line that was sent
 	failure error
@@ -118,7 +127,7 @@ func (p *lineProducer) run(ctx context.Context, in io.Reader) error {
 				}
 			default:
 				select {
-				case p.senders[l.sequence%len(p.senders)].lines <- l:
+				case p.senders[l.turn%len(p.senders)].lines <- l:
 				case <-running.Done():
 				}
 			}
@@ -146,7 +155,7 @@ func (p *lineProducer) first(ctx context.Context, l line) bool {
 				p.senders = append(p.senders, &queueSender{p: p, queue: q, lines: make(chan line, 1024)})
 			}
 		}
-		return p.senders[0].sendOnce(ctx, []line{l})
+		return p.senders[l.turn%len(p.senders)].sendOnce(ctx, []line{l})
 	})
 	if err != nil {
 		p.failed(l.number, err)
@@ -164,7 +173,7 @@ func (p *lineProducer) outcome(ctx context.Context, readErr error) error {
 	case p.failure != nil:
 		return fmt.Errorf("line %d: %w", p.at, p.failure)
 	case readErr != nil:
-		return fmt.Errorf("standard input: %w", readErr)
+		return fmt.Errorf("%s: %w", cmp.Or(p.o.file, "standard input"), readErr)
 	}
 	return ctx.Err()
 }
@@ -186,16 +195,16 @@ func (p *lineProducer) read(ctx context.Context, in io.Reader, lines chan<- line
 	}
 	for number, sequence := 1, 0; ; number++ {
 		text, err := r.ReadString('\n')
-		body := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
-		if strings.Contains(body, "\r") {
-			p.count(&p.withCR)
+		l, bad := p.parse(strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r"), number, sequence)
+		if bad != nil {
+			return fmt.Errorf("line %d: %w", number, bad)
 		}
-		if body != "" {
-			if p.room.Acquire(ctx, room(body)) != nil {
+		if l.body != "" {
+			if p.room.Acquire(ctx, l.room()) != nil {
 				return nil
 			}
 			select {
-			case lines <- line{number, sequence, body}:
+			case lines <- l:
 				sequence++
 			case <-ctx.Done():
 				return nil
@@ -212,8 +221,40 @@ func (p *lineProducer) read(ctx context.Context, in io.Reader, lines chan<- line
 	}
 }
 
+// parse makes a message of a line. It has no body if the line is empty.
+func (p *lineProducer) parse(text string, number, sequence int) (line, error) {
+	l := line{number: number, sequence: sequence, turn: sequence, properties: p.properties}
+	if p.o.input != inputJSON {
+		if l.body = text; strings.Contains(text, "\r") {
+			p.count(&p.withCR)
+		}
+		return l, nil
+	}
+	// Files that were joined have a byte-order mark each.
+	if text = strings.TrimSpace(strings.TrimPrefix(text, "\uFEFF")); text == "" {
+		return l, nil
+	}
+	m, err := parseJSONLine(text)
+	if err != nil {
+		return l, err
+	}
+	var leftOut []string
+	if l.properties, leftOut = m.wire(p.properties, p.o.keepIDs); len(l.properties) > record.MaxPropertiesLen {
+		return l, fmt.Errorf("the properties have %d bytes; allowed: %d", len(l.properties), record.MaxPropertiesLen)
+	}
+	if l.body, l.flag = m.body, m.flag; m.queue >= 0 {
+		l.turn = int(m.queue)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.leftOut = slices.Compact(slices.Sorted(slices.Values(append(p.leftOut, leftOut...))))
+	return l, nil
+}
+
+func (l *line) size() int { return len(l.body) + len(l.properties) }
+
 // room is how much of maxBuffered a line takes.
-func room(body string) int64 { return int64(min(len(body), maxBuffered)) }
+func (l *line) room() int64 { return int64(min(l.size(), maxBuffered)) }
 
 func (p *lineProducer) count(lines *int) {
 	p.mu.Lock()
@@ -231,6 +272,10 @@ func (p *lineProducer) report() {
 		skipped = ", " + result.Counted(p.skipped, "empty line") + " skipped"
 	}
 	p.s.Note("%s sent to %s%s", result.Counted(p.sent, "message"), p.o.topic, skipped)
+	if len(p.leftOut) > 0 {
+		p.s.Note("properties of an earlier retry, delay or transaction were left out: %s",
+			strings.Join(p.leftOut, ", "))
+	}
 	if p.withCR > 0 {
 		p.s.Note("%s with carriage returns inside; if those are line ends, convert them first: tr '\\r' '\\n'",
 			result.Counted(p.withCR, "line"))
@@ -249,7 +294,7 @@ func (p *lineProducer) failed(number int, err error) {
 // stored notes messages of one queue that are stored, and where, for --verbose.
 func (p *lineProducer) stored(batch []line, place func(i int) string) error {
 	for _, l := range batch {
-		p.room.Release(room(l.body))
+		p.room.Release(l.room())
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -5,9 +5,11 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/commitlog/record"
@@ -95,14 +97,14 @@ func (q *queueSender) run(running, sending context.Context, stop func()) {
 
 // gather adds lines that are ready, up to the limits.
 func (q *queueSender) gather(batch []line) (full []line, next *line) {
-	size := len(batch[0].body)
+	size := batch[0].size()
 	for !q.p.alone && len(batch) < maxBatch {
 		select {
 		case l, ok := <-q.lines:
 			if !ok {
 				return batch, nil
 			}
-			if size += len(l.body); size > maxBatchBytes {
+			if size += l.size(); size > maxBatchBytes {
 				return batch, &l
 			}
 			batch = append(batch, l)
@@ -188,20 +190,25 @@ func (q *queueSender) invoke(ctx context.Context, batch []line, request *remotin
 // request is a SEND_MESSAGE_V2, or a SEND_BATCH_MESSAGE for several lines.
 func (q *queueSender) request(batch []line) *remoting.Command {
 	cmd := &remoting.Command{Code: remoting.RequestSendMessageV2, Body: []byte(batch[0].body)}
-	properties := string(q.propertiesOf())
+	properties := string(batch[0].withID())
+	if !utf8.ValidString(properties) {
+		cmd.Serialize = remoting.SerializeRocketMQ // a header in JSON would replace the invalid bytes
+	}
 	if len(batch) > 1 {
 		cmd.Code, cmd.Body = remoting.RequestSendBatchMessage, nil
 		for _, l := range batch {
 			cmd.Body = record.AppendBatchEntry(cmd.Body, record.BatchEntry{
 				Body:       []byte(l.body),
-				Properties: q.propertiesOf(),
+				Flag:       l.flag,
+				Properties: l.withID(),
 			})
 		}
 		properties = ""
 	}
 	for _, f := range []struct{ key, value string }{
 		{"a", "raftmq-produce"}, {"b", q.p.o.topic}, {"c", record.AutoCreateTopic}, {"d", "4"},
-		{"e", strconv.Itoa(q.queue.id)}, {"f", "0"}, {"g", strconv.FormatInt(time.Now().UnixMilli(), 10)}, {"h", "0"},
+		{"e", strconv.Itoa(q.queue.id)}, {"f", "0"}, {"g", strconv.FormatInt(time.Now().UnixMilli(), 10)},
+		{"h", strconv.Itoa(int(batch[0].flag))},
 		{"i", properties}, {"j", "0"}, {"k", "false"}, {"m", strconv.FormatBool(len(batch) > 1)},
 		{"n", q.queue.broker},
 	} {
@@ -210,9 +217,12 @@ func (q *queueSender) request(batch []line) *remoting.Command {
 	return cmd
 }
 
-// propertiesOf are a new message's properties.
-func (q *queueSender) propertiesOf() []byte {
+// withID returns the properties of a new message.
+func (l *line) withID() []byte {
+	if _, has := record.Property(l.properties, record.PropertyUniqKey); has {
+		return l.properties
+	}
 	var id [16]byte
 	_, _ = rand.Read(id[:]) // never fails
-	return record.AppendProperty(append([]byte(nil), q.p.properties...), record.PropertyUniqKey, fmt.Sprintf("%X", id))
+	return record.AppendProperty(slices.Clone(l.properties), record.PropertyUniqKey, fmt.Sprintf("%X", id))
 }
