@@ -170,7 +170,11 @@ func (g *guard) bound(q *auth.Question, cmd *remoting.Command, r *rule) (problem
 func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 	client := g.access.Enforces() // otherwise it may be a node that has no security folder yet
 	cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool {
-		return f.Key == auth.UserField || client && (f.Key == leader.ForwardedField || f.Key == remoting.BornHostField)
+		switch f.Key {
+		case leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField:
+			return client
+		}
+		return f.Key == auth.UserField
 	})
 	if q.User() == "" {
 		return

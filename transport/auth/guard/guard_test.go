@@ -165,7 +165,7 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// TestFieldsOfNodes: a user cannot pass a send off as one that a node forwards for another address.
+// TestFieldsOfNodes: a user cannot pass a send off as one that a node forwards for another address, or repeats.
 func TestFieldsOfNodes(t *testing.T) {
 	for _, test := range []struct {
 		mode auth.Mode
@@ -175,10 +175,12 @@ func TestFieldsOfNodes(t *testing.T) {
 		k := newKit(t, test.mode)
 		k.user("admin", command.UserSuper)
 		cmd := k.as(test.user, request(remoting.RequestSendMessageV2, "b", "T", leader.ForwardedField, "true",
-			remoting.BornHostField, "10.9.9.9:1"))
+			remoting.BornHostField, "10.9.9.9:1", remoting.RepeatedField, "true"))
 		_, remark := k.guard(home).Check(cmd)
-		if remark != "" || leader.Forwarded(cmd) != test.kept || (cmd.Get(remoting.BornHostField) != nil) != test.kept {
-			t.Errorf("%+v: %q, fields %q", test, remark, cmd.Ext)
+		for _, field := range []string{leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField} {
+			if remark != "" || (cmd.Get(field) != nil) != test.kept {
+				t.Errorf("%+v, field %s: %q, fields %q", test, field, remark, cmd.Ext)
+			}
 		}
 	}
 }
