@@ -54,7 +54,7 @@ func (c *Conn) Memory() *Memory { return c.server.cfg.Memory }
 // Reservation is the memory of one request. It is released at the latest when its connection ends.
 type Reservation struct {
 	memory   *Memory
-	bytes    int64
+	bytes    atomic.Int64
 	released atomic.Bool
 	arrived  atomic.Bool
 	watch    atomic.Pointer[time.Timer]
@@ -64,17 +64,21 @@ type Reservation struct {
 // Reserve waits until a request of this connection may be read, or until ctx ends. Requests get their turns in order.
 // Arrived must follow when the request has been read, and Release when it has been answered.
 func (c *Conn) Reserve(ctx context.Context, bytes int) (*Reservation, error) {
-	m := c.Memory()
-	r := &Reservation{memory: m, bytes: min(int64(bytes), m.limit)}
-	if !m.free.TryAcquire(r.bytes) {
+	return c.Memory().Reserve(ctx, c, bytes)
+}
+
+// Reserve is Conn.Reserve in a Memory of the caller's. For an answer, only Release follows, when it has been written.
+func (m *Memory) Reserve(ctx context.Context, c *Conn, bytes int) (*Reservation, error) {
+	r, n := &Reservation{memory: m}, min(int64(bytes), m.limit)
+	if r.bytes.Store(n); !m.free.TryAcquire(n) {
 		m.waits.Add(1)
 		m.waiting.Add(1)
-		err := m.free.Acquire(ctx, r.bytes)
+		err := m.free.Acquire(ctx, n)
 		if m.waiting.Add(-1); err != nil {
 			return nil, err
 		}
 	}
-	m.reserved.Add(r.bytes)
+	m.reserved.Add(n)
 	r.forget = context.AfterFunc(c.Context(), r.giveBack)
 	r.watchFor(c)
 	return r, nil
@@ -87,9 +91,9 @@ func (r *Reservation) watchFor(c *Conn) {
 		case r.arrived.Load() || r.released.Load():
 		case r.memory.waiting.Load() == 0:
 			r.watchFor(c)
-		case c.kill(fmt.Errorf("%w: its request has stalled", ErrConnClosed)):
-			c.server.logger.Warn("closed a connection that delivers a large request too slowly while others wait",
-				"peer", c.remote, "bytes", r.bytes)
+		case c.kill(fmt.Errorf("%w: a large request or answer has stalled", ErrConnClosed)):
+			c.server.logger.Warn("closed a connection that is too slow for a large request or answer while others wait",
+				"peer", c.remote, "bytes", r.bytes.Load())
 		}
 	}))
 }
@@ -109,11 +113,21 @@ func (r *Reservation) Release() {
 	}
 }
 
-func (r *Reservation) giveBack() {
-	if !r.released.Swap(true) {
-		r.memory.reserved.Add(-r.bytes)
-		r.memory.free.Release(r.bytes)
+// Shrink gives back all but some bytes.
+func (r *Reservation) Shrink(bytes int) {
+	if had := r.bytes.Load(); int64(bytes) < had && r.bytes.CompareAndSwap(had, int64(bytes)) {
+		r.memory.release(had - int64(bytes))
 	}
+}
+
+func (r *Reservation) giveBack() {
+	r.released.Store(true)
+	r.memory.release(r.bytes.Swap(0))
+}
+
+func (m *Memory) release(bytes int64) {
+	m.reserved.Add(-bytes)
+	m.free.Release(bytes)
 }
 
 // reservedTicket releases a Reservation when its request is answered.

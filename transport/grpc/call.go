@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/transport"
 	"raftmq/transport/auth"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -55,6 +56,8 @@ type call struct {
 	connection *connection
 	stream     grpcgo.ServerStream
 	release    func() // gives back the memory of the last large request; only read uses it
+	// reserved is the memory of the answer to a receive.
+	reserved []*transport.Reservation
 	// Set by begin.
 	session *session
 	access  *auth.Call

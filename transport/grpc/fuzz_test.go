@@ -16,6 +16,7 @@ import (
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 var fuzzHost = netip.MustParseAddrPort("10.0.0.1:9876")
@@ -85,6 +86,59 @@ func FuzzTexts(f *testing.F) {
 	})
 }
 
+// FuzzFieldCount: decoding makes no more structures and no more elements than were counted before it.
+func FuzzFieldCount(f *testing.F) {
+	full := newMessage("body", func(m *pb.Message, s *pb.SystemProperties) {
+		m.UserProperties, s.Keys = map[string]string{"a": "b", "c": ""}, []string{"", "k"}
+	})
+	requests := []proto.Message{
+		&pb.SendMessageRequest{Messages: []*pb.Message{full, {}}},
+		&pb.TelemetryCommand{Command: &pb.TelemetryCommand_Settings{Settings: consumerSettings("T", 0)}},
+		&pb.AckMessageRequest{Group: named("G"), Entries: []*pb.AckMessageEntry{{}, {MessageId: "1"}}},
+		&pb.ReceiveMessageRequest{MessageQueue: &pb.MessageQueue{AcceptMessageTypes: make([]pb.MessageType, 9)}},
+		&pb.QueryRouteRequest{Endpoints: &pb.Endpoints{Addresses: []*pb.Address{{Host: "h"}, {}}}},
+	}
+	for i, request := range requests {
+		encoded := appendPayload(nil, request)
+		f.Add(uint8(i), encoded)
+		f.Add(uint8(i), encoded[:len(encoded)-1])
+		f.Add(uint8(i+1), append(protowire.AppendTag(encoded, 1, protowire.StartGroupType), encoded...))
+	}
+	f.Fuzz(func(t *testing.T, i uint8, encoded []byte) {
+		request := requests[int(i)%len(requests)].ProtoReflect().New()
+		var counted, decoded fieldCount
+		within := counted.add(encoded, request.Descriptor())
+		if err := decodeRequest(encoded, request.Interface()); err == nil && !within {
+			t.Fatalf("a request with %+v was decoded", counted)
+		}
+		if decoded.addDecoded(request); decoded.fields > counted.fields || decoded.structures > counted.structures {
+			t.Fatalf("%+v were counted, and %+v decoded", counted, decoded)
+		}
+	})
+}
+
+func (c *fieldCount) addDecoded(m protoreflect.Message) {
+	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		one := func(value protoreflect.Value) {
+			if c.fields++; field.Message() != nil {
+				c.structures++
+				c.addDecoded(value.Message())
+			}
+		}
+		switch {
+		case field.IsMap():
+			c.fields += value.Map().Len()
+		case field.IsList():
+			for i := range value.List().Len() {
+				one(value.List().Get(i))
+			}
+		default:
+			one(value)
+		}
+		return true
+	})
+}
+
 // FuzzForwarded: no request makes the leader panic, and no answer the node that has asked.
 func FuzzForwarded(f *testing.F) {
 	names := slices.Sorted(maps.Keys(operations))
@@ -97,6 +151,7 @@ func FuzzForwarded(f *testing.F) {
 		&pb.SendMessageRequest{Messages: []*pb.Message{newMessage("body")}},
 		&pb.EndTransactionRequest{Topic: named("T"), TransactionId: "0-0", Resolution: 1},
 		&taken{{record: record.Append(nil, &stored)}},
+		&taken{{at: 1, size: 2}},
 	} {
 		for i := range names {
 			f.Add(uint8(i), appendPayload(nil, payload))
@@ -128,6 +183,8 @@ func TestForwardedFormat(t *testing.T) {
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +
 			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2, false},
 		"\x0f1 0 0 0 0 - 0 1\x02\x01r": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, record: []byte("r")}},
+
+		"\x0f1 0 0 0 0 - 0 1\x02\x00\x03\x04": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, at: 3, size: 4}},
 	} {
 		if got := appendPayload(nil, payload); !bytes.Equal(got, []byte(want)) {
 			t.Errorf("got  %q\nwant %q", got, want)

@@ -56,6 +56,8 @@ func newNode(t testing.TB, leaderAddr string, change ...func(*Config, *transport
 		Draining:  n.draining.Load,
 		Language:  remoting.LanguageOf,
 		Logger:    hclog.New(&hclog.LoggerOptions{Output: testkit.Output(t)}),
+
+		ReceiveMemory: 1 << 30,
 	}
 	var portConfig transport.Config
 	for _, f := range change {

@@ -98,6 +98,12 @@ func TestFieldsAreCountedBeforeDecoding(t *testing.T) {
 			t.Errorf("%s: %v, want %s", name, err, c.want)
 		}
 	}
+	packed := appendPayload(nil, &pb.ReceiveMessageRequest{
+		MessageQueue: &pb.MessageQueue{AcceptMessageTypes: make([]pb.MessageType, maxFields)},
+	})
+	if err := decodeRequest(packed, &pb.ReceiveMessageRequest{}); status.Code(err) != codes.ResourceExhausted {
+		t.Errorf("packed numbers: %v", err)
+	}
 }
 
 func TestFiltersOfAConnectionAreBounded(t *testing.T) {

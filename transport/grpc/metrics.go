@@ -38,6 +38,11 @@ func (s *Server) Metrics() []metrics.Metric {
 		Help:  "receives of this node's gRPC clients that wait for messages",
 		Value: func() float64 { return float64(s.counters.waiting.Load()) },
 	}, {
+		Name:  "grpc_receive_memory_waits_total",
+		Help:  "how often the answer to a receive had to wait for memory, because earlier ones were not written yet",
+		Kind:  metrics.Counter,
+		Value: func() float64 { return float64(s.recordMemory.Stats().Waits + s.plainMemory.Stats().Waits) },
+	}, {
 		Name:  "grpc_forwarded_total",
 		Help:  "requests that this node has sent to the leader for its gRPC clients",
 		Kind:  metrics.Counter,

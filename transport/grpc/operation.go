@@ -45,6 +45,7 @@ var operations = map[string]forwardable{
 	joinGroup.name:     joinGroup,
 	leaveGroup.name:    leaveGroup,
 	takeMessages.name:  takeMessages,
+	readRecords.name:   readRecords,
 	ackHandles.name:    ackHandles,
 	extendHandles.name: extendHandles,
 	changeHandle.name:  changeHandle,

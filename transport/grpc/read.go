@@ -118,10 +118,12 @@ func (c *fieldCount) add(b []byte, structure protoreflect.MessageDescriptor) boo
 			if nested, _ := protowire.ConsumeBytes(b); c.structures > maxStructures || !c.add(nested, field.Message()) {
 				return false
 			}
+		} else if kind == protowire.BytesType && field != nil && field.IsPacked() {
+			c.fields += n // each byte may be an element
 		}
 		b = b[n:]
 	}
-	return true
+	return c.fields <= maxFields
 }
 
 // reserve waits for the memory of a large request. Each waiting call holds a window of unread bytes, so their number is

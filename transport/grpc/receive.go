@@ -3,17 +3,15 @@ package grpc
 import (
 	"bytes"
 	"context"
-	"errors"
 	"net/netip"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/pop"
+	"raftmq/transport"
 	"raftmq/transport/auth"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
@@ -60,6 +58,7 @@ func (c *call) receive() (pb.Code, error) {
 	var request pb.ReceiveMessageRequest
 	var t *take
 	var got *taken
+	defer c.releaseReserved()
 	err := c.begin()
 	if err == nil {
 		if _, err := c.read(&request); err != nil {
@@ -72,9 +71,8 @@ func (c *call) receive() (pb.Code, error) {
 	}
 	result := c.statusOf(err)
 	sendErr := c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Status{Status: result}})
-	for i := 0; err == nil && sendErr == nil && i < len(*got); i++ {
-		m := c.deliverable(&(*got)[i], request.MessageQueue.Topic, t.Invisible)
-		sendErr = c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}})
+	if err == nil && sendErr == nil {
+		sendErr = c.deliver(*got, request.MessageQueue.Topic, t.Invisible)
 	}
 	if sendErr == nil {
 		sendErr = c.stream.SendMsg(&pb.ReceiveMessageResponse{
@@ -166,6 +164,10 @@ func (c *call) take(t *take, renew bool) (*taken, error) {
 	case err != nil:
 		return nil, err
 	}
+	if err := c.load(ctx, got); err != nil {
+		c.giveBack(t, got.handles())
+		return nil, err
+	}
 	if err := c.mayReceive(t, *got); err != nil {
 		return nil, err
 	}
@@ -190,21 +192,6 @@ func (c *call) mayReceive(t *take, got taken) error {
 		}
 	}
 	return nil
-}
-
-func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Duration) *pb.Message {
-	s := c.server
-	m, err := fromRecord(&d.message, topic)
-	if err != nil {
-		if ok, suppressed := s.logs.compressed.Allow(time.Now()); ok {
-			s.logger.Warn("a body cannot be decompressed, so its consumer gets the stored bytes", "topic", topic.Name,
-				"message-id", m.SystemProperties.MessageId, "error", err, "suppressed", suppressed)
-		}
-	}
-	m.SystemProperties.ReceiptHandle = proto.String(d.handle.Text(s.messaging.BrokerName))
-	m.SystemProperties.DeliveryAttempt = proto.Int32(d.attempt)
-	m.SystemProperties.InvisibleDuration = durationpb.New(invisible)
-	return m
 }
 
 var takeMessages = operation[take, taken]{name: "Receive", waits: true, run: (*Server).take}
@@ -245,62 +232,15 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 	defer batch.Release()
 	got := make(taken, len(batch.Messages))
 	for i, m := range batch.Messages {
-		got[i] = delivery{handle: m.Handle, attempt: m.Attempt, record: bytes.Clone(m.Record)}
-		if _, err := record.Decode(got[i].record, &got[i].message); err != nil {
+		got[i] = delivery{handle: m.Handle, attempt: m.Attempt, at: m.Record.PhyOffset(), size: len(m.Record)}
+	}
+	if got.size() > transport.LargeRequest {
+		return &got, nil // the node that has the client asks for the records when it has memory for them
+	}
+	for i, m := range batch.Messages {
+		if err := got[i].set(bytes.Clone(m.Record)); err != nil {
 			return nil, err
 		}
 	}
 	return &got, nil
-}
-
-// delivery is a message that was taken. The node that has the client translates it, which spares the leader that work.
-type delivery struct {
-	handle  pop.Handle
-	attempt int32
-	record  []byte
-	message record.Message // a view of record
-}
-
-type taken []delivery
-
-func (t taken) handles() []pop.Handle {
-	handles := make([]pop.Handle, len(t))
-	for i := range t {
-		handles[i] = t[i].handle
-	}
-	return handles
-}
-
-// AppendBinary writes the handle, the attempt and the record of each message.
-func (t *taken) AppendBinary(dst []byte) ([]byte, error) {
-	for i := range *t {
-		d := &(*t)[i]
-		dst = protowire.AppendString(dst, d.handle.Text("-"))
-		dst = protowire.AppendVarint(dst, uint64(d.attempt))
-		dst = protowire.AppendBytes(dst, d.record)
-	}
-	return dst, nil
-}
-
-// UnmarshalBinary reads what AppendBinary has written, and keeps views of it.
-func (t *taken) UnmarshalBinary(b []byte) error {
-	for len(b) > 0 {
-		handle, n := protowire.ConsumeString(b)
-		b = b[max(n, 0):]
-		attempt, m := protowire.ConsumeVarint(b)
-		b = b[max(m, 0):]
-		stored, k := protowire.ConsumeBytes(b)
-		if n < 0 || m < 0 || k < 0 {
-			return errMalformed
-		}
-		b = b[k:]
-		d := delivery{attempt: int32(attempt), record: stored}
-		var handleErr error
-		d.handle, handleErr = pop.ParseHandle(handle)
-		if _, err := record.Decode(stored, &d.message); err != nil || handleErr != nil {
-			return errors.Join(errMalformed, err, handleErr)
-		}
-		*t = append(*t, d)
-	}
-	return nil
 }

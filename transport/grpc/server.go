@@ -58,7 +58,9 @@ type Config struct {
 	Draining func() bool
 	// Language returns clients.Client.Language for a name such as JAVA.
 	Language func(name string) uint8
-	Logger   hclog.Logger
+	// ReceiveMemory bounds the bytes of large answers to receives, until they are written.
+	ReceiveMemory int64
+	Logger        hclog.Logger
 }
 
 // Server serves gRPC on the connections that it is given. It has no goroutine before the first one.
@@ -70,6 +72,8 @@ type Server struct {
 	logs      struct{ panics, failed, compressed throttle.Throttle }
 
 	waitingForMemory atomic.Int64 // calls
+	// A receive that has its records may wait for memory to decompress them, so each step has its own half.
+	recordMemory, plainMemory *transport.Memory
 
 	mu          sync.Mutex // guards what follows
 	current     *generation
@@ -98,6 +102,9 @@ func New(cfg Config) *Server {
 		logger:      cfg.Logger.Named("grpc"),
 		counters:    counters{calls: make([]callCounters, len(calls))},
 		connections: map[*connection]struct{}{},
+
+		recordMemory: transport.NewMemory(cfg.ReceiveMemory / 2),
+		plainMemory:  transport.NewMemory(cfg.ReceiveMemory / 2),
 	}
 }
 

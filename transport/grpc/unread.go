@@ -12,7 +12,7 @@ import (
 )
 
 // maxUnread bounds the answers that the library keeps for one connection because the client does not read them.
-// Received messages do not count: a consumer on a slow network may wait for more than that.
+// Large answers to receives do not count: a consumer on a slow network may wait for more than that. See deliver.go.
 const maxUnread = 64 << 20
 
 // unreadAnswers counts the bytes of those answers. It is a mem.BufferPool, because the library gives a buffer back to
@@ -32,7 +32,7 @@ func (u *unreadAnswers) Put(b *[]byte) { u.bytes.Add(-int64(cap(*b))) }
 // countedAnswer is an answer that counts as unread until it is written.
 type countedAnswer struct {
 	message proto.Message
-	unread  *unreadAnswers
+	unread  mem.BufferPool
 }
 
 // answer sends an answer, or closes the connection of a client that has left too much unread.

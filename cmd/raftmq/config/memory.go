@@ -15,6 +15,8 @@ type Memory struct {
 	// Requests bounds the large requests that are being read or wait for their answers. Each is copied several times on
 	// its way into the logs.
 	Requests int64
+	// Receives bounds the large answers to receives over gRPC that are not written yet.
+	Receives int64
 	// Backlog bounds the answers that wait for slow clients.
 	Backlog int64
 }
@@ -22,5 +24,11 @@ type Memory struct {
 // Memory returns the shares of MemoryLimit, or else of the container's limit or the machine's memory.
 func (c *Node) Memory() Memory {
 	total := cmp.Or(c.MemoryLimit, store.MemoryBytes())
-	return Memory{Total: total, Heap: total / 2, Requests: total / 8, Backlog: min(total/4, 256*setting.MiB)}
+	return Memory{
+		Total:    total,
+		Heap:     total / 2,
+		Requests: total / 8,
+		Receives: total / 8,
+		Backlog:  min(total/4, 256*setting.MiB),
+	}
 }

@@ -190,6 +190,8 @@ func (r *Replica) newGRPC() {
 		Draining:  r.drain.On,
 		Language:  remoting.LanguageOf,
 		Logger:    r.logger,
+
+		ReceiveMemory: r.cfg.Memory().Receives,
 	})
 }
 

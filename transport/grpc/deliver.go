@@ -1,0 +1,220 @@
+package grpc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math"
+	"net/netip"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/pop"
+	"raftmq/transport"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// answerCopies is how many times a received message counts in the node's memory: as it comes from the leader or from
+// the decompressor, as it is kept, and as it is encoded.
+const answerCopies = 3
+
+var errNoMemory = fail(pb.Code_TOO_MANY_REQUESTS,
+	"this node has no memory for further large messages until its consumers have read theirs; retry")
+
+// load waits for the memory of a large answer, and then gets its records from the leader.
+func (c *call) load(ctx context.Context, got *taken) error {
+	if (*got)[0].record != nil {
+		return nil
+	}
+	if _, err := c.reserveAnswer(ctx, c.server.recordMemory, got.size()); err != nil {
+		return err
+	}
+	loaded, err := readRecords.ask(ctx, c.server, c.from(), got)
+	if err == nil {
+		*got = *loaded
+	}
+	return err
+}
+
+var readRecords = operation[taken, taken]{name: "Records", run: (*Server).readRecords}
+
+func (s *Server) readRecords(_ context.Context, _ netip.AddrPort, wanted *taken) (*taken, error) {
+	if len(*wanted) > maxReceiveMessages {
+		return nil, errMalformed
+	}
+	got := append(taken{}, *wanted...)
+	for i := range got {
+		stored, release, err := s.messaging.Store.RecordAt(got[i].at)
+		if errors.Is(err, store.ErrNotFound) { // retention has deleted it meanwhile
+			return nil, errNothingNew
+		} else if err != nil {
+			return nil, err
+		}
+		err = got[i].set(bytes.Clone(stored))
+		if release(); err != nil {
+			return nil, err
+		}
+	}
+	return &got, nil
+}
+
+// reserveAnswer waits for memory, which the call has at most until releaseReserved.
+func (c *call) reserveAnswer(ctx context.Context, memory *transport.Memory, size int) (*transport.Reservation, error) {
+	reservation, err := memory.Reserve(ctx, c.connection.conn, answerCopies*size)
+	if err != nil {
+		return nil, errNoMemory
+	}
+	c.reserved = append(c.reserved, reservation)
+	return reservation, nil
+}
+
+// releaseReserved follows the last part of an answer. The library takes that only when the others are nearly written.
+func (c *call) releaseReserved() {
+	for _, reservation := range c.reserved {
+		reservation.Release()
+	}
+}
+
+// deliver writes the messages of an answer. Each counts in one place until it is written: in the memory of the records,
+// in that of decompressed bodies, or among the connection's unread answers.
+func (c *call) deliver(got taken, topic *pb.Resource, invisible time.Duration) error {
+	send := c.answer
+	if len(c.reserved) > 0 {
+		send = func(m proto.Message) error { return c.stream.SendMsg(m) }
+	}
+	for i := range got {
+		var plain *transport.Reservation
+		var err error
+		if got[i].message.SysFlag&record.SysFlagCompressed != 0 { // its size is not known before it is decompressed
+			if plain, err = c.reserveAnswer(c.stream.Context(), c.server.plainMemory, maxPlainBody); err != nil {
+				return err
+			}
+		}
+		m := c.deliverable(&got[i], topic, invisible)
+		part := &pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}}
+		if plain != nil && len(m.Body) > transport.LargeRequest {
+			plain.Shrink(answerCopies * len(m.Body))
+			err = c.stream.SendMsg(countedAnswer{part, reservedBuffer{plain}})
+		} else {
+			plain.Release()
+			err = send(part)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reservedBuffer is a mem.BufferPool for one buffer, which releases a reservation when the buffer has been written.
+type reservedBuffer struct{ reservation *transport.Reservation }
+
+// Get implements mem.BufferPool.
+func (reservedBuffer) Get(length int) *[]byte { return new(make([]byte, length)) }
+
+// Put implements mem.BufferPool.
+func (b reservedBuffer) Put(*[]byte) { b.reservation.Release() }
+
+func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Duration) *pb.Message {
+	s := c.server
+	m, err := fromRecord(&d.message, topic)
+	if err != nil {
+		if ok, suppressed := s.logs.compressed.Allow(time.Now()); ok {
+			s.logger.Warn("a body cannot be decompressed, so its consumer gets the stored bytes", "topic", topic.Name,
+				"message-id", m.SystemProperties.MessageId, "error", err, "suppressed", suppressed)
+		}
+	}
+	m.SystemProperties.ReceiptHandle = proto.String(d.handle.Text(s.messaging.BrokerName))
+	m.SystemProperties.DeliveryAttempt = proto.Int32(d.attempt)
+	m.SystemProperties.InvisibleDuration = durationpb.New(invisible)
+	return m
+}
+
+// delivery is a message that was taken. The node that has the client translates it, which spares the leader that work.
+type delivery struct {
+	handle  pop.Handle
+	attempt int32
+	at      int64 // the record's offset in the log
+	size    int
+	record  []byte         // nil in a large answer, until load
+	message record.Message // a view of record
+}
+
+func (d *delivery) set(stored []byte) error {
+	_, err := record.Decode(stored, &d.message)
+	d.record, d.at, d.size = stored, d.message.PhyOffset, len(stored)
+	return err
+}
+
+type taken []delivery
+
+func (t taken) size() (n int) {
+	for i := range t {
+		n += t[i].size
+	}
+	return n
+}
+
+func (t taken) handles() []pop.Handle {
+	handles := make([]pop.Handle, len(t))
+	for i := range t {
+		handles[i] = t[i].handle
+	}
+	return handles
+}
+
+// AppendBinary writes the handle, the attempt and the record of each message. An empty record is followed by its
+// offset and its size.
+func (t *taken) AppendBinary(dst []byte) ([]byte, error) {
+	for i := range *t {
+		d := &(*t)[i]
+		dst = protowire.AppendString(dst, d.handle.Text("-"))
+		dst = protowire.AppendVarint(dst, uint64(d.attempt))
+		if dst = protowire.AppendBytes(dst, d.record); d.record == nil {
+			dst = protowire.AppendVarint(protowire.AppendVarint(dst, uint64(d.at)), uint64(d.size))
+		}
+	}
+	return dst, nil
+}
+
+// UnmarshalBinary reads what AppendBinary has written, and keeps views of it.
+func (t *taken) UnmarshalBinary(b []byte) error {
+	for len(b) > 0 {
+		handle, n := protowire.ConsumeString(b)
+		b = b[max(n, 0):]
+		attempt, m := protowire.ConsumeVarint(b)
+		b = b[max(m, 0):]
+		stored, k := protowire.ConsumeBytes(b)
+		if n < 0 || m < 0 || k < 0 {
+			return errMalformed
+		}
+		b = b[k:]
+		d := delivery{attempt: int32(attempt)}
+		var err, handleErr error
+		if d.handle, handleErr = pop.ParseHandle(handle); len(stored) > 0 {
+			err = d.set(stored)
+		} else {
+			b, err = d.consumePlace(b)
+		}
+		if err != nil || handleErr != nil {
+			return errors.Join(errMalformed, err, handleErr)
+		}
+		*t = append(*t, d)
+	}
+	return nil
+}
+
+func (d *delivery) consumePlace(b []byte) (rest []byte, err error) {
+	at, n := protowire.ConsumeVarint(b)
+	size, m := protowire.ConsumeVarint(b[max(n, 0):])
+	if n < 0 || m < 0 || size > math.MaxInt32 {
+		return nil, errMalformed
+	}
+	d.at, d.size = int64(at), int(size)
+	return b[n+m:], nil
+}
