@@ -266,7 +266,7 @@ func duplicates(v *view) Result {
 					r.problem("%s: %s has copies with different UNIQ_KEY %q and %q", node, value, list[0].uniq, c.uniq)
 				}
 			}
-			if op.Attempts > 0 && len(list) > op.Attempts-op.Refused+v.standbyRetries(op) {
+			if op.Attempts > 0 && len(list) > op.Attempts-op.Refused+v.standbyRetries(op) && !v.inDoubt(value) {
 				r.problem("%s: %s was sent %d times, %d of them refused, and is stored %d times", node, value,
 					op.Attempts, op.Refused, len(list))
 			}

@@ -1,6 +1,19 @@
 package checker
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"raftmq/jepsen/history"
+)
+
+// inDoubt reports whether a timer message fell due while it was being sent over gRPC. The leader cannot recognize a
+// retry or a node's repeat of such a message, and stores it (docs/dedup.md).
+func (v *view) inDoubt(value string) bool {
+	op, workload := v.sends[value], v.run.Info.Workload
+	return (workload == GRPC || workload == GRPCDedup) && op != nil && op.Delay > 0 && op.End > op.Start+op.Delay &&
+		slices.ContainsFunc(v.faults, func(f *history.Op) bool { return f.Start < op.End && f.End > op.Start })
+}
 
 // storedTwice holds where the topic has a window for retried sends: however often a message was sent, each node has
 // one copy of it.
@@ -10,7 +23,7 @@ func storedTwice(v *view) Result {
 		seen := map[string]bool{}
 		for _, list := range v.logs[node] {
 			for _, c := range list {
-				if seen[c.value] {
+				if seen[c.value] && !v.inDoubt(c.value) {
 					r.problem("%s: %s is stored again", node, c.value)
 				}
 				seen[c.value] = true

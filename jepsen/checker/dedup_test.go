@@ -2,6 +2,7 @@ package checker
 
 import (
 	"testing"
+	"time"
 
 	"raftmq/jepsen/history"
 )
@@ -20,4 +21,23 @@ func TestStoredTwice(t *testing.T) {
 			find(run, isDrain("n2", 1, 1)).Value = find(run, isDrain("n2", 0, 0)).Value
 		}, true},
 	})
+}
+
+func TestOnlyATimerMessageThatFellDueDuringAFaultMayBeStoredTwice(t *testing.T) {
+	for _, c := range []struct {
+		workload     string
+		delay, fault time.Duration
+		want         bool
+	}{
+		{GRPCDedup, 2, 3, true}, {GRPCDedup, 9, 3, false}, {GRPCDedup, 0, 3, false},
+		{GRPC, 2, 7, false}, {Storm, 2, 3, false},
+	} {
+		v := newView(&Run{Info: history.RunInfo{Workload: c.workload}, Ops: []history.Op{
+			{Kind: history.Send, Value: "m", Start: 1, End: 5, Delay: c.delay},
+			{Kind: history.Fault, Start: c.fault, End: 8},
+		}})
+		if v.inDoubt("m") != c.want {
+			t.Errorf("%+v", c)
+		}
+	}
 }

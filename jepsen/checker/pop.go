@@ -46,7 +46,7 @@ func popKept(v *view) Result {
 		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.group, b.group))
 	}) {
 		m := all[n]
-		if len(m.deliveries) == 0 {
+		if len(m.deliveries) == 0 || v.inDoubt(m.deliveries[0].Value) { // its copies cannot be told apart
 			continue
 		}
 		again += len(m.deliveries) - 1

@@ -14,6 +14,8 @@ const (
 	Retry       = "retry"
 	Pop         = "pop"
 	Dedup       = "dedup"
+	GRPC        = "grpc"
+	GRPCDedup   = "grpc-dedup"
 	Topics      = "topics"
 	Sizes       = "sizes"
 	Retention   = "retention"
@@ -110,6 +112,10 @@ func Checks(workload string) []string {
 		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "retry not kept"}, ended)
 	case Pop:
 		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "pop not kept"}, ended)
+	case GRPC:
+		return append(Checks(Pop), "delay not kept", "recall not kept")
+	case GRPCDedup:
+		return append(Checks(GRPC), "stored twice")
 	case Offsets:
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
 	case Storm:

@@ -79,6 +79,8 @@ func Kinds() []Kind {
 			Name:  checker.Pop,
 			About: "one group pops concurrently and one in order: acknowledged is final, all else comes again in time",
 		},
+		{Name: checker.GRPC, About: "as pop and timer, over gRPC at any node: normal, FIFO and timer messages"},
+		{Name: checker.GRPCDedup, About: "as grpc, on a topic with a dedup window"},
 		{Name: checker.Topics, About: "topics are created, changed, deleted and looked up: linearizable", Tables: true},
 		{Name: checker.Sizes, About: "bodies of a few bytes to 4 MiB"},
 		{

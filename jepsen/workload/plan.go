@@ -63,7 +63,11 @@ func (p *plan) message() *Message {
 		size = p.size()
 	}
 	m := NewMessage(fmt.Sprintf("%s-%d", p.process, p.seq), size)
-	switch p.cfg.Kind {
+	kind := p.cfg.Kind
+	if p.cfg.overGRPC() {
+		kind = []string{checker.Queue, checker.Ordered, checker.Ordered, checker.Timer}[p.rng.IntN(4)]
+	}
+	switch kind {
 	case checker.Ordered, checker.Pop:
 		m.Key = fmt.Sprintf("%s-key-%d", p.process, p.rng.IntN(keysEach))
 	case checker.Delay:

@@ -23,18 +23,40 @@ const (
 	popFailEvery = 60
 )
 
-// popper pops and acknowledges on one connection. As Java's consumer does, it never repeats an acknowledgement.
-type popper struct {
-	*Caller
-	rec    *history.Recorder
-	header remoting.PopHeader
+// popWorker is the application behind a consumer of either protocol. As Java's consumer does, it never repeats an
+// acknowledgement.
+type popWorker struct {
+	rec     *history.Recorder
+	ordered bool
 	// acked is called after each acknowledgement, whatever its outcome.
 	acked func(value string)
 }
 
+// popped is a delivery, and what its consumer can do with it.
+type popped struct {
+	op       history.Op
+	giveBack func()
+	ack      func() (stale string, err error)
+}
+
+func (w *Queue) popWorker(group string, ordered bool) popWorker {
+	return popWorker{w.rec, ordered, func(value string) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.mu.received[group][value] = true
+	}}
+}
+
+// popper pops and acknowledges on one connection.
+type popper struct {
+	*Caller
+	popWorker
+	header remoting.PopHeader
+}
+
 // Pop pops a few messages without waiting, and acknowledges most of them.
 func (c *Caller) Pop(ctx context.Context, rec *history.Recorder, group, topic string, ordered bool) {
-	p := popper{c, rec, popHeader(group, topic, ordered), func(string) {}}
+	p := popper{c, popWorker{rec, ordered, func(string) {}}, popHeader(group, topic, ordered)}
 	p.header.MaxMsgNums, p.header.InvisibleTime, p.header.PollTime = 4, 300, 0
 	_ = p.consume(ctx)
 }
@@ -61,11 +83,7 @@ type popConsumer struct {
 func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, ordered bool) Consumer {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &popConsumer{stop: cancel, done: make(chan struct{})}
-	p := popper{&Caller{Name: name}, w.rec, popHeader(group, w.cfg.Topic, ordered), func(value string) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.mu.received[group][value] = true
-	}}
+	p := popper{&Caller{Name: name}, w.popWorker(group, ordered), popHeader(group, w.cfg.Topic, ordered)}
 	go func() {
 		defer close(c.done)
 		for i := first; sleep(ctx, 50*time.Millisecond); i++ {
@@ -111,30 +129,21 @@ func (c *popper) consume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	came, stopped := c.rec.Now(), map[string]bool{}
+	var batch []popped
 	for _, m := range primitive.DecodeMessage(resp.Body) {
-		op := c.delivery(m, &h)
-		op.Start, op.End, op.Batch = began, came, fmt.Sprint(c.Name, "@", came)
-		// An orderly consumer does not go on with a message group after a failure.
-		fails := op.Tries == 0 && op.Sum%popFailEvery == 0
-		if fails || stopped[op.Key] || err != nil {
-			op.Outcome, stopped[op.Key] = history.Fail, c.header.Order
-		}
-		givesBack := fails && err == nil && op.Sum/popFailEvery%2 == 0
-		if givesBack {
-			op.Delay = 0
-		}
-		c.rec.Add(op)
-		switch {
-		case givesBack:
-			_, _ = c.invoke(ctx, c.about(remoting.RequestChangeMessageInvisibleTime, m, &h))
-		case op.Outcome == history.OK:
-			var counts bool
-			counts, err = c.ack(ctx, op, c.about(remoting.RequestAckMessage, m, &h))
-			stopped[op.Key] = c.header.Order && !counts
-		}
+		batch = append(batch, popped{
+			op:       c.delivery(m, &h),
+			giveBack: func() { _, _ = c.invoke(ctx, c.about(remoting.RequestChangeMessageInvisibleTime, m, &h)) },
+			ack: func() (string, error) {
+				resp, err := c.invoke(ctx, c.about(remoting.RequestAckMessage, m, &h))
+				if err != nil || resp.Remark != remoting.RemarkStaleAck {
+					return "", err
+				}
+				return resp.Remark, nil
+			},
+		})
 	}
-	return err
+	return c.work(began, batch)
 }
 
 // delivery describes a message. Its offset is that of its first record in the commit log.
@@ -186,20 +195,48 @@ func (c *popper) about(code int32, m *primitive.MessageExt, h *remoting.PopRespo
 	return cmd
 }
 
+// work acknowledges most messages of a receive that began at some time.
+func (w *popWorker) work(began time.Duration, batch []popped) (err error) {
+	came, stopped := w.rec.Now(), map[string]bool{}
+	for _, m := range batch {
+		op := m.op
+		op.Start, op.End, op.Batch = began, came, fmt.Sprint(op.Process, "@", came)
+		// An orderly consumer does not go on with a message group after a failure.
+		fails := op.Tries == 0 && op.Sum%popFailEvery == 0
+		if fails || stopped[op.Key] || err != nil {
+			op.Outcome, stopped[op.Key] = history.Fail, w.ordered
+		}
+		givesBack := fails && err == nil && op.Sum/popFailEvery%2 == 0
+		if givesBack {
+			op.Delay = 0
+		}
+		w.rec.Add(op)
+		switch {
+		case givesBack:
+			m.giveBack()
+		case op.Outcome == history.OK:
+			var counts bool
+			counts, err = w.ack(op, m.ack)
+			stopped[op.Key] = w.ordered && !counts
+		}
+	}
+	return err
+}
+
 // ack acknowledges a delivery, and reports whether that is known to count.
-func (c *popper) ack(ctx context.Context, of history.Op, cmd *remoting.Command) (counts bool, err error) {
+func (w *popWorker) ack(of history.Op, ack func() (stale string, err error)) (counts bool, err error) {
 	of.Kind, of.Outcome = history.Acknowledge, history.Unknown
-	op := c.rec.Begin(of)
-	defer c.rec.End(op)
-	resp, err := c.invoke(ctx, cmd)
+	op := w.rec.Begin(of)
+	defer w.rec.End(op)
+	stale, err := ack()
 	switch {
 	case err != nil:
 		op.Error = err.Error()
-	case resp.Remark == remoting.RemarkStaleAck:
-		op.Error = resp.Remark // an earlier attempt of the node that forwarded it may have counted
+	case stale != "":
+		op.Error = stale // an earlier attempt of the node that forwarded it may have counted
 	default:
 		op.Outcome = history.OK
 	}
-	c.acked(op.Value)
+	w.acked(op.Value)
 	return op.Outcome == history.OK, err
 }

@@ -51,7 +51,7 @@ func (c *Config) ensureDefaults() {
 		rate = 100
 	case checker.Ordered, checker.Transaction, checker.Delay, checker.Timer, checker.Membership:
 		rate = 400
-	case checker.Pop:
+	case checker.Pop, checker.GRPC, checker.GRPCDedup:
 		rate, client = 200, Raw // Apache's Go client for remoting has no POP
 	case checker.Retry:
 		rate = 50
@@ -73,6 +73,8 @@ func (c *Config) ensureDefaults() {
 	c.Grace = cmp.Or(c.Grace, 50*time.Second)
 }
 
+func (c *Config) overGRPC() bool { return c.Kind == checker.GRPC || c.Kind == checker.GRPCDedup }
+
 // Queue is the workload that all promises are checked with: producers send unique values, each
 // again and again until it is acknowledged; consumers of some groups read them.
 type Queue struct {
@@ -83,6 +85,7 @@ type Queue struct {
 	consumers []Consumer
 	taken     atomic.Int64 // of cfg.Messages
 	wishes    *wishes      // of transactions
+	copies    atomic.Int64 // numbers what is sent over gRPC
 
 	transactors []transactor // that are still asked
 
@@ -128,7 +131,7 @@ func (w *Queue) Info() history.RunInfo {
 func (w *Queue) SetUp(ctx context.Context) error {
 	addrs := w.cluster.ClientAddrs()
 	var attributes []string
-	if w.cfg.Kind == checker.Dedup {
+	if w.cfg.Kind == checker.Dedup || w.cfg.Kind == checker.GRPCDedup {
 		attributes = []string{DedupWindow}
 	}
 	for _, t := range w.topics() {
@@ -179,6 +182,8 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 	name := fmt.Sprintf("%s-c%d", group, i+1)
 	deliver := func(d Delivery) { w.deliver(name, group, d, history.OK) }
 	switch {
+	case w.cfg.overGRPC():
+		return w.newGRPCConsumer(addrs, name, group, g+i, g%2 == 1)
 	case w.cfg.Kind == checker.Pop:
 		return w.newPopConsumer(addrs, name, group, g+i, g%2 == 1), nil
 	case w.cfg.Kind == checker.Retry: // sending back is the stock client's business
@@ -285,6 +290,8 @@ func (w *Queue) newSender(i int) (Sender, error) {
 	name := fmt.Sprintf("%s-p%d", w.cfg.Topic, i+1)
 	addrs := w.cluster.ClientAddrs()
 	switch {
+	case w.cfg.overGRPC():
+		return &grpcSender{grpcClient: grpcClient{name: name, addrs: addrs, next: i}, w: w}, nil
 	case w.cfg.Kind == checker.Transaction && w.stock(i):
 		t, err := newStockTransactor(addrs, name, w.cfg.Topic, w.wishes)
 		if err == nil {
@@ -352,8 +359,8 @@ func (w *Queue) send(ctx context.Context, process string, s Sender, batch ...*Me
 		if err == nil {
 			w.acknowledged(ops, ack)
 			// After several attempts, an earlier one may still be stored when it is due already.
-			if raw, ok := s.(*rawSender); ok && batch[0].Wish == history.WishRecalled && ops[0].Attempts == 1 {
-				ops[0].Wish = raw.recall(ctx, batch[0], ack.RecallHandle)
+			if r, ok := s.(recaller); ok && batch[0].Wish == history.WishRecalled && ops[0].Attempts == 1 {
+				ops[0].Wish = r.recall(ctx, batch[0], ack.RecallHandle)
 			}
 			return
 		}
@@ -422,8 +429,8 @@ func (w *Queue) wish(m *Message) {
 func (w *Queue) acknowledged(ops []*history.Op, ack Ack) {
 	for i, op := range ops {
 		op.Outcome, op.Queue, op.Offset, op.Node = history.OK, ack.Queue, ack.Offset+int64(i), ack.Node
-		if op.Delay > 0 || w.cfg.Kind == checker.Transaction {
-			op.Queue, op.Offset = -1, -1 // where it waits, not where it will be read
+		if op.Delay > 0 || w.cfg.Kind == checker.Transaction || ack.Queue < 0 {
+			op.Queue, op.Offset = -1, -1 // not where it will be read
 		}
 	}
 	w.mu.Lock()

@@ -13,16 +13,25 @@ import (
 // longestTimer is the longest delay in the timer workload.
 const longestTimer = 6 * time.Second
 
-// timerProperty asks for the message's delay as a point in time. So the copies from all attempts to send it have the
-// same time, and a leader whose clock is an hour ahead does not put it off by an hour.
-func (m *Message) timerProperty() (name, value string) {
+// dueTime is the message's delay as a point in time. So the copies from all attempts to send it have the same time, and
+// a leader whose clock is an hour ahead does not put it off by an hour.
+func (m *Message) dueTime() time.Time {
 	if m.due.IsZero() {
 		m.due = time.Now().Add(m.Delay + time.Millisecond)
 	}
-	return record.PropertyTimerDeliverMillis, strconv.FormatInt(m.due.UnixMilli(), 10)
+	return m.due
 }
 
-// recall tries to recall a message whose send was acknowledged, and returns what may become of it.
+func (m *Message) timerProperty() (name, value string) {
+	return record.PropertyTimerDeliverMillis, strconv.FormatInt(m.dueTime().UnixMilli(), 10)
+}
+
+// recaller is a Sender that can recall.
+type recaller interface {
+	// recall tries to recall a message whose send was acknowledged, and returns what may become of it.
+	recall(ctx context.Context, m *Message, handle string) (wish string)
+}
+
 func (s *rawSender) recall(ctx context.Context, m *Message, handle string) (wish string) {
 	cmd := &remoting.Command{Code: remoting.RequestRecallMessage}
 	cmd.Set("topic", s.topic)

@@ -42,6 +42,7 @@ type Message struct {
 	Level   int                // of delay, 0 for none
 	Delay   time.Duration      // without a Level it makes a timer message
 	due     time.Time          // of a timer message
+	copy    int64              // see copyProperty
 	Wish    string             // see package history
 	stock   *primitive.Message // of the stock client's attempts
 }
@@ -73,7 +74,7 @@ func ValueOf(body []byte) string {
 // Ack is what an acknowledgement says.
 type Ack struct {
 	RecallHandle string
-	Queue        int32
+	Queue        int32 // -1 where the client can't tell
 	Offset       int64
 	Node         string // that answered, "" where the client can't tell
 }
