@@ -45,7 +45,7 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	if p.Bytes, p.LogBytes = to-low, end-low; p.Bytes == 0 || err != nil {
 		return p, err
 	}
-	if !full && forced == 0 {
+	if !full {
 		p.Begins = nextHour(now, limits.DeleteWhen)
 	}
 	if p.NewestMillis, err = s.NewestBefore(to); err == nil {

@@ -291,7 +291,7 @@ func space(s Store, limits Limits) (full bool, segments int64) {
 			over := float64(used) - float64(used+d.Usable)*float64(limits.CleanForciblyRatio)/100
 			segments = max(segments, int64(math.Ceil(over/float64(s.SegmentSize()))), 1)
 		}
-		full = full || ratio < 0 || ratio > float64(limits.MaxUsedRatio)/100
+		full = full || segments > 0 || ratio < 0 || ratio > float64(limits.MaxUsedRatio)/100
 	}
 	return full, segments
 }

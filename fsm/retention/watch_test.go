@@ -119,3 +119,23 @@ func TestPreview(t *testing.T) {
 		}
 	}
 }
+
+func TestForcedDeletionBelowTheRatioForExpiredMessages(t *testing.T) {
+	noon := func() time.Time { return time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC) }
+	limits := usual(nil, true)()
+	limits.CleanForciblyRatio = 50
+	var trims []int64
+	l := newLoop(Config{
+		Store:    &fakeStore{ages: hours(1, 1, 1, 1), space: used(52), now: noon},
+		Propose:  collect(t, &trims),
+		Current:  func() Limits { return limits },
+		Location: time.UTC,
+		Now:      noon,
+	})
+	for range grace + 1 {
+		l.round(t.Context())
+	}
+	if len(trims) != 1 || trims[0] != 2*segment {
+		t.Errorf("trimmed to %v", trims)
+	}
+}
