@@ -34,7 +34,7 @@ func TestManyTopics(t *testing.T) {
 		place string
 		rows  int
 	}{
-		{"cluster", -1}, {"topics", 50}, {"topics?sort=messages", 50}, {"topics?sort=putTps", 50},
+		{"cluster", -1}, {"topics", 50}, {"topics?sort=messages", 50}, {"topics?sort=bytes", 50},
 		{"groups?sort=trouble", 50}, {"groups?sort=lag", 50}, {"topics/topic-00000/live", 100}, {"consumers", 0},
 		{"producers", 0}, {"timers", 0}, {"topics?match=" + last, 1}, {"topics/topic-00000", 5}, {"groups", 50},
 		{"groups/group-00000", 4}, {"messages?topic=topic-00000", 50}, {"dead-letters", 0},

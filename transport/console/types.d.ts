@@ -46,7 +46,9 @@ interface NodeStatus {
   clusterName: string; clusterId: string; clusterLevel?: number; group: string; version: string; durability: string;
   role: string; ready: boolean; term: Whole; uptimeSeconds: number; drain?: object; peers?: Peer[];
   logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
+  disk?: DiskOutlook;
 }
+interface DiskOutlook { state: string; limitPercent: number; deletes: boolean; secondsLeft: number }
 interface ClusterNode { address: string; nodeId?: string; status?: NodeStatus; behind?: {entries: Whole, bytes: Whole} }
 interface Cluster {
   leader: string; nodes: ClusterNode[]; problems: string[]; groups?: TroubledGroups; unprotected?: string;
@@ -60,7 +62,7 @@ interface FigureHistory {
 
 interface TopicSummary {
   topic: string; broker: string; readQueues: number; writeQueues: number; perm: number;
-  order?: boolean; system?: boolean; messages: Whole; putTps: number;
+  order?: boolean; system?: boolean; messages: Whole; bytes: Whole; putTps: number;
 }
 interface TopicSettings { readQueueNums: number; writeQueueNums: number; perm: number; order: boolean }
 interface Topic {
@@ -72,8 +74,9 @@ interface Topic {
 
 interface Progress {
   group: string; lag: Whole; lagMillis: number; retries: Whole; deadLetters: Whole; consumeTps: number;
-  inFlight: Whole; waitingRetries: Whole; failTps: number; troubles?: string[];
+  inFlight: Whole; waitingRetries: Whole; failTps: number; troubles?: string[]; lost: Whole;
 }
+interface Loss { topic: string; messages: Whole; byDisk?: Whole; lastMillis: number }
 interface GroupSummary extends Progress { members: number; topics: number }
 interface TroubledGroups { inTrouble: number; worst: GroupSummary[]; error?: string }
 interface GroupSettings {
@@ -90,7 +93,7 @@ interface Connection extends Client { group: string; lastSeen?: number }
 interface Member extends Client { queues: number; silent?: boolean }
 interface Group extends Progress {
   messageModel?: string; settings?: GroupSettings; queues: GroupQueue[]; members: Member[];
-  subscriptions: {topic: string, type: string, expression: string}[];
+  subscriptions: {topic: string, type: string, expression: string}[]; losses?: Loss[];
 }
 interface ResetQueue { broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean }
 interface Reset { topic: string; queues: ResetQueue[]; applied: boolean; notified: number }

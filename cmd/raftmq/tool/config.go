@@ -112,7 +112,7 @@ func settingRows(groups []admin.Settings, wanted func(remoting.NodeSetting) bool
 func (r settingRow) ownText() string {
 	var each, values []string
 	for _, node := range slices.Sorted(maps.Keys(r.Own)) {
-		value := "no answer"
+		value := "unknown"
 		if own := r.Own[node]; own != nil {
 			value = cmp.Or(*own, "-")
 		}

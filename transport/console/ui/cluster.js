@@ -93,7 +93,8 @@ function describe(cluster) {
       [t('Leader'), leader || t('none'), !leader && 'bad'],
       [t('Nodes that answer'), t('{up} of {all}', {up, all: nodes.length}), up < nodes.length && 'warn'],
       [t('Commit log'), bytes(difference(view.logMax, view.logMin))],
-      [t('Queues in use'), number(view.queues)]),
+      [t('Queues in use'), number(view.queues)],
+      diskFigure(nodes)),
     graphsHere(),
     section(t('Nodes'), table(t('Nodes'), nodes,
       [t('Node'), n => h('strong', {}, n.nodeId ?? '?')],
@@ -111,6 +112,26 @@ function describe(cluster) {
       [t('Durability'), view.durability],
     ])),
   ];
+}
+
+/** @type {Record<string, [string, string]>} The text and tone of each state of a disk that is not fine. */
+const diskStates = {
+  filling: [t('filling'), 'warn'],
+  deleting: [t('deleting messages'), 'bad'],
+  refusing: [t('refusing messages'), 'bad'],
+};
+
+/**
+ * The time that the first disk has left, while one is filling.
+ * @param {ClusterNode[]} nodes
+ * @returns {[string, string, string] | false}
+ */
+function diskFigure(nodes) {
+  const [first] = nodes.flatMap(n => n.status?.disk ?? []).filter(d => diskStates[d.state] && d.secondsLeft >= 0)
+    .toSorted((a, b) => a.secondsLeft - b.secondsLeft);
+  return first !== undefined && [
+    first.deletes ? t('Time until unread messages are deleted') : t('Time until new messages are refused'),
+    first.secondsLeft > 0 ? duration(first.secondsLeft * 1000) : t('none left'), diskStates[first.state][1]];
 }
 
 /** @param {ClusterNode} node */
@@ -132,11 +153,12 @@ function role(node) {
 }
 
 /** @param {NodeStatus} status */
-function disk({diskProblem, diskRatio, diskTotal = 0}) {
+function disk({diskProblem, diskRatio, diskTotal = 0, disk: outlook}) {
   if (diskProblem) return badge(t('disk error'), 'bad');
   return diskTotal > 0 && diskRatio >= 0 && [
     h('meter', {value: diskRatio, low: .75, high: .9, optimum: 0, 'aria-label': t('Disk in use')}),
     t('{percent}% of {size}', {percent: Math.round(100 * diskRatio), size: bytes(diskTotal)}),
+    outlook && diskStates[outlook.state] && [' ', badge(...diskStates[outlook.state])],
   ];
 }
 

@@ -3,7 +3,7 @@
 import {allowed, get, post} from './api.js';
 import {clientColumns} from './clients.js';
 import {confirmDeletion, openDialog} from './dialog.js';
-import {duration, number, yesNo} from './format.js';
+import {difference, duration, number, time, yesNo} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
@@ -23,6 +23,7 @@ const members = g =>
 
 /** @type {Record<string, [string, string]>} The text and tone of what the node finds wrong with a group. */
 const troubleBadges = {
+  losing: [t('losing'), 'bad'],
   failing: [t('failing'), 'bad'],
   behind: [t('behind'), 'warn'],
   retrying: [t('retrying'), 'warn'],
@@ -40,7 +41,8 @@ export const troubleTable = groups => table(t('Groups that need attention'), gro
   [t('Lag in time'), age, 'number'],
   [t('Failed/s'), g => number(g.failTps), 'number'],
   [t('Waiting retries'), g => number(g.waitingRetries), 'number'],
-  [t('Dead letters'), deadLetters, 'number']);
+  [t('Dead letters'), deadLetters, 'number'],
+  groups.some(g => g.lost > 0) && [t('Lost'), g => number(g.lost), 'number']);
 
 /** @type {(place: Place) => Page<List<GroupSummary>>} */
 export const groupsPage = place => listPage(place, {
@@ -49,7 +51,7 @@ export const groupsPage = place => listPage(place, {
   orders: {
     trouble: t('Trouble'), members: t('Members'), lag: t('Lag'), lagMillis: t('Lag in time'),
     inFlight: t('In flight'), consumeTps: t('Consumed/s'), failTps: t('Failed/s'),
-    waitingRetries: t('Waiting retries'), retries: t('Due retries'), deadLetters: t('Dead letters'),
+    waitingRetries: t('Waiting retries'), retries: t('Due retries'), deadLetters: t('Dead letters'), lost: t('Lost'),
   },
   none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
   show: (groups, sortable) => table(t('Groups'), groups,
@@ -63,7 +65,8 @@ export const groupsPage = place => listPage(place, {
     sortable('failTps', g => number(g.failTps)),
     sortable('waitingRetries', g => number(g.waitingRetries)),
     sortable('retries', g => number(g.retries)),
-    sortable('deadLetters', deadLetters)),
+    sortable('deadLetters', deadLetters),
+    sortable('lost', g => number(g.lost))),
 });
 
 /** @type {[keyof GroupSettings & `consume${string}`, string][]} */
@@ -91,6 +94,7 @@ export const groupPage = place => ({
     g.members.filter(m => m.silent).map(m => notice('warn',
       t('The consumer {id} is connected and does not answer. Its process is frozen or overloaded.', {id: m.clientId}))),
     groupFigures(g),
+    g.losses && lossSection(place, g.losses),
     graphsHere(),
     tableSection(place, {title: t('Queues'), parameter: 'queues', none: empty(t('The group has no offsets yet'))},
       g.queues,
@@ -126,8 +130,17 @@ function groupFigures(g) {
     [t('Failed/s'), number(g.failTps), tone('failing')],
     [t('Waiting retries'), number(g.waitingRetries), tone('retrying')],
     [t('Due retries'), number(g.retries)],
-    [t('Dead letters'), deadLetters(g), tone('deadLetters')]);
+    [t('Dead letters'), deadLetters(g), tone('deadLetters')],
+    g.lost > 0 && [t('Lost'), number(g.lost), tone('losing')]);
 }
+
+/** @type {(place: Place, losses: Loss[]) => Child} */
+const lossSection = (place, losses) =>
+  tableSection(place, {title: t('Messages that were deleted unread'), parameter: 'losses'}, losses,
+    [t('Topic'), topicLink],
+    [t('By a full disk'), l => number(l.byDisk ?? 0), 'number'],
+    [t('By age'), l => number(difference(l.messages, l.byDisk ?? 0)), 'number'],
+    [t('Last loss'), l => time(l.lastMillis), 'wide']);
 
 /** @param {Member} member */
 const queuesOf = ({queues, silent}) => silent ? badge(t('no answer'), 'warn') : queues < 0 ? '–' : queues;

@@ -22,7 +22,7 @@ const queuesOf = (write, read) => write === read ? number(write) : t('{write} wr
 export const topicsPage = place => listPage(place, {
   title: t('Topics'),
   all: t('Include system topics'),
-  orders: {messages: t('Messages'), putTps: t('Sent/s')},
+  orders: {messages: t('Messages'), bytes: t('Size'), putTps: t('Sent/s')},
   actions: () => action(t('Create topic'), createTopic, mayOperate(), {kind: 'primary'}),
   none: () => empty(t('No topics yet'), t('Topics that you or your producers create are listed here.')),
   show: (topics, sortable) => table(t('Topics'), topics,
@@ -30,6 +30,7 @@ export const topicsPage = place => listPage(place, {
     brokerColumn(topics),
     [t('Queues'), row => queuesOf(row.writeQueues, row.readQueues), 'number'],
     sortable('messages', row => number(row.messages)),
+    sortable('bytes', row => row.bytes > 0 || !row.messages ? bytes(row.bytes) : '–'),
     sortable('putTps', row => number(row.putTps)),
     [t('Permission'), row => permissions[row.perm & 6]]),
 });
@@ -49,7 +50,7 @@ export const topicPage = place => ({
   show: ([{topic, settings, queues, groups, ...use}]) => [
     figures(
       [t('Messages'), number(use.messages)],
-      [t('Estimated size'), bytes(use.bytes)],
+      [t('Size'), bytes(use.bytes)],
       [t('Sent/s'), number(use.putTps)],
       [t('Traffic'), bytes(use.putBytesPerSecond) + '/s']),
     graphsHere(),
