@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/transport/admin"
 )
 
@@ -18,7 +20,7 @@ func (s shell) terminal(command string) *terminal {
 
 func TestDestructiveCommandsAsk(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
+	s, contexts := newShell(t), filepath.Join(t.TempDir(), "contexts.yaml")
 	s.run("", "topic create orders --queues 2")
 	s.run(strings.Repeat("m\n", 10), "produce --topic orders")
 	s.run("", "consume --topic orders --group billing --max 3")
@@ -40,6 +42,14 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 	s.terminal("cluster remove n7").shows("Remove n7").answer("n\n").ends(1)
 	s.terminal("user delete app").shows("Delete user app").answer("n\n").ends(1)
 	s.run("", "topic describe orders", "2 read queues", "10 messages", "billing 7")
+
+	inContext := func(args ...string) *terminal {
+		cmd := exec.Command(os.Args[0], args...)
+		cmd.Env = []string{cli.ContextsFileVariable + "=" + contexts, "RAFTMQ_NAME_SERVERS=", "NAMESRV_ADDR="}
+		return runOnTerminal(t, cmd)
+	}
+	inContext(s.args("context add production --use")...).ends(0)
+	inContext("topic", "delete", "orders").shows("holds 10", "in context production ("+s.address).answer("\n").ends(1)
 
 	// What arrives during the question is not skipped, and standard output holds only the JSON.
 	term := s.terminal(reset + "--to last --json").answer("perhaps\n").shows("Answer y or n.")

@@ -48,7 +48,8 @@ RocketMQ's protocol, so that existing RocketMQ clients connect unchanged, and re
 the store with Raft inside the broker. Each node is also a name server: give clients any or
 all of the nodes' client addresses.
 
-Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SERVERS.`,
+Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SERVERS. "raftmq
+context" saves the addresses and the user of a cluster.`,
 		Example: `  # a cluster of one, to try things out
   raftmq server --bootstrap-expect 1 --data-dir /tmp/raftmq
 
@@ -66,7 +67,8 @@ Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SER
 		newClusterRecoverCommand()))
 	settings := cli.Parent(newLoader().NewConfigCommand(), tool.ConfigCommands(table)...)
 	cli.AsRoot(root, append(commands, newServerCommand(), settings,
-		security.NewCommand(accesstool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand())...)
+		security.NewCommand(accesstool.SecurityCommands()...), storetool.NewCommand(), newVersionCommand(),
+		cli.NewContextCommand())...)
 	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
 	// of every type, which costs each node about 4 MB of memory.
 	version := root.Flags().Bool("version", false, "print the version")

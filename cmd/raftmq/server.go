@@ -89,7 +89,7 @@ of its lines that has no effect here is logged with the reason.`,
 // warnAboutSettings logs what the operator has set without the effect that they may expect.
 func warnAboutSettings(cmd *cobra.Command, loader *setting.Loader[config.Node], logger hclog.Logger) {
 	for _, v := range loader.UnknownVariables(append(flagVariables(cmd.Root()), cli.EnvPrefix+"_BIN",
-		cli.AccessKeyVariable, cli.SecretKeyVariable)...) {
+		cli.AccessKeyVariable, cli.SecretKeyVariable, cli.ContextsFileVariable)...) {
 		logger.Warn("environment variable has no effect: there is no such setting", "variable", v.Name,
 			"meant", v.Meant)
 	}

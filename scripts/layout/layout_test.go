@@ -185,7 +185,7 @@ var owners = map[string][]string{
 	"github.com/chromedp/":                {"jepsen"},
 	"github.com/prometheus/":              {"transport/metrics"},
 	"github.com/spf13/":                   {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
-	"go.yaml.in/yaml": {"transport/keys", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
+	"go.yaml.in/yaml": {"transport/keys", "cmd/raftmq/cli", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
 		"transport/auth/plainacl"},
 }
 

@@ -97,7 +97,12 @@ func (f *Flags) Put(cmd *cobra.Command, q Question) error {
 }
 
 // where names the cluster in a question.
-func (f *Flags) where() string { return "at " + f.NameServers }
+func (f *Flags) where() string {
+	if f.context != "" {
+		return "in context " + f.context + " (" + f.NameServers + ")"
+	}
+	return "at " + f.NameServers
+}
 
 // readLine reads no byte beyond the line: what was typed ahead belongs to the shell.
 func readLine(in io.Reader) (string, error) {

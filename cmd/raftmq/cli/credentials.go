@@ -18,7 +18,10 @@ const (
 )
 
 // Credentials is the flag of commands that sign their requests.
-type Credentials struct{ file string }
+type Credentials struct {
+	file  string
+	saved client.Credentials // of a context; it takes precedence over the environment
+}
 
 // Register adds the flag to a command.
 func (c *Credentials) Register(cmd *cobra.Command) {
@@ -30,7 +33,9 @@ func (c *Credentials) Register(cmd *cobra.Command) {
 // Use makes all connections of a command prove the user.
 func (c *Credentials) Use(cmd *cobra.Command) error {
 	who := client.Credentials{AccessKey: os.Getenv(AccessKeyVariable), SecretKey: os.Getenv(SecretKeyVariable)}
-	if c.file != "" {
+	if c.saved.AccessKey != "" {
+		who = c.saved
+	} else if c.file != "" {
 		read, err := keys.ReadCredentials(c.file)
 		if err != nil {
 			return fmt.Errorf("--credentials: %w", err)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -19,6 +20,7 @@ type Flags struct {
 	Timeout     time.Duration
 	tls         TLS
 	credentials Credentials
+	context     string // the name of the saved context that is used, or ""
 
 	timeoutGiven bool // by a flag or the environment
 	ErrOut       io.Writer
@@ -26,33 +28,50 @@ type Flags struct {
 
 // Register adds the flags to a command. Its values may also come from the environment.
 func (f *Flags) Register(cmd *cobra.Command, timeout time.Duration, timeoutUsage string) {
+	f.registerCluster(cmd)
+	cmd.Flags().DurationVar(&f.Timeout, "timeout", timeout, timeoutUsage)
+	cmd.Flags().StringVar(&f.context, "context", "", "`name` of the saved context to use; see raftmq context")
+	setting.NotFromEnv(cmd.Flags(), "context") // useContext reads the variable
+	_ = cmd.RegisterFlagCompletionFunc("context", completeContexts)
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if err := f.useContext(cmd); err != nil {
+			return err
+		}
+		err := f.read(cmd)
+		if err != nil && f.context != "" {
+			return fmt.Errorf("%w\nthe command uses context %s", err, f.context)
+		}
+		return err
+	}
+}
+
+// registerCluster adds the flags that a context saves.
+func (f *Flags) registerCluster(cmd *cobra.Command) {
 	cmd.Flags().StringVarP(&f.NameServers, "name-servers", "n", defaultNameServer,
 		"client `addresses` of any nodes, separated by ; or ,")
-	cmd.Flags().DurationVar(&f.Timeout, "timeout", timeout, timeoutUsage)
 	f.tls.Register(cmd)
 	f.credentials.Register(cmd)
-	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		// RocketMQ's own variable, for people who have it set.
-		if addrs := os.Getenv("NAMESRV_ADDR"); addrs != "" &&
-			os.Getenv(setting.EnvName(EnvPrefix, "name-servers")) == "" &&
-			!cmd.Flags().Changed("name-servers") {
-			f.NameServers = addrs
-		}
-		if err := setting.FromEnv(cmd.Flags(), EnvPrefix); err != nil {
-			return err
-		}
-		f.timeoutGiven, f.ErrOut = cmd.Flags().Changed("timeout"), cmd.ErrOrStderr()
-		if f.Timeout < 0 {
-			return setting.FlagError("timeout", f.Timeout, "allowed: durations of 0 and more")
-		}
-		if _, err := f.Addresses(); err != nil {
-			return err
-		}
-		if err := f.credentials.Use(cmd); err != nil {
-			return err
-		}
-		return f.tls.Use(cmd)
+}
+
+// read completes the flags from the environment, checks them, and gives the command's context the user and TLS.
+func (f *Flags) read(cmd *cobra.Command) error {
+	if variable := addressVariable(); variable != "" && !cmd.Flags().Changed("name-servers") {
+		f.NameServers = os.Getenv(variable)
 	}
+	if err := setting.FromEnv(cmd.Flags(), EnvPrefix); err != nil {
+		return err
+	}
+	f.timeoutGiven, f.ErrOut = cmd.Flags().Changed("timeout"), cmd.ErrOrStderr()
+	if f.Timeout < 0 {
+		return setting.FlagError("timeout", f.Timeout, "allowed: durations of 0 and more")
+	}
+	if _, err := f.Addresses(); err != nil {
+		return err
+	}
+	if err := f.credentials.Use(cmd); err != nil {
+		return err
+	}
+	return f.tls.Use(cmd)
 }
 
 // Addresses lists the name servers.

@@ -5,12 +5,23 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/spf13/cobra"
 )
+
+// The tests of a package that imports this one, and the processes that they start, never read the contexts of the user
+// who runs them.
+func init() {
+	const done = "TEST_HAS_OWN_CONTEXTS" // a test may name a file for a process that it starts
+	if os.Getenv(done) == "" {
+		_ = errors.Join(os.Setenv(done, "1"), os.Setenv("RAFTMQ_CONTEXTS_FILE", os.DevNull),
+			os.Unsetenv("RAFTMQ_CONTEXT"))
+	}
+}
 
 // Run runs a command as from a shell, within a limit.
 func Run(t *testing.T, root *cobra.Command, stdin string, args ...string) (stdout, stderr string, err error) {
