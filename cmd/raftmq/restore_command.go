@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strings"
@@ -49,7 +48,7 @@ of the data folder.`,
 		Args: loader.ArgsBeside(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if check {
-				return checkBackup(args[0], cmd.OutOrStdout())
+				return checkBackup(cmd, args[0])
 			}
 			var cfg config.Node
 			if err := errors.Join(setting.FromEnv(cmd.Flags(), cli.EnvPrefix), loader.Load(&cfg)); err != nil {
@@ -62,7 +61,7 @@ of the data folder.`,
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
 			return keepOwner(cfg.DataDir, func() error {
-				return restoreNode(ctx, args[0], &cfg, list, token, cmd.OutOrStdout())
+				return restoreNode(ctx, cmd, args[0], &cfg, list, token)
 			})
 		},
 	}
@@ -104,12 +103,14 @@ func parseMembers(cfg *config.Node, members []string, token string) ([]raftnode.
 }
 
 // checkBackup reads all of a backup.
-func checkBackup(dir string, out io.Writer) error {
+func checkBackup(cmd *cobra.Command, dir string) error {
+	out, bar := cmd.OutOrStdout(), result.NewBar(cmd.ErrOrStderr(), "checking", remoting.FormatBytes)
 	m, _, err := backup.Open(dir)
 	if err != nil {
 		return err
 	}
-	if err := m.CopyLog(dir, io.Discard); err != nil {
+	err = m.CopyLog(dir, &backup.Counter{Total: m.LogEnd - m.LogMin, Progress: bar.Set})
+	if bar.Erase(); err != nil {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": m})
@@ -119,17 +120,19 @@ func checkBackup(dir string, out io.Writer) error {
 
 // restoreNode makes a node's data folder from the backup in dir.
 func restoreNode(
-	ctx context.Context, dir string, cfg *config.Node, members []raftnode.Server, token string, out io.Writer,
+	ctx context.Context, cmd *cobra.Command, dir string, cfg *config.Node, members []raftnode.Server, token string,
 ) error {
+	out, bar := cmd.OutOrStdout(), result.NewBar(cmd.ErrOrStderr(), "restoring", remoting.FormatBytes)
 	m, clusterID, err := cfg.Dir().Restore(ctx, datadir.Restoration{
-		Backup:  dir,
-		NodeID:  cfg.NodeID,
-		Members: members,
-		Token:   token,
-		Store:   cfg.Store(),
-		Check:   cfg.CheckCluster,
+		Backup:   dir,
+		NodeID:   cfg.NodeID,
+		Members:  members,
+		Token:    token,
+		Store:    cfg.Store(),
+		Check:    cfg.CheckCluster,
+		Progress: bar.Set,
 	})
-	if err != nil {
+	if bar.Erase(); err != nil {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": m, "nodeId": cfg.NodeID, "clusterId": clusterID})

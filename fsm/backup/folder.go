@@ -214,6 +214,19 @@ func (m *Manifest) CopyLog(dir string, w io.Writer) error {
 	return nil
 }
 
+// Counter is a writer that only tells how many bytes it has got.
+type Counter struct {
+	Done, Total int64
+	Progress    func(done, total int64) // may be nil
+}
+
+func (c *Counter) Write(p []byte) (int, error) {
+	if c.Done += int64(len(p)); c.Progress != nil {
+		c.Progress(c.Done, c.Total)
+	}
+	return len(p), nil
+}
+
 func (f *File) copy(dir string, w io.Writer) error {
 	file, err := os.Open(filepath.Join(dir, f.Name))
 	if err != nil {

@@ -37,6 +37,8 @@ type Restoration struct {
 	Store store.Config
 	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
 	Check func(command.Settings) error
+	// Progress, if it is set, is told how many bytes of the log are restored.
+	Progress func(done, total int64)
 }
 
 // Restore fills the folder from a backup. It returns the backup's manifest and the id of the new cluster.
@@ -148,7 +150,8 @@ func (d Dir) fillStore(ctx context.Context, r Restoration, m *backup.Manifest, a
 	if err != nil {
 		return err
 	}
-	if err := m.CopyLog(r.Backup, contextWriter{ctx, in}); err != nil {
+	counter := &backup.Counter{Total: m.LogEnd - m.LogMin, Progress: r.Progress}
+	if err := m.CopyLog(r.Backup, contextWriter{ctx, io.MultiWriter(in, counter)}); err != nil {
 		return errors.Join(err, in.Abort())
 	}
 	return in.Commit(at)

@@ -43,7 +43,7 @@ var mayImport = map[string][]string{
 		"fsm/command", "transport/admin", "transport/admin/survey", "transport/auth/plainacl", "transport/client",
 		"transport/remoting"},
 	"cmd/raftmq/clustertool": {"fsm/backup", "cmd/raftmq/cli", "cmd/raftmq/result", "cmd/raftmq/setting",
-		"transport/admin",
+		"transport/admin", "commitlog",
 		"commitlog/mappedfile", "fsm", "fsm/command", "transport/admin/survey", "transport/client",
 		"transport/remoting"},
 	"cmd/raftmq/storetool": {"fsm/pop/inflight",

@@ -26,6 +26,10 @@ const maxMarkWait = time.Hour
 
 // checksum returns the checksums of this node's state at a mark.
 func (o *Operator) checksum(ctx context.Context, req remoting.ChecksumRequest) (any, error) {
+	if req.Log && req.To > 0 {
+		sum, err := o.logChecksum(req.From, req.To)
+		return remoting.ChecksumAnswer{LogFrom: req.From, LogTo: req.To, Log: sum}, err
+	}
 	wait := time.Duration(min(max(req.WaitMillis, 1000), maxMarkWait.Milliseconds())) * time.Millisecond
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -44,13 +48,18 @@ func (o *Operator) checksum(ctx context.Context, req remoting.ChecksumRequest) (
 		Queues:      held.Queues,
 	}
 	if req.Log {
-		sum, err := o.cfg.Store.Checksum(req.From, held.LogEnd)
-		if err != nil {
-			return nil, fmt.Errorf("checksum of log bytes [%d,%d): %w", req.From, held.LogEnd, err)
-		}
-		answer.LogFrom, answer.Log = req.From, fmt.Sprintf("%08x", sum)
+		answer.LogFrom = req.From
+		answer.Log, err = o.logChecksum(req.From, held.LogEnd)
 	}
-	return answer, nil
+	return answer, err
+}
+
+func (o *Operator) logChecksum(from, to int64) (string, error) {
+	sum, err := o.cfg.Store.Checksum(from, to)
+	if err != nil {
+		return "", fmt.Errorf("checksum of log bytes [%d,%d): %w", from, to, err)
+	}
+	return fmt.Sprintf("%08x", sum), nil
 }
 
 // progress returns this node's running sums. A node that has not caught up ignores marks, so it

@@ -279,6 +279,8 @@ type ChecksumRequest struct {
 	// Log also asks for the checksum of log bytes [From, LogEnd).
 	Log  bool  `json:"log,omitempty"`
 	From int64 `json:"from,omitempty"`
+	// To, if it is not 0, asks only for the checksum of [From, To), which needs no mark. Older nodes ignore it.
+	To int64 `json:"to,omitempty"`
 	// WaitMillis is how long to wait for the mark.
 	WaitMillis int64 `json:"waitMillis,omitempty"`
 }
@@ -300,6 +302,8 @@ type ChecksumAnswer struct {
 	// Log is CRC-32C of the bytes [LogFrom, LogEnd) when it was asked for.
 	LogFrom int64  `json:"logFrom,omitempty"`
 	Log     string `json:"log,omitempty"`
+	// LogTo repeats the request's To. The answer then has nothing else but LogFrom and Log.
+	LogTo int64 `json:"logTo,omitempty"`
 }
 
 // UpgradeRequest is the body of RequestUpgrade.

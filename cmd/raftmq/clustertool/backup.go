@@ -30,7 +30,8 @@ import (
 func newClusterBackupCommand() *cobra.Command {
 	var from string
 	var rate setting.SizeFlag
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	var cmd *cobra.Command
+	cmd, _ = cli.NodeCommand(&cobra.Command{
 		Use:   "backup DIR",
 		Short: "Copy the cluster's messages, offsets and settings into a folder",
 		Long: `Copies the cluster into a folder while it runs. The backup holds the commit log and all tables
@@ -51,6 +52,8 @@ it, use "raftmq cluster restore".`,
 		}
 		defer src.close()
 		b := &backupRun{dir: args[0], src: src, rate: int64(rate), out: out}
+		b.bar = result.NewBar(cmd.ErrOrStderr(), "copying", remoting.FormatBytes)
+		defer b.bar.Erase()
 		return b.run(ctx)
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")
@@ -159,6 +162,7 @@ type backupRun struct {
 	src  *source
 	rate int64
 	out  io.Writer
+	bar  *result.Bar
 
 	start           remoting.BackupStart
 	fetched, reused int64
@@ -182,6 +186,7 @@ func (b *backupRun) run(ctx context.Context) error {
 	if err := b.finish(m); err != nil {
 		return err
 	}
+	b.bar.Erase()
 	result.Set(b.out, m)
 	_, err = fmt.Fprintf(b.out,
 		"backup of cluster %s (%s) in %s: Raft index %d, log [%d, %d), %s copied and %s kept from before, in %v\n",
@@ -378,10 +383,12 @@ func (b *backupRun) kept(ctx context.Context, path string, from, to int64) (have
 		return 0, 0, err
 	}
 	if hash.Sum32() != want {
+		b.bar.Erase()
 		fmt.Fprintf(b.out, "%s differs from the cluster's data and is copied again\n", path)
 		return 0, 0, nil
 	}
 	b.reused += have
+	b.bar.Set(from+have-b.start.LogMin, b.start.LogEnd-b.start.LogMin)
 	return have, want, nil
 }
 
@@ -459,7 +466,8 @@ func (b *backupRun) fetch(ctx context.Context, path string, from, at, to int64, 
 
 // pace keeps to the rate, and tells how far the copy is.
 func (b *backupRun) pace(ctx context.Context, at int64) error {
-	if time.Since(b.began) > 2*time.Second && time.Since(b.reported) > 5*time.Second {
+	b.bar.Set(at-b.start.LogMin, b.start.LogEnd-b.start.LogMin)
+	if b.bar == nil && time.Since(b.began) > 2*time.Second && time.Since(b.reported) > 5*time.Second {
 		b.reported = time.Now()
 		fmt.Fprintf(b.out, "copied %s, %s to come\n", remoting.FormatBytes(b.fetched),
 			remoting.FormatBytes(b.start.LogEnd-at))

@@ -6,12 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strconv"
+	"sync"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -30,7 +34,8 @@ func newClusterVerifyCommand() *cobra.Command {
 	var wait time.Duration
 	var last setting.SizeFlag
 	var tablesOnly bool
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	var cmd *cobra.Command
+	cmd, _ = cli.NodeCommand(&cobra.Command{
 		Use:   "verify",
 		Short: "Compare the data of all nodes",
 		Long: `Writes a mark into the Raft log and compares the nodes' state at that mark: the checksums of the
@@ -59,7 +64,11 @@ writes. The exit status is 1 if nodes differ or a node does not answer.`,
 					}
 				}
 			}
-			rows = askChecksums(ctx, nodes, request)
+			if bar := result.NewBar(cmd.ErrOrStderr(), "verifying", remoting.FormatBytes); bar != nil {
+				addLogChecksums(ctx, nodes, rows, request, bar)
+			} else {
+				rows = askChecksums(ctx, nodes, request)
+			}
 		}
 		return writeVerified(out, rows)
 	})
@@ -98,6 +107,65 @@ func askChecksums(ctx context.Context, nodes []survey.Node, request remoting.Che
 		<-done
 	}
 	return rows
+}
+
+// verifiedAtOnce is how much of its log a node reads between two steps of the progress bar.
+const verifiedAtOnce = 16 << 20
+
+// addLogChecksums completes the rows piece by piece, and shows how far the slowest node is.
+func addLogChecksums(
+	ctx context.Context, nodes []survey.Node, rows []verified, request remoting.ChecksumRequest, bar *result.Bar,
+) {
+	defer bar.Erase()
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	reached := map[int]int64{}
+	for i := range rows {
+		r := &rows[i]
+		if r.err != nil {
+			continue
+		}
+		asking.Go(func() {
+			ask := func(piece remoting.ChecksumRequest, a *remoting.ChecksumAnswer) error {
+				mu.Lock()
+				reached[i] = piece.From
+				bar.Set(slices.Min(slices.Collect(maps.Values(reached)))-request.From, r.answer.LogEnd-request.From)
+				mu.Unlock()
+				return client.Operate(ctx, []string{nodes[i].Address}, remoting.RequestChecksum, piece, a)
+			}
+			r.err = sumInPieces(&r.answer, request, ask)
+			mu.Lock()
+			defer mu.Unlock()
+			delete(reached, i)
+		})
+	}
+	asking.Wait()
+}
+
+// sumInPieces gives a node's answer the checksum of its log, as one request for the whole range would.
+func sumInPieces(
+	whole *remoting.ChecksumAnswer, request remoting.ChecksumRequest,
+	ask func(remoting.ChecksumRequest, *remoting.ChecksumAnswer) error,
+) error {
+	sum := uint32(0)
+	for piece := request; ; piece.From = piece.To {
+		var a remoting.ChecksumAnswer
+		piece.To = min(piece.From+verifiedAtOnce, whole.LogEnd)
+		if err := ask(piece, &a); err != nil {
+			return err
+		}
+		part, err := strconv.ParseUint(a.Log, 16, 32)
+		if err != nil {
+			return fmt.Errorf("answer without a checksum: %w", err)
+		}
+		if a.LogTo == 0 { // an older node has read up to the mark
+			piece.To = whole.LogEnd
+		}
+		if sum = commitlog.CombineSums(sum, uint32(part), piece.To-piece.From); piece.To == whole.LogEnd {
+			whole.LogFrom, whole.Log = request.From, fmt.Sprintf("%08x", sum)
+			return nil
+		}
+	}
 }
 
 func writeVerified(out io.Writer, rows []verified) error {

@@ -59,7 +59,8 @@ instead: it then stays a member. A node that has left starts again only with an 
 func newNodeDrainCommand() *cobra.Command {
 	var cancelIt, detach, force bool
 	var routes time.Duration
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	var cmd *cobra.Command
+	cmd, _ = cli.NodeCommand(&cobra.Command{
 		Use:   "drain",
 		Short: "Prepare a node to stop without failed sends",
 		Long: `Asks the node at the first address to transfer leadership, if it is the leader, and waits until it
@@ -87,14 +88,9 @@ The node stays a member, and keeps draining until it stops or you run the comman
 			_, err := fmt.Fprintf(out, "%s is not drained any more\n", s.NodeID)
 			return err
 		}
-		for !detach && !survey.Drained(s, routes) {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("%s may still be needed by clients: %s; it keeps draining", s.NodeID,
-					survey.DescribeDrain(s))
-			case <-time.After(200 * time.Millisecond):
-			}
-			if err := ask(); err != nil { // again also because leadership may have come back
+		if !detach {
+			bar := result.NewBar(cmd.ErrOrStderr(), "draining", nil)
+			if err := awaitDrained(ctx, &s, routes, ask, bar); err != nil {
 				return err
 			}
 		}
@@ -108,4 +104,24 @@ The node stays a member, and keeps draining until it stops or you run the comman
 	cmd.Flags().DurationVar(&routes, "clients-ask-every", survey.RoutesEvery,
 		"`duration` between two route requests of a client")
 	return cmd
+}
+
+// awaitDrained calls ask, which renews s, until clients no longer need the node.
+func awaitDrained(
+	ctx context.Context, s *remoting.DrainStatus, routes time.Duration, ask func() error, bar *result.Bar,
+) error {
+	defer bar.Erase()
+	for !survey.Drained(*s, routes) {
+		bar.Wait(survey.DrainTime(*s, routes))
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%s may still be needed by clients: %s; it keeps draining", s.NodeID,
+				survey.DescribeDrain(*s))
+		case <-time.After(200 * time.Millisecond):
+		}
+		if err := ask(); err != nil { // again also because leadership may have come back
+			return err
+		}
+	}
+	return nil
 }

@@ -36,7 +36,7 @@ If the import is interrupted, run the command again to resume.`,
   raftmq cluster restore /backup/from-rocketmq --config /etc/raftmq/raftmq.yaml`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o.Store = args[0]
+			o.Store, o.ErrOut = args[0], cmd.ErrOrStderr()
 			if ignoreTimers {
 				o.Ignore = append(o.Ignore, lossTimers)
 			}

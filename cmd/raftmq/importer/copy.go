@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
@@ -25,7 +26,8 @@ func copyLog(ctx context.Context, src *source, log *logContent, dir string, out 
 	if err != nil {
 		return nil, err
 	}
-	p := &progress{out: out, log: log, reported: time.Now()}
+	p := &progress{out: out, log: log, reported: time.Now(), bar: src.newBar("copying")}
+	defer p.bar.Erase()
 	var files []backup.File
 	for _, seg := range src.Segments {
 		if seg.From >= log.copied {
@@ -37,6 +39,7 @@ func copyLog(ctx context.Context, src *source, log *logContent, dir string, out 
 			Length: min(src.SegmentSize, log.copied-seg.From),
 		}
 		c := segmentCopy{ctx: ctx, from: seg.File(), to: filepath.Join(dir, f.Name), length: f.Length}
+		c.counter = backup.Counter{Done: seg.From - log.min, Total: log.end - log.min, Progress: p.bar.Set}
 		for len(hidden) > 0 && hidden[0].at < seg.From+f.Length {
 			c.hidden = append(c.hidden, hiddenRecord{hidden[0].at - seg.From, hidden[0].sysFlag})
 			hidden = hidden[1:]
@@ -64,10 +67,12 @@ type progress struct {
 	out      io.Writer
 	log      *logContent
 	reported time.Time
+	bar      *result.Bar
 }
 
 func (p *progress) reached(phyOffset int64) {
-	if time.Since(p.reported) > 5*time.Second {
+	p.bar.Set(phyOffset-p.log.min, p.log.end-p.log.min)
+	if p.bar == nil && time.Since(p.reported) > 5*time.Second {
 		p.reported = time.Now()
 		fmt.Fprintf(p.out, "copied %s of %s\n", remoting.FormatBytes(phyOffset-p.log.min),
 			remoting.FormatBytes(p.log.end-p.log.min))
@@ -105,6 +110,7 @@ type segmentCopy struct {
 	from, to string
 	length   int64
 	hidden   []hiddenRecord // by offset in the file
+	counter  backup.Counter // at the beginning of the file
 }
 
 func (c *segmentCopy) run() (sum uint32, err error) {
@@ -138,7 +144,8 @@ func (c *segmentCopy) pass(w io.Writer) (uint32, error) {
 	}
 	defer file.Close()
 	sum := crc32.New(castagnoli)
-	w = io.MultiWriter(w, sum)
+	counter := c.counter
+	w = io.MultiWriter(w, sum, &counter)
 	at, buf, hidden := int64(0), make([]byte, 1<<20), c.hidden
 	for at < c.length {
 		if err := c.ctx.Err(); err != nil {

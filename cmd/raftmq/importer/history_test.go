@@ -211,7 +211,7 @@ func TestImportChecksItsCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	flip(t, filepath.Join(dir, backup.SegmentName(goldenSegment)), 5000)
-	err = checkCopy(t.Context(), dir, goldenSegment, p.log)
+	err = checkCopy(t.Context(), dir, goldenSegment, p.log, nil)
 	if err == nil || !strings.Contains(err.Error(), "Orders/0") {
 		t.Errorf("a changed message: %v", err)
 	}

@@ -44,6 +44,8 @@ type Options struct {
 	Version string
 	// CheckSetting says why a node would refuse a value of one of its settings. It is required.
 	CheckSetting func(name, value string) error
+	// ErrOut gets progress bars if it is a terminal.
+	ErrOut io.Writer
 }
 
 // The position of the imported log in the new cluster's Raft log: before everything.
@@ -100,6 +102,7 @@ func newPlan(ctx context.Context, o *Options, r *report, out io.Writer) (*plan, 
 	if err != nil {
 		return nil, err
 	}
+	src.errOut = o.ErrOut
 	src.conf.check(r)
 	from, err := readConfig(src, r)
 	if err != nil {
@@ -146,7 +149,7 @@ func (p *plan) write(ctx context.Context, dir string, m *backup.Manifest, out io
 	}
 	if err == nil {
 		m.LogEnd = p.log.end
-		err = checkCopy(ctx, dir, m.SegmentSize, p.log)
+		err = checkCopy(ctx, dir, m.SegmentSize, p.log, p.src.newBar("checking"))
 	}
 	if err != nil {
 		return fmt.Errorf("%w\nthe import is not complete; run the command again to resume", err)

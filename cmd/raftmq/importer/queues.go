@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
@@ -115,7 +116,8 @@ func bothEnds(k queueKey, inLog, inFile int64) string {
 const lightPrefix = "%LMQ%"
 
 // checkCopy reads the log of the backup, and compares the end of each queue in it with the source's.
-func checkCopy(ctx context.Context, dir string, segmentSize int64, log *logContent) error {
+func checkCopy(ctx context.Context, dir string, segmentSize int64, log *logContent, bar *result.Bar) error {
+	defer bar.Erase()
 	written, err := openCopy(dir, segmentSize)
 	if err != nil {
 		return err
@@ -126,6 +128,7 @@ func checkCopy(ctx context.Context, dir string, segmentSize int64, log *logConte
 			next[k] = r.QueueOffset + 1
 			count[k]++
 		}
+		bar.Set(r.PhyOffset-log.min, log.end-log.min)
 		return ctx.Err()
 	}, nil)
 	if err != nil {

@@ -88,7 +88,10 @@ func scan(ctx context.Context, src *source, tables *rocketTables, r *report) (*l
 
 func (log *logContent) scanSegments(ctx context.Context, src *source, r *report) error {
 	var damage *inspect.Finding
+	bar := src.newBar("reading")
+	defer bar.Erase()
 	err := src.Records(inspect.RecordFilter{}, func(rec *inspect.Record) error {
+		bar.Set(rec.PhyOffset-log.min, int64(len(src.Segments))*src.SegmentSize)
 		if rec.Damage != "" {
 			return ctx.Err() // the log ends here, or a whole record follows
 		}
@@ -140,10 +143,18 @@ func (log *logContent) scanDLedger(ctx context.Context, src *source, r *report) 
 	before := log.messages
 	start := (log.end + src.SegmentSize - 1) / src.SegmentSize * src.SegmentSize
 	plainEnd := log.end
+	bar, size := src.newBar("reading"), int64(0)
+	defer bar.Erase()
+	for _, path := range src.dledger.files {
+		if info, err := os.Stat(path); err == nil { // the walk reports an error
+			size += info.Size()
+		}
+	}
 	torn, err := src.dledger.walk(ctx, dledgerWalk{
 		segmentSize: src.SegmentSize,
 		at:          start,
 		visit: func(rec record.View, was int64) error {
+			bar.Set(was-src.dledger.from, size)
 			m := rec.Message()
 			return log.add(&m, len(rec), was)
 		},

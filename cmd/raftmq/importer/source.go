@@ -3,11 +3,14 @@ package importer
 import (
 	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
+	"raftmq/transport/remoting"
 )
 
 // defaultSegment is RocketMQ's and raftmq's mappedFileSizeCommitLog.
@@ -16,6 +19,7 @@ const defaultSegment = 1 << 30
 // source is the broker's files. Its log is the segments, followed by DLedger's log if the broker was changed to that.
 // Either may be missing.
 type source struct {
+	errOut io.Writer
 	*inspect.Store
 	conf    brokerConf
 	logDirs []string
@@ -120,4 +124,9 @@ func (src *source) rocksDBQueues() bool {
 		return src.conf.rocksDBQueues
 	}
 	return src.has("consumequeue/CURRENT") || src.has("consumequeue_r/CURRENT")
+}
+
+// newBar returns the progress bar of one pass over the log.
+func (src *source) newBar(title string) *result.Bar {
+	return result.NewBar(src.errOut, title, remoting.FormatBytes)
 }

@@ -26,6 +26,7 @@ type Bar struct {
 	unit  func(int64) string
 
 	drawn        time.Time // zero while the line is empty
+	inLine       bool      // other output has begun a line
 	older, newer sample
 }
 
@@ -47,15 +48,15 @@ func Number(n int64) string { return fmt.Sprint(n) }
 
 // Set shows how much is done.
 func (b *Bar) Set(done, total int64) {
-	if now := time.Now(); b.due(now) && total > 0 {
-		b.draw(now, b.line(now, done, total))
+	if b.due() && total > 0 {
+		b.draw(b.line(time.Now(), done, total))
 	}
 }
 
 // Wait shows a step of which the time that is left is known.
 func (b *Bar) Wait(left, total time.Duration) {
-	if now := time.Now(); b.due(now) && total > 0 {
-		b.draw(now, b.head(int64(total-left), int64(total))+", "+timeLeft(left))
+	if b.due() && total > 0 {
+		b.draw(b.head(int64(total-left), int64(total)) + ", " + timeLeft(left))
 	}
 }
 
@@ -67,11 +68,31 @@ func (b *Bar) Erase() {
 	}
 }
 
-func (b *Bar) due(now time.Time) bool { return b != nil && now.Sub(b.drawn) >= redrawEvery }
+// Above returns a writer to w that erases the bar first, for output while the bar is shown.
+func (b *Bar) Above(w io.Writer) io.Writer {
+	if b == nil || !IsTerminal(w) {
+		return w
+	}
+	return above{b, w}
+}
 
-func (b *Bar) draw(now time.Time, line string) {
+type above struct {
+	bar *Bar
+	w   io.Writer
+}
+
+func (a above) Write(p []byte) (int, error) {
+	if a.bar.Erase(); len(p) > 0 {
+		a.bar.inLine = p[len(p)-1] != '\n'
+	}
+	return a.w.Write(p)
+}
+
+func (b *Bar) due() bool { return b != nil && !b.inLine && time.Since(b.drawn) >= redrawEvery }
+
+func (b *Bar) draw(line string) {
 	fmt.Fprint(b.out, eraseLine+noWrap+line+wrap)
-	b.drawn = now
+	b.drawn = time.Now()
 }
 
 func (b *Bar) head(done, total int64) string {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 
@@ -16,6 +17,8 @@ import (
 
 // storeFlags are common to the commands that read a store folder.
 type storeFlags struct {
+	bar *result.Bar // shows the progress instead of lines, if it is set
+
 	commitLog     []string
 	segmentSize   int64
 	queueFileSize int64
@@ -56,7 +59,9 @@ func (f *storeFlags) open(cmd *cobra.Command, dir, doing string) (*inspect.Store
 	if !f.quiet {
 		p := progress{out: cmd.ErrOrStderr(), doing: doing, begun: time.Now()}
 		p.reported = p.begun
-		o.Progress = p.report
+		if o.Progress = p.report; f.bar != nil {
+			o.Progress = f.bar.Set
+		}
 	}
 	s, err := inspect.Open(dir, o)
 	if err != nil || f.quiet {

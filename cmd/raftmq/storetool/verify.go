@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
+	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -42,11 +44,13 @@ The exit status is 0 without damage, 1 with damage, and 2 if the folder could no
 			if flags.delayLevels, err = parseDelayLevels(levels); err != nil {
 				return unreadable(err)
 			}
+			flags.bar = result.NewBar(cmd.ErrOrStderr(), "verifying", remoting.FormatBytes)
+			defer flags.bar.Erase()
 			s, err := flags.open(cmd, args[0], "verify")
 			if err != nil {
 				return unreadable(err)
 			}
-			return verifyStore(cmd.OutOrStdout(), s, flags.asJSON, strict)
+			return verifyStore(flags.bar.Above(cmd.OutOrStdout()), s, flags.asJSON, strict)
 		},
 	}
 	flags.register(cmd)

@@ -18,9 +18,23 @@ const routesLate = 4 * time.Second
 // named its standby port if any are connected there. Clients that still send to it then ask after a
 // failure only, and follow at once.
 func Drained(s remoting.DrainStatus, routes time.Duration) bool {
-	enough := (routes + routesLate).Milliseconds()
-	return !s.Leading && (s.LedMillis < 0 || s.LedMillis >= enough) &&
-		(s.StandbyClients == 0 || s.DrainingMillis >= enough)
+	left, _ := DrainTime(s, routes)
+	return left == 0
+}
+
+// DrainTime returns how long it takes until a node is drained, and how long it takes at most.
+func DrainTime(s remoting.DrainStatus, routes time.Duration) (left, whole time.Duration) {
+	whole = (routes + routesLate).Truncate(time.Millisecond)
+	if s.Leading {
+		return max(whole, time.Millisecond), whole
+	}
+	if s.LedMillis >= 0 {
+		left = max(left, whole-time.Duration(s.LedMillis)*time.Millisecond)
+	}
+	if s.StandbyClients > 0 {
+		left = max(left, whole-time.Duration(s.DrainingMillis)*time.Millisecond)
+	}
+	return left, whole
 }
 
 // DescribeDrain says why clients may still need a node.
