@@ -51,6 +51,9 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 	inContext(s.args("context add production --use")...).ends(0)
 	inContext("topic", "delete", "orders").shows("holds 10", "in context production ("+s.address).answer("\n").ends(1)
 
+	inContext("context", "add", "two", "-n", s.address+";"+s.address).ends(0)
+	inContext("node", "drain", "--context", "two").shows("acts on one node").ends(1)
+
 	// What arrives during the question is not skipped, and standard output holds only the JSON.
 	term := s.terminal(reset + "--to last --json").answer("perhaps\n").shows("Answer y or n.")
 	s.run("late\n", "produce --topic orders")

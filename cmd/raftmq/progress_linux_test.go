@@ -44,3 +44,18 @@ func TestLongCommandsShowProgress(t *testing.T) {
 		t.Errorf("%s on a terminal, and without one:\n%s%s%v", got, out, errOut, err)
 	}
 }
+
+func TestDrainShowsTheTimeLeft(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, [3]string{t.TempDir(), t.TempDir(), t.TempDir()}, "--raft-heartbeat-timeout", "2400ms",
+		"--raft-election-timeout", "2400ms")
+	mustRunRaftmq(t, "", "cluster", "wait", "--timeout", "60s", c.nameServers())
+	leader := mustRunRaftmq(t, "", "cluster", "leader", c.nameServers())
+	for i := range c.servers {
+		if strings.Contains(leader, c.addr(i)) {
+			onTerminal(t, "node", "drain", "--clients-ask-every", "10m", "-n", c.addr(i)).shows("draining [", "s left")
+			return
+		}
+	}
+	t.Errorf("the leader is %s", leader)
+}

@@ -195,7 +195,7 @@ func newContextShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show [NAME]",
 		Short:   "Show a context, without its secret key",
-		Long:    "Shows a context. Without a name, it shows the one that RAFTMQ_CONTEXT names, or else the current one.",
+		Long:    "Shows a context: by default the one that RAFTMQ_CONTEXT names, or else the current one.",
 		Example: "  raftmq context show production",
 		Args:    cobra.MaximumNArgs(1),
 	}

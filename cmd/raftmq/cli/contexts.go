@@ -176,6 +176,10 @@ func (f *Flags) useContext(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if f.OneNode && !flags.Changed("name-servers") && len(setting.SplitList(c.NameServers)) > 1 {
+		return fmt.Errorf("%s acts on one node, and context %s has several (%s): give --context %[2]s --name-servers "+
+			"with the node's address", cmd.CommandPath(), f.context, c.NameServers)
+	}
 	if !flags.Changed("credentials") {
 		f.credentials.saved.AccessKey, f.credentials.saved.SecretKey = c.AccessKey, c.SecretKey
 	}

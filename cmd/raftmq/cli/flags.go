@@ -18,6 +18,8 @@ const defaultNameServer = "127.0.0.1:9876"
 type Flags struct {
 	NameServers string
 	Timeout     time.Duration
+	// OneNode: the command acts on the node at the first address, so a context must not choose among several.
+	OneNode     bool
 	tls         TLS
 	credentials Credentials
 	context     string // the name of the saved context that is used, or ""

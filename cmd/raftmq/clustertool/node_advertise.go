@@ -15,7 +15,7 @@ import (
 )
 
 func newNodeAdvertiseCommand() *cobra.Command {
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	cmd, flags := cli.NodeCommand(&cobra.Command{
 		Use:   "advertise HOST:PORT",
 		Short: "Change the external address of a running node",
 		Long: `Tells the node at the first address under which address clients reach its external port
@@ -34,5 +34,6 @@ a restart the node uses --external-advertise again.`,
 		_, err := fmt.Fprintf(out, "external clients now reach %s at %s\n", now.NodeID, now.Address)
 		return err
 	})
+	flags.OneNode = true
 	return cmd
 }

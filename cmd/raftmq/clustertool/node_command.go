@@ -44,6 +44,7 @@ instead: it then stays a member. A node that has left starts again only with an 
 		_, err = fmt.Fprintf(out, "%s has left the cluster and is stopping\n", status.NodeID)
 		return err
 	})
+	flags.OneNode = true
 	flags.ConfirmFirst(leave, func(ctx context.Context, _ *admin.Admin, _ []string) (cli.Question, error) {
 		addrs, _ := flags.Addresses() // they have been checked
 		status, err := survey.Fetch(ctx, addrs[0])
@@ -60,7 +61,7 @@ func newNodeDrainCommand() *cobra.Command {
 	var cancelIt, detach, force bool
 	var routes time.Duration
 	var cmd *cobra.Command
-	cmd, _ = cli.NodeCommand(&cobra.Command{
+	cmd, flags := cli.NodeCommand(&cobra.Command{
 		Use:   "drain",
 		Short: "Prepare a node to stop without failed sends",
 		Long: `Asks the node at the first address to transfer leadership, if it is the leader, and waits until it
@@ -98,6 +99,7 @@ The node stays a member, and keeps draining until it stops or you run the comman
 		_, err := fmt.Fprintf(out, "%s is drained: %s\n", s.NodeID, survey.DescribeDrain(s))
 		return err
 	})
+	flags.OneNode = true
 	cmd.Flags().BoolVar(&cancelIt, "cancel", false, "stop draining and return the node to normal service")
 	cmd.Flags().BoolVar(&force, "force", false, "drain even if the cluster has no majority without the node")
 	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait for the clients")
