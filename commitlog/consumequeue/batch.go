@@ -78,14 +78,10 @@ func (b *Batch) Write() error {
 		b.written = true
 		b.sort()
 	}
+	hold := b.set.holding.bytes.Load() > 0 || b.closedQueues() > maxOpenedInBatch
 	for ; b.done < len(b.runs); b.done++ {
 		r := &b.runs[b.done]
-		if r.queue.files.Load() == nil && b.set.pool.full() {
-			if err := b.set.Flush(); err != nil {
-				return err
-			}
-		}
-		n, err := r.queue.write(b.set, b.unitsOf(r), r.first)
+		n, err := r.queue.write(b.set, b.unitsOf(r), r.first, hold)
 		if err != nil {
 			return err
 		}
@@ -93,6 +89,16 @@ func (b *Batch) Write() error {
 		b.set.total.Add(n)
 	}
 	return nil
+}
+
+// closedQueues counts the queues of the batch whose files are not open.
+func (b *Batch) closedQueues() (n int) {
+	for i := range b.runs {
+		if b.runs[i].queue.files.Load() == nil {
+			n++
+		}
+	}
+	return n
 }
 
 // sort puts the units into the order of their queues.

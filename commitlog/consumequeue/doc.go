@@ -18,6 +18,7 @@
 //     and their physical offsets increase.
 //   - Point: all units of records that begin below Point.PhyOffset are durable. Open keeps only
 //     these; units after them are zeroed.
+//   - Held units: the newest units of a closed queue may be in memory only, until the next Flush (held.go).
 //   - Table: the extents of all queues in one file, so that a start need not read the queue files.
 //     table.go describes when it is valid.
 //   - Views-Are-Counted: units are read through counted views only.

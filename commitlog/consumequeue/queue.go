@@ -39,6 +39,10 @@ type Queue struct {
 
 	meter meter
 
+	// writing is held while units are added, and while the held ones are written. It is taken before rw.
+	writing sync.Mutex
+	held    atomic.Pointer[heldUnits] // nil: all units are in the files
+
 	// The rest belongs to Batch's goroutine.
 	name []byte // topic, for callbacks
 	slot int    // place in the running batch, -1 when it has no unit there
@@ -72,11 +76,15 @@ func (q *Queue) Max() int64 { return q.max.Load() }
 // View is a counted run of units. Units may be used until Release.
 type View struct {
 	Units Units
-	held  mappedfile.View
+	file  mappedfile.View // empty for units in memory
 }
 
 // Release gives the view back, once.
-func (v *View) Release() { v.held.Release() }
+func (v *View) Release() {
+	if v.file.Bytes != nil {
+		v.file.Release()
+	}
+}
 
 // View returns the units from offset n on, at most max of them and at least one, as far as
 // they are in one file. ErrRange when n is not in [Min, Max).
@@ -87,12 +95,17 @@ func (q *Queue) View(n int64, max int) (View, error) {
 	}
 	// Not beyond max: units that a batch is still writing must not be read.
 	count := min(hi-n, int64(max))
+	if h := q.held.Load(); h != nil && n < h.first {
+		count = min(count, h.first-n)
+	} else if h != nil && n < h.end() {
+		return View{Units: h.units[(n-h.first)*UnitSize : (min(n+count, h.end())-h.first)*UnitSize]}, nil
+	}
 	for {
 		files, err := q.pool.get(q)
 		if err != nil {
 			return View{}, err
 		}
-		held, err := files.View(n*UnitSize, int(count)*UnitSize)
+		file, err := files.View(n*UnitSize, int(count)*UnitSize)
 		if errors.Is(err, mappedfile.ErrClosed) {
 			continue // by the pool, just now; or for good, which get will say
 		}
@@ -103,8 +116,8 @@ func (q *Queue) View(n int64, max int) (View, error) {
 		if err != nil {
 			return View{}, fmt.Errorf("consumequeue %s/%d: %w", q.topic, q.id, err)
 		}
-		b := held.Bytes
-		return View{Units: Units(b[:len(b)-len(b)%UnitSize]), held: held}, nil
+		b := file.Bytes
+		return View{Units: Units(b[:len(b)-len(b)%UnitSize]), file: file}, nil
 	}
 }
 
@@ -227,31 +240,22 @@ func (q *Queue) removeObsolete() (int, error) {
 	}
 }
 
-// write stores the units of offsets [first, first+len(units)) and makes them readable. It
-// returns by how much Max grew. On a full disk it may be called again.
-func (q *Queue) write(s *Set, units Units, first int64) (grew int64, err error) {
-	q.rw.RLock()
-	defer q.rw.RUnlock()
-	// Before the files are looked up: the pool leaves a dirty queue's alone.
+// write stores the units of offsets [first, first+len(units)) and makes them readable; with hold it may keep them in
+// memory. It returns by how much Max grew. On a full disk it may be called again.
+func (q *Queue) write(s *Set, units Units, first int64, hold bool) (grew int64, err error) {
+	q.writing.Lock()
+	defer q.writing.Unlock()
 	made := q.max.Load() == 0
-	s.touch(q)
-	files, err := q.pool.get(q)
-	if err != nil {
-		return 0, err
-	}
-	if made {
-		s.noteMade(q) // the folder is there now: a flush may sync its parent
-	}
-	// And after it: a flush that ran meanwhile has not included these units, and has removed the
-	// mark.
-	defer s.touch(q)
-	if made && first > 0 {
-		if err := q.fill(files, first); err != nil {
+	if !hold || !q.holdLocked(s, units, first) {
+		if err := s.makeRoom(q); err != nil {
 			return 0, err
 		}
-	}
-	if err := files.WriteAt(units, first*UnitSize); err != nil {
-		return 0, fmt.Errorf("consumequeue %s/%d: %w", q.topic, q.id, err)
+		if err := q.writeHeldLocked(s); err != nil {
+			return 0, err
+		}
+		if err := q.writeFiles(s, units, first, made); err != nil {
+			return 0, err
+		}
 	}
 	if made {
 		q.min.Store(first)
@@ -269,6 +273,33 @@ func (q *Queue) write(s *Set, units Units, first int64) (grew int64, err error) 
 	q.meter.wrote(units, first, made)
 	q.max.Store(end)
 	return end - old, nil
+}
+
+// writeFiles writes units to the files, which a fresh queue does not have yet. q.writing is held.
+func (q *Queue) writeFiles(s *Set, units Units, first int64, fresh bool) error {
+	q.rw.RLock()
+	defer q.rw.RUnlock()
+	// Before the files are looked up: the pool leaves a dirty queue's alone.
+	s.touch(q)
+	files, err := q.pool.get(q)
+	if err != nil {
+		return err
+	}
+	if fresh {
+		s.noteMade(q) // the folder is there now: a flush may sync its parent
+	}
+	// And after it: a flush that ran meanwhile has not included these units, and has removed the
+	// mark.
+	defer s.touch(q)
+	if fresh && first > 0 {
+		if err := q.fill(files, first); err != nil {
+			return err
+		}
+	}
+	if err := files.WriteAt(units, first*UnitSize); err != nil {
+		return fmt.Errorf("consumequeue %s/%d: %w", q.topic, q.id, err)
+	}
+	return nil
 }
 
 // fill puts filler units before first, from the start of its file on: so a reader of the files, in

@@ -17,8 +17,8 @@ import (
 func (s *Set) Repair(q *Queue) (lost int64, repaired bool, err error) {
 	q.rw.Lock()
 	defer q.rw.Unlock()
-	end := q.max.Load()
-	lost = end
+	end, _ := q.inFiles()
+	lost = q.max.Load()
 	if end == 0 || s.closed.Load() {
 		return lost, false, nil
 	}

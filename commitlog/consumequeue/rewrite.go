@@ -11,6 +11,11 @@ import (
 // is the unit that Batch wrote there once: it follows from the log. It is durable with the next
 // Flush. ErrRange when there is no such unit.
 func (s *Set) Rewrite(q *Queue, n int64, u Unit) error {
+	if h := q.held.Load(); h != nil && n >= h.first {
+		if err := q.writeHeld(s); err != nil {
+			return err
+		}
+	}
 	q.rw.RLock()
 	defer q.rw.RUnlock()
 	if lo, hi := q.min.Load(), q.max.Load(); n < lo || n >= hi {

@@ -61,6 +61,7 @@ type Set struct {
 
 	raising atomic.Int64 // what RaiseMin is, or was last, called with
 
+	holding holding
 	flushMu sync.Mutex // held through a flush
 	dirty   struct {
 		sync.Mutex
@@ -286,6 +287,24 @@ func (s *Set) noteMade(q *Queue) {
 
 // Flush makes everything durable that was written before the call.
 func (s *Set) Flush() error {
+	s.holding.writeMu.Lock()
+	defer s.holding.writeMu.Unlock()
+	if err := s.writeHeld(); err != nil {
+		return err
+	}
+	return s.flushFiles()
+}
+
+// makeRoom flushes if q's files are to be opened and too many others cannot be closed.
+func (s *Set) makeRoom(q *Queue) error {
+	if q.files.Load() == nil && s.pool.full() {
+		return s.flushFiles()
+	}
+	return nil
+}
+
+// flushFiles makes durable what is in the files.
+func (s *Set) flushFiles() error {
 	s.flushMu.Lock()
 	defer s.flushMu.Unlock()
 	if s.closed.Load() {
@@ -360,6 +379,10 @@ func syncDir(dir string) error {
 // Clear closes and removes all queues. No Batch may be in use; make a new one after it.
 // Readers of the old queues get errors.
 func (s *Set) Clear() error {
+	s.holding.writeMu.Lock()
+	defer s.holding.writeMu.Unlock()
+	s.holding.take()
+	s.holding.bytes.Store(0)
 	s.flushMu.Lock()
 	defer s.flushMu.Unlock()
 	s.mu.Lock()

@@ -66,8 +66,8 @@ func identify(dir string) (id tableID, err error) {
 	return id, nil
 }
 
-// WriteTable replaces the table at path with one for T = phyOffset, up to which dispatch must have come. It syncs
-// nothing. It returns the table's size.
+// WriteTable replaces the table at path with one for T = phyOffset, up to which dispatch must have come, or for
+// an earlier T if units before it are held in memory. It syncs nothing. It returns the table's size.
 func (s *Set) WriteTable(path string, phyOffset int64) (size int, err error) {
 	id, err := identify(s.opts.Dir)
 	if err != nil {
@@ -89,23 +89,28 @@ func (s *Set) appendTable(b []byte, id tableID, phyOffset int64) []byte {
 	b = append(b, id.boot[:]...)
 	b = binary.BigEndian.AppendUint64(b, id.device)
 	b = binary.BigEndian.AppendUint64(b, id.ino)
-	b = binary.BigEndian.AppendUint64(b, uint64(phyOffset))
 	b = append(b, make([]byte, tableHead-len(b))...) // filled in below
 	queues := uint64(0)
 	s.Range(func(q *Queue) bool {
 		// In this order, as RaiseMin and Batch change them beside this: the lower bounds first.
 		from, begin := q.from.Load(), q.begin.Load()
 		low := q.min.Load()
+		end, heldFrom := q.inFiles()
+		phyOffset = min(phyOffset, heldFrom) // dispatch must bring held units again
+		if end == 0 {
+			return true
+		}
 		b = binary.AppendUvarint(b, uint64(len(q.topic)))
 		b = append(b, q.topic...)
 		b = binary.AppendUvarint(b, uint64(q.id))
 		b = binary.AppendUvarint(b, uint64(begin))
 		b = binary.AppendUvarint(b, uint64(low-begin))
-		b = binary.AppendUvarint(b, uint64(q.max.Load()-low))
+		b = binary.AppendUvarint(b, uint64(max(end-low, 0)))
 		b = binary.AppendUvarint(b, uint64(from))
 		queues++
 		return true
 	})
+	binary.BigEndian.PutUint64(b[40:], uint64(phyOffset))
 	// After the queues: all that is raised by then is finished by the next opening.
 	binary.BigEndian.PutUint64(b[48:], uint64(s.raising.Load()))
 	binary.BigEndian.PutUint64(b[56:], queues)
@@ -237,6 +242,18 @@ func (s *Set) checkFolders() error {
 		return fmt.Errorf("%w: %w", errTable, err)
 	}
 	return nil
+}
+
+// HasFolders reports whether dir has the folders of at least n queues. It reads no more names than it must.
+func HasFolders(dir string, n int) bool {
+	topics, _ := names(dir) // Open reports what cannot be read
+	for _, topic := range topics {
+		ids, _ := names(filepath.Join(dir, topic))
+		if n -= len(ids); n <= 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // names lists a folder of perhaps many thousand entries: in no order, and without a look at them.

@@ -225,7 +225,8 @@ func (s *Store) openQueues() (from int64, err error) {
 // openTable opens the queues as of their table, nil when there is no valid one.
 func (s *Store) openTable(c consumequeue.Config, low, end int64) (queues *consumequeue.Set, from int64) {
 	p := &s.points
-	if p.written.Queues < int64(s.cfg.TableQueues) {
+	// The point does not count queues that were created after it.
+	if p.written.Queues < int64(s.cfg.TableQueues) && !consumequeue.HasFolders(c.Dir, s.cfg.TableQueues) {
 		return nil, 0
 	}
 	_, killed := s.folder.killed()

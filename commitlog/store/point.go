@@ -160,7 +160,7 @@ func (s *Store) flushAll() error {
 	// The flush certainly includes only what dispatch had reached before it.
 	latest, written := p.state()
 	mark := s.index.mark()
-	if err := s.queues.Flush(); err != nil {
+	if err := s.flushQueues(); err != nil {
 		return err
 	}
 	// Dispatch only sees what is published, so this covers latest.

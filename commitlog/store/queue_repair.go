@@ -47,6 +47,19 @@ func (s *Store) repairQueue(q *consumequeue.Queue, err error) bool {
 	return true
 }
 
+// flushQueues flushes the queues, and recreates lost files of those that held units in memory.
+func (s *Store) flushQueues() error {
+	tries := map[*consumequeue.Queue]int{}
+	for {
+		err := s.queues.Flush()
+		var failed *consumequeue.WriteError
+		if !errors.As(err, &failed) || tries[failed.Queue] == repairTries || !s.repairQueue(failed.Queue, err) {
+			return err
+		}
+		tries[failed.Queue]++
+	}
+}
+
 // checkPause is the pause between two steps of checkFiles after a start.
 const checkPause = 5 * time.Millisecond
 

@@ -356,6 +356,36 @@ func TestRestartWithManyQueues(t *testing.T) {
 	}
 }
 
+// TestKillAfterABurstIntoNewQueues: the nodes are killed before they have created the queues' files.
+func TestKillAfterABurstIntoNewQueues(t *testing.T) {
+	nightly(t)
+	const perTopic = 64
+	topics := 50
+	if extended() {
+		topics = 2500
+	}
+	c := startCluster(t, cluster.Config{})
+	name := func(i int) string { return fmt.Sprintf("burst-%04d", i) }
+	lc := dial(t, leaderOf(t, c).Addrs.Client)
+	flood(t, lc, topics, 512, func(i int) *remoting.Command { return topicRequest(name(i), perTopic) })
+	flood(t, lc, topics*perTopic, 1024, func(i int) *remoting.Command {
+		return sendRequest(name(i/perTopic), i%perTopic, "x", "")
+	})
+	for _, pause := range []time.Duration{0, 8 * time.Second} { // the second kill comes while files are created
+		time.Sleep(pause)
+		t.Logf("%d queues: all nodes served %.1f s after SIGKILL", topics*perTopic, killAndStartAll(t, c).Seconds())
+		for _, n := range c.Nodes() {
+			nc := dial(t, n.Addrs.Client)
+			for range 200 {
+				pull := pullRequest(name(rand.IntN(topics)), rand.IntN(perTopic), 0, time.Second)
+				eventually(t, time.Minute, "the message can be read", func() bool {
+					return invoke(t, nc, pull).Code == remoting.ResponseSuccess
+				})
+			}
+		}
+	}
+}
+
 func topicRequest(name string, queues int) *remoting.Command {
 	return request(remoting.RequestUpdateAndCreateTopic, nil, "topic", name, "defaultTopic", "TBW102",
 		"readQueueNums", strconv.Itoa(queues), "writeQueueNums", strconv.Itoa(queues), "perm", "6",
