@@ -150,17 +150,19 @@ func (q *QueryRequest) wants(b []byte) (ok bool, err error) {
 func (x *index) wait(ctx context.Context, end int64) error {
 	for {
 		turned := x.turn.next()
-		d := x.dispatcher.Load()
-		if d == nil {
+		var behind error
+		switch d := x.dispatcher.Load(); {
+		case d == nil && x.s.replacing.Load():
 			return fmt.Errorf("%w: the log is being replaced", ErrIndexBehind)
-		}
-		to := d.To()
-		if to >= end {
+		case d == nil: // a repair starts the next dispatcher soon
+			behind = fmt.Errorf("%w: it is being repaired", ErrIndexBehind)
+		case d.To() >= end:
 			return nil
-		}
-		behind := fmt.Errorf("%w: at physical offset %d of %d", ErrIndexBehind, to, end)
-		if end-to > queryPatience {
-			return behind
+		default:
+			behind = fmt.Errorf("%w: at physical offset %d of %d", ErrIndexBehind, d.To(), end)
+			if end-d.To() > queryPatience {
+				return behind
+			}
 		}
 		select {
 		case <-turned:
