@@ -1,5 +1,5 @@
 // Command peers measures RaftMQ and systems that do the same work, by turns on this machine:
-// hashicorp/raft alone, and NATS JetStream with three replicas, with an fsync for each write and as
+// the floor of a durable quorum write, hashicorp/raft alone, and NATS JetStream with three replicas, with an fsync for each write and as
 // it is configured by default. Each runs three nodes on loopback and sends messages to them. It also compares
 // RaftMQ with another build of it, with other settings, and with a RocketMQ cluster that is running.
 package main
@@ -25,8 +25,9 @@ import (
 
 type load struct {
 	connections, inFlight, size int
-	rate                        int  // messages a second, 0: as fast as answers come
-	stock                       bool // Apache's Go client sends, not raftmq bench
+	rate                        int         // messages a second, 0: as fast as answers come
+	stock                       bool        // Apache's Go client sends, not raftmq bench
+	java                        *javaClient // if not nil, it sends
 	duration                    time.Duration
 }
 
@@ -46,12 +47,16 @@ var systems = map[string]system{
 	"raftmq-signed":    raftmq{tls: true, signed: true, checked: true}.run,
 	"raftmq-unchecked": raftmq{tls: true, signed: true}.run,
 	"raftmq-tls":       raftmq{tls: true}.run,
+	"floor":            runFloor,
 	"raft":             runRaft,
 	"jetstream-fsync":  jetStream("always").run,
 	"jetstream":        jetStream("2m").run,
 }
 
 func main() {
+	if len(os.Args) == 5 && os.Args[1] == floorCommand {
+		floorNode(must(strconv.Atoi(os.Args[2])), os.Args[3], must(strconv.Atoi(os.Args[4])))
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := measure(ctx); err != nil && !errors.Is(err, pflag.ErrHelp) {
@@ -74,6 +79,7 @@ func measure(ctx context.Context) error {
 	flags.IntVar(&l.size, "size", 1024, "bytes of a message; raft always has 1024")
 	flags.IntVar(&l.rate, "rate", 0, "messages per second, on schedule; for RaftMQ and RocketMQ only")
 	flags.BoolVar(&l.stock, "stock", false, "send with Apache's Go client; not with --rate or TLS")
+	java := flags.Bool("java", false, "send with Apache's Java client "+javaVersion+"; not with --rate or TLS")
 	flags.DurationVar(&l.duration, "duration", 8*time.Second, "how long each turn sends")
 	if err := flags.Parse(os.Args[1:]); err != nil {
 		return err
@@ -89,9 +95,21 @@ func measure(ctx context.Context) error {
 	if *rocketmq != "" {
 		systems["rocketmq"], *only = rocketMQ(*rocketmq).run, append(*only, "rocketmq")
 	}
+	if *java {
+		var err error
+		if l.java, err = startJava(ctx); err != nil {
+			return err
+		}
+		defer l.java.close()
+	}
+	return compare(ctx, *only, *turns, l)
+}
+
+// compare measures the systems by turns and prints the table.
+func compare(ctx context.Context, names []string, turns int, l load) error {
 	rates, cpu, p99 := map[string][]float64{}, map[string][]float64{}, map[string][]float64{}
-	order := slices.Clone(*only)
-	for turn := range *turns {
+	order := slices.Clone(names)
+	for turn := range turns {
 		slices.Reverse(order) // so that no system always follows the same one
 		for _, name := range order {
 			r, err := inFolder(ctx, systems[name], l)
@@ -107,8 +125,8 @@ func measure(ctx context.Context) error {
 	const row = "%-16s %18s %18s %18s\n"
 	fmt.Println("medians; in parentheses the first row's figure divided by this one, turn by turn")
 	fmt.Printf(row, "", "messages/s", "CPU µs/message", "p99 ms")
-	for _, name := range *only {
-		first := (*only)[0]
+	for _, name := range names {
+		first := names[0]
 		fmt.Printf(row, name, cell(rates[first], rates[name]), cell(cpu[first], cpu[name]), cell(p99[first], p99[name]))
 	}
 	return nil

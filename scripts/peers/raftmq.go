@@ -64,7 +64,9 @@ func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err er
 		err = errors.Join(err, <-consumers)
 	}
 	after, cpuErr := nodesCPU(dir)
-	res.cpuMicros = float64((after - before).Microseconds()) / (res.rate * l.duration.Seconds())
+	if l.java == nil { // its warm-up would count too
+		res.cpuMicros = float64((after - before).Microseconds()) / (res.rate * l.duration.Seconds())
+	}
 	return res, errors.Join(err, cpuErr)
 }
 
@@ -98,6 +100,9 @@ func (r rocketMQ) run(ctx context.Context, _ string, l load) (result, error) {
 
 // produce sends with the client that the load names.
 func produce(ctx context.Context, nameServer string, l load, env []string) (result, error) {
+	if l.java != nil {
+		return l.java.send(nameServer, l)
+	}
 	if l.stock {
 		return sendStock(ctx, nameServer, l)
 	}
