@@ -42,6 +42,9 @@ func TestHeldUnitsAreReadBeforeTheirFilesExist(t *testing.T) {
 	if _, repaired, err := w.set.Repair(w.set.QueueOf("A", 3)); repaired || err != nil {
 		t.Fatalf("files that are not written yet were taken for lost: %v", err)
 	}
+	if got, err := w.set.QueueOf("A", 3).Bytes(59); got != int64(w.want["A/3"][59].Size) || err != nil {
+		t.Fatalf("the last record has %d bytes: %v", got, err)
+	}
 	point := w.flush()
 	w.set.Close()
 	w.open(point)
