@@ -62,7 +62,7 @@ func startCrowded(t *testing.T) *crowded {
 		"--mapped-file-size-commit-log", "256KiB", "--mapped-file-size-consume-queue", "20000",
 		"--max-hash-slot-num", "1000", "--max-index-num", "10000", "--clean-resource-interval", "200ms",
 		"--disk-space-clean-forcibly-ratio", "70", "--disk-space-warning-level-ratio", "80",
-		"--disk-max-used-space-ratio", "10")
+		"--disk-max-used-space-ratio", "10", "--transaction-timeout", "1h")
 	c.healthy()
 	return &crowded{c, shell{t, strings.TrimPrefix(c.nameServers(), "--name-servers=")}, disk}
 }
@@ -109,8 +109,9 @@ func (c *crowded) filler(messages int) {
 	c.shell.run(strings.Repeat(strings.Repeat("x", 3000)+"\n", messages), "produce --topic filler")
 }
 
-// backlogs stores 60 messages. Group slow has consumed 25 of them, and has a dead letter and a retry that waits for two
-// hours. Group popper has taken 10 and acknowledged none. Group done has consumed all.
+// backlogs stores 60 messages. Group slow has consumed 25 of them, and has a dead letter, a retry that is due and one
+// that waits for two hours. Group popper has taken 10 and acknowledged none. Group done has consumed all. A transaction
+// is open.
 func (c *crowded) backlogs() {
 	s := c.shell
 	s.run("", "topic create orders --queues 1 --dedup-window 1m")
@@ -122,10 +123,15 @@ func (c *crowded) backlogs() {
 	popped := c.request(remoting.RequestPopMessage, "consumerGroup", "popper", "topic", "orders", "queueId", "0",
 		"maxMsgNums", "10", "invisibleTime", "3600000", "pollTime", "0", "initMode", "0",
 		"bornTime", fmt.Sprint(time.Now().UnixMilli()))
-	for _, level := range []string{"-1", "18"} {
+	for _, level := range []string{"-1", "1", "18"} {
 		c.request(remoting.RequestConsumerSendMsgBack, "group", "slow", "delayLevel", level,
 			"offset", fmt.Sprint(record.View(popped.Body).PhyOffset()))
 	}
+	half := sendCommand("orders", "half")
+	half.Set("sysFlag", "4")
+	half.Set("properties", "TRAN_MSG\x01true\x02PGROUP\x01pg\x02")
+	c.call(c.healthy(), half)
+	eventually(c.t, s.output("group describe slow"), "1 message for a retry")
 	c.filler(200)
 }
 
@@ -142,7 +148,8 @@ func TestFillingDisk(t *testing.T) {
 
 	c.fillTo(67)
 	warning := []string{`Above 70 % the oldest messages are deleted, read or not; at \S+ \S+/s that begins in about \d+`,
-		"60 of group popper in orders, 35 of group slow in orders, 1 dead letters of group slow, 1 delayed",
+		"60 of group popper in orders, 35 of group slow in orders, 1 of group slow in %RETRY%slow",
+		"1 dead letters of group slow, 1 delayed or waiting for a retry, and 1 more",
 		"config set clean-file-forcibly-enable false"}
 	eventually(t, s.output("cluster status"), append(warning, "n1, n2, n3: the disk is")...)
 	eventually(t, c.logs, `\[WARN\] \S*retention: the disk is \d+ % full. Above 70 %`)
@@ -159,10 +166,11 @@ func TestFillingDisk(t *testing.T) {
 	c.fillTo(76)
 	s.run("", "config unset clean-file-forcibly-enable")
 	eventually(t, c.logs, `\[WARN\] \S*retention: deleted messages that had not expired, because the disk is too full`+
-		`.* unread=97 unread-by="group popper: 60 in orders; group slow: 35 in orders; group slow: 1 in %DLQ%slow;`)
+		`.* unread=99 unread-by="group popper: 60 in orders; group slow: 35 in orders; group slow: 1 in %RETRY%slow;`)
 	eventually(t, c.metrics, "(raftmq_disk_pressure 2.*){3}")
 	eventually(t, s.output("cluster status"), "the oldest messages are being deleted",
-		"group slow is losing messages: 36 messages were deleted unread", "1 delayed or waiting for a retry")
+		"group slow is losing messages: 37 messages were deleted unread", "1 delayed or waiting for a retry",
+		"1 of open transactions")
 
 	c.fillTo(55)
 	eventually(t, c.metrics, "(raftmq_disk_pressure [01].*){3}")
@@ -200,10 +208,10 @@ func (c *crowded) expectLosses() {
 		"lost: 1 message of %DLQ%slow")
 	eventually(c.t, c.shell.output("group list"), `done [^a-z]* 0 - popper [^a-z]* 60 losing`)
 	eventually(c.t, c.metrics, `topic="orders",consumer_group="slow",reason="disk"} 35`,
-		`raftmq_lost_messages_total{reason="disk"} 97`)
+		`raftmq_lost_messages_total{reason="disk"} 99`)
 	var groups []remoting.GroupSummary
 	if err := json.Unmarshal([]byte(c.shell.run("", "group list --json")), &groups); err != nil ||
-		len(groups) != 3 || groups[2].Lost != 36 || groups[2].LostByDisk != 36 || groups[2].Lag != 0 {
+		len(groups) != 3 || groups[2].Lost != 37 || groups[2].LostByDisk != 37 || groups[2].Lag != 0 {
 		c.t.Errorf("groups %+v: %v", groups, err)
 	}
 }
