@@ -186,6 +186,9 @@ func newContextListCommand() *cobra.Command {
 				cmp.Or(c.AccessKey, "-"), mark[c.TLSCA != ""])
 		}
 		result.Set(out, list)
+		if _, err := f.find(f.Current); err != nil && f.Current != "" {
+			cmd.PrintErrln("raftmq: the current context is missing:", err)
+		}
 		warnOverridden(cmd, f.Current)
 		return w.Flush()
 	})

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"raftmq/cmd/raftmq/setting"
@@ -93,10 +94,40 @@ func (o jsonObject) decode(name string, into any, allowed string) error {
 	return nil
 }
 
+// loneSurrogate returns an escape of JSON that is half of a UTF-16 pair, which a decoder would replace in silence.
+func loneSurrogate(text string) string {
+	const size = len(`\ud800`)
+	unit := func(text string) rune {
+		if len(text) < size || !strings.HasPrefix(text, `\u`) {
+			return 0
+		}
+		n, _ := strconv.ParseUint(text[2:size], 16, 16) // 0 if it is no number
+		return rune(n)
+	}
+	for i := 0; i < len(text); i++ {
+		switch r := unit(text[i:]); {
+		case text[i] != '\\':
+		case !utf16.IsSurrogate(r):
+			i++
+		case utf16.DecodeRune(r, unit(text[i+size:])) == utf8.RuneError:
+			return text[i : i+size]
+		default:
+			i += 2*size - 1
+		}
+	}
+	return ""
+}
+
 // parseJSONLine reads what "consume --json" and "dlq export" write, or a part of it.
 func parseJSONLine(text string) (m jsonMessage, err error) {
 	if !utf8.ValidString(text) {
 		return m, errors.New("it is not UTF-8: convert the file, or give the body's bytes in bodyBase64")
+	}
+	if strings.HasPrefix(text, "[") {
+		return m, errors.New("it begins a list; allowed: one JSON object per line, as jq -c '.[]' writes them")
+	}
+	if half := loneSurrogate(text); half != "" {
+		return m, fmt.Errorf("%s is half a character; allowed: whole characters, or the bytes in bodyBase64", half)
 	}
 	o, err := parseObject([]byte(text))
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 var badJSONLines = map[string]string{
 	`hello`:                                            `hello: it does not begin with {; allowed: one JSON object per line`,
 	`{`:                                                "as jq -c writes them",
-	`[{"body":"a"}]`:                                   "does not begin with {",
+	`[{"body":"a"}]`:                                   "jq -c '.[]'",
+	`{"body":"\\ud800 \ud83d\ude42 \udcc3"}`:           `\udcc3 is half a character`,
 	`{"body":"a"} {"body":"b"}`:                        "more follows",
 	`{"body":"a","body":"b"}`:                          `has "body" twice`,
 	`{"body":"a","key":"k"}`:                           `no field "key" (did you mean keys?); allowed: body,`,
