@@ -10,6 +10,7 @@ import (
 	"raftmq/fsm/timer"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // maxSendMessages bounds the messages of one request.
@@ -23,6 +24,11 @@ func (c *call) send(ctx context.Context, request *pb.SendMessageRequest) (*pb.Se
 	}
 	if err := c.access.Publishes(topic); err != nil {
 		return nil, err
+	}
+	for _, m := range request.Messages { // the leader recognizes this node's repeat by the born time too
+		if system := m.GetSystemProperties(); system != nil && !system.BornTimestamp.IsValid() {
+			system.BornTimestamp = timestamppb.New(c.server.messaging.Now())
+		}
 	}
 	response, err := storeMessages.ask(ctx, c.server, c.from(), request)
 	if err != nil {

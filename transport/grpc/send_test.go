@@ -11,10 +11,13 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/metadata"
 	"raftmq/scripts/testkit"
+	"raftmq/transport"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/grpc/codes"
@@ -258,5 +261,19 @@ func TestQueueOfAMessageGroup(t *testing.T) {
 	got := []int32{queueOf("a", 8), queueOf("order-17", 1), queueOf("polygenelubricants", 7)}
 	if !slices.Equal(got, []int32{1, 0, 2}) {
 		t.Errorf("%v", got)
+	}
+}
+
+// TestTheNodeThatHasTheClientSetsAMissingBornTime: a time of the leader would differ in a repeat, which would be stored.
+func TestTheNodeThatHasTheClientSetsAMissingBornTime(t *testing.T) {
+	leader, born := newLeader(t), time.UnixMilli(1_500_000_000_000)
+	follower := newNode(t, leader.addr, func(cfg *Config, _ *transport.Config) {
+		cfg.Messaging = messagingtest.Open(t, messagingtest.Settings(), store.Config{}).Service(
+			func(c *messaging.Config) { c.Now = func() time.Time { return born } })
+	})
+	follower.raft.Follow(1, "other")
+	follower.connect(t, leader).send(newMessage("body"))
+	if m := leader.connect(t, leader).receive(1)[0]; !m.SystemProperties.BornTimestamp.AsTime().Equal(born) {
+		t.Errorf("the message was born at %v", m.SystemProperties.BornTimestamp.AsTime())
 	}
 }
