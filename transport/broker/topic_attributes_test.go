@@ -47,6 +47,12 @@ func TestTopicAttributes(t *testing.T) {
 		{"+message.type=fifo", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
 		{"message.type=FIFO", "wrong format key", map[string]string{"message.type": "TRANSACTION"}},
 		{"+colour=red", "unsupported key: colour", map[string]string{"message.type": "TRANSACTION"}},
+		{"+message.type=FIFO,+message.type=DELAY", "duplication", map[string]string{"message.type": "TRANSACTION"}},
+		{"+message.type=FIFO,-message.type", "duplication", map[string]string{"message.type": "TRANSACTION"}},
+		{"+message.type=MIXED", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
+		{"+reserve.time=1", "unsupported key", map[string]string{"message.type": "TRANSACTION"}},
+		{"+queue.type=BatchCQ", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
+		{"+cleanup.policy=COMPACTION", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
 		{"+queue.type=SimpleCQ", "unchangeable", map[string]string{"message.type": "TRANSACTION"}},
 	} {
 		resp := put("A", tc.attributes)

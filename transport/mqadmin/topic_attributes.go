@@ -40,6 +40,19 @@ func parseAttributes(text string) (attributes map[string]string) {
 	return attributes
 }
 
+// repeatedAttribute returns an error if the changes of a request name an attribute twice.
+func repeatedAttribute(changes string) error {
+	seen := map[string]bool{}
+	for pair := range strings.SplitSeq(changes, ",") {
+		name, _, _ := strings.Cut(strings.TrimLeft(strings.TrimSpace(pair), "+-"), "=")
+		if name != "" && seen[name] {
+			return fmt.Errorf("key duplication: %s", name)
+		}
+		seen[name] = true
+	}
+	return nil
+}
+
 // alterAttributes applies changes, whose names begin with + or -, to those of a topic (RocketMQ
 // AttributeUtil). Attributes that are not named stay; a new topic has none.
 func (a *Admin) alterAttributes(topic string, changes map[string]string) (e entry, err error) {

@@ -36,6 +36,7 @@ func (a *Admin) putTopic(cmd *remoting.Command) *remoting.Command {
 	}
 	choice := cmd.GetString(remoting.StandbyField)
 	attributes, badAttributes := a.alterAttributes(t.TopicName, parseAttributes(cmd.GetString("attributes")))
+	badAttributes = cmp.Or(repeatedAttribute(cmd.GetString("attributes")), badAttributes)
 	standby, badChoice := a.standbyEntry(t.TopicName, choice)
 	err := cmp.Or(a.checkTopicName(t.TopicName), badHeader, checkTopicConfig(&t), badAttributes, badChoice)
 	if err == nil {
