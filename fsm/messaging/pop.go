@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -297,7 +298,8 @@ func (s *Service) DeadLetter(ctx context.Context, group, topic string, h pop.Han
 	return s.popError(s.pop.engine.DeadLetter(ctx, group, topic, h))
 }
 
-// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic.
+// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic. After a change to
+// pulling, it hands the waiting retries of POP over to them until ctx ends; WaitingPopRetries counts the rest.
 func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	if err := s.mayPop(); err != nil {
 		return err
@@ -311,7 +313,25 @@ func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	if _, err := s.Group([]byte(m.Group)); err != nil {
 		return s.notFound(err.(*Error))
 	}
-	return s.Change(ctx, command.KindPopMode, m)
+	if err := s.Change(ctx, command.KindPopMode, m); err != nil {
+		return err
+	}
+	if err := s.pop.engine.HandOver(ctx, m.Subscription); err != nil && ctx.Err() == nil {
+		return s.popError(err)
+	}
+	return nil
+}
+
+// withoutPopRetries adds to the filter of a group's read of its own retry topic that it skips what POP has stored there
+// for another group.
+func withoutPopRetries(q *Query) func(properties []byte) bool {
+	match := q.Filter.Properties
+	if group, retry := bytes.CutPrefix(q.Topic, []byte(record.RetryPrefix)); !retry || !bytes.Equal(group, q.Group) ||
+		bytes.IndexByte(group, '_') < 0 {
+		return match
+	}
+	topic := string(q.Topic)
+	return func(props []byte) bool { return !pop.IsRetryOfAnother(props, topic) && (match == nil || match(props)) }
 }
 
 // WaitingPopRetries is how many messages wait in a subscription's retry topic of POP. Only a receive gets them.

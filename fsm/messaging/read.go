@@ -183,7 +183,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 		Offset:          r.Offset,
 		MaxMsgs:         min(max(r.Max, 1), maxReadMessages),
 		Match:           r.Filter.Tags,
-		MatchProperties: r.Filter.Properties,
+		MatchProperties: withoutPopRetries(&r.Query),
 		SkipEmpty:       r.SkipEmpty,
 	}
 	began, res := time.Now(), &r.Result

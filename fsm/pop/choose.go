@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"hash/fnv"
 	"iter"
+	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -72,6 +73,9 @@ func (c *choice) places() []inflight.Place {
 	queues := int(min(max(topic.ReadQueueNums, 0), record.MaxQueueID))
 	c.s.turn++
 	retry, retryFirst := inflight.Place{Retry: true}, c.s.turn%retryFirstEvery == 0
+	if c.req.handsOver {
+		return []inflight.Place{retry}
+	}
 	places := make([]inflight.Place, 0, queues+1)
 	if retryFirst {
 		places = append(places, retry)
@@ -220,6 +224,13 @@ func isPopRetry(props []byte, retryTopic string) bool {
 	return popped && string(waitedFor) != retryTopic
 }
 
+// IsRetryOfAnother reports whether a record in the retry topic of a group that pulls is one that POP has stored there
+// for another group: group a_b shares its retry topic with group a in topic b. RocketMQ's copies name no topic.
+func IsRetryOfAnother(props []byte, retryTopic string) bool {
+	origin, _ := record.Property(props, record.PropertyRetryTopic)
+	return isPopRetry(props, retryTopic) && (len(origin) == 0 || strings.HasSuffix(retryTopic, "_"+string(origin)))
+}
+
 // isForeign reports whether a record of the retry topic belongs to another group with the same retry topic: group a_b
 // in topic c shares it with group a in topic b_c, and with a group a_b_c that pulls.
 func (s *subscription) isForeign(props []byte) bool {
@@ -255,6 +266,9 @@ func (c *choice) add(p inflight.Place, v record.View, earlier int32) (flags infl
 	}
 	if c.req.FollowsMode {
 		flags |= inflight.FollowsMode
+	}
+	if c.req.handsOver {
+		flags |= inflight.Unseen
 	}
 	return flags, true
 }

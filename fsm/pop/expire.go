@@ -98,8 +98,10 @@ func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) 
 
 // expire moves the first entries that have the same destination, and waits until that is applied.
 func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries []inflight.Entry, early bool) error {
+	e.expiring.RLock()
+	defer e.expiring.RUnlock()
 	x := inflight.Expire{Head: inflight.Head{Subscription: k.Subscription, Now: now}, Place: k.Place, Early: early}
-	const destination = inflight.Last | inflight.FollowsMode
+	const destination = inflight.Last | inflight.FollowsMode | inflight.Unseen
 	flags := entries[0].Flags & destination
 	to, counter := e.RetryTopic(k.Subscription), &e.retried
 	if flags&inflight.Last != 0 {
@@ -138,8 +140,10 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 	if err := command.Await(ctx, propose, x.Encode); err != nil {
 		return err
 	}
-	if counter.Add(fates[inflight.Copied]); len(x.Records) > 0 && e.cfg.Copied != nil {
-		e.cfg.Copied(k.Subscription, to, int(fates[inflight.Copied]), len(x.Records))
+	if len(x.Records) > 0 && flags&inflight.Unseen == 0 {
+		if counter.Add(fates[inflight.Copied]); e.cfg.Copied != nil {
+			e.cfg.Copied(k.Subscription, to, int(fates[inflight.Copied]), len(x.Records))
+		}
 	}
 	if n := fates[inflight.Lost]; n > 0 {
 		e.lost.Add(n)
@@ -147,6 +151,28 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 			"group", k.Group, "topic", k.Stored(), "queue", k.QueueID, "messages", n)
 	}
 	e.wakeFor(k.Subscription, false) // a chain may be free now
+	return nil
+}
+
+// HandOver follows a change of the mode to pulling. It takes what waits in the subscription's retry topic with a
+// deadline that has passed, so that any leader moves it to the retry topic that pullers read. It may be repeated.
+func (e *Engine) HandOver(ctx context.Context, name inflight.Subscription) error {
+	k := inflight.Key{Subscription: name, Place: inflight.Place{Retry: true}}
+	e.expiring.Lock()
+	end := e.reader(k).end
+	e.expiring.Unlock()
+	req := Request{Group: name.Group, Topic: name.Topic, Max: expireMessages, MaxBytes: anyBytes, Wait: tick}
+	req.FollowsMode, req.handsOver = true, true
+	for e.pullsRetries(name) {
+		if next, _ := e.state.Next(k); next == inflight.NoOffset || next >= end {
+			break
+		}
+		b, err := e.await(ctx, &req, func(s *subscription, w *waiter) (*Batch, bool, error) { return e.try(ctx, s, w) })
+		if err != nil {
+			return err
+		}
+		b.Release()
+	}
 	return nil
 }
 
@@ -194,7 +220,9 @@ func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry,
 	} else if to == record.PopRetryTopic(x.Group, x.Topic) && !isPopRetry(m.Properties, to) {
 		return inflight.Kept, nil // no receive would accept the copy
 	}
-	m.ReconsumeTimes = attemptOf(got.Buffers[0], entry.Count-1)
+	if entry.Flags&inflight.Unseen == 0 {
+		m.ReconsumeTimes = attemptOf(got.Buffers[0], entry.Count-1)
+	}
 	m.Topic, m.QueueID, m.StoreHost, m.PreparedTransactionOffset = []byte(to), 0, e.cfg.StoreHost, 0
 	if len(m.Properties) > record.MaxPropertiesLen || int64(m.Size()+record.BlankMinSize) > r.store.SegmentSize() {
 		return inflight.Kept, nil

@@ -78,6 +78,9 @@ type Engine struct {
 	cfg   Config
 	state *inflight.State
 
+	// expiring is read-locked from the choice of a retry topic until the copies are stored there.
+	expiring sync.RWMutex
+
 	mu       sync.Mutex
 	topics   map[string][]*subscription // that have receives, under the name of their topic and of their retry topic
 	released chan struct{}              // Release closes and replaces it

@@ -545,3 +545,24 @@ func TestAfterAChangeToPullingOnlyConsumersThatFollowGetRetriesByPull(t *testing
 	}
 	c.expect("b#2")
 }
+
+func TestRetriesThatWaitAreHandedOverToPullersOnce(t *testing.T) {
+	name := inflight.Subscription{Topic: "T", Group: "g"}
+	c := withMessages(t, "a b c")
+	c.expect("a b c")
+	c.pass(invisible)
+	c.send("%RETRY%g_T", 0, "foreign", record.PropertyRetryTopic, "T")
+	c.ack(false, c.expect("a#2", atMost(1))...)
+	for _, pops := range []bool{true, false, false} {
+		c.change(command.KindPopMode, inflight.Mode{Subscription: name, Pop: pops})
+		if err := c.engine.HandOver(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+		c.failOver()
+		c.pass(0)
+		if got := c.stored("%RETRY%g").String(); pops && got != "" || !pops && got != "b c" {
+			t.Fatalf("with pop %v, pullers get %q", pops, got)
+		}
+	}
+	c.expect("")
+}

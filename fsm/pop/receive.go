@@ -51,6 +51,8 @@ type Request struct {
 	// may be nil.
 	Check func() error
 	May   func(record.View) error
+
+	handsOver bool // see HandOver
 }
 
 // Message is a delivery.
@@ -216,7 +218,9 @@ func (e *Engine) try(ctx context.Context, s *subscription, w *waiter) (b *Batch,
 		return c.batch, false, err
 	}
 	if err = <-applied; err == nil && ctx.Err() == nil {
-		e.count(s, c.batch.Messages)
+		if !w.req.handsOver {
+			e.count(s, c.batch.Messages)
+		}
 		return c.batch, true, nil
 	}
 	if err == nil && len(c.batch.Messages) > 0 {

@@ -132,8 +132,8 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
 	var resp remoting.Command
 	if n := b.svc.WaitingPopRetries(m.Subscription); n > 0 && !m.Pop {
-		b.logger.Warn("a group now pulls, but some of its messages wait for a retry by pop: set the mode to pop until "+
-			"they are consumed", "group", m.Group, "topic", m.Topic, "messages", n)
+		b.logger.Warn("a group now pulls, but some of its messages still wait for a retry by pop: give the group a "+
+			"retry queue if it has none, and set the mode again", "group", m.Group, "topic", m.Topic, "messages", n)
 		resp.Set(remoting.WaitingRetriesField, strconv.FormatInt(n, 10))
 	}
 	r.Reply(&resp)

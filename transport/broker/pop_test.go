@@ -469,22 +469,45 @@ func TestAPopGetsItsResentDeadLettersButNoRetriesOfAnotherGroup(t *testing.T) {
 	c.pop(remoting.ResponsePollingTimeout)
 }
 
-func TestAChangeToPullingRedirectsRetriesAndCountsThoseThatWait(t *testing.T) {
+func TestAfterAChangeToPullingAllRetriesArePulled(t *testing.T) {
 	n := popNode(t, 1)
 	n.sendLetters("ab")
 	c := n.dial()
 	p := c.pop(0)
 	want(t, c.about(change, p, 0, "invisibleTime", "0"), 0)
 	n.waitReadable("%RETRY%g_T", 0, 1)
-	for _, step := range [][2]string{{"POP", ""}, {"PULL", "1"}} {
-		if got := want(t, c.setMode(step[0]), 0).GetString(remoting.WaitingRetriesField); got != step[1] {
-			t.Errorf("with mode %s, %q messages wait", step[0], got)
+	g := command.DefaultGroup("g")
+	for retryQueues, waiting := range []string{"1", ""} {
+		g.RetryQueueNums = int32(retryQueues)
+		must(n.tables.PutGroup(command.GroupPut{Group: g}))
+		if got := want(t, c.setMode("PULL"), 0).GetString(remoting.WaitingRetriesField); got != waiting {
+			t.Errorf("with %d retry queues, %q messages wait", retryQueues, got)
 		}
 	}
-	want(t, c.about(change, p, 1, "invisibleTime", "0"), 0)
 	n.waitReadable("%RETRY%g", 0, 1)
+	want(t, c.about(change, p, 1, "invisibleTime", "0"), 0)
+	n.waitReadable("%RETRY%g", 0, 2)
 	resp := want(t, c.call(remoting.RequestPullMessage, nil, pullFields("g", "%RETRY%g", 0, 0, flagCarried, 0)...), 0)
-	if got := records(t, resp.Body); len(got) != 1 || string(got[0].Body) != "b" {
+	if got := records(t, resp.Body); len(got) != 2 || string(got[0].Body)+string(got[1].Body) != "ab" ||
+		got[0].ReconsumeTimes != 1 || got[1].ReconsumeTimes != 1 {
 		t.Fatalf("pulled %+v", got)
+	}
+}
+
+func TestAGroupThatPullsGetsNoRetriesOfAGroupThatPops(t *testing.T) {
+	const shared = "%RETRY%g_T"
+	n := popNode(t, 1)
+	n.sendLetters("a")
+	c := n.dial()
+	want(t, c.about(change, c.pop(0), 0, "invisibleTime", "0"), 0)
+	n.waitReadable(shared, 0, 1)
+	want(t, c.send(shared, 0, "RETRY_TOPIC\x01T", []byte("own")), 0)
+	n.waitReadable(shared, 0, 2)
+	resp := want(t, c.call(remoting.RequestPullMessage, nil, pullFields("g_T", shared, 0, 0, flagCarried, 0)...), 0)
+	if got := records(t, resp.Body); len(got) != 1 || string(got[0].Body) != "own" {
+		t.Fatalf("pulled %+v", got)
+	}
+	if got := c.pop(0, "pollTime", patient); got.bodies != "a" {
+		t.Fatalf("popped %+v", got)
 	}
 }

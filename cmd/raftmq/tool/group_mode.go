@@ -21,7 +21,8 @@ func newGroupModeCommand() *cobra.Command {
 		Short: "Show or set whether a group's Java consumers pop or pull a topic",
 		Long: `Shows or sets how a group consumes a topic, as mqadmin's setConsumeMode does. With pop, all consumers
 share all queues and acknowledge each message. The mode applies to push consumers of Java 5.x with
-setClientRebalance(false), which follow it without a restart. Consumers over gRPC always pop.`,
+setClientRebalance(false), which follow it without a restart. Consumers over gRPC always pop.
+Setting pull also moves the retries that wait to the consumers that pull.`,
 		Example: `  raftmq group mode billing pop --topic orders
   raftmq group mode billing --topic orders`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +59,7 @@ func showGroupMode(out io.Writer, m groupMode) error {
 		strings.ToLower(m.Mode))
 	if m.WaitingRetries > 0 {
 		text += fmt.Sprintf("Messages that still wait for a retry by pop: %d. Consumers that pull do not get them.\n"+
-			"Set the mode to pop until they are consumed, then to pull again.\n", m.WaitingRetries)
+			"Repeat this command to move them. The group needs a retry queue for that.\n", m.WaitingRetries)
 	}
 	return result.Wrote(io.WriteString(out, text))
 }

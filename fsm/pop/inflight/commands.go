@@ -194,8 +194,8 @@ func (p *Place) code(c *codec) {
 
 func (p *Pick) code(c *codec) {
 	c.counts(&p.Offset)
-	number(c, &p.Flags, 0, int64(Stays|Last|FollowsMode))
-	if c.reading && p.Flags&acked != 0 {
+	number(c, &p.Flags, 0, int64(Stays|Last|FollowsMode|Unseen))
+	if c.reading && p.Flags&(acked|returned) != 0 {
 		c.b, c.bad = nil, true
 	}
 	if p.Flags&Stays != 0 {

@@ -45,7 +45,7 @@ func (v *void) code(c *codec) {
 func (e *Entry) code(c *codec) {
 	c.counts(&e.Offset, &e.PopTime, &e.Deadline, &e.Promised)
 	number(c, &e.Count, math.MinInt32, math.MaxInt32)
-	number(c, &e.Flags, 0, int64(Stays|Last|FollowsMode|acked|returned))
+	number(c, &e.Flags, 0, int64(Stays|Last|FollowsMode|acked|returned|Unseen))
 	c.hash(&e.Attempt)
 	if e.Flags&Stays != 0 {
 		c.hash(&e.Chain)

@@ -63,6 +63,8 @@ const (
 	FollowsMode
 	// returned means that the consumer has failed, and that the deadline is the time of the retry.
 	returned
+	// Unseen means that the message was taken only to be moved, so that its copy has the same attempt.
+	Unseen
 )
 
 // Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
