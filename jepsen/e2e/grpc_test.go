@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/transport/remoting"
 
 	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"
@@ -187,15 +188,23 @@ func grpcTools(u *grpcUser, c *cluster.Cluster) {
 	described := func(lag int) {
 		eventually(u.t, time.Minute, fmt.Sprint("two consumers and a lag of ", lag), func() bool {
 			var group struct {
-				Lag     int
-				Members []struct{ Language string }
+				Lag, InFlight int
+				Members       []struct{ Language string }
 			}
 			text := u.raftmq("group", "describe", u.name, "--json")
-			return json.Unmarshal([]byte(text), &group) == nil && group.Lag == lag && len(group.Members) == 2 &&
-				group.Members[0].Language == "GO"
+			return json.Unmarshal([]byte(text), &group) == nil && group.Lag == lag && group.InFlight == lag &&
+				len(group.Members) == 2 && group.Members[0].Language == "GO"
 		})
 	}
 	described(1)
+	for _, n := range c.Nodes() {
+		tool := dial(u.t, n.Addrs.Client)
+		eventually(u.t, time.Minute, "mqadmin's list of both consumers at "+n.ID, func() bool {
+			body := string(invoke(u.t, tool, request(remoting.RequestGetConsumerConnectionList, nil, "consumerGroup",
+				u.name)).Body)
+			return strings.Count(body, `"language":"GO"`) == 2 && strings.Contains(body, `"topic":"`+u.name+`"`)
+		})
+	}
 	if err := consumer.Ack(u.t.Context(), m); err != nil {
 		u.t.Fatal(err)
 	}

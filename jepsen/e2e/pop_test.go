@@ -11,6 +11,8 @@ import (
 
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+
+	sdk "github.com/apache/rocketmq-clients/golang/v5"
 )
 
 // TestPopSurvivesTheLeaderAndARestore: handles that one leader gave out work at the next one, and in a cluster that was
@@ -96,4 +98,57 @@ func (s *scriptCluster) wantInFlight(n int) {
 		one != (figures{n, n}) || len(all) != 1 || all[0] != one {
 		s.t.Fatalf("want %d in flight:\n%s\n%s", n, described, listed)
 	}
+}
+
+// TestPopAndGRPCAfterAnUpgrade: beside nodes of the second release, and until the feature level is raised, both are
+// refused with a reason. Afterwards they work at every node, and a topic's type outlasts a restart.
+func TestPopAndGRPCAfterAnUpgrade(t *testing.T) {
+	nightly(t)
+	t.Parallel()
+	s := startScript(t, releasedBinary(t, secondRelease), steadyFlags("--mapped-file-size-commit-log", "16MiB")...)
+	topic := topicName(t)
+	s.tool("topic", "create", topic, "--queues", "1")
+	refused := func(n int) {
+		cmd := &remoting.Command{Code: remoting.RequestPopMessage}
+		(&remoting.PopHeader{ConsumerGroup: "g", Topic: topic, MaxMsgNums: 1, InvisibleTime: 60_000}).Encode(cmd)
+		if resp := invoke(t, dial(t, s.addrs()[n-1]), cmd); resp.Code != remoting.ResponseRequestCodeNotSupported {
+			t.Errorf("a pop at n%d: %d %s", n, resp.Code, resp.Remark)
+		}
+		p, err := sdk.NewProducer(newGRPCUser(t, s.node(n)).config(), sdk.WithTopics(topic))
+		if err == nil {
+			p.SetRequestTimeout(20 * time.Second)
+			err = p.Start()
+		}
+		if !strings.Contains(fmt.Sprint(err), "raftmq cluster upgrade") {
+			t.Errorf("a producer at n%d: %v", n, err)
+		}
+	}
+	leader, _ := strconv.Atoi(strings.TrimSpace(s.cluster("leader")))
+	for i := range 3 { // the leader is the last one
+		n := (leader+i)%3 + 1
+		s.roll(serverBin(t), strconv.Itoa(n))
+		refused(n)
+	}
+	s.tool("cluster", "upgrade")
+	for n := 1; n <= 3; n++ {
+		u := newGRPCUser(t, s.node(n))
+		u.send(u.producer(), u.message(strconv.Itoa(n)))
+		consumer := u.simpleConsumer()
+		if m := u.receive(consumer); string(m.GetBody()) != strconv.Itoa(n) || consumer.Ack(t.Context(), m) != nil {
+			t.Errorf("at n%d, %q was received or not acknowledged", n, m.GetBody())
+		}
+		if got := popOne(t, dial(t, s.addrs()[n-1]), topic); got.Offsets != fmt.Sprint("0 0 ", n-1) {
+			t.Errorf("popped %+v at n%d", got, n)
+		}
+	}
+	s.tool("topic", "create", "typed", "--message-type", "fifo")
+	s.roll(s.bin, "1")
+	for _, addr := range s.addrs() {
+		c := dial(t, addr)
+		eventually(t, time.Minute, "the topic's type at "+addr, func() bool {
+			resp := invoke(t, c, request(remoting.RequestGetTopicConfig, nil, "topic", "typed"))
+			return strings.Contains(string(resp.Body), `"message.type":"FIFO"`)
+		})
+	}
+	s.tool("cluster", "verify")
 }

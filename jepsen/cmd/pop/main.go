@@ -1,5 +1,6 @@
 // Command pop compares POP with pulling on three nodes of this machine. In each turn a new group reads the same
 // messages in batches of 32, first by pulling with commits, then by popping with one acknowledgement per batch.
+// At the end it measures how late messages come again.
 package main
 
 import (
@@ -83,7 +84,7 @@ func run(ctx context.Context, binary string, turns int, fill time.Duration, cons
 	}
 	slices.Sort(ratios)
 	fmt.Printf("median of POP ÷ pull: %.2f\n", ratios[len(ratios)/2])
-	return nil
+	return redeliveries(ctx, c.ClientAddrs(), conns[0])
 }
 
 // measure runs consumers until each is done, and returns how many messages they have got, in all and per second.

@@ -85,6 +85,9 @@ func (b *bench) run(ctx context.Context, binary string) (err error) {
 		rate = float64(b.pending) / time.Since(began).Seconds()
 		fmt.Printf("%.0f timer messages were stored per second\n", rate)
 	}
+	if err := b.calm(ctx); err != nil {
+		return err
+	}
 	return b.burst(ctx, time.Now().Add(time.Duration(2*float64(b.due)/rate+3)*time.Second))
 }
 
