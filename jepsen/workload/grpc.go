@@ -200,8 +200,8 @@ func (c *grpcConsumer) setUp(ctx context.Context) error {
 // consume receives once and works on what it gets. As the SDKs do, it drops an answer that is not complete.
 func (c *grpcConsumer) consume(ctx context.Context, wait time.Duration) error {
 	var batch []popped
-	began := c.rec.Now()
-	_, err := c.call(ctx, wait+grpcTimeout, func(call context.Context, s pb.MessagingServiceClient) (*pb.Status, error) {
+	began, timeout := c.rec.Now(), wait+grpcTimeout
+	_, err := c.call(ctx, timeout, func(call context.Context, s pb.MessagingServiceClient) (*pb.Status, error) {
 		stream, err := s.ReceiveMessage(call, &pb.ReceiveMessageRequest{
 			Group:              c.group,
 			MessageQueue:       &pb.MessageQueue{Topic: c.topic},

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/pop"
 	"raftmq/transport"
 
@@ -50,9 +49,7 @@ func (s *Server) readRecords(_ context.Context, _ netip.AddrPort, wanted *taken)
 	got := append(taken{}, *wanted...)
 	for i := range got {
 		stored, release, err := s.messaging.Store.RecordAt(got[i].at)
-		if errors.Is(err, store.ErrNotFound) { // retention has deleted it meanwhile
-			return nil, errNothingNew
-		} else if err != nil {
+		if err != nil { // retention may have deleted it meanwhile
 			return nil, err
 		}
 		err = got[i].set(bytes.Clone(stored))

@@ -264,7 +264,7 @@ func TestQueueOfAMessageGroup(t *testing.T) {
 	}
 }
 
-// TestTheNodeThatHasTheClientSetsAMissingBornTime: a time of the leader would differ in a repeat, which would be stored.
+// TestTheNodeThatHasTheClientSetsAMissingBornTime: the leader's would differ in a repeat, which would be stored.
 func TestTheNodeThatHasTheClientSetsAMissingBornTime(t *testing.T) {
 	leader, born := newLeader(t), time.UnixMilli(1_500_000_000_000)
 	follower := newNode(t, leader.addr, func(cfg *Config, _ *transport.Config) {
