@@ -38,6 +38,11 @@ type counters struct {
 	panics, doubleAnswers, failedAnswers           atomic.Uint64
 }
 
+// ConnLimit returns how many connections count towards Config.MaxConns, on all servers that share it, and that limit.
+func (s *Server) ConnLimit() (open, limit int64) {
+	return s.cfg.OpenConns.Load(), int64(s.cfg.MaxConns)
+}
+
 // Stats returns a snapshot. A connection's reader publishes its counts once per burst.
 func (s *Server) Stats() Stats {
 	st := Stats{

@@ -25,20 +25,46 @@ func (f *Folder) Verify(chain [][]byte, now time.Time) error {
 }
 
 func (f *Folder) verify(chain []*x509.Certificate, now time.Time) error {
+	_, err := f.paths(chain, now)
+	return err
+}
+
+// paths returns the ways from a node's certificate to one of the authorities.
+func (f *Folder) paths(chain []*x509.Certificate, now time.Time) ([][]*x509.Certificate, error) {
 	if len(chain) == 0 {
-		return errors.New("there is no certificate")
+		return nil, errors.New("there is no certificate")
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{
+	return chain[0].Verify(x509.VerifyOptions{
 		Roots:         f.Authorities,
 		Intermediates: between,
 		CurrentTime:   now,
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
-	return err
+}
+
+// ends returns until when some path from the node's own certificate, which has been verified, to an authority is valid.
+func (f *Folder) ends(now time.Time) (last time.Time) {
+	chain, _ := x509.ParseCertificates(slices.Concat(f.Certificate.Certificate...))
+	paths, _ := f.paths(chain, now)
+	for _, path := range paths {
+		first := slices.MinFunc(path, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		if first.NotAfter.After(last) {
+			last = first.NotAfter
+		}
+	}
+	return last
+}
+
+// CertificateEnds returns Folder.Ends of the folder in use, and the zero time for a nil Keyring.
+func (k *Keyring) CertificateEnds() time.Time {
+	if k == nil {
+		return time.Time{}
+	}
+	return k.Folder().Ends
 }
 
 // Names reports whether a certificate is that of a node: the node's id is its common name or one of its DNS names.

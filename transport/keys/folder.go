@@ -54,6 +54,8 @@ type Folder struct {
 	Authorities *x509.CertPool
 	// Certificate is this node's, with its private key and its Leaf.
 	Certificate tls.Certificate
+	// Ends is when Certificate expires, or an authority that it depends on if that is earlier.
+	Ends time.Time
 	// GossipKeys decrypt gossip; the first one encrypts.
 	GossipKeys [][]byte
 	// ClusterKeys are secrets of 32 bytes that only the nodes of the cluster have; the first one signs and seals.
@@ -169,6 +171,7 @@ func parse(files map[string][]byte, now time.Time) (*Folder, error) {
 			"authority in %s: %w", certificateFile, authorityFile,
 			err)
 	}
+	f.Ends = f.ends(now)
 	if f.GossipKeys, err = parseKeys(files[gossipFile], 16, 24, 32); err != nil {
 		return nil, fmt.Errorf("%s: %w", gossipFile, err)
 	}

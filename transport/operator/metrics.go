@@ -23,7 +23,7 @@ var formerNames = map[string]string{
 func (o *Operator) Metrics() []metrics.Metric {
 	list := slices.Concat(o.mainMetrics(), o.repairMetrics(), memoryMetrics(o.cfg.Server.Memory()),
 		o.popMetrics(), o.diskMetrics(), AsideMetrics(o.cfg.DataDir),
-		timerMetrics(o.cfg.Timers.Stats))
+		timerMetrics(o.cfg.Timers.Stats), o.limitMetrics())
 	for _, m := range list {
 		if former, ok := formerNames[m.Name]; ok {
 			m.Name, m.Help = former, "former name of "+m.Name

@@ -21,6 +21,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/delay"
+	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
@@ -88,6 +89,12 @@ type Config struct {
 	// StandbyStatus is what the node knows about its standby port.
 	StandbyStatus func() *remoting.StandbyStatus
 	Drain         *Drain
+
+	// Puts are the times of sends. CertificateEnds returns the zero time for a node without a certificate, and
+	// OmittedSeries the number of series that the last scrape of the metrics left out.
+	Puts            *stats.Puts
+	CertificateEnds func() time.Time
+	OmittedSeries   func() int
 
 	// Propose applies a command to the tables. This node must lead.
 	Propose func(ctx context.Context, kind command.Kind, payload any) error

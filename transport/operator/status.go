@@ -94,6 +94,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 		s.Replicas = replicaStatus(c.Auditor.Last())
 	}
 	s.Problem = o.problem(state, s.Peers, s.Repair)
+	s.Warnings = o.readings(state).warnings()
 	return s
 }
 
@@ -246,8 +247,6 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 		return o.cfg.RaftScrub.Problem()
 	case repair.Problem() != "":
 		return repair.Problem()
-	case len(down) > 0:
-		return fmt.Sprintf("voters down: %v; start them; the cluster works while a majority is up", down)
 	case !o.cfg.Store.Flags().Writeable():
 		space := o.cfg.Store.Space().CommitLog
 		return fmt.Sprintf("this node's store refuses messages (%s): %.0f %% of the disk of %s is in use, %s are "+
@@ -256,6 +255,8 @@ func (o *Operator) problem(state raftnode.State, peers []remoting.PeerStatus, re
 	case o.cfg.Peers.DisksFull():
 		return "messages are refused because the disks of other voters are full and no majority could store them; " +
 			"free some space there, then they are accepted again"
+	case len(down) > 0:
+		return fmt.Sprintf("voters down: %v; start them; the cluster works while a majority is up", down)
 	case !o.cfg.Peers.CaughtUp() && o.catchUpStatus() == nil: // whose status is more precise
 		return "catching up with what it had applied before it stopped"
 	}

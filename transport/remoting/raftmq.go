@@ -97,6 +97,8 @@ type NodeStatus struct {
 	Unprotected string `json:"unprotected,omitempty"`
 	// Problem is what is wrong in one sentence with what to do, "" when there is none.
 	Problem string `json:"problem,omitempty"`
+	// Warnings describe what needs attention although the node serves, in one sentence each.
+	Warnings []string `json:"warnings,omitempty"`
 
 	// GroupProblems are mistakes in how consumer groups are set up, as this node's clients show them.
 	GroupProblems []GroupProblem `json:"groupProblems,omitempty"`

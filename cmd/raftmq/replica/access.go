@@ -72,8 +72,8 @@ func (r *Replica) securityMetrics() []metrics.Metric {
 	}
 	return []metrics.Metric{unprotected, {
 		Name:  "tls_certificate_expiry_timestamp_seconds",
-		Help:  "when this node's certificate expires, Unix time",
-		Value: func() float64 { return float64(keys.Folder().Certificate.Leaf.NotAfter.Unix()) },
+		Help:  "when this node's certificate expires, or before that the authority that signed it, Unix time",
+		Value: func() float64 { return float64(keys.CertificateEnds().Unix()) },
 	}, {
 		Name:  "security_dir_invalid",
 		Help:  "1 while the files of --security-dir cannot be used; what was read before stays in use",

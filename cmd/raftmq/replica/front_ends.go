@@ -79,6 +79,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	}
 	users.Register(server)
 	users.Register(standby)
+	r.usage = r.newUsage()
 	r.operator = r.newOperator(admin)
 	r.operator.Register(server)
 	if r.cfg.Console {
@@ -213,6 +214,22 @@ func (r *Replica) newHistory(admin *mqadmin.Admin) *history.History {
 	})
 }
 
+func (r *Replica) newUsage() *usage.Reporter {
+	return usage.New(usage.Config{
+		ClusterName: r.cfg.ClusterName,
+		BrokerName:  r.cfg.BrokerName,
+		MaxSeries:   r.cfg.MetricsMaxSeries,
+		Leads:       func() bool { return r.raft.State().Ready },
+		Tables:      r.tables,
+		Store:       r.store,
+		Groups:      r.groups,
+		Figures:     r.admin,
+		Counts:      &r.messaging.Counts,
+		AtRisk:      func() []command.Loss { return r.services.retention.Watch.Outlook().AtRisk },
+		Now:         r.cfg.Now,
+	})
+}
+
 func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 	return operator.New(operator.Config{
 		Self:            r.cfg.Status(),
@@ -246,6 +263,9 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		Drain:           &r.drain,
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
+		Puts:            &r.messaging.Counts.Puts,
+		CertificateEnds: r.cfg.Keys.CertificateEnds,
+		OmittedSeries:   r.usage.Omitted,
 		Propose:         r.messaging.Change,
 		Settings:        r.showSettings,
 		Advertise:       r.ports.advertise,
@@ -261,20 +281,8 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 func (r *Replica) Pages() metrics.Pages {
 	return metrics.Pages{
 		Metrics: slices.Concat(r.operator.Metrics(), r.grpc.Metrics(), r.securityMetrics()),
-		Text: usage.New(usage.Config{
-			ClusterName: r.cfg.ClusterName,
-			BrokerName:  r.cfg.BrokerName,
-			MaxSeries:   r.cfg.MetricsMaxSeries,
-			Leads:       func() bool { return r.raft.State().Ready },
-			Tables:      r.tables,
-			Store:       r.store,
-			Groups:      r.groups,
-			Figures:     r.admin,
-			Counts:      &r.messaging.Counts,
-			AtRisk:      func() []command.Loss { return r.services.retention.Watch.Outlook().AtRisk },
-			Now:         r.cfg.Now,
-		}).Append,
-		Status: func() any { return r.operator.Status() },
+		Text:    r.usage.Append,
+		Status:  func() any { return r.operator.Status() },
 		Live: func() error {
 			if r.ctx.Err() != nil {
 				return errors.New("stopping")

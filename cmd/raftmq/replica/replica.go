@@ -25,6 +25,7 @@ import (
 	"raftmq/membership/route"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
+	"raftmq/transport/broker/usage"
 	"raftmq/transport/client"
 	"raftmq/transport/grpc"
 	"raftmq/transport/history"
@@ -80,6 +81,7 @@ type Replica struct {
 	drain       operator.Drain
 	admin       *mqadmin.Admin
 	operator    *operator.Operator
+	usage       *usage.Reporter
 
 	// What runs in the background.
 	leading   leaderLoops

@@ -168,6 +168,18 @@ func (p *Puts) Distribution() string {
 	return b.String()
 }
 
+// SlowerThan counts the last minute's puts that took longer than a bound of the percentile buckets, and all of them.
+func (p *Puts) SlowerThan(bound time.Duration) (slow, all int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i, n := range p.last.latency {
+		if all += n; latencyBounds[i] > bound.Milliseconds() {
+			slow += n
+		}
+	}
+	return slow, all
+}
+
 // Percentile is the put time that a part q of the last minute's puts did not exceed, ms,
 // interpolated within its bucket; 0 without puts.
 func (p *Puts) Percentile(q float64) float64 {

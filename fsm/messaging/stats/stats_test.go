@@ -218,3 +218,16 @@ func BenchmarkObserve(b *testing.B) {
 		p.Observe(3 * time.Millisecond)
 	}
 }
+
+func TestSlowerThanCountsTheLastWholeMinute(t *testing.T) {
+	var p Puts
+	for _, ms := range []time.Duration{0, 499, 500, 501, 60_000} {
+		p.Observe(ms * time.Millisecond)
+	}
+	for minute, want := range [][2]int64{{0, 0}, {2, 5}, {0, 0}} {
+		if slow, all := p.SlowerThan(500 * time.Millisecond); [2]int64{slow, all} != want {
+			t.Errorf("minute %d: %d of %d are slow, want %v", minute, slow, all, want)
+		}
+		p.Turn()
+	}
+}

@@ -19,9 +19,14 @@ func Problems(nodes []Node) []string {
 		b.WriteString(NoLeaderText(nodes) + "\n")
 	}
 	for _, n := range nodes {
+		if n.Status == nil {
+			b.WriteString(strings.TrimSpace(SilentText(n, leader != nil)) + spareText(nodes, n, leader) + "\n")
+			continue
+		}
 		writeNodeRemarks(&b, withoutEcho(n, nodes), leader)
 	}
 	b.WriteString(diskText(nodes) + lossText(view))
+	b.WriteString(warningText(nodes))
 	b.WriteString(refusedText(nodes))
 	if view != nil {
 		for _, p := range view.GroupProblems {
@@ -38,9 +43,6 @@ var votersDown = regexp.MustCompile(`^voters down: \[(.+?)\]; start them; [^;]*$
 
 // withoutEcho drops a node's report of voters that are down if each of those gets a sentence of its own.
 func withoutEcho(n Node, nodes []Node) Node {
-	if n.Status == nil {
-		return n
-	}
 	found := votersDown.FindStringSubmatch(n.Status.Problem)
 	if found == nil {
 		return n
@@ -55,12 +57,8 @@ func withoutEcho(n Node, nodes []Node) Node {
 	return n
 }
 
-// writeNodeRemarks prints what is to be said of one node; leader is nil when there is none.
+// writeNodeRemarks prints what is to be said of a node that answers; leader is nil when there is none.
 func writeNodeRemarks(b *strings.Builder, n Node, leader *Status) {
-	if n.Status == nil {
-		b.WriteString(SilentText(n, leader != nil))
-		return
-	}
 	s := n.Status
 	switch member := leader == nil || leader.Suffrage(s.NodeID) != "none"; {
 	case !member:
