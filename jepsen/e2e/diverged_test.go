@@ -1,12 +1,7 @@
 package e2e
 
 import (
-	"bytes"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"hash/crc32"
-	"hash/crc64"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,6 +10,7 @@ import (
 
 	"raftmq/jepsen"
 	"raftmq/jepsen/cluster"
+	"raftmq/jepsen/nemesis"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/remoting"
 )
@@ -76,13 +72,9 @@ func makeDifferent(t *testing.T, n *cluster.Node, topic string) {
 	eventually(t, time.Minute, n.ID+" has the topic", func() bool {
 		return invoke(t, c, request(remoting.RequestGetRouteInfoByTopic, nil, "topic", topic)).Code == 0
 	})
-	if resp := invoke(t, c, request(remoting.RequestSnapshot, nil)); resp.Code != 0 {
-		t.Fatalf("snapshot: %d %s", resp.Code, resp.Remark)
-	}
-	if err := n.Stop(withTimeout(t, time.Minute)); err != nil {
+	if err := nemesis.MakeDifferent(withTimeout(t, time.Minute), n, topic); err != nil {
 		t.Fatal(err)
 	}
-	changeTables(t, n, fmt.Sprintf(`"topicName":%q`, topic))
 }
 
 // awaitAlarm returns the leader's alarm when it contains a text.
@@ -149,62 +141,5 @@ func rejoined(t *testing.T, c *cluster.Cluster, n *cluster.Node, parts ...string
 	}
 	if text := n.LogTail(1 << 20); !strings.Contains(text, "rejoining as a new member") {
 		t.Errorf("%s's log does not say that it rejoins", n.ID)
-	}
-}
-
-// changeTables changes a number in the newest snapshot of a stopped node behind the text near, and
-// makes all checksums right.
-func changeTables(t *testing.T, n *cluster.Node, near string) {
-	t.Helper()
-	snapshots, err := filepath.Glob(filepath.Join(n.DataDir, "raft", "snapshots", "*", "state.bin"))
-	if err != nil || len(snapshots) == 0 {
-		t.Fatalf("no snapshots: %v", err)
-	}
-	path := snapshots[len(snapshots)-1]
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const fixed = 12 // magic, length
-	size := int(binary.BigEndian.Uint32(b[8:]))
-	head := b[fixed : fixed+size]
-	i := bytes.Index(head, []byte(near))
-	if i < 0 {
-		t.Fatalf("the snapshot has no %s: %.2000s", near, head)
-	}
-	j := bytes.Index(head[i:], []byte(`"perm":6`))
-	if j < 0 {
-		t.Fatalf("no permission behind %s: %.2000s", near, head[i:])
-	}
-	head[i+j+len(`"perm":`)] = '4'
-	binary.BigEndian.PutUint32(b[fixed+size:], crc32.Checksum(head, crc32.MakeTable(crc32.Castagnoli)))
-	if err := os.WriteFile(path, b, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	fixSnapshotSum(t, path, b)
-}
-
-// fixSnapshotSum writes the checksum of a changed snapshot file into Raft's description of it.
-func fixSnapshotSum(t *testing.T, path string, b []byte) {
-	t.Helper()
-	meta := filepath.Join(filepath.Dir(path), "meta.json")
-	raw, err := os.ReadFile(meta)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal(raw, &fields); err != nil {
-		t.Fatal(err)
-	}
-	hash := crc64.New(crc64.MakeTable(crc64.ECMA))
-	hash.Write(b)
-	if fields["CRC"], err = json.Marshal(hash.Sum(nil)); err != nil {
-		t.Fatal(err)
-	}
-	if raw, err = json.Marshal(fields); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(meta, raw, 0o644); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -14,9 +14,9 @@ import (
 
 func clockFile(n *cluster.Node) string { return filepath.Join(filepath.Dir(n.DataDir), "clock") }
 
-// setClock makes a node's wall clock be off by d, at its next look at the file. Its monotonic clock
-// continues undisturbed.
-func setClock(n *cluster.Node, d time.Duration) error {
+// SetClock makes a node's wall clock be off by d, at its next look at the file. Its monotonic clock
+// continues undisturbed. The cluster needs a Ground with NeedsClocks.
+func SetClock(n *cluster.Node, d time.Duration) error {
 	path := clockFile(n)
 	if err := errors.Join(os.WriteFile(path+".tmp", fmt.Appendf(nil, "raftmq-test-clock %v", d), 0o600),
 		os.Rename(path+".tmp", path)); err != nil {
@@ -61,13 +61,13 @@ func clockStep(ctx context.Context, s *site) (*damage, error) {
 		d = -d
 	}
 	w.heal = func(ctx context.Context) (string, error) {
-		if err := setClock(n, 0); err != nil {
+		if err := SetClock(n, 0); err != nil {
 			return "", err
 		}
 		off, err := awaitClock(ctx, n, 0)
 		return fmt.Sprintf("put back, off by %v", off.Round(time.Millisecond)), err
 	}
-	if err := setClock(n, d); err != nil {
+	if err := SetClock(n, d); err != nil {
 		return w, err
 	}
 	off, err := awaitClock(ctx, n, d)
@@ -96,7 +96,7 @@ func clockDrift(ctx context.Context, s *site) (*damage, error) {
 				return
 			case <-tick.C:
 			}
-			if err := setClock(n, time.Duration(rate*float64(time.Since(began)))); err != nil {
+			if err := SetClock(n, time.Duration(rate*float64(time.Since(began)))); err != nil {
 				done <- err
 				return
 			}
@@ -106,7 +106,7 @@ func clockDrift(ctx context.Context, s *site) (*damage, error) {
 		off, offErr := clockOff(ctx, n)
 		want := time.Duration(rate * float64(time.Since(began)))
 		close(stop)
-		if err := errors.Join(<-done, setClock(n, 0)); err != nil {
+		if err := errors.Join(<-done, SetClock(n, 0)); err != nil {
 			return "", err
 		}
 		if offErr == nil && (off-want).Abs() > clockTolerance+want.Abs()/2 {

@@ -54,7 +54,7 @@ func Prepare(c *cluster.Cluster, needs Needs) (*Ground, error) {
 
 func (g *Ground) prepare(n *cluster.Node, needs Needs) error {
 	if needs&NeedsClocks != 0 {
-		if err := setClock(n, 0); err != nil {
+		if err := SetClock(n, 0); err != nil {
 			return err
 		}
 		n.Flags = append(n.Flags, "--test-clock-offset-file", clockFile(n))

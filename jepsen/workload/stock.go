@@ -138,6 +138,14 @@ func NewStockConsumer(addrs []string, name, group, topic string, deliver func(De
 	})
 }
 
+// NewFailingConsumer starts a stock push consumer that fails each message for which accept returns false. A message
+// becomes a dead letter after the given number of retries.
+func NewFailingConsumer(
+	addrs []string, name, group, topic string, retries int32, accept func(Delivery) bool,
+) (Consumer, error) {
+	return newStockConsumer(addrs, name, group, topic, stockConsumption{tries: retries, deliver: accept})
+}
+
 func newStockConsumer(addrs []string, name, group, topic string, how stockConsumption) (Consumer, error) {
 	options := []consumer.Option{
 		consumer.WithNsResolver(primitive.NewPassthroughResolver(addrs)),
