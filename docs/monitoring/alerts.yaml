@@ -1,111 +1,336 @@
-# Prometheus alert rules for RaftMQ. They expect the scrape job "raftmq" (docs/monitoring.md has its configuration).
+# Prometheus alert rules for RaftMQ. docs/alerts.md says what to do about each alert.
+# They expect one cluster in the scrape job "raftmq", scraped at least every 30 s (docs/monitoring.md).
+#
+# A node that is down reports nothing, and only the leader reports consumer groups. An alert on the plain metrics would
+# resolve just when things get worse. So each alert has a recording rule, raftmq:...:held, with the series that are over
+# the limit. It repeats its own last value until the node or the leader has been back for two minutes.
 groups:
   - name: raftmq
+    interval: 15s
     rules:
+      # Nodes and the leader
+
+      # Without an answer from any node: the last known number, or else the number of targets.
+      - record: raftmq:voters
+        expr: >-
+          max by (job) (raftmq_voters{job="raftmq"} > 0)
+          or raftmq:voters{job="raftmq"}
+          or count by (job) (up{job="raftmq"})
+      - record: raftmq:voters_running
+        expr: >-
+          count by (job) (raftmq_leader{job="raftmq"} unless raftmq_voter{job="raftmq"} == 0)
+          or raftmq:voters{job="raftmq"} * 0
+      # 1 or 0 for each node. A target that has vanished, as a deleted pod does, stays while a voter is missing.
+      - record: raftmq:node_running
+        expr: >-
+          raftmq_leader{job="raftmq"} * 0 + 1
+          or up{job="raftmq"} * 0
+          or on (job, instance) (
+            raftmq:node_running{job="raftmq"} * 0
+            and on (job) raftmq:voters_running{job="raftmq"} < raftmq:voters{job="raftmq"}
+          )
+      - record: raftmq:node_leading
+        expr: raftmq_leader{job="raftmq"} or raftmq:node_running{job="raftmq"} * 0
+      # Nodes that are down, or were so in the last two minutes.
+      - record: raftmq:node_unsettled
+        expr: raftmq:node_running{job="raftmq"} and min_over_time(raftmq:node_running{job="raftmq"}[2m]) == 0
+      # The node that has led for the last two minutes. A scrape can end between two rules, so the rules that use this
+      # or the one above also look at the newest scrape themselves.
+      - record: raftmq:leader_settled
+        expr: raftmq:node_leading{job="raftmq"} and min_over_time(raftmq:node_leading{job="raftmq"}[2m]) == 1
+
       - alert: RaftMQNoLeader
-        expr: sum by (job) (raftmq_leader) == 0
+        expr: sum by (job) (raftmq_leader{job="raftmq"}) == 0 or absent(raftmq_leader{job="raftmq"})
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: No node takes writes
           description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
+          runbook: docs/alerts.md#raftmqnoleader
 
       - alert: RaftMQNodeDown
-        expr: up{job="raftmq"} == 0
+        expr: raftmq:node_running{job="raftmq"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: The cluster serves as long as a majority is there. Start the node again, or replace it.
+          runbook: docs/alerts.md#raftmqnodedown
 
       - alert: RaftMQOneFailureFromOutage
-        expr: sum by (job) (up{job="raftmq"}) - floor(count by (job) (up{job="raftmq"}) / 2) <= 1 and count by (job) (up{job="raftmq"}) > 1
+        expr: >-
+          raftmq:voters_running{job="raftmq"} - floor(raftmq:voters{job="raftmq"} / 2) <= 1
+          and raftmq:voters{job="raftmq"} > 1
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: The cluster stops when one more node fails
+          summary: The cluster has no voter to spare
+          description: It stops when one more node fails, or has stopped already. Start or replace the missing nodes.
+          runbook: docs/alerts.md#raftmqonefailurefromoutage
 
+      # Consumer groups
+
+      # Groups whose names begin with CID_RMQ_SYS_ are the broker's own.
+      - record: raftmq:consumer_lag_milliseconds:held
+        expr: >-
+          max by (job, consumer_group, topic) (
+            rocketmq_consumer_lag_latency_milliseconds{job="raftmq", consumer_group!~"CID_RMQ_SYS_.*"}
+          ) > 10 * 60 * 1000
+          or raftmq:consumer_lag_milliseconds:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
       - alert: RaftMQConsumerBehind
-        expr: max by (consumer_group, topic) (rocketmq_consumer_lag_latency_milliseconds) > 10 * 60 * 1000
+        expr: raftmq:consumer_lag_milliseconds:held{job="raftmq"} / 1000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.consumer_group }} is {{ $value | humanize }} ms behind in {{ $labels.topic }}"
+          summary: "{{ $labels.consumer_group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
+          description: Run "raftmq group describe {{ $labels.consumer_group }}".
+          runbook: docs/alerts.md#raftmqconsumerbehind
 
-      - alert: RaftMQDeadLetters
-        expr: sum by (consumer_group) (increase(rocketmq_send_to_dlq_messages_total[10m])) > 0
+      # A group whose consumers have crashed fails nothing any more. It counts as failing while messages wait for it,
+      # until it has received messages for two minutes.
+      - record: raftmq:consumer_failing:held
+        expr: >-
+          max by (job, consumer_group) (max_over_time(raftmq_consumer_trouble{job="raftmq", trouble="failing"}[2m]))
+          or raftmq:consumer_failing:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          or raftmq:consumer_failing:held{job="raftmq"}
+          and on (job, consumer_group) (
+            raftmq_consumer_waiting_retries{job="raftmq"} > 0 or rocketmq_consumer_lag_messages{job="raftmq"} > 0
+          )
+          unless on (job, consumer_group) (
+            rate(rocketmq_messages_out_total{job="raftmq"}[1m]) > 0
+            and rate(rocketmq_messages_out_total{job="raftmq"}[1m] offset 1m) > 0
+          )
+      - alert: RaftMQConsumerFailing
+        expr: raftmq:consumer_failing:held{job="raftmq"}
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.consumer_group }} has given up messages"
-          description: They are in the topic %DLQ%{{ $labels.consumer_group }}.
+          summary: "{{ $labels.consumer_group }} fails at least a tenth of its messages"
+          description: They are retried and then become dead letters. The consumers' logs say why they fail.
+          runbook: docs/alerts.md#raftmqconsumerfailing
 
+      - record: raftmq:consumer_dead_letters:held
+        expr: >-
+          max by (job, consumer_group) (raftmq_consumer_dead_letters{job="raftmq"}) > 0
+          or raftmq:consumer_dead_letters:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+      - alert: RaftMQDeadLetters
+        expr: raftmq:consumer_dead_letters:held{job="raftmq"}
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.consumer_group }} has dead letters: {{ $value | humanize }}"
+          description: Run "raftmq dlq show {{ $labels.consumer_group }}", then resend or discard them.
+          runbook: docs/alerts.md#raftmqdeadletters
+
+      - record: raftmq:consumer_last_loss_timestamp_seconds:held
+        expr: >-
+          max by (job, consumer_group, topic) (raftmq_consumer_last_loss_timestamp_seconds{job="raftmq"})
+          > time() - 3600
+          or raftmq:consumer_last_loss_timestamp_seconds:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+      - alert: RaftMQMessagesLost
+        expr: raftmq:consumer_last_loss_timestamp_seconds:held{job="raftmq"}
+        labels: {severity: critical}
+        annotations:
+          summary: "Messages of {{ $labels.topic }} were deleted before {{ $labels.consumer_group }} had read them"
+          description: Run "raftmq cluster status"; it says how many, and whether age or a full disk was the reason.
+          runbook: docs/alerts.md#raftmqmessageslost
+
+      # Messages
+
+      - record: raftmq:timer_overdue_seconds:held
+        expr: >-
+          max by (job) (raftmq_timer_overdue_seconds{job="raftmq"} and raftmq_leader{job="raftmq"} == 1) > 60
+          or raftmq:timer_overdue_seconds:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
       - alert: RaftMQTimersOverdue
-        expr: min(raftmq_timer_overdue_seconds) > 60
+        expr: raftmq:timer_overdue_seconds:held{job="raftmq"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Timer messages are {{ $value | humanizeDuration }} late"
           description: They wait while a disk is full or a message is damaged. The leader's log says why.
+          runbook: docs/alerts.md#raftmqtimersoverdue
 
-      - alert: RaftMQDiskFilling
-        expr: raftmq_disk_used_ratio > 0.85
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          description: From 90 % on, messages are refused. Old messages are deleted early before that.
-
-      - alert: RaftMQStoreRefuses
-        expr: raftmq_store_running_flags > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The store of {{ $labels.instance }} cannot read or write: its disk is full or fails"
-
-      - alert: RaftMQDamagedData
-        expr: raftmq_damaged_ranges > 0
-        for: 15m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} has damaged data that was not repaired from another node"
-
-      # Only the leader reports it. The range keeps the alert firing while the next leader compares again.
-      - alert: RaftMQReplicasDiffer
-        expr: max by (job) (max_over_time(raftmq_replicas_differ[2m])) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "Nodes hold different data; raftmq cluster status says which ones and what to do"
-
-      - alert: RaftMQDataSetAside
-        expr: raftmq_data_aside_folders > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} has moved damaged or different data to aside/; examine it, then delete it"
-
-      - alert: RaftMQReplicaBehind
-        expr: raftmq_catch_up_remaining_bytes > 0
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} still lacks {{ $value | humanize1024 }}B of the log"
-
+      - record: raftmq:send_duration_seconds_p99:held
+        expr: >-
+          histogram_quantile(0.99, sum by (job, le) (rate(raftmq_send_duration_seconds_bucket{job="raftmq"}[5m]))) > 0.5
+          or raftmq:send_duration_seconds_p99:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
       - alert: RaftMQSlowSends
-        expr: histogram_quantile(0.99, sum by (job, le) (rate(raftmq_send_duration_seconds_bucket[5m]))) > 0.5
+        expr: raftmq:send_duration_seconds_p99:held{job="raftmq"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 1 % of the sends take longer than {{ $value | humanizeDuration }}
+          description: A send waits for the disks of a majority. Look at the disks and at the network between the nodes.
+          runbook: docs/alerts.md#raftmqslowsends
 
+      # Disks
+
+      - record: raftmq:disk_filling:held
+        expr: >-
+          raftmq_disk_used_ratio{job="raftmq"} and raftmq_disk_pressure{job="raftmq"} >= 1
+          or raftmq:disk_filling:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQDiskFilling
+        expr: raftmq:disk_filling:held{job="raftmq"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is filling: it is {{ $value | humanizePercentage }} full"
+          description: Run "raftmq cluster status"; it says how much time is left and which groups would lose messages.
+          runbook: docs/alerts.md#raftmqdiskfilling
+
+      # The leader decides on deletions, so a new leader may need a moment to go on with them.
+      - record: raftmq:disk_full:held
+        expr: >-
+          raftmq_disk_used_ratio{job="raftmq"} and raftmq_disk_pressure{job="raftmq"} >= 2
+          or raftmq:disk_full:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+          or raftmq:disk_full:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+      - alert: RaftMQDiskFull
+        expr: raftmq:disk_full:held{job="raftmq"}
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is so full that messages are deleted early or refused"
+          description: Free or add space now. "raftmq cluster status" says which groups lose messages.
+          runbook: docs/alerts.md#raftmqdiskfull
+
+      - record: raftmq:store_running_flags:held
+        expr: >-
+          raftmq_store_running_flags{job="raftmq"} > 0
+          or raftmq:store_running_flags:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQStoreRefuses
+        expr: raftmq:store_running_flags:held{job="raftmq"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store of {{ $labels.instance }} cannot read or write: its disk is full or fails"
+          description: Free some space or repair the disk. The node resumes by itself.
+          runbook: docs/alerts.md#raftmqstorerefuses
+
+      # Replicas
+
+      - record: raftmq:damaged_ranges:held
+        expr: >-
+          raftmq_damaged_ranges{job="raftmq"} > 0
+          or raftmq:damaged_ranges:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQDamagedData
+        expr: raftmq:damaged_ranges:held{job="raftmq"}
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged data that was not repaired from another node"
+          description: Start all nodes; one of them may have a good copy. "raftmq cluster status" names the range.
+          runbook: docs/alerts.md#raftmqdamageddata
+
+      # A leader cannot compare itself with a node that is down.
+      - record: raftmq:replicas_differ:held
+        expr: >-
+          max by (job) (raftmq_replicas_differ{job="raftmq"}) > 0
+          or raftmq:replicas_differ:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          or raftmq:replicas_differ:held{job="raftmq"}
+          and on (job) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQReplicasDiffer
+        expr: raftmq:replicas_differ:held{job="raftmq"}
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes hold different data
+          description: Run "raftmq cluster status"; it says which nodes differ and what to do.
+          runbook: docs/alerts.md#raftmqreplicasdiffer
+
+      - record: raftmq:data_aside_folders:held
+        expr: >-
+          raftmq_data_aside_folders{job="raftmq"} > 0
+          or raftmq:data_aside_folders:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQDataSetAside
+        expr: raftmq:data_aside_folders:held{job="raftmq"}
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has moved damaged or different data to aside/"
+          description: Examine that folder, then delete it. "raftmq cluster status" names the reason.
+          runbook: docs/alerts.md#raftmqdatasetaside
+
+      # A node begins its fetch again with each new leader.
+      - record: raftmq:catch_up_remaining_bytes:held
+        expr: >-
+          raftmq_catch_up_remaining_bytes{job="raftmq"} > 0
+          or raftmq:catch_up_remaining_bytes:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+          or raftmq:catch_up_remaining_bytes:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+      - alert: RaftMQReplicaBehind
+        expr: raftmq:catch_up_remaining_bytes:held{job="raftmq"}
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} still lacks {{ $value | humanize1024 }}B of the log"
+          description: Run "raftmq cluster status"; it shows the rate and the time that is left.
+          runbook: docs/alerts.md#raftmqreplicabehind
+
+      # Machines and settings
+
+      - record: raftmq:clock_difference_seconds:held
+        expr: >-
+          raftmq_clock_difference_seconds{job="raftmq"} > 1
+          or raftmq:clock_difference_seconds:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
       - alert: RaftMQClocksDiffer
-        expr: raftmq_clock_difference_seconds > 1
+        expr: raftmq:clock_difference_seconds:held{job="raftmq"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from another node's"
+          description: Run "raftmq cluster status"; it says whose clock differs from most others.
+          runbook: docs/alerts.md#raftmqclocksdiffer
 
+      # A node refuses connections before it runs out of files, so the limit of connections is usually reached first.
+      - record: raftmq:open_files_ratio:held
+        expr: >-
+          raftmq_client_connections_used_ratio{job="raftmq"} > 0.8
+          or process_open_fds{job="raftmq"} / process_max_fds{job="raftmq"} > 0.8
+          or raftmq:open_files_ratio:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
       - alert: RaftMQFewFilesLeft
-        expr: process_open_fds{job="raftmq"} / process_max_fds{job="raftmq"} > 0.8
+        expr: raftmq:open_files_ratio:held{job="raftmq"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its open files: raise LimitNOFILE"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections or open files"
+          description: Raise LimitNOFILE, or find the clients that leave connections open.
+          runbook: docs/alerts.md#raftmqfewfilesleft
+
+      - record: raftmq:certificate_expiry_timestamp_seconds:held
+        expr: >-
+          raftmq_tls_certificate_expiry_timestamp_seconds{job="raftmq"} < time() + 30 * 24 * 3600
+          or raftmq:certificate_expiry_timestamp_seconds:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - alert: RaftMQCertificateExpiring
+        expr: raftmq:certificate_expiry_timestamp_seconds:held{job="raftmq"}
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} is valid only until {{ $value | humanizeTimestamp }}"
+          description: After that, clients and other nodes refuse this node. Run "raftmq security renew".
+          runbook: docs/alerts.md#raftmqcertificateexpiring
+
+      - record: raftmq:omitted_series:held
+        expr: >-
+          max by (job) (raftmq_metrics_omitted_series{job="raftmq"}) > 0
+          or raftmq:omitted_series:held{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+      - alert: RaftMQSeriesOmitted
+        expr: raftmq:omitted_series:held{job="raftmq"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} series of topics and consumer groups are left out of the metrics"
+          description: Graphs and alerts miss these groups. Raise --metrics-max-series, or delete unused groups.
+          runbook: docs/alerts.md#raftmqseriesomitted

@@ -45,6 +45,12 @@ func TestMonitoringFiles(t *testing.T) {
 		sent += strings.Count(page, `rocketmq_messages_in_total{cluster="DefaultCluster",node_type="broker",`+
 			`node_id="raftmq-a",topic="monitored",is_system="false"} 10`+"\n")
 	}
+	// The rules record series of their own.
+	recorded := regexp.MustCompile(`record: (\S+)`).FindAllSubmatch(monitoringFile(t, "alerts.yaml"), -1)
+	for _, m := range recorded {
+		names[string(m[1])] = true
+	}
+	names["raftmq_tls_certificate_expiry_timestamp_seconds"] = true // only with a security folder
 	if sent != 1 {
 		t.Errorf("%d nodes report the 10 messages of the topic, want 1", sent)
 	}
