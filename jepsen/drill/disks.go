@@ -19,7 +19,7 @@ import (
 func diskDrills() []Drill {
 	small := []string{"--mapped-file-size-commit-log", "1MiB", "--max-message-size", "256KiB",
 		"--raft-snapshot-bytes", "2MiB", "--raft-trailing-bytes", "1MiB", "--clean-resource-interval", "1s"}
-	lost := groupSign("RaftMQMessagesLost", "is losing messages", "los")
+	lost := groupSign("RaftMQMessagesLost", "is losing messages", "losing")
 	lost.remembered = true
 	return []Drill{{
 		Name:  "disk-deletes",
