@@ -3,6 +3,7 @@ package console
 import (
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -40,6 +41,7 @@ func TestManyTopics(t *testing.T) {
 		{"groups/group-00000", 4}, {"messages?topic=topic-00000", 50}, {"dead-letters", 0},
 	} {
 		var api, shown []time.Duration
+		before := cpuTime(s)
 		for range *rounds {
 			b.visit("messages")
 			began := time.Now()
@@ -54,7 +56,13 @@ func TestManyTopics(t *testing.T) {
 		}
 		slices.Sort(api)
 		slices.Sort(shown)
-		t.Logf("%-28s median: API %v, page %v", page.place, api[*rounds/2], shown[*rounds/2])
+		t.Logf("%-28s median: API %v, page %v; CPU time of the node for both %v", page.place, api[*rounds/2],
+			shown[*rounds/2], (cpuTime(s)-before)/time.Duration(*rounds))
+	}
+	for range 2 { // the first scrape makes the labels
+		began, before := time.Now(), cpuTime(s)
+		_, page := s.call("/metrics", "")
+		t.Logf("/metrics has %d bytes and took %v; CPU time %v", len(page), time.Since(began), cpuTime(s)-before)
 	}
 	b.visit("topics")
 	b.press("Next page", "topic-00050")
@@ -62,6 +70,16 @@ func TestManyTopics(t *testing.T) {
 	b.press("First page", "topic-00049")
 	b.filter(last)
 	b.rows(1)
+}
+
+// cpuTime is what the node has used so far. Unlike the time of a page, it says something on a busy machine too.
+func cpuTime(s *site) time.Duration {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.Node("n1").PID()))
+	must(s.t, err)
+	var user, system time.Duration // in hundredths of a second
+	_, err = fmt.Sscan(strings.Join(strings.Fields(string(text))[13:15], " "), &user, &system)
+	must(s.t, err)
+	return (user + system) * 10 * time.Millisecond
 }
 
 func populate(s *site) {

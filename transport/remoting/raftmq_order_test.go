@@ -1,25 +1,24 @@
 package remoting
 
 import (
-	"fmt"
+	"strings"
 	"testing"
 )
 
-func TestWorstGroupsFirst(t *testing.T) {
-	groups := []GroupSummary{
-		{Group: "busy", Lag: 1e6, LagMillis: 900},
-		{Group: "broadcasts", Lag: 5, LagMillis: 1e7, MessageModel: Broadcasting},
-		{Group: "dead", DeadLetters: 1e9},
-		{Group: "late", Lag: 900, LagMillis: 61_000, DeadLetters: 1},
-		{Group: "stuck", Lag: 1, LagMillis: 600_000},
-		{Group: "fails", FailTPS: 0.02},
-	}
-	worst, more := Largest(groups, GroupOrders[OrderTrouble], 5)
-	got := ""
-	for _, g := range worst {
-		got += fmt.Sprint(g.Group, g.Troubles(), " ")
-	}
-	if want := "fails[failing] stuck[behind] late[behind deadLetters] dead[deadLetters] busy[] "; got != want || !more {
-		t.Errorf("%s, more: %t, want %s", got, more, want)
+func TestAFewFailuresAreNoTrouble(t *testing.T) {
+	for _, c := range []struct {
+		group GroupSummary
+		want  string
+	}{
+		{GroupSummary{ConsumeTPS: 2000, FailTPS: 3, WaitingRetries: 400, Lag: 9000, LagMillis: 4500}, ""},
+		{GroupSummary{WaitingRetries: 9}, ""},
+		{GroupSummary{LagMillis: 600_000, MessageModel: Broadcasting}, ""},
+		{GroupSummary{ConsumeTPS: 20, FailTPS: 3}, "failing"},
+		{GroupSummary{ConsumeTPS: 1, WaitingRetries: 400}, "retrying"},
+		{GroupSummary{FailTPS: 0.1, LagMillis: 60_000, DeadLetters: 1}, "failing behind deadLetters"},
+	} {
+		if got := strings.Join(c.group.Troubles(), " "); got != c.want {
+			t.Errorf("%+v has the troubles %q, want %q", c.group, got, c.want)
+		}
 	}
 }

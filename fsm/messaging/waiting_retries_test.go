@@ -1,0 +1,39 @@
+package messaging_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+
+	"raftmq/fsm/messaging"
+)
+
+// Retries of two groups and delayed messages share a level, whose messages are then delivered bit by bit.
+func TestWaitingRetriesFollowTheDeliveries(t *testing.T) {
+	n := newNode(t)
+	waiting := func(want map[string]int64) {
+		t.Helper()
+		eventually(t, fmt.Sprint("the waiting retries are ", want), func() bool {
+			return maps.Equal(n.WaitingRetries(), want)
+		})
+	}
+	for _, group := range []string{"a", "b"} {
+		_, err := n.EnsureTopic(messaging.NewTopic("%RETRY%"+group, 1))
+		is(t, err, nil)
+	}
+	for _, topic := range []string{"%RETRY%a", "T", "%RETRY%b", "%RETRY%a", "T", "%RETRY%b"} {
+		n.put(topic, "DELAY=2", "x")
+	}
+	n.put("%RETRY%b", "DELAY=1", "x")
+	waiting(map[string]int64{"a": 2, "b": 3})
+	n.Tables.AdvanceDelay(2, 2)
+	waiting(map[string]int64{"a": 1, "b": 3})
+	n.Tables.AdvanceDelay(2, 4)
+	n.put("%RETRY%b", "DELAY=2", "x")
+	waiting(map[string]int64{"b": 3})
+	n.Tables.AdvanceDelay(2, 3) // as when the tables are replaced by older ones
+	waiting(map[string]int64{"a": 1, "b": 3})
+	n.Tables.AdvanceDelay(2, 7)
+	n.Tables.AdvanceDelay(1, 1)
+	waiting(map[string]int64{})
+}

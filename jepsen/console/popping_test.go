@@ -1,0 +1,49 @@
+package console
+
+import (
+	"os"
+	"time"
+
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+
+	sdk "github.com/apache/rocketmq-clients/golang/v5"
+	"github.com/apache/rocketmq-clients/golang/v5/credentials"
+)
+
+// popping is a step of TestPages: groups that consume over gRPC and with POP have a lag and messages in flight.
+func popping(s *site, b *tab) {
+	s.run("", "topic create jobs --queues 1")
+	s.run("a\nb\nc\nd\ne\n", "produce --topic jobs")
+	must(s.t, os.Setenv(sdk.CLIENT_LOG_ROOT, s.Dir()))
+	sdk.ResetLogger()
+	config := &sdk.Config{Endpoint: s.ClientAddrs()[0], ConsumerGroup: "workers"}
+	config.Credentials = &credentials.SessionCredentials{}
+	simple, err := sdk.NewSimpleConsumer(config,
+		sdk.WithSimpleSubscriptionExpressions(map[string]*sdk.FilterExpression{"jobs": sdk.SUB_ALL}))
+	must(s.t, err)
+	simple.SetRequestTimeout(patience / 3)
+	must(s.t, simple.Start())
+	s.t.Cleanup(func() { _ = simple.GracefulStop() })
+	eventually(s.t, func() error {
+		_, err := simple.Receive(s.t.Context(), 2, time.Hour)
+		return err
+	})
+	b.visit("groups/workers", "Lag 5", "In flight 2", " GO ", "jobs TAG *")
+	b.picture("grpc-group")
+	b.visit("consumers", "workers")
+
+	s.run("", "group mode poppers pop --topic jobs")
+	c := client.NewCluster(s.ClientAddrs())
+	defer c.Close()
+	pop := remoting.PopHeader{ConsumerGroup: "poppers", Topic: "jobs", QueueID: -1, MaxMsgNums: 3, FromFirst: true}
+	pop.InvisibleTime = time.Hour.Milliseconds()
+	cmd := &remoting.Command{Code: remoting.RequestPopMessage}
+	pop.Encode(cmd)
+	_, err = c.InvokeLeader(s.t.Context(), cmd)
+	must(s.t, err)
+	b.visit("groups/poppers", "Lag 5", "In flight 3")
+	b.visit("groups?sort=inFlight")
+	b.until(`[...document.querySelectorAll('main tbody td:first-child a')].map(a => a.textContent)
+		.filter(name => ['poppers', 'workers', 'billing'].includes(name)).join() === 'poppers,workers,billing'`)
+}
