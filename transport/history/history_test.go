@@ -204,8 +204,8 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	full := heap() - before
 	t.Logf("idle: %d bytes, full: %d bytes", idle, full)
-	if points := len(c.groups.tracks["name-00000"].series[0].day.points); idle > 100<<10 || full > 11e6 ||
-		points != int(dayPoints) || full < 2*maxTracks*3*4*(hourPoints+dayPoints) {
+	if points := len(c.groups.tracks["name-00000"].series[0].day.points); idle > 100<<10 || full > 13e6 ||
+		points != int(dayPoints) || full < maxTracks*(4+3)*4*(hourPoints+dayPoints) {
 		t.Errorf("idle: %d bytes, full: %d bytes with %d points", idle, full, points)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxTracks is how many topics have a history, and how many groups. A full track takes about 5 kB.
+	// maxTracks is how many topics have a history, and how many groups. A full track takes 5 to 7 kB.
 	maxTracks = 1000
 	// maxChanges bounds the leader changes of a cluster that keeps electing.
 	maxChanges = 500
@@ -20,8 +20,8 @@ const (
 
 // The measures of which topics and groups have a history.
 var (
-	ofTopics = [3]measure{in, out, lag}
-	ofGroups = [3]measure{out, failed, lag}
+	ofTopics = []measure{in, out, failed, lag}
+	ofGroups = []measure{out, failed, lag}
 )
 
 // kept is all that a node remembers. Its zero value is empty.
@@ -42,7 +42,7 @@ type table struct {
 
 type track struct {
 	name     string
-	series   [3]series
+	series   []series // by the measures of its table
 	weight   float32
 	active   int64 // the newest slot in which it had a figure above 0
 	complete int64 // of the table when the track began
@@ -60,7 +60,7 @@ func (k *kept) add(s *sample) {
 	k.groups.add(s.Slot, &s.Groups, ofGroups)
 }
 
-func (t *table) add(slot int64, e *entries, of [3]measure) {
+func (t *table) add(slot int64, e *entries, of []measure) {
 	maps.DeleteFunc(t.tracks, func(_ string, tr *track) bool { return slot-tr.active > dayPoints*daySlots })
 	listed := make(map[string]*figures, len(e.List))
 	var fresh []*entry
@@ -69,7 +69,7 @@ func (t *table) add(slot int64, e *entries, of [3]measure) {
 			fresh = append(fresh, &e.List[i])
 		}
 	}
-	if !t.admit(slot, fresh) || e.Cut {
+	if !t.admit(slot, fresh, len(of)) || e.Cut {
 		t.complete = slot + 1
 	}
 	for name, tr := range t.tracks {
@@ -92,7 +92,7 @@ func (t *table) add(slot int64, e *entries, of [3]measure) {
 // admit begins tracks for entries, which come with the heaviest first. In a full table an entry replaces a track of
 // less than half its weight, so that names of about the same weight do not keep replacing each other. It reports
 // whether there was room for all.
-func (t *table) admit(slot int64, fresh []*entry) (all bool) {
+func (t *table) admit(slot int64, fresh []*entry, measures int) (all bool) {
 	all = len(t.tracks)+len(fresh) <= maxTracks
 	var lightest []*track
 	if !all {
@@ -110,7 +110,7 @@ func (t *table) admit(slot int64, fresh []*entry) (all bool) {
 			delete(t.tracks, lightest[0].name)
 			lightest = lightest[1:]
 		}
-		t.tracks[e.Name] = &track{name: e.Name, active: slot, complete: t.complete}
+		t.tracks[e.Name] = &track{name: e.Name, series: make([]series, measures), active: slot, complete: t.complete}
 	}
 	return all
 }
@@ -149,10 +149,10 @@ func (k *kept) read(req remoting.HistoryRequest, nodeID string, now time.Time) *
 }
 
 // readTrack adds the series of a name. Before its track began they are 0 wherever a complete sample says so.
-func (k *kept) readTrack(h *remoting.History, p span, t *table, name string, of [3]measure) {
+func (k *kept) readTrack(h *remoting.History, p span, t *table, name string, of []measure) {
 	tr := t.tracks[name]
 	if tr == nil {
-		tr, h.LeftOut = &track{complete: t.complete}, t.complete > k.slot
+		tr, h.LeftOut = &track{series: make([]series, len(of)), complete: t.complete}, t.complete > k.slot
 	}
 	for i, m := range of {
 		points := tr.series[i].read(p)

@@ -141,6 +141,10 @@ func (c *sampler) advance(now time.Time, s *sample) {
 		topic, group, _ := strings.Cut(key, "@")
 		s.addUse(group, topic, out, rate)
 	})
+	each(stats.SendBackNums, func(key string, rate float32) { // other failures are not known by topic
+		topic, _, _ := strings.Cut(key, "@")
+		s.Topics.add(topic, failed, rate)
+	})
 	each(stats.GroupFailNums, func(group string, rate float32) {
 		s.Cluster[failed] += rate
 		s.Groups.add(group, failed, rate)
