@@ -50,11 +50,11 @@ func (w *watcher) fill(topic string, messages int) (ids []string) {
 }
 
 // push starts a stock consumer for the topic that is named after its group.
-func (w *watcher) push(group string, verdict func() consumer.ConsumeResult, opts ...consumer.Option) (stop func()) {
+func (w *watcher) push(group string, verdict func() consumer.ConsumeResult) (stop func()) {
 	_, stop = startPush(w.t, primitive.NewPassthroughResolver(w.c.ClientAddrs()), group, pushInstance(group), group,
 		consumer.MessageSelector{}, func(context.Context, ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
 			return verdict(), nil
-		}, opts...)
+		})
 	return stop
 }
 
@@ -230,13 +230,12 @@ func TestFailuresThatConsumersKeepToThemselves(t *testing.T) {
 	t.Parallel()
 	w := newWatcher(t, 1)
 	w.fill("orderly", 2)
-	w.push("orderly", func() consumer.ConsumeResult { return consumer.SuspendCurrentQueueAMoment },
-		consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(1<<30))
+	failsInOrder(w, "orderly")
 
 	w.withTopic().pushConsumer(func(*sdk.MessageView) sdk.ConsumerResult { return sdk.FAILURE })
 	w.send(w.producer(), w.message("hopeless"))
 	w.metric("raftmq_consumer_failed_messages_total", w.name, 2, 17)
-	w.shows(w.name, 1, 0, 0)
+	w.metric("raftmq_consumer_waiting_retries", w.name, 1, 1)
 
 	g := newConsumerGroup(t, w.c, "frozen", 1, time.Second)
 	w.raftmq("group", "set", "g-"+g.topic)
@@ -246,9 +245,39 @@ func TestFailuresThatConsumersKeepToThemselves(t *testing.T) {
 	w.prints("group describe g-"+g.topic, "is connected and does not answer", " no answer\n")
 	g.kill(child)
 
-	w.metric("raftmq_consumer_failed_messages_total", "orderly", 1, 1<<30)
-	w.shows("orderly", 0, 0, 2)
+	w.metric("raftmq_consumer_failed_messages_total", "orderly", 10, 1<<30)
 	w.prints("cluster status", "consumer group orderly is failing")
+}
+
+// failsInOrder acts as Java's orderly consumer does while it repeats a message: it holds the queue, commits no
+// progress, and reports its failures when it is asked. Go's orderly consumer does not count its failures.
+func failsInOrder(w *watcher, group string) {
+	at := dial(w.t, leaderOf(w.t, w.c).Addrs.Client)
+	at.OnRequest(func(*remoting.Command) *remoting.Command {
+		return &remoting.Command{Body: []byte(`{"mqTable":{},"statusTable":{"orderly":{"consumeFailedTPS":0.98}}}`)}
+	})
+	heartbeat := remoting.HeartbeatData{ClientID: "java@1", ConsumerDataSet: []remoting.ConsumerData{{
+		GroupName:           group,
+		ConsumeType:         remoting.ConsumePassively,
+		MessageModel:        remoting.Clustering,
+		SubscriptionDataSet: []remoting.SubscriptionData{{Topic: group, SubString: "*"}},
+	}}}
+	lock := fmt.Sprintf(`{"consumerGroup":%q,"clientId":"java@1","mqSet":[{"topic":%[1]q,"brokerName":"raftmq-a",`+
+		`"queueId":0}]}`, group)
+	ctx := w.t.Context()
+	go func() {
+		for sleep(ctx, time.Second) == nil {
+			for _, cmd := range []*remoting.Command{
+				request(remoting.RequestHeartBeat, heartbeat.Encode()),
+				request(remoting.RequestLockBatchMQ, []byte(lock)),
+				request(remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", group, "topic", group,
+					"queueId", "0", "commitOffset", "0"),
+			} {
+				cmd.Version = remoting.Version4_9_4
+				_, _ = at.Invoke(ctx, cmd) // the next round repeats it
+			}
+		}
+	}()
 }
 
 // A reset is not consumption, and a second one that goes back makes the skipped messages wait again.
