@@ -81,7 +81,7 @@ func members(s *site, b *tab) {
 		}))
 	must(s.t, c.Start())
 	s.t.Cleanup(func() { must(s.t, c.Shutdown()) })
-	b.visit("groups", "billing dead letters offline 1 0", "shipping 1 online")
+	b.visit("groups", "billing dead letters offline 0", "shipping 1 online")
 	b.press("shipping", "@packer 127.0.0.1:", " GO ", "orders TAG new", "@packer orders 3")
 }
 

@@ -29,7 +29,7 @@ const chartOf = (title, names) => ({
 export const charts = {
   traffic: chartOf(t('Messages per second'), {in: t('in'), out: t('out')}),
   lag: chartOf(t('Lag in messages'), {lag: t('lag')}),
-  failures: chartOf(t('Failures per second'), {failed: t('sent back')}),
+  failures: chartOf(t('Failures per second'), {failed: t('failed')}),
   latency: chartOf(t('Time of a send in ms'), {sendMean: t('mean'), send99: t('99 % below')}),
   disk: {
     title: t('Disk in use, in %'),

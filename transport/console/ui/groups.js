@@ -57,16 +57,15 @@ export const groupsPage = place => listPage(place, {
   show: (groups, sortable) => table(t('Groups'), groups,
     [t('Group'), g => [groupLink(g), ' ', troubles(g)], 'name'],
     sortable('members', members),
-    [t('Topics'), g => number(g.topics), 'number'],
     sortable('lag', g => number(g.lag)),
     sortable('lagMillis', age),
     sortable('inFlight', g => number(g.inFlight)),
     sortable('consumeTps', g => number(g.consumeTps)),
     sortable('failTps', g => number(g.failTps)),
     sortable('waitingRetries', g => number(g.waitingRetries)),
-    sortable('retries', g => number(g.retries)),
+    (place.query.sort === 'retries' || groups.some(g => g.retries > 0)) && sortable('retries', g => number(g.retries)),
     sortable('deadLetters', deadLetters),
-    sortable('lost', g => number(g.lost))),
+    (place.query.sort === 'lost' || groups.some(g => g.lost > 0)) && sortable('lost', g => number(g.lost))),
 });
 
 /** @type {[keyof GroupSettings & `consume${string}`, string][]} */

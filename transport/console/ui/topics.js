@@ -38,7 +38,7 @@ export const topicsPage = place => listPage(place, {
 /** @type {(place: Place) => Page<[Topic, Allowed]>} */
 export const topicPage = place => ({
   title: place.path[1],
-  graphs: graphsOf({topic: place.path[1]}, charts.traffic, charts.lag),
+  graphs: graphsOf({topic: place.path[1]}, charts.traffic, charts.lag, charts.failures),
   load: () => Promise.all([get(place.path), allowed({topic: place.path[1]})]),
   actions: ([topic, may]) => [
     may.read && linkButton(t('Live messages'), [...place.path, 'live']),
