@@ -64,7 +64,9 @@ func (r *Reporter) troubles(p *page, groups []remoting.GroupSummary) {
 	for i := range groups {
 		for _, trouble := range groups[i].Troubles() {
 			counts[trouble]++
-			p.ranked(verdict, name, "{"+r.common+`,consumer_group="`+groups[i].Group+`",trouble="`+trouble+`"}`, 1)
+			if p.limit > 0 { // series that are switched off do not count as omitted
+				p.ranked(verdict, name, "{"+r.common+`,consumer_group="`+groups[i].Group+`",trouble="`+trouble+`"}`, 1)
+			}
 		}
 	}
 	p.family(total, "gauge", "consumer groups that have a trouble")
