@@ -134,6 +134,7 @@ func troubles(s *site, b *tab) {
 	b.visit("cluster", "Groups that need attention", "mailer failing", "dead letters")
 	b.until(`document.querySelector('#problems tbody a').textContent === 'mailer' &&
 		!document.body.innerText.includes('Nothing is known to be wrong')`)
+	s.run("again\n", "produce --topic clicks")
 	b.visit("groups/mailer", "16, unless a consumer asks for another number")
 	b.until(`/Waiting retries\s+[1-9]/.test(document.querySelector('.figures').innerText) &&
 		document.querySelector('.figures .bad dt')?.textContent === 'Failed/s'`)
