@@ -35,7 +35,8 @@ groups:
       - record: raftmq:node_unsettled
         expr: raftmq:node_running{job="raftmq"} and min_over_time(raftmq:node_running{job="raftmq"}[2m]) == 0
       # The node that has led for the last two minutes. A scrape can end between two rules, so the rules that use this
-      # or the one above also look at the newest scrape themselves.
+      # or the one above also look at the newest scrape themselves. They take rocketmq_topic_number as the sign of a
+      # leader: it is written with the groups' series, and a node may stop leading after it has written raftmq_leader.
       - record: raftmq:leader_settled
         expr: raftmq:node_leading{job="raftmq"} and min_over_time(raftmq:node_leading{job="raftmq"}[2m]) == 1
 
@@ -77,7 +78,7 @@ groups:
             rocketmq_consumer_lag_latency_milliseconds{job="raftmq", consumer_group!~"CID_RMQ_SYS_.*"}
           ) > 10 * 60 * 1000
           or raftmq:consumer_lag_milliseconds:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQConsumerBehind
         expr: raftmq:consumer_lag_milliseconds:held{job="raftmq"} / 1000
         for: 5m
@@ -93,7 +94,7 @@ groups:
         expr: >-
           max by (job, consumer_group) (max_over_time(raftmq_consumer_trouble{job="raftmq", trouble="failing"}[2m]))
           or raftmq:consumer_failing:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
           or raftmq:consumer_failing:held{job="raftmq"}
           and on (job, consumer_group) (
             raftmq_consumer_waiting_retries{job="raftmq"} > 0 or rocketmq_consumer_lag_messages{job="raftmq"} > 0
@@ -115,7 +116,7 @@ groups:
         expr: >-
           max by (job, consumer_group) (raftmq_consumer_dead_letters{job="raftmq"}) > 0
           or raftmq:consumer_dead_letters:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQDeadLetters
         expr: raftmq:consumer_dead_letters:held{job="raftmq"}
         labels: {severity: warning}
@@ -129,7 +130,7 @@ groups:
           max by (job, consumer_group, topic) (raftmq_consumer_last_loss_timestamp_seconds{job="raftmq"})
           > time() - 3600
           or raftmq:consumer_last_loss_timestamp_seconds:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQMessagesLost
         expr: raftmq:consumer_last_loss_timestamp_seconds:held{job="raftmq"}
         labels: {severity: critical}
@@ -144,7 +145,7 @@ groups:
         expr: >-
           max by (job) (raftmq_timer_overdue_seconds{job="raftmq"} and raftmq_leader{job="raftmq"} == 1) > 60
           or raftmq:timer_overdue_seconds:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQTimersOverdue
         expr: raftmq:timer_overdue_seconds:held{job="raftmq"}
         for: 5m
@@ -158,7 +159,7 @@ groups:
         expr: >-
           histogram_quantile(0.99, sum by (job, le) (rate(raftmq_send_duration_seconds_bucket{job="raftmq"}[5m]))) > 0.5
           or raftmq:send_duration_seconds_p99:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQSlowSends
         expr: raftmq:send_duration_seconds_p99:held{job="raftmq"}
         for: 10m
@@ -191,7 +192,7 @@ groups:
           or raftmq:disk_full:held{job="raftmq"}
           and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
           or raftmq:disk_full:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQDiskFull
         expr: raftmq:disk_full:held{job="raftmq"}
         labels: {severity: critical}
@@ -235,7 +236,7 @@ groups:
         expr: >-
           max by (job) (raftmq_replicas_differ{job="raftmq"}) > 0
           or raftmq:replicas_differ:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
           or raftmq:replicas_differ:held{job="raftmq"}
           and on (job) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
       - alert: RaftMQReplicasDiffer
@@ -266,7 +267,7 @@ groups:
           or raftmq:catch_up_remaining_bytes:held{job="raftmq"}
           and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
           or raftmq:catch_up_remaining_bytes:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQReplicaBehind
         expr: raftmq:catch_up_remaining_bytes:held{job="raftmq"}
         for: 1h
@@ -325,7 +326,7 @@ groups:
         expr: >-
           max by (job) (raftmq_metrics_omitted_series{job="raftmq"}) > 0
           or raftmq:omitted_series:held{job="raftmq"}
-          unless on (job) (raftmq:leader_settled{job="raftmq"} and raftmq_leader{job="raftmq"} == 1)
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
       - alert: RaftMQSeriesOmitted
         expr: raftmq:omitted_series:held{job="raftmq"}
         for: 5m

@@ -44,9 +44,11 @@ func diskDrills() []Drill {
 		flags:   append(small, "--clean-file-forcibly-enable=false"),
 		prepare: smallDisks,
 		cause: func(s *site) func() {
-			_, err := s.try("reminder\n", "produce", "--topic", topic, "--delay", "20s")
+			free := s.fillDisks(80) // This takes long on a busy machine, and the disks must be full in time.
+			_, err := s.try("reminder\n", "produce", "--topic", topic, "--delay", "30s")
 			s.must(err)
-			return s.fillDisks(95)
+			s.fillDisks(92)
+			return free
 		},
 	}, {
 		Name:    "disk-filling",
@@ -77,7 +79,7 @@ func (s *site) fillDisks(percent int64) (free func()) {
 	for _, n := range s.cluster.Nodes() {
 		var st unix.Statfs_t
 		s.must(unix.Statfs(n.DataDir, &st))
-		f, err := os.Create(filepath.Join(n.DataDir, "ballast"))
+		f, err := os.CreateTemp(n.DataDir, "ballast")
 		s.must(err)
 		size := int64(st.Bavail)*st.Bsize - smallDiskBytes*(100-percent)/100
 		s.must(errors.Join(unix.Fallocate(int(f.Fd()), 0, 0, size), f.Close()))

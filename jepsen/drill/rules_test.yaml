@@ -146,6 +146,7 @@ tests:
   # In the next two tests the incident begins at minute 5. n1 leads until minute 70, and n2 from minute 71. All nodes
   # are down from minute 80 to 100. In its first minute, a new leader or a restarted node knows of nothing. The cure is
   # at minute 110.
+  # n1 stops leading in the middle of its scrape at minute 70.
   - name: what the leader reports
     interval: 1m
     input_series:
@@ -154,7 +155,11 @@ tests:
       - series: up{job="raftmq", instance="n2"}
         values: 1x79 0x19 1x19
       - series: raftmq_leader{job="raftmq", instance="n1"}
-        values: 1x69 0x9 stale _x19 0x19
+        values: 1x70 0x8 stale _x19 0x19
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
+        values: 1x69 stale
+      - series: rocketmq_topic_number{job="raftmq", instance="n2"}
+        values: _x71 1x8 stale _x19 1x19
       - series: raftmq_leader{job="raftmq", instance="n2"}
         values: 0x70 1x8 stale _x19 1x19
       - series: >-
@@ -305,7 +310,11 @@ tests:
       - series: up{job="raftmq", instance="n2"}
         values: 1x79 0x19 1x19
       - series: raftmq_leader{job="raftmq", instance="n1"}
-        values: 1x69 0x9 stale _x19 0x19
+        values: 1x70 0x8 stale _x19 0x19
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
+        values: 1x69 stale
+      - series: rocketmq_topic_number{job="raftmq", instance="n2"}
+        values: _x71 1x8 stale _x19 1x19
       - series: raftmq_leader{job="raftmq", instance="n2"}
         values: 0x70 1x8 stale _x19 1x19
       - series: raftmq_disk_used_ratio{job="raftmq", instance="n1"}
@@ -473,6 +482,8 @@ tests:
         values: 1x90
       - series: raftmq_leader{job="raftmq", instance="n1"}
         values: 1x90
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
+        values: 1x90
       - series: raftmq_disk_used_ratio{job="raftmq", instance="n1"}
         values: 0.85x9
       - series: raftmq_disk_pressure{job="raftmq", instance="n1"}
@@ -500,6 +511,8 @@ tests:
         values: 1x90
       - series: raftmq_leader{job="raftmq", instance="n1"}
         values: 1x90
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
+        values: 1x90
       - series: >-
           raftmq_consumer_last_loss_timestamp_seconds{job="raftmq", instance="n1", consumer_group="billing", topic="t"}
         values: _x5 300x85
@@ -513,6 +526,8 @@ tests:
       - series: up{job="raftmq", instance="n1"}
         values: 1x180
       - series: raftmq_leader{job="raftmq", instance="n1"}
+        values: 1x180
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
         values: 1x180
       - series: raftmq_consumer_trouble{job="raftmq", instance="n1", consumer_group="billing", trouble="failing"}
         values: 1x39 stale
@@ -531,6 +546,8 @@ tests:
         values: 1x90
       - series: raftmq_leader{job="raftmq", instance="n1"}
         values: 1x90
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
+        values: 1x90
       - series: raftmq_consumer_trouble{job="raftmq", instance="n1", consumer_group="billing", trouble="failing"}
         values: _x5 1x1 stale
       - series: raftmq_consumer_waiting_retries{job="raftmq", instance="n1", consumer_group="billing"}
@@ -545,6 +562,8 @@ tests:
       - series: up{job="raftmq", instance="n1"}
         values: 1x19 0x19 1x9
       - series: raftmq_leader{job="raftmq", instance="n1"}
+        values: 1x19 stale _x19 1x9
+      - series: rocketmq_topic_number{job="raftmq", instance="n1"}
         values: 1x19 stale _x19 1x9
       - series: raftmq_send_duration_seconds_bucket{job="raftmq", instance="n1", le="0.5"}
         values: 0x19 stale _x19 0+60x9
