@@ -1,7 +1,7 @@
-// Command peers measures RaftMQ and systems that do the same work, by turns on this machine:
-// the floor of a durable quorum write, hashicorp/raft alone, and NATS JetStream with three replicas, with an fsync for each write and as
-// it is configured by default. Each runs three nodes on loopback and sends messages to them. It also compares
-// RaftMQ with another build of it, with other settings, and with a RocketMQ cluster that is running.
+// Command peers measures RaftMQ and systems that do the same work, by turns on this machine: the floor of a durable
+// quorum write, hashicorp/raft alone, and NATS JetStream with three replicas, with an fsync for each write and as it is
+// configured by default. Each runs three nodes on loopback and sends messages to them. It also compares RaftMQ with
+// another build of it, with other settings, and with a RocketMQ cluster that is running.
 package main
 
 import (
