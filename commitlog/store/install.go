@@ -102,7 +102,10 @@ func (s *Store) restart() error {
 	if err := s.catchUp(s.dispatcher.Load()); err != nil {
 		return err
 	}
-	if err := s.flushAll(); err != nil {
+	for err = s.flushAll(); heldWaitForSpace(err) && s.pause(spacePause); {
+		err = s.flushAll()
+	}
+	if err != nil {
 		return err
 	}
 	return s.folder.remove(installName)

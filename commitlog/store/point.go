@@ -29,6 +29,7 @@ type points struct {
 	file      *consumequeue.PointFile
 	suspended bool      // the queues are unreliable: write no more points
 	adopted   bool      // the queues were opened as of their table
+	heldWait  bool      // the last flush found no space for held units
 	tableNext time.Time // when the table of queues may be written again
 
 	slow throttle.Throttle

@@ -47,11 +47,22 @@ func (s *Store) repairQueue(q *consumequeue.Queue, err error) bool {
 	return true
 }
 
-// flushQueues flushes the queues, and recreates lost files of those that held units in memory.
+// heldWaitForSpace reports whether a flush found no space for the units that queues hold in memory.
+func heldWaitForSpace(err error) bool {
+	var failed *consumequeue.WriteError
+	return errors.As(err, &failed) && isNoSpace(err)
+}
+
+// flushQueues flushes the queues, and recreates lost files of those that held units in memory. While there is no space
+// for these units, no message is taken. points.flushMu is held.
 func (s *Store) flushQueues() error {
 	tries := map[*consumequeue.Queue]int{}
 	for {
 		err := s.queues.Flush()
+		if waits := heldWaitForSpace(err); waits != s.points.heldWait {
+			s.points.heldWait = waits
+			s.running.set(FlagQueueError, waits)
+		}
 		var failed *consumequeue.WriteError
 		if !errors.As(err, &failed) || tries[failed.Queue] == repairTries || !s.repairQueue(failed.Queue, err) {
 			return err

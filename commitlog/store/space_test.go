@@ -300,6 +300,46 @@ func TestDispatchWaitsForSpace(t *testing.T) { // F27
 	}
 }
 
+// TestHeldUnitsWaitForSpace: so do the units of many new queues, which can be read meanwhile.
+func TestHeldUnitsWaitForSpace(t *testing.T) {
+	const queues = 100
+	for _, restart := range []bool{false, true} {
+		leakCheck(t)
+		f := &failingFS{fail: func(op, path string) error {
+			if op == "create" && strings.Contains(path, queueDir) {
+				return fmt.Errorf("injected: %w", unix.ENOSPC)
+			}
+			return nil
+		}}
+		cfg := quiet(t, t.TempDir())
+		cfg.FS = f
+		s := open(t, cfg)
+		f.armed.Store(true)
+		var burst []command
+		for id := range int32(queues) {
+			burst = append(burst, command{topic: "New", queueID: id, bodies: [][]byte{body(10)}})
+		}
+		apply(t, s, 1, burst...)
+		settle(t, s)
+		if err := s.FlushAll(); !isNoSpace(err) || s.Flags() != FlagQueueError || get(s, "New", 7, 0) != Found {
+			t.Fatalf("flush: %v, flags %v, read %v", err, s.Flags(), get(s, "New", 7, 0))
+		}
+		if restart {
+			if err := s.Close(); err != nil {
+				t.Fatalf("close on a full disk: %v", err)
+			}
+			s = open(t, cfg)
+		}
+		f.armed.Store(false)
+		if err := s.FlushAll(); err != nil || s.Flags() != 0 || get(s, "New", queues-1, 0) != Found {
+			t.Errorf("restart %v: flush: %v, flags %v", restart, err, s.Flags())
+		}
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestPointsWaitForSpace: recovery points that cannot be written are no reason to stop.
 func TestPointsWaitForSpace(t *testing.T) { // F27
 	leakCheck(t)

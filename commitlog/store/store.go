@@ -146,7 +146,11 @@ func (s *Store) close() error {
 	}
 	whole := !failed && !s.replacing.Load() && errors.Join(errs...) == nil
 	if whole {
-		errs = append(errs, s.flushAll())
+		if err := s.flushAll(); heldWaitForSpace(err) { // the next Open continues from the point
+			whole = false
+		} else {
+			errs = append(errs, err)
+		}
 		s.writeTable(true)
 	}
 	s.closed.Store(true)
