@@ -241,9 +241,16 @@ func (a *Admin) firstWanted(
 	return a.offsetAt(ctx, q.Broker, topic, q.Queue, from)
 }
 
+// A queue's end includes a message a moment before it can be read.
+const (
+	readablePause = 20 * time.Millisecond
+	readableWait  = 5 * time.Second
+)
+
 // Read calls emit with the messages of a part of a queue, in order, until emit fails. Those that expire meanwhile are
 // left out.
 func (a *Admin) Read(ctx context.Context, topic string, q QueueRange, emit func(Message) error) error {
+	var waited time.Duration
 	for at := q.Min; at < q.Max; {
 		next, found, err := a.pull(ctx, topic, &q, at)
 		if err != nil {
@@ -258,10 +265,17 @@ func (a *Admin) Read(ctx context.Context, topic string, q QueueRange, emit func(
 				return err
 			}
 		}
-		if next <= at {
-			return nil // nothing can be read there yet
+		switch {
+		case next < at:
+			return nil // the queue is shorter than it was
+		case next > at:
+			at, waited = next, 0
+		case waited >= readableWait:
+			return fmt.Errorf("queue %d of %s: the message at offset %d cannot be read yet", q.Queue, topic, at)
+		default:
+			time.Sleep(readablePause)
+			waited += readablePause
 		}
-		at = next
 	}
 	return nil
 }
