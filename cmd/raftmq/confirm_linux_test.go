@@ -53,6 +53,8 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 
 	inContext("context", "add", "two", "-n", s.address+";"+s.address).ends(0)
 	inContext("node", "drain", "--context", "two").shows("acts on one node").ends(1)
+	inContext("context", "add", "far", "-n", "mq1.invalid:9876", "--use").ends(0)
+	inContext("node", "drain").shows("may be another machine").ends(1)
 
 	// What arrives during the question is not skipped, and standard output holds only the JSON.
 	term := s.terminal(reset + "--to last --json").answer("perhaps\n").shows("Answer y or n.")

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -180,6 +181,11 @@ func (f *Flags) useContext(cmd *cobra.Command) error {
 		return fmt.Errorf("%s acts on one node, and context %s has several (%s): give --context %[2]s --name-servers "+
 			"with the node's address", cmd.CommandPath(), f.context, c.NameServers)
 	}
+	if f.OneNode && !flags.Changed("context") && !isLocal(c.NameServers) {
+		return fmt.Errorf("%s acts on one node, and the current context %s names %s, which may be another machine: "+
+			"give --context %[2]s, and --name-servers with the node's address", cmd.CommandPath(), f.context,
+			c.NameServers)
+	}
 	if !flags.Changed("credentials") {
 		f.credentials.saved.AccessKey, f.credentials.saved.SecretKey = c.AccessKey, c.SecretKey
 	}
@@ -194,6 +200,12 @@ func (f *Flags) useContext(cmd *cobra.Command) error {
 		}
 	}
 	return err
+}
+
+// isLocal reports whether an address is certain to be on this machine.
+func isLocal(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 func completeContexts(_ *cobra.Command, _ []string, text string) ([]string, cobra.ShellCompDirective) {
