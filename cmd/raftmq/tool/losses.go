@@ -71,7 +71,7 @@ func groupLoss(g *admin.Group) cli.Question {
 		Action: "Delete group " + g.Group,
 		Loss: []string{
 			fmt.Sprintf("Group %s would lose %s and %s waiting for a retry.", g.Group,
-				result.Counted(g.DeadLetters, "dead letter"), result.Counted(g.Retries, "message")),
+				result.Counted(g.DeadLetters, "dead letter"), result.Counted(g.Retries+g.WaitingRetries, "message")),
 			fmt.Sprintf("It is %s behind, and would lose its offsets.", result.Counted(g.Lag, "message")),
 		},
 	}

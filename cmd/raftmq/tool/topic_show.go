@@ -56,15 +56,13 @@ func newTopicListCommand() *cobra.Command {
 is what a topic's messages take in the commit log of each node.`,
 		Example: `  raftmq topic list --all --sort size | head
   raftmq topic list --json | jq -r '.[] | select(.putTps > 0).topic'`,
-		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error {
-			if topicOrders[order] == nil {
-				return setting.FlagError("sort", order, "allowed: name, size, messages or rate")
-			}
-			return nil
-		}),
+		Args: cobra.NoArgs,
 	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]topicRow, error) {
-		rows, err := topicRows(ctx, a, all)
 		figure := topicOrders[order]
+		if figure == nil {
+			return nil, setting.FlagError("sort", order, "allowed: name, size, messages or rate")
+		}
+		rows, err := topicRows(ctx, a, all)
 		slices.SortStableFunc(rows, func(a, b topicRow) int { return cmp.Compare(figure(b), figure(a)) })
 		return rows, err
 	}, writeTopics)
