@@ -188,10 +188,13 @@ func (s *server) exit() int {
 	return 0
 }
 
+// anyDisk keeps a node from warning about the machine's disk, unless that is nearly full.
+var anyDisk = []string{"--disk-space-clean-forcibly-ratio", "95", "--disk-space-warning-level-ratio", "98"}
+
 func TestServerLife(t *testing.T) {
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "data"), freePorts(t, 3)
-	s := startServer(t, serverArgs(dir, port, "--bootstrap-expect", "1")...)
+	s := startServer(t, serverArgs(dir, port, append(anyDisk, "--bootstrap-expect", "1")...)...)
 	s.ready(port)
 	for _, want := range []string{"raftmq " + config.Version, "n1 of cluster DefaultCluster, broker group raftmq-a",
 		fmt.Sprintf("127.0.0.1:%d\n", port), dir,

@@ -55,7 +55,9 @@ func newSite(t *testing.T, nodes int) *site {
 	if testing.Short() {
 		t.Skip("it starts nodes")
 	}
-	flags := []string{"--mapped-file-size-commit-log", "16MiB"}
+	// Only a nearly full disk of the machine causes a warning.
+	flags := []string{"--mapped-file-size-commit-log", "16MiB",
+		"--disk-space-clean-forcibly-ratio", "95", "--disk-space-warning-level-ratio", "98"}
 	if nodes > 1 { // a browser that starts on a busy machine must not cause an election
 		flags = append(flags, "--raft-heartbeat-timeout", "2400ms", "--raft-election-timeout", "2400ms")
 	}
