@@ -87,12 +87,13 @@ func (c *call) deliver(got taken, topic *pb.Resource, invisible time.Duration) e
 	for i := range got {
 		var plain *transport.Reservation
 		var err error
-		if got[i].message.SysFlag&record.SysFlagCompressed != 0 { // its size is not known before it is decompressed
+		m := c.deliverable(&got[i], topic, invisible, transport.LargeRequest)
+		if m.SystemProperties.BodyEncoding == pb.Encoding_GZIP { // It is large, and its size is not known yet.
 			if plain, err = c.reserveAnswer(c.stream.Context(), c.server.plainMemory, maxPlainBody); err != nil {
 				return err
 			}
+			m = c.deliverable(&got[i], topic, invisible, maxPlainBody)
 		}
-		m := c.deliverable(&got[i], topic, invisible)
 		part := &pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}}
 		if plain != nil && len(m.Body) > transport.LargeRequest {
 			plain.Shrink(answerCopies * len(m.Body))
@@ -117,9 +118,9 @@ func (reservedBuffer) Get(length int) *[]byte { return new(make([]byte, length))
 // Put implements mem.BufferPool.
 func (b reservedBuffer) Put(*[]byte) { b.reservation.Release() }
 
-func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Duration) *pb.Message {
+func (c *call) deliverable(d *delivery, topic *pb.Resource, invisible time.Duration, limit int) *pb.Message {
 	s := c.server
-	m, err := fromRecord(&d.message, topic)
+	m, err := fromRecordWithin(&d.message, topic, limit)
 	if err != nil {
 		if ok, suppressed := s.logs.compressed.Allow(time.Now()); ok {
 			s.logger.Warn("a body cannot be decompressed, so its consumer gets the stored bytes", "topic", topic.Name,

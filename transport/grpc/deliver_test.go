@@ -78,7 +78,7 @@ func TestLargeAnswersWaitForMemory(t *testing.T) {
 				got <- r
 			}()
 			testkit.Eventually(t, "the next large answer waits", func() bool { return memory.Stats().Waits > 0 })
-			leader.storeBody(t, "small", false)
+			leader.storeBody(t, "small", c.compressed)
 			other.receive(1)
 			leave()
 			if r := <-got; len(r.messages) != 1 || string(r.messages[0].Body) != large ||

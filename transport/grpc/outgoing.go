@@ -22,6 +22,11 @@ const maxPlainBody = 32 << 20
 // remoting client has compressed is decompressed, since not all gRPC clients can do that. If that fails, the message
 // has the stored bytes and comes with the error.
 func fromRecord(stored *record.Message, topic *pb.Resource) (*pb.Message, error) {
+	return fromRecordWithin(stored, topic, maxPlainBody)
+}
+
+// fromRecordWithin is fromRecord that leaves a body compressed, with the encoding GZIP, if it would exceed the limit.
+func fromRecordWithin(stored *record.Message, topic *pb.Resource, limit int) (*pb.Message, error) {
 	system := &pb.SystemProperties{
 		BodyEncoding:   pb.Encoding_IDENTITY,
 		MessageType:    pb.MessageType_NORMAL,
@@ -40,10 +45,11 @@ func fromRecord(stored *record.Message, topic *pb.Resource) (*pb.Message, error)
 		system.BornHost = stored.BornHost.String()
 	}
 	var err error
-	switch m.Body, err = compression.Body(stored, maxPlainBody); {
+	switch m.Body, err = compression.Body(stored, limit); {
 	case err != nil: // some clients mark bodies that they do not compress
 		m.Body = stored.Body
-	case len(m.Body) > maxPlainBody: // the clients for Java, Go and Python recognize zlib by its first bytes
+	case len(m.Body) > limit && stored.SysFlag&record.SysFlagCompressed != 0:
+		// The clients for Java, Go and Python recognize zlib by its first bytes.
 		m.Body, system.BodyEncoding = stored.Body, pb.Encoding_GZIP
 	}
 	// Clients write a CRC32 in three different ways, but agree on MD5 in upper case.
