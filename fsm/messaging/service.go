@@ -88,6 +88,7 @@ type Service struct {
 	offsets    offsetGatherer
 	pulled     pulledOffsets
 	retries    waitingRetries
+	times      storeTimes
 	locks      queueLocks
 	pop        popping
 	resending  chan struct{} // has an element while dead letters are being resent

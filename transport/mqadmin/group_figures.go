@@ -2,6 +2,7 @@ package mqadmin
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"raftmq/commitlog/record"
@@ -15,6 +16,9 @@ func (a *Admin) Backlog(group, topic string, queueID int32, committed int64) mes
 	_, online, broadcasting := a.cfg.Groups.Lookup([]byte(group), nil)
 	return a.svc.Backlog(group, topic, queueID, committed, online && !broadcasting)
 }
+
+// StoreTimes returns a reader of store times for one report; see messaging.Service.StoreTimes.
+func (a *Admin) StoreTimes() messaging.TimeReader { return a.svc.StoreTimes() }
 
 // eachConsumed visits the topics that count for a group's lag, with their numbers of queues.
 func (a *Admin) eachConsumed(group string, offsets map[string]map[int32]int64, visit func(topic string, queues int32)) {
@@ -61,14 +65,18 @@ func (a *Admin) Summaries() []remoting.GroupSummary {
 func (a *Admin) summaries(names []string) []remoting.GroupSummary {
 	out := make([]remoting.GroupSummary, len(names))
 	offsets, waiting := a.svc.Tables.AllOffsets(), a.svc.WaitingRetries()
-	for i, name := range names {
-		out[i] = a.summary(name, offsets[name])
+	storeTime := a.StoreTimes()
+	for _, i := range rand.Perm(len(names)) {
+		name := names[i]
+		out[i] = a.summary(name, offsets[name], storeTime)
 		out[i].WaitingRetries += waiting[name]
 	}
 	return out
 }
 
-func (a *Admin) summary(name string, offsets map[string]map[int32]int64) remoting.GroupSummary {
+func (a *Admin) summary(
+	name string, offsets map[string]map[int32]int64, storeTime messaging.TimeReader,
+) remoting.GroupSummary {
 	s := remoting.GroupSummary{Group: name, GroupLosses: a.groupLosses(name)}
 	info, _ := a.cfg.Groups.Consumer(name)
 	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
@@ -81,7 +89,7 @@ func (a *Admin) summary(name string, offsets map[string]map[int32]int64) remotin
 				continue
 			}
 			lag, s.InFlight, s.WaitingRetries = lag+b.Lag, s.InFlight+b.InFlight, s.WaitingRetries+b.Returned
-			if stored := a.svc.Store.StoreTimeAt(topic, q, b.Oldest); stored > 0 {
+			if stored := storeTime(topic, q, b.Oldest); stored > 0 {
 				s.LagMillis = max(s.LagMillis, now.UnixMilli()-stored)
 			}
 		}

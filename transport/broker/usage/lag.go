@@ -2,9 +2,11 @@ package usage
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"slices"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/transport/remoting"
 )
 
@@ -38,8 +40,9 @@ type queueLag struct {
 func (r *Reporter) lag(p *page) {
 	r.updateLags()
 	now := r.cfg.Now().UnixMilli()
-	for _, l := range r.lags.list {
-		l.sum(r.cfg.Store, now)
+	storeTime := r.cfg.Figures.StoreTimes()
+	for _, i := range rand.Perm(len(r.lags.list)) {
+		r.lags.list[i].sum(storeTime, now)
 	}
 	const messages, latency = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
 	p.family(messages, "gauge", "messages of a topic that a group has not consumed yet")
@@ -133,7 +136,8 @@ func (s *lags) find(r *Reporter, name groupTopic) *lag {
 }
 
 // sum adds up the queues. It reads when a queue's next message was stored, unless that is the same one as before.
-func (l *lag) sum(st Store, now int64) {
+// A queue keeps its former time while the scrape has no reads left.
+func (l *lag) sum(storeTime messaging.TimeReader, now int64) {
 	l.messages, l.inFlight, l.millis = 0, 0, 0
 	for i := range l.queues {
 		q := &l.queues[i]
@@ -142,7 +146,7 @@ func (l *lag) sum(st Store, now int64) {
 		}
 		l.messages, l.inFlight = l.messages+q.messages, l.inFlight+q.inFlight
 		if q.written == 0 || q.known != q.next {
-			if t := st.StoreTimeAt(l.topic, int32(i), q.next); t > 0 {
+			if t := storeTime(l.topic, int32(i), q.next); t > 0 {
 				q.known, q.written = q.next, t
 			}
 		}

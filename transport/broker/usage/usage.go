@@ -42,7 +42,6 @@ type Config struct {
 type Store interface {
 	messaging.Queues
 	Stats() store.Stats
-	StoreTimeAt(topic string, queueID int32, offset int64) int64
 }
 
 // Groups knows which consumers are connected.
@@ -55,6 +54,7 @@ type Groups interface {
 type Figures interface {
 	Summaries() []remoting.GroupSummary
 	Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog
+	StoreTimes() messaging.TimeReader
 }
 
 // Reporter writes the figures. One scrape runs at a time.

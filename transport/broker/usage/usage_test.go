@@ -91,6 +91,8 @@ func newKit(t testing.TB, limit int) *kit {
 
 func (k *kit) Summaries() []remoting.GroupSummary { return k.listed }
 
+func (k *kit) StoreTimes() messaging.TimeReader { return k.log.StoreTimeAt }
+
 func (k *kit) Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog {
 	return messaging.SpanOf(k.log, k.tables, topic, queueID).Backlog(k.tables.Pop, group, topic, queueID, committed)
 }

@@ -1,0 +1,77 @@
+package messaging
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// One report reads at most maxTimeReads store times from the log. After minTimeReads it also stops when the reads
+	// have taken maxTimeReading, so a small cluster gets a complete report even from a slow disk.
+	minTimeReads   = 256
+	maxTimeReads   = 4000
+	maxTimeReading = 100 * time.Millisecond
+	// keptTimes is the size of each of the two generations of the cache.
+	keptTimes = 1 << 16
+)
+
+// TimeReader returns when the message at an offset of a queue was stored, in ms, or -1 if that is not known.
+type TimeReader func(topic string, queueID int32, offset int64) int64
+
+// storeTimes keeps the store times that were used last. They stay valid, because a queue never uses an offset twice.
+type storeTimes struct {
+	mu            sync.Mutex
+	recent, older map[messagePlace]int64
+}
+
+type messagePlace struct {
+	topic   string
+	queueID int32
+	offset  int64
+}
+
+// StoreTimes returns a reader for one report on many queues, for use by one goroutine. Its reads of the log are
+// bounded, and what it leaves out is left to later reports. Callers ask in random order, so that queues whose offsets
+// change all the time do not take all the reads.
+func (s *Service) StoreTimes() TimeReader { return s.times.reader(s.Store.StoreTimeAt) }
+
+func (c *storeTimes) reader(read TimeReader) TimeReader {
+	reads, spent := 0, time.Duration(0)
+	return func(topic string, queueID int32, offset int64) int64 {
+		place := messagePlace{topic, queueID, offset}
+		if stored, ok := c.get(place); ok {
+			return stored
+		}
+		if reads >= maxTimeReads || reads >= minTimeReads && spent >= maxTimeReading {
+			return -1
+		}
+		start := time.Now()
+		stored := read(topic, queueID, offset)
+		reads, spent = reads+1, spent+time.Since(start)
+		if stored > 0 {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.putLocked(place, stored)
+		}
+		return stored
+	}
+}
+
+func (c *storeTimes) get(place messagePlace) (stored int64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if stored, ok = c.recent[place]; ok {
+		return stored, true
+	}
+	if stored, ok = c.older[place]; ok {
+		c.putLocked(place, stored)
+	}
+	return stored, ok
+}
+
+func (c *storeTimes) putLocked(place messagePlace, stored int64) {
+	if c.recent == nil || len(c.recent) >= keptTimes {
+		c.recent, c.older = map[messagePlace]int64{}, c.recent
+	}
+	c.recent[place] = stored
+}
