@@ -16,7 +16,12 @@ const (
 )
 
 // extent is the size of the records of units [first, end).
-type extent struct{ first, end, bytes int64 }
+type extent struct {
+	first, end, bytes int64
+	// renewAt is the middle of the range that was estimated, or 0 if the size is exact. The error of an estimate stays
+	// when units are subtracted, so the queue is measured again when it begins there.
+	renewAt int64
+}
 
 // meter keeps a queue's size. Writes add to it, so the files are read only after a start and after a trim.
 type meter struct {
@@ -30,7 +35,7 @@ func (m *meter) wrote(units Units, first int64, made bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if made {
-		m.known, m.extent = true, extent{first, first, 0}
+		m.known, m.extent = true, extent{first: first, end: first}
 	}
 	if !m.known || first != m.end {
 		return
@@ -62,19 +67,42 @@ func (q *Queue) Bytes(from int64) (int64, error) {
 	switch {
 	case from >= end:
 		return 0, nil
-	case !known || e.first != from:
-		e = extent{from, from, 0}
+	case !known:
+		e = extent{first: from, end: from}
+	case e.first != from:
+		e = q.trimmed(e, from)
 	case e.end >= end:
 		return e.bytes, nil
 	}
+	end = max(end, e.end) // A write may have been counted that Max does not show yet.
 	more, err := q.measure(e.end, end)
 	if err != nil {
 		return 0, err
 	}
+	if end-e.end > exactUnits && e.renewAt == 0 {
+		e.renewAt = (e.end + end) / 2
+	}
+	e.end, e.bytes = end, e.bytes+more
 	q.meter.mu.Lock()
 	defer q.meter.mu.Unlock()
-	q.meter.known, q.meter.extent = true, extent{from, end, e.bytes + more}
-	return q.meter.bytes, nil
+	q.meter.known, q.meter.extent = true, e
+	return e.bytes, nil
+}
+
+// trimmed returns the part of an extent that begins at an offset, by subtracting the units before it. It returns an
+// empty extent if their files are gone, or if measuring the rest reads less.
+func (q *Queue) trimmed(e extent, from int64) extent {
+	rest := e.end - from
+	if rest > exactUnits {
+		rest = sampledChunks * chunkUnits
+	}
+	if from > e.first && from-e.first <= min(rest, exactUnits) && (e.renewAt == 0 || from < e.renewAt) {
+		if gone, err := q.measure(e.first, from); err == nil && gone < e.bytes {
+			e.first, e.bytes = from, e.bytes-gone
+			return e
+		}
+	}
+	return extent{first: from, end: from}
 }
 
 // Measure brings the size up to date that Bytes has last returned, so that the next call reads no file.

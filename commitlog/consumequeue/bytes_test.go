@@ -55,7 +55,10 @@ func TestBytesOfALongQueueAreEstimated(t *testing.T) {
 	if got, err := q.Bytes(0); got != end || err != nil {
 		t.Errorf("%d bytes were counted of %d: %v", got, end, err)
 	}
-	if got, err := q.Bytes(1); math.Abs(float64(got)/float64(end)-1) > 0.02 || err != nil {
+	if got, err := q.Bytes(1); got != end-100 || err != nil {
+		t.Errorf("%d bytes are left of %d without the first 100: %v", got, end, err)
+	}
+	if got, err := q.Bytes(0); math.Abs(float64(got)/float64(end)-1) > 0.02 || err != nil {
 		t.Errorf("%d bytes were estimated of %d: %v", got, end, err)
 	}
 }

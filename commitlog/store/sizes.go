@@ -20,11 +20,18 @@ func (s *Store) QueueBytes(topic string, queueID int32, from int64) (int64, erro
 	return n, err
 }
 
+// measureStep is how many queues MeasureQueues visits between two pauses.
+const measureStep = 64
+
 // MeasureQueues reads the sizes that a start or a trim has outdated, so that QueueBytes need not. A queue that cannot
 // be read is left to QueueBytes, which reports the error.
 func (s *Store) MeasureQueues(ctx context.Context) {
+	n := 0
 	s.queues.Range(func(q *consumequeue.Queue) bool {
 		_ = q.Measure()
+		if n++; n%measureStep == 0 && !s.pause(checkPause) {
+			return false
+		}
 		return ctx.Err() == nil
 	})
 }
