@@ -298,9 +298,9 @@ func (s *Service) DeadLetter(ctx context.Context, group, topic string, h pop.Han
 	return s.popError(s.pop.engine.DeadLetter(ctx, group, topic, h))
 }
 
-// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic. After a change to
-// pulling, it hands the waiting retries of POP over to them until ctx ends; WaitingPopRetries counts the rest.
-func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
+// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic. With handOver and the
+// mode to pull, it hands the waiting retries of POP over to them until ctx ends; WaitingPopRetries counts the rest.
+func (s *Service) SetMode(ctx context.Context, m inflight.Mode, handOver bool) error {
 	if err := s.mayPop(); err != nil {
 		return err
 	}
@@ -313,7 +313,7 @@ func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	if _, err := s.Group([]byte(m.Group)); err != nil {
 		return s.notFound(err.(*Error))
 	}
-	if err := s.Change(ctx, command.KindPopMode, m); err != nil {
+	if err := s.Change(ctx, command.KindPopMode, m); err != nil || !handOver {
 		return err
 	}
 	if err := s.pop.engine.HandOver(ctx, m.Subscription); err != nil && ctx.Err() == nil {

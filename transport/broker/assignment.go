@@ -125,7 +125,8 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, leader.Patience)
 	defer cancel()
-	if err := b.svc.SetMode(ctx, m); err != nil {
+	handOver := !b.cfg.Groups.HasPopOnly(m.Group) // consumers over gRPC never read the retry topic of pullers
+	if err := b.svc.SetMode(ctx, m, handOver); err != nil {
 		answer.Result(r, err)
 		return
 	}
@@ -133,7 +134,8 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	var resp remoting.Command
 	if n := b.svc.WaitingPopRetries(m.Subscription); n > 0 && !m.Pop {
 		b.logger.Warn("a group now pulls, but some of its messages still wait for a retry by pop: give the group a "+
-			"retry queue if it has none, and set the mode again", "group", m.Group, "topic", m.Topic, "messages", n)
+			"retry queue if it has none, and set the mode again when it has no consumers over gRPC",
+			"group", m.Group, "topic", m.Topic, "messages", n)
 		resp.Set(remoting.WaitingRetriesField, strconv.FormatInt(n, 10))
 	}
 	r.Reply(&resp)

@@ -59,7 +59,8 @@ func showGroupMode(out io.Writer, m groupMode) error {
 		strings.ToLower(m.Mode))
 	if m.WaitingRetries > 0 {
 		text += fmt.Sprintf("Messages that still wait for a retry by pop: %d. Consumers that pull do not get them.\n"+
-			"Repeat this command to move them. The group needs a retry queue for that.\n", m.WaitingRetries)
+			"Repeat this command to move them. The group needs a retry queue for that, and no gRPC consumers.\n",
+			m.WaitingRetries)
 	}
 	return result.Wrote(io.WriteString(out, text))
 }
