@@ -159,7 +159,13 @@ func TestFillingDisk(t *testing.T) {
 	s.run("", "config set clean-file-forcibly-enable false")
 	c.fillTo(83)
 	eventually(t, c.metrics, "(raftmq_disk_pressure 3.*){3}")
-	s.refused("more\n", "produce --topic orders --timeout 1s", "disk")
+	eventually(t, func() string { // On a busy machine, the time may end before the refusal comes.
+		_, errOut, err := runRaftmq(t, "more\n", s.args("produce --topic orders --timeout 1s")...)
+		if err == nil {
+			t.Fatal("a full disk has taken a message")
+		}
+		return errOut + err.Error()
+	}, "disk")
 	s.run("", "config unset clean-file-forcibly-enable --dry-run", "35 of group slow in orders", "within a minute")
 	s.run("", "topic describe orders", "60 messages")
 
