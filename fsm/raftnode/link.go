@@ -45,6 +45,7 @@ type link struct {
 	// heartbeatTimeout is that of the node at an address, 0 when it is not known
 	heartbeatTimeout func(address string) time.Duration
 	notices          *commitNotices
+	idle             chan func() // to a goroutine of beside that has nothing to do
 
 	mu    sync.Mutex
 	peers map[raft.ServerID]contact // guarded by mu
@@ -60,6 +61,7 @@ func newLink(t raft.Transport, b *ballots, addr func(string) string, now func() 
 	return &link{
 		Transport: t,
 		ballots:   b,
+		idle:      make(chan func()),
 		addr:      addr,
 		now:       now,
 		term:      func() uint64 { return 0 },

@@ -47,11 +47,31 @@ func (l *link) presend(commit uint64, logs []*raft.Log) {
 		s.args.Entries, s.args.LeaderCommitIndex = logs, min(commit, p.request.PrevLogEntry)
 		p.presend = s
 		at := l.where(id, p.target)
-		go func() { // ends by the transport's timeout
+		l.beside(func() { // ends by the transport's timeout
 			defer close(s.done)
 			s.err = l.Transport.AppendEntries(id, at, &s.args, &s.resp)
-		}()
+		})
 	}
+}
+
+// beside makes a call on another goroutine. These goroutines are used again until the node stops: a new one would have
+// to grow its stack in each call.
+func (l *link) beside(call func()) {
+	select {
+	case l.idle <- call:
+		return
+	default:
+	}
+	go func() {
+		for {
+			call()
+			select {
+			case call = <-l.idle:
+			case <-l.stop:
+				return
+			}
+		}
+	}()
 }
 
 // carries reports whether s, which may be nil, brings the follower this commit index.
