@@ -73,8 +73,13 @@ func (l *Log) giveBack(end int64) {
 	if from == to {
 		return
 	}
-	if err := l.log.Uncache(pieceOf(from), pieceOf(to)); err != nil && !l.cached.failed {
+	if err := l.log.Uncache(folioOf(from), folioOf(to)); err != nil && !l.cached.failed {
 		l.cached.failed = true
 		l.logger.Warn("could not remove written pages from the page cache", "error", err)
 	}
 }
+
+// largestFolio is the largest unit of the page cache. It leaves the cache only as a whole.
+const largestFolio = 2 << 20
+
+func folioOf(off int64) int64 { return off - off%largestFolio }

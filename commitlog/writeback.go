@@ -4,9 +4,8 @@ package commitlog
 // all that, and the syncs of the Raft log, which producers wait for, queue up behind it. So the log hands each piece to
 // the disk as soon as it is complete. This makes nothing durable: that remains the flush's job.
 
-// writebackPiece is the size and the alignment of a piece. No folio of the page cache is larger, so the writer does not
-// make a piece dirty again.
-const writebackPiece = 2 << 20
+// writebackPiece is the size and the alignment of a piece. A sync of the Raft log may have to wait for one piece.
+const writebackPiece = 512 << 10
 
 // pieceOf is where the piece of an offset begins.
 func pieceOf(off int64) int64 { return off - off%writebackPiece }
