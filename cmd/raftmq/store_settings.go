@@ -268,7 +268,7 @@ var retentionSettings = settings{
 			}
 			return &conflict{
 				With:   "disk-space-clean-forcibly-ratio",
-				Reason: "allowed: that or more, so that messages are deleted first",
+				Reason: "allowed: a warning level of at least that ratio, so that messages are deleted first",
 			}
 		},
 	},

@@ -118,6 +118,9 @@ func SilentText(n Node, led bool) string {
 
 // NoLeaderText is the sentence about a cluster without a leader.
 func NoLeaderText(nodes []Node) string {
+	if FirstAnswer(nodes) == nil && slices.ContainsFunc(nodes, func(n Node) bool { return isForbidden(n.Cause) }) {
+		return "the state of the cluster is unknown: the nodes do not show it to this user"
+	}
 	return "no leader takes writes" + whyNoLeader(nodes, FirstAnswer(nodes))
 }
 

@@ -12,6 +12,11 @@ import (
 	"raftmq/transport/tlsconn"
 )
 
+func isForbidden(err error) bool {
+	var refused *client.ResponseError
+	return errors.As(err, &refused) && refused.Code == remoting.ResponseNoPermission
+}
+
 // Silence says why an address gave no answer, and what to do.
 func Silence(err error) (reason, cure string) {
 	const other = "start the node, or name another address"
@@ -19,7 +24,7 @@ func Silence(err error) (reason, cure string) {
 	var address *net.AddrError
 	var refused *client.ResponseError
 	switch {
-	case errors.As(err, &refused) && refused.Code == remoting.ResponseNoPermission:
+	case isForbidden(err) && errors.As(err, &refused):
 		return refused.Error(), "name a user with the required permission: --credentials FILE"
 	case errors.Is(err, client.ErrHTTP):
 		return "this port speaks HTTP", "name the node's client port, 9876 by default"

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -113,5 +114,12 @@ func TestDrained(t *testing.T) {
 		if got := Drained(tt.s, ask); got != tt.want || !strings.Contains(DescribeDrain(tt.s), tt.says) {
 			t.Errorf("%+v: %v, %s", tt.s, got, DescribeDrain(tt.s))
 		}
+	}
+}
+
+func TestARefusedUserIsNotToldOfAnOutage(t *testing.T) {
+	refused := &client.ResponseError{Code: remoting.ResponseNoPermission}
+	if got := NoLeaderText([]Node{{Address: "n1", Cause: refused}}); !strings.Contains(got, "to this user") {
+		t.Error(got)
 	}
 }
