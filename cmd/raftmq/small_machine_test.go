@@ -51,12 +51,19 @@ func TestSmallVolume(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { c.Close() }()
 	send := sendOf(make([]byte, 2*setting.MiB))
 	for i := range 160 {
 		testkit.Eventually(t, fmt.Sprint("send ", i, " is accepted"), func() bool {
 			resp, err := c.Invoke(t.Context(), send)
-			if err == nil && resp.Code != remoting.ResponseSuccess {
+			if err != nil { // A node whose Raft log has found no space opens again, and its clients connect again.
+				t.Logf("send %d: %v", i, err)
+				if again, err := client.Dial(t.Context(), loopback(port)); err == nil {
+					c.Close()
+					c = again
+				}
+			}
+			if err != nil || resp.Code != remoting.ResponseSuccess {
 				time.Sleep(50 * time.Millisecond)
 			}
 			return err == nil && resp.Code == remoting.ResponseSuccess
