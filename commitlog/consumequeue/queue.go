@@ -75,13 +75,14 @@ func (q *Queue) Max() int64 { return q.max.Load() }
 
 // View is a counted run of units. Units may be used until Release.
 type View struct {
-	Units Units
-	file  mappedfile.View // empty for units in memory
+	Units    Units
+	file     mappedfile.View
+	inMemory bool // the units are held, and file is empty
 }
 
 // Release gives the view back, once.
 func (v *View) Release() {
-	if v.file.Bytes != nil {
+	if !v.inMemory {
 		v.file.Release()
 	}
 }
@@ -98,7 +99,8 @@ func (q *Queue) View(n int64, max int) (View, error) {
 	if h := q.held.Load(); h != nil && n < h.first {
 		count = min(count, h.first-n)
 	} else if h != nil && n < h.end() {
-		return View{Units: h.units[(n-h.first)*UnitSize : (min(n+count, h.end())-h.first)*UnitSize]}, nil
+		from, to := n-h.first, min(n+count, h.end())-h.first
+		return View{Units: h.units[from*UnitSize : to*UnitSize], inMemory: true}, nil
 	}
 	for {
 		files, err := q.pool.get(q)
