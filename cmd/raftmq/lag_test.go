@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -34,15 +32,7 @@ func TestAllViewsShowTheSameLag(t *testing.T) {
 			t.Errorf("%v shows:\n%s", view, out)
 		}
 	}
-	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", port+3))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	page, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := httpPage(t, port, "/metrics")
 	series := regexp.MustCompile(`(?m)^rocketmq_consumer_lag_messages\{.*topic="T".*\} (\d+)$`).FindSubmatch(page)
 	if series == nil || string(series[1]) != "12" {
 		t.Errorf("the metric is %q", series)
