@@ -37,7 +37,7 @@ type Restoration struct {
 	Store store.Config
 	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
 	Check func(command.Settings) error
-	// Progress, if it is set, is told how many bytes of the log are restored.
+	// Progress, if it is set, is called with the number of bytes of the log that are restored.
 	Progress func(done, total int64)
 }
 

@@ -19,7 +19,7 @@ type Queues interface {
 	OffsetAtPosition(topic string, queueID int32, position int64) (int64, error)
 }
 
-// Counter counts the messages in a range of the log that somebody still needs. For a consumer group, these are the
+// Counter counts the messages in a range of the log that are not consumed yet. For a consumer group, these are the
 // messages by which its lag would fall if the range were deleted.
 type Counter struct {
 	Queues Queues

@@ -24,7 +24,7 @@ func Table(out io.Writer) *Columns { return &Columns{out: out} }
 
 func (c *Columns) Write(p []byte) (int, error) { return c.text.Write(p) }
 
-// Flush prints what was written. A column goes on as long as each line has a cell in it that ends with a tab.
+// Flush prints what was written. A column continues while each line has a cell in it that ends with a tab.
 func (c *Columns) Flush() error {
 	var rows [][]string
 	for line := range strings.Lines(c.text.String()) {
