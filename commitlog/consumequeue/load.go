@@ -75,6 +75,8 @@ func (s *Set) loadAll(found []*Queue, point Point, low int64) error {
 	for _, q := range found {
 		if q.max.Load() > 0 {
 			s.adopt(q)
+		} else {
+			s.leftovers.add(q.dir)
 		}
 	}
 	return errors.Join(errs...)
@@ -106,7 +108,7 @@ func (s *Set) compare(want Point) error {
 //	filler*  units of records below the point  units behind it, or zeroes
 //
 // and only the middle part is durable; Min is its first unit of a record at or behind low. A queue without a middle
-// part is removed: dispatch makes it again. Files are read, not mapped: the first use opens them.
+// part stays empty: dispatch makes it again. Files are read, not mapped: the first use opens them.
 func (q *Queue) load(r *unitReader, point, low int64) (err error) {
 	defer func() {
 		err = errors.Join(err, r.close())
@@ -118,11 +120,8 @@ func (q *Queue) load(r *unitReader, point, low int64) (err error) {
 		return err
 	}
 	lo, hi, err := q.extent(r, point)
-	if err != nil {
+	if err != nil || lo == hi {
 		return err
-	}
-	if lo == hi {
-		return Remove(q.dir)
 	}
 	if err := q.cut(r, hi); err != nil {
 		return err

@@ -279,6 +279,11 @@ func (q *Queue) write(s *Set, units Units, first int64, hold bool) (grew int64, 
 
 // writeFiles writes units to the files, which a fresh queue does not have yet. q.writing is held.
 func (q *Queue) writeFiles(s *Set, units Units, first int64, fresh bool) error {
+	if fresh {
+		if err := s.leftovers.remove(q.dir); err != nil {
+			return err
+		}
+	}
 	q.rw.RLock()
 	defer q.rw.RUnlock()
 	// Before the files are looked up: the pool leaves a dirty queue's alone.

@@ -61,6 +61,8 @@ type Set struct {
 
 	raising atomic.Int64 // what RaiseMin is, or was last, called with
 
+	leftovers leftovers
+
 	holding holding
 	flushMu sync.Mutex // held through a flush
 	dirty   struct {
@@ -110,8 +112,8 @@ func newSet(c Config) *Set {
 
 // Open opens the queues of c.Dir as of point: of each queue the units of records from begin, the
 // log's first byte (or point.Begin, if that is more), up to point.PhyOffset; the rest is cut off
-// and zeroed. ErrDamaged when files are odd or their sums are not the point's: then Remove the
-// folder and dispatch the whole log again.
+// and zeroed. ErrDamaged when files are odd or their sums are not the point's: then call
+// OpenEmpty and dispatch the whole log again.
 func Open(c Config, point Point, begin int64) (*Set, error) {
 	s := newSet(c)
 	if err := os.MkdirAll(s.opts.Dir, 0o755); err != nil {
@@ -131,14 +133,6 @@ func Open(c Config, point Point, begin int64) (*Set, error) {
 	}
 	s.whole = platform.OpenForSyncfs(s.opts.Dir)
 	return s, nil
-}
-
-// Remove deletes the folder of a set that is not open.
-func Remove(dir string) error {
-	if err := os.RemoveAll(dir); err != nil {
-		return fmt.Errorf("consumequeue: %w", err)
-	}
-	return nil
 }
 
 // Point is the set's state when Batch's goroutine has reached phyOffset; for that goroutine only.
@@ -289,6 +283,9 @@ func (s *Set) noteMade(q *Queue) {
 func (s *Set) Flush() error {
 	s.holding.writeMu.Lock()
 	defer s.holding.writeMu.Unlock()
+	if err := s.leftovers.removeAll(); err != nil {
+		return err
+	}
 	if err := s.writeHeld(); err != nil {
 		return err
 	}
@@ -401,8 +398,11 @@ func (s *Set) Clear() error {
 	if err := s.pool.closeAll(old); err != nil {
 		return err
 	}
-	if err := Remove(s.opts.Dir); err != nil {
+	if err := s.leftovers.removeAll(); err != nil {
 		return err
+	}
+	if err := os.RemoveAll(s.opts.Dir); err != nil {
+		return fmt.Errorf("consumequeue: %w", err)
 	}
 	if err := os.MkdirAll(s.opts.Dir, 0o755); err != nil {
 		return fmt.Errorf("consumequeue: %w", err)

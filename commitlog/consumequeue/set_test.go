@@ -44,6 +44,15 @@ func (w *world) open(p Point) {
 	w.set, w.batch = s, s.NewBatch()
 }
 
+func (w *world) openEmpty() {
+	w.t.Helper()
+	s, err := OpenEmpty(testConfig(w.dir))
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.set, w.batch = s, s.NewBatch()
+}
+
 // add puts one unit into the batch.
 func (w *world) add(topic string, id int32, tagsCode int64) {
 	w.t.Helper()
@@ -387,10 +396,7 @@ func TestDamage(t *testing.T) {
 				}
 				t.Fatalf("got %v, want ErrDamaged", err)
 			}
-			if err := Remove(w.dir); err != nil {
-				t.Fatal(err)
-			}
-			w.open(Point{})
+			w.openEmpty()
 			w.want, w.phy = map[string][]Unit{}, 0
 			w.add("A", 0, 1)
 			w.write()

@@ -218,7 +218,7 @@ func (s *Store) openQueues() (from int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	s.queues, err = consumequeue.Open(config, consumequeue.Point{}, 0)
+	s.queues, err = consumequeue.OpenEmpty(config)
 	return low, err
 }
 
@@ -239,16 +239,13 @@ func (s *Store) openTable(c consumequeue.Config, low, end int64) (queues *consum
 	return queues, max(min(from, p.written.PhyOffset), low)
 }
 
-// forgetQueues removes queues and point, the point first: half-built queues must not meet it.
+// forgetQueues removes the point and the table: half-built queues must not meet them.
 func (s *Store) forgetQueues() error {
 	if err := s.points.file.Close(); err != nil {
 		return fmt.Errorf("store: %w", err)
 	}
 	s.points.file, s.points.written = nil, consumequeue.Point{}
 	if err := s.folder.remove(tableName, pointName); err != nil {
-		return err
-	}
-	if err := s.folder.remove(queueDir); err != nil {
 		return err
 	}
 	if s.folder.meta.QueueFileSize == s.cfg.QueueFileSize {

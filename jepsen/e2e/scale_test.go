@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -356,15 +357,32 @@ func TestRestartWithManyQueues(t *testing.T) {
 	}
 }
 
-// TestKillAfterABurstIntoNewQueues: the nodes are killed before they have created the queues' files.
+// TestKillAfterABurstIntoNewQueues: the nodes are killed before they have created the queues' files, and again while
+// they do that. A store without a recovery point starts in another way than one that has one.
 func TestKillAfterABurstIntoNewQueues(t *testing.T) {
 	nightly(t)
+	t.Run("new store", func(t *testing.T) { killAfterABurst(t, startCluster(t, cluster.Config{})) })
+	t.Run("with a recovery point", func(t *testing.T) {
+		c := startCluster(t, cluster.Config{})
+		lc := dial(t, leaderOf(t, c).Addrs.Client)
+		flood(t, lc, 1, 1, func(int) *remoting.Command { return topicRequest("before", 1) })
+		flood(t, lc, 1, 1, func(int) *remoting.Command { return sendRequest("before", 0, "x", "") })
+		for _, n := range c.Nodes() {
+			if err := errors.Join(caughtUp(withTimeout(t, time.Minute), c, n), n.Stop(t.Context()), n.Start()); err != nil {
+				t.Fatal(err)
+			}
+			serving(t, c)
+		}
+		killAfterABurst(t, c)
+	})
+}
+
+func killAfterABurst(t *testing.T, c *cluster.Cluster) {
 	const perTopic = 64
 	topics := 50
 	if extended() {
 		topics = 2500
 	}
-	c := startCluster(t, cluster.Config{})
 	name := func(i int) string { return fmt.Sprintf("burst-%04d", i) }
 	lc := dial(t, leaderOf(t, c).Addrs.Client)
 	flood(t, lc, topics, 512, func(i int) *remoting.Command { return topicRequest(name(i), perTopic) })
