@@ -64,6 +64,13 @@ var raftSettings = settings{
 			"needs no snapshot",
 	},
 	{
+		Name:    "gather-senders",
+		Kind:    setting.Bool(),
+		Default: "true",
+		Help: "Let the leader wait up to 14 ms for synchronous senders that it has just answered, so that they share " +
+			"one commit. It does so only while it measures that more messages get through",
+	},
+	{
 		Name:    "catch-up-rate",
 		Kind:    setting.Size(0, 64*setting.GiB),
 		Default: "0",

@@ -184,6 +184,13 @@ var readSettings = settings{
 		Help:     "Redirect consumers of older messages to a follower",
 	},
 	{
+		Name:    "pace-backlog-reads",
+		Kind:    setting.Bool(),
+		Default: "true",
+		Help: "While messages are being stored, slow down pulls that read old messages from the disk, so that sends " +
+			"keep their latency",
+	},
+	{
 		Name:     "message-index-enable",
 		RocketMQ: "messageIndexEnable",
 		Kind:     setting.Bool(),

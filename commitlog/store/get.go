@@ -168,6 +168,23 @@ func (s *Store) Get(req *GetRequest, res *GetResult) {
 	}
 }
 
+// BytesBehind returns how far before the end of the log a message begins, or 0 if its unit cannot be read. It does not
+// read the log.
+func (s *Store) BytesBehind(topic []byte, queueID int32, offset int64) (behind int64) {
+	q := s.queues.Queue(topic, queueID)
+	if q == nil || offset < q.Min() || offset >= q.Max() {
+		return 0
+	}
+	_ = mappedfile.Guard(func() error { // Get meets the same error, and handles it.
+		u, err := q.At(offset)
+		if err == nil && u.IsRecord() {
+			behind = s.log.MaxOffset() - u.PhyOffset
+		}
+		return err
+	})
+	return behind
+}
+
 func (r *GetResult) dropMessages() {
 	low, max := r.MinOffset, r.MaxOffset
 	r.Release()

@@ -70,8 +70,8 @@ const (
 type Read struct {
 	Query
 
-	// Done is called once for each call of Read or ContinueRead, before it returns unless the read is parked. It must
-	// not block.
+	// Done is called once for each call of Read or ContinueRead, before it returns unless the read is parked or
+	// paced. It must not block.
 	Done func(error)
 	// Recheck, if not nil, replaces CheckRead for a read that has waited. Done gets its error as it is.
 	Recheck func() error
@@ -144,7 +144,11 @@ func (s *Service) notFound(e *Error) error {
 
 // Read serves a read that has passed CheckRead, and never waits itself. Every node serves reads from what it has
 // applied. r belongs to the Service until it calls r.Done.
-func (s *Service) Read(r *Read) { s.read(r, !r.Deadline.IsZero()) }
+func (s *Service) Read(r *Read) {
+	if !s.backlog.take(r) {
+		s.read(r, !r.Deadline.IsZero())
+	}
+}
 
 // ContinueRead continues a read that was Unconfirmed, with the end of the queue at the leader if that was reached.
 func (s *Service) ContinueRead(r *Read, end int64, reached bool) {
@@ -190,6 +194,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 	s.Get(&r.request, res)
 	ended := time.Now()
 	s.Counts.SlowGet.Observe(ended.Sub(began).Milliseconds())
+	s.backlog.note(res, ended.Sub(began))
 	if err := s.withhold(r); err != nil {
 		r.Done(err)
 		return

@@ -54,6 +54,8 @@ type Config struct {
 	// TraceTopicEnable makes the leader create the topic of message traces, and store the region and the trace switch
 	// with each message.
 	TraceTopicEnable bool
+	// PaceBacklogReads lets sends go first while consumers read old messages from the disk (see backlogReads).
+	PaceBacklogReads bool
 	// TimerMaxDelay is how far ahead a timer message may be due (each protocol's own limit).
 	TimerMaxDelay time.Duration
 	// CaughtUp reports whether this node has once held all that a leader had applied since this node started.
@@ -65,6 +67,7 @@ type Config struct {
 	Now       func() time.Time
 
 	MaxParkedReads int           // how many reads may wait at once (100,000)
+	BacklogBytes   int64         // how far behind the end of the log a backlog begins (64 MiB)
 	OffsetGather   time.Duration // how long consumer offsets gather before one command takes them (100 ms)
 }
 
@@ -85,6 +88,7 @@ type Service struct {
 	duplicates duplicates
 	filters    filterCache
 	parked     parkedReads
+	backlog    backlogReads
 	offsets    offsetGatherer
 	pulled     pulledOffsets
 	retries    waitingRetries
@@ -106,6 +110,7 @@ type Service struct {
 // New returns a running Service. Close ends it.
 func New(cfg Config) *Service {
 	cfg.MaxParkedReads = cmp.Or(cfg.MaxParkedReads, 100_000)
+	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, 64<<20)
 	cfg.OffsetGather = cmp.Or(cfg.OffsetGather, 100*time.Millisecond)
 	cfg.Logger = cfg.Logger.Named("broker")
 	s := &Service{Config: cfg, resending: make(chan struct{}, 1)}
@@ -114,6 +119,7 @@ func New(cfg Config) *Service {
 	s.creations.topics, s.creations.groups = map[string]pendingTopic{}, map[string]bool{}
 	s.duplicates.init(s)
 	s.parked.init(s)
+	s.backlog.start(s)
 	s.offsets.init(s)
 	s.pulled.queues = map[offsetKey]*atomic.Int64{}
 	s.locks.s = s
@@ -145,6 +151,7 @@ func (s *Service) StateChanged(now raftnode.State) {
 func (s *Service) Close() {
 	s.cancel()
 	s.wg.Wait()
+	s.backlog.close()
 	s.parked.close()
 	s.offsets.close()
 }
@@ -152,14 +159,15 @@ func (s *Service) Close() {
 // Stats has counters since the start, and the number of reads that wait now.
 type Stats struct {
 	PulledMessages, PulledBytes, FailedWrites uint64
+	PacedPulls                                uint64
 	ParkedPulls                               int64
 	Pop                                       pop.Stats
 }
 
 // Stats returns a snapshot.
 func (s *Service) Stats() Stats {
-	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.parked.count.Load(),
-		s.pop.engine.Stats()}
+	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.backlog.paced.Load(),
+		s.parked.count.Load(), s.pop.engine.Stats()}
 }
 
 // housekeep does the periodic work until Close.

@@ -102,6 +102,9 @@ type Config struct {
 	InFlightEntries  int   // entries handed to Raft and not yet applied (8)
 	InFlightBytes    int64 // waiting and in flight; beyond it Propose says ErrBusy (64 MiB)
 
+	// GatherSenders lets an entry wait for synchronous senders while that is measured to be faster (see gathering).
+	GatherSenders bool
+
 	SnapshotBytes int64 // log bytes after which the next snapshot is taken
 	TrailingBytes int64 // log bytes kept behind a snapshot for followers that lag; 0: a few entries
 

@@ -34,13 +34,15 @@ type Group interface {
 // Stats are counters since start and gauges now.
 type Stats struct {
 	Entries, Commands, Bytes uint64
+	Gathered                 uint64 // entries that have waited for returning senders
 	BusyRefusals             uint64
 	InFlightBytes            int64
 	Snapshots                uint64 // taken by this node
 }
 
 // proposer gathers commands into entries. Commands that arrive while entries are in flight share
-// the next entry; when none is in flight, a command is sent at once. There is no timer.
+// the next entry; when none is in flight, a command is sent at once, unless its entry waits for the senders that were
+// just answered (see gathering).
 //
 // Only a full entry joins others in flight. Each entry costs every node a sync and several wake-ups,
 // and followers take one call at a time: a small one would not be committed any earlier.
@@ -60,14 +62,16 @@ type proposer struct {
 		lastMillis  int64
 		flying      int // entries handed to Raft and not yet settled
 		flyingBytes int
+		gathering   gathering
 	}
 	batches  sync.Pool     // of emptied *batch
 	wake     chan struct{} // take may have an entry
+	quiet    *time.Timer   // gathering is to be checked; set under mu
 	inFlight chan flight
 	stop     chan struct{}
 	wg       sync.WaitGroup
 
-	entries, commands, bytes, busy atomic.Uint64
+	entries, commands, bytes, gathered, busy atomic.Uint64
 }
 
 type batch struct {
@@ -87,6 +91,7 @@ func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 		committed: committed,
 		head:      len(cfg.EntryHead),
 		wake:      make(chan struct{}, 1),
+		quiet:     time.NewTimer(quietAfter),
 		inFlight:  make(chan flight, cfg.InFlightEntries),
 		stop:      make(chan struct{}),
 	}
@@ -131,7 +136,7 @@ func (p *proposer) propose(pr Proposal) error {
 	}
 	b.proposals = append(b.proposals, pr)
 	p.mu.bytes += int64(size)
-	due := len(b.proposals) == 1 && p.mu.flying == 0
+	due := p.mu.flying == 0 && !p.mu.gathering.holds(len(b.proposals))
 	if len(b.buf) >= p.cfg.MaxEntryBytes || len(b.proposals) >= p.cfg.MaxEntryCommands {
 		p.mu.full, p.mu.building, due = append(p.mu.full, b), nil, true
 	}
@@ -174,14 +179,32 @@ func (p *proposer) take(all bool) *batch {
 	case len(p.mu.full) > 0:
 		b = p.mu.full[0]
 		p.mu.full = slices.Delete(p.mu.full, 0, 1)
-	case b == nil || len(b.proposals) == 0, p.mu.flying > 0 && !all:
+	case p.waitingLocked() == 0, !all && (p.mu.flying > 0 || p.mu.gathering.holds(len(b.proposals))):
 		return nil
 	default:
 		p.mu.building = nil
 	}
+	p.mu.gathering.left(time.Now)
 	p.mu.flying++
 	p.mu.flyingBytes += len(b.buf)
 	return b
+}
+
+// waitingLocked returns the number of proposals in the entry that is being built.
+func (p *proposer) waitingLocked() int {
+	if p.mu.building == nil {
+		return 0
+	}
+	return len(p.mu.building.proposals)
+}
+
+// checkGathering lets the next entry go if its senders have stopped coming.
+func (p *proposer) checkGathering() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.gathering.check(time.Now(), p.waitingLocked()) {
+		p.quiet.Reset(quietAfter)
+	}
 }
 
 // hasRoomLocked reports whether Raft may get one more entry. Of entries with very large commands it gets two only: it
@@ -198,6 +221,8 @@ func (p *proposer) send() {
 	for {
 		select {
 		case <-p.wake:
+		case <-p.quiet.C:
+			p.checkGathering()
 		case <-p.stop:
 			return
 		}
@@ -257,9 +282,15 @@ func (p *proposer) finish(b *batch, result any, err error) {
 	p.mu.bytes -= int64(len(b.buf) - p.head)
 	p.mu.flying--
 	p.mu.flyingBytes -= len(b.buf)
-	waiting := p.mu.building != nil || len(p.mu.full) > 0
+	due := p.mu.building != nil || len(p.mu.full) > 0
+	idle := err == nil && p.mu.flying == 0 && len(p.mu.full) == 0
+	if p.cfg.GatherSenders && p.mu.gathering.settled(time.Now(), len(b.proposals), p.waitingLocked(), idle) {
+		p.quiet.Reset(quietAfter)
+		p.gathered.Add(1)
+		due = false
+	}
 	p.mu.Unlock()
-	if waiting {
+	if due {
 		signal(p.wake)
 	}
 	i := 0
@@ -298,6 +329,7 @@ func (p *proposer) stats() Stats {
 		Entries:       p.entries.Load(),
 		Commands:      p.commands.Load(),
 		Bytes:         p.bytes.Load(),
+		Gathered:      p.gathered.Load(),
 		BusyRefusals:  p.busy.Load(),
 		InFlightBytes: inFlight,
 	}

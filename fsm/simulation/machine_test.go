@@ -221,6 +221,7 @@ func (p *process) open() error {
 		ElectionTimeout:  w.timeout,
 		DiskStallTimeout: 5 * time.Second,
 		MaxEntryCommands: w.entryCommands,
+		GatherSenders:    true,
 		SnapshotBytes:    w.snapshotBytes,
 		OnFatal:          p.fatal,
 		SinceBoot:        func() time.Duration { return time.Since(w.began) },

@@ -57,6 +57,10 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 			func() float64 {
 				return float64(g.Broker.Stats().RelayedWrites)
 			}),
+		counter("paced_pulls_total", "pulls of old messages that waited so that sends keep their latency",
+			func() float64 {
+				return float64(g.Broker.Stats().PacedPulls)
+			}),
 		gauge("raft_term", "current Raft term", func() float64 { return float64(g.Raft.State().Term) }),
 		gauge("raft_applied_index", "last applied Raft entry", func() float64 {
 			return float64(g.Raft.Indexes().Applied)
@@ -73,6 +77,9 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		}),
 		counter("raft_proposed_commands_total", "commands in them", func() float64 {
 			return float64(g.Raft.Stats().Commands)
+		}),
+		counter("raft_gathered_entries_total", "Raft entries that waited for synchronous senders", func() float64 {
+			return float64(g.Raft.Stats().Gathered)
 		}),
 		counter("raft_busy_refusals_total", "commands refused because too many bytes were in flight", func() float64 {
 			return float64(g.Raft.Stats().BusyRefusals)

@@ -84,6 +84,7 @@ type Node struct {
 	MaxTransferBytesOnMessageInDisk   int64
 	MaxTransferCountOnMessageInDisk   int
 	SlaveReadEnable                   bool
+	PaceBacklogReads                  bool
 	MessageIndexEnable                bool
 	MaxHashSlotNum                    int
 	MaxIndexNum                       int
@@ -102,6 +103,7 @@ type Node struct {
 	RaftElectionTimeout    time.Duration
 	RaftSnapshotBytes      int64
 	RaftTrailingBytes      int64
+	GatherSenders          bool
 	CatchUpRate            int64
 
 	DiskStallTimeout     time.Duration

@@ -126,6 +126,7 @@ func (r *Replica) newBroker() error {
 		MaxMessageSize:   int(cfg.MaxMessageSize),
 		TraceTopicEnable: cfg.TraceTopicEnable,
 		TimerMaxDelay:    cfg.TimerMaxDelay,
+		PaceBacklogReads: cfg.PaceBacklogReads,
 		CaughtUp:         r.peers.CaughtUp,
 		PeersFull:        r.peers.DisksFull,
 		Now:              cfg.Now,

@@ -160,6 +160,7 @@ func (r *Replica) openRaft(staging *store.Staging, sizes diskSizes) (err error) 
 		DiskBusy:         r.flushing,
 		OnFatal:          r.fail,
 		InFlightBytes:    sizes.inFlight,
+		GatherSenders:    cfg.GatherSenders,
 		SnapshotBytes:    min(cfg.RaftSnapshotBytes, sizes.raftLog),
 		TrailingBytes:    min(cfg.RaftTrailingBytes, sizes.raftLog),
 		Now:              cfg.Now,

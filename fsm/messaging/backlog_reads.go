@@ -1,0 +1,116 @@
+package messaging
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"raftmq/commitlog/store"
+)
+
+const (
+	// slowRead is how long a read takes at least if its records were not in memory.
+	slowRead = 100 * time.Microsecond
+	// paceFor is how long reads of a backlog are paced after a slow one.
+	paceFor = time.Second
+	// maxPacedReads bounds how many reads wait for each worker, and with it how long they wait. Further ones are served
+	// at once.
+	maxPacedReads = 64
+	// longestRest bounds a worker's pause after one read.
+	longestRest = 10 * time.Millisecond
+)
+
+// backlogReads keeps consumers that read old messages from the disk out of the way of sends. A page fault holds its
+// processor, and Go cannot give that to another goroutine meanwhile. A few such consumers would hold all of them, and
+// each step of a send would wait. So while reads of a backlog are slow and messages are being stored, workers serve
+// these reads. There is one for two processors, and it rests for half as long as a slow read has taken.
+type backlogReads struct {
+	s     *Service
+	began time.Time
+	until atomic.Int64 // since began; reads are paced until then
+	end   atomic.Int64 // of the log at the last slow read
+	paced atomic.Uint64
+
+	mu      sync.Mutex
+	closed  bool
+	waiting chan *Read // sent to with mu held
+}
+
+// start starts the workers. They end with the Service.
+func (b *backlogReads) start(s *Service) {
+	b.s, b.began = s, s.Now()
+	if !s.PaceBacklogReads {
+		return
+	}
+	workers := max(runtime.GOMAXPROCS(0)/2, 1)
+	b.waiting = make(chan *Read, workers*maxPacedReads)
+	for range workers {
+		s.wg.Go(b.work)
+	}
+}
+
+func (b *backlogReads) now() int64 { return int64(b.s.Now().Sub(b.began)) }
+
+// note begins or extends the pacing if a read was slow, and the log has grown since the last slow one.
+func (b *backlogReads) note(res *store.GetResult, took time.Duration) {
+	if b.waiting == nil || took < slowRead || res.BehindBytes <= b.s.BacklogBytes {
+		return
+	}
+	if _, end := b.s.Store.LogRange(); b.end.Swap(end) != end {
+		b.until.Store(b.now() + int64(paceFor))
+	}
+}
+
+// take reports whether a worker will serve the read.
+func (b *backlogReads) take(r *Read) bool {
+	if until := b.until.Load(); until == 0 || b.now() >= until ||
+		b.s.Store.BytesBehind(r.Topic, r.QueueID, r.Offset) <= b.s.BacklogBytes {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.closed || len(b.waiting) == cap(b.waiting) {
+		return false
+	}
+	r.Keep()
+	b.paced.Add(1)
+	b.waiting <- r
+	return true
+}
+
+func (b *backlogReads) work() {
+	var owed time.Duration // of rest; negative after a timer that was late
+	for {
+		select {
+		case r := <-b.waiting:
+			began := time.Now()
+			b.s.readAgain(r)
+			if took := time.Since(began); took >= slowRead {
+				owed += min(took/2, longestRest)
+			}
+		case <-b.s.ctx.Done():
+			return
+		}
+		if owed > 0 {
+			began := time.Now()
+			time.Sleep(owed)
+			owed = max(owed-time.Since(began), -longestRest)
+		}
+	}
+}
+
+// close releases the reads that wait. The workers have ended.
+func (b *backlogReads) close() {
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	for {
+		select {
+		case r := <-b.waiting:
+			b.s.parked.release(r)
+		default:
+			return
+		}
+	}
+}
