@@ -8,6 +8,7 @@ require (
 	github.com/apache/rocketmq-client-go/v2 v2.1.3-0.20251226070945-2173d070fd1b
 	github.com/nats-io/nats.go v1.56.0
 	github.com/spf13/pflag v1.0.10
+	golang.org/x/sync v0.19.0
 )
 
 require (

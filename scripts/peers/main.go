@@ -43,6 +43,9 @@ type system func(ctx context.Context, dir string, l load) (result, error)
 
 var systems = map[string]system{
 	"raftmq":           raftmq{}.run,
+	"raftmq-backlog":   raftmq{backlog: true}.run,
+	"raftmq-unpaced":   raftmq{backlog: true, flags: []string{"--pace-backlog-reads=false"}}.run,
+	"raftmq-at-once":   raftmq{flags: []string{"--gather-senders=false"}}.run,
 	"raftmq-groups":    raftmq{groups: 2}.run,
 	"raftmq-signed":    raftmq{tls: true, signed: true, checked: true}.run,
 	"raftmq-unchecked": raftmq{tls: true, signed: true}.run,

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -21,11 +23,13 @@ const (
 
 // raftmq is one way to run three nodes of RaftMQ.
 type raftmq struct {
-	binary  string // "" is that of the work tree
-	groups  int    // consumer groups that read all messages meanwhile
-	tls     bool   // on all ports
-	signed  bool   // clients sign their requests; needs tls
-	checked bool   // nodes check them
+	binary  string   // "" is that of the work tree
+	flags   []string // of the servers
+	backlog bool     // a consumer reads old messages from the disk meanwhile
+	groups  int      // consumer groups that read all messages meanwhile
+	tls     bool     // on all ports
+	signed  bool     // clients sign their requests; needs tls
+	checked bool     // nodes check them
 }
 
 func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err error) {
@@ -33,17 +37,25 @@ func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err er
 	if err != nil {
 		return res, err
 	}
+	if r.backlog {
+		server = append(server, "--page-cache-reuse=on") // so that old messages are on the disk only
+	}
 	cluster := slices.Concat(env, []string{"RAFTMQ_BIN=" + r.binary, "scripts/cluster", "-d", dir})
 	defer func() {
 		_, downErr := output(context.WithoutCancel(ctx), "env", append(cluster, "down")...)
 		err = errors.Join(err, downErr)
 	}()
-	up := slices.Concat(cluster, []string{"up", "-p", strconv.Itoa(raftmqPort), "--"}, server)
+	up := slices.Concat(cluster, []string{"up", "-p", strconv.Itoa(raftmqPort), "--"}, server, r.flags)
 	if _, err := output(ctx, "env", up...); err != nil {
 		return res, err
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", raftmqPort)
 	env = append(env, "RAFTMQ_NAME_SERVERS="+address)
+	if r.backlog {
+		if err := storeBacklog(ctx, l, env); err != nil {
+			return res, err
+		}
+	}
 	if err := warm(ctx, l, env); err != nil {
 		return res, err
 	}
@@ -51,18 +63,19 @@ func (r raftmq) run(ctx context.Context, dir string, l load) (res result, err er
 	if err != nil {
 		return res, err
 	}
-	consumers := make(chan error, r.groups)
+	var consumers errgroup.Group
+	if r.backlog {
+		consumers.Go(func() error { return readBacklog(ctx, l, env) })
+	}
 	for i := range r.groups {
-		go func() { // it sends next to nothing itself
+		consumers.Go(func() error { // it sends next to nothing itself
 			_, err := bench(ctx, load{connections: 1, inFlight: 1, size: l.size, rate: 1, duration: l.duration},
 				env, "--mode", "both", "--group", fmt.Sprint("readers-", i))
-			consumers <- err
-		}()
+			return err
+		})
 	}
 	res, err = produce(ctx, address, l, env)
-	for range r.groups {
-		err = errors.Join(err, <-consumers)
-	}
+	err = errors.Join(err, consumers.Wait())
 	after, cpuErr := nodesCPU(dir)
 	if l.java == nil { // its warm-up would count too
 		res.cpuMicros = float64((after - before).Microseconds()) / (res.rate * l.duration.Seconds())
