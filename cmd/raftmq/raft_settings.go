@@ -67,7 +67,7 @@ var raftSettings = settings{
 		Name:    "gather-senders",
 		Kind:    setting.Bool(),
 		Default: "true",
-		Help: "Let the leader wait up to 14 ms for synchronous senders that it has just answered, so that they share " +
+		Help: "Let the leader wait a few milliseconds for synchronous senders that it has just answered, so that they share " +
 			"one commit. It does so only while it measures that more messages get through",
 	},
 	{

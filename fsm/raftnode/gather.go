@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -11,9 +12,10 @@ import (
 // the commit, and it only delays those that send on a schedule. No rule tells these cases apart in advance, so the
 // leader tries both ways from time to time and keeps the faster one.
 const (
-	// quietAfter is how long an entry waits for the next command, and longestWait is how long it waits for all of them.
-	quietAfter  = 2 * time.Millisecond
-	longestWait = 12 * time.Millisecond
+	// An entry waits in steps. A step is as long as a commit, within these bounds.
+	shortestStep, longestStep = time.Millisecond, 5 * time.Millisecond
+	// maxSteps is how long an entry waits at most.
+	maxSteps = 8
 
 	// windowEntries is how many entries one measurement has. The first warmEntries after a change are left out.
 	windowEntries = 32
@@ -26,7 +28,7 @@ const (
 	minGain = 1.05
 
 	// The pause between two trials grows while they change nothing. It grows further when the commands never stop
-	// coming, because such a trial delays them by longestWait.
+	// coming, because such a trial delays them by a whole wait.
 	firstPause    = 100 * time.Millisecond
 	longestPause  = 32 * firstPause
 	pauseOfStream = time.Minute
@@ -43,6 +45,8 @@ type gathering struct {
 	trial  bool // the opposite of on has been faster so far
 	window window
 	before float64 // commands per second in the window before the trial
+	gain   float64 // throughput with waiting, of that without, as a moving average of the trials
+	step   time.Duration
 	pause  time.Duration
 	next   time.Time // no trial begins earlier
 
@@ -59,7 +63,7 @@ type window struct {
 }
 
 // settled notes that an entry of so many commands was answered, and that others wait for the next one. idle says that
-// no entry is in flight or full. It returns true if the next entry waits: call check after quietAfter then.
+// no entry is in flight or full. It returns true if the next entry waits: call check after a step then.
 func (g *gathering) settled(now time.Time, answered, waiting int, idle bool) bool {
 	was := g.on
 	g.measure(now, answered, idle)
@@ -82,12 +86,12 @@ func (g *gathering) settled(now time.Time, answered, waiting int, idle bool) boo
 func (g *gathering) holds(commands int) bool { return commands < g.want }
 
 // check ends the wait if no command has come since the last check, or if its time is over. It returns true if the wait
-// continues: call it again after quietAfter then.
+// continues: call it again after a step then.
 func (g *gathering) check(now time.Time, waiting int) bool {
 	switch {
 	case !g.holds(waiting):
 		return false
-	case waiting > g.seen && now.Sub(g.since) < longestWait:
+	case waiting > g.seen && now.Sub(g.since) < maxSteps*g.step:
 		g.seen = waiting
 		return true
 	case g.want != everyone:
@@ -128,21 +132,37 @@ func (g *gathering) measure(now time.Time, commands int, idle bool) {
 		return
 	}
 	rate := float64(w.commands) / now.Sub(w.began).Seconds()
+	if !g.on {
+		g.step = min(max(now.Sub(w.began)/time.Duration(w.entries), shortestStep), longestStep)
+	}
 	useless := w.misses > maxMisses || w.commands < minCommands*w.entries
-	longer := min(2*g.pause, longestPause)
 	switch {
 	case g.on && useless:
-		g.choose(now, false, longer)
-	case g.trial && g.on && rate > minGain*g.before, g.trial && !g.on && minGain*rate > g.before:
-		g.choose(now, g.on, firstPause)
+		g.choose(now, false, g.longerPause())
+	case g.trial && g.on:
+		g.judge(now, rate/g.before)
 	case g.trial:
-		g.choose(now, !g.on, longer)
+		g.judge(now, g.before/rate)
 	case useless || !idle || now.Before(g.next):
 		*w = window{began: now}
 	default:
 		g.on, g.trial, g.before, *w = !g.on, true, rate, window{warm: warmEntries}
 	}
 }
+
+// judge ends a trial that has measured this gain of waiting. One trial decides little, since a busy machine's speed
+// changes from one window to the next.
+func (g *gathering) judge(now time.Time, gain float64) {
+	gain = min(max(gain, 0.5), 2)
+	g.gain = (3*cmp.Or(g.gain, gain) + gain) / 4
+	on, pause := g.gain > minGain, firstPause
+	if on != g.on && on == (gain > minGain) { // The trial has confirmed the choice before it.
+		pause = g.longerPause()
+	}
+	g.choose(now, on, pause)
+}
+
+func (g *gathering) longerPause() time.Duration { return min(2*g.pause, longestPause) }
 
 // choose keeps one way until the pause is over.
 func (g *gathering) choose(now time.Time, on bool, pause time.Duration) {

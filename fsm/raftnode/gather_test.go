@@ -50,13 +50,13 @@ func (m model) run(g *gathering, gather bool) (latencies []time.Duration) {
 				}
 			}
 			if gather && g.settled(clock, len(flying), len(waiting), true) {
-				checks = now + quietAfter
+				checks = now + g.step
 			}
 			flying, settles = nil, never
 		}
 		if now >= checks {
 			if checks = never; g.check(clock, len(waiting)) {
-				checks = now + quietAfter
+				checks = now + g.step
 			}
 		}
 		if flying == nil && len(waiting) > 0 && !g.holds(len(waiting)) {
@@ -102,12 +102,12 @@ func TestGatheringSparesASchedule(t *testing.T) {
 		{commit: 300 * us, rate: 15_000}, {commit: 5 * ms, rate: 800},
 	} {
 		m.lasts = time.Minute
-		without, with := m.run(new(gathering), false), m.run(&gathering{on: true}, true)
+		without, with := m.run(new(gathering), false), m.run(&gathering{on: true, gain: 1.5, step: shortestStep}, true)
 		p99 := func(v []time.Duration) time.Duration { return v[len(v)*99/100] }
 		if p99(with) > p99(without)*105/100 {
 			t.Errorf("at %.0f/s the p99 is %v instead of %v", m.rate, p99(with), p99(without))
 		}
-		if longest := with[len(with)-1]; longest > without[len(without)-1]+longestWait+quietAfter {
+		if longest := with[len(with)-1]; longest > without[len(without)-1]+(maxSteps+1)*max(m.commit, shortestStep)*11/10 {
 			t.Errorf("at %.0f/s a command has waited %v", m.rate, longest)
 		}
 	}

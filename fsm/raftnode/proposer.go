@@ -66,7 +66,7 @@ type proposer struct {
 	}
 	batches  sync.Pool     // of emptied *batch
 	wake     chan struct{} // take may have an entry
-	quiet    *time.Timer   // gathering is to be checked; set under mu
+	step     *time.Timer   // gathering is to be checked; set under mu
 	inFlight chan flight
 	stop     chan struct{}
 	wg       sync.WaitGroup
@@ -91,7 +91,7 @@ func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 		committed: committed,
 		head:      len(cfg.EntryHead),
 		wake:      make(chan struct{}, 1),
-		quiet:     time.NewTimer(quietAfter),
+		step:      time.NewTimer(0),
 		inFlight:  make(chan flight, cfg.InFlightEntries),
 		stop:      make(chan struct{}),
 	}
@@ -203,7 +203,7 @@ func (p *proposer) checkGathering() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.gathering.check(time.Now(), p.waitingLocked()) {
-		p.quiet.Reset(quietAfter)
+		p.step.Reset(p.mu.gathering.step)
 	}
 }
 
@@ -221,7 +221,7 @@ func (p *proposer) send() {
 	for {
 		select {
 		case <-p.wake:
-		case <-p.quiet.C:
+		case <-p.step.C:
 			p.checkGathering()
 		case <-p.stop:
 			return
@@ -285,7 +285,7 @@ func (p *proposer) finish(b *batch, result any, err error) {
 	due := p.mu.building != nil || len(p.mu.full) > 0
 	idle := err == nil && p.mu.flying == 0 && len(p.mu.full) == 0
 	if p.cfg.GatherSenders && p.mu.gathering.settled(time.Now(), len(b.proposals), p.waitingLocked(), idle) {
-		p.quiet.Reset(quietAfter)
+		p.step.Reset(p.mu.gathering.step)
 		p.gathered.Add(1)
 		due = false
 	}
