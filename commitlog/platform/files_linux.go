@@ -72,15 +72,15 @@ func DataSync(f Descriptor) error { return call("fdatasync", f, unix.Fdatasync) 
 // FinishMsync makes durable what msync has written. On Linux msync does that by itself.
 func FinishMsync(*os.File) error { return nil }
 
-// OpenDirect opens f once more, for direct writes of whole blocks, each of which is durable when it returns. It returns
-// nil on file systems other than ext4 and XFS: those two keep the page cache coherent with such writes.
+// OpenDirect opens f once more, for direct writes of whole blocks. It returns nil on file systems other than ext4 and
+// XFS: those two keep the page cache coherent with such writes.
 func OpenDirect(f Descriptor, blockBytes int64) *os.File {
 	var st unix.Statfs_t
 	if unix.Fstatfs(int(f.Fd()), &st) != nil || int64(st.Bsize) > blockBytes ||
 		st.Type != unix.EXT4_SUPER_MAGIC && st.Type != unix.XFS_SUPER_MAGIC {
 		return nil
 	}
-	direct, err := os.OpenFile(f.Name(), os.O_WRONLY|unix.O_DIRECT|unix.O_DSYNC, 0)
+	direct, err := os.OpenFile(f.Name(), os.O_WRONLY|unix.O_DIRECT, 0)
 	if err != nil {
 		return nil // not with these mount options, or out of descriptors
 	}

@@ -106,14 +106,9 @@ func (f *blockFile) writeLocked(blocks []byte, at int64) error {
 	return err
 }
 
-// dataSync makes the content durable, and of the file's attributes only what that needs.
-//
-// Direct writes are durable already. That saves more than a system call: after each one that blocks, the goroutine may
-// have to queue for a processor behind all connections that have work.
+// dataSync makes the content durable, and of the file's attributes only what that needs. Direct writes need it too:
+// they may be in the disk's cache.
 func (f *blockFile) dataSync() error {
-	if f.direct != nil {
-		return nil
-	}
 	err := f.call(platform.DataSync)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return f.WritableFile.Sync()
