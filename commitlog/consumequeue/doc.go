@@ -17,7 +17,7 @@
 //   - Units without holes: the units from Min to Max are those of consecutive queue offsets
 //     and their physical offsets increase.
 //   - Point: all units of records that begin below Point.PhyOffset are durable. Open keeps only
-//     these; units after them are zeroed, and folders that have no others are removed later (leftover.go).
+//     these; units after them are zeroed, and folders with no unit below the point are removed (leftover.go).
 //   - Held units: the newest units of a closed queue may be in memory only, until the next Flush (held.go).
 //   - Table: the extents of all queues in one file, so that a start need not read the queue files.
 //     table.go describes when it is valid.

@@ -19,23 +19,27 @@ func OpenEmpty(c Config) (*Set, error) {
 	if err := s.leftovers.addAll(s.opts.Dir); err != nil {
 		return nil, fmt.Errorf("consumequeue: %w", err)
 	}
+	if err := s.leftovers.removeFew(); err != nil {
+		return nil, err
+	}
 	s.whole = platform.OpenForSyncfs(s.opts.Dir)
 	return s, nil
 }
 
 // leftovers are the folders of queues that have no unit below the recovery point. A kill may leave a hundred thousand
-// of them, and where the file system discards freed blocks, each removal waits for the disk. So a start leaves them.
+// of them, and where the file system discards freed blocks, each removal waits for the disk. So a start leaves many.
 // One is removed before its queue gets files again, and all are removed before a point or a table is written.
 type leftovers struct {
-	mu   sync.Mutex // held through a removal
-	dirs map[string]struct{}
+	mu       sync.Mutex // held through a removal
+	dirs     map[string]struct{}
+	unsynced map[string]struct{} // topics' folders from which one was removed
 }
 
 func (l *leftovers) add(dir string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.dirs == nil {
-		l.dirs = map[string]struct{}{}
+		l.dirs, l.unsynced = map[string]struct{}{}, map[string]struct{}{}
 	}
 	l.dirs[dir] = struct{}{}
 }
@@ -78,25 +82,35 @@ func (l *leftovers) remove(dir string) error {
 		return fmt.Errorf("consumequeue: %w", err)
 	}
 	delete(l.dirs, dir)
+	l.unsynced[filepath.Dir(dir)] = struct{}{}
 	return nil
 }
 
-// removeAll removes them durably. A writer may remove its own folder in between, and syncs its parent when it flushes.
+// removeAll removes them durably. A writer may remove its own folder in between.
 func (l *leftovers) removeAll() error {
 	l.mu.Lock()
 	dirs := slices.Collect(maps.Keys(l.dirs))
 	l.mu.Unlock()
-	topics := map[string]struct{}{}
 	for _, dir := range dirs {
 		if err := l.remove(dir); err != nil {
 			return err
 		}
-		topics[filepath.Dir(dir)] = struct{}{}
 	}
-	for topic := range topics {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for topic := range l.unsynced {
 		if err := syncDir(topic); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
+		delete(l.unsynced, topic)
 	}
 	return nil
+}
+
+// removeFew removes them if that is quick, since a start may need their space.
+func (l *leftovers) removeFew() error {
+	if len(l.dirs) > maxOpenedInBatch {
+		return nil
+	}
+	return l.removeAll()
 }

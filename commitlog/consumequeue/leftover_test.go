@@ -58,6 +58,19 @@ func TestLeftoversNeverComeBack(t *testing.T) {
 	}
 }
 
+func TestFewLeftoversFreeTheirSpaceAtOnce(t *testing.T) {
+	for _, open := range []func(*world){(*world).openEmpty, func(w *world) { w.open(Point{}) }} {
+		w := newWorld(t)
+		w.add("A", 7, 1)
+		w.write()
+		w.set.Close()
+		open(w)
+		if _, err := os.Stat(filepath.Join(w.dir, "A", "7")); !errors.Is(err, os.ErrNotExist) {
+			t.Fatalf("the folder is still there: %v", err)
+		}
+	}
+}
+
 func TestNoTableHidesLeftovers(t *testing.T) {
 	w := withLeftovers(t, false)
 	if _, err := w.set.WriteTable(filepath.Join(t.TempDir(), "table"), w.phy); err != nil {

@@ -127,6 +127,9 @@ func Open(c Config, point Point, begin int64) (*Set, error) {
 	if err == nil {
 		err = s.compare(point)
 	}
+	if err == nil {
+		err = s.leftovers.removeFew()
+	}
 	if err != nil {
 		s.pool.close() // the first error is the one to report
 		return nil, err
