@@ -187,8 +187,8 @@ var readSettings = settings{
 		Name:    "pace-backlog-reads",
 		Kind:    setting.Bool(),
 		Default: "true",
-		Help: "While messages are being stored, slow down pulls that read old messages from the disk, so that sends " +
-			"keep their latency",
+		Help: "While messages are being stored, hold back slow pulls of old messages, such as those from the disk, " +
+			"so that sends keep their latency",
 	},
 	{
 		Name:     "message-index-enable",

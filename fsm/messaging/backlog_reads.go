@@ -100,12 +100,17 @@ func (b *backlogReads) work() {
 	}
 }
 
-// close releases the reads that wait. The workers have ended.
+// close releases the reads that wait, and has later ones served at once. The workers have ended.
 func (b *backlogReads) close() {
 	b.mu.Lock()
 	b.closed = true
 	b.mu.Unlock()
-	for {
+	b.release()
+}
+
+// release ends the reads that wait, so that their clients read again.
+func (b *backlogReads) release() {
+	for range len(b.waiting) {
 		select {
 		case r := <-b.waiting:
 			b.s.parked.release(r)

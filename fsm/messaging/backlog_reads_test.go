@@ -81,7 +81,7 @@ func TestBacklogReadsArePacedOnlyBesideSends(t *testing.T) {
 	}
 }
 
-// TestEachBacklogReadIsAnswered: beyond the limit reads are served at once, and Close ends those that wait.
+// TestEachBacklogReadIsAnswered: beyond the limit reads are served at once, and those that wait can be released.
 func TestEachBacklogReadIsAnswered(t *testing.T) {
 	n, _ := backlogNode(t, true)
 	gate := make(chan struct{})
@@ -95,6 +95,8 @@ func TestEachBacklogReadIsAnswered(t *testing.T) {
 	if last := reads[len(reads)-1]; len(last.done) == 0 {
 		t.Fatalf("%d reads wait", len(reads))
 	}
+	n.ReleaseReads()
+	eventually(t, "the last read that waited has ended", func() bool { return len(reads[len(reads)-2].done) > 0 })
 	close(gate)
 	n.Close()
 	for _, r := range append(reads, n.read(0, 0)) {

@@ -317,8 +317,8 @@ func (s *Service) DropReads(gone <-chan struct{}) {
 	}
 }
 
-// ReleaseReads ends all parked reads, so that their clients read again. Call it before clients' connections are closed:
-// a stock Go client whose pull loses its connection waits 30 s.
+// ReleaseReads ends all parked and paced reads, so that their clients read again. Call it before clients' connections
+// are closed: a stock Go client whose pull loses its connection waits 30 s.
 func (s *Service) ReleaseReads() {
 	l := &s.parked
 	l.mu.Lock()
@@ -328,6 +328,7 @@ func (s *Service) ReleaseReads() {
 	}
 	l.mu.Unlock()
 	l.release(all...)
+	s.backlog.release()
 }
 
 // release ends reads that are not in the lists any more, with the bounds of their queues.

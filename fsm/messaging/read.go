@@ -48,7 +48,7 @@ const (
 	OffsetMoved
 	// Unconfirmed means that this node has nothing new, but the leader may have. Ask it, and call ContinueRead.
 	Unconfirmed
-	// Released means that a parked read was ended early, because this node stops or does not lead any more.
+	// Released means that a read that waited was ended early, because this node stops or does not lead any more.
 	Released
 	// Dropped means that the consumer of a parked read is gone.
 	Dropped
