@@ -13,7 +13,7 @@ import (
 
 const (
 	javaVersion = "5.3.3"
-	javaWarmup  = 15 * time.Second // until the JVMs of the client and of a RocketMQ have compiled their code
+	javaWarmup  = 40 * time.Second // until the JVMs of the client and of a RocketMQ have compiled their code
 )
 
 // javaClient is a JVM with Apache's Java producer. It lives through all turns, so that it warms up only once.
