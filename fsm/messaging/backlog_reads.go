@@ -24,7 +24,7 @@ const (
 // backlogReads keeps consumers that read old messages from the disk out of the way of sends. A page fault holds its
 // processor, and Go cannot give that to another goroutine meanwhile. A few such consumers would hold all of them, and
 // each step of a send would wait. So while reads of a backlog are slow and messages are being stored, workers serve
-// these reads. There is one for two processors, and it rests for half as long as a slow read has taken.
+// these reads. There is one for two processors, and it rests for twice as long as a slow read has taken.
 type backlogReads struct {
 	s     *Service
 	began time.Time
@@ -87,7 +87,7 @@ func (b *backlogReads) work() {
 			began := time.Now()
 			b.s.readAgain(r)
 			if took := time.Since(began); took >= slowRead {
-				owed += min(took/2, longestRest)
+				owed += min(2*took, longestRest)
 			}
 		case <-b.s.ctx.Done():
 			return
