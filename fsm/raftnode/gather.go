@@ -20,6 +20,8 @@ const (
 	// windowEntries is how many entries one measurement has. The first warmEntries after a change are left out.
 	windowEntries = 32
 	warmEntries   = 2
+	// idleAfter is a time between two entries after which a measurement begins again.
+	idleAfter = 100 * time.Millisecond
 	// maxMisses is how many waits in a window may end without the senders that were expected.
 	maxMisses = windowEntries / 4
 	// minCommands is the mean size of an entry below which senders are too few to be told from a schedule.
@@ -58,7 +60,7 @@ type gathering struct {
 // window is a measurement of throughput.
 type window struct {
 	warm                      int // entries that are still to be left out
-	began                     time.Time
+	began, last               time.Time
 	entries, commands, misses int
 }
 
@@ -123,11 +125,12 @@ func (g *gathering) giveUp(now time.Time) {
 // measure counts an entry, and decides at the end of a window.
 func (g *gathering) measure(now time.Time, commands int, idle bool) {
 	w := &g.window
-	if w.warm > 0 || w.began.IsZero() {
-		*w = window{warm: max(w.warm-1, 0), began: now}
+	// A time without commands would make the way without waiting look slow.
+	if w.warm > 0 || w.began.IsZero() || !g.on && now.Sub(w.last) > idleAfter {
+		*w = window{warm: max(w.warm-1, 0), began: now, last: now}
 		return
 	}
-	w.entries, w.commands = w.entries+1, w.commands+commands
+	w.last, w.entries, w.commands = now, w.entries+1, w.commands+commands
 	if w.entries < windowEntries && w.misses <= maxMisses {
 		return
 	}
@@ -144,7 +147,7 @@ func (g *gathering) measure(now time.Time, commands int, idle bool) {
 	case g.trial:
 		g.judge(now, g.before/rate)
 	case useless || !idle || now.Before(g.next):
-		*w = window{began: now}
+		*w = window{began: now, last: now}
 	default:
 		g.on, g.trial, g.before, *w = !g.on, true, rate, window{warm: warmEntries}
 	}

@@ -113,6 +113,19 @@ func TestGatheringSparesASchedule(t *testing.T) {
 	}
 }
 
+func TestIdleTimeIsNotMeasured(t *testing.T) {
+	g, now := new(gathering), time.Unix(1e9, 0)
+	for i := 0; !g.trial; i++ {
+		if now = now.Add(ms); i == windowEntries/2 {
+			now = now.Add(time.Hour)
+		}
+		g.settled(now, 10, 10, true)
+	}
+	if g.before < 9999 || g.before > 10_001 {
+		t.Errorf("entries of 10 commands in each millisecond were measured as %.0f commands per second", g.before)
+	}
+}
+
 // TestGatheredSendersAreAnswered: on three nodes, no command is left waiting for senders that have stopped.
 func TestGatheredSendersAreAnswered(t *testing.T) {
 	t.Parallel()
