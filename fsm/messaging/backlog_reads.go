@@ -5,8 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"raftmq/commitlog/store"
 )
 
 const (
@@ -14,6 +12,8 @@ const (
 	slowRead = 100 * time.Microsecond
 	// paceFor is how long reads of a backlog are paced after a slow one.
 	paceFor = time.Second
+	// freeFor is how long they are not paced after they have failed to catch up.
+	freeFor = 5 * time.Second
 	// maxPacedReads bounds how many reads wait for each worker, and with it how long they wait. Further ones are served
 	// at once.
 	maxPacedReads = 64
@@ -25,17 +25,25 @@ const (
 // processor, and Go cannot give that to another goroutine meanwhile. A few such consumers would hold all of them, and
 // each step of a send would wait. So while reads of a backlog are slow and messages are being stored, workers serve
 // these reads. There is one for two processors, and it rests for twice as long as a slow read has taken.
+//
+// A consumer must still catch up. If the waiting reads do not move through the log three times as fast as it grows,
+// the pacing stops.
 type backlogReads struct {
 	s     *Service
 	began time.Time
 	until atomic.Int64 // since began; reads are paced until then
+	free  atomic.Int64 // likewise; they are not paced until then
 	end   atomic.Int64 // of the log at the last slow read
 	paced atomic.Uint64
 
 	mu      sync.Mutex
 	closed  bool
+	credit  int64      // bytes by which recent reads were faster than they must be
 	waiting chan *Read // sent to with mu held
 }
+
+// pacedFrom is where a read stood when it began to wait. Both are 0 if it has not waited.
+type pacedFrom struct{ behind, end int64 }
 
 // start starts the workers. They end with the Service.
 func (b *backlogReads) start(s *Service) {
@@ -52,20 +60,46 @@ func (b *backlogReads) start(s *Service) {
 
 func (b *backlogReads) now() int64 { return int64(b.s.Now().Sub(b.began)) }
 
+func (b *backlogReads) logEnd() int64 {
+	_, end := b.s.Store.LogRange()
+	return end
+}
+
 // note begins or extends the pacing if a read was slow, and the log has grown since the last slow one.
-func (b *backlogReads) note(res *store.GetResult, took time.Duration) {
-	if b.waiting == nil || took < slowRead || res.BehindBytes <= b.s.BacklogBytes {
+func (b *backlogReads) note(r *Read, took time.Duration) {
+	if r.paced.behind > 0 {
+		b.checkProgress(r)
+	}
+	if b.waiting == nil || took < slowRead || r.Result.BehindBytes <= b.s.BacklogBytes {
 		return
 	}
-	if _, end := b.s.Store.LogRange(); b.end.Swap(end) != end {
+	if end := b.logEnd(); b.end.Swap(end) != end {
 		b.until.Store(b.now() + int64(paceFor))
+	}
+}
+
+// checkProgress compares how much a paced read has gained on the end of the log with how much the log grew meanwhile.
+func (b *backlogReads) checkProgress(r *Read) {
+	grown := max(b.logEnd()-r.paced.end, 0)
+	gained := r.paced.behind - b.s.Store.BytesBehind(r.Topic, r.QueueID, r.Result.NextBeginOffset)
+	r.paced = pacedFrom{}
+	limit := b.s.BacklogBytes / 8
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	// A read of a sparse queue gains much. It must not hide that others fall behind.
+	if b.credit = min(b.credit+min(gained-2*grown, grown), limit); b.credit < -limit {
+		b.credit = 0
+		b.free.Store(b.now() + int64(freeFor))
 	}
 }
 
 // take reports whether a worker will serve the read.
 func (b *backlogReads) take(r *Read) bool {
-	if until := b.until.Load(); until == 0 || b.now() >= until ||
-		b.s.Store.BytesBehind(r.Topic, r.QueueID, r.Offset) <= b.s.BacklogBytes {
+	if until := b.until.Load(); until == 0 || b.now() >= until || b.now() < b.free.Load() {
+		return false
+	}
+	behind := b.s.Store.BytesBehind(r.Topic, r.QueueID, r.Offset)
+	if behind <= b.s.BacklogBytes {
 		return false
 	}
 	b.mu.Lock()
@@ -74,6 +108,7 @@ func (b *backlogReads) take(r *Read) bool {
 		return false
 	}
 	r.Keep()
+	r.paced = pacedFrom{behind, b.logEnd()}
 	b.paced.Add(1)
 	b.waiting <- r
 	return true

@@ -81,6 +81,21 @@ func TestBacklogReadsArePacedOnlyBesideSends(t *testing.T) {
 	}
 }
 
+func TestBacklogReadsThatFallBehindAreNotPaced(t *testing.T) {
+	n, clock := backlogNode(t, true)
+	gate := make(chan struct{})
+	r := n.read(0, 0, fromDisk(gate))
+	n.fill(strings.Repeat("x", 2000)) // The log grows by more than the read advances.
+	close(gate)
+	if r.ends(messaging.Found, 1, "old"); n.paces() {
+		t.Fatal("a consumer that cannot catch up is paced")
+	}
+	clock.Add(int64(5 * time.Second))
+	if n.fill("next"); n.paces() || !n.paces() {
+		t.Fatal("the pacing has not begun again")
+	}
+}
+
 // TestEachBacklogReadIsAnswered: beyond the limit reads are served at once, and those that wait can be released.
 func TestEachBacklogReadIsAnswered(t *testing.T) {
 	n, _ := backlogNode(t, true)

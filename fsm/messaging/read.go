@@ -89,13 +89,14 @@ type Read struct {
 	request store.GetRequest
 	end     leaderEnd
 	own     []byte // holds Topic and Group after Keep
-	place   place  // among the parked reads
+	paced   pacedFrom
+	place   place // among the parked reads
 }
 
 // Reset releases the result and forgets the query. It keeps the functions for the next read.
 func (r *Read) Reset() {
 	r.Result.Release()
-	r.Query, r.request, r.end = Query{}, store.GetRequest{}, endUnknown
+	r.Query, r.request, r.end, r.paced = Query{}, store.GetRequest{}, endUnknown, pacedFrom{}
 	if cap(r.own) > keptScratch {
 		r.own = nil
 	}
@@ -194,7 +195,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 	s.Get(&r.request, res)
 	ended := time.Now()
 	s.Counts.SlowGet.Observe(ended.Sub(began).Milliseconds())
-	s.backlog.note(res, ended.Sub(began))
+	s.backlog.note(r, ended.Sub(began))
 	if err := s.withhold(r); err != nil {
 		r.Done(err)
 		return
