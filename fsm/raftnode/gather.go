@@ -44,7 +44,7 @@ const everyone = math.MaxInt
 // its own.
 type gathering struct {
 	on     bool // entries wait
-	trial  bool // the opposite of on has been faster so far
+	trial  bool // on is only being tried
 	window window
 	before float64 // commands per second in the window before the trial
 	gain   float64 // throughput with waiting, of that without, as a moving average of the trials

@@ -107,7 +107,8 @@ func TestGatheringSparesASchedule(t *testing.T) {
 		if p99(with) > p99(without)*105/100 {
 			t.Errorf("at %.0f/s the p99 is %v instead of %v", m.rate, p99(with), p99(without))
 		}
-		if longest := with[len(with)-1]; longest > without[len(without)-1]+(maxSteps+1)*max(m.commit, shortestStep)*11/10 {
+		wait := (maxSteps + 1) * max(m.commit, shortestStep) * 11 / 10
+		if longest := with[len(with)-1]; longest > without[len(without)-1]+wait {
 			t.Errorf("at %.0f/s a command has waited %v", m.rate, longest)
 		}
 	}

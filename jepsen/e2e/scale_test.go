@@ -368,7 +368,8 @@ func TestKillAfterABurstIntoNewQueues(t *testing.T) {
 		flood(t, lc, 1, 1, func(int) *remoting.Command { return topicRequest("before", 1) })
 		flood(t, lc, 1, 1, func(int) *remoting.Command { return sendRequest("before", 0, "x", "") })
 		for _, n := range c.Nodes() {
-			if err := errors.Join(caughtUp(withTimeout(t, time.Minute), c, n), n.Stop(t.Context()), n.Start()); err != nil {
+			ctx := withTimeout(t, time.Minute)
+			if err := errors.Join(caughtUp(ctx, c, n), n.Stop(ctx), n.Start()); err != nil {
 				t.Fatal(err)
 			}
 			serving(t, c)
