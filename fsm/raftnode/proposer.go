@@ -91,7 +91,7 @@ func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 		committed: committed,
 		head:      len(cfg.EntryHead),
 		wake:      make(chan struct{}, 1),
-		step:      time.NewTimer(0),
+		step:      time.NewTimer(longestStep),
 		inFlight:  make(chan flight, cfg.InFlightEntries),
 		stop:      make(chan struct{}),
 	}
