@@ -70,8 +70,10 @@ func TestBacklogReadsArePacedOnlyBesideSends(t *testing.T) {
 		t.Fatal("a slow read beside sends has not begun the pacing")
 	}
 	clock.Add(int64(time.Second))
-	if n.paces() || n.paces() {
-		t.Fatal("reads are paced although nothing is stored")
+	for range 2 { // The first one is slow, and must not begin the pacing.
+		if n.paces() {
+			t.Fatal("reads are paced although nothing is stored")
+		}
 	}
 	if n.fill("next"); n.paces() || !n.paces() {
 		t.Fatal("the first slow read after a send has not begun the pacing again")
