@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -25,20 +23,12 @@ func storeBacklog(ctx context.Context, l load, env []string) error {
 // readBacklog reads it for one turn, as fast as it can, and prints the rate.
 func readBacklog(ctx context.Context, l load, env []string) error {
 	began := time.Now()
-	out, err := output(ctx, "env", slices.Concat(env, []string{
-		ownBinary, "bench", "--json", "--mode", "consume", "--topic", backlogTopic, "--duration", l.duration.String(),
-	})...)
+	report, err := benchReport(ctx, l.duration, env, "--mode", "consume", "--topic", backlogTopic)
 	if err != nil {
 		return err
 	}
 	if took := time.Since(began); took < l.duration {
 		return fmt.Errorf("the backlog was read in %v, before the turn had ended", took)
-	}
-	var report struct {
-		Consume struct{ MessagesPerSecond float64 }
-	}
-	if err := json.Unmarshal(out, &report); err != nil {
-		return err
 	}
 	fmt.Fprintf(os.Stderr, "the consumer has read %.0f messages/s\n", report.Consume.MessagesPerSecond)
 	return nil

@@ -129,24 +129,32 @@ func warm(ctx context.Context, l load, env []string) error {
 	return err
 }
 
-// bench runs raftmq bench.
+// bench sends with raftmq bench.
 func bench(ctx context.Context, l load, env []string, flags ...string) (result, error) {
-	out, err := output(ctx, "env", slices.Concat(env, []string{
-		ownBinary, "bench", "--json", "--warmup", "0s", "--duration", l.duration.String(),
-		"--connections", strconv.Itoa(l.connections), "--in-flight", strconv.Itoa(l.inFlight),
+	r, err := benchReport(ctx, l.duration, env, append([]string{
+		"--warmup", "0s", "--connections", strconv.Itoa(l.connections), "--in-flight", strconv.Itoa(l.inFlight),
 		"--size", strconv.Itoa(l.size), "--rate", strconv.Itoa(l.rate),
-	}, flags)...)
-	if err != nil {
-		return result{}, err
+	}, flags...)...)
+	return result{rate: r.Produce.MessagesPerSecond, p99Millis: r.Produce.LatencyMillis.P99}, err
+}
+
+// report is what raftmq bench prints.
+type report struct {
+	Produce struct {
+		MessagesPerSecond float64
+		LatencyMillis     struct{ P99 float64 }
 	}
-	var report struct {
-		Produce struct {
-			MessagesPerSecond float64
-			LatencyMillis     struct{ P99 float64 }
-		}
+	Consume struct{ MessagesPerSecond float64 }
+}
+
+// benchReport runs raftmq bench.
+func benchReport(ctx context.Context, d time.Duration, env []string, flags ...string) (r report, err error) {
+	command := []string{ownBinary, "bench", "--json", "--duration", d.String()}
+	out, err := output(ctx, "env", slices.Concat(env, command, flags)...)
+	if err == nil {
+		err = json.Unmarshal(out, &r)
 	}
-	err = json.Unmarshal(out, &report)
-	return result{rate: report.Produce.MessagesPerSecond, p99Millis: report.Produce.LatencyMillis.P99}, err
+	return r, err
 }
 
 // nodesCPU is the CPU time that the nodes of a cluster have used.
