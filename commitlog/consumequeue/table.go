@@ -67,7 +67,7 @@ func identify(dir string) (id tableID, err error) {
 }
 
 // WriteTable replaces the table at path with one for T = phyOffset, up to which dispatch must have come, or for
-// an earlier T if units before it are held in memory. It syncs nothing. It returns the table's size.
+// an earlier T if units before it are held in memory. It does not sync the table. It returns its size.
 func (s *Set) WriteTable(path string, phyOffset int64) (size int, err error) {
 	if err := s.leftovers.removeAll(); err != nil { // OpenTable would not find them
 		return 0, err
