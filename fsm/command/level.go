@@ -11,11 +11,7 @@ import (
 // leader proposes no command of that level, so that nodes of both versions work side by side and an
 // upgraded node can be rolled back (F83).
 //
-//	1  kinds 1 to 16
-//	2  kinds 17 and above; tables of version 3 and above
-//	3  routes with standby names, which a node of level 2 would leave out
-//	4  kinds 26 to 29: users and permissions; tables of version 4
-//	5  standby names are a choice and have all queues of their topic; kind 30: timer messages
+// docs/storage.md lists what each level adds, and Kind.level says which commands belong to it.
 //
 // Anything new in entries, tables, snapshots or files of a node's folder belongs to a level that no
 // released raftmq has: write it only when the cluster's level (metadata.Tables.Level) has reached
