@@ -256,9 +256,9 @@ func (s *Service) StartAck(group, topic string, handles []pop.Handle, done func(
 	popCall(s, done, func(done func([]bool, error)) { s.pop.engine.Ack(group, topic, handles, done) })
 }
 
-// StartChange is pop.Engine.Change for a consumer that returns a message which it has failed to consume.
-func (s *Service) StartChange(group, topic string, h pop.Handle, d time.Duration, done func(pop.Handle, error)) {
-	popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, true, done) })
+// StartChange is pop.Engine.Change.
+func (s *Service) StartChange(group, topic string, h pop.Handle, c pop.Change, done func(pop.Handle, error)) {
+	popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, c, done) })
 }
 
 // Ack is StartAck for a caller that waits.
@@ -267,13 +267,11 @@ func (s *Service) Ack(ctx context.Context, group, topic string, handles []pop.Ha
 	return stale, s.typed(err)
 }
 
-// ChangeInvisible is pop.Engine.Change for a caller that waits.
+// ChangeInvisible is StartChange for a caller that waits.
 func (s *Service) ChangeInvisible(
-	ctx context.Context, group, topic string, h pop.Handle, d time.Duration, failed bool,
+	ctx context.Context, group, topic string, h pop.Handle, c pop.Change,
 ) (pop.Handle, error) {
-	next, err := pop.Await(ctx, func(done func(pop.Handle, error)) {
-		popCall(s, done, func(done func(pop.Handle, error)) { s.pop.engine.Change(group, topic, h, d, failed, done) })
-	})
+	next, err := pop.Await(ctx, func(done func(pop.Handle, error)) { s.StartChange(group, topic, h, c, done) })
 	if err != nil {
 		return h, s.typed(err)
 	}

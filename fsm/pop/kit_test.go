@@ -351,7 +351,9 @@ func (c *cluster) ack(wantStale bool, ds ...delivery) {
 }
 
 func (c *cluster) changeInvisible(h Handle, d time.Duration) (Handle, error) {
-	return Await(context.Background(), func(done func(Handle, error)) { c.engine.Change("g", "T", h, d, false, done) })
+	return Await(context.Background(), func(done func(Handle, error)) {
+		c.engine.Change("g", "T", h, Change{Invisible: d}, done)
+	})
 }
 
 func (c *cluster) extend(h Handle, d time.Duration) (stale bool, err error) {

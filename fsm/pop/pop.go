@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -144,17 +145,41 @@ func (e *Engine) Extend(group, topic string, handles []Handle, d time.Duration, 
 	e.change(inflight.Change{Head: e.head(group, topic)}, handles, d, done)
 }
 
-// Change makes a message visible again after d from now, and calls done once with the handle that replaces h. failed
-// means that the consumer returns the message for a retry.
-func (e *Engine) Change(group, topic string, h Handle, d time.Duration, failed bool, done func(Handle, error)) {
-	head, next := e.head(group, topic), h
-	if !h.Ordered { // RocketMQ's clients keep the pop time of a FIFO handle
-		next.PopTime = max(head.Now, h.PopTime+1)
+// Change is a consumer's request for another invisible time.
+type Change struct {
+	Invisible time.Duration
+	// Failed means that the consumer returns the message for a retry.
+	Failed bool
+	// Replaces makes the old handle of a FIFO message void, as that of any other. RocketMQ's clients may keep using it.
+	Replaces bool
+	// Asked is when the node that has the consumer got the request, in Unix milliseconds; 0 means now. It becomes the pop
+	// time of the new handle, so all attempts of one request give the same handle.
+	Asked int64
+	// Repeated means that an earlier attempt may have been applied.
+	Repeated bool
+}
+
+// maxAskedAhead is how far Change.Asked may be ahead of the leader's clock. The next delivery of a FIFO message is
+// never earlier than its pop time.
+const maxAskedAhead = time.Minute
+
+// Change makes a message visible again after a time from now, and calls done once with the handle that replaces h.
+func (e *Engine) Change(group, topic string, h Handle, c Change, done func(Handle, error)) {
+	head, next, d := e.head(group, topic), h, c.Invisible.Milliseconds()
+	handles := []Handle{h}
+	next.Invisible = max(0, head.Now+d-h.PopTime)
+	if !h.Ordered || c.Replaces {
+		if c.Asked <= 0 || c.Asked > head.Now+maxAskedAhead.Milliseconds() {
+			c.Asked = head.Now
+		}
+		next.PopTime = max(c.Asked, h.PopTime+1)
+		if next.Invisible = max(0, min(d, head.Now+d-next.PopTime)); c.Repeated {
+			handles = []Handle{next, h} // in this order, at most one of them is valid
+		}
 	}
-	next.Invisible = max(0, head.Now+d.Milliseconds()-next.PopTime)
-	x := inflight.Change{Head: head, PopTime: next.PopTime, Failed: failed}
-	e.change(x, []Handle{h}, d, func(stale []bool, err error) {
-		if err == nil && stale[0] {
+	x := inflight.Change{Head: head, PopTime: next.PopTime, Failed: c.Failed}
+	e.change(x, handles, c.Invisible, func(stale []bool, err error) {
+		if err == nil && !slices.Contains(stale, false) {
 			err = ErrStale
 		}
 		if err != nil {

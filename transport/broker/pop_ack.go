@@ -33,7 +33,11 @@ type ackRequest struct {
 
 func (b *Broker) handleAck(r transport.Responder, cmd *remoting.Command) {
 	a := &ackRequest{b: b, r: r, forwarded: leader.Forwarded(cmd)}
-	switch err := a.decode(cmd); {
+	err := a.decode(cmd)
+	if !a.forwarded {
+		a.h.Asked = b.svc.Now().UnixMilli()
+	}
+	switch {
 	case err != nil:
 		a.finish(nil, err)
 	case b.leader.Leads():
@@ -86,8 +90,13 @@ func (a *ackRequest) serve() {
 	case a.r.Code == remoting.RequestAckMessage:
 		svc.StartAck(group, topic, []pop.Handle{h}, a.acked)
 	default:
-		d := millis(a.h.InvisibleTime, pop.MaxInvisible+time.Second)
-		svc.StartChange(group, topic, h, d, func(next pop.Handle, err error) {
+		change := pop.Change{
+			Invisible: millis(a.h.InvisibleTime, pop.MaxInvisible+time.Second),
+			Failed:    true, // Java's consumer changes the time only of a message that it has failed to consume
+			Asked:     a.h.Asked,
+			Repeated:  a.forwarded && a.h.Asked != 0 || !a.deadline.IsZero(),
+		}
+		svc.StartChange(group, topic, h, change, func(next pop.Handle, err error) {
 			var resp remoting.Command
 			(&remoting.PopResponseHeader{
 				PopTime:       next.PopTime,

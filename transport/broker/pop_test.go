@@ -260,6 +260,25 @@ func TestAnAckWhoseEntryIsLostIsRepeated(t *testing.T) {
 	}
 }
 
+func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
+	n := popNode(t, 1)
+	for offset, c := range []*conn{n.dial(), followerOf(t, n).dial()} {
+		n.sendLetters("a")
+		old := c.pop(0)
+		n.raft.Doubt.Store(errPointer(raftnode.ErrLeadershipLost))
+		var next popped
+		resp := want(t, c.about(change, old, offset, "invisibleTime", "900000"), 0)
+		if err := next.Decode(resp); err != nil {
+			t.Fatal(err)
+		}
+		want(t, c.about(change, old, offset, "invisibleTime", "0"), remoting.ResponseNoMessage)
+		want(t, c.about(ack, next, offset), 0, "")
+		if left := n.tables.Pop.Entries(); left != 0 {
+			t.Fatalf("%d messages are in flight", left)
+		}
+	}
+}
+
 func TestAPopEndsWithItsConnection(t *testing.T) {
 	n := popNode(t, 1)
 	c := n.dial()

@@ -26,9 +26,19 @@ type receipts struct {
 	Handles []pop.Handle `json:"handles"`
 	// Invisible is how long from now on they shall be invisible, for the operations that change it.
 	Invisible time.Duration `json:"invisible,omitempty"`
+}
+
+// change is a change of the invisible duration, as the leader gets it.
+type change struct {
+	receipts
 	// Failed means that a push consumer returns the message. A simple consumer may just need more time.
 	Failed bool `json:"failed,omitempty"`
+	// Asked is pop.Change.Asked. Attempt counts from 1.
+	Asked   int64 `json:"asked,omitempty"`
+	Attempt int   `json:"attempt,omitempty"`
 }
+
+func (c *change) beforeAttempt() { c.Attempt++ }
 
 // staleHandles says for each handle whether it is no longer valid.
 type staleHandles []bool
@@ -130,21 +140,29 @@ func (c *call) changeInvisible(
 		return response, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are 0s to %s",
 			r.Invisible, maxInvisible)
 	}
-	r.Failed = c.session.drop(r.Group, r.Topic, r.Handles)
-	handle, err := changeHandle.ask(ctx, c.server, c.from(), r)
+	handle, err := changeHandle.ask(ctx, c.server, c.from(), &change{
+		receipts: *r,
+		Failed:   c.session.drop(r.Group, r.Topic, r.Handles),
+		Asked:    c.server.messaging.Now().UnixMilli(),
+	})
 	if err == nil {
 		response.ReceiptHandle = handle.Text(c.server.messaging.BrokerName)
 	}
 	return response, err
 }
 
-var changeHandle = operation[receipts, pop.Handle]{
+var changeHandle = operation[change, pop.Handle]{
 	name: "ChangeInvisible",
-	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*pop.Handle, error) {
+	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *change) (*pop.Handle, error) {
 		if len(r.Handles) != 1 {
 			return nil, errMalformed
 		}
-		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], r.Invisible, r.Failed)
+		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], pop.Change{
+			Invisible: r.Invisible,
+			Failed:    r.Failed,
+			Asked:     r.Asked,
+			Repeated:  r.Attempt > 1,
+		})
 		return &handle, staleIfGone(err)
 	},
 }

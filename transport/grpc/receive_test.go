@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -46,6 +47,22 @@ func TestHandles(t *testing.T) {
 		}
 		c.expect(pb.Code_BAD_REQUEST)(c.ack())
 		c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive())
+	})
+}
+
+func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
+	everywhere(t, func(t *testing.T, c *client) {
+		c.send(newMessage("slow"))
+		old := handleOf(c.receive(1)[0])
+		c.leader.raft.Doubt.Store(new(raftnode.ErrLeadershipLost))
+		changed, err := c.changeInvisible(old, 2*time.Hour)
+		c.expect(pb.Code_OK)(changed, err)
+		c.expect(pb.Code_INVALID_RECEIPT_HANDLE)(c.changeInvisible(old, 0))
+		c.leader.raft.Clock.Add(int64(90 * time.Minute))
+		c.expect(pb.Code_OK)(c.ack(changed.ReceiptHandle))
+		if left := c.leader.raft.Tables.Pop.Entries(); left != 0 {
+			t.Errorf("%d messages are in flight", left)
+		}
 	})
 }
 

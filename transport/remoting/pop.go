@@ -112,7 +112,11 @@ type AckHeader struct {
 	Offset        int64
 	Handle        string
 	InvisibleTime int64 // of a change, in milliseconds
+	// Asked is RaftMQ's field in a change that a node repeats or forwards: when it has got it, in Unix milliseconds.
+	Asked int64
 }
+
+const askedField = "raftmqAsked"
 
 // Decode reads h from c.
 func (h *AckHeader) Decode(c *Command) error {
@@ -126,6 +130,7 @@ func (h *AckHeader) Decode(c *Command) error {
 	}
 	if c.Code == RequestChangeMessageInvisibleTime {
 		h.InvisibleTime = r.needInt64("invisibleTime")
+		h.Asked, _ = r.int64(askedField)
 	}
 	return r.err
 }
@@ -140,6 +145,9 @@ func (h *AckHeader) Encode(c *Command) {
 	w.str("extraInfo", h.Handle)
 	if c.Code == RequestChangeMessageInvisibleTime {
 		w.int("invisibleTime", h.InvisibleTime)
+		if h.Asked != 0 {
+			w.int(askedField, h.Asked)
+		}
 	}
 	c.Ext = w.ext
 }

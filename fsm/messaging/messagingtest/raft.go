@@ -47,6 +47,7 @@ type Raft struct {
 
 	Refuse    atomic.Pointer[error] // what Propose returns
 	Lose      atomic.Pointer[error] // what the next entry ends with, instead of being applied
+	Doubt     atomic.Pointer[error] // what the next entry ends with, although it is applied
 	Paused    atomic.Bool           // entries wait
 	Stale     atomic.Bool           // another node may lead, whatever State says
 	OnConfirm atomic.Pointer[func(ctx context.Context) error]
@@ -259,6 +260,9 @@ func (r *Raft) complete(entry []byte, proposals []raftnode.Proposal) {
 		reader, _ := command.NewReader(entry)
 		for c, ok, _ := reader.Next(); ok; c, ok, _ = reader.Next() {
 			r.Kinds[c.Kind].Add(1)
+		}
+		if doubt := r.Doubt.Swap(nil); doubt != nil {
+			results, err = nil, *doubt
 		}
 	}
 	i := 0
