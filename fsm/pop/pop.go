@@ -152,8 +152,8 @@ type Change struct {
 	Failed bool
 	// Replaces makes the old handle of a FIFO message void, as that of any other. RocketMQ's clients may keep using it.
 	Replaces bool
-	// Asked is when the node that has the consumer got the request, in Unix milliseconds; 0 means now. It becomes the pop
-	// time of the new handle, so all attempts of one request give the same handle.
+	// Asked is when the node that has the consumer got the request, in Unix milliseconds; 0 means now. It becomes the
+	// pop time of the new handle, so all attempts of one request give the same handle.
 	Asked int64
 	// Repeated means that an earlier attempt may have been applied.
 	Repeated bool

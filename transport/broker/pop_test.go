@@ -262,7 +262,9 @@ func TestAnAckWhoseEntryIsLostIsRepeated(t *testing.T) {
 
 func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
 	n := popNode(t, 1)
-	for offset, c := range []*conn{n.dial(), followerOf(t, n).dial()} {
+	follower := followerOf(t, n)
+	follower.raft.Follow(1, testOther)
+	for offset, c := range []*conn{n.dial(), follower.dial()} {
 		n.sendLetters("a")
 		old := c.pop(0)
 		n.raft.Doubt.Store(errPointer(raftnode.ErrLeadershipLost))

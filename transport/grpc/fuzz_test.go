@@ -181,7 +181,11 @@ func TestForwardedFormat(t *testing.T) {
 		`{"group":"G","push":true,"filters":{"T":{}},"clientId":"c","language":9,"user":"u",` +
 			`"limit":1}`: &consumer{"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1},
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +
-			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2, false},
+			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2},
+
+		`{"group":"G","topic":"T","handles":null,"failed":true,"asked":3,"attempt":2}`: &change{
+			receipts{Group: "G", Topic: "T"}, true, 3, 2},
+
 		"\x0f1 0 0 0 0 - 0 1\x02\x01r": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, record: []byte("r")}},
 
 		"\x0f1 0 0 0 0 - 0 1\x02\x00\x03\x04": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, at: 3, size: 4}},
