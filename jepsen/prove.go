@@ -66,7 +66,7 @@ func Proofs() []Proof {
 		{Bug: "early-delay", Workload: checker.Delay, Time: 6 * time.Second, By: "delay not kept"},
 		{Bug: "ignore-key", Workload: checker.Dedup, Nemesis: "kill", Time: 12 * time.Second, By: "stored twice"},
 		{Bug: "ignore-recall", Workload: checker.Timer, Time: 6 * time.Second, By: "recall not kept"},
-		{Bug: "forget-ack", Workload: checker.Pop, Time: 10 * time.Second, By: "pop not kept"},
+		{Bug: "forget-ack", Workload: checker.Pop, Time: 10 * time.Second, By: checker.Unaccounted},
 		{Bug: "half-visible", Workload: checker.Transaction, Time: 6 * time.Second, By: "transaction not kept"},
 		{Bug: "offset-back", Workload: checker.Offsets, Time: 5 * time.Second, By: "offsets not linearizable"},
 		{Bug: "early-trim", Workload: checker.Retention, Time: 40 * time.Second, Rate: 1500, By: "expired too early"},

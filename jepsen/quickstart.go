@@ -359,7 +359,7 @@ func (q *quick) print() error {
 	row := func(name string, value any) { fmt.Fprintf(t, "%s\t%v\n", name, value) }
 	row("acknowledged", acked)
 	row("consumed", len(consumed))
-	row("lost", max(count["missing on a node"], count["never delivered to a group"]))
+	row("lost", max(count["missing on a node"], count[checker.Unaccounted]))
 	row("stored twice", count["duplicates"])
 	row("duplicated", fmt.Sprintf("%d\t(deliveries that a consumer got again)", deliveries-len(consumed)))
 	row("seconds without a leader", fmt.Sprintf("%.1f", q.leader.Total.Seconds()))

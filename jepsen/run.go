@@ -514,7 +514,8 @@ func Judge(ops []history.Op, report *Report) error {
 			if op.Outcome == history.OK {
 				report.Acked++
 			}
-		case history.Leader, history.State, history.Header, history.Decide, history.Load:
+		case history.Leader, history.State, history.Header, history.Decide, history.Load, history.Subscribe,
+			history.Report, history.LastReport:
 			continue
 		}
 		if op.Outcome == history.OK {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/history"
+	"raftmq/scripts/accounted"
 	"raftmq/transport/remoting"
 )
 
@@ -63,6 +64,11 @@ func cleanRun() *Run {
 				Count:   perQueue,
 			})
 		}
+	}
+	for _, g := range run.Groups {
+		run.Ops = append(run.Ops,
+			history.Op{Kind: history.Subscribe, Group: g, Topic: topic, Subscription: &history.Subscription{Pulls: true}},
+			history.Op{Kind: history.LastReport, Group: g, Start: time.Hour, End: time.Hour, Figures: &accounted.Figures{}})
 	}
 	for _, n := range nodes {
 		run.Statuses = append(run.Statuses, remoting.NodeStatus{
@@ -145,11 +151,11 @@ func TestPlantedViolations(t *testing.T) {
 			op := *find(run, func(op *history.Op) bool { return op.Kind == history.Receive })
 			op.Offset, op.Value = 777, "ghost-2"
 			run.Ops = append(run.Ops, op)
-		}, []string{"read but never sent"}},
+		}, []string{"read but never sent", Unaccounted}},
 		{"a refused message is stored", func(run *Run) {
 			op := find(run, isSend(0, 3))
 			op.Outcome, op.Offset = history.Fail, -1
-		}, []string{"refused but stored"}},
+		}, []string{"refused but stored", Unaccounted}},
 		{"a message without an answer is stored", func(run *Run) {
 			op := find(run, isSend(0, 3))
 			op.Outcome, op.Offset = history.Unknown, -1
@@ -196,7 +202,7 @@ func TestPlantedViolations(t *testing.T) {
 			})
 			op.Value = find(run, isSend(0, 2)).Value
 			run.Ops = append(run.Ops, op)
-		}, []string{"two values at one offset"}},
+		}, []string{"two values at one offset", Unaccounted}},
 		{"an acknowledgement names another offset", func(run *Run) {
 			find(run, isSend(1, 9)).Offset = 8
 		}, []string{"other message at the acknowledged offset", "two values at one offset"}},
@@ -205,7 +211,7 @@ func TestPlantedViolations(t *testing.T) {
 		}, []string{"holes in a queue", "duplicates"}},
 		{"a queue starts behind 0", func(run *Run) {
 			drop(run, func(op *history.Op) bool {
-				return op.Kind != history.Drained && op.Queue == 0 && op.Offset == 0
+				return op.Value != "" && op.Queue == 0 && op.Offset == 0
 			})
 		}, []string{"holes in a queue"}},
 		{"the server stored one attempt twice", func(run *Run) {
@@ -236,7 +242,7 @@ func TestPlantedViolations(t *testing.T) {
 			drop(run, func(op *history.Op) bool {
 				return op.Kind == history.Receive && op.Group == "g2" && op.Queue == 1 && op.Offset == 0
 			})
-		}, []string{"never delivered to a group"}},
+		}, []string{Unaccounted}},
 		{"a group got a message twice", func(run *Run) {
 			run.Ops = append(run.Ops, *find(run, func(op *history.Op) bool { return op.Kind == history.Receive }))
 		}, nil},

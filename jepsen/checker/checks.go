@@ -312,33 +312,6 @@ func redelivered(v *view) Result {
 	return r
 }
 
-// undelivered: acknowledged, and a consumer group never got it.
-func undelivered(v *view) Result {
-	r := Result{Name: "never delivered to a group", Valid: true}
-	got := map[string]map[string]bool{}
-	for _, g := range v.run.Groups {
-		got[g] = map[string]bool{}
-	}
-	for _, op := range v.receives {
-		if got[op.Group] != nil && op.Outcome == history.OK {
-			got[op.Group][op.Value] = true
-		}
-	}
-	for _, g := range v.run.Groups {
-		v.acked(func(op *history.Op) {
-			if op.Wish == history.WishDead {
-				return // its consumers refuse it
-			}
-			if !got[g][op.Value] {
-				r.problem("%s: acknowledged at %v for %s[%d]@%d, never delivered to %s", op.Value, op.End, op.Topic,
-					op.Queue, op.Offset, g)
-			}
-		})
-	}
-	r.Summary = fmt.Sprintf("%d, %d groups", r.Count, len(v.run.Groups))
-	return r
-}
-
 // logsEqual: Same-Bytes, by each node's own checksum of its whole log.
 func logsEqual(v *view) Result {
 	r := Result{Name: "logs differ", Valid: true}

@@ -21,6 +21,7 @@ func delayed() *Run {
 			op.Delay, op.Queue, op.Offset = 2*time.Second, -1, -1
 		case history.Receive, history.Drain:
 			op.Stored = began + (op.Start + 2*time.Second).Milliseconds() + 20
+			op.End += 2 * time.Second
 		}
 	}
 	return run
@@ -207,7 +208,7 @@ func retried() *Run {
 	run := cleanRun()
 	run.Groups = run.Groups[:1]
 	run.Info.Workload, run.Info.Dead, run.Info.Tries = Retry, deadTopic, 3
-	drop(run, func(op *history.Op) bool { return op.Kind == history.Receive && op.Group == "g2" })
+	drop(run, func(op *history.Op) bool { return op.Group == "g2" })
 	for q := range int32(queues) {
 		first, second := find(run, isSend(q, 0)), find(run, isSend(q, 1))
 		first.Wish, second.Wish = history.WishRetry, history.WishDead
@@ -233,6 +234,8 @@ func retried() *Run {
 		for tries := 1; tries <= 3; tries++ {
 			again(two, tries, history.Fail)
 		}
+		run.Ops = append(run.Ops, history.Op{Kind: history.Dead, Group: "g1", Value: two})
+		find(run, func(op *history.Op) bool { return op.Kind == history.LastReport }).Figures.DeadLetters++
 		for _, n := range nodes {
 			run.Ops = append(run.Ops, history.Op{
 				Kind:    history.Drain,

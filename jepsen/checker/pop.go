@@ -5,20 +5,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"time"
 
 	"raftmq/jepsen/history"
 )
 
 // popped is what happened to one stored message in one group.
 type popped struct {
-	deliveries []*history.Op // by attempt
+	deliveries []*history.Op
 	acks       []*history.Op
 }
 
-// popKept: a message that was acknowledged does not come again, no attempt is delivered twice, a message is invisible
-// for its time, and an orderly group gets a message only with or after the acknowledgement of the one before it.
+// popKept: an orderly group gets a message only with or after the acknowledgement of the one before it. Invisible times
+// and acknowledgements are judged by accountedFor.
 func popKept(v *view) Result {
 	r := Result{Name: "pop not kept", Valid: true}
 	type name struct {
@@ -39,8 +37,6 @@ func popKept(v *view) Result {
 			m.acks = append(m.acks, op)
 		}
 	}
-	clocksHold := v.run.Info.Workload != Storm &&
-		!slices.ContainsFunc(v.faults, func(f *history.Op) bool { return strings.Contains(f.Fault, "clock") })
 	before := map[[2]string]*popped{} // by group and key
 	for _, n := range slices.SortedFunc(maps.Keys(all), func(a, b name) int {
 		return cmp.Or(cmp.Compare(a.offset, b.offset), cmp.Compare(a.group, b.group))
@@ -50,38 +46,16 @@ func popKept(v *view) Result {
 			continue
 		}
 		again += len(m.deliveries) - 1
-		m.check(&r, clocksHold)
 		if key := [2]string{n.group, m.deliveries[0].Key}; key[1] != "" {
 			m.checkOrder(&r, before[key])
 			before[key] = m
 		}
 	}
-	if again == 0 && v.run.Info.Workload != Storm {
+	if again == 0 {
 		r.problem("no message was delivered again")
 	}
 	r.Summary = fmt.Sprintf("%d; %d messages, %d further deliveries", r.Count, len(all), again)
 	return r
-}
-
-func (m *popped) check(r *Result, clocksHold bool) {
-	slices.SortStableFunc(m.deliveries, func(a, b *history.Op) int { return cmp.Compare(a.Tries, b.Tries) })
-	for i, d := range m.deliveries[1:] {
-		switch last := m.deliveries[i]; {
-		case d.Tries == last.Tries:
-			r.problem("%s: attempt %d came to %s at %v and to %s at %v", d.Value, d.Tries+1, last.Process, last.End,
-				d.Process, d.End)
-		case clocksHold && d.End < last.Start+last.Delay-time.Millisecond:
-			r.problem("%s: invisible for %v from %v on, came to %s at %v", d.Value, last.Delay, last.Start, d.Process,
-				d.End)
-		}
-	}
-	last := m.deliveries[len(m.deliveries)-1]
-	for _, ack := range m.acks {
-		if ack.Outcome == history.OK && last.Tries > ack.Tries {
-			r.problem("%s: acknowledged by %s at %v, came to %s at %v", ack.Value, ack.Process, ack.End, last.Process,
-				last.End)
-		}
-	}
 }
 
 func (m *popped) checkOrder(r *Result, before *popped) {

@@ -28,9 +28,6 @@ func TestPopKept(t *testing.T) {
 	unanswered.Outcome = history.Unknown
 	for want, more := range map[string][]history.Op{
 		"":                  {unanswered, op(got, 1, 2, 9, "c"), op(got, 3, 0, 9, "c")},
-		"acknowledged by":   {op(ack, 1, 0, 1, "")},
-		"attempt 2 came":    {op(got, 1, 1, 20, "c")},
-		"invisible for":     {op(got, 1, 2, 8, "c")},
 		"was acknowledged":  {op(got, 2, 1, 5, "c")},
 		"of key k was ackn": {op(got, 3, 0, 7, "c"), op(ack, 2, 0, 8, "")},
 	} {

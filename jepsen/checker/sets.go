@@ -13,6 +13,7 @@ const (
 	Transaction = "transaction"
 	Retry       = "retry"
 	Pop         = "pop"
+	States      = "states"
 	Dedup       = "dedup"
 	GRPC        = "grpc"
 	GRPCDedup   = "grpc-dedup"
@@ -41,7 +42,7 @@ func checks() []check {
 		{"duplicates", duplicates},
 		{"stored twice", storedTwice},
 		{"delivered again", redelivered},
-		{"never delivered to a group", undelivered},
+		{Unaccounted, accountedFor},
 		{"half a batch", halfBatch},
 		{"key out of order", keyOrder},
 		{"two owners of a queue", twoOwners},
@@ -86,7 +87,7 @@ var ended = []string{"two leaders in a term", "leader deposed without cause", "u
 
 // placed is what holds of messages whose acknowledgement names their place.
 var placed = []string{"other message at the acknowledged offset", "out of order", "delivered again",
-	"never delivered to a group"}
+	Unaccounted}
 
 // Checks are the names of the checks that a workload is to stand, nil for one that is not known.
 func Checks(workload string) []string {
@@ -102,16 +103,18 @@ func Checks(workload string) []string {
 	case Ordered:
 		return slices.Concat(stored, placed, []string{"key out of order", "two owners of a queue"}, ended)
 	case Delay:
-		return slices.Concat(stored, []string{"delivered again", "never delivered to a group", "delay not kept"}, ended)
+		return slices.Concat(stored, []string{"delivered again", Unaccounted, "delay not kept"}, ended)
 	case Timer:
 		return append(Checks(Delay), "recall not kept")
 	case Transaction:
-		return slices.Concat(stored, []string{"delivered again", "never delivered to a group", "transaction not kept"},
+		return slices.Concat(stored, []string{"delivered again", Unaccounted, "transaction not kept"},
 			ended)
 	case Retry:
-		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "retry not kept"}, ended)
+		return slices.Concat(stored, placed[:2], []string{Unaccounted, "retry not kept"}, ended)
 	case Pop:
-		return slices.Concat(stored, placed[:2], []string{"never delivered to a group", "pop not kept"}, ended)
+		return slices.Concat(stored, placed[:2], []string{Unaccounted, "pop not kept"}, ended)
+	case States:
+		return slices.Concat(stored, placed[:2], []string{Unaccounted}, ended)
 	case GRPC:
 		return append(Checks(Pop), "delay not kept", "recall not kept")
 	case GRPCDedup:
@@ -120,7 +123,7 @@ func Checks(workload string) []string {
 		return slices.Concat([]string{"offsets not linearizable"}, ended)
 	case Storm:
 		return slices.Concat(stored, placed[:2],
-			[]string{"stored twice", "offsets not linearizable", "pop not kept", "two leaders in a term"})
+			[]string{Unaccounted, "stored twice", "offsets not linearizable", "two leaders in a term"})
 	case Topics:
 		return slices.Concat([]string{"topics not linearizable"}, ended)
 	}

@@ -14,6 +14,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"raftmq/scripts/accounted"
 )
 
 // Kind of an operation.
@@ -39,6 +41,13 @@ const (
 
 	// Acknowledge is the acknowledgement of a message that was popped; it has the fields of its Receive.
 	Acknowledge Kind = "acknowledge"
+
+	Subscribe  Kind = "subscribe"   // a Group has its starting position in a Topic; with Subscription
+	Skip       Kind = "skip"        // an operator moved a Group forward, and was told that this skips Count messages
+	Dead       Kind = "dead"        // a dead letter of a Group was found; Offset is as in the Receive of a pop
+	GivenUp    Kind = "given-up"    // a transaction was found among those that the broker has given up
+	Report     Kind = "report"      // what the product says of a Group, in Figures
+	LastReport Kind = "last-report" // the same, after the group's consumers have got all that they can get
 )
 
 // Outcome of an operation.
@@ -87,6 +96,7 @@ type Op struct {
 	// Key is the ordering key of a send; a batch's messages share Batch.
 	Key   string `json:"key,omitempty"`
 	Batch string `json:"batch,omitempty"`
+	Tag   string `json:"tag,omitempty"`
 	// Wish is what the application wants to become of a message: see the Wish constants.
 	Wish string `json:"wish,omitempty"`
 	// Delay is how long after its sending a message is to be delivered.
@@ -103,12 +113,26 @@ type Op struct {
 	Spares bool      `json:"spares,omitempty"`
 	Run    *RunInfo  `json:"run,omitempty"`
 	Log    *LogState `json:"log,omitempty"`
+
+	Subscription *Subscription      `json:"subscription,omitempty"`
+	Figures      *accounted.Figures `json:"figures,omitempty"`
+}
+
+// NotTried is the Error of a failed Receive whose message the consumer did not give to its listener.
+const NotTried = "not tried"
+
+// Subscription is how a group consumes; see accounted.Event.
+type Subscription struct {
+	Tags    []string `json:"tags,omitempty"`
+	FromEnd bool     `json:"fromEnd,omitempty"`
+	Pulls   bool     `json:"pulls,omitempty"`
 }
 
 // Wishes.
 const (
 	WishCommit   = "commit"   // a transaction that is to be visible
 	WishRollback = "rollback" // one that is never to be
+	WishOpen     = "open"     // one whose producer never decides, so that it is given up
 	WishRetry    = "retry"    // fails at the first deliveries and is to come again
 	WishDead     = "dead"     // fails always and is to end as a dead letter
 	WishRecalled = "recalled" // a timer message whose recall was acknowledged
@@ -117,7 +141,7 @@ const (
 
 // Expected reports whether the message of a send must be delivered once the send is acknowledged.
 func (op *Op) Expected() bool {
-	return op.Wish != WishRollback && op.Wish != WishRecalled && op.Wish != WishEither
+	return op.Wish != WishRollback && op.Wish != WishOpen && op.Wish != WishRecalled && op.Wish != WishEither
 }
 
 // RunInfo tells what is needed to check a history without the program that made it.

@@ -3,6 +3,7 @@ package storm
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -72,6 +73,9 @@ func (t *trial) check(ctx context.Context, all bool) error {
 	if err := t.awaitTimers(ctx); err != nil {
 		return err
 	}
+	if err := t.finishGroups(ctx); err != nil {
+		return err
+	}
 	if err := t.compareLogs(ctx); err != nil {
 		return err
 	}
@@ -100,6 +104,19 @@ func (t *trial) awaitTimers(ctx context.Context) error {
 			time.Sleep(lookEvery)
 		}
 		return nil
+	})
+}
+
+// finishGroups lets the groups that pop consume all that they have left of the last topic.
+func (t *trial) finishGroups(ctx context.Context) error {
+	books := workload.Books{Cluster: t.cluster, Rec: t.load.rec, Topic: t.load.topic()}
+	return t.during(ctx, "the groups that pop", func(ctx context.Context) error {
+		// The check of the history says what is missing after that time.
+		ctx, cancel := context.WithTimeout(ctx, patience*2/3)
+		defer cancel()
+		orderly := make(chan error, 1)
+		go func() { orderly <- books.FinishPopping(ctx, popGroup(books.Topic, true), true) }()
+		return errors.Join(books.FinishPopping(ctx, popGroup(books.Topic, false), false), <-orderly)
 	})
 }
 

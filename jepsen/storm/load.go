@@ -53,6 +53,15 @@ type load struct {
 	}
 }
 
+// popGroup names one of the two groups that pop a topic. The product's figures are those of a whole group, so each
+// topic has its own.
+func popGroup(topic string, ordered bool) string {
+	if ordered {
+		return topic + "-orderly"
+	}
+	return topic + "-concurrent"
+}
+
 // stall is a time without an acknowledgement.
 type stall struct{ from, to time.Time }
 
@@ -226,7 +235,7 @@ func (l *load) burst(ctx context.Context, n *node, count int) {
 				case 1:
 					c.Pull(ctx, l.rec, group, topic, queue, max(l.end(queue)-2, 0))
 				case 4, 5:
-					c.Pop(ctx, l.rec, fmt.Sprint(group, "-pops-", kind), topic, kind == 5)
+					c.Pop(ctx, l.rec, popGroup(topic, kind == 5), topic, kind == 5)
 				default:
 					c.Fetch(ctx, l.rec, group, topic, queue)
 				}

@@ -13,8 +13,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/history"
-	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/grpc"
@@ -180,15 +178,9 @@ func (w *Queue) newGRPCConsumer(addrs []string, name, group string, first int, o
 func (c *grpcConsumer) setUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	cl := client.NewCluster(c.addrs)
-	defer cl.Close()
-	resp, err := cl.InvokeRepeated(ctx, &remoting.Command{
-		Code: remoting.RequestUpdateAndCreateSubscriptionGroup,
-		Body: fmt.Appendf(nil, `{"groupName":%q,"consumeMessageOrderly":%t,"retryMaxTimes":1000}`, c.group.Name,
-			c.ordered),
-	})
-	if err != nil || resp.Code != remoting.ResponseSuccess {
-		return fmt.Errorf("workload: create group %s: %v, %w", c.group.Name, resp, err)
+	settings := fmt.Sprintf(`"consumeMessageOrderly":%t,"retryMaxTimes":1000`, c.ordered)
+	if err := createGroup(ctx, c.addrs, c.group.Name, settings); err != nil {
+		return err
 	}
 	for {
 		if err := c.consume(ctx, 0); err == nil || !sleep(ctx, 50*time.Millisecond) {

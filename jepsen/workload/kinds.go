@@ -17,7 +17,8 @@ type Workload interface {
 	SetUp(ctx context.Context) error
 	// Produce puts on load until ctx ends, and lets operations that have begun end.
 	Produce(ctx context.Context) error
-	// AwaitDelivered waits for what is still on its way, at most until ctx ends. All nodes serve again.
+	// AwaitDelivered waits for what is still on its way, at most until ctx ends, and records what the product
+	// reports of each group. All nodes serve again.
 	AwaitDelivered(ctx context.Context)
 	// Close stops the clients.
 	Close()
@@ -79,6 +80,12 @@ func Kinds() []Kind {
 			Name:  checker.Pop,
 			About: "one group pops concurrently and one in order: acknowledged is final, all else comes again in time",
 		},
+		{
+			Name:  checker.States,
+			About: "groups that filter, fail, join late and are moved forward, and transactions that are given up",
+			Flags: []string{"--transaction-timeout", "200ms", "--transaction-check-interval", "200ms",
+				"--transaction-check-max", "2"},
+		},
 		{Name: checker.GRPC, About: "as pop and timer, over gRPC at any node: normal, FIFO and timer messages"},
 		{Name: checker.GRPCDedup, About: "as grpc, on a topic with a dedup window"},
 		{Name: checker.Topics, About: "topics are created, changed, deleted and looked up: linearizable", Tables: true},
@@ -116,6 +123,9 @@ func KindOf(name string) (Kind, error) {
 func New(c *cluster.Cluster, rec *history.Recorder, cfg Config) Workload {
 	if k, err := KindOf(cfg.Kind); err == nil && k.Tables {
 		return newRegisters(c, rec, cfg)
+	}
+	if cfg.Kind == checker.States {
+		return newStates(NewQueue(c, rec, cfg))
 	}
 	return NewQueue(c, rec, cfg)
 }

@@ -84,6 +84,13 @@ func (p *plan) message() *Message {
 		if p.rng.IntN(3) == 0 {
 			m.Wish = history.WishRollback
 		}
+	case checker.States:
+		switch m.Tag = []string{wantedTag, wantedTag, "blue"}[p.rng.IntN(3)]; {
+		case p.process == opener:
+			m.Wish = history.WishOpen
+		case p.seq%deadEvery == 1:
+			m.Wish = history.WishDead
+		}
 	case checker.Retry:
 		switch {
 		case p.seq%deadEvery == deadEvery-1:

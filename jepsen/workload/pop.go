@@ -19,7 +19,6 @@ const (
 	popInvisible = 4 * time.Second
 	popPoll      = time.Second
 	popTimeout   = 3 * time.Second
-	// popFailEvery says that one first delivery in so many is not acknowledged.
 	popFailEvery = 60
 )
 
@@ -28,8 +27,13 @@ const (
 type popWorker struct {
 	rec     *history.Recorder
 	ordered bool
-	// acked is called after each acknowledgement, whatever its outcome.
-	acked func(value string)
+	// failEvery says that one first delivery in so many is not acknowledged; 0 for none.
+	failEvery uint32
+
+	// The functions may be nil.
+	hopeless func(value string) bool // reports whether every delivery of a message fails
+	holding  func()                  // is called between a receive and its first acknowledgement
+	acked    func(value string)      // is called after each acknowledgement, whatever its outcome
 }
 
 // popped is a delivery, and what its consumer can do with it.
@@ -40,7 +44,7 @@ type popped struct {
 }
 
 func (w *Queue) popWorker(group string, ordered bool) popWorker {
-	return popWorker{w.rec, ordered, func(value string) {
+	return popWorker{rec: w.rec, ordered: ordered, failEvery: popFailEvery, acked: func(value string) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		w.mu.received[group][value] = true
@@ -56,7 +60,7 @@ type popper struct {
 
 // Pop pops a few messages without waiting, and acknowledges most of them.
 func (c *Caller) Pop(ctx context.Context, rec *history.Recorder, group, topic string, ordered bool) {
-	p := popper{c, popWorker{rec, ordered, func(string) {}}, popHeader(group, topic, ordered)}
+	p := popper{c, popWorker{rec: rec, ordered: ordered, failEvery: 4}, popHeader(group, topic, ordered)}
 	p.header.MaxMsgNums, p.header.InvisibleTime, p.header.PollTime = 4, 300, 0
 	_ = p.consume(ctx)
 }
@@ -81,9 +85,15 @@ type popConsumer struct {
 }
 
 func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, ordered bool) Consumer {
+	p := popper{&Caller{Name: name}, w.popWorker(group, ordered), popHeader(group, w.cfg.Topic, ordered)}
+	return p.start(addrs, first)
+}
+
+// start runs a copy of the popper, beginning at one of the nodes.
+func (p popper) start(addrs []string, first int) Consumer {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &popConsumer{stop: cancel, done: make(chan struct{})}
-	p := popper{&Caller{Name: name}, w.popWorker(group, ordered), popHeader(group, w.cfg.Topic, ordered)}
+	p.Caller = &Caller{Name: p.Name}
 	go func() {
 		defer close(c.done)
 		for i := first; sleep(ctx, 50*time.Millisecond); i++ {
@@ -106,10 +116,10 @@ func (c *popConsumer) Close() {
 	<-c.done
 }
 
-func (c *popper) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+func (p *popper) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 	ctx, cancel := context.WithTimeout(ctx, popTimeout)
 	defer cancel()
-	resp, err := c.Caller.invoke(ctx, cmd)
+	resp, err := p.Caller.invoke(ctx, cmd)
 	if err == nil && resp.Code != remoting.ResponseSuccess && resp.Code != remoting.ResponsePollingTimeout {
 		err = fmt.Errorf("workload: request %d answered %d: %s", cmd.Code, resp.Code, resp.Remark)
 	}
@@ -117,11 +127,11 @@ func (c *popper) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 }
 
 // consume pops once and works on what it gets.
-func (c *popper) consume(ctx context.Context) error {
+func (p *popper) consume(ctx context.Context) error {
 	cmd := &remoting.Command{Code: remoting.RequestPopMessage}
-	c.header.Encode(cmd)
-	began := c.rec.Now()
-	resp, err := c.invoke(ctx, cmd)
+	p.header.Encode(cmd)
+	began := p.rec.Now()
+	resp, err := p.invoke(ctx, cmd)
 	var h remoting.PopResponseHeader
 	if err == nil {
 		err = h.Decode(resp)
@@ -132,10 +142,10 @@ func (c *popper) consume(ctx context.Context) error {
 	var batch []popped
 	for _, m := range primitive.DecodeMessage(resp.Body) {
 		batch = append(batch, popped{
-			op:       c.delivery(m, &h),
-			giveBack: func() { _, _ = c.invoke(ctx, c.about(remoting.RequestChangeMessageInvisibleTime, m, &h)) },
+			op:       p.delivery(m, &h),
+			giveBack: func() { _, _ = p.invoke(ctx, p.about(remoting.RequestChangeMessageInvisibleTime, m, &h)) },
 			ack: func() (string, error) {
-				resp, err := c.invoke(ctx, c.about(remoting.RequestAckMessage, m, &h))
+				resp, err := p.invoke(ctx, p.about(remoting.RequestAckMessage, m, &h))
 				if err != nil || resp.Remark != remoting.RemarkStaleAck {
 					return "", err
 				}
@@ -143,29 +153,26 @@ func (c *popper) consume(ctx context.Context) error {
 			},
 		})
 	}
-	return c.work(began, batch)
+	return p.work(began, batch)
 }
 
 // delivery describes a message. Its offset is that of its first record in the commit log.
-func (c *popper) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader) history.Op {
+func (p *popper) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader) history.Op {
 	op := history.Op{
 		Kind:    history.Receive,
-		Process: c.Name,
-		Group:   c.header.ConsumerGroup,
+		Process: p.Name,
+		Group:   p.header.ConsumerGroup,
 		Outcome: history.OK,
 		Value:   ValueOf(m.Body),
-		Topic:   c.header.Topic,
+		Topic:   p.header.Topic,
 		Queue:   -1,
-		Offset:  m.CommitLogOffset,
+		Offset:  originOf(m),
 		Size:    len(m.Body),
 		Sum:     crc32.ChecksumIEEE(m.Body),
 		Tries:   int(m.ReconsumeTimes),
-		Delay:   time.Duration(c.header.InvisibleTime) * time.Millisecond,
+		Delay:   time.Duration(p.header.InvisibleTime) * time.Millisecond,
 	}
-	if id, err := primitive.UnmarshalMsgID([]byte(m.GetProperty(primitive.PropertyOriginMessageId))); err == nil {
-		op.Offset = id.Offset
-	}
-	if c.header.Order {
+	if p.header.Order {
 		op.Key = m.GetProperty(shardingKey)
 		for count := range strings.SplitSeq(h.OrderCounts, ";") {
 			if n, ok := strings.CutPrefix(count, fmt.Sprintf("0 qo%d%%%d ", m.Queue.QueueId, m.QueueOffset)); ok {
@@ -177,14 +184,14 @@ func (c *popper) delivery(m *primitive.MessageExt, h *remoting.PopResponseHeader
 }
 
 // about returns an acknowledgement of a message, or the change that gives it back.
-func (c *popper) about(code int32, m *primitive.MessageExt, h *remoting.PopResponseHeader) *remoting.Command {
+func (p *popper) about(code int32, m *primitive.MessageExt, h *remoting.PopResponseHeader) *remoting.Command {
 	retry := 0
-	if m.Topic != c.header.Topic {
+	if m.Topic != p.header.Topic {
 		retry = 1
 	}
 	cmd := &remoting.Command{Code: code}
 	(&remoting.AckHeader{
-		ConsumerGroup: c.header.ConsumerGroup,
+		ConsumerGroup: p.header.ConsumerGroup,
 		Topic:         m.Topic,
 		QueueID:       int32(m.Queue.QueueId),
 		Offset:        m.QueueOffset,
@@ -198,27 +205,33 @@ func (c *popper) about(code int32, m *primitive.MessageExt, h *remoting.PopRespo
 // work acknowledges most messages of a receive that began at some time.
 func (w *popWorker) work(began time.Duration, batch []popped) (err error) {
 	came, stopped := w.rec.Now(), map[string]bool{}
+	if w.holding != nil {
+		w.holding()
+	}
 	for _, m := range batch {
 		op := m.op
 		op.Start, op.End, op.Batch = began, came, fmt.Sprint(op.Process, "@", came)
-		// An orderly consumer does not go on with a message group after a failure.
-		fails := op.Tries == 0 && op.Sum%popFailEvery == 0
-		if fails || stopped[op.Key] || err != nil {
-			op.Outcome, stopped[op.Key] = history.Fail, w.ordered
+		givesBack := false
+		switch {
+		case stopped[op.Key] || err != nil: // an orderly consumer does not go on with a message group after a failure
+			op.Outcome, op.Error = history.Fail, history.NotTried
+		case w.hopeless != nil && w.hopeless(op.Value):
+			op.Outcome, givesBack = history.Fail, true
+		case w.failEvery > 0 && op.Tries == 0 && op.Sum%w.failEvery == 0:
+			op.Outcome, givesBack = history.Fail, op.Sum/w.failEvery%2 == 0
 		}
-		givesBack := fails && err == nil && op.Sum/popFailEvery%2 == 0
 		if givesBack {
 			op.Delay = 0
 		}
 		w.rec.Add(op)
+		counts := false
 		switch {
 		case givesBack:
 			m.giveBack()
 		case op.Outcome == history.OK:
-			var counts bool
 			counts, err = w.ack(op, m.ack)
-			stopped[op.Key] = w.ordered && !counts
 		}
+		stopped[op.Key] = w.ordered && !counts
 	}
 	return err
 }
@@ -237,6 +250,8 @@ func (w *popWorker) ack(of history.Op, ack func() (stale string, err error)) (co
 	default:
 		op.Outcome = history.OK
 	}
-	w.acked(op.Value)
+	if w.acked != nil {
+		w.acked(op.Value)
+	}
 	return op.Outcome == history.OK, err
 }

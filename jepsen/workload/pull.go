@@ -20,6 +20,8 @@ const (
 	pullSubscription = 4
 )
 
+var errNoTopic = errors.New("workload: pull of a topic that does not exist")
+
 // pulled is the answer to one pull.
 type pulled struct {
 	code           int32
@@ -56,6 +58,8 @@ func pull(
 	switch resp.Code {
 	case remoting.ResponseSuccess, remoting.ResponsePullNotFound, remoting.ResponsePullRetryImmediately,
 		remoting.ResponsePullOffsetMoved:
+	case remoting.ResponseTopicNotExist:
+		return pulled{}, fmt.Errorf("%w: %s", errNoTopic, resp.Remark)
 	default:
 		return pulled{}, fmt.Errorf("workload: pull answered %d: %s", resp.Code, resp.Remark)
 	}
@@ -103,9 +107,18 @@ func decode(body []byte, topic string, queue int32) ([]Delivery, error) {
 			Sum:     crc32.ChecksumIEEE(m.Body),
 			Stored:  m.StoreTimestamp,
 			Tries:   int(m.ReconsumeTimes),
+			Origin:  originOf(m),
 		})
 	}
 	return out, nil
+}
+
+// originOf is the offset of a message's first record in the commit log.
+func originOf(m *primitive.MessageExt) int64 {
+	if id, err := primitive.UnmarshalMsgID([]byte(m.GetProperty(primitive.PropertyOriginMessageId))); err == nil {
+		return id.Offset
+	}
+	return m.CommitLogOffset
 }
 
 // readQueueStall is how long a node may answer "ask again" without any progress. A node that has just come back

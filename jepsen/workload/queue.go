@@ -53,6 +53,8 @@ func (c *Config) ensureDefaults() {
 		rate = 400
 	case checker.Pop, checker.GRPC, checker.GRPCDedup:
 		rate, client = 200, Raw // Apache's Go client for remoting has no POP
+	case checker.States:
+		rate, client = 100, Raw
 	case checker.Retry:
 		rate = 50
 		c.Groups = cmp.Or(c.Groups, 1)
@@ -63,6 +65,9 @@ func (c *Config) ensureDefaults() {
 	c.Queues = cmp.Or(c.Queues, 8)
 	c.Producers = cmp.Or(c.Producers, 8)
 	c.Groups = cmp.Or(c.Groups, 2)
+	if c.Kind == checker.States {
+		c.Groups = 0 // it has groups of its own
+	}
 	c.Consumers = cmp.Or(c.Consumers, 2)
 	c.BodySize = cmp.Or(c.BodySize, 256)
 	c.Topic = cmp.Or(c.Topic, "jepsen")
@@ -81,6 +86,7 @@ type Queue struct {
 	cfg       Config
 	cluster   *cluster.Cluster
 	rec       *history.Recorder
+	books     Books
 	groups    []string
 	consumers []Consumer
 	taken     atomic.Int64 // of cfg.Messages
@@ -101,6 +107,7 @@ type Queue struct {
 func NewQueue(c *cluster.Cluster, rec *history.Recorder, cfg Config) *Queue {
 	cfg.ensureDefaults()
 	w := &Queue{cfg: cfg, cluster: c, rec: rec, wishes: newWishes(rec)}
+	w.books = Books{Cluster: c, Rec: rec, Topic: cfg.Topic}
 	w.mu.acked = map[string]bool{}
 	w.mu.wish = map[string]string{}
 	w.mu.received = map[string]map[string]bool{}
@@ -146,7 +153,7 @@ func (w *Queue) SetUp(ctx context.Context) error {
 			return err
 		}
 	}
-	for g := range w.groups {
+	for g, group := range w.groups {
 		for i := range w.cfg.Consumers {
 			c, err := w.newConsumer(addrs, g, i)
 			if err != nil {
@@ -154,6 +161,10 @@ func (w *Queue) SetUp(ctx context.Context) error {
 			}
 			w.consumers = append(w.consumers, c)
 		}
+		w.books.Subscribed(group, history.Subscription{Pulls: w.cfg.Kind != checker.Pop && !w.cfg.overGRPC()})
+	}
+	if w.cfg.Kind == checker.Retention {
+		return w.putToSleep(ctx)
 	}
 	return nil
 }
@@ -298,11 +309,11 @@ func (w *Queue) newSender(i int) (Sender, error) {
 			w.transactors = append(w.transactors, t)
 		}
 		return t, err
-	case w.cfg.Kind == checker.Transaction:
+	case w.cfg.Kind == checker.Transaction, w.cfg.Kind == checker.States && producerName(i) == opener:
 		t := newRawTransactor(addrs, name, w.cfg.Topic, int32(i%w.cfg.Queues), w.wishes)
 		w.transactors = append(w.transactors, t)
 		return t, nil
-	case w.stock(i):
+	case w.stock(i) && w.cfg.Kind != checker.States:
 		return NewStockSender(addrs, name, w.cfg.Topic)
 	}
 	s := newRawSender(addrs, name, w.cfg.Topic, int32(i%w.cfg.Queues), w.cfg.Queues)
@@ -312,10 +323,12 @@ func (w *Queue) newSender(i int) (Sender, error) {
 	return s, nil
 }
 
+func producerName(i int) string { return fmt.Sprint("p", i+1) }
+
 // produce sends the i-th producer's messages one after the other at its share of the rate. Time lost to a
 // fault is not made up for.
 func (w *Queue) produce(ctx, giveUp context.Context, i int, s Sender) {
-	process := fmt.Sprintf("p%d", i+1)
+	process := producerName(i)
 	var every time.Duration
 	if w.cfg.Rate > 0 {
 		every = time.Duration(float64(w.cfg.Producers) / w.cfg.Rate * float64(time.Second))
@@ -401,6 +414,7 @@ func (w *Queue) begin(process string, batch []*Message) []*history.Op {
 			Size:    len(m.Body),
 			Sum:     crc32.ChecksumIEEE(m.Body),
 			Key:     m.Key,
+			Tag:     m.Tag,
 			Wish:    m.Wish,
 			Delay:   m.Delay,
 		}
@@ -458,7 +472,7 @@ func (w *Queue) Progress() (acked, delivered int) {
 	return len(w.mu.acked), delivered
 }
 
-// AwaitDelivered waits until every group has got all that was acknowledged. Whether it has is the
+// AwaitDelivered waits until every group has got all that was acknowledged, and closes its books. Whether it has is the
 // checker's to say, so the end of ctx is no error.
 func (w *Queue) AwaitDelivered(ctx context.Context) {
 	for {
@@ -469,6 +483,19 @@ func (w *Queue) AwaitDelivered(ctx context.Context) {
 	if w.cfg.Kind == checker.Retry {
 		w.awaitDead(ctx)
 	}
+	for _, c := range w.consumers {
+		if raw, ok := c.(*rawConsumer); ok {
+			raw.commitSoon()
+		}
+	}
+	var wg sync.WaitGroup
+	for _, group := range w.groups {
+		wg.Go(func() { w.books.Close(ctx, group) })
+	}
+	if w.cfg.Kind == checker.Retention {
+		w.wakeSleeper(ctx)
+	}
+	wg.Wait()
 }
 
 // Close stops the consumers, and the producers that are asked about transactions.

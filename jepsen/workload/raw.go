@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/client"
@@ -133,6 +134,9 @@ func properties(m *Message) string {
 	if m.Key != "" {
 		p += "\x02" + shardingKey + "\x01" + m.Key
 	}
+	if m.Tag != "" {
+		p += "\x02TAGS\x01" + m.Tag
+	}
 	if m.Level > 0 {
 		p += "\x02DELAY\x01" + strconv.Itoa(m.Level)
 	} else if m.Delay > 0 {
@@ -226,6 +230,7 @@ type rawConsumer struct {
 	deliver func(Delivery)
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
+	hurry   chan struct{} // lets it commit at once
 }
 
 // NewRawConsumer starts pulling queues from the node at addrs[first mod n] on; deliver is called from one goroutine per
@@ -233,9 +238,12 @@ type rawConsumer struct {
 func NewRawConsumer(addrs []string, first int, group, topic string, queues []int32, deliver func(Delivery)) Consumer {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &rawConsumer{addrs: slices.Clone(addrs), group: group, topic: topic, deliver: deliver, stop: cancel}
+	r.hurry = make(chan struct{}, 1)
+	progress := make([]atomic.Int64, len(queues))
 	for i, q := range queues {
-		r.wg.Go(func() { r.consume(ctx, first+i, q) })
+		r.wg.Go(func() { r.consume(ctx, first+i, q, &progress[i]) })
 	}
+	r.wg.Go(func() { r.keepCommitting(ctx, queues, progress) })
 	return r
 }
 
@@ -244,10 +252,10 @@ func (r *rawConsumer) Close() {
 	r.wg.Wait()
 }
 
-func (r *rawConsumer) consume(ctx context.Context, at int, queue int32) {
+func (r *rawConsumer) consume(ctx context.Context, at int, queue int32, progress *atomic.Int64) {
 	cl := client.NewCluster(r.addrs)
 	defer cl.Close()
-	next, committed, commitAt := int64(0), int64(0), time.Now()
+	next := int64(0)
 	moved := 0 // answers in a row that the offset is none of this queue
 	for ctx.Err() == nil {
 		addr := r.addrs[at%len(r.addrs)]
@@ -280,15 +288,43 @@ func (r *rawConsumer) consume(ctx context.Context, at int, queue int32) {
 				at++ // it is behind: another one has what is there
 			}
 		}
-		if next > committed && time.Since(commitAt) > rawCommitEvery {
-			r.commit(ctx, cl, queue, next)
-			committed, commitAt = next, time.Now()
-		}
+		progress.Store(next)
 	}
 }
 
-// commit is best effort, as with any client: what is not committed would be delivered again.
-func (r *rawConsumer) commit(ctx context.Context, cl *client.Cluster, queue int32, offset int64) {
+// keepCommitting commits the offsets that have changed, as often as a client does.
+func (r *rawConsumer) keepCommitting(ctx context.Context, queues []int32, progress []atomic.Int64) {
+	cl := client.NewCluster(r.addrs)
+	defer cl.Close()
+	committed := make([]int64, len(queues))
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.hurry:
+		case <-time.After(rawCommitEvery):
+		}
+		var wg sync.WaitGroup
+		for i, q := range queues {
+			wg.Go(func() {
+				if next := progress[i].Load(); next > committed[i] && r.commit(ctx, cl, q, next) {
+					committed[i] = next
+				}
+			})
+		}
+		wg.Wait()
+	}
+}
+
+func (r *rawConsumer) commitSoon() {
+	select {
+	case r.hurry <- struct{}{}:
+	default:
+	}
+}
+
+// commit reports whether it has succeeded.
+func (r *rawConsumer) commit(ctx context.Context, cl *client.Cluster, queue int32, offset int64) bool {
 	ctx, cancel := context.WithTimeout(ctx, rawSendTimeout)
 	defer cancel()
 	cmd := &remoting.Command{Code: remoting.RequestUpdateConsumerOffset}
@@ -296,5 +332,6 @@ func (r *rawConsumer) commit(ctx context.Context, cl *client.Cluster, queue int3
 	cmd.Set("topic", r.topic)
 	cmd.Set("queueId", strconv.Itoa(int(queue)))
 	cmd.Set("commitOffset", strconv.FormatInt(offset, 10))
-	_, _ = cl.InvokeLeader(ctx, cmd)
+	resp, err := cl.InvokeLeader(ctx, cmd)
+	return err == nil && resp.Code == remoting.ResponseSuccess
 }

@@ -42,7 +42,7 @@ func (w *wishes) ask(value string) primitive.LocalTransactionState {
 	defer w.mu.Unlock()
 	wish := w.of[value]
 	w.asked[value]++
-	if w.asked[value] == 1 && len(value) > 0 && value[len(value)-1]%2 == 0 {
+	if wish == history.WishOpen || w.asked[value] == 1 && len(value) > 0 && value[len(value)-1]%2 == 0 {
 		return primitive.UnkonwnState
 	}
 	if wish != history.WishCommit {

@@ -37,8 +37,9 @@ var ErrRefused = errors.New("workload: send refused")
 type Message struct {
 	Value   string
 	Body    []byte
-	UniqKey string             // set by the first attempt
-	Key     string             // messages of one key go to one queue; "" for any queue
+	UniqKey string // set by the first attempt
+	Key     string // messages of one key go to one queue; "" for any queue
+	Tag     string
 	Level   int                // of delay, 0 for none
 	Delay   time.Duration      // without a Level it makes a timer message
 	due     time.Time          // of a timer message
@@ -98,6 +99,7 @@ type Delivery struct {
 	Sum            uint32 // CRC-32 of the body
 	Stored         int64  // Unix milliseconds
 	Tries          int    // how often it was sent back before
+	Origin         int64  // where a retry or a dead letter has its first record in the commit log
 	// Began is when the consumer got it, zero for now.
 	Began time.Duration
 }

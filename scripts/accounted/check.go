@@ -48,9 +48,9 @@ func (m *message) readable() moment {
 	return at
 }
 
-// promised reports whether the message must become readable in the end.
-func (m *message) promised() bool {
-	if m.seen != never {
+// promised reports whether the message must be readable at the end, which is at the given time.
+func (m *message) promised(end time.Duration) bool {
+	if m.seen < end {
 		return m.Outcome != Refused && m.withdrawn.must == never
 	}
 	if m.Outcome != OK || m.withdrawn.may != never {

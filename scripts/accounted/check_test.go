@@ -83,6 +83,8 @@ func TestGoodHistories(t *testing.T) {
 		"unknown send, not stored": {story(pops, send.with(Unknown), report(Figures{}), end), States{}},
 		"unknown send, stored": {story(pops, send.with(Unknown), report(Figures{Lag: 1}), deliver, consume, end),
 			States{Consumed: 1}},
+		"unknown send, stored after the end": {story(pops, Event{Kind: Subscribe, Group: "h"}, send.with(Unknown),
+			Event{Kind: Report, Group: "h", Drained: true}, deliver, consume, end), States{Consumed: 1}},
 		"unknown acknowledgement": {story(pops, send, deliver, consume.with(Unknown), report(Figures{Lag: 1}), deliver,
 			consume.with(Unknown), report(Figures{}), end), States{Consumed: 1}},
 		"stored by two attempts": {story(pops, twice, report(Figures{Lag: 2}), deliver, consume,

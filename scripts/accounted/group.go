@@ -96,15 +96,18 @@ func (g *group) check() {
 	}
 	var last *Event
 	for _, r := range g.reports {
-		if g.checkFigures(r); r.Drained {
+		if r.Drained {
 			last = r
 		}
 	}
 	if last == nil {
 		g.c.violate(Unjudged, g.name, "", "has no report from after its consumers had finished")
-		return
+	} else {
+		g.checkStates(last)
 	}
-	g.checkStates(last)
+	for _, r := range g.reports {
+		g.checkFigures(r)
+	}
 }
 
 // checkRight judges whether the group may get a message at all.
@@ -214,11 +217,11 @@ func (g *group) checkStates(last *Event) {
 	states := &g.c.States
 	var skipped, missing []*message
 	g.each(func(m *message, a *account) {
-		switch {
-		case !m.promised() && m.Outcome != OK:
-		case !m.promised() && m.withdrawn.may != never:
+		switch promised := m.promised(last.Start); {
+		case !promised && m.Outcome != OK:
+		case !promised && m.withdrawn.may != never:
 			states.Withdrawn++
-		case !m.promised():
+		case !promised:
 			states.GivenUp++
 		case !g.wants(m):
 			states.Filtered++

@@ -6,7 +6,12 @@
 // and without unknown outcomes is judged exactly.
 package accounted
 
-import "time"
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+)
 
 // Kind says what happened.
 type Kind int
@@ -136,6 +141,22 @@ type States struct {
 	Consumed, Filtered, DeadLetters, Skipped, Lost int
 	// NotOwn lay before a starting position. Withdrawn and GivenUp never became readable.
 	NotOwn, Withdrawn, GivenUp int
+}
+
+func (s States) String() string {
+	var parts []string
+	for _, state := range []struct {
+		n    int
+		name string
+	}{
+		{s.Consumed, "consumed"}, {s.Filtered, "filtered out"}, {s.DeadLetters, "dead letters"}, {s.Skipped, "skipped"},
+		{s.Lost, "lost"}, {s.NotOwn, "before the start"}, {s.Withdrawn, "withdrawn"}, {s.GivenUp, "given up"},
+	} {
+		if state.n > 0 {
+			parts = append(parts, fmt.Sprint(state.n, " ", state.name))
+		}
+	}
+	return cmp.Or(strings.Join(parts, ", "), "no messages")
 }
 
 // Verdict is the result of Check.

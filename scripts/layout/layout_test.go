@@ -161,7 +161,8 @@ var mayImport = map[string][]string{
 	"membership/route":          {"membership", "fsm/metadata", "fsm/command"},
 	"membership/clients":        {},
 	// a module of its own, which the server's cannot import
-	"jepsen":             {"jepsen", "jepsen/...", "scripts/accounted", "transport/client", "transport/remoting"},
+	"jepsen": {"jepsen", "jepsen/...", "scripts/accounted", "transport/admin", "transport/client",
+		"transport/remoting"},
 	"jepsen/cmd/compare": {"transport/client", "transport/remoting", "commitlog/record", "commitlog/inspect"},
 	"scripts/accounted":  {},
 	"scripts/formats":    {},

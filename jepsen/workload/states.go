@@ -1,0 +1,160 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/jepsen/history"
+	"raftmq/transport/admin"
+	"raftmq/transport/client"
+)
+
+const (
+	wantedTag = "red"
+	// opener is the producer that opens transactions.
+	opener = "p1"
+	// deadAfter is how many deliveries of a message the picky group fails before it is a dead letter.
+	deadAfter = 4
+	// skipEach is how many messages an operator skips in each queue.
+	skipEach = 3
+	// holdFor is the invisible time of the messages that are held while figures are read.
+	holdFor = 30 * time.Second
+)
+
+// States is the workload that brings messages into the states of Accounted-For. All its groups pop:
+//
+//   - picky wants one tag, and fails some messages until they are dead letters;
+//   - late begins at the end of the queues while the load runs;
+//   - behind consumes nothing until the load has ended, and an operator skips some of its messages;
+//   - new begins at the first message after the load has ended, and holds some while its figures are read.
+//
+// One producer opens transactions and never ends them. Lost messages are the retention workload's.
+type States struct {
+	*Queue
+	picky, late, behind, fresh popper
+}
+
+func newStates(w *Queue) *States {
+	s := &States{Queue: w}
+	group := func(name string) popper { return w.books.popping(w.cfg.Topic+"-"+name, false) }
+	s.picky, s.late, s.behind, s.fresh = group("picky"), group("late"), group("behind"), group("new")
+	s.picky.header.ExpressionType, s.picky.header.Expression = "TAG", wantedTag
+	s.picky.failEvery, s.picky.hopeless = popFailEvery, func(value string) bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.mu.wish[value] == history.WishDead
+	}
+	s.late.header.FromFirst = false
+	return s
+}
+
+// Info tells the checkers what they need to know.
+func (s *States) Info() history.RunInfo {
+	info := s.Queue.Info()
+	info.Tries = deadAfter
+	return info
+}
+
+// SetUp creates the topic and the groups that are there from the start.
+func (s *States) SetUp(ctx context.Context) error {
+	if err := s.Queue.SetUp(ctx); err != nil {
+		return err
+	}
+	addrs := s.cluster.ClientAddrs()
+	err := createGroup(ctx, addrs, s.picky.header.ConsumerGroup, fmt.Sprint(`"retryMaxTimes":`, deadAfter))
+	if err = errors.Join(err, s.books.join(ctx, s.picky), s.books.join(ctx, s.behind)); err != nil {
+		return err
+	}
+	s.consumers = append(s.consumers, s.picky.start(addrs, 0))
+	return nil
+}
+
+// Produce sends, and lets the late group join after a second.
+func (s *States) Produce(ctx context.Context) error {
+	sent := make(chan error, 1)
+	go func() { sent <- s.Queue.Produce(ctx) }()
+	sleep(ctx, time.Second)
+	joining, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
+	defer cancel()
+	err := s.books.join(joining, s.late)
+	late := s.late.start(s.cluster.ClientAddrs(), 1)
+	err = errors.Join(err, <-sent)
+	s.consumers = append(s.consumers, late)
+	return err
+}
+
+// AwaitDelivered does what is left to do for each group, and closes its books.
+func (s *States) AwaitDelivered(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.awaitGivenUp(ctx) })
+	wg.Go(func() { s.books.Close(ctx, s.picky.header.ConsumerGroup) })
+	wg.Go(func() { s.books.Close(ctx, s.late.header.ConsumerGroup) })
+	wg.Go(func() {
+		s.books.Report(ctx, s.behind.header.ConsumerGroup)
+		s.skip(ctx, s.behind.header.ConsumerGroup)
+		s.books.Report(ctx, s.behind.header.ConsumerGroup)
+		s.books.finish(ctx, s.behind)
+	})
+	wg.Go(func() {
+		if s.books.join(ctx, s.fresh) == nil {
+			s.hold(ctx, s.fresh)
+			s.books.finish(ctx, s.fresh)
+		}
+	})
+	wg.Wait()
+}
+
+// skip moves a group forward as `raftmq group reset --shift-by` does, and records the number in its question.
+func (s *States) skip(ctx context.Context, group string) {
+	cl := client.NewCluster(s.cluster.ClientAddrs())
+	defer cl.Close()
+	a := admin.New(cl)
+	plan, err := a.PlanReset(ctx, group, s.cfg.Topic, -1, admin.Target{Shift: skipEach})
+	for err != nil && sleep(ctx, booksPause) {
+		plan, err = a.PlanReset(ctx, group, s.cfg.Topic, -1, admin.Target{Shift: skipEach})
+	}
+	if err != nil {
+		return
+	}
+	told, _ := plan.Skipped()
+	op := s.rec.Begin(history.Op{Kind: history.Skip, Process: "operator", Group: group, Topic: s.cfg.Topic,
+		Count: int(told)})
+	defer s.rec.End(op)
+	if err := a.ApplyReset(ctx, plan); err != nil {
+		op.Error = err.Error()
+		return
+	}
+	op.Outcome = history.OK
+}
+
+// hold pops once, and records the group's figures before it acknowledges.
+func (s *States) hold(ctx context.Context, p popper) {
+	p.header.InvisibleTime = holdFor.Milliseconds()
+	p.holding = func() { s.books.Report(ctx, p.header.ConsumerGroup) }
+	_ = s.books.atLeader(ctx, p.Caller, func() error { return p.consume(ctx) }) // it fails only when ctx ends
+}
+
+// awaitGivenUp waits until the broker has given up all acknowledged transactions, and records those that it has.
+func (s *States) awaitGivenUp(ctx context.Context) {
+	open := map[string]bool{}
+	for _, op := range s.rec.Select(func(op *history.Op) bool { return op.Wish == history.WishOpen }) {
+		open[op.Value] = op.Outcome == history.OK
+	}
+	for missing := true; missing && sleep(ctx, 200*time.Millisecond); {
+		found, _ := s.books.readTopic(ctx, record.CheckMaxTopic) // it fails only when ctx ends
+		for _, d := range found {
+			if _, ok := open[d.Value]; ok {
+				delete(open, d.Value)
+				s.rec.Add(d.op(history.GivenUp, "harness", ""))
+			}
+		}
+		missing = false
+		for _, acknowledged := range open {
+			missing = missing || acknowledged
+		}
+	}
+}
