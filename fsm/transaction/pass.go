@@ -14,45 +14,44 @@ import (
 
 var halfTopic = []byte(record.HalfTopic)
 
-// pass visits every half message once that is open when it begins.
+// pass visits the half messages that are open when it begins and whose time has come.
 func (s *Service) pass(ctx context.Context) error {
 	p := &pass{Service: s, begin: s.cfg.Now(), clockError: s.cfg.ClockError()}
 	s.forgetEnded()
+	defer p.read.Release()
 	end := s.cfg.Store.ReadableOffset(record.HalfTopic, 0)
-	var res store.GetResult
-	defer res.Release()
-	defer func() { s.noteUnreadable(p.unreadable) }()
-	for next := s.cfg.Tables.NextOpenHalf(0); next < end && ctx.Err() == nil; next = s.cfg.Tables.NextOpenHalf(next) {
-		s.cfg.Store.Get(&store.GetRequest{
-			Topic:    halfTopic,
-			Offset:   next,
-			MaxMsgs:  batchMessages,
-			MaxBytes: batchBytes,
-		}, &res)
-		switch res.Status {
-		case store.Found:
-		case store.OffsetTooSmall, store.MessageWasRemoving:
-			s.logger.Warn("half messages are no longer in the log", "from", next, "to", res.NextBeginOffset)
-			if err := p.count(ctx, command.TransactionCheck{LostBelow: res.NextBeginOffset}); err != nil {
-				return err
+	nextOpen := s.cfg.Tables.NextOpenHalf
+	for half := nextOpen(0); half < end && ctx.Err() == nil; half = nextOpen(half + 1) {
+		plan := s.scheduleOf(half)
+		if !p.begin.Before(plan.visit) {
+			if err := p.visit(ctx, half, plan); err != nil {
+				return errors.Join(err, p.countChecks(ctx))
 			}
-			next = res.NextBeginOffset
-			continue
-		default:
-			if s.cfg.Store.Replacing() {
-				return errors.New("transaction: half messages cannot be read, the log is being replaced")
-			}
-			// Damaged on this node and being repaired (the store logs where): a later pass checks
-			// it, and the others are not delayed. Or the store closes.
-			p.unreadable++
-			next++
-			continue
 		}
-		next = res.NextBeginOffset
-		if err := p.batch(ctx, res.Buffers); err != nil {
-			return err
+		if plan.unreadable {
+			p.unreadable++
 		}
 	}
+	s.noteUnreadable(p.unreadable)
+	return p.countChecks(ctx)
+}
+
+// visit reads one half message and considers it.
+func (p *pass) visit(ctx context.Context, half int64, plan *schedule) error {
+	plan.visit, plan.unreadable = p.begin.Add(p.limits.Interval), false
+	p.cfg.Store.Get(&store.GetRequest{Topic: halfTopic, Offset: half, MaxMsgs: 1}, &p.read)
+	switch status := p.read.Status; {
+	case status == store.Found:
+		return p.consider(ctx, p.read.Buffers[0], plan)
+	case status == store.OffsetTooSmall, status == store.MessageWasRemoving:
+		p.logger.Warn("half messages are no longer in the log", "from", half, "to", p.read.NextBeginOffset)
+		return p.count(ctx, command.TransactionCheck{LostBelow: p.read.NextBeginOffset})
+	case p.cfg.Store.Replacing():
+		return errors.New("transaction: half messages cannot be read, the log is being replaced")
+	}
+	// Damaged on this node and being repaired (the store logs where): a later pass checks it, and the others are not
+	// delayed. Or the store closes.
+	plan.unreadable = true
 	return nil
 }
 
@@ -74,62 +73,60 @@ type pass struct {
 	begin      time.Time
 	clockError time.Duration
 	unreadable int
+	read       store.GetResult
+	// checked are the half messages whose checks are not counted yet, and checkedBytes is their size.
+	checked      []int64
+	checkedBytes int
 }
 
-// batch looks at the half messages of a few buffers.
-func (p *pass) batch(ctx context.Context, buffers [][]byte) error {
-	var checked []int64
-	for _, b := range buffers {
-		for len(b) > 0 {
-			v := record.View(b)
-			v = v[:v.Size():v.Size()]
-			b = b[len(v):]
-			asked, err := p.consider(ctx, v)
-			if err != nil {
-				return err
-			}
-			if asked {
-				checked = append(checked, v.QueueOffset())
-			}
-		}
-	}
-	if len(checked) == 0 {
+// consider asks a producer about one half message, gives up on it, or sets the time of its next visit.
+func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) error {
+	half, age := v.QueueOffset(), p.age(v)
+	times := p.cfg.Tables.HalfChecks(half)
+	later := func(wait time.Duration) error {
+		plan.visit = p.begin.Add(min(wait, p.limits.Interval))
 		return nil
 	}
-	if err := p.count(ctx, command.TransactionCheck{Checked: checked}); err != nil {
-		return err
+	if times > 0 && plan.asked.IsZero() { // a former leader may have asked a moment ago
+		plan.asked = p.since
 	}
+	switch immunity, wait := p.immunity(v), p.nextCheck(plan).Sub(p.begin); {
+	case age < immunity:
+		return later(immunity - age)
+	case age >= p.limits.MaxAge:
+		return p.giveUp(ctx, v, times)
+	case wait > 0:
+		return later(wait)
+	case times >= p.limits.MaxCheck:
+		return p.giveUp(ctx, v, times)
+	}
+	answered := plan.answered.Swap(false)
+	if !p.cfg.Checker.CheckTransaction(v, times+1) {
+		plan.answered.CompareAndSwap(false, answered)
+		p.unasked.Add(1)
+		return later(age) // its producer may be connecting
+	}
+	p.checks.Add(1)
+	plan.noteAsked(p.begin, answered)
+	p.checked, p.checkedBytes = append(p.checked, half), p.checkedBytes+v.Size()
+	if len(p.checked) < batchMessages && p.checkedBytes < batchBytes {
+		return nil
+	}
+	err := p.countChecks(ctx)
 	select {
 	case <-time.After(pace):
 	case <-ctx.Done():
 	}
-	return nil
+	return err
 }
 
-// consider asks the producer about one half message, gives up on it, or skips it.
-func (p *pass) consider(ctx context.Context, v record.View) (asked bool, err error) {
-	half := v.QueueOffset()
-	age := p.age(v)
-	if p.cfg.Tables.HalfEnded(half) || age < p.immunity(v) {
-		return false, nil
+// countChecks counts the checks that were sent since the last call.
+func (p *pass) countChecks(ctx context.Context) error {
+	checked := p.checked
+	if p.checked, p.checkedBytes = nil, 0; len(checked) == 0 {
+		return nil
 	}
-	times := p.cfg.Tables.HalfChecks(half)
-	if age >= p.limits.MaxAge {
-		return false, p.giveUp(ctx, v, times)
-	}
-	if !p.due(half) {
-		return false, nil
-	}
-	if times >= p.limits.MaxCheck {
-		return false, p.giveUp(ctx, v, times)
-	}
-	if !p.cfg.Checker.CheckTransaction(v, times+1) {
-		p.unasked.Add(1)
-		return false, nil
-	}
-	p.checks.Add(1)
-	p.noteAsked(half)
-	return true, nil
+	return p.count(ctx, command.TransactionCheck{Checked: checked})
 }
 
 // age is the least age of a half message when the pass began.

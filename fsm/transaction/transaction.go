@@ -1,6 +1,6 @@
 // Package transaction asks producers for the outcome of half messages that have none (RocketMQ's
-// TransactionalMessageCheckService and TransactionalMessageServiceImpl.check): on the leader, every
-// interval, one pass over the half messages that are old enough and have not ended.
+// TransactionalMessageCheckService and TransactionalMessageServiceImpl.check): on the leader, each
+// open half message when it is old enough, and then once an interval.
 //
 // It decides which half messages to check, and when to give up; the broker sends the checks
 // (Checker) and ends transactions. The replicated tables record which half messages have ended, and
@@ -31,11 +31,15 @@ import (
 )
 
 const (
-	// batchBytes and batchMessages bound what is read at once, and how many checks one command counts.
+	// batchBytes and batchMessages bound the checks that are sent without a pause and counted by one command.
 	batchBytes    = 512 << 10
 	batchMessages = 256
 	// pace is a pause between two batches with checks: they all may go to the same producer.
 	pace = 50 * time.Millisecond
+	// shortestTick and longestTick bound the time between two passes, by which a check may be late.
+	shortestTick, longestTick = 10 * time.Millisecond, 500 * time.Millisecond
+	// failurePause is the longest pause after a pass has failed.
+	failurePause = 10 * time.Second
 	// longestBackOff is the most intervals between two checks that the producer does not answer.
 	longestBackOff = 4
 	// arrivalSpan is the age up to which this node measures half messages itself, since their store
@@ -72,21 +76,27 @@ type Config struct {
 // Limits are the settings that may change while a Service runs.
 type Limits struct {
 	Timeout  time.Duration // the age at the first check, unless the message has CHECK_IMMUNITY_TIME_IN_SECONDS
-	Interval time.Duration // between two passes
+	Interval time.Duration // between two checks
 	MaxCheck int           // the checks after which a half message is given up
 	MaxAge   time.Duration // the age at which it is given up, however often it was checked
 }
 
+// tick is the time between two passes.
+func (l Limits) tick() time.Duration {
+	return min(max(min(l.Timeout, l.Interval)/10, shortestTick), longestTick)
+}
+
 // Service checks while Run runs.
 type Service struct {
-	limits Limits // of the present pass
+	limits Limits    // of the present pass
+	since  time.Time // when this node began to lead
 	cfg    Config
 	logger hclog.Logger
 	// arrivals are those of half messages
 	arrivals *arrivals.Times
 
 	mu      sync.Mutex
-	waiting map[int64]*asked // half messages that were checked since this node leads
+	waiting map[int64]*schedule // the open half messages that this leader has seen
 
 	checks, unasked, givenUp atomic.Uint64
 	unreadable               atomic.Int64 // half messages that the last pass could not read
@@ -108,7 +118,8 @@ func New(cfg Config) *Service {
 		cfg:      cfg,
 		limits:   cfg.Current(),
 		logger:   cfg.Logger.Named("transaction"),
-		waiting:  map[int64]*asked{},
+		waiting:  map[int64]*schedule{},
+		since:    cfg.Now(),
 		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
@@ -121,27 +132,30 @@ func New(cfg Config) *Service {
 	return s
 }
 
-// Run passes over the open half messages every interval until ctx, which ends with the leadership, is done.
+// Run passes over the open half messages until ctx, which ends with the leadership, is done.
 func (s *Service) Run(ctx context.Context) {
 	s.mu.Lock()
 	clear(s.waiting)
 	s.mu.Unlock()
-	s.limits = s.cfg.Current()
-	tick := time.NewTicker(s.limits.Interval)
-	defer tick.Stop()
+	s.limits, s.since = s.cfg.Current(), s.cfg.Now()
+	timer := time.NewTimer(s.limits.tick())
+	defer timer.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-timer.C:
 		case <-ctx.Done():
 			return
 		}
-		before := s.limits.Interval
-		if s.limits = s.cfg.Current(); s.limits.Interval != before {
-			tick.Reset(s.limits.Interval)
+		if limits := s.cfg.Current(); limits != s.limits {
+			s.limits = limits
+			s.visitAll()
 		}
+		pause := s.limits.tick()
 		if err := s.pass(ctx); err != nil && ctx.Err() == nil {
 			s.logger.Warn("a round of transaction checks ended early, the next round continues", "error", err)
+			pause = min(s.limits.Interval, failurePause)
 		}
+		timer.Reset(pause)
 	}
 }
 

@@ -256,6 +256,70 @@ func TestChecks(t *testing.T) {
 	}
 }
 
+// Passes come as often as Run makes them. The first check comes at the promised age, whenever the message was stored,
+// and the transaction is given up after as many whole intervals as there are checks.
+func TestTimesOfChecks(t *testing.T) {
+	m := newMachine(t)
+	s := m.service()
+	m.answer = s.Unknown
+	m.after(17*time.Second, s)
+	m.half(1, "")
+	m.awaitArrival(s)
+	var got, want []time.Duration
+	age := time.Duration(0)
+	for !m.tables.HalfEnded(0) && age < time.Hour {
+		if age += s.limits.tick(); len(m.after(s.limits.tick(), s)) > 0 {
+			got = append(got, age)
+		}
+	}
+	for i := range time.Duration(15) {
+		want = append(want, 6*time.Second+i*time.Minute)
+	}
+	if !slices.Equal(got, want) || age != 6*time.Second+15*time.Minute {
+		t.Errorf("asked at the ages %v, given up at %v", got, age)
+	}
+}
+
+func TestFirstCheckDoesNotWaitForTheInterval(t *testing.T) {
+	m := newMachine(t)
+	s := m.service(func(c *setup) { c.Interval = 24 * time.Hour })
+	m.half(1, "")
+	m.awaitArrival(s)
+	m.set(m.now.Add(s.limits.Timeout))
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() { s.Run(ctx) })
+	defer wg.Wait()
+	defer cancel()
+	eventually(t, "the producer is asked", func() bool { return m.tables.HalfChecks(0) == 1 })
+}
+
+func TestProducerThatConnectsLateIsAskedSoon(t *testing.T) {
+	m := newMachine(t)
+	s := m.service()
+	m.half(1, "")
+	m.awaitArrival(s)
+	m.absent[0] = true
+	m.wantAsked("no producer is connected", m.after(6*time.Second, s))
+	delete(m.absent, 0)
+	m.wantAsked("at twice the age", m.after(6*time.Second, s), 0)
+}
+
+// A change of leader neither uses up a check nor takes away the time for the answer to the last one.
+func TestNewLeaderWaitsAnInterval(t *testing.T) {
+	m := newMachine(t)
+	limit := func(c *setup) { c.MaxCheck = 1 }
+	a := m.service(limit)
+	m.half(1, "")
+	m.wantAsked("first leader", m.after(time.Minute, a), 0)
+	b := m.service(limit)
+	if m.after(59*time.Second, b); m.tables.HalfEnded(0) {
+		t.Error("given up before an interval has passed")
+	}
+	m.after(time.Second, b)
+	m.givenUp(1)
+}
+
 func TestImmunity(t *testing.T) {
 	m := newMachine(t)
 	s := m.service()
@@ -264,8 +328,8 @@ func TestImmunity(t *testing.T) {
 		m.half(1, "\x02CHECK_IMMUNITY_TIME_IN_SECONDS\x01"+seconds)
 	}
 	m.wantAsked("at once", m.after(0, s), 4)
-	m.wantAsked("short immunity", m.after(time.Second, s), 0, 4)
-	m.wantAsked("no or bad immunity", m.after(5*time.Second, s), 0, 2, 3, 4)
+	m.wantAsked("short immunity", m.after(time.Second, s), 0)
+	m.wantAsked("no or bad immunity", m.after(5*time.Second, s), 2, 3)
 	m.wantAsked("a minute", m.after(time.Minute, s), 0, 2, 3, 4)
 	if n := m.tables.HalfChecks(1); n != 0 {
 		t.Errorf("F21: %d checks counted, though no producer was asked", n)
@@ -446,7 +510,7 @@ func (m *machine) awaitArrival(s *Service) {
 // TestRun passes by itself and ends with its context; what another leadership remembered is forgotten.
 func TestRun(t *testing.T) {
 	m := newMachine(t)
-	s := m.service(func(c *setup) { c.Interval = 10 * time.Millisecond })
+	s := m.service(func(c *setup) { c.Interval, c.MaxCheck = 10*time.Millisecond, 1000 })
 	m.half(1, "")
 	m.set(m.now.Add(time.Minute))
 	for round := range 2 {
@@ -457,6 +521,7 @@ func TestRun(t *testing.T) {
 			s.Run(ctx)
 		}()
 		eventually(t, fmt.Sprintf("asked in leadership %d", round), func() bool {
+			m.set(m.now.Add(time.Second))
 			return s.Stats().Checks > uint64(round)
 		})
 		cancel()
