@@ -62,6 +62,9 @@ const (
 	KindPopMode   Kind = 39
 
 	KindDeadLettersSettle Kind = 41 // DeadLettersSettle, JSON
+
+	KindTransactionAdopt  Kind = 45 // TransactionAdopt, JSON
+	KindTransactionResume Kind = 46 // TransactionResume
 )
 
 // MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.

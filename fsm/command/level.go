@@ -60,6 +60,8 @@ func (k Kind) level(version uint8) Level {
 		return LevelUsers
 	case k == KindDeadLettersSettle:
 		return LevelChosenDeadLetters
+	case k == KindTransactionAdopt, k == KindTransactionResume:
+		return LevelOutcomes
 	case k == KindTimerAdvance:
 		return LevelTimers
 	case k >= KindPopTake && k <= KindPopMode:

@@ -36,7 +36,8 @@ const (
 	GivenUp    Outcome = 3 // the copy in TRANS_CHECK_MAX_TIME_TOPIC
 )
 
-// TransactionEnd ends a half message. It is rejected when the half message has ended already.
+// TransactionEnd ends a half message. It is rejected when the half message has ended already, unless it was only
+// given up and the cluster has LevelOutcomes.
 type TransactionEnd struct {
 	Outcome Outcome
 	Half    int64 // queue offset of the half message

@@ -264,10 +264,7 @@ func (d *duplicates) share(half int64, repeat Repeat) bool {
 func (d *duplicates) beginEnd(half int64, commit bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch {
-	case d.s.Tables.HalfEnded(half):
-		return false
-	case !commit && d.shared[half] > 0:
+	if !commit && d.shared[half] > 0 && !d.s.Tables.HalfEnded(half) {
 		d.shared[half]--
 		return false
 	}

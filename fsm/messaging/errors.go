@@ -56,6 +56,10 @@ const (
 	ErrNoMessage          Reason = "there is no such message" // Number: its offset in the commit log
 	ErrWrongProducerGroup Reason = "the half message belongs to another producer group"
 	ErrWrongHalfOffset    Reason = "the half message has another queue offset"
+	ErrCommitted          Reason = "the transaction was committed before, and its message is delivered"
+	ErrRolledBack         Reason = "the transaction was rolled back before, and its message is not delivered"
+	ErrGivenUp            Reason = "the transaction was given up; ending it now needs feature level 6"
+	ErrResumed            Reason = "the transaction was given up and then resumed, so a check decides it"
 	ErrNotResumable       Reason = "the message is not a half message that was given up"
 	ErrStaleHandle        Reason = "the receipt handle is no longer valid"
 	ErrLevel              Reason = "the cluster's feature level is too low"

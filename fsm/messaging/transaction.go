@@ -21,15 +21,98 @@ type End struct {
 }
 
 // EndTransaction stores the real message of a commit, the op record and the mark that the half message has ended, in
-// one command. A half message ends once: a second end succeeds and changes nothing, where RocketMQ would store a second
-// message. It calls done once, perhaps before it returns.
+// one command. A transaction is committed or rolled back once, also after it was given up. The same end again succeeds
+// and changes nothing, where RocketMQ would store a second message. The opposite end fails with ErrCommitted or
+// ErrRolledBack. It calls done once, perhaps before it returns.
 func (s *Service) EndTransaction(req End, done func(error)) {
-	end, err := s.endCommand(&req)
-	if err != nil || !s.duplicates.beginEnd(end.Half, req.Commit) {
+	err := s.ReadMessage(req.PhyOffset, func(_ record.View, half *record.Message) error {
+		if err := req.check(half); err != nil {
+			return err
+		}
+		switch mayEnd, err := s.mayEnd(half); {
+		case err != nil:
+			return err
+		case !mayEnd:
+			done(s.compareEnd(&req))
+			return nil
+		case !s.duplicates.beginEnd(req.QueueOffset, req.Commit):
+			done(nil)
+			return nil
+		}
+		return s.proposeEnd(&req, s.endCommand(half, req.Commit), done)
+	})
+	if err != nil {
 		done(err)
-		return
 	}
-	err = s.ProposeRecords(&command.Proposal{
+}
+
+// check makes sure that a message is the half message that the request means, and gives it its real topic and queue.
+func (req *End) check(m *record.Message) error {
+	if string(m.Topic) != record.HalfTopic || !toRealQueue(m) {
+		return &Error{Reason: ErrNoMessage, Number: req.PhyOffset}
+	}
+	if req.May != nil {
+		if err := req.May(m); err != nil {
+			return forbidden(err)
+		}
+	}
+	switch group, _ := record.Property(m.Properties, record.PropertyProducerGroup); {
+	case string(group) != req.Group:
+		return &Error{Reason: ErrWrongProducerGroup}
+	case m.QueueOffset != req.QueueOffset:
+		return &Error{Reason: ErrWrongHalfOffset}
+	}
+	return nil
+}
+
+// mayEnd reports whether a transaction is open or was given up.
+func (s *Service) mayEnd(half *record.Message) (bool, error) {
+	if !s.Tables.HalfEnded(half.QueueOffset) {
+		return true, nil
+	}
+	if outcome := s.Tables.HalfOutcome(half.QueueOffset); outcome != 0 {
+		return outcome == command.GivenUp, nil
+	}
+	return s.adoptGivenUp(half)
+}
+
+// compareEnd answers an end that has no effect. It succeeds if the tables do not know the outcome.
+func (s *Service) compareEnd(req *End) error {
+	switch outcome := s.Tables.HalfOutcome(req.QueueOffset); {
+	case outcome == command.Committed && !req.Commit:
+		return &Error{Reason: ErrCommitted}
+	case outcome == command.RolledBack && req.Commit:
+		return &Error{Reason: ErrRolledBack}
+	case outcome == command.GivenUp:
+		return &Error{Reason: ErrResumed}
+	}
+	return nil
+}
+
+// endCommand builds the records of an end.
+func (s *Service) endCommand(m *record.Message, commit bool) *command.TransactionEnd {
+	end := &command.TransactionEnd{Outcome: command.RolledBack, Half: m.QueueOffset, Count: 1}
+	if commit {
+		m.SysFlag = m.SysFlag&^record.SysFlagTransaction | record.SysFlagCommit
+		m.PreparedTransactionOffset = m.PhyOffset
+		s.startTimer(m)
+		end.Outcome, end.Records, end.Count = command.Committed, record.Append(nil, m), 2
+	}
+	end.Records = record.Append(end.Records, &record.Message{
+		Topic:         []byte(record.OpHalfTopic),
+		Body:          strconv.AppendInt(nil, end.Half, 10),
+		Properties:    []byte("TAGS\x01d\x02WAIT\x01true"),
+		BornTimestamp: s.Now().UnixMilli(),
+		BornHost:      s.StoreHost,
+		StoreHost:     s.StoreHost,
+	})
+	return end
+}
+
+// proposeEnd calls done once, later, unless it returns an error.
+func (s *Service) proposeEnd(req *End, end *command.TransactionEnd, done func(error)) error {
+	late := s.Tables.HalfEnded(end.Half)
+	err := s.ProposeRecords(&command.Proposal{
 		Encode: func(dst []byte, storeMillis int64) []byte {
 			record.PatchStoreTimestamps(end.Records, storeMillis)
 			return command.AppendTransactionEnd(dst, end)
@@ -40,81 +123,24 @@ func (s *Service) EndTransaction(req End, done func(error)) {
 				len(timer.RecalledKey(first.Properties(), nil)) > 0 {
 				s.duplicates.recalls.Add(1)
 			}
-			if errors.Is(err, metadata.ErrTransactionEnded) {
-				err = nil
+			switch {
+			case !errors.Is(err, metadata.ErrTransactionEnded):
+				done(s.written(err))
+			case late && s.Tables.HalfOutcome(end.Half) == 0: // the tables have just forgotten that it was given up
+				done(&Error{Reason: ErrBusy})
+			default:
+				done(s.compareEnd(req))
 			}
-			done(s.written(err))
 		},
 	})
 	if err != nil {
 		s.duplicates.finishEnd(end.Half)
-		done(err)
 	}
-}
-
-// endCommand checks the half message and builds the records of its end.
-func (s *Service) endCommand(req *End) (*command.TransactionEnd, error) {
-	end := &command.TransactionEnd{Outcome: command.RolledBack, Half: req.QueueOffset, Count: 1}
-	return end, s.ReadMessage(req.PhyOffset, func(_ record.View, m *record.Message) error {
-		if string(m.Topic) != record.HalfTopic || !toRealQueue(m) {
-			return &Error{Reason: ErrNoMessage, Number: req.PhyOffset}
-		}
-		if req.May != nil {
-			if err := req.May(m); err != nil {
-				return forbidden(err)
-			}
-		}
-		switch group, _ := record.Property(m.Properties, record.PropertyProducerGroup); {
-		case string(group) != req.Group:
-			return &Error{Reason: ErrWrongProducerGroup}
-		case m.QueueOffset != req.QueueOffset:
-			return &Error{Reason: ErrWrongHalfOffset}
-		case req.Commit:
-			m.SysFlag = m.SysFlag&^record.SysFlagTransaction | record.SysFlagCommit
-			m.PreparedTransactionOffset = m.PhyOffset
-			s.startTimer(m)
-			end.Outcome, end.Records, end.Count = command.Committed, record.Append(nil, m), 2
-		}
-		end.Records = record.Append(end.Records, &record.Message{
-			Topic:         []byte(record.OpHalfTopic),
-			Body:          strconv.AppendInt(nil, end.Half, 10),
-			Properties:    []byte("TAGS\x01d\x02WAIT\x01true"),
-			BornTimestamp: s.Now().UnixMilli(),
-			BornHost:      s.StoreHost,
-			StoreHost:     s.StoreHost,
-		})
-		return nil
-	})
+	return err
 }
 
 // toRealQueue gives a hidden message the topic and queue that it is for. It returns false if it names none.
 func toRealQueue(m *record.Message) (ok bool) {
 	m.Topic, m.QueueID, ok = record.RealQueue(m.Properties)
 	return ok
-}
-
-// ResumeHalf turns a message of TRANS_CHECK_MAX_TIME_TOPIC into a new half message, so that its producers are asked
-// again. It refuses any other message, which RocketMQ 4.9.4 would store as a half message. It calls done once, perhaps
-// before it returns.
-func (s *Service) ResumeHalf(phyOffset int64, may Permission, done func(error)) {
-	err := s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
-		if err := may.check(v); err != nil {
-			return err
-		}
-		topic, _, ok := record.RealQueue(m.Properties)
-		givenUp := ok && string(m.Topic) == record.CheckMaxTopic
-		m.Topic, m.QueueID, m.StoreHost = halfTopic, 0, s.StoreHost
-		m.Properties = record.WithCheckTimes(m.Properties, 0)
-		if !givenUp || !s.Fits(m, len(topic)) {
-			return &Error{Reason: ErrNotResumable}
-		}
-		_, err := s.EnsureTopic(NewTopic(record.HalfTopic, 1))
-		if err == nil {
-			s.StoreMessage(m, func(_ command.Result, err error) { done(err) })
-		}
-		return err
-	})
-	if err != nil {
-		done(err)
-	}
 }

@@ -29,7 +29,6 @@ type progress struct {
 func (t *progress) Commands() command.Handlers {
 	return command.Handlers{
 		command.KindDelayDeliver:     t.deliverDelayed,
-		command.KindTransactionEnd:   t.endTransaction,
 		command.KindTransactionCheck: command.JSON(t.NoteChecks),
 	}
 }
@@ -45,21 +44,6 @@ func (t *progress) deliverDelayed(c command.Command, log command.Log) (r command
 	}
 	if r, err = log.Append(d.Records, d.Count); r.Err == nil && err == nil {
 		t.AdvanceDelay(d.Level, d.Next)
-	}
-	return r, err
-}
-
-// endTransaction stores the records and ends the half message, or does neither.
-func (t *progress) endTransaction(c command.Command, log command.Log) (r command.Result, err error) {
-	e, err := c.TransactionEnd()
-	if err != nil {
-		return r, err
-	}
-	if r.Err = t.CheckHalf(e.Half); r.Err != nil {
-		return r, nil
-	}
-	if r, err = log.Append(e.Records, e.Count); r.Err == nil && err == nil {
-		t.EndHalf(e.Half)
 	}
 	return r, err
 }

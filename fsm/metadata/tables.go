@@ -46,6 +46,7 @@ type Tables struct {
 	Pop *inflight.State
 
 	deadLetters deadLetterPart
+	outcomes    outcomePart
 
 	tables   []table
 	parts    map[byte]Part // by the number of the section, which is part of the format
@@ -64,6 +65,7 @@ func New() *Tables {
 		t.handle(p.Commands())
 	}
 	t.parts[deadLetterSection] = &t.deadLetters
+	t.parts[outcomeSection] = &t.outcomes
 	for _, p := range t.parts {
 		t.handle(p.Commands())
 	}
@@ -91,7 +93,9 @@ func (t *Tables) Apply(c command.Command, log command.Log) (command.Result, erro
 // commandsOfSeveralParts returns the handlers that read or change more than one part.
 func (t *Tables) commandsOfSeveralParts() command.Handlers {
 	return command.Handlers{
-		command.KindOffsetsCommit: command.JSON(t.CommitOffsets),
+		command.KindOffsetsCommit:    command.JSON(t.CommitOffsets),
+		command.KindTransactionEnd:   t.endTransaction,
+		command.KindTransactionAdopt: command.JSON(t.adoptTransaction),
 		command.KindGroupDelete: command.JSONWithLog(func(d command.GroupDelete, log command.Log) error {
 			if d.RemoveOffsets {
 				t.deleteRetryTopics(func(_, group string) bool { return group == d.Group }, d.Millis, log)

@@ -68,6 +68,8 @@ func (s *Server) endHalf(ctx context.Context, _ netip.AddrPort, request *pb.EndT
 	})
 	if isAny(err, messaging.ErrNoMessage, messaging.ErrWrongProducerGroup, messaging.ErrWrongHalfOffset) {
 		err = unknown
+	} else if isAny(err, messaging.ErrCommitted, messaging.ErrRolledBack, messaging.ErrGivenUp, messaging.ErrResumed) {
+		err = fail(pb.Code_BAD_REQUEST, "%v", err)
 	}
 	return &nothing{}, err
 }

@@ -76,6 +76,7 @@ type Config struct {
 	Delay        *delay.Deliverer
 	Timers       *timer.Service
 	Transactions *transaction.Service
+	GivenUp      func() (count, lastMillis int64) // see messaging.Service.GivenUp
 	Disk         *retention.Watch
 	Marks        *audit.Marks
 	Auditor      *audit.Auditor

@@ -66,6 +66,9 @@ func (o *Operator) Status() remoting.NodeStatus {
 	s.RunningFlags = c.Store.Flags().String()
 	s.DiskRatio, s.DiskFree, s.DiskTotal = disk.Ratio(), disk.Usable, disk.Total
 	s.Disk, s.Lost = DiskOutlook(c.Disk.Outlook()), o.recentLosses()
+	if count, last := c.GivenUp(); count > 0 {
+		s.GivenUp = &remoting.GivenUpTransactions{Count: count, LastMillis: last}
+	}
 	if p := c.Raft.DiskProblem(); p != nil {
 		s.DiskProblem = p.Reason
 	}

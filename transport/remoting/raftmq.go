@@ -73,6 +73,8 @@ type NodeStatus struct {
 	// deleted, if that has happened within LossIsRecent. The list of groups has the losses of groups.
 	Disk *DiskOutlook `json:"disk,omitempty"`
 	Lost *LossList    `json:"lost,omitempty"`
+	// GivenUp is set while the log has transactions that were given up, and have not ended or been resumed since.
+	GivenUp *GivenUpTransactions `json:"givenUpTransactions,omitempty"`
 	// LogChecksum is CRC-32C over [LogMin, ChecksumTo) when it was asked for.
 	ChecksumTo  int64  `json:"checksumTo,omitempty"`
 	LogChecksum string `json:"logChecksum,omitempty"` // 8 hex digits
@@ -118,6 +120,13 @@ type NodeStatus struct {
 	Peers []PeerStatus `json:"peers"`
 	// Refused are nodes that have tried to join within the last 15 seconds and were rejected.
 	Refused []RefusedNode `json:"refused,omitempty"`
+}
+
+// GivenUpTransactions counts transactions that were given up. LastMillis is the time of the last one, or 0 if its
+// message cannot be read.
+type GivenUpTransactions struct {
+	Count      int64 `json:"count"`
+	LastMillis int64 `json:"lastMillis,omitempty"`
 }
 
 // CatchUpStatus is how far a node is with fetching what it lacks. Offsets are physical ones of the commit log.

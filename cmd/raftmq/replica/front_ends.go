@@ -252,6 +252,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		Delay:           r.services.delay,
 		Timers:          r.messaging.Timers,
 		Transactions:    r.services.transactions,
+		GivenUp:         r.messaging.GivenUp,
 		Disk:            r.services.retention.Watch,
 		Marks:           r.marks,
 		Auditor:         r.services.auditor,

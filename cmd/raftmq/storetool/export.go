@@ -232,7 +232,7 @@ func storesRecords(entry []byte) bool {
 			break
 		}
 		switch c.Kind {
-		case command.KindAppend, command.KindDelayDeliver, command.KindTransactionEnd:
+		case command.KindAppend, command.KindDelayDeliver, command.KindTransactionEnd, command.KindTransactionResume:
 			return true
 		}
 	}

@@ -25,7 +25,7 @@ func Problems(nodes []Node) []string {
 		}
 		writeNodeRemarks(&b, withoutEcho(n, nodes), leader)
 	}
-	b.WriteString(diskText(nodes) + lossText(view))
+	b.WriteString(diskText(nodes) + lossText(view) + givenUpText(view))
 	b.WriteString(warningText(nodes))
 	b.WriteString(refusedText(nodes))
 	if view != nil {

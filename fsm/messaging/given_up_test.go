@@ -1,0 +1,150 @@
+package messaging_test
+
+import (
+	"fmt"
+	"testing"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+)
+
+func newOutcomeNode(t testing.TB) *node {
+	n := newDedupNode(t, true)
+	n.change(command.KindLevel, command.Raise{Level: command.LevelOutcomes})
+	return n
+}
+
+// open begins a transaction for the topic U, which has no dedup window.
+func (n *node) open(body string) *messaging.Send {
+	n.t.Helper()
+	return n.put("U", "TRAN_MSG=true,PGROUP=p,UNIQ_KEY="+body, body)
+}
+
+// giveUpCommand returns what the leader proposes after the last check of a transaction.
+func (n *node) giveUpCommand(half *messaging.Send) []byte {
+	m := n.stored(record.HalfTopic, 0, half.QueueOffset)
+	m.Topic, m.Properties = []byte(record.CheckMaxTopic), record.WithCheckTimes(m.Properties, 15)
+	return command.AppendTransactionEnd(nil, &command.TransactionEnd{
+		Outcome: command.GivenUp,
+		Half:    half.QueueOffset,
+		Count:   1,
+		Records: record.Append(nil, &m),
+	})
+}
+
+// giveUp returns the physical offset of the copy, once the key index has it.
+func (n *node) giveUp(half *messaging.Send) int64 {
+	n.t.Helper()
+	result, err := command.ResultOf(n.raft.ProposeWait(n.t.Context(), n.giveUpCommand(half)))
+	is(n.t, err, nil)
+	n.awaitIndex()
+	return result.PhyOffset
+}
+
+func (n *node) awaitIndex() {
+	n.t.Helper()
+	_, err := n.Store.AwaitIndex(n.t.Context())
+	is(n.t, err, nil)
+}
+
+func (n *node) resume(copy int64) error {
+	return await(func(done func(error)) { n.ResumeHalf(copy, nil, done) })
+}
+
+// delivers compares the bodies in U, and the number of transactions that are reported as given up.
+func (n *node) delivers(givenUp int64, bodies ...string) {
+	n.t.Helper()
+	var got []string
+	for at := range n.Span("U", 0).End {
+		got = append(got, string(n.stored("U", 0, at).Body))
+	}
+	if count, _ := n.GivenUp(); count != givenUp || fmt.Sprint(got) != fmt.Sprint(bodies) {
+		n.t.Fatalf("%q are delivered and %d given up, want %q and %d", got, count, bodies, givenUp)
+	}
+}
+
+func TestEndAfterTheLastCheck(t *testing.T) {
+	n := newOutcomeNode(t)
+	yes, no, never := n.open("yes"), n.open("no"), n.open("never")
+	copied := n.giveUp(yes)
+	n.giveUp(no)
+	n.giveUp(never)
+	n.delivers(3)
+	for range 2 {
+		is(t, n.end(yes, "p", true), nil)
+		is(t, n.end(no, "p", false), nil)
+		is(t, n.end(yes, "p", false), messaging.ErrCommitted)
+		is(t, n.end(no, "p", true), messaging.ErrRolledBack)
+	}
+	is(t, n.resume(copied), messaging.ErrNotResumable)
+	n.delivers(1, "yes")
+}
+
+func TestEndThatContradictsFails(t *testing.T) {
+	n := newOutcomeNode(t)
+	yes, no := n.open("yes"), n.open("no")
+	for range 2 {
+		is(t, n.end(yes, "p", true), nil)
+		is(t, n.end(no, "p", false), nil)
+		is(t, n.end(yes, "p", false), messaging.ErrCommitted)
+		is(t, n.end(no, "p", true), messaging.ErrRolledBack)
+	}
+	n.delivers(0, "yes")
+}
+
+// All commands are proposed while the transaction is still open, so the state machine decides.
+func TestEndsRaceWithGivingUp(t *testing.T) {
+	n := newOutcomeNode(t)
+	half := n.open("once")
+	giveUp := command.Encoded(n.giveUpCommand(half))
+	n.raft.Paused.Store(true)
+	is(t, n.raft.Propose(&command.Proposal{Encode: giveUp, Applied: func(command.Result, error) {}}), nil)
+	done := make(chan error, 3)
+	for _, commit := range []bool{true, true, false} {
+		end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: commit}
+		n.EndTransaction(end, func(err error) { done <- err })
+	}
+	n.raft.Paused.Store(false)
+	for _, want := range []error{nil, nil, messaging.ErrCommitted} {
+		is(t, <-done, want)
+	}
+	n.delivers(0, "once")
+}
+
+func TestResumedTransactionIsDeliveredOnce(t *testing.T) {
+	n := newOutcomeNode(t)
+	half := n.open("once")
+	copied := n.giveUp(half)
+	is(t, n.resume(copied), nil)
+	is(t, n.resume(copied), messaging.ErrNotResumable)
+	is(t, n.end(half, "p", true), messaging.ErrResumed)
+	n.delivers(0)
+	again := n.stored(record.HalfTopic, 0, 1)
+	is(t, n.end(&messaging.Send{PhyOffset: again.PhyOffset, QueueOffset: 1}, "p", true), nil)
+	n.delivers(0, "once")
+}
+
+func TestGivenUpBeforeTheUpgrade(t *testing.T) {
+	n := newDedupNode(t, true)
+	late, resumed := n.open("late"), n.open("resumed")
+	sameKey := n.put("U", "TRAN_MSG=true,PGROUP=p,UNIQ_KEY=late", "committed")
+	is(t, n.end(sameKey, "p", true), nil)
+	n.giveUp(late)
+	is(t, n.resume(n.giveUp(resumed)), nil)
+	n.awaitIndex()
+	is(t, n.end(late, "p", true), messaging.ErrGivenUp)
+	n.delivers(2, "committed")
+	if n.Tables.HalfOutcome(late.QueueOffset) != 0 {
+		t.Error("a cluster of feature level 5 has recorded an outcome")
+	}
+
+	n.change(command.KindLevel, command.Raise{Level: command.LevelOutcomes})
+	for range 2 {
+		is(t, n.end(sameKey, "p", true), nil)
+		is(t, n.end(late, "p", true), nil)
+		is(t, n.end(resumed, "p", true), messaging.ErrResumed)
+	}
+	is(t, n.end(late, "p", false), messaging.ErrCommitted)
+	n.delivers(1, "committed", "late")
+}
