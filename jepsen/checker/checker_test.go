@@ -66,9 +66,10 @@ func cleanRun() *Run {
 		}
 	}
 	for _, g := range run.Groups {
+		pulls, none := &history.Subscription{Pulls: true}, &accounted.Figures{}
 		run.Ops = append(run.Ops,
-			history.Op{Kind: history.Subscribe, Group: g, Topic: topic, Subscription: &history.Subscription{Pulls: true}},
-			history.Op{Kind: history.LastReport, Group: g, Start: time.Hour, End: time.Hour, Figures: &accounted.Figures{}})
+			history.Op{Kind: history.Subscribe, Group: g, Topic: topic, Subscription: pulls},
+			history.Op{Kind: history.LastReport, Group: g, Start: time.Hour, End: time.Hour, Figures: none})
 	}
 	for _, n := range nodes {
 		run.Statuses = append(run.Statuses, remoting.NodeStatus{

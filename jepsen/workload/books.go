@@ -32,8 +32,14 @@ type Books struct {
 
 // Subscribed records that a group has its starting position.
 func (b *Books) Subscribed(group string, s history.Subscription) {
-	b.Rec.Add(history.Op{Kind: history.Subscribe, Process: "harness", Outcome: history.OK, Group: group, Topic: b.Topic,
-		Subscription: &s})
+	b.Rec.Add(history.Op{
+		Kind:         history.Subscribe,
+		Process:      "harness",
+		Outcome:      history.OK,
+		Group:        group,
+		Topic:        b.Topic,
+		Subscription: &s,
+	})
 }
 
 // Report records the figures of a group.
@@ -100,8 +106,13 @@ func (b *Books) figures(ctx context.Context, group string) (none accounted.Figur
 		return none, fmt.Errorf("workload: %s has no settled figures of %s", leader.ID, group)
 	}
 	g := &page.Groups[i]
-	return accounted.Figures{Lag: g.Lag, InFlight: g.InFlight, WaitingRetries: g.WaitingRetries,
-		DeadLetters: g.DeadLetters, Lost: g.Lost}, nil
+	return accounted.Figures{
+		Lag:            g.Lag,
+		InFlight:       g.InFlight,
+		WaitingRetries: g.WaitingRetries,
+		DeadLetters:    g.DeadLetters,
+		Lost:           g.Lost,
+	}, nil
 }
 
 // readTopic reads the only queue of a topic that the broker creates when it needs it. It tries until ctx ends.

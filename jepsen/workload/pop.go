@@ -44,11 +44,16 @@ type popped struct {
 }
 
 func (w *Queue) popWorker(group string, ordered bool) popWorker {
-	return popWorker{rec: w.rec, ordered: ordered, failEvery: popFailEvery, acked: func(value string) {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.mu.received[group][value] = true
-	}}
+	return popWorker{
+		rec:       w.rec,
+		ordered:   ordered,
+		failEvery: popFailEvery,
+		acked: func(value string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.mu.received[group][value] = true
+		},
+	}
 }
 
 // popper pops and acknowledges on one connection.

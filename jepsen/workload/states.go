@@ -121,8 +121,13 @@ func (s *States) skip(ctx context.Context, group string) {
 		return
 	}
 	told, _ := plan.Skipped()
-	op := s.rec.Begin(history.Op{Kind: history.Skip, Process: "operator", Group: group, Topic: s.cfg.Topic,
-		Count: int(told)})
+	op := s.rec.Begin(history.Op{
+		Kind:    history.Skip,
+		Process: "operator",
+		Group:   group,
+		Topic:   s.cfg.Topic,
+		Count:   int(told),
+	})
 	defer s.rec.End(op)
 	if err := a.ApplyReset(ctx, plan); err != nil {
 		op.Error = err.Error()

@@ -47,6 +47,24 @@ const (
 	Report
 )
 
+var kindNames = [...]string{
+	Send:       "send",
+	Commit:     "commit",
+	Withdraw:   "withdraw",
+	GiveUp:     "give up",
+	Subscribe:  "subscribe",
+	Deliver:    "deliver",
+	Consume:    "consume",
+	Fail:       "fail",
+	Release:    "release",
+	DeadLetter: "dead letter",
+	Skip:       "skip",
+	Delete:     "delete",
+	Report:     "report",
+}
+
+func (k Kind) String() string { return kindNames[k] }
+
 // Outcome is what the caller knows of an event's effect.
 type Outcome int
 
@@ -86,6 +104,19 @@ type Event struct {
 	// Drained says that the group's consumers have gone on until nothing more came, that all timers were due, and that
 	// producers have answered the checks of their transactions. No message changes its state afterwards.
 	Drained bool
+}
+
+// String has the fields that tell the story of one message.
+func (e Event) String() string {
+	text := fmt.Sprintf("%v to %v: %v %s, %s", e.Start, e.End, e.Kind, e.Message,
+		[...]string{OK: "ok", Unknown: "unknown", Refused: "refused"}[e.Outcome])
+	switch {
+	case e.Kind == Send:
+		text += fmt.Sprintf(", to %s, due at %v, at most %d copies", e.Topic, e.Due, max(e.Copies, 1))
+	case e.Group != "":
+		text += fmt.Sprintf(", in %s, copy %d, attempt %d", e.Group, e.Copy, e.Attempt)
+	}
+	return text
 }
 
 // Figures are what the product reports of a group, as `raftmq group list` shows them.
