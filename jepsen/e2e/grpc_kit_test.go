@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"strings"
@@ -26,6 +27,7 @@ type grpcUser struct {
 	t           *testing.T
 	name        string
 	endpoints   string
+	balancer    string // if not empty, its clients have this address instead
 	credentials sdkkeys.SessionCredentials
 	env         []string // of its commands
 }
@@ -40,7 +42,7 @@ func newGRPCUser(t *testing.T, nodes ...*cluster.Node) *grpcUser {
 }
 
 func (u *grpcUser) config() *sdk.Config {
-	return &sdk.Config{Endpoint: u.endpoints, ConsumerGroup: u.name, Credentials: &u.credentials}
+	return &sdk.Config{Endpoint: cmp.Or(u.balancer, u.endpoints), ConsumerGroup: u.name, Credentials: &u.credentials}
 }
 
 // raftmq runs a command against the user's nodes, and returns what it has printed.

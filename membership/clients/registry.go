@@ -213,6 +213,15 @@ func (r *Registry) joinLocked(c *Consumer, client Client) (changed bool) {
 	return changed
 }
 
+// Refresh notes a sign of life of a consumer that is a member, as its heartbeat would.
+func (r *Registry) Refresh(group string, conn uint64, at time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if g := r.mu.consumers[group]; g != nil && g.members[conn] != nil {
+		g.members[conn].LastSeen = later(g.members[conn].LastSeen, at)
+	}
+}
+
 // Unregister removes a connection from a producer and a consumer group; an empty name means none.
 func (r *Registry) Unregister(conn uint64, producerGroup, consumerGroup string) {
 	var changed []string

@@ -34,8 +34,9 @@ type change struct {
 	// Failed means that a push consumer returns the message. A simple consumer may just need more time.
 	Failed bool `json:"failed,omitempty"`
 	// Asked is pop.Change.Asked. Attempt counts from 1.
-	Asked   int64 `json:"asked,omitempty"`
-	Attempt int   `json:"attempt,omitempty"`
+	Asked   int64     `json:"asked,omitempty"`
+	Attempt int       `json:"attempt,omitempty"`
+	Client  clientKey `json:"client,omitzero"`
 }
 
 func (c *change) beforeAttempt() { c.Attempt++ }
@@ -140,9 +141,11 @@ func (c *call) changeInvisible(
 		return response, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are 0s to %s",
 			r.Invisible, maxInvisible)
 	}
+	member, _ := c.session.asConsumer()
 	handle, err := changeHandle.ask(ctx, c.server, c.from(), &change{
 		receipts: *r,
-		Failed:   c.session.drop(r.Group, r.Topic, r.Handles),
+		Failed:   c.session.drop(r.Group, r.Topic, r.Handles) || member.Push,
+		Client:   member.key(),
 		Asked:    c.server.messaging.Now().UnixMilli(),
 	})
 	if err == nil {
@@ -157,9 +160,12 @@ var changeHandle = operation[change, pop.Handle]{
 		if len(r.Handles) != 1 {
 			return nil, errMalformed
 		}
+		push := r.Failed // the node that has the call may know nothing about the client
+		s.called(r.Client, func(p *presence) { push = push || p.push })
 		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], pop.Change{
 			Invisible: r.Invisible,
-			Failed:    r.Failed,
+			Failed:    push,
+			Replaces:  push, // which ends the renewal on any node
 			Asked:     r.Asked,
 			Repeated:  r.Attempt > 1,
 		})

@@ -168,8 +168,9 @@ func (c *call) begin() (err error) {
 		return fail(pb.Code_CLIENT_ID_REQUIRED, "the header x-mq-client-id must have 1 to %d printable characters",
 			maxClientID)
 	}
-	if c.session, err = c.connection.session(id, header(ctx, "x-mq-language")); err == nil {
-		c.session.heard(c.access)
+	user, _ := c.access.User()
+	if c.session, err = c.connection.session(clientKey{user, id}, header(ctx, "x-mq-language")); err == nil {
+		c.session.heard(c)
 	}
 	return err
 }

@@ -7,16 +7,10 @@ import (
 
 	"raftmq/transport"
 	"raftmq/transport/auth"
-
-	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
 
-const (
-	// maxSessions bounds the clients on one connection. The clients of a Python or Node.js process share theirs.
-	maxSessions = 1024
-	// callOverhead is more than the bytes that HTTP/2 adds to a request of a real client.
-	callOverhead = 4 << 10
-)
+// callOverhead is more than the bytes that HTTP/2 adds to a request of a real client.
+const callOverhead = 4 << 10
 
 // connection is a client's connection as the gRPC library reads and writes it.
 type connection struct {
@@ -27,20 +21,20 @@ type connection struct {
 	access      *auth.Calls  // nil without access control
 	incomplete  atomic.Int64 // about how many bytes were read that belong to no complete request yet
 	unread      unreadAnswers
-	filterBytes atomic.Int64 // of the consumers of all sessions
+	filterBytes *atomic.Int64 // of the subscriptions that came over it
 
-	mu       sync.Mutex
-	sessions map[string]*session // guarded by mu: by client id; nil once the connection has ended
+	sessions map[clientKey]*session // guarded by the lock of the sessionTable; nil once the connection has ended
 }
 
 func newConnection(s *Server, g *generation, conn *transport.Conn, stream net.Conn) *connection {
 	return &connection{
-		Conn:       stream,
-		server:     s,
-		generation: g,
-		conn:       conn,
-		access:     s.cfg.Access.Calls(conn),
-		sessions:   map[string]*session{},
+		Conn:        stream,
+		server:      s,
+		generation:  g,
+		conn:        conn,
+		access:      s.cfg.Access.Calls(conn),
+		sessions:    map[clientKey]*session{},
+		filterBytes: new(atomic.Int64),
 	}
 }
 
@@ -71,55 +65,6 @@ func (c *connection) completed(bytes int) {
 	if left := c.incomplete.Add(-int64(bytes + callOverhead)); left < 0 {
 		c.incomplete.CompareAndSwap(left, 0)
 	}
-}
-
-// session returns what the node knows about a client on this connection.
-func (c *connection) session(id, language string) (*session, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if known := c.sessions[id]; known != nil {
-		return known, nil
-	}
-	switch {
-	case c.sessions == nil:
-		return nil, transport.ErrConnClosed
-	case len(c.sessions) >= maxSessions:
-		return nil, fail(pb.Code_TOO_MANY_REQUESTS, "this connection has %d clients, which is the limit", maxSessions)
-	}
-	c.sessions[id] = newSession(c, id, language)
-	return c.sessions[id], nil
-}
-
-func (c *connection) forget(s *session) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sessions[s.clientID] == s {
-		delete(c.sessions, s.clientID)
-	}
-}
-
-// ended forgets the clients of a closed connection.
-func (c *connection) ended() {
-	c.access.Close()
-	c.mu.Lock()
-	sessions := c.sessions
-	c.sessions = nil
-	c.mu.Unlock()
-	for _, s := range sessions {
-		s.leave(c.generation.leaving)
-	}
-}
-
-// sessions lists the clients of all connections.
-func (s *Server) sessions() (all []*session) {
-	for _, c := range s.openConnections() {
-		c.mu.Lock()
-		for _, one := range c.sessions {
-			all = append(all, one)
-		}
-		c.mu.Unlock()
-	}
-	return all
 }
 
 // listener gives the library the connections that the client port has accepted.

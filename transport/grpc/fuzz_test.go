@@ -177,14 +177,19 @@ func TestForwardedFormat(t *testing.T) {
 		`{"orderly":true,"deliveries":17}`:                                 &groupInfo{true, 17},
 
 		`{"group":"G","topic":"T","filter":{"sql":true,"expression":"e"},"max":1,"invisible":2,"wait":3,` +
-			`"attemptId":"a","user":"u"}`: &take{"G", "T", filter{true, "e"}, 1, 2, 3, "a", "u", time.Now()},
+			`"attemptId":"a","user":"u","clientId":"c","push":true}`: &take{
+			"G", "T", filter{true, "e"}, 1, 2, 3, "a", "u", "c", true, time.Now()},
 		`{"group":"G","push":true,"filters":{"T":{}},"clientId":"c","language":9,"user":"u",` +
-			`"limit":1}`: &consumer{"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1},
+			`"limit":1,"partial":true,"receiving":"T"}`: &consumer{
+			"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1, true, "T"},
+		`{"group":"G","clientId":"c","language":0,"final":true}`: &leaving{consumer{Group: "G", ClientID: "c"}, true},
+		`{"stays":true}`: &staying{true},
+		`[{"user":"u","id":"c","ago":1,"left":true}]`: &sightings{{clientKey{"u", "c"}, 1, true}},
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +
 			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2},
 
-		`{"group":"G","topic":"T","handles":null,"failed":true,"asked":3,"attempt":2}`: &change{
-			receipts{Group: "G", Topic: "T"}, true, 3, 2},
+		`{"group":"G","topic":"T","handles":null,"failed":true,"asked":3,"attempt":2,"client":{"id":"c"}}`: &change{
+			receipts{Group: "G", Topic: "T"}, true, 3, 2, clientKey{ID: "c"}},
 
 		"\x0f1 0 0 0 0 - 0 1\x02\x01r": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, record: []byte("r")}},
 

@@ -112,6 +112,11 @@ func (n *node) topic(t testing.TB, name, messageType string) {
 	}
 }
 
+// groupSettings returns what stores the settings of a group that RocketMQ 5 has added.
+func groupSettings(group, settings string) command.KVPut {
+	return command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: group, Value: settings}
+}
+
 // client is a client that sends no settings unless a test does.
 type client struct {
 	pb.MessagingServiceClient

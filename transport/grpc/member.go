@@ -7,9 +7,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/clients"
 	"raftmq/transport/auth"
@@ -18,7 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// A gRPC consumer talks to one node only, so that node announces it to the leader, which tools ask about groups.
+// The nodes that a gRPC consumer calls announce it to the leader, which tools ask about groups.
 
 const (
 	// announceTime is how long an announcement waits for a leader. The next heartbeat repeats it.
@@ -40,6 +42,32 @@ type consumer struct {
 	Language uint8             `json:"language"`
 	User     string            `json:"user,omitempty"`
 	Limit    int               `json:"limit,omitempty"`
+	// Partial means that the node does not have the consumer's telemetry stream. It knows only the subscriptions that
+	// receives have shown to it, and only that of the topic Receiving is sure to be the present one.
+	Partial   bool   `json:"partial,omitempty"`
+	Receiving string `json:"receiving,omitempty"`
+}
+
+func (c *consumer) key() clientKey { return clientKey{c.User, c.ClientID} }
+
+// completedBy returns a partial announcement with the subscriptions of an earlier one, which may be nil.
+func (c *consumer) completedBy(earlier *consumer) *consumer {
+	if !c.Partial || earlier == nil || earlier.Group != c.Group {
+		return c
+	}
+	whole := *c
+	whole.Partial, whole.Filters = earlier.Partial, map[string]filter{}
+	maps.Copy(whole.Filters, earlier.Filters)
+	for topic, f := range c.Filters {
+		_, known := whole.Filters[topic]
+		if (topic == c.Receiving || earlier.Partial && !known) && (known || len(whole.Filters) < maxTopics) {
+			whole.Filters[topic] = f
+		}
+	}
+	if whole.filterBytes() > maxFilterBytes {
+		return c
+	}
+	return &whole
 }
 
 func (c *consumer) topics() []string { return slices.Sorted(maps.Keys(c.Filters)) }
@@ -72,51 +100,55 @@ func (c *call) subscriptions(group string, entries []*pb.SubscriptionEntry) (map
 			return nil, err
 		}
 	}
-	return filters, c.access.Subscribes(group, slices.Collect(maps.Keys(filters))...)
+	return filters, c.subscribes(group, slices.Collect(maps.Keys(filters))...)
 }
 
-// setConsumer replaces the subscriptions, and reports whether the connection has room for them. The caller holds mu.
-func (s *session) setConsumer(c consumer) bool {
+// setConsumer replaces the subscriptions, and reports whether the payer has room for them. The caller holds mu.
+func (s *session) setConsumer(c consumer, payer *atomic.Int64) bool {
 	if s.left {
 		c.Filters = nil // nothing would give their room back
 	}
-	more := c.filterBytes() - s.consumer.filterBytes()
-	if s.connection.filterBytes.Add(more) > maxFilterBytes && more > 0 {
-		s.connection.filterBytes.Add(-more)
+	had, more := s.consumer.filterBytes(), c.filterBytes()
+	if payer == s.payer {
+		had, more = 0, more-had
+	}
+	if payer.Add(more) > maxFilterBytes && more > 0 {
+		payer.Add(-more)
 		return false
 	}
-	s.consumer = c
+	s.payer.Add(-had)
+	s.consumer, s.payer = c, payer
 	s.changes++
 	return true
 }
 
 // tryConsumer is setConsumer for subscriptions that the leader may still refuse. It returns nil if there is no room,
 // and otherwise a function that restores the earlier ones unless there are newer ones. The caller holds mu.
-func (s *session) tryConsumer(c consumer) (undo func()) {
+func (s *session) tryConsumer(c consumer, payer *atomic.Int64) (undo func()) {
 	earlier := s.consumer
-	if !s.setConsumer(c) {
+	if !s.setConsumer(c, payer) {
 		return nil
 	}
 	change := s.changes
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.changes == change && !s.setConsumer(earlier) {
-			s.setConsumer(consumer{})
+		if s.changes == change && !s.setConsumer(earlier, payer) {
+			s.setConsumer(consumer{}, payer)
 		}
 	}
 }
 
 // subscribes notes all subscriptions of a consumer; see tryConsumer.
-func (s *session) subscribes(group string, push bool, filters map[string]filter) (undo func()) {
+func (s *session) subscribes(over *connection, group string, push bool, filters map[string]filter) (undo func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.tryConsumer(consumer{Group: group, Push: push, Filters: filters})
+	return s.tryConsumer(consumer{Group: group, Push: push, Filters: filters}, over.filterBytes)
 }
 
 // receives notes the subscription that a receive shows; see tryConsumer. It also returns nil if that is not new. After
 // a change of node, some clients send their settings only minutes later, and others never.
-func (s *session) receives(group, topic string, push bool, f filter) (undo func()) {
+func (s *session) receives(over *connection, group, topic string, push bool, f filter) (undo func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.consumer
@@ -130,7 +162,7 @@ func (s *session) receives(group, topic string, push bool, f filter) (undo func(
 	filters := map[string]filter{}
 	maps.Copy(filters, c.Filters)
 	filters[topic], c.Filters = f, filters
-	return s.tryConsumer(c)
+	return s.tryConsumer(c, over.filterBytes)
 }
 
 // asConsumer returns the client as a member of its group; false if none is known.
@@ -139,12 +171,13 @@ func (s *session) asConsumer() (*consumer, bool) {
 	defer s.mu.Unlock()
 	c := s.consumer
 	c.ClientID, c.Language, c.User, c.Limit = s.clientID, s.language, s.user, s.limit
+	c.Partial = s.commands == nil
 	return &c, c.Group != ""
 }
 
 // stillConsumes reports whether the client's user has the permissions for its subscriptions now.
 func (s *session) stillConsumes(group string, topics ...string) bool {
-	access, signer := s.connection.server.cfg.Access, s.Signer()
+	access, signer := s.server.cfg.Access, s.Signer()
 	if len(topics) == 0 {
 		c, _ := s.asConsumer()
 		return access.Consumes(c.User, s.RemoteAddr().Addr().Unmap(), group, nil)
@@ -154,20 +187,24 @@ func (s *session) stillConsumes(group string, topics ...string) bool {
 	})
 }
 
-// join tells the leader about the consumer.
-func (s *session) join(ctx context.Context) (*groupInfo, error) {
+// join tells the leader about the consumer; see consumer.Receiving.
+func (s *session) join(ctx context.Context, from netip.AddrPort, receiving string) (*groupInfo, error) {
 	c, _ := s.asConsumer()
-	return joinGroup.ask(ctx, s.connection.server, s.RemoteAddr(), c)
+	c.Receiving = receiving
+	s.mu.Lock()
+	s.announcedFrom = from
+	s.mu.Unlock()
+	return joinGroup.ask(ctx, s.server, from, c)
 }
 
 // announce is join for callers that can do without the result. It reports whether the consumer was refused, as opposed
 // to accepted or not answered in time.
-func (s *session) announce(ctx context.Context) (refused bool) {
+func (s *session) announce(ctx context.Context, from netip.AddrPort, receiving string) (refused bool) {
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
-	_, err := s.join(ctx)
+	_, err := s.join(ctx, from, receiving)
 	if err != nil {
-		s.connection.server.logger.Debug("could not announce a consumer", "client", s.clientID, "error", err)
+		s.server.logger.Debug("could not announce a consumer", "client", s.clientID, "error", err)
 	}
 	return err != nil && ctx.Err() == nil
 }
@@ -177,9 +214,9 @@ func (s *Server) announceAll(ctx context.Context) {
 	var all errgroup.Group
 	all.SetLimit(announcers)
 	for _, one := range s.sessions() {
-		if c, ok := one.asConsumer(); ok && one.stillConsumes(c.Group, c.topics()...) {
+		if c, ok := one.asConsumer(); ok && one.connected() && one.stillConsumes(c.Group, c.topics()...) {
 			all.Go(func() error {
-				one.announce(ctx)
+				one.announce(ctx, one.RemoteAddr(), "")
 				return nil
 			})
 		}
@@ -195,10 +232,8 @@ type member struct {
 
 var memberSeed = maphash.MakeSeed()
 
-// member has the same id whichever node announces the consumer.
-func (c *consumer) member(from netip.AddrPort) member {
-	return member{maphash.Comparable(memberSeed, [2]string{c.User, c.ClientID}), from}
-}
+// memberID is the same whichever node announces the consumer.
+func (k clientKey) memberID() uint64 { return maphash.Comparable(memberSeed, k) }
 
 func (m member) ID() uint64                             { return m.id }
 func (m member) RemoteAddr() netip.AddrPort             { return m.from }
@@ -213,6 +248,7 @@ var joinGroup = operation[consumer, groupInfo]{name: "Join", run: (*Server).join
 
 // join makes a group at its first use, and registers a member.
 func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*groupInfo, error) {
+	s.called(c.key(), func(p *presence) { c = c.completedBy(p.consumer) })
 	entry := clients.Consumer{
 		Group:     c.Group,
 		Type:      "CONSUME_ACTIVELY",
@@ -230,7 +266,8 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 		entry.Subscriptions = append(entry.Subscriptions, subscription)
 	}
 	if _, ok := s.messaging.Tables.Group(c.Group); !ok && len(c.Filters) == 0 {
-		return &groupInfo{Deliveries: 1}, nil // its first topic decides whether the group is orderly
+		// Its first topic decides whether the group is orderly.
+		return &groupInfo{Deliveries: deliveries(command.DefaultRetries)}, nil
 	}
 	config, orderly, err := s.messaging.PopGroup(ctx, c.Group, c.topics()...)
 	if err != nil {
@@ -238,7 +275,7 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 	}
 	if !s.cfg.Clients.Heartbeat(clients.Heartbeat{
 		Client: clients.Client{
-			Conn:     c.member(from),
+			Conn:     member{c.key().memberID(), from},
 			ID:       c.ClientID,
 			User:     c.User,
 			Limit:    c.Limit,
@@ -250,27 +287,72 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 		return nil, &auth.LimitReached{Remark: s.cfg.Access.OverLimit(c.User,
 			fmt.Sprintf("%d MiB for its clients' groups and subscriptions", c.Limit>>20))}
 	}
+	s.called(c.key(), func(p *presence) {
+		p.balanced = p.consumer != nil && p.from != from
+		p.consumer, p.from, p.push, p.left = c, from, c.Push, false
+	})
 	return &groupInfo{Orderly: orderly, Deliveries: deliveries(config.RetryMaxTimes)}, nil
 }
 
 // deliveries is how often a message is delivered in a group that allows some retries.
 func deliveries(retries int32) int32 { return min(max(retries, 0), 1<<30) + 1 }
 
-var leaveGroup = operation[consumer, nothing]{
-	name: "Leave",
-	run: func(s *Server, _ context.Context, from netip.AddrPort, c *consumer) (*nothing, error) {
-		// A consumer that has moved to another node may have been announced from there already.
-		m := c.member(from)
-		if known, ok := s.cfg.Clients.Member(c.Group, m.id); ok && known.Conn == clients.Conn(m) {
-			s.cfg.Clients.Unregister(m.id, "", c.Group)
+// leaving is a consumer that is shutting down, or else one whose connection has ended.
+type leaving struct {
+	consumer
+	Final bool `json:"final,omitempty"`
+}
+
+// staying is the answer to it: whether the consumer is still a member, because it has other connections.
+type staying struct {
+	Stays bool `json:"stays,omitempty"`
+}
+
+// leave takes the consumer out of its group, and reports whether it is out. Without a leader nothing is lost: the next
+// one knows only the consumers that are announced to it.
+func (s *session) leave(ctx context.Context, from netip.AddrPort, c *consumer, final bool) (out bool) {
+	ctx, cancel := context.WithTimeout(ctx, announceTime)
+	defer cancel()
+	c.Filters = nil
+	answer, err := leaveGroup.ask(ctx, s.server, from, &leaving{*c, final})
+	return err != nil || !answer.Stays
+}
+
+// cutOff follows the end of the consumer's last connection to this node.
+func (s *session) cutOff(ctx context.Context, from netip.AddrPort) {
+	if c, ok := s.asConsumer(); ok && s.leave(ctx, from, c, false) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.commands == nil {
+			s.setConsumer(consumer{}, s.payer) // so that its next receive announces it
 		}
-		return &nothing{}, nil
-	},
+	}
+}
+
+var leaveGroup = operation[leaving, staying]{name: "Leave", run: (*Server).leave}
+
+// leave keeps a consumer whose announcements come over changing connections, until it is no longer seen.
+func (s *Server) leave(_ context.Context, from netip.AddrPort, l *leaving) (*staying, error) {
+	answer, group := &staying{}, l.Group
+	now := s.messaging.Now()
+	s.present.with(l.key(), now, func(p *presence) {
+		if l.Final {
+			p.left, p.seen = true, now
+		}
+		if p.consumer != nil {
+			group, answer.Stays = p.consumer.Group, !p.left && (p.balanced || p.from != from)
+		}
+	})
+	if !answer.Stays {
+		s.cfg.Clients.Unregister(l.key().memberID(), "", group)
+	}
+	return answer, nil
 }
 
 // StateChanged takes a change of leadership. A node that does not lead would not learn that a consumer has left.
 func (s *Server) StateChanged(state raftnode.State) {
 	if state.Role != raftnode.Leader {
+		s.present.clear()
 		s.cfg.Clients.DropConsumers(func(_ string, _ []string, c clients.Client) bool {
 			_, announced := c.Conn.(member)
 			return announced

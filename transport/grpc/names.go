@@ -55,7 +55,18 @@ func (c *call) consumes(groupResource, topicResource *pb.Resource) (group, topic
 	if group, err = groupName(groupResource); err != nil {
 		return "", "", err
 	}
-	return group, topic, c.access.Subscribes(group, topic)
+	return group, topic, c.subscribes(group, topic)
+}
+
+// subscribes returns nil if the caller may consume topics in a group, and notes that it is a consumer.
+func (c *call) subscribes(group string, topics ...string) error {
+	if err := c.access.Subscribes(group, topics...); err != nil {
+		return err
+	}
+	c.session.mu.Lock()
+	defer c.session.mu.Unlock()
+	c.session.consumes = true
+	return nil
 }
 
 // publishes returns the name of a topic, if the caller may send to it.

@@ -37,19 +37,20 @@ type forwardable interface {
 }
 
 var operations = map[string]forwardable{
-	describeTopic.name: describeTopic,
-	storeMessages.name: storeMessages,
-	storeAgain.name:    storeAgain,
-	endHalf.name:       endHalf,
-	recallTimer.name:   recallTimer,
-	joinGroup.name:     joinGroup,
-	leaveGroup.name:    leaveGroup,
-	takeMessages.name:  takeMessages,
-	readRecords.name:   readRecords,
-	ackHandles.name:    ackHandles,
-	extendHandles.name: extendHandles,
-	changeHandle.name:  changeHandle,
-	buryHandle.name:    buryHandle,
+	describeTopic.name:   describeTopic,
+	storeMessages.name:   storeMessages,
+	storeAgain.name:      storeAgain,
+	endHalf.name:         endHalf,
+	recallTimer.name:     recallTimer,
+	joinGroup.name:       joinGroup,
+	leaveGroup.name:      leaveGroup,
+	reportSightings.name: reportSightings,
+	takeMessages.name:    takeMessages,
+	readRecords.name:     readRecords,
+	ackHandles.name:      ackHandles,
+	extendHandles.name:   extendHandles,
+	changeHandle.name:    changeHandle,
+	buryHandle.name:      buryHandle,
 }
 
 // nothing is the answer of an operation that only succeeds or fails.

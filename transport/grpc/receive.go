@@ -46,6 +46,8 @@ type take struct {
 	Wait      time.Duration `json:"wait"`
 	AttemptID string        `json:"attemptId,omitempty"`
 	User      string        `json:"user,omitempty"` // empty if the call needs no permissions
+	ClientID  string        `json:"clientId,omitempty"`
+	Push      bool          `json:"push,omitempty"` // the messages are renewed
 
 	until time.Time // end of the wait, on the node that has the client
 }
@@ -67,7 +69,7 @@ func (c *call) receive() (pb.Code, error) {
 		t, err = c.takeOf(&request)
 	}
 	if err == nil {
-		got, err = c.take(t, request.AutoRenew)
+		got, err = c.take(t)
 	}
 	result := c.statusOf(err)
 	sendErr := c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Status{Status: result}})
@@ -91,6 +93,8 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 		Max:       min(int(request.BatchSize), maxReceiveMessages),
 		Invisible: request.InvisibleDuration.AsDuration(),
 		AttemptID: request.GetAttemptId(),
+		ClientID:  c.session.clientID,
+		Push:      request.AutoRenew,
 	}
 	t.User, _ = c.access.User()
 	if t.Group, t.Topic, err = c.consumes(request.Group, request.GetMessageQueue().GetTopic()); err != nil {
@@ -104,7 +108,7 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 		return nil, fail(pb.Code_BAD_REQUEST, "the batch size is %d, but must be at least 1", t.Max)
 	case len(t.AttemptID) > maxAttemptID:
 		return nil, fail(pb.Code_BAD_REQUEST, "the attempt id has more than %d bytes", maxAttemptID)
-	case request.AutoRenew:
+	case t.Push:
 		t.Invisible = lease
 	case t.Invisible < minInvisible || t.Invisible > maxInvisible:
 		return nil, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are %s to %s",
@@ -140,7 +144,7 @@ func waitOf(polling *durationpb.Duration, left time.Duration) (time.Duration, er
 }
 
 // take waits for messages. It returns an error instead of none.
-func (c *call) take(t *take, renew bool) (*taken, error) {
+func (c *call) take(t *take) (*taken, error) {
 	if err := c.access.Wait(len(t.Filter.Expression)); err != nil {
 		return nil, err
 	}
@@ -154,7 +158,8 @@ func (c *call) take(t *take, renew bool) (*taken, error) {
 	defer cancel()
 	leaving := c.connection.generation.leaving
 	defer context.AfterFunc(leaving, cancel)()
-	if undo := c.session.receives(t.Group, t.Topic, renew, t.Filter); undo != nil && c.session.announce(ctx) {
+	undo := c.session.receives(c.connection, t.Group, t.Topic, t.Push, t.Filter)
+	if undo != nil && c.session.announce(ctx, c.from(), t.Topic) {
 		undo()
 	}
 	got, err := takeMessages.ask(ctx, c.server, c.from(), t)
@@ -171,7 +176,7 @@ func (c *call) take(t *take, renew bool) (*taken, error) {
 	if err := c.mayReceive(t, *got); err != nil {
 		return nil, err
 	}
-	if renew {
+	if t.Push {
 		c.session.hold(t.Group, t.Topic, got.handles())
 	}
 	return got, nil
@@ -208,6 +213,7 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 	if err != nil {
 		return nil, err
 	}
+	s.called(clientKey{t.User, t.ClientID}, func(p *presence) { p.push, p.left = t.Push, false })
 	var may func(record.View) error
 	if t.User != "" && auth.HoldsCopies([]byte(t.Topic)) {
 		may = func(v record.View) error { return s.cfg.Access.MayTake(t.User, from.Addr().Unmap(), auth.PlaceOf(v)) }

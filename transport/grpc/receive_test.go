@@ -249,6 +249,11 @@ func TestConsumerSettings(t *testing.T) {
 			t.Errorf("%s: %v", topic, answer)
 		}
 	}
+	idle := consumerSettings("none", 0)
+	idle.GetSubscription().Subscriptions = nil
+	if _, answer, err := c.settings(idle); err != nil || answer.GetSettings().BackoffPolicy.MaxAttempts != 17 {
+		t.Errorf("a consumer without a subscription: %v, %v", answer, err)
+	}
 	for _, wrong := range []*pb.Settings{{}, consumerSettings("a b", 0)} {
 		if _, _, err := c.settings(wrong); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%v: %v", wrong, err)

@@ -13,19 +13,16 @@ import (
 )
 
 // A push consumer does not say how long it needs for a message. The node that has handed the message to it keeps the
-// message invisible for as long as the consumer is connected and makes calls. The handle stays the same.
+// message invisible for as long as any node sees that the consumer lives. The handle stays the same.
 
 const (
-	// lease is how long a message is invisible from its delivery or its last renewal on.
+	// lease is how long a message is invisible from its delivery, or from its consumer's last sign of life, on.
 	lease = 30 * time.Second
 	// renewAfter is when a lease is renewed. The rest of it is enough for an election.
 	renewAfter    = 10 * time.Second
 	renewInterval = 2 * time.Second
 	// maxRenewal is how long one delivery can last.
 	maxRenewal = 3 * time.Hour
-	// maxSilence is how long a consumer may make no call before its messages are no longer renewed. Clients send a
-	// heartbeat at least every 30 s.
-	maxSilence = 45 * time.Second
 	// lastAcks is how long a consumer that is shutting down may still acknowledge messages.
 	lastAcks = 3 * time.Second
 )
@@ -37,7 +34,7 @@ type heldKey struct {
 	handle pop.Handle
 }
 
-// heldMessage is a message that a push consumer is working on.
+// heldMessage is a message that a push consumer is working on. Its present lease began at renewed.
 type heldMessage struct{ delivered, renewed time.Time }
 
 func (s *session) hold(group, topic string, handles []pop.Handle) {
@@ -63,14 +60,15 @@ func (s *session) drop(group, topic string, handles []pop.Handle) (held bool) {
 	return len(s.held) < before
 }
 
-// due returns the messages that were last renewed before a time. It forgets those that were held for too long.
+// due returns the messages that were last renewed before a time. It forgets those that were held for too long, and
+// those whose lease has certainly ended.
 func (s *session) due(now, renewedBefore time.Time) map[subscriptionKey][]pop.Handle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	due := map[subscriptionKey][]pop.Handle{}
 	for key, m := range s.held {
 		switch {
-		case now.Sub(m.delivered) > maxRenewal:
+		case now.Sub(m.delivered) > maxRenewal, now.Sub(m.renewed) > lease+renewAfter:
 			delete(s.held, key)
 		case !m.renewed.After(renewedBefore):
 			due[key.subscriptionKey] = append(due[key.subscriptionKey], key.handle)
@@ -84,9 +82,9 @@ func (s *session) extend(ctx context.Context, now time.Time, due map[subscriptio
 	for key, all := range due {
 		for handles := range slices.Chunk(all, pop.MaxHandles) {
 			r := &receipts{Group: key.group, Topic: key.topic, Handles: handles, Invisible: by}
-			stale, err := extendHandles.ask(ctx, s.connection.server, s.RemoteAddr(), r)
+			stale, err := extendHandles.ask(ctx, s.server, s.RemoteAddr(), r)
 			if err != nil {
-				s.connection.server.logger.Debug("could not renew messages", "client", s.clientID, "error", err)
+				s.server.logger.Debug("could not renew messages", "client", s.clientID, "error", err)
 				continue
 			}
 			s.mu.Lock()
@@ -94,7 +92,7 @@ func (s *session) extend(ctx context.Context, now time.Time, due map[subscriptio
 				if m := s.held[heldKey{key, handle}]; i < len(*stale) && (*stale)[i] {
 					delete(s.held, heldKey{key, handle})
 				} else if m != nil {
-					m.renewed = now
+					m.renewed = now.Add(by - lease)
 				}
 			}
 			s.mu.Unlock()
@@ -123,6 +121,7 @@ func (s *Server) renewUntil(ctx context.Context) {
 		select {
 		case now := <-tick.C:
 			s.renew(ctx, now)
+			s.tidy(now)
 		case <-ctx.Done():
 			return
 		}
@@ -135,22 +134,37 @@ func (s *Server) renew(ctx context.Context, now time.Time) {
 	defer cancel()
 	var all errgroup.Group
 	all.SetLimit(announcers)
+	for _, one := range s.report(ctx, now) {
+		all.Go(func() error {
+			one.end(ctx)
+			return nil
+		})
+	}
+	_ = all.Wait() // no function fails
 	for _, one := range s.sessions() {
-		due := one.due(now, now.Add(-renewAfter))
-		for key, handles := range due {
-			if !one.stillConsumes(key.group, key.topic) {
-				one.drop(key.group, key.topic, handles)
-				delete(due, key)
-			}
-		}
-		if len(due) > 0 && now.Sub(time.Unix(0, one.heardAt.Load())) <= maxSilence {
+		if due, by := one.renewal(now); len(due) > 0 {
 			all.Go(func() error {
-				one.extend(ctx, now, due, lease)
+				one.extend(ctx, now, due, by)
 				return nil
 			})
 		}
 	}
-	_ = all.Wait() // no function fails
+	_ = all.Wait()
+}
+
+// renewal returns the messages whose lease is to be renewed, and how much is left of the new one.
+func (s *session) renewal(now time.Time) (due map[subscriptionKey][]pop.Handle, by time.Duration) {
+	s.mu.Lock()
+	silence := min(now.Sub(s.seenLocked(now)), now.Sub(s.seenAnywhere))
+	s.mu.Unlock()
+	due = s.due(now, now.Add(-max(renewAfter, silence+renewInterval)))
+	for key, handles := range due {
+		if !s.stillConsumes(key.group, key.topic) {
+			s.drop(key.group, key.topic, handles)
+			delete(due, key)
+		}
+	}
+	return due, max(lease-silence, 0)
 }
 
 var extendHandles = operation[receipts, staleHandles]{

@@ -75,7 +75,11 @@ type Server struct {
 	// A receive that has its records may wait for memory to decompress them, so each step has its own half.
 	recordMemory, plainMemory *transport.Memory
 
-	mu          sync.Mutex // guards what follows
+	table   sessionTable
+	present presenceTable // while this node leads
+
+	mu          sync.Mutex         // guards what follows
+	stopRenewal context.CancelFunc // nil before the first connection
 	current     *generation
 	connections map[*connection]struct{}
 	closed      bool
@@ -102,6 +106,8 @@ func New(cfg Config) *Server {
 		logger:      cfg.Logger.Named("grpc"),
 		counters:    counters{calls: make([]callCounters, len(calls))},
 		connections: map[*connection]struct{}{},
+		table:       sessionTable{all: map[clientKey]*session{}},
+		present:     presenceTable{byUser: map[string]map[string]*presence{}},
 
 		recordMemory: transport.NewMemory(cfg.ReceiveMemory / 2),
 		plainMemory:  transport.NewMemory(cfg.ReceiveMemory / 2),
@@ -120,10 +126,10 @@ func (s *Server) Serve(conn *transport.Conn, stream net.Conn) {
 	if c.generation.listener.offer(c) {
 		<-conn.Done()
 	}
+	c.ended()
 	s.mu.Lock()
 	delete(s.connections, c)
 	s.mu.Unlock()
-	c.ended()
 }
 
 func (s *Server) open(conn *transport.Conn, stream net.Conn) *connection {
@@ -134,6 +140,11 @@ func (s *Server) open(conn *transport.Conn, stream net.Conn) *connection {
 	}
 	if s.current == nil {
 		s.current = s.newGeneration()
+	}
+	if s.stopRenewal == nil { // it outlasts a drain, since the consumers go on at other nodes
+		var ctx context.Context
+		ctx, s.stopRenewal = context.WithCancel(context.Background())
+		s.wg.Go(func() { s.renewUntil(ctx) })
 	}
 	c := newConnection(s, s.current, conn, stream)
 	s.connections[c] = struct{}{}
@@ -163,7 +174,6 @@ func (s *Server) newGeneration() *generation {
 	s.wg.Go(func() {
 		_ = g.server.Serve(g.listener) // it ends with the listener, which has no other error
 	})
-	s.wg.Go(func() { s.renewUntil(g.leaving) })
 	s.wg.Go(func() {
 		s.watch(g)
 		s.retire(g)
@@ -229,7 +239,9 @@ func (s *Server) Close() {
 	if !s.closed && s.current != nil {
 		close(s.current.stop)
 	}
-	s.closed = true
+	if s.closed = true; s.stopRenewal != nil {
+		s.stopRenewal()
+	}
 	s.mu.Unlock()
 	s.wg.Wait()
 }

@@ -33,33 +33,47 @@ var errNoStream = errors.New("the client has no telemetry stream, or does not re
 
 var _ clientcall.Conn = (*session)(nil)
 
-// session is what a node knows about one client on one connection. Calls are answered without it: it serves what
-// outlasts them, which is membership in groups, checks of transactions and the renewal of messages.
+// session is what a node knows about one client, whichever connections its calls come over. Calls are answered without
+// it: it serves what outlasts them, which is membership in groups, checks of transactions and the renewal of messages.
 type session struct {
-	connection *connection
-	clientID   string
-	language   uint8
-	id         uint64
-	heardAt    atomic.Int64 // Unix nanoseconds of the newest call
+	server   *Server
+	clientID string
+	language uint8
+	id       uint64
 
-	mu       sync.Mutex // guards what follows
-	signer   *auth.Signer
-	user     string
-	limit    int // see clients.Client
+	mu          sync.Mutex // guards what follows
+	connections map[*connection]struct{}
+	user        string
+	left        bool // it is no longer in the sessionTable
+
+	// Of the newest call.
+	heardAt time.Time
+	from    netip.AddrPort
+	signer  *auth.Signer
+	limit   int // see clients.Client
+
 	commands *commandQueue
 	topics   map[string]struct{} // of a producer
-	consumer consumer            // changed only by setConsumer
-	changes  uint64              // of consumer
-	held     map[heldKey]*heldMessage
-	left     bool
+
+	consumes      bool          // a call has named a group
+	consumer      consumer      // changed only by setConsumer
+	payer         *atomic.Int64 // the filterBytes in which consumer counts
+	changes       uint64        // of consumer
+	announcedFrom netip.AddrPort
+	held          map[heldKey]*heldMessage
+	// Signs of life: the last one before a connection ended, the last one that the leader was told, and the leader's.
+	seen, reported, seenAnywhere time.Time
 }
 
-func newSession(c *connection, clientID, language string) *session {
+func newSession(s *Server, key clientKey, language string) *session {
 	return &session{
-		connection: c,
-		clientID:   clientID,
-		language:   c.server.cfg.Language(languageName(language)),
-		id:         rand.Uint64(),
+		server:      s,
+		clientID:    key.ID,
+		user:        key.User,
+		language:    s.cfg.Language(languageName(language)),
+		id:          rand.Uint64(),
+		connections: map[*connection]struct{}{},
+		payer:       new(atomic.Int64),
 	}
 }
 
@@ -72,21 +86,30 @@ func languageName(header string) string {
 }
 
 // heard notes a call.
-func (s *session) heard(access *auth.Call) {
-	s.heardAt.Store(time.Now().UnixNano())
-	if access != nil {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.signer = access.Signer()
-		s.user, s.limit = access.User()
+func (s *session) heard(c *call) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.heardAt, s.from = time.Now(), c.from(); c.access != nil {
+		s.signer = c.access.Signer()
+		_, s.limit = c.access.User()
 	}
+}
+
+func (s *session) connected() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.connections) > 0
 }
 
 // ID implements clientcall.Conn.
 func (s *session) ID() uint64 { return s.id }
 
 // RemoteAddr implements clientcall.Conn.
-func (s *session) RemoteAddr() netip.AddrPort { return s.connection.conn.RemoteAddr() }
+func (s *session) RemoteAddr() netip.AddrPort {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.from
+}
 
 // GroupChanged implements clientcall.Conn. A session is never a member of a consumer group; see member.
 func (s *session) GroupChanged(string) error { return nil }
@@ -120,7 +143,7 @@ func (s *session) publishes(topics ...string) {
 // registerProducer makes the client a member of the producer groups that are named after its topics, but only while it
 // can be asked about transactions.
 func (s *session) registerProducer() {
-	registry := s.connection.server.cfg.Clients
+	registry := s.server.cfg.Clients
 	s.mu.Lock()
 	h := clients.Heartbeat{
 		Client: clients.Client{
@@ -149,21 +172,6 @@ func (s *session) reachable() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.commands != nil && !s.left
-}
-
-// leave takes the client out of its groups.
-func (s *session) leave(ctx context.Context) {
-	s.mu.Lock()
-	s.left = true
-	s.setConsumer(s.consumer) // which drops its filters
-	s.mu.Unlock()
-	s.registerProducer()
-	if c, ok := s.asConsumer(); ok {
-		ctx, cancel := context.WithTimeout(ctx, announceTime)
-		defer cancel()
-		// Without a leader nothing is lost: the next one knows only the consumers that are announced to it.
-		_, _ = leaveGroup.ask(ctx, s.connection.server, s.RemoteAddr(), c)
-	}
 }
 
 // commandQueue holds the commands for a client's telemetry stream, so that nobody waits for a slow client.
@@ -197,23 +205,25 @@ func (c *call) heartbeat(ctx context.Context, request *pb.HeartbeatRequest) (*pb
 		if err != nil {
 			return nil, err
 		}
-		if err := c.access.Subscribes(group); err != nil {
+		if err := c.subscribes(group); err != nil {
 			return nil, err
 		}
 	}
 	c.session.registerProducer()
 	if consumer, ok := c.session.asConsumer(); ok && c.access.Subscribes(consumer.Group, consumer.topics()...) == nil {
-		c.session.announce(ctx)
+		c.session.announce(ctx, c.from(), "")
 	}
 	return nil, nil
 }
 
-// terminate forgets a client that is shutting down. Other consumers get the messages that it has not acknowledged.
+// terminate takes the notice of a client that it is shutting down. The nodes that renew its messages learn it from the
+// leader.
 func (c *call) terminate(
-	ctx context.Context, _ *pb.NotifyClientTerminationRequest,
+	ctx context.Context, request *pb.NotifyClientTerminationRequest,
 ) (*pb.NotifyClientTerminationResponse, error) {
-	c.connection.forget(c.session)
-	c.session.leave(ctx)
-	c.session.release(ctx)
+	if member, known := c.session.asConsumer(); known || request.GetGroup().GetName() != "" {
+		c.session.leave(ctx, c.from(), member, true)
+	}
+	c.session.end(ctx)
 	return nil, nil
 }

@@ -162,14 +162,15 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	if err != nil {
 		return err
 	}
-	undo := c.session.subscribes(group, settings.GetClientType() == pb.ClientType_PUSH_CONSUMER, subscriptions)
+	push := settings.GetClientType() == pb.ClientType_PUSH_CONSUMER
+	undo := c.session.subscribes(c.connection, group, push, subscriptions)
 	if undo == nil {
 		return fail(pb.Code_TOO_MANY_REQUESTS, "the subscriptions on this connection would have more than %d MiB",
 			maxFilterBytes>>20)
 	}
 	ctx, cancel := holding(c.stream.Context())
 	defer cancel()
-	info, err := c.session.join(ctx)
+	info, err := c.session.join(ctx, c.from(), "")
 	if err != nil {
 		undo()
 		return err
