@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"iter"
 	"net/netip"
 	"slices"
 	"time"
@@ -132,7 +133,7 @@ func (p *process) send(luck dice) {
 	}
 	low, end := p.store.LogRange()
 	switch keep := (end/segmentSize - keptSegments) * segmentSize; {
-	case keep > low && luck.chance(0.1):
+	case keep > low && !w.applications && luck.chance(0.1):
 		_ = p.node.Propose(tableCommand{command.KindLogTrim, command.LogTrim{MinOffset: keep}})
 	case luck.chance(0.1):
 		_ = p.node.Propose(tableCommand{command.KindOffsetsCommit, command.OffsetsCommit{
@@ -208,11 +209,17 @@ func (w *world) audit() {
 	}
 }
 
-func (w *world) convergedLocked() bool {
-	h := &w.history
+// lastCommand is the index of the last committed entry that the state machine gets.
+func (h *history) lastCommand() uint64 {
 	last := h.lastCommitted().index
 	for ; last > 0 && h.entries[position{last, h.committed[last]}].kind != raft.LogCommand; last-- {
 	}
+	return last
+}
+
+func (w *world) convergedLocked() bool {
+	h := &w.history
+	last := h.lastCommand()
 	return w.settledLocked() && !slices.ContainsFunc(w.machines[:], func(m *machine) bool {
 		p := m.process
 		return m.member && (p == nil || p.applied < last || p.compared < int64(len(h.bytes)) ||
@@ -244,24 +251,16 @@ func (w *world) boundedLocked() bool {
 func (w *world) checkMessages() (stored [queues][]record.View) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	log, found := w.history.bytes, map[uint64]record.View{}
-	for at := 0; at < len(log); {
-		size, err := record.Check(log[at:], true)
-		if errors.Is(err, record.ErrBlank) {
-			at += segmentSize - at%segmentSize
+	found := map[uint64]record.View{}
+	for r := range w.recordsLocked() {
+		if string(r.Topic()) != topic {
 			continue
 		}
-		if err != nil {
-			w.failLocked(checkBytes, "the commit log has no record at offset %d: %v", at, err)
-			return stored
-		}
-		r := record.View(log[at : at+size])
 		id := binary.BigEndian.Uint64(r.Body())
 		if !w.checkLocked(checkRefused, !w.clients.messages[id-1].refused && found[id] == nil) {
-			w.failLocked(checkRefused, "message %d is at offset %d, and was refused or stored before", id, at)
+			w.failLocked(checkRefused, "message %d is at offset %d, and was refused or stored before", id, r.PhyOffset())
 		}
 		found[id], stored[r.QueueID()] = r, append(stored[r.QueueID()], r)
-		at += size
 	}
 	for _, m := range w.clients.messages {
 		if r := found[m.id]; m.acknowledged && !w.checkLocked(checkAcknowledged, r != nil &&
@@ -270,6 +269,25 @@ func (w *world) checkMessages() (stored [queues][]record.View) {
 		}
 	}
 	return stored
+}
+
+// recordsLocked yields the records of the commit log that all nodes share, also those that are trimmed.
+func (w *world) recordsLocked() iter.Seq[record.View] {
+	return func(yield func(record.View) bool) {
+		for at, log := 0, w.history.bytes; at < len(log); {
+			switch size, err := record.Check(log[at:], true); {
+			case errors.Is(err, record.ErrBlank):
+				at += segmentSize - at%segmentSize
+			case err != nil:
+				w.failLocked(checkBytes, "the commit log has no record at offset %d: %v", at, err)
+				return
+			case !yield(log[at : at+size]):
+				return
+			default:
+				at += size
+			}
+		}
+	}
 }
 
 // checkQueues reads all queues of a node as a consumer does. It must get every record that is not trimmed.

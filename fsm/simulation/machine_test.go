@@ -101,7 +101,9 @@ func (m *machine) abandon(p *process, how ending) {
 	if p.store != nil {
 		p.store.Fault(errDead) // so that it writes nothing when it is closed
 	}
-	close(p.gone)
+	if close(p.gone); p.broker != nil {
+		p.broker.close()
+	}
 	if p.store != nil {
 		_ = p.catchUp.Close()
 		_ = p.store.Close()
@@ -150,6 +152,7 @@ type process struct {
 	catchUp *fsm.CatchUp
 	fsm     *fsm.FSM
 	node    *raftnode.Node
+	broker  *broker // nil in a run without applications
 	calls   chan raft.RPC
 	request chan struct{} // lets its client send at once
 	gone    chan struct{} // closed when it is dead
@@ -158,6 +161,7 @@ type process struct {
 	state     raftnode.State
 	applied   uint64 // the last entry that the state machine has got
 	compared  int64  // the commit log is compared with the history up to here
+	applying  bool   // its state machine is at work
 	serving   bool   // its client runs
 	dead      bool
 	doomed    bool          // it waits for the director to crash it
@@ -230,6 +234,9 @@ func (p *process) open() error {
 	if err != nil {
 		return err
 	}
+	if w.applications {
+		p.openBroker()
+	}
 	p.node.OnState(p.stateChanged)
 	return p.node.Start()
 }
@@ -247,20 +254,23 @@ func (p *process) openStore() (err error) {
 		mode = store.SyncFlush
 	}
 	p.store, err = store.Open(storetest.Complete(store.Config{
-		Dir:             filepath.Join(p.dir(), "store"),
-		FS:              files,
-		SegmentSize:     segmentSize,
-		QueueFileSize:   2000,
-		JournalFileSize: 8 << 10,
-		FlushMode:       mode,
-		FlushInterval:   p.w.flushInterval,
-		HotBytes:        1 << 30,
-		ScrubRate:       -1,
-		SpaceInterval:   time.Hour,
-		Disk:            func(path string) store.Disk { return store.Disk{Path: path} },
-		Snapshot:        func() (store.Position, error) { return fsm.NewestPosition(snapshotStore{p}, p.staging) },
-		OnFatal:         p.fatal,
-		Logger:          quiet,
+		Dir:                filepath.Join(p.dir(), "store"),
+		FS:                 files,
+		SegmentSize:        segmentSize,
+		QueueFileSize:      2000,
+		JournalFileSize:    8 << 10,
+		MessageIndexEnable: p.w.applications,
+		MaxHashSlotNum:     256,
+		MaxIndexNum:        1024,
+		FlushMode:          mode,
+		FlushInterval:      p.w.flushInterval,
+		HotBytes:           1 << 30,
+		ScrubRate:          -1,
+		SpaceInterval:      time.Hour,
+		Disk:               func(path string) store.Disk { return store.Disk{Path: path} },
+		Snapshot:           func() (store.Position, error) { return fsm.NewestPosition(snapshotStore{p}, p.staging) },
+		OnFatal:            p.fatal,
+		Logger:             quiet,
 	}))
 	if err != nil {
 		return err

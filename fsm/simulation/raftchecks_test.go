@@ -11,7 +11,7 @@ import (
 	"raftmq/fsm/command"
 )
 
-// The names of the checks. The first five are Raft's safety properties, and docs/invariants.md has the next five.
+// The names of the checks. The first five are Raft's safety properties, and docs/invariants.md has the next six.
 const (
 	checkElection     = "election safety"
 	checkMatching     = "log matching"
@@ -23,6 +23,7 @@ const (
 	checkIndex        = "Index-With-Bytes"
 	checkFlush        = "Flush-Before-Truncate"
 	checkLease        = "Lease-Before-Answer"
+	checkAccounted    = "Accounted-For"
 	checkAcknowledged = "nothing acknowledged is lost"
 	checkRefused      = "nothing refused is stored"
 	checkSums         = "running sums of replicas agree"

@@ -23,10 +23,11 @@ func (f checkedFSM) ApplyBatch(logs []*raft.Log) []any {
 	if !p.spend(inStore, 0) {
 		return make([]any, len(logs))
 	}
-	w.locked(func() { p.checkOrderLocked(logs) })
+	w.locked(func() { p.applying = true; p.checkOrderLocked(logs) })
 	results := f.FSM.ApplyBatch(logs)
 	w.locked(func() { p.checkResultsLocked(logs, results) })
 	p.compareBytes()
+	w.locked(func() { p.applying = false })
 	return results
 }
 

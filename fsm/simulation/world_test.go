@@ -31,6 +31,10 @@ type scenario struct {
 	changesMembers  bool
 	syncFlush       bool
 	writesPerPeriod int // bursts of writes per heartbeat timeout
+	// applications says whether the nodes have a broker, with producers and consumers. Such runs cost more, so every
+	// second one is left to Raft alone.
+	applications bool
+	kept         time.Duration // how long retention keeps their messages
 }
 
 func newScenario(seed uint64, rounds int) scenario {
@@ -51,6 +55,8 @@ func newScenario(seed uint64, rounds int) scenario {
 		changesMembers:  d.chance(0.6),
 		syncFlush:       d.chance(0.2),
 		writesPerPeriod: oneOf(d, 1, 2, 4),
+		applications:    seed%2 == 0,
+		kept:            oneOf(d, 10*time.Second, 40*time.Second),
 	}
 }
 
@@ -91,6 +97,7 @@ type world struct {
 	network   network
 	history   history
 	clients   clients
+	books     books
 	changing  bool      // a change of members is under way
 	stormy    bool      // calls pause at random
 	calmAt    time.Time // the end of the last pause or loss that has begun
@@ -150,15 +157,23 @@ func (w *world) run() {
 	w.began, w.wake = time.Now(), make(chan struct{}, 1)
 	w.network.changed = make(chan struct{})
 	w.bootstrap()
-	w.awaitWrite()
+	if w.awaitWrite(); w.applications {
+		w.openBooks()
+	}
 	for round := 1; round <= w.rounds && !w.failed(); round++ {
-		w.storm()
+		if w.storm(); w.applications {
+			w.step(w.plan.upTo(w.fsync))
+			w.addAll(w.reports())
+		}
+		if round == w.rounds && w.applications && !w.failed() {
+			w.closeBooks()
+		}
 		if round%100 == 0 || round == w.rounds {
 			w.audit()
 		}
 	}
 	w.tally.simulated = time.Since(w.began)
-	w.locked(func() { w.stormy = false })
+	w.locked(func() { w.stormy, w.books.stopping, w.books.closed = false, true, true })
 	for _, m := range w.machines {
 		m.crash(killed)
 	}

@@ -1,0 +1,168 @@
+package simulation
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/delay"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/raftnode"
+	"raftmq/fsm/retention"
+	"raftmq/fsm/transaction"
+	registry "raftmq/membership/clients"
+	"raftmq/transport/mqadmin"
+)
+
+// transactionLimits give a transaction up after a few seconds without an answer.
+var transactionLimits = transaction.Limits{Timeout: time.Second, Interval: time.Second, MaxCheck: 2, MaxAge: time.Hour}
+
+// broker is fsm/messaging with the leader's loops, put together as cmd/raftmq/replica does it.
+type broker struct {
+	*messaging.Service
+	admin  *mqadmin.Admin
+	loops  []*loop
+	closed atomic.Bool
+	// sending has an element during a send. The first one of a term may wait for the key index with a mutex held.
+	sending chan struct{}
+}
+
+// loop runs while its node leads. Each run waits for the end of the one before it.
+type loop struct {
+	run func(context.Context)
+
+	mu     sync.Mutex
+	cancel context.CancelFunc // nil while it is not to run
+	ended  chan struct{}
+}
+
+func (l *loop) start() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cancel != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	former, ended := l.ended, make(chan struct{})
+	l.cancel, l.ended = cancel, ended
+	go func() {
+		defer close(ended)
+		if former != nil {
+			<-former
+		}
+		l.run(ctx)
+	}()
+}
+
+// stop returns a channel that is closed when the loop has ended, or nil if it has never run.
+func (l *loop) stop() <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.cancel != nil {
+		l.cancel()
+	}
+	l.cancel = nil
+	return l.ended
+}
+
+func (p *process) openBroker() {
+	quiet, groups := logger{Logger: hclog.NewNullLogger(), p: p}, registry.NewRegistry(time.Now)
+	yes, no := func() bool { return true }, func() bool { return false }
+	s := messaging.New(messaging.Config{
+		Raft:           p.node,
+		Store:          p.store,
+		Tables:         p.tables,
+		ClusterName:    settings.ClusterName,
+		BrokerName:     settings.BrokerName,
+		StoreHost:      host,
+		MaxMessageSize: segmentSize / 4,
+		CaughtUp:       yes,
+		PeersFull:      no,
+		Logger:         quiet,
+		Now:            time.Now,
+	})
+	delays := delay.New(delay.Config{Store: p.store, Tables: p.tables, Levels: settings.DelayLevels(),
+		Propose: s.ProposeRecords, Now: time.Now, Logger: quiet})
+	transactions := transaction.New(transaction.Config{Store: p.store, Tables: p.tables, Checker: p,
+		Propose: s.ProposeRecords, Current: func() transaction.Limits { return transactionLimits }, Logger: quiet})
+	b := &broker{Service: s, sending: make(chan struct{}, 1)}
+	b.admin = mqadmin.New(mqadmin.Config{Messaging: s, Groups: groups})
+	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: p.timersAndRetention(s, groups)}}
+	p.broker = b
+	p.node.OnState(b.stateChanged)
+}
+
+// timersAndRetention returns one loop for both. Timers.Run waits for its commands with a mutex held that Keep needs,
+// so it is stopped while Keep runs.
+func (p *process) timersAndRetention(s *messaging.Service, groups *registry.Registry) func(context.Context) {
+	timers, limits := &loop{run: s.Timers.Run}, retention.Limits{FileReservedTime: p.w.kept, MaxUsedRatio: 75}
+	for hour := range 24 {
+		limits.DeleteWhen = append(limits.DeleteWhen, hour)
+	}
+	counter := retention.Counter{Queues: p.store, Tables: p.tables, Reads: groups.Reads}
+	deletion := retention.New(retention.Config{
+		Store:  p.store,
+		Tables: p.tables,
+		Propose: func(ctx context.Context, encoded []byte) error {
+			_, err := command.ResultOf(p.node.ProposeWait(ctx, encoded))
+			return err
+		},
+		Current: func() retention.Limits { return limits },
+		Keep: func(ctx context.Context, to int64) (int64, error) {
+			<-timers.stop()
+			defer timers.start()
+			return s.Timers.Keep(ctx, to)
+		},
+		Unread: func(from, expiredTo, to int64) ([]command.Loss, error) {
+			p.w.locked(func() { p.w.books.trims = append(p.w.books.trims, trim{to, p.w.nowLocked()}) })
+			return counter.Unread(from, expiredTo, to)
+		},
+		CaughtUp: s.CaughtUp,
+		Interval: time.Second,
+		Logger:   s.Logger,
+	})
+	return func(ctx context.Context) {
+		timers.start()
+		deletion.Run(ctx)
+		<-timers.stop()
+	}
+}
+
+func (b *broker) stateChanged(s raftnode.State) {
+	b.StateChanged(s)
+	for _, l := range b.loops {
+		if s.Ready && !b.closed.Load() {
+			l.start()
+		} else {
+			l.stop()
+		}
+	}
+}
+
+// close does not wait, because the goroutines of a dead process end only with its Raft.
+func (b *broker) close() {
+	b.closed.Store(true)
+	for _, l := range b.loops {
+		l.stop()
+	}
+	go b.Close()
+}
+
+// CheckTransaction implements transaction.Checker.
+func (p *process) CheckTransaction(half record.View, _ int) bool {
+	var j *job
+	p.w.locked(func() {
+		if !p.dead {
+			j = p.w.books.jobs[string(half.Body())]
+		}
+	})
+	if j != nil {
+		go j.answerCheck(half.PhyOffset(), half.QueueOffset())
+	}
+	return true
+}
