@@ -80,11 +80,20 @@ func Save(tables *metadata.Tables, logMin int64, at store.Position) ([]byte, err
 // Detach returns the head for a new cluster, with the given id, that begins with the same messages,
 // topics, groups and offsets, but without the former cluster's nodes.
 func Detach(raw []byte, clusterID string) ([]byte, error) {
+	return changeSaved(raw, func(t *metadata.Tables) error { return t.Detach(clusterID) })
+}
+
+// Rename returns the head with another cluster id, and nothing else changed.
+func Rename(raw []byte, clusterID string) ([]byte, error) {
+	return changeSaved(raw, func(t *metadata.Tables) error { return t.Rename(clusterID) })
+}
+
+func changeSaved(raw []byte, change func(*metadata.Tables) error) ([]byte, error) {
 	h, tables, err := readSaved(raw)
 	if err != nil {
 		return nil, err
 	}
-	if err := tables.Detach(clusterID); err != nil {
+	if err := change(tables); err != nil {
 		return nil, err
 	}
 	if h.Tables, err = tables.Export(); err != nil {

@@ -68,13 +68,14 @@ func (d delegate) NotifyAlive(n *memberlist.Node) error {
 	if err == nil {
 		d.t.mu.Lock()
 		err = d.t.checkLocked(m)
-		if err != nil {
-			delete(d.t.mu.others, n.Name) // was admitted before it was known to belong to another cluster
+		// It may have been admitted before it had a cluster id. A member that only has the same node id stays.
+		if e := d.t.mu.others[n.Name]; err != nil && e != nil && e.Incarnation == m.Incarnation {
+			delete(d.t.mu.others, n.Name)
 		}
 		d.t.mu.Unlock()
 	}
 	if err != nil {
-		d.t.refuse(refusal{m, err})
+		d.t.refuseNode(n, m, err)
 	}
 	return err
 }
@@ -100,7 +101,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 			}
 			continue
 		}
-		d.t.refuse(refusal{m, err})
+		d.t.refuseNode(n, m, err)
 		if first == nil {
 			first = err
 		}

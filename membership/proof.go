@@ -43,15 +43,18 @@ func proven(nodeID string, tags []byte) []byte { return slices.Concat([]byte(nod
 // admitted until the cluster's feature level excludes them.
 func (t *table) checkProof(n *memberlist.Node, m Member) error {
 	if t.cfg.Proofs == nil || n.Name == t.nodeID || t.cfg.acceptsPlain() ||
-		max(m.Level, t.self().ClusterLevel) < provingLevel {
-		return nil
-	}
-	if end := len(n.Meta) - proofField; end > 0 && slices.ContainsFunc(t.cfg.Proofs(proven(n.Name, n.Meta[:end])),
-		func(proof []byte) bool { return hmac.Equal(proof[:proofSize], n.Meta[end+2:]) }) &&
-		n.Meta[end] == tagProof && n.Meta[end+1] == proofSize {
+		max(m.Level, t.self().ClusterLevel) < provingLevel || t.hasProof(n) {
 		return nil
 	}
 	return fmt.Errorf("%w: node %s at %s has the gossip key but no key of this node's cluster.key, or runs an older "+
 		"raftmq than the cluster allows; if it is not one of your nodes, replace the gossip key", ErrNoProof, m.NodeID,
 		m.GossipAddr)
+}
+
+// hasProof reports whether a node's tags were made with the cluster key. It needs Config.Proofs.
+func (t *table) hasProof(n *memberlist.Node) bool {
+	end := len(n.Meta) - proofField
+	return end > 0 && n.Meta[end] == tagProof && n.Meta[end+1] == proofSize &&
+		slices.ContainsFunc(t.cfg.Proofs(proven(n.Name, n.Meta[:end])),
+			func(proof []byte) bool { return hmac.Equal(proof[:proofSize], n.Meta[end+2:]) })
 }

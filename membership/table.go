@@ -32,6 +32,7 @@ type table struct {
 		reported      map[string]*reported // by node, address and cluster
 		conflictUntil time.Time
 		formers       map[string]former // nodes that have moved, by id
+		successor     Member            // see Membership.Successor
 	}
 }
 
@@ -241,9 +242,7 @@ func (t *table) checkLocked(m Member) error {
 			"the join list",
 			ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, own.ClusterName)
 	case m.ClusterID != "" && own.ClusterID != "" && m.ClusterID != own.ClusterID:
-		return fmt.Errorf("%w: node %s at %s belongs to a cluster with the same name %q but the id %s, this node's "+
-			"is %s; they were bootstrapped separately",
-			ErrOtherCluster, m.NodeID, m.GossipAddr, m.ClusterName, m.ClusterID, own.ClusterID)
+		return otherID(m, own.ClusterID)
 	}
 	return nil
 }

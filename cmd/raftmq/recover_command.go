@@ -29,8 +29,12 @@ and serves its data, and other machines can join it as new members.
 The command works on the folder of a stopped node and contacts no other node. Choose the node with
 the most recent Raft log. Without --yes, it only prints what it would do.
 
-Acknowledged messages that this node does not hold are lost. Do not use the command while a majority
-may come back: a node that is only stopped, cut off or out of disk space is not lost.`,
+Acknowledged messages that this node does not hold are lost. Prefer to wait while a majority may come
+back: a node that is only stopped, cut off or out of disk space is not lost.
+
+The cluster gets a new id. Former members that come back are refused. They stop when they meet the
+recovered cluster, and keep their data. So recover only one node, and never a copy that can reach
+the running cluster.`,
 		Example: "  raftmq cluster recover --data-dir /var/lib/raftmq --yes",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return setting.FromEnv(cmd.Flags(), cli.EnvPrefix) },
@@ -55,26 +59,27 @@ func recoverNode(out io.Writer, dir datadir.Dir, yes bool) error {
 	}
 	describeFolder(out, dir, s)
 	others := s.Others()
-	lost := strings.Join(others, " and ")
+	lost := cmp.Or(strings.Join(others, " and "), "other nodes")
 	found := result.Fields{"lastRaftIndex": s.LastIndex, "term": s.Term, "lost": others, "recovered": false}
 	result.Set(out, found)
-	if len(s.Servers) == 1 && len(others) == 0 {
+	if !s.NeedsRecovery() {
 		fmt.Fprintf(out, "%s is the only member already: start it, it needs no other node\n", s.NodeID)
 		return nil
 	}
 	if !yes {
 		fmt.Fprintf(out, "\nWith --yes %s becomes the only member, and all of its log counts as committed. What "+
 			"only %s held is lost.\n"+
-			"They must never be started again with the data that they have: wipe them, and they join as newcomers.\n"+
+			"They are refused with the data that they have: wipe them, and they join as newcomers.\n"+
 			"Nothing has been changed.\n", s.NodeID, lost)
 		return nil
 	}
 	if err := s.Recover(); err != nil {
 		return err
 	}
-	found["recovered"] = true
-	fmt.Fprintf(out, "\ndone: members: %s, Raft log up to entry %d of term %d\nNow start %s. Wipe the data of %s "+
-		"before they are started again.\n", describeServers(s.Servers), s.LastIndex, s.Term, s.NodeID, lost)
+	found["recovered"], found["clusterId"] = true, s.ClusterID
+	fmt.Fprintf(out, "\ndone: cluster %s, members: %s, Raft log up to entry %d of term %d\nNow start %s. Wipe the "+
+		"data of %s before they are started again.\n", cmp.Or(s.ClusterID, "-"), describeServers(s.Servers),
+		s.LastIndex, s.Term, s.NodeID, lost)
 	return nil
 }
 
@@ -90,6 +95,10 @@ func describeFolder(out io.Writer, dir datadir.Dir, s *datadir.Stopped) {
 	fmt.Fprintf(out, "members: %s\n", describeServers(s.Servers))
 	if s.Differs != "" {
 		fmt.Fprintf(out, "its data differs from the majority's, so prefer another node's folder: %s\n", s.Differs)
+	}
+	if s.ReplacedBy != "" {
+		fmt.Fprintf(out, "its cluster was replaced by %s already; a recovery from this folder ends that cluster, "+
+			"and what only that one holds is lost\n", s.ReplacedBy)
 	}
 }
 

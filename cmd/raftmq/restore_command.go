@@ -24,14 +24,15 @@ func newClusterRestoreCommand() *cobra.Command {
 	loader := newLoader()
 	var token string
 	var members []string
-	var check bool
+	var check, replace bool
 	cmd := &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Create a node's data folder from a backup",
 		Long: `Creates the data folder of a node of a new cluster from a backup: messages at the same offsets,
 topics, groups, consumer offsets and all other state. It only writes files; start the node
 afterwards with the same flags. The new cluster has its own id, so its nodes never mix with those of
-the original cluster.
+the original cluster. With --replace it takes the original's place: nodes of the original that come
+back stop when they meet it, and keep their data.
 
 Without --members, the node forms a cluster of one; other nodes join it empty and receive the data
 from it. To start all members with the data, run the command on each with the same --members and
@@ -61,7 +62,8 @@ of the data folder.`,
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
 			return keepOwner(cfg.DataDir, func() error {
-				return restoreNode(ctx, cmd, args[0], &cfg, list, token)
+				return restoreNode(ctx, cmd, &cfg,
+					datadir.Restoration{Backup: args[0], Members: list, Token: token, Replace: replace})
 			})
 		},
 	}
@@ -70,6 +72,8 @@ of the data folder.`,
 		"all first members of the new cluster, `id=host:port,…` of their Raft ports (default: this node alone)")
 	cmd.Flags().StringVar(&token, "token", "",
 		"`text` that identifies this restore; required with --members, and the same on all members")
+	cmd.Flags().BoolVar(&replace, "replace", false,
+		"take the place of the original cluster, whose nodes stop when they meet this one; the same on all members")
 	loader.Register(cmd)
 	return result.Flag(cmd)
 }
@@ -118,26 +122,17 @@ func checkBackup(cmd *cobra.Command, dir string) error {
 	return err
 }
 
-// restoreNode makes a node's data folder from the backup in dir.
-func restoreNode(
-	ctx context.Context, cmd *cobra.Command, dir string, cfg *config.Node, members []raftnode.Server, token string,
-) error {
+// restoreNode makes a node's data folder. It completes r from the node's settings.
+func restoreNode(ctx context.Context, cmd *cobra.Command, cfg *config.Node, r datadir.Restoration) error {
 	out, bar := cmd.OutOrStdout(), result.NewBar(cmd.ErrOrStderr(), "restoring", remoting.FormatBytes)
-	m, clusterID, err := cfg.Dir().Restore(ctx, datadir.Restoration{
-		Backup:   dir,
-		NodeID:   cfg.NodeID,
-		Members:  members,
-		Token:    token,
-		Store:    cfg.Store(),
-		Check:    cfg.CheckCluster,
-		Progress: bar.Set,
-	})
+	r.NodeID, r.Store, r.Check, r.Progress = cfg.NodeID, cfg.Store(), cfg.CheckCluster, bar.Set
+	m, clusterID, err := cfg.Dir().Restore(ctx, r)
 	if bar.Erase(); err != nil {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": m, "nodeId": cfg.NodeID, "clusterId": clusterID})
 	_, err = fmt.Fprintf(out, "%s holds %s\nas node %s of the new cluster %s, members: %s\n", cfg.DataDir,
-		describeBackup(m), cfg.NodeID, clusterID, describeServers(members))
+		describeBackup(m), cfg.NodeID, clusterID, describeServers(r.Members))
 	return err
 }
 

@@ -27,6 +27,8 @@ import (
 const (
 	storePart = "store"
 	raftPart  = "raft"
+	// snapshotsPart is inside raftPart.
+	snapshotsPart = "snapshots"
 )
 
 // Dir is the path of a data folder.
@@ -116,7 +118,7 @@ func (d Dir) OpenSnapshots(logger hclog.Logger) (raft.SnapshotStore, error) {
 // RemoveUnfinishedSnapshots removes the snapshots that a killed process was taking or receiving. Raft never finishes or
 // removes them. The folder's lock ensures that no other process is writing one.
 func (f *Folder) RemoveUnfinishedSnapshots(logger hclog.Logger) error {
-	unfinished, err := filepath.Glob(f.join(raftPart, "snapshots", "*.tmp"))
+	unfinished, err := filepath.Glob(f.join(raftPart, snapshotsPart, "*.tmp"))
 	if err != nil {
 		return fmt.Errorf("list unfinished snapshots: %w", err)
 	}

@@ -33,6 +33,9 @@ type Identity struct {
 	Standalone bool `json:"standalone,omitempty"`
 	// Left is the incarnation that has left its cluster for good. The folder does not start while it has that one.
 	Left string `json:"left,omitempty"`
+	// ReplacedBy is the id of a higher generation of the cluster that this node has met. The folder does not start
+	// again (Newer-Generation-Wins). Earlier releases ignore the field, and that generation refuses them.
+	ReplacedBy string `json:"replacedBy,omitempty"`
 }
 
 const (
@@ -121,11 +124,16 @@ func writeJSON(path string, value any) error {
 	return mappedfile.ReplaceFile(path, append(b, '\n'))
 }
 
-// NewClusterID returns the random id of a new cluster.
-func NewClusterID() string { return randomID(clusterIDLen) }
-
 func randomID(bytes int) string {
 	b := make([]byte, bytes)
 	rand.Read(b) // It never fails.
 	return hex.EncodeToString(b)
+}
+
+// ReplacedError returns why a node whose cluster was replaced does not run, and what its operator can do.
+func (d Dir) ReplacedError(id Identity) error {
+	return fmt.Errorf("--data-dir %[1]s belongs to cluster %[2]s, which raftmq cluster recover or restore has "+
+		"replaced by %[3]s. Its data is kept, and may hold messages that the new cluster lacks: raftmq store compare "+
+		"%[1]s --broker ADDRESS lists them. To join the new cluster, start this node with an empty folder",
+		d, id.ClusterID, id.ReplacedBy)
 }

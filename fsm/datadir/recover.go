@@ -1,8 +1,10 @@
 package datadir
 
 import (
+	"fmt"
 	"time"
 
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
@@ -45,9 +47,50 @@ func (s *Stopped) Others() []string {
 	return others
 }
 
-// Recover makes the node the only voter of its group. The other members are kept out if they come back with their old
-// data, and their addresses are forgotten.
-func (s *Stopped) Recover() (err error) {
+// NeedsRecovery reports whether the node cannot lead by itself.
+func (s *Stopped) NeedsRecovery() bool {
+	return len(s.Servers) != 1 || len(s.Others()) > 0 || s.Differs+s.ReplacedBy != ""
+}
+
+// Recover makes the node the only voter of the next generation of its cluster (Newer-Generation-Wins), and forgets the
+// other members' addresses.
+//
+// The steps are ordered for a crash. From the first one on the node refuses its former cluster, and only the last one
+// lets it lead. In between, Recover must be called again.
+func (s *Stopped) Recover() error {
+	if len(s.Others()) == len(s.Servers) {
+		return fmt.Errorf("%s is not a member of the configuration in %s, so it holds nothing to recover from",
+			s.NodeID, s.dir)
+	}
+	entry, err := s.farewell()
+	if err != nil {
+		return err
+	}
+	if err := s.dir.rename(s.beginGeneration); err != nil {
+		return err
+	}
+	s.Folder, err = raftnode.Recover(s.dir.Raft(), s.snapshots, s.NodeID, s.Incarnation, entry)
+	if err != nil || s.Differs+s.Left+s.ReplacedBy == "" {
+		return err
+	}
+	s.Differs, s.Left, s.ReplacedBy = "", "", "" // The operator accepts this copy.
+	return s.dir.save(s.Identity)
+}
+
+// beginGeneration records an id whose generation is above all that this node knows of.
+func (s *Stopped) beginGeneration(inTables string) (string, error) {
+	newest := inTables
+	for _, id := range []string{s.ClusterID, s.ReplacedBy} {
+		if clusterid.Succeeds(id, newest) {
+			newest = id
+		}
+	}
+	s.ClusterID = clusterid.Next(newest)
+	return s.ClusterID, s.dir.save(s.Identity)
+}
+
+// farewell returns the entry that removes the other members from the tables and bars their incarnations.
+func (s *Stopped) farewell() (_ []byte, err error) {
 	entry := command.AppendEntryHead(nil)
 	for _, m := range s.Servers {
 		if m.ID == s.NodeID {
@@ -59,18 +102,11 @@ func (s *Stopped) Recover() (err error) {
 			Value:     "recovered without it " + time.Now().UTC().Format(time.RFC3339),
 		}
 		if entry, err = command.AppendJSON(entry, command.KindKVPut, bar); err != nil {
-			return err
+			return nil, err
 		}
 		if entry, err = command.AppendJSON(entry, command.KindNodeDelete, command.NodeDelete{ID: m.ID}); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if s.Differs != "" || s.Left != "" { // The operator accepts this copy.
-		s.Differs, s.Left = "", ""
-		if err := s.dir.save(s.Identity); err != nil {
-			return err
-		}
-	}
-	s.Folder, err = raftnode.Recover(s.dir.Raft(), s.snapshots, s.NodeID, s.Incarnation, entry)
-	return err
+	return entry, nil
 }

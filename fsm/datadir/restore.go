@@ -15,6 +15,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 
@@ -33,6 +34,8 @@ type Restoration struct {
 	Members []raftnode.Server
 	// Token is a text that all members were given; "" for a cluster of one.
 	Token string
+	// Replace makes the new cluster the next generation of the one in the backup (Newer-Generation-Wins).
+	Replace bool
 	// Store has the node's settings of the store.
 	Store store.Config
 	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
@@ -96,13 +99,17 @@ func (r *Restoration) identify(m *backup.Manifest) Identity {
 	for i, s := range r.Members {
 		r.Members[i].Incarnation = derive(incarnationLen, "incarnation", s.ID)
 	}
+	clusterID := derive(clusterIDLen, "cluster")
+	if r.Replace {
+		clusterID = clusterid.NextWith(m.ClusterID, clusterID[:8])
+	}
 	return Identity{
 		FormatVersion: plainFormat,
 		NodeID:        r.NodeID,
 		Incarnation:   derive(incarnationLen, "incarnation", r.NodeID),
 		ClusterName:   m.ClusterName,
 		BrokerName:    m.BrokerName,
-		ClusterID:     derive(clusterIDLen, "cluster"),
+		ClusterID:     clusterID,
 		SegmentSize:   m.SegmentSize,
 	}
 }

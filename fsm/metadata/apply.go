@@ -66,15 +66,19 @@ func (t *catalog) RaiseLevel(r command.Raise) error {
 	return nil
 }
 
-func (t *catalog) detach(clusterID string) error {
+// Rename gives the cluster another id. No entry does that: it is for the snapshots of a stopped node.
+func (t *catalog) Rename(clusterID string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err := t.requireSettingsLocked(); err != nil {
-		return err
-	}
 	t.settings.ClusterID = clusterID
+	return t.requireSettingsLocked()
+}
+
+func (t *catalog) detach(clusterID string) error {
+	t.mu.Lock()
 	t.nodes, t.nextNumber = map[string]Node{}, 1
-	return nil
+	t.mu.Unlock()
+	return t.Rename(clusterID)
 }
 
 // PutNode stores a node's addresses; a new node gets the next number.

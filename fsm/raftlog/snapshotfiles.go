@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -50,4 +51,21 @@ func (s *fileSink) Close() error {
 		return err
 	}
 	return syncFolders(filepath.Join(s.dir, s.ID()))
+}
+
+// WriteSnapshot stores a state as a snapshot of a stopped node, at the index, term and configuration of meta.
+func WriteSnapshot(snapshots raft.SnapshotStore, meta raft.SnapshotMeta, state []byte) error {
+	_, encoder := raft.NewInmemTransport("") // It writes addresses as they are.
+	sink, err := snapshots.Create(raft.SnapshotVersionMax, meta.Index, meta.Term, meta.Configuration,
+		meta.ConfigurationIndex, encoder)
+	if err != nil {
+		return fmt.Errorf("raftlog: create snapshot: %w", err)
+	}
+	if _, err := sink.Write(state); err != nil {
+		return errors.Join(fmt.Errorf("raftlog: write snapshot: %w", err), sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return fmt.Errorf("raftlog: write snapshot: %w", err)
+	}
+	return nil
 }

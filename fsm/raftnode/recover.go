@@ -30,7 +30,7 @@ func Inspect(dir string, snapshots raft.SnapshotStore) (f Folder, err error) {
 // Recover makes the node with this id and incarnation the only member of the group, in a stopped
 // node's Raft folder: for when a majority of the voters is gone for good. All entries of its log
 // count as committed from then on. Entries that the lost nodes had committed and this one does not
-// have are lost, and those nodes must never run again with their data.
+// have are lost. The caller must ensure that Raft on those nodes never reaches this one again.
 //
 // It appends a configuration to the log, in a new term, and behind it the given commands' entry, if
 // any. It may be repeated without harm.

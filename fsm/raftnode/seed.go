@@ -32,16 +32,6 @@ func Seed(dir string, snapshots raft.SnapshotStore, index, term uint64, servers 
 			Address:  raft.ServerAddress(s.RaftAddr),
 		})
 	}
-	_, encoder := raft.NewInmemTransport("") // it writes addresses as they are
-	sink, err := snapshots.Create(raft.SnapshotVersionMax, index, term, c, index, encoder)
-	if err != nil {
-		return fmt.Errorf("raftnode: create snapshot: %w", err)
-	}
-	if _, err := sink.Write(state); err != nil {
-		return errors.Join(fmt.Errorf("raftnode: write snapshot: %w", err), sink.Cancel())
-	}
-	if err := sink.Close(); err != nil {
-		return fmt.Errorf("raftnode: write snapshot: %w", err)
-	}
-	return nil
+	meta := raft.SnapshotMeta{Index: index, Term: term, Configuration: c, ConfigurationIndex: index}
+	return raftlog.WriteSnapshot(snapshots, meta, state)
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/clusterid"
 	"raftmq/jepsen"
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
@@ -322,8 +323,8 @@ func TestWipedNodesStartFirst(t *testing.T) { // F57
 	}
 	sameLogs(t, sts)
 	for _, st := range sts {
-		if st.ClusterID != before.ClusterID {
-			t.Errorf("%s is of cluster %s, it was %s", st.NodeID, st.ClusterID, before.ClusterID)
+		if !clusterid.Succeeds(st.ClusterID, before.ClusterID) {
+			t.Errorf("%s is of cluster %s, which is no successor of %s", st.NodeID, st.ClusterID, before.ClusterID)
 		}
 	}
 	check(t)

@@ -16,6 +16,7 @@ import (
 const (
 	firstRelease  = "9a09031"
 	secondRelease = "ac4ea71"
+	thirdRelease  = "88ee2c3"
 )
 
 // releasedBinary builds raftmq as it was released; the test is skipped in a clone without history.

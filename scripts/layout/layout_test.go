@@ -15,9 +15,9 @@ import (
 
 const module = "raftmq"
 
-// everybodys are the packages that all others may import: RocketMQ's names and rules, so that nobody copies them, and
-// the system calls that differ between operating systems.
-var everybodys = []string{"commitlog/record", "commitlog/platform"}
+// everybodys are the packages that all others may import: RocketMQ's names and rules and the form of cluster ids, so
+// that nobody copies them, and the system calls that differ between operating systems.
+var everybodys = []string{"commitlog/record", "commitlog/platform", "fsm/clusterid"}
 
 // mayImport lists, for each package, what of this module its non-test files may import. A trailing
 // /... means everything below.
@@ -116,7 +116,8 @@ var mayImport = map[string][]string{
 		"transport/broker", "transport/mqadmin",
 		"transport/client", "transport/metrics", "transport/remoting"},
 	// the Raft log on disk, and the data folder of a replica as a whole
-	"fsm/raftlog": {},
+	"fsm/raftlog":   {},
+	"fsm/clusterid": {},
 	"fsm/datadir": {"commitlog/mappedfile", "commitlog/store", "fsm", "fsm/backup", "fsm/command", "fsm/metadata",
 		"fsm/raftlog", "fsm/raftnode"},
 	// commitlog/store: its position and append types

@@ -22,6 +22,7 @@ type conn struct {
 	layer    *Layer
 	stranger bool   // accepted and not greeted yet; only its reader looks at it
 	from     string // the node that has made it, "" when this one has; guarded by layer.mu
+	cluster  string // the cluster id of that node, "" if it has none; guarded by layer.mu
 
 	patience atomic.Int64 // of the call under way, 0: no deadline
 	written  atomic.Int64 // in this call
@@ -30,11 +31,9 @@ type conn struct {
 // Read implements net.Conn. Raft has one reader for each accepted connection.
 func (c *conn) Read(b []byte) (int, error) {
 	if c.stranger {
-		nodeID, err := c.layer.welcome(c.Conn)
-		if err != nil {
+		if err := c.layer.welcome(c); err != nil {
 			return 0, err
 		}
-		c.layer.met(c, nodeID)
 		c.stranger = false
 	}
 	return c.Conn.Read(b)
@@ -81,15 +80,4 @@ func (c *conn) Close() error {
 	}
 	c.layer.mu.Unlock()
 	return c.Conn.Close()
-}
-
-// met notes which node has made a connection, unless it is closed already.
-func (l *Layer) met(c *conn, nodeID string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.removeStrangerLocked(c)
-	if _, open := l.conns[c]; open {
-		c.from = nodeID
-		l.from[nodeID]++
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"raftmq/fsm/clusterid"
 	"raftmq/transport/tlsconn"
 )
 
@@ -52,6 +53,8 @@ type verdict struct {
 	Error string `json:"error,omitempty"`
 	// HeartbeatTimeout is the listener's, in nanoseconds; 0: an earlier build, or not configured.
 	HeartbeatTimeout time.Duration `json:"heartbeatTimeout,omitempty"`
+	// ClusterID is the listener's, if it differs from the dialler's and the names do not.
+	ClusterID string `json:"clusterId,omitempty"`
 }
 
 // refusal returns why self rejects the sender of h, "" when it accepts it.
@@ -62,6 +65,10 @@ func (h *Hello) refusal(self *Hello) string {
 	case h.ClusterID != "" && self.ClusterID != "" && h.ClusterID != self.ClusterID:
 		return fmt.Sprintf("this is node %s of another cluster of the name %s, with id %s, not %s", self.NodeID,
 			self.ClusterName, self.ClusterID, h.ClusterID)
+	case h.ClusterID == "" && clusterid.IsSuccessor(self.ClusterID):
+		// It may be a member of a former generation. A member of this one has nothing to say before it knows the id.
+		return fmt.Sprintf("this is node %s of cluster %s, which hears only nodes that know that id", self.NodeID,
+			self.ClusterID)
 	case h.Group != self.Group:
 		return fmt.Sprintf("this is node %s of broker group %s, not of %s", self.NodeID, self.Group, h.Group)
 	case h.To != "" && h.To != self.NodeID:
@@ -136,55 +143,65 @@ func (l *Layer) greet(c net.Conn, target string, timeout time.Duration) error {
 		return err
 	}
 	if v.Error != "" {
+		l.reportOther(c, hello.To, target, v.ClusterID)
 		return fmt.Errorf("%w: %s", ErrPeer, v.Error)
 	}
 	l.timeouts.Store(target, v.HeartbeatTimeout)
 	return c.SetDeadline(time.Time{})
 }
 
-// welcome is the listener's part. It returns which node is at the other end.
-func (l *Layer) welcome(c net.Conn) (nodeID string, err error) {
-	if err := c.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
-		return "", err
+// welcome is the listener's part.
+func (l *Layer) welcome(c *conn) error {
+	if err := c.Conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
+		return err
 	}
 	var h Hello
-	if err := readHello(c, &h); err != nil {
-		return "", err
+	if err := readHello(c.Conn, &h); err != nil {
+		return err
 	}
 	self := l.cfg.Self()
-	reason := h.refusal(&self)
-	if err := l.proven(c, h.NodeID); err != nil {
-		reason = err.Error()
-	} else if accepted, ok := c.(*tlsconn.Accepted); ok && accepted.State() != nil && h.NodeID == "" {
-		reason = "it does not say which node it is"
+	v := verdict{Error: h.refusal(&self), HeartbeatTimeout: l.cfg.HeartbeatTimeout}
+	if err := l.proven(c.Conn, h.NodeID); err != nil {
+		v.Error = err.Error()
+	} else if tlsState(c.Conn) != nil && h.NodeID == "" {
+		v.Error = "it does not say which node it is"
+	} else if h.differsInID(&self) {
+		v.ClusterID = self.ClusterID
+		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
+		l.reportOther(c.Conn, h.NodeID, host, h.ClusterID)
+	} else if v.Error == "" {
+		v.Error = l.admit(c, &h)
 	}
-	b, err := appendHello(nil, verdict{reason, l.cfg.HeartbeatTimeout})
+	b, err := appendHello(nil, v)
 	if err != nil {
-		return "", err
+		return err
 	}
-	if _, err := c.Write(b); err != nil {
-		return "", err
+	if _, err := c.Conn.Write(b); err != nil {
+		return err
 	}
-	if reason != "" {
-		return "", fmt.Errorf("%w: refused node %s of cluster %s: %s", ErrPeer, h.NodeID, h.ClusterName, reason)
+	if v.Error != "" {
+		return fmt.Errorf("%w: refused node %s of cluster %s: %s", ErrPeer, h.NodeID, h.ClusterName, v.Error)
 	}
-	return h.NodeID, c.SetDeadline(time.Time{})
+	return c.Conn.SetDeadline(time.Time{})
+}
+
+// tlsState returns nil for a plain connection.
+func tlsState(c net.Conn) *tls.ConnectionState {
+	switch c := c.(type) {
+	case *tlsconn.Conn:
+		state := c.ConnectionState()
+		return &state
+	case *tlsconn.Accepted:
+		return c.State()
+	}
+	return nil
 }
 
 // proven returns an error if the peer's certificate is not that of the node. A plain connection proves nothing, and an
 // unknown node id "" is any node.
 func (l *Layer) proven(c net.Conn, nodeID string) error {
-	var state tls.ConnectionState
-	switch c := c.(type) {
-	case *tlsconn.Conn:
-		state = c.ConnectionState()
-	case *tlsconn.Accepted:
-		accepted := c.State()
-		if accepted == nil {
-			return nil
-		}
-		state = *accepted
-	default:
+	state := tlsState(c)
+	if state == nil {
 		return nil
 	}
 	if len(state.PeerCertificates) == 0 {

@@ -51,6 +51,9 @@ type Config struct {
 	// never known.
 	Self   func() Hello
 	Expect func(address string) (nodeID string)
+	// OnOtherCluster is called for a peer that is refused, or refuses this node, because their cluster ids differ.
+	// With Port, only a peer that has shown its certificate is reported.
+	OnOtherCluster func(nodeID, address, clusterID string)
 	// HeartbeatTimeout of this node's Raft, which is sent to peers when they connect; see
 	// PeerHeartbeatTimeout.
 	HeartbeatTimeout time.Duration

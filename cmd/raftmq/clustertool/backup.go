@@ -19,6 +19,7 @@ import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
@@ -275,6 +276,8 @@ func (b *backupRun) begin(ctx context.Context, old *backup.Manifest) (*backup.Ma
 	}
 	if old == nil {
 		err = m.Write(b.dir, backup.ClusterFile)
+	} else if clusterid.Succeeds(s.ClusterID, old.ClusterID) {
+		err = b.inherit(ctx, old)
 	} else if old.ClusterID != s.ClusterID || old.SegmentSize != s.SegmentSize {
 		err = fmt.Errorf("%s holds a backup of cluster %s (%s), this is %s (%s): name another folder", b.dir,
 			old.ClusterName, old.ClusterID, s.ClusterName, s.ClusterID)
@@ -298,6 +301,23 @@ func (b *backupRun) begin(ctx context.Context, old *backup.Manifest) (*backup.Ma
 		m.Snapshot.Name += "-" + m.Snapshot.CRC32C
 	}
 	return m, mappedfile.ReplaceFile(filepath.Join(b.dir, m.Snapshot.Name), state)
+}
+
+// inherit returns an error unless the cluster has all messages of a former generation's backup, which may be their
+// only copy. Two logs that have parted never agree again, so the last segment tells.
+func (b *backupRun) inherit(ctx context.Context, old *backup.Manifest) error {
+	if len(old.Segments) == 0 {
+		return nil
+	}
+	last := old.Segments[len(old.Segments)-1]
+	if last.Offset >= b.start.LogMin && old.LogEnd <= b.start.LogEnd {
+		sum, err := b.sumOf(ctx, last.Offset, old.LogEnd)
+		if err != nil || fmt.Sprintf("%08x", sum) == last.CRC32C {
+			return err
+		}
+	}
+	return fmt.Errorf("%s holds a backup of cluster %s, with messages that its successor %s does not have: keep it, "+
+		"and name another folder", b.dir, old.ClusterID, b.start.ClusterID)
 }
 
 // state copies the tables.

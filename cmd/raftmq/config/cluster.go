@@ -83,6 +83,9 @@ func (c *Node) checkIdentity(id datadir.Identity) error {
 				"right %s", c.DataDir, f.flag, f.folder, *f.configured, f.flag)
 		}
 	}
+	if id.ReplacedBy != "" {
+		return c.Dir().ReplacedError(id)
+	}
 	if c.ClusterSizeFile != "" && id.Left == id.Incarnation && id.Left != "" {
 		return fmt.Errorf("--data-dir %s belongs to a node that has left its cluster (raftmq node leave): remove the "+
 			"node from what starts it, or empty the folder so that it joins as a new member", c.DataDir)

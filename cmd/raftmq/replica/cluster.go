@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/membership"
@@ -15,7 +16,7 @@ func (r *Replica) formCluster(apply func([]byte) error) error {
 		return nil
 	}
 	settings := r.cfg.ClusterSettings()
-	settings.ClusterID = datadir.NewClusterID()
+	settings.ClusterID = clusterid.New()
 	b, err := command.AppendJSON(nil, command.KindSettings, settings)
 	if level := r.operator.FirstLevel(); err == nil && level > command.Oldest {
 		b, err = command.AppendJSON(b, command.KindLevel, command.Raise{Level: level})
@@ -31,7 +32,12 @@ func (r *Replica) checkCluster(s command.Settings) error {
 	if err := r.cfg.CheckCluster(s); err != nil {
 		return err
 	}
-	if own := r.folder.Identity().ClusterID; own != "" && own != s.ClusterID {
+	own := r.folder.Identity().ClusterID
+	if clusterid.Succeeds(own, s.ClusterID) {
+		return fmt.Errorf("--data-dir %s was being recovered, and that did not finish: run raftmq cluster recover "+
+			"again", r.cfg.DataDir)
+	}
+	if own != "" && own != s.ClusterID {
 		return fmt.Errorf("--data-dir %s belongs to cluster %s, its peers to cluster %s: join the right cluster or "+
 			"wipe the node", r.cfg.DataDir, own, s.ClusterID)
 	}
@@ -52,6 +58,7 @@ func (r *Replica) tablesChanged() {
 
 // joinedCluster records and announces the cluster's id. It warns about settings that the cluster has fixed otherwise.
 func (r *Replica) joinedCluster(s command.Settings) {
+	r.stream.CloseOtherClusters()
 	for _, f := range []struct {
 		flag          string
 		here, cluster any
@@ -77,5 +84,19 @@ func (r *Replica) levelRaised() {
 		r.logger.Info("the cluster has a new feature level, an older raftmq cannot start with this folder any more",
 			"level", int(level))
 		r.announce("the feature level", func(t *membership.Tags) { t.ClusterLevel = int(level) })
+	}
+}
+
+// checkGeneration ends a replica that has met a higher generation of its cluster (Newer-Generation-Wins). The note in
+// its folder keeps it down when a supervisor starts it again, also while that generation cannot be reached.
+func (r *Replica) checkGeneration() {
+	m, met := r.members.Successor()
+	if !met || r.folder.Identity().ReplacedBy != "" {
+		return
+	}
+	r.ports.gate.close()
+	if r.note("that the cluster was replaced", func(id *datadir.Identity) { id.ReplacedBy = m.ClusterID }) {
+		r.fail(fmt.Errorf("it has met node %s at %s: %w", m.NodeID, m.GossipAddr,
+			r.folder.ReplacedError(r.folder.Identity())))
 	}
 }

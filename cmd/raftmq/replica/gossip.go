@@ -59,11 +59,12 @@ func (r *Replica) announce(what string, change func(*membership.Tags)) {
 	}
 }
 
-// watchMembers reacts to changes in gossip. It ends a node that is too old for its group, and makes consumers look for
-// other nodes when a follower has failed.
+// watchMembers reacts to changes in gossip. It ends a node that is too old for its group or whose cluster was replaced,
+// and makes consumers look for other nodes when a follower has failed.
 func (r *Replica) watchMembers() {
 	lost := map[string]bool{} // Only the goroutine of OnChange uses it.
 	r.members.OnChange(func() {
+		r.checkGeneration()
 		r.checkLevels()
 		for _, m := range r.members.Members() {
 			failed := m.State == membership.Failed
@@ -74,7 +75,9 @@ func (r *Replica) watchMembers() {
 		}
 		signal(r.changed)
 	})
-	r.checkLevels() // Others may have joined since gossip was opened.
+	// Others may have joined since gossip was opened.
+	r.checkGeneration()
+	r.checkLevels()
 }
 
 func (r *Replica) checkLevels() {

@@ -190,7 +190,12 @@ func (r *Replica) openRaftPort(clusterID string) (err error) {
 				NodeID:      cfg.NodeID,
 				ClusterName: cfg.ClusterName,
 				Group:       cfg.BrokerName,
-				ClusterID:   cmp.Or(s.ClusterID, clusterID),
+				ClusterID:   cmp.Or(clusterID, s.ClusterID),
+			}
+		},
+		OnOtherCluster: func(nodeID, address, clusterID string) {
+			if r.started.Load() {
+				r.members.Met(nodeID, address, clusterID)
 			}
 		},
 		Expect:           func(address string) string { return r.raft.NodeAt(address) },

@@ -238,7 +238,8 @@ func answerText(resp *remoting.Command) string {
 	return remoting.ResponseCodeName(resp.Code) + " " + resp.Remark
 }
 
-// sameRecord compares a record's fields with encoded ones.
+// sameRecord compares a record's fields with those that a lookup has returned. RaftMQ shows its present leader as the
+// store host there, so only the reading of queues compares that.
 func sameRecord(b []byte, r *inspect.Record) bool {
 	var m record.Message
 	if n, err := record.Decode(b, &m); err != nil || n != r.Size {
@@ -249,7 +250,6 @@ func sameRecord(b []byte, r *inspect.Record) bool {
 		m.QueueID == w.QueueID && m.QueueOffset == w.QueueOffset && m.PhyOffset == w.PhyOffset && m.Flag == w.Flag &&
 		m.SysFlag == w.SysFlag &&
 		m.BornTimestamp == w.BornTimestamp && m.BornHost == w.BornHost && m.StoreTimestamp == w.StoreTimestamp &&
-		m.StoreHost == w.StoreHost &&
 		m.ReconsumeTimes == w.ReconsumeTimes && m.PreparedTransactionOffset == w.PreparedTransactionOffset &&
 		m.Magic == w.Magic
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/fsm/clusterid"
 	"raftmq/transport/client"
 )
 
@@ -154,15 +155,20 @@ func FirstAnswer(nodes []Node) *Status {
 }
 
 // Leader is the node that says it takes writes; of two, which a cut network allows for a
-// moment, the one of the higher term.
+// moment, the one of the higher generation, and then of the higher term.
 func Leader(nodes []Node) *Status {
 	var leader *Status
 	for _, n := range nodes {
-		if s := n.Status; s != nil && s.Ready && (leader == nil || s.Term > leader.Term) {
+		if s := n.Status; s != nil && s.Ready && (leader == nil || s.outranks(leader)) {
 			leader = s
 		}
 	}
 	return leader
+}
+
+func (s *Status) outranks(other *Status) bool {
+	return clusterid.Succeeds(s.ClusterID, other.ClusterID) ||
+		s.Term > other.Term && !clusterid.Succeeds(other.ClusterID, s.ClusterID)
 }
 
 // StatusOf is the status of one node, nil if it does not answer.
