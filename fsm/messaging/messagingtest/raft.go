@@ -53,8 +53,11 @@ type Raft struct {
 	OnConfirm atomic.Pointer[func(ctx context.Context) error]
 	Kinds     [256]atomic.Int64 // applied commands by kind
 	Clock     atomic.Int64      // nanoseconds that Now is ahead
+	Interrupt atomic.Pointer[Interruption]
 
 	t          testing.TB
+	log        hclog.Logger
+	stop       func()
 	fsm        *fsm.FSM
 	state      atomic.Pointer[raftnode.State]
 	knewLeader atomic.Bool
@@ -67,9 +70,18 @@ type Raft struct {
 	entry     []byte
 	proposals []raftnode.Proposal
 	millis    int64
+	entries   [][]byte // that were applied, if keeps is set
+	keeps     bool
 }
 
-// Open starts a node that ends with the test. Settings without a cluster id are not applied.
+// Interruption ends the leadership while an entry is in flight, so that its proposals do not learn their outcome.
+type Interruption struct {
+	After     int  // entries that are completed before that one
+	Committed bool // the entry is applied nevertheless
+}
+
+// Open starts a node that ends with the test. Settings without a cluster id are not applied. The folder, the logger and
+// OnFatal of cfg are those of the test unless they are set.
 func Open(t testing.TB, settings command.Settings, cfg store.Config) *Raft {
 	t.Helper()
 	r := &Raft{t: t, Tables: metadata.New(), wake: make(chan struct{}, 1)}
@@ -77,11 +89,19 @@ func Open(t testing.TB, settings command.Settings, cfg store.Config) *Raft {
 	if cfg.SegmentSize == 0 {
 		cfg.SegmentSize = Settings().SegmentSize
 	}
-	fatal := func(err error) { t.Errorf("the node stops: %v", err) }
-	cfg.Dir, cfg.Logger, cfg.OnFatal = t.TempDir(), r.logger(), fatal
+	if cfg.OnFatal == nil {
+		cfg.OnFatal = func(err error) { t.Errorf("the node stops: %v", err) }
+	}
+	if cfg.Dir == "" {
+		cfg.Dir = t.TempDir()
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: testkit.Output(t)})
+	}
+	r.log = cfg.Logger
 	var err error
 	if r.Store, err = store.Open(storetest.Complete(cfg)); err == nil {
-		r.fsm, err = fsm.New(fsm.Config{Store: r.Store, Tables: r.Tables, OnFatal: fatal, Logger: r.logger()})
+		r.fsm, err = fsm.New(fsm.Config{Store: r.Store, Tables: r.Tables, OnFatal: cfg.OnFatal, Logger: r.log})
 	}
 	if err == nil && settings.ClusterID != "" {
 		err = r.Tables.PutSettings(settings)
@@ -92,19 +112,19 @@ func Open(t testing.TB, settings command.Settings, cfg store.Config) *Raft {
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.run(ctx) })
-	t.Cleanup(func() {
+	r.stop = sync.OnceFunc(func() {
 		stop()
 		wg.Wait()
 		if err := r.Store.Close(); err != nil {
 			t.Errorf("store: %v", err)
 		}
 	})
+	t.Cleanup(r.stop)
 	return r
 }
 
-func (r *Raft) logger() hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: testkit.Output(r.t)})
-}
+// Close ends the node before the test ends. Close its Service first.
+func (r *Raft) Close() { r.stop() }
 
 // Now is the node's clock.
 func (r *Raft) Now() time.Time { return time.Now().Add(time.Duration(r.Clock.Load())) }
@@ -122,7 +142,7 @@ func (r *Raft) Service(change ...func(*messaging.Config)) *messaging.Service {
 		CaughtUp:       r.knewLeader.Load,
 		PeersFull:      func() bool { return false },
 		OffsetGather:   5 * time.Millisecond,
-		Logger:         r.logger(),
+		Logger:         r.log,
 		Now:            r.Now,
 	}
 	for _, f := range change {
@@ -193,11 +213,11 @@ func (r *Raft) Propose(p raftnode.Proposal) error {
 	if err := r.Refuse.Load(); err != nil {
 		return *err
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if !r.State().Ready {
 		return raftnode.ErrNotLeader
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	if len(r.proposals) == 0 {
 		r.entry = command.AppendEntryHead(nil)
 	}
@@ -240,31 +260,76 @@ func (r *Raft) run(ctx context.Context) {
 				return
 			}
 		}
-		r.mu.Lock()
-		entry, proposals := r.entry, r.proposals
-		r.proposals = nil
-		r.mu.Unlock()
-		if len(proposals) > 0 {
+		if entry, proposals := r.take(); len(proposals) > 0 {
 			r.complete(entry, proposals)
 		}
 	}
 }
 
+func (r *Raft) take() (entry []byte, proposals []raftnode.Proposal) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	proposals, r.proposals = r.proposals, nil
+	return r.entry, proposals
+}
+
 func (r *Raft) complete(entry []byte, proposals []raftnode.Proposal) {
-	var results any
-	var err error
 	if lost := r.Lose.Swap(nil); lost != nil {
-		err = *lost
-	} else {
-		results = r.fsm.Apply(&raft.Log{Index: r.fsm.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: entry})
-		reader, _ := command.NewReader(entry)
-		for c, ok, _ := reader.Next(); ok; c, ok, _ = reader.Next() {
-			r.Kinds[c.Kind].Add(1)
-		}
-		if doubt := r.Doubt.Swap(nil); doubt != nil {
-			results, err = nil, *doubt
-		}
+		finish(proposals, nil, *lost)
+		return
 	}
+	in := r.Interrupt.Load()
+	if in == nil || in.After > 0 {
+		if in != nil {
+			r.Interrupt.CompareAndSwap(in, &Interruption{in.After - 1, in.Committed})
+		}
+		results := r.Apply(entry)
+		if doubt := r.Doubt.Swap(nil); doubt != nil {
+			finish(proposals, nil, *doubt)
+		} else {
+			finish(proposals, results, nil)
+		}
+		return
+	}
+	r.Interrupt.Store(nil)
+	r.Follow(r.State().Term, "")
+	if in.Committed {
+		r.Apply(entry)
+	}
+	_, later := r.take()
+	finish(append(proposals, later...), nil, raftnode.ErrLeadershipLost)
+}
+
+// Apply applies an entry, as a follower does. No proposal may be under way.
+func (r *Raft) Apply(entry []byte) (results any) {
+	results = r.fsm.Apply(&raft.Log{Index: r.fsm.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: entry})
+	reader, _ := command.NewReader(entry)
+	for c, ok, _ := reader.Next(); ok; c, ok, _ = reader.Next() {
+		r.Kinds[c.Kind].Add(1)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.keeps {
+		r.entries = append(r.entries, entry)
+	}
+	return results
+}
+
+// KeepEntries makes the node remember the entries that it applies from now on.
+func (r *Raft) KeepEntries() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.keeps = true
+}
+
+// Entries returns what was applied since KeepEntries.
+func (r *Raft) Entries() [][]byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.entries
+}
+
+func finish(proposals []raftnode.Proposal, results any, err error) {
 	i := 0
 	for _, p := range proposals {
 		commands := 1
