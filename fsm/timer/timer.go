@@ -10,7 +10,6 @@ package timer
 import (
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +55,7 @@ type Service struct {
 	arrived chan struct{}
 
 	// mu is held while a command is built and proposed.
-	mu       sync.Mutex
+	mu       turn
 	index    index
 	recalled recalls
 	batch    batch
@@ -75,7 +74,7 @@ func New(cfg Config) *Service {
 		cfg.Logger = hclog.NewNullLogger()
 	}
 	s := &Service{cfg: cfg, logger: cfg.Logger.Named("timer"), arrived: make(chan struct{}, 1), recalled: recalls{}}
-	s.index.queue.store = cfg.Store
+	s.mu, s.index.queue.store = make(turn, 1), cfg.Store
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, _, _ int64) {
 		if string(topic) == record.TimerTopic && queueID == record.TimerQueueID {
 			select {
