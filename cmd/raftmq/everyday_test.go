@@ -65,6 +65,12 @@ func TestEverydayCommands(t *testing.T) {
 	}
 	run("", "group set billing --retry-max-times 3", "retryMaxTimes 3, retryQueueNums 1, consumeEnable true")
 	run("", "group set fresh", "group fresh created")
+	run("", "group set fresh --retry-delays 20s,1m", "retry delays 20s,1m0s")
+	run("", "group describe fresh", "retry delays 20s,1m0s")
+	refused("group set fresh --retry-delays 20s,13h", "from 0s to 12h")
+	if out := run("", "group set fresh --retry-delays default"); strings.Contains(out, "retry delays") {
+		t.Errorf("after the default was set: %s", out)
+	}
 	run("", "group set fresh --retry-queue-nums 2 --json", `"retryQueueNums": 2`)
 
 	_, id, _ := strings.Cut(strings.Split(sent, "\n")[0], " id ")

@@ -163,10 +163,14 @@ func grpcTransactions(u *grpcUser, _ *cluster.Cluster) {
 
 func grpcDeadLetter(u *grpcUser, _ *cluster.Cluster) {
 	var attempts atomic.Int32
-	u.withTopic().raftmq("group", "set", u.name, "--retry-max-times", "1")
+	u.withTopic().raftmq("group", "set", u.name, "--retry-max-times", "1", "--retry-delays", "4s")
+	var failed atomic.Pointer[time.Time]
 	u.pushConsumer(func(m *sdk.MessageView) sdk.ConsumerResult {
 		if attempt := attempts.Add(1); m.GetDeliveryAttempt() != attempt {
 			u.t.Errorf("delivery %d is called attempt %d", attempt, m.GetDeliveryAttempt())
+		}
+		if last := failed.Swap(new(time.Now())); last != nil && time.Since(*last) < 3*time.Second {
+			u.t.Errorf("the retry came after %s, before the group's delay", time.Since(*last))
 		}
 		return sdk.FAILURE
 	})

@@ -19,6 +19,8 @@ import (
 // maxSuspend bounds the time for which a pull may ask to be parked. Clients give up after 30 s.
 const maxSuspend = 60 * time.Second
 
+var errLiteTopic = answer.Refuse(remoting.ResponseInvalidParameter, "lite topics are not supported")
+
 // pull is one PULL_MESSAGE or LITE_PULL_MESSAGE. It is pooled, and its functions are made once, so that a pull
 // allocates nothing.
 type pull struct {
@@ -62,6 +64,10 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	h := &p.h
 	if err := h.Decode(cmd); err != nil {
 		p.answer(err)
+		return
+	}
+	if h.Lite {
+		p.answer(errLiteTopic)
 		return
 	}
 	p.checksTags = p.java && len(h.ExpressionType) > 0 && messaging.IsTag(h.ExpressionType)

@@ -35,6 +35,9 @@ func (b *Broker) searchOffset(cmd *remoting.Command) func(transport.Responder) {
 	if err := h.Decode(cmd); err != nil {
 		return func(r transport.Responder) { answer.BadRequest(r, err) }
 	}
+	if len(cmd.Get(remoting.LiteTopicField)) > 0 {
+		return func(r transport.Responder) { answer.Result(r, errLiteTopic) }
+	}
 	offset, err := b.svc.OffsetAt(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
 	if err != nil {
 		return func(r transport.Responder) {

@@ -137,9 +137,9 @@ func (c *call) changeInvisible(
 	if err != nil {
 		return response, err
 	}
-	if r.Invisible = request.InvisibleDuration.AsDuration(); r.Invisible < 0 || r.Invisible > maxInvisible {
-		return response, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are 0s to %s",
-			r.Invisible, maxInvisible)
+	r.Invisible = request.InvisibleDuration.AsDuration()
+	if err := checkInvisible(r.Invisible, 0); err != nil {
+		return response, err
 	}
 	member, _ := c.session.asConsumer()
 	handle, err := changeHandle.ask(ctx, c.server, c.from(), &change{

@@ -56,8 +56,9 @@ type call struct {
 	connection *connection
 	stream     grpcgo.ServerStream
 	release    func() // gives back the memory of the last large request; only read uses it
-	// reserved is the memory of the answer to a receive.
-	reserved []*transport.Reservation
+	// reserved is the memory of the answer to a receive. recordsReserved means that it includes the stored records.
+	reserved        []*transport.Reservation
+	recordsReserved bool
 	// Set by begin.
 	session *session
 	access  *auth.Call

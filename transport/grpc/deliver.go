@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"net/netip"
+	"slices"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -33,6 +34,7 @@ func (c *call) load(ctx context.Context, got *taken) error {
 	if _, err := c.reserveAnswer(ctx, c.server.recordMemory, got.size()); err != nil {
 		return err
 	}
+	c.recordsReserved = true
 	loaded, err := readRecords.ask(ctx, c.server, c.from(), got)
 	if err == nil {
 		*got = *loaded
@@ -77,36 +79,73 @@ func (c *call) releaseReserved() {
 	}
 }
 
-// deliver writes the messages of an answer. Each counts in one place until it is written: in the memory of the records,
-// in that of decompressed bodies, or among the connection's unread answers.
-func (c *call) deliver(got taken, topic *pb.Resource, invisible time.Duration) error {
-	send := c.answer
-	if len(c.reserved) > 0 {
-		send = func(m proto.Message) error { return c.stream.SendMsg(m) }
+// deliver writes the status OK and the messages of an answer. It leaves out a message that is too large for the client,
+// and those behind it in its order. If that leaves none, it writes nothing and returns the reason as withheld.
+func (c *call) deliver(t *take, got taken, topic *pb.Resource) (withheld, err error) {
+	type order struct {
+		queueID      int32
+		messageGroup string
 	}
+	var stopped []order
+	written := false
 	for i := range got {
-		var plain *transport.Reservation
-		var err error
-		m := c.deliverable(&got[i], topic, invisible, transport.LargeRequest)
-		if m.SystemProperties.BodyEncoding == pb.Encoding_GZIP { // It is large, and its size is not known yet.
-			if plain, err = c.reserveAnswer(c.stream.Context(), c.server.plainMemory, maxPlainBody); err != nil {
-				return err
-			}
-			m = c.deliverable(&got[i], topic, invisible, maxPlainBody)
+		m, plain, err := c.decompressed(&got[i], topic, t.Invisible)
+		if err != nil {
+			return nil, err
 		}
 		part := &pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}}
-		if plain != nil && len(m.Body) > transport.LargeRequest {
-			plain.Shrink(answerCopies * len(m.Body))
-			err = c.stream.SendMsg(countedAnswer{part, reservedBuffer{plain}})
-		} else {
+		own := order{got[i].handle.QueueID, m.SystemProperties.GetMessageGroup()}
+		behind := got[i].handle.Ordered && slices.Contains(stopped, own)
+		if behind || !c.session.fit(part, m) {
+			if !behind {
+				withheld, stopped = c.tooLarge(t, m), append(stopped, own)
+			}
+			c.session.drop(t.Group, t.Topic, got[i:i+1].handles())
 			plain.Release()
-			err = send(part)
+			continue
+		}
+		if !written {
+			written, err = true, c.sendStatus(statusOf(nil))
 		}
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if err := c.sendPart(part, plain); err != nil {
+			return nil, err
 		}
 	}
-	return nil
+	if written {
+		return nil, nil
+	}
+	return withheld, nil
+}
+
+// decompressed returns a message as its consumer gets it, and the memory of its body if that is large.
+func (c *call) decompressed(
+	d *delivery, topic *pb.Resource, invisible time.Duration,
+) (m *pb.Message, plain *transport.Reservation, err error) {
+	m = c.deliverable(d, topic, invisible, transport.LargeRequest)
+	if m.SystemProperties.BodyEncoding != pb.Encoding_GZIP {
+		return m, nil, nil
+	}
+	// It is large, and its size is not known yet.
+	if plain, err = c.reserveAnswer(c.stream.Context(), c.server.plainMemory, maxPlainBody); err != nil {
+		return nil, nil, err
+	}
+	return c.deliverable(d, topic, invisible, maxPlainBody), plain, nil
+}
+
+// sendPart writes a message. It counts in one place until it is written: in the memory of the records, in that of
+// decompressed bodies, or among the connection's unread answers.
+func (c *call) sendPart(part *pb.ReceiveMessageResponse, plain *transport.Reservation) error {
+	if size := len(part.GetMessage().Body); plain != nil && size > transport.LargeRequest {
+		plain.Shrink(answerCopies * size)
+		return c.stream.SendMsg(countedAnswer{part, reservedBuffer{plain}})
+	}
+	if plain.Release(); c.recordsReserved {
+		return c.stream.SendMsg(part)
+	}
+	return c.answer(part)
 }
 
 // reservedBuffer is a mem.BufferPool for one buffer, which releases a reservation when the buffer has been written.

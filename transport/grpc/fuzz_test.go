@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/fsm/pop"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -174,7 +175,9 @@ func FuzzForwarded(f *testing.F) {
 func TestForwardedFormat(t *testing.T) {
 	for want, payload := range map[string]any{
 		`{"name":"T","queues":4,"readable":true,"writable":true,"type":2}`: &topicInfo{"T", 4, true, true, 2, 4},
-		`{"orderly":true,"deliveries":17}`:                                 &groupInfo{true, 17},
+		`{"orderly":true,"deliveries":17}`:                                 &groupInfo{Orderly: true, Deliveries: 17},
+		`{"orderly":false,"deliveries":0,"retry":{"delays":[1,2],"multiplier":2}}`: &groupInfo{
+			Retry: command.RetryPolicy{Delays: []time.Duration{1, 2}, Multiplier: 2}},
 
 		`{"group":"G","topic":"T","filter":{"sql":true,"expression":"e"},"max":1,"invisible":2,"wait":3,` +
 			`"attemptId":"a","user":"u","clientId":"c","push":true}`: &take{

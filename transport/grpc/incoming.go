@@ -122,7 +122,8 @@ func checkSystemProperties(system *pb.SystemProperties) error {
 	case system.OrphanedTransactionRecoveryDuration.AsDuration() > maxRecovery:
 		return fail(pb.Code_BAD_REQUEST, "the time until the first check of a transaction is %s, allowed is %s",
 			system.OrphanedTransactionRecoveryDuration.AsDuration(), maxRecovery)
-	case system.GetLiteTopic() != "" || system.MessageType > pb.MessageType_TRANSACTION:
+	case system.GetLiteTopic() != "" || system.MessageType > pb.MessageType_TRANSACTION ||
+		system.Priority != nil && typeOf(system) == pb.MessageType_NORMAL: // other types have none in RocketMQ either
 		return fail(pb.Code_NOT_IMPLEMENTED, "lite topics and priority messages are not supported")
 	}
 	for _, note := range []string{system.BornHost, system.GetTraceContext()} {

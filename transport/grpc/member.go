@@ -81,8 +81,9 @@ func (c *consumer) filterBytes() (n int64) {
 
 // groupInfo is what a consumer must know about its group.
 type groupInfo struct {
-	Orderly    bool  `json:"orderly"`
-	Deliveries int32 `json:"deliveries"`
+	Orderly    bool                `json:"orderly"`
+	Deliveries int32               `json:"deliveries"`
+	Retry      command.RetryPolicy `json:"retry,omitzero"` // empty means the default
 }
 
 // subscriptions checks the subscriptions in a consumer's settings.
@@ -291,7 +292,7 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 		p.balanced = p.consumer != nil && p.from != from
 		p.consumer, p.from, p.push, p.left = c, from, c.Push, false
 	})
-	return &groupInfo{Orderly: orderly, Deliveries: deliveries(config.RetryMaxTimes)}, nil
+	return &groupInfo{orderly, deliveries(config.RetryMaxTimes), s.retryPolicyOf(c.Group)}, nil
 }
 
 // deliveries is how often a message is delivered in a group that allows some retries.

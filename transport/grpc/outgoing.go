@@ -28,7 +28,6 @@ func fromRecord(stored *record.Message, topic *pb.Resource) (*pb.Message, error)
 // fromRecordWithin is fromRecord that leaves a body compressed, with the encoding GZIP, if it would exceed the limit.
 func fromRecordWithin(stored *record.Message, topic *pb.Resource, limit int) (*pb.Message, error) {
 	system := &pb.SystemProperties{
-		BodyEncoding:   pb.Encoding_IDENTITY,
 		MessageType:    pb.MessageType_NORMAL,
 		BornTimestamp:  timestamp(stored.BornTimestamp),
 		StoreTimestamp: timestamp(stored.StoreTimestamp),
@@ -44,17 +43,23 @@ func fromRecordWithin(stored *record.Message, topic *pb.Resource, limit int) (*p
 	if system.BornHost == "" {
 		system.BornHost = stored.BornHost.String()
 	}
-	var err error
-	switch m.Body, err = compression.Body(stored, limit); {
+	body, err := compression.Body(stored, limit)
+	switch {
 	case err != nil: // some clients mark bodies that they do not compress
-		m.Body = stored.Body
-	case len(m.Body) > limit && stored.SysFlag&record.SysFlagCompressed != 0:
+		setBody(m, stored.Body, pb.Encoding_IDENTITY)
+	case len(body) > limit && stored.SysFlag&record.SysFlagCompressed != 0:
 		// The clients for Java, Go and Python recognize zlib by its first bytes.
-		m.Body, system.BodyEncoding = stored.Body, pb.Encoding_GZIP
+		setBody(m, stored.Body, pb.Encoding_GZIP)
+	default:
+		setBody(m, body, pb.Encoding_IDENTITY)
 	}
-	// Clients write a CRC32 in three different ways, but agree on MD5 in upper case.
-	system.BodyDigest = &pb.Digest{Type: pb.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(m.Body))}
 	return m, err
+}
+
+func setBody(m *pb.Message, body []byte, encoding pb.Encoding) {
+	m.Body, m.SystemProperties.BodyEncoding = body, encoding
+	// Clients write a CRC32 in three different ways, but agree on MD5 in upper case.
+	m.SystemProperties.BodyDigest = &pb.Digest{Type: pb.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))}
 }
 
 // readProperties sets the fields of a message that are stored as properties.

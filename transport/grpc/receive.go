@@ -2,6 +2,7 @@ package grpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"net/netip"
 	"time"
@@ -71,10 +72,13 @@ func (c *call) receive() (pb.Code, error) {
 	if err == nil {
 		got, err = c.take(t)
 	}
-	result := c.statusOf(err)
-	sendErr := c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Status{Status: result}})
-	if err == nil && sendErr == nil {
-		sendErr = c.deliver(*got, request.MessageQueue.Topic, t.Invisible)
+	var withheld, sendErr error
+	if err == nil {
+		withheld, sendErr = c.deliver(t, *got, request.MessageQueue.Topic)
+	}
+	result := c.statusOf(cmp.Or(err, withheld))
+	if result.Code != pb.Code_OK && sendErr == nil {
+		sendErr = c.sendStatus(result)
 	}
 	if sendErr == nil {
 		sendErr = c.stream.SendMsg(&pb.ReceiveMessageResponse{
@@ -85,6 +89,10 @@ func (c *call) receive() (pb.Code, error) {
 		c.giveBack(t, got.handles()) // clients drop all messages of an answer that is not complete
 	}
 	return result.Code, sendErr
+}
+
+func (c *call) sendStatus(result *pb.Status) error {
+	return c.stream.SendMsg(&pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Status{Status: result}})
 }
 
 // takeOf checks a receive.
@@ -110,9 +118,10 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 		return nil, fail(pb.Code_BAD_REQUEST, "the attempt id has more than %d bytes", maxAttemptID)
 	case t.Push:
 		t.Invisible = lease
-	case t.Invisible < minInvisible || t.Invisible > maxInvisible:
-		return nil, fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisible duration is %s, allowed are %s to %s",
-			t.Invisible, minInvisible, maxInvisible)
+	default:
+		if err := checkInvisible(t.Invisible, minInvisible); err != nil {
+			return nil, err
+		}
 	}
 	now := time.Now()
 	left := time.Duration(-1)
@@ -122,6 +131,19 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 	wait, err := waitOf(request.LongPollingTimeout, left)
 	t.until = now.Add(wait)
 	return t, err
+}
+
+// checkInvisible has RocketMQ's words, which programs look for.
+func checkInvisible(d, least time.Duration) error {
+	if d >= least && d <= maxInvisible {
+		return nil
+	}
+	size := "small"
+	if d > maxInvisible {
+		size = "large"
+	}
+	return fail(pb.Code_ILLEGAL_INVISIBLE_TIME, "the invisibleTime is too %s: it is %s, allowed are %s to %s", size, d,
+		least, maxInvisible)
 }
 
 // waitOf returns how long a receive waits for messages. left is the time until its deadline, negative without one.

@@ -5,11 +5,13 @@ import (
 	"compress/zlib"
 	"context"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 
@@ -259,6 +261,61 @@ func TestConsumerSettings(t *testing.T) {
 			t.Errorf("%v: %v", wrong, err)
 		}
 	}
+}
+
+func TestConsumersGetTheRetryPolicyOfTheirGroup(t *testing.T) {
+	c := atFollower(t)
+	const s = time.Second
+	list := func(delays ...time.Duration) *pb.RetryPolicy {
+		return (&groupInfo{Deliveries: 17, Retry: command.RetryPolicy{Delays: delays}}).retryPolicy(0)
+	}
+	const steps = `{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[20000,30000,80000,80000]}}`
+	const growing = `{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":2000,"max":10000,"multiplier":3}}`
+	for _, test := range []struct {
+		policy   string
+		language pb.Language
+		want     *pb.RetryPolicy
+	}{
+		{steps, pb.Language_GOLANG, list(20*s, 30*s, 80*s, 80*s)},
+		{steps, pb.Language_NODE_JS, exponential(17, 20*s, 80*s, 2)},
+		{growing, pb.Language_JAVA, exponential(17, 2*s, 10*s, 3)},
+		{growing, pb.Language_PYTHON, list(2*s, 6*s, 10*s)},
+		{`{"type":7}`, pb.Language_JAVA, list(command.DefaultRetryPolicy().Delays...)},
+	} {
+		c.leader.change(t, command.KindKVPut, groupSettings("of-T", `{"groupRetryPolicy":`+test.policy+`}`))
+		_, answer, err := c.settings(consumerSettings("T", test.language))
+		c.expect(pb.Code_OK)(answer, err)
+		equal(t, answer.GetSettings().BackoffPolicy, test.want)
+	}
+	if next := list(20 * s).GetCustomizedBackoff().GetNext(); len(next) != 1 || next[0].Seconds != 20 {
+		t.Errorf("a list of one delay became %v", next)
+	}
+}
+
+func TestInvisibleTimeIsRefusedInTheWordsOfRocketMQ(t *testing.T) {
+	c := atFollower(t)
+	for d, words := range map[time.Duration]string{9 * time.Second: "too small", 13 * time.Hour: "too large"} {
+		r, err := c.tryReceive(func(r *pb.ReceiveMessageRequest) { r.InvisibleDuration = durationpb.New(d) })
+		if err != nil || !strings.Contains(r.status.Message, "the invisibleTime is "+words) {
+			t.Errorf("%s: %v, %v", d, r.status, err)
+		}
+	}
+}
+
+func TestAClosedTopicHasARoute(t *testing.T) {
+	c := atFollower(t)
+	closed := messaging.NewTopic("T", 4)
+	closed.Perm = 0
+	c.leader.change(t, command.KindTopicPut, command.TopicPut{Topic: closed})
+	route, err := c.QueryRoute(c.ctx, &pb.QueryRouteRequest{Topic: named("T")})
+	if c.expect(pb.Code_OK)(route, err); len(route.MessageQueues) != 4 ||
+		route.MessageQueues[0].Permission != pb.Permission_NONE {
+		t.Errorf("%v", route)
+	}
+	_, answer, err := c.settings(consumerSettings("T", 0))
+	c.expect(pb.Code_OK)(answer, err)
+	c.expect(pb.Code_FORBIDDEN)(c.trySend(newMessage("refused")))
+	c.expect(pb.Code_FORBIDDEN)(c.tryReceive())
 }
 
 func TestLeaderKnowsTheConsumersOfAllNodes(t *testing.T) {

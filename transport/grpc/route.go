@@ -89,11 +89,8 @@ func (c *call) queryRoute(ctx context.Context, request *pb.QueryRouteRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if !t.Readable && !t.Writable {
-		return nil, fail(pb.Code_FORBIDDEN, "topic %s may be neither read nor written", name)
-	}
 	response := &pb.QueryRouteResponse{}
-	for id := range min(t.Queues, maxRouteQueues) {
+	for id := range min(max(t.Queues, 1), maxRouteQueues) {
 		response.MessageQueues = append(response.MessageQueues, t.queue(request.Topic, id, broker))
 	}
 	return response, nil
@@ -126,6 +123,8 @@ func (c *call) queryAssignment(
 func (t *topicInfo) queue(topic *pb.Resource, id int32, broker *pb.Broker) *pb.MessageQueue {
 	q := &pb.MessageQueue{Topic: topic, Id: id, Permission: pb.Permission_READ_WRITE, Broker: broker}
 	switch {
+	case !t.Writable && !t.Readable: // an error instead would keep a client from starting, with all its topics
+		q.Permission = pb.Permission_NONE
 	case !t.Writable:
 		q.Permission = pb.Permission_READ
 	case !t.Readable:

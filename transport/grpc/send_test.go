@@ -124,9 +124,12 @@ func TestSendRefusals(t *testing.T) {
 		pb.Code_ILLEGAL_MESSAGE_KEY:          {func(_ m, s s) { s.Keys = []string{"a\x02TRAN_MSG\x01true"} }},
 		pb.Code_ILLEGAL_MESSAGE_GROUP:        {func(_ m, s s) { s.MessageGroup = proto.String(large[:64]) }},
 		pb.Code_ILLEGAL_MESSAGE_PROPERTY_KEY: {func(m m, _ s) { m.UserProperties = map[string]string{"DELAY": "1"} }},
-		pb.Code_NOT_IMPLEMENTED:              {func(_ m, s s) { s.LiteTopic = proto.String("lite") }},
 
 		pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE: {func(m m, _ s) { m.Topic = named("ordered") }},
+		pb.Code_NOT_IMPLEMENTED: {
+			func(_ m, s s) { s.LiteTopic = proto.String("lite") },
+			func(_ m, s s) { s.Priority = proto.Int32(0) },
+		},
 		pb.Code_ILLEGAL_MESSAGE_ID: {
 			func(m m, _ s) { m.SystemProperties = nil },
 			func(_ m, s s) { s.MessageId = "a b" },

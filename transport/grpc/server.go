@@ -69,7 +69,7 @@ type Server struct {
 	messaging *messaging.Service
 	logger    hclog.Logger
 	counters  counters
-	logs      struct{ panics, failed, compressed throttle.Throttle }
+	logs      struct{ panics, failed, compressed, tooLarge throttle.Throttle }
 
 	waitingForMemory atomic.Int64 // calls
 	// A receive that has its records may wait for memory to decompress them, so each step has its own half.

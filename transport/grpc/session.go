@@ -38,6 +38,7 @@ var _ clientcall.Conn = (*session)(nil)
 type session struct {
 	server   *Server
 	clientID string
+	sdk      string // the header x-mq-language
 	language uint8
 	id       uint64
 
@@ -70,6 +71,7 @@ func newSession(s *Server, key clientKey, language string) *session {
 		server:      s,
 		clientID:    key.ID,
 		user:        key.User,
+		sdk:         language[:min(len(language), maxClientID)],
 		language:    s.cfg.Language(languageName(language)),
 		id:          rand.Uint64(),
 		connections: map[*connection]struct{}{},
@@ -188,6 +190,7 @@ func (s *session) tell(command *pb.TelemetryCommand) error {
 	if q == nil || q.bytes.Load() > maxQueuedBytes {
 		return errNoStream
 	}
+	s.fitCommand(command)
 	size := int64(proto.Size(command))
 	select {
 	case q.commands <- command:

@@ -145,7 +145,7 @@ func (c *call) producerSettings(settings *pb.Settings) error {
 	if attempts <= 0 {
 		attempts = sendAttempts
 	}
-	settings.BackoffPolicy = exponential(attempts, 10*time.Millisecond, time.Second)
+	settings.BackoffPolicy = exponential(attempts, 10*time.Millisecond, time.Second, 2)
 	return nil
 }
 
@@ -180,37 +180,6 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	if subscription.LongPollingTimeout.AsDuration() <= 0 {
 		subscription.LongPollingTimeout = durationpb.New(defaultWait)
 	}
-	settings.BackoffPolicy = retryPolicy(info.Deliveries, settings.GetUserAgent().GetLanguage())
+	settings.BackoffPolicy = info.retryPolicy(settings.GetUserAgent().GetLanguage())
 	return nil
-}
-
-// retryDelays are the pauses of a push consumer after a message's first, second and further failures, as in RocketMQ.
-var retryDelays = []time.Duration{
-	time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second, time.Minute, 2 * time.Minute, 3 * time.Minute,
-	4 * time.Minute, 5 * time.Minute, 6 * time.Minute, 7 * time.Minute, 8 * time.Minute, 9 * time.Minute,
-	10 * time.Minute, 20 * time.Minute, 30 * time.Minute, time.Hour, 2 * time.Hour,
-}
-
-// retryPolicy returns a policy in the form that a client understands: Node.js knows only exponential ones, and Python
-// only lists.
-func retryPolicy(attempts int32, language pb.Language) *pb.RetryPolicy {
-	if language == pb.Language_NODE_JS {
-		return exponential(attempts, retryDelays[0], retryDelays[len(retryDelays)-1])
-	}
-	list := &pb.CustomizedBackoff{}
-	for _, delay := range retryDelays {
-		list.Next = append(list.Next, durationpb.New(delay))
-	}
-	return &pb.RetryPolicy{MaxAttempts: attempts, Strategy: &pb.RetryPolicy_CustomizedBackoff{CustomizedBackoff: list}}
-}
-
-func exponential(attempts int32, first, longest time.Duration) *pb.RetryPolicy {
-	return &pb.RetryPolicy{
-		MaxAttempts: attempts,
-		Strategy: &pb.RetryPolicy_ExponentialBackoff{ExponentialBackoff: &pb.ExponentialBackoff{
-			Initial:    durationpb.New(first),
-			Max:        durationpb.New(longest),
-			Multiplier: 2,
-		}},
-	}
 }

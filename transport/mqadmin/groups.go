@@ -1,11 +1,15 @@
 package mqadmin
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
@@ -56,12 +60,40 @@ func (a *Admin) groupChanges(in *remoting.SubscriptionGroupConfig) (extensions e
 	if in.RetryQueueNums > maxTopicQueues {
 		return extensions, put, fmt.Errorf("retryQueueNums %d is more than %d", in.RetryQueueNums, maxTopicQueues)
 	}
+	if err := cmp.Or(a.checkRetryPolicy(in), checkGroupAttributes(in.Attributes)); err != nil {
+		return extensions, put, err
+	}
 	extensions = entry{namespace: metadata.GroupSettingsNamespace, key: in.GroupName}
 	text, err := json.Marshal(in.GroupExtensions)
 	if string(text) != "{}" {
 		extensions.value = string(text)
 	}
 	return extensions, command.GroupPut{Group: in.GroupConfig, Millis: a.svc.Now().UnixMilli()}, err
+}
+
+// checkRetryPolicy refuses a policy that cannot be used, unless the group has it already.
+func (a *Admin) checkRetryPolicy(in *remoting.SubscriptionGroupConfig) error {
+	if bytes.Equal(in.GroupRetryPolicy, a.describeGroup(in.GroupConfig).GroupRetryPolicy) {
+		return nil
+	}
+	_, err := command.ParseRetryPolicy(in.GroupRetryPolicy)
+	return err
+}
+
+// checkGroupAttributes refuses all attributes but priority.factor, which means nothing without topics of that type.
+func checkGroupAttributes(changes map[string]string) error {
+	for _, signed := range slices.Sorted(maps.Keys(changes)) {
+		switch factor, err := strconv.Atoi(changes[signed]); {
+		case signed == "-priority.factor", signed == "+priority.factor" && err == nil && factor >= 0 && factor <= 100:
+		case signed == "+priority.factor":
+			return fmt.Errorf("attribute priority.factor is %.40q, allowed are 0 to 100", changes[signed])
+		case strings.HasPrefix(signed, "+lite."):
+			return fmt.Errorf("unsupported key: %.80s: lite topics are not supported", signed[1:])
+		default:
+			return fmt.Errorf("unsupported key: %.80s", signed)
+		}
+	}
+	return nil
 }
 
 // checkGroupName refuses a name that no new group may get.

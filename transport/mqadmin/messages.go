@@ -36,10 +36,16 @@ func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
 		answer.BadRequest(r, err)
 		return
 	}
+	index := cmd.GetString("indexType")
+	if index != "" && index != "K" && index != "U" {
+		answer.Result(r, answer.Refuse(remoting.ResponseInvalidParameter,
+			"the index type is %.20q: messages are found only by key (K) and by unique key (U)", index))
+		return
+	}
 	q := store.QueryRequest{
 		Topic:  h.Topic,
 		Key:    h.Key,
-		Unique: h.UniqueKey,
+		Unique: h.UniqueKey || index == "U",
 		Max:    int(h.MaxNum),
 		Begin:  h.BeginTimestamp,
 		End:    h.EndTimestamp,

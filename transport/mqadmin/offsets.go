@@ -35,6 +35,9 @@ func (a *Admin) consumeStats(cmd *remoting.Command) *remoting.Command {
 	topics := slices.Sorted(maps.Keys(offsets))
 	if only := cmd.GetString("topic"); only != "" {
 		topics = []string{only}
+	} else if list := cmd.GetString("topicList"); list != "" {
+		listed := strings.Split(list, ";")
+		topics = slices.DeleteFunc(topics, func(topic string) bool { return !slices.Contains(listed, topic) })
 	}
 	body := &remoting.ConsumeStats{
 		PullOffsets: cmd.Version >= remoting.Version5_0_0,

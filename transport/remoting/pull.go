@@ -2,6 +2,9 @@ package remoting
 
 import "fmt"
 
+// LiteTopicField names a lite topic in a pull and in a search by time.
+const LiteTopicField = "liteTopic"
+
 // PullHeader is the header of PULL_MESSAGE (11) and LITE_PULL_MESSAGE (361)
 // (RocketMQ PullMessageRequestHeader). The byte slices are views.
 type PullHeader struct {
@@ -17,6 +20,7 @@ type PullHeader struct {
 	SubVersion           int64 // ms from Java, ns from Go, 0 from Go push consumers
 	ExpressionType       []byte
 	BrokerName           []byte
+	Lite                 bool // it names a lite topic
 }
 
 // Decode fills h from a command of code 11 (also 361) without allocating. queueId,
@@ -54,6 +58,8 @@ func (h *PullHeader) Decode(c *Command) error {
 			h.SubVersion = d.int64(f)
 		case "expressionType":
 			h.ExpressionType = f.Value
+		case LiteTopicField:
+			h.Lite = len(f.Value) > 0
 		case "bname":
 			h.BrokerName = f.Value
 		}

@@ -146,7 +146,7 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 	writeFailures(out, g)
 	if s := g.Settings; s != nil {
 		fmt.Fprintf(out, "%s; %s for retries", retryLimitText(s), result.Counted(s.RetryQueueNums, "queue"))
-		fmt.Fprint(out, orderlyText(s))
+		fmt.Fprint(out, orderlyText(s), retryDelaysText(s))
 		if !s.ConsumeEnable {
 			fmt.Fprint(out, "; CONSUMING IS SWITCHED OFF (consumeEnable)")
 		}
@@ -316,6 +316,7 @@ type groupSettings struct {
 func newGroupSetCommand() *cobra.Command {
 	var wanted remoting.SubscriptionGroupConfig
 	var orderly bool
+	var delays string
 	var cmd *cobra.Command
 	cmd = cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
@@ -333,11 +334,16 @@ created. Clients create their groups automatically unless the cluster runs with
 		if wanted.RetryQueueNums < 0 {
 			return is, setting.FlagError("retry-queue-nums", wanted.RetryQueueNums, "allowed: 0 and more")
 		}
+		policy, err := retryPolicyOf(delays)
+		if err != nil {
+			return is, err
+		}
 		given := cmd.Flags().Changed
 		is.SubscriptionGroupConfig, is.created, err = a.SetGroup(ctx, args[0],
 			func(s *remoting.SubscriptionGroupConfig) {
 				take(&s.RetryMaxTimes, wanted.RetryMaxTimes, given("retry-max-times"))
 				take(&s.RetryQueueNums, wanted.RetryQueueNums, given("retry-queue-nums"))
+				take(&s.GroupRetryPolicy, policy, given("retry-delays"))
 				take(&s.ConsumeEnable, wanted.ConsumeEnable, given("consume-enable"))
 				take(&s.ConsumeBroadcastEnable, wanted.ConsumeBroadcastEnable, given("consume-broadcast-enable"))
 				take(&s.ConsumeFromMinEnable, wanted.ConsumeFromMinEnable, given("consume-from-min-enable"))
@@ -352,17 +358,19 @@ created. Clients create their groups automatically unless the cluster runs with
 		return result.Wrote(fmt.Fprintf(out, "group %s%s: retryMaxTimes %d, retryQueueNums %d, consumeEnable %t, "+
 			"consumeBroadcastEnable %t, consumeFromMinEnable %t%s\n", is.GroupName, how, is.RetryMaxTimes,
 			is.RetryQueueNums, is.ConsumeEnable, is.ConsumeBroadcastEnable, is.ConsumeFromMinEnable,
-			orderlyText(is.SubscriptionGroupConfig)))
+			orderlyText(is.SubscriptionGroupConfig)+retryDelaysText(is.SubscriptionGroupConfig)))
 	})
 	fs := cmd.Flags()
 	fs.Int32Var(&wanted.RetryMaxTimes, "retry-max-times", 16,
 		"`number` of retries before a message becomes a dead letter; with 16, consumers may ask for more")
+	fs.StringVar(&delays, "retry-delays", defaultDelays,
+		"`pauses` of gRPC push consumers after a message's failures, such as 10s,1m,5m; the last one is repeated")
 	fs.Int32Var(&wanted.RetryQueueNums, "retry-queue-nums", 1, "`number` of queues for retries; 0 switches them off")
 	fs.BoolVar(&wanted.ConsumeEnable, "consume-enable", true, "deliver messages to the group")
 	fs.BoolVar(&wanted.ConsumeBroadcastEnable, "consume-broadcast-enable", true,
 		"allow broadcasting consumers, which each get all messages")
 	fs.BoolVar(&wanted.ConsumeFromMinEnable, "consume-from-min-enable", true,
-		"let a new group begin with the oldest messages")
+		"only stored and shown, as in RocketMQ: the consumer says where a new group begins")
 	fs.BoolVar(&orderly, "orderly", false, "give gRPC consumers the messages of each message group in order (FIFO)")
 	return completing(cmd, groupNames)
 }
