@@ -243,10 +243,11 @@ func (w *world) closeBooks() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.books.closed = true
-	events := append(w.books.events, w.findingsLocked()...)
+	events := slices.Concat(w.books.events, w.findingsLocked(), w.lostInWaitingLocked())
 	for _, name := range slices.Sorted(maps.Keys(w.books.jobs)) {
 		events = append(events, w.books.jobs[name].send)
 	}
+	w.checkGivenUpLocked()
 	verdict := accounted.Check(events)
 	w.tally.countStates(verdict.States)
 	if !w.checkLocked(checkAccounted, len(verdict.Violations) == 0) {
@@ -283,42 +284,6 @@ func (w *world) awaitRest() (last []accounted.Event) {
 		last[i].Drained = true
 	}
 	return last
-}
-
-// findingsLocked returns what only the commit log shows: dead letters, transactions that were given up, and deletions.
-func (w *world) findingsLocked() (found []accounted.Event) {
-	leader, now := w.leaderLocked(), w.nowLocked()
-	low, _ := leader.store.LogRange()
-	lost := func(topic string) bool {
-		return slices.ContainsFunc(leader.tables.Losses().Of(""),
-			func(l metadata.GroupLoss) bool { return l.Topic == topic })
-	}
-	for r := range w.recordsLocked() {
-		e, topic := accounted.Event{Message: string(r.Body()), End: now}, string(r.Topic())
-		group, dead := strings.CutPrefix(topic, record.DLQPrefix)
-		trimmed := slices.IndexFunc(w.books.trims, func(t trim) bool { return t.to > r.PhyOffset() })
-		switch {
-		case dead:
-			e.Kind, e.Group, e.Copy = accounted.DeadLetter, group, originOf(r)
-			e.Start = time.UnixMilli(r.StoreTimestamp()).Sub(w.began)
-		case topic == record.CheckMaxTopic:
-			e.Kind = accounted.GiveUp
-		case trimmed < 0:
-			continue
-		case slices.Contains(topics, topic):
-			if e.Kind, e.Start = accounted.Delete, w.books.trims[trimmed].at; r.PhyOffset() >= low {
-				e.Outcome = accounted.Unknown
-			}
-		case topic == record.HalfTopic && lost(topic): // it is reported, as a loss of no group
-			e.Kind, e.Outcome = accounted.GiveUp, accounted.Unknown
-		case topic == record.ScheduleTopic && lost(topic):
-			e.Kind, e.Outcome = accounted.Withdraw, accounted.Unknown
-		default:
-			continue
-		}
-		found = append(found, e)
-	}
-	return found
 }
 
 func (t *tally) countStates(s accounted.States) {

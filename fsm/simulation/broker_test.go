@@ -19,8 +19,10 @@ import (
 	"raftmq/transport/mqadmin"
 )
 
-// transactionLimits give a transaction up after a few seconds without an answer.
-var transactionLimits = transaction.Limits{Timeout: time.Second, Interval: time.Second, MaxCheck: 2, MaxAge: time.Hour}
+// transactionLimits are in heartbeat timeouts, because most leaders last for only a few of them.
+func (w *world) transactionLimits() transaction.Limits {
+	return transaction.Limits{Timeout: 2 * w.timeout, Interval: 2 * w.timeout, MaxCheck: 3, MaxAge: time.Hour}
+}
 
 // broker is fsm/messaging with the leader's loops, put together as cmd/raftmq/replica does it.
 type broker struct {
@@ -89,7 +91,7 @@ func (p *process) openBroker() {
 	delays := delay.New(delay.Config{Store: p.store, Tables: p.tables, Levels: settings.DelayLevels(),
 		Propose: s.ProposeRecords, Now: time.Now, Logger: quiet})
 	transactions := transaction.New(transaction.Config{Store: p.store, Tables: p.tables, Checker: p,
-		Propose: s.ProposeRecords, Current: func() transaction.Limits { return transactionLimits }, Logger: quiet})
+		Propose: s.ProposeRecords, Current: p.w.transactionLimits, Logger: quiet})
 	b := &broker{Service: s, sending: make(chan struct{}, 1)}
 	b.admin = mqadmin.New(mqadmin.Config{Messaging: s, Groups: groups})
 	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: p.timersAndRetention(s, groups)}}
@@ -123,7 +125,7 @@ func (p *process) timersAndRetention(s *messaging.Service, groups *registry.Regi
 			return counter.Unread(from, expiredTo, to)
 		},
 		CaughtUp: s.CaughtUp,
-		Interval: time.Second,
+		Interval: 2 * p.w.timeout,
 		Logger:   s.Logger,
 	})
 	return func(ctx context.Context) {

@@ -142,13 +142,16 @@ func (j *job) attempt(ctx context.Context, p *process) (stored, error) {
 		defer func() { <-p.broker.sending }()
 		doubts := p.broker.Counts.Items.Get(stats.TopicInDoubt, j.send.Topic)
 		before := doubts.Value()
+		// The leader may be in doubt only while its key index is behind, or about a timer message that is due.
+		_, end := p.store.LogRange()
+		mayDoubt := p.store.Indexed() < end || j.send.Due > 0 && time.Since(j.w.began) >= j.send.Due
 		if err := p.broker.Send(m); err != nil {
 			m.Done(err)
 			return
 		}
 		j.w.locked(func() {
 			// A half message that was given up does not stand for its retry, but only one of them can be committed.
-			if j.send.Copies == 0 || j.send.Topic != dedupTopic || doubts.Value() > before {
+			if j.send.Copies == 0 || j.send.Topic != dedupTopic || mayDoubt && doubts.Value() > before {
 				j.send.Copies++
 			}
 		})

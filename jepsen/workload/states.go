@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/transport/admin"
 	"raftmq/transport/client"
@@ -143,23 +145,22 @@ func (s *States) hold(ctx context.Context, p popper) {
 	_ = s.books.atLeader(ctx, p.Caller, func() error { return p.consume(ctx) }) // it fails only when ctx ends
 }
 
-// awaitGivenUp waits until the broker has given up all acknowledged transactions, and records those that it has.
+// awaitGivenUp waits until the broker has given up all acknowledged transactions. It records those that it finds in
+// their topic, if the leader's status counts them too.
 func (s *States) awaitGivenUp(ctx context.Context) {
-	open := map[string]bool{}
-	for _, op := range s.rec.Select(func(op *history.Op) bool { return op.Wish == history.WishOpen }) {
-		open[op.Value] = op.Outcome == history.OK
-	}
-	for missing := true; missing && sleep(ctx, 200*time.Millisecond); {
+	open := s.rec.Select(func(op *history.Op) bool { return op.Wish == history.WishOpen && op.Outcome == history.OK })
+	recorded := map[string]bool{}
+	missing := func(op history.Op) bool { return !recorded[op.Value] }
+	for slices.ContainsFunc(open, missing) && sleep(ctx, 200*time.Millisecond) {
 		found, _ := s.books.readTopic(ctx, record.CheckMaxTopic) // it fails only when ctx ends
+		counted := slices.ContainsFunc(s.cluster.Statuses(ctx, time.Second), func(r cluster.NodeReport) bool {
+			return r.Status.Ready && r.Status.GivenUp != nil && r.Status.GivenUp.Count >= int64(len(found))
+		})
 		for _, d := range found {
-			if _, ok := open[d.Value]; ok {
-				delete(open, d.Value)
+			if counted && !recorded[d.Value] {
+				recorded[d.Value] = true
 				s.rec.Add(d.op(history.GivenUp, "harness", ""))
 			}
-		}
-		missing = false
-		for _, acknowledged := range open {
-			missing = missing || acknowledged
 		}
 	}
 }
