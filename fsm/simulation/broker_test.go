@@ -61,15 +61,13 @@ func (l *loop) start() {
 	}()
 }
 
-// stop returns a channel that is closed when the loop has ended, or nil if it has never run.
-func (l *loop) stop() <-chan struct{} {
+func (l *loop) stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.cancel != nil {
 		l.cancel()
 	}
 	l.cancel = nil
-	return l.ended
 }
 
 func (p *process) openBroker() {
@@ -94,20 +92,19 @@ func (p *process) openBroker() {
 		Propose: s.ProposeRecords, Current: p.w.transactionLimits, Logger: quiet})
 	b := &broker{Service: s, sending: make(chan struct{}, 1)}
 	b.admin = mqadmin.New(mqadmin.Config{Messaging: s, Groups: groups})
-	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: p.timersAndRetention(s, groups)}}
+	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: s.Timers.Run},
+		{run: p.newRetention(s, groups).Run}}
 	p.broker = b
 	p.node.OnState(b.stateChanged)
 }
 
-// timersAndRetention returns one loop for both. Timers.Run waits for its commands with a mutex held that Keep needs,
-// so it is stopped while Keep runs.
-func (p *process) timersAndRetention(s *messaging.Service, groups *registry.Registry) func(context.Context) {
-	timers, limits := &loop{run: s.Timers.Run}, retention.Limits{FileReservedTime: p.w.kept, MaxUsedRatio: 75}
+func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) *retention.Loop {
+	limits := retention.Limits{FileReservedTime: p.w.kept, MaxUsedRatio: 75}
 	for hour := range 24 {
 		limits.DeleteWhen = append(limits.DeleteWhen, hour)
 	}
 	counter := retention.Counter{Queues: p.store, Tables: p.tables, Reads: groups.Reads}
-	deletion := retention.New(retention.Config{
+	return retention.New(retention.Config{
 		Store:  p.store,
 		Tables: p.tables,
 		Propose: func(ctx context.Context, encoded []byte) error {
@@ -115,11 +112,7 @@ func (p *process) timersAndRetention(s *messaging.Service, groups *registry.Regi
 			return err
 		},
 		Current: func() retention.Limits { return limits },
-		Keep: func(ctx context.Context, to int64) (int64, error) {
-			<-timers.stop()
-			defer timers.start()
-			return s.Timers.Keep(ctx, to)
-		},
+		Keep:    s.Timers.Keep,
 		Unread: func(from, expiredTo, to int64) ([]command.Loss, error) {
 			p.w.locked(func() { p.w.books.trims = append(p.w.books.trims, trim{to, p.w.nowLocked()}) })
 			return counter.Unread(from, expiredTo, to)
@@ -128,11 +121,6 @@ func (p *process) timersAndRetention(s *messaging.Service, groups *registry.Regi
 		Interval: 2 * p.w.timeout,
 		Logger:   s.Logger,
 	})
-	return func(ctx context.Context) {
-		timers.start()
-		deletion.Run(ctx)
-		<-timers.stop()
-	}
 }
 
 func (b *broker) stateChanged(s raftnode.State) {
