@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"hash/maphash"
 	"maps"
@@ -20,6 +21,10 @@ type resent struct {
 	records []byte // as they would be stored; made when there is a candidate
 	unread  bool   // a candidate could not be read
 	recall  bool   // a recall with the send's key was seen, so older timer messages may never be delivered
+
+	history
+	waited bool // for an equal send that was proposed
+	doubt  bool // an equal message was found, but the send may be a new one
 
 	candidates int
 	found      bool
@@ -63,7 +68,7 @@ func (r *resent) hash(seed maphash.Seed) uint64 {
 	}
 	if r.window == 0 {
 		parts.born, parts.port = msg.BornTimestamp, int32(msg.BornHost.Port())
-		if r.Options.Repeat == RepeatToQueue {
+		if cmp.Or(r.Options.Repeat, r.Options.MayRepeat) == RepeatToQueue {
 			parts.queueID = r.QueueID
 		}
 	}
@@ -147,11 +152,16 @@ func (r *resent) equal(have, want *record.Message) bool {
 	repeated := r.Options.Repeat != FirstTry && age <= repeatWindow &&
 		have.BornTimestamp == want.BornTimestamp && have.BornHost == want.BornHost &&
 		(r.Options.Repeat == RepeatToAnyQueue || namedQueue(have) == r.QueueID)
-	return (repeated || r.window > 0 && age <= r.window && !r.recall) &&
+	same := (repeated || r.window > 0 && age <= r.window && !r.recall) &&
 		have.BornHost.Addr().Unmap() == want.BornHost.Addr().Unmap() &&
 		have.Flag == want.Flag && have.SysFlag&^hostFlags == want.SysFlag&^hostFlags &&
 		have.ReconsumeTimes == want.ReconsumeTimes &&
 		bytes.Equal(have.Body, want.Body) && maps.Equal(lastingProperties(have), lastingProperties(want))
+	if same && !repeated && r.mayBeNew(have) {
+		r.doubt = true
+		return false
+	}
+	return same
 }
 
 func lastingProperties(m *record.Message) map[string]string {

@@ -13,6 +13,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/raftnode"
 )
 
 // The leader decides before it proposes whether a send is a duplicate; Apply knows nothing of it. Earlier copies are
@@ -36,6 +37,8 @@ const (
 	maxCandidates = 8
 	// maxStoredClaims bounds the claims that wait for the index. It is reached only if the index is off or stalled.
 	maxStoredClaims = 1 << 16
+	// maxRepeats bounds the repeats that are remembered.
+	maxRepeats = 1 << 16
 	// maxWaitingBytes bounds the copies of sends that wait for the outcome of an equal one.
 	maxWaitingBytes = 32 << 20
 	// indexPatience is how long a new leader waits for its index before it stores messages in doubt.
@@ -47,9 +50,12 @@ type duplicates struct {
 	s    *Service
 	seed maphash.Seed
 
-	// The index is awaited again when the term or the number of recalls has changed. awaited is their sum at that time.
-	recalls, awaited atomic.Uint64
-	awaiting         sync.Mutex
+	// The index is awaited again when the term or unclaimed has changed. awaited is their sum at that time. unclaimed
+	// counts recalls, and the times that this node has stopped leading, which it may do again in the same term.
+	unclaimed, awaited atomic.Uint64
+	awaiting           sync.Mutex
+	// ownFrom is where the log ended when this node began to lead.
+	ownFrom atomic.Int64
 
 	mu sync.Mutex // guards what follows
 	// needed is how far the index must be, so that it has every record that has no claim.
@@ -57,12 +63,21 @@ type duplicates struct {
 	claims       map[uint64]claim
 	stored       []storedClaim // the applied claims, oldest first
 	waitingBytes int
+	// repeats has the time at which each repeat came. Its first try may still be on its way, on the old connection.
+	repeats map[try]time.Time
 	halves
+}
+
+// try names one request of a client.
+type try struct {
+	hash uint64
+	birth
 }
 
 // claim stands for a send that is proposed, or applied and perhaps not indexed.
 type claim struct {
 	phyOffset int64     // notApplied until it is
+	birth     birth     // while it is not applied
 	waiting   []*resent // equal sends that get its outcome
 }
 
@@ -76,14 +91,27 @@ type storedClaim struct {
 func (d *duplicates) init(s *Service) {
 	d.s, d.seed, d.claims = s, maphash.MakeSeed(), map[uint64]claim{}
 	d.ending, d.shared = map[int64]int{}, map[int64]int{}
+	d.repeats = map[try]time.Time{}
+}
+
+func (d *duplicates) leaderChanged(last, now raftnode.State) {
+	if last.Ready && !now.Ready {
+		d.unclaimed.Add(1)
+	}
+	if now.Ready && (!last.Ready || last.Term != now.Term) {
+		_, end := d.s.Store.LogRange()
+		d.ownFrom.Store(end)
+	}
 }
 
 // takes reports whether m is a duplicate, which is then answered instead of being proposed. Otherwise settle must
-// follow. Sends to retry and dead letter topics keep the key of their original and are never checked.
-func (d *duplicates) takes(m *Send) bool {
-	m.claim = 0
+// follow. sent are the properties as the client has given them. Sends to retry and dead letter topics keep the key of
+// their original and are never checked.
+func (d *duplicates) takes(m *Send, sent []byte) bool {
 	window := d.s.Tables.DedupWindow(m.topic)
-	if window == 0 && m.Options.Repeat == FirstTry ||
+	m.claim, m.NeedsID = 0, window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
+	unchecked := window == 0 && m.Options.Repeat == FirstTry
+	if unchecked && m.Options.MayRepeat == FirstTry ||
 		strings.HasPrefix(m.topic, record.RetryPrefix) || strings.HasPrefix(m.topic, record.DLQPrefix) {
 		return false
 	}
@@ -94,9 +122,17 @@ func (d *duplicates) takes(m *Send) bool {
 	r := &m.resent
 	*r = resent{Send: m, window: window, try: r.try}
 	key := r.key()
+	if unchecked && len(key) == 0 {
+		return false
+	}
 	taken, sure := false, false
 	if len(key) > 0 {
-		taken, sure = d.check(r, key, state.Term)
+		hash := r.hash(d.seed)
+		if unchecked && d.claimFirstTry(r, hash) {
+			return false
+		}
+		r.history = historyOf(m, sent)
+		taken, sure = d.check(r, key, hash, state.Term)
 	}
 	if !taken && (!sure || m.overdue) {
 		d.s.Counts.Items.Get(stats.TopicInDoubt, m.topic).Add(int64(len(m.sizes)))
@@ -104,11 +140,36 @@ func (d *duplicates) takes(m *Send) bool {
 	return taken
 }
 
-// check looks for an earlier copy among the claims, and then in the index. sure is false if one may have been missed.
-func (d *duplicates) check(r *resent, key []byte, term uint64) (taken, sure bool) {
-	hash := r.hash(d.seed)
-	d.awaitIndex(term + d.recalls.Load())
+// claimFirstTry lets a node's repeat find a send that is not checked itself. It returns false if the repeat was first.
+func (d *duplicates) claimFirstTry(r *resent, hash uint64) bool {
+	born := birthOf(&r.Message)
 	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, late := d.repeats[try{hash, born}]; late {
+		return false
+	}
+	d.dropClaimsLocked(d.s.Store.Indexed())
+	if d.claims[hash].phyOffset != notApplied {
+		d.claims[hash], r.claim = claim{phyOffset: notApplied, birth: born}, hash
+	}
+	return true
+}
+
+// noteRepeatLocked remembers a repeat, and makes a first try that comes after its repeat count as one.
+func (d *duplicates) noteRepeatLocked(r *resent, this try) {
+	if r.Options.Repeat != FirstTry && len(d.repeats) < maxRepeats {
+		d.repeats[this] = d.s.Now()
+	} else if _, late := d.repeats[this]; late && r.Options.Repeat == FirstTry {
+		r.Options.Repeat = r.Options.MayRepeat
+	}
+}
+
+// check looks for an earlier copy among the claims, and then in the index. sure is false if one may have been missed.
+func (d *duplicates) check(r *resent, key []byte, hash, term uint64) (taken, sure bool) {
+	born := birthOf(&r.Message)
+	d.awaitIndex(term + d.unclaimed.Load())
+	d.mu.Lock()
+	d.noteRepeatLocked(r, try{hash, born})
 	indexed := d.s.Store.Indexed()
 	d.dropClaimsLocked(indexed)
 	sure = indexed >= d.needed
@@ -119,10 +180,10 @@ func (d *duplicates) check(r *resent, key []byte, term uint64) (taken, sure bool
 	}
 	if claimed && c.phyOffset == notApplied {
 		defer d.mu.Unlock()
-		return d.waitLocked(hash, r), false
+		return !r.fromOtherProcess(c.birth) && d.waitLocked(hash, r), false
 	}
 	// The claim comes before the search, so that one of two equal sends always sees the other.
-	d.claims[hash], r.claim = claim{phyOffset: notApplied}, hash
+	d.claims[hash], r.claim = claim{phyOffset: notApplied, birth: born}, hash
 	d.mu.Unlock()
 
 	found := claimed && c.phyOffset+r.size() > indexed && r.matches(c.phyOffset)
@@ -132,7 +193,7 @@ func (d *duplicates) check(r *resent, key []byte, term uint64) (taken, sure bool
 		sure = sure && complete
 	}
 	if !found {
-		return false, sure && !r.unread
+		return false, sure && !r.unread && !r.doubt
 	}
 	d.settle(r.Send, r.PhyOffset, nil)
 	r.answer()
@@ -184,7 +245,7 @@ func (d *duplicates) waitLocked(hash uint64, r *resent) bool {
 	if d.waitingBytes+int(r.size()) > maxWaitingBytes {
 		return false
 	}
-	kept := &resent{Send: r.Send, window: r.window, records: r.encoded()} // the request's bytes will be gone
+	kept := &resent{Send: r.Send, window: r.window, records: r.encoded(), waited: true} // the request will be gone
 	c := d.claims[hash]
 	c.waiting = append(c.waiting, kept)
 	d.claims[hash], d.waitingBytes = c, d.waitingBytes+len(kept.records)
@@ -280,9 +341,11 @@ func (d *duplicates) finishEnd(half int64) {
 	}
 }
 
-// forgetEnded drops what is known of half messages that have ended.
-func (d *duplicates) forgetEnded() {
+// forgetOld drops what is known of half messages that have ended, and of repeats whose first try can no longer come.
+func (d *duplicates) forgetOld() {
+	now := d.s.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.shared, func(half int64, _ int) bool { return d.s.Tables.HalfEnded(half) })
+	maps.DeleteFunc(d.repeats, func(_ try, at time.Time) bool { return now.Sub(at) > repeatWindow })
 }

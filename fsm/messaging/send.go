@@ -32,6 +32,8 @@ type SendOptions struct {
 	LongestDelay time.Duration
 	// Repeat says whether a node, and not the client, sends this again.
 	Repeat Repeat
+	// MayRepeat is the Repeat with which a node would send this again, if one has forwarded it.
+	MayRepeat Repeat
 }
 
 // Send is one message or batch on its way into the log. A front end that keeps it in a pool allocates nothing per
@@ -56,6 +58,7 @@ type Send struct {
 	IDs                    []byte // the offset message ids, separated by commas
 	UniqueKey              []byte // the property UNIQ_KEY
 	RecallHandle           string // of a timer message that has a unique key
+	NeedsID                bool   // the answer must have a transaction id, by which a dedup window knows a used object
 	Unflushed              bool   // a majority has the message, but this node's commit log was not flushed in time
 
 	s       *Service
@@ -92,10 +95,11 @@ func (s *Service) Send(m *Send) error {
 	if err := s.ChooseQueue(m); err != nil {
 		return err
 	}
+	sent := m.Message.Properties
 	if err := m.prepare(); err != nil {
 		return err
 	}
-	if s.duplicates.takes(m) {
+	if s.duplicates.takes(m, sent) {
 		return nil
 	}
 	m.count = s.Counts.Topic(m.Message.Topic, s.MaxDelayLevel())
@@ -144,7 +148,7 @@ func (p sendProposal) Done(entryResult any, i int, err error) {
 	end := p.place(p.s.StoreHost, result.PhyOffset, result.QueueOffset)
 	p.s.duplicates.settle(p.Send, result.PhyOffset, nil)
 	if p.recalls {
-		p.s.duplicates.recalls.Add(1)
+		p.s.duplicates.unclaimed.Add(1)
 	}
 	if !p.wait || p.s.Store.Mode() != store.SyncFlush {
 		p.finish(nil)

@@ -142,6 +142,7 @@ func (s *Service) StateChanged(now raftnode.State) {
 	if last.Ready && (!now.Ready || last.Term != now.Term) {
 		s.offsets.drop()
 	}
+	s.duplicates.leaderChanged(last, now)
 	s.parked.leaderChanged(last, now)
 	s.pop.leaderChanged(s.ctx, last, now)
 }
@@ -183,7 +184,7 @@ func (s *Service) housekeep() {
 		})
 		if seconds%10 == 9 {
 			s.ExpireLocks()
-			s.duplicates.forgetEnded()
+			s.duplicates.forgetOld()
 		}
 		if seconds > 0 && seconds%60 == 0 {
 			s.LogMinute()

@@ -129,7 +129,7 @@ func (s *Service) Recall(
 		BornHost:      bornHost,
 		StoreHost:     s.StoreHost,
 	}, func(_ command.Result, err error) {
-		s.duplicates.recalls.Add(1)
+		s.duplicates.unclaimed.Add(1)
 		// Only a recall that is applied before the message's time is sure to be seen by its delivery.
 		if err = cmp.Or(err, s.checkNotDue(h)); err != nil {
 			h.UniqueKey = ""

@@ -121,7 +121,7 @@ func (s *Service) proposeEnd(req *End, end *command.TransactionEnd, done func(er
 			s.duplicates.finishEnd(end.Half)
 			if first := record.View(end.Records); bytes.Equal(first.Topic(), timerTopic) &&
 				len(timer.RecalledKey(first.Properties(), nil)) > 0 {
-				s.duplicates.recalls.Add(1)
+				s.duplicates.unclaimed.Add(1)
 			}
 			switch {
 			case !errors.Is(err, metadata.ErrTransactionEnded):

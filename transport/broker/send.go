@@ -130,10 +130,14 @@ func (m *send) decode(r transport.Responder, cmd *remoting.Command) error {
 		UnitMode:      h.UnitMode,
 		RetryLimit:    retryLimit(r, h.MaxReconsumeTimes, h.HasMaxReconsumeTimes),
 	}
+	repeat := messaging.RepeatToQueue
+	if h.QueueID < 0 {
+		repeat = messaging.RepeatToAnyQueue
+	}
 	if h.Repeated {
-		if m.Options.Repeat = messaging.RepeatToQueue; h.QueueID < 0 {
-			m.Options.Repeat = messaging.RepeatToAnyQueue
-		}
+		m.Options.Repeat = repeat
+	} else if h.BornHost != nil {
+		m.Options.MayRepeat = repeat
 	}
 	return nil
 }
@@ -168,7 +172,7 @@ func (m *send) appendAnswer(dst []byte) []byte {
 	if m.Unflushed {
 		resp.Code = remoting.ResponseFlushDiskTimeout
 	}
-	if len(m.UniqueKey) > 0 && m.r.Version >= remoting.Version5_0_0 { // 4.x brokers do not answer it
+	if len(m.UniqueKey) > 0 && (m.r.Version >= remoting.Version5_0_0 || m.NeedsID) { // 4.x brokers do not answer it
 		resp.TransactionID = m.UniqueKey
 	}
 	return remoting.AppendSendResponse(dst, resp)

@@ -128,6 +128,10 @@ func standbyFlag(fs *pflag.FlagSet, choice *string) {
 	fs.Lookup("standby").NoOptDefVal = "true"
 }
 
+// dedupCaution says what no rule can tell from a retry.
+const dedupCaution = "Within the window, an unchanged message object that a remoting producer sends twice on purpose " +
+	"is stored once,\nand so are equal messages to which it gives the same key (docs/dedup.md)."
+
 func parseDedupWindow(text string) (string, error) {
 	if strings.EqualFold(text, "off") {
 		text = "0"
@@ -189,6 +193,9 @@ func changeTopic(ctx context.Context, out io.Writer, a *admin.Admin, spec *admin
 			return fmt.Errorf("topic %s was changed, but its route is not known: %w", spec.Topic, err)
 		}
 		text += ", " + standbyText(changed.StandbyName, spec.Standby)
+	}
+	if window, _ := record.ParseDedupWindow(spec.DedupWindow); window > 0 {
+		text += "\n" + dedupCaution
 	}
 	result.Set(out, changed)
 	return result.Wrote(fmt.Fprintf(out, "topic %s: %s\n", spec.Topic, text))

@@ -13,8 +13,8 @@ export const chinese = {
   'A negative number goes back.': '负数表示回退。',
   'A producer is listed here after its first heartbeat.': '生产者发送第一次心跳后会显示在这里。',
   'A recalled message counts until its time.': '已撤回的消息在到期前仍会计入总数。',
-  'A send that is repeated within this time is stored once. 0 switches this off.':
-    '在此时间内重复发送的消息只存储一次。0 表示关闭。',
+  'A send that is repeated within this time is stored once, even an intended one. 0 switches this off.':
+    '在此时间内重复发送的消息只存储一次，即使是有意重复。0 表示关闭。',
   'A time': '指定时间',
   'Actions': '操作',
   'Add permission': '添加权限',

@@ -114,7 +114,7 @@ function changeTopic({topic, settings, dedupWindowMillis}) {
         [...new Set(['6', '4', '2', was])].map(bits => [bits, permissions[Number(bits)]]), was),
       field(t('Dedup window in seconds'),
         {...count, name: 'dedup', min: 0, step: 'any', value: dedupWindowMillis / 1000},
-        t('A send that is repeated within this time is stored once. 0 switches this off.')),
+        t('A send that is repeated within this time is stored once, even an intended one. 0 switches this off.')),
       orderBox(settings.order),
       checkbox(t('Reduce the queues for reading even if messages can no longer be read'), {name: 'anyway'}),
     ],
