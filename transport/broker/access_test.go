@@ -103,7 +103,7 @@ func TestChecksStayWithPublishers(t *testing.T) {
 	if check() {
 		t.Error("a producer was asked that may not publish to the topic")
 	}
-	leader.clock.Store(int64(nowhereTime))
+	leader.clock.Store(int64(locatedTime))
 	there := nodes[2].dialAs("shop")
 	want(t, there.call(remoting.RequestHeartBeat, beat), 0)
 	if !check() {

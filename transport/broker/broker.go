@@ -126,10 +126,11 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 		s.HandleInline(code, b.leader.Reads(b.refuseUnavailable, b.queueOffset))
 	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
+	// The next half message of a connection must not overtake an end, or it could be taken for a retry.
+	s.HandleInline(remoting.RequestEndTransaction, b.withOrigin(b.leader.Only(b.refuseUnavailable, b.endTransaction)))
 	// These may read cold pages.
 	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.leader.Reads(b.refuseUnavailable, b.searchOffset))
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
-	s.Handle(remoting.RequestEndTransaction, b.leader.Only(b.refuseUnavailable, b.endTransaction))
 	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.refuseUnavailable, b.recall))
 	s.Handle(remoting.RequestResumeCheckHalfMessage, b.leader.Only(b.refuseUnavailable, b.resumeHalf))
 	s.Handle(remoting.RequestHeartBeat, b.heartbeat)

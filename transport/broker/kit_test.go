@@ -43,7 +43,7 @@ const (
 	forwardedField = leader.ForwardedField
 
 	// These are facts of clientcall that clients and other nodes can observe.
-	learnTime, followTime, nowhereTime = 35 * time.Second, 65 * time.Second, 2 * time.Second
+	learnTime, followTime, locatedTime = 35 * time.Second, 65 * time.Second, time.Second
 	userTagPrefix                      = "#raftmq-user:"
 )
 

@@ -98,7 +98,7 @@ func TestCheckElsewhere(t *testing.T) {
 	if check() || net.asks(remoting.RequestGetProducerConnectionList) != asked {
 		t.Error("other nodes are asked again at once, though none has the producer")
 	}
-	leader.clock.Store(int64(nowhereTime))
+	leader.clock.Store(int64(locatedTime))
 
 	beat := []byte(`{"clientID":"x","producerDataSet":[{"groupName":"pg"}]}`)
 	there := old.dial()

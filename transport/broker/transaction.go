@@ -1,13 +1,28 @@
 package broker
 
 import (
+	"cmp"
+
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
+	"raftmq/transport/clientcall"
+	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
+
+// withOrigin adds the client's address to a request that this node will forward.
+func (b *Broker) withOrigin(h transport.Handler) transport.Handler {
+	return func(r transport.Responder, cmd *remoting.Command) {
+		if !b.leader.Leads() && !leader.Forwarded(cmd) {
+			cmd = cmd.Clone()
+			cmd.Set(remoting.BornHostField, r.Conn.RemoteAddr().String())
+		}
+		h(r, cmd)
+	}
+}
 
 // endTransaction serves END_TRANSACTION on the leader.
 func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
@@ -15,6 +30,14 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 	if err := h.Decode(cmd); err != nil {
 		answer.Result(r, err)
 		return
+	}
+	if h.FromTransactionCheck {
+		by := clientcall.Producer{Addr: cmp.Or(cmd.GetString(remoting.BornHostField), r.Conn.RemoteAddr().String())}
+		rollback := h.CommitOrRollback == remoting.TransactionRollback
+		if err := b.Calls.CheckAnswered(h.TranStateTableOffset, by, rollback); err != nil {
+			r.ReplyError(remoting.ResponseSystemError, err.Error())
+			return
+		}
 	}
 	if h.CommitOrRollback == remoting.TransactionNone {
 		// The producer does not know the outcome yet and will be asked again. RocketMQ does not answer this.

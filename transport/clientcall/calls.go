@@ -26,7 +26,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	lru "github.com/hashicorp/golang-lru/v2"
-	"golang.org/x/sync/singleflight"
 )
 
 const (
@@ -60,17 +59,19 @@ type Calls struct {
 	start      time.Time
 	leadsSince atomic.Pointer[time.Time] // nil if this node has never led
 
-	notifier      notifier
-	consumerIDs   sharedAnswers
-	producerNodes *lru.Cache[string, producerNodes]
-	locating      singleflight.Group
+	notifier    notifier
+	consumerIDs sharedAnswers
+	producersOf *lru.Cache[string, remoteProducers]
+	silentSince sync.Map // the address of a node → time.Time
+	inquiries   inquiries
 }
 
 // New returns Calls.
 func New(cfg Config) *Calls {
 	c := &Calls{cfg: cfg, start: cfg.Now()}
 	c.notifier.pausing = map[string]bool{}
-	c.producerNodes, _ = lru.New[string, producerNodes](maxLocatedGroups) // it fails only for a size below 1
+	c.inquiries.byHalf = map[int64]inquiry{}
+	c.producersOf, _ = lru.New[string, remoteProducers](maxLocatedGroups) // it fails only for a size below 1
 	return c
 }
 
@@ -111,20 +112,31 @@ func (c *Calls) AskNodes(limit time.Duration, code int32, fields ...string) []No
 }
 
 // askNodes sends a request to all other nodes at once. With firstSuccess, it waits for no answer after a success.
-func (c *Calls) askNodes(limit time.Duration, request *remoting.Command, firstSuccess bool) (answers []NodeAnswer) {
+func (c *Calls) askNodes(limit time.Duration, request *remoting.Command, firstSuccess bool) []NodeAnswer {
+	answers, _ := c.askThese(c.cfg.Nodes(), limit, request, firstSuccess)
+	return answers
+}
+
+// askThese is askNodes for some nodes. It also returns those that have neither answered nor failed within the limit.
+func (c *Calls) askThese(
+	nodes []string, limit time.Duration, request *remoting.Command, firstSuccess bool,
+) (answers []NodeAnswer, late []string) {
 	ctx, cancel := context.WithTimeout(c.cfg.Leader.Context(), limit)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, addr := range c.cfg.Nodes() {
+	for _, addr := range nodes {
 		wg.Go(func() {
 			resp, err := c.cfg.Ask(ctx, addr, request.Clone())
-			if err != nil {
-				c.cfg.Logger.Debug("could not reach a node", "address", addr, "error", err)
-				return
-			}
 			mu.Lock()
 			defer mu.Unlock()
+			if err != nil {
+				c.cfg.Logger.Debug("could not reach a node", "address", addr, "error", err)
+				if ctx.Err() != nil {
+					late = append(late, addr)
+				}
+				return
+			}
 			answers = append(answers, NodeAnswer{addr, resp})
 			if firstSuccess && resp.Code == remoting.ResponseSuccess {
 				cancel()
@@ -132,7 +144,7 @@ func (c *Calls) askNodes(limit time.Duration, request *remoting.Command, firstSu
 		})
 	}
 	wg.Wait()
-	return answers
+	return answers, late
 }
 
 // request returns a request with ext fields, as name and value in turn.
@@ -186,7 +198,7 @@ func (c *Calls) forwardToClient(r transport.Responder, cmd *remoting.Command) {
 	case remoting.RequestCheckTransactionState:
 		var half record.Message
 		_, err := record.Decode(call.Body, &half)
-		sent = err == nil && c.checkHere(name, &half)
+		sent = err == nil && c.forwardCheck(Producer{id, cmd.GetString(relayAddressField)}, name, &half)
 	case remoting.RequestResetConsumerClientOffset:
 		sent = slices.ContainsFunc(c.cfg.Clients.Members(name), func(m clients.Client) bool {
 			return (id == "" || m.ID == id) && tell(m, call) == nil

@@ -2,7 +2,7 @@ package clientcall
 
 import (
 	"context"
-	"math/rand/v2"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -13,19 +13,33 @@ import (
 )
 
 const (
-	// locatedTime is for how long this node remembers which other nodes have producers of a group. A pass over half
+	// locatedTime is for how long this node remembers which producers of a group other nodes have. A pass over half
 	// messages needs that for each message.
-	locatedTime = 10 * time.Second
-	// nowhereTime is the same for a group of which no node has a producer.
-	nowhereTime = 2 * time.Second
+	locatedTime = time.Second
 	// maxLocatedGroups bounds the groups that are remembered.
 	maxLocatedGroups = 8192
+	// silentTime is for how long a node that has not answered in time is not asked for its producers.
+	silentTime = 5 * time.Second
+	// relayAddressField is the address of the producer to which a node forwards a check.
+	relayAddressField = "raftmqClientAddress"
 )
 
-// producerNodes are the other nodes that have producers of a group.
-type producerNodes struct {
-	addrs []string
-	until time.Time
+// Producer names a producer. Its address is that of its connection, as the node sees it that has the connection.
+type Producer struct{ ID, Addr string }
+
+// located is a producer and the way to it.
+type located struct {
+	Producer
+	conn Conn   // if it is connected to this node
+	node string // otherwise the address of its node
+}
+
+// remoteProducers are the producers of a group that other nodes have.
+type remoteProducers struct {
+	list    []located
+	at      time.Time
+	partial bool // a node that may be running has not answered
+	down    bool // a node could not be reached
 }
 
 // Producers returns this node's producers of a group that may be asked about a half message of a topic. Any client can
@@ -36,69 +50,81 @@ func (c *Calls) Producers(group string, topic []byte) []clients.Client {
 	})
 }
 
-// CheckTransaction asks one producer of a half message's group, on any node, how the transaction has ended. It reports
-// whether a producer was asked, which another node must confirm in time. It implements transaction.Checker.
-func (c *Calls) CheckTransaction(stored record.View, times int) bool {
-	var half record.Message
-	if _, err := record.Decode(stored, &half); err != nil {
-		c.cfg.Logger.Error("half message is damaged on this node", "queue-offset", stored.QueueOffset(), "error", err)
-		return false
+func (c *Calls) localProducers(group string, topic []byte) (list []located) {
+	for _, p := range c.Producers(group, topic) {
+		list = append(list, located{Producer: Producer{p.ID, p.Conn.RemoteAddr().String()}, conn: p.Conn.(Conn)})
 	}
-	var ok bool
-	if half.Topic, half.QueueID, ok = record.RealQueue(half.Properties); !ok {
-		return false
-	}
-	half.Properties = record.WithCheckTimes(half.Properties, times)
-	group, _ := record.Property(half.Properties, record.PropertyProducerGroup)
-	return c.checkHere(string(group), &half) || c.checkElsewhere(string(group), &half)
+	return list
 }
 
-// checkHere asks a random producer that is connected to this node.
-func (c *Calls) checkHere(group string, half *record.Message) bool {
-	producers := c.Producers(group, half.Topic)
-	rand.Shuffle(len(producers), func(i, j int) { producers[i], producers[j] = producers[j], producers[i] })
-	return slices.ContainsFunc(producers, func(p clients.Client) bool {
-		return p.Conn.(Conn).CheckTransaction(half) == nil
+// remoteProducers asks the other nodes, unless they have answered a moment ago, and not before a time.
+func (c *Calls) remoteProducers(group string, topic []byte, since time.Time) remoteProducers {
+	if !c.cfg.Access.Enforces() {
+		topic = nil // one answer serves all topics of the group
+	}
+	key, now := group+"\x00"+string(topic), c.cfg.Now()
+	if found, ok := c.producersOf.Get(key); ok && now.Sub(found.at) < locatedTime && !found.at.Before(since) {
+		return found
+	}
+	found := remoteProducers{at: now}
+	nodes := slices.DeleteFunc(c.cfg.Nodes(), func(addr string) bool {
+		at, silent := c.silentSince.Load(addr)
+		silent = silent && now.Sub(at.(time.Time)) < silentTime
+		found.partial = found.partial || silent
+		return silent
 	})
+	ask := forwarded(remoting.RequestGetProducerConnectionList, "producerGroup", group, "topic", string(topic))
+	answers, late := c.askThese(nodes, askWhere, ask, false)
+	found.down = len(answers) < len(nodes)
+	for _, addr := range late {
+		c.silentSince.Store(addr, c.cfg.Now())
+		found.partial = true
+	}
+	for _, a := range answers {
+		var body remoting.ProducerConnections
+		if a.Code == remoting.ResponseSuccess && json.Unmarshal(a.Body, &body) == nil {
+			for _, p := range body.ConnectionSet {
+				found.list = append(found.list, located{Producer: Producer{p.ClientID, p.ClientAddr}, node: a.Addr})
+			}
+		}
+	}
+	c.producersOf.Add(key, found)
+	return found
 }
 
-// checkElsewhere has another node ask one of its producers. If the remembered nodes have none, it asks all nodes again.
-func (c *Calls) checkElsewhere(group string, half *record.Message) bool {
-	topic := "" // without access control, one answer serves all topics of the group
-	if c.cfg.Access.Enforces() {
-		topic = string(half.Topic)
+// sendCheck reports whether a check was sent to a producer, which another node must confirm in time.
+func (c *Calls) sendCheck(p located, group string, half *record.Message) bool {
+	if p.conn != nil {
+		return p.conn.CheckTransaction(half) == nil
 	}
 	ctx, cancel := context.WithTimeout(c.cfg.Leader.Context(), askWhere)
 	defer cancel()
-	asks := func(addr string) bool {
-		resp, err := c.cfg.Ask(ctx, addr, wrap(group, "", checkRequest(half)))
-		return err == nil && resp.Code == remoting.ResponseSuccess
+	wrapped := wrap(group, p.ID, checkRequest(half))
+	wrapped.Set(relayAddressField, p.Addr)
+	resp, err := c.cfg.Ask(ctx, p.node, wrapped)
+	if err != nil || resp.Code != remoting.ResponseSuccess {
+		c.producersOf.Purge()
+		return false
 	}
-	for key := group + "\x00" + topic; ; {
-		nodes, remembered := c.producerNodes.Get(key)
-		if remembered = remembered && c.cfg.Now().Before(nodes.until); !remembered {
-			found, _, _ := c.locating.Do(key, func() (any, error) { return c.locate(key, group, topic), nil })
-			nodes = found.(producerNodes)
-		}
-		if asked := slices.ContainsFunc(nodes.addrs, asks); asked || len(nodes.addrs) == 0 {
-			return asked
-		}
-		if c.producerNodes.Remove(key); !remembered {
-			return false
-		}
-	}
+	return true
 }
 
-// locate asks the other nodes for producers of a group that may publish to a topic, and remembers the result.
-func (c *Calls) locate(key, group, topic string) producerNodes {
-	now := c.cfg.Now()
-	nodes := producerNodes{until: now.Add(nowhereTime)}
-	ask := forwarded(remoting.RequestGetProducerConnectionList, "producerGroup", group, "topic", topic)
-	for _, a := range c.askNodes(askWhere, ask, true) {
-		if a.Code == remoting.ResponseSuccess {
-			nodes.addrs, nodes.until = append(nodes.addrs, a.Addr), now.Add(locatedTime)
-		}
+// forwardCheck sends a check that the leader has forwarded. A gRPC producer may have another address by now, and a
+// leader of an earlier release names no producer.
+func (c *Calls) forwardCheck(to Producer, group string, half *record.Message) bool {
+	producers := c.localProducers(group, half.Topic)
+	if i := slices.IndexFunc(producers, func(p located) bool { return to.is(p.Producer) }); i >= 0 {
+		return c.sendCheck(producers[i], group, half)
 	}
-	c.producerNodes.Add(key, nodes)
-	return nodes
+	return slices.ContainsFunc(producers, func(p located) bool {
+		return (to.ID == "" || to.ID == p.ID) && c.sendCheck(p, group, half)
+	})
 }
+
+// is reports whether two are the same producer. Several connections may have one client id, and several clients one
+// connection. A remoting producer's id is its address until its first heartbeat, and is empty in its requests.
+func (p Producer) is(other Producer) bool {
+	return p.Addr == other.Addr && (p.ID == other.ID || p.unnamed() || other.unnamed())
+}
+
+func (p Producer) unnamed() bool { return p.ID == "" || p.ID == p.Addr }

@@ -19,6 +19,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/clientcall"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -36,6 +37,7 @@ type node struct {
 	*Server
 	raft     *messagingtest.Raft
 	addr     string
+	port     *transport.Server
 	draining atomic.Bool
 }
 
@@ -57,6 +59,7 @@ func newNode(t testing.TB, leaderAddr string, change ...func(*Config, *transport
 		Language:  remoting.LanguageOf,
 		Logger:    hclog.New(&hclog.LoggerOptions{Output: testkit.Output(t)}),
 
+		CheckAnswered: func(int64, clientcall.Producer, bool) error { return nil },
 		ReceiveMemory: 1 << 30,
 	}
 	var portConfig transport.Config
@@ -70,6 +73,7 @@ func newNode(t testing.TB, leaderAddr string, change ...func(*Config, *transport
 		n.StateChanged(s)
 	})
 	port := transport.NewServer(portConfig)
+	n.port = port
 	n.Register(port)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

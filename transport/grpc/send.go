@@ -30,6 +30,7 @@ func (c *call) send(ctx context.Context, request *pb.SendMessageRequest) (*pb.Se
 			system.BornTimestamp = timestamppb.New(c.server.messaging.Now())
 		}
 	}
+	setSender(request, c.session.clientID)
 	response, err := storeMessages.ask(ctx, c.server, c.from(), request)
 	if err != nil {
 		return nil, err
@@ -83,7 +84,7 @@ func storing(name string, repeat messaging.Repeat, again *sendOperation) sendOpe
 func (s *Server) store(
 	ctx context.Context, from netip.AddrPort, request *pb.SendMessageRequest, repeat messaging.Repeat,
 ) (*pb.SendMessageResponse, error) {
-	sends, err := s.prepare(ctx, from, request.Messages)
+	sends, err := s.prepare(ctx, from, senderOf(request), request.Messages)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +92,7 @@ func (s *Server) store(
 	proposed := 0
 	var refused error
 	for i := range sends {
-		sends[i].Options.Repeat = repeat
+		sends[i].Options.Repeat, sends[i].Options.MayRepeat = repeat, messaging.RepeatToAnyQueue
 		sends[i].Done = func(err error) {
 			errs[i] = err
 			done <- struct{}{}
@@ -127,7 +128,9 @@ func (s *Server) store(
 }
 
 // prepare checks the messages of a request and chooses their queues.
-func (s *Server) prepare(ctx context.Context, from netip.AddrPort, messages []*pb.Message) ([]messaging.Send, error) {
+func (s *Server) prepare(
+	ctx context.Context, from netip.AddrPort, clientID string, messages []*pb.Message,
+) ([]messaging.Send, error) {
 	name, err := topicOfAll(messages)
 	if err != nil {
 		return nil, err
@@ -154,6 +157,11 @@ func (s *Server) prepare(ctx context.Context, from netip.AddrPort, messages []*p
 		if topic.Type != pb.MessageType_MESSAGE_TYPE_UNSPECIFIED && topic.Type != kind {
 			return nil, fail(pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "the message is of type %s, but topic %s "+
 				"has the attribute message.type=%s", kind, name, topic.Type)
+		}
+		if clientID != "" && cfg.Tables.Level() >= levelSenders &&
+			(kind == pb.MessageType_TRANSACTION || cfg.Tables.DedupWindow(name) > 0) {
+			mark := record.SenderMark(clientID)
+			send.Message.Properties = record.AppendProperty(send.Message.Properties, record.PropertySender, mark)
 		}
 		send.Message.BornHost, send.Message.QueueID = from, anyQueue
 		if group := m.SystemProperties.GetMessageGroup(); group != "" {

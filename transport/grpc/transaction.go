@@ -9,6 +9,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/transport/clientcall"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
@@ -31,18 +32,27 @@ func (c *call) endTransaction(
 	if _, err := c.publishes(request.GetTopic()); err != nil {
 		return nil, err
 	}
+	setSender(request, c.session.clientID)
 	_, err := endHalf.ask(ctx, c.server, c.from(), request)
 	return nil, err
 }
 
 var endHalf = operation[pb.EndTransactionRequest, nothing]{name: "EndTransaction", run: (*Server).endHalf}
 
-func (s *Server) endHalf(ctx context.Context, _ netip.AddrPort, request *pb.EndTransactionRequest) (*nothing, error) {
+func (s *Server) endHalf(
+	ctx context.Context, from netip.AddrPort, request *pb.EndTransactionRequest,
+) (*nothing, error) {
 	topic := request.GetTopic().GetName()
 	unknown := fail(pb.Code_INVALID_TRANSACTION_ID, "topic %s has no transaction %s with the message %s", topic,
 		shown(request.TransactionId), shown(request.MessageId))
 	queueOffset, phyOffset, ok := parseTransactionID(request.TransactionId)
 	how := request.Resolution
+	if ok && request.Source != pb.TransactionSource_SOURCE_CLIENT { // the Go client names no source
+		by := clientcall.Producer{ID: senderOf(request), Addr: from.String()}
+		if err := s.cfg.CheckAnswered(queueOffset, by, how == pb.TransactionResolution_ROLLBACK); err != nil {
+			return nil, fail(pb.Code_BAD_REQUEST, "%v", err)
+		}
+	}
 	switch {
 	case !ok:
 		return nil, unknown

@@ -193,6 +193,7 @@ func (r *Replica) newGRPC() {
 		Language:  remoting.LanguageOf,
 		Logger:    r.logger,
 
+		CheckAnswered: r.broker.Calls.CheckAnswered,
 		ReceiveMemory: r.cfg.Memory().Receives,
 	})
 }
