@@ -22,11 +22,12 @@ const (
 // queueLocks has the leader's leases, which it measures on its own clock. Commands are proposed while mu is held, so
 // the log has the order in which the leases were decided. A change that could not be proposed is not made.
 type queueLocks struct {
-	s      *Service
-	mu     sync.Mutex
-	term   uint64 // whose leases these are, 0 for none
-	leases map[lockKey]lease
-	quiet  time.Time // no lock is granted before it
+	s         *Service
+	mu        sync.Mutex
+	term      uint64 // whose leases these are, 0 for none
+	leases    map[lockKey]lease
+	quiet     time.Time // no lock is granted before it
+	releasing int       // releases that are proposed and not applied
 }
 
 type lockKey struct {
@@ -37,7 +38,12 @@ type lockKey struct {
 type lease struct {
 	owner    string
 	until    time.Time
-	recorded bool // the owner is in the tables, or is proposed for them
+	recorded bool     // the owner is in the tables, or is proposed for them
+	run      *lockRun // nil except for a mark
+}
+
+func (l lease) over(now time.Time) bool {
+	return !now.Before(l.until) && (l.run == nil || l.run.pending == 0)
 }
 
 // key names a queue as the tables do, where this broker's own name is left out.
@@ -67,7 +73,11 @@ func (l *queueLocks) whileLeading(f func(now time.Time) error) error {
 		}
 		for _, lock := range recorded {
 			for _, q := range lock.Queues {
-				l.leases[lockKey{lock.Group, q.QueueName}] = lease{lock.Owner, now.Add(LockLease), true}
+				key, found := lockKey{lock.Group, q.QueueName}, lease{lock.Owner, now.Add(LockLease), true, nil}
+				if key == l.markKey(lock.Group, q.Topic) {
+					found.until, found.run = now.Add(LockQuiet), &lockRun{inherited: true}
+				}
+				l.leases[key] = found
 			}
 		}
 	}
@@ -92,6 +102,7 @@ func (l *queueLocks) propose(kind command.Kind, payload any, done func(error)) e
 func (s *Service) LockQueues(group, client string, queues []command.QueueName, done func([]command.QueueName, error)) {
 	l, replicated := &s.locks, s.Tables.Level() >= replicatedLocks
 	var granted []command.QueueName
+	early := false
 	err := l.whileLeading(func(now time.Time) error {
 		if now.Before(l.quiet) {
 			return nil
@@ -99,11 +110,15 @@ func (s *Service) LockQueues(group, client string, queues []command.QueueName, d
 		if replicated && !s.Tables.AllQueueLocks() {
 			l.adoptLocked(now)
 		}
+		if early = len(queues) == 1 && l.grantEarlyLocked(l.key(group, queues[0]), client, now); early {
+			granted = queues
+			return nil
+		}
 		change := command.QueueLock{Group: group, Owner: client}
 		for _, q := range queues {
 			key := l.key(group, q)
 			have, ok := l.leases[key]
-			if ok && have.owner != client && now.Before(have.until) {
+			if ok && have.owner != client && now.Before(have.until) || !ok && l.inDoubtLocked(key, now) {
 				continue
 			}
 			granted = append(granted, q)
@@ -120,13 +135,13 @@ func (s *Service) LockQueues(group, client string, queues []command.QueueName, d
 			}
 		}
 		for _, q := range granted {
-			l.leases[l.key(group, q)] = lease{client, now.Add(LockLease), replicated}
+			l.leases[l.key(group, q)] = lease{client, now.Add(LockLease), replicated, nil}
 		}
 		return nil
 	})
 	if err != nil {
 		done(nil, err)
-	} else if !replicated || len(granted) == 0 {
+	} else if early || !replicated || len(granted) == 0 {
 		done(granted, nil)
 	}
 }
@@ -149,7 +164,7 @@ func (l *queueLocks) confirm(
 		case l.s.Tables.QueueLockOwner(group, key.queue) != client:
 			l.term = 0 // the leases contradict the tables
 		default:
-			l.leases[key] = lease{client, until, true}
+			l.leases[key] = lease{client, until, true, nil}
 			owned = append(owned, q)
 		}
 	}
@@ -196,7 +211,7 @@ func (s *Service) UnlockQueues(group, client string, queues []command.QueueName,
 func (s *Service) ExpireLocks() {
 	s.locks.release(func(error) {}, func(now time.Time) (keys []lockKey) {
 		for key, have := range s.locks.leases {
-			if !now.Before(have.until) {
+			if have.over(now) {
 				keys = append(keys, key)
 			}
 		}
@@ -212,9 +227,15 @@ func (l *queueLocks) release(done func(error), choose func(now time.Time) []lock
 		recorded = slices.DeleteFunc(slices.Clone(keys), func(key lockKey) bool { return !l.leases[key].recorded })
 		if len(recorded) > 0 {
 			unlock := command.QueueUnlock{Locks: l.byOwnerLocked(recorded)}
-			if err := l.propose(command.KindQueueUnlock, unlock, done); err != nil {
+			if err := l.propose(command.KindQueueUnlock, unlock, func(err error) {
+				l.mu.Lock()
+				l.releasing--
+				l.mu.Unlock()
+				done(err)
+			}); err != nil {
 				return err
 			}
+			l.releasing++
 		}
 		for _, key := range keys {
 			delete(l.leases, key)
