@@ -5,6 +5,7 @@ import "strings"
 // Properties of messages that are consumed by POP (RocketMQ's MessageConst).
 const (
 	PropertyShardingKey        = "__SHARDINGKEY" // the message group of a FIFO message
+	PropertyHandle             = "POP_CK"        // Java's consumer puts the receipt handle there, unless it is set
 	PropertyFirstPopTime       = "1ST_POP_TIME"
 	PropertyDLQOriginTopic     = "DLQ_ORIGIN_TOPIC"
 	PropertyDLQOriginMessageID = "DLQ_ORIGIN_MESSAGE_ID"
@@ -13,6 +14,10 @@ const (
 // PropertyFirstTopic is the first topic of a dead letter in a copy whose RETRY_TOPIC names the dead letter topic.
 // Access control reads it. RocketMQ has no such property.
 const PropertyFirstTopic = "RAFTMQ_FIRST_TOPIC"
+
+// PropertyExcused says in a retry topic of POP how many of a message's earlier deliveries were not failures. RocketMQ
+// has no such property.
+const PropertyExcused = "RAFTMQ_EXCUSED"
 
 // PopRetryTopic is the topic in which the messages that a group has popped from a topic are delivered again. The name
 // may be too long for a topic.

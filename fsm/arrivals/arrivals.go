@@ -1,6 +1,8 @@
-// Package arrivals tells how old the messages of a queue are without trusting wall clocks. It records when this node
-// first had them, by its own monotonic clock: a message is at least that old, whatever store time the leader's clock
-// gave it.
+// Package arrivals has what listeners of the store make of arriving messages. An Inbox keeps them for those who wake
+// waiting consumers.
+//
+// Times tells how old the messages of a queue are without trusting wall clocks. It records when this node first had
+// them, by its own monotonic clock: a message is at least that old, whatever store time the leader's clock gave it.
 //
 // A store time can be wrong in both directions. A leader's clock may be behind, and no other node may have noticed
 // yet. After a leader whose clock is ahead, all messages get its last store time until the other clocks have reached

@@ -38,6 +38,10 @@ const LevelDedup Level = 5
 // LevelSkips is the level from which on the cluster remembers which messages a reset of offsets has skipped.
 const LevelSkips Level = 5
 
+// LevelAccounted is the level from which on only failures use up a popped message's attempts, message groups have their
+// order in any consumer group, a group's start in a topic is recorded, and deleting a topic spares others' retries.
+const LevelAccounted Level = 6
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`
@@ -66,6 +70,8 @@ func (k Kind) level(version uint8) Level {
 		return LevelTimers
 	case k >= KindPopTake && k <= KindPopMode:
 		return LevelPop
+	case k == KindPopSkip:
+		return LevelAccounted
 	}
 	return 0
 }

@@ -72,6 +72,8 @@ type TopicPut struct {
 type TopicDelete struct {
 	Topic  string `json:"topic"`
 	Millis int64  `json:"millis"`
+	// Whole deletes a retry topic even if several groups have retries in it. Below LevelAccounted that always happens.
+	Whole bool `json:"whole,omitempty"`
 }
 
 // GroupConfig is RocketMQ's SubscriptionGroupConfig.

@@ -8,6 +8,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -135,7 +136,7 @@ func (s *Service) settle(
 		err = s.Raft.Propose(p) // a discard takes no space, so it works on a full disk
 	} else {
 		p.Count = 2
-		if begin := s.beginPopRetries(group, record.View(records).Topic()); begin != nil {
+		if begin := s.pop.engine.BeginRetries(group, string(record.View(records).Topic())); begin != nil {
 			mark, p.Count = begin.Encode(mark, 0), 3
 		}
 		p.Encode = func(dst []byte, ms int64) []byte { return append(appendRecords(dst, records, n, ms), mark...) }
@@ -197,7 +198,7 @@ func (s *Service) copyDeadLetters(
 	var retryTopic []byte
 	var queueID int32
 	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
-		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID,
+		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyRetryTopic,
 	}, renewedProperties...)
 	popped := ""
 	for v := range s.storedDeadLetters(group, wanted) {
@@ -214,7 +215,9 @@ func (s *Service) copyDeadLetters(
 		} else if to != popped {
 			break // the next call takes it
 		}
+		topic := pop.TopicOfCopy(group, m.Properties)
 		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
+		m.Properties = record.AppendProperty(m.Properties, record.PropertyRetryTopic, topic)
 		if popped != "" { // a receive accepts only copies that have this property
 			now := strconv.FormatInt(s.Now().UnixMilli(), 10)
 			m.Properties = record.AppendProperty(m.Properties, record.PropertyFirstPopTime, now)
@@ -234,11 +237,11 @@ func (s *Service) copyDeadLetters(
 	return records, copied, nil
 }
 
-// popRetryTopicOf returns the retry topic of POP to which a dead letter goes back, or "" for the group's own retry
-// topic. Consumers over gRPC never read that one.
+// popRetryTopicOf returns the retry topic of POP to which a dead letter goes back if it was popped, or "" for the
+// group's own retry topic. If the group consumes in the other way now, the leader moves it from there.
 func (s *Service) popRetryTopicOf(group string, props []byte) string {
-	origin, popped := record.Property(props, record.PropertyDLQOriginTopic)
-	name := inflight.Subscription{Topic: string(origin), Group: group}
+	_, popped := record.Property(props, record.PropertyDLQOriginTopic)
+	name := inflight.Subscription{Topic: pop.TopicOfCopy(group, props), Group: group}
 	if mode, set := s.Tables.Pop.Mode(name); !popped || set && !mode.Pop || s.Tables.Level() < command.LevelPop {
 		return ""
 	}
@@ -251,17 +254,4 @@ func (s *Service) resendQueue(g command.GroupConfig, popRetryTopic string) (topi
 	}
 	_, err = s.GroupTopic(NewTopic(popRetryTopic, 1))
 	return []byte(popRetryTopic), 0, err
-}
-
-// beginPopRetries returns the command that gives a group an offset in a retry topic of POP, and that is refused if it
-// has one. For any other topic it returns nil.
-func (s *Service) beginPopRetries(group string, topic []byte) *inflight.Take {
-	k := inflight.KeyOf(group, string(topic), 0)
-	if !k.Retry {
-		return nil
-	}
-	return &inflight.Take{
-		Head:   inflight.Head{Subscription: k.Subscription},
-		Queues: []inflight.Taken{{Place: k.Place, Expected: inflight.NoOffset, Next: s.Span(k.Stored(), 0).End}},
-	}
 }

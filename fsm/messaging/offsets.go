@@ -55,6 +55,7 @@ func (g *offsetGatherer) init(s *Service) {
 // CommitOffset stores a group's offset in a queue, on the leader, and reports whether that needs a command. It calls
 // done, unless that is nil, once the offset is applied or lost. It allocates nothing for a queue that it knows.
 func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
+	s.readers.notePull(group, topic, s.Now())
 	g := &s.offsets
 	g.mu.Lock()
 	o, closed := g.queues[offsetKey{string(group), string(topic), queueID}], g.closed
@@ -188,10 +189,35 @@ func (g *offsetGatherer) close() {
 	g.drop()
 }
 
-// FirstOffset returns where a group without an offset begins in a queue: at its start, if nothing has expired yet and
-// its first record is still in memory. Otherwise it returns false, and the client decides. So does a client that begins
-// at a time, except in a retry topic, where it would begin at the end and skip messages.
-func (s *Service) FirstOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
+// From is where a client begins in a queue if the broker does not tell it.
+type From uint8
+
+// The first message is one of the other places.
+const (
+	FromOther From = iota
+	FromLast
+	FromTime
+)
+
+// StartOffset returns where a group without an offset begins in a queue, or false if the client decides. A group that
+// has begun to consume the topic is not new: what was stored since then is its own, in every queue.
+func (s *Service) StartOffset(group, topic string, queueID int32, from From) (offset int64, ok bool, err error) {
+	start, begun := s.Tables.Start(group, topic)
+	offset, ok = s.newQueueOffset(topic, queueID, from == FromTime)
+	retry := isRetryTopic([]byte(topic))
+	if !begun || ok && !retry {
+		return offset, ok, nil
+	}
+	span := s.Span(topic, queueID)
+	offset, err = s.Store.OffsetAtPosition(topic, queueID, start)
+	offset = span.Next(offset)
+	return offset, retry || offset == span.First || from == FromLast, s.typed(err)
+}
+
+// newQueueOffset returns a queue's start if nothing has expired yet and its first record is still in memory. Otherwise
+// it returns false. It does so for a client that begins at a time too, except in a retry topic, where that client would
+// begin at the end and skip messages.
+func (s *Service) newQueueOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
 	span := s.Span(topic, queueID)
 	switch {
 	case span.First > span.Floor:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/arrivals"
 	"raftmq/fsm/raftnode"
 )
 
@@ -30,6 +31,7 @@ type parkedReads struct {
 	s      *Service
 	count  atomic.Int64
 	wake   chan struct{}
+	inbox  *arrivals.Inbox
 	probes sync.Pool
 
 	mu        sync.Mutex
@@ -93,7 +95,7 @@ type probe struct {
 }
 
 func (l *parkedReads) init(s *Service) {
-	l.s, l.wake = s, make(chan struct{}, 1)
+	l.s, l.wake, l.inbox = s, make(chan struct{}, 1), arrivals.NewInbox()
 	l.topics, l.consumers = map[string]map[int32]*parkedQueue{}, map[<-chan struct{}]*Read{}
 	l.probes.New = func() any { return new(probe) }
 }
@@ -189,17 +191,19 @@ func (l *parkedReads) wakeLocked(q *parkedQueue, due func(*Read) bool) {
 	}
 }
 
-// arrived is the store's listener. It wakes the reads that wait for the new record and whose tag filter selects it.
+// arrived is the store's listener, so its work does not depend on who waits.
 func (l *parkedReads) arrived(topic []byte, queueID int32, next, tagsCode int64) {
-	if l.count.Load() == 0 {
-		return
+	if l.count.Load() > 0 {
+		l.inbox.Note(topic, queueID, next, tagsCode)
 	}
+}
+
+// wakeForArrival wakes the reads that wait for new records and whose tag filter selects one of them.
+func (l *parkedReads) wakeForArrival(topic string, a *arrivals.Arrival) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if q := l.topics[string(topic)][queueID]; q != nil {
-		l.wakeLocked(q, func(r *Read) bool {
-			return next > r.Offset && (r.Filter.Tags == nil || r.Filter.Tags(tagsCode))
-		})
+	if q := l.topics[topic][a.QueueID]; q != nil {
+		l.wakeLocked(q, func(r *Read) bool { return a.Selects(r.Filter.Tags) && a.Next > r.Offset })
 	}
 }
 
@@ -221,6 +225,8 @@ func (l *parkedReads) run() {
 		timer.Reset(l.expire(time.Now()))
 		select {
 		case <-l.wake:
+		case <-l.inbox.Ready():
+			l.inbox.Drain(l.wakeForArrival)
 		case <-timer.C:
 		case <-sweep.C:
 			l.sweep()

@@ -1,12 +1,12 @@
 package messaging
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -66,7 +66,10 @@ func (s *Service) runPop() {
 	for {
 		select {
 		case term := <-s.pop.terms:
+			var wg sync.WaitGroup
+			wg.Go(func() { s.moveRetries(term) })
 			s.pop.engine.Run(term)
+			wg.Wait()
 		case <-s.ctx.Done():
 			s.pop.engine.Release()
 			return
@@ -123,12 +126,18 @@ func (s *Service) mayPop() error {
 	return nil
 }
 
-// PopGroup returns a group's settings, and whether it consumes in order. It creates a missing group if that is allowed.
-// The new group is orderly if one of the topics is a FIFO topic.
+// pushSilences is how often the messages of a push consumer over gRPC may be left without a word before that counts as
+// a failure. It ends the loop of a message that crashes its consumers.
+const pushSilences = command.DefaultRetries
+
+// PopGroup returns a group's settings, and whether it was set orderly. It creates a missing group if that is allowed.
+// Below LevelAccounted the new group is orderly if one of the topics is a FIFO topic, because a leader of release 0.3
+// keeps an order only in such groups.
 func (s *Service) PopGroup(
 	ctx context.Context, name string, topics ...string,
 ) (g command.GroupConfig, orderly bool, err error) {
-	if _, ok := s.Tables.Group(name); !ok && s.mayCreateGroup(name) && slices.ContainsFunc(topics, s.isFIFO) {
+	if _, ok := s.Tables.Group(name); !ok && s.Tables.Level() < command.LevelAccounted && s.mayCreateGroup(name) &&
+		slices.ContainsFunc(topics, s.isFIFO) {
 		if err := s.createOrderlyGroup(ctx, name); err != nil {
 			return g, false, s.typed(err)
 		}
@@ -136,11 +145,29 @@ func (s *Service) PopGroup(
 	if g, err = s.Group([]byte(name)); err != nil {
 		return g, false, s.notFound(err.(*Error))
 	}
-	var settings struct{ ConsumeMessageOrderly bool }
-	if text, _ := s.Tables.KV(metadata.GroupSettingsNamespace, name); strings.Contains(text, "true") {
+	orderly, _ = s.orderly(name)
+	return g, orderly, nil
+}
+
+// orderly returns a group's setting consumeMessageOrderly, and whether it has one.
+func (s *Service) orderly(group string) (orderly, set bool) {
+	var settings struct{ ConsumeMessageOrderly *bool }
+	if text, ok := s.Tables.KV(metadata.GroupSettingsNamespace, group); ok {
 		_ = json.Unmarshal([]byte(text), &settings) // what cannot be read has the defaults, as in tools
 	}
-	return g, settings.ConsumeMessageOrderly, nil
+	set = settings.ConsumeMessageOrderly != nil
+	return set && *settings.ConsumeMessageOrderly, set
+}
+
+// FollowGroup sets the order and the silences of a receive whose consumer leaves them to the broker, as those over gRPC
+// do. In a group without a setting, order belongs to the messages that have a message group. Its push consumers work
+// on a batch concurrently, so that a message without one holds up no other.
+func (s *Service) FollowGroup(req *pop.Request, push bool) {
+	orderly, set := s.orderly(req.Group)
+	req.Ordered, req.MessageGroups = orderly, !set && s.Tables.Level() >= command.LevelAccounted
+	if push {
+		req.OneAtATime, req.Silences = req.MessageGroups, pushSilences
+	}
 }
 
 func (s *Service) isFIFO(topic string) bool { return s.Tables.MessageType(topic) == metadata.FIFO }
@@ -193,7 +220,16 @@ func (s *Service) checked(req pop.Request) pop.Request {
 // Receive hands messages to a consumer; see pop.Engine.Receive. An error of the request's Check or May becomes
 // ErrForbidden. After ErrNotLeader and ErrOutcomeUnknown, the receive continues at the next leader.
 func (s *Service) Receive(ctx context.Context, req pop.Request) (*pop.Batch, error) {
-	b, err := s.pop.engine.Receive(ctx, s.checked(req))
+	req = s.checked(req)
+	check := req.Check
+	req.Check = func() error {
+		err := check()
+		if err == nil {
+			s.readers.noteReceive(req.Group, req.Topic, s.Now())
+		}
+		return err
+	}
+	b, err := s.pop.engine.Receive(ctx, req)
 	if err != nil {
 		return nil, s.popError(err)
 	}
@@ -296,9 +332,8 @@ func (s *Service) DeadLetter(ctx context.Context, group, topic string, h pop.Han
 	return s.popError(s.pop.engine.DeadLetter(ctx, group, topic, h))
 }
 
-// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic. With handOver and the
-// mode to pull, it hands the waiting retries of POP over to them until ctx ends; WaitingPopRetries counts the rest.
-func (s *Service) SetMode(ctx context.Context, m inflight.Mode, handOver bool) error {
+// SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic.
+func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	if err := s.mayPop(); err != nil {
 		return err
 	}
@@ -311,33 +346,5 @@ func (s *Service) SetMode(ctx context.Context, m inflight.Mode, handOver bool) e
 	if _, err := s.Group([]byte(m.Group)); err != nil {
 		return s.notFound(err.(*Error))
 	}
-	if err := s.Change(ctx, command.KindPopMode, m); err != nil || !handOver {
-		return err
-	}
-	if err := s.pop.engine.HandOver(ctx, m.Subscription); err != nil && ctx.Err() == nil {
-		return s.popError(err)
-	}
-	return nil
-}
-
-// withoutPopRetries adds to the filter of a group's read of its own retry topic that it skips what POP has stored there
-// for another group.
-func withoutPopRetries(q *Query) func(properties []byte) bool {
-	match := q.Filter.Properties
-	if group, retry := bytes.CutPrefix(q.Topic, []byte(record.RetryPrefix)); !retry || !bytes.Equal(group, q.Group) ||
-		bytes.IndexByte(group, '_') < 0 {
-		return match
-	}
-	topic := string(q.Topic)
-	return func(props []byte) bool { return !pop.IsRetryOfAnother(props, topic) && (match == nil || match(props)) }
-}
-
-// WaitingPopRetries is how many messages wait in a subscription's retry topic of POP. Only a receive gets them.
-func (s *Service) WaitingPopRetries(name inflight.Subscription) int64 {
-	k := inflight.Key{Subscription: name, Place: inflight.Place{Retry: true}}
-	next, _ := s.Tables.Pop.Next(k)
-	if next == inflight.NoOffset {
-		return 0
-	}
-	return s.Span(k.Stored(), k.QueueID).Lag(next)
+	return s.Change(ctx, command.KindPopMode, m)
 }

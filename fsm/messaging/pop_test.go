@@ -1,19 +1,23 @@
 package messaging_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 )
 
-func popNode(t *testing.T) *node {
-	n := newNode(t)
-	n.change(command.KindLevel, command.Raise{Level: command.LevelPop})
+func popNode(t *testing.T) *node { return nodeAt(t, command.Newest, store.Config{}) }
+
+func nodeAt(t *testing.T, level command.Level, cfg store.Config) *node {
+	n := newNodeOn(t, cfg)
+	n.change(command.KindLevel, command.Raise{Level: level})
 	return n
 }
 
@@ -35,8 +39,54 @@ func (n *node) receive(req pop.Request, body string) pop.Message {
 	return pop.Message{Handle: b.Messages[0].Handle, Attempt: b.Messages[0].Attempt}
 }
 
-func TestAGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
+func TestOrderFollowsTheMessagesUnlessTheGroupHasASetting(t *testing.T) {
 	n := popNode(t)
+	fifo := command.KVPut{Namespace: metadata.AttributesNamespace, Key: "T", Value: "message.type=FIFO"}
+	n.change(command.KindKVPut, fifo)
+	for _, m := range [][2]string{{"__SHARDINGKEY=a", "a1"}, {"", "x"}, {"__SHARDINGKEY=a", "a2"}, {"", "y"}} {
+		n.put("T", m[0], m[1])
+	}
+	n.stored("T", 0, 3)
+	for setting, want := range map[string]string{"": "a1 x y", "true": "a1 x", "false": "a1 x a2 y"} {
+		group := "g" + setting
+		if setting != "" {
+			n.change(command.KindKVPut, command.KVPut{
+				Namespace: metadata.GroupSettingsNamespace,
+				Key:       group,
+				Value:     `{"consumeMessageOrderly":` + setting + `}`,
+			})
+		}
+		if _, orderly, err := n.PopGroup(t.Context(), group, "T"); err != nil || orderly != (setting == "true") {
+			t.Fatalf("group %s: orderly %t, error %v", group, orderly, err)
+		}
+		req := receiveOf(group)
+		n.FollowGroup(&req, true)
+		if got := strings.Join(n.drain(req, nil), " "); got != want {
+			t.Errorf("group %s gets %q while it acknowledges nothing, want %q", group, got, want)
+		}
+	}
+}
+
+// drain receives until nothing comes. It acknowledges the messages that finishes selects.
+func (n *node) drain(req pop.Request, finishes func(body string) bool) (bodies []string) {
+	n.t.Helper()
+	for req.Wait = 0; ; {
+		b, err := n.Receive(n.t.Context(), req)
+		is(n.t, err, nil)
+		for _, m := range b.Messages {
+			if bodies = append(bodies, string(m.Record.Body())); finishes != nil && finishes(bodies[len(bodies)-1]) {
+				_, err := n.Ack(n.t.Context(), req.Group, req.Topic, []pop.Handle{m.Handle})
+				is(n.t, err, nil)
+			}
+		}
+		if b.Release(); len(b.Messages) == 0 {
+			return bodies
+		}
+	}
+}
+
+func TestBelowLevel6AGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
+	n := nodeAt(t, command.LevelPop, store.Config{})
 	fifo := command.KVPut{Namespace: metadata.AttributesNamespace, Key: "F", Value: "message.type=FIFO"}
 	n.change(command.KindKVPut, fifo)
 	n.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("old")})

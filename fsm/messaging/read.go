@@ -188,7 +188,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 		Offset:          r.Offset,
 		MaxMsgs:         min(max(r.Max, 1), maxReadMessages),
 		Match:           r.Filter.Tags,
-		MatchProperties: withoutPopRetries(&r.Query),
+		MatchProperties: ownRetries(&r.Query),
 		SkipEmpty:       r.SkipEmpty,
 	}
 	began, res := time.Now(), &r.Result
@@ -196,6 +196,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 	ended := time.Now()
 	s.Counts.SlowGet.Observe(ended.Sub(began).Milliseconds())
 	s.backlog.note(r, ended.Sub(began))
+	s.readers.notePull(r.Group, r.Topic, s.Now())
 	if err := s.withhold(r); err != nil {
 		r.Done(err)
 		return

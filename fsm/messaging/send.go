@@ -128,7 +128,7 @@ func (m *Send) appendRecords(dst []byte) []byte {
 	for len(rest) > 0 {
 		var e record.BatchEntry
 		e, rest, _ = record.NextBatchEntry(rest) // prepareBatch has checked all entries
-		m.merged = record.JoinProperties(m.merged[:0], e.Properties, m.props)
+		m.mergeEntry(&e)
 		one.Flag, one.Body, one.Properties = e.Flag, e.Body, m.merged
 		dst = record.Append(dst, &one)
 	}

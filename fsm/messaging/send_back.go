@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"bytes"
 	"strconv"
 
 	"raftmq/commitlog/record"
@@ -35,6 +36,7 @@ func (s *Service) SendBack(req SendBack, done func(error)) {
 			if err := req.May.check(v); err != nil {
 				return err
 			}
+			forgetEarlierJourney(m, req.Group)
 			origin := string(m.Topic)
 			if first, ok := record.Property(m.Properties, record.PropertyRetryTopic); ok {
 				origin = string(first)
@@ -49,6 +51,19 @@ func (s *Service) SendBack(req SendBack, done func(error)) {
 	}
 	if err != nil {
 		done(err)
+	}
+}
+
+// forgetEarlierJourney removes what a message says about the retries of another group. A consumer that sends a received
+// message on to another topic sends its properties too, and its retries there must name that topic.
+func forgetEarlierJourney(m *record.Message, group string) {
+	if topic, ofPop := record.PopOrigin(group, string(m.Topic)); ofPop { // RocketMQ's copies name no topic
+		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, record.PropertyRetryTopic)
+		m.Properties = record.AppendProperty(m.Properties, record.PropertyRetryTopic, topic)
+	} else if !isRetryTopic(m.Topic) && !bytes.HasPrefix(m.Topic, []byte(record.DLQPrefix)) &&
+		!record.SendForbidden(m.Topic) {
+		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, record.PropertyRetryTopic,
+			record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyFirstTopic)
 	}
 }
 
@@ -72,7 +87,7 @@ func (s *Service) storeCopy(m *record.Message, retryTopic int, origin, group str
 
 // renewedProperties are those that a retry does not inherit. The time of the first pop marks the retries of POP.
 var renewedProperties = []string{record.PropertyWait, record.PropertyDelay, record.PropertyRealTopic,
-	record.PropertyRealQueueID, record.PropertyFirstPopTime}
+	record.PropertyRealQueueID, record.PropertyFirstPopTime, record.PropertyExcused}
 
 // toRetry turns a stored message into the copy that waits for its next delivery. If an earlier release left no room for
 // the retry topic's name among its properties, the copy goes to that topic at once.

@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -44,6 +45,7 @@ type sendProperties struct {
 	replyTo  []byte
 	unique   []byte
 	timer    bool // a property asks for a time
+	popped   bool // a property is from the delivery of a received message
 }
 
 func readSendProperties(props []byte) sendProperties {
@@ -60,6 +62,8 @@ func readSendProperties(props []byte) sendProperties {
 			p.replyTo = value
 		case record.PropertyDelay:
 			p.delay = value
+		case record.PropertyHandle, record.PropertyFirstPopTime:
+			p.popped = true
 		case record.PropertyUniqKey:
 			p.unique = value
 		case record.PropertyTimerDelaySeconds, record.PropertyTimerDelayMillis, record.PropertyTimerDeliverMillis,
@@ -131,12 +135,25 @@ func (m *Send) prepare() error {
 		return err
 	}
 	props := readSendProperties(msg.Properties)
+	if props.popped {
+		msg.Properties = m.withoutDelivery(msg.Properties)
+	}
 	m.wait, m.UniqueKey, m.sizes = props.wait, append(m.UniqueKey[:0], props.unique...), m.sizes[:0]
 	m.RecallHandle, m.overdue, m.recalls = "", false, false
 	if m.Options.Batch {
 		return m.prepareBatch(&props)
 	}
 	return m.prepareSingle(&props)
+}
+
+// withoutDelivery returns a copy of properties without those that would make a consumer lose the message. The next
+// group's consumer would take a stored handle for its own. In a retry topic, the time of a first pop marks the retries
+// of another group.
+func (m *Send) withoutDelivery(props []byte) []byte {
+	if isRetryTopic(m.Message.Topic) {
+		return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyFirstPopTime)
+	}
+	return record.AppendPropertiesWithout(nil, props, record.PropertyHandle)
 }
 
 func (m *Send) prepareSingle(props *sendProperties) error {
@@ -203,7 +220,7 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 		if err := m.checkBatchEntry(&e); err != nil {
 			return err
 		}
-		m.merged = record.JoinProperties(m.merged[:0], e.Properties, m.props)
+		m.mergeEntry(&e)
 		if err := checkProperties(msg.Topic, len(m.merged)); err != nil {
 			return err
 		}
@@ -216,6 +233,15 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 		}
 	}
 	return s.checkSize(total)
+}
+
+// mergeEntry sets merged to the stored properties of a batch's entry.
+func (m *Send) mergeEntry(e *record.BatchEntry) {
+	props := e.Properties
+	if bytes.Contains(props, []byte("POP_")) && readSendProperties(props).popped { // both names have these letters
+		props = m.withoutDelivery(props)
+	}
+	m.merged = record.JoinProperties(m.merged[:0], props, m.props)
 }
 
 // checkBatchEntry refuses a message with a delay, because all messages of a batch are stored in one queue.

@@ -25,6 +25,7 @@ import (
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/timer"
 
@@ -91,6 +92,7 @@ type Service struct {
 	backlog    backlogReads
 	offsets    offsetGatherer
 	pulled     pulledOffsets
+	readers    readers
 	retries    waitingRetries
 	times      storeTimes
 	locks      queueLocks
@@ -122,6 +124,7 @@ func New(cfg Config) *Service {
 	s.backlog.start(s)
 	s.offsets.init(s)
 	s.pulled.queues = map[offsetKey]*atomic.Int64{}
+	s.readers.seen = map[inflight.Subscription]*lastSeen{}
 	s.locks.s = s
 	s.pop.init(s)
 	cfg.Store.OnArrival(s.parked.arrived)
@@ -189,6 +192,7 @@ func (s *Service) housekeep() {
 		if seconds > 0 && seconds%60 == 0 {
 			s.LogMinute()
 			s.forgetPulled()
+			s.readers.forget(s.Now())
 		}
 		select {
 		case <-tick.C:

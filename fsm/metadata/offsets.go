@@ -74,6 +74,13 @@ func (t *offsetTable) ConsumerOffset(group, topic string, queueID int32) (int64,
 	return o, ok
 }
 
+// HasOffsets reports whether a group has an offset in any queue of a topic.
+func (t *offsetTable) HasOffsets(group, topic string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.offsets[offsetKey{topic, group}]) > 0
+}
+
 // GroupOffsets returns all committed offsets of a group: topic → queue → offset.
 func (t *offsetTable) GroupOffsets(group string) map[string]map[int32]int64 {
 	t.mu.RLock()

@@ -1,14 +1,20 @@
 package metadata
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
 )
 
 const popSection = 2
+
+// ErrRetriesOfOthers is the result of deleting the retry topic of a group in which other groups have retries of POP.
+// The topic stays for them, and the group's own messages are gone.
+var ErrRetriesOfOthers = errors.New("the topic stays, because it holds retries of another group")
 
 // CommitOffsets stores consumer offsets. A group that pops continues there too.
 func (t *Tables) CommitOffsets(c command.OffsetsCommit) error {
@@ -25,6 +31,7 @@ func (t *Tables) CommitOffsets(c command.OffsetsCommit) error {
 func (t *Tables) dropProgress(match func(topic, group string) bool) {
 	t.Pop.Drop(match)
 	t.dropOffsets(match)
+	t.starts.drop(func(k offsetKey, _ int64) bool { return match(k.topic, k.group) })
 }
 
 // deleteRetryTopics deletes what the subscriptions that match have in their retry topics of POP, so that a topic or
@@ -53,4 +60,25 @@ func (t *Tables) deleteRetryTopics(match func(topic, group string) bool, millis 
 			_ = t.deleteTopic(command.TopicDelete{Topic: name, Millis: millis}, log.NextOffsets(name))
 		}
 	}
+}
+
+// spareRetriesOfOthers returns nil if a topic may be deleted. Deleting group a_b is followed by the deletion of
+// %RETRY%a_b, which may hold what group a has failed in topic b. Then only the place of a_b in it moves to the end.
+func (t *Tables) spareRetriesOfOthers(d command.TopicDelete, log command.Log) error {
+	topic := d.Topic
+	owner, retry := strings.CutPrefix(topic, record.RetryPrefix)
+	if !retry || d.Whole || t.Level() < command.LevelAccounted {
+		return nil
+	}
+	ends := log.NextOffsets(topic)
+	for i := range owner {
+		k := inflight.KeyOf(owner[:i], topic, 0)
+		if next, entries := t.Pop.Next(k); !k.Retry || next == inflight.NoOffset || entries == 0 && next >= ends[0] {
+			continue
+		}
+		t.dropProgress(func(name, group string) bool { return name == topic && group == owner })
+		t.starts.note(owner, topic, log)
+		return ErrRetriesOfOthers
+	}
+	return nil
 }

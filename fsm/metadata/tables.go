@@ -41,6 +41,7 @@ type Tables struct {
 	userTable
 	timers timerPart
 	losses lossPart
+	starts startPart
 
 	// Pop holds what consumers have popped and not acknowledged.
 	Pop *inflight.State
@@ -64,7 +65,7 @@ func New() *Tables {
 		p.restore(&snapshot{})
 		t.handle(p.Commands())
 	}
-	t.parts[deadLetterSection] = &t.deadLetters
+	t.parts[deadLetterSection], t.parts[startSection] = &t.deadLetters, &t.starts
 	t.parts[outcomeSection] = &t.outcomes
 	for _, p := range t.parts {
 		t.handle(p.Commands())
@@ -93,7 +94,10 @@ func (t *Tables) Apply(c command.Command, log command.Log) (command.Result, erro
 // commandsOfSeveralParts returns the handlers that read or change more than one part.
 func (t *Tables) commandsOfSeveralParts() command.Handlers {
 	return command.Handlers{
-		command.KindOffsetsCommit:    command.JSON(t.CommitOffsets),
+		command.KindOffsetsCommit: command.JSONWithLog(func(c command.OffsetsCommit, log command.Log) error {
+			t.noteStarts(c, log)
+			return t.CommitOffsets(c)
+		}),
 		command.KindTransactionEnd:   t.endTransaction,
 		command.KindTransactionAdopt: command.JSON(t.adoptTransaction),
 		command.KindGroupDelete: command.JSONWithLog(func(d command.GroupDelete, log command.Log) error {
@@ -103,6 +107,9 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 			return t.DeleteGroup(d)
 		}),
 		command.KindTopicDelete: command.JSONWithLog(func(d command.TopicDelete, log command.Log) error {
+			if err := t.spareRetriesOfOthers(d, log); err != nil {
+				return err
+			}
 			t.deleteRetryTopics(func(topic, _ string) bool { return topic == d.Topic }, d.Millis, log)
 			err := t.DeleteTopic(d, log.NextOffsets(d.Topic))
 			if err == nil {

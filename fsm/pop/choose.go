@@ -1,14 +1,12 @@
 package pop
 
 import (
-	"bytes"
 	"cmp"
 	"hash/fnv"
-	"iter"
-	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -17,8 +15,6 @@ const (
 	retryFirstEvery = 5
 	// lookAhead is how many messages one take looks at in a queue in which a message group is blocked.
 	lookAhead = 512
-	// anyBytes lifts the store's own limit on the size of what is read.
-	anyBytes = 1 << 30
 )
 
 // choice is a take that is being built, with the messages that it delivers.
@@ -30,6 +26,9 @@ type choice struct {
 	batch *Batch
 	room  int // messages that still fit
 	bytes int // of those that were chosen
+	gone  int // unacknowledged messages that the take drops, because retention has deleted them
+	// begun has the chains of the present queue of which this take delivers a message.
+	begun map[uint64]bool
 	// refusal is why a message may not be delivered.
 	refusal error
 }
@@ -45,7 +44,7 @@ func (e *Engine) choose(s *subscription, req *Request) (*choice, error) {
 	c.take.Head = e.head(s.Group, s.Topic)
 	c.take.PopTime = c.take.Now
 	places := c.places()
-	if req.Ordered && req.AttemptID != "" {
+	if (req.Ordered || req.MessageGroups) && req.AttemptID != "" {
 		c.take.Attempt = hashOf([]byte(req.AttemptID)) | 1
 		for _, p := range places {
 			c.queue(p, true)
@@ -55,6 +54,9 @@ func (e *Engine) choose(s *subscription, req *Request) (*choice, error) {
 		for _, p := range places {
 			c.queue(p, false)
 		}
+	}
+	if req.QueueID >= 0 && len(c.take.Queues) > 0 && !e.cfg.Tables.HasOffsets(s.Group, s.Topic) {
+		c.beginOtherQueues()
 	}
 	if c.refusal != nil && len(c.batch.Messages) == 0 {
 		c.batch.Release()
@@ -69,13 +71,9 @@ func (e *Engine) choose(s *subscription, req *Request) (*choice, error) {
 
 // places lists the queues in the order in which this receive reads them.
 func (c *choice) places() []inflight.Place {
-	topic, _ := c.e.cfg.Tables.Topic(c.s.Topic)
-	queues := int(min(max(topic.ReadQueueNums, 0), record.MaxQueueID))
+	queues := c.queues()
 	c.s.turn++
 	retry, retryFirst := inflight.Place{Retry: true}, c.s.turn%retryFirstEvery == 0
-	if c.req.handsOver {
-		return []inflight.Place{retry}
-	}
 	places := make([]inflight.Place, 0, queues+1)
 	if retryFirst {
 		places = append(places, retry)
@@ -93,6 +91,24 @@ func (c *choice) places() []inflight.Place {
 	return places
 }
 
+func (c *choice) queues() int {
+	topic, _ := c.e.cfg.Tables.Topic(c.s.Topic)
+	return int(min(max(topic.ReadQueueNums, 0), record.MaxQueueID))
+}
+
+// beginOtherQueues gives a new group its offsets in the queues that the receive does not read. So a queue in which the
+// group has no offset later is one that was added, and all its messages are the group's.
+func (c *choice) beginOtherQueues() {
+	rest := c.batch.Rest
+	c.room = 0
+	for id := range int32(c.queues()) {
+		if id != c.req.QueueID {
+			c.queue(inflight.Place{QueueID: id}, false)
+		}
+	}
+	c.batch.Rest = rest
+}
+
 // queue adds what a queue has to give. With repeat, that is only what the request's attempt holds already.
 func (c *choice) queue(p inflight.Place, repeat bool) {
 	next, entries, underWay, ok := c.e.position(c.s, p)
@@ -103,47 +119,43 @@ func (c *choice) queue(p inflight.Place, repeat bool) {
 	r := c.e.reader(k)
 	in := inflight.Taken{Place: p, First: r.first, Expected: next, Next: min(max(next, r.first), r.end)}
 	if next == inflight.NoOffset && !c.req.FromFirst && !r.isNew() {
-		in.Next = r.end
+		var err error
+		if in.Next, err = c.e.ownFrom(&r, k.Group); err != nil {
+			return // the next look tries again
+		}
 	}
-	var blocked map[uint64]bool
-	ordered := c.req.Ordered && !p.Retry
-	if ordered && underWay {
-		return
+	want := inflight.Want{First: r.first, Now: c.take.Now, Limit: max(c.room, 1), Heads: c.req.OneAtATime}
+	if repeat {
+		want.Attempt = c.take.Attempt
 	}
-	if underWay && c.hasReady(k, r.first) {
-		// A staying message can be taken only while no take is under way, so no further one may follow these.
+	ready, blocked, gone := c.e.state.Ready(k, want)
+	if underWay && len(ready)+gone > 0 {
+		// Staying messages can be taken only while no take is under way, so no further one may follow these.
 		if !c.e.drain(c.s, p) {
 			c.queue(p, repeat)
 		}
 		return
 	}
-	if entries > 0 && !underWay && c.room > 0 {
-		var ready []inflight.Entry
-		attempt := uint64(0)
-		if repeat {
-			attempt = c.take.Attempt
-		}
-		ready, blocked = c.e.state.Ready(k, r.first, c.take.Now, attempt, c.room)
-		if !c.again(&r, &in, ready, repeat) {
-			in.Next, repeat = next, true // nothing new may overtake what could not be read
-		}
-	}
-	free := min(MaxUnfinished-entries, max(MaxUnfinishedTotal-c.e.state.Entries(), MaxMessages-entries))
-	if repeat {
-		in.Next = next
-	} else if c.room > 0 && free > 0 && in.Next < r.end {
-		c.fresh(&r, &in, ordered, blocked, free)
+	clear(c.begun)
+	if c.room > 0 && !c.again(&r, &in, ready, repeat) || repeat {
+		in.Next = next // nothing new may overtake what could not be read
+	} else if c.room > 0 && in.Next < r.end {
+		c.fresh(&r, &in, blocked, c.free(k, entries))
 	}
 	c.batch.Rest += max(0, r.end-in.Next)
-	if in.Next != next || len(in.Again) > 0 {
-		c.take.Queues = append(c.take.Queues, in)
+	if in.Next != next || len(in.Again) > 0 || gone > 0 && !repeat {
+		c.take.Queues, c.gone = append(c.take.Queues, in), c.gone+gone
 	}
 }
 
-// hasReady reports whether a staying message of a queue may be delivered again.
-func (c *choice) hasReady(k inflight.Key, first int64) bool {
-	ready, _ := c.e.state.Ready(k, first, c.take.Now, 0, 1)
-	return len(ready) > 0
+// free returns how many new messages a queue with some entries may give. Messages that wait for their retry count
+// only towards the limit of all groups: they must not keep other messages from being delivered.
+func (c *choice) free(k inflight.Key, entries int) int {
+	spare := MaxUnfinishedTotal - c.e.state.Entries()
+	if min(MaxUnfinished-entries, spare) < lookAhead && spare > -MaxUnfinishedTotal {
+		entries -= c.e.state.Deferred(k)
+	}
+	return min(MaxUnfinished-entries, max(spare, MaxMessages-entries))
 }
 
 // again adds staying entries. It reports whether it has added all of them.
@@ -158,56 +170,54 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 			return false
 		}
 		for v := range records(got) {
-			earlier := ready[0].Count
+			e := &ready[0]
+			deliveries, excused := e.Past()
 			if repeat {
-				earlier--
+				deliveries, excused = e.Count-1, e.Excused
 			}
-			if v.QueueOffset() != ready[0].Offset {
+			pick := inflight.Pick{Offset: v.QueueOffset(), Flags: inflight.Stays, Chain: e.Chain}
+			if pick.Offset != e.Offset || !c.add(in.Place, v, &pick, pastOf(v, in.Retry).with(deliveries, excused)) {
 				return false
 			}
-			flags, ok := c.add(in.Place, v, earlier)
-			if !ok {
-				return false
-			}
-			c.take.PopTime = max(c.take.PopTime, ready[0].PopTime+1)
-			in.Again, ready = append(in.Again, inflight.Pick{Offset: v.QueueOffset(), Flags: flags}), ready[1:]
+			c.take.PopTime = max(c.take.PopTime, e.PopTime+1)
+			pick.Flags, pick.Chain = pick.Flags&^inflight.Stays, 0 // the entry has both
+			in.Again, ready = append(in.Again, pick), ready[1:]
 		}
 	}
 	return true
 }
 
 // fresh adds at most free messages that were never taken.
-func (c *choice) fresh(r *reader, in *inflight.Taken, ordered bool, blocked map[uint64]bool, free int) {
+func (c *choice) fresh(r *reader, in *inflight.Taken, blocked map[uint64]bool, free int) {
+	if free <= 0 {
+		return
+	}
 	req := store.GetRequest{
 		Offset:          in.Next,
 		MaxMsgs:         min(c.room, free),
 		Match:           c.req.Match,
 		MatchProperties: c.req.MatchProperties,
 	}
-	if ordered && len(blocked) > 0 {
+	if (c.req.Ordered || c.req.MessageGroups) && !in.Retry && len(blocked) > 0 {
 		req.MaxMsgs = min(lookAhead, free)
 	}
 	if in.Retry {
 		req.MatchProperties = func(props []byte) bool {
-			return !c.s.isForeign(props) && (c.req.MatchProperties == nil || c.req.MatchProperties(props))
+			return IsRetryOf(c.s.Topic, c.s.retryTopic, props) &&
+				(c.req.MatchProperties == nil || c.req.MatchProperties(props))
 		}
 	}
 	got := r.get(c.batch, req)
 	in.New = make([]inflight.Pick, 0, got.Count)
 	for v := range records(got) {
 		pick := inflight.Pick{Offset: v.QueueOffset()}
-		if ordered {
-			key, _ := record.Property(v.Properties(), record.PropertyShardingKey)
+		if key, ordered := c.messageGroup(in.Place, v); ordered {
 			pick.Flags, pick.Chain = inflight.Stays, hashOf(key)
-			pick.Waits = blocked[pick.Chain]
+			pick.Waits = blocked[pick.Chain] || c.req.OneAtATime && c.begun[pick.Chain]
 		}
-		if !pick.Waits {
-			flags, ok := c.add(in.Place, v, 0)
-			if !ok {
-				in.Next = pick.Offset
-				return
-			}
-			pick.Flags |= flags
+		if !pick.Waits && !c.add(in.Place, v, &pick, pastOf(v, in.Retry)) {
+			in.Next = pick.Offset
+			return
 		}
 		in.New = append(in.New, pick)
 	}
@@ -216,124 +226,57 @@ func (c *choice) fresh(r *reader, in *inflight.Taken, ordered bool, blocked map[
 	}
 }
 
-// isPopRetry reports whether POP has stored a record in a retry topic. That topic may also belong to a group that
-// pulls, whose retries have no time of a first pop, or have waited for this topic.
-func isPopRetry(props []byte, retryTopic string) bool {
-	_, popped := record.Property(props, record.PropertyFirstPopTime)
-	waitedFor, _ := record.Property(props, record.PropertyRealTopic)
-	return popped && string(waitedFor) != retryTopic
-}
-
-// IsRetryOfAnother reports whether a record in the retry topic of a group that pulls is one that POP has stored there
-// for another group: group a_b shares its retry topic with group a in topic b. RocketMQ's copies name no topic.
-func IsRetryOfAnother(props []byte, retryTopic string) bool {
-	origin, _ := record.Property(props, record.PropertyRetryTopic)
-	return isPopRetry(props, retryTopic) && (len(origin) == 0 || strings.HasSuffix(retryTopic, "_"+string(origin)))
-}
-
-// isForeign reports whether a record of the retry topic belongs to another group with the same retry topic: group a_b
-// in topic c shares it with group a in topic b_c, and with a group a_b_c that pulls.
-func (s *subscription) isForeign(props []byte) bool {
-	if !isPopRetry(props, s.retryTopic) {
-		return true
+// messageGroup reports whether this receive delivers a message in order, and with which other messages.
+func (c *choice) messageGroup(p inflight.Place, v record.View) (key []byte, ordered bool) {
+	if p.Retry || !c.req.Ordered && !c.req.MessageGroups {
+		return nil, false
 	}
-	origin, _ := record.Property(props, record.PropertyRetryTopic)
-	rest, ends := bytes.CutSuffix([]byte(s.retryTopic), origin)
-	return ends && string(origin) != s.Topic && bytes.HasSuffix(rest, []byte("_"))
+	key, has := record.Property(v.Properties(), record.PropertyShardingKey)
+	return key, has || c.req.Ordered
 }
 
-// add puts a message into the batch if there is room. It was delivered from its queue some times earlier.
-func (c *choice) add(p inflight.Place, v record.View, earlier int32) (flags inflight.Flags, ok bool) {
+// add puts a message into the batch if there is room, and sets the flags of its pick.
+func (c *choice) add(p inflight.Place, v record.View, pick *inflight.Pick, before past) bool {
 	if c.room == 0 || c.bytes > 0 && c.bytes+len(v) > cmp.Or(c.req.MaxBytes, defaultMaxBytes) {
 		c.room = 0
-		return 0, false
+		return false
 	}
 	if c.req.May != nil {
 		if err := c.req.May(v); err != nil {
 			c.refusal = err
-			return 0, false
+			return false
 		}
 	}
 	if c.batch.Messages == nil {
 		c.batch.Messages = make([]Message, 0, c.room)
 	}
-	m := Message{Record: v, Attempt: attemptOf(v, earlier)}
-	m.Handle = Handle{Retry: p.Retry, Ordered: c.req.Ordered, QueueID: p.QueueID, Offset: v.QueueOffset()}
-	m.Handle.Invisible = c.req.Invisible.Milliseconds()
+	stays := pick.Flags&inflight.Stays != 0
+	m := Message{Record: v, Attempt: before.attempt(c.req.Deliveries)}
+	m.Handle = Handle{Retry: p.Retry, QueueID: p.QueueID, Offset: pick.Offset}
+	m.Handle.Ordered, m.Handle.Invisible = c.req.Ordered || c.req.MessageGroups && stays, c.req.Invisible.Milliseconds()
 	c.batch.Messages, c.room, c.bytes = append(c.batch.Messages, m), c.room-1, c.bytes+len(v)
-	if c.req.Deliveries > 0 && m.Attempt >= c.req.Deliveries {
-		flags = inflight.Last
+	if c.req.Deliveries > 0 && before.failures()+1 >= c.req.Deliveries {
+		pick.Flags |= inflight.Last
 	}
-	if c.req.FollowsMode {
-		flags |= inflight.FollowsMode
+	if c.e.cfg.Tables.Level() >= command.LevelAccounted {
+		if before.excused < c.req.Silences {
+			pick.Flags |= inflight.Reported
+		}
+		if stays && c.begun[pick.Chain] {
+			pick.Flags |= inflight.Behind
+		}
 	}
-	if c.req.handsOver {
-		flags |= inflight.Unseen
+	if stays && c.begun == nil {
+		c.begun = map[uint64]bool{}
 	}
-	return flags, true
-}
-
-// attemptOf is the number of a delivery. Producers may have put any number into the record.
-func attemptOf(v record.View, earlier int32) int32 {
-	const most = 1 << 29
-	return min(max(v.ReconsumeTimes(), 0), most) + min(earlier, most) + 1
+	if stays {
+		c.begun[pick.Chain] = true
+	}
+	return true
 }
 
 func hashOf(b []byte) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(b)
 	return h.Sum64()
-}
-
-// reader reads a queue whose messages are [first, end).
-type reader struct {
-	store             *store.Store
-	topic             []byte
-	queueID           int32
-	floor, first, end int64
-}
-
-func (e *Engine) reader(k inflight.Key) reader {
-	topic := k.Stored()
-	r := reader{store: e.cfg.Store, topic: []byte(topic), queueID: k.QueueID}
-	r.floor = e.cfg.Tables.QueueFloor(r.topic, k.QueueID)
-	r.first = max(r.store.MinOffset(topic, k.QueueID), r.floor)
-	r.end = max(r.store.MaxOffset(topic, k.QueueID), r.floor)
-	return r
-}
-
-// get reads into views that the batch releases.
-func (r *reader) get(b *Batch, req store.GetRequest) *store.GetResult {
-	got := &store.GetResult{}
-	req.Topic, req.QueueID, req.MinFloor, req.MaxBytes = r.topic, r.queueID, r.floor, anyBytes
-	r.store.Get(&req, got)
-	b.views = append(b.views, got)
-	return got
-}
-
-// isNew reports whether the queue's very first message is still in memory, or cannot be read yet.
-func (r *reader) isNew() bool {
-	if r.first > r.floor {
-		return false
-	}
-	var b Batch
-	defer b.Release()
-	for v := range records(r.get(&b, store.GetRequest{Offset: r.first})) {
-		return r.store.Hot(v.PhyOffset())
-	}
-	return true
-}
-
-func records(got *store.GetResult) iter.Seq[record.View] {
-	return func(yield func(record.View) bool) {
-		for _, buf := range got.Buffers {
-			for len(buf) > 0 {
-				n := record.View(buf).Size()
-				if !yield(buf[:n]) {
-					return
-				}
-				buf = buf[n:]
-			}
-		}
-	}
 }

@@ -1,17 +1,13 @@
 package pop
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 )
@@ -31,6 +27,10 @@ const (
 // receives that wait.
 func (e *Engine) Run(ctx context.Context) {
 	defer e.Release()
+	e.leadsSince.Store(e.cfg.Now().UnixMilli())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { e.wakeForArrivals(ctx) })
 	var warned time.Time
 	for ctx.Err() == nil {
 		moved, err := e.expireDue(ctx)
@@ -55,9 +55,10 @@ func (e *Engine) expireDue(ctx context.Context) (moved bool, failure error) {
 	now := e.cfg.Now().UnixMilli()
 	for _, due := range e.state.Due(now, expireMessages) {
 		if len(due.Leaving) == 0 {
-			e.wakeFor(due.Subscription, false)
+			e.wakeFor(due.Subscription, nil)
 			continue
 		}
+		e.excuseDoubtful(due.Leaving)
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -71,6 +72,17 @@ func (e *Engine) expireDue(ctx context.Context) (moved bool, failure error) {
 	}
 	wg.Wait()
 	return moved, failure
+}
+
+// excuseDoubtful keeps the last attempts that an earlier leader has begun from counting, unless their consumers have
+// reported a failure. The answer may have been lost with that leader.
+func (e *Engine) excuseDoubtful(entries []inflight.Entry) {
+	for i := range entries {
+		if x := &entries[i]; x.Dies() && x.PopTime <= e.leadsSince.Load() &&
+			e.cfg.Tables.Level() >= command.LevelAccounted {
+			x.Flags |= inflight.Reported
+		}
+	}
 }
 
 // DeadLetter moves a message that a consumer holds to the group's dead letters.
@@ -88,7 +100,7 @@ func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) 
 		}
 		return ErrStale
 	}
-	entry.Flags |= inflight.Last
+	entry.Flags = inflight.Last
 	err := e.expire(ctx, k, head.Now, []inflight.Entry{entry}, true)
 	if errors.Is(err, inflight.ErrOutdated) {
 		return ErrStale
@@ -98,21 +110,15 @@ func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) 
 
 // expire moves the first entries that have the same destination, and waits until that is applied.
 func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries []inflight.Entry, early bool) error {
-	e.expiring.RLock()
-	defer e.expiring.RUnlock()
 	x := inflight.Expire{Head: inflight.Head{Subscription: k.Subscription, Now: now}, Place: k.Place, Early: early}
-	const destination = inflight.Last | inflight.FollowsMode | inflight.Unseen
-	flags := entries[0].Flags & destination
-	to, counter := e.RetryTopic(k.Subscription), &e.retried
-	if flags&inflight.Last != 0 {
+	dies, to, counter := entries[0].Dies(), e.RetryTopic(k.Subscription), &e.retried
+	if dies {
 		to, counter = record.DLQPrefix+k.Group, &e.deadLetters
-	} else if flags&inflight.FollowsMode != 0 && e.pullsRetries(k.Subscription) {
-		to = record.RetryPrefix + k.Group
 	}
 	r := e.reader(k)
 	var fates [inflight.Kept + 1]uint64
 	for _, entry := range entries {
-		if entry.Flags&destination != flags {
+		if entry.Dies() != dies {
 			continue
 		}
 		fate, err := e.appendCopy(&x, &r, entry, to)
@@ -140,57 +146,22 @@ func (e *Engine) expire(ctx context.Context, k inflight.Key, now int64, entries 
 	if err := command.Await(ctx, propose, x.Encode); err != nil {
 		return err
 	}
-	if len(x.Records) > 0 && flags&inflight.Unseen == 0 {
+	if len(x.Records) > 0 {
 		if counter.Add(fates[inflight.Copied]); e.cfg.Copied != nil {
 			e.cfg.Copied(k.Subscription, to, int(fates[inflight.Copied]), len(x.Records))
 		}
 	}
-	if n := fates[inflight.Lost]; n > 0 {
-		e.lost.Add(n)
+	e.countLost(k.Subscription, int(fates[inflight.Lost]))
+	e.wakeFor(k.Subscription, nil) // a chain may be free now
+	return nil
+}
+
+func (e *Engine) countLost(of inflight.Subscription, messages int) {
+	if messages > 0 {
+		e.lost.Add(uint64(messages))
 		e.cfg.Logger.Warn("unacknowledged messages are no longer in the log and cannot be delivered again",
-			"group", k.Group, "topic", k.Stored(), "queue", k.QueueID, "messages", n)
+			"group", of.Group, "topic", of.Topic, "messages", messages)
 	}
-	e.wakeFor(k.Subscription, false) // a chain may be free now
-	return nil
-}
-
-// HandOver follows a change of the mode to pulling. It takes what waits in the subscription's retry topic with a
-// deadline that has passed, so that any leader moves it to the retry topic that pullers read. It may be repeated.
-func (e *Engine) HandOver(ctx context.Context, name inflight.Subscription) error {
-	k := inflight.Key{Subscription: name, Place: inflight.Place{Retry: true}}
-	e.expiring.Lock()
-	end := e.reader(k).end
-	e.expiring.Unlock()
-	req := Request{Group: name.Group, Topic: name.Topic, Max: expireMessages, MaxBytes: anyBytes, Wait: tick}
-	req.FollowsMode, req.handsOver = true, true
-	for e.pullsRetries(name) {
-		if next, _ := e.state.Next(k); next == inflight.NoOffset || next >= end {
-			break
-		}
-		b, err := e.await(ctx, &req, func(s *subscription, w *waiter) (*Batch, bool, error) { return e.try(ctx, s, w) })
-		if err != nil {
-			return err
-		}
-		b.Release()
-	}
-	return nil
-}
-
-// pullsRetries reports whether a subscription was told to pull, and its group takes messages for a retry.
-func (e *Engine) pullsRetries(s inflight.Subscription) bool {
-	mode, set := e.state.Mode(s)
-	g, known := e.cfg.Tables.Group(s.Group)
-	return set && !mode.Pop && (!known || g.RetryQueueNums > 0)
-}
-
-// RetryTopic is where a subscription's messages are delivered again, or empty if that name is too long or is the retry
-// topic of another group. Messages that can go nowhere stay in their queues.
-func (e *Engine) RetryTopic(s inflight.Subscription) string {
-	name := record.PopRetryTopic(s.Group, s.Topic)
-	if _, taken := e.cfg.Tables.Group(name[len(record.RetryPrefix):]); taken || !record.ValidTopic(name) {
-		return ""
-	}
-	return name
 }
 
 // appendCopy appends to the command the copy of a message for a topic, if there can be one.
@@ -198,72 +169,24 @@ func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry,
 	if entry.Offset < r.first {
 		return inflight.Lost, nil
 	}
-	if !record.ValidTopic(to) {
+	if !record.ValidTopic(to) || entry.Flags&inflight.Stays != 0 && !entry.Dies() {
 		return inflight.Kept, nil
 	}
 	var views Batch
 	defer views.Release()
-	got := r.get(&views, store.GetRequest{Offset: entry.Offset})
-	if got.Count == 0 {
-		return 0, fmt.Errorf("message %d cannot be read now (%v)", entry.Offset, got.Status)
-	}
-	var m record.Message
-	if _, err := record.Decode(got.Buffers[0], &m); err != nil {
-		return 0, fmt.Errorf("message %d is damaged on this node: %w", entry.Offset, err)
+	v, m, err := r.message(&views, entry.Offset)
+	if err != nil {
+		return 0, err
 	}
 	if m.QueueOffset != entry.Offset {
 		return inflight.Lost, nil
 	}
-	m.Properties = copyProperties(&m, x.Topic, entry)
-	if to == record.RetryPrefix+x.Group { // a group that pops may share this topic
-		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, record.PropertyFirstPopTime)
-	} else if to == record.PopRetryTopic(x.Group, x.Topic) && !isPopRetry(m.Properties, to) {
-		return inflight.Kept, nil // no receive would accept the copy
+	if entry.Flags&inflight.Unseen != 0 {
+		entry.Count--
 	}
-	if entry.Flags&inflight.Unseen == 0 {
-		m.ReconsumeTimes = attemptOf(got.Buffers[0], entry.Count-1)
-	}
-	m.Topic, m.QueueID, m.StoreHost, m.PreparedTransactionOffset = []byte(to), 0, e.cfg.StoreHost, 0
-	if len(m.Properties) > record.MaxPropertiesLen || int64(m.Size()+record.BlankMinSize) > r.store.SegmentSize() {
+	if !e.toCopy(&m, copying{x.Subscription, to, pastOf(v, x.Retry).with(entry.Past()), entry.PopTime}) {
 		return inflight.Kept, nil
 	}
 	x.Records = record.Append(x.Records, &m)
 	return inflight.Copied, nil
-}
-
-// copyProperties returns the properties of a message's copy. They say where it came from.
-func copyProperties(m *record.Message, topic string, entry inflight.Entry) []byte {
-	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyRetryTopic, record.PropertyDLQOriginTopic,
-		record.PropertyDLQOriginMessageID, record.PropertyFirstTopic)
-	props = record.AppendProperty(props, record.PropertyRetryTopic, topic)
-	if first := firstTopic(m.Properties); strings.HasPrefix(topic, record.DLQPrefix) && len(first) > 0 {
-		props = record.AppendProperty(props, record.PropertyFirstTopic, first) // without room for it there is no copy
-	}
-	add := func(name string, value []byte) {
-		_, has := record.Property(props, name)
-		if !has && len(props)+len(name)+len(value)+2 <= record.MaxPropertiesLen {
-			props = record.AppendProperty(props, name, value)
-		}
-	}
-	add(record.PropertyOriginMessageID, record.AppendMessageID(nil, m.StoreHost, m.PhyOffset))
-	add(record.PropertyFirstPopTime, strconv.AppendInt(nil, entry.PopTime, 10))
-	if entry.Flags&inflight.Last != 0 {
-		id, ok := record.Property(props, record.PropertyUniqKey)
-		if !ok {
-			id, _ = record.Property(props, record.PropertyOriginMessageID)
-		}
-		add(record.PropertyDLQOriginTopic, []byte(topic))
-		add(record.PropertyDLQOriginMessageID, id)
-	}
-	return props
-}
-
-// firstTopic returns the topic that a dead letter, or a copy of one, was sent to at first.
-func firstTopic(props []byte) []byte {
-	first, _ := record.Property(props, record.PropertyRetryTopic)
-	if kept, ok := record.Property(props, record.PropertyFirstTopic); ok &&
-		bytes.HasPrefix(first, []byte(record.DLQPrefix)) {
-		return kept
-	}
-	return first
 }

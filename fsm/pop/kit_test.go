@@ -59,7 +59,9 @@ type replica struct {
 
 var host = netip.MustParseAddrPort("127.0.0.1:1")
 
-func newCluster(t testing.TB) *cluster {
+func newCluster(t testing.TB) *cluster { return newClusterAt(t, command.Newest) }
+
+func newClusterAt(t testing.TB, level command.Level) *cluster {
 	c := &cluster{t: t}
 	c.clock.Store(1_800_000_000_000)
 	for i := range c.replicas {
@@ -89,7 +91,7 @@ func newCluster(t testing.TB) *cluster {
 	}
 	c.replica = c.replicas[0]
 	c.change(command.KindSettings, command.Settings{ClusterName: "c", BrokerName: "b", SegmentSize: 1 << 20})
-	c.change(command.KindLevel, command.Raise{Level: command.LevelPop})
+	c.change(command.KindLevel, command.Raise{Level: level})
 	return c
 }
 

@@ -23,12 +23,13 @@ type model struct {
 }
 
 type fate struct {
-	body     string
-	attempt  int32
-	popTime  int64
-	held     int64 // it is certain to be invisible until then
-	acked    bool  // an ack was answered, and counts
-	mayBeOut bool  // an ack or a dead letter was asked for
+	body      string
+	attempt   int32
+	popTime   int64
+	held      int64 // it is certain to be invisible until then
+	acked     bool  // an ack was answered, and counts
+	mayBeOut  bool  // an ack or a dead letter was asked for
+	givenBack bool  // so it may come with the same attempt
 }
 
 const modelDeliveries = 4
@@ -53,7 +54,11 @@ func (m *model) receive() deliveries {
 	now, dead, inBatch := m.clock.Load(), m.dead(), map[string]bool{}
 	for _, d := range got {
 		f := m.messages[d.body]
-		if f.acked || f.held > now || d.attempt <= f.attempt || d.attempt > modelDeliveries || dead[d.body] > 0 {
+		least := f.attempt + 1
+		if f.givenBack || m.ordered && f.attempt == modelDeliveries { // it may have waited behind another
+			least--
+		}
+		if f.acked || f.held > now || d.attempt < least || d.attempt > modelDeliveries || dead[d.body] > 0 {
 			m.t.Fatalf("at %d came %+v; known is %+v", now, d, f)
 		}
 		for _, before := range m.chains[d.body[0]] {
@@ -115,7 +120,8 @@ func (m *model) step() {
 			f.held = 0
 		}
 	case n < 82:
-		if stale, err := m.extend(d.Handle, after); err != nil {
+		stale, err := m.extend(d.Handle, after)
+		if f.givenBack = f.givenBack || after == 0 && !stale; err != nil {
 			f.held = 0
 		} else if !stale {
 			f.held = m.clock.Load() + after.Milliseconds()

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
@@ -33,8 +34,9 @@ const (
 	MaxHandles = 1024
 	// MaxInvisible is the longest time for which one call makes a message invisible.
 	MaxInvisible = 24 * time.Hour
-	// MaxUnfinished is the most unfinished messages of a group in one queue; beyond it, the queue gives no new
-	// messages. While all groups together have MaxUnfinishedTotal, each queue is limited to one batch instead.
+	// MaxUnfinished is the most unfinished messages of a group in one queue, without those that wait for their retry;
+	// beyond it, the queue gives no new messages. While all groups together have MaxUnfinishedTotal, each queue is
+	// limited to one batch instead. From twice that number on, waiting retries count towards that batch.
 	MaxUnfinished      = 10_000
 	MaxUnfinishedTotal = 1_000_000
 	// MaxWaiting is the most receives of a group in one topic, and MaxWaitingTotal the most of all groups.
@@ -78,9 +80,9 @@ type Config struct {
 type Engine struct {
 	cfg   Config
 	state *inflight.State
-
-	// expiring is read-locked from the choice of a retry topic until the copies are stored there.
-	expiring sync.RWMutex
+	inbox *arrivals.Inbox
+	// leadsSince is when Run has begun, in Unix milliseconds.
+	leadsSince atomic.Int64
 
 	mu       sync.Mutex
 	topics   map[string][]*subscription // that have receives, under the name of their topic and of their retry topic
@@ -93,6 +95,7 @@ type Engine struct {
 // New returns an engine that listens for arrivals. Run must run while this node leads.
 func New(cfg Config) *Engine {
 	e := &Engine{cfg: cfg, state: cfg.Tables.Pop, topics: map[string][]*subscription{}, released: make(chan struct{})}
+	e.inbox = arrivals.NewInbox()
 	cfg.Store.OnArrival(e.arrived)
 	return e
 }
@@ -130,19 +133,25 @@ func (e *Engine) Ack(group, topic string, handles []Handle, done func(stale []bo
 		return
 	}
 	a := inflight.Ack{Head: e.head(group, topic), Refs: refs}
+	ordered := slices.ContainsFunc(handles, func(h Handle) bool { return h.Ordered })
 	e.propose(a.Encode, len(refs), func(stale []bool, n int, err error) {
 		if err == nil {
 			e.acked.Add(uint64(len(refs) - n))
 			e.stale.Add(uint64(n))
-			e.wakeFor(a.Subscription, true)
+			e.wakeFor(a.Subscription, func(r *Request) bool { return ordered || r.Ordered })
 		}
 		done(stale, err)
 	})
 }
 
-// Extend makes messages visible again after d from now, and calls done as Ack does. Their handles stay valid.
+// Extend makes messages visible again after d from now, and calls done as Ack does. Their handles stay valid. With 0 it
+// gives them back, which uses no attempt.
 func (e *Engine) Extend(group, topic string, handles []Handle, d time.Duration, done func(stale []bool, err error)) {
-	e.change(inflight.Change{Head: e.head(group, topic)}, handles, d, done)
+	x := inflight.Change{Head: e.head(group, topic)}
+	if d == 0 {
+		x.Why = e.reason(Change{Suspend: true})
+	}
+	e.change(x, handles, d, done)
 }
 
 // Change is a consumer's request for another invisible time.
@@ -150,6 +159,8 @@ type Change struct {
 	Invisible time.Duration
 	// Failed means that the consumer returns the message for a retry.
 	Failed bool
+	// Suspend takes the delivery back: the message comes again with the same attempt.
+	Suspend bool
 	// Replaces makes the old handle of a FIFO message void, as that of any other. RocketMQ's clients may keep using it.
 	Replaces bool
 	// Asked is when the node that has the consumer got the request, in Unix milliseconds; 0 means now. It becomes the
@@ -177,7 +188,7 @@ func (e *Engine) Change(group, topic string, h Handle, c Change, done func(Handl
 			handles = []Handle{next, h} // in this order, at most one of them is valid
 		}
 	}
-	x := inflight.Change{Head: head, PopTime: next.PopTime, Failed: c.Failed}
+	x := inflight.Change{Head: head, PopTime: next.PopTime, Why: e.reason(c)}
 	e.change(x, handles, c.Invisible, func(stale []bool, err error) {
 		if err == nil && !slices.Contains(stale, false) {
 			err = ErrStale
@@ -187,6 +198,19 @@ func (e *Engine) Change(group, topic string, h Handle, c Change, done func(Handl
 		}
 		done(next, err)
 	})
+}
+
+// reason returns the reason of a change, as far as the cluster's level can record it.
+func (e *Engine) reason(c Change) inflight.Reason {
+	switch all := e.cfg.Tables.Level() >= command.LevelAccounted; {
+	case c.Suspend && all:
+		return inflight.Suspended
+	case c.Failed:
+		return inflight.Failed
+	case all:
+		return inflight.Postponed
+	}
+	return inflight.Renewed
 }
 
 func (e *Engine) change(x inflight.Change, handles []Handle, d time.Duration, done func([]bool, error)) {

@@ -76,7 +76,7 @@ func TestAnAckIsStaleWhenItsMessageWasGivenBackEarly(t *testing.T) {
 	c.failOver()
 	c.ack(true, got[0])
 	c.ack(false, got[1])
-	c.expect("a#2")
+	c.expect("a")
 }
 
 func TestALeaderWhoseClockIsBehindDoesNotAcceptAnAckOfWhatCameAgain(t *testing.T) {
@@ -268,8 +268,8 @@ func TestMessagesThatWereTrimmedAreDropped(t *testing.T) {
 		eventually(t, "the trim", func() bool { return c.store.MinOffset("T", 0) == 1 })
 		c.pass(invisible)
 		c.ack(false, c.expect("a2", mode)...)
-		if n := c.tables.Pop.Entries(); n != 0 {
-			t.Fatalf("%d entries are left", n)
+		if n, lost := c.tables.Pop.Entries(), c.engine.Stats().Lost; n != 0 || lost != 1 {
+			t.Fatalf("%d entries are left, and %d messages are counted as lost", n, lost)
 		}
 		late := func(r *Request) { r.Group, r.FromFirst = "late", false }
 		c.expect("", late)
@@ -352,7 +352,7 @@ func TestAReceiveWhoseConsumerIsGoneGivesItsMessagesBack(t *testing.T) {
 		t.Fatal(got)
 	}
 	c.pass(0)
-	c.expect("a#2")
+	c.expect("a")
 }
 
 // wakes reports whether an event wakes a receive that waits.
@@ -365,6 +365,7 @@ func (c *cluster) wakes(event func(), change ...func(*Request)) bool {
 	defer c.engine.unlisten(s, w, false)
 	event()
 	c.send("other", 0, "") // dispatch has told its listeners of everything before
+	c.engine.inbox.Drain(c.engine.wakeForArrival)
 	return len(w.woken) > 0
 }
 
@@ -519,50 +520,4 @@ func TestAMessageWhoseCopyWouldLookForeignStays(t *testing.T) {
 	if got, err := c.receive(t.Context()); err != nil || len(got) != 3 {
 		t.Fatalf("received %q (error %v)", got, err)
 	}
-}
-
-func TestAfterAChangeToPullingOnlyConsumersThatFollowGetRetriesByPull(t *testing.T) {
-	follows := func(r *Request) { r.FollowsMode = true }
-	c := withMessages(t, "a b c")
-	c.expect("a", atMost(1), follows)
-	c.expect("b", atMost(1), func(r *Request) { r.Invisible = 2 * invisible })
-	c.pass(invisible)
-	if got, err := c.receive(t.Context(), follows); err != nil || len(got) != 2 {
-		t.Fatalf("received %q (error %v)", got, err)
-	}
-	c.failOver()
-	c.change(command.KindPopMode, inflight.Mode{Subscription: inflight.Subscription{Topic: "T", Group: "g"}})
-	c.pass(invisible)
-	var pulled []string
-	for _, d := range c.stored("%RETRY%g") {
-		topic, _ := record.Property(d.props, record.PropertyRetryTopic)
-		if pulled = append(pulled, d.body); string(topic) != "T" || isPopRetry(d.props, "%RETRY%g") {
-			t.Errorf("the copy of %s has the properties %q", d.body, d.props)
-		}
-	}
-	if slices.Sort(pulled); !slices.Equal(pulled, []string{"a", "c"}) {
-		t.Fatalf("pullers get %q", pulled)
-	}
-	c.expect("b#2")
-}
-
-func TestRetriesThatWaitAreHandedOverToPullersOnce(t *testing.T) {
-	name := inflight.Subscription{Topic: "T", Group: "g"}
-	c := withMessages(t, "a b c")
-	c.expect("a b c")
-	c.pass(invisible)
-	c.send("%RETRY%g_T", 0, "foreign", record.PropertyRetryTopic, "T")
-	c.ack(false, c.expect("a#2", atMost(1))...)
-	for _, pops := range []bool{true, false, false} {
-		c.change(command.KindPopMode, inflight.Mode{Subscription: name, Pop: pops})
-		if err := c.engine.HandOver(t.Context(), name); err != nil {
-			t.Fatal(err)
-		}
-		c.failOver()
-		c.pass(0)
-		if got := c.stored("%RETRY%g").String(); pops && got != "" || !pops && got != "b c" {
-			t.Fatalf("with pop %v, pullers get %q", pops, got)
-		}
-	}
-	c.expect("")
 }

@@ -17,8 +17,8 @@ const AllQueues = -1
 
 const (
 	defaultMaxBytes = 4 << 20
-	// lookAgain is how often a waiting receive looks at its queues although nothing has woken it. So it notices resets,
-	// changed topics, and that a queue is below its limit again.
+	// lookAgain is how often waiting receives look at their queues although nothing has woken them. So they notice
+	// resets, changed topics, and that a queue is below its limit again.
 	lookAgain = time.Second
 	// maxRounds bounds the takes without a message that a receive makes after its time is over.
 	maxRounds = 16
@@ -39,20 +39,21 @@ type Request struct {
 	// FromFirst makes a new group begin with the first message of each queue. Otherwise it begins at the end, unless
 	// the queue is so new that its very first message is still in memory.
 	FromFirst bool
-	// Ordered delivers the messages of a message group in order, to one consumer at a time. A receive with the
-	// AttemptID of an earlier one gets the messages which that one holds.
-	Ordered   bool
+	// Ordered delivers the messages of a message group in order, to one consumer at a time; those of a queue that have
+	// none count as one message group. MessageGroups does so only for messages that have one. OneAtATime is for a
+	// consumer that does not keep the order within a batch.
+	Ordered, MessageGroups, OneAtATime bool
+	// AttemptID makes a receive get the ordered messages that an earlier one with that id holds.
 	AttemptID string
-	// Deliveries is after how many deliveries a message becomes a dead letter; 0 means never.
+	// Deliveries is after how many failures a message becomes a dead letter; 0 means never.
 	Deliveries int32
-	// FollowsMode says that the consumer pulls once the group's mode says so. Consumers over gRPC never do.
-	FollowsMode bool
+	// Silences is how often a message's invisible time may pass without a word from the consumer before that is a
+	// failure. It is for consumers that report failures, and keep messages that their listener has not seen yet.
+	Silences int32
 	// Check is called before each look at the queues, and May for each message. Their errors end the receive. Both
 	// may be nil.
 	Check func() error
 	May   func(record.View) error
-
-	handsOver bool // see HandOver
 }
 
 // Message is a delivery.
@@ -152,7 +153,7 @@ func (e *Engine) await(ctx context.Context, req *Request, look look) (*Batch, er
 	w := &waiter{req: req, woken: make(chan struct{}, 1)}
 	for late := 0; ; {
 		if err := ctx.Err(); err != nil {
-			e.wakeFor(s.Subscription, false) // in case this one was woken for a message
+			e.wakeFor(s.Subscription, nil) // in case this one was woken for a message
 			return nil, err
 		}
 		e.listen(s, w)
@@ -166,7 +167,7 @@ func (e *Engine) await(ctx context.Context, req *Request, look look) (*Batch, er
 			late++
 		}
 		if !again {
-			err = w.sleep(ctx, released, min(left, lookAgain))
+			err = e.sleep(ctx, s, w, released, deadline)
 			e.unlisten(s, w, false)
 		}
 		if err != nil {
@@ -178,18 +179,22 @@ func (e *Engine) await(ctx context.Context, req *Request, look look) (*Batch, er
 	}
 }
 
-func (w *waiter) sleep(ctx context.Context, released <-chan struct{}, d time.Duration) error {
-	if d <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-released:
-		return ErrReleased
-	case <-w.woken:
-	case <-timer.C:
-	case <-ctx.Done():
+// sleep waits until a receive should look at its queues again. Of those that nothing wakes, only one looks for all in
+// each period; the others just repeat their checks.
+func (e *Engine) sleep(ctx context.Context, s *subscription, w *waiter, released <-chan struct{}, end time.Time) error {
+	for left := time.Until(end); left > 0; left = time.Until(end) {
+		select {
+		case <-released:
+			return ErrReleased
+		case <-w.woken:
+			return nil
+		case <-ctx.Done():
+			return nil
+		case <-time.After(min(left, lookAgain)):
+		}
+		if e.mustLook(s, w.req.QueueID) || w.req.Check != nil && w.req.Check() != nil {
+			break
+		}
 	}
 	return nil
 }
@@ -201,7 +206,7 @@ func (e *Engine) try(ctx context.Context, s *subscription, w *waiter) (b *Batch,
 	c, err := e.choose(s, w.req)
 	takes := err == nil && len(c.take.Queues) > 0
 	if takes {
-		e.begin(s, &c.take, w.req.Ordered)
+		e.begin(s, &c.take)
 		done := func(_ command.Result, err error) {
 			e.end(s, &c.take, err == nil)
 			applied <- err
@@ -217,10 +222,11 @@ func (e *Engine) try(ctx context.Context, s *subscription, w *waiter) (b *Batch,
 	if !takes {
 		return c.batch, false, err
 	}
-	if err = <-applied; err == nil && ctx.Err() == nil {
-		if !w.req.handsOver {
-			e.count(s, c.batch.Messages)
-		}
+	if err = <-applied; err == nil {
+		e.countLost(s.Subscription, c.gone)
+	}
+	if err == nil && ctx.Err() == nil {
+		e.count(s, c.batch.Messages)
 		return c.batch, true, nil
 	}
 	if err == nil && len(c.batch.Messages) > 0 {

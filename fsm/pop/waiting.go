@@ -1,10 +1,13 @@
 package pop
 
 import (
+	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/arrivals"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -22,6 +25,7 @@ type subscription struct {
 	users   int
 	waiters []*waiter
 	ahead   map[inflight.Place]*ahead
+	looked  map[int32]time.Time // the last periodic look, by the queue id that is waited for
 }
 
 // ahead is how the takes that are under way will leave a queue.
@@ -142,26 +146,55 @@ func (s *subscription) wake(wants func(*Request) bool) {
 	}
 }
 
-// wakeFor wakes waiters of a subscription, or only ordered ones.
-func (e *Engine) wakeFor(name inflight.Subscription, ordered bool) {
+// wakeFor wakes waiters of a subscription, as wake does.
+func (e *Engine) wakeFor(name inflight.Subscription, wants func(*Request) bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if s := e.find(name); s != nil {
-		s.wake(func(r *Request) bool { return r.Ordered || !ordered })
+		s.wake(wants)
 	}
 }
 
-// arrived runs on dispatch's goroutine.
-func (e *Engine) arrived(topic []byte, queueID int32, _, tagsCode int64) {
-	if e.receives.Load() == 0 {
-		return
-	}
+// mustLook reports whether it is time for a periodic look for a queue id.
+func (e *Engine) mustLook(s *subscription, queueID int32) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, s := range e.topics[string(topic)] {
-		retry := string(topic) != s.Topic
+	if time.Since(s.looked[queueID]) < lookAgain {
+		return false
+	}
+	if s.looked == nil {
+		s.looked = map[int32]time.Time{}
+	}
+	s.looked[queueID] = time.Now()
+	return true
+}
+
+// arrived runs on dispatch's goroutine, so its work does not depend on who waits.
+func (e *Engine) arrived(topic []byte, queueID int32, next, tagsCode int64) {
+	if e.receives.Load() > 0 {
+		e.inbox.Note(topic, queueID, next, tagsCode)
+	}
+}
+
+// wakeForArrivals wakes the receives for which messages have arrived, until ctx ends.
+func (e *Engine) wakeForArrivals(ctx context.Context) {
+	for {
+		select {
+		case <-e.inbox.Ready():
+			e.inbox.Drain(e.wakeForArrival)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (e *Engine) wakeForArrival(topic string, a *arrivals.Arrival) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, s := range e.topics[topic] {
+		retry := topic != s.Topic
 		s.wake(func(r *Request) bool {
-			return (retry || r.QueueID < 0 || r.QueueID == queueID) && (r.Match == nil || r.Match(tagsCode))
+			return a.Selects(r.Match) && (retry || r.QueueID < 0 || r.QueueID == a.QueueID)
 		})
 	}
 }
@@ -195,7 +228,7 @@ func (e *Engine) drain(s *subscription, p inflight.Place) bool {
 }
 
 // begin notes a take that is about to be proposed; end must follow.
-func (e *Engine) begin(s *subscription, t *inflight.Take, ordered bool) {
+func (e *Engine) begin(s *subscription, t *inflight.Take) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	s.users++ // the take may outlive its receive
@@ -208,7 +241,8 @@ func (e *Engine) begin(s *subscription, t *inflight.Take, ordered bool) {
 			s.ahead[in.Place] = a
 		}
 		a.takes, a.entries, a.next = a.takes+1, a.entries+len(in.New), in.Next
-		a.exclusive = a.exclusive || ordered && !in.Retry || len(in.Again) > 0
+		a.exclusive = a.exclusive || len(in.Again) > 0 ||
+			slices.ContainsFunc(in.New, func(p inflight.Pick) bool { return p.Flags&inflight.Stays != 0 })
 	}
 }
 

@@ -122,7 +122,7 @@ func (s *States) skip(ctx context.Context, group string) {
 	if err != nil {
 		return
 	}
-	told, _ := plan.Skipped()
+	told, _, _ := plan.Effects()
 	op := s.rec.Begin(history.Op{
 		Kind:    history.Skip,
 		Process: "operator",

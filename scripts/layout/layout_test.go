@@ -124,12 +124,12 @@ var mayImport = map[string][]string{
 	"fsm":         {"fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/command": {},
 	// the tables store what commands carry; record: a topic's name
-	"fsm/pop":          {"fsm/command", "fsm/metadata", "fsm/pop/inflight", "commitlog/store"},
+	"fsm/pop":          {"fsm/arrivals", "fsm/command", "fsm/metadata", "fsm/pop/inflight", "commitlog/store"},
 	"fsm/pop/inflight": {"fsm/command"},
 	"fsm/metadata":     {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
 	"fsm/raftnode":     {"fsm/raftlog"},
 	// no frame, code, connection or client: nothing of transport and membership
-	"fsm/messaging": {"fsm/pop", "fsm/pop/inflight", "fsm/timer",
+	"fsm/messaging": {"fsm/arrivals", "fsm/pop", "fsm/pop/inflight", "fsm/timer",
 		"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
 		"fsm/messaging/stats", "fsm/metadata", "fsm/raftnode"},
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",

@@ -34,8 +34,15 @@ type ResetQueue struct {
 	Limited bool `json:"limited,omitempty"`
 	// Unset: the queue has messages, and the group no offset in it. From is 0, but consumers may begin elsewhere.
 	Unset bool `json:"unset,omitempty"`
+	// Skipped counts the stored messages that the group would never get, and Repeated the finished ones that it would
+	// get again. For a group that pops, that is not the difference of the offsets.
+	Skipped  int64 `json:"skipped,omitempty"`
+	Repeated int64 `json:"repeated,omitempty"`
+}
 
-	first int64 // the oldest offset that the queue has
+// Uneven reports whether the offsets alone do not tell how many messages are skipped and repeated.
+func (q ResetQueue) Uneven() bool {
+	return q.Skipped != max(q.To-q.From, 0) || q.Repeated != max(q.From-q.To, 0)
 }
 
 // Reset is a change of a group's offsets in a topic.
@@ -43,6 +50,8 @@ type Reset struct {
 	Group  string       `json:"group"`
 	Topic  string       `json:"topic"`
 	Queues []ResetQueue `json:"queues"`
+	// Forward means that popped messages below the offsets are dropped, and that no finished message comes again.
+	Forward bool `json:"forward,omitempty"`
 	// Applied is false for a plan. Notified is how many consumers were notified, which continue there within some ten
 	// seconds; 0: none is online, and the offsets are stored.
 	Applied  bool `json:"applied"`
@@ -51,17 +60,17 @@ type Reset struct {
 
 // Changes reports whether any queue's offset changes.
 func (r *Reset) Changes() bool {
-	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset })
+	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset || q.Repeated > 0 })
 }
 
-// Skipped counts the stored messages that the group would never get, and the queues that hold them.
-func (r *Reset) Skipped() (messages int64, queues int) {
+// Effects adds up the skipped and the repeated messages, and counts the queues in which some are skipped.
+func (r *Reset) Effects() (skipped, repeated int64, queues int) {
 	for _, q := range r.Queues {
-		if n := q.To - max(q.From, q.first); n > 0 {
-			messages, queues = messages+n, queues+1
+		if skipped, repeated = skipped+q.Skipped, repeated+q.Repeated; q.Skipped > 0 {
+			queues++
 		}
 	}
-	return messages, queues
+	return skipped, repeated, queues
 }
 
 // Limited reports whether a queue does not have the offset that was asked for.
@@ -71,6 +80,48 @@ func (r *Reset) Limited() bool {
 
 // PlanReset returns what a reset would change. queue -1 is all queues.
 func (a *Admin) PlanReset(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
+	r, err := a.planOffsets(ctx, group, topic, queue, to)
+	if err != nil {
+		return nil, err
+	}
+	return r, a.addEffects(ctx, r, remoting.ResetRequest{Skip: max(to.Shift, 0)})
+}
+
+// addEffects asks the leaders what a plan would do. With an earlier release, the differences of the offsets stand.
+func (a *Admin) addEffects(ctx context.Context, r *Reset, req remoting.ResetRequest) error {
+	for broker, offsets := range r.offsets() {
+		var effects remoting.ResetEffects
+		req.Group, req.Topic, req.Offsets = r.Group, r.Topic, offsets
+		err := a.operate(ctx, broker, remoting.RequestPlanReset, req, &effects)
+		if errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission) { // its guard has no rule for it
+			continue
+		} else if err != nil {
+			return err
+		}
+		r.Forward = r.Forward || effects.Forward
+		for i := range r.Queues {
+			if q := &r.Queues[i]; q.Broker == broker {
+				e := effects.Queues[q.Queue]
+				q.To, q.Skipped, q.Repeated = e.To, e.Skipped, e.Repeated
+			}
+		}
+	}
+	return nil
+}
+
+// offsets returns the new offsets by broker and queue id.
+func (r *Reset) offsets() map[string]map[int32]int64 {
+	byBroker := map[string]map[int32]int64{}
+	for _, q := range r.Queues {
+		if byBroker[q.Broker] == nil {
+			byBroker[q.Broker] = map[int32]int64{}
+		}
+		byBroker[q.Broker][q.Queue] = q.To
+	}
+	return byBroker
+}
+
+func (a *Admin) planOffsets(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
 	brokers, err := a.cluster.BrokerNames(ctx)
 	if err != nil {
 		return nil, err
@@ -101,9 +152,11 @@ func (a *Admin) PlanReset(ctx context.Context, group, topic string, queue int32,
 	return r, nil
 }
 
-// PlanOffsets is PlanReset with an offset of its own, To, for each of some queues.
-func (a *Admin) PlanOffsets(ctx context.Context, group, topic string, wanted []ResetQueue) (*Reset, error) {
-	r, err := a.PlanReset(ctx, group, topic, -1, Target{})
+// PlanOffsets is PlanReset with an offset of its own, To, for each of some queues. forward is as in Reset.
+func (a *Admin) PlanOffsets(
+	ctx context.Context, group, topic string, wanted []ResetQueue, forward bool,
+) (*Reset, error) {
+	r, err := a.planOffsets(ctx, group, topic, -1, Target{})
 	if err != nil {
 		return nil, err
 	}
@@ -122,13 +175,13 @@ func (a *Admin) PlanOffsets(ctx context.Context, group, topic string, wanted []R
 		r.Queues[i] = present[at]
 		r.Queues[i].aim(w.To, ranges[in])
 	}
-	return r, nil
+	return r, a.addEffects(ctx, r, remoting.ResetRequest{Forward: forward})
 }
 
 // aim sets To to the offset of the queue that is nearest to the wanted one.
 func (q *ResetQueue) aim(wanted int64, has QueueRange) {
 	q.To = min(max(wanted, has.Min), has.Max)
-	q.Limited, q.first = q.To != wanted, has.Min
+	q.Limited, q.Skipped, q.Repeated = q.To != wanted, max(q.To-max(q.From, has.Min), 0), max(q.From-q.To, 0)
 }
 
 func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue int32, to Target) ([]ResetQueue, error) {
@@ -138,9 +191,8 @@ func (a *Admin) planBroker(ctx context.Context, broker string, r *Reset, queue i
 	} else if err != nil {
 		return nil, fmt.Errorf("offsets of %s: %w", r.Topic, err)
 	}
-	var at remoting.ConsumeStats // it has the queues that are read
-	if err := a.askInto(ctx, broker, remoting.RequestGetConsumeStats, &at, "consumerGroup", r.Group, "topic",
-		r.Topic); err != nil {
+	at, err := a.consumeStats(ctx, broker, r.Group, "topic", r.Topic) // it has the queues that are read
+	if err != nil {
 		return nil, fmt.Errorf("offsets of %s: %w", r.Group, err)
 	}
 	if len(at.OffsetTable) == 0 { // it consumes other topics now
@@ -228,19 +280,13 @@ func (a *Admin) committed(
 
 // ApplyReset carries out a plan.
 func (a *Admin) ApplyReset(ctx context.Context, r *Reset) error {
-	byBroker := map[string]map[int32]int64{}
-	for _, q := range r.Queues {
-		if byBroker[q.Broker] == nil {
-			byBroker[q.Broker] = map[int32]int64{}
-		}
-		byBroker[q.Broker][q.Queue] = q.To
-	}
-	for broker, offsets := range byBroker {
+	for broker, offsets := range r.offsets() {
 		var answer remoting.ResetAnswer
 		if err := a.operate(ctx, broker, remoting.RequestResetOffsets, remoting.ResetRequest{
 			Group:   r.Group,
 			Topic:   r.Topic,
 			Offsets: offsets,
+			Forward: r.Forward,
 		}, &answer); err != nil {
 			return err
 		}

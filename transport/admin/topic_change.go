@@ -328,7 +328,8 @@ func (a *Admin) DeleteTopic(ctx context.Context, topic string) error {
 		return err
 	}
 	for _, broker := range brokers {
-		if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic); err != nil {
+		if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic,
+			remoting.WholeTopicField, "true"); err != nil {
 			return plain(err)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 
 	"raftmq/commitlog/record"
@@ -125,20 +124,11 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, leader.Patience)
 	defer cancel()
-	handOver := !b.cfg.Groups.HasPopOnly(m.Group) // consumers over gRPC never read the retry topic of pullers
-	if err := b.svc.SetMode(ctx, m, handOver); err != nil {
-		answer.Result(r, err)
-		return
+	err := b.svc.SetMode(ctx, m)
+	if err == nil {
+		b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
 	}
-	b.Calls.GroupChanged(m.Group) // its consumers ask for their queues at once
-	var resp remoting.Command
-	if n := b.svc.WaitingPopRetries(m.Subscription); n > 0 && !m.Pop {
-		b.logger.Warn("a group now pulls, but some of its messages still wait for a retry by pop: give the group a "+
-			"retry queue if it has none, and set the mode again when it has no consumers over gRPC",
-			"group", m.Group, "topic", m.Topic, "messages", n)
-		resp.Set(remoting.WaitingRetriesField, strconv.FormatInt(n, 10))
-	}
-	r.Reply(&resp)
+	answer.Result(r, err)
 }
 
 // allModes serves GET_ALL_MESSAGE_REQUEST_MODE.

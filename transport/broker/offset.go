@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -70,6 +71,11 @@ func (b *Broker) queryConsumerOffset(r transport.Responder, cmd *remoting.Comman
 	b.leader.Reads(closeConnection, b.consumerOffset)(r, cmd)
 }
 
+var fromWhere = map[string]messaging.From{
+	remoting.ConsumeFromLastOffset: messaging.FromLast,
+	remoting.ConsumeFromTimestamp:  messaging.FromTime,
+}
+
 func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder) {
 	var h remoting.QueryConsumerOffsetHeader
 	if err := h.Decode(cmd); err != nil {
@@ -77,8 +83,11 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 	}
 	offset, ok := b.svc.Tables.ConsumerOffset(h.ConsumerGroup, h.Topic, h.QueueID)
 	if !ok && h.SetZeroIfNotFound {
-		atTime := b.cfg.Groups.FromWhere(h.ConsumerGroup) == remoting.ConsumeFromTimestamp
-		offset, ok = b.svc.FirstOffset(h.Topic, h.QueueID, atTime)
+		var err error
+		from := fromWhere[b.cfg.Groups.FromWhere(h.ConsumerGroup)]
+		if offset, ok, err = b.svc.StartOffset(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
+			return closeConnection // any answer would let the client begin at the end
+		}
 	}
 	if !ok {
 		return func(r transport.Responder) {

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
 	"raftmq/transport"
@@ -225,13 +224,12 @@ func (p *popRequest) request() (req pop.Request, err error) {
 		FromFirst:       h.FromFirst,
 		Ordered:         h.Order,
 		AttemptID:       h.AttemptID,
-		FollowsMode:     true,
 		Check:           p.stillMay,
 	}
 	if !h.Order {
 		// One delivery fewer than RetryMaxTimes + 1: Java's consumer acknowledges a failure of that last one, and the
 		// message would be lost instead of becoming a dead letter.
-		req.Deliveries = max(g.RetryMaxTimes, 1)
+		req.Deliveries, req.Silences = max(g.RetryMaxTimes, 1), pop.AlwaysReports
 	}
 	if auth.HoldsCopies([]byte(h.Topic)) {
 		req.May = p.b.permission(p.cmd, auth.Sub)
@@ -254,12 +252,7 @@ func (p *popRequest) reply(batch *pop.Batch) {
 	h.Encode(resp)
 	views := make([][]byte, 0, len(batch.Messages))
 	for _, m := range batch.Messages {
-		view := []byte(m.Record)
-		if !m.Handle.Ordered && m.Attempt > max(m.Record.ReconsumeTimes(), 0)+1 {
-			counted := m.Record.Message() // it has stayed in its queue, and clients read the count from the record
-			counted.ReconsumeTimes = m.Attempt - 1
-			view = record.Append(nil, &counted)
-		}
+		view := []byte(m.ForClient())
 		if n := len(views) - 1; n >= 0 && follows(views[n], view) {
 			views[n] = views[n][:len(views[n])+len(view)]
 		} else {

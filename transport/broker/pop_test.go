@@ -4,18 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"regexp"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 	"raftmq/fsm/raftnode"
-	"raftmq/membership/clients"
-	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
@@ -500,13 +498,11 @@ func TestAfterAChangeToPullingAllRetriesArePulled(t *testing.T) {
 	p := c.pop(0)
 	want(t, c.about(change, p, 0, "invisibleTime", "0"), 0)
 	n.waitReadable("%RETRY%g_T", 0, 1)
-	g := command.DefaultGroup("g")
-	for retryQueues, waiting := range []string{"1", ""} {
-		g.RetryQueueNums = int32(retryQueues)
-		must(n.tables.PutGroup(command.GroupPut{Group: g}))
-		if got := want(t, c.setMode("PULL"), 0).GetString(remoting.WaitingRetriesField); got != waiting {
-			t.Errorf("with %d retry queues, %q messages wait", retryQueues, got)
-		}
+	want(t, c.setMode("PULL"), 0)
+	n.svc.PrepareGroup("g", false)
+	n.raft.Clock.Add(int64(31 * time.Second))
+	for _, topic := range []string{"T", "%RETRY%g"} {
+		n.svc.CommitOffset([]byte("g"), []byte(topic), 0, n.svc.Span(topic, 0).End, nil)
 	}
 	n.waitReadable("%RETRY%g", 0, 1)
 	want(t, c.about(change, p, 1, "invisibleTime", "0"), 0)
@@ -533,32 +529,5 @@ func TestAGroupThatPullsGetsNoRetriesOfAGroupThatPops(t *testing.T) {
 	}
 	if got := c.pop(0, "pollTime", patient); got.bodies != "a" {
 		t.Fatalf("popped %+v", got)
-	}
-}
-
-// popOnlyConn stands for a consumer over gRPC.
-type popOnlyConn struct{ clients.Conn }
-
-func (popOnlyConn) ID() uint64                 { return 1 << 60 }
-func (popOnlyConn) RemoteAddr() netip.AddrPort { return netip.AddrPort{} }
-func (popOnlyConn) GroupChanged(string) error  { return nil }
-func (popOnlyConn) Signer() *auth.Signer       { return nil }
-func (popOnlyConn) OnlyPops()                  {}
-
-func TestRetriesStayWhileAMemberOnlyPops(t *testing.T) {
-	n := popNode(t, 1)
-	n.sendLetters("a")
-	c := n.dial()
-	want(t, c.about(change, c.pop(0), 0, "invisibleTime", "0"), 0)
-	n.waitReadable("%RETRY%g_T", 0, 1)
-	n.groups.Heartbeat(clients.Heartbeat{
-		Client:    clients.Client{Conn: popOnlyConn{}, ID: "grpc"},
-		Consumers: []clients.Consumer{{Group: "g", Model: clients.Clustering}},
-	})
-	for _, waiting := range []string{"1", ""} {
-		if got := want(t, c.setMode("PULL"), 0).GetString(remoting.WaitingRetriesField); got != waiting {
-			t.Errorf("%q messages wait, want %q", got, waiting)
-		}
-		n.groups.Unregister(popOnlyConn{}.ID(), "", "g")
 	}
 }

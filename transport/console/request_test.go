@@ -90,7 +90,7 @@ func FuzzRequest(f *testing.F) {
 				return p == nil || cursorOf(*p) == r.URL.Query().Get("after")
 			},
 			"offsets": func(r *request) bool {
-				topic, queues := r.wantedOffsets()
+				topic, queues, _ := r.wantedOffsets()
 				return topic != "" && len(queues) > 0 &&
 					!slices.ContainsFunc(queues, func(q admin.ResetQueue) bool { return q.To < 0 || q.Queue < 0 })
 			},

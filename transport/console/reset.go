@@ -46,7 +46,7 @@ func (r *request) target() (to admin.Target) {
 }
 
 // wantedOffsets reads the body of a reset. Numbers may be in quotation marks, for callers without 64-bit integers.
-func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue) {
+func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue, forward bool) {
 	var body struct {
 		Topic  string `json:"topic"`
 		Queues []struct {
@@ -54,6 +54,7 @@ func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue) {
 			Queue  json.Number `json:"queue"`
 			To     json.Number `json:"to"`
 		} `json:"queues"`
+		Forward bool `json:"forward"`
 	}
 	r.decode(&body)
 	topic = r.topic(body.Topic)
@@ -73,16 +74,16 @@ func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue) {
 		queue.To = r.within("to", q.To.String(), 0, math.MaxInt64)
 		queues = append(queues, queue)
 	}
-	return topic, queues
+	return topic, queues, body.Forward
 }
 
 func (c *Console) reset(ctx context.Context, r *request) (any, error) {
 	group := r.group()
-	topic, wanted := r.wantedOffsets()
+	topic, wanted, forward := r.wantedOffsets()
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	plan, err := c.admin.PlanOffsets(ctx, group, topic, wanted)
+	plan, err := c.admin.PlanOffsets(ctx, group, topic, wanted, forward)
 	if err != nil || !plan.Changes() {
 		return plan, err
 	}

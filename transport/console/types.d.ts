@@ -95,8 +95,11 @@ interface Group extends Progress {
   messageModel?: string; settings?: GroupSettings; queues: GroupQueue[]; members: Member[];
   subscriptions: {topic: string, type: string, expression: string}[]; losses?: Loss[];
 }
-interface ResetQueue { broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean }
-interface Reset { topic: string; queues: ResetQueue[]; applied: boolean; notified: number }
+interface ResetQueue {
+  broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean;
+  skipped?: Whole; repeated?: Whole;
+}
+interface Reset { topic: string; queues: ResetQueue[]; forward?: boolean; applied: boolean; notified: number }
 interface DeadLetters {
   group: string; total: Whole; waiting: number; resent: Whole; lastStored: number; firstWaiting: Record<string, Whole>;
   discarded: Whole; settled?: Record<string, {from: Whole, to: Whole, discarded?: boolean}[]>;

@@ -242,9 +242,6 @@ func (m member) GroupChanged(string) error              { return nil }
 func (m member) CheckTransaction(*record.Message) error { return errNoStream }
 func (m member) Signer() *auth.Signer                   { return nil }
 
-// OnlyPops implements clients.PopOnly.
-func (member) OnlyPops() {}
-
 var joinGroup = operation[consumer, groupInfo]{name: "Join", run: (*Server).join}
 
 // join makes a group at its first use, and registers a member.

@@ -231,7 +231,7 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 	if err != nil {
 		return nil, err
 	}
-	group, orderly, err := s.messaging.PopGroup(ctx, t.Group, t.Topic)
+	group, _, err := s.messaging.PopGroup(ctx, t.Group, t.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 	if t.User != "" && auth.HoldsCopies([]byte(t.Topic)) {
 		may = func(v record.View) error { return s.cfg.Access.MayTake(t.User, from.Addr().Unmap(), auth.PlaceOf(v)) }
 	}
-	batch, err := s.messaging.Receive(ctx, pop.Request{
+	request := pop.Request{
 		Group:           t.Group,
 		Topic:           t.Topic,
 		QueueID:         pop.AllQueues,
@@ -249,11 +249,12 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 		Wait:            t.Wait,
 		Match:           subscription.Match,
 		MatchProperties: subscription.MatchProperties,
-		Ordered:         orderly,
 		AttemptID:       t.AttemptID,
 		Deliveries:      deliveries(group.RetryMaxTimes),
 		May:             may,
-	})
+	}
+	s.messaging.FollowGroup(&request, t.Push)
+	batch, err := s.messaging.Receive(ctx, request)
 	if err != nil {
 		return nil, err
 	}

@@ -17,14 +17,14 @@ import (
 )
 
 // consumedTopic returns a topic if it exists and counts for a group's progress. It does not count while the group's
-// members are online and subscribe to other topics only.
+// members are online and subscribe to other topics only. Its own retry topic always counts.
 func (a *Admin) consumedTopic(group, topic string) (command.TopicConfig, bool) {
 	t, ok := a.svc.Tables.Topic(topic)
 	subscription, online, _ := a.cfg.Groups.Lookup([]byte(group), []byte(topic))
 	if origin, retry := record.PopOrigin(group, topic); retry && subscription == nil {
 		subscription, _, _ = a.cfg.Groups.Lookup([]byte(group), []byte(origin))
 	}
-	return t, ok && (!online || subscription != nil)
+	return t, ok && (!online || subscription != nil || topic == record.RetryPrefix+group)
 }
 
 // consumeStats serves GET_CONSUME_STATS. For each read queue of the named topic, or of the topics in which the group
@@ -177,7 +177,7 @@ func (a *Admin) cloneOffsets(cmd *remoting.Command) *remoting.Command {
 	if err := a.checkGroupName(to); err != nil || len(copies) == 0 {
 		return result(err)
 	}
-	before := a.svc.Tables.GroupOffsets(to)
+	before := a.positions(to, copies)
 	err := final(a.storeOffsets(to, copies))
 	if err == nil {
 		a.noteMoves(to, before, copies)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop/inflight"
 	"raftmq/transport/answer"
 	"raftmq/transport/clientcall"
@@ -25,7 +26,7 @@ func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
 	if err != nil {
 		return result(err)
 	}
-	before := a.svc.Tables.GroupOffsets(h.Group)
+	before := a.positions(h.Group, offsets)
 	resp, g := encoded(&remoting.OffsetTable{OffsetTable: offsets}), a.cfg.Calls.Group(h.Group)
 	if a.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
@@ -133,27 +134,55 @@ func (a *Admin) resetPopping(g *clientcall.Group, topic string, offsets []remoti
 }
 
 // ResetOffsets answers remoting.RequestResetOffsets, which is resetOffset with an offset for each queue.
-func (a *Admin) ResetOffsets(_ context.Context, req remoting.ResetRequest) (any, error) {
+func (a *Admin) ResetOffsets(ctx context.Context, req remoting.ResetRequest) (any, error) {
 	offsets, err := a.checkReset(&req)
 	if err != nil {
 		return nil, err
 	}
-	before := a.svc.Tables.GroupOffsets(req.Group)
-	moved, err := a.moveGroup(&req, offsets)
+	before := a.positions(req.Group, offsets)
+	moved, err := a.moveGroup(ctx, &req, offsets)
 	if err == nil {
 		a.noteMoves(req.Group, before, offsets)
 	}
 	return moved, err
 }
 
-// moveGroup stores the offsets of a reset, or has the group's members store them.
-func (a *Admin) moveGroup(req *remoting.ResetRequest, offsets []remoting.QueueOffset) (any, error) {
-	g := a.cfg.Calls.Group(req.Group)
-	g.AddOtherNodes()
-	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed { // members would ignore the new offsets
-		return remoting.ResetAnswer{}, a.storeOffsets(req.Group, offsets)
+// PlanReset answers remoting.RequestPlanReset.
+func (a *Admin) PlanReset(_ context.Context, req remoting.ResetRequest) (any, error) {
+	if _, err := a.checkReset(&req); err != nil {
+		return nil, err
 	}
-	if a.pops(g, req.Topic) {
+	_, pulls := a.pullers(req.Group, req.Topic)
+	effects := remoting.ResetEffects{Queues: map[int32]remoting.ResetEffect{}}
+	for id, offset := range req.Offsets {
+		to := messaging.ResetTarget{Offset: offset, Forward: req.Forward && !pulls}
+		if _, entries := a.svc.Tables.Pop.Next(inflight.KeyOf(req.Group, req.Topic, id)); entries > 0 && !pulls {
+			to.Skip = req.Skip
+		}
+		e := a.svc.PlanReset(req.Group, req.Topic, id, to)
+		effects.Queues[id] = remoting.ResetEffect{To: e.To, Skipped: e.Skipped, Repeated: e.Repeated}
+		effects.Forward = effects.Forward || e.Forward
+	}
+	return effects, nil
+}
+
+// pullers returns a group's members on all nodes, and whether they pull a topic and so keep its offsets themselves.
+func (a *Admin) pullers(group, topic string) (g *clientcall.Group, pulls bool) {
+	g = a.cfg.Calls.Group(group)
+	g.AddOtherNodes()
+	_, subscribed := g.SubscriptionTable[topic]
+	return g, subscribed && !a.pops(g, topic)
+}
+
+// moveGroup stores the offsets of a reset, or has the group's members store them.
+func (a *Admin) moveGroup(
+	ctx context.Context, req *remoting.ResetRequest, offsets []remoting.QueueOffset,
+) (any, error) {
+	g, pulls := a.pullers(req.Group, req.Topic)
+	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed || req.Forward && !pulls {
+		return remoting.ResetAnswer{}, a.svc.Reset(ctx, req.Group, req.Topic, req.Offsets, req.Forward)
+	}
+	if !pulls {
 		return remoting.ResetAnswer{}, a.resetPopping(g, req.Topic, offsets)
 	}
 	if g.ConsumeType == remoting.ConsumeActively {

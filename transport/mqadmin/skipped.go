@@ -45,18 +45,27 @@ func (s skips) move(topic string, queueID int32, from, to int64) {
 	s[topic][queueID] = kept[max(0, len(kept)-maxSkips):]
 }
 
-// noteMoves remembers which messages a group skips when it goes from its offsets before to new ones. A failure costs
-// only the precision of a trace, so it does not fail the reset.
-func (a *Admin) noteMoves(group string, before map[string]map[int32]int64, offsets []remoting.QueueOffset) {
+// positions returns the first message that a group has not finished in each queue of a reset.
+func (a *Admin) positions(group string, offsets []remoting.QueueOffset) []int64 {
+	before := make([]int64, len(offsets))
+	for i, o := range offsets {
+		committed, _ := a.svc.Tables.ConsumerOffset(group, o.Queue.Topic, o.Queue.QueueID)
+		before[i] = a.svc.Backlog(group, o.Queue.Topic, o.Queue.QueueID, committed, false).Oldest
+	}
+	return before
+}
+
+// noteMoves remembers which messages a group skips when it goes from its positions before to new offsets. A failure
+// costs only the precision of a trace, so it does not fail the reset.
+func (a *Admin) noteMoves(group string, before []int64, offsets []remoting.QueueOffset) {
 	if a.svc.Tables.Level() < command.LevelSkips {
 		return
 	}
 	a.skipping.Lock()
 	defer a.skipping.Unlock()
 	s := a.skipsOf(group)
-	for _, o := range offsets {
-		topic, id := o.Queue.Topic, o.Queue.QueueID
-		s.move(topic, id, a.svc.Span(topic, id).Next(before[topic][id]), o.Offset)
+	for i, o := range offsets {
+		s.move(o.Queue.Topic, o.Queue.QueueID, before[i], o.Offset)
 	}
 	maps.DeleteFunc(s, func(topic string, queues map[int32][][2]int64) bool {
 		maps.DeleteFunc(queues, func(id int32, ranges [][2]int64) bool {

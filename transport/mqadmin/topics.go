@@ -122,10 +122,13 @@ func (a *Admin) deleteTopic(cmd *remoting.Command) *remoting.Command {
 		err = a.putEntries(entry{metadata.AttributesNamespace, name, ""}, entry{metadata.StandbyNamespace, name, ""})
 	}
 	if err == nil {
-		now := a.svc.Now().UnixMilli()
-		err = final(a.change(command.KindTopicDelete, command.TopicDelete{Topic: name, Millis: now}))
+		err = final(a.change(command.KindTopicDelete, command.TopicDelete{
+			Topic:  name,
+			Millis: a.svc.Now().UnixMilli(),
+			Whole:  messaging.IsTrue(cmd.Get(remoting.WholeTopicField)),
+		}))
 	}
-	if errors.Is(err, metadata.ErrNoTopic) {
+	if errors.Is(err, metadata.ErrNoTopic) || errors.Is(err, metadata.ErrRetriesOfOthers) {
 		err = nil
 	}
 	return result(err)

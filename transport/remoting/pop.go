@@ -260,11 +260,15 @@ type RequestMode struct {
 	Topic string `json:"topic"`
 }
 
-// WaitingRetriesField is RaftMQ's field in the answer to SET_MESSAGE_REQUEST_MODE: how many messages wait in the retry
-// topic of POP for a group that now pulls. It is absent if there are none.
+// WaitingRetriesField is a field in release 0.3's answer to SET_MESSAGE_REQUEST_MODE: how many retries of POP a group
+// that now pulls will not get. It is absent if there are none. Later releases move them when the group asks.
 const WaitingRetriesField = "waitingRetries"
 
 // RequestModes is the answer to GET_ALL_MESSAGE_REQUEST_MODE (402).
 type RequestModes struct {
 	ByTopicAndGroup map[string]map[string]RequestMode `json:"messageRequestModeMap"`
 }
+
+// WholeTopicField is RaftMQ's field in DELETE_TOPIC_IN_BROKER. It says that an operator means this very topic. Without
+// it, a group's retry topic stays while it holds unfinished retries of another group.
+const WholeTopicField = "wholeTopic"

@@ -15,6 +15,8 @@ const (
 	// RequestResendDeadLetters delivers dead letters to their group again, each once; body ResendRequest, answer
 	// ResendAnswer.
 	RequestResendDeadLetters int32 = 9053
+	// RequestPlanReset says what RequestResetOffsets would do; body ResetRequest, answer ResetEffects.
+	RequestPlanReset int32 = 9054
 )
 
 // MaxListPage is the most entries of one page.
@@ -110,6 +112,26 @@ type ResetRequest struct {
 	Topic string `json:"topic"`
 	// Offsets are where the group continues, by queue id. Queues that are not named stay as they are.
 	Offsets map[int32]int64 `json:"offsets"`
+	// Forward drops the messages below the offsets that the group has popped and not finished, and lets no finished
+	// message come again.
+	Forward bool `json:"forward,omitempty"`
+	// Skip is for RequestPlanReset. In a queue with popped messages, it replaces the offset by the place behind so many
+	// unfinished ones.
+	Skip int64 `json:"skip,omitempty"`
+}
+
+// ResetEffects is the answer to RequestPlanReset.
+type ResetEffects struct {
+	Queues map[int32]ResetEffect `json:"queues"`
+	// Forward is what ResetRequest needs to have these effects.
+	Forward bool `json:"forward,omitempty"`
+}
+
+// ResetEffect is what a reset would do in a queue.
+type ResetEffect struct {
+	To       int64 `json:"to"`
+	Skipped  int64 `json:"skipped"`
+	Repeated int64 `json:"repeated"`
 }
 
 // ResetAnswer says how the offsets were set.

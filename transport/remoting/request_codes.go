@@ -263,6 +263,7 @@ var requestNames = map[int32]string{
 	RequestSettings:                             "SETTINGS",
 	RequestListTimers:                           "LIST_TIMERS",
 	RequestListTopics:                           "LIST_TOPICS",
+	RequestPlanReset:                            "PLAN_RESET",
 	RequestResetOffsets:                         "RESET_OFFSETS",
 	RequestHistorySample:                        "HISTORY_SAMPLE",
 	RequestHistory:                              "HISTORY",

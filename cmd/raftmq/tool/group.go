@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 	"time"
 
@@ -315,8 +316,7 @@ type groupSettings struct {
 
 func newGroupSetCommand() *cobra.Command {
 	var wanted remoting.SubscriptionGroupConfig
-	var orderly bool
-	var delays string
+	var orderlyFlag, delays string
 	var cmd *cobra.Command
 	cmd = cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
@@ -338,6 +338,12 @@ created. Clients create their groups automatically unless the cluster runs with
 		if err != nil {
 			return is, err
 		}
+		var orderly *bool // nil for auto
+		if on, err := strconv.ParseBool(orderlyFlag); err == nil {
+			orderly = &on
+		} else if orderlyFlag != "auto" {
+			return is, setting.FlagError("orderly", orderlyFlag, "allowed: true, false and auto")
+		}
 		given := cmd.Flags().Changed
 		is.SubscriptionGroupConfig, is.created, err = a.SetGroup(ctx, args[0],
 			func(s *remoting.SubscriptionGroupConfig) {
@@ -347,7 +353,7 @@ created. Clients create their groups automatically unless the cluster runs with
 				take(&s.ConsumeEnable, wanted.ConsumeEnable, given("consume-enable"))
 				take(&s.ConsumeBroadcastEnable, wanted.ConsumeBroadcastEnable, given("consume-broadcast-enable"))
 				take(&s.ConsumeFromMinEnable, wanted.ConsumeFromMinEnable, given("consume-from-min-enable"))
-				take(&s.ConsumeMessageOrderly, &orderly, given("orderly"))
+				take(&s.ConsumeMessageOrderly, orderly, given("orderly"))
 			})
 		return is, err
 	}, func(out io.Writer, is groupSettings) error {
@@ -371,7 +377,9 @@ created. Clients create their groups automatically unless the cluster runs with
 		"allow broadcasting consumers, which each get all messages")
 	fs.BoolVar(&wanted.ConsumeFromMinEnable, "consume-from-min-enable", true,
 		"only stored and shown, as in RocketMQ: the consumer says where a new group begins")
-	fs.BoolVar(&orderly, "orderly", false, "give gRPC consumers the messages of each message group in order (FIFO)")
+	fs.StringVar(&orderlyFlag, "orderly", "auto", "`which` messages gRPC consumers get in order: all (true), none "+
+		"(false), or those that have a message group (auto)")
+	fs.Lookup("orderly").NoOptDefVal = "true"
 	return completing(cmd, groupNames)
 }
 

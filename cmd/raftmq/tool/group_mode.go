@@ -22,7 +22,7 @@ func newGroupModeCommand() *cobra.Command {
 		Long: `Shows or sets how a group consumes a topic, as mqadmin's setConsumeMode does. With pop, all consumers
 share all queues and acknowledge each message. The mode applies to push consumers of Java 5.x with
 setClientRebalance(false), which follow it without a restart. Consumers over gRPC always pop.
-Setting pull also moves the retries that wait to the consumers that pull.`,
+The group's retries reach its consumers in either mode.`,
 		Example: `  raftmq group mode billing pop --topic orders
   raftmq group mode billing --topic orders`,
 		Args: func(cmd *cobra.Command, args []string) error {

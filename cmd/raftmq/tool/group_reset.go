@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -39,6 +40,9 @@ outside a queue's range is replaced by the nearest offset in the range.
 --to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
 hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The group resumes with
 the first message that was stored at that time or later.
+
+For a group that pops, --shift-by N skips the N oldest messages of a queue that the group has not
+finished, and repeats nothing. With --to, the finished messages behind the new offset come again.
 
 On a terminal, a reset that skips messages says how many and asks first.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
@@ -153,6 +157,10 @@ func writeReset(out io.Writer, r *admin.Reset) error {
 	}
 	if limited > 0 {
 		fmt.Fprintln(out, "* the nearest offset that the queue has")
+	}
+	if slices.ContainsFunc(r.Queues, admin.ResetQueue.Uneven) {
+		skipped, repeated, _ := r.Effects()
+		fmt.Fprintf(out, "messages skipped: %d; finished messages that come again: %d\n", skipped, repeated)
 	}
 	text := fmt.Sprintf("reset of %s: its new offsets are stored", r.Group)
 	switch {

@@ -79,7 +79,7 @@ func groupLoss(g *admin.Group) cli.Question {
 
 // resetLoss is the question before a reset that skips messages. doubt is what doubtfulTarget says.
 func resetLoss(r *admin.Reset, doubt string) cli.Question {
-	skipped, queues := r.Skipped()
+	skipped, repeated, queues := r.Effects()
 	if skipped == 0 {
 		return cli.Question{}
 	}
@@ -89,6 +89,9 @@ func resetLoss(r *admin.Reset, doubt string) cli.Question {
 	}
 	q.Loss = append(q.Loss, fmt.Sprintf("Group %s would never get %s of topic %s, in %s.", r.Group,
 		result.Counted(skipped, "message"), r.Topic, result.Counted(queues, "queue")))
+	if repeated > 0 {
+		q.Loss = append(q.Loss, fmt.Sprintf("It would get %s again.", result.Counted(repeated, "finished message")))
+	}
 	return q
 }
 

@@ -34,8 +34,8 @@ var journeyProperties = []string{
 	record.PropertyTimerDeliverMillis, record.PropertyStartDeliverTime, record.PropertyTimerRecall,
 	record.PropertyTimerOut, record.PropertyTimerEnqueued, record.PropertyTimerDequeued, record.PropertyTimerRolls,
 	record.PropertyFirstPopTime, record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID,
-	record.PropertyFirstTopic, "RECONSUME_TIME", "MAX_RECONSUME_TIMES", "CONSUME_START_TIME", "MIN_OFFSET",
-	"MAX_OFFSET", "POP_CK", "TRAN_PREPARED_QUEUE_OFFSET", "__transactionId__",
+	record.PropertyFirstTopic, record.PropertyExcused, record.PropertyHandle, "RECONSUME_TIME", "MAX_RECONSUME_TIMES",
+	"CONSUME_START_TIME", "MIN_OFFSET", "MAX_OFFSET", "TRAN_PREPARED_QUEUE_OFFSET", "__transactionId__",
 }
 
 // jsonMessage is what a line of JSON says.

@@ -37,6 +37,7 @@ func (s *State) Commands() command.Handlers {
 		command.KindPopChange: s.change,
 		command.KindPopExpire: s.expire,
 		command.KindPopMode:   command.JSON(s.SetMode),
+		command.KindPopSkip:   command.JSON(s.skip),
 	}
 }
 
@@ -75,15 +76,16 @@ func (s *State) settle(k Key, q *queue) {
 	}
 }
 
-// remove deletes an entry, and the acknowledged ones of its chain that only waited for it.
-func (q *queue) remove(i int) {
-	gone := q.entries[i]
-	if q.cut(i, 1); gone.Flags&Stays == 0 {
-		return
+// remove deletes a staying entry, and the acknowledged ones of its chain that only waited for it. If it was still held,
+// the next one has its turn now.
+func (q *queue) remove(i int, now int64) {
+	chain, inTime := q.entries[i].Chain, q.entries[i].held(now)
+	for first := true; i >= 0 && (first || q.entries[i].Flags&acked != 0); i, first = q.head(chain), false {
+		q.cut(i, 1)
+		q.staying--
 	}
-	q.staying--
-	if head := q.head(gone.Chain); head >= 0 && q.entries[head].Flags&acked != 0 {
-		q.remove(head)
+	if i >= 0 && inTime && q.entries[i].held(now) {
+		q.entries[i].Flags &^= Behind
 	}
 }
 
@@ -187,6 +189,7 @@ func (s *State) mayTake(t *Take, in *Taken) bool {
 func (q *queue) take(t *Take, in *Taken) {
 	deliver := func(e *Entry, flags Flags) {
 		if t.Attempt == 0 || e.Attempt != t.Attempt || !e.held(t.Now) {
+			e.Count, e.Excused = e.Past()
 			e.Count++
 		}
 		e.PopTime, e.Deadline, e.Promised = t.PopTime, t.Deadline, max(e.Promised, t.Deadline)
@@ -204,7 +207,7 @@ func (q *queue) take(t *Take, in *Taken) {
 	for i := 0; i < len(q.entries) && len(repeated) > 0; i++ {
 		// What follows a message that comes again must come again too, or it would be finished out of order.
 		if e := &q.entries[i]; e.Flags&acked != 0 && repeated[e.Chain] {
-			e.Flags, e.Deadline = Stays, 0
+			e.wait(0)
 		}
 	}
 	q.entries = slices.Grow(q.entries, len(in.New))
@@ -262,7 +265,7 @@ func (s *State) ack(c command.Command, _ command.Log) (command.Result, error) {
 func (q *queue) ack(i int, next []Ref, place Place, now int64) (more int) {
 	if e := &q.entries[i]; e.Flags&Stays != 0 {
 		if q.head(e.Chain) == i {
-			q.remove(i)
+			q.remove(i, now)
 		} else {
 			e.Flags |= acked
 		}
@@ -302,8 +305,13 @@ func (s *State) change(c command.Command, _ command.Log) (command.Result, error)
 		q := s.edit(k)
 		e = &q.entries[i]
 		e.Deadline, q.due = x.Deadline, min(q.due, x.Deadline)
-		if x.Failed {
-			e.Flags |= returned
+		switch x.Why {
+		case Failed:
+			e.Flags = e.Flags&^suspended | returned
+		case Postponed:
+			e.Flags |= postponed
+		case Suspended:
+			e.Flags |= suspended
 		}
 		if x.PopTime != 0 {
 			e.PopTime, e.Promised = x.PopTime, max(e.Promised, x.Deadline)
@@ -337,16 +345,21 @@ func (s *State) expire(c command.Command, log command.Log) (r command.Result, er
 	q := s.edit(k)
 	for _, exit := range x.Exits {
 		i, _ := q.find(exit.Offset)
-		if e := &q.entries[i]; exit.Fate == Kept {
+		e := &q.entries[i]
+		if exit.Fate == Kept {
 			if e.Flags&Stays == 0 {
 				q.staying, e.Chain = q.staying+1, ^uint64(e.Offset)
 			}
-			e.Flags, e.Deadline = Stays, min(e.Deadline, x.Now)
+			e.wait(min(e.Deadline, x.Now))
+			continue
+		}
+		if s.noteVoid(void{k, e.Offset, e.Promised}); e.Flags&Stays != 0 {
+			q.remove(i, x.Now)
 		} else {
-			s.noteVoid(void{k, e.Offset, e.Promised})
-			q.remove(i)
+			e.Flags |= acked // all of these go in one pass, since a queue can have many entries
 		}
 	}
+	q.removeAll(func(e Entry) bool { return e.Flags&(Stays|acked) == acked })
 	s.settle(k, q)
 	return r, nil
 }
@@ -405,6 +418,29 @@ func (s *State) Committed(o command.ConsumerOffset) {
 		q.next = o.Offset
 		s.settle(k, q)
 	}
+}
+
+// skip finishes the messages below some offsets. Unlike a reset, it lets no finished message come again.
+func (s *State) skip(c command.OffsetsCommit) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, o := range c.Offsets {
+		if o.Offset < 0 || o.QueueID < 0 || o.QueueID > record.MaxQueueID {
+			continue
+		}
+		k := KeyOf(o.Group, o.Topic, o.QueueID)
+		q, open := s.edit(k), map[uint64]bool{} // open are the chains that keep a message
+		q.removeAll(func(e Entry) bool {
+			if e.Offset < o.Offset || e.Flags&acked != 0 && !open[e.Chain] {
+				return true
+			}
+			open[e.Chain] = open[e.Chain] || e.Flags&Stays != 0
+			return false
+		})
+		q.next = max(q.next, o.Offset)
+		s.settle(k, q)
+	}
+	return nil
 }
 
 // Drop deletes the entries of the topics and groups that match. A retry topic is named as it is stored.

@@ -65,10 +65,23 @@ type Change struct {
 	Deadline int64
 	// PopTime replaces the entry's, unless it is 0. Then the consumer gets no new handle.
 	PopTime int64
-	// Failed means that the consumer returns the messages. Otherwise it needs more time for them.
-	Failed bool
-	Refs   []Ref
+	Why     Reason
+	Refs    []Ref
 }
+
+// Reason says why a deadline changes. The values are part of the format.
+type Reason uint8
+
+const (
+	// Renewed means that the consumer needs more time.
+	Renewed Reason = iota
+	// Failed means that the consumer returns the messages for a retry.
+	Failed
+	// Postponed is either of the two: a simple consumer does not say which. It needs command.LevelAccounted.
+	Postponed
+	// Suspended takes the delivery back, so that it uses no attempt. It needs command.LevelAccounted.
+	Suspended
+)
 
 // Expire takes messages out of a queue and stores their copies, or does nothing at all (ErrOutdated).
 type Expire struct {
@@ -105,7 +118,7 @@ type codec struct {
 	bad     bool
 }
 
-func number[T ~int | ~int32 | ~int64 | ~uint8](c *codec, v *T, low, high int64) {
+func number[T ~int | ~int32 | ~int64 | ~uint8 | ~uint16](c *codec, v *T, low, high int64) {
 	if !c.reading {
 		c.b = binary.AppendVarint(c.b, int64(*v))
 		return
@@ -194,8 +207,8 @@ func (p *Place) code(c *codec) {
 
 func (p *Pick) code(c *codec) {
 	c.counts(&p.Offset)
-	number(c, &p.Flags, 0, int64(Stays|Last|FollowsMode|Unseen))
-	if c.reading && p.Flags&(acked|returned) != 0 {
+	number(c, &p.Flags, 0, int64(pickFlags))
+	if c.reading && p.Flags&^pickFlags != 0 {
 		c.b, c.bad = nil, true
 	}
 	if p.Flags&Stays != 0 {
@@ -247,7 +260,7 @@ func (a *Ack) code(c *codec) {
 func (x *Change) code(c *codec) {
 	x.Head.code(c)
 	c.counts(&x.Deadline, &x.PopTime)
-	c.flag(&x.Failed)
+	number(c, &x.Why, 0, int64(Suspended))
 	c.refs(&x.Refs)
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"testing"
 
 	"raftmq/fsm/command"
@@ -42,7 +43,7 @@ var (
 			{Place: Place{Retry: true}, Expected: NoOffset, Next: 1, New: []Pick{{}}},
 		}}).Encode(nil, 0),
 		(&Ack{head, []Ref{{third, 6, 1000, 2000}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
-		(&Change{head, 1500, 1001, true, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
+		(&Change{head, 1500, 1001, Failed, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
 		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost}}}).Encode(nil, 0),
 	}
 )
@@ -76,6 +77,61 @@ func TestGoldenFormats(t *testing.T) {
 	for i, got := range append(history[:4:4], filled(t).Capture()(nil)) {
 		if hex.EncodeToString(got) != golden[i] {
 			t.Errorf("format %d is\n%x", i, got)
+		}
+	}
+}
+
+// accounted is a history of feature level 6. It leaves entries with each new flag, and one with an excused delivery.
+var accounted = [][]byte{
+	(&Take{head, 1000, 2000, 0, []Taken{{Place: third, Expected: NoOffset, Next: 3, New: []Pick{
+		{0, Stays | Reported, false, 5}, {1, Stays | Behind, false, 5}, {Offset: 2, Flags: Reported},
+	}}}}).Encode(nil, 0),
+	(&Change{head, 1500, 1001, Postponed, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
+	(&Change{head, 1500, 0, Suspended, []Ref{{third, 1, 1000, 2000}}}).Encode(nil, 0),
+	(&Take{Head{head.Subscription, 3000}, 3000, 4000, 0, []Taken{{third, 0, 3, 3, []Pick{{}}, nil}}}).Encode(nil, 0),
+}
+
+func filledWithAccounted(t testing.TB) *State {
+	s := New(offsets{})
+	for _, encoded := range accounted {
+		if r, err := apply(s, encoded); r.Err != nil || err != nil {
+			t.Fatalf("kind %d: %v, %v", encoded[0], r.Err, err)
+		}
+	}
+	return s
+}
+
+func TestGoldenFormatsOfLevel6(t *testing.T) {
+	golden := []string{
+		"23010000003402540267d00fd00fa01f0000000000000000020c000106000600820100000000000000000502820200000000" +
+			"0000000005048001",
+		"25010000001202540267d00fb817d20f04020c04d00fa01f",
+		"25010000001102540267d00fb8170006020c02d00fa01f",
+		"0100000002025402670c060600f02ec03ec03e048210020000000000000000000000000000000502d00fb817a01f02820600" +
+			"00000000000000000000000000000504d20fb817a01f0280090000000000000000",
+	}
+	s := filledWithAccounted(t)
+	for i, got := range append(accounted[:3:3], s.Capture()(nil)) {
+		if hex.EncodeToString(got) != golden[i] {
+			t.Errorf("format %d is\n%x", i, got)
+		}
+	}
+	sound(t, s)
+}
+
+// TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain: a renewal may be applied between an expiry's building and its turn.
+func TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain(t *testing.T) {
+	retry := Place{Retry: true}
+	expire := &Expire{Head: Head{head.Subscription, 2000}, Place: retry, Exits: []Exit{{0, 1000, Lost}}}
+	for deadline, want := range map[int64]error{2000: nil, 2001: ErrOutdated} {
+		s := filled(t)
+		renew := &Change{Head{head.Subscription, 1999}, deadline, 0, Renewed, []Ref{{retry, 0, 1000, 2000}}}
+		if r, err := apply(s, renew.Encode(nil, 0)); r.Err != nil || err != nil {
+			t.Fatal(r.Err, err)
+		}
+		r, err := apply(s, expire.Encode(nil, 0))
+		if _, held := s.Entry(Key{head.Subscription, retry}, 0); r.Err != want || err != nil || held != (want != nil) {
+			t.Errorf("renewed until %d: the expiry gives %v and %v; the entry exists: %t", deadline, r.Err, err, held)
 		}
 	}
 }
@@ -139,9 +195,10 @@ func sound(t *testing.T, s *State) {
 }
 
 func FuzzCommands(f *testing.F) {
-	for _, encoded := range history {
+	for _, encoded := range slices.Concat(history, accounted) {
 		f.Add(encoded[0], encoded[6:])
 	}
+	f.Add(byte(command.KindPopSkip), []byte(`{"offsets":[{"t":"T","g":"g","q":3,"o":5}]}`))
 	f.Fuzz(func(t *testing.T, kind byte, payload []byte) {
 		s := filled(t)
 		if h := s.Commands()[command.Kind(kind)]; h != nil {
@@ -153,6 +210,7 @@ func FuzzCommands(f *testing.F) {
 
 func FuzzSection(f *testing.F) {
 	f.Add(filled(f).Capture()(nil))
+	f.Add(filledWithAccounted(f).Capture()(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s := New(offsets{})
 		if install, err := s.Restore(b); err == nil {

@@ -45,7 +45,16 @@ func (v *void) code(c *codec) {
 func (e *Entry) code(c *codec) {
 	c.counts(&e.Offset, &e.PopTime, &e.Deadline, &e.Promised)
 	number(c, &e.Count, math.MinInt32, math.MaxInt32)
-	number(c, &e.Flags, 0, int64(Stays|Last|FollowsMode|acked|returned|Unseen))
+	flags := e.Flags
+	if e.Excused > 0 {
+		flags |= withExcused
+	}
+	if number(c, &flags, 0, int64(2*withExcused-1)); c.reading {
+		e.Flags = flags &^ withExcused
+	}
+	if flags&withExcused != 0 {
+		number(c, &e.Excused, 1, math.MaxUint16)
+	}
 	c.hash(&e.Attempt)
 	if e.Flags&Stays != 0 {
 		c.hash(&e.Chain)

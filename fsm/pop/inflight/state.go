@@ -48,44 +48,6 @@ func (k Key) Stored() string {
 	return k.Topic
 }
 
-// Flags describe an entry. The values are part of the formats.
-type Flags uint8
-
-const (
-	// Stays means that the message is delivered again from its own queue, in the order of its Chain. Any other message
-	// is copied to the retry topic when its time is over.
-	Stays Flags = 1 << iota
-	// Last means that the message becomes a dead letter when its time is over.
-	Last
-	// acked means that the message was acknowledged before an earlier one of its chain.
-	acked
-	// FollowsMode means that the message's consumer pulls once the subscription's mode says so.
-	FollowsMode
-	// returned means that the consumer has failed, and that the deadline is the time of the retry.
-	returned
-	// Unseen means that the message was taken only to be moved, so that its copy has the same attempt.
-	Unseen
-)
-
-// Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
-type Entry struct {
-	Offset int64
-	// PopTime identifies the present delivery; it is 0 before the first. Deadline is when the message becomes visible
-	// again, and Promised the latest deadline that any handle of it shows. All are Unix milliseconds.
-	PopTime, Deadline, Promised int64
-	// Chain is the hash of the message group, Attempt that of the receive's attempt id, and Count the number of
-	// deliveries from this queue. They matter only with Stays.
-	Chain, Attempt uint64
-	Count          int32
-	Flags          Flags
-}
-
-// held reports whether the message is with a consumer.
-func (e *Entry) held(now int64) bool { return e.Flags&acked == 0 && e.Deadline > now }
-
-// leaves reports whether the message leaves its queue when its time is over.
-func (e *Entry) leaves() bool { return e.Flags&acked == 0 && e.Flags&(Stays|Last) != Stays }
-
 // queue is the entries of a key. It exists while it has any.
 type queue struct {
 	entries []Entry // by offset
@@ -156,6 +118,20 @@ func (s *State) Next(k Key) (next int64, entries int) {
 	return s.next(k), entries
 }
 
+// Deferred counts the entries of a queue that only wait for a time which their consumer has chosen.
+func (s *State) Deferred(k Key) (n int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if q := s.queues[k]; q != nil {
+		for i := range q.entries {
+			if q.entries[i].Flags&(returned|postponed|suspended) != 0 {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 func (s *State) next(k Key) int64 {
 	if q := s.queues[k]; q != nil {
 		return q.next
@@ -222,11 +198,29 @@ func (p *Progress) count(e *Entry) {
 	if e.Flags&acked != 0 {
 		return
 	}
-	if p.Unfinished++; e.Flags&returned != 0 {
+	if p.Unfinished++; e.Flags&(returned|suspended) != 0 {
 		p.Returned++
 	} else if e.Deadline > 0 {
 		p.InFlight++
 	}
+}
+
+// Unfinished returns the offsets from first on of a queue's messages that were taken and are not acknowledged, and
+// those of them that stay. Both ascend.
+func (s *State) Unfinished(k Key, first int64) (all, staying []int64) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if q := s.queues[k]; q != nil {
+		for _, e := range q.entries {
+			if e.Offset < first || e.Flags&acked != 0 {
+				continue
+			}
+			if all = append(all, e.Offset); e.Flags&Stays != 0 {
+				staying = append(staying, e.Offset)
+			}
+		}
+	}
+	return all, staying
 }
 
 // Mode returns the mode that was set for a subscription.
@@ -253,28 +247,46 @@ func (s Subscription) compare(o Subscription) int {
 	return cmp.Or(cmp.Compare(s.Topic, o.Topic), cmp.Compare(s.Group, o.Group))
 }
 
-// Ready returns at most limit staying entries from first on that a receive may take now, in order, and the chains of
-// which it may take nothing. With an attempt that is not 0, it returns instead the entries which that attempt holds.
-func (s *State) Ready(k Key, first, now int64, attempt uint64, limit int) (ready []Entry, blocked map[uint64]bool) {
+// Want says which staying entries a receive can use.
+type Want struct {
+	// First is where the queue begins, and Now is in Unix milliseconds.
+	First, Now int64
+	// Attempt, unless it is 0, asks instead for the entries which that attempt holds.
+	Attempt uint64
+	Limit   int
+	// Heads asks for only one entry of each chain.
+	Heads bool
+}
+
+// Ready returns the staying entries that a receive may take, in order, and the chains of which it may take nothing
+// more. gone counts the unacknowledged staying entries whose messages were deleted; the next Take drops them.
+func (s *State) Ready(k Key, w Want) (ready []Entry, blocked map[uint64]bool, gone int) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	q := s.queues[k]
 	if q == nil || q.staying == 0 {
-		return nil, nil
+		return nil, nil, 0
 	}
-	from, _ := q.find(first)
+	from, _ := q.find(w.First)
+	for _, e := range q.entries[:from] {
+		if e.Flags&(Stays|acked) == Stays {
+			gone++
+		}
+	}
 	entries := q.entries[from:]
-	blocked = blockedChains(entries, now, attempt)
-	for i := 0; i < len(entries) && len(ready) < limit; i++ {
+	blocked = blockedChains(entries, w.Now, w.Attempt)
+	for i := 0; i < len(entries) && len(ready) < w.Limit; i++ {
 		switch e := &entries[i]; {
 		case e.Flags&Stays == 0 || blocked[e.Chain]:
-		case attempt == 0 || e.Attempt == attempt && e.held(now):
-			ready = append(ready, *e)
+		case w.Attempt == 0 || e.Attempt == w.Attempt && e.held(w.Now):
+			if ready = append(ready, *e); w.Heads {
+				blocked[e.Chain] = true
+			}
 		default:
 			blocked[e.Chain] = true // what follows must not overtake it
 		}
 	}
-	return ready, blocked
+	return ready, blocked, gone
 }
 
 // blockedChains returns the chains of which another attempt holds a message, or one is about to become a dead letter.

@@ -86,13 +86,15 @@ func groupsInBody(q *auth.Question, cmd *remoting.Command) {
 	}
 }
 
-func offsetsInBody(q *auth.Question, cmd *remoting.Command) {
-	var in remoting.ResetRequest
-	if q.Decided() || !readable(q, json.Unmarshal(cmd.Body, &in)) {
-		return
+func offsetsInBody(onGroup, onTopic auth.Action) func(*auth.Question, *remoting.Command) {
+	return func(q *auth.Question, cmd *remoting.Command) {
+		var in remoting.ResetRequest
+		if q.Decided() || !readable(q, json.Unmarshal(cmd.Body, &in)) {
+			return
+		}
+		q.Group([]byte(in.Group), onGroup)
+		q.Topic([]byte(in.Topic), onTopic)
 	}
-	q.Group([]byte(in.Group), auth.Update)
-	q.Topic([]byte(in.Topic), auth.Update)
 }
 
 func historyInBody(q *auth.Question, cmd *remoting.Command) {

@@ -56,7 +56,7 @@ func full(code int32) *remoting.Command {
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:
 		cmd.Body = []byte(`{"groupName":"G"}`)
 	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters, remoting.RequestHistory,
-		remoting.RequestSettleDeadLetters:
+		remoting.RequestSettleDeadLetters, remoting.RequestPlanReset:
 		cmd.Body = []byte(`{"group":"G","topic":"T"}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroupList:
 		cmd.Body = []byte(`{"groupConfigList":[{"groupName":"G"}]}`)

@@ -58,7 +58,7 @@ export function resetOffsets({group, queues}) {
 
   /** @param {Reset | null} answer */
   function show(answer) {
-    plan = answer?.queues.some(q => q.unset || change(q) !== 0n) ? answer : null;
+    plan = answer?.queues.some(q => q.unset || q.repeated || change(q) !== 0n) ? answer : null;
     button.textContent = plan ? t('Apply reset') : t('Preview');
     update(preview, plan ? describe(plan) : answer && notice('', t('Nothing changes: the group is there already.')));
   }
@@ -69,9 +69,9 @@ const change = q => difference(q.to, q.from);
 
 /** @param {Reset} plan */
 function describe({queues}) {
-  /** @param {bigint} sign */
-  const sum = sign => queues.map(q => sign * change(q)).filter(n => n > 0n).reduce((a, b) => a + b, 0n);
-  const skipped = sum(1n), repeated = sum(-1n);
+  /** @param {'skipped' | 'repeated'} key */
+  const sum = key => queues.reduce((n, q) => n + BigInt(q[key] ?? 0), 0n);
+  const skipped = sum('skipped'), repeated = sum('repeated');
   return [
     notice('warn', [
       repeated > 0n && counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
@@ -87,9 +87,9 @@ function describe({queues}) {
 }
 
 /** @type {(path: string[], plan: Reset) => Promise<Child>} */
-async function apply(path, {topic, queues}) {
+async function apply(path, {topic, queues, forward}) {
   /** @type {Reset} */
-  const done = await post(path, {topic, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
+  const done = await post(path, {topic, forward, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
   if (!done.applied) return t('Nothing was changed: the group is there already.');
   return [t('The offsets in {topic} were reset.', {topic}), ' ', done.notified > 0 &&
     counted(done.notified, '{n} consumer resumes there in about 10 s.', '{n} consumers resume there in about 10 s.')];

@@ -1,0 +1,46 @@
+package messaging_test
+
+import (
+	"strings"
+	"testing"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+)
+
+func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
+	n := popNode(t)
+	put := func(queueID int32, body string) {
+		m := message("T", "", body)
+		m.Message.QueueID = queueID
+		is(t, n.send(m), nil)
+		n.stored("T", queueID, m.QueueOffset)
+	}
+	put(1, "expired")
+	put(2, "expired")
+	for range 9 {
+		put(3, strings.Repeat("x", 4<<20))
+	}
+	n.change(command.KindLogTrim, command.LogTrim{MinOffset: 32 << 20})
+	eventually(t, "the trim", func() bool { return n.Span("T", 1).First == 1 && n.Span("T", 2).First == 1 })
+	put(1, "before")
+	is(t, await(func(done func(error)) { n.CommitOffset([]byte("g"), []byte("T"), 0, 0, done) }), nil)
+	put(1, "after")
+	put(2, "after")
+	const clientDecides = -1
+	for _, c := range []struct {
+		group string
+		queue int32
+		from  messaging.From
+		want  int64
+	}{
+		{"g", 1, messaging.FromLast, 2}, {"g", 1, messaging.FromOther, clientDecides},
+		{"g", 2, messaging.FromLast, 1}, {"g", 2, messaging.FromTime, 1}, {"g", 2, messaging.FromOther, 1},
+		{"new", 2, messaging.FromLast, clientDecides},
+	} {
+		got, ok, err := n.StartOffset(c.group, "T", c.queue, c.from)
+		if err != nil || ok != (c.want != clientDecides) || ok && got != c.want {
+			t.Errorf("%+v: offset %d, %t, error %v", c, got, ok, err)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package messaging
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
+)
+
+// ResetTarget says where a group is to continue in a queue.
+type ResetTarget struct {
+	Offset int64
+	// Skip, if it is above 0, replaces Offset by the place behind so many messages that the group has not finished.
+	Skip int64
+	// Forward asks what a reset to Offset does that lets nothing come again.
+	Forward bool
+}
+
+// ResetEffect is what a reset would do in a queue.
+type ResetEffect struct {
+	// From is the offset of the first message that the group has not finished.
+	From, To int64
+	// Skipped counts the messages that the group would never get, and Repeated the finished ones that come again.
+	Skipped, Repeated int64
+	// Forward is what Reset needs to have this effect.
+	Forward bool
+}
+
+// PlanReset returns the effect of a reset. A group that pops has finished and unfinished messages in any order, so
+// the effect is not the difference of two offsets.
+func (s *Service) PlanReset(group, topic string, queueID int32, t ResetTarget) ResetEffect {
+	k, span := inflight.KeyOf(group, topic, queueID), s.Span(topic, queueID)
+	unfinished, staying := s.Tables.Pop.Unfinished(k, span.First)
+	next, _ := s.Tables.Pop.Next(k)
+	next = span.Next(next)
+	e, open := ResetEffect{From: next, To: span.Next(t.Offset)}, int64(len(unfinished))
+	if open > 0 {
+		e.From = unfinished[0]
+		e.Forward = (t.Forward || t.Skip > 0) && s.Tables.Level() >= command.LevelAccounted
+	}
+	if t.Skip > open {
+		e.To = next + min(t.Skip-open, span.End-next)
+	} else if t.Skip > 0 {
+		e.To = unfinished[t.Skip-1] + 1
+	}
+	below := func(offsets []int64) int64 {
+		n, _ := slices.BinarySearch(offsets, e.To)
+		return int64(n)
+	}
+	if e.Skipped = max(e.To-next, 0); e.Forward {
+		e.Skipped += below(unfinished)
+		return e
+	}
+	e.Skipped += below(staying) // the others stay with their consumers, and come again unless they are acknowledged
+	e.Repeated = max(next-e.To-(open-below(unfinished)), 0)
+	return e
+}
+
+// Reset makes a group continue at offsets, by queue id. With forward it drops the unfinished messages below them and
+// lets no finished one come again. Consumers that pull keep offsets of their own, so they must not be online.
+func (s *Service) Reset(ctx context.Context, group, topic string, offsets map[int32]int64, forward bool) error {
+	var c command.OffsetsCommit
+	for _, id := range slices.Sorted(maps.Keys(offsets)) {
+		o := command.ConsumerOffset{Topic: topic, Group: group, QueueID: id, Offset: offsets[id]}
+		c.Offsets = append(c.Offsets, o)
+	}
+	if forward {
+		return s.Change(ctx, command.KindPopSkip, c)
+	}
+	return s.Change(ctx, command.KindOffsetsCommit, c)
+}

@@ -1,0 +1,55 @@
+package messaging_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"raftmq/fsm/messaging"
+)
+
+// TestAResetDoesWhatItsPlanSays: m0 to m9 are in two message groups in turn, and the consumer holds m0 for ever.
+func TestAResetDoesWhatItsPlanSays(t *testing.T) {
+	type effect = messaging.ResetEffect
+	for _, c := range []struct {
+		to   messaging.ResetTarget
+		want effect
+		then string
+	}{
+		{messaging.ResetTarget{Skip: 1}, effect{To: 1, Skipped: 1, Forward: true}, "m2 m4 m6 m8"},
+		{messaging.ResetTarget{Skip: 2}, effect{To: 3, Skipped: 2, Forward: true}, "m4 m6 m8"},
+		{messaging.ResetTarget{Skip: 9}, effect{To: 10, Skipped: 5, Forward: true}, ""},
+		{messaging.ResetTarget{Offset: 5, Forward: true}, effect{To: 5, Skipped: 3, Forward: true}, "m6 m8"},
+		{messaging.ResetTarget{Offset: 6}, effect{To: 6, Skipped: 3, Repeated: 2}, "m6 m7 m8 m9"},
+		{messaging.ResetTarget{}, effect{Repeated: 5}, "m0 m1 m2 m3 m4 m5 m6 m7 m8 m9"},
+	} {
+		n, req := popNode(t), receiveOf("g")
+		for i := range 10 {
+			n.put("T", fmt.Sprint("__SHARDINGKEY=", i%2), fmt.Sprint("m", i))
+		}
+		n.stored("T", 0, 9)
+		n.FollowGroup(&req, false)
+		n.drain(req, func(body string) bool { return body != "m0" })
+		got := n.PlanReset("g", "T", 0, c.to)
+		is(t, n.Reset(t.Context(), "g", "T", map[int32]int64{0: got.To}, got.Forward), nil)
+		if then := strings.Join(n.drain(req, func(string) bool { return true }), " "); got != c.want || then != c.then {
+			t.Errorf("%+v: the plan is %+v, and then come %q", c.to, got, then)
+		}
+	}
+}
+
+func TestOnlyASkipDropsWhatAConcurrentConsumerHolds(t *testing.T) {
+	for to, skipped := range map[messaging.ResetTarget]int64{{Offset: 3}: 1, {Skip: 3}: 3} {
+		n, req := popNode(t), receiveOf("g")
+		for _, body := range []string{"a", "b", "c", "d"} {
+			n.put("T", "", body)
+		}
+		n.receive(req, "a")
+		n.receive(req, "b")
+		e := n.PlanReset("g", "T", 0, to)
+		is(t, n.Reset(t.Context(), "g", "T", map[int32]int64{0: e.To}, e.Forward), nil)
+		if lag := n.Backlog("g", "T", 0, e.To, false).Lag; e.Skipped != skipped || e.Repeated != 0 || lag != 4-skipped {
+			t.Errorf("%+v: the plan is %+v, and the lag %d", to, e, lag)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package messaging_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/pop"
+)
+
+// pulls is what a push consumer does every 5 s: it commits in its topics.
+func (n *node) pulls(d time.Duration, topics ...string) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(5 * time.Second) {
+		for _, topic := range topics {
+			offset, _ := n.Tables.ConsumerOffset("g", topic, 0)
+			n.CommitOffset([]byte("g"), []byte(topic), 0, offset, nil)
+		}
+	}
+}
+
+func (n *node) lag(topic string) int64 {
+	offset, _ := n.Tables.ConsumerOffset("g", topic, 0)
+	return n.Backlog("g", topic, 0, offset, false).Lag
+}
+
+func TestRetriesFollowTheConsumers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, req := popNode(t), receiveOf("g")
+		wantLags := func(when string, pull, pop int64) {
+			t.Helper()
+			if a, b := n.lag("%RETRY%g"), n.lag("%RETRY%g_T"); a != pull || b != pop {
+				t.Fatalf("%s, %d retries wait for pullers and %d for receives", when, a, b)
+			}
+		}
+		n.put("%RETRY%g", "RETRY_TOPIC=T", "a")
+		go n.pulls(time.Minute, "%RETRY%g")
+		if b, err := n.Receive(t.Context(), req); err != nil || len(b.Messages) > 0 {
+			t.Fatalf("a receive takes %v from a puller, error %v", b, err)
+		}
+		req.Invisible = time.Second
+		n.receive(req, "a")
+		time.Sleep(time.Minute)
+		wantLags("without consumers", 0, 1)
+		n.pulls(time.Minute, "%RETRY%g", "other")
+		wantLags("with a puller of another topic", 0, 1)
+		n.pulls(time.Minute, "%RETRY%g_T", "%RETRY%g", "T")
+		wantLags("with a puller of both retry topics", 0, 1)
+		n.pulls(time.Minute, "%RETRY%g", "T")
+		wantLags("with a puller", 1, 0)
+		if m := n.stored("%RETRY%g", 0, 1); string(m.Body) != "a" || m.ReconsumeTimes != 1 {
+			t.Fatalf("the puller gets %+v", m)
+		}
+	})
+}
+
+func TestADeadLetterOfAPullerIsResentToAConsumerThatPops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := popNode(t)
+		// The message was received from a group's dead letters of topic U, and sent on.
+		sent := n.put("T", "RETRY_TOPIC=U,DLQ_ORIGIN_TOPIC=U,1ST_POP_TIME=1", "a")
+		n.receive(receiveOf("g"), "a")
+		back := messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: -1}
+		is(t, await(func(done func(error)) { n.SendBack(back, done) }), nil)
+		if dead := n.stored("%DLQ%g", 0, 0); property(dead, record.PropertyRetryTopic) != "T" {
+			t.Fatalf("the dead letter has the properties %q", dead.Properties)
+		}
+		_, err := n.ResendDeadLetters(t.Context(), "g", 1, 1)
+		is(t, err, nil)
+		if m := n.receive(receiveOf("g"), "a"); m.Attempt != 1 {
+			t.Fatalf("it comes as attempt %d", m.Attempt)
+		}
+	})
+}
+
+func TestAResentDeadLetterCannotReachAnotherGroup(t *testing.T) {
+	n := popNode(t)
+	for _, topic := range []string{"eu_T", "%DLQ%shop"} {
+		n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic(topic, 1)})
+	}
+	n.change(command.KindOffsetsCommit, command.OffsetsCommit{
+		Offsets: []command.ConsumerOffset{{Topic: "%RETRY%shop_eu_T", Group: "shop_eu"}},
+	})
+	n.put("%DLQ%shop", "RETRY_TOPIC=T,DLQ_ORIGIN_TOPIC=eu_T", "forged")
+	n.stored("%DLQ%shop", 0, 0)
+	_, err := n.ResendDeadLetters(t.Context(), "shop", 1, 1)
+	is(t, err, nil)
+	n.receive(receiveOf("shop"), "forged")
+	if got := n.drain(receiveOf("shop_eu"), nil); len(got) > 0 {
+		t.Fatalf("the other group gets %q", got)
+	}
+}
+
+func TestAPullOfARetryTopicOfPopSkipsOtherGroups(t *testing.T) {
+	n, req := popNode(t), receiveOf("g")
+	n.put("T", "", "own")
+	_, err := n.ChangeInvisible(t.Context(), "g", "T", n.receive(req, "own").Handle, pop.Change{Failed: true})
+	is(t, err, nil)
+	n.stored("%RETRY%g_T", 0, 0)
+	n.put("%RETRY%g_T", "RETRY_TOPIC=T,1ST_POP_TIME=1", "of g_T")
+	n.stored("%RETRY%g_T", 0, 1)
+	for group, body := range map[string]string{"g": "own", "g_T": "of g_T"} {
+		n.read(0, 0, func(r *messaging.Read) {
+			r.Group, r.Topic = []byte(group), []byte("%RETRY%g_T")
+		}).ends(messaging.Found, 2, body)
+	}
+}
+
+func TestASendDropsTheHandleOfAReceivedMessage(t *testing.T) {
+	const props = "POP_CK=0 1 5000 0 0 b 0 0,1ST_POP_TIME=1,mine=1"
+	n := popNode(t)
+	batch := message("T", "", "")
+	batch.Options.Batch, batch.Message.QueueID = true, 1
+	for _, p := range []string{"mine=1", props, "mine=1"} {
+		entry := record.BatchEntry{Body: []byte("a"), Properties: message("", p, "").Message.Properties}
+		batch.Message.Body = record.AppendBatchEntry(batch.Message.Body, entry)
+	}
+	is(t, n.send(batch), nil)
+	if last := record.AppendMessageID(nil, n.StoreHost, n.stored("T", 1, 2).PhyOffset); !strings.HasSuffix(
+		string(batch.IDs), string(last)) {
+		t.Errorf("the batch has the ids %s, and its last message %s", batch.IDs, last)
+	}
+	n.put("T", props, "a")
+	n.put("T", props+",DELAY=1", "a")
+	n.put("T", props+",TRAN_MSG=true", "a")
+	n.put("T", props+",TIMER_DELAY_SEC=60", "a")
+	n.put("%RETRY%g", props, "a")
+	for _, m := range []record.Message{n.stored("T", 1, 1), n.stored("T", 0, 0), n.stored(record.ScheduleTopic, 0, 0),
+		n.stored(record.HalfTopic, 0, 0), n.stored(record.TimerTopic, record.TimerQueueID, 0),
+		n.stored("%RETRY%g", 0, 0)} {
+		retry, timed := string(m.Topic) == "%RETRY%g", property(m, "1ST_POP_TIME") != ""
+		if property(m, "POP_CK") != "" || property(m, "mine") != "1" || timed == retry {
+			t.Errorf("%s has the properties %q", m.Topic, m.Properties)
+		}
+	}
+}

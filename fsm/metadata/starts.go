@@ -1,0 +1,106 @@
+package metadata
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+)
+
+const startSection = 4
+
+// startPart records where the log ended when a group stored its first offset in a topic. What is stored later belongs
+// to the group, also in a queue in which it has no offset. A start that retention has passed is forgotten.
+type startPart struct {
+	mu     sync.RWMutex
+	starts map[offsetKey]int64
+}
+
+// start is an element of the section, which is a sorted JSON list.
+type start struct {
+	Topic     string `json:"t"`
+	Group     string `json:"g"`
+	PhyOffset int64  `json:"p"`
+}
+
+// Start returns the physical offset from which on a topic's messages belong to a group. It returns false if the group
+// is new to the topic. It returns 0 for a group that pops, which has an offset in each queue that it has begun with,
+// and for a group of an earlier release.
+func (t *Tables) Start(group, topic string) (phyOffset int64, begun bool) {
+	t.starts.mu.RLock()
+	phyOffset, begun = t.starts.starts[offsetKey{topic, group}]
+	t.starts.mu.RUnlock()
+	return phyOffset, begun || t.Level() >= command.LevelAccounted && t.HasOffsets(group, topic)
+}
+
+// noteStarts precedes a commit. All messages of a retry topic belong to its group, so that needs no start.
+func (t *Tables) noteStarts(c command.OffsetsCommit, log command.Log) {
+	if t.Level() < command.LevelAccounted {
+		return
+	}
+	for _, o := range c.Offsets {
+		if o.Offset >= 0 && !t.HasOffsets(o.Group, o.Topic) && !strings.HasPrefix(o.Topic, record.RetryPrefix) {
+			t.starts.note(o.Group, o.Topic, log)
+		}
+	}
+}
+
+func (p *startPart) note(group, topic string, log command.Log) {
+	_, end := log.Range()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.starts == nil {
+		p.starts = map[offsetKey]int64{}
+	}
+	p.starts[offsetKey{topic, group}] = end
+}
+
+func (p *startPart) drop(match func(k offsetKey, phyOffset int64) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.starts, match)
+}
+
+func (p *startPart) Commands() command.Handlers { return nil } // a commit concerns other parts too
+
+func (p *startPart) Capture() func([]byte) []byte {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	list := make([]start, 0, len(p.starts))
+	for k, at := range p.starts {
+		list = append(list, start{k.topic, k.group, at})
+	}
+	return func(dst []byte) []byte {
+		if len(list) == 0 {
+			return dst
+		}
+		slices.SortFunc(list, func(a, b start) int {
+			return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
+		})
+		text, _ := json.Marshal(list) // numbers and texts cannot fail
+		return append(dst, text...)
+	}
+}
+
+func (p *startPart) Restore(section []byte) (func(), error) {
+	var list []start
+	if len(section) > 0 && json.Unmarshal(section, &list) != nil ||
+		slices.ContainsFunc(list, func(s start) bool { return s.PhyOffset < 0 }) {
+		return nil, errors.New("metadata: the section of the groups' starts is malformed")
+	}
+	starts := make(map[offsetKey]int64, len(list))
+	for _, s := range list {
+		starts[offsetKey{s.Topic, s.Group}] = s.PhyOffset
+	}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.starts = starts
+	}, nil
+}

@@ -1,0 +1,107 @@
+package pop
+
+import (
+	"strings"
+	"testing"
+
+	"raftmq/fsm/command"
+)
+
+func byMessageGroup(r *Request) { r.MessageGroups = true }
+func oneAtATime(r *Request)     { r.MessageGroups, r.OneAtATime = true, true }
+
+func TestOrderBelongsToTheMessagesThatHaveAMessageGroup(t *testing.T) {
+	c := withMessages(t, "a1")
+	c.send("T", 0, "x")
+	c.sendFIFO("a2")
+	c.send("T", 0, "y")
+	c.expect("a1 x", byMessageGroup, atMost(2))
+	c.ack(false, c.expect("y", byMessageGroup)...)
+	c.failOver()
+	c.pass(invisible)
+	got := c.expect("a1#2 a2 x#2", byMessageGroup)
+	if !got[0].Ordered || got[2].Ordered || !got[2].Retry {
+		t.Fatalf("the handles are %+v and %+v", got[0].Handle, got[2].Handle)
+	}
+}
+
+func TestAConcurrentConsumerGetsOneMessageOfAMessageGroupAtATime(t *testing.T) {
+	c := withMessages(t, "a1 a2 b1 a3 b2")
+	got := c.expect("a1 b1", oneAtATime)
+	c.expect("", oneAtATime)
+	c.ack(false, got[1])
+	c.ack(false, c.expect("b2", oneAtATime)...)
+	c.pass(invisible)
+	for _, want := range []string{"a1#2", "a2", "a3", ""} {
+		c.ack(false, c.expect(want, oneAtATime)...)
+	}
+}
+
+func TestAFIFOTakeIsNotBuiltOnAnother(t *testing.T) {
+	c := withMessages(t, "a1 a2")
+	c.holdProposals()
+	first := c.later(t.Context(), byMessageGroup, atMost(1))
+	c.awaitHeld(1)
+	b, err := c.engine.Peek(request(byMessageGroup))
+	if err != nil || len(b.Messages) > 0 {
+		t.Fatalf("a second receive would get %+v, error %v", b, err)
+	}
+	if c.flush(); <-first != "a1" {
+		t.Fatal("the first receive has not got a1")
+	}
+}
+
+// age deletes the queues' first messages, so that no queue looks new.
+func (c *cluster) age() {
+	for range 3 {
+		c.send("other", 0, strings.Repeat("x", 600<<10))
+	}
+	c.change(command.KindLogTrim, command.LogTrim{MinOffset: 1 << 20})
+	eventually(c.t, "the trim", func() bool { return c.store.MinOffset("other", 0) > 0 })
+}
+
+func fromLast(r *Request) { r.FromFirst = false }
+
+func TestAGroupGetsTheMessagesOfQueuesThatWereAddedWhileItWasAway(t *testing.T) {
+	c := withMessages(t, "")
+	c.expect("", fromLast)
+	c.change(command.KindTopicPut, command.TopicPut{
+		Topic: command.TopicConfig{TopicName: "T", ReadQueueNums: 2, WriteQueueNums: 2, Perm: 6},
+	})
+	c.send("T", 1, "expired")
+	c.age()
+	c.send("T", 1, "a")
+	c.failOver()
+	c.expect("a", fromLast)
+	c.expect("", fromLast, of("new", "T"))
+}
+
+func TestANewGroupBeginsAllQueuesAtOnce(t *testing.T) {
+	for name, begin := range map[string]func(*cluster){
+		"a receive of one queue": func(c *cluster) { c.expect("", fromLast, func(r *Request) { r.QueueID = 0 }) },
+		"a commit in one queue":  func(c *cluster) { c.commit("g", "T", 0, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t)
+			c.topic("T", 2)
+			c.send("T", 1, "expired")
+			c.age()
+			c.send("T", 1, "before")
+			begin(c)
+			c.send("T", 1, "after")
+			c.failOver()
+			c.expect("after", fromLast)
+		})
+	}
+}
+
+func TestAQueueThatIsFullOfDeletedFIFOMessagesContinues(t *testing.T) {
+	c := withMessages(t, "a1 a2")
+	c.expect("a1 a2", ordered)
+	c.age()
+	c.pass(invisible)
+	c.expect("", ordered)
+	if n, lost := c.tables.Pop.Entries(), c.engine.Stats().Lost; n != 0 || lost != 2 {
+		t.Fatalf("%d entries are left, and %d messages are counted as lost", n, lost)
+	}
+}

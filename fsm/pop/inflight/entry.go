@@ -1,0 +1,87 @@
+package inflight
+
+import "math"
+
+// Flags describe an entry. The values are part of the formats.
+type Flags uint16
+
+const (
+	// Stays means that the message is delivered again from its own queue, in the order of its Chain. Any other message
+	// is copied to the retry topic when its time is over.
+	Stays Flags = 1 << iota
+	// Last means that the message becomes a dead letter when its time is over, if this delivery counts.
+	Last
+	// acked means that the message was acknowledged before an earlier one of its chain.
+	acked
+	// followsMode has no effect. Release 0.3 has stored it.
+	followsMode
+	// returned means that the consumer has failed, and that the deadline is the time of the retry.
+	returned
+	// Unseen means that release 0.3 has taken the message only to move it, so that its copy has the same attempt.
+	Unseen
+
+	// The flags from here on need command.LevelAccounted.
+
+	// Reported means that the consumer reports a failure. So the delivery counts only if the message is returned.
+	Reported
+	// Behind means that the delivery does not count yet, because an earlier message of its chain is not finished.
+	Behind
+	// suspended means that the delivery is taken back: it does not count, and the next one has the same number.
+	suspended
+	// postponed means that the consumer has chosen the deadline, perhaps as the time of a retry.
+	postponed
+	// withExcused says in a snapshot that Entry.Excused follows. No entry in memory has it.
+	withExcused
+
+	// excuses are the flags that can keep a delivery from counting, and pickFlags those that a Take may set.
+	excuses   = Reported | Behind | suspended
+	pickFlags = Stays | Last | followsMode | Unseen | Reported | Behind
+)
+
+// Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
+type Entry struct {
+	Offset int64
+	// PopTime identifies the present delivery; it is 0 before the first. Deadline is when the message becomes visible
+	// again, and Promised the latest deadline that any handle of it shows. All are Unix milliseconds.
+	PopTime, Deadline, Promised int64
+	// Chain is the hash of the message group, and Attempt that of the receive's attempt id. They matter only with
+	// Stays.
+	Chain, Attempt uint64
+	// Count is the number of deliveries from this queue. Excused of the earlier ones have not counted.
+	Count   int32
+	Excused uint16
+	Flags   Flags
+}
+
+// held reports whether the message is with a consumer.
+func (e *Entry) held(now int64) bool { return e.Flags&acked == 0 && e.Deadline > now }
+
+// counts reports whether the present delivery is a failure if it ends without an acknowledgement.
+func (e *Entry) counts() bool {
+	return e.Flags&excuses == 0 || e.Flags&(returned|suspended) == returned
+}
+
+// Dies reports whether the message becomes a dead letter when its time is over.
+func (e *Entry) Dies() bool { return e.Flags&Last != 0 && e.counts() }
+
+// leaves reports whether the message leaves its queue when its time is over.
+func (e *Entry) leaves() bool { return e.Flags&acked == 0 && (e.Flags&Stays == 0 || e.Dies()) }
+
+// Past returns Count and Excused as they are once the present delivery has ended without an acknowledgement.
+func (e *Entry) Past() (deliveries int32, excused uint16) {
+	switch {
+	case e.Flags&suspended != 0:
+		return e.Count - 1, e.Excused
+	case !e.counts() && e.Excused < math.MaxUint16:
+		return e.Count, e.Excused + 1
+	}
+	return e.Count, e.Excused
+}
+
+// wait ends the present delivery. The message stays, and may be taken from the deadline on.
+func (e *Entry) wait(deadline int64) {
+	if e.counts() {
+		e.Flags = 0
+	}
+	e.Flags, e.Deadline = Stays|e.Flags&excuses, deadline
+}

@@ -1,0 +1,89 @@
+package pop
+
+import (
+	"fmt"
+	"iter"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/pop/inflight"
+)
+
+// anyBytes lifts the store's own limit on the size of what is read.
+const anyBytes = 1 << 30
+
+// reader reads a queue whose messages are [first, end).
+type reader struct {
+	store             *store.Store
+	topic             []byte
+	queueID           int32
+	floor, first, end int64
+}
+
+func (e *Engine) reader(k inflight.Key) reader {
+	topic := k.Stored()
+	r := reader{store: e.cfg.Store, topic: []byte(topic), queueID: k.QueueID}
+	r.floor = e.cfg.Tables.QueueFloor(r.topic, k.QueueID)
+	r.first = max(r.store.MinOffset(topic, k.QueueID), r.floor)
+	r.end = max(r.store.MaxOffset(topic, k.QueueID), r.floor)
+	return r
+}
+
+// get reads into views that the batch releases.
+func (r *reader) get(b *Batch, req store.GetRequest) *store.GetResult {
+	got := &store.GetResult{}
+	req.Topic, req.QueueID, req.MinFloor, req.MaxBytes = r.topic, r.queueID, r.floor, anyBytes
+	r.store.Get(&req, got)
+	b.views = append(b.views, got)
+	return got
+}
+
+// message reads and checks the message at an offset, or the next one that there is.
+func (r *reader) message(b *Batch, offset int64) (v record.View, m record.Message, err error) {
+	got := r.get(b, store.GetRequest{Offset: offset})
+	for v := range records(got) {
+		if _, err := record.Decode(v, &m); err != nil {
+			return nil, m, fmt.Errorf("message %d is damaged on this node: %w", offset, err)
+		}
+		return v, m, nil
+	}
+	return nil, m, fmt.Errorf("message %d cannot be read now (%v)", offset, got.Status)
+}
+
+// isNew reports whether the queue's very first message is still in memory, or cannot be read yet.
+func (r *reader) isNew() bool {
+	if r.first > r.floor {
+		return false
+	}
+	var b Batch
+	defer b.Release()
+	for v := range records(r.get(&b, store.GetRequest{Offset: r.first})) {
+		return r.store.Hot(v.PhyOffset())
+	}
+	return true
+}
+
+// ownFrom returns from where on a queue belongs to a group that has no offset in it. That is its end, unless the group
+// has begun to consume the topic earlier.
+func (e *Engine) ownFrom(r *reader, group string) (int64, error) {
+	start, begun := e.cfg.Tables.Start(group, string(r.topic))
+	if !begun {
+		return r.end, nil
+	}
+	offset, err := r.store.OffsetAtPosition(string(r.topic), r.queueID, start)
+	return min(max(offset, r.first), r.end), err
+}
+
+func records(got *store.GetResult) iter.Seq[record.View] {
+	return func(yield func(record.View) bool) {
+		for _, buf := range got.Buffers {
+			for len(buf) > 0 {
+				n := record.View(buf).Size()
+				if !yield(buf[:n]) {
+					return
+				}
+				buf = buf[n:]
+			}
+		}
+	}
+}
