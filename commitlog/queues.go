@@ -85,3 +85,6 @@ func (l *Log) Position() Position {
 		QueueOffsets:       l.queues.list(),
 	}
 }
+
+// AppliedRange is MinOffset and LogEnd of Position, which costs as much as there are queues.
+func (l *Log) AppliedRange() (low, end int64) { return l.trimmed, l.pos }

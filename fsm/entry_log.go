@@ -24,10 +24,7 @@ func (l *entryLog) begin() error {
 }
 
 // Range implements command.Log.
-func (l *entryLog) Range() (low, end int64) {
-	at := l.store.Position() // the replicated one: readers may be elsewhere
-	return at.MinOffset, at.LogEnd
-}
+func (l *entryLog) Range() (low, end int64) { return l.store.AppliedRange() } // readers may be elsewhere
 
 // NextOffsets implements command.Log.
 func (l *entryLog) NextOffsets(topic string) map[int32]int64 {

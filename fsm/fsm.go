@@ -37,6 +37,7 @@ type Store interface {
 	Trim(minOffset int64) error
 	Publish()
 	Position() store.Position
+	AppliedRange() (low, end int64)
 	Recovered() store.Position
 	Restore(store.Position) error
 	FlushAll() error

@@ -108,3 +108,6 @@ func (s *Store) Publish() {
 
 // Position returns the current replicated position (for a snapshot). FSM goroutine only.
 func (s *Store) Position() Position { return s.log.Position() }
+
+// AppliedRange is MinOffset and LogEnd of Position.
+func (s *Store) AppliedRange() (low, end int64) { return s.log.AppliedRange() }
