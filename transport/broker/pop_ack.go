@@ -93,6 +93,7 @@ func (a *ackRequest) serve() {
 		change := pop.Change{
 			Invisible: millis(a.h.InvisibleTime, pop.MaxInvisible+time.Second),
 			Failed:    true, // Java's consumer changes the time only of a message that it has failed to consume
+			Suspend:   a.h.Suspend,
 			Asked:     a.h.Asked,
 			Repeated:  a.forwarded && a.h.Asked != 0 || !a.deadline.IsZero(),
 		}

@@ -279,6 +279,20 @@ func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
 	}
 }
 
+func TestASuspendedMessageKeepsItsAttempt(t *testing.T) {
+	n := popNode(t, 1)
+	must(n.tables.RaiseLevel(command.Raise{Level: command.LevelAccounted}))
+	follower := followerOf(t, n)
+	follower.raft.Follow(1, testOther)
+	n.sendLetters("a")
+	c := follower.dial()
+	want(t, c.about(change, c.pop(0), 0, "invisibleTime", "0", "suspend", "true"), 0)
+	again := want(t, c.call(remoting.RequestPopMessage, nil, popFields("pollTime", patient)...), 0)
+	if m := records(t, again.Body)[0]; m.ReconsumeTimes != 0 {
+		t.Errorf("it comes again as retry %d", m.ReconsumeTimes)
+	}
+}
+
 func TestAPopEndsWithItsConnection(t *testing.T) {
 	n := popNode(t, 1)
 	c := n.dial()

@@ -32,7 +32,8 @@ type receipts struct {
 type change struct {
 	receipts
 	// Failed means that a push consumer returns the message. A simple consumer may just need more time.
-	Failed bool `json:"failed,omitempty"`
+	Failed  bool `json:"failed,omitempty"`
+	Suspend bool `json:"suspend,omitempty"`
 	// Asked is pop.Change.Asked. Attempt counts from 1.
 	Asked   int64     `json:"asked,omitempty"`
 	Attempt int       `json:"attempt,omitempty"`
@@ -145,6 +146,7 @@ func (c *call) changeInvisible(
 	handle, err := changeHandle.ask(ctx, c.server, c.from(), &change{
 		receipts: *r,
 		Failed:   c.session.drop(r.Group, r.Topic, r.Handles) || member.Push,
+		Suspend:  request.GetSuspend(),
 		Client:   member.key(),
 		Asked:    c.server.messaging.Now().UnixMilli(),
 	})
@@ -160,12 +162,15 @@ var changeHandle = operation[change, pop.Handle]{
 		if len(r.Handles) != 1 {
 			return nil, errMalformed
 		}
-		push := r.Failed // the node that has the call may know nothing about the client
-		s.called(r.Client, func(p *presence) { push = push || p.push })
+		// The node that has the call may know nothing about the client, and so may a new leader. A new handle ends the
+		// renewal on any node, so only a known simple consumer keeps its old one.
+		push, simple := r.Failed, r.Client.ID == ""
+		s.called(r.Client, func(p *presence) { push, simple = push || p.push, simple || p.simple })
 		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], pop.Change{
 			Invisible: r.Invisible,
 			Failed:    push,
-			Replaces:  push, // which ends the renewal on any node
+			Replaces:  push || !simple,
+			Suspend:   r.Suspend,
 			Asked:     r.Asked,
 			Repeated:  r.Attempt > 1,
 		})

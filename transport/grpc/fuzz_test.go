@@ -191,8 +191,9 @@ func TestForwardedFormat(t *testing.T) {
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +
 			`"Invisible":0}],"invisible":2}`: &receipts{"G", "T", []pop.Handle{{Offset: 1}}, 2},
 
-		`{"group":"G","topic":"T","handles":null,"failed":true,"asked":3,"attempt":2,"client":{"id":"c"}}`: &change{
-			receipts{Group: "G", Topic: "T"}, true, 3, 2, clientKey{ID: "c"}},
+		`{"group":"G","topic":"T","handles":null,"failed":true,"suspend":true,"asked":3,"attempt":2,` +
+			`"client":{"id":"c"}}`: &change{
+			receipts{Group: "G", Topic: "T"}, true, true, 3, 2, clientKey{ID: "c"}},
 
 		"\x0f1 0 0 0 0 - 0 1\x02\x01r": &taken{{handle: pop.Handle{Offset: 1}, attempt: 2, record: []byte("r")}},
 

@@ -287,7 +287,8 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 	}
 	s.called(c.key(), func(p *presence) {
 		p.balanced = p.consumer != nil && p.from != from
-		p.consumer, p.from, p.push, p.left = c, from, c.Push, false
+		p.consumer, p.from = c, from
+		p.consumes(c.Push)
 	})
 	return &groupInfo{orderly, deliveries(config.RetryMaxTimes), s.retryPolicyOf(c.Group)}, nil
 }

@@ -109,14 +109,19 @@ var reportSightings = operation[sightings, sightings]{
 
 // presence is what the leader knows about a consumer, from all nodes. The next leader learns it anew.
 type presence struct {
-	seen       time.Time
-	push, left bool
+	seen time.Time
+	left bool
+	// push and simple are both false until a call has shown the kind of the consumer.
+	push, simple bool
 	// consumer is the last announcement that was accepted, from is its address, and balanced means that the one before
 	// it had another address.
 	consumer *consumer
 	from     netip.AddrPort
 	balanced bool
 }
+
+// consumes notes a receive or an announcement.
+func (p *presence) consumes(push bool) { p.push, p.simple, p.left = push, !push, false }
 
 type presenceTable struct {
 	mu     sync.Mutex

@@ -144,6 +144,10 @@ func TestAFailureAtAnotherNodeEndsTheRenewal(t *testing.T) {
 			b.leader.change(t, command.KindKVPut, groupSettings("G", `{"consumeMessageOrderly":true}`))
 		}
 		handle := b.hold(func(_ *pb.Message, s *pb.SystemProperties) { s.MessageGroup = proto.String("one") })
+		if orderly { // the next leader does not know the consumer yet
+			b.leader.raft.Follow(2, "")
+			b.leader.raft.Lead(3)
+		}
 		b.at(1, func(c *client) { c.expect(pb.Code_OK)(c.changeInvisible(handle, 2*lease)) })
 		b.live(lease)
 		b.expect(pb.Code_MESSAGE_NOT_FOUND)(b.tryReceive())

@@ -235,7 +235,7 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 	if err != nil {
 		return nil, err
 	}
-	s.called(clientKey{t.User, t.ClientID}, func(p *presence) { p.push, p.left = t.Push, false })
+	s.called(clientKey{t.User, t.ClientID}, func(p *presence) { p.consumes(t.Push) })
 	var may func(record.View) error
 	if t.User != "" && auth.HoldsCopies([]byte(t.Topic)) {
 		may = func(v record.View) error { return s.cfg.Access.MayTake(t.User, from.Addr().Unmap(), auth.PlaceOf(v)) }

@@ -68,6 +68,25 @@ func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
 	})
 }
 
+func TestASuspendedMessageKeepsItsAttempt(t *testing.T) {
+	everywhere(t, func(t *testing.T, c *client) {
+		c.leader.change(t, command.KindLevel, command.Raise{Level: command.LevelAccounted})
+		c.send(newMessage("later"))
+		for range 3 {
+			m := c.receive(1)[0]
+			if attempt := m.SystemProperties.GetDeliveryAttempt(); attempt != 1 {
+				t.Fatalf("attempt %d", attempt)
+			}
+			c.expect(pb.Code_OK)(c.ChangeInvisibleDuration(c.ctx, &pb.ChangeInvisibleDurationRequest{
+				Group:         named("G"),
+				Topic:         named("T"),
+				ReceiptHandle: handleOf(m),
+				Suspend:       proto.Bool(true),
+			}))
+		}
+	})
+}
+
 func TestDeadLetterNamesItsOrigin(t *testing.T) {
 	everywhere(t, func(t *testing.T, c *client) {
 		id := c.send(newMessage("hopeless"))[0].MessageId

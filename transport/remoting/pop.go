@@ -112,6 +112,7 @@ type AckHeader struct {
 	Offset        int64
 	Handle        string
 	InvisibleTime int64 // of a change, in milliseconds
+	Suspend       bool  // the change shall not use up an attempt
 	// Asked is RaftMQ's field in a change that a node repeats or forwards: when it has got it, in Unix milliseconds.
 	Asked int64
 }
@@ -129,7 +130,7 @@ func (h *AckHeader) Decode(c *Command) error {
 		Handle:        r.str("extraInfo"),
 	}
 	if c.Code == RequestChangeMessageInvisibleTime {
-		h.InvisibleTime = r.needInt64("invisibleTime")
+		h.InvisibleTime, h.Suspend = r.needInt64("invisibleTime"), r.bool("suspend")
 		h.Asked, _ = r.int64(askedField)
 	}
 	return r.err
@@ -145,6 +146,9 @@ func (h *AckHeader) Encode(c *Command) {
 	w.str("extraInfo", h.Handle)
 	if c.Code == RequestChangeMessageInvisibleTime {
 		w.int("invisibleTime", h.InvisibleTime)
+		if h.Suspend {
+			w.bool("suspend", true)
+		}
 		if h.Asked != 0 {
 			w.int(askedField, h.Asked)
 		}
