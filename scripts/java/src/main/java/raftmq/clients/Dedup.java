@@ -11,13 +11,19 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPullConsumer;
 import org.apache.rocketmq.client.consumer.PullResult;
 import org.apache.rocketmq.client.consumer.PullStatus;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendResult;
+import org.apache.rocketmq.client.producer.TransactionListener;
+import org.apache.rocketmq.client.producer.TransactionMQProducer;
 import org.apache.rocketmq.common.TopicConfig;
 import org.apache.rocketmq.common.message.Message;
+import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 
@@ -28,16 +34,67 @@ final class Dedup {
     static void register(Map<String, Main.Test> tests) {
         if (Kit.five()) {
             tests.put("dedup", Dedup::once);
+            tests.put("dedup-later", Dedup::later);
+            tests.put("dedup-transactions", Dedup::transactions);
         }
     }
 
-    /** Four threads send each message until it is acknowledged, and some once more. The log has each one once. */
-    private static void once(Kit k) throws Exception {
+    private static String topic(Kit k) throws Exception {
         String topic = k.unique("t");
         TopicConfig t = new TopicConfig(topic, 3, 3, 6);
         TopicConfig.class.getMethod("setAttributes", Map.class).invoke(t, Map.of("+dedup.window", "10m"));
         DefaultMQAdminExt admin = k.admin();
         admin.createAndUpdateTopicConfig(k.leader(admin), t);
+        return topic;
+    }
+
+    /** A lite pull consumer sends the object that it has received again with a delay, to try its job later. */
+    private static void later(Kit k) throws Exception {
+        String topic = topic(k);
+        DefaultMQProducer p = k.producer();
+        k.acknowledged(() -> p.send(message(topic, "T", "job")));
+        DefaultLitePullConsumer c = k.lite(k.unique("cg"));
+        c.subscribe(topic, "*");
+        c.start();
+        k.ready();
+        AtomicInteger rounds = new AtomicInteger();
+        Kit.await("the job has come six times", Kit.LONG, () -> {
+            for (MessageExt m : c.poll(200)) {
+                rounds.incrementAndGet();
+                m.setDelayTimeLevel(1);
+                k.acknowledged(() -> p.send(m));
+            }
+            return rounds.get() >= 6;
+        });
+    }
+
+    /** One object is sent in 50 transactions, which are all committed. */
+    private static void transactions(Kit k) throws Exception {
+        String topic = topic(k);
+        TransactionMQProducer p = new TransactionMQProducer(k.unique("pg"));
+        p.setTransactionListener(new TransactionListener() {
+            @Override
+            public LocalTransactionState executeLocalTransaction(Message m, Object arg) {
+                return LocalTransactionState.COMMIT_MESSAGE;
+            }
+
+            @Override
+            public LocalTransactionState checkLocalTransaction(MessageExt m) {
+                return LocalTransactionState.COMMIT_MESSAGE;
+            }
+        });
+        k.started(p);
+        k.ready();
+        Message m = message(topic, "T", "same");
+        for (int i = 0; i < 50; i++) {
+            k.acknowledged(() -> p.sendMessageInTransaction(m, null));
+        }
+        Kit.await("50 messages are stored", Kit.LONG, () -> read(k, topic).size() >= 50);
+    }
+
+    /** Four threads send each message until it is acknowledged, and some once more. The log has each one once. */
+    private static void once(Kit k) throws Exception {
+        String topic = topic(k);
         DefaultMQProducer p = k.producer();
         ExecutorService threads = Executors.newCachedThreadPool();
         k.end(threads::shutdownNow);
