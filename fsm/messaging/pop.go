@@ -35,6 +35,7 @@ func (p *popping) init(s *Service) {
 			_, err := s.EnsureTopic(NewTopic(name, 1))
 			return err
 		},
+		Pulls:     func(of inflight.Subscription) bool { return s.readers.pullsNow(of, s.Now()) },
 		Delivered: s.countPopped,
 		Copied: func(of inflight.Subscription, to string, messages, bytes int) {
 			s.Counts.SentBack(of.Topic, of.Group, int64(messages))

@@ -77,6 +77,14 @@ func recent(millis *atomic.Int64, now time.Time) bool {
 	return now.Sub(time.UnixMilli(millis.Load())).Abs() < stillReads
 }
 
+// pullsNow reports whether a group's last request in a topic was that of a puller, and it reads its own retry topic.
+func (r *readers) pullsNow(of inflight.Subscription, now time.Time) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	topic, retries := r.seen[of], r.seen[inflight.Subscription{Group: of.Group, Topic: record.RetryPrefix + of.Group}]
+	return topic != nil && topic.pull.Load() >= topic.receive.Load() && retries != nil && recent(&retries.pull, now)
+}
+
 // stranded returns the groups whose own retry topic has no reader although they receive, and the subscriptions whose
 // retry topic of POP has none although they pull.
 func (r *readers) stranded(now time.Time) (receiving map[string]bool, pulling []inflight.Subscription) {

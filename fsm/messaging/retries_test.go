@@ -57,6 +57,21 @@ func TestRetriesFollowTheConsumers(t *testing.T) {
 	})
 }
 
+func TestAMessageWithoutARetryTopicOfPopReachesThePullerBehindIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, req := popNode(t), receiveOf("g")
+		req.Topic, req.Invisible = strings.Repeat("t", 127), 7*time.Second
+		_, err := n.EnsureTopic(messaging.NewTopic(req.Topic, 1))
+		is(t, err, nil)
+		n.put(req.Topic, "", "a")
+		n.receive(req, "a")
+		n.pulls(time.Minute, "%RETRY%g", req.Topic)
+		if a, b := n.lag("%RETRY%g"), n.lag(req.Topic); a != 1 || b != 0 {
+			t.Fatalf("%d messages wait for a retry and %d in the topic", a, b)
+		}
+	})
+}
+
 func TestADeadLetterOfAPullerIsResentToAConsumerThatPops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := popNode(t)

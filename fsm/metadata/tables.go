@@ -7,6 +7,7 @@ package metadata
 import (
 	"fmt"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 )
@@ -134,7 +135,11 @@ func (t *Tables) DeleteTopic(d command.TopicDelete, next map[int32]int64) error 
 	match := func(topic, _ string) bool { return topic == d.Topic }
 	t.dropProgress(match)
 	t.Pop.DropModes(match)
-	t.losses.drop(match)
+	spares := !d.Whole && t.Level() >= command.LevelAccounted
+	t.losses.drop(func(topic, group string) bool {
+		_, ofPop := record.PopOrigin(group, topic) // the deletion of group a_b leaves what a has lost in %RETRY%a_b
+		return topic == d.Topic && !(spares && ofPop)
+	})
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -34,14 +35,25 @@ func IsRetryOf(topic, retryTopic string, props []byte) bool {
 	return isPopRetry(props, retryTopic) && !(ends && string(origin) != topic && bytes.HasSuffix(rest, []byte("_")))
 }
 
-// RetryTopic is where a subscription's messages are delivered again, or empty if that name is too long or is the retry
-// topic of another group. Messages that can go nowhere stay in their queues.
+// RetryTopic is where a receive gets a subscription's retries, or empty if that name is too long. Below LevelAccounted
+// it is empty too if it is the retry topic of another group, whose deletion would take the retries with it.
 func (e *Engine) RetryTopic(s inflight.Subscription) string {
 	name := record.PopRetryTopic(s.Group, s.Topic)
-	if _, taken := e.cfg.Tables.Group(name[len(record.RetryPrefix):]); taken || !record.ValidTopic(name) {
+	_, taken := e.cfg.Tables.Group(name[len(record.RetryPrefix):])
+	if taken && e.cfg.Tables.Level() < command.LevelAccounted || !record.ValidTopic(name) {
 		return ""
 	}
 	return name
+}
+
+// nextTopic is where a message goes whose invisible time is over. If that is empty, it stays in its queue. It must not
+// stay behind a consumer that pulls, whose next commit would pass over it.
+func (e *Engine) nextTopic(s inflight.Subscription) string {
+	to := e.RetryTopic(s)
+	if to == "" && e.cfg.Pulls != nil && e.cfg.Pulls(s) {
+		return record.RetryPrefix + s.Group
+	}
+	return to
 }
 
 // copying describes the copy of a message.

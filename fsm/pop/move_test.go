@@ -63,7 +63,9 @@ func TestRetriesMoveToPullersAndBackOnce(t *testing.T) {
 }
 
 func TestARetryThatStaysInItsQueueMovesToPullersToo(t *testing.T) {
-	c := withMessages(t, "a")
+	c := newClusterAt(t, command.LevelPop) // only below LevelAccounted can the name of a retry topic be taken
+	c.topic("T", 1)
+	c.sendFIFO("a")
 	c.expect("a")
 	c.pass(invisible)
 	c.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("g_T")}) // g has no retry topic now

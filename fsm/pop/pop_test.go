@@ -22,6 +22,15 @@ func withMessages(t testing.TB, bodies string) *cluster {
 	return c
 }
 
+// withoutRetryTopic is withMessages for a group whose messages stay in their queue, because its retry topic is taken.
+func withoutRetryTopic(t testing.TB, bodies string) *cluster {
+	c := newClusterAt(t, command.LevelPop)
+	c.topic("T", 1)
+	c.sendFIFO(bodies)
+	c.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("g_T")})
+	return c
+}
+
 func TestWhatIsNotAcknowledgedComesAgainAtTheNextLeader(t *testing.T) {
 	c := withMessages(t, "a b c")
 	got := c.expect("a b c")
@@ -471,8 +480,7 @@ func TestAnAckOfManyHandlesJudgesEach(t *testing.T) {
 }
 
 func TestTakesThatFollowEachOtherDoNotStarveAMessageThatStayed(t *testing.T) {
-	c := withMessages(t, "a b c")
-	c.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("g_T")}) // g has no retry topic
+	c := withoutRetryTopic(t, "a b c")
 	c.expect("a", atMost(1))
 	c.pass(invisible)
 	c.expect("a#2", atMost(1), ordered) // it stays when its time is over, without a command
