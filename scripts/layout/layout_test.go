@@ -134,6 +134,7 @@ var mayImport = map[string][]string{
 		"fsm/messaging/stats", "fsm/metadata", "fsm/raftnode"},
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",
 		"fsm/raftnode", "scripts/testkit", "commitlog/store/storetest"},
+	"fsm/programs":           {},
 	"fsm/backup":             {"commitlog/mappedfile", "fsm", "fsm/command"},
 	"fsm/arrivals":           {},
 	"fsm/delay":              {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},

@@ -1,0 +1,409 @@
+package programs
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// violation ends a program, as a panic. A program is shrunk to one that breaks the same rule.
+type violation struct{ rule, detail string }
+
+func violate(rule, format string, args ...any) { panic(&violation{rule, fmt.Sprintf(format, args...)}) }
+
+// id numbers the messages of a program in the order of their sends.
+type id int
+
+func (i id) String() string { return fmt.Sprintf("m%d", int(i)) }
+
+// message is what the model knows about one send.
+type message struct {
+	topic, tag string
+	key        string // the message group, in a FIFO topic
+	queue      int32
+	at         int64     // where the log has its first record
+	earliest   time.Time // it must not come before
+	latest     time.Time // it is in its queue by then
+	timer      bool
+	relayed    bool // a node repeats its send, as for a client over gRPC
+
+	stored       int  // how often it may have been stored
+	released     bool // it may come: it is not recalled, and no transaction holds it back
+	acknowledged bool // it must come
+	exposed      bool // retention has deleted its first record
+	orphan       bool // its topic was deleted
+}
+
+// standing is how far a group is with a message.
+type standing struct {
+	owed    bool // no listener has consumed it, it is no dead letter, and no operator has given it up
+	excused bool // it may be among those that were reported as skipped or lost
+	// copies is how often it may still be handed to a client after all that clients hold is finished, plus those.
+	copies  int
+	handed  bool      // a client has got it
+	seen    bool      // a listener has got it
+	retried bool      // it may have a copy in a retry topic
+	held    time.Time // until then a client that pops has it
+}
+
+type subscription struct {
+	tag       string // or "all"
+	joined    bool   // the group has offsets in the topic
+	unordered bool   // something has happened after which no order is promised
+}
+
+type deadLetter struct {
+	id
+	offset, at int64
+}
+
+// account is what the model knows about a group.
+type account struct {
+	topics map[string]subscription
+	of     []standing   // by id
+	dead   []deadLetter // those that wait
+	buried int64        // the offset of the next dead letter
+	lost   int64        // what the product has reported as lost
+	// allowance is how many of the excused messages may never come, because an operator was told that number.
+	allowance int64
+}
+
+// model knows which messages each group must get, and which it may get. It knows nothing of retry topics, handles,
+// modes or leaders.
+type model struct {
+	messages []message // by id
+	accounts map[string]*account
+}
+
+func newModel() *model {
+	m := &model{accounts: map[string]*account{}}
+	for _, g := range groups {
+		m.accounts[g] = &account{topics: map[string]subscription{}}
+	}
+	return m
+}
+
+func (m *model) clone() *model {
+	c := &model{messages: slices.Clone(m.messages), accounts: map[string]*account{}}
+	for g, a := range m.accounts {
+		b := *a
+		b.topics, b.of, b.dead = maps.Clone(a.topics), slices.Clone(a.of), slices.Clone(a.dead)
+		c.accounts[g] = &b
+	}
+	return c
+}
+
+// wants reports whether a group has subscribed to a message.
+func (a *account) wants(msg *message) bool {
+	s, ok := a.topics[msg.topic]
+	return ok && !msg.orphan && (s.tag == "all" || s.tag == msg.tag)
+}
+
+// add notes a message before its first try.
+func (m *model) add(msg message) id {
+	m.messages = append(m.messages, msg)
+	for _, a := range m.accounts {
+		a.of = append(a.of, standing{})
+	}
+	return id(len(m.messages) - 1)
+}
+
+// mayBeStored notes a try that may have stored a message once more.
+func (m *model) mayBeStored(i id) {
+	m.messages[i].stored++
+	for _, a := range m.accounts {
+		a.of[i].copies++
+	}
+}
+
+// acknowledge notes that a send or a commit was answered with success.
+func (m *model) acknowledge(i id) {
+	msg := &m.messages[i]
+	if msg.acknowledged {
+		return
+	}
+	msg.acknowledged = true
+	for _, a := range m.accounts {
+		a.of[i].owed = a.wants(msg) && a.topics[msg.topic].joined && !a.of[i].handed
+	}
+}
+
+// withdraw notes a recall. Unless that is certain, the message may still come.
+func (m *model) withdraw(i id, certain bool) {
+	m.messages[i].acknowledged, m.messages[i].released = false, !certain
+	for _, a := range m.accounts {
+		a.of[i].owed = false
+	}
+}
+
+// join notes that a group has got its starting position in a topic. What is in the queues by then is its own only if it
+// has asked for that.
+func (m *model) join(group, topic string, fromFirst bool) {
+	a := m.accounts[group]
+	s := a.topics[topic]
+	s.joined = true
+	a.topics[topic] = s
+	for i := range m.messages {
+		if msg := &m.messages[i]; msg.topic == topic && msg.acknowledged && a.wants(msg) {
+			a.of[i].owed = (fromFirst || msg.earliest.After(time.Now())) && (!msg.exposed || msg.waitsForTimer())
+		}
+	}
+}
+
+func (msg *message) waitsForTimer() bool { return msg.timer && msg.earliest.After(time.Now()) }
+
+// hand judges that a client gets a message under a topic's name. One that pops has it until some time.
+func (m *model) hand(group string, i id, topic string, until time.Time) {
+	a, msg := m.accounts[group], &m.messages[i]
+	s := &a.of[i]
+	switch {
+	case !msg.released:
+		violate("withdrawn message", "%s gets %v, which was recalled or is not committed", group, i)
+	case time.Now().Before(msg.earliest):
+		violate("early message", "%s gets %v %v before its time", group, i, time.Until(msg.earliest))
+	case topic != msg.topic:
+		violate("wrong topic", "%s gets %v of topic %s as one of %s", group, i, msg.topic, topic)
+	case !a.wants(msg) && !s.retried && !msg.orphan:
+		violate("foreign message", "%s gets %v, to which it has not subscribed", group, i)
+	case s.copies <= 0:
+		violate("repeated message", "%s gets %v, which is finished, skipped or deleted", group, i)
+	case s.copies == 1 && s.held.After(time.Now()):
+		violate("shared message", "%s gets %v, which one of its consumers still holds", group, i)
+	}
+	s.handed, s.held = true, until
+	s.retried = s.retried || !until.IsZero()
+}
+
+// loseAnswer notes that a leader may have handed out any message of a topic, and has died with the answer.
+func (m *model) loseAnswer(group, topic string) {
+	for i, msg := range m.messages {
+		if s := &m.accounts[group].of[i]; msg.topic == topic && s.copies > 0 && !msg.earliest.After(time.Now()) {
+			s.retried = true
+		}
+	}
+}
+
+// show notes that a group's application has got a message.
+func (m *model) show(group string, i id) { m.accounts[group].of[i].seen = true }
+
+// listen judges that a listener gets a message.
+func (m *model) listen(group string, i id, succeeds bool) {
+	a, msg := m.accounts[group], &m.messages[i]
+	if msg.key != "" && !msg.orphan && !a.topics[msg.topic].unordered && a.of[i].owed {
+		for j, earlier := range m.messages[:i] {
+			if s := a.of[j]; s.owed && !s.excused && earlier.key == msg.key && earlier.topic == msg.topic &&
+				earlier.queue == msg.queue {
+				violate("order", "a listener of %s gets %v before %v of its message group", group, i, id(j))
+			}
+		}
+	}
+	m.show(group, i)
+	a.of[i].owed = a.of[i].owed && !succeeds
+}
+
+// finish notes that an acknowledgement or a commit of an offset has succeeded.
+func (m *model) finish(group string, i id) {
+	s := &m.accounts[group].of[i]
+	s.copies, s.held = s.copies-1, time.Time{}
+}
+
+// hold notes a new end of the time for which a client has a message. The zero time means that it has given it back.
+func (m *model) hold(group string, i id, until time.Time) { m.accounts[group].of[i].held = until }
+
+// sendBack notes a try that may have stored a copy of a message for a retry.
+func (m *model) sendBack(group string, i id) {
+	s := &m.accounts[group].of[i]
+	s.copies, s.retried = s.copies+1, true
+}
+
+// loseOrder notes that a group may get the messages of a topic in any order from now on.
+func (m *model) loseOrder(group, topic string) {
+	a := m.accounts[group]
+	if s, ok := a.topics[topic]; ok {
+		s.unordered = true
+		a.topics[topic] = s
+	}
+}
+
+// takeOver notes that a consumer begins to pull a queue. It begins at the first message that waits in the queue itself,
+// so those behind it come again, and what clients have popped there is void.
+func (m *model) takeOver(group string, behind []id) {
+	for _, i := range behind {
+		if s := &m.accounts[group].of[i]; s.retried {
+			s.copies, s.held = s.copies+1, time.Time{}
+		}
+	}
+}
+
+// bury judges a new dead letter.
+func (m *model) bury(group string, d deadLetter) {
+	a := m.accounts[group]
+	s := &a.of[d.id]
+	switch {
+	case !s.seen:
+		violate("unseen dead letter", "%v is a dead letter of %s, and no listener has got it", d.id, group)
+	case s.copies <= 0:
+		violate("repeated dead letter", "%v is a dead letter of %s although it was finished", d.id, group)
+	}
+	s.owed, s.copies, s.held = false, s.copies-1, time.Time{}
+	a.dead, a.buried = append(a.dead, d), d.offset+1
+}
+
+// settle notes that an operator has resent or discarded the dead letters from an offset on.
+func (m *model) settle(group string, from int64, resent bool) {
+	a := m.accounts[group]
+	a.dead = slices.DeleteFunc(a.dead, func(d deadLetter) bool {
+		if s, msg := &a.of[d.id], &m.messages[d.id]; d.offset >= from && resent {
+			s.seen = s.seen && s.copies > 0
+			s.owed, s.retried, s.copies = a.wants(msg), true, s.copies+1
+			m.loseOrder(group, msg.topic)
+		}
+		return d.offset >= from
+	})
+}
+
+// reset judges that a group goes to a new place in some queues, after the operator was told how many messages that
+// skips.
+func (m *model) reset(group string, before, behind []id, told int64) {
+	a, dropped := m.accounts[group], []id(nil)
+	for _, i := range before {
+		s := &a.of[i]
+		if s.held = (time.Time{}); s.handed || s.retried || s.copies > 1 {
+			s.excused = true
+		} else if s.copies = 0; s.owed {
+			s.owed, dropped = false, append(dropped, i)
+		}
+	}
+	if a.allowance += told - int64(len(dropped)); told < int64(len(dropped)) {
+		violate("untold skip", "a reset of %s skips %v, and the operator was told of %d", group, dropped, told)
+	}
+	for _, i := range behind {
+		s, msg := &a.of[i], &m.messages[i]
+		if s.handed || s.retried || s.copies == 0 || msg.stored > 1 {
+			s.copies++
+		}
+		s.owed, s.held = a.wants(msg), time.Time{}
+		m.loseOrder(group, msg.topic)
+	}
+}
+
+// trim notes that retention has deleted the log below an offset, and how many messages the product has counted as lost
+// by that: for each group, and under "" for none.
+func (m *model) trim(below int64, lost map[string]int64) {
+	for i := range m.messages {
+		msg := &m.messages[i]
+		msg.exposed = msg.exposed || msg.at < below && !msg.waitsForTimer()
+	}
+	for group, a := range m.accounts {
+		waiting := len(a.dead)
+		a.dead = slices.DeleteFunc(a.dead, func(d deadLetter) bool { return d.at < below })
+		a.lost += lost[group]
+		a.allowance += lost[group] + lost[""] - int64(waiting-len(a.dead))
+		for i := range a.of {
+			a.of[i].excused = a.of[i].excused || m.messages[i].exposed
+		}
+	}
+}
+
+// deleteTopic ends all claims to a topic's messages. Retries, and messages that wait for a delay level or a commit, may
+// still come.
+func (m *model) deleteTopic(topic string) {
+	for i := range m.messages {
+		msg := &m.messages[i]
+		if msg.topic != topic || msg.orphan {
+			continue
+		}
+		msg.orphan = true
+		gone := msg.acknowledged && (msg.timer || msg.latest.Before(time.Now())) && msg.stored == 1
+		for _, a := range m.accounts {
+			s := &a.of[i]
+			if s.owed, s.held = false, (time.Time{}); gone && !s.retried {
+				s.copies = 0
+			}
+		}
+	}
+	for _, a := range m.accounts {
+		delete(a.topics, topic)
+	}
+}
+
+// deleteGroup makes a group a new one. Retries that wait for their delay may still come.
+func (m *model) deleteGroup(group string) {
+	a := m.accounts[group]
+	for i, s := range a.of {
+		a.of[i] = standing{copies: m.messages[i].stored}
+		if s.retried && s.copies > 0 {
+			a.of[i] = standing{copies: m.messages[i].stored + s.copies, retried: true}
+		}
+	}
+	*a = account{topics: map[string]subscription{}, of: a.of, buried: a.buried}
+}
+
+// figures are what the product reports about a group.
+type figures struct {
+	lag, inFlight, dead, lost int64
+	delayed                   int64 // the retries that are not yet part of the lag
+	// foreign is the part of the lag that belongs to other groups, because names collide. docs/pop.md says so.
+	foreign int64
+}
+
+// outstanding is how many messages the figures promise.
+func (f figures) outstanding() int64 { return f.lag + f.delayed - f.foreign }
+
+// missing returns the messages that a group is owed and that should be in a queue, and how many of them must be.
+func (m *model) missing(group string) (ids []id, least int64) {
+	a, excused := m.accounts[group], int64(0)
+	for i, s := range a.of {
+		if s.owed && (s.handed || !m.messages[i].latest.After(time.Now())) {
+			if ids = append(ids, id(i)); s.excused {
+				excused++
+			}
+		}
+	}
+	return ids, int64(len(ids)) - min(excused, max(a.allowance, 0))
+}
+
+// audit judges the figures of a group.
+func (m *model) audit(group string, f figures) {
+	a := m.accounts[group]
+	var most, held int64
+	for i, s := range a.of {
+		msg := &m.messages[i]
+		if _, subscribed := a.topics[msg.topic]; msg.released && (subscribed || s.retried) {
+			most += int64(max(s.copies, 0))
+		}
+		if s.held.After(time.Now()) && !s.excused {
+			held++
+		}
+	}
+	switch owed, least := m.missing(group); {
+	case f.outstanding() < least:
+		violate("uncounted message", "%s is owed %v, of which %d must be counted: %+v", group, owed, least, f)
+	case f.outstanding() > most:
+		violate("lag too high", "%s can get %d more messages at most: %+v", group, most, f)
+	case f.inFlight < held || f.inFlight > f.lag:
+		violate("wrong in flight", "the consumers of %s hold %d messages: %+v", group, held, f)
+	case f.dead != int64(len(a.dead)):
+		violate("wrong dead letters", "%s has the dead letters %v: %+v", group, a.dead, f)
+	case f.lost != a.lost:
+		violate("wrong losses", "%s has lost %d messages: %+v", group, a.lost, f)
+	}
+}
+
+// unfinished returns a violation unless a group whose listeners succeed has come to its end.
+func (m *model) unfinished(group string, f figures) *violation {
+	a, stale := m.accounts[group], int64(0)
+	if owed, least := m.missing(group); least > 0 {
+		return &violation{"undelivered message", fmt.Sprintf("%s never gets %d of %v: %+v", group, least, owed, f)}
+	}
+	for i, s := range a.of {
+		if s.retried && !a.wants(&m.messages[i]) {
+			stale += int64(max(s.copies, 0))
+		}
+	}
+	if f.outstanding() > stale {
+		return &violation{"lasting lag", fmt.Sprintf("%s gets nothing more: %+v", group, f)}
+	}
+	return nil
+}

@@ -1,0 +1,86 @@
+package programs
+
+import "strings"
+
+// values are what an argument may be, the simplest first.
+type values = []string
+
+func oneOf(words string) values { return strings.Fields(words) }
+
+var (
+	// Group a in topic b_c, group a_b in topic c and group a_b_c have the same name for a retry topic. So do group a
+	// in topic b and group a_b.
+	groups = oneOf("a a_b a_b_c")
+	topics = oneOf("b c b_c")
+
+	members = oneOf("oldest newest")
+	tags    = oneOf("x y")
+	counts  = oneOf("1 2 3 7")
+	// A listener takes these letters in turn, one for each message:
+	//
+	//	o  it succeeds
+	//	f  it fails
+	//	s  it succeeds after the invisible time
+	//	m  likewise, but a simple consumer asks for more time first
+	//	r  it fails, and a consumer that pulls sends the retry itself, because it could not send the message back
+	//	l  it sends the message again with a delay, to try later
+	//	-  it stops, and the other messages stay in the client
+	listeners = oneOf("o f of fo oof s os m r l o- f-")
+	decisions = oneOf("commit rollback")
+)
+
+// kind is a kind of step.
+type kind struct {
+	name      string
+	weight    int
+	always    bool // every program may have it
+	arguments []values
+	run       func(*world, step)
+}
+
+// opening are the steps with which most programs begin.
+var opening = oneOf("topic limit mode start topic limit mode start send")
+
+var kinds = []kind{
+	// Producers.
+	{"send", 10, true, []values{topics, counts, tags}, (*world).sendPlain},
+	{"relay", 3, false, []values{topics, counts, tags}, (*world).sendPlain},
+	{"batch", 2, false, []values{topics, counts, tags}, (*world).sendBatch},
+	{"delay", 2, false, []values{topics, oneOf("1 2 3"), tags}, (*world).sendDelayed},
+	{"timer", 3, false, []values{topics, oneOf("1 2 6"), tags}, (*world).sendTimer},
+	{"recall", 2, false, nil, (*world).recall},
+	{"transaction", 3, false, []values{topics, decisions, oneOf("ends checked unsure away late")}, (*world).transact},
+	{"transactions", 1, false, []values{topics, decisions, decisions}, (*world).transactAgain},
+	{"end", 2, false, oneArgument("decided contrary"), (*world).endLate},
+	{"forward", 4, false, []values{groups, topics, oneOf("now later")}, (*world).forward},
+
+	// Consumers.
+	{"start", 4, true, []values{groups, topics, stockClients, oneOf("all x"), oneOf("last first")}, (*world).start},
+	{"consume", 12, true, []values{groups, members, listeners}, (*world).consume},
+	{"fetch", 3, false, []values{groups, members, oneOf("32 1 3")}, (*world).fetchOnly},
+	{"work", 3, false, []values{groups, members, listeners}, (*world).workOnly},
+	{"stop", 2, false, []values{groups, members, oneOf("vanish close")}, (*world).stop},
+
+	// Operators.
+	{"topic", 1, true, []values{topics, oneOf("normal fifo window"), oneOf("1 2 3")}, (*world).createTopic},
+	{"queues", 2, false, []values{topics, oneOf("1 2 4")}, (*world).setQueues},
+	{"window", 2, false, []values{topics, oneOf("1m 0")}, (*world).setWindow},
+	{"limit", 1, false, []values{groups, oneOf("16 2 1 0")}, (*world).setLimit},
+	{"orderly", 1, false, []values{groups}, (*world).setOrderly},
+	{"mode", 3, false, []values{groups, topics, oneOf("pop pull")}, (*world).setMode},
+	{"reset", 2, false, []values{groups, topics, oneOf("all 0"), oneOf("+1 -1 +3 -3 first last")}, (*world).reset},
+	{"resend", 3, false, []values{groups, oneOf("all newest")}, (*world).resend},
+	{"discard", 1, false, []values{groups}, (*world).discard},
+	{"delete-topic", 1, false, []values{topics}, (*world).deleteTopic},
+	{"delete-group", 1, false, []values{groups}, (*world).deleteGroup},
+	{"backup", 1, false, nil, (*world).backUp},
+	{"restore", 1, false, nil, (*world).restore},
+
+	// Time and faults.
+	{"wait", 6, true, oneArgument("1 3 7 31"), (*world).wait},
+	{"retention", 2, false, oneArgument("0 2 8"), (*world).deleteOld},
+	{"elect", 1, false, oneArgument("same other"), (*world).elect},
+	{"interrupt", 3, false, []values{oneOf("lost committed"), oneOf("0 1 2 4")}, (*world).interrupt},
+}
+
+func oneArgument(words string) []values { return []values{oneOf(words)} }

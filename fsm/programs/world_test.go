@@ -1,0 +1,191 @@
+package programs
+
+import (
+	"fmt"
+	"maps"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The times of a program are those of a real cluster, scaled down so that little simulated time passes.
+const (
+	invisible    = 2 * time.Second
+	backOff      = time.Second // of a message that a consumer has returned
+	electionTime = 150 * time.Millisecond
+	// promptly is how long the leader may take for something that is due, an election included.
+	promptly = 900 * time.Millisecond
+	// patience is how long consumers whose listeners succeed may take to get all that is left after the last step.
+	patience = 60 * time.Second
+)
+
+// world is one run of a program: the cluster, its clients and the model. One goroutine runs all clients.
+type world struct {
+	*model
+	cluster *cluster
+	setup
+	saved *saved
+
+	ids     map[identity]id
+	objects int // how many message objects the producers have made
+	answers int // how many answers the consumers that pop have got
+	members map[string][]*consumer
+	last    map[string]*received // what a listener of each group has got last
+
+	trace  *strings.Builder // nil unless it is wanted
+	began  time.Time
+	events map[string]int
+}
+
+// setup is what the applications and operators know. A restore takes it back to the time of the backup.
+type setup struct {
+	topics       map[string]topic
+	apps         map[string]app
+	transactions []transaction
+	timers       []timer
+	sentOn       map[string]id // by topic and body, the newest send of a received object
+}
+
+func (s setup) clone() setup {
+	s.topics, s.apps, s.sentOn = maps.Clone(s.topics), maps.Clone(s.apps), maps.Clone(s.sentOn)
+	s.transactions, s.timers = slices.Clone(s.transactions), slices.Clone(s.timers)
+	return s
+}
+
+// run runs a program, and adds to events what has happened in it. trace may be nil.
+func run(t *testing.T, p program, events map[string]int, trace *strings.Builder) (v *violation) {
+	defer time.AfterFunc(*hangsFlag, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("this program does not end:\n%v", p))
+	}).Stop()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{
+			model:   newModel(),
+			cluster: openCluster(t),
+			setup:   setup{topics: map[string]topic{}, apps: map[string]app{}, sentOn: map[string]id{}},
+			ids:     map[identity]id{},
+			members: map[string][]*consumer{},
+			last:    map[string]*received{},
+			trace:   trace,
+			began:   time.Now(),
+			events:  events,
+		}
+		defer func() {
+			w.cluster.close()
+			if r := recover(); r != nil {
+				if v, _ = r.(*violation); v == nil {
+					panic(fmt.Sprintf("%v, in the program\n%v", r, p))
+				}
+			}
+		}()
+		for _, s := range p {
+			if trace != nil {
+				fmt.Fprintf(trace, "%s\n", strings.Join(s, " "))
+			}
+			kindOf(s).run(w, s)
+			w.check()
+		}
+		w.drain()
+	})
+	return v
+}
+
+// note counts an event and adds it to the trace.
+func (w *world) note(event string, facts ...any) {
+	if w.events[event]++; w.trace != nil {
+		fmt.Fprintf(w.trace, "  %7.3f %s: %s", time.Since(w.began).Seconds(), event, fmt.Sprintln(facts...))
+	}
+}
+
+// call makes a call until a leader has answered it, as nodes and clients do. Each try may have had its effect.
+func (w *world) call(try func() error) error {
+	for {
+		w.awaitLeader()
+		if err := try(); !leaderChanged(err) {
+			return err
+		}
+	}
+}
+
+// must is call for what no healthy cluster refuses.
+func (w *world) must(try func() error) {
+	if err := w.call(try); err != nil {
+		violate("refusal", "%v", err)
+	}
+}
+
+// awaitLeader returns when the cluster has a leader that has nothing more to do at this time.
+func (w *world) awaitLeader() {
+	for synctest.Wait(); !w.cluster.leads(); synctest.Wait() {
+		w.note("interrupted leader")
+		w.cluster.elect(w.cluster.term%2 == 0)
+	}
+	if err := w.cluster.failure.Load(); err != nil {
+		violate("stopped node", "%v", *err)
+	}
+}
+
+// catchUp lets producers answer their checks, and shows the new dead letters to the model.
+func (w *world) catchUp() {
+	for w.awaitLeader(); len(w.cluster.checks) > 0; w.awaitLeader() {
+		w.answer(<-w.cluster.checks)
+	}
+	for _, g := range groups {
+		for _, m := range w.cluster.deadLetters(g, w.accounts[g].buried) {
+			w.note("dead letter", g, w.identify(&m))
+			w.bury(g, deadLetter{w.identify(&m), m.QueueOffset, m.PhyOffset})
+		}
+	}
+}
+
+// check holds the figures of all groups against the model.
+func (w *world) check() map[string]figures {
+	w.catchUp()
+	all := w.cluster.figures()
+	for _, g := range groups {
+		w.audit(g, all[g])
+	}
+	return all
+}
+
+// pass lets time pass.
+func (w *world) pass(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); w.catchUp() {
+		w.renew()
+		select {
+		case <-time.After(min(time.Until(end), invisible/2)):
+		case <-w.cluster.attention:
+		}
+	}
+}
+
+func (w *world) wait(s step) { w.pass(time.Duration(s.number(1)) * time.Second) }
+
+// drain ends a program: each group consumes in the way in which it did last, with a listener that succeeds.
+func (w *world) drain() {
+	if w.trace != nil {
+		w.trace.WriteString("(the end: all listeners succeed)\n")
+	}
+	w.cluster.calm()
+	for began := time.Now(); ; w.pass(min(time.Second+time.Since(began)/4, 5*time.Second)) {
+		for _, g := range groups {
+			w.consumeAll(g)
+		}
+		v := w.unendedTransaction()
+		all := w.check()
+		for _, g := range groups {
+			if v == nil {
+				v = w.unfinished(g, all[g])
+			}
+		}
+		due := !slices.ContainsFunc(w.messages, func(m message) bool { return m.latest.After(time.Now()) })
+		if v == nil && due {
+			return
+		} else if v != nil && time.Since(began) > patience {
+			panic(v)
+		}
+	}
+}
