@@ -283,6 +283,7 @@ func (s *shadowStore) Restore(p store.Position) error {
 func (s *shadowStore) LogRange() (min, max int64)          { return 0, math.MaxInt64 }
 func (s *shadowStore) BeginEntry(uint64, uint64) error     { return nil }
 func (s *shadowStore) EndEntry() error                     { return nil }
+func (s *shadowStore) AppliedRange() (low, end int64)      { return 0, 0 }
 func (s *shadowStore) EntrySum() (int64, uint32)           { return 0, 0 }
 func (s *shadowStore) Trim(int64) error                    { return nil }
 func (s *shadowStore) Publish()                            {}
