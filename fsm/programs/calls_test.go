@@ -447,4 +447,9 @@ func (c *cluster) deadLetters(group string, from int64) []record.Message {
 	return c.scan(queue{topic: record.DLQPrefix + group}, from)
 }
 
+func (c *cluster) givenUpCount() int64 {
+	n, _ := c.svc.GivenUp()
+	return n
+}
+
 func (c *cluster) givenUp() []record.Message { return c.scan(queue{topic: record.CheckMaxTopic}, 0) }

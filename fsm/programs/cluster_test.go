@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/faultfile"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
@@ -89,6 +90,7 @@ func (c *cluster) startNode(entries [][]byte) {
 	c.node = messagingtest.Open(c.t, settings, store.Config{
 		Dir:                filepath.Join(c.dir, strconv.FormatUint(c.term, 10)),
 		SegmentSize:        segmentSize,
+		FS:                 faultfile.New(),
 		QueueFileSize:      4000,
 		JournalFileSize:    32 << 10,
 		MessageIndexEnable: true,

@@ -264,6 +264,7 @@ func (w *world) answer(half record.Message) {
 // unendedTransaction returns a violation if a transaction has neither ended, nor is reported as given up or lost. It
 // lets the late producers end those that were given up.
 func (w *world) unendedTransaction() *violation {
+	var least, most int64
 	for i := range w.transactions {
 		t := &w.transactions[i]
 		switch reported := func(m record.Message) bool { return w.identify(&m) == t.id }; {
@@ -272,7 +273,15 @@ func (w *world) unendedTransaction() *violation {
 			return &violation{"forgotten transaction", fmt.Sprintf("%v is neither ended nor given up", t.id)}
 		case t.habit == "late":
 			w.end(t, t.half)
+		default:
+			least++
 		}
+		if most += int64(w.messages[t.id].stored); t.ended {
+			most--
+		}
+	}
+	if n := w.cluster.givenUpCount(); n < least || n > most {
+		return &violation{"wrong transactions", fmt.Sprintf("%d are reported as given up, not %d to %d", n, least, most)}
 	}
 	return nil
 }

@@ -164,12 +164,16 @@ func (w *world) pass(d time.Duration) {
 
 func (w *world) wait(s step) { w.pass(time.Duration(s.number(1)) * time.Second) }
 
-// drain ends a program: each group consumes in the way in which it did last, with a listener that succeeds.
+// drain ends a program: the dead letters are resent, and each group consumes in the way in which it did last, with a
+// listener that succeeds.
 func (w *world) drain() {
 	if w.trace != nil {
 		w.trace.WriteString("(the end: all listeners succeed)\n")
 	}
 	w.cluster.calm()
+	for _, g := range groups {
+		w.settleDeadLetters(g, true, true)
+	}
 	for began := time.Now(); ; w.pass(min(time.Second+time.Since(began)/4, 5*time.Second)) {
 		for _, g := range groups {
 			w.consumeAll(g)
