@@ -17,6 +17,7 @@ import (
 	"raftmq/jepsen/nemesis"
 	"raftmq/jepsen/storm"
 	"raftmq/jepsen/workload"
+	"raftmq/scripts/accounted"
 )
 
 // Proof says which run is to find a planted bug.
@@ -32,12 +33,49 @@ type Proof struct {
 	Nodes    []string      // that have the bug; nil for all
 	Late     time.Duration // until another consumer joins each group; 0 for never
 	Work     time.Duration // of an ordered consumer on what it is given at once; 0 for the default
+	// Patience is how long the end of a run with the bug waits for consumers (5 s). What is still on its way after that
+	// time counts as missing.
+	Patience time.Duration
 	// By is the check that must have found it: that something else went wrong is no proof.
 	By string
+	// Rule is what checker.Unaccounted must name, "" for other checks.
+	Rule accounted.Rule
 }
 
-// Proofs are those of all bugs, one for each check that they prove.
-func Proofs() []Proof {
+// Finding is how a report of the bug begins.
+func (p Proof) Finding() string { return strings.TrimSuffix(p.By+": "+string(p.Rule), ": ") }
+
+// Proofs are those of all bugs, one for each check that they prove, and for each state of Accounted-For.
+func Proofs() []Proof { return append(checkProofs(), stateProofs()...) }
+
+// stateProofs name the rule that must be broken too.
+func stateProofs() []Proof {
+	proof := func(bug, workload string, seconds int, rule accounted.Rule) Proof {
+		return Proof{
+			Bug:      bug,
+			Workload: workload,
+			Time:     time.Duration(seconds) * time.Second,
+			Patience: 45 * time.Second,
+			By:       checker.Unaccounted,
+			Rule:     rule,
+		}
+	}
+	return []Proof{
+		proof("short-lag", checker.States, 3, accounted.WrongLag),
+		proof("hide-in-flight", checker.States, 3, accounted.WrongFlight),
+		proof("drop-expired", checker.Storm, 120, accounted.Vanished),
+		proof("forget-ack", checker.Pop, 10, accounted.CameAgain),
+		proof("filter-too-much", checker.States, 3, accounted.Vanished),
+		proof("bury-consumed", checker.States, 3, accounted.NeverFailed),
+		proof("skip-more", checker.States, 3, accounted.WrongSkip),
+		proof("hide-loss", checker.Retention, 40, accounted.WrongLost),
+		proof("start-at-end", checker.States, 3, accounted.Vanished),
+		proof("lose-commit", checker.Transaction, 6, accounted.Vanished),
+		proof("give-up-silently", checker.States, 3, accounted.LeftOpen),
+	}
+}
+
+func checkProofs() []Proof {
 	return []Proof{
 		{
 			Bug:      "skip-raft-sync",
@@ -66,7 +104,6 @@ func Proofs() []Proof {
 		{Bug: "early-delay", Workload: checker.Delay, Time: 6 * time.Second, By: "delay not kept"},
 		{Bug: "ignore-key", Workload: checker.Dedup, Nemesis: "kill", Time: 12 * time.Second, By: "stored twice"},
 		{Bug: "ignore-recall", Workload: checker.Timer, Time: 6 * time.Second, By: "recall not kept"},
-		{Bug: "forget-ack", Workload: checker.Pop, Time: 10 * time.Second, By: checker.Unaccounted},
 		{Bug: "half-visible", Workload: checker.Transaction, Time: 6 * time.Second, By: "transaction not kept"},
 		{Bug: "offset-back", Workload: checker.Offsets, Time: 5 * time.Second, By: "offsets not linearizable"},
 		{Bug: "early-trim", Workload: checker.Retention, Time: 40 * time.Second, Rate: 1500, By: "expired too early"},
@@ -180,7 +217,7 @@ func rank(expected bool) int {
 }
 
 // expects tells whether what a run found is what the bug is to be found by.
-func (p Proof) expects(found string) bool { return strings.HasPrefix(found, p.By+": ") }
+func (p Proof) expects(found string) bool { return strings.HasPrefix(found, p.Finding()+": ") }
 
 // run makes one run, with a server that has the bug or "" for none, and returns what is wrong with it.
 func (p *Prover) run(ctx context.Context, proof Proof, bug string, try int) (found []string, err error) {
@@ -255,7 +292,8 @@ func (p *Prover) runCell(
 			500 * time.Millisecond}, [2]time.Duration{3 * time.Second, 5 * time.Second}
 	}
 	if bug != "" { // what was lost is not waited for; a run that is to be clean has all the time
-		cfg.Patience, cfg.Recovery, cfg.Workload.Grace = 5*time.Second, 10*time.Second, 2*time.Second
+		cfg.Patience = cmp.Or(proof.Patience, 5*time.Second)
+		cfg.Recovery, cfg.Workload.Grace = 10*time.Second, 2*time.Second
 	}
 	if proof.Nemesis != "" {
 		if cfg.Faults, err = nemesis.Parse(proof.Nemesis); err != nil {
@@ -268,7 +306,8 @@ func (p *Prover) runCell(
 	}
 	for _, r := range report.Results {
 		if !r.Valid {
-			found = append(found, r.Name+": "+r.Problems[0])
+			expected := slices.IndexFunc(r.Problems, func(s string) bool { return proof.expects(r.Name + ": " + s) })
+			found = append(found, r.Name+": "+r.Problems[max(expected, 0)])
 		}
 	}
 	for _, e := range report.Errors {

@@ -14,7 +14,7 @@ import (
 const (
 	wantedTag = "wanted"
 	// deadAfter is after how many failures a message becomes a dead letter.
-	deadAfter = 100
+	deadAfter = 3
 )
 
 // group is a consumer group that pops all topics.
@@ -22,6 +22,7 @@ type group struct {
 	name      string
 	consumers int // of each topic
 	ordered   bool
+	byKey     bool // it gets one message of each message group at a time
 	picky     bool // it wants one tag, and fails hopeless messages
 	asleep    bool // it consumes nothing until the faults have ended
 }
@@ -29,6 +30,7 @@ type group struct {
 var groups = []group{
 	{name: "concurrent", consumers: 2},
 	{name: "orderly", consumers: 1, ordered: true},
+	{name: "by-key", consumers: 2, byKey: true},
 	{name: "picky", consumers: 1, picky: true},
 	{name: "asleep", consumers: 1, asleep: true},
 }
@@ -42,9 +44,10 @@ type delivery struct {
 func (w *world) request(g group, topic string) pop.Request {
 	req := pop.Request{Group: g.name, Topic: topic, QueueID: pop.AllQueues, Max: 8, FromFirst: true, Ordered: g.ordered,
 		Invisible: max(time.Second, 2*w.timeout), Wait: 2 * time.Second}
+	req.MessageGroups, req.OneAtATime = g.byKey, g.byKey
 	if g.picky {
 		req.Match = func(code int64) bool { return code == int64(record.JavaHash(wantedTag)) }
-		req.Deliveries = deadAfter
+		req.Deliveries, req.Silences = deadAfter, pop.AlwaysReports
 	}
 	return req
 }
@@ -111,7 +114,7 @@ func (w *world) work(g group, d delivery, luck dice) (consumed bool) {
 	as := func(kind accounted.Kind) accounted.Event { d.Kind = kind; return d.Event }
 	hopeless := g.picky && w.holds(func() bool { return w.books.jobs[d.Message].hopeless })
 	switch {
-	case hopeless && d.Attempt > 1 && luck.chance(0.5): // as a push consumer of a FIFO group does
+	case hopeless && luck.chance(0.2): // as a push consumer of a FIFO group does
 		w.record(as(accounted.Fail), nil)
 		w.record(as(accounted.Release), func() error {
 			_, err := invoke(w, func(ctx context.Context, p *process) (any, error) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Each patch says what it is for, applies to today's source, and what it changes compiles.
-func TestPatchesApplyAndBuild(t *testing.T) {
+// Each patch says what it is for, and applies to today's source.
+func TestPatchesApply(t *testing.T) {
 	if len(Names()) < 12 {
 		t.Errorf("%d bugs", len(Names()))
 	}
@@ -18,10 +18,21 @@ func TestPatchesApplyAndBuild(t *testing.T) {
 			if about := About(name); !strings.HasPrefix(about, "Breaks ") || !strings.Contains(about, "; found by ") {
 				t.Errorf("first line %q, want \"Breaks PROMISE; found by CHECK\"", about)
 			}
-			if err := Compile(t.Context(), name); err != nil {
+			if _, err := plant(t.Context(), name, filepath.Join("..", ".."), t.TempDir()); err != nil {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestPatchesCompile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("compiles a package for each patch")
+	}
+	for _, name := range Names() {
+		if err := Compile(t.Context(), name); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }
 

@@ -31,8 +31,12 @@ func accountedFor(v *view) Result {
 		t.translate(&v.run.Ops[i])
 	}
 	verdict := accounted.Check(t.events)
-	// Only a few problems are shown, so each rule gets one before any gets a second.
+	// Only a few problems are shown, so each rule gets one before any gets a second. A message that is missing explains
+	// a wrong figure, so it comes before that.
 	var first, further []accounted.Violation
+	slices.SortStableFunc(verdict.Violations, func(a, b accounted.Violation) int {
+		return min(len(b.Message), 1) - min(len(a.Message), 1)
+	})
 	for _, found := range verdict.Violations {
 		if slices.ContainsFunc(first, func(f accounted.Violation) bool { return f.Rule == found.Rule }) {
 			further = append(further, found)

@@ -120,6 +120,8 @@ func TestBadHistories(t *testing.T) {
 		"sent after the skip":      {story(pops, send, skipOne, send.of("n"), end), Vanished},
 		"commit lost":              {story(pops, half, commit.with(Unknown), end), Vanished},
 		"commit after giving up":   {story(pops, half, giveUp, commit, end), Vanished},
+		"counted, and never comes": {story(pops, send, drained(Figures{Lag: 1})), Stalled},
+		"not skipped, and counted": {story(pops, send, send.of("n"), skipOne, drained(Figures{Lag: 1})), Stalled},
 		"retry that waits forever": {story(pulls, send, deliver, fail, drained(Figures{WaitingRetries: 1})), Stalled},
 
 		"nobody sent it":    {story(pops, deliver, end), NotItsOwn},

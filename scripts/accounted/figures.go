@@ -95,7 +95,7 @@ func (g *group) checkFigures(r *Event) {
 	skipped := min(int64(g.skipped(t.to)), t.skippable)
 	t.lag.least = max(t.lag.least, t.lag.least+t.failed-f.WaitingRetries, t.open-f.WaitingRetries-f.DeadLetters-f.Lost)
 	t.lag.least, t.lost.least, t.flight.most = t.lag.least-skipped, t.lost.least-skipped, f.Lag
-	if r.Drained {
+	if r.Drained && !g.stalled {
 		t.lag = bounds{} // checkStates names the messages that are missing
 		if f.WaitingRetries != 0 {
 			g.c.violate(Stalled, g.name, "", "has %d waiting retries at the end", f.WaitingRetries)

@@ -12,6 +12,7 @@ type group struct {
 	topics         map[string]*Event // its subscriptions
 	accounts       map[*message]*account
 	skips, reports []*Event
+	stalled        bool // at the end it has messages left that its figures count
 }
 
 // account is what happened to one message in one group. Each list is in the order of the events' starts.
@@ -239,13 +240,15 @@ func (g *group) checkStates(last *Event) {
 			missing = append(missing, m)
 		}
 	})
-	if states.Skipped += len(skipped); len(skipped) > g.skipped(never) {
-		g.c.violate(WrongSkip, g.name, "", "was told %d, and %d messages never came, such as %s", g.skipped(never),
-			len(skipped), skipped[0].Message)
+	waiting, surplus := last.Figures.Lag+last.Figures.WaitingRetries, max(len(skipped)-g.skipped(never), 0)
+	states.Skipped += len(skipped) - surplus
+	rule, skipRule := Vanished, WrongSkip
+	if left := int64(len(missing) + surplus); left > 0 && waiting >= left {
+		rule, skipRule, g.stalled = Stalled, Stalled, true
 	}
-	rule := Vanished
-	if last.Figures.Lag+last.Figures.WaitingRetries >= int64(len(missing)) {
-		rule = Stalled
+	if surplus > 0 {
+		g.c.violate(skipRule, g.name, "", "was told of %d skipped messages, and %d never came, such as %s",
+			g.skipped(never), len(skipped), skipped[0].Message)
 	}
 	for _, m := range missing {
 		g.c.violate(rule, g.name, m.Message, "was sent to %s at %v and came %d times; the lag is %d", m.Topic, m.End,
