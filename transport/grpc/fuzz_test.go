@@ -147,6 +147,9 @@ func FuzzForwarded(f *testing.F) {
 	handles := &receipts{Group: "G", Topic: "T", Handles: []pop.Handle{{PopTime: 1}}}
 	for _, payload := range []any{
 		handles,
+		&change{receipts: *handles, Asked: 2, Attempt: 2, Client: clientKey{ID: "c"}},
+		&sightings{{clientKey: clientKey{ID: "c"}, Ago: time.Second}},
+		&leaving{consumer{Group: "G", ClientID: "c"}, true},
 		&take{Group: "G", Topic: "T", Max: 1, Invisible: time.Minute},
 		&consumer{Group: "G", Filters: map[string]filter{"T": {Expression: "a"}}},
 		&pb.SendMessageRequest{Messages: []*pb.Message{newMessage("body")}},
