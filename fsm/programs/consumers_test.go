@@ -32,9 +32,10 @@ func (a app) overGRPC() bool { return a.client == "simple" || a.client == "push"
 // consumer is a running client. Of a group's consumers over remoting, the oldest has all queues that are pulled.
 type consumer struct {
 	app
-	group  string
-	cache  []*received
-	queues map[queue]*pulledQueue
+	group     string
+	cache     []*received
+	queues    map[queue]*pulledQueue
+	committed time.Time
 }
 
 type queue struct {
@@ -223,7 +224,8 @@ func (r *received) follows(earlier *received) bool {
 		return object{properties: r.stored.Properties}.property(record.PropertyShardingKey)
 	}
 	return (key(r) != "" || r.handle.Ordered && !r.handle.Retry) && key(r) == key(earlier) &&
-		r.answer == earlier.answer && r.handle.Retry == earlier.handle.Retry && r.handle.QueueID == earlier.handle.QueueID
+		r.answer == earlier.answer && r.handle.Retry == earlier.handle.Retry &&
+		r.handle.QueueID == earlier.handle.QueueID
 }
 
 // javaAccepts does what Java's client does with a popped message. It makes a handle only for a message that has none
@@ -308,6 +310,7 @@ func (w *world) commit(c *consumer) {
 		finished, from.pending = append(finished, from.pending[:n]...), from.pending[n:]
 	}
 	w.must(func() error { return w.cluster.commit(c.group, offsets) })
+	c.committed = time.Now()
 	for _, r := range finished {
 		w.finish(c.group, r.id)
 	}
@@ -443,20 +446,24 @@ func (w *world) fail(c *consumer, r *received) {
 	}
 }
 
-// renew is what a node does for the push consumers over gRPC that are connected to it.
-func (w *world) renew() {
+// keepUp is what goes on beside the listeners: consumers that pull commit their offsets, and nodes renew the messages
+// of push consumers over gRPC.
+func (w *world) keepUp() {
 	for _, group := range groups {
 		for _, c := range w.members[group] {
+			if len(c.queues) > 0 && time.Since(c.committed) >= commitEvery {
+				w.commit(c)
+			}
 			for _, r := range c.cache {
 				if c.client == "push" && time.Until(r.until) < invisible*3/4 && time.Now().Before(r.until) {
-					w.renewOne(c, r)
+					w.renew(c, r)
 				}
 			}
 		}
 	}
 }
 
-func (w *world) renewOne(c *consumer, r *received) {
+func (w *world) renew(c *consumer, r *received) {
 	w.must(func() error {
 		ok, err := w.cluster.extend(c.group, r.topic, r.handle)
 		if ok {

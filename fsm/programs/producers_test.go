@@ -281,7 +281,7 @@ func (w *world) unendedTransaction() *violation {
 		}
 	}
 	if n := w.cluster.givenUpCount(); n < least || n > most {
-		return &violation{"wrong transactions", fmt.Sprintf("%d are reported as given up, not %d to %d", n, least, most)}
+		return &violation{"wrong transactions", fmt.Sprintf("%d count as given up, not %d to %d", n, least, most)}
 	}
 	return nil
 }

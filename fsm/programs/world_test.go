@@ -15,6 +15,7 @@ import (
 const (
 	invisible    = 2 * time.Second
 	backOff      = time.Second // of a message that a consumer has returned
+	commitEvery  = 5 * time.Second
 	electionTime = 150 * time.Millisecond
 	// promptly is how long the leader may take for something that is due, an election included.
 	promptly = 900 * time.Millisecond
@@ -154,7 +155,7 @@ func (w *world) check() map[string]figures {
 // pass lets time pass.
 func (w *world) pass(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); w.catchUp() {
-		w.renew()
+		w.keepUp()
 		select {
 		case <-time.After(min(time.Until(end), invisible/2)):
 		case <-w.cluster.attention:
