@@ -29,7 +29,7 @@ import (
 )
 
 // TestSmallVolume: a node refuses to form a cluster with segments that do not fit, and with the size that it names it
-// takes twice its volume.
+// takes twice its volume without being down once.
 func TestSmallVolume(t *testing.T) {
 	t.Parallel()
 	volume := t.TempDir()
@@ -43,7 +43,8 @@ func TestSmallVolume(t *testing.T) {
 	if status != 1 || advice == nil {
 		t.Fatalf("exit status %d:\n%s", status, log)
 	}
-	startServer(t, append(args, "--mapped-file-size-commit-log", advice[1])...).ready(port)
+	s = startServer(t, append(args, "--mapped-file-size-commit-log", advice[1])...)
+	s.ready(port)
 	if testing.Short() {
 		return
 	}
@@ -51,22 +52,18 @@ func TestSmallVolume(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { c.Close() }()
+	defer c.Close()
 	send := sendOf(make([]byte, 2*setting.MiB))
 	for i := range 160 {
 		testkit.Eventually(t, fmt.Sprint("send ", i, " is accepted"), func() bool {
 			resp, err := c.Invoke(t.Context(), send)
-			if err != nil { // A node whose Raft log has found no space opens again, and its clients connect again.
-				t.Logf("send %d: %v", i, err)
-				if again, err := client.Dial(t.Context(), loopback(port)); err == nil {
-					c.Close()
-					c = again
-				}
+			if err != nil {
+				t.Fatalf("send %d: %v\n%s", i, err, tail(s.stderr.String()))
 			}
-			if err != nil || resp.Code != remoting.ResponseSuccess {
+			if resp.Code != remoting.ResponseSuccess {
 				time.Sleep(50 * time.Millisecond)
 			}
-			return err == nil && resp.Code == remoting.ResponseSuccess
+			return resp.Code == remoting.ResponseSuccess
 		})
 	}
 }

@@ -82,6 +82,7 @@ func (s *Store) Append(topic []byte, queueID int32, records []byte, n int) (Appe
 	if !replayed {
 		s.putMessages.Add(uint64(n))
 		s.putBytes.Add(uint64(len(records)))
+		s.appended(len(records))
 	}
 	return a, nil
 }

@@ -55,6 +55,9 @@ func (s *Store) Space() Space {
 // MissingReserve returns how many bytes the store must reserve again before it accepts messages.
 func (s *Store) MissingReserve() int64 { return s.reserve.missing() }
 
+// HeldReserve returns how many bytes the store gives up when the disk is full.
+func (s *Store) HeldReserve() int64 { return s.reserve.size - s.reserve.missing() }
+
 // MinFreeBytes is the usable space below which the disk counts as full, whatever its size.
 func (s *Store) MinFreeBytes() int64 { return s.cfg.MinFreeBytes }
 
@@ -66,6 +69,9 @@ type spaceWatch struct {
 	ahead bool
 
 	tight atomic.Bool // little is left: check often
+	// A time says little about a fast writer on a small disk, so Apply also asks for a check by bytes.
+	wake      chan struct{} // capacity 1
+	unchecked int64         // bytes appended since it last did; FSM goroutine only
 }
 
 // prepared gets the result of the log's pre-allocation. The writer will soon need a segment that
@@ -81,9 +87,9 @@ func (s *Store) prepared(err error) {
 	s.running.set(FlagNotWriteable, err != nil && !noSpace)
 }
 
-// noSpace is called on the FSM goroutine when Apply needs space and the disk is full: it releases
-// the reserve, so that messages accepted before can be written.
-func (s *Store) noSpace() bool {
+// ReleaseReserve is called when Apply or the Raft log needs space and the disk is full, so that messages accepted
+// before can be written. It reports whether the store had a reserve.
+func (s *Store) ReleaseReserve() bool {
 	s.diskFull(true, "no disk space for the log")
 	return s.reserve.release()
 }
@@ -107,9 +113,23 @@ func (s *Store) diskFull(full bool, why string) {
 // enough to fill it.
 const tightInterval = 50 * time.Millisecond
 
+// appended asks for a check of the disk after each eighth of the space that must stay free.
+func (s *Store) appended(bytes int) {
+	if s.space.unchecked += int64(bytes); s.space.unchecked >= max(s.cfg.MinFreeBytes/8, 256<<10) {
+		s.space.unchecked = 0
+		signal(s.space.wake)
+	}
+}
+
 // spaceLoop ends with the store.
 func (s *Store) spaceLoop() {
-	for s.pause(s.spaceInterval()) {
+	for {
+		select {
+		case <-time.After(s.spaceInterval()):
+		case <-s.space.wake:
+		case <-s.stop:
+			return
+		}
 		s.checkSpace()
 	}
 }

@@ -203,7 +203,7 @@ func TestDiskFullFlag(t *testing.T) {
 	// What Apply needs and the disk does not have: the reserve is released, once, and no message is
 	// accepted until it is there again.
 	disk.set(950)
-	if !s.noSpace() || s.noSpace() || has() || s.Flags() != FlagDiskFull {
+	if !s.ReleaseReserve() || s.ReleaseReserve() || has() || s.Flags() != FlagDiskFull {
 		t.Errorf("reserve %v, flags %v", has(), s.Flags())
 	}
 	disk.set(0)
@@ -458,4 +458,20 @@ func TestFullDisk(t *testing.T) { // F27
 	s.Close()
 	s = open(t, cfg)
 	m.check(t, s)
+}
+
+// A fast writer would fill a small disk between two checks by the clock.
+func TestSpaceIsCheckedByBytes(t *testing.T) {
+	var usable atomic.Int64
+	usable.Store(100 << 20)
+	cfg := quiet(t, t.TempDir())
+	cfg.FS, cfg.SpaceInterval, cfg.MinFreeBytes = lazyFS{}, time.Hour, 1<<20
+	cfg.Disk = func(string) Disk { return Disk{Total: 100 << 20, Free: usable.Load(), Usable: usable.Load()} }
+	s := open(t, cfg)
+	usable.Store(1 << 19)
+	for index := uint64(1); s.Stats().PutBytes < 256<<10; index++ {
+		apply(t, s, index, command{topic: "A", bodies: [][]byte{make([]byte, 1000)}})
+		s.Publish()
+	}
+	testkit.Eventually(t, "the disk counts as full", func() bool { return s.Flags() == FlagDiskFull })
 }

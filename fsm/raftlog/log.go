@@ -102,7 +102,7 @@ func openLog(cfg Config) (*Log, error) {
 		if err != nil {
 			return nil, asDamage(fmt.Errorf("raftlog: open %s: %w", walDir, err))
 		}
-		s.backing, s.files = w, w.files
+		s.backing, s.files, w.spares.noSpace = w, w.files, cfg.NoSpace
 	}
 	if cfg.Wrap != nil {
 		s.backing = cfg.Wrap(s.backing)

@@ -64,7 +64,9 @@ type Config struct {
 	UnsafeSyncInterval time.Duration
 	SegmentBytes       int   // the size of raft-wal's new segments, which are allocated as a whole (64 MiB)
 	CacheBytes         int64 // the newest entries that are kept in memory (16 MiB)
-	Logger             hclog.Logger
+	// NoSpace is called when raft-wal finds the disk full. It frees what it can, and the write is tried once more.
+	NoSpace func()
+	Logger  hclog.Logger
 
 	// Entries and Stable replace the files in Dir, for the simulation. Wrap lets tests inject faults.
 	Entries Entries

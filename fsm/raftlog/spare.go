@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/segment"
@@ -46,14 +47,15 @@ type spare struct {
 // spareFS is the file system of raft-wal, which keeps emptied segments.
 type spareFS struct {
 	types.VFS
-	dir    string
-	size   int64        // of a segment
-	direct bool         // each write is synced, so it may bypass the page cache
-	batch  atomic.Int64 // moving average of the bytes of a write
-	logger hclog.Logger
-	wake   chan struct{}
-	stop   chan struct{}
-	done   chan struct{}
+	dir     string
+	size    int64        // of a segment
+	direct  bool         // each write is synced, so it may bypass the page cache
+	batch   atomic.Int64 // moving average of the bytes of a write
+	noSpace func()       // Config.NoSpace
+	logger  hclog.Logger
+	wake    chan struct{}
+	stop    chan struct{}
+	done    chan struct{}
 
 	mu      sync.Mutex // guards what follows
 	emptied []spare    // still with their entries
@@ -124,6 +126,10 @@ func (v *spareFS) Create(dir, name string, size uint64) (types.WritableFile, err
 	defer v.mu.Unlock()
 	if len(v.ready) == 0 || int64(size) != v.size {
 		f, err := v.VFS.Create(dir, name, size)
+		if v.madeRoom(err) {
+			_ = os.Remove(filepath.Join(dir, name)) // It may exist without its blocks.
+			f, err = v.VFS.Create(dir, name, size)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -143,6 +149,15 @@ func (v *spareFS) Create(dir, name string, size uint64) (types.WritableFile, err
 		return nil, err
 	}
 	return &segmentFile{blockFile: v.blocks(f), fs: v, allocated: next.written}, nil
+}
+
+// madeRoom reports whether err is a lack of space, and is worth another try.
+func (v *spareFS) madeRoom(err error) bool {
+	if v.noSpace == nil || !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return false
+	}
+	v.noSpace()
+	return true
 }
 
 // OpenWriter implements types.VFS.
@@ -316,6 +331,9 @@ func (f *segmentFile) WriteAt(b []byte, at int64) (int, error) {
 	}
 	f.fs.batch.Add((int64(len(b)) - f.fs.batch.Load()) / 32)
 	n, err := f.blockFile.WriteAt(b, at)
+	if f.fs.madeRoom(err) { // The last batch of a segment reaches beyond what is allocated.
+		n, err = f.blockFile.WriteAt(b, at)
+	}
 	if err != nil || end <= f.allocated || len(b) >= largeBatch || f.fs.largeBatches() {
 		return n, err
 	}

@@ -18,12 +18,12 @@ const (
 	leaveAgain = 10 * time.Second
 )
 
-// diskSizes are the bytes that a replica allocates ahead or reserves. On a disk of less than 2.5 GB each is a fraction
+// diskSizes are the bytes that a replica allocates ahead or reserves. On a disk of less than 4 GiB each is a fraction
 // of the disk, so that a node also fits on 64 MiB.
 type diskSizes struct {
 	walSegment   int64 // a segment of the Raft log, which is allocated as a whole
 	allocateStep int64 // what is allocated ahead for the commit log and for fetched log bytes
-	reserve      int64 // holds what is in flight when the disk gets full, and the Raft log's next segment
+	reserve      int64 // holds one more walSegment and allocateStep, for what is in flight when the disk gets full
 	minFree      int64 // the disk counts as full with less free space
 	inFlight     int64 // the commands that wait for Raft; the reserve must hold one more of the largest
 	raftLog      int64 // the upper limit of --raft-snapshot-bytes and --raft-trailing-bytes
@@ -36,8 +36,8 @@ func sizesFor(total int64) diskSizes {
 	}
 	part := max(total/16/mib, 1) * mib
 	return diskSizes{
-		walSegment:   min(64*mib, part),
-		allocateStep: min(64*mib, part),
+		walSegment:   min(64*mib, max(part/2/mib, 1)*mib),
+		allocateStep: min(64*mib, max(part/4/mib, 1)*mib),
 		reserve:      min(144*mib, part),
 		minFree:      min(128*mib, 2*part),
 		inFlight:     min(56*mib, max(part/2, mib)),

@@ -7,11 +7,20 @@ func TestDiskSizes(t *testing.T) {
 	for total, want := range map[int64]diskSizes{
 		0:          {64 * mib, 64 * mib, 144 * mib, 128 * mib, 56 * mib, 8 * gib},
 		1000 * gib: {64 * mib, 64 * mib, 144 * mib, 128 * mib, 56 * mib, 125 * gib},
-		64 * mib:   {4 * mib, 4 * mib, 4 * mib, 8 * mib, 2 * mib, 8 * mib},
+		64 * mib:   {2 * mib, mib, 4 * mib, 8 * mib, 2 * mib, 8 * mib},
 		5 * mib:    {mib, mib, mib, 2 * mib, mib, 2 * mib},
 	} {
 		if got := sizesFor(total); got != want {
 			t.Errorf("%d: %+v, want %+v", total, got, want)
+		}
+	}
+}
+
+// The commit log may take its next step from the reserve before the Raft log makes its next segment.
+func TestReserveHoldsBothLogs(t *testing.T) {
+	for total := int64(32 * mib); total < 8*gib; total += 7 * mib {
+		if s := sizesFor(total); s.reserve < s.walSegment+s.allocateStep {
+			t.Fatalf("%d MiB: %+v", total/mib, s)
 		}
 	}
 }
