@@ -64,8 +64,10 @@ type Config struct {
 	// PeersFull reports whether so many other voters' disks are full that a majority could not store a message. It is
 	// called for each message.
 	PeersFull func() bool
-	Logger    hclog.Logger
-	Now       func() time.Time
+	// Room is timer.Config.Room, and may be nil.
+	Room   func(context.Context) int64
+	Logger hclog.Logger
+	Now    func() time.Time
 
 	MaxParkedReads int           // how many reads may wait at once (100,000)
 	BacklogBytes   int64         // how far behind the end of the log a backlog begins (64 MiB)

@@ -27,6 +27,7 @@ func (s *Service) newTimers() *timer.Service {
 			return command.Await(ctx, propose, encode)
 		},
 		MayStore: s.MayStore,
+		Room:     s.Room,
 		Now:      s.Now,
 		Logger:   s.Logger,
 	})

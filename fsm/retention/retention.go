@@ -16,8 +16,9 @@
 //   - It removes only as many segments as the disk is too full by, not always ten.
 //   - It removes no more while segments of the previous round are still on disk.
 //
-// A follower whose disk is fuller than the leader's has no influence: it reports that in its own
-// log and status, and suffers no harm before its disk is full.
+// Followers have an influence only when so many are full that messages are refused. Expired segments then go at once.
+// Others go one per round, but only while the leader's own disk is above MaxUsedRatio: equal disks differ by some
+// percent, which must not end all writes, and other programs that fill the followers' disks must not empty the log.
 //
 // Each trim carries the number of messages that each group has not consumed in its range (Counter), so the loss is on
 // record exactly when the messages are gone. Each node forecasts when its disk will reach the limit (Watch).
@@ -67,6 +68,8 @@ type Config struct {
 	// Spare is called before forced cleaning: true when another node that could lead has free
 	// space. nil: none has.
 	Spare func(ctx context.Context) bool
+	// PeersFull reports whether messages are refused because too many voters have full disks. nil: never.
+	PeersFull func() bool
 	// Keep is called before the log is trimmed up to an offset. It saves the records below it that are still needed,
 	// and returns how far the log can be trimmed, also with an error. nil: no record is needed.
 	Keep func(ctx context.Context, to int64) (safe int64, err error)
@@ -260,15 +263,19 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 	case slices.Contains(l.limits.DeleteWhen, l.cfg.Now().In(l.cfg.Location).Hour()):
 		t.reason = "time"
 	}
-	if full {
+	peersFull := l.cfg.PeersFull != nil && l.cfg.PeersFull()
+	if full || peersFull {
 		t.reason = "space"
+	}
+	if full && peersFull {
+		segments = max(segments, 1)
 	}
 	if segments == 0 || !l.limits.CleanForcibly {
 		l.over, l.waited = 0, 0
 		return t
 	}
 	l.Watch.look() // The warning comes before the deletion.
-	if l.over++; l.over <= grace || l.cfg.Spare != nil && l.cfg.Spare(ctx) {
+	if l.over++; l.over <= grace || !peersFull && l.cfg.Spare != nil && l.cfg.Spare(ctx) {
 		return t
 	}
 	// Trimmed segments must be removed first, before it is known how many more must go.

@@ -303,6 +303,38 @@ func TestGrace(t *testing.T) {
 	rounds(1, 1)
 }
 
+// Followers whose disks are a little fuller than the leader's must not end all writes until messages expire.
+func TestFullFollowers(t *testing.T) {
+	for name, c := range map[string]struct {
+		percent int64
+		ages    []time.Duration
+		force   bool
+		want    []int64
+	}{
+		"expired segments go at once":      {10, hours(100, 80, 1, 1), false, []int64{2 * segment}},
+		"other files do not empty the log": {75, hours(1, 1, 1), true, nil},
+		"the leader is short of space too": {76, hours(1, 1, 1), true, []int64{segment}},
+		"the operator prefers refusals":    {84, hours(1, 1, 1), false, nil},
+	} {
+		now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+		f := &fakeStore{ages: c.ages, space: used(c.percent), now: func() time.Time { return now }}
+		var got []int64
+		l := newLoop(Config{
+			Store:     f,
+			Propose:   collect(t, &got),
+			Current:   usual(nil, c.force),
+			Spare:     func(context.Context) bool { return true }, // One follower of five may have space.
+			PeersFull: func() bool { return true },
+			Location:  time.UTC,
+			Now:       f.now,
+		})
+		l.over = grace
+		if l.round(t.Context()); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: proposed %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 // TestRun: a round in each interval, at once when an operator asks; it ends with its context and outlives a failing
 // proposal.
 func TestRun(t *testing.T) {

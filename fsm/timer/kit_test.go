@@ -35,6 +35,7 @@ type machine struct {
 	tables *metadata.Tables
 	clock  atomic.Int64
 	full   atomic.Bool
+	room   atomic.Int64
 	fault  func() fault
 
 	mu      sync.Mutex
@@ -59,6 +60,7 @@ var errInjected = errors.New("injected")
 func newMachine(t testing.TB, change ...func(*store.Config)) *machine {
 	m := &machine{t: t, read: map[string]int64{}, fault: func() fault { return none }}
 	m.clock.Store(epoch)
+	m.room.Store(1 << 40)
 	m.config = store.Config{
 		Dir:         t.TempDir(),
 		SegmentSize: segment,
@@ -149,7 +151,8 @@ func (m *machine) service() *Service {
 			}
 			return nil
 		},
-		Now: func() time.Time { return time.UnixMilli(m.clock.Load()) },
+		Room: func(context.Context) int64 { return m.room.Load() },
+		Now:  func() time.Time { return time.UnixMilli(m.clock.Load()) },
 	})
 }
 

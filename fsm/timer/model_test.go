@@ -120,7 +120,10 @@ func (m *model) act() {
 		m.nodes[m.rand.IntN(len(m.nodes))] = m.service()
 	case n < 96:
 		m.check()
+		m.full.Store(m.rand.IntN(2) == 0)
+		m.room.Store(m.rand.Int64N(4 * segment))
 		_ = m.trim(m.nodes[0])
+		m.full.Store(false)
 	case n < 97:
 		m.deleteTopic()
 	default:

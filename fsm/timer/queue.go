@@ -5,6 +5,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/metadata"
 )
 
 var timerTopic = []byte(record.TimerTopic)
@@ -42,6 +43,38 @@ func (q *queue) each(first, end int64, f func(entry)) error {
 		}
 	}
 	return nil
+}
+
+// eachOpen calls f for the unfinished records below the offset end, in the order of the queue, while it returns true.
+// The view is valid during the call.
+func (q *queue) eachOpen(progress *metadata.TimerProgress, end int64, f func(entry, record.View) (more bool)) error {
+	var open []entry
+	for first := progress.Floor; first < end; first += batchRecords {
+		open = open[:0]
+		if err := q.each(first, min(end, first+batchRecords), func(e entry) {
+			if !progress.Finished(e.offset, e.Expiry()) {
+				open = append(open, e)
+			}
+		}); err != nil {
+			return err
+		}
+		for _, e := range open {
+			v, err := q.read(e)
+			if err != nil {
+				return err
+			}
+			more := f(e, v)
+			if q.release(); !more {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// readable returns the offset up to which the queue can be read.
+func (q *queue) readable() int64 {
+	return q.store.ReadableOffset(record.TimerTopic, record.TimerQueueID)
 }
 
 // read returns the record of an entry. The view is valid until release. An error is temporary: the store repairs what

@@ -43,8 +43,9 @@ func TestDeliveryWaitsForARecallThatIsBeingRenewed(t *testing.T) {
 	s := m.service()
 	renew := func(to int64) {
 		t.Helper()
-		if _, copied, err := s.renew(t.Context(), to); copied == 0 || err != nil {
-			t.Fatalf("%d bytes were renewed: %v", copied, err)
+		var k kept
+		if _, err := s.renew(t.Context(), to, plan{copyBelow: to}, &k); k.renewed == 0 || err != nil {
+			t.Fatalf("%d bytes were renewed: %v", k.renewed, err)
 		}
 	}
 	renew(afterMessages)

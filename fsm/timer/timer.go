@@ -10,6 +10,7 @@ package timer
 import (
 	"context"
 	"errors"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -44,8 +45,10 @@ type Config struct {
 	Propose func(ctx context.Context, encode func(dst []byte, storeMillis int64) []byte) error
 	// MayStore returns why the cluster takes no messages now, such as a full disk.
 	MayStore func() error
-	Now      func() time.Time // (time.Now)
-	Logger   hclog.Logger     // (none)
+	// Room returns how many bytes of records a majority can store, even if MayStore refuses. (no limit)
+	Room   func(ctx context.Context) int64
+	Now    func() time.Time // (time.Now)
+	Logger hclog.Logger     // (none)
 }
 
 // Service keeps an index of the waiting timers on every node, and delivers them on the leader.
@@ -59,7 +62,8 @@ type Service struct {
 	index    index
 	recalled recalls
 	batch    batch
-	restAt   time.Time // until when Keep renews nothing
+
+	restAt time.Time // until when Keep renews nothing; only Keep uses it
 
 	pending, overdueSince                    atomic.Int64
 	delivered, cancelled, discarded, renewed atomic.Uint64
@@ -69,6 +73,9 @@ type Service struct {
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Room == nil {
+		cfg.Room = func(context.Context) int64 { return math.MaxInt64 }
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()

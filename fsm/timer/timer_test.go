@@ -152,6 +152,7 @@ func TestAFullDiskDelaysTimersAndKeepsTheirSegments(t *testing.T) {
 	s := m.service()
 	m.send(numbered("k", 8000, func(int) int64 { return epoch + 1 })...)
 	m.full.Store(true)
+	m.room.Store(0)
 	m.clock.Add(3001)
 	if _, err := s.step(t.Context()); err == nil || s.Stats().Overdue.Seconds() != 3 {
 		t.Fatalf("error %v, statistics %+v", err, s.Stats())

@@ -65,6 +65,7 @@ func (o *Operator) Status() remoting.NodeStatus {
 	s.Queues, s.Segments = st.Queues, st.Segments
 	s.RunningFlags = c.Store.Flags().String()
 	s.DiskRatio, s.DiskFree, s.DiskTotal = disk.Ratio(), disk.Usable, disk.Total
+	s.DiskReserve = c.Store.HeldReserve()
 	s.Disk, s.Lost = DiskOutlook(c.Disk.Outlook()), o.recentLosses()
 	if count, last := c.GivenUp(); count > 0 {
 		s.GivenUp = &remoting.GivenUpTransactions{Count: count, LastMillis: last}

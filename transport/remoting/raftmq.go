@@ -69,6 +69,8 @@ type NodeStatus struct {
 	DiskFree    int64  `json:"diskFree,omitempty"`
 	DiskTotal   int64  `json:"diskTotal,omitempty"`
 	DiskProblem string `json:"diskProblem,omitempty"`
+	// DiskReserve is what the node holds beside DiskFree and gives up when its disk is full.
+	DiskReserve int64 `json:"diskReserve,omitempty"`
 	// Disk is the forecast for this node's disk. Lost counts the delayed messages and open transactions that were
 	// deleted, if that has happened within LossIsRecent. The list of groups has the losses of groups.
 	Disk *DiskOutlook `json:"disk,omitempty"`

@@ -129,6 +129,7 @@ func (r *Replica) newBroker() error {
 		PaceBacklogReads: cfg.PaceBacklogReads,
 		CaughtUp:         r.peers.CaughtUp,
 		PeersFull:        r.peers.DisksFull,
+		Room:             r.room,
 		Now:              cfg.Now,
 		Logger:           r.logger,
 	})

@@ -51,18 +51,19 @@ func (r *Replica) newServices() {
 	})
 	unread := &retention.Counter{Queues: r.store, Tables: r.tables, Reads: r.groups.Reads}
 	r.services.retention = retention.New(retention.Config{
-		Store:    r.store,
-		Tables:   r.tables,
-		Unread:   unread.Unread,
-		CaughtUp: r.peers.CaughtUp,
-		Describe: func(o *retention.Outlook) string { return operator.DiskOutlook(o).Problem() },
-		Propose:  r.propose,
-		Interval: cfg.CleanResourceInterval,
-		Current:  func() retention.Limits { return r.running().Retention() },
-		Spare:    r.followerHasSpace,
-		Keep:     r.messaging.Timers.Keep,
-		Now:      cfg.Now,
-		Logger:   r.logger,
+		Store:     r.store,
+		Tables:    r.tables,
+		Unread:    unread.Unread,
+		CaughtUp:  r.peers.CaughtUp,
+		Describe:  func(o *retention.Outlook) string { return operator.DiskOutlook(o).Problem() },
+		Propose:   r.propose,
+		Interval:  cfg.CleanResourceInterval,
+		Current:   func() retention.Limits { return r.running().Retention() },
+		Spare:     r.followerHasSpace,
+		PeersFull: r.peers.DisksFull,
+		Keep:      r.messaging.Timers.Keep,
+		Now:       cfg.Now,
+		Logger:    r.logger,
 	})
 	r.services.auditor = r.newAuditor()
 }
