@@ -50,19 +50,6 @@ func pullAt(s *site, n *cluster.Node) {
 	})
 }
 
-// painted waits until a graph has pixels in the color of a CSS variable.
-func (b *tab) painted(title, color string) {
-	b.t.Helper()
-	b.until(fmt.Sprintf(`(() => {
-		const place = document.querySelector('[aria-label=%q]'), canvas = place.querySelector('canvas');
-		place.style.color = 'var(--%s)';
-		const want = getComputedStyle(place).color.match(/\d+/g);
-		const pixels = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data;
-		return pixels.some((_, i) => i %% 4 === 0 && pixels[i + 3] > 100 &&
-			want.every((part, j) => Math.abs(pixels[i + j] - part) < 8));
-	})()`, title, color))
-}
-
 // TestGraphs: what happened before the leader died is still shown, also by a node that has restarted since.
 func TestGraphs(t *testing.T) {
 	s := startSite(t, 3)

@@ -198,8 +198,8 @@ func (b *tab) everyLook(places ...string) {
 		for _, place := range places {
 			b.visit(place)
 			b.until(`document.querySelector('main table') && document.documentElement.scrollWidth <= innerWidth &&
-				[...document.querySelectorAll('input, select')].every(e => e.ariaLabel || e.labels[0].innerText) &&
-				[...document.querySelectorAll('figure')].every(e => e.querySelector('canvas'))`)
+				[...document.querySelectorAll('input, select')].every(e => e.ariaLabel || e.labels[0].innerText)`)
+			b.until(graphsDrawn)
 			name := strings.NewReplacer("/", "-", "?", "-").Replace(place)
 			b.picture(fmt.Sprintf("%s-%d-%.24s", screen.theme, screen.width, name))
 		}

@@ -51,7 +51,7 @@ func TestManyTopics(t *testing.T) {
 			if page.rows >= 0 { // the first page also lists the groups that are behind by now
 				b.rows(page.rows)
 			}
-			b.until(`[...document.querySelectorAll('figure')].every(e => e.querySelector('canvas'))`)
+			b.until(graphsDrawn)
 			api, shown = append(api, answered.Sub(began)), append(shown, time.Since(answered))
 		}
 		slices.Sort(api)

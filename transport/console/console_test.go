@@ -19,18 +19,17 @@ import (
 // TestFiles: each file is served without a token, with its type and the content policy, and keeps to 120 columns.
 func TestFiles(t *testing.T) {
 	c := detached(t, Config{Access: metrics.Access{Tokens: tokens, Required: true}})
-	own, _ := fs.Glob(embedded, "ui/*.*")
-	library, _ := fs.Glob(embedded, "ui/uplot/*")
-	if len(own) == 0 || !slices.Contains(library, "ui/uplot/LICENSE") {
-		t.Fatalf("the files are %v and %v", own, library)
+	names, _ := fs.Glob(embedded, "ui/*")
+	if !slices.Contains(names, "ui/index.html") {
+		t.Fatalf("the files are %v", names)
 	}
-	for _, name := range slices.Concat(own, library) {
+	for _, name := range names {
 		r := local("GET", "/"+name, "")
 		w := answerTo(c, r)
 		if h := w.Header(); w.Code != 200 || h.Get("Content-Type") == "" || h.Get("Content-Security-Policy") == "" {
 			t.Errorf("%s: %d %v", name, w.Code, h)
 		}
-		if long := regexp.MustCompile(`.{121}`).FindString(w.Body.String()); long != "" && slices.Contains(own, name) {
+		if long := regexp.MustCompile(`.{121}`).FindString(w.Body.String()); long != "" {
 			t.Errorf("%s: more than 120 columns: %s", name, long)
 		}
 		r.Header.Set("If-None-Match", w.Header().Get("Etag"))

@@ -5,7 +5,6 @@ const markup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML']
   .map(property => ({property, message: 'Text stays text: use h from dom.js.'}));
 
 export default [
-  {ignores: ['ui/uplot/']},
   js.configs.recommended,
   {
     languageOptions: {globals: globals.browser},

@@ -21,7 +21,6 @@ var contentTypes = map[string]string{
 	".html": "text/html; charset=utf-8",
 	".css":  "text/css; charset=utf-8",
 	".js":   "text/javascript; charset=utf-8",
-	"":      "text/plain; charset=utf-8", // a licence
 	".svg":  "image/svg+xml",
 }
 

@@ -166,12 +166,7 @@ function offerThemes() {
     h('option', {value}, text)));
   select.ariaLabel = t('Theme');
   document.documentElement.dataset.theme = select.value = localStorage.getItem('theme') ?? '';
-  const repaint = () => page?.graphs?.refresh();
-  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', repaint);
-  select.onchange = () => {
-    localStorage.setItem('theme', document.documentElement.dataset.theme = select.value);
-    repaint();
-  };
+  select.onchange = () => localStorage.setItem('theme', document.documentElement.dataset.theme = select.value);
 }
 
 document.documentElement.lang = language;
