@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog/store"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/time/rate"
 )
 
 // LogSource is a peer's commit log. Its own checksums are verified before bytes are returned.
@@ -169,6 +170,7 @@ func (c *CatchUp) transferFor(leader string, h *head) (t *transfer, wait <-chan 
 	t = &transfer{
 		owner:  c,
 		piece:  c.cfg.Piece,
+		pace:   rate.NewLimiter(cmp.Or(rate.Limit(c.cfg.Rate), rate.Inf), int(c.cfg.Piece)),
 		leader: leader,
 		head:   h,
 		began:  time.Now(),

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+
+	"golang.org/x/time/rate"
 )
 
 // leastPiece is what is asked for at once on the slowest links.
@@ -26,9 +28,9 @@ type transfer struct {
 	asked    time.Time     // guarded by owner.mu
 	progress CatchUpStatus // likewise
 
-	piece    int64     // what is asked for at once
-	next     time.Time // when the next piece may be asked for
-	logged   time.Time // when progress was last logged
+	piece    int64         // what is asked for at once
+	pace     *rate.Limiter // of bytes; its burst is one piece
+	logged   time.Time     // when progress was last logged
 	loggedTo int64
 }
 
@@ -253,13 +255,14 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 		if at >= end {
 			return nil
 		}
-		if err := t.pace(ctx, min(end-at, t.piece)); err != nil {
+		if err := t.pace.WaitN(ctx, int(min(end-at, t.piece))); err != nil {
 			return err
 		}
 		b, err := src.Range(ctx, at, min(end-at, t.piece))
 		if err != nil {
 			if errors.Is(err, context.DeadlineExceeded) { // a slow link
 				t.piece = max(t.piece/2, leastPiece)
+				t.pace.SetBurst(int(t.piece))
 			}
 			return err
 		}
@@ -270,29 +273,6 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 			return err
 		}
 		t.tell(at+int64(len(b)), int64(len(b)))
-	}
-}
-
-// pace waits until n more bytes may be fetched.
-func (t *transfer) pace(ctx context.Context, n int64) error {
-	rate := t.owner.cfg.Rate
-	if rate <= 0 {
-		return ctx.Err()
-	}
-	now := time.Now()
-	if t.next.Before(now) {
-		t.next = now
-	}
-	wait := t.next.Sub(now)
-	t.next = t.next.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
-	if wait <= 0 {
-		return ctx.Err()
-	}
-	select {
-	case <-time.After(wait):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 
