@@ -70,7 +70,7 @@ type Config struct {
 	Tables   *metadata.Tables
 	Replicas Replicas
 	Members  func() ([]Member, error)
-	Propose  func(ctx context.Context, kind command.Kind, payload any) error
+	Commit   command.Commit
 	// Progress is this node's own (fsm.FSM.ProgressAt).
 	Progress func(index uint64) (fsm.Progress, bool)
 

@@ -57,7 +57,7 @@ func (a *Auditor) compareOnce(
 	asking, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	mark := rand.Text()
-	if err := a.cfg.Propose(asking, command.KindMark, command.Mark{ID: mark}); err != nil {
+	if err := a.cfg.Commit(asking, command.Mark{ID: mark}); err != nil {
 		return verdict{}, fmt.Errorf("put a mark into the log: %w", err)
 	}
 	all := make([]replicaState, len(members))

@@ -102,7 +102,7 @@ func (a *Auditor) agreeOn(ctx context.Context, from int64) error {
 	if err != nil {
 		return err
 	}
-	err = a.cfg.Propose(ctx, command.KindSegmentSum, command.SegmentSum{From: from, Sum: sum})
+	err = a.cfg.Commit(ctx, command.SegmentSum{From: from, Sum: sum})
 	if errors.Is(err, metadata.ErrSegment) {
 		return nil // trimmed meanwhile
 	}

@@ -65,7 +65,8 @@ func newGroup(t *testing.T) *group {
 		NodeID:   "n1",
 		Replicas: g,
 		Members:  func() ([]Member, error) { return []Member{{"n1", true}, {"n2", true}, {"n3", true}}, nil },
-		Propose: func(_ context.Context, kind command.Kind, payload any) error {
+		Commit: func(_ context.Context, changes ...command.Change) error {
+			kind, payload := changes[0].Kind(), changes[0]
 			g.marks++
 			g.apply(g.table(kind, payload), nil)
 			return nil

@@ -60,7 +60,7 @@ const (
 	KindPopChange Kind = 37
 	KindPopExpire Kind = 38
 	KindPopMode   Kind = 39
-	KindPopSkip   Kind = 40 // OffsetsCommit, JSON
+	KindPopSkip   Kind = 40 // OffsetsSkip, JSON
 
 	KindDeadLettersSettle Kind = 41 // DeadLettersSettle, JSON
 

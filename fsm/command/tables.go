@@ -1,6 +1,7 @@
 package command
 
 import (
+	"encoding/json"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -89,6 +90,14 @@ type GroupConfig struct {
 	NotifyConsumerIDsChangedEnable bool   `json:"notifyConsumerIdsChangedEnable"`
 }
 
+// GroupExtensions are the settings of a consumer group that 5.x has added.
+type GroupExtensions struct {
+	ConsumeMessageOrderly *bool           `json:"consumeMessageOrderly,omitempty"`
+	ConsumeTimeoutMinute  *int32          `json:"consumeTimeoutMinute,omitempty"`
+	GroupRetryPolicy      json.RawMessage `json:"groupRetryPolicy,omitempty"` // as it came
+	GroupSysFlag          *int32          `json:"groupSysFlag,omitempty"`
+}
+
 // DefaultRetries is the number of retries of a new group, and of a stock consumer.
 const DefaultRetries = 16
 
@@ -127,6 +136,9 @@ type GroupDelete struct {
 type OffsetsCommit struct {
 	Offsets []ConsumerOffset `json:"offsets"`
 }
+
+// OffsetsSkip finishes what a group has popped below some offsets, and never moves it back.
+type OffsetsSkip OffsetsCommit
 
 // ConsumerOffset is the next offset that a group consumes from a queue.
 type ConsumerOffset struct {

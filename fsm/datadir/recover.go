@@ -96,11 +96,8 @@ func (s *Stopped) farewell() (_ []byte, err error) {
 		if m.ID == s.NodeID {
 			continue
 		}
-		bar := command.KVPut{
-			Namespace: metadata.RemovedNamespace,
-			Key:       metadata.RemovedKey(m.ID, m.Incarnation),
-			Value:     "recovered without it " + time.Now().UTC().Format(time.RFC3339),
-		}
+		bar := metadata.Bar(m.ID, m.Incarnation, time.Now())
+		bar.Value = "recovered without it " + bar.Value
 		if entry, err = command.AppendJSON(entry, command.KindKVPut, bar); err != nil {
 			return nil, err
 		}

@@ -2,7 +2,6 @@ package messaging
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -152,12 +151,8 @@ func (s *Service) PopGroup(
 
 // orderly returns a group's setting consumeMessageOrderly, and whether it has one.
 func (s *Service) orderly(group string) (orderly, set bool) {
-	var settings struct{ ConsumeMessageOrderly *bool }
-	if text, ok := s.Tables.KV(metadata.GroupSettingsNamespace, group); ok {
-		_ = json.Unmarshal([]byte(text), &settings) // what cannot be read has the defaults, as in tools
-	}
-	set = settings.ConsumeMessageOrderly != nil
-	return set && *settings.ConsumeMessageOrderly, set
+	setting := s.Tables.GroupExtensions(group).ConsumeMessageOrderly
+	return setting != nil && *setting, setting != nil
 }
 
 // FollowGroup sets the order and the silences of a receive whose consumer leaves them to the broker, as those over gRPC
@@ -173,15 +168,12 @@ func (s *Service) FollowGroup(req *pop.Request, push bool) {
 
 func (s *Service) isFIFO(topic string) bool { return s.Tables.MessageType(topic) == metadata.FIFO }
 
-// createOrderlyGroup stores the setting before the group, so that no receive sees the group without it.
 func (s *Service) createOrderlyGroup(ctx context.Context, name string) error {
-	const settings = `{"consumeMessageOrderly":true}`
-	orderly := command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: name, Value: settings}
-	if err := s.Change(ctx, command.KindKVPut, orderly); err != nil {
-		return err
-	}
-	put := command.GroupPut{Group: command.DefaultGroup(name), OnlyIfAbsent: true, Millis: s.Now().UnixMilli()}
-	err := s.Change(ctx, command.KindGroupPut, put)
+	g := metadata.Group{GroupConfig: command.DefaultGroup(name)}
+	g.ConsumeMessageOrderly = new(true)
+	changes, _ := s.Tables.GroupChanges(g, 0) // these settings always encode
+	changes[len(changes)-1] = command.GroupPut{Group: g.GroupConfig, OnlyIfAbsent: true, Millis: s.Now().UnixMilli()}
+	err := s.Commit(ctx, changes...)
 	if err == nil {
 		s.Logger.Info("subscription group created on first use", "group", name, "orderly", true)
 	}
@@ -347,5 +339,5 @@ func (s *Service) SetMode(ctx context.Context, m inflight.Mode) error {
 	if _, err := s.Group([]byte(m.Group)); err != nil {
 		return s.notFound(err.(*Error))
 	}
-	return s.Change(ctx, command.KindPopMode, m)
+	return s.Commit(ctx, m)
 }

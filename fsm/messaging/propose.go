@@ -115,6 +115,25 @@ func (s *Service) Change(ctx context.Context, kind command.Kind, payload any) er
 	return s.typed(err)
 }
 
+// Commit implements command.Commit. If the tables refuse a change, the reason is ErrFailed, and their error is the
+// cause.
+func (s *Service) Commit(ctx context.Context, changes ...command.Change) (err error) {
+	if len(changes) == 0 {
+		return nil
+	}
+	encoded := make([][]byte, len(changes))
+	for i, c := range changes {
+		if encoded[i], err = command.AppendJSON(nil, c.Kind(), c); err != nil {
+			return s.typed(err)
+		}
+	}
+	results, first, err := s.Raft.ProposeWait(ctx, encoded...)
+	for i := 0; i < len(changes) && err == nil; i++ {
+		_, err = command.ResultOf(results, first+i, nil)
+	}
+	return s.typed(err)
+}
+
 // RecordLimit is the largest total size of the records of one command, which share a commit log segment (Same-Bytes).
 // It is 0 until the cluster's settings are known.
 func (s *Service) RecordLimit() int64 {

@@ -67,7 +67,7 @@ func (s *Service) Reset(ctx context.Context, group, topic string, offsets map[in
 		c.Offsets = append(c.Offsets, o)
 	}
 	if forward {
-		return s.Change(ctx, command.KindPopSkip, c)
+		return s.Commit(ctx, command.OffsetsSkip(c))
 	}
-	return s.Change(ctx, command.KindOffsetsCommit, c)
+	return s.Commit(ctx, c)
 }

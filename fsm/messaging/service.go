@@ -38,7 +38,7 @@ type Raft interface {
 	Certain() bool
 	Confirm(ctx context.Context) error
 	Propose(p raftnode.Proposal) error
-	ProposeWait(ctx context.Context, command []byte) (entryResult any, i int, err error)
+	ProposeWait(ctx context.Context, commands ...[]byte) (entryResult any, i int, err error)
 }
 
 // Config describes a Service. A field is required unless it has a default in parentheses.
@@ -99,6 +99,7 @@ type Service struct {
 	times      storeTimes
 	locks      queueLocks
 	pop        popping
+	skipping   sync.Mutex    // is held while the skips of a group are changed
 	resending  chan struct{} // has an element while dead letters are being resent
 
 	readMessages, readBytes, readsFound, readsMissed, failedWrites atomic.Uint64

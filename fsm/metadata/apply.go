@@ -183,27 +183,6 @@ func (t *catalog) DeleteKV(d command.KVDelete) error {
 	return nil
 }
 
-// OrderNamespace is the KV namespace of ordered topics' queue lists (RocketMQ NamesrvUtil).
-const OrderNamespace = "ORDER_TOPIC_CONFIG"
-
-// AttributesNamespace is the KV namespace of topics' attributes (RocketMQ 5.x).
-const AttributesNamespace = "RAFTMQ_TOPIC_ATTRIBUTES"
-
-// GroupSettingsNamespace is the KV namespace of what subscription groups have in 5.x only, as JSON.
-const GroupSettingsNamespace = "RAFTMQ_GROUP_SETTINGS"
-
-// SkipsNamespace is the KV namespace of the offsets that resets have moved each group past, as JSON.
-const SkipsNamespace = "RAFTMQ_SKIPPED_OFFSETS"
-
-// SettingsNamespace is the KV namespace of settings that were changed while the cluster runs.
-const SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
-
-// RemovedNamespace is the KV namespace of nodes that were removed while they were alive, by RemovedKey.
-const RemovedNamespace = "RAFTMQ_REMOVED_NODES"
-
-// RemovedKey names one incarnation of a node.
-func RemovedKey(nodeID, incarnation string) string { return nodeID + "/" + incarnation }
-
 // Permission bits.
 const (
 	PermInherit = 1

@@ -4,12 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"sort"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
 
@@ -198,28 +195,4 @@ func (t *catalog) requireSettingsLocked() error {
 		return fmt.Errorf("%w", ErrNoSettings)
 	}
 	return nil
-}
-
-// FIFO is the message type of a topic whose messages are consumed in order.
-const FIFO = "FIFO"
-
-// MessageType returns a topic's attribute message.type, or "" if it has none.
-func (t *catalog) MessageType(topic string) string { return t.attribute(topic, "message.type=") }
-
-// DedupWindow returns for how long a send to the topic is compared with earlier ones, or 0 if it is not.
-func (t *catalog) DedupWindow(topic string) (window time.Duration) {
-	if text := t.attribute(topic, record.DedupAttribute+"="); text != "" {
-		window, _ = record.ParseDedupWindow(text) // it was checked when it was set
-	}
-	return window
-}
-
-func (t *catalog) attribute(topic, prefix string) string {
-	attributes, _ := t.KV(AttributesNamespace, topic)
-	for pair := range strings.SplitSeq(attributes, ",") {
-		if value, ok := strings.CutPrefix(pair, prefix); ok {
-			return value
-		}
-	}
-	return ""
 }

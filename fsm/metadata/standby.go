@@ -2,10 +2,6 @@ package metadata
 
 import "raftmq/fsm/command"
 
-// StandbyNamespace is the KV namespace of the topics that have a choice of their own about a standby name: "true" or
-// "false" by topic.
-const StandbyNamespace = "RAFTMQ_STANDBY_NAMES"
-
 // keptStandbyKey marks a cluster that had standby names before they became a choice. No topic can have this name.
 const keptStandbyKey = "*"
 

@@ -253,10 +253,10 @@ func (n *Node) Bootstrap(servers []Server) error {
 // Propose puts p into the entry being built and returns; see Proposal.
 func (n *Node) Propose(p Proposal) error { return n.proposer.propose(p) }
 
-// ProposeWait proposes one encoded command and waits for its result, and briefly until followers
-// have it too: a client that changes a topic may ask any node for its route next.
-func (n *Node) ProposeWait(ctx context.Context, command []byte) (entryResult any, i int, err error) {
-	w := &waiter{command: command, done: make(chan struct{})}
+// ProposeWait proposes encoded commands as part of one entry, in which i is the first. It waits for the result, and
+// briefly until followers have it too: a client that changes a topic may ask any node for its route next.
+func (n *Node) ProposeWait(ctx context.Context, commands ...[]byte) (entryResult any, i int, err error) {
+	w := &waiter{commands: commands, done: make(chan struct{})}
 	if err := n.proposer.propose(w); err != nil {
 		return nil, 0, err
 	}
@@ -272,14 +272,21 @@ func (n *Node) ProposeWait(ctx context.Context, command []byte) (entryResult any
 }
 
 type waiter struct {
-	command []byte
-	done    chan struct{}
-	result  any
-	i       int
-	err     error
+	commands [][]byte
+	done     chan struct{}
+	result   any
+	i        int
+	err      error
 }
 
-func (w *waiter) AppendCommand(dst []byte, _ int64) []byte { return append(dst, w.command...) }
+func (w *waiter) AppendCommand(dst []byte, _ int64) []byte {
+	for _, c := range w.commands {
+		dst = append(dst, c...)
+	}
+	return dst
+}
+
+func (w *waiter) Commands() int { return len(w.commands) }
 
 func (w *waiter) Done(result any, i int, err error) {
 	w.result, w.i, w.err = result, i, err

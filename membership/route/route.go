@@ -157,7 +157,7 @@ func (r *Router) Topic(name string) (Route, error) {
 		})
 		out.Standby = append(out.Standby, r.standby(g, &t, l.nodeID)...)
 		if out.OrderTopicConf == "" {
-			if v, ok := g.Tables.KV(metadata.OrderNamespace, name); ok {
+			if v, ok := g.Tables.OrderedQueues(name); ok {
 				out.OrderTopicConf = cleanOrderConf(v)
 			}
 		}

@@ -145,7 +145,7 @@ func sendsAnywhere(tables *metadata.Tables, t *command.TopicConfig) bool {
 		strings.HasPrefix(t.TopicName, record.DLQPrefix) || tables.IsSystemTopic(t.TopicName) {
 		return false
 	}
-	_, ordered := tables.KV(metadata.OrderNamespace, t.TopicName)
+	_, ordered := tables.OrderedQueues(t.TopicName)
 	return !ordered
 }
 

@@ -70,7 +70,7 @@ var mayImport = map[string][]string{
 	// topic and group settings are sent as they are stored
 	"transport/remoting": {"fsm/command"},
 	"transport/leader":   {"transport", "transport/remoting", "transport/client", "fsm/raftnode"},
-	"transport/mqadmin": {"fsm/pop/inflight",
+	"transport/mqadmin": {"fsm/catalog", "fsm/pop/inflight",
 		"transport", "transport/answer", "transport/auth", "transport/clientcall", "transport/leader",
 		"transport/remoting", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/messaging/stats",
 		"membership/clients"},
@@ -92,7 +92,7 @@ var mayImport = map[string][]string{
 		"fsm/messaging/stats", "transport/remoting"},
 	// KV changes are commands, refused by the tables
 	"transport/namesrv": {"transport", "transport/leader", "transport/remoting", "membership/route", "fsm/command",
-		"fsm/metadata"},
+		"fsm/catalog", "fsm/metadata"},
 	// what tools and HTTP pages ask; command: a new group's settings
 	"transport/admin": {"transport/compression", "fsm/command", "transport/client", "transport/remoting"},
 	"transport/grpc": {"fsm/command", "fsm/messaging", "fsm/metadata", "fsm/pop", "fsm/raftnode", "fsm/timer",
@@ -135,6 +135,7 @@ var mayImport = map[string][]string{
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",
 		"fsm/raftnode", "scripts/testkit", "commitlog/store/storetest"},
 	"fsm/programs":           {},
+	"fsm/catalog":            {"fsm/command", "fsm/messaging", "fsm/metadata"},
 	"fsm/backup":             {"commitlog/mappedfile", "fsm", "fsm/command"},
 	"fsm/arrivals":           {},
 	"fsm/delay":              {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},

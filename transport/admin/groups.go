@@ -436,9 +436,10 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string) error {
 	}
 	for _, broker := range brokers {
 		if _, err := a.ask(ctx, broker, remoting.RequestDeleteSubscriptionGroup, nil, "groupName", name,
-			"removeOffset", "true", "cleanOffset", "true"); err != nil {
+			"removeOffset", "true", "cleanOffset", "true", remoting.GroupTopicsField, "true"); err != nil {
 			return err
 		}
+		// RocketMQ and earlier releases ignore that field.
 		for _, topic := range []string{record.RetryPrefix + name, record.DLQPrefix + name} {
 			if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic); err != nil {
 				return err

@@ -108,12 +108,7 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 	}
 	// A group that lacks the topic gets it as another one has it.
 	was := map[string]TopicSettings{}
-	like := TopicSettings{
-		ReadQueues:  DefaultTopicQueues,
-		WriteQueues: DefaultTopicQueues,
-		Perm:        int(remoting.PermRead | remoting.PermWrite),
-		FilterType:  remoting.FilterSingleTag,
-	}
+	like := newTopic
 	for _, broker := range brokers {
 		t, ok, err := a.TopicSettings(ctx, broker, c.Topic)
 		if err != nil {
@@ -145,9 +140,11 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		if ok && is == t && c.attributes() == "" && c.Standby == "" {
 			continue
 		}
-		if err := a.putTopic(ctx, broker, &c, is); err != nil {
+		stored, err := a.putTopic(ctx, broker, &c, is, ordered && len(brokers) == 1)
+		if err != nil {
 			return is, fmt.Errorf("%s: %w", what, plain(err))
 		}
+		ordered = ordered && !stored
 	}
 	if ordered {
 		if err := a.setOrder(ctx, c.Topic, wanted); err != nil {
@@ -155,6 +152,14 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		}
 	}
 	return is, a.awaitRoute(ctx, c.Topic, wanted)
+}
+
+// newTopic is a topic before its first change.
+var newTopic = TopicSettings{
+	ReadQueues:  DefaultTopicQueues,
+	WriteQueues: DefaultTopicQueues,
+	Perm:        int(remoting.PermRead | remoting.PermWrite),
+	FilterType:  remoting.FilterSingleTag,
 }
 
 // plain leaves only the broker's answer of an error that has one.
@@ -166,7 +171,10 @@ func plain(err error) error {
 	return err
 }
 
-func (a *Admin) putTopic(ctx context.Context, broker string, c *TopicChange, t TopicSettings) error {
+// putTopic stores a topic at one broker. withOrder asks it to do setOrder's work too, and ordered says that it has.
+func (a *Admin) putTopic(
+	ctx context.Context, broker string, c *TopicChange, t TopicSettings, withOrder bool,
+) (ordered bool, err error) {
 	fields := []string{"topic", c.Topic, "defaultTopic", record.AutoCreateTopic, "readQueueNums", itoa(t.ReadQueues),
 		"writeQueueNums", itoa(t.WriteQueues), "perm", itoa(t.Perm), "topicFilterType", t.FilterType,
 		"topicSysFlag", itoa(t.SysFlag), "order", fmt.Sprint(t.Order)}
@@ -176,12 +184,15 @@ func (a *Admin) putTopic(ctx context.Context, broker string, c *TopicChange, t T
 	if c.Standby != "" {
 		fields = append(fields, remoting.StandbyField, c.Standby)
 	}
+	if withOrder {
+		fields = append(fields, remoting.OrderedField, fmt.Sprint(t.Order))
+	}
 	resp, err := a.ask(ctx, broker, remoting.RequestUpdateAndCreateTopic, nil, fields...)
 	if err == nil && resp.GetString(remoting.StandbyField) != c.Standby {
-		return fmt.Errorf("the other settings were stored, but the leader of %s has no choice of standby names by "+
-			"topic: upgrade the cluster", broker)
+		return false, fmt.Errorf("the other settings were stored, but the leader of %s has no choice of standby "+
+			"names by topic: upgrade the cluster", broker)
 	}
-	return err
+	return err == nil && resp.GetString(remoting.OrderedField) != "", err
 }
 
 // standbyPatience is how long nodes may take to open their standby ports and tell each other.

@@ -8,7 +8,7 @@ import (
 
 // EnsureAdministrator makes an administrator if the cluster has none that can sign in. A secret that was sealed with
 // another cluster key, of a cluster that this one was restored from, does not count.
-func (a *Access) EnsureAdministrator(ctx context.Context, propose Proposer, name, secret string) error {
+func (a *Access) EnsureAdministrator(ctx context.Context, commit command.Commit, name, secret string) error {
 	exists := false
 	users, _ := a.cfg.Tables.Users()
 	for _, u := range users {
@@ -20,7 +20,7 @@ func (a *Access) EnsureAdministrator(ctx context.Context, propose Proposer, name
 			return nil
 		}
 	}
-	err := propose(ctx, command.KindUserPut, command.UserPut{
+	err := commit(ctx, command.UserPut{
 		User: command.User{
 			Name:   name,
 			Secret: a.cfg.Key.Seal(name, secret),

@@ -12,9 +12,6 @@ import (
 // The cluster key is rotated in three steps, each on all nodes: they accept the new key, they use it, they drop the
 // old one. After the second the leader seals all users' secrets again.
 
-// Proposer has one change committed and applied, and returns what the tables say to it.
-type Proposer func(ctx context.Context, kind command.Kind, payload any) error
-
 // ToReseal lists the users whose secrets are sealed with another of the cluster's keys than the first.
 func (a *Access) ToReseal() (names []string) {
 	if len(a.cfg.Key.ring.Load().seals) == 1 {
@@ -45,10 +42,10 @@ func (a *Access) CheckKey(next *ClusterKey) error {
 }
 
 // Reseal seals the secrets of ToReseal with the first key. Leader only: ctx must end with the leadership.
-func (a *Access) Reseal(ctx context.Context, propose Proposer) error {
+func (a *Access) Reseal(ctx context.Context, commit command.Commit) error {
 	names := a.ToReseal()
 	for _, name := range names {
-		if err := a.reseal(ctx, propose, name); err != nil && !errors.Is(err, metadata.ErrNoUser) {
+		if err := a.reseal(ctx, commit, name); err != nil && !errors.Is(err, metadata.ErrNoUser) {
 			return fmt.Errorf("user %s: %w", name, err)
 		}
 	}
@@ -60,13 +57,13 @@ func (a *Access) Reseal(ctx context.Context, propose Proposer) error {
 
 // reseal must not bring back a secret that an administrator replaces meanwhile. The lock keeps new changes out. A
 // change whose request has timed out may still be in flight, so an empty change is applied before the secret is read.
-func (a *Access) reseal(ctx context.Context, propose Proposer, name string) error {
+func (a *Access) reseal(ctx context.Context, commit command.Commit, name string) error {
 	if err := a.LockSecrets(ctx); err != nil {
 		return err
 	}
 	defer a.UnlockSecrets()
 	put := command.UserPut{User: command.User{Name: name}, Millis: a.cfg.Now().UnixMilli()}
-	if err := propose(ctx, command.KindUserPut, put); err != nil {
+	if err := commit(ctx, put); err != nil {
 		return err
 	}
 	u, _, _ := a.cfg.Tables.User(name)
@@ -81,7 +78,7 @@ func (a *Access) reseal(ctx context.Context, propose Proposer, name string) erro
 	if err := ctx.Err(); err != nil {
 		return err // another leader may have changed the secret
 	}
-	return propose(ctx, command.KindUserPut, put)
+	return commit(ctx, put)
 }
 
 // LockSecrets waits until no other goroutine changes a user's secret, or until ctx ends.

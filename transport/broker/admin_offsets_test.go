@@ -201,7 +201,7 @@ func TestLists(t *testing.T) {
 	want(t, c.call(remoting.RequestGetSubscriptionGroupConfig, nil, "group", "none"), 26)
 	n.raft.Lose.Store(errPointer(errTest))
 	if r := want(t, c.call(remoting.RequestUpdateAndCreateTopicList, []byte(`{"topicConfigList":[{"topicName":"E"}]}`)),
-		1); !strings.HasPrefix(r.Remark, "0 of 1 were changed: ") {
+		1); r.Remark != errTest.Error() {
 		t.Errorf("%+v", r)
 	}
 	commitOffsets(n, "g", "A", 1)

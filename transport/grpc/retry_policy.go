@@ -1,13 +1,11 @@
 package grpc
 
 import (
-	"encoding/json"
 	"math"
 	"slices"
 	"time"
 
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -16,10 +14,7 @@ import (
 // retryPolicyOf returns the policy of a group. One that cannot be read, which only an earlier release or an import can
 // have stored, is the default.
 func (s *Server) retryPolicyOf(group string) command.RetryPolicy {
-	var settings struct{ GroupRetryPolicy json.RawMessage }
-	text, _ := s.messaging.Tables.KV(metadata.GroupSettingsNamespace, group)
-	_ = json.Unmarshal([]byte(text), &settings)
-	policy, _ := command.ParseRetryPolicy(settings.GroupRetryPolicy)
+	policy, _ := command.ParseRetryPolicy(s.messaging.Tables.GroupExtensions(group).GroupRetryPolicy)
 	return policy
 }
 

@@ -1,16 +1,13 @@
 package mqadmin
 
 import (
-	"bytes"
-	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
+	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
@@ -18,118 +15,45 @@ import (
 )
 
 // putGroup serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP. Fields that the body leaves out get RocketMQ's defaults.
-func (a *Admin) putGroup(cmd *remoting.Command) *remoting.Command {
+func (a *Admin) putGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in remoting.SubscriptionGroupConfig
 	if err := in.Decode(cmd.Body); err != nil {
 		return withExt(result(err))
 	}
-	extensions, put, err := a.groupChanges(&in)
-	if err == nil {
-		err = a.putEntries(extensions)
-	}
-	if err == nil {
-		err = final(a.change(command.KindGroupPut, put))
-	}
-	return result(err)
+	return result(a.catalog.PutGroups(ctx, groupChange(in)))
 }
 
-// putGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST. It checks all groups before it changes the first.
-func (a *Admin) putGroups(cmd *remoting.Command) *remoting.Command {
+// putGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST.
+func (a *Admin) putGroups(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in struct {
 		Groups []remoting.SubscriptionGroupConfig `json:"groupConfigList"`
 	}
-	err := json.Unmarshal(cmd.Body, &in)
-	if err != nil {
+	if err := json.Unmarshal(cmd.Body, &in); err != nil {
 		return withExt(result(fmt.Errorf("%w: group list: %w", remoting.ErrBody, err)))
 	}
-	puts, extensions := make([]any, len(in.Groups)), make([]entry, len(in.Groups))
-	for i := range in.Groups {
-		if extensions[i], puts[i], err = a.groupChanges(&in.Groups[i]); err != nil {
-			return result(err)
-		}
+	changes := make([]catalog.GroupChange, len(in.Groups))
+	for i, g := range in.Groups {
+		changes[i] = groupChange(g)
 	}
-	return a.putList(extensions, command.KindGroupPut, puts)
+	return result(a.catalog.PutGroups(ctx, changes...))
 }
 
-// groupChanges checks a group's settings and returns what stores them. Those that RocketMQ 5 has added go into the KV
-// table.
-func (a *Admin) groupChanges(in *remoting.SubscriptionGroupConfig) (extensions entry, put command.GroupPut, err error) {
-	if err := a.checkGroupName(in.GroupName); err != nil {
-		return extensions, put, err
-	}
-	if in.RetryQueueNums > maxTopicQueues {
-		return extensions, put, fmt.Errorf("retryQueueNums %d is more than %d", in.RetryQueueNums, maxTopicQueues)
-	}
-	if err := cmp.Or(a.checkRetryPolicy(in), checkGroupAttributes(in.Attributes)); err != nil {
-		return extensions, put, err
-	}
-	extensions = entry{namespace: metadata.GroupSettingsNamespace, key: in.GroupName}
-	text, err := json.Marshal(in.GroupExtensions)
-	if string(text) != "{}" {
-		extensions.value = string(text)
-	}
-	return extensions, command.GroupPut{Group: in.GroupConfig, Millis: a.svc.Now().UnixMilli()}, err
+func groupChange(in remoting.SubscriptionGroupConfig) catalog.GroupChange {
+	g := metadata.Group{GroupConfig: in.GroupConfig, GroupExtensions: in.GroupExtensions}
+	return catalog.GroupChange{Group: g, Attributes: in.Attributes}
 }
 
-// checkRetryPolicy refuses a policy that cannot be used, unless the group has it already.
-func (a *Admin) checkRetryPolicy(in *remoting.SubscriptionGroupConfig) error {
-	if bytes.Equal(in.GroupRetryPolicy, a.describeGroup(in.GroupConfig).GroupRetryPolicy) {
-		return nil
-	}
-	_, err := command.ParseRetryPolicy(in.GroupRetryPolicy)
-	return err
+// deleteGroup serves DELETE_SUBSCRIPTIONGROUP.
+func (a *Admin) deleteGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+	return result(a.catalog.DeleteGroup(ctx, cmd.GetString("groupName"), catalog.GroupDeletion{
+		Offsets: messaging.IsTrue(cmd.Get("removeOffset")) || messaging.IsTrue(cmd.Get("cleanOffset")),
+		Topics:  messaging.IsTrue(cmd.Get(remoting.GroupTopicsField)),
+	}))
 }
 
-// checkGroupAttributes refuses all attributes but priority.factor, which means nothing without topics of that type.
-func checkGroupAttributes(changes map[string]string) error {
-	for _, signed := range slices.Sorted(maps.Keys(changes)) {
-		switch factor, err := strconv.Atoi(changes[signed]); {
-		case signed == "-priority.factor", signed == "+priority.factor" && err == nil && factor >= 0 && factor <= 100:
-		case signed == "+priority.factor":
-			return fmt.Errorf("attribute priority.factor is %.40q, allowed are 0 to 100", changes[signed])
-		case strings.HasPrefix(signed, "+lite."):
-			return fmt.Errorf("unsupported key: %.80s: lite topics are not supported", signed[1:])
-		default:
-			return fmt.Errorf("unsupported key: %.80s", signed)
-		}
-	}
-	return nil
-}
-
-// checkGroupName refuses a name that no new group may get.
-func (a *Admin) checkGroupName(name string) error {
-	if _, exists := a.svc.Tables.Group(name); exists {
-		return nil
-	}
-	return messaging.CheckGroupName(name)
-}
-
-// deleteGroup serves DELETE_SUBSCRIPTIONGROUP. Deleting an unknown group succeeds.
-func (a *Admin) deleteGroup(cmd *remoting.Command) *remoting.Command {
-	name := cmd.GetString("groupName")
-	err := a.putEntries(entry{metadata.GroupSettingsNamespace, name, ""}, entry{metadata.SkipsNamespace, name, ""})
-	if err == nil {
-		err = final(a.change(command.KindGroupDelete, command.GroupDelete{
-			Group:         name,
-			Millis:        a.svc.Now().UnixMilli(),
-			RemoveOffsets: messaging.IsTrue(cmd.Get("removeOffset")) || messaging.IsTrue(cmd.Get("cleanOffset")),
-		}))
-	}
-	if errors.Is(err, metadata.ErrNoGroup) {
-		err = nil
-	}
-	return result(err)
-}
-
-// describeGroup adds to a group what the KV table has about it.
+// describeGroup returns a group as RocketMQ's tools read it.
 func (a *Admin) describeGroup(g command.GroupConfig) remoting.SubscriptionGroupConfig {
-	out := remoting.SubscriptionGroupConfig{GroupConfig: g}
-	var extensions remoting.GroupExtensions
-	text, ok := a.svc.Tables.KV(metadata.GroupSettingsNamespace, g.GroupName)
-	if ok && json.Unmarshal([]byte(text), &extensions) == nil {
-		out.GroupExtensions = extensions
-	}
-	return out
+	return remoting.SubscriptionGroupConfig{GroupConfig: g, GroupExtensions: a.svc.Tables.GroupExtensions(g.GroupName)}
 }
 
 // allGroups serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG.

@@ -90,9 +90,8 @@ func (a *Admin) ListTopics(ctx context.Context, req remoting.ListRequest) (any, 
 				a.cfg.Access.Sees(auth.RequestIn(ctx), t.TopicName)
 		})
 	out := remoting.TopicPage{Topics: make([]remoting.TopicSummary, len(topics)), More: more, Sort: req.Sort}
-	ordered := a.svc.Tables.KVNamespace(metadata.OrderNamespace)
 	for i, t := range topics {
-		_, order := ordered[t.TopicName]
+		_, order := a.svc.Tables.OrderedQueues(t.TopicName)
 		s := remoting.TopicSummary{
 			Topic:       t.TopicName,
 			ReadQueues:  t.ReadQueueNums,

@@ -6,13 +6,11 @@ package mqadmin
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/netip"
-	"sync"
 	"time"
 
-	"raftmq/fsm/command"
+	"raftmq/fsm/catalog"
 	"raftmq/fsm/messaging"
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -60,13 +58,17 @@ type Config struct {
 type Admin struct {
 	cfg          Config
 	svc          *messaging.Service
+	catalog      catalog.Catalog
 	start        time.Time
 	sortedTopics topicList
-	skipping     sync.Mutex // is held while the skips of a group are changed
 }
 
 // New returns an Admin.
-func New(cfg Config) *Admin { return &Admin{cfg: cfg, svc: cfg.Messaging, start: cfg.Messaging.Now()} }
+func New(cfg Config) *Admin {
+	s := cfg.Messaging
+	tables := catalog.Catalog{Tables: s.Tables, Commit: s.Commit, Now: s.Now}
+	return &Admin{cfg: cfg, svc: s, catalog: tables, start: s.Now()}
+}
 
 // handler returns the answer to a request.
 type handler func(cmd *remoting.Command) *remoting.Command
@@ -76,23 +78,23 @@ func (h handler) serve(r transport.Responder, cmd *remoting.Command) { r.Reply(h
 // Register registers the requests at the client port's server.
 func (a *Admin) Register(s *transport.Server) {
 	for code, h := range map[int32]handler{
-		remoting.RequestUpdateAndCreateTopic:                 a.putTopic,
-		remoting.RequestUpdateAndCreateTopicList:             a.putTopics,
-		remoting.RequestDeleteTopicInBroker:                  a.deleteTopic,
+		remoting.RequestUpdateAndCreateTopic:                 a.changing(a.putTopic),
+		remoting.RequestUpdateAndCreateTopicList:             a.changing(a.putTopics),
+		remoting.RequestDeleteTopicInBroker:                  a.changing(a.deleteTopic),
 		remoting.RequestGetTopicStatsInfo:                    a.topicStats,
-		remoting.RequestUpdateAndCreateSubscriptionGroup:     a.putGroup,
-		remoting.RequestUpdateAndCreateSubscriptionGroupList: a.putGroups,
-		remoting.RequestDeleteSubscriptionGroup:              a.deleteGroup,
+		remoting.RequestUpdateAndCreateSubscriptionGroup:     a.changing(a.putGroup),
+		remoting.RequestUpdateAndCreateSubscriptionGroupList: a.changing(a.putGroups),
+		remoting.RequestDeleteSubscriptionGroup:              a.changing(a.deleteGroup),
 		remoting.RequestGetSubscriptionGroupConfig:           a.oneGroup,
 		remoting.RequestQueryTopicsByConsumer:                a.topicsOfGroup,
 		remoting.RequestGetConsumeStats:                      a.consumeStats,
 		remoting.RequestGetBrokerConsumeStats:                a.brokerConsumeStats,
-		remoting.RequestInvokeBrokerToResetOffset:            a.resetOffset,
+		remoting.RequestInvokeBrokerToResetOffset:            a.changing(a.resetOffset),
 		remoting.RequestQueryConsumeTimeSpan:                 a.timeSpan,
 		remoting.RequestQueryCorrectionOffset:                a.correctionOffsets,
-		remoting.RequestCloneGroupOffset:                     a.cloneOffsets,
+		remoting.RequestCloneGroupOffset:                     a.changing(a.cloneOffsets),
 		remoting.RequestQueryConsumeQueue:                    a.consumeQueue,
-		remoting.RequestUpdateBrokerConfig:                   a.updateConfig,
+		remoting.RequestUpdateBrokerConfig:                   a.changing(a.updateConfig),
 		remoting.RequestDeleteExpiredCommitLog:               a.deleteExpired,
 		remoting.RequestTriggerDeleteFiles:                   a.deleteExpired,
 	} {
@@ -144,7 +146,7 @@ func (a *Admin) RegisterStandby(s *transport.Server) {
 			r.Reply(encoded(&remoting.OffsetTable{})) // consumers that were told twice would go back twice
 			return
 		}
-		a.onLeader(handler(a.resetOffset).serve)(r, cmd)
+		a.onLeader(a.changing(a.resetOffset).serve)(r, cmd)
 	})
 }
 
@@ -209,52 +211,13 @@ func withExt(resp *remoting.Command) *remoting.Command {
 	return resp
 }
 
-// change changes a table and waits for that.
-func (a *Admin) change(kind command.Kind, payload any) error {
-	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
-	defer cancel()
-	return a.svc.Change(ctx, kind, payload)
-}
-
-// final gives a change that the tables have refused its own error, so that its answer is not one that clients retry.
-func final(err error) error {
-	if errors.Is(err, messaging.ErrFailed) {
-		return errors.Unwrap(err)
+// changing gives a handler that changes the tables its time.
+func (a *Admin) changing(h func(context.Context, *remoting.Command) *remoting.Command) handler {
+	return func(cmd *remoting.Command) *remoting.Command {
+		ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
+		defer cancel()
+		return h(ctx, cmd)
 	}
-	return err
-}
-
-// entry is a new value in the KV table; "" deletes the key. Nodes of all releases have that table, so it holds the
-// settings that topics and groups have gained since the first one.
-type entry struct{ namespace, key, value string }
-
-// putEntries stores the entries whose values are new, up to the first failure.
-func (a *Admin) putEntries(entries ...entry) (err error) {
-	for _, e := range entries {
-		switch was, _ := a.svc.Tables.KV(e.namespace, e.key); {
-		case was == e.value || err != nil:
-		case e.value == "":
-			err = a.change(command.KindKVDelete, command.KVDelete{Namespace: e.namespace, Key: e.key})
-		default:
-			err = a.change(command.KindKVPut, command.KVPut{Namespace: e.namespace, Key: e.key, Value: e.value})
-		}
-	}
-	return err
-}
-
-// putList stores the entries and then the topics or groups of a list, in order, up to the first failure.
-func (a *Admin) putList(entries []entry, kind command.Kind, puts []any) *remoting.Command {
-	if err := a.putEntries(entries...); err != nil {
-		return result(err)
-	}
-	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
-	defer cancel()
-	for i, put := range puts {
-		if resp := result(final(a.svc.Change(ctx, kind, put))); resp.Code != remoting.ResponseSuccess {
-			return refusal(resp.Code, "%d of %d were changed: %s", i, len(puts), resp.Remark)
-		}
-	}
-	return success()
 }
 
 // deleteExpired serves DELETE_EXPIRED_COMMITLOG and TRIGGER_DELETE_FILES. The deletion takes effect on all nodes.

@@ -1,6 +1,7 @@
 package mqadmin
 
 import (
+	"context"
 	"maps"
 	"math"
 	"slices"
@@ -158,7 +159,7 @@ func (a *Admin) correctionOffsets(cmd *remoting.Command) *remoting.Command {
 }
 
 // cloneOffsets serves CLONE_GROUP_OFFSET, which copies the offsets of one group to another.
-func (a *Admin) cloneOffsets(cmd *remoting.Command) *remoting.Command {
+func (a *Admin) cloneOffsets(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	from, to, only := cmd.GetString("srcGroup"), cmd.GetString("destGroup"), cmd.GetString("topic")
 	var copies []remoting.QueueOffset
 	offsets := a.svc.Tables.GroupOffsets(from)
@@ -174,15 +175,11 @@ func (a *Admin) cloneOffsets(cmd *remoting.Command) *remoting.Command {
 			copies = append(copies, remoting.QueueOffset{Queue: a.queue(topic, q), Offset: offsets[topic][q]})
 		}
 	}
-	if err := a.checkGroupName(to); err != nil || len(copies) == 0 {
+	if err := a.catalog.CheckGroupName(to); err != nil || len(copies) == 0 {
 		return result(err)
 	}
-	before := a.positions(to, copies)
-	err := final(a.storeOffsets(to, copies))
-	if err == nil {
-		a.noteMoves(to, before, copies)
-	}
-	return result(err)
+	commit := groupOffsets(to, copies)
+	return result(a.svc.MoveGroup(ctx, to, commit.Offsets, func() error { return a.svc.Commit(ctx, commit) }))
 }
 
 // maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.

@@ -16,7 +16,7 @@ import (
 
 // resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET. Consumers that are online get their new offsets and store them
 // themselves. If none is online, the offsets are stored here for a 5.x tool; an older tool stores them itself.
-func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
+func (a *Admin) resetOffset(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var h remoting.ResetOffsetHeader
 	if err := h.Decode(cmd); err != nil {
 		return withExt(result(err))
@@ -26,35 +26,35 @@ func (a *Admin) resetOffset(cmd *remoting.Command) *remoting.Command {
 	if err != nil {
 		return result(err)
 	}
-	before := a.positions(h.Group, offsets)
 	resp, g := encoded(&remoting.OffsetTable{OffsetTable: offsets}), a.cfg.Calls.Group(h.Group)
 	if a.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
 	}
-	switch {
-	case len(g.Members) == 0 && !v5:
-		a.noteMoves(h.Group, before, offsets)
-		return refusal(remoting.ResponseConsumerNotOnline,
-			"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
-			h.Timestamp)
-	case len(g.Members) == 0:
-		err = a.storeOffsets(h.Group, offsets)
-	case a.pops(g, h.Topic):
-		err = a.resetPopping(g, h.Topic, offsets)
-	default:
-		body := resp.Body
-		if cmd.Language == remoting.LanguageCPP {
-			body = (&remoting.ResetOffsetForC{OffsetTable: offsets}).Encode()
+	to := groupOffsets(h.Group, offsets)
+	if err := a.svc.MoveGroup(ctx, h.Group, to.Offsets, func() (err error) {
+		switch {
+		case len(g.Members) == 0 && !v5:
+			resp = refusal(remoting.ResponseConsumerNotOnline,
+				"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
+				h.Timestamp)
+		case len(g.Members) == 0:
+			err = a.svc.Commit(ctx, to)
+		case a.pops(g, h.Topic):
+			err = a.resetPopping(ctx, g, h.Topic, offsets)
+		default:
+			body := resp.Body
+			if cmd.Language == remoting.LanguageCPP {
+				body = (&remoting.ResetOffsetForC{OffsetTable: offsets}).Encode()
+			}
+			h.Force, resp.Remark = false, answer.RemarkNoCode // as 4.9.4 does
+			if err = checkVersions(g); err == nil {
+				g.ResetOffsets(&h, body)
+			}
 		}
-		h.Force, resp.Remark = false, answer.RemarkNoCode // as 4.9.4 does
-		if err = checkVersions(g); err == nil {
-			g.ResetOffsets(&h, body)
-		}
-	}
-	if err != nil {
+		return err
+	}); err != nil {
 		return result(err)
 	}
-	a.noteMoves(h.Group, before, offsets)
 	return resp
 }
 
@@ -101,13 +101,12 @@ func noQueue(t command.TopicConfig, id int32) error {
 	return fmt.Errorf("topic %s has %d read queues, none with id %d", t.TopicName, t.ReadQueueNums, id)
 }
 
-func (a *Admin) storeOffsets(group string, offsets []remoting.QueueOffset) error {
-	var c command.OffsetsCommit
+func groupOffsets(group string, offsets []remoting.QueueOffset) (c command.OffsetsCommit) {
 	for _, o := range offsets {
 		offset := command.ConsumerOffset{Topic: o.Queue.Topic, Group: group, QueueID: o.Queue.QueueID, Offset: o.Offset}
 		c.Offsets = append(c.Offsets, offset)
 	}
-	return a.change(command.KindOffsetsCommit, c)
+	return c
 }
 
 // pops reports whether members of a group may pop a topic: its mode says so, or they do not speak remoting.
@@ -123,8 +122,10 @@ func otherProtocol(m clientcall.Member) bool {
 
 // resetPopping stores the offsets, because consumers that pop keep none. It tells the members too: those that assign
 // their queues themselves pull, whatever the mode is.
-func (a *Admin) resetPopping(g *clientcall.Group, topic string, offsets []remoting.QueueOffset) error {
-	if err := a.storeOffsets(g.Name, offsets); err != nil {
+func (a *Admin) resetPopping(
+	ctx context.Context, g *clientcall.Group, topic string, offsets []remoting.QueueOffset,
+) error {
+	if err := a.svc.Commit(ctx, groupOffsets(g.Name, offsets)); err != nil {
 		return err
 	}
 	g.Members = slices.DeleteFunc(g.Members, otherProtocol)
@@ -139,11 +140,11 @@ func (a *Admin) ResetOffsets(ctx context.Context, req remoting.ResetRequest) (an
 	if err != nil {
 		return nil, err
 	}
-	before := a.positions(req.Group, offsets)
-	moved, err := a.moveGroup(ctx, &req, offsets)
-	if err == nil {
-		a.noteMoves(req.Group, before, offsets)
-	}
+	var moved any
+	err = a.svc.MoveGroup(ctx, req.Group, groupOffsets(req.Group, offsets).Offsets, func() (err error) {
+		moved, err = a.moveGroup(ctx, &req, offsets)
+		return err
+	})
 	return moved, err
 }
 
@@ -183,7 +184,7 @@ func (a *Admin) moveGroup(
 		return remoting.ResetAnswer{}, a.svc.Reset(ctx, req.Group, req.Topic, req.Offsets, req.Forward)
 	}
 	if !pulls {
-		return remoting.ResetAnswer{}, a.resetPopping(g, req.Topic, offsets)
+		return remoting.ResetAnswer{}, a.resetPopping(ctx, g, req.Topic, offsets)
 	}
 	if g.ConsumeType == remoting.ConsumeActively {
 		return nil, fmt.Errorf(

@@ -1,6 +1,7 @@
 package mqadmin
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"runtime"
@@ -11,15 +12,14 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
 // updateConfig serves UPDATE_BROKER_CONFIG. The settings that can change while the cluster runs are kept in the tables
 // and count on all nodes; an empty value restores each node's own. Any other setting is refused with the reason, and
 // then nothing is changed.
-func (a *Admin) updateConfig(cmd *remoting.Command) *remoting.Command {
-	var changes []entry
+func (a *Admin) updateConfig(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+	values := map[string]string{}
 	for line := range strings.Lines(string(cmd.Body)) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == '!' {
 			continue
@@ -30,13 +30,13 @@ func (a *Admin) updateConfig(cmd *remoting.Command) *remoting.Command {
 		if err != nil {
 			return result(err)
 		}
-		changes = append(changes, entry{metadata.SettingsNamespace, key, value})
+		values[key] = value
 	}
-	for _, e := range changes {
-		if err := a.putEntries(e); err != nil {
-			return result(final(err))
-		}
-		a.svc.Logger.Info("setting changed on all nodes", "setting", e.key, "value", e.value)
+	if err := a.catalog.ChangeSettings(ctx, values); err != nil {
+		return result(err)
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		a.svc.Logger.Info("setting changed on all nodes", "setting", key, "value", values[key])
 	}
 	return success()
 }
@@ -78,7 +78,7 @@ func (a *Admin) brokerConfig(*remoting.Command) *remoting.Command {
 		"useTLS":                        "false",
 		"clientCallbackExecutorThreads": strconv.Itoa(runtime.NumCPU()),
 	})
-	maps.Copy(lines, a.svc.Tables.KVNamespace(metadata.SettingsNamespace))
+	maps.Copy(lines, a.svc.Tables.ChangedSettings())
 	var body strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(lines)) {
 		body.WriteString(key + "=" + propertyEscape.Replace(lines[key]) + "\n")

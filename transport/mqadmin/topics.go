@@ -2,31 +2,29 @@ package mqadmin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
-	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
 
-const maxTopicQueues = 65_535
-
-// putTopic serves UPDATE_AND_CREATE_TOPIC. As in RocketMQ, the field "order" is ignored: a topic is ordered if it has
-// an entry in metadata.OrderNamespace.
-func (a *Admin) putTopic(cmd *remoting.Command) *remoting.Command {
+// putTopic serves UPDATE_AND_CREATE_TOPIC. As in RocketMQ, the field "order" is ignored.
+func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var h remoting.CreateTopicHeader
 	badHeader := h.Decode(cmd)
-	t := command.TopicConfig{
+	change := catalog.TopicChange{Standby: cmd.GetString(remoting.StandbyField)}
+	change.TopicConfig = command.TopicConfig{
 		TopicName:       h.Topic,
 		ReadQueueNums:   h.ReadQueueNums,
 		WriteQueueNums:  h.WriteQueueNums,
@@ -34,111 +32,52 @@ func (a *Admin) putTopic(cmd *remoting.Command) *remoting.Command {
 		TopicFilterType: h.TopicFilterType,
 		TopicSysFlag:    h.TopicSysFlag,
 	}
-	choice := cmd.GetString(remoting.StandbyField)
-	attributes, badAttributes := a.alterAttributes(t.TopicName, parseAttributes(cmd.GetString("attributes")))
-	badAttributes = cmp.Or(repeatedAttribute(cmd.GetString("attributes")), badAttributes)
-	standby, badChoice := a.standbyEntry(t.TopicName, choice)
-	err := cmp.Or(a.checkTopicName(t.TopicName), badHeader, checkTopicConfig(&t), badAttributes, badChoice)
-	if err == nil {
-		err = a.putEntries(attributes, standby)
+	if ordered := cmd.Get(remoting.OrderedField); len(ordered) > 0 {
+		change.Ordered = new(messaging.IsTrue(ordered))
 	}
-	if err == nil {
-		err = final(a.change(command.KindTopicPut, command.TopicPut{Topic: t, Millis: a.svc.Now().UnixMilli()}))
+	var err error
+	change.Attributes, err = catalog.ParseAttributeChanges(cmd.GetString("attributes"))
+	if err = cmp.Or(a.catalog.CheckTopicName(h.Topic), badHeader, err); err == nil {
+		err = a.catalog.PutTopics(ctx, change)
 	}
 	if err != nil {
 		return result(err)
 	}
 	resp := &remoting.Command{Remark: answer.RemarkNoCode}
-	if choice != "" {
-		resp.Set(remoting.StandbyField, choice)
+	for _, field := range []string{remoting.StandbyField, remoting.OrderedField} {
+		if value := cmd.GetString(field); value != "" {
+			resp.Set(field, value)
+		}
 	}
 	return resp
 }
 
-// putTopics serves UPDATE_AND_CREATE_TOPIC_LIST. It checks all topics before it changes the first.
-func (a *Admin) putTopics(cmd *remoting.Command) *remoting.Command {
+// putTopics serves UPDATE_AND_CREATE_TOPIC_LIST.
+func (a *Admin) putTopics(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in struct {
 		Topics []remoting.TopicConfig `json:"topicConfigList"`
 	}
 	if err := json.Unmarshal(cmd.Body, &in); err != nil {
 		return withExt(result(fmt.Errorf("%w: topic list: %w", remoting.ErrBody, err)))
 	}
-	puts, attributes := make([]any, len(in.Topics)), make([]entry, len(in.Topics))
+	changes := make([]catalog.TopicChange, len(in.Topics))
 	for i, t := range in.Topics {
-		var err error
-		t.Order = false // see putTopic
-		attributes[i], err = a.alterAttributes(t.TopicName, t.Attributes)
-		if err = cmp.Or(a.checkTopicName(t.TopicName), checkTopicConfig(&t.TopicConfig), err); err != nil {
-			return result(err)
-		}
-		puts[i] = command.TopicPut{Topic: t.TopicConfig, Millis: a.svc.Now().UnixMilli()}
+		changes[i] = catalog.TopicChange{TopicConfig: t.TopicConfig, Attributes: t.Attributes}
 	}
-	return a.putList(attributes, command.KindTopicPut, puts)
+	return result(a.catalog.PutTopics(ctx, changes...))
 }
 
-func checkTopicConfig(t *command.TopicConfig) error {
-	switch {
-	case min(t.ReadQueueNums, t.WriteQueueNums) < 0 || queuesOf(*t) > maxTopicQueues:
-		return fmt.Errorf("readQueueNums %d and writeQueueNums %d must be between 0 and %d", t.ReadQueueNums,
-			t.WriteQueueNums, maxTopicQueues)
-	case t.Perm < 0 || t.Perm > 15:
-		return fmt.Errorf("perm %d must be a sum of 1 (inherit), 2 (write), 4 (read) and 8 (priority)", t.Perm)
-	case t.TopicFilterType != remoting.FilterSingleTag && t.TopicFilterType != remoting.FilterMultiTag:
-		return fmt.Errorf("topicFilterType = [%s] value invalid", t.TopicFilterType)
-	}
-	return nil
+// deleteTopic serves DELETE_TOPIC_IN_BROKER.
+func (a *Admin) deleteTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+	whole := messaging.IsTrue(cmd.Get(remoting.WholeTopicField))
+	return result(a.catalog.DeleteTopic(ctx, cmd.GetString("topic"), whole))
 }
 
-// checkTopicName refuses illegal names, and those of topics that only the broker creates.
-func (a *Admin) checkTopicName(name string) error {
-	if err := messaging.CheckTopicName(name); err != nil || !a.svc.Tables.IsSystemTopic(name) {
-		return err
-	}
-	return answer.Refuse(remoting.ResponseSystemError, "The topic[%s] is conflict with system topic.", name)
-}
-
-// standbyEntry returns a topic's choice of a standby name after a request with remoting.StandbyField.
-func (a *Admin) standbyEntry(topic, choice string) (e entry, err error) {
-	e = entry{namespace: metadata.StandbyNamespace, key: topic}
-	switch {
-	case choice == "":
-		e.value, _ = a.svc.Tables.KV(e.namespace, topic)
-	case a.svc.Tables.Level() < command.LevelStandbyChoice:
-		err = fmt.Errorf("a choice of standby names by topic needs feature level %d: "+
-			"run raftmq cluster upgrade when all nodes have this version", command.LevelStandbyChoice)
-	case choice == "true" || choice == "false":
-		e.value = choice
-	case choice != "auto":
-		err = fmt.Errorf("%s is %q; allowed: true, false, auto", remoting.StandbyField, choice)
-	}
-	return e, err
-}
-
-// deleteTopic serves DELETE_TOPIC_IN_BROKER. Deleting an unknown topic succeeds.
-func (a *Admin) deleteTopic(cmd *remoting.Command) *remoting.Command {
-	name := cmd.GetString("topic")
-	err := a.checkTopicName(name)
-	if err == nil {
-		err = a.putEntries(entry{metadata.AttributesNamespace, name, ""}, entry{metadata.StandbyNamespace, name, ""})
-	}
-	if err == nil {
-		err = final(a.change(command.KindTopicDelete, command.TopicDelete{
-			Topic:  name,
-			Millis: a.svc.Now().UnixMilli(),
-			Whole:  messaging.IsTrue(cmd.Get(remoting.WholeTopicField)),
-		}))
-	}
-	if errors.Is(err, metadata.ErrNoTopic) || errors.Is(err, metadata.ErrRetriesOfOthers) {
-		err = nil
-	}
-	return result(err)
-}
-
-// describeTopic adds to a topic what the KV table has about it.
+// describeTopic returns a topic as RocketMQ's tools read it.
 func (a *Admin) describeTopic(t command.TopicConfig) remoting.TopicConfig {
-	_, t.Order = a.svc.Tables.KV(metadata.OrderNamespace, t.TopicName)
-	attributes, _ := a.svc.Tables.KV(metadata.AttributesNamespace, t.TopicName)
-	return remoting.TopicConfig{TopicConfig: t, Attributes: parseAttributes(attributes)}
+	all, _ := a.svc.Tables.DescribeTopic(t.TopicName)
+	t.Order = all.Order
+	return remoting.TopicConfig{TopicConfig: t, Attributes: all.Attributes}
 }
 
 // allTopics serves GET_ALL_TOPIC_CONFIG.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/leader"
@@ -17,59 +18,25 @@ func (p *Processor) putKV(cmd *remoting.Command) *remoting.Command {
 		Key:       cmd.GetString("key"),
 		Value:     cmd.GetString("value"),
 	}
-	if put.Namespace == "" || put.Key == "" {
-		return refuse(remoting.ResponseSystemError, "namespace or key is missing")
-	}
-	if f := ownNamespace(put.Namespace); f != nil {
-		return f
-	}
-	return p.propose(cmd, command.KindKVPut, put)
+	return p.commit(cmd, put.Namespace, put.Key, put)
 }
 
 // deleteKV answers 102. A key that isn't there is deleted already.
 func (p *Processor) deleteKV(cmd *remoting.Command) *remoting.Command {
 	del := command.KVDelete{Namespace: cmd.GetString("namespace"), Key: cmd.GetString("key")}
-	if del.Namespace == "" || del.Key == "" {
-		return refuse(remoting.ResponseSystemError, "namespace or key is missing")
-	}
-	if f := ownNamespace(del.Namespace); f != nil {
-		return f
-	}
-	return p.propose(cmd, command.KindKVDelete, del)
+	return p.commit(cmd, del.Namespace, del.Key, del)
 }
 
-// ownNamespace rejects changes of namespaces that the broker itself maintains and validates.
-func ownNamespace(namespace string) *remoting.Command {
-	switch namespace {
-	case metadata.SettingsNamespace:
-		return refuse(remoting.ResponseSystemError,
-			"namespace "+namespace+" holds the broker's settings: change them with updateBrokerConfig")
-	case metadata.GroupSettingsNamespace:
-		return refuse(remoting.ResponseSystemError,
-			"namespace "+namespace+" holds settings of groups: change them with updateSubGroup")
-	case metadata.SkipsNamespace:
-		return refuse(remoting.ResponseSystemError,
-			"namespace "+namespace+" says what resets of offsets have skipped: only a reset changes it")
-	case metadata.AttributesNamespace:
-		return refuse(remoting.ResponseSystemError,
-			"namespace "+namespace+" holds the topics' attributes: change them with updateTopic")
-	case metadata.StandbyNamespace:
-		return refuse(remoting.ResponseSystemError,
-			"namespace "+namespace+" says which topics have a standby name: change that with raftmq topic set")
-	}
-	return nil
-}
-
-// propose has a table command applied, here or by the leader, and answers when it is.
-func (p *Processor) propose(cmd *remoting.Command, kind command.Kind, payload any) *remoting.Command {
-	encoded, err := command.AppendJSON(nil, kind, payload)
+// commit has the change of a key applied, here or by the leader, and answers when it is.
+func (p *Processor) commit(cmd *remoting.Command, namespace, key string, change command.Change) *remoting.Command {
+	err := catalog.CheckKey(namespace, key)
 	if err != nil {
 		return refuse(remoting.ResponseSystemError, err.Error())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), p.cfg.ProposeTimeout)
 	defer cancel()
 	apply := func(ctx context.Context) bool {
-		err = p.cfg.Propose(ctx, encoded)
+		err = p.cfg.Commit(ctx, change)
 		return !errors.Is(err, leader.ErrNotLeader)
 	}
 	var resp *remoting.Command

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/fsm/command"
 	"raftmq/membership/route"
 	"raftmq/transport"
 	"raftmq/transport/leader"
@@ -105,9 +106,8 @@ type Config struct {
 	// ExternalRoutes answers requests that came in at an external port.
 	ExternalRoutes Routes
 	KV             KV
-	// Propose has one encoded command (fsm/command) committed and applied, and returns the tables'
-	// result; leader.ErrNotLeader when this node does not lead.
-	Propose func(ctx context.Context, command []byte) error
+	// Commit returns leader.ErrNotLeader when this node does not lead.
+	Commit command.Commit
 	// ProposeTimeout bounds it (3 s, the clients' own patience).
 	ProposeTimeout time.Duration
 	// Leader answers what this node cannot: a follower learns of a new topic up to a commit

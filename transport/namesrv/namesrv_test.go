@@ -55,7 +55,7 @@ func newNode(tb testing.TB) *node {
 	}
 	r := route.New(route.Config{Groups: []route.Group{{Name: "peer-a", ClusterName: "PeerCluster", Tables: n.tables,
 		Leader: func() (string, bool) { return n.leader, n.leader != "" }}}})
-	n.Processor = New(Config{Routes: r, KV: n.tables, Propose: n.apply, Properties: func() map[string]string {
+	n.Processor = New(Config{Routes: r, KV: n.tables, Commit: n.apply, Properties: func() map[string]string {
 		return map[string]string{"listenPort": "9876", "clusterName": "C", "odd": "a\nb\\"}
 	}})
 	return n
@@ -73,7 +73,8 @@ func (n *node) putTopics(tb testing.TB, queues int32, names ...string) {
 }
 
 // apply is Propose with the FSM's part for KV commands.
-func (n *node) apply(ctx context.Context, b []byte) error {
+func (n *node) apply(ctx context.Context, changes ...command.Change) error {
+	b, _ := command.AppendJSON(nil, changes[0].Kind(), changes[0])
 	if n.failed != nil {
 		return n.failed
 	}

@@ -96,11 +96,7 @@ func (o *Operator) removeNode(ctx context.Context, req remoting.RemoveRequest) (
 			"%w: %s is alive; let it leave (raftmq node leave), stop it first, or use --force, which keeps it out "+
 				"until raftmq cluster add %s", ErrRefused, req.NodeID, req.NodeID)
 	case alive:
-		if err := o.cfg.Propose(ctx, command.KindKVPut, command.KVPut{
-			Namespace: metadata.RemovedNamespace,
-			Key:       metadata.RemovedKey(target.NodeID, target.Incarnation),
-			Value:     time.Now().UTC().Format(time.RFC3339),
-		}); err != nil {
+		if err := o.cfg.Commit(ctx, metadata.Bar(target.NodeID, target.Incarnation, time.Now())); err != nil {
 			return nil, err
 		}
 	}
@@ -262,5 +258,5 @@ func (o *Operator) Forget(ctx context.Context, nodeID string) error {
 	if _, ok := o.cfg.Tables.Node(nodeID); !ok {
 		return nil
 	}
-	return o.cfg.Propose(ctx, command.KindNodeDelete, command.NodeDelete{ID: nodeID})
+	return o.cfg.Commit(ctx, command.NodeDelete{ID: nodeID})
 }

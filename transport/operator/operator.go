@@ -97,8 +97,7 @@ type Config struct {
 	CertificateEnds func() time.Time
 	OmittedSeries   func() int
 
-	// Propose applies a command to the tables. This node must lead.
-	Propose func(ctx context.Context, kind command.Kind, payload any) error
+	Commit command.Commit
 	// Settings answers remoting.RequestSettings.
 	Settings func(context.Context, remoting.SettingsRequest) (any, error)
 	// Advertise changes this node's external address.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
 	"raftmq/transport/remoting"
@@ -25,12 +24,8 @@ func (o *Operator) readmit(ctx context.Context, req remoting.ReadmitRequest) (an
 		return nil, err
 	}
 	answer := remoting.ReadmitAnswer{NodeID: m.NodeID, Suffrage: "none", ClientAddr: m.ClientAddr}
-	key := metadata.RemovedKey(m.NodeID, m.Incarnation)
-	if _, barred := o.cfg.Tables.KV(metadata.RemovedNamespace, key); barred {
-		if err := o.cfg.Propose(ctx, command.KindKVDelete, command.KVDelete{
-			Namespace: metadata.RemovedNamespace,
-			Key:       key,
-		}); err != nil {
+	if o.cfg.Tables.Barred(m.NodeID, m.Incarnation) {
+		if err := o.cfg.Commit(ctx, metadata.Readmit(m.NodeID, m.Incarnation)); err != nil {
 			return nil, err
 		}
 		answer.Readmitted = true

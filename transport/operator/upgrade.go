@@ -130,7 +130,7 @@ func (o *Operator) upgrade(ctx context.Context, req remoting.UpgradeRequest) (an
 	case req.Check || level <= have:
 		return answer, nil
 	}
-	if err := o.cfg.Propose(ctx, command.KindLevel, command.Raise{Level: level}); err != nil {
+	if err := o.cfg.Commit(ctx, command.Raise{Level: level}); err != nil {
 		if errors.Is(err, raftnode.ErrNotLeader) {
 			return nil, fmt.Errorf("leadership has just moved, try again: %w", err)
 		}

@@ -70,16 +70,8 @@ func (b *TopicConfigSerializeWrapper) Encode() []byte {
 // stored, and what 5.x has added.
 type SubscriptionGroupConfig struct {
 	command.GroupConfig
-	GroupExtensions
+	command.GroupExtensions
 	Attributes map[string]string `json:"attributes,omitzero"`
-}
-
-// GroupExtensions are the settings of a consumer group that 5.x has added.
-type GroupExtensions struct {
-	ConsumeMessageOrderly *bool           `json:"consumeMessageOrderly,omitempty"`
-	ConsumeTimeoutMinute  *int32          `json:"consumeTimeoutMinute,omitempty"`
-	GroupRetryPolicy      json.RawMessage `json:"groupRetryPolicy,omitempty"` // as it came
-	GroupSysFlag          *int32          `json:"groupSysFlag,omitempty"`
 }
 
 // MarshalJSON writes the keys in the order in which fastjson does.

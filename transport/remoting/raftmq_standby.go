@@ -8,6 +8,14 @@ const RequestStandbyHosts int32 = 9045
 // "auto" for the cluster's choice. A broker that has stored the value repeats it in its answer.
 const StandbyField = "raftmqStandby"
 
+// OrderedField is an ext field of UPDATE_AND_CREATE_TOPIC that puts or deletes the topic's key in ORDER_TOPIC_CONFIG
+// with the same change, "true" or "false". It is repeated as StandbyField is.
+const OrderedField = "raftmqOrdered"
+
+// GroupTopicsField is an ext field of DELETE_SUBSCRIPTIONGROUP. "true" deletes the group's retry topic and dead letter
+// topic with the same change.
+const GroupTopicsField = "raftmqTopics"
+
 // StandbyStatus is what a node knows about standby names.
 type StandbyStatus struct {
 	// ByDefault is set if topics without a choice of their own get a standby name, InUse if any topic may.

@@ -188,7 +188,7 @@ func (t *rocketTables) readGroups(file object) error {
 	t.groups = map[string]command.GroupConfig{}
 	for name, o := range table {
 		g := command.DefaultGroup(name)
-		var more remoting.GroupExtensions
+		var more command.GroupExtensions
 		if err := errors.Join(o.takeFields(&g), o.takeFields(&more)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}

@@ -134,12 +134,12 @@ func (r *Replica) maintainUsers(ctx context.Context) {
 	await(ctx, time.Second, func() bool {
 		if !created && r.tables.Level() >= command.LevelUsers {
 			first := r.cfg.Keys.Folder().Administrator
-			err := r.access.EnsureAdministrator(ctx, r.messaging.Change, first.AccessKey, first.SecretKey)
+			err := r.access.EnsureAdministrator(ctx, r.messaging.Commit, first.AccessKey, first.SecretKey)
 			if created = err == nil; !created && ctx.Err() == nil {
 				r.logger.Warn("could not create the first administrator", "error", err)
 			}
 		}
-		if err := r.access.Reseal(ctx, r.messaging.Change); err != nil && ctx.Err() == nil {
+		if err := r.access.Reseal(ctx, r.messaging.Commit); err != nil && ctx.Err() == nil {
 			r.logger.Warn("could not seal users' secrets with the first cluster key, trying again", "error", err)
 		}
 		return false

@@ -34,7 +34,7 @@ func (r *Replica) newAuditor() *audit.Auditor {
 			}
 			return members, err
 		},
-		Propose:  r.messaging.Change,
+		Commit:   r.messaging.Commit,
 		Progress: r.fsm.ProgressAt,
 		Interval: r.cfg.ReplicaCheckInterval,
 		Logger:   r.logger,

@@ -11,7 +11,6 @@ import (
 	"raftmq/fsm/audit"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
-	"raftmq/fsm/metadata"
 	"raftmq/membership"
 	"raftmq/membership/route"
 	"raftmq/transport/auth/guard"
@@ -58,7 +57,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		Routes:         r.routes,
 		ExternalRoutes: r.routes.External(),
 		KV:             r.tables,
-		Propose:        r.propose,
+		Commit:         r.messaging.Commit,
 		Leader:         r.broker.Leader(),
 		Spawn:          r.spawn,
 		Closing:        r.ctx.Done(),
@@ -73,7 +72,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	users := &guard.Requests{
 		Access:     r.access,
 		Leader:     r.broker.Leader(),
-		Propose:    r.messaging.Change,
+		Commit:     r.messaging.Commit,
 		BrokerName: r.cfg.BrokerName,
 		ClientAddr: r.cfg.ClientAdvertise,
 	}
@@ -172,7 +171,7 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 		DeleteExpired:   func() { r.services.retention.Arm() },
 		Properties:      cfg.Settings.Properties(cfg),
 		CheckSetting: func(name, value string) (string, error) {
-			return cfg.Settings.CheckChange(cfg, r.tables.KVNamespace(metadata.SettingsNamespace), name, value)
+			return cfg.Settings.CheckChange(cfg, r.tables.ChangedSettings(), name, value)
 		},
 	})
 }
@@ -270,7 +269,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		Puts:            &r.messaging.Counts.Puts,
 		CertificateEnds: r.cfg.Keys.CertificateEnds,
 		OmittedSeries:   r.usage.Omitted,
-		Propose:         r.messaging.Change,
+		Commit:          r.messaging.Commit,
 		Settings:        r.showSettings,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,

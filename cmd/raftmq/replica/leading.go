@@ -9,7 +9,6 @@ import (
 	"raftmq/fsm/audit"
 	"raftmq/fsm/command"
 	"raftmq/fsm/delay"
-	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
@@ -70,7 +69,7 @@ func (r *Replica) newServices() {
 
 // running returns the configuration with the settings that were changed while the cluster runs.
 func (r *Replica) running() *config.Node {
-	return r.cfg.Settings.Running(r.cfg, r.tables.KVNamespace(metadata.SettingsNamespace))
+	return r.cfg.Settings.Running(r.cfg, r.tables.ChangedSettings())
 }
 
 // stateChanged publishes at once who leads, and runs the leader's loops while this node is a ready leader.
@@ -136,13 +135,12 @@ func (r *Replica) updateNode(ctx context.Context, m membership.Member) error {
 	if have, ok := r.tables.Node(m.NodeID); ok && have.NodePut == want {
 		return nil
 	}
-	return r.messaging.Change(ctx, command.KindNodePut, want)
+	return r.messaging.Commit(ctx, want)
 }
 
 // barred reports whether an operator has removed a node while it was alive, or its raftmq is too old for this cluster.
 func (r *Replica) barred(m membership.Member) bool {
-	_, removed := r.tables.KV(metadata.RemovedNamespace, metadata.RemovedKey(m.NodeID, m.Incarnation))
-	return removed || operator.LevelOf(m) < r.tables.Level()
+	return r.tables.Barred(m.NodeID, m.Incarnation) || operator.LevelOf(m) < r.tables.Level()
 }
 
 // proves returns an error if nodes need a certificate and a node that gossip names does not show one.

@@ -5,14 +5,13 @@ import (
 	"maps"
 	"slices"
 
-	"raftmq/fsm/metadata"
 	"raftmq/transport/operator"
 	"raftmq/transport/remoting"
 )
 
 // showSettings answers remoting.RequestSettings.
 func (r *Replica) showSettings(_ context.Context, req remoting.SettingsRequest) (any, error) {
-	table, stored := r.cfg.Settings, r.tables.KVNamespace(metadata.SettingsNamespace)
+	table, stored := r.cfg.Settings, r.tables.ChangedSettings()
 	answer := remoting.SettingsAnswer{NodeID: r.cfg.NodeID}
 	for _, s := range table.Current(r.cfg, stored) {
 		answer.Settings = append(answer.Settings, remoting.NodeSetting{
@@ -52,7 +51,7 @@ func (r *Replica) showSettings(_ context.Context, req remoting.SettingsRequest) 
 
 // logOverrides tells an operator who has changed a flag that the cluster's value counts instead.
 func (r *Replica) logOverrides() {
-	for _, s := range r.cfg.Settings.Current(r.cfg, r.tables.KVNamespace(metadata.SettingsNamespace)) {
+	for _, s := range r.cfg.Settings.Current(r.cfg, r.tables.ChangedSettings()) {
 		if s.Value != s.Own {
 			r.logger.Warn("a value that was set for the cluster overrides this node's own", "setting", s.Name,
 				"value", s.Value, "own", s.Own, "undo", "raftmq config unset "+s.Name)

@@ -5,6 +5,7 @@ package messagingtest
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -231,21 +232,32 @@ func (r *Raft) Propose(p raftnode.Proposal) error {
 }
 
 // ProposeWait implements messaging.Raft.
-func (r *Raft) ProposeWait(ctx context.Context, encoded []byte) (any, int, error) {
-	done := make(chan command.Result, 1)
-	applied := func(result command.Result, err error) {
-		result.Err = err
-		done <- result
-	}
-	if err := r.Propose(&command.Proposal{Encode: command.Encoded(encoded), Applied: applied}); err != nil {
+func (r *Raft) ProposeWait(ctx context.Context, commands ...[]byte) (any, int, error) {
+	w := &waiter{done: make(chan struct{})}
+	w.Encode, w.Count = command.Encoded(slices.Concat(commands...)), len(commands)
+	if err := r.Propose(w); err != nil {
 		return nil, 0, err
 	}
 	select {
-	case result := <-done:
-		return command.Results{result}, 0, nil
+	case <-w.done:
+		return w.result, w.i, w.err
 	case <-ctx.Done():
 		return nil, 0, ctx.Err()
 	}
+}
+
+// waiter keeps the results of all its commands.
+type waiter struct {
+	command.Proposal
+	done   chan struct{}
+	result any
+	i      int
+	err    error
+}
+
+func (w *waiter) Done(result any, i int, err error) {
+	w.result, w.i, w.err = result, i, err
+	close(w.done)
 }
 
 func (r *Raft) run(ctx context.Context) {

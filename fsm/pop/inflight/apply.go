@@ -421,7 +421,7 @@ func (s *State) Committed(o command.ConsumerOffset) {
 }
 
 // skip finishes the messages below some offsets. Unlike a reset, it lets no finished message come again.
-func (s *State) skip(c command.OffsetsCommit) error {
+func (s *State) skip(c command.OffsetsSkip) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, o := range c.Offsets {

@@ -80,6 +80,9 @@ type Mode struct {
 	Share int32 `json:"share"`
 }
 
+// Kind implements command.Change.
+func (Mode) Kind() command.Kind { return command.KindPopMode }
+
 // Offsets is the table of consumer offsets.
 type Offsets interface {
 	ConsumerOffset(group, topic string, queueID int32) (int64, bool)

@@ -26,7 +26,7 @@ const changeTimeout = 4 * time.Second
 type Requests struct {
 	Access     *auth.Access
 	Leader     *leader.Router
-	Propose    auth.Proposer
+	Commit     command.Commit
 	BrokerName string
 	ClientAddr string
 }
@@ -170,7 +170,7 @@ func (q *Requests) putUser(ctx context.Context, u remoting.UserInfo, create bool
 			return err
 		}
 	}
-	return q.Propose(ctx, command.KindUserPut, put)
+	return q.Commit(ctx, put)
 }
 
 // seal sets the secrets that a user has after a request. A request that is repeated changes nothing more.
@@ -246,7 +246,7 @@ func (q *Requests) delete(ctx context.Context, name string) (*remoting.Command, 
 	if err := q.keepAdministrator(name); err != nil {
 		return nil, err
 	}
-	err := q.Propose(ctx, command.KindUserDelete, command.UserDelete{Name: name, Millis: q.now()})
+	err := q.Commit(ctx, command.UserDelete{Name: name, Millis: q.now()})
 	if errors.Is(err, metadata.ErrNoUser) {
 		err = nil
 	}

@@ -64,7 +64,7 @@ func (q *Requests) putPermissions(ctx context.Context, cmd *remoting.Command) (*
 }
 
 func (q *Requests) proposePermissions(ctx context.Context, put command.PermissionsPut) error {
-	err := q.Propose(ctx, command.KindPermissionPut, put)
+	err := q.Commit(ctx, put)
 	if errors.Is(err, metadata.ErrNoUser) {
 		return fmt.Errorf("the user of subject User:%s does not exist", put.User)
 	}
@@ -76,7 +76,7 @@ func (q *Requests) deletePermissions(ctx context.Context, cmd *remoting.Command)
 	if err != nil {
 		return nil, err
 	}
-	err = q.Propose(ctx, command.KindPermissionDelete, command.PermissionsDelete{
+	err = q.Commit(ctx, command.PermissionsDelete{
 		User:     name,
 		Resource: cmd.GetString("resource"),
 		Default:  cmd.GetString("policyType") == remoting.PolicyDefault,

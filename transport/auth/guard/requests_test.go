@@ -14,7 +14,8 @@ import (
 )
 
 // apply is a leader's proposal that the tables get at once, as all nodes do: through its encoded form.
-func (k *kit) apply(_ context.Context, kind command.Kind, payload any) error {
+func (k *kit) apply(_ context.Context, changes ...command.Change) error {
+	kind, payload := changes[0].Kind(), changes[0]
 	b, err := json.Marshal(payload)
 	if err != nil {
 		return err
@@ -49,7 +50,7 @@ func applied[T any](b []byte, apply func(T) error) error {
 func TestRequests(t *testing.T) {
 	k := newKit(t, auth.Enforcing)
 	k.user("admin", command.UserSuper)
-	q := &Requests{Access: k.Access, Propose: k.apply, BrokerName: "b", ClientAddr: "10.0.0.1:9876"}
+	q := &Requests{Access: k.Access, Commit: k.apply, BrokerName: "b", ClientAddr: "10.0.0.1:9876"}
 	body := func(cmd *remoting.Command, text string) *remoting.Command {
 		cmd.Body = []byte(text)
 		return cmd

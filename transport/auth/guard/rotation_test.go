@@ -79,15 +79,16 @@ func TestResealKeepsANewSecret(t *testing.T) {
 					changed <- k.cfg.Tables.PutUser(command.UserPut{User: command.User{Name: "app", Secret: sealed}})
 					return
 				}
-				q := Requests{Access: k.Access, Propose: k.apply}
+				q := Requests{Access: k.Access, Commit: k.apply}
 				changed <- q.putUser(t.Context(), remoting.UserInfo{Username: "app", Password: "the new one"}, false)
 			}
-			err := k.Reseal(t.Context(), func(ctx context.Context, kind command.Kind, payload any) error {
+			err := k.Reseal(t.Context(), func(ctx context.Context, changes ...command.Change) error {
+				payload := changes[0]
 				if proposals++; proposals == test.proposal {
 					go change()
 					synctest.Wait()
 				}
-				return k.apply(ctx, kind, payload)
+				return k.apply(ctx, payload)
 			})
 			if other := <-changed; err != nil || other != nil {
 				t.Fatal(err, other)
@@ -117,7 +118,7 @@ func FuzzOpen(f *testing.F) {
 func TestTwoSecrets(t *testing.T) {
 	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("Topic:T", "Pub"))
-	q := &Requests{Access: k.Access, Propose: k.apply}
+	q := &Requests{Access: k.Access, Commit: k.apply}
 	set := func(body string) error {
 		_, err := q.updateUser(t.Context(), &remoting.Command{Body: []byte(`{"username":"app",` + body + `}`)})
 		return err

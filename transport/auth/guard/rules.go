@@ -73,6 +73,22 @@ func onCluster(do auth.Action) func(*auth.Question, *remoting.Command) {
 	return func(q *auth.Question, _ *remoting.Command) { q.Cluster(do) }
 }
 
+// putsTopic and deletesGroup also need the rights of the requests whose work RaftMQ's fields add to them.
+func putsTopic(q *auth.Question, cmd *remoting.Command) {
+	onTopic("topic", auth.Create)(q, cmd)
+	if len(cmd.Get(remoting.OrderedField)) > 0 {
+		q.Cluster(auth.Update)
+	}
+}
+
+func deletesGroup(q *auth.Question, cmd *remoting.Command) {
+	onGroup("groupName", auth.Delete)(q, cmd)
+	if group := cmd.GetString("groupName"); len(cmd.Get(remoting.GroupTopicsField)) > 0 {
+		q.Topic([]byte(record.RetryPrefix+group), auth.Delete)
+		q.Topic([]byte(record.DLQPrefix+group), auth.Delete)
+	}
+}
+
 func administrator(q *auth.Question, _ *remoting.Command) { q.Administrator() }
 
 func onlyNodes(q *auth.Question, _ *remoting.Command) { q.OnlyNodes() }
@@ -229,12 +245,12 @@ var rules = map[int32]rule{
 	remoting.RequestDeleteTopicInNameServer:          need(onTopic("topic", auth.Delete)).isChange(),
 
 	// topics and groups
-	remoting.RequestUpdateAndCreateTopic:                 need(onTopic("topic", auth.Create)).isChange(),
+	remoting.RequestUpdateAndCreateTopic:                 need(putsTopic).isChange(),
 	remoting.RequestUpdateAndCreateTopicList:             need(topicsInBody).isChange(),
 	remoting.RequestDeleteTopicInBroker:                  need(onTopic("topic", auth.Delete)).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroup:     need(groupInBody).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroupList: need(groupsInBody).isChange(),
-	remoting.RequestDeleteSubscriptionGroup:              need(onGroup("groupName", auth.Delete)).isChange(),
+	remoting.RequestDeleteSubscriptionGroup:              need(deletesGroup).isChange(),
 	remoting.RequestGetAllTopicConfig:                    need(anyUser),
 	remoting.RequestGetAllSubscriptionGroupConfig:        need(anyUser),
 	remoting.RequestGetSystemTopicListFromBroker:         need(anyUser),

@@ -1,0 +1,67 @@
+package messaging
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+)
+
+// maxSkips is how many separate ranges of a queue are remembered; the oldest is forgotten first.
+const maxSkips = 8
+
+// MoveGroup calls move, which makes a group continue at other offsets, and remembers which messages that skips. A
+// failure to remember costs only the precision of a trace, so it does not fail the reset.
+func (s *Service) MoveGroup(ctx context.Context, group string, to []command.ConsumerOffset, move func() error) error {
+	from := make([]int64, len(to))
+	for i, o := range to {
+		committed, _ := s.Tables.ConsumerOffset(group, o.Topic, o.QueueID)
+		from[i] = s.Backlog(group, o.Topic, o.QueueID, committed, false).Oldest
+	}
+	if err := move(); err != nil || s.Tables.Level() < command.LevelSkips {
+		return err
+	}
+	s.skipping.Lock()
+	defer s.skipping.Unlock()
+	skips := s.Tables.Skips(group)
+	for i, o := range to {
+		noteMove(skips, o, from[i])
+	}
+	maps.DeleteFunc(skips, func(topic string, queues map[int32][][2]int64) bool {
+		maps.DeleteFunc(queues, func(id int32, ranges [][2]int64) bool {
+			return len(ranges) == 0 || ranges[len(ranges)-1][1] <= s.Span(topic, id).First
+		})
+		return len(queues) == 0
+	})
+	if err := s.Commit(ctx, s.Tables.SkipsChanges(group, skips)...); err != nil {
+		s.Logger.Warn("could not note which messages a reset has skipped", "group", group, "error", err)
+	}
+	return nil
+}
+
+// noteMove notes that a group goes from one offset to another. What lies behind the new offset will be delivered, so it
+// is no longer skipped.
+func noteMove(skips metadata.Skips, to command.ConsumerOffset, from int64) {
+	var kept [][2]int64
+	for _, r := range skips[to.Topic][to.QueueID] {
+		if r[1] = min(r[1], from, to.Offset); r[0] < r[1] {
+			kept = append(kept, r)
+		}
+	}
+	if from < to.Offset {
+		kept = append(kept, [2]int64{from, to.Offset})
+	}
+	if skips[to.Topic] == nil {
+		skips[to.Topic] = map[int32][][2]int64{}
+	}
+	skips[to.Topic][to.QueueID] = kept[max(0, len(kept)-maxSkips):]
+}
+
+// Skipped reports whether a reset has moved a group past a message.
+func (s *Service) Skipped(group, topic string, queueID int32, offset int64) bool {
+	return slices.ContainsFunc(s.Tables.Skips(group)[topic][queueID], func(r [2]int64) bool {
+		return r[0] <= offset && offset < r[1]
+	})
+}

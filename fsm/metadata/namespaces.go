@@ -1,0 +1,81 @@
+package metadata
+
+import (
+	"time"
+
+	"raftmq/fsm/command"
+)
+
+// Nodes of all releases have the KV table, so it holds what topics, groups and the cluster have gained since the first
+// one. Only this package knows the namespaces and the texts of their values.
+const (
+	// OrderNamespace has the queue list of each ordered topic (RocketMQ's NamesrvUtil). Tools write it themselves.
+	OrderNamespace = "ORDER_TOPIC_CONFIG"
+	// AttributesNamespace has the attributes of each topic, as in "message.type=FIFO,queue.type=SimpleCQ".
+	AttributesNamespace = "RAFTMQ_TOPIC_ATTRIBUTES"
+	// StandbyNamespace has "true" or "false" for each topic with a choice of its own about a standby name.
+	StandbyNamespace = "RAFTMQ_STANDBY_NAMES"
+	// GroupSettingsNamespace has the command.GroupExtensions of each group, as JSON.
+	GroupSettingsNamespace = "RAFTMQ_GROUP_SETTINGS"
+	// SkipsNamespace has the Skips of each group, as JSON.
+	SkipsNamespace = "RAFTMQ_SKIPPED_OFFSETS"
+	// SettingsNamespace has the settings that were changed while the cluster runs.
+	SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
+	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation.
+	RemovedNamespace = "RAFTMQ_REMOVED_NODES"
+)
+
+// owners says for each namespace that clients may not write what it holds, and what changes it.
+var owners = map[string]string{
+	AttributesNamespace:    "holds the topics' attributes: change them with updateTopic",
+	StandbyNamespace:       "says which topics have a standby name: change that with raftmq topic set",
+	GroupSettingsNamespace: "holds settings of groups: change them with updateSubGroup",
+	SkipsNamespace:         "says what resets of offsets have skipped: only a reset changes it",
+	SettingsNamespace:      "holds the broker's settings: change them with updateBrokerConfig",
+	RemovedNamespace:       "says which nodes are kept out: change that with raftmq cluster remove and cluster add",
+}
+
+// NamespaceOwner says what a namespace holds and how it is changed, if the broker maintains it.
+func NamespaceOwner(namespace string) (text string, owned bool) {
+	text, owned = owners[namespace]
+	return text, owned
+}
+
+// setKey returns the change that gives a key a value, or none if it has that value. "" deletes the key.
+func (t *catalog) setKey(namespace, key, value string) []command.Change {
+	switch was, _ := t.KV(namespace, key); {
+	case was == value:
+		return nil
+	case value == "":
+		return []command.Change{command.KVDelete{Namespace: namespace, Key: key}}
+	}
+	return []command.Change{command.KVPut{Namespace: namespace, Key: key, Value: value}}
+}
+
+// ChangedSettings returns the settings that were changed while the cluster runs, under RocketMQ's names.
+func (t *catalog) ChangedSettings() map[string]string { return t.KVNamespace(SettingsNamespace) }
+
+// SettingChanges returns what changes a setting on all nodes. "" gives each node its own value again.
+func (t *catalog) SettingChanges(name, value string) []command.Change {
+	return t.setKey(SettingsNamespace, name, value)
+}
+
+// Barred reports whether an incarnation of a node was removed while it was alive, and is kept out.
+func (t *catalog) Barred(nodeID, incarnation string) bool {
+	_, barred := t.KV(RemovedNamespace, nodeID+"/"+incarnation)
+	return barred
+}
+
+// Bar returns the change that keeps an incarnation of a node out.
+func Bar(nodeID, incarnation string, at time.Time) command.KVPut {
+	return command.KVPut{
+		Namespace: RemovedNamespace,
+		Key:       nodeID + "/" + incarnation,
+		Value:     at.UTC().Format(time.RFC3339),
+	}
+}
+
+// Readmit returns the change that undoes Bar.
+func Readmit(nodeID, incarnation string) command.KVDelete {
+	return command.KVDelete{Namespace: RemovedNamespace, Key: nodeID + "/" + incarnation}
+}

@@ -1,0 +1,101 @@
+package metadata
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+)
+
+// Topic is a topic with all its settings.
+type Topic struct {
+	// TopicConfig's Order says whether the topic has OrderedQueues.
+	command.TopicConfig
+	// Attributes are what RocketMQ 5 keeps with a topic beside its queues.
+	Attributes map[string]string
+	// Standby is the topic's own choice about a standby name: "true", "false", or "" for none.
+	Standby string
+	// OrderedQueues is the list that producers of an ordered topic get, as in "broker-a:4".
+	OrderedQueues string
+}
+
+// DescribeTopic returns a topic with all its settings. One that does not exist may have OrderedQueues already.
+func (t *catalog) DescribeTopic(name string) (topic Topic, exists bool) {
+	topic.TopicConfig, exists = t.Topic(name)
+	if topic.OrderedQueues, topic.Order = t.OrderedQueues(name); exists {
+		text, _ := t.KV(AttributesNamespace, name)
+		topic.Attributes = ParseAttributes(text)
+		topic.Standby, _ = t.KV(StandbyNamespace, name)
+	}
+	return topic, exists
+}
+
+// OrderedQueues returns a topic's Topic.OrderedQueues, and whether it is ordered.
+func (t *catalog) OrderedQueues(topic string) (string, bool) { return t.KV(OrderNamespace, topic) }
+
+// TopicChanges returns the changes that store a topic. The topic itself is the last, so that no reader finds it without
+// its settings.
+func (t *catalog) TopicChanges(topic Topic, millis int64) []command.Change {
+	name, config := topic.TopicName, topic.TopicConfig
+	config.Order = false // as in RocketMQ, only the list says so
+	return slices.Concat(
+		t.setKey(AttributesNamespace, name, formatAttributes(topic.Attributes)),
+		t.setKey(StandbyNamespace, name, topic.Standby),
+		t.setKey(OrderNamespace, name, topic.OrderedQueues),
+		[]command.Change{command.TopicPut{Topic: config, Millis: millis}})
+}
+
+// TopicDeletion returns the changes that delete a topic with its settings. As in RocketMQ, its OrderedQueues stay.
+func (t *catalog) TopicDeletion(d command.TopicDelete) []command.Change {
+	return slices.Concat([]command.Change{d}, t.setKey(AttributesNamespace, d.Topic, ""),
+		t.setKey(StandbyNamespace, d.Topic, ""))
+}
+
+// ParseAttributes reads a stored text, or the changes of a request: "+message.type=FIFO,-queue.type".
+func ParseAttributes(text string) (attributes map[string]string) {
+	for pair := range strings.SplitSeq(text, ",") {
+		if pair = strings.TrimSpace(pair); pair != "" {
+			if attributes == nil {
+				attributes = map[string]string{}
+			}
+			name, value, _ := strings.Cut(pair, "=")
+			attributes[name] = value
+		}
+	}
+	return attributes
+}
+
+func formatAttributes(attributes map[string]string) string {
+	pairs := make([]string, 0, len(attributes))
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		pairs = append(pairs, name+"="+attributes[name])
+	}
+	return strings.Join(pairs, ",")
+}
+
+// FIFO is the message type of a topic whose messages are consumed in order.
+const FIFO = "FIFO"
+
+// MessageType returns a topic's attribute message.type, or "" if it has none.
+func (t *catalog) MessageType(topic string) string { return t.attribute(topic, "message.type=") }
+
+// DedupWindow returns for how long a send to the topic is compared with earlier ones, or 0 if it is not.
+func (t *catalog) DedupWindow(topic string) (window time.Duration) {
+	if text := t.attribute(topic, record.DedupAttribute+"="); text != "" {
+		window, _ = record.ParseDedupWindow(text) // it was checked when it was set
+	}
+	return window
+}
+
+func (t *catalog) attribute(topic, prefix string) string {
+	attributes, _ := t.KV(AttributesNamespace, topic)
+	for pair := range strings.SplitSeq(attributes, ",") {
+		if value, ok := strings.CutPrefix(pair, prefix); ok {
+			return value
+		}
+	}
+	return ""
+}
