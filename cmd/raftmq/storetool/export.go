@@ -232,7 +232,8 @@ func storesRecords(entry []byte) bool {
 			break
 		}
 		switch c.Kind {
-		case command.KindAppend, command.KindDelayDeliver, command.KindTransactionEnd, command.KindTransactionResume:
+		case command.KindAppend, command.KindDelayDeliver, command.KindTransactionEnd, command.KindTransactionResume,
+			command.KindTimerAdvance, command.KindPopExpire:
 			return true
 		}
 	}
