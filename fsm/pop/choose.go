@@ -258,19 +258,25 @@ func (c *choice) add(p inflight.Place, v record.View, pick *inflight.Pick, befor
 	if c.req.Deliveries > 0 && before.failures()+1 >= c.req.Deliveries {
 		pick.Flags |= inflight.Last
 	}
+	chain, chained := pick.Chain, stays
+	if p.Retry && !stays && (c.req.Ordered || c.req.MessageGroups) {
+		// Retries have no order, but the consumer does not know that, and stops at a message group's first failure.
+		key, has := record.Property(v.Properties(), record.PropertyShardingKey)
+		chain, chained = hashOf(key), has
+	}
 	if c.e.cfg.Tables.Level() >= command.LevelAccounted {
 		if before.excused < c.req.Silences {
 			pick.Flags |= inflight.Reported
 		}
-		if stays && c.begun[pick.Chain] {
+		if chained && c.begun[chain] {
 			pick.Flags |= inflight.Behind
 		}
 	}
-	if stays && c.begun == nil {
+	if chained && c.begun == nil {
 		c.begun = map[uint64]bool{}
 	}
-	if stays {
-		c.begun[pick.Chain] = true
+	if chained {
+		c.begun[chain] = true
 	}
 	return true
 }

@@ -200,7 +200,9 @@ func (w *world) keep(c *consumer, topic string, got []delivery) {
 		r := &received{id: w.identify(&d.stored), delivery: d, topic: topic, answer: w.answers}
 		r.until = time.UnixMilli(d.handle.PopTime + d.handle.Invisible)
 		w.note("pop", c.group, r.id, "from", string(d.stored.Topic), "attempt", d.attempt)
-		w.hand(c.group, r.id, topic, r.until)
+		if w.hand(c.group, r.id, topic, r.until); d.handle.Ordered {
+			w.chain(c.group, r.id)
+		}
 		if c.client != "java" || w.javaAccepts(c, r) {
 			c.cache = append(c.cache, r)
 		}
@@ -410,7 +412,7 @@ func (w *world) ack(c *consumer, r *received) (ok bool) {
 		ok, err = w.cluster.ack(c.group, r.topic, r.handle)
 		return err
 	})
-	if w.note("acknowledgement", c.group, r.id, ok, err); ok {
+	if w.note("acknowledgement", c.group, r.id, ok, err); ok && (c.overGRPC() || !w.isBehind(c.group, r.id)) {
 		w.finish(c.group, r.id)
 	}
 	return ok

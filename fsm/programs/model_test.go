@@ -43,6 +43,7 @@ type standing struct {
 	copies  int
 	handed  bool      // a client has got it
 	seen    bool      // a listener has got it
+	chained bool      // it was delivered in the order of its message group
 	retried bool      // it may have a copy in a retry topic
 	held    time.Time // until then a client that pops has it
 }
@@ -200,6 +201,21 @@ func (m *model) listen(group string, i id, succeeds bool) {
 	}
 	m.show(group, i)
 	a.of[i].owed = a.of[i].owed && !succeeds
+}
+
+// chain notes that a message was delivered in order.
+func (m *model) chain(group string, i id) { m.accounts[group].of[i].chained = true }
+
+// isBehind reports whether an unfinished message of its queue, which was delivered in order, may precede a message. An
+// acknowledgement does not finish it then: it comes again if that one does, as docs/pop.md says.
+func (m *model) isBehind(group string, i id) bool {
+	for j, s := range m.accounts[group].of {
+		if other := &m.messages[j]; id(j) != i && s.chained && s.copies > 0 && other.topic == m.messages[i].topic &&
+			other.queue == m.messages[i].queue {
+			return true
+		}
+	}
+	return false
 }
 
 // finish notes that an acknowledgement or a commit of an offset has succeeded.
