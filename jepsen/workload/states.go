@@ -131,9 +131,10 @@ func (s *States) skip(ctx context.Context, group string) {
 		Count:   int(told),
 	})
 	defer s.rec.End(op)
-	if err := a.ApplyReset(ctx, plan); err != nil {
-		op.Error = err.Error()
-		return
+	for err := a.ApplyReset(ctx, plan); err != nil; err = a.ApplyReset(ctx, plan) { // its offsets are absolute
+		if op.Error = err.Error(); !sleep(ctx, booksPause) {
+			return
+		}
 	}
 	op.Outcome = history.OK
 }
