@@ -372,8 +372,10 @@ func (c *cluster) deleteOlder(age time.Duration) (below int64, lost map[string]i
 	}
 	c.reserved.Store(int64(age))
 	c.retention.Arm()
-	synctest.Wait()
-	c.reserved.Store(int64(time.Hour)) // the round may have had to wait
+	for synctest.Wait(); c.keeping.Load(); synctest.Wait() {
+		time.Sleep(time.Millisecond)
+	}
+	c.reserved.Store(int64(time.Hour))
 	for _, l := range c.svc.Tables.Losses().Groups {
 		lost[l.Group] += l.Messages()
 	}

@@ -50,6 +50,7 @@ type cluster struct {
 	endLoops     func()
 
 	reserved  atomic.Int64        // the age at which retention deletes
+	keeping   atomic.Bool         // retention waits until timer messages are stored again
 	away      sync.Map            // the log offsets of half messages whose producers are not connected
 	checks    chan record.Message // half messages about which producers are asked
 	attention chan struct{}       // there is a check, or no leader
@@ -140,7 +141,11 @@ func (c *cluster) makeLoops() {
 		Store:  st,
 		Tables: tables,
 		Unread: unread.Unread,
-		Keep:   svc.Timers.Keep,
+		Keep: func(ctx context.Context, to int64) (int64, error) {
+			c.keeping.Store(true)
+			defer c.keeping.Store(false)
+			return svc.Timers.Keep(ctx, to)
+		},
 		Propose: func(ctx context.Context, encoded []byte) error {
 			_, err := command.ResultOf(svc.Raft.ProposeWait(ctx, encoded))
 			return err

@@ -1,7 +1,6 @@
 package programs
 
 import (
-	"strconv"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -165,7 +164,7 @@ func (w *world) deleteOld(s step) {
 	}
 	was, now := w.check(), time.Now()
 	below, lost := w.cluster.deleteOlder(time.Duration(s.number(1)) * time.Second)
-	w.note("retention", "below", strconv.FormatInt(below, 10), "lost", lost)
+	w.note("retention", "below", below, "lost", lost)
 	w.trim(below, lost)
 	for group, is := range w.check() {
 		gone := was[group].lag + was[group].dead - is.lag - is.dead
