@@ -327,11 +327,11 @@ func (m *model) trim(below int64, lost map[string]int64) {
 func (m *model) deleteTopic(topic string) {
 	for i := range m.messages {
 		msg := &m.messages[i]
-		if msg.topic != topic || msg.orphan {
+		if msg.topic != topic {
 			continue
 		}
+		gone := !msg.orphan && msg.acknowledged && (msg.timer || msg.latest.Before(time.Now())) && msg.stored == 1
 		msg.orphan = true
-		gone := msg.acknowledged && (msg.timer || msg.latest.Before(time.Now())) && msg.stored == 1
 		for _, a := range m.accounts {
 			s := &a.of[i]
 			if s.owed, s.held = false, (time.Time{}); gone && !s.retried {
