@@ -18,6 +18,7 @@ import (
 	"raftmq/jepsen/faultfs"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/nemesis"
+	"raftmq/scripts/accounted"
 )
 
 // run calls chaos with arguments.
@@ -385,6 +386,9 @@ func goodHistory(t *testing.T) []byte {
 			Topic:   "T",
 		})
 	}
+	pulls := &history.Subscription{Pulls: true}
+	rec.Add(history.Op{Kind: history.Subscribe, Group: "g", Topic: "T", Subscription: pulls})
+	rec.Add(history.Op{Kind: history.LastReport, Group: "g", Topic: "T", Figures: &accounted.Figures{}})
 	rec.Add(history.Op{Kind: history.Drained, Process: "drain", Node: "n1", Outcome: history.OK, Topic: "T", Count: 1})
 	rec.Add(history.Op{Kind: history.State, Process: "harness", Node: "n1", Outcome: history.OK, Queue: -1, Offset: -1,
 		Log: &history.LogState{Max: 100, ChecksumTo: 100, Checksum: "deadbeef"}})
