@@ -12,8 +12,8 @@
 // AppendFrame, AppendFrameHead, AppendSendResponse, RequestStyle.AppendSend and
 // RequestStyle.AppendPull.
 //
-// The package has many files because the protocol has many headers and bodies. They share the
-// private field codec and depend on nothing else, so each file can be read by itself.
+// The files raftmq*.go hold RaftMQ's own requests and answers, for operators and between nodes, with the rules that
+// interpret them, such as when a group is in trouble. Some bodies embed the types of package command.
 //
 // Formats: RocketMQ 4.9.4 and 5.3.3, classes RemotingCommand, RocketMQSerializable,
 // RemotingSerializable and those of package protocol.

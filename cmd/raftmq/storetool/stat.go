@@ -54,7 +54,7 @@ func writeStat(out io.Writer, st *inspect.Stat) error {
 	return w.Flush()
 }
 
-// writeFacts prints what there is one of, a line each.
+// writeFacts prints the store's single values, one per line.
 func writeFacts(w io.Writer, st *inspect.Stat) {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(w, "%s\t%s\n", name, fmt.Sprintf(format, args...))

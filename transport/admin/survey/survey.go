@@ -71,7 +71,7 @@ func Ask(ctx context.Context, addrs []string, timeout time.Duration, peers bool)
 	return nodes
 }
 
-// Compare fills in what takes the answers of several nodes.
+// Compare sets the fields that depend on other nodes' answers.
 func Compare(nodes []Node) {
 	leader, view := Leader(nodes), View(nodes)
 	for i := range nodes {
