@@ -22,7 +22,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/settings.md")
+var update = flag.Bool("update", false, "write docs/settings.md and docs/metrics.md")
 
 // parse runs the server command's way from arguments to a configuration.
 func parse(t *testing.T, args ...string) (config.Node, error) {

@@ -75,7 +75,7 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		counter("raft_proposed_entries_total", "Raft entries proposed by this node", func() float64 {
 			return float64(g.Raft.Stats().Entries)
 		}),
-		counter("raft_proposed_commands_total", "commands in them", func() float64 {
+		counter("raft_proposed_commands_total", "commands proposed by this node", func() float64 {
 			return float64(g.Raft.Stats().Commands)
 		}),
 		counter("raft_gathered_entries_total", "Raft entries that waited for synchronous senders", func() float64 {
@@ -137,14 +137,16 @@ func (o *Operator) mainMetrics() []metrics.Metric {
 		counter("commitlog_put_messages_total", "messages appended on this node", func() float64 {
 			return float64(g.Store.Stats().PutMessages)
 		}),
-		counter("commitlog_put_bytes_total", "bytes of them", func() float64 {
+		counter("commitlog_put_bytes_total", "bytes of messages appended on this node", func() float64 {
 			return float64(g.Store.Stats().PutBytes)
 		}),
 		counter("cold_read_messages_total", "messages pulled that no longer counted as in memory", func() float64 {
 			return float64(g.Store.Stats().ColdMessages)
 		}),
-		counter("cold_read_bytes_total", "bytes of them", func() float64 { return float64(g.Store.Stats().ColdBytes) }),
-		counter("cold_reads_total", "pulls that returned such messages", func() float64 {
+		counter("cold_read_bytes_total", "bytes pulled that no longer counted as in memory", func() float64 {
+			return float64(g.Store.Stats().ColdBytes)
+		}),
+		counter("cold_reads_total", "pulls of messages that no longer counted as in memory", func() float64 {
 			return float64(g.Store.Stats().ColdReads)
 		}),
 		gauge("store_pool_uncommitted_bytes", "log bytes that wait in buffers of the transient store pool",
@@ -230,7 +232,7 @@ func (o *Operator) repairMetrics() []metrics.Metric {
 		gauge("damaged_ranges", "ranges of the log that are damaged and not served", func() float64 {
 			return float64(len(st.RepairStats().Damaged))
 		}),
-		gauge("damaged_bytes", "bytes of them", func() float64 {
+		gauge("damaged_bytes", "bytes of the log that are damaged and not served", func() float64 {
 			var sum int64
 			for _, d := range st.RepairStats().Damaged {
 				sum += d.To - d.From
