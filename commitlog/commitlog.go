@@ -19,7 +19,7 @@
 //   - Views-Are-Counted: bytes leave as counted views only.
 //
 // One goroutine, the FSM's, calls BeginEntry, Append, EndEntry, Publish, Trim, Restore, Position,
-// QueueNext, ResetTo, WriteRaw and DiscardRaw. Everything else may be called from anywhere.
+// QueueNext, NextOffsets, FreeTopic, ResetTo, WriteRaw and DiscardRaw. Everything else may be called from anywhere.
 package commitlog
 
 import (

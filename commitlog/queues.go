@@ -74,6 +74,20 @@ func (l *Log) QueueNext(topic []byte, queueID int32) int64 {
 	return 0
 }
 
+// NextOffsets returns the next offset of each queue of a topic that was written. FSM goroutine only.
+func (l *Log) NextOffsets(topic string) map[int32]int64 {
+	offsets := map[int32]int64{}
+	for id, next := range l.queues.topics[topic] {
+		if next >= 0 {
+			offsets[int32(id)] = next
+		}
+	}
+	return offsets
+}
+
+// FreeTopic forgets the next offsets of a topic, so that its queues begin at 0 again. FSM goroutine only.
+func (l *Log) FreeTopic(topic string) { delete(l.queues.topics, topic) }
+
 // Position returns the current replicated position (for a snapshot). FSM goroutine only.
 func (l *Log) Position() Position {
 	return Position{

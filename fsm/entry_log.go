@@ -27,15 +27,7 @@ func (l *entryLog) begin() error {
 func (l *entryLog) Range() (low, end int64) { return l.store.AppliedRange() } // readers may be elsewhere
 
 // NextOffsets implements command.Log.
-func (l *entryLog) NextOffsets(topic string) map[int32]int64 {
-	next := map[int32]int64{}
-	for _, q := range l.store.Position().QueueOffsets {
-		if q.Topic == topic {
-			next[q.QueueID] = q.Next
-		}
-	}
-	return next
-}
+func (l *entryLog) NextOffsets(topic string) map[int32]int64 { return l.store.NextOffsets(topic) }
 
 // Append implements command.Log.
 func (l *entryLog) Append(records []byte, n int) (first command.Result, err error) {

@@ -35,6 +35,7 @@ type Store interface {
 	EntrySum() (logEnd int64, sum uint32)
 	// Trim moves the log's minimum; store.ErrTrim is a rejection, not a failure.
 	Trim(minOffset int64) error
+	metadata.QueueEnds
 	Publish()
 	Position() store.Position
 	AppliedRange() (low, end int64)
@@ -239,6 +240,8 @@ func (f *FSM) applyTrim(c command.Command) (command.Result, error) {
 	}
 	if err == nil {
 		f.cfg.Tables.Trimmed(t)
+		low, end := f.log.Range()
+		f.cfg.Tables.FreeDeletedTopics(f.cfg.Store, low, end)
 	}
 	return command.Result{}, err
 }

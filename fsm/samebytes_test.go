@@ -348,6 +348,16 @@ func TestSameBytesAfterACrashAtEveryStep(t *testing.T) {
 
 // ends starts from the image, applies what is left of logs and compares.
 func (img *image) ends(t *testing.T, logs []*raft.Log, want map[string][]byte) {
+	if diff := difference(want, closeAndRead(t, img.replay(t, logs))); diff != "" {
+		t.Fatalf("%s: ended differently: %s", img.at, diff)
+	}
+	if err := os.RemoveAll(img.dir); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// replay starts from the image and applies what is left of logs.
+func (img *image) replay(t *testing.T, logs []*raft.Log) *replica {
 	r := openReplica(t, img.dir, nil)
 	next := 0
 	if img.snapshot != nil {
@@ -364,12 +374,7 @@ func (img *image) ends(t *testing.T, logs []*raft.Log, want map[string][]byte) {
 			t.Fatalf("%s: replay of entry %d: %v", img.at, logs[next].Index, r.fatal)
 		}
 	}
-	if diff := difference(want, closeAndRead(t, r)); diff != "" {
-		t.Fatalf("%s: ended differently: %s", img.at, diff)
-	}
-	if err := os.RemoveAll(img.dir); err != nil {
-		t.Fatal(err)
-	}
+	return r
 }
 
 // closeAndRead closes a replica and returns its commit log and consume queue files, its tables and

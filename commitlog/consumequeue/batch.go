@@ -60,7 +60,7 @@ func (b *Batch) Add(topic []byte, queueID int32, n int64, u Unit) error {
 func (b *Batch) queue(topic []byte, queueID int32) (*Queue, error) {
 	// Neighbours in the log are often neighbours in their queue.
 	if n := len(b.entries); n > 0 {
-		if q := b.runs[b.entries[n-1].slot].queue; q.id == queueID && q.topic == string(topic) {
+		if q := b.runs[b.entries[n-1].slot].queue; q.id == queueID && q.topic == string(topic) && !q.gone.Load() {
 			return q, nil
 		}
 	}
@@ -81,6 +81,9 @@ func (b *Batch) Write() error {
 	hold := b.set.holding.bytes.Load() > 0 || b.closedQueues() > maxOpenedInBatch
 	for ; b.done < len(b.runs); b.done++ {
 		r := &b.runs[b.done]
+		if r.queue.gone.Load() {
+			continue
+		}
 		n, err := r.queue.write(b.set, b.unitsOf(r), r.first, hold)
 		if err != nil {
 			return err
@@ -137,6 +140,9 @@ func (b *Batch) Range(f func(topic []byte, queueID int32, next, tagsCode int64))
 	}
 	for i := range b.runs {
 		r := &b.runs[i]
+		if r.queue.gone.Load() {
+			continue
+		}
 		units := b.unitsOf(r)
 		for k, n := 0, units.Len(); k < n; k++ {
 			tagsCode := units.At(k).TagsCode

@@ -26,13 +26,14 @@ func OpenEmpty(c Config) (*Set, error) {
 	return s, nil
 }
 
-// leftovers are the folders of queues that have no unit below the recovery point. A kill may leave a hundred thousand
-// of them, and where the file system discards freed blocks, each removal waits for the disk. So a start leaves many.
-// One is removed before its queue gets files again, and all are removed before a point or a table is written.
+// leftovers are the folders of queues that were dropped or have no unit below the recovery point. A kill may leave a
+// hundred thousand of them, and where the file system discards freed blocks, each removal waits for the disk. So a
+// start leaves many. One is removed before its queue gets files again, and all are removed before a point or a table is
+// written.
 type leftovers struct {
 	mu       sync.Mutex // held through a removal
 	dirs     map[string]struct{}
-	unsynced map[string]struct{} // topics' folders from which one was removed
+	unsynced map[string]struct{} // folders from which one was removed
 }
 
 func (l *leftovers) add(dir string) {
@@ -71,6 +72,19 @@ func (l *leftovers) addAll(dir string) error {
 	return nil
 }
 
+// renew gives a new queue its folder. It does so under the lock, since remove removes the folders of empty topics.
+func (l *leftovers) renew(dir string) error {
+	if err := l.remove(dir); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("consumequeue: %w", err)
+	}
+	return nil
+}
+
 // remove removes a folder if it is left over.
 func (l *leftovers) remove(dir string) error {
 	l.mu.Lock()
@@ -82,7 +96,12 @@ func (l *leftovers) remove(dir string) error {
 		return fmt.Errorf("consumequeue: %w", err)
 	}
 	delete(l.dirs, dir)
-	l.unsynced[filepath.Dir(dir)] = struct{}{}
+	parent := filepath.Dir(dir)
+	if os.Remove(parent) == nil { // It was the topic's last queue.
+		delete(l.unsynced, parent)
+		parent = filepath.Dir(parent)
+	}
+	l.unsynced[parent] = struct{}{}
 	return nil
 }
 
@@ -98,11 +117,11 @@ func (l *leftovers) removeAll() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for topic := range l.unsynced {
-		if err := syncDir(topic); err != nil && !errors.Is(err, os.ErrNotExist) {
+	for dir := range l.unsynced {
+		if err := syncDir(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		delete(l.unsynced, topic)
+		delete(l.unsynced, dir)
 	}
 	return nil
 }

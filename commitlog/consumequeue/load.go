@@ -97,6 +97,9 @@ func (s *Set) compare(want Point) error {
 		// Old segments went, and files of old units with them, since the point was written.
 		want.Begin, want.Firsts = got.Begin, max(got.Firsts, want.Firsts)
 	}
+	if got.Begin == want.Begin && got.Queues < want.Queues && got.Units-got.Firsts == want.Units-want.Firsts {
+		return nil // Only queues without units are missing, as after a Drop.
+	}
 	if got != want {
 		return fmt.Errorf("%w: %s has %+v, expected %+v", ErrDamaged, s.opts.Dir, got, want)
 	}

@@ -52,7 +52,7 @@ func (p *pool) get(q *Queue) (*mappedfile.Queue, error) {
 	if files := q.files.Load(); files != nil {
 		return files, nil
 	}
-	if p.closed || q.gone {
+	if p.closed || q.gone.Load() {
 		return nil, fmt.Errorf("%w: %s/%d", ErrClosed, q.topic, q.id)
 	}
 	p.evict()
@@ -117,7 +117,7 @@ func (p *pool) closeAll(gone map[key]*Queue) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, q := range gone {
-		q.gone = true
+		q.gone.Store(true)
 	}
 	for _, q := range p.open {
 		if cerr := q.files.Swap(nil).Close(); err == nil {

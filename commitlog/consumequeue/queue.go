@@ -30,8 +30,8 @@ type Queue struct {
 	// count: after Open it is the end of the last file, and [min, max) says what is readable.
 	files  atomic.Pointer[mappedfile.Queue]
 	pool   *pool
-	opened int  // files the pool counts; its mu guards it
-	gone   bool // the set was cleared; the pool's mu guards it
+	opened int         // files the pool counts; its mu guards it
+	gone   atomic.Bool // it was dropped, or the set was cleared
 	used   atomic.Bool
 	// rw is held shared for writes and flushes, and exclusively to close the files.
 	rw    sync.RWMutex
@@ -227,6 +227,9 @@ func (q *Queue) removeObsolete() (int, error) {
 	defer q.rw.RUnlock()
 	for {
 		files, err := q.pool.get(q)
+		if q.gone.Load() {
+			return 0, nil
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -280,7 +283,7 @@ func (q *Queue) write(s *Set, units Units, first int64, hold bool) (grew int64, 
 // writeFiles writes units to the files, which a fresh queue does not have yet. q.writing is held.
 func (q *Queue) writeFiles(s *Set, units Units, first int64, fresh bool) error {
 	if fresh {
-		if err := s.leftovers.remove(q.dir); err != nil {
+		if err := s.leftovers.renew(q.dir); err != nil {
 			return err
 		}
 	}

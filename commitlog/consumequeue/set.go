@@ -60,6 +60,7 @@ type Set struct {
 	}
 
 	raising atomic.Int64 // what RaiseMin is, or was last, called with
+	raiseMu sync.Mutex   // held through RaiseMin and Drop
 
 	leftovers leftovers
 
@@ -157,6 +158,8 @@ func (s *Set) Point(phyOffset int64) Point {
 // continues from there (F09). Units and files stay. It returns by how much the sum of all Min grew.
 // One caller at a time, beside Batch: the units of records below begin must all be written.
 func (s *Set) RaiseMin(begin int64) (grew int64, err error) {
+	s.raiseMu.Lock()
+	defer s.raiseMu.Unlock()
 	s.raising.Store(max(begin, s.raising.Load()))
 	err = mappedfile.Guard(func() error {
 		var err error
@@ -358,7 +361,7 @@ func (s *Set) syncParents(made []*Queue) error {
 	seen := map[string]bool{s.opts.Dir: true}
 	for _, q := range made {
 		topic := filepath.Dir(q.dir)
-		if seen[topic] {
+		if seen[topic] || q.gone.Load() {
 			continue
 		}
 		seen[topic] = true

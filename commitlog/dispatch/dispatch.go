@@ -63,6 +63,8 @@ type Config struct {
 	Levels   record.DelayLevels
 	// Committed is called after each batch, when To includes it, on dispatch's goroutine.
 	Committed func(to int64)
+	// Between is called with To before each batch and after each Wake, on dispatch's goroutine. An error is fatal.
+	Between func(to int64) error
 	// OnFatal is called once, on dispatch's goroutine, when it has failed.
 	OnFatal    func(error)
 	BatchBytes int // (1 MiB)
@@ -102,6 +104,9 @@ func Start(c Config) *Dispatcher {
 	}
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
+	}
+	if c.Between == nil {
+		c.Between = func(int64) error { return nil }
 	}
 	d := &Dispatcher{
 		Config: c,
@@ -213,7 +218,13 @@ func (d *Dispatcher) loop() (err error) {
 	}()
 	for {
 		blocked := false
-		for d.to.Load() < d.Log.MaxOffset() && !blocked {
+		for !blocked {
+			if err := d.Between(d.to.Load()); err != nil {
+				return err
+			}
+			if d.to.Load() >= d.Log.MaxOffset() {
+				break
+			}
 			switch err := d.batch(); {
 			case errors.Is(err, mappedfile.ErrQuarantined):
 				blocked = true

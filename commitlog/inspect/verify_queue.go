@@ -84,6 +84,9 @@ func (v *verifier) places(seg *Segment, it *item) error {
 	want := consumequeue.Unit{PhyOffset: seg.From + it.pos, Size: int32(rec.Size()), TagsCode: tagsCode}
 	q := v.queue(rec.Topic(), rec.QueueID())
 	n := rec.QueueOffset()
+	if freed, err := v.freed(q, seg); freed || err != nil {
+		return err
+	}
 	if q.next >= 0 && n != q.next {
 		v.r.add(Finding{
 			Kind:        KindQueueJump,
@@ -105,6 +108,20 @@ func (v *verifier) places(seg *Segment, it *item) error {
 	return eachDispatch(rec, func(topic []byte, id int32, n int64) error {
 		return v.place(v.queue(topic, id), n, want, rec.StoreTimestamp())
 	})
+}
+
+// freed reports whether the records of a queue's name in a segment are of a topic that raftmq has freed: the queue has
+// begun again in a later segment, and this one waits for its removal.
+func (v *verifier) freed(q *queueState, seg *Segment) (bool, error) {
+	if q.next >= 0 || v.s.Format != RaftMQ {
+		return false, nil
+	}
+	u, err := v.unitAt(q, 0)
+	if err != nil || !u.IsRecord() || u.PhyOffset < seg.From+v.s.SegmentSize {
+		return false, err
+	}
+	first, err := v.reader.record(u.PhyOffset)
+	return first != nil && claims(first, q.topic, q.id, 0), err
 }
 
 // eachDispatch calls f for the additional places of a record.

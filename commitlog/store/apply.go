@@ -36,8 +36,8 @@ func (s *Store) Restore(p Position) error {
 		return err
 	}
 	// Queues whose messages are all gone continue where they were (F09).
-	s.tails.restore(p.QueueOffsets)
-	signal(s.cleaner.wake) // a trim whose files were not removed yet
+	s.restoreTails(p)
+	s.hideDoubtfulQueues(p)
 	return nil
 }
 
@@ -77,7 +77,7 @@ func (s *Store) Append(topic []byte, queueID int32, records []byte, n int) (Appe
 	replayed := a.PhyOffset < s.DispatchedTo()
 	// Prepared and rollback types have no place in a queue.
 	if record.AssignsQueueOffset(record.View(records).SysFlag()) {
-		s.tails.append(topic, queueID, a.QueueOffset, n, replayed)
+		s.tails.append(topic, queueID, a, n, replayed)
 	}
 	if !replayed {
 		s.putMessages.Add(uint64(n))
@@ -99,6 +99,10 @@ func (s *Store) Publish() {
 	s.log.Publish()
 	// After the log: an offset that is below a max offset is in the log.
 	s.tails.publish()
+	if _, applied := s.log.AppliedRange(); !s.tails.complete.Load() && applied >= s.log.MaxOffset() {
+		s.tails.complete.Store(true)
+		signal(s.cleaner.wake) // Freed queues can be told from others now.
+	}
 	if s.commit != nil {
 		s.commit.Wake() // it wakes the others
 	} else {

@@ -25,6 +25,11 @@ func (b queueBuilder) Add(v record.View, tagsCode int64) error {
 	if !record.AssignsQueueOffset(v.SysFlag()) {
 		return nil
 	}
+	if v.QueueOffset() == 0 {
+		if err := b.supersede(v.Topic(), v.QueueID(), v.PhyOffset()); err != nil {
+			return err
+		}
+	}
 	return b.batch.Add(v.Topic(), v.QueueID(), v.QueueOffset(), consumequeue.Unit{
 		PhyOffset: v.PhyOffset(),
 		Size:      int32(v.Size()),
@@ -105,6 +110,7 @@ func (s *Store) startDispatch(from int64) {
 		Levels:      s.cfg.DelayLevels,
 		SegmentSize: s.cfg.SegmentSize,
 		Logger:      s.logger.Named("dispatch"),
+		Between:     s.dropFreed,
 		Committed: func(int64) {
 			if f := s.arrival.Load(); f != nil {
 				b.batch.Range(*f)

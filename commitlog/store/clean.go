@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog"
+	"raftmq/commitlog/consumequeue"
 )
 
 // ErrTrim: a minimum that Trim refuses, on every node alike.
@@ -29,6 +30,8 @@ type cleaner struct {
 	mu      sync.Mutex
 	raised  int64        // what the queues' minimum was last raised to
 	cleaned atomic.Int64 // up to there nothing is left to do
+
+	freed atomic.Pointer[[]*consumequeue.Queue] // for dispatch to drop
 }
 
 // Trim moves the log's minimum to a segment boundary, never into or behind the last segment: what is below can't be
@@ -65,6 +68,7 @@ func (s *Store) cleanLoop() {
 				return
 			}
 		}
+		s.offerFreed()
 	}
 }
 

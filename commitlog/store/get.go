@@ -109,12 +109,17 @@ type bounds struct {
 }
 
 func (s *Store) bounds(topic []byte, queueID int32) bounds {
-	return s.boundsIn(s.queues.Queue(topic, queueID), s.tails.find(topic, queueID))
+	return s.boundsIn(s.DispatchedTo(), s.queues.Queue(topic, queueID), s.tails.find(topic, queueID))
 }
 
-func (s *Store) boundsIn(q *consumequeue.Queue, t *tail) bounds {
+// boundsIn needs its arguments read in their order.
+func (s *Store) boundsIn(dispatched int64, q *consumequeue.Queue, t *tail) bounds {
 	b := bounds{queue: q, known: q != nil || t != nil}
 	switch {
+	case q != nil && t == nil && s.tails.complete.Load() && s.trimmedInto(q):
+		return bounds{} // It was freed.
+	case t != nil && dispatched < t.shownAt.Load():
+		b.queue = nil
 	case q != nil:
 		b.min, b.readable = q.Min(), q.Max()
 	case t != nil:
@@ -171,7 +176,7 @@ func (s *Store) Get(req *GetRequest, res *GetResult) {
 // BytesBehind returns how far before the end of the log a message begins, or 0 if its unit cannot be read. It does not
 // read the log.
 func (s *Store) BytesBehind(topic []byte, queueID int32, offset int64) (behind int64) {
-	q := s.queues.Queue(topic, queueID)
+	q := s.bounds(topic, queueID).queue
 	if q == nil || offset < q.Min() || offset >= q.Max() {
 		return 0
 	}

@@ -90,7 +90,7 @@ func (s *Store) restart() error {
 	p.mu.Lock()
 	p.written, p.latest, p.floor = consumequeue.Point{}, consumequeue.Point{}, 0
 	p.mu.Unlock()
-	p.suspended = false
+	p.suspended, p.tableFrom = false, 0
 	p.flushMu.Unlock()
 	if err != nil {
 		return err
@@ -174,7 +174,7 @@ func (in *installer) Commit(p Position) error {
 		return err
 	}
 	in.done = true
-	s.tails.restore(p.QueueOffsets)
+	s.restoreTails(p)
 	var err error
 	if in.replace {
 		err = s.restart()
@@ -186,6 +186,7 @@ func (in *installer) Commit(p Position) error {
 	if err != nil {
 		return s.fatal(err)
 	}
+	s.hideDoubtfulQueues(p)
 	s.flush.wake()
 	in.end()
 	s.logger.Info("installed log bytes from a peer", "from", in.from, "to", p.LogEnd, "raft-index", p.RaftIndex)

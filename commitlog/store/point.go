@@ -31,6 +31,7 @@ type points struct {
 	adopted   bool      // the queues were opened as of their table
 	heldWait  bool      // the last flush found no space for held units
 	tableNext time.Time // when the table of queues may be written again
+	tableFrom int64     // no table is written while the point is below it, because a queue was dropped there
 
 	slow throttle.Throttle
 }
@@ -156,6 +157,7 @@ func (s *Store) FlushLog() error {
 // flushAll flushes what is dispatched and moves the points there (Point-Behind-All).
 func (s *Store) flushAll() error {
 	p := &s.points
+	defer s.wakeForFreed()
 	p.flushMu.Lock()
 	defer p.flushMu.Unlock()
 	// The flush certainly includes only what dispatch had reached before it.
@@ -205,7 +207,7 @@ func (s *Store) writeTable(now bool) {
 
 func (s *Store) writeTableLocked(to int64, now bool) {
 	p, began := &s.points, time.Now()
-	if p.suspended || began.Before(p.tableNext) && !now {
+	if _, written := p.state(); p.suspended || written.PhyOffset < p.tableFrom || began.Before(p.tableNext) && !now {
 		return
 	}
 	size, err := s.queues.WriteTable(filepath.Join(s.cfg.Dir, tableName), to)

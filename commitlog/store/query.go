@@ -29,7 +29,7 @@ func (s *Store) ReadableOffset(topic string, queueID int32) int64 {
 }
 
 func (s *Store) boundsOf(topic string, queueID int32) bounds {
-	return s.boundsIn(s.queues.QueueOf(topic, queueID), s.tails.findOf(topic, queueID))
+	return s.boundsIn(s.DispatchedTo(), s.queues.QueueOf(topic, queueID), s.tails.findOf(topic, queueID))
 }
 
 // OffsetByTime is the smallest offset whose store time is at or after millis (5.x's LOWER), the end
@@ -79,7 +79,7 @@ func (s *Store) searchTime(topic string, queueID int32, wanted func(storeTime in
 
 // StoreTimeAt is the store time of the record at a queue offset, ms, -1 when there is none.
 func (s *Store) StoreTimeAt(topic string, queueID int32, offset int64) int64 {
-	q := s.queues.QueueOf(topic, queueID)
+	q := s.boundsOf(topic, queueID).queue
 	if q == nil {
 		return -1
 	}

@@ -85,7 +85,7 @@ func (s *Store) scrubUnit(r record.View, tagsCode int64) error {
 		return nil
 	case err != nil:
 		return err
-	case got == want:
+	case got == want, s.outdates(q, r.QueueOffset(), got, want):
 		return nil
 	}
 	return s.repairUnit(q, r.QueueOffset(), got, want)

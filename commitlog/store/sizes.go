@@ -9,7 +9,7 @@ import (
 // QueueBytes returns how many bytes of the log the messages of a queue take, from an offset on. It is exact, except
 // that a long queue is sampled after a start or a trim.
 func (s *Store) QueueBytes(topic string, queueID int32, from int64) (int64, error) {
-	q := s.queues.QueueOf(topic, queueID)
+	q := s.boundsOf(topic, queueID).queue
 	if q == nil {
 		return 0, nil
 	}

@@ -18,6 +18,8 @@ type tail struct {
 	// next offset of a queue whose messages are all gone.
 	first     atomic.Int64
 	published atomic.Int64 // next queue offset as of the last Publish
+	// shownAt is where dispatch must be before readers see the queue's units. Until then these may be of a freed topic.
+	shownAt atomic.Int64
 	// The FSM goroutine's own.
 	appended int64
 	listed   bool
@@ -28,6 +30,8 @@ type tails struct {
 	mu      sync.RWMutex
 	byQueue map[queueKey]*tail
 	changed []*tail // appended since the last publish
+	// complete is set when every record of the log has been applied. Then a queue without a tail was freed.
+	complete atomic.Bool
 }
 
 func newTails() *tails { return &tails{byQueue: map[queueKey]*tail{}} }
@@ -46,13 +50,16 @@ func (t *tails) findOf(topic string, id int32) *tail {
 	return t.byQueue[queueKey{topic, id}]
 }
 
-// append notes n records from queue offset first on. Of what a replay brings again the units are there, or
-// gone for good.
-func (t *tails) append(topic []byte, id int32, first int64, n int, replayed bool) {
+// append notes n records. Of what a replay brings again the units are there, or gone for good.
+func (t *tails) append(topic []byte, id int32, at Appended, n int, replayed bool) {
+	first := at.QueueOffset
 	x := t.byQueue[queueKey{string(topic), id}]
 	if x == nil {
 		x = &tail{}
 		x.first.Store(first)
+		if first == 0 {
+			x.shownAt.Store(at.PhyOffset + 1)
+		}
 		t.mu.Lock()
 		t.byQueue[queueKey{string(topic), id}] = x
 		t.mu.Unlock()
@@ -79,21 +86,31 @@ func (t *tails) publish() {
 	t.changed = t.changed[:0]
 }
 
-// restore takes a snapshot's next offsets.
-func (t *tails) restore(offsets []QueueOffset) {
+// drop forgets a queue.
+func (t *tails) drop(topic string, id int32) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	delete(t.byQueue, queueKey{topic, id})
+}
+
+// restore takes a snapshot's next offsets, which are lower or absent for queues that were freed meanwhile. complete
+// says that the log ends with the snapshot.
+func (t *tails) restore(offsets []QueueOffset, complete bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.byQueue
+	t.byQueue, t.changed = make(map[queueKey]*tail, len(offsets)), nil
+	t.complete.Store(complete)
 	for _, q := range offsets {
 		k := queueKey{q.Topic, q.QueueID}
-		x := t.byQueue[k]
-		if x == nil {
-			x = &tail{}
-			x.first.Store(q.Next)
-			t.byQueue[k] = x
+		x := &tail{}
+		x.first.Store(q.Next)
+		x.published.Store(q.Next)
+		if old := before[k]; old != nil {
+			x.first.Store(min(old.first.Load(), q.Next))
+			x.shownAt.Store(old.shownAt.Load())
 		}
-		if q.Next > x.published.Load() {
-			x.published.Store(q.Next)
-		}
+		t.byQueue[k] = x
 	}
 }
 

@@ -236,7 +236,7 @@ func (s *Store) rewriteUnitsOf(
 		want := consumequeue.Unit{PhyOffset: v.PhyOffset(), Size: int32(v.Size()), TagsCode: levels.TagsCode(v)}
 		if got, err := q.At(v.QueueOffset()); err != nil {
 			return done, err
-		} else if got == want {
+		} else if got == want || s.outdates(q, v.QueueOffset(), got, want) {
 			continue
 		}
 		if err := s.queues.Rewrite(q, v.QueueOffset(), want); err != nil {

@@ -42,6 +42,9 @@ const LevelSkips Level = 5
 // order in any consumer group, a group's start in a topic is recorded, and deleting a topic spares others' retries.
 const LevelAccounted Level = 6
 
+// LevelFreeTopics is the level from which on a trim frees the floors and next offsets of deleted topics.
+const LevelFreeTopics Level = 6
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`

@@ -114,6 +114,7 @@ func (t *catalog) PutTopic(p command.TopicPut) error {
 		return nil
 	}
 	t.topics[p.Topic.TopicName] = p.Topic
+	delete(t.idle, p.Topic.TopicName)
 	t.topicVersion = DataVersion{t.topicVersion.Counter + 1, p.Millis}
 	return nil
 }

@@ -46,6 +46,7 @@ type catalog struct {
 	groups       map[string]command.GroupConfig
 	groupVersion DataVersion
 	floors       map[string]map[int32]int64 // offsets below are hidden: the topic was deleted at that point
+	idle         map[string]idleTopic       // deleted topics that wait to be freed
 	kv           map[string]map[string]string
 
 	level atomic.Int64 // written with mu held; read for each command that is proposed

@@ -36,6 +36,7 @@ type snapshot struct {
 	GroupVersion DataVersion                  `json:"groupVersion"`
 	Offsets      []command.ConsumerOffset     `json:"offsets"`
 	Floors       []floor                      `json:"floors,omitempty"`
+	Idle         map[string]idleTopic         `json:"idle,omitempty"`
 	KV           map[string]map[string]string `json:"kv,omitempty"` // encoding/json sorts keys
 	Delay        []delayLevel                 `json:"delay,omitempty"`
 	Transactions *transactions                `json:"transactions,omitempty"`
@@ -194,7 +195,9 @@ func (t *catalog) capture() func(*snapshot) {
 		cloneNested(t.floors)
 	settings, hasSettings, nextNumber, level := t.settings, t.hasSettings, t.nextNumber, t.Level()
 	topicVersion, groupVersion, kv := t.topicVersion, t.groupVersion, cloneNested(t.kv)
+	idle := maps.Clone(t.idle)
 	return func(s *snapshot) {
+		s.Idle = idle
 		s.Nodes, s.Topics, s.Groups = sortedValues(nodes), sortedValues(topics), sortedValues(groups)
 		s.NextNumber, s.Level, s.TopicVersion, s.GroupVersion, s.KV = nextNumber, level, topicVersion, groupVersion, kv
 		if hasSettings {
@@ -216,7 +219,8 @@ func (t *catalog) restore(s *snapshot) {
 	t.topics = byName(s.Topics, func(c command.TopicConfig) string { return c.TopicName })
 	t.groups = byName(s.Groups, func(c command.GroupConfig) string { return c.GroupName })
 	t.topicVersion, t.groupVersion, t.kv = s.TopicVersion, s.GroupVersion, cloneNested(s.KV)
-	t.floors = map[string]map[int32]int64{}
+	t.floors, t.idle = map[string]map[int32]int64{}, map[string]idleTopic{}
+	maps.Copy(t.idle, s.Idle)
 	for _, f := range s.Floors {
 		if t.floors[f.Topic] == nil {
 			t.floors[f.Topic] = map[int32]int64{}

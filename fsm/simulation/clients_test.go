@@ -135,6 +135,8 @@ func (p *process) send(luck dice) {
 	switch keep := (end/segmentSize - keptSegments) * segmentSize; {
 	case keep > low && !w.applications && luck.chance(0.1):
 		_ = p.node.Propose(tableCommand{command.KindLogTrim, command.LogTrim{MinOffset: keep}})
+	case !w.applications && luck.chance(0.015):
+		p.useBriefTopic(luck)
 	case luck.chance(0.1):
 		_ = p.node.Propose(tableCommand{command.KindOffsetsCommit, command.OffsetsCommit{
 			Offsets: []command.ConsumerOffset{{Topic: topic, Group: "g", QueueID: m.queue(), Offset: int64(m.id)}}}})
@@ -201,6 +203,7 @@ func (w *world) audit() {
 			continue
 		}
 		m.process.checkQueues(stored)
+		m.process.checkBriefTopics()
 		own, err := m.process.tables.Export()
 		if err != nil || tables != nil && !bytes.Equal(own, tables) {
 			w.fail(checkApplied, "%s has the tables %s (%v), and another node has %s", m.name, own, err, tables)

@@ -264,6 +264,20 @@ func (s *shadowStore) Append(topic []byte, queueID int32, records []byte, n int)
 	return a, nil
 }
 
+func (s *shadowStore) NextOffsets(topic string) map[int32]int64 {
+	offsets := map[int32]int64{}
+	for k, next := range s.next {
+		if k.Topic == topic {
+			offsets[k.QueueID] = next
+		}
+	}
+	return offsets
+}
+
+func (s *shadowStore) FreeTopic(topic string) {
+	maps.DeleteFunc(s.next, func(k store.QueueOffset, _ int64) bool { return k.Topic == topic })
+}
+
 func (s *shadowStore) Position() (p store.Position) {
 	for k, next := range s.next {
 		k.Next = next
