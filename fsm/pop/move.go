@@ -80,7 +80,8 @@ func (e *Engine) move(
 		}
 	}
 	staying, _, _ := e.state.Ready(k, inflight.Want{First: r.first, Now: head.Now, Limit: 1})
-	if len(staying) == 0 && in.Next == r.end {
+	counted := next == inflight.NoOffset && r.first < r.end // without an offset, all of the queue counts as lag
+	if len(staying) == 0 && in.Next == r.end && !counted {
 		return false, nil
 	}
 	var views Batch

@@ -36,6 +36,7 @@ type consumer struct {
 	cache     []*received
 	queues    map[queue]*pulledQueue
 	committed time.Time
+	term      uint64 // of its last commit: a consumer turns to a new leader at once
 }
 
 type queue struct {
@@ -312,7 +313,7 @@ func (w *world) commit(c *consumer) {
 		finished, from.pending = append(finished, from.pending[:n]...), from.pending[n:]
 	}
 	w.must(func() error { return w.cluster.commit(c.group, offsets) })
-	c.committed = time.Now()
+	c.committed, c.term = time.Now(), w.cluster.term
 	for _, r := range finished {
 		w.finish(c.group, r.id)
 	}
@@ -453,7 +454,7 @@ func (w *world) fail(c *consumer, r *received) {
 func (w *world) keepUp() {
 	for _, group := range groups {
 		for _, c := range w.members[group] {
-			if len(c.queues) > 0 && time.Since(c.committed) >= commitEvery {
+			if len(c.queues) > 0 && (time.Since(c.committed) >= commitEvery || c.term != w.cluster.term) {
 				w.commit(c)
 			}
 			for _, r := range c.cache {

@@ -206,16 +206,16 @@ func (m *model) listen(group string, i id, succeeds bool) {
 // chain notes that a message was delivered in order.
 func (m *model) chain(group string, i id) { m.accounts[group].of[i].chained = true }
 
-// isBehind reports whether an unfinished message of its queue, which was delivered in order, may precede a message. An
+// isBehind reports whether an unfinished message may precede a message in a queue that was consumed in order. An
 // acknowledgement does not finish it then: it comes again if that one does, as docs/pop.md says.
 func (m *model) isBehind(group string, i id) bool {
+	chained, unfinished := false, false
 	for j, s := range m.accounts[group].of {
-		if other := &m.messages[j]; id(j) != i && s.chained && s.copies > 0 && other.topic == m.messages[i].topic &&
-			other.queue == m.messages[i].queue {
-			return true
+		if other := &m.messages[j]; other.topic == m.messages[i].topic && other.queue == m.messages[i].queue {
+			chained, unfinished = chained || s.chained, unfinished || id(j) != i && s.handed && s.copies > 0
 		}
 	}
-	return false
+	return chained && unfinished
 }
 
 // finish notes that an acknowledgement or a commit of an offset has succeeded.
