@@ -106,6 +106,7 @@ type Service struct {
 
 	refusedInARow atomic.Int64
 	slowSends     throttle.Throttle
+	lateCommits   throttle.Throttle
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc

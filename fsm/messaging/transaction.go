@@ -82,6 +82,12 @@ func (s *Service) compareEnd(req *End) error {
 	case outcome == command.Committed && !req.Commit:
 		return &Error{Reason: ErrCommitted}
 	case outcome == command.RolledBack && req.Commit:
+		// Producers over remoting read no answer to an end, so only this line tells of it.
+		if ok, suppressed := s.lateCommits.Allow(s.Now()); ok {
+			s.Logger.Warn("a producer has committed a transaction that was rolled back, so its message is not "+
+				"delivered: a checker must answer unknown while the local transaction runs",
+				"producer-group", req.Group, "phy-offset", req.PhyOffset, "suppressed", suppressed)
+		}
 		return &Error{Reason: ErrRolledBack}
 	case outcome == command.GivenUp:
 		return &Error{Reason: ErrResumed}
