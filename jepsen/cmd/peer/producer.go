@@ -50,7 +50,9 @@ type message struct {
 	end, checked ending
 	work         time.Duration
 
-	promised bool // the groups have to get it; guarded by run.mu
+	// These are guarded by run.mu.
+	promised bool // the groups have to get it
+	resolved bool // the producer has committed it or rolled it back
 }
 
 func (m *message) body() string {
@@ -147,8 +149,26 @@ func (r *run) resolve(name string, local bool) ending {
 	}
 	if end != open {
 		r.record(event)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		m.resolved = true
 	}
 	return end
+}
+
+// awaitChecks waits until no transaction is open. On a busy machine a node may lose its leader and close its gRPC
+// connections, and Go's SDK can be checked again only five minutes later.
+func (r *run) awaitChecks() {
+	r.await("the checks of all transactions", 5*time.Minute+patience, func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, m := range r.sent {
+			if m.kind == transaction && !m.resolved {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // sendPlain sends plain messages with the names PREFIX0, PREFIX1 and so on.

@@ -24,6 +24,7 @@ func randomProgram(seed uint64) program {
 				time.Sleep(time.Duration(1+l.dice.IntN(12)) * time.Second)
 				l.change(pick(l.dice, l.teams...))
 			}
+			r.awaitChecks()
 		},
 	}
 }
@@ -91,7 +92,8 @@ func (l *life) listener(group string, k kind) listener {
 		case fate <= 7:
 			time.Sleep(4 * time.Second)
 		}
-		if group == "a" && d.topic == l.topics[0] && strings.HasPrefix(d.name, "on") {
+		// What a gRPC producer has committed becomes a half message again that nobody can commit, on both systems.
+		if group == "a" && d.topic == l.topics[0] && strings.HasPrefix(d.name, "on") && d.kind != transaction {
 			d.sendOn(l.topics[1], l.byJava, l.byGo)
 		}
 		return succeed

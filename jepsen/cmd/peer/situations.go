@@ -17,7 +17,8 @@ func situations() []program {
 	all := []program{
 		{name: "check-beside-producer", run: checkBeside(nil)},
 		{name: "check-beside-rollback", run: checkBeside(func(string) ending { return rollback })},
-		{name: "slow-pop", run: slowPop},
+		{name: "slow-pop-60", run: func(r *run) { slowPop(r, 60) }},
+		{name: "slow-pop-120", run: func(r *run) { slowPop(r, 120) }},
 		{name: "slow-behind-nginx", run: slowBehindNginx},
 		{name: "fifo-stops-at-failure", run: fifoStopsAtFailure},
 		{name: "fifo-after-group-set", run: fifoAfterGroupSet},
@@ -190,9 +191,9 @@ func skipOne(r *run, k kind) {
 }
 
 // slowPop: messages expire in the cache of a consumer whose one thread succeeds with each.
-func slowPop(r *run) {
+func slowPop(r *run, count int) {
 	r.topic("t", 4)
-	r.javaProducer().sendPlain("t", "m", 60)
+	r.javaProducer().sendPlain("t", "m", count)
 	r.begin(consumer{kind: javaPop, threads: 1, invisible: 5 * time.Second, listen: taking(time.Second)})
 }
 
