@@ -48,6 +48,7 @@ type Conn struct {
 	timer   *time.Timer   // guarded by out.mu: ends a Close that takes too long
 
 	active   atomic.Uint64 // grows with every read and write; the sweeper compares
+	silence  atomic.Int64  // a time.Duration; see AllowSilence
 	lastCode atomic.Int32  // of the newest request, 0 before the first; see Server.TurnAway
 	reader   reader
 	calls    calls
@@ -144,6 +145,9 @@ func (c *Conn) Close() error {
 
 // Abort closes the connection at once, and drops what is queued.
 func (c *Conn) Abort() { c.kill(ErrConnClosed) }
+
+// AllowSilence lets the connection be idle for d, if that is longer than Config.IdleTimeout. It replaces an earlier d.
+func (c *Conn) AllowSilence(d time.Duration) { c.silence.Store(int64(d)) }
 
 func (c *Conn) closeLocked() {
 	if c.out.dead || c.out.closing {

@@ -263,10 +263,10 @@ func (s *Server) sweep() {
 			if !known || was.active != active {
 				was = seen{active, now}
 			}
-			if now.Sub(was.since) >= s.cfg.IdleTimeout {
+			if limit := max(s.cfg.IdleTimeout, time.Duration(c.silence.Load())); now.Sub(was.since) >= limit {
 				s.stats.idle.Add(1)
 				s.logger.Debug("idle connection closed", "peer", c.remote)
-				c.kill(fmt.Errorf("%w: idle for %s", ErrConnClosed, s.cfg.IdleTimeout))
+				c.kill(fmt.Errorf("%w: idle for %s", ErrConnClosed, limit))
 				continue
 			}
 			current[c] = was

@@ -153,6 +153,7 @@ func holding(ctx context.Context) (context.Context, context.CancelFunc) {
 // begin finds out who makes the call.
 func (c *call) begin() (err error) {
 	ctx := c.stream.Context()
+	c.connection.conn.AllowSilence(0) // a connection with other calls than a telemetry stream has heartbeats too
 	if c.connection.access != nil {
 		credential := parseAuthorization(header(ctx, "authorization"))
 		credential.SignedAt = header(ctx, "x-mq-date-time")

@@ -12,8 +12,14 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// maxQueuedCommands bounds the commands that wait for a client to read them.
-const maxQueuedCommands = 1024
+const (
+	// maxQueuedCommands bounds the commands that wait for a client to read them.
+	maxQueuedCommands = 1024
+	// settingsSilence is how long a connection may be idle after a client's settings. A balancer of calls gives the
+	// stream a connection of its own, on which nothing moves until the next settings, five minutes later. If it were
+	// closed, Go's producer could not be asked about transactions until then.
+	settingsSilence = 6 * time.Minute
+)
 
 // telemetry serves the stream on which a client gets its settings, and is asked about transactions.
 func (c *call) telemetry() (pb.Code, error) {
@@ -36,6 +42,7 @@ func (c *call) telemetry() (pb.Code, error) {
 			if err != nil {
 				return c.endTelemetry(err)
 			}
+			c.connection.conn.AllowSilence(settingsSilence)
 			// The Python client takes settings only together with a status.
 			command := &pb.TelemetryCommand{
 				Status:  statusOf(nil),
