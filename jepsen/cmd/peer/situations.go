@@ -12,13 +12,14 @@ import (
 	"raftmq/scripts/accounted"
 )
 
-// situations are those in which RaftMQ 0.3 lost messages or stalled.
+// situations are those in which RaftMQ has once lost messages or stalled.
 func situations() []program {
 	all := []program{
 		{name: "check-beside-producer", run: checkBeside(nil)},
 		{name: "check-beside-rollback", run: checkBeside(func(string) ending { return rollback })},
 		{name: "slow-pop-60", run: func(r *run) { slowPop(r, 60) }},
 		{name: "slow-pop-120", run: func(r *run) { slowPop(r, 120) }},
+		{name: "check-behind-nginx", run: checkBehindNginx},
 		{name: "slow-behind-nginx", run: slowBehindNginx},
 		{name: "fifo-stops-at-failure", run: fifoStopsAtFailure},
 		{name: "fifo-after-group-set", run: fifoAfterGroupSet},
@@ -92,6 +93,16 @@ func checkBeside(other func(string) ending) func(*run) {
 			p.send(&message{name: fmt.Sprint("m", i), topic: "t", kind: transaction, end: open, checked: commit})
 		}
 	}
+}
+
+// checkBehindNginx: a producer's telemetry stream has been silent for longer than a node's connections may be idle.
+func checkBehindNginx(r *run) {
+	r.typedTopic("t", 4, "transaction")
+	r.start(consumer{kind: goPush})
+	p := r.goProducer(nginx, "t")
+	time.Sleep(150 * time.Second)
+	p.send(&message{name: "m0", topic: "t", kind: transaction, end: open, checked: commit})
+	r.await("the commit after a check", 75*time.Second, func() bool { return len(r.consumed("g")) == 1 })
 }
 
 // deleteNamesake: the group stock_items is deleted while group stock has retries in topic items.
