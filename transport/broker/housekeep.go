@@ -25,6 +25,7 @@ func (b *Broker) housekeep() {
 			return
 		}
 		revoked.look(b)
+		b.Calls.NotifyOfNewTopics()
 		if seconds%reachReport == 0 {
 			b.reach.report()
 		}

@@ -60,6 +60,7 @@ type Calls struct {
 	leadsSince atomic.Pointer[time.Time] // nil if this node has never led
 
 	notifier    notifier
+	awaited     awaited
 	consumerIDs sharedAnswers
 	producersOf *lru.Cache[string, remoteProducers]
 	silentSince sync.Map // the address of a node → time.Time
@@ -70,6 +71,7 @@ type Calls struct {
 func New(cfg Config) *Calls {
 	c := &Calls{cfg: cfg, start: cfg.Now()}
 	c.notifier.pausing = map[string]bool{}
+	c.awaited.topics = map[string][]string{}
 	c.inquiries.byHalf = map[int64]inquiry{}
 	c.producersOf, _ = lru.New[string, remoteProducers](maxLocatedGroups) // it fails only for a size below 1
 	return c

@@ -43,6 +43,7 @@ func (c *Calls) GroupChanged(group string) {
 }
 
 func (c *Calls) notifyAndPause(group string) {
+	c.noteMissingTopics(group)
 	time.AfterFunc(NotifyPause(c.Notify(group, nil)), func() {
 		n := &c.notifier
 		n.mu.Lock()

@@ -41,6 +41,7 @@ func (c *memberConn) GroupChanged(group string) error {
 
 // crowd is a notifier, in a bubble, whose group grows.
 type crowd struct {
+	calls   *Calls
 	tables  *metadata.Tables
 	groups  *clients.Registry
 	members []*memberConn
@@ -48,8 +49,8 @@ type crowd struct {
 
 func startCrowd(t *testing.T) *crowd {
 	c := &crowd{tables: metadata.New(), groups: clients.NewRegistry(nil)}
-	calls := New(Config{Clients: c.groups, Tables: c.tables, Leader: leader.New(leader.Config{}), Now: time.Now})
-	c.groups.OnChange(calls.GroupChanged)
+	c.calls = New(Config{Clients: c.groups, Tables: c.tables, Leader: leader.New(leader.Config{}), Now: time.Now})
+	c.groups.OnChange(c.calls.GroupChanged)
 	return c
 }
 
