@@ -15,6 +15,7 @@ import (
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	grpcgo "google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
 	grpcmetadata "google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -72,6 +73,39 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 	testkit.Eventually(t, "the connection is closed", func() bool {
 		return !slices.Contains(n.openConnections(), connection)
 	})
+}
+
+// lateStream is a stream that is cancelled while an answer is written. The library then drops the answer's buffer
+// without giving it back, or gives it back later.
+type lateStream struct {
+	grpcgo.ServerStream
+	ctx     context.Context
+	cancel  func()
+	encoded mem.BufferSlice
+}
+
+func (s *lateStream) Context() context.Context { return s.ctx }
+
+func (s *lateStream) SendMsg(m any) (err error) {
+	s.encoded, err = newAnswerCodec().Marshal(m)
+	s.cancel()
+	return err
+}
+
+func TestAnswerOfACancelledCallDoesNotCount(t *testing.T) {
+	stream := &lateStream{}
+	stream.ctx, stream.cancel = context.WithCancel(t.Context())
+	c := &call{stream: stream, connection: &connection{}}
+	if err := c.answer(&pb.Message{Body: make([]byte, 1<<20)}); err != nil {
+		t.Fatal(err)
+	}
+	if n := c.connection.unread.bytes.Load(); n != 0 {
+		t.Errorf("%d bytes count as unread", n)
+	}
+	stream.encoded.Free()
+	if n := c.connection.unread.bytes.Load(); n != 0 {
+		t.Errorf("%d bytes count as unread after the library has given the buffer back", n)
+	}
 }
 
 func TestFieldsAreCountedBeforeDecoding(t *testing.T) {

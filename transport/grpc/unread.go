@@ -15,19 +15,25 @@ import (
 // Large answers to receives do not count: a consumer on a slow network may wait for more than that. See deliver.go.
 const maxUnread = 64 << 20
 
-// unreadAnswers counts the bytes of those answers. It is a mem.BufferPool, because the library gives a buffer back to
-// its pool when it has written or dropped it.
+// unreadAnswers counts the bytes of those answers.
 type unreadAnswers struct{ bytes atomic.Int64 }
 
-// Get implements mem.BufferPool.
-func (u *unreadAnswers) Get(length int) *[]byte {
-	u.bytes.Add(int64(length))
-	b := make([]byte, length)
-	return &b
+// unreadBuffer is a mem.BufferPool for the buffer of one answer. The library gives a buffer back to its pool when it has
+// written or dropped it.
+type unreadBuffer struct {
+	all  *unreadAnswers
+	size atomic.Int64
 }
 
-// Put implements mem.BufferPool.
-func (u *unreadAnswers) Put(b *[]byte) { u.bytes.Add(-int64(cap(*b))) }
+// Get implements mem.BufferPool.
+func (u *unreadBuffer) Get(length int) *[]byte {
+	u.size.Store(int64(length))
+	u.all.bytes.Add(int64(length))
+	return new(make([]byte, length))
+}
+
+// Put implements mem.BufferPool. Only the first call counts.
+func (u *unreadBuffer) Put(*[]byte) { u.all.bytes.Add(-u.size.Swap(0)) }
 
 // countedAnswer is an answer that counts as unread until it is written.
 type countedAnswer struct {
@@ -44,7 +50,13 @@ func (c *call) answer(m proto.Message) error {
 	if mem.IsBelowBufferPoolingThreshold(proto.Size(m)) { // the library gives no small buffer back
 		return c.stream.SendMsg(m)
 	}
-	return c.stream.SendMsg(countedAnswer{m, &c.connection.unread})
+	buffer := &unreadBuffer{all: &c.connection.unread}
+	err := c.stream.SendMsg(countedAnswer{m, buffer})
+	// The library does not give back a buffer that reaches its writer just after the stream was cancelled.
+	if c.stream.Context().Err() != nil {
+		buffer.Put(nil)
+	}
+	return err
 }
 
 // answerCodec is the library's codec, and also encodes a countedAnswer.
