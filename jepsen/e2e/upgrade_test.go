@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"raftmq/fsm/command"
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/remoting"
 )
@@ -75,7 +76,8 @@ func TestRollingUpgrade(t *testing.T) { // F83
 	topic := topicName(t)
 	const queues = 4
 	s.tool("topic", "create", topic, "--queues", strconv.Itoa(queues))
-	s.wantLevels("formed by the older one", [3]int{4, 4, 4}, 4)
+	const before = int(command.Newest) - 1
+	s.wantLevels("formed by the older one", [3]int{before, before, before}, before)
 	l := startLoad(t, s.addrs(), topic, 0)
 
 	for _, step := range []struct {
@@ -85,8 +87,8 @@ func TestRollingUpgrade(t *testing.T) { // F83
 		back     int
 		says     string // why from does not start any more
 	}{
-		{older, this, 4, []string{"1", "2", "3"}, 2, "start a newer raftmq here"},
-		{this, newer, 5, []string{"3", "2", "1"}, 3, "start a newer raftmq here"},
+		{older, this, before, []string{"1", "2", "3"}, 2, "start a newer raftmq here"},
+		{this, newer, before + 1, []string{"3", "2", "1"}, 3, "start a newer raftmq here"},
 	} {
 		next := step.level + 1
 		all := [3]int{next, next, next}
