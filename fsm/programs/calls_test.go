@@ -406,7 +406,7 @@ func (c *cluster) foreignRetries(group string) (n int64) {
 		}
 	}
 	for stored, next := range offsets {
-		if topic, retry := record.PopOrigin(group, stored); retry {
+		if topic, retry := record.PopOrigin(group, stored); retry && c.readQueues(stored) > 0 {
 			for _, m := range c.scan(queue{topic: stored}, next[0]) {
 				if !pop.IsRetryOf(topic, stored, m.Properties) {
 					n++

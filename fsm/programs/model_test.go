@@ -348,7 +348,7 @@ func (m *model) deleteTopic(topic string) {
 func (m *model) deleteGroup(group string) {
 	a := m.accounts[group]
 	for i, s := range a.of {
-		a.of[i] = standing{copies: m.messages[i].stored}
+		a.of[i] = standing{copies: m.messages[i].stored, retried: s.retried} // a retry topic of POP stays
 		if s.retried && s.copies > 0 {
 			a.of[i] = standing{copies: m.messages[i].stored + s.copies, retried: true}
 		}

@@ -297,7 +297,7 @@ func (w *world) forward(s step) {
 func (w *world) sendOn(r *received, topic string, later bool) {
 	o := object{r.stored.Body, r.properties}
 	m, request := w.route(topic, o), topic+" "+string(o.body)
-	if first, ok := w.sentOn[request]; ok && w.topics[topic].window && w.isHidden(first) {
+	if w.topics[topic].window && slices.ContainsFunc(w.sentOn[request], w.isHidden) {
 		return // no rule can tell this from a retry, as docs/dedup.md says
 	}
 	if later {
@@ -307,7 +307,7 @@ func (w *world) sendOn(r *received, topic string, later bool) {
 	}
 	w.note("sent on", r.id)
 	i, answer := w.produce(m, o)
-	if w.sentOn[request] = i; answer.half { // it has the properties of its transaction
+	if w.sentOn[request] = append(slices.Clip(w.sentOn[request]), i); answer.half { // it has the properties of its transaction
 		w.messages[i].earliest = time.Now()
 		w.track(transaction{id: i, half: answer, commit: true, habit: "checked"})
 	}

@@ -47,7 +47,7 @@ type setup struct {
 	apps         map[string]app
 	transactions []transaction
 	timers       []timer
-	sentOn       map[string]id // by topic and body, the newest send of a received object
+	sentOn       map[string][]id // by topic and body, the sends of a received object
 }
 
 func (s setup) clone() setup {
@@ -66,7 +66,7 @@ func run(t *testing.T, p program, events map[string]int, trace *strings.Builder)
 		w := &world{
 			model:   newModel(),
 			cluster: openCluster(t),
-			setup:   setup{topics: map[string]topic{}, apps: map[string]app{}, sentOn: map[string]id{}},
+			setup:   setup{topics: map[string]topic{}, apps: map[string]app{}, sentOn: map[string][]id{}},
 			ids:     map[identity]id{},
 			members: map[string][]*consumer{},
 			last:    map[string]*received{},
