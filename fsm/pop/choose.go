@@ -253,7 +253,7 @@ func (c *choice) add(p inflight.Place, v record.View, pick *inflight.Pick, befor
 	stays := pick.Flags&inflight.Stays != 0
 	m := Message{Record: v, Attempt: before.attempt(c.req.Deliveries)}
 	if stays && c.req.Deliveries > 0 {
-		// It is still here after its last attempt if that was excused. Java's consumer would drop it for a higher number.
+		// It is still here if its last attempt was excused. Java's consumer would drop it for a higher number.
 		m.Attempt = min(m.Attempt, c.req.Deliveries)
 	}
 	m.Handle = Handle{Retry: p.Retry, QueueID: p.QueueID, Offset: pick.Offset}

@@ -307,7 +307,8 @@ func (w *world) sendOn(r *received, topic string, later bool) {
 	}
 	w.note("sent on", r.id)
 	i, answer := w.produce(m, o)
-	if w.sentOn[request] = append(slices.Clip(w.sentOn[request]), i); answer.half { // it has the properties of its transaction
+	w.sentOn[request] = append(slices.Clip(w.sentOn[request]), i)
+	if answer.half { // it has the properties of its transaction
 		w.messages[i].earliest = time.Now()
 		w.track(transaction{id: i, half: answer, commit: true, habit: "checked"})
 	}

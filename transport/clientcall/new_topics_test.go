@@ -12,7 +12,8 @@ import (
 func TestConsumerThatStartsBeforeItsTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCrowd(t)
-		if err := c.tables.PutSettings(command.Settings{ClusterID: "c", ClusterName: "C", BrokerName: "b"}); err != nil {
+		settings := command.Settings{ClusterID: "c", ClusterName: "C", BrokerName: "b"}
+		if err := c.tables.PutSettings(settings); err != nil {
 			t.Fatal(err)
 		}
 		m := &memberConn{id: 1}
@@ -31,7 +32,8 @@ func TestConsumerThatStartsBeforeItsTopic(t *testing.T) {
 			}
 		}
 		expect("without the topic", 0)
-		if err := c.tables.PutTopic(command.TopicPut{Topic: command.TopicConfig{TopicName: "orders", ReadQueueNums: 1, WriteQueueNums: 1, Perm: 6}}); err != nil {
+		orders := command.TopicConfig{TopicName: "orders", ReadQueueNums: 1, WriteQueueNums: 1, Perm: 6}
+		if err := c.tables.PutTopic(command.TopicPut{Topic: orders}); err != nil {
 			t.Fatal(err)
 		}
 		expect("to fetch the route", 1)

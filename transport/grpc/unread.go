@@ -18,8 +18,8 @@ const maxUnread = 64 << 20
 // unreadAnswers counts the bytes of those answers.
 type unreadAnswers struct{ bytes atomic.Int64 }
 
-// unreadBuffer is a mem.BufferPool for the buffer of one answer. The library gives a buffer back to its pool when it has
-// written or dropped it.
+// unreadBuffer is a mem.BufferPool for the buffer of one answer. The library gives a buffer back to its pool when it
+// has written or dropped it.
 type unreadBuffer struct {
 	all  *unreadAnswers
 	size atomic.Int64
