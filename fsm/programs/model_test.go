@@ -33,6 +33,7 @@ type message struct {
 	acknowledged bool // it must come
 	exposed      bool // retention has deleted its first record
 	orphan       bool // its topic was deleted
+	duplicate    bool // a dedup window may have seen it twice
 }
 
 // standing is how far a group is with a message.
@@ -353,7 +354,7 @@ func (m *model) deleteGroup(group string) {
 			a.of[i] = standing{copies: m.messages[i].stored + s.copies, retried: true}
 		}
 	}
-	*a = account{topics: map[string]subscription{}, of: a.of, buried: a.buried}
+	*a = account{topics: map[string]subscription{}, of: a.of} // a freed topic of dead letters begins at 0 again
 }
 
 // figures are what the product reports about a group.

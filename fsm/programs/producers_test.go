@@ -77,6 +77,7 @@ func (w *world) produce(m message, objects ...object) (first id, answer sent) {
 	for n := range objects {
 		i := first + id(n)
 		w.note("send", i, "to", m.topic, "queue", m.queue, "tries", tries)
+		w.messages[i].duplicate = tries > 1 && w.topics[m.topic].window
 		if w.messages[i].released = !answer.half; !answer.half {
 			w.acknowledge(i)
 		}
@@ -239,6 +240,9 @@ func (w *world) endLate(s step) {
 		t := w.transactions[at]
 		if w.messages[t.id].stored > 1 {
 			return // a check may have ended another half message of it
+		}
+		if w.messages[t.id].duplicate && !t.commit {
+			return // the first rollback has left it open, as docs/dedup.md says
 		}
 		if err := w.call(func() error { return w.cluster.end(t.half, !t.commit) }); err == nil {
 			violate("contrary end", "%v has ended, and the contrary end is answered with success", t.id)
