@@ -60,9 +60,11 @@ func (t *catalog) SettingChanges(name, value string) []command.Change {
 	return t.setKey(SettingsNamespace, name, value)
 }
 
+func removedKey(nodeID, incarnation string) string { return nodeID + "/" + incarnation }
+
 // Barred reports whether an incarnation of a node was removed while it was alive, and is kept out.
 func (t *catalog) Barred(nodeID, incarnation string) bool {
-	_, barred := t.KV(RemovedNamespace, nodeID+"/"+incarnation)
+	_, barred := t.KV(RemovedNamespace, removedKey(nodeID, incarnation))
 	return barred
 }
 
@@ -70,12 +72,12 @@ func (t *catalog) Barred(nodeID, incarnation string) bool {
 func Bar(nodeID, incarnation string, at time.Time) command.KVPut {
 	return command.KVPut{
 		Namespace: RemovedNamespace,
-		Key:       nodeID + "/" + incarnation,
+		Key:       removedKey(nodeID, incarnation),
 		Value:     at.UTC().Format(time.RFC3339),
 	}
 }
 
 // Readmit returns the change that undoes Bar.
 func Readmit(nodeID, incarnation string) command.KVDelete {
-	return command.KVDelete{Namespace: RemovedNamespace, Key: nodeID + "/" + incarnation}
+	return command.KVDelete{Namespace: RemovedNamespace, Key: removedKey(nodeID, incarnation)}
 }

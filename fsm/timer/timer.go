@@ -107,7 +107,7 @@ func (s *Service) follow(ctx context.Context) {
 	defer s.mu.Unlock()
 	progress := s.cfg.Tables.Timers()
 	// An error is temporary, and a leader reports it.
-	_ = s.index.update(ctx, progress, s.cfg.Store.ReadableOffset(record.TimerTopic, record.TimerQueueID))
+	_ = s.index.update(ctx, progress, s.index.queue.readable())
 	s.recalled.dropFinished(progress, s.index.end)
 	s.noteIndex()
 }
@@ -205,7 +205,7 @@ var errNotDispatched = errors.New("timer: the consume queue of the timers is beh
 
 func (s *Service) awaitDispatch(ctx context.Context, end int64) error {
 	for range 1000 {
-		if s.cfg.Store.ReadableOffset(record.TimerTopic, record.TimerQueueID) >= end {
+		if s.index.queue.readable() >= end {
 			return nil
 		}
 		if !sleep(ctx, time.Millisecond, nil) {
