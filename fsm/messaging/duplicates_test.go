@@ -19,14 +19,14 @@ import (
 // newDedupNode returns a leader whose topic T has a window of two minutes. Its topic U has none.
 func newDedupNode(t testing.TB, index bool) *node {
 	n := newNodeOn(t, store.Config{MessageIndexEnable: index, MaxHashSlotNum: 100_000, MaxIndexNum: 400_000})
-	n.change(command.KindLevel, command.Raise{Level: command.LevelTimers})
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("U", 4)})
+	n.change(command.Raise{Level: command.LevelTimers})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("U", 4)})
 	n.setWindow("T")
 	return n
 }
 
 func (n *node) setWindow(topic string) {
-	n.change(command.KindKVPut, command.KVPut{
+	n.change(command.KVPut{
 		Namespace: metadata.AttributesNamespace,
 		Key:       topic,
 		Value:     "dedup.window=2m,message.type=UNSPECIFIED",
@@ -97,7 +97,7 @@ func TestRetryGetsTheFirstCopy(t *testing.T) {
 
 func TestOnlyEqualSendsAreDuplicates(t *testing.T) {
 	n := newDedupNode(t, true)
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("V", 4)})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("V", 4)})
 	n.setWindow("V")
 	with := func(more string) func(*record.Message) {
 		return func(m *record.Message) { m.Properties = append(m.Properties, more...) }
@@ -130,8 +130,8 @@ func TestOnlyEqualSendsAreDuplicates(t *testing.T) {
 	n.counted("T", 0, 0)
 
 	// These are never compared: a topic without a window, a retry of a consumer, and a message without a key.
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("%DLQ%g", 4)})
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 4)})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("%DLQ%g", 4)})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 4)})
 	n.setWindow("%DLQ%g")
 	n.setWindow("%RETRY%g")
 	for topic, props := range map[string]string{"U": "UNIQ_KEY=k", "%RETRY%g": "UNIQ_KEY=k", "%DLQ%g": "UNIQ_KEY=k",
@@ -328,8 +328,8 @@ func TestCopyThatNobodyWillConsumeDoesNotCount(t *testing.T) {
 	n.sendsAs(retry("T", timed, "body"), nil)
 
 	n.put("T", "UNIQ_KEY=k", "body")
-	n.change(command.KindTopicDelete, command.TopicDelete{Topic: "T"})
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("T", 4)})
+	n.change(command.TopicDelete{Topic: "T"})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("T", 4)})
 	n.setWindow("T")
 	n.sendsAs(retry("T", "UNIQ_KEY=k", "body"), nil)
 	n.sendsAs(retry("T", timed, "body"), nil)

@@ -11,7 +11,7 @@ import (
 
 func newOutcomeNode(t testing.TB) *node {
 	n := newDedupNode(t, true)
-	n.change(command.KindLevel, command.Raise{Level: command.LevelOutcomes})
+	n.change(command.Raise{Level: command.LevelOutcomes})
 	return n
 }
 
@@ -139,7 +139,7 @@ func TestGivenUpBeforeTheUpgrade(t *testing.T) {
 		t.Error("a cluster of feature level 5 has recorded an outcome")
 	}
 
-	n.change(command.KindLevel, command.Raise{Level: command.LevelOutcomes})
+	n.change(command.Raise{Level: command.LevelOutcomes})
 	for range 2 {
 		is(t, n.end(sameKey, "p", true), nil)
 		is(t, n.end(late, "p", true), nil)

@@ -36,13 +36,13 @@ func newNodeOn(t testing.TB, cfg store.Config, change ...func(*messaging.Config)
 	raft := messagingtest.Open(t, messagingtest.Settings(), cfg)
 	n := &node{raft.Service(change...), t, raft}
 	raft.Lead(1)
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("T", 4)})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("T", 4)})
 	return n
 }
 
-func (n *node) change(kind command.Kind, payload any) {
+func (n *node) change(c command.Change) {
 	n.t.Helper()
-	is(n.t, n.Change(n.t.Context(), kind, payload), nil)
+	is(n.t, n.Commit(n.t.Context(), c), nil)
 }
 
 // is fails the test unless err is want, which may be nil.

@@ -21,7 +21,7 @@ func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
 	for range 9 {
 		put(3, strings.Repeat("x", 4<<20))
 	}
-	n.change(command.KindLogTrim, command.LogTrim{MinOffset: 32 << 20})
+	n.change(command.LogTrim{MinOffset: 32 << 20})
 	eventually(t, "the trim", func() bool { return n.Span("T", 1).First == 1 && n.Span("T", 2).First == 1 })
 	put(1, "before")
 	is(t, await(func(done func(error)) { n.CommitOffset([]byte("g"), []byte("T"), 0, 0, done) }), nil)

@@ -17,7 +17,7 @@ func popNode(t *testing.T) *node { return nodeAt(t, command.Newest, store.Config
 
 func nodeAt(t *testing.T, level command.Level, cfg store.Config) *node {
 	n := newNodeOn(t, cfg)
-	n.change(command.KindLevel, command.Raise{Level: level})
+	n.change(command.Raise{Level: level})
 	return n
 }
 
@@ -42,7 +42,7 @@ func (n *node) receive(req pop.Request, body string) pop.Message {
 func TestOrderFollowsTheMessagesUnlessTheGroupHasASetting(t *testing.T) {
 	n := popNode(t)
 	fifo := command.KVPut{Namespace: metadata.AttributesNamespace, Key: "T", Value: "message.type=FIFO"}
-	n.change(command.KindKVPut, fifo)
+	n.change(fifo)
 	for _, m := range [][2]string{{"__SHARDINGKEY=a", "a1"}, {"", "x"}, {"__SHARDINGKEY=a", "a2"}, {"", "y"}} {
 		n.put("T", m[0], m[1])
 	}
@@ -50,7 +50,7 @@ func TestOrderFollowsTheMessagesUnlessTheGroupHasASetting(t *testing.T) {
 	for setting, want := range map[string]string{"": "a1 x y", "true": "a1 x", "false": "a1 x a2 y"} {
 		group := "g" + setting
 		if setting != "" {
-			n.change(command.KindKVPut, command.KVPut{
+			n.change(command.KVPut{
 				Namespace: metadata.GroupSettingsNamespace,
 				Key:       group,
 				Value:     `{"consumeMessageOrderly":` + setting + `}`,
@@ -88,8 +88,8 @@ func (n *node) drain(req pop.Request, finishes func(body string) bool) (bodies [
 func TestBelowLevel6AGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
 	n := nodeAt(t, command.LevelPop, store.Config{})
 	fifo := command.KVPut{Namespace: metadata.AttributesNamespace, Key: "F", Value: "message.type=FIFO"}
-	n.change(command.KindKVPut, fifo)
-	n.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("old")})
+	n.change(fifo)
+	n.change(command.GroupPut{Group: command.DefaultGroup("old")})
 	for _, c := range []struct {
 		group, topic string
 		orderly      bool
@@ -104,9 +104,9 @@ func TestAReceiveThatWaitsEndsWithTheLeadershipOrTheGroupsPermission(t *testing.
 	disabled := command.GroupPut{Group: command.GroupConfig{GroupName: "g"}}
 	for want, event := range map[error]func(*node){
 		messaging.ErrNotLeader:     func(n *node) { n.raft.Follow(2, "n2") },
-		messaging.ErrGroupDisabled: func(n *node) { n.change(command.KindGroupPut, disabled) },
+		messaging.ErrGroupDisabled: func(n *node) { n.change(disabled) },
 		messaging.ErrNoTopic: func(n *node) {
-			n.change(command.KindTopicDelete,
+			n.change(
 				command.TopicDelete{Topic: "T"})
 		},
 	} {

@@ -105,16 +105,6 @@ func (s *Service) proposeChange(kind command.Kind, payload any, done func(error)
 	return s.typed(err)
 }
 
-// Change proposes a change of the tables and waits until it is applied here. If the tables refuse it, the reason is
-// ErrFailed, and their error is the cause.
-func (s *Service) Change(ctx context.Context, kind command.Kind, payload any) error {
-	encoded, err := command.AppendJSON(nil, kind, payload)
-	if err == nil {
-		_, err = command.ResultOf(s.Raft.ProposeWait(ctx, encoded))
-	}
-	return s.typed(err)
-}
-
 // Commit implements command.Commit. If the tables refuse a change, the reason is ErrFailed, and their error is the
 // cause.
 func (s *Service) Commit(ctx context.Context, changes ...command.Change) (err error) {

@@ -96,7 +96,7 @@ func TestParkedReads(t *testing.T) {
 	denied := n.read(1, time.Hour)
 	topic := messaging.NewTopic("T", 4)
 	topic.Perm = 2
-	n.change(command.KindTopicPut, command.TopicPut{Topic: topic})
+	n.change(command.TopicPut{Topic: topic})
 	n.fill("a")
 	is(t, <-denied.done, messaging.ErrTopicNotReadable)
 }

@@ -94,9 +94,9 @@ func TestADeadLetterOfAPullerIsResentToAConsumerThatPops(t *testing.T) {
 func TestAResentDeadLetterCannotReachAnotherGroup(t *testing.T) {
 	n := popNode(t)
 	for _, topic := range []string{"eu_T", "%DLQ%shop"} {
-		n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic(topic, 1)})
+		n.change(command.TopicPut{Topic: messaging.NewTopic(topic, 1)})
 	}
-	n.change(command.KindOffsetsCommit, command.OffsetsCommit{
+	n.change(command.OffsetsCommit{
 		Offsets: []command.ConsumerOffset{{Topic: "%RETRY%shop_eu_T", Group: "shop_eu"}},
 	})
 	n.put("%DLQ%shop", "RETRY_TOPIC=T,DLQ_ORIGIN_TOPIC=eu_T", "forged")

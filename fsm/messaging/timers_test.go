@@ -18,7 +18,7 @@ import (
 // newTimerNode returns a node that delivers timer messages.
 func newTimerNode(t *testing.T, change ...func(*messaging.Config)) *node {
 	n := newNode(t, change...)
-	n.change(command.KindLevel, command.Raise{Level: command.LevelTimers})
+	n.change(command.Raise{Level: command.LevelTimers})
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	wg.Go(func() { n.Timers.Run(ctx) })
@@ -63,7 +63,7 @@ func TestWhichSendsAreTimerMessages(t *testing.T) {
 		{record.TimerTopic, "TIMER_OUT_MS=5,REAL_TOPIC=T,REAL_QID=0", false, messaging.ErrReservedTopic},
 	} {
 		t.Run(fmt.Sprintf("%.50s", c.props), func(t *testing.T) {
-			n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
+			n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
 			before, m := n.waiting(), message(c.topic, "UNIQ_KEY=k,"+c.props, "body")
 			is(t, n.send(m), c.err)
 			if waits := n.waiting() > before; waits != c.waits || (m.RecallHandle != "") != c.waits {
@@ -93,7 +93,7 @@ func TestTimersNeedTheirFeatureLevel(t *testing.T) {
 
 func TestRecall(t *testing.T) {
 	n := newTimerNode(t)
-	n.change(command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("U", 1)})
+	n.change(command.TopicPut{Topic: messaging.NewTopic("U", 1)})
 	at := n.Now().Add(time.Hour).UnixMilli()
 	recalled := n.put("T", fmt.Sprint("UNIQ_KEY=a,TIMER_DELIVER_MS=", at), "recalled").RecallHandle
 	n.put("T", fmt.Sprint("UNIQ_KEY=b,TIMER_DELIVER_MS=", at), "recalled by a message")

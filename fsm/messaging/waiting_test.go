@@ -38,7 +38,7 @@ func BenchmarkDispatchBesideWaitingReceives(b *testing.B) {
 	for _, receives := range []int{0, 10_000} {
 		b.Run(fmt.Sprint("receives=", receives), func(b *testing.B) {
 			n := newNodeOn(b, store.Config{})
-			n.change(command.KindLevel, command.Raise{Level: command.Newest})
+			n.change(command.Raise{Level: command.Newest})
 			rare, _ := n.Compile(nil, []byte("rare"))
 			ctx, cancel := context.WithCancel(b.Context())
 			var waiting, sending sync.WaitGroup

@@ -257,14 +257,14 @@ func (c *cluster) putTopic(name string, t topic) error {
 	put := command.TopicPut{Topic: messaging.NewTopic(name, t.read)}
 	put.Topic.WriteQueueNums = t.write
 	kv := command.KVPut{Namespace: metadata.AttributesNamespace, Key: name, Value: strings.Join(attributes, ",")}
-	if err := c.svc.Change(ctx, command.KindKVPut, kv); err != nil {
+	if err := c.svc.Commit(ctx, kv); err != nil {
 		return err
 	}
-	return c.svc.Change(ctx, command.KindTopicPut, put)
+	return c.svc.Commit(ctx, put)
 }
 
 func (c *cluster) deleteTopic(name string) error {
-	err := c.svc.Change(ctx, command.KindTopicDelete, command.TopicDelete{Topic: name})
+	err := c.svc.Commit(ctx, command.TopicDelete{Topic: name})
 	if errors.Is(err, metadata.ErrNoTopic) || errors.Is(err, metadata.ErrRetriesOfOthers) {
 		return nil
 	}
@@ -273,9 +273,9 @@ func (c *cluster) deleteTopic(name string) error {
 
 func (c *cluster) deleteGroup(name string) error {
 	settings := command.KVDelete{Namespace: metadata.GroupSettingsNamespace, Key: name}
-	err := c.svc.Change(ctx, command.KindKVDelete, settings)
+	err := c.svc.Commit(ctx, settings)
 	if !leaderChanged(err) {
-		err = c.svc.Change(ctx, command.KindGroupDelete, command.GroupDelete{Group: name, RemoveOffsets: true})
+		err = c.svc.Commit(ctx, command.GroupDelete{Group: name, RemoveOffsets: true})
 	}
 	if !leaderChanged(err) {
 		err = c.deleteTopic(record.RetryPrefix + name)
@@ -289,7 +289,7 @@ func (c *cluster) deleteGroup(name string) error {
 func (c *cluster) setLimit(group string, retries int32) error {
 	put := command.GroupPut{Group: command.DefaultGroup(group)}
 	put.Group.RetryMaxTimes = retries
-	return c.svc.Change(ctx, command.KindGroupPut, put)
+	return c.svc.Commit(ctx, put)
 }
 
 func (c *cluster) setMode(group, topic string, pops bool) error {
@@ -305,7 +305,7 @@ func (c *cluster) orderly(group string) bool {
 
 func (c *cluster) setOrderly(group string) error {
 	const settings = `{"consumeMessageOrderly":true}`
-	return c.svc.Change(ctx, command.KindKVPut,
+	return c.svc.Commit(ctx,
 		command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: group, Value: settings})
 }
 

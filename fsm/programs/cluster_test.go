@@ -67,7 +67,7 @@ func openCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, dir: dir, checks: make(chan record.Message, 1024), attention: make(chan struct{}, 1)}
 	c.startNode(nil)
 	c.lead()
-	c.check(c.svc.Change(context.Background(), command.KindLevel, command.Raise{Level: command.Newest}))
+	c.check(c.svc.Commit(context.Background(), command.Raise{Level: command.Newest}))
 	return c
 }
 

@@ -147,7 +147,7 @@ func (w *world) openBooks() {
 	for _, c := range changes {
 		w.await(func() error {
 			_, err := invoke(w, func(ctx context.Context, p *process) (any, error) {
-				return nil, p.broker.Change(ctx, c.kind, c.value)
+				return nil, p.broker.Commit(ctx, c)
 			})
 			return err
 		})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"iter"
 	"net/netip"
@@ -92,6 +93,10 @@ func (c tableCommand) AppendCommand(dst []byte, _ int64) []byte {
 }
 
 func (tableCommand) Done(any, int, error) {}
+
+// Kind and MarshalJSON make it a command.Change.
+func (c tableCommand) Kind() command.Kind           { return c.kind }
+func (c tableCommand) MarshalJSON() ([]byte, error) { return json.Marshal(c.value) }
 
 // serve is the clients of a process. They write and read as long as it says that it accepts writes.
 func (p *process) serve() {

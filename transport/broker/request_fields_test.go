@@ -32,7 +32,7 @@ func TestGroupSettingsWithoutAnEffectAreRefused(t *testing.T) {
 	}
 	want(t, put(`"attributes":{"+priority.factor":"50"}`), 0)
 	stored := command.KVPut{Namespace: metadata.GroupSettingsNamespace, Key: "g", Value: "{" + linear + "}"}
-	must(n.svc.Change(t.Context(), command.KindKVPut, stored))
+	must(n.svc.Commit(t.Context(), stored))
 	want(t, put(linear), 0) // what an earlier release has stored does not stop other changes
 }
 

@@ -48,7 +48,7 @@ func newSecured(t *testing.T) *secured {
 
 // user creates a user with grant, and returns a client of the follower that signs as that user.
 func (s *secured) user(name string, resources ...string) *client {
-	s.leader.change(s.t, command.KindUserPut, command.UserPut{
+	s.leader.change(s.t, command.UserPut{
 		User:   command.User{Name: name, Type: command.UserNormal, Secret: s.access.Config().Key.Seal(name, "secret")},
 		Create: true,
 	})

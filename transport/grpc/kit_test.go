@@ -96,22 +96,22 @@ func newNode(t testing.TB, leaderAddr string, change ...func(*Config, *transport
 func newLeader(t testing.TB, change ...func(*Config, *transport.Config)) *node {
 	n := newNode(t, "", change...)
 	n.raft.Lead(1)
-	n.change(t, command.KindLevel, command.Raise{Level: level})
+	n.change(t, command.Raise{Level: level})
 	n.topic(t, "T", "")
 	return n
 }
 
-func (n *node) change(t testing.TB, kind command.Kind, payload any) {
+func (n *node) change(t testing.TB, c command.Change) {
 	t.Helper()
-	if err := n.messaging.Change(t.Context(), kind, payload); err != nil {
+	if err := n.messaging.Commit(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func (n *node) topic(t testing.TB, name, messageType string) {
-	n.change(t, command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic(name, 4)})
+	n.change(t, command.TopicPut{Topic: messaging.NewTopic(name, 4)})
 	if messageType != "" {
-		n.change(t, command.KindKVPut,
+		n.change(t,
 			command.KVPut{Namespace: metadata.AttributesNamespace, Key: name, Value: "message.type=" + messageType})
 	}
 }

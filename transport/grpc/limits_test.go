@@ -48,7 +48,7 @@ func TestAnswersRepeatLittleOfARequest(t *testing.T) {
 
 func TestUnreadAnswersAreBounded(t *testing.T) {
 	n := newLeader(t)
-	n.change(t, command.KindTopicPut, command.TopicPut{Topic: messaging.NewTopic("wide", maxRouteQueues)})
+	n.change(t, command.TopicPut{Topic: messaging.NewTopic("wide", maxRouteQueues)})
 	c := n.connect(t, n, grpcgo.WithStaticStreamWindowSize(64<<10)) // a window that grows would take whole answers
 	request := &pb.QueryRouteRequest{Topic: named("wide"), Endpoints: &pb.Endpoints{
 		Addresses: slices.Repeat([]*pb.Address{{Host: strings.Repeat("h", maxHost)}}, maxAddresses),

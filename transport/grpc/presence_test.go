@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -141,7 +140,7 @@ func TestAFailureAtAnotherNodeEndsTheRenewal(t *testing.T) {
 	for _, orderly := range []bool{false, true} {
 		b := newBalanced(t)
 		if orderly {
-			b.leader.change(t, command.KindKVPut, groupSettings("G", `{"consumeMessageOrderly":true}`))
+			b.leader.change(t, groupSettings("G", `{"consumeMessageOrderly":true}`))
 		}
 		handle := b.hold(func(_ *pb.Message, s *pb.SystemProperties) { s.MessageGroup = proto.String("one") })
 		if orderly { // the next leader does not know the consumer yet

@@ -70,7 +70,7 @@ func TestAChangeWhoseAnswerIsLostKeepsItsHandle(t *testing.T) {
 
 func TestASuspendedMessageKeepsItsAttempt(t *testing.T) {
 	everywhere(t, func(t *testing.T, c *client) {
-		c.leader.change(t, command.KindLevel, command.Raise{Level: command.LevelAccounted})
+		c.leader.change(t, command.Raise{Level: command.LevelAccounted})
 		c.send(newMessage("later"))
 		for range 3 {
 			m := c.receive(1)[0]
@@ -135,7 +135,7 @@ func TestReceiveRefusals(t *testing.T) {
 	c := atFollower(t)
 	stopped := command.DefaultGroup("stopped")
 	stopped.ConsumeEnable = false
-	c.leader.change(t, command.KindGroupPut, command.GroupPut{Group: stopped})
+	c.leader.change(t, command.GroupPut{Group: stopped})
 	for code, change := range map[pb.Code]func(r *pb.ReceiveMessageRequest){
 		pb.Code_ILLEGAL_CONSUMER_GROUP: func(r *pb.ReceiveMessageRequest) { r.Group = named(defaultGroup) },
 		pb.Code_FORBIDDEN:              func(r *pb.ReceiveMessageRequest) { r.Group = named("stopped") },
@@ -301,7 +301,7 @@ func TestConsumersGetTheRetryPolicyOfTheirGroup(t *testing.T) {
 		{growing, pb.Language_PYTHON, list(2*s, 6*s, 10*s)},
 		{`{"type":7}`, pb.Language_JAVA, list(command.DefaultRetryPolicy().Delays...)},
 	} {
-		c.leader.change(t, command.KindKVPut, groupSettings("of-T", `{"groupRetryPolicy":`+test.policy+`}`))
+		c.leader.change(t, groupSettings("of-T", `{"groupRetryPolicy":`+test.policy+`}`))
 		_, answer, err := c.settings(consumerSettings("T", test.language))
 		c.expect(pb.Code_OK)(answer, err)
 		equal(t, answer.GetSettings().BackoffPolicy, test.want)
@@ -325,7 +325,7 @@ func TestAClosedTopicHasARoute(t *testing.T) {
 	c := atFollower(t)
 	closed := messaging.NewTopic("T", 4)
 	closed.Perm = 0
-	c.leader.change(t, command.KindTopicPut, command.TopicPut{Topic: closed})
+	c.leader.change(t, command.TopicPut{Topic: closed})
 	route, err := c.QueryRoute(c.ctx, &pb.QueryRouteRequest{Topic: named("T")})
 	if c.expect(pb.Code_OK)(route, err); len(route.MessageQueues) != 4 ||
 		route.MessageQueues[0].Permission != pb.Permission_NONE {

@@ -106,7 +106,7 @@ func TestSendRefusals(t *testing.T) {
 	c.leader.topic(t, "ordered", "FIFO")
 	closed := messaging.NewTopic("closed", 1)
 	closed.Perm = metadata.PermRead
-	c.leader.change(t, command.KindTopicPut, command.TopicPut{Topic: closed})
+	c.leader.change(t, command.TopicPut{Topic: closed})
 	most, large := c.leader.messaging.MaxMessageSize, strings.Repeat("x", maxPropertyBytes)
 	many := map[string]string{}
 	for i := range maxUserProperties + 1 {

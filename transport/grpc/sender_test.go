@@ -53,7 +53,7 @@ func TestHalfMessageNamesItsSender(t *testing.T) {
 		if got := mark(); got != "" {
 			t.Errorf("a cluster of feature level 5 stores %q", got)
 		}
-		c.leader.change(t, command.KindLevel, command.Raise{Level: levelSenders})
+		c.leader.change(t, command.Raise{Level: levelSenders})
 		if got := mark(); got != record.SenderMark(c.id()) {
 			t.Errorf("the sender is %q", got)
 		}
@@ -73,7 +73,7 @@ func TestRollbackOfAStrangerAndContradictionsAreRefused(t *testing.T) {
 			return nil
 		}
 	})
-	leader.change(t, command.KindLevel, command.Raise{Level: command.LevelOutcomes})
+	leader.change(t, command.Raise{Level: command.LevelOutcomes})
 	follower := newNode(t, leader.addr)
 	follower.raft.Follow(1, "other")
 	sender, other := leader.connect(t, leader), follower.connect(t, leader)
@@ -93,9 +93,8 @@ func TestRollbackOfAStrangerAndContradictionsAreRefused(t *testing.T) {
 // A message id has only the MAC address, the process id, the second and a counter.
 func TestEqualMessagesOfTwoClientsAreNoRetry(t *testing.T) {
 	c := atFollower(t)
-	c.leader.change(t, command.KindLevel, command.Raise{Level: levelSenders})
-	c.leader.change(t, command.KindKVPut,
-		command.KVPut{Namespace: metadata.AttributesNamespace, Key: "T", Value: "dedup.window=1m"})
+	c.leader.change(t, command.Raise{Level: levelSenders})
+	c.leader.change(t, command.KVPut{Namespace: metadata.AttributesNamespace, Key: "T", Value: "dedup.window=1m"})
 	m, other := newMessage("equal"), c.node.connect(t, c.leader)
 	for _, sender := range []*client{c, other, c, other} {
 		sender.send(m)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/scripts/testkit"
 
@@ -72,7 +71,7 @@ func TestAMessageThatCannotFitFailsNoOther(t *testing.T) {
 
 func TestNoMessagePassesOneThatCannotFit(t *testing.T) {
 	n := newLeader(t)
-	n.change(t, command.KindKVPut, groupSettings("G", `{"consumeMessageOrderly":true}`))
+	n.change(t, groupSettings("G", `{"consumeMessageOrderly":true}`))
 	c := n.smallClient(t, "RUST")
 	of := func(group string) func(*pb.Message, *pb.SystemProperties) {
 		return func(_ *pb.Message, s *pb.SystemProperties) { s.MessageGroup = proto.String(group) }
