@@ -1,16 +1,20 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
-	"strings"
+	"sync"
 	"testing"
 
+	"raftmq/fsm/command"
 	"raftmq/jepsen/cluster"
+	"raftmq/transport/client"
 )
 
 // The commits whose stores and nodes every later version works with.
@@ -20,50 +24,155 @@ const (
 	thirdRelease  = "88ee2c3"
 )
 
+// releaseLevels are the highest feature levels of the releases.
+var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5}
+
+var (
+	releaseBuilds sync.Map // of commits to functions that build them once
+	errNoHistory  = errors.New("the release is not in this clone")
+)
+
 // releasedBinary builds raftmq as it was released; the test is skipped in a clone without history.
 func releasedBinary(t *testing.T, commit string) string {
 	t.Helper()
-	source, err := cluster.Source(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	tree, bin := t.TempDir(), filepath.Join(t.TempDir(), "raftmq")
-	for _, step := range []string{
-		fmt.Sprintf("git -C %q archive -o %q %s", source, filepath.Join(tree, "source.tar"), commit),
-		fmt.Sprintf("tar -xf %q -C %q", filepath.Join(tree, "source.tar"), tree),
-		fmt.Sprintf("go build -C %q -o %q ./cmd/raftmq", tree, bin),
-	} {
-		if out, err := exec.CommandContext(t.Context(), "bash", "-c", step).CombinedOutput(); err != nil {
-			if strings.Contains(step, "archive") {
-				t.Skipf("%s is not in this clone: %v, %s", commit, err, out)
-			}
-			t.Fatalf("%s: %v, %s", step, err, out)
-		}
-	}
-	if _, err := os.Stat(bin); err != nil {
+	once := sync.OnceValues(func() (string, error) { return buildRelease(commit) })
+	build, _ := releaseBuilds.LoadOrStore(commit, once)
+	bin, err := build.(func() (string, error))()
+	if errors.Is(err, errNoHistory) {
+		t.Skip(err)
+	} else if err != nil {
 		t.Fatal(err)
 	}
 	return bin
 }
 
-// TestUpgradeFromFirstRelease: three nodes of the first release are restarted one after another with
-// this version under ordered sends, and the feature level is raised. No send fails, and each
-// producer's messages are stored in the order sent.
-func TestUpgradeFromFirstRelease(t *testing.T) {
+func buildRelease(commit string) (string, error) {
+	source, err := cluster.Source(context.Background())
+	if err != nil {
+		return "", err
+	}
+	tree := filepath.Join(binDir, commit)
+	archive, bin := tree+".tar", filepath.Join(binDir, "raftmq-"+commit)
+	if out, err := exec.Command("git", "-C", source, "archive", "-o", archive, commit).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%s: %w: %w, %s", commit, errNoHistory, err, out)
+	}
+	for _, step := range [][]string{
+		{"mkdir", tree},
+		{"tar", "-xf", archive, "-C", tree},
+		{"go", "build", "-C", tree, "-trimpath", "-o", bin, "./cmd/raftmq"}, // Go's cache knows it in any folder.
+	} {
+		if out, err := exec.Command(step[0], step[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%v: %w, %s", step, err, out)
+		}
+	}
+	return bin, nil
+}
+
+// released is a cluster that an earlier release has formed. From 0.2 on it has keys and users, in the modes that also
+// serve clients without them.
+type released struct {
+	*scriptCluster
+	old     string // the release's raftmq
+	level   int
+	flags   []string
+	leading *client.Client
+	kept    []keepsake
+}
+
+// eachRelease runs a test with a cluster of each release.
+func eachRelease(t *testing.T, test func(*released)) {
 	nightly(t)
 	t.Parallel()
-	s := startScript(t, releasedBinary(t, firstRelease), "--mapped-file-size-commit-log", "16MiB")
-	topic := topicName(t)
-	const queues = 4
-	s.tool("topic", "create", topic, "--queues", strconv.Itoa(queues))
-	l := startLoad(t, s.addrs(), topic, 0)
-	s.roll(serverBin(t), "1", "2", "3")
-	if out := s.tool("cluster", "upgrade"); !strings.Contains(out, "now") {
-		t.Errorf("upgrade says %s", out)
+	for commit, level := range releaseLevels {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			old := releasedBinary(t, commit)
+			r := &released{scriptCluster: newScript(t, old), old: old, level: level}
+			r.flags = steadyFlags("--transaction-timeout", "1h")
+			var modes []string
+			if r.hasUsers() {
+				r.must(old, "security", "init", r.security(""), "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.1",
+					"--node", "n3=127.0.0.1")
+				modes = []string{"--tls-mode", "permissive", "--access-control", "permissive"}
+			}
+			r.up(append(modes, r.flags...)...)
+			r.settle()
+			test(r)
+		})
 	}
-	s.roll(s.bin, "3", "2", "1")
-	s.tool("cluster", "wait", "--timeout", "60s")
-	l.check(t, s, topic, queues)
+}
+
+func (r *released) hasUsers() bool { return r.level >= releaseLevels[secondRelease] }
+
+func (r *released) security(name string) string { return filepath.Join(r.dir, "security", name) }
+
+// settle waits for all nodes, and connects to the leader.
+func (r *released) settle() {
+	r.t.Helper()
+	r.tool("cluster", "wait")
+	r.leading = dial(r.t, r.leaderNode().Addrs.Client)
+}
+
+func (r *released) leaderNode() *cluster.Node {
+	n, _ := strconv.Atoi(r.leader())
+	return r.node(n)
+}
+
+// TestReleasesKeepTheirData: a cluster of each release is upgraded node by node under load, rolled back, upgraded again
+// and raised. At each stage it gets all kinds of data that the release has, and keeps what it had. In the end consumers
+// get all that is theirs, no send has failed, and the release's backup is restored.
+func TestReleasesKeepTheirData(t *testing.T) {
+	eachRelease(t, func(r *released) {
+		t, this := r.t, serverBin(r.t)
+		const topic, queues = "load", 4
+		r.tool("topic", "create", topic, "--queues", strconv.Itoa(queues))
+		r.store("released")
+		first := slices.Clone(r.kept)
+		backup, continued := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "continued")
+		r.administer(r.old, "cluster backup "+backup)
+		r.administer(r.old, "cluster backup "+continued)
+		l := startLoad(t, r.addrs(), topic, 0)
+
+		r.stage(this, "2")
+		r.store("mixed")
+		r.stage(this, "1", "3")
+		r.store("upgraded")
+		beforeRollback := slices.Clone(r.kept)
+		r.administer(this, "cluster backup "+continued)
+		r.stage(r.old, "3", "2", "1")
+		r.wantLevels("rolled back", [3]int{r.level, r.level, r.level}, r.level)
+		r.store("back")
+		r.stage(this, "1", "2", "3")
+		r.tool("cluster", "upgrade")
+		newest := int(command.Newest)
+		r.stage(this, r.leader())
+		r.wantLevels("raised", [3]int{newest, newest, newest}, newest)
+		l.check(t, r.scriptCluster, topic, queues)
+		r.finish()
+		r.cluster("down")
+
+		for _, restore := range []struct {
+			bin, backup string
+			kept        []keepsake
+		}{{this, backup, first}, {r.old, continued, beforeRollback}} {
+			r.bin = restore.bin
+			r.scriptCluster, r.kept = r.restored(restore.backup, 1, r.flags), restore.kept
+			r.kept = slices.DeleteFunc(r.kept, func(k keepsake) bool { return k.needsKeys })
+			r.settle()
+			r.check()
+			r.cluster("down")
+		}
+	})
+}
+
+// stage restarts nodes with a raftmq. Then each node has all data, and the same as the others.
+func (r *released) stage(bin string, nodes ...string) {
+	r.t.Helper()
+	r.t.Logf("restarting %v with %s", nodes, filepath.Base(bin))
+	r.roll(bin, nodes...)
+	r.settle()
+	r.check()
+	r.tool("cluster", "verify")
 }
 
 // TestWorkInFlightOutlastsTheUpgradeFromTheThirdRelease: a popped message and an open transaction of 0.3 stay while the

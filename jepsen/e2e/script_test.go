@@ -26,6 +26,14 @@ type scriptCluster struct {
 // startScript starts three nodes.
 func startScript(t *testing.T, bin string, flags ...string) *scriptCluster {
 	t.Helper()
+	s := newScript(t, bin)
+	s.up(flags...)
+	return s
+}
+
+// newScript chooses the folder and the ports of three nodes.
+func newScript(t *testing.T, bin string) *scriptCluster {
+	t.Helper()
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip(err)
 	}
@@ -46,8 +54,12 @@ func startScript(t *testing.T, bin string, flags ...string) *scriptCluster {
 			}
 		}
 	})
-	s.cluster(append([]string{"up", "-p", port, "--"}, flags...)...)
 	return s
+}
+
+func (s *scriptCluster) up(flags ...string) {
+	s.t.Helper()
+	s.cluster(append([]string{"up", "-p", strconv.Itoa(s.port), "--"}, flags...)...)
 }
 
 // try runs a script or binary and returns all that it prints.
