@@ -129,6 +129,12 @@ func TestStoreCompare(t *testing.T) {
 	if status != 0 || !strings.Contains(out, "15 by id") {
 		t.Errorf("status %d\n%s", status, out)
 	}
+	// No consumer can pull a timer message while it waits.
+	mustRunRaftmq(t, "later\n", "produce", "--topic", "t", "--delay", "24h", at)
+	eventually(t, func() string {
+		out, _, status := runStore(t, "compare", dir, broker, "--no-keys")
+		return fmt.Sprint("status ", status, " ", out)
+	}, "^status 0 .*serves all of it; 101 records: 101 by id, 0 by key, 100 by offset in 5 queues")
 	out, _, status = runStore(t, "compare", golden.Unpack(t, "4.9.4-ext"),
 		broker, "--no-keys")
 	if status != 1 || !strings.Contains(out, "differences") || !strings.Contains(out, "by id") {
