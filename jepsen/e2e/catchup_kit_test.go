@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
@@ -25,13 +26,14 @@ func catchUpFlags(more ...string) []string {
 		"--max-hash-slot-num", "1000", "--max-index-num", "10000"}, more...)
 }
 
-// fill sends bytes of messages of 60 KiB to the leader and waits for their answers.
+// fill sends bytes of messages of 60 KiB to the leader and waits for their answers. They are random, so that
+// compression does not shorten their transfer.
 func fill(t *testing.T, c *cluster.Cluster, topic string, bytes int) {
 	t.Helper()
 	const size = 60 << 10
 	conn := dial(t, serving(t, c).Addrs.Client)
 	ctx := withTimeout(t, 2*time.Minute)
-	body := strings.Repeat("0123456789abcdef", size/16)
+	body := make([]byte, size)
 	slots := make(chan struct{}, 32)
 	var failed atomic.Pointer[string]
 	for i := range bytes/size + 1 {
@@ -40,7 +42,8 @@ func fill(t *testing.T, c *cluster.Cluster, topic string, bytes int) {
 		case <-ctx.Done():
 			t.Fatal("filling the log takes too long")
 		}
-		conn.Go(sendRequest(topic, i%2, body, ""), func(resp *remoting.Command, err error) {
+		_, _ = rand.Read(body)
+		conn.Go(sendRequest(topic, i%2, string(body), ""), func(resp *remoting.Command, err error) {
 			if err != nil || resp.Code != remoting.ResponseSuccess {
 				text := fmt.Sprint(resp, err)
 				failed.Store(&text)
