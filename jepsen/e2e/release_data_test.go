@@ -101,7 +101,7 @@ func (r *released) administer(bin, line string, texts ...string) string {
 		r.t.Fatalf("%s: %v\n%s", line, err, out)
 	}
 	for _, text := range texts {
-		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
+		if !strings.Contains(strings.Join(strings.Fields(string(out)), " ")+" ", text) {
 			r.t.Errorf("%s does not print %q:\n%s", line, text, out)
 		}
 	}

@@ -129,7 +129,8 @@ func TestReleasesKeepTheirData(t *testing.T) {
 		r.store("released")
 		first := slices.Clone(r.kept)
 		backup, continued := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "continued")
-		r.administer(r.old, "cluster backup "+backup)
+		fromLeader := func() string { return " --from n" + r.leader() } // A follower may lack the last change.
+		r.administer(r.old, "cluster backup "+backup+fromLeader())
 		r.administer(r.old, "cluster backup "+continued)
 		l := startLoad(t, r.addrs(), topic, 0)
 
@@ -138,7 +139,7 @@ func TestReleasesKeepTheirData(t *testing.T) {
 		r.stage(this, "1", "3")
 		r.store("upgraded")
 		beforeRollback := slices.Clone(r.kept)
-		r.administer(this, "cluster backup "+continued)
+		r.administer(this, "cluster backup "+continued+fromLeader())
 		r.stage(r.old, "3", "2", "1")
 		r.wantLevels("rolled back", [3]int{r.level, r.level, r.level}, r.level)
 		r.store("back")
