@@ -305,6 +305,10 @@ func TestServerLife(t *testing.T) {
 	if out := mustRunRaftmq(t, "", "consume", "--topic", "t", "--group", "g", "--max", "1", at); out != "kept\n" {
 		t.Errorf("after a restart: %q", out)
 	}
+	out := strings.Join(strings.Fields(mustRunRaftmq(t, "", "config", "get", "default-topic-queues", at)), " ")
+	if !strings.Contains(out, "default-topic-queues 8 cluster") {
+		t.Errorf("the value in effect is not that of the bootstrap: %s", out)
+	}
 	if err := s.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}

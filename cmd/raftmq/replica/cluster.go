@@ -60,17 +60,24 @@ func (r *Replica) tablesChanged() {
 	}
 }
 
-// joinedCluster records and announces the cluster's id. It warns about settings that the cluster has fixed otherwise.
-func (r *Replica) joinedCluster(s command.Settings) {
-	r.stream.CloseOtherClusters()
-	for _, f := range []struct {
-		flag          string
-		here, cluster any
-	}{
+// fixedSetting is a setting whose value at bootstrap counts, whatever a node's flag says.
+type fixedSetting struct {
+	flag          string
+	here, cluster any
+}
+
+func (r *Replica) fixedSettings(s command.Settings) []fixedSetting {
+	return []fixedSetting{
 		{"auto-create-topic", r.cfg.AutoCreateTopic, s.AutoCreateTopic},
 		{"auto-create-group", r.cfg.AutoCreateGroup, s.AutoCreateGroup},
 		{"default-topic-queues", r.cfg.DefaultTopicQueues, s.DefaultTopicQueues},
-	} {
+	}
+}
+
+// joinedCluster records and announces the cluster's id. It warns about settings that the cluster has fixed otherwise.
+func (r *Replica) joinedCluster(s command.Settings) {
+	r.stream.CloseOtherClusters()
+	for _, f := range r.fixedSettings(s) {
 		if f.here != f.cluster {
 			r.logger.Warn("flag has no effect, the cluster's value was fixed at bootstrap", "flag", "--"+f.flag,
 				"value", f.here, "cluster-value", f.cluster)

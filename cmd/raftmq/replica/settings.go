@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -13,7 +14,16 @@ import (
 func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (any, error) {
 	table, stored := r.cfg.Settings, r.tables.ChangedSettings()
 	answer := api.SettingsAnswer{NodeID: r.cfg.NodeID}
+	var fixed []fixedSetting
+	if s, ok := r.tables.Settings(); ok {
+		fixed = r.fixedSettings(s)
+	}
 	for _, s := range table.Current(r.cfg, stored) {
+		for _, f := range fixed {
+			if f.flag == s.Name && f.here != f.cluster {
+				s.Value, s.ForCluster = fmt.Sprint(f.cluster), true
+			}
+		}
 		answer.Settings = append(answer.Settings, api.NodeSetting{
 			Name:       s.Name,
 			Value:      s.Value,
