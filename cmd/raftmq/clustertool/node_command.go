@@ -30,7 +30,8 @@ func newNodeCommand() *cobra.Command {
 		Long: `Asks the node at the first address to leave its cluster permanently. The node transfers leadership,
 is removed from the members and exits with status 0. If it is the leader, run "raftmq node drain"
 first so that no send fails. To stop a node that will come back, use "raftmq node drain" and SIGTERM
-instead: it then stays a member. A node that has left starts again only with an empty data folder.`,
+instead: it then stays a member. A node that has left joins again if it is started, unless it has
+--cluster-size-file: then it needs an empty data folder.`,
 		Example: "  raftmq node leave --name-servers 10.0.0.3:9876",
 		Args:    cobra.NoArgs,
 	}, cli.NeedLeader, time.Minute, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
