@@ -18,8 +18,7 @@ const handOver = 5
 // TestCrowdOfConsumers: 200 consumers of one group start at once, then 100 of them are killed.
 // Each time the division of queues is soon stable, and no offset of the group is reset.
 func TestCrowdOfConsumers(t *testing.T) { // F75
-	nightly(t)
-	t.Parallel()
+	nightly(t) // It runs alone: beside other tests the consumers commit later than handOver allows.
 	const queues, crowd = 220, 100
 	c := startCluster(t, cluster.Config{})
 	g := newConsumerGroup(t, c, "crowd", queues, 2*time.Second)
