@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -158,9 +159,11 @@ func (s *States) awaitGivenUp(ctx context.Context) {
 			return r.Status.Ready && r.Status.GivenUp != nil && r.Status.GivenUp.Count >= int64(len(found))
 		})
 		for _, d := range found {
-			if counted && !recorded[d.Value] {
+			// The topic also has the transactions of other workloads in this cluster, with the same values.
+			op := d.op(history.GivenUp, "harness", "")
+			if counted && !recorded[d.Value] && strings.HasPrefix(op.UniqKey, s.cfg.Topic+"-") {
 				recorded[d.Value] = true
-				s.rec.Add(d.op(history.GivenUp, "harness", ""))
+				s.rec.Add(op)
 			}
 		}
 	}
