@@ -20,6 +20,7 @@ var differences = map[string]string{
 		"queue's end; 4.9.4 names the last message",
 	"pull half messages": "4.9.4 has no entry of its half topic in the tables and answers 17; here " +
 		"system topics can be read",
+	"send, properties too long":          "the code is the same, and the remark says what is too long",
 	"consumer offset, none and no guess": "setZeroIfNotFound is 5.x's; 4.9.4 does not read it",
 	"max offset of a deleted topic": "a topic that is created again continues at its old offsets, so they are " +
 		"kept",

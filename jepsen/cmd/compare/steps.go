@@ -144,7 +144,7 @@ var steps = []step{
 		body: "body 2",
 	},
 	{name: "send, no properties", code: 10, ext: message("CmpA", "1", ""), body: "body 3"},
-	{name: "send, empty body", code: 10, ext: message("CmpA", "1", property("UNIQ_KEY", unique+"4"))},
+	{name: "send, one byte", code: 10, ext: message("CmpA", "1", property("UNIQ_KEY", unique+"4")), body: "4"},
 	{
 		name: "send, compressed flag",
 		code: 10,
