@@ -29,6 +29,8 @@ type fakeNode struct {
 	refuse []int32
 	// swallow stores the send and never answers.
 	swallow int
+	// slow is the time for which the answer to a send is held back.
+	slow time.Duration
 	// behind answers so many pulls with "ask again".
 	behind int
 	// expired messages of each queue are gone. A leader says so, another node sends the reader to it.
@@ -100,7 +102,7 @@ func (f *fakeNode) send(r transport.Responder, cmd *remoting.Command) {
 	resp := &remoting.Command{}
 	resp.Set("queueId", strconv.Itoa(q))
 	resp.Set("queueOffset", strconv.Itoa(len(f.queues[q])-1))
-	r.Reply(resp)
+	time.AfterFunc(f.slow, func() { r.Reply(resp) })
 }
 
 func (f *fakeNode) pull(r transport.Responder, cmd *remoting.Command) {

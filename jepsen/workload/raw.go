@@ -22,20 +22,25 @@ const (
 	rawPullSuspend  = 2 * time.Second
 	rawPullTimeout  = 5 * time.Second
 	rawCommitEvery  = time.Second
+	// A sender doubles its wait for a body of rawLargeBody bytes or more after each attempt without an answer, up to
+	// rawMostDoublings times. On a starved machine, its repeats would otherwise come faster than they can be stored.
+	rawLargeBody     = 1 << 20
+	rawMostDoublings = 3
 )
 
 // rawSender sends to the leader that any node's route names, all to one queue.
 type rawSender struct {
-	cl       *client.Cluster // connections only
-	addrs    []string
-	asked    int // name server that was asked last
-	topic    string
-	name     string
-	queue    int32
-	queues   int // of the topic, for keys
-	leader   string
-	uniqueID int
-	timeout  time.Duration // of one attempt
+	cl        *client.Cluster // connections only
+	addrs     []string
+	asked     int // name server that was asked last
+	topic     string
+	name      string
+	queue     int32
+	queues    int // of the topic, for keys
+	leader    string
+	uniqueID  int
+	timeout   time.Duration // of one attempt
+	doublings int           // of timeout, for the large message that is being sent
 
 	routeTimeout time.Duration
 }
@@ -67,7 +72,7 @@ func newRawSender(addrs []string, name, topic string, queue int32, queues int) *
 }
 
 func (s *rawSender) Send(ctx context.Context, batch ...*Message) (Ack, error) {
-	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout<<s.doublings)
 	defer cancel()
 	for _, m := range batch {
 		if m.UniqKey == "" {
@@ -76,8 +81,13 @@ func (s *rawSender) Send(ctx context.Context, batch ...*Message) (Ack, error) {
 		}
 	}
 	ack, err := s.attempt(ctx, batch)
-	if err != nil {
-		s.leader = ""
+	if err == nil {
+		s.doublings = 0
+		return ack, nil
+	}
+	s.leader = ""
+	if ctx.Err() != nil && len(batch[0].Body) >= rawLargeBody {
+		s.doublings = min(s.doublings+1, rawMostDoublings)
 	}
 	return ack, err
 }

@@ -222,6 +222,23 @@ func TestRawSenderErrors(t *testing.T) {
 	}
 }
 
+func TestRawSenderWaitsLongerForALargeBody(t *testing.T) {
+	f := startFakeNode(t)
+	f.mu.Lock()
+	f.slow = 150 * time.Millisecond
+	f.mu.Unlock()
+	s := NewPatientRawSender([]string{f.addr}, "p1", "T", 0, 100*time.Millisecond)
+	defer s.Close()
+	m := NewMessage("v", rawLargeBody)
+	var err error
+	for range 50 {
+		if _, err = s.Send(t.Context(), m); err == nil {
+			return
+		}
+	}
+	t.Errorf("no attempt has waited for the answer: %v", err)
+}
+
 func TestReadQueueNoticesDamage(t *testing.T) {
 	cases := map[string]func(rec []byte){
 		"body":       func(rec []byte) { rec[len(rec)-40] ^= 1 },
