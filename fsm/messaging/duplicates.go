@@ -109,14 +109,17 @@ func (d *duplicates) leaderChanged(last, now raftnode.State) {
 func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 	window := d.s.tables.DedupWindow(m.topic)
 	m.claim, m.NeedsID = 0, window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
-	unchecked := window == 0 && m.Options.Repeat == FirstTry
-	if unchecked && m.Options.MayRepeat == FirstTry || record.OfGroup(m.topic) {
+	if window == 0 && m.Options.Repeat == FirstTry && m.Options.MayRepeat == FirstTry || record.OfGroup(m.topic) {
 		return false, nil
 	}
 	state := d.s.raft.State()
 	if !state.Ready { // If it led a moment later, it would store the message unchecked.
 		return false, d.s.typed(raftnode.ErrNotLeader)
 	}
+	if o := &m.Options; o.Repeat == FirstTry && o.ForwardedIn != 0 && o.ForwardedIn < state.Term {
+		o.Repeat = o.MayRepeat // A leader of a term in between may have stored its repeat.
+	}
+	unchecked := window == 0 && m.Options.Repeat == FirstTry
 	r := &m.resent
 	*r = resent{Send: m, window: window, try: r.try}
 	key := r.key()

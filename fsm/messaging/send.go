@@ -37,6 +37,8 @@ type SendOptions struct {
 	Repeat Repeat
 	// MayRepeat is the Repeat with which a node would send this again, if one has forwarded it.
 	MayRepeat Repeat
+	// ForwardedIn is the term of the leader to which that node has sent it, or 0 if that is not known.
+	ForwardedIn uint64
 	// BacksOff says that the protocol's clients pause by themselves after a quota has refused them.
 	BacksOff bool
 	// Follows is the send before this one in the same request. A quota takes or refuses a request as a whole.

@@ -116,6 +116,7 @@ func (b *brokerGroup) connect() {
 			Stopping: b.svc.Stopping,
 		}),
 		Leader: func(name string) (string, string) { return strconv.FormatUint(n.terms[other].Load(), 10), name },
+		Term:   func(string) uint64 { return n.terms[other].Load() },
 		Ask: func(ctx context.Context, _ string, cmd *remoting.Command) (*remoting.Command, error) {
 			if err := n.travel(ctx); err != nil {
 				return nil, err

@@ -138,7 +138,7 @@ func (m *send) decode(r transport.Responder, cmd *remoting.Command) error {
 	if h.Repeated {
 		m.Options.Repeat = repeat
 	} else if h.BornHost != nil {
-		m.Options.MayRepeat = repeat
+		m.Options.MayRepeat, m.Options.ForwardedIn = repeat, h.Term
 	}
 	return nil
 }

@@ -156,6 +156,31 @@ func TestStandbyTakesWrites(t *testing.T) {
 	})
 }
 
+// TestStandbyWriteOfAnEarlierTermIsStoredOnce: equal sends of one term are two messages. The second also stands for a
+// repeat that another leader has stored. The third is its first try, which comes late to a node that leads again.
+func TestStandbyWriteOfAnEarlierTermIsStoredOnce(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		n.putTopic("T", 1)
+		s := newStandby(t, n)
+		s.putTopic("T", 1)
+		c := s.dialStandby()
+		sendsAt := func(offset int64) {
+			t.Helper()
+			at := sendResponse(t, want(t, c.send("T", 0, "UNIQ_KEY\x01u", []byte("a")), 0))
+			if at.QueueOffset != offset {
+				t.Errorf("stored at offset %d, want %d", at.QueueOffset, offset)
+			}
+		}
+		n.raft.Lead(2)
+		sendsAt(0)
+		sendsAt(1)
+		n.raft.Follow(3, testOther)
+		n.raft.Lead(4)
+		sendsAt(1)
+	})
+}
+
 // TestStandbyForgetsConnections: nothing of a closed connection stays, neither what its writes have shown nor what a
 // heartbeat says that is handled after the end. Otherwise replies would be sent to it, and to no other node.
 func TestStandbyForgetsConnections(t *testing.T) {

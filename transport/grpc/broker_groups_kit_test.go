@@ -56,6 +56,7 @@ func (c *cluster) start(name string) {
 		Remote: leader.NewRemote(router, leader.LinkConfig{Dial: wire.Dial}),
 		Link:   leader.LinkConfig{Dial: wire.Dial},
 		Leader: func(name string) (string, string) { return name, c.groups[name].way.Addr().String() },
+		Term:   func(name string) uint64 { return c.groups[name].term.Load() },
 	})
 	c.t.Cleanup(func() {
 		others.Stop()

@@ -9,6 +9,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/timer"
+	"raftmq/transport/leader"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -96,6 +97,7 @@ func (s *Server) store(
 	var refused error
 	for i := range sends {
 		sends[i].Options.Repeat, sends[i].Options.MayRepeat = repeat, messaging.RepeatToAnyQueue
+		sends[i].Options.ForwardedIn = leader.ForwardedIn(ctx)
 		sends[i].Done = func(err error) {
 			errs[i] = err
 			done <- struct{}{}

@@ -14,6 +14,7 @@ import (
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	grpcmetadata "google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
@@ -141,6 +142,40 @@ func TestRepeatAfterALostLinkIsStoredOnce(t *testing.T) {
 		}
 		c.receive(1)
 		c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive())
+	})
+}
+
+// Equal sends of one term are two messages. The second also stands for a repeat that another leader has stored. The
+// third is its first try, which comes late to a node that leads again.
+func TestFirstTryOfAnEarlierTermIsStoredOnce(t *testing.T) {
+	check := func(t *testing.T, c *client, leader *node) {
+		oneQueue := func(_ *pb.Message, s *pb.SystemProperties) {
+			s.BornTimestamp, s.MessageGroup = timestamppb.Now(), proto.String("one queue")
+		}
+		c.send(newMessage("the link is open", oneQueue))
+		m := newMessage("equal", oneQueue)
+		for _, want := range []int64{1, 2} {
+			if got := c.send(m)[0].Offset; got != want {
+				t.Errorf("stored at offset %d, want %d", got, want)
+			}
+		}
+		leader.raft.Follow(2, "other")
+		leader.raft.Lead(3)
+		if late := c.send(m)[0].Offset; late != 2 {
+			t.Errorf("the late first try has offset %d, and its repeat 2", late)
+		}
+	}
+	t.Run("from a follower", func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
+			c := atFollower(t)
+			check(t, c, c.leader)
+		})
+	})
+	t.Run("from another broker group", func(t *testing.T) {
+		testkit.Bubble(t, func(t *testing.T) {
+			cl := joined(t, two, "a")
+			check(t, cl.connect("b"), cl.groups["a"].node)
+		})
 	})
 }
 

@@ -20,6 +20,8 @@ type BrokerGroupsConfig struct {
 	Remote *Remote
 	// Leader returns the id and client address of another group's last known leader, or empty strings.
 	Leader func(brokerGroup string) (nodeID, clientAddr string)
+	// Term returns the term of that leader, or 0.
+	Term func(brokerGroup string) uint64
 	// Ask sends a request to the node at an address.
 	Ask func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error)
 	// Link is how a Remote connects. Its Leader is replaced.
@@ -41,6 +43,7 @@ type BrokerGroups struct {
 type otherGroup struct {
 	name   string
 	leader func() (nodeID, clientAddr string)
+	term   func() uint64
 	router *Router
 	remote *Remote
 	told   string // the leader's id and address at the last MembersChanged
@@ -48,7 +51,7 @@ type otherGroup struct {
 
 func (g *otherGroup) State() raftnode.State {
 	id, _ := g.leader()
-	return raftnode.State{Role: raftnode.Follower, LeaderID: id}
+	return raftnode.State{Role: raftnode.Follower, Term: g.term(), LeaderID: id}
 }
 
 func (*otherGroup) Certain() bool                 { return false }
@@ -94,6 +97,7 @@ func (b *BrokerGroups) other(name string) *otherGroup {
 
 func (b *BrokerGroups) newOther(name string) *otherGroup {
 	g := &otherGroup{name: name, leader: func() (string, string) { return b.cfg.Leader(name) }}
+	g.term = func() uint64 { return b.cfg.Term(name) }
 	if id, addr := g.leader(); id != "" {
 		g.told = id + " " + addr
 	}

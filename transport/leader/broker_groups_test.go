@@ -24,6 +24,7 @@ func TestRefusalsNameTheLeaderOfTheirGroup(t *testing.T) {
 		Leader: func(group string) (string, string) {
 			return map[string]string{"b": "b1"}[group], map[string]string{"b": "b1.inside:1"}[group]
 		},
+		Term: func(string) uint64 { return 1 },
 	})
 	for _, c := range []struct {
 		group    string

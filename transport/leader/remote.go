@@ -140,6 +140,7 @@ type outcome struct {
 func (r *Remote) forward(ctx context.Context, call *Call) (*remoting.Command, error) {
 	link := &r.short
 	cmd := &remoting.Command{Code: remoting.RequestForwardedCall, Serialize: remoting.SerializeRocketMQ}
+	cmd.Set(remoting.TermField, strconv.FormatUint(r.router.State().Term, 10))
 	if cmd.Set(remoting.CallField, call.Name); call.Waits {
 		link = &r.waits
 		cmd.Set(remoting.CallIDField, strconv.FormatUint(r.lastID.Add(1), 10))
@@ -197,6 +198,15 @@ func (l *remoteLink) cancel(id string, done <-chan outcome) (*remoting.Command, 
 // is false if this node does not lead; the other node then repeats the call.
 type Serve func(ctx context.Context, name string, request []byte) (answer []byte, leads bool, err error)
 
+type termKey struct{}
+
+// ForwardedIn returns the leader's term as the node knew it that has forwarded the call with this context. It returns 0
+// for a call that was not forwarded, or by a node of 0.3.
+func ForwardedIn(ctx context.Context) uint64 {
+	term, _ := ctx.Value(termKey{}).(uint64)
+	return term
+}
+
 // waitingCall names a forwarded call that may be cancelled.
 type waitingCall struct {
 	conn uint64
@@ -216,6 +226,9 @@ func (r *Remote) Register(s *transport.Server, serve Serve) {
 			return
 		}
 		ctx, end := r.begin(reply.Conn, key)
+		if term, err := strconv.ParseUint(cmd.GetString(remoting.TermField), 10, 64); err == nil {
+			ctx = context.WithValue(ctx, termKey{}, term)
+		}
 		request := bytes.Clone(cmd.Body)
 		switch {
 		case r.served.Load() > maxServed:

@@ -21,14 +21,15 @@ func TestWriteCopy(t *testing.T) {
 		var request *remoting.Command
 		if allocs := testing.AllocsPerRun(3, func() {
 			c.bytes = cmd.CloneInto(&c.cmd, c.bytes)
-			request = c.forward(from)
+			request = c.forward(from, 7)
 		}); allocs != 0 {
 			t.Errorf("%d fields: %v allocations", fields, allocs)
 		}
 		clear(cmd.Body)
 		clear(cmd.Get("a"))
-		if string(request.Body) != body || request.GetString("a") != body || len(request.Ext) != fields+2 ||
+		if string(request.Body) != body || request.GetString("a") != body || len(request.Ext) != fields+3 ||
 			request.IsOneWay() || !Forwarded(request) || Forwarded(&c.cmd) ||
+			request.GetString(remoting.TermField) != "7" ||
 			request.GetString(remoting.BornHostField) != from.String() {
 			t.Errorf("%d fields: %+v", fields, request)
 		}

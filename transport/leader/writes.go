@@ -359,7 +359,11 @@ func (w *Writes) pass(x write) bool {
 	if w.cfg.OnForward != nil {
 		w.cfg.OnForward(x.r, &x.cmd) // now, since the answer frees x
 	}
-	request := x.forward(x.r.Conn.RemoteAddr())
+	term := uint64(0)
+	if w.cfg.Repeat { // The repeat may overtake this try.
+		term = w.cfg.Raft.State().Term
+	}
+	request := x.forward(x.r.Conn.RemoteAddr(), term)
 	w.forwarding.Add(int64(x.size))
 	if !w.cfg.Send(request, func(resp *remoting.Command, err error) { w.answered(x, resp, err) }) {
 		w.forwarding.Add(-int64(x.size))

@@ -26,12 +26,16 @@ type SendHeader struct {
 	BornHost []byte
 	// Repeated says that a node sends the request again because it got no answer (RepeatedField).
 	Repeated bool
+	// Term is the leader's term as the node knew it that has passed the request on (TermField), else 0.
+	Term uint64
 }
 
-// RaftMQ's ext fields for SendHeader.BornHost and SendHeader.Repeated.
+// RaftMQ's ext fields for SendHeader.BornHost, SendHeader.Repeated and SendHeader.Term. RequestForwardedCall has
+// TermField too.
 const (
 	BornHostField = "raftmqBornHost"
 	RepeatedField = "raftmqRepeated"
+	TermField     = "raftmqTerm"
 )
 
 // The answer to GET_TOPIC_CONFIG has these fields once the leader has dropped a duplicate for the topic, or has stored
@@ -96,23 +100,30 @@ func (h *SendHeader) decodeNames(d *fieldDecoder, ext []Field) (hasQueue bool) {
 			h.MaxReconsumeTimes, h.HasMaxReconsumeTimes = d.int32(f), true
 		case "bname":
 			h.BrokerName = f.Value
-		case BornHostField:
-			h.BornHost = f.Value
-		case RepeatedField:
-			h.Repeated = true
+		default:
+			h.decodeOwn(d, f)
 		}
 	}
 	return hasQueue
+}
+
+// decodeOwn reads a field that a node has added, which has one name in all forms of the request.
+func (h *SendHeader) decodeOwn(d *fieldDecoder, f *Field) {
+	switch f.Key {
+	case BornHostField:
+		h.BornHost = f.Value
+	case RepeatedField:
+		h.Repeated = true
+	case TermField:
+		h.Term = uint64(d.int64(f))
+	}
 }
 
 func (h *SendHeader) decodeLetters(d *fieldDecoder, ext []Field) (hasQueue bool) {
 	for i := range ext {
 		f := &ext[i]
 		if len(f.Key) != 1 {
-			if f.Key == BornHostField {
-				h.BornHost = f.Value
-			}
-			h.Repeated = h.Repeated || f.Key == RepeatedField
+			h.decodeOwn(d, f)
 			continue
 		}
 		switch f.Key[0] {

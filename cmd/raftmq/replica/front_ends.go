@@ -179,8 +179,12 @@ func (r *Replica) newRouter() {
 		Router: r.router,
 		Remote: r.remote,
 		Leader: r.peers.LeaderOf,
-		Ask:    r.calls.Ask,
-		Link:   link,
+		Term: func(brokerGroup string) uint64 {
+			term, _ := r.peers.TermOf(brokerGroup)
+			return term
+		},
+		Ask:  r.calls.Ask,
+		Link: link,
 	})
 }
 

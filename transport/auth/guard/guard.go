@@ -185,7 +185,7 @@ func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 	client := g.access.Enforces() // otherwise it may be a node that has no security folder yet
 	cmd.Ext = slices.DeleteFunc(cmd.Ext, func(f remoting.Field) bool {
 		switch f.Key {
-		case leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField:
+		case leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField, remoting.TermField:
 			return client
 		}
 		return f.Key == auth.UserField

@@ -175,9 +175,11 @@ func TestFieldsOfNodes(t *testing.T) {
 		k := newKit(t, test.mode)
 		k.user("admin", command.UserSuper)
 		cmd := k.as(test.user, request(remoting.RequestSendMessageV2, "b", "T", leader.ForwardedField, "true",
-			remoting.BornHostField, "10.9.9.9:1", remoting.RepeatedField, "true"))
+			remoting.BornHostField, "10.9.9.9:1", remoting.RepeatedField, "true", remoting.TermField, "1"))
 		_, remark := k.guard(home).Check(cmd)
-		for _, field := range []string{leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField} {
+		for _, field := range []string{
+			leader.ForwardedField, remoting.BornHostField, remoting.RepeatedField, remoting.TermField,
+		} {
 			if remark != "" || (cmd.Get(field) != nil) != test.kept {
 				t.Errorf("%+v, field %s: %q, fields %q", test, field, remark, cmd.Ext)
 			}
