@@ -183,6 +183,19 @@ func TestForwardedSendsAreNotComparedWithoutAWindow(t *testing.T) {
 	})
 }
 
+// Gossip may name an earlier term for a while, so such sends can be many, and must leave room for real repeats.
+func TestFirstTryOfAnEarlierTermIsNotRemembered(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newDedupNode(t, true)
+		n.raft.Lead(2)
+		for _, term := range []uint64{1, 2} {
+			m, _ := tries("U", "UNIQ_KEY=k", messaging.RepeatToQueue)
+			m.Options.ForwardedIn = term
+			n.sendsAs(m, nil)
+		}
+	})
+}
+
 // After a transfer of leadership has failed, the leader's entries are applied although their proposals have failed.
 func TestRepeatAfterLeadershipReturnsInTheSameTerm(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {

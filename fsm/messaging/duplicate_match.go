@@ -23,8 +23,10 @@ type resent struct {
 	recall  bool   // a recall with the send's key was seen, so older timer messages may never be delivered
 
 	history
-	waited bool // for an equal send that was proposed
-	doubt  bool // an equal message was found, but the send may be a new one
+	waited   bool // for an equal send that was proposed
+	late     bool // it is a first try that was forwarded in an earlier term, and is checked as a repeat
+	repeated bool // the record that was compared last is from the same request, which a node has repeated
+	doubt    bool // an equal message was found, but the send may be a new one
 
 	candidates int
 	found      bool
@@ -149,15 +151,15 @@ func (r *resent) equal(have, want *record.Message) bool {
 		r.recall = true
 	}
 	age := time.Duration(r.s.Now().UnixMilli()-have.StoreTimestamp) * time.Millisecond
-	repeated := r.Options.Repeat != FirstTry && age <= repeatWindow &&
+	r.repeated = r.Options.Repeat != FirstTry && age <= repeatWindow &&
 		have.BornTimestamp == want.BornTimestamp && have.BornHost == want.BornHost &&
 		(r.Options.Repeat == RepeatToAnyQueue || namedQueue(have) == r.QueueID)
-	same := (repeated || r.window > 0 && age <= r.window && !r.recall) &&
+	same := (r.repeated || r.window > 0 && age <= r.window && !r.recall) &&
 		have.BornHost.Addr().Unmap() == want.BornHost.Addr().Unmap() &&
 		have.Flag == want.Flag && have.SysFlag&^hostFlags == want.SysFlag&^hostFlags &&
 		have.ReconsumeTimes == want.ReconsumeTimes &&
 		bytes.Equal(have.Body, want.Body) && maps.Equal(lastingProperties(have), lastingProperties(want))
-	if same && !repeated && r.mayBeNew(have) {
+	if same && !r.repeated && r.mayBeNew(have) {
 		r.doubt = true
 		return false
 	}
@@ -188,7 +190,7 @@ func namedQueue(m *record.Message) int32 {
 func (r *resent) adopt(first *record.Message) bool {
 	if first.QueueOffset < r.s.tables.QueueFirst(first.Topic, first.QueueID) ||
 		bytes.Equal(first.Topic, timerTopic) && r.s.tables.Timers().TopicDeleted([]byte(r.topic), first.QueueOffset) ||
-		bytes.Equal(first.Topic, halfTopic) && !r.s.duplicates.share(first.QueueOffset, r.Options.Repeat) {
+		bytes.Equal(first.Topic, halfTopic) && !r.s.duplicates.share(first.QueueOffset, r.repeated) {
 		return false
 	}
 	r.QueueID = namedQueue(first)

@@ -116,12 +116,12 @@ func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 	if !state.Ready { // If it led a moment later, it would store the message unchecked.
 		return false, d.s.typed(raftnode.ErrNotLeader)
 	}
-	if o := &m.Options; o.Repeat == FirstTry && o.ForwardedIn != 0 && o.ForwardedIn < state.Term {
-		o.Repeat = o.MayRepeat // A leader of a term in between may have stored its repeat.
-	}
-	unchecked := window == 0 && m.Options.Repeat == FirstTry
 	r := &m.resent
 	*r = resent{Send: m, window: window, try: r.try}
+	if o := &m.Options; o.Repeat == FirstTry && o.ForwardedIn != 0 && o.ForwardedIn < state.Term {
+		o.Repeat, r.late = o.MayRepeat, true // A leader of a term in between may have stored its repeat.
+	}
+	unchecked := window == 0 && m.Options.Repeat == FirstTry
 	key := r.key()
 	if unchecked && len(key) == 0 {
 		return false, nil
@@ -163,7 +163,7 @@ func (d *duplicates) claimFirstTry(r *resent, hash uint64) bool {
 
 // noteRepeatLocked remembers a repeat, and makes a first try that comes after its repeat count as one.
 func (d *duplicates) noteRepeatLocked(r *resent, this try) {
-	if r.Options.Repeat != FirstTry && len(d.repeats) < maxRepeats {
+	if r.Options.Repeat != FirstTry && !r.late && len(d.repeats) < maxRepeats {
 		d.repeats[this] = d.s.Now()
 	} else if _, late := d.repeats[this]; late && r.Options.Repeat == FirstTry {
 		r.Options.Repeat = r.Options.MayRepeat
@@ -313,14 +313,15 @@ type halves struct {
 	shared map[int64]int // by queue offset, the duplicates that were answered and have not cancelled a rollback yet
 }
 
-// share reports whether a half message is open, so that it can stand for a duplicate.
-func (d *duplicates) share(half int64, repeat Repeat) bool {
+// share reports whether a half message is open, so that it can stand for a duplicate. Only a node's repeat of the very
+// request that has stored it is certain to belong to the same transaction.
+func (d *duplicates) share(half int64, sameRequest bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.ending[half] > 0 || d.s.tables.HalfEnded(half) {
 		return false
 	}
-	if repeat == FirstTry {
+	if !sameRequest {
 		d.shared[half]++
 	}
 	return true

@@ -370,6 +370,30 @@ func TestHalfMessageCountsWhileItIsOpen(t *testing.T) {
 	})
 }
 
+// A node's repeat of the next transaction's half message is no repeat of the first one's.
+func TestLateRollbackSparesATransactionThatANodeHasRepeated(t *testing.T) {
+	for name, options := range map[string]messaging.SendOptions{
+		"a repeat":                       {Repeat: messaging.RepeatToQueue},
+		"a first try of an earlier term": {MayRepeat: messaging.RepeatToQueue, ForwardedIn: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) {
+				const props = "UNIQ_KEY=k,TRAN_MSG=true,PGROUP=p"
+				n := newDedupNode(t, true)
+				n.raft.Lead(2)
+				first, second := n.put("T", props, "body"), retry("T", props, "body")
+				second.Options = options
+				n.sendsAs(second, first)
+				is(t, n.end(first, "p", false), nil)
+				is(t, n.end(second, "p", true), nil)
+				if got := n.Span("T", second.QueueID).End; got != 1 {
+					t.Errorf("%d messages are committed, want 1", got)
+				}
+			})
+		})
+	}
+}
+
 func TestCopyThatNobodyWillConsumeDoesNotCount(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := newDedupNode(t, true)
