@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/cluster"
@@ -145,8 +146,33 @@ func (g *guest) close() error {
 	return err
 }
 
+// delivered counts the messages that the guest's groups have got, each once for a group.
+func (g *guest) delivered() int {
+	seen := map[[2]string]bool{}
+	for _, op := range g.rec.Select(func(op *history.Op) bool { return op.Kind == history.Receive }) {
+		seen[[2]string{op.Group, op.Value}] = true
+	}
+	return len(seen)
+}
+
+// awaitBacklog waits as long as the guest's groups get new messages. A group that was offline during the rounds may
+// need more than the storm's patience on a busy machine.
+func (t *trial) awaitBacklog(ctx context.Context) error {
+	const quiet = 2 * time.Second
+	for before, now := -1, t.guest.delivered(); now > before; before, now = now, t.guest.delivered() {
+		began := time.Now()
+		if err := t.await(ctx, "the guest's backlog", func() bool { return time.Since(began) > quiet }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // finishGuest lets the guest's consumers finish, reads its topic from every node, and judges its history.
 func (t *trial) finishGuest(ctx context.Context) error {
+	if err := t.awaitBacklog(ctx); err != nil {
+		return err
+	}
 	g := t.guest
 	err := t.during(ctx, "the guest's consumers", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, patience*2/3) // the history says what is missing after that time
