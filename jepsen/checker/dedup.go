@@ -10,8 +10,8 @@ import (
 // inDoubt reports whether a timer message fell due while it was being sent over gRPC. The leader cannot recognize a
 // retry or a node's repeat of such a message, and stores it (docs/dedup.md).
 func (v *view) inDoubt(value string) bool {
-	op, overGRPC := v.sends[value], slices.Contains([]string{GRPC, GRPCDedup, Spread, Reshare}, v.run.Info.Workload)
-	return overGRPC && op != nil && op.Delay > 0 && op.End > op.Start+op.Delay &&
+	op := v.sends[value]
+	return OverGRPC(v.run.Info.Workload) && op != nil && op.Delay > 0 && op.End > op.Start+op.Delay &&
 		slices.ContainsFunc(v.faults, func(f *history.Op) bool { return f.Start < op.End && f.End > op.Start })
 }
 

@@ -30,7 +30,7 @@ func TestOnlyATimerMessageThatFellDueDuringAFaultMayBeStoredTwice(t *testing.T) 
 		want         bool
 	}{
 		{GRPCDedup, 2, 3, true}, {GRPCDedup, 9, 3, false}, {GRPCDedup, 0, 3, false},
-		{GRPC, 2, 7, false}, {Storm, 2, 3, false},
+		{GRPC, 2, 7, false}, {Storm, 2, 3, false}, {Spread, 2, 3, true}, {Reshare, 2, 3, true},
 	} {
 		v := newView(&Run{Info: history.RunInfo{Workload: c.workload}, Ops: []history.Op{
 			{Kind: history.Send, Value: "m", Start: 1, End: 5, Delay: c.delay},

@@ -27,6 +27,11 @@ const (
 	Storm = "storm"
 )
 
+// OverGRPC reports whether the clients of a workload use gRPC.
+func OverGRPC(workload string) bool {
+	return workload == GRPC || workload == GRPCDedup || workload == Spread || workload == Reshare
+}
+
 // checks are all there are. Their names are what results, histories and tables call them.
 func checks() []check {
 	return []check{

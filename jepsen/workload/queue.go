@@ -78,9 +78,7 @@ func (c *Config) ensureDefaults() {
 	c.Grace = cmp.Or(c.Grace, 50*time.Second)
 }
 
-func (c *Config) overGRPC() bool {
-	return c.Kind == checker.GRPC || c.Kind == checker.GRPCDedup || c.spreads()
-}
+func (c *Config) overGRPC() bool { return checker.OverGRPC(c.Kind) }
 
 func (c *Config) spreads() bool { return c.Kind == checker.Spread || c.Kind == checker.Reshare }
 
