@@ -6,7 +6,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 )
 
 // TestClusterAdd: it adds a node that reaches no other one, and one that was removed by force. For
@@ -40,19 +39,13 @@ func TestClusterAdd(t *testing.T) {
 	refused("gossip does not know n2; start it with --join", "n2")
 	refused("connection refused", "--gossip", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 0)))
 	// It may still be about to open its port.
-	var out string
-	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		var err error
-		if out, _, err = runRaftmq(t, "", "cluster", "add", name, "--gossip", at(6)); err == nil {
-			break
+	eventually(t, func() string {
+		out, _, err := runRaftmq(t, "", "cluster", "add", name, "--gossip", at(6))
+		if err != nil {
+			return fmt.Sprint(err, "\n", second.stdout.String(), second.stderr.String())
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%v\n%s%s", err, second.stdout.String(), second.stderr.String())
-		}
-	}
-	if !strings.HasSuffix(out, "n2 is a voter\n") {
-		t.Errorf("add --gossip says %s", out)
-	}
+		return out
+	}, "n2 is a voter$")
 	if out := mustRunRaftmq(t, "", "cluster", "add", name, "n2", "--promote"); out != "n2 is a voter\n" {
 		t.Errorf("add of a voter says %s", out)
 	}

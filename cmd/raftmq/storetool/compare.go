@@ -311,9 +311,6 @@ func (p *comparison) queue(ctx context.Context, q *inspect.Queue, low, end int64
 		if err != nil {
 			return err
 		}
-		if pulled.internal {
-			return nil
-		}
 		p.byOffset++
 		switch {
 		case v == nil:
@@ -350,9 +347,6 @@ type pullCursor struct {
 	q    *inspect.Queue
 	next int64 // queue offset of the first record in rest
 	rest []byte
-	// internal is set when the broker has refused to serve one of its own topics, such as that of waiting timer
-	// messages. Its records are compared by id only.
-	internal bool
 }
 
 // compareGroup pulls without leaving a trace: a system group, whose offsets are not committed.
@@ -360,9 +354,6 @@ const compareGroup = "TOOLS_CONSUMER"
 
 // at returns the record of queue offset n, nil and why there is none. Offsets ascend from call to call.
 func (c *pullCursor) at(ctx context.Context, n int64) (record.View, string, error) {
-	if c.internal {
-		return nil, "", nil
-	}
 	if n != c.next || len(c.rest) == 0 {
 		why, err := c.pull(ctx, n)
 		if err != nil || why != "" {
@@ -398,7 +389,11 @@ func (c *pullCursor) pull(ctx context.Context, n int64) (why string, err error) 
 		return "", err
 	}
 	c.rest, c.next = nil, n
-	c.internal = resp.Code == remoting.ResponseTopicNotExist && record.IsSystemTopic(c.q.Topic)
+	if resp.Code == remoting.ResponseTopicNotExist && record.IsSystemTopic(c.q.Topic) {
+		// The broker serves some of its own topics to nobody, such as that of waiting timer messages. Their records
+		// are compared by id only.
+		return "", inspect.ErrStop
+	}
 	if resp.Code != remoting.ResponseSuccess || len(resp.Body) == 0 {
 		return answerText(resp), nil
 	}
