@@ -71,7 +71,8 @@ type proposer struct {
 
 	mu struct {
 		sync.Mutex
-		accepting   error // nil: open; else why not
+		accepting   error  // nil: open; else why not
+		term        uint64 // for which it was opened last
 		building    *batch
 		full        []*batch
 		bytes       int64 // of all commands waiting or in flight
@@ -93,12 +94,18 @@ type proposer struct {
 type batch struct {
 	buf       []byte
 	proposals []Proposal
+	term      uint64 // in which its commands were accepted
 }
 
 type flight struct {
 	*batch
 	future raft.ApplyFuture
 }
+
+// outdated is the future of an entry whose term has ended before Raft got it.
+type outdated struct{ raft.ApplyFuture }
+
+func (outdated) Error() error { return raft.ErrNotLeader }
 
 func newProposer(cfg Config, r *raft.Raft, committed func()) *proposer {
 	p := &proposer{
@@ -135,6 +142,7 @@ func (p *proposer) propose(pr Proposal) error {
 		b = p.batches.Get().(*batch)
 		p.mu.building = b
 	}
+	b.term = p.mu.term
 	start := len(b.buf)
 	b.buf = pr.AppendCommand(b.buf, p.stampLocked())
 	size := len(b.buf) - start
@@ -170,17 +178,20 @@ func (p *proposer) stampLocked() int64 {
 	return p.mu.lastMillis
 }
 
-// accept lets new commands in. announce is called in the same step, so whoever sees a State that is Ready is not
-// refused.
-func (p *proposer) accept(announce func()) {
+// accept lets new commands in for a term. announce is called in the same step, so whoever sees a State that is Ready is
+// not refused.
+func (p *proposer) accept(term uint64, announce func()) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	if term != p.mu.term && p.waitingLocked() > 0 {
+		p.mu.full, p.mu.building = append(p.mu.full, p.mu.building), nil
+		signal(p.wake)
+	}
 	announce()
-	p.mu.accepting = nil
-	p.mu.Unlock()
+	p.mu.accepting, p.mu.term = nil, term
 }
 
-// stopAccepting rejects new commands. Those that wait are still handed to Raft, which rejects them unless this node
-// leads.
+// stopAccepting rejects new commands. Those that wait are rejected unless this node still leads in their term.
 func (p *proposer) stopAccepting(why error) {
 	p.mu.Lock()
 	p.mu.accepting = why
@@ -252,9 +263,18 @@ func (p *proposer) send() {
 			entry := p.cfg.Compress(b.buf)
 			p.saved.Add(uint64(len(b.buf) - len(entry)))
 			// Raft keeps the entry for long: it gets a copy of the exact size, and the buffer is used again.
-			p.inFlight <- flight{b, p.raft.Apply(bytes.Clone(entry), 0)}
+			p.inFlight <- flight{b, p.applyIn(b.term, bytes.Clone(entry))}
 		}
 	}
+}
+
+// applyIn hands an entry to Raft, unless its term has ended. This node may lead again, but what it has checked before
+// it proposed, such as that a send is no duplicate, does not cover the entries of the leaders in between.
+func (p *proposer) applyIn(term uint64, entry []byte) raft.ApplyFuture {
+	if p.raft.CurrentTerm() != term {
+		return outdated{}
+	}
+	return p.raft.Apply(entry, 0)
 }
 
 // complete answers proposals in log order.

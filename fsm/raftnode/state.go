@@ -101,7 +101,7 @@ func (n *Node) publish(s State) {
 	s.Since = n.cfg.Now()
 	n.logState(old, &s)
 	if s.Ready {
-		n.proposer.accept(func() { n.state.Store(&s) })
+		n.proposer.accept(s.Term, func() { n.state.Store(&s) })
 	} else {
 		n.proposer.stopAccepting(ErrNotLeader)
 		n.state.Store(&s)
