@@ -56,6 +56,23 @@ func TestOnlyFailuresUseUpTheAttemptsOfAConsumerThatReportsThem(t *testing.T) {
 	}
 }
 
+// The receive reads the message when its time is over, and before the earlier command that gives it back is applied.
+func TestAMessageThatIsGivenBackAtItsDeadlineUsesNoAttempt(t *testing.T) {
+	c := withMessages(t, "a")
+	first := c.expect("a", ordered)
+	c.holdProposals()
+	c.engine.Extend("g", "T", []Handle{first[0].Handle}, 0, func([]bool, error) {})
+	c.clock.Add(invisible.Milliseconds())
+	got := c.later(t.Context(), ordered)
+	c.awaitHeld(2)
+	c.flush()
+	if again := <-got; again != "a" {
+		t.Errorf("received %q, want the first attempt again", again)
+	}
+	c.pass(invisible)
+	c.expect("a#2", ordered)
+}
+
 // TestASlowConsumerSeesEveryMessage is Java's consumer with one thread: it drops what has expired in its cache, and
 // acknowledges unseen what has come more than 17 times.
 func TestASlowConsumerSeesEveryMessage(t *testing.T) {

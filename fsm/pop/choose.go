@@ -206,8 +206,8 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 			if repeat {
 				deliveries, excused = e.Count-1, e.Excused
 			}
-			pick := inflight.Pick{Offset: v.QueueOffset(), Flags: inflight.Stays, Chain: e.Chain}
-			if pick.Offset != e.Offset || !c.add(in.Place, v, &pick, pastOf(v, in.Retry).with(deliveries, excused)) {
+			pick, before := e.Again(), pastOf(v, in.Retry).with(deliveries, excused)
+			if v.QueueOffset() != e.Offset || !c.add(in.Place, v, &pick, before) {
 				return false
 			}
 			c.take.PopTime = max(c.take.PopTime, e.PopTime+1)

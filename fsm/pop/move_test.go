@@ -78,6 +78,26 @@ func TestARetryThatStaysInItsQueueMovesToPullersToo(t *testing.T) {
 	}
 }
 
+func TestARetryThatWasGivenBackMovesToPullersToo(t *testing.T) {
+	c := newClusterAt(t, command.LevelPop)
+	c.topic("T", 1)
+	c.sendFIFO("a")
+	c.expect("a")
+	c.pass(invisible)
+	c.change(command.KindGroupPut, command.GroupPut{Group: command.DefaultGroup("g_T")})
+	c.expect("a#2")
+	c.pass(invisible)
+	staying := c.expect("a#3")[0]
+	c.change(command.KindLevel, command.Raise{Level: command.LevelAccounted})
+	if stale, err := c.extend(staying.Handle, 0); stale || err != nil {
+		t.Fatal(stale, err)
+	}
+	c.moveToPullers()
+	if pulled := c.stored("%RETRY%g").String(); pulled != "a" {
+		t.Fatalf("pullers get %q", pulled)
+	}
+}
+
 func TestEachRetryOfPullersGoesToTheReceivesOfItsTopic(t *testing.T) {
 	const retries, from = "%RETRY%a_b", record.PropertyRetryTopic
 	long := strings.Repeat("t", record.MaxTopicLen)

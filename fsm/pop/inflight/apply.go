@@ -184,6 +184,8 @@ func (s *State) mayTake(t *Take, in *Taken) bool {
 			}
 		case blocked[e.Chain] || e.blocks(t.Now, t.Attempt) || e.PopTime >= t.PopTime:
 			return false
+		case e.Flags&suspended != again[0].Flags&suspended: // the consumer would be told a wrong attempt
+			return false
 		default:
 			again = again[1:]
 		}
@@ -203,7 +205,7 @@ func (q *queue) take(t *Take, in *Taken) {
 			e.Count++
 		}
 		e.PopTime, e.Deadline, e.Promised = t.PopTime, t.Deadline, max(e.Promised, t.Deadline)
-		e.Attempt, e.Holder, e.Flags, q.due = t.Attempt, t.Holder, flags, min(q.due, t.Deadline)
+		e.Attempt, e.Holder, e.Flags, q.due = t.Attempt, t.Holder, flags&^suspended, min(q.due, t.Deadline)
 	}
 	if q.staying > 0 && q.entries[0].Offset < in.First {
 		q.removeAll(func(e Entry) bool { return e.Flags&Stays != 0 && e.Offset < in.First })

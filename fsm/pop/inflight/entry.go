@@ -26,7 +26,8 @@ const (
 	Reported
 	// Behind means that the delivery does not count yet, because an earlier message of its chain is not finished.
 	Behind
-	// suspended means that the delivery is taken back: it does not count, and the next one has the same number.
+	// suspended means that the delivery is taken back: it does not count, and the next one has the same number. In a
+	// Pick it says that the leader has seen this when it chose that number.
 	suspended
 	// postponed means that the consumer has chosen the deadline, perhaps as the time of a retry.
 	postponed
@@ -37,7 +38,7 @@ const (
 
 	// excuses are the flags that can keep a delivery from counting, and pickFlags those that a Take may set.
 	excuses   = Reported | Behind | suspended
-	pickFlags = Stays | Last | followsMode | Unseen | Reported | Behind
+	pickFlags = Stays | Last | followsMode | Unseen | excuses
 )
 
 // Entry is a message below the group's next offset that is not finished: it is with a consumer, or waits for one.
@@ -59,6 +60,11 @@ type Entry struct {
 
 // OwnChain is the chain of a message that stays, and neither waits for another message nor holds one up.
 func OwnChain(offset int64) uint64 { return ^uint64(offset) }
+
+// Again returns the pick that delivers a staying entry again.
+func (e *Entry) Again() Pick {
+	return Pick{Offset: e.Offset, Flags: Stays | e.Flags&suspended, Chain: e.Chain}
+}
 
 // Chained reports whether the message stays, and shares its chain with others.
 func (p Pick) Chained() bool { return p.Flags&Stays != 0 && p.Chain != OwnChain(p.Offset) }
