@@ -206,8 +206,8 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 			if repeat {
 				deliveries, excused = e.Count-1, e.Excused
 			}
-			pick, before := e.Again(), pastOf(v, in.Retry).with(deliveries, excused)
-			if v.QueueOffset() != e.Offset || !c.add(in.Place, v, &pick, before) {
+			pick := inflight.Pick{Offset: v.QueueOffset(), Flags: inflight.Stays | e.Suspension(), Chain: e.Chain}
+			if pick.Offset != e.Offset || !c.add(in.Place, v, &pick, pastOf(v, in.Retry).with(deliveries, excused)) {
 				return false
 			}
 			c.take.PopTime = max(c.take.PopTime, e.PopTime+1)

@@ -95,12 +95,11 @@ func (e *Engine) move(
 		if err != nil {
 			return false, fmt.Errorf("message %d of %s: %w", v.QueueOffset(), k.Stored(), err)
 		}
+		pick := inflight.Pick{Offset: v.QueueOffset(), Flags: inflight.Last | entry.Suspension()}
 		if len(staying) > 0 {
-			pick := entry.Again()
-			pick.Offset, pick.Flags, pick.Chain = v.QueueOffset(), pick.Flags&^inflight.Stays|inflight.Last, 0
 			in.Again = append(in.Again, pick) // with Last, it may leave
-		} else if in.Next = v.QueueOffset() + 1; copied {
-			in.New = append(in.New, inflight.Pick{Offset: v.QueueOffset()})
+		} else if in.Next = pick.Offset + 1; copied {
+			in.New = append(in.New, inflight.Pick{Offset: pick.Offset})
 		}
 	}
 	if in.Next == next && len(in.Again) == 0 {

@@ -184,7 +184,7 @@ func (s *State) mayTake(t *Take, in *Taken) bool {
 			}
 		case blocked[e.Chain] || e.blocks(t.Now, t.Attempt) || e.PopTime >= t.PopTime:
 			return false
-		case e.Flags&suspended != again[0].Flags&suspended: // the consumer would be told a wrong attempt
+		case e.Suspension() != again[0].Flags&suspended: // the consumer would be told a wrong attempt
 			return false
 		default:
 			again = again[1:]

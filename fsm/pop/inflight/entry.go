@@ -26,8 +26,7 @@ const (
 	Reported
 	// Behind means that the delivery does not count yet, because an earlier message of its chain is not finished.
 	Behind
-	// suspended means that the delivery is taken back: it does not count, and the next one has the same number. In a
-	// Pick it says that the leader has seen this when it chose that number.
+	// suspended means that the delivery is taken back: it does not count, and the next one has the same number.
 	suspended
 	// postponed means that the consumer has chosen the deadline, perhaps as the time of a retry.
 	postponed
@@ -61,11 +60,6 @@ type Entry struct {
 // OwnChain is the chain of a message that stays, and neither waits for another message nor holds one up.
 func OwnChain(offset int64) uint64 { return ^uint64(offset) }
 
-// Again returns the pick that delivers a staying entry again.
-func (e *Entry) Again() Pick {
-	return Pick{Offset: e.Offset, Flags: Stays | e.Flags&suspended, Chain: e.Chain}
-}
-
 // Chained reports whether the message stays, and shares its chain with others.
 func (p Pick) Chained() bool { return p.Flags&Stays != 0 && p.Chain != OwnChain(p.Offset) }
 
@@ -81,6 +75,10 @@ func (e *Entry) blocks(now int64, attempt uint64) bool {
 
 // Held reports whether the message is hidden at a time: a consumer has it, or it waits for its retry.
 func (e *Entry) Held(now int64) bool { return e.Flags&acked == 0 && e.Deadline > now }
+
+// Suspension returns the flag that says whether the present delivery was given back. A command that is built on the
+// entry carries it, and is rejected if it has changed.
+func (e *Entry) Suspension() Flags { return e.Flags & suspended }
 
 // counts reports whether the present delivery is a failure if it ends without an acknowledgement.
 func (e *Entry) counts() bool {
