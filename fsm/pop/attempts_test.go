@@ -73,6 +73,25 @@ func TestAMessageThatIsGivenBackAtItsDeadlineUsesNoAttempt(t *testing.T) {
 	c.expect("a#2", ordered)
 }
 
+// The leader reads the expired message before the earlier command that gives it back is applied.
+func TestAMessageThatIsGivenBackAtItsLastDeadlineIsNoDeadLetter(t *testing.T) {
+	c := withMessages(t, "a")
+	first := c.expect("a", limit(1))
+	c.holdProposals()
+	c.engine.Extend("g", "T", []Handle{first[0].Handle}, 0, func([]bool, error) {})
+	expired := make(chan struct{})
+	go func() {
+		defer close(expired)
+		c.pass(invisible)
+	}()
+	c.awaitHeld(2)
+	c.flush()
+	<-expired
+	c.pass(0)
+	c.wantDead("g", "")
+	c.expect("a", limit(1))
+}
+
 // TestASlowConsumerSeesEveryMessage is Java's consumer with one thread: it drops what has expired in its cache, and
 // acknowledges unseen what has come more than 17 times.
 func TestASlowConsumerSeesEveryMessage(t *testing.T) {

@@ -129,7 +129,12 @@ func (e *Engine) expire(ctx context.Context, x inflight.Expire, entries []inflig
 		if err != nil {
 			break
 		}
-		x.Exits = append(x.Exits, inflight.Exit{Offset: entry.Offset, PopTime: entry.PopTime, Fate: fate})
+		x.Exits = append(x.Exits, inflight.Exit{
+			Offset:     entry.Offset,
+			PopTime:    entry.PopTime,
+			Fate:       fate,
+			Suspension: entry.Suspension(),
+		})
 		if fates[fate]++; len(x.Records) >= expireBytes {
 			break
 		}

@@ -384,7 +384,7 @@ func (s *State) mayExpire(k Key, x *Expire) (copies int, ok bool) {
 		if x.Forced {
 			valid = e != nil && e.Flags&acked == 0
 		} else {
-			valid = valid && e.Held(x.Now) == x.Early && (x.Early || e.leaves())
+			valid = valid && e.Held(x.Now) == x.Early && (x.Early || e.leaves() && e.Suspension() == exit.Suspension)
 		}
 		if !valid || n > 0 && exit.Offset <= x.Exits[n-1].Offset {
 			return 0, false

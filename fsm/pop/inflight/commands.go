@@ -100,6 +100,8 @@ type Expire struct {
 type Exit struct {
 	Offset, PopTime int64
 	Fate            Fate
+	// Suspension is Entry.Suspension as the leader has read it. It needs command.LevelAccounted.
+	Suspension Flags
 }
 
 // Fate says what becomes of a message. The values are part of the format.
@@ -275,7 +277,11 @@ func (x *Change) code(c *codec) {
 
 func (x *Exit) code(c *codec) {
 	c.counts(&x.Offset, &x.PopTime)
-	number(c, &x.Fate, 0, int64(Kept))
+	both := Flags(x.Fate) | x.Suspension // one number, which without a suspension is that of release 0.3
+	if number(c, &both, 0, int64(Flags(Kept)|suspended)); c.reading {
+		x.Fate, x.Suspension = Fate(both&^suspended), both&suspended
+		c.bad = c.bad || both&^suspended > Flags(Kept)
+	}
 }
 
 func (x *Expire) code(c *codec) {

@@ -46,7 +46,7 @@ var (
 		}}).Encode(nil, 0),
 		(&Ack{head, []Ref{{third, 6, 1000, 2000}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
 		(&Change{head, 1500, 1001, Failed, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
-		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost}}}).Encode(nil, 0),
+		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost, 0}}}).Encode(nil, 0),
 	}
 )
 
@@ -80,6 +80,22 @@ func TestGoldenFormats(t *testing.T) {
 		if hex.EncodeToString(got) != golden[i] {
 			t.Errorf("format %d is\n%x", i, got)
 		}
+	}
+}
+
+func TestSuspendedExitFormat(t *testing.T) {
+	want := Expire{Head: head, Place: third, Exits: []Exit{{1, 1000, Lost, suspended}}}
+	encoded := want.Encode(nil, 0)
+	if got := hex.EncodeToString(encoded); got != "26010000000e02540267d00f0c000202d00f8204" {
+		t.Errorf("the format is %s", got)
+	}
+	var got Expire
+	if err := decode(encoded[6:], "expiry", got.code); err != nil || !slices.Equal(got.Exits, want.Exits) {
+		t.Errorf("decoded as %+v, %v", got.Exits, err)
+	}
+	want.Exits[0].Fate = Kept + 1
+	if err := decode(want.Encode(nil, 0)[6:], "expiry", got.code); !errors.Is(err, command.ErrMalformed) {
+		t.Errorf("an unknown fate gives %v", err)
 	}
 }
 
@@ -125,7 +141,7 @@ func TestGoldenFormatsOfLevel6(t *testing.T) {
 // TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain: a renewal may be applied between an expiry's building and its turn.
 func TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain(t *testing.T) {
 	retry := Place{Retry: true}
-	expire := &Expire{Head: Head{head.Subscription, 2000}, Place: retry, Exits: []Exit{{0, 1000, Lost}}}
+	expire := &Expire{Head: Head{head.Subscription, 2000}, Place: retry, Exits: []Exit{{0, 1000, Lost, 0}}}
 	for deadline, want := range map[int64]error{2000: nil, 2001: ErrOutdated} {
 		s := filled(t)
 		renew := &Change{Head{head.Subscription, 1999}, deadline, 0, Renewed, []Ref{{retry, 0, 1000, 2000}}}

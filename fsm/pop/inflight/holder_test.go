@@ -10,7 +10,7 @@ var held = [][]byte{
 	takeBy("x", NoOffset, Pick{Offset: 0}, Pick{Offset: 1}),
 	takeBy("yz", 2, Pick{Offset: 2}),
 	takeBy("x", 3, Pick{Offset: 3}),
-	(&Expire{Head: head, Place: third, Forced: true, Exits: []Exit{{1, 0, Lost}}}).Encode(nil, 0),
+	(&Expire{Head: head, Place: third, Forced: true, Exits: []Exit{{1, 0, Lost, 0}}}).Encode(nil, 0),
 }
 
 func takeBy(client string, expected int64, picks ...Pick) []byte {
