@@ -39,13 +39,17 @@ func TestClusterAdd(t *testing.T) {
 	refused("gossip does not know n2; start it with --join", "n2")
 	refused("connection refused", "--gossip", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 0)))
 	// It may still be about to open its port.
+	var out string
 	eventually(t, func() string {
-		out, _, err := runRaftmq(t, "", "cluster", "add", name, "--gossip", at(6))
-		if err != nil {
+		var err error
+		if out, _, err = runRaftmq(t, "", "cluster", "add", name, "--gossip", at(6)); err != nil {
 			return fmt.Sprint(err, "\n", second.stdout.String(), second.stderr.String())
 		}
-		return out
-	}, "n2 is a voter$")
+		return "success"
+	}, "^success$")
+	if !strings.HasSuffix(out, "n2 is a voter\n") {
+		t.Errorf("add --gossip says %s", out)
+	}
 	if out := mustRunRaftmq(t, "", "cluster", "add", name, "n2", "--promote"); out != "n2 is a voter\n" {
 		t.Errorf("add of a voter says %s", out)
 	}
