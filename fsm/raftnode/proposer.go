@@ -178,8 +178,8 @@ func (p *proposer) stampLocked() int64 {
 	return p.mu.lastMillis
 }
 
-// accept lets new commands in for a term. announce is called in the same step, so whoever sees a State that is Ready is
-// not refused.
+// accept opens the proposer for the commands of a term. It calls announce under the same lock, so the proposer does not
+// reject a caller that has seen a State that is Ready.
 func (p *proposer) accept(term uint64, announce func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -390,8 +390,8 @@ func (c *pullCursor) pull(ctx context.Context, n int64) (why string, err error) 
 	}
 	c.rest, c.next = nil, n
 	if resp.Code == remoting.ResponseTopicNotExist && record.IsSystemTopic(c.q.Topic) {
-		// The broker serves some of its own topics to nobody, such as that of waiting timer messages. Their records
-		// are compared by id only.
+		// The broker rejects pulls of some system topics, such as the timer topic. Their records are compared by id
+		// only.
 		return "", inspect.ErrStop
 	}
 	if resp.Code != remoting.ResponseSuccess || len(resp.Body) == 0 {
