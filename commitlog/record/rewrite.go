@@ -26,7 +26,7 @@ var JourneyProperties = []string{
 	PropertyTimerDelayMillis, PropertyTimerDeliverMillis, PropertyStartDeliverTime, PropertyTimerRecall,
 	PropertyTimerOut, PropertyTimerEnqueued, PropertyTimerDequeued, PropertyTimerRolls, PropertyFirstPopTime,
 	PropertyDLQOriginTopic, PropertyDLQOriginMessageID, PropertyFirstTopic, PropertyExcused, PropertyHandle,
-	"RECONSUME_TIME", "MAX_RECONSUME_TIMES", "CONSUME_START_TIME", "MIN_OFFSET", "MAX_OFFSET",
+	PropertyStoredFirst, "RECONSUME_TIME", "MAX_RECONSUME_TIMES", "CONSUME_START_TIME", "MIN_OFFSET", "MAX_OFFSET",
 	"TRAN_PREPARED_QUEUE_OFFSET", "__transactionId__",
 }
 

@@ -197,7 +197,7 @@ func TestTheRetryOfADelayedMessageNamesItsRealTopic(t *testing.T) {
 }
 
 func TestASendDropsTheHandleOfAReceivedMessage(t *testing.T) {
-	const props = "POP_CK=0 1 5000 0 0 b 0 0,1ST_POP_TIME=1,mine=1"
+	const props = "POP_CK=0 1 5000 0 0 b 0 0,1ST_POP_TIME=1,RAFTMQ_STORED_FIRST=1,mine=1"
 	n := popNode(t)
 	batch := message("T", "", "")
 	batch.Options.Batch, batch.Message.QueueID = true, 1
@@ -219,7 +219,8 @@ func TestASendDropsTheHandleOfAReceivedMessage(t *testing.T) {
 		n.stored(record.HalfTopic, 0, 0), n.stored(record.TimerTopic, record.TimerQueueID, 0),
 		n.stored("%RETRY%g", 0, 0)} {
 		retry, timed := string(m.Topic) == "%RETRY%g", property(m, "1ST_POP_TIME") != ""
-		if property(m, "POP_CK") != "" || property(m, "mine") != "1" || timed == retry {
+		aged := property(m, record.PropertyStoredFirst) != ""
+		if property(m, "POP_CK") != "" || property(m, "mine") != "1" || timed == retry || aged != retry {
 			t.Errorf("%s has the properties %q", m.Topic, m.Properties)
 		}
 	}

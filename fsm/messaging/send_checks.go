@@ -36,18 +36,18 @@ const (
 
 // sendProperties are the properties that decide how a message is stored.
 type sendProperties struct {
-	delay    []byte
-	level    int32 // the value of DELAY, also if it is above the last level
-	badDelay bool
-	wait     bool
-	half     bool
-	group    []byte // the producer's
-	replyTo  []byte
-	unique   []byte
-	priority []byte
-	timer    bool // a property asks for a time
-	popped   bool // a property is from the delivery of a received message
-	stored   bool // a property says that the message has waited for a commit or a time, or is a retry
+	delay     []byte
+	level     int32 // the value of DELAY, also if it is above the last level
+	badDelay  bool
+	wait      bool
+	half      bool
+	group     []byte // the producer's
+	replyTo   []byte
+	unique    []byte
+	priority  []byte
+	timer     bool // a property asks for a time
+	delivered bool // a property is from the delivery of a received message
+	stored    bool // a property says that the message has waited for a commit or a time, or is a retry
 }
 
 func readSendProperties(props []byte) sendProperties {
@@ -64,8 +64,8 @@ func readSendProperties(props []byte) sendProperties {
 			p.replyTo = value
 		case record.PropertyDelay:
 			p.delay = value
-		case record.PropertyHandle, record.PropertyFirstPopTime:
-			p.popped = true
+		case record.PropertyHandle, record.PropertyFirstPopTime, record.PropertyStoredFirst:
+			p.delivered = true
 		case record.PropertyPriority:
 			p.priority = value
 		case record.PropertyRealTopic, record.PropertyRetryTopic:
@@ -143,7 +143,7 @@ func (m *Send) prepare() error {
 		return err
 	}
 	props := readSendProperties(msg.Properties)
-	if props.popped {
+	if props.delivered {
 		msg.Properties = m.withoutDelivery(msg.Properties)
 	}
 	if own := m.Options.ProducerGroup; props.half && props.stored && len(own) > 0 && !bytes.Equal(own, props.group) {
@@ -165,12 +165,12 @@ func (m *Send) prepare() error {
 
 // withoutDelivery returns a copy of properties without those that would make a consumer lose the message. The next
 // group's consumer would take a stored handle for its own. In a retry topic, the time of a first pop marks the retries
-// of another group.
+// of another group. Elsewhere the message is new, and a retry that its consumer sends must not have an earlier age.
 func (m *Send) withoutDelivery(props []byte) []byte {
 	if isRetryTopic(m.Message.Topic) {
 		return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyFirstPopTime)
 	}
-	return record.AppendPropertiesWithout(nil, props, record.PropertyHandle)
+	return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyStoredFirst)
 }
 
 func (m *Send) prepareSingle(props *sendProperties) error {
@@ -255,7 +255,9 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 // mergeEntry sets merged to the stored properties of a batch's entry.
 func (m *Send) mergeEntry(e *record.BatchEntry) {
 	props := e.Properties
-	if bytes.Contains(props, []byte("POP_")) && readSendProperties(props).popped { // both names have these letters
+	// The search is much faster than reading them. Both names of POP have these letters.
+	if (bytes.Contains(props, []byte("POP_")) || bytes.Contains(props, []byte(record.PropertyStoredFirst))) &&
+		readSendProperties(props).delivered {
 		props = m.withoutDelivery(props)
 	}
 	m.merged = record.JoinProperties(m.merged[:0], props, m.props)
