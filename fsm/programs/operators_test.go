@@ -94,11 +94,16 @@ func (w *world) setMode(s step) {
 	w.topic(name)
 	w.app(group)
 	w.mustIn(w.holders(name), func(b *brokerGroup) error { return b.setMode(group, name, pops) })
+	w.rebalance(group, name)
+}
+
+// rebalance takes the queues of a topic from the consumers that are to pop it now.
+func (w *world) rebalance(group, topic string) {
 	for _, c := range w.members[group] {
-		if c.client == "java" && pops {
+		if c.client == "java" && w.pops(c, topic) {
 			w.commit(c)
-			c.release(name, w.all())
-			c.release(record.PopRetryTopic(group, name), w.all())
+			c.release(topic, w.all())
+			c.release(record.PopRetryTopic(group, topic), w.all())
 		}
 	}
 }
@@ -173,9 +178,9 @@ func (w *world) settleDeadLetters(group string, all, resend bool) {
 }
 
 func (w *world) deleteTopic(s step) {
+	w.model.deleteTopic(s[1]) // first, because a transaction may be committed while the shares are deleted
 	w.dropShares(s[1], w.holders(s[1]))
 	delete(w.topics, s[1])
-	w.model.deleteTopic(s[1])
 }
 
 // dropShares deletes a topic in some broker groups. The losses in it are forgotten.

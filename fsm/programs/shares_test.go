@@ -156,8 +156,16 @@ func (w *world) place(s step) {
 			change(on, api.ShareChange{Topic: prepare.Topic, Gently: true}, command.ShareClosed)
 		}
 	}
+	w.putShares(name, t)
+}
+
+// putShares notes the new shares of a topic. A consumer's mode may change with them, if they had different ones.
+func (w *world) putShares(name string, t topic) {
 	w.topics[name] = t
 	w.awaitCopies()
+	for _, g := range groups {
+		w.rebalance(g, name)
+	}
 }
 
 // welcome notes that a share has opened with the first offsets of all groups that have some in the topic.
@@ -193,8 +201,7 @@ func (w *world) vacate(s step) {
 	w.deleteShare(name, on)
 	w.dropShares(name, []int{on})
 	t.shares[on] = share{}
-	w.topics[name] = t
-	w.awaitCopies()
+	w.putShares(name, t)
 }
 
 // discardStranded discards the dead letters whose topic was deleted in their broker group, and may exist in the other
