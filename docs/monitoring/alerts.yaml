@@ -14,11 +14,12 @@ groups:
       # Nodes and the leader
 
       # One series for each broker group. Without an answer from any of its nodes: the last known number, or else the
-      # number of targets. A group is forgotten, with its held values, when nodes answer and none of them knows it.
+      # number of targets. A group is forgotten, with its held values, when a leader answers and no node knows the
+      # group. Without a leader, nodes that have just started may not know their own group's label yet.
       - record: raftmq:voters
         expr: >-
           max by (job, broker_group) (raftmq_voters{job="raftmq"} > 0)
-          or raftmq:voters{job="raftmq"} unless on (job) raftmq_leader{job="raftmq"}
+          or raftmq:voters{job="raftmq"} unless on (job) rocketmq_topic_number{job="raftmq"}
           or raftmq:voters{job="raftmq"} and on (job, broker_group) (
             raftmq_leader{job="raftmq"}
             or label_replace(raftmq_directory_outdated_seconds{job="raftmq"}, "broker_group", "$1", "of_group", "(.*)")

@@ -707,7 +707,7 @@ tests:
       - {eval_time: 14m, alertname: RaftMQDirectoryOld}
       - eval_time: 15m
         alertname: RaftMQDirectoryOld
-        exp_alerts:
+        exp_alerts: &oldDirectory
           - exp_labels: {job: raftmq, broker_group: a, of_group: b, severity: warning}
             exp_annotations:
               summary: Broker group a gets no news from b
@@ -723,6 +723,27 @@ tests:
               runbook: docs/alerts.md#raftmqdeadletters
     promql_expr_test:
       - {eval_time: 41m, expr: ALERTS}
+
+  - name: a node starts again at minute 20, and has its label only when it leads
+    interval: 1m
+    input_series:
+      - series: up{job="raftmq", instance="a1"}
+        values: 1x9 0x9 1x9
+      - series: raftmq_leader{job="raftmq", instance="a1"}
+        values: _x20 0 stale
+      - series: raftmq_voters{job="raftmq", instance="a1"}
+        values: _x20 1 stale
+      - series: raftmq_leader{job="raftmq", instance="a1", broker_group="a"}
+        values: 1x9 stale _x10 1x9
+      - series: raftmq_voters{job="raftmq", instance="a1", broker_group="a"}
+        values: 1x9 stale _x10 1x9
+      - series: rocketmq_topic_number{job="raftmq", instance="a1", broker_group="a"}
+        values: 9x9 stale _x10 9x9
+      - series: raftmq_directory_outdated_seconds{job="raftmq", instance="a1", broker_group="a", of_group="b"}
+        values: 30+60x9 stale _x10 30+60x9
+    alert_rule_test:
+      - {eval_time: 20m30s, alertname: RaftMQDirectoryOld, exp_alerts: *oldDirectory}
+      - {eval_time: 22m, alertname: RaftMQDirectoryOld, exp_alerts: *oldDirectory}
 
   - name: a cluster gets a second broker group, and with it the label; no alert stays behind without it
     interval: 1m
