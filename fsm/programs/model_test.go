@@ -52,6 +52,7 @@ type standing struct {
 	seen    bool      // a listener has got it
 	chained bool      // it was delivered in the order of its message group
 	retried bool      // it may have a copy in a retry topic
+	backs   int       // how often it may have been sent back, finished or not
 	held    time.Time // until then a client that pops has it
 }
 
@@ -279,7 +280,7 @@ func (m *model) hold(group string, i id, until time.Time) { m.accounts[group].of
 // sendBack notes a try that may have stored a copy of a message for a retry.
 func (m *model) sendBack(group string, i id) {
 	s := &m.accounts[group].of[i]
-	s.copies, s.retried = s.copies+1, true
+	s.copies, s.backs, s.retried = s.copies+1, s.backs+1, true
 }
 
 // loseOrder notes that a group may get the messages of a topic in any order from now on.
@@ -430,6 +431,12 @@ func (m *model) deleteGroup(group string) {
 				if strings.HasPrefix(group, other+"_") {
 					b.strays += int64(s.copies)
 				}
+			}
+		}
+		// A retry topic whose name is also another group's may stay, with its finished copies.
+		for other := range m.accounts {
+			if strings.HasPrefix(group, other+"_") {
+				a.of[i].copies, a.of[i].backs = a.of[i].copies+s.backs, s.backs
 			}
 		}
 	}
