@@ -152,7 +152,8 @@ func (s *servers) startNodes(ctx context.Context, name string, count, port int, 
 }
 
 func (s *servers) startNginx(ctx context.Context, settings, address string) error {
-	cmd := exec.Command("nginx", "-p", s.work, "-c", settings, "-e", "stderr", "-g", "daemon off; master_process off;")
+	const global = "daemon off; master_process off; user root;" // The namespace has no other user.
+	cmd := exec.Command("nginx", "-p", s.work, "-c", settings, "-e", "stderr", "-g", global)
 	return s.spawn(ctx, settings, cmd, address)
 }
 
