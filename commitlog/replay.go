@@ -89,11 +89,11 @@ func (l *Log) findReplay(p *Position) (pos, end int64, err error) {
 			return 0, 0, l.journal.corrupt(pos, err)
 		}
 		end, after = r.Start, r.RaftTerm
-		if pos == l.journal.MinOffset() && (pos > 0 || r.Start > 0) {
-			// the records before were deleted with their bytes, or the log was installed from here
-			// on
-			end = min(end, p.LogEnd)
-		}
+	}
+	if pos == l.journal.MinOffset() && (pos > 0 || end > 0) {
+		// The records before were deleted with their bytes, or the log was installed from here on. An installation
+		// without bytes leaves no record at all.
+		end = min(end, p.LogEnd)
 	}
 	if pos > l.journal.MinOffset() {
 		r, err := l.journal.read(pos - JournalRecordSize)

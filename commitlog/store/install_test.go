@@ -179,6 +179,35 @@ func TestInstallFromTheMiddle(t *testing.T) {
 	}
 }
 
+// TestInstallWithoutBytes: retention has deleted all of the peer's log. A node that has caught up with it starts again,
+// before and after the next message. Each start restores the empty snapshot first, and then the stored one.
+func TestInstallWithoutBytes(t *testing.T) {
+	leakCheck(t)
+	history := randomEntries(17, 60)
+	peer := open(t, quiet(t, t.TempDir()))
+	applyFrom(t, peer, history[:40], 0)
+	settle(t, peer)
+	position := peer.Position()
+	position.MinOffset = position.LogEnd
+	cfg := quiet(t, t.TempDir())
+	s := open(t, cfg)
+	install(t, s, peer, position.LogEnd, position, 1)
+	for _, entries := range []int{40, 60, 60} {
+		if err := s.Close(); err != nil {
+			t.Fatal(err)
+		}
+		s = open(t, cfg)
+		if err := errors.Join(s.Restore(Position{}), s.Restore(position)); err != nil {
+			t.Fatal(err)
+		}
+		applyFrom(t, s, history[:entries], 40)
+		settle(t, s)
+	}
+	applyFrom(t, peer, history, 40)
+	settle(t, peer)
+	compare(t, s, peer)
+}
+
 // TestHalfInstalled: an installation that was killed, aborted or refused leaves nothing of it
 // behind, and the next one works.
 func TestHalfInstalled(t *testing.T) {
