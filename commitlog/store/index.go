@@ -136,12 +136,23 @@ func (x *index) halt() error {
 		return nil
 	}
 	close(x.abort)
+	return x.closeDispatcher(d)
+}
+
+// closeDispatcher waits for a dispatcher's end. It is no failure that it was aborted, waited for space, or was
+// overtaken: the next one goes on from there.
+func (x *index) closeDispatcher(d *dispatch.Dispatcher) error {
 	err := d.Close()
-	if errors.Is(err, errAborted) {
+	if errors.Is(err, errAborted) || x.overtaken(d, err) {
 		err = nil
 	}
 	x.turn.turn()
 	return err
+}
+
+// overtaken reports whether a dispatcher has ended because log segments were removed before it had read them.
+func (x *index) overtaken(d *dispatch.Dispatcher, err error) bool {
+	return errors.Is(err, mappedfile.ErrOutOfRange) && d.To() < x.s.log.MinOffset()
 }
 
 // run owns the dispatcher. Store.close waits for it to end.
@@ -212,10 +223,10 @@ func (x *index) revive() error {
 	if errors.Is(err, errAborted) {
 		return nil // the store stops, and run sees that next
 	}
-	low := x.s.log.MinOffset()
-	if !errors.Is(err, mappedfile.ErrOutOfRange) || d.To() >= low {
+	if !x.overtaken(d, err) {
 		return fmt.Errorf("store: key index: %w", err)
 	}
+	low := x.s.log.MinOffset()
 	x.s.logger.Warn("log segments were removed before their keys were indexed", "from", d.To(), "to", low)
 	x.start(low)
 	return nil
@@ -230,12 +241,7 @@ func (x *index) finish() error {
 	if x.s.failure.Load() != nil || x.s.log.MaxOffset()-d.To() > x.s.cfg.PointBytes {
 		return x.halt()
 	}
-	err := d.Close()
-	if errors.Is(err, errAborted) {
-		err = nil // it waits for space
-	}
-	x.turn.turn()
-	return err
+	return x.closeDispatcher(d)
 }
 
 // emptyIndex empties the index, before its log goes, and leaves it without a dispatcher.

@@ -483,6 +483,35 @@ func TestIndexOvertaken(t *testing.T) {
 	check()
 }
 
+// The index finds out only while the store is being closed that its next segment is deleted. That is no failure.
+func TestIndexOvertakenWhileClosing(t *testing.T) {
+	leakCheck(t)
+	cfg := quiet(t, t.TempDir())
+	var s *Store
+	fs := &failingFS{fail: func(op, path string) error {
+		if op == "create" && strings.Contains(path, "/"+indexDir+"/") {
+			<-s.stop
+		}
+		return nil
+	}}
+	cfg.FS = fs
+	s = open(t, cfg)
+	fs.armed.Store(true)
+	applyFrom(t, s, randomEntries(13, 200), 0)
+	s.Publish()
+	waitDispatched(t, s)
+	_, end := s.LogRange()
+	low := end - end%testSegment - testSegment
+	if err := errors.Join(s.Trim(low), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	fs.armed.Store(false)
+	s = open(t, cfg)
+	if got := query(t, s, QueryRequest{Topic: "T1", Key: "Aa", Max: 64, End: math.MaxInt64}); len(got) == 0 {
+		t.Fatal("the index has not caught up")
+	}
+}
+
 // A query that waits for a dispatcher that has ended learns of the next one, even if that one has nothing more to
 // announce by the time that it is in place.
 func TestQueryNoticesTheNextIndexDispatcher(t *testing.T) {

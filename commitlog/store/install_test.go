@@ -179,8 +179,8 @@ func TestInstallFromTheMiddle(t *testing.T) {
 	}
 }
 
-// TestInstallWithoutBytes: retention has deleted all of the peer's log. A node that has caught up with it starts again,
-// before and after the next message. Each start restores the empty snapshot first, and then the stored one.
+// TestInstallWithoutBytes: retention has deleted all bytes that the peer's snapshot covers. A node that has installed
+// it starts again, before and after the next message. Each start restores the empty snapshot, and then the stored one.
 func TestInstallWithoutBytes(t *testing.T) {
 	leakCheck(t)
 	history := randomEntries(17, 60)
