@@ -139,8 +139,8 @@ func (x *index) halt() error {
 	return x.closeDispatcher(d)
 }
 
-// closeDispatcher waits for a dispatcher's end. It is no failure that it was aborted, waited for space, or was
-// overtaken: the next one goes on from there.
+// closeDispatcher waits until a dispatcher has stopped. It returns no error if the dispatcher was aborted, or if
+// retention has deleted segments that it had not read. The next dispatcher indexes the rest of the log.
 func (x *index) closeDispatcher(d *dispatch.Dispatcher) error {
 	err := d.Close()
 	if errors.Is(err, errAborted) || x.overtaken(d, err) {
