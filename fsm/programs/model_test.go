@@ -424,21 +424,19 @@ func (m *model) abandon(deleted func(*message) bool) {
 func (m *model) deleteGroup(group string) {
 	a := m.accounts[group]
 	for i, s := range a.of {
-		a.of[i] = standing{copies: m.messages[i].stored, retried: s.retried} // a retry topic of POP stays
-		if s.retried && s.copies > 0 {
-			a.of[i] = standing{copies: m.messages[i].stored + s.copies, retried: true}
-			for other, b := range m.accounts {
-				if strings.HasPrefix(group, other+"_") {
-					b.strays += int64(s.copies)
-				}
-			}
+		next := standing{copies: m.messages[i].stored, retried: s.retried} // a retry topic of POP stays
+		var unfinished int
+		if s.retried {
+			unfinished = max(s.copies, 0)
 		}
 		// A retry topic whose name is also another group's may stay, with its finished copies.
-		for other := range m.accounts {
+		for other, b := range m.accounts {
 			if strings.HasPrefix(group, other+"_") {
-				a.of[i].copies, a.of[i].backs = a.of[i].copies+s.backs, s.backs
+				b.strays, next.backs = b.strays+int64(unfinished), s.backs
 			}
 		}
+		next.copies += unfinished + next.backs
+		a.of[i] = next
 	}
 	// A freed topic of dead letters begins at 0 again.
 	*a = account{topics: map[string]subscription{}, awaited: map[string]bool{}, of: a.of, strays: a.strays}
