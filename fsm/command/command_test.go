@@ -104,12 +104,15 @@ func walk(b []byte) error {
 func FuzzReader(f *testing.F) {
 	f.Add(entryOf(f))
 	f.Add(AppendEntryHead(nil))
+	f.Add(AppendCompressed(nil, entryOf(f)))
+	f.Add(AppendCompressed(nil, AppendEntryHead(nil)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n := Count(b)
 		if walk(b) != nil {
 			return
 		}
-		// A whole entry is exactly its head and its commands, and Count agrees.
+		// The plain form of a whole entry is exactly its head and its commands, and Count agrees.
+		plain, _ := new(Decompressor).Plain(b)
 		again := AppendEntryHead(nil)
 		r, _ := NewReader(b)
 		walked := 0
@@ -119,8 +122,8 @@ func FuzzReader(f *testing.F) {
 			again = append(again, c.Payload...)
 			walked++
 		}
-		if !bytes.Equal(again, b) || walked != n {
-			t.Fatalf("decode∘encode changed %x to %x, %d commands counted as %d", b, again, walked, n)
+		if !bytes.Equal(again, plain) || walked != n {
+			t.Fatalf("decode∘encode changed %x to %x, %d commands counted as %d", plain, again, walked, n)
 		}
 	})
 }
