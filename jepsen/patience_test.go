@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"raftmq/jepsen/workload"
 )
 
 func TestQuickstartEndsOnlyWithoutProgress(t *testing.T) {
@@ -25,4 +27,40 @@ func TestQuickstartEndsOnlyWithoutProgress(t *testing.T) {
 			t.Errorf("a run that stands still ends with %v", context.Cause(ctx))
 		}
 	})
+}
+
+// trickle is a workload whose consumers get one message every 10 s, until the ones that come are used up.
+type trickle struct {
+	workload.Workload
+	acked, come int
+	delivered   atomic.Int64
+}
+
+func (w *trickle) Progress() (acked, delivered int) { return w.acked, int(w.delivered.Load()) }
+
+func (w *trickle) AwaitDelivered(ctx context.Context) {
+	for int(w.delivered.Load()) < w.acked && pause(ctx, 10*time.Second) == nil {
+		if int(w.delivered.Load()) < w.come {
+			w.delivered.Add(1)
+		}
+	}
+}
+
+func TestARunWaitsWhileItsConsumersGetMessages(t *testing.T) {
+	for name, c := range map[string]struct {
+		come, want int
+		limit      time.Duration
+	}{
+		"slow consumers":         {come: 30, want: 30},
+		"a message never comes":  {come: 29, want: 29},
+		"the limit of the proof": {come: 30, want: 4, limit: 45 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &trickle{acked: 30, come: c.come}
+			awaitConsumers(t.Context(), w, c.limit)
+			if _, got := w.Progress(); got != c.want {
+				t.Errorf("%s: the wait ended after %d messages, want %d", name, got, c.want)
+			}
+		})
+	}
 }

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"text/tabwriter"
 	"time"
@@ -106,26 +105,6 @@ func Quickstart(ctx context.Context, cfg QuickConfig) (err error) {
 func (q *quick) progress() int {
 	acked, delivered := q.load.Progress()
 	return acked + delivered + int(q.steps.Load())
-}
-
-var errStalled = errors.New("nothing has been acknowledged or consumed")
-
-// whileProgressing returns a context that ends with errStalled when progress has not changed for some time.
-func whileProgressing(
-	ctx context.Context, patience time.Duration, progress func() int,
-) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	var watch sync.WaitGroup
-	watch.Go(func() {
-		for last, since := progress(), time.Now(); pause(ctx, time.Second) == nil; {
-			if now := progress(); now != last {
-				last, since = now, time.Now()
-			} else if time.Since(since) >= patience {
-				cancel(fmt.Errorf("%w for %v", errStalled, patience))
-			}
-		}
-	})
-	return ctx, func() { cancel(nil); watch.Wait() }
 }
 
 func (q *quick) say(format string, args ...any) {

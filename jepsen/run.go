@@ -44,8 +44,8 @@ type Config struct {
 	// BugBinary, if set, takes Binary's place on the nodes of BugNodes (all): a server with a planted bug.
 	BugBinary string
 	BugNodes  []string
-	// Patience is how long consumers may take to get what is left for them, nodes to come to equal
-	// logs, and the last reading (90 s, 60 s, 120 s).
+	// Patience is how long consumers may take to get what is left for them (90 s since they last got something), nodes
+	// to come to equal logs (120 s), and the last reading (120 s).
 	Patience time.Duration
 	// Recovery is the nemesis's (its default).
 	Recovery time.Duration
@@ -406,10 +406,7 @@ func settle(
 		}
 	}
 	cfg.Logf("load ended, waiting for consumers")
-	_ = within(ctx, cmp.Or(cfg.Patience, deliverTimeout), func(ctx context.Context) error {
-		w.AwaitDelivered(ctx)
-		return nil
-	})
+	awaitConsumers(ctx, w, cfg.Patience)
 	w.Close()
 	cfg.Logf("waiting for equal logs")
 	err := within(ctx, cmp.Or(cfg.Patience, convergeTimeout), func(ctx context.Context) (err error) {
