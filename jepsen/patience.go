@@ -30,21 +30,21 @@ func whileProgressing(
 	return ctx, func() { cancel(nil); watch.Wait() }
 }
 
-// awaitConsumers waits for what is still on its way, until the limit or until nothing has arrived for deliverTimeout.
-// A limit of 0 means none: each message that an orderly consumer leaves unanswered holds up its message group for 10 s,
-// so a correct cluster can need minutes.
+// awaitConsumers waits for what is still on its way, at most for the limit. With a limit of 0 it waits until nothing
+// has arrived for deliverTimeout: each message that an orderly consumer leaves unanswered holds up its message group
+// for 10 s, so a correct cluster can need minutes.
 func awaitConsumers(ctx context.Context, w workload.Workload, limit time.Duration) {
+	var stop func()
 	if limit > 0 {
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
+		ctx, stop = context.WithTimeout(ctx, limit)
+	} else {
+		ctx, stop = whileProgressing(ctx, deliverTimeout, func() (delivered int) {
+			if counting, ok := w.(interface{ Progress() (int, int) }); ok {
+				_, delivered = counting.Progress()
+			}
+			return delivered
+		})
 	}
-	ctx, stop := whileProgressing(ctx, max(limit, deliverTimeout), func() (delivered int) {
-		if counting, ok := w.(interface{ Progress() (int, int) }); ok {
-			_, delivered = counting.Progress()
-		}
-		return delivered
-	})
 	defer stop()
 	w.AwaitDelivered(ctx)
 }
