@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
 )
 
@@ -60,6 +61,34 @@ func TestARunWaitsWhileItsConsumersGetMessages(t *testing.T) {
 			awaitConsumers(t.Context(), w, c.limit)
 			if _, got := w.Progress(); got != c.want {
 				t.Errorf("%s: the wait ended after %d messages, want %d", name, got, c.want)
+			}
+		})
+	}
+}
+
+// longQueues is a workload with eight queues that take a minute each to read, and one that never answers.
+type longQueues struct {
+	workload.Workload
+	rec *history.Recorder
+}
+
+func (w longQueues) Drain(ctx context.Context) {
+	for queue := 0; queue < 8 && pause(ctx, time.Minute) == nil; queue++ {
+		w.rec.Add(history.Op{Kind: history.Drained, Outcome: history.OK})
+	}
+	<-ctx.Done()
+}
+
+func TestARunReadsItsNodesWhileQueuesAreFinished(t *testing.T) {
+	for limit, want := range map[time.Duration]int{0: 8, 90 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			rec, err := history.Create("")
+			if err != nil {
+				t.Fatal(err)
+			}
+			drain(t.Context(), longQueues{rec: rec}, rec, limit)
+			if got := drainedQueues(rec); got != want {
+				t.Errorf("with the limit %v, %d queues were read, want %d", limit, got, want)
 			}
 		})
 	}

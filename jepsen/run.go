@@ -417,7 +417,7 @@ func settle(
 		report.Errors = append(report.Errors, err)
 	}
 	cfg.Logf("draining every node")
-	_ = within(ctx, cmp.Or(cfg.Patience, drainTimeout), func(ctx context.Context) error { w.Drain(ctx); return nil })
+	drain(ctx, w, rec, cfg.Patience)
 	if !sameLogs(report.Statuses) {
 		// Damage is repaired where it is read, and by a scrub that takes its time. What differs for
 		// good still does then.
