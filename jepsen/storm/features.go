@@ -155,32 +155,30 @@ func (g *guest) delivered() int {
 	return len(seen)
 }
 
-// awaitBacklog waits as long as the guest's groups get new messages. A group that was offline during the rounds may
-// need more than the storm's patience on a busy machine.
-func (t *trial) awaitBacklog(ctx context.Context) error {
-	const quiet = 2 * time.Second
-	for before, now := -1, t.guest.delivered(); now > before; before, now = now, t.guest.delivered() {
+// awaitConsumers lets the guest's consumers finish and closes them. It waits as long as they get new messages: a group
+// that was offline, or an orderly one that leaves messages unanswered, may need more than the storm's patience.
+func (t *trial) awaitConsumers(ctx context.Context) (err error) {
+	const quiet = patience * 2 / 3 // the history says what is missing after that time
+	g := t.guest
+	consuming, stop := context.WithCancel(ctx)
+	finished := make(chan struct{}, 1)
+	go func() { g.AwaitDelivered(consuming); finished <- struct{}{} }()
+	for before, now := -1, g.delivered(); err == nil && now > before; before, now = now, g.delivered() {
 		began := time.Now()
-		if err := t.await(ctx, "the guest's backlog", func() bool { return time.Since(began) > quiet }); err != nil {
-			return err
-		}
+		err = t.await(ctx, "the guest's consumers", func() bool { return len(finished) > 0 || time.Since(began) > quiet })
 	}
-	return nil
+	stop()
+	<-finished
+	if err != nil {
+		return err
+	}
+	return t.during(ctx, "the end of the guest's consumers", func(context.Context) error { g.Close(); return nil })
 }
 
 // finishGuest lets the guest's consumers finish, reads its topic from every node, and judges its history.
 func (t *trial) finishGuest(ctx context.Context) error {
-	if err := t.awaitBacklog(ctx); err != nil {
-		return err
-	}
 	g := t.guest
-	err := t.during(ctx, "the guest's consumers", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, patience*2/3) // the history says what is missing after that time
-		defer cancel()
-		g.AwaitDelivered(ctx)
-		g.Close()
-		return nil
-	})
+	err := t.awaitConsumers(ctx)
 	if err == nil {
 		err = t.compareLogs(ctx, t.nodes)
 	}
