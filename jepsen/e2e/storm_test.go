@@ -8,6 +8,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/operator/api"
 )
 
 // storm is a cluster that is stopped and started again and again, with a topic that grows meanwhile.
@@ -59,7 +60,11 @@ func (s *storm) stop(order []int, kill bool) {
 		if kill {
 			err = n.Kill()
 		} else {
-			err = n.Stop(withTimeout(s.t, time.Minute))
+			// A process that has only just been started has no handler for the signal yet.
+			ctx := withTimeout(s.t, time.Minute)
+			if _, err = n.WaitStatus(ctx, "answering", func(api.NodeStatus) bool { return true }); err == nil {
+				err = n.Stop(ctx)
+			}
 		}
 		if err != nil {
 			s.t.Fatal(err)
