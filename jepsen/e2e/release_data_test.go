@@ -250,7 +250,10 @@ func (r *released) storeDelayed(name string) keepsake {
 		r.send(name, level, "DELAY", level)
 	}
 	return keepsake{check: func() {
-		if got := r.queued(name); len(got) > len(levels) || !slices.Equal(got, levels[:len(got)]) {
+		// After a restore several levels are overdue, and come in any order.
+		got := slices.Sorted(slices.Values(r.queued(name)))
+		once := slices.DeleteFunc(slices.Clone(levels), func(level string) bool { return !slices.Contains(got, level) })
+		if !slices.Equal(got, once) {
 			r.t.Errorf("%s has %q", name, got)
 		}
 	}, finish: func() { r.holds(name, levels...) }}
