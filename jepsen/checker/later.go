@@ -121,15 +121,39 @@ func transactionKept(v *view) Result {
 	return r
 }
 
+// raisedByClient returns a test for deliveries whose count is the client's own. A stock client that cannot send a
+// failed message back gives the same stored copy to its listener again, with the next count and without a limit.
+func raisedByClient(receives []*history.Op) func(*history.Op) bool {
+	type attempt struct {
+		process, topic string
+		queue          int32
+		offset         int64
+		tries          int
+	}
+	failed := map[attempt]bool{}
+	for _, op := range receives {
+		if op.Outcome == history.Fail {
+			failed[attempt{op.Process, op.Topic, op.Queue, op.Offset, op.Tries}] = true
+		}
+	}
+	return func(op *history.Op) bool {
+		return failed[attempt{op.Process, op.Topic, op.Queue, op.Offset, op.Tries - 1}]
+	}
+}
+
 // retryKept: what a consumer sent back came again, with a higher count, and what it sends back
 // always is a dead letter in the end and never counted as consumed.
 func retryKept(v *view) Result {
 	r := Result{Name: "retry not kept", Valid: true}
 	type of struct{ group, value string }
-	tries := map[of]int{}
+	tries, byBroker := map[of]int{}, map[of]int{}
+	byClient := raisedByClient(v.receives)
 	for _, op := range v.receives {
 		o := of{op.Group, op.Value}
 		tries[o] = max(tries[o], op.Tries)
+		if !byClient(op) {
+			byBroker[o] = max(byBroker[o], op.Tries)
+		}
 	}
 	dead := map[string]bool{}
 	for _, node := range v.run.Nodes {
@@ -156,8 +180,8 @@ func retryKept(v *view) Result {
 				}
 			case history.WishDead:
 				letters++
-				if got > v.run.Info.Tries {
-					r.problem("%s: %s came again %d times, %d are allowed", group, op.Value, got, v.run.Info.Tries)
+				if n := byBroker[of{group, op.Value}]; n > v.run.Info.Tries {
+					r.problem("%s: %s came again %d times, %d are allowed", group, op.Value, n, v.run.Info.Tries)
 				}
 				if !dead[op.Value] {
 					r.problem("%s: %s was always sent back (%d times seen) and is no dead letter", group, op.Value, got)

@@ -277,7 +277,18 @@ func TestRetryNotKept(t *testing.T) {
 			}
 		}
 	}
+	fourth := func(change func(*history.Op)) func(*Run) {
+		return func(run *Run) {
+			op := *find(run, func(op *history.Op) bool { return op.Tries == 3 })
+			op.Tries++
+			change(&op)
+			run.Ops = append(run.Ops, op)
+		}
+	}
 	testCheck(t, "retry not kept", retried, []planted{
+		{"the client repeated the last retry itself", fourth(func(*history.Op) {}), false},
+		{"the broker stored one retry too many", fourth(func(op *history.Op) { op.Offset += 1000 }), true},
+		{"another client got a higher count", fourth(func(op *history.Op) { op.Process = "other" }), true},
 		{"one never came again", func(run *Run) { drop(run, cameAgain(run, 0, 0)) }, true},
 		{"one came again with the old count", func(run *Run) { find(run, cameAgain(run, 0, 0)).Tries = 0 }, true},
 		{"a hopeless one is no dead letter", func(run *Run) { drop(run, isDead) }, true},
