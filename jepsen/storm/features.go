@@ -165,7 +165,8 @@ func (t *trial) awaitConsumers(ctx context.Context) (err error) {
 	go func() { g.AwaitDelivered(consuming); finished <- struct{}{} }()
 	for before, now := -1, g.delivered(); err == nil && now > before; before, now = now, g.delivered() {
 		began := time.Now()
-		err = t.await(ctx, "the guest's consumers", func() bool { return len(finished) > 0 || time.Since(began) > quiet })
+		over := func() bool { return len(finished) > 0 || time.Since(began) > quiet }
+		err = t.await(ctx, "the guest's consumers", over)
 	}
 	stop()
 	<-finished
