@@ -57,7 +57,11 @@ func TestRepairedMessagesArriveAgain(t *testing.T) {
 	}
 	good := t.TempDir()
 	copyDir(t, cfg.Dir, good)
-	wanted := a.take()
+	var wanted []string
+	eventually(t, "the notifications, which may come after settle has returned", func() bool {
+		wanted = append(wanted, a.take()...)
+		return len(wanted) >= 8
+	})
 	if len(wanted) != 8 {
 		t.Fatalf("%d arrivals: %v", len(wanted), wanted)
 	}
