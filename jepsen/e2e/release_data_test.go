@@ -250,10 +250,14 @@ func (r *released) storeDelayed(name string) keepsake {
 		r.send(name, level, "DELAY", level)
 	}
 	return keepsake{check: func() {
-		// After a restore several levels are overdue, and come in any order.
-		got := slices.Sorted(slices.Values(r.queued(name)))
-		once := slices.DeleteFunc(slices.Clone(levels), func(level string) bool { return !slices.Contains(got, level) })
-		if !slices.Equal(got, once) {
+		got := r.queued(name)
+		if r.fromBackup { // Several levels are overdue, and come in any order.
+			eventually(r.t, 2*time.Minute, "all due messages in "+name, func() bool {
+				got = slices.Sorted(slices.Values(r.queued(name)))
+				return len(got) >= len(levels)
+			})
+		}
+		if len(got) > len(levels) || !slices.Equal(got, levels[:len(got)]) {
 			r.t.Errorf("%s has %q", name, got)
 		}
 	}, finish: func() { r.holds(name, levels...) }}

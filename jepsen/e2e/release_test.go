@@ -77,6 +77,8 @@ type released struct {
 	flags   []string
 	leading *client.Client
 	kept    []keepsake
+
+	fromBackup bool
 }
 
 // eachRelease runs a test with a cluster of each release.
@@ -156,7 +158,7 @@ func TestReleasesKeepTheirData(t *testing.T) {
 			bin, backup string
 			kept        []keepsake
 		}{{this, backup, first}, {r.old, continued, beforeRollback}} {
-			r.bin = restore.bin
+			r.bin, r.fromBackup = restore.bin, true
 			r.scriptCluster, r.kept = r.restored(restore.backup, 1, r.flags), restore.kept
 			r.kept = slices.DeleteFunc(r.kept, func(k keepsake) bool { return k.needsKeys })
 			r.settle()
