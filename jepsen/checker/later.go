@@ -147,11 +147,13 @@ func retryKept(v *view) Result {
 	r := Result{Name: "retry not kept", Valid: true}
 	type of struct{ group, value string }
 	tries, byBroker := map[of]int{}, map[of]int{}
-	byClient := raisedByClient(v.receives)
+	byClient, repeats := raisedByClient(v.receives), 0
 	for _, op := range v.receives {
 		o := of{op.Group, op.Value}
 		tries[o] = max(tries[o], op.Tries)
-		if !byClient(op) {
+		if byClient(op) {
+			repeats++
+		} else {
 			byBroker[o] = max(byBroker[o], op.Tries)
 		}
 	}
@@ -192,6 +194,7 @@ func retryKept(v *view) Result {
 	if retries == 0 || letters == 0 {
 		r.problem("%d messages to be tried again and %d to become dead letters: there must be both", retries, letters)
 	}
-	r.Summary = fmt.Sprintf("%d, %d tried again, %d dead letters", r.Count, retries, letters)
+	r.Summary = fmt.Sprintf("%d, %d tried again, %d dead letters, %d repeats by a client itself",
+		r.Count, retries, letters, repeats)
 	return r
 }
