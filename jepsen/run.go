@@ -45,7 +45,7 @@ type Config struct {
 	BugBinary string
 	BugNodes  []string
 	// Patience is how long consumers may take to get what is left for them (90 s since they last got something), nodes
-	// to come to equal logs (120 s), and the last reading (120 s).
+	// to come to equal logs (120 s), and the last reading (120 s since it last finished a queue).
 	Patience time.Duration
 	// Recovery is the nemesis's (its default).
 	Recovery time.Duration

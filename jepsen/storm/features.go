@@ -158,7 +158,7 @@ func (g *guest) delivered() int {
 // awaitConsumers lets the guest's consumers finish and closes them. It waits as long as they get new messages: a group
 // that was offline, or an orderly one that leaves messages unanswered, may need more than the storm's patience.
 func (t *trial) awaitConsumers(ctx context.Context) (err error) {
-	const quiet = patience * 2 / 3 // the history says what is missing after that time
+	const quiet = patience * 2 / 3 // a whole turn of this length without a new message ends the wait
 	g := t.guest
 	consuming, stop := context.WithCancel(ctx)
 	finished := make(chan struct{}, 1)
