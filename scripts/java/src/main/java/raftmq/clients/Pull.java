@@ -155,17 +155,14 @@ final class Pull {
         for (Map.Entry<Integer, Long> t : times.entrySet()) {
             long at = k.until(() -> c.offsetForTimestamp(q, t.getValue()));
             check(k.moves() || at == t.getKey(), "offset at the time of %d: %d", t.getKey(), at);
-            c.seek(q, at);
-            MessageExt m = first(c, at);
+            MessageExt m = firstAfter(() -> c.seek(q, at), c, at);
             check(k.moves() || Kit.text(m.getBody()).equals("" + t.getKey()), "after a seek to %d: %s", at, Kit.text(m.getBody()));
         }
-        k.until(() -> {
+        firstAfter(() -> k.until(() -> {
             c.seekToBegin(q);
             return null;
-        });
-        first(c, 0);
-        c.seek(q, 40);
-        first(c, 40);
+        }), c, 0);
+        firstAfter(() -> c.seek(q, 40), c, 40);
         k.until(() -> {
             c.seekToEnd(q);
             return null;
@@ -184,6 +181,25 @@ final class Pull {
             c.poll(200).forEach(m -> paused.add(Kit.text(m.getBody())));
             return paused.containsAll(List.of("paused 1", "paused 2"));
         });
+    }
+
+    private interface Seek {
+        void run() throws Exception;
+    }
+
+    /**
+     * Seeks, and returns the message at that offset. The client 4.9.4 loses about one in 5,000 seeks that it makes during a
+     * pull, against RocketMQ too, so a seek is repeated once.
+     */
+    private static MessageExt firstAfter(Seek seek, DefaultLitePullConsumer c, long offset) throws Exception {
+        seek.run();
+        try {
+            return first(c, offset);
+        } catch (AssertionError e) {
+            System.out.println("  the seek to " + offset + " is repeated: " + e.getMessage());
+            seek.run();
+            return first(c, offset);
+        }
     }
 
     /** Polls until the message at that offset comes: what was fetched before a seek may come first in 4.9. */
