@@ -86,7 +86,7 @@ final class Produce {
             });
             if (i == 0) {
                 // A thread that waits 3 s for another one to fetch the route takes that of the default topic, with 4 queues.
-                Kit.await("an outcome of the first send", Kit.LONG, () -> inFlight.availablePermits() == 64);
+                Kit.await("an outcome of the first send", Kit.LONG, () -> inFlight.availablePermits() >= 64);
             }
         }
         check(inFlight.tryAcquire(64, Kit.LONG, TimeUnit.SECONDS), "sends have no outcome");
