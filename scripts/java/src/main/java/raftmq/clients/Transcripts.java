@@ -9,6 +9,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
+import org.apache.rocketmq.common.message.MessageClientIDSetter;
 
 /**
  * What commands printed, by the commands' names, with what differs from run to run taken out. In a file each begins with a line
@@ -61,6 +62,10 @@ final class Transcripts {
         {"[ \\t]+", " "},
     };
 
+    /** A message's id holds an address of this machine. Transcripts have the sizes of messages for IPv6, whose ids have 56 characters. */
+    private static final int ID_SHORTER_BY = 56 - MessageClientIDSetter.createUniqID().length();
+    private static final Pattern MESSAGE_SIZE = Pattern.compile("(?<=storeSize=|physicSize=)\\d+");
+
     /** Times, addresses, ids, fractions and widths go; lines are sorted, as many come in the order of a Java hash map. */
     static String normal(String name, String text) {
         List<String> lines = new ArrayList<>();
@@ -71,6 +76,7 @@ final class Transcripts {
             for (String[] rule : RULES) {
                 line = Pattern.compile(rule[0]).matcher(line).replaceAll(rule[1]);
             }
+            line = MESSAGE_SIZE.matcher(line).replaceAll(size -> String.valueOf(Integer.parseInt(size.group()) + ID_SHORTER_BY));
             line = line.strip();
             switch (name) { // values are this broker's own
                 case "brokerStatus": line = line.replaceAll("^([^:]*?) *:.*", "$1").replaceAll("/\\S+/commitlog", "PATH"); break;
