@@ -85,7 +85,8 @@ final class Produce {
                 }
             });
             if (i == 0) {
-                // A thread that waits 3 s for another one to fetch the route takes that of the default topic, with 4 queues.
+                // A thread that waits 3 s for another one to fetch the route takes that of the default topic,
+                // with 4 queues. A send of 5.3.3 that times out while it connects can release two permits.
                 Kit.await("an outcome of the first send", Kit.LONG, () -> inFlight.availablePermits() >= 64);
             }
         }

@@ -188,8 +188,8 @@ final class Pull {
     }
 
     /**
-     * Seeks, and returns the message at that offset. The client 4.9.4 loses about one in 5,000 seeks that it makes during a
-     * pull, against RocketMQ too, so a seek is repeated once.
+     * Seeks, and returns the message at that offset. The client 4.9.4 loses about one in 5,000 seeks that it makes
+     * during a pull, against RocketMQ too, so a seek is repeated once.
      */
     private static MessageExt firstAfter(Seek seek, DefaultLitePullConsumer c, long offset) throws Exception {
         seek.run();

@@ -62,7 +62,10 @@ final class Transcripts {
         {"[ \\t]+", " "},
     };
 
-    /** A message's id holds an address of this machine. Transcripts have the sizes of messages for IPv6, whose ids have 56 characters. */
+    /**
+     * A message's id holds an address of this machine. Transcripts have the sizes of messages for IPv6, whose ids have
+     * 56 characters.
+     */
     private static final int ID_SHORTER_BY = 56 - MessageClientIDSetter.createUniqID().length();
     private static final Pattern MESSAGE_SIZE = Pattern.compile("(?<=storeSize=|physicSize=)\\d+");
 
@@ -76,7 +79,8 @@ final class Transcripts {
             for (String[] rule : RULES) {
                 line = Pattern.compile(rule[0]).matcher(line).replaceAll(rule[1]);
             }
-            line = MESSAGE_SIZE.matcher(line).replaceAll(size -> String.valueOf(Integer.parseInt(size.group()) + ID_SHORTER_BY));
+            line = MESSAGE_SIZE.matcher(line)
+                    .replaceAll(size -> String.valueOf(Integer.parseInt(size.group()) + ID_SHORTER_BY));
             line = line.strip();
             switch (name) { // values are this broker's own
                 case "brokerStatus": line = line.replaceAll("^([^:]*?) *:.*", "$1").replaceAll("/\\S+/commitlog", "PATH"); break;
