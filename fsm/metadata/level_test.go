@@ -19,12 +19,13 @@ func TestLevelInTheTables(t *testing.T) { // F83
 	if err != nil || bytes.Contains(before, []byte(`"level"`)) || !bytes.HasPrefix(before, []byte(`{"version":1,`)) {
 		t.Fatalf("tables of level 1 are not what they were: %v %.60s", err, before)
 	}
-	for _, l := range []command.Level{2, 2, 7} {
+	for _, l := range []command.Level{2, 2, command.Newest + 1} {
 		if err := tb.RaiseLevel(command.Raise{Level: l}); err != nil || tb.Level() != l {
 			t.Fatalf("raise to %d: %v, level %d", l, err, tb.Level())
 		}
 	}
-	if err := tb.RaiseLevel(command.Raise{Level: 6}); !errors.Is(err, ErrLevelLower) || tb.Level() != 7 {
+	if err := tb.RaiseLevel(command.Raise{Level: command.Newest}); !errors.Is(err, ErrLevelLower) ||
+		tb.Level() != command.Newest+1 {
 		t.Errorf("lowered: %v, level %d", err, tb.Level())
 	}
 	tooNew, err := tb.Export()
@@ -33,7 +34,7 @@ func TestLevelInTheTables(t *testing.T) { // F83
 	}
 	other := New()
 	if err := other.Import(tooNew); !errors.Is(err, command.ErrUnknown) || other.Level() != command.Oldest {
-		t.Errorf("tables of level 7 were imported: %v, level %d", err, other.Level())
+		t.Errorf("tables of a newer level were imported: %v, level %d", err, other.Level())
 	}
 	raised := filled(t)
 	if err := raised.RaiseLevel(command.Raise{Level: command.Newest}); err != nil {
