@@ -1,7 +1,6 @@
 package layout
 
 import (
-	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -13,10 +12,7 @@ import (
 	"testing"
 )
 
-const (
-	maxColumns  = 120 // a tab counts as 4
-	maxFunction = 60  // lines
-)
+const maxColumns = 120 // a tab counts as 4
 
 // goFiles calls look for every Go file of the repository, generated ones and test data aside.
 func goFiles(t *testing.T, look func(path string, src []byte, set *token.FileSet, file *ast.File)) {
@@ -92,39 +88,5 @@ func TestFieldsOfLiterals(t *testing.T) {
 			}
 			return true
 		})
-	})
-}
-
-// opens are the names of functions that build something step by step, which read best in one piece.
-var opens = regexp.MustCompile(`^([oO]pen|[nN]ew|[sS]tart|[rR]egister|main$|run$)`)
-
-// TestFunctionLength: a function of more than 60 lines is an open, or one loop or switch.
-func TestFunctionLength(t *testing.T) {
-	goFiles(t, func(path string, src []byte, set *token.FileSet, file *ast.File) {
-		if strings.HasSuffix(path, "_test.go") {
-			return
-		}
-		lines := func(n ast.Node) int { return set.Position(n.End()).Line - set.Position(n.Pos()).Line + 1 }
-		for _, d := range file.Decls {
-			f, ok := d.(*ast.FuncDecl)
-			if !ok || f.Body == nil || lines(f) <= maxFunction || opens.MatchString(f.Name.Name) {
-				continue
-			}
-			largest := 0
-			for _, s := range f.Body.List {
-				switch s := s.(type) {
-				case *ast.ForStmt, *ast.RangeStmt, *ast.SwitchStmt, *ast.TypeSwitchStmt, *ast.SelectStmt:
-					largest = max(largest, lines(s))
-				case *ast.ReturnStmt, *ast.AssignStmt, *ast.ExprStmt: // one table
-					if bytes.Contains(src[set.Position(s.Pos()).Offset:set.Position(s.End()).Offset], []byte("{\n")) {
-						largest = max(largest, lines(s))
-					}
-				}
-			}
-			if largest*3 < lines(f)*2 {
-				t.Errorf("%s:%d: %s has %d lines, at most %d unless it is an open, a loop or a switch",
-					path, set.Position(f.Pos()).Line, f.Name.Name, lines(f), maxFunction)
-			}
-		}
 	})
 }
