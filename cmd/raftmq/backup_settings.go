@@ -52,6 +52,12 @@ var backupSettings = settings{
 		Help:    "Put the bucket's name before the endpoint's host instead of into the path, as some stores demand",
 	},
 	{
+		Name: "bucket-encryption",
+		Kind: setting.Text("kind", bucket.Encryptions, checked(bucket.CheckEncryption)),
+		Help: "Server-side encryption that each upload asks for, as the policies of some buckets demand. Without " +
+			"it, the bucket's default encryption applies",
+	},
+	{
 		Name:    "backup-interval",
 		Kind:    setting.Duration(100*time.Millisecond, setting.Day, 0),
 		Default: "10s",
@@ -62,8 +68,9 @@ var backupSettings = settings{
 		Name:    "backup-keep",
 		Kind:    setting.Duration(time.Second, 3650*setting.Day, 0),
 		Default: setting.FormatDuration(backup.DefaultKeep),
-		Help: "How far back the leader's points reach. All points of the last hour are kept, and before that one " +
-			"for each ten minutes",
+		Help: "How far back the leader's restore points reach. All restore points of the last hour are kept, and " +
+			"before that one for each ten minutes. Without this setting, a longer time that the backup has " +
+			"recorded stays in effect",
 	},
 }
 

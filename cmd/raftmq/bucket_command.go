@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/backup/bucket"
 
 	"github.com/spf13/cobra"
 )
@@ -21,6 +22,8 @@ func newBucketCommand() *cobra.Command {
 		Short: "Try whether backups can be kept in a bucket or a folder",
 		Long: `Lists the place, writes an object of 16 MiB, reads it whole and in part, and deletes it. It names what
 is wrong with the endpoint, the keys or their rights, and touches no backup. It needs no cluster.
+It warns of lifecycle rules that would expire or archive the backup, and of versioning that would
+keep deleted objects for ever.
 
 The command takes the server's flags, environment and configuration file. PLACE is s3://NAME/PREFIX
 or a folder; the default is --bucket.`,
@@ -51,7 +54,7 @@ or a folder; the default is --bucket.`,
 // node ignores the others.
 func bucketRefused(loader *setting.Loader[config.Node], place string) bool {
 	return isBucket(place) &&
-		loader.Refused("bucket-endpoint", "bucket-region", "bucket-keys", "bucket-in-host-name")
+		loader.Refused("bucket-endpoint", "bucket-region", "bucket-keys", "bucket-in-host-name", "bucket-encryption")
 }
 
 func probe(cmd *cobra.Command, to backup.Target) error {
@@ -63,7 +66,15 @@ func probe(cmd *cobra.Command, to backup.Target) error {
 		fmt.Fprintf(out, "%-17s %s\n", s.Name, result.Printable(cmp.Or(s.Error, "ok"), false))
 		ok = ok && s.Error == ""
 	}
-	if result.Set(out, result.Fields{"place": to.Where(""), "steps": steps, "ok": ok}); !ok {
+	warnings := []string{}
+	if ok {
+		warnings = append(warnings, bucket.Warnings(ctx, to)...)
+	}
+	for _, w := range warnings {
+		fmt.Fprintf(out, "warning: %s\n", result.Printable(w, false))
+	}
+	result.Set(out, result.Fields{"place": to.Where(""), "steps": steps, "warnings": warnings, "ok": ok})
+	if !ok {
 		return fmt.Errorf("%s cannot keep backups", to.Where(""))
 	}
 	return result.Wrote(fmt.Fprintf(out, "%s can keep backups\n", to.Where("")))

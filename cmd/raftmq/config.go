@@ -40,6 +40,7 @@ func complete(c *config.Node, typed func(name string) bool) error {
 		return setting.FlagError("data-dir", c.DataDir, err.Error())
 	}
 	c.DataDir = dir
+	c.BackupKeepGiven = typed("backup-keep")
 	if c.RaftDir, err = absRaftDir(c.RaftDir); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/commitlog/store"
-	"raftmq/fsm"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -20,9 +20,11 @@ const (
 	headShare = 20
 	// calmShare says for which part of the interval an upload may rest. A loss of all nodes can cost so much more.
 	calmShare = 5
-	// The target is listed again to upload what it has lost: after listEvery, or listShare times as long as that takes.
-	listEvery = time.Minute
-	listShare = 100
+	// The backup is verified and its claim is renewed after reviewEvery, or after reviewIntervals if that is shorter.
+	reviewEvery     = time.Minute
+	reviewIntervals = 60
+	// conflictShare stretches the pause after a conflict, so that lists take at most one part in so many of the time.
+	conflictShare = 10
 	// retryAfter is the longest pause after a failure, and leastPruning the time that pruning may always take.
 	retryAfter   = 5 * time.Second
 	leastPruning = 2 * time.Second
@@ -34,8 +36,11 @@ type Config struct {
 	Applied  func() uint64 // the Raft index that a moment would have now
 	To       Target
 	Interval time.Duration
-	Keep     time.Duration
-	Uploads  int // see Transfer
+	Keep     time.Duration // 0 for the time that the target remembers
+	Uploads  int           // see Transfer
+	Remedy   string        // see Transfer
+	// Commit changes the replicated tables.
+	Commit func(context.Context, ...command.Change) error
 	// ClockError is how far the clock of another leader may have differed. Points are kept so much longer.
 	ClockError func() time.Duration
 	Now        func() time.Time
@@ -55,6 +60,8 @@ type state struct {
 	point    Point     // the newest that is known
 	own      bool      // this leader has written it
 	current  time.Time // when the cluster was last seen to have nothing else; zero if that is not known
+	replaced bool      // A restore would take the points of another cluster.
+	doubted  bool      // The last verification has failed.
 	interval time.Duration
 	err      error
 	logged   time.Time // when an error was
@@ -69,29 +76,65 @@ func (c *Continuous) change(f func(*state)) {
 	f(&c.state)
 }
 
+// forgetPoint makes the age unknown until the next restore point is written.
+func (s *state) forgetPoint() { s.own, s.point, s.current = false, Point{}, time.Time{} }
+
+// leadership is what the backup keeps while this node leads. Only the goroutine of Run uses it.
+type leadership struct {
+	*Continuous
+	transfer *Transfer
+	verifier verifier
+	clock    steadyClock
+	renewed  time.Time // when the claim was
+}
+
+func (c *Continuous) lead() *leadership {
+	t := &Transfer{From: c.cfg.From, To: c.cfg.To, Uploads: c.cfg.Uploads, Remedy: c.cfg.Remedy}
+	if c.cfg.Keep > 0 {
+		t.Keep = &c.cfg.Keep
+	}
+	l := &leadership{Continuous: c, transfer: t}
+	l.verifier.every = min(reviewEvery, reviewIntervals*c.cfg.Interval)
+	t.started = func() {
+		t.started = nil
+		if points := t.has.points; len(points) > 0 {
+			l.clock = steadyClock{shows: points[len(points)-1].Time, read: time.Now()}
+		}
+		// Until this leader has written a point, the age is that of a former leader's.
+		if p, ok := t.has.newest(t.generation); ok && t.checkNewest() == nil {
+			c.change(func(s *state) { s.point, s.current = p, p.Time })
+		}
+	}
+	return l
+}
+
 // Run ends with ctx, which ends with the leadership.
 func (c *Continuous) Run(ctx context.Context) {
 	c.change(func(s *state) { s.leads = true })
 	defer c.change(func(s *state) { *s = state{} })
-	t := &Transfer{From: c.cfg.From, To: c.cfg.To, Uploads: c.cfg.Uploads}
-	t.started = func(m *Moment) { // Until this leader has written a point, the age is that of a former leader's.
-		if p, ok := t.has.newest(m.BrokerGroupID); ok {
-			c.change(func(s *state) { s.point, s.current = p, p.Time })
-		}
-		t.started = nil
-	}
+	l := c.lead()
+	t := l.transfer
 	var formerHead time.Duration
 	for {
 		began := time.Now()
-		err := c.addPoint(ctx, t)
+		l.renewClaim(ctx)
+		err := l.addPoint(ctx)
 		// One slow head may be a busy machine, two are large tables.
 		interval := max(c.cfg.Interval, headShare*min(formerHead, t.headTime))
 		formerHead = t.headTime
-		next := began.Add(interval)
+		next, retry := began.Add(interval), min(interval, max(retryAfter, headShare*t.headTime))
+		if isConflict(err) {
+			c.change((*state).forgetPoint)
+			retry = max(retry, conflictShare*t.has.listTime)
+			t.has = nil // Only a new list shows that an operator has resolved the conflict.
+		}
 		if err == nil {
-			err = cmp.Or(c.prune(ctx, t, next), c.review(ctx, t))
+			err = l.verify(ctx)
+		}
+		if err == nil {
+			err = cmp.Or(l.prune(ctx, next), l.checkArchived())
 		} else {
-			next = time.Now().Add(min(interval, max(retryAfter, headShare*t.headTime)))
+			next = time.Now().Add(retry)
 		}
 		if ctx.Err() != nil {
 			return
@@ -105,61 +148,104 @@ func (c *Continuous) Run(ctx context.Context) {
 	}
 }
 
-// addPoint writes a point, unless the target is known to have the present state.
-func (c *Continuous) addPoint(ctx context.Context, t *Transfer) error {
-	now, applied, upToDate := c.cfg.Now(), c.cfg.Applied(), false
-	c.change(func(s *state) {
-		if upToDate = s.own && s.point.RaftIndex == applied; upToDate {
+// renewClaim records in the tables that this broker group uses the target, when that is due. A leader does so only
+// after it has written a restore point, so a clone that is refused never catches up with the original's renewals.
+func (l *leadership) renewClaim(ctx context.Context) {
+	var own bool
+	l.change(func(s *state) { own = s.own })
+	m := l.transfer.m
+	if !own || m.Saved.Level < command.LevelBackupClaims || time.Since(l.renewed) < l.verifier.every {
+		return
+	}
+	l.renewed = time.Now()
+	claim := metadata.BackupClaim{
+		BrokerGroupID: m.BrokerGroupID,
+		Place:         l.cfg.To.Where(""),
+		Renewals:      m.Saved.Tables.BackupClaim().Renewals + 1,
+	}
+	ctx, cancel := context.WithTimeout(ctx, retryAfter)
+	defer cancel()
+	// A cluster that cannot commit, for example with full disks, still needs its backup.
+	if err := l.cfg.Commit(ctx, claim.Put()); err != nil {
+		l.cfg.Logger.Debug("the claim on the backup's place was not renewed", "error", err)
+	}
+}
+
+// addPoint writes a point, unless the target is known to have the present state as its newest restore point.
+func (l *leadership) addPoint(ctx context.Context) error {
+	t := l.transfer
+	now, applied, upToDate := l.cfg.Now(), l.cfg.Applied(), false
+	l.change(func(s *state) {
+		upToDate = s.own && s.point.RaftIndex == applied && !t.hasUnseen()
+		if upToDate {
 			s.current = now
 		}
 	})
 	if upToDate {
 		return nil
 	}
-	m, err := t.Run(calmUntil(ctx, time.Now().Add(c.cfg.Interval/calmShare)))
+	m, err := t.Run(calmUntil(ctx, time.Now().Add(l.cfg.Interval/calmShare)))
 	if err != nil {
 		return err
 	}
 	if t.Missed > 0 {
-		c.cfg.Logger.Error("messages were deleted before the backup had them", "log-bytes", t.Missed,
+		l.cfg.Logger.Error("messages were deleted before the backup had them", "log-bytes", t.Missed,
 			"below-phy-offset", m.LogMin)
 	}
-	c.change(func(s *state) {
+	l.change(func(s *state) {
 		if !s.own {
-			c.cfg.Logger.Info("the backup is up to date", "place", c.cfg.To.Where(""), "point", m.Point)
+			l.cfg.Logger.Info("the backup is up to date", "place", l.cfg.To.Where(""), "point", m.Point,
+				"backup-keep", m.Keep())
 		}
 		s.point, s.own, s.current = m.point(m.Point, false), true, m.Time
+		s.replaced = t.checkNewest() != nil
 	})
 	return nil
 }
 
-// review lists the target when that is due. If the newest point is not whole any more, its age no longer counts.
-func (c *Continuous) review(ctx context.Context, t *Transfer) error {
-	if time.Since(t.has.listed) < max(listEvery, min(listShare*t.has.listTime, time.Hour)) {
+// verify checks the newest restore point when that is due. The age does not count until a check has passed again.
+func (l *leadership) verify(ctx context.Context) error {
+	err := l.verifier.check(ctx, l.transfer)
+	l.change(func(s *state) {
+		s.doubted, s.replaced = err != nil, l.transfer.checkNewest() != nil
+		if errors.Is(err, errLost) {
+			s.forgetPoint()
+		}
+	})
+	if errors.Is(err, errLost) {
+		l.cfg.Logger.Error("the backup has lost an object", "error", err)
+	}
+	return err
+}
+
+// checkArchived reports archived objects that are left after those of the newest restore point were uploaded again.
+func (l *leadership) checkArchived() error {
+	count := len(l.transfer.has.archived)
+	if count == 0 {
 		return nil
 	}
-	if err := t.survey(ctx); err != nil {
-		return err
-	}
-	if lost := t.has.lacks(t.m.Manifest); lost != "" {
-		c.cfg.Logger.Error("the backup has lost an object; what the cluster still has is uploaded again",
-			"object", c.cfg.To.Where(lost))
-		c.change(func(s *state) { s.own, s.point, s.current = false, Point{}, time.Time{} })
-	}
-	return nil
+	return fmt.Errorf("the store has archived %d of the objects in %s, so older restore points cannot be read: remove "+
+		"the bucket's lifecycle rule, and copy those objects back to a standard storage class", count,
+		l.cfg.To.Where(""))
 }
 
 // prune uses the time until the next point, and leaves the rest for later.
-func (c *Continuous) prune(ctx context.Context, t *Transfer, until time.Time) error {
+func (l *leadership) prune(ctx context.Context, until time.Time) error {
+	t := l.transfer
 	if err := t.checkNewest(); err != nil {
 		return err
 	}
+	if t.hasUnseen() { // The next restore point finds out first whether a clone has written them.
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(until), leastPruning))
 	defer cancel()
-	pruned, err := t.Prune(ctx, c.cfg.Keep+c.cfg.ClockError())
+	trusted := l.clock.follow(l.cfg.Now())
+	t.ClockError = max(l.cfg.ClockError(), t.m.Time.Sub(trusted))
+	pruned, err := t.Prune(ctx, t.m.Keep())
 	if pruned.Forgotten > 0 {
-		c.cfg.Logger.Info("deleted messages from the backup that only points older than --backup-keep had",
-			"log-bytes", pruned.Forgotten, "backup-keep", c.cfg.Keep)
+		l.cfg.Logger.Info("deleted messages from the backup that only points older than --backup-keep had",
+			"log-bytes", pruned.Forgotten, "backup-keep", t.m.Keep())
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("old points are not deleted: %w", err)
@@ -197,9 +283,11 @@ func (c *Continuous) Status() Status {
 	s := c.state
 	c.mu.Unlock()
 	age := time.Duration(-1)
-	if s.own && s.point.RaftIndex == c.cfg.Applied() {
+	switch {
+	case s.replaced || s.doubted: // Healthy-Means-Restorable
+	case s.own && s.point.RaftIndex == c.cfg.Applied():
 		age = 0
-	} else if !s.current.IsZero() {
+	case !s.current.IsZero():
 		age = max(0, c.cfg.Now().Sub(s.current))
 	}
 	return Status{c.cfg.To.Where(""), s.leads, max(s.interval, c.cfg.Interval), age, s.point.Name, s.err}
@@ -218,68 +306,6 @@ func (s Status) Metrics(gauge, _ func(name, help string, value float64)) {
 	}
 	if s.Leads {
 		gauge("backup_age_seconds", "how much time a loss of all nodes would cost now, on the leader; +Inf while it "+
-			"knows no point", age)
+			"knows no restore point that a restore would take and could read", age)
 	}
-}
-
-// Node is the Source of a node's own state.
-type Node struct {
-	ID, Version string
-	FSM         *fsm.FSM
-	Store       *store.Store
-	Now         func() time.Time
-}
-
-// Start implements Source.
-func (n Node) Start(ctx context.Context) (*Moment, error) {
-	saved, encode, err := n.FSM.Capture(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s, now := saved.Settings, n.Now()
-	head, err := encode()
-	m := &Manifest{
-		BrokerGroupID: s.BrokerGroupID,
-		ClusterName:   s.ClusterName,
-		BrokerName:    s.BrokerName,
-		SegmentSize:   s.SegmentSize,
-		Time:          now.UTC().Truncate(time.Millisecond),
-		Node:          n.ID,
-		RaftmqVersion: n.Version,
-		Level:         saved.Level,
-		RaftIndex:     saved.Applied,
-		RaftTerm:      saved.Term,
-		LogMin:        saved.LogMin,
-		LogEnd:        saved.Position.LogEnd,
-	}
-	return &Moment{m, head, saved}, err
-}
-
-// Read implements Source. It pins nothing, so the backup never holds up the deletion of messages.
-func (n Node) Read(_ context.Context, p []byte, offset int64) (done int, err error) {
-	log, err := n.Store.LogBytes(offset, len(p))
-	if err == nil && log.Len == 0 {
-		err = fmt.Errorf("%w: the log ends at %d", store.ErrRange, offset)
-	}
-	defer log.Release()
-	if err != nil {
-		return 0, expiredOr(err)
-	}
-	return log.CopyTo(p)
-}
-
-// Sum implements Source.
-func (n Node) Sum(ctx context.Context, from, to int64) (uint32, error) {
-	if err := ctx.Err(); err != nil {
-		return 0, err
-	}
-	sum, err := n.Store.LogSum(from, to)
-	return sum, expiredOr(err)
-}
-
-func expiredOr(err error) error {
-	if errors.Is(err, store.ErrRange) {
-		return fmt.Errorf("%w: %w", ErrExpired, err)
-	}
-	return err
 }

@@ -13,9 +13,12 @@ import (
 
 // lead runs a continuous backup with an interval of 10 s until stop, in a bubble of synctest.
 func lead(t *testing.T, c *cluster, to Target, clockError time.Duration) (b *Continuous, stop func()) {
-	c.now = time.Time{}
+	if c.clock == nil {
+		c.clock = time.Now
+	}
 	b = NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: 10 * time.Second, Keep: time.Minute,
-		ClockError: func() time.Duration { return clockError }, Now: time.Now, Logger: hclog.NewNullLogger()})
+		ClockError: func() time.Duration { return clockError }, Now: c.clock, Logger: hclog.NewNullLogger(),
+		Commit: c.commit})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() {
@@ -172,10 +175,10 @@ func TestUploadRestsForAFifthOfTheInterval(t *testing.T) {
 			c, to := newCluster(), Folder(t.TempDir())
 			c.segment = 1 << 30
 			c.grow(0, size)
-			b := NewContinuous(Config{Applied: c.applied, To: to, Interval: time.Second, Now: time.Now,
+			b := NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: time.Second, Now: time.Now,
 				Logger: hclog.NewNullLogger()})
 			began := time.Now()
-			must(t, b.addPoint(t.Context(), &Transfer{From: c, To: to}))
+			must(t, b.lead().addPoint(t.Context()))
 			if took := time.Since(began).Round(time.Millisecond); took != want || len(allWhole(t, to, c)) != 1 {
 				t.Errorf("%d bytes took %v of simulated time, want %v and a whole point", size, took, want)
 			}

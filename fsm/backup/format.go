@@ -65,6 +65,7 @@ type Manifest struct {
 	LogEnd        int64         `json:"logEnd"`
 	Snapshot      File          `json:"snapshot,omitzero"`
 	Segments      []File        `json:"segments,omitempty"`
+	KeepMillis    *int64        `json:"keepMillis,omitempty"` // see Keep; releases before 0.5 do not write it
 }
 
 // File is one file; Length may be less than the file has, when a later backup was begun.

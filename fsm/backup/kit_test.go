@@ -32,15 +32,18 @@ var errFault = errors.New("the target fails")
 
 // memory is a Target whose objects appear whole or not at all.
 type memory struct {
-	mu      sync.Mutex
-	objects map[string][]byte
-	written int64
+	mu       sync.Mutex
+	objects  map[string][]byte
+	archived map[string]bool
+	written  int64
 	// fault decides about each call: whether it has its effect, and what it returns.
 	fault func(verb, name string) (effect bool, err error)
 	hangs bool
 }
 
-func newMemory() *memory { return &memory{objects: map[string][]byte{}} }
+func newMemory() *memory {
+	return &memory{objects: map[string][]byte{}, archived: map[string]bool{}}
+}
 
 func (m *memory) change(f func()) {
 	m.mu.Lock()
@@ -67,13 +70,22 @@ func (m *memory) call(ctx context.Context, verb, name string, do func()) (err er
 
 func (m *memory) Put(ctx context.Context, name string, data []byte) error {
 	data = slices.Clone(data)
-	return m.call(ctx, "put", name, func() { m.objects[name], m.written = data, m.written+int64(len(data)) })
+	return m.call(ctx, "put", name, func() {
+		m.objects[name], m.written = data, m.written+int64(len(data))
+		delete(m.archived, name)
+	})
 }
 
 func (m *memory) Get(ctx context.Context, name string, offset, length int64) (data []byte, err error) {
-	there := false
-	if err = m.call(ctx, "get", name, func() { data, there = m.objects[name] }); err == nil && !there {
+	var there, archived bool
+	err = m.call(ctx, "get", name, func() {
+		data, there = m.objects[name]
+		archived = m.archived[name]
+	})
+	if err == nil && !there {
 		err = os.ErrNotExist
+	} else if err == nil && archived {
+		err = ErrArchived
 	}
 	size := int64(len(data))
 	return slices.Clone(data[min(offset, size):min(offset+length, size)]), err
@@ -83,7 +95,7 @@ func (m *memory) List(ctx context.Context, dir string) (list []Object, err error
 	err = m.call(ctx, "list", dir, func() {
 		for _, name := range slices.Sorted(maps.Keys(m.objects)) {
 			if path.Dir(name) == path.Clean(dir) {
-				list = append(list, Object{Name: name, Size: int64(len(m.objects[name]))})
+				list = append(list, Object{Name: name, Size: int64(len(m.objects[name])), Archived: m.archived[name]})
 			}
 		}
 	})
@@ -110,10 +122,14 @@ type cluster struct {
 	log     []byte // from offset 0, also what has expired
 	min     int64
 	index   uint64
-	now     time.Time // zero for the real time
+	now     time.Time
 	agreed  map[int64]uint32
-	summed  int64         // bytes that Sum was asked for
-	slow    time.Duration // what a head takes
+	summed  int64            // bytes that Sum was asked for
+	slow    time.Duration    // what a head takes
+	clock   func() time.Time // in place of now; may be nil
+	salt    byte             // makes the messages of a copy differ
+	level   command.Level
+	claim   []command.Change
 }
 
 func newCluster() *cluster {
@@ -125,8 +141,16 @@ func (c *cluster) grow(after time.Duration, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	more := make([]byte, n)
-	_, _ = rand.NewChaCha8([32]byte{byte(c.index), byte(c.index >> 8), byte(len(c.id))}).Read(more)
+	_, _ = rand.NewChaCha8([32]byte{byte(c.index), byte(c.index >> 8), byte(len(c.id)), c.salt}).Read(more)
 	c.log, c.index, c.now = append(c.log, more...), c.index+1, c.now.Add(after)
+}
+
+func (c *cluster) commit(_ context.Context, claim ...command.Change) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.claim = claim
+	c.index++
+	return nil
 }
 
 func (c *cluster) applied() uint64 {
@@ -140,12 +164,15 @@ func (c *cluster) Start(context.Context) (*Moment, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	tables, now := metadata.New(), c.now
-	if now.IsZero() {
-		now = time.Now().UTC()
+	if c.clock != nil {
+		now = c.clock().UTC()
 	}
 	err := tables.PutSettings(command.Settings{BrokerGroupID: c.id, ClusterName: "C", BrokerName: "B",
 		SegmentSize: c.segment})
-	err = errors.Join(err, tables.RaiseLevel(command.Raise{Level: 2})) // It has the checksums of segments.
+	err = errors.Join(err, tables.RaiseLevel(command.Raise{Level: max(c.level, 2)})) // 2 has the segments' checksums.
+	for _, change := range c.claim {
+		err = errors.Join(err, tables.PutKV(change.(command.KVPut)))
+	}
 	for at, sum := range c.agreed {
 		err = errors.Join(err, tables.PutSegmentSum(command.SegmentSum{From: at, Sum: sum}, 0, at+c.segment))
 	}
@@ -170,6 +197,9 @@ func (c *cluster) Read(_ context.Context, p []byte, offset int64) (int, error) {
 func (c *cluster) Sum(_ context.Context, from, to int64) (uint32, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if to > int64(len(c.log)) {
+		return 0, ErrExpired
+	}
 	c.summed += to - from
 	return crc32.Checksum(c.log[from:to], castagnoli), nil
 }

@@ -74,7 +74,7 @@ func parsePiece(name string) (p piece, ok bool) {
 type Point struct {
 	Name          string    `json:"name"`
 	Time          time.Time `json:"time"`
-	BrokerGroupID string    `json:"clusterId"`
+	BrokerGroupID string    `json:"clusterId"` // of its generation, which may differ from the manifest's
 	RaftIndex     uint64    `json:"raftIndex"`
 	LogMin        int64     `json:"logMin"`
 	LogEnd        int64     `json:"logEnd"`
@@ -107,12 +107,12 @@ func parsePoint(name string) (p Point, ok bool) {
 }
 
 // nameOf returns the name of a moment's point, whose object has the given bytes.
-func nameOf(m *Manifest, manual bool, object []byte) string {
+func nameOf(m *Manifest, generation string, manual bool, object []byte) string {
 	kind := "auto"
 	if manual {
 		kind = "manual"
 	}
-	return fmt.Sprintf("%s_%s_%d_%d_%d_%s_%s", m.Time.UTC().Format(pointTime), m.BrokerGroupID, m.RaftIndex, m.LogMin,
+	return fmt.Sprintf("%s_%s_%d_%d_%d_%s_%s", m.Time.UTC().Format(pointTime), generation, m.RaftIndex, m.LogMin,
 		m.LogEnd, kind, Sum(object))
 }
 
@@ -239,6 +239,9 @@ type Choice struct {
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 
 func (c Choice) among(points []Point) (Point, error) {
+	if c.Point == "" {
+		points = withoutUndone(points)
+	}
 	for _, p := range slices.Backward(points) {
 		switch first := points[0].BrokerGroupID; {
 		case c.Point == "" && !clusterid.Related(p.BrokerGroupID, first):

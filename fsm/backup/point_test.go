@@ -48,8 +48,9 @@ func TestPointFormat(t *testing.T) {
 		t.Errorf("%+v, %q", got, head)
 	}
 	const name = "20260507T010203.000Z_c1_9_4096_9000_manual_e3069283"
-	if p, ok := parsePoint(name); !ok || nameOf(m, true, []byte("123456789")) != name || p != m.point(name, true) {
-		t.Errorf("%+v, %s", p, nameOf(m, true, []byte("123456789")))
+	written := nameOf(m, m.BrokerGroupID, true, []byte("123456789"))
+	if p, ok := parsePoint(name); !ok || written != name || p != m.point(name, true) {
+		t.Errorf("%+v, %s", p, written)
 	}
 	for _, c := range []struct {
 		old, with string

@@ -3,14 +3,11 @@ package backup
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"sort"
 	"time"
 )
-
-// DefaultKeep is how far back a backup reaches unless an operator chooses.
-const DefaultKeep = 7 * 24 * time.Hour
 
 const (
 	// All of the leader's points are kept for allPointsFor, and then one for each thinnedTo.
@@ -34,10 +31,8 @@ func (t *Transfer) Prune(ctx context.Context, keep time.Duration) (done Pruned, 
 		return done, err
 	}
 	m, has := t.m, t.has
-	own := slices.DeleteFunc(slices.Clone(has.points), func(p Point) bool {
-		return p.Manual != t.Manual || !owns(m.BrokerGroupID, p.BrokerGroupID)
-	})
-	for _, p := range outdated(own, m.Time, keep) {
+	now := m.Time.Add(-t.ClockError)
+	for _, p := range outdated(t.prunable(), now, keep) {
 		if p.Name == m.Point {
 			continue
 		}
@@ -53,7 +48,11 @@ func (t *Transfer) Prune(ctx context.Context, keep time.Duration) (done Pruned, 
 			return done, err
 		}
 		has.points = pointsOf(list)
+		has.claimed = has.claimed && !t.hasUnseen()
 		replaced, expired = t.unneeded()
+	}
+	if replaced, err = t.onlyMatching(ctx, replaced); err != nil {
+		return done, err
 	}
 	var counted int64
 	for i, p := range slices.Concat(expired, replaced) {
@@ -65,25 +64,26 @@ func (t *Transfer) Prune(ctx context.Context, keep time.Duration) (done Pruned, 
 		}
 	}
 	for ; len(has.unfinished) > 0 && err == nil; has.unfinished = has.unfinished[1:] {
-		if o := has.unfinished[0]; m.Time.Sub(o.Modified) > abandonedAfter {
+		if o := has.unfinished[0]; now.Sub(o.Modified) > abandonedAfter {
 			err = t.To.Delete(ctx, o.Name)
 		}
 	}
 	return done, err
 }
 
-// checkNewest returns an error if a restore would prefer the points of another cluster. A site that is cut off can
-// learn only here that it was replaced. Its messages may be wanted, so it goes on writing and deletes nothing.
-func (t *Transfer) checkNewest() error {
-	points := t.has.points
-	if len(points) == 0 || points[len(points)-1].BrokerGroupID == t.m.BrokerGroupID {
-		return nil
+// onlyMatching leaves out the pieces whose bytes the cluster does not have. A clone may have written them, and no
+// piece of this cluster replaces them.
+func (t *Transfer) onlyMatching(ctx context.Context, pieces []piece) (matching []piece, _ error) {
+	for _, p := range pieces {
+		same, err := t.matches(ctx, p.File)
+		if err != nil && !errors.Is(err, ErrExpired) {
+			return nil, err
+		}
+		if same {
+			matching = append(matching, p)
+		}
 	}
-	if other := points[len(points)-1].BrokerGroupID; !owns(t.m.BrokerGroupID, other) {
-		return fmt.Errorf("cluster %s has replaced this one in %s, so a restore takes this one's points only with "+
-			"--point: stop the cluster that you give up", other, t.To.Where(""))
-	}
-	return nil
+	return matching, nil
 }
 
 // outdated selects the points to delete from a series. A point stands for the time up to the next one, so it is kept
@@ -121,7 +121,7 @@ func (t *Transfer) unneeded() (replaced, expired []piece) {
 		}
 	}
 	for p := range t.has.all() {
-		if !owns(m.BrokerGroupID, p.cluster) {
+		if !owns(t.generation, p.cluster) {
 			continue
 		}
 		if p.end() <= m.LogMin {

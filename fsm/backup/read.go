@@ -63,6 +63,9 @@ type Backup struct {
 	*reader
 }
 
+// Generation returns the BrokerGroupID that the Points with the same history have.
+func (b *Backup) Generation() string { return b.chosen.BrokerGroupID }
+
 // reader is what all points of a target share.
 type reader struct {
 	from Target
@@ -319,7 +322,11 @@ func (d *Damage) NewestWhole(ctx context.Context) (p Point, ok bool, err error) 
 	r := d.reader
 	at := slices.Index(r.Points, r.chosen)
 	lost := map[string][]File{r.chosen.BrokerGroupID: {d.File}}
+	offered := withoutUndone(r.Points)
 	for _, p := range slices.Backward(slices.Concat(r.Points[at+1:], r.Points[:at])) {
+		if !slices.Contains(offered, p) {
+			continue
+		}
 		log := File{Offset: p.LogMin, Length: p.LogEnd - p.LogMin}
 		if slices.ContainsFunc(lost[p.BrokerGroupID], func(f File) bool { return f.Length > 0 && log.contains(f) }) {
 			continue

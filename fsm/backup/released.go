@@ -39,7 +39,7 @@ func (t *Transfer) adopt(ctx context.Context, folder Folder) error {
 			return err
 		}
 	}
-	return t.putPoint(ctx, m, head)
+	return t.putPoint(ctx, m, m.BrokerGroupID, head)
 }
 
 // link gives a file a second name, or copies it where the file system has no links.

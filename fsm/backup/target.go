@@ -33,7 +33,11 @@ type Object struct {
 	Name     string // with its folder
 	Size     int64
 	Modified time.Time
+	Archived bool // It is in a storage class from which it cannot be read at once.
 }
+
+// ErrArchived is wrapped by the error of a Get for an archived object.
+var ErrArchived = errors.New("the store has archived the object")
 
 // Folder is a Target in the file system. It is made by the first Put.
 type Folder string
@@ -153,7 +157,7 @@ func (f Folder) List(ctx context.Context, dir string) ([]Object, error) {
 		}
 		for _, e := range entries {
 			if info, err := e.Info(); err == nil {
-				list = append(list, Object{path.Join(dir, e.Name()), info.Size(), info.ModTime()})
+				list = append(list, Object{Name: path.Join(dir, e.Name()), Size: info.Size(), Modified: info.ModTime()})
 			} else if unlessGone(err) != nil {
 				return nil, err
 			}

@@ -34,8 +34,10 @@ const (
 	// piece with each point, and these are replaced by one when it is complete or has mostSmallPieces.
 	pieceSize       = 16 << 20
 	mostSmallPieces = 256
-	// moments is how many moments are tried when messages expire while they are copied.
+	// moments is how many moments are tried when messages expire while they are copied, or a follower is behind.
 	moments = 3
+	// followerLag is the pause before the next moment of a follower that is behind the leader's restore points.
+	followerLag = 500 * time.Millisecond
 	// readSize is the most that one read asks for.
 	readSize = 1 << 20
 )
@@ -49,6 +51,16 @@ type Transfer struct {
 	Manual  bool
 	Rate    int64 // bytes per second, 0 for no limit
 	Uploads int   // how many may overlap, at least one; each holds a piece in memory
+	// Keep is how far back the backup reaches. If it is nil, Run sets it to the time that the target remembers.
+	Keep *time.Duration
+	// ClockError is how far the time of the last moment may be ahead. Prune keeps points so much longer.
+	ClockError time.Duration
+	// NewGeneration lets Run continue in a target that was emptied, holds another history of this cluster, or was taken
+	// over by a restored cluster. Began is then the number of the generation, and otherwise stays 0.
+	NewGeneration bool
+	Began         uint64
+	// Remedy is the command that sets NewGeneration, for the errors about such a target.
+	Remedy string
 	// Progress is called with the bytes of the log that are done, Differs with a piece that is copied again. Both may
 	// be nil.
 	Progress func(done, total int64)
@@ -57,13 +69,17 @@ type Transfer struct {
 	// between the former point and the new one, which the cluster has deleted before any backup had them.
 	Fetched, Kept, Missed int64
 
-	has      *inventory      // nil before the first Run
-	right    map[string]bool // whether a piece has the cluster's bytes, as far as that is known
-	started  func(*Moment)   // is called with each moment before it is copied; may be nil
-	free     chan []byte     // buffers of uploads that have succeeded: new memory costs more than the copy into it
-	pace     *rate.Limiter
-	m        *Moment       // the present one
-	headTime time.Duration // what its head has cost
+	has           *inventory      // nil before the first Run
+	generation    string          // the id in the names of new objects
+	claimedBefore bool            // The target has been this cluster's.
+	seen          map[string]bool // the restore points that need no checkHistory
+	same          map[File]bool   // whether a piece's checksum is that of the cluster's bytes, as far as that is known
+	intact        map[File]bool   // whether a piece's object has that checksum, as far as that is known
+	started       func()          // is called before a moment is copied, once the target is claimed; may be nil
+	free          chan []byte     // buffers of finished uploads: new memory costs more than the copy into it
+	pace          *rate.Limiter
+	m             *Moment       // the present one
+	headTime      time.Duration // what its head has cost
 }
 
 // Run writes a new point, after all pieces that it needs (Point-Is-Whole), and returns its manifest.
@@ -81,17 +97,17 @@ func (t *Transfer) Run(ctx context.Context) (*Manifest, error) {
 		err = t.copy(ctx) // The next moment's log begins later.
 	}
 	if err == nil {
-		err = t.m.checkAgreed()
+		err = cmp.Or(t.m.checkAgreed(), t.checkMounted(ctx))
 	}
 	if err != nil {
 		return nil, err
 	}
 	m := t.m.Manifest
-	if former, ok := t.has.newest(m.BrokerGroupID); ok {
+	if former, ok := t.has.newest(t.generation); ok {
 		t.Missed = max(0, m.LogMin-former.LogEnd)
 	}
 	m.Format, m.Version, m.ID = Format, Version, rand.Text()
-	err = t.putPoint(ctx, m, t.m.Head)
+	err = t.putPoint(ctx, m, t.generation, t.m.Head)
 	if folder, ok := t.commandsFolder(); ok && err == nil {
 		err = t.mirror(ctx, folder)
 	}
@@ -105,24 +121,30 @@ func (t *Transfer) survey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	right := map[string]bool{}
+	same, intact := map[File]bool{}, map[File]bool{}
 	for p := range has.all() {
-		if is, known := t.right[p.Name]; known {
-			right[p.Name] = is
+		if is, known := t.same[p.File]; known {
+			same[p.File] = is
+		}
+		if is, known := t.intact[p.File]; known {
+			intact[p.File] = is
 		}
 	}
-	t.has, t.right = has, right
+	t.has, t.same, t.intact = has, same, intact
+	if t.seen == nil {
+		t.seen = map[string]bool{}
+	}
 	return nil
 }
 
-func (t *Transfer) putPoint(ctx context.Context, m *Manifest, head []byte) error {
+func (t *Transfer) putPoint(ctx context.Context, m *Manifest, generation string, head []byte) error {
 	began := time.Now()
 	object, err := encodePoint(*m, head)
 	if err != nil {
 		return err
 	}
 	t.headTime += time.Since(began)
-	p, ok := parsePoint(nameOf(m, t.Manual, object))
+	p, ok := parsePoint(nameOf(m, generation, t.Manual, object))
 	if !ok {
 		return fmt.Errorf("the cluster id %q cannot be part of a name", m.BrokerGroupID)
 	}
@@ -133,6 +155,7 @@ func (t *Transfer) putPoint(ctx context.Context, m *Manifest, head []byte) error
 	if err := t.To.Put(ctx, p.object(), object); err != nil {
 		return err
 	}
+	t.seen[p.Name] = true
 	if !slices.Contains(t.has.points, p) {
 		t.has.points = append(t.has.points, p)
 		sortPoints(t.has.points)
@@ -140,20 +163,46 @@ func (t *Transfer) putPoint(ctx context.Context, m *Manifest, head []byte) error
 	return nil
 }
 
-// copy fixes a moment and brings its log into the target.
-func (t *Transfer) copy(ctx context.Context) error {
-	began := time.Now()
-	m, err := t.From.Start(ctx)
-	if err != nil {
-		return err
+// start fixes a moment. A command may read from a follower, which gets some time to reach the target's newest restore
+// point: otherwise it would look like a cluster that was rolled back.
+func (t *Transfer) start(ctx context.Context) error {
+	for try := 1; ; try++ {
+		began := time.Now()
+		m, err := t.From.Start(ctx)
+		if err != nil {
+			return err
+		}
+		t.m, t.headTime, t.Kept = m, time.Since(began), 0
+		if !t.Manual || try == moments {
+			return nil
+		}
+		newest, _ := t.has.newest(generationOf(m.BrokerGroupID, t.has.points, t.wroteBefore()))
+		if newest.RaftIndex <= m.RaftIndex {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(followerLag):
+		}
 	}
-	t.m, t.headTime, t.Kept = m, time.Since(began), 0
-	if t.started != nil {
-		t.started(m)
+}
+
+// copy fixes a moment and brings its log into the target.
+func (t *Transfer) copy(ctx context.Context) (err error) {
+	if err := t.start(ctx); err != nil {
+		return err
 	}
 	if err := t.claim(ctx); err != nil {
 		return err
 	}
+	if err := t.decideKeep(ctx); err != nil {
+		return err
+	}
+	if t.started != nil {
+		t.started()
+	}
+	m := t.m
 	if t.free == nil {
 		t.free = make(chan []byte, max(t.Uploads, 1)+1)
 	}
@@ -171,7 +220,8 @@ func (t *Transfer) copy(ctx context.Context) error {
 	for _, up := range u.begun {
 		if up.stored {
 			t.has.add(up.piece)
-			t.right[up.Name] = true
+			t.same[up.File], t.intact[up.File] = true, true
+			delete(t.has.archived, up.Name)
 		}
 	}
 	return err
@@ -203,22 +253,22 @@ type upload struct {
 // spares a new leader from reading its whole journal, or after a restore its whole log.
 func (t *Transfer) trustAgreed(from, to int64) {
 	agreed, ok := t.m.Saved.Tables.SegmentSum(from)
-	if _, rereads := t.commandsFolder(); !ok || rereads {
+	if !ok {
 		return
 	}
 	var sum uint32
-	var names []string
+	var files []File
 	for from < to {
-		next := t.has.from(from, to, t.m.BrokerGroupID)
+		next := t.has.from(from, to, t.generation)
 		if len(next) == 0 {
 			return
 		}
 		p := next[0]
-		sum, from, names = commitlog.CombineSums(sum, p.sum(), p.Length), p.end(), append(names, p.Name)
+		sum, from, files = commitlog.CombineSums(sum, p.sum(), p.Length), p.end(), append(files, p.File)
 	}
-	for _, name := range names {
+	for _, f := range files {
 		if sum == agreed {
-			t.right[name] = true
+			t.same[f] = true
 		}
 	}
 }
@@ -248,7 +298,7 @@ func (t *Transfer) block(ctx context.Context, u *uploads, from, blockEnd int64) 
 	if err != nil {
 		return 0, err
 	}
-	up := &upload{piece: newPiece(t.m.BrokerGroupID, at, to, FormatSum(sum))}
+	up := &upload{piece: newPiece(t.generation, at, to, FormatSum(sum))}
 	if want, err := t.From.Sum(ctx, at, to); err != nil {
 		return 0, err
 	} else if want != up.sum() {
@@ -268,26 +318,35 @@ func (t *Transfer) block(ctx context.Context, u *uploads, from, blockEnd int64) 
 // longestRight finds a piece with the cluster's bytes from an offset on. One of a former generation has them up to
 // where the two have parted.
 func (t *Transfer) longestRight(ctx context.Context, at int64) (p piece, ok bool, err error) {
-	for _, p := range t.has.from(at, t.m.LogEnd, t.m.BrokerGroupID) {
-		if _, known := t.right[p.Name]; !known {
-			sum, err := t.From.Sum(ctx, p.Offset, p.end())
-			right := sum == p.sum()
-			if _, rereads := t.commandsFolder(); rereads && right && err == nil {
-				sum, err = ReadSum(ctx, t.To, p.Name, p.Length)
-				if right = sum == p.sum(); err == nil && !right && t.Differs != nil {
-					t.Differs(p.Name)
-				}
-			}
-			if err != nil {
-				return p, false, err
-			}
-			t.right[p.Name] = right
+	for _, p := range t.has.from(at, t.m.LogEnd, t.generation) {
+		right, err := t.matches(ctx, p.File)
+		if right {
+			right, err = t.isIntact(ctx, p.File)
 		}
-		if t.right[p.Name] {
-			return p, true, nil
+		if right || err != nil {
+			return p, right, err
 		}
 	}
 	return p, false, nil
+}
+
+// isIntact reports false for a piece that was found damaged. A command reads the pieces of a folder to find out.
+func (t *Transfer) isIntact(ctx context.Context, f File) (bool, error) {
+	if intact, known := t.intact[f]; known {
+		return intact, nil
+	}
+	if _, rereads := t.commandsFolder(); !rereads {
+		return true, nil
+	}
+	sum, err := ReadSum(ctx, t.To, f.Name, f.Length)
+	if err != nil {
+		return false, err
+	}
+	t.intact[f] = sum == f.sum()
+	if !t.intact[f] && t.Differs != nil {
+		t.Differs(f.Name)
+	}
+	return t.intact[f], nil
 }
 
 // ReadSum returns the checksum of an object's first bytes, or of all if it has fewer.

@@ -12,8 +12,6 @@ import (
 	"raftmq/scripts/testkit"
 )
 
-const day = 24 * time.Hour
-
 // TestSmallPiecesAreReplaced: each point stays whole while the pieces that it names give way to larger ones.
 func TestSmallPiecesAreReplaced(t *testing.T) {
 	c, to := newCluster(), newMemory()

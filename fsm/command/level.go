@@ -60,6 +60,9 @@ const LevelHolders Level = 6
 // LevelNeverVote is the level from which on every leader leaves a member without a vote if it asks for that.
 const LevelNeverVote Level = 6
 
+// LevelBackupClaims is the level from which on the leader records the place of its continuous backup in the tables.
+const LevelBackupClaims Level = 7
+
 // Raise is the payload of KindLevel. The proposer has checked that all members can apply the level.
 type Raise struct {
 	Level Level `json:"level"`

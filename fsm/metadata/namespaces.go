@@ -27,6 +27,8 @@ const (
 	SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
 	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation.
 	RemovedNamespace = "RAFTMQ_REMOVED_NODES"
+	// BackupNamespace has the BackupClaim, as JSON. It needs command.LevelBackupClaims.
+	BackupNamespace = "RAFTMQ_BACKUP"
 )
 
 // owners lists the namespaces of the BrokerGroup, which clients may not write, with what each holds and what changes
@@ -40,6 +42,7 @@ var owners = map[string]string{
 	InterventionsNamespace: "says which single messages operators have moved: only such a move changes it",
 	SettingsNamespace:      "holds the broker's settings: change them with updateBrokerConfig",
 	RemovedNamespace:       "says which nodes are kept out: change that with raftmq cluster remove and cluster add",
+	BackupNamespace:        "says where the continuous backup is: change that with the server's --bucket",
 }
 
 // NamespaceOwner says what a namespace holds and how it is changed, if the broker maintains it.

@@ -131,7 +131,8 @@ var mayImport = map[string][]string{
 		"membership/peers", "transport",
 		"transport/broker", "transport/leader", "transport/mqadmin",
 		"transport/client", "transport/metrics", "transport/remoting"},
-	"fsm/backup":                   {"commitlog", "commitlog/mappedfile", "commitlog/store", "fsm", "fsm/command"},
+	"fsm/backup": {"commitlog", "commitlog/mappedfile", "commitlog/store", "fsm", "fsm/command",
+		"fsm/metadata"},
 	"fsm/backup/bucket":            {"fsm/backup"},
 	"fsm/backup/bucket/buckettest": {"fsm/backup/bucket"},
 	// the Raft log on disk, and the data folder of a replica as a whole

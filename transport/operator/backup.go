@@ -54,6 +54,7 @@ func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
 			BrokerName:    s.BrokerName,
 			SegmentSize:   s.SegmentSize,
 			Level:         int(saved.Level),
+			Millis:        o.cfg.Now().UnixMilli(),
 			Snapshot:      meta.ID,
 			Index:         meta.Index,
 			Term:          meta.Term,

@@ -28,6 +28,7 @@ func newClusterBackupCommand() *cobra.Command {
 	var from string
 	var group scope
 	var rate setting.SizeFlag
+	var newGeneration bool
 	var keep time.Duration
 	var store *bucket.Config
 	var cmd *cobra.Command
@@ -41,8 +42,14 @@ node's checksums.
 
 Only new data is copied, so an interrupted backup resumes when you run the command again. The points
 of earlier runs stay for --backup-keep after a newer one was written, and the command says what it
-deletes. To restore a point, use "raftmq cluster restore". With the server's setting --bucket, the
-leader adds points all the time.
+deletes. The backup records that time, and a run without the flag never shortens it. To restore a
+point, use "raftmq cluster restore". With the server's setting --bucket, the leader adds points all
+the time.
+
+The command and the leader stop with an error if the place does not fit the cluster: the data folders
+were rolled back to an earlier copy, a restore with --replace has taken the place over, or the
+leader's place is empty now. --new-generation says that this cluster is the right one. It keeps the
+existing restore points, and the leader continues by itself. Without such an error it has no effect.
 
 Each further broker group has its points in PLACE/groups/NAME. The groups are copied one after the
 other, so their points are not of one moment.`,
@@ -81,21 +88,37 @@ other, so their points are not of one moment.`,
 			if err != nil {
 				return err
 			}
-			t := &backup.Transfer{From: src, To: to, Manual: true, Rate: int64(rate), Uploads: 4}
-			return runBackup(ctx, t, keep, out, result.NewBar(cmd.ErrOrStderr(), "copying", api.FormatBytes))
+			t := &backup.Transfer{
+				From:          src,
+				To:            to,
+				Manual:        true,
+				Rate:          int64(rate),
+				Uploads:       4,
+				NewGeneration: newGeneration,
+				Remedy:        store.Remedy(args[0]),
+			}
+			if cmd.Flags().Changed("backup-keep") {
+				t.Keep = &keep
+			}
+			return runBackup(ctx, t, out, result.NewBar(cmd.ErrOrStderr(), "copying", api.FormatBytes))
 		})
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")
 	cmd.Flags().Var(&rate, "rate", "maximum `size` to read per second; 0 means no limit")
 	cmd.Flags().DurationVar(&keep, "backup-keep", backup.DefaultKeep,
 		"how long a point of this command stays after a newer one was written; 0 keeps only the newest")
+	cmd.Flags().BoolVar(&newGeneration, "new-generation", false,
+		"continue with this cluster in a place that was emptied, was taken over, or is ahead after a rollback")
+	setting.NotFromEnv(cmd.Flags(), "new-generation")
 	group.register(cmd, onlyOneGroup)
 	store = cli.BucketFlags(cmd)
+	cmd.Flags().StringVar(&store.Encryption, "bucket-encryption", "",
+		"`kind` of server-side encryption: "+bucket.Encryptions)
 	return cmd
 }
 
 // runBackup runs a transfer and prunes its target, and tells how far it is and what came of it.
-func runBackup(ctx context.Context, t *backup.Transfer, keep time.Duration, out io.Writer, bar *result.Bar) error {
+func runBackup(ctx context.Context, t *backup.Transfer, out io.Writer, bar *result.Bar) error {
 	began := time.Now()
 	due := began.Add(2 * time.Second)
 	t.Progress = func(done, total int64) {
@@ -123,6 +146,14 @@ func runBackup(ctx context.Context, t *backup.Transfer, keep time.Duration, out 
 		fmt.Fprintf(out, "%s of messages came and were deleted since the former point, so no point has them\n",
 			api.FormatBytes(t.Missed))
 	}
+	if t.Began > 0 {
+		fmt.Fprintf(out, "this cluster continues the backup as generation %d; no restore point was deleted\n", t.Began)
+		return nil
+	}
+	if src, ok := t.From.(*source); ok {
+		t.ClockError = src.clockAhead
+	}
+	keep := m.Keep()
 	pruned, err := t.Prune(ctx, keep)
 	if pruned != (backup.Pruned{}) {
 		fmt.Fprintf(out, "deleted %s beyond --backup-keep %s, and %s of messages that the cluster no longer has\n",
@@ -141,7 +172,12 @@ type source struct {
 	conn  *client.Client
 	at    int // of addrs, conn's
 	peer  string
+	// clockAhead is how far this machine's clock is ahead of the node's. Restore points expire only by both clocks.
+	clockAhead time.Duration
 }
+
+// clockTolerance is the difference that counts as none. It includes the time that the tables take to arrive.
+const clockTolerance = 10 * time.Minute
 
 // findSource prefers a follower that has caught up.
 func findSource(nodes []survey.Node, from string) (*source, error) {
@@ -241,12 +277,16 @@ func (s *source) Start(ctx context.Context) (*backup.Moment, error) {
 	if err != nil {
 		return nil, err
 	}
+	now := time.Now()
+	if ahead := now.Sub(time.UnixMilli(start.Millis)); start.Millis != 0 && ahead > clockTolerance {
+		s.clockAhead = ahead
+	}
 	return backup.NewMoment(&backup.Manifest{
 		BrokerGroupID: start.BrokerGroupID,
 		ClusterName:   start.ClusterName,
 		BrokerName:    start.BrokerName,
 		SegmentSize:   start.SegmentSize,
-		Time:          time.Now().UTC().Truncate(time.Millisecond),
+		Time:          now.UTC().Truncate(time.Millisecond),
 		Node:          start.NodeID,
 		RaftmqVersion: start.Version,
 		Level:         command.Level(start.Level),

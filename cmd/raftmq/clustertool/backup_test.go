@@ -245,7 +245,7 @@ func transfer(ctx context.Context, from *sourceNode, to backup.Target, started f
 	src := &source{addrs: []string{from.addr}, peer: "test"}
 	defer src.close()
 	run := &backup.Transfer{From: afterStart{src, started}, To: to, Manual: true}
-	return run, runBackup(ctx, run, backup.DefaultKeep, io.Discard, nil)
+	return run, runBackup(ctx, run, io.Discard, nil)
 }
 
 func openBackup(t *testing.T, from backup.Target) *backup.Backup {

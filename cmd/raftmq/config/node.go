@@ -107,8 +107,11 @@ type Node struct {
 	BucketRegion     string
 	BucketKeys       string
 	BucketInHostName bool
+	BucketEncryption string
 	BackupInterval   time.Duration
 	BackupKeep       time.Duration
+	// BackupKeepGiven is false if BackupKeep is only the default, which never shortens an existing backup.
+	BackupKeepGiven bool
 
 	RaftLogStore           string
 	UnsafeRaftSyncInterval time.Duration

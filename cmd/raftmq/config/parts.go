@@ -83,5 +83,6 @@ func (c *Node) BucketConfig() bucket.Config {
 		Region:     c.BucketRegion,
 		Keys:       c.BucketKeys,
 		InHostName: c.BucketInHostName,
+		Encryption: c.BucketEncryption,
 	}
 }

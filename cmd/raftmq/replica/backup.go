@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/fsm/backup"
@@ -17,12 +18,18 @@ func (r *Replica) newBackup() error {
 	if err != nil {
 		return err
 	}
+	var keep time.Duration
+	if cfg.BackupKeepGiven {
+		keep = cfg.BackupKeep
+	}
 	r.services.backup = backup.NewContinuous(backup.Config{
 		From:       backup.Node{ID: cfg.NodeID, Version: config.Build(), FSM: r.fsm, Store: r.store, Now: cfg.Now},
 		Applied:    r.fsm.Applied,
 		To:         to,
 		Interval:   cfg.BackupInterval,
-		Keep:       cfg.BackupKeep,
+		Keep:       keep,
+		Remedy:     cfg.BucketConfig().Remedy(cfg.Bucket),
+		Commit:     r.messaging.Commit,
 		Uploads:    cfg.Memory().Uploads,
 		ClockError: r.peers.ClockError,
 		Now:        cfg.Now,

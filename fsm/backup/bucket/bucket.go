@@ -17,11 +17,14 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"raftmq/commitlog/suggest"
 	"raftmq/fsm/backup"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -37,6 +40,7 @@ type Config struct {
 	Region     string
 	Keys       string // a file, or Role
 	InHostName bool
+	Encryption string // one of Encryptions, or ""
 
 	// Silence ends a connection on which no byte has moved for so long, and Pause is the wait before a call is first
 	// repeated. They are 10 s and 200 ms unless a test sets them.
@@ -90,34 +94,67 @@ func (c Config) Open(place string) (backup.Target, error) {
 	}
 	c.Region = cmp.Or(c.Region, DefaultRegion)
 	c.Silence, c.Pause = cmp.Or(c.Silence, 10*time.Second), cmp.Or(c.Pause, 200*time.Millisecond)
-	scheme, host, _ := strings.Cut(strings.TrimSuffix(c.Endpoint, "/"), "://")
-	lookup := minio.BucketLookupPath
-	if c.InHostName {
-		lookup = minio.BucketLookupDNS
+	transport := &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         c.dial,
+		MaxIdleConnsPerHost: 8,
+		DisableCompression:  true,
 	}
-	var secure *tls.Config
-	if scheme == "https" {
-		secure = &tls.Config{RootCAs: authorities()}
+	if strings.HasPrefix(c.Endpoint, "https:") || c.Keys == Role {
+		transport.TLSClientConfig = &tls.Config{RootCAs: authorities()}
+	}
+	return c.openWith(transport, name, prefix)
+}
+
+func (c Config) openWith(transport http.RoundTripper, name, prefix string) (backup.Target, error) {
+	encryption, err := parseEncryption(c.Encryption)
+	if err != nil {
+		return nil, fmt.Errorf("--bucket-encryption %q: %w", c.Encryption, err)
+	}
+	scheme, host, _ := strings.Cut(strings.TrimSuffix(c.Endpoint, "/"), "://")
+	lookup, bucketHost := minio.BucketLookupPath, host
+	if c.InHostName {
+		lookup, bucketHost = minio.BucketLookupDNS, name+"."+host
+	}
+	keys := c.credentials()
+	if c.endpointRegion() == c.Region {
+		transport = namedHost{next: transport, host: bucketHost, region: c.Region, keys: keys}
 	}
 	core, err := minio.NewCore(host, &minio.Options{
-		Creds:        c.credentials(),
-		Secure:       secure != nil,
+		Creds:        keys,
+		Secure:       scheme == "https",
 		Region:       c.Region,
 		BucketLookup: lookup,
 		MaxRetries:   1, // The library does not repeat a download that was cut, so call repeats everything.
-		Transport: &http.Transport{
-			Proxy:               http.ProxyFromEnvironment,
-			DialContext:         c.dial,
-			TLSClientConfig:     secure,
-			MaxIdleConnsPerHost: 8,
-			DisableCompression:  true,
-		},
+		Transport:    transport,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--bucket-endpoint %s: %w", c.Endpoint, err)
 	}
 	core.SetS3EnableDualstack(false) // It would turn to another host than the one that was named.
-	return &store{c, core, name, prefix}, nil
+	return &store{Config: c, core: core, name: name, prefix: prefix, encryption: encryption}, nil
+}
+
+// Remedy returns the command that begins a new generation of the backup in a place (backup.Transfer.Remedy).
+func (c Config) Remedy(place string) string {
+	flags := []string{"--new-generation"}
+	if c.Region == DefaultRegion {
+		c.Region = ""
+	}
+	for _, flag := range [][2]string{
+		{"--bucket-endpoint", c.Endpoint},
+		{"--bucket-region", c.Region},
+		{"--bucket-keys", c.Keys},
+		{"--bucket-encryption", c.Encryption},
+	} {
+		if flag[1] != "" {
+			flags = append(flags, flag[0], suggest.Word(flag[1]))
+		}
+	}
+	if c.InHostName {
+		flags = append(flags, "--bucket-in-host-name")
+	}
+	return suggest.Command("cluster backup", place, flags...)
 }
 
 func (c Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
@@ -155,9 +192,14 @@ type store struct {
 	Config
 	core         *minio.Core
 	name, prefix string
+	encryption   encrypt.ServerSide
+	versioned    atomic.Bool // An upload has shown that the bucket keeps versions.
 }
 
 func (s *store) key(name string) string { return path.Join(s.prefix, name) }
+
+// folder returns what the keys in a folder begin with.
+func (s *store) folder(dir string) string { return strings.TrimPrefix(s.key(dir)+"/", "/") }
 
 func (s *store) Where(name string) string { return "s3://" + path.Join(s.name, s.prefix, name) }
 
@@ -172,6 +214,9 @@ func (s *store) call(ctx context.Context, verb, name string, f func() error) err
 			return ctx.Err()
 		case answer.Code == minio.NoSuchKey:
 			return &os.PathError{Op: verb, Path: s.Where(name), Err: os.ErrNotExist}
+		case answer.Code == "InvalidObjectState":
+			return fmt.Errorf("%s %s: %w (let the store restore it, and remove the lifecycle rule that archives)", verb,
+				s.Where(name), backup.ErrArchived)
 		case try == tries || !mayPass(err):
 			return fmt.Errorf("%s %s: %s", verb, s.Where(name), s.explain(verb, err))
 		}
@@ -186,9 +231,13 @@ func (s *store) Put(ctx context.Context, name string, data []byte) error {
 	// With these options the upload is a plain one, which the store checks. Some refuse the library's signed chunks.
 	sum := md5.New()
 	_, _ = io.Copy(sum, backup.CalmReader(ctx, data)) // Neither side can fail.
+	options := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 	return s.call(ctx, "write", name, func() error {
-		_, err := s.core.PutObject(ctx, s.name, s.key(name), backup.CalmReader(ctx, data), int64(len(data)),
-			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true})
+		info, err := s.core.PutObject(ctx, s.name, s.key(name), backup.CalmReader(ctx, data), int64(len(data)),
+			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", options)
+		if info.VersionID != "" && info.VersionID != "null" {
+			s.versioned.Store(true)
+		}
 		return err
 	})
 }
@@ -216,21 +265,33 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (dat
 	return data, err
 }
 
+// List continues after the last complete page if a page fails, so that each page has its own tries.
 func (s *store) List(ctx context.Context, dir string) (list []backup.Object, err error) {
-	prefix := strings.TrimPrefix(s.key(dir)+"/", "/")
-	err = s.call(ctx, "list", dir, func() error {
-		list = nil
-		options := minio.ListObjectsOptions{Prefix: prefix, FetchOwner: new(bool)}
-		for o := range s.core.ListObjectsIter(ctx, s.name, options) {
-			if o.Err != nil {
-				return o.Err
+	prefix, last := s.folder(dir), ""
+	for complete := false; !complete && err == nil; {
+		err = s.call(ctx, "list", dir, func() error {
+			options := minio.ListObjectsOptions{Prefix: prefix, StartAfter: last, FetchOwner: new(bool)}
+			for o := range s.core.ListObjectsIter(ctx, s.name, options) {
+				if o.Err != nil && last != options.StartAfter {
+					return nil // The next call begins with the page that has failed.
+				} else if o.Err != nil {
+					return o.Err
+				}
+				last = max(last, o.Key)
+				// Web consoles mark a folder with an object. A folder that has ended a page may begin the next one.
+				if name := strings.TrimPrefix(o.Key, prefix); name != "" && o.Key > options.StartAfter {
+					list = append(list, backup.Object{
+						Name:     path.Join(dir, name),
+						Size:     o.Size,
+						Modified: o.LastModified,
+						Archived: isArchive(o.StorageClass),
+					})
+				}
 			}
-			if name := strings.TrimPrefix(o.Key, prefix); name != "" { // Web consoles mark a folder with an object.
-				list = append(list, backup.Object{Name: path.Join(dir, name), Size: o.Size, Modified: o.LastModified})
-			}
-		}
-		return ctx.Err() // The library ends a cancelled list as if it were complete.
-	})
+			complete = true
+			return ctx.Err() // The library ends a cancelled list as if it were complete.
+		})
+	}
 	return list, err
 }
 

@@ -23,9 +23,13 @@ func mayPass(err error) bool {
 		answer.Code == "RequestTimeout" || answer.Code == "BadDigest" || answer.Code == "IncompleteBody"
 }
 
-// rights are what AWS calls the permission for each kind of call.
+// rights say what each kind of call needs, with AWS's names of the permissions.
 var rights = map[string]string{
-	"list": "s3:ListBucket", "write": "s3:PutObject", "read": "s3:GetObject", "delete": "s3:DeleteObject",
+	"list":  "list (s3:ListBucket)",
+	"write": "write (s3:PutObject), and check whether the bucket's policy demands another --bucket-encryption",
+	"read": "read (s3:GetObject), and the right to list (s3:ListBucket), without which the store does not say that " +
+		"an object is missing",
+	"delete": "delete (s3:DeleteObject)",
 }
 
 // explain says in one line what has failed, and what to look at.
@@ -53,7 +57,7 @@ func (s *store) explain(verb string, err error) string {
 	case status == http.StatusInsufficientStorage, strings.Contains(code, "Quota"):
 		return text + ": make room in the bucket, or lower --backup-keep"
 	case status == http.StatusForbidden:
-		return text + ": give these keys the right to " + verb + " (" + rights[verb] + ")"
+		return text + ": give these keys the right to " + rights[verb]
 	case status == http.StatusRequestEntityTooLarge:
 		return text + ": let the store and its proxy take objects of 16 MiB and more"
 	case strings.HasPrefix(s.Endpoint, "http:") && strings.Contains(answer.Message, "HTTPS"):

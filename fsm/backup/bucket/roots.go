@@ -7,10 +7,18 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// authorities returns nil for those of the system. Where it has none, as in the container image, it returns Mozilla's.
+// authorities returns nil for the certificate authorities of the system. Where it has none beside those of
+// SSL_CERT_FILE, as in the container image, it adds Mozilla's: a role's keys come from a public host.
 func authorities() *x509.CertPool {
+	system, _ := x509.SystemCertPool()                    // It is nil after an error.
+	private, _ := os.ReadFile(os.Getenv("SSL_CERT_FILE")) // explainAuthority reports a file that cannot be read.
+	return authoritiesBeside(system, private)
+}
+
+func authoritiesBeside(system *x509.CertPool, privatePEM []byte) *x509.CertPool {
 	pool := x509.NewCertPool()
-	if system, err := x509.SystemCertPool(); err == nil && !system.Equal(pool) {
+	pool.AppendCertsFromPEM(privatePEM)
+	if system != nil && !system.Equal(pool) {
 		return nil
 	}
 	for root := range bundle.Roots() {

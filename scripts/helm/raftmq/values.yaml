@@ -27,7 +27,8 @@ backup:
   # s3://NAME/PREFIX, or a folder that all pods share through extraVolumes. Without it there is no backup.
   place: ""
   interval: 10s
-  keep: 7d
+  # How far back restore points reach. Without it: 7d, or a longer time that the backup has recorded.
+  keep: ""
 
 # The store of backup.place and restore.from.
 bucket:
@@ -36,11 +37,13 @@ bucket:
   region: us-east-1
   # Put the bucket's name into the host name, and not into the path.
   inHostName: false
+  # Server-side encryption that uploads ask for: AES256, aws:kms or aws:kms:KEY.
+  encryption: ""
   # A Secret whose keys.yaml has accessKey and secretKey. Pods use a changed one without a restart.
   secret: ""
   # Use the AWS role of the service account in place of a Secret.
   awsRole: false
-  # A Secret whose ca.crt has the authority of the endpoint's certificate.
+  # A Secret whose ca.crt has the authority of the endpoint's certificate. Public authorities stay trusted.
   caSecret: ""
 
 # Where the data of a new cluster comes from. It has no effect once any pod has data.

@@ -141,6 +141,7 @@ type BackupStart struct {
 	BrokerName    string `json:"brokerName"`
 	SegmentSize   int64  `json:"segmentSize"`
 	Level         int    `json:"level"`
+	Millis        int64  `json:"millis,omitempty"` // the node's clock
 	// Snapshot is what RequestBackupState asks for: StateBytes of tables, at this place of the Raft log.
 	Snapshot   string `json:"snapshot"`
 	Index      uint64 `json:"index"`

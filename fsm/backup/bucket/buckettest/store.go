@@ -1,4 +1,4 @@
-// Package buckettest is an object store for tests, on loopback. It answers the four calls of S3 that backups use, and
+// Package buckettest is an object store for tests, on loopback. It answers the calls of S3 that backups use, and
 // fails on demand.
 package buckettest
 
@@ -46,6 +46,11 @@ type Store struct {
 	// Config reaches the store.
 	Config bucket.Config
 
+	// These describe the bucket, and may be changed within Change.
+	Archived  map[string]bool // by key, until the object is uploaded again
+	Versioned bool
+	Lifecycle string // rules in XML
+
 	mu      sync.Mutex
 	objects map[string][]byte
 	fault   func(*http.Request) Fault
@@ -53,7 +58,7 @@ type Store struct {
 
 // Start returns a store that ends with the test.
 func Start(t testing.TB) *Store {
-	s := &Store{objects: map[string][]byte{}}
+	s := &Store{objects: map[string][]byte{}, Archived: map[string]bool{}}
 	server := httptest.NewServer(s)
 	t.Cleanup(func() {
 		server.CloseClientConnections()
@@ -145,18 +150,27 @@ func (s *Store) serve(w http.ResponseWriter, r *http.Request, body []byte) {
 	case name != Name:
 		refuse(w, "404 NoSuchBucket")
 	case key == "" && r.URL.Query().Get("list-type") == "2":
-		s.list(w, r.URL.Query().Get("prefix"), r.URL.Query().Get("continuation-token"))
+		query := r.URL.Query()
+		s.list(w, query.Get("prefix"), query.Get("start-after"), query.Get("continuation-token"))
+	case key == "" && r.URL.Query().Has("lifecycle"):
+		fmt.Fprintf(w, "<LifecycleConfiguration>%s</LifecycleConfiguration>", s.Lifecycle)
 	case key == "", strings.HasPrefix(r.Header.Get("X-Amz-Content-Sha256"), "STREAMING"):
 		refuse(w, "400 NotImplemented")
 	case r.Method == http.MethodPut && r.Header.Get("Content-Md5") != base64.StdEncoding.EncodeToString(sum[:]):
 		refuse(w, "400 BadDigest")
 	case r.Method == http.MethodPut:
 		s.objects[key] = body
+		delete(s.Archived, key)
+		if s.Versioned {
+			w.Header().Set("X-Amz-Version-Id", "1")
+		}
 	case r.Method == http.MethodDelete:
 		delete(s.objects, key)
 		w.WriteHeader(http.StatusNoContent)
 	case !there:
 		refuse(w, "404 NoSuchKey")
+	case s.Archived[key]:
+		refuse(w, "403 InvalidObjectState")
 	default:
 		http.ServeContent(w, r, "", time.Now(), bytes.NewReader(data))
 	}
@@ -165,16 +179,24 @@ func (s *Store) serve(w http.ResponseWriter, r *http.Request, body []byte) {
 // pageSize is small, so that lists have several pages.
 const pageSize = 20
 
-func (s *Store) list(w io.Writer, prefix, after string) {
+func (s *Store) list(w io.Writer, prefix, startAfter, after string) {
 	entries := map[string]string{}
 	for key, data := range s.objects {
 		rest, ok := strings.CutPrefix(key, prefix)
-		entry := fmt.Sprintf("<Contents><Key>%s</Key><Size>%d</Size></Contents>", key, len(data))
+		if !ok || key <= startAfter {
+			continue
+		}
+		class := "STANDARD"
+		if s.Archived[key] {
+			class = "DEEP_ARCHIVE"
+		}
+		entry := fmt.Sprintf("<Contents><Key>%s</Key><Size>%d</Size><StorageClass>%s</StorageClass></Contents>", key,
+			len(data), class)
 		if dir, _, below := strings.Cut(rest, "/"); below {
 			key = prefix + dir + "/"
 			entry = "<CommonPrefixes><Prefix>" + key + "</Prefix></CommonPrefixes>"
 		}
-		if ok && key > after {
+		if key > after {
 			entries[key] = entry
 		}
 	}

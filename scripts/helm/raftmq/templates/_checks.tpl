@@ -7,7 +7,8 @@
 {{- $ours := list "node-id" "data-dir" "join" "bootstrap-expect" "cluster-size-file" "drain-on-stop" "security-dir"
   "console-hosts" "advertise-host" "client-address" "client-advertise" "raft-address" "raft-advertise" "gossip-address"
   "gossip-advertise" "http-address" "http-advertise" "external-address" "external-advertise" "raft-dir"
-  "bucket" "bucket-endpoint" "bucket-region" "bucket-keys" "bucket-in-host-name" "backup-interval" "backup-keep" -}}
+  "bucket" "bucket-endpoint" "bucket-region" "bucket-keys" "bucket-in-host-name" "bucket-encryption"
+  "backup-interval" "backup-keep" -}}
 {{- range $key, $_ := .Values.settings -}}
   {{- if has $key $ours -}}
     {{- fail (printf "settings.%s is set by the chart: remove it, and see values.yaml for what you can set" $key) -}}

@@ -55,7 +55,9 @@ size: {{ .Values.replicas | quote }}
 {{- if .place }}
 - {{ printf "--bucket=%s" .place | quote }}
 - --backup-interval={{ .interval }}
-- --backup-keep={{ .keep }}
+{{- with .keep }}
+- --backup-keep={{ . }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.bucket }}
@@ -63,6 +65,9 @@ size: {{ .Values.replicas | quote }}
 - {{ printf "--bucket-endpoint=%s" .endpoint | quote }}
 - {{ printf "--bucket-region=%s" .region | quote }}
 - --bucket-in-host-name={{ .inHostName }}
+{{- with .encryption }}
+- {{ printf "--bucket-encryption=%s" . | quote }}
+{{- end }}
 - --bucket-keys={{ if .awsRole }}aws-role{{ else }}/etc/raftmq/bucket/keys.yaml{{ end }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,165 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"raftmq/fsm/clusterid"
+)
+
+// conflict is the error about a target whose content does not fit the cluster. Only an operator knows which of the two
+// is right, and says so with Transfer.NewGeneration.
+type conflict struct{ text string }
+
+func (c *conflict) Error() string { return c.text }
+
+func isConflict(err error) bool { return errors.As(err, new(*conflict)) }
+
+// claim decides whether the present moment may be added to the target, and to which generation. It writes nothing
+// before it has decided (Copy-Harms-Nothing).
+func (t *Transfer) claim(ctx context.Context) (err error) {
+	if t.has.claimed {
+		return t.checkMounted(ctx)
+	}
+	points := t.has.points
+	if len(points) == 0 {
+		if points, err = t.owner(ctx); err != nil {
+			return err
+		}
+	}
+	for _, p := range points {
+		// With two clusters in a target, a restore could not tell which restore point is the newest.
+		if !clusterid.Related(p.BrokerGroupID, t.m.BrokerGroupID) {
+			return &conflict{text: fmt.Sprintf("%s holds a backup of cluster %s, this is %s (%s): name another folder "+
+				"or prefix", t.To.Where(""), p.BrokerGroupID, t.m.ClusterName, t.m.BrokerGroupID)}
+		}
+	}
+	t.generation = generationOf(t.m.BrokerGroupID, points, t.wroteBefore())
+	if len(points) == 0 {
+		err = t.claimEmpty(ctx)
+	} else {
+		err = t.claimUsed(ctx, points)
+	}
+	if err != nil {
+		return err
+	}
+	t.has.claimed, t.claimedBefore = true, true
+	return nil
+}
+
+func (t *Transfer) claimEmpty(ctx context.Context) error {
+	if t.wroteBefore() {
+		if !t.NewGeneration {
+			return t.emptied()
+		}
+		t.beginGeneration(t.generation)
+	}
+	return t.m.Claim(ctx, t.To)
+}
+
+func (t *Transfer) claimUsed(ctx context.Context, points []Point) error {
+	err := t.checkHistory(ctx, points)
+	if t.NewGeneration && (isConflict(err) || err == nil && t.checkNewest() != nil) {
+		t.beginGeneration(continueAbove(points[len(points)-1].BrokerGroupID, t.generation, t.m.BrokerGroupID))
+	} else if err != nil {
+		return err
+	}
+	if folder, ok := t.commandsFolder(); ok {
+		return t.adopt(ctx, folder)
+	}
+	return nil
+}
+
+// beginGeneration resolves a conflict. In the place of a continuous backup the first restore point belongs to the
+// leader, which would otherwise never prune it.
+func (t *Transfer) beginGeneration(id string) {
+	t.generation, t.Began = id, clusterid.Generation(id)
+	if t.wroteBefore() || slices.ContainsFunc(t.has.points, func(p Point) bool { return !p.Manual }) {
+		t.Manual, t.Keep = false, nil
+	}
+}
+
+// wroteBefore reports whether this Transfer, or a leader of this broker group, has used the target.
+func (t *Transfer) wroteBefore() bool {
+	claim := t.m.Saved.Tables.BackupClaim()
+	return t.claimedBefore ||
+		claim.BrokerGroupID == t.m.BrokerGroupID && path.Clean(claim.Place) == path.Clean(t.To.Where(""))
+}
+
+// checkMounted returns an error if a claimed folder has vanished. A write would create it again on the local disk.
+func (t *Transfer) checkMounted(ctx context.Context) error {
+	folder, ok := t.To.(Folder)
+	if !ok {
+		return nil
+	}
+	list, err := folder.List(ctx, "")
+	if err != nil {
+		return err
+	}
+	for _, o := range list {
+		if o.Name == ClusterFile || o.Name == ManifestFile || o.Name == pointDir {
+			return nil
+		}
+	}
+	return t.emptied()
+}
+
+func (t *Transfer) emptied() error {
+	return &conflict{text: fmt.Sprintf("%s held the backup of this cluster and is empty now, so nothing is written "+
+		"there. Mount its volume, or check the bucket's settings. If the backup was deleted, begin again with: %s",
+		t.To.Where(""), t.Remedy)}
+}
+
+// checkNewest returns an error if a restore would prefer the points of another cluster. A site that is cut off can
+// learn only here that it was replaced. Its messages may be wanted, so it continues to write and deletes nothing.
+func (t *Transfer) checkNewest() error {
+	if len(t.has.points) == 0 {
+		return nil
+	}
+	newest := t.has.points[len(t.has.points)-1].BrokerGroupID
+	if owns(t.generation, newest) {
+		return nil
+	}
+	return &conflict{text: fmt.Sprintf("cluster %s has replaced this one in %s, so a restore takes this cluster's "+
+		"restore points only with --point. Stop the cluster that you give up, and delete its data folders. If you "+
+		"keep this cluster, then run: %s", newest, t.To.Where(""), t.Remedy)}
+}
+
+// owner returns whose a target without points is, or nothing if the target is new. The result is the backup of an
+// earlier release, or else one point without a name.
+func (t *Transfer) owner(ctx context.Context) ([]Point, error) {
+	for _, name := range []string{ManifestFile, ClusterFile} {
+		m, err := ReadManifest(ctx, t.To, name)
+		switch {
+		case err == nil && name == ManifestFile:
+			return []Point{m.point(name, true)}, nil
+		case err == nil:
+			return []Point{m.point("", true)}, nil
+		case !errors.Is(err, os.ErrNotExist):
+			return nil, err
+		}
+	}
+	for _, dir := range []string{"", LogDir, pieceDir, pointDir} {
+		list, err := t.To.List(ctx, dir)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(list, isForeign) {
+			return nil, fmt.Errorf("%s is not empty and holds no backup: name a new folder or prefix", t.To.Where(""))
+		}
+	}
+	return nil, nil
+}
+
+// isForeign reports whether an object is more than what a new volume has, or an interrupted command leaves.
+func isForeign(o Object) bool {
+	_, isPiece := parsePiece(o.Name)
+	return !isPiece && !strings.HasPrefix(o.Name, probePrefix) &&
+		!slices.Contains([]string{LogDir, pieceDir, pointDir, groupDir, ClusterFile + unfinished, "lost+found"},
+			o.Name)
+}

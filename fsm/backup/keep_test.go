@@ -1,0 +1,78 @@
+package backup
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// weekly adds a restore point a week later, as a new process would, and returns how many are left.
+func weekly(t *testing.T, c *cluster, to Target, manual bool, keep *time.Duration) int {
+	t.Helper()
+	c.grow(7*day, 100)
+	run := &Transfer{From: c, To: to, Manual: manual, Keep: keep}
+	m, err := run.Run(t.Context())
+	must(t, err)
+	_, err = run.Prune(t.Context(), m.Keep())
+	must(t, err)
+	return len(allWhole(t, to, c))
+}
+
+func TestOnlyAnExplicitSettingShortensABackup(t *testing.T) {
+	for _, manual := range []bool{true, false} {
+		c, to, long := newCluster(), newMemory(), new(30*day)
+		for i, step := range []struct {
+			keep *time.Duration
+			want int
+		}{
+			{long, 1}, {long, 2}, {long, 3}, {nil, 4}, {nil, 5}, {nil, 6}, {nil, 6},
+			{new(0 * day), 1}, {nil, 2}, {nil, 2},
+		} {
+			if got := weekly(t, c, to, manual, step.keep); got != step.want {
+				t.Fatalf("manual %t, week %d: %d restore points, want %d", manual, i, got, step.want)
+			}
+		}
+	}
+}
+
+func TestABackupWithoutARecordedTimeKeepsItsReach(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	for range 5 { // as release 0.4 writes them
+		c.grow(7*day, 0)
+		run := &Transfer{From: c, To: to, Manual: true}
+		must(t, run.survey(t.Context()))
+		m, err := c.Start(t.Context())
+		must(t, err)
+		m.Format, m.Version, m.ID = Format, Version, "id"
+		must(t, run.putPoint(t.Context(), m.Manifest, c.id, m.Head))
+	}
+	for _, want := range []int{6, 7, 7} {
+		if got := weekly(t, c, to, true, nil); got != want {
+			t.Fatalf("%d restore points, want %d", got, want)
+		}
+	}
+}
+
+// No other node notices the wrong clock here, and the leader is restarted while it is wrong.
+func TestAClockThatJumpsAheadExpiresNothing(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, to := newCluster(), newMemory()
+			var ahead atomic.Int64
+			c.clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			_, stop := lead(t, c, to, 0)
+			pass(c, 20, true)
+			oldest := to.names(pointDir)[0]
+			ahead.Store(int64(365 * day))
+			if restart {
+				stop()
+				lead(t, c, to, 0)
+			}
+			pass(c, 20, true)
+			if to.names(pointDir)[0] != oldest {
+				t.Errorf("restart %t: %q are left", restart, to.names(pointDir))
+			}
+		})
+	}
+}
