@@ -48,6 +48,8 @@ type Hello struct {
 	BrokerGroup   string `json:"group"`                // broker name
 	BrokerGroupID string `json:"clusterId,omitempty"`  // "" while the node does not know it
 	Compresses    bool   `json:"compresses,omitempty"` // it offers to compress what it sends
+	// Identifies only asks who listens (HasTwin).
+	Identifies bool `json:"identifies,omitempty"`
 }
 
 type verdict struct {
@@ -58,6 +60,8 @@ type verdict struct {
 	BrokerGroupID string `json:"clusterId,omitempty"`
 	// Compressed accepts the dialler's offer.
 	Compressed bool `json:"compressed,omitempty"`
+	// Process is the response to Hello.Identifies, which also gets BrokerGroupID if it names the listener.
+	Process string `json:"process,omitempty"`
 }
 
 // refusal returns why self rejects the sender of h, "" when it accepts it.
@@ -95,6 +99,14 @@ func appendHello(dst []byte, v any) ([]byte, error) {
 	return append(dst, b...), nil
 }
 
+func writeHello(w io.Writer, v any) error {
+	b, err := appendHello(nil, v)
+	if err == nil {
+		_, err = w.Write(b)
+	}
+	return err
+}
+
 // readHello reads exactly one message from r into v.
 func readHello(r io.Reader, v any) error {
 	var head [helloHead]byte
@@ -128,23 +140,8 @@ func (l *Layer) greet(made *conn, target string, timeout time.Duration) error {
 	if l.cfg.Expect != nil {
 		hello.To = l.cfg.Expect(target)
 	}
-	if err := l.proven(c, hello.To); err != nil {
-		return err
-	}
-	b, err := appendHello(nil, hello)
+	v, err := l.exchange(c, hello, timeout)
 	if err != nil {
-		return err
-	}
-	if timeout > 0 {
-		if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
-			return err
-		}
-	}
-	if _, err := c.Write(b); err != nil {
-		return err
-	}
-	var v verdict
-	if err := readHello(c, &v); err != nil {
 		return err
 	}
 	if v.Error != "" {
@@ -158,6 +155,23 @@ func (l *Layer) greet(made *conn, target string, timeout time.Duration) error {
 	return c.SetDeadline(time.Time{})
 }
 
+// exchange sends a hello to the node that it names, and reads the verdict.
+func (l *Layer) exchange(c net.Conn, hello Hello, timeout time.Duration) (v verdict, err error) {
+	if err := l.proven(c, hello.To); err != nil {
+		return v, err
+	}
+	if timeout > 0 {
+		if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
+			return v, err
+		}
+	}
+	if err := writeHello(c, hello); err != nil {
+		return v, err
+	}
+	err = readHello(c, &v)
+	return v, err
+}
+
 // welcome is the listener's part.
 func (l *Layer) welcome(c *conn) error {
 	if err := c.Conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
@@ -166,6 +180,9 @@ func (l *Layer) welcome(c *conn) error {
 	var h Hello
 	if err := readHello(c.Conn, &h); err != nil {
 		return err
+	}
+	if h.Identifies {
+		return l.identify(c, &h)
 	}
 	self := l.cfg.Self()
 	v := verdict{Error: h.refusal(&self), HeartbeatTimeout: l.cfg.HeartbeatTimeout}
@@ -183,11 +200,7 @@ func (l *Layer) welcome(c *conn) error {
 	} else if v.Error == "" {
 		v.Error = l.admit(c, &h)
 	}
-	b, err := appendHello(nil, v)
-	if err != nil {
-		return err
-	}
-	if _, err := c.Conn.Write(b); err != nil {
+	if err := writeHello(c.Conn, v); err != nil {
 		return err
 	}
 	if v.Error != "" {

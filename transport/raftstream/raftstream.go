@@ -5,6 +5,7 @@ package raftstream
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -68,6 +69,7 @@ type Layer struct {
 	logger    hclog.Logger
 	listener  net.Listener
 	advertise addr
+	process   string   // random; it tells this layer from that of a twin
 	timeouts  sync.Map // address → heartbeat timeout of the node that was last met there
 
 	mu     sync.Mutex // guards what follows
@@ -111,6 +113,7 @@ func Open(cfg Config) (*Layer, error) {
 		logger:    cfg.Logger.Named("raftstream"),
 		listener:  listener,
 		advertise: advertise,
+		process:   rand.Text(),
 		conns:     make(map[*conn]struct{}),
 		from:      make(map[string]int),
 	}, nil
@@ -154,6 +157,21 @@ func (l *Layer) BoundAddr() net.Addr { return l.listener.Addr() }
 // covers the TLS handshake, and then once more the greeting.
 func (l *Layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	target := string(address)
+	c, err := l.connect(target, timeout)
+	if err != nil {
+		return nil, err
+	}
+	if l.cfg.Self != nil {
+		if err := l.greet(c, target, timeout); err != nil {
+			_ = c.Close()
+			return nil, fmt.Errorf("raftstream: dial %s: %w", target, err)
+		}
+	}
+	return c, nil
+}
+
+// connect is Dial without the greeting.
+func (l *Layer) connect(target string, timeout time.Duration) (*conn, error) {
 	if l.cfg.DialFilter != nil {
 		if err := l.cfg.DialFilter(target); err != nil {
 			return nil, fmt.Errorf("raftstream: dial %s: %w", target, err)
@@ -171,17 +189,7 @@ func (l *Layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 	if err != nil {
 		return nil, fmt.Errorf("raftstream: %w", err)
 	}
-	c, err := l.track(socket)
-	if err != nil {
-		return nil, err
-	}
-	if l.cfg.Self != nil {
-		if err := l.greet(c, target, timeout); err != nil {
-			_ = c.Close()
-			return nil, fmt.Errorf("raftstream: dial %s: %w", target, err)
-		}
-	}
-	return c, nil
+	return l.track(socket)
 }
 
 // Connected reports whether a connection that a node has made is open. When a process ends, the

@@ -168,6 +168,9 @@ func (r *Replica) Start() error {
 		return err
 	}
 	r.started.Store(true)
+	if err := r.checkTwin(); err != nil {
+		return err
+	}
 	if r.cfg.NeverVote {
 		r.watchVote() // before the ports are served
 		r.every(watchVoteEvery, r.watchVote)
