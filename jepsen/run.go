@@ -113,6 +113,12 @@ func complete(cfg *Config) (kind workload.Kind, err error) {
 	}
 	cfg.Workload.Kind, cfg.Time = kind.Name, max(cfg.Time, kind.Least)
 	cfg.Workload.Seed = cfg.Seed
+	if cfg.Workload.Untidy {
+		cfg.Flags = slices.Concat(cfg.Flags, nothingIsRecent)
+	}
+	for _, f := range cfg.Faults {
+		cfg.Time = max(cfg.Time, f.Lasts+f.Lasts/4) // The load also sees the time before and after the fault.
+	}
 	if cfg.Do == nil {
 		if cfg.Faults, err = besides(cfg.Faults, kind.Faults); err != nil {
 			return kind, err
@@ -334,7 +340,12 @@ func execute(
 		return err
 	}
 	watch := WatchLeader(c, rec)
-	err = underFaults(ctx, cfg, c, rec, w, faults, ground, report)
+	load := func() error { return underFaults(ctx, cfg, c, rec, w, faults, ground, report) }
+	if cfg.Workload.Untidy {
+		err = besideQuietTopic(ctx, c, w.Info().Trimmed, report, load)
+	} else {
+		err = load()
+	}
 	report.Leader = watch.Stop()
 	if err != nil {
 		return err

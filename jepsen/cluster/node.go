@@ -32,6 +32,8 @@ type Node struct {
 	Binary string
 	// Flags are further server flags of this node alone, used at the next Start; Env are further NAME=value variables.
 	Flags, Env []string
+	// Join are the gossip addresses that the node is given, nil for those of all other nodes.
+	Join []string
 
 	cluster *Cluster
 
@@ -56,6 +58,9 @@ func (n *Node) Args() []string {
 		for _, peer := range c.other.nodes {
 			join = append(join, peer.Addrs.Gossip)
 		}
+	}
+	if n.Join != nil {
+		join = n.Join
 	}
 	args := []string{
 		"server",

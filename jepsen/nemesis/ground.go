@@ -59,6 +59,9 @@ func (g *Ground) prepare(n *cluster.Node, needs Needs) error {
 		}
 		n.Flags = append(n.Flags, "--test-clock-offset-file", clockFile(n))
 	}
+	if needs&needsBackup != 0 {
+		n.Flags = append(n.Flags, "--bucket", backupFolder(n), "--backup-interval", "1s")
+	}
 	if needs&(NeedsSmallDisks|NeedsBadDisks) == 0 {
 		return nil
 	}

@@ -161,7 +161,7 @@ func TestGrowNeedsASpare(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	for _, f := range Faults() {
-		if (f.Needs&NeedsSpares != 0) != (f.Name == "grow") {
+		if (f.Needs&NeedsSpares != 0) != (f.Name == "grow" || f.Name == "drill" || f.Name == "clone") {
 			t.Errorf("%s needs spares: %b", f.Name, f.Needs)
 		}
 	}

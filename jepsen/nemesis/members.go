@@ -137,17 +137,11 @@ func replace(ctx context.Context, s *site) (*damage, error) {
 
 // grow starts a node that is no member yet and waits until it votes; it leaves again when it is healed.
 func grow(ctx context.Context, s *site) (*damage, error) {
-	var spare *cluster.Node
-	for _, n := range s.c.Nodes() {
-		if !n.Running() && !slices.Contains(s.nodes, n) {
-			spare = n
-			break
-		}
-	}
-	w := &damage{}
-	if spare == nil {
+	w, spares := &damage{}, s.spares()
+	if len(spares) == 0 {
 		return w, errNoSpare
 	}
+	spare := spares[0]
 	w.nodes = []*cluster.Node{spare}
 	w.heal = func(ctx context.Context) (string, error) {
 		if !spare.Running() {

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"strings"
+	"time"
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/faultfs"
@@ -24,6 +25,8 @@ type Fault struct {
 	Name, About string
 	// Needs is what it needs of the machine and of the run.
 	Needs Needs
+	// Lasts is how long it is held at least, if that is longer than for the others.
+	Lasts time.Duration
 	// isolates is set where the nodes that are hit can do nothing but campaign.
 	isolates bool
 	inject   func(ctx context.Context, s *site) (*damage, error)
@@ -44,6 +47,7 @@ const (
 	needsFiles                        // data folders that this program may read and change
 	NeedsLog                          // messages in the commit log
 	NeedsHome                         // a home group beside the nodes
+	needsBackup                       // a continuous backup
 )
 
 // Names are the needs in words.
@@ -258,6 +262,31 @@ func Faults() []Fault {
 			Needs:  NeedsHome,
 			inject: restartAlone,
 		},
+		{
+			Name:   "home-outage",
+			About:  "SIGKILL of the whole home group, which stays down for two minutes",
+			Needs:  NeedsHome,
+			Lasts:  2 * time.Minute,
+			inject: atHome(kill(everyNode)),
+		},
+		{
+			Name:   "old-copy",
+			About:  "one node's data folder is put back to an earlier copy",
+			Needs:  needsFiles,
+			inject: oldCopy,
+		},
+		{
+			Name:   "drill",
+			About:  "the backup is restored on another machine with the same settings, and the topic is deleted there",
+			Needs:  NeedsSpares | needsFiles | needsBackup,
+			inject: drill,
+		},
+		{
+			Name:   "clone",
+			About:  "snapshots of two nodes start elsewhere with the same settings, and the topic is deleted there",
+			Needs:  NeedsSpares | needsFiles | needsBackup,
+			inject: clone,
+		},
 	}
 }
 
@@ -309,6 +338,7 @@ func together(name string, parts []Fault) Fault {
 	all := Fault{Name: name, About: "all at the same time"}
 	for _, f := range parts {
 		all.Needs |= f.Needs
+		all.Lasts = max(all.Lasts, f.Lasts)
 	}
 	all.inject = func(ctx context.Context, s *site) (*damage, error) {
 		w := &damage{}

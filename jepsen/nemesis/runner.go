@@ -73,6 +73,7 @@ func strike(
 ) error {
 	// The plan must not depend on how the cluster fares, so every draw is made in any case.
 	wantLeader, other, hold := rng.Float64() < cfg.LeaderShare, rng.IntN(len(c.Nodes())), between(rng, cfg.Hold)
+	hold = max(hold, f.Lasts)
 	s := &site{
 		c:     c,
 		nodes: slices.DeleteFunc(slices.Clone(c.Nodes()), func(n *cluster.Node) bool { return !n.Running() }),

@@ -32,6 +32,7 @@ type plan struct {
 	stock   bool
 	rng     *rand.Rand
 	seq     int
+	burst   int // large messages that are still to come
 }
 
 func newPlan(cfg *Config, process string, stock bool) *plan {
@@ -61,6 +62,8 @@ func (p *plan) message() *Message {
 	size := p.cfg.BodySize
 	if p.cfg.Kind == checker.Sizes {
 		size = p.size()
+	} else if p.cfg.Untidy {
+		size = p.untidySize()
 	}
 	m := NewMessage(fmt.Sprintf("%s-%d", p.process, p.seq), size)
 	kind := p.cfg.Kind
@@ -118,4 +121,21 @@ func (p *plan) size() int {
 	default:
 		return p.rng.IntN(4 << 10)
 	}
+}
+
+// untidySize gives a few messages in a row large bodies, about every three seconds of the whole load. Such a
+// burst does not fit into one response.
+func (p *plan) untidySize() int {
+	const burst, large = 4, 1500 << 10
+	if p.burst == 0 && p.rng.Float64()*3*max(p.cfg.Rate, 100) < 1 {
+		p.burst = burst
+	}
+	if p.burst == 0 {
+		return p.cfg.BodySize
+	}
+	p.burst--
+	if p.cfg.Kind == checker.Batch { // The limit of a message holds for the whole batch.
+		return p.largest / (batchSize + 1)
+	}
+	return large
 }

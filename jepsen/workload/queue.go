@@ -34,6 +34,8 @@ type Config struct {
 	BodySize int    // bytes (256)
 	Messages int    // to send in all; 0 for as many as the time allows
 	Client   Client // (mixed)
+	// Untidy gives any workload bursts of large bodies. A run then also has a quiet topic, and no backlog is recent.
+	Untidy bool
 	// SendTimeout is how long a raw producer waits for one answer (1.5 s). One that is shorter than
 	// a pause makes it send again what may be stored already.
 	SendTimeout time.Duration

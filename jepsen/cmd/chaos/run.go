@@ -32,6 +32,8 @@ func (f *runFlags) register(fs *pflag.FlagSet) {
 	fs.IntVar(&f.cfg.Nodes, "nodes", 3, "`number` of nodes: 3 or 5")
 	fs.BoolVar(&f.cfg.WithHome, "two-groups", false,
 		"make the nodes a further broker group, beside a home group at which stock and gRPC clients begin")
+	fs.BoolVar(&f.cfg.Workload.Untidy, "untidy", false,
+		"add bursts of large bodies and a quiet topic with a stopped consumer group, and treat no backlog as recent")
 	fs.Uint64Var(&f.cfg.Seed, "seed", 0, "`number` that repeats a run's plan (default random)")
 	fs.Float64Var(&f.cfg.Workload.Rate, "rate", 0,
 		"messages per `second`, negative for no limit (default the workload's own, 2000 for queue)")
