@@ -11,7 +11,7 @@ const (
 )
 
 func (c *Client) size(group string) int {
-	return memberBytes + len(group) + len(c.ID) + len(c.subscription)
+	return memberBytes + len(group) + len(c.ID) + len(c.subscription) + c.announced.size()
 }
 
 func (s *Subscription) size() int {
@@ -25,10 +25,9 @@ func (s *Subscription) size() int {
 	return n + tagBytes*len(s.Codes)
 }
 
-// size is what a group holds once for all of its members.
-func (g *consumers) size() int {
-	n := len(g.kind) + len(g.model) + len(g.fromWhere)
-	for _, s := range g.subscriptions {
+func (a *announcement) size() int {
+	n := len(a.kind) + len(a.model) + len(a.fromWhere)
+	for _, s := range a.subscriptions {
 		n += s.size()
 	}
 	return n
@@ -53,13 +52,6 @@ func (r *Registry) putLocked(members map[uint64]*Client, group string, conn uint
 	r.chargeLocked(c.User, c.size(group))
 }
 
-// payLocked makes a user pay for a group's subscriptions as they are now.
-func (r *Registry) payLocked(g *consumers, user string, bytes int) {
-	r.chargeLocked(g.payer, -g.paid)
-	g.payer, g.paid = user, bytes
-	r.chargeLocked(user, bytes)
-}
-
 // fitsLocked reports whether a heartbeat stays within its client's limit. One that adds nothing always does.
 func (r *Registry) fitsLocked(h *Heartbeat) bool {
 	if h.Client.Limit == 0 {
@@ -81,13 +73,8 @@ func (r *Registry) fitsLocked(h *Heartbeat) bool {
 			g = &consumers{}
 		}
 		member.subscription = subscriptionText(c)
+		member.announced = announcementOf(c, g.members[conn])
 		replaces(g.members[conn], member, c.Group)
-		more += max(0, len(c.Type)+len(c.Model)+len(c.FromWhere)-len(g.kind)-len(g.model)-len(g.fromWhere))
-		for _, s := range c.Subscriptions {
-			if more += s.size(); g.subscriptions[s.Topic] != nil {
-				more -= min(g.subscriptions[s.Topic].size(), s.size())
-			}
-		}
 	}
 	return more == 0 || r.mu.held[h.Client.User]+more <= h.Client.Limit
 }

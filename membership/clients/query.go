@@ -25,8 +25,8 @@ func (r *Registry) Consumers(group string) []string {
 	return slices.Compact(ids)
 }
 
-// Lookup returns what a pull needs to know about its group, without allocating: whether it has
-// members, whether it broadcasts, and its subscription to the topic (nil when it has none).
+// Lookup returns the state of a consumer group without allocating: whether it has
+// members, whether it broadcasts, and its newest subscription to the topic (nil when it has none).
 func (r *Registry) Lookup(group, topic []byte) (s *Subscription, online, broadcasting bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Expiry is how long a member lives without a heartbeat (RocketMQ's CHANNEL_EXPIRED_TIMEOUT).
+// Expiry is how long a member lives without a sign of life (RocketMQ's CHANNEL_EXPIRED_TIMEOUT).
 const Expiry = 120 * time.Second
 
 // Conn is a client's connection as the registry sees it.
@@ -38,6 +38,10 @@ type Client struct {
 	// Of a consumer, for Problems.
 	joined, subscribed time.Time
 	subscription       string
+
+	// Of a consumer: what it has announced, and its signs of life other than heartbeats.
+	announced announcement
+	activity  *activity
 }
 
 // Passively is the type of push consumers (RocketMQ ConsumeType).
@@ -85,10 +89,8 @@ type Heartbeat struct {
 // consumers is one consumer group.
 type consumers struct {
 	kind, model, fromWhere string
-	members                map[uint64]*Client // by connection
-	subscriptions          map[string]*Subscription
-	payer                  string // the user for whom the subscriptions count
-	paid                   int
+	members                map[uint64]*Client       // by connection
+	subscriptions          map[string]*Subscription // by topic, the newest subscription of a present member
 }
 
 // membership of one connection.
@@ -179,8 +181,7 @@ func (r *Registry) register(h Heartbeat, requester string) bool {
 	return true
 }
 
-// joinLocked reports whether the group's members or topics have changed. A topic's entry is
-// replaced by one of a newer version; topics that the newest heartbeat does not name are dropped.
+// joinLocked reports whether the consumer group's members or topics have changed.
 func (r *Registry) joinLocked(c *Consumer, client Client) (changed bool) {
 	g := r.mu.consumers[c.Group]
 	if g == nil {
@@ -190,27 +191,17 @@ func (r *Registry) joinLocked(c *Consumer, client Client) (changed bool) {
 	have := g.members[client.Conn.ID()]
 	changed = have == nil || have.ID != client.ID
 	client.note(have, c)
+	client.announced = announcementOf(c, have)
+	var before map[string]*Subscription
+	if have == nil {
+		client.activity = &activity{}
+	} else {
+		client.activity, before = have.activity, have.announced.subscriptions
+	}
 	r.putLocked(g.members, c.Group, client.Conn.ID(), &client)
 	g.kind, g.model, g.fromWhere = c.Type, c.Model, c.FromWhere
-	named := make(map[string]struct{}, len(c.Subscriptions))
-	for _, s := range c.Subscriptions {
-		named[s.Topic] = struct{}{}
-		old := g.subscriptions[s.Topic]
-		if old == nil {
-			changed = true
-		}
-		if old == nil || s.Version > old.Version {
-			g.subscriptions[s.Topic] = s
-		}
-	}
-	for topic := range g.subscriptions {
-		if _, ok := named[topic]; !ok {
-			delete(g.subscriptions, topic)
-			changed = true
-		}
-	}
-	r.payLocked(g, client.User, g.size())
-	return changed
+	topicsChanged := g.replaceSubscriptions(before, client.announced.subscriptions)
+	return changed || topicsChanged
 }
 
 // Refresh notes a sign of life of a consumer that is a member, as its heartbeat would.
@@ -286,22 +277,24 @@ func (r *Registry) dropConsumerLocked(conn uint64, group string) bool {
 	if g == nil || g.members[conn] == nil {
 		return false
 	}
+	gone := g.members[conn]
 	r.putLocked(g.members, group, conn, nil)
+	g.replaceSubscriptions(gone.announced.subscriptions, nil)
+	g.followNewestHeartbeat()
 	if len(g.members) == 0 {
-		r.payLocked(g, "", 0)
 		delete(r.mu.consumers, group)
 	}
 	return true
 }
 
-// DropConsumers removes the members of consumer groups for which drop is true. topics are those that the group
+// DropConsumers removes the members of consumer groups for which drop is true. topics are those that the member
 // subscribes to. drop must not call the Registry.
 func (r *Registry) DropConsumers(drop func(group string, topics []string, c Client) bool) {
 	var changed []string
 	r.mu.Lock()
 	for name, g := range r.mu.consumers {
-		topics := slices.Collect(maps.Keys(g.subscriptions))
 		for conn, c := range g.members {
+			topics := slices.Collect(maps.Keys(c.announced.subscriptions))
 			if drop(name, topics, *c) {
 				r.dropConsumerLocked(conn, name)
 				r.leaveLocked(conn, "", name)
@@ -314,9 +307,10 @@ func (r *Registry) DropConsumers(drop func(group string, topics []string, c Clie
 	r.changed(slices.Compact(changed))
 }
 
-// Expire removes members without a heartbeat for Expiry. To be called every 10 s or so.
+// Expire removes members without a sign of life for Expiry. To be called every 10 s or so.
 func (r *Registry) Expire() {
-	limit := r.now().Add(-Expiry)
+	now := r.now()
+	limit := now.Add(-Expiry)
 	var changed []string
 	r.mu.Lock()
 	for name, members := range r.mu.producers {
@@ -337,7 +331,8 @@ func (r *Registry) Expire() {
 	for name, g := range r.mu.consumers {
 		left := false
 		for conn, c := range g.members {
-			if c.LastSeen.Before(limit) {
+			c.activity.collect(now)
+			if c.LastSeen.Before(limit) && c.activity.last.Before(limit) {
 				left = r.dropConsumerLocked(conn, name) || left
 				r.leaveLocked(conn, "", name)
 			}

@@ -29,6 +29,7 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		answer.BadRequest(r, err)
 		return
 	}
+	b.cfg.Clients.NoteRequest([]byte(q.ConsumerGroup), r.Conn.ID())
 	shares := b.cfg.Tables.Shares(q.Topic)
 	if len(shares) == 0 || !b.svc.CaughtUp() {
 		answer.JSON(r, remoting.Assignments{})

@@ -25,6 +25,7 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	group := h.ConsumerGroup
+	b.cfg.Clients.NoteRequest([]byte(group), r.Conn.ID())
 	ids := b.cfg.Clients.Consumers(group)
 	if b.leaderChange.lettingGo(cmd.Language) {
 		r.Reply(&remoting.Command{

@@ -66,6 +66,7 @@ func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
 		refusePop(r, err)
 		return
 	}
+	b.cfg.Clients.NoteRequest([]byte(p.h.ConsumerGroup), r.Conn.ID())
 	p.deadline = time.Now().Add(millis(p.h.PollTime, maxPollTime))
 	if b.pops.Add(1) > pop.MaxWaitingTotal {
 		b.pops.Add(-1)

@@ -75,6 +75,7 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 		p.answer(errLiteTopic)
 		return
 	}
+	b.cfg.Clients.NoteRequest(h.ConsumerGroup, r.Conn.ID())
 	p.checksTags = p.java && len(h.ExpressionType) > 0 && messaging.IsTag(h.ExpressionType)
 	p.Query = messaging.Query{
 		Group:     h.ConsumerGroup,
@@ -116,12 +117,12 @@ func (p *pull) begin() {
 }
 
 // check has the order of RocketMQ's PullMessageProcessor. A pull that carries no expression gets the filter from its
-// group's heartbeats.
+// consumer's heartbeats.
 func (p *pull) check() error {
 	if err := p.b.svc.CheckRead(&p.Read); err != nil || p.h.SysFlag&remoting.PullFlagSubscription != 0 {
 		return err
 	}
-	sub, online, broadcasting := p.b.cfg.Clients.Lookup(p.Group, p.Topic)
+	sub, online, broadcasting := p.b.cfg.Clients.LookupFor(p.r.Conn.ID(), p.Group, p.Topic)
 	switch {
 	case !online:
 		return answer.Refuse(remoting.ResponseSubscriptionNotExist,
