@@ -259,3 +259,26 @@ func TestForwardedSendAndItsRepeatAreStoredOnce(t *testing.T) {
 	}
 	n.raft.Paused.Store(false)
 }
+
+// RocketMQ's proxy sends on several connections that ignore checks, and accepts checks on one other connection.
+func TestChecksReachAProxyOnTheConnectionOfItsHeartbeats(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		_, nodes := newNet(t, "a", "b")
+		leader := nodes[0]
+		leader.grown()
+		proxy, stranger := leader.producer("rmq-proxy-producer-client"), leader.producer("stranger")
+		first, second := leader.dial(), leader.dial()
+		yes, no := first.half("T", 0, "", "yes"), second.half("T", 0, "", "no")
+		leader.checks(yes, map[*conn]int{proxy: 1, first: 0, second: 0, stranger: 0})
+		want(t, second.answers(yes, remoting.TransactionCommit), 0)
+
+		// The first proxy has lost the producer, and a second proxy on the same host has it.
+		otherProxy := leader.producer("rmq-proxy-producer-client")
+		leader.checks(no, nil)
+		leader.checks(no, map[*conn]int{proxy: 2, otherProxy: 1, first: 0, second: 0, stranger: 1})
+		want(t, first.answers(no, remoting.TransactionRollback), 0)
+		if leader.tables.OpenHalves(2) != 0 || leader.store.MaxOffset("T", 0) != 1 {
+			t.Errorf("%d are open and %d delivered", leader.tables.OpenHalves(2), leader.store.MaxOffset("T", 0))
+		}
+	})
+}

@@ -33,7 +33,7 @@ type inquiry struct {
 
 func (q *inquiry) fromSender(p Producer) bool {
 	return q.origin.is(p) || slices.ContainsFunc(q.senders, func(s Producer) bool {
-		return s.is(p) || !p.unnamed() && s.ID == p.ID
+		return s.is(p) || s.isProxyOf(p) || !p.unnamed() && s.ID == p.ID
 	})
 }
 
@@ -107,12 +107,21 @@ func (c *Calls) check(half *record.Message) (asked, tried bool) {
 	q.guarded = q.turn > 0 && (len(senders) > 0 || unseen && q.checks <= patientChecks)
 	c.inquiries.put(half.QueueOffset, q, c.cfg.Tables.HalfEnded) // before the first answer can come
 	send := func(p located) bool { return c.sendCheck(p, group, half) }
-	asked = slices.ContainsFunc(senders, send)
-	if askOther && len(others) > 0 {
-		next := (int(half.QueueOffset%int64(len(others))) + before.turn) % len(others)
-		asked = slices.ContainsFunc(slices.Concat(others[next:], others[:next]), send) || asked
+	// The sender's connections take turns while it is silent: they may belong to several proxies on one host.
+	asked = slices.ContainsFunc(rotated(senders, int64(q.turn)), send)
+	if askOther {
+		asked = slices.ContainsFunc(rotated(others, half.QueueOffset+int64(before.turn)), send) || asked
 	}
 	return asked, true
+}
+
+// rotated returns the producers in the order in which they are tried in a turn.
+func rotated(producers []located, turn int64) []located {
+	if len(producers) == 0 {
+		return nil
+	}
+	first := turn % int64(len(producers))
+	return slices.Concat(producers[first:], producers[:first])
 }
 
 // candidates returns the sender's connections and the other producers, in an order that lasts. It asks no other node if
@@ -130,8 +139,9 @@ func (c *Calls) candidates(group string, half *record.Message, o origin, all boo
 	slices.SortFunc(producers, func(a, b located) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr))
 	})
-	senders := o.among(producers)
-	return senders, slices.DeleteFunc(producers, func(p located) bool { return slices.Contains(senders, p) }), unseen
+	senders := throughProxies(o.among(producers), producers)
+	others = throughProxies(producers, producers)
+	return senders, slices.DeleteFunc(others, func(p located) bool { return slices.Contains(senders, p) }), unseen
 }
 
 // CheckAnswered takes what may be a producer's answer to a check, before it has its effect.
