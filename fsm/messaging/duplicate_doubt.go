@@ -37,6 +37,8 @@ func (r *resent) mayBeNew(have *record.Message) bool {
 	switch {
 	case r.waited: // It came before the other was answered, and was compared with it then.
 		return false
+	case r.superseded(have): // The application may have changed a value back.
+		return true
 	case r.transacted && bytes.Equal(have.Topic, halfTopic): // The end of the other may be on its way.
 		return true
 	case r.received && r.s.consumable(have): // It may be that message, sent on once more.

@@ -28,6 +28,9 @@ type resent struct {
 	repeated bool // the record that was compared last is from the same request, which a node has repeated
 	doubt    bool // an equal message was found, but the send may be a new one
 
+	keyReused bool  // the sender has used the key after all candidates that are still to come
+	keyUsedAt int64 // keyUse.newest when the check began
+
 	candidates int
 	found      bool
 	try        func(phyOffset int64) bool // tryCandidate as a method value, made once
@@ -111,6 +114,9 @@ func (r *resent) tryCandidate(phyOffset int64) bool {
 		return false
 	}
 	r.found = r.matches(phyOffset + int64(r.sizes[len(r.sizes)-1]) - r.size())
+	if !r.found && r.window > 0 {
+		r.passOver(phyOffset)
+	}
 	return !r.found
 }
 
@@ -151,6 +157,9 @@ func (r *resent) equal(have, want *record.Message) bool {
 		r.recall = true
 	}
 	age := time.Duration(r.s.Now().UnixMilli()-have.StoreTimestamp) * time.Millisecond
+	if age < 0 { // A leader's clock is or was wrong. That must not lengthen the window, so the sender's clock decides.
+		age = time.UnixMilli(want.BornTimestamp).Sub(time.UnixMilli(have.BornTimestamp))
+	}
 	r.repeated = r.Options.Repeat != FirstTry && age <= repeatWindow &&
 		have.BornTimestamp == want.BornTimestamp && have.BornHost == want.BornHost &&
 		(r.Options.Repeat == RepeatToAnyQueue || namedQueue(have) == r.QueueID)

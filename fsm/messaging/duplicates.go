@@ -61,6 +61,7 @@ type duplicates struct {
 	needed       int64
 	claims       map[uint64]claim
 	stored       []storedClaim // the applied claims, oldest first
+	keys         keyUses
 	waitingBytes int
 	// repeats has the time at which each repeat came. Its first try may still be on its way, on the old connection.
 	repeats map[try]time.Time
@@ -83,14 +84,14 @@ type claim struct {
 const notApplied = -1
 
 type storedClaim struct {
-	hash           uint64
+	hash, key      uint64
 	phyOffset, end int64
 }
 
 func (d *duplicates) init(s *Service) {
 	d.s, d.seed, d.claims = s, maphash.MakeSeed(), map[uint64]claim{}
 	d.ending, d.shared = map[int64]int{}, map[int64]int{}
-	d.repeats = map[try]time.Time{}
+	d.repeats, d.keys = map[try]time.Time{}, keyUses{}
 }
 
 func (d *duplicates) leaderChanged(last, now raftnode.State) {
@@ -108,7 +109,8 @@ func (d *duplicates) leaderChanged(last, now raftnode.State) {
 // keep the key of their original and are never checked.
 func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 	window := d.s.tables.DedupWindow(m.topic)
-	m.claim, m.NeedsID = 0, window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
+	m.claim, m.usedKey = 0, 0
+	m.NeedsID = window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
 	if window == 0 && m.Options.Repeat == FirstTry && m.Options.MayRepeat == FirstTry || record.OfGroup(m.topic) {
 		return false, nil
 	}
@@ -172,7 +174,7 @@ func (d *duplicates) noteRepeatLocked(r *resent, this try) {
 
 // check looks for an earlier copy among the claims, and then in the index. sure is false if one may have been missed.
 func (d *duplicates) check(r *resent, key []byte, hash, term uint64) (taken, sure bool) {
-	born := birthOf(&r.Message)
+	born, keyHash := birthOf(&r.Message), r.keyHash(d.seed, key)
 	d.awaitIndex(term + d.unclaimed.Load())
 	d.mu.Lock()
 	d.noteRepeatLocked(r, try{hash, born})
@@ -180,14 +182,20 @@ func (d *duplicates) check(r *resent, key []byte, hash, term uint64) (taken, sur
 	d.dropClaimsLocked(indexed)
 	sure = indexed >= d.needed
 	c, claimed := d.claims[hash]
-	if !sure && bytes.Equal(r.Message.Topic, timerTopic) { // Only the index tells whether a first copy was recalled.
+	use := d.keys[keyHash]
+	mayBeRecalled := !sure && bytes.Equal(r.Message.Topic, timerTopic) // Only the index tells that of a first copy.
+	proposed := claimed && c.phyOffset == notApplied
+	if proposed && !mayBeRecalled && r.isRetryOf(c, use) && d.waitLocked(hash, r) {
+		d.mu.Unlock()
+		return true, false
+	}
+	d.keys.begin(keyHash)
+	r.usedKey = keyHash
+	if proposed || mayBeRecalled {
 		d.mu.Unlock()
 		return false, false
 	}
-	if claimed && c.phyOffset == notApplied {
-		defer d.mu.Unlock()
-		return !r.fromOtherProcess(c.birth) && d.waitLocked(hash, r), false
-	}
+	r.keyReused, r.keyUsedAt = use.proposed > 0, use.newest
 	// The claim comes before the search, so that one of two equal sends always sees the other.
 	d.claims[hash], r.claim = claim{phyOffset: notApplied, birth: born}, hash
 	d.mu.Unlock()
@@ -204,6 +212,12 @@ func (d *duplicates) check(r *resent, key []byte, hash, term uint64) (taken, sur
 	d.settle(r.Send, r.PhyOffset, nil)
 	r.answer()
 	return true, true
+}
+
+// isRetryOf reports whether the send may take the outcome of an equal send that is proposed.
+func (r *resent) isRetryOf(c claim, use keyUse) bool {
+	sameRequest := r.Options.Repeat != FirstTry && c.birth == birthOf(&r.Message)
+	return sameRequest || use.proposed <= 1 && !r.fromOtherProcess(c.birth)
 }
 
 // awaitIndex waits until the index has the records that have no claim: those of former leaders, and recalls. It does
@@ -240,6 +254,7 @@ func (d *duplicates) dropClaimsLocked(indexed int64) {
 	for len(d.stored) > 0 && (d.stored[0].end <= indexed || len(d.stored) > maxStoredClaims) {
 		oldest := d.stored[0]
 		d.stored, d.needed = d.stored[1:], max(d.needed, oldest.end)
+		d.keys.forget(oldest.key, oldest.phyOffset)
 		if c, ok := d.claims[oldest.hash]; ok && c.phyOffset == oldest.phyOffset {
 			delete(d.claims, oldest.hash)
 		}
@@ -261,11 +276,11 @@ func (d *duplicates) waitLocked(hash uint64, r *resent) bool {
 // settle takes the outcome of a send that may have a claim: its records begin at phyOffset, or it has failed. Equal
 // sends that have waited for it get the same outcome.
 func (d *duplicates) settle(m *Send, phyOffset int64, err error) {
-	hash := m.claim
-	if hash == 0 {
+	hash, key := m.claim, m.usedKey
+	if hash == 0 && key == 0 {
 		return
 	}
-	m.claim = 0
+	m.claim, m.usedKey = 0, 0
 	d.mu.Lock()
 	waiting := d.claims[hash].waiting
 	for _, r := range waiting {
@@ -273,9 +288,13 @@ func (d *duplicates) settle(m *Send, phyOffset int64, err error) {
 	}
 	if err != nil {
 		delete(d.claims, hash)
+		d.keys.finish(key, 0)
 	} else {
-		d.claims[hash] = claim{phyOffset: phyOffset}
-		d.stored = append(d.stored, storedClaim{hash, phyOffset, phyOffset + m.size()})
+		if hash != 0 {
+			d.claims[hash] = claim{phyOffset: phyOffset}
+		}
+		d.keys.finish(key, phyOffset)
+		d.stored = append(d.stored, storedClaim{hash, key, phyOffset, phyOffset + m.size()})
 	}
 	d.mu.Unlock()
 	for _, r := range waiting {

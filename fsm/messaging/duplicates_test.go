@@ -157,7 +157,7 @@ func TestTooManyCandidatesAreInDoubt(t *testing.T) {
 		}
 		n.counted("T", 0, 0)
 		n.raft.Lead(2)
-		n.sendsAs(retry("T", "UNIQ_KEY=k", "1"), sent[1])
+		n.sendsAs(retry("T", "UNIQ_KEY=k", "8"), sent[8])
 		n.sendsAs(retry("T", "UNIQ_KEY=k", "0"), nil)
 		n.counted("T", 1, 1)
 	})

@@ -77,6 +77,7 @@ type Send struct {
 	timed   bool    // it is a timer message, or becomes one with its commit
 	recalls bool    // it recalls a timer message
 	claim   uint64  // the hash under which duplicates knows this send, or 0
+	usedKey uint64  // its entry in keyUses, or 0
 	wait    bool    // Done waits for the flush under SYNC_FLUSH
 	sizes   []int32 // of the records
 	props   []byte  // the stored properties; of a batch, those that each entry gets
