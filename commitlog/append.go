@@ -9,9 +9,6 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// zeros is what follows a filler's header, for its checksum; never written.
-var zeros [mappedfile.PageSize]byte
-
 // BeginEntry starts the bytes of one Raft entry. Indexes rise, gaps are allowed: entries without
 // bytes need not be announced.
 func (l *Log) BeginEntry(raftIndex, raftTerm uint64) error {
@@ -172,10 +169,7 @@ func (l *Log) fillSegment(n int) error {
 		}
 	}
 	crc := crc32.Update(l.entry.crc, castagnoli, header)
-	for rest := n - len(header); rest > 0; rest -= len(zeros) {
-		crc = crc32.Update(crc, castagnoli, zeros[:min(rest, len(zeros))])
-	}
-	l.entry.crc = crc
+	l.entry.crc = appendZerosToSum(crc, int64(n-len(header)))
 	l.pos += int64(n)
 	return nil
 }

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -99,14 +100,11 @@ func (l *Log) WriteRaw(p []byte) error {
 	case l.entry.open:
 		return fmt.Errorf("%w: raw bytes inside entry %d", ErrIndex, l.entry.index)
 	}
-	l.raw.open = true
 	for len(p) > 0 {
 		n := min(int64(len(p)), l.log.Remaining())
-		dst, err := l.log.Append(int(n))
-		if err != nil {
+		if err := l.appendRaw(p[:n]); err != nil {
 			return err
 		}
-		copy(dst, p[:n])
 		l.raw.crc = crc32.Update(l.raw.crc, castagnoli, p[:n])
 		p = p[n:]
 	}
@@ -114,6 +112,19 @@ func (l *Log) WriteRaw(p []byte) error {
 		return l.fail(err)
 	}
 	return nil
+}
+
+// appendRaw appends bytes of one segment. It skips long runs of zeros, so that the filler of a segment that was closed
+// early takes no more space here than on the peer.
+func (l *Log) appendRaw(p []byte) error {
+	inSegment := l.raw.open && l.log.Remaining() < l.cfg.SegmentSize
+	l.raw.open = true
+	if inSegment && len(p) >= mappedfile.PageSize && bytes.Count(p, []byte{0}) == len(p) {
+		return l.log.Skip(int64(len(p)))
+	}
+	dst, err := l.log.Append(len(p))
+	copy(dst, p)
+	return err
 }
 
 // DiscardRaw removes the bytes that WriteRaw has written.

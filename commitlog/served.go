@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -46,7 +47,7 @@ func (l *Log) CheckServed(from, to int64) error {
 			low, high = max(from, r.Start, l.FileMin()), min(to, r.End)
 			err = l.checkMessages(low, high, &r)
 		} else {
-			err = l.checkBytes(&r)
+			err = l.checkServedEntry(&r, from, to)
 		}
 		switch {
 		case err == nil:
@@ -58,6 +59,27 @@ func (l *Log) CheckServed(from, to int64) error {
 		}
 	}
 	return l.report(damages, nil, nil)
+}
+
+// checkServedEntry is checkBytes for a peer that reads [from, to). An entry that closes a segment may have a filler of
+// nearly that segment's size, which the peer reads in many pieces. So only the zeros within the piece are read.
+func (l *Log) checkServedEntry(r *JournalRecord, from, to int64) error {
+	boundary := r.Start - r.Start%l.cfg.SegmentSize + l.cfg.SegmentSize
+	if r.End <= boundary {
+		return l.checkBytes(r)
+	}
+	zerosFrom := boundary - l.UnusedBefore(boundary) + record.BlankMinSize
+	if zerosFrom < r.Start || zerosFrom >= boundary {
+		return l.checkBytes(r)
+	}
+	from, to = min(max(from, zerosFrom), boundary), min(max(to, zerosFrom), boundary)
+	sum, headErr := l.checksum(0, r.Start, zerosFrom)
+	sum, pieceErr := l.checksum(appendZerosToSum(sum, from-zerosFrom), from, to)
+	sum, tailErr := l.checksum(appendZerosToSum(sum, boundary-to), boundary, r.End)
+	if err := cmp.Or(headErr, pieceErr, tailErr); err != nil || sum == r.Checksum {
+		return err
+	}
+	return l.checkBytes(r) // It describes the damage.
 }
 
 // boundaries remember where messages begin, one place a segment, so that the next read of the same

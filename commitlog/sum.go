@@ -111,3 +111,6 @@ func CombineSums(first, second uint32, secondLen int64) uint32 {
 	}
 	return first ^ second
 }
+
+// appendZerosToSum returns the CRC-32C of a byte string that is followed by n zero bytes, from the sum of that string.
+func appendZerosToSum(sum uint32, n int64) uint32 { return ^CombineSums(^sum, 0, n) }

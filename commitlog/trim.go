@@ -122,16 +122,25 @@ func (l *Log) StoreTimestampUpTo(off int64) (millis int64, err error) {
 
 // storeTimeAt is the store timestamp of the record that starts at off.
 func (l *Log) storeTimeAt(off int64) (millis int64, err error) {
+	_, err = l.visitRecord(off, func(v record.View) { millis = v.StoreTimestamp() })
+	return millis, err
+}
+
+// visitRecord calls visit with the record that starts at off, and returns its size. For a filler it returns the size
+// and record.ErrBlank.
+func (l *Log) visitRecord(off int64, visit func(record.View)) (size int, err error) {
 	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
 	v, err := l.log.View(off, int(l.cfg.SegmentSize))
 	if err != nil {
 		return 0, err
 	}
 	defer v.Release()
-	if _, err := record.Check(v.Bytes, false); err != nil {
-		return 0, fmt.Errorf("commitlog: record at %d: %w", off, err)
+	size, err = record.Check(v.Bytes, false)
+	if err != nil {
+		return size, fmt.Errorf("commitlog: record at %d: %w", off, err)
 	}
-	return record.View(v.Bytes).StoreTimestamp(), nil
+	visit(v.Bytes[:size])
+	return size, nil
 }
 
 // blankAt reports whether a filler starts at off.

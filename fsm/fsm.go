@@ -30,6 +30,7 @@ var ErrStopped = errors.New("fsm: stopped after a fatal error")
 type Store interface {
 	BeginEntry(raftIndex, raftTerm uint64) error
 	Append(topic []byte, queueID int32, records []byte, n int) (store.Appended, error)
+	CloseSegment(from int64) error
 	EndEntry() error
 	// EntrySum is the log's end after the entry that was ended last, and the checksum of its bytes.
 	EntrySum() (logEnd int64, sum uint32)
@@ -216,6 +217,8 @@ func (f *FSM) applyCommand(c command.Command) (command.Result, error) {
 		return command.Result{}, f.mark(c)
 	case command.KindLogTrim:
 		return f.applyTrim(c)
+	case command.KindSegmentClose:
+		return command.Result{}, f.closeSegment(c)
 	}
 	if err := f.checkNode(c); err != nil {
 		return command.Result{}, err
@@ -260,6 +263,17 @@ func (f *FSM) applyTrim(c command.Command) (command.Result, error) {
 		f.cfg.Tables.FreeDeletedTopics(f.cfg.Store, low, end)
 	}
 	return command.Result{}, err
+}
+
+func (f *FSM) closeSegment(c command.Command) error {
+	segment, err := command.DecodeJSON[command.SegmentClose](c)
+	if err != nil {
+		return err
+	}
+	if err := f.log.begin(); err != nil {
+		return err
+	}
+	return f.cfg.Store.CloseSegment(segment.From)
 }
 
 func (f *FSM) applyAppend(c command.Command) (command.Result, error) {

@@ -183,6 +183,9 @@ func script(t *testing.T, seed uint64) []*raft.Log {
 				b = table(b, command.KindTopicDelete, command.TopicDelete{Topic: "T8", Millis: int64(i)})
 			}
 			b = message(b, "T16", 0, 1, 1)
+			for segment := int64(8); i == 38 && segment >= 0; segment-- { // Only the last segment is closed.
+				b = table(b, command.KindSegmentClose, command.SegmentClose{From: segment * testSegment})
+			}
 		case 7:
 			// Trims: refused ones, one between two appends of an entry, one that is behind, one of nearly all.
 			for _, offset := range map[int][]int64{

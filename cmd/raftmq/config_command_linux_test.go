@@ -11,8 +11,8 @@ func TestShorterRetentionAsks(t *testing.T) {
 	s.run("", "topic create orders --queues 1")
 	s.run(strings.Repeat(strings.Repeat("x", 1000)+"\n", 100), "produce --topic orders")
 	s.run("", "consume --topic orders --group billing --from first --max 4")
-	eventually(t, s.output("config set file-reserved-time 1s --dry-run"), `deletes 64.0 KiB of the \S+ KiB`,
-		`Unread among them: \d\d of group billing in orders`, "nothing was changed")
+	eventually(t, s.output("config set file-reserved-time 1s --dry-run"), `deletes 11\d.\d KiB of the 11\d.\d KiB`,
+		`Unread among them: 96 of group billing in orders`, "nothing was changed")
 	s.terminal("config set file-reserved-time 1s").shows("of group billing", "Change file-reserved-time").
 		answer("n\n").ends(1)
 	s.run("", "config get", "file-reserved-time 5d node while running 5d", "transaction-timeout")

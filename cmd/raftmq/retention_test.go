@@ -194,20 +194,22 @@ func TestRetentionOfACluster(t *testing.T) { // F09
 	const queueFile = 100
 	mustRunRaftmq(t, "", "topic", "create", "gone", "--queues", "1", at)
 	mustRunRaftmq(t, "", "topic", "create", "kept", "--queues", "1", at)
+	mustRunRaftmq(t, "expires\n", "produce", "--topic", "kept", at)
 	mustRunRaftmq(t, strings.Repeat(strings.Repeat("x", 2000)+"\n", 250), "produce", "--topic", "gone", at)
-	// the last segment is theirs
-	mustRunRaftmq(t, strings.Repeat(strings.Repeat("y", 2000)+"\n", 40), "produce", "--topic", "kept", at)
 	leader := c.healthy()
-	s := c.await("the log to be trimmed", func(s [3]*api.NodeStatus) bool {
-		if s[leader].LogMin < (s[leader].LogMax-1)/65536*65536 {
-			c.call((leader+1)%3, &remoting.Command{Code: remoting.RequestDeleteExpiredCommitLog}) // any node
-		}
+	c.await("all messages to be deleted", func(s [3]*api.NodeStatus) bool {
+		c.call((leader+1)%3, &remoting.Command{Code: remoting.RequestDeleteExpiredCommitLog}) // any node
 		for i := range s {
-			if last := (s[i].LogMax - 1) / 65536 * 65536; s[i].LogMin != last || s[i].LogFileMin != last || last == 0 {
+			if s[i].LogMin == 0 || s[i].LogMax-s[i].LogMin >= 2000 || s[i].LogFileMin != s[i].LogMin {
 				return false
 			}
 		}
 		return true
+	})
+	mustRunRaftmq(t, "", "config", "set", "file-reserved-time", "1h", at)
+	mustRunRaftmq(t, strings.Repeat(strings.Repeat("y", 2000)+"\n", 40), "produce", "--topic", "kept", at)
+	s := c.await("all nodes to have the new messages", func(s [3]*api.NodeStatus) bool {
+		return s[0].LogMax == s[1].LogMax && s[0].LogMax == s[2].LogMax
 	})
 	old := c.offset(remoting.RequestGetMaxOffset, "gone") // more than were sent when the producer had to send one again
 	if old < 250 {
@@ -239,10 +241,10 @@ func TestRetentionOfACluster(t *testing.T) { // F09
 		"gone"); low != old || end != old {
 		t.Errorf("the empty queue is [%d, %d), want [%d, %d)", low, end, old, old)
 	}
-	kept := c.offset(remoting.RequestGetMinOffset, "kept")
+	kept, keptTo := c.offset(remoting.RequestGetMinOffset, "kept"), c.offset(remoting.RequestGetMaxOffset, "kept")
 	out := consumeAll(t, "kept", at)
-	if n := strings.Count(out, "\n"); kept <= 0 || n != 40-int(kept) {
-		t.Errorf("%d messages were consumed, the queue is [%d, 40)", n, kept)
+	if n := strings.Count(out, "\n"); kept <= 0 || n < 40 || n != int(keptTo-kept) {
+		t.Errorf("%d messages were consumed, the queue is [%d, %d)", n, kept, keptTo)
 	}
 
 	// All are killed; one of them comes back empty.

@@ -509,6 +509,10 @@ func TestRestoreOfAMovedTopic(t *testing.T) {
 	c.reads(numbered(0, 60, 6000), "produce --topic later")
 	c.does("cluster backup " + place)
 	c.pass(100 * time.Hour)
+	c.reads("keeps the last segment\n", "produce --topic later")
+	c.nodes[0].kill() // Only a time without a running node makes messages older: a step of the clock does not.
+	c.nodes[0].start(t)
+	c.awaitGroup("a")
 	c.leader("a").ask(remoting.RequestDeleteExpiredCommitLog, nil)
 	testkit.Eventually(t, "the first segment has expired", func() bool {
 		s := nodeStatusOf(c.leader("a").addr())

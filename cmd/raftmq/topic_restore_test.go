@@ -28,6 +28,7 @@ type restoring struct {
 	shell
 	conns        *client.Cluster
 	clock, place string
+	node         groupNode
 }
 
 func newRestoring(t *testing.T, port int, flags ...string) *restoring {
@@ -37,12 +38,22 @@ func newRestoring(t *testing.T, port int, flags ...string) *restoring {
 	dir := t.TempDir()
 	r := &restoring{shell: shell{t, loopback(port)}, clock: filepath.Join(dir, "clock"), place: dir + "/backup"}
 	r.setClock(0)
-	startServer(t, serverArgs(dir+"/data", port, slices.Concat(flags, anyDisk, []string{"--bootstrap-expect=1",
+	r.node.port = port
+	r.node.args = serverArgs(dir+"/data", port, slices.Concat(flags, anyDisk, []string{"--bootstrap-expect=1",
 		"--test-clock-offset-file", r.clock, "--mapped-file-size-commit-log=256KiB", "--max-hash-slot-num=1000",
-		"--max-index-num=10000", "--clean-resource-interval=200ms"})...)...).ready(port)
+		"--max-index-num=10000", "--clean-resource-interval=200ms"})...)
+	r.node.start(t)
+	r.node.ready(port)
 	r.conns = client.NewCluster([]string{r.address})
 	t.Cleanup(func() { _ = r.conns.Close() })
 	return r
+}
+
+// restart makes the messages as old as the clock says. A step of the clock of a running node does not.
+func (r *restoring) restart() {
+	r.node.kill()
+	r.node.start(r.t)
+	r.node.ready(r.node.port)
 }
 
 func (r *restoring) setClock(ahead time.Duration) {
@@ -284,6 +295,7 @@ func TestRestoreOfATimeRange(t *testing.T) {
 		r.run(numbered(100*day, 100*day+100, 6000), "produce --topic t")
 		r.run("", "cluster backup --backup-keep 30d "+r.place)
 	}
+	r.restart()
 	r.ask(remoting.RequestDeleteExpiredCommitLog, nil)
 	testkit.Eventually(t, "the first day has expired", func() bool {
 		s := nodeStatusOf(r.address)

@@ -26,4 +26,12 @@ func (c *coldReads) count(res *GetResult) {
 }
 
 // Hot reports whether what is at a physical offset counts as still in memory.
-func (s *Store) Hot(phyOffset int64) bool { return s.log.MaxOffset()-phyOffset <= s.cfg.HotBytes }
+// The unused part of a segment that was closed early does not make a message older.
+func (s *Store) Hot(phyOffset int64) bool {
+	end, size := s.log.MaxOffset(), s.cfg.SegmentSize
+	hotFrom := end - s.cfg.HotBytes
+	for boundary := end - end%size; phyOffset < hotFrom && hotFrom <= boundary; boundary -= size {
+		hotFrom -= s.log.UnusedBefore(boundary)
+	}
+	return phyOffset >= hotFrom
+}

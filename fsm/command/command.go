@@ -73,6 +73,8 @@ const (
 
 	KindBrokerGroupPut Kind = 60 // BrokerGroup, JSON
 	KindListingCopy    Kind = 61 // ListingCopy, JSON
+
+	KindSegmentClose Kind = 72 // SegmentClose, JSON
 )
 
 // MovesMessages reports whether commands of the kind come with the flow of messages and change no configuration.

@@ -95,6 +95,8 @@ func (k Kind) level(version uint8) Level {
 		return LevelTimers
 	case k >= KindPopTake && k <= KindPopMode:
 		return LevelPop
+	case k == KindSegmentClose:
+		return LevelSegmentClose
 	case k == KindTopicsCut:
 		return LevelTopicRetention
 	case k == KindPopSkip:

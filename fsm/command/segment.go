@@ -8,3 +8,15 @@ type SegmentSum struct {
 	// Sum is the CRC-32C (Castagnoli) of all bytes of the segment.
 	Sum uint32 `json:"sum"`
 }
+
+// LevelSegmentClose is the level from which on retention closes a segment that fills too slowly.
+const LevelSegmentClose Level = 7
+
+// SegmentClose ends the last segment of the commit log and begins the next segment, so that a LogTrim can follow. It
+// changes nothing if the log has left that segment.
+type SegmentClose struct {
+	From int64 `json:"from"` // the physical offset at which the segment begins
+}
+
+// Kind implements Change.
+func (SegmentClose) Kind() Kind { return KindSegmentClose }

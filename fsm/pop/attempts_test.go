@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -156,7 +157,7 @@ func TestALastAttemptThatMayBeLostWithItsLeaderIsRepeated(t *testing.T) {
 		c := withMessages(t, "a b")
 		got := c.expect("a b", limit(1), mode)
 		c.failOver()
-		c.engine.leadsSince.Store(c.clock.Load())
+		c.engine.doubtfulUntil.Store(c.clock.Load())
 		c.giveUp(Change{Failed: true}, "g", got[1])
 		c.pass(invisible)
 		c.wantDead("g", "b")
@@ -166,6 +167,22 @@ func TestALastAttemptThatMayBeLostWithItsLeaderIsRepeated(t *testing.T) {
 		c.pass(invisible)
 		c.wantDead("g", "b a")
 	}
+}
+
+func TestAStepOfTheClockMakesNoDeadLetter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := withMessages(t, "a")
+		go c.engine.Run(t.Context())
+		synctest.Wait()
+		c.clock.Add(1)
+		c.expect("a", limit(1))
+		c.clock.Add(8 * time.Hour.Milliseconds())
+		time.Sleep(time.Second)
+		c.wantDead("g", "")
+		if again, err := c.receive(t.Context(), limit(1)); err != nil || len(again) != 1 {
+			t.Fatalf("received %q, error %v", again, err)
+		}
+	})
 }
 
 func TestBelowItsLevelEveryDeliveryCounts(t *testing.T) {

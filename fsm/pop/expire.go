@@ -27,13 +27,18 @@ const (
 // receives that wait.
 func (e *Engine) Run(ctx context.Context) {
 	defer e.Release()
-	e.leadsSince.Store(e.cfg.Now().UnixMilli())
+	e.doubtfulUntil.Store(e.cfg.Now().UnixMilli())
+	clock := steps{wall: e.cfg.Now().UnixMilli(), monotonic: time.Now()}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { e.wakeForArrivals(ctx) })
 	var warned time.Time
 	for ctx.Err() == nil {
-		moved, err := e.expireDue(ctx)
+		now := e.cfg.Now().UnixMilli()
+		if clock.steppedForward(now) {
+			e.doubtfulUntil.Store(now)
+		}
+		moved, err := e.expireDue(ctx, now)
 		if err != nil && ctx.Err() == nil && time.Since(warned) > warnEvery {
 			warned = time.Now()
 			e.cfg.Logger.Warn("could not deliver unacknowledged messages again, retrying", "error", err)
@@ -47,12 +52,24 @@ func (e *Engine) Run(ctx context.Context) {
 	}
 }
 
+// steps notices when the wall clock is set. It has the last readings of both clocks.
+type steps struct {
+	wall      int64
+	monotonic time.Time
+}
+
+// steppedForward takes a reading of the wall clock, and reports whether it has gained a second since the last reading.
+func (s *steps) steppedForward(wall int64) bool {
+	before := *s
+	*s = steps{wall, time.Now()}
+	return time.Duration(wall-before.wall)*time.Millisecond-s.monotonic.Sub(before.monotonic) > time.Second
+}
+
 // expireDue handles each queue in which a deadline has passed with one command, and reports whether any was applied.
-func (e *Engine) expireDue(ctx context.Context) (moved bool, failure error) {
+func (e *Engine) expireDue(ctx context.Context, now int64) (moved bool, failure error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, expireParallel)
-	now := e.cfg.Now().UnixMilli()
 	for _, due := range e.state.Due(now, expireMessages) {
 		if len(due.Leaving) == 0 {
 			e.wakeFor(due.Subscription, nil)
@@ -76,10 +93,11 @@ func (e *Engine) expireDue(ctx context.Context) (moved bool, failure error) {
 }
 
 // excuseDoubtful keeps the last attempts that an earlier leader has begun from counting, unless their consumers have
-// reported a failure. The answer may have been lost with that leader.
+// reported a failure. The answer may have been lost with that leader. The same holds for attempts whose time
+// a step of the clock has cut short.
 func (e *Engine) excuseDoubtful(entries []inflight.Entry) {
 	for i := range entries {
-		if x := &entries[i]; x.Dies() && x.PopTime <= e.leadsSince.Load() &&
+		if x := &entries[i]; x.Dies() && x.PopTime <= e.doubtfulUntil.Load() &&
 			e.cfg.Tables.Level() >= command.LevelAccounted {
 			x.Flags |= inflight.Reported
 		}

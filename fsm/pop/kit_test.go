@@ -223,7 +223,7 @@ func (c *cluster) sendFIFO(bodies string) {
 func (c *cluster) pass(d time.Duration) {
 	c.clock.Add(d.Milliseconds())
 	for moved := true; moved; {
-		moved, _ = c.engine.expireDue(context.Background())
+		moved, _ = c.engine.expireDue(context.Background(), c.clock.Load())
 	}
 }
 

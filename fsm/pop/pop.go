@@ -85,8 +85,8 @@ type Engine struct {
 	cfg   Config
 	state *inflight.State
 	inbox *arrivals.Inbox
-	// leadsSince is when Run has begun, in Unix milliseconds.
-	leadsSince atomic.Int64
+	// doubtfulUntil is when Run has begun, or when it has last seen the clock step forward, in Unix milliseconds.
+	doubtfulUntil atomic.Int64
 
 	mu       sync.Mutex
 	topics   map[string][]*subscription // that have receives, under the name of their topic and of their retry topic

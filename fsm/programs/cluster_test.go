@@ -51,6 +51,7 @@ type brokerGroup struct {
 	svc          *messaging.Service
 	transactions *checks.Service
 	retention    *retention.Loop
+	ages         *retention.Ages
 	port         *port
 	loops        []func(context.Context)
 	endLoops     func()
@@ -148,11 +149,18 @@ func (b *brokerGroup) makeLoops() {
 			return checks.Limits{Timeout: time.Second, Interval: time.Second, MaxCheck: 2, MaxAge: 5 * time.Second}
 		},
 	})
+	b.ages = &retention.Ages{
+		Log:        st,
+		Now:        time.Now,
+		InStep:     b.leads,
+		ClockError: func() time.Duration { return 0 },
+	}
 	unread := b.topicRetention().Counter
 	b.retention = retention.New(retention.Config{
 		Store:  st,
 		Tables: tables,
 		Unread: unread.Unread,
+		Ages:   b.ages,
 		Keep: func(ctx context.Context, to int64) (int64, error) {
 			b.keeping.Store(true)
 			defer b.keeping.Store(false)

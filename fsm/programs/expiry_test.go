@@ -21,6 +21,7 @@ func (b *brokerGroup) topicRetention() *retention.Topics {
 	return &retention.Topics{
 		Store:   b.node.Store,
 		Counter: unread,
+		Ages:    b.ages,
 		Commit:  b.svc.Commit,
 		Now:     time.Now,
 		Logger:  hclog.NewNullLogger(),

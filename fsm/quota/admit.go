@@ -84,8 +84,8 @@ func (s *Service) Admit(c *Charge, r Request) error {
 		q, account := a.limits(i), a.of[i]
 		if !c.store(account, q.MaxStored) && !r.Follows {
 			return c.refuse(account, fmt.Errorf("quota %s %w: its topics may store %s%s (--max-stored); raise "+
-				"that, or wait until their oldest segment of the log is full and past file-reserved-time; consuming "+
-				"or purging frees nothing", q.Name, ErrFull, size(q.MaxStored), account.where()))
+				"that, or wait until retention deletes their oldest messages (file-reserved-time, delete-when); "+
+				"consuming or purging frees nothing", q.Name, ErrFull, size(q.MaxStored), account.where()))
 		}
 		if q.MaxSendRate == 0 {
 			continue

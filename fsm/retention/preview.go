@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 )
 
@@ -30,28 +31,45 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	low, end := s.LogRange()
 	boundary := func(segments int64) int64 { return max(low, (low/size+segments)*size) }
 	sealed := lastSegment(end, size)/size - low/size
+	horizon := l.cfg.Ages.horizon(limits.FileReservedTime)
 	expired := int64(sort.Search(int(sealed), func(i int) bool {
-		millis, readErr := s.NewestBefore(boundary(int64(i) + 1))
+		next := boundary(int64(i) + 1)
+		millis, readErr := s.NewestBefore(next)
 		if readErr != nil {
 			err = readErr
 		}
-		return millis > now.Add(-limits.FileReservedTime).UnixMilli()
+		return !horizon.covers(store.Stamp{PhyOffset: next - 1, Millis: millis})
 	}))
 	full, forced := space(s, limits)
 	if !limits.CleanForcibly {
 		forced = 0
 	}
-	to := boundary(max(expired, min(forced, sealed)))
+	expiredTo, newestBefore := boundary(expired), s.NewestBefore
+	if l.expiresWhole(end, horizon) {
+		expiredTo, newestBefore = end, s.StoreTimeUpTo
+	}
+	to := max(expiredTo, boundary(min(forced, sealed)))
 	if p.Bytes, p.LogBytes = to-low, end-low; p.Bytes == 0 || err != nil {
 		return p, err
 	}
 	if !full {
 		p.Begins = nextHour(now, limits.DeleteWhen)
 	}
-	if p.NewestMillis, err = s.NewestBefore(to); err == nil {
-		p.Unread, err = l.cfg.Unread(low, boundary(expired), to)
+	if p.NewestMillis, err = newestBefore(to); err == nil {
+		p.Unread, err = l.cfg.Unread(low, expiredTo, to)
 	}
 	return p, err
+}
+
+// expiresWhole reports whether the last segment would be closed and deleted too.
+func (l *Loop) expiresWhole(end int64, h horizon) bool {
+	s := l.cfg.Store
+	_, hasMessages, _ := s.NextMessage(lastSegment(end, s.SegmentSize())) // A segment that cannot be read stays open.
+	if !hasMessages || l.cfg.Tables.Level() < command.LevelSegmentClose {
+		return false
+	}
+	newest, err := s.StoreTimeUpTo(end)
+	return err == nil && h.covers(store.Stamp{PhyOffset: end - 1, Millis: newest})
 }
 
 // nextHour returns when the next of some hours of the day begins, or zero if it is one of them now.

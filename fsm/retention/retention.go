@@ -1,15 +1,17 @@
 // Package retention decides which segments of the commit log have expired. It runs on the leader
-// only, looks at the leader's own log, clock and disk, and proposes command.LogTrim: so every node
+// only, looks at the leader's own log and disk, and proposes command.LogTrim: so every node
 // trims the same range with the same entry, whatever its own clock and disk (Deterministic-Apply).
 // This package removes no files; each node's store removes its own when it has applied the command.
 //
 // The rules are those of RocketMQ's CleanCommitLogService: whole segments, oldest first, never the
 // last; older than FileReservedTime, during the hours of DeleteWhen, or when the disk is fuller
 // than MaxUsedRatio, or when an operator asks; and without regard to age when the disk is fuller
-// than CleanForciblyRatio. Four differences, on purpose:
+// than CleanForciblyRatio. Six differences, on purpose:
 //
 //   - Age is the store time of a segment's newest record, not the modification time of its file: that one is different
 //     on every node and is lost with a copy.
+//   - No single wall clock decides an age (Ages).
+//   - A last segment that fills too slowly is closed, so that messages expire at any traffic.
 //   - Forced cleaning takes messages from consumers that are behind, on all nodes. So it begins
 //     only when the disk has been too full for half a minute (F27), and not while Spare reports
 //     that a node with free space could lead.
@@ -47,7 +49,7 @@ import (
 
 // Store is this node's store.
 type Store interface {
-	LogRange() (min, max int64)
+	Log
 	SegmentSize() int64
 	// NewestBefore is the store time of the newest record below a segment boundary, ms.
 	NewestBefore(boundary int64) (millis int64, err error)
@@ -65,6 +67,7 @@ type Config struct {
 	Store  Store
 	Tables *metadata.Tables
 	Commit command.Commit
+	Ages   *Ages
 
 	// Current returns the limits as they are now. It is called in each round.
 	Current func() Limits
@@ -134,6 +137,9 @@ const (
 	mostLosses = 25_000
 	// grace is how many rounds the disk must have been too full before forced cleaning.
 	grace = 3
+	// closings is how often the last segment is closed at most within FileReservedTime. A message stays longer than
+	// that time by up to one such part, and each closing adds the unused rest of a segment to the backup.
+	closings = 4
 )
 
 // Loop is the decision maker. One Run at a time.
@@ -191,6 +197,7 @@ func (l *Loop) round(ctx context.Context) {
 	if trigger.reason == "" {
 		return
 	}
+	l.closeSlowSegment(ctx)
 	low, _ := l.cfg.Store.LogRange()
 	expiredTo, to := l.reach(trigger.segments)
 	if to > low && l.cfg.Keep != nil {
@@ -219,6 +226,26 @@ func (l *Loop) round(ctx context.Context) {
 		l.Watch.forced.Store(d.Millis)
 	}
 }
+
+// closeSlowSegment closes the last segment when its first message has used up a part of its time. A new segment needs
+// space, so that does not happen while messages are refused.
+func (l *Loop) closeSlowSegment(ctx context.Context) {
+	s := l.cfg.Store
+	if l.cfg.Tables.Level() < command.LevelSegmentClose || !s.Flags().Writeable() || l.peersFull() {
+		return
+	}
+	_, end := s.LogRange()
+	from := lastSegment(end, s.SegmentSize())
+	first, found, err := s.NextMessage(from)
+	if found && l.cfg.Ages.horizon(l.limits.FileReservedTime/closings).covers(first) {
+		err = l.cfg.Commit(ctx, command.SegmentClose{From: from})
+	}
+	if err != nil && ctx.Err() == nil {
+		l.logger.Warn("could not close the last segment, retrying in the next round", "from", from, "error", err)
+	}
+}
+
+func (l *Loop) peersFull() bool { return l.cfg.PeersFull != nil && l.cfg.PeersFull() }
 
 func (l *Loop) trim(ctx context.Context, d command.Deletion, to int64) error {
 	trim := command.LogTrim{MinOffset: to}
@@ -272,7 +299,7 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 	case slices.Contains(l.limits.DeleteWhen, l.cfg.Now().In(l.cfg.Location).Hour()):
 		t.reason = "time"
 	}
-	peersFull := l.cfg.PeersFull != nil && l.cfg.PeersFull()
+	peersFull := l.peersFull()
 	if full || peersFull {
 		t.reason = "space"
 	}
@@ -334,7 +361,7 @@ func (l *Loop) reach(forced int64) (expiredTo, to int64) {
 	low, end := l.cfg.Store.LogRange()
 	expiredTo, to = low, low
 	last := min(lastSegment(end, size), l.cfg.Store.Stats().DispatchedTo)
-	oldest := l.cfg.Now().Add(-l.limits.FileReservedTime).UnixMilli()
+	horizon := l.cfg.Ages.horizon(l.limits.FileReservedTime)
 	for n := int64(0); n < mostSegments; n++ {
 		boundary := (low/size + 1 + n) * size
 		if boundary > last {
@@ -345,10 +372,11 @@ func (l *Loop) reach(forced int64) (expiredTo, to int64) {
 			l.logger.Warn("could not determine the age of a segment", "before", boundary, "error", err)
 			break
 		}
-		if millis > oldest && n >= forced {
+		expired := horizon.covers(store.Stamp{PhyOffset: boundary - 1, Millis: millis})
+		if !expired && n >= forced {
 			break
 		}
-		if millis <= oldest && expiredTo == to {
+		if expired && expiredTo == to {
 			expiredTo = boundary
 		}
 		to = boundary

@@ -46,6 +46,13 @@ func (f *fakeStore) NewestBefore(boundary int64) (int64, error) {
 	return f.now().Add(-f.ages[boundary/segment-1]).UnixMilli(), f.unread
 }
 
+// NextMessage says that the log begins with a very old message.
+func (f *fakeStore) NextMessage(at int64) (store.Stamp, bool, error) {
+	return store.Stamp{}, at == 0, nil
+}
+
+func (f *fakeStore) StoreTimeUpTo(int64) (int64, error) { return 0, nil }
+
 func (f *fakeStore) MissingReserve() int64 { return f.missingReserve }
 
 func (f *fakeStore) MinFreeBytes() int64       { return 0 }
@@ -443,7 +450,15 @@ func newLoop(cfg Config) *Loop {
 	cfg.Unread = func(_, _, _ int64) ([]command.Loss, error) { return nil, nil }
 	cfg.CaughtUp = func() bool { return true }
 	cfg.Describe = func(o *Outlook) string { return fmt.Sprint("pressure ", o.Pressure) }
-	return New(cfg)
+	cfg.Ages = &Ages{}
+	l := New(cfg)
+	*cfg.Ages = Ages{
+		Log:        cfg.Store,
+		Now:        l.cfg.Now,
+		InStep:     func() bool { return false },
+		ClockError: func() time.Duration { return 0 },
+	}
+	return l
 }
 
 // TestMissingReserveCountsAsUsed: a disk that is just below the limit only because its reserve was released is cleaned.

@@ -37,6 +37,7 @@ type Topics struct {
 	Store   *store.Store
 	Counter *Counter
 	Commit  command.Commit
+	Ages    *Ages
 	Now     func() time.Time
 	Logger  hclog.Logger
 }
@@ -65,50 +66,63 @@ func (t *Topics) Expire(ctx context.Context) error {
 		return nil
 	}
 	defer t.Counter.lock()()
-	now, limits, queues := t.Now(), map[string]int64{}, int32(0)
+	some, queues := map[string]time.Duration{}, int32(0)
 	var errs []error
 	for i, topic := range slices.Sorted(maps.Keys(retentions)) {
-		limits[topic] = now.Add(-retentions[topic]).UnixMilli()
+		some[topic] = retentions[topic]
 		if queues += t.queuesOf(topic); queues >= mostQueues || i == len(retentions)-1 {
-			errs, limits, queues = append(errs, t.expire(ctx, limits)), map[string]int64{}, 0
+			errs = append(errs, t.expire(ctx, some))
+			some, queues = map[string]time.Duration{}, 0
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// expire hides what was stored before the limit of each topic. A cut gets the time of the newest message that it hides
-// and not the limit, so that a clock which is wrong for a moment does not hide later retries.
-func (t *Topics) expire(ctx context.Context, limits map[string]int64) (failure error) {
+// expire hides what is older than the retention of some topics. A cut gets the time of the newest message that it hides
+// and not the horizon, so that it does not hide the retries of messages that a leader with a slow clock stores later.
+func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration) (failure error) {
 	end, err := t.dispatched(ctx)
 	if err != nil {
 		return err
 	}
-	c := t.newCutting()
-	for topic, limit := range limits {
+	c, horizons := t.newCutting(), map[string]horizon{}
+	for topic, retention := range retentions {
+		h := t.Ages.horizon(retention)
+		horizons[topic] = h
 		for id := range t.queuesOf(topic) {
 			span := messaging.SpanOf(t.Store, t.Counter.Tables, topic, id)
-			if span.First == span.End || t.Store.StoreTimeAt(topic, id, span.First) >= limit {
+			if span.First == span.End || h.below == 0 && t.Store.StoreTimeAt(topic, id, span.First) > h.millis {
 				continue
 			}
-			first, err := t.Store.OffsetByTime(topic, id, limit)
+			first, err := t.firstToStay(topic, id, h, end)
 			if err != nil {
 				failure = fmt.Errorf("queue %s/%d: %w", topic, id, err)
 			} else if first > span.First {
-				cut := c.of(topic)
-				cut.Firsts[id], cut.Millis = first, max(cut.Millis, t.Store.StoreTimeAt(topic, id, first-1)+1)
+				cut, newest := c.of(topic), min(t.Store.StoreTimeAt(topic, id, first-1), h.millis)
+				cut.Firsts[id], cut.Millis = first, max(cut.Millis, newest+1)
 			}
 		}
 	}
 	// Damage among the retries must not keep messages from expiring.
 	failure = errors.Join(failure, c.countRetries(end, func(o metadata.Origin) bool {
-		limit, ok := limits[string(o.Topic)]
-		if ok && o.Millis < limit {
+		h, ok := horizons[string(o.Topic)]
+		expired := ok && o.Millis <= h.millis
+		if expired {
 			cut := c.of(string(o.Topic))
 			cut.Millis = max(cut.Millis, o.Millis+1)
 		}
-		return ok && o.Millis < limit
+		return expired
 	}))
 	return errors.Join(failure, c.commit(ctx, "messages have expired before they were consumed"))
+}
+
+// firstToStay returns the offset of a queue's first message that a horizon does not cover. Messages from the physical
+// offset end on stay, because they may have come after the horizon was determined.
+func (t *Topics) firstToStay(topic string, id int32, h horizon, end int64) (int64, error) {
+	byTime, timeErr := t.Store.OffsetByTime(topic, id, h.millis+1)
+	byPosition, positionErr := t.Store.OffsetAtPosition(topic, id, h.below)
+	known, endErr := t.Store.OffsetAtPosition(topic, id, end)
+	return min(max(byTime, byPosition), known), cmp.Or(timeErr, positionErr, endErr)
 }
 
 // Purged is what a purge has hidden.

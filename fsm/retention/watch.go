@@ -90,11 +90,12 @@ func (w *Watch) Outlook() *Outlook {
 	return &Outlook{Seconds: math.Inf(1)}
 }
 
-// Run looks at the disk every second, or once per Interval if that is shorter, until ctx ends.
+// Run looks at the log and the disk every second, or once per Interval if that is shorter, until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
 	tick := time.NewTicker(min(w.cfg.Interval, time.Second))
 	defer tick.Stop()
 	for {
+		w.cfg.Ages.Look()
 		w.look()
 		select {
 		case <-tick.C:

@@ -104,9 +104,15 @@ func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) 
 	}
 	counter := retention.Counter{Queues: p.store, Tables: p.tables, Reads: groups.Reads}
 	return retention.New(retention.Config{
-		Store:   p.store,
-		Tables:  p.tables,
-		Commit:  s.Commit,
+		Store:  p.store,
+		Tables: p.tables,
+		Commit: s.Commit,
+		Ages: &retention.Ages{
+			Log:        p.store,
+			Now:        time.Now,
+			InStep:     func() bool { return false },
+			ClockError: func() time.Duration { return 0 },
+		},
 		Current: func() retention.Limits { return limits },
 		Keep:    s.Timers.Keep,
 		Unread: func(from, expiredTo, to int64) ([]command.Loss, error) {

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"slices"
 	"time"
 
 	"raftmq/membership"
@@ -11,6 +12,18 @@ const clockWarnAgain = 10 * time.Minute
 
 // ClockError returns how far the clock of a former leader may have differed from this node's; 0 if all clocks agree.
 func (p *Peers) ClockError() time.Duration { return time.Duration(p.clockError.Load()) }
+
+// unknownClockError is longer than any time for which something is kept.
+const unknownClockError = 100 * 365 * 24 * time.Hour
+
+// WorstClockError is ClockError for those who delete or give up something. A node may have started with a wrong clock,
+// so the error has no useful bound until the node has compared its clock with another node's clock, if there is any.
+func (p *Peers) WorstClockError() time.Duration {
+	if !p.clockCompared.Load() && !p.Alone() {
+		return unknownClockError
+	}
+	return p.ClockError()
+}
 
 // clockError returns the largest difference to this node's clock. Nodes that are down count too: they may have led.
 func clockError(members []membership.Member, tolerance time.Duration) (most time.Duration) {
@@ -28,6 +41,9 @@ func clockError(members []membership.Member, tolerance time.Duration) (most time
 func (p *Peers) CheckClocks() {
 	members := p.cfg.Members.Members()
 	p.clockError.Store(int64(clockError(members, p.cfg.ClockTolerance)))
+	if slices.ContainsFunc(members, func(m membership.Member) bool { return m.ClockAhead != 0 }) {
+		p.clockCompared.Store(true)
+	}
 	switch differ := p.cfg.Members.ClockDifference() > p.cfg.ClockTolerance; {
 	case differ && time.Since(p.clockWarned) > clockWarnAgain:
 		p.clockWarned = time.Now()

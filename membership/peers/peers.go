@@ -31,10 +31,11 @@ type Config struct {
 type Peers struct {
 	cfg Config
 
-	caughtUp    atomic.Bool
-	disksFull   atomic.Bool
-	clockError  atomic.Int64
-	clockWarned time.Time // zero while the clocks agree
+	caughtUp      atomic.Bool
+	disksFull     atomic.Bool
+	clockError    atomic.Int64
+	clockCompared atomic.Bool
+	clockWarned   time.Time // zero while the clocks agree
 }
 
 // New returns the view of a replica that has not caught up yet.

@@ -21,7 +21,7 @@ func throughProxies(some, all []located) []located {
 	}
 	var reachable []located
 	for _, p := range some {
-		ways := slices.DeleteFunc(slices.Clone(proxies), func(proxy located) bool { return !proxy.isProxyOf(p.Producer) })
+		ways := slices.DeleteFunc(slices.Clone(proxies), func(way located) bool { return !way.isProxyOf(p.Producer) })
 		if len(ways) == 0 {
 			ways = []located{p}
 		}

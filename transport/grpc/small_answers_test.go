@@ -97,7 +97,9 @@ func TestNoMessagePassesOneThatCannotFit(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.send(newMessage("behind", of("a")), newMessage("beside", of("e"))) // of the same queue
-	testkit.Eventually(t, "all can be read", func() bool { return n.raft.Store.MaxOffset("T", queueOf("a", 4)) == 3 })
+	testkit.Eventually(t, "all can be read", func() bool {
+		return n.raft.Store.ReadableOffset("T", queueOf("a", 4)) == 3
+	})
 	if m := c.receive(1)[0]; string(m.Body) != "beside" {
 		t.Errorf("%.20q has come", m.Body)
 	}

@@ -47,16 +47,18 @@ func (r *Replica) newServices() {
 		Proposer:   r.messaging,
 		Current:    func() transaction.Limits { return r.running().Transactions() },
 		InStep:     inStep,
-		ClockError: r.peers.ClockError,
+		ClockError: r.peers.WorstClockError,
 		Now:        cfg.Now,
 		Logger:     r.logger,
 	})
 	unread := &retention.Counter{Queues: r.store, Tables: r.tables, Reads: r.clients.Reads}
 	unread.Foreign = r.messaging.ForeignRetries
 	unread.Retries = r.messaging.EachRetry
+	ages := &retention.Ages{Log: r.store, Now: r.messaging.Now, InStep: inStep, ClockError: r.peers.WorstClockError}
 	r.services.topics = &retention.Topics{
 		Store:   r.store,
 		Counter: unread,
+		Ages:    ages,
 		Commit:  r.messaging.Commit,
 		Now:     r.messaging.Now,
 		Logger:  r.logger.Named("retention"),
@@ -65,6 +67,7 @@ func (r *Replica) newServices() {
 		Store:     r.store,
 		Tables:    r.tables,
 		Unread:    unread.Unread,
+		Ages:      ages,
 		Topics:    r.services.topics,
 		CaughtUp:  r.peers.CaughtUp,
 		Describe:  func(o *retention.Outlook) string { return operator.DiskOutlook(o).Problem() },

@@ -308,6 +308,7 @@ func (s *shadowStore) BeginEntry(uint64, uint64) error     { return nil }
 func (s *shadowStore) EndEntry() error                     { return nil }
 func (s *shadowStore) AppliedRange() (low, end int64)      { return 0, 0 }
 func (s *shadowStore) EntrySum() (int64, uint32)           { return 0, 0 }
+func (s *shadowStore) CloseSegment(int64) error            { return nil }
 func (s *shadowStore) Trim(int64) error                    { return nil }
 func (s *shadowStore) Publish()                            {}
 func (s *shadowStore) Recovered() store.Position           { return store.Position{} }

@@ -92,9 +92,8 @@ func newQuotaSetCommand() *cobra.Command {
 		Long: `Sets the limits that are given and keeps the others; 0 removes a limit. Only administrators may.
 
 Stored bytes are what the topics take in the commit log, with their timer messages, half messages,
-retries and dead letters, until their segment is deleted. The newest segment (1 GiB by default) never
-is, so allow for it on a quiet cluster. At that limit producers are refused. Above the rate they are
-first slowed down and then refused. Consuming, retries and dead letters go on.`,
+retries and dead letters, until retention deletes their segment. At that limit producers are refused.
+Above the rate they are first slowed down and then refused. Consuming, retries and dead letters go on.`,
 		Example: `  raftmq quota set 'logs_*' --max-stored 50GiB --max-send-rate 5MiB --max-queues 256
   raftmq quota set orders --max-send-rate 0`,
 		Args: quotaArgument,

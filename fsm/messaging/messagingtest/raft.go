@@ -49,16 +49,17 @@ type Raft struct {
 	// Wrapper, if it is set before Service starts one, takes the place of this Raft there.
 	Wrapper messaging.Raft
 
-	Refuse    atomic.Pointer[error] // what Propose returns
-	Lose      atomic.Pointer[error] // what the next entry ends with, instead of being applied
-	Doubt     atomic.Pointer[error] // what the next entry ends with, although it is applied
-	Paused    atomic.Bool           // entries wait
-	Stale     atomic.Bool           // another node may lead, whatever State says
-	OnConfirm atomic.Pointer[func(ctx context.Context) error]
-	OnTables  atomic.Pointer[func()] // as in fsm.Config
-	Kinds     [256]atomic.Int64      // applied commands by kind
-	Clock     atomic.Int64           // nanoseconds that Now is ahead
-	Interrupt atomic.Pointer[Interruption]
+	Refuse     atomic.Pointer[error] // what Propose returns
+	Lose       atomic.Pointer[error] // what the next entry ends with, instead of being applied
+	Doubt      atomic.Pointer[error] // what the next entry ends with, although it is applied
+	Paused     atomic.Bool           // entries wait
+	Stale      atomic.Bool           // another node may lead, whatever State says
+	OnConfirm  atomic.Pointer[func(ctx context.Context) error]
+	OnTables   atomic.Pointer[func()] // as in fsm.Config
+	Kinds      [256]atomic.Int64      // applied commands by kind
+	Clock      atomic.Int64           // nanoseconds that Now is ahead
+	StoreClock atomic.Int64           // nanoseconds that the clock of store times is ahead
+	Interrupt  atomic.Pointer[Interruption]
 
 	t          testing.TB
 	log        hclog.Logger
@@ -239,7 +240,7 @@ func (r *Raft) Propose(p raftnode.Proposal) error {
 	if len(r.proposals) == 0 {
 		r.entry = command.AppendEntryHead(nil)
 	}
-	r.millis = max(r.millis, time.Now().UnixMilli())
+	r.millis = max(r.millis, time.Now().Add(time.Duration(r.StoreClock.Load())).UnixMilli())
 	r.entry, r.proposals = p.AppendCommand(r.entry, r.millis), append(r.proposals, p)
 	select {
 	case r.wake <- struct{}{}:

@@ -1,0 +1,79 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"raftmq/commitlog/record"
+)
+
+// A segment that is closed early ends with an ordinary filler, which takes no blocks on the disk. The next segment
+// begins with an opening record, because the last segment of a log is never empty. That record has RocketMQ's rollback
+// type, so no queue and no key index lists it. Its flag is the size of the filler.
+
+// openingTopic is the topic of an opening record. It is part of the format.
+const openingTopic = "RMQ_SYS_SEGMENT"
+
+// CloseSegment ends the segment that begins at from, so that retention can delete it. It does nothing unless that
+// segment is being written. After an error the node must stop, as with Append.
+func (l *Log) CloseSegment(from int64) error {
+	switch {
+	case l.failed != nil:
+		return l.failed
+	case !l.entry.open:
+		return fmt.Errorf("%w: a segment is closed outside an entry", ErrIndex)
+	}
+	used := l.pos % l.cfg.SegmentSize
+	if used == 0 || l.pos-used != from {
+		return nil
+	}
+	filler := l.cfg.SegmentSize - used
+	if err := l.fillSegment(int(filler)); err != nil {
+		return l.fail(err)
+	}
+	nowhere := netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	opening := record.Append(nil, &record.Message{
+		Topic:     []byte(openingTopic),
+		Flag:      int32(filler),
+		SysFlag:   record.SysFlagRollback,
+		BornHost:  nowhere,
+		StoreHost: nowhere,
+	})
+	dst, err := l.room(len(opening))
+	if err != nil {
+		return l.fail(err)
+	}
+	l.place(dst, opening, new(int64)) // It gets the store time of the record before it.
+	l.pos += int64(len(opening))
+	return nil
+}
+
+// UnusedBefore returns how many bytes CloseSegment has left unused before a segment boundary. It returns 0 if the
+// record at the boundary cannot be read.
+func (l *Log) UnusedBefore(boundary int64) (unused int64) {
+	_, _ = l.visitRecord(boundary, func(v record.View) {
+		if v.SysFlag() == record.SysFlagRollback && string(v.Topic()) == openingTopic {
+			unused = int64(v.Message().Flag)
+		}
+	})
+	return unused
+}
+
+// Stamp is the place and the store time of a record.
+type Stamp struct{ PhyOffset, Millis int64 }
+
+// NextMessage returns the first record from off on that belongs to a queue. A record or a filler must begin at off,
+// unless it is the end of the log.
+func (l *Log) NextMessage(off int64) (next Stamp, found bool, err error) {
+	for end := l.MaxOffset(); off < end && !found; {
+		size, err := l.visitRecord(off, func(v record.View) {
+			next, found = Stamp{off, v.StoreTimestamp()}, record.AssignsQueueOffset(v.SysFlag())
+		})
+		if err != nil && !errors.Is(err, record.ErrBlank) {
+			return Stamp{}, false, err
+		}
+		off += int64(size)
+	}
+	return next, found, nil
+}

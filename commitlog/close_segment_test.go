@@ -1,0 +1,89 @@
+package commitlog
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+
+	"raftmq/commitlog/record"
+)
+
+// closedLog returns a log with one message at the store time 0x1234, whose first segment is closed.
+func closedLog(t *testing.T) (l *Log, used int64) {
+	cfg := testConfig(t.TempDir())
+	cfg.SegmentSize = 1 << 16
+	l = openLog(t, cfg)
+	t.Cleanup(func() { closeLog(t, l) })
+	apply(t, l, 1, "T", 0, records("T", 0, 1, 100, 0x1234, 0), 1)
+	used = l.MaxOffset()
+	// The second command names a segment that the log has left.
+	if err := errors.Join(l.BeginEntry(2, 1), l.CloseSegment(0), l.CloseSegment(0), l.EndEntry()); err != nil {
+		t.Fatal(err)
+	}
+	l.Publish()
+	return l, used
+}
+
+func TestBytesOfAClosedSegment(t *testing.T) {
+	l, used := closedLog(t)
+	size, all := l.cfg.SegmentSize, content(t, l)
+	filler := append(record.AppendBlank(nil, int(size-used)), make([]byte, size-used-record.BlankMinSize)...)
+	if !bytes.Equal(all[used:size], filler) {
+		t.Errorf("the filler begins with %x", all[used:used+16])
+	}
+	opening := "0000006a" + "daa320a7" + "00000000" + "00000000" + // size, magic, checksum of the body, queue
+		fmt.Sprintf("%08x", size-used) + "0000000000000000" + "0000000000010000" + // flag, both offsets
+		"0000000c" + "0000000000000000" + "0000000000000000" + // rollback type, born time and host
+		"0000000000001234" + "0000000000000000" + // store time and host
+		"00000000" + "0000000000000000" + "00000000" + // redeliveries, transaction, body
+		"0f" + hex.EncodeToString([]byte("RMQ_SYS_SEGMENT")) + "0000" // topic, properties
+	if got := hex.EncodeToString(all[size:]); got != opening {
+		t.Errorf("the opening record is\n%s, want\n%s", got, opening)
+	}
+	if _, found, err := l.NextMessage(used); found || err != nil || l.UnusedBefore(size) != size-used {
+		t.Errorf("a further message: %v, %v; unused bytes: %d", found, err, l.UnusedBefore(size))
+	}
+}
+
+func TestAClosedSegmentIsInstalledWithTheSameBytes(t *testing.T) {
+	leader, _ := closedLog(t)
+	cfg := testConfig(t.TempDir())
+	cfg.SegmentSize = leader.cfg.SegmentSize
+	follower := openLog(t, cfg)
+	defer closeLog(t, follower)
+	for piece := range slices.Chunk(content(t, leader), 10_000) {
+		if err := follower.WriteRaw(piece); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := follower.Restore(leader.Position()); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(content(t, follower), content(t, leader)) {
+		t.Error("the logs differ")
+	}
+}
+
+// Reading the whole filler for each piece would make a backup of one closed segment take minutes.
+func TestOnlyTheServedPieceOfAFillerIsRead(t *testing.T) {
+	l, _ := closedLog(t)
+	const damaged = 40_000
+	file, err := os.OpenFile(l.log.Path(0), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = file.WriteAt([]byte{1}, damaged)
+	if err := errors.Join(err, file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(l.CheckServed(0, damaged), l.CheckServed(damaged+1, l.MaxOffset())); err != nil {
+		t.Errorf("the intact pieces: %v", err)
+	}
+	if l.CheckServed(damaged, damaged+1) == nil {
+		t.Error("the damaged piece may be served")
+	}
+}

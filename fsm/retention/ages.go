@@ -1,0 +1,149 @@
+package retention
+
+import (
+	"math"
+	"slices"
+	"sort"
+	"sync"
+	"time"
+
+	"raftmq/commitlog/store"
+)
+
+// Log is what Ages needs of the store.
+type Log interface {
+	LogRange() (min, max int64)
+	NextMessage(phyOffset int64) (next store.Stamp, found bool, err error)
+	StoreTimeUpTo(phyOffset int64) (millis int64, err error)
+}
+
+// Ages decides which messages have reached an age, without trusting one wall clock. Every node notes by its monotonic
+// clock when its log grows, which gives three cases:
+//
+//   - A message that has been on this node for that long has the age, whatever its store time says.
+//   - A message that came later, while the node was in step with its leader, does not have the age.
+//   - For other messages, which came before the node's start or while it caught up, the store time decides. The present
+//     time is then reduced by the difference to other nodes' clocks, and by forward steps of this node's clock.
+//
+// Its methods may be called from any goroutine.
+type Ages struct {
+	Log Log
+	// Now is this node's wall clock.
+	Now func() time.Time
+	// InStep reports whether this node gets messages as soon as they are stored.
+	InStep func() bool
+	// ClockError is how far the clocks of other nodes may differ from Now.
+	ClockError func() time.Duration
+
+	mu          sync.Mutex // guards what follows
+	began       time.Time  // the first look, by the monotonic clock
+	beganByWall time.Time
+	looked      time.Time
+	wasInStep   bool
+	growths     []growth // oldest first
+	thinAt      int      // the number of growths at which they are merged next
+}
+
+// growth says that the log has grown from one physical offset to another between two looks.
+type growth struct {
+	from, to      int64
+	after, before time.Time
+	prompt        bool // the node was in step
+}
+
+// precision bounds the memory of Ages: growths are merged while they span less than this fraction of their age.
+const precision = 1024
+
+// Look notes how far the log has grown. It is called about once a second, on every node.
+func (a *Ages) Look() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lookLocked()
+}
+
+func (a *Ages) lookLocked() {
+	low, end := a.Log.LogRange()
+	now, inStep := time.Now(), a.InStep()
+	if a.began.IsZero() {
+		a.began, a.beganByWall = now, a.Now()
+	}
+	g := growth{to: end, after: a.looked, before: now, prompt: inStep && a.wasInStep}
+	if n := len(a.growths); n > 0 {
+		g.from = a.growths[n-1].to
+	}
+	if g.to > g.from {
+		a.growths = append(a.growths, g)
+	}
+	a.looked, a.wasInStep = now, inStep
+	if len(a.growths) > a.thinAt {
+		a.thinLocked(low)
+	}
+}
+
+// thinLocked merges old growths, and those that were deleted from the log.
+func (a *Ages) thinLocked(low int64) {
+	kept := a.growths[:1]
+	for _, g := range a.growths[1:] {
+		last := &kept[len(kept)-1]
+		if g.to <= low || g.prompt == last.prompt && g.before.Sub(last.after) < a.looked.Sub(g.before)/precision {
+			last.to, last.before = g.to, g.before
+		} else {
+			kept = append(kept, g)
+		}
+	}
+	a.growths, a.thinAt = kept, len(kept)+precision
+}
+
+// horizon divides the messages that have reached an age from the younger messages.
+type horizon struct {
+	// millis is the latest store time at which all messages have the age.
+	millis int64
+	// below is a physical offset below which messages have the age although their store times are later. It is 0
+	// unless a clock is or was wrong.
+	below int64
+}
+
+func (h horizon) covers(s store.Stamp) bool { return s.Millis <= h.millis || s.PhyOffset < h.below }
+
+// horizon returns which messages have reached an age. It says nothing about messages that are stored after the call.
+func (a *Ages) horizon(age time.Duration) horizon {
+	oldBelow, youngFrom, unstepped := a.bounds(age)
+	byWall := a.Now().Add(-age).UnixMilli()
+	cautious := min(byWall, unstepped.Add(-age).UnixMilli()) - a.ClockError().Milliseconds()
+	h := horizon{millis: min(byWall, a.timeBefore(youngFrom), max(cautious, a.timeBefore(oldBelow)))}
+	if newest, err := a.Log.StoreTimeUpTo(oldBelow); err != nil || newest > h.millis {
+		h.below = oldBelow
+	}
+	return h
+}
+
+// bounds returns what the monotonic clock says: below which physical offset all messages have an age, from which
+// offset on no message has it, and what the wall clock would show if it had never been set.
+func (a *Ages) bounds(age time.Duration) (oldBelow, youngFrom int64, unstepped time.Time) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lookLocked()
+	limit := a.looked.Add(-age)
+	old := sort.Search(len(a.growths), func(i int) bool { return a.growths[i].before.After(limit) })
+	if old > 0 {
+		oldBelow = a.growths[old-1].to
+	}
+	later := a.growths[old:]
+	youngFrom = math.MaxInt64
+	if i := slices.IndexFunc(later, func(g growth) bool { return g.prompt && g.after.After(limit) }); i >= 0 {
+		youngFrom = later[i].from
+	}
+	return oldBelow, youngFrom, a.beganByWall.Add(a.looked.Sub(a.began))
+}
+
+// timeBefore returns a store time that is earlier than that of all messages from a physical offset on.
+func (a *Ages) timeBefore(phyOffset int64) int64 {
+	next, found, err := a.Log.NextMessage(phyOffset)
+	switch {
+	case err != nil:
+		return 0
+	case !found:
+		return math.MaxInt64
+	}
+	return next.Millis - 1
+}
