@@ -21,8 +21,7 @@ import (
 func TestConsumeFrom(t *testing.T) {
 	nightly(t)
 	t.Parallel()
-	flags := append(jepsen.DefaultFlags(), "--mapped-file-size-commit-log", "1MiB", "--file-reserved-time", "1s",
-		"--forward-writes")
+	flags := append(jepsen.DefaultFlags(), "--mapped-file-size-commit-log", "1MiB", "--forward-writes")
 	s := &stage{c: startCluster(t, cluster.Config{Flags: flags})}
 	t.Run("calm", func(t *testing.T) { testConsumeFrom(t, s) })
 	s.moving = true
@@ -58,10 +57,17 @@ func testConsumeFrom(t *testing.T, s *stage) {
 		})
 		return n
 	}
+	keepFor := func(retention string) {
+		eventually(t, 60*time.Second, "the retention is set", func() bool {
+			return s.c.Command(t.Context(), "config", "set", "file-reserved-time", retention).Run() == nil
+		})
+	}
+	keepFor("1s")
 	eventually(t, 60*time.Second, "old segments go", func() bool {
 		s.ask(t, request(remoting.RequestDeleteExpiredCommitLog, nil))
 		return offset(remoting.RequestGetMinOffset) > 0
 	})
+	keepFor("1h")
 	early, late, newest := numbered("early", 10), numbered("late", 10), numbered("newest", 10)
 	s.sendAll(t, p, topic, early...)
 	_ = sleep(t.Context(), 2100*time.Millisecond) // a time is given in whole seconds
