@@ -14,7 +14,6 @@ import (
 func TestRetriesAreAsOldAsTheirMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, req := popNode(t), receiveOf("g")
-		n.change(command.Raise{Level: command.LevelAges})
 		req.Invisible = time.Second
 		n.put("T", "", "a")
 		first := n.stored("T", 0, 0).StoreTimestamp
@@ -44,7 +43,6 @@ func TestRetriesAreAsOldAsTheirMessage(t *testing.T) {
 func TestTheRetryOfAPullerIsAsOldAsItsMessageWithRocketMQsProperties(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := popNode(t)
-		n.change(command.Raise{Level: command.LevelAges})
 		sent := n.put("T", "", "a")
 		time.Sleep(time.Minute)
 		is(t, await(func(done func(error)) {

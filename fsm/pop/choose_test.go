@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 	"raftmq/scripts/testkit"
@@ -155,4 +156,28 @@ func TestTheLimitOfAllGroupsLeavesEachQueueOneBatch(t *testing.T) {
 	c.crowd(MaxUnfinishedTotal)
 	fail(held[2]) // From twice the limit on, it keeps its place.
 	c.expect("")
+}
+
+// The message that does not fit into a response is the first of the next response, also when it is delivered again.
+func TestLargeMessagesFillSeveralResponses(t *testing.T) {
+	const letters, fitting = "abcdefg", 5
+	for name, mode := range map[string]func(*Request){"concurrent": atMost(MaxMessages), "ordered": ordered} {
+		c := withMessages(t, "")
+		for _, letter := range strings.Split(letters, "") {
+			c.send("T", 0, strings.Repeat(letter, defaultMaxBytes/fitting-1000), record.PropertyShardingKey, letter)
+		}
+		for attempt := range 2 {
+			for _, want := range []string{letters[:fitting], letters[fitting:], ""} {
+				got, err := c.receive(t.Context(), mode)
+				var initials []byte
+				for _, d := range got {
+					initials = append(initials, d.body[0])
+				}
+				if err != nil || string(initials) != want {
+					t.Fatalf("%s, attempt %d: received %q, want %q (error %v)", name, attempt+1, initials, want, err)
+				}
+			}
+			c.pass(invisible)
+		}
+	}
 }

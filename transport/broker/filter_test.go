@@ -3,14 +3,18 @@ package broker
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftmq/scripts/testkit"
 	"raftmq/transport/remoting"
 )
 
 // TestSQL92: the filter comes with the pull or a heartbeat; only matching messages are returned, and the consumer
 // continues behind the others.
-func TestSQL92(t *testing.T) {
+func TestSQL92(t *testing.T) { testkit.Bubble(t, testSQL92) }
+
+func testSQL92(t *testing.T) {
 	n := newNode(t)
 	n.putTopic("T", 1)
 	c := n.dial()
@@ -58,7 +62,7 @@ func TestSQL92(t *testing.T) {
 	}()
 	eventually(t, "it is parked", func() bool { return n.svc.Stats().ParkedPulls == 1 })
 	want(t, c.send("T", 0, "a\x012", []byte("x")), 0)
-	n.waitReadable("T", 0, 5)
+	synctest.Wait() // The pull has looked at that message, and is parked again.
 	want(t, c.send("T", 0, "a\x0199", []byte("x")), 0)
 	r := <-answer
 	if r == nil {
