@@ -13,6 +13,7 @@
 package delay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -47,6 +48,7 @@ type Config struct {
 	Store  *store.Store
 	Tables *metadata.Tables
 	command.Proposer
+	CommandBytes int // of the records in one command (512 KiB)
 	// Levels are the delays of levels 1, 2, …; those of the store and of the cluster's settings.
 	Levels []time.Duration
 	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.
@@ -189,7 +191,7 @@ func (l *level) step(ctx context.Context) time.Duration {
 		QueueID:  l.queueID(),
 		Offset:   progress,
 		MaxMsgs:  batchMessages,
-		MaxBytes: batchBytes,
+		MaxBytes: cmp.Or(l.d.cfg.CommandBytes, batchBytes),
 	}
 	st.Get(&req, &l.got)
 	defer l.got.Release()

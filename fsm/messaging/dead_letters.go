@@ -157,7 +157,7 @@ func (s *Service) settle(
 // storedDeadLetters yields the first of the wanted dead letters, as many as one entry may resend.
 func (s *Service) storedDeadLetters(group string, wanted command.Stretches) iter.Seq[record.View] {
 	return func(yield func(record.View) bool) {
-		bytes := 0
+		bytes, maxBytes := 0, cmp.Or(s.CommandBytes, maxResendBytes)
 		read := func(r command.Stretch) bool {
 			var found store.GetResult // it has no records while they are not dispatched yet
 			defer found.Release()
@@ -165,10 +165,10 @@ func (s *Service) storedDeadLetters(group string, wanted command.Stretches) iter
 				Topic:    []byte(record.DLQPrefix + group),
 				Offset:   r.From,
 				MaxMsgs:  int(r.To - r.From),
-				MaxBytes: maxResendBytes,
+				MaxBytes: maxBytes,
 			}, &found)
 			for v := range found.Records {
-				if v.QueueOffset() >= r.To || bytes > 0 && bytes+len(v) > maxResendBytes || !yield(v) {
+				if v.QueueOffset() >= r.To || bytes > 0 && bytes+len(v) > maxBytes || !yield(v) {
 					return false
 				}
 				r.From, bytes = v.QueueOffset()+1, bytes+len(v)

@@ -33,8 +33,10 @@ func (p *popping) init(s *Service) {
 			_, err := s.EnsureTopic(NewTopic(name, 1))
 			return err
 		},
-		Pace:      s.backlog.look,
-		Delivered: s.countPopped,
+		CommandBytes:  s.CommandBytes,
+		MaxUnfinished: s.MaxUnfinished,
+		Pace:          s.backlog.look,
+		Delivered:     s.countPopped,
 		Copied: func(of inflight.Subscription, to string, messages, bytes int) {
 			s.Counts.SentBack(of.Topic, of.Group, int64(messages))
 			s.Counts.PutTopic(s.Counts.Topic([]byte(to), 1), 0, int64(messages), int64(bytes))

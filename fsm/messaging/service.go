@@ -80,6 +80,11 @@ type Config struct {
 	MaxParkedReads int           // how many reads may wait at once (100,000)
 	BacklogBytes   int64         // how far behind the end of the log a backlog begins (64 MiB)
 	OffsetGather   time.Duration // how long consumer offsets gather before one command takes them (100 ms)
+
+	// Simulations lower these two thresholds, so that a few small messages reach them. CommandBytes bounds the records
+	// that one command stores again: retries, timer messages and resent dead letters. 0 leaves each its own bound.
+	CommandBytes  int
+	MaxUnfinished int // (pop.MaxUnfinished)
 }
 
 // Service is the broker of one Raft group. Its methods may be called from any goroutine. Front ends read its Config

@@ -22,13 +22,14 @@ var errTraceTimer = failure(ErrIllegalMessage, "topic %s takes no timer messages
 
 func (s *Service) newTimers() *timer.Service {
 	return timer.New(timer.Config{
-		Store:    s.store,
-		Tables:   s.tables,
-		Proposer: s,
-		MayStore: s.MayStore,
-		Room:     s.Room,
-		Now:      s.Now,
-		Logger:   s.Logger,
+		Store:        s.store,
+		Tables:       s.tables,
+		Proposer:     s,
+		MayStore:     s.MayStore,
+		Room:         s.Room,
+		CommandBytes: s.CommandBytes,
+		Now:          s.Now,
+		Logger:       s.Logger,
 	})
 }
 

@@ -183,10 +183,10 @@ func (c *choice) queue(p inflight.Place, repeat bool) bool {
 // only towards the limit of all groups: they must not keep other messages from being delivered.
 func (c *choice) free(k inflight.Key, entries int) int {
 	spare := MaxUnfinishedTotal - c.e.state.Entries()
-	if min(MaxUnfinished-entries, spare) < lookAhead && spare > -MaxUnfinishedTotal {
+	if min(c.e.cfg.MaxUnfinished-entries, spare) < lookAhead && spare > -MaxUnfinishedTotal {
 		entries -= c.e.state.Deferred(k)
 	}
-	return min(MaxUnfinished-entries, max(spare, MaxMessages-entries))
+	return min(c.e.cfg.MaxUnfinished-entries, max(spare, MaxMessages-entries))
 }
 
 // again adds staying entries. It reports whether it has added all of them.

@@ -153,7 +153,7 @@ func (e *Engine) expire(ctx context.Context, x inflight.Expire, entries []inflig
 			Fate:       fate,
 			Suspension: entry.Suspension(),
 		})
-		if fates[fate]++; len(x.Records) >= expireBytes {
+		if fates[fate]++; len(x.Records) >= e.cfg.CommandBytes {
 			break
 		}
 	}

@@ -88,7 +88,7 @@ func (e *Engine) move(
 		req, m.take.PopTime = store.GetRequest{Offset: entry.Offset, MaxMsgs: 1}, max(head.Now, entry.PopTime+1)
 	}
 	for v := range r.get(&views, req).Records {
-		if len(m.expire.Records) > 0 && len(m.expire.Records)+len(v) > expireBytes {
+		if len(m.expire.Records) > 0 && len(m.expire.Records)+len(v) > e.cfg.CommandBytes {
 			break
 		}
 		copied, err := e.moveMessage(&m, v, pastOf(v, k.Retry).with(entry.Past()), route)

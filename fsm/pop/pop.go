@@ -8,6 +8,7 @@
 package pop
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,8 @@ type Config struct {
 	Store  *store.Store
 	Tables *metadata.Tables
 	command.Proposer
+	// CommandBytes and MaxUnfinished replace expireBytes and the constant MaxUnfinished, unless they are 0.
+	CommandBytes, MaxUnfinished int
 	// EnsureTopic makes sure that a retry topic or a dead letter topic exists before the next command is applied.
 	EnsureTopic func(name string) error
 	// Pace calls a look's Read once, and may let it wait first. If ctx ends meanwhile, it returns that error instead.
@@ -98,6 +101,8 @@ type Engine struct {
 
 // New returns an engine that listens for arrivals. Run must run while this node leads.
 func New(cfg Config) *Engine {
+	cfg.CommandBytes = cmp.Or(cfg.CommandBytes, expireBytes)
+	cfg.MaxUnfinished = cmp.Or(cfg.MaxUnfinished, MaxUnfinished)
 	e := &Engine{cfg: cfg, state: cfg.Tables.Pop, topics: map[string][]*subscription{}, released: make(chan struct{})}
 	e.inbox = arrivals.NewInbox()
 	cfg.Store.OnArrival(e.arrived)

@@ -157,10 +157,10 @@ type pulled struct {
 }
 
 // pull reads on until it has messages or is at the end of the queue.
-func (b *brokerGroup) pull(group string, q queue, offset int64, tag string, n int) (got pulled, err error) {
+func (b *brokerGroup) pull(group string, q queue, offset int64, f messaging.Filter, n int) (got pulled, err error) {
 	for {
 		r := &messaging.Read{Query: messaging.Query{
-			Group: []byte(group), Topic: []byte(q.topic), QueueID: q.id, Offset: offset, Max: n, Filter: b.filter(tag),
+			Group: []byte(group), Topic: []byte(q.topic), QueueID: q.id, Offset: offset, Max: n, Filter: f,
 		}}
 		if err = b.svc.CheckRead(r); err == nil {
 			err = await(func(done func(error)) {
@@ -205,7 +205,7 @@ type delivery struct {
 
 func (b *brokerGroup) receive(group, topic, tag string, n int, a app) (got []delivery, err error) {
 	req := pop.Request{Group: group, Topic: topic, QueueID: pop.AllQueues, Max: n, Invisible: invisible}
-	req.Match, req.Client = b.filter(tag).Tags, a.client
+	req.Match, req.Client, req.MaxBytes = b.filter(tag).Tags, a.client, b.limits.responseBytes
 	var g command.GroupConfig
 	if a.overGRPC() {
 		g, _, err = b.svc.PopGroup(ctx, group, topic)
@@ -377,18 +377,21 @@ func (b *brokerGroup) fillSegment() error {
 	return err
 }
 
-// deleteOlder runs a round of retention. It returns where the log begins then, and the new losses by group.
+// deleteOlder lets retention run. It returns where the log begins then, and the new losses by group.
 func (b *brokerGroup) deleteOlder(age time.Duration) (below int64, lost map[string]int64) {
 	lost = map[string]int64{}
 	for _, l := range b.node.Tables.Losses().Groups {
 		lost[l.Group] -= l.Messages()
 	}
 	b.reserved.Store(int64(age))
-	b.retention.Arm()
-	for synctest.Wait(); b.keeping.Load(); synctest.Wait() {
-		time.Sleep(time.Millisecond)
+	low, end := b.node.Store.LogRange()
+	for range 2 + (end-low)/segmentSize/10 { // One round closes the last segment, and a round deletes up to ten.
+		b.retention.Arm()
+		for synctest.Wait(); b.keeping.Load() || b.node.Store.Cleaning(); synctest.Wait() {
+			time.Sleep(time.Millisecond)
+		}
 	}
-	b.reserved.Store(int64(time.Hour))
+	b.reserved.Store(int64(longRetention))
 	for _, l := range b.node.Tables.Losses().Groups {
 		lost[l.Group] += l.Messages()
 	}

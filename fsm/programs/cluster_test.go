@@ -23,6 +23,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
 	checks "raftmq/fsm/transaction"
+	"raftmq/membership/clients"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -37,21 +38,24 @@ var delayLevels, _ = record.ParseDelayLevels(delayText)
 // brokerGroup is the product: the node that leads a broker group, with its loops. This file starts and ends nodes,
 // network_test.go connects them, and calls_test.go has the requests.
 type brokerGroup struct {
-	t       *testing.T
-	network *network
-	on      int // its number
-	dir     string
-	term    uint64
-	base    *backup // from which it was restored, or nil
-	down    bool
-	hidden  bool                      // consumers do not reach it
-	idle    atomic.Pointer[time.Time] // since when it has no leader, or nil
+	t        *testing.T
+	network  *network
+	on       int // its number
+	dir      string
+	term     uint64
+	base     *backup // from which it was restored, or nil
+	limits   thresholds
+	misdated bool // its log has store times from a wrong clock
+	down     bool
+	hidden   bool                      // consumers do not reach it
+	idle     atomic.Pointer[time.Time] // since when it has no leader, or nil
 
 	node         *messagingtest.Raft
 	svc          *messaging.Service
 	transactions *checks.Service
 	retention    *retention.Loop
 	ages         *retention.Ages
+	members      *clients.Registry
 	port         *port
 	loops        []func(context.Context)
 	endLoops     func()
@@ -65,12 +69,12 @@ type brokerGroup struct {
 
 type backup = messagingtest.Backup
 
-func openBrokerGroup(t *testing.T, n *network, on int) *brokerGroup {
+func openBrokerGroup(t *testing.T, n *network, on int, limits thresholds) *brokerGroup {
 	dir, err := os.MkdirTemp("/dev/shm", "raftmq-programs-")
 	if err != nil {
 		dir = t.TempDir()
 	}
-	b := &brokerGroup{t: t, network: n, on: on, dir: dir, checks: make(chan record.Message, 1024)}
+	b := &brokerGroup{t: t, network: n, on: on, dir: dir, limits: limits, checks: make(chan record.Message, 1024)}
 	b.startNode(nil)
 	b.lead()
 	b.check(b.svc.Commit(context.Background(), command.Raise{Level: command.Newest}))
@@ -99,12 +103,14 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 		Dir:                filepath.Join(b.dir, strconv.FormatUint(b.term, 10)),
 		SegmentSize:        segmentSize,
 		FS:                 faultfile.New(),
-		QueueFileSize:      4000,
+		QueueFileSize:      20 * int64(b.limits.fileEntries),
 		JournalFileSize:    32 << 10,
 		MessageIndexEnable: true,
 		MaxHashSlotNum:     64,
-		MaxIndexNum:        1024,
-		HotBytes:           1024,
+		MaxIndexNum:        4 * b.limits.fileEntries,
+		HotBytes:           int64(b.limits.recentBytes),
+		TransferInMemory:   b.limits.transfer(4),
+		TransferOnDisk:     b.limits.transfer(2),
 		DelayLevels:        delayLevels,
 		ScrubRate:          -1,
 		FlushInterval:      time.Hour,
@@ -121,6 +127,7 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 	for _, entry := range entries {
 		b.node.Apply(entry)
 	}
+	b.members = clients.NewRegistry(nil)
 	b.connect()
 	b.endLoops = func() {}
 	b.node.Watch(func(s raftnode.State) {
@@ -139,11 +146,21 @@ func emptyDisk(path string) store.Disk {
 // makeLoops connects the leader's loops as cmd/raftmq/replica does.
 func (b *brokerGroup) makeLoops() {
 	st, tables, svc := b.node.Store, b.node.Tables, b.svc
-	delays := delay.New(delay.Config{Store: st, Tables: tables, Levels: delayLevels, Proposer: svc})
+	node := b.node
+	inStep := func() bool { return node.State().Ready }
+	delays := delay.New(delay.Config{
+		Store:        st,
+		Tables:       tables,
+		Levels:       delayLevels,
+		Proposer:     svc,
+		CommandBytes: b.limits.commandBytes,
+		InStep:       inStep,
+	})
 	b.transactions = checks.New(checks.Config{
 		Store:    st,
 		Tables:   tables,
 		Checker:  b,
+		InStep:   inStep,
 		Proposer: svc,
 		Current: func() checks.Limits {
 			return checks.Limits{Timeout: time.Second, Interval: time.Second, MaxCheck: 2, MaxAge: 5 * time.Second}
@@ -151,8 +168,8 @@ func (b *brokerGroup) makeLoops() {
 	})
 	b.ages = &retention.Ages{
 		Log:        st,
-		Now:        time.Now,
-		InStep:     b.leads,
+		Now:        b.wallClock,
+		InStep:     inStep,
 		ClockError: func() time.Duration { return 0 },
 	}
 	unread := b.topicRetention().Counter

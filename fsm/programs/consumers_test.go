@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
 )
 
@@ -32,6 +33,7 @@ func (a app) overGRPC() bool { return a.client == "simple" || a.client == "push"
 type consumer struct {
 	app
 	group     string
+	conn      connection
 	cache     []*received
 	queues    map[queue]*pulledQueue
 	committed time.Time
@@ -81,7 +83,7 @@ func (w *world) start(s step) {
 	if _, subscribed := account.topics[name]; subscribed {
 		return
 	}
-	if account.topics[name] = (subscription{tag: s[4]}); w.pops(c, name) {
+	if account.topics[name] = w.subscribe(s[4]); w.pops(c, name) {
 		w.pop(c, name, 1)
 	} else {
 		w.assign(w.members[group][0], name)
@@ -129,6 +131,7 @@ func (w *world) pop(c *consumer, topic string, n int) {
 
 func (w *world) launch(group string) *consumer {
 	c, others := &consumer{app: w.apps[group], group: group, queues: map[queue]*pulledQueue{}}, w.members[group]
+	c.conn = w.newConnection()
 	w.members[group] = append(others[max(len(others)-1, 0):], c)
 	return c
 }
@@ -327,10 +330,15 @@ func (w *world) split(q queue, offset int64) (before, behind []id) {
 }
 
 func (w *world) pull(c *consumer, q queue, n int) {
-	from, tag := w.open(c, q), cmp.Or(w.accounts[c.group].topics[q.topic].tag, "all")
+	from, subscriptions := w.open(c, q), w.accounts[c.group].topics
 	var got pulled
 	w.must(q.on, func(b *brokerGroup) (err error) {
-		got, err = b.pull(c.group, q, from.next, tag, n)
+		var filter messaging.Filter // A retry topic has none.
+		if _, subscribed := subscriptions[q.topic]; subscribed {
+			b.announce(c.conn, c.group, subscriptions)
+			filter = b.announcedFilter(c.conn, c.group, q.topic)
+		}
+		got, err = b.pull(c.group, q, from.next, filter, n)
 		return err
 	})
 	from.next = got.next

@@ -84,7 +84,7 @@ func (w *world) expire(s step) {
 // cut judges a call that hides a topic's messages of some age. Each group loses what its figures fall by.
 func (w *world) cut(topic string, age time.Duration, hide func(*brokerGroup) error) {
 	was, began := w.checkLive(), time.Now()
-	w.mustIn(w.holders(topic), hide)
+	w.keepsYounger(age, func() { w.mustIn(w.holders(topic), hide) })
 	w.awaitLeader()
 	lost := map[string]int64{}
 	for group, is := range w.figures() {
@@ -120,7 +120,7 @@ func TestRetriesExpireWithTheirMessage(t *testing.T) {
 	for _, client := range []string{"pull", "simple"} {
 		t.Run(client, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, map[string]int{}, nil)
+				w := newWorld(t, thresholdsOf(nil), map[string]int{}, nil)
 				defer func() {
 					w.close()
 					if v := recover(); v != nil {

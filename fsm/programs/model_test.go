@@ -57,8 +57,9 @@ type standing struct {
 }
 
 type subscription struct {
-	tag    string // or "all"
-	joined bool   // the group has offsets in the topic
+	tag     string // or "all"
+	version int64
+	joined  bool // the group has offsets in the topic
 	// reached says where it has them. Only there do lag and losses count it, as docs/broker-groups.md says.
 	reached   [maxBrokerGroups]bool
 	unordered bool // something has happened after which no order is promised

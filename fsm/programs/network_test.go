@@ -104,6 +104,7 @@ func (b *brokerGroup) connect() {
 	n, other, p := b.network, maxBrokerGroups-1-b.on, &port{sockets: make(chan net.Conn, 1)}
 	b.port, b.svc = p, b.node.Service(func(cfg *messaging.Config) {
 		cfg.BrokerName = brokerNames[b.on]
+		cfg.CommandBytes, cfg.MaxUnfinished = b.limits.commandBytes, b.limits.unfinished
 		cfg.AwaitCopies = func(ctx context.Context) { p.AwaitCopies(ctx) }
 		cfg.Unheard = func(name string) time.Duration { return p.Unheard(name) }
 		cfg.Refresh = func(ctx context.Context, names []string) { p.Refresh(ctx, names) }

@@ -212,11 +212,15 @@ func (w *world) deleteOld(s step) {
 }
 
 func (w *world) deleteOldIn(on int, s step) {
-	if s[1] == "0" {
-		w.must(on, (*brokerGroup).fillSegment)
-	}
 	was, now := w.checkLive(), time.Now()
-	below, lost := w.cluster[on].deleteOlder(time.Duration(s.number(1)) * time.Second)
+	b, age := w.cluster[on], time.Duration(s.number(1))*time.Second
+	quiet, end := w.isQuiet(b, age), b.logEnd()
+	var below int64
+	var lost map[string]int64
+	w.keepsYounger(age, func() { below, lost = b.deleteOlder(age) })
+	if quiet && b.leads() {
+		b.checkEmptyBelow(end)
+	}
 	w.note("retention", brokerNames[on], "below", below, "lost", lost)
 	w.trim(on, below, lost)
 	for group, is := range w.checkLive() {

@@ -39,6 +39,9 @@ func (o object) property(name string) string {
 func (w *world) newObject(tag string) object {
 	w.objects++
 	o := object{body: fmt.Appendf(nil, "object %d", w.objects)}
+	if w.largeEvery > 0 && w.objects%w.largeEvery == 0 {
+		o.body = fmt.Appendf(nil, "%-*s", largeBody, o.body)
+	}
 	return o.with(record.PropertyUniqKey, fmt.Sprintf("%032X", w.objects)).with(record.PropertyTags, tag).
 		with(record.PropertyWait, "true")
 }

@@ -75,7 +75,7 @@ func generate(seed uint64, brokerGroups int) (p program) {
 			deck = append(deck, slices.Repeat([]*kind{k}, k.weight)...)
 		}
 	}
-	for text := range strings.SplitSeq(opening, ",") {
+	for text := range strings.SplitSeq("thresholds, bodies, "+opening, ",") {
 		if given := step(strings.Fields(text)); given[0] == "grow" || g.IntN(5*brokerGroups) > 0 {
 			s := g.step(kindOf(given))
 			for i, word := range given {

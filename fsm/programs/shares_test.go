@@ -76,7 +76,7 @@ func (w *world) grow(step) {
 		return
 	}
 	w.note("second broker group")
-	w.cluster = append(w.cluster, openBrokerGroup(w.t, w.network, further))
+	w.cluster = append(w.cluster, openBrokerGroup(w.t, w.network, further, w.cluster[home].limits))
 	for began := time.Now(); ; {
 		w.awaitLeader()
 		if err := w.cluster[further].joinHome(); err == nil {
@@ -233,6 +233,22 @@ func (w *world) takeDown(s step) {
 	w.note("broker group down", s[1])
 	b.follow()
 	b.down = true
+}
+
+// outage keeps a broker group down for minutes, while applications go on with the other broker group.
+func (w *world) outage(s step) {
+	w.takeDown(s)
+	for range 3 {
+		w.pass(45 * time.Second)
+		for _, name := range topics {
+			if t := w.topics[name]; t.shares[home].isOpen() && t.shares[further].isOpen() {
+				w.sendPlain(step{"send", name, "1", "x"})
+			}
+		}
+		for _, g := range groups {
+			w.consume(step{"consume", g, "oldest", s[2]})
+		}
+	}
 }
 
 // need starts the broker groups again that are down.

@@ -66,8 +66,8 @@ var kindsOfTwo = []kind{
 	{"grow", 0, true, nil, (*world).grow},
 	{"place", 3, true, []values{topics, oneOf("both home further")}, (*world).place},
 	{"vacate", 3, false, []values{topics, oneOf("now consumed")}, (*world).vacate},
-	{"cool", 2, false, nil, (*world).cool},
 	{"down", 3, false, []values{sides}, (*world).takeDown},
+	{"outage", 1, false, []values{sides, listeners}, (*world).outage},
 	{"hide", 3, false, []values{sides}, (*world).hide},
 	{"link", 3, false, oneArgument("broken silent slow"), (*world).harmLink},
 	{"heal", 4, true, nil, (*world).heal},
@@ -77,7 +77,10 @@ var kindsOfTwo = []kind{
 }
 
 var kindsOfOne = []kind{
+	{"thresholds", 0, true, thresholdValues, func(*world, step) {}}, // thresholdsOf reads it
+
 	// Producers.
+	{"bodies", 1, false, oneArgument("0 3 1"), (*world).setBodies},
 	{"send", 10, true, []values{topics, counts, tags}, (*world).sendPlain},
 	{"relay", 3, false, []values{topics, counts, tags}, (*world).sendPlain},
 	{"batch", 2, false, []values{topics, counts, tags}, (*world).sendBatch},
@@ -96,6 +99,7 @@ var kindsOfOne = []kind{
 	{"work", 3, false, []values{groups, members, listeners}, (*world).workOnly},
 	{"own-limit", 1, false, []values{groups, oneOf("16 1 0")}, (*world).setOwnLimit},
 	{"stop", 2, false, []values{groups, members, oneOf("vanish close")}, (*world).stop},
+	{"visit", 3, false, []values{groups, topics, tags, oneOf("unregisters vanishes stays")}, (*world).visit},
 
 	// Operators.
 	{"topic", 1, true, []values{topics, oneOf("normal fifo window priority"), oneOf("1 2 3")}, (*world).createTopic},
@@ -126,6 +130,9 @@ var kindsOfOne = []kind{
 	// Time and faults.
 	{"wait", 6, true, oneArgument("1 3 7 31"), (*world).wait},
 	{"retention", 2, false, oneArgument("0 2 8"), (*world).deleteOld},
+	{"trickle", 1, false, []values{topics}, (*world).trickle},
+	{"cool", 2, false, nil, (*world).cool},
+	{"clock", 1, false, []values{topics, oneOf("ahead behind"), oneOf("0 2")}, (*world).misdate},
 	{"elect", 1, false, oneArgument("same other"), (*world).elect},
 	{"interrupt", 3, false, []values{outcomes, oneOf("0 1 2 4")}, (*world).interrupt},
 }

@@ -38,6 +38,10 @@ type world struct {
 	members map[string][]*consumer
 	last    map[string]*received // what a listener of each group has got last
 
+	connections   connection
+	subscriptions int64
+	largeEvery    int // every nth body is large; 0 for none
+
 	trace  *strings.Builder // nil unless it is wanted
 	began  time.Time
 	events map[string]int
@@ -58,12 +62,12 @@ func (s setup) clone() setup {
 	return s
 }
 
-func newWorld(t *testing.T, events map[string]int, trace *strings.Builder) *world {
+func newWorld(t *testing.T, limits thresholds, events map[string]int, trace *strings.Builder) *world {
 	n := newNetwork()
 	return &world{
 		model:   newModel(),
 		t:       t,
-		cluster: []*brokerGroup{openBrokerGroup(t, n, home)},
+		cluster: []*brokerGroup{openBrokerGroup(t, n, home, limits)},
 		network: n,
 		setup:   setup{topics: map[string]topic{}, apps: map[string]app{}, sentOn: map[string][]id{}},
 		ids:     map[identity]id{},
@@ -88,7 +92,7 @@ func run(t *testing.T, p program, events map[string]int, trace *strings.Builder)
 		panic(fmt.Sprintf("this program does not end:\n%v", p))
 	}).Stop()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, events, trace)
+		w := newWorld(t, thresholdsOf(p), events, trace)
 		defer func() {
 			w.close()
 			if r := recover(); r != nil {
@@ -167,6 +171,7 @@ func (w *world) catchUp() {
 		w.answer(on, <-w.cluster[on].checks)
 	}
 	for on, b := range w.cluster {
+		b.ages.Look()
 		for _, g := range groups {
 			for _, m := range b.deadLetters(g, w.accounts[g].buried[on]) {
 				w.note("dead letter", g, w.identify(&m))

@@ -13,6 +13,7 @@ const Room = 96
 // batch is a command that is being built.
 type batch struct {
 	command.TimerAdvance
+	maxBytes             int
 	cancelled, discarded int
 	props                []byte // scratch
 }
@@ -22,14 +23,14 @@ func (b *batch) start() {
 	if cap(records) > 2*batchBytes {
 		records = nil
 	}
-	*b = batch{TimerAdvance: command.TimerAdvance{Records: records}, props: b.props}
+	*b = batch{TimerAdvance: command.TimerAdvance{Records: records}, maxBytes: b.maxBytes, props: b.props}
 }
 
 // finished counts the messages that the batch finishes.
 func (b *batch) finished() int { return b.Count + b.cancelled + b.discarded }
 
 func (b *batch) hasRoom(v record.View) bool {
-	return b.Count == 0 || b.Count < batchRecords && len(b.Records)+v.Size() <= batchBytes
+	return b.Count == 0 || b.Count < batchRecords && len(b.Records)+v.Size() <= b.maxBytes
 }
 
 // deliver adds the message that waits in v for its real queue. As in RocketMQ, it keeps all properties.

@@ -8,6 +8,7 @@
 package timer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -41,6 +42,7 @@ type Config struct {
 	Store  *store.Store
 	Tables *metadata.Tables
 	command.Proposer
+	CommandBytes int // of the records in one command (1 MiB)
 	// MayStore returns why the cluster takes no messages now, such as a full disk.
 	MayStore func() error
 	// Room returns how many bytes of records a majority can store, even if MayStore refuses. (no limit)
@@ -80,6 +82,7 @@ func New(cfg Config) *Service {
 	}
 	s := &Service{cfg: cfg, logger: cfg.Logger.Named("timer"), arrived: make(chan struct{}, 1), recalled: recalls{}}
 	s.mu, s.index.queue.store = make(turn, 1), cfg.Store
+	s.batch.maxBytes = cmp.Or(cfg.CommandBytes, batchBytes)
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, _, _ int64) {
 		if string(topic) == record.TimerTopic && queueID == record.TimerQueueID {
 			select {
