@@ -18,7 +18,7 @@ import (
 
 func newClusterRecoverCommand() *cobra.Command {
 	var dir, raftDir string
-	var yes bool
+	var yes, rolledBack bool
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Form a cluster again from one node when a majority is permanently lost",
@@ -34,7 +34,10 @@ back: a node that is only stopped, cut off or out of disk space is not lost.
 
 The cluster gets a new id. Former members that come back are refused. They stop when they meet the
 recovered cluster, and keep their data. So recover only one node, and never a copy that can reach
-the running cluster.`,
+the running cluster.
+
+Use the command with --rolled-back after all data folders were put back to volume snapshots. The
+cluster then knows that consumers may hold offsets of lost messages, and moves these consumers back.`,
 		Example: "  raftmq cluster recover --data-dir /var/lib/raftmq --yes",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return setting.FromEnv(cmd.Flags(), cli.EnvPrefix) },
@@ -47,19 +50,21 @@ the running cluster.`,
 				return err
 			}
 			return keepOwners(dir, raftDir, func() error {
-				return recoverNode(cmd.OutOrStdout(), datadir.Dir(dir), raftDir, yes)
+				return recoverNode(cmd.OutOrStdout(), datadir.Dir(dir), raftDir, yes, rolledBack)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "`folder` of the stopped node")
 	cmd.Flags().StringVar(&raftDir, "raft-dir", "", "`folder` of its Raft log, if the node runs with this flag")
 	cmd.Flags().String("raft-log-store", "", "has no effect: the type of the Raft log `store` is read from the folder")
+	cmd.Flags().BoolVar(&rolledBack, "rolled-back", false,
+		"the folder was put back to an earlier copy: recover it even if the node is the only member")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do it")
 	return result.Flag(cmd)
 }
 
 // recoverNode makes the stopped node of a folder the only voter of its group, or only says what it would do.
-func recoverNode(out io.Writer, dir datadir.Dir, raftDir string, yes bool) error {
+func recoverNode(out io.Writer, dir datadir.Dir, raftDir string, yes, rolledBack bool) error {
 	s, err := dir.Inspect(raftDir)
 	if err != nil {
 		return err
@@ -69,7 +74,7 @@ func recoverNode(out io.Writer, dir datadir.Dir, raftDir string, yes bool) error
 	lost := cmp.Or(strings.Join(others, " and "), "other nodes")
 	found := result.Fields{"lastRaftIndex": s.LastIndex, "term": s.Term, "lost": others, "recovered": false}
 	result.Set(out, found)
-	if !s.NeedsRecovery() {
+	if !s.NeedsRecovery() && !rolledBack {
 		fmt.Fprintf(out, "%s is the only member already: start it, it needs no other node\n", s.NodeID)
 		return nil
 	}

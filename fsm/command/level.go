@@ -29,6 +29,9 @@ const LevelStandby Level = 3
 // LevelStandbyChoice is the level from which on standby names are a choice, and a topic has one with all its queues.
 const LevelStandbyChoice Level = 5
 
+// LevelPublished is the level from which on the tables have the external addresses of the nodes.
+const LevelPublished Level = 7
+
 // LevelPop is the level from which on consumers may pop.
 const LevelPop Level = 5
 

@@ -97,9 +97,14 @@ func (s *Stopped) beginGeneration(inTables string) (string, error) {
 	return s.BrokerGroupID, s.dir.save(s.Identity)
 }
 
-// farewell returns the entry that removes the other members from the tables and bars their incarnations.
-func (s *Stopped) farewell() (_ []byte, err error) {
-	entry := command.AppendEntryHead(nil)
+// farewell returns the entry that removes the other members from the tables and bars their incarnations. It also
+// records that the end of the log may be lost.
+func (s *Stopped) farewell() ([]byte, error) {
+	mark := metadata.RollbackAt(metadata.RollbackPending)
+	entry, err := command.AppendJSON(command.AppendEntryHead(nil), mark.Kind(), mark)
+	if err != nil {
+		return nil, err
+	}
 	for _, m := range s.Servers {
 		if m.ID == s.NodeID {
 			continue

@@ -28,6 +28,7 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/fsm/quota"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/rollback"
 	"raftmq/fsm/timer"
 
 	"github.com/hashicorp/go-hclog"
@@ -97,6 +98,8 @@ type Service struct {
 	Timers *timer.Service
 	// Quotas knows what topics use, and decides whether they get more.
 	Quotas *quota.Service
+	// Rollback finds the offsets that consumers have kept from before a restore.
+	Rollback *rollback.Guard
 
 	// These are not in Config, so that no front end can propose past the Service.
 	raft   Raft
@@ -154,6 +157,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
 	s.locks.s = s
 	s.pop.init(s)
+	s.Rollback = s.newRollbackGuard()
 	s.store.OnArrival(s.parked.arrived)
 	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
 	s.wg.Go(func() { s.Quotas.Run(s.ctx) })
@@ -163,6 +167,21 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 		s.wg.Go(loop)
 	}
 	return s
+}
+
+func (s *Service) newRollbackGuard() *rollback.Guard {
+	return rollback.New(rollback.Config{
+		Tables: s.tables,
+		Log:    s.store,
+		Span: func(topic string, queueID int32) (first, end int64) {
+			span := s.Span(topic, queueID)
+			return span.First, span.End
+		},
+		Current: func() bool { return s.raft.Certain() && (s.Committed == nil || s.Committed() <= s.published()) },
+		Commit:  s.Commit,
+		Now:     s.Now,
+		Logger:  s.Logger,
+	})
 }
 
 // StateChanged takes the changes of leadership, in order and from one goroutine.

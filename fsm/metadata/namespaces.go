@@ -23,9 +23,12 @@ const (
 	SkipsNamespace = "RAFTMQ_SKIPPED_OFFSETS"
 	// InterventionsNamespace has the last Interventions in each group, as JSON. It needs command.LevelHolders.
 	InterventionsNamespace = "RAFTMQ_INTERVENTIONS"
+	// PublishedNamespace has the external and standby addresses of each node. It needs command.LevelPublished.
+	PublishedNamespace = "RAFTMQ_PUBLISHED_ADDRESSES"
 	// SettingsNamespace has the settings that were changed while the cluster runs.
 	SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
-	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation.
+	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation. It also
+	// has what a restore or a recovery records, because that must work at every feature level (rollback.go).
 	RemovedNamespace = "RAFTMQ_REMOVED_NODES"
 	// BackupNamespace has the BackupClaim, as JSON. It needs command.LevelBackupClaims.
 	BackupNamespace = "RAFTMQ_BACKUP"
@@ -41,6 +44,7 @@ var owners = map[string]string{
 	SkipsNamespace:         "says what resets of offsets have skipped: only a reset changes it",
 	InterventionsNamespace: "says which single messages operators have moved: only such a move changes it",
 	SettingsNamespace:      "holds the broker's settings: change them with updateBrokerConfig",
+	PublishedNamespace:     "holds addresses of the nodes: change them in the nodes' settings",
 	RemovedNamespace:       "says which nodes are kept out: change that with raftmq cluster remove and cluster add",
 	BackupNamespace:        "says where the continuous backup is: change that with the server's --bucket",
 }

@@ -75,8 +75,10 @@ type BrokerGroup struct {
 	CaughtUp func() bool
 	// Standby says which topics get a standby name.
 	Standby StandbyChoice
-	// LeaderAddress is as in Broker.
-	LeaderAddress string
+	// LeaderAddress returns Broker.LeaderAddress. It may be nil.
+	LeaderAddress func() string
+	// Withheld returns an error while this node's own address may lead to another cluster. It may be nil.
+	Withheld func() error
 }
 
 // Config of New.
@@ -268,6 +270,9 @@ func (l leadership) usable(g *BrokerGroup) error {
 	}
 	if _, ok := g.Tables.Settings(); !ok {
 		return ErrCatchingUp
+	}
+	if g.Withheld != nil {
+		return g.Withheld()
 	}
 	return nil
 }

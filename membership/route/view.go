@@ -42,7 +42,10 @@ func (r *Router) view(name, ownLeader string, members []membership.Member) *grou
 	own := &r.cfg.Own
 	v := &groupView{name: name, cluster: own.ClusterName, external: r.external}
 	if name == own.Name {
-		v.leader, v.nodes, v.leaderAddress = ownLeader, own.Tables.ServingNodes(), own.LeaderAddress
+		v.leader, v.nodes = ownLeader, own.Tables.ServingNodes()
+		if own.LeaderAddress != nil {
+			v.leaderAddress = own.LeaderAddress()
+		}
 		v.standby, v.standbyDefault = own.Standby != StandbyNever, own.Standby.ByDefault(own.Tables)
 	} else {
 		head := own.Tables.Directory().Copy(name).Head

@@ -89,7 +89,7 @@ var mayImport = map[string][]string{
 		"transport/leader", "transport/remoting", "fsm/metadata", "membership/clients"},
 	"transport/broker": {"transport", "transport/answer", "transport/auth", "transport/clientcall", "transport/leader",
 		"transport/remoting", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/messaging", "fsm/pop",
-		"fsm/pop/inflight", "fsm/raftnode", "membership/clients", "membership/route"},
+		"fsm/pop/inflight", "fsm/raftnode", "fsm/rollback", "membership/clients", "membership/route"},
 	// for all protocols, so without transport/remoting
 	"transport/auth": {"transport", "fsm/command", "fsm/metadata"},
 	"transport/auth/guard": {"fsm/catalog",
@@ -122,6 +122,7 @@ var mayImport = map[string][]string{
 		"transport/admin", "transport/admin/survey", "transport/client", "transport/metrics",
 		"transport/remoting"},
 	"transport/client":     {"transport/remoting", "transport/signature", "transport/tlsconn"},
+	"transport/published":  {"transport/client", "transport/remoting"},
 	"transport/signature":  {"transport/remoting"},
 	"transport/raftstream": {"transport/tlsconn"},
 	"transport/metrics":    {"transport/tlsconn"},
@@ -149,7 +150,7 @@ var mayImport = map[string][]string{
 	"fsm/metadata":     {"fsm/pop/inflight", "fsm/command", "commitlog/record"},
 	"fsm/raftnode":     {"fsm/raftlog"},
 	// no frame, code, connection or client: nothing of transport and membership
-	"fsm/messaging": {"fsm/arrivals", "fsm/quota", "fsm/pop", "fsm/pop/inflight", "fsm/timer",
+	"fsm/messaging": {"fsm/arrivals", "fsm/rollback", "fsm/quota", "fsm/pop", "fsm/pop/inflight", "fsm/timer",
 		"commitlog/store", "commitlog/throttle", "fsm/command", "fsm/messaging/sql92",
 		"fsm/messaging/stats", "fsm/metadata", "fsm/raftnode"},
 	"fsm/messaging/messagingtest": {"commitlog/store", "fsm", "fsm/command", "fsm/messaging", "fsm/metadata",
@@ -159,6 +160,7 @@ var mayImport = map[string][]string{
 	"fsm/arrivals":           {},
 	"fsm/delay":              {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/quota":              {"fsm/command", "fsm/metadata", "fsm/timer", "commitlog/store"},
+	"fsm/rollback":           {"fsm/command", "fsm/metadata"},
 	"fsm/timer":              {"fsm/command", "fsm/metadata", "commitlog/store"},
 	"fsm/transaction":        {"fsm/arrivals", "fsm/command", "fsm/metadata", "commitlog/record", "commitlog/store"},
 	"fsm/retention":          {"fsm/command", "fsm/messaging", "fsm/metadata", "commitlog/record", "commitlog/store"},

@@ -84,6 +84,7 @@ func (b *Broker) Register(s *transport.Server) {
 // closed forgets a connection that has ended.
 func (b *Broker) closed(c *transport.Conn) {
 	b.svc.DropReads(c.Done())
+	b.svc.Rollback.Closed(c.Done())
 	b.cfg.Clients.CloseConn(c.ID())
 }
 
@@ -104,13 +105,13 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	s.HandleInline(remoting.RequestQueryConsumerOffset, b.offsets.Get(closeConnection, b.queryConsumerOffset))
 	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
 		remoting.RequestGetEarliestMsgStoreTime} {
-		s.HandleInline(code, b.leader.Reads(b.leader.Refuse, b.queueOffset))
+		s.HandleInline(code, b.noteLookup(b.leader.Reads(b.leader.Refuse, b.queueOffset)))
 	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
 	// The next half message of a connection must not overtake an end, or it could be taken for a retry.
 	s.HandleInline(remoting.RequestEndTransaction, b.withOrigin(b.leader.Only(b.leader.Refuse, b.endTransaction)))
 	// These may read cold pages.
-	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.leader.Reads(b.leader.Refuse, b.searchOffset))
+	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.noteLookup(b.leader.Reads(b.leader.Refuse, b.searchOffset)))
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
 	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.leader.Refuse, b.recall))
 	s.Handle(remoting.RequestResumeCheckHalfMessage, b.leader.Only(b.leader.Refuse, b.resumeHalf))

@@ -201,7 +201,8 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	n.server = transport.NewServer(server)
 	a := cfg.admin
 	a.Messaging, a.Calls, a.Leader, a.Writes = n.svc, cfg.Calls, router, n.broker.Writes
-	a.Access, a.LeaderAddress, a.SlaveReadEnable = cfg.Access, cfg.LeaderAddress, cfg.SlaveReadEnable
+	a.Access, a.SlaveReadEnable = cfg.Access, cfg.SlaveReadEnable
+	a.LeaderAddress = func() string { return cfg.LeaderAddress }
 	n.admin = mqadmin.New(a)
 	n.broker.Register(n.server)
 	n.admin.Register(n.server)

@@ -41,9 +41,14 @@ func dropIgnoredCommits(next transport.Handler) transport.Handler {
 // offsets are answered and ignored, as Go clients send -1 after a start that found none.
 func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.UpdateConsumerOffsetHeader
-	switch err := h.Decode(cmd); {
-	case err != nil:
+	if err := h.Decode(cmd); err != nil {
 		answer.BadRequest(r, err)
+		return
+	}
+	consumer := b.consumerOf(r.Conn, cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID)
+	switch err := b.checkCommit(consumer, h.CommitOffset); {
+	case err != nil:
+		answer.ResultWithExt(r, err)
 	case h.CommitOffset < 0:
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:

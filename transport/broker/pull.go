@@ -106,8 +106,16 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 // begin serves a pull that has passed its checks.
 func (p *pull) begin() {
 	b, h := p.b, &p.h
-	if h.SysFlag&remoting.PullFlagCommitOffset != 0 && h.CommitOffset >= 0 && b.leader.Leads() {
-		b.svc.CommitOffset(p.Group, p.Topic, p.QueueID, h.CommitOffset, nil)
+	commit := int64(-1)
+	if h.SysFlag&remoting.PullFlagCommitOffset != 0 {
+		commit = h.CommitOffset
+	}
+	if resume, stale := b.svc.Rollback.Pull(p.consumer(), p.Offset, commit); stale {
+		p.moveBack(resume, commit >= 0)
+		return
+	}
+	if commit >= 0 && b.leader.Leads() {
+		b.svc.CommitOffset(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
 	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 {
 		millis := min(h.SuspendTimeoutMillis, maxSuspend.Milliseconds())
@@ -233,6 +241,9 @@ func (p *pull) suggestedBroker() int64 {
 		return 0
 	}
 	if !b.cfg.SlaveReadEnable || status != store.Found && status != store.NoMatchedMessage {
+		return 0
+	}
+	if b.svc.Rollback.Doubts(p.consumer(), p.Next) { // Another node would move the consumer back.
 		return 0
 	}
 	replicas, wanted := b.cfg.Peers.ReplicaIDs(), p.GroupConfig.BrokerID

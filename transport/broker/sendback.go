@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -33,7 +34,7 @@ func (b *Broker) sendBackUntil(deadline time.Time, r transport.Responder, owned 
 		DelayLevel: h.DelayLevel,
 		RetryLimit: retryLimit(r, h.MaxReconsumeTimes, h.HasMaxReconsumeTimes),
 		UnitMode:   h.UnitMode,
-		May:        b.permission(owned, auth.Sub),
+		May:        b.maySendBack(owned, h.OriginMsgID),
 	}, func(err error) {
 		switch {
 		case err == nil:
@@ -44,6 +45,23 @@ func (b *Broker) sendBackUntil(deadline time.Time, r transport.Responder, owned 
 			answer.ResultWithExt(r, err)
 		}
 	})
+}
+
+// maySendBack checks the message that a request names. Only Java clients are known to name it by its unique key. After
+// a refusal they send their own copy to the retry topic.
+func (b *Broker) maySendBack(cmd *remoting.Command, id string) messaging.Permission {
+	permission := b.permission(cmd, auth.Sub)
+	if cmd.Language != remoting.LanguageJava {
+		return permission
+	}
+	return func(v record.View) error {
+		if permission != nil {
+			if err := permission(v); err != nil {
+				return err
+			}
+		}
+		return b.checkSameMessage(id, v.PhyOffset(), v.Properties())
+	}
 }
 
 // sendBackAgain repeats a request until the deadline. If the outcome of the last attempt is unknown, the message may

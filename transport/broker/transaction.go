@@ -57,7 +57,11 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 		Commit:       commit,
 		AnswersCheck: answersCheck,
 		May: func(half *record.Message) error {
-			return b.cfg.Access.May(cmd, auth.Pub, auth.Message{Topic: half.Topic})
+			err := b.cfg.Access.May(cmd, auth.Pub, auth.Message{Topic: half.Topic})
+			if err != nil || h.FromTransactionCheck {
+				return err
+			}
+			return b.checkSameMessage(h.MsgID, h.CommitLogOffset, half.Properties)
 		},
 	}, func(err error) {
 		if err == nil && !commit {

@@ -51,6 +51,7 @@ func (e *ResponseError) Error() string {
 type Cluster struct {
 	nameServers []string
 	several     atomic.Bool
+	id          atomic.Pointer[string] // of the cluster, once a route has named it
 
 	mu      sync.Mutex // guards what follows
 	asked   int        // the name server to ask first
@@ -132,7 +133,7 @@ func (c *Cluster) Client(ctx context.Context, addr string) (*Client, error) {
 }
 
 func (c *Cluster) dial(ctx context.Context, addr string, d *dialled) (*Client, error) {
-	d.client, d.err = Dial(ctx, addr)
+	d.client, d.err = c.dialMember(ctx, addr)
 	if d.err != nil {
 		c.drop(addr, d)
 	}
@@ -181,6 +182,9 @@ func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Fi
 	resp, err := c.InvokeAny(ctx, cmd)
 	if err != nil {
 		return nil, err
+	}
+	if id := resp.GetString(remoting.ClusterIDField); id != "" {
+		c.id.Store(&id)
 	}
 	var data remoting.TopicRouteData
 	if err := data.Decode(resp.Body); err != nil {
@@ -309,7 +313,7 @@ func (c *Cluster) invokeLeader(
 			return resp, nil
 		case err == nil:
 			refused = resp
-		case sent && !repeat:
+		case sent && !repeat, errors.Is(err, ErrOtherCluster):
 			return nil, err
 		}
 		if cause == nil || err != nil && ctx.Err() == nil {

@@ -179,7 +179,7 @@ func (a *Admin) shownHost(r transport.Responder) (netip.AddrPort, bool) {
 			return host, host.IsValid()
 		}
 	}
-	addr := a.cfg.LeaderAddress
+	addr := a.cfg.LeaderAddress()
 	if addr == "" {
 		_, addr = a.cfg.LeaderAddr()
 	}
@@ -235,6 +235,6 @@ func (a *Admin) byMessageID(r transport.Responder, q *store.QueryRequest) (rec [
 // ownHost reports whether this group's routes may have shown an address for broker 0.
 func (a *Admin) ownHost(host netip.AddrPort) bool {
 	addr := host.String()
-	return addr == a.cfg.LeaderAddress ||
+	return addr == a.cfg.LeaderAddress() ||
 		slices.ContainsFunc(a.tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
 }

@@ -40,8 +40,8 @@ type Config struct {
 	Writes *leader.Writes
 	// LeaderAddr returns the leader's id and client address, or empty strings if none is known.
 	LeaderAddr func() (nodeID, clientAddr string)
-	// LeaderAddress is what routes show for broker 0 (the leader's own address).
-	LeaderAddress string
+	// LeaderAddress returns what routes show for broker 0 (the leader's own address).
+	LeaderAddress func() string
 	// ExternalLeader returns the leader's external address, also as message ids can hold it; zero if there is none.
 	ExternalLeader func() (address string, host netip.AddrPort)
 	// IsExternalHost reports whether the host of a message id may be a node's external address.
@@ -75,6 +75,9 @@ type Admin struct {
 
 // New returns an Admin.
 func New(cfg Config) *Admin {
+	if cfg.LeaderAddress == nil {
+		cfg.LeaderAddress = func() string { return "" }
+	}
 	s := cfg.Messaging
 	changes := catalog.Catalog{Tables: cfg.Tables, Commit: s.Commit, Now: s.Now, LogRetention: cfg.LogRetention}
 	return &Admin{cfg: cfg, svc: s, tables: cfg.Tables, store: cfg.Store, catalog: changes, start: s.Now()}

@@ -102,6 +102,8 @@ type Config struct {
 	Routes Routes
 	// ExternalRoutes answers requests that came in at an external port.
 	ExternalRoutes Routes
+	// ClusterID returns the value of remoting.ClusterIDField. Without it, routes lack that field.
+	ClusterID func() string
 	// Catalog has the KV table.
 	Catalog catalog.Catalog
 	// Leader answers what this node cannot: a follower learns of a new topic up to a commit

@@ -64,7 +64,8 @@ func newNode(tb testing.TB) *node {
 
 func (n *node) routes(leaderAddress string) *route.Router {
 	return route.New(route.Config{Own: route.BrokerGroup{Name: "peer-a", ClusterName: "PeerCluster", Tables: n.tables,
-		Leader: func() (string, bool) { return n.leader, n.leader != "" }, LeaderAddress: leaderAddress}})
+		Leader:        func() (string, bool) { return n.leader, n.leader != "" },
+		LeaderAddress: func() string { return leaderAddress }}})
 }
 
 func (n *node) putTopics(tb testing.TB, queues int32, names ...string) {

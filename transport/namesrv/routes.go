@@ -88,7 +88,11 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 			})
 		}
 	}
-	return &remoting.Command{Body: body.Encode()}, nil
+	resp := &remoting.Command{Body: body.Encode()}
+	if cmd.Get(remoting.OwnToolField) != nil && p.cfg.ClusterID != nil {
+		resp.Set(remoting.ClusterIDField, p.cfg.ClusterID())
+	}
+	return resp, nil
 }
 
 // appendReplicas adds a group's followers as a broker without a leader, if it has any.

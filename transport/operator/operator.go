@@ -101,6 +101,9 @@ type Config struct {
 	Settings func(context.Context, api.SettingsRequest) (any, error)
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
+	// LeaderAddress returns what routes name for the leader, and AddressWarnings why they leave addresses out.
+	LeaderAddress   func() string
+	AddressWarnings func() []string
 	// NoteLeft records in the data folder that this node has left its cluster.
 	NoteLeft func()
 	// Rejoin stops the node, so that it sets its data aside and joins again as a new member.
@@ -139,10 +142,15 @@ func New(cfg Config) *Operator {
 // Left is closed when this node has left its cluster permanently.
 func (o *Operator) Left() <-chan struct{} { return o.left }
 
+// RegisterStatus answers only the request for the status, by which a node finds out where an address leads.
+func (o *Operator) RegisterStatus(s *transport.Server) {
+	s.Handle(remoting.RequestNodeStatus, o.answerStatus)
+}
+
 // Register answers RaftMQ's own requests on a server.
 func (o *Operator) Register(s *transport.Server) {
 	o.cfg.LogRanges.Register(s)
-	s.Handle(remoting.RequestNodeStatus, o.answerStatus)
+	o.RegisterStatus(s)
 	s.Handle(remoting.RequestBackupState, o.answerBackupState)
 
 	onLeader(o, s, remoting.RequestTransferLeadership, o.transfer)

@@ -100,6 +100,8 @@ func (o *Operator) Status() api.NodeStatus {
 	}
 	s.Problem = o.problem(state, s.Peers, s.Repair)
 	s.Warnings = o.readings(state).warnings()
+	s.Warnings = append(s.Warnings, c.AddressWarnings()...)
+	s.LeaderAddress = c.LeaderAddress()
 	o.addBrokerGroups(&s)
 	return s
 }

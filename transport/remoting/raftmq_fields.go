@@ -53,3 +53,7 @@ const (
 	StateSkipped  = "skipped"   // a reset has moved the group past it
 	StateConsumed = "consumed"
 )
+
+// ClusterIDField is the ext field in which the route for one of RaftMQ's own tools names the cluster. The id is the
+// same in all broker groups and generations.
+const ClusterIDField = "raftmqCluster"

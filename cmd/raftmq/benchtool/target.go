@@ -37,7 +37,8 @@ func (t *benchTarget) close() {
 // leader asks one name server, another one each time, for a broker group's leader. It does not ask
 // the address avoid, which was silent, if there are others.
 func (t *benchTarget) leader(ctx context.Context, broker, avoid string) (string, error) {
-	route, err := t.nextServer(avoid).Route(ctx, t.topic)
+	cluster := t.nextServer(avoid)
+	route, err := cluster.Route(ctx, t.topic)
 	if err != nil {
 		return "", err
 	}
@@ -45,7 +46,7 @@ func (t *benchTarget) leader(ctx context.Context, broker, avoid string) (string,
 	if !ok {
 		return "", cli.NoLeaderOf(broker)
 	}
-	return addr, nil
+	return addr, cluster.CheckMember(ctx, addr)
 }
 
 func (t *benchTarget) nextServer(avoid string) *client.Cluster {

@@ -197,7 +197,6 @@ func (c *Node) Status() api.NodeStatus {
 		Mode:          mode,
 		Durability:    c.Durability(),
 		Unprotected:   c.Unprotected(),
-		LeaderAddress: c.LeaderAddress,
 	}
 }
 

@@ -43,7 +43,7 @@ func (r *Replica) newDirectory() {
 			choice := r.cfg.StandbyChoice()
 			return command.ListingHead{
 				Gossip:         r.gossipAddrs(),
-				LeaderAddress:  r.cfg.LeaderAddress,
+				LeaderAddress:  r.leaderAddress(),
 				Standby:        choice != route.StandbyNever,
 				StandbyDefault: choice.ByDefault(r.tables),
 			}
@@ -128,16 +128,7 @@ func (c *homeCheck) waitsFor(ctx context.Context, decision membership.Decision) 
 
 // joinHome runs on a further group's new leader before it accepts writes, until the group has joined its cluster.
 func (r *Replica) joinHome(apply func([]byte) error) (err error) {
-	commit := func(_ context.Context, changes ...command.Change) (err error) {
-		var entry []byte
-		for i := 0; i < len(changes) && err == nil; i++ {
-			entry, err = command.AppendJSON(entry, changes[i].Kind(), changes[i])
-		}
-		if err != nil {
-			return err
-		}
-		return apply(entry)
-	}
+	commit := commitBy(apply)
 	logged, term := "", r.raft.State().Term
 	await(r.ctx, askHomeEvery, func() bool {
 		if err = r.joinOnce(commit); err == nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 
 	"raftmq/fsm/clusterid"
@@ -9,8 +10,30 @@ import (
 	"raftmq/membership"
 )
 
-// formCluster runs on a new leader before it accepts writes. The first leader of a cluster fixes its settings, and its
-// feature level: the highest that all of its first nodes can apply.
+// prepareToLead runs on a new leader before it accepts writes.
+func (r *Replica) prepareToLead(apply func([]byte) error) error {
+	if err := r.formCluster(apply); err != nil {
+		return err
+	}
+	return r.messaging.Rollback.Prepare(r.ctx, !r.peers.CaughtUp(), commitBy(apply))
+}
+
+// commitBy returns the Commit of a leader that does not accept writes yet.
+func commitBy(apply func([]byte) error) command.Commit {
+	return func(_ context.Context, changes ...command.Change) (err error) {
+		var entry []byte
+		for i := 0; i < len(changes) && err == nil; i++ {
+			entry, err = command.AppendJSON(entry, changes[i].Kind(), changes[i])
+		}
+		if err != nil {
+			return err
+		}
+		return apply(entry)
+	}
+}
+
+// formCluster lets the first leader of a cluster fix its settings, and its feature level: the highest that all of its
+// first nodes can apply.
 func (r *Replica) formCluster(apply func([]byte) error) error {
 	if r.cfg.FurtherTo() != "" && !r.tables.Directory().Joined {
 		return r.joinHome(apply)
@@ -28,6 +51,16 @@ func (r *Replica) formCluster(apply func([]byte) error) error {
 		return err
 	}
 	return apply(b)
+}
+
+// clusterID returns the first id of the home group, or "" if this node does not know it yet.
+func (r *Replica) clusterID() string {
+	if r.cfg.FurtherTo() != "" {
+		home, _ := r.tables.Directory().Entry(r.cfg.Home())
+		return clusterid.First(home.ID)
+	}
+	settings, _ := r.tables.Settings()
+	return clusterid.First(settings.BrokerGroupID)
 }
 
 // checkCluster refuses a cluster that does not fit this node's settings or its folder.

@@ -41,8 +41,25 @@ func (p *ports) advertise(address string) error {
 	p.advertising.Lock()
 	defer p.advertising.Unlock()
 	return p.cfg.Advertise(address, func(address string) error {
-		return p.members.UpdateTags(func(t *membership.Tags) { t.ExternalAddr = address })
+		err := p.members.UpdateTags(func(t *membership.Tags) { t.ExternalAddr = address })
+		if err == nil {
+			p.addresses.Accept(externalSetting)
+		}
+		return err
 	})
+}
+
+// announceExternal takes the external address out of routes while it is withheld, and puts it back afterwards.
+func (p *ports) announceExternal() {
+	p.advertising.Lock()
+	defer p.advertising.Unlock()
+	address := p.addresses.Filter(externalSetting, p.cfg.External().Address)
+	if address == p.members.Self().ExternalAddr {
+		return
+	}
+	if err := p.members.UpdateTags(func(t *membership.Tags) { t.ExternalAddr = address }); err != nil {
+		p.logger.Warn("could not announce the external address by gossip", "error", err)
+	}
 }
 
 // externalLeader returns the leader's external address, also in the form that message ids can hold. Both are zero if
@@ -50,6 +67,9 @@ func (p *ports) advertise(address string) error {
 func (r *Replica) externalLeader() (address string, host netip.AddrPort) {
 	leader := r.raft.State().LeaderID
 	if leader == r.cfg.NodeID {
+		if r.addresses.Withheld(externalSetting) != nil {
+			return "", netip.AddrPort{}
+		}
 		own := r.cfg.External()
 		return own.Address, own.Host
 	}

@@ -67,6 +67,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	namesrv.New(namesrv.Config{
 		Routes:         r.routes,
 		ExternalRoutes: r.routes.External(),
+		ClusterID:      r.clusterID,
 		Catalog:        changes,
 		Leader:         r.router,
 		Home:           r.home(),
@@ -91,6 +92,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.usage = r.newUsage()
 	r.operator = r.newOperator(admin)
 	r.operator.Register(server)
+	r.operator.RegisterStatus(standby)
 	if r.cfg.Console {
 		r.history = r.newHistory(admin)
 		r.history.Register(server)
@@ -113,7 +115,8 @@ func (r *Replica) brokerGroup() route.BrokerGroup {
 		Deposed:  r.raft.QuorumLost,
 		Members:  r.peers.Members,
 
-		LeaderAddress: r.cfg.LeaderAddress,
+		LeaderAddress: r.leaderAddress,
+		Withheld:      func() error { return r.addresses.Withheld(clientSetting) },
 	}
 }
 
@@ -224,7 +227,7 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 		Leader:          r.router,
 		Writes:          r.broker.Writes,
 		LeaderAddr:      r.peers.Leader,
-		LeaderAddress:   cfg.LeaderAddress,
+		LeaderAddress:   r.leaderAddress,
 		ExternalLeader:  r.externalLeader,
 		IsExternalHost:  r.isExternalHost,
 		SlaveReadEnable: cfg.SlaveReadEnable,
@@ -298,8 +301,12 @@ func (r *Replica) newUsage() *usage.Reporter {
 }
 
 func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
+	self := r.cfg.Status()
+	self.Instance = r.instance
 	return operator.New(operator.Config{
-		Self:            r.cfg.Status(),
+		Self:            self,
+		LeaderAddress:   r.leaderAddress,
+		AddressWarnings: r.addresses.Warnings,
 		Incarnation:     r.folder.Identity().Incarnation,
 		BootstrapExpect: r.cfg.BootstrapExpect,
 		Joins:           len(r.cfg.Join) > 0,

@@ -133,6 +133,7 @@ func (r *Replica) startLeading() {
 		reconciler.Run,
 		r.services.delay.Run,
 		r.messaging.Timers.Run,
+		r.messaging.Rollback.Run,
 		r.services.transactions.Run,
 		r.services.retention.Run,
 		r.services.auditor.Run,
@@ -154,10 +155,14 @@ func (r *Replica) updateNode(ctx context.Context, m membership.Member) error {
 		Version:    m.Version,
 		NeverVotes: m.NeverVotes && r.tables.Level() >= command.LevelNeverVote,
 	}
-	if have, ok := r.tables.Node(m.NodeID); ok && have.NodePut == want {
+	changes := r.publishedChanges(m)
+	if have, ok := r.tables.Node(m.NodeID); !ok || have.NodePut != want {
+		changes = append(changes, want)
+	}
+	if len(changes) == 0 {
 		return nil
 	}
-	return r.messaging.Commit(ctx, want)
+	return r.messaging.Commit(ctx, changes...)
 }
 
 // barred reports whether an operator has removed a node while it was alive, its raftmq is too old for this cluster, or

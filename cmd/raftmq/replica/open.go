@@ -23,6 +23,9 @@ import (
 // openParts builds the parts bottom up. The client ports come first, so that a port in use is found before the store
 // recovers. Gossip tells the others whether this folder has data, so it needs Raft's files open.
 func (r *Replica) openParts(maxConns int) (err error) {
+	if err := r.checkAddresses(); err != nil {
+		return err
+	}
 	if r.ports, err = listen(r.cfg, r.logger); err != nil {
 		return err
 	}
@@ -62,6 +65,7 @@ func (r *Replica) openParts(maxConns int) (err error) {
 	})
 	r.calls.peers = r.peers
 	r.ports.peers, r.ports.members, r.ports.tables = r.peers, r.members, r.tables
+	r.ports.addresses = r.addresses
 	return r.openFrontEnds(maxConns)
 }
 
@@ -159,7 +163,7 @@ func (r *Replica) openRaft(staging *store.Staging, sizes diskSizes) (err error) 
 		FSMBatches:       r.fsm.Batches(),
 		EntryHead:        command.AppendEntryHead(nil),
 		Compress:         r.compressor(),
-		Prepare:          r.formCluster,
+		Prepare:          r.prepareToLead,
 		Admit:            func(encoded []byte) error { return command.Admit(encoded, r.tables.Level()) },
 		HeartbeatTimeout: cfg.RaftHeartbeatTimeout,
 		ElectionTimeout:  cfg.RaftElectionTimeout,

@@ -19,6 +19,7 @@ import (
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/grpc"
+	"raftmq/transport/published"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -34,11 +35,12 @@ const serveHold = 2500 * time.Millisecond
 // ports owns the listeners and servers for clients: the client port, the standby port, their external counterparts,
 // and the VIP channel of each.
 type ports struct {
-	cfg     *config.Node
-	logger  hclog.Logger
-	tables  *metadata.Tables
-	members *membership.Membership
-	peers   *peers.Peers
+	cfg       *config.Node
+	logger    hclog.Logger
+	tables    *metadata.Tables
+	members   *membership.Membership
+	peers     *peers.Peers
+	addresses *published.Checker
 
 	// named are the listeners whose addresses the settings name, by setting. The node does not start without them.
 	named         map[string]net.Listener

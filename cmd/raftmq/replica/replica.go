@@ -17,6 +17,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
 	"raftmq/fsm/catalog"
+	"raftmq/fsm/clusterid"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
@@ -35,6 +36,7 @@ import (
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
 	"raftmq/transport/operator"
+	"raftmq/transport/published"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/usage"
 
@@ -48,8 +50,9 @@ var ErrDiffers = errors.New("this node differs from the majority")
 // Replica holds the parts and connects them. Each part owns its state.
 type Replica struct {
 	*lifetime
-	cfg    *config.Node
-	folder *datadir.Folder
+	cfg      *config.Node
+	folder   *datadir.Folder
+	instance string // see api.NodeStatus
 
 	// The replicated state.
 	store     *store.Store
@@ -77,6 +80,7 @@ type Replica struct {
 
 	// What faces clients and operators.
 	ports       *ports
+	addresses   *published.Checker
 	clients     *clients.Registry
 	routes      *route.Router
 	access      *auth.Access
@@ -128,6 +132,7 @@ func Open(cfg *config.Node, maxConns int, logger hclog.Logger) (_ *Replica, err 
 		lifetime: newLifetime(cfg.Keys.With(context.Background()), logger),
 		cfg:      cfg,
 		folder:   folder,
+		instance: clusterid.Random(8),
 		tables:   metadata.New(),
 		clients:  clients.NewRegistry(cfg.Now),
 		changed:  make(chan struct{}, 1),
@@ -184,7 +189,9 @@ func (r *Replica) Start() error {
 			r.raftScrub.loop(ctx)
 		}
 	})
+	r.ports.announceExternal() // before the ports are served
 	r.run(r.ports.serve)
+	r.run(r.watchAddresses)
 	r.run(r.ports.runStandby)
 	r.run(r.watchStep)
 	r.run(r.services.retention.Watch.Run)

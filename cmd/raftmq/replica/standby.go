@@ -44,13 +44,16 @@ func (p *ports) runStandby(ctx context.Context) {
 	if choice == route.StandbyNever || !await(ctx, 100*time.Millisecond, serves) {
 		return
 	}
-	external := p.cfg.ExternalStandbyAdvertise
-	if err := p.members.UpdateTags(func(t *membership.Tags) { t.ExternalStandbyAddr = external }); err != nil {
-		p.logger.Warn("the external standby port is not announced", "error", err)
-	}
+	var external string
 	var failed error
 	opened := false
 	await(ctx, standbyCheck, func() bool {
+		if now := p.addresses.Filter(externalStandbySetting, p.cfg.ExternalStandbyAdvertise); now != external {
+			external = now
+			if err := p.members.UpdateTags(func(t *membership.Tags) { t.ExternalStandbyAddr = external }); err != nil {
+				p.logger.Warn("the external standby port is not announced", "error", err)
+			}
+		}
 		inUse := choice.InUse(p.tables)
 		p.standbyInUse.Store(inUse)
 		// Below this level the length of a producer's list of queues must not depend on the node's version.
@@ -138,6 +141,7 @@ func (p *ports) announceStandby(inUse bool, failed error) {
 	if port := p.standbyPort.Load(); port != 0 && failed == nil {
 		host, _, _ := net.SplitHostPort(p.cfg.ClientAdvertise)
 		address = cmp.Or(p.cfg.StandbyAdvertise, net.JoinHostPort(host, strconv.Itoa(int(port))))
+		address = p.addresses.Filter(standbySetting, address)
 	} else if failed != nil && inUse {
 		problem = failed.Error()
 	}

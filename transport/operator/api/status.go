@@ -24,6 +24,8 @@ type NodeStatus struct {
 	BrokerGroupID string  `json:"clusterId"`
 	BrokerGroup   string  `json:"group"` // RocketMQ brokerName
 	UptimeSeconds float64 `json:"uptimeSeconds"`
+	// Instance is random, and new at each start. It tells a node from a clone of that node.
+	Instance string `json:"instance,omitempty"`
 	// ClockMillis is the node's wall clock when it answered, Unix milliseconds.
 	ClockMillis int64 `json:"clockMillis,omitempty"`
 	// Level is the highest feature level that the node's raftmq can apply, ClusterLevel the

@@ -1,0 +1,91 @@
+package metadata
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"raftmq/fsm/command"
+)
+
+// A rollback is the loss of the end of the log: by a restore, by a recovery, or because all data folders were put back
+// to an earlier copy. The offsets of the lost messages are then used again, while clients may still hold them.
+//
+// A backup of any feature level can be restored, so these keys cannot have a namespace of their own. They are in
+// RemovedNamespace, which every release replicates and reads only by node id. No node id has a space.
+const (
+	rollbackKey  = "rollback position"
+	returnPrefix = "rollback return "
+)
+
+// RollbackPending is the position of a rollback until the first leader has recorded where the log ends.
+const RollbackPending = math.MaxInt64
+
+// Rollback returns the physical offset from which on the log may differ from what clients have seen before.
+func (t *catalog) Rollback() (position int64, ok bool) {
+	text, ok := t.own.get(RemovedNamespace, rollbackKey)
+	if !ok {
+		return 0, false
+	}
+	position, err := strconv.ParseInt(text, 10, 64)
+	return position, err == nil
+}
+
+// RollbackAt returns the change that records a rollback.
+func RollbackAt(position int64) command.KVPut {
+	return command.KVPut{Namespace: RemovedNamespace, Key: rollbackKey, Value: strconv.FormatInt(position, 10)}
+}
+
+// ForgetRollback returns the change that undoes RollbackAt.
+func ForgetRollback() command.KVDelete {
+	return command.KVDelete{Namespace: RemovedNamespace, Key: rollbackKey}
+}
+
+// QueueReader is whoever has one offset in a queue: a consumer group, or one host of a broadcasting consumer group.
+type QueueReader struct {
+	Group, Host, Topic string
+	QueueID            int32
+}
+
+func (r QueueReader) key() string {
+	return fmt.Sprintf("%s%s %s %d %s", returnPrefix, r.Group, r.Topic, r.QueueID, r.Host)
+}
+
+// Return describes how a QueueReader came back after the rollback.
+type Return struct {
+	// Millis is the time of its first pull at a valid offset.
+	Millis int64
+	// StaleOffset is the highest offset from before the rollback that it has named, or 0.
+	StaleOffset int64
+}
+
+// ReturnOf returns false for a reader that has not pulled since the rollback.
+func (t *catalog) ReturnOf(reader QueueReader) (r Return, ok bool) {
+	text, ok := t.own.get(RemovedNamespace, reader.key())
+	if !ok {
+		return r, false
+	}
+	_, err := fmt.Sscan(text, &r.Millis, &r.StaleOffset)
+	return r, err == nil
+}
+
+// ReturnChanges returns what records a return. Of several returns, the first time and the highest offset count.
+func (t *catalog) ReturnChanges(reader QueueReader, r Return) []command.Change {
+	if first, ok := t.ReturnOf(reader); ok {
+		r = Return{Millis: first.Millis, StaleOffset: max(first.StaleOffset, r.StaleOffset)}
+	}
+	return t.own.change(RemovedNamespace, reader.key(), fmt.Sprint(r.Millis, r.StaleOffset))
+}
+
+// ForgetReturns returns the changes that delete all returns.
+func (t *catalog) ForgetReturns() (changes []command.Change) {
+	for _, key := range slices.Sorted(maps.Keys(t.own.all(RemovedNamespace))) {
+		if strings.HasPrefix(key, returnPrefix) {
+			changes = append(changes, command.KVDelete{Namespace: RemovedNamespace, Key: key})
+		}
+	}
+	return changes
+}

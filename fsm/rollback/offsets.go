@@ -1,0 +1,190 @@
+package rollback
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/metadata"
+)
+
+// Consumer is the sender of a pull or of a commit, in one queue.
+type Consumer struct {
+	// Conn identifies the connection, and is closed when the connection is.
+	Conn         <-chan struct{}
+	Host         netip.Addr
+	Group, Topic []byte
+	QueueID      int32
+	Broadcasting bool
+}
+
+// readers returns the consumer group, and the host if that has offsets of its own. The last one owns the offset.
+func (c Consumer) readers() []metadata.QueueReader {
+	group := metadata.QueueReader{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
+	if !c.Broadcasting {
+		return []metadata.QueueReader{group}
+	}
+	host := group
+	host.Host = c.Host.String()
+	return []metadata.QueueReader{group, host}
+}
+
+type queue struct {
+	topic string
+	id    int32
+}
+
+type groupQueue struct {
+	group string
+	queue
+}
+
+// connection is what one connection has shown since the rollback.
+type connection struct {
+	queues map[groupQueue]*progress
+	// lookedUp has the lowest offset that the client may have taken from this node's responses about a queue.
+	lookedUp map[queue]int64
+}
+
+// progress is what a connection has shown for one consumer group in one queue.
+type progress struct {
+	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log
+	broadcasting bool  // its return was noted for its host too
+	stalePull    int64 // the offset from which it was moved back, or 0
+	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
+}
+
+// connectionLocked keeps nothing for a connection that has ended, since Closed may have run already.
+func (g *Guard) connectionLocked(id <-chan struct{}) *connection {
+	conn := g.conns[id]
+	if conn != nil {
+		return conn
+	}
+	conn = &connection{queues: map[groupQueue]*progress{}, lookedUp: map[queue]int64{}}
+	select {
+	case <-id:
+	default:
+		g.conns[id] = conn
+	}
+	return conn
+}
+
+// Closed forgets a connection.
+func (g *Guard) Closed(conn <-chan struct{}) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.conns, conn)
+}
+
+// LookedUp notes that a client has asked for an offset of a queue, as it does to begin at the end or to seek. Its
+// offsets from lowest on are then its own choice.
+func (g *Guard) LookedUp(conn <-chan struct{}, topic string, queueID int32, lowest int64) {
+	if _, ok := g.Position(); !ok {
+		return
+	}
+	if _, end := g.cfg.Span(topic, queueID); end == 0 {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	lookedUp := g.connectionLocked(conn).lookedUp
+	if earlier, ok := lookedUp[queue{topic, queueID}]; !ok || lowest < earlier {
+		lookedUp[queue{topic, queueID}] = lowest
+	}
+}
+
+// Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
+// them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
+func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {
+	if commit <= offset {
+		g.detect(c, commit)
+	}
+	position, ok := g.Position()
+	if !ok || slices.Contains(record.BuiltinGroups, string(c.Group)) { // Tools read at any offset.
+		return 0, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	conn := g.connectionLocked(c.Conn)
+	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
+	if p == nil {
+		p = &progress{}
+		conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}] = p
+	}
+	if !p.valid {
+		resume, stale = g.judge(c, conn, position, max(offset, commit))
+	}
+	if stale {
+		if p.stalePull == 0 {
+			g.cfg.Logger.Info("a consumer has an offset from before the restore, and is moved back", "client", c.Host,
+				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
+				"to", resume)
+		}
+		p.stalePull, p.staleCommit = offset, offset
+		return resume, true
+	}
+	if !p.valid || c.Broadcasting && !p.broadcasting {
+		p.valid, p.broadcasting = true, c.Broadcasting
+		for _, reader := range c.readers() {
+			g.returns[reader] = max(g.returns[reader], p.stalePull)
+		}
+	}
+	return 0, false
+}
+
+// Commit checks an offset that is committed without a pull. If it is stale, Commit returns where the consumer group
+// must continue.
+func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
+	position, ok := g.Position()
+	if !ok {
+		return 0, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	conn := g.connectionLocked(c.Conn)
+	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
+	if p != nil && p.valid && offset != p.staleCommit && !g.beyondEnd(c, offset) {
+		p.staleCommit = 0
+		return 0, false
+	}
+	return g.judge(c, conn, position, offset)
+}
+
+// judge decides about an offset that does not follow from the earlier pulls of its connection.
+func (g *Guard) judge(c Consumer, conn *connection, position, offset int64) (resume int64, stale bool) {
+	topic := string(c.Topic)
+	first, end := g.cfg.Span(topic, c.QueueID)
+	reused, err := g.cfg.Log.OffsetAtPosition(topic, c.QueueID, position)
+	if err != nil || reused < first { // After an error, a redelivery is better than a loss.
+		reused = first
+	}
+	resume = reused
+	committed, ok := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	if ok && !c.Broadcasting && committed <= end {
+		resume = max(committed, first)
+	}
+	lowest, lookedUp := conn.lookedUp[queue{topic, c.QueueID}]
+	switch {
+	case offset <= max(reused, resume):
+		return 0, false
+	case g.beyondEnd(c, offset):
+		return resume, true
+	case lookedUp && offset >= lowest:
+		return 0, false
+	}
+	return resume, g.Doubts(c, offset)
+}
+
+// Doubts reports whether an offset could be stale if the consumer named it on a new connection.
+func (g *Guard) Doubts(c Consumer, offset int64) bool {
+	if _, ok := g.Position(); !ok {
+		return false
+	}
+	readers := c.readers()
+	r, returned := g.cfg.Tables.ReturnOf(readers[len(readers)-1])
+	if !returned || g.detected.Load() != nil {
+		return true
+	}
+	return offset <= r.StaleOffset || g.cfg.Now().Sub(time.UnixMilli(r.Millis)) < ReturnTime
+}

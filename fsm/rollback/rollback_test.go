@@ -1,0 +1,176 @@
+package rollback
+
+import (
+	"context"
+	"net/netip"
+	"testing"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// world has one queue, in which each message takes one byte of the log.
+type world struct {
+	*Guard
+	t        *testing.T
+	tables   *metadata.Tables
+	low, end int64
+	now      time.Time
+}
+
+func (w *world) LogRange() (low, end int64) { return w.low, w.end }
+
+func (w *world) OffsetAtPosition(_ string, _ int32, position int64) (int64, error) {
+	return min(position, w.end), nil
+}
+
+func (w *world) commit(_ context.Context, changes ...command.Change) error {
+	for _, change := range changes {
+		switch c := change.(type) {
+		case command.KVPut:
+			w.must(w.tables.PutKV(c))
+		case command.KVDelete:
+			w.must(w.tables.DeleteKV(c))
+		}
+	}
+	return nil
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// elect replaces the leader by a node that knows only the tables.
+func (w *world) elect(first bool) {
+	w.Guard = New(Config{
+		Tables:  w.tables,
+		Log:     w,
+		Span:    func(string, int32) (int64, int64) { return w.LogRange() },
+		Current: func() bool { return true },
+		Commit:  w.commit,
+		Now:     func() time.Time { return w.now },
+		Logger:  hclog.NewNullLogger(),
+	})
+	w.must(w.Prepare(w.t.Context(), first, w.commit))
+}
+
+// restore makes the present end of the log the position of a rollback, and then stores 90 messages.
+func (w *world) restore() {
+	w.must(w.tables.PutKV(metadata.RollbackAt(metadata.RollbackPending)))
+	w.elect(true)
+	w.end += 90
+}
+
+func newWorld(t *testing.T) *world {
+	return &world{t: t, tables: metadata.New(), end: 10, now: time.UnixMilli(1000)}
+}
+
+func (w *world) pass(d time.Duration) {
+	w.must(w.record(w.t.Context()))
+	w.now = w.now.Add(d)
+	w.must(w.record(w.t.Context()))
+}
+
+// connect returns a consumer on a new connection. With a host, it is a broadcasting consumer.
+func connect(host string) Consumer {
+	addr, _ := netip.ParseAddr(host)
+	return Consumer{
+		Conn:         make(chan struct{}),
+		Host:         addr,
+		Group:        []byte("g"),
+		Topic:        []byte("t"),
+		Broadcasting: host != "",
+	}
+}
+
+func (w *world) expectRead(c Consumer, offset, want int64) {
+	w.t.Helper()
+	got := offset
+	if resume, stale := w.Pull(c, offset, -1); stale {
+		got = resume
+	}
+	if got != want {
+		w.t.Errorf("a pull at %d continues at %d, want %d", offset, got, want)
+	}
+}
+
+func TestEachBroadcastingHostIsMovedBackOnce(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	c := connect("192.0.2.1")
+	w.expectRead(c, 40, 10)
+	w.expectRead(c, 10, 10)
+	w.expectRead(c, 40, 40)
+	w.pass(time.Minute)
+	w.expectRead(connect("192.0.2.1"), 50, 10) // another process on that host
+	w.pass(ReturnTime)
+	w.elect(false)
+	w.expectRead(connect("192.0.2.1"), 60, 60)
+	w.expectRead(connect("192.0.2.1"), 40, 10) // Its file keeps the stale offset until it has passed that offset.
+	w.expectRead(connect("192.0.2.2"), 60, 10)
+	w.restore()
+	w.expectRead(connect("192.0.2.1"), 150, 100)
+}
+
+// A lite pull consumer fetches ahead, and commits its old offset until the application has polled.
+func TestStaleCommitAfterTheMove(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.restore()
+	w.expectRead(c, 40, 10)
+	w.expectRead(c, 10, 10)
+	for _, step := range []struct {
+		offset int64
+		stale  bool
+	}{{40, true}, {500, true}, {20, false}, {40, false}} {
+		if _, stale := w.Commit(c, step.offset); stale != step.stale {
+			t.Errorf("the commit of %d is stale: %t, want %t", step.offset, stale, step.stale)
+		}
+	}
+}
+
+func TestRollbackIsForgottenWithItsMessages(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.expectRead(connect("192.0.2.1"), 40, 10)
+	w.expectRead(connect("192.0.2.1"), 10, 10)
+	w.pass(time.Second)
+	keys := w.tables.KVNamespace(metadata.RemovedNamespace)
+	if keys["rollback position"] != "10" || keys["rollback return g t 0 192.0.2.1"] != "1000 0" {
+		t.Errorf("the stored form has changed: %q", keys)
+	}
+	w.low = 11
+	w.pass(time.Second)
+	if keys := w.tables.KVNamespace(metadata.RemovedNamespace); keys != nil {
+		t.Errorf("the tables keep %q", keys)
+	}
+}
+
+func TestDetectionOfAnEarlierCopy(t *testing.T) {
+	for name, c := range map[string]struct {
+		first    bool
+		after    time.Duration
+		commit   int64
+		detected bool
+	}{
+		"ahead of the queue":  {true, time.Minute, 50, true},
+		"an ordinary restart": {true, time.Minute, 10, false},
+		"only a wrong pull":   {true, time.Minute, -1, false},
+		"after a failover":    {false, time.Minute, 50, false},
+		"long after":          {true, 2 * ReturnTime, 50, false},
+	} {
+		w := newWorld(t)
+		w.elect(c.first)
+		w.pass(c.after)
+		w.Pull(connect(""), 50, c.commit)
+		w.pass(time.Second)
+		if _, detected := w.tables.Rollback(); detected != c.detected {
+			t.Errorf("%s: detected is %t", name, detected)
+		}
+	}
+}
