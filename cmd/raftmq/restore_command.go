@@ -29,6 +29,7 @@ import (
 // restoreFlags are the flags of cluster restore beside the server's.
 type restoreFlags struct {
 	at, point, token     string
+	extendRetention      string
 	members              []string
 	list, check, replace bool
 }
@@ -54,6 +55,9 @@ Without --members, the node forms a cluster of one; other nodes join it empty an
 from it. To start all members with the data, restore the same point on each with the same --members
 and --token. The token is any text that no other restore has used. Never use this command to bring
 back one node of a running cluster: start that node with an empty folder.
+
+Messages keep their age. If retention would delete unread messages of an old restore point, the
+command names their topics first, and on a terminal it asks. --extend-retention keeps these messages.
 
 Each broker group is restored by itself, with its --broker-name and --home-group; with --replace it
 returns into the running cluster. --list and --check cover all groups, unless those flags name a
@@ -90,8 +94,10 @@ are given to the owner of the data folder.`,
 		"`text` that identifies this restore; required with --members, and the same on all members")
 	fs.BoolVar(&f.replace, "replace", false,
 		"take the place of the original cluster, whose nodes stop when they meet this one; the same on all members")
+	fs.StringVar(&f.extendRetention, "extend-retention", "",
+		"add this `duration` to file-reserved-time and to the retention of each topic; the same on all members")
 	loader.Register(cmd)
-	return cmd
+	return cli.Confirming(cmd)
 }
 
 func (f *restoreFlags) run(
@@ -169,12 +175,35 @@ func (f *restoreFlags) runFor(
 	if r.Members, err = parseMembers(cfg, f.members, f.token); err != nil && !f.check {
 		return err
 	}
-	if r.Backup, err = backup.Open(ctx, from, choice); err != nil {
+	extension, err := setting.ParseDuration(cmp.Or(f.extendRetention, "0s"))
+	if err != nil || extension < 0 {
+		return setting.FlagError("extend-retention", f.extendRetention, "allowed: a duration such as 12h or 7d")
+	}
+	r.Backup, err = backup.Open(ctx, from, choice)
+	if err != nil {
 		return err
-	} else if f.check {
+	}
+	expiring := warnOfExpiry(cmd.ErrOrStderr(), cfg, r.Backup, extension)
+	if f.check {
 		return checkBackup(ctx, cmd, out, place, r.Backup)
 	}
-	return keepOwners(cfg.DataDir, cfg.RaftDir, func() error { return restoreNode(ctx, cmd, cfg, r) })
+	if expiring {
+		question := cli.Question{Action: "Restore without keeping them"}
+		if err := question.PutUntil(ctx, cmd, "in "+cfg.DataDir); err != nil {
+			return err
+		}
+	}
+	var undo []string
+	r.Values, undo, err = extendRetention(cfg, r.Backup.Saved, extension)
+	if err != nil {
+		return err
+	}
+	err = keepOwners(cfg.DataDir, cfg.RaftDir, func() error { return restoreNode(ctx, cmd, cfg, r) })
+	if err == nil && len(undo) > 0 {
+		fmt.Fprintf(out, "retention is extended; when the consumers have caught up, set it back:\n  %s\n",
+			strings.Join(undo, "\n  "))
+	}
+	return err
 }
 
 func (f *restoreFlags) choice() (c backup.Choice, err error) {

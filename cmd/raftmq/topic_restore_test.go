@@ -340,3 +340,48 @@ func TestRestoreOfATimeRange(t *testing.T) {
 	r.restore("t", "--into last --from "+days[3])
 	r.expect("last", numbers(300, 400))
 }
+
+// Without an offset, a stopped consumer group would begin at the end as soon as the copies are no longer recent.
+func TestRestoredTopicHasItsConsumerGroupsAgain(t *testing.T) {
+	t.Parallel()
+	r := newRestoring(t, freePorts(t, 3))
+	r.run("", "topic create t --queues 1")
+	r.run(numbered(0, 10, 0), "produce --topic t")
+	r.run("x\n", "produce --topic other")
+	r.run("", "consume --topic t --group stopped --from first --max 1")
+	r.run("", "consume --topic other --group unrelated --from first --max 1")
+	r.run("", "topic delete t")
+	r.backUp()
+	c := connectTo(t, r.address)
+	r.restore("t", "--dry-run", "get the copies: stopped")
+	c.expectOffset("stopped", "")
+	r.restore("t", "")
+	c.expectOffset("stopped", "10")
+	c.expectOffset("unrelated", "")
+	r.run("", "consume --topic t --group stopped --max 4", "0 1 2 3")
+	r.restore("t", "")
+	c.expectOffset("stopped", "14")
+}
+
+// Backups are a week apart, and the cluster keeps messages for three days.
+func TestRestoreAcrossGapsBetweenPoints(t *testing.T) {
+	t.Parallel()
+	r := newRestoring(t, freePorts(t, 3))
+	r.run("", "topic create t --queues 1")
+	for week := range 3 {
+		r.run(numbered(10*week, 10*week+10, 0), "produce --topic t")
+		r.run("", "cluster backup --backup-keep 90d "+r.place)
+		saved := nodeStatusOf(r.address).LogMax
+		r.run(numbered(0, 100, 6000), "produce --topic other")
+		r.setClock(time.Duration(week+1) * 7 * 24 * time.Hour)
+		testkit.Eventually(t, "the week has expired", func() bool {
+			r.ask(remoting.RequestDeleteExpiredCommitLog, nil)
+			return nodeStatusOf(r.address).LogMin > saved
+		})
+	}
+	said := r.run("", r.restoreCommand("t", "--into all --from 1h"))
+	r.expect("all", numbers(0, 30))
+	if strings.Count(said, "the backup has a gap") != 2 || strings.Contains(said, "has nothing from before") {
+		t.Errorf("the command does not name two gaps:\n%s", said)
+	}
+}

@@ -32,6 +32,9 @@ const LevelStandbyChoice Level = 5
 // LevelPublished is the level from which on the tables have the external addresses of the nodes.
 const LevelPublished Level = 7
 
+// LevelFormerReaders is the level from which on the deletion of a topic records its consumer groups.
+const LevelFormerReaders Level = 7
+
 // LevelPop is the level from which on consumers may pop.
 const LevelPop Level = 5
 

@@ -41,6 +41,8 @@ type Restoration struct {
 	Replace bool
 	// HomeGroup names the home group if the node is one of a further broker group.
 	HomeGroup string
+	// Values replace those of the backup in the KV table. All members need the same.
+	Values []command.KVPut
 	// Store has the node's settings of the store.
 	Store store.Config
 	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
@@ -71,7 +73,7 @@ func (d Dir) Restore(ctx context.Context, r Restoration) (clusterID string, err 
 	if err := d.fillStore(ctx, r); err != nil {
 		return "", err
 	}
-	head, err := fsm.Detach(r.Backup.Head, id.BrokerGroupID)
+	head, err := fsm.Detach(r.Backup.Head, id.BrokerGroupID, r.Values...)
 	if err != nil {
 		return "", err
 	}
@@ -115,6 +117,9 @@ func (r *Restoration) identify(m *backup.Manifest) (id Identity, err error) {
 	given := []string{m.ID, cmp.Or(r.Token, clusterid.Random(16))}
 	for _, s := range r.Members {
 		given = append(given, s.ID, s.RaftAddr)
+	}
+	for _, v := range r.Values { // Members with different tables must not form one cluster.
+		given = append(given, v.Key, v.Value)
 	}
 	derive := func(size int, what ...string) string {
 		sum := sha256.Sum256([]byte(strings.Join(append(what, given...), "\x00")))

@@ -49,6 +49,7 @@ func (t *BrokerGroup) FreeDeletedTopics(queues QueueEnds, low, end int64) {
 		delete(t.floors, topic)
 		t.deadLetters.deleteTopic(topic)
 		t.cuts.free(topic)
+		_ = t.own.remove(FormerReadersNamespace, topic) // Not every topic has that key.
 		queues.FreeTopic(topic)
 	}
 	t.dropSkips(due)

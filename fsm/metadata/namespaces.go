@@ -25,6 +25,8 @@ const (
 	InterventionsNamespace = "RAFTMQ_INTERVENTIONS"
 	// PublishedNamespace has the external and standby addresses of each node. It needs command.LevelPublished.
 	PublishedNamespace = "RAFTMQ_PUBLISHED_ADDRESSES"
+	// FormerReadersNamespace has the FormerReaders of each deleted topic. It needs command.LevelFormerReaders.
+	FormerReadersNamespace = "RAFTMQ_FORMER_READERS"
 	// SettingsNamespace has the settings that were changed while the cluster runs.
 	SettingsNamespace = "RAFTMQ_BROKER_CONFIG"
 	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation. It also
@@ -45,6 +47,7 @@ var owners = map[string]string{
 	InterventionsNamespace: "says which single messages operators have moved: only such a move changes it",
 	SettingsNamespace:      "holds the broker's settings: change them with updateBrokerConfig",
 	PublishedNamespace:     "holds addresses of the nodes: change them in the nodes' settings",
+	FormerReadersNamespace: "says which consumer groups read deleted topics: only a deletion changes it",
 	RemovedNamespace:       "says which nodes are kept out: change that with raftmq cluster remove and cluster add",
 	BackupNamespace:        "says where the continuous backup is: change that with the server's --bucket",
 }

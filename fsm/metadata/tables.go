@@ -166,6 +166,7 @@ func (t *BrokerGroup) DeleteTopic(d command.TopicDelete, next map[int32]int64) e
 	if err := t.deleteTopic(d, next); err != nil {
 		return err
 	}
+	t.noteFormerReaders(d.Topic, next)
 	t.deadLetters.deleteTopic(d.Topic)
 	match := func(topic, _ string) bool { return topic == d.Topic }
 	t.dropProgress(match)

@@ -24,7 +24,7 @@ var everybodys = []string{"commitlog/record", "commitlog/platform", "commitlog/s
 var mayImport = map[string][]string{
 	// the binary: settings and the server's start
 	"cmd/raftmq": {"cmd/raftmq/...", "commitlog/keyindex", "commitlog/store", "fsm/command", "fsm/metadata", "fsm/timer",
-		"fsm/backup/bucket", "transport/admin",
+		"fsm", "fsm/backup/bucket", "transport/admin",
 		"fsm/backup", "fsm/datadir", "fsm/raftlog", "fsm/raftnode", "transport/auth", "transport/keys",
 		"transport/admin/survey", "transport/remoting", "membership"},
 	"cmd/raftmq/config": {"cmd/raftmq/setting", "commitlog/mappedfile", "commitlog/store", "fsm/...",

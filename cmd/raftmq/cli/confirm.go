@@ -71,7 +71,23 @@ func (f *Flags) ConfirmFirst(
 }
 
 // Put is Confirm for a question that is known already.
-func (f *Flags) Put(cmd *cobra.Command, q Question) error {
+func (f *Flags) Put(cmd *cobra.Command, q Question) error { return q.put(cmd, f.where()) }
+
+// PutUntil is Put for a command that works on files, and has begun to catch signals: they end ctx. The command must end
+// after an error, because its input may still be read.
+func (q Question) PutUntil(ctx context.Context, cmd *cobra.Command, where string) error {
+	answer := make(chan error, 1)
+	go func() { answer <- q.put(cmd, where) }()
+	select {
+	case err := <-answer:
+		return err
+	case <-ctx.Done():
+		return ErrDeclined
+	}
+}
+
+// put asks the question, if a person can answer it. where names the place of the action, as in "at ADDRESS".
+func (q Question) put(cmd *cobra.Command, where string) error {
 	if q.Action == "" || !WillAsk(cmd) {
 		return nil
 	}
@@ -80,7 +96,7 @@ func (f *Flags) Put(cmd *cobra.Command, q Question) error {
 		fmt.Fprintln(out, result.Printable(line, true))
 	}
 	for {
-		fmt.Fprint(out, result.Printable(q.Action+" "+f.where()+"? [y/N] ", false))
+		fmt.Fprint(out, result.Printable(q.Action+" "+where+"? [y/N] ", false))
 		answer, err := readLine(cmd.InOrStdin())
 		if err != nil {
 			fmt.Fprintln(out)

@@ -33,6 +33,8 @@ The copies are new messages at the end of their queues, so every group gets them
 consumed the originals. Messages that the target has already are left out. So if the command is
 interrupted, run it again with the same --from. Do not run it twice at the same time.
 
+The consumer groups that had read a deleted topic get offsets in it again, before the first copy.
+
 Times are those at which the messages entered the topic. Without --to, timer messages that had not
 arrived are copied too, and wait for their time.
 
@@ -162,6 +164,9 @@ type outcome struct {
 	Empty   int64 `json:"empty"`
 	Delayed int64 `json:"delayed"`
 	Open    int64 `json:"openTransactions"`
+	// ConsumerGroups have offsets before the copies.
+	ConsumerGroups []string `json:"consumerGroups,omitempty"`
+	Gaps           []gap    `json:"gaps,omitempty"`
 }
 
 func (c *outcome) print(out io.Writer) {
@@ -187,6 +192,10 @@ func (c *outcome) print(out io.Writer) {
 		if line.count > 0 {
 			fmt.Fprintf(out, "%s: %d\n", line.text, line.count)
 		}
+	}
+	for _, g := range c.Gaps {
+		fmt.Fprintf(out, "the backup has a gap: it lacks any messages that broker group %s stored between %s and %s\n",
+			g.BrokerGroup, timeText(g.From.UnixMilli()), timeText(g.To.UnixMilli()))
 	}
 }
 

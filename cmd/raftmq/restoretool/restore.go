@@ -63,6 +63,9 @@ func (r *restore) run(ctx context.Context, sources []*source) (err error) {
 	if err := r.prepareTarget(ctx); err != nil {
 		return err
 	}
+	if err := r.placeReaders(ctx); err != nil {
+		return err
+	}
 	r.began, r.printed = true, time.Now()
 	err = r.merge(ctx)
 	// What was read before an object that cannot be read is still copied.
@@ -140,8 +143,13 @@ func (r *restore) bounds(ctx context.Context, s *part) (from, to int64, err erro
 			return 0, 0, err
 		}
 		if begins > r.from && begins != noEnd && s.begin() > 0 {
-			fmt.Fprintf(r.out, "the backup has nothing from before %s\n", timeText(begins))
+			r.printBeginning(s, begins)
 		}
+		gaps, err := s.gaps(ctx, r.from, r.to)
+		if err != nil {
+			return 0, 0, err
+		}
+		r.outcome.Gaps = append(r.outcome.Gaps, gaps...)
 		if from, err = s.seek(ctx, r.from); err != nil {
 			return 0, 0, err
 		}
@@ -154,6 +162,17 @@ func (r *restore) bounds(ctx context.Context, s *part) (from, to int64, err erro
 		return from, min(s.nextSegment(last), to), err
 	}
 	return from, to, nil
+}
+
+// printBeginning says that the messages begin later than --from, and where older messages are.
+func (r *restore) printBeginning(s *part, begins int64) {
+	older, exists := s.earlierGeneration()
+	if !exists {
+		fmt.Fprintf(r.out, "the backup has nothing from before %s\n", timeText(begins))
+		return
+	}
+	fmt.Fprintf(r.out, "messages from before %s are only in another generation of the backup: to copy them too, run "+
+		"the command again with --at %s\n", timeText(begins), timeText(older.Time.UnixMilli()+1))
 }
 
 // prepareTarget creates the target if it is missing, or else notes the messages that it has.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"sort"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
@@ -19,7 +20,7 @@ import (
 type source struct {
 	place backup.Target
 	point *backup.Backup
-	spans []span // in the order of the log, without gaps; the last one is the point's own log
+	spans []span // in the order of the log, perhaps with gaps; the last one is the point's own log
 }
 
 // span is the part [from, to) of the log, which a point has.
@@ -98,18 +99,21 @@ func (s *source) begin() int64 { return s.spans[0].from }
 
 // scan calls each with the records from an offset on, at which one begins.
 func (s *source) scan(ctx context.Context, from int64, each func(at int64, v record.View) error) error {
-	w := &recordWriter{at: from, each: each}
 	for _, part := range s.spans {
 		if part.to <= from {
 			continue
 		}
-		if err := part.CopyLog(ctx, max(from, part.from), part.to, w); errors.Is(err, errEnough) {
+		w := &recordWriter{at: max(from, part.from), each: each}
+		if err := part.CopyLog(ctx, w.at, part.to, w); errors.Is(err, errEnough) {
 			return nil
 		} else if err != nil {
 			return err
 		}
+		if err := w.end(); err != nil {
+			return err
+		}
 	}
-	return w.end()
+	return nil
 }
 
 // timeAt returns the store time of the first record from a segment on that can be read, or noEnd. Store times never
@@ -150,12 +154,7 @@ func (s *source) reachBack(ctx context.Context, millis int64) (begins int64, err
 		if begins, err = s.timeAt(ctx, s.begin()); err != nil || begins < millis {
 			return begins, err
 		}
-		older := backup.Point{LogMin: s.begin()}
-		for _, p := range s.point.Points {
-			if p.BrokerGroupID == s.point.BrokerGroupID && p.LogEnd >= s.begin() && p.LogMin < older.LogMin {
-				older = p
-			}
-		}
+		older := s.olderPoint()
 		if older.Name == "" {
 			return begins, nil
 		}
@@ -163,8 +162,61 @@ func (s *source) reachBack(ctx context.Context, millis int64) (begins int64, err
 		if err != nil {
 			return begins, err
 		}
-		s.spans = slices.Insert(s.spans, 0, span{b, b.LogMin, s.begin()})
+		s.spans = slices.Insert(s.spans, 0, span{b, b.LogMin, min(b.LogEnd, s.begin())})
 	}
+}
+
+// olderPoint returns the restore point whose log comes closest to the beginning of the source, and of several the one
+// that reaches back furthest. Its name is empty if there is none.
+func (s *source) olderPoint() (best backup.Point) {
+	reach := func(p backup.Point) int64 { return min(p.LogEnd, s.begin()) }
+	for _, p := range s.point.Points {
+		if p.BrokerGroupID != s.point.Generation() || p.LogMin >= reach(p) {
+			continue
+		}
+		if reach(p) > reach(best) || reach(p) == reach(best) && p.LogMin <= best.LogMin {
+			best = p
+		}
+	}
+	return best
+}
+
+// earlierGeneration returns the newest restore point of another generation whose log begins before the source.
+func (s *source) earlierGeneration() (backup.Point, bool) {
+	for _, p := range slices.Backward(s.point.Points) {
+		if p.BrokerGroupID != s.point.Generation() && p.LogMin < s.begin() {
+			return p, true
+		}
+	}
+	return backup.Point{}, false
+}
+
+// gap is a time from which no restore point has the log: the cluster had deleted that part before the next backup.
+type gap struct {
+	BrokerGroup string    `json:"brokerGroup"`
+	From        time.Time `json:"from"`
+	To          time.Time `json:"to"`
+}
+
+// gaps returns the gaps that touch the times [from, to).
+func (s *source) gaps(ctx context.Context, from, to int64) (list []gap, err error) {
+	for i, after := range s.spans[1:] {
+		before := s.spans[i]
+		if before.to == after.from {
+			continue
+		}
+		end, err := s.timeAt(ctx, after.from)
+		if err != nil {
+			return nil, err
+		}
+		if end == noEnd {
+			end = after.Time.UnixMilli()
+		}
+		if end >= from && before.Time.UnixMilli() < to {
+			list = append(list, gap{s.point.BrokerName, before.Time.UTC(), time.UnixMilli(end).UTC()})
+		}
+	}
+	return list, nil
 }
 
 // queuesOf returns how many queues of a topic have ever had a message, and how many messages were stored before it
@@ -187,8 +239,8 @@ func (s *source) settings(ctx context.Context, topic string) (t metadata.Topic, 
 	if known && deleted == 0 {
 		return t, true
 	}
-	if former, found := s.beforeDeletion(ctx, topic, deleted); found {
-		return former, true
+	if before := s.beforeDeletion(ctx, topic, deleted); before != nil {
+		return before.DescribeTopic(topic)
 	}
 	for _, part := range s.spans {
 		if used, _ := queuesOf(part.Backup, topic); used > t.ReadQueueNums {
@@ -198,20 +250,20 @@ func (s *source) settings(ctx context.Context, topic string) (t metadata.Topic, 
 	return t, known
 }
 
-// beforeDeletion looks for the newest point that has a topic and not its last deletion. There may be thousands, so it
-// goes back in growing steps, and then halves the last step.
-func (s *source) beforeDeletion(ctx context.Context, topic string, deleted int64) (t metadata.Topic, found bool) {
+// beforeDeletion returns the tables of the newest point that has a topic and not its last deletion, or nil. There may
+// be thousands of points, so it goes back in growing steps, and then halves the last step.
+func (s *source) beforeDeletion(ctx context.Context, topic string, deleted int64) (found *metadata.Tables) {
 	points := s.point.Points
 	has := func(i int) bool {
 		b, err := backup.Open(ctx, s.place, backup.Choice{Point: points[i].Name})
 		if err != nil {
 			return false // The messages do not depend on this point.
 		}
-		then, exists := b.Saved.Tables.DescribeTopic(topic)
+		_, exists := b.Saved.Tables.Topic(topic)
 		if _, before := queuesOf(b, topic); !exists || deleted > 0 && before >= deleted {
 			return false
 		}
-		t, found = then, true
+		found = b.Saved.Tables
 		return true
 	}
 	lacks := slices.IndexFunc(points, func(p backup.Point) bool { return p.Name == s.point.Point })
@@ -223,5 +275,5 @@ func (s *source) beforeDeletion(ctx context.Context, topic string, deleted int64
 		}
 		lacks = older
 	}
-	return t, found
+	return found
 }
