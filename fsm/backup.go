@@ -82,14 +82,10 @@ func Save(tables *metadata.Tables, logMin int64, at store.Position) ([]byte, err
 }
 
 // Detach returns the head for a new cluster, with the given id, that begins with the same messages,
-// topics, groups and offsets, but without the former cluster's nodes. It stores values in the KV table.
-func Detach(raw []byte, clusterID string, values ...command.KVPut) ([]byte, error) {
+// topics, groups and offsets, but without the former cluster's nodes.
+func Detach(raw []byte, clusterID string, overrides metadata.Overrides) ([]byte, error) {
 	return changeSaved(raw, func(t *metadata.Tables) error {
-		for _, value := range values {
-			if err := t.PutKV(value); err != nil {
-				return err
-			}
-		}
+		t.Override(overrides)
 		return t.Detach(clusterID)
 	})
 }

@@ -88,7 +88,7 @@ func TestDetach(t *testing.T) {
 		saved.Level != command.Oldest {
 		t.Errorf("saved %+v, log ends at %d", saved, end)
 	}
-	detached, err := Detach(raw, "new-id")
+	detached, err := Detach(raw, "new-id", metadata.Overrides{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestReadSavedRefusals(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := Detach(raw[:10], "x"); !errors.Is(err, ErrSnapshot) {
+	if _, err := Detach(raw[:10], "x", metadata.Overrides{}); !errors.Is(err, ErrSnapshot) {
 		t.Errorf("detach of a cut head: %v", err)
 	}
 }

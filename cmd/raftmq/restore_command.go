@@ -194,7 +194,7 @@ func (f *restoreFlags) runFor(
 		}
 	}
 	var undo []string
-	r.Values, undo, err = extendRetention(cfg, r.Backup.Saved, extension)
+	r.Overrides, undo, err = extendRetention(cfg, r.Backup.Saved, extension)
 	if err != nil {
 		return err
 	}

@@ -11,11 +11,10 @@ import (
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/commitlog/record"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
-	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 )
 
 // Messages keep their store times in a restore, so the time since the restore point counts against their retention.
@@ -80,7 +79,7 @@ func expiringTopics(saved fsm.Saved, ofLog, age time.Duration) (list []expiringT
 
 // warnOfExpiry says what retention will delete although it is extended by some time, and how to keep those messages.
 func warnOfExpiry(out io.Writer, cfg *config.Node, b *backup.Backup, extension time.Duration) (warned bool) {
-	age := time.Since(time.UnixMilli(b.Saved.Position.))
+	age := time.Since(time.UnixMilli(b.Saved.Position.LastStoreTimestamp))
 	topics := expiringTopics(b.Saved, logRetention(cfg, b.Saved), age-extension)
 	if len(topics) == 0 {
 		return false
@@ -105,30 +104,21 @@ func warnOfExpiry(out io.Writer, cfg *config.Node, b *backup.Backup, extension t
 // that undo this.
 func extendRetention(
 	cfg *config.Node, saved fsm.Saved, extension time.Duration,
-) (values []command.KVPut, undo []string, err error) {
+) (values metadata.Overrides, undo []string, err error) {
 	if extension == 0 {
-		return nil, nil, nil
+		return values, nil, nil
 	}
 	tables, ofLog := saved.Tables, logRetention(cfg, saved)
 	longer, err := table.Set("file-reserved-time", (ofLog + extension).String())
 	if err != nil {
-		return nil, nil, err
+		return values, nil, err
 	}
-	changes := tables.SettingChanges(longer.Key, longer.Property)
-	retentions := tables.Retentions()
-	for _, name := range slices.Sorted(maps.Keys(retentions)) {
-		topic, exists := tables.DescribeTopic(name)
-		if !exists {
-			continue
-		}
-		topic.Attributes[record.RetentionAttribute] = record.FormatRetention(retentions[name] + extension)
-		changes = append(changes, tables.TopicChanges(topic, 0)...)
-		undo = append(undo, suggest.Command("topic set", name, "--retention "+setting.FormatDuration(retentions[name])))
-	}
-	for _, change := range changes {
-		if value, ok := change.(command.KVPut); ok {
-			values = append(values, value)
-		}
+	values.Settings = map[string]string{longer.Key: longer.Property}
+	values.Retentions = tables.Retentions()
+	for _, topic := range slices.Sorted(maps.Keys(values.Retentions)) {
+		retention := values.Retentions[topic]
+		values.Retentions[topic] = retention + extension
+		undo = append(undo, suggest.Command("topic set", topic, "--retention "+setting.FormatDuration(retention)))
 	}
 	if tables.ChangedSettings()[longer.Key] == "" {
 		return values, append(undo, "raftmq config unset file-reserved-time"), nil

@@ -18,6 +18,7 @@ import (
 	"raftmq/fsm/backup"
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 
 	"github.com/hashicorp/go-hclog"
@@ -41,8 +42,8 @@ type Restoration struct {
 	Replace bool
 	// HomeGroup names the home group if the node is one of a further broker group.
 	HomeGroup string
-	// Values replace those of the backup in the KV table. All members need the same.
-	Values []command.KVPut
+	// Overrides must be the same for all members.
+	Overrides metadata.Overrides
 	// Store has the node's settings of the store.
 	Store store.Config
 	// Check returns an error if the node's settings do not fit those of the cluster in the backup.
@@ -73,7 +74,7 @@ func (d Dir) Restore(ctx context.Context, r Restoration) (clusterID string, err 
 	if err := d.fillStore(ctx, r); err != nil {
 		return "", err
 	}
-	head, err := fsm.Detach(r.Backup.Head, id.BrokerGroupID, r.Values...)
+	head, err := fsm.Detach(r.Backup.Head, id.BrokerGroupID, r.Overrides)
 	if err != nil {
 		return "", err
 	}
@@ -118,8 +119,8 @@ func (r *Restoration) identify(m *backup.Manifest) (id Identity, err error) {
 	for _, s := range r.Members {
 		given = append(given, s.ID, s.RaftAddr)
 	}
-	for _, v := range r.Values { // Members with different tables must not form one cluster.
-		given = append(given, v.Key, v.Value)
+	if !r.Overrides.Empty() { // Members with different tables must not form one cluster.
+		given = append(given, fmt.Sprint(r.Overrides))
 	}
 	derive := func(size int, what ...string) string {
 		sum := sha256.Sum256([]byte(strings.Join(append(what, given...), "\x00")))

@@ -1,0 +1,30 @@
+package metadata
+
+import (
+	"time"
+
+	"raftmq/commitlog/record"
+)
+
+// Overrides are the values that a restored cluster has instead of those in its backup.
+type Overrides struct {
+	// Settings are as ChangedSettings returns them.
+	Settings map[string]string
+	// Retentions has the Retention of some topics.
+	Retentions map[string]time.Duration
+}
+
+// Empty reports whether nothing is overridden.
+func (o Overrides) Empty() bool { return len(o.Settings)+len(o.Retentions) == 0 }
+
+// Override is not a command: use it only on tables that no running cluster uses.
+func (t *catalog) Override(o Overrides) {
+	for name, value := range o.Settings {
+		t.own.put(SettingsNamespace, name, value)
+	}
+	for topic, retention := range o.Retentions {
+		text, _ := t.own.get(AttributesNamespace, topic)
+		attributes := ParseAttributes(text + "," + record.RetentionAttribute + "=" + record.FormatRetention(retention))
+		t.own.put(AttributesNamespace, topic, formatAttributes(attributes))
+	}
+}
