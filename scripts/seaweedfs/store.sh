@@ -4,6 +4,16 @@
 
 endpoint=http://127.0.0.1:8333
 store=(--bucket-endpoint "$endpoint" --bucket-keys "$PWD/admin.yaml")
+https_flags=()
+
+use_https() { # before start_store: raftmq then reaches the store over HTTPS, with a private certificate authority
+  openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=store -addext subjectAltName=IP:127.0.0.1 \
+    -keyout store.key -out store.pem 2>/dev/null
+  export SSL_CERT_FILE=$PWD/store.pem
+  secure_endpoint=https://127.0.0.1:8443
+  store=(--bucket-endpoint "$secure_endpoint" --bucket-keys "$PWD/admin.yaml")
+  https_flags=(-s3.port.https 8443 -s3.key.file store.key -s3.cert.file store.pem)
+}
 
 s3() { # ARGUMENTS OF CURL: a client that shares no code with raftmq
   curl -sSf --aws-sigv4 aws:amz:us-east-1:s3 --user admin:admin-secret -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$@"
@@ -32,7 +42,8 @@ run_store() { # FOLDER for its objects: /run/here/weed is on the disk, and /tmp 
   rm -rf weed/*
   # shellcheck disable=SC2016 # $0 is the inner shell's
   unshare --mount sh -c 'mount -t tmpfs tmpfs /tmp && cd /run/here && exec /run/weed server -ip 127.0.0.1 -dir "$0" \
-    -master.telemetry=false -master.volumeSizeLimitMB 1000 -volume.max 100 -s3 -s3.config users.json' "$1" >weed.log 2>&1 &
+    -master.telemetry=false -master.volumeSizeLimitMB 1000 -volume.max 100 -s3 -s3.config users.json "$@"' \
+    "$1" "${https_flags[@]}" >weed.log 2>&1 &
   weed=$!
   await 300 "the store" s3 "$endpoint/"
   s3 -X PUT "$endpoint/backups" >/dev/null
