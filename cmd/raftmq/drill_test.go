@@ -99,18 +99,15 @@ func TestToolsCheckTheClusterBehindAnAddress(t *testing.T) {
 	production.run("", "topic describe t")
 }
 
-func TestCloneOfAMemberDoesNotStart(t *testing.T) {
+// The clone of a broker group of one node could take over the routes of its original.
+func TestCloneOfAFurtherBrokerGroupDoesNotStart(t *testing.T) {
 	t.Parallel()
 	first, member, clone := newLoneNode(t), newLoneNode(t), newLoneNode(t)
 	first.start()
-	flags := []string{"--node-id=n2", "--bootstrap-expect=0", "--join", loopback(first.port + 2)}
-	join := func() {
-		member.launch(flags...)
-		first.run("", "cluster wait --nodes n2 --timeout 2m")
-	}
-	join()
+	flags := []string{"--node-id=n2", "--broker-name=b", "--home-group=raftmq-a", "--join", loopback(first.port + 2)}
+	member.start(flags...)
 	member.kill()
 	clone.dir = copyFolder(t, member.dir, t.TempDir()+"/clone")
-	join()
+	member.start(flags...)
 	expectRefusedStart(t, clone.launch(flags...), "is a copy of the folder of node n2")
 }

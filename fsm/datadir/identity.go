@@ -40,8 +40,6 @@ type Identity struct {
 	// ReplacedBy is the id of a higher generation of the cluster that this node has met. The folder does not start
 	// again (Newer-Generation-Wins). Earlier releases ignore the field, and that generation refuses them.
 	ReplacedBy string `json:"replacedBy,omitempty"`
-	// ClientAddr is the client address with which the node last ran. A copy of the folder finds its original there.
-	ClientAddr string `json:"clientAddr,omitempty"`
 	// RaftDir is the --raft-dir with which the node last ran. Starts counts its starts with one (raftdir.go).
 	RaftDir string `json:"raftDir,omitempty"`
 	Starts  uint64 `json:"starts,omitempty"`

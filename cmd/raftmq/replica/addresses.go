@@ -7,9 +7,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/config"
-	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
-	"raftmq/fsm/datadir"
 	"raftmq/membership"
 	"raftmq/transport/client"
 	"raftmq/transport/published"
@@ -48,28 +46,7 @@ func (r *Replica) checkAddresses() error {
 	if err := r.addresses.Withheld(clientSetting); err != nil {
 		return fmt.Errorf("%w, or --advertise-host if the address comes from there", err)
 	}
-	return r.checkNotCloned()
-}
-
-// checkNotCloned refuses a copy of the data folder of a node that still runs. The copy has that node's identity, and
-// knows the addresses of its cluster, so it would vote and store messages there. A node that is alone may be cloned.
-func (r *Replica) checkNotCloned() error {
-	id := r.folder.Identity()
-	if id.ClientAddr == r.cfg.ClientAdvertise {
-		return nil
-	}
-	if id.ClientAddr != "" {
-		ctx, cancel := context.WithTimeout(r.ctx, published.ProbeTime)
-		defer cancel()
-		s, err := client.NodeStatus(ctx, id.ClientAddr)
-		runs := err == nil && s.NodeID == id.NodeID && clusterid.Related(s.BrokerGroupID, id.BrokerGroupID)
-		if runs && (len(s.Peers) > 1 || len(s.BrokerGroups) > 1) {
-			return fmt.Errorf("--data-dir %s is a copy of the folder of node %s, which runs at %s, and the copy would "+
-				"take part in that node's cluster. For a separate cluster, restore a backup with raftmq cluster "+
-				"restore. To move the node, stop it first", r.cfg.DataDir, id.NodeID, id.ClientAddr)
-		}
-	}
-	return r.folder.Change(func(id *datadir.Identity) { id.ClientAddr = r.cfg.ClientAdvertise })
+	return nil
 }
 
 // leaderAddress returns the setting of that name, or "" while it is withheld.

@@ -16,7 +16,8 @@ func (r *Replica) checkTwin() error {
 	if err != nil {
 		return err
 	}
-	if len(servers) == 1 { // The copy of a single node has no members that it could harm.
+	hasOtherGroups := r.cfg.FurtherTo() != "" || r.tables.Directory().Several()
+	if len(servers) == 1 && !hasOtherGroups { // The copy of a single node has no members that it could harm.
 		return nil
 	}
 	for _, s := range servers {
