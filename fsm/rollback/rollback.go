@@ -50,6 +50,7 @@ type Guard struct {
 
 	start    atomic.Pointer[start] // nil unless a rollback of the data folders can still be detected
 	detected atomic.Pointer[start] // a rollback that is not in the tables yet
+	passed   *start                // when retention was first seen beyond a position; only Run uses it
 
 	mu      sync.Mutex
 	conns   map[<-chan struct{}]*connection // guarded by mu
@@ -164,10 +165,22 @@ func (g *Guard) record(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	if low, _ := g.cfg.Log.LogRange(); low > position {
+	if g.outlived(position) {
 		return g.replace(ctx, metadata.ForgetRollback(), g.cfg.Commit)
 	}
 	return commitAll(ctx, g.unrecordedReturns(), g.cfg.Commit)
+}
+
+// outlived reports whether retention passed the position of a rollback at least ReturnTime ago. After the restore of
+// an old backup, retention may pass it before the consumers have returned.
+func (g *Guard) outlived(position int64) bool {
+	if low, _ := g.cfg.Log.LogRange(); low <= position {
+		return false
+	}
+	if g.passed == nil || g.passed.position != position {
+		g.passed = &start{position: position, at: g.cfg.Now()}
+	}
+	return g.cfg.Now().Sub(g.passed.at) >= ReturnTime
 }
 
 // unrecordedReturns keeps each return until the tables have it, so a failed commit is repeated.

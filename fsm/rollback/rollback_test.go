@@ -146,6 +146,8 @@ func TestRollbackIsForgottenWithItsMessages(t *testing.T) {
 	}
 	w.low = 11
 	w.pass(time.Second)
+	w.expectRead(connect("192.0.2.2"), 40, 11)
+	w.pass(ReturnTime)
 	if keys := w.tables.KVNamespace(metadata.RemovedNamespace); keys != nil {
 		t.Errorf("the tables keep %q", keys)
 	}
