@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/raft"
 )
