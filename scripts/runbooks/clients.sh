@@ -30,7 +30,7 @@ start_restarted() { start_application restarted 5.3.3 push-restarted lite-restar
 
 start_clients() {
   local end=$((SECONDS + patience)) round=0
-  must "raftmq group create pop5"
+  must "raftmq group set pop5"
   must "raftmq group mode pop5 pop --topic orders"
   start_application producer 5.3.3 producer
   start_application java5 5.3.3 {push,orderly,lite,broadcasting,pop}5

@@ -141,7 +141,7 @@ expect_restorable() {
   on kill {1..7}
   restore_drill
   start_drill
-  must "raftmq group create push-drill -n 10.0.0.8:9876"
+  must "raftmq group set push-drill -n 10.0.0.8:9876"
   must "raftmq group reset push-drill --topic orders --to first -n 10.0.0.8:9876"
   name_servers=10.0.0.8:9876 start_application drill 5.3.3 push-drill
   consumers=push-drill expect_consumed "$@"
