@@ -374,6 +374,7 @@ func TestRestoreAcrossGapsBetweenPoints(t *testing.T) {
 		saved := nodeStatusOf(r.address).LogMax
 		r.run(numbered(0, 100, 6000), "produce --topic other")
 		r.setClock(time.Duration(week+1) * 7 * 24 * time.Hour)
+		r.restart()
 		testkit.Eventually(t, "the week has expired", func() bool {
 			r.ask(remoting.RequestDeleteExpiredCommitLog, nil)
 			return nodeStatusOf(r.address).LogMin > saved
