@@ -110,8 +110,10 @@ func (a *Ages) horizon(age time.Duration) horizon {
 	oldBelow, youngFrom, unstepped := a.bounds(age)
 	byWall := a.Now().Add(-age).UnixMilli()
 	cautious := min(byWall, unstepped.Add(-age).UnixMilli()) - a.ClockError().Milliseconds()
-	h := horizon{millis: min(byWall, a.timeBefore(youngFrom), max(cautious, a.timeBefore(oldBelow)))}
-	if newest, err := a.Log.StoreTimeUpTo(oldBelow); err != nil || newest > h.millis {
+	newestOld, err := a.Log.StoreTimeUpTo(oldBelow)
+	proven := min(newestOld, a.timeBefore(oldBelow))
+	h := horizon{millis: min(byWall, a.timeBefore(youngFrom), max(cautious, proven))}
+	if err != nil || newestOld > h.millis {
 		h.below = oldBelow
 	}
 	return h
