@@ -32,15 +32,19 @@ func (w *world) misdate(s step) {
 	}
 	on := w.shareToSend(w.topic(name))
 	b := w.cluster[on]
+	if w.agesInDoubt {
+		return
+	}
 	w.must(on, func(b *brokerGroup) error { return b.setRetention(name, longRetention.String()) })
 	b.calm() // The next leader would have another clock.
 	w.catchUp()
 	w.note("wrong clock", brokerNames[on], offset)
 	b.setClock(offset)
+	b.misdated = true
 	for range s.number(3) {
 		o := w.newObject("x")
 		m := w.route(name, o)
-		m.on, b.misdated = on, true
+		m.on = on
 		w.produce(m, o)
 	}
 	w.expireNothing(b)
@@ -80,10 +84,22 @@ func (w *world) keepsYounger(age time.Duration, expire func()) {
 	expire()
 	after := w.readable()
 	for _, i := range before {
-		if is := time.Since(w.messages[i].earliest); is < age && !slices.Contains(after, i) {
+		if is := time.Since(w.messages[i].earliest); is < age-w.ageError(age) && !slices.Contains(after, i) {
 			violate("early expiry", "%v is gone at the age of %v, and the retention is %v", i, is, age)
 		}
 	}
+}
+
+// ageError is by how much a message may expire early. After wrong store times, a node knows ages only as precisely as
+// it has watched its log grow.
+func (w *world) ageError(age time.Duration) time.Duration {
+	switch {
+	case w.agesInDoubt:
+		return age
+	case slices.ContainsFunc(w.cluster, func(b *brokerGroup) bool { return b.misdated }):
+		return promptly
+	}
+	return 0
 }
 
 // isQuiet reports whether all messages in the log have reached an age, so that retention must delete all of them.
@@ -102,5 +118,19 @@ func (b *brokerGroup) checkEmptyBelow(end int64) {
 	if found && first.PhyOffset < end {
 		violate("late expiry", "%s keeps a message that is %v old", brokerNames[b.on],
 			time.Since(time.UnixMilli(first.Millis)))
+	}
+}
+
+// restarted notes that a broker group has a new node, which has only the store times of the messages that it has found.
+// If those are wrong, ages are wrong by up to one retention, and delays begin anew, as the manual says.
+func (w *world) restarted(on int, since time.Time) {
+	if !w.cluster[on].misdated {
+		return
+	}
+	w.agesInDoubt = true
+	for i := range w.messages {
+		if m := &w.messages[i]; m.on == on && !m.timer && m.latest.After(since) {
+			m.latest = time.Now().Add(slices.Max(delayLevels) + promptly)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/rollback"
 	"raftmq/membership/clients"
 	"raftmq/transport/mqadmin"
 	"raftmq/transport/operator/api"
@@ -130,7 +131,8 @@ func (b *brokerGroup) filter(tag string) messaging.Filter {
 }
 
 // startOffset is where a stock client begins to pull a queue.
-func (b *brokerGroup) startOffset(group string, q queue, fromFirst bool) int64 {
+func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
+	group := c.group
 	offset, ok := b.node.Tables.ConsumerOffset(group, q.topic, q.id)
 	if !ok {
 		from, err := messaging.FromLast, error(nil)
@@ -147,7 +149,14 @@ func (b *brokerGroup) startOffset(group string, q queue, fromFirst bool) int64 {
 	case fromFirst || strings.HasPrefix(q.topic, record.RetryPrefix):
 		return 0
 	}
-	return b.svc.Span(q.topic, q.id).End
+	end := b.svc.Span(q.topic, q.id).End
+	b.svc.Rollback.LookedUp(c.socket, q.topic, q.id, end)
+	return end
+}
+
+// in names a consumer to the guard against offsets from before a rollback.
+func (c *consumer) in(q queue) rollback.Consumer {
+	return rollback.Consumer{Conn: c.socket, Group: []byte(c.group), Topic: []byte(q.topic), QueueID: q.id}
 }
 
 // pulled is the answer to a pull.

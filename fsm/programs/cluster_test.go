@@ -20,6 +20,7 @@ import (
 	"raftmq/fsm/delay"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/messagingtest"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
 	checks "raftmq/fsm/transaction"
@@ -38,17 +39,18 @@ var delayLevels, _ = record.ParseDelayLevels(delayText)
 // brokerGroup is the product: the node that leads a broker group, with its loops. This file starts and ends nodes,
 // network_test.go connects them, and calls_test.go has the requests.
 type brokerGroup struct {
-	t        *testing.T
-	network  *network
-	on       int // its number
-	dir      string
-	term     uint64
-	base     *backup // from which it was restored, or nil
-	limits   thresholds
-	misdated bool // its log has store times from a wrong clock
-	down     bool
-	hidden   bool                      // consumers do not reach it
-	idle     atomic.Pointer[time.Time] // since when it has no leader, or nil
+	t          *testing.T
+	network    *network
+	on         int // its number
+	dir        string
+	term       uint64
+	base       *backup // from which it was restored, or nil
+	restoredTo int64   // where the log of base ends
+	limits     thresholds
+	misdated   bool // its log has store times from a wrong clock
+	down       bool
+	hidden     bool                      // consumers do not reach it
+	idle       atomic.Pointer[time.Time] // since when it has no leader, or nil
 
 	node         *messagingtest.Raft
 	svc          *messaging.Service
@@ -102,7 +104,7 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 	b.node = messagingtest.Open(b.t, settings, store.Config{
 		Dir:                filepath.Join(b.dir, strconv.FormatUint(b.term, 10)),
 		SegmentSize:        segmentSize,
-		FS:                 faultfile.New(),
+		FS:                 disk{faultfile.New()},
 		QueueFileSize:      20 * int64(b.limits.fileEntries),
 		JournalFileSize:    32 << 10,
 		MessageIndexEnable: true,
@@ -190,7 +192,9 @@ func (b *brokerGroup) makeLoops() {
 			return retention.Limits{FileReservedTime: age, MaxUsedRatio: 100, CleanForciblyRatio: 100}
 		},
 	})
-	b.loops = []func(context.Context){delays.Run, svc.Timers.Run, b.transactions.Run, b.retention.Run, b.port.Run}
+	b.loops = []func(context.Context){
+		delays.Run, svc.Timers.Run, svc.Rollback.Run, b.transactions.Run, b.retention.Run, b.port.Run,
+	}
 }
 
 func (b *brokerGroup) stopNode() {
@@ -248,13 +252,30 @@ func (b *brokerGroup) backUp() *backup {
 	return saved
 }
 
-func (b *brokerGroup) restore(base *backup) {
+func (b *brokerGroup) restore(base *backup, marked bool) {
 	b.stopNode()
 	for b.base = base; len(b.checks) > 0; {
 		<-b.checks
 	}
 	b.startNode(nil)
+	b.restoredTo = b.logEnd()
+	if marked {
+		b.check(b.apply(ctx, metadata.RollbackAt(metadata.RollbackPending)))
+	}
+	b.check(b.svc.Rollback.Prepare(ctx, true, b.apply))
 	b.lead()
+}
+
+// apply commits changes on a node that takes no proposals yet.
+func (b *brokerGroup) apply(_ context.Context, changes ...command.Change) error {
+	for _, c := range changes {
+		entry, err := command.AppendJSON(command.AppendEntryHead(nil), c.Kind(), c)
+		if err != nil {
+			return err
+		}
+		b.node.Apply(entry)
+	}
+	return nil
 }
 
 func (b *brokerGroup) alert() {

@@ -34,6 +34,8 @@ type consumer struct {
 	app
 	group     string
 	conn      connection
+	socket    chan struct{} // stands for its connections, and is never closed
+	lost      []*received   // popped before a rollback that has lost them
 	cache     []*received
 	queues    map[queue]*pulledQueue
 	committed time.Time
@@ -51,6 +53,16 @@ type queue struct {
 type pulledQueue struct {
 	next    int64
 	pending []*received // pulled and not committed
+	// servedBy is the node that has accepted its last pull. There it commits with its pulls too.
+	servedBy *messaging.Service
+}
+
+// committable returns the offset of the first message that is not done, and how many messages are before it.
+func (q *pulledQueue) committable() (offset int64, done int) {
+	if i := slices.IndexFunc(q.pending, func(r *received) bool { return !r.done }); i >= 0 {
+		return q.pending[i].stored.QueueOffset, i
+	}
+	return q.next, len(q.pending)
 }
 
 // received is a message in a client.
@@ -131,7 +143,7 @@ func (w *world) pop(c *consumer, topic string, n int) {
 
 func (w *world) launch(group string) *consumer {
 	c, others := &consumer{app: w.apps[group], group: group, queues: map[queue]*pulledQueue{}}, w.members[group]
-	c.conn = w.newConnection()
+	c.conn, c.socket = w.newConnection(), make(chan struct{})
 	w.members[group] = append(others[max(len(others)-1, 0):], c)
 	return c
 }
@@ -309,7 +321,7 @@ const popCheckpoint = "POP_CK"
 func (w *world) open(c *consumer, q queue) *pulledQueue {
 	if c.queues[q] == nil {
 		w.awaitLeader()
-		c.queues[q] = &pulledQueue{next: w.cluster[q.on].startOffset(c.group, q, w.apps[c.group].fromFirst)}
+		c.queues[q] = &pulledQueue{next: w.cluster[q.on].startOffset(c, q, w.apps[c.group].fromFirst)}
 		_, behind := w.split(q, c.queues[q].next)
 		w.takeOver(c.group, behind)
 		w.loseOrder(c.group, q.topic)
@@ -338,6 +350,10 @@ func (w *world) pull(c *consumer, q queue, n int) {
 			b.announce(c.conn, c.group, subscriptions)
 			filter = b.announcedFilter(c.conn, c.group, q.topic)
 		}
+		if err := w.moveBackIfStale(c, q); err != nil {
+			return err
+		}
+		from.servedBy = b.svc
 		got, err = b.pull(c.group, q, from.next, filter, n)
 		return err
 	})
@@ -357,6 +373,26 @@ func (w *world) pull(c *consumer, q queue, n int) {
 	}
 }
 
+// moveBackIfStale is the check of a pull's offsets. A consumer that is moved drops what it has of the queue, and
+// commits its new offset.
+func (w *world) moveBackIfStale(c *consumer, q queue) error {
+	from, guard := c.queues[q], w.cluster[q.on].svc.Rollback
+	commit, _ := from.committable()
+	resume, stale := guard.Pull(c.in(q), from.next, commit)
+	if !stale {
+		return nil
+	}
+	w.note("moved back", c.group, q, "from", from.next, "to", resume)
+	c.cache = slices.DeleteFunc(c.cache, func(r *received) bool { return r.from == from })
+	from.next, from.pending = resume, nil
+	_, behind := w.split(q, resume)
+	w.takeOver(c.group, behind)
+	if _, stale := guard.Pull(c.in(q), resume, resume); stale {
+		violate("refusal", "%s is moved back to offset %d of %v, which is stale too", c.group, resume, q)
+	}
+	return w.cluster[q.on].commit(c.group, map[queue]int64{q: resume})
+}
+
 // commit stores for each queue that a consumer pulls the offset of its first message that is not done.
 func (w *world) commit(c *consumer) {
 	for _, on := range slices.DeleteFunc(w.all(), w.isAway) {
@@ -366,17 +402,19 @@ func (w *world) commit(c *consumer) {
 }
 
 func (w *world) commitIn(c *consumer, on int) {
+	w.awaitLeader()
 	offsets, finished := map[queue]int64{}, []*received(nil)
 	for q, from := range c.queues {
 		if q.on != on {
 			continue
 		}
-		n := slices.IndexFunc(from.pending, func(r *received) bool { return !r.done })
-		if offsets[q] = from.next; n >= 0 {
-			offsets[q] = from.pending[n].stored.QueueOffset
-		} else {
-			n = len(from.pending)
+		offset, n := from.committable()
+		svc := w.cluster[on].svc
+		if _, stale := svc.Rollback.Commit(c.in(q), offset); stale && from.servedBy != svc {
+			w.note("stale commit", c.group, q, offset)
+			continue
 		}
+		offsets[q] = offset
 		finished, from.pending = append(finished, from.pending[:n]...), from.pending[n:]
 	}
 	w.must(on, func(b *brokerGroup) error { return b.commit(c.group, offsets) })
@@ -397,6 +435,7 @@ func (c *consumer) release(topic string, shares []int) {
 
 // work gives the messages of a consumer's cache to a listener.
 func (w *world) work(c *consumer, listener string) {
+	w.acknowledgeLost(c)
 	for turn := 0; len(c.cache) > 0 && listener[turn%len(listener)] != '-'; {
 		r := c.cache[0]
 		if c.client == "java" && r.from == nil && !time.Now().Before(r.until) {

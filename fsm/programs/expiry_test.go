@@ -91,7 +91,11 @@ func (w *world) cut(topic string, age time.Duration, hide func(*brokerGroup) err
 		lost[group] = is.lost - was[group].lost
 	}
 	w.note("cut", topic, age, "lost", lost)
-	w.model.cut(topic, began.Add(-age), age == 0, lost, w.transactions)
+	before := began.Add(-age)
+	if w.agesInDoubt && age > 0 {
+		before = time.Time{}
+	}
+	w.model.cut(topic, before, age == 0, lost, w.transactions)
 	for group, is := range w.checkLive() {
 		if began.Equal(time.Now()) && was[group].outstanding()-is.outstanding() != lost[group] {
 			violate("wrong losses", "a cut of %s takes %s from %+v to %+v", topic, group, was[group], is)

@@ -239,57 +239,15 @@ func (w *world) elect(s step) {
 // electIn gives a broker group a new leader. Beside another one it may have been without for longer than an election.
 func (w *world) electIn(on int, other bool) {
 	since := w.cluster[on].idle.Load()
-	if w.cluster[on].elect(other); since != nil && len(w.cluster) > 1 {
+	began := time.Now()
+	w.cluster[on].elect(other)
+	if since != nil && len(w.cluster) > 1 {
 		w.resume(on, *since)
+	}
+	if other {
+		w.restarted(on, began)
 	}
 }
 
 // interrupt makes the leader lose its office while one of its next entries is in flight.
 func (w *world) interrupt(s step) { w.cluster[home].interrupt(s.number(2), s[1] == "committed") }
-
-// saved is a backup, with all that was known at its time.
-type saved struct {
-	backups []*backup // by broker group
-	*model
-	setup
-	at time.Time
-}
-
-func (w *world) backUp(step) {
-	w.need(w.all()...)
-	w.catchUp()
-	w.saved = &saved{nil, w.model.clone(), w.setup.clone(), time.Now()}
-	for _, b := range w.cluster {
-		w.saved.backups = append(w.saved.backups, b.backUp())
-	}
-}
-
-// restore makes a new cluster from the last backup, or from one of this moment. All consumers start again.
-func (w *world) restore(s step) {
-	if w.saved == nil {
-		w.backUp(s)
-	}
-	w.heal(nil)
-	w.note("restore")
-	w.model, w.setup = w.saved.model.clone(), w.saved.setup.clone()
-	clear(w.members)
-	clear(w.last)
-	for identity, i := range w.ids {
-		if int(i) >= len(w.messages) {
-			delete(w.ids, identity)
-		}
-	}
-	for _, b := range w.cluster {
-		b.follow()
-	}
-	for _, b := range w.cluster[len(w.saved.backups):] { // It has joined since.
-		b.close()
-	}
-	w.cluster = w.cluster[:len(w.saved.backups)]
-	for on, b := range w.cluster {
-		b.restore(w.saved.backups[on])
-		w.resume(on, w.saved.at)
-	}
-	w.saved = nil
-	w.pass(promptly) // what has become due meanwhile
-}

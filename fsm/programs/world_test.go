@@ -40,7 +40,8 @@ type world struct {
 
 	connections   connection
 	subscriptions int64
-	largeEvery    int // every nth body is large; 0 for none
+	agesInDoubt   bool // a node has started with a log that has wrong store times
+	largeEvery    int  // every nth body is large; 0 for none
 
 	trace  *strings.Builder // nil unless it is wanted
 	began  time.Time
