@@ -39,8 +39,8 @@ type program struct {
 const sideBySide = 28
 
 type options struct {
-	work, raftmq, clients, rocketmq, results string
-	fresh                                    bool
+	work, raftmq, clients, oldClients, rocketmq, results string
+	fresh                                                bool
 }
 
 func main() {
@@ -49,6 +49,7 @@ func main() {
 	flag.StringVar(&o.work, "work", "", "folder with nginx.conf and grpc.pem, for all other files")
 	flag.StringVar(&o.raftmq, "raftmq", "", "the raftmq binary")
 	flag.StringVar(&o.clients, "clients", "", "class path of Clients.java")
+	flag.StringVar(&o.oldClients, "old-clients", "", "class path of Outage.java with the clients of 4.x")
 	flag.StringVar(&o.rocketmq, "rocketmq", "", "class path of RocketMQ")
 	flag.StringVar(&o.results, "results", "", "folder that keeps RocketMQ's results")
 	flag.BoolVar(&o.fresh, "fresh", false, "replace RocketMQ's results")
@@ -66,12 +67,20 @@ func main() {
 		programs = append(programs, randomProgram(*seed+i))
 	}
 	programs = slices.DeleteFunc(programs, func(p program) bool { return !chosen.MatchString(p.name) })
-	if len(programs) == 0 {
+	chosenOutages := slices.DeleteFunc(slices.Clone(outages),
+		func(o outage) bool { return !chosen.MatchString(o.name) })
+	if len(programs)+len(chosenOutages) == 0 {
 		log.Fatalf("no program's name matches %s", *only)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := runAll(ctx, o, programs); err != nil {
+	if len(programs) > 0 {
+		err = runAll(ctx, o, programs)
+	}
+	for _, one := range chosenOutages {
+		err = errors.Join(err, one.compare(ctx, o))
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 }

@@ -120,14 +120,17 @@ func (s *servers) spawn(ctx context.Context, name string, cmd *exec.Cmd, address
 	return nil
 }
 
+var smallFiles = []string{
+	"--mapped-file-size-commit-log", "64MiB", "--max-hash-slot-num", "50000", "--max-index-num", "200000",
+}
+
 func (s *servers) startNodes(ctx context.Context, name string, count, port int, flags ...string) (*system, error) {
 	c, err := cluster.Start(ctx, cluster.Config{
 		Nodes:   count,
 		Dir:     filepath.Join(s.work, name),
 		Binary:  s.raftmq,
 		Network: cluster.NewLoopbackAt(port, count),
-		Flags: append(flags, "--mapped-file-size-commit-log", "64MiB", "--max-hash-slot-num", "50000",
-			"--max-index-num", "200000"),
+		Flags:   append(flags, smallFiles...),
 	})
 	if err != nil {
 		return nil, err
@@ -172,6 +175,18 @@ var rocketSettings = map[string]string{
 		`"useEndpointPortFromRequest": true, "enablePrintJstack": false, "enableTopicMessageTypeCheck": false}`,
 }
 
+// rocketCommand returns the command of one of RocketMQ's servers, which keeps its files in home.
+func (s *servers) rocketCommand(home, class string, arguments ...string) *exec.Cmd {
+	args := append(slices.Clone(jvmFlags), "-Xmx512m", "-XX:MaxDirectMemorySize=2g", "-Duser.home="+home)
+	for _, name := range []string{"java.nio", "java.lang", "sun.nio.ch", "jdk.internal.ref", "sun.security.x509"} {
+		args = append(args, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
+	}
+	args = append(args, "-cp", s.rocketmq, "org.apache.rocketmq."+class)
+	cmd := exec.Command("java", append(args, arguments...)...)
+	cmd.Dir, cmd.Env = home, append(os.Environ(), "ROCKETMQ_HOME="+home)
+	return cmd
+}
+
 func (s *servers) startRocketMQ(ctx context.Context) error {
 	home := filepath.Join(s.work, "rocketmq")
 	example, err := os.ReadFile(filepath.Join(s.work, "nginx.conf"))
@@ -189,14 +204,8 @@ func (s *servers) startRocketMQ(ctx context.Context) error {
 		{"broker", "BrokerStartup", "-c", "broker.properties", rocketBroker},
 		{"proxy", "ProxyStartup", "-pc", "proxy.json", rocketProxy},
 	} {
-		args := append(slices.Clone(jvmFlags), "-Xmx512m", "-XX:MaxDirectMemorySize=2g", "-Duser.home="+home)
-		for _, name := range []string{"java.nio", "java.lang", "sun.nio.ch", "jdk.internal.ref", "sun.security.x509"} {
-			args = append(args, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
-		}
-		args = append(args, "-cp", s.rocketmq, "org.apache.rocketmq."+part.name+"."+part.class, part.flag, part.file)
 		for range 3 { // the proxy ends if the broker is not ready, or needs 3 s for its first answer
-			cmd := exec.Command("java", args...)
-			cmd.Dir, cmd.Env = home, append(os.Environ(), "ROCKETMQ_HOME="+home)
+			cmd := s.rocketCommand(home, part.name+"."+part.class, part.flag, part.file)
 			if err = s.spawn(ctx, part.name, cmd, part.address); err == nil {
 				break
 			}
