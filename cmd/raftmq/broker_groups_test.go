@@ -124,11 +124,15 @@ func TestBrokerGroupsLife(t *testing.T) {
 	c.putShare("a", "later", 1) // It is applied after whatever the heartbeat has proposed.
 	c.awaitShares(a, "%RETRY%g", "b")
 
+	c.putShare("a", "keyed", 1, "attributes", "+message.type=FIFO")
+	c.putShare("b", "keyed", 1, "attributes", "+message.type=FIFO")
+	c.awaitShares(b, "keyed", "a,b")
+
 	// The home group is down, and the other one restarts meanwhile (Groups-Fail-Alone, Whole-List).
 	a.kill()
 	b.kill()
 	b.start(t)
-	c.awaitShares(b, "both", "a,b")
+	c.awaitShares(b, "keyed", "a,b")
 	c.awaitShares(b, "old", "a")
 	c.awaitShares(b, "unknown", fmt.Sprint("answer ", remoting.ResponseTopicNotExist))
 	c.putShare("b", "meanwhile", 1)

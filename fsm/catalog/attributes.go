@@ -21,6 +21,8 @@ var topicAttributes = map[string]topicAttribute{
 	"message.type":   {append([]string{"UNSPECIFIED"}, metadata.MessageTypes...), true},
 	"queue.type":     {[]string{"SimpleCQ"}, false},
 	"cleanup.policy": {[]string{"DELETE"}, false},
+
+	command.KeepQueuesAttribute: {[]string{"true", "false"}, true},
 }
 
 // ParseAttributeChanges reads the changes of a request, as in "+message.type=FIFO,-queue.type".
@@ -68,6 +70,8 @@ func (c Catalog) alterAttributes(have, changes map[string]string, exists bool) e
 				strings.Join(attribute.values, ", "))
 		case add && value == metadata.Priority && c.Tables.Level() < command.LevelPriority:
 			return c.needLevel("the type "+value, command.LevelPriority)
+		case name == command.KeepQueuesAttribute && c.Tables.Level() < command.LevelOutages:
+			return c.needLevel("attribute "+name, command.LevelOutages)
 		case exists && !attribute.changeable && (!add || old != value):
 			return fmt.Errorf("attempt to update an unchangeable attribute. key: %s", name)
 		case add:

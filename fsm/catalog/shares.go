@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"raftmq/commitlog/record"
@@ -22,6 +23,8 @@ type ShareChange struct {
 	// Gently lets a share that is open take sends for command.ClosingTime.
 	Gently    bool
 	Consumers []ShareConsumer
+	// Closes names the broker groups that are down, and whose shares of the topic are closed from now on.
+	Closes []string
 }
 
 // ShareConsumer is a consumer group of a topic's other shares.
@@ -35,11 +38,8 @@ type ShareConsumer struct {
 func (c Catalog) ChangeShare(ctx context.Context, change ShareChange, first func(queueID int32) int64) error {
 	name := change.Topic.TopicName
 	had, _ := c.Tables.DescribeTopic(name)
-	// A group that was restored alone may have shares that are not open.
-	if len(c.Tables.Directory().List) == 0 && had.Closing.State == command.ShareOpen {
-		return fmt.Errorf("the cluster has one broker group, so topic %.127q has no shares", name)
-	} else if !slices.Contains(command.ShareStates, change.State) {
-		return fmt.Errorf("a share cannot be %.40q", change.State)
+	if err := c.checkShareChange(change, had); err != nil {
+		return err
 	}
 	if _, exists := c.Tables.Topic(name); !exists {
 		change.Topic.closing = &metadata.Closing{State: command.ShareClosed, Millis: c.millis()}
@@ -60,7 +60,56 @@ func (c Catalog) ChangeShare(ctx context.Context, change ShareChange, first func
 	case change.Gently:
 		next.Millis += command.ClosingTime.Milliseconds()
 	}
-	return c.PutTopics(ctx, TopicChange{TopicConfig: t.TopicConfig, closing: &next})
+	return c.PutTopics(ctx, TopicChange{TopicConfig: t.TopicConfig, closing: &next, closes: c.stillOpen(change)})
+}
+
+func (c Catalog) checkShareChange(change ShareChange, had metadata.Topic) error {
+	// A broker group that was restored alone may have shares that are not open.
+	alone := len(c.Tables.Directory().List) == 0 && had.Closing.State == command.ShareOpen
+	switch {
+	case !slices.Contains(command.ShareStates, change.State):
+		return fmt.Errorf("a share cannot be %.40q", change.State)
+	case alone && (change.State == command.ShareClosed || had.TopicName == ""):
+		return fmt.Errorf("the cluster has one broker group, so topic %.127q has no shares", change.Topic.TopicName)
+	case alone:
+		return c.needLevel("a pause in a cluster of one broker group", command.LevelOutages)
+	case len(change.Closes) > 0:
+		return c.needLevel("closing the share of a broker group that is down", command.LevelOutages)
+	}
+	return nil
+}
+
+// stillOpen returns those of ShareChange.Closes that have not closed their shares themselves.
+func (c Catalog) stillOpen(change ShareChange) (names []string) {
+	d := c.Tables.Directory()
+	for _, name := range d.Names() {
+		share, exists := d.Copy(name).Share(change.Topic.TopicName)
+		if exists && share.State != command.ShareClosed && slices.Contains(change.Closes, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// inherit gives a new share the attributes that its topic has in another broker group. RocketMQ's tools name only the
+// attributes that change. A further share of a FIFO topic moves its keys, so it begins closed if the request does not
+// show that its sender knows the type.
+func (c Catalog) inherit(t *metadata.Topic, change TopicChange) {
+	others := c.Tables.Shares(t.TopicName)
+	if len(others) == 0 {
+		return
+	}
+	firstOpen := slices.IndexFunc(others, func(s command.Share) bool { return s.State == command.ShareOpen })
+	like := others[max(firstOpen, 0)]
+	if c.Tables.Level() >= command.LevelOutages {
+		maps.Copy(t.Attributes, metadata.ParseAttributes(like.Attributes))
+	}
+	if like.MessageType != "" {
+		t.Attributes["message.type"] = like.MessageType
+	}
+	if like.MessageType == metadata.FIFO && change.Attributes["+message.type"] == "" {
+		t.Closing = metadata.Closing{State: command.ShareClosed, Millis: c.millis()}
+	}
 }
 
 // welcome gives consumer groups their mode in a share, and the settings and offsets that they lack here.
@@ -112,6 +161,9 @@ func (c Catalog) checkShare(was, t metadata.Topic, exists bool) error {
 		return nil
 	}
 	for _, name := range d.Names() {
+		if slices.Contains(t.Closes, name) {
+			continue
+		}
 		if s, has := d.Copy(name).Share(t.TopicName); has && s.Perm&metadata.PermWrite != 0 && (window || s.Dedup) {
 			return fmt.Errorf("a topic with a %s takes sends in only one broker group, because a retry in another "+
 				"would not be seen, and %s takes them in %s", record.DedupAttribute, t.TopicName, name) // One-Window

@@ -26,6 +26,7 @@ type TopicChange struct {
 	Ordered *bool
 
 	closing *metadata.Closing // nil: the share stays as open as it is
+	closes  []string          // replaces metadata.Topic.Closes, unless closing is nil
 }
 
 // PutTopics checks all changes, and then makes them together.
@@ -46,7 +47,10 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 	maps.Copy(attributes, t.Attributes)
 	t.TopicConfig, t.Attributes = change.TopicConfig, attributes
 	if change.closing != nil {
-		t.Closing = *change.closing
+		t.Closing, t.Closes = *change.closing, change.closes
+	}
+	if !exists {
+		c.inherit(&t, change)
 	}
 	if settings, _ := c.Tables.Settings(); change.Ordered != nil && c.Tables.Directory().Several() {
 		return t, errors.New("the list of an ordered topic covers all broker groups: change it at the name server")

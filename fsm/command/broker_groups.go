@@ -2,11 +2,16 @@ package command
 
 import (
 	"hash/crc32"
+	"strings"
 	"time"
 )
 
 // LevelBrokerGroups is the level from which on a cluster may have several broker groups.
 const LevelBrokerGroups Level = 6
+
+// LevelOutages is the level from which on the share of a broker group that is down can leave routes or be closed, and
+// a topic can be paused in a cluster of one broker group.
+const LevelOutages Level = 7
 
 // MaxBrokerGroups is the most broker groups of a cluster, without those that were retired.
 const MaxBrokerGroups = 16
@@ -44,7 +49,33 @@ type Share struct {
 	Standby     string `json:"standby,omitempty"` // the topic's own choice: "true", "false" or ""
 	// State takes the permission to write from Perm, unless it is ShareOpen.
 	State ShareState `json:"state,omitempty"`
+
+	// The fields below are empty before LevelOutages.
+
+	// Optional says that nothing in this share's settings needs a list of queues that never changes (Whole-List).
+	Optional bool `json:"optional,omitempty"`
+	// Attributes is the stored text of the topic's attributes, which a new share inherits.
+	Attributes string `json:"attributes,omitempty"`
+	// Closes names, with commas, the broker groups whose shares of this topic an operator has closed while they were
+	// down. Such a broker group closes its share when it reads this, and its name is removed then.
+	Closes string `json:"closes,omitempty"`
 }
+
+// KeepQueuesAttribute is "true" for a topic whose route names all shares during an outage, although it has no order.
+const KeepQueuesAttribute = "keep.queues"
+
+// Attribute returns the value of one of the Attributes, or "".
+func (s Share) Attribute(name string) string {
+	for pair := range strings.SplitSeq(s.Attributes, ",") {
+		if key, value, _ := strings.Cut(pair, "="); key == name {
+			return value
+		}
+	}
+	return ""
+}
+
+// KeepsQueues reports whether the share has KeepQueuesAttribute.
+func (s Share) KeepsQueues() bool { return s.Attribute(KeepQueuesAttribute) == "true" }
 
 // Start says that a consumer group has begun with a topic in one broker group. What the topic's other shares have
 // stored since then belongs to that consumer group too. Millis is 0 if the time is not known.

@@ -10,7 +10,6 @@ import (
 func (t *catalog) Commands() command.Handlers {
 	return command.Handlers{
 		command.KindSettings:   command.JSON(t.PutSettings),
-		command.KindLevel:      command.JSON(t.RaiseLevel),
 		command.KindNodePut:    command.JSON(func(n command.NodePut) error { _, err := t.PutNode(n); return err }),
 		command.KindNodeDelete: command.JSON(t.DeleteNode),
 		command.KindTopicPut:   command.JSON(t.PutTopic),

@@ -142,6 +142,7 @@ func (t *Tables) CopyListing(c command.ListingCopy) error {
 	if t.changeDirectory(d.with(c)); joins {
 		t.listingVersion.Add(1)
 	}
+	t.followClosings(c)
 	return nil
 }
 

@@ -17,6 +17,8 @@ const (
 	StandbyNamespace = "RAFTMQ_STANDBY_NAMES"
 	// SharesNamespace has the Closing of each share that is not open. It needs command.LevelBrokerGroups.
 	SharesNamespace = "RAFTMQ_CLOSED_SHARES"
+	// ClosesNamespace has command.Share.Closes for each topic. It needs command.LevelOutages.
+	ClosesNamespace = "RAFTMQ_SHARES_TO_CLOSE"
 	// GroupSettingsNamespace has the command.GroupExtensions of each group, as JSON.
 	GroupSettingsNamespace = "RAFTMQ_GROUP_SETTINGS"
 	// SkipsNamespace has the Skips of each group, as JSON.
@@ -42,6 +44,7 @@ var owners = map[string]string{
 	AttributesNamespace:    "holds the topics' attributes: change them with updateTopic",
 	StandbyNamespace:       "says which topics have a standby name: change that with raftmq topic set",
 	SharesNamespace:        "says which shares of topics are closed: change that with raftmq topic set --on",
+	ClosesNamespace:        "says which shares were closed during an outage: change that with raftmq topic set --on",
 	GroupSettingsNamespace: "holds settings of groups: change them with updateSubGroup",
 	SkipsNamespace:         "says what resets of offsets have skipped: only a reset changes it",
 	InterventionsNamespace: "says which single messages operators have moved: only such a move changes it",

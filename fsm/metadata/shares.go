@@ -36,10 +36,10 @@ func (t *catalog) closing(topic string) (c Closing) {
 
 // RefusesSends reports whether this group's share of a topic is closed for sends. It is called for each of them.
 func (t *Tables) RefusesSends(topic string, now func() time.Time) bool {
-	if len(t.Directory().List) == 0 {
-		return false
-	}
 	c := t.closing(topic)
+	if len(t.Directory().List) == 0 { // A broker group that was restored alone takes sends in its closed shares.
+		return c.State == command.SharePaused && t.Level() >= command.LevelOutages
+	}
 	return c.State == command.SharePaused || c.State != command.ShareOpen && now().UnixMilli() >= c.Millis
 }
 
@@ -56,7 +56,7 @@ func (t *Tables) OwnShare(topic string) (command.Share, bool) {
 	if state != command.ShareOpen {
 		c.Perm &^= PermWrite
 	}
-	return command.Share{
+	share := command.Share{
 		BrokerGroup: settings.BrokerName,
 		Topic:       topic,
 		Read:        c.ReadQueueNums,
@@ -67,7 +67,13 @@ func (t *Tables) OwnShare(topic string) (command.Share, bool) {
 		Dedup:       t.DedupWindow(topic) > 0,
 		Standby:     standby,
 		State:       state,
-	}, true
+	}
+	if t.Level() >= command.LevelOutages {
+		share.Attributes, _ = t.own.get(AttributesNamespace, topic)
+		share.Optional = share.MessageType != FIFO && !share.Dedup && !share.KeepsQueues()
+		share.Closes, _ = t.own.get(ClosesNamespace, topic)
+	}
+	return share, true
 }
 
 // AppendShares appends a topic's shares in all broker groups, sorted by the groups' names (Whole-List). Those of other
@@ -88,6 +94,7 @@ func (t *Tables) AppendShares(dst []command.Share, topic string) []command.Share
 	if has {
 		dst = append(dst, own)
 	}
+	applyClosings(dst[from:])
 	if slices.ContainsFunc(dst[from:], func(s command.Share) bool { return s.State == command.SharePaused }) {
 		for i := from; i < len(dst); i++ {
 			dst[i].Perm &^= PermWrite

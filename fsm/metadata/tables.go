@@ -127,6 +127,7 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 		command.KindTopicsCut:        command.JSONWithLog(t.cutTopics),
 		command.KindListingCopy:      command.JSON(t.CopyListing),
 		command.KindBrokerGroupPut:   command.JSON(t.putBrokerGroup),
+		command.KindLevel:            command.JSON(t.applyLevel),
 		command.KindKVPut:            command.JSON(t.PutKV),
 		command.KindKVDelete:         command.JSON(t.DeleteKV),
 		command.KindTransactionEnd:   t.endTransaction,

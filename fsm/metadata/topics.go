@@ -21,6 +21,8 @@ type Topic struct {
 	// OrderedQueues is the list that producers of an ordered topic get, as in "broker-a:4".
 	OrderedQueues string
 	Closing       Closing
+	// Closes is as in command.Share.
+	Closes []string
 }
 
 // DescribeTopic returns a topic with all its settings. One that does not exist may have OrderedQueues already.
@@ -31,6 +33,7 @@ func (t *Tables) DescribeTopic(name string) (topic Topic, exists bool) {
 		topic.Attributes = ParseAttributes(text)
 		topic.Standby, _ = t.own.get(StandbyNamespace, name)
 		topic.Closing = t.closing(name)
+		topic.Closes = t.closes(name)
 	}
 	return topic, exists
 }
@@ -49,6 +52,7 @@ func (t *Tables) TopicChanges(topic Topic, millis int64) []command.Change {
 		t.own.change(AttributesNamespace, name, formatAttributes(topic.Attributes)),
 		t.own.change(StandbyNamespace, name, topic.Standby),
 		t.own.change(SharesNamespace, name, topic.Closing.text()),
+		t.own.change(ClosesNamespace, name, strings.Join(topic.Closes, ",")),
 		t.shared.change(OrderNamespace, name, topic.OrderedQueues),
 		[]command.Change{command.TopicPut{Topic: config, Millis: millis}})
 }
@@ -64,7 +68,8 @@ func (t *catalog) ImportTopic(topic Topic, millis int64) error {
 // TopicDeletion returns the changes that delete a topic with its settings. As in RocketMQ, its OrderedQueues stay.
 func (t *catalog) TopicDeletion(d command.TopicDelete) []command.Change {
 	return slices.Concat([]command.Change{d}, t.own.change(AttributesNamespace, d.Topic, ""),
-		t.own.change(StandbyNamespace, d.Topic, ""), t.own.change(SharesNamespace, d.Topic, ""))
+		t.own.change(StandbyNamespace, d.Topic, ""), t.own.change(SharesNamespace, d.Topic, ""),
+		t.own.change(ClosesNamespace, d.Topic, ""))
 }
 
 // DeliveryQueue returns the queue for a message that has waited. That is another than the one that it was sent to if

@@ -3,25 +3,44 @@ package checker
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"raftmq/jepsen/history"
 )
 
-// wholeList: while no share changes, all nodes give the same list of queues at all times (Whole-List).
+// OrderedTopic is a spread topic with order, whose routes the workload Spread watches beside those of its own topic.
+const OrderedTopic = "spread-ordered"
+
+const (
+	// electionTime is how long a fault must have lasted before a share may leave a route.
+	electionTime = 8 * time.Second
+	// routeTime is how long routes may take to lose the share of a broker group that is down, or to get it back.
+	routeTime = 30 * time.Second
+)
+
+// wholeList judges Whole-List in a run that changes no share. The ordered topic always has its whole list of queues.
+// The other topic loses a share only in an outage, and must lose it in a long outage.
 func wholeList(v *view) Result {
 	r := Result{Name: "list of queues changed", Valid: true}
-	var first *history.Op
+	whole := map[string]string{} // The first route of each topic was given before any fault.
 	routes := 0
 	for i := range v.run.Ops {
 		op := &v.run.Ops[i]
 		if op.Kind != history.Get {
 			continue
-		} else if routes++; first == nil {
-			first = op
-		} else if op.Detail != first.Detail {
-			r.problem("%s gave [%s] at %v, and %s gave [%s] at %v", op.Node, op.Detail, op.End, first.Node,
-				first.Detail, first.End)
+		}
+		routes++
+		if whole[op.Topic] == "" {
+			whole[op.Topic] = op.Detail
+		}
+		may, must := v.shareLeaves(op)
+		switch all := whole[op.Topic]; {
+		case op.Detail == all && must:
+			r.problem("%s still gave [%s] for %s at %v, long after a broker group went down", op.Node, all, op.Topic,
+				op.End)
+		case op.Detail != all && (!may || op.Detail == "" || !strings.Contains(all, op.Detail)):
+			r.problem("%s gave [%s] instead of [%s] for %s at %v", op.Node, op.Detail, all, op.Topic, op.End)
 		}
 	}
 	if routes == 0 {
@@ -29,6 +48,22 @@ func wholeList(v *view) Result {
 	}
 	r.Summary = fmt.Sprintf("%d of %d routes", r.Count, routes)
 	return r
+}
+
+// shareLeaves reports whether a route may lack a share because of the faults at its time, and whether it must.
+func (v *view) shareLeaves(route *history.Op) (may, must bool) {
+	if route.Topic == OrderedTopic {
+		return false, false
+	}
+	for _, f := range v.faults {
+		if route.End > f.Start+electionTime && route.End < max(f.End, f.Held[1])+routeTime {
+			may = true
+		}
+		if slices.Contains(wholeGroupFaults, f.Fault) && route.End > f.Held[0]+routeTime && route.End < f.Held[1] {
+			must = true
+		}
+	}
+	return may, must
 }
 
 // wholeGroupFaults take one broker group away, and leave the other alone.

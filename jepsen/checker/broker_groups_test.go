@@ -16,6 +16,13 @@ func TestChecksOfBrokerGroups(t *testing.T) {
 		}
 		return []history.Op{down, at(history.Send, sent), at(history.Acknowledge, consumed)}
 	}
+	inOutage := func(topic, list string, second time.Duration) []history.Op {
+		return []history.Op{
+			{Kind: history.Get, Topic: topic, Detail: "a:8 b:8"},
+			{Kind: history.Fault, Fault: "home-down", Held: [2]time.Duration{0, time.Minute}},
+			{Kind: history.Get, Topic: topic, Detail: list, End: second * time.Second},
+		}
+	}
 	for i, test := range []struct {
 		check string
 		ops   []history.Op
@@ -23,6 +30,12 @@ func TestChecksOfBrokerGroups(t *testing.T) {
 	}{
 		{"list of queues changed", []history.Op{route("a:8 b:8"), route("a:8 b:8")}, true},
 		{"list of queues changed", []history.Op{route("a:8 b:8"), route("b:8")}, false},
+		{"list of queues changed", inOutage("t", "b:8", 2), false},
+		{"list of queues changed", inOutage("t", "b:8", 40), true},
+		{"list of queues changed", inOutage("t", "a:8 b:8", 40), false},
+		{"list of queues changed", inOutage("t", "b:8", 100), false},
+		{"list of queues changed", inOutage(OrderedTopic, "a:8 b:8", 40), true},
+		{"list of queues changed", inOutage(OrderedTopic, "b:8", 40), false},
 		{"list of queues changed", nil, false},
 		{"healthy group stalled", message(2, 3), true},
 		{"healthy group stalled", message(0, 3), false},

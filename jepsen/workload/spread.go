@@ -28,6 +28,10 @@ func (s *Spread) SetUp(ctx context.Context) error {
 		if err := CreateTopic(ctx, s.cluster.Home().ClientAddrs(), s.cfg.Topic, s.cfg.Queues); err != nil {
 			return err
 		}
+		create := s.cluster.Command(ctx, "topic", "create", checker.OrderedTopic, "--order", "--on", "all")
+		if out, err := create.CombinedOutput(); err != nil {
+			return fmt.Errorf("create the ordered topic: %w: %s", err, out)
+		}
 	}
 	if err := s.Queue.SetUp(ctx); err != nil || s.cfg.Kind == checker.Spread {
 		return err
@@ -55,7 +59,8 @@ func (s *Spread) Produce(ctx context.Context) (err error) {
 		wg.Go(func() { s.reshare(ctx) })
 	} else {
 		for _, n := range s.cluster.AllNodes() {
-			wg.Go(func() { s.watchRoutes(ctx, n) })
+			wg.Go(func() { s.watchRoutes(ctx, n, s.cfg.Topic) })
+			wg.Go(func() { s.watchRoutes(ctx, n, checker.OrderedTopic) })
 		}
 	}
 	err = s.Queue.Produce(ctx)
@@ -69,15 +74,15 @@ func (s *Spread) Produce(ctx context.Context) (err error) {
 func (s *Spread) Drain(context.Context) {}
 
 // watchRoutes records the list of queues that a producer would make of a node's routes.
-func (s *Spread) watchRoutes(ctx context.Context, n *cluster.Node) {
+func (s *Spread) watchRoutes(ctx context.Context, n *cluster.Node, topic string) {
 	asked := client.NewCluster([]string{n.Addrs.Client})
 	defer asked.Close()
 	for sleep(ctx, 200*time.Millisecond) {
-		route, err := asked.Route(ctx, s.cfg.Topic)
+		route, err := asked.StockRoute(ctx, topic)
 		if err != nil {
 			continue
 		}
-		op := history.Op{Kind: history.Get, Process: "routes", Outcome: history.OK, Node: n.ID, Topic: s.cfg.Topic}
+		op := history.Op{Kind: history.Get, Process: "routes", Outcome: history.OK, Node: n.ID, Topic: topic}
 		for _, q := range route.QueueDatas {
 			if _, led := route.Leader(q.BrokerName); led {
 				op.Detail += fmt.Sprintf("%s:%d ", q.BrokerName, q.WriteQueueNums)

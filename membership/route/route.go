@@ -30,6 +30,8 @@ type Broker struct {
 	Addrs   map[int64]string // 0 = leader
 	// LeaderAddress is an address of the operator's that always leads to the leader, or "".
 	LeaderAddress string
+	// Down is as in Outages.
+	Down bool
 }
 
 // Queue is one topic's queues in one group.
@@ -42,6 +44,8 @@ type Queue struct {
 type Route struct {
 	Brokers []Broker
 	Queues  []Queue
+	// Left has the queues of the shares that have left the route, because their broker groups are down.
+	Left []Queue
 	// Standby are further names for writing only: a producer retries on one when a leader is gone.
 	Standby        []Standby
 	OrderTopicConf string
@@ -89,6 +93,8 @@ type Config struct {
 	Gossip func() []membership.Member
 	// LeaderOf is membership.Membership.Leader. Only a cluster with several broker groups needs it.
 	LeaderOf func(brokerGroup string) (membership.Tags, bool)
+	// Down is Outages.Down. With nil, no broker group is ever down.
+	Down func(brokerGroup string) bool
 	// LastLeaderGrace is how long the last leader is still published when none is known (3 s): a
 	// brokerName without id 0 costs producers more than an outdated leader for the time of an
 	// election.
@@ -129,14 +135,19 @@ func New(cfg Config) *Router {
 // last leader then begins when it was lost, and not at the next request.
 func (r *Router) LeaderChanged() { r.leader() }
 
-// Topic returns a topic's route, which names all its shares (Whole-List). It returns ErrNoTopic only when this node
-// knows for certain that its own group has none.
-func (r *Router) Topic(name string) (Route, error) {
+// Topic returns a topic's route for applications. It may lack the shares of broker groups that are down (Whole-List).
+// It returns ErrNoTopic only when this node knows for certain that its own broker group has no share.
+func (r *Router) Topic(name string) (Route, error) { return r.topic(name, r.cfg.Down) }
+
+// WholeTopic is Topic for RaftMQ's own tools. It always names all shares (All-Or-Aloud).
+func (r *Router) WholeTopic(name string) (Route, error) { return r.topic(name, nil) }
+
+func (r *Router) topic(name string, down func(brokerGroup string) bool) (Route, error) {
 	tables, l := r.cfg.Own.Tables, r.leader()
 	if err := l.usable(&r.cfg.Own); err != nil {
 		return Route{}, err
 	}
-	shares := tables.AppendShares(make([]command.Share, 0, 2), name)
+	shares, left := tables.RoutedShares(name, down)
 	if len(shares) == 0 && !l.now {
 		return Route{}, ErrNoLeader // the next leader may have it
 	} else if len(shares) == 0 {
@@ -152,12 +163,16 @@ func (r *Router) Topic(name string) (Route, error) {
 		}
 		out.Brokers = append(out.Brokers, b)
 		out.Queues = append(out.Queues, Queue{s.BrokerGroup, s.Read, s.Write, s.Perm, s.SysFlag})
-		if len(shares) == 1 { // A spread topic is retried in another group, and a standby name would break Same-Queue.
+		// A spread topic is retried in another broker group, and a standby name would break Same-Queue.
+		if len(shares)+len(left) == 1 {
 			out.Standby = r.standby(v, s)
 		}
 	}
+	for _, s := range left {
+		out.Left = append(out.Left, Queue{s.BrokerGroup, s.Read, s.Write, s.Perm, s.SysFlag})
+	}
 	if v, ok := tables.OrderedQueues(name); ok {
-		out.OrderTopicConf = cleanOrderConf(v)
+		out.OrderTopicConf = withoutClosed(cleanOrderConf(v), slices.Concat(shares, left))
 	}
 	return out, nil
 }
@@ -285,6 +300,7 @@ func (r *Router) broker(v *groupView) (Broker, bool) {
 		return Broker{}, false
 	}
 	b := Broker{Name: v.name, Cluster: v.cluster, Addrs: map[int64]string{0: leader}, LeaderAddress: v.leaderAddress}
+	b.Down = r.cfg.Down != nil && r.cfg.Down(v.name)
 	var members []string
 	configured := v.name == r.cfg.Own.Name && r.cfg.Own.Members != nil
 	if configured {
@@ -315,4 +331,19 @@ func cleanOrderConf(v string) string {
 		}
 	}
 	return strings.Join(kept, ";")
+}
+
+// withoutClosed removes the closed shares from an ordered topic's list, unless nothing would remain. The home group
+// owns the list, so the list still names the home group's share if that was closed during an outage.
+func withoutClosed(list string, shares []command.Share) string {
+	items := slices.DeleteFunc(strings.Split(list, ";"), func(item string) bool {
+		name, _, _ := strings.Cut(item, ":")
+		return slices.ContainsFunc(shares, func(s command.Share) bool {
+			return s.BrokerGroup == name && s.State == command.ShareClosed
+		})
+	})
+	if len(items) == 0 {
+		return list
+	}
+	return strings.Join(items, ";")
 }

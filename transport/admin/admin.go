@@ -52,7 +52,7 @@ func newRequest(code int32, body []byte, fields ...string) *remoting.Command {
 func (a *Admin) invoke(ctx context.Context, broker string, cmd *remoting.Command) (*remoting.Command, error) {
 	resp, err := a.cluster.InvokeBroker(ctx, broker, cmd)
 	switch {
-	case !a.cluster.Several():
+	case !a.cluster.Several(), errors.Is(ctx.Err(), context.Canceled): // An interrupt is no fault of the broker group.
 	case err != nil:
 		err = &Unreached{broker, err}
 	case resp.Code == remoting.ResponseServiceNotAvailable:

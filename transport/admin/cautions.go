@@ -46,10 +46,38 @@ func (a *Admin) Cautions(ctx context.Context, was, becomes api.CatalogTopic) (ca
 	if was.WriteQueueNums == becomes.WriteQueueNums || !becomes.Order && becomes.MessageType != "FIFO" {
 		return cautions
 	}
-	queues, err := a.Ranges(ctx, was.TopicName)
-	if err != nil || slices.ContainsFunc(queues, func(q QueueRange) bool { return q.Min < q.Max }) {
-		cautions = append(cautions, fmt.Sprintf("In topic %s keys move to other queues, so new messages can overtake "+
-			"those that are not consumed yet.", was.TopicName))
+	if text := a.overtaking(ctx, was.TopicName); text != "" {
+		cautions = append(cautions, text)
 	}
 	return cautions
+}
+
+// Reordering returns a warning if another number of write queues would disturb the order of a FIFO or ordered topic.
+// It returns "" otherwise, and also after an error, which the change itself then reports.
+func (a *Admin) Reordering(ctx context.Context, topic string, writeQueues int) string {
+	if writeQueues == 0 {
+		return ""
+	}
+	brokers, _ := a.holders(ctx, topic)
+	for _, broker := range brokers {
+		was, exists, err := a.TopicSettings(ctx, broker, topic)
+		if err != nil || !exists || was.WriteQueues == writeQueues {
+			continue
+		}
+		attributes, _ := a.Attributes(ctx, broker, topic)
+		if was.Order || attributes.MessageType == "FIFO" {
+			return a.overtaking(ctx, topic)
+		}
+	}
+	return ""
+}
+
+// overtaking returns the warning for a topic whose keys move, or "" if it holds no messages.
+func (a *Admin) overtaking(ctx context.Context, topic string) string {
+	queues, err := a.Ranges(ctx, topic)
+	if err == nil && !slices.ContainsFunc(queues, func(q QueueRange) bool { return q.Min < q.Max }) {
+		return ""
+	}
+	return fmt.Sprintf("In topic %s keys move to other queues, so new messages can overtake those that are not "+
+		"consumed yet. The command raftmq topic set with --queues and --pause keeps the order.", topic)
 }

@@ -167,7 +167,8 @@ func checkOpening(p *api.Placement, topic string, wanted, open []string, window 
 func emptiest(p *api.Placement, topic string, queues int64) []string {
 	least := p.Group(p.Home)
 	for i := range p.BrokerGroups {
-		if g := &p.BrokerGroups[i]; !g.Retiring && g.Queues < least.Queues && !record.OfGroup(topic) {
+		g := &p.BrokerGroups[i]
+		if !g.Retiring && !g.Down && (least.Down || g.Queues < least.Queues) && !record.OfGroup(topic) {
 			least = g
 		}
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,17 +28,22 @@ const (
 // ErrNeedsPause: the shares of a topic cannot change while producers send.
 var ErrNeedsPause = errors.New("its shares change only with a pause")
 
-// Move is a change of the broker groups in which a topic takes sends. It keeps nothing that it cannot read again, so a
-// new Move completes one that was given up. Call Begin, then Waiting until it returns "", and then Finish.
+// Move is a change of the broker groups or of the queues in which a topic takes sends. It keeps nothing that it cannot
+// read again, so a new Move completes one that was given up. Call Obstacle until it returns "", then Begin, then
+// Waiting until it returns "", and then Finish.
 type Move struct {
 	Topic string
 	// From are the groups whose shares were open, and To those that are wanted.
 	From, To []string
+	// Down are the broker groups whose shares are closed without them.
+	Down []string
 
-	a       *Admin
-	home    string
-	pause   bool
-	reopens bool // a share that takes sends afterwards has existed before
+	a        *Admin
+	home     string
+	pause    bool
+	homeDown bool
+	queues   TopicChange // has only numbers of queues
+	reopens  bool        // a share that takes sends afterwards has existed before
 	// Broadcasting consumers begin at the end of a queue that they find, so it must be empty until then.
 	broadcasts bool
 	shares     map[string]*api.ShareDetails
@@ -50,11 +56,17 @@ type MoveOptions struct {
 	Pause bool
 	// New: a topic that has never had a message needs no pause.
 	New bool
-	// Anyway waits for nothing, whatever becomes of the order and of broadcasting consumers.
+	// Anyway waits for nothing, whatever becomes of the order and of broadcasting consumers. It also closes the shares
+	// of broker groups that are down.
 	Anyway bool
+	// ReadQueues and WriteQueues, unless they are 0, change during the pause.
+	ReadQueues, WriteQueues int
+	// Hide allows that even if it removes queues whose messages nobody has read.
+	Hide bool
 }
 
-// PlanMove returns the Move after which a topic takes sends in some broker groups. It changes nothing.
+// PlanMove returns the Move after which a topic takes sends in some broker groups. It changes nothing. With a pause,
+// on may be empty: the topic then stays where it is.
 func (a *Admin) PlanMove(ctx context.Context, topic string, on []string, o MoveOptions) (*Move, error) {
 	p, err := a.Placement(ctx, topic)
 	if err != nil {
@@ -64,19 +76,32 @@ func (a *Admin) PlanMove(ctx context.Context, topic string, on []string, o MoveO
 	if m.To, err = Resolve(p, topic, on); err != nil {
 		return nil, err
 	}
-	if m.From = openShares(p); slices.Equal(m.From, m.To) && !anyPaused(p) {
+	m.From = openShares(p)
+	m.queues = TopicChange{Topic: topic, ReadQueues: o.ReadQueues, WriteQueues: o.WriteQueues, Exists: true}
+	resizes := o.ReadQueues+o.WriteQueues > 0
+	if len(on) == 0 && resizes {
+		if m.To, err = presentShares(p, topic); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Equal(m.From, m.To) && !anyPaused(p) && !resizes && !anyDown(p) {
 		return m, nil // It needs no more rights than the placement.
 	} else if len(m.To) == 0 || record.OfGroup(topic) && !plainly(p) {
 		return nil, fmt.Errorf("topic %s %w: name broker groups, and a topic of an application", topic, ErrPlacement)
 	}
-	err = m.read(ctx, union(m.To, slices.Collect(maps.Keys(p.Shares))))
-	if len(p.BrokerGroups) == 1 && (errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission)) {
+	err = m.readServing(ctx, p, o)
+	if len(p.BrokerGroups) == 1 && !resizes &&
+		(errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission)) {
 		m.From = m.To // There is nowhere else.
 		return m, nil
 	} else if err != nil {
 		return nil, err
 	}
 	paused, used := m.survey(o.Anyway)
+	m.surveyDown(p)
+	if err := m.checkHidden(ctx, o.Hide); err != nil {
+		return nil, err
+	}
 	if !plainly(p) {
 		m.like.Order = p.OrderedQueues != "" // The copy in a further group may be late.
 	}
@@ -85,12 +110,19 @@ func (a *Admin) PlanMove(ctx context.Context, topic string, on []string, o MoveO
 	}
 	if why := needsPause(m.like); paused && !o.Pause && !o.Anyway {
 		return nil, fmt.Errorf("topic %s is paused: go on with --pause, or open it at once with --yes", topic)
-	} else if why != "" && !o.Pause && !paused && (used || !o.New) {
+	} else if why != "" && !o.Pause && !paused && (used || !o.New) && !m.closesDown() {
 		return nil, fmt.Errorf("topic %s %s, so %w", topic, why, ErrNeedsPause)
-	} else if m.like.Order {
+	} else if m.like.Order && !m.homeDown {
 		return m, a.reach(ctx, union(m.To, []string{m.home}))
 	}
 	return m, nil
+}
+
+// anyDown reports whether a topic has a closed share in a broker group that is down.
+func anyDown(p *api.Placement) bool {
+	return slices.ContainsFunc(p.BrokerGroups, func(g api.BrokerGroupUse) bool {
+		return g.Down && p.Shares[g.Name].State == command.ShareClosed
+	})
 }
 
 func anyPaused(p *api.Placement) bool {
@@ -125,7 +157,7 @@ func (m *Move) read(ctx context.Context, brokers []string) error {
 			m.shares[brokers[i]] = &s
 		}
 	}
-	if len(m.shares) == 0 {
+	if len(m.shares)+len(m.Down) == 0 {
 		return fmt.Errorf("topic %s %w", m.Topic, ErrNoTopic)
 	}
 	return nil
@@ -153,7 +185,7 @@ func (m *Move) survey(anyway bool) (paused, used bool) {
 
 // Changes reports whether there is anything to do.
 func (m *Move) Changes() bool {
-	return !slices.Equal(m.From, m.To) || slices.ContainsFunc(m.holders(),
+	return !slices.Equal(m.From, m.To) || m.resizes() || slices.ContainsFunc(m.holders(),
 		func(broker string) bool { return m.shares[broker].Topic.State == command.SharePaused })
 }
 
@@ -161,6 +193,7 @@ func (m *Move) Changes() bool {
 func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, state command.ShareState) error {
 	c.Topic = m.like
 	c.Topic.State = state
+	c.Closes = m.Down
 	for _, broker := range brokers {
 		if err := m.a.operate(ctx, broker, remoting.RequestChangeShare, c, nil); err != nil {
 			return err
@@ -174,6 +207,9 @@ func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, 
 func (m *Move) prepare(ctx context.Context, state command.ShareState) error {
 	byName := map[string]api.CatalogGroup{}
 	for _, broker := range slices.Concat(m.holders(), m.From) { // The settings of an open share count.
+		if slices.Contains(m.Down, broker) {
+			continue
+		}
 		for _, g := range m.shares[broker].Consumers {
 			byName[g.GroupName] = g
 		}
@@ -191,7 +227,7 @@ func (m *Move) prepare(ctx context.Context, state command.ShareState) error {
 
 // putOrder gives an ordered topic the list of the wanted shares. Its producers ignore the permissions of a route.
 func (m *Move) putOrder(ctx context.Context) error {
-	if !m.like.Order {
+	if !m.like.Order || m.homeDown {
 		return nil
 	}
 	queues := map[string]int{}
@@ -199,8 +235,42 @@ func (m *Move) putOrder(ctx context.Context) error {
 		if queues[broker] = int(m.like.WriteQueueNums); m.shares[broker] != nil {
 			queues[broker] = int(m.shares[broker].Topic.WriteQueueNums)
 		}
+		queues[broker] = cmp.Or(m.queues.WriteQueues, queues[broker])
 	}
 	return m.a.putOrder(ctx, m.home, m.Topic, queues)
+}
+
+// Obstacle says why a pause would not end if it began now, or returns "". The topic still takes sends meanwhile.
+func (m *Move) Obstacle(ctx context.Context) (string, error) {
+	if !m.pause || len(m.From) == 0 {
+		return "", nil
+	}
+	if err := m.read(ctx, m.holders()); err != nil {
+		return "", err
+	}
+	stopped := map[string]int64{}
+	for _, s := range m.shares {
+		for _, group := range s.Stopped {
+			stopped[group] += s.Unread[group]
+		}
+	}
+	if len(stopped) == 0 {
+		return "", nil
+	}
+	return "unconsumed messages: " + byGroup(stopped) + ". No consumer reads them, so a pause would not end. Start " +
+		"the consumers, or skip the messages with raftmq group reset or raftmq group delete", nil
+}
+
+// Abandoned describes the messages for which a pause does not wait, because their consumer groups no longer subscribe
+// to the topic. It returns "" if there are none.
+func (m *Move) Abandoned() string {
+	abandoned := map[string]int64{}
+	for _, s := range m.shares {
+		for group, n := range s.Abandoned {
+			abandoned[group] += n
+		}
+	}
+	return byGroup(abandoned)
 }
 
 // Begin creates the new shares, and with a pause closes all.
@@ -214,7 +284,9 @@ func (m *Move) Begin(ctx context.Context) error {
 	missing := slices.DeleteFunc(slices.Clone(m.To), func(broker string) bool { return m.shares[broker] != nil })
 	err := m.change(ctx, missing, api.ShareChange{}, command.ShareClosed)
 	if err == nil {
-		err = m.change(ctx, m.holders(), api.ShareChange{}, command.SharePaused)
+		// A closed share stays closed, so that a repeated command still sees where the topic took sends.
+		pausing := slices.DeleteFunc(m.holders(), func(broker string) bool { return m.shares[broker].Refuses() })
+		err = m.change(ctx, pausing, api.ShareChange{}, command.SharePaused)
 	}
 	if err == nil {
 		err = m.putOrder(ctx)
@@ -245,7 +317,7 @@ func (m *Move) Waiting(ctx context.Context) (string, error) {
 	}
 	unread, paused := map[string]int64{}, time.Duration(1<<62)
 	for broker, s := range m.shares {
-		if s.Topic.State != command.SharePaused {
+		if s.Topic.State != command.SharePaused && (!s.Refuses() || slices.Contains(m.To, broker)) {
 			return "", fmt.Errorf("another command has changed the share of %s in broker group %s", m.Topic, broker)
 		}
 		paused = min(paused, time.Duration(s.RefusingMillis)*time.Millisecond)
@@ -276,7 +348,8 @@ func (m *Move) Finish(ctx context.Context) error {
 	closeOthers := func() error { return m.change(ctx, others, api.ShareChange{Gently: true}, command.ShareClosed) }
 	steps := []func() error{open, func() error { return m.putOrder(ctx) }, closeOthers}
 	if m.pause { // Routes show no share as open until the last one is.
-		steps = []func() error{func() error { return m.prepare(ctx, command.SharePaused) }, closeOthers, open}
+		resize := func() error { return m.resize(ctx) }
+		steps = []func() error{resize, func() error { return m.prepare(ctx, command.SharePaused) }, closeOthers, open}
 	} else if m.like.DedupWindow > 0 {
 		steps = []func() error{closeOthers, open, steps[1]} // One-Window, for a topic without messages
 	}

@@ -61,6 +61,8 @@ type TopicChange struct {
 	Exists, New bool
 	// Anyway: also if messages can no longer be read then.
 	Anyway bool
+
+	releaseQueues bool // command.KeepQueuesAttribute is turned off
 }
 
 // of is the topic as it is wanted, where it was t.
@@ -85,6 +87,9 @@ func (c *TopicChange) attributes() string {
 	}
 	if c.Retention != "" {
 		changes = append(changes, "+"+record.RetentionAttribute+"="+c.Retention)
+	}
+	if c.releaseQueues {
+		changes = append(changes, "+"+command.KeepQueuesAttribute+"=false")
 	}
 	return strings.Join(changes, ",")
 }
@@ -156,13 +161,15 @@ func (a *Admin) planTopic(ctx context.Context, c *TopicChange) (*topicPlan, erro
 	if err != nil {
 		return nil, err
 	}
+	c.releaseQueues = c.Exists && c.Order != nil && !*c.Order &&
+		slices.ContainsFunc(slices.Collect(maps.Values(p.Shares)), command.Share.KeepsQueues)
 	plan := &topicPlan{p, map[string]TopicSettings{}, map[string]TopicSettings{}, openShares(p), false}
 	holders := slices.Sorted(maps.Keys(p.Shares))
 	if len(holders) == 0 {
 		if holders = on; len(on) == 0 && plainly(p) {
 			holders = namesOf(p)
 		} else if len(on) == 0 {
-			holders = emptiest(p, c.Topic, 0)
+			holders = a.chooseServing(ctx, p, c.Topic)
 		}
 		plan.open = holders
 	}

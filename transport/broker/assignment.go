@@ -30,7 +30,10 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	b.cfg.Clients.NoteRequest([]byte(q.ConsumerGroup), r.Conn.ID())
-	shares := b.cfg.Tables.Shares(q.Topic)
+	shares, left := b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
+	if q.MessageModel == remoting.Broadcasting { // It would forget its offsets in the queues that it loses.
+		shares = append(shares, left...)
+	}
 	if len(shares) == 0 || !b.svc.CaughtUp() {
 		answer.JSON(r, remoting.Assignments{})
 		return

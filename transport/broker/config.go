@@ -56,4 +56,6 @@ type Config struct {
 	MaxHeldBytes  int           // how many bytes they may have together (16 MiB)
 	// SlaveReadEnable sends a consumer whose messages have left memory to a replica, and back when it has caught up.
 	SlaveReadEnable bool
+	// Down reports whether another broker group is down. With nil, none ever is.
+	Down func(brokerGroup string) bool
 }

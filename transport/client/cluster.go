@@ -156,13 +156,18 @@ func (c *Cluster) Route(ctx context.Context, topic string) (*remoting.TopicRoute
 	return c.route(ctx, topic, remoting.Field{Key: remoting.OwnToolField, Value: []byte("true")})
 }
 
+// StockRoute is Route as applications get it: with standby names, and maybe without broker groups that are down.
+func (c *Cluster) StockRoute(ctx context.Context, topic string) (*remoting.TopicRouteData, error) {
+	return c.route(ctx, topic)
+}
+
 // StandbyName returns the standby name that producers get for a topic, nil if they get none.
 func (c *Cluster) StandbyName(ctx context.Context, topic string) (*remoting.BrokerData, error) {
 	own, err := c.Route(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	stock, err := c.route(ctx, topic)
+	stock, err := c.StockRoute(ctx, topic)
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (e *Exchange) follow(ctx context.Context, name string) {
 			e.ages.Store(name, failing)
 		} else if !warned && time.Since(failing) > warnAfter && ctx.Err() == nil {
 			warned = true
-			e.cfg.Logger.Warn("a broker group does not answer; routes name its topics as they were last known",
+			e.cfg.Logger.Warn("a broker group does not answer; the copy of its topics may be outdated",
 				"broker-group", name, "error", err)
 		}
 		e.cfg.Leaders.Router(name).Pause(ctx, pause)

@@ -60,6 +60,8 @@ type Config struct {
 	// CheckSetting returns an error if a setting may not be changed to a value while the cluster runs. Otherwise it
 	// returns the value in the form that all releases read.
 	CheckSetting func(name, value string) (property string, err error)
+	// Down reports whether another broker group is down. With nil, none ever is.
+	Down func(brokerGroup string) bool
 }
 
 // Admin serves the administration requests of one group.

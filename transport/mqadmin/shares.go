@@ -34,8 +34,12 @@ func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (any, err
 	}
 	for _, name := range d.NamesWith(own) {
 		g, _ := d.Entry(name)
-		p.BrokerGroups = append(p.BrokerGroups,
-			api.BrokerGroupUse{Name: name, Retiring: g.State != command.BrokerGroupOpen, Queues: queues[name]})
+		p.BrokerGroups = append(p.BrokerGroups, api.BrokerGroupUse{
+			Name:     name,
+			Retiring: g.State != command.BrokerGroupOpen,
+			Down:     a.cfg.Down != nil && a.cfg.Down(name),
+			Queues:   queues[name],
+		})
 	}
 	p.Shares = map[string]command.Share{}
 	for _, s := range a.tables.Shares(req.Topic) {
@@ -108,6 +112,7 @@ func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (any, erro
 	topic := req.Topic.TopicName
 	change := catalog.ShareChange{Topic: a.topicChange(req.Topic), State: req.Topic.State, Gently: req.Gently}
 	change.Topic.Ordered = nil
+	change.Closes = req.Closes
 	for _, g := range req.Consumers {
 		of, m := inflight.Subscription{Topic: topic, Group: g.GroupName}, g.Modes[topic]
 		change.Consumers = append(change.Consumers, catalog.ShareConsumer{

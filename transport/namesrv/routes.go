@@ -32,14 +32,23 @@ func (p *Processor) routes(cmd *remoting.Command) Routes {
 	return p.cfg.Routes
 }
 
+// findRoute returns the route that the sender of a request gets.
+func (p *Processor) findRoute(cmd *remoting.Command, topic string) (route.Route, error) {
+	routes := p.routes(cmd)
+	switch {
+	case cmd.Get(remoting.OwnToolField) == nil:
+		return routes.Topic(topic)
+	case topic == record.SelfTestTopic && routes.Several():
+		// RaftMQ's tools of all releases find the broker groups in this route.
+		return routes.EveryGroup()
+	}
+	return routes.WholeTopic(topic)
+}
+
 // topicRoute builds the answer to 105. The error is why there is none.
 func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*remoting.Command, error) {
 	topic := cmd.GetString("topic")
-	rt, err := p.routes(cmd).Topic(topic)
-	// RaftMQ's tools of all releases find the broker groups in this route. For others it stays (Adding-Moves-Nothing).
-	if topic == record.SelfTestTopic && cmd.Get(remoting.OwnToolField) != nil && p.cfg.Routes.Several() {
-		rt, err = p.routes(cmd).EveryGroup()
-	}
+	rt, err := p.findRoute(cmd, topic)
 	switch {
 	case errors.Is(err, route.ErrNoTopic):
 		if cmd.Get("topic") == nil {
@@ -49,6 +58,15 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 			"No topic route info in name server for the topic: "+topic+faqHint), err
 	case err != nil:
 		return unknown(err), err
+	}
+	if len(rt.Left) > 0 && p.cfg.Broadcasts != nil && p.cfg.Broadcasts(topic, r.Conn) {
+		// A broadcasting consumer forgets its offset in a queue that vanishes, and would later continue at the end. So
+		// it keeps those queues, but gets no address at which it could wait in vain.
+		for _, q := range rt.Left {
+			q.Perm &^= metadata.PermWrite
+			rt.Queues = append(rt.Queues, q)
+		}
+		slices.SortFunc(rt.Queues, func(a, b route.Queue) int { return cmp.Compare(a.BrokerName, b.BrokerName) })
 	}
 	body := remoting.TopicRouteData{
 		BrokerDatas:    make([]remoting.BrokerData, len(rt.Brokers)),
@@ -144,6 +162,9 @@ func (p *Processor) ahead(cmd *remoting.Command) *remoting.Command {
 		perm = metadata.PermRead
 	}
 	for _, b := range brokers {
+		if b.Down {
+			continue
+		}
 		body.BrokerDatas = append(body.BrokerDatas, brokerData(b, cmd))
 		body.QueueDatas = append(body.QueueDatas, remoting.QueueData{
 			BrokerName:     b.Name,

@@ -97,6 +97,23 @@ func (r *Replica) watchOtherLeaders() {
 	}
 }
 
+// watchOutages notes which of the other broker groups have a leader.
+func (r *Replica) watchOutages() {
+	for _, name := range r.tables.Directory().Names() {
+		if name == r.cfg.BrokerName {
+			continue
+		}
+		_, hasLeader := r.peers.TermOf(name)
+		changed := r.outages.Observe(name, hasLeader)
+		if changed && hasLeader {
+			r.logger.Info("a broker group is back, and routes name all its shares", "broker-group", name)
+		} else if changed {
+			r.logger.Warn("a broker group is down, and leaves the routes of spread topics without order",
+				"broker-group", name)
+		}
+	}
+}
+
 // homeCheck asks the home group, before a further group is formed, whether it may be.
 type homeCheck struct {
 	r       *Replica

@@ -34,7 +34,12 @@ const standbyLastAnswers = 250 * time.Millisecond
 
 // openFrontEnds builds what answers clients and operators, and registers it with the ports.
 func (r *Replica) openFrontEnds(maxConns int) error {
-	r.routes = route.New(route.Config{Own: r.brokerGroup(), Gossip: r.members.Members, LeaderOf: r.members.Leader})
+	r.routes = route.New(route.Config{
+		Own:      r.brokerGroup(),
+		Gossip:   r.members.Members,
+		LeaderOf: r.members.Leader,
+		Down:     r.outages.Down,
+	})
 	if err := r.newAccess(maxConns); err != nil {
 		return err
 	}
@@ -76,6 +81,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		RetryQueues:    r.messaging.RetryQueues,
 		WithoutBrokers: r.broker.RetryRouteWithoutBrokers,
 		WithReplicas:   r.broker.RouteWithReplicas,
+		Broadcasts:     r.broker.OnlyBroadcasts,
 		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
 		Sees:           func(cmd *remoting.Command, topic string) bool { return r.access.Sees(cmd, topic) },
 		Logger:         r.logger,
@@ -211,6 +217,7 @@ func (r *Replica) newBroker() {
 		Peers:              r.peers,
 		Ask:                r.calls.Ask,
 		HoldWrites:         cfg.HoldWrites,
+		Down:               r.outages.Down,
 		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
 	})
 }
@@ -230,6 +237,7 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 		LeaderAddress:   r.leaderAddress,
 		ExternalLeader:  r.externalLeader,
 		IsExternalHost:  r.isExternalHost,
+		Down:            r.outages.Down,
 		SlaveReadEnable: cfg.SlaveReadEnable,
 		BrokerID:        func() int64 { return r.peers.BrokerID(cfg.NodeID) },
 		DeleteExpired:   func() { r.services.retention.Arm() },

@@ -83,6 +83,7 @@ type Replica struct {
 	addresses   *published.Checker
 	clients     *clients.Registry
 	routes      *route.Router
+	outages     route.Outages
 	access      *auth.Access
 	users       *catalog.Users
 	history     *history.History // nil without the console
@@ -201,6 +202,7 @@ func (r *Replica) Start() error {
 	r.every(checkDisksEvery, func() { r.peers.CheckDisks(!r.store.Flags().Writeable()) })
 	r.every(measureQueuesEvery, func() { r.store.MeasureQueues(r.ctx) })
 	r.every(findGroupsEvery, r.findOtherGroups)
+	r.every(route.ObserveEvery, r.watchOutages)
 	r.every(greetEvery, r.greetNonvoters)
 	r.every(checkClocksEvery, r.peers.CheckClocks)
 	if len(r.cfg.Join) > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 
 	"raftmq/cmd/raftmq/cli"
@@ -38,11 +39,13 @@ func newTopicSetCommand() *cobra.Command {
 		Long: `Changes the given settings of a topic and keeps the others. Removing queues that hold messages needs
 --yes, because consumers can no longer read them. To shrink a topic safely, lower --write-queue-nums
 first, and lower --read-queue-nums when the remaining messages have been consumed. Another number of
-queues moves keys, so new messages of a key can overtake those that are not consumed yet.
+queues moves keys, so new messages of a key can overtake those that are not consumed yet. --pause
+prevents that: it refuses sends until all messages are consumed, and changes the queues then.
 
 --on opens the topic in the named broker groups and closes it in the others, where it can still be
 read. That moves hashed keys, so FIFO and ordered topics, and those with a dedup window, need --pause.
-A command that was interrupted can be repeated.`,
+With --yes it also closes the share of a broker group that is down. A command that was interrupted
+can be repeated.`,
 		Example: `  raftmq topic set orders --perm r                # make the topic read-only
   raftmq topic set orders --write-queue-nums 4    # then, once the others are consumed:
   raftmq topic set orders --read-queue-nums 4
@@ -84,8 +87,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		if err := takeOn(spec, &move, on, given("on")); err != nil {
 			return err
 		}
-		unchanged := admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway, On: spec.On}
-		if on == "" && reflect.DeepEqual(*spec, unchanged) {
+		if on == "" && !move.Pause && !changesSettings(spec) {
 			return fmt.Errorf("say what to change: %s %s --help lists it", cmd.CommandPath(), spec.Topic)
 		}
 		return changeTopicAsking(cmd, &flags, spec, move)
@@ -108,12 +110,18 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 		"with the fewest queues, or unchanged)")
 	if spec.Exists {
 		fs.BoolVar(&move.Pause, "pause", false,
-			"with --on: refuse sends until all is consumed, so that keys keep their order")
+			"with --on or --queues: refuse sends until all is consumed, so that keys keep their order")
 	}
 	fs.BoolVarP(&spec.Anyway, "yes", "y", false, "make the change even if it leaves messages unreadable")
 	_ = cmd.RegisterFlagCompletionFunc("perm", cobra.FixedCompletions([]string{"rw", "r", "w"},
 		cobra.ShellCompDirectiveNoFileComp))
 	return result.Flag(cmd)
+}
+
+// changesSettings reports whether a change has more than the broker groups of a topic that exists.
+func changesSettings(spec *admin.TopicChange) bool {
+	unchanged := admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway, On: spec.On}
+	return !reflect.DeepEqual(*spec, unchanged)
 }
 
 // parseTexts checks the flags that the change has as texts, and gives them the form that brokers read.
@@ -132,12 +140,20 @@ func parseTexts(spec *admin.TopicChange, given func(flag string) bool) (err erro
 
 // takeOn checks --on and --pause.
 func takeOn(spec *admin.TopicChange, move *admin.MoveOptions, on string, given bool) error {
-	switch spec.On, move.New, move.Anyway = setting.SplitList(on), !spec.Exists, spec.Anyway; {
-	case len(spec.On) == 0 && (given || move.Pause):
+	spec.On = setting.SplitList(on)
+	move.New, move.Anyway, move.Hide = !spec.Exists, spec.Anyway, spec.Anyway
+	if given && len(spec.On) == 0 {
 		return setting.FlagError("on", on, "allowed: names of broker groups with commas, or all")
-	case move.Pause && spec.WriteQueues+spec.ReadQueues > 0:
-		return errors.New("--pause does not keep the order while the number of queues changes: change that alone")
 	}
+	if !move.Pause {
+		return nil
+	}
+	if len(spec.On) == 0 && spec.ReadQueues+spec.WriteQueues == 0 {
+		return errors.New("--pause needs --on or a number of queues")
+	}
+	// The queues change when the pause ends.
+	move.ReadQueues, move.WriteQueues = spec.ReadQueues, spec.WriteQueues
+	spec.ReadQueues, spec.WriteQueues = 0, 0
 	return nil
 }
 
@@ -195,10 +211,12 @@ func parseStandby(text string) (string, error) {
 
 // changeTopicAsking makes the change. If that leaves messages unreadable, a person at a terminal is asked.
 func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicChange, move admin.MoveOptions) error {
-	if retention, _ := record.ParseRetention(spec.Retention); retention > 0 {
+	if retention, _ := record.ParseRetention(spec.Retention); retention > 0 || spec.WriteQueues > 0 {
 		if err := flags.Confirm(cmd, func(ctx context.Context, a *admin.Admin) (q cli.Question, _ error) {
-			if loss := a.Expiring(ctx, spec.Topic, retention); loss != "" {
-				q = cli.Question{Loss: []string{loss}, Action: "Change topic " + spec.Topic}
+			losses := []string{a.Expiring(ctx, spec.Topic, retention), a.Reordering(ctx, spec.Topic, spec.WriteQueues)}
+			q.Loss = slices.DeleteFunc(losses, func(loss string) bool { return loss == "" })
+			if len(q.Loss) > 0 {
+				q.Action = "Change topic " + spec.Topic
 			}
 			return q, nil
 		}); err != nil {
@@ -220,24 +238,12 @@ func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicCh
 		return err
 	}
 	spec.Anyway = true
+	move.Hide = true
 	return flags.Open(cmd, change)
 }
 
 func changeTopic(ctx context.Context, out io.Writer, s stepper, spec *admin.TopicChange, move admin.MoveOptions) error {
-	var is admin.TopicSettings
-	var moved string
-	err := s.step(ctx, func(ctx context.Context) (err error) {
-		if spec.Exists && len(spec.On) > 0 && spec.DedupWindow+spec.MessageType == "" && spec.Order == nil {
-			_, err = s.planMove(ctx, spec, move) // Its refusal comes before any other change.
-		}
-		if err == nil {
-			is, err = s.admin.ChangeTopic(ctx, *spec)
-		}
-		return err
-	})
-	if err == nil && len(spec.On) > 0 {
-		moved, err = s.move(ctx, spec, move, &is)
-	}
+	is, moved, err := s.changeAndMove(ctx, spec, move)
 	switch {
 	case errors.Is(err, admin.ErrNoTopic):
 		return fmt.Errorf("%w; raftmq topic create creates it", err)

@@ -23,6 +23,9 @@ const (
 	pauseNote = 5 * time.Second
 )
 
+// errInterrupted replaces the error of the request that an interrupt has ended, which would blame a broker group.
+var errInterrupted = errors.New("the command was interrupted")
+
 // stepper gives each step of a command its timeout. The waiting between them has none.
 type stepper struct {
 	*cli.Session
@@ -31,7 +34,11 @@ type stepper struct {
 }
 
 func (s stepper) step(ctx context.Context, do func(ctx context.Context) error) error {
-	return s.Begin(ctx, s.timeout, do)
+	err := s.Begin(ctx, s.timeout, do)
+	if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+		return errInterrupted
+	}
+	return err
 }
 
 func (s stepper) planMove(ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions) (*admin.Move, error) {
@@ -43,7 +50,37 @@ func (s stepper) planMove(ctx context.Context, spec *admin.TopicChange, o admin.
 	return m, err
 }
 
-// move gives a topic the shares of --on, and returns the lines that say what has changed.
+// changeAndMove changes a topic's settings and then its shares. It returns the lines that say what that means for keys.
+func (s stepper) changeAndMove(
+	ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions,
+) (is admin.TopicSettings, text string, err error) {
+	moves := len(spec.On) > 0 || o.Pause
+	var warning string
+	err = s.step(ctx, func(ctx context.Context) (err error) {
+		if spec.Exists && moves && spec.DedupWindow+spec.MessageType == "" && spec.Order == nil {
+			m, err := s.planMove(ctx, spec, o) // Its refusal comes before any other change.
+			if err != nil {
+				return err
+			}
+			if len(m.Down) > 0 && !changesSettings(spec) { // ChangeTopic needs all shares.
+				is = m.Result()
+				return nil
+			}
+		}
+		warning = s.admin.Reordering(ctx, spec.Topic, spec.WriteQueues)
+		is, err = s.admin.ChangeTopic(ctx, *spec)
+		return err
+	})
+	if err == nil && warning != "" {
+		s.Warn(warning)
+	}
+	if err == nil && moves {
+		text, err = s.move(ctx, spec, o, &is)
+	}
+	return is, text, err
+}
+
+// move gives a topic the shares of --on and the queues of --pause, and returns the lines that say what has changed.
 func (s stepper) move(
 	ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions, is *admin.TopicSettings,
 ) (text string, err error) {
@@ -54,19 +91,27 @@ func (s stepper) move(
 	}); err != nil || !m.Changes() {
 		return "", err
 	}
+	if err := s.await(ctx, m.Topic, false, m.Obstacle); err != nil {
+		return "", fmt.Errorf("%w\ntopic %s was not paused", err, m.Topic)
+	}
+	if abandoned := m.Abandoned(); o.Pause && abandoned != "" {
+		s.Note("the pause does not wait for the messages of consumer groups that no longer subscribe to topic %s: %s",
+			m.Topic, abandoned)
+	}
 	if err = s.step(ctx, m.Begin); err == nil {
-		err = s.await(ctx, m, o.Pause)
+		err = s.await(ctx, m.Topic, o.Pause, m.Waiting)
 	}
 	if err == nil {
 		err = s.step(ctx, m.Finish)
 	}
 	if err != nil && o.Pause {
-		return "", fmt.Errorf("%w\ntopic %s may take no sends until you repeat the command; with --yes instead of "+
-			"--pause it does not wait", err, m.Topic)
+		return "", fmt.Errorf("%w\ntopic %s may take no sends until you repeat the command; this ends the pause "+
+			"without waiting: %s", err, m.Topic,
+			suggest.Command("topic set", m.Topic, "--on "+strings.Join(m.To, ",")+" --yes"))
 	} else if err != nil {
 		return "", fmt.Errorf("%w\nrepeat the command to complete the change of topic %s", err, m.Topic)
 	}
-	is.On = strings.Join(m.To, ",")
+	*is = m.Result()
 	if text = "\nHashed keys now go to other queues"; !o.Pause {
 		text += ", so a message can overtake an earlier one of its key"
 	}
@@ -74,7 +119,11 @@ func (s stepper) move(
 	for _, broker := range m.From {
 		if slices.Contains(m.To, broker) {
 			continue
-		} else if text += "\nThe share in " + broker + " is closed"; !o.Pause {
+		}
+		text += "\nThe share in " + broker + " is closed"
+		if slices.Contains(m.Down, broker) {
+			text += ", and its messages wait until that broker group is back"
+		} else if !o.Pause {
 			text += fmt.Sprintf(", and takes sends for %v more", command.ClosingTime)
 		}
 		text += ". When it is consumed: " + suggest.Command("topic delete", m.Topic, "--on "+broker)
@@ -82,8 +131,10 @@ func (s stepper) move(
 	return text, nil
 }
 
-// await waits until a move may be finished.
-func (s stepper) await(ctx context.Context, m *admin.Move, paused bool) error {
+// await waits until pending returns "".
+func (s stepper) await(
+	ctx context.Context, topic string, paused bool, pending func(context.Context) (string, error),
+) error {
 	state := "takes sends as before"
 	if paused {
 		state = "is paused"
@@ -91,14 +142,14 @@ func (s stepper) await(ctx context.Context, m *admin.Move, paused bool) error {
 	for noted := (time.Time{}); ; cli.Sleep(ctx, pauseLook) {
 		var what string
 		if err := s.step(ctx, func(ctx context.Context) (err error) {
-			what, err = m.Waiting(ctx)
+			what, err = pending(ctx)
 			return err
 		}); err != nil || what == "" {
 			return err
 		}
 		if time.Since(noted) > pauseNote {
 			noted = time.Now()
-			s.Note("topic %s %s; waiting for %s", m.Topic, state, what)
+			s.Note("topic %s %s; waiting for %s", topic, state, what)
 		}
 	}
 }

@@ -153,7 +153,8 @@ function changeTopic({topic, settings, dedupWindowMillis, retentionMillis}) {
     confirm: t('Save'),
     async submit({writeQueues, readQueues, perm, dedup, retention, order, anyway}) {
       await post(['topics', topic], {
-        writeQueues, readQueues, perm: perm === was ? undefined : perm, order: Boolean(order), anyway: Boolean(anyway),
+        writeQueues, readQueues, perm: perm === was ? undefined : perm, anyway: Boolean(anyway),
+        order: Boolean(order) === settings.order ? undefined : Boolean(order),
         dedupWindow: Number(dedup) === dedupWindowMillis / 1000 ? undefined : `${Number(dedup)}s`,
         retention: Number(retention) === retentionMillis / 3600000 ? undefined : `${Number(retention)}h`,
       });

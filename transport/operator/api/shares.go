@@ -31,6 +31,8 @@ type Placement struct {
 type BrokerGroupUse struct {
 	Name     string `json:"name"`
 	Retiring bool   `json:"retiring,omitempty"`
+	// Down says that it has had no leader for longer than an election takes.
+	Down bool `json:"down,omitempty"`
 	// Queues counts those of the topics of applications, without closed shares.
 	Queues int64 `json:"queues,omitempty"`
 }
@@ -59,6 +61,15 @@ type ShareDetails struct {
 	Broadcasts bool `json:"broadcasts,omitempty"`
 	// Unread counts by group the messages that it has not finished, with the retries of POP.
 	Unread map[string]int64 `json:"unread,omitempty"`
+	// Stopped names the consumer groups of Unread of which no consumer runs.
+	Stopped []string `json:"stopped,omitempty"`
+	// Abandoned is as Unread for the consumer groups whose consumers now read only other topics. Unread lacks them.
+	Abandoned map[string]int64 `json:"abandoned,omitempty"`
+}
+
+// Refuses reports whether the share is closed, and no longer takes the sends of producers with old routes.
+func (s *ShareDetails) Refuses() bool {
+	return s.Topic.State == command.ShareClosed && s.RefusingMillis >= 0
 }
 
 // ShareChange is the body of RequestChangeShare.
@@ -67,6 +78,8 @@ type ShareChange struct {
 	Topic CatalogTopic `json:"topic"`
 	// Gently lets a share that is open take sends until producers know that it is closed.
 	Gently bool `json:"gently,omitempty"`
+	// Closes names the broker groups that are down, and whose shares of the topic are closed from now on.
+	Closes []string `json:"closes,omitempty"`
 	// Consumers get the first offsets of the share, unless they have offsets in it.
 	Consumers []CatalogGroup `json:"consumers,omitempty"`
 }
