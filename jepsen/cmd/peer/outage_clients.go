@@ -11,6 +11,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"raftmq/transport/admin"
+	"raftmq/transport/client"
 )
 
 // event is a line from scripts/java/peer/Outage.java: a send or a start has succeeded, or a consumer group has got a
@@ -46,11 +49,12 @@ type application struct {
 
 func (s *servers) startApplication(ctx context.Context, m *masters, version, classPath string) (*application, error) {
 	a := &application{name: m.name + "-" + version, wide: "wide-" + version, narrow: "narrow-" + version}
+	asked := client.NewCluster([]string{m.nameServers})
+	defer asked.Close()
 	for topic, on := range map[string]string{a.wide: "all", a.narrow: m.survivor} {
-		create := exec.CommandContext(ctx, s.raftmq, "topic", "create", topic, "--queues", "4", "--on", on,
-			"--name-servers", m.nameServers, "--timeout", "2m")
-		if out, err := create.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("create topic %s on %s: %w: %s", topic, m.name, err, out)
+		change := admin.TopicChange{Topic: topic, ReadQueues: 4, WriteQueues: 4, On: []string{on}}
+		if _, err := admin.New(asked).ChangeTopic(ctx, change); err != nil {
+			return nil, fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
 	cmd := exec.Command("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx512m",
