@@ -81,25 +81,25 @@ func (s *Service) Admit(c *Charge, r Request) error {
 	var room [8]int
 	var slowest command.Quota
 	for _, i := range a.AppendMatching(room[:0], r.Topic) {
-		q, account := a.limits(i), a.of[i]
+		q, account := a.All[i], a.of[i]
 		if !c.store(account, q.MaxStored) && !r.Follows {
-			return c.refuse(account, fmt.Errorf("quota %s %w: its topics may store %s%s (--max-stored); raise "+
+			return c.refuse(account, fmt.Errorf("quota %s %w: its topics may store %s (--max-stored); raise "+
 				"that, or wait until retention deletes their oldest messages (file-reserved-time, delete-when); "+
-				"consuming or purging frees nothing", q.Name, ErrFull, size(q.MaxStored), account.where()))
+				"consuming or purging frees nothing", q.Name, ErrFull, size(q.MaxStored)))
 		}
 		if q.MaxSendRate == 0 {
 			continue
 		}
-		until, ok := c.pay(q.MaxSendRate, r.Follows)
+		until, ok := c.pay(account.ownRate(q.MaxSendRate), r.Follows)
 		if !ok {
-			return c.refuse(account, errRate(q, account))
+			return c.refuse(account, errRate(q))
 		} else if until > c.until && !r.Follows {
 			c.until, c.limiting, slowest = until, account, q
 		}
 	}
 	if c.limiting != nil {
 		if !c.hold() {
-			return c.refuse(c.limiting, errRate(slowest, c.limiting))
+			return c.refuse(c.limiting, errRate(slowest))
 		}
 		c.limiting.slowed.Add(1)
 	}
@@ -110,7 +110,7 @@ func (s *Service) Admit(c *Charge, r Request) error {
 // store adds the send to an account, and reports whether that stays within a limit.
 func (c *Charge) store(a *account, limit int64) bool {
 	c.debits = append(c.debits, debit{account: a})
-	return a.admitted.Add(c.bytes)+a.base.Load() <= limit || limit == 0
+	return a.admitted.Add(c.bytes)+a.base.Load()+a.elsewhere.stored.Load() <= limit || limit == 0
 }
 
 // pay takes the send's time from the rate of the last account. It returns until when the answer waits, or 0. Only the
@@ -205,9 +205,9 @@ func (s *Service) MayRecall() error {
 	return nil
 }
 
-func errRate(q command.Quota, a *account) error {
-	return fmt.Errorf("the rate of quota %s %w: its topics may get %s per second%s (--max-send-rate); send more slowly",
-		q.Name, ErrRate, size(q.MaxSendRate), a.where())
+func errRate(q command.Quota) error {
+	return fmt.Errorf("the rate of quota %s %w: its topics may get %s per second (--max-send-rate); send more slowly",
+		q.Name, ErrRate, size(q.MaxSendRate))
 }
 
 func errTimers(percent int) error {

@@ -41,6 +41,7 @@ type Service struct {
 	timerMax atomic.Int64
 	held     holds
 	queues   reservations
+	reports  reports
 
 	measuring chan struct{} // has an element while ledger and the accounts' samples are in use
 	ledger    ledger
@@ -61,8 +62,10 @@ type account struct {
 	// paidUntil is when the rate will have paid for all that was admitted, on the Service's clock.
 	paidUntil atomic.Int64
 	held      atomic.Int64 // answers that wait
-	// part is this broker group's part of the limits, as the bits of a float64. 0 stands for the whole.
-	part atomic.Uint64
+	// recentRate is Part.SendRate.
+	recentRate atomic.Int64
+	// elsewhere is the use in the other broker groups. senders counts those of them that have a rate.
+	elsewhere struct{ stored, rate, senders atomic.Int64 }
 
 	slowed, refused atomic.Int64
 	refusingUntil   atomic.Int64
@@ -78,6 +81,7 @@ type sample struct {
 func New(st *store.Store, tables *metadata.Tables, timerPercent int, now func() time.Time) *Service {
 	s := &Service{store: st, tables: tables, timerPercent: timerPercent, now: now, start: now()}
 	s.measuring, s.ledger = make(chan struct{}, 1), newLedger(st)
+	s.reports.of = map[string]Report{}
 	s.current.Store(&accounts{Quotas: &metadata.Quotas{}})
 	s.last.Store(&Use{Sizes: &Sizes{}, Counting: true})
 	return s
@@ -137,7 +141,7 @@ func (s *Service) Measure(ctx context.Context) *Use {
 		return s.Last()
 	}
 	a, timersSettled := s.accounts(), s.timers.settled.Load()
-	s.divide(a)
+	s.addUpReports(a)
 	settled := make([]int64, len(a.of))
 	for i, account := range a.of {
 		settled[i] = account.settled.Load()
@@ -160,7 +164,7 @@ func (s *Service) Measure(ctx context.Context) *Use {
 	}
 	now := s.clock()
 	for i, account := range a.of {
-		use.Quotas[i].Quota = a.limits(i)
+		use.Quotas[i].Quota = a.All[i]
 		account.measured(&use.Quotas[i], settled[i], now)
 	}
 	use.Timers.Stored = s.ledger.waitingTimers(s.now())
@@ -181,9 +185,14 @@ func (a *account) measured(f *Figures, settled int64, now time.Duration) {
 		a.samples = a.samples[1:]
 	}
 	if n := len(a.samples); n == 0 || now-a.samples[n-1].at >= measureEvery {
+		if n > 0 {
+			last := a.samples[n-1]
+			a.recentRate.Store(int64(float64(admitted-last.admitted) / (now - last.at).Seconds()))
+		}
 		a.samples = append(a.samples, sample{now, admitted})
 	}
 	f.SendRate = int64(float64(admitted-a.samples[0].admitted) / max(now-a.samples[0].at, rateWindow).Seconds())
+	f.Elsewhere = Part{Stored: a.elsewhere.stored.Load(), SendRate: a.elsewhere.rate.Load()}
 	f.Slowed, f.Refused, f.Refusing = a.slowed.Load(), a.refused.Load(), int64(now) < a.refusingUntil.Load()
 }
 
@@ -197,11 +206,13 @@ type Use struct {
 	Counting bool
 }
 
-// Figures are this broker group's part of a quota and its use, with the queues of all groups. Only the leader has a
+// Figures are a quota and its use in this broker group, with the queues of all broker groups. Only the leader has a
 // rate, and slows or refuses.
 type Figures struct {
 	command.Quota
 	Stored, SendRate, Queues int64
 	Slowed, Refused          int64
 	Refusing                 bool
+	// Elsewhere is the sum of the other broker groups' last reports.
+	Elsewhere Part
 }

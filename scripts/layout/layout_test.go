@@ -112,7 +112,7 @@ var mayImport = map[string][]string{
 	"transport/grpc": {"fsm/command", "fsm/messaging", "fsm/metadata", "fsm/pop", "fsm/raftnode", "fsm/timer",
 		"commitlog/throttle", "membership/clients", "transport", "transport/auth", "transport/clientcall",
 		"transport/compression", "transport/leader", "transport/metrics"},
-	"transport/directory": {"fsm/command", "fsm/metadata", "fsm/pop/inflight", "transport", "transport/answer",
+	"transport/directory": {"fsm/quota", "fsm/command", "fsm/metadata", "fsm/pop/inflight", "transport", "transport/answer",
 		"transport/client", "transport/leader", "transport/remoting"},
 	"transport/compression":  {"transport/remoting"},
 	"transport/admin/survey": {"transport/client", "transport/remoting", "transport/tlsconn"},

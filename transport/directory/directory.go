@@ -13,6 +13,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/quota"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/client"
@@ -28,6 +29,7 @@ type Config struct {
 	Own, Home string
 	Tables    *metadata.Tables
 	Commit    command.Commit
+	Quotas    *quota.Service
 	// Leaders reaches the leader of each group.
 	Leaders *leader.BrokerGroups
 	// Head returns what the node's settings add to the group's listing.
@@ -59,6 +61,7 @@ func New(cfg Config) *Exchange {
 func (e *Exchange) Register(s *transport.Server) {
 	serve(e, s, remoting.RequestListing, e.listing)
 	serve(e, s, remoting.RequestJoinCluster, e.admit)
+	serve(e, s, remoting.RequestQuotaReport, e.quotaReport)
 }
 
 // TablesChanged must be called after each change of the tables. It is quick.

@@ -83,7 +83,8 @@ func (a *Admin) ChangeQuotas(ctx context.Context, change command.QuotasChange) (
 	return struct{}{}, err
 }
 
-// QuotaUses returns the last figures of the timers' share of the disk and of all quotas, without waiting.
+// QuotaUses returns the last figures of the timers' share of the disk and of all quotas, without waiting. The use of a
+// quota is that of all broker groups.
 func (a *Admin) QuotaUses() []api.QuotaUse {
 	use := a.svc.Quotas.Last()
 	var list []api.QuotaUse
@@ -92,6 +93,8 @@ func (a *Admin) QuotaUses() []api.QuotaUse {
 		list = append(list, quotaUse(timers, use))
 	}
 	for _, f := range use.Quotas {
+		f.Stored += f.Elsewhere.Stored
+		f.SendRate += f.Elsewhere.SendRate
 		list = append(list, quotaUse(f, use))
 	}
 	return list

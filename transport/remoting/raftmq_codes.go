@@ -182,6 +182,8 @@ const (
 	RequestListing int32 = 9200
 	// RequestJoinCluster asks the home group to admit a broker group.
 	RequestJoinCluster int32 = 9201
+	// RequestQuotaReport asks what a broker group uses of each quota.
+	RequestQuotaReport int32 = 9202
 )
 
 // Requests about the shares that broker groups have of topics. Leader.

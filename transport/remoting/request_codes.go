@@ -272,6 +272,7 @@ var requestNames = map[int32]string{
 	RequestListInterventions:                    "LIST_INTERVENTIONS",
 	RequestListTopics:                           "LIST_TOPICS",
 	RequestPurgeTopic:                           "PURGE_TOPIC",
+	RequestQuotaReport:                          "QUOTA_REPORT",
 	RequestListing:                              "LISTING",
 	RequestJoinCluster:                          "JOIN_CLUSTER",
 	RequestPlacement:                            "PLACEMENT",

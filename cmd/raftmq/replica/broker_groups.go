@@ -38,6 +38,7 @@ func (r *Replica) newDirectory() {
 		Home:    r.cfg.Home(),
 		Tables:  r.tables,
 		Commit:  r.messaging.Commit,
+		Quotas:  r.messaging.Quotas,
 		Leaders: r.leaders,
 		Head: func() command.ListingHead {
 			choice := r.cfg.StandbyChoice()

@@ -203,6 +203,7 @@ func (r *Replica) Start() error {
 	r.every(measureQueuesEvery, func() { r.store.MeasureQueues(r.ctx) })
 	r.every(findGroupsEvery, r.findOtherGroups)
 	r.every(route.ObserveEvery, r.watchOutages)
+	r.every(directory.HearQuotasEvery, func() { r.directory.HearQuotas(r.ctx) })
 	r.every(greetEvery, r.greetNonvoters)
 	r.every(checkClocksEvery, r.peers.CheckClocks)
 	if len(r.cfg.Join) > 0 {

@@ -27,7 +27,7 @@ var (
 		9070, 9071, 9151, 50, 51, 52, 53, 54, 3001, 3002, 3003, 3004, 3005, 3006, 3007, 3008, 3009, 3010,
 		9211, 9212, 9213, 9214,
 	}
-	forNodes = []int32{9021, 9024, 9040, 9041, 9045, 9080, 9100, 9200, 9201}
+	forNodes = []int32{9021, 9024, 9040, 9041, 9045, 9080, 9100, 9200, 9201, 9202}
 )
 
 // full is a request of any code that names topic T and group G wherever a request can.
@@ -117,7 +117,8 @@ func TestAlways(t *testing.T) {
 		k.user("admin", "Super")
 		for code, r := range rules {
 			for _, who := range []string{"", "app", "admin"} {
-				ofNodes := code == remoting.RequestListing || code == remoting.RequestJoinCluster
+				ofNodes := code == remoting.RequestListing || code == remoting.RequestJoinCluster ||
+					code == remoting.RequestQuotaReport
 				if remark := k.check(who, full(code)); (remark != "") != (ofNodes || r.always && who != "admin") {
 					t.Errorf("%s: %s from %q: %q", mode, remoting.RequestCodeName(code), who, remark)
 				}
