@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -176,7 +175,7 @@ func (c *sharesCluster) begins(brokerGroup, group, topic string, queue int) {
 }
 
 // beats announces a consumer to a broker group, where it stays until its connection is closed.
-func (c *sharesCluster) beats(brokerGroup, clientID string, consumer remoting.ConsumerData) io.Closer {
+func (c *sharesCluster) beats(brokerGroup, clientID string, consumer remoting.ConsumerData) *client.Client {
 	c.t.Helper()
 	conn, err := client.Dial(c.t.Context(), c.leader(brokerGroup).addr())
 	if err == nil {

@@ -36,6 +36,8 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 	c.nodes = c.group("b")
 	atB := " " + c.at("b")
 	c.does("topic create meanwhile"+atB, "on b\n")
+	c.does("consume --topic wide --group printer --max 1"+atB, "in b\n", "broker group a does not answer")
+	c.reads("1\n2\n3\n4\n", "produce --topic wide"+atB)
 	c.routeIs("wide", "b=6")
 	c.routeIs("released", "b=6")
 	c.routeIs("%RETRY%new", "b=4")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,7 +35,7 @@ func TestTopicCommandsInTwoGroups(t *testing.T) {
 	c.joinsMembers()
 	c.appliesPlacement()
 	c.restores()
-	c.dividesQuotas()
+	c.sharesQuotas()
 
 	c.group("a")[0].kill() // The home group is down.
 	atB := " " + c.at("b")
@@ -202,13 +203,15 @@ func (c *sharesCluster) restores() {
 	c.does("topic restore --dry-run --json lost "+place, `"copied": 0`, `"present": 2`)
 }
 
-func (c *sharesCluster) dividesQuotas() {
+func (c *sharesCluster) sharesQuotas() {
 	c.does("topic create q1 --on all --queues 2")
 	c.does("topic create q2 --on b --queues 2")
 	c.does("quota set q* --max-queues 7")
 	c.comesTo("quota list", "6 of 7")
 	c.refuses("topic create q3 --on a --queues 2", "quota q\\* is used up")
-	c.does("quota set q1 --max-stored 2000")
+	c.refuses("topic create q3 --on all --queues 1", "quota q\\* is used up")
+	c.routeIs("q3", "")
+	c.does("quota set q1 --max-stored 1600")
 	c.does("quota set q2 --max-stored 2000")
 	c.await(func() string { // A list makes each leader measure.
 		said, _ := c.try("", "quota list "+c.at("b"))
@@ -221,14 +224,28 @@ func (c *sharesCluster) dividesQuotas() {
 	large := "KEYS\x01" + strings.Repeat("k", 600)
 	c.send("a", "q1", large, codeOK)
 	c.send("b", "q1", large, codeOK)
-	remark := c.send("b", "q1", large, codeForbidden).Remark
-	if !strings.Contains(remark, "1000 bytes in this broker group") {
-		c.t.Error(remark)
-	}
+	c.await(func() string {
+		for _, n := range c.nodes {
+			s := nodeStatusOf(n.addr())
+			if s == nil || !slices.ContainsFunc(s.Quotas, func(q api.QuotaUse) bool { return q.Name == "q1" }) {
+				return n.id + " does not see that the sum of q1 is near its limit"
+			}
+		}
+		return ""
+	})
+	c.send("b", "q1", large, codeForbidden)
 	c.send("b", "q2", large, codeOK)
 	c.send("b", "q2", large, codeOK)
 	c.send("b", "q2", large, codeForbidden)
-	c.comesTo("quota list", `q1 +1\.4 KiB of 2\.0 KiB .* refusing`)
+	c.comesTo("quota list", `q1 +1\.4 KiB of 1\.6 KiB .* refusing`)
+
+	// An empty topic in another broker group takes nothing from its sibling.
+	c.does("topic create team_x --on a")
+	c.does("topic create team_y --on b")
+	c.does("quota set team_* --max-stored 2000")
+	c.send("a", "team_x", large, codeOK)
+	c.send("a", "team_x", large, codeOK)
+	c.send("a", "team_x", large, codeForbidden)
 }
 
 // TestSharesOpenAndClose moves topics between groups, with commands that end halfway and a restart in between.
@@ -373,9 +390,13 @@ func TestShareMovesUnderClients(t *testing.T) {
 	c := &sharesCluster{groupsCluster: secured.groupsCluster}
 	root, app := " --credentials="+secured.dir+"/s/tools.yml", " --credentials="+secured.dir+"/app.yml"
 	c.comesTo("topic create up --on b"+root, "on b")
-	keys := secured.user("app", "acl set --topic T --allow all", "acl set --group * --allow all")
+	keys := secured.user("app", "acl set --topic T --allow all", "acl set --group * --allow all",
+		"acl set --topic half --allow create")
 	c.does("topic create T --on b --queues 1"+app, "on b")
 	c.refuses("topic set T --on a"+app, "administrator")
+	c.comesTo("topic create half --on a --message-type fifo"+app, "on a") // as a command that ends halfway
+	c.does("topic create half --on all --message-type fifo"+app, "on a,b")
+	c.refuses("topic create half --on b"+app, "administrator")
 	c.refuses("cluster retire b"+app, "administrator")
 
 	user := dialGRPC(t, c.nodes[0], "one", keys)

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
 )
@@ -130,6 +131,7 @@ func (c Catalog) welcome(
 			if err != nil {
 				return fmt.Errorf("consumer group %.127s: %w", g.GroupName, err)
 			}
+			b.spreadRetryTopic(g.GroupName)
 			begun := c.Tables.HasOffsets(g.GroupName, t.TopicName)
 			for id := int32(0); id < t.ReadQueueNums && !begun; id++ {
 				offsets.Offsets = append(offsets.Offsets,
@@ -144,6 +146,20 @@ func (c Catalog) welcome(
 		}
 	}
 	return nil
+}
+
+// spreadRetryTopic creates a consumer group's retry topic here, if another broker group has it. RocketMQ's tools ask
+// only the brokers in that topic's route for the consumer group's progress.
+func (b *Batch) spreadRetryTopic(group string) {
+	name := record.RetryPrefix + group
+	_, here := b.c.Tables.Topic(name)
+	shares := b.c.Tables.Shares(name)
+	if here || len(shares) == 0 {
+		return
+	}
+	t := messaging.NewTopic(name, shares[0].Read)
+	t.TopicSysFlag = shares[0].SysFlag
+	b.changes = append(b.changes, command.TopicPut{Topic: t, OnlyIfAbsent: true, Millis: b.c.millis()})
 }
 
 // checkShare refuses what a topic may not become here because of the other broker groups. It allows every change that

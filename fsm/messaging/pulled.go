@@ -3,7 +3,6 @@ package messaging
 import (
 	"maps"
 	"sync"
-	"sync/atomic"
 )
 
 // pulledOffsets has for each queue of a group the offset up to which this node has seen its consumer pull. What lies
@@ -11,21 +10,52 @@ import (
 // after the consumers' next pulls.
 type pulledOffsets struct {
 	mu     sync.RWMutex
-	queues map[offsetKey]*atomic.Int64
+	queues map[pullerKey]*lastPull
+}
+
+type pullerKey struct {
+	offsetKey
+	broadcaster uint64 // as in Query
+}
+
+type lastPull struct {
+	gone <-chan struct{} // as in Query, for a broadcasting consumer
+
+	mu     sync.Mutex
+	offset int64
+	filter Filter
 }
 
 // note allocates nothing for a queue that it knows.
 func (p *pulledOffsets) note(q *Query, offset int64) {
 	p.mu.RLock()
-	pulled := p.queues[offsetKey{string(q.Group), string(q.Topic), q.QueueID}]
+	last := p.queues[pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster}]
 	p.mu.RUnlock()
-	if pulled == nil {
-		pulled = new(atomic.Int64)
+	if last == nil {
+		last = new(lastPull)
+		if q.Broadcaster != 0 {
+			last.gone = q.Gone
+		}
 		p.mu.Lock()
-		p.queues[offsetKey{string(q.Group), string(q.Topic), q.QueueID}] = pulled
+		p.queues[pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster}] = last
 		p.mu.Unlock()
 	}
-	pulled.Store(offset)
+	last.mu.Lock()
+	last.offset, last.filter = offset, q.Filter
+	last.mu.Unlock()
+}
+
+// last returns where the last pull has ended, and its filter. Both are zero if this node has seen no pull.
+func (p *pulledOffsets) last(k pullerKey) (int64, Filter) {
+	p.mu.RLock()
+	last := p.queues[k]
+	p.mu.RUnlock()
+	if last == nil {
+		return 0, Filter{}
+	}
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	return last.offset, last.filter
 }
 
 // Backlog returns the backlog of a group in a queue. committed is 0 without a commit. With online, the messages that
@@ -37,21 +67,22 @@ func (s *Service) Backlog(group, topic string, queueID int32, committed int64, o
 	if all.Unfinished || b.Lag == 0 || !online {
 		return b
 	}
-	s.pulled.mu.RLock()
-	pulled := s.pulled.queues[offsetKey{group, topic, queueID}]
-	s.pulled.mu.RUnlock()
-	if pulled != nil {
-		to := pulled.Load()
+	if to, _ := s.pulled.last(pullerKey{offsetKey{group, topic, queueID}, 0}); to > 0 {
 		b.InFlight = min(max(to-b.Oldest-s.ForeignRetries(group, topic, queueID, b.Oldest, to).Count(), 0), b.Lag)
 	}
 	return b
 }
 
-// forgetPulled drops the offsets of groups and topics that were deleted.
+// forgetPulled drops the offsets of groups and topics that were deleted, and of broadcasting consumers that have left.
 func (s *Service) forgetPulled() {
 	s.pulled.mu.Lock()
 	defer s.pulled.mu.Unlock()
-	maps.DeleteFunc(s.pulled.queues, func(k offsetKey, _ *atomic.Int64) bool {
+	maps.DeleteFunc(s.pulled.queues, func(k pullerKey, last *lastPull) bool {
+		select {
+		case <-last.gone:
+			return true
+		default:
+		}
 		_, group := s.tables.Group(k.group)
 		_, topic := s.tables.Topic(k.topic)
 		return !group || !topic

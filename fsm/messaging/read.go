@@ -32,6 +32,8 @@ type Query struct {
 	Deadline time.Time
 	// Gone is closed when the consumer has left; see DropReads. It may be nil.
 	Gone <-chan struct{}
+	// Broadcaster is the connection of a broadcasting consumer, which has a position of its own. It is 0 for others.
+	Broadcaster uint64
 }
 
 // Outcome is how a read has ended.

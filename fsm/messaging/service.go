@@ -153,7 +153,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.parked.init(s)
 	s.backlog.start(s)
 	s.offsets.init(s)
-	s.pulled.queues = map[offsetKey]*atomic.Int64{}
+	s.pulled.queues = map[pullerKey]*lastPull{}
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
 	s.locks.s = s
 	s.pop.init(s)

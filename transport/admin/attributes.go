@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
@@ -25,6 +26,8 @@ type Attributes struct {
 	RetentionMillis int64 `json:"retentionMillis"`
 	// MessageType is as in api.TopicSummary.
 	MessageType string `json:"messageType,omitempty"`
+	// KeepsQueues is command.KeepQueuesAttribute.
+	KeepsQueues bool `json:"keepsQueues,omitempty"`
 }
 
 // Attributes asks the leader of a broker group about a topic. A broker that does not know the request has none.
@@ -42,6 +45,7 @@ func (a *Admin) Attributes(ctx context.Context, broker, topic string) (d Attribu
 		return d, err
 	}
 	d.MessageType = cmp.Or(body.Attributes["message.type"], api.AnyMessageType)
+	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
 	// Absent values are 0.
 	window, _ := record.ParseDedupWindow(body.Attributes[record.DedupAttribute])
 	retention, _ := record.ParseRetention(body.Attributes[record.RetentionAttribute])
@@ -49,4 +53,21 @@ func (a *Admin) Attributes(ctx context.Context, broker, topic string) (d Attribu
 	d.Dropped, _ = strconv.ParseInt(resp.GetString(remoting.DuplicatesField), 10, 64)
 	d.InDoubt, _ = strconv.ParseInt(resp.GetString(remoting.InDoubtField), 10, 64)
 	return d, nil
+}
+
+// TopicAttributes is Attributes with the counts of all broker groups that have some of a topic's queues.
+func (a *Admin) TopicAttributes(ctx context.Context, topic string, queues []QueueRange) (sum Attributes, _ error) {
+	for i, q := range queues {
+		if i > 0 && q.Broker == queues[i-1].Broker {
+			continue
+		}
+		part, err := a.Attributes(ctx, q.Broker, topic)
+		if err != nil {
+			return sum, err
+		}
+		part.Dropped += sum.Dropped
+		part.InDoubt += sum.InDoubt
+		sum = part
+	}
+	return sum, nil
 }

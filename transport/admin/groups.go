@@ -57,7 +57,7 @@ func (a *Admin) Groups(ctx context.Context, req api.ListRequest) (*api.GroupPage
 		if last := len(out.Groups) - 1; last < 0 || out.Groups[last].Group != g.Group {
 			out.Groups = append(out.Groups, g)
 		} else {
-			addSummary(&out.Groups[last], g, sets[g.Group])
+			out.Groups[last].Add(g, sets[g.Group])
 		}
 	}
 	if figure := api.GroupOrders[req.Sort]; figure != nil {
@@ -78,27 +78,6 @@ func (a *Admin) allGroups(ctx context.Context, broker string, req api.ListReques
 		}
 		req.After = page.Groups[len(page.Groups)-1].Group
 	}
-}
-
-// addSummary adds a group's figures in a further broker group. A consumer or a topic may be in several.
-func addSummary(sum *api.GroupSummary, g api.GroupSummary, sets api.GroupSets) {
-	count := func(set []uint32) int { return len(slices.Compact(slices.Sorted(slices.Values(set)))) }
-	sum.Members = max(sum.Members, g.Members, count(sets.Members))
-	sum.Topics = max(sum.Topics, g.Topics, count(sets.Topics))
-	sum.ConsumeType = cmp.Or(sum.ConsumeType, g.ConsumeType)
-	sum.MessageModel = cmp.Or(sum.MessageModel, g.MessageModel)
-	if sum.Mode == "" || g.Mode == "pop" { // A broker group without its topics has not seen it pop.
-		sum.Consuming = g.Consuming
-	}
-	sum.Lag += g.Lag
-	sum.AddLosses(g.GroupLosses)
-	sum.InFlight += g.InFlight
-	sum.Retries += g.Retries
-	sum.WaitingRetries += g.WaitingRetries
-	sum.DeadLetters += g.DeadLetters
-	sum.ConsumeTPS += g.ConsumeTPS
-	sum.FailTPS += g.FailTPS
-	sum.LagMillis = max(sum.LagMillis, g.LagMillis)
 }
 
 // merge puts the pages of several broker groups into one order. What sorts behind the end of a page that has more is

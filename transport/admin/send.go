@@ -33,7 +33,7 @@ func (a *Admin) Send(
 	} else if err != nil {
 		return sent, err
 	}
-	open := slices.DeleteFunc(slices.Clone(route.QueueDatas),
+	open := slices.DeleteFunc(slices.Clone(a.cluster.ServingShares(ctx, topic, route.QueueDatas)),
 		func(q remoting.QueueData) bool { return q.Perm&remoting.PermWrite == 0 })
 	to := route.QueueDatas[0]
 	if len(open) > 0 {

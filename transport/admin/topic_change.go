@@ -59,10 +59,13 @@ type TopicChange struct {
 	On []string
 	// Exists: the topic must exist. New: it must not.
 	Exists, New bool
+	// Complete creates the shares of On that an interrupted command has left out, if that disturbs no order.
+	Complete bool
 	// Anyway: also if messages can no longer be read then.
 	Anyway bool
 
 	releaseQueues bool // command.KeepQueuesAttribute is turned off
+	furtherQueues int  // as in remoting.FurtherQueuesField
 }
 
 // of is the topic as it is wanted, where it was t.
@@ -128,6 +131,7 @@ func (a *Admin) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSetting
 		if is = plan.wanted[broker]; is == plan.was[broker] && c.attributes() == "" && c.Standby == "" {
 			continue
 		}
+		c.furtherQueues = plan.addedAfter(broker)
 		stored, err := a.putTopic(ctx, broker, &c, is, plan.reorder && len(plan.BrokerGroups) == 1)
 		if err != nil {
 			return is, fmt.Errorf("%s: %w", what, plain(err))
@@ -149,6 +153,36 @@ type topicPlan struct {
 	was, wanted map[string]TopicSettings
 	open        []string // the groups whose shares are open
 	reorder     bool     // the list of an ordered topic changes
+}
+
+// addedAfter counts the queues that the plan adds in the broker groups whose turn comes later.
+func (plan *topicPlan) addedAfter(broker string) (n int) {
+	for name, wanted := range plan.wanted {
+		if was := plan.was[name]; name > broker {
+			n += max(wanted.ReadQueues, wanted.WriteQueues) - max(was.ReadQueues, was.WriteQueues)
+		}
+	}
+	return n
+}
+
+// complete adds the shares of TopicChange.Complete to a plan.
+func (a *Admin) complete(ctx context.Context, c *TopicChange, plan *topicPlan, on []string) error {
+	if len(plan.open) != len(plan.Shares) || !slices.Equal(union(on, plan.open), on) {
+		return fmt.Errorf("topic %s %w: only an administrator closes or reopens a share", c.Topic, ErrPlacement)
+	}
+	first := plan.open[0]
+	share := plan.Shares[first]
+	hasOrder := plan.OrderedQueues != "" || share.MessageType == "FIFO"
+	if share.Dedup || hasOrder && a.overtaking(ctx, c.Topic) != "" {
+		return fmt.Errorf("topic %s %w: %w, which only an administrator makes", c.Topic, ErrPlacement, ErrNeedsPause)
+	}
+	c.MessageType = cmp.Or(c.MessageType, share.MessageType)
+	for _, broker := range on {
+		plan.wanted[broker] = cmp.Or(plan.wanted[broker], plan.wanted[first])
+	}
+	plan.open = on
+	plan.reorder = plan.reorder || plan.OrderedQueues != ""
+	return nil
 }
 
 // planTopic asks all broker groups that a change needs, so that it is refused before it begins if one is down.
@@ -188,6 +222,11 @@ func (a *Admin) planTopic(ctx context.Context, c *TopicChange) (*topicPlan, erro
 		is := c.of(t)
 		plan.wanted[broker] = is
 		plan.reorder = plan.reorder || is.Order != t.Order || plainly(p) && is.Order && is != t
+	}
+	if c.Complete {
+		if err := a.complete(ctx, c, plan, on); err != nil {
+			return nil, err
+		}
 	}
 	plan.reorder = plan.reorder || !plainly(p) && plan.outdatedOrder(c)
 	return plan, a.checkTopic(ctx, c, plan, on)
@@ -254,6 +293,9 @@ func (a *Admin) putTopic(
 	}
 	if c.Standby != "" {
 		fields = append(fields, remoting.StandbyField, c.Standby)
+	}
+	if c.furtherQueues > 0 {
+		fields = append(fields, remoting.FurtherQueuesField, itoa(c.furtherQueues))
 	}
 	if withOrder {
 		fields = append(fields, remoting.OrderedField, fmt.Sprint(t.Order))

@@ -127,11 +127,16 @@ func (p *pull) begin() {
 // check has the order of RocketMQ's PullMessageProcessor. A pull that carries no expression gets the filter from its
 // consumer's heartbeats.
 func (p *pull) check() error {
-	if err := p.b.svc.CheckRead(&p.Read); err != nil || p.h.SysFlag&remoting.PullFlagSubscription != 0 {
+	if err := p.b.svc.CheckRead(&p.Read); err != nil {
 		return err
 	}
 	sub, online, broadcasting := p.b.cfg.Clients.LookupFor(p.r.Conn.ID(), p.Group, p.Topic)
+	if broadcasting {
+		p.Broadcaster = p.r.Conn.ID()
+	}
 	switch {
+	case p.h.SysFlag&remoting.PullFlagSubscription != 0:
+		return nil
 	case !online:
 		return answer.Refuse(remoting.ResponseSubscriptionNotExist,
 			"the consumer's group info not exist"+answer.FAQHint)

@@ -161,6 +161,22 @@ func (c *Cluster) StockRoute(ctx context.Context, topic string) (*remoting.Topic
 	return c.route(ctx, topic)
 }
 
+// ServingShares returns those shares of a topic's route that applications are told of. If that is not known, it returns
+// all shares.
+func (c *Cluster) ServingShares(ctx context.Context, topic string, all []remoting.QueueData) []remoting.QueueData {
+	if len(all) < 2 {
+		return all
+	}
+	stock, err := c.StockRoute(ctx, topic)
+	if err != nil {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(q remoting.QueueData) bool {
+		_, serves := stock.Leader(q.BrokerName)
+		return !serves
+	})
+}
+
 // StandbyName returns the standby name that producers get for a topic, nil if they get none.
 func (c *Cluster) StandbyName(ctx context.Context, topic string) (*remoting.BrokerData, error) {
 	own, err := c.Route(ctx, topic)

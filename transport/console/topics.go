@@ -60,7 +60,7 @@ func (c *Console) topic(ctx context.Context, r *request) (any, error) {
 		if t.Settings, _, err = c.admin.TopicSettings(ctx, queues[0].Broker, t.Topic); err != nil {
 			return nil, err
 		}
-		if t.Attributes, err = c.admin.Attributes(ctx, queues[0].Broker, t.Topic); err != nil {
+		if t.Attributes, err = c.admin.TopicAttributes(ctx, t.Topic, queues); err != nil {
 			return nil, err
 		}
 	}

@@ -50,7 +50,7 @@ func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (any, err
 }
 
 // Share answers remoting.RequestShare.
-func (a *Admin) Share(_ context.Context, req api.ShareRequest) (any, error) {
+func (a *Admin) Share(ctx context.Context, req api.ShareRequest) (any, error) {
 	t, exists := a.tables.DescribeTopic(req.Topic)
 	if !exists {
 		return api.ShareDetails{}, nil
@@ -71,8 +71,10 @@ func (a *Admin) Share(_ context.Context, req api.ShareRequest) (any, error) {
 			GroupExtensions: a.tables.GroupExtensions(name),
 			Modes:           map[string]api.CatalogMode{req.Topic: {Pop: m.Pop, Share: m.Share}},
 		})
-		a.addUnread(s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic))
+		a.addUnread(ctx, s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic))
 	}
+	a.classifyUnread(&s)
+	a.addBroadcasting(ctx, s.Unread, req.Topic)
 	return s, nil
 }
 
@@ -92,19 +94,6 @@ func (a *Admin) consumersOf(topic string) []string {
 func (a *Admin) broadcasts(group string) bool {
 	_, _, broadcasting := a.cfg.Clients.Lookup([]byte(group), nil)
 	return broadcasting
-}
-
-// addUnread counts what a group has not finished in some topics, also if its consumers now read others.
-func (a *Admin) addUnread(to map[string]int64, group string, topics ...string) {
-	for _, topic := range topics {
-		t, _ := a.tables.Topic(topic)
-		for q := range queuesOf(t) {
-			committed, _ := a.tables.ConsumerOffset(group, topic, q)
-			if lag := a.svc.Backlog(group, topic, q, committed, false).Lag; lag > 0 {
-				to[group] += lag
-			}
-		}
-	}
 }
 
 // ChangeShare answers remoting.RequestChangeShare.
@@ -154,12 +143,13 @@ func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (any, error)
 	elsewhere := slices.DeleteFunc(a.tables.BegunElsewhere(req.Topic), record.IsSystemGroup)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(groups, elsewhere...)))) {
 		if _, exists := a.tables.Group(name); exists || slices.Contains(elsewhere, name) {
-			a.addUnread(h.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic), record.RetryPrefix+name)
+			a.addUnread(ctx, h.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic), record.RetryPrefix+name)
 		}
 		if n := a.svc.DeadLetters(name).Waiting().Count(); n > 0 {
 			h.DeadLetters[name] = n
 		}
 	}
+	a.addBroadcasting(ctx, h.Unread, req.Topic)
 	return h, a.countWaiting(ctx, &h, req.Topic) // A message that has just failed has moved the other way.
 }
 

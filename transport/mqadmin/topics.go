@@ -14,8 +14,10 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 
@@ -38,7 +40,10 @@ func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.C
 	var err error
 	change.Attributes, err = catalog.ParseAttributeChanges(cmd.GetString("attributes"))
 	if err = cmp.Or(a.catalog.CheckTopicName(h.Topic), badHeader, err); err == nil {
-		err = a.catalog.PutTopics(ctx, change)
+		err = a.checkFurtherQueues(cmd, change.TopicConfig)
+	}
+	if err == nil {
+		err = a.changeTopics(ctx, change)
 	}
 	if err != nil {
 		return result(err)
@@ -50,6 +55,46 @@ func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.C
 		}
 	}
 	return resp
+}
+
+// checkFurtherQueues applies remoting.FurtherQueuesField.
+func (a *Admin) checkFurtherQueues(cmd *remoting.Command, t command.TopicConfig) error {
+	further, _ := strconv.ParseUint(cmd.GetString(remoting.FurtherQueuesField), 10, 24) // It is 0 without the field.
+	if further == 0 {
+		return nil
+	}
+	t.ReadQueueNums = queuesOf(t) + int32(further)
+	release, err := a.svc.Quotas.ReserveQueues(t)
+	if err != nil {
+		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
+	}
+	release()
+	return nil
+}
+
+// changeTopics makes the changes, and logs what they mean for the order of keys. RocketMQ's tools show nothing of a
+// successful response, so the log is the only place for a warning.
+func (a *Admin) changeTopics(ctx context.Context, changes ...catalog.TopicChange) error {
+	before := make([]api.CatalogTopic, len(changes))
+	for i, change := range changes {
+		before[i] = a.catalogTopic(change.TopicName)
+	}
+	if err := a.catalog.PutTopics(ctx, changes...); err != nil {
+		return err
+	}
+	for i, was := range before {
+		is := a.catalogTopic(changes[i].TopicName)
+		switch {
+		case !is.Order && is.MessageType != metadata.FIFO:
+		case was.TopicName == "" && is.State == command.ShareClosed:
+			a.svc.Logger.Warn("the new share of a FIFO topic is closed, because it would move keys; open it with "+
+				"raftmq topic set --on --pause", "topic", is.TopicName)
+		case was.TopicName != "" && is.State == command.ShareOpen && was.WriteQueueNums != is.WriteQueueNums:
+			a.svc.Logger.Warn("keys move to other queues, so new messages can overtake unconsumed messages; "+
+				"raftmq topic set --queues --pause keeps the order", "topic", is.TopicName)
+		}
+	}
+	return nil
 }
 
 // putTopics serves UPDATE_AND_CREATE_TOPIC_LIST.
@@ -64,7 +109,7 @@ func (a *Admin) putTopics(ctx context.Context, cmd *remoting.Command) *remoting.
 	for i, t := range in.Topics {
 		changes[i] = catalog.TopicChange{TopicConfig: t.TopicConfig, Attributes: t.Attributes}
 	}
-	return result(a.catalog.PutTopics(ctx, changes...))
+	return result(a.changeTopics(ctx, changes...))
 }
 
 // deleteTopic serves DELETE_TOPIC_IN_BROKER.

@@ -149,6 +149,8 @@ func (b *ConsumeQueueRange) Encode() []byte {
 type ConsumerRunningInfo struct {
 	Queues        []MessageQueue
 	Subscriptions []SubscriptionData
+	// Cached counts by queue the messages that the consumer has pulled and not finished. It has no entries of 0.
+	Cached map[MessageQueue]int64
 	// FailTPS is how many messages per second the consumer has failed lately, by its own count.
 	FailTPS float64
 	// MaxReconsumeTimes is that setting of a Java push consumer, as text.
@@ -174,8 +176,17 @@ func (b *ConsumerRunningInfo) Decode(body []byte) error {
 		}
 		return nil
 	}
-	return decodeMQMember(body, "mqTable", "running info", member, func(q MessageQueue, _ []byte) error {
+	return decodeMQMember(body, "mqTable", "running info", member, func(q MessageQueue, value []byte) error {
 		b.Queues = append(b.Queues, q)
+		// An orderly consumer calls the messages that its listener has a transaction.
+		var held struct{ CachedMsgCount, TransactionMsgCount uint32 }
+		_ = json.Unmarshal(value, &held) // A form of the client's own counts as 0.
+		if n := int64(held.CachedMsgCount) + int64(held.TransactionMsgCount); n > 0 {
+			if b.Cached == nil {
+				b.Cached = map[MessageQueue]int64{}
+			}
+			b.Cached[q] = n
+		}
 		return nil
 	})
 }

@@ -57,3 +57,7 @@ const (
 // ClusterIDField is the ext field in which the route for one of RaftMQ's own tools names the cluster. The id is the
 // same in all broker groups and generations.
 const ClusterIDField = "raftmqCluster"
+
+// FurtherQueuesField is an ext field of UPDATE_AND_CREATE_TOPIC with the number of queues that the same command will
+// add in other broker groups. The request is refused if the quotas have no room for those queues too.
+const FurtherQueuesField = "raftmqFurtherQueues"

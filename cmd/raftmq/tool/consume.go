@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -113,6 +114,8 @@ type printer struct {
 	s    *cli.Session
 	o    *consumeOptions
 	idle time.Duration
+	// unreached names the broker groups that have not responded since the start. Only run and watch use it.
+	unreached []string
 
 	mu      sync.Mutex // guards what follows
 	out     *bufio.Writer
@@ -147,6 +150,10 @@ func (p *printer) run(ctx context.Context) error {
 	commitAll(context.WithoutCancel(outer), readers, p.fail)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.failure == nil && len(p.unreached) > 0 && (p.o.max == 0 || p.printed < p.o.max) { // All-Or-Aloud
+		return fmt.Errorf("the messages in broker group %s were not read, because it does not answer",
+			strings.Join(p.unreached, ", "))
+	}
 	return p.failure
 }
 
@@ -200,53 +207,6 @@ func (p *printer) watch(ctx context.Context, readers []*queueReader, wg *sync.Wa
 		}
 		committed = time.Now()
 	}
-}
-
-// newShares makes readers for the broker groups that have none. After an error the next call tries again.
-func (p *printer) newShares(ctx context.Context, have []*queueReader) []*queueReader {
-	ctx, cancel := context.WithTimeout(ctx, cli.Patience)
-	defer cancel()
-	route, err := p.s.Cluster.Route(ctx, p.o.topic)
-	if err != nil {
-		return nil
-	}
-	readers, _ := p.readersOf(ctx, slices.DeleteFunc(route.QueueDatas, func(q remoting.QueueData) bool {
-		return slices.ContainsFunc(have, func(r *queueReader) bool { return r.broker == q.BrokerName })
-	}), cli.FromFirst)
-	return readers
-}
-
-// prepare makes a reader for each queue, at the group's offset.
-func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(p.idle, cli.AdminTime))
-	defer cancel()
-	route, err := cli.RouteWithRetry(ctx, p.s.Cluster, p.o.topic)
-	if err != nil {
-		return nil, err
-	}
-	readers, err := p.readersOf(ctx, route.QueueDatas, p.o.from)
-	if err == nil && len(readers) == 0 {
-		err = fmt.Errorf("topic %s has no readable queue", p.o.topic)
-	}
-	return readers, err
-}
-
-func (p *printer) readersOf(
-	ctx context.Context, shares []remoting.QueueData, from string,
-) (readers []*queueReader, _ error) {
-	for _, q := range shares {
-		if q.Perm&remoting.PermRead == 0 {
-			continue
-		}
-		for id := range int(q.ReadQueueNums) {
-			r := &queueReader{p: p, broker: q.BrokerName, id: id, asTool: p.o.noCommit}
-			if err := r.findOffset(ctx, from); err != nil {
-				return nil, err
-			}
-			readers = append(readers, r)
-		}
-	}
-	return readers, nil
 }
 
 // fail notes the first error and ends the run.

@@ -47,7 +47,7 @@ func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (qu
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range route.QueueDatas {
+	for _, q := range cluster.ServingShares(ctx, topic, route.QueueDatas) {
 		if q.Perm&remoting.PermWrite != 0 {
 			for id := range min(int(q.WriteQueueNums), most) {
 				queues = append(queues, brokerQueue{q.BrokerName, id})
@@ -157,10 +157,11 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 	}
 }
 
-// followShare takes a queue in another broker group, if err is the refusal of a share that was closed or deleted.
+// followShare takes a queue in another broker group, if the share was closed or deleted, or has left the route.
 func (q *queueSender) followShare(ctx context.Context, err error) bool {
 	if !cli.AnsweredWith(err, remoting.ResponseNoPermission) && !errors.Is(err, client.ErrNoLeader) &&
-		!cli.AnsweredWith(err, remoting.ResponseTopicNotExist) {
+		!cli.AnsweredWith(err, remoting.ResponseTopicNotExist) && !cli.Unreached(err) &&
+		!errors.Is(err, cli.ErrRefused) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTry)

@@ -13,6 +13,7 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin"
+	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -76,6 +77,14 @@ func (s stepper) changeAndMove(
 	}
 	if err == nil && moves {
 		text, err = s.move(ctx, spec, o, &is)
+	}
+	if !spec.Exists && is.On != "" && cli.AnsweredWith(err, remoting.ResponseNoPermission) {
+		// Only administrators move a topic, but a user who may create it may also complete it.
+		spec.Complete = true
+		err = s.step(ctx, func(ctx context.Context) (err error) {
+			is, err = s.admin.ChangeTopic(ctx, *spec)
+			return err
+		})
 	}
 	return is, text, err
 }

@@ -235,11 +235,6 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 			}
 		}
 		d.Brokers = append(d.Brokers, row)
-		dropped, inDoubt := d.Dropped, d.InDoubt
-		if d.Attributes, err = a.Attributes(ctx, q.BrokerName, topic); err != nil {
-			return nil, err
-		}
-		d.Dropped, d.InDoubt = d.Dropped+dropped, d.InDoubt+inDoubt
 	}
 	standby, err := a.Cluster().StandbyName(ctx, topic)
 	if err != nil {
@@ -249,6 +244,9 @@ func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDes
 		d.StandbyName, d.StandbyAddress = standby.BrokerName, standby.BrokerAddrs[0]
 	}
 	if d.Queues, err = a.Ranges(ctx, topic); err != nil {
+		return nil, err
+	}
+	if d.Attributes, err = a.TopicAttributes(ctx, topic, d.Queues); err != nil {
 		return nil, err
 	}
 	if d.Traffic, err = a.Traffic(ctx, topic, d.Queues); err != nil {
@@ -351,6 +349,9 @@ or waits, the command asks, or needs --yes.`,
 func writeAttributes(out io.Writer, a admin.Attributes) {
 	if a.MessageType != "" {
 		fmt.Fprintf(out, "message type %s\n", result.Printable(a.MessageType, false))
+	}
+	if a.KeepsQueues {
+		fmt.Fprintln(out, "routes keep the queues of a broker group that is down; topic set --order=false ends that")
 	}
 	if a.RetentionMillis > 0 {
 		fmt.Fprintln(out, retentionText(time.Duration(a.RetentionMillis)*time.Millisecond))

@@ -27,6 +27,8 @@ type Groups struct {
 	Worst     []TroubledGroup `json:"worst"`
 	// Error says why the leader has not answered.
 	Error string `json:"error,omitempty"`
+
+	ofCluster *Groups // has the sums over all broker groups, if there are several
 }
 
 // TroubledGroup is a group with the names of its troubles, the worst first.
@@ -35,26 +37,22 @@ type TroubledGroup struct {
 	Troubles []string `json:"troubles"`
 }
 
-// AskGroups asks the leaders, and returns their answers as one. It returns nil without a leader, and for one of an
-// earlier release.
-func AskGroups(ctx context.Context, nodes []Node, timeout time.Duration) (all *Groups) {
+// AskGroups asks the leaders, and returns the figures of the whole cluster. It returns nil without any leader, and for
+// a leader of an earlier release.
+func AskGroups(ctx context.Context, nodes []Node, timeout time.Duration) *Groups {
 	nodes = slices.Clone(nodes)
 	AddGroups(ctx, nodes, timeout)
+	return clusterGroups(nodes)
+}
+
+// clusterGroups returns the sums that AddGroups has found.
+func clusterGroups(nodes []Node) *Groups {
 	for _, n := range nodes {
-		if all == nil || n.Groups == nil {
-			all = cmp.Or(all, n.Groups)
-			continue
-		}
-		all.Error, all.InTrouble = cmp.Or(all.Error, n.Groups.Error), all.InTrouble+n.Groups.InTrouble
-		for _, g := range n.Groups.Worst {
-			if slices.ContainsFunc(all.Worst, func(has TroubledGroup) bool { return has.Group == g.Group }) {
-				all.InTrouble--
-			} else {
-				all.Worst = append(all.Worst, g)
-			}
+		if n.Groups != nil {
+			return cmp.Or(n.Groups.ofCluster, n.Groups)
 		}
 	}
-	return all
+	return nil
 }
 
 // AddGroups sets Groups of each leader's node.
@@ -66,6 +64,14 @@ func AddGroups(ctx context.Context, nodes []Node, timeout time.Duration) {
 		}
 	}
 	wg.Wait()
+	if brokerGroups := Split(nodes); len(brokerGroups) > 1 {
+		sums := sumGroups(ctx, brokerGroups, timeout)
+		for _, n := range nodes {
+			if n.Groups != nil {
+				n.Groups.ofCluster = sums
+			}
+		}
+	}
 }
 
 func leaderNode(nodes []Node) *Node {
@@ -101,21 +107,25 @@ func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups 
 	return groups
 }
 
-// GroupProblems has a sentence for each of the groups with the worst troubles.
+// GroupProblems has a sentence for each of the consumer groups with the worst troubles. If a broker group is missing
+// from the sums, each sentence names the broker group whose figures it has.
 func GroupProblems(nodes []Node) (sentences []string) {
+	if sums := clusterGroups(nodes); sums != nil && sums.Error == "" {
+		return troublesOf(sums)
+	}
 	for _, g := range Split(nodes) {
-		for _, text := range troublesAt(leaderNode(g.Nodes)) {
+		leader := leaderNode(g.Nodes)
+		if leader == nil || leader.Groups == nil {
+			continue
+		}
+		for _, text := range troublesOf(leader.Groups) {
 			sentences = append(sentences, g.Says(text))
 		}
 	}
 	return sentences
 }
 
-func troublesAt(leader *Node) (sentences []string) {
-	if leader == nil || leader.Groups == nil {
-		return nil
-	}
-	groups := leader.Groups
+func troublesOf(groups *Groups) (sentences []string) {
 	if groups.Error != "" {
 		return []string{fmt.Sprintf("the state of the consumer groups is not known (%s): raftmq group list asks again",
 			groups.Error)}

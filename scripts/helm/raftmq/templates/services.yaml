@@ -34,10 +34,12 @@ spec:
 {{- if eq .Values.home $name }}
 ---
 # The address for the clients of a cluster with several broker groups. It works while any of them does.
+# The other releases need this Service and the next one, so Helm keeps both when this release is uninstalled.
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-all
+  annotations: {helm.sh/resource-policy: keep}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "raftmq.labels" . | nindent 4 }}
 spec:
@@ -51,6 +53,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-all-headless
+  annotations: {helm.sh/resource-policy: keep}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "raftmq.labels" . | nindent 4 }}
 spec:
