@@ -25,7 +25,7 @@ func TestMovesKnowTheirConsumers(t *testing.T) {
 
 	c.does("topic create typed --on a --message-type fifo --retention 1h")
 	c.putShare("b", "typed", 8) // mqadmin updateTopic -c
-	c.does("topic list", `typed +b +8 +8 +closed .* FIFO`)
+	c.does("topic describe typed", "message type FIFO", "retention") // It shows the attributes of the last share.
 	c.routeIs("typed", "a=6 b=4")
 }
 
@@ -84,7 +84,12 @@ func (c *sharesCluster) waitsForBroadcasting() {
 	c.pulls(consumers[1], "all", "news", "*", 0)
 	c.waitsFor(m, "")
 	cached.Store(1)
-	c.comesTo("topic delete news --on b", "1 of group all")
+	c.await(func() string {
+		if what, err := m.Waiting(c.t.Context()); what != "unconsumed messages: 1 of group all" {
+			return fmt.Sprintf("with a message in a consumer's memory, the pause waits for %q (%v)", what, err)
+		}
+		return ""
+	})
 }
 
 func (c *sharesCluster) waitsOnlyForWhatIsConsumed() {

@@ -391,7 +391,7 @@ func TestShareMovesUnderClients(t *testing.T) {
 	root, app := " --credentials="+secured.dir+"/s/tools.yml", " --credentials="+secured.dir+"/app.yml"
 	c.comesTo("topic create up --on b"+root, "on b")
 	keys := secured.user("app", "acl set --topic T --allow all", "acl set --group * --allow all",
-		"acl set --topic half --allow create")
+		"acl set --topic half --allow create,get")
 	c.does("topic create T --on b --queues 1"+app, "on b")
 	c.refuses("topic set T --on a"+app, "administrator")
 	c.comesTo("topic create half --on a --message-type fifo"+app, "on a") // as a command that ends halfway

@@ -176,7 +176,20 @@ func (q *queueSender) followShare(ctx context.Context, err error) bool {
 
 // sendOnce sends lines; the caller bounds the time.
 func (q *queueSender) sendOnce(ctx context.Context, batch []line) error {
-	resp, err := q.p.s.Cluster.InvokeRepeated(ctx, q.request(batch))
+	request := q.request(batch)
+	inOtherShare := func(other *queueSender) bool { return other.broker != q.broker }
+	for slices.ContainsFunc(q.p.senders, inOtherShare) { // The share may leave the route meanwhile.
+		resp, failed := q.p.s.Cluster.InvokeRepeatedFor(ctx, sendTry, request)
+		err := q.answered(batch, resp, failed)
+		if !cli.Unreached(failed) && !errors.Is(err, cli.ErrRefused) || ctx.Err() != nil {
+			return err
+		}
+		if q.followShare(ctx, err) {
+			request = q.request(batch)
+		}
+		cli.Sleep(ctx, cli.RetryPause)
+	}
+	resp, err := q.p.s.Cluster.InvokeRepeated(ctx, request)
 	return q.answered(batch, resp, err)
 }
 
