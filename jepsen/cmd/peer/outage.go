@@ -90,7 +90,7 @@ func (o outage) run(ctx context.Context, with options, start startMasters) (figu
 	all.sendFor(ctx, noticing, noticeTime)
 	for _, kind := range lateConsumers {
 		for _, a := range all {
-			a.start(kind, a.wide, settled)
+			a.consumers = append(a.consumers, a.order("start", kind, a.wide, settled))
 		}
 		all.sendFor(ctx, settled, time.Second)
 	}
@@ -115,11 +115,15 @@ type applications []*application
 
 // warmUp starts the consumers that run through the outage, and waits until they work.
 func (all applications) warmUp(ctx context.Context) {
+	var starting sync.WaitGroup
 	for _, a := range all {
-		a.start("push", a.wide, warmingUp)
-		a.start("broadcasting", a.wide, warmingUp)
-		a.start("push", a.narrow, warmingUp)
+		starting.Go(func() {
+			a.startSurely(ctx, "push", a.wide)
+			a.startSurely(ctx, "broadcasting", a.wide)
+			a.startSurely(ctx, "push", a.narrow)
+		})
 	}
+	starting.Wait()
 	for ctx.Err() == nil && slices.ContainsFunc(all, func(a *application) bool { return !a.warm() }) {
 		all.sendFor(ctx, warmingUp, time.Second)
 	}

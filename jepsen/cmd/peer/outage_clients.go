@@ -16,9 +16,9 @@ import (
 	"raftmq/transport/client"
 )
 
-// event is a line from scripts/java/peer/Outage.java: a send or a start has succeeded, or a consumer group has got a
-// message.
-type event struct{ Done, Group, Body string }
+// event is a line from scripts/java/peer/Outage.java: a send or a start has succeeded or failed, or a consumer group
+// has got a message.
+type event struct{ Done, Failed, Group, Body string }
 
 // phase is the part of an outage in which a message is sent or a consumer is started.
 type phase int
@@ -43,6 +43,7 @@ var sendKinds = []string{"sync", "async", "one-way", "batch", "keyed", "delayed"
 type application struct {
 	name, wide, narrow string
 	orders             io.Writer
+	ordered            int
 	sends, consumers   []attempt
 	events             sync.Map // the time at which each event first happened
 }
@@ -57,7 +58,7 @@ func (s *servers) startApplication(ctx context.Context, m *masters, version, cla
 			return nil, fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
-	cmd := exec.Command("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx512m",
+	cmd := exec.Command("java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xms256m", "-Xmx512m",
 		"-Duser.home="+filepath.Join(s.work, a.name), "-cp", classPath, "Outage", m.nameServers, a.name)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -82,13 +83,24 @@ func (a *application) read(out io.Reader) {
 
 // order does not wait. An order that cannot be written counts as failed, because its event never comes.
 func (a *application) order(action, kind, topic string, p phase) attempt {
-	name := fmt.Sprintf("%s-%s-%d", a.name, kind, len(a.sends)+len(a.consumers))
+	a.ordered++
+	name := fmt.Sprintf("%s-%s-%d", a.name, kind, a.ordered)
 	fmt.Fprintln(a.orders, action, kind, topic, name)
 	return attempt{kind, topic, name, p}
 }
 
-func (a *application) start(kind, topic string, p phase) {
-	a.consumers = append(a.consumers, a.order("start", kind, topic, p))
+// startSurely starts consumers until one start succeeds. The first requests of a JVM can time out on a busy machine.
+func (a *application) startSurely(ctx context.Context, kind, topic string) {
+	for ctx.Err() == nil {
+		consumer := a.order("start", kind, topic, warmingUp)
+		for ctx.Err() == nil && !a.happened(event{Failed: consumer.name}) {
+			if a.succeeded(consumer) {
+				a.consumers = append(a.consumers, consumer)
+				return
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
 }
 
 // sendRound sends one message of each kind.
@@ -99,8 +111,10 @@ func (a *application) sendRound(p phase) {
 	a.sends = append(a.sends, a.order("send", "sync", a.narrow, p))
 }
 
-func (a *application) succeeded(at attempt) bool {
-	_, ok := a.events.Load(event{Done: at.name})
+func (a *application) succeeded(at attempt) bool { return a.happened(event{Done: at.name}) }
+
+func (a *application) happened(e event) bool {
+	_, ok := a.events.Load(e)
 	return ok
 }
 

@@ -70,6 +70,7 @@ public final class Outage {
             System.out.println(JSON.toJSONString(Map.of("done", name)));
         } catch (Exception e) {
             System.err.println(name + ": " + e + ": " + e.getCause());
+            System.out.println(JSON.toJSONString(Map.of("failed", name)));
         }
     }
 
