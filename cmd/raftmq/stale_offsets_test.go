@@ -193,3 +193,25 @@ func TestRequestsForALostMessageSpareItsSuccessor(t *testing.T) {
 	wire.Want(t, sendBack("LOST"), remoting.ResponseNoPermission)
 	wire.Want(t, sendBack("PLAIN"), remoting.ResponseSuccess)
 }
+
+// No push consumer shows that the data folder is an earlier copy.
+func TestLitePullConsumersAfterAnEarlierCopy(t *testing.T) {
+	t.Parallel()
+	n := newLoneNode(t)
+	n.start()
+	n.run("", "topic create t --queues 1")
+	n.run(numbered(0, 10, 0), "produce --topic t")
+	n.kill()
+	n.start()
+	n.run(numbered(10, 30, 0), "produce --topic t")
+	c := connectTo(t, n.address)
+	c.expectPull("ahead", 50, 0, remoting.ResponsePullRetryImmediately, 10)
+	c.expectPull("within", 20, 0, remoting.ResponseSuccess, 30)
+	commit := wire.Request(remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", "stopping", "topic", "t",
+		"queueId", "0", "commitOffset", "50")
+	if err := c.conn.SendOneWay(commit); err != nil {
+		t.Fatal(err)
+	}
+	c.expectOffset("stopping", "10")
+	c.expectPull("within", 30, 0, remoting.ResponsePullRetryImmediately, 10)
+}

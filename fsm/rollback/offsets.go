@@ -98,9 +98,12 @@ func (g *Guard) LookedUp(conn <-chan struct{}, topic string, queueID int32, lowe
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
 func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {
 	if commit <= offset {
-		g.detect(c, commit)
+		g.Detect(c, commit)
 	}
 	position, ok := g.Position()
+	if !ok {
+		position, ok = g.suspect(c, offset)
+	}
 	if !ok || slices.Contains(record.BuiltinGroups, string(c.Group)) { // Tools read at any offset.
 		return 0, false
 	}

@@ -104,9 +104,9 @@ func commitAll(ctx context.Context, changes []command.Change, commit command.Com
 	return nil
 }
 
-// detect notices data folders that were put back to an earlier copy: soon after the start, a consumer has consumed more
+// Detect notices data folders that were put back to an earlier copy: soon after the start, a consumer has consumed more
 // than its queue has.
-func (g *Guard) detect(c Consumer, consumed int64) {
+func (g *Guard) Detect(c Consumer, consumed int64) {
 	began := g.start.Load()
 	if began == nil || consumed <= 0 || !g.beyondEnd(c, consumed) {
 		return
@@ -122,6 +122,16 @@ func (g *Guard) detect(c Consumer, consumed int64) {
 	g.cfg.Logger.Warn("a consumer is ahead of its queue, so the data folders seem to be an earlier copy; consumers "+
 		"are moved back to the messages that were stored since the start", "consumer-group", string(c.Group),
 		"topic", string(c.Topic), "queue", c.QueueID, "offset", consumed)
+}
+
+// suspect returns the position of a rollback that would explain a pull beyond the end of its queue. Such a pull proves
+// nothing, so only its own consumer is moved back.
+func (g *Guard) suspect(c Consumer, offset int64) (position int64, ok bool) {
+	began := g.start.Load()
+	if began == nil || !g.beyondEnd(c, offset) {
+		return 0, false
+	}
+	return began.position, true
 }
 
 // beyondEnd reports whether a queue is certain never to have reached an offset.

@@ -82,21 +82,42 @@ public final class Application {
                 return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
             });
         }
-        consumer.start();
-        Runtime.getRuntime().addShutdownHook(new Thread(consumer::shutdown));
+        if (!start(consumer::start, consumer::shutdown)) {
+            listen(nameServers, group);
+        }
     }
 
     private static void poll(String nameServers, String group) throws Exception {
         DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group);
         consumer.setNamesrvAddr(nameServers);
         consumer.subscribe(TOPIC, "*");
-        consumer.start();
-        Runtime.getRuntime().addShutdownHook(new Thread(consumer::shutdown));
+        if (!start(consumer::start, consumer::shutdown)) {
+            poll(nameServers, group);
+            return;
+        }
         new Thread(() -> {
             while (consumer.isRunning()) {
                 print(group, consumer.poll(500));
             }
         }).start();
+    }
+
+    private interface Start {
+        void run() throws Exception;
+    }
+
+    /** Returns false if the start has failed. On a busy machine, a new JVM misses the 3 s of its first request. */
+    private static boolean start(Start start, Runnable shutdown) throws InterruptedException {
+        try {
+            start.run();
+        } catch (Exception e) {
+            System.err.println(e);
+            shutdown.run();
+            Thread.sleep(1000);
+            return false;
+        }
+        Runtime.getRuntime().addShutdownHook(new Thread(shutdown));
+        return true;
     }
 
     private static void print(String group, List<MessageExt> messages) {

@@ -1,3 +1,4 @@
+import java.time.Duration;
 import java.util.Map;
 import org.apache.rocketmq.client.apis.ClientConfiguration;
 import org.apache.rocketmq.client.apis.ClientServiceProvider;
@@ -8,7 +9,8 @@ import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 public final class GrpcApplication {
     public static void main(String[] args) throws Exception {
         ClientServiceProvider.loadService().newPushConsumerBuilder()
-            .setClientConfiguration(ClientConfiguration.newBuilder().setEndpoints(args[0]).enableSsl(false).build())
+            .setClientConfiguration(ClientConfiguration.newBuilder().setEndpoints(args[0]).enableSsl(false)
+                .setRequestTimeout(Duration.ofSeconds(15)).build())
             .setConsumerGroup(args[1])
             .setSubscriptionExpressions(Map.of("orders", FilterExpression.SUB_ALL))
             .setMessageListener(message -> {

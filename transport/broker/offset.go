@@ -46,6 +46,9 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		return
 	}
 	consumer := b.consumerOf(r.Conn, cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID)
+	if r.OneWay { // Consumers commit in this way. A tool waits for the response, and may name any offset.
+		b.svc.Rollback.Detect(consumer, h.CommitOffset)
+	}
 	switch err := b.checkCommit(consumer, h.CommitOffset); {
 	case err != nil:
 		answer.ResultWithExt(r, err)
