@@ -142,6 +142,9 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		b.svc.RefreshStart(ctx, group, q.topic)
 		offset, ok, err = b.svc.StartOffset(group, q.topic, q.id, from)
 		b.check(err)
+		if ok {
+			b.svc.Rollback.BeginsAt(c.socket, q.topic, q.id, offset)
+		}
 	}
 	switch {
 	case ok:

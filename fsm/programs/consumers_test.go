@@ -410,8 +410,11 @@ func (w *world) commitIn(c *consumer, on int) {
 		}
 		offset, n := from.committable()
 		svc := w.cluster[on].svc
-		if _, stale := svc.Rollback.Commit(c.in(q), offset); stale && from.servedBy != svc {
+		if resume, stale := svc.Rollback.Commit(c.in(q), offset); stale && from.servedBy != svc {
 			w.note("stale commit", c.group, q, offset)
+			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {
+				offsets[q] = resume // The node keeps the place of the consumer group.
+			}
 			continue
 		}
 		offsets[q] = offset

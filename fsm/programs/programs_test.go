@@ -123,6 +123,19 @@ func TestANewGroupBeginsAtTheEndOfEachShare(t *testing.T) {
 	}
 }
 
+// The offset at which a broker group lets a new consumer group begin is not from before the restore.
+func TestANewGroupBeginsAtTheEndAfterARestore(t *testing.T) {
+	p, err := parse("place b both\nrestore\nsend b 7 x\ncool\nwait 1\nstart a b pull all last\nsend b 2 x\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var trace strings.Builder
+	events := map[string]int{}
+	if run(t, p, events, &trace) != nil || events["listener"] != 2 {
+		t.Errorf("the listener must get the last 2 messages:\n%s", &trace)
+	}
+}
+
 // The programs in testdata have each found a fault.
 func TestKeptPrograms(t *testing.T) {
 	files, _ := filepath.Glob("testdata/*.txt")

@@ -94,6 +94,14 @@ func (g *Guard) LookedUp(conn <-chan struct{}, topic string, queueID int32, lowe
 	}
 }
 
+// BeginsAt notes the offset that this node has given to a consumer group which had none in a queue. The first offset of
+// the queue is valid anyway, and noting it would excuse all offsets of the connection's other consumer groups.
+func (g *Guard) BeginsAt(conn <-chan struct{}, topic string, queueID int32, offset int64) {
+	if first, _ := g.cfg.Span(topic, queueID); offset > first {
+		g.LookedUp(conn, topic, queueID, offset)
+	}
+}
+
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
 func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {

@@ -122,6 +122,12 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 		if offset, ok, err = b.svc.StartOffset(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
 			return closeConnection // any answer would let the client begin at the end
 		}
+		if ok && !leader.Forwarded(cmd) {
+			return func(r transport.Responder) {
+				b.svc.Rollback.BeginsAt(r.Conn.Done(), h.Topic, h.QueueID, offset)
+				replyOffset(r, offset)
+			}
+		}
 	}
 	if !ok {
 		return func(r transport.Responder) {
