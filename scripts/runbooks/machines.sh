@@ -45,6 +45,7 @@ systemctl() {
 
 on() { # start, stop or kill, and machines
   local n
+  # shellcheck disable=SC2033 # ssh is the function above
   for n in "${@:2}"; do ssh "root@10.0.0.$n" systemctl "$1" raftmq; done
 }
 
