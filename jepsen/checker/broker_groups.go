@@ -67,7 +67,7 @@ func (v *view) shareLeaves(route *history.Op) (may, must bool) {
 }
 
 // wholeGroupFaults take one broker group away, and leave the other alone.
-var wholeGroupFaults = []string{"kill-all", "home-down", "home-pause", "cut-groups"}
+var wholeGroupFaults = []string{"kill-all", "home-down", "home-outage", "home-pause", "cut-groups"}
 
 // failsAlone: while one broker group is gone, the other takes sends and acknowledgements (Groups-Fail-Alone).
 func failsAlone(v *view) Result {
