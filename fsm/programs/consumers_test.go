@@ -410,6 +410,7 @@ func (w *world) commitIn(c *consumer, on int) {
 		}
 		offset, n := from.committable()
 		svc := w.cluster[on].svc
+		svc.Rollback.Detect(c.in(q), offset)
 		if resume, stale := svc.Rollback.Commit(c.in(q), offset); stale && from.servedBy != svc {
 			w.note("stale commit", c.group, q, offset)
 			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {

@@ -111,7 +111,8 @@ func (w *world) reconnect(c *consumer, marked bool) {
 	}
 	c.cache, c.greeted = nil, [maxBrokerGroups]bool{}
 	for q, from := range c.queues {
-		if q.on >= len(w.cluster) || q.id >= w.cluster[q.on].readQueues(q.topic) {
+		gone := q.on >= len(w.cluster) || q.id >= w.cluster[q.on].readQueues(q.topic)
+		if gone || !marked && w.cluster[q.on].restoredTo == 0 { // Folders without a message count as a new cluster.
 			delete(c.queues, q)
 			continue
 		}
