@@ -1,7 +1,6 @@
 package main
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -43,13 +42,12 @@ func TestDrillWithTheAddressesOfProduction(t *testing.T) {
 	}
 	expectHarmless := func(why string) {
 		t.Helper()
+		testkit.Eventually(t, "two warnings with "+why, func() bool {
+			s := nodeStatusOf(drill.address)
+			return s != nil && strings.Count(strings.Join(s.Warnings, "\n"), why) == 2
+		})
 		expectLeaderInRoute(t, drill.address, drill.address)
 		expectLeaderInRoute(t, outside(drill), drill.address)
-		warnings := nodeStatusOf(drill.address).Warnings
-		warnings = slices.DeleteFunc(warnings, func(w string) bool { return !strings.Contains(w, why) })
-		if len(warnings) != 2 {
-			t.Errorf("the status has the warnings %q, want two with %q", warnings, why)
-		}
 	}
 	start(production)
 	production.run("live\n", "produce --topic t")

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -21,8 +22,14 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// ProbeTime bounds the check of an address, and so the delay of a start.
-const ProbeTime = time.Second
+const (
+	// probeTime is how long an address that drops packets delays a start.
+	probeTime = time.Second
+	// responseTime is the second chance of a server that has accepted the connection. It may be a busy production.
+	responseTime = 5 * time.Second
+	// maxTimeouts is how often a published address is tried while its checks time out.
+	maxTimeouts = 30
+)
 
 // Address is the value of a setting that routes name.
 type Address struct {
@@ -44,8 +51,9 @@ type Config struct {
 	Status func(ctx context.Context, address string) (*api.NodeStatus, error)
 }
 
-// finding is who has answered at an address. The zero value means that nobody has.
+// finding is who has answered at an address. Unless own or stranger is set, nobody has.
 type finding struct {
+	timeouts int // in a row
 	own      bool
 	stranger string
 }
@@ -66,15 +74,22 @@ func Check(ctx context.Context, cfg Config) *Checker {
 	return c
 }
 
-// Recheck tries the addresses that are withheld.
+// Recheck tries the addresses that are withheld, and those whose last check has timed out.
 func (c *Checker) Recheck(ctx context.Context) {
-	isPublished := func(a Address) bool { return c.reason(a) == nil }
-	c.probeAll(ctx, slices.DeleteFunc(slices.Clone(c.cfg.Addresses), isPublished))
+	isSettled := func(a Address) bool {
+		timeouts := c.findingOf(a).timeouts
+		return c.reason(a) == nil && (timeouts == 0 || timeouts >= maxTimeouts)
+	}
+	c.probeAll(ctx, slices.DeleteFunc(slices.Clone(c.cfg.Addresses), isSettled))
+}
+
+func (c *Checker) findingOf(a Address) finding {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.found[a]
 }
 
 func (c *Checker) probeAll(ctx context.Context, addresses []Address) {
-	ctx, cancel := context.WithTimeout(ctx, ProbeTime)
-	defer cancel()
 	var wg sync.WaitGroup
 	for _, a := range addresses {
 		wg.Go(func() { c.note(a, c.probe(ctx, a)) })
@@ -86,22 +101,38 @@ func (c *Checker) probeAll(ctx context.Context, addresses []Address) {
 func (c *Checker) note(a Address, f finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if f != (finding{}) && !c.found[a].own {
-		c.found[a] = f
+	former := c.found[a]
+	if former.own || former.stranger != "" && !f.own {
+		return
 	}
+	if f.timeouts > 0 {
+		f.timeouts += former.timeouts
+	}
+	c.found[a] = f
+}
+
+func (c *Checker) status(ctx context.Context, a Address, timeout time.Duration) (*api.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.cfg.Status(ctx, a.Value)
 }
 
 func (c *Checker) probe(ctx context.Context, a Address) finding {
 	if a.isListener(ctx) {
 		return finding{own: true}
 	}
-	s, err := c.cfg.Status(ctx, a.Value)
+	s, err := c.status(ctx, a, probeTime)
+	if errors.Is(err, client.ErrNoAnswer) {
+		s, err = c.status(ctx, a, responseTime)
+	}
 	response, responded := errors.AsType[*client.ResponseError](err)
 	switch {
 	case errors.Is(err, client.ErrNoNode):
 		return finding{stranger: "another broker"}
 	case responded && response.Code == remoting.ResponseNoPermission:
 		return finding{stranger: "a cluster with other keys"}
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
+		return finding{timeouts: 1}
 	case err != nil:
 		return finding{}
 	case s.Instance == c.cfg.Instance:
@@ -124,6 +155,8 @@ func (a Address) isListener(ctx context.Context) bool {
 	if host == listenHost {
 		return true
 	}
+	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	defer cancel()
 	ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host) // A name without an address is no listener.
 	if listenIP := net.ParseIP(listenHost); listenHost != "" && !listenIP.IsUnspecified() {
 		return slices.ContainsFunc(ips, listenIP.Equal)
@@ -137,9 +170,7 @@ func (a Address) isListener(ctx context.Context) bool {
 
 // reason returns why an address is withheld, or nil.
 func (c *Checker) reason(a Address) error {
-	c.mu.Lock()
-	f := c.found[a]
-	c.mu.Unlock()
+	f := c.findingOf(a)
 	if f.own {
 		return nil
 	}

@@ -47,3 +47,28 @@ func TestWhoAnswersDecides(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowProductionIsFound(t *testing.T) {
+	for firstError, rechecks := range map[error]int{client.ErrNoAnswer: 0, context.DeadlineExceeded: 1} {
+		asked := 0
+		checker := Check(t.Context(), Config{
+			Addresses:     []Address{{Setting: "leader-address", Value: "mq.example.com:1"}},
+			Instance:      "this",
+			BrokerGroupID: func() string { return "own" },
+			Original:      func() []string { return nil },
+			Status: func(context.Context, string) (*api.NodeStatus, error) {
+				asked++
+				if asked == 1 {
+					return nil, firstError
+				}
+				return &api.NodeStatus{BrokerGroupID: "production"}, nil
+			},
+		})
+		for range rechecks {
+			checker.Recheck(t.Context())
+		}
+		if checker.Withheld("leader-address") == nil {
+			t.Errorf("after %q, the address of production is published", firstError)
+		}
+	}
+}

@@ -58,8 +58,9 @@ func (r *Replica) leaderAddress() string {
 func (r *Replica) watchAddresses(ctx context.Context) {
 	var logged []string
 	await(ctx, recheckAddressesEvery, func() bool {
-		r.ports.announceExternal()
+		r.ports.announceExternal() // The tables may have changed, and the check can take seconds.
 		r.addresses.Recheck(ctx)
+		r.ports.announceExternal()
 		warnings := r.addresses.Warnings()
 		for _, warning := range warnings {
 			if !slices.Contains(logged, warning) {
