@@ -90,14 +90,14 @@ func (w *world) keepsYounger(age time.Duration, expire func()) {
 	}
 }
 
-// ageError is by how much a message may expire early. After wrong store times, a node knows ages only as precisely as
-// it has watched its log grow.
+// ageError is by how much a message may expire early or late. After wrong store times, a node knows ages only as
+// precisely as it has watched its log grow, which it does once a second.
 func (w *world) ageError(age time.Duration) time.Duration {
 	switch {
 	case w.agesInDoubt:
 		return age
 	case slices.ContainsFunc(w.cluster, func(b *brokerGroup) bool { return b.misdated }):
-		return promptly
+		return time.Second
 	}
 	return 0
 }

@@ -94,6 +94,8 @@ func (w *world) cut(topic string, age time.Duration, hide func(*brokerGroup) err
 	before := began.Add(-age)
 	if w.agesInDoubt && age > 0 {
 		before = time.Time{}
+	} else if age > 0 {
+		before = before.Add(-w.ageError(age))
 	}
 	w.model.cut(topic, before, age == 0, lost, w.transactions)
 	for group, is := range w.checkLive() {

@@ -158,6 +158,7 @@ func (w *world) awaitLeader() {
 		w.electIn(on, w.cluster[on].term%2 == 0)
 	}
 	for _, b := range w.cluster {
+		b.ages.Look()
 		if err := b.failure.Load(); err != nil {
 			violate("stopped node", "%v", *err)
 		}
@@ -172,7 +173,6 @@ func (w *world) catchUp() {
 		w.answer(on, <-w.cluster[on].checks)
 	}
 	for on, b := range w.cluster {
-		b.ages.Look()
 		for _, g := range groups {
 			for _, m := range b.deadLetters(g, w.accounts[g].buried[on]) {
 				w.note("dead letter", g, w.identify(&m))
