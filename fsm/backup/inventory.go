@@ -37,7 +37,8 @@ func list(ctx context.Context, from Target) (*inventory, error) {
 		if o.Archived {
 			has.archived[o.Name] = true
 		}
-		if p, ok := parsePiece(o.Name); ok && o.Size >= p.Length { // One that was cut is uploaded again.
+		// A piece that was cut is uploaded again.
+		if p, ok := parsePiece(o.Name); ok && (o.Size >= p.Length || o.Size == 0 && p.isZeros()) {
 			has.add(p)
 		} else if strings.HasSuffix(o.Name, unfinished) {
 			has.unfinished = append(has.unfinished, o)

@@ -189,7 +189,7 @@ func (r *reader) check(p part, length int64, sum uint32) error {
 
 // get reads a part and checks it.
 func (r *reader) get(ctx context.Context, p part) ([]byte, error) {
-	data, err := r.from.Get(ctx, p.Name, p.at, p.Length)
+	data, err := getWithZeros(ctx, r.from, p.Name, p.at, p.Length)
 	if err != nil {
 		return nil, r.failed(p.File, err)
 	}

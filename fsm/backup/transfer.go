@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog"
+	"raftmq/fsm/command"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
@@ -305,8 +306,12 @@ func (t *Transfer) block(ctx context.Context, u *uploads, from, blockEnd int64) 
 		return 0, fmt.Errorf("log bytes [%d, %d) have checksum %s, the cluster applied %08x", at, to, up.CRC32C, want)
 	}
 	t.m.Segments, u.begun = append(t.m.Segments, up.File), append(u.begun, up)
+	object := data
+	if t.m.Saved.Level >= command.LevelSegmentClose && onlyZeros(data) {
+		object = nil
+	}
 	u.group.Go(func() error {
-		err := t.To.Put(ctx, up.Name, data)
+		err := t.To.Put(ctx, up.Name, object)
 		if up.stored = err == nil; up.stored {
 			t.free <- data // It has room for all buffers that exist.
 		}
@@ -352,7 +357,7 @@ func (t *Transfer) isIntact(ctx context.Context, f File) (bool, error) {
 // ReadSum returns the checksum of an object's first bytes, or of all if it has fewer.
 func ReadSum(ctx context.Context, from Target, name string, length int64) (sum uint32, err error) {
 	for at := int64(0); at < length; at += readSize {
-		data, err := from.Get(ctx, name, at, min(length-at, readSize))
+		data, err := getWithZeros(ctx, from, name, at, min(length-at, readSize))
 		if err != nil {
 			return 0, err
 		}

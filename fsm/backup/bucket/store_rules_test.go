@@ -110,3 +110,11 @@ func TestWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyObject(t *testing.T) {
+	to := open(t, buckettest.Start(t).Config, place)
+	stored := to.Put(t.Context(), "x", nil)
+	if data, err := to.Get(t.Context(), "x", 0, 100); stored != nil || err != nil || len(data) != 0 {
+		t.Errorf("%v; %q, %v", stored, data, err)
+	}
+}
