@@ -45,7 +45,7 @@ func judge(ops []history.Op, m moments) (v verdict) {
 	}
 	after, before := time.Duration(0), m.restored
 	for _, op := range ops {
-		if op.Kind != history.Send || op.Outcome != history.OK || op.Delay > 0 {
+		if op.Kind != history.Send || op.Outcome != history.OK || op.Delay > 0 || op.Start >= m.restored {
 			continue
 		}
 		v.acknowledged++

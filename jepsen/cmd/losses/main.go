@@ -1,6 +1,7 @@
 // Command losses is the proof of the continuous backup that scripts/test-backups runs. In each run three nodes back up
 // under load, and are all killed and wiped at a random moment. A new cluster is restored from the bucket, and is held
-// against what the clients were told.
+// against what the clients were told. Every fourth run returns from a volume snapshot instead. A stock consumer keeps
+// running all the time, and must get all that is acknowledged afterwards.
 package main
 
 import (
@@ -17,6 +18,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"raftmq/jepsen/workload"
 )
 
 const (
@@ -60,6 +63,9 @@ func main() {
 }
 
 func runAll(ctx context.Context, o *options, runs, parallel int) error {
+	if err := workload.StockLog(filepath.Join(o.dir, "stock-client.log")); err != nil {
+		return err
+	}
 	var mu sync.Mutex
 	var windows []time.Duration
 	var wg sync.WaitGroup
@@ -71,7 +77,7 @@ func runAll(ctx context.Context, o *options, runs, parallel int) error {
 			name := fmt.Sprint("run", i)
 			// The load lasts longer than the allowed loss, and its end is spread over two whole intervals.
 			length := allowedLoss + time.Second + rand.N(2*interval)
-			r := &run{options: o, name: name, failover: i%4 == 0, length: length}
+			r := &run{options: o, name: name, failover: i%4 == 0, rollBack: i%4 == 2, length: length}
 			if o.plant == plantOldPoint {
 				r.length += 2 * interval
 			}
@@ -79,7 +85,8 @@ func runAll(ctx context.Context, o *options, runs, parallel int) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
-				fmt.Printf("%s, failover %t, %d MB restored: %v\n", name, r.failover, r.restored/1e6, v)
+				fmt.Printf("%s, failover %t, rollback %t, %d MB restored: %v\n", name, r.failover, r.rollBack,
+					r.restored/1e6, v)
 				windows = append(windows, v.window)
 				if len(v.problems) > 0 {
 					err = errors.New(strings.Join(v.problems, "\n  "))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -34,7 +35,10 @@ type run struct {
 	name     string
 	length   time.Duration // of the load
 	failover bool          // the leader is killed some time before the others
-	restored int64         // bytes of log
+	rollBack bool          // the cluster returns from a snapshot of a data folder, and not from the bucket
+	copied   *cluster.Node // whose folder that is
+	copiedAt time.Duration
+	restored int64 // bytes of log
 	cluster  *cluster.Cluster
 	rec      *history.Recorder
 }
@@ -62,19 +66,32 @@ func (r *run) run(ctx context.Context) (v verdict, err error) {
 	}
 	books := workload.Books{Cluster: r.cluster, Rec: r.rec, Topic: topic}
 	books.Subscribed(group, history.Subscription{})
+	survivor, err := r.startSurvivor()
+	if err != nil {
+		return v, err
+	}
+	defer survivor.Close()
 	var m moments
 	if m.lost, err = r.loadAndLose(ctx); err != nil {
 		return v, err
 	}
 	m.restored = r.rec.Now()
-	if m.point, err = r.restore(ctx); err != nil {
+	if m.point, err = r.bringBack(ctx); err != nil {
 		return v, err
 	}
+	// The queues grow past the survivor's offsets in some runs, and stay below them in others.
+	fresh := r.sendAfterRestore(ctx, 1+rand.N(1000))
+	missing := survivor.awaitAll(ctx, fresh)
 	if err := r.consumeAll(ctx, &books); err != nil {
 		return v, err
 	}
 	ops, err := r.rec.Close()
-	return judge(ops, m), err
+	v = judge(ops, m)
+	if len(missing) > 0 {
+		v.problem("the consumer that kept running lacks %d of %d messages from after the restore, such as %s",
+			len(missing), len(fresh), missing[0])
+	}
+	return v, err
 }
 
 // loadAndLose returns the moment at which all nodes were killed.
@@ -120,6 +137,13 @@ func (r *run) loadAndLose(ctx context.Context) (time.Duration, error) {
 			return 0, err
 		}
 	}
+	if r.rollBack {
+		sleep(ctx, time.Until(end))
+		if err := r.snapshot(ctx); err != nil {
+			return 0, err
+		}
+		end = time.Now().Add(interval / 2)
+	}
 	sleep(ctx, time.Until(end))
 	// A signal does not wait for the process, so no node outlives another.
 	for _, n := range r.cluster.Nodes() {
@@ -156,7 +180,41 @@ func (r *run) repeat(ctx context.Context, name string, pause time.Duration,
 	}
 }
 
-// restore starts a new cluster from the bucket, and returns the time that its point claims.
+// snapshot copies the leader's data folder.
+func (r *run) snapshot(ctx context.Context) (err error) {
+	if r.copied, err = r.cluster.Leader(ctx); err != nil {
+		return err
+	}
+	r.copiedAt = r.rec.Now()
+	return r.copied.Snapshot(ctx, r.copied.DataDir+"-snapshot")
+}
+
+// bringBack starts the lost cluster again, and returns the time of its state.
+func (r *run) bringBack(ctx context.Context) (time.Duration, error) {
+	fill := r.restore
+	if r.rollBack {
+		fill = r.recoverSnapshot
+	}
+	at, err := fill(ctx)
+	if err == nil {
+		err = r.cluster.StartAll()
+	}
+	if err == nil {
+		_, err = r.cluster.WaitServing(ctx)
+	}
+	return at, err
+}
+
+// recoverSnapshot puts a data folder back as docs/backups.md says, and returns the time of its snapshot.
+func (r *run) recoverSnapshot(ctx context.Context) (time.Duration, error) {
+	dir := r.copied.DataDir
+	if err := errors.Join(os.MkdirAll(dir, 0o750), r.copied.RollBack(ctx, dir+"-snapshot")); err != nil {
+		return 0, err
+	}
+	return r.copiedAt, r.raftmq(ctx, new(any), "cluster", "recover", "--data-dir", dir, "--rolled-back", "--yes")
+}
+
+// restore fills a data folder from the bucket, and returns the time that its point claims.
 func (r *run) restore(ctx context.Context) (time.Duration, error) {
 	args := append([]string{"cluster", "restore", r.backup(), "--replace"}, r.cluster.Nodes()[0].Args()[1:]...)
 	if r.plant == plantOldPoint {
@@ -172,11 +230,7 @@ func (r *run) restore(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	r.restored = restored.Backup.LogEnd
-	err := r.cluster.StartAll()
-	if err == nil {
-		_, err = r.cluster.WaitServing(ctx)
-	}
-	return restored.Backup.Time.Sub(r.rec.Began()), err
+	return restored.Backup.Time.Sub(r.rec.Began()), nil
 }
 
 // consumeAll waits for the timers, lets the group finish, and reads the topic.
