@@ -55,7 +55,7 @@ func TestEveryFieldIsInTheTable(t *testing.T) {
 	fields := map[string]bool{}
 	for f := range reflect.TypeFor[config.Node]().Fields() {
 		fields[strings.ToLower(f.Name)] = f.IsExported() &&
-			!slices.Contains([]string{"Now", "Settings", "Diagnostics", "Keys"}, f.Name)
+			!slices.Contains([]string{"Now", "Settings", "Diagnostics", "Keys", "BackupKeepGiven"}, f.Name)
 	}
 	rocketMQ := map[string]bool{}
 	for s := range table.All() {

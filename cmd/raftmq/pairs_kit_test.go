@@ -270,7 +270,11 @@ func (w *work) deliverWaitingMessages() {
 	w.buriesAndResends("x", w.unfinished("x", 2)[1].ID, "later", "timer")
 	w.comesTo("topic describe jobs", "\n4 messages")
 	w.pops("y", "jobs", "high middle low timed") // A timer message has no priority.
+
+	w.does("topic describe logs", "\n1 message") // A step of the clock makes no message older.
+	w.does("topic set logs --retention 1s")
 	w.comesTo("topic describe logs", "\n0 messages")
+	w.does("topic set logs --retention 30m")
 }
 
 // purgeHeldMessages purges what consumers hold. It then blocks no message group, and is no first copy of a retry.

@@ -24,7 +24,7 @@ func TestMovesKnowTheirConsumers(t *testing.T) {
 	c.resizesInOrder("--on all")
 
 	c.does("topic create typed --on a --message-type fifo --retention 1h")
-	c.putShare("b", "typed", 8) // mqadmin updateTopic -c
+	c.putShare("b", "typed", 8)                                      // mqadmin updateTopic -c
 	c.does("topic describe typed", "message type FIFO", "retention") // It shows the attributes of the last share.
 	c.routeIs("typed", "a=6 b=4")
 }
