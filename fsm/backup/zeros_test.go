@@ -8,7 +8,8 @@ import (
 )
 
 func TestTheRestOfAClosedSegmentTakesNoSpace(t *testing.T) {
-	for level, want := range map[command.Level]int64{command.LevelSegmentClose - 1: 4096, command.LevelSegmentClose: 0} {
+	sizes := map[command.Level]int64{command.LevelSegmentClose - 1: 4096, command.LevelSegmentClose: 0}
+	for level, want := range sizes {
 		c, to := newCluster(), Folder(t.TempDir())
 		c.level, c.log = level, make([]byte, c.segment)
 		c.grow(0, 100)

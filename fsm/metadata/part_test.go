@@ -89,7 +89,8 @@ func TestEveryKindHasAHandler(t *testing.T) {
 	tb := New()
 	for k := range 256 {
 		kind := command.Kind(k)
-		ofFSM := kind == command.KindAppend || kind == command.KindMark || kind == command.KindLogTrim
+		ofFSM := kind == command.KindAppend || kind == command.KindMark || kind == command.KindLogTrim ||
+			kind == command.KindSegmentClose
 		if kind.AllowedAt(command.Newest) && !ofFSM && tb.handlers[kind] == nil {
 			t.Errorf("no part applies kind %d", kind)
 		}
