@@ -132,13 +132,14 @@ func TestInsideAndOutside(t *testing.T) {
 	})
 	c.run("topic", "create", "plain")
 	c.run("topic", "create", "spare", "--standby")
+	dialled.Store(0) // Each node has checked its addresses at its start, on a busy machine more than once.
 	c.checkSide(c.ports)
 	if resp, err := http.Get("http://" + loopback(c.ports[0]+3) + "/v1/cluster"); err != nil ||
 		resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
 		t.Errorf("the console's page of the cluster: %v, %v", resp, err)
 	}
-	if n := dialled.Load(); n > int64(len(traps)) {
-		t.Errorf("external addresses were dialled %d times from inside, and not only once by each start", n)
+	if n := dialled.Load(); n > 0 {
+		t.Errorf("external addresses were dialled %d times from inside after the start", n)
 	}
 
 	leader := c.leader()
