@@ -95,17 +95,24 @@ func (c *Continuous) lead() *leadership {
 	}
 	l := &leadership{Continuous: c, transfer: t}
 	l.verifier.every = min(reviewEvery, reviewIntervals*c.cfg.Interval)
+	takeOver := sync.OnceFunc(l.takeOver)
 	t.started = func() {
-		t.started = nil
-		if points := t.has.points; len(points) > 0 {
-			l.clock = steadyClock{shows: points[len(points)-1].Time, read: time.Now()}
-		}
-		// Until this leader has written a point, the age is that of a former leader's.
-		if p, ok := t.has.newest(t.generation); ok && t.checkNewest() == nil {
-			c.change(func(s *state) { s.point, s.current = p, p.Time })
-		}
+		takeOver()
+		t.m.UntrustedMillis = t.m.Time.Sub(l.clock.follow(t.m.Time)).Milliseconds()
 	}
 	return l
+}
+
+// takeOver continues the clock of the former leader. Until this leader has written a restore point, the age is that of
+// the former leader's.
+func (l *leadership) takeOver() {
+	t := l.transfer
+	if points := t.has.points; len(points) > 0 {
+		l.clock = steadyClock{shows: points[len(points)-1].Time.Add(-t.untrusted), read: time.Now()}
+	}
+	if p, ok := t.has.newest(t.generation); ok && t.checkNewest() == nil {
+		l.change(func(s *state) { s.point, s.current = p, p.Time })
+	}
 }
 
 // Run ends with ctx, which ends with the leadership.

@@ -66,6 +66,8 @@ type Manifest struct {
 	Snapshot      File          `json:"snapshot,omitzero"`
 	Segments      []File        `json:"segments,omitempty"`
 	KeepMillis    *int64        `json:"keepMillis,omitempty"` // see Keep; releases before 0.5 do not write it
+	// UntrustedMillis is how far Time was ahead of the leader's steadyClock. The next leader continues that clock.
+	UntrustedMillis int64 `json:"untrustedMillis,omitempty"`
 }
 
 // File is one file; Length may be less than the file has, when a later backup was begun.

@@ -56,7 +56,7 @@ func TestABackupWithoutARecordedTimeKeepsItsReach(t *testing.T) {
 
 // No other node notices the wrong clock here, and the leader is restarted while it is wrong.
 func TestAClockThatJumpsAheadExpiresNothing(t *testing.T) {
-	for _, restart := range []bool{false, true} {
+	for restarts := range 4 {
 		synctest.Test(t, func(t *testing.T) {
 			c, to := newCluster(), newMemory()
 			var ahead atomic.Int64
@@ -65,13 +65,13 @@ func TestAClockThatJumpsAheadExpiresNothing(t *testing.T) {
 			pass(c, 20, true)
 			oldest := to.names(pointDir)[0]
 			ahead.Store(int64(365 * day))
-			if restart {
+			for range restarts {
 				stop()
-				lead(t, c, to, 0)
+				_, stop = lead(t, c, to, 0)
 			}
 			pass(c, 20, true)
 			if to.names(pointDir)[0] != oldest {
-				t.Errorf("restart %t: %q are left", restart, to.names(pointDir))
+				t.Errorf("%d restarts: %q are left", restarts, to.names(pointDir))
 			}
 		})
 	}

@@ -80,6 +80,7 @@ type Transfer struct {
 	free          chan []byte     // buffers of finished uploads: new memory costs more than the copy into it
 	pace          *rate.Limiter
 	m             *Moment       // the present one
+	untrusted     time.Duration // Manifest.UntrustedMillis of the restore point that checkHistory has read
 	headTime      time.Duration // what its head has cost
 }
 

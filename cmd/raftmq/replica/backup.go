@@ -31,7 +31,7 @@ func (r *Replica) newBackup() error {
 		Remedy:     cfg.BucketConfig().Remedy(cfg.Bucket),
 		Commit:     r.messaging.Commit,
 		Uploads:    cfg.Memory().Uploads,
-		ClockError: r.peers.ClockError,
+		ClockError: r.peers.WorstClockError,
 		Now:        cfg.Now,
 		Logger:     r.logger.Named("backup"),
 	})
