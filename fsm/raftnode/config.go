@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/platform"
+	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,7 +26,7 @@ var (
 	// barrier. The command was certainly not proposed.
 	ErrNotLeader = errors.New("raftnode: not the leader")
 	// ErrLeadershipLost: the outcome is unknown; the entry may still be committed by the next leader.
-	ErrLeadershipLost = errors.New("raftnode: leadership lost while the entry was in flight")
+	ErrLeadershipLost = errors.New("raftnode: " + phrase.LeadershipLost)
 	// ErrBusy: too many bytes are in flight.
 	ErrBusy = errors.New("raftnode: too many bytes in flight")
 	// ErrTooLarge: one command is larger than an entry may be.

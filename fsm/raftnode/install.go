@@ -8,12 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/fsm/phrase"
+
 	"github.com/hashicorp/raft"
 )
 
 // ErrNotYet is the answer to a snapshot that a node cannot install yet, because it still fetches
 // the snapshot's log bytes. The leader retries.
-var ErrNotYet = errors.New("raftnode: not yet, this node still fetches what belongs to the snapshot")
+var ErrNotYet = errors.New(phrase.SnapshotNotYet)
 
 // errNotAsked: a snapshot is not sent, as this node no longer leads or the follower is not a
 // member.
@@ -60,7 +62,7 @@ func (l *link) InstallSnapshot(
 			return nil
 		}
 		// The transport carries an error as text.
-		if !strings.Contains(err.Error(), ErrNotYet.Error()) || !l.leads(args.Term, id) {
+		if !strings.Contains(err.Error(), phrase.SnapshotNotYet) || !l.leads(args.Term, id) {
 			return err
 		}
 		l.note(id, 0)

@@ -10,6 +10,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
 )
@@ -21,8 +22,8 @@ const RemarkUnavailable = "service not available now. "
 const RemarkNotResumed = "Put message back to RMQ_SYS_TRANS_HALF_TOPIC failed."
 
 const (
-	remarkNotWriteable = RemarkUnavailable + "It may be caused by one of the following reasons: the broker's disk is " +
-		"full [{value}], messages are put to the slave, message store has been shut down, etc."
+	remarkNotWriteable = RemarkUnavailable + "It may be caused by one of the following reasons: " + phrase.DiskFull +
+		" [{value}], messages are put to the slave, message store has been shut down, etc."
 	remarkIllegal = "message is illegal, maybe msg body or properties length not matched. msg body length limit " +
 		"{number}B, msg properties length limit 32KB."
 
@@ -43,13 +44,13 @@ type refusals map[messaging.Reason]Refusal
 var byReason = refusals{
 	messaging.ErrNotLeader:      {unavailable, RemarkUnavailable + "{error}"},
 	messaging.ErrOutcomeUnknown: {unavailable, RemarkUnavailable + "{error}"},
-	messaging.ErrFailed:         {unavailable, RemarkUnavailable + "The command failed on this node: {error}"},
+	messaging.ErrFailed:         {unavailable, RemarkUnavailable + phrase.CommandFailed + ": {error}"},
 	messaging.ErrNoResult:       {failed, "UNKNOWN_ERROR"},
 	messaging.ErrBusy:           {busy, RemarkRejected},
-	messaging.ErrStopping:       {unavailable, remarkNotWriteable + remoting.RemarkStopping},
+	messaging.ErrStopping:       {unavailable, remarkNotWriteable + phrase.Stopping},
 	messaging.ErrNotWriteable:   {unavailable, remarkNotWriteable},
 	messaging.ErrPeersFull: {unavailable,
-		RemarkUnavailable + "The disks of so many replicas are full that no majority could store the message"},
+		RemarkUnavailable + "The disks of so many replicas are full that " + phrase.MajorityFull + " the message"},
 	messaging.ErrNoSegment:    {failed, "create mapped file failed, server is busy or broken."},
 	messaging.ErrStoreStalled: {failed, "[PC_SYNCHRONIZED]broker busy, start flow control for a while"},
 	messaging.ErrNotReadable:  {failed, "store getMessage return null"},
@@ -172,6 +173,9 @@ func Of(r transport.Responder, err error) *Refusal {
 				"{readQueues}", strconv.Itoa(int(e.Topic.ReadQueueNums)))
 		}
 		f.Remark = strings.NewReplacer(facts...).Replace(f.Remark)
+	}
+	if e.Reason == messaging.ErrOutcomeUnknown && remoting.UnavailableOf(f.Remark) != remoting.OutcomeUnknown {
+		f.Remark += "; " + phrase.OutcomeUnknown
 	}
 	return &f
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 )
 
@@ -20,8 +21,8 @@ import (
 const maxCallAge = 24 * time.Hour
 
 // ErrCatchingUp refuses a call that may be permitted by a change which this node has not applied yet.
-var ErrCatchingUp = errors.New("access control: this node has not caught up with its cluster and may not know the " +
-	"user or its permissions yet: retry in a moment or ask another node")
+var ErrCatchingUp = errors.New(phrase.AccessDenied + "this node has not caught up with its cluster and may not " +
+	"know the user or its permissions yet: retry in a moment or ask another node")
 
 // LimitReached is the error of a call that would take its user beyond a limit.
 type LimitReached struct{ Remark string }
@@ -50,7 +51,7 @@ func (c *Credential) outdated(now time.Time) (problem string) {
 			return ""
 		}
 	}
-	return fmt.Sprintf("access control: the call was signed at %s, which is not a time within %.0f hours of this "+
+	return fmt.Sprintf(phrase.AccessDenied+"the call was signed at %s, which is not a time within %.0f hours of this "+
 		"node's clock", Shown([]byte(c.SignedAt)), maxCallAge.Hours())
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftmq/fsm/phrase"
 )
 
 // A user of the web console signs no frames. The console's node checks each request that it sends for him by the same
@@ -57,7 +59,7 @@ func (a *Access) Visit(pass string, from netip.Addr) (*Visitor, error) {
 	text, err := a.cfg.Key.Open(passOwner(string(name)), sealed)
 	endText, print, _ := strings.Cut(text, " ")
 	if end, _ := strconv.ParseInt(endText, 10, 64); err != nil || a.cfg.Now().Unix() >= end {
-		return nil, &Refusal{"access control: the sign-in has ended; sign in again"}
+		return nil, &Refusal{phrase.AccessDenied + "the sign-in has ended; sign in again"}
 	}
 	return a.visitor(string(name), print, from)
 }
@@ -76,9 +78,9 @@ func (a *Access) visitor(name, print string, from netip.Addr) (*Visitor, error) 
 	q := Question{access: a, from: from}
 	switch {
 	case at < 0 || u == a.nobody:
-		q.Refusal = fmt.Sprintf("access control: there is no user %s with this secret key", Shown([]byte(name)))
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", Shown([]byte(name)))
 	case u.disabled:
-		q.Refusal = fmt.Sprintf("access control: user %s is disabled", name)
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s is disabled", name)
 	default:
 		return &Visitor{a, &Signer{user: u, version: version, secret: secrets[at], from: from}}, nil
 	}

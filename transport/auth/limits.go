@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 
 	"golang.org/x/sync/semaphore"
@@ -99,7 +100,7 @@ func (b *budget) give(n int) {
 
 // OverLimit counts and logs that a user has reached a limit on this node, and returns the remark of the refusal.
 func (a *Access) OverLimit(user, limit string) (remark string) {
-	remark = fmt.Sprintf("access control: user %s has reached the limit of %s on this node", user, limit)
+	remark = fmt.Sprintf(phrase.AccessDenied+"user %s has reached the limit of %s on this node", user, limit)
 	a.stats.limited.Add(1)
 	if ok, before := a.refused.first(remark, a.cfg.Now()); ok {
 		a.logger.Warn("a user has reached a limit", "user", user, "limit", limit, "not-logged-before", before)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/phrase"
 )
 
 // Question is whether a user may do all that one request needs. Its methods ask for one thing each, and the first one
@@ -227,14 +228,15 @@ func (q *Question) Cluster(do Action) {
 // Administrator asks for what only a Super user may do.
 func (q *Question) Administrator() {
 	if !q.Decided() {
-		q.Refusal = fmt.Sprintf("access control: this needs an administrator, user %s is none", q.user.name)
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"this needs an administrator, user %s is none", q.user.name)
 	}
 }
 
 // OnlyNodes asks for what only a node of the cluster may do.
 func (q *Question) OnlyNodes() {
 	if !q.user.node {
-		q.Refusal = fmt.Sprintf("access control: only nodes of the cluster may do this, user %s is none", q.user.name)
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"only nodes of the cluster may do this, user %s is none",
+			q.user.name)
 	}
 }
 
@@ -251,8 +253,8 @@ func (q *Question) settle(r ruling) {
 	case unnamed:
 		why = "it has messages of all topics, so it needs a permission with its own name"
 	}
-	q.Refusal = fmt.Sprintf("access control: user %s may not %s %s %s from %s: %s", q.user.name, r.do, lower[r.kind],
-		Shown(r.name), q.from, why)
+	q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s may not %s %s %s from %s: %s", q.user.name, r.do,
+		lower[r.kind], Shown(r.name), q.from, why)
 }
 
 var lower = [kinds]string{"cluster", "topic", "group"}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+
+	"raftmq/fsm/phrase"
 )
 
 // Handlers ask about the topics, groups and messages that only they find.
@@ -74,7 +76,7 @@ func (q *Question) aboutMessage(request string) error {
 	return &Refusal{fmt.Sprintf(remarkMessage, q.user.name)}
 }
 
-const remarkMessage = "access control: user %s has no permission for the topic of this message; the node's log " +
+const remarkMessage = phrase.AccessDenied + "user %s has no permission for the topic of this message; the node's log " +
 	"names the topic"
 
 // shows reports whether a list may have what ask asks for.

@@ -6,6 +6,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/phrase"
 )
 
 // The name of a retry topic may fit several groups, of different users. Each of them may find the topic and read its
@@ -44,8 +45,9 @@ func (q *Question) sharers(name []byte, do Action) {
 		_, exists := tables.Group(g)
 		uses := exists && t == "" || tables.HasOffsets(g, stored) || tables.HasOffsets(g, t)
 		if uses && q.rule(group, []byte(g), ofRetry(do)).verdict != allowed {
-			q.Refusal = fmt.Sprintf("access control: user %s may not %s topic %s from %s: it is also the retry topic "+
-				"of a group for which the user has no such permission", q.user.name, do, Shown(name), q.from)
+			q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s may not %s topic %s from %s: it is also the "+
+				"retry topic of a group for which the user has no such permission",
+				q.user.name, do, Shown(name), q.from)
 			return
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 )
 
@@ -69,7 +70,8 @@ func (s *Session) Limited() bool { return s.usage != nil }
 // NoteRefusal counts the refusal of a request without a user, which may wait in memory for a peer that does not read.
 func (s *Session) NoteRefusal() { s.pending.refused() }
 
-const remarkUnsigned = "access control: the request is not signed: give the client an access key and its secret key"
+const remarkUnsigned = phrase.AccessDenied +
+	"the request is not signed: give the client an access key and its secret key"
 
 // Authenticate finds out who has signed a request, and returns that user's question. signedWith reports whether the
 // request is signed with a secret. If the user is not known or may not sign in, the question is refused already.
@@ -92,7 +94,7 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 	}
 	i := slices.IndexFunc(secrets, func(secret string) bool { return secret != "" && signedWith(secret) })
 	if i < 0 || s.user == a.nobody {
-		q.Refusal = fmt.Sprintf("access control: there is no user %s with this secret key", Shown(name))
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", Shown(name))
 		a.noteWrongSecret(name, s.from)
 	} else if q.Refusal = s.signIn(secrets[i]); q.Refusal == "" {
 		q.user = s.user
@@ -103,7 +105,7 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 // signIn makes the connection one of s.user, who has signed with a secret, or returns why that is refused.
 func (s *Session) signIn(secret string) (problem string) {
 	if s.user.disabled {
-		return fmt.Sprintf("access control: user %s is disabled", s.user.name)
+		return fmt.Sprintf(phrase.AccessDenied+"user %s is disabled", s.user.name)
 	}
 	if last := s.Signer(); last == nil || last.user != s.user || last.secret != secret {
 		if problem := s.countAs(s.access.usageOf(s.user)); problem != "" {

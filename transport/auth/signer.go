@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 )
 
@@ -44,7 +45,7 @@ func (a *Access) again(s *Signer) Question {
 	q := Question{access: a, user: s.user, from: s.from}
 	if s.user.node {
 		if !slices.Contains(a.cfg.Key.ring.Load().nodeSecrets, s.secret) {
-			q.Refusal = "access control: the cluster key of this request was removed"
+			q.Refusal = phrase.AccessDenied + "the cluster key of this request was removed"
 		}
 		return q
 	}
@@ -54,7 +55,7 @@ func (a *Access) again(s *Signer) Question {
 	if now, ok := a.user([]byte(s.user.name)); ok && !now.disabled && now.signsWith(s.secret) {
 		q.user = now
 	} else {
-		q.Refusal = "access control: user " + s.user.name + " or its secret key is no longer valid"
+		q.Refusal = phrase.AccessDenied + "user " + s.user.name + " or its secret key is no longer valid"
 	}
 	return q
 }
@@ -93,7 +94,7 @@ func (a *Access) MayTake(name string, from netip.Addr, m Message) error {
 	}
 	u, ok := a.user([]byte(name))
 	if !ok || u.disabled {
-		return &Refusal{"access control: user " + name + " is no longer valid"}
+		return &Refusal{phrase.AccessDenied + "user " + name + " is no longer valid"}
 	}
 	q := Question{access: a, user: u, from: from}
 	q.Message(m, Sub)

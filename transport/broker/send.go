@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -39,7 +40,7 @@ func (b *Broker) refuseWrite(r transport.Responder, why leader.Refusal) {
 		refuseSend(r, &messaging.Error{Reason: messaging.ErrBusy})
 	case leader.UnknownOutcome:
 		refuseSend(r, answer.Refuse(remoting.ResponseServiceNotAvailable,
-			answer.RemarkUnavailable+"The connection to the leader was lost, the outcome is unknown."))
+			answer.RemarkUnavailable+"The connection to the leader was lost, "+phrase.OutcomeUnknown+"."))
 	default:
 		b.refusedWrites.Add(1)
 		refuseSend(r, b.svc.NoteRefused(b.leader.Unavailable(r)))

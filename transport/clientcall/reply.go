@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"raftmq/fsm/phrase"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/leader"
@@ -56,7 +57,8 @@ func (c *Calls) LearnRequester(sender clients.Client, address []byte) error {
 		return nil
 	}
 	if holder, ok := c.cfg.Clients.Requester(string(client)); ok && holder.User != sender.User {
-		return fmt.Errorf("access control: the reply would go to client %s, which another user has connected", client)
+		return fmt.Errorf(phrase.AccessDenied+"the reply would go to client %s, which another user has connected",
+			client)
 	}
 	return nil
 }

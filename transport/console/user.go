@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/phrase"
 	"raftmq/transport/admin"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
@@ -68,7 +69,7 @@ func deniedBy(err error) (remark string, denied bool) {
 	} else if errors.As(err, &declined) {
 		remark = declined.Remark
 	}
-	return remark, strings.HasPrefix(remark, "access control: ")
+	return remark, strings.HasPrefix(remark, phrase.AccessDenied)
 }
 
 var errUnreadable = refuse(http.StatusForbidden, "access control: you have no permission for the topic of this message")

@@ -8,6 +8,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/phrase"
 	"raftmq/membership/clients"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -124,7 +125,8 @@ func (a *Admin) attachMessage(cmd *remoting.Command, consumer clients.Client) er
 		}
 		if !a.cfg.Calls.Reaches(consumer, auth.Sub, auth.PlaceOf(v)) {
 			return answer.Refuse(remoting.ResponseNoPermission,
-				"access control: the user of consumer %s has no permission for the topic of this message", consumer.ID)
+				phrase.AccessDenied+"the user of consumer %s has no permission for the topic of this message",
+				consumer.ID)
 		}
 		cmd.Body = slices.Clone(v)
 		return nil

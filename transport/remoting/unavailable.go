@@ -1,6 +1,10 @@
 package remoting
 
-import "strings"
+import (
+	"strings"
+
+	"raftmq/fsm/phrase"
+)
 
 // Unavailable is what an answer with code 14 says about its request. Stock clients treat them all
 // alike, so only the remark tells them apart. That holds for released versions too, with one exception:
@@ -19,20 +23,17 @@ const (
 	StoreRefuses
 )
 
-// RemarkStopping ends the remark of a node that refuses a write because it is stopping.
-const RemarkStopping = " This node is stopping."
-
 // unavailablePhrases are parts of remarks with their meanings; the first one that is found counts.
 var unavailablePhrases = []struct {
 	phrase  string
 	meaning Unavailable
 }{
-	{RemarkStopping, NotLeader},
-	{"leadership lost while the entry was in flight", OutcomeUnknown},
-	{"the outcome is unknown", OutcomeUnknown},
-	{"The command failed on this node", OutcomeUnknown},
-	{"the broker's disk is full", StoreRefuses},
-	{"no majority could store", StoreRefuses},
+	{phrase.Stopping, NotLeader},
+	{phrase.LeadershipLost, OutcomeUnknown},
+	{phrase.OutcomeUnknown, OutcomeUnknown},
+	{phrase.CommandFailed, OutcomeUnknown},
+	{phrase.DiskFull, StoreRefuses},
+	{phrase.MajorityFull, StoreRefuses},
 }
 
 // UnavailableOf returns the meaning of a remark that came with code 14.

@@ -19,6 +19,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
+	"raftmq/fsm/phrase"
 	"raftmq/transport/admin"
 	"raftmq/transport/remoting"
 
@@ -67,7 +68,7 @@ func load(ctx context.Context, a *admin.Admin, withPermissions bool) (*state, er
 
 // hasNoUsers reports whether err comes from a cluster without a security folder, which has no code of its own for that.
 func hasNoUsers(err error) bool {
-	return cli.AnsweredWith(err, remoting.ResponseSystemError) && strings.Contains(err.Error(), "has no users")
+	return cli.AnsweredWith(err, remoting.ResponseSystemError) && strings.Contains(err.Error(), phrase.NoUsers)
 }
 
 func newExportCommand() *cobra.Command {

@@ -10,6 +10,7 @@ import (
 
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
+	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
 	"raftmq/transport/client"
@@ -58,7 +59,7 @@ func (g group) Progress(ctx context.Context, nodeID string, index uint64) (fsm.P
 	err := g.own.calls.operate(ctx, nodeID, remoting.RequestProgress, api.ProgressRequest{Index: index}, &a)
 	// Earlier releases know neither the request nor an access rule for it.
 	if r := (*client.Refusal)(nil); errors.As(err, &r) &&
-		(r.Code == remoting.ResponseRequestCodeNotSupported || strings.HasSuffix(r.Remark, "has no rule")) {
+		(r.Code == remoting.ResponseRequestCodeNotSupported || strings.HasSuffix(r.Remark, phrase.NoRule)) {
 		err = fmt.Errorf("%w: %w", audit.ErrNoProgress, err)
 	}
 	return fsm.Progress(a), err

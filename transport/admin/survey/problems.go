@@ -98,10 +98,8 @@ func writeNodeRemarks(b *strings.Builder, n Node, leader *Status) {
 	if s.Problem != "" {
 		fmt.Fprintf(b, "%s: %s\n", s.NodeID, s.Problem)
 	}
-	if !strings.Contains(s.Problem, "are damaged") {
-		if text := s.Repair.Problem(); text != "" {
-			fmt.Fprintf(b, "%s: %s\n", s.NodeID, text)
-		}
+	if text := s.Repair.Problem(); text != "" && text != s.Problem {
+		fmt.Fprintf(b, "%s: %s\n", s.NodeID, text)
 	}
 	b.WriteString(replicaText(s))
 	for _, a := range s.Aside {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport/auth"
 	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
@@ -14,7 +15,7 @@ import (
 // readable refuses a body that its handler could not read either.
 func readable(q *auth.Question, err error) bool {
 	if err != nil && !q.Decided() {
-		q.Refusal = fmt.Sprintf("access control: %v", err)
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"%v", err)
 	}
 	return err == nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 	"raftmq/transport/auth"
 	"raftmq/transport/leader"
@@ -105,7 +106,7 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 }
 
 func noRule(cmd *remoting.Command) string {
-	return "access control: request " + cmd.Name() + " has no rule"
+	return phrase.AccessDenied + "request " + cmd.Name() + " " + phrase.NoRule
 }
 
 // key returns the prepared signing key of a secret.
@@ -168,13 +169,13 @@ func (g *guard) bound(q *auth.Question, cmd *remoting.Command, r *rule) (problem
 	}
 	code, at, ok := signature.Request(cmd)
 	if !ok || code != cmd.Code {
-		return "access control: the signature is not for this request"
+		return phrase.AccessDenied + "the signature is not for this request"
 	}
 	if !r.fresh {
 		return ""
 	}
 	if age := g.access.Config().Now().Sub(at).Round(time.Second); age.Abs() > maxAge {
-		return fmt.Sprintf("access control: the request was signed %s ago by this node's clock, allowed: %s: "+
+		return fmt.Sprintf(phrase.AccessDenied+"the request was signed %s ago by this node's clock, allowed: %s: "+
 			"compare the clocks of both machines", age, maxAge)
 	}
 	return ""

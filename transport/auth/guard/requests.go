@@ -11,6 +11,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/phrase"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -72,7 +73,8 @@ func noLeader(r transport.Responder) {
 }
 
 // errNoKey: there can be no users without a cluster key.
-var errNoKey = errors.New("this cluster has no users: start its nodes with --security-dir, and with --access-control")
+var errNoKey = errors.New("this cluster " + phrase.NoUsers +
+	": start its nodes with --security-dir, and with --access-control")
 
 func (q *Requests) serve(ctx context.Context, cmd *remoting.Command, serve service) (*remoting.Command, error) {
 	if q.Access.Config().Key == nil {
