@@ -19,7 +19,7 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // QuickConfig of Quickstart. Zero values take the defaults in parentheses.

@@ -19,7 +19,7 @@ import (
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/nemesis"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // ErrInvalid: a run's history breaks a promise, or a node ended by itself.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 )
 
 // try runs a command line, and returns its output with its error.

@@ -16,8 +16,8 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/membership"
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/keys"
+	"raftmq/transport/survey"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"

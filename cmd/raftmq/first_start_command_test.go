@@ -12,8 +12,8 @@ import (
 
 	"raftmq/commitlog/golden"
 	"raftmq/fsm/datadir"
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 // TestFirstStartNeedsEveryAnswer: a silent node may be the one with the data, and one node with data is enough.

@@ -10,7 +10,7 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/scripts/testkit"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

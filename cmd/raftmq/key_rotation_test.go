@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

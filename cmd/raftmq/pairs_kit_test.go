@@ -12,8 +12,8 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"

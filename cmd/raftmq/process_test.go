@@ -21,8 +21,8 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/cmd/raftmq/config"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 )
 
 // mainVariable makes this test binary be raftmq: the tests here run real processes.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -21,7 +21,7 @@ import (
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

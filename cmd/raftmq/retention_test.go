@@ -13,8 +13,8 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

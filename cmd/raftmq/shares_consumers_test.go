@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"raftmq/transport/admin"
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 )
 
 // TestMovesKnowTheirConsumers checks for which consumers a move waits, and what views show of them.

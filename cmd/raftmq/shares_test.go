@@ -15,8 +15,8 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"

@@ -15,8 +15,8 @@ import (
 
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"raftmq/cmd/raftmq/config"
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 // TestUnprotectedNodeSaysSo: at its start and in cluster status, if other machines reach it without credentials.

@@ -19,8 +19,8 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/fsm/rollback"
 	"raftmq/membership/clients"
+	"raftmq/transport/api"
 	"raftmq/transport/mqadmin"
-	"raftmq/transport/operator/api"
 )
 
 // Each function here calls fsm/messaging as the front end of that request does.

@@ -13,7 +13,7 @@ import (
 	"slices"
 
 	"raftmq/jepsen/history"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // maxProblems bounds the examples in a Result; Count has all.

@@ -9,7 +9,7 @@ import (
 
 	"raftmq/jepsen/history"
 	"raftmq/scripts/accounted"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 const (

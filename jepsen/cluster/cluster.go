@@ -19,7 +19,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Errors of this package.

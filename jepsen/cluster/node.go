@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"

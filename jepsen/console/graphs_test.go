@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/nemesis"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/apache/rocketmq-client-go/v2/consumer"
 	"github.com/apache/rocketmq-client-go/v2/primitive"

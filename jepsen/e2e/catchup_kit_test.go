@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

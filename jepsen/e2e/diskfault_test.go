@@ -15,7 +15,7 @@ import (
 	"raftmq/jepsen/faultfs"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // diskStall is what the nodes of these tests take for a stall: their disks are this process.

@@ -12,7 +12,7 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/nemesis"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

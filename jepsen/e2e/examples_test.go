@@ -11,7 +11,7 @@ import (
 
 	"raftmq/jepsen"
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/apache/rocketmq-client-go/v2"

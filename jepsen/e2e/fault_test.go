@@ -14,8 +14,8 @@ import (
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/nemesis"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/apache/rocketmq-client-go/v2"

@@ -11,7 +11,7 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

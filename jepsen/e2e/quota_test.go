@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/apache/rocketmq-client-go/v2/primitive"

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // storm is a cluster that is stopped and started again and again, with a topic that grows meanwhile.

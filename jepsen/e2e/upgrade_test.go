@@ -8,7 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // levelledBinary builds raftmq as it was or will be, as far as feature levels go (see fsm/command.Level).

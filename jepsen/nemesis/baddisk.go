@@ -12,7 +12,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/faultfs"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // diskFault is what a disk does to the operations that it hits.

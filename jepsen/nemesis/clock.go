@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func clockFile(n *cluster.Node) string { return filepath.Join(filepath.Dir(n.DataDir), "clock") }

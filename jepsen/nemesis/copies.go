@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // The faults of this file make copies of nodes. The run's own checks then judge Copy-Harms-Nothing.

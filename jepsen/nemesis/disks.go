@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"golang.org/x/sys/unix"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

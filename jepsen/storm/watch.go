@@ -11,8 +11,8 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

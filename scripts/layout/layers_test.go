@@ -23,9 +23,9 @@ var (
 	// leaves have the facts that must not be copied. They import nothing of this module, and all packages may use them.
 	leaves = packages{"commitlog/record", "commitlog/platform", "commitlog/suggest", "fsm/clusterid", "fsm/phrase"}
 	// wire has the forms of requests, and clients sends them.
-	wire = packages{"transport/remoting", "transport/operator/api", "transport/signature", "transport/tlsconn",
+	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
 		"transport/compression"}
-	clients = packages{"transport/client", "transport/admin/..."}
+	clients = packages{"transport/client", "transport/admin/...", "transport/survey"}
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",

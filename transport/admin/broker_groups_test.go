@@ -13,8 +13,8 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit/fakecluster"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

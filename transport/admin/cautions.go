@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Expiring returns a sentence about the messages that a new retention would remove at once, or "" if there are none.

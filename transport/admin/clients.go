@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

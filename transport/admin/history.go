@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // TestMergeHistory: another node's points fill the gaps at their own times, and each leader change stands once.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

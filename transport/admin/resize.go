@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // presentShares names the broker groups in which a topic takes sends, or took them before it was paused.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

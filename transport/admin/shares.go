@@ -12,7 +12,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"fmt"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // checkSort refuses the page of a leader that has ignored the order of a request.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"raftmq/fsm/timer"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

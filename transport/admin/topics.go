@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

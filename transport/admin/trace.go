@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

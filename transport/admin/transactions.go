@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

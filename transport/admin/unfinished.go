@@ -11,8 +11,8 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/suggest"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

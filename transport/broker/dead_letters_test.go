@@ -9,7 +9,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // resend asks for dead letters of group g.

@@ -17,8 +17,8 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -9,7 +9,7 @@ import (
 	"io"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/klauspost/compress/zstd"

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // matches reports whether one of some texts contains the match of a list, in any case.

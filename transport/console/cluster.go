@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 )
 
 // statusTime is how long a node may take to send its status. It is below electionTime: this page needs no leader.

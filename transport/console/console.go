@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
 	"raftmq/transport/metrics"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"

@@ -11,7 +11,7 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -8,7 +8,7 @@ import (
 	"math"
 
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit/fakecluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -3,7 +3,7 @@ package console
 import (
 	"context"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 type listedQuota struct {

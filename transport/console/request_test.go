@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 var mistakes = []struct {

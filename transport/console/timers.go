@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

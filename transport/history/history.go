@@ -18,8 +18,8 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/api"
 	"raftmq/transport/leader"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

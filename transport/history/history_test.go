@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"raftmq/fsm/messaging/stats"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // clock is a node's history with a time that the test moves. It begins at the start of a point of the day.

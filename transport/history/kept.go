@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging/stats"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // measure is one of the figures of the cluster, a topic or a group. Its number is part of the format of a sample.

@@ -3,7 +3,7 @@ package history
 import (
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // A slot is the number of a step since 1970. The hour has a point for each step, the day one for each dayStep.

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"go.yaml.in/yaml/v3"
 )

@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/hashicorp/go-hclog"
 )

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/platform"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"go.yaml.in/yaml/v3"
 )

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"raftmq/membership"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/metrics"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/tlsconn"
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/tlsconn"
 

@@ -13,8 +13,8 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 )
 
 // Catalog answers remoting.RequestCatalog.

@@ -10,7 +10,7 @@ import (
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/pop/inflight"
 	"raftmq/membership/clients"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

@@ -13,8 +13,8 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 )
 
 // page returns the entries of a list, which is sorted by name, that a request asks for. For a request with an order it

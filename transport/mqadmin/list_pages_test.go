@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

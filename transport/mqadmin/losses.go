@@ -2,7 +2,7 @@ package mqadmin
 
 import (
 	"raftmq/fsm/metadata"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // groupLosses adds up the recorded losses of a group.

@@ -3,8 +3,8 @@ package mqadmin
 import (
 	"context"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 )
 
 // PurgeTopic answers remoting.RequestPurgeTopic.

@@ -10,8 +10,8 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/membership/clients"
 	"raftmq/transport/answer"
+	"raftmq/transport/api"
 	"raftmq/transport/clientcall"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -13,7 +13,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // countingTime bounds how long Holdings reads messages that wait. Tools repeat a request after two seconds.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"raftmq/commitlog/record"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 )
 
 // maxTimersPassed is how many timer messages of other topics one list passes over.

@@ -10,8 +10,8 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 )
 
 // transactionsTime is how long one page may read, so that the transactions of other topics cannot make it slow.

@@ -9,9 +9,9 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -7,8 +7,8 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/leader"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

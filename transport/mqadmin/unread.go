@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"raftmq/membership/clients"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // addUnread counts what a consumer group has not finished in some topics, also if its consumers now read others.

@@ -12,7 +12,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
 	"raftmq/transport"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

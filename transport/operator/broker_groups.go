@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // outdatedNotice is longer than an election in another broker group.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // maxCPUProfile bounds a profile of the CPU.

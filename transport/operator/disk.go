@@ -8,9 +8,9 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/retention"
+	"raftmq/transport/api"
 	"raftmq/transport/metrics"
 	"raftmq/transport/mqadmin"
-	"raftmq/transport/operator/api"
 )
 
 // maxLosses is how many losses a status names.

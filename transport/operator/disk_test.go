@@ -6,7 +6,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/retention"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // TestStatusTellsBothDisksApart: tools show these figures, and the leader judges its followers' room by them.

@@ -11,8 +11,8 @@ import (
 
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 // Drain of a node that is about to be stopped. It transfers leadership; but stock clients fetch

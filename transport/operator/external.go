@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // advertise changes this node's external address.

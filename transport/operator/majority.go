@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 )
 
 // statusTimeout is how long another voter may take to answer with its status.

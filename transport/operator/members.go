@@ -12,7 +12,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

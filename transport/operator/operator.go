@@ -28,11 +28,11 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/membership/peers"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"

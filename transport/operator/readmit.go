@@ -9,7 +9,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/membership"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // readmit helps a node to become a member. Leader only.

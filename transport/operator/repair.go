@@ -9,8 +9,8 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
+	"raftmq/transport/api"
 	"raftmq/transport/metrics"
-	"raftmq/transport/operator/api"
 )
 
 // mark appends a mark to the log. Leader only.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // scrub starts a pass over all data of this node now.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func TestScrubThatIsOff(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
 	"raftmq/transport"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

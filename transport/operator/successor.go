@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftmq/fsm/raftnode"
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/survey"
 )
 
 // knownAfter is how long after its start a node is in the routes of all stock clients.

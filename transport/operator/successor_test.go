@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func voterUpFor(id string, seconds float64, change ...func(*api.NodeStatus)) voterStatus {

@@ -12,8 +12,8 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 )
 
 // LevelOf is what a member's raftmq can apply.

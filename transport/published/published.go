@@ -17,8 +17,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"testing"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -1,6 +1,6 @@
 package remoting
 
-// RaftMQ's own requests. The types that their comments name are in transport/operator/api.
+// RaftMQ's own requests. The types that their comments name are in transport/api.
 
 // RequestNodeStatus is RaftMQ's own request for a node's identity and status. Ext "checksumTo"
 // (optional): also checksum log bytes [logMin, checksumTo). The answer's body is a NodeStatus as

@@ -6,7 +6,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // failures writes what each group has failed to consume. A group has each series from its creation, so that increase()

@@ -7,7 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // lags are what is known of each group in each topic, in the order in which they were first seen, which decides what

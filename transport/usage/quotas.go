@@ -1,6 +1,6 @@
 package usage
 
-import "raftmq/transport/operator/api"
+import "raftmq/transport/api"
 
 // quotas writes the state of each quota, and the use of the limits that it has.
 func (r *Reporter) quotas(p *page) {

@@ -17,7 +17,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Config of New.

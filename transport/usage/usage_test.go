@@ -15,7 +15,7 @@ import (
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // log is a store that holds queues' ends only; the message at an offset was stored at that second.

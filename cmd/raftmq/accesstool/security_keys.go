@@ -13,9 +13,9 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 
 	"github.com/spf13/cobra"
 )

@@ -11,11 +11,11 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

@@ -13,8 +13,8 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"

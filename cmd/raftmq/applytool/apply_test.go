@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func mustParse(t testing.TB, text string) *file {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"go.yaml.in/yaml/v3"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 	"raftmq/transport/tlsconn"
 )
 

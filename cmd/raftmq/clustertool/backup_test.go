@@ -26,9 +26,9 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/operator"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"

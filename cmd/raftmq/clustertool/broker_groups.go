@@ -12,7 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

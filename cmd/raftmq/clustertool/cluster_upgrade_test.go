@@ -10,7 +10,7 @@ import (
 
 	"raftmq/transport"
 	"raftmq/transport/answer"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

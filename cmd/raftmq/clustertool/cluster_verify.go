@@ -16,10 +16,10 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog"
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // A node of an earlier version ignores the end of a piece, and must not seem to differ.

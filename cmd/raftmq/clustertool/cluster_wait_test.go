@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"testing"
 
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 func TestNotReady(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/admin"
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

@@ -3,7 +3,7 @@ package clustertool
 import (
 	"testing"
 
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/survey"
 )
 
 func TestScrubWithoutAnAnswer(t *testing.T) {

@@ -3,7 +3,7 @@ package clustertool
 import (
 	"fmt"
 
-	"raftmq/transport/admin/survey"
+	"raftmq/transport/survey"
 )
 
 // scrubText is how far the present pass is, and how many there were.

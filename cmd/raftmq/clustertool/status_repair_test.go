@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 func TestStoreHealthTexts(t *testing.T) {

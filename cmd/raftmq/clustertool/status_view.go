@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 // The tables of "cluster status": a line a node, each no wider than 120 columns with ordinary names and addresses.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin/survey"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
+	"raftmq/transport/survey"
 )
 
 // TestStatusIsReadable: with figures as large as they get and ordinary names no line of the tables

@@ -11,8 +11,8 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
+	"raftmq/transport/api"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 )
 
 // Node is the configuration of a server. Each field has the value of the setting of the same name, in the order of the

@@ -14,7 +14,7 @@ import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -20,7 +20,7 @@ import (
 	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Options of Run. Zero values are found out from the broker's configuration file, or from the store.

@@ -10,7 +10,7 @@ import (
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // defaultSegment is RocketMQ's and raftmq's mappedFileSizeCommitLog.

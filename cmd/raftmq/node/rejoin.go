@@ -11,8 +11,8 @@ import (
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftlog"
 	"raftmq/membership"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"

@@ -9,10 +9,10 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/metrics"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

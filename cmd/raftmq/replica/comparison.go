@@ -13,8 +13,8 @@ import (
 	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 const (

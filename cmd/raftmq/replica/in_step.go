@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftmq/fsm/raftnode"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 const (

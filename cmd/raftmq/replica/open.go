@@ -16,7 +16,7 @@ import (
 	"raftmq/fsm/raftlog"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/peers"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/raftstream"
 )
 

@@ -11,9 +11,9 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/membership/peers"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"raftmq/transport/api"
 	"raftmq/transport/operator"
-	"raftmq/transport/operator/api"
 )
 
 // showSettings answers remoting.RequestSettings.

@@ -13,7 +13,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/membership"
 	"raftmq/membership/route"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // standbyCheck is how often a node checks whether its standby port is needed.

@@ -20,7 +20,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

@@ -13,7 +13,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // progressEvery is how often the progress is printed without a terminal.

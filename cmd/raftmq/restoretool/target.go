@@ -15,7 +15,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 

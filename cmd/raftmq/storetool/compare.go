@@ -13,9 +13,9 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/inspect"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

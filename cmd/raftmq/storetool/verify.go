@@ -15,7 +15,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

@@ -7,7 +7,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

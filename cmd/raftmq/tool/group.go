@@ -16,7 +16,7 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"

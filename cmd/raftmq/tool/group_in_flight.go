@@ -14,7 +14,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func TestListOfUnfinishedMessages(t *testing.T) {

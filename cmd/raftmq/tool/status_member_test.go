@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit/fakecluster"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Gossip lists a removed node for days: commands do not miss it, unless its address is given.

@@ -18,8 +18,8 @@ import (
 	"raftmq/cmd/raftmq/clustertool"
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/admin"
-	"raftmq/transport/admin/survey"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )

@@ -17,7 +17,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 	"raftmq/transport/admin"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"

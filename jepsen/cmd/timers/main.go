@@ -19,8 +19,8 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

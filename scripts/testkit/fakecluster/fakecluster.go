@@ -16,8 +16,8 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"raftmq/fsm/phrase"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // TestProblemsOfBrokerGroups: a group of which no node is known is named, and so is what differs between the others.

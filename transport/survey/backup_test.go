@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func TestBackupProblems(t *testing.T) {

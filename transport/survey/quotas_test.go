@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 func TestQuotasAndLargestTopicsAreNamedWithACommand(t *testing.T) {

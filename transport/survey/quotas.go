@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/suggest"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // quotasShown is how many quotas get a sentence of their own.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // votersOf returns a cluster that n1 leads, and whose last nodes are silent.

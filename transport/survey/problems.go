@@ -10,7 +10,7 @@ import (
 
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/clusterid"
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Problems says what is wrong and what to do, a sentence each.

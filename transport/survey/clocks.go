@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // clockText says whose clocks differ from those of most nodes, as one node has measured them.

@@ -3,7 +3,7 @@ package survey
 import (
 	"slices"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // Status is the wire's NodeStatus with the questions that tools ask of it.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"raftmq/commitlog/suggest"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

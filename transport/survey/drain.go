@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // RoutesEvery is how often stock clients ask for routes.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/operator/api"
+	"raftmq/transport/api"
 )
 
 // diskText has one line for the nodes whose disks are filling, with the figures of the worst. A node that refuses

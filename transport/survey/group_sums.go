@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/operator/api"
 	"raftmq/transport/remoting"
 )
 
