@@ -1,4 +1,4 @@
-package programs
+package modeltest
 
 // judgeRanks judges that an answer has passed no message of a higher level that waits for its first delivery.
 func (w *world) judgeRanks(group, topic string, got []delivery) {

@@ -1,4 +1,4 @@
-package programs
+package modeltest
 
 import (
 	"fmt"
