@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 func (s shell) terminal(command string) *terminal {
@@ -84,7 +84,7 @@ func TestDestructiveCommandsAsk(t *testing.T) {
 	// What arrives during the question is not skipped, and standard output holds only the JSON.
 	term := s.terminal(reset + "--to last --json").answer("perhaps\n").shows("Answer y or n.")
 	s.run("late\n", "produce --topic orders")
-	var r admin.Reset
+	var r adminclient.Reset
 	if err := json.Unmarshal([]byte(term.answer(" Yes\n").ends(0)), &r); err != nil || !r.Applied {
 		t.Errorf("%+v, %v", r, err)
 	}

@@ -10,14 +10,14 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // contents describes the messages of JSON lines, queue by queue, without what a broker gives them.
 func contents(t *testing.T, lines string) (list []string) {
 	t.Helper()
 	for line := range strings.Lines(lines) {
-		var m admin.Message
+		var m adminclient.Message
 		if err := json.Unmarshal([]byte(line), &m); err != nil {
 			t.Fatal(err)
 		}

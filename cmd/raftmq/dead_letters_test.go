@@ -12,14 +12,14 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // exported returns the dead letters of the group billing, and their bodies with the first letter of their state.
-func (s shell) exported(flags string) (letters []admin.DeadLetter, summary string) {
+func (s shell) exported(flags string) (letters []adminclient.DeadLetter, summary string) {
 	s.t.Helper()
 	for line := range strings.Lines(s.run("", "dlq export billing "+flags)) {
-		var d admin.DeadLetter
+		var d adminclient.DeadLetter
 		if err := json.Unmarshal([]byte(line), &d); err != nil {
 			s.t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func TestChosenDeadLetters(t *testing.T) {
 
 	// A message that the dedup window knows arrives each time that it is resent.
 	s.run("again\n", "produce --topic orders")
-	var sent admin.Message
+	var sent adminclient.Message
 	if err := json.Unmarshal([]byte(s.run("", "consume --topic orders --group billing --max 1 --json")),
 		&sent); err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // TestEverydayCommands: what people ask and change every day, at a real node.
@@ -58,7 +58,7 @@ func TestEverydayCommands(t *testing.T) {
 	run("", "group reset billing --topic orders --queue 1 --shift-by -7", "orders raftmq-a/1 1 0 -1 *", "are stored")
 	refused("group reset billing --topic orders --queue 2 --to first", "no queue 2")
 	refused("group reset billing --topic order --to first", "topic order does not exist; raftmq topic list")
-	var g admin.Group
+	var g adminclient.Group
 	if err := json.Unmarshal([]byte(run("", "group describe billing --json")), &g); err != nil || g.Lag != 1 ||
 		g.LagMillis <= 0 || len(g.Queues) != 2 || g.Queues[1].Lag != 1 || g.Settings.RetryMaxTimes != 16 {
 		t.Errorf("%+v, %v", g, err)
@@ -77,7 +77,7 @@ func TestEverydayCommands(t *testing.T) {
 	run("", "message get "+id, "topic orders", "KEYS k1", "body JSON, 12 bytes", `"order": 1`)
 	refused("message get 7F0000010000000000000000FFFFFFFF", "no such message")
 	refused("message find --topic order --key k1", "topic order does not exist")
-	var found []admin.Message
+	var found []adminclient.Message
 	if err := json.Unmarshal([]byte(run("", "message find --topic orders --key k1 --json")), &found); err != nil ||
 		len(found) != 2 {
 		t.Fatalf("%+v, %v", found, err)

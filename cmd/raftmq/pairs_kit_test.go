@@ -11,7 +11,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit/wire"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -112,7 +112,7 @@ func (c *pairs) receives(clientID, group, topic, want string) *pb.Message {
 // unfinished returns the list of group in-flight, which must have so many messages.
 func (c *pairs) unfinished(group string, want int) []api.UnfinishedMessage {
 	c.t.Helper()
-	var list admin.Unfinished
+	var list adminclient.Unfinished
 	said := c.does("group in-flight --json " + group)
 	if err := json.Unmarshal([]byte(said), &list); err != nil || len(list.Messages) != want {
 		c.t.Fatalf("want %d unfinished messages (%v):\n%s", want, err, said)

@@ -20,7 +20,7 @@ import (
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -212,7 +212,7 @@ func (f *restoreFlags) choice() (c backup.Choice, err error) {
 	} else if f.point != "" {
 		return c, setting.FlagError("at", f.at, "contradicts --point: give one of them")
 	}
-	if c.At, err = admin.ParseTime(f.at, time.Now()); err != nil {
+	if c.At, err = adminclient.ParseTime(f.at, time.Now()); err != nil {
 		return c, setting.FlagError("at", f.at, err.Error())
 	}
 	return c, nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
@@ -45,9 +45,9 @@ func (c *sharesCluster) pulls(conn *client.Client, group, topic, tags string, of
 }
 
 // pauses begins a move with a pause, and lets all its fixed times pass.
-func (c *sharesCluster) pauses(topic, to string) *admin.Move {
+func (c *sharesCluster) pauses(topic, to string) *adminclient.Move {
 	ctx, a := c.admin()
-	m, err := a.PlanMove(ctx, topic, []string{to}, admin.MoveOptions{Pause: true})
+	m, err := a.PlanMove(ctx, topic, []string{to}, adminclient.MoveOptions{Pause: true})
 	if err != nil || m.Begin(ctx) != nil {
 		c.t.Fatal("the pause has not begun:", err)
 	}
@@ -55,7 +55,7 @@ func (c *sharesCluster) pauses(topic, to string) *admin.Move {
 	return m
 }
 
-func (c *sharesCluster) waitsFor(m *admin.Move, want string) {
+func (c *sharesCluster) waitsFor(m *adminclient.Move, want string) {
 	c.t.Helper()
 	if what, err := m.Waiting(c.t.Context()); err != nil || what != want {
 		c.t.Errorf("the pause waits for %q (%v), want %q", what, err, want)

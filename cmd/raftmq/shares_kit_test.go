@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -188,11 +188,11 @@ func (c *sharesCluster) beats(brokerGroup, clientID string, consumer remoting.Co
 	return conn
 }
 
-func (c *sharesCluster) admin() (context.Context, *admin.Admin) {
+func (c *sharesCluster) admin() (context.Context, *adminclient.Client) {
 	cluster := client.NewCluster([]string{c.nodes[0].addr()})
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Minute)
 	c.t.Cleanup(func() { cancel(); _ = cluster.Close() })
-	return ctx, admin.New(cluster)
+	return ctx, adminclient.New(cluster)
 }
 
 // differs checks what cluster status would say.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -117,7 +117,7 @@ func (l *keyedLoad) pull(ctx context.Context, q loadQueue) {
 	if got == nil {
 		return
 	}
-	messages, _ := admin.DecodeMessages(got.Body)
+	messages, _ := adminclient.DecodeMessages(got.Body)
 	l.mu.Lock()
 	for _, m := range messages {
 		keyText, numberText, _ := strings.Cut(m.Body, " ")

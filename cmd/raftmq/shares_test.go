@@ -14,7 +14,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -123,7 +123,7 @@ func (c *sharesCluster) addsUp() {
 	c.does("group describe g --json", `"lag": 2`, `"retryMaxTimes": 5`)
 
 	ctx, a := c.admin()
-	plan, err := a.PlanOffsets(ctx, "g", "both", []admin.ResetQueue{{Broker: "b", To: 1}}, false)
+	plan, err := a.PlanOffsets(ctx, "g", "both", []adminclient.ResetQueue{{Broker: "b", To: 1}}, false)
 	if err != nil || a.ApplyReset(ctx, plan) != nil {
 		c.t.Fatal(plan, err)
 	}
@@ -262,7 +262,7 @@ func TestSharesOpenAndClose(t *testing.T) {
 	c.does("group mode away --topic t pop")
 
 	ctx, a := c.admin()
-	m, err := a.PlanMove(ctx, "t", []string{"a"}, admin.MoveOptions{})
+	m, err := a.PlanMove(ctx, "t", []string{"a"}, adminclient.MoveOptions{})
 	if err != nil || m.Begin(ctx) != nil { // The command is killed here.
 		t.Fatal(err)
 	}
@@ -332,7 +332,7 @@ func (c *sharesCluster) pausesAndResumes() {
 	c.routeIs("o", "b=6 b:1")
 	c.refuses("topic set o --on a,b --pause", "only one broker group")
 	ctx, a := c.admin()
-	m, err := a.PlanMove(ctx, "o", []string{"a"}, admin.MoveOptions{Pause: true})
+	m, err := a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true})
 	if err != nil || m.Begin(ctx) != nil {
 		c.t.Fatal(err)
 	}
@@ -348,7 +348,8 @@ func (c *sharesCluster) pausesAndResumes() {
 	c.refuses("topic set o --on b", "is paused")
 	c.does("topic set o --on b --yes") // The operator does not want to wait.
 	c.routeIs("o", "a=4 b=6 b:1")
-	if m, err = a.PlanMove(ctx, "o", []string{"a"}, admin.MoveOptions{Pause: true}); err != nil || m.Begin(ctx) != nil {
+	if m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true}); err != nil ||
+		m.Begin(ctx) != nil {
 		c.t.Fatal(err)
 	}
 	waits("unconsumed messages: 1 of group slow")
@@ -364,7 +365,8 @@ func (c *sharesCluster) pausesAndResumes() {
 		c.t.Fatal(answer.Remark)
 	}
 	c.routeIs("o", "a=4 b=4 a:1")
-	if m, err = a.PlanMove(ctx, "o", []string{"a"}, admin.MoveOptions{Pause: true}); err != nil || m.Begin(ctx) != nil {
+	if m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true}); err != nil ||
+		m.Begin(ctx) != nil {
 		c.t.Fatal(err)
 	}
 	c.pass(-time.Hour)
@@ -451,7 +453,7 @@ func TestShareMovesUnderClients(t *testing.T) {
 
 	ctx, a := c.admin()
 	ctx = client.With(ctx, client.Options{Credentials: secured.credentials("s/tools")})
-	m, err := a.PlanMove(ctx, "T", []string{"a"}, admin.MoveOptions{Pause: true})
+	m, err := a.PlanMove(ctx, "T", []string{"a"}, adminclient.MoveOptions{Pause: true})
 	if err != nil || m.Begin(ctx) != nil {
 		t.Fatal(err)
 	}
@@ -503,7 +505,7 @@ func TestRestoreOfAMovedTopic(t *testing.T) {
 	c.does("topic create moved --on a --queues 1 --message-type fifo")
 	ctx, a := c.admin()
 	for _, group := range []string{"a", "b", "a"} {
-		m, err := a.PlanMove(ctx, "moved", []string{group}, admin.MoveOptions{Pause: true})
+		m, err := a.PlanMove(ctx, "moved", []string{group}, adminclient.MoveOptions{Pause: true})
 		if err != nil || m.Begin(ctx) != nil || m.Finish(ctx) != nil {
 			t.Fatal("the move to", group, "has failed:", err)
 		}

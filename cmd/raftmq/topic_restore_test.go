@@ -18,7 +18,7 @@ import (
 	"raftmq/fsm/backup/bucket/buckettest"
 	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/wire"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -101,15 +101,15 @@ func (r *restoring) transaction(topic, body string, outcome int32) {
 }
 
 // queuesOf returns the messages of each queue of a topic.
-func queuesOf(t *testing.T, conns *client.Cluster, topic string) (queues [][]admin.Message) {
+func queuesOf(t *testing.T, conns *client.Cluster, topic string) (queues [][]adminclient.Message) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	a := admin.New(conns)
+	a := adminclient.New(conns)
 	ranges, err := a.Ranges(ctx, topic)
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		queues = append(queues, nil)
-		err = a.Read(ctx, topic, ranges[i], func(m admin.Message) error {
+		err = a.Read(ctx, topic, ranges[i], func(m adminclient.Message) error {
 			queues[i] = append(queues[i], m)
 			return nil
 		})

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 func TestNobodyGetsExpiredOrPurgedMessages(t *testing.T) {
@@ -39,7 +39,7 @@ func TestNobodyGetsExpiredOrPurgedMessages(t *testing.T) {
 		s.run("", "topic create "+topic+" --queues 1")
 		s.run("a\nb\nc\n", "produce --key k --topic "+topic)
 		consume := "consume --from first --max 1 --topic " + topic + " --group "
-		var first admin.Message
+		var first adminclient.Message
 		if err := json.Unmarshal([]byte(s.run("", consume+topic+" --json")), &first); err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -40,7 +40,7 @@ func leaveTransaction(s *site) (cure func()) {
 	return func() {
 		out, err := s.try("", "transaction", "list", "--state", "given-up", "--json")
 		s.must(err)
-		var list admin.Transactions
+		var list adminclient.Transactions
 		s.must(json.Unmarshal([]byte(out), &list))
 		for _, t := range list.Items {
 			s.raftmq("transaction", "commit", "--topic", t.Topic, t.ID)

@@ -12,7 +12,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 )
 
@@ -115,10 +115,10 @@ func (s *States) AwaitDelivered(ctx context.Context) {
 func (s *States) skip(ctx context.Context, group string) {
 	cl := client.NewCluster(s.cluster.ClientAddrs())
 	defer cl.Close()
-	a := admin.New(cl)
-	plan, err := a.PlanReset(ctx, group, s.cfg.Topic, -1, admin.Target{Shift: skipEach})
+	a := adminclient.New(cl)
+	plan, err := a.PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
 	for err != nil && sleep(ctx, booksPause) {
-		plan, err = a.PlanReset(ctx, group, s.cfg.Topic, -1, admin.Target{Shift: skipEach})
+		plan, err = a.PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
 	}
 	if err != nil {
 		return

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 )
 
@@ -38,35 +38,36 @@ func (c *Console) users(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	users, err := c.admin.Users(ctx)
-	users = slices.DeleteFunc(users, func(u admin.User) bool { return u.Name <= list.After || !matches(list, u.Name) })
-	slices.SortFunc(users, func(x, y admin.User) int { return strings.Compare(x.Name, y.Name) })
+	users = slices.DeleteFunc(users,
+		func(u adminclient.User) bool { return u.Name <= list.After || !matches(list, u.Name) })
+	slices.SortFunc(users, func(x, y adminclient.User) int { return strings.Compare(x.Name, y.Name) })
 	return pageOf(users[:min(len(users), list.Limit)], len(users) > list.Limit,
-		func(u admin.User) string { return u.Name }), err
+		func(u adminclient.User) string { return u.Name }), err
 }
 
-func (c *Console) findUser(ctx context.Context, name string) (admin.User, error) {
+func (c *Console) findUser(ctx context.Context, name string) (adminclient.User, error) {
 	users, err := c.admin.Users(ctx)
 	if err != nil {
-		return admin.User{}, err
+		return adminclient.User{}, err
 	}
-	if at := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == name }); at >= 0 {
+	if at := slices.IndexFunc(users, func(u adminclient.User) bool { return u.Name == name }); at >= 0 {
 		return users[at], nil
 	}
-	return admin.User{}, refuse(http.StatusNotFound, "user %s does not exist", name)
+	return adminclient.User{}, refuse(http.StatusNotFound, "user %s does not exist", name)
 }
 
 // existingUser ends the input of a request about the user in its path, and returns that user.
-func (c *Console) existingUser(ctx context.Context, r *request) (admin.User, error) {
+func (c *Console) existingUser(ctx context.Context, r *request) (adminclient.User, error) {
 	name := r.userName(r.PathValue("user"))
 	if err := r.check(); err != nil {
-		return admin.User{}, err
+		return adminclient.User{}, err
 	}
 	return c.findUser(ctx, name)
 }
 
 type userAnswer struct {
-	admin.User
-	Permissions []admin.Permission `json:"permissions"`
+	adminclient.User
+	Permissions []adminclient.Permission `json:"permissions"`
 }
 
 func (c *Console) user(ctx context.Context, r *request) (any, error) {
@@ -160,7 +161,7 @@ func (c *Console) setPermission(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := admin.Permission{
+	p := adminclient.Permission{
 		User:      u.Name,
 		Resource:  body.Resource,
 		Decision:  body.Decision,
@@ -187,7 +188,8 @@ func (c *Console) deletePermission(ctx context.Context, r *request) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	err = c.admin.DeletePermission(ctx, admin.Permission{User: u.Name, Resource: body.Resource, Default: body.Default})
+	err = c.admin.DeletePermission(ctx,
+		adminclient.Permission{User: u.Name, Resource: body.Resource, Default: body.Default})
 	c.audit(r, err, remoting.RequestAuthDeleteACL, "subject=%s%s %s", remoting.SubjectUser, u.Name, asked(body))
 	return map[string]string{"deleted": body.Resource}, err
 }

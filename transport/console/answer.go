@@ -7,7 +7,7 @@ import (
 	"io"
 	"net/http"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -33,16 +33,18 @@ func statusOf(err error) int {
 	switch {
 	case errors.As(err, &own):
 		return own.status
-	case errors.Is(err, admin.ErrNoTopic), errors.Is(err, admin.ErrNoGroup), errors.Is(err, admin.ErrNoMessage),
-		errors.Is(err, admin.ErrNoQueue), errors.Is(err, admin.ErrNoTransaction):
+	case errors.Is(err, adminclient.ErrNoTopic), errors.Is(err, adminclient.ErrNoGroup),
+		errors.Is(err, adminclient.ErrNoMessage),
+		errors.Is(err, adminclient.ErrNoQueue), errors.Is(err, adminclient.ErrNoTransaction):
 		return http.StatusNotFound
 	case errors.Is(err, client.ErrNoLeader), errors.Is(err, auth.ErrCatchingUp):
 		return http.StatusServiceUnavailable
 	case errors.As(err, &answered) && answered.Code == remoting.ResponseInvalidParameter,
-		errors.Is(err, admin.ErrCursor):
+		errors.Is(err, adminclient.ErrCursor):
 		return http.StatusBadRequest
-	case errors.Is(err, admin.ErrTopicExists), errors.Is(err, admin.ErrHidden), errors.Is(err, admin.ErrOldNode),
-		errors.Is(err, admin.ErrPlacement), errors.As(err, &answered), errors.As(err, &declined):
+	case errors.Is(err, adminclient.ErrTopicExists), errors.Is(err, adminclient.ErrHidden),
+		errors.Is(err, adminclient.ErrOldNode),
+		errors.Is(err, adminclient.ErrPlacement), errors.As(err, &answered), errors.As(err, &declined):
 		return http.StatusConflict
 	}
 	return http.StatusBadGateway

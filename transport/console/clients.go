@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
 
@@ -28,7 +28,7 @@ func (c *Console) producers(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	found, err := c.admin.Producers(ctx)
-	found = slices.DeleteFunc(found, func(p admin.Connection) bool {
+	found = slices.DeleteFunc(found, func(p adminclient.Connection) bool {
 		return p.Group == innerProducer && !list.All || !matches(list, p.Group, p.ClientID, p.Address)
 	})
 	end := min(skip+list.Limit, len(found))
@@ -41,5 +41,5 @@ func (c *Console) consumers(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	found, next, err := c.admin.Consumers(ctx, list)
-	return page[admin.Connection]{found, next}, err
+	return page[adminclient.Connection]{found, next}, err
 }

@@ -1,6 +1,7 @@
 // Package console is the web console: plain files below /ui/, and the HTTP API below /v1/ that they use.
 //
-// It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package admin, so
+// It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package
+// adminclient, so
 // every node gives the leader's answers. It asks with the node's own credentials, which may do everything, so what a
 // caller may do is decided here: by the table of routes and access.go, and for a user of access control also by
 // that user's permissions, against which each request to the cluster is checked before it is sent (user.go).
@@ -13,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
@@ -57,7 +58,7 @@ const (
 // Console is an http.Handler.
 type Console struct {
 	cfg      Config
-	admin    *admin.Admin
+	admin    *adminclient.Client
 	mux      *http.ServeMux
 	working  [rights]chan struct{} // by right, so that callers without a token cannot hold up a change
 	forUsers chan struct{}         // the same for users who are no administrators
@@ -123,7 +124,11 @@ var routes = []route{
 
 // New returns a console. It connects to the cluster with its first request.
 func New(cfg Config) *Console {
-	c := &Console{cfg: cfg, admin: admin.New(client.NewCluster([]string{cfg.ClientAddr})), mux: http.NewServeMux()}
+	c := &Console{
+		cfg:   cfg,
+		admin: adminclient.New(client.NewCluster([]string{cfg.ClientAddr})),
+		mux:   http.NewServeMux(),
+	}
 	for i := range c.working {
 		c.working[i] = make(chan struct{}, atOnce)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -28,7 +28,7 @@ func (c *Console) deadLetterQueues(ctx context.Context, r *request) (any, error)
 		return nil, err
 	}
 	found, more, err := c.admin.DeadLetterQueues(ctx, list)
-	return pageOf(found, more, func(d admin.DeadLetters) string { return d.Group }), err
+	return pageOf(found, more, func(d adminclient.DeadLetters) string { return d.Group }), err
 }
 
 func (c *Console) deadLetters(ctx context.Context, r *request) (any, error) {
@@ -70,12 +70,12 @@ func (c *Console) settle(ctx context.Context, r *request, discard bool) (n int64
 		return 0, err
 	}
 	if selection.All() && !discard { // this works at every feature level
-		n, err = c.admin.Resend(ctx, group, limit, admin.Pace{})
+		n, err = c.admin.Resend(ctx, group, limit, adminclient.Pace{})
 		c.audit(r, err, remoting.RequestResendDeadLetters, "group=%s limit=%d", group, limit)
 	} else {
-		var chosen *admin.Chosen
+		var chosen *adminclient.Chosen
 		if chosen, err = c.admin.ChooseDeadLetters(ctx, group, &selection, limit, nil); err == nil {
-			n, err = c.admin.Settle(ctx, chosen, discard, admin.Pace{})
+			n, err = c.admin.Settle(ctx, chosen, discard, adminclient.Pace{})
 		}
 		c.audit(r, err, remoting.RequestSettleDeadLetters, "group=%s discard=%t limit=%d offsets=%.300s", group,
 			discard, limit, fmt.Sprint(body.Offsets))
@@ -87,8 +87,8 @@ func (c *Console) settle(ctx context.Context, r *request, discard bool) (n int64
 }
 
 // chosenLetters checks the offsets of dead letters in a broker group. Without both it selects all dead letters.
-func chosenLetters[T ~string](r *request, broker string, offsets []T) admin.Selection {
-	s := admin.Selection{Broker: broker}
+func chosenLetters[T ~string](r *request, broker string, offsets []T) adminclient.Selection {
+	s := adminclient.Selection{Broker: broker}
 	if (broker == "") != (len(offsets) == 0) || len(offsets) > maxPage {
 		r.wrong("broker needs 1 to %d offsets, and offsets need a broker", maxPage)
 		return s
@@ -103,7 +103,8 @@ func chosenLetters[T ~string](r *request, broker string, offsets []T) admin.Sele
 // exportDeadLetters answers with the lines of "raftmq dlq export".
 func (c *Console) exportDeadLetters(ctx context.Context, r *request) (any, error) {
 	offsets := strings.FieldsFunc(r.text("offsets"), func(c rune) bool { return c == ',' })
-	group, search := r.group(), admin.LetterSearch{States: []string{admin.LetterWaiting, admin.LetterResent}}
+	group := r.group()
+	search := adminclient.LetterSearch{States: []string{adminclient.LetterWaiting, adminclient.LetterResent}}
 	search.Selection = chosenLetters(r, r.text("broker"), offsets)
 	if err := r.check(); err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func (c *Console) exportDeadLetters(ctx context.Context, r *request) (any, error
 	var lines strings.Builder
 	out := json.NewEncoder(&lines)
 	out.SetEscapeHTML(false)
-	err := c.admin.ReadDeadLetters(ctx, group, &search, func(d admin.DeadLetter) error {
+	err := c.admin.ReadDeadLetters(ctx, group, &search, func(d adminclient.DeadLetter) error {
 		if !r.reads(&d.Message) {
 			return errUnreadable // a file that lacks some would pass for complete
 		}

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"math"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -57,7 +57,7 @@ func (c *Console) changeGroup(ctx context.Context, r *request) (any, error) {
 	r.decode(&body)
 	group := r.group()
 	retries, hasRetries := r.optional("retryMaxTimes", body.RetryMaxTimes, 0, math.MaxInt32)
-	queues, hasQueues := r.optional("retryQueueNums", body.RetryQueueNums, 0, admin.MaxTopicQueues)
+	queues, hasQueues := r.optional("retryQueueNums", body.RetryQueueNums, 0, adminclient.MaxTopicQueues)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func (c *Console) deleteGroup(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	if _, err := c.admin.Group(ctx, group); errors.Is(err, admin.ErrNoGroup) { // DeleteGroup accepts any name
+	if _, err := c.admin.Group(ctx, group); errors.Is(err, adminclient.ErrNoGroup) { // DeleteGroup accepts any name
 		return nil, err
 	}
 	err := c.admin.DeleteGroup(ctx, group)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // Bodies are cut, since a list of large or highly compressed ones would take the broker's memory.
@@ -33,7 +33,7 @@ func (c *Console) messages(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	found, more, err := a.MessagesByTime(ctx, topic, from, to, after, int(limit))
-	return r.readable(pageOf(found, more, func(m admin.Message) string { return cursorOf(m.Position()) })), err
+	return r.readable(pageOf(found, more, func(m adminclient.Message) string { return cursorOf(m.Position()) })), err
 }
 
 // period takes the parameters "from" and "to", each zero if it is missing.
@@ -47,13 +47,13 @@ func (r *request) period() (from, to time.Time) {
 
 const cursorFormat = "%d.%d.%d.%s"
 
-func cursorOf(p admin.Position) string {
+func cursorOf(p adminclient.Position) string {
 	return fmt.Sprintf(cursorFormat, p.Stored, p.Queue, p.Offset, p.Broker)
 }
 
 // position takes the parameter "after" of a search by time, nil if it is missing.
-func (r *request) position() *admin.Position {
-	text, p := r.text("after"), new(admin.Position)
+func (r *request) position() *adminclient.Position {
+	text, p := r.text("after"), new(adminclient.Position)
 	if text == "" {
 		return nil
 	}
@@ -64,10 +64,10 @@ func (r *request) position() *admin.Position {
 	return p
 }
 
-func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request) (any, error) {
+func messagesByKey(ctx context.Context, a *adminclient.Client, topic string, r *request) (any, error) {
 	key := r.text("key")
 	from, to := r.period()
-	limit := r.number("limit", admin.MaxByKey, 1, admin.MaxByKey)
+	limit := r.number("limit", adminclient.MaxByKey, 1, adminclient.MaxByKey)
 	if key == "" {
 		r.wrong("key is empty")
 	}
@@ -79,7 +79,7 @@ func messagesByKey(ctx context.Context, a *admin.Admin, topic string, r *request
 }
 
 // messagesOfQueue lists them from the newest on.
-func messagesOfQueue(ctx context.Context, a *admin.Admin, topic string, r *request) (any, error) {
+func messagesOfQueue(ctx context.Context, a *adminclient.Client, topic string, r *request) (any, error) {
 	broker, queue := r.text("broker"), int32(r.number("queue", 0, 0, math.MaxInt32))
 	end, limit := r.number("after", math.MaxInt64, 0, math.MaxInt64), r.number("limit", defaultPage, 1, maxMessages)
 	if err := r.check(); err != nil {
@@ -89,24 +89,24 @@ func messagesOfQueue(ctx context.Context, a *admin.Admin, topic string, r *reque
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(queues, func(q admin.QueueRange) bool {
+	at := slices.IndexFunc(queues, func(q adminclient.QueueRange) bool {
 		return q.Queue == queue && (broker == "" || q.Broker == broker)
 	})
 	if at < 0 && broker != "" {
-		return nil, fmt.Errorf("topic %s %w %s/%d", topic, admin.ErrNoQueue, broker, queue)
+		return nil, fmt.Errorf("topic %s %w %s/%d", topic, adminclient.ErrNoQueue, broker, queue)
 	} else if at < 0 {
-		return nil, fmt.Errorf("topic %s %w %d", topic, admin.ErrNoQueue, queue)
+		return nil, fmt.Errorf("topic %s %w %d", topic, adminclient.ErrNoQueue, queue)
 	}
 	part := queues[at]
 	part.Max = min(part.Max, end)
 	part.Min = max(part.Min, part.Max-limit)
-	var found []admin.Message
-	err = a.Read(ctx, topic, part, func(m admin.Message) error {
+	var found []adminclient.Message
+	err = a.Read(ctx, topic, part, func(m adminclient.Message) error {
 		found = append(found, m)
 		return nil
 	})
 	slices.Reverse(found)
-	cursor := func(m admin.Message) string { return fmt.Sprint(m.Offset) }
+	cursor := func(m adminclient.Message) string { return fmt.Sprint(m.Offset) }
 	return r.readable(pageOf(found, part.Min > queues[at].Min, cursor)), err
 }
 
@@ -119,9 +119,9 @@ func (r *request) messageID() (id, topic string, err error) {
 }
 
 // messagesWith returns those with an id that the caller may read, at least one, with bodies as short as in lists.
-func (c *Console) messagesWith(ctx context.Context, r *request, id, topic string) ([]admin.Message, error) {
+func (c *Console) messagesWith(ctx context.Context, r *request, id, topic string) ([]adminclient.Message, error) {
 	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
-	if found = r.readable(page[admin.Message]{Items: found}).Items; err == nil && len(found) == 0 {
+	if found = r.readable(page[adminclient.Message]{Items: found}).Items; err == nil && len(found) == 0 {
 		return nil, errUnreadable
 	}
 	return found, err

@@ -5,14 +5,14 @@ import (
 	"strconv"
 	"strings"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // searchedBody is how much of each body the filter by text looks at.
 const searchedBody = 256 << 10
 
 type newestAnswer struct {
-	page[admin.Message]
+	page[adminclient.Message]
 	Searched int  `json:"searched"`
 	Skipped  bool `json:"skipped"`
 }
@@ -20,7 +20,7 @@ type newestAnswer struct {
 // newest lists the newest messages of a topic. Its cursor leads forward in time, so that a page can follow the topic.
 func (c *Console) newest(ctx context.Context, r *request) (any, error) {
 	topic, after, limit := r.topic(r.PathValue("topic")), r.ends(), r.number("limit", defaultPage, 1, maxMessages)
-	filter := admin.Filter{Tag: r.text("tag"), Key: r.text("key"), Text: r.text("text")}
+	filter := adminclient.Filter{Tag: r.text("tag"), Key: r.text("key"), Text: r.text("text")}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (c *Console) newest(ctx context.Context, r *request) (any, error) {
 	if filter.Text != "" {
 		a = c.admin.WithBodyLimit(searchedBody)
 	}
-	found, err := a.Newest(ctx, topic, after, int(limit), func(m *admin.Message) bool {
+	found, err := a.Newest(ctx, topic, after, int(limit), func(m *adminclient.Message) bool {
 		wanted := r.reads(m) && filter.Matches(m)
 		m.Cut(listedBody)
 		return wanted
@@ -36,7 +36,8 @@ func (c *Console) newest(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newestAnswer{page[admin.Message]{found.Messages, endsCursor(found.Ends)}, found.Searched, found.Skipped}, nil
+	return newestAnswer{page[adminclient.Message]{found.Messages, endsCursor(found.Ends)}, found.Searched,
+		found.Skipped}, nil
 }
 
 func endsCursor(ends []int64) string {

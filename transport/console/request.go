@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -83,7 +83,7 @@ func (r *request) within(name, text string, least, most int64) int64 {
 func (r *request) time(name string) (at time.Time) {
 	if text := r.text(name); text != "" {
 		var err error
-		if at, err = admin.ParseTime(text, time.Now()); err != nil {
+		if at, err = adminclient.ParseTime(text, time.Now()); err != nil {
 			r.wrong("%s %q: allowed: %v", name, text, err)
 		}
 	}
@@ -94,7 +94,7 @@ func (r *request) time(name string) (at time.Time) {
 func (r *request) name(what, name string, limit int) string {
 	if name == "" {
 		r.wrong("%s is required", what)
-	} else if err := admin.CheckName(name, limit); err != nil {
+	} else if err := adminclient.CheckName(name, limit); err != nil {
 		r.wrong("%s %q: %v", what, name, err)
 	}
 	return name

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
 
@@ -95,7 +95,7 @@ func FuzzRequest(f *testing.F) {
 			"offsets": func(r *request) bool {
 				topic, queues, _ := r.wantedOffsets()
 				return topic != "" && len(queues) > 0 &&
-					!slices.ContainsFunc(queues, func(q admin.ResetQueue) bool { return q.To < 0 || q.Queue < 0 })
+					!slices.ContainsFunc(queues, func(q adminclient.ResetQueue) bool { return q.To < 0 || q.Queue < 0 })
 			},
 		} {
 			from := local("POST", "/", body)

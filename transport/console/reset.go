@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 )
 
@@ -26,7 +26,7 @@ func (c *Console) planReset(ctx context.Context, r *request) (any, error) {
 }
 
 // target takes the parameter that says where a group is to continue.
-func (r *request) target() (to admin.Target) {
+func (r *request) target() (to adminclient.Target) {
 	given := slices.DeleteFunc([]string{"to", "offset", "shiftBy"}, func(name string) bool { return !r.has(name) })
 	switch {
 	case len(given) != 1:
@@ -38,7 +38,7 @@ func (r *request) target() (to admin.Target) {
 	default:
 		text := r.text("to")
 		var err error
-		if to, err = admin.ParseTarget(text, time.Now()); err != nil {
+		if to, err = adminclient.ParseTarget(text, time.Now()); err != nil {
 			r.wrong("to %q: %v", text, err)
 		}
 	}
@@ -46,7 +46,7 @@ func (r *request) target() (to admin.Target) {
 }
 
 // wantedOffsets reads the body of a reset. Numbers may be in quotation marks, for callers without 64-bit integers.
-func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue, forward bool) {
+func (r *request) wantedOffsets() (topic string, queues []adminclient.ResetQueue, forward bool) {
 	var body struct {
 		Topic  string `json:"topic"`
 		Queues []struct {
@@ -61,9 +61,9 @@ func (r *request) wantedOffsets() (topic string, queues []admin.ResetQueue, forw
 	if len(body.Queues) == 0 {
 		r.wrong("queues is required")
 	}
-	named := map[admin.ResetQueue]bool{}
+	named := map[adminclient.ResetQueue]bool{}
 	for _, q := range body.Queues {
-		queue := admin.ResetQueue{
+		queue := adminclient.ResetQueue{
 			Broker: r.name("broker", q.Broker, remoting.MaxTopicLen),
 			Queue:  int32(r.within("queue", q.Queue.String(), 0, math.MaxInt32)),
 		}

@@ -3,19 +3,19 @@ package console
 import (
 	"context"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
 type timersAnswer struct {
-	admin.Timers
+	adminclient.Timers
 	Messages []listedTimer `json:"messages"`
 }
 
 type listedTimer struct {
-	admin.Timer
+	adminclient.Timer
 	MayRecall bool `json:"mayRecall"`
 }
 
@@ -30,7 +30,7 @@ func (c *Console) timers(ctx context.Context, r *request) (any, error) {
 	found, err := c.admin.Timers(ctx, topic, int(limit))
 	answer := timersAnswer{Timers: found, Messages: []listedTimer{}}
 	for _, t := range found.Messages {
-		if r.reads(&admin.Message{Topic: t.Topic}) {
+		if r.reads(&adminclient.Message{Topic: t.Topic}) {
 			may := r.caller.user == nil || r.caller.user.MayTopic(t.Topic, auth.Pub)
 			answer.Messages = append(answer.Messages, listedTimer{t, may && t.RecallHandle != ""})
 		}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -20,16 +20,16 @@ func (c *Console) topics(ctx context.Context, r *request) (any, error) {
 	if list.Sort != "" {
 		return pageFrom(topics, skip, more && len(topics) < api.MaxListPage), err
 	}
-	return pageOf(topics, more, func(t admin.TopicOn) string { return t.Topic }), err
+	return pageOf(topics, more, func(t adminclient.TopicOn) string { return t.Topic }), err
 }
 
 type topicAnswer struct {
-	Topic    string              `json:"topic"`
-	Settings admin.TopicSettings `json:"settings"`
-	admin.Traffic
-	admin.Attributes
-	Queues []admin.QueueRange `json:"queues"`
-	Groups []admin.TopicGroup `json:"groups"`
+	Topic    string                    `json:"topic"`
+	Settings adminclient.TopicSettings `json:"settings"`
+	adminclient.Traffic
+	adminclient.Attributes
+	Queues []adminclient.QueueRange `json:"queues"`
+	Groups []adminclient.TopicGroup `json:"groups"`
 	// Shares has the state of the topic in each of its broker groups, if the cluster has several.
 	Shares map[string]string `json:"shares,omitempty"`
 }
@@ -47,7 +47,7 @@ func (c *Console) brokerGroups(ctx context.Context, r *request) (any, error) {
 }
 
 func (c *Console) topic(ctx context.Context, r *request) (any, error) {
-	t := topicAnswer{Topic: r.topic(r.PathValue("topic")), Queues: []admin.QueueRange{}}
+	t := topicAnswer{Topic: r.topic(r.PathValue("topic")), Queues: []adminclient.QueueRange{}}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -97,14 +97,14 @@ func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
 	for _, name := range body.On {
 		r.name("on", name, remoting.MaxTopicLen)
 	}
-	queues := admin.DefaultTopicQueues
+	queues := adminclient.DefaultTopicQueues
 	if body.Queues != "" {
-		queues = int(r.within("queues", body.Queues.String(), 1, admin.MaxTopicQueues))
+		queues = int(r.within("queues", body.Queues.String(), 1, adminclient.MaxTopicQueues))
 	}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	made, err := c.admin.ChangeTopic(ctx, admin.TopicChange{
+	made, err := c.admin.ChangeTopic(ctx, adminclient.TopicChange{
 		Topic:       body.Topic,
 		ReadQueues:  queues,
 		WriteQueues: queues,
@@ -129,8 +129,8 @@ func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
 		Anyway      bool        `json:"anyway,omitempty"`
 	}
 	r.decode(&body)
-	read, _ := r.optional("readQueues", body.ReadQueues, 1, admin.MaxTopicQueues)
-	write, _ := r.optional("writeQueues", body.WriteQueues, 1, admin.MaxTopicQueues)
+	read, _ := r.optional("readQueues", body.ReadQueues, 1, adminclient.MaxTopicQueues)
+	write, _ := r.optional("writeQueues", body.WriteQueues, 1, adminclient.MaxTopicQueues)
 	perm, _ := r.optional("perm", body.Perm, 2, 6)
 	if perm%2 != 0 {
 		r.wrong("perm %d: allowed: 2 (write), 4 (read), 6 (both)", perm)
@@ -141,7 +141,7 @@ func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
 	if _, err := record.ParseRetention(body.Retention); err != nil && body.Retention != "" {
 		r.wrong("retention %.40q: %v", body.Retention, err)
 	}
-	change := admin.TopicChange{
+	change := adminclient.TopicChange{
 		Topic:       r.topic(r.PathValue("topic")),
 		ReadQueues:  int(read),
 		WriteQueues: int(write),

@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
 type transactionsAnswer struct {
-	admin.Transactions
+	adminclient.Transactions
 	Items []listedTransaction `json:"items"`
 }
 
@@ -21,7 +21,7 @@ type listedTransaction struct {
 }
 
 func (c *Console) transactions(ctx context.Context, r *request) (any, error) {
-	s := admin.TransactionSearch{Topic: r.text("topic"), State: r.text("state"), After: r.text("after")}
+	s := adminclient.TransactionSearch{Topic: r.text("topic"), State: r.text("state"), After: r.text("after")}
 	if s.Limit = int(r.number("limit", defaultPage, 1, api.MaxTransactions)); s.Topic != "" {
 		r.topic(s.Topic)
 	}

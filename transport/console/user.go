@@ -10,7 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 )
@@ -75,13 +75,13 @@ func deniedBy(err error) (remark string, denied bool) {
 var errUnreadable = refuse(http.StatusForbidden, "access control: you have no permission for the topic of this message")
 
 // reads reports whether the caller may see a message. Each message that an answer has must pass it.
-func (r *request) reads(m *admin.Message) bool {
+func (r *request) reads(m *adminclient.Message) bool {
 	return r.caller.user == nil || r.caller.user.Reads(auth.Place([]byte(m.Topic), m.Journey()))
 }
 
 // readable leaves the messages out of a page that the caller may not see.
-func (r *request) readable(p page[admin.Message]) page[admin.Message] {
-	p.Items = slices.DeleteFunc(p.Items, func(m admin.Message) bool { return !r.reads(&m) })
+func (r *request) readable(p page[adminclient.Message]) page[adminclient.Message] {
+	p.Items = slices.DeleteFunc(p.Items, func(m adminclient.Message) bool { return !r.reads(&m) })
 	return p
 }
 

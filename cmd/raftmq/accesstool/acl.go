@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -114,7 +114,7 @@ retry and dead-letter topics.`,
 	return result.Flag(cmd)
 }
 
-func writePermissions(out io.Writer, rows []admin.Permission) error {
+func writePermissions(out io.Writer, rows []adminclient.Permission) error {
 	w := result.Table(out)
 	fmt.Fprintln(w, "USER\tRESOURCE\tDECISION\tACTIONS\tSOURCES\tDEFAULT\tEXCLUSIVE")
 	for _, r := range rows {
@@ -138,7 +138,7 @@ func newACLListCommand() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rows, err := listed(&flags, cmd, "list permissions",
-				func(a *admin.Admin, ctx context.Context) ([]admin.Permission, error) {
+				func(a *adminclient.Client, ctx context.Context) ([]adminclient.Permission, error) {
 					return a.Permissions(ctx, strings.Join(args, ""))
 				})
 			if err != nil {
@@ -173,7 +173,7 @@ func newACLDeleteCommand() *cobra.Command {
 				return fmt.Errorf("%w; or --all", errNoResource)
 			}
 			if all {
-				if err := flags.Confirm(cmd, func(ctx context.Context, a *admin.Admin) (cli.Question, error) {
+				if err := flags.Confirm(cmd, func(ctx context.Context, a *adminclient.Client) (cli.Question, error) {
 					rows, err := a.Permissions(ctx, args[0])
 					has := result.Counted(len(rows), "permission")
 					return cli.Question{

@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/auth/plainacl"
 	"raftmq/transport/auth/policies"
 	"raftmq/transport/client"
@@ -59,7 +59,7 @@ they are not taken over.`,
 }
 
 func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) error {
-	users, err := listed(flags, cmd, "list users", (*admin.Admin).Users)
+	users, err := listed(flags, cmd, "list users", (*adminclient.Client).Users)
 	if err != nil {
 		return err
 	}

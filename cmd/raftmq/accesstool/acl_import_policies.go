@@ -6,7 +6,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/auth/policies"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -27,7 +27,7 @@ func importPolicies(cmd *cobra.Command, flags *cli.Flags, files []policies.File)
 			return wouldLockOut(u.Username)
 		}
 	}
-	have, err := listed(flags, cmd, "list users", (*admin.Admin).Users)
+	have, err := listed(flags, cmd, "list users", (*adminclient.Client).Users)
 	if err != nil {
 		return err
 	}

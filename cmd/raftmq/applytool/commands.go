@@ -20,7 +20,7 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
 	"raftmq/fsm/phrase"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -33,7 +33,7 @@ const detailed = 10
 func Commands() []*cobra.Command { return []*cobra.Command{newExportCommand(), newApplyCommand()} }
 
 // load reads what the cluster has and the user may see.
-func load(ctx context.Context, a *admin.Admin, withPermissions bool) (*state, error) {
+func load(ctx context.Context, a *adminclient.Client, withPermissions bool) (*state, error) {
 	all, err := a.Catalog(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read topics and groups: %w", err)
@@ -82,7 +82,7 @@ that have their default are left out, and so are users, secrets, offsets and the
 		Example: "  raftmq export >raftmq-topics.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				s, err := load(ctx, a, true)
 				if s != nil && cli.AnsweredWith(err, remoting.ResponseNoPermission) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Permissions are left out: only an administrator may read them.")
@@ -154,7 +154,7 @@ func (r *applying) run(cmd *cobra.Command, path string) error {
 	var question cli.Question
 	f, err := read(cmd, path)
 	if err == nil {
-		err = r.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+		err = r.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
 			if p, err = r.prepare(ctx, a, f); err == nil && r.prune && !r.dryRun && cli.WillAsk(cmd) {
 				question = p.question(ctx, a)
 			}
@@ -184,7 +184,8 @@ func (r *applying) run(cmd *cobra.Command, path string) error {
 		return err
 	}
 	if !r.dryRun && len(p.Changes) > 0 {
-		err := r.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error { return p.apply(ctx, a, f) })
+		err := r.flags.Administer(cmd,
+			func(ctx context.Context, a *adminclient.Client) error { return p.apply(ctx, a, f) })
 		if err != nil {
 			return fmt.Errorf("%w\nsome changes may have been made; run the command again to make the others", err)
 		}
@@ -194,7 +195,7 @@ func (r *applying) run(cmd *cobra.Command, path string) error {
 }
 
 // prepare returns a plan that the leader would accept.
-func (r *applying) prepare(ctx context.Context, a *admin.Admin, f *file) (*plan, error) {
+func (r *applying) prepare(ctx context.Context, a *adminclient.Client, f *file) (*plan, error) {
 	s, err := load(ctx, a, len(f.permissions) > 0 || f.permissions != nil && r.prune)
 	if err != nil && !hasNoUsers(err) {
 		return nil, err
@@ -223,7 +224,7 @@ func (r *applying) prepare(ctx context.Context, a *admin.Admin, f *file) (*plan,
 func (p *plan) changesQuotas() bool { return len(p.quotas.Set)+len(p.quotas.Delete) > 0 }
 
 // changeQuotas only checks the permission and the feature level if the change is empty.
-func changeQuotas(ctx context.Context, a *admin.Admin, c command.QuotasChange) error {
+func changeQuotas(ctx context.Context, a *adminclient.Client, c command.QuotasChange) error {
 	if err := a.ChangeQuotas(ctx, c); err != nil {
 		return fmt.Errorf("change quotas: %w", cli.PlainError(err))
 	}
@@ -231,7 +232,7 @@ func changeQuotas(ctx context.Context, a *admin.Admin, c command.QuotasChange) e
 }
 
 // apply begins with the quotas, which decide how many queues the topics may get.
-func (p *plan) apply(ctx context.Context, a *admin.Admin, f *file) error {
+func (p *plan) apply(ctx context.Context, a *adminclient.Client, f *file) error {
 	if p.changesQuotas() {
 		if err := changeQuotas(ctx, a, p.quotas); err != nil {
 			return err
@@ -258,7 +259,7 @@ func (p *plan) summary() string {
 }
 
 // question says what --prune would destroy. It leaves out the figures that cannot be read.
-func (p *plan) question(ctx context.Context, a *admin.Admin) (q cli.Question) {
+func (p *plan) question(ctx context.Context, a *adminclient.Client) (q cli.Question) {
 	var parts []string
 	count := func(n int, noun string) {
 		if n > 0 {

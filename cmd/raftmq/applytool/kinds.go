@@ -19,7 +19,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
@@ -31,7 +31,7 @@ type (
 	topic      = api.CatalogTopic
 	group      = api.CatalogGroup
 	quota      = command.Quota
-	permission = admin.Permission
+	permission = adminclient.Permission
 )
 
 var (
@@ -56,7 +56,7 @@ var topics = &kind[topic]{
 	differs: func(t *topic) bool { return t.Differs },
 	fresh: func(name string) (t topic, err error) {
 		t.TopicName, t.Perm, t.TopicFilterType = name, remoting.PermRead|remoting.PermWrite, remoting.FilterSingleTag
-		if t.ReadQueueNums = admin.DefaultTopicQueues; record.OfGroup(name) {
+		if t.ReadQueueNums = adminclient.DefaultTopicQueues; record.OfGroup(name) {
 			t.ReadQueueNums = 1
 		}
 		t.WriteQueueNums = t.ReadQueueNums

@@ -9,7 +9,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
 
@@ -131,7 +131,7 @@ func placed(f *file, s *state, before map[string]topic) section[topic] {
 	wanted := slices.Clone(f.topics)
 	for i, e := range wanted {
 		t := &wanted[i].value
-		names, err := admin.Resolve(s.placement, t.TopicName, split(t.On))
+		names, err := adminclient.Resolve(s.placement, t.TopicName, split(t.On))
 		if err == nil && names != nil && record.OfGroup(t.TopicName) {
 			err = fmt.Errorf("topic %s lies where its group consumes", t.TopicName)
 		}

@@ -13,7 +13,7 @@ import (
 	"raftmq/cmd/raftmq/benchtool/payload"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -250,7 +250,7 @@ func (b *bench) prepare(ctx context.Context) error {
 	if b.o.create {
 		ctx, cancel := context.WithTimeout(ctx, max(b.timeout, 10*time.Second))
 		defer cancel()
-		if _, err := admin.New(b.target.clusters[0]).ChangeTopic(ctx, admin.TopicChange{
+		if _, err := adminclient.New(b.target.clusters[0]).ChangeTopic(ctx, adminclient.TopicChange{
 			Topic:       b.o.topic,
 			ReadQueues:  b.o.queues,
 			WriteQueues: b.o.queues,

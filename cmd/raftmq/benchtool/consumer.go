@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -55,7 +55,7 @@ func newConsumeCounts() consumeCounts {
 	return consumeCounts{endToEnd: hdrhistogram.New(1, 600_000, 3), errors: map[int32]*codeCount{}}
 }
 
-func newConsumer(b *bench, broker string, r admin.QueueRange) *consumer {
+func newConsumer(b *bench, broker string, r adminclient.QueueRange) *consumer {
 	c := &consumer{b: b, broker: broker, end: r.Max, counts: newConsumeCounts()}
 	c.header = remoting.PullHeader{
 		ConsumerGroup:        []byte(b.o.group),

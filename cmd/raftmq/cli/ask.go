@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 
 	"github.com/spf13/cobra"
@@ -17,13 +17,13 @@ const AdminTime = 10 * time.Second
 
 // Asks makes cmd a command that asks the cluster for a T and shows it: as JSON with --json, otherwise by show.
 func Asks[T any](
-	cmd *cobra.Command, ask func(ctx context.Context, a *admin.Admin, args []string) (T, error),
+	cmd *cobra.Command, ask func(ctx context.Context, a *adminclient.Client, args []string) (T, error),
 	show func(out io.Writer, answer T) error,
 ) *cobra.Command {
 	flags, asJSON := new(Flags), false
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var answer T
-		if err := flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+		if err := flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
 			answer, err = ask(ctx, a, args)
 			return err
 		}); err != nil {
@@ -39,9 +39,12 @@ func Asks[T any](
 	return cmd
 }
 
-// Administer is run for what package admin does.
-func (f *Flags) Administer(cmd *cobra.Command, do func(ctx context.Context, a *admin.Admin) error) error {
-	return f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error { return do(ctx, admin.New(cluster)) })
+// Administer is run for what package adminclient does.
+func (f *Flags) Administer(cmd *cobra.Command, do func(ctx context.Context, a *adminclient.Client) error) error {
+	return f.Run(cmd, func(ctx context.Context,
+		cluster *client.Cluster) error {
+		return do(ctx, adminclient.New(cluster))
+	})
 }
 
 // NodeCommand is a command that asks one node for one thing.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 )
@@ -40,12 +40,14 @@ func WillAsk(cmd *cobra.Command) bool {
 // Confirm returns nil if the command may go on. On a terminal it lets look find out what would be lost, and asks.
 // Elsewhere, and with --yes, it does not call look. Call it before Administer, Run or Open, so that the time that a
 // person takes does not count against --timeout.
-func (f *Flags) Confirm(cmd *cobra.Command, look func(ctx context.Context, a *admin.Admin) (Question, error)) error {
+func (f *Flags) Confirm(
+	cmd *cobra.Command, look func(ctx context.Context, a *adminclient.Client) (Question, error),
+) error {
 	if !WillAsk(cmd) {
 		return nil
 	}
 	var q Question
-	if err := f.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+	if err := f.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
 		q, err = look(ctx, a)
 		return err
 	}); err != nil {
@@ -56,11 +58,11 @@ func (f *Flags) Confirm(cmd *cobra.Command, look func(ctx context.Context, a *ad
 
 // ConfirmFirst makes a command that has its RunE confirm before it runs, and adds --yes.
 func (f *Flags) ConfirmFirst(
-	cmd *cobra.Command, look func(ctx context.Context, a *admin.Admin, args []string) (Question, error),
+	cmd *cobra.Command, look func(ctx context.Context, a *adminclient.Client, args []string) (Question, error),
 ) *cobra.Command {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := f.Confirm(cmd, func(ctx context.Context, a *admin.Admin) (Question, error) {
+		if err := f.Confirm(cmd, func(ctx context.Context, a *adminclient.Client) (Question, error) {
 			return look(ctx, a, args)
 		}); err != nil {
 			return err

@@ -7,13 +7,13 @@ import (
 	"strconv"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // MaxTopicQueues is the most queues that the tools give a topic.
-const MaxTopicQueues = admin.MaxTopicQueues
+const MaxTopicQueues = adminclient.MaxTopicQueues
 
 // Where a reader begins.
 const (
@@ -69,8 +69,8 @@ func RouteWithRetry(ctx context.Context, cluster *client.Cluster, topic string) 
 // RangeOf asks a broker for a queue's min and max offset.
 func RangeOf(
 	ctx context.Context, cluster *client.Cluster, addr, topic, broker string, queue int,
-) (admin.QueueRange, error) {
-	r := admin.QueueRange{Broker: broker, Queue: int32(queue)}
+) (adminclient.QueueRange, error) {
+	r := adminclient.QueueRange{Broker: broker, Queue: int32(queue)}
 	c, err := cluster.Client(ctx, addr)
 	if err != nil {
 		return r, err

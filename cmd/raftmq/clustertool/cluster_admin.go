@@ -9,7 +9,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -83,7 +83,7 @@ it with an empty data folder. For a node that you can reach, prefer "raftmq node
 		return err
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove the node even if it is running")
-	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *admin.Admin, args []string) (cli.Question, error) {
+	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *adminclient.Client, args []string) (cli.Question, error) {
 		return removal(args[0]), nil
 	})
 }

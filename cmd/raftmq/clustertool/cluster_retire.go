@@ -10,7 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 )
@@ -31,7 +31,7 @@ command asks first.`,
 		Example: "  raftmq cluster retire b",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				state, err := retire(ctx, a, args[0], force, undo)
 				if err != nil {
 					return err
@@ -46,7 +46,7 @@ command asks first.`,
 	cmd.Flags().BoolVar(&undo, "undo", false, "open a group again that has not been struck yet")
 	cmd.MarkFlagsMutuallyExclusive("force", "undo")
 	result.Flag(cmd)
-	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *admin.Admin, args []string) (cli.Question, error) {
+	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *adminclient.Client, args []string) (cli.Question, error) {
 		if !force {
 			return cli.Question{}, nil
 		}
@@ -58,7 +58,7 @@ command asks first.`,
 }
 
 // retire returns the group's new state.
-func retire(ctx context.Context, a *admin.Admin, name string, force, undo bool) (string, error) {
+func retire(ctx context.Context, a *adminclient.Client, name string, force, undo bool) (string, error) {
 	if undo {
 		if err := a.SetBrokerGroup(ctx, name, command.BrokerGroupOpen); err != nil {
 			return "", err

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -47,7 +47,7 @@ instead: it then stays a member. A node that has left joins again if it is start
 		return err
 	})
 	flags.OneNode = true
-	flags.ConfirmFirst(leave, func(ctx context.Context, _ *admin.Admin, _ []string) (cli.Question, error) {
+	flags.ConfirmFirst(leave, func(ctx context.Context, _ *adminclient.Client, _ []string) (cli.Question, error) {
 		addrs, _ := flags.Addresses() // they have been checked
 		status, err := survey.Fetch(ctx, addrs[0])
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/survey"
 
@@ -97,7 +97,7 @@ func askDifferences(ctx context.Context, flags *cli.Flags) []string {
 	defer cancel()
 	cluster, _ := flags.Connect() // The addresses have been checked.
 	defer cluster.Close()
-	found, err := admin.New(cluster).Differences(ctx)
+	found, err := adminclient.New(cluster).Differences(ctx)
 	if err != nil {
 		return []string{"it is not known whether the broker groups have the same topics and consumer groups: " +
 			cli.PlainError(err).Error()}

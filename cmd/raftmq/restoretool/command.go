@@ -19,7 +19,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -79,7 +79,7 @@ func NewCommand() *cobra.Command {
 			}
 			r := &restore{options: o, out: cmd.OutOrStdout()}
 			r.bar = result.NewBar(cmd.ErrOrStderr(), "reading the backup", api.FormatBytes)
-			r.target = &target{session: s, admin: admin.New(s.Cluster), topic: o.into, timeout: flags.Timeout}
+			r.target = &target{session: s, admin: adminclient.New(s.Cluster), topic: o.into, timeout: flags.Timeout}
 			if err = r.explain(ctx, r.run(ctx, sources)); r.began {
 				result.Set(r.out, &r.outcome)
 			}
@@ -113,7 +113,7 @@ func (o *options) complete(topic, from, to, at string) error {
 		if f.text == "" {
 			continue
 		}
-		t, err := admin.ParseTime(f.text, now)
+		t, err := adminclient.ParseTime(f.text, now)
 		if err != nil {
 			return setting.FlagError(f.name, f.text, "allowed: "+err.Error())
 		}

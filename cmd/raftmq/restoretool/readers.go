@@ -10,7 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/suggest"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // readers returns the consumer groups that read a topic, or did so until its deletion. An earlier release has not
@@ -50,7 +50,7 @@ func (r *restore) placeReaders(ctx context.Context) error {
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
 		err := r.placeReader(ctx, group)
-		if errors.Is(err, admin.ErrNotPermitted) {
+		if errors.Is(err, adminclient.ErrNotPermitted) {
 			r.target.session.Warn(fmt.Sprintf("this user may not set the offsets of consumer group %s, which may "+
 				"therefore miss the copies: have an administrator run this command again", group))
 			continue

@@ -14,7 +14,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -29,7 +29,7 @@ const (
 // target is the topic that gets the copies.
 type target struct {
 	session *cli.Session
-	admin   *admin.Admin
+	admin   *adminclient.Client
 	topic   string
 	timeout time.Duration // of each step; 0: none
 
@@ -54,7 +54,7 @@ type queue struct {
 	waiting []message
 }
 
-func (q *queue) is(r admin.QueueRange) bool { return r.Broker == q.broker && r.Queue == q.id }
+func (q *queue) is(r adminclient.QueueRange) bool { return r.Broker == q.broker && r.Queue == q.id }
 
 // step runs requests that may be repeated.
 func (t *target) step(ctx context.Context, do func(ctx context.Context) error) error {
@@ -118,7 +118,7 @@ func (t *target) create(ctx context.Context, like metadata.Topic, on []string) e
 		on = on[:min(len(on), 1)]
 	}
 	if err := t.step(ctx, func(ctx context.Context) error {
-		_, err := t.admin.ChangeTopic(ctx, admin.TopicChange{
+		_, err := t.admin.ChangeTopic(ctx, adminclient.TopicChange{
 			Topic:       t.topic,
 			On:          on,
 			ReadQueues:  int(max(like.ReadQueueNums, like.WriteQueueNums)),
@@ -153,7 +153,7 @@ func (t *target) eachTimerIn(ctx context.Context, broker string, f func(identity
 		if err := t.step(ctx, func(ctx context.Context) (err error) {
 			page, err = t.admin.TimersAfter(ctx, broker, t.topic, page.Next)
 			return err
-		}); errors.Is(err, admin.ErrOldNode) {
+		}); errors.Is(err, adminclient.ErrOldNode) {
 			return fmt.Errorf("%w; upgrade the cluster, or leave waiting timer messages out with --to now", err)
 		} else if err != nil {
 			return fmt.Errorf("list the timer messages of %s: %w", t.topic, cli.PlainError(err))
@@ -165,7 +165,7 @@ func (t *target) eachTimerIn(ctx context.Context, broker string, f func(identity
 	return nil
 }
 
-func (t *target) ranges(ctx context.Context) (list []admin.QueueRange, err error) {
+func (t *target) ranges(ctx context.Context) (list []adminclient.QueueRange, err error) {
 	err = t.step(ctx, func(ctx context.Context) error {
 		list, err = t.admin.Ranges(ctx, t.topic)
 		return cli.PlainError(err)
@@ -196,7 +196,7 @@ func (t *target) eachMessage(ctx context.Context, from int64, f func(*record.Mes
 	return err
 }
 
-func (t *target) read(ctx context.Context, q admin.QueueRange, f func(*record.Message)) error {
+func (t *target) read(ctx context.Context, q adminclient.QueueRange, f func(*record.Message)) error {
 	for end := q.Max; q.Min < end; q.Min = q.Max {
 		q.Max = min(q.Min+readStep, end)
 		if err := t.step(ctx, func(ctx context.Context) error {

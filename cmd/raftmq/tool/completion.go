@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -16,9 +16,9 @@ import (
 const completionTime = time.Second
 
 // names lists names that contain a text.
-type names func(ctx context.Context, a *admin.Admin, match string) ([]string, error)
+type names func(ctx context.Context, a *adminclient.Client, match string) ([]string, error)
 
-func topicNames(ctx context.Context, a *admin.Admin, match string) (list []string, err error) {
+func topicNames(ctx context.Context, a *adminclient.Client, match string) (list []string, err error) {
 	topics, _, err := a.Topics(ctx, api.ListRequest{Match: match})
 	for _, t := range topics {
 		list = append(list, t.Topic)
@@ -26,7 +26,7 @@ func topicNames(ctx context.Context, a *admin.Admin, match string) (list []strin
 	return list, err
 }
 
-func groupNames(ctx context.Context, a *admin.Admin, match string) (list []string, err error) {
+func groupNames(ctx context.Context, a *adminclient.Client, match string) (list []string, err error) {
 	page, err := a.Groups(ctx, api.ListRequest{Match: match})
 	if err != nil {
 		return nil, err
@@ -73,7 +73,7 @@ func complete(cmd *cobra.Command, list names, text string) ([]string, cobra.Shel
 	defer cluster.Close()
 	ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
 	defer cancel()
-	found, err := list(ctx, admin.New(cluster), text)
+	found, err := list(ctx, adminclient.New(cluster), text)
 	if err != nil {
 		return nil, cobra.ShellCompDirectiveError
 	}

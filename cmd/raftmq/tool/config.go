@@ -12,7 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -73,7 +73,7 @@ cluster.`,
 			}
 			return nil
 		},
-	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]settingRow, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]settingRow, error) {
 		groups, err := a.Settings(ctx)
 		return settingRows(groups, func(s api.NodeSetting) bool {
 			return slices.Contains(names, s.Name) ||
@@ -84,7 +84,7 @@ cluster.`,
 	return cmd
 }
 
-func settingRows(groups []admin.Settings, wanted func(api.NodeSetting) bool) []settingRow {
+func settingRows(groups []adminclient.Settings, wanted func(api.NodeSetting) bool) []settingRow {
 	rows := []settingRow{}
 	for _, g := range groups {
 		for _, s := range g.Settings {

@@ -12,7 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
@@ -112,7 +112,10 @@ func changingSettings(cmd *cobra.Command, parse func(args []string) ([]setting.C
 		if dryRun || err != nil {
 			return err
 		}
-		return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error { return c.apply(ctx, a, out) })
+		return flags.Administer(cmd, func(ctx context.Context,
+			a *adminclient.Client) error {
+			return c.apply(ctx, a, out)
+		})
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the values and say what would be deleted, but change nothing")
@@ -121,10 +124,10 @@ func changingSettings(cmd *cobra.Command, parse func(args []string) ([]setting.C
 
 // unseen reports whether settings could not be read although they may be changed.
 func unseen(err error) bool {
-	return errors.Is(err, admin.ErrOldNode) || cli.AnsweredWith(err, remoting.ResponseNoPermission)
+	return errors.Is(err, adminclient.ErrOldNode) || cli.AnsweredWith(err, remoting.ResponseNoPermission)
 }
 
-func (c *settingsChange) preview(ctx context.Context, a *admin.Admin) error {
+func (c *settingsChange) preview(ctx context.Context, a *adminclient.Client) error {
 	c.deletions, c.loss = []api.Deletion{}, nil
 	groups, err := a.PreviewSettings(ctx, c.properties)
 	if unseen(err) {
@@ -159,7 +162,7 @@ func deletionText(broker string, d *api.Deletion) []string {
 }
 
 // apply makes the change, and shows the values that are in effect afterwards.
-func (c *settingsChange) apply(ctx context.Context, a *admin.Admin, out io.Writer) error {
+func (c *settingsChange) apply(ctx context.Context, a *adminclient.Client, out io.Writer) error {
 	if err := a.ChangeSettings(ctx, c.properties); err != nil {
 		return fmt.Errorf("change %s: %w", strings.Join(c.names, " and "), err)
 	}

@@ -13,7 +13,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -89,7 +89,7 @@ func (o *consumeOptions) validate() error {
 	}
 	if o.group == "" {
 		errs = append(errs, setting.FlagError("group", o.group, "is required"))
-	} else if err := admin.CheckName(o.group, remoting.MaxGroupLen); err != nil {
+	} else if err := adminclient.CheckName(o.group, remoting.MaxGroupLen); err != nil {
 		errs = append(errs, setting.FlagError("group", o.group, err.Error()))
 	}
 	if o.from != cli.FromFirst && o.from != cli.FromLast {
@@ -223,7 +223,7 @@ func (p *printer) fail(err error) {
 }
 
 // print prints a queue's messages until the limit, and returns how many.
-func (p *printer) print(messages []admin.Message) (int, error) {
+func (p *printer) print(messages []adminclient.Message) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n := 0

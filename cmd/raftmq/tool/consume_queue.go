@@ -16,7 +16,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 )
 
@@ -159,7 +159,7 @@ func (r *queueReader) pullRequest() *remoting.Command {
 		"suspendTimeoutMillis", strconv.FormatInt(pullPark.Milliseconds(), 10),
 		"subscription", r.p.o.tag, "subVersion", "0", "expressionType", "TAG")
 	if r.asTool {
-		cmd.Set("consumerGroup", admin.PullGroup)
+		cmd.Set("consumerGroup", adminclient.PullGroup)
 	}
 	return cmd
 }
@@ -214,13 +214,14 @@ func (r *queueReader) pull(ctx context.Context) error {
 
 // decodeMessages decodes the records of a pull and leaves out those whose tag was not asked for:
 // brokers compare hash codes.
-func decodeMessages(body []byte, tags string) ([]admin.Message, error) {
-	messages, err := admin.DecodeMessages(body)
-	return slices.DeleteFunc(messages, func(m admin.Message) bool { return !admin.TagMatches(tags, m.Tag) }), err
+func decodeMessages(body []byte, tags string) ([]adminclient.Message, error) {
+	messages, err := adminclient.DecodeMessages(body)
+	return slices.DeleteFunc(messages,
+		func(m adminclient.Message) bool { return !adminclient.TagMatches(tags, m.Tag) }), err
 }
 
 // writeMessage prints a message as the options say.
-func writeMessage(w io.Writer, m *admin.Message, o *consumeOptions) error {
+func writeMessage(w io.Writer, m *adminclient.Message, o *consumeOptions) error {
 	if o.asJSON {
 		text, err := result.EncodeJSON(m, "")
 		if err == nil {

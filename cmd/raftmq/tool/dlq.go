@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -35,10 +35,10 @@ func newDLQListCommand() *cobra.Command {
 ones count only in the last column.`,
 		Example: "  raftmq dlq list",
 		Args:    cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]admin.DeadLetters, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]adminclient.DeadLetters, error) {
 		list, _, err := a.DeadLetterQueues(ctx, api.ListRequest{})
 		return list, err
-	}, func(out io.Writer, list []admin.DeadLetters) error {
+	}, func(out io.Writer, list []adminclient.DeadLetters) error {
 		if len(list) == 0 {
 			return result.Wrote(fmt.Fprintln(out, "no group has dead letters"))
 		}
@@ -65,7 +65,7 @@ whole message.`,
 		Example: `  raftmq dlq show billing --max 5
   raftmq dlq show billing --state waiting --text "order 43"`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) ([]admin.DeadLetter, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) ([]adminclient.DeadLetter, error) {
 		if most < 1 || most > maxFound {
 			return nil, setting.FlagError("max", most, fmt.Sprintf("allowed: 1 to %d; \"raftmq dlq export\" has all",
 				maxFound))
@@ -75,19 +75,19 @@ whole message.`,
 			return nil, err
 		}
 		search.Newest = int64(most)
-		found := []admin.DeadLetter{}
-		err = a.ReadDeadLetters(ctx, args[0], search, func(d admin.DeadLetter) error {
+		found := []adminclient.DeadLetter{}
+		err = a.ReadDeadLetters(ctx, args[0], search, func(d adminclient.DeadLetter) error {
 			found = append(found[max(0, len(found)+1-most):], d)
 			return nil
 		})
-		return found, withHint(err, admin.ErrNoGroup, "raftmq group list")
+		return found, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
 	}, writeDeadLetters)
 	cmd.Flags().IntVar(&most, "max", most, "show at most this `number` of dead letters")
 	o.register(cmd)
 	return completing(cmd, groupNames)
 }
 
-func writeDeadLetters(out io.Writer, found []admin.DeadLetter) error {
+func writeDeadLetters(out io.Writer, found []adminclient.DeadLetter) error {
 	if len(found) == 0 {
 		return result.Wrote(fmt.Fprintln(out, "there are no dead letters"))
 	}
@@ -95,7 +95,7 @@ func writeDeadLetters(out io.Writer, found []admin.DeadLetter) error {
 	fmt.Fprintln(w, "STORED\tOFFSET\tTOPIC\tSENT BACK\tID\tBODY")
 	for i := range found {
 		m, state := &found[i], ""
-		if m.State != admin.LetterWaiting {
+		if m.State != adminclient.LetterWaiting {
 			state = " (" + m.State + ")"
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s%s\n", m.Stored.Format("2006-01-02T15:04:05.000"),
@@ -107,11 +107,13 @@ func writeDeadLetters(out io.Writer, found []admin.DeadLetter) error {
 }
 
 // reachDeadLetters makes sure that the cluster answers and has the group.
-func reachDeadLetters(ctx context.Context, s *cli.Session, group string, timeout time.Duration) (*admin.Admin, error) {
-	a := admin.New(s.Cluster)
+func reachDeadLetters(
+	ctx context.Context, s *cli.Session, group string, timeout time.Duration,
+) (*adminclient.Client, error) {
+	a := adminclient.New(s.Cluster)
 	return a, s.Begin(ctx, timeout, func(ctx context.Context) error {
 		_, _, err := a.DeadLetters(ctx, group)
-		return withHint(err, admin.ErrNoGroup, "raftmq group list")
+		return withHint(err, adminclient.ErrNoGroup, "raftmq group list")
 	})
 }
 
@@ -150,7 +152,7 @@ func newDLQExportCommand() *cobra.Command {
 }
 
 func exportDeadLetters(
-	ctx context.Context, cmd *cobra.Command, a *admin.Admin, group string, search *admin.LetterSearch,
+	ctx context.Context, cmd *cobra.Command, a *adminclient.Client, group string, search *adminclient.LetterSearch,
 ) (n int64, err error) {
 	if !result.IsTerminal(cmd.OutOrStdout()) {
 		bar := result.NewBar(cmd.ErrOrStderr(), "exporting", result.Number)
@@ -158,7 +160,7 @@ func exportDeadLetters(
 		search.Progress = bar.Set
 	}
 	w := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
-	err = a.ReadDeadLetters(ctx, group, search, func(d admin.DeadLetter) error {
+	err = a.ReadDeadLetters(ctx, group, search, func(d adminclient.DeadLetter) error {
 		text, err := result.EncodeJSON(&d, "")
 		if err == nil {
 			_, err = w.Write(text)

@@ -11,7 +11,7 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -23,7 +23,7 @@ The flags --id, --offset, --topic, --tag, --key, --text, --from, --to and --brok
 letters. A dead letter must match all that are given. They are not read from the environment.`
 
 // filterFlags adds the flags that select messages by their content.
-func filterFlags(fs *pflag.FlagSet, f *admin.Filter) {
+func filterFlags(fs *pflag.FlagSet, f *adminclient.Filter) {
 	fs.StringVar(&f.Tag, "tag", "", "select messages with one of these `tags`, separated by ||")
 	fs.StringVar(&f.Key, "key", "", "select messages with this `key` or client's id")
 	fs.StringVar(&f.Text, "text", "", "select messages whose body contains this `text`, in upper or lower case")
@@ -31,7 +31,7 @@ func filterFlags(fs *pflag.FlagSet, f *admin.Filter) {
 
 // selectionFlags select dead letters.
 type selectionFlags struct {
-	admin.Selection
+	adminclient.Selection
 	offsets  []string
 	from, to string
 }
@@ -96,7 +96,7 @@ func parsePeriod(from, to string, now time.Time) (begin, end time.Time, err erro
 		into       *time.Time
 	}{{"from", from, &begin}, {"to", to, &end}} {
 		if f.text != "" {
-			if *f.into, err = admin.ParseTime(f.text, now); err != nil {
+			if *f.into, err = adminclient.ParseTime(f.text, now); err != nil {
 				return begin, end, setting.FlagError(f.name, f.text, "allowed: "+err.Error())
 			}
 		}
@@ -107,7 +107,7 @@ func parsePeriod(from, to string, now time.Time) (begin, end time.Time, err erro
 	return begin, end, err
 }
 
-var letterStates = []string{admin.LetterWaiting, admin.LetterResent, admin.LetterDiscarded}
+var letterStates = []string{adminclient.LetterWaiting, adminclient.LetterResent, adminclient.LetterDiscarded}
 
 // searchFlags are selectionFlags for commands that also read dead letters that do not wait.
 type searchFlags struct {
@@ -124,15 +124,15 @@ func (o *searchFlags) register(cmd *cobra.Command) {
 		cobra.ShellCompDirectiveNoFileComp))
 }
 
-func (o *searchFlags) search(cmd *cobra.Command) (*admin.LetterSearch, error) {
+func (o *searchFlags) search(cmd *cobra.Command) (*adminclient.LetterSearch, error) {
 	for _, state := range o.states {
 		if !slices.Contains(letterStates, state) {
 			return nil, setting.FlagError("state", state, "allowed: "+strings.Join(letterStates, ", "))
 		}
 	}
 	if len(o.states) == 0 {
-		o.states = []string{admin.LetterWaiting, admin.LetterResent}
+		o.states = []string{adminclient.LetterWaiting, adminclient.LetterResent}
 	}
 	err := o.read(cmd, time.Now())
-	return &admin.LetterSearch{Selection: o.Selection, States: o.states}, err
+	return &adminclient.LetterSearch{Selection: o.Selection, States: o.states}, err
 }

@@ -9,7 +9,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 )
@@ -121,8 +121,8 @@ func (o *settleOptions) run(cmd *cobra.Command, group string) error {
 		}
 	}
 	return o.flags.Open(cmd, func(ctx context.Context, s *cli.Session) (err error) {
-		a, bar := admin.New(s.Cluster), result.NewBar(cmd.ErrOrStderr(), cmd.Name()+"ing", result.Number)
-		pace := admin.Pace{Rate: o.rate, Patience: o.flags.Timeout, Progress: bar.Set}
+		a, bar := adminclient.New(s.Cluster), result.NewBar(cmd.ErrOrStderr(), cmd.Name()+"ing", result.Number)
+		pace := adminclient.Pace{Rate: o.rate, Patience: o.flags.Timeout, Progress: bar.Set}
 		if !o.discard && o.All() { // this works at every feature level
 			n, err = a.Resend(ctx, group, o.most, pace)
 		} else {
@@ -135,7 +135,7 @@ func (o *settleOptions) run(cmd *cobra.Command, group string) error {
 	})
 }
 
-func (o *settleOptions) choose(cmd *cobra.Command, group string) (chosen *admin.Chosen, err error) {
+func (o *settleOptions) choose(cmd *cobra.Command, group string) (chosen *adminclient.Chosen, err error) {
 	err = o.flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
 		a, err := reachDeadLetters(ctx, s, group, o.flags.Timeout)
 		if err != nil {

@@ -15,7 +15,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
@@ -45,7 +45,7 @@ before the group had consumed them, by age or by a full disk. TROUBLE is what cl
 		Example: `  raftmq group list
   raftmq group list --json | jq '.[] | select(.lag > 1000)'`,
 		Args: cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]api.GroupSummary, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]api.GroupSummary, error) {
 		groups := []api.GroupSummary{}
 		for req := (api.ListRequest{All: all}); ; {
 			page, err := a.Groups(ctx, req)
@@ -110,9 +110,9 @@ that consumers sent back, and %RETRY%GROUP_TOPIC those that they popped and did 
 		Example: `  raftmq group describe billing
   raftmq group describe billing --json | jq .lag`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (*admin.Group, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (*adminclient.Group, error) {
 		g, err := a.Group(ctx, args[0])
-		return g, withHint(err, admin.ErrNoGroup, "raftmq group list")
+		return g, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
 	}, writeGroup)
 	return completing(cmd, groupNames)
 }
@@ -130,7 +130,7 @@ func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
 	if len(args) != 1 {
 		return fmt.Errorf("name one %s: %s %s", what, cmd.CommandPath(), strings.ToUpper(what))
 	}
-	if err := admin.CheckName(args[0], limit); err != nil {
+	if err := adminclient.CheckName(args[0], limit); err != nil {
 		return fmt.Errorf("%s %q: %w", what, args[0], err)
 	}
 	return nil
@@ -144,7 +144,7 @@ func withHint(err, kind error, command string) error {
 	return err
 }
 
-func writeGroup(out io.Writer, g *admin.Group) error {
+func writeGroup(out io.Writer, g *adminclient.Group) error {
 	fmt.Fprintf(out, "group %s: %s", g.Group, result.Counted(len(g.Members), "consumer"))
 	if g.ConsumeType != "" {
 		fmt.Fprintf(out, " (%s)", typeText(g.Mode, g.ConsumeType, g.MessageModel))
@@ -205,7 +205,7 @@ func writeGroup(out io.Writer, g *admin.Group) error {
 }
 
 // writeFailures prints the lines about what is in flight, fails or was given up, as far as there is any.
-func writeFailures(out io.Writer, g *admin.Group) {
+func writeFailures(out io.Writer, g *adminclient.Group) {
 	if len(g.Troubles) > 0 {
 		fmt.Fprintf(out, "trouble: %s\n", troublesText(g.Troubles))
 	}
@@ -244,7 +244,7 @@ func retryLimitText(s *remoting.SubscriptionGroupConfig) string {
 	return fmt.Sprintf("%d retries unless a consumer asks for another number", s.RetryMaxTimes)
 }
 
-func subscribed(s admin.Subscription) string {
+func subscribed(s adminclient.Subscription) string {
 	switch {
 	case s.Type != remoting.ExpressionTag:
 		return result.Printable(s.Type+" "+s.Expression, false)
@@ -291,10 +291,10 @@ terminal, the command says what would be lost and asks first.`,
 		Example: "  raftmq group delete billing",
 		Args:    groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			look := func(ctx context.Context, a *admin.Admin) (cli.Question, error) {
+			look := func(ctx context.Context, a *adminclient.Client) (cli.Question, error) {
 				g, err := a.Group(ctx, args[0])
 				if err != nil {
-					return cli.Question{}, withHint(err, admin.ErrNoGroup, "raftmq group list")
+					return cli.Question{}, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
 				}
 				if len(g.Members) > 0 && !force {
 					return cli.Question{}, fmt.Errorf("group %s has %s online: stop them first, or use --force",
@@ -305,7 +305,7 @@ terminal, the command says what would be lost and asks first.`,
 			if err := flags.Confirm(cmd, look); err != nil {
 				return err
 			}
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				if _, err := look(ctx, a); err != nil {
 					return err
 				}
@@ -341,7 +341,7 @@ created. Clients create their groups automatically unless the cluster runs with
 		Example: `  raftmq group set billing --retry-max-times 3
   raftmq group set billing --consume-enable=false    # stop deliveries; =true resumes them`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (is groupSettings, err error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (is groupSettings, err error) {
 		if wanted.RetryMaxTimes < 0 {
 			return is, setting.FlagError("retry-max-times", wanted.RetryMaxTimes, "allowed: 0 and more")
 		}

@@ -13,7 +13,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -29,12 +29,13 @@ the message until DEADLINE, or has failed it. BEHIND counts the later messages o
 which wait for it. Of a queue that is pulled in order, the list has the message at which it stands.`,
 		Example: "  raftmq group in-flight billing --max 5",
 		Args:    groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (admin.Unfinished, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.Unfinished, error) {
 		if most < 1 || most > api.MaxUnfinished {
-			return admin.Unfinished{}, setting.FlagError("max", most, fmt.Sprint("allowed: 1 to ", api.MaxUnfinished))
+			return adminclient.Unfinished{}, setting.FlagError("max", most,
+				fmt.Sprint("allowed: 1 to ", api.MaxUnfinished))
 		}
 		return a.Unfinished(ctx, args[0], client, from, most)
-	}, func(out io.Writer, list admin.Unfinished) error { return writeUnfinished(out, list, client) })
+	}, func(out io.Writer, list adminclient.Unfinished) error { return writeUnfinished(out, list, client) })
 	cmd.Flags().StringVar(&client, "client", "", "list only the messages that the client with this `id` has")
 	cmd.Flags().StringVar(&from, "from", "", "continue a list at this `page`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
@@ -42,7 +43,7 @@ which wait for it. Of a queue that is pulled in order, the list has the message 
 	return completing(cmd, groupNames)
 }
 
-func writeUnfinished(out io.Writer, list admin.Unfinished, client string) error {
+func writeUnfinished(out io.Writer, list adminclient.Unfinished, client string) error {
 	w := result.Table(out)
 	if len(list.Messages) > 0 {
 		fmt.Fprintln(w, "ID\tTOPIC\tKEYS\tMESSAGE GROUP\tSTATE\tCLIENT\tATTEMPT\tDEADLINE\tBEHIND")
@@ -87,7 +88,7 @@ with them. The consumer is not stopped, but its acknowledgement is too late.`,
 		Example: `  raftmq group release billing --id 7F00000100002A9F00000000000004D2
   raftmq group release billing --client worker-3@4711@0@h2k9`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (api.Intervened, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {
 		if req.Group = args[0]; (req.ID == "") == (req.Client == "") {
 			return api.Intervened{}, errors.New("say what to release: either --id or --client")
 		}
@@ -113,7 +114,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 "raftmq dlq resend" delivers the message again, out of order.`,
 		Example: "  raftmq group dead-letter billing --id 7F00000100002A9F00000000000004D2",
 		Args:    groupArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (api.Intervened, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {
 		if req.Group = args[0]; req.ID == "" {
 			return api.Intervened{}, setting.FlagError("id", req.ID, "is required")
 		}
@@ -131,7 +132,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 }
 
 // writeInterventions adds to a trace what operators have done with its message.
-func writeInterventions(out io.Writer, groups []admin.TraceGroup) {
+func writeInterventions(out io.Writer, groups []adminclient.TraceGroup) {
 	for _, g := range groups {
 		for _, was := range g.Interventions {
 			did := "released it in group " + g.Group

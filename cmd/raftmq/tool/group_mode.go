@@ -8,7 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -34,7 +34,7 @@ The group's retries reach its consumers in either mode.`,
 			}
 			return groupArgument(cmd, args[:1])
 		},
-	}, func(ctx context.Context, a *admin.Admin, args []string) (m groupMode, err error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (m groupMode, err error) {
 		if len(args) == 1 {
 			m.RequestMode, err = a.Mode(ctx, args[0], topic)
 			return m, err

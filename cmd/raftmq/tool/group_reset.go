@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -72,12 +72,13 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if err != nil {
 		return err
 	}
-	var r *admin.Reset
-	if err := o.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+	var r *adminclient.Reset
+	if err := o.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
 		if r, err = a.PlanReset(ctx, group, o.topic, o.queue, to); err == nil {
 			err = r.Narrow(o.broker, o.queue >= 0)
 		}
-		return withHint(withHint(err, admin.ErrNoGroup, "raftmq group list"), admin.ErrNoTopic, "raftmq topic list")
+		return withHint(withHint(err, adminclient.ErrNoGroup, "raftmq group list"), adminclient.ErrNoTopic,
+			"raftmq topic list")
 	}); err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 			return err
 		}
 		// The plan is not made again, so messages that arrived during the question are not skipped.
-		if err := o.flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+		if err := o.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 			return a.ApplyReset(ctx, r)
 		}); err != nil {
 			return err
@@ -104,7 +105,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 }
 
 // target reads the flags.
-func (o *resetOptions) target(cmd *cobra.Command, now time.Time) (to admin.Target, err error) {
+func (o *resetOptions) target(cmd *cobra.Command, now time.Time) (to adminclient.Target, err error) {
 	if err := checkTopic(o.topic); err != nil {
 		return to, err
 	}
@@ -118,10 +119,10 @@ func (o *resetOptions) target(cmd *cobra.Command, now time.Time) (to admin.Targe
 	case o.to != "" && shift:
 		return to, errors.New("--to contradicts --shift-by")
 	case shift:
-		return admin.Target{Shift: o.shiftBy}, nil
+		return adminclient.Target{Shift: o.shiftBy}, nil
 	}
-	switch to, err = admin.ParseTarget(o.to, now); {
-	case errors.Is(err, admin.ErrNegativeOffset):
+	switch to, err = adminclient.ParseTarget(o.to, now); {
+	case errors.Is(err, adminclient.ErrNegativeOffset):
 		return to, setting.FlagError("to", o.to, err.Error()+"; --shift-by goes back from where the group is")
 	case err != nil:
 		return to, setting.FlagError("to", o.to, err.Error())
@@ -133,13 +134,13 @@ func checkTopic(name string) error {
 	if name == "" {
 		return setting.FlagError("topic", name, "is required")
 	}
-	if err := admin.CheckName(name, remoting.MaxTopicLen); err != nil {
+	if err := adminclient.CheckName(name, remoting.MaxTopicLen); err != nil {
 		return setting.FlagError("topic", name, err.Error())
 	}
 	return nil
 }
 
-func writeReset(out io.Writer, r *admin.Reset) error {
+func writeReset(out io.Writer, r *adminclient.Reset) error {
 	w := result.Table(out)
 	fmt.Fprintln(w, "TOPIC\tQUEUE\tFROM\tTO\tCHANGE")
 	limited := 0
@@ -162,7 +163,7 @@ func writeReset(out io.Writer, r *admin.Reset) error {
 	if limited > 0 {
 		fmt.Fprintln(out, "* the nearest offset that the queue has")
 	}
-	if slices.ContainsFunc(r.Queues, admin.ResetQueue.Uneven) {
+	if slices.ContainsFunc(r.Queues, adminclient.ResetQueue.Uneven) {
 		skipped, repeated, _ := r.Effects()
 		fmt.Fprintf(out, "messages skipped: %d; finished messages that come again: %d\n", skipped, repeated)
 	}

@@ -10,7 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/suggest"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 )
 
@@ -27,10 +27,10 @@ func uncounted(q cli.Question, err error) (cli.Question, error) {
 }
 
 // topicLoss is the question before a topic is deleted.
-func topicLoss(ctx context.Context, a *admin.Admin, topic string) (cli.Question, error) {
+func topicLoss(ctx context.Context, a *adminclient.Client, topic string) (cli.Question, error) {
 	q := cli.Question{Action: "Delete topic " + topic}
 	queues, err := a.Ranges(ctx, topic)
-	if errors.Is(err, admin.ErrNoTopic) {
+	if errors.Is(err, adminclient.ErrNoTopic) {
 		return cli.Question{}, nil // the deletion says so
 	} else if err != nil {
 		return uncounted(q, err)
@@ -67,7 +67,7 @@ func topicLoss(ctx context.Context, a *admin.Admin, topic string) (cli.Question,
 }
 
 // groupLoss is the question before a group is deleted.
-func groupLoss(g *admin.Group) cli.Question {
+func groupLoss(g *adminclient.Group) cli.Question {
 	return cli.Question{
 		Action: "Delete group " + g.Group,
 		Loss: []string{
@@ -79,7 +79,7 @@ func groupLoss(g *admin.Group) cli.Question {
 }
 
 // resetLoss is the question before a reset that skips messages. doubt is what doubtfulTarget says.
-func resetLoss(r *admin.Reset, doubt string) cli.Question {
+func resetLoss(r *adminclient.Reset, doubt string) cli.Question {
 	skipped, repeated, queues := r.Effects()
 	if skipped == 0 {
 		return cli.Question{}
@@ -97,7 +97,7 @@ func resetLoss(r *admin.Reset, doubt string) cli.Question {
 }
 
 // doubtfulTarget says how --to was read, if that is probably not what was meant.
-func doubtfulTarget(text string, to admin.Target, r *admin.Reset, now time.Time) string {
+func doubtfulTarget(text string, to adminclient.Target, r *adminclient.Reset, now time.Time) string {
 	const layout = "2006-01-02T15:04:05"
 	if to.Time.After(now) {
 		doubt := fmt.Sprintf("--to %s is %s, which is in the future, so it means the end of each queue.", text,

@@ -16,7 +16,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 )
@@ -42,9 +42,9 @@ func idArgument(cmd *cobra.Command, args []string) error {
 // explained adds what to do to errors of a message's search.
 func explained(err error) error {
 	switch {
-	case errors.Is(err, admin.ErrNeedTopic):
+	case errors.Is(err, adminclient.ErrNeedTopic):
 		return fmt.Errorf("%w: give --topic", err)
-	case errors.Is(err, admin.ErrNoMessage):
+	case errors.Is(err, adminclient.ErrNoMessage):
 		return fmt.Errorf("%w: it may have expired, or belong to another cluster", err)
 	}
 	return err
@@ -62,10 +62,10 @@ else as hex and ASCII. Bodies that a client compressed (zlib, LZ4, Zstandard) ar
 		Example: `  raftmq message get 7F0000010001EC4B7E2A5A0C3A960000
   raftmq message get 7F0000010001EC4B7E2A5A0C3A960000 --topic orders --raw > body`,
 		Args: idArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) ([]admin.Message, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) ([]adminclient.Message, error) {
 		found, err := a.MessageByID(ctx, args[0], topic)
 		return found, explained(err)
-	}, func(out io.Writer, found []admin.Message) error {
+	}, func(out io.Writer, found []adminclient.Message) error {
 		if raw {
 			_, err := io.WriteString(out, rawBody(out, &found[0]))
 			return err
@@ -86,7 +86,7 @@ else as hex and ASCII. Bodies that a client compressed (zlib, LZ4, Zstandard) ar
 }
 
 // rawBody is a body as it is, unless it would go to a terminal.
-func rawBody(out io.Writer, m *admin.Message) string {
+func rawBody(out io.Writer, m *adminclient.Message) string {
 	if result.IsTerminal(out) {
 		return result.Printable(m.Body, true) + "\n"
 	}
@@ -94,7 +94,7 @@ func rawBody(out io.Writer, m *admin.Message) string {
 }
 
 // showMessage prints all there is of a message.
-func showMessage(out io.Writer, m *admin.Message) error {
+func showMessage(out io.Writer, m *adminclient.Message) error {
 	w := result.Table(out)
 	fmt.Fprintf(w, "topic\t%s\n", m.Topic)
 	fmt.Fprintf(w, "queue, offset\t%s, %d\n", inGroup(m.Broker, m.Queue), m.Offset)
@@ -133,7 +133,7 @@ type findOptions struct {
 
 // found is what "message find" finds.
 type found struct {
-	messages []admin.Message
+	messages []adminclient.Message
 	more     bool
 }
 
@@ -157,17 +157,17 @@ id. --from finds the first messages that were stored at or after a time. Times a
 			}
 			return nil
 		},
-	}, func(ctx context.Context, a *admin.Admin, _ []string) (f found, err error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) (f found, err error) {
 		if err := o.validate(time.Now()); err != nil {
 			return f, err
 		}
 		if o.key != "" {
 			f.messages, err = a.SearchKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
-			f.more = len(f.messages) == min(o.max, admin.MaxByKey)
+			f.more = len(f.messages) == min(o.max, adminclient.MaxByKey)
 		} else {
 			f.messages, f.more, err = a.MessagesByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
 		}
-		return f, withHint(err, admin.ErrNoTopic, "raftmq topic list")
+		return f, withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
 	}, func(out io.Writer, f found) error {
 		if len(f.messages) == 0 {
 			return result.Wrote(fmt.Fprintln(out, "no message found"))
@@ -208,7 +208,7 @@ func (o *findOptions) validate(now time.Time) (err error) {
 const maxFound = 10_000
 
 // listMessages prints a line for each message.
-func listMessages(out io.Writer, messages []admin.Message) error {
+func listMessages(out io.Writer, messages []adminclient.Message) error {
 	w := result.Table(out)
 	fmt.Fprintln(w, "STORED\tQUEUE\tOFFSET\tID\tTAG\tKEYS\tBODY")
 	for i := range messages {
@@ -235,7 +235,7 @@ shows who sent and consumed the message, when, and how long that took.
 ` + idHelp,
 		Example: "  raftmq message trace 7F0000010001EC4B7E2A5A0C3A960000",
 		Args:    idArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (*admin.Trace, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (*adminclient.Trace, error) {
 		t, err := a.Trace(ctx, args[0], topic)
 		return t, explained(err)
 	}, writeTrace)
@@ -243,7 +243,7 @@ shows who sent and consumed the message, when, and how long that took.
 	return completing(cmd, nil)
 }
 
-func writeTrace(out io.Writer, t *admin.Trace) error {
+func writeTrace(out io.Writer, t *adminclient.Trace) error {
 	m := &t.Message
 	fmt.Fprintf(out, "%s in queue %s of %s, offset %d\n", cmp.Or(result.Printable(m.UniqueKey(), false), m.ID),
 		inGroup(m.Broker, m.Queue), m.Topic, m.Offset)
@@ -296,7 +296,7 @@ func writeTrace(out io.Writer, t *admin.Trace) error {
 	return result.Wrote(fmt.Fprintf(out, "and %s that were not asked\n", result.Counted(t.MoreGroups, "group")))
 }
 
-func sentBy(s *admin.TraceSend) string {
+func sentBy(s *adminclient.TraceSend) string {
 	if s == nil {
 		return ""
 	}

@@ -7,11 +7,11 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit/fakecluster"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // consumeOne reads the only message of a topic as JSON.
-func consumeOne(t *testing.T, at, topic string) (m admin.Message) {
+func consumeOne(t *testing.T, at, topic string) (m adminclient.Message) {
 	t.Helper()
 	out := mustRun(t, "", "consume", "--topic", topic, "--group", "g", "--max", "1", "--json", at)
 	if err := json.Unmarshal([]byte(out), &m); err != nil {

@@ -13,7 +13,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 )
@@ -164,7 +164,7 @@ func (o *produceOptions) appendTime(text []byte, now time.Time) ([]byte, error) 
 	case o.at == "":
 		return text, nil
 	}
-	at, err := admin.ParseTime(o.at, now)
+	at, err := adminclient.ParseTime(o.at, now)
 	if err != nil || !at.After(now) {
 		return nil, setting.FlagError("at", o.at, "allowed: a time in the future, such as 18:30 (today), "+
 			"2027-03-01 08:00 or 2027-03-01T08:00:00Z; for a duration use --delay")

@@ -8,7 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 var badJSONLines = map[string]string{
@@ -86,7 +86,7 @@ func FuzzJSONRoundTrip(f *testing.F) {
 		}
 		stored := record.Message{Topic: []byte("t"), Body: body, Flag: flag}
 		stored.Properties = record.AppendProperty(record.AppendProperty(nil, name, "v"), record.PropertyTags, tag)
-		read, err := admin.DecodeMessages(record.Append(nil, &stored))
+		read, err := adminclient.DecodeMessages(record.Append(nil, &stored))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -26,7 +26,7 @@ quota, and every quota that matches a topic holds.`,
 	}, newQuotaListCommand(), newQuotaSetCommand(), newQuotaDeleteCommand())
 }
 
-func quotaNames(ctx context.Context, a *admin.Admin, _ string) (list []string, err error) {
+func quotaNames(ctx context.Context, a *adminclient.Client, _ string) (list []string, err error) {
 	quotas, err := a.Quotas(ctx)
 	for _, q := range quotas {
 		list = append(list, q.Name)
@@ -42,7 +42,7 @@ func newQuotaListCommand() *cobra.Command {
 count requests since the leader's process started.`,
 		Example: "  raftmq quota list",
 		Args:    cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]api.QuotaUse, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]api.QuotaUse, error) {
 		return a.Quotas(ctx)
 	}, writeQuotas), nil)
 }
@@ -72,7 +72,7 @@ func quotaArgument(_ *cobra.Command, args []string) error {
 }
 
 // quotaUse adds its use to a quota that was set. It does not wait long for a broker group that is down.
-func quotaUse(ctx context.Context, a *admin.Admin, q command.Quota) (api.QuotaUse, error) {
+func quotaUse(ctx context.Context, a *adminclient.Client, q command.Quota) (api.QuotaUse, error) {
 	if a.Cluster().Several() {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, cli.AdminTime/2)
@@ -101,35 +101,36 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 	cmd.Flags().String("max-stored", "", "`size` that the topics may take in the commit log")
 	cmd.Flags().String("max-send-rate", "", "`size` that may be sent to the topics per second")
 	queues := cmd.Flags().Uint32("max-queues", 0, "`number` of queues that the topics may have together")
-	return completing(cli.Asks(cmd, func(ctx context.Context, a *admin.Admin, args []string) (api.QuotaUse, error) {
-		limits, found, err := a.Quota(ctx, args[0])
-		q := api.QuotaUse{Quota: limits}
-		if err != nil {
-			return q, err
-		}
-		for name, limit := range map[string]*int64{"max-stored": &q.MaxStored, "max-send-rate": &q.MaxSendRate} {
-			if f := cmd.Flag(name); f.Changed {
-				if *limit, err = setting.ParseSize(f.Value.String()); err != nil {
-					return q, setting.FlagError(name, f.Value, "allowed: a size such as 500MiB, or 0 for no limit")
+	return completing(cli.Asks(cmd,
+		func(ctx context.Context, a *adminclient.Client, args []string) (api.QuotaUse, error) {
+			limits, found, err := a.Quota(ctx, args[0])
+			q := api.QuotaUse{Quota: limits}
+			if err != nil {
+				return q, err
+			}
+			for name, limit := range map[string]*int64{"max-stored": &q.MaxStored, "max-send-rate": &q.MaxSendRate} {
+				if f := cmd.Flag(name); f.Changed {
+					if *limit, err = setting.ParseSize(f.Value.String()); err != nil {
+						return q, setting.FlagError(name, f.Value, "allowed: a size such as 500MiB, or 0 for no limit")
+					}
 				}
 			}
-		}
-		if cmd.Flag("max-queues").Changed {
-			q.MaxQueues = int64(*queues)
-		}
-		if q.Quota == (command.Quota{Name: q.Name}) && found {
-			return q, errors.New("the quota would have no limit; use raftmq quota delete")
-		} else if q.Quota == (command.Quota{Name: q.Name}) {
-			return q, errors.New("give --max-stored, --max-send-rate or --max-queues")
-		}
-		if err := a.ChangeQuotas(ctx, command.QuotasChange{Set: []command.Quota{q.Quota}}); err != nil {
-			return q, fmt.Errorf("set quota %s: %w", q.Name, err)
-		}
-		if q, err = quotaUse(ctx, a, q.Quota); err != nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "raftmq: the quota is set, but its use is not known: %v\n", err)
-		}
-		return q, nil
-	}, func(out io.Writer, q api.QuotaUse) error { return writeQuotas(out, []api.QuotaUse{q}) }), topicNames)
+			if cmd.Flag("max-queues").Changed {
+				q.MaxQueues = int64(*queues)
+			}
+			if q.Quota == (command.Quota{Name: q.Name}) && found {
+				return q, errors.New("the quota would have no limit; use raftmq quota delete")
+			} else if q.Quota == (command.Quota{Name: q.Name}) {
+				return q, errors.New("give --max-stored, --max-send-rate or --max-queues")
+			}
+			if err := a.ChangeQuotas(ctx, command.QuotasChange{Set: []command.Quota{q.Quota}}); err != nil {
+				return q, fmt.Errorf("set quota %s: %w", q.Name, err)
+			}
+			if q, err = quotaUse(ctx, a, q.Quota); err != nil {
+				fmt.Fprintf(cmd.ErrOrStderr(), "raftmq: the quota is set, but its use is not known: %v\n", err)
+			}
+			return q, nil
+		}, func(out io.Writer, q api.QuotaUse) error { return writeQuotas(out, []api.QuotaUse{q}) }), topicNames)
 }
 
 func newQuotaDeleteCommand() *cobra.Command {
@@ -139,7 +140,7 @@ func newQuotaDeleteCommand() *cobra.Command {
 		Long:    "Deletes a quota. Its topics and their messages stay. Only administrators may.",
 		Example: "  raftmq quota delete 'logs_*'",
 		Args:    quotaArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (result.Fields, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (result.Fields, error) {
 		_, found, err := a.Quota(ctx, args[0])
 		if err == nil { // The leader refuses a user who may not delete quotas, even if the list hides this one.
 			err = a.ChangeQuotas(ctx, command.QuotasChange{Delete: args})

@@ -12,7 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -29,7 +29,7 @@ const (
 // tailOptions are the flags of "tail".
 type tailOptions struct {
 	consumeOptions
-	filter admin.Filter
+	filter adminclient.Filter
 	last   int
 }
 
@@ -85,11 +85,11 @@ among the newest 5000; "raftmq message find" searches older ones.`,
 }
 
 func (o *tailOptions) run(ctx context.Context, p *printer) error {
-	a := admin.New(p.s.Cluster)
-	var newest *admin.Newest
+	a := adminclient.New(p.s.Cluster)
+	var newest *adminclient.Newest
 	if err := p.s.Begin(ctx, time.Minute, func(ctx context.Context) (err error) {
 		newest, err = a.Newest(ctx, o.topic, nil, o.last, o.filter.Matches)
-		return withHint(err, admin.ErrNoTopic, "raftmq topic list")
+		return withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
 	}); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (o *tailOptions) run(ctx context.Context, p *printer) error {
 }
 
 // follow prints new messages until ctx ends.
-func (o *tailOptions) follow(ctx context.Context, p *printer, f *admin.Follower) error {
+func (o *tailOptions) follow(ctx context.Context, p *printer, f *adminclient.Follower) error {
 	for limit := tailTry; ctx.Err() == nil; {
 		try, cancel := context.WithTimeout(ctx, limit)
 		messages, gone, err := f.Next(try)
@@ -117,7 +117,7 @@ func (o *tailOptions) follow(ctx context.Context, p *printer, f *admin.Follower)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, admin.ErrNoTopic), cli.AnsweredWith(err, remoting.ResponseNoPermission):
+		case errors.Is(err, adminclient.ErrNoTopic), cli.AnsweredWith(err, remoting.ResponseNoPermission):
 			return err
 		case err != nil:
 			limit = min(limit+tailTry, time.Minute) // the link may be slow
@@ -133,7 +133,7 @@ func (o *tailOptions) follow(ctx context.Context, p *printer, f *admin.Follower)
 			limit = tailTry
 			cli.Sleep(ctx, tailPause)
 		}
-		messages = slices.DeleteFunc(messages, func(m admin.Message) bool { return !o.filter.Matches(&m) })
+		messages = slices.DeleteFunc(messages, func(m adminclient.Message) bool { return !o.filter.Matches(&m) })
 		if _, err := p.print(messages); err != nil {
 			return err
 		}

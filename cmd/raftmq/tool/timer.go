@@ -9,7 +9,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -33,19 +33,19 @@ func newTimerListCommand() *cobra.Command {
 message. The count at the end is that of all topics, and includes recalled messages until their time.`,
 		Example: "  raftmq timer list --topic reminders --max 5",
 		Args:    cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) (admin.Timers, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) (adminclient.Timers, error) {
 		if most < 0 || most > api.MaxTimers {
-			return admin.Timers{}, setting.FlagError("max", most, fmt.Sprint("allowed: 0 to ", api.MaxTimers))
+			return adminclient.Timers{}, setting.FlagError("max", most, fmt.Sprint("allowed: 0 to ", api.MaxTimers))
 		}
 		return a.Timers(ctx, topic, most)
-	}, func(out io.Writer, list admin.Timers) error { return writeTimers(out, list, handles) })
+	}, func(out io.Writer, list adminclient.Timers) error { return writeTimers(out, list, handles) })
 	cmd.Flags().StringVar(&topic, "topic", "", "list only the messages for this `topic`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
 	cmd.Flags().BoolVar(&handles, "handles", false, "show the handles that \"raftmq timer recall\" needs")
 	return completing(cmd, nil)
 }
 
-func writeTimers(out io.Writer, list admin.Timers, handles bool) error {
+func writeTimers(out io.Writer, list adminclient.Timers, handles bool) error {
 	w := result.Table(out)
 	last := "ID"
 	if handles {
@@ -90,7 +90,7 @@ func newTimerRecallCommand() *cobra.Command {
 "raftmq timer list --handles" shows it too. A recall can be repeated.`,
 		Example: "  raftmq timer recall --topic reminders djEgcmVtaW5kZXJzIGJyb2tlci1hIDE4MDAwMDAwMDAwMDAgQUI=",
 		Args:    cobra.ExactArgs(1),
-	}, func(ctx context.Context, a *admin.Admin, args []string) (recalled, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (recalled, error) {
 		if err := checkTopic(topic); err != nil {
 			return recalled{}, err
 		}

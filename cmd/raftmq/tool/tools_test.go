@@ -17,7 +17,7 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/cmd/raftmq/clustertool"
 	"raftmq/scripts/testkit/fakecluster"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
@@ -195,7 +195,7 @@ func TestProduceConsume(t *testing.T) {
 		!strings.Contains(got[0], " keys=k1 k2 tags=en: ") {
 		t.Errorf("verbose: %q", got)
 	}
-	var m admin.Message
+	var m adminclient.Message
 	if err := json.Unmarshal([]byte(take(1, "--group", "g7", "--json")[0]),
 		&m); err != nil || m.Properties["color"] != "red" || m.Tag != "en" || m.Topic != "lines" {
 		t.Errorf("json: %+v, %v", m, err)

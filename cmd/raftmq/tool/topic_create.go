@@ -13,7 +13,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -27,12 +27,12 @@ func newTopicCreateCommand() *cobra.Command {
 queues that hold messages needs --yes, because consumers can no longer read them.`,
 		Example: `  raftmq topic create orders --queues 16
   raftmq topic create orders --perm r      # make the topic read-only`,
-	}, &admin.TopicChange{})
+	}, &adminclient.TopicChange{})
 	return completing(cmd, nil)
 }
 
 func newTopicSetCommand() *cobra.Command {
-	spec := &admin.TopicChange{Exists: true}
+	spec := &adminclient.TopicChange{Exists: true}
 	cmd := topicChange(&cobra.Command{
 		Use:   "set TOPIC",
 		Short: "Change a topic's queues, permissions and type",
@@ -58,13 +58,13 @@ can be repeated.`,
 }
 
 // topicChange makes cmd a command that creates or changes a topic.
-func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
+func topicChange(cmd *cobra.Command, spec *adminclient.TopicChange) *cobra.Command {
 	var flags cli.Flags
 	var perm string
 	var order bool
 	var queues int
 	var on string
-	var move admin.MoveOptions
+	var move adminclient.MoveOptions
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		spec.Topic = args[0]
@@ -99,7 +99,7 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 	fs.StringVar(&spec.Retention, "retention", "", "`duration` after which messages expire, even unread ones: at "+
 		"most file-reserved-time, or off; this frees no disk (default off, or unchanged)")
 	fs.IntVar(&queues, "queues", 0,
-		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", admin.DefaultTopicQueues))
+		fmt.Sprintf("`number` of queues to write and read (default %d, or unchanged)", adminclient.DefaultTopicQueues))
 	fs.StringVar(&spec.MessageType, "message-type", "", "the only `type` of message that gRPC clients may send: "+
 		"NORMAL, FIFO, DELAY, TRANSACTION or PRIORITY; UNSPECIFIED allows the first four (default, or unchanged)")
 	fs.StringVar(&perm, "perm", "", "`permission`: rw, r or w (default rw, or unchanged)")
@@ -119,13 +119,13 @@ func topicChange(cmd *cobra.Command, spec *admin.TopicChange) *cobra.Command {
 }
 
 // changesSettings reports whether a change has more than the broker groups of a topic that exists.
-func changesSettings(spec *admin.TopicChange) bool {
-	unchanged := admin.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway, On: spec.On}
+func changesSettings(spec *adminclient.TopicChange) bool {
+	unchanged := adminclient.TopicChange{Topic: spec.Topic, Exists: true, Anyway: spec.Anyway, On: spec.On}
 	return !reflect.DeepEqual(*spec, unchanged)
 }
 
 // parseTexts checks the flags that the change has as texts, and gives them the form that brokers read.
-func parseTexts(spec *admin.TopicChange, given func(flag string) bool) (err error) {
+func parseTexts(spec *adminclient.TopicChange, given func(flag string) bool) (err error) {
 	if given("standby") {
 		spec.Standby, err = parseStandby(spec.Standby)
 	}
@@ -139,7 +139,7 @@ func parseTexts(spec *admin.TopicChange, given func(flag string) bool) (err erro
 }
 
 // takeOn checks --on and --pause.
-func takeOn(spec *admin.TopicChange, move *admin.MoveOptions, on string, given bool) error {
+func takeOn(spec *adminclient.TopicChange, move *adminclient.MoveOptions, on string, given bool) error {
 	spec.On = setting.SplitList(on)
 	move.New, move.Anyway, move.Hide = !spec.Exists, spec.Anyway, spec.Anyway
 	if given && len(spec.On) == 0 {
@@ -158,7 +158,7 @@ func takeOn(spec *admin.TopicChange, move *admin.MoveOptions, on string, given b
 }
 
 // takeQueues checks the flags that give numbers of queues, and applies --queues.
-func takeQueues(spec *admin.TopicChange, queues int, given func(flag string) bool) error {
+func takeQueues(spec *adminclient.TopicChange, queues int, given func(flag string) bool) error {
 	if given("queues") && (given("read-queue-nums") || given("write-queue-nums")) {
 		return errors.New("--queues contradicts --read-queue-nums and --write-queue-nums")
 	}
@@ -210,9 +210,11 @@ func parseStandby(text string) (string, error) {
 }
 
 // changeTopicAsking makes the change. If that leaves messages unreadable, a person at a terminal is asked.
-func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicChange, move admin.MoveOptions) error {
+func changeTopicAsking(
+	cmd *cobra.Command, flags *cli.Flags, spec *adminclient.TopicChange, move adminclient.MoveOptions,
+) error {
 	if retention, _ := record.ParseRetention(spec.Retention); retention > 0 || spec.WriteQueues > 0 {
-		if err := flags.Confirm(cmd, func(ctx context.Context, a *admin.Admin) (q cli.Question, _ error) {
+		if err := flags.Confirm(cmd, func(ctx context.Context, a *adminclient.Client) (q cli.Question, _ error) {
 			losses := []string{a.Expiring(ctx, spec.Topic, retention), a.Reordering(ctx, spec.Topic, spec.WriteQueues)}
 			q.Loss = slices.DeleteFunc(losses, func(loss string) bool { return loss == "" })
 			if len(q.Loss) > 0 {
@@ -224,10 +226,10 @@ func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicCh
 		}
 	}
 	change := func(ctx context.Context, s *cli.Session) error {
-		return changeTopic(ctx, cmd.OutOrStdout(), stepper{s, admin.New(s.Cluster), flags.Timeout}, spec, move)
+		return changeTopic(ctx, cmd.OutOrStdout(), stepper{s, adminclient.New(s.Cluster), flags.Timeout}, spec, move)
 	}
 	err := flags.Open(cmd, change)
-	if !errors.Is(err, admin.ErrHidden) {
+	if !errors.Is(err, adminclient.ErrHidden) {
 		return err
 	}
 	if !cli.WillAsk(cmd) {
@@ -242,16 +244,18 @@ func changeTopicAsking(cmd *cobra.Command, flags *cli.Flags, spec *admin.TopicCh
 	return flags.Open(cmd, change)
 }
 
-func changeTopic(ctx context.Context, out io.Writer, s stepper, spec *admin.TopicChange, move admin.MoveOptions) error {
+func changeTopic(
+	ctx context.Context, out io.Writer, s stepper, spec *adminclient.TopicChange, move adminclient.MoveOptions,
+) error {
 	is, moved, err := s.changeAndMove(ctx, spec, move)
 	switch {
-	case errors.Is(err, admin.ErrNoTopic):
+	case errors.Is(err, adminclient.ErrNoTopic):
 		return fmt.Errorf("%w; raftmq topic create creates it", err)
 	case err != nil:
 		return err
 	}
 	changed := struct {
-		admin.TopicSettings
+		adminclient.TopicSettings
 		StandbyName string `json:"standbyName,omitempty"`
 	}{TopicSettings: is}
 	text := settingsText(is)
@@ -299,7 +303,7 @@ func standbyText(name, choice string) string {
 		"several nodes, and a standby port (raftmq cluster status)"
 }
 
-func settingsText(t admin.TopicSettings) string {
+func settingsText(t adminclient.TopicSettings) string {
 	if t.ReadQueues != t.WriteQueues {
 		return fmt.Sprintf("%d write and %d read queues, %s", t.WriteQueues, t.ReadQueues, cli.PermText(t.Perm))
 	}

@@ -11,7 +11,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -49,7 +49,7 @@ wait for their time or their transaction still arrive. On a terminal, the comman
 		Example: "  raftmq topic purge orders --dry-run\n  raftmq topic purge orders",
 		Args:    topicArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				p, err := a.Purge(ctx, args[0], dryRun)
 				if err != nil {
 					return fmt.Errorf("purge topic %s: %w", args[0], cli.PlainError(err))
@@ -65,7 +65,7 @@ wait for their time or their transaction still arrive. On a terminal, the comman
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would be lost")
-	flags.ConfirmFirst(cmd, func(ctx context.Context, a *admin.Admin, args []string) (cli.Question, error) {
+	flags.ConfirmFirst(cmd, func(ctx context.Context, a *adminclient.Client, args []string) (cli.Question, error) {
 		if dryRun {
 			return cli.Question{}, nil
 		}

@@ -12,7 +12,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -30,7 +30,7 @@ var errInterrupted = errors.New("the command was interrupted")
 // stepper gives each step of a command its timeout. The waiting between them has none.
 type stepper struct {
 	*cli.Session
-	admin   *admin.Admin
+	admin   *adminclient.Client
 	timeout time.Duration
 }
 
@@ -42,9 +42,11 @@ func (s stepper) step(ctx context.Context, do func(ctx context.Context) error) e
 	return err
 }
 
-func (s stepper) planMove(ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions) (*admin.Move, error) {
+func (s stepper) planMove(
+	ctx context.Context, spec *adminclient.TopicChange, o adminclient.MoveOptions,
+) (*adminclient.Move, error) {
 	m, err := s.admin.PlanMove(ctx, spec.Topic, spec.On, o)
-	if errors.Is(err, admin.ErrNeedsPause) {
+	if errors.Is(err, adminclient.ErrNeedsPause) {
 		err = fmt.Errorf("%w, during which sends fail: %s", err,
 			suggest.Command("topic set", spec.Topic, "--on "+strings.Join(spec.On, ",")+" --pause"))
 	}
@@ -53,8 +55,8 @@ func (s stepper) planMove(ctx context.Context, spec *admin.TopicChange, o admin.
 
 // changeAndMove changes a topic's settings and then its shares. It returns the lines that say what that means for keys.
 func (s stepper) changeAndMove(
-	ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions,
-) (is admin.TopicSettings, text string, err error) {
+	ctx context.Context, spec *adminclient.TopicChange, o adminclient.MoveOptions,
+) (is adminclient.TopicSettings, text string, err error) {
 	moves := len(spec.On) > 0 || o.Pause
 	var warning string
 	err = s.step(ctx, func(ctx context.Context) (err error) {
@@ -91,9 +93,9 @@ func (s stepper) changeAndMove(
 
 // move gives a topic the shares of --on and the queues of --pause, and returns the lines that say what has changed.
 func (s stepper) move(
-	ctx context.Context, spec *admin.TopicChange, o admin.MoveOptions, is *admin.TopicSettings,
+	ctx context.Context, spec *adminclient.TopicChange, o adminclient.MoveOptions, is *adminclient.TopicSettings,
 ) (text string, err error) {
-	var m *admin.Move
+	var m *adminclient.Move
 	if err := s.step(ctx, func(ctx context.Context) (err error) {
 		m, err = s.planMove(ctx, spec, o)
 		return err
@@ -168,14 +170,14 @@ func deleteShare(cmd *cobra.Command, flags *cli.Flags, topic, broker string) err
 	var held []string
 	var has bool
 	what := fmt.Sprintf("share of topic %s in broker group %s", topic, broker)
-	err := flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) (err error) {
+	err := flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
 		held, has, err = a.ShareHoldings(ctx, topic, broker)
 		return err
 	})
 	loss := "The " + what + " is in use:\n  " + strings.Join(held, "\n  ")
 	switch {
 	case err != nil:
-		return fmt.Errorf("delete the %s: %w", what, withHint(err, admin.ErrNoTopic, "raftmq topic list"))
+		return fmt.Errorf("delete the %s: %w", what, withHint(err, adminclient.ErrNoTopic, "raftmq topic list"))
 	case len(held) == 0 || cmd.Flag("yes").Value.String() == "true":
 	case !cli.WillAsk(cmd):
 		return fmt.Errorf("%s\nnothing was deleted; --yes deletes the share anyway", loss)
@@ -183,7 +185,7 @@ func deleteShare(cmd *cobra.Command, flags *cli.Flags, topic, broker string) err
 		err = flags.Put(cmd, cli.Question{Loss: strings.Split(loss, "\n"), Action: "Delete the " + what})
 	}
 	if err == nil && has {
-		err = flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+		err = flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 			return a.DeleteShare(ctx, topic, broker)
 		})
 	}

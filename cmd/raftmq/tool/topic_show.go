@@ -16,7 +16,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/record"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
@@ -62,7 +62,7 @@ and dead letters. A quota counts the same.`,
 		Example: `  raftmq topic list --all --sort size | head
   raftmq topic list --json | jq -r '.[] | select(.putTps > 0).topic'`,
 		Args: cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) ([]topicRow, error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]topicRow, error) {
 		figure := topicOrders[order]
 		if figure == nil {
 			return nil, setting.FlagError("sort", order, "allowed: name, size, messages or rate")
@@ -77,11 +77,11 @@ and dead letters. A quota counts the same.`,
 }
 
 // topicRows returns the topics by name.
-func topicRows(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, error) {
+func topicRows(ctx context.Context, a *adminclient.Client, all bool) ([]topicRow, error) {
 	rows := []topicRow{}
 	for req := (api.ListRequest{All: all}); ; {
 		topics, more, err := a.Topics(ctx, req)
-		if errors.Is(err, admin.ErrOldNode) {
+		if errors.Is(err, adminclient.ErrOldNode) {
 			return listTopics(ctx, a, all)
 		} else if err != nil {
 			return nil, fmt.Errorf("list topics: %w", err)
@@ -113,7 +113,7 @@ func topicRows(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, error
 }
 
 // listTopics asks leaders for all that they have at once, as RocketMQ's tools do.
-func listTopics(ctx context.Context, a *admin.Admin, all bool) ([]topicRow, error) {
+func listTopics(ctx context.Context, a *adminclient.Client, all bool) ([]topicRow, error) {
 	route, err := cli.RouteWithRetry(ctx, a.Cluster(), record.AutoCreateTopic)
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
@@ -174,12 +174,12 @@ func writeTopics(out io.Writer, rows []topicRow) error {
 
 // topicDescription is what "topic describe" prints.
 type topicDescription struct {
-	Topic   string             `json:"topic"`
-	Brokers []brokerRow        `json:"brokers"`
-	Queues  []admin.QueueRange `json:"queues"`
-	admin.Traffic
-	admin.Attributes
-	Groups []admin.TopicGroup `json:"groups"`
+	Topic   string                   `json:"topic"`
+	Brokers []brokerRow              `json:"brokers"`
+	Queues  []adminclient.QueueRange `json:"queues"`
+	adminclient.Traffic
+	adminclient.Attributes
+	Groups []adminclient.TopicGroup `json:"groups"`
 	// StandbyName is the second broker that producers see, at StandbyAddress.
 	StandbyName    string `json:"standbyName,omitempty"`
 	StandbyAddress string `json:"standbyAddress,omitempty"`
@@ -205,12 +205,12 @@ last minute.`,
 		Example: `  raftmq topic describe orders
   raftmq topic describe orders --json | jq .messages`,
 		Args: topicArgument,
-	}, func(ctx context.Context, a *admin.Admin, args []string) (*topicDescription, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (*topicDescription, error) {
 		return describeTopic(ctx, a, args[0])
 	}, writeDescription), topicNames)
 }
 
-func describeTopic(ctx context.Context, a *admin.Admin, topic string) (*topicDescription, error) {
+func describeTopic(ctx context.Context, a *adminclient.Client, topic string) (*topicDescription, error) {
 	route, err := cli.RouteWithRetry(ctx, a.Cluster(), topic)
 	if err != nil {
 		return nil, err
@@ -324,10 +324,10 @@ or waits, the command asks, or needs --yes.`,
 			if cmd.Flags().Changed("on") {
 				return deleteShare(cmd, &flags, args[0], on)
 			}
-			return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				if err := a.DeleteTopic(ctx, args[0]); err != nil {
 					return fmt.Errorf("delete topic %s: %w", args[0],
-						withHint(err, admin.ErrNoTopic, "raftmq topic list"))
+						withHint(err, adminclient.ErrNoTopic, "raftmq topic list"))
 				}
 				result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "topic %s deleted\n", args[0])
@@ -337,7 +337,7 @@ or waits, the command asks, or needs --yes.`,
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().StringVar(&on, "on", "", "delete only the share in this broker `group`")
-	flags.ConfirmFirst(cmd, func(ctx context.Context, a *admin.Admin, args []string) (cli.Question, error) {
+	flags.ConfirmFirst(cmd, func(ctx context.Context, a *adminclient.Client, args []string) (cli.Question, error) {
 		if cmd.Flags().Changed("on") {
 			return cli.Question{}, nil // deleteShare asks
 		}
@@ -346,7 +346,7 @@ or waits, the command asks, or needs --yes.`,
 	return completing(result.Flag(cmd), topicNames)
 }
 
-func writeAttributes(out io.Writer, a admin.Attributes) {
+func writeAttributes(out io.Writer, a adminclient.Attributes) {
 	if a.MessageType != "" {
 		fmt.Fprintf(out, "message type %s\n", result.Printable(a.MessageType, false))
 	}
@@ -356,7 +356,7 @@ func writeAttributes(out io.Writer, a admin.Attributes) {
 	if a.RetentionMillis > 0 {
 		fmt.Fprintln(out, retentionText(time.Duration(a.RetentionMillis)*time.Millisecond))
 	}
-	if a.Dedup != (admin.Dedup{}) {
+	if a.Dedup != (adminclient.Dedup{}) {
 		fmt.Fprintf(out, "dedup window %v; since the leader started: %s dropped, %s stored in doubt\n",
 			time.Duration(a.WindowMillis)*time.Millisecond, result.Counted(a.Dropped, "duplicate"),
 			result.Counted(a.InDoubt, "message"))

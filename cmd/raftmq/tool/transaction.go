@@ -10,7 +10,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -44,7 +44,7 @@ given up is open again under a new id, and gets all its checks once more.`,
 var transactionStates = map[string]string{"": "", "open": api.TransactionOpen, "given-up": api.TransactionGivenUp}
 
 func newTransactionListCommand() *cobra.Command {
-	var search admin.TransactionSearch
+	var search adminclient.TransactionSearch
 	state, most := "", 20
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "list",
@@ -53,7 +53,7 @@ func newTransactionListCommand() *cobra.Command {
 how often a producer was asked. "raftmq message get ID" shows the message.`,
 		Example: "  raftmq transaction list --state given-up --topic orders",
 		Args:    cobra.NoArgs,
-	}, func(ctx context.Context, a *admin.Admin, _ []string) (all admin.Transactions, _ error) {
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) (all adminclient.Transactions, _ error) {
 		var known bool
 		if search.State, known = transactionStates[state]; !known {
 			return all, setting.FlagError("state", state, "allowed: open or given-up")
@@ -64,7 +64,8 @@ how often a producer was asked. "raftmq message get ID" shows the message.`,
 		for s := search; ; s.After = all.Next {
 			s.Limit = min(most-len(all.Items), api.MaxTransactions)
 			page, err := a.Transactions(ctx, s)
-			all = admin.Transactions{Items: append(all.Items, page.Items...), Next: page.Next, Totals: page.Totals}
+			all.Items = append(all.Items, page.Items...)
+			all.Next, all.Totals = page.Next, page.Totals
 			if err != nil || all.Next == "" || len(all.Items) == most {
 				return all, err
 			}
@@ -79,7 +80,7 @@ how often a producer was asked. "raftmq message get ID" shows the message.`,
 	return completing(cmd, nil)
 }
 
-func writeTransactions(out io.Writer, list admin.Transactions) error {
+func writeTransactions(out io.Writer, list adminclient.Transactions) error {
 	w := result.Table(out)
 	if len(list.Items) > 0 {
 		fmt.Fprintln(w, "ID\tSTATE\tTOPIC\tPRODUCER GROUP\tPRODUCER\tAGE\tCHECKS\tKEYS")
@@ -124,10 +125,10 @@ func changingTransaction(action string, cmd *cobra.Command) *cobra.Command {
 				return err
 			}
 		}
-		return flags.Administer(cmd, func(ctx context.Context, a *admin.Admin) error {
+		return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 			done, err := a.ChangeTransaction(ctx, change)
 			if err != nil {
-				return withHint(err, admin.ErrNoTransaction, "raftmq transaction list")
+				return withHint(err, adminclient.ErrNoTransaction, "raftmq transaction list")
 			} else if asJSON {
 				return result.WriteJSON(cmd.OutOrStdout(), done)
 			}

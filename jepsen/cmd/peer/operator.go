@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"raftmq/scripts/accounted"
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 )
 
 // command runs a command of raftmq and returns its output.
@@ -79,7 +79,7 @@ func (r *run) deleteGroup(name string) {
 }
 
 func (r *run) figures(group string) accounted.Figures {
-	var g admin.Group
+	var g adminclient.Group
 	r.must(json.Unmarshal(r.command("group", "describe", r.full(group), "--json"), &g), "group describe")
 	f := accounted.Figures{
 		Lag:            g.Lag,

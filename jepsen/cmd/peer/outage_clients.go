@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"raftmq/transport/admin"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 )
 
@@ -53,8 +53,8 @@ func (s *servers) startApplication(ctx context.Context, m *masters, version, cla
 	asked := client.NewCluster([]string{m.nameServers})
 	defer asked.Close()
 	for topic, on := range map[string]string{a.wide: "all", a.narrow: m.survivor} {
-		change := admin.TopicChange{Topic: topic, ReadQueues: 4, WriteQueues: 4, On: []string{on}}
-		if _, err := admin.New(asked).ChangeTopic(ctx, change); err != nil {
+		change := adminclient.TopicChange{Topic: topic, ReadQueues: 4, WriteQueues: 4, On: []string{on}}
+		if _, err := adminclient.New(asked).ChangeTopic(ctx, change); err != nil {
 			return nil, fmt.Errorf("%s: %w", m.name, err)
 		}
 	}

@@ -1,0 +1,73 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strconv"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/transport/api"
+	"raftmq/transport/remoting"
+)
+
+// Dedup is a topic's window for retried sends, and what the leader has counted since it started.
+type Dedup struct {
+	WindowMillis int64 `json:"dedupWindowMillis"`
+	Dropped      int64 `json:"duplicatesDropped"`
+	InDoubt      int64 `json:"storedInDoubt"`
+}
+
+// Attributes is what a topic's attributes say.
+type Attributes struct {
+	Dedup
+	// RetentionMillis is 0 if the topic has no retention of its own.
+	RetentionMillis int64 `json:"retentionMillis"`
+	// MessageType is as in api.TopicSummary.
+	MessageType string `json:"messageType,omitempty"`
+	// KeepsQueues is command.KeepQueuesAttribute.
+	KeepsQueues bool `json:"keepsQueues,omitempty"`
+}
+
+// Attributes asks the leader of a broker group about a topic. A broker that does not know the request has none.
+func (a *Client) Attributes(ctx context.Context, broker, topic string) (d Attributes, err error) {
+	resp, err := a.ask(ctx, broker, remoting.RequestGetTopicConfig, nil, "topic", topic)
+	if answered(err, remoting.ResponseRequestCodeNotSupported) {
+		return d, nil
+	} else if err != nil {
+		return d, err
+	}
+	var body struct {
+		Attributes map[string]string `json:"attributes"`
+	}
+	if err := json.Unmarshal(resp.Body, &body); err != nil {
+		return d, err
+	}
+	d.MessageType = cmp.Or(body.Attributes["message.type"], api.AnyMessageType)
+	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
+	// Absent values are 0.
+	window, _ := record.ParseDedupWindow(body.Attributes[record.DedupAttribute])
+	retention, _ := record.ParseRetention(body.Attributes[record.RetentionAttribute])
+	d.WindowMillis, d.RetentionMillis = window.Milliseconds(), retention.Milliseconds()
+	d.Dropped, _ = strconv.ParseInt(resp.GetString(remoting.DuplicatesField), 10, 64)
+	d.InDoubt, _ = strconv.ParseInt(resp.GetString(remoting.InDoubtField), 10, 64)
+	return d, nil
+}
+
+// TopicAttributes is Attributes with the counts of all broker groups that have some of a topic's queues.
+func (a *Client) TopicAttributes(ctx context.Context, topic string, queues []QueueRange) (sum Attributes, _ error) {
+	for i, q := range queues {
+		if i > 0 && q.Broker == queues[i-1].Broker {
+			continue
+		}
+		part, err := a.Attributes(ctx, q.Broker, topic)
+		if err != nil {
+			return sum, err
+		}
+		part.Dropped += sum.Dropped
+		part.InDoubt += sum.InDoubt
+		sum = part
+	}
+	return sum, nil
+}

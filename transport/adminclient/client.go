@@ -1,0 +1,162 @@
+// Package adminclient has the questions and changes of everyday administration: consumer groups, topics, messages and
+// dead
+// letters. It sends a cluster the requests that RocketMQ's tools send, and RaftMQ's own where those are too slow for a
+// large cluster or cannot say what is needed. It prints nothing: raftmq's commands and HTTP pages show what it returns,
+// whose JSON is the same in both.
+//
+// Everything is read from leaders, and ends with the caller's context. A call covers all broker groups that have a part
+// of its answer, or fails and names one that is missing (All-Or-Aloud). A call about a topic needs only the groups
+// that have a share of it.
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// atOnce is how many requests one question has in flight.
+const atOnce = 16
+
+// Client asks one cluster. Safe for concurrent use.
+type Client struct {
+	cluster   *client.Cluster
+	bodyLimit int // bytes; 0 for whole bodies
+}
+
+// New returns an Client; the cluster stays the caller's.
+func New(cluster *client.Cluster) *Client { return &Client{cluster: cluster} }
+
+// WithBodyLimit returns an Client that keeps, and decompresses, only the first bytes of each message's body.
+func (a *Client) WithBodyLimit(bytes int) *Client {
+	return &Client{cluster: a.cluster, bodyLimit: bytes}
+}
+
+// Cluster is what New was given.
+func (a *Client) Cluster() *client.Cluster { return a.cluster }
+
+// newRequest takes the names and values of the header as fields.
+func newRequest(code int32, body []byte, fields ...string) *remoting.Command {
+	cmd := &remoting.Command{Code: code, Body: body}
+	for i := 0; i < len(fields); i += 2 {
+		cmd.Set(fields[i], fields[i+1])
+	}
+	return cmd
+}
+
+// invoke sends a request to the leader of a broker group until there is an answer or ctx ends. Its error names the
+// group, if the cluster has several (All-Or-Aloud).
+func (a *Client) invoke(ctx context.Context, broker string, cmd *remoting.Command) (*remoting.Command, error) {
+	resp, err := a.cluster.InvokeBroker(ctx, broker, cmd)
+	switch {
+	case !a.cluster.Several(), errors.Is(ctx.Err(), context.Canceled): // An interrupt is no fault of the broker group.
+	case err != nil:
+		err = &Unreached{broker, err}
+	case resp.Code == remoting.ResponseServiceNotAvailable:
+		return nil, &Unreached{broker, fmt.Errorf("%w: %s", client.ErrNoLeader, resp.Remark)}
+	}
+	return resp, err
+}
+
+// Unreached is the error of a request that one of several broker groups has not answered.
+type Unreached struct {
+	BrokerGroup string
+	Cause       error
+}
+
+func (e *Unreached) Error() string {
+	return fmt.Sprintf("broker group %s does not answer: %v", e.BrokerGroup, e.Cause)
+}
+
+func (e *Unreached) Unwrap() error { return e.Cause }
+
+// askWith is ask for a request that is built already.
+func (a *Client) askWith(ctx context.Context, broker string, cmd *remoting.Command) (*remoting.Command, error) {
+	resp, err := a.invoke(ctx, broker, cmd)
+	if err != nil {
+		return nil, err
+	}
+	return resp, refusalOf(cmd.Code, resp)
+}
+
+// ask is invoke for requests of which every answer with another code than 0 is an error, a client.ResponseError.
+func (a *Client) ask(
+	ctx context.Context, broker string, code int32, body []byte, fields ...string,
+) (*remoting.Command, error) {
+	return a.askWith(ctx, broker, newRequest(code, body, fields...))
+}
+
+func refusalOf(request int32, resp *remoting.Command) error {
+	if resp.Code == remoting.ResponseSuccess {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", remoting.RequestCodeName(request),
+		&client.ResponseError{Request: request, Code: resp.Code, Remark: resp.Remark})
+}
+
+// decoder is a body of RocketMQ's.
+type decoder interface{ Decode(body []byte) error }
+
+// askInto is ask for an answer with a body.
+func (a *Client) askInto(ctx context.Context, broker string, code int32, into decoder, fields ...string) error {
+	resp, err := a.ask(ctx, broker, code, nil, fields...)
+	if err != nil {
+		return err
+	}
+	return into.Decode(resp.Body)
+}
+
+// operate sends one of RaftMQ's own requests, whose bodies are JSON.
+func (a *Client) operate(ctx context.Context, broker string, code int32, request, answer any) error {
+	err := client.Call(ctx, func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+		return a.ask(ctx, broker, code, cmd.Body)
+	}, code, request, answer)
+	switch {
+	case answered(err, remoting.ResponseRequestCodeNotSupported):
+		return fmt.Errorf("%w: the leader of %s does not know request %s; upgrade it", ErrOldNode,
+			cmp.Or(broker, "the cluster"), remoting.RequestCodeName(code))
+	case answered(err, remoting.ResponseSystemError):
+		var refused *client.ResponseError
+		errors.As(err, &refused)
+		return remark(refused.Remark)
+	}
+	return err
+}
+
+// remark is why the leader has not carried out a request, in a text for people.
+type remark string
+
+func (r remark) Error() string { return string(r) }
+
+// ErrOldNode: the cluster's leader runs an older raftmq, or is a RocketMQ broker.
+var ErrOldNode = errors.New("an older raftmq leads")
+
+// answered reports whether err is an answer with one of the codes.
+func answered(err error, codes ...int32) bool {
+	var refused *client.ResponseError
+	if !errors.As(err, &refused) {
+		return false
+	}
+	for _, code := range codes {
+		if refused.Code == code {
+			return true
+		}
+	}
+	return false
+}
+
+// each calls do for each element, several at a time, and returns the first error.
+func each[T any](list []T, do func(i int, e T) error) error {
+	var g errgroup.Group
+	g.SetLimit(atOnce)
+	for i, e := range list {
+		g.Go(func() error { return do(i, e) })
+	}
+	return g.Wait()
+}

@@ -1,0 +1,337 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/transport/api"
+	"raftmq/transport/remoting"
+)
+
+const (
+	// PullGroup is the group for which RocketMQ's tools read messages; it has no members and commits nothing.
+	PullGroup = "TOOLS_CONSUMER"
+	pullMax   = 256
+	// MaxByKey is the most messages that a search by key returns: the newest ones.
+	MaxByKey = 64
+	// searchedTopics is in how many topics a client's id is looked for without the topic's name.
+	searchedTopics = 1000
+)
+
+// Errors of MessageByID.
+var (
+	ErrNoMessage = errors.New("no such message")
+	// ErrNeedTopic: a client's id is found only with the topic's name, since there are many topics.
+	ErrNeedTopic = errors.New("a topic name is required")
+)
+
+// MessageByID returns the message with an id: the broker's (offsetMsgId), or the client's (msgId,
+// UNIQ_KEY), for which topic may be "" in a small cluster. A client's id names several messages
+// when a send was repeated, and in its retries.
+func (a *Client) MessageByID(ctx context.Context, id, topic string) ([]Message, error) {
+	if found, err := a.messageWithID(ctx, id, topic); len(found) > 0 || err != nil {
+		return found, err
+	}
+	topics := []TopicOn{{TopicSummary: api.TopicSummary{Topic: topic}}}
+	if topic == "" {
+		all, more, err := a.Topics(ctx, api.ListRequest{Limit: searchedTopics})
+		switch {
+		case errors.Is(err, ErrOldNode), more:
+			return nil, fmt.Errorf("%w to find %s: %w", ErrNoMessage, id, ErrNeedTopic)
+		case err != nil:
+			return nil, err
+		}
+		topics = all
+	}
+	found := make([][]Message, len(topics))
+	if err := each(topics, func(i int, t TopicOn) (err error) {
+		if t.Broker == "" {
+			found[i], err = a.MessagesByKey(ctx, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
+		} else {
+			found[i], err = a.byKey(ctx, []string{t.Broker}, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	if all := slices.Concat(found...); len(all) > 0 {
+		return all, nil
+	}
+	if topic != "" {
+		id += " in topic " + topic
+	}
+	return nil, fmt.Errorf("%w: %s", ErrNoMessage, id)
+}
+
+// messageWithID returns the message with a broker's id, if there is one. The group that has it is enough.
+func (a *Client) messageWithID(ctx context.Context, id, topic string) ([]Message, error) {
+	_, at, malformed := record.ParseMessageID(id)
+	brokers, err := a.holders(ctx, topic)
+	if err != nil || malformed != nil {
+		return nil, err
+	}
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	found := make([][]Message, len(brokers))
+	err = each(brokers, func(i int, broker string) (err error) {
+		if found[i], err = a.messageAt(ctx, broker, at); len(found[i]) > 0 && strings.EqualFold(found[i][0].ID, id) {
+			done()
+		}
+		return err
+	})
+	all := slices.Concat(found...)
+	if i := slices.IndexFunc(all, func(m Message) bool { return strings.EqualFold(m.ID, id) }); i >= 0 {
+		return all[i : i+1], nil
+	}
+	// An id that names a former leader is accepted, unless the topic contradicts it or it may be of another group.
+	if len(brokers) == 1 && len(all) > 0 && (topic == "" || all[0].Topic == topic) {
+		return all, nil
+	}
+	return nil, err
+}
+
+// messageAt is the message at a physical offset, if there is one.
+func (a *Client) messageAt(ctx context.Context, broker string, at int64) ([]Message, error) {
+	resp, err := a.ask(ctx, broker, remoting.RequestViewMessageByID, nil, "offset", itoa(at))
+	if answered(err, remoting.ResponseSystemError) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return a.messagesOf(broker, resp.Body)
+}
+
+// MessagesByKey returns the newest messages of a topic with a key, or with a client's id, oldest first. Zero times are
+// no limits.
+func (a *Client) MessagesByKey(
+	ctx context.Context, topic, key string, from, to time.Time, most int,
+) ([]Message, error) {
+	brokers, err := a.holders(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	return a.byKey(ctx, brokers, topic, key, from, to, most)
+}
+
+func (a *Client) byKey(
+	ctx context.Context, brokers []string, topic, key string, from, to time.Time, most int,
+) ([]Message, error) {
+	begin, end := int64(0), int64(math.MaxInt64)
+	if !from.IsZero() {
+		begin = from.UnixMilli()
+	}
+	if !to.IsZero() {
+		end = to.UnixMilli()
+	}
+	all := []Message{}
+	for _, broker := range brokers {
+		resp, err := a.ask(ctx, broker, remoting.RequestQueryMessage, nil, "topic", topic, "key", key, "maxNum",
+			itoa(min(most, MaxByKey)), "beginTimestamp", itoa(begin), "endTimestamp", itoa(end),
+			remoting.OwnToolField, "true")
+		if answered(err, remoting.ResponseQueryNotFound) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		found, err := a.messagesOf(broker, resp.Body)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	byTime(all)
+	return all[max(0, len(all)-most):], nil
+}
+
+// SearchKey is MessagesByKey for a topic's name that a person has typed: one that does not exist is an error.
+func (a *Client) SearchKey(ctx context.Context, topic, key string, from, to time.Time, most int) ([]Message, error) {
+	found, err := a.MessagesByKey(ctx, topic, key, from, to, most)
+	if err == nil && len(found) == 0 {
+		if _, err := a.Ranges(ctx, topic); errors.Is(err, ErrNoTopic) {
+			return nil, err
+		}
+	}
+	return found, err
+}
+
+func byTime(messages []Message) {
+	slices.SortStableFunc(messages, func(x, y Message) int {
+		return cmp.Or(x.Stored.Compare(y.Stored), cmp.Compare(x.broker, y.broker), cmp.Compare(x.Queue, y.Queue),
+			cmp.Compare(x.Offset, y.Offset))
+	})
+}
+
+// MessagesByTime returns the first messages of a topic that were stored from a time on and before another one, oldest
+// first. more: there are others, which a call with the last one's Position as after returns.
+func (a *Client) MessagesByTime(
+	ctx context.Context, topic string, from, to time.Time, after *Position, most int,
+) (found []Message, more bool, err error) {
+	queues, err := a.Ranges(ctx, topic)
+	if err != nil {
+		return nil, false, err
+	}
+	// One more than is wanted shows whether there are more. Not nil, which is no list in JSON.
+	kept := oldest{most: most + 1, before: to, list: []Message{}}
+	if err := each(queues, func(_ int, q QueueRange) (err error) {
+		if q.Min, err = a.firstWanted(ctx, topic, q, from, after); err != nil {
+			return err
+		}
+		if before := kept.limit(); !before.IsZero() {
+			if q.Max, err = a.OffsetAt(ctx, q.Broker, topic, q.Queue, before); err != nil {
+				return err
+			}
+		}
+		q.Max = min(q.Max, q.Min+int64(kept.most))
+		var part []Message
+		err = a.Read(ctx, topic, q, func(m Message) error {
+			part = append(part, m)
+			return nil
+		})
+		kept.add(part)
+		return err
+	}); err != nil {
+		return nil, false, err
+	}
+	return kept.list[:min(most, len(kept.list))], len(kept.list) > most, nil
+}
+
+// oldest keeps the first messages by time, so that the memory of a search does not grow with the number of queues.
+type oldest struct {
+	most int
+
+	mu     sync.Mutex // guards what follows
+	list   []Message
+	before time.Time // later messages are not needed; zero: all are
+}
+
+func (o *oldest) limit() time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.before
+}
+
+func (o *oldest) add(part []Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.list = append(o.list, part...)
+	byTime(o.list)
+	if len(o.list) >= o.most {
+		o.list = slices.Delete(o.list, o.most, len(o.list))
+		o.before = o.list[o.most-1].Stored.Add(time.Millisecond)
+	}
+}
+
+// Position is a message's place in the order of MessagesByTime.
+type Position struct {
+	Stored int64 // Unix ms
+	Broker string
+	Queue  int32
+	Offset int64
+}
+
+// Position is the place of a message that MessagesByTime has returned.
+func (m *Message) Position() Position {
+	return Position{m.Stored.UnixMilli(), m.broker, m.Queue, m.Offset}
+}
+
+// firstWanted is the offset at which a search by time begins in a queue.
+func (a *Client) firstWanted(
+	ctx context.Context, topic string, q QueueRange, from time.Time, after *Position,
+) (int64, error) {
+	if after != nil {
+		switch order := cmp.Or(cmp.Compare(q.Broker, after.Broker), cmp.Compare(q.Queue, after.Queue)); {
+		case order == 0:
+			return max(q.Min, min(after.Offset, q.Max)+1), nil
+		case order < 0: // its messages of that millisecond sort before the position
+			from = time.UnixMilli(after.Stored + 1)
+		default:
+			from = time.UnixMilli(after.Stored)
+		}
+	}
+	if from.IsZero() {
+		return q.Min, nil
+	}
+	return a.OffsetAt(ctx, q.Broker, topic, q.Queue, from)
+}
+
+// A queue's end includes a message a moment before it can be read.
+const (
+	readablePause = 20 * time.Millisecond
+	readableWait  = 5 * time.Second
+)
+
+// Read calls emit with the messages of a part of a queue, in order, until emit fails. Those that expire meanwhile are
+// left out.
+func (a *Client) Read(ctx context.Context, topic string, q QueueRange, emit func(Message) error) error {
+	return a.ReadRecords(ctx, topic, q, func(stored *record.Message) error {
+		m := messageOf(stored, a.bodyLimit)
+		a.found(&m, q.Broker)
+		return emit(m)
+	})
+}
+
+// ReadRecords is Read for messages in their stored form.
+func (a *Client) ReadRecords(ctx context.Context, topic string, q QueueRange, emit func(*record.Message) error) error {
+	var waited time.Duration
+	for at := q.Min; at < q.Max; {
+		next, found, err := a.pull(ctx, topic, &q, at)
+		if err != nil {
+			return fmt.Errorf("queue %d of %s at offset %d: %w", q.Queue, topic, at, err)
+		}
+		for _, m := range found {
+			if m.QueueOffset >= q.Max {
+				return nil
+			}
+			if err := emit(&m); err != nil {
+				return err
+			}
+		}
+		switch {
+		case next < at:
+			return nil // the queue is shorter than it was
+		case next > at:
+			at, waited = next, 0
+		case waited >= readableWait:
+			return fmt.Errorf("queue %d of %s: the message at offset %d cannot be read yet", q.Queue, topic, at)
+		default:
+			time.Sleep(readablePause)
+			waited += readablePause
+		}
+	}
+	return nil
+}
+
+// pull reads some messages of a queue, and returns the offset of the next one.
+func (a *Client) pull(ctx context.Context, topic string, q *QueueRange, at int64) (int64, []record.Message, error) {
+	pull := newRequest(remoting.RequestPullMessage, nil, "consumerGroup", PullGroup, "topic", topic,
+		"queueId", itoa(q.Queue), "queueOffset", itoa(at), "maxMsgNums", itoa(min(q.Max-at, pullMax)),
+		"sysFlag", itoa(remoting.PullFlagSubscription), "commitOffset", "0", "suspendTimeoutMillis", "0",
+		"subscription", "*", "subVersion", "0", "expressionType", remoting.ExpressionTag)
+	resp, err := a.invoke(ctx, q.Broker, pull)
+	if err != nil {
+		return 0, nil, err
+	}
+	var found []record.Message
+	switch resp.Code {
+	case remoting.ResponseSuccess:
+		if found, err = decodeRecords(resp.Body); err != nil {
+			return 0, nil, err
+		}
+	case remoting.ResponsePullNotFound:
+		return at, nil, nil
+	case remoting.ResponsePullRetryImmediately, remoting.ResponsePullOffsetMoved:
+	default:
+		return 0, nil, refusalOf(remoting.RequestPullMessage, resp)
+	}
+	next, err := strconv.ParseInt(resp.GetString("nextBeginOffset"), 10, 64)
+	return next, found, err
+}

@@ -1,0 +1,91 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftmq/fsm/timer"
+	"raftmq/transport/api"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+// Timer is a timer message that waits.
+type Timer struct {
+	api.TimerSummary
+	Due    time.Time `json:"due"`
+	Broker string    `json:"broker"`
+}
+
+// Timers are the earliest timer messages that wait.
+type Timers struct {
+	// Pending counts the messages of all topics that the user may read. A recalled message counts until its time. For
+	// one topic it covers only the broker groups that have it, which BrokerGroups names if the cluster has several.
+	Pending      int64    `json:"pending"`
+	BrokerGroups []string `json:"brokerGroups,omitempty"`
+	Messages     []Timer  `json:"messages"`
+	// More says that later messages may wait too.
+	More bool `json:"more"`
+}
+
+// Timers lists up to limit messages, at most api.MaxTimers, by their time. An empty topic stands for all that the
+// user may read.
+func (a *Client) Timers(ctx context.Context, topic string, limit int) (Timers, error) {
+	all := Timers{Messages: []Timer{}}
+	brokers, err := a.holders(ctx, topic)
+	if err != nil {
+		return all, err
+	}
+	if topic != "" && a.cluster.Several() {
+		all.BrokerGroups = brokers
+	}
+	for _, broker := range brokers {
+		var page api.TimerPage
+		req := api.TimersRequest{Topic: topic, Limit: limit}
+		if err := a.operate(ctx, broker, remoting.RequestListTimers, req, &page); err != nil {
+			return all, err
+		}
+		all.Pending, all.More = all.Pending+page.Pending, all.More || page.More
+		for _, m := range page.Messages {
+			all.Messages = append(all.Messages, Timer{m, time.UnixMilli(m.DueMillis), broker})
+		}
+	}
+	slices.SortStableFunc(all.Messages, func(a, b Timer) int { return cmp.Compare(a.DueMillis, b.DueMillis) })
+	if len(all.Messages) > limit {
+		all.Messages, all.More = all.Messages[:limit], true
+	}
+	return all, nil
+}
+
+// TimersAfter returns one page of a topic's timer messages in a broker group. Its Next continues the list while it has
+// More; the zero place begins it.
+func (a *Client) TimersAfter(
+	ctx context.Context, broker, topic string, after api.TimerPlace,
+) (page api.TimerPage, err error) {
+	req := api.TimersRequest{Topic: topic, Limit: api.MaxTimers, After: after}
+	err = a.operate(ctx, broker, remoting.RequestListTimers, req, &page)
+	if err == nil && (page.More || len(page.Messages) > 0) && page.Next == (api.TimerPlace{}) {
+		err = fmt.Errorf("%w: it lists timer messages without pages and checksums", ErrOldNode)
+	}
+	return page, err
+}
+
+// Recall keeps a timer message from being delivered, and returns its unique key.
+func (a *Client) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
+	brokers, err := a.holders(ctx, topic)
+	if err != nil {
+		return "", err
+	}
+	h, _ := timer.ParseHandle(handle) // The leader says what is wrong with it.
+	broker := brokers[max(0, slices.Index(brokers, h.BrokerName))]
+	resp, err := a.ask(ctx, broker, remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle)
+	if answered(err, remoting.ResponseIllegalOperation) {
+		return "", &client.Refusal{Code: resp.Code, Remark: resp.Remark} // a text for people
+	} else if err != nil {
+		return "", err
+	}
+	return resp.GetString("msgId"), nil
+}
