@@ -200,10 +200,10 @@ func TestClientsOfAnotherGroup(t *testing.T) {
 	if _, refused := other.receive("G", "T"); string(m.GetBody()) != "open" || refused != pb.Code_UNAUTHORIZED {
 		t.Fatalf("%v, %s; the other user got %s", m, code, refused)
 	}
-	bury := &pb.ForwardMessageToDeadLetterQueueRequest{Group: &pb.Resource{Name: "G"}, Topic: topicT,
+	deadLetter := &pb.ForwardMessageToDeadLetterQueueRequest{Group: &pb.Resource{Name: "G"}, Topic: topicT,
 		ReceiptHandle: m.SystemProperties.GetReceiptHandle()}
-	is(pb.Code_UNAUTHORIZED)(other.ForwardMessageToDeadLetterQueue(other.ctx, bury))
-	is(pb.Code_OK)(app.ForwardMessageToDeadLetterQueue(app.ctx, bury))
+	is(pb.Code_UNAUTHORIZED)(other.ForwardMessageToDeadLetterQueue(other.ctx, deadLetter))
+	is(pb.Code_OK)(app.ForwardMessageToDeadLetterQueue(app.ctx, deadLetter))
 	c.await(func() string { // b refuses by its copy of the users, because the dead letter is of T
 		if _, code := other.receive("H", "%DLQ%G"); code != pb.Code_UNAUTHORIZED {
 			return "a dead letter of T: " + code.String()

@@ -110,7 +110,7 @@ func (c *pairs) receives(clientID, group, topic, want string) *pb.Message {
 }
 
 // unfinished returns the list of group in-flight, which must have so many messages.
-func (c *pairs) unfinished(group string, want int) []api.UnfinishedMessage {
+func (c *pairs) unfinished(group string, want int) []api.InFlightMessage {
 	c.t.Helper()
 	var list adminclient.Unfinished
 	said := c.does("group in-flight --json " + group)
@@ -230,7 +230,7 @@ func (w *work) freeStuckMessages() {
 	}
 	w.does("group release w --id "+w.high, "1 message released")
 	w.pops("w", "jobs", "high middle low")
-	w.buriesAndResends("w", w.high, "jobs", "high")
+	w.deadLettersAndResends("w", w.high, "jobs", "high")
 	w.comesTo("message find --json --topic jobs --key high", `"body": "high"`) // A new node builds its key index.
 	if id := w.put("jobs", 1, "high", urgent).GetString("msgId"); id != w.high {
 		w.t.Errorf("the producer's retry of %s is stored as %s", w.high, id)
@@ -245,8 +245,8 @@ func (w *work) freeStuckMessages() {
 	w.comesTo("dlq show g --json", `"body": "k1"`)
 }
 
-// buriesAndResends makes a popped message the only dead letter that waits, and pops it again after a resend.
-func (c *pairs) buriesAndResends(group, id, topic, body string) {
+// deadLettersAndResends makes a popped message the only dead letter that waits, and pops it again after a resend.
+func (c *pairs) deadLettersAndResends(group, id, topic, body string) {
 	c.t.Helper()
 	c.does("group dead-letter " + group + " --id " + id)
 	c.comesTo("dlq show --json "+group, `"body": "`+body)
@@ -262,12 +262,12 @@ func (w *work) deliverWaitingMessages() {
 	w.does("group release x --id "+w.unfinished("x", 1)[0].ID, "1 message released")
 	w.pops("x", "later", "committed")
 	w.comesTo("topic describe %RETRY%x_later", "\n1 message") // The copy for the retry was stored.
-	w.buriesAndResends("x", w.unfinished("x", 1)[0].ID, "later", "committed")
+	w.deadLettersAndResends("x", w.unfinished("x", 1)[0].ID, "later", "committed")
 	w.does("transaction list --json --topic later", `"items": \[\]`)
 
 	w.pass(55 * time.Minute)
 	w.pops("x", "later", "timer")
-	w.buriesAndResends("x", w.unfinished("x", 2)[1].ID, "later", "timer")
+	w.deadLettersAndResends("x", w.unfinished("x", 2)[1].ID, "later", "timer")
 	w.comesTo("topic describe jobs", "\n4 messages")
 	w.pops("y", "jobs", "high middle low timed") // A timer message has no priority.
 

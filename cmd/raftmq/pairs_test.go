@@ -215,7 +215,7 @@ func TestNewFeaturesOnAnImportedStore(t *testing.T) {
 	c.comesTo("topic describe Jobs", "\n9 messages")
 	c.pops("billing", "Jobs", "high job")
 	c.does("group release billing --id "+c.unfinished("billing", 2)[0].ID, "1 message released")
-	c.buriesAndResends("billing", c.unfinished("billing", 2)[0].ID, "Jobs", "job")
+	c.deadLettersAndResends("billing", c.unfinished("billing", 2)[0].ID, "Jobs", "job")
 
 	c.comesTo("group describe workers", "3 messages for a retry")
 	c.does("topic purge Jobs", "slow has lost 9 ", "workers has lost 7 ")

@@ -348,8 +348,8 @@ func (c *sharesCluster) pausesAndResumes() {
 	c.refuses("topic set o --on b", "is paused")
 	c.does("topic set o --on b --yes") // The operator does not want to wait.
 	c.routeIs("o", "a=4 b=6 b:1")
-	if m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true}); err != nil ||
-		m.Begin(ctx) != nil {
+	m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true})
+	if err != nil || m.Begin(ctx) != nil {
 		c.t.Fatal(err)
 	}
 	waits("unconsumed messages: 1 of group slow")
@@ -365,8 +365,8 @@ func (c *sharesCluster) pausesAndResumes() {
 		c.t.Fatal(answer.Remark)
 	}
 	c.routeIs("o", "a=4 b=4 a:1")
-	if m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true}); err != nil ||
-		m.Begin(ctx) != nil {
+	m, err = a.PlanMove(ctx, "o", []string{"a"}, adminclient.MoveOptions{Pause: true})
+	if err != nil || m.Begin(ctx) != nil {
 		c.t.Fatal(err)
 	}
 	c.pass(-time.Hour)

@@ -18,8 +18,8 @@ import (
 const (
 	// headShare stretches the interval, so that heads take at most one part in so many of the time.
 	headShare = 20
-	// calmShare says for which part of the interval an upload may rest. A loss of all nodes can cost so much more.
-	calmShare = 5
+	// throttleShare says for which part of the interval an upload may rest. A loss of all nodes can cost so much more.
+	throttleShare = 5
 	// The backup is verified and its claim is renewed after reviewEvery, or after reviewIntervals if that is shorter.
 	reviewEvery     = time.Minute
 	reviewIntervals = 60
@@ -191,7 +191,7 @@ func (l *leadership) addPoint(ctx context.Context) error {
 	if upToDate {
 		return nil
 	}
-	m, err := t.Run(calmUntil(ctx, time.Now().Add(l.cfg.Interval/calmShare)))
+	m, err := t.Run(throttleUntil(ctx, time.Now().Add(l.cfg.Interval/throttleShare)))
 	if err != nil {
 		return err
 	}

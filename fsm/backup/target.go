@@ -77,7 +77,7 @@ func abandonable[T any](ctx context.Context, call func() (T, error)) (none T, _ 
 func (f Folder) Put(ctx context.Context, name string, data []byte) error {
 	_, err := abandonable(ctx, func() (any, error) {
 		return nil, f.Write(name, func(w io.Writer) error {
-			_, err := io.Copy(w, CalmReader(ctx, data))
+			_, err := io.Copy(w, ThrottledReader(ctx, data))
 			return err
 		})
 	})

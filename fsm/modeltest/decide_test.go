@@ -53,7 +53,7 @@ func (w *world) listed(b *brokerGroup, i id) (at int64) {
 	at = -1
 	for _, givenUp := range []bool{false, true} {
 		synctest.Wait()
-		b.svc.EachUnended(givenUp, 0, func(v record.View) bool {
+		b.svc.EachOpenTransaction(givenUp, 0, func(v record.View) bool {
 			if m := copyOf(v); w.identify(&m) == i {
 				at = v.PhyOffset()
 			}

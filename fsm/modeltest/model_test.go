@@ -73,11 +73,11 @@ type deadLetter struct {
 
 // account is what the model knows about a group.
 type account struct {
-	topics map[string]subscription
-	of     []standing             // by id
-	dead   []deadLetter           // those that wait
-	buried [maxBrokerGroups]int64 // the offset of the next dead letter
-	lost   int64                  // what the product has reported as lost
+	topics   map[string]subscription
+	of       []standing             // by id
+	dead     []deadLetter           // those that wait
+	nextDead [maxBrokerGroups]int64 // the offset of the next dead letter
+	lost     int64                  // what the product has reported as lost
 	// allowance is how many of the excused messages may never come, because an operator was told that number.
 	allowance int64
 	// strays is how many retries a deleted namesake may have left, which the lag counts until they are passed over.
@@ -303,8 +303,8 @@ func (m *model) takeOver(group string, behind []id) {
 	}
 }
 
-// bury judges a new dead letter.
-func (m *model) bury(group string, d deadLetter) {
+// judgeDeadLetter judges a new dead letter.
+func (m *model) judgeDeadLetter(group string, d deadLetter) {
 	a := m.accounts[group]
 	s := &a.of[d.id]
 	switch {
@@ -314,7 +314,7 @@ func (m *model) bury(group string, d deadLetter) {
 		violate("repeated dead letter", "%v is a dead letter of %s although it was finished", d.id, group)
 	}
 	s.owed, s.copies, s.held = false, s.copies-1, time.Time{}
-	a.dead, a.buried[d.on] = append(a.dead, d), d.offset+1
+	a.dead, a.nextDead[d.on] = append(a.dead, d), d.offset+1
 }
 
 // settle notes that an operator has resent or discarded the dead letters from an offset on.

@@ -165,7 +165,7 @@ func (w *world) settleDeadLetters(group string, all, resend bool) {
 		if !slices.ContainsFunc(a.dead, func(d deadLetter) bool { return d.on == on }) {
 			continue
 		}
-		to := a.buried[on]
+		to := a.nextDead[on]
 		w.note("settled dead letters", group, "from", brokerNames[on], from, "resent", resend)
 		w.settle(group, on, from, resend)
 		w.must(on, func(b *brokerGroup) error {

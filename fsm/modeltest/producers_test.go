@@ -286,9 +286,9 @@ func (w *world) answer(on int, half record.Message) {
 	}
 }
 
-// unendedTransaction returns a violation if a transaction has neither ended, nor is reported as given up or lost. It
+// openTransaction returns a violation if a transaction has neither ended, nor is reported as given up or lost. It
 // lets the late producers end those that were given up.
-func (w *world) unendedTransaction() *violation {
+func (w *world) openTransaction() *violation {
 	var n, least, most int64
 	for i := range w.transactions {
 		t := &w.transactions[i]

@@ -115,14 +115,14 @@ func (w *world) makeDeadLetter(s step) {
 	}) {
 		w.sendBack(s[1], m.id) // a consumer that has begun to pull has its own copy, or will read one
 	}
-	before := w.accounts[s[1]].buried
+	before := w.accounts[s[1]].nextDead
 	w.must(m.on, func(b *brokerGroup) error {
 		in := messaging.Intervention{Selection: pop.Selection{Group: s[1]}, ID: m.ID}
-		_, _, err := b.svc.Bury(ctx, in)
+		_, _, err := b.svc.DeadLetterInFlight(ctx, in)
 		return err
 	})
 	// Once its time is over, the leader may have moved it to the retry topic first.
-	if w.catchUp(); w.accounts[s[1]].buried == before && time.Now().UnixMilli() < m.DeadlineMillis {
+	if w.catchUp(); w.accounts[s[1]].nextDead == before && time.Now().UnixMilli() < m.DeadlineMillis {
 		violate("no dead letter", "%v did not become a dead letter of %s", m.id, s[1])
 	}
 }

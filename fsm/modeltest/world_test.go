@@ -174,9 +174,9 @@ func (w *world) catchUp() {
 	}
 	for on, b := range w.cluster {
 		for _, g := range groups {
-			for _, m := range b.deadLetters(g, w.accounts[g].buried[on]) {
+			for _, m := range b.deadLetters(g, w.accounts[g].nextDead[on]) {
 				w.note("dead letter", g, w.identify(&m))
-				w.bury(g, deadLetter{w.identify(&m), on, m.QueueOffset, m.PhyOffset})
+				w.judgeDeadLetter(g, deadLetter{w.identify(&m), on, m.QueueOffset, m.PhyOffset})
 			}
 		}
 	}
@@ -237,7 +237,7 @@ func (w *world) drain() {
 		for _, g := range groups {
 			w.consumeAll(g)
 		}
-		v := w.unendedTransaction()
+		v := w.openTransaction()
 		all := w.check()
 		for _, g := range groups {
 			if v == nil {

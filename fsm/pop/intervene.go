@@ -40,11 +40,11 @@ func (e *Engine) ReleaseMessage(ctx context.Context, s Selection, k inflight.Key
 	return e.giveBack(ctx, k, held)
 }
 
-// Bury makes an unfinished message a dead letter, whoever has it. If it was the first of its chain, it releases the
-// later ones that a consumer has. It returns nothing for a message that is not unfinished.
-func (e *Engine) Bury(
+// DeadLetterAt makes an unfinished message a dead letter, whoever has it. If it was the first of its chain, it releases
+// the later ones that a consumer has. It returns nothing for a message that is not unfinished.
+func (e *Engine) DeadLetterAt(
 	ctx context.Context, s Selection, k inflight.Key, offset int64,
-) (buried, released []Unfinished, err error) {
+) (dead, released []Unfinished, err error) {
 	it, ok := e.item(s, k, offset)
 	if !ok {
 		return nil, nil, nil

@@ -40,7 +40,7 @@ func popSalaries(s *site, follower *cluster.Node, dir string, who client.Credent
 // permittedMessages: anna may update group billing, and still neither sees nor moves its message of salaries.
 func permittedMessages(s, anna, admin *site) {
 	const group = "/v1/groups/billing/"
-	var page api.UnfinishedPage
+	var page api.InFlightPage
 	_, text := admin.call(group+"in-flight", "")
 	if json.Unmarshal([]byte(text), &page) != nil || len(page.Messages) != 1 || page.Messages[0].Client == "" {
 		s.t.Fatalf("the administrator sees %s", text)

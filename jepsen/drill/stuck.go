@@ -98,9 +98,9 @@ func followRunbook(s *site) {
 }
 
 // blocker waits until the list begins with the poison, in a delivery that ends after some time.
-func (s *site) blocker(after int64) (m api.UnfinishedMessage) {
+func (s *site) blocker(after int64) (m api.InFlightMessage) {
 	s.await("the list shows who has the poison", 0, func() error {
-		var list api.UnfinishedPage
+		var list api.InFlightPage
 		out, err := s.try("", "group", "in-flight", sickGroup, "--json")
 		if err == nil && json.Unmarshal([]byte(out), &list) == nil && len(list.Messages) > 0 {
 			m = list.Messages[0]

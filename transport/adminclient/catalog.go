@@ -23,7 +23,7 @@ func (a *Client) Catalog(ctx context.Context) (all api.Catalog, err error) {
 	} else if err == nil {
 		all = c.merged()
 	}
-	return all, plain(err)
+	return all, brokerResponseOf(err)
 }
 
 // divide returns the parts of a change by broker group, and the home group.
@@ -39,12 +39,12 @@ func (a *Client) divide(ctx context.Context, change api.CatalogChange) (*divided
 func (a *Client) CheckCatalog(ctx context.Context, c api.CatalogChange) ([]api.CatalogRefusal, error) {
 	d, _, err := a.divide(ctx, c)
 	if err != nil {
-		return nil, plain(err)
+		return nil, brokerResponseOf(err)
 	}
 	for broker, batch := range d.batches {
 		var refusals []api.CatalogRefusal
 		if err := a.operate(ctx, broker, remoting.RequestCheckCatalog, batch, &refusals); err != nil {
-			return nil, plain(err)
+			return nil, brokerResponseOf(err)
 		}
 		d.refusals = append(d.refusals, refusals...)
 	}
@@ -61,7 +61,7 @@ func (a *Client) ChangeCatalog(ctx context.Context, c api.CatalogChange) ([]api.
 		}
 	}
 	if err != nil || len(d.refusals) > 0 {
-		return d.refusals, plain(err)
+		return d.refusals, brokerResponseOf(err)
 	}
 	return nil, d.finish(ctx, a, home)
 }

@@ -1,8 +1,7 @@
 // Package adminclient has the questions and changes of everyday administration: consumer groups, topics, messages and
-// dead
-// letters. It sends a cluster the requests that RocketMQ's tools send, and RaftMQ's own where those are too slow for a
-// large cluster or cannot say what is needed. It prints nothing: raftmq's commands and HTTP pages show what it returns,
-// whose JSON is the same in both.
+// dead letters. It sends a cluster the requests that RocketMQ's tools send, and RaftMQ's own where those are too slow
+// for a large cluster or cannot say what is needed. It prints nothing: raftmq's commands and HTTP pages show what it
+// returns, whose JSON is the same in both.
 //
 // Everything is read from leaders, and ends with the caller's context. A call covers all broker groups that have a part
 // of its answer, or fails and names one that is missing (All-Or-Aloud). A call about a topic needs only the groups

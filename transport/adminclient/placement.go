@@ -47,8 +47,8 @@ func (a *Client) placement(ctx context.Context, req api.PlacementRequest) (*api.
 	return p, nil
 }
 
-// plainly reports whether a placement has only names. Every broker group is then asked about every topic.
-func plainly(p *api.Placement) bool { return p.From == "" }
+// hasOnlyNames reports whether a placement has only names. Every broker group is then asked about every topic.
+func hasOnlyNames(p *api.Placement) bool { return p.From == "" }
 
 func namesOf(p *api.Placement) (names []string) {
 	for _, g := range p.BrokerGroups {
@@ -76,7 +76,7 @@ func (a *Client) holders(ctx context.Context, topic string) ([]string, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case plainly(p):
+	case hasOnlyNames(p):
 		return namesOf(p), nil
 	case len(p.Shares) == 0:
 		return []string{p.From}, nil

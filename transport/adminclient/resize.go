@@ -13,7 +13,7 @@ import (
 
 // presentShares names the broker groups in which a topic takes sends, or took them before it was paused.
 func presentShares(p *api.Placement, topic string) ([]string, error) {
-	if plainly(p) {
+	if hasOnlyNames(p) {
 		return namesOf(p), nil
 	}
 	if len(p.Shares) == 0 {
@@ -75,7 +75,7 @@ func (m *Move) resize(ctx context.Context) error {
 	for _, broker := range m.holders() {
 		wanted := m.queues.of(settingsOf(m.shares[broker].Topic))
 		if _, err := m.a.putTopic(ctx, broker, &m.queues, wanted, false); err != nil {
-			return plain(err)
+			return brokerResponseOf(err)
 		}
 	}
 	return nil

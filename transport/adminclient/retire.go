@@ -92,12 +92,12 @@ func (a *Client) DeleteShare(ctx context.Context, topic, broker string) error {
 			queues[broker] = 0 // The topic stays ordered.
 		}
 		if err := a.putOrder(ctx, p.Home, topic, queues); err != nil {
-			return plain(err)
+			return brokerResponseOf(err)
 		}
 	}
 	if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic,
 		remoting.WholeTopicField, "true"); err != nil {
-		return plain(err)
+		return brokerResponseOf(err)
 	}
 	return a.awaitPlacement(ctx, topic, func(p *api.Placement) bool { return p.Shares[broker].Topic == "" })
 }

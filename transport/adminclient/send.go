@@ -64,5 +64,5 @@ func (a *Client) Send(
 	}
 	sent = Sent{resp.GetString("msgId"), all[record.PropertyUniqKey], to.BrokerName, queue,
 		number(resp.GetString("queueOffset"))}
-	return sent, plain(refusalOf(cmd.Code, resp))
+	return sent, brokerResponseOf(refusalOf(cmd.Code, resp))
 }

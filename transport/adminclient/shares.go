@@ -86,7 +86,7 @@ func (a *Client) PlanMove(ctx context.Context, topic string, on []string, o Move
 	}
 	if slices.Equal(m.From, m.To) && !anyPaused(p) && !resizes && !anyDown(p) {
 		return m, nil // It needs no more rights than the placement.
-	} else if len(m.To) == 0 || record.OfGroup(topic) && !plainly(p) {
+	} else if len(m.To) == 0 || record.OfGroup(topic) && !hasOnlyNames(p) {
 		return nil, fmt.Errorf("topic %s %w: name broker groups, and a topic of an application", topic, ErrPlacement)
 	}
 	err = m.readServing(ctx, p, o)
@@ -102,7 +102,7 @@ func (a *Client) PlanMove(ctx context.Context, topic string, on []string, o Move
 	if err := m.checkHidden(ctx, o.Hide); err != nil {
 		return nil, err
 	}
-	if !plainly(p) {
+	if !hasOnlyNames(p) {
 		m.like.Order = p.OrderedQueues != "" // The copy in a further group may be late.
 	}
 	if err := checkOpening(p, topic, m.To, m.From, m.like.DedupWindow > 0); err != nil || !m.Changes() {
@@ -367,7 +367,7 @@ func (m *Move) Finish(ctx context.Context) error {
 func (a *Client) awaitPlacement(ctx context.Context, topic string, shown func(*api.Placement) bool) error {
 	for {
 		p, err := a.Placement(ctx, topic)
-		if err != nil || plainly(p) || shown(p) {
+		if err != nil || hasOnlyNames(p) || shown(p) {
 			return err
 		} else if err := pause(ctx, routePause); err != nil {
 			return fmt.Errorf("topic %s was changed, but routes do not show it: %w", topic, err)

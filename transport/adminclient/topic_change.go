@@ -134,14 +134,14 @@ func (a *Client) ChangeTopic(ctx context.Context, c TopicChange) (is TopicSettin
 		c.furtherQueues = plan.addedAfter(broker)
 		stored, err := a.putTopic(ctx, broker, &c, is, plan.reorder && len(plan.BrokerGroups) == 1)
 		if err != nil {
-			return is, fmt.Errorf("%s: %w", what, plain(err))
+			return is, fmt.Errorf("%s: %w", what, brokerResponseOf(err))
 		}
 		plan.reorder = plan.reorder && !stored
 	}
 	if err := a.setOrder(ctx, c.Topic, plan); err != nil {
-		return is, fmt.Errorf("%s: %w", what, plain(err))
+		return is, fmt.Errorf("%s: %w", what, brokerResponseOf(err))
 	}
-	if !plainly(plan.Placement) {
+	if !hasOnlyNames(plan.Placement) {
 		is.On = strings.Join(plan.open, ",")
 	}
 	return is, a.awaitRoute(ctx, c.Topic, plan)
@@ -200,7 +200,7 @@ func (a *Client) planTopic(ctx context.Context, c *TopicChange) (*topicPlan, err
 	plan := &topicPlan{p, map[string]TopicSettings{}, map[string]TopicSettings{}, openShares(p), false}
 	holders := slices.Sorted(maps.Keys(p.Shares))
 	if len(holders) == 0 {
-		if holders = on; len(on) == 0 && plainly(p) {
+		if holders = on; len(on) == 0 && hasOnlyNames(p) {
 			holders = namesOf(p)
 		} else if len(on) == 0 {
 			holders = a.chooseServing(ctx, p, c.Topic)
@@ -210,9 +210,9 @@ func (a *Client) planTopic(ctx context.Context, c *TopicChange) (*topicPlan, err
 	for _, broker := range holders {
 		t, exists, err := a.TopicSettings(ctx, broker, c.Topic)
 		if err != nil {
-			return nil, plain(err)
+			return nil, brokerResponseOf(err)
 		} else if exists {
-			if !plainly(p) {
+			if !hasOnlyNames(p) {
 				t.Order = p.OrderedQueues != "" // The copy in a further group may be late.
 			}
 			plan.was[broker] = t
@@ -221,14 +221,14 @@ func (a *Client) planTopic(ctx context.Context, c *TopicChange) (*topicPlan, err
 		}
 		is := c.of(t)
 		plan.wanted[broker] = is
-		plan.reorder = plan.reorder || is.Order != t.Order || plainly(p) && is.Order && is != t
+		plan.reorder = plan.reorder || is.Order != t.Order || hasOnlyNames(p) && is.Order && is != t
 	}
 	if c.Complete {
 		if err := a.complete(ctx, c, plan, on); err != nil {
 			return nil, err
 		}
 	}
-	plan.reorder = plan.reorder || !plainly(p) && plan.outdatedOrder(c)
+	plan.reorder = plan.reorder || !hasOnlyNames(p) && plan.outdatedOrder(c)
 	return plan, a.checkTopic(ctx, c, plan, on)
 }
 
@@ -272,8 +272,8 @@ var newTopic = TopicSettings{
 	FilterType:  remoting.FilterSingleTag,
 }
 
-// plain leaves only the broker's answer of an error that has one.
-func plain(err error) error {
+// brokerResponseOf leaves only the broker's answer of an error that has one.
+func brokerResponseOf(err error) error {
 	var refused *client.ResponseError
 	if _, named := errors.AsType[*Unreached](err); !named && errors.As(err, &refused) {
 		return refused
@@ -317,7 +317,7 @@ func (a *Client) AwaitStandby(ctx context.Context, topic, choice string) (name s
 	for end := time.Now().Add(standbyPatience); ; {
 		b, err := a.cluster.StandbyName(ctx, topic)
 		if err != nil {
-			return "", plain(err)
+			return "", brokerResponseOf(err)
 		}
 		if name = ""; b != nil {
 			name = b.BrokerName
@@ -339,7 +339,7 @@ func (a *Client) setOrder(ctx context.Context, topic string, plan *topicPlan) er
 			queues[broker] = t.WriteQueues
 		}
 	}
-	if !plainly(plan.Placement) {
+	if !hasOnlyNames(plan.Placement) {
 		return a.putOrder(ctx, plan.Home, topic, queues)
 	}
 	return a.atNameServers(ctx, orderChange(topic, queues))
@@ -439,14 +439,14 @@ func (a *Client) awaitRoute(ctx context.Context, topic string, plan *topicPlan) 
 			err = errors.New("the route does not show it yet")
 		}
 		if pause(ctx, routePause) != nil {
-			return fmt.Errorf("topic %s was created, but clients cannot see it: %w", topic, plain(err))
+			return fmt.Errorf("topic %s was created, but clients cannot see it: %w", topic, brokerResponseOf(err))
 		}
 	}
 }
 
 // isClosed reports whether a share is closed or its topic paused. One may be left when the other groups have retired.
 func (a *Client) isClosed(ctx context.Context, topic, broker string, plan *topicPlan) bool {
-	if !plainly(plan.Placement) {
+	if !hasOnlyNames(plan.Placement) {
 		return plan.Shares[broker].State != command.ShareOpen || anyPaused(plan.Placement)
 	}
 	listed, _, _ := a.Topics(ctx, api.ListRequest{Topic: topic, Match: topic, All: true})
@@ -465,18 +465,18 @@ func (a *Client) DeleteTopic(ctx context.Context, topic string) error {
 	}
 	if p.OrderedQueues != "" { // A send may create the topic again in another group than the list names.
 		if err := a.putOrder(ctx, p.Home, topic, nil); err != nil && !answered(err, remoting.ResponseNoPermission) {
-			return plain(err)
+			return brokerResponseOf(err)
 		}
 	}
 	for _, broker := range namesOf(p) {
-		if _, has := p.Shares[broker]; !has && !plainly(p) {
+		if _, has := p.Shares[broker]; !has && !hasOnlyNames(p) {
 			continue
 		} else if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic,
 			remoting.WholeTopicField, "true"); err != nil {
-			return plain(err)
+			return brokerResponseOf(err)
 		}
 	}
-	if !plainly(p) {
+	if !hasOnlyNames(p) {
 		return a.awaitPlacement(ctx, topic, func(p *api.Placement) bool { return len(p.Shares) == 0 })
 	}
 	cmd := &remoting.Command{Code: remoting.RequestDeleteTopicInNameServer}

@@ -48,7 +48,7 @@ func (a *Client) Manage(ctx context.Context, code int32, body any, fields ...str
 	if err == nil {
 		resp, err = a.ask(ctx, home, code, text, given...)
 	}
-	return resp, plain(err)
+	return resp, brokerResponseOf(err)
 }
 
 // Users lists all users.

@@ -35,8 +35,8 @@ import (
 //     transport ensures. A machine that is down resets nothing, so Java's consumers release their
 //     queues then too.
 const (
-	// calmTime is how long after a change of the leader or of a group's members routes name brokers.
-	calmTime = 10 * time.Second
+	// stableTime is how long after a change of the leader or of a group's members routes name brokers.
+	stableTime = 10 * time.Second
 	// letGoTime is how long Go's consumers are made to release their queues, after letGoDelay, in
 	// which they fetch the new route and store their offsets.
 	letGoDelay = 100 * time.Millisecond
@@ -123,13 +123,13 @@ func (b *Broker) OtherLeaderChanged() {
 	b.leaderChange.mu.Unlock()
 }
 
-// calm reports whether a group has had the same members, and the cluster the same leader, for a while.
-func (l *leaderChange) calm(name string) bool {
+// isStable reports whether a group has had the same members, and the cluster the same leader, for a while.
+func (l *leaderChange) isStable(name string) bool {
 	now := l.b.svc.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	changed, ok := l.membersChanged.Peek(name)
-	return now.Sub(l.mu.since) > calmTime && (!ok || now.Sub(changed) > calmTime)
+	return now.Sub(l.mu.since) > stableTime && (!ok || now.Sub(changed) > stableTime)
 }
 
 // lettingGo reports whether consumers of a client language are to release their queues now.
@@ -219,7 +219,7 @@ func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool
 // complete one: they are on connections that no member of the group has. Go's client asks on
 // another connection than it consumes on.
 func (b *Broker) RetryRouteWithoutBrokers(name string, brokerGroups []string, c *transport.Conn, language uint8) bool {
-	if !b.leaderChange.hasTaken(asker{c.ID(), name}, brokerGroups) || !b.leaderChange.calm(name) ||
+	if !b.leaderChange.hasTaken(asker{c.ID(), name}, brokerGroups) || !b.leaderChange.isStable(name) ||
 		!b.subscribesIn(name, append(brokerGroups, b.svc.BrokerName)) {
 		return false
 	}

@@ -36,7 +36,7 @@ func BenchmarkRetryRoute(b *testing.B) {
 		join("group7", numberedConn(10000+i), remoting.LanguageGo)
 	}
 	join("group7", conn, remoting.LanguageJava)
-	n.clock.Add(int64(calmTime + time.Second))
+	n.clock.Add(int64(stableTime + time.Second))
 	for name, language := range map[string]uint8{"java": remoting.LanguageJava, "go": remoting.LanguageGo} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

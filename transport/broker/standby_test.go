@@ -330,13 +330,13 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		if short(member, remoting.LanguageGo) {
 			t.Error("without brokers just after a member came")
 		}
-		n.clock.Add(int64(calmTime + time.Second))
+		n.clock.Add(int64(stableTime + time.Second))
 		if short(member, remoting.LanguageJava) {
 			t.Error("without brokers although the consumer knows them from no other topic")
 		}
 		n.putTopic("T", 1)
 		if !short(member, remoting.LanguageJava) || !short(tool, remoting.LanguageGo) {
-			t.Error("with brokers for a member of a calm group")
+			t.Error("with brokers for a member of a stable group")
 		}
 		if short(tool, remoting.LanguageJava) || n.broker.RetryRouteWithoutBrokers("h", nil, member,
 			remoting.LanguageGo) {
@@ -350,7 +350,7 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		if short(member, remoting.LanguageJava) {
 			t.Error("without brokers just after a change of leader")
 		}
-		n.clock.Add(int64(calmTime + time.Second))
+		n.clock.Add(int64(stableTime + time.Second))
 		if !short(member, remoting.LanguageJava) {
 			t.Error("with brokers long after a change of leader")
 		}
@@ -377,7 +377,7 @@ func TestRetryRouteOfSeveralShares(t *testing.T) {
 	member := connOf(c)
 	c.beat("me@1", "g", "T")
 	n.putTopic("T", 1)
-	n.clock.Add(int64(calmTime + time.Second))
+	n.clock.Add(int64(stableTime + time.Second))
 	own := n.svc.BrokerName
 	n.addBrokerGroups("T")
 	for _, shares := range [][]string{{own}, {own, "z"}, {own, "y"}} {
@@ -402,11 +402,11 @@ func TestReplicaLost(t *testing.T) {
 			eventually(t, "the join is announced", func() bool {
 				return c.pushed(remoting.RequestNotifyConsumerIDsChanged) == 1
 			})
-			n.clock.Add(int64(calmTime + time.Second))
-			calm := n.broker.leaderChange.calm("g")
+			n.clock.Add(int64(stableTime + time.Second))
+			stable := n.broker.leaderChange.isStable("g")
 			n.broker.ReplicaLost()
-			if still := n.broker.leaderChange.calm("g"); !calm || still == slaveRead {
-				t.Errorf("slaveReadEnable %v: the group is calm: before %v, after %v", slaveRead, calm, still)
+			if still := n.broker.leaderChange.isStable("g"); !stable || still == slaveRead {
+				t.Errorf("slaveReadEnable %v: the group is stable: before %v, after %v", slaveRead, stable, still)
 			}
 			if slaveRead {
 				eventually(t, "it is notified", func() bool {

@@ -1,10 +1,10 @@
 // Package console is the web console: plain files below /ui/, and the HTTP API below /v1/ that they use.
 //
 // It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package
-// adminclient, so
-// every node gives the leader's answers. It asks with the node's own credentials, which may do everything, so what a
-// caller may do is decided here: by the table of routes and access.go, and for a user of access control also by
-// that user's permissions, against which each request to the cluster is checked before it is sent (user.go).
+// adminclient, so every node gives the leader's answers. It asks with the node's own credentials, which may do
+// everything, so what a caller may do is decided here: by the table of routes and access.go, and for a user of access
+// control also by that user's permissions, against which each request to the cluster is checked before it is sent
+// (user.go).
 package console
 
 import (
@@ -93,7 +93,7 @@ var routes = []route{
 	{"POST", "/v1/groups/{group}/reset", operate, (*Console).reset},
 	{"GET", "/v1/groups/{group}/in-flight", operate, (*Console).unfinished},
 	{"POST", "/v1/groups/{group}/release", operate, (*Console).release},
-	{"POST", "/v1/groups/{group}/dead-letter", operate, (*Console).bury},
+	{"POST", "/v1/groups/{group}/dead-letter", operate, (*Console).deadLetter},
 	{"GET", "/v1/messages", operate, (*Console).messages},
 	{"POST", "/v1/messages", operate, (*Console).send},
 	{"GET", "/v1/messages/{id}", operate, (*Console).message},

@@ -224,11 +224,11 @@ func (c *call) deadLetter(
 		return nil, err
 	}
 	c.session.drop(r.key(), r.Handles)
-	_, err = buryHandle.ask(ctx, c.server, r.brokerGroup, c.from(), r)
+	_, err = deadLetterHandle.ask(ctx, c.server, r.brokerGroup, c.from(), r)
 	return nil, err
 }
 
-var buryHandle = operation[receipts, nothing]{
+var deadLetterHandle = operation[receipts, nothing]{
 	name: "DeadLetter",
 	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*nothing, error) {
 		if len(r.Handles) != 1 {

@@ -57,7 +57,7 @@ var operations = map[string]forwardable{
 	ackHandles.name:       ackHandles,
 	extendHandles.name:    extendHandles,
 	changeHandle.name:     changeHandle,
-	buryHandle.name:       buryHandle,
+	deadLetterHandle.name: deadLetterHandle,
 }
 
 // nothing is the answer of an operation that only succeeds or fails.

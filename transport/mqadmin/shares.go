@@ -171,8 +171,8 @@ func (a *Admin) countWaiting(ctx context.Context, h *api.Holdings, topic string)
 			return !h.Incomplete
 		}
 	}
-	a.svc.EachUnended(false, 0, counting(&transactions))
-	a.svc.EachUnended(true, 0, counting(&transactions))
+	a.svc.EachOpenTransaction(false, 0, counting(&transactions))
+	a.svc.EachOpenTransaction(true, 0, counting(&transactions))
 	all, count := a.svc.EachDelayed(counting(&delayed)), counting(&timers)
 	err := a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool { return count(v) })
 	h.Incomplete = h.Incomplete || !all

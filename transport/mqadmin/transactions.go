@@ -28,7 +28,7 @@ func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsReques
 		page.Totals.GivenUp, _ = a.svc.GivenUp()
 	}
 	deadline, first := time.Now().Add(transactionsTime), true
-	a.svc.EachUnended(req.GivenUp, req.From, func(v record.View) bool {
+	a.svc.EachOpenTransaction(req.GivenUp, req.From, func(v record.View) bool {
 		topic, _, _ := record.RealQueue(v.Properties())
 		listed := (req.Topic == "" || req.Topic == string(topic)) && a.cfg.Access.Uses(cmd, topic)
 		if listed && len(page.Transactions) == req.Limit || !first && time.Now().After(deadline) {

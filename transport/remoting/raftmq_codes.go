@@ -139,11 +139,12 @@ const (
 
 // Requests about the messages that a group has begun and not finished. Leader.
 const (
-	// RequestListUnfinished has an UnfinishedRequest, and is answered with an UnfinishedPage.
-	RequestListUnfinished int32 = 9190
-	// RequestReleaseMessages and RequestBuryMessage have an InterventionRequest, and are answered with Intervened.
-	RequestReleaseMessages int32 = 9191
-	RequestBuryMessage     int32 = 9192
+	// RequestListInFlight has an InFlightRequest, and is answered with an InFlightPage.
+	RequestListInFlight int32 = 9190
+	// RequestReleaseMessages and RequestDeadLetterMessage have an InterventionRequest, and are answered with
+	// Intervened.
+	RequestReleaseMessages   int32 = 9191
+	RequestDeadLetterMessage int32 = 9192
 	// RequestListInterventions has an InterventionRequest, and is answered with a list of Intervention.
 	RequestListInterventions int32 = 9193
 )

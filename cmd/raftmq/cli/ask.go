@@ -41,8 +41,7 @@ func Asks[T any](
 
 // Administer is run for what package adminclient does.
 func (f *Flags) Administer(cmd *cobra.Command, do func(ctx context.Context, a *adminclient.Client) error) error {
-	return f.Run(cmd, func(ctx context.Context,
-		cluster *client.Cluster) error {
+	return f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error {
 		return do(ctx, adminclient.New(cluster))
 	})
 }

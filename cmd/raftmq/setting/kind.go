@@ -202,7 +202,7 @@ func Word(words ...string) Kind {
 	read := func(text string) (string, error) {
 		for i, w := range words {
 			if slices.ContainsFunc(strings.Split(w, "|"),
-				func(form string) bool { return plain(form) == plain(text) }) {
+				func(form string) bool { return normalized(form) == normalized(text) }) {
 				return names[i], nil
 			}
 		}

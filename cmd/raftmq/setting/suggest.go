@@ -4,14 +4,14 @@ import "strings"
 
 // Nearest returns the candidate that a mistyped word most likely meant, or "" if none or several are as near.
 func Nearest(word string, candidates []string) string {
-	typed := plain(word)
+	typed := normalized(word)
 	if typed == "" {
 		return ""
 	}
 	var best string
 	least, tie := 1+max(1, len(typed)/4), false
 	for _, c := range candidates {
-		name := plain(c)
+		name := normalized(c)
 		distance := editDistance(typed, name)
 		if distance > 0 && len(typed) >= 4 && strings.HasPrefix(name, typed) {
 			distance = 1 // a beginning of the name
@@ -29,8 +29,8 @@ func Nearest(word string, candidates []string) string {
 	return best
 }
 
-// plain is a name as people remember it: without case and separators.
-func plain(name string) string { return separators.Replace(strings.ToLower(name)) }
+// normalized is a name as people remember it: without case and separators.
+func normalized(name string) string { return separators.Replace(strings.ToLower(name)) }
 
 var separators = strings.NewReplacer("-", "", "_", "", ".", "", " ", "")
 

@@ -111,12 +111,12 @@ func (t Table[C]) ByRocketMQ(name string) *Setting[C] {
 // meant returns the name that an unknown one most likely stands for, with the reason if that is not a typing error.
 func (t Table[C]) meant(name string) string {
 	names := t.Names()
-	if near := Nearest(name, names); plain(near) == plain(name) {
+	if near := Nearest(name, names); normalized(near) == normalized(name) {
 		return near
 	}
 	for s := range t.All() {
 		for _, other := range append([]string{s.RocketMQ}, s.Replaces...) {
-			if other != "" && plain(other) == plain(name) {
+			if other != "" && normalized(other) == normalized(name) {
 				return s.Name
 			}
 		}

@@ -112,8 +112,7 @@ func changingSettings(cmd *cobra.Command, parse func(args []string) ([]setting.C
 		if dryRun || err != nil {
 			return err
 		}
-		return flags.Administer(cmd, func(ctx context.Context,
-			a *adminclient.Client) error {
+		return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 			return c.apply(ctx, a, out)
 		})
 	}

@@ -118,7 +118,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 		if req.Group = args[0]; req.ID == "" {
 			return api.Intervened{}, setting.FlagError("id", req.ID, "is required")
 		}
-		return a.Bury(ctx, req)
+		return a.DeadLetter(ctx, req)
 	}, func(out io.Writer, done api.Intervened) error {
 		if done.Released > 0 {
 			fmt.Fprintln(out, result.Counted(done.Released, "message"), "behind it released")

@@ -13,14 +13,14 @@ import (
 func TestListOfUnfinishedMessages(t *testing.T) {
 	const heading = "ID|TOPIC|KEYS|MESSAGE GROUP|STATE|CLIENT|ATTEMPT|DEADLINE|BEHIND\n"
 	deadline := time.UnixMilli(1_800_000_000_000)
-	two := []api.UnfinishedMessage{
+	two := []api.InFlightMessage{
 		{ID: "A1", Topic: "T", Keys: "k", MessageGroup: "m", State: "in flight", Client: "w@1", Attempt: 3,
 			DeadlineMillis: deadline.UnixMilli(), Behind: 500, MoreBehind: true},
 		{ID: "A2", Topic: "T", State: "waiting"},
 	}
 	rows := "A1|T|k|m|in flight|w@1|3|" + timeText(deadline) + "|500+\nA2|T|-|-|waiting|-|-|-|0\n"
 	for _, c := range []struct {
-		messages           []api.UnfinishedMessage
+		messages           []api.InFlightMessage
 		next, client, want string
 	}{
 		{nil, "", "", "no message is popped, or blocks a queue that is pulled in order\n" +

@@ -230,10 +230,10 @@ func (s *store) call(ctx context.Context, verb, name string, f func() error) err
 func (s *store) Put(ctx context.Context, name string, data []byte) error {
 	// With these options the upload is a plain one, which the store checks. Some refuse the library's signed chunks.
 	sum := md5.New()
-	_, _ = io.Copy(sum, backup.CalmReader(ctx, data)) // Neither side can fail.
+	_, _ = io.Copy(sum, backup.ThrottledReader(ctx, data)) // Neither side can fail.
 	options := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 	return s.call(ctx, "write", name, func() error {
-		info, err := s.core.PutObject(ctx, s.name, s.key(name), backup.CalmReader(ctx, data), int64(len(data)),
+		info, err := s.core.PutObject(ctx, s.name, s.key(name), backup.ThrottledReader(ctx, data), int64(len(data)),
 			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", options)
 		if info.VersionID != "" && info.VersionID != "null" {
 			s.versioned.Store(true)

@@ -64,8 +64,8 @@ func full(code int32) *remoting.Command {
 		remoting.RequestSettleDeadLetters, remoting.RequestPlanReset, remoting.RequestPlanPurge,
 		remoting.RequestPurgeTopic:
 		cmd.Body = []byte(`{"group":"G","topic":"T"}`)
-	case remoting.RequestListUnfinished, remoting.RequestListInterventions, remoting.RequestReleaseMessages,
-		remoting.RequestBuryMessage:
+	case remoting.RequestListInFlight, remoting.RequestListInterventions, remoting.RequestReleaseMessages,
+		remoting.RequestDeadLetterMessage:
 		cmd.Body = []byte(`{"group":"G"}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroupList:
 		cmd.Body = []byte(`{"groupConfigList":[{"groupName":"G"}]}`)

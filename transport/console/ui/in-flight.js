@@ -37,7 +37,7 @@ export const inFlightPage = ({path, query}) => ({
         ['', m => [
           action(t('Release'), () => release(group, {id: m.id}), may.reset,
             {possible: !m.pulled && m.state !== 'waiting'}), ' ',
-          action(t('Dead letter'), () => bury(group, m), may.reset, {kind: 'bad'}),
+          action(t('Dead letter'), () => deadLetter(group, m), may.reset, {kind: 'bad'}),
         ], 'number wide']),
     next && linkButton(t('Later messages'), path, {client: query.client, from: next}),
   ],
@@ -57,8 +57,8 @@ function release(group, which) {
   });
 }
 
-/** @type {(group: string, message: UnfinishedMessage) => void} */
-function bury(group, {id, uniqueKey}) {
+/** @type {(group: string, message: InFlightMessage) => void} */
+function deadLetter(group, {id, uniqueKey}) {
   openDialog({
     title: t('Dead letter'),
     content: h('p', {}, t('{name} goes on without message {id}. If it is resent, it comes out of order.',

@@ -16,7 +16,7 @@ func (n *node) lists(givenUp bool, want string) {
 	n.t.Helper()
 	eventually(n.t, "the list is "+want, func() bool {
 		var got []string
-		n.EachUnended(givenUp, 0, func(v record.View) bool {
+		n.EachOpenTransaction(givenUp, 0, func(v record.View) bool {
 			got = append(got, string(v.Body()))
 			return true
 		})

@@ -49,11 +49,11 @@ func (c *cluster) release(offset int64, want int) {
 	c.pass(0)
 }
 
-func (c *cluster) bury(offset int64, wantBuried, wantReleased int) {
+func (c *cluster) deadLetter(offset int64, wantDead, wantReleased int) {
 	c.t.Helper()
-	buried, released, err := c.engine.Bury(c.t.Context(), everything, queue0, offset)
-	if err != nil || len(buried) != wantBuried || len(released) != wantReleased {
-		c.t.Fatalf("buried %+v, released %+v, error %v", buried, released, err)
+	dead, released, err := c.engine.DeadLetterAt(c.t.Context(), everything, queue0, offset)
+	if err != nil || len(dead) != wantDead || len(released) != wantReleased {
+		c.t.Fatalf("dead %+v, released %+v, error %v", dead, released, err)
 	}
 }
 
@@ -74,8 +74,8 @@ func TestTheListHasTheOldestFirstAndSurvivesTheLeader(t *testing.T) {
 	c.lists(onlyB, "1/0 in flight y #1 +1")
 	onlyB.Client = "x"
 	released, _ := c.engine.ReleaseClient(t.Context(), onlyB)
-	if buried, _, _ := c.engine.Bury(t.Context(), onlyB, queue0, 0); len(released)+len(buried) > 0 {
-		t.Errorf("messages that may not be read were moved: %v, %v", released, buried)
+	if dead, _, _ := c.engine.DeadLetterAt(t.Context(), onlyB, queue0, 0); len(released)+len(dead) > 0 {
+		t.Errorf("messages that may not be read were moved: %v, %v", released, dead)
 	}
 }
 
@@ -142,14 +142,14 @@ func TestAnOperatorsDeadLetterLetsItsMessageGroupGoOn(t *testing.T) {
 	c.sendFIFO("a1 a2 a3 b1")
 	held := c.expect("a1 a2 a3 b1", ordered, by("x"))
 	c.ack(false, held[1])
-	c.bury(1, 0, 0) // it is acknowledged
-	c.bury(0, 1, 1)
-	c.bury(0, 0, 0)
+	c.deadLetter(1, 0, 0) // it is acknowledged
+	c.deadLetter(0, 1, 1)
+	c.deadLetter(0, 0, 0)
 	c.failOver()
 	c.ack(true, held[0])
 	c.expect("a3", ordered)
 	c.pass(invisible)
-	c.bury(2, 1, 0) // nobody has it now
+	c.deadLetter(2, 1, 0) // nobody has it now
 	c.expect("b1#2", ordered)
 	if dead := c.stored("%DLQ%g").String(); dead != "a1 a3" {
 		t.Errorf("the dead letters are %q", dead)

@@ -34,7 +34,7 @@ func (c *Console) release(ctx context.Context, r *request) (any, error) {
 	return done, err
 }
 
-func (c *Console) bury(ctx context.Context, r *request) (any, error) {
+func (c *Console) deadLetter(ctx context.Context, r *request) (any, error) {
 	var body struct {
 		ID string `json:"id"`
 	}
@@ -46,7 +46,7 @@ func (c *Console) bury(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	done, err := c.admin.Bury(ctx, req)
-	c.audit(r, err, remoting.RequestBuryMessage, "group=%s id=%.100q", req.Group, req.ID)
+	done, err := c.admin.DeadLetter(ctx, req)
+	c.audit(r, err, remoting.RequestDeadLetterMessage, "group=%s id=%.100q", req.Group, req.ID)
 	return done, err
 }

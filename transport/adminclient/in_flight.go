@@ -18,20 +18,20 @@ import (
 
 // Unfinished is a page of the messages that a group has begun and not finished, the oldest of a broker group first.
 type Unfinished struct {
-	Group    string                  `json:"group"`
-	Messages []api.UnfinishedMessage `json:"messages"`
+	Group    string                `json:"group"`
+	Messages []api.InFlightMessage `json:"messages"`
 	// Next asks for the next page. It is empty on the last one.
 	Next string `json:"next,omitempty"`
 }
 
 // Unfinished lists up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
 func (a *Client) Unfinished(ctx context.Context, group, clientID, from string, limit int) (Unfinished, error) {
-	all := Unfinished{Group: group, Messages: []api.UnfinishedMessage{}}
+	all := Unfinished{Group: group, Messages: []api.InFlightMessage{}}
 	brokers, err := a.cluster.BrokerNames(ctx)
 	if err != nil {
 		return all, err
 	}
-	req := api.UnfinishedRequest{Group: group, Client: clientID}
+	req := api.InFlightRequest{Group: group, Client: clientID}
 	if from != "" {
 		position, broker, _ := strings.Cut(from, "@")
 		first := slices.Index(brokers, broker)
@@ -41,9 +41,9 @@ func (a *Client) Unfinished(ctx context.Context, group, clientID, from string, l
 		brokers = brokers[first:]
 	}
 	for _, broker := range brokers {
-		var page api.UnfinishedPage
+		var page api.InFlightPage
 		if req.Limit = limit - len(all.Messages); req.Limit > 0 {
-			if err := a.operate(ctx, broker, remoting.RequestListUnfinished, req, &page); err != nil {
+			if err := a.operate(ctx, broker, remoting.RequestListInFlight, req, &page); err != nil {
 				return all, asRefusal(err)
 			}
 		}
@@ -72,9 +72,9 @@ func (a *Client) Release(ctx context.Context, req api.InterventionRequest) (api.
 	return a.intervene(ctx, remoting.RequestReleaseMessages, req)
 }
 
-// Bury makes an unfinished message a dead letter.
-func (a *Client) Bury(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
-	return a.intervene(ctx, remoting.RequestBuryMessage, req)
+// DeadLetter makes an unfinished message a dead letter.
+func (a *Client) DeadLetter(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
+	return a.intervene(ctx, remoting.RequestDeadLetterMessage, req)
 }
 
 // intervene takes an ID or a UniqueKey of the list.

@@ -158,8 +158,11 @@ func (s *Service) Release(ctx context.Context, in Intervention) (released []pop.
 	return released, s.popError(err)
 }
 
-// Bury makes an unfinished message a dead letter; see pop.Engine.Bury. A group that pulls in order continues behind it.
-func (s *Service) Bury(ctx context.Context, in Intervention) (buried, released []pop.Unfinished, err error) {
+// DeadLetterInFlight makes an unfinished message a dead letter; see pop.Engine.DeadLetterAt. A group that pulls in
+// order continues behind it.
+func (s *Service) DeadLetterInFlight(
+	ctx context.Context, in Intervention,
+) (dead, released []pop.Unfinished, err error) {
 	if in.ID == "" {
 		return nil, nil, failure(ErrInvalid, "name a message")
 	} else if err := s.mayIntervene(&in); err != nil {
@@ -171,10 +174,10 @@ func (s *Service) Bury(ctx context.Context, in Intervention) (buried, released [
 	} else if pulled != nil {
 		return []pop.Unfinished{*pulled}, nil, in.Pass(*pulled, func() error { return s.pass(ctx, in.Group, *pulled) })
 	}
-	buried, released, err = s.pop.engine.Bury(ctx, in.Selection, k, offset)
-	s.noteIntervention(ctx, in.Group, true, buried)
+	dead, released, err = s.pop.engine.DeadLetterAt(ctx, in.Selection, k, offset)
+	s.noteIntervention(ctx, in.Group, true, dead)
 	s.noteIntervention(ctx, in.Group, false, released)
-	return buried, released, s.popError(err)
+	return dead, released, s.popError(err)
 }
 
 // pass stores a pulled message as a dead letter, and then the offset behind it. A failure in between loses nothing.

@@ -27,7 +27,7 @@ const (
 	Waiting  = "waiting"   // for a consumer, or for an earlier message of its message group
 )
 
-// Unfinished is a message that a group has begun and not finished. api.UnfinishedMessage describes the fields.
+// Unfinished is a message that a group has begun and not finished. api.InFlightMessage describes the fields.
 type Unfinished struct {
 	ID, UniqueKey, Topic, StoredIn    string
 	QueueID                           int32

@@ -64,16 +64,16 @@ func (a *Admin) pass(g *clientcall.Group, m pop.Unfinished, store func() error) 
 	return err
 }
 
-// ListUnfinished answers remoting.RequestListUnfinished.
-func (a *Admin) ListUnfinished(ctx context.Context, req api.UnfinishedRequest) (any, error) {
+// ListInFlight answers remoting.RequestListInFlight.
+func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (any, error) {
 	if req.Limit < 1 || req.Limit > api.MaxUnfinished {
 		return nil, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxUnfinished)
 	}
 	in := a.intervention(ctx, api.InterventionRequest{Group: req.Group, Client: req.Client})
 	list, next, err := a.svc.Unfinished(in.Selection, in.Filter, req.From, req.Limit)
-	page := api.UnfinishedPage{Messages: make([]api.UnfinishedMessage, len(list)), Next: next}
+	page := api.InFlightPage{Messages: make([]api.InFlightMessage, len(list)), Next: next}
 	for i, m := range list {
-		page.Messages[i] = api.UnfinishedMessage(m)
+		page.Messages[i] = api.InFlightMessage(m)
 	}
 	return page, err
 }
@@ -84,10 +84,10 @@ func (a *Admin) ReleaseMessages(ctx context.Context, req api.InterventionRequest
 	return api.Intervened{Released: len(released)}, err
 }
 
-// BuryMessage answers remoting.RequestBuryMessage.
-func (a *Admin) BuryMessage(ctx context.Context, req api.InterventionRequest) (any, error) {
-	buried, released, err := a.svc.Bury(ctx, a.intervention(ctx, req))
-	return api.Intervened{Released: len(released), DeadLetters: len(buried)}, err
+// DeadLetterMessage answers remoting.RequestDeadLetterMessage.
+func (a *Admin) DeadLetterMessage(ctx context.Context, req api.InterventionRequest) (any, error) {
+	dead, released, err := a.svc.DeadLetterInFlight(ctx, a.intervention(ctx, req))
+	return api.Intervened{Released: len(released), DeadLetters: len(dead)}, err
 }
 
 // ListInterventions answers remoting.RequestListInterventions.

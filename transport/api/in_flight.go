@@ -1,10 +1,10 @@
 package api
 
-// MaxUnfinished is the most messages of one UnfinishedPage.
+// MaxUnfinished is the most messages of one InFlightPage.
 const MaxUnfinished = 1000
 
-// UnfinishedRequest is the body of RequestListUnfinished.
-type UnfinishedRequest struct {
+// InFlightRequest is the body of RequestListInFlight.
+type InFlightRequest struct {
 	Group string `json:"group"`
 	// Client, unless it is empty, lists only what that client has.
 	Client string `json:"client,omitempty"`
@@ -13,14 +13,14 @@ type UnfinishedRequest struct {
 	Limit int   `json:"limit"`
 }
 
-// UnfinishedPage is the answer to RequestListUnfinished. Next is 0 on the last page.
-type UnfinishedPage struct {
-	Messages []UnfinishedMessage `json:"messages"`
-	Next     int64               `json:"next,omitempty"`
+// InFlightPage is the answer to RequestListInFlight. Next is 0 on the last page.
+type InFlightPage struct {
+	Messages []InFlightMessage `json:"messages"`
+	Next     int64             `json:"next,omitempty"`
 }
 
-// UnfinishedMessage is a message that a group has begun and not finished.
-type UnfinishedMessage struct {
+// InFlightMessage is a message that a group has begun and not finished.
+type InFlightMessage struct {
 	// ID names the stored record, which may be a retry. UniqueKey is the same in all retries.
 	ID        string `json:"id"`
 	UniqueKey string `json:"uniqueKey"`
@@ -47,7 +47,8 @@ type UnfinishedMessage struct {
 	Pulled bool `json:"pulled,omitempty"`
 }
 
-// InterventionRequest is the body of RequestReleaseMessages, which takes an ID or a Client, and of RequestBuryMessage.
+// InterventionRequest is the body of RequestReleaseMessages, which takes an ID or a Client, and of
+// RequestDeadLetterMessage.
 // In RequestListInterventions, ID is a UniqueKey.
 type InterventionRequest struct {
 	Group  string `json:"group"`

@@ -15,9 +15,9 @@ func (s *Service) OpenTransactions() int64 {
 	return s.tables.OpenHalves(s.Span(record.HalfTopic, 0).End)
 }
 
-// EachUnended visits the half messages of the open transactions, or the copies of those that are given up, from a queue
-// offset on and until visit returns false. It passes over those that cannot be read.
-func (s *Service) EachUnended(givenUp bool, from int64, visit func(record.View) bool) {
+// EachOpenTransaction visits the half messages of the open transactions, or the copies of those that are given up, from
+// a queue offset on and until visit returns false. It passes over those that cannot be read.
+func (s *Service) EachOpenTransaction(givenUp bool, from int64, visit func(record.View) bool) {
 	topic, next := record.HalfTopic, s.tables.NextOpenHalf
 	if givenUp {
 		topic, next = record.CheckMaxTopic, s.tables.NextGivenUp
@@ -43,12 +43,12 @@ func (s *Service) readAt(topic string, queueID int32, offset int64, use func(rec
 	}
 }
 
-// unended says where a transaction is. It has a half message, a copy, or both; the other offset is -1.
-type unended struct{ half, copy int64 } // physical offsets
+// transactionLocation says where a transaction is. It has a half message, a copy, or both; the other offset is -1.
+type transactionLocation struct{ half, copy int64 } // physical offsets
 
-// findUnended returns the transaction that a stored message belongs to.
-func (s *Service) findUnended(phyOffset int64, may Permission) (u unended, err error) {
-	u = unended{-1, -1}
+// findOpenTransaction returns the transaction that a stored message belongs to.
+func (s *Service) findOpenTransaction(phyOffset int64, may Permission) (u transactionLocation, err error) {
+	u = transactionLocation{-1, -1}
 	err = s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
 		if err := may.check(v); err != nil {
 			return err
@@ -90,7 +90,7 @@ func (s *Service) reopen(copy int64) (int64, error) {
 // Decide commits or rolls back a transaction for an operator, and waits for the result. The rollback is final. If the
 // half message is gone, the transaction is opened again first.
 func (s *Service) Decide(phyOffset int64, commit bool, may Permission) error {
-	u, err := s.findUnended(phyOffset, may)
+	u, err := s.findOpenTransaction(phyOffset, may)
 	if err == nil && u.half < 0 {
 		u.half, err = s.reopen(u.copy)
 	}
@@ -104,7 +104,7 @@ func (s *Service) Decide(phyOffset int64, commit bool, may Permission) error {
 // CheckAgain calls check with the half message of a transaction, which is a new one if it was given up. The check does
 // not count among those after which a transaction is given up.
 func (s *Service) CheckAgain(phyOffset int64, may Permission, check func(half record.View, times int)) error {
-	u, err := s.findUnended(phyOffset, may)
+	u, err := s.findOpenTransaction(phyOffset, may)
 	if err == nil && u.copy >= 0 {
 		u.half, err = s.reopen(u.copy)
 	}

@@ -1,0 +1,67 @@
+package backup
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// Reading, summing and sending a piece takes a processor for a tenth of a second, and sends would wait behind that. So
+// a throttled run rests after each slice of its work.
+const (
+	throttleSlice = 256 << 10
+	throttleRate  = 64 << 20 // bytes per second, for each pass over a piece
+)
+
+type throttleKey struct{}
+
+// throttleUntil returns a context in which the backup rests until a time. What is left then is done at full speed.
+func throttleUntil(ctx context.Context, end time.Time) context.Context {
+	return context.WithValue(ctx, throttleKey{}, end)
+}
+
+// rest follows the work on so many bytes.
+func rest(ctx context.Context, bytes int) {
+	if end, throttled := ctx.Value(throttleKey{}).(time.Time); throttled && bytes >= throttleSlice {
+		select {
+		case <-ctx.Done():
+		case <-time.After(min(time.Duration(bytes)*time.Second/throttleRate, time.Until(end))):
+		}
+	}
+}
+
+// ThrottledReader is how a Target passes over the data of a Put: it rests if the context of the Put asks for that.
+func ThrottledReader(ctx context.Context, data []byte) io.Reader {
+	return &throttledReader{ctx: ctx, left: data}
+}
+
+type throttledReader struct {
+	ctx    context.Context
+	left   []byte
+	worked int // since the last rest
+}
+
+func (r *throttledReader) next(most int) (slice []byte) {
+	if r.worked >= throttleSlice {
+		rest(r.ctx, r.worked)
+		r.worked = 0
+	}
+	n := min(most, throttleSlice, len(r.left))
+	slice, r.left, r.worked = r.left[:n], r.left[n:], r.worked+n
+	return slice
+}
+
+func (r *throttledReader) Read(p []byte) (int, error) {
+	if len(r.left) == 0 {
+		return 0, io.EOF
+	}
+	return copy(p, r.next(len(p))), nil
+}
+
+// WriteTo spares io.Copy a copy.
+func (r *throttledReader) WriteTo(w io.Writer) (written int64, err error) {
+	for n := 0; len(r.left) > 0 && err == nil; written += int64(n) {
+		n, err = w.Write(r.next(throttleSlice))
+	}
+	return written, err
+}
