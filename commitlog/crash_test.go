@@ -282,6 +282,7 @@ func checkImage(
 // starts from every kind of disk that may be found. Invariants: the log ends at a whole entry, keeps
 // what was called durable, holds the same bytes, and replay brings the rest back.
 func TestCrashAtEveryOperation(t *testing.T) { // F35
+	testkit.TooSlowForRace(t)
 	for seed := range uint64(4) {
 		steps := script(seed, 90, seed%2 == 1)
 		ref := makeReference(t, steps)

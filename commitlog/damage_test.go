@@ -124,6 +124,7 @@ func noise(rng *rand.Rand, n int) []byte {
 // any byte, filled with noise, or have one bit flipped: the node starts, and nothing is missing
 // (line 12).
 func TestSideFiles(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	k := killed(t)
 	again := func() *faultfile.FS { return k.f.Crash(faultfile.LoseNothing, nil) }
 	files := append(k.f.Files("d/journal/records"), "d/journal/recovery-point")
@@ -131,7 +132,7 @@ func TestSideFiles(t *testing.T) {
 		t.Fatalf("only %v", files)
 	}
 	stride := 61
-	if testing.Short() || testkit.Race() {
+	if !testkit.Exhaustive() {
 		stride = 977
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -376,6 +377,7 @@ func TestDamagesFile(t *testing.T) {
 // TestCrashWhileRebuilding cuts the power at every operation of an Open that rebuilds a file; the
 // next start finishes it.
 func TestCrashWhileRebuilding(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for name, harm := range map[string]func(k *killedLog) error{
 		"journal": func(k *killedLog) error {
 			return k.f.Corrupt("d/journal/records/"+fmt.Sprintf("%020d", 0), flip(8))

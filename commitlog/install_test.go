@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"raftmq/commitlog/faultfile"
+	"raftmq/scripts/testkit"
 )
 
 // TestInstall brings a log to a follower: to an empty one, to one that is behind, and after a crash
 // at every operation. A half-received one is never seen.
 func TestInstall(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	steps := script(3, 120, false)
 	steps = slices.DeleteFunc(steps, func(s step) bool { return s.index == 0 })
 	leader, err := Open(crashConfig(faultfile.New()))

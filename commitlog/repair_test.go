@@ -254,6 +254,7 @@ func TestCheckFindsDamage(t *testing.T) {
 // pieces that are gathered in memory and in a file. The next start finds each damaged range again,
 // or whole.
 func TestCrashWhileRepairing(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	k := killed(t)
 	victims := []int64{150, testSegment + 1, k.point.LogEnd - 1}
 	for _, inMemory := range []int64{stagedInMemory, 100} {

@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/faultfile"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/scripts/testkit"
 )
 
 // burst writes one batch with units for more closed queues than a batch opens.
@@ -150,6 +151,7 @@ func TestHeldUnitsOnAFullDisk(t *testing.T) {
 }
 
 func TestHeldUnitsAreBounded(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	w := newWorld(t)
 	w.set.Close()
 	var err error

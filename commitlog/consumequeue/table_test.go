@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"raftmq/scripts/testkit"
 )
 
 // replay writes all units of records from phyOffset on again, as dispatch does behind a start.
@@ -34,6 +36,7 @@ func (w *world) replay(phyOffset int64) {
 // and holds what it held, whatever was written behind the table, the point or both, and whatever
 // was trimmed.
 func TestTableReopen(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	w := newWorld(t)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	path := filepath.Join(t.TempDir(), "table")

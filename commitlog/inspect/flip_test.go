@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"raftmq/commitlog/golden"
+	"raftmq/scripts/testkit"
 	"slices"
 	"strings"
 	"testing"
@@ -58,7 +59,7 @@ type stretch struct {
 func TestEveryBit(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 4))
 	n := 100
-	if testing.Short() {
+	if testkit.Quick() {
 		n = 50
 	}
 	for name, dir := range map[string]string{

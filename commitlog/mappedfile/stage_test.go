@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/faultfile"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/scripts/testkit"
 )
 
 // put appends b, which the next WriteOut brings to the file.
@@ -36,6 +37,7 @@ func content(t *testing.T, q *mappedfile.Queue) (b []byte) {
 // TestStaged: what is handed out is in the file after WriteOut only, across the ends of files, over
 // skipped room, and for pieces larger than what is gathered.
 func TestStaged(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for name, fs := range map[string]mappedfile.FS{"real": nil, "twin": faultfile.New()} {
 		dir := t.TempDir()
 		q, err := mappedfile.Open(mappedfile.Options{

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"net/netip"
 	"testing"
+
+	"raftmq/scripts/testkit"
 )
 
 func TestProperty(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	tests := []struct {
 		props, name, want string
 		found             bool

@@ -214,6 +214,7 @@ func losePages(t *testing.T, rnd *rand.Rand, durable, dir string) {
 // TestDamagedQueueFiles: whatever happened to the queues, they are built again from the log
 // (F39, F43).
 func TestDamagedQueueFiles(t *testing.T) { // F39, F43
+	testkit.TooSlowForRace(t)
 	noise := func(n int) []byte {
 		b := make([]byte, n)
 		for i := range b {
@@ -249,7 +250,7 @@ func TestDamagedQueueFiles(t *testing.T) { // F39, F43
 		}),
 	} {
 		damagedQueueFiles(t, name, 0, harm)
-		if testkit.Stride(2) == 1 || strings.HasSuffix(name, "file gone") && !testing.Short() {
+		if testkit.Exhaustive() || strings.HasSuffix(name, "file gone") && testkit.Race() {
 			damagedQueueFiles(t, name+", many queues", 1, harm)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"raftmq/commitlog/dispatch"
 	"raftmq/commitlog/platform"
+	"raftmq/scripts/testkit"
 )
 
 var freeSeeds = flag.Int("free-seeds", 4, "how many histories TestFreeingSurvivesCrashes tries")
@@ -175,6 +176,7 @@ func TestCrashAfterADropRebuildsNothing(t *testing.T) {
 // TestFreeingSurvivesCrashes ends the process after each step of random histories, with and without a table of queues,
 // and with old segments that stay. Each start replays the rest from the last snapshot.
 func TestFreeingSurvivesCrashes(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for seed := range uint64(*freeSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

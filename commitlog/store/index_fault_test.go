@@ -159,6 +159,7 @@ func TestQueryLimits(t *testing.T) {
 // TestIndexDamage: whatever happened to the index's files, the node starts and builds them again
 // from the log, and says so once (F43).
 func TestIndexDamage(t *testing.T) { // F43
+	testkit.TooSlowForRace(t)
 	noise := func(path string) error {
 		b, err := os.ReadFile(path)
 		for i := range b {

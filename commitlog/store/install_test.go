@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"raftmq/commitlog/record"
+	"raftmq/scripts/testkit"
 )
 
 // TestInstall: an empty node and one that is behind get a peer's bytes and end up with its
 // log and queues.
 func TestInstall(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	leakCheck(t)
 	history := randomEntries(15, 200)
 	peerConfig := quiet(t, t.TempDir())

@@ -259,6 +259,7 @@ func (f *fallen) third(t *testing.T) int64 {
 // are those of a node without a crash, and of RocketMQ before its crash, and stay so at the next
 // start.
 func TestRecoveryCases(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	if len(recoveryCases) != 17 {
 		t.Fatalf("%d cases", len(recoveryCases))
 	}

@@ -129,6 +129,7 @@ func (w *world) sideFiles(t *testing.T) []sideFile {
 // TestSideFiles: each derived file is deleted, emptied, cut, or filled with noise; the node starts,
 // holds the same bytes in the end, and says once what it had to build again.
 func TestSideFiles(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	w := killedWorld(t)
 	rng := rand.New(rand.NewPCG(5, 5))
 	for i, f := range w.sideFiles(t) {

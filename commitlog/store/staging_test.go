@@ -14,6 +14,7 @@ import (
 
 	"raftmq/commitlog/faultfile"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/scripts/testkit"
 )
 
 // stagedBytes are the log bytes of these tests, from offset 5000 on.
@@ -65,6 +66,7 @@ func stagedIs(s *Staging, want []byte) error {
 // that is resumed and sealed twice. What is found afterwards is a begin of what was staged, and if
 // it is sealed all of what the seal promises is there.
 func TestStagingSurvivesCrashes(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	all := stagedBytes(60_000)
 	run := func(f *faultfile.FS, sealed *int64) error {
 		s, err := OpenStaging(f, "staging")

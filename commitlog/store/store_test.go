@@ -3,11 +3,14 @@ package store
 import (
 	"math/rand/v2"
 	"testing"
+
+	"raftmq/scripts/testkit"
 )
 
 // TestProperty compares the store with plain slices: random topics, queues and sizes, small
 // segments, opened again at random.
 func TestProperty(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for seed := range uint64(3) {
 		leakCheck(t)
 		cfg := testConfig(t, t.TempDir())

@@ -11,6 +11,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/scripts/testkit"
 )
 
 func reports(r *Request) { r.Silences = AlwaysReports }
@@ -194,6 +195,7 @@ func TestBelowItsLevelEveryDeliveryCounts(t *testing.T) {
 }
 
 func TestMessagesThatWaitForTheirRetryHoldUpNoOthers(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for _, change := range []Change{{Failed: true, Invisible: time.Hour}, {Invisible: time.Hour}} {
 		c := withMessages(t, "")
 		m := record.Message{Topic: []byte("T"), BornHost: host, StoreHost: host}

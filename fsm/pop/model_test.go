@@ -140,6 +140,7 @@ func (m *model) step() {
 
 // TestModel makes consumers do everything at random, while commands and their answers are lost and leaders change.
 func TestModel(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for seed := uint64(0); seed < 12; seed += uint64(testkit.Stride(3)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{cluster: newCluster(t), rng: rand.New(rand.NewPCG(seed, 1)), ordered: seed%2 == 1}

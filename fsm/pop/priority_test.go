@@ -6,6 +6,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/scripts/testkit"
 )
 
 // withLevels returns a cluster whose topic T has three levels. The digit of a body is its level.
@@ -77,6 +78,7 @@ func TestNoLevelIsPassedWhileAFilterSkips(t *testing.T) {
 }
 
 func TestThePriorityFactorLetsLowLevelsThrough(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	const n = 200
 	for settings, passes := range map[string]bool{
 		`{}`: false, `{"priorityFactor":100}`: false, `{"priorityFactor":50}`: true, `{"priorityFactor":0}`: true,

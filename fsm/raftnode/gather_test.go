@@ -74,6 +74,7 @@ func (m model) run(g *gathering, gather bool) (latencies []time.Duration) {
 const us, ms = time.Microsecond, time.Millisecond
 
 func TestGatheringKeepsTheFasterWay(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		model
@@ -98,6 +99,7 @@ func TestGatheringKeepsTheFasterWay(t *testing.T) {
 // TestGatheringSparesASchedule: commands that do not depend on answers keep their latency, also where they follow
 // synchronous ones that were gathered.
 func TestGatheringSparesASchedule(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	t.Parallel()
 	for _, m := range []model{
 		{commit: ms, rate: 200}, {commit: ms, rate: 2000}, {commit: ms, rate: 4000}, {commit: ms, rate: 20_000},

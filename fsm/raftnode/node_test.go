@@ -253,7 +253,7 @@ func TestFollowerStoreFaultHeals(t *testing.T) { // F91
 			}
 		})
 		rounds := 4
-		if testing.Short() {
+		if testkit.Quick() {
 			rounds = 1
 		}
 		for round := range rounds {

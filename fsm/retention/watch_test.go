@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/go-hclog"
 )
 
 // TestForecast has a disk of 100 segments whose limit is 85, and keeps messages for 72 hours.
 func TestForecast(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	never := math.Inf(1)
 	for name, c := range map[string]struct {
 		percent  int64

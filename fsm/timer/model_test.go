@@ -141,6 +141,7 @@ func newModel(t *testing.T, seed uint64, change ...func(*store.Config)) *model {
 
 // Leaders change, commands are lost or applied late, clocks go back, segments and topics are deleted.
 func TestEachMessageComesOnceAndNeverEarly(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for seed := range max(*seedCount/uint64(testkit.Stride(2)), 1) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := newModel(t, seed)
@@ -158,6 +159,7 @@ func TestEachMessageComesOnceAndNeverEarly(t *testing.T) {
 
 // A power cut takes any unsynced pages of the log and of the consume queues. The Raft log has all entries.
 func TestTimersSurvivePowerCuts(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	disk := faultfile.New()
 	m := newModel(t, 1, func(c *store.Config) { c.FS, c.OnFatal = disk, func(error) {} })
 	for cut := range 6 {

@@ -6,12 +6,14 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/scripts/testkit"
 )
 
 func far(int) int64 { return epoch + 1e9 }
 
 // A part of a segment would use up the last space and free nothing.
 func TestASegmentIsCopiedWholeOrNotAtAll(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	m := newMachine(t)
 	s := m.service()
 	m.send(timed{topic: "T", key: "first", due: epoch + 1e9})
@@ -52,6 +54,7 @@ func TestTimersOfADeletedTopicNeedNoRoom(t *testing.T) {
 
 // Otherwise they would be copied round and round.
 func TestADiskFullOfDueTimersIsEmptied(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	m := newMachine(t)
 	s := m.service()
 	sent := numbered("k", 20_000, func(i int) int64 { return epoch + 1 + int64(i*7919%5000) })

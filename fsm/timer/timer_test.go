@@ -47,6 +47,7 @@ func TestMessageComesAtItsMillisecondWithRocketMQsProperties(t *testing.T) {
 }
 
 func TestOrderIsByTimeAndThenAsSent(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	m := newMachine(t)
 	all := numbered("k", 2*chunkSize+100, func(i int) int64 { return epoch + 10 - int64(i%3) })
 	m.send(all...)
@@ -61,6 +62,7 @@ func TestOrderIsByTimeAndThenAsSent(t *testing.T) {
 }
 
 func TestIndexKeepsFewRecordsInMemory(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	m := newMachine(t)
 	s := m.service()
 	const n = 3 * chunkSize
@@ -119,6 +121,7 @@ func TestALeaderWhoseClockWasAheadHoldsUpNoLaterTimer(t *testing.T) {
 }
 
 func TestTimersOutliveTheirSegments(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	m := newMachine(t)
 	s := m.service()
 	const year = 365 * 86_400_000

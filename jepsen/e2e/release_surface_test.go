@@ -189,7 +189,7 @@ acl set NEW --topic NEW --allow pub
 acl list
 acl delete NEW --all
 user delete NEW
-acl import ../../cmd/raftmq/testdata/plain_acl.yml
+acl import ../../cmd/raftmq/processtest/testdata/plain_acl.yml
 config set file-reserved-time 90h
 config get --all
 config unset file-reserved-time

@@ -264,7 +264,7 @@ func TestWakeRace(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		const hold = 20 * time.Second
 		rounds := int64(10_000 / testkit.Stride(3))
-		if testing.Short() {
+		if testkit.Quick() {
 			rounds = 1000
 		}
 		n := newNode(t)

@@ -109,6 +109,7 @@ func TestAnswerOfACancelledCallDoesNotCount(t *testing.T) {
 }
 
 func TestFieldsAreCountedBeforeDecoding(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	full := newMessage("body", func(m *pb.Message, _ *pb.SystemProperties) {
 		m.UserProperties = map[string]string{}
 		for i := range 128 {

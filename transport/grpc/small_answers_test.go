@@ -52,6 +52,7 @@ func TestALargeBodyIsCompressedForAnSDKWithSmallAnswers(t *testing.T) {
 }
 
 func TestAMessageThatCannotFitFailsNoOther(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	for language, body := range map[string]string{"HTTP": noise(), "RUST": strings.Repeat("b", maxSmallAnswer)} {
 		n := newLeader(t)
 		c := n.smallClient(t, language)
@@ -106,6 +107,7 @@ func TestNoMessagePassesOneThatCannotFit(t *testing.T) {
 }
 
 func TestALargeTransactionCanBeChecked(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	n := newLeader(t)
 	stream, _, err := n.smallClient(t, "HTTP").settings(&pb.Settings{
 		PubSub: &pb.Settings_Publishing{Publishing: &pb.Publishing{Topics: []*pb.Resource{named("T")}}},

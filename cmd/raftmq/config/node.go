@@ -1,5 +1,5 @@
 // Package config holds the values of a server's settings, and what is derived from them. Their names, defaults, ranges
-// and help texts stand in one place only, the table in cmd/raftmq/*_settings.go.
+// and help texts stand in one place only, the table in cmd/raftmq/app/*_settings.go.
 package config
 
 import (

@@ -10,6 +10,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/commitlog/record"
+	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/remoting"
 )
@@ -104,9 +105,7 @@ func TestProduceNamesTheLine(t *testing.T) {
 
 // A leader that is slow gets no line twice.
 func TestProduceWaitsForASlowLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for seconds")
-	}
+	testkit.Slow(t, "it waits for seconds")
 	t.Parallel()
 	c := fakecluster.Start(t, 1)
 	c.AddTopic("t", 1)

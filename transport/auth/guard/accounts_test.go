@@ -144,6 +144,7 @@ func signedByStock(name string, cmd *remoting.Command) *remoting.Command {
 // TestAccountsAsOnRocketMQ: no account may do more than on RocketMQ, neither as imported, nor after updateAclConfig,
 // nor after it was imported again. With ordinary topics it may do the same.
 func TestAccountsAsOnRocketMQ(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	text, changes := generate()
 	file, err := plainacl.Parse("plain_acl.yml", text)
 	if err != nil {

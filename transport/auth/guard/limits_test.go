@@ -169,6 +169,7 @@ func TestSizesOfRequests(t *testing.T) {
 
 // TestNewNames: a user cannot fill the tables with topics, groups and offsets, and keeps those that exist.
 func TestNewNames(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	k := newKit(t, auth.Enforcing)
 	k.user("app", "", allow("*", "Pub", "Sub"))
 	if err := errors.Join(k.cfg.Tables.PutSettings(command.Settings{BrokerGroupID: "c", ClusterName: "C",

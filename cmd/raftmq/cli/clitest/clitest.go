@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -72,4 +73,14 @@ func MustRun(t *testing.T, root *cobra.Command, stdin string, args ...string) st
 		t.Fatalf("raftmq %s: %v\n%s", strings.Join(args, " "), err, errOut)
 	}
 	return out
+}
+
+// SettingsFile writes a text to a new file raftmq.yaml, and returns its path.
+func SettingsFile(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "raftmq.yaml")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
