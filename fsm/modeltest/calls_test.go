@@ -143,7 +143,7 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		offset, ok, err = b.svc.StartOffset(group, q.topic, q.id, from)
 		b.check(err)
 		if ok {
-			b.svc.Rollback.BeginsAt(c.socket, q.topic, q.id, offset)
+			b.svc.Rollback.LookedUp(c.socket, q.topic, q.id, offset)
 		}
 	}
 	switch {
@@ -153,7 +153,7 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		return 0
 	}
 	end := b.svc.Span(q.topic, q.id).End
-	b.svc.Rollback.LookedUp(c.socket, q.topic, q.id, end)
+	b.svc.Rollback.AskedForEnd(c.socket, q.topic, q.id)
 	return end
 }
 

@@ -42,9 +42,8 @@ type groupQueue struct {
 
 // connection is what one connection has shown since the rollback.
 type connection struct {
-	queues map[groupQueue]*progress
-	// lookedUp has the lowest offset that the client may have taken from this node's responses about a queue.
-	lookedUp map[queue]int64
+	queues  map[groupQueue]*progress
+	lookups map[queue]*lookups
 }
 
 // progress is what a connection has shown for one consumer group in one queue.
@@ -53,6 +52,23 @@ type progress struct {
 	broadcasting bool  // its return was noted for its host too
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
+	lastPull     int64 // the offset of its latest valid pull
+	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
+	// still be working on lost messages, whose offsets it commits.
+	buffersUntil time.Time
+	doubted      int64 // the latest commit that may have been such an offset, or 0
+}
+
+// followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
+func (p *progress) followsFromPulls(offset int64, now time.Time) bool {
+	switch {
+	case !p.valid, offset == p.staleCommit, offset == p.doubted:
+		return false
+	case now.After(p.buffersUntil):
+		return true
+	}
+	wentBack := offset < p.doubted
+	return wentBack || offset == p.lastPull || offset > p.stalePull
 }
 
 // connectionLocked keeps nothing for a connection that has ended, since Closed may have run already.
@@ -61,7 +77,7 @@ func (g *Guard) connectionLocked(id <-chan struct{}) *connection {
 	if conn != nil {
 		return conn
 	}
-	conn = &connection{queues: map[groupQueue]*progress{}, lookedUp: map[queue]int64{}}
+	conn = &connection{queues: map[groupQueue]*progress{}, lookups: map[queue]*lookups{}}
 	select {
 	case <-id:
 	default:
@@ -75,31 +91,6 @@ func (g *Guard) Closed(conn <-chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.conns, conn)
-}
-
-// LookedUp notes that a client has asked for an offset of a queue, as it does to begin at the end or to seek. Its
-// offsets from lowest on are then its own choice.
-func (g *Guard) LookedUp(conn <-chan struct{}, topic string, queueID int32, lowest int64) {
-	if _, ok := g.Position(); !ok {
-		return
-	}
-	if _, end := g.cfg.Span(topic, queueID); end == 0 {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	lookedUp := g.connectionLocked(conn).lookedUp
-	if earlier, ok := lookedUp[queue{topic, queueID}]; !ok || lowest < earlier {
-		lookedUp[queue{topic, queueID}] = lowest
-	}
-}
-
-// BeginsAt notes the offset that this node has given to a consumer group which had none in a queue. The first offset of
-// the queue is valid anyway, and noting it would excuse all offsets of the connection's other consumer groups.
-func (g *Guard) BeginsAt(conn <-chan struct{}, topic string, queueID int32, offset int64) {
-	if first, _ := g.cfg.Span(topic, queueID); offset > first {
-		g.LookedUp(conn, topic, queueID, offset)
-	}
 }
 
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
@@ -126,6 +117,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if !p.valid {
 		resume, stale = g.judge(c, conn, position, max(offset, commit))
 	}
+	conn.lookups[queue{string(c.Topic), c.QueueID}].endSeek()
 	if stale {
 		if p.stalePull == 0 {
 			g.cfg.Logger.Info("a consumer has an offset from before the restore, and is moved back", "client", c.Host,
@@ -133,8 +125,12 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 				"to", resume)
 		}
 		p.stalePull, p.staleCommit = offset, offset
+		if commit < 0 {
+			p.buffersUntil = g.cfg.Now().Add(ReturnTime)
+		}
 		return resume, true
 	}
+	p.lastPull = offset
 	if !p.valid || c.Broadcasting && !p.broadcasting {
 		p.valid, p.broadcasting = true, c.Broadcasting
 		for _, reader := range c.readers() {
@@ -155,11 +151,17 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	defer g.mu.Unlock()
 	conn := g.connectionLocked(c.Conn)
 	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
-	if p != nil && p.valid && offset != p.staleCommit && !g.beyondEnd(c, offset) {
+	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !g.beyondEnd(c, offset) {
 		p.staleCommit = 0
+		p.doubted = 0
+		p.buffersUntil = time.Time{}
 		return 0, false
 	}
-	return g.judge(c, conn, position, offset)
+	resume, stale = g.judge(c, conn, position, offset)
+	if stale && p != nil && offset <= p.stalePull {
+		p.doubted = offset
+	}
+	return resume, stale
 }
 
 // judge decides about an offset that does not follow from the earlier pulls of its connection.
@@ -175,13 +177,12 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64) (res
 	if ok && !c.Broadcasting && committed <= end {
 		resume = max(committed, first)
 	}
-	lowest, lookedUp := conn.lookedUp[queue{topic, c.QueueID}]
 	switch {
 	case offset <= max(reused, resume):
 		return 0, false
 	case g.beyondEnd(c, offset):
 		return resume, true
-	case lookedUp && offset >= lowest:
+	case conn.lookups[queue{topic, c.QueueID}].allows(offset):
 		return 0, false
 	}
 	return resume, g.Doubts(c, offset)

@@ -84,9 +84,15 @@ func (g *Guard) Prepare(ctx context.Context, first bool, commit command.Commit) 
 	if position == metadata.RollbackPending {
 		return g.replace(ctx, metadata.RollbackAt(end), commit)
 	}
-	if first && end > 0 && !known { // A known rollback explains any consumer that is ahead.
-		g.start.Store(&start{position: end, at: g.cfg.Now()})
+	if !first || end == 0 {
+		return nil
 	}
+	// A consumer that is ahead may come from before the known rollback or from before a new rollback. The earlier
+	// position is safe for both.
+	if !known {
+		position = end
+	}
+	g.start.Store(&start{position: position, at: g.cfg.Now()})
 	return nil
 }
 
@@ -170,6 +176,7 @@ func (g *Guard) record(ctx context.Context) error {
 			return err
 		}
 		g.detected.Store(nil)
+		g.passed = nil
 	}
 	position, ok := g.cfg.Tables.Rollback()
 	if !ok {

@@ -176,3 +176,53 @@ func TestDetectionOfAnEarlierCopy(t *testing.T) {
 		}
 	}
 }
+
+// The application of a lite pull consumer still works on the lost messages 30 to 39 after the consumer was moved back.
+func TestCommitsOfBufferedLostMessages(t *testing.T) {
+	for name, c := range map[string]struct {
+		after  time.Duration
+		pulled int64
+		commit int64
+	}{
+		"it has gone back":            {0, 60, 15},
+		"it has passed the old pull":  {0, 60, 41},
+		"it has consumed all it has":  {0, 38, 38},
+		"its buffer must be finished": {2 * ReturnTime, 60, 37},
+	} {
+		w, lite := newWorld(t), connect("")
+		w.restore()
+		w.expectRead(lite, 40, 10)
+		w.expectRead(lite, 10, 10)
+		w.expectRead(lite, c.pulled, c.pulled)
+		for _, offset := range []int64{30, 35, 35} {
+			if _, stale := w.Commit(lite, offset); !stale {
+				t.Errorf("%s: the commit of %d skips new messages", name, offset)
+			}
+		}
+		w.pass(c.after)
+		if _, stale := w.Commit(lite, c.commit); stale {
+			t.Errorf("%s: the commit of %d is refused", name, c.commit)
+		}
+	}
+}
+
+func TestASearchAllowsOnlyItsResult(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.restore()
+	w.LookedUp(c.Conn, "t", 0, 25)
+	w.expectRead(c, 40, 10)
+	w.expectRead(c, 25, 25)
+}
+
+func TestAnEarlierCopyWhileARollbackIsOnRecord(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.expectRead(connect("192.0.2.1"), 10, 10)
+	w.pass(2 * ReturnTime)
+
+	w.elect(true) // The copy ends at 100, and the consumers have reached 120 and 200.
+	w.end = 150
+	w.Pull(connect(""), 200, 200)
+	w.pass(time.Second)
+	w.expectRead(connect("192.0.2.1"), 120, 10)
+}

@@ -124,7 +124,7 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 		}
 		if ok && !leader.Forwarded(cmd) {
 			return func(r transport.Responder) {
-				b.svc.Rollback.BeginsAt(r.Conn.Done(), h.Topic, h.QueueID, offset)
+				b.svc.Rollback.LookedUp(r.Conn.Done(), h.Topic, h.QueueID, offset)
 				replyOffset(r, offset)
 			}
 		}

@@ -38,11 +38,15 @@ func (b *Broker) searchOffset(cmd *remoting.Command) func(transport.Responder) {
 	if len(cmd.Get(remoting.LiteTopicField)) > 0 {
 		return func(r transport.Responder) { answer.Result(r, errLiteTopic) }
 	}
-	offset, err := b.svc.OffsetAt(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
+	offset, err := b.offsetAt(&h)
 	if err != nil {
 		return func(r transport.Responder) {
 			r.ReplyError(remoting.ResponseSystemBusy, "the offset cannot be looked up now: "+err.Error())
 		}
 	}
 	return answerOffset(offset)
+}
+
+func (b *Broker) offsetAt(h *remoting.SearchOffsetHeader) (int64, error) {
+	return b.svc.OffsetAt(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
 }

@@ -71,16 +71,32 @@ func (b *Broker) keepPlace(c rollback.Consumer, resume int64) {
 // noteLookup wraps the handler of a request for an offset of a queue.
 func (b *Broker) noteLookup(next transport.Handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
-		var h remoting.QueueHeader
-		err := h.Decode(cmd)
-		switch {
-		case err != nil, leader.Forwarded(cmd), cmd.Code == remoting.RequestGetEarliestMsgStoreTime:
-		case cmd.Code == remoting.RequestGetMaxOffset:
-			b.svc.Rollback.LookedUp(r.Conn.Done(), h.Topic, h.QueueID, b.svc.Span(h.Topic, h.QueueID).End)
-		default:
-			b.svc.Rollback.LookedUp(r.Conn.Done(), h.Topic, h.QueueID, 0)
+		if _, rolledBack := b.svc.Rollback.Position(); rolledBack && !leader.Forwarded(cmd) {
+			b.lookedUp(r.Conn, cmd)
 		}
 		next(r, cmd)
+	}
+}
+
+// lookedUp ignores errors, which the request's handler reports.
+func (b *Broker) lookedUp(conn *transport.Conn, cmd *remoting.Command) {
+	var h remoting.QueueHeader
+	if h.Decode(cmd) != nil {
+		return
+	}
+	switch cmd.Code {
+	case remoting.RequestGetMinOffset:
+		b.svc.Rollback.AskedForFirst(conn.Done(), h.Topic, h.QueueID)
+	case remoting.RequestGetMaxOffset:
+		b.svc.Rollback.AskedForEnd(conn.Done(), h.Topic, h.QueueID)
+	case remoting.RequestSearchOffsetByTimestamp:
+		var search remoting.SearchOffsetHeader
+		if search.Decode(cmd) != nil {
+			return
+		}
+		if offset, err := b.offsetAt(&search); err == nil {
+			b.svc.Rollback.LookedUp(conn.Done(), h.Topic, h.QueueID, offset)
+		}
 	}
 }
 

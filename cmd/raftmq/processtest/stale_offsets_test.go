@@ -154,7 +154,11 @@ func TestConsumersThatRanBeforeARollbackSkipNothing(t *testing.T) {
 			c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
 			c.expectPull("new", 30, 0, remoting.ResponsePullNotFound, 30)
 			c.ask(remoting.RequestGetMinOffset, nil, "topic", "t", "queueId", "0")
+			c.ask(remoting.RequestSearchOffsetByTimestamp, nil, "topic", "t", "queueId", "0", "timestamp", "0")
+			c.expectPull("bystander", 25, 0, remoting.ResponsePullRetryImmediately, 10)
+			c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
 			c.expectPull("seeks", 25, 0, remoting.ResponseSuccess, 30)
+			c.expectPull("after-the-seek", 25, 0, remoting.ResponsePullRetryImmediately, 10)
 		})
 	}
 }
