@@ -2,7 +2,6 @@ package grpc
 
 import (
 	"context"
-	"math"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -12,22 +11,12 @@ import (
 	"raftmq/transport/leader"
 )
 
-const (
-	// stalledAfter is how long a broker group may leave all calls unanswered before this node prefers the others.
-	// Gossip takes seconds to notice a silent machine. After probeAfter the node asks the group itself.
-	stalledAfter = 500 * time.Millisecond
-	probeAfter   = 200 * time.Millisecond
-	// stallLook is how often a call that could go on without a group looks whether that has stalled.
-	stallLook = 50 * time.Millisecond
-)
+// stallCheck is how often a call that could continue without a broker group checks whether that group has stalled.
+const stallCheck = 50 * time.Millisecond
 
 // brokerGroup is what this node knows of the leader of one of several broker groups, which may be its own.
 type brokerGroup struct {
-	remote *leader.Remote
-	// unanswered is the time of the first call since the last answer, or nil.
-	unanswered atomic.Pointer[time.Time]
-	leaderless atomic.Bool
-	term       atomic.Uint64
+	*leader.Monitored
 	// Each is true while a goroutine does that for the group.
 	probing, renewing atomic.Bool
 }
@@ -55,10 +44,11 @@ func (s *Server) listed(name string) bool {
 func (s *Server) brokerGroup(name string) *brokerGroup {
 	g, ok := s.groups.Load(name)
 	if !ok {
-		made := &brokerGroup{remote: s.cfg.Remote}
+		remote := s.cfg.Remote
 		if name != s.own() {
-			made.remote = s.cfg.RemoteOf(name)
+			remote = s.cfg.RemoteOf(name)
 		}
+		made := &brokerGroup{Monitored: leader.Monitor(remote)}
 		s.lookAt(name, made)
 		g, _ = s.groups.LoadOrStore(name, made)
 	}
@@ -72,42 +62,18 @@ func (s *Server) lookAt(name string, g *brokerGroup) (elected bool) {
 	if name != s.own() {
 		term, leads = s.cfg.LeaderOf(name)
 	}
-	g.leaderless.Store(!leads)
-	if elected = leads && g.term.Swap(term) != term; elected {
-		g.unanswered.Store(nil)
-	}
-	return elected
-}
-
-// silence is for how long the group has left all calls unanswered, and endless if it has no leader.
-func (g *brokerGroup) silence() time.Duration {
-	if g.leaderless.Load() {
-		return math.MaxInt64
-	} else if since := g.unanswered.Load(); since != nil {
-		return time.Since(*since)
-	}
-	return 0
+	return g.NoteLeader(term, leads)
 }
 
 // answers reports whether a call to a broker group would probably be answered now.
-func (s *Server) answers(name string) bool { return s.brokerGroup(name).silence() <= s.stalledAfter }
+func (s *Server) answers(name string) bool { return s.brokerGroup(name).Silence() <= s.stalledAfter }
 
 // do is leader.Remote.Do for any broker group.
 func (s *Server) do(ctx context.Context, name string, call *leader.Call) ([]byte, error) {
 	if name == s.own() && !s.several() {
 		return s.cfg.Remote.Do(ctx, call)
 	}
-	g := s.brokerGroup(name)
-	if prompt := !call.Waits || call.Patience > 0; prompt && g.unanswered.Load() == nil {
-		g.unanswered.CompareAndSwap(nil, new(time.Now()))
-	}
-	answer, err := g.remote.Do(ctx, call)
-	if err == leader.ErrNotSent {
-		g.unanswered.Store(&time.Time{})
-	} else if err == nil && ctx.Err() == nil {
-		g.unanswered.Store(nil)
-	}
-	return answer, err
+	return s.brokerGroup(name).Do(ctx, call)
 }
 
 var probe = operation[nothing, nothing]{
@@ -135,7 +101,7 @@ func (s *Server) lookAtGroups(ctx context.Context) (elected []string) {
 		if s.lookAt(name, g) && name != s.own() {
 			elected = append(elected, name)
 		}
-		if g.silence() > probeAfter && !g.leaderless.Load() {
+		if g.NeedsProbe() {
 			s.goOnce(&g.probing, func() {
 				ctx, cancel := context.WithTimeout(ctx, maxHold)
 				defer cancel()
@@ -197,7 +163,7 @@ func gather[A any](
 			results <- outcome[A]{brokerGroup: name, err: leader.ErrNoLeader}
 		}
 	}
-	look := time.NewTicker(stallLook)
+	look := time.NewTicker(stallCheck)
 	defer look.Stop()
 	for needsOne && len(open) > 0 || slices.ContainsFunc(open, s.answers) {
 		select {

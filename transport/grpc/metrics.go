@@ -68,7 +68,7 @@ func (s *Server) forwarded() float64 {
 	n := s.cfg.Remote.Forwarded()
 	for name, g := range s.groups.Range {
 		if name != s.own() {
-			n += g.(*brokerGroup).remote.Forwarded()
+			n += g.(*brokerGroup).Forwarded()
 		}
 	}
 	return float64(n)

@@ -83,8 +83,10 @@ func (o operation[Q, A]) ask(
 		if r, ok := any(request).(retried); ok {
 			r.beforeAttempt()
 		}
-		if this = o; o.again != nil {
-			o, call.Name = *o.again, o.again.name+suffix
+		this = o
+		if o.again != nil {
+			call.Name = o.again.name + suffix
+			o = *o.again
 		}
 		return this
 	}

@@ -90,7 +90,7 @@ type Server struct {
 	table   sessionTable
 	present presenceTable // while this node leads
 	groups  sync.Map      // name → *brokerGroup, in a cluster with several
-	// stalledAfter is the constant, except in tests that a busy machine must not reorder.
+	// stalledAfter is leader.StalledAfter, except in tests that a busy machine must not reorder.
 	stalledAfter time.Duration
 
 	running context.Context // ends with Close
@@ -110,9 +110,9 @@ type generation struct {
 	server   *grpcgo.Server
 	listener *listener
 	// leaving ends when calls that wait must end.
-	leaving  context.Context
-	leave    context.CancelFunc
-	lookouts lookouts
+	leaving       context.Context
+	leave         context.CancelFunc
+	shareWatchers shareWatchers
 }
 
 // New returns a Server. Close must follow.
@@ -123,7 +123,7 @@ func New(cfg Config) *Server {
 		logger:       cfg.Logger.Named("grpc"),
 		counters:     counters{calls: make([]callCounters, len(calls))},
 		connections:  map[*connection]struct{}{},
-		stalledAfter: stalledAfter,
+		stalledAfter: leader.StalledAfter,
 		table:        sessionTable{all: map[clientKey]*session{}},
 		present:      presenceTable{byUser: map[string]map[string]*presence{}},
 
@@ -192,8 +192,8 @@ func (s *Server) newGeneration() *generation {
 				PermitWithoutStream: true,
 			}),
 		),
-		listener: newListener(),
-		lookouts: lookouts{all: map[take]*lookout{}},
+		listener:      newListener(),
+		shareWatchers: shareWatchers{all: map[take]*shareWatcher{}},
 	}
 	g.leaving, g.leave = context.WithCancel(context.Background())
 	g.server.RegisterService(s.service(), nil)

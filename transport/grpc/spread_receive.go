@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"raftmq/transport/leader"
@@ -15,13 +14,6 @@ import (
 
 // A receive from a spread topic takes from one share at a time, and never waits there. Receives that wait at all shares
 // would get messages from several, and keep all but one batch from other consumers until it is given back.
-
-const (
-	// lookoutLingers is how long a lookout outlasts its last receive, whose consumer usually asks again at once.
-	lookoutLingers = time.Second
-	// lookoutPause follows a notify that was refused.
-	lookoutPause = 250 * time.Millisecond
-)
 
 var (
 	// takeNow counts as a call that waits, so that a group which was silent gets its cancellation too.
@@ -48,68 +40,98 @@ func (s *Server) notify(ctx context.Context, from netip.AddrPort, t *take) (*boo
 // takeAnywhere waits for messages of any share, and sets t.brokerGroup to the one that has given them.
 func (c *call) takeAnywhere(ctx context.Context, t *take) (*taken, error) {
 	s := c.server
-	if t.brokerGroup = s.own(); s.several() {
+	t.brokerGroup = s.own()
+	if s.several() {
 		shares, err := c.shares(ctx, t.Topic)
 		if err != nil {
 			return nil, err
 		}
 		t.brokerGroup = shares[0].BrokerGroup // which refuses, if none may be read
-		if shares = slices.DeleteFunc(shares, func(s share) bool { return !s.Readable }); len(shares) > 1 {
+		shares = slices.DeleteFunc(shares, func(s share) bool { return !s.Readable })
+		if len(shares) > 1 {
 			return c.takeSpread(ctx, t, shares)
-		} else if len(shares) == 1 {
+		}
+		if len(shares) == 1 {
 			t.brokerGroup = shares[0].BrokerGroup
 		}
 	}
 	return takeMessages.ask(ctx, s, t.brokerGroup, c.from(), t)
 }
 
-// takeSpread tries the share whose turn it is, and then those that the lookout names.
+// receiveState says what a receive from a spread topic waits for.
+type receiveState int
+
+const (
+	// trying waits for the response of the current share, as long as its broker group responds to anything.
+	trying receiveState = iota
+	// backingOff follows an error of the current share. It waits for the next check, because the shareWatcher may name
+	// the same share again at once.
+	backingOff
+	// watching waits until the shareWatcher names a share. Only in this state does the receive's wait time end it.
+	watching
+)
+
+// spreadReceive is one receive from a spread topic.
+type spreadReceive struct {
+	call    *call
+	take    *take
+	state   receiveState
+	current string // the broker group of the share that was tried last
+	// open has the broker groups that have not responded yet. A second take at such a share would count as a repeat of
+	// the first take, and void the handles of its response.
+	open    map[string]bool
+	results chan outcome[taken]
+	ended   chan struct{}
+	check   *time.Ticker // is stopped while watching
+}
+
+// takeSpread tries the share whose turn it is, and then the shares that the shareWatcher names.
 func (c *call) takeSpread(ctx context.Context, t *take, shares []share) (*taken, error) {
-	s, results, ended := c.server, make(chan outcome[taken]), make(chan struct{})
-	defer close(ended)
-	end, look := time.NewTimer(time.Until(t.until)), time.NewTicker(stallLook)
-	defer end.Stop()
-	defer look.Stop()
-	var l *lookout
-	failed := false // the share is left at the next look, because the lookout may name it again at once
-	trying := c.session.firstShare(t, s.answering(shares))
-	c.startTake(*t, trying, results, ended)
-	// A second take at a share would count as a repeat of the first, and void the handles of its answer.
-	taking := map[string]bool{trying: true}
+	s := c.server
+	r := spreadReceive{
+		call:    c,
+		take:    t,
+		open:    map[string]bool{},
+		results: make(chan outcome[taken]),
+		ended:   make(chan struct{}),
+		check:   time.NewTicker(stallCheck),
+	}
+	defer close(r.ended)
+	defer r.check.Stop()
+	waitTime := time.NewTimer(time.Until(t.until))
+	defer waitTime.Stop()
+
+	var watcher *shareWatcher
+	r.try(c.session.firstShare(t, s.answering(shares)))
 	for {
 		var found <-chan string
-		var late <-chan time.Time
-		if trying == "" {
-			if look.Stop(); l == nil {
-				l = c.connection.generation.lookouts.join(c, t, shares)
-				defer l.leaveSoon()
+		var waitEnds <-chan time.Time
+		if r.state == watching {
+			if watcher == nil {
+				watcher = c.connection.generation.shareWatchers.join(c, t, shares)
+				defer watcher.leaveSoon()
 			}
-			found, late = l.found, end.C
+			found = watcher.found
+			waitEnds = waitTime.C
 		}
 		select {
-		case got := <-results:
-			switch delete(taking, got.brokerGroup); {
-			case got.err == nil && len(*got.answer) > 0:
+		case got := <-r.results:
+			if got.err == nil && len(*got.answer) > 0 {
 				t.brokerGroup = got.brokerGroup
 				c.session.tookFrom(t)
 				return got.answer, nil
-			case got.err != nil && !unavailable(got.err):
+			}
+			if got.err != nil && !unavailable(got.err) {
 				return nil, got.err
-			case got.brokerGroup == trying:
-				if failed = got.err != nil; !failed {
-					trying = ""
-				}
 			}
-		case <-look.C:
-			if trying != "" && (failed || !s.answers(trying)) {
-				trying, failed = "", false
+			r.gotNothing(got)
+		case <-r.check.C:
+			if r.state == backingOff || !s.answers(r.current) {
+				r.watch()
 			}
-		case trying = <-found:
-			if look.Reset(stallLook); !taking[trying] {
-				taking[trying] = true
-				c.startTake(*t, trying, results, ended)
-			}
-		case <-late:
+		case brokerGroup := <-found:
+			r.try(brokerGroup)
+		case <-waitEnds:
 			if !slices.ContainsFunc(shares, func(one share) bool { return s.answers(one.BrokerGroup) }) {
 				return nil, leader.ErrNoLeader
 			}
@@ -117,6 +139,33 @@ func (c *call) takeSpread(ctx context.Context, t *take, shares []share) (*taken,
 		case <-ctx.Done():
 			return nil, leader.ErrNoLeader
 		}
+	}
+}
+
+func (r *spreadReceive) try(brokerGroup string) {
+	r.state = trying
+	r.current = brokerGroup
+	r.check.Reset(stallCheck)
+	if !r.open[brokerGroup] {
+		r.open[brokerGroup] = true
+		r.call.startTake(*r.take, brokerGroup, r.results, r.ended)
+	}
+}
+
+func (r *spreadReceive) watch() {
+	r.state = watching
+	r.check.Stop()
+}
+
+// gotNothing takes the response of a share that is empty or unavailable.
+func (r *spreadReceive) gotNothing(got outcome[taken]) {
+	delete(r.open, got.brokerGroup)
+	switch {
+	case r.state != trying || got.brokerGroup != r.current: // The receive has already left that share.
+	case got.err != nil:
+		r.state = backingOff
+	default:
+		r.watch()
 	}
 }
 
@@ -174,85 +223,5 @@ func (s *session) tookFrom(t *take) {
 	defer s.mu.Unlock()
 	if turn := s.turns[t.Topic]; turn != nil {
 		turn.attemptID, turn.brokerGroup = t.AttemptID, t.brokerGroup
-	}
-}
-
-// lookout waits at all shares of a topic for this node's receives with the same subscription, and wakes one at a time.
-// With a notify of each receive, one message would wake them all.
-type lookout struct {
-	found chan string // the broker group of a share that has something
-	ctx   context.Context
-	leave func()
-	// Guarded by lookouts.mu.
-	users   int
-	watched map[string]bool
-}
-
-func (l *lookout) leaveSoon() { time.AfterFunc(lookoutLingers, l.leave) }
-
-type lookouts struct {
-	mu  sync.Mutex
-	all map[take]*lookout
-}
-
-// join returns the lookout for a receive. leaveSoon must follow.
-func (ls *lookouts) join(c *call, t *take, shares []share) *lookout {
-	// It has no user: it only says where to try, and each take is checked.
-	key := take{Group: t.Group, Topic: t.Topic, Filter: t.Filter, Push: t.Push}
-	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	l := ls.all[key]
-	if l == nil {
-		ctx, cancel := context.WithCancel(c.connection.generation.leaving)
-		l = &lookout{found: make(chan string), ctx: ctx, watched: map[string]bool{}}
-		l.leave = func() {
-			ls.mu.Lock()
-			defer ls.mu.Unlock()
-			if l.users--; l.users == 0 {
-				delete(ls.all, key)
-				cancel()
-			}
-		}
-		ls.all[key] = l
-	}
-	l.users++
-	for _, one := range shares {
-		if name, s := one.BrokerGroup, c.server; !l.watched[name] {
-			l.watched[name] = true
-			s.wg.Go(func() {
-				l.watch(s, key, name)
-				ls.mu.Lock()
-				defer ls.mu.Unlock()
-				delete(l.watched, name)
-			})
-		}
-	}
-	return l
-}
-
-// watch ends with the lookout, or with the share.
-func (l *lookout) watch(s *Server, t take, brokerGroup string) {
-	for l.ctx.Err() == nil {
-		t.until = time.Now().Add(defaultWait)
-		ctx, cancel := context.WithDeadline(l.ctx, t.until.Add(maxHold))
-		found, err := notify.ask(ctx, s, brokerGroup, noClient, &t)
-		cancel()
-		var wake chan string
-		var pause <-chan time.Time
-		switch {
-		case err == nil && !*found:
-			continue
-		case err == nil:
-			wake = l.found
-		case !slices.ContainsFunc(s.shares(t.Topic), func(s share) bool { return s.BrokerGroup == brokerGroup }):
-			return
-		default:
-			pause = time.After(lookoutPause)
-		}
-		select {
-		case wake <- brokerGroup:
-		case <-pause:
-		case <-l.ctx.Done():
-		}
 	}
 }

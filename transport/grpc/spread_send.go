@@ -99,6 +99,6 @@ func (s *Server) answering(shares []share) []share {
 		return some
 	}
 	return append(some, slices.MinFunc(shares, func(x, y share) int {
-		return cmp.Compare(s.brokerGroup(x.BrokerGroup).silence(), s.brokerGroup(y.BrokerGroup).silence())
+		return cmp.Compare(s.brokerGroup(x.BrokerGroup).Silence(), s.brokerGroup(y.BrokerGroup).Silence())
 	}))
 }
