@@ -8,6 +8,7 @@ import (
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket"
 )
@@ -67,7 +68,7 @@ var backupSettings = settings{
 	{
 		Name:    "backup-keep",
 		Kind:    setting.Duration(time.Second, 3650*setting.Day, 0),
-		Default: setting.FormatDuration(backup.DefaultKeep),
+		Default: quantity.FormatDuration(backup.DefaultKeep),
 		Help: "How far back the leader's restore points reach. All restore points of the last hour are kept, and " +
 			"before that one for each ten minutes. Without this setting, a longer time that the backup has " +
 			"recorded stays in effect",

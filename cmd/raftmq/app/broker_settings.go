@@ -8,6 +8,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/timer"
 )
@@ -27,7 +28,7 @@ var brokerSettings = settings{
 			return &conflict{
 				With: "mapped-file-size-commit-log",
 				Reason: fmt.Sprintf(
-					"a message must fit a segment with its properties; allowed: at most %s", setting.FormatSize(most)),
+					"a message must fit a segment with its properties; allowed: at most %s", quantity.FormatSize(most)),
 			}
 		},
 	},
@@ -155,7 +156,7 @@ var logSettings = settings{
 func maxBodyInSegment(segmentSize int64) int64 { return max(segmentSize-33*setting.KiB, 0) }
 
 func delayLevels(text string) (string, error) {
-	text = strings.Join(setting.SplitList(text), " ")
+	text = strings.Join(quantity.SplitList(text), " ")
 	_, err := record.ParseDelayLevels(text)
 	return text, err
 }

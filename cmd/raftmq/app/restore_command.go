@@ -16,6 +16,7 @@ import (
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/datadir"
@@ -175,7 +176,7 @@ func (f *restoreFlags) runFor(
 	if r.Members, err = parseMembers(cfg, f.members, f.token); err != nil && !f.check {
 		return err
 	}
-	extension, err := setting.ParseDuration(cmp.Or(f.extendRetention, "0s"))
+	extension, err := quantity.ParseDuration(cmp.Or(f.extendRetention, "0s"))
 	if err != nil || extension < 0 {
 		return setting.FlagError("extend-retention", f.extendRetention, "allowed: a duration such as 12h or 7d")
 	}

@@ -11,6 +11,7 @@ import (
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
@@ -85,7 +86,7 @@ func warnOfExpiry(out io.Writer, cfg *config.Node, b *backup.Backup, extension t
 		return false
 	}
 	fmt.Fprintf(out, "The newest message is %s old, so retention can delete unread messages when the node starts:\n",
-		setting.FormatDuration(age.Round(time.Second)))
+		quantity.FormatDuration(age.Round(time.Second)))
 	for _, t := range topics {
 		retention := t.Retention + extension
 		which := "all of them"
@@ -93,10 +94,10 @@ func warnOfExpiry(out io.Writer, cfg *config.Node, b *backup.Backup, extension t
 			which = "those from before " + time.Now().Add(-retention).UTC().Format(time.RFC3339)
 		}
 		fmt.Fprintf(out, "  %s has up to %s, and its retention of %s deletes %s\n", t.Topic,
-			result.Counted(t.Unread, "unread message"), setting.FormatDuration(retention), which)
+			result.Counted(t.Unread, "unread message"), quantity.FormatDuration(retention), which)
 	}
 	fmt.Fprintf(out, "To keep them, restore into an empty folder with --extend-retention %s\n",
-		setting.FormatDuration(age.Truncate(time.Hour)+setting.Day))
+		quantity.FormatDuration(age.Truncate(time.Hour)+setting.Day))
 	return true
 }
 
@@ -118,10 +119,10 @@ func extendRetention(
 	for _, topic := range slices.Sorted(maps.Keys(values.Retentions)) {
 		retention := values.Retentions[topic]
 		values.Retentions[topic] = retention + extension
-		undo = append(undo, suggest.Command("topic set", topic, "--retention "+setting.FormatDuration(retention)))
+		undo = append(undo, suggest.Command("topic set", topic, "--retention "+quantity.FormatDuration(retention)))
 	}
 	if tables.ChangedSettings()[longer.Key] == "" {
 		return values, append(undo, "raftmq config unset file-reserved-time"), nil
 	}
-	return values, append(undo, "raftmq config set file-reserved-time="+setting.FormatDuration(ofLog)), nil
+	return values, append(undo, "raftmq config set file-reserved-time="+quantity.FormatDuration(ofLog)), nil
 }

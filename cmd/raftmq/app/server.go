@@ -17,6 +17,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/platform"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/keys"
 
 	"github.com/hashicorp/go-hclog"
@@ -180,7 +181,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 		fmt.Fprintf(w, "  console\t%s\n", c.ConsoleURL())
 	}
 	fmt.Fprintf(w, "  data\t%s (segments of %s, Raft log %s)\n", c.DataDir,
-		setting.FormatSize(c.MappedFileSizeCommitLog),
+		quantity.FormatSize(c.MappedFileSizeCommitLog),
 		c.RaftLogStore)
 	if c.RaftDir != "" {
 		fmt.Fprintf(w, "  Raft log\t%s\n", c.RaftDir)

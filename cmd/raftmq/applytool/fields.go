@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 )
 
 // shape is how the file writes the value of a field.
@@ -77,7 +77,7 @@ func plain[T, V any](key string, c codec[V], at func(*T) *V) field[T] {
 
 func number[N int | int32 | int64](least, most N) codec[N] {
 	return codec[N]{func(n N) string { return fmt.Sprint(n) }, func(text string) (N, error) {
-		n, err := setting.ParseNumber(text)
+		n, err := quantity.ParseNumber(text)
 		if err != nil || n < int64(least) || n > int64(most) {
 			return 0, fmt.Errorf("allowed: a whole number from %d to %d", least, most)
 		}
@@ -86,7 +86,7 @@ func number[N int | int32 | int64](least, most N) codec[N] {
 }
 
 var truth = codec[bool]{strconv.FormatBool, func(text string) (bool, error) {
-	is, err := setting.ParseBool(text)
+	is, err := quantity.ParseBool(text)
 	if err != nil {
 		return false, errors.New("allowed: true and false")
 	}

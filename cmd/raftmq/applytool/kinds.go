@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
@@ -139,14 +139,14 @@ var standby = codec[string]{func(s string) string { return cmp.Or(s, "auto") }, 
 }}
 
 func durationOrOff(d time.Duration) string {
-	return cmp.Or(textIf(d != 0, setting.FormatDuration(d)), "off")
+	return cmp.Or(textIf(d != 0, quantity.FormatDuration(d)), "off")
 }
 
 func parseDedupWindow(text string) (time.Duration, error) {
 	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
-	if window, err := setting.ParseDuration(text); err == nil {
+	if window, err := quantity.ParseDuration(text); err == nil {
 		return record.ParseDedupWindow(window.String())
 	}
 	return record.ParseDedupWindow("") // its error says what is allowed
@@ -201,7 +201,7 @@ func retryDelays(g *group) string {
 	}
 	texts := make([]string, len(p.Delays))
 	for i, d := range p.Delays {
-		texts[i] = setting.FormatDuration(d)
+		texts[i] = quantity.FormatDuration(d)
 	}
 	return strings.Join(texts, ",")
 }
@@ -212,7 +212,7 @@ func setRetryDelays(g *group, text string) error {
 	}
 	var delays []time.Duration
 	for _, e := range split(text) {
-		d, err := setting.ParseDuration(e)
+		d, err := quantity.ParseDuration(e)
 		if err != nil || d < 0 || d > command.MaxRetryDelay {
 			return errors.New("allowed: a list of times from 0s to 12h, or default")
 		}
@@ -265,8 +265,8 @@ func ofModes(key string, get func(api.CatalogMode) string, set func(*api.Catalog
 	return f
 }
 
-var size = codec[int64]{setting.FormatSize, func(text string) (int64, error) {
-	n, err := setting.ParseSize(text)
+var size = codec[int64]{quantity.FormatSize, func(text string) (int64, error) {
+	n, err := quantity.ParseSize(text)
 	if err != nil {
 		return 0, errors.New("allowed: a size such as 500MiB, or 0 for no limit")
 	}

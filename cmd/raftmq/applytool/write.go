@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/api"
 
 	"go.yaml.in/yaml/v3"
@@ -101,7 +101,7 @@ func scalarOf(text string) *yaml.Node {
 // textOf also quotes what Helm's older YAML would take for a truth, such as no and y.
 func textOf(text string) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
-	if _, err := setting.ParseBool(text); err == nil || strings.EqualFold(text, "y") || strings.EqualFold(text, "n") {
+	if _, err := quantity.ParseBool(text); err == nil || strings.EqualFold(text, "y") || strings.EqualFold(text, "n") {
 		n.Style = yaml.DoubleQuotedStyle
 	}
 	return n

@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/benchtool/payload"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
@@ -152,8 +153,8 @@ func (o *benchOptions) validate(changed func(string) bool) error {
 	check("size", o.size, setting.Size(1, maxRequestBody))
 	if total := o.size * int64(o.batch); total > maxRequestBody && len(errs) == 0 {
 		errs = append(errs, setting.FlagError("batch", o.batch,
-			fmt.Sprintf("contradicts --size %s: a request carries at most %s", setting.FormatSize(o.size),
-				setting.FormatSize(maxRequestBody))))
+			fmt.Sprintf("contradicts --size %s: a request carries at most %s", quantity.FormatSize(o.size),
+				quantity.FormatSize(maxRequestBody))))
 	}
 	if o.rate < 0 || math.IsInf(o.rate, 0) || math.IsNaN(o.rate) {
 		errs = append(errs, setting.FlagError("rate", o.rate, "allowed: 0 and more"))

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/remoting"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -331,7 +331,7 @@ func (r *benchResult) write(out io.Writer, asJSON bool) error {
 		if p.Batch > 1 {
 			load += fmt.Sprintf(", batches of %d", p.Batch)
 		}
-		fmt.Fprintf(&b, "produce  %s to %s, %s, %.1f s\n", setting.FormatSize(p.Size), r.Topic, load, r.Seconds)
+		fmt.Fprintf(&b, "produce  %s to %s, %s, %.1f s\n", quantity.FormatSize(p.Size), r.Topic, load, r.Seconds)
 		fmt.Fprintf(&b, "  acknowledged  %s messages  %s msg/s  %.1f MB/s\n", thousands(p.Acknowledged),
 			thousands(int64(p.PerSecond)), p.MBPerSecond)
 		fmt.Fprintf(&b, "  latency       %s\n", p.Latency)

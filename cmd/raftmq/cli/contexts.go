@@ -15,6 +15,7 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/platform"
+	"raftmq/commitlog/quantity"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -177,7 +178,7 @@ func (f *Flags) useContext(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if f.OneNode && !flags.Changed("name-servers") && len(setting.SplitList(c.NameServers)) > 1 {
+	if f.OneNode && !flags.Changed("name-servers") && len(quantity.SplitList(c.NameServers)) > 1 {
 		return fmt.Errorf("%s acts on one node, and context %s has several (%s): give --context %[2]s --name-servers "+
 			"with the node's address", cmd.CommandPath(), f.context, c.NameServers)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/client"
 
 	"github.com/spf13/cobra"
@@ -79,7 +80,7 @@ func (f *Flags) read(cmd *cobra.Command) error {
 // Addresses lists the name servers.
 func (f *Flags) Addresses() ([]string, error) {
 	var list []string
-	for _, a := range setting.SplitList(f.NameServers) {
+	for _, a := range quantity.SplitList(f.NameServers) {
 		if _, _, err := setting.SplitAddress(a); err != nil {
 			return nil, setting.FlagError("name-servers", a, err.Error())
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 )
 
 // ParseRetention reads the retention of a topic as people write it. 0 means that it has none of its own.
@@ -15,7 +15,7 @@ func ParseRetention(text string) (time.Duration, error) {
 	if strings.EqualFold(text, "off") {
 		return 0, nil
 	}
-	retention, err := setting.ParseDuration(text)
+	retention, err := quantity.ParseDuration(text)
 	if err != nil {
 		return 0, fmt.Errorf("%w; %s", err, allowed)
 	} else if retention != 0 && retention < time.Second {

@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket"
 	"raftmq/fsm/command"
@@ -157,7 +158,7 @@ func runBackup(ctx context.Context, t *backup.Transfer, out io.Writer, bar *resu
 	pruned, err := t.Prune(ctx, keep)
 	if pruned != (backup.Pruned{}) {
 		fmt.Fprintf(out, "deleted %s beyond --backup-keep %s, and %s of messages that the cluster no longer has\n",
-			result.Counted(pruned.Points, "point"), setting.FormatDuration(keep), api.FormatBytes(pruned.Forgotten))
+			result.Counted(pruned.Points, "point"), quantity.FormatDuration(keep), api.FormatBytes(pruned.Forgotten))
 	}
 	if err != nil {
 		return fmt.Errorf("the backup is complete, but old points are not deleted: %w", err)

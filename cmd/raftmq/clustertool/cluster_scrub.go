@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -65,7 +66,7 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id stri
 		took := (time.Duration(float64(a.Bytes)/float64(max(a.Rate, 1))) * time.Second).Round(time.Second)
 		if _, err := fmt.Fprintf(out, "%s verifies %.1f MiB of commit log at %s per second, which "+
 			"takes about %v\n", a.NodeID,
-			float64(a.Bytes)/setting.MiB, setting.FormatSize(a.Rate), took); err != nil {
+			float64(a.Bytes)/setting.MiB, quantity.FormatSize(a.Rate), took); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 )
 
@@ -43,21 +44,21 @@ func readConf(path string) (brokerConf, error) {
 		file.Read("brokerClusterName", text(&c.clusterName)),
 		file.Read("brokerName", text(&c.brokerName)),
 		file.Read("messageDelayLevel", into(&c.delayLevels, delayLevels)),
-		file.Read("mappedFileSizeCommitLog", into(&c.segmentSize, setting.ParseSize)),
+		file.Read("mappedFileSizeCommitLog", into(&c.segmentSize, quantity.ParseSize)),
 		file.Read("storePathRootDir", text(&c.root)),
 		file.Read("storePathCommitLog", text(&c.commitLog)),
 		file.Read("readOnlyCommitLogStorePaths", text(&c.readOnlyCommitLog)),
 		file.Read("storePathDLedgerCommitLog", text(&c.dledgerDir)),
-		file.Read("enableDLegerCommitLog", into(&c.dledger, setting.ParseBool)),
+		file.Read("enableDLegerCommitLog", into(&c.dledger, quantity.ParseBool)),
 		file.Read("storeType", equals(&c.rocksDBQueues, "defaultRocksDB")),
 		file.Read("configManagerVersion", equals(&configV2, "v2")),
-		file.Read("autoCreateTopicEnable", into(&c.autoCreateTopic, setting.ParseBool)),
-		file.Read("autoCreateSubscriptionGroup", into(&c.autoCreateGroup, setting.ParseBool)),
-		file.Read("defaultTopicQueueNums", into(&c.defaultTopicQueues, setting.ParseNumber)),
+		file.Read("autoCreateTopicEnable", into(&c.autoCreateTopic, quantity.ParseBool)),
+		file.Read("autoCreateSubscriptionGroup", into(&c.autoCreateGroup, quantity.ParseBool)),
+		file.Read("defaultTopicQueueNums", into(&c.defaultTopicQueues, quantity.ParseNumber)),
 		file.Read("brokerRole", equals(&c.slave, "SLAVE")),
 		file.Read("defaultMessageRequestMode", equals(&c.pop, "POP")),
-		file.Read("aclEnable", into(&acl, setting.ParseBool)),
-		file.Read("authenticationEnabled", into(&authentication, setting.ParseBool)),
+		file.Read("aclEnable", into(&acl, quantity.ParseBool)),
+		file.Read("authenticationEnabled", into(&authentication, quantity.ParseBool)),
 		file.Read("messageStorePlugIn", text(&c.storePlugIn)))
 	c.accessControl, c.rocksDB = acl || authentication, c.rocksDBQueues || configV2
 	return c, err
@@ -80,7 +81,7 @@ func equals(value *bool, word string) func(string) error {
 
 // delayLevels checks a messageDelayLevel and writes it with single blanks.
 func delayLevels(s string) (string, error) {
-	s = strings.Join(setting.SplitList(s), " ")
+	s = strings.Join(quantity.SplitList(s), " ")
 	_, err := record.ParseDelayLevels(s)
 	return s, err
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 )
 
@@ -76,7 +76,7 @@ func (d *delays) check(levels []time.Duration, stated bool, log *logContent, r *
 		for _, s := range []sample{l.firstWaiting, l.last} {
 			if s.delay != 0 && s.delay != levels[level-1] {
 				items = append(items, fmt.Sprintf("level %d was %s and would be %s; %d messages wait", level,
-					setting.FormatDuration(s.delay), setting.FormatDuration(levels[level-1]), waiting))
+					quantity.FormatDuration(s.delay), quantity.FormatDuration(levels[level-1]), waiting))
 				break
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"raftmq/cmd/raftmq/config"
-	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/store"
 
 	"github.com/hashicorp/go-hclog"
@@ -57,10 +57,10 @@ func volumeProblem(cfg *config.Node, volume int64) error {
 	}
 	cure := "use a larger volume"
 	if largest >= mib {
-		cure += ", or --mapped-file-size-commit-log " + setting.FormatSize(1<<(bits.Len64(uint64(largest))-1)) +
+		cure += ", or --mapped-file-size-commit-log " + quantity.FormatSize(1<<(bits.Len64(uint64(largest))-1)) +
 			" on all nodes of a new cluster"
 	}
 	return fmt.Errorf("--data-dir %s is on a volume of %d MiB, which cannot hold %d commit log segments of %s beside "+
 		"the Raft log and the reserve: %s", cfg.DataDir, volume/mib, leastSegments,
-		setting.FormatSize(cfg.MappedFileSizeCommitLog), cure)
+		quantity.FormatSize(cfg.MappedFileSizeCommitLog), cure)
 }

@@ -3,6 +3,8 @@ package setting
 import (
 	"strconv"
 	"strings"
+
+	"raftmq/commitlog/quantity"
 )
 
 // BoolOrAuto is the string "true", "false" or "auto". Like a Bool, its flag needs no value.
@@ -11,7 +13,7 @@ func BoolOrAuto() Kind {
 		if strings.EqualFold(text, "auto") {
 			return "auto", nil
 		}
-		b, err := ParseBool(text)
+		b, err := quantity.ParseBool(text)
 		if err != nil {
 			return "", errRange
 		}

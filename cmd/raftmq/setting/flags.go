@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"raftmq/commitlog/quantity"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -23,15 +25,15 @@ type SizeFlag int64
 
 // Set reads text.
 func (v *SizeFlag) Set(text string) error {
-	n, err := ParseSize(text)
+	n, err := quantity.ParseSize(text)
 	if err == nil {
 		*v = SizeFlag(n)
 	}
 	return err
 }
 
-// String writes the size as ParseSize reads it.
-func (v *SizeFlag) String() string { return FormatSize(int64(*v)) }
+// String writes the size as quantity.ParseSize reads it.
+func (v *SizeFlag) String() string { return quantity.FormatSize(int64(*v)) }
 
 // Type names the value in help texts.
 func (v *SizeFlag) Type() string { return "size" }
@@ -42,7 +44,7 @@ func ListVar(fs *pflag.FlagSet, p *[]string, name, usage string) { fs.Var((*list
 type listFlag []string
 
 func (v *listFlag) Set(text string) error {
-	*v = append(*v, SplitList(text)...)
+	*v = append(*v, quantity.SplitList(text)...)
 	return nil
 }
 func (v *listFlag) String() string { return strings.Join(*v, ",") }
@@ -113,17 +115,17 @@ func flagKind(name string) func(text string) (string, error) {
 	switch name {
 	case "duration":
 		return func(text string) (string, error) {
-			d, err := ParseDuration(text)
+			d, err := quantity.ParseDuration(text)
 			return d.String(), err
 		}
 	case "bool":
 		return func(text string) (string, error) {
-			b, err := ParseBool(text)
+			b, err := quantity.ParseBool(text)
 			return strconv.FormatBool(b), err
 		}
 	case "int", "int32", "int64", "uint16", "uint32", "uint64":
 		return func(text string) (string, error) {
-			n, err := ParseNumber(text)
+			n, err := quantity.ParseNumber(text)
 			return strconv.FormatInt(n, 10), err
 		}
 	}

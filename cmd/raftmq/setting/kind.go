@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"raftmq/commitlog/quantity"
 )
 
 // Kind is a kind of value: how it is read, how it is written, and what is allowed.
@@ -24,6 +26,14 @@ type Kind struct {
 	// nearest returns the allowed value that is nearest to a number in RocketMQ's form. It is nil for other kinds.
 	nearest func(text string) (any, error)
 }
+
+// These are the units in which the tables of settings give defaults and limits.
+const (
+	KiB = quantity.KiB
+	MiB = quantity.MiB
+	GiB = quantity.GiB
+	Day = quantity.Day
+)
 
 // Refused says why a value is not accepted, and what is.
 type Refused struct {
@@ -111,7 +121,7 @@ func nearest[N int | int64 | time.Duration](parse func(string) (N, error), least
 // Number is a whole number from least to most.
 func Number(least, most int) Kind {
 	parse := func(text string) (int, error) {
-		n, err := ParseNumber(text)
+		n, err := quantity.ParseNumber(text)
 		return int(n), err
 	}
 	k := Kind{Type: "number", Allowed: fmt.Sprintf("%d to %d", least, most)}
@@ -139,9 +149,9 @@ const sizeForms = "in bytes or with KiB, MiB or GiB"
 
 // Size is a number of bytes (int64) from least to most.
 func Size(least, most int64) Kind {
-	k := Kind{Type: "size", Allowed: FormatSize(least) + " to " + FormatSize(most), Forms: sizeForms}
-	k.read, k.write = number(ParseSize, FormatSize, least, most, 0)
-	k.nearest = nearest(ParseSize, least, most)
+	k := Kind{Type: "size", Allowed: quantity.FormatSize(least) + " to " + quantity.FormatSize(most), Forms: sizeForms}
+	k.read, k.write = number(quantity.ParseSize, quantity.FormatSize, least, most, 0)
+	k.nearest = nearest(quantity.ParseSize, least, most)
 	return k
 }
 
@@ -149,10 +159,10 @@ func Size(least, most int64) Kind {
 func SizeInPages(least, most, page int64) Kind {
 	k := Size(least, most)
 	if (most+page)%GiB == 0 {
-		k.Allowed = FormatSize(least) + " to below " + FormatSize(most+page)
+		k.Allowed = quantity.FormatSize(least) + " to below " + quantity.FormatSize(most+page)
 	}
-	k.Allowed += ", a multiple of " + FormatSize(page)
-	k.read, k.write = number(ParseSize, FormatSize, least, most, page)
+	k.Allowed += ", a multiple of " + quantity.FormatSize(page)
+	k.read, k.write = number(quantity.ParseSize, quantity.FormatSize, least, most, page)
 	k.nearest = nil
 	return k
 }
@@ -161,10 +171,12 @@ const durationForms = "with the units ms, s, m, h, d or w, such as 90s or 1d12h"
 
 // Duration is a time.Duration from least to most. unit is what RocketMQ counts it in.
 func Duration(least, most, unit time.Duration) Kind {
-	k := Kind{Type: "duration", Allowed: FormatDuration(least) + " to " + FormatDuration(most), Forms: durationForms}
+	allowed := quantity.FormatDuration(least) + " to " + quantity.FormatDuration(most)
+	k := Kind{Type: "duration", Allowed: allowed, Forms: durationForms}
 	k.unit = unit
-	k.read, k.write = number(ParseDuration, FormatDuration, least, most, 0)
-	k.nearest = nearest(func(text string) (time.Duration, error) { return parseDuration(text, unit) }, least, most)
+	k.read, k.write = number(quantity.ParseDuration, quantity.FormatDuration, least, most, 0)
+	inUnit := func(text string) (time.Duration, error) { return quantity.ParseDurationIn(text, unit) }
+	k.nearest = nearest(inUnit, least, most)
 	return k
 }
 
@@ -187,7 +199,7 @@ func Bool() Kind {
 	return Kind{
 		Type:    "",
 		Allowed: "true or false",
-		read:    func(text string) (any, error) { return ParseBool(text) },
+		read:    func(text string) (any, error) { return quantity.ParseBool(text) },
 		write:   func(v any) string { return strconv.FormatBool(v.(bool)) },
 	}
 }
@@ -248,7 +260,7 @@ func List(kind, allowed string, check func(item string) error) Kind {
 			if err := unfilled(text); err != nil {
 				return nil, err
 			}
-			list := SplitList(text)
+			list := quantity.SplitList(text)
 			for _, item := range list {
 				if err := check(item); err != nil && err.Error() == "" {
 					return nil, fmt.Errorf("%q is not allowed", item)
@@ -265,8 +277,8 @@ func List(kind, allowed string, check func(item string) error) Kind {
 // readProperty reads RocketMQ's form of a value: durations are numbers of a fixed unit there.
 func (k Kind) readProperty(text string) (any, error) {
 	if k.unit != 0 {
-		if d, err := parseDuration(text, k.unit); err == nil {
-			text = FormatDuration(d.Round(time.Microsecond)) // 20 minutes are 0.333… hours
+		if d, err := quantity.ParseDurationIn(text, k.unit); err == nil {
+			text = quantity.FormatDuration(d.Round(time.Microsecond)) // 20 minutes are 0.333… hours
 		}
 	}
 	return k.Read(text)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/result"
+	"raftmq/commitlog/quantity"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -158,5 +159,5 @@ func (s *Setting[C]) propertyUnit() string {
 	if s.Kind.unit == 0 {
 		return ""
 	}
-	return ", a number in units of " + FormatDuration(s.Kind.unit)
+	return ", a number in units of " + quantity.FormatDuration(s.Kind.unit)
 }

@@ -6,15 +6,11 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"raftmq/commitlog/quantity"
 
 	"go.yaml.in/yaml/v3"
 )
-
-// SplitList takes a list apart at commas, semicolons and blanks. One at the end adds nothing.
-func SplitList(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
-}
 
 // SplitAddress takes host:port apart. The host of an IPv6 address is in brackets; it may be empty.
 func SplitAddress(text string) (host string, port int, err error) {
@@ -27,40 +23,6 @@ func SplitAddress(text string) (host string, port int, err error) {
 		return "", 0, errors.New("has no port from 1 to 65535")
 	}
 	return host, port, nil
-}
-
-var truths = map[string]bool{
-	"true": true, "t": true, "yes": true, "y": true, "on": true, "1": true, "enable": true, "enabled": true,
-	"false": false, "f": false, "no": false, "n": false, "off": false, "0": false, "disable": false, "disabled": false,
-}
-
-// ParseBool reads true and false, yes and no, on and off, 1 and 0, in small or capital letters.
-func ParseBool(text string) (bool, error) {
-	value, ok := truths[strings.ToLower(strings.TrimSpace(text))]
-	if !ok {
-		return false, errors.New("is neither true nor false")
-	}
-	return value, nil
-}
-
-// ParseNumber reads a whole number; 5_000_000 is one too.
-func ParseNumber(text string) (int64, error) {
-	text = strings.TrimSpace(text)
-	digits, sign := strings.TrimPrefix(text, "-"), ""
-	if digits != text {
-		sign = "-"
-	}
-	plain, ok := plainDigits(digits)
-	if !ok || strings.Contains(plain, ".") {
-		return 0, errors.New("is not a whole number")
-	}
-	n, err := strconv.ParseInt(sign+plain, 10, 64)
-	if errors.Is(err, strconv.ErrRange) {
-		return 0, errors.New("is out of range")
-	} else if err != nil {
-		return 0, errors.New("is not a whole number")
-	}
-	return n, nil
 }
 
 // YAMLNumber writes a number as YAML understands it: 7 for 007, 1.1 for 1.10, 16 for 0x10. Other texts stay as they
@@ -88,13 +50,13 @@ func plainNumber(text string) string {
 
 // ParseHours reads hours of the day, such as 04, 04:00 or "4,16", and returns them in RocketMQ's form: 04;16.
 func ParseHours(text string) (string, error) {
-	hours := SplitList(text)
+	hours := quantity.SplitList(text)
 	if len(hours) == 0 {
 		return "", errors.New("has no hour")
 	}
 	for i, h := range hours {
 		digits, minutes, clock := strings.Cut(h, ":")
-		n, err := ParseNumber(digits)
+		n, err := quantity.ParseNumber(digits)
 		switch {
 		case err != nil || n < 0 || n > 23:
 			return "", fmt.Errorf("%q is not an hour of the day", h)

@@ -15,6 +15,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
@@ -65,8 +66,8 @@ The exit status is 0 without damage, 1 with damage, and 2 if the folder could no
 // parseDelayLevels reads RocketMQ's messageDelayLevel; nil for an empty text.
 func parseDelayLevels(text string) ([]time.Duration, error) {
 	var levels []time.Duration
-	for _, f := range setting.SplitList(text) {
-		d, err := setting.ParseDuration(f)
+	for _, f := range quantity.SplitList(text) {
+		d, err := quantity.ParseDuration(f)
 		if err != nil || d <= 0 {
 			return nil, setting.FlagError("delay-levels", text,
 				"allowed: times such as 1s 5m 2h 1d, separated by spaces")

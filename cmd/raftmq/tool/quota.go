@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
@@ -110,7 +111,7 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 			}
 			for name, limit := range map[string]*int64{"max-stored": &q.MaxStored, "max-send-rate": &q.MaxSendRate} {
 				if f := cmd.Flag(name); f.Changed {
-					if *limit, err = setting.ParseSize(f.Value.String()); err != nil {
+					if *limit, err = quantity.ParseSize(f.Value.String()); err != nil {
 						return q, setting.FlagError(name, f.Value, "allowed: a size such as 500MiB, or 0 for no limit")
 					}
 				}

@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/transport/adminclient"
 
@@ -140,7 +141,7 @@ func parseTexts(spec *adminclient.TopicChange, given func(flag string) bool) (er
 
 // takeOn checks --on and --pause.
 func takeOn(spec *adminclient.TopicChange, move *adminclient.MoveOptions, on string, given bool) error {
-	spec.On = setting.SplitList(on)
+	spec.On = quantity.SplitList(on)
 	move.New, move.Anyway, move.Hide = !spec.Exists, spec.Anyway, spec.Anyway
 	if given && len(spec.On) == 0 {
 		return setting.FlagError("on", on, "allowed: names of broker groups with commas, or all")
@@ -191,7 +192,7 @@ func parseDedupWindow(text string) (string, error) {
 	if strings.EqualFold(text, "off") {
 		text = "0"
 	}
-	window, err := setting.ParseDuration(text)
+	window, err := quantity.ParseDuration(text)
 	if err == nil {
 		_, err = record.ParseDedupWindow(window.String())
 	}

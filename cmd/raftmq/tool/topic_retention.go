@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
@@ -32,7 +33,7 @@ func retentionText(retention time.Duration) string {
 	if retention == 0 {
 		return "no retention of its own"
 	}
-	return "retention " + setting.FormatDuration(retention)
+	return "retention " + quantity.FormatDuration(retention)
 }
 
 func newTopicPurgeCommand() *cobra.Command {

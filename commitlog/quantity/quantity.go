@@ -1,4 +1,6 @@
-package setting
+// Package quantity reads and writes sizes, durations, numbers, truth values and lists as people type them. Flags, files
+// and the HTTP API all use it, so they take the same spellings.
+package quantity
 
 import (
 	"errors"
@@ -134,10 +136,10 @@ func FormatSize(n int64) string {
 }
 
 // ParseDuration reads 500ms, 72h, 3d, 1d12h or "90 minutes". A number without a unit is refused, except 0.
-func ParseDuration(text string) (time.Duration, error) { return parseDuration(text, 0) }
+func ParseDuration(text string) (time.Duration, error) { return ParseDurationIn(text, 0) }
 
-// parseDuration takes a number without a unit to be in units of bare, if that is not 0.
-func parseDuration(text string, bare time.Duration) (time.Duration, error) {
+// ParseDurationIn takes a number without a unit to be in units of bare, if that is not 0.
+func ParseDurationIn(text string, bare time.Duration) (time.Duration, error) {
 	list, ok := quantities(strings.TrimPrefix(text, "+"))
 	if !ok {
 		return 0, errors.New("is not a duration")
