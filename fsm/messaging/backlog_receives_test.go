@@ -65,7 +65,7 @@ type receiveOutcome struct {
 func (n *node) startReceive(ctx context.Context, req pop.Request) <-chan receiveOutcome {
 	done := make(chan receiveOutcome, 1)
 	go func() {
-		b, err := n.Receive(ctx, req)
+		b, err := n.Pop.Receive(ctx, req)
 		if err != nil {
 			done <- receiveOutcome{err: err}
 			return
@@ -123,7 +123,7 @@ func TestAPacedReceiveKeepsItsInvisibleTime(t *testing.T) {
 		free()
 		h := n.gets(done, 1)
 		time.Sleep(req.Invisible - 100*time.Millisecond)
-		if stale, err := n.Ack(n.t.Context(), "g", "T", []pop.Handle{h}); err != nil || stale[0] {
+		if stale, err := n.Pop.Ack(n.t.Context(), "g", "T", []pop.Handle{h}); err != nil || stale[0] {
 			n.t.Errorf("an acknowledgement in time: stale %v, error %v", stale, err)
 		}
 	})
@@ -148,7 +148,7 @@ func TestAPacedReceiveHoldsUpNobody(t *testing.T) {
 	receivedBacklog(t, true, func(n *node) {
 		free, began := n.occupyWorkers(), time.Now()
 		paced := n.startReceive(n.t.Context(), receiveOf("g"))
-		b, err := n.Peek(receiveOf("g")) // it needs the subscription's lock
+		b, err := n.Pop.Peek(receiveOf("g")) // it needs the subscription's lock
 		is(n.t, err, nil)
 		b.Release()
 		fresh := message("T", "", "new")

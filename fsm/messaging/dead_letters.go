@@ -13,6 +13,12 @@ import (
 	"raftmq/fsm/pop/inflight"
 )
 
+// DeadLetters counts, resends and settles the dead letters of consumer groups.
+type DeadLetters struct {
+	s         *Service
+	resending chan struct{} // has an element while dead letters are being resent
+}
+
 // One entry resends at most maxResend dead letters of maxResendBytes together.
 const (
 	maxResend      = 256
@@ -22,34 +28,34 @@ const (
 // maxSettled is how many stretches of chosen dead letters a group may have, which bounds the replicated state.
 const maxSettled = 20_000
 
-// DeadLetters says what has become of a group's dead letters. Every count of those that wait comes from here.
-func (s *Service) DeadLetters(group string) command.DeadLetterQueue {
+// Of says what has become of a group's dead letters. Every count of those that wait comes from here.
+func (dl *DeadLetters) Of(group string) command.DeadLetterQueue {
 	topic := record.DLQPrefix + group
-	span := s.Span(topic, 0)
-	next, _ := s.tables.ConsumerOffset(record.ResendGroup, topic, 0)
+	span := dl.s.Span(topic, 0)
+	next, _ := dl.s.tables.ConsumerOffset(record.ResendGroup, topic, 0)
 	return command.DeadLetterQueue{
 		First:   span.First,
 		Next:    span.Next(next),
 		End:     span.End,
-		Settled: s.tables.SettledDeadLetters(topic),
+		Settled: dl.s.tables.SettledDeadLetters(topic),
 	}
 }
 
-// Resent describes a group's dead letter queue after a call of ResendDeadLetters.
+// Resent describes a group's dead letter queue after a call of DeadLetters.Resend.
 type Resent struct {
 	command.DeadLetterQueue
 	Sent int // how many this call has resent
 }
 
-// ResendDeadLetters delivers a group's next waiting dead letters below the offset to again, at most limit of them.
-func (s *Service) ResendDeadLetters(ctx context.Context, group string, to int64, limit int) (r Resent, err error) {
+// Resend delivers a group's next waiting dead letters below the offset to again, at most limit of them.
+func (dl *DeadLetters) Resend(ctx context.Context, group string, to int64, limit int) (r Resent, err error) {
 	topic := record.DLQPrefix + group
-	if _, ok := s.tables.Topic(topic); !ok {
+	if _, ok := dl.s.tables.Topic(topic); !ok {
 		return r, nil
 	}
-	err = s.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
+	err = dl.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
 		r.DeadLetterQueue = q
-		records, copied, err := s.copyDeadLetters(group, q.Waiting().Within(0, to).Oldest(int64(limit)))
+		records, copied, err := dl.copyDeadLetters(group, q.Waiting().Within(0, to).Oldest(int64(limit)))
 		if err != nil || len(copied) == 0 {
 			return nil, nil, 0, err
 		}
@@ -67,12 +73,12 @@ func (s *Service) ResendDeadLetters(ctx context.Context, group string, to int64,
 	return r, err
 }
 
-// SettleDeadLetters discards or resends those of the chosen dead letters that wait. It may stop early: none of the
+// Settle discards or resends those of the chosen dead letters that wait. It may stop early: none of the
 // chosen ones below the returned offset waits any more.
-func (s *Service) SettleDeadLetters(
+func (dl *DeadLetters) Settle(
 	ctx context.Context, group string, chosen command.Stretches, discard bool,
 ) (next int64, err error) {
-	switch level := s.tables.Level(); {
+	switch level := dl.s.tables.Level(); {
 	case level < command.LevelChosenDeadLetters:
 		return 0, failure(ErrInvalid, "discarding or choosing dead letters needs feature level %d, and the cluster "+
 			"has %d: run \"raftmq cluster upgrade\" when all nodes have this version",
@@ -81,14 +87,14 @@ func (s *Service) SettleDeadLetters(
 		return 0, failure(ErrInvalid, "choose 1 to %d stretches of offsets that ascend and do not overlap", maxSettled)
 	}
 	next = chosen[len(chosen)-1].To
-	err = s.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
+	err = dl.settle(ctx, group, func(q command.DeadLetterQueue) (records, mark []byte, n int, err error) {
 		todo := chosen.Within(q.Next, q.End).Without(q.Settled)
 		for i := range todo {
 			todo[i].Discarded = discard
 		}
 		if !discard && len(todo) > 0 {
 			var copied command.Stretches
-			if records, copied, err = s.copyDeadLetters(group, todo); err != nil {
+			if records, copied, err = dl.copyDeadLetters(group, todo); err != nil {
 				return nil, nil, 0, err
 			}
 			if rest := todo.Without(copied); len(rest) > 0 {
@@ -114,34 +120,34 @@ func (s *Service) SettleDeadLetters(
 // settle proposes what plan makes of the present state: n copies of dead letters, and the command that marks them, or
 // nothing if mark is nil. Each dead letter is resent once, because one Raft entry holds both. A call reads the state
 // only when the outcome of the call before is known, and a new leader has applied all entries of earlier ones.
-func (s *Service) settle(
+func (dl *DeadLetters) settle(
 	ctx context.Context, group string, plan func(command.DeadLetterQueue) (records, mark []byte, n int, err error),
 ) error {
 	select {
-	case s.resending <- struct{}{}:
+	case dl.resending <- struct{}{}:
 	case <-ctx.Done():
-		return s.typed(ctx.Err())
+		return dl.s.typed(ctx.Err())
 	}
-	records, mark, n, err := plan(s.DeadLetters(group))
+	records, mark, n, err := plan(dl.Of(group))
 	if err != nil || mark == nil {
-		<-s.resending
+		<-dl.resending
 		return err
 	}
 	done := make(chan error, 1)
 	p := &command.Proposal{Encode: command.Encoded(mark)}
 	p.Applied = func(_ command.Result, err error) {
-		<-s.resending
-		done <- s.typed(err)
+		<-dl.resending
+		done <- dl.s.typed(err)
 	}
 	if n == 0 {
-		err = s.raft.Propose(p) // a discard takes no space, so it works on a full disk
+		err = dl.s.raft.Propose(p) // a discard takes no space, so it works on a full disk
 	} else {
 		p.Count = 2
-		if begin := s.pop.engine.BeginRetries(group, string(record.View(records).Topic())); begin != nil {
+		if begin := dl.s.Pop.engine.BeginRetries(group, string(record.View(records).Topic())); begin != nil {
 			mark, p.Count = begin.Encode(mark, 0), 3
 		}
 		p.Encode = func(dst []byte, ms int64) []byte { return append(appendRecords(dst, records, n, ms), mark...) }
-		err = s.ProposeRecords(p)
+		err = dl.s.ProposeRecords(p)
 	}
 	if err != nil {
 		p.Applied(command.Result{}, err)
@@ -150,18 +156,18 @@ func (s *Service) settle(
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return s.typed(ctx.Err())
+		return dl.s.typed(ctx.Err())
 	}
 }
 
 // storedDeadLetters yields the first of the wanted dead letters, as many as one entry may resend.
-func (s *Service) storedDeadLetters(group string, wanted command.Stretches) iter.Seq[record.View] {
+func (dl *DeadLetters) storedDeadLetters(group string, wanted command.Stretches) iter.Seq[record.View] {
 	return func(yield func(record.View) bool) {
-		bytes, maxBytes := 0, cmp.Or(s.CommandBytes, maxResendBytes)
+		bytes, maxBytes := 0, cmp.Or(dl.s.CommandBytes, maxResendBytes)
 		read := func(r command.Stretch) bool {
 			var found store.GetResult // it has no records while they are not dispatched yet
 			defer found.Release()
-			s.Get(&store.GetRequest{
+			dl.s.Get(&store.GetRequest{
 				Topic:    []byte(record.DLQPrefix + group),
 				Offset:   r.From,
 				MaxMsgs:  int(r.To - r.From),
@@ -185,13 +191,13 @@ func (s *Service) storedDeadLetters(group string, wanted command.Stretches) iter
 
 // copyDeadLetters makes records for the group's retry topic of the first wanted dead letters, and says of which.
 // Consumers get each copy as if it had never failed, under its first topic.
-func (s *Service) copyDeadLetters(
+func (dl *DeadLetters) copyDeadLetters(
 	group string, wanted command.Stretches,
 ) (records []byte, copied command.Stretches, err error) {
 	if len(wanted) == 0 {
 		return nil, nil, nil
 	}
-	g, err := s.Group([]byte(group))
+	g, err := dl.s.Group([]byte(group))
 	if err != nil || g.RetryQueueNums <= 0 {
 		return nil, nil, failure(ErrInvalid, "group %s takes no messages for a retry: %s", group,
 			suggest.Command("group set", group, "--retry-queue-nums 1"))
@@ -203,22 +209,22 @@ func (s *Service) copyDeadLetters(
 		record.PropertyStoredFirst, // its age begins anew
 	}, renewedProperties...)
 	popped := ""
-	for v := range s.storedDeadLetters(group, wanted) {
+	for v := range dl.storedDeadLetters(group, wanted) {
 		var m record.Message
 		if _, err := record.Decode(v, &m); err != nil {
 			return nil, nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", v.QueueOffset(),
 				group, err)
 		}
 		topic := record.TopicOfCopy(group, m.Properties)
-		err := cmp.Or(s.checkResendReaches(group, topic), s.checkNotMoved(topic, m.Properties))
+		err := cmp.Or(dl.checkResendReaches(group, topic), dl.checkNotMoved(topic, m.Properties))
 		if err != nil && copied == nil {
 			return nil, nil, err
 		} else if err != nil {
 			break // the next call reports it
 		}
-		if to := s.popRetryTopicOf(group, m.Properties); copied == nil {
+		if to := dl.popRetryTopicOf(group, m.Properties); copied == nil {
 			popped = to
-			if retryTopic, queueID, err = s.resendQueue(g, to); err != nil {
+			if retryTopic, queueID, err = dl.resendQueue(g, to); err != nil {
 				return nil, nil, err
 			}
 		} else if to != popped {
@@ -227,16 +233,16 @@ func (s *Service) copyDeadLetters(
 		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
 		m.Properties = record.AppendProperty(m.Properties, record.PropertyRetryTopic, topic)
 		if popped != "" { // a receive accepts only copies that have this property
-			now := strconv.FormatInt(s.Now().UnixMilli(), 10)
+			now := strconv.FormatInt(dl.s.Now().UnixMilli(), 10)
 			m.Properties = record.AppendProperty(m.Properties, record.PropertyFirstPopTime, now)
 		}
 		m.Topic, m.QueueID, m.ReconsumeTimes = retryTopic, queueID, 0
-		m.StoreHost, m.PreparedTransactionOffset = s.StoreHost, 0
-		if !s.Fits(&m, 0) {
+		m.StoreHost, m.PreparedTransactionOffset = dl.s.StoreHost, 0
+		if !dl.s.Fits(&m, 0) {
 			return nil, nil, failure(ErrIllegalMessage, "dead letter %d of %s is too large to be delivered again",
 				m.QueueOffset, group)
 		}
-		if int64(len(records)+m.Size()+record.BlankMinSize) > s.RecordLimit() {
+		if int64(len(records)+m.Size()+record.BlankMinSize) > dl.s.RecordLimit() {
 			break // the next call takes it
 		}
 		records = record.Append(records, &m)
@@ -247,12 +253,12 @@ func (s *Service) copyDeadLetters(
 
 // checkResendReaches refuses a resend that the leader would make a dead letter again within a second: the group reads
 // only retry topics of POP, and cannot have one for this topic.
-func (s *Service) checkResendReaches(group, topic string) error {
+func (dl *DeadLetters) checkResendReaches(group, topic string) error {
 	name := record.PopRetryTopic(group, topic)
 	if len(name) <= record.MaxTopicLen {
 		return nil
 	}
-	if receiving, _ := s.readers.stranded(s.Now()); !receiving[group] {
+	if receiving, _ := dl.s.readers.stranded(dl.s.Now()); !receiving[group] {
 		return nil
 	}
 	return failure(ErrInvalid, "the consumers of group %s cannot get dead letters of topic %s again, because the name "+
@@ -263,33 +269,35 @@ func (s *Service) checkResendReaches(group, topic string) error {
 
 // checkNotMoved refuses to resend a dead letter that was popped, if its topic has left this broker group: consumers
 // that pop ask only the groups that have a share.
-func (s *Service) checkNotMoved(topic string, props []byte) error {
+func (dl *DeadLetters) checkNotMoved(topic string, props []byte) error {
 	_, popped := record.Property(props, record.PropertyDLQOriginTopic)
-	if _, here := s.tables.Topic(topic); here || !popped || len(s.tables.Shares(topic)) == 0 {
+	if _, here := dl.s.tables.Topic(topic); here || !popped || len(dl.s.tables.Shares(topic)) == 0 {
 		return nil
 	}
 	return failure(ErrInvalid, "topic %s has left broker group %s, so its consumers cannot get dead letters from "+
 		"there: add the group again with raftmq topic set --on, or save them with raftmq dlq export", topic,
-		s.BrokerName)
+		dl.s.BrokerName)
 }
 
 // popRetryTopicOf returns the retry topic of POP to which a dead letter goes back if it was popped, or "" for the
 // group's own retry topic. If the group consumes in the other way now, the leader moves it from there. A
 // producer may have set the properties, so they count only for a topic that the group has consumed.
-func (s *Service) popRetryTopicOf(group string, props []byte) string {
+func (dl *DeadLetters) popRetryTopicOf(group string, props []byte) string {
 	_, popped := record.Property(props, record.PropertyDLQOriginTopic)
 	name := inflight.Subscription{Topic: record.TopicOfCopy(group, props), Group: group}
-	popped = popped && s.tables.HasOffsets(group, name.Topic)
-	if mode, set := s.tables.Pop.Mode(name); !popped || set && !mode.Pop || s.tables.Level() < command.LevelPop {
+	popped = popped && dl.s.tables.HasOffsets(group, name.Topic)
+	if mode, set := dl.s.tables.Pop.Mode(name); !popped || set && !mode.Pop || dl.s.tables.Level() < command.LevelPop {
 		return ""
 	}
-	return s.pop.engine.RetryTopic(name)
+	return dl.s.Pop.engine.RetryTopic(name)
 }
 
-func (s *Service) resendQueue(g command.GroupConfig, popRetryTopic string) (topic []byte, queueID int32, err error) {
+func (dl *DeadLetters) resendQueue(
+	g command.GroupConfig, popRetryTopic string,
+) (topic []byte, queueID int32, err error) {
 	if popRetryTopic == "" {
-		return s.retryQueue(g, false)
+		return dl.s.retryQueue(g, false)
 	}
-	_, err = s.EnsureTopic(NewTopic(popRetryTopic, 1)) // its settings may be those of another group
+	_, err = dl.s.EnsureTopic(NewTopic(popRetryTopic, 1)) // its settings may be those of another group
 	return []byte(popRetryTopic), 0, err
 }

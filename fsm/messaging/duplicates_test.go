@@ -349,7 +349,7 @@ func TestHalfMessageCountsWhileItIsOpen(t *testing.T) {
 		n.raft.Paused.Store(true)
 		done, third := make(chan error, 2), retry("T", props, "body")
 		third.Done = func(err error) { done <- err }
-		n.EndTransaction(messaging.End{PhyOffset: second.PhyOffset, QueueOffset: second.QueueOffset, Group: "p"},
+		n.Transactions.End(messaging.End{PhyOffset: second.PhyOffset, QueueOffset: second.QueueOffset, Group: "p"},
 			third.Done)
 		is(t, n.Send(third), nil)
 		n.raft.Paused.Store(false)

@@ -13,9 +13,9 @@ func (s *Service) Sweep()  { s.parked.sweep() }
 func (s *Service) Expire() { s.parked.expire(time.Now()) }
 
 func (s *Service) GatheredQueues() int {
-	s.offsets.mu.Lock()
-	defer s.offsets.mu.Unlock()
-	return len(s.offsets.queues)
+	s.Offsets.gatherer.mu.Lock()
+	defer s.Offsets.gatherer.mu.Unlock()
+	return len(s.Offsets.gatherer.queues)
 }
 
 // FinishLate ends a send again, as if its flush had failed.

@@ -46,7 +46,7 @@ func TestTheRetryOfAPullerIsAsOldAsItsMessageWithRocketMQsProperties(t *testing.
 		sent := n.put("T", "", "a")
 		time.Sleep(time.Minute)
 		is(t, await(func(done func(error)) {
-			n.SendBack(messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: 1}, done)
+			n.Retries.SendBack(messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: 1}, done)
 		}), nil)
 		retry := n.stored(record.ScheduleTopic, 0, 0)
 		if property(retry, record.PropertyStoredFirst) != "" {

@@ -31,43 +31,45 @@ type scannedQueue struct {
 }
 
 // sharesRetryTopic reports whether another group uses a group's retry topic, or may have left retries in it.
-func (s *Service) sharesRetryTopic(group, topic string) bool {
+func (rs *Retries) sharesRetryTopic(group, topic string) bool {
 	for other, popped := range record.RetryGroups(topic) {
 		if other == group {
 			continue
 		}
-		_, exists := s.tables.Group(other)
-		if _, begun := s.tables.Start(other, topic); begun || exists && popped == "" {
+		_, exists := rs.s.tables.Group(other)
+		if _, begun := rs.s.tables.Start(other, topic); begun || exists && popped == "" {
 			return true
 		}
 	}
 	return false
 }
 
-// ForeignRetries returns which of the messages [from, to) of a queue a group passes over as the retries of others.
-func (s *Service) ForeignRetries(group, topic string, queueID int32, from, to int64) command.Stretches {
-	if from >= to || !s.sharesRetryTopic(group, topic) {
+// Foreign returns which of the messages [from, to) of a queue a group passes over as the retries of others.
+func (rs *Retries) Foreign(group, topic string, queueID int32, from, to int64) command.Stretches {
+	if from >= to || !rs.sharesRetryTopic(group, topic) {
 		return nil
 	}
 	own := ownedBy(group, topic)
 	if own == nil {
 		return nil
 	}
-	s.foreign.mu.Lock()
-	defer s.foreign.mu.Unlock()
-	q := s.scannedLocked(offsetKey{group, topic, queueID}, from)
+	rs.foreign.mu.Lock()
+	defer rs.foreign.mu.Unlock()
+	q := rs.scannedLocked(offsetKey{group, topic, queueID}, from)
 	var got store.GetResult
 	for limit := min(to, q.to+foreignScan); q.to < limit; {
 		req := store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: q.to, MaxBytes: countBytes}
 		req.MaxMsgs = countBatch
-		s.Get(&req, &got)
+		rs.s.Get(&req, &got)
 		for v := range got.Records {
-			if q.to, q.last = v.QueueOffset()+1, v.PhyOffset(); !own(v.Properties()) {
+			q.to, q.last = v.QueueOffset()+1, v.PhyOffset()
+			if !own(v.Properties()) {
 				q.foreign = q.foreign.Append(command.Stretch{From: q.to - 1, To: q.to})
 			}
 		}
 		found := got.Count > 0
-		if got.Release(); !found {
+		got.Release()
+		if !found {
 			break
 		}
 	}
@@ -75,32 +77,33 @@ func (s *Service) ForeignRetries(group, topic string, queueID int32, from, to in
 }
 
 // scannedLocked returns what is known of a queue, or begins anew at an offset.
-func (s *Service) scannedLocked(k offsetKey, from int64) *scannedQueue {
-	q, first := s.foreign.queues[k], s.Span(k.topic, k.queueID).First
+func (rs *Retries) scannedLocked(k offsetKey, from int64) *scannedQueue {
+	q, first := rs.foreign.queues[k], rs.s.Span(k.topic, k.queueID).First
 	from = max(from, first)
 	if q != nil && q.from <= from && from <= q.to {
-		if at, err := s.store.OffsetAtPosition(k.topic, k.queueID, q.last); err == nil && at == q.to-1 {
+		if at, err := rs.s.store.OffsetAtPosition(k.topic, k.queueID, q.last); err == nil && at == q.to-1 {
 			if q.from < first {
 				q.from, q.foreign = first, q.foreign.Within(first, q.to)
 			}
 			return q
 		}
 	}
-	if s.foreign.queues == nil || len(s.foreign.queues) >= foreignQueues {
-		s.foreign.queues = map[offsetKey]*scannedQueue{}
+	if rs.foreign.queues == nil || len(rs.foreign.queues) >= foreignQueues {
+		rs.foreign.queues = map[offsetKey]*scannedQueue{}
 	}
 	q = &scannedQueue{from: from, to: from}
-	s.foreign.queues[k] = q
+	rs.foreign.queues[k] = q
 	return q
 }
 
 // withoutForeign takes the retries of other groups out of a backlog.
-func (s *Service) withoutForeign(b Backlog, span Span, k offsetKey) Backlog {
-	foreign := s.ForeignRetries(k.group, k.topic, k.queueID, b.Untaken, span.End)
+func (rs *Retries) withoutForeign(b Backlog, span Span, k offsetKey) Backlog {
+	foreign := rs.Foreign(k.group, k.topic, k.queueID, b.Untaken, span.End)
 	if len(foreign) == 0 {
 		return b
 	}
-	if b.Lag, b.Unfinished = b.Lag-foreign.Count(), true; b.Oldest == foreign[0].From {
+	b.Lag, b.Unfinished = b.Lag-foreign.Count(), true
+	if b.Oldest == foreign[0].From {
 		b.Oldest = foreign[0].To
 	}
 	return b

@@ -13,51 +13,53 @@ import (
 // after all, an operator ends or resumes it, or retention deletes the copy.
 
 // GivenUp returns the number of transactions that are given up, and when that happened to the last of them.
-func (s *Service) GivenUp() (count, lastMillis int64) {
-	span := s.Span(record.CheckMaxTopic, 0)
-	count, last := s.tables.GivenUpAmong(min(span.First, span.End), span.End)
+func (ts *Transactions) GivenUp() (count, lastMillis int64) {
+	span := ts.s.Span(record.CheckMaxTopic, 0)
+	count, last := ts.s.tables.GivenUpAmong(min(span.First, span.End), span.End)
 	if count == 0 {
 		return 0, 0
 	}
-	return count, max(0, s.StoreTime(record.CheckMaxTopic, 0, last))
+	return count, max(0, ts.s.StoreTime(record.CheckMaxTopic, 0, last))
 }
 
 // adoptGivenUp looks for the copy of a half message that has ended without a recorded outcome: below
 // command.LevelOutcomes, in RocketMQ, or long ago. If there is one, it proposes to record that the transaction was
 // given up, so that an end which is proposed next is accepted.
-func (s *Service) adoptGivenUp(half *record.Message) (found bool, err error) {
-	if span := s.Span(record.CheckMaxTopic, 0); span.First >= span.End {
+func (ts *Transactions) adoptGivenUp(half *record.Message) (found bool, err error) {
+	if span := ts.s.Span(record.CheckMaxTopic, 0); span.First >= span.End {
 		return false, nil
 	}
-	copied, found, err := s.laterCopy(half, record.CheckMaxTopic, half.PhyOffset)
+	copied, found, err := ts.laterCopy(half, record.CheckMaxTopic, half.PhyOffset)
 	if !found || err != nil {
 		return false, err
 	}
-	switch _, resumed, err := s.laterCopy(half, record.HalfTopic, copied.PhyOffset); {
+	switch _, resumed, err := ts.laterCopy(half, record.HalfTopic, copied.PhyOffset); {
 	case err != nil:
 		return false, err
 	case resumed:
 		return false, &Error{Reason: ErrResumed}
-	case s.tables.Level() < command.LevelOutcomes:
+	case ts.s.tables.Level() < command.LevelOutcomes:
 		return false, &Error{Reason: ErrGivenUp}
 	}
 	adopt := command.TransactionAdopt{Half: half.QueueOffset, Copy: copied.QueueOffset}
-	return true, s.proposeChange(command.KindTransactionAdopt, adopt, func(error) {}) // the end fails with it
+	return true, ts.s.proposeChange(command.KindTransactionAdopt, adopt, func(error) {}) // the end fails with it
 }
 
 // laterCopy returns where a topic has a copy of a half message after a physical offset, as far as the key index knows.
-func (s *Service) laterCopy(half *record.Message, topic string, after int64) (at command.Result, found bool, _ error) {
+func (ts *Transactions) laterCopy(
+	half *record.Message, topic string, after int64,
+) (at command.Result, found bool, _ error) {
 	key, _ := record.Property(half.Properties, record.PropertyUniqKey)
 	if len(key) == 0 {
 		return at, false, nil
 	}
 	realTopic, _, _ := record.RealQueue(half.Properties)
 	var unread error
-	_ = s.store.Candidates(topic, string(key), 0, func(phyOffset int64) bool { // without an index nothing is known
+	_ = ts.s.store.Candidates(topic, string(key), 0, func(phyOffset int64) bool { // without an index nothing is known
 		if phyOffset <= after {
 			return false
 		}
-		err := s.ReadMessage(phyOffset, func(_ record.View, m *record.Message) error {
+		err := ts.s.ReadMessage(phyOffset, func(_ record.View, m *record.Message) error {
 			theirKey, _ := record.Property(m.Properties, record.PropertyUniqKey)
 			theirTopic, _, _ := record.RealQueue(m.Properties)
 			found = string(m.Topic) == topic && bytes.Equal(theirKey, key) && bytes.Equal(theirTopic, realTopic) &&
@@ -76,38 +78,38 @@ func (s *Service) laterCopy(half *record.Message, topic string, after int64) (at
 // ResumeHalf turns a message of TRANS_CHECK_MAX_TIME_TOPIC into a new half message, so that its producers are asked
 // again. It refuses any other message, which RocketMQ 4.9.4 would store as a half message, and one whose transaction is
 // no longer given up. It calls done once, perhaps before it returns.
-func (s *Service) ResumeHalf(phyOffset int64, may Permission, done func(error)) {
-	s.resumeHalf(phyOffset, may, func(_ command.Result, err error) { done(err) })
+func (ts *Transactions) ResumeHalf(phyOffset int64, may Permission, done func(error)) {
+	ts.resumeHalf(phyOffset, may, func(_ command.Result, err error) { done(err) })
 }
 
-func (s *Service) resumeHalf(phyOffset int64, may Permission, done func(command.Result, error)) {
-	err := s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
+func (ts *Transactions) resumeHalf(phyOffset int64, may Permission, done func(command.Result, error)) {
+	err := ts.s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
 		if err := may.check(v); err != nil {
 			return err
 		}
 		topic, _, ok := record.RealQueue(m.Properties)
 		givenUp := ok && string(m.Topic) == record.CheckMaxTopic
-		m.Topic, m.QueueID, m.StoreHost = halfTopic, 0, s.StoreHost
+		m.Topic, m.QueueID, m.StoreHost = halfTopic, 0, ts.s.StoreHost
 		m.Properties = record.WithCheckTimes(m.Properties, 0)
-		if !givenUp || !s.Fits(m, len(topic)) {
+		if !givenUp || !ts.s.Fits(m, len(topic)) {
 			return &Error{Reason: ErrNotResumable}
 		}
-		if _, err := s.EnsureTopic(NewTopic(record.HalfTopic, 1)); err != nil {
+		if _, err := ts.s.EnsureTopic(NewTopic(record.HalfTopic, 1)); err != nil {
 			return err
 		}
-		if s.tables.Level() < command.LevelOutcomes {
-			s.StoreMessage(m, done)
+		if ts.s.tables.Level() < command.LevelOutcomes {
+			ts.s.StoreMessage(m, done)
 			return nil
 		}
-		return s.resume(&command.TransactionResume{Copy: m.QueueOffset, Record: record.Append(nil, m)}, done)
+		return ts.resume(&command.TransactionResume{Copy: m.QueueOffset, Record: record.Append(nil, m)}, done)
 	})
 	if err != nil {
 		done(command.Result{}, err)
 	}
 }
 
-func (s *Service) resume(r *command.TransactionResume, done func(command.Result, error)) error {
-	return s.ProposeRecords(&command.Proposal{
+func (ts *Transactions) resume(r *command.TransactionResume, done func(command.Result, error)) error {
+	return ts.s.ProposeRecords(&command.Proposal{
 		Encode: func(dst []byte, storeMillis int64) []byte {
 			record.PatchStoreTimestamps(r.Record, storeMillis)
 			return command.AppendTransactionResume(dst, r)
@@ -116,7 +118,7 @@ func (s *Service) resume(r *command.TransactionResume, done func(command.Result,
 			if errors.Is(err, metadata.ErrSettled) {
 				done(at, &Error{Reason: ErrNotResumable})
 			} else {
-				done(at, s.written(err))
+				done(at, ts.s.written(err))
 			}
 		},
 	})

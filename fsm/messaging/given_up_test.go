@@ -50,7 +50,7 @@ func (n *node) awaitIndex() {
 }
 
 func (n *node) resume(copy int64) error {
-	return await(func(done func(error)) { n.ResumeHalf(copy, nil, done) })
+	return await(func(done func(error)) { n.Transactions.ResumeHalf(copy, nil, done) })
 }
 
 // delivers compares the bodies in U, and the number of transactions that are reported as given up.
@@ -60,7 +60,7 @@ func (n *node) delivers(givenUp int64, bodies ...string) {
 	for at := range n.Span("U", 0).End {
 		got = append(got, string(n.stored("U", 0, at).Body))
 	}
-	if count, _ := n.GivenUp(); count != givenUp || fmt.Sprint(got) != fmt.Sprint(bodies) {
+	if count, _ := n.Transactions.GivenUp(); count != givenUp || fmt.Sprint(got) != fmt.Sprint(bodies) {
 		n.t.Fatalf("%q are delivered and %d given up, want %q and %d", got, count, bodies, givenUp)
 	}
 }
@@ -106,7 +106,7 @@ func TestRollbackOfACheckIsOnlyPresumed(t *testing.T) {
 		checked := func(half *messaging.Send) error {
 			end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p"}
 			end.AnswersCheck = func(*record.Message) (bool, error) { return true, nil }
-			return await(func(done func(error)) { n.EndTransaction(end, done) })
+			return await(func(done func(error)) { n.Transactions.End(end, done) })
 		}
 		for _, half := range []*messaging.Send{yes, no, givenUp, yes} {
 			is(t, checked(half), nil)
@@ -135,7 +135,7 @@ func TestEndsRaceWithGivingUp(t *testing.T) {
 		done := make(chan error, 3)
 		for _, commit := range []bool{true, true, false} {
 			end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: commit}
-			n.EndTransaction(end, func(err error) { done <- err })
+			n.Transactions.End(end, func(err error) { done <- err })
 		}
 		n.raft.Paused.Store(false)
 		for _, want := range []error{nil, nil, messaging.ErrCommitted} {

@@ -17,6 +17,10 @@ import (
 	"raftmq/fsm/pop/inflight"
 )
 
+// InFlight lets an operator list the messages that a consumer group has not finished, release them, or make them dead
+// letters.
+type InFlight struct{ s *Service }
+
 const (
 	// maxFilterReads bounds the reads that look for the first message of a queue that a group's filter accepts.
 	maxFilterReads = 16
@@ -24,24 +28,24 @@ const (
 	passTime = time.Minute
 )
 
-// Unfinished lists up to limit messages that a group has begun and not finished; see pop.Engine.Unfinished. Of a queue
+// List lists up to limit messages that a group has begun and not finished; see pop.Engine.Unfinished. Of a queue
 // that is pulled in order it has the next message. filter returns what the group's consumers ask for in a topic.
-func (s *Service) Unfinished(
+func (fl *InFlight) List(
 	of pop.Selection, filter func(topic string) Filter, from int64, limit int,
 ) (list []pop.Unfinished, next int64, err error) {
-	if err := s.checkGroup(of.Group); err != nil {
+	if err := fl.checkGroup(of.Group); err != nil {
 		return nil, 0, err
 	}
-	if list, next, err = s.pop.engine.Unfinished(of, from, limit); err != nil {
-		return nil, 0, s.typed(err)
+	if list, next, err = fl.s.Pop.engine.Unfinished(of, from, limit); err != nil {
+		return nil, 0, fl.s.typed(err)
 	}
-	locks, _ := s.tables.QueueLocks()
+	locks, _ := fl.s.tables.QueueLocks()
 	for _, l := range locks {
 		if l.Group != of.Group || of.Client != "" && l.Owner != of.Client {
 			continue
 		}
 		for _, q := range l.Queues {
-			m, ok := s.blocker(of, q.QueueName, filter)
+			m, ok := fl.blocker(of, q.QueueName, filter)
 			if ok && m.Position >= from && (next == 0 || m.Position < next) {
 				list = append(list, m)
 			}
@@ -54,34 +58,35 @@ func (s *Service) Unfinished(
 	return list, next, nil
 }
 
-func (s *Service) checkGroup(group string) error {
-	if _, ok := s.tables.Group(group); !ok {
+func (fl *InFlight) checkGroup(group string) error {
+	if _, ok := fl.s.tables.Group(group); !ok {
 		return failure(ErrInvalid, "group %.255s does not exist", group)
 	}
 	return nil
 }
 
 // blocker returns the message at which a group stands in a queue that one of its consumers has locked.
-func (s *Service) blocker(of pop.Selection, q command.QueueName, filter func(string) Filter) (pop.Unfinished, bool) {
-	owner := s.tables.QueueLockOwner(of.Group, q)
-	committed, entries := s.tables.Pop.Next(inflight.KeyOf(of.Group, q.Topic, q.QueueID))
+func (fl *InFlight) blocker(of pop.Selection, q command.QueueName, filter func(string) Filter) (pop.Unfinished, bool) {
+	owner := fl.s.tables.QueueLockOwner(of.Group, q)
+	committed, entries := fl.s.tables.Pop.Next(inflight.KeyOf(of.Group, q.Topic, q.QueueID))
 	if owner == "" || q.Broker != "" || q.QueueID < 0 || entries > 0 || !of.Allows(q.Topic, nil) {
 		return pop.Unfinished{}, false
 	}
-	span := s.Span(q.Topic, q.QueueID)
+	span := fl.s.Span(q.Topic, q.QueueID)
 	req := store.GetRequest{Topic: []byte(q.Topic), QueueID: q.QueueID, Offset: span.Next(committed), MaxMsgs: 1}
 	if req.Offset >= span.End {
 		return pop.Unfinished{}, false
 	}
 	f := filter(q.Topic)
-	req.Match, req.MatchProperties, req.Skip = f.Tags, f.Properties, s.tables.Expired
+	req.Match, req.MatchProperties, req.Skip = f.Tags, f.Properties, fl.s.tables.Expired
 	if q.Topic == record.RetryPrefix+of.Group {
 		req.MatchProperties = ownedBy(of.Group, q.Topic)
 	}
 	var got store.GetResult
 	defer got.Release()
 	for range maxFilterReads {
-		if s.Get(&req, &got); got.Status != store.NoMatchedMessage {
+		fl.s.Get(&req, &got)
+		if got.Status != store.NoMatchedMessage {
 			break
 		}
 		req.Offset = got.NextBeginOffset
@@ -106,13 +111,13 @@ type Intervention struct {
 }
 
 // locate returns the place of an intervention's message, and the message if it blocks a queue that is pulled.
-func (s *Service) locate(in *Intervention) (k inflight.Key, offset int64, pulled *pop.Unfinished, err error) {
+func (fl *InFlight) locate(in *Intervention) (k inflight.Key, offset int64, pulled *pop.Unfinished, err error) {
 	position, err := strconv.ParseInt(in.ID[max(len(in.ID)-16, 0):], 16, 64)
 	if err != nil {
 		return k, -1, nil, nil
 	}
 	offset = -1
-	err = s.ReadMessage(position, func(v record.View, _ *record.Message) error {
+	err = fl.s.ReadMessage(position, func(v record.View, _ *record.Message) error {
 		if m := pop.Describe("", v); strings.EqualFold(m.ID, in.ID) {
 			k, offset = inflight.KeyOf(in.Group, m.StoredIn, m.QueueID), m.Offset
 		}
@@ -121,103 +126,103 @@ func (s *Service) locate(in *Intervention) (k inflight.Key, offset int64, pulled
 	if errors.Is(err, ErrNoMessage) {
 		err = nil
 	}
-	m, ok := s.blocker(in.Selection, command.QueueName{Topic: k.Stored(), QueueID: k.QueueID}, in.Filter)
+	m, ok := fl.blocker(in.Selection, command.QueueName{Topic: k.Stored(), QueueID: k.QueueID}, in.Filter)
 	if ok && m.Offset == offset {
 		pulled = &m
 	}
 	return k, offset, pulled, err
 }
 
-func (s *Service) mayIntervene(in *Intervention) error {
+func (fl *InFlight) mayIntervene(in *Intervention) error {
 	switch {
 	case (in.ID == "") == (in.Client == ""):
 		return failure(ErrInvalid, "name either a message or a client")
-	case s.tables.Level() < command.LevelHolders:
+	case fl.s.tables.Level() < command.LevelHolders:
 		return failure(ErrLevel, "moving single messages needs feature level %d, and the cluster has level %d: "+
-			"upgrade all nodes, then run raftmq cluster upgrade", command.LevelHolders, s.tables.Level())
+			"upgrade all nodes, then run raftmq cluster upgrade", command.LevelHolders, fl.s.tables.Level())
 	}
-	return cmp.Or(s.mayPop(), s.checkGroup(in.Group))
+	return cmp.Or(fl.s.Pop.available(), fl.checkGroup(in.Group))
 }
 
 // Release lets popped messages come again now, without using an attempt, and returns them.
-func (s *Service) Release(ctx context.Context, in Intervention) (released []pop.Unfinished, err error) {
-	if err := s.mayIntervene(&in); err != nil {
+func (fl *InFlight) Release(ctx context.Context, in Intervention) (released []pop.Unfinished, err error) {
+	if err := fl.mayIntervene(&in); err != nil {
 		return nil, err
 	}
 	if in.Client != "" {
-		released, err = s.pop.engine.ReleaseClient(ctx, in.Selection)
-	} else if k, offset, pulled, failed := s.locate(&in); failed != nil {
+		released, err = fl.s.Pop.engine.ReleaseClient(ctx, in.Selection)
+	} else if k, offset, pulled, failed := fl.locate(&in); failed != nil {
 		return nil, failed
 	} else if pulled != nil {
 		return nil, failure(ErrInvalid, "the message cannot be released, because its consumer pulls the queue in "+
 			"order: stop that consumer, or make the message a dead letter")
 	} else {
-		released, err = s.pop.engine.ReleaseMessage(ctx, in.Selection, k, offset)
+		released, err = fl.s.Pop.engine.ReleaseMessage(ctx, in.Selection, k, offset)
 	}
-	s.noteIntervention(ctx, in.Group, false, released)
-	return released, s.popError(err)
+	fl.noteIntervention(ctx, in.Group, false, released)
+	return released, fl.s.Pop.typed(err)
 }
 
-// DeadLetterInFlight makes an unfinished message a dead letter; see pop.Engine.DeadLetterAt. A group that pulls in
+// DeadLetter makes an unfinished message a dead letter; see pop.Engine.DeadLetterAt. A group that pulls in
 // order continues behind it.
-func (s *Service) DeadLetterInFlight(
+func (fl *InFlight) DeadLetter(
 	ctx context.Context, in Intervention,
 ) (dead, released []pop.Unfinished, err error) {
 	if in.ID == "" {
 		return nil, nil, failure(ErrInvalid, "name a message")
-	} else if err := s.mayIntervene(&in); err != nil {
+	} else if err := fl.mayIntervene(&in); err != nil {
 		return nil, nil, err
 	}
-	k, offset, pulled, err := s.locate(&in)
+	k, offset, pulled, err := fl.locate(&in)
 	if err != nil {
 		return nil, nil, err
 	} else if pulled != nil {
-		return []pop.Unfinished{*pulled}, nil, in.Pass(*pulled, func() error { return s.pass(ctx, in.Group, *pulled) })
+		return []pop.Unfinished{*pulled}, nil, in.Pass(*pulled, func() error { return fl.pass(ctx, in.Group, *pulled) })
 	}
-	dead, released, err = s.pop.engine.DeadLetterAt(ctx, in.Selection, k, offset)
-	s.noteIntervention(ctx, in.Group, true, dead)
-	s.noteIntervention(ctx, in.Group, false, released)
-	return dead, released, s.popError(err)
+	dead, released, err = fl.s.Pop.engine.DeadLetterAt(ctx, in.Selection, k, offset)
+	fl.noteIntervention(ctx, in.Group, true, dead)
+	fl.noteIntervention(ctx, in.Group, false, released)
+	return dead, released, fl.s.Pop.typed(err)
 }
 
 // pass stores a pulled message as a dead letter, and then the offset behind it. A failure in between loses nothing.
-func (s *Service) pass(ctx context.Context, group string, m pop.Unfinished) error {
-	if !slices.ContainsFunc(s.tables.Interventions(group), func(was metadata.Intervention) bool {
-		return was.Dead && was.Position == m.Position && s.Now().Sub(time.UnixMilli(was.Millis)) < passTime
+func (fl *InFlight) pass(ctx context.Context, group string, m pop.Unfinished) error {
+	if !slices.ContainsFunc(fl.s.tables.Interventions(group), func(was metadata.Intervention) bool {
+		return was.Dead && was.Position == m.Position && fl.s.Now().Sub(time.UnixMilli(was.Millis)) < passTime
 	}) {
 		if _, err := pop.Await(ctx, func(done func(struct{}, error)) {
 			stored := func(err error) { done(struct{}{}, err) }
-			if err := s.ReadMessage(m.Position, func(v record.View, dead *record.Message) error {
+			if err := fl.s.ReadMessage(m.Position, func(v record.View, dead *record.Message) error {
 				forgetEarlierJourney(dead, group)
-				dead.Properties = s.tables.WithAge(dead.Properties, v, true)
-				if err := s.ToDeadLetter(dead, group); err != nil {
+				dead.Properties = fl.s.tables.WithAge(dead.Properties, v, true)
+				if err := fl.s.Retries.ToDeadLetter(dead, group); err != nil {
 					return err
 				}
-				return s.storeCopy(dead, 0, m.Topic, group, stored)
+				return fl.s.Retries.storeCopy(dead, 0, m.Topic, group, stored)
 			}); err != nil {
 				stored(err)
 			}
 		}); err != nil {
-			return s.typed(err)
+			return fl.s.typed(err)
 		}
-		s.noteIntervention(ctx, group, true, []pop.Unfinished{m})
+		fl.noteIntervention(ctx, group, true, []pop.Unfinished{m})
 	}
-	return s.Reset(ctx, group, m.StoredIn, map[int32]int64{m.QueueID: m.Offset + 1}, false)
+	return fl.s.Offsets.Reset(ctx, group, m.StoredIn, map[int32]int64{m.QueueID: m.Offset + 1}, false)
 }
 
 // noteIntervention remembers an intervention for traces. A failure costs only that, so it fails nothing.
-func (s *Service) noteIntervention(ctx context.Context, group string, dead bool, messages []pop.Unfinished) {
+func (fl *InFlight) noteIntervention(ctx context.Context, group string, dead bool, messages []pop.Unfinished) {
 	if len(messages) == 0 {
 		return
 	}
-	note := metadata.Intervention{Millis: s.Now().UnixMilli(), Dead: dead}
+	note := metadata.Intervention{Millis: fl.s.Now().UnixMilli(), Dead: dead}
 	note.Client, note.Position = messages[0].Client, messages[0].Position
 	for _, m := range messages {
 		note.UniqueKeys = append(note.UniqueKeys, m.UniqueKey)
 	}
-	s.skipping.Lock()
-	defer s.skipping.Unlock()
-	if err := s.Commit(ctx, s.tables.InterventionChanges(group, note)...); err != nil {
-		s.Logger.Warn("could not note which messages an operator has moved", "group", group, "error", err)
+	fl.s.Offsets.skipping.Lock()
+	defer fl.s.Offsets.skipping.Unlock()
+	if err := fl.s.Commit(ctx, fl.s.tables.InterventionChanges(group, note)...); err != nil {
+		fl.s.Logger.Warn("could not note which messages an operator has moved", "group", group, "error", err)
 	}
 }

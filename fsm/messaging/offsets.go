@@ -12,6 +12,13 @@ import (
 	"raftmq/fsm/raftnode"
 )
 
+// ConsumerOffsets decides where a consumer group starts, and commits and resets its offsets.
+type ConsumerOffsets struct {
+	s        *Service
+	gatherer offsetGatherer
+	skipping sync.Mutex // is held while the skips of a consumer group are changed
+}
+
 const (
 	// gatherFull is how many gathered offsets are proposed without further waiting.
 	gatherFull = 1024
@@ -53,11 +60,11 @@ func (g *offsetGatherer) init(s *Service) {
 	g.wake, g.soon, g.urgent = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 }
 
-// CommitOffset stores a group's offset in a queue, on the leader, and reports whether that needs a command. It calls
+// Commit stores a group's offset in a queue, on the leader, and reports whether that needs a command. It calls
 // done, unless that is nil, once the offset is applied or lost. It allocates nothing for a queue that it knows.
-func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
-	s.readers.notePull(group, topic, s.Now())
-	g := &s.offsets
+func (co *ConsumerOffsets) Commit(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
+	co.s.readers.notePull(group, topic, co.s.Now())
+	g := &co.gatherer
 	g.mu.Lock()
 	o, closed := g.queues[offsetKey{string(group), string(topic), queueID}], g.closed
 	if o == nil {
@@ -66,7 +73,7 @@ func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64,
 		g.queues[offsetKey{o.Group, o.Topic, queueID}] = o
 	}
 	if gathered = !closed; gathered && !o.pending() {
-		have, ok := s.tables.ConsumerOffset(o.Group, o.Topic, queueID)
+		have, ok := co.s.tables.ConsumerOffset(o.Group, o.Topic, queueID)
 		gathered = !ok || have != offset
 	}
 	if gathered {
@@ -77,7 +84,7 @@ func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64,
 	switch {
 	case gathered || done == nil:
 	case closed:
-		done(s.Stopping())
+		done(co.s.Stopping())
 	default:
 		done(nil)
 	}
@@ -85,12 +92,12 @@ func (s *Service) CommitOffset(group, topic []byte, queueID int32, offset int64,
 }
 
 // HurryCommits shortens the wait of the offsets that are gathered now.
-func (s *Service) HurryCommits() { signal(s.offsets.soon) }
+func (co *ConsumerOffsets) HurryCommits() { signal(co.gatherer.soon) }
 
 // AfterCommits calls done once every offset that was gathered for a queue is applied or lost. It returns false, and
 // does not call done, if there is none.
-func (s *Service) AfterCommits(group, topic string, queueID int32, done func(error)) bool {
-	g := &s.offsets
+func (co *ConsumerOffsets) AfterCommits(group, topic string, queueID int32, done func(error)) bool {
+	g := &co.gatherer
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	o := g.queues[offsetKey{group, topic, queueID}]
@@ -151,7 +158,7 @@ func (g *offsetGatherer) take() (commit command.OffsetsCommit, done func(error))
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	offsets, waiters := g.dirty, g.waiters
-	g.dirty, g.waiters, commit.Millis = nil, nil, g.s.startMillis()
+	g.dirty, g.waiters, commit.Millis = nil, nil, g.s.Offsets.startMillis()
 	select {
 	case <-g.soon: // it was meant for these offsets
 	default:
@@ -177,11 +184,11 @@ func (g *offsetGatherer) take() (commit command.OffsetsCommit, done func(error))
 }
 
 // startMillis returns command.OffsetsCommit.Millis.
-func (s *Service) startMillis() int64 {
-	if !s.tables.Directory().Several() {
+func (co *ConsumerOffsets) startMillis() int64 {
+	if !co.s.tables.Directory().Several() {
 		return 0
 	}
-	return s.Now().UnixMilli()
+	return co.s.Now().UnixMilli()
 }
 
 // drop fails the gathered offsets that were not proposed yet, when this node does not lead any more.
@@ -209,44 +216,44 @@ const (
 )
 
 // RefreshStart asks the other shares of a topic whether a group has begun there, and waits a moment at most. Without
-// it, StartOffset gives a new group the messages of the last seconds too.
-func (s *Service) RefreshStart(ctx context.Context, group, topic string) {
-	if s.Refresh == nil || record.OfGroup(topic) {
+// it, Start gives a new group the messages of the last seconds too.
+func (co *ConsumerOffsets) RefreshStart(ctx context.Context, group, topic string) {
+	if co.s.Refresh == nil || record.OfGroup(topic) {
 		return
 	}
 	var doubted []string
-	for name, start := range s.tables.Directory().OtherShares(group, topic) {
+	for name, start := range co.s.tables.Directory().OtherShares(group, topic) {
 		if start == nil {
 			doubted = append(doubted, name)
 		}
 	}
 	if len(doubted) > 0 {
-		s.Refresh(ctx, doubted)
+		co.s.Refresh(ctx, doubted)
 	}
 }
 
-// StartOffset returns where a group without an offset begins in a queue, or false if the client decides. A group that
+// Start returns where a group without an offset begins in a queue, or false if the client decides. A group that
 // has begun to consume the topic is not new: what was stored since then is its own, in every queue.
-func (s *Service) StartOffset(group, topic string, queueID int32, from From) (offset int64, ok bool, err error) {
-	start, err := s.pop.engine.StartOf(group, topic, queueID)
-	offset, ok = s.newQueueOffset(topic, queueID, from == FromTime)
+func (co *ConsumerOffsets) Start(group, topic string, queueID int32, from From) (offset int64, ok bool, err error) {
+	start, err := co.s.Pop.engine.StartOf(group, topic, queueID)
+	offset, ok = co.newQueueOffset(topic, queueID, from == FromTime)
 	retry := isRetryTopic([]byte(topic))
 	if !start.Begun || ok && !retry {
 		return offset, ok, nil
 	}
-	span := s.Span(topic, queueID)
+	span := co.s.Span(topic, queueID)
 	if start.Elsewhere && from == FromOther { // Its heartbeat may not have come yet, and it may want the end.
 		return span.First, true, nil
 	}
 	offset = span.Next(start.Offset)
-	return offset, retry || offset == span.First || from == FromLast, s.typed(err)
+	return offset, retry || offset == span.First || from == FromLast, co.s.typed(err)
 }
 
 // newQueueOffset returns a queue's start if nothing has expired yet and its first record is still in memory. Otherwise
 // it returns false. It does so for a client that begins at a time too, except in a retry topic, where that client would
 // begin at the end and skip messages.
-func (s *Service) newQueueOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
-	span := s.Span(topic, queueID)
+func (co *ConsumerOffsets) newQueueOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
+	span := co.s.Span(topic, queueID)
 	switch {
 	case span.First > span.Floor:
 		return 0, false
@@ -257,17 +264,17 @@ func (s *Service) newQueueOffset(topic string, queueID int32, beginsAtTime bool)
 	}
 	var res store.GetResult
 	defer res.Release()
-	s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: span.First, MaxMsgs: 1}, &res)
-	return span.First, len(res.Buffers) > 0 && s.store.Hot(record.View(res.Buffers[0]).PhyOffset())
+	co.s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: span.First, MaxMsgs: 1}, &res)
+	return span.First, len(res.Buffers) > 0 && co.s.store.Hot(record.View(res.Buffers[0]).PhyOffset())
 }
 
-// OffsetAt returns the offset of the first message that was stored at or after a time, or the queue's end if all are
+// AtTime returns the offset of the first message that was stored at or after a time, or the queue's end if all are
 // older. With last, it returns the offset of the last message that was stored at or before the time.
-func (s *Service) OffsetAt(topic string, queueID int32, millis int64, last bool) (int64, error) {
-	search := s.store.OffsetByTime
+func (co *ConsumerOffsets) AtTime(topic string, queueID int32, millis int64, last bool) (int64, error) {
+	search := co.s.store.OffsetByTime
 	if last {
-		search = s.store.LastOffsetByTime
+		search = co.s.store.LastOffsetByTime
 	}
 	offset, err := search(topic, queueID, millis)
-	return s.Span(topic, queueID).Next(offset), s.typed(err)
+	return co.s.Span(topic, queueID).Next(offset), co.s.typed(err)
 }

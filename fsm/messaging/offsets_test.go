@@ -24,7 +24,7 @@ func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
 	n.change(command.LogTrim{MinOffset: 32 << 20})
 	eventually(t, "the trim", func() bool { return n.Span("T", 1).First == 1 && n.Span("T", 2).First == 1 })
 	put(1, "before")
-	is(t, await(func(done func(error)) { n.CommitOffset([]byte("g"), []byte("T"), 0, 0, done) }), nil)
+	is(t, await(func(done func(error)) { n.Offsets.Commit([]byte("g"), []byte("T"), 0, 0, done) }), nil)
 	put(1, "after")
 	put(2, "after")
 	const clientDecides = -1
@@ -38,7 +38,7 @@ func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
 		{"g", 2, messaging.FromLast, 1}, {"g", 2, messaging.FromTime, 1}, {"g", 2, messaging.FromOther, 1},
 		{"new", 2, messaging.FromLast, clientDecides},
 	} {
-		got, ok, err := n.StartOffset(c.group, "T", c.queue, c.from)
+		got, ok, err := n.Offsets.Start(c.group, "T", c.queue, c.from)
 		if err != nil || ok != (c.want != clientDecides) || ok && got != c.want {
 			t.Errorf("%+v: offset %d, %t, error %v", c, got, ok, err)
 		}

@@ -2,43 +2,32 @@ package messaging
 
 import (
 	"errors"
+
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 )
 
 // What operators see of the transactions that have not ended, and how they end them. An open transaction is named by
 // its half message, and one that is given up by its half message or by its copy.
 
-// OpenTransactions returns the number of half messages without an end.
-func (s *Service) OpenTransactions() int64 {
-	return s.tables.OpenHalves(s.Span(record.HalfTopic, 0).End)
+// CountOpen returns the number of half messages without an end.
+func (ts *Transactions) CountOpen() int64 {
+	return ts.s.tables.OpenHalves(ts.s.Span(record.HalfTopic, 0).End)
 }
 
-// EachOpenTransaction visits the half messages of the open transactions, or the copies of those that are given up, from
+// EachOpen visits the half messages of the open transactions, or the copies of those that are given up, from
 // a queue offset on and until visit returns false. It passes over those that cannot be read.
-func (s *Service) EachOpenTransaction(givenUp bool, from int64, visit func(record.View) bool) {
-	topic, next := record.HalfTopic, s.tables.NextOpenHalf
+func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.View) bool) {
+	topic, next := record.HalfTopic, ts.s.tables.NextOpenHalf
 	if givenUp {
-		topic, next = record.CheckMaxTopic, s.tables.NextGivenUp
+		topic, next = record.CheckMaxTopic, ts.s.tables.NextGivenUp
 	}
-	span := s.Span(topic, 0)
+	span := ts.s.Span(topic, 0)
 	for at := next(max(from, span.First)); at < span.End; at = next(at + 1) {
 		more := true
-		if s.readAt(topic, 0, at, func(v record.View) { more = visit(v) }); !more {
+		ts.s.readAt(topic, 0, at, func(v record.View) { more = visit(v) })
+		if !more {
 			return
-		}
-	}
-}
-
-// readAt calls use with the message at an offset of a queue, if that can be read.
-func (s *Service) readAt(topic string, queueID int32, offset int64, use func(record.View)) {
-	var got store.GetResult
-	defer got.Release()
-	s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: offset, MaxMsgs: 1}, &got)
-	for v := range got.Records {
-		if v.QueueOffset() == offset {
-			use(v)
 		}
 	}
 }
@@ -46,26 +35,26 @@ func (s *Service) readAt(topic string, queueID int32, offset int64, use func(rec
 // transactionLocation says where a transaction is. It has a half message, a copy, or both; the other offset is -1.
 type transactionLocation struct{ half, copy int64 } // physical offsets
 
-// findOpenTransaction returns the transaction that a stored message belongs to.
-func (s *Service) findOpenTransaction(phyOffset int64, may Permission) (u transactionLocation, err error) {
+// findOpen returns the transaction that a stored message belongs to.
+func (ts *Transactions) findOpen(phyOffset int64, may Permission) (u transactionLocation, err error) {
 	u = transactionLocation{-1, -1}
-	err = s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
+	err = ts.s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
 		if err := may.check(v); err != nil {
 			return err
 		}
 		switch string(m.Topic) {
 		case record.HalfTopic:
 			u.half = phyOffset
-			if at, ok := s.tables.CopyOfHalf(m.QueueOffset); ok {
-				s.readAt(record.CheckMaxTopic, 0, at, func(v record.View) { u.copy = v.PhyOffset() })
+			if at, ok := ts.s.tables.CopyOfHalf(m.QueueOffset); ok {
+				ts.s.readAt(record.CheckMaxTopic, 0, at, func(v record.View) { u.copy = v.PhyOffset() })
 			}
 		case record.CheckMaxTopic:
-			if s.tables.Level() < command.LevelOutcomes {
+			if ts.s.tables.Level() < command.LevelOutcomes {
 				return &Error{Reason: ErrGivenUp}
 			}
 			u.copy = phyOffset
-			if at, ok := s.tables.HalfOfCopy(m.QueueOffset); ok {
-				s.readAt(record.HalfTopic, 0, at, func(v record.View) { u.half = v.PhyOffset() })
+			if at, ok := ts.s.tables.HalfOfCopy(m.QueueOffset); ok {
+				ts.s.readAt(record.HalfTopic, 0, at, func(v record.View) { u.half = v.PhyOffset() })
 			}
 		default:
 			return &Error{Reason: ErrNoMessage, Number: phyOffset}
@@ -76,10 +65,10 @@ func (s *Service) findOpenTransaction(phyOffset int64, may Permission) (u transa
 }
 
 // reopen gives a transaction that is given up a new half message, and returns its physical offset.
-func (s *Service) reopen(copy int64) (int64, error) {
+func (ts *Transactions) reopen(copy int64) (int64, error) {
 	var half int64
 	err := wait(func(done func(error)) {
-		s.resumeHalf(copy, nil, func(r command.Result, err error) { half = r.PhyOffset; done(err) })
+		ts.resumeHalf(copy, nil, func(r command.Result, err error) { half = r.PhyOffset; done(err) })
 	})
 	if errors.Is(err, ErrNotResumable) {
 		err = failure(ErrNotResumable, "the transaction is no longer given up: it has ended, or is open under a new id")
@@ -89,33 +78,33 @@ func (s *Service) reopen(copy int64) (int64, error) {
 
 // Decide commits or rolls back a transaction for an operator, and waits for the result. The rollback is final. If the
 // half message is gone, the transaction is opened again first.
-func (s *Service) Decide(phyOffset int64, commit bool, may Permission) error {
-	u, err := s.findOpenTransaction(phyOffset, may)
+func (ts *Transactions) Decide(phyOffset int64, commit bool, may Permission) error {
+	u, err := ts.findOpen(phyOffset, may)
 	if err == nil && u.half < 0 {
-		u.half, err = s.reopen(u.copy)
+		u.half, err = ts.reopen(u.copy)
 	}
 	if err != nil {
 		return err
 	}
 	end := End{PhyOffset: u.half, Commit: commit, byOperator: true}
-	return wait(func(done func(error)) { s.EndTransaction(end, done) })
+	return wait(func(done func(error)) { ts.End(end, done) })
 }
 
 // CheckAgain calls check with the half message of a transaction, which is a new one if it was given up. The check does
 // not count among those after which a transaction is given up.
-func (s *Service) CheckAgain(phyOffset int64, may Permission, check func(half record.View, times int)) error {
-	u, err := s.findOpenTransaction(phyOffset, may)
+func (ts *Transactions) CheckAgain(phyOffset int64, may Permission, check func(half record.View, times int)) error {
+	u, err := ts.findOpen(phyOffset, may)
 	if err == nil && u.copy >= 0 {
-		u.half, err = s.reopen(u.copy)
+		u.half, err = ts.reopen(u.copy)
 	}
 	if err != nil {
 		return err
 	}
-	return s.ReadMessage(u.half, func(v record.View, m *record.Message) error {
-		if s.tables.HalfEnded(m.QueueOffset) {
+	return ts.s.ReadMessage(u.half, func(v record.View, m *record.Message) error {
+		if ts.s.tables.HalfEnded(m.QueueOffset) {
 			return errEnded
 		}
-		check(v, s.tables.HalfChecks(m.QueueOffset)+1)
+		check(v, ts.s.tables.HalfChecks(m.QueueOffset)+1)
 		return nil
 	})
 }

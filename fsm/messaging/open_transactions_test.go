@@ -16,7 +16,7 @@ func (n *node) lists(givenUp bool, want string) {
 	n.t.Helper()
 	eventually(n.t, "the list is "+want, func() bool {
 		var got []string
-		n.EachOpenTransaction(givenUp, 0, func(v record.View) bool {
+		n.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
 			got = append(got, string(v.Body()))
 			return true
 		})
@@ -31,17 +31,18 @@ func TestOperatorEndsTransactions(t *testing.T) {
 		copyOfC, copyOfD := n.giveUp(c), n.giveUp(d)
 		n.lists(false, "a b")
 		n.lists(true, "c d")
-		is(t, n.Decide(a.PhyOffset, true, func(record.View) error { return errors.New("no") }), messaging.ErrForbidden)
-		is(t, n.Decide(n.put("T", "", "plain").PhyOffset, true, nil), messaging.ErrNoMessage)
+		is(t, n.Transactions.Decide(a.PhyOffset, true, func(record.View) error { return errors.New("no") }),
+			messaging.ErrForbidden)
+		is(t, n.Transactions.Decide(n.put("T", "", "plain").PhyOffset, true, nil), messaging.ErrNoMessage)
 		for _, id := range []int64{a.PhyOffset, a.PhyOffset, copyOfC, c.PhyOffset} {
-			is(t, n.Decide(id, true, nil), nil)
+			is(t, n.Transactions.Decide(id, true, nil), nil)
 		}
 		n.lists(false, "b")
 		n.lists(true, "d")
-		is(t, n.Decide(b.PhyOffset, false, nil), nil)
-		is(t, n.Decide(copyOfD, false, nil), nil)
-		is(t, n.Decide(copyOfD, true, nil), messaging.ErrNotResumable)
-		is(t, n.Decide(a.PhyOffset, false, nil), messaging.ErrCommitted)
+		is(t, n.Transactions.Decide(b.PhyOffset, false, nil), nil)
+		is(t, n.Transactions.Decide(copyOfD, false, nil), nil)
+		is(t, n.Transactions.Decide(copyOfD, true, nil), messaging.ErrNotResumable)
+		is(t, n.Transactions.Decide(a.PhyOffset, false, nil), messaging.ErrCommitted)
 		is(t, n.end(c, "p", true), nil)
 		is(t, n.end(b, "p", true), messaging.ErrRolledBack)
 		is(t, n.end(d, "p", true), messaging.ErrRolledBack)
@@ -56,10 +57,10 @@ func TestOperatorEndsATransactionWhoseHalfMessageIsUnknown(t *testing.T) {
 		n := newDedupNode(t, true)
 		half := n.open("old")
 		copied := n.giveUp(half)
-		is(t, n.Decide(copied, true, nil), messaging.ErrGivenUp)
+		is(t, n.Transactions.Decide(copied, true, nil), messaging.ErrGivenUp)
 		n.change(command.Raise{Level: command.LevelOutcomes})
-		is(t, n.Decide(copied, true, nil), nil)
-		is(t, n.Decide(copied, true, nil), messaging.ErrNotResumable)
+		is(t, n.Transactions.Decide(copied, true, nil), nil)
+		is(t, n.Transactions.Decide(copied, true, nil), messaging.ErrNotResumable)
 		n.awaitIndex()
 		is(t, n.end(half, "p", true), messaging.ErrResumed)
 		n.lists(false, "")
@@ -78,8 +79,8 @@ func TestCheckAgain(t *testing.T) {
 			is(t, n.end(&messaging.Send{PhyOffset: half.PhyOffset(), QueueOffset: half.QueueOffset()}, "p", true), nil)
 		}
 		for _, id := range []int64{open.PhyOffset, copied, byHalf.PhyOffset} {
-			is(t, n.CheckAgain(id, nil, answer), nil)
-			if n.CheckAgain(id, nil, answer) == nil {
+			is(t, n.Transactions.CheckAgain(id, nil, answer), nil)
+			if n.Transactions.CheckAgain(id, nil, answer) == nil {
 				t.Errorf("the transaction at %d is checked after its end", id)
 			}
 		}

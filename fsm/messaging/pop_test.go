@@ -30,7 +30,7 @@ func receiveOf(group string) pop.Request {
 // receive waits for one message and wants its body.
 func (n *node) receive(req pop.Request, body string) pop.Message {
 	n.t.Helper()
-	b, err := n.Receive(n.t.Context(), req)
+	b, err := n.Pop.Receive(n.t.Context(), req)
 	is(n.t, err, nil)
 	defer b.Release()
 	if len(b.Messages) != 1 || string(b.Messages[0].Record.Body()) != body {
@@ -56,11 +56,11 @@ func TestOrderFollowsTheMessagesUnlessTheGroupHasASetting(t *testing.T) {
 				Value:     `{"consumeMessageOrderly":` + setting + `}`,
 			})
 		}
-		if _, orderly, err := n.PopGroup(t.Context(), group, "T"); err != nil || orderly != (setting == "true") {
+		if _, orderly, err := n.Pop.Group(t.Context(), group, "T"); err != nil || orderly != (setting == "true") {
 			t.Fatalf("group %s: orderly %t, error %v", group, orderly, err)
 		}
 		req := receiveOf(group)
-		n.FollowGroup(&req, true)
+		n.Pop.FollowGroup(&req, true)
 		if got := strings.Join(n.drain(req, nil), " "); got != want {
 			t.Errorf("group %s gets %q while it acknowledges nothing, want %q", group, got, want)
 		}
@@ -71,11 +71,11 @@ func TestOrderFollowsTheMessagesUnlessTheGroupHasASetting(t *testing.T) {
 func (n *node) drain(req pop.Request, finishes func(body string) bool) (bodies []string) {
 	n.t.Helper()
 	for req.Wait = 0; ; {
-		b, err := n.Receive(n.t.Context(), req)
+		b, err := n.Pop.Receive(n.t.Context(), req)
 		is(n.t, err, nil)
 		for _, m := range b.Messages {
 			if bodies = append(bodies, string(m.Record.Body())); finishes != nil && finishes(bodies[len(bodies)-1]) {
-				_, err := n.Ack(n.t.Context(), req.Group, req.Topic, []pop.Handle{m.Handle})
+				_, err := n.Pop.Ack(n.t.Context(), req.Group, req.Topic, []pop.Handle{m.Handle})
 				is(n.t, err, nil)
 			}
 		}
@@ -94,7 +94,7 @@ func TestBelowLevel6AGroupThatIsMadeOnAFIFOTopicIsOrderly(t *testing.T) {
 		group, topic string
 		orderly      bool
 	}{{"new", "F", true}, {"new", "T", true}, {"old", "F", false}, {"plain", "T", false}} {
-		if _, orderly, err := n.PopGroup(t.Context(), c.group, c.topic); err != nil || orderly != c.orderly {
+		if _, orderly, err := n.Pop.Group(t.Context(), c.group, c.topic); err != nil || orderly != c.orderly {
 			t.Errorf("%+v: orderly %v, error %v", c, orderly, err)
 		}
 	}
@@ -112,7 +112,7 @@ func TestAReceiveThatWaitsEndsWithTheLeadershipOrTheGroupsPermission(t *testing.
 	} {
 		n, ended := popNode(t), make(chan error, 1)
 		go func() {
-			_, err := n.Receive(t.Context(), receiveOf("g"))
+			_, err := n.Pop.Receive(t.Context(), receiveOf("g"))
 			ended <- err
 		}()
 		eventually(t, "the receive has begun", func() bool { return len(n.raft.Tables.GroupOffsets("g")) > 0 })
@@ -129,7 +129,7 @@ func TestTheBacklogCountsWhatIsNotAcknowledged(t *testing.T) {
 			n.put("T", record.PropertyShardingKey+"="+key, key)
 		}
 		n.receive(req, "a")
-		_, err := n.Ack(t.Context(), "g", "T", []pop.Handle{n.receive(req, "b").Handle})
+		_, err := n.Pop.Ack(t.Context(), "g", "T", []pop.Handle{n.receive(req, "b").Handle})
 		is(t, err, nil)
 		committed, _ := n.raft.Tables.ConsumerOffset("g", "T", 0)
 		got := n.Span("T", 0).Backlog(n.raft.Tables.Pop, "g", "T", 0, committed)
@@ -143,9 +143,9 @@ func TestADeadLetterOfPopIsResentToAConsumerThatPops(t *testing.T) {
 	n, req := popNode(t), receiveOf("g")
 	for i, body := range []string{"a", "b"} {
 		n.put("T", "", body)
-		is(t, n.DeadLetter(t.Context(), "g", "T", n.receive(req, body).Handle), nil)
+		is(t, n.Pop.DeadLetter(t.Context(), "g", "T", n.receive(req, body).Handle), nil)
 		n.stored("%DLQ%g", 0, int64(i))
-		if r, err := n.ResendDeadLetters(t.Context(), "g", 10, 10); err != nil || r.Sent != 1 {
+		if r, err := n.DeadLetters.Resend(t.Context(), "g", 10, 10); err != nil || r.Sent != 1 {
 			t.Fatalf("resent %+v, error %v", r, err)
 		}
 		if m := n.receive(req, body); m.Attempt != 1 {

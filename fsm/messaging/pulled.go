@@ -63,12 +63,12 @@ func (p *pulledOffsets) last(k pullerKey) (int64, Filter) {
 func (s *Service) Backlog(group, topic string, queueID int32, committed int64, online bool) Backlog {
 	span := s.Span(topic, queueID)
 	all := span.Backlog(s.tables.Pop, group, topic, queueID, committed)
-	b := s.withoutForeign(all, span, offsetKey{group, topic, queueID})
+	b := s.Retries.withoutForeign(all, span, offsetKey{group, topic, queueID})
 	if all.Unfinished || b.Lag == 0 || !online {
 		return b
 	}
 	if to, _ := s.pulled.last(pullerKey{offsetKey{group, topic, queueID}, 0}); to > 0 {
-		b.InFlight = min(max(to-b.Oldest-s.ForeignRetries(group, topic, queueID, b.Oldest, to).Count(), 0), b.Lag)
+		b.InFlight = min(max(to-b.Oldest-s.Retries.Foreign(group, topic, queueID, b.Oldest, to).Count(), 0), b.Lag)
 	}
 	return b
 }

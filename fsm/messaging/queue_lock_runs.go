@@ -28,18 +28,18 @@ type lockRun struct {
 }
 
 // markKey is a key that no request can have, since key leaves this broker's name out.
-func (l *queueLocks) markKey(group, topic string) lockKey {
+func (l *QueueLocks) markKey(group, topic string) lockKey {
 	return lockKey{group, command.QueueName{Topic: topic, Broker: l.s.BrokerName, QueueID: -1}}
 }
 
 // inDoubtLocked reports whether a queue without an owner may have been granted by a former leader.
-func (l *queueLocks) inDoubtLocked(key lockKey, now time.Time) bool {
+func (l *QueueLocks) inDoubtLocked(key lockKey, now time.Time) bool {
 	mark := l.leases[l.markKey(key.group, key.queue.Topic)]
 	return mark.run != nil && mark.run.inherited && now.Before(mark.until)
 }
 
 // grantEarlyLocked grants a queue without waiting for its command, and reports whether that was possible.
-func (l *queueLocks) grantEarlyLocked(key lockKey, client string, now time.Time) bool {
+func (l *QueueLocks) grantEarlyLocked(key lockKey, client string, now time.Time) bool {
 	s := l.s
 	if _, known := l.leases[key]; known || s.tables.Level() < command.LevelLockRuns || !s.tables.AllQueueLocks() {
 		return false
@@ -58,23 +58,24 @@ func (l *queueLocks) grantEarlyLocked(key lockKey, client string, now time.Time)
 }
 
 // runLocked counts the lock of a single queue, and proposes the mark when there are enough.
-func (l *queueLocks) runLocked(key lockKey, now time.Time) *lockRun {
+func (l *QueueLocks) runLocked(key lockKey, now time.Time) *lockRun {
 	mark := l.leases[key]
 	if mark.run == nil || mark.over(now) {
 		mark = lease{owner: markOwner, until: now.Add(runTime), recorded: mark.recorded, run: &lockRun{}}
 	}
 	run := mark.run
-	if run.locks++; run.locks == runAfter && !run.inherited &&
+	run.locks++
+	if run.locks == runAfter && !run.inherited &&
 		l.propose(command.KindQueueLock, lockOf(key, markOwner), l.onceApplied(func() { run.open = true })) == nil {
 		mark.until, mark.recorded = now.Add(runTime), true
-		time.AfterFunc(runTime+runTime/4, l.s.ExpireLocks)
+		time.AfterFunc(runTime+runTime/4, l.s.Locks.Expire)
 	}
 	l.leases[key] = mark
 	return run
 }
 
 // onceApplied returns what calls f under the lock if a command is applied.
-func (l *queueLocks) onceApplied(f func()) func(error) {
+func (l *QueueLocks) onceApplied(f func()) func(error) {
 	return func(err error) {
 		if err == nil {
 			l.mu.Lock()

@@ -30,7 +30,7 @@ func inRun(t *testing.T, level command.Level) *node {
 // grantedAtOnce reports whether a queue is granted before any command is applied.
 func (n *node) grantedAtOnce(client string, id int32) bool {
 	answers := make(chan int, 1)
-	n.LockQueues("g", client, n.queues([]int32{id}), func(got []command.QueueName, _ error) { answers <- len(got) })
+	n.Locks.Lock("g", client, n.queues([]int32{id}), func(got []command.QueueName, _ error) { answers <- len(got) })
 	return len(answers) > 0 && <-answers == 1
 }
 
@@ -45,7 +45,7 @@ func TestARunOfLocksWaitsForNoCommit(t *testing.T) {
 	n.raft.Paused.Store(false)
 	n.raft.Clock.Add(int64(3 * time.Second))
 	testkit.Eventually(t, "the tables have only the locks of consumers", func() bool {
-		n.ExpireLocks()
+		n.Locks.Expire()
 		locks, _ := n.raft.Tables.QueueLocks()
 		return len(locks) == 2 && len(locks[0].Queues) == 246
 	})
@@ -60,7 +60,7 @@ func TestAGrantThatIsLostWithItsLeaderGoesToNobodyElse(t *testing.T) {
 		t.Fatal("the queue waits for its command")
 	}
 	n.raft.Clock.Add(int64(3 * time.Second))
-	n.ExpireLocks()
+	n.Locks.Expire()
 	if waiting := n.raft.Waiting(); waiting != 1 {
 		t.Errorf("%d commands wait: the mark must not be removed before the grant is applied", waiting)
 	}
@@ -78,7 +78,7 @@ func TestAGrantThatIsLostWithItsLeaderGoesToNobodyElse(t *testing.T) {
 func TestALockWaitsForItsCommandWhereAnEarlyGrantIsNotSafe(t *testing.T) {
 	for name, prepare := range map[string]func(n *node){
 		"another node may lead":  func(n *node) { n.raft.Stale.Store(true) },
-		"a release is under way": func(n *node) { n.UnlockQueues("g", "a", n.queues([]int32{10}), func(error) {}) },
+		"a release is under way": func(n *node) { n.Locks.Unlock("g", "a", n.queues([]int32{10}), func(error) {}) },
 		"the run is over":        func(n *node) { n.raft.Clock.Add(int64(3 * time.Second)) },
 		"an earlier level":       nil,
 	} {

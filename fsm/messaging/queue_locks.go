@@ -19,9 +19,9 @@ const (
 	replicatedLocks = command.Level(2)
 )
 
-// queueLocks has the leader's leases, which it measures on its own clock. Commands are proposed while mu is held, so
+// QueueLocks has the leader's leases, which it measures on its own clock. Commands are proposed while mu is held, so
 // the log has the order in which the leases were decided. A change that could not be proposed is not made.
-type queueLocks struct {
+type QueueLocks struct {
 	s         *Service
 	mu        sync.Mutex
 	term      uint64 // whose leases these are, 0 for none
@@ -47,7 +47,7 @@ func (l lease) over(now time.Time) bool {
 }
 
 // key names a queue as the tables do, where this broker's own name is left out.
-func (l *queueLocks) key(group string, q command.QueueName) lockKey {
+func (l *QueueLocks) key(group string, q command.QueueName) lockKey {
 	if q.Broker == l.s.BrokerName {
 		q.Broker = ""
 	}
@@ -57,7 +57,7 @@ func (l *queueLocks) key(group string, q command.QueueName) lockKey {
 // whileLeading calls f under the lock, with the leases of this node's leadership. Those begin with a whole lease for
 // each owner in the tables, since none can have renewed later than now. If the tables may lack locks of a former
 // leader, a quiet time follows, unless there is no message that a consumer could be processing.
-func (l *queueLocks) whileLeading(f func(now time.Time) error) error {
+func (l *QueueLocks) whileLeading(f func(now time.Time) error) error {
 	s, state := l.s, l.s.raft.State()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,7 +86,7 @@ func (l *queueLocks) whileLeading(f func(now time.Time) error) error {
 
 // propose proposes a change of owners. If it is not applied, the leases begin again from the tables. That happens even
 // to a node that remains the leader, when a transfer of leadership has failed.
-func (l *queueLocks) propose(kind command.Kind, payload any, done func(error)) error {
+func (l *QueueLocks) propose(kind command.Kind, payload any, done func(error)) error {
 	return l.s.proposeChange(kind, payload, func(err error) {
 		if err != nil {
 			l.mu.Lock()
@@ -97,17 +97,17 @@ func (l *queueLocks) propose(kind command.Kind, payload any, done func(error)) e
 	})
 }
 
-// LockQueues locks or renews queues for a client of a group, on the leader. It calls done once, perhaps before it
+// Lock locks or renews queues for a client of a group, on the leader. It calls done once, perhaps before it
 // returns, with the queues that the client owns. A renewal is a command too, which proves that this node still leads.
-func (s *Service) LockQueues(group, client string, queues []command.QueueName, done func([]command.QueueName, error)) {
-	l, replicated := &s.locks, s.tables.Level() >= replicatedLocks
+func (l *QueueLocks) Lock(group, client string, queues []command.QueueName, done func([]command.QueueName, error)) {
+	replicated := l.s.tables.Level() >= replicatedLocks
 	var granted []command.QueueName
 	early := false
 	err := l.whileLeading(func(now time.Time) error {
 		if now.Before(l.quiet) {
 			return nil
 		}
-		if replicated && !s.tables.AllQueueLocks() {
+		if replicated && !l.s.tables.AllQueueLocks() {
 			l.adoptLocked(now)
 		}
 		if early = len(queues) == 1 && l.grantEarlyLocked(l.key(group, queues[0]), client, now); early {
@@ -148,7 +148,7 @@ func (s *Service) LockQueues(group, client string, queues []command.QueueName, d
 
 // confirm takes the outcome of a lock's command. It begins the leases again, before the client gets its answer, and
 // returns the queues that the client still owns.
-func (l *queueLocks) confirm(
+func (l *QueueLocks) confirm(
 	group, client string, granted []command.QueueName, err error,
 ) (owned []command.QueueName, _ error) {
 	if err != nil {
@@ -173,7 +173,7 @@ func (l *queueLocks) confirm(
 
 // adoptLocked proposes the locks that were granted before the feature level allowed to record them. If that fails, the
 // next request tries again.
-func (l *queueLocks) adoptLocked(now time.Time) {
+func (l *QueueLocks) adoptLocked(now time.Time) {
 	var keys []lockKey
 	for key, have := range l.leases {
 		if !have.recorded && now.Before(have.until) {
@@ -192,10 +192,9 @@ func (l *queueLocks) adoptLocked(now time.Time) {
 	}
 }
 
-// UnlockQueues releases those of the queues that the client owns, on the leader. It calls done once, perhaps before it
+// Unlock releases those of the queues that the client owns, on the leader. It calls done once, perhaps before it
 // returns.
-func (s *Service) UnlockQueues(group, client string, queues []command.QueueName, done func(error)) {
-	l := &s.locks
+func (l *QueueLocks) Unlock(group, client string, queues []command.QueueName, done func(error)) {
 	l.release(done, func(time.Time) (keys []lockKey) {
 		for _, q := range queues {
 			if have, ok := l.leases[l.key(group, q)]; ok && have.owner == client {
@@ -206,11 +205,11 @@ func (s *Service) UnlockQueues(group, client string, queues []command.QueueName,
 	})
 }
 
-// ExpireLocks releases the locks whose owners have been silent for a whole lease. The Service calls it every 10 s, so a
+// Expire releases the locks whose owners have been silent for a whole lease. The Service calls it every 10 s, so a
 // failure needs no other handling.
-func (s *Service) ExpireLocks() {
-	s.locks.release(func(error) {}, func(now time.Time) (keys []lockKey) {
-		for key, have := range s.locks.leases {
+func (l *QueueLocks) Expire() {
+	l.release(func(error) {}, func(now time.Time) (keys []lockKey) {
+		for key, have := range l.leases {
 			if have.over(now) {
 				keys = append(keys, key)
 			}
@@ -220,7 +219,7 @@ func (s *Service) ExpireLocks() {
 }
 
 // release ends the leases that choose returns, and calls done when the tables have none of them any more.
-func (l *queueLocks) release(done func(error), choose func(now time.Time) []lockKey) {
+func (l *QueueLocks) release(done func(error), choose func(now time.Time) []lockKey) {
 	var recorded []lockKey
 	err := l.whileLeading(func(now time.Time) error {
 		keys := choose(now)
@@ -248,7 +247,7 @@ func (l *queueLocks) release(done func(error), choose func(now time.Time) []lock
 }
 
 // byOwnerLocked gathers leases by group and owner.
-func (l *queueLocks) byOwnerLocked(keys []lockKey) (locks []command.QueueLock) {
+func (l *QueueLocks) byOwnerLocked(keys []lockKey) (locks []command.QueueLock) {
 	index := map[[2]string]int{}
 	for _, key := range keys {
 		owner := l.leases[key].owner

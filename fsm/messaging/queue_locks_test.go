@@ -21,7 +21,7 @@ func expectLocked(t *testing.T, what string, got []int32, wanted ...int32) {
 
 func (n *node) tryLock(client string, ids ...int32) (owned []int32, err error) {
 	err = await(func(done func(error)) {
-		n.LockQueues("g", client, n.queues(ids), func(queues []command.QueueName, err error) {
+		n.Locks.Lock("g", client, n.queues(ids), func(queues []command.QueueName, err error) {
 			for _, q := range queues {
 				owned = append(owned, q.QueueID)
 			}
@@ -39,7 +39,7 @@ func (n *node) lock(client string, ids ...int32) []int32 {
 }
 
 func (n *node) unlock(client string, ids ...int32) error {
-	return await(func(done func(error)) { n.UnlockQueues("g", client, n.queues(ids), done) })
+	return await(func(done func(error)) { n.Locks.Unlock("g", client, n.queues(ids), done) })
 }
 
 func (n *node) queues(ids []int32) (queues []command.QueueName) {
@@ -111,7 +111,7 @@ func TestLocksAcrossLeaders(t *testing.T) {
 
 		// The owners are in the tables, without those that did not renew.
 		n.raft.Clock.Add(int64(messaging.LockLease))
-		n.ExpireLocks()
+		n.Locks.Expire()
 		eventually(t, "no queue is owned", func() bool {
 			locks, all := n.raft.Tables.QueueLocks()
 			return len(locks) == 0 && all
@@ -255,7 +255,7 @@ func TestOneOwnerAcrossLeaders(t *testing.T) {
 			n.raft.Lose.Store(&err)
 		case 5:
 			n.raft.Clock.Add(int64(messaging.LockLease + time.Second))
-			n.ExpireLocks()
+			n.Locks.Expire()
 		}
 	}
 	close(stop)

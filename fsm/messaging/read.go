@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
@@ -326,4 +327,16 @@ func (s *Service) countRead(r *Read, began, ended time.Time) {
 func (s *Service) Get(req *store.GetRequest, res *store.GetResult) {
 	req.MinFloor = s.tables.QueueFirst(req.Topic, req.QueueID)
 	s.store.Get(req, res)
+}
+
+// readAt calls use with the message at an offset of a queue, if that can be read.
+func (s *Service) readAt(topic string, queueID int32, offset int64, use func(record.View)) {
+	var got store.GetResult
+	defer got.Release()
+	s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: offset, MaxMsgs: 1}, &got)
+	for v := range got.Records {
+		if v.QueueOffset() == offset {
+			use(v)
+		}
+	}
 }

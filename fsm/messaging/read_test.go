@@ -149,22 +149,22 @@ func TestDeadlineOfAReusedRead(t *testing.T) {
 }
 
 func (n *node) commit(queue int32, offset int64) error {
-	return await(func(done func(error)) { n.CommitOffset([]byte("g"), []byte("T"), queue, offset, done) })
+	return await(func(done func(error)) { n.Offsets.Commit([]byte("g"), []byte("T"), queue, offset, done) })
 }
 
 func TestCommitsGather(t *testing.T) {
 	n := newNode(t, func(c *messaging.Config) { c.OffsetGather = time.Hour })
 	for offset := range int64(10) {
-		n.CommitOffset([]byte("g"), []byte("T"), int32(offset%2), offset, nil)
+		n.Offsets.Commit([]byte("g"), []byte("T"), int32(offset%2), offset, nil)
 	}
-	is(t, await(func(done func(error)) { n.AfterCommits("g", "T", 0, done) }), nil)
+	is(t, await(func(done func(error)) { n.Offsets.AfterCommits("g", "T", 0, done) }), nil)
 	is(t, n.commit(1, 9), nil) // it needs no command, so it does not wait for an hour
 	got, _ := n.raft.Tables.ConsumerOffset("g", "T", 0)
 	if commands := n.raft.Kinds[command.KindOffsetsCommit].Load(); got != 8 || commands != 1 {
 		t.Errorf("the offset is %d after %d commands", got, commands)
 	}
 	is(t, await(func(done func(error)) {
-		n.CommitOffset([]byte("g"), []byte("T"), 0, 20, done)
+		n.Offsets.Commit([]byte("g"), []byte("T"), 0, 20, done)
 		n.raft.Follow(2, "")
 	}), messaging.ErrNotLeader)
 	n.Close()
@@ -177,7 +177,7 @@ func TestCommitsGather(t *testing.T) {
 func TestIdleQueuesAreForgotten(t *testing.T) {
 	n := newNode(t)
 	for i := range int32(messaging.GatherKept + 10) {
-		n.CommitOffset([]byte("g"), []byte("T"), i, 1, nil)
+		n.Offsets.Commit([]byte("g"), []byte("T"), i, 1, nil)
 	}
 	eventually(t, "all are committed and forgotten", func() bool {
 		last, _ := n.raft.Tables.ConsumerOffset("g", "T", messaging.GatherKept+9)
@@ -189,9 +189,9 @@ func TestKnownQueuesAndFiltersCostNoAllocation(t *testing.T) {
 	n := newNode(t)
 	group, topic := []byte("a-group-whose-name-is-longer-than-32-bytes"), []byte("T")
 	kind, expression := []byte("SQL92"), []byte("region = 'an expression of more than 32 bytes'")
-	is(t, await(func(done func(error)) { n.CommitOffset(group, topic, 0, 1, done) }), nil)
+	is(t, await(func(done func(error)) { n.Offsets.Commit(group, topic, 0, 1, done) }), nil)
 	if allocs := testing.AllocsPerRun(1000, func() {
-		n.CommitOffset(group, topic, 0, 1, nil)
+		n.Offsets.Commit(group, topic, 0, 1, nil)
 		_, err := n.Compile(kind, expression)
 		is(t, err, nil)
 	}); allocs > 0 {

@@ -30,15 +30,15 @@ type ResetEffect struct {
 
 // PlanReset returns the effect of a reset. A group that pops has finished and unfinished messages in any order, so
 // the effect is not the difference of two offsets.
-func (s *Service) PlanReset(group, topic string, queueID int32, t ResetTarget) ResetEffect {
-	k, span := inflight.KeyOf(group, topic, queueID), s.Span(topic, queueID)
-	unfinished, staying := s.tables.Pop.Unfinished(k, span.First)
-	next, _ := s.tables.Pop.Next(k)
+func (co *ConsumerOffsets) PlanReset(group, topic string, queueID int32, t ResetTarget) ResetEffect {
+	k, span := inflight.KeyOf(group, topic, queueID), co.s.Span(topic, queueID)
+	unfinished, staying := co.s.tables.Pop.Unfinished(k, span.First)
+	next, _ := co.s.tables.Pop.Next(k)
 	next = span.Next(next)
 	e, open := ResetEffect{From: next, To: span.Next(t.Offset)}, int64(len(unfinished))
 	if open > 0 {
 		e.From = unfinished[0]
-		e.Forward = (t.Forward || t.Skip > 0) && s.tables.Level() >= command.LevelAccounted
+		e.Forward = (t.Forward || t.Skip > 0) && co.s.tables.Level() >= command.LevelAccounted
 	}
 	if t.Skip > open {
 		e.To = next + min(t.Skip-open, span.End-next)
@@ -50,9 +50,10 @@ func (s *Service) PlanReset(group, topic string, queueID int32, t ResetTarget) R
 		return int64(n)
 	}
 	own := func(from, to int64) int64 {
-		return to - from - s.ForeignRetries(group, topic, queueID, from, to).Count()
+		return to - from - co.s.Retries.Foreign(group, topic, queueID, from, to).Count()
 	}
-	if e.Skipped = max(own(next, e.To), 0); e.Forward {
+	e.Skipped = max(own(next, e.To), 0)
+	if e.Forward {
 		e.Skipped += below(unfinished)
 		return e
 	}
@@ -63,13 +64,15 @@ func (s *Service) PlanReset(group, topic string, queueID int32, t ResetTarget) R
 
 // Reset makes a group continue at offsets, by queue id. With forward it drops the unfinished messages below them and
 // lets no finished one come again. Consumers that pull keep offsets of their own, so they must not be online.
-func (s *Service) Reset(ctx context.Context, group, topic string, offsets map[int32]int64, forward bool) error {
+func (co *ConsumerOffsets) Reset(
+	ctx context.Context, group, topic string, offsets map[int32]int64, forward bool,
+) error {
 	c := Offsets{topic: offsets}.of(group)
-	c.Millis = s.startMillis()
+	c.Millis = co.startMillis()
 	if forward {
-		return s.Commit(ctx, command.OffsetsSkip(c))
+		return co.s.Commit(ctx, command.OffsetsSkip(c))
 	}
-	return s.Commit(ctx, c)
+	return co.s.Commit(ctx, c)
 }
 
 // Offsets are those of one group, by topic and queue id.
@@ -86,19 +89,19 @@ func (o Offsets) of(group string) (c command.OffsetsCommit) {
 }
 
 // CheckReset refuses a topic, a group or a queue that does not exist, and offsets that a queue does not have.
-func (s *Service) CheckReset(group, topic string, offsets map[int32]int64) error {
-	t, ok := s.tables.Topic(topic)
+func (co *ConsumerOffsets) CheckReset(group, topic string, offsets map[int32]int64) error {
+	t, ok := co.s.tables.Topic(topic)
 	if !ok {
 		return failure(ErrInvalid, "topic %s does not exist", topic)
 	}
-	if _, ok := s.tables.Group(group); !ok {
+	if _, ok := co.s.tables.Group(group); !ok {
 		return failure(ErrInvalid, "group %s does not exist", group)
 	}
 	for _, id := range slices.Sorted(maps.Keys(offsets)) {
 		if id < 0 || id >= t.ReadQueueNums {
 			return NoReadQueue(t, id)
 		}
-		if to, span := offsets[id], s.Span(topic, id); to != span.Next(to) {
+		if to, span := offsets[id], co.s.Span(topic, id); to != span.Next(to) {
 			return failure(ErrInvalid, "queue %d of %s has offsets %d to %d, not %d", id, topic, span.First, span.End,
 				to)
 		}

@@ -29,10 +29,10 @@ func TestAResetDoesWhatItsPlanSays(t *testing.T) {
 			n.put("T", fmt.Sprint("__SHARDINGKEY=", i%2), fmt.Sprint("m", i))
 		}
 		n.stored("T", 0, 9)
-		n.FollowGroup(&req, false)
+		n.Pop.FollowGroup(&req, false)
 		n.drain(req, func(body string) bool { return body != "m0" })
-		got := n.PlanReset("g", "T", 0, c.to)
-		is(t, n.Reset(t.Context(), "g", "T", map[int32]int64{0: got.To}, got.Forward), nil)
+		got := n.Offsets.PlanReset("g", "T", 0, c.to)
+		is(t, n.Offsets.Reset(t.Context(), "g", "T", map[int32]int64{0: got.To}, got.Forward), nil)
 		if then := strings.Join(n.drain(req, func(string) bool { return true }), " "); got != c.want || then != c.then {
 			t.Errorf("%+v: the plan is %+v, and then come %q", c.to, got, then)
 		}
@@ -48,8 +48,8 @@ func TestOnlyASkipDropsWhatAConcurrentConsumerHolds(t *testing.T) {
 		n.stored("T", 0, 3)
 		n.receive(req, "a")
 		n.receive(req, "b")
-		e := n.PlanReset("g", "T", 0, to)
-		is(t, n.Reset(t.Context(), "g", "T", map[int32]int64{0: e.To}, e.Forward), nil)
+		e := n.Offsets.PlanReset("g", "T", 0, to)
+		is(t, n.Offsets.Reset(t.Context(), "g", "T", map[int32]int64{0: e.To}, e.Forward), nil)
 		if lag := n.Backlog("g", "T", 0, e.To, false).Lag; e.Skipped != skipped || e.Repeated != 0 || lag != 4-skipped {
 			t.Errorf("%+v: the plan is %+v, and the lag %d", to, e, lag)
 		}
@@ -60,14 +60,14 @@ func TestAResetNeedsOffsetsThatExist(t *testing.T) {
 	n := popNode(t)
 	n.change(command.GroupPut{Group: command.DefaultGroup("g")})
 	n.stored("T", 0, n.put("T", "", "only").QueueOffset)
-	is(t, n.CheckReset("g", "T", map[int32]int64{0: 1, 3: 0}), nil)
-	is(t, n.CheckReset("other", "T", nil), messaging.ErrInvalid)
-	is(t, n.CheckReset("g", "other", nil), messaging.ErrInvalid)
+	is(t, n.Offsets.CheckReset("g", "T", map[int32]int64{0: 1, 3: 0}), nil)
+	is(t, n.Offsets.CheckReset("other", "T", nil), messaging.ErrInvalid)
+	is(t, n.Offsets.CheckReset("g", "other", nil), messaging.ErrInvalid)
 	for _, offsets := range []map[int32]int64{{0: 2}, {0: -1}, {4: 0}, {-1: 0}} {
-		is(t, n.CheckReset("g", "T", offsets), messaging.ErrInvalid)
+		is(t, n.Offsets.CheckReset("g", "T", offsets), messaging.ErrInvalid)
 	}
-	is(t, n.MoveGroup(t.Context(), "g", messaging.Offsets{"T": {0: 1}}, nil), nil)
-	if offset, _ := n.raft.Tables.ConsumerOffset("g", "T", 0); offset != 1 || !n.Skipped("g", "T", 0, 0) {
+	is(t, n.Offsets.MoveGroup(t.Context(), "g", messaging.Offsets{"T": {0: 1}}, nil), nil)
+	if offset, _ := n.raft.Tables.ConsumerOffset("g", "T", 0); offset != 1 || !n.Offsets.Skipped("g", "T", 0, 0) {
 		t.Errorf("the group is at %d, or the message does not count as skipped", offset)
 	}
 }

@@ -109,7 +109,7 @@ func (r *readers) stranded(now time.Time) (receiving map[string]bool, pulling []
 }
 
 // moveRetries runs until ctx ends with the leadership.
-func (s *Service) moveRetries(ctx context.Context) {
+func (p *Pop) moveRetries(ctx context.Context) {
 	var warnings throttle.Throttle
 	drain := func(group string, move func() (more bool, err error)) {
 		var err error
@@ -119,9 +119,9 @@ func (s *Service) moveRetries(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if ok, suppressed := warnings.Allow(s.Now()); ok {
-			s.Logger.Warn("could not move retries to the retry topic that their group reads, retrying", "group", group,
-				"error", err, "suppressed", suppressed)
+		if ok, suppressed := warnings.Allow(p.s.Now()); ok {
+			p.s.Logger.Warn("could not move retries to the retry topic that their group reads, retrying",
+				"group", group, "error", err, "suppressed", suppressed)
 		}
 	}
 	for {
@@ -130,19 +130,19 @@ func (s *Service) moveRetries(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if s.tables.Level() < command.LevelPop {
+		if p.s.tables.Level() < command.LevelPop {
 			continue
 		}
-		receiving, pulling := s.readers.stranded(s.Now())
+		receiving, pulling := p.s.readers.stranded(p.s.Now())
 		for group := range receiving {
-			t, _ := s.tables.Topic(record.RetryPrefix + group)
+			t, _ := p.s.tables.Topic(record.RetryPrefix + group)
 			for id := range t.ReadQueueNums {
-				drain(group, func() (bool, error) { return s.pop.engine.MoveToReceivers(ctx, group, id) })
+				drain(group, func() (bool, error) { return p.engine.MoveToReceivers(ctx, group, id) })
 			}
 		}
 		for _, name := range pulling {
-			if _, ok := s.tables.Topic(record.RetryPrefix + name.Group); ok {
-				drain(name.Group, func() (bool, error) { return s.pop.engine.MoveToPullers(ctx, name) })
+			if _, ok := p.s.tables.Topic(record.RetryPrefix + name.Group); ok {
+				drain(name.Group, func() (bool, error) { return p.engine.MoveToPullers(ctx, name) })
 			}
 		}
 	}

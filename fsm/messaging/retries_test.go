@@ -17,7 +17,7 @@ func (n *node) pulls(d time.Duration, topics ...string) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(5 * time.Second) {
 		for _, topic := range topics {
 			offset, _ := n.raft.Tables.ConsumerOffset("g", topic, 0)
-			n.CommitOffset([]byte("g"), []byte(topic), 0, offset, nil)
+			n.Offsets.Commit([]byte("g"), []byte(topic), 0, offset, nil)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestRetriesFollowTheConsumers(t *testing.T) {
 		}
 		n.put("%RETRY%g", "RETRY_TOPIC=T", "a")
 		go n.pulls(time.Minute, "%RETRY%g")
-		if b, err := n.Receive(t.Context(), req); err != nil || len(b.Messages) > 0 {
+		if b, err := n.Pop.Receive(t.Context(), req); err != nil || len(b.Messages) > 0 {
 			t.Fatalf("a receive takes %v from a puller, error %v", b, err)
 		}
 		req.Invisible = time.Second
@@ -79,11 +79,11 @@ func TestADeadLetterOfAPullerIsResentToAConsumerThatPops(t *testing.T) {
 		sent := n.put("T", "RETRY_TOPIC=U,DLQ_ORIGIN_TOPIC=U,1ST_POP_TIME=1", "a")
 		n.receive(receiveOf("g"), "a")
 		back := messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: -1}
-		is(t, await(func(done func(error)) { n.SendBack(back, done) }), nil)
+		is(t, await(func(done func(error)) { n.Retries.SendBack(back, done) }), nil)
 		if dead := n.stored("%DLQ%g", 0, 0); property(dead, record.PropertyRetryTopic) != "T" {
 			t.Fatalf("the dead letter has the properties %q", dead.Properties)
 		}
-		_, err := n.ResendDeadLetters(t.Context(), "g", 1, 1)
+		_, err := n.DeadLetters.Resend(t.Context(), "g", 1, 1)
 		is(t, err, nil)
 		if m := n.receive(receiveOf("g"), "a"); m.Attempt != 1 {
 			t.Fatalf("it comes as attempt %d", m.Attempt)
@@ -103,19 +103,19 @@ func TestAResendThatNoConsumerCouldGetIsRefused(t *testing.T) {
 		n.stored("%DLQ%g", 0, 1)
 		n.put(req.Topic, "", "a")
 		n.receive(req, "a")
-		if r, err := n.ResendDeadLetters(t.Context(), "g", 2, 2); err != nil || r.Sent != 1 {
+		if r, err := n.DeadLetters.Resend(t.Context(), "g", 2, 2); err != nil || r.Sent != 1 {
 			t.Fatalf("%d dead letters before it are resent, error %v", r.Sent, err)
 		}
 		n.receive(receiveOf("g"), "short")
-		_, err := n.ResendDeadLetters(t.Context(), "g", 2, 2)
+		_, err := n.DeadLetters.Resend(t.Context(), "g", 2, 2)
 		is(t, err, messaging.ErrInvalid)
-		if q := n.DeadLetters("g"); q.Next != 1 || q.End != 2 {
+		if q := n.DeadLetters.Of("g"); q.Next != 1 || q.End != 2 {
 			t.Fatalf("after the refusal the dead letters are %+v", q)
 		}
 
 		go n.pulls(time.Minute, "%RETRY%g")
 		synctest.Wait()
-		_, err = n.ResendDeadLetters(t.Context(), "g", 2, 2)
+		_, err = n.DeadLetters.Resend(t.Context(), "g", 2, 2)
 		is(t, err, nil)
 		if m := n.stored("%RETRY%g", 0, 1); string(m.Body) != "long" {
 			t.Fatalf("the puller gets %+v", m)
@@ -134,7 +134,7 @@ func TestAResentDeadLetterCannotReachAnotherGroup(t *testing.T) {
 	})
 	n.put("%DLQ%shop", "RETRY_TOPIC=T,DLQ_ORIGIN_TOPIC=eu_T", "forged")
 	n.stored("%DLQ%shop", 0, 0)
-	_, err := n.ResendDeadLetters(t.Context(), "shop", 1, 1)
+	_, err := n.DeadLetters.Resend(t.Context(), "shop", 1, 1)
 	is(t, err, nil)
 	n.receive(receiveOf("shop"), "forged")
 	if got := n.drain(receiveOf("shop_eu"), nil); len(got) > 0 {
@@ -145,7 +145,7 @@ func TestAResentDeadLetterCannotReachAnotherGroup(t *testing.T) {
 func TestAPullOfARetryTopicOfPopSkipsOtherGroups(t *testing.T) {
 	n, req := popNode(t), receiveOf("g")
 	n.put("T", "", "own")
-	_, err := n.ChangeInvisible(t.Context(), "g", "T", n.receive(req, "own").Handle, pop.Change{Failed: true})
+	_, err := n.Pop.ChangeInvisible(t.Context(), "g", "T", n.receive(req, "own").Handle, pop.Change{Failed: true})
 	is(t, err, nil)
 	n.stored("%RETRY%g_T", 0, 0)
 	n.put("%RETRY%g_T", "RETRY_TOPIC=T,1ST_POP_TIME=1", "of g_T")
@@ -162,7 +162,7 @@ func TestGroupsThatShareARetryTopicCountAndInheritNothingOfOthers(t *testing.T) 
 	n := popNode(t)
 	n.put("T", "", "own")
 	handle := n.receive(receiveOf("g"), "own").Handle
-	_, err := n.ChangeInvisible(t.Context(), "g", "T", handle, pop.Change{Failed: true})
+	_, err := n.Pop.ChangeInvisible(t.Context(), "g", "T", handle, pop.Change{Failed: true})
 	is(t, err, nil)
 	n.stored(shared, 0, 0)
 	for i := range int64(2) {
@@ -175,7 +175,7 @@ func TestGroupsThatShareARetryTopicCountAndInheritNothingOfOthers(t *testing.T) 
 	}
 	for range 2 {
 		n.change(command.GroupDelete{Group: "g", RemoveOffsets: true})
-		if offset, ok, err := n.StartOffset("g", shared, 0, messaging.FromOther); offset != 3 || !ok || err != nil {
+		if offset, ok, err := n.Offsets.Start("g", shared, 0, messaging.FromOther); offset != 3 || !ok || err != nil {
 			t.Errorf("a new group g pulls from offset %d (%t, %v)", offset, ok, err)
 		}
 		n.change(command.GroupPut{Group: command.DefaultGroup("g")})
@@ -189,7 +189,7 @@ func TestTheRetryOfADelayedMessageNamesItsRealTopic(t *testing.T) {
 	n := popNode(t)
 	sent := n.put("T", "DELAY=3,RETRY_TOPIC=other", "forged")
 	is(t, await(func(done func(error)) {
-		n.SendBack(messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: -1}, done)
+		n.Retries.SendBack(messaging.SendBack{Group: "g", PhyOffset: sent.PhyOffset, DelayLevel: -1}, done)
 	}), nil)
 	if first := property(n.stored("%DLQ%g", 0, 0), "RETRY_TOPIC"); first != "T" {
 		t.Errorf("it is a dead letter of topic %q", first)

@@ -20,16 +20,17 @@ type Retry struct {
 	In string
 }
 
-// EachRetry calls visit with the retries below a physical offset that wait for their delay or for a consumer, or that a
+// Each calls visit with the retries below a physical offset that wait for their delay or for a consumer, or that a
 // consumer has popped. It reads them all, and the other messages that wait for a delay level too. The Origin is valid
 // during the call.
-func (s *Service) EachRetry(below int64, visit func(Retry)) error {
+func (rs *Retries) Each(below int64, visit func(Retry)) error {
 	var scans []retryScan // all places are noted first, so that a retry that moves meanwhile is visited once
-	for id := range s.MaxDelayLevel() {
-		scans = append(scans, retryScan{topic: record.ScheduleTopic, id: id, from: s.tables.DelayProgress(int(id) + 1)})
+	for id := range rs.s.MaxDelayLevel() {
+		from := rs.s.tables.DelayProgress(int(id) + 1)
+		scans = append(scans, retryScan{topic: record.ScheduleTopic, id: id, from: from})
 	}
-	offsets := s.tables.AllOffsets()
-	groups, _ := s.tables.Groups()
+	offsets := rs.s.tables.AllOffsets()
+	groups, _ := rs.s.tables.Groups()
 	for _, g := range groups {
 		topics := []string{record.RetryPrefix + g.GroupName}
 		for topic := range offsets[g.GroupName] {
@@ -38,18 +39,18 @@ func (s *Service) EachRetry(below int64, visit func(Retry)) error {
 			}
 		}
 		for _, topic := range topics {
-			t, _ := s.tables.Topic(topic)
+			t, _ := rs.s.tables.Topic(topic)
 			for id := range t.ReadQueueNums {
 				k := inflight.KeyOf(g.GroupName, topic, id)
 				scan := retryScan{topic: topic, id: id, group: g.GroupName, owns: ownedBy(g.GroupName, topic)}
-				scan.from, _ = s.tables.Pop.Next(k)
-				scan.popped, _ = s.tables.Pop.Unfinished(k, 0)
+				scan.from, _ = rs.s.tables.Pop.Next(k)
+				scan.popped, _ = rs.s.tables.Pop.Unfinished(k, 0)
 				scans = append(scans, scan)
 			}
 		}
 	}
 	for _, scan := range scans {
-		if err := scan.run(s, below, visit); err != nil {
+		if err := scan.run(rs.s, below, visit); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,13 @@ import (
 	"raftmq/fsm/command"
 )
 
+// Retries stores the messages that pulling consumers send back, and counts the retries that wait.
+type Retries struct {
+	s       *Service
+	waiting waitingRetries
+	foreign foreignRetries
+}
+
 // SendBack names a message that a consumer could not process.
 type SendBack struct {
 	Group     string
@@ -20,37 +27,37 @@ type SendBack struct {
 
 // SendBack stores a copy of a message, which waits for its group's retry topic or is a dead letter. It calls done once,
 // perhaps before it returns. A group without retry queues gets no copy.
-func (s *Service) SendBack(req SendBack, done func(error)) {
-	g, err := s.Group([]byte(req.Group))
+func (rs *Retries) SendBack(req SendBack, done func(error)) {
+	g, err := rs.s.Group([]byte(req.Group))
 	if err != nil || g.RetryQueueNums <= 0 {
 		if err == nil {
-			s.Counts.Failed(req.Group, 1)
+			rs.s.Counts.Failed(req.Group, 1)
 		}
 		done(err)
 		return
 	}
-	topic, queueID, err := s.retryQueue(g, req.UnitMode)
+	topic, queueID, err := rs.s.retryQueue(g, req.UnitMode)
 	if err == nil {
-		err = s.ReadMessage(req.PhyOffset, func(v record.View, m *record.Message) error {
+		err = rs.s.ReadMessage(req.PhyOffset, func(v record.View, m *record.Message) error {
 			if err := req.May.check(v); err != nil {
 				return err
 			}
-			if s.expired(v) { // it was counted as lost
+			if rs.s.expired(v) { // it was counted as lost
 				done(nil)
 				return nil
 			}
 			forgetEarlierJourney(m, req.Group)
-			m.Properties = s.tables.WithAge(m.Properties, v, true)
+			m.Properties = rs.s.tables.WithAge(m.Properties, v, true)
 			origin := string(m.Topic)
 			if first, ok := record.Property(m.Properties, record.PropertyRetryTopic); ok {
 				origin = string(first)
 			}
 			if m.ReconsumeTimes < req.RetryLimit.ofSendBack(g) && req.DelayLevel >= 0 {
-				s.toRetry(m, topic, queueID, req.DelayLevel)
-			} else if err := s.ToDeadLetter(m, req.Group); err != nil {
+				rs.toRetry(m, topic, queueID, req.DelayLevel)
+			} else if err := rs.ToDeadLetter(m, req.Group); err != nil {
 				return err
 			}
-			return s.storeCopy(m, len(topic), origin, req.Group, done)
+			return rs.storeCopy(m, len(topic), origin, req.Group, done)
 		})
 	}
 	if err != nil {
@@ -80,17 +87,17 @@ func forgetEarlierJourney(m *record.Message, group string) {
 }
 
 // storeCopy stores and counts the copy of a message of the topic origin. It calls done unless it returns an error.
-func (s *Service) storeCopy(m *record.Message, retryTopic int, origin, group string, done func(error)) error {
+func (rs *Retries) storeCopy(m *record.Message, retryTopic int, origin, group string, done func(error)) error {
 	waits, queueID, size := string(m.Topic) == record.ScheduleTopic, m.QueueID, int64(m.Size())
-	if waits && !s.Fits(m, retryTopic) {
-		return s.tooLarge()
+	if waits && !rs.s.Fits(m, retryTopic) {
+		return rs.s.tooLarge()
 	}
-	s.StoreMessage(m, func(_ command.Result, err error) {
+	rs.s.StoreMessage(m, func(_ command.Result, err error) {
 		if err == nil {
-			s.Counts.SentBack(origin, group, 1)
+			rs.s.Counts.SentBack(origin, group, 1)
 		}
 		if err == nil && waits {
-			s.Counts.PutTopic(s.Counts.Topic(scheduleTopic, s.MaxDelayLevel()), queueID, 1, size)
+			rs.s.Counts.PutTopic(rs.s.Counts.Topic(scheduleTopic, rs.s.MaxDelayLevel()), queueID, 1, size)
 		}
 		done(err)
 	})
@@ -103,8 +110,8 @@ var renewedProperties = []string{record.PropertyWait, record.PropertyDelay, reco
 
 // toRetry turns a stored message into the copy that waits for its next delivery. If an earlier release left no room for
 // the retry topic's name among its properties, the copy goes to that topic at once.
-func (s *Service) toRetry(m *record.Message, topic []byte, queueID, level int32) {
-	last := s.MaxDelayLevel()
+func (rs *Retries) toRetry(m *record.Message, topic []byte, queueID, level int32) {
+	last := rs.s.MaxDelayLevel()
 	if level == 0 {
 		level = 3 + min(max(m.ReconsumeTimes, 0), last) // a producer may have sent any number
 	}
@@ -112,30 +119,30 @@ func (s *Service) toRetry(m *record.Message, topic []byte, queueID, level int32)
 	target := record.AppendRealQueue(nil, topic, queueID)
 	kept := record.AppendPropertiesWithout(nil, m.Properties, renewedProperties...)
 	if room := record.MaxPropertiesLen - 1 - len(target); len(kept) <= room {
-		s.toCopy(m, kept, level, room)
+		rs.toCopy(m, kept, level, room)
 		m.Topic, m.QueueID, m.Properties = scheduleTopic, level-1, record.JoinProperties(nil, m.Properties, target)
 		return
 	}
-	s.toCopy(m, kept, 0, record.MaxPropertiesLen)
+	rs.toCopy(m, kept, 0, record.MaxPropertiesLen)
 	m.Topic, m.QueueID = topic, queueID
 }
 
 // ToDeadLetter turns a stored message into a group's dead letter, and creates the topic for it if needed. REAL_TOPIC
 // and REAL_QID of its last retry stay among its properties.
-func (s *Service) ToDeadLetter(m *record.Message, group string) error {
-	t, err := s.GroupTopic(NewTopic(record.DLQPrefix+group, 1))
+func (rs *Retries) ToDeadLetter(m *record.Message, group string) error {
+	t, err := rs.s.GroupTopic(NewTopic(record.DLQPrefix+group, 1))
 	if err != nil {
 		return err
 	}
 	kept := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyWait, record.PropertyDelay)
-	s.toCopy(m, kept, 0, record.MaxPropertiesLen)
+	rs.toCopy(m, kept, 0, record.MaxPropertiesLen)
 	m.Topic, m.QueueID = []byte(t.TopicName), 0
 	return nil
 }
 
 // toCopy counts one more attempt, and adds to props where the message was first and its delay level. It leaves out the
 // properties that would exceed limit, the least important first: earlier releases did not reserve room for them.
-func (s *Service) toCopy(m *record.Message, props []byte, level int32, limit int) {
+func (rs *Retries) toCopy(m *record.Message, props []byte, level int32, limit int) {
 	add := func(name string, value []byte) {
 		if _, ok := record.Property(props, name); !ok && len(props)+len(name)+len(value)+2 <= limit {
 			props = record.AppendProperty(props, name, value)
@@ -145,6 +152,6 @@ func (s *Service) toCopy(m *record.Message, props []byte, level int32, limit int
 	add(record.PropertyOriginMessageID, record.AppendMessageID(nil, m.StoreHost, m.PhyOffset))
 	add(record.PropertyDelay, strconv.AppendInt(nil, int64(level), 10))
 	add(record.PropertyWait, []byte("false"))
-	m.Properties, m.StoreHost, m.PreparedTransactionOffset = props, s.StoreHost, 0
+	m.Properties, m.StoreHost, m.PreparedTransactionOffset = props, rs.s.StoreHost, 0
 	m.ReconsumeTimes++
 }

@@ -41,7 +41,7 @@ func (n *node) use() (use *quota.Use) {
 func (n *node) fail(group string, phyOffset int64, level int32) {
 	n.t.Helper()
 	is(n.t, await(func(done func(error)) {
-		n.SendBack(messaging.SendBack{Group: group, PhyOffset: phyOffset, DelayLevel: level}, done)
+		n.Retries.SendBack(messaging.SendBack{Group: group, PhyOffset: phyOffset, DelayLevel: level}, done)
 	}), nil)
 }
 
@@ -123,7 +123,7 @@ func TestTheStoredLimitRefusesOnlyProducers(t *testing.T) {
 	n.fail("g", first.PhyOffset, -1)
 	n.put("%RETRY%g", "RETRY_TOPIC=T", kilobyte)
 	commit := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p", Commit: true}
-	is(t, await(func(done func(error)) { n.EndTransaction(commit, done) }), nil)
+	is(t, await(func(done func(error)) { n.Transactions.End(commit, done) }), nil)
 	n.change(command.TopicDelete{Topic: "T2"})
 	n.use()
 	is(t, n.send(message("T", "", "x")), messaging.ErrQuota)

@@ -133,11 +133,11 @@ func TestEveryWriterAsksMayStore(t *testing.T) {
 	is(t, n.end(half, "p", true), messaging.ErrPeersFull)
 	is(t, n.ProposeRecords(&command.Proposal{}), messaging.ErrPeersFull)
 	n.StoreMessage(&stored, func(_ command.Result, err error) { is(t, err, messaging.ErrPeersFull) })
-	_, err := n.ResendDeadLetters(t.Context(), "g", 1, 1)
+	_, err := n.DeadLetters.Resend(t.Context(), "g", 1, 1)
 	is(t, err, messaging.ErrPeersFull)
 	is(t, n.commit(0, 1), nil)
 	full.Store(false)
-	if r, err := n.ResendDeadLetters(t.Context(), "g", 1, 1); err != nil || r.Sent != 1 {
+	if r, err := n.DeadLetters.Resend(t.Context(), "g", 1, 1); err != nil || r.Sent != 1 {
 		t.Errorf("with space again: %+v, %v", r, err)
 	}
 }
@@ -191,7 +191,7 @@ func TestSlowSendsShareAWarning(t *testing.T) {
 func (n *node) sendBack(phyOffset int64, level int32) error {
 	req := messaging.SendBack{Group: "g", PhyOffset: phyOffset, DelayLevel: level}
 	req.RetryLimit = messaging.RetryLimit{Times: 1, Set: true}
-	return await(func(done func(error)) { n.SendBack(req, done) })
+	return await(func(done func(error)) { n.Retries.SendBack(req, done) })
 }
 
 // TestWayOfAFailedMessage: it waits for a retry, becomes a dead letter, and is resent once.
@@ -210,7 +210,7 @@ func TestWayOfAFailedMessage(t *testing.T) {
 		t.Errorf("the dead letter is %q, %q", dead.Body, dead.Properties)
 	}
 	for _, want := range []int{1, 0} {
-		got, err := n.ResendDeadLetters(t.Context(), "g", 9, 9)
+		got, err := n.DeadLetters.Resend(t.Context(), "g", 9, 9)
 		if err != nil || got.Sent != want || got.Next != 1 || got.End != 1 {
 			t.Errorf("resent %+v, %v; want %d", got, err, want)
 		}
@@ -222,7 +222,7 @@ func TestWayOfAFailedMessage(t *testing.T) {
 
 func (n *node) end(half *messaging.Send, group string, commit bool) error {
 	req := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: group, Commit: commit}
-	return await(func(done func(error)) { n.EndTransaction(req, done) })
+	return await(func(done func(error)) { n.Transactions.End(req, done) })
 }
 
 func TestTransactionEndsOnce(t *testing.T) {
@@ -242,7 +242,8 @@ func TestTransactionEndsOnce(t *testing.T) {
 		t.Errorf("the queue has %q and ends at %d", committed.Body, n.Span("T", 0).End)
 	}
 	is(t, n.end(&messaging.Send{PhyOffset: committed.PhyOffset}, "p", true), messaging.ErrNoMessage)
-	is(t, await(func(done func(error)) { n.ResumeHalf(kept.PhyOffset, nil, done) }), messaging.ErrNotResumable)
+	is(t, await(func(done func(error)) { n.Transactions.ResumeHalf(kept.PhyOffset, nil, done) }),
+		messaging.ErrNotResumable)
 }
 
 func TestFullDiskIsNamed(t *testing.T) {

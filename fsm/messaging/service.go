@@ -101,6 +101,15 @@ type Service struct {
 	// Rollback finds the offsets that consumers have kept from before a restore.
 	Rollback *rollback.Guard
 
+	// The Service itself sends and reads. Each other subject has its own type, with its own state.
+	DeadLetters  DeadLetters
+	InFlight     InFlight
+	Locks        QueueLocks
+	Offsets      ConsumerOffsets
+	Pop          Pop
+	Retries      Retries
+	Transactions Transactions
+
 	// These are not in Config, so that no front end can propose past the Service.
 	raft   Raft
 	store  *store.Store
@@ -117,16 +126,9 @@ type Service struct {
 	filters    filterCache
 	parked     parkedReads
 	backlog    backlogReads
-	offsets    offsetGatherer
 	pulled     pulledOffsets
 	readers    readers
-	retries    waitingRetries
-	foreign    foreignRetries
 	times      storeTimes
-	locks      queueLocks
-	pop        popping
-	skipping   sync.Mutex    // is held while the skips of a group are changed
-	resending  chan struct{} // has an element while dead letters are being resent
 
 	readMessages, readBytes, readsFound, readsMissed, failedWrites atomic.Uint64
 
@@ -144,7 +146,13 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, 64<<20)
 	cfg.OffsetGather = cmp.Or(cfg.OffsetGather, 100*time.Millisecond)
 	cfg.Logger = cfg.Logger.Named("broker")
-	s := &Service{Config: cfg, raft: raft, store: st, tables: tables, resending: make(chan struct{}, 1)}
+	s := &Service{Config: cfg, raft: raft, store: st, tables: tables}
+	s.DeadLetters = DeadLetters{s: s, resending: make(chan struct{}, 1)}
+	s.InFlight.s = s
+	s.Locks.s = s
+	s.Offsets.s = s
+	s.Retries.s = s
+	s.Transactions.s = s
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.expired = tables.Expired
 	s.Counts.Init(cfg.ClusterName)
@@ -152,18 +160,17 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.duplicates.init(s)
 	s.parked.init(s)
 	s.backlog.start(s)
-	s.offsets.init(s)
+	s.Offsets.gatherer.init(s)
 	s.pulled.queues = map[pullerKey]*lastPull{}
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
-	s.locks.s = s
-	s.pop.init(s)
+	s.Pop.init(s)
 	s.Rollback = s.newRollbackGuard()
 	s.store.OnArrival(s.parked.arrived)
 	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
 	s.wg.Go(func() { s.Quotas.Run(s.ctx) })
 	s.wg.Go(func() { s.Timers.Follow(s.ctx) })
 	s.StateChanged(s.raft.State())
-	for _, loop := range []func(){s.parked.run, s.offsets.run, s.runPop, s.housekeep} {
+	for _, loop := range []func(){s.parked.run, s.Offsets.gatherer.run, s.Pop.run, s.housekeep} {
 		s.wg.Go(loop)
 	}
 	return s
@@ -188,13 +195,13 @@ func (s *Service) newRollbackGuard() *rollback.Guard {
 func (s *Service) StateChanged(now raftnode.State) {
 	last := s.lastState
 	s.lastState = now
-	_ = s.locks.whileLeading(func(time.Time) error { return nil }) // a new leader's leases begin now
+	_ = s.Locks.whileLeading(func(time.Time) error { return nil }) // a new leader's leases begin now
 	if last.Ready && (!now.Ready || last.Term != now.Term) {
-		s.offsets.drop()
+		s.Offsets.gatherer.drop()
 	}
 	s.duplicates.leaderChanged(last, now)
 	s.parked.leaderChanged(last, now)
-	s.pop.leaderChanged(s.ctx, last, now)
+	s.Pop.leaderChanged(s.ctx, last, now)
 }
 
 // Close ends the reads and offset commits that wait; later ones end at once. Call it before the front ends close their
@@ -204,7 +211,7 @@ func (s *Service) Close() {
 	s.wg.Wait()
 	s.backlog.close()
 	s.parked.close()
-	s.offsets.close()
+	s.Offsets.gatherer.close()
 }
 
 // Stats has counters since the start, and the number of reads that wait now.
@@ -218,7 +225,7 @@ type Stats struct {
 // Stats returns a snapshot.
 func (s *Service) Stats() Stats {
 	return Stats{s.readMessages.Load(), s.readBytes.Load(), s.failedWrites.Load(), s.backlog.paced.Load(),
-		s.parked.count.Load(), s.pop.engine.Stats()}
+		s.parked.count.Load(), s.Pop.engine.Stats()}
 }
 
 // housekeep does the periodic work until Close.
@@ -233,7 +240,7 @@ func (s *Service) housekeep() {
 			Given: int64(s.readMessages.Load()),
 		})
 		if seconds%10 == 9 {
-			s.ExpireLocks()
+			s.Locks.Expire()
 			s.duplicates.forgetOld()
 		}
 		if seconds > 0 && seconds%60 == 0 {
@@ -244,7 +251,7 @@ func (s *Service) housekeep() {
 		select {
 		case <-tick.C:
 			s.createTraceTopic()
-			s.countRetries()
+			s.Retries.countRetries()
 		case <-s.ctx.Done():
 			return
 		}

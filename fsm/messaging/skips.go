@@ -14,33 +14,33 @@ const maxSkips = 8
 
 // MoveGroup calls move, which makes a group continue at other offsets, and remembers which messages that skips. A
 // failure to remember costs only the precision of a trace, so it does not fail the reset. A nil move stores them.
-func (s *Service) MoveGroup(ctx context.Context, group string, offsets Offsets, move func() error) error {
+func (co *ConsumerOffsets) MoveGroup(ctx context.Context, group string, offsets Offsets, move func() error) error {
 	commit := offsets.of(group)
 	if move == nil {
-		move = func() error { return s.Commit(ctx, commit) }
+		move = func() error { return co.s.Commit(ctx, commit) }
 	}
 	from := make([]int64, len(commit.Offsets))
 	for i, o := range commit.Offsets {
-		committed, _ := s.tables.ConsumerOffset(group, o.Topic, o.QueueID)
-		from[i] = s.Backlog(group, o.Topic, o.QueueID, committed, false).Oldest
+		committed, _ := co.s.tables.ConsumerOffset(group, o.Topic, o.QueueID)
+		from[i] = co.s.Backlog(group, o.Topic, o.QueueID, committed, false).Oldest
 	}
-	if err := move(); err != nil || s.tables.Level() < command.LevelSkips {
+	if err := move(); err != nil || co.s.tables.Level() < command.LevelSkips {
 		return err
 	}
-	s.skipping.Lock()
-	defer s.skipping.Unlock()
-	skips := s.tables.Skips(group)
+	co.skipping.Lock()
+	defer co.skipping.Unlock()
+	skips := co.s.tables.Skips(group)
 	for i, o := range commit.Offsets {
 		noteMove(skips, o, from[i])
 	}
 	maps.DeleteFunc(skips, func(topic string, queues map[int32][][2]int64) bool {
 		maps.DeleteFunc(queues, func(id int32, ranges [][2]int64) bool {
-			return len(ranges) == 0 || ranges[len(ranges)-1][1] <= s.Span(topic, id).First
+			return len(ranges) == 0 || ranges[len(ranges)-1][1] <= co.s.Span(topic, id).First
 		})
 		return len(queues) == 0
 	})
-	if err := s.Commit(ctx, s.tables.SkipsChanges(group, skips)...); err != nil {
-		s.Logger.Warn("could not note which messages a reset has skipped", "group", group, "error", err)
+	if err := co.s.Commit(ctx, co.s.tables.SkipsChanges(group, skips)...); err != nil {
+		co.s.Logger.Warn("could not note which messages a reset has skipped", "group", group, "error", err)
 	}
 	return nil
 }
@@ -64,8 +64,8 @@ func noteMove(skips metadata.Skips, to command.ConsumerOffset, from int64) {
 }
 
 // Skipped reports whether a reset has moved a group past a message.
-func (s *Service) Skipped(group, topic string, queueID int32, offset int64) bool {
-	return slices.ContainsFunc(s.tables.Skips(group)[topic][queueID], func(r [2]int64) bool {
+func (co *ConsumerOffsets) Skipped(group, topic string, queueID int32, offset int64) bool {
+	return slices.ContainsFunc(co.s.tables.Skips(group)[topic][queueID], func(r [2]int64) bool {
 		return r[0] <= offset && offset < r[1]
 	})
 }

@@ -140,7 +140,7 @@ func TestTheDelayOfATransactionBeginsAtItsCommit(t *testing.T) {
 	n.raft.Clock.Store(int64(2 * time.Hour))
 	committed := n.Now()
 	is(t, await(func(done func(error)) {
-		n.EndTransaction(messaging.End{PhyOffset: half.PhyOffset, Group: "g", Commit: true}, done)
+		n.Transactions.End(messaging.End{PhyOffset: half.PhyOffset, Group: "g", Commit: true}, done)
 	}), nil)
 	due := record.TimerOf(n.stored(record.TimerTopic, record.TimerQueueID, 0).Properties).Millis
 	if due < committed.Add(time.Hour).UnixMilli() || n.raft.Store.MaxOffset("T", 0) > 0 || half.RecallHandle != "" {

@@ -11,6 +11,9 @@ import (
 	"raftmq/fsm/timer"
 )
 
+// Transactions ends transactions for producers, and shows and decides the open transactions for operators.
+type Transactions struct{ s *Service }
+
 // End names a half message and the outcome of its transaction.
 type End struct {
 	PhyOffset, QueueOffset int64
@@ -26,30 +29,30 @@ type End struct {
 	byOperator bool
 }
 
-// EndTransaction stores the real message of a commit, the op record and the mark that the half message has ended, in
+// End stores the real message of a commit, the op record and the mark that the half message has ended, in
 // one command. A transaction is committed or rolled back once, also after it was given up or a check has presumed its
 // rollback. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns.
-func (s *Service) EndTransaction(req End, done func(error)) {
-	err := s.ReadMessage(req.PhyOffset, func(_ record.View, half *record.Message) error {
+func (ts *Transactions) End(req End, done func(error)) {
+	err := ts.s.ReadMessage(req.PhyOffset, func(_ record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
 		}
-		outcome, err := s.outcomeOf(&req, half)
+		outcome, err := ts.outcomeOf(&req, half)
 		if err != nil {
 			return err
 		}
-		switch mayEnd, err := s.mayEnd(half, outcome); {
+		switch mayEnd, err := ts.mayEnd(half, outcome); {
 		case err != nil:
 			return err
 		case !mayEnd:
-			done(s.compareEnd(&req))
+			done(ts.compareEnd(&req))
 			return nil
-		case !s.duplicates.beginEnd(req.QueueOffset, req.Commit || req.byOperator):
+		case !ts.s.duplicates.beginEnd(req.QueueOffset, req.Commit || req.byOperator):
 			done(nil)
 			return nil
 		}
-		return s.proposeEnd(&req, s.endCommand(half, outcome), done)
+		return ts.proposeEnd(&req, ts.endCommand(half, outcome), done)
 	})
 	if err != nil {
 		done(err)
@@ -57,7 +60,7 @@ func (s *Service) EndTransaction(req End, done func(error)) {
 }
 
 // outcomeOf returns the outcome that a request asks for.
-func (s *Service) outcomeOf(req *End, half *record.Message) (command.Outcome, error) {
+func (ts *Transactions) outcomeOf(req *End, half *record.Message) (command.Outcome, error) {
 	if req.Commit {
 		return command.Committed, nil
 	}
@@ -65,7 +68,7 @@ func (s *Service) outcomeOf(req *End, half *record.Message) (command.Outcome, er
 		return command.RolledBack, nil
 	}
 	checked, err := req.AnswersCheck(half)
-	if checked && s.tables.Level() >= command.LevelOutcomes {
+	if checked && ts.s.tables.Level() >= command.LevelOutcomes {
 		return command.Presumed, err
 	}
 	return command.RolledBack, err
@@ -93,19 +96,19 @@ func (req *End) check(m *record.Message) error {
 }
 
 // mayEnd reports whether a transaction can still get an outcome.
-func (s *Service) mayEnd(half *record.Message, outcome command.Outcome) (bool, error) {
-	if !s.tables.HalfEnded(half.QueueOffset) {
+func (ts *Transactions) mayEnd(half *record.Message, outcome command.Outcome) (bool, error) {
+	if !ts.s.tables.HalfEnded(half.QueueOffset) {
 		return true, nil
 	}
-	if was := s.tables.HalfOutcome(half.QueueOffset); was != 0 {
+	if was := ts.s.tables.HalfOutcome(half.QueueOffset); was != 0 {
 		return was == command.GivenUp || was == command.Presumed && outcome != was, nil
 	}
-	return s.adoptGivenUp(half)
+	return ts.adoptGivenUp(half)
 }
 
 // compareEnd answers an end that has no effect. A producer's succeeds if the tables do not know the outcome.
-func (s *Service) compareEnd(req *End) error {
-	switch outcome := s.tables.HalfOutcome(req.QueueOffset); {
+func (ts *Transactions) compareEnd(req *End) error {
+	switch outcome := ts.s.tables.HalfOutcome(req.QueueOffset); {
 	case outcome == command.Committed && !req.Commit:
 		return &Error{Reason: ErrCommitted}
 	case outcome == command.RolledBack && req.Commit:
@@ -119,51 +122,51 @@ func (s *Service) compareEnd(req *End) error {
 }
 
 // endCommand builds the records of an end.
-func (s *Service) endCommand(m *record.Message, outcome command.Outcome) *command.TransactionEnd {
+func (ts *Transactions) endCommand(m *record.Message, outcome command.Outcome) *command.TransactionEnd {
 	end := &command.TransactionEnd{Outcome: outcome, Half: m.QueueOffset, Count: 1}
 	if outcome == command.Committed {
 		m.SysFlag = m.SysFlag&^record.SysFlagTransaction | record.SysFlagCommit
-		m.PreparedTransactionOffset, m.QueueID = m.PhyOffset, s.tables.DeliveryQueue(m.Topic, m.QueueID)
-		s.startTimer(m)
+		m.PreparedTransactionOffset, m.QueueID = m.PhyOffset, ts.s.tables.DeliveryQueue(m.Topic, m.QueueID)
+		ts.s.startTimer(m)
 		end.Records, end.Count = record.Append(nil, m), 2
 	}
 	end.Records = record.Append(end.Records, &record.Message{
 		Topic:         []byte(record.OpHalfTopic),
 		Body:          strconv.AppendInt(nil, end.Half, 10),
 		Properties:    []byte("TAGS\x01d\x02WAIT\x01true"),
-		BornTimestamp: s.Now().UnixMilli(),
-		BornHost:      s.StoreHost,
-		StoreHost:     s.StoreHost,
+		BornTimestamp: ts.s.Now().UnixMilli(),
+		BornHost:      ts.s.StoreHost,
+		StoreHost:     ts.s.StoreHost,
 	})
 	return end
 }
 
 // proposeEnd calls done once, later, unless it returns an error.
-func (s *Service) proposeEnd(req *End, end *command.TransactionEnd, done func(error)) error {
-	late := s.tables.HalfEnded(end.Half)
-	err := s.ProposeRecords(&command.Proposal{
+func (ts *Transactions) proposeEnd(req *End, end *command.TransactionEnd, done func(error)) error {
+	late := ts.s.tables.HalfEnded(end.Half)
+	err := ts.s.ProposeRecords(&command.Proposal{
 		Encode: func(dst []byte, storeMillis int64) []byte {
 			record.PatchStoreTimestamps(end.Records, storeMillis)
 			return command.AppendTransactionEnd(dst, end)
 		},
 		Applied: func(_ command.Result, err error) {
-			s.duplicates.finishEnd(end.Half)
+			ts.s.duplicates.finishEnd(end.Half)
 			if first := record.View(end.Records); bytes.Equal(first.Topic(), timerTopic) &&
 				len(timer.RecalledKey(first.Properties(), nil)) > 0 {
-				s.duplicates.unclaimed.Add(1)
+				ts.s.duplicates.unclaimed.Add(1)
 			}
 			switch {
 			case !errors.Is(err, metadata.ErrTransactionEnded):
-				done(s.written(err))
-			case late && s.tables.HalfOutcome(end.Half) == 0: // the tables have just forgotten that it was given up
+				done(ts.s.written(err))
+			case late && ts.s.tables.HalfOutcome(end.Half) == 0: // the tables have just forgotten that it was given up
 				done(&Error{Reason: ErrBusy})
 			default:
-				done(s.compareEnd(req))
+				done(ts.compareEnd(req))
 			}
 		},
 	})
 	if err != nil {
-		s.duplicates.finishEnd(end.Half)
+		ts.s.duplicates.finishEnd(end.Half)
 	}
 	return err
 }

@@ -32,13 +32,13 @@ type countedLevel struct {
 	byGroup  map[string]int64
 }
 
-// WaitingRetries returns by group how many failed messages wait for the delay of their retry.
-func (s *Service) WaitingRetries() map[string]int64 {
-	s.countRetries()
-	s.retries.mu.Lock()
-	defer s.retries.mu.Unlock()
+// Waiting returns by group how many failed messages wait for the delay of their retry.
+func (rs *Retries) Waiting() map[string]int64 {
+	rs.countRetries()
+	rs.waiting.mu.Lock()
+	defer rs.waiting.mu.Unlock()
 	sums := map[string]int64{}
-	for _, l := range s.retries.levels {
+	for _, l := range rs.waiting.levels {
 		for group, n := range l.byGroup {
 			sums[group] += n
 		}
@@ -46,17 +46,18 @@ func (s *Service) WaitingRetries() map[string]int64 {
 	return sums
 }
 
-func (s *Service) countRetries() {
-	w := &s.retries
+func (rs *Retries) countRetries() {
+	w := &rs.waiting
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(w.levels) < int(s.MaxDelayLevel()) {
+	for len(w.levels) < int(rs.s.MaxDelayLevel()) {
 		w.levels = append(w.levels, countedLevel{byGroup: map[string]int64{}})
 	}
 	deadline := time.Now().Add(countTime)
 	for range w.levels {
 		w.turn = (w.turn + 1) % len(w.levels)
-		if w.levels[w.turn].update(s, int32(w.turn), deadline); time.Now().After(deadline) {
+		w.levels[w.turn].update(rs.s, int32(w.turn), deadline)
+		if time.Now().After(deadline) {
 			return
 		}
 	}
@@ -83,14 +84,16 @@ func (l *countedLevel) count(s *Service, queueID int32, from, to, sign int64, de
 		for v := range got.Records {
 			topic, _ := record.Property(v.Properties(), record.PropertyRealTopic)
 			if group, ok := bytes.CutPrefix(topic, []byte(record.RetryPrefix)); ok {
-				if l.byGroup[string(group)] += sign; l.byGroup[string(group)] == 0 {
+				l.byGroup[string(group)] += sign
+				if l.byGroup[string(group)] == 0 {
 					delete(l.byGroup, string(group))
 				}
 			}
 			from = v.QueueOffset() + 1
 		}
 		found := got.Count > 0
-		if got.Release(); !found || time.Now().After(deadline) {
+		got.Release()
+		if !found || time.Now().After(deadline) {
 			break
 		}
 	}
@@ -99,18 +102,20 @@ func (l *countedLevel) count(s *Service, queueID int32, from, to, sign int64, de
 
 // EachDelayed visits the messages that wait in the queues of the delay levels, until visit returns false. It reports
 // whether it has visited all.
-func (s *Service) EachDelayed(visit func(record.View) bool) bool {
+func (rs *Retries) EachDelayed(visit func(record.View) bool) bool {
 	var got store.GetResult
 	defer got.Release()
-	for queueID := range s.MaxDelayLevel() {
-		span := s.Span(record.ScheduleTopic, queueID)
+	for queueID := range rs.s.MaxDelayLevel() {
+		span := rs.s.Span(record.ScheduleTopic, queueID)
 		req := store.GetRequest{Topic: scheduleTopic, QueueID: queueID, MaxMsgs: countBatch, MaxBytes: countBytes}
-		for req.Offset = span.Next(s.tables.DelayProgress(int(queueID) + 1)); req.Offset < span.End; got.Release() {
-			if s.Get(&req, &got); got.Count == 0 {
+		for req.Offset = span.Next(rs.s.tables.DelayProgress(int(queueID) + 1)); req.Offset < span.End; got.Release() {
+			rs.s.Get(&req, &got)
+			if got.Count == 0 {
 				return false // it was stored a moment ago
 			}
 			for v := range got.Records {
-				if req.Offset = v.QueueOffset() + 1; !visit(v) {
+				req.Offset = v.QueueOffset() + 1
+				if !visit(v) {
 					return false
 				}
 			}

@@ -14,7 +14,7 @@ func TestWaitingRetriesFollowTheDeliveries(t *testing.T) {
 	waiting := func(want map[string]int64) {
 		t.Helper()
 		eventually(t, fmt.Sprint("the waiting retries are ", want), func() bool {
-			return maps.Equal(n.WaitingRetries(), want)
+			return maps.Equal(n.Retries.Waiting(), want)
 		})
 	}
 	for _, group := range []string{"a", "b"} {

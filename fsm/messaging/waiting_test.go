@@ -22,7 +22,7 @@ func TestDispatchDoesNotWaitForThoseWhoWait(t *testing.T) {
 	req.Match = slow
 	var wg sync.WaitGroup
 	wg.Go(func() { n.receive(req, "a") })
-	eventually(t, "a waiting receive", func() bool { return n.WaitingReceives("g", "T", pop.AllQueues) == 1 })
+	eventually(t, "a waiting receive", func() bool { return n.Pop.WaitingReceives("g", "T", pop.AllQueues) == 1 })
 	for i, body := range []string{"a", "b", "c"} {
 		n.put("T", "TAGS="+body, body)
 		n.stored("T", 0, int64(i))
@@ -45,7 +45,7 @@ func BenchmarkDispatchBesideWaitingReceives(b *testing.B) {
 			for i := range receives {
 				req := receiveOf(fmt.Sprint("g", i/1000))
 				req.Match, req.Wait = rare.Tags, time.Hour
-				waiting.Go(func() { _, _ = n.Receive(ctx, req) })
+				waiting.Go(func() { _, _ = n.Pop.Receive(ctx, req) })
 			}
 			eventually(b, "the receives", func() bool { return n.Stats().Pop.Receives >= int64(receives) })
 			sends := make([]*messaging.Send, 1000)

@@ -106,7 +106,7 @@ func (b *brokerGroup) recall(topic, handle string) error {
 func (b *brokerGroup) end(half sent, commit, checked bool) error {
 	end := messaging.End{PhyOffset: half.at, QueueOffset: half.offset, Group: producerGroup, Commit: commit}
 	end.AnswersCheck = func(*record.Message) (bool, error) { return checked, nil }
-	return await(func(done func(error)) { b.svc.EndTransaction(end, done) })
+	return await(func(done func(error)) { b.svc.Transactions.End(end, done) })
 }
 
 func (b *brokerGroup) unsure(half int64) { b.transactions.Unknown(half) }
@@ -114,7 +114,7 @@ func (b *brokerGroup) unsure(half int64) { b.transactions.Unknown(half) }
 // heartbeat fails if the leader has changed before the group was created, so that it is repeated.
 func (b *brokerGroup) heartbeat(group string, overGRPC bool) (err error) {
 	if overGRPC {
-		_, _, err = b.svc.PopGroup(ctx, group)
+		_, _, err = b.svc.Pop.Group(ctx, group)
 	} else {
 		b.svc.PrepareGroup(group, false)
 	}
@@ -139,8 +139,8 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		if fromFirst {
 			from = messaging.FromOther
 		}
-		b.svc.RefreshStart(ctx, group, q.topic)
-		offset, ok, err = b.svc.StartOffset(group, q.topic, q.id, from)
+		b.svc.Offsets.RefreshStart(ctx, group, q.topic)
+		offset, ok, err = b.svc.Offsets.Start(group, q.topic, q.id, from)
 		b.check(err)
 		if ok {
 			b.svc.Rollback.LookedUp(c.socket, q.topic, q.id, offset)
@@ -194,7 +194,7 @@ func (b *brokerGroup) pull(group string, q queue, offset int64, f messaging.Filt
 func (b *brokerGroup) commit(group string, offsets map[queue]int64) (err error) {
 	results := make(chan error, len(offsets))
 	for q, offset := range offsets {
-		b.svc.CommitOffset([]byte(group), []byte(q.topic), q.id, offset, func(err error) { results <- err })
+		b.svc.Offsets.Commit([]byte(group), []byte(q.topic), q.id, offset, func(err error) { results <- err })
 	}
 	for range offsets {
 		err = cmp.Or(err, <-results)
@@ -204,7 +204,7 @@ func (b *brokerGroup) commit(group string, offsets map[queue]int64) (err error) 
 
 func (b *brokerGroup) sendBack(group string, at int64, retries int32) error {
 	req := messaging.SendBack{Group: group, PhyOffset: at, RetryLimit: messaging.RetryLimit{Times: retries, Set: true}}
-	return await(func(done func(error)) { b.svc.SendBack(req, done) })
+	return await(func(done func(error)) { b.svc.Retries.SendBack(req, done) })
 }
 
 // delivery is a message that a pop or a receive has got.
@@ -220,18 +220,18 @@ func (b *brokerGroup) receive(group, topic, tag string, n int, a app) (got []del
 	req.Match, req.Client, req.MaxBytes = b.filter(tag).Tags, a.client, b.limits.responseBytes
 	var g command.GroupConfig
 	if a.overGRPC() {
-		g, _, err = b.svc.PopGroup(ctx, group, topic)
-		b.svc.FollowGroup(&req, a.client == "push")
+		g, _, err = b.svc.Pop.Group(ctx, group, topic)
+		b.svc.Pop.FollowGroup(&req, a.client == "push")
 		req.Deliveries = g.RetryMaxTimes + 1
 	} else {
-		g, err = b.svc.CheckPop(group, topic, req.QueueID)
+		g, err = b.svc.Pop.Check(group, topic, req.QueueID)
 		own := messaging.RetryLimit{Times: a.retries, Set: true}
 		req.Deliveries, req.FromFirst, req.Silences = own.PopDeliveries(g), a.fromFirst, pop.AlwaysReports
 	}
 	if err != nil {
 		return nil, err
 	}
-	batch, err := b.svc.Receive(ctx, req)
+	batch, err := b.svc.Pop.Receive(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -246,27 +246,27 @@ func (b *brokerGroup) receive(group, topic, tag string, n int, a app) (got []del
 }
 
 func (b *brokerGroup) ack(group, topic string, h pop.Handle) (ok bool, err error) {
-	stale, err := b.svc.Ack(ctx, group, topic, []pop.Handle{h})
+	stale, err := b.svc.Pop.Ack(ctx, group, topic, []pop.Handle{h})
 	return err == nil && !stale[0], err
 }
 
 func (b *brokerGroup) extend(group, topic string, h pop.Handle) (ok bool, err error) {
-	stale, err := b.svc.Extend(ctx, group, topic, []pop.Handle{h}, invisible)
+	stale, err := b.svc.Pop.Extend(ctx, group, topic, []pop.Handle{h}, invisible)
 	return err == nil && !stale[0], err
 }
 
 func (b *brokerGroup) giveBack(group, topic string, h pop.Handle) error {
-	_, err := b.svc.ChangeInvisible(ctx, group, topic, h, pop.Change{Invisible: backOff, Failed: true})
+	_, err := b.svc.Pop.ChangeInvisible(ctx, group, topic, h, pop.Change{Invisible: backOff, Failed: true})
 	return err
 }
 
 // postpone is a simple consumer's request for more time.
 func (b *brokerGroup) postpone(group, topic string, h pop.Handle, d time.Duration) (pop.Handle, error) {
-	return b.svc.ChangeInvisible(ctx, group, topic, h, pop.Change{Invisible: d})
+	return b.svc.Pop.ChangeInvisible(ctx, group, topic, h, pop.Change{Invisible: d})
 }
 
 func (b *brokerGroup) giveUp(group, topic string, h pop.Handle) error {
-	return b.svc.DeadLetter(ctx, group, topic, h)
+	return b.svc.Pop.DeadLetter(ctx, group, topic, h)
 }
 
 func (b *brokerGroup) putTopic(name string, t topic) error {
@@ -319,7 +319,7 @@ func (b *brokerGroup) setLimit(group string, retries int32) error {
 
 func (b *brokerGroup) setMode(group, topic string, pops bool) error {
 	mode := inflight.Mode{Subscription: inflight.Subscription{Topic: topic, Group: group}, Pop: pops}
-	return b.svc.SetMode(ctx, mode)
+	return b.svc.Pop.SetMode(ctx, mode)
 }
 
 // orderly is what the settings tell a push consumer over gRPC.
@@ -356,9 +356,9 @@ func (b *brokerGroup) planReset(group string, queues []queue, target string) res
 		if target == "last" {
 			t.Offset = b.svc.Span(q.topic, q.id).End
 		} else if shift < 0 {
-			t.Offset = b.svc.PlanReset(group, q.topic, q.id, t).From + shift
+			t.Offset = b.svc.Offsets.PlanReset(group, q.topic, q.id, t).From + shift
 		}
-		e := b.svc.PlanReset(group, q.topic, q.id, t)
+		e := b.svc.Offsets.PlanReset(group, q.topic, q.id, t)
 		plan.to[q.id], plan.forward = e.To, plan.forward || e.Forward
 		plan.skipped, plan.again = plan.skipped+e.Skipped, plan.again+e.Repeated
 	}
@@ -366,19 +366,19 @@ func (b *brokerGroup) planReset(group string, queues []queue, target string) res
 }
 
 func (b *brokerGroup) reset(group string, plan resetPlan) error {
-	return b.svc.Reset(ctx, group, plan.topic, plan.to, plan.forward)
+	return b.svc.Offsets.Reset(ctx, group, plan.topic, plan.to, plan.forward)
 }
 
 func (b *brokerGroup) resendAll(group string, to int64) error {
 	for {
-		if r, err := b.svc.ResendDeadLetters(ctx, group, to, 256); err != nil || r.Sent == 0 {
+		if r, err := b.svc.DeadLetters.Resend(ctx, group, to, 256); err != nil || r.Sent == 0 {
 			return err
 		}
 	}
 }
 
 func (b *brokerGroup) settleOne(group string, offset int64, resend bool) error {
-	_, err := b.svc.SettleDeadLetters(ctx, group, command.Stretches{{From: offset, To: offset + 1}}, !resend)
+	_, err := b.svc.DeadLetters.Settle(ctx, group, command.Stretches{{From: offset, To: offset + 1}}, !resend)
 	return err
 }
 
@@ -439,7 +439,7 @@ func (b *brokerGroup) isSpent(topic string) bool {
 
 // figures returns what commands, console and metrics show about each group.
 func (b *brokerGroup) figures() map[string]figures {
-	all, delayed := map[string]figures{}, b.svc.WaitingRetries()
+	all, delayed := map[string]figures{}, b.svc.Retries.Waiting()
 	for _, s := range b.admin().Summaries() {
 		f := figures{lag: s.Lag, delayed: delayed[s.Group], inFlight: s.InFlight, dead: s.DeadLetters, lost: s.Lost}
 		all[s.Group] = f
@@ -480,7 +480,7 @@ func (b *brokerGroup) deadLetters(group string, from int64) []record.Message {
 }
 
 func (b *brokerGroup) givenUpCount() int64 {
-	n, _ := b.svc.GivenUp()
+	n, _ := b.svc.Transactions.GivenUp()
 	return n
 }
 

@@ -29,12 +29,12 @@ func (w *world) decide(s step) {
 		case listed < 0 && (!tried || s[1] == "check"):
 			violate("forgotten transaction", "%v has not ended and is not listed", t.id)
 		case s[1] == "check":
-			return b.svc.CheckAgain(listed, nil, func(half record.View, _ int) {
+			return b.svc.Transactions.CheckAgain(listed, nil, func(half record.View, _ int) {
 				t.half.at, t.half.offset = half.PhyOffset(), half.QueueOffset()
 			})
 		case listed >= 0: // else the try before has ended it
 			tried, w.messages[t.id].released = true, t.commit
-			if err := b.svc.Decide(listed, t.commit, nil); err != nil {
+			if err := b.svc.Transactions.Decide(listed, t.commit, nil); err != nil {
 				return fmt.Errorf("the operator's end of %v: %w", t.id, err)
 			}
 		}
@@ -53,7 +53,7 @@ func (w *world) listed(b *brokerGroup, i id) (at int64) {
 	at = -1
 	for _, givenUp := range []bool{false, true} {
 		synctest.Wait()
-		b.svc.EachOpenTransaction(givenUp, 0, func(v record.View) bool {
+		b.svc.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
 			if m := copyOf(v); w.identify(&m) == i {
 				at = v.PhyOffset()
 			}

@@ -15,8 +15,8 @@ import (
 )
 
 func (b *brokerGroup) topicRetention() *retention.Topics {
-	unread := &retention.Counter{Queues: b.node.Store, Tables: b.node.Tables, Retries: b.svc.EachRetry}
-	unread.Foreign = b.svc.ForeignRetries
+	unread := &retention.Counter{Queues: b.node.Store, Tables: b.node.Tables, Retries: b.svc.Retries.Each}
+	unread.Foreign = b.svc.Retries.Foreign
 	unread.Reads = func(_, _ string) bool { return true }
 	return &retention.Topics{
 		Store:   b.node.Store,
@@ -39,7 +39,7 @@ func (b *brokerGroup) setRetention(name, value string) error {
 
 // expiredRetries counts a group's retries that have expired, and that its figures include until they are passed over.
 func (b *brokerGroup) expiredRetries(group string) (queued, delayed int64) {
-	b.check(b.svc.EachRetry(b.logEnd(), func(r messaging.Retry) {
+	b.check(b.svc.Retries.Each(b.logEnd(), func(r messaging.Retry) {
 		switch {
 		case r.Group != group || !b.node.Tables.Cuts().HideRetry(r.Origin):
 		case r.In == record.ScheduleTopic:

@@ -37,7 +37,7 @@ func (w *world) unfinishedIn(b *brokerGroup, group string) (all []listed) {
 		return nil
 	}
 	for from := int64(0); ; {
-		page, next, err := b.svc.Unfinished(pop.Selection{Group: group}, nil, from, 3)
+		page, next, err := b.svc.InFlight.List(pop.Selection{Group: group}, nil, from, 3)
 		b.check(err)
 		for _, m := range page {
 			if len(all) > 0 && m.Position <= all[len(all)-1].Position {
@@ -91,7 +91,7 @@ func (w *world) release(s step) {
 		in.ID, where = m.ID, []int{m.on}
 	}
 	w.mustIn(where, func(b *brokerGroup) error {
-		released, err := b.svc.Release(ctx, in)
+		released, err := b.svc.InFlight.Release(ctx, in)
 		if w.note("release", s[1], len(released), err); errors.Is(err, pop.ErrNotHeld) {
 			return nil
 		}
@@ -118,7 +118,7 @@ func (w *world) makeDeadLetter(s step) {
 	before := w.accounts[s[1]].nextDead
 	w.must(m.on, func(b *brokerGroup) error {
 		in := messaging.Intervention{Selection: pop.Selection{Group: s[1]}, ID: m.ID}
-		_, _, err := b.svc.DeadLetterInFlight(ctx, in)
+		_, _, err := b.svc.InFlight.DeadLetter(ctx, in)
 		return err
 	})
 	// Once its time is over, the leader may have moved it to the retry topic first.

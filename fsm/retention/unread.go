@@ -27,9 +27,9 @@ type Counter struct {
 	Tables *metadata.Tables
 	// Reads reports whether a group reads a topic, as far as its connected members say.
 	Reads func(group, topic string) bool
-	// Foreign is messaging.Service.ForeignRetries. Without it, no group shares a retry topic.
+	// Foreign is messaging.Retries.Foreign. Without it, no group shares a retry topic.
 	Foreign func(group, topic string, queueID int32, from, to int64) command.Stretches
-	// Retries is messaging.Service.EachRetry. It is called only if a topic has a retention or was purged.
+	// Retries is messaging.Retries.Each. It is called only if a topic has a retention or was purged.
 	Retries func(below int64, visit func(messaging.Retry)) error
 
 	// recording has an element from the count of losses until they are on record, so that none is counted twice.

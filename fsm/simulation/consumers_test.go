@@ -78,7 +78,7 @@ func (w *world) receive(g group, req pop.Request) ([]delivery, error) {
 	var start time.Duration
 	w.locked(func() { start = w.nowLocked() })
 	batch, err := invoke(w, func(ctx context.Context, p *process) (batch []delivery, err error) {
-		b, err := p.broker.Receive(ctx, req)
+		b, err := p.broker.Pop.Receive(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func (w *world) work(g group, d delivery, luck dice) (consumed bool) {
 		w.record(as(accounted.Fail), nil)
 		w.record(as(accounted.Release), func() error {
 			_, err := invoke(w, func(ctx context.Context, p *process) (any, error) {
-				return nil, p.broker.DeadLetter(ctx, g.name, d.Topic, d.handle)
+				return nil, p.broker.Pop.DeadLetter(ctx, g.name, d.Topic, d.handle)
 			})
 			return err
 		})
@@ -133,7 +133,7 @@ func (w *world) work(g group, d delivery, luck dice) (consumed bool) {
 		w.record(as(accounted.Release), func() error {
 			_, err := invoke(w, func(ctx context.Context, p *process) (pop.Handle, error) {
 				soon := pop.Change{Invisible: 100 * time.Millisecond, Failed: true}
-				return p.broker.ChangeInvisible(ctx, g.name, d.Topic, d.handle, soon)
+				return p.broker.Pop.ChangeInvisible(ctx, g.name, d.Topic, d.handle, soon)
 			})
 			return err
 		})
@@ -143,7 +143,8 @@ func (w *world) work(g group, d delivery, luck dice) (consumed bool) {
 			_, err := invoke(w, func(ctx context.Context, p *process) ([]pop.Unfinished, error) {
 				p.broker.releasing <- struct{}{}
 				defer func() { <-p.broker.releasing }()
-				return p.broker.Release(ctx, messaging.Intervention{Selection: pop.Selection{Group: g.name}, ID: d.id})
+				return p.broker.InFlight.Release(ctx,
+					messaging.Intervention{Selection: pop.Selection{Group: g.name}, ID: d.id})
 			})
 			if err == nil {
 				w.locked(func() { w.tally.events["message that an operator has released"]++ })
@@ -157,7 +158,7 @@ func (w *world) work(g group, d delivery, luck dice) (consumed bool) {
 	}
 	return w.record(as(accounted.Consume), func() error {
 		stale, err := invoke(w, func(ctx context.Context, p *process) ([]bool, error) {
-			return p.broker.Ack(ctx, g.name, d.Topic, []pop.Handle{d.handle})
+			return p.broker.Pop.Ack(ctx, g.name, d.Topic, []pop.Handle{d.handle})
 		})
 		if err == nil && slices.Contains(stale, true) {
 			return pop.ErrStale

@@ -79,7 +79,7 @@ func (w *world) checkGivenUpLocked() {
 			}
 		}
 	}
-	if n, _ := leader.broker.GivenUp(); !w.checkLocked(checkAccounted, least <= n && n <= most) {
+	if n, _ := leader.broker.Transactions.GivenUp(); !w.checkLocked(checkAccounted, least <= n && n <= most) {
 		w.failLocked(checkAccounted, "%d transactions are reported as given up, and there are %d to %d", n, least, most)
 	}
 }

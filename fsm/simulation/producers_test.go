@@ -184,7 +184,7 @@ func (j *job) end(phyOffset, queueOffset int64) {
 	attempt := func() error {
 		_, err := invoke(j.w, func(ctx context.Context, p *process) (struct{}, error) {
 			return pop.Await(ctx, func(done func(struct{}, error)) {
-				p.broker.EndTransaction(end, func(err error) { done(struct{}{}, err) })
+				p.broker.Transactions.End(end, func(err error) { done(struct{}{}, err) })
 			})
 		})
 		return err

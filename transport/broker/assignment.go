@@ -150,7 +150,7 @@ func (b *Broker) setMode(r transport.Responder, cmd *remoting.Command) {
 	}
 	ctx, cancel := context.WithTimeout(b.ctx, leader.Patience)
 	defer cancel()
-	err := b.svc.SetMode(ctx, m)
+	err := b.svc.Pop.SetMode(ctx, m)
 	if err == nil {
 		b.calls.GroupChanged(m.Group) // its consumers ask for their queues at once
 	}

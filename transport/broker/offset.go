@@ -55,12 +55,12 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	case h.CommitOffset < 0:
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:
-		b.svc.CommitOffset(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
+		b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
 	default:
 		done := func(err error) { answer.ResultWithExt(r, err) }
-		gathered := b.svc.CommitOffset(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)
+		gathered := b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)
 		if gathered && leader.Forwarded(cmd) {
-			b.svc.HurryCommits() // the follower holds the queue's next requests until this one is answered
+			b.svc.Offsets.HurryCommits() // the follower holds the queue's next requests until this one is answered
 		}
 	}
 }
@@ -73,7 +73,7 @@ func (b *Broker) queryConsumerOffset(r transport.Responder, cmd *remoting.Comman
 		answer.BadRequest(r, err)
 		return
 	}
-	if owned := cmd.Clone(); b.svc.AfterCommits(h.ConsumerGroup, h.Topic, h.QueueID, func(error) {
+	if owned := cmd.Clone(); b.svc.Offsets.AfterCommits(h.ConsumerGroup, h.Topic, h.QueueID, func(error) {
 		b.leader.Only(closeConnection, b.queryConsumerOffset)(r, owned)
 	}) {
 		return
@@ -85,7 +85,7 @@ func (b *Broker) queryConsumerOffset(r transport.Responder, cmd *remoting.Comman
 		for i := 0; i < heartbeatLooks && b.cfg.Clients.FromWhere(group) == ""; i++ {
 			b.sleep(heartbeatPause)
 		}
-		b.svc.RefreshStart(r.Conn.Context(), group, topic)
+		b.svc.Offsets.RefreshStart(r.Conn.Context(), group, topic)
 		read(r, owned)
 	}) {
 		read(r, cmd)
@@ -119,7 +119,7 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 	if !ok && h.SetZeroIfNotFound {
 		var err error
 		from := fromWhere[b.cfg.Clients.FromWhere(h.ConsumerGroup)]
-		if offset, ok, err = b.svc.StartOffset(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
+		if offset, ok, err = b.svc.Offsets.Start(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
 			return closeConnection // any answer would let the client begin at the end
 		}
 		if ok && !leader.Forwarded(cmd) {

@@ -190,18 +190,18 @@ func (p *popRequest) serve() bool {
 	switch {
 	case err != nil:
 	case code == remoting.RequestPopMessage:
-		batch, err = svc.Receive(ctx, req)
+		batch, err = svc.Pop.Receive(ctx, req)
 	case code == remoting.RequestPeekMessage:
-		batch, err = svc.Peek(req)
+		batch, err = svc.Pop.Peek(req)
 	case code == remoting.RequestNotification:
 		var has bool
-		has, err = svc.Notify(ctx, req)
+		has, err = svc.Pop.Notify(ctx, req)
 		if full := errors.Is(err, messaging.ErrTooManyWaiting); err == nil || full {
 			p.replyFields("hasMsg", strconv.FormatBool(has), "pollingFull", strconv.FormatBool(full))
 			return true
 		}
 	default:
-		p.replyFields("pollingNum", strconv.Itoa(svc.WaitingReceives(req.Group, req.Topic, req.QueueID)))
+		p.replyFields("pollingNum", strconv.Itoa(svc.Pop.WaitingReceives(req.Group, req.Topic, req.QueueID)))
 		return true
 	}
 	switch {
@@ -230,7 +230,7 @@ func (p *popRequest) replyFields(keysAndValues ...string) {
 
 func (p *popRequest) request() (req pop.Request, err error) {
 	h, svc := &p.h, p.b.svc
-	g, err := svc.CheckPop(h.ConsumerGroup, h.Topic, h.QueueID)
+	g, err := svc.Pop.Check(h.ConsumerGroup, h.Topic, h.QueueID)
 	if err != nil {
 		return req, err
 	}

@@ -97,14 +97,14 @@ func (a *ackRequest) serve() {
 	if a.r.Code == remoting.RequestAckMessage {
 		beyond = 1 // RocketMQ lets the queue's end pass
 	}
-	if unknown := svc.CheckHandle(group, topic, h, beyond); unknown != nil {
+	if unknown := svc.Pop.CheckHandle(group, topic, h, beyond); unknown != nil {
 		err = unknown
 	}
 	switch {
 	case err != nil:
 		a.finish(nil, err)
 	case a.r.Code == remoting.RequestAckMessage:
-		svc.StartAck(group, topic, []pop.Handle{h}, a.acked)
+		svc.Pop.StartAck(group, topic, []pop.Handle{h}, a.acked)
 	default:
 		change := pop.Change{
 			Invisible: millis(a.h.InvisibleTime, pop.MaxInvisible+time.Second),
@@ -113,7 +113,7 @@ func (a *ackRequest) serve() {
 			Asked:     a.h.Asked,
 			Repeated:  a.forwarded && a.h.Asked != 0 || !a.deadline.IsZero(),
 		}
-		svc.StartChange(group, topic, h, change, func(next pop.Handle, err error) {
+		svc.Pop.StartChange(group, topic, h, change, func(next pop.Handle, err error) {
 			var resp remoting.Command
 			(&remoting.PopResponseHeader{
 				PopTime:       next.PopTime,
@@ -135,7 +135,7 @@ func (a *ackRequest) serveBatch() {
 	var stale []bool
 	left := len(all)
 	for name, handles := range all {
-		a.b.svc.StartAck(name.Group, name.Topic, handles, func(some []bool, failure error) {
+		a.b.svc.Pop.StartAck(name.Group, name.Topic, handles, func(some []bool, failure error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if stale = append(stale, some...); failure != nil {

@@ -287,10 +287,11 @@ func TestAPopThatWaitsFollowsTheLeadership(t *testing.T) {
 		old := popNode(t, 1, func(o *nodeOptions) { o.config = func(c *testConfig) { c.Forward = to.Invoke } })
 		c := old.dial()
 		answer := c.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
-		eventually(t, "a waiter", func() bool { return old.svc.WaitingReceives("g", "T", -1) == 1 })
+		eventually(t, "a waiter", func() bool { return old.svc.Pop.WaitingReceives("g", "T", -1) == 1 })
 		old.raft.Follow(2, "")
 		old.raft.Follow(2, "n2")
-		eventually(t, "a waiter at the next leader", func() bool { return next.svc.WaitingReceives("g", "T", -1) == 1 })
+		eventually(t, "a waiter at the next leader",
+			func() bool { return next.svc.Pop.WaitingReceives("g", "T", -1) == 1 })
 		next.sendLetters("a")
 		var p popped
 		if err := p.Decode(want(t, <-answer, 0)); err != nil {
@@ -360,7 +361,7 @@ func TestAPopEndsWithItsConnection(t *testing.T) {
 	n := popNode(t, 1)
 	c := n.dial()
 	c.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
-	eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == 1 })
+	eventually(t, "a waiter", func() bool { return n.svc.Pop.WaitingReceives("g", "T", -1) == 1 })
 	_ = c.Close()
 	eventually(t, "its end", func() bool { return n.broker.pops.Load() == 0 })
 	n.sendLetters("a")
@@ -526,7 +527,7 @@ func TestPopNeedsTheTopicAndTheGroup(t *testing.T) {
 		want(t, worker.about(ack, worker.pop(0), 0, "topic", "%RETRY%g_T"), 0, "")
 
 		waiting := worker.start(remoting.RequestPopMessage, popFields("pollTime", patient)...)
-		eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == 1 })
+		eventually(t, "a waiter", func() bool { return n.svc.Pop.WaitingReceives("g", "T", -1) == 1 })
 		n.grant("worker", "Group:g", command.DecisionDeny, "Sub")
 		want(t, <-waiting, remoting.ResponseNoPermission)
 	})
@@ -561,10 +562,10 @@ func TestAWaitingPopDoesNotKeepItsBody(t *testing.T) {
 		go func() {
 			_, _ = c.Invoke(t.Context(), request(remoting.RequestPopMessage, body, popFields("pollTime", patient)...))
 		}()
-		eventually(t, "a waiter", func() bool { return n.svc.WaitingReceives("g", "T", -1) == i+1 })
+		eventually(t, "a waiter", func() bool { return n.svc.Pop.WaitingReceives("g", "T", -1) == i+1 })
 	}
 	eventually(t, "the bodies to be freed", func() bool {
-		return heap()-before < pops*size/2 && n.svc.WaitingReceives("g", "T", -1) == pops
+		return heap()-before < pops*size/2 && n.svc.Pop.WaitingReceives("g", "T", -1) == pops
 	})
 }
 
@@ -600,7 +601,7 @@ func TestAfterAChangeToPullingAllRetriesArePulled(t *testing.T) {
 		n.svc.PrepareGroup("g", false)
 		n.raft.Clock.Add(int64(31 * time.Second))
 		for _, topic := range []string{"T", "%RETRY%g"} {
-			n.svc.CommitOffset([]byte("g"), []byte(topic), 0, n.svc.Span(topic, 0).End, nil)
+			n.svc.Offsets.Commit([]byte("g"), []byte(topic), 0, n.svc.Span(topic, 0).End, nil)
 		}
 		n.waitReadable("%RETRY%g", 0, 1)
 		want(t, c.about(change, p, 1, "invisibleTime", "0"), 0)

@@ -115,7 +115,7 @@ func (p *pull) begin() {
 		return
 	}
 	if commit >= 0 && b.leader.Leads() {
-		b.svc.CommitOffset(p.Group, p.Topic, p.QueueID, commit, nil)
+		b.svc.Offsets.Commit(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
 	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 {
 		millis := min(h.SuspendTimeoutMillis, maxSuspend.Milliseconds())

@@ -19,10 +19,10 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 		queues[i] = command.QueueName{Topic: q.Topic, Broker: q.BrokerName, QueueID: q.QueueID}
 	}
 	if cmd.Code == remoting.RequestUnlockBatchMQ {
-		b.svc.UnlockQueues(in.ConsumerGroup, in.ClientID, queues, func(err error) { answer.Result(r, err) })
+		b.svc.Locks.Unlock(in.ConsumerGroup, in.ClientID, queues, func(err error) { answer.Result(r, err) })
 		return
 	}
-	b.svc.LockQueues(in.ConsumerGroup, in.ClientID, queues, func(owned []command.QueueName, err error) {
+	b.svc.Locks.Lock(in.ConsumerGroup, in.ClientID, queues, func(owned []command.QueueName, err error) {
 		if err != nil {
 			answer.Result(r, err)
 			return

@@ -48,5 +48,5 @@ func (b *Broker) searchOffset(cmd *remoting.Command) func(transport.Responder) {
 }
 
 func (b *Broker) offsetAt(h *remoting.SearchOffsetHeader) (int64, error) {
-	return b.svc.OffsetAt(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
+	return b.svc.Offsets.AtTime(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
 }

@@ -28,7 +28,7 @@ func (b *Broker) sendBackUntil(deadline time.Time, r transport.Responder, owned 
 		answer.BadRequest(r, err)
 		return
 	}
-	b.svc.SendBack(messaging.SendBack{
+	b.svc.Retries.SendBack(messaging.SendBack{
 		Group:      h.Group,
 		PhyOffset:  h.Offset,
 		DelayLevel: h.DelayLevel,

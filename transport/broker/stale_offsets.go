@@ -64,7 +64,7 @@ func (b *Broker) checkCommit(c rollback.Consumer, offset int64) error {
 func (b *Broker) keepPlace(c rollback.Consumer, resume int64) {
 	_, has := b.cfg.Tables.ConsumerOffset(string(c.Group), string(c.Topic), c.QueueID)
 	if !has && b.leader.Leads() {
-		b.svc.CommitOffset(c.Group, c.Topic, c.QueueID, resume, nil)
+		b.svc.Offsets.Commit(c.Group, c.Topic, c.QueueID, resume, nil)
 	}
 }
 

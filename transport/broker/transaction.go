@@ -50,7 +50,7 @@ func (b *Broker) endTransaction(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	commit := h.CommitOrRollback == remoting.TransactionCommit
-	b.svc.EndTransaction(messaging.End{
+	b.svc.Transactions.End(messaging.End{
 		PhyOffset:    h.CommitLogOffset,
 		QueueOffset:  h.TranStateTableOffset,
 		Group:        h.ProducerGroup,
@@ -79,5 +79,5 @@ func (b *Broker) resumeHalf(r transport.Responder, cmd *remoting.Command) {
 		r.ReplyError(remoting.ResponseSystemError, answer.RemarkNotResumed)
 		return
 	}
-	b.svc.ResumeHalf(offset, b.permission(cmd, auth.Update), func(err error) { answer.Result(r, err) })
+	b.svc.Transactions.ResumeHalf(offset, b.permission(cmd, auth.Update), func(err error) { answer.Result(r, err) })
 }

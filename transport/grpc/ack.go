@@ -153,7 +153,7 @@ func (c *call) ackIn(ctx context.Context, key subscriptionKey, entries []*pb.Ack
 var ackHandles = operation[receipts, staleHandles]{
 	name: "Ack",
 	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*staleHandles, error) {
-		stale, err := s.messaging.Ack(ctx, r.Group, r.Topic, r.Handles)
+		stale, err := s.messaging.Pop.Ack(ctx, r.Group, r.Topic, r.Handles)
 		return (*staleHandles)(&stale), staleIfGone(err)
 	},
 }
@@ -203,7 +203,7 @@ var changeHandle = operation[change, pop.Handle]{
 		// renewal on any node, so only a known simple consumer keeps its old one.
 		push, simple := r.Failed, r.Client.ID == ""
 		s.called(r.Client, func(p *presence) { push, simple = push || p.push, simple || p.simple })
-		handle, err := s.messaging.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], pop.Change{
+		handle, err := s.messaging.Pop.ChangeInvisible(ctx, r.Group, r.Topic, r.Handles[0], pop.Change{
 			Invisible: r.Invisible,
 			Failed:    push,
 			Replaces:  push || !simple,
@@ -234,7 +234,7 @@ var deadLetterHandle = operation[receipts, nothing]{
 		if len(r.Handles) != 1 {
 			return nil, errMalformed
 		}
-		err := staleIfGone(s.messaging.DeadLetter(ctx, r.Group, r.Topic, r.Handles[0]))
+		err := staleIfGone(s.messaging.Pop.DeadLetter(ctx, r.Group, r.Topic, r.Handles[0]))
 		if errors.Is(err, errStale) {
 			err = nil
 		}

@@ -208,7 +208,7 @@ func (cl *cluster) waiting(c *client, change ...func(*pb.ReceiveMessageRequest))
 	testkit.Eventually(cl.t, "the receive waits", func() bool {
 		return !slices.ContainsFunc(cl.names, func(name string) bool {
 			g := cl.groups[name]
-			return !g.raft.Tables.HasOffsets("G", "T") || g.messaging.WaitingReceives("G", "T", pop.AllQueues) == 0
+			return !g.raft.Tables.HasOffsets("G", "T") || g.messaging.Pop.WaitingReceives("G", "T", pop.AllQueues) == 0
 		})
 	})
 	return result
@@ -319,7 +319,7 @@ func TestWaitingReceivesShareOneNotify(t *testing.T) {
 		}
 		testkit.Eventually(t, "all wait with one notify", func() bool {
 			return cl.groups["a"].counters.waiting.Load() == n &&
-				cl.groups["b"].messaging.WaitingReceives("G", "T", pop.AllQueues) == 1
+				cl.groups["b"].messaging.Pop.WaitingReceives("G", "T", pop.AllQueues) == 1
 		})
 		for i := range n {
 			cl.groups[two[i%2]].storeIn(t, newMessage(fmt.Sprint(i)))
@@ -333,7 +333,7 @@ func TestWaitingReceivesShareOneNotify(t *testing.T) {
 			t.Errorf("%v", seen)
 		}
 		testkit.Eventually(t, "the notify has ended", func() bool {
-			return cl.groups["b"].messaging.WaitingReceives("G", "T", pop.AllQueues) == 0
+			return cl.groups["b"].messaging.Pop.WaitingReceives("G", "T", pop.AllQueues) == 0
 		})
 	})
 }

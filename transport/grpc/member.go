@@ -324,7 +324,7 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 		// Its first topic decides whether the group is orderly.
 		return &groupInfo{Deliveries: deliveries(command.DefaultRetries)}, nil
 	}
-	config, orderly, err := s.messaging.PopGroup(ctx, c.Group, c.topics()...)
+	config, orderly, err := s.messaging.Pop.Group(ctx, c.Group, c.topics()...)
 	if err != nil {
 		return nil, err
 	}

@@ -236,7 +236,7 @@ func (s *Server) popRequest(ctx context.Context, from netip.AddrPort, t *take) (
 	if err != nil {
 		return request, err
 	}
-	group, _, err := s.messaging.PopGroup(ctx, t.Group, t.Topic)
+	group, _, err := s.messaging.Pop.Group(ctx, t.Group, t.Topic)
 	if err != nil {
 		return request, err
 	}
@@ -258,7 +258,7 @@ func (s *Server) popRequest(ctx context.Context, from netip.AddrPort, t *take) (
 		Deliveries:      deliveries(group.RetryMaxTimes),
 		May:             may,
 	}
-	s.messaging.FollowGroup(&request, t.Push)
+	s.messaging.Pop.FollowGroup(&request, t.Push)
 	return request, nil
 }
 
@@ -268,7 +268,7 @@ func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken
 		return nil, err
 	}
 	s.called(clientKey{t.User, t.ClientID}, func(p *presence) { p.consumes(t.Push) })
-	batch, err := s.messaging.Receive(ctx, request)
+	batch, err := s.messaging.Pop.Receive(ctx, request)
 	if err != nil {
 		return nil, err
 	}

@@ -195,7 +195,7 @@ func TestBodiesOfRemotingProducers(t *testing.T) {
 
 func (c *client) waitingAtLeader(n int) {
 	testkit.Eventually(c.t, "the leader has the waiting receives", func() bool {
-		return c.leader.messaging.WaitingReceives("G", "T", -1) == n
+		return c.leader.messaging.Pop.WaitingReceives("G", "T", -1) == n
 	})
 }
 

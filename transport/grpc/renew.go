@@ -189,7 +189,7 @@ func (s *session) renewal(brokerGroup string, now time.Time) (due map[subscripti
 var extendHandles = operation[receipts, staleHandles]{
 	name: "Extend",
 	run: func(s *Server, ctx context.Context, _ netip.AddrPort, r *receipts) (*staleHandles, error) {
-		stale, err := s.messaging.Extend(ctx, r.Group, r.Topic, r.Handles, r.Invisible)
+		stale, err := s.messaging.Pop.Extend(ctx, r.Group, r.Topic, r.Handles, r.Invisible)
 		if errors.Is(staleIfGone(err), errStale) {
 			stale, err = slices.Repeat([]bool{true}, len(r.Handles)), nil
 		}

@@ -33,7 +33,7 @@ func (s *Server) notify(ctx context.Context, from netip.AddrPort, t *take) (*boo
 		return nil, err
 	}
 	request.Moves = true
-	found, err := s.messaging.Notify(ctx, request)
+	found, err := s.messaging.Pop.Notify(ctx, request)
 	return &found, err
 }
 

@@ -87,7 +87,7 @@ func (s *Server) endHalf(
 		return nil, fail(pb.Code_BAD_REQUEST, "the resolution is %s, allowed are COMMIT and ROLLBACK", how)
 	}
 	err := await(ctx, func(done func(error)) {
-		s.messaging.EndTransaction(messaging.End{
+		s.messaging.Transactions.End(messaging.End{
 			PhyOffset:    phyOffset,
 			QueueOffset:  queueOffset,
 			Group:        topic,

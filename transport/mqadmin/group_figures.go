@@ -77,7 +77,7 @@ func (a *Admin) Summaries() []api.GroupSummary {
 // summaries returns the figures of groups. Commands, console, status and metrics all get them from here.
 func (a *Admin) summaries(names []string) []api.GroupSummary {
 	out := make([]api.GroupSummary, len(names))
-	r, waiting := a.newReport(), a.svc.WaitingRetries()
+	r, waiting := a.newReport(), a.svc.Retries.Waiting()
 	storeTime := a.StoreTimes()
 	for _, i := range rand.Perm(len(names)) {
 		name := names[i]
@@ -115,7 +115,7 @@ func (a *Admin) summary(r report, name string, storeTime messaging.TimeReader) a
 		}
 	})
 	s.FailTPS = a.svc.Counts.Items.Find(stats.GroupFailNums, name).Rate(now)
-	s.DeadLetters = a.svc.DeadLetters(name).Waiting().Count()
+	s.DeadLetters = a.svc.DeadLetters.Of(name).Waiting().Count()
 	return s
 }
 

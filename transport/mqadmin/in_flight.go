@@ -70,7 +70,7 @@ func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (any,
 		return nil, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxUnfinished)
 	}
 	in := a.intervention(ctx, api.InterventionRequest{Group: req.Group, Client: req.Client})
-	list, next, err := a.svc.Unfinished(in.Selection, in.Filter, req.From, req.Limit)
+	list, next, err := a.svc.InFlight.List(in.Selection, in.Filter, req.From, req.Limit)
 	page := api.InFlightPage{Messages: make([]api.InFlightMessage, len(list)), Next: next}
 	for i, m := range list {
 		page.Messages[i] = api.InFlightMessage(m)
@@ -80,13 +80,13 @@ func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (any,
 
 // ReleaseMessages answers remoting.RequestReleaseMessages.
 func (a *Admin) ReleaseMessages(ctx context.Context, req api.InterventionRequest) (any, error) {
-	released, err := a.svc.Release(ctx, a.intervention(ctx, req))
+	released, err := a.svc.InFlight.Release(ctx, a.intervention(ctx, req))
 	return api.Intervened{Released: len(released)}, err
 }
 
 // DeadLetterMessage answers remoting.RequestDeadLetterMessage.
 func (a *Admin) DeadLetterMessage(ctx context.Context, req api.InterventionRequest) (any, error) {
-	dead, released, err := a.svc.DeadLetterInFlight(ctx, a.intervention(ctx, req))
+	dead, released, err := a.svc.InFlight.DeadLetter(ctx, a.intervention(ctx, req))
 	return api.Intervened{Released: len(released), DeadLetters: len(dead)}, err
 }
 

@@ -35,7 +35,7 @@ func (a *Admin) stateOf(group, topic string, queueID int32, offset int64) string
 		}
 		return remoting.StateWaiting
 	}
-	if a.svc.Skipped(group, topic, queueID, offset) {
+	if a.svc.Offsets.Skipped(group, topic, queueID, offset) {
 		return remoting.StateSkipped
 	}
 	return remoting.StateConsumed

@@ -178,7 +178,7 @@ func (a *Admin) cloneOffsets(ctx context.Context, cmd *remoting.Command) *remoti
 	if err := a.catalog.CheckGroupName(to); err != nil || len(offsets) == 0 {
 		return result(err)
 	}
-	return result(a.svc.MoveGroup(ctx, to, offsets, nil))
+	return result(a.svc.Offsets.MoveGroup(ctx, to, offsets, nil))
 }
 
 // maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.

@@ -31,14 +31,14 @@ func (a *Admin) resetOffset(ctx context.Context, cmd *remoting.Command) *remotin
 	if a.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
 	}
-	if err := a.svc.MoveGroup(ctx, h.Group, messaging.Offsets{h.Topic: offsets}, func() (err error) {
+	if err := a.svc.Offsets.MoveGroup(ctx, h.Group, messaging.Offsets{h.Topic: offsets}, func() (err error) {
 		switch {
 		case len(g.Members) == 0 && !v5:
 			resp = refusal(remoting.ResponseConsumerNotOnline,
 				"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
 				h.Timestamp)
 		case len(g.Members) == 0:
-			err = a.svc.Reset(ctx, h.Group, h.Topic, offsets, false)
+			err = a.svc.Offsets.Reset(ctx, h.Group, h.Topic, offsets, false)
 		case a.pops(g, h.Topic):
 			err = a.resetPopping(ctx, g, h.Topic, offsets)
 		default:
@@ -85,7 +85,7 @@ func (a *Admin) resetTargets(h *remoting.ResetOffsetHeader, v5 bool) (offsets ma
 					"Target offset %d not in consume queue range [%d-%d]", to, span.First, span.End)
 			}
 		} else if h.Timestamp >= 0 {
-			if to, err = a.svc.OffsetAt(h.Topic, q, h.Timestamp, false); err != nil {
+			if to, err = a.svc.Offsets.AtTime(h.Topic, q, h.Timestamp, false); err != nil {
 				return nil, answer.Refuse(remoting.ResponseSystemBusy,
 					"[reset-offset] the offset of queue %d is not known now: %v", q, err)
 			}
@@ -123,7 +123,7 @@ func remotes(c clients.Client) bool {
 // resetPopping stores the offsets, because consumers that pop keep none. It tells the members too: those that assign
 // their queues themselves pull, whatever the mode is.
 func (a *Admin) resetPopping(ctx context.Context, g *clientcall.Group, topic string, offsets map[int32]int64) error {
-	err := a.svc.Reset(ctx, g.Name, topic, offsets, false)
+	err := a.svc.Offsets.Reset(ctx, g.Name, topic, offsets, false)
 	if err == nil {
 		g.Members = slices.DeleteFunc(g.Members, otherProtocol)
 		a.tell(g, topic, offsets)
@@ -139,11 +139,11 @@ func (a *Admin) tell(g *clientcall.Group, topic string, offsets map[int32]int64)
 
 // ResetOffsets answers remoting.RequestResetOffsets, which is resetOffset with an offset for each queue.
 func (a *Admin) ResetOffsets(ctx context.Context, req api.ResetRequest) (any, error) {
-	if err := a.svc.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
+	if err := a.svc.Offsets.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
 		return nil, err
 	}
 	var moved api.ResetAnswer
-	err := a.svc.MoveGroup(ctx, req.Group, messaging.Offsets{req.Topic: req.Offsets}, func() (err error) {
+	err := a.svc.Offsets.MoveGroup(ctx, req.Group, messaging.Offsets{req.Topic: req.Offsets}, func() (err error) {
 		moved.Notified, err = a.moveGroup(ctx, &req)
 		return err
 	})
@@ -152,7 +152,7 @@ func (a *Admin) ResetOffsets(ctx context.Context, req api.ResetRequest) (any, er
 
 // PlanReset answers remoting.RequestPlanReset.
 func (a *Admin) PlanReset(_ context.Context, req api.ResetRequest) (any, error) {
-	if err := a.svc.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
+	if err := a.svc.Offsets.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
 		return nil, err
 	}
 	_, pulls := a.pullers(req.Group, req.Topic)
@@ -162,7 +162,7 @@ func (a *Admin) PlanReset(_ context.Context, req api.ResetRequest) (any, error) 
 		if _, entries := a.tables.Pop.Next(inflight.KeyOf(req.Group, req.Topic, id)); entries > 0 && !pulls {
 			to.Skip = req.Skip
 		}
-		e := a.svc.PlanReset(req.Group, req.Topic, id, to)
+		e := a.svc.Offsets.PlanReset(req.Group, req.Topic, id, to)
 		effects.Queues[id] = api.ResetEffect{To: e.To, Skipped: e.Skipped, Repeated: e.Repeated}
 		effects.Forward = effects.Forward || e.Forward
 	}
@@ -181,7 +181,7 @@ func (a *Admin) pullers(group, topic string) (g *clientcall.Group, pulls bool) {
 func (a *Admin) moveGroup(ctx context.Context, req *api.ResetRequest) (notified int, err error) {
 	g, pulls := a.pullers(req.Group, req.Topic)
 	if _, subscribed := g.SubscriptionTable[req.Topic]; !subscribed || req.Forward && !pulls {
-		return 0, a.svc.Reset(ctx, req.Group, req.Topic, req.Offsets, req.Forward)
+		return 0, a.svc.Offsets.Reset(ctx, req.Group, req.Topic, req.Offsets, req.Forward)
 	}
 	if !pulls {
 		return 0, a.resetPopping(ctx, g, req.Topic, req.Offsets)
@@ -199,7 +199,7 @@ func (a *Admin) moveGroup(ctx context.Context, req *api.ResetRequest) (notified 
 
 // ResendDeadLetters answers remoting.RequestResendDeadLetters.
 func (a *Admin) ResendDeadLetters(ctx context.Context, req api.ResendRequest) (any, error) {
-	r, err := a.svc.ResendDeadLetters(ctx, req.Group, req.To, req.Max)
+	r, err := a.svc.DeadLetters.Resend(ctx, req.Group, req.To, req.Max)
 	if req.Max > 0 {
 		r.Settled = nil
 	}
@@ -208,6 +208,6 @@ func (a *Admin) ResendDeadLetters(ctx context.Context, req api.ResendRequest) (a
 
 // SettleDeadLetters answers remoting.RequestSettleDeadLetters.
 func (a *Admin) SettleDeadLetters(ctx context.Context, req api.SettleRequest) (any, error) {
-	next, err := a.svc.SettleDeadLetters(ctx, req.Group, req.Chosen, req.Discard)
+	next, err := a.svc.DeadLetters.Settle(ctx, req.Group, req.Chosen, req.Discard)
 	return api.SettleAnswer{Next: next}, err
 }

@@ -145,7 +145,7 @@ func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (any, error)
 		if _, exists := a.tables.Group(name); exists || slices.Contains(elsewhere, name) {
 			a.addUnread(ctx, h.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic), record.RetryPrefix+name)
 		}
-		if n := a.svc.DeadLetters(name).Waiting().Count(); n > 0 {
+		if n := a.svc.DeadLetters.Of(name).Waiting().Count(); n > 0 {
 			h.DeadLetters[name] = n
 		}
 	}
@@ -171,9 +171,9 @@ func (a *Admin) countWaiting(ctx context.Context, h *api.Holdings, topic string)
 			return !h.Incomplete
 		}
 	}
-	a.svc.EachOpenTransaction(false, 0, counting(&transactions))
-	a.svc.EachOpenTransaction(true, 0, counting(&transactions))
-	all, count := a.svc.EachDelayed(counting(&delayed)), counting(&timers)
+	a.svc.Transactions.EachOpen(false, 0, counting(&transactions))
+	a.svc.Transactions.EachOpen(true, 0, counting(&transactions))
+	all, count := a.svc.Retries.EachDelayed(counting(&delayed)), counting(&timers)
 	err := a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool { return count(v) })
 	h.Incomplete = h.Incomplete || !all
 	h.Transactions, h.Delayed = max(h.Transactions, transactions), max(h.Delayed, delayed)

@@ -24,11 +24,11 @@ func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsReques
 	}
 	cmd, page := auth.RequestIn(ctx), api.TransactionPage{Transactions: []api.Transaction{}}
 	if a.cfg.Access.SeesCluster(cmd) {
-		page.Totals = &api.TransactionTotals{Open: a.svc.OpenTransactions()}
-		page.Totals.GivenUp, _ = a.svc.GivenUp()
+		page.Totals = &api.TransactionTotals{Open: a.svc.Transactions.CountOpen()}
+		page.Totals.GivenUp, _ = a.svc.Transactions.GivenUp()
 	}
 	deadline, first := time.Now().Add(transactionsTime), true
-	a.svc.EachOpenTransaction(req.GivenUp, req.From, func(v record.View) bool {
+	a.svc.Transactions.EachOpen(req.GivenUp, req.From, func(v record.View) bool {
 		topic, _, _ := record.RealQueue(v.Properties())
 		listed := (req.Topic == "" || req.Topic == string(topic)) && a.cfg.Access.Uses(cmd, topic)
 		if listed && len(page.Transactions) == req.Limit || !first && time.Now().After(deadline) {
@@ -87,9 +87,9 @@ func (a *Admin) ChangeTransaction(_ context.Context, req api.TransactionChange) 
 	done := api.TransactionChanged{ID: req.ID}
 	switch req.Action {
 	case api.TransactionCommit, api.TransactionRollBack:
-		err = a.svc.Decide(phyOffset, req.Action == api.TransactionCommit, named)
+		err = a.svc.Transactions.Decide(phyOffset, req.Action == api.TransactionCommit, named)
 	case api.TransactionCheck:
-		err = a.svc.CheckAgain(phyOffset, named, func(half record.View, times int) {
+		err = a.svc.Transactions.CheckAgain(phyOffset, named, func(half record.View, times int) {
 			done = api.TransactionChanged{ID: messageID(half), Asked: a.cfg.Calls.CheckTransaction(half, times)}
 		})
 	default:

@@ -32,7 +32,7 @@ func (o *Operator) Metrics(gauge, counter metrics.Report) {
 		float64(o.cfg.LogRanges.Served.Load()))
 	gauge("replicas_differ", "nodes whose data differed when this leader last compared them",
 		float64(g.Auditor.Differing()))
-	givenUp, _ := g.Messaging.GivenUp()
+	givenUp, _ := g.Messaging.Transactions.GivenUp()
 	gauge("transaction_given_up_waiting", "transactions that were given up and have not ended since",
 		float64(givenUp))
 	outlook := g.Disk.Outlook()

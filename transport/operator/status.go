@@ -68,7 +68,7 @@ func (o *Operator) Status() api.NodeStatus {
 	s.RunningFlags = c.Store.Flags().String()
 	o.diskStatus(&s)
 	o.quotaStatus(&s)
-	if count, last := c.Messaging.GivenUp(); count > 0 {
+	if count, last := c.Messaging.Transactions.GivenUp(); count > 0 {
 		s.GivenUp = &api.GivenUpTransactions{Count: count, LastMillis: last}
 	}
 	if p := c.Raft.DiskProblem(); p != nil {

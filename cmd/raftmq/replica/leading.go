@@ -52,8 +52,8 @@ func (r *Replica) newServices() {
 		Logger:     r.logger,
 	})
 	unread := &retention.Counter{Queues: r.store, Tables: r.tables, Reads: r.clients.Reads}
-	unread.Foreign = r.messaging.ForeignRetries
-	unread.Retries = r.messaging.EachRetry
+	unread.Foreign = r.messaging.Retries.Foreign
+	unread.Retries = r.messaging.Retries.Each
 	ages := &retention.Ages{Log: r.store, Now: r.messaging.Now, InStep: inStep, ClockError: r.peers.WorstClockError}
 	r.services.topics = &retention.Topics{
 		Store:   r.store,
