@@ -257,6 +257,7 @@ func TestDelivery(t *testing.T) {
 // TestBacklog: 100,000 messages that are due at the same moment. On a machine of their own they
 // take 0.2 s; the limit is for one that does ten other things.
 func TestBacklog(t *testing.T) {
+	testkit.Slow(t, "it stores a large backlog")
 	n := 100_000
 	if testkit.Race() {
 		n = 20_000

@@ -8,11 +8,13 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/scripts/testkit"
 	"raftmq/transport/remoting"
 )
 
 // TestModeOfAPushConsumer: it pops only if the mode says so and it has done so.
 func TestModeOfAPushConsumer(t *testing.T) {
+	testkit.Slow(t, "it waits for seconds")
 	n := newNode(t)
 	must(n.svc.Commit(t.Context(), command.Raise{Level: command.Newest}))
 	n.putTopic("T", 1)

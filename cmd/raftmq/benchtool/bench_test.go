@@ -15,6 +15,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/record"
+	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/remoting"
 
@@ -176,6 +177,7 @@ func TestBenchLeavesASilentLeader(t *testing.T) {
 }
 
 func TestBenchWithoutAnswers(t *testing.T) {
+	testkit.Slow(t, "it waits until sends time out")
 	c := fakecluster.Start(t, 1)
 	c.AddTopic("t", 1)
 	c.Nodes[0].Silent.Store(true)

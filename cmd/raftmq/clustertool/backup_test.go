@@ -25,6 +25,7 @@ import (
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
+	"raftmq/scripts/testkit"
 	"raftmq/transport"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
@@ -333,6 +334,7 @@ func TestBackupAtTheSameIndex(t *testing.T) {
 // TestBackupWhileMessagesExpire: if messages expire on all nodes before they are copied, the backup is made of
 // a later moment, whose log begins behind them.
 func TestBackupWhileMessagesExpire(t *testing.T) {
+	testkit.Slow(t, "it waits for seconds")
 	a, _ := twoSources(t)
 	dir := filepath.Join(t.TempDir(), "backup")
 	if _, err := backUp(t, dir, "", a); err != nil {

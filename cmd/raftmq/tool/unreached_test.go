@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/fakecluster"
 
 	"github.com/spf13/cobra"
@@ -104,6 +105,7 @@ func leafCommands(cmd *cobra.Command, path string) (names []string) {
 
 // Every command says in the words of "cluster status" why it cannot do its work, long before its --timeout.
 func TestUnreachedClusterIsExplained(t *testing.T) {
+	testkit.Slow(t, "it waits until commands give up")
 	want := slices.Sorted(slices.Values(leafCommands(toolRoot(), "")))
 	if names := slices.Sorted(maps.Keys(clusterCommands)); !slices.Equal(names, want) {
 		t.Fatalf("the table has %q, the commands are %q", names, want)
