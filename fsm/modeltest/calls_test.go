@@ -420,7 +420,7 @@ func (b *brokerGroup) admin() *mqadmin.Admin {
 func (b *brokerGroup) share(topic string) api.ShareDetails {
 	details, err := b.admin().Share(ctx, api.ShareRequest{Topic: topic})
 	b.check(err)
-	return details.(api.ShareDetails)
+	return details
 }
 
 func (b *brokerGroup) changeShare(change api.ShareChange, state command.ShareState) error {
@@ -431,9 +431,8 @@ func (b *brokerGroup) changeShare(change api.ShareChange, state command.ShareSta
 
 // isSpent reports whether the deletion of a share would name nothing that a consumer group loses.
 func (b *brokerGroup) isSpent(topic string) bool {
-	answer, err := b.admin().Holdings(ctx, api.ShareRequest{Topic: topic})
+	h, err := b.admin().Holdings(ctx, api.ShareRequest{Topic: topic})
 	b.check(err)
-	h := answer.(api.Holdings)
 	return !h.TakesSends && len(h.Unread)+len(h.DeadLetters) == 0 && h.Unclaimed+h.Timers+h.Delayed+h.Transactions == 0
 }
 

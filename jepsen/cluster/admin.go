@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -38,7 +39,7 @@ func (n *Node) Admin(ctx context.Context, code int32, request, answer any) error
 
 // Leave makes the node leave its cluster for good, and waits for its process to end with status 0.
 func (n *Node) Leave(ctx context.Context) error {
-	if err := n.Admin(ctx, remoting.RequestLeave, struct{}{}, nil); err != nil {
+	if err := n.Admin(ctx, api.Leave.Code, struct{}{}, nil); err != nil {
 		return err
 	}
 	n.mu.Lock()

@@ -364,7 +364,7 @@ func Status(ctx context.Context, addr string, checksumTo int64) (api.NodeStatus,
 		return st, fmt.Errorf("cluster: status of %s: %w", addr, err)
 	}
 	defer c.Close()
-	req := &remoting.Command{Code: remoting.RequestNodeStatus}
+	req := &remoting.Command{Code: api.GetStatus.Code}
 	if checksumTo >= 0 {
 		req.Set("checksumTo", strconv.FormatInt(checksumTo, 10))
 	}

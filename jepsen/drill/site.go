@@ -12,7 +12,6 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // patience is how long a drill waits for something that the nodes or the clients do. Their times are real ones.
@@ -158,7 +157,7 @@ func (s *site) catchUp() {
 // snapshot makes the running nodes drop from their Raft logs what they have applied.
 func (s *site) snapshot() {
 	for _, n := range s.running() {
-		s.must(n.Admin(s.limited(), remoting.RequestSnapshot, struct{}{}, nil))
+		s.must(n.Admin(s.limited(), api.TakeSnapshot.Code, struct{}{}, nil))
 	}
 }
 

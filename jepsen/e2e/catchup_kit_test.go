@@ -69,7 +69,7 @@ func compact(t *testing.T, c *cluster.Cluster) {
 	for _, n := range c.Nodes() {
 		if n.Running() {
 			var a api.SnapshotAnswer
-			if err := n.Admin(withTimeout(t, time.Minute), remoting.RequestSnapshot, struct{}{}, &a); err != nil {
+			if err := n.Admin(withTimeout(t, time.Minute), api.TakeSnapshot.Code, struct{}{}, &a); err != nil {
 				t.Fatal(err)
 			}
 		}

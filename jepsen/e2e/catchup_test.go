@@ -8,7 +8,6 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // F51: a follower is stopped, wiped and started again; its peers' Raft logs no longer reach back,
@@ -204,7 +203,7 @@ func TestCatchUpThroughKillsAndLeaderChanges(t *testing.T) {
 		}
 	}
 	var answer api.TransferAnswer
-	if err := old.Admin(withTimeout(t, time.Minute), remoting.RequestTransferLeadership,
+	if err := old.Admin(withTimeout(t, time.Minute), api.TransferLeadership.Code,
 		api.TransferRequest{To: to}, &answer); err != nil {
 		t.Fatal(err)
 	}

@@ -68,7 +68,7 @@ func TestOffsetsAcrossFailover(t *testing.T) { // F11
 	eventually(t, time.Minute, "leadership to be handed back", func() bool {
 		actx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		return second.Admin(actx, remoting.RequestTransferLeadership, api.TransferRequest{To: first.ID}, nil) ==
+		return second.Admin(actx, api.TransferLeadership.Code, api.TransferRequest{To: first.ID}, nil) ==
 			nil
 	})
 	eventually(t, time.Minute, "the first one to lead", func() bool {

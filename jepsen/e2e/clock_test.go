@@ -95,7 +95,7 @@ func f67(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *history.Rec
 	// The next leader's clock is right, an hour behind what the log says.
 	next := c.Nodes()[leader.Index%3]
 	if err := step(rec, "transfer", next.ID, func() error {
-		return leader.Admin(ctx, remoting.RequestTransferLeadership, api.TransferRequest{To: next.ID}, nil)
+		return leader.Admin(ctx, api.TransferLeadership.Code, api.TransferRequest{To: next.ID}, nil)
 	}); err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func TestDelayAfterALeaderWhoseClockWasBehind(t *testing.T) {
 		t.Fatalf("send: code %d, %s", resp.Code, resp.Remark)
 	}
 	next := c.Nodes()[leader.Index%3]
-	must(leader.Admin(ctx, remoting.RequestTransferLeadership, api.TransferRequest{To: next.ID}, nil))
+	must(leader.Admin(ctx, api.TransferLeadership.Code, api.TransferRequest{To: next.ID}, nil))
 	conn, err := next.Dial(ctx)
 	must(err)
 	defer conn.Close()

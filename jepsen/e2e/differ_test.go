@@ -16,7 +16,6 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
@@ -144,7 +143,7 @@ func TestFoldersThatTheReleaseMadeDifferentAreHealed(t *testing.T) {
 	c := startCluster(t, cluster.Config{Binary: releasedBinary(t, secondRelease), Flags: steadyFlags()})
 	topic := topicName(t)
 	victim, want := makeLogDifferent(t, c, topic)
-	invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestSnapshot, nil))
+	invoke(t, dial(t, victim.Addrs.Client), request(api.TakeSnapshot.Code, nil))
 	for _, n := range c.Nodes() {
 		if err := n.Stop(withTimeout(t, time.Minute)); err != nil {
 			t.Fatal(err)

@@ -82,7 +82,7 @@ func transfer(t *testing.T, c *cluster.Cluster) *cluster.Node {
 		}
 	}
 	eventually(t, 30*time.Second, "leadership handed over", func() bool {
-		_ = old.Admin(withTimeout(t, 10*time.Second), remoting.RequestTransferLeadership,
+		_ = old.Admin(withTimeout(t, 10*time.Second), api.TransferLeadership.Code,
 			api.TransferRequest{To: to.ID}, nil)
 		leader, err := c.WaitServing(withTimeout(t, 10*time.Second))
 		return err == nil && leader == to

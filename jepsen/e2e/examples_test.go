@@ -12,7 +12,6 @@ import (
 	"raftmq/jepsen"
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 
 	"github.com/apache/rocketmq-client-go/v2"
 	"github.com/apache/rocketmq-client-go/v2/consumer"
@@ -138,7 +137,7 @@ func (s *stage) move(ctx context.Context) error {
 		}
 		if n != 3 {
 			// Refused now and then: the one that would lead is not there yet.
-			_ = leader.Admin(ctx, remoting.RequestTransferLeadership, api.TransferRequest{}, nil)
+			_ = leader.Admin(ctx, api.TransferLeadership.Code, api.TransferRequest{}, nil)
 			continue
 		}
 		if err := leader.Kill(); err != nil {

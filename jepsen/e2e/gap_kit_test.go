@@ -311,10 +311,10 @@ func leave(t *testing.T, c *cluster.Cluster, how string) (change time.Time, took
 		err = old.Pause()
 		t.Cleanup(func() { _ = old.Resume() })
 	case "transfer":
-		err = old.Admin(withTimeout(t, 20*time.Second), remoting.RequestTransferLeadership, api.TransferRequest{},
+		err = old.Admin(withTimeout(t, 20*time.Second), api.TransferLeadership.Code, api.TransferRequest{},
 			nil)
 	case "drain":
-		err = old.Admin(withTimeout(t, 20*time.Second), remoting.RequestDrain, api.DrainRequest{}, nil)
+		err = old.Admin(withTimeout(t, 20*time.Second), api.Drain.Code, api.DrainRequest{}, nil)
 	default:
 		t.Fatalf("no way to leave named %q", how)
 	}

@@ -16,7 +16,6 @@ import (
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // extended reports whether tests take the long form that their fault case describes, and not the one for CI.
@@ -379,7 +378,7 @@ func f63(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *history.Rec
 		// Both remaining nodes get the request, with force.
 		for _, at := range []*cluster.Node{cut, removed} {
 			actx, stop := context.WithTimeout(ctx, 3*time.Second)
-			err := at.Admin(actx, remoting.RequestRemoveNode, api.RemoveRequest{
+			err := at.Admin(actx, api.RemoveNode.Code, api.RemoveRequest{
 				NodeID: removed.ID,
 				Force:  true,
 			}, nil)
@@ -614,7 +613,7 @@ func TestStopIsNotLeave(t *testing.T) {
 		t.Error(err)
 	}
 	leader := leaderOf(t, c)
-	err := leader.Admin(withTimeout(t, 30*time.Second), remoting.RequestRemoveNode,
+	err := leader.Admin(withTimeout(t, 30*time.Second), api.RemoveNode.Code,
 		api.RemoveRequest{NodeID: leader.ID}, nil)
 	if err == nil || !strings.Contains(err.Error(), "leads") {
 		t.Errorf("removal of the leader: %v", err)
@@ -622,7 +621,7 @@ func TestStopIsNotLeave(t *testing.T) {
 	// For an operator a node that was removed before does not exist; a node that leaves has succeeded even then,
 	// since a leader that learns by gossip of a leaving node removes it.
 	for _, leaving := range []bool{false, true} {
-		err := leader.Admin(withTimeout(t, 30*time.Second), remoting.RequestRemoveNode, api.RemoveRequest{
+		err := leader.Admin(withTimeout(t, 30*time.Second), api.RemoveNode.Code, api.RemoveRequest{
 			NodeID:  "n9",
 			Leaving: leaving,
 		}, nil)
@@ -639,7 +638,7 @@ func TestStopIsNotLeave(t *testing.T) {
 	}
 	leader = leaderOf(t, c)
 	remove := func() error {
-		return leader.Admin(withTimeout(t, 30*time.Second), remoting.RequestRemoveNode,
+		return leader.Admin(withTimeout(t, 30*time.Second), api.RemoveNode.Code,
 			api.RemoveRequest{NodeID: n.ID}, nil)
 	}
 	if err := remove(); err == nil || !strings.Contains(err.Error(), "is alive") {

@@ -145,7 +145,7 @@ func refillAndLead(t *testing.T, c *cluster.Cluster, n *cluster.Node) {
 	}
 	waitCaughtUp(t, c, n, 2*time.Minute)
 	eventually(t, 2*time.Minute, "the new node leads", func() bool {
-		_ = serving(t, c).Admin(withTimeout(t, time.Minute), remoting.RequestTransferLeadership,
+		_ = serving(t, c).Admin(withTimeout(t, time.Minute), api.TransferLeadership.Code,
 			api.TransferRequest{To: n.ID}, nil)
 		return serving(t, c) == n
 	})

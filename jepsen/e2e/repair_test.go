@@ -12,7 +12,6 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // F23: two bits rot in a follower's log; it is killed, starts again, gets the bytes from its peers
@@ -38,7 +37,7 @@ func TestBitRotInAFollowersLog(t *testing.T) { // F23
 	}
 	victim := followerOf(t, c)
 	// What is below the recovery point is not cut and redone from the Raft log: only a peer can help.
-	if resp := invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestSnapshot, nil)); resp.Code != 0 {
+	if resp := invoke(t, dial(t, victim.Addrs.Client), request(api.TakeSnapshot.Code, nil)); resp.Code != 0 {
 		t.Fatalf("snapshot: %d %s", resp.Code, resp.Remark)
 	}
 	if err := victim.Kill(); err != nil {
@@ -72,7 +71,7 @@ func TestBitRotInAFollowersLog(t *testing.T) { // F23
 	if err != nil {
 		t.Fatal(err)
 	}
-	if resp := invoke(t, dial(t, victim.Addrs.Client), request(remoting.RequestTransferLeadership, to)); resp.Code !=
+	if resp := invoke(t, dial(t, victim.Addrs.Client), request(api.TransferLeadership.Code, to)); resp.Code !=
 		0 {
 		t.Fatalf("transfer: %d %s", resp.Code, resp.Remark)
 	}

@@ -12,13 +12,12 @@ import (
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // takeSnapshot has a node take a snapshot and returns its file.
 func takeSnapshot(t *testing.T, n *cluster.Node) string {
 	t.Helper()
-	resp := invoke(t, dial(t, n.Addrs.Client), request(remoting.RequestSnapshot, nil))
+	resp := invoke(t, dial(t, n.Addrs.Client), request(api.TakeSnapshot.Code, nil))
 	if resp.Code != 0 {
 		t.Fatalf("snapshot: %d %s", resp.Code, resp.Remark)
 	}
@@ -56,7 +55,7 @@ func leads(t *testing.T, c *cluster.Cluster, n *cluster.Node, topic string, mess
 	if err != nil {
 		t.Fatal(err)
 	}
-	if resp := invoke(t, dial(t, n.Addrs.Client), request(remoting.RequestTransferLeadership, to)); resp.Code != 0 {
+	if resp := invoke(t, dial(t, n.Addrs.Client), request(api.TransferLeadership.Code, to)); resp.Code != 0 {
 		t.Fatalf("transfer: %d %s", resp.Code, resp.Remark)
 	}
 	if now := serving(t, c); now != n {

@@ -77,12 +77,12 @@ func TestTimersOutliveRetentionAndReachANewNode(t *testing.T) {
 	}
 	waitCaughtUp(t, c, newcomer, 2*time.Minute)
 	eventually(t, 2*time.Minute, "the new node leads", func() bool {
-		_ = serving(t, c).Admin(withTimeout(t, time.Minute), remoting.RequestTransferLeadership,
+		_ = serving(t, c).Admin(withTimeout(t, time.Minute), api.TransferLeadership.Code,
 			api.TransferRequest{To: newcomer.ID}, nil)
 		return serving(t, c) == newcomer
 	})
 	var page api.TimerPage
-	err := newcomer.Admin(withTimeout(t, time.Minute), remoting.RequestListTimers,
+	err := newcomer.Admin(withTimeout(t, time.Minute), api.ListTimers.Code,
 		api.TimersRequest{Limit: 9}, &page)
 	if err != nil || len(page.Messages) != 1 || page.Messages[0].UniqueKey != "kept" {
 		t.Fatalf("waiting are %+v: %v", page, err)

@@ -12,13 +12,13 @@ import (
 	"path/filepath"
 
 	"raftmq/jepsen/cluster"
-	"raftmq/transport/remoting"
+	"raftmq/transport/api"
 )
 
 // MakeDifferent stops a node and changes the permission of a topic in its snapshot, with all checksums right. After its
 // next start the node differs from the others as if it had applied something else. It must know the topic already.
 func MakeDifferent(ctx context.Context, n *cluster.Node, topic string) error {
-	if err := n.Admin(ctx, remoting.RequestSnapshot, struct{}{}, nil); err != nil {
+	if err := n.Admin(ctx, api.TakeSnapshot.Code, struct{}{}, nil); err != nil {
 		return fmt.Errorf("nemesis: snapshot of %s: %w", n.ID, err)
 	}
 	if err := n.Stop(ctx); err != nil {

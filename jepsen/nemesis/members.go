@@ -10,7 +10,6 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 var errNoSpare = errors.New("nemesis: there is no node that is no member yet")
@@ -124,7 +123,7 @@ func replace(ctx context.Context, s *site) (*damage, error) {
 			return w, err
 		}
 		// It may have lost its leadership meanwhile, or not yet believe that the node is gone.
-		err = leader.Admin(ctx, remoting.RequestRemoveNode, api.RemoveRequest{NodeID: n.ID}, nil)
+		err = leader.Admin(ctx, api.RemoveNode.Code, api.RemoveRequest{NodeID: n.ID}, nil)
 		if ids, verr := voters(ctx, s.c); verr == nil && !slices.Contains(ids, n.ID) {
 			w.proof = fmt.Sprintf("%s: %s, removed, voters are %s", n.ID, n.Exit(), strings.Join(ids, " "))
 			return w, nil

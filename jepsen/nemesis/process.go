@@ -10,7 +10,6 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // restart starts nodes again, in random order.
@@ -157,7 +156,7 @@ func transferOnce(ctx context.Context, s *site) (from, to string, err error) {
 		req.To = ""
 	}
 	var answer api.TransferAnswer
-	if err := leader.Admin(ctx, remoting.RequestTransferLeadership, req, &answer); err != nil {
+	if err := leader.Admin(ctx, api.TransferLeadership.Code, req, &answer); err != nil {
 		return "", "", err
 	}
 	if answer.Leader == "" || answer.Leader == leader.ID {

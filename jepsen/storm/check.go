@@ -16,7 +16,6 @@ import (
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // The storm's own checks. Those of the history are checker.Checks(checker.Storm).
@@ -124,7 +123,7 @@ func (t *trial) awaitTimers(ctx context.Context) error {
 			n := t.nodes[i%len(t.nodes)]
 			var page api.TimerPage
 			try, cancel := context.WithTimeout(ctx, requestTimeout)
-			err := n.Admin(try, remoting.RequestListTimers, api.TimersRequest{Limit: 1}, &page)
+			err := n.Admin(try, api.ListTimers.Code, api.TimersRequest{Limit: 1}, &page)
 			if cancel(); err == nil && len(page.Messages) == 0 {
 				break
 			}

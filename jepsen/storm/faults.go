@@ -10,7 +10,6 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // fault is one way to take the leadership from a node.
@@ -163,7 +162,7 @@ func (t *trial) transfer(ctx context.Context, from, to *node) error {
 	return t.during(ctx, "the answer to a transfer", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		if from.Admin(ctx, remoting.RequestTransferLeadership, api.TransferRequest{To: to.ID}, nil) != nil {
+		if from.Admin(ctx, api.TransferLeadership.Code, api.TransferRequest{To: to.ID}, nil) != nil {
 			return errRefused
 		}
 		return nil
@@ -201,7 +200,7 @@ func leave(ctx context.Context, t *trial, n *node, _ int) (func() error, error) 
 	return heal, t.during(ctx, n.ID+" to leave", func(ctx context.Context) error {
 		// The request is refused during an election, and its answer may be lost when the process ends.
 		for n.Running() && ctx.Err() == nil {
-			_ = n.Admin(ctx, remoting.RequestLeave, struct{}{}, nil)
+			_ = n.Admin(ctx, api.Leave.Code, struct{}{}, nil)
 			select {
 			case <-n.Done():
 			case <-time.After(t.cfg.Timeout):

@@ -75,7 +75,7 @@ func (n *node) ask(ctx context.Context) {
 			conn, err = n.Dial(ctx)
 		}
 		if err == nil {
-			resp, err = conn.Invoke(ctx, &remoting.Command{Code: remoting.RequestNodeStatus})
+			resp, err = conn.Invoke(ctx, &remoting.Command{Code: api.GetStatus.Code})
 		}
 		ok := err == nil && resp.Code == remoting.ResponseSuccess && json.Unmarshal(resp.Body, &st) == nil
 		n.mu.Lock()

@@ -110,7 +110,7 @@ func figuresOf(ctx context.Context, c *cluster.Cluster, group string) (none acco
 	}
 	var page api.GroupPage
 	before, err := leader.Status(ctx)
-	err = errors.Join(err, leader.Admin(ctx, remoting.RequestListGroups, api.ListRequest{Group: group}, &page))
+	err = errors.Join(err, leader.Admin(ctx, api.ListGroups.Code, api.ListRequest{Group: group}, &page))
 	after, aerr := leader.Status(ctx)
 	i := slices.IndexFunc(page.Groups, func(g api.GroupSummary) bool { return g.Group == group })
 	switch err = errors.Join(err, aerr); {

@@ -25,7 +25,7 @@ var (
 		"fsm/clusterid", "fsm/phrase"}
 	// wire has the forms of requests, and clients sends them.
 	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
-		"transport/compression"}
+		"transport/compression", "transport/auth/action"}
 	clients = packages{"transport/client", "transport/adminclient/...", "transport/survey"}
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",

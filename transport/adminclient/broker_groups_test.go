@@ -15,7 +15,6 @@ import (
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 )
 
 // shares has the topics of the broker groups a, b and c.
@@ -32,11 +31,11 @@ func threeGroups(t *testing.T, have shares, script fakecluster.Script) *Client {
 		}
 		return share
 	}
-	script[remoting.RequestCatalog] = func(broker string, _ []byte) any { return api.Catalog{Topics: have[broker]} }
-	script[remoting.RequestShare] = func(broker string, body []byte) any {
+	script[api.GetCatalog.Code] = func(broker string, _ []byte) any { return api.Catalog{Topics: have[broker]} }
+	script[api.GetShare.Code] = func(broker string, body []byte) any {
 		return api.ShareDetails{Topic: find(broker, body)}
 	}
-	script[remoting.RequestPlacement] = func(from string, body []byte) any {
+	script[api.GetPlacement.Code] = func(from string, body []byte) any {
 		p := api.Placement{From: from, Home: "a", Shares: map[string]command.Share{}}
 		for _, broker := range []string{"a", "b", "c"} {
 			use := api.BrokerGroupUse{Name: broker, Retiring: broker == "c"}
@@ -92,7 +91,7 @@ func TestPurgeAddsUpAllShares(t *testing.T) {
 	}
 	want := api.Purge{Topic: "T", Messages: 30, Retries: 3}
 	want.Unread = []api.Loss{loss("h", 7), loss("g", 5), loss("i", 1)}
-	for dryRun, code := range map[bool]int32{true: remoting.RequestPlanPurge, false: remoting.RequestPurgeTopic} {
+	for dryRun, code := range map[bool]int32{true: api.PlanPurge.Code, false: api.PurgeTopic.Code} {
 		a := threeGroups(t, shares{"a": {share("T")}, "b": {share("T", closed)}}, fakecluster.Script{code: answer})
 		if got, err := a.Purge(t.Context(), "T", dryRun); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("dry run %v: %+v, %v", dryRun, got, err)
@@ -107,7 +106,7 @@ func TestGroupsCountConsumersAndTopicsOnce(t *testing.T) {
 		sets := api.GroupSets{Members: members, Topics: topics}
 		return api.GroupPage{Groups: []api.GroupSummary{g}, Sets: []api.GroupSets{sets}, More: more}
 	}
-	a := threeGroups(t, nil, fakecluster.Script{remoting.RequestListGroups: func(broker string, body []byte) any {
+	a := threeGroups(t, nil, fakecluster.Script{api.ListGroups.Code: func(broker string, body []byte) any {
 		return map[string]api.GroupPage{
 			"a after ":  page("g", 5, true, []uint32{1, 2}, []uint32{7}),
 			"a after g": page("h", 4, false, []uint32{1}, []uint32{7}),
@@ -228,7 +227,7 @@ func TestChangeCatalogPlacesTopics(t *testing.T) {
 			}
 			return nil
 		}
-		a := threeGroups(t, have, fakecluster.Script{remoting.RequestChangeCatalog: store})
+		a := threeGroups(t, have, fakecluster.Script{api.ChangeCatalog.Code: store})
 		refusals, err := a.ChangeCatalog(t.Context(), api.CatalogChange{Catalog: api.Catalog{Topics: c.topics}})
 		mu.Lock()
 		if slices.Sort(stored); err != nil || strings.Join(stored, " ") != c.stored ||

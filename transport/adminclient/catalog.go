@@ -19,7 +19,7 @@ const catalogBatch, deletionBatch = 500, 20
 func (a *Client) Catalog(ctx context.Context) (all api.Catalog, err error) {
 	c, err := a.catalogs(ctx)
 	if err == nil && c == nil {
-		err = a.operate(ctx, "", remoting.RequestCatalog, struct{}{}, &all)
+		err = Operate(ctx, a, "", api.GetCatalog, api.Empty{}, &all)
 	} else if err == nil {
 		all = c.merged()
 	}
@@ -43,7 +43,7 @@ func (a *Client) CheckCatalog(ctx context.Context, c api.CatalogChange) ([]api.C
 	}
 	for broker, batch := range d.batches {
 		var refusals []api.CatalogRefusal
-		if err := a.operate(ctx, broker, remoting.RequestCheckCatalog, batch, &refusals); err != nil {
+		if err := Operate(ctx, a, broker, api.CheckCatalog, batch, &refusals); err != nil {
 			return nil, brokerResponseOf(err)
 		}
 		d.refusals = append(d.refusals, refusals...)
@@ -57,7 +57,7 @@ func (a *Client) ChangeCatalog(ctx context.Context, c api.CatalogChange) ([]api.
 	d, home, err := a.divide(ctx, c)
 	for broker, batch := range d.batches {
 		if err == nil && len(d.refusals) == 0 {
-			err = a.operate(ctx, broker, remoting.RequestChangeCatalog, batch, &d.refusals)
+			err = Operate(ctx, a, broker, api.ChangeCatalog, batch, &d.refusals)
 		}
 	}
 	if err != nil || len(d.refusals) > 0 {

@@ -34,7 +34,7 @@ func (a *Client) catalogs(ctx context.Context) (*catalogs, error) {
 	c.topics, c.groups = map[string]map[string]api.CatalogTopic{}, map[string]map[string]api.CatalogGroup{}
 	found := make([]api.Catalog, len(p.BrokerGroups))
 	err = each(p.BrokerGroups, func(i int, g api.BrokerGroupUse) error {
-		return a.operate(ctx, g.Name, remoting.RequestCatalog, struct{}{}, &found[i])
+		return Operate(ctx, a, g.Name, api.GetCatalog, api.Empty{}, &found[i])
 	})
 	for i, g := range p.BrokerGroups {
 		c.brokers = append(c.brokers, g.Name)

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
@@ -111,15 +112,19 @@ func (a *Client) askInto(ctx context.Context, broker string, code int32, into de
 	return into.Decode(resp.Body)
 }
 
-// operate sends one of RaftMQ's own requests, whose bodies are JSON.
-func (a *Client) operate(ctx context.Context, broker string, code int32, request, answer any) error {
+// Operate sends the request of an operation to the leader of a broker group, and decodes the response unless response
+// is nil. In a cluster of one broker group, broker may be empty.
+func Operate[Request, Response any](
+	ctx context.Context, a *Client, broker string,
+	op *api.Operation[Request, Response], request Request, response *Response,
+) error {
 	err := client.Call(ctx, func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
-		return a.ask(ctx, broker, code, cmd.Body)
-	}, code, request, answer)
+		return a.ask(ctx, broker, cmd.Code, cmd.Body)
+	}, op, request, response)
 	switch {
 	case answered(err, remoting.ResponseRequestCodeNotSupported):
 		return fmt.Errorf("%w: the leader of %s does not know request %s; upgrade it", ErrOldNode,
-			cmp.Or(broker, "the cluster"), remoting.RequestCodeName(code))
+			cmp.Or(broker, "the cluster"), op.Name)
 	case answered(err, remoting.ResponseSystemError):
 		var refused *client.ResponseError
 		errors.As(err, &refused)

@@ -101,7 +101,7 @@ func (a *Client) CountDeadLetters(ctx context.Context, group string) (DeadLetter
 
 // deadLetterQueue says how far a group's dead letters of one broker group were delivered again.
 func (a *Client) deadLetterQueue(ctx context.Context, broker, group string) (s api.ResendAnswer, err error) {
-	err = a.operate(ctx, broker, remoting.RequestResendDeadLetters, api.ResendRequest{Group: group}, &s)
+	err = Operate(ctx, a, broker, api.ResendDeadLetters, api.ResendRequest{Group: group}, &s)
 	return s, err
 }
 
@@ -141,7 +141,7 @@ func (a *Client) Resend(ctx context.Context, group string, most int64, pace Pace
 	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
 		var s api.ResendAnswer
 		req := api.ResendRequest{Group: group, To: part[len(part)-1].To, Max: int(part.Count())}
-		err := a.operate(ctx, broker, remoting.RequestResendDeadLetters, req, &s)
+		err := Operate(ctx, a, broker, api.ResendDeadLetters, req, &s)
 		return s.Next, err
 	}, resendBatch)
 }
@@ -155,7 +155,7 @@ func (a *Client) Settle(ctx context.Context, chosen *Chosen, discard bool, pace 
 	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
 		var s api.SettleAnswer
 		req := api.SettleRequest{Group: chosen.Group, Discard: discard, Chosen: part}
-		err := a.operate(ctx, broker, remoting.RequestSettleDeadLetters, req, &s)
+		err := Operate(ctx, a, broker, api.SettleDeadLetters, req, &s)
 		return s.Next, err
 	}, batch)
 }

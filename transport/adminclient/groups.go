@@ -33,7 +33,7 @@ func (a *Client) Groups(ctx context.Context, req api.ListRequest) (*api.GroupPag
 		if req.Sort != "" && len(brokers) > 1 {
 			return a.allGroups(ctx, broker, req, &pages[i]) // The largest sum need not be large in any one of them.
 		}
-		err := a.operate(ctx, broker, remoting.RequestListGroups, req, &pages[i])
+		err := Operate(ctx, a, broker, api.ListGroups, req, &pages[i])
 		return cmp.Or(err, checkSort(req, broker, pages[i].Sort))
 	})
 	if err != nil {
@@ -71,7 +71,7 @@ func (a *Client) Groups(ctx context.Context, req api.ListRequest) (*api.GroupPag
 func (a *Client) allGroups(ctx context.Context, broker string, req api.ListRequest, all *api.GroupPage) error {
 	for req.Sort, req.Limit = "", 0; ; {
 		var page api.GroupPage
-		err := a.operate(ctx, broker, remoting.RequestListGroups, req, &page)
+		err := Operate(ctx, a, broker, api.ListGroups, req, &page)
 		all.Groups, all.Sets = append(all.Groups, page.Groups...), append(all.Sets, page.Sets...)
 		if err != nil || !page.More || len(page.Groups) == 0 {
 			return err

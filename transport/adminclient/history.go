@@ -3,8 +3,6 @@ package adminclient
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +11,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -128,20 +127,12 @@ func (a *Client) historyAt(ctx context.Context, addr string, req api.HistoryRequ
 	if err != nil {
 		return nil, err
 	}
-	body, err := json.Marshal(req)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := c.Invoke(ctx, &remoting.Command{Code: remoting.RequestHistory, Body: body})
-	if err == nil {
-		err = refusalOf(remoting.RequestHistory, resp)
-	}
-	if err != nil {
-		return nil, err
-	}
 	h := new(api.History)
-	if err := json.Unmarshal(resp.Body, h); err != nil || h.Step <= 0 {
-		return nil, fmt.Errorf("history of %s: %w", addr, cmp.Or(err, errors.New("it has no step")))
+	if err := client.Call(ctx, c.Invoke, api.GetHistory, req, h); err != nil {
+		return nil, fmt.Errorf("history of %s: %w", addr, err)
+	}
+	if h.Step <= 0 {
+		return nil, fmt.Errorf("history of %s: it has no step", addr)
 	}
 	return h, nil
 }

@@ -43,7 +43,7 @@ func (a *Client) Unfinished(ctx context.Context, group, clientID, from string, l
 	for _, broker := range brokers {
 		var page api.InFlightPage
 		if req.Limit = limit - len(all.Messages); req.Limit > 0 {
-			if err := a.operate(ctx, broker, remoting.RequestListInFlight, req, &page); err != nil {
+			if err := Operate(ctx, a, broker, api.ListInFlight, req, &page); err != nil {
 				return all, asRefusal(err)
 			}
 		}
@@ -69,17 +69,20 @@ func asRefusal(err error) error {
 
 // Release lets a message, or all that a client has, come again now.
 func (a *Client) Release(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
-	return a.intervene(ctx, remoting.RequestReleaseMessages, req)
+	return a.intervene(ctx, api.ReleaseMessages, req)
 }
 
 // DeadLetter makes an unfinished message a dead letter.
 func (a *Client) DeadLetter(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
-	return a.intervene(ctx, remoting.RequestDeadLetterMessage, req)
+	return a.intervene(ctx, api.DeadLetterMessage, req)
 }
 
+// intervention is an operation that moves in-flight messages.
+type intervention = *api.Operation[api.InterventionRequest, api.Intervened]
+
 // intervene takes an ID or a UniqueKey of the list.
-func (a *Client) intervene(ctx context.Context, code int32, req api.InterventionRequest) (api.Intervened, error) {
-	done, err := a.interveneEverywhere(ctx, code, req)
+func (a *Client) intervene(ctx context.Context, op intervention, req api.InterventionRequest) (api.Intervened, error) {
+	done, err := a.interveneEverywhere(ctx, op, req)
 	if err != nil || done != (api.Intervened{}) {
 		return done, err
 	}
@@ -95,7 +98,7 @@ func (a *Client) intervene(ctx context.Context, code int32, req api.Intervention
 		})
 	}
 	if req.ID != "" {
-		done, err = a.interveneEverywhere(ctx, code, req)
+		done, err = a.interveneEverywhere(ctx, op, req)
 	}
 	if err == nil && done == (api.Intervened{}) {
 		err = refusalf("group %s has no %s; see %s", req.Group, what, suggest.Command("group in-flight", req.Group))
@@ -104,12 +107,12 @@ func (a *Client) intervene(ctx context.Context, code int32, req api.Intervention
 }
 
 func (a *Client) interveneEverywhere(
-	ctx context.Context, code int32, req api.InterventionRequest,
+	ctx context.Context, op intervention, req api.InterventionRequest,
 ) (all api.Intervened, _ error) {
 	brokers, err := a.reachAll(ctx)
 	for i := 0; err == nil && i < len(brokers); i++ {
 		var one api.Intervened
-		err = asRefusal(a.operate(ctx, brokers[i], code, req, &one))
+		err = asRefusal(Operate(ctx, a, brokers[i], op, req, &one))
 		all.Released, all.DeadLetters = all.Released+one.Released, all.DeadLetters+one.DeadLetters
 	}
 	return all, err
@@ -121,7 +124,7 @@ func (a *Client) addInterventions(ctx context.Context, brokers []string, m *Mess
 	req.ID = cmp.Or(m.UniqueKey(), m.Properties[record.PropertyOriginMessageID], m.ID)
 	for _, broker := range brokers {
 		var found []api.Intervention
-		err := a.operate(ctx, broker, remoting.RequestListInterventions, req, &found)
+		err := Operate(ctx, a, broker, api.ListInterventions, req, &found)
 		if err != nil && !errors.Is(err, ErrOldNode) && !answered(err, remoting.ResponseNoPermission) {
 			return err
 		}

@@ -21,7 +21,7 @@ const probeTime = 2 * time.Second
 func (a *Client) probe(ctx context.Context, broker string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()
-	err := a.operate(ctx, broker, remoting.RequestPlacement, api.PlacementRequest{}, nil)
+	err := Operate(ctx, a, broker, api.GetPlacement, api.PlacementRequest{}, nil)
 	if _, silent := errors.AsType[*Unreached](err); silent {
 		return err
 	}

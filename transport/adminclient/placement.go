@@ -34,7 +34,7 @@ func (a *Client) placement(ctx context.Context, req api.PlacementRequest) (*api.
 	}
 	p := &api.Placement{}
 	for len(brokers) > 1 {
-		err := client.Call(ctx, a.cluster.InvokeAny, remoting.RequestPlacement, req, p)
+		err := client.Call(ctx, a.cluster.InvokeAny, api.GetPlacement, req, p)
 		if answered(err, remoting.ResponseRequestCodeNotSupported) {
 			break
 		} else if err == nil || answered(err, remoting.ResponseNoPermission) || pause(ctx, routePause) != nil {
@@ -104,7 +104,7 @@ func (a *Client) reach(ctx context.Context, brokers []string) error {
 		return nil
 	}
 	return each(brokers, func(_ int, broker string) error {
-		err := a.operate(ctx, broker, remoting.RequestPlacement, api.PlacementRequest{}, nil)
+		err := Operate(ctx, a, broker, api.GetPlacement, api.PlacementRequest{}, nil)
 		if err != nil && !errors.Is(err, ErrOldNode) {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}

@@ -6,14 +6,13 @@ import (
 	"slices"
 
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // Purge hides all messages that a topic has now, and their retries. With dryRun it only counts them.
 func (a *Client) Purge(ctx context.Context, topic string, dryRun bool) (api.Purge, error) {
-	code, sum := remoting.RequestPurgeTopic, api.Purge{Topic: topic, Unread: []api.Loss{}}
+	op, sum := api.PurgeTopic, api.Purge{Topic: topic, Unread: []api.Loss{}}
 	if dryRun {
-		code = remoting.RequestPlanPurge
+		op = api.PlanPurge
 	}
 	brokers, err := a.holders(ctx, topic)
 	if err == nil && !dryRun {
@@ -21,7 +20,7 @@ func (a *Client) Purge(ctx context.Context, topic string, dryRun bool) (api.Purg
 	}
 	for i := 0; i < len(brokers) && err == nil; i++ {
 		var p api.Purge
-		err = a.operate(ctx, brokers[i], code, api.PurgeRequest{Topic: topic}, &p)
+		err = Operate(ctx, a, brokers[i], op, api.PurgeRequest{Topic: topic}, &p)
 		sum.Messages, sum.Retries = sum.Messages+p.Messages, sum.Retries+p.Retries
 		sum.Unread = addLosses(sum.Unread, p.Unread)
 	}

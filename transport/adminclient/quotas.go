@@ -7,7 +7,6 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // Quotas lists the quotas that the user may see, by name, with their use in all broker groups.
@@ -18,7 +17,7 @@ func (a *Client) Quotas(ctx context.Context) ([]api.QuotaUse, error) {
 	}
 	lists := make([]api.QuotaList, len(p.BrokerGroups))
 	if err := each(p.BrokerGroups, func(i int, g api.BrokerGroupUse) error {
-		return a.operate(ctx, g.Name, remoting.RequestListQuotas, struct{}{}, &lists[i])
+		return Operate(ctx, a, g.Name, api.ListQuotas, api.Empty{}, &lists[i])
 	}); err != nil {
 		return nil, err
 	}
@@ -44,7 +43,7 @@ func (a *Client) Quota(ctx context.Context, name string) (q command.Quota, found
 	var list api.QuotaList
 	home, err := a.home(ctx)
 	if err == nil {
-		err = a.operate(ctx, home, remoting.RequestListQuotas, struct{}{}, &list)
+		err = Operate(ctx, a, home, api.ListQuotas, api.Empty{}, &list)
 	}
 	if i := slices.IndexFunc(list.Quotas, func(u api.QuotaUse) bool { return u.Name == name }); i >= 0 {
 		return list.Quotas[i].Quota, true, nil
@@ -58,5 +57,5 @@ func (a *Client) ChangeQuotas(ctx context.Context, change command.QuotasChange) 
 	if err != nil {
 		return err
 	}
-	return a.operate(ctx, home, remoting.RequestChangeQuotas, change, &struct{}{})
+	return Operate(ctx, a, home, api.ChangeQuotas, change, nil)
 }

@@ -117,7 +117,7 @@ func (a *Client) addEffects(ctx context.Context, r *Reset, req api.ResetRequest)
 		}
 		var effects api.ResetEffects
 		req.Group, req.Topic, req.Offsets = r.Group, r.Topic, offsets
-		err := a.operate(ctx, broker, remoting.RequestPlanReset, req, &effects)
+		err := Operate(ctx, a, broker, api.PlanReset, req, &effects)
 		if errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission) { // its guard has no rule for it
 			continue
 		} else if err != nil {
@@ -318,7 +318,7 @@ func (a *Client) ApplyReset(ctx context.Context, r *Reset) error {
 	}
 	for broker, offsets := range r.offsets() {
 		var answer api.ResetAnswer
-		if err := a.operate(ctx, broker, remoting.RequestResetOffsets, api.ResetRequest{
+		if err := Operate(ctx, a, broker, api.ResetOffsets, api.ResetRequest{
 			Group:   r.Group,
 			Topic:   r.Topic,
 			Offsets: offsets,

@@ -27,7 +27,7 @@ func (a *Client) ShareHoldings(ctx context.Context, topic, broker string) (lines
 		return nil, false, err
 	}
 	var h api.Holdings
-	if err := a.operate(ctx, broker, remoting.RequestHoldings, api.ShareRequest{Topic: topic}, &h); err != nil {
+	if err := Operate(ctx, a, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h); err != nil {
 		return nil, true, err
 	}
 	lines = holdingsText(&h)
@@ -108,7 +108,7 @@ func (a *Client) SetBrokerGroup(ctx context.Context, broker string, state comman
 	if err != nil {
 		return err
 	}
-	return a.operate(ctx, home, remoting.RequestRetire, api.RetireRequest{BrokerGroup: broker, State: state}, nil)
+	return Operate(ctx, a, home, api.Retire, api.RetireRequest{BrokerGroup: broker, State: state}, nil)
 }
 
 // Vacate says, a line for each kind, what a broker group that is being retired still holds. Once its topics are gone
@@ -140,7 +140,7 @@ func (a *Client) Reopen(ctx context.Context, broker string) error {
 func (a *Client) holdings(ctx context.Context, broker string, retiring bool) (*api.Holdings, error) {
 	for {
 		h := new(api.Holdings)
-		if err := a.operate(ctx, broker, remoting.RequestHoldings, api.ShareRequest{}, h); err != nil ||
+		if err := Operate(ctx, a, broker, api.GetHoldings, api.ShareRequest{}, h); err != nil ||
 			h.Retiring == retiring {
 			return h, err
 		} else if err := pause(ctx, routePause); err != nil {
@@ -153,6 +153,6 @@ func (a *Client) changeShares(ctx context.Context, broker string, topics []strin
 	return each(topics, func(_ int, topic string) error {
 		c := api.ShareChange{Topic: api.CatalogTopic{State: state}}
 		c.Topic.TopicName = topic
-		return a.operate(ctx, broker, remoting.RequestChangeShare, c, nil)
+		return Operate(ctx, a, broker, api.ChangeShare, c, nil)
 	})
 }

@@ -2,13 +2,13 @@ package adminclient
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -35,7 +35,7 @@ func (a *Client) PreviewSettings(ctx context.Context, changes map[string]string)
 	return all, each(brokers, func(i int, broker string) error {
 		all[i].Broker = broker
 		req := api.SettingsRequest{Changes: changes}
-		return a.operate(ctx, broker, remoting.RequestSettings, req, &all[i].SettingsAnswer)
+		return Operate(ctx, a, broker, api.GetSettings, req, &all[i].SettingsAnswer)
 	})
 }
 
@@ -47,7 +47,7 @@ func (a *Client) Settings(ctx context.Context) ([]Settings, error) {
 	}
 	return all, each(all, func(i int, s Settings) error {
 		var status api.NodeStatus
-		if err := a.operate(ctx, s.Broker, remoting.RequestNodeStatus, struct{}{}, &status); err != nil {
+		if err := Operate(ctx, a, s.Broker, api.GetStatus, api.Empty{}, &status); err != nil {
 			return err
 		}
 		peers := slices.DeleteFunc(status.Peers, func(p api.PeerStatus) bool {
@@ -65,8 +65,7 @@ func (a *Client) followerSettings(ctx context.Context, p api.PeerStatus) (answer
 	ctx, cancel := context.WithTimeout(ctx, followerTime)
 	defer cancel()
 	if c, err := a.cluster.Client(ctx, p.ClientAddr); err == nil {
-		resp, err := c.Invoke(ctx, &remoting.Command{Code: remoting.RequestSettings})
-		if err == nil && resp.Code == remoting.ResponseSuccess && json.Unmarshal(resp.Body, &answer) == nil {
+		if client.Call(ctx, c.Invoke, api.GetSettings, api.SettingsRequest{}, &answer) == nil {
 			return answer
 		}
 	}

@@ -147,7 +147,7 @@ func needsPause(t api.CatalogTopic) string {
 func (m *Move) read(ctx context.Context, brokers []string) error {
 	found := make([]api.ShareDetails, len(brokers))
 	if err := each(brokers, func(i int, broker string) error {
-		return m.a.operate(ctx, broker, remoting.RequestShare, api.ShareRequest{Topic: m.Topic}, &found[i])
+		return Operate(ctx, m.a, broker, api.GetShare, api.ShareRequest{Topic: m.Topic}, &found[i])
 	}); err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, 
 	c.Topic.State = state
 	c.Closes = m.Down
 	for _, broker := range brokers {
-		if err := m.a.operate(ctx, broker, remoting.RequestChangeShare, c, nil); err != nil {
+		if err := Operate(ctx, m.a, broker, api.ChangeShare, c, nil); err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,7 @@ func (a *Client) Timers(ctx context.Context, topic string, limit int) (Timers, e
 	for _, broker := range brokers {
 		var page api.TimerPage
 		req := api.TimersRequest{Topic: topic, Limit: limit}
-		if err := a.operate(ctx, broker, remoting.RequestListTimers, req, &page); err != nil {
+		if err := Operate(ctx, a, broker, api.ListTimers, req, &page); err != nil {
 			return all, err
 		}
 		all.Pending, all.More = all.Pending+page.Pending, all.More || page.More
@@ -66,7 +66,7 @@ func (a *Client) TimersAfter(
 	ctx context.Context, broker, topic string, after api.TimerPlace,
 ) (page api.TimerPage, err error) {
 	req := api.TimersRequest{Topic: topic, Limit: api.MaxTimers, After: after}
-	err = a.operate(ctx, broker, remoting.RequestListTimers, req, &page)
+	err = Operate(ctx, a, broker, api.ListTimers, req, &page)
 	if err == nil && (page.More || len(page.Messages) > 0) && page.Next == (api.TimerPlace{}) {
 		err = fmt.Errorf("%w: it lists timer messages without pages and checksums", ErrOldNode)
 	}

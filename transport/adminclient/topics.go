@@ -32,7 +32,7 @@ func (a *Client) Topics(ctx context.Context, req api.ListRequest) (topics []Topi
 	}
 	pages := make([]api.TopicPage, len(brokers))
 	if err := each(brokers, func(i int, broker string) error {
-		err := a.operate(ctx, broker, remoting.RequestListTopics, req, &pages[i])
+		err := Operate(ctx, a, broker, api.ListTopics, req, &pages[i])
 		return cmp.Or(err, checkSort(req, broker, pages[i].Sort))
 	}); err != nil {
 		return nil, false, err

@@ -68,7 +68,7 @@ func (a *Client) Transactions(ctx context.Context, s TransactionSearch) (Transac
 		var page api.TransactionPage
 		req := api.TransactionsRequest{Topic: s.Topic, From: from, Limit: s.Limit - len(all.Items)}
 		req.GivenUp = state == api.TransactionGivenUp
-		if err := a.operate(ctx, broker, remoting.RequestListTransactions, req, &page); err != nil {
+		if err := Operate(ctx, a, broker, api.ListTransactions, req, &page); err != nil {
 			return all, err
 		}
 		all.Items, totals[broker], from = append(all.Items, page.Transactions...), page.Totals, 0
@@ -94,7 +94,7 @@ func (a *Client) transactionTotals(
 		totals, asked := known[broker]
 		if !asked {
 			var page api.TransactionPage
-			err := a.operate(ctx, broker, remoting.RequestListTransactions, api.TransactionsRequest{}, &page)
+			err := Operate(ctx, a, broker, api.ListTransactions, api.TransactionsRequest{}, &page)
 			if err != nil {
 				return nil, err
 			}
@@ -142,7 +142,7 @@ func (a *Client) changeTransaction(
 	for _, broker := range append(holders, others...) {
 		err := client.Call(ctx, func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 			return a.ask(ctx, broker, cmd.Code, cmd.Body)
-		}, remoting.RequestChangeTransaction, c, &done)
+		}, api.ChangeTransaction, c, &done)
 		refused, ok := errors.AsType[*client.ResponseError](err)
 		if ok && refused.Code == remoting.ResponseSystemError {
 			return done, &client.Refusal{Code: refused.Code, Remark: refused.Remark} // a text for people

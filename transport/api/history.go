@@ -4,7 +4,27 @@ import (
 	"encoding/json"
 	"math"
 	"strconv"
+
+	"raftmq/transport/auth/action"
 )
+
+// GetHistory returns the figures that a node remembers for the console's graphs.
+var GetHistory = declare(Operation[HistoryRequest, History]{
+	Code:     9101,
+	Name:     "HISTORY",
+	ServedBy: AskedNode,
+	For:      Users,
+	Needs: func(p Permissions, r HistoryRequest) {
+		switch {
+		case r.Topic != "":
+			p.Topic([]byte(r.Topic), action.Describe)
+		case r.Group != "":
+			p.Group([]byte(r.Group), action.DescribeGroup)
+		default:
+			p.Cluster(action.Get)
+		}
+	},
+})
 
 // HistoryRequest asks for the last hour or day of a topic, of a consumer group or, without either, of the cluster.
 type HistoryRequest struct {

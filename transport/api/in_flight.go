@@ -1,9 +1,60 @@
 package api
 
+import (
+	"fmt"
+
+	"raftmq/transport/auth/action"
+)
+
+// ListInFlight returns a page of the messages that a consumer group has begun and not finished. The handlers of this
+// and the next two operations pass over the messages that the user may not read.
+var ListInFlight = declare(Operation[InFlightRequest, InFlightPage]{
+	Code:     9190,
+	Name:     "LIST_UNFINISHED",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r InFlightRequest) { p.Group([]byte(r.Group), action.DescribeGroup) },
+})
+
+// ReleaseMessages has in-flight messages redelivered now.
+var ReleaseMessages = declare(Operation[InterventionRequest, Intervened]{
+	Code:     9191,
+	Name:     "RELEASE_MESSAGES",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r InterventionRequest) { p.Group([]byte(r.Group), action.Update) },
+	Changes:  true,
+	ConsoleAudit: func(r InterventionRequest) string {
+		return fmt.Sprintf("group=%s id=%.100q client=%.200q", r.Group, r.ID, r.Client)
+	},
+})
+
+// DeadLetterMessage makes an in-flight message a dead letter.
+var DeadLetterMessage = declare(Operation[InterventionRequest, Intervened]{
+	Code:     9192,
+	Name:     "MAKE_DEAD_LETTER",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r InterventionRequest) { p.Group([]byte(r.Group), action.Update) },
+	Changes:  true,
+	ConsoleAudit: func(r InterventionRequest) string {
+		return fmt.Sprintf("group=%s id=%.100q", r.Group, r.ID)
+	},
+})
+
+// ListInterventions returns what operators have done with a message.
+var ListInterventions = declare(Operation[InterventionRequest, []Intervention]{
+	Code:     9193,
+	Name:     "LIST_INTERVENTIONS",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r InterventionRequest) { p.Group([]byte(r.Group), action.DescribeGroup) },
+})
+
 // MaxUnfinished is the most messages of one InFlightPage.
 const MaxUnfinished = 1000
 
-// InFlightRequest is the body of RequestListInFlight.
+// InFlightRequest is the body of ListInFlight.
 type InFlightRequest struct {
 	Group string `json:"group"`
 	// Client, unless it is empty, lists only what that client has.
@@ -13,7 +64,7 @@ type InFlightRequest struct {
 	Limit int   `json:"limit"`
 }
 
-// InFlightPage is the answer to RequestListInFlight. Next is 0 on the last page.
+// InFlightPage is the answer to ListInFlight. Next is 0 on the last page.
 type InFlightPage struct {
 	Messages []InFlightMessage `json:"messages"`
 	Next     int64             `json:"next,omitempty"`
@@ -47,9 +98,9 @@ type InFlightMessage struct {
 	Pulled bool `json:"pulled,omitempty"`
 }
 
-// InterventionRequest is the body of RequestReleaseMessages, which takes an ID or a Client, and of
-// RequestDeadLetterMessage.
-// In RequestListInterventions, ID is a UniqueKey.
+// InterventionRequest is the body of ReleaseMessages, which takes an ID or a Client, and of
+// DeadLetterMessage.
+// In ListInterventions, ID is a UniqueKey.
 type InterventionRequest struct {
 	Group  string `json:"group"`
 	ID     string `json:"id,omitempty"`

@@ -1,6 +1,135 @@
 package api
 
-// TransferRequest is the body of RequestTransferLeadership.
+import (
+	"fmt"
+	"net/url"
+)
+
+// TransferLeadership makes another voter the leader.
+var TransferLeadership = declare(Operation[TransferRequest, TransferAnswer]{
+	Code:     9002,
+	Name:     "TRANSFER_LEADERSHIP",
+	ServedBy: Leader,
+	For:      Administrators,
+	Changes:  true,
+	ConsoleAudit: func(r TransferRequest) string {
+		return "to=" + url.QueryEscape(fmt.Sprintf("%.64s", r.To))
+	},
+})
+
+// RemoveNode removes a node from the Raft configuration.
+var RemoveNode = declare(Operation[RemoveRequest, Empty]{
+	Code:     9003,
+	Name:     "REMOVE_NODE",
+	ServedBy: Leader,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// ReadmitNode makes a node a member that does not become a member by itself. If it is repeated, it returns the
+// progress.
+var ReadmitNode = declare(Operation[ReadmitRequest, ReadmitAnswer]{
+	Code:     9004,
+	Name:     "READMIT_NODE",
+	ServedBy: Leader,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// Leave makes a node leave its cluster permanently and shut down. The response comes when the node is no longer a
+// member.
+var Leave = declare(Operation[Empty, Empty]{
+	Code:     9008,
+	Name:     "LEAVE",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// TakeSnapshot takes a Raft snapshot.
+var TakeSnapshot = declare(Operation[Empty, SnapshotAnswer]{
+	Code:     9005,
+	Name:     "SNAPSHOT",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// Mark appends a mark to the log, at which replicas can be compared.
+var Mark = declare(Operation[MarkRequest, MarkRequest]{
+	Code:     9006,
+	Name:     "MARK",
+	ServedBy: Leader,
+	For:      Administrators,
+	Fresh:    true,
+})
+
+// GetChecksum waits until a node has applied a mark, and returns the checksums of its state there.
+var GetChecksum = declare(Operation[ChecksumRequest, ChecksumAnswer]{
+	Code:     9007,
+	Name:     "CHECKSUM",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Fresh:    true,
+})
+
+// Upgrade raises the cluster's feature level to what all members can apply.
+var Upgrade = declare(Operation[UpgradeRequest, UpgradeAnswer]{
+	Code:     9030,
+	Name:     "UPGRADE",
+	ServedBy: Leader,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// Drain makes a node ready to be stopped. The node transfers leadership, and forwards the writes of clients that do not
+// know the new leader yet.
+var Drain = declare(Operation[DrainRequest, DrainStatus]{
+	Code:     9031,
+	Name:     "DRAIN",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+	Polled:   true,
+})
+
+// StartBackup takes a snapshot from which a backup can be copied.
+var StartBackup = declare(Operation[Empty, BackupStart]{
+	Code:     9032,
+	Name:     "BACKUP_START",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// GetBackupState returns a part of the tables of a snapshot that StartBackup has taken.
+var GetBackupState = declare(Operation[BackupState, Raw]{
+	Code:     9033,
+	Name:     "BACKUP_STATE",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Fresh:    true,
+})
+
+// GetDiagnostics returns what belongs in a bug report about a node.
+var GetDiagnostics = declare(Operation[DiagnosticsRequest, DiagnosticsAnswer]{
+	Code:     9060,
+	Name:     "DIAGNOSTICS",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Fresh:    true,
+})
+
+// Advertise changes the external address of a node until its process ends.
+var Advertise = declare(Operation[Advertisement, Advertisement]{
+	Code:     9110,
+	Name:     "ADVERTISE",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// TransferRequest is the body of TransferLeadership.
 type TransferRequest struct {
 	To string `json:"to,omitempty"` // node id; "": the most caught-up voter
 }
@@ -11,17 +140,17 @@ type TransferAnswer struct {
 	Leader string `json:"leader"`
 }
 
-// RemoveRequest is the body of RequestRemoveNode.
+// RemoveRequest is the body of RemoveNode.
 type RemoveRequest struct {
 	NodeID string `json:"nodeId"`
-	// Force removes it although it is alive. It is not added again until RequestReadmitNode, or
+	// Force removes it although it is alive. It is not added again until ReadmitNode, or
 	// until it comes without its data.
 	Force bool `json:"force,omitempty"`
 	// Leaving: the node itself asks, and is about to end.
 	Leaving bool `json:"leaving,omitempty"`
 }
 
-// ReadmitRequest is the body of RequestReadmitNode. NodeID may be left out when Gossip is given.
+// ReadmitRequest is the body of ReadmitNode. NodeID may be left out when Gossip is given.
 type ReadmitRequest struct {
 	NodeID string `json:"nodeId,omitempty"`
 	// Gossip is contacted first: for a node that was started without --join.
@@ -87,14 +216,14 @@ type ChecksumAnswer struct {
 	LogTo int64 `json:"logTo,omitempty"`
 }
 
-// UpgradeRequest is the body of RequestUpgrade.
+// UpgradeRequest is the body of Upgrade.
 type UpgradeRequest struct {
 	Check bool `json:"check,omitempty"` // only say what it would do
 	// Most, if it is not 0, is the highest level that the nodes of the other broker groups can apply.
 	Most int `json:"most,omitempty"`
 }
 
-// UpgradeAnswer is what RequestUpgrade did or would do: nothing when To is From.
+// UpgradeAnswer is what Upgrade did or would do: nothing when To is From.
 type UpgradeAnswer struct {
 	From  int         `json:"from"`
 	To    int         `json:"to"`
@@ -108,7 +237,7 @@ type NodeLevel struct {
 	Level   int    `json:"level"`
 }
 
-// DrainRequest is the body of RequestDrain.
+// DrainRequest is the body of Drain.
 type DrainRequest struct {
 	Cancel bool `json:"cancel,omitempty"` // the node is not going to be stopped after all
 	Force  bool `json:"force,omitempty"`  // drain even if the other voters are no majority
@@ -131,7 +260,7 @@ type DrainStatus struct {
 	StandbyClients int `json:"standbyClients,omitempty"`
 }
 
-// BackupStart is the answer to RequestBackupStart: a point up to which the node has everything on
+// BackupStart is the answer to StartBackup: a point up to which the node has everything on
 // its disk, for the tool that copies it.
 type BackupStart struct {
 	NodeID        string `json:"nodeId"`
@@ -142,7 +271,7 @@ type BackupStart struct {
 	SegmentSize   int64  `json:"segmentSize"`
 	Level         int    `json:"level"`
 	Millis        int64  `json:"millis,omitempty"` // the node's clock
-	// Snapshot is what RequestBackupState asks for: StateBytes of tables, at this place of the Raft log.
+	// Snapshot is what GetBackupState asks for: StateBytes of tables, at this place of the Raft log.
 	Snapshot   string `json:"snapshot"`
 	Index      uint64 `json:"index"`
 	Term       uint64 `json:"term"`
@@ -153,13 +282,13 @@ type BackupStart struct {
 	LogEnd int64 `json:"logEnd"`
 }
 
-// BackupState is the body of RequestBackupState: a part of the tables from Offset on, as much as an answer may have.
+// BackupState is the body of GetBackupState: a part of the tables from Offset on, as much as an answer may have.
 type BackupState struct {
 	Snapshot string `json:"snapshot"`
 	Offset   int64  `json:"offset"`
 }
 
-// DiagnosticsRequest is the body of RequestDiagnostics.
+// DiagnosticsRequest is the body of GetDiagnostics.
 type DiagnosticsRequest struct {
 	// CPUProfileMillis is how long the CPU is profiled, which delays the answer; 0 leaves it out.
 	CPUProfileMillis int64 `json:"cpuProfileMillis,omitempty"`
@@ -177,7 +306,7 @@ type DiagnosticsFile struct {
 	Gzip []byte `json:"gzip"`
 }
 
-// Advertisement is the body and the answer of RequestAdvertise.
+// Advertisement is the body and the answer of Advertise.
 type Advertisement struct {
 	NodeID  string `json:"nodeId,omitempty"` // only in the answer
 	Address string `json:"address"`

@@ -1,6 +1,27 @@
 package api
 
-// PurgeRequest is the body of RequestPurgeTopic and RequestPlanPurge.
+import "raftmq/transport/auth/action"
+
+// PurgeTopic empties a topic.
+var PurgeTopic = declare(Operation[PurgeRequest, Purge]{
+	Code:     9160,
+	Name:     "PURGE_TOPIC",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r PurgeRequest) { p.Topic([]byte(r.Topic), action.Delete) },
+	Changes:  true,
+})
+
+// PlanPurge says what PurgeTopic would do.
+var PlanPurge = declare(Operation[PurgeRequest, Purge]{
+	Code:     9161,
+	Name:     "PLAN_PURGE",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r PurgeRequest) { p.Topic([]byte(r.Topic), action.Delete) },
+})
+
+// PurgeRequest is the body of PurgeTopic and PlanPurge.
 type PurgeRequest struct {
 	Topic string `json:"topic"`
 }

@@ -6,7 +6,25 @@ import (
 	"raftmq/fsm/command"
 )
 
-// QuotaList is the answer to RequestListQuotas.
+// ListQuotas returns the quotas that the user may see, with their use.
+var ListQuotas = declare(Operation[Empty, QuotaList]{
+	Code:     9150,
+	Name:     "LIST_QUOTAS",
+	ServedBy: Leader,
+	For:      Users,
+})
+
+// ChangeQuotas sets and deletes quotas.
+var ChangeQuotas = declare(Operation[command.QuotasChange, Empty]{
+	Code:         9151,
+	Name:         "CHANGE_QUOTAS",
+	ServedBy:     HomeLeader,
+	For:          Administrators,
+	CheckedAgain: true,
+	Changes:      true,
+})
+
+// QuotaList is the answer to ListQuotas.
 type QuotaList struct {
 	Quotas []QuotaUse `json:"quotas"`
 }

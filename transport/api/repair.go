@@ -2,20 +2,56 @@ package api
 
 import "fmt"
 
-// RepairLogRequest is the body of RequestRepairLog: log bytes [From, To).
+// RepairLog makes a node compare bytes of its commit log with another node's, and use the other node's bytes where they
+// differ. The leader sends it to a node whose log differs.
+var RepairLog = declare(Operation[RepairLogRequest, Empty]{
+	Code:     9021,
+	Name:     "REPAIR_LOG",
+	ServedBy: AskedNode,
+	For:      OnlyNodes,
+})
+
+// Rejoin makes a node set its data aside and join again as a new member, once a majority of the others is up. The
+// leader sends it to a node whose state differs.
+var Rejoin = declare(Operation[RejoinRequest, Empty]{
+	Code:     9022,
+	Name:     "REJOIN",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// Scrub makes a node start to verify all its data. NodeStatus has the progress.
+var Scrub = declare(Operation[Empty, ScrubAnswer]{
+	Code:     9023,
+	Name:     "SCRUB",
+	ServedBy: AskedNode,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// GetProgress returns a node's running sums of what it has applied. The leader asks every member once per second.
+var GetProgress = declare(Operation[ProgressRequest, ProgressAnswer]{
+	Code:     9024,
+	Name:     "PROGRESS",
+	ServedBy: AskedNode,
+	For:      OnlyNodes,
+})
+
+// RepairLogRequest is the body of RepairLog: log bytes [From, To).
 type RepairLogRequest struct {
 	From   int64  `json:"from"`
 	To     int64  `json:"to"`
 	Reason string `json:"reason"`
 }
 
-// RejoinRequest is the body of RequestRejoin.
+// RejoinRequest is the body of Rejoin.
 type RejoinRequest struct {
 	NodeID string `json:"nodeId"` // the node that is meant
 	Reason string `json:"reason"`
 }
 
-// ScrubAnswer is the answer to RequestScrub.
+// ScrubAnswer is the answer to Scrub.
 type ScrubAnswer struct {
 	NodeID string `json:"nodeId"`
 	Bytes  int64  `json:"bytes"` // of commit log to verify
@@ -66,7 +102,7 @@ type ReplicaStatus struct {
 	Unasked []string `json:"unasked,omitempty"`
 }
 
-// ProgressRequest is the body of RequestProgress.
+// ProgressRequest is the body of GetProgress.
 type ProgressRequest struct {
 	Index uint64 `json:"index"` // the answer is for the last entry up to this one that the node has applied
 }

@@ -6,6 +6,32 @@ import (
 	"strings"
 )
 
+// GetSecurity returns the state of a node's security folder.
+var GetSecurity = declare(Operation[Empty, SecurityState]{
+	Code:          9070,
+	Name:          "SECURITY_STATE",
+	ServedBy:      AskedNode,
+	For:           Administrators,
+	Fresh:         true,
+	AlwaysChecked: true,
+	CheckedAgain:  true,
+})
+
+// ChangeSecurity changes keys or modes in a node's security folder. It may be repeated.
+var ChangeSecurity = declare(Operation[SecurityChange, SecurityState]{
+	Code:          9071,
+	Name:          "SECURITY_CHANGE",
+	ServedBy:      AskedNode,
+	For:           Administrators,
+	AlwaysChecked: true,
+	CheckedAgain:  true,
+	Changes:       true,
+	Audit: func(c SecurityChange) string { // The body has keys.
+		text := c.String()
+		return text[:min(len(text), MaxAudited)]
+	},
+})
+
 // Kinds of keys.
 const (
 	GossipKey  = "gossip"

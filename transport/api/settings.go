@@ -1,6 +1,15 @@
 package api
 
-// SettingsRequest is the body of RequestSettings.
+// GetSettings returns the settings of a node, and what a change would delete. It changes nothing: UPDATE_BROKER_CONFIG
+// does.
+var GetSettings = declare(Operation[SettingsRequest, SettingsAnswer]{
+	Code:     9120,
+	Name:     "SETTINGS",
+	ServedBy: AskedNode,
+	For:      ClusterReaders,
+})
+
+// SettingsRequest is the body of GetSettings.
 type SettingsRequest struct {
 	// Changes has values to assume, as UPDATE_BROKER_CONFIG takes them.
 	Changes map[string]string `json:"changes,omitempty"`

@@ -4,9 +4,58 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth/action"
 )
 
-// PlacementRequest is the body of RequestPlacement.
+// GetPlacement returns the broker groups, which every user may know, and the shares of a topic, for which any
+// permission on the topic is enough.
+var GetPlacement = declare(Operation[PlacementRequest, Placement]{
+	Code:     9210,
+	Name:     "PLACEMENT",
+	ServedBy: Leader,
+	For:      Users,
+	Needs: func(p Permissions, r PlacementRequest) {
+		if r.Topic != "" {
+			p.Topic([]byte(r.Topic), action.Describe|action.Create|action.Update|action.Delete)
+		}
+	},
+})
+
+// GetShare returns a broker group's share of a topic, with its consumer groups.
+var GetShare = declare(Operation[ShareRequest, ShareDetails]{
+	Code:     9211,
+	Name:     "SHARE",
+	ServedBy: Leader,
+	For:      Administrators,
+})
+
+// GetHoldings returns what would be lost with a share or with a broker group.
+var GetHoldings = declare(Operation[ShareRequest, Holdings]{
+	Code:     9212,
+	Name:     "HOLDINGS",
+	ServedBy: Leader,
+	For:      Administrators,
+})
+
+// ChangeShare creates, opens, pauses or closes a broker group's share of a topic.
+var ChangeShare = declare(Operation[ShareChange, Empty]{
+	Code:     9213,
+	Name:     "CHANGE_SHARE",
+	ServedBy: Leader,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// Retire sets the state of a broker group that is being removed, or opens the broker group again.
+var Retire = declare(Operation[RetireRequest, Empty]{
+	Code:     9214,
+	Name:     "RETIRE",
+	ServedBy: HomeLeader,
+	For:      Administrators,
+	Changes:  true,
+})
+
+// PlacementRequest is the body of GetPlacement.
 type PlacementRequest struct {
 	// Topic is empty if only the broker groups are wanted.
 	Topic string `json:"topic,omitempty"`
@@ -45,12 +94,12 @@ func (p *Placement) Group(name string) *BrokerGroupUse {
 	return nil
 }
 
-// ShareRequest is the body of RequestShare and RequestHoldings.
+// ShareRequest is the body of GetShare and GetHoldings.
 type ShareRequest struct {
 	Topic string `json:"topic,omitempty"`
 }
 
-// ShareDetails is the answer to RequestShare.
+// ShareDetails is the answer to GetShare.
 type ShareDetails struct {
 	Topic CatalogTopic `json:"topic"`
 	// RefusingMillis says for how long a share that is not open has refused sends. It is negative while it is closing.
@@ -72,7 +121,7 @@ func (s *ShareDetails) Refuses() bool {
 	return s.Topic.State == command.ShareClosed && s.RefusingMillis >= 0
 }
 
-// ShareChange is the body of RequestChangeShare.
+// ShareChange is the body of ChangeShare.
 type ShareChange struct {
 	// Topic has the wanted State. Its other settings count only if the broker group does not have it yet.
 	Topic CatalogTopic `json:"topic"`
@@ -84,7 +133,7 @@ type ShareChange struct {
 	Consumers []CatalogGroup `json:"consumers,omitempty"`
 }
 
-// Holdings is the answer to RequestHoldings: what would be lost with a share or, without a topic, with a broker group.
+// Holdings is the answer to GetHoldings: what would be lost with a share or, without a topic, with a broker group.
 type Holdings struct {
 	// Retiring says that the broker group knows that it may take no new share.
 	Retiring bool `json:"retiring,omitempty"`
@@ -106,7 +155,7 @@ type Holdings struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 }
 
-// RetireRequest is the body of RequestRetire.
+// RetireRequest is the body of Retire.
 type RetireRequest struct {
 	BrokerGroup string                   `json:"brokerGroup"`
 	State       command.BrokerGroupState `json:"state"`

@@ -1,8 +1,15 @@
-// Package api has the JSON bodies of RaftMQ's own requests and answers, for operators and between nodes, with the rules
-// that interpret them, such as when a group is in trouble. Package remoting has their codes.
 package api
 
 import "time"
+
+// GetStatus returns the identity and the status of a node. With the ext field "checksumTo", the node also computes the
+// checksum of its log bytes up to that offset.
+var GetStatus = declare(Operation[Empty, NodeStatus]{
+	Code:     9001,
+	Name:     "NODE_STATUS",
+	ServedBy: AskedNode,
+	For:      ClusterReaders,
+})
 
 // Values of NodeStatus.Mode.
 const (
@@ -16,7 +23,7 @@ type GroupProblem struct {
 	Problem string `json:"problem"`
 }
 
-// NodeStatus is the body of a RequestNodeStatus answer and of GET /v1/status.
+// NodeStatus is the body of a GetStatus answer and of GET /v1/status.
 type NodeStatus struct {
 	NodeID        string  `json:"nodeId"`
 	Version       string  `json:"version"`

@@ -1,9 +1,17 @@
 package api
 
+// ListTimers returns the earliest timer messages that wait, as far as the user may read them.
+var ListTimers = declare(Operation[TimersRequest, TimerPage]{
+	Code:     9090,
+	Name:     "LIST_TIMERS",
+	ServedBy: Leader,
+	For:      Users,
+})
+
 // MaxTimers is the most messages of a TimerPage.
 const MaxTimers = 1000
 
-// TimersRequest is the body of RequestListTimers.
+// TimersRequest is the body of ListTimers.
 type TimersRequest struct {
 	// Topic is empty for all topics that the user may read.
 	Topic string `json:"topic,omitempty"`
@@ -19,7 +27,7 @@ type TimerPlace struct {
 	Offset    int64 `json:"offset"` // in the timer queue
 }
 
-// TimerPage is the answer to RequestListTimers.
+// TimerPage is the answer to ListTimers.
 type TimerPage struct {
 	// Pending counts the messages of all topics. A recalled message counts until its time.
 	Pending  int64          `json:"pending"`

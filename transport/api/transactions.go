@@ -1,5 +1,32 @@
 package api
 
+import (
+	"fmt"
+
+	"raftmq/transport/auth/action"
+)
+
+// ListTransactions returns a page of the transactions that have not ended, in the user's topics.
+var ListTransactions = declare(Operation[TransactionsRequest, TransactionPage]{
+	Code:     9180,
+	Name:     "LIST_TRANSACTIONS",
+	ServedBy: Leader,
+	For:      Users,
+})
+
+// ChangeTransaction commits a transaction, rolls it back, or has its producer check it.
+var ChangeTransaction = declare(Operation[TransactionChange, TransactionChanged]{
+	Code:     9181,
+	Name:     "CHANGE_TRANSACTION",
+	ServedBy: Leader,
+	For:      Users,
+	Needs:    func(p Permissions, r TransactionChange) { p.Topic([]byte(r.Topic), action.Update) },
+	Changes:  true,
+	ConsoleAudit: func(r TransactionChange) string {
+		return fmt.Sprintf("action=%s topic=%s id=%.80q", r.Action, r.Topic, r.ID)
+	},
+})
+
 // MaxTransactions is the most entries of a TransactionPage.
 const MaxTransactions = 1000
 
@@ -16,7 +43,7 @@ const (
 	TransactionCheck    = "check"
 )
 
-// TransactionsRequest is the body of RequestListTransactions. It asks for those of one state, the oldest first.
+// TransactionsRequest is the body of ListTransactions. It asks for those of one state, the oldest first.
 type TransactionsRequest struct {
 	GivenUp bool `json:"givenUp,omitempty"`
 	// Topic is empty for all topics that the user may use.
@@ -27,7 +54,7 @@ type TransactionsRequest struct {
 	Limit int `json:"limit"`
 }
 
-// TransactionPage is the answer to RequestListTransactions.
+// TransactionPage is the answer to ListTransactions.
 type TransactionPage struct {
 	Transactions []Transaction `json:"transactions"`
 	// Next is set if there may be more. A page can end early after it has passed over many of other topics.
@@ -56,7 +83,7 @@ type Transaction struct {
 	Keys      string `json:"keys,omitempty"` // only for a user who may read the topic
 }
 
-// TransactionChange is the body of RequestChangeTransaction.
+// TransactionChange is the body of ChangeTransaction.
 type TransactionChange struct {
 	Action string `json:"action"`
 	Topic  string `json:"topic"`

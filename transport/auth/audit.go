@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"raftmq/transport/api"
 )
 
 // Outcomes of a change.
@@ -14,9 +16,6 @@ const (
 	OutcomeFailed    = "failed"
 	OutcomeUnknown   = "unknown"
 )
-
-// MaxAudited is how many bytes a line of the audit log shows of a body or a reason.
-const MaxAudited = 300
 
 // Change is a change that a user has asked for.
 type Change struct {
@@ -43,7 +42,7 @@ func (a *Access) Audit(c Change, outcome, reason string) {
 	line := []any{"request", c.request, "what", c.what, "user", c.user, "from", c.from,
 		"node", a.cfg.Node, "outcome", outcome}
 	if reason != "" {
-		line = append(line, "reason", reason[:min(len(reason), MaxAudited)])
+		line = append(line, "reason", reason[:min(len(reason), api.MaxAudited)])
 	}
 	a.audit.Info("change requested", line...)
 }

@@ -11,6 +11,7 @@ import (
 
 	"raftmq/fsm/phrase"
 	"raftmq/transport"
+	"raftmq/transport/api"
 )
 
 // A gRPC call has no frame and no request code, and the calls of one connection run at the same time. They get the
@@ -52,7 +53,7 @@ func (c *Credential) outdated(now time.Time) (problem string) {
 		}
 	}
 	return fmt.Sprintf(phrase.AccessDenied+"the call was signed at %s, which is not a time within %.0f hours of this "+
-		"node's clock", Shown([]byte(c.SignedAt)), maxCallAge.Hours())
+		"node's clock", api.Shown([]byte(c.SignedAt)), maxCallAge.Hours())
 }
 
 // Calls checks the calls of one connection. It is safe for concurrent use. nil permits everything.

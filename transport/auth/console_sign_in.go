@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"raftmq/fsm/phrase"
+	"raftmq/transport/api"
 )
 
 // A user of the web console signs no frames. The console's node checks each request that it sends for him by the same
@@ -78,7 +79,7 @@ func (a *Access) visitor(name, print string, from netip.Addr) (*Visitor, error) 
 	q := Question{access: a, from: from}
 	switch {
 	case at < 0 || u == a.nobody:
-		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", Shown([]byte(name)))
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", api.Shown([]byte(name)))
 	case u.disabled:
 		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s is disabled", name)
 	default:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth/action"
 )
 
 // CheckPermission returns why a permission is not valid, and brings it into the form that is stored.
@@ -16,16 +17,16 @@ func CheckPermission(e *command.Permission) error {
 		return err
 	}
 	for i, name := range e.Actions {
-		do, _ := parseAction(name)
+		do, _ := action.Parse(name)
 		e.Actions[i] = actionName(do)
 	}
 	return nil
 }
 
 func actionName(do Action) string {
-	for _, n := range actionNames {
-		if n.action == do {
-			return n.name
+	for _, n := range action.Names {
+		if n.Action == do {
+			return n.Name
 		}
 	}
 	return ""
@@ -39,7 +40,7 @@ func parsePermission(e command.Permission) (p permission, of []kind, err error) 
 	}
 	p.fallback = e.Default
 	for _, name := range e.Actions {
-		do, ok := parseAction(name)
+		do, ok := action.Parse(name)
 		if !ok {
 			return p, nil, fmt.Errorf("action %q: allowed: %s", name, allowedActions())
 		}
@@ -68,9 +69,9 @@ func parsePermission(e command.Permission) (p permission, of []kind, err error) 
 }
 
 func allowedActions() string {
-	names := make([]string, len(actionNames))
-	for i, n := range actionNames {
-		names[i] = n.name
+	names := make([]string, len(action.Names))
+	for i, n := range action.Names {
+		names[i] = n.Name
 	}
 	return strings.Join(names, ", ")
 }

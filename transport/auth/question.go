@@ -9,6 +9,8 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
+	"raftmq/transport/api"
+	"raftmq/transport/auth/action"
 )
 
 // Question is whether a user may do all that one request needs. Its methods ask for one thing each, and the first one
@@ -83,7 +85,7 @@ func (q *Question) ruleTopic(name []byte, do Action) ruling {
 		if r.verdict != denied || !r.byName() {
 			r.verdict = allowed
 		}
-	case r.verdict == allowed && do&separately == 0 && do&Read != 0 && ofAllTeams(name):
+	case r.verdict == allowed && do&action.Separately == 0 && do&Read != 0 && ofAllTeams(name):
 		if !namesInternal(r) && (r.byName() || q.user.restricted) {
 			r.verdict = unnamed
 		}
@@ -106,7 +108,7 @@ func shared(name []byte, do Action) bool {
 	case record.TraceTopic:
 		return do&Pub != 0
 	case record.AutoCreateTopic, record.SelfTestTopic:
-		return do&separately != 0
+		return do&action.Separately != 0
 	}
 	return false
 }
@@ -254,16 +256,7 @@ func (q *Question) settle(r ruling) {
 		why = "it has messages of all topics, so it needs a permission with its own name"
 	}
 	q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s may not %s %s %s from %s: %s", q.user.name, r.do,
-		lower[r.kind], Shown(r.name), q.from, why)
+		lower[r.kind], api.Shown(r.name), q.from, why)
 }
 
 var lower = [kinds]string{"cluster", "topic", "group"}
-
-// Shown cuts a name of any length for a log line or a refusal.
-func Shown(name []byte) string {
-	const most = 64
-	if len(name) > most {
-		return fmt.Sprintf("%q…", name[:most])
-	}
-	return string(name)
-}

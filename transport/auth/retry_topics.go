@@ -7,6 +7,8 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/phrase"
+	"raftmq/transport/api"
+	"raftmq/transport/auth/action"
 )
 
 // The name of a retry topic may fit several groups, of different users. Each of them may find the topic and read its
@@ -47,7 +49,7 @@ func (q *Question) sharers(name []byte, do Action) {
 		if uses && q.rule(group, []byte(g), ofRetry(do)).verdict != allowed {
 			q.Refusal = fmt.Sprintf(phrase.AccessDenied+"user %s may not %s topic %s from %s: it is also the "+
 				"retry topic of a group for which the user has no such permission",
-				q.user.name, do, Shown(name), q.from)
+				q.user.name, do, api.Shown(name), q.from)
 			return
 		}
 	}
@@ -88,9 +90,9 @@ func (q *Question) Claims(name, props []byte) {
 		group = bytes.TrimPrefix(name, dlqPrefix)
 	}
 	if first := record.TopicOfCopy(string(group), props); first != "" {
-		q.Topic([]byte(first), Pub|Sub|separately)
+		q.Topic([]byte(first), Pub|Sub|action.Separately)
 	}
 	if m := Place(name, props); record.OfGroup(m.First) && len(m.Origin) > 0 {
-		q.Topic(m.Origin, Pub|Sub|separately)
+		q.Topic(m.Origin, Pub|Sub|action.Separately)
 	}
 }

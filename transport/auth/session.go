@@ -8,6 +8,7 @@ import (
 
 	"raftmq/fsm/phrase"
 	"raftmq/transport"
+	"raftmq/transport/api"
 )
 
 // Session is what access control knows about one connection: who has signed its newest request, and what it holds of
@@ -94,7 +95,7 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 	}
 	i := slices.IndexFunc(secrets, func(secret string) bool { return secret != "" && signedWith(secret) })
 	if i < 0 || s.user == a.nobody {
-		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", Shown(name))
+		q.Refusal = fmt.Sprintf(phrase.AccessDenied+"there is no user %s with this secret key", api.Shown(name))
 		a.noteWrongSecret(name, s.from)
 	} else if q.Refusal = s.signIn(secrets[i]); q.Refusal == "" {
 		q.user = s.user

@@ -7,72 +7,26 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/auth/action"
 )
 
-// Action is what may be done to a resource, in RocketMQ's words; several are a set.
-type Action uint8
+// Action is what may be done to a resource.
+type Action = action.Set
 
-// Actions.
+// The actions, which package action explains.
 const (
-	Pub Action = 1 << iota
-	Sub
-	Create
-	Update
-	Delete
-	Get
-	List
-	All Action = 1<<iota - 1
+	Pub           = action.Pub
+	Sub           = action.Sub
+	Create        = action.Create
+	Update        = action.Update
+	Delete        = action.Delete
+	Get           = action.Get
+	List          = action.List
+	All           = action.All
+	Read          = action.Read
+	Describe      = action.Describe
+	DescribeGroup = action.DescribeGroup
 )
-
-// A set of actions is decided by the most specific permission that has one of them. With separately each is decided by
-// itself and one is enough, so that a denial of Pub leaves a consumer the topic's route.
-const separately Action = All + 1
-
-const (
-	// Read is what shows messages.
-	Read = Sub | Get
-	// Describe is what shows routes, settings, offsets and statistics: whoever uses a topic may see them.
-	Describe = Pub | Sub | Get | separately
-	// DescribeGroup is the same for a group, to which nobody publishes.
-	DescribeGroup = Describe &^ Pub
-)
-
-var actionNames = []struct {
-	action Action
-	name   string
-	says   string // in refusals
-}{
-	{All, "All", "do everything with"},
-	{Pub, "Pub", "publish to"},
-	{Sub, "Sub", "subscribe to"},
-	{Create, "Create", "create"},
-	{Update, "Update", "change"},
-	{Delete, "Delete", "delete"},
-	{Get, "Get", "see"},
-	{List, "List", "list"},
-}
-
-// String says in refusals what a set of actions is needed for.
-func (a Action) String() string {
-	if a == Read {
-		return "read"
-	}
-	for _, n := range actionNames {
-		if a == n.action {
-			return n.says
-		}
-	}
-	return "use"
-}
-
-func parseAction(name string) (Action, bool) {
-	for _, n := range actionNames {
-		if strings.EqualFold(n.name, name) {
-			return n.action, true
-		}
-	}
-	return 0, false
-}
 
 // kind is a type of resource.
 type kind uint8
@@ -170,7 +124,7 @@ func (p *permissions) decide(name []byte, do Action, from netip.Addr) (d decisio
 }
 
 func (u *user) decide(k kind, name []byte, do Action, from netip.Addr) (d decision) {
-	if do&separately != 0 {
+	if do&action.Separately != 0 {
 		for one := Pub; one <= List; one <<= 1 {
 			if do&one == 0 {
 				continue

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"raftmq/transport/api"
 )
 
 // After some wrong secrets for a name from an address, each further try for that name from there waits. The right
@@ -29,7 +31,7 @@ type guesser struct {
 // guesserOf takes the addresses of an IPv6 network for one, because a host can have any number of them.
 func guesserOf(name []byte, from netip.Addr) guesser {
 	network, _ := from.Prefix(min(from.BitLen(), 64)) // the length is valid
-	return guesser{Shown(name), network}
+	return guesser{api.Shown(name), network}
 }
 
 type tries struct {

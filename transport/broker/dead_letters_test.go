@@ -18,7 +18,7 @@ func (n *node) resend(to int64, most int) (api.ResendAnswer, error) {
 	if err != nil {
 		return api.ResendAnswer{}, err
 	}
-	return a.(api.ResendAnswer), nil
+	return a, nil
 }
 
 // retried counts what the group's retry topic holds, by body.

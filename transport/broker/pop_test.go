@@ -464,7 +464,7 @@ func TestToolsSeeTheLagOfAGroupThatPops(t *testing.T) {
 		t.Errorf("mqadmin sees %s", stats)
 	}
 	page, err := n.admin.ListGroups(t.Context(), api.ListRequest{})
-	if g := page.(api.GroupPage).Groups[0]; err != nil || g.Lag != 4 || g.InFlight != 2 || g.Retries != 1 ||
+	if g := page.Groups[0]; err != nil || g.Lag != 4 || g.InFlight != 2 || g.Retries != 1 ||
 		g.Topics != 1 {
 		t.Errorf("the list has %+v, error %v", g, err)
 	}

@@ -41,7 +41,7 @@ func NodeStatus(ctx context.Context, addr string) (*api.NodeStatus, error) {
 		return nil, err
 	}
 	defer c.Close()
-	resp, err := c.Invoke(ctx, &remoting.Command{Code: remoting.RequestNodeStatus, Body: lineEnd})
+	resp, err := c.Invoke(ctx, &remoting.Command{Code: api.GetStatus.Code, Body: lineEnd})
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func NodeStatus(ctx context.Context, addr string) (*api.NodeStatus, error) {
 	case remoting.ResponseRequestCodeNotSupported:
 		return nil, ErrNoNode
 	default:
-		return nil, &ResponseError{Request: remoting.RequestNodeStatus, Code: resp.Code, Remark: resp.Remark}
+		return nil, &ResponseError{Request: api.GetStatus.Code, Code: resp.Code, Remark: resp.Remark}
 	}
 	status := new(api.NodeStatus)
 	if err := json.Unmarshal(resp.Body, status); err != nil {
@@ -62,30 +62,36 @@ func NodeStatus(ctx context.Context, addr string) (*api.NodeStatus, error) {
 // Invoker sends a request and returns its answer, as Client.Invoke does.
 type Invoker func(context.Context, *remoting.Command) (*remoting.Command, error)
 
-// Call sends one of RaftMQ's own requests, whose bodies are JSON, and decodes the answer unless answer is nil. An
-// answer with another code than 0 is a Refusal.
-func Call(ctx context.Context, invoke Invoker, code int32, request, answer any) error {
+// Call sends the request of an operation, and decodes the response unless response is nil. A response with another
+// code than 0 is a Refusal.
+func Call[Request, Response any](
+	ctx context.Context, invoke Invoker,
+	op *api.Operation[Request, Response], request Request, response *Response,
+) error {
 	body, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
-	resp, err := invoke(ctx, &remoting.Command{Code: code, Body: append(body, lineEnd...)})
+	resp, err := invoke(ctx, &remoting.Command{Code: op.Code, Body: append(body, lineEnd...)})
 	switch {
 	case err != nil:
 		return err
 	case resp.Code != remoting.ResponseSuccess:
 		return &Refusal{resp.Code, resp.Remark}
-	case answer == nil:
+	case response == nil:
 		return nil
 	}
-	if err := json.Unmarshal(resp.Body, answer); err != nil {
+	if err := op.DecodeResponse(resp.Body, response); err != nil {
 		return fmt.Errorf("answer: %w", err)
 	}
 	return nil
 }
 
 // Operate is Call on the first of the nodes that can be reached.
-func Operate(ctx context.Context, addrs []string, code int32, request, answer any) error {
+func Operate[Request, Response any](
+	ctx context.Context, addrs []string,
+	op *api.Operation[Request, Response], request Request, response *Response,
+) error {
 	var errs []error
 	for _, addr := range addrs {
 		c, err := Dial(ctx, addr)
@@ -93,12 +99,11 @@ func Operate(ctx context.Context, addrs []string, code int32, request, answer an
 			errs = append(errs, err)
 			continue
 		}
-		err = Call(ctx, c.Invoke, code, request, answer)
+		err = Call(ctx, c.Invoke, op, request, response)
 		c.Close()
 		refusal, refused := errors.AsType[*Refusal](err)
 		if refused && refusal.Code == remoting.ResponseRequestCodeNotSupported {
-			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: %w %s", addr, ErrUnknownRequest,
-				remoting.RequestCodeName(code))
+			err = fmt.Errorf("%s is not a RaftMQ node, or is an older one: %w %s", addr, ErrUnknownRequest, op.Name)
 		} else if refused || err == nil {
 			return err
 		}

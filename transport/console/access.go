@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/metrics"
 	"raftmq/transport/remoting"
@@ -143,6 +144,15 @@ func (c *Console) audit(r *request, err error, code int32, format string, args .
 	c.cfg.Audit.Info("change requested", append([]any{"request", remoting.RequestCodeName(code), "what",
 		fmt.Sprintf(format, args...), "user", r.caller.name, "from", from, "node", c.cfg.NodeID, "outcome"},
 		outcome...)...)
+}
+
+// auditOperation is audit with the name and the text that an operation declares.
+func auditOperation[Request, Response any](
+	c *Console, r *request, err error, op *api.Operation[Request, Response], sent Request,
+) {
+	if text, audited := op.AuditInConsole(sent); audited {
+		c.audit(r, err, op.Code, "%s", text)
+	}
 }
 
 // asked is the body of a change as the audit log shows it. The body must have no secret.

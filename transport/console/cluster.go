@@ -2,9 +2,7 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +10,6 @@ import (
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 )
 
@@ -77,8 +74,8 @@ func (c *Console) transfer(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	var answer api.TransferAnswer
-	err := client.Operate(ctx, c.groupOf(ctx, body.To), remoting.RequestTransferLeadership, body, &answer)
-	c.audit(r, err, remoting.RequestTransferLeadership, "to=%s", url.QueryEscape(fmt.Sprintf("%.64s", body.To)))
+	err := client.Operate(ctx, c.groupOf(ctx, body.To), api.TransferLeadership, body, &answer)
+	auditOperation(c, r, err, api.TransferLeadership, body)
 	return answer, err
 }
 

@@ -12,7 +12,6 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 const (
@@ -71,13 +70,13 @@ func (c *Console) settle(ctx context.Context, r *request, discard bool) (n int64
 	}
 	if selection.All() && !discard { // this works at every feature level
 		n, err = c.admin.Resend(ctx, group, limit, adminclient.Pace{})
-		c.audit(r, err, remoting.RequestResendDeadLetters, "group=%s limit=%d", group, limit)
+		auditOperation(c, r, err, api.ResendDeadLetters, api.ResendRequest{Group: group, Max: int(limit)})
 	} else {
 		var chosen *adminclient.Chosen
 		if chosen, err = c.admin.ChooseDeadLetters(ctx, group, &selection, limit, nil); err == nil {
 			n, err = c.admin.Settle(ctx, chosen, discard, adminclient.Pace{})
 		}
-		c.audit(r, err, remoting.RequestSettleDeadLetters, "group=%s discard=%t limit=%d offsets=%.300s", group,
+		c.audit(r, err, api.SettleDeadLetters.Code, "group=%s discard=%t limit=%d offsets=%.300s", group,
 			discard, limit, fmt.Sprint(body.Offsets))
 	}
 	if err != nil {

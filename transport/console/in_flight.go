@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 func (c *Console) unfinished(ctx context.Context, r *request) (any, error) {
@@ -30,7 +29,7 @@ func (c *Console) release(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	done, err := c.admin.Release(ctx, req)
-	c.audit(r, err, remoting.RequestReleaseMessages, "group=%s id=%.100q client=%.200q", req.Group, req.ID, req.Client)
+	auditOperation(c, r, err, api.ReleaseMessages, req)
 	return done, err
 }
 
@@ -47,6 +46,6 @@ func (c *Console) deadLetter(ctx context.Context, r *request) (any, error) {
 		return nil, err
 	}
 	done, err := c.admin.DeadLetter(ctx, req)
-	c.audit(r, err, remoting.RequestDeadLetterMessage, "group=%s id=%.100q", req.Group, req.ID)
+	auditOperation(c, r, err, api.DeadLetterMessage, req)
 	return done, err
 }

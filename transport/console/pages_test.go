@@ -7,7 +7,6 @@ import (
 
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // TestPagesOfSortedLists: a page names the next one as long as that can be asked for.
@@ -26,7 +25,7 @@ func TestPagesOfSortedLists(t *testing.T) {
 		}
 		return map[string]any{"groups": entries, "topics": entries, "sort": req.Sort, "more": have > len(entries)}
 	}
-	script := fakecluster.Script{remoting.RequestListGroups: list, remoting.RequestListTopics: list}
+	script := fakecluster.Script{api.ListGroups.Code: list, api.ListTopics.Code: list}
 	c := detached(t, Config{TrustLoopback: true, ClientAddr: fakecluster.Scripted(t, script, "a")})
 	c.cfg.KnowsLeader = func() bool { return true }
 	for _, path := range []string{"/v1/groups?sort=lag&limit=2", "/v1/topics?sort=bytes&limit=2"} {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/transport/adminclient"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -92,6 +93,6 @@ func (c *Console) reset(ctx context.Context, r *request) (any, error) {
 		fmt.Fprintf(&offsets, " %s/%d=%d->%d", q.Broker, q.Queue, q.From, q.To)
 	}
 	err = c.admin.ApplyReset(ctx, plan)
-	c.audit(r, err, remoting.RequestResetOffsets, "group=%s topic=%s%s", group, topic, &offsets)
+	c.audit(r, err, api.ResetOffsets.Code, "group=%s topic=%s%s", group, topic, &offsets)
 	return plan, err
 }

@@ -7,7 +7,6 @@ import (
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
-	"raftmq/transport/remoting"
 )
 
 type transactionsAnswer struct {
@@ -52,8 +51,7 @@ func changeTransaction(action string) func(*Console, context.Context, *request) 
 			return nil, err
 		}
 		done, err := c.admin.ChangeTransaction(ctx, change)
-		c.audit(r, err, remoting.RequestChangeTransaction, "action=%s topic=%s id=%.80q", action, change.Topic,
-			change.ID)
+		auditOperation(c, r, err, api.ChangeTransaction, change)
 		return done, err
 	}
 }

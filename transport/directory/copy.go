@@ -101,7 +101,7 @@ func (e *Exchange) copyOnce(ctx context.Context, name string, wait bool, commit 
 	directory := e.cfg.Tables.Directory()
 	have, asked := directory.Copy(name), time.Now()
 	var d differences
-	if err := e.ask(asking, name, remoting.RequestListing, poll{e.cfg.Own, name, sumsOf(have), wait}, &d); err != nil {
+	if err := ask(asking, e, name, remoting.RequestListing, poll{e.cfg.Own, name, sumsOf(have), wait}, &d); err != nil {
 		return false, err
 	}
 	switch entry, listed := directory.Entry(name); {

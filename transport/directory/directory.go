@@ -16,6 +16,7 @@ import (
 	"raftmq/fsm/quota"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
@@ -109,8 +110,9 @@ func serve[Q, A any](e *Exchange, s *transport.Server, code int32, f func(contex
 }
 
 // ask sends a request to another group's leader, once. It gives up when that group has another leader.
-func (e *Exchange) ask(ctx context.Context, brokerGroup string, code int32, request, result any) error {
-	err := client.Call(ctx, e.cfg.Leaders.Router(brokerGroup).Once, code, request, result)
+func ask[Q, A any](ctx context.Context, e *Exchange, brokerGroup string, code int32, request Q, result *A) error {
+	op := &api.Operation[Q, A]{Code: code} // Package api does not declare it, because its bodies are private.
+	err := client.Call(ctx, e.cfg.Leaders.Router(brokerGroup).Once, op, request, result)
 	if refused, ok := errors.AsType[*client.Refusal](err); ok {
 		switch refused.Code {
 		case remoting.ResponseNoPermission:

@@ -113,7 +113,7 @@ func (e *Exchange) check(a application, terms Terms) error {
 func (e *Exchange) Apply(ctx context.Context, s command.Settings, nodes []string) (terms Terms, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	err = e.ask(ctx, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes}, &terms)
+	err = ask(ctx, e, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes}, &terms)
 	return terms, err
 }
 

@@ -33,7 +33,7 @@ func (e *Exchange) HearQuotas(ctx context.Context) {
 	for _, name := range e.others() {
 		asking.Go(func() {
 			var report quota.Report
-			if err := e.ask(ctx, name, remoting.RequestQuotaReport, struct{}{}, &report); err != nil {
+			if err := ask(ctx, e, name, remoting.RequestQuotaReport, struct{}{}, &report); err != nil {
 				report = nil
 			}
 			e.cfg.Quotas.Hear(name, report)

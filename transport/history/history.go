@@ -164,7 +164,7 @@ func (h *History) fetch(ctx context.Context, have int64, part *sample) (served b
 	return resp.Code != remoting.ResponseRequestCodeNotSupported && resp.Code != remoting.ResponseNoPermission
 }
 
-// Register answers the requests of this package on a server.
+// Register serves the request by which other nodes fetch the newest sample.
 func (h *History) Register(s *transport.Server) {
 	s.Handle(remoting.RequestHistorySample, func(r transport.Responder, cmd *remoting.Command) {
 		var req sampleRequest
@@ -184,15 +184,11 @@ func (h *History) Register(s *transport.Server) {
 		}
 		answer.JSON(r, newest)
 	})
-	s.Handle(remoting.RequestHistory, func(r transport.Responder, cmd *remoting.Command) {
-		var req api.HistoryRequest
-		if err := json.Unmarshal(cmd.Body, &req); err != nil {
-			answer.BadRequest(r, err)
-			return
-		}
-		h.mu.Lock()
-		found := h.kept.read(req, h.cfg.NodeID, h.cfg.Now())
-		h.mu.Unlock()
-		answer.JSON(r, found)
-	})
+}
+
+// Read serves api.GetHistory.
+func (h *History) Read(_ context.Context, req api.HistoryRequest) (api.History, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return *h.kept.read(req, h.cfg.NodeID, h.cfg.Now()), nil
 }

@@ -17,8 +17,8 @@ import (
 	"raftmq/transport/auth"
 )
 
-// Catalog answers remoting.RequestCatalog.
-func (a *Admin) Catalog(ctx context.Context, _ struct{}) (any, error) {
+// Catalog serves api.GetCatalog.
+func (a *Admin) Catalog(ctx context.Context, _ api.Empty) (api.Catalog, error) {
 	var all api.Catalog
 	cmd := auth.RequestIn(ctx)
 	for _, config := range a.sortedTopics.get(a.tables) {
@@ -73,8 +73,8 @@ func wasChanged(t api.CatalogTopic) bool {
 	return t != api.CatalogTopic{TopicConfig: made, State: t.State, Used: t.Used}
 }
 
-// ChangeCatalog answers remoting.RequestChangeCatalog.
-func (a *Admin) ChangeCatalog(ctx context.Context, req api.CatalogChange) (any, error) {
+// ChangeCatalog serves api.ChangeCatalog.
+func (a *Admin) ChangeCatalog(ctx context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
 	batch, refusals := a.prepare(req)
 	if len(refusals) > 0 {
 		return refusals, nil
@@ -82,8 +82,8 @@ func (a *Admin) ChangeCatalog(ctx context.Context, req api.CatalogChange) (any, 
 	return refusals, batch.Commit(ctx)
 }
 
-// CheckCatalog answers remoting.RequestCheckCatalog.
-func (a *Admin) CheckCatalog(_ context.Context, req api.CatalogChange) (any, error) {
+// CheckCatalog serves api.CheckCatalog.
+func (a *Admin) CheckCatalog(_ context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
 	_, refusals := a.prepare(req)
 	return refusals, nil
 }

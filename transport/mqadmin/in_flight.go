@@ -64,10 +64,10 @@ func (a *Admin) pass(g *clientcall.Group, m pop.Unfinished, store func() error) 
 	return err
 }
 
-// ListInFlight answers remoting.RequestListInFlight.
-func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (any, error) {
+// ListInFlight serves api.ListInFlight.
+func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (api.InFlightPage, error) {
 	if req.Limit < 1 || req.Limit > api.MaxUnfinished {
-		return nil, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxUnfinished)
+		return api.InFlightPage{}, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxUnfinished)
 	}
 	in := a.intervention(ctx, api.InterventionRequest{Group: req.Group, Client: req.Client})
 	list, next, err := a.svc.InFlight.List(in.Selection, in.Filter, req.From, req.Limit)
@@ -78,20 +78,20 @@ func (a *Admin) ListInFlight(ctx context.Context, req api.InFlightRequest) (any,
 	return page, err
 }
 
-// ReleaseMessages answers remoting.RequestReleaseMessages.
-func (a *Admin) ReleaseMessages(ctx context.Context, req api.InterventionRequest) (any, error) {
+// ReleaseMessages serves api.ReleaseMessages.
+func (a *Admin) ReleaseMessages(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
 	released, err := a.svc.InFlight.Release(ctx, a.intervention(ctx, req))
 	return api.Intervened{Released: len(released)}, err
 }
 
-// DeadLetterMessage answers remoting.RequestDeadLetterMessage.
-func (a *Admin) DeadLetterMessage(ctx context.Context, req api.InterventionRequest) (any, error) {
+// DeadLetterMessage serves api.DeadLetterMessage.
+func (a *Admin) DeadLetterMessage(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
 	dead, released, err := a.svc.InFlight.DeadLetter(ctx, a.intervention(ctx, req))
 	return api.Intervened{Released: len(released), DeadLetters: len(dead)}, err
 }
 
-// ListInterventions answers remoting.RequestListInterventions.
-func (a *Admin) ListInterventions(_ context.Context, req api.InterventionRequest) (any, error) {
+// ListInterventions serves api.ListInterventions.
+func (a *Admin) ListInterventions(_ context.Context, req api.InterventionRequest) ([]api.Intervention, error) {
 	found := []api.Intervention{}
 	for _, was := range a.tables.Interventions(req.Group) {
 		if slices.Contains(was.UniqueKeys, req.ID) {

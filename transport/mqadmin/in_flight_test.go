@@ -16,7 +16,7 @@ func (n *node) unfinished(group string) []api.InFlightMessage {
 	n.t.Helper()
 	page, err := n.admin.ListInFlight(n.t.Context(), api.InFlightRequest{Group: group, Limit: 10})
 	must(err)
-	return page.(api.InFlightPage).Messages
+	return page.Messages
 }
 
 func TestAPopNamesItsClient(t *testing.T) {

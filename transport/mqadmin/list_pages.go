@@ -81,8 +81,8 @@ func (a *Admin) ownTopic(name string) bool {
 	return record.OfGroup(name) || a.tables.IsSystemTopic(name)
 }
 
-// ListTopics answers remoting.RequestListTopics.
-func (a *Admin) ListTopics(ctx context.Context, req api.ListRequest) (any, error) {
+// ListTopics serves api.ListTopics.
+func (a *Admin) ListTopics(ctx context.Context, req api.ListRequest) (api.TopicPage, error) {
 	all := a.sortedTopics.get(a.tables)
 	topics, more := page(all, func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
@@ -125,8 +125,8 @@ func (a *Admin) rate(name, key string) float64 {
 	return minute.TPS
 }
 
-// ListGroups answers remoting.RequestListGroups.
-func (a *Admin) ListGroups(ctx context.Context, req api.ListRequest) (any, error) {
+// ListGroups serves api.ListGroups.
+func (a *Admin) ListGroups(ctx context.Context, req api.ListRequest) (api.GroupPage, error) {
 	all, _ := a.tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {

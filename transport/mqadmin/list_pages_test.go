@@ -32,11 +32,10 @@ func TestListPages(t *testing.T) {
 	var topics []string
 	messages := map[string]int64{}
 	for req := (api.ListRequest{Limit: 7, Match: "orders"}); ; {
-		a, err := n.admin.ListTopics(t.Context(), req)
+		page, err := n.admin.ListTopics(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
-		page := a.(api.TopicPage)
 		if len(page.Topics) > 7 || page.More != (len(topics)+len(page.Topics) < 25) {
 			t.Errorf("a page of %d, more: %t", len(page.Topics), page.More)
 		}
@@ -55,16 +54,15 @@ func TestListPages(t *testing.T) {
 	}
 	n.putTopic("New", 1) // the sorted list is made again
 	a, err := n.admin.ListTopics(t.Context(), api.ListRequest{Match: "n", All: true})
-	if page := a.(api.TopicPage); err != nil || page.Topics[0].Topic != "%DLQ%billing-03" ||
+	if page := a; err != nil || page.Topics[0].Topic != "%DLQ%billing-03" ||
 		!page.Topics[0].System || !containsTopic(page, "New") {
 		t.Errorf("%+v, %v", page, err)
 	}
 
-	a, err = n.admin.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
+	page, err := n.admin.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := a.(api.GroupPage)
 	if len(page.Groups) != 2 || !page.More || page.Groups[0] != (api.GroupSummary{
 		Group:       "billing-03",
 		Topics:      1,
@@ -77,7 +75,7 @@ func TestListPages(t *testing.T) {
 		t.Errorf("%+v", page)
 	}
 	if a, err := n.admin.ListGroups(t.Context(), api.ListRequest{}); err != nil ||
-		len(a.(api.GroupPage).Groups) != 25 {
+		len(a.Groups) != 25 {
 		t.Errorf("the broker's own groups are listed: %+v, %v", a, err)
 	}
 }

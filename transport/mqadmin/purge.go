@@ -7,13 +7,13 @@ import (
 	"raftmq/transport/auth"
 )
 
-// PurgeTopic answers remoting.RequestPurgeTopic.
-func (a *Admin) PurgeTopic(ctx context.Context, req api.PurgeRequest) (any, error) {
+// PurgeTopic serves api.PurgeTopic.
+func (a *Admin) PurgeTopic(ctx context.Context, req api.PurgeRequest) (api.Purge, error) {
 	return a.purge(ctx, req.Topic, false)
 }
 
-// PlanPurge answers remoting.RequestPlanPurge.
-func (a *Admin) PlanPurge(ctx context.Context, req api.PurgeRequest) (any, error) {
+// PlanPurge serves api.PlanPurge.
+func (a *Admin) PlanPurge(ctx context.Context, req api.PurgeRequest) (api.Purge, error) {
 	return a.purge(ctx, req.Topic, true)
 }
 

@@ -13,8 +13,8 @@ import (
 	"raftmq/transport/auth"
 )
 
-// ListQuotas answers remoting.RequestListQuotas.
-func (a *Admin) ListQuotas(ctx context.Context, _ struct{}) (any, error) {
+// ListQuotas serves api.ListQuotas.
+func (a *Admin) ListQuotas(ctx context.Context, _ api.Empty) (api.QuotaList, error) {
 	use, cmd := a.svc.Quotas.Measure(ctx), auth.RequestIn(ctx)
 	list := api.QuotaList{Quotas: []api.QuotaUse{}}
 	hidden := a.hiddenQuotas(cmd, use)
@@ -74,13 +74,13 @@ func quotaUse(f quota.Figures, use *quota.Use) api.QuotaUse {
 	}
 }
 
-// ChangeQuotas answers remoting.RequestChangeQuotas.
-func (a *Admin) ChangeQuotas(ctx context.Context, change command.QuotasChange) (any, error) {
+// ChangeQuotas serves api.ChangeQuotas.
+func (a *Admin) ChangeQuotas(ctx context.Context, change command.QuotasChange) (api.Empty, error) {
 	err := a.catalog.ChangeQuotas(ctx, change)
 	if err == nil {
 		a.svc.Quotas.Measure(ctx) // a new limit holds from the answer on
 	}
-	return struct{}{}, err
+	return api.Empty{}, err
 }
 
 // QuotaUses returns the last figures of the timers' share of the disk and of all quotas, without waiting. The use of a

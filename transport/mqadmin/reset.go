@@ -137,10 +137,10 @@ func (a *Admin) tell(g *clientcall.Group, topic string, offsets map[int32]int64)
 	g.ResetOffsets(&h, a.offsetTable(topic, offsets).Encode())
 }
 
-// ResetOffsets answers remoting.RequestResetOffsets, which is resetOffset with an offset for each queue.
-func (a *Admin) ResetOffsets(ctx context.Context, req api.ResetRequest) (any, error) {
+// ResetOffsets serves api.ResetOffsets, which is resetOffset with an offset for each queue.
+func (a *Admin) ResetOffsets(ctx context.Context, req api.ResetRequest) (api.ResetAnswer, error) {
 	if err := a.svc.Offsets.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
-		return nil, err
+		return api.ResetAnswer{}, err
 	}
 	var moved api.ResetAnswer
 	err := a.svc.Offsets.MoveGroup(ctx, req.Group, messaging.Offsets{req.Topic: req.Offsets}, func() (err error) {
@@ -150,10 +150,10 @@ func (a *Admin) ResetOffsets(ctx context.Context, req api.ResetRequest) (any, er
 	return moved, err
 }
 
-// PlanReset answers remoting.RequestPlanReset.
-func (a *Admin) PlanReset(_ context.Context, req api.ResetRequest) (any, error) {
+// PlanReset serves api.PlanReset.
+func (a *Admin) PlanReset(_ context.Context, req api.ResetRequest) (api.ResetEffects, error) {
 	if err := a.svc.Offsets.CheckReset(req.Group, req.Topic, req.Offsets); err != nil {
-		return nil, err
+		return api.ResetEffects{}, err
 	}
 	_, pulls := a.pullers(req.Group, req.Topic)
 	effects := api.ResetEffects{Queues: map[int32]api.ResetEffect{}}
@@ -197,8 +197,8 @@ func (a *Admin) moveGroup(ctx context.Context, req *api.ResetRequest) (notified 
 	return len(g.Members), nil
 }
 
-// ResendDeadLetters answers remoting.RequestResendDeadLetters.
-func (a *Admin) ResendDeadLetters(ctx context.Context, req api.ResendRequest) (any, error) {
+// ResendDeadLetters serves api.ResendDeadLetters.
+func (a *Admin) ResendDeadLetters(ctx context.Context, req api.ResendRequest) (api.ResendAnswer, error) {
 	r, err := a.svc.DeadLetters.Resend(ctx, req.Group, req.To, req.Max)
 	if req.Max > 0 {
 		r.Settled = nil
@@ -206,8 +206,8 @@ func (a *Admin) ResendDeadLetters(ctx context.Context, req api.ResendRequest) (a
 	return api.ResendAnswer{DeadLetterQueue: r.DeadLetterQueue, Sent: r.Sent}, err
 }
 
-// SettleDeadLetters answers remoting.RequestSettleDeadLetters.
-func (a *Admin) SettleDeadLetters(ctx context.Context, req api.SettleRequest) (any, error) {
+// SettleDeadLetters serves api.SettleDeadLetters.
+func (a *Admin) SettleDeadLetters(ctx context.Context, req api.SettleRequest) (api.SettleAnswer, error) {
 	next, err := a.svc.DeadLetters.Settle(ctx, req.Group, req.Chosen, req.Discard)
 	return api.SettleAnswer{Next: next}, err
 }

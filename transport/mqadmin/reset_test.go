@@ -22,7 +22,7 @@ func TestResetOffsets(t *testing.T) {
 		if err != nil {
 			return 0, err
 		}
-		return a.(api.ResetAnswer).Notified, nil
+		return a.Notified, nil
 	}
 	for _, tc := range []struct {
 		topic   string

@@ -19,8 +19,8 @@ import (
 // countingTime bounds how long Holdings reads messages that wait. Tools repeat a request after two seconds.
 const countingTime = time.Second
 
-// Placement answers remoting.RequestPlacement.
-func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (any, error) {
+// Placement serves api.GetPlacement.
+func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (api.Placement, error) {
 	d, own := a.tables.Directory(), a.svc.BrokerName
 	settings, _ := a.tables.Settings()
 	p := api.Placement{From: own, Home: cmp.Or(d.Home, own), AutoCreateGroup: settings.AutoCreateGroup}
@@ -49,8 +49,8 @@ func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (any, err
 	return p, nil
 }
 
-// Share answers remoting.RequestShare.
-func (a *Admin) Share(ctx context.Context, req api.ShareRequest) (any, error) {
+// Share serves api.GetShare.
+func (a *Admin) Share(ctx context.Context, req api.ShareRequest) (api.ShareDetails, error) {
 	t, exists := a.tables.DescribeTopic(req.Topic)
 	if !exists {
 		return api.ShareDetails{}, nil
@@ -96,8 +96,8 @@ func (a *Admin) broadcasts(group string) bool {
 	return broadcasting
 }
 
-// ChangeShare answers remoting.RequestChangeShare.
-func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (any, error) {
+// ChangeShare serves api.ChangeShare.
+func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty, error) {
 	topic := req.Topic.TopicName
 	change := catalog.ShareChange{Topic: a.topicChange(req.Topic), State: req.Topic.State, Gently: req.Gently}
 	change.Topic.Ordered = nil
@@ -109,21 +109,21 @@ func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (any, erro
 			Mode:        inflight.Mode{Subscription: of, Pop: m.Pop, Share: m.Share},
 		})
 	}
-	return struct{}{}, a.catalog.ChangeShare(ctx, change, func(q int32) int64 { return a.svc.Span(topic, q).First })
+	return api.Empty{}, a.catalog.ChangeShare(ctx, change, func(q int32) int64 { return a.svc.Span(topic, q).First })
 }
 
-// Holdings answers remoting.RequestHoldings. It counts in the order in which a message moves, so it misses none.
-func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (any, error) {
+// Holdings serves api.GetHoldings. It counts in the order in which a message moves, so it misses none.
+func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (api.Holdings, error) {
 	own, _ := a.tables.Directory().Entry(a.svc.BrokerName)
 	h := api.Holdings{Retiring: own.State != command.BrokerGroupOpen}
 	h.Unread, h.DeadLetters = map[string]int64{}, map[string]int64{}
 	t, exists := a.tables.Topic(req.Topic)
 	if req.Topic != "" && !exists {
-		return nil, fmt.Errorf("broker group %s has no share of topic %.127q", a.svc.BrokerName, req.Topic)
+		return api.Holdings{}, fmt.Errorf("broker group %s has no share of topic %.127q", a.svc.BrokerName, req.Topic)
 	}
 	h.TakesSends = exists && !a.tables.RefusesSends(req.Topic, a.svc.Now)
 	if err := a.countWaiting(ctx, &h, req.Topic); err != nil {
-		return nil, err
+		return api.Holdings{}, err
 	}
 	groups := a.consumersOf(req.Topic)
 	for q := int32(0); len(groups) == 0 && q < queuesOf(t); q++ {
@@ -181,7 +181,7 @@ func (a *Admin) countWaiting(ctx context.Context, h *api.Holdings, topic string)
 	return err
 }
 
-// Retire answers remoting.RequestRetire.
-func (a *Admin) Retire(ctx context.Context, req api.RetireRequest) (any, error) {
-	return struct{}{}, a.catalog.SetBrokerGroup(ctx, req.BrokerGroup, req.State)
+// Retire serves api.Retire.
+func (a *Admin) Retire(ctx context.Context, req api.RetireRequest) (api.Empty, error) {
+	return api.Empty{}, a.catalog.SetBrokerGroup(ctx, req.BrokerGroup, req.State)
 }

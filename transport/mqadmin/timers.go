@@ -12,25 +12,25 @@ import (
 // maxTimersPassed is how many timer messages of other topics one list passes over.
 const maxTimersPassed = 1_000_000
 
-// ListTimers answers remoting.RequestListTimers.
-func (a *Admin) ListTimers(ctx context.Context, req api.TimersRequest) (any, error) {
+// ListTimers serves api.ListTimers.
+func (a *Admin) ListTimers(ctx context.Context, req api.TimersRequest) (api.TimerPage, error) {
 	cmd := auth.RequestIn(ctx)
 	page := api.TimerPage{Pending: a.svc.Timers.Stats().Pending, Messages: []api.TimerSummary{}}
 	if req.Limit < 0 || req.Limit > api.MaxTimers {
-		return nil, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, api.MaxTimers)
+		return api.TimerPage{}, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, api.MaxTimers)
 	}
 	if req.Topic != "" {
 		if err := a.cfg.Access.May(cmd, auth.Read, auth.Message{Topic: []byte(req.Topic)}); err != nil {
-			return nil, err
+			return api.TimerPage{}, err
 		}
 		if _, ok := a.tables.Topic(req.Topic); !ok {
-			return nil, fmt.Errorf("topic %.127q does not exist", req.Topic)
+			return api.TimerPage{}, fmt.Errorf("topic %.127q does not exist", req.Topic)
 		}
 	}
 	if !a.cfg.Access.SeesCluster(cmd) {
 		var err error
 		if page.Pending, err = a.readableTimers(ctx, cmd); err != nil {
-			return nil, err
+			return api.TimerPage{}, err
 		}
 	}
 	if req.Limit == 0 {

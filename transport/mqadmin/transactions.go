@@ -17,10 +17,10 @@ import (
 // transactionsTime is how long one page may read, so that the transactions of other topics cannot make it slow.
 const transactionsTime = 300 * time.Millisecond
 
-// ListTransactions answers remoting.RequestListTransactions.
-func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsRequest) (any, error) {
+// ListTransactions serves api.ListTransactions.
+func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsRequest) (api.TransactionPage, error) {
 	if req.Limit < 0 || req.Limit > api.MaxTransactions {
-		return nil, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, api.MaxTransactions)
+		return api.TransactionPage{}, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, api.MaxTransactions)
 	}
 	cmd, page := auth.RequestIn(ctx), api.TransactionPage{Transactions: []api.Transaction{}}
 	if a.cfg.Access.SeesCluster(cmd) {
@@ -71,8 +71,8 @@ func (a *Admin) transaction(v record.View, topic []byte, withKeys bool) api.Tran
 	return t
 }
 
-// ChangeTransaction answers remoting.RequestChangeTransaction. The guard has checked the right to the request's topic.
-func (a *Admin) ChangeTransaction(_ context.Context, req api.TransactionChange) (any, error) {
+// ChangeTransaction serves api.ChangeTransaction. The guard has checked the right to the request's topic.
+func (a *Admin) ChangeTransaction(_ context.Context, req api.TransactionChange) (api.TransactionChanged, error) {
 	_, phyOffset, err := record.ParseMessageID(req.ID)
 	if err != nil {
 		return api.TransactionChanged{}, nil

@@ -16,7 +16,7 @@ import (
 func (n *node) transactions(req api.TransactionsRequest) api.TransactionPage {
 	page, err := n.admin.ListTransactions(n.t.Context(), req)
 	must(err)
-	return page.(api.TransactionPage)
+	return page
 }
 
 func TestTransactionsInPages(t *testing.T) {

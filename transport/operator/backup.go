@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -11,9 +10,7 @@ import (
 
 	"raftmq/fsm"
 	"raftmq/fsm/backup"
-	"raftmq/transport"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // A node serves a backup from the data of its own recovery: a snapshot's head, which is the tables
@@ -21,26 +18,26 @@ import (
 // held for it, and it needs no leader.
 
 // backupStart takes a snapshot and returns its position.
-func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
+func (o *Operator) backupStart(context.Context, api.Empty) (api.BackupStart, error) {
 	if !o.cfg.Peers.CaughtUp() {
-		return nil, fmt.Errorf("%w: this node has not caught up: ask another node", ErrRefused)
+		return api.BackupStart{}, fmt.Errorf("%w: this node has not caught up: ask another node", ErrRefused)
 	}
 	if err := o.cfg.Raft.Snapshot(); err != nil {
-		return nil, err
+		return api.BackupStart{}, err
 	}
 	list, err := o.cfg.Snapshots.List()
 	if err != nil {
-		return nil, err
+		return api.BackupStart{}, err
 	}
 	_, end := o.cfg.Store.LogRange()
 	for _, meta := range list {
 		raw, err := o.readHead(meta.ID)
 		if err != nil {
-			return nil, err
+			return api.BackupStart{}, err
 		}
 		saved, err := fsm.ReadSaved(raw)
 		if err != nil {
-			return nil, fmt.Errorf("snapshot %s: %w", meta.ID, err)
+			return api.BackupStart{}, fmt.Errorf("snapshot %s: %w", meta.ID, err)
 		}
 		if saved.Position.LogEnd > end {
 			continue // from a peer, and not installed yet
@@ -64,7 +61,7 @@ func (o *Operator) backupStart(context.Context, struct{}) (any, error) {
 			LogEnd:        saved.Position.LogEnd,
 		}, nil
 	}
-	return nil, errors.New("this node has nothing to back up yet")
+	return api.BackupStart{}, errors.New("this node has nothing to back up yet")
 }
 
 func (o *Operator) readHead(id string) ([]byte, error) {
@@ -82,24 +79,17 @@ func (o *Operator) readHead(id string) ([]byte, error) {
 // statePart is how many bytes of the tables one answer has at most.
 const statePart = 8 << 20
 
-// answerBackupState answers remoting.RequestBackupState. A snapshot is kept until the one after the next.
-func (o *Operator) answerBackupState(r transport.Responder, cmd *remoting.Command) {
-	var req api.BackupState
-	err := json.Unmarshal(cmd.Body, &req)
-	if err != nil {
-		r.ReplyError(remoting.ResponseSystemError, "body of the request: "+err.Error())
-		return
-	}
+// backupState serves api.GetBackupState. A snapshot is kept until the one after the next.
+func (o *Operator) backupState(_ context.Context, req api.BackupState) (api.Raw, error) {
 	raw, err := o.readHead(req.Snapshot)
 	if err == nil && (req.Offset < 0 || req.Offset > int64(len(raw))) {
 		err = fmt.Errorf("offset %d of %d bytes", req.Offset, len(raw))
 	}
 	if err != nil {
-		r.ReplyError(remoting.ResponseSystemError, fmt.Sprintf("snapshot %s: %v", req.Snapshot, err))
-		return
+		return nil, fmt.Errorf("snapshot %s: %w", req.Snapshot, err)
 	}
 	raw = raw[req.Offset:]
-	r.Reply(&remoting.Command{Code: remoting.ResponseSuccess, Body: raw[:min(len(raw), statePart)]})
+	return raw[:min(len(raw), statePart)], nil
 }
 
 // backupStatus is nil for a node without a continuous backup.

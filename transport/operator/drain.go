@@ -73,13 +73,13 @@ func (o *Operator) drainStatus() api.DrainStatus {
 
 // drain begins or ends draining. If it is called again, it checks the majority again, and transfers leadership again if
 // this node leads again.
-func (o *Operator) drain(ctx context.Context, req api.DrainRequest) (any, error) {
+func (o *Operator) drain(ctx context.Context, req api.DrainRequest) (api.DrainStatus, error) {
 	if req.Cancel {
 		err := o.endDrain()
 		return o.drainStatus(), err
 	}
 	if o.cfg.Peers.Alone() && o.hasVote() {
-		return nil, fmt.Errorf("%w: %s is the only member: no other node could take over", ErrRefused,
+		return api.DrainStatus{}, fmt.Errorf("%w: %s is the only member: no other node could take over", ErrRefused,
 			o.cfg.Self.NodeID)
 	}
 	deadline := time.Now().Add(drainPatience)
@@ -89,12 +89,13 @@ func (o *Operator) drain(ctx context.Context, req api.DrainRequest) (any, error)
 		case err == nil:
 			return o.drainStatus(), nil
 		case !errors.Is(err, ErrRefused):
-			return nil, err
+			return api.DrainStatus{}, err
 		case time.Now().Before(deadline) && pause(ctx):
 		case o.cfg.Drain.On():
-			return nil, fmt.Errorf("%w; it keeps draining, but do not stop it now", err)
+			return api.DrainStatus{}, fmt.Errorf("%w; it keeps draining, but do not stop it now", err)
 		default:
-			return nil, fmt.Errorf("%w; bring the other nodes back first, or drain it anyway with --force", err)
+			return api.DrainStatus{}, fmt.Errorf(
+				"%w; bring the other nodes back first, or drain it anyway with --force", err)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // advertise changes this node's external address.
-func (o *Operator) advertise(_ context.Context, req api.Advertisement) (any, error) {
+func (o *Operator) advertise(_ context.Context, req api.Advertisement) (api.Advertisement, error) {
 	if err := o.cfg.Advertise(req.Address); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		return api.Advertisement{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	self := o.cfg.Members.Self()
 	o.cfg.Logger.Info("the external address has changed", "external-advertise", self.ExternalAddr)

@@ -17,7 +17,7 @@ import (
 )
 
 // transfer transfers leadership. Leader only.
-func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (any, error) {
+func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (api.TransferAnswer, error) {
 	raft := o.cfg.Raft
 	if req.To == o.cfg.Self.NodeID {
 		return api.TransferAnswer{From: o.cfg.Self.NodeID, Leader: o.cfg.Self.NodeID}, nil
@@ -30,23 +30,24 @@ func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (any, 
 	}
 	switch {
 	case errors.Is(err, raftnode.ErrNoVoter):
-		return nil, fmt.Errorf("%w: %s is not a voter of this group; raftmq cluster peers lists them", ErrRefused,
+		return api.TransferAnswer{}, fmt.Errorf(
+			"%w: %s is not a voter of this group; raftmq cluster peers lists them", ErrRefused,
 			req.To)
 	case err != nil && !errors.Is(err, raftnode.ErrNotLeader):
-		return nil, err
+		return api.TransferAnswer{}, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	for {
 		if s := raft.State(); s.LeaderID != "" && s.LeaderID != o.cfg.Self.NodeID {
 			if req.To != "" && s.LeaderID != req.To {
-				return nil, fmt.Errorf("%s leads now, not %s", s.LeaderID, req.To)
+				return api.TransferAnswer{}, fmt.Errorf("%s leads now, not %s", s.LeaderID, req.To)
 			}
 			return api.TransferAnswer{From: o.cfg.Self.NodeID, Leader: s.LeaderID}, nil
 		}
 		select {
 		case <-waiting.Done():
-			return nil, errors.New("leadership was transferred, but no new leader is known yet")
+			return api.TransferAnswer{}, errors.New("leadership was transferred, but no new leader is known yet")
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
@@ -54,11 +55,11 @@ func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (any, 
 
 // removeNode removes a node from the configuration. Leader only. A removal that might not commit,
 // or that would leave no quorum, is refused (F63).
-func (o *Operator) removeNode(ctx context.Context, req api.RemoveRequest) (any, error) {
+func (o *Operator) removeNode(ctx context.Context, req api.RemoveRequest) (api.Empty, error) {
 	v := Voters{o.cfg.Raft}
 	list, err := v.List()
 	if err != nil {
-		return nil, err
+		return api.Empty{}, err
 	}
 	var target *membership.Voter
 	for i := range list {
@@ -70,44 +71,44 @@ func (o *Operator) removeNode(ctx context.Context, req api.RemoveRequest) (any, 
 	case target == nil && req.Leaving:
 		// It has asked to be removed, and gossip reported that first: the reconciler has removed
 		// it. The command that deletes it from the tables follows in the log.
-		return struct{}{}, o.Forget(ctx, req.NodeID)
+		return api.Empty{}, o.Forget(ctx, req.NodeID)
 	case target == nil:
-		return nil, fmt.Errorf("%w: %s is not in the configuration of this group", ErrRefused, req.NodeID)
+		return api.Empty{}, fmt.Errorf("%w: %s is not in the configuration of this group", ErrRefused, req.NodeID)
 	case req.NodeID == o.cfg.Self.NodeID:
-		return nil, fmt.Errorf(
+		return api.Empty{}, fmt.Errorf(
 			"%w: %s leads; transfer leadership first (raftmq cluster transfer), or let it leave (raftmq node leave)",
 			ErrRefused, req.NodeID)
 	}
 	if err := o.awaitQuorumWithout(ctx, *target, list); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRefused, err)
+		return api.Empty{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	alive := o.isAlive(*target)
 	if alive && !req.Leaving && !req.Force {
 		alive = o.staysAlive(ctx, *target)
 	}
 	if err := ctx.Err(); err != nil {
-		return nil, err
+		return api.Empty{}, err
 	}
 	switch {
 	case req.Leaving:
 		if err := o.awaitLeaving(ctx, *target); err != nil {
-			return nil, err
+			return api.Empty{}, err
 		}
 	case alive && !req.Force:
-		return nil, fmt.Errorf(
+		return api.Empty{}, fmt.Errorf(
 			"%w: %s is alive; let it leave (raftmq node leave), stop it first, or use --force, which keeps it out "+
 				"until %s", ErrRefused, req.NodeID, suggest.Command("cluster add", req.NodeID))
 	case alive:
 		bar := metadata.Bar(target.NodeID, target.Incarnation, time.Now())
 		if err := o.cfg.Messaging.Commit(ctx, bar); err != nil {
-			return nil, err
+			return api.Empty{}, err
 		}
 	}
 	o.cfg.Logger.Info("removing a node", "node", req.NodeID, "alive", alive, "force", req.Force, "leaving", req.Leaving)
 	if err := v.Remove(*target); err != nil {
-		return nil, err
+		return api.Empty{}, err
 	}
-	return struct{}{}, o.Forget(ctx, req.NodeID)
+	return api.Empty{}, o.Forget(ctx, req.NodeID)
 }
 
 // awaitQuorumWithout waits until a majority of the voters that would stay has answered this leader
@@ -179,12 +180,12 @@ func (o *Operator) awaitLeaving(ctx context.Context, v membership.Voter) error {
 }
 
 // leave removes this node from its cluster for good. It stays a member if that is rejected.
-func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
+func (o *Operator) leave(ctx context.Context, _ api.Empty) (api.Empty, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	servers, err := o.cfg.Raft.Servers()
 	if err != nil {
-		return nil, err
+		return api.Empty{}, err
 	}
 	member, voters := false, 0
 	for _, s := range servers {
@@ -195,12 +196,12 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 	}
 	if member {
 		if voters == 1 && o.cfg.Raft.State().Role == raftnode.Leader {
-			return nil, fmt.Errorf("%w: %s is the only voter: no other node has its data; stop it instead",
+			return api.Empty{}, fmt.Errorf("%w: %s is the only voter: no other node has its data; stop it instead",
 				ErrRefused,
 				o.cfg.Self.NodeID)
 		}
 		if err := o.askToBeRemoved(ctx); err != nil {
-			return nil, errors.Join(err, o.cfg.Members.AnnounceLeave(false))
+			return api.Empty{}, errors.Join(err, o.cfg.Members.AnnounceLeave(false))
 		}
 	}
 	o.cfg.NoteLeft()
@@ -208,7 +209,7 @@ func (o *Operator) leave(ctx context.Context, _ struct{}) (any, error) {
 		o.cfg.Logger.Warn("the message that this node is leaving may not have reached all members", "error", err)
 	}
 	o.leftOnce.Do(func() { close(o.left) })
-	return struct{}{}, nil
+	return api.Empty{}, nil
 }
 
 // askToBeRemoved transfers leadership and asks the next leader to remove this node; it starts over
@@ -244,7 +245,7 @@ func (o *Operator) askOnceToBeRemoved(ctx context.Context) (removed bool, err er
 	}
 	leadsAgain := func(context.Context) bool { return true }
 	resp, err := o.cfg.Leader.Do(ctx, leaderTimeout,
-		&remoting.Command{Code: remoting.RequestRemoveNode, Body: body}, leadsAgain)
+		&remoting.Command{Code: api.RemoveNode.Code, Body: body}, leadsAgain)
 	switch {
 	case err != nil:
 		return false, err

@@ -8,9 +8,7 @@ package operator
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -29,11 +27,9 @@ import (
 	"raftmq/membership/peers"
 	"raftmq/transport"
 	"raftmq/transport/api"
-	"raftmq/transport/auth"
 	"raftmq/transport/broker"
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
-	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -97,8 +93,8 @@ type Config struct {
 	CertificateEnds func() time.Time
 	OmittedSeries   func() int
 
-	// Settings answers remoting.RequestSettings.
-	Settings func(context.Context, api.SettingsRequest) (any, error)
+	// Settings serves api.GetSettings.
+	Settings func(context.Context, api.SettingsRequest) (api.SettingsAnswer, error)
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
 	// LeaderAddress returns what routes name for the leader, and AddressWarnings why they leave addresses out.
@@ -144,143 +140,56 @@ func (o *Operator) Left() <-chan struct{} { return o.left }
 
 // RegisterStatus answers only the request for the status, by which a node finds out where an address leads.
 func (o *Operator) RegisterStatus(s *transport.Server) {
-	s.Handle(remoting.RequestNodeStatus, o.answerStatus)
+	s.Handle(api.GetStatus.Code, o.answerStatus)
 }
 
 // Register answers RaftMQ's own requests on a server.
 func (o *Operator) Register(s *transport.Server) {
 	o.cfg.LogRanges.Register(s)
 	o.RegisterStatus(s)
-	s.Handle(remoting.RequestBackupState, o.answerBackupState)
-
-	onLeader(o, s, remoting.RequestTransferLeadership, o.transfer)
-	onLeader(o, s, remoting.RequestRemoveNode, o.removeNode)
-	onLeader(o, s, remoting.RequestReadmitNode, o.readmit)
-	onLeader(o, s, remoting.RequestMark, o.mark)
-	onLeader(o, s, remoting.RequestUpgrade, o.upgrade)
-	onLeader(o, s, remoting.RequestListGroups, o.cfg.Admin.ListGroups)
-	onLeader(o, s, remoting.RequestListTopics, o.cfg.Admin.ListTopics)
-	onLeader(o, s, remoting.RequestListTimers, o.cfg.Admin.ListTimers)
-	onLeader(o, s, remoting.RequestListTransactions, o.cfg.Admin.ListTransactions)
-	onLeader(o, s, remoting.RequestChangeTransaction, o.cfg.Admin.ChangeTransaction)
-	onLeader(o, s, remoting.RequestListQuotas, o.cfg.Admin.ListQuotas)
-	on(o.cfg.Home, o, s, remoting.RequestChangeQuotas, o.cfg.Admin.ChangeQuotas)
-	onLeader(o, s, remoting.RequestPurgeTopic, o.cfg.Admin.PurgeTopic)
-	onLeader(o, s, remoting.RequestPlanPurge, o.cfg.Admin.PlanPurge)
-	onLeader(o, s, remoting.RequestPlacement, o.cfg.Admin.Placement)
-	onLeader(o, s, remoting.RequestShare, o.cfg.Admin.Share)
-	onLeader(o, s, remoting.RequestHoldings, o.cfg.Admin.Holdings)
-	onLeader(o, s, remoting.RequestChangeShare, o.cfg.Admin.ChangeShare)
-	on(o.cfg.Home, o, s, remoting.RequestRetire, o.cfg.Admin.Retire)
-	onLeader(o, s, remoting.RequestCatalog, o.cfg.Admin.Catalog)
-	onLeader(o, s, remoting.RequestChangeCatalog, o.cfg.Admin.ChangeCatalog)
-	onLeader(o, s, remoting.RequestCheckCatalog, o.cfg.Admin.CheckCatalog)
-	onLeader(o, s, remoting.RequestListInFlight, o.cfg.Admin.ListInFlight)
-	onLeader(o, s, remoting.RequestReleaseMessages, o.cfg.Admin.ReleaseMessages)
-	onLeader(o, s, remoting.RequestDeadLetterMessage, o.cfg.Admin.DeadLetterMessage)
-	onLeader(o, s, remoting.RequestListInterventions, o.cfg.Admin.ListInterventions)
-	onLeader(o, s, remoting.RequestPlanReset, o.cfg.Admin.PlanReset)
-	onLeader(o, s, remoting.RequestResetOffsets, o.cfg.Admin.ResetOffsets)
-	onLeader(o, s, remoting.RequestResendDeadLetters, o.cfg.Admin.ResendDeadLetters)
-	onLeader(o, s, remoting.RequestSettleDeadLetters, o.cfg.Admin.SettleDeadLetters)
-
-	here(o, s, remoting.RequestSettings, o.cfg.Settings)
-	here(o, s, remoting.RequestDrain, o.drain)
-	here(o, s, remoting.RequestAdvertise, o.advertise)
-	here(o, s, remoting.RequestBackupStart, o.backupStart)
-	here(o, s, remoting.RequestSnapshot, o.snapshot)
-	here(o, s, remoting.RequestChecksum, o.checksum)
-	here(o, s, remoting.RequestProgress, o.progress)
-	here(o, s, remoting.RequestRepairLog, o.repairLog)
-	here(o, s, remoting.RequestRejoin, o.rejoin)
-	here(o, s, remoting.RequestScrub, o.scrub)
-	here(o, s, remoting.RequestLeave, o.leave)
-	here(o, s, remoting.RequestDiagnostics, o.diagnostics)
-}
-
-// request carries out an operator's request whose body is a T.
-type request[T any] func(ctx context.Context, req T) (answer any, err error)
-
-// here registers a request that is executed by the node that gets it.
-func here[T any](o *Operator, s *transport.Server, code int32, f request[T]) {
-	o.handle(s, code, func(ctx context.Context, r transport.Responder, cmd *remoting.Command) {
-		reply(ctx, r, cmd, f)
-	})
-}
-
-// onLeader registers a request that only the leader can execute; other nodes forward it.
-func onLeader[T any](o *Operator, s *transport.Server, code int32, f request[T]) {
-	on(o.cfg.Leader, o, s, code, f)
-}
-
-// on is onLeader for the leader of any broker group.
-func on[T any](group *leader.Router, o *Operator, s *transport.Server, code int32, f request[T]) {
-	o.handle(s, code, func(ctx context.Context, r transport.Responder, cmd *remoting.Command) {
-		resp, err := group.Do(ctx, leaderTimeout, cmd, func(ctx context.Context) bool {
-			reply(ctx, r, cmd, f)
-			return true
-		})
-		switch {
-		case err != nil:
-			r.ReplyError(remoting.ResponseServiceNotAvailable, err.Error())
-		case resp != nil:
-			r.Reply(resp)
-		}
-	})
-}
-
-// handle runs serve on a goroutine of its own. Its context ends with the connection: a request
-// whose caller has given up is not executed later.
-func (o *Operator) handle(
-	s *transport.Server, code int32,
-	serve func(ctx context.Context, r transport.Responder, cmd *remoting.Command),
-) {
-	s.Handle(code, func(r transport.Responder, cmd *remoting.Command) {
-		cmd = cmd.Clone()
-		if !o.cfg.Spawn(func(ctx context.Context) {
-			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-			defer cancel()
-			defer cancelWhen(r.Conn.Done(), cancel)()
-			serve(ctx, r, cmd)
-		}) {
-			r.ReplyError(remoting.ResponseServiceNotAvailable, "this node is stopping")
-		}
-	})
-}
-
-// cancelWhen calls cancel when done is closed, until stop is called.
-func cancelWhen(done <-chan struct{}, cancel context.CancelFunc) (stop func()) {
-	ended := make(chan struct{})
-	go func() {
-		select {
-		case <-done:
-			cancel()
-		case <-ended:
-		}
-	}()
-	return func() { close(ended) }
-}
-
-// reply carries out a request and answers it.
-func reply[T any](ctx context.Context, r transport.Responder, cmd *remoting.Command, f request[T]) {
-	body, err := carryOut(auth.For(ctx, cmd), cmd.Body, f)
-	if err != nil {
-		r.ReplyError(remoting.ResponseSystemError, err.Error())
-		return
-	}
-	r.Reply(&remoting.Command{Code: remoting.ResponseSuccess, Body: body})
-}
-
-func carryOut[T any](ctx context.Context, body []byte, f request[T]) ([]byte, error) {
-	var req T
-	if len(body) > 0 {
-		if err := json.Unmarshal(body, &req); err != nil {
-			return nil, fmt.Errorf("body of the request: %w", err)
-		}
-	}
-	answer, err := f(ctx, req)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(answer)
+	o.Serve(s,
+		api.TransferLeadership.Handler(o.transfer),
+		api.RemoveNode.Handler(o.removeNode),
+		api.ReadmitNode.Handler(o.readmit),
+		api.Mark.Handler(o.mark),
+		api.Upgrade.Handler(o.upgrade),
+		api.ListGroups.Handler(o.cfg.Admin.ListGroups),
+		api.ListTopics.Handler(o.cfg.Admin.ListTopics),
+		api.ListTimers.Handler(o.cfg.Admin.ListTimers),
+		api.ListTransactions.Handler(o.cfg.Admin.ListTransactions),
+		api.ChangeTransaction.Handler(o.cfg.Admin.ChangeTransaction),
+		api.ListQuotas.Handler(o.cfg.Admin.ListQuotas),
+		api.ChangeQuotas.Handler(o.cfg.Admin.ChangeQuotas),
+		api.PurgeTopic.Handler(o.cfg.Admin.PurgeTopic),
+		api.PlanPurge.Handler(o.cfg.Admin.PlanPurge),
+		api.GetPlacement.Handler(o.cfg.Admin.Placement),
+		api.GetShare.Handler(o.cfg.Admin.Share),
+		api.GetHoldings.Handler(o.cfg.Admin.Holdings),
+		api.ChangeShare.Handler(o.cfg.Admin.ChangeShare),
+		api.Retire.Handler(o.cfg.Admin.Retire),
+		api.GetCatalog.Handler(o.cfg.Admin.Catalog),
+		api.ChangeCatalog.Handler(o.cfg.Admin.ChangeCatalog),
+		api.CheckCatalog.Handler(o.cfg.Admin.CheckCatalog),
+		api.ListInFlight.Handler(o.cfg.Admin.ListInFlight),
+		api.ReleaseMessages.Handler(o.cfg.Admin.ReleaseMessages),
+		api.DeadLetterMessage.Handler(o.cfg.Admin.DeadLetterMessage),
+		api.ListInterventions.Handler(o.cfg.Admin.ListInterventions),
+		api.PlanReset.Handler(o.cfg.Admin.PlanReset),
+		api.ResetOffsets.Handler(o.cfg.Admin.ResetOffsets),
+		api.ResendDeadLetters.Handler(o.cfg.Admin.ResendDeadLetters),
+		api.SettleDeadLetters.Handler(o.cfg.Admin.SettleDeadLetters),
+		api.GetSettings.Handler(o.cfg.Settings),
+		api.Drain.Handler(o.drain),
+		api.Advertise.Handler(o.advertise),
+		api.StartBackup.Handler(o.backupStart),
+		api.TakeSnapshot.Handler(o.snapshot),
+		api.GetChecksum.Handler(o.checksum),
+		api.GetProgress.Handler(o.progress),
+		api.RepairLog.Handler(o.repairLog),
+		api.Rejoin.Handler(o.rejoin),
+		api.Scrub.Handler(o.scrub),
+		api.Leave.Handler(o.leave),
+		api.GetDiagnostics.Handler(o.diagnostics),
+		api.GetBackupState.Handler(o.backupState),
+	)
 }

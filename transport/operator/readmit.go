@@ -13,28 +13,28 @@ import (
 )
 
 // readmit helps a node to become a member. Leader only.
-func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (any, error) {
+func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (api.ReadmitAnswer, error) {
 	if req.Gossip != "" {
 		if _, err := o.cfg.Members.Join([]string{req.Gossip}); err != nil {
 			// memberlist's has several lines
-			return nil, fmt.Errorf("%w: %s", ErrRefused, strings.Join(strings.Fields(err.Error()), " "))
+			return api.ReadmitAnswer{}, fmt.Errorf("%w: %s", ErrRefused, strings.Join(strings.Fields(err.Error()), " "))
 		}
 	}
 	m, err := o.candidate(req)
 	if err != nil {
-		return nil, err
+		return api.ReadmitAnswer{}, err
 	}
 	answer := api.ReadmitAnswer{NodeID: m.NodeID, Suffrage: "none", ClientAddr: m.ClientAddr}
 	if o.cfg.Tables.Barred(m.NodeID, m.Incarnation) {
 		if err := o.cfg.Messaging.Commit(ctx, metadata.Readmit(m.NodeID, m.Incarnation)); err != nil {
-			return nil, err
+			return api.ReadmitAnswer{}, err
 		}
 		answer.Readmitted = true
 	}
 	v := Voters{o.cfg.Raft}
 	list, err := v.List()
 	if err != nil {
-		return nil, err
+		return api.ReadmitAnswer{}, err
 	}
 	for _, s := range list {
 		if s.NodeID != m.NodeID || s.Incarnation != m.Incarnation {
@@ -46,7 +46,8 @@ func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (any, er
 		}
 		answer.Suffrage, answer.NeverVotes = "nonvoter", m.NeverVotes
 		if req.Promote && m.NeverVotes {
-			return nil, fmt.Errorf("%w: %s runs with --never-vote; start it without that setting, and it gets a vote",
+			return api.ReadmitAnswer{}, fmt.Errorf(
+				"%w: %s runs with --never-vote; start it without that setting, and it gets a vote",
 				ErrRefused, m.NodeID)
 		}
 		if req.Promote {
@@ -56,7 +57,7 @@ func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (any, er
 				Incarnation: m.Incarnation,
 				RaftAddr:    m.RaftAddr,
 			}); err != nil {
-				return nil, err
+				return api.ReadmitAnswer{}, err
 			}
 			answer.Suffrage = "voter"
 		}

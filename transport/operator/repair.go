@@ -14,7 +14,7 @@ import (
 )
 
 // mark appends a mark to the log. Leader only.
-func (o *Operator) mark(ctx context.Context, req api.MarkRequest) (any, error) {
+func (o *Operator) mark(ctx context.Context, req api.MarkRequest) (api.MarkRequest, error) {
 	if req.ID == "" {
 		req.ID = rand.Text()
 	}
@@ -25,7 +25,7 @@ func (o *Operator) mark(ctx context.Context, req api.MarkRequest) (any, error) {
 const maxMarkWait = time.Hour
 
 // checksum returns the checksums of this node's state at a mark.
-func (o *Operator) checksum(ctx context.Context, req api.ChecksumRequest) (any, error) {
+func (o *Operator) checksum(ctx context.Context, req api.ChecksumRequest) (api.ChecksumAnswer, error) {
 	if req.Log && req.To > 0 {
 		sum, err := o.logChecksum(req.From, req.To)
 		return api.ChecksumAnswer{LogFrom: req.From, LogTo: req.To, Log: sum}, err
@@ -35,7 +35,7 @@ func (o *Operator) checksum(ctx context.Context, req api.ChecksumRequest) (any, 
 	defer cancel()
 	held, err := o.cfg.Marks.State(waiting, req.ID)
 	if err != nil {
-		return nil, err
+		return api.ChecksumAnswer{}, err
 	}
 	answer := api.ChecksumAnswer{
 		NodeID:      o.cfg.Self.NodeID,
@@ -64,7 +64,7 @@ func (o *Operator) logChecksum(from, to int64) (string, error) {
 
 // progress returns this node's running sums. A node that has not caught up ignores marks, so it
 // cannot be compared yet.
-func (o *Operator) progress(_ context.Context, req api.ProgressRequest) (any, error) {
+func (o *Operator) progress(_ context.Context, req api.ProgressRequest) (api.ProgressAnswer, error) {
 	if !o.cfg.Peers.CaughtUp() {
 		return api.ProgressAnswer{}, nil
 	}
@@ -87,28 +87,28 @@ func Aside(dir datadir.Dir) (list []api.DataAside) {
 }
 
 // repairLog compares log bytes with other nodes' and replaces damaged ones.
-func (o *Operator) repairLog(_ context.Context, req api.RepairLogRequest) (any, error) {
-	return struct{}{}, o.cfg.Store.QuarantineLog(req.From, req.To,
+func (o *Operator) repairLog(_ context.Context, req api.RepairLogRequest) (api.Empty, error) {
+	return api.Empty{}, o.cfg.Store.QuarantineLog(req.From, req.To,
 		fmt.Errorf("the leader asks for a comparison: %s", req.Reason))
 }
 
 // rejoin serves the leader's request to join again: this node's state differs from the majority's.
-func (o *Operator) rejoin(_ context.Context, req api.RejoinRequest) (any, error) {
+func (o *Operator) rejoin(_ context.Context, req api.RejoinRequest) (api.Empty, error) {
 	if req.NodeID != o.cfg.Self.NodeID {
-		return nil, fmt.Errorf("%w: this node is %s, but the request is for %s", ErrRefused, o.cfg.Self.NodeID,
+		return api.Empty{}, fmt.Errorf("%w: this node is %s, but the request is for %s", ErrRefused, o.cfg.Self.NodeID,
 			req.NodeID)
 	}
 	if o.cfg.Raft.State().Role == raftnode.Leader {
-		return nil, fmt.Errorf("%w: this node leads", ErrRefused)
+		return api.Empty{}, fmt.Errorf("%w: this node leads", ErrRefused)
 	}
 	o.cfg.Rejoin(req.Reason)
-	return struct{}{}, nil
+	return api.Empty{}, nil
 }
 
 // snapshot takes a Raft snapshot now.
-func (o *Operator) snapshot(context.Context, struct{}) (any, error) {
+func (o *Operator) snapshot(context.Context, api.Empty) (api.SnapshotAnswer, error) {
 	if err := o.cfg.Raft.Snapshot(); err != nil {
-		return nil, err
+		return api.SnapshotAnswer{}, err
 	}
 	return api.SnapshotAnswer{NodeID: o.cfg.Self.NodeID, Index: o.cfg.Raft.Indexes().Snapshot}, nil
 }

@@ -8,9 +8,10 @@ import (
 )
 
 // scrub starts a pass over all data of this node now.
-func (o *Operator) scrub(context.Context, struct{}) (any, error) {
+func (o *Operator) scrub(context.Context, api.Empty) (api.ScrubAnswer, error) {
 	if o.cfg.ScrubRate <= 0 {
-		return nil, fmt.Errorf("%w: the scrub of %s is switched off (--scrub-rate 0)", ErrRefused, o.cfg.Self.NodeID)
+		return api.ScrubAnswer{}, fmt.Errorf("%w: the scrub of %s is switched off (--scrub-rate 0)", ErrRefused,
+			o.cfg.Self.NodeID)
 	}
 	o.cfg.Store.ScrubNow()
 	o.cfg.RaftScrub.Begin()

@@ -17,7 +17,8 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// answerStatus answers remoting.RequestNodeStatus.
+// answerStatus serves api.GetStatus. It is no api.Handler, because it needs the port and an ext field of the request,
+// and must respond while the node stops.
 func (o *Operator) answerStatus(r transport.Responder, cmd *remoting.Command) {
 	status := o.Status()
 	if r.External {

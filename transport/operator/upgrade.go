@@ -104,14 +104,15 @@ func (o *Operator) FirstLevel() command.Level {
 }
 
 // upgrade raises the cluster's feature level to what all members can apply. Leader.
-func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (any, error) {
+func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (api.UpgradeAnswer, error) {
 	if !req.Check && req.Most == 0 && o.cfg.Tables.Directory().Several() { // All-Or-Aloud
-		return nil, fmt.Errorf("%w: the command has not asked the other broker groups: repeat it with this release's "+
-			"raftmq, as a user who may see the cluster", ErrRefused)
+		return api.UpgradeAnswer{}, fmt.Errorf(
+			"%w: the command has not asked the other broker groups: repeat it with this release's "+
+				"raftmq, as a user who may see the cluster", ErrRefused)
 	}
 	members, err := o.askedLevels(ctx)
 	if err != nil {
-		return nil, err
+		return api.UpgradeAnswer{}, err
 	}
 	level, missing := commonLevel(members)
 	if req.Most > 0 && req.Most < int(level) {
@@ -129,7 +130,7 @@ func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (any, er
 	sort.Slice(answer.Nodes, func(i, j int) bool { return answer.Nodes[i].NodeID < answer.Nodes[j].NodeID })
 	switch {
 	case len(missing) > 0:
-		return nil, fmt.Errorf(
+		return api.UpgradeAnswer{}, fmt.Errorf(
 			"%w: the feature level of %s is unknown, and it would no longer start if its level is too low; start "+
 				"it, or remove it (raftmq cluster remove)",
 			ErrRefused, strings.Join(missing, " and "))
@@ -138,9 +139,9 @@ func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (any, er
 	}
 	if err := o.cfg.Messaging.Commit(ctx, command.Raise{Level: level}); err != nil {
 		if errors.Is(err, raftnode.ErrNotLeader) {
-			return nil, fmt.Errorf("leadership has just moved, try again: %w", err)
+			return api.UpgradeAnswer{}, fmt.Errorf("leadership has just moved, try again: %w", err)
 		}
-		return nil, err
+		return api.UpgradeAnswer{}, err
 	}
 	o.awaitLevel(ctx, members, level)
 	return answer, nil

@@ -12,7 +12,7 @@
 // AppendFrame, AppendFrameHead, AppendSendResponse, RequestStyle.AppendSend and
 // RequestStyle.AppendPull.
 //
-// The files raftmq*.go hold the codes and ext fields of RaftMQ's own requests.
+// The files raftmq*.go hold RaftMQ's own ext fields, and the codes of requests between nodes.
 //
 // Formats: RocketMQ 4.9.4 and 5.3.3, classes RemotingCommand, RocketMQSerializable,
 // RemotingSerializable and those of package protocol.

@@ -464,7 +464,7 @@ func TestParseInt(t *testing.T) {
 func TestNames(t *testing.T) {
 	for code, want := range map[int32]string{
 		10: "SEND_MESSAGE", 11: "PULL_MESSAGE", 34: "HEART_BEAT", 105: "GET_ROUTEINFO_BY_TOPIC", 310: "SEND_MESSAGE_V2",
-		200050: "POP_MESSAGE", RequestNodeStatus: "NODE_STATUS", 9999: "9999",
+		200050: "POP_MESSAGE", RequestListing: "LISTING", 9999: "9999",
 	} {
 		if got := RequestCodeName(code); got != want {
 			t.Errorf("request %d is %s, want %s", code, got, want)

@@ -9,7 +9,6 @@ import (
 
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 )
 
 // sumGroups returns the consumer groups that any leader has named, with their figures in all broker groups. Its Error
@@ -63,7 +62,7 @@ func addParts(ctx context.Context, leaders []*Node, sum *api.GroupSummary) strin
 	for _, leader := range leaders {
 		var page api.GroupPage
 		req := api.ListRequest{Group: sum.Group, All: true}
-		if err := client.Operate(ctx, []string{leader.Address}, remoting.RequestListGroups, req, &page); err != nil {
+		if err := client.Operate(ctx, []string{leader.Address}, api.ListGroups, req, &page); err != nil {
 			why, _ := Silence(err)
 			return BrokerGroup{Name: leader.BrokerGroup}.Says(why)
 		}

@@ -13,7 +13,6 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 )
 
 // groupsNamed is how many groups in trouble get a sentence of their own.
@@ -90,7 +89,7 @@ func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups 
 	var page api.GroupPage
 	req := api.ListRequest{Sort: api.OrderTrouble, Limit: groupsNamed}
 	groups := &Groups{Worst: []TroubledGroup{}}
-	err := client.Operate(ctx, []string{addr}, remoting.RequestListGroups, req, &page)
+	err := client.Operate(ctx, []string{addr}, api.ListGroups, req, &page)
 	if err != nil && !errors.Is(err, client.ErrUnknownRequest) {
 		groups.Error, _ = Silence(err)
 		return groups

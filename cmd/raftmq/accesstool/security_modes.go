@@ -14,7 +14,6 @@ import (
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -41,7 +40,7 @@ func askSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 		var state api.SecurityState
 		if n.Status == nil {
 			s.silent = errors.Join(s.silent, errors.New(survey.WhySilent(nodes, n)))
-		} else if err := client.Operate(ctx, []string{n.Address}, remoting.RequestSecurityState, struct{}{},
+		} else if err := client.Operate(ctx, []string{n.Address}, api.GetSecurity, api.Empty{},
 			&state); err != nil {
 			s.silent = errors.Join(s.silent, fmt.Errorf("%s: %w", n.Status.NodeID, err))
 		} else {
@@ -64,7 +63,7 @@ func askAllSecured(ctx context.Context, addrs []string) (*securedNodes, error) {
 func (s *securedNodes) change(ctx context.Context, c api.SecurityChange) error {
 	for i, addr := range s.addrs {
 		var state api.SecurityState
-		if err := client.Operate(ctx, []string{addr}, remoting.RequestSecurityChange, c, &state); err != nil {
+		if err := client.Operate(ctx, []string{addr}, api.ChangeSecurity, c, &state); err != nil {
 			return fmt.Errorf("%s: %s: %w; %d of %d nodes were changed, and the command can be repeated", c,
 				s.states[i].NodeID, err, i, len(s.addrs))
 		}
@@ -92,7 +91,7 @@ func (s *securedNodes) await(ctx context.Context, obstacle func(api.SecurityStat
 		}
 		for i, addr := range s.addrs {
 			var state api.SecurityState
-			if err := client.Operate(ctx, []string{addr}, remoting.RequestSecurityState, struct{}{},
+			if err := client.Operate(ctx, []string{addr}, api.GetSecurity, api.Empty{},
 				&state); err != nil {
 				return errors.Join(left, err)
 			}

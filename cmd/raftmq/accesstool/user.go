@@ -215,7 +215,7 @@ valid until --drop-old-secret, so no send fails while clients switch.`,
 
 // leaderStatus is the status of the node that carries out changes of users.
 func leaderStatus(f *cli.Flags, cmd *cobra.Command) (status api.NodeStatus, err error) {
-	body, err := manage(f, cmd, "ask the leader", remoting.RequestNodeStatus, nil)
+	body, err := manage(f, cmd, "ask the leader", api.GetStatus.Code, nil)
 	if err == nil {
 		err = json.Unmarshal(body, &status)
 	}

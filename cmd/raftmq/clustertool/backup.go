@@ -3,7 +3,6 @@ package clustertool
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -270,7 +269,7 @@ func (s *source) Start(ctx context.Context) (*backup.Moment, error) {
 	var start api.BackupStart
 	var head []byte
 	err := s.ask(ctx, func(c *client.Client) (err error) {
-		if err = client.Call(ctx, c.Invoke, remoting.RequestBackupStart, struct{}{}, &start); err == nil {
+		if err = client.Call(ctx, c.Invoke, api.StartBackup, api.Empty{}, &start); err == nil {
 			head, err = fetchTables(ctx, c, &start)
 		}
 		return err
@@ -302,18 +301,15 @@ func (s *source) Start(ctx context.Context) (*backup.Moment, error) {
 func fetchTables(ctx context.Context, c *client.Client, start *api.BackupStart) ([]byte, error) {
 	var state []byte
 	for int64(len(state)) < start.StateBytes {
-		body, err := json.Marshal(api.BackupState{Snapshot: start.Snapshot, Offset: int64(len(state))})
-		if err != nil {
-			return nil, err
+		var part api.Raw
+		request := api.BackupState{Snapshot: start.Snapshot, Offset: int64(len(state))}
+		if err := client.Call(ctx, c.Invoke, api.GetBackupState, request, &part); err != nil {
+			return nil, fmt.Errorf("copy the tables: %w", err)
 		}
-		resp, err := c.Invoke(ctx, &remoting.Command{Code: remoting.RequestBackupState, Body: body})
-		if resp, err = cli.Invoked("copy the tables", resp, err); err != nil {
-			return nil, err
-		}
-		if len(resp.Body) == 0 {
+		if len(part) == 0 {
 			break
 		}
-		state = append(state, resp.Body...)
+		state = append(state, part...)
 	}
 	if got := backup.Sum(state); int64(len(state)) != start.StateBytes || got != start.StateCRC {
 		return nil, fmt.Errorf("tables of %d bytes with checksum %s, expected %d with %s", len(state), got,

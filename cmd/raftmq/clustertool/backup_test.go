@@ -98,10 +98,10 @@ func startSource(t *testing.T, id string, s *store.Store, ready bool) *sourceNod
 		}
 		r.Reply(&remoting.Command{Body: b})
 	}
-	server.Handle(remoting.RequestNodeStatus, func(r transport.Responder, _ *remoting.Command) {
+	server.Handle(api.GetStatus.Code, func(r transport.Responder, _ *remoting.Command) {
 		reply(r, api.NodeStatus{NodeID: id, Ready: ready, CaughtUp: true, BrokerGroupID: "c1"})
 	})
-	server.Handle(remoting.RequestBackupStart, func(r transport.Responder, _ *remoting.Command) {
+	server.Handle(api.StartBackup.Code, func(r transport.Responder, _ *remoting.Command) {
 		if n.refuse.Load() {
 			r.ReplyError(remoting.ResponseSystemError, "no snapshot today")
 			return
@@ -125,7 +125,7 @@ func startSource(t *testing.T, id string, s *store.Store, ready bool) *sourceNod
 			LogEnd:        end,
 		})
 	})
-	server.Handle(remoting.RequestBackupState, func(r transport.Responder, cmd *remoting.Command) {
+	server.Handle(api.GetBackupState.Code, func(r transport.Responder, cmd *remoting.Command) {
 		var req api.BackupState
 		if err := json.Unmarshal(cmd.Body, &req); err != nil {
 			t.Error(err)
@@ -170,7 +170,7 @@ func faulty(t *testing.T, n *sourceNode, behind string) string {
 		}
 		r.Reply(resp)
 	}
-	for _, code := range []int32{remoting.RequestNodeStatus, remoting.RequestBackupStart, remoting.RequestBackupState,
+	for _, code := range []int32{api.GetStatus.Code, api.StartBackup.Code, api.GetBackupState.Code,
 		remoting.RequestLogSum} {
 		front.Handle(code, pass)
 	}

@@ -12,7 +12,6 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -78,7 +77,7 @@ func addNode(ctx context.Context, addrs []string, req api.ReadmitRequest, detach
 	}
 	for {
 		var a api.ReadmitAnswer
-		if err := client.Operate(ctx, addrs, remoting.RequestReadmitNode, req, &a); err != nil {
+		if err := client.Operate(ctx, addrs, api.ReadmitNode, req, &a); err != nil {
 			return err
 		}
 		result.Set(out, a)

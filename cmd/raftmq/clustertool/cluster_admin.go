@@ -12,7 +12,6 @@ import (
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -38,7 +37,7 @@ routes every 30 s. Until they do, the old leader refuses their writes, unless th
 			return err
 		}
 		var a api.TransferAnswer
-		if err := client.Operate(ctx, addrs, remoting.RequestTransferLeadership, api.TransferRequest{To: to},
+		if err := client.Operate(ctx, addrs, api.TransferLeadership, api.TransferRequest{To: to},
 			&a); err != nil {
 			return err
 		}
@@ -72,7 +71,7 @@ it with an empty data folder. For a node that you can reach, prefer "raftmq node
 		if err != nil {
 			return err
 		}
-		if err := client.Operate(ctx, addrs, remoting.RequestRemoveNode, api.RemoveRequest{
+		if err := client.Operate(ctx, addrs, api.RemoveNode, api.RemoveRequest{
 			NodeID: args[0],
 			Force:  force,
 		}, nil); err != nil {
@@ -120,7 +119,7 @@ log grows, so normal operation does not need this command.`,
 				continue
 			}
 			var a api.SnapshotAnswer
-			if err := client.Operate(ctx, []string{n.Address}, remoting.RequestSnapshot, struct{}{}, &a); err != nil {
+			if err := client.Operate(ctx, []string{n.Address}, api.TakeSnapshot, api.Empty{}, &a); err != nil {
 				failed = true
 				fmt.Fprintf(w, "%s\tfailed: %v\n", n.Status.NodeID, err)
 				continue

@@ -13,7 +13,6 @@ import (
 	"raftmq/commitlog/quantity"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -58,7 +57,7 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id stri
 			continue
 		}
 		var a api.ScrubAnswer
-		if err := client.Operate(ctx, []string{n.Address}, remoting.RequestScrub, struct{}{}, &a); err != nil {
+		if err := client.Operate(ctx, []string{n.Address}, api.Scrub, api.Empty{}, &a); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", n.Status.NodeID, err))
 			continue
 		}

@@ -13,7 +13,6 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -50,7 +49,7 @@ groups, it asks the nodes of all, and then raises one group after the other.`,
 // upgrade raises all broker groups to the level that all of their nodes can apply, and answers as one group does.
 func upgrade(ctx context.Context, addrs []string, check bool) (all api.UpgradeAnswer, err error) {
 	if first := survey.First(ctx, addrs, cli.AskTime); first == nil || len(first.BrokerGroups) == 0 {
-		err = client.Operate(ctx, addrs, remoting.RequestUpgrade, api.UpgradeRequest{Check: check}, &all)
+		err = client.Operate(ctx, addrs, api.Upgrade, api.UpgradeRequest{Check: check}, &all)
 		return all, err
 	}
 	nodes := survey.Ask(ctx, addrs, cli.AskTime, true)
@@ -61,7 +60,7 @@ func upgrade(ctx context.Context, addrs []string, check bool) (all api.UpgradeAn
 	for _, g := range groups {
 		var a api.UpgradeAnswer
 		request := api.UpgradeRequest{Check: true}
-		if err := client.Operate(ctx, g.Addresses(), remoting.RequestUpgrade, request, &a); err != nil {
+		if err := client.Operate(ctx, g.Addresses(), api.Upgrade, request, &a); err != nil {
 			return all, errors.New("nothing was changed:\n" + g.Says(err.Error()))
 		}
 		all.From, all.To = min(cmp.Or(all.From, a.From), a.From), min(cmp.Or(all.To, a.To), a.To)
@@ -69,7 +68,7 @@ func upgrade(ctx context.Context, addrs []string, check bool) (all api.UpgradeAn
 	}
 	for i := 0; i < len(groups) && !check && all.To > all.From; i++ {
 		request := api.UpgradeRequest{Most: all.To}
-		if err := client.Operate(ctx, groups[i].Addresses(), remoting.RequestUpgrade, request, nil); err != nil {
+		if err := client.Operate(ctx, groups[i].Addresses(), api.Upgrade, request, nil); err != nil {
 			return all, fmt.Errorf("%s\n%d of %d broker groups were raised: run the command again",
 				groups[i].Says(err.Error()), i, len(groups))
 		}

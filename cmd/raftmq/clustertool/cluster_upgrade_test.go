@@ -35,11 +35,11 @@ func serveGroups(t *testing.T, groups ...*levelledGroup) string {
 	}
 	for i, g := range groups {
 		s := transport.NewServer(transport.Config{})
-		s.HandleInline(remoting.RequestNodeStatus, func(r transport.Responder, _ *remoting.Command) {
+		s.HandleInline(api.GetStatus.Code, func(r transport.Responder, _ *remoting.Command) {
 			answer.JSON(r, api.NodeStatus{NodeID: g.name + "1", BrokerGroup: g.name, Ready: true, HomeGroup: "a",
 				BrokerGroups: list})
 		})
-		s.HandleInline(remoting.RequestUpgrade, func(r transport.Responder, cmd *remoting.Command) {
+		s.HandleInline(api.Upgrade.Code, func(r transport.Responder, cmd *remoting.Command) {
 			request, can := api.UpgradeRequest{Most: 99}, int(g.can.Load())
 			if json.Unmarshal(cmd.Body, &request) != nil || can == 0 {
 				r.ReplyError(remoting.ResponseSystemError, "a member is down")

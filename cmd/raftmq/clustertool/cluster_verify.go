@@ -18,7 +18,6 @@ import (
 	"raftmq/commitlog"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -74,7 +73,7 @@ func (v *verification) run(ctx context.Context, out io.Writer, g survey.BrokerGr
 		return cli.NoLeader(nodes)
 	}
 	var mark api.MarkRequest
-	if err := client.Operate(ctx, g.Addresses(), remoting.RequestMark, mark, &mark); err != nil {
+	if err := client.Operate(ctx, g.Addresses(), api.Mark, mark, &mark); err != nil {
 		return err
 	}
 	rows := askChecksums(ctx, nodes, api.ChecksumRequest{ID: mark.ID, WaitMillis: v.wait.Milliseconds()})
@@ -110,7 +109,7 @@ func askChecksums(ctx context.Context, nodes []survey.Node, request api.Checksum
 				return
 			}
 			rows[i].node = n.Status.NodeID
-			rows[i].err = client.Operate(ctx, []string{n.Address}, remoting.RequestChecksum, request, &rows[i].answer)
+			rows[i].err = client.Operate(ctx, []string{n.Address}, api.GetChecksum, request, &rows[i].answer)
 		}()
 	}
 	for range nodes {
@@ -141,7 +140,7 @@ func addLogChecksums(
 				reached[i] = piece.From
 				bar.Set(slices.Min(slices.Collect(maps.Values(reached)))-request.From, r.answer.LogEnd-request.From)
 				mu.Unlock()
-				return client.Operate(ctx, []string{nodes[i].Address}, remoting.RequestChecksum, piece, a)
+				return client.Operate(ctx, []string{nodes[i].Address}, api.GetChecksum, piece, a)
 			}
 			r.err = sumInPieces(&r.answer, request, ask)
 			mu.Lock()

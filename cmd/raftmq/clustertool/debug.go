@@ -19,7 +19,6 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -138,7 +137,7 @@ func collectReport(ctx context.Context, n survey.Node, profile time.Duration) no
 	ctx, cancel := context.WithTimeout(ctx, profile+diagnosticsTime)
 	defer cancel()
 	var a api.DiagnosticsAnswer
-	r.err = client.Operate(ctx, []string{n.Address}, remoting.RequestDiagnostics,
+	r.err = client.Operate(ctx, []string{n.Address}, api.GetDiagnostics,
 		api.DiagnosticsRequest{CPUProfileMillis: profile.Milliseconds()}, &a)
 	r.files = a.Files
 	return r

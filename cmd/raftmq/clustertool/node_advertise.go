@@ -10,7 +10,6 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -28,7 +27,7 @@ a restart the node uses --external-advertise again.`,
 	}, cli.NeedNode, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, args []string) error {
 		var now api.Advertisement
 		request := api.Advertisement{Address: args[0]}
-		if err := client.Operate(ctx, addrs[:1], remoting.RequestAdvertise, request, &now); err != nil {
+		if err := client.Operate(ctx, addrs[:1], api.Advertise, request, &now); err != nil {
 			return err
 		}
 		result.Set(out, now)

@@ -11,7 +11,6 @@ import (
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -39,7 +38,7 @@ instead: it then stays a member. A node that has left joins again if it is start
 		if err != nil {
 			return err
 		}
-		if err := client.Operate(ctx, addrs[:1], remoting.RequestLeave, struct{}{}, nil); err != nil {
+		if err := client.Operate(ctx, addrs[:1], api.Leave, api.Empty{}, nil); err != nil {
 			return err
 		}
 		result.Set(out, result.Fields{"left": status.NodeID})
@@ -81,7 +80,7 @@ The node stays a member, and keeps draining until it stops or you run the comman
 		var s api.DrainStatus
 		ask := func() error {
 			request := api.DrainRequest{Cancel: cancelIt, Force: force}
-			return client.Operate(ctx, addrs[:1], remoting.RequestDrain, request, &s)
+			return client.Operate(ctx, addrs[:1], api.Drain, request, &s)
 		}
 		if err := ask(); err != nil {
 			return err

@@ -13,7 +13,6 @@ import (
 	"raftmq/membership"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
-	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -149,5 +148,5 @@ func commitThrough(ctx context.Context, id datadir.Identity, m membership.Member
 	case st.NodeID != m.NodeID || id.BrokerGroupID != "" && st.BrokerGroupID != id.BrokerGroupID:
 		return fmt.Errorf("%s of cluster %s answers there", st.NodeID, st.BrokerGroupID)
 	}
-	return client.Operate(ctx, []string{m.ClientAddr}, remoting.RequestMark, api.MarkRequest{}, nil)
+	return client.Operate(ctx, []string{m.ClientAddr}, api.Mark, api.MarkRequest{}, nil)
 }

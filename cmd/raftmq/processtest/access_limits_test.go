@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
@@ -80,7 +81,7 @@ func TestUserUnderMemoryCap(t *testing.T) {
 	const memory = 2 << 30
 	testkit.CapMemory(t, n.cmd.Process.Pid, memory)
 	unfinished := append(binary.BigEndian.AppendUint32(nil, 15<<20), make([]byte, 15<<20-1)...)
-	hello := greedy.Frames().Sign(remoting.AppendFrame(nil, &remoting.Command{Code: remoting.RequestListTopics}))
+	hello := greedy.Frames().Sign(remoting.AppendFrame(nil, &remoting.Command{Code: api.ListTopics.Code}))
 	var writers sync.WaitGroup
 	for i := range 440 {
 		c, err := net.Dial("tcp", n.addr)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"raftmq/cmd/raftmq/cli/clitest"
+	"raftmq/transport/api"
 	"raftmq/transport/keys"
 	"raftmq/transport/remoting"
 	"raftmq/transport/survey"
@@ -72,7 +73,7 @@ func TestCommandsCoverAllBrokerGroups(t *testing.T) {
 	c.says(true, "cluster verify --json"+at, `"brokerGroups": { "a": { "differ": false`)
 	c.says(true, "cluster scrub"+at, "a1 verifies", "b1 verifies", "b2 verifies")
 	c.says(true, "cluster upgrade"+at, "a1 ", "b1 ", "b2 ", "nothing to do")
-	if answer := a1.ask(remoting.RequestUpgrade, []byte("{}")); !strings.Contains(answer.Remark, "has not asked") {
+	if answer := a1.ask(api.Upgrade.Code, []byte("{}")); !strings.Contains(answer.Remark, "has not asked") {
 		t.Errorf("the upgrade command of an earlier release: %d %s", answer.Code, answer.Remark)
 	}
 	c.says(true, "config set file-reserved-time 100h"+at)

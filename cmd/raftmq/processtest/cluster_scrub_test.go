@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -44,7 +45,7 @@ func TestClusterScrub(t *testing.T) {
 		!strings.Contains(errOut+err.Error(), "no node n2 answers") {
 		t.Errorf("a node that is not there: %v %s", err, errOut)
 	}
-	if name := remoting.RequestCodeName(remoting.RequestScrub); name != "SCRUB" {
-		t.Errorf("request %d is called %s", remoting.RequestScrub, name)
+	if name := remoting.RequestCodeName(api.Scrub.Code); name != "SCRUB" {
+		t.Errorf("request %d is called %s", api.Scrub.Code, name)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -235,7 +236,7 @@ func TestInterruptedRecovery(t *testing.T) {
 	for _, body := range []string{"a", "b"} {
 		s.send(0, body)
 		s.healthy()
-		s.call(2, &remoting.Command{Code: remoting.RequestSnapshot, Body: []byte("{}")})
+		s.call(2, &remoting.Command{Code: api.TakeSnapshot.Code, Body: []byte("{}")})
 	}
 	s.send(0, "c")
 	s.settle()

@@ -15,7 +15,6 @@ import (
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
-	"raftmq/transport/remoting"
 )
 
 // TestRepairWithAccessControl: a follower fetches damaged log bytes from nodes that serve only signed requests, also if
@@ -49,7 +48,7 @@ func TestRepairWithAccessControl(t *testing.T) {
 	}
 	await("the messages", func(s *api.NodeStatus) bool { return s.LogMax > 30_000 })
 	// What a snapshot covers is not applied again from the Raft log, so only a peer can repair it.
-	if err := client.Operate(admin, []string{c.addr(victim)}, remoting.RequestSnapshot, struct{}{}, nil); err != nil {
+	if err := client.Operate(admin, []string{c.addr(victim)}, api.TakeSnapshot, api.Empty{}, nil); err != nil {
 		t.Fatal(err)
 	}
 	c.kill(victim)
@@ -97,7 +96,7 @@ func TestHTTPOutlastsTheReplica(t *testing.T) {
 	get("/v1/status")
 	rejoin := api.RejoinRequest{NodeID: fmt.Sprintf("n%d", follower+1), Reason: "a test says so"}
 	// The node turns its clients away at once, so the answer may not arrive.
-	_ = client.Operate(t.Context(), []string{c.addr(follower)}, remoting.RequestRejoin, rejoin, nil)
+	_ = client.Operate(t.Context(), []string{c.addr(follower)}, api.Rejoin, rejoin, nil)
 	c.await("the new replica", func(s [3]*api.NodeStatus) bool {
 		get("/metrics")
 		return len(s[follower].Aside) == 1 && s[follower].CaughtUp

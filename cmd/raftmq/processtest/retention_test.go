@@ -119,7 +119,7 @@ func TestRetentionOfACluster(t *testing.T) { // F09
 		if len(files) != 1 || filepath.Base(files[0]) != fmt.Sprintf("%020d", old/queueFile*queueFile*20) {
 			t.Errorf("n%d: queue files %v", i+1, files)
 		}
-		ask := &remoting.Command{Code: remoting.RequestNodeStatus}
+		ask := &remoting.Command{Code: api.GetStatus.Code}
 		ask.Set("checksumTo", fmt.Sprint(end))
 		var status api.NodeStatus
 		if err := json.Unmarshal(c.call(i, ask).Body, &status); err != nil || status.LogChecksum == "" {

@@ -216,7 +216,7 @@ func (c *sharesCluster) sharesQuotas() {
 	c.does("quota set q2 --max-stored 2000")
 	c.await(func() string { // A list makes each leader measure.
 		said, _ := c.try("", "quota list "+c.at("b"))
-		if answer := c.leader("b").ask(remoting.RequestListQuotas, []byte("{}")); !strings.Contains(string(answer.Body),
+		if answer := c.leader("b").ask(api.ListQuotas.Code, []byte("{}")); !strings.Contains(string(answer.Body),
 			`"q2"`) {
 			return "b lacks the quotas: " + said
 		}
@@ -362,7 +362,7 @@ func (c *sharesCluster) pausesAndResumes() {
 	change := api.ShareChange{}
 	change.Topic.TopicName = "o"
 	body, _ := json.Marshal(change)
-	if answer := c.leader("a").ask(remoting.RequestChangeShare, body); answer.Code != codeOK {
+	if answer := c.leader("a").ask(api.ChangeShare.Code, body); answer.Code != codeOK {
 		c.t.Fatal(answer.Remark)
 	}
 	c.routeIs("o", "a=4 b=4 a:1")

@@ -60,7 +60,7 @@ func TestStoreOptions(t *testing.T) {
 	})
 	sums := map[string]bool{}
 	for i := range c.servers {
-		ask := &remoting.Command{Code: remoting.RequestNodeStatus}
+		ask := &remoting.Command{Code: api.GetStatus.Code}
 		ask.Set("checksumTo", fmt.Sprint(s[0].LogMax))
 		var status api.NodeStatus
 		if err := json.Unmarshal(c.call(i, ask).Body, &status); err != nil || status.LogChecksum == "" {

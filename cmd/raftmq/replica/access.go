@@ -2,18 +2,16 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/transport"
-	"raftmq/transport/answer"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/metrics"
-	"raftmq/transport/remoting"
 )
 
 // newAccess makes what checks clients' requests. Without a security folder it checks none.
@@ -32,8 +30,7 @@ func (r *Replica) newAccess(maxConns int) (err error) {
 
 // completeAccess registers the last requests. It logs those that have a handler but no access rule: they are refused.
 func (r *Replica) completeAccess() {
-	r.ports.server.Handle(remoting.RequestSecurityState, r.serveSecurity)
-	r.ports.server.Handle(remoting.RequestSecurityChange, r.serveSecurity)
+	r.operator.Serve(r.ports.server, api.GetSecurity.Handler(r.security), api.ChangeSecurity.Handler(r.changeSecurity))
 	for _, s := range []*transport.Server{r.ports.server, r.ports.standbyServer} {
 		if names := guard.WithoutRule(s.Codes()); len(names) > 0 && r.cfg.Keys != nil {
 			r.logger.Error("requests without an access rule are refused", "requests", names)
@@ -41,24 +38,25 @@ func (r *Replica) completeAccess() {
 	}
 }
 
-// serveSecurity answers RequestSecurityState and RequestSecurityChange.
-func (r *Replica) serveSecurity(to transport.Responder, cmd *remoting.Command) {
+var errNoSecurityFolder = errors.New("it has no security folder: restart it with --security-dir")
+
+// security serves api.GetSecurity.
+func (r *Replica) security(context.Context, api.Empty) (api.SecurityState, error) {
 	if r.cfg.Keys == nil {
-		to.ReplyError(remoting.ResponseSystemError, "it has no security folder: restart it with --security-dir")
-		return
+		return api.SecurityState{}, errNoSecurityFolder
 	}
-	if cmd.Code == remoting.RequestSecurityChange {
-		var change api.SecurityChange
-		err := json.Unmarshal(cmd.Body, &change)
-		if err == nil {
-			err = r.cfg.Keys.Change(change)
-		}
-		if err != nil {
-			to.ReplyError(remoting.ResponseSystemError, err.Error())
-			return
-		}
+	return r.cfg.Keys.State(r.cfg.NodeID), nil
+}
+
+// changeSecurity serves api.ChangeSecurity.
+func (r *Replica) changeSecurity(_ context.Context, change api.SecurityChange) (api.SecurityState, error) {
+	if r.cfg.Keys == nil {
+		return api.SecurityState{}, errNoSecurityFolder
 	}
-	answer.JSON(to, r.cfg.Keys.State(r.cfg.NodeID))
+	if err := r.cfg.Keys.Change(change); err != nil {
+		return api.SecurityState{}, err
+	}
+	return r.cfg.Keys.State(r.cfg.NodeID), nil
 }
 
 // securityMetrics are figures about access to this node. Only the first exists without a security folder.

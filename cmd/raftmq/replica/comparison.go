@@ -56,7 +56,7 @@ type group struct{ own *Replica }
 
 func (g group) Progress(ctx context.Context, nodeID string, index uint64) (fsm.Progress, error) {
 	var a api.ProgressAnswer
-	err := g.own.calls.operate(ctx, nodeID, remoting.RequestProgress, api.ProgressRequest{Index: index}, &a)
+	err := operate(ctx, g.own.calls, nodeID, api.GetProgress, api.ProgressRequest{Index: index}, &a)
 	// Earlier releases know neither the request nor an access rule for it.
 	if r := (*client.Refusal)(nil); errors.As(err, &r) &&
 		(r.Code == remoting.ResponseRequestCodeNotSupported || strings.HasSuffix(r.Remark, phrase.NoRule)) {
@@ -73,7 +73,7 @@ func (g group) State(ctx context.Context, nodeID, mark string) (audit.State, err
 	}
 	req := api.ChecksumRequest{ID: mark, WaitMillis: markTimeout.Milliseconds()}
 	var a api.ChecksumAnswer
-	err := g.own.calls.operate(ctx, nodeID, remoting.RequestChecksum, req, &a)
+	err := operate(ctx, g.own.calls, nodeID, api.GetChecksum, req, &a)
 	if err == nil {
 		err = g.checkMember(nodeID, &a)
 	}
@@ -124,7 +124,7 @@ func (g group) sum(ctx context.Context, nodeID string, of remoting.LogRange) (ui
 
 func (g group) Repair(ctx context.Context, nodeID string, from, to int64, reason string) error {
 	req := api.RepairLogRequest{From: from, To: to, Reason: reason}
-	return g.own.calls.operate(ctx, nodeID, remoting.RequestRepairLog, req, nil)
+	return operate(ctx, g.own.calls, nodeID, api.RepairLog, req, nil)
 }
 
 func (g group) Rejoin(ctx context.Context, nodeID, reason string) error {
@@ -133,7 +133,7 @@ func (g group) Rejoin(ctx context.Context, nodeID, reason string) error {
 		return nil
 	}
 	req := api.RejoinRequest{NodeID: nodeID, Reason: reason}
-	return g.own.calls.operate(ctx, nodeID, remoting.RequestRejoin, req, nil)
+	return operate(ctx, g.own.calls, nodeID, api.Rejoin, req, nil)
 }
 
 // mayReplace settles a dispute between this node, which is catching up, and the leader, whose log bytes in [from, to)
@@ -179,7 +179,7 @@ func (r *Replica) mayReplace(ctx context.Context, leader string, from, to int64)
 	}
 	for _, id := range majorityWith(r.cfg.NodeID) {
 		if id != r.cfg.NodeID {
-			err := r.calls.operate(ctx, leader, remoting.RequestTransferLeadership, api.TransferRequest{To: id},
+			err := operate(ctx, r.calls, leader, api.TransferLeadership, api.TransferRequest{To: id},
 				nil)
 			return errors.Join(fmt.Errorf("the majority agrees with this node, so %s is asked to lead", id), err)
 		}

@@ -14,6 +14,7 @@ import (
 	"raftmq/fsm/retention"
 	"raftmq/membership"
 	"raftmq/membership/route"
+	"raftmq/transport/api"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/broker"
 	"raftmq/transport/clientcall"
@@ -102,6 +103,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	if r.cfg.Console {
 		r.history = r.newHistory(admin)
 		r.history.Register(server)
+		r.operator.Serve(server, api.GetHistory.Handler(r.history.Read))
 	}
 	r.completeAccess()
 	return nil

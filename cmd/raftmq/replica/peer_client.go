@@ -77,13 +77,16 @@ func (p *peerClient) to(ctx context.Context, nodeID string) (*client.Client, err
 	return p.conns.Client(p.keys.With(ctx), addr)
 }
 
-// operate sends an operator's request to a node and decodes its answer, unless answer is nil.
-func (p *peerClient) operate(ctx context.Context, nodeID string, code int32, request, answer any) error {
+// operate is client.Call on the shared connection to a node.
+func operate[Request, Response any](
+	ctx context.Context, p *peerClient, nodeID string,
+	op *api.Operation[Request, Response], request Request, response *Response,
+) error {
 	c, err := p.to(ctx, nodeID)
 	if err != nil {
 		return err
 	}
-	return client.Call(ctx, c.Invoke, code, request, answer)
+	return client.Call(ctx, c.Invoke, op, request, response)
 }
 
 // status asks a node for its status.

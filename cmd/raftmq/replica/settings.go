@@ -10,8 +10,8 @@ import (
 	"raftmq/transport/operator"
 )
 
-// showSettings answers remoting.RequestSettings.
-func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (any, error) {
+// showSettings serves api.GetSettings.
+func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (api.SettingsAnswer, error) {
 	table, stored := r.cfg.Settings, r.tables.ChangedSettings()
 	answer := api.SettingsAnswer{NodeID: r.cfg.NodeID}
 	var fixed []fixedSetting
@@ -36,7 +36,7 @@ func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (any,
 	for _, name := range slices.Sorted(maps.Keys(req.Changes)) {
 		value, err := table.CheckChange(r.cfg, changed, name, req.Changes[name])
 		if err != nil {
-			return nil, err
+			return api.SettingsAnswer{}, err
 		}
 		if changed[name] = value; value == "" {
 			delete(changed, name)

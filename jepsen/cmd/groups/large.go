@@ -87,7 +87,7 @@ func (w watched) create(ctx context.Context, group int, names ...string) error {
 	var refusals []api.CatalogRefusal
 	err := client.Call(ctx, func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
 		return w.at[groupSize*group].InvokeBroker(ctx, groupName(group), cmd)
-	}, remoting.RequestChangeCatalog, change, &refusals)
+	}, api.ChangeCatalog, change, &refusals)
 	if err == nil && len(refusals) > 0 {
 		err = fmt.Errorf("%+v", refusals[0])
 	}

@@ -18,7 +18,6 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // The topics of the team that floods and of the one that sends steadily.
@@ -109,7 +108,7 @@ func (t *turn) bench(topic string, flags ...string) (sent, error) {
 }
 
 func (t *turn) change(c quotasChange) error {
-	return t.leader.Admin(t.ctx, remoting.RequestChangeQuotas, c, nil)
+	return t.leader.Admin(t.ctx, api.ChangeQuotas.Code, c, nil)
 }
 
 // pair runs two measurements in the order of this turn.
@@ -145,7 +144,7 @@ func (t *turn) compareThroughput() (none sent, err error) {
 // topic returns the figures of a topic.
 func (t *turn) topic(name string) (api.TopicSummary, error) {
 	var page api.TopicPage
-	err := t.leader.Admin(t.ctx, remoting.RequestListTopics, api.ListRequest{Topic: name}, &page)
+	err := t.leader.Admin(t.ctx, api.ListTopics.Code, api.ListRequest{Topic: name}, &page)
 	if err != nil || len(page.Topics) != 1 {
 		return api.TopicSummary{}, fmt.Errorf("topic %s is not listed: %v", name, err)
 	}

@@ -160,7 +160,7 @@ func (b *bench) burst(ctx context.Context, at time.Time) error {
 	}
 	// Reading the messages would compete with their delivery, so it begins when none is left.
 	for page := (api.TimerPage{Pending: 1 << 62}); page.Pending > int64(b.pending); time.Sleep(time.Second / 4) {
-		if err := b.leader.Admin(ctx, remoting.RequestListTimers, api.TimersRequest{}, &page); err != nil {
+		if err := b.leader.Admin(ctx, api.ListTimers.Code, api.TimersRequest{}, &page); err != nil {
 			return err
 		}
 	}

@@ -137,7 +137,7 @@ func QueueKey(topic string, queue int32) string { return topic + "/" + strconv.I
 func (n *Node) register() {
 	s := n.Server
 	s.HandleInline(remoting.RequestGetRouteInfoByTopic, n.route)
-	s.HandleInline(remoting.RequestNodeStatus, n.status)
+	s.HandleInline(api.GetStatus.Code, n.status)
 	send := n.led(n.send)
 	for _, code := range []int32{remoting.RequestSendMessageV2, remoting.RequestSendBatchMessage} {
 		s.Handle(code, func(r transport.Responder, cmd *remoting.Command) {
@@ -146,13 +146,13 @@ func (n *Node) register() {
 		})
 	}
 	s.Handle(remoting.RequestPullMessage, n.pull)
-	for _, code := range []int32{remoting.RequestTransferLeadership, remoting.RequestRemoveNode,
-		remoting.RequestReadmitNode, remoting.RequestMark, remoting.RequestUpgrade} {
+	for _, code := range []int32{api.TransferLeadership.Code, api.RemoveNode.Code,
+		api.ReadmitNode.Code, api.Mark.Code, api.Upgrade.Code} {
 		s.HandleInline(code, n.led(func(r transport.Responder, _ *remoting.Command) {
 			r.ReplyError(remoting.ResponseSystemError, "refused")
 		}))
 	}
-	s.HandleInline(remoting.RequestLeave, func(transport.Responder, *remoting.Command) {}) // looks for a leader
+	s.HandleInline(api.Leave.Code, func(transport.Responder, *remoting.Command) {}) // looks for a leader
 	s.HandleInline(remoting.RequestUpdateAndCreateTopic, n.led(n.createTopic))
 	s.HandleInline(remoting.RequestDeleteTopicInBroker, n.led(n.deleteTopic))
 	s.HandleInline(remoting.RequestDeleteTopicInNameServer, func(r transport.Responder, _ *remoting.Command) {

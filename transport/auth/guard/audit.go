@@ -19,28 +19,31 @@ var auditedFields = []string{"topic", "group", "groupName", "consumerGroup", "sr
 
 // changeOf returns the change that a request asks for, or nil if it gets no line in the audit log.
 func changeOf(q *auth.Question, r *rule, cmd *remoting.Command) *auth.Change {
-	if !r.change || q.ByNode() || cmd.Code == remoting.RequestResendDeadLetters && onlyCounts(cmd) {
+	if q.ByNode() {
 		return nil
 	}
-	return q.Change(cmd.Name(), what(cmd), cmd.Code == remoting.RequestDrain)
+	if op := r.operation; op != nil {
+		text, audited := op.Audit(cmd.Body)
+		if !audited {
+			return nil
+		}
+		return q.Change(cmd.Name(), strings.TrimSpace(what(cmd)+" "+text), op.Polled)
+	}
+	if !r.change {
+		return nil
+	}
+	return q.Change(cmd.Name(), what(cmd), false)
 }
 
-// what describes a change: its known fields and, where a body is settings or an operator's request, that.
+// what describes a change: its known fields, and the settings in the body of a request of RocketMQ.
 func what(cmd *remoting.Command) string {
 	var b strings.Builder
 	for _, key := range auditedFields {
 		if value := cmd.Get(key); len(value) > 0 {
-			b.WriteString(key + "=" + auth.Shown(value) + " ")
+			b.WriteString(key + "=" + api.Shown(value) + " ")
 		}
 	}
 	switch cmd.Code {
-	case remoting.RequestChangeCatalog:
-		return namesInCatalog(cmd.Body)
-	case remoting.RequestSecurityChange: // its body has keys
-		var c api.SecurityChange
-		_ = json.Unmarshal(cmd.Body, &c) // the handler refuses a body that cannot be read
-		text := c.String()
-		return text[:min(len(text), auth.MaxAudited)]
 	case remoting.RequestAuthCreateUser, remoting.RequestAuthUpdateUser:
 		if u, err := userOf(cmd); err == nil { // without the password
 			fmt.Fprintf(&b, "user=%s type=%s status=%s", u.Name, u.Type, u.Status)
@@ -54,16 +57,14 @@ func what(cmd *remoting.Command) string {
 	case remoting.RequestUpdateAndCreateSubscriptionGroup, remoting.RequestUpdateAndCreateSubscriptionGroupList,
 		remoting.RequestUpdateAndCreateTopicList:
 		b.WriteString(namesInBody(cmd.Body))
-	case remoting.RequestAuthCreateACL, remoting.RequestAuthUpdateACL, remoting.RequestUpdateNameServerConfig:
-		b.Write(cmd.Body[:min(len(cmd.Body), auth.MaxAudited)])
-	}
-	if rules[cmd.Code].fresh || cmd.Code == remoting.RequestUpdateBrokerConfig {
-		b.Write(cmd.Body[:min(len(cmd.Body), auth.MaxAudited)])
+	case remoting.RequestAuthCreateACL, remoting.RequestAuthUpdateACL, remoting.RequestUpdateNameServerConfig,
+		remoting.RequestUpdateBrokerConfig:
+		b.Write(cmd.Body[:min(len(cmd.Body), api.MaxAudited)])
 	}
 	return strings.TrimSpace(b.String())
 }
 
-// namesInBody lists the topics and groups whose settings a body has, up to auth.MaxAudited bytes.
+// namesInBody lists the topics and groups whose settings a body has, up to api.MaxAudited bytes.
 func namesInBody(body []byte) string {
 	type named struct{ TopicName, GroupName string }
 	var in struct {
@@ -74,15 +75,15 @@ func namesInBody(body []byte) string {
 	var b strings.Builder
 	all := slices.Concat([]named{in.named}, in.TopicConfigList, in.GroupConfigList)
 	for i, n := range all {
-		if b.Len() >= auth.MaxAudited {
+		if b.Len() >= api.MaxAudited {
 			fmt.Fprintf(&b, "and %d more", len(all)-i)
 			break
 		}
 		if n.TopicName != "" {
-			b.WriteString("topic=" + auth.Shown([]byte(n.TopicName)) + " ")
+			b.WriteString("topic=" + api.Shown([]byte(n.TopicName)) + " ")
 		}
 		if n.GroupName != "" {
-			b.WriteString("group=" + auth.Shown([]byte(n.GroupName)) + " ")
+			b.WriteString("group=" + api.Shown([]byte(n.GroupName)) + " ")
 		}
 	}
 	return b.String()

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -34,11 +35,15 @@ func TestAuditNamesWhatChanges(t *testing.T) {
 		{update, `{"username":"u","password":"a long secret","oldSecret":true}`,
 			"user=u type= status= secret=new old-secret-valid=true"},
 		{update, `{"username":"u","oldSecret":false}`, "user=u type= status= old-secret-valid=false"},
-		{remoting.RequestChangeCatalog, `{"deleteTopics":["A"],"deleteGroups":["B"],"groups":[{"groupName":"G"}],` +
+		{api.ChangeCatalog.Code, `{"deleteTopics":["A"],"deleteGroups":["B"],"groups":[{"groupName":"G"}],` +
 			`"topics":[{"topicName":"T","retention":60000000000}]}`,
 			"deleted-topic=A deleted-group=B topic=T retention=1m0s group=G"},
 	} {
-		if got := what(&remoting.Command{Code: c.code, Body: []byte(c.body)}); got != c.want {
+		got := what(&remoting.Command{Code: c.code, Body: []byte(c.body)})
+		if op := rules[c.code].operation; op != nil {
+			got, _ = op.Audit([]byte(c.body))
+		}
+		if got != c.want {
 			t.Errorf("%s %s: %q, want %q", remoting.RequestCodeName(c.code), c.body, got, c.want)
 		}
 	}
@@ -49,7 +54,7 @@ func FuzzNamesInBody(f *testing.F) {
 	f.Add([]byte(`{"groupName":"` + strings.Repeat("g", 5000) + `"}`))
 	f.Add([]byte(`{"topicConfigList":[` + strings.Repeat(`{"topicName":"T"},`, 500) + `{}]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if names := namesInBody(body); len(names) > 3*auth.MaxAudited {
+		if names := namesInBody(body); len(names) > 3*api.MaxAudited {
 			t.Errorf("%d bytes: %s", len(names), names)
 		}
 	})
@@ -63,9 +68,9 @@ func TestAuditHasTheOutcome(t *testing.T) {
 	k.check("admin", request(remoting.RequestDeleteTopicInBroker, "topic", "TBW102"))
 	k.answer = remoting.Command{}
 	for _, body := range []string{`{}`, `{}`, `{}`, `{"cancel":true}`, `{}`} {
-		k.check("admin", &remoting.Command{Code: remoting.RequestDrain, Body: []byte(body)})
+		k.check("admin", &remoting.Command{Code: api.Drain.Code, Body: []byte(body)})
 	}
-	k.check("admin", &remoting.Command{Code: remoting.RequestResendDeadLetters, Body: []byte(`{"group":"g"}`)})
+	k.check("admin", &remoting.Command{Code: api.ResendDeadLetters.Code, Body: []byte(`{"group":"g"}`)})
 	k.FirstSend(request(remoting.RequestSendMessageV2, auth.UserField, "10.1.2.3 app"), "fresh")()
 	log := k.log.String()
 	if strings.Count(log, " audit: ") != 5 || strings.Count(log, "outcome=permitted") != 4 ||

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
-	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -89,73 +89,6 @@ func groupsInBody(q *auth.Question, cmd *remoting.Command) {
 	}
 }
 
-func offsetsInBody(onGroup, onTopic auth.Action) func(*auth.Question, *remoting.Command) {
-	return func(q *auth.Question, cmd *remoting.Command) {
-		var in api.ResetRequest
-		if q.Decided() || !readable(q, json.Unmarshal(cmd.Body, &in)) {
-			return
-		}
-		q.Group([]byte(in.Group), onGroup)
-		q.Offsets(in.Group, in.Topic, onTopic)
-	}
-}
-
-// groupOfMessages asks for the group of a request about single messages. The handler looks at their topics.
-func groupOfMessages(do auth.Action) func(*auth.Question, *remoting.Command) {
-	return func(q *auth.Question, cmd *remoting.Command) {
-		var in api.InterventionRequest
-		if !q.Decided() && readable(q, json.Unmarshal(cmd.Body, &in)) {
-			q.Group([]byte(in.Group), do)
-		}
-	}
-}
-
-// placementInBody needs any right to the topic. Every user may know the broker groups.
-func placementInBody(q *auth.Question, cmd *remoting.Command) {
-	var in api.PlacementRequest
-	if !q.Decided() && readable(q, json.Unmarshal(cmd.Body, &in)) && in.Topic != "" {
-		q.Topic([]byte(in.Topic), auth.Describe|auth.Create|auth.Update|auth.Delete)
-	}
-}
-
-func historyInBody(q *auth.Question, cmd *remoting.Command) {
-	var in api.HistoryRequest
-	switch {
-	case q.Decided() || !readable(q, json.Unmarshal(cmd.Body, &in)):
-	case in.Topic != "":
-		q.Topic([]byte(in.Topic), auth.Describe)
-	case in.Group != "":
-		q.Group([]byte(in.Group), auth.DescribeGroup)
-	default:
-		q.Cluster(auth.Get)
-	}
-}
-
-func deadLettersInBody(q *auth.Question, cmd *remoting.Command) {
-	var in api.ResendRequest
-	if q.Decided() || !readable(q, json.Unmarshal(cmd.Body, &in)) {
-		return
-	}
-	if onlyCounts(cmd) {
-		q.Group([]byte(in.Group), auth.DescribeGroup)
-		return
-	}
-	q.Group([]byte(in.Group), auth.Update)
-}
-
-func chosenDeadLettersInBody(q *auth.Question, cmd *remoting.Command) {
-	var in api.SettleRequest
-	if !q.Decided() && readable(q, json.Unmarshal(cmd.Body, &in)) {
-		q.Group([]byte(in.Group), auth.Update)
-	}
-}
-
-// onlyCounts reports whether a RequestResendDeadLetters asks how many there are and resends none.
-func onlyCounts(cmd *remoting.Command) bool {
-	var in api.ResendRequest
-	return json.Unmarshal(cmd.Body, &in) == nil && in.Max <= 0
-}
-
 func acksInBody(q *auth.Question, cmd *remoting.Command) {
 	var in remoting.BatchAcks
 	if q.Decided() || !readable(q, in.Decode(cmd.Body)) {
@@ -180,4 +113,9 @@ func modeInBody(q *auth.Question, cmd *remoting.Command) {
 		q.Topic([]byte(in.Topic), auth.Describe)
 		q.UsesGroup([]byte(in.ConsumerGroup))
 	}
+}
+
+func setsAttributes(q *auth.Question, topic string, changes map[string]string) {
+	retention, _ := record.ParseRetention(changes["+"+record.RetentionAttribute])
+	q.SetsRetention(topic, retention)
 }

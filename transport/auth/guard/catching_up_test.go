@@ -3,6 +3,7 @@ package guard
 import (
 	"testing"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
@@ -24,9 +25,9 @@ func TestWhileCatchingUp(t *testing.T) {
 	}
 	expect("app", remoting.RequestSendMessage, served)
 	expect("app", remoting.RequestPullMessage, later)
-	expect("new", remoting.RequestNodeStatus, later)
-	expect("", remoting.RequestNodeStatus, refused)
-	expect("first", remoting.RequestNodeStatus, served)
+	expect("new", api.GetStatus.Code, later)
+	expect("", api.GetStatus.Code, refused)
+	expect("first", api.GetStatus.Code, served)
 	expect("first", remoting.RequestLogRange, later)
 
 	var closed closeFlag
@@ -37,10 +38,10 @@ func TestWhileCatchingUp(t *testing.T) {
 	}
 
 	folderSecret = "another"
-	expect("first", remoting.RequestNodeStatus, later)
+	expect("first", api.GetStatus.Code, later)
 	caughtUp, folderSecret = true, secretOf("first")
-	expect("first", remoting.RequestNodeStatus, refused)
+	expect("first", api.GetStatus.Code, refused)
 	caughtUp = false
 	k.user("first", "") // no administrator any more
-	expect("first", remoting.RequestNodeStatus, later)
+	expect("first", api.GetStatus.Code, later)
 }

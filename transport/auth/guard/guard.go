@@ -1,6 +1,7 @@
 // Package guard is access control for remoting requests. Before a request's handler runs, it verifies the signature and
-// asks package auth for what the request needs. One table, in rules.go, says what that is; a request code that is not
-// in it is refused. The package also serves the requests that read and change users and permissions.
+// asks package auth for what the request needs. The table in rules.go says what that is for RocketMQ's requests, and
+// the declarations of package api say it for RaftMQ's operations. A request code without a rule is refused.
+// The package also serves the requests that read and change users and permissions.
 //
 // Invariants: a client's own auth.UserField is deleted before anything reads it. Checking a send or a pull allocates
 // nothing.
@@ -15,6 +16,7 @@ import (
 
 	"raftmq/fsm/phrase"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
@@ -73,7 +75,8 @@ func open(a *auth.Access, conn auth.Connection, from netip.Addr) *guard {
 // Check implements transport.Guard.
 func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	r, known := rules[cmd.Code]
-	if g.change = nil; g.access.Mode() == auth.Disabled && !r.always {
+	g.change = nil
+	if g.access.Mode() == auth.Disabled && !r.always {
 		return remoting.ResponseSuccess, ""
 	}
 	q, accessKey := &g.question, cmd.Get(signature.AccessKeyField)
@@ -99,7 +102,9 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 		g.refused(q, &r, cmd)
 		return remoting.ResponseNoPermission, q.Refusal
 	}
-	if g.change, g.frequent = changeOf(q, &r, cmd), r.frequent; r.frequent && !r.sends {
+	g.change = changeOf(q, &r, cmd)
+	g.frequent = r.frequent
+	if r.frequent && !r.sends {
 		cmd.Body = nil // it has none, and one that a client adds would be kept while the request waits
 	}
 	return remoting.ResponseSuccess, ""
@@ -205,7 +210,7 @@ func (g *guard) identify(cmd *remoting.Command, q *auth.Question) {
 func (g *guard) whileCatchingUp(cmd *remoting.Command) (code int32, remark string) {
 	signedCode, _, bound := signature.Request(cmd)
 	switch {
-	case cmd.Code == remoting.RequestNodeStatus && bound && signedCode == cmd.Code:
+	case cmd.Code == api.GetStatus.Code && bound && signedCode == cmd.Code:
 		secret, ok := g.access.FirstSecret(cmd.GetString(signature.AccessKeyField))
 		if ok && g.key(secret).Verify(cmd, new(signature.Variant)) {
 			return remoting.ResponseSuccess, ""

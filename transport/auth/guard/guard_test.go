@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
@@ -133,10 +134,10 @@ func TestReplay(t *testing.T) {
 		after     time.Duration
 		mayRepeat bool
 	}{
-		{"admin", remoting.RequestDrain, remoting.RequestDrain, time.Minute, true},
-		{"admin", remoting.RequestDrain, remoting.RequestLeave, 0, false},
-		{"admin", remoting.RequestDrain, remoting.RequestDrain, time.Hour, false},
-		{"admin", remoting.RequestDrain, remoting.RequestDrain, -time.Hour, false},
+		{"admin", api.Drain.Code, api.Drain.Code, time.Minute, true},
+		{"admin", api.Drain.Code, api.Leave.Code, 0, false},
+		{"admin", api.Drain.Code, api.Drain.Code, time.Hour, false},
+		{"admin", api.Drain.Code, api.Drain.Code, -time.Hour, false},
 		{"admin", remoting.RequestSendMessage, remoting.RequestDeleteTopicInBroker, 0, false},
 		{"admin", remoting.RequestSendMessage, remoting.RequestSendMessage, time.Hour, true},
 		{auth.NodeUser, remoting.RequestSendMessage, remoting.RequestPullMessage, 0, false},
@@ -151,7 +152,7 @@ func TestReplay(t *testing.T) {
 			t.Errorf("%+v: %d %q", test, code, remark)
 		}
 	}
-	plain := request(remoting.RequestLeave, signature.AccessKeyField, "admin")
+	plain := request(api.Leave.Code, signature.AccessKeyField, "admin")
 	plain.Set(signature.SignatureField, "k0N9nDAz6D01w7y6g41cYXMYns4=") // a stock client's signature has no code
 	if code, _ := k.guard(home).Check(plain.Clone()); code == 0 {
 		t.Error("an operator's request without its code is served")
@@ -196,7 +197,7 @@ func TestHomeGroupAsksAgain(t *testing.T) {
 	}
 	k.user("admin", command.UserSuper)
 	for _, code := range []int32{remoting.RequestAuthCreateUser, remoting.RequestPutKVConfig,
-		remoting.RequestChangeQuotas} {
+		api.ChangeQuotas.Code} {
 		for user, allowed := range map[string]bool{"admin": true, "deleted": false} {
 			if remark := k.check(auth.NodeUser,
 				request(code, auth.UserField, "10.0.0.1 "+user)); (remark == "") != allowed {
@@ -255,7 +256,7 @@ func TestAudit(t *testing.T) {
 	k := newKit(t, auth.Enforcing)
 	k.user("admin", "Super")
 	k.user("app", "")
-	remove := request(remoting.RequestRemoveNode)
+	remove := request(api.RemoveNode.Code)
 	remove.Body = []byte(`{"nodeId":"n3"}`)
 	create := request(remoting.RequestAuthCreateUser, "username", "new")
 	create.Body = []byte(`{"password":"do not show"}`)

@@ -13,6 +13,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -30,7 +31,7 @@ func TestConnectionsOfUsers(t *testing.T) {
 	fill := func(name, limit string) (conns []*client.Client) {
 		for {
 			c := k.dial(addr, name)
-			resp, err := c.Invoke(t.Context(), request(remoting.RequestListTopics))
+			resp, err := c.Invoke(t.Context(), request(api.ListTopics.Code))
 			if err != nil || len(conns) > k.cfg.MaxConns {
 				t.Fatalf("connection %d of %s: %v", len(conns), name, err)
 			}
@@ -52,7 +53,7 @@ func TestConnectionsOfUsers(t *testing.T) {
 	k.call(k.dial(addr, "admin"), nil)
 	_ = first[0].Close()
 	testkit.Eventually(t, "a closed connection counts no more", func() bool {
-		resp, err := k.dial(addr, "second").Invoke(t.Context(), request(remoting.RequestListTopics))
+		resp, err := k.dial(addr, "second").Invoke(t.Context(), request(api.ListTopics.Code))
 		return err == nil && resp.Code == 0
 	})
 }
@@ -60,7 +61,7 @@ func TestConnectionsOfUsers(t *testing.T) {
 // signedIn returns the guard of a connection on which a user has signed a request.
 func (k *kit) signedIn(name string) *guard {
 	g := k.guard(home)
-	if code, remark := g.Check(k.as(name, request(remoting.RequestListTopics))); code != 0 {
+	if code, remark := g.Check(k.as(name, request(api.ListTopics.Code))); code != 0 {
 		k.t.Fatal(remark)
 	}
 	return g
@@ -161,7 +162,7 @@ func TestSizesOfRequests(t *testing.T) {
 		{"30,000 groups", k.check("app", beat(30_000)) == "", false},
 		{"an administrator's", k.check("admin", beat(30_000)) == "", true},
 		{"a large send", k.check("app", large(request(remoting.RequestSendMessageV2, "b", "T"))) == "", true},
-		{"a large query", k.check("app", large(request(remoting.RequestListTopics))) == "", false},
+		{"a large query", k.check("app", large(request(api.ListTopics.Code))) == "", false},
 		{"a long filter", k.asks("app", remoting.RequestPullMessage, "subscription", strings.Repeat("a", 1<<17)),
 			false},
 	}.check(t)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -14,10 +15,10 @@ import (
 var (
 	forAnyUser = []int32{
 		// their handlers look at each topic
-		remoting.RequestGetAllMessageRequestMode, remoting.RequestCatalog, remoting.RequestListTransactions,
-		remoting.RequestViewMessageByID, remoting.RequestListTopics, remoting.RequestGetAllTopicConfig,
-		remoting.RequestGetAllTopicListFromNameServer, remoting.RequestListTimers, remoting.RequestListQuotas,
-		remoting.RequestGetTopicsByCluster, remoting.RequestListGroups, remoting.RequestGetAllSubscriptionGroupConfig,
+		remoting.RequestGetAllMessageRequestMode, api.GetCatalog.Code, api.ListTransactions.Code,
+		remoting.RequestViewMessageByID, api.ListTopics.Code, remoting.RequestGetAllTopicConfig,
+		remoting.RequestGetAllTopicListFromNameServer, api.ListTimers.Code, api.ListQuotas.Code,
+		remoting.RequestGetTopicsByCluster, api.ListGroups.Code, remoting.RequestGetAllSubscriptionGroupConfig,
 		// they show the names and addresses that every route has
 		remoting.RequestGetBrokerClusterInfo, remoting.RequestGetSystemTopicListFromBroker,
 		remoting.RequestGetSystemTopicListFromNameServer,
@@ -48,10 +49,8 @@ func full(code int32) *remoting.Command {
 			ConsumerGroup: "G",
 			MQSet:         []remoting.MessageQueue{{Topic: "T"}},
 		}).Encode()
-	case remoting.RequestChangeCatalog, remoting.RequestCheckCatalog:
+	case api.ChangeCatalog.Code, api.CheckCatalog.Code:
 		cmd.Body = []byte(`{"topics":[{"topicName":"T","retention":1}],"groups":[{"groupName":"G"}]}`)
-	case remoting.RequestChangeTransaction, remoting.RequestPlacement:
-		cmd.Body = []byte(`{"topic":"T"}`)
 	case remoting.RequestBatchAckMessage:
 		cmd.Body = []byte(`{"acks":[{"c":"G","t":"T"}]}`)
 	case remoting.RequestQueryAssignment, remoting.RequestSetMessageRequestMode:
@@ -60,15 +59,12 @@ func full(code int32) *remoting.Command {
 		cmd.Body = []byte(`{"topicConfigList":[{"topicName":"T"}]}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:
 		cmd.Body = []byte(`{"groupName":"G"}`)
-	case remoting.RequestResetOffsets, remoting.RequestResendDeadLetters, remoting.RequestHistory,
-		remoting.RequestSettleDeadLetters, remoting.RequestPlanReset, remoting.RequestPlanPurge,
-		remoting.RequestPurgeTopic:
-		cmd.Body = []byte(`{"group":"G","topic":"T"}`)
-	case remoting.RequestListInFlight, remoting.RequestListInterventions, remoting.RequestReleaseMessages,
-		remoting.RequestDeadLetterMessage:
-		cmd.Body = []byte(`{"group":"G"}`)
 	case remoting.RequestUpdateAndCreateSubscriptionGroupList:
 		cmd.Body = []byte(`{"groupConfigList":[{"groupName":"G"}]}`)
+	default:
+		if rules[code].operation != nil {
+			cmd.Body = []byte(`{"group":"G","topic":"T"}`)
+		}
 	}
 	return cmd
 }

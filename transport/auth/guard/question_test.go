@@ -6,6 +6,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -157,7 +158,7 @@ func TestOwnThings(t *testing.T) {
 	stats := func(name, key string) bool {
 		return k.asks("sink", remoting.RequestViewBrokerStatsData, "statsName", name, "statsKey", key)
 	}
-	list := request(remoting.RequestListGroups, auth.UserField, "10.1.2.3 sink")
+	list := request(api.ListGroups.Code, auth.UserField, "10.1.2.3 sink")
 	verdicts{
 		{"its group's progress", k.asks("sink", remoting.RequestGetConsumeStats, "consumerGroup", "G"), true},
 		{"another's", k.asks("sink", remoting.RequestGetConsumeStats, "consumerGroup", "H", "topic", "T"), false},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 	"raftmq/transport/signature"
@@ -50,7 +51,7 @@ func TestRotation(t *testing.T) {
 			t.Errorf("keys %v: %s", keys, remark)
 		}
 		for _, with := range []byte{oldKey, newKey} {
-			cmd := request(remoting.RequestRepairLog)
+			cmd := request(api.RepairLog.Code)
 			signature.NewSigner(auth.NodeUser, keyOf(t, with).NodeSecret()).Sign(cmd, k.now)
 			if _, remark := open.Check(cmd); (remark == "") != slices.Contains(keys, with) {
 				t.Errorf("keys %v, a node signs with %d: %q", keys, with, remark)

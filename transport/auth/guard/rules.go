@@ -6,6 +6,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
@@ -28,6 +29,8 @@ type rule struct {
 	// shared: other broker groups forward it to the home group, which asks again for its user. Their copy of the users
 	// may be outdated.
 	shared bool
+	// operation is set for the requests that package api declares. It decides about the audit log instead of change.
+	operation *api.Rule
 }
 
 // WithoutRule lists the codes that Enforcing refuses to everybody because nobody has decided what they need.
@@ -229,7 +232,7 @@ func statistics(q *auth.Question, cmd *remoting.Command) {
 
 // rules has an entry for each request code that a client port serves. Where RocketMQ 5.3 asks for nothing although the
 // request reveals or changes something, this does.
-var rules = map[int32]rule{
+var rules = withOperations(map[int32]rule{
 	// producers
 	remoting.RequestSendMessage:        send("topic").isFrequent(),
 	remoting.RequestSendMessageV2:      send("b").isFrequent(),
@@ -351,62 +354,15 @@ var rules = map[int32]rule{
 	remoting.RequestGetBrokerClusterACLInfo:      users(),
 	remoting.RequestGetBrokerClusterACLConfig:    users(),
 
-	// RaftMQ's own
-	remoting.RequestNodeStatus:         need(onCluster(auth.Get)),
-	remoting.RequestSettings:           need(onCluster(auth.Get)),
-	remoting.RequestListGroups:         need(anyUser),
-	remoting.RequestListQuotas:         need(anyUser),
-	remoting.RequestChangeQuotas:       need(administrator).isChange().isShared().onlyFresh(),
-	remoting.RequestListTimers:         need(anyUser),
-	remoting.RequestListTransactions:   need(anyUser),
-	remoting.RequestChangeTransaction:  need(transactionInBody).isChange().onlyFresh(),
-	remoting.RequestListTopics:         need(anyUser),
-	remoting.RequestHistory:            need(historyInBody),
-	remoting.RequestHistorySample:      need(onlyNodes),
-	remoting.RequestPlanPurge:          need(purgeInBody),
-	remoting.RequestPurgeTopic:         need(purgeInBody).isChange().onlyFresh(),
-	remoting.RequestPlacement:          need(placementInBody),
-	remoting.RequestShare:              need(administrator),
-	remoting.RequestHoldings:           need(administrator),
-	remoting.RequestChangeShare:        need(administrator).isChange().onlyFresh(),
-	remoting.RequestRetire:             need(administrator).isChange().onlyFresh(),
-	remoting.RequestCatalog:            need(anyUser),
-	remoting.RequestCheckCatalog:       need(catalogInBody),
-	remoting.RequestChangeCatalog:      need(catalogInBody).isChange().onlyFresh(),
-	remoting.RequestListInFlight:       need(groupOfMessages(auth.DescribeGroup)),
-	remoting.RequestListInterventions:  need(groupOfMessages(auth.DescribeGroup)),
-	remoting.RequestReleaseMessages:    need(groupOfMessages(auth.Update)).isChange().onlyFresh(),
-	remoting.RequestDeadLetterMessage:  need(groupOfMessages(auth.Update)).isChange().onlyFresh(),
-	remoting.RequestPlanReset:          need(offsetsInBody(auth.DescribeGroup, auth.Describe)),
-	remoting.RequestResetOffsets:       need(offsetsInBody(auth.Update, auth.Update)).isChange().onlyFresh(),
-	remoting.RequestResendDeadLetters:  need(deadLettersInBody).isChange().onlyFresh(),
-	remoting.RequestSettleDeadLetters:  need(chosenDeadLettersInBody).isChange().onlyFresh(),
-	remoting.RequestTransferLeadership: need(administrator).isChange().onlyFresh(),
-	remoting.RequestRemoveNode:         need(administrator).isChange().onlyFresh(),
-	remoting.RequestReadmitNode:        need(administrator).isChange().onlyFresh(),
-	remoting.RequestLeave:              need(administrator).isChange().onlyFresh(),
-	remoting.RequestUpgrade:            need(administrator).isChange().onlyFresh(),
-	remoting.RequestAdvertise:          need(administrator).isChange().onlyFresh(),
-	remoting.RequestDrain:              need(administrator).isChange().onlyFresh(),
-	remoting.RequestRejoin:             need(administrator).isChange().onlyFresh(),
-	remoting.RequestScrub:              need(administrator).isChange().onlyFresh(),
-	remoting.RequestSnapshot:           need(administrator).isChange().onlyFresh(),
-	remoting.RequestDiagnostics:        need(administrator).onlyFresh(),
-	remoting.RequestMark:               need(administrator).onlyFresh(),
-	remoting.RequestChecksum:           need(administrator).onlyFresh(),
-	remoting.RequestBackupStart:        need(administrator).isChange().onlyFresh(),
-	remoting.RequestBackupState:        need(administrator).onlyFresh(),
-	remoting.RequestLogRange:           need(administrator).onlyFresh(),
-	remoting.RequestLogSum:             need(administrator).onlyFresh(),
-	remoting.RequestSecurityState:      users().onlyFresh(),
-	remoting.RequestSecurityChange:     users().isChange().onlyFresh(),
-	remoting.RequestRepairLog:          need(onlyNodes),
-	remoting.RequestProgress:           need(onlyNodes),
-	remoting.RequestForwardReply:       need(onlyNodes),
-	remoting.RequestForwardToClient:    need(onlyNodes),
-	remoting.RequestStandbyHosts:       need(onlyNodes),
-	remoting.RequestQuotaReport:        {ask: onlyNodes, always: true},
-	remoting.RequestListing:            {ask: onlyNodes, always: true}, // a listing has the users
-	remoting.RequestJoinCluster:        {ask: onlyNodes, always: true},
-	remoting.RequestForwardedCall:      need(onlyNodes),
-}
+	// RaftMQ's own requests that are no operations of package api
+	remoting.RequestHistorySample:   need(onlyNodes),
+	remoting.RequestLogRange:        need(administrator).onlyFresh(),
+	remoting.RequestLogSum:          need(administrator).onlyFresh(),
+	remoting.RequestForwardReply:    need(onlyNodes),
+	remoting.RequestForwardToClient: need(onlyNodes),
+	remoting.RequestStandbyHosts:    need(onlyNodes),
+	remoting.RequestQuotaReport:     {ask: onlyNodes, always: true},
+	remoting.RequestListing:         {ask: onlyNodes, always: true}, // a listing has the users
+	remoting.RequestJoinCluster:     {ask: onlyNodes, always: true},
+	remoting.RequestForwardedCall:   need(onlyNodes),
+})

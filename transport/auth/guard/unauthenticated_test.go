@@ -12,6 +12,7 @@ import (
 
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -86,7 +87,7 @@ func unfinished(size int) []byte {
 func (k *kit) serve() (addr string) {
 	s := transport.NewServer(transport.Config{Guard: New(k.Access)})
 	s.OnClose(auth.Closed)
-	s.Handle(remoting.RequestListTopics, func(r transport.Responder, _ *remoting.Command) {
+	s.Handle(api.ListTopics.Code, func(r transport.Responder, _ *remoting.Command) {
 		r.Reply(&remoting.Command{})
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -120,7 +121,7 @@ func (k *kit) dial(addr, user string) *client.Client {
 // call sends a request that must be served.
 func (k *kit) call(c *client.Client, body []byte) {
 	k.t.Helper()
-	resp, err := c.Invoke(k.t.Context(), &remoting.Command{Code: remoting.RequestListTopics, Body: body})
+	resp, err := c.Invoke(k.t.Context(), &remoting.Command{Code: api.ListTopics.Code, Body: body})
 	if err != nil || resp.Code != remoting.ResponseSuccess {
 		k.t.Fatalf("a user's request: %+v, %v", resp, err)
 	}

@@ -2,6 +2,22 @@ package api
 
 import "raftmq/fsm/command"
 
+// ListGroups returns a page of the consumer groups that the user may see.
+var ListGroups = declare(Operation[ListRequest, GroupPage]{
+	Code:     9050,
+	Name:     "LIST_GROUPS",
+	ServedBy: Leader,
+	For:      Users,
+})
+
+// ListTopics returns a page of the topics that the user may see.
+var ListTopics = declare(Operation[ListRequest, TopicPage]{
+	Code:     9051,
+	Name:     "LIST_TOPICS",
+	ServedBy: Leader,
+	For:      Users,
+})
+
 // MaxListPage is the most entries of one page.
 const MaxListPage = 5000
 
@@ -114,67 +130,4 @@ type TopicSummary struct {
 	MessageType string `json:"messageType,omitempty"`
 	// State is set for a share that is not open.
 	State command.ShareState `json:"state,omitempty"`
-}
-
-// ResetRequest is the body of RequestResetOffsets.
-type ResetRequest struct {
-	Group string `json:"group"`
-	Topic string `json:"topic"`
-	// Offsets are where the group continues, by queue id. Queues that are not named stay as they are.
-	Offsets map[int32]int64 `json:"offsets"`
-	// Forward drops the messages below the offsets that the group has popped and not finished, and lets no finished
-	// message come again.
-	Forward bool `json:"forward,omitempty"`
-	// Skip is for RequestPlanReset. In a queue with popped messages, it replaces the offset by the place behind so many
-	// unfinished ones.
-	Skip int64 `json:"skip,omitempty"`
-}
-
-// ResetEffects is the answer to RequestPlanReset.
-type ResetEffects struct {
-	Queues map[int32]ResetEffect `json:"queues"`
-	// Forward is what ResetRequest needs to have these effects.
-	Forward bool `json:"forward,omitempty"`
-}
-
-// ResetEffect is what a reset would do in a queue.
-type ResetEffect struct {
-	To       int64 `json:"to"`
-	Skipped  int64 `json:"skipped"`
-	Repeated int64 `json:"repeated"`
-}
-
-// ResetAnswer says how the offsets were set.
-type ResetAnswer struct {
-	// Notified is how many consumers were notified and continue there, which they do within some
-	// ten seconds. 0: none is online, and the offsets are stored.
-	Notified int `json:"notified"`
-}
-
-// ResendRequest is the body of RequestResendDeadLetters.
-type ResendRequest struct {
-	Group string `json:"group"`
-	// To is the offset in the dead letter queue at which to stop, Max how many to deliver at most. With Max 0
-	// nothing is delivered: the answer says how far earlier requests came.
-	To  int64 `json:"to"`
-	Max int   `json:"max"`
-}
-
-// ResendAnswer is the state of a group's dead letter queue.
-type ResendAnswer struct {
-	Sent int `json:"sent"` // by this request
-	// Next is the first dead letter that waits. Settled is given only if the request's Max is 0.
-	command.DeadLetterQueue
-}
-
-// SettleRequest is the body of RequestSettleDeadLetters. Chosen dead letters that do not wait stay as they are.
-type SettleRequest struct {
-	Group   string            `json:"group"`
-	Discard bool              `json:"discard,omitempty"`
-	Chosen  command.Stretches `json:"chosen"`
-}
-
-// SettleAnswer says how far the request came: none of the chosen dead letters below Next waits any more.
-type SettleAnswer struct {
-	Next int64 `json:"next"`
 }
