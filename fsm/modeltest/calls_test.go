@@ -20,7 +20,8 @@ import (
 	"raftmq/fsm/rollback"
 	"raftmq/membership/clients"
 	"raftmq/transport/api"
-	"raftmq/transport/mqadmin"
+	"raftmq/transport/consumergroups"
+	"raftmq/transport/operator/resources"
 )
 
 // Each function here calls fsm/messaging as the front end of that request does.
@@ -411,27 +412,33 @@ func (b *brokerGroup) deleteOlder(age time.Duration) (below int64, lost map[stri
 	return below, lost
 }
 
-func (b *brokerGroup) admin() *mqadmin.Admin {
-	cfg := mqadmin.Config{Messaging: b.svc, Tables: b.node.Tables, Store: b.node.Store}
+func (b *brokerGroup) consumerGroups() *consumergroups.Groups {
+	cfg := consumergroups.Config{Messaging: b.svc, Tables: b.node.Tables, Store: b.node.Store}
 	cfg.Clients = clients.NewRegistry(nil)
-	return mqadmin.New(cfg)
+	return consumergroups.New(cfg)
+}
+
+func (b *brokerGroup) actions() *resources.Actions {
+	cfg := resources.Config{Messaging: b.svc, Tables: b.node.Tables, Groups: b.consumerGroups()}
+	cfg.Clients = clients.NewRegistry(nil)
+	return resources.New(cfg)
 }
 
 func (b *brokerGroup) share(topic string) api.ShareDetails {
-	details, err := b.admin().Share(ctx, api.ShareRequest{Topic: topic})
+	details, err := b.actions().Share(ctx, api.ShareRequest{Topic: topic})
 	b.check(err)
 	return details
 }
 
 func (b *brokerGroup) changeShare(change api.ShareChange, state command.ShareState) error {
 	change.Topic.State = state
-	_, err := b.admin().ChangeShare(ctx, change)
+	_, err := b.actions().ChangeShare(ctx, change)
 	return err
 }
 
 // isSpent reports whether the deletion of a share would name nothing that a consumer group loses.
 func (b *brokerGroup) isSpent(topic string) bool {
-	h, err := b.admin().Holdings(ctx, api.ShareRequest{Topic: topic})
+	h, err := b.actions().Holdings(ctx, api.ShareRequest{Topic: topic})
 	b.check(err)
 	return !h.TakesSends && len(h.Unread)+len(h.DeadLetters) == 0 && h.Unclaimed+h.Timers+h.Delayed+h.Transactions == 0
 }
@@ -439,7 +446,7 @@ func (b *brokerGroup) isSpent(topic string) bool {
 // figures returns what commands, console and metrics show about each group.
 func (b *brokerGroup) figures() map[string]figures {
 	all, delayed := map[string]figures{}, b.svc.Retries.Waiting()
-	for _, s := range b.admin().Summaries() {
+	for _, s := range b.consumerGroups().Summaries() {
 		f := figures{lag: s.Lag, delayed: delayed[s.Group], inFlight: s.InFlight, dead: s.DeadLetters, lost: s.Lost}
 		all[s.Group] = f
 	}

@@ -210,7 +210,7 @@ func (w *world) reports() (reports []accounted.Event) {
 	if w.locked(func() { p, now = w.restingLeaderLocked(), w.nowLocked() }); p == nil {
 		return nil
 	}
-	for _, s := range p.broker.admin.Summaries() {
+	for _, s := range p.broker.groups.Summaries() {
 		f := accounted.Figures{Lag: s.Lag, InFlight: s.InFlight, WaitingRetries: s.WaitingRetries,
 			DeadLetters: s.DeadLetters, Lost: s.Lost}
 		// For the checker a dead letter stays one. The product counts it as lost when it is deleted.

@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/delay"
@@ -16,7 +14,9 @@ import (
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
 	registry "raftmq/membership/clients"
-	"raftmq/transport/mqadmin"
+	"raftmq/transport/consumergroups"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // transactionLimits are in heartbeat timeouts, because most leaders last for only a few of them.
@@ -27,7 +27,7 @@ func (w *world) transactionLimits() transaction.Limits {
 // broker is fsm/messaging with the leader's loops, put together as cmd/raftmq/replica does it.
 type broker struct {
 	*messaging.Service
-	admin  *mqadmin.Admin
+	groups *consumergroups.Groups
 	loops  []*loop
 	closed atomic.Bool
 	// sending has an element during a send. The first one of a term may wait for the key index with a mutex held.
@@ -90,7 +90,7 @@ func (p *process) openBroker() {
 	transactions := transaction.New(transaction.Config{Store: p.store, Tables: p.tables, Checker: p,
 		Proposer: s, Current: p.w.transactionLimits, Logger: quiet})
 	b := &broker{Service: s, sending: make(chan struct{}, 1), releasing: make(chan struct{}, 1)}
-	b.admin = mqadmin.New(mqadmin.Config{Messaging: s, Tables: p.tables, Store: p.store, Clients: groups})
+	b.groups = consumergroups.New(consumergroups.Config{Messaging: s, Tables: p.tables, Store: p.store, Clients: groups})
 	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: s.Timers.Run},
 		{run: p.newRetention(s, groups).Run}}
 	p.broker = b

@@ -14,7 +14,7 @@ import (
 
 // resend asks for dead letters of group g.
 func (n *node) resend(to int64, most int) (api.ResendAnswer, error) {
-	a, err := n.admin.ResendDeadLetters(n.t.Context(), api.ResendRequest{Group: "g", To: to, Max: most})
+	a, err := n.actions.ResendDeadLetters(n.t.Context(), api.ResendRequest{Group: "g", To: to, Max: most})
 	if err != nil {
 		return api.ResendAnswer{}, err
 	}
@@ -128,7 +128,7 @@ func TestSettleDeadLetters(t *testing.T) {
 	}
 	n.waitReadable("%DLQ%g", 0, all)
 	settle := func(discard bool, chosen ...command.Stretch) error {
-		_, err := n.admin.SettleDeadLetters(t.Context(),
+		_, err := n.actions.SettleDeadLetters(t.Context(),
 			api.SettleRequest{Group: "g", Discard: discard, Chosen: chosen})
 		return err
 	}

@@ -25,8 +25,10 @@ import (
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
+	"raftmq/transport/operator/resources"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -84,17 +86,18 @@ func must(err error) {
 
 // node is a broker with the real store, state machine, registry and TCP server. Only Raft's log is missing.
 type node struct {
-	t      testing.TB
-	store  *store.Store
-	tables *metadata.Tables
-	groups *clients.Registry
-	raft   *messagingtest.Raft
-	svc    *messaging.Service
-	broker *Broker
-	admin  *mqadmin.Admin
-	server *transport.Server
-	addr   string
-	clock  *atomic.Int64 // added to the time
+	t       testing.TB
+	store   *store.Store
+	tables  *metadata.Tables
+	groups  *clients.Registry
+	raft    *messagingtest.Raft
+	svc     *messaging.Service
+	broker  *Broker
+	admin   *mqadmin.Processor
+	actions *resources.Actions
+	server  *transport.Server
+	addr    string
+	clock   *atomic.Int64 // added to the time
 }
 
 type nodeOptions struct {
@@ -203,6 +206,12 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	a.Messaging, a.Calls, a.Leader, a.Writes = n.svc, cfg.Calls, router, n.broker.Writes
 	a.Access, a.SlaveReadEnable = cfg.Access, cfg.SlaveReadEnable
 	a.LeaderAddress = func() string { return cfg.LeaderAddress }
+	a.Groups = consumergroups.New(consumergroups.Config{
+		Messaging: a.Messaging, Tables: a.Tables, Store: a.Store, Clients: a.Clients, Calls: a.Calls, Leader: a.Leader,
+	})
+	n.actions = resources.New(resources.Config{
+		Messaging: a.Messaging, Tables: a.Tables, Groups: a.Groups, Clients: a.Clients, Calls: a.Calls, Access: a.Access,
+	})
 	n.admin = mqadmin.New(a)
 	n.broker.Register(n.server)
 	n.admin.Register(n.server)

@@ -463,7 +463,7 @@ func TestToolsSeeTheLagOfAGroupThatPops(t *testing.T) {
 		!strings.Contains(stats, `"%RETRY%g_T"}:{"brokerOffset":1,"consumerOffset":0`) {
 		t.Errorf("mqadmin sees %s", stats)
 	}
-	page, err := n.admin.ListGroups(t.Context(), api.ListRequest{})
+	page, err := n.actions.ListGroups(t.Context(), api.ListRequest{})
 	if g := page.Groups[0]; err != nil || g.Lag != 4 || g.InFlight != 2 || g.Retries != 1 ||
 		g.Topics != 1 {
 		t.Errorf("the list has %+v, error %v", g, err)
@@ -488,7 +488,7 @@ func TestAResetTakesEffectWhileConsumersPop(t *testing.T) {
 	n.popsOnline(c)
 	before := c.pop(0)
 	reset := api.ResetRequest{Group: "g", Topic: "T", Offsets: map[int32]int64{0: 2}}
-	_, err := n.admin.ResetOffsets(t.Context(), reset)
+	_, err := n.actions.ResetOffsets(t.Context(), reset)
 	must(err)
 	want(t, c.about(ack, before, 2), 0, remoting.RemarkStaleAck)
 	if p := c.pop(0); p.bodies != "c" {

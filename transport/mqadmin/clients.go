@@ -3,7 +3,6 @@ package mqadmin
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"raftmq/commitlog/record"
@@ -13,24 +12,25 @@ import (
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
 
 // findGroup returns a group with its members on this node. It adds those of other nodes if they may know more, unless
 // one of them has forwarded the request. If id is not "", that member is looked for.
-func (a *Admin) findGroup(cmd *remoting.Command, name, id string) *clientcall.Group {
-	g := a.cfg.Calls.Group(name)
+func (p *Processor) findGroup(cmd *remoting.Command, name, id string) *clientcall.Group {
+	g := p.cfg.Calls.Group(name)
 	_, known := g.Member(id)
-	if !leader.Forwarded(cmd) && a.cfg.Calls.OthersMayKnow(known || id == "" && len(g.Members) > 0) {
+	if !leader.Forwarded(cmd) && p.cfg.Calls.OthersMayKnow(known || id == "" && len(g.Members) > 0) {
 		g.AddOtherNodes()
 	}
 	return g
 }
 
 // consumerConnections serves GET_CONSUMER_CONNECTION_LIST.
-func (a *Admin) consumerConnections(cmd *remoting.Command) *remoting.Command {
-	g := a.findGroup(cmd, cmd.GetString("consumerGroup"), "")
+func (p *Processor) consumerConnections(cmd *remoting.Command) *remoting.Command {
+	g := p.findGroup(cmd, cmd.GetString("consumerGroup"), "")
 	if len(g.Members) == 0 {
 		return refusal(remoting.ResponseConsumerNotOnline, "the consumer group[%s] not online", g.Name)
 	}
@@ -38,12 +38,12 @@ func (a *Admin) consumerConnections(cmd *remoting.Command) *remoting.Command {
 }
 
 // subscriptionOf serves QUERY_SUBSCRIPTION_BY_CONSUMER. A group that does not subscribe to the topic now has none.
-func (a *Admin) subscriptionOf(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) subscriptionOf(cmd *remoting.Command) *remoting.Command {
 	name, topic := cmd.GetString("group"), cmd.GetString("topic")
 	body := map[string]any{"group": name, "topic": topic}
-	data, ok := a.cfg.Calls.Group(name).SubscriptionTable[topic]
+	data, ok := p.cfg.Calls.Group(name).SubscriptionTable[topic]
 	if !ok {
-		data, ok = a.findGroup(cmd, name, "").SubscriptionTable[topic]
+		data, ok = p.findGroup(cmd, name, "").SubscriptionTable[topic]
 	}
 	if ok {
 		body["subscriptionData"] = &data
@@ -51,25 +51,15 @@ func (a *Admin) subscriptionOf(cmd *remoting.Command) *remoting.Command {
 	return asJSON(body)
 }
 
-// checkVersions refuses the requests about offsets if a member of the group is too old for them.
-func checkVersions(g *clientcall.Group) error {
-	for _, m := range g.Members {
-		if m.Version < remoting.VersionMinResetOffset {
-			return fmt.Errorf("the client does not support this feature. version=%s", remoting.VersionName(m.Version))
-		}
-	}
-	return nil
-}
-
 // consumerStatus serves INVOKE_BROKER_TO_GET_CONSUMER_STATUS. It asks every consumer of the group for its offsets, or
 // only the one whose id is in clientAddr.
-func (a *Admin) consumerStatus(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) consumerStatus(cmd *remoting.Command) *remoting.Command {
 	only := cmd.GetString("clientAddr")
-	g := a.findGroup(cmd, cmd.GetString("group"), only)
+	g := p.findGroup(cmd, cmd.GetString("group"), only)
 	if len(g.Members) == 0 {
 		return refusal(remoting.ResponseSystemError, "No Any Consumer online in the consumer group: [%s]", g.Name)
 	}
-	if err := checkVersions(g); err != nil {
+	if err := consumergroups.CheckVersions(g); err != nil {
 		return result(err)
 	}
 	body := &remoting.ConsumerStatus{}
@@ -87,8 +77,8 @@ func (a *Admin) consumerStatus(cmd *remoting.Command) *remoting.Command {
 
 // callConsumer serves GET_CONSUMER_RUNNING_INFO and CONSUME_MESSAGE_DIRECTLY with the answer of the consumer that the
 // request names.
-func (a *Admin) callConsumer(cmd *remoting.Command) *remoting.Command {
-	g, id := a.cfg.Calls.Group(cmd.GetString("consumerGroup")), cmd.GetString("clientId")
+func (p *Processor) callConsumer(cmd *remoting.Command) *remoting.Command {
+	g, id := p.cfg.Calls.Group(cmd.GetString("consumerGroup")), cmd.GetString("clientId")
 	if _, here := g.Member(id); !here && !leader.Forwarded(cmd) {
 		g.AddOtherNodes()
 	}
@@ -99,7 +89,7 @@ func (a *Admin) callConsumer(cmd *remoting.Command) *remoting.Command {
 		return refusal(remoting.ResponseSystemError, "The Consumer <%s> Version <%s> too low to finish, please "+
 			"upgrade it to V3_1_8_SNAPSHOT", id, remoting.VersionName(m.Version))
 	case m.Node == "" && cmd.Code == remoting.RequestConsumeMessageDirectly:
-		if err := a.attachMessage(cmd, m.Client); err != nil {
+		if err := p.attachMessage(cmd, m.Client); err != nil {
 			return result(err)
 		}
 		fallthrough
@@ -110,20 +100,20 @@ func (a *Admin) callConsumer(cmd *remoting.Command) *remoting.Command {
 
 // attachMessage puts the message that CONSUME_MESSAGE_DIRECTLY names into its body. Both the request's user and the
 // consumer's must have the right to it.
-func (a *Admin) attachMessage(cmd *remoting.Command, consumer clients.Client) error {
+func (p *Processor) attachMessage(cmd *remoting.Command, consumer clients.Client) error {
 	_, offset, err := record.ParseMessageID(cmd.GetString("msgId"))
 	if err != nil {
 		return err
 	}
-	cmd.Set("brokerName", a.svc.BrokerName)
-	return a.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
-		if a.tables.Expired(v) {
+	cmd.Set("brokerName", p.svc.BrokerName)
+	return p.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
+		if p.tables.Expired(v) {
 			return &messaging.Error{Reason: messaging.ErrNoMessage, Number: offset}
 		}
-		if err := a.cfg.Access.May(cmd, auth.Sub, auth.PlaceOf(v)); err != nil {
+		if err := p.cfg.Access.May(cmd, auth.Sub, auth.PlaceOf(v)); err != nil {
 			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 		}
-		if !a.cfg.Calls.Reaches(consumer, auth.Sub, auth.PlaceOf(v)) {
+		if !p.cfg.Calls.Reaches(consumer, auth.Sub, auth.PlaceOf(v)) {
 			return answer.Refuse(remoting.ResponseNoPermission,
 				phrase.AccessDenied+"the user of consumer %s has no permission for the topic of this message",
 				consumer.ID)
@@ -135,18 +125,18 @@ func (a *Admin) attachMessage(cmd *remoting.Command, consumer clients.Client) er
 
 // producerConnections serves GET_PRODUCER_CONNECTION_LIST. Producers send heartbeats to one node only, so a node that
 // knows none asks the others. A node that looks for a producer to ask about a transaction also names the topic.
-func (a *Admin) producerConnections(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) producerConnections(cmd *remoting.Command) *remoting.Command {
 	name := cmd.GetString("producerGroup")
-	producers := a.cfg.Clients.Producers(name)
+	producers := p.cfg.Clients.Producers(name)
 	if topic := cmd.Get("topic"); leader.Forwarded(cmd) && len(topic) > 0 {
-		producers = a.cfg.Calls.Producers(name, topic)
+		producers = p.cfg.Calls.Producers(name, topic)
 	}
 	var body remoting.ProducerConnections
-	for _, p := range producers {
-		body.ConnectionSet = append(body.ConnectionSet, clientcall.ConnectionOf(p))
+	for _, producer := range producers {
+		body.ConnectionSet = append(body.ConnectionSet, clientcall.ConnectionOf(producer))
 	}
 	if len(producers) == 0 && !leader.Forwarded(cmd) {
-		for _, node := range a.cfg.Calls.AskNodes(leader.Patience, cmd.Code, "producerGroup", name) {
+		for _, node := range p.cfg.Calls.AskNodes(leader.Patience, cmd.Code, "producerGroup", name) {
 			var theirs remoting.ProducerConnections
 			if json.Unmarshal(node.Body, &theirs) == nil {
 				body.ConnectionSet = append(body.ConnectionSet, theirs.ConnectionSet...)
@@ -160,23 +150,23 @@ func (a *Admin) producerConnections(cmd *remoting.Command) *remoting.Command {
 }
 
 // allProducers serves GET_ALL_PRODUCER_INFO with the producers of all nodes, and the newest entry of each client.
-func (a *Admin) allProducers(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) allProducers(cmd *remoting.Command) *remoting.Command {
 	all := remoting.AllProducers{Data: map[string][]remoting.ProducerInfo{}}
-	for name, producers := range a.cfg.Clients.AllProducers() {
-		for _, p := range producers {
+	for name, producers := range p.cfg.Clients.AllProducers() {
+		for _, producer := range producers {
 			all.Data[name] = append(all.Data[name], remoting.ProducerInfo{
-				ClientID:   p.ID,
-				Language:   remoting.LanguageName(p.Language),
-				LastUpdate: p.LastSeen.UnixMilli(),
-				RemoteIP:   "/" + p.Conn.RemoteAddr().String(),
-				Version:    p.Version,
+				ClientID:   producer.ID,
+				Language:   remoting.LanguageName(producer.Language),
+				LastUpdate: producer.LastSeen.UnixMilli(),
+				RemoteIP:   "/" + producer.Conn.RemoteAddr().String(),
+				Version:    producer.Version,
 			})
 		}
 	}
 	if leader.Forwarded(cmd) {
 		return asJSON(all)
 	}
-	for _, node := range a.cfg.Calls.AskNodes(leader.Patience, cmd.Code) {
+	for _, node := range p.cfg.Calls.AskNodes(leader.Patience, cmd.Code) {
 		var theirs remoting.AllProducers
 		if json.Unmarshal(node.Body, &theirs) != nil {
 			continue

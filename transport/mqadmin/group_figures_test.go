@@ -23,7 +23,7 @@ func TestModeOfAPushConsumer(t *testing.T) {
 	shows := func(want string) {
 		t.Helper()
 		eventually(t, want, func() bool {
-			groups := n.admin.Summaries()
+			groups := n.figures.Summaries()
 			return len(groups) == 1 && fmt.Sprint(groups[0].Consuming) == want
 		})
 	}
@@ -47,7 +47,7 @@ func TestLagInTimeOfARetry(t *testing.T) {
 	first := fmt.Sprint(record.PropertyStoredFirst, "\x01", n.svc.Now().UnixMilli()-hour)
 	want(t, c.send("%RETRY%g", 0, "RETRY_TOPIC\x01T\x02"+first, []byte("x")), 0)
 	eventually(t, "the list shows an hour", func() bool {
-		groups := n.admin.Summaries()
+		groups := n.figures.Summaries()
 		return len(groups) == 1 && groups[0].LagMillis >= hour
 	})
 	commitOffsets(n, "g", "%RETRY%g", 0)

@@ -16,16 +16,16 @@ import (
 )
 
 // putGroup serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP. Fields that the body leaves out get RocketMQ's defaults.
-func (a *Admin) putGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+func (p *Processor) putGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in remoting.SubscriptionGroupConfig
 	if err := in.Decode(cmd.Body); err != nil {
 		return withExt(result(err))
 	}
-	return result(a.catalog.PutGroups(ctx, groupChange(in)))
+	return result(p.catalog.PutGroups(ctx, groupChange(in)))
 }
 
 // putGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST.
-func (a *Admin) putGroups(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+func (p *Processor) putGroups(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in struct {
 		Groups []remoting.SubscriptionGroupConfig `json:"groupConfigList"`
 	}
@@ -36,7 +36,7 @@ func (a *Admin) putGroups(ctx context.Context, cmd *remoting.Command) *remoting.
 	for i, g := range in.Groups {
 		changes[i] = groupChange(g)
 	}
-	return result(a.catalog.PutGroups(ctx, changes...))
+	return result(p.catalog.PutGroups(ctx, changes...))
 }
 
 func groupChange(in remoting.SubscriptionGroupConfig) catalog.GroupChange {
@@ -45,16 +45,16 @@ func groupChange(in remoting.SubscriptionGroupConfig) catalog.GroupChange {
 }
 
 // deleteGroup serves DELETE_SUBSCRIPTIONGROUP.
-func (a *Admin) deleteGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
-	return result(a.catalog.DeleteGroup(ctx, cmd.GetString("groupName"), catalog.GroupDeletion{
+func (p *Processor) deleteGroup(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+	return result(p.catalog.DeleteGroup(ctx, cmd.GetString("groupName"), catalog.GroupDeletion{
 		Offsets: messaging.IsTrue(cmd.Get("removeOffset")) || messaging.IsTrue(cmd.Get("cleanOffset")),
 		Topics:  messaging.IsTrue(cmd.Get(remoting.GroupTopicsField)),
 	}))
 }
 
 // describeGroup returns a group as RocketMQ's tools read it.
-func (a *Admin) describeGroup(g command.GroupConfig) remoting.SubscriptionGroupConfig {
-	out := remoting.SubscriptionGroupConfig{GroupConfig: g, GroupExtensions: a.tables.GroupExtensions(g.GroupName)}
+func (p *Processor) describeGroup(g command.GroupConfig) remoting.SubscriptionGroupConfig {
+	out := remoting.SubscriptionGroupConfig{GroupConfig: g, GroupExtensions: p.tables.GroupExtensions(g.GroupName)}
 	if factor := out.PriorityFactor; factor != nil {
 		out.Attributes = map[string]string{command.PriorityFactorAttribute: strconv.Itoa(*factor)}
 		out.PriorityFactor = nil
@@ -63,30 +63,30 @@ func (a *Admin) describeGroup(g command.GroupConfig) remoting.SubscriptionGroupC
 }
 
 // allGroups serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG.
-func (a *Admin) allGroups(cmd *remoting.Command) *remoting.Command {
-	groups, version := a.tables.Groups()
+func (p *Processor) allGroups(cmd *remoting.Command) *remoting.Command {
+	groups, version := p.tables.Groups()
 	body := &remoting.SubscriptionGroupTable{
 		DataVersion:            remoting.DataVersion{Counter: version.Counter, Timestamp: version.Timestamp},
 		SubscriptionGroupTable: make(map[string]remoting.SubscriptionGroupConfig, len(groups)),
 	}
 	for _, g := range groups {
-		if a.cfg.Access.ListsGroup(cmd, g.GroupName) {
-			body.SubscriptionGroupTable[g.GroupName] = a.describeGroup(g)
+		if p.cfg.Access.ListsGroup(cmd, g.GroupName) {
+			body.SubscriptionGroupTable[g.GroupName] = p.describeGroup(g)
 		}
 	}
 	return encoded(body)
 }
 
 // oneGroup serves GET_SUBSCRIPTIONGROUP_CONFIG.
-func (a *Admin) oneGroup(cmd *remoting.Command) *remoting.Command {
-	if g, ok := a.tables.GroupBytes(cmd.Get("group")); ok {
-		return asJSON(a.describeGroup(g))
+func (p *Processor) oneGroup(cmd *remoting.Command) *remoting.Command {
+	if g, ok := p.tables.GroupBytes(cmd.Get("group")); ok {
+		return asJSON(p.describeGroup(g))
 	}
 	return refusal(remoting.ResponseSubscriptionGroupNotExist, "the consumer group[%s] not exist", cmd.Get("group"))
 }
 
 // topicsOfGroup serves QUERY_TOPICS_BY_CONSUMER with the topics in which the group has offsets.
-func (a *Admin) topicsOfGroup(cmd *remoting.Command) *remoting.Command {
-	offsets := a.tables.GroupOffsets(cmd.GetString("group"))
+func (p *Processor) topicsOfGroup(cmd *remoting.Command) *remoting.Command {
+	offsets := p.tables.GroupOffsets(cmd.GetString("group"))
 	return encoded(&remoting.TopicList{TopicList: slices.Sorted(maps.Keys(offsets))})
 }

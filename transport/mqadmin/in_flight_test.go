@@ -14,7 +14,7 @@ import (
 
 func (n *node) unfinished(group string) []api.InFlightMessage {
 	n.t.Helper()
-	page, err := n.admin.ListInFlight(n.t.Context(), api.InFlightRequest{Group: group, Limit: 10})
+	page, err := n.actions.ListInFlight(n.t.Context(), api.InFlightRequest{Group: group, Limit: 10})
 	must(err)
 	return page.Messages
 }
@@ -41,7 +41,7 @@ func TestAPopNamesItsClient(t *testing.T) {
 		t.Fatalf("%+v", list)
 	}
 	for _, id := range []string{"x", "0", strings.Repeat("F", 32), strings.Repeat("0", 32), list[0].ID[:31] + "1"} {
-		done, err := n.admin.DeadLetterMessage(t.Context(), api.InterventionRequest{Group: "g", ID: id})
+		done, err := n.actions.DeadLetterMessage(t.Context(), api.InterventionRequest{Group: "g", ID: id})
 		if err != nil || done != (api.Intervened{}) {
 			t.Errorf("id %s: %+v, %v", id, done, err)
 		}
@@ -69,13 +69,13 @@ func TestAnOrderlyPullerIsMovedPastItsDeadLetter(t *testing.T) {
 			t.Fatalf("%+v", m)
 		}
 		req := api.InterventionRequest{Group: "g", ID: m.ID}
-		if _, err := n.admin.ReleaseMessages(t.Context(), req); err == nil ||
+		if _, err := n.actions.ReleaseMessages(t.Context(), req); err == nil ||
 			!strings.Contains(err.Error(), "in order") {
 			t.Errorf("a release: %v", err)
 		}
 		for range 2 { // a late commit of the consumer invites the operator to repeat it
 			commitOffsets(n, "g", "T", 1, 0)
-			if done, err := n.admin.DeadLetterMessage(t.Context(), req); err != nil ||
+			if done, err := n.actions.DeadLetterMessage(t.Context(), req); err != nil ||
 				done != (api.Intervened{DeadLetters: 1}) {
 				t.Fatal(done, err)
 			}

@@ -23,8 +23,10 @@ import (
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/leader"
 	"raftmq/transport/mqadmin"
+	"raftmq/transport/operator/resources"
 	"raftmq/transport/remoting"
 )
 
@@ -41,15 +43,16 @@ var (
 
 // node is a leader's client port. It has a broker too, for heartbeats, sends and pulls.
 type node struct {
-	t      testing.TB
-	raft   *messagingtest.Raft
-	store  *store.Store
-	tables *metadata.Tables
-	clock  *atomic.Int64 // added to the time
-	addr   string
-	admin  *mqadmin.Admin
-	svc    *messaging.Service
-	groups *clients.Registry
+	t       testing.TB
+	raft    *messagingtest.Raft
+	store   *store.Store
+	tables  *metadata.Tables
+	clock   *atomic.Int64 // added to the time
+	addr    string
+	actions *resources.Actions
+	figures *consumergroups.Groups
+	svc     *messaging.Service
+	groups  *clients.Registry
 }
 
 // config has what a test may change.
@@ -68,7 +71,7 @@ func newNode(t testing.TB, change ...func(*config)) *node {
 	}
 	raft := messagingtest.Open(t, messagingtest.Settings(), c.store)
 	listener := testkit.Listen(t)
-	n := &node{t, raft, raft.Store, raft.Tables, &raft.Clock, listener.Addr().String(), nil, nil, nil}
+	n := &node{t, raft, raft.Store, raft.Tables, &raft.Clock, listener.Addr().String(), nil, nil, nil, nil}
 	svc := raft.Service(func(c *messaging.Config) { c.StoreHost = netip.MustParseAddrPort(n.addr) })
 	raft.Lead(1)
 	c.Messaging, c.Tables, c.Store, c.Clients = svc, n.tables, n.store, clients.NewRegistry(raft.Now)
@@ -94,8 +97,14 @@ func newNode(t testing.TB, change ...func(*config)) *node {
 	c.Writes = b.Writes
 	server := transport.NewServer(transport.Config{})
 	b.Register(server)
-	n.admin, n.svc, n.groups = mqadmin.New(c.Config), svc, c.Clients
-	n.admin.Register(server)
+	c.Groups = consumergroups.New(consumergroups.Config{
+		Messaging: c.Messaging, Tables: c.Tables, Store: c.Store, Clients: c.Clients, Calls: c.Calls, Leader: c.Leader,
+	})
+	n.actions = resources.New(resources.Config{
+		Messaging: c.Messaging, Tables: c.Tables, Groups: c.Groups, Clients: c.Clients, Calls: c.Calls, Access: c.Access,
+	})
+	n.figures, n.svc, n.groups = c.Groups, svc, c.Clients
+	mqadmin.New(c.Config).Register(server)
 	server.Serve(listener)
 	t.Cleanup(func() {
 		svc.Close()

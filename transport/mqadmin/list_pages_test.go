@@ -32,7 +32,7 @@ func TestListPages(t *testing.T) {
 	var topics []string
 	messages := map[string]int64{}
 	for req := (api.ListRequest{Limit: 7, Match: "orders"}); ; {
-		page, err := n.admin.ListTopics(t.Context(), req)
+		page, err := n.actions.ListTopics(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,13 +53,13 @@ func TestListPages(t *testing.T) {
 		t.Errorf("%s, %v", got, messages)
 	}
 	n.putTopic("New", 1) // the sorted list is made again
-	a, err := n.admin.ListTopics(t.Context(), api.ListRequest{Match: "n", All: true})
+	a, err := n.actions.ListTopics(t.Context(), api.ListRequest{Match: "n", All: true})
 	if page := a; err != nil || page.Topics[0].Topic != "%DLQ%billing-03" ||
 		!page.Topics[0].System || !containsTopic(page, "New") {
 		t.Errorf("%+v, %v", page, err)
 	}
 
-	page, err := n.admin.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
+	page, err := n.actions.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestListPages(t *testing.T) {
 	}) || page.Groups[1].Members != 1 || page.Groups[1].ConsumeType != remoting.ConsumePassively {
 		t.Errorf("%+v", page)
 	}
-	if a, err := n.admin.ListGroups(t.Context(), api.ListRequest{}); err != nil ||
+	if a, err := n.actions.ListGroups(t.Context(), api.ListRequest{}); err != nil ||
 		len(a.Groups) != 25 {
 		t.Errorf("the broker's own groups are listed: %+v, %v", a, err)
 	}

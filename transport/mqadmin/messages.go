@@ -30,7 +30,7 @@ const (
 
 // queryMessage serves QUERY_MESSAGE, which finds records by a key and their store time. Any node answers from what it
 // has applied, but only the leader may answer that there is none (Never-Guess).
-func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
+func (p *Processor) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.QueryMessageHeader
 	if err := h.Decode(cmd); err != nil {
 		answer.BadRequest(r, err)
@@ -53,16 +53,16 @@ func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	if q.Unique {
 		q.Max = defaultQueryMaxNum
 	}
-	if !a.cfg.Leader.Certain() {
-		if res, err := a.query(cmd, q); err == nil && len(res.Records) > 0 {
-			a.replyQuery(r, res)
+	if !p.cfg.Leader.Certain() {
+		if res, err := p.query(cmd, q); err == nil && len(res.Records) > 0 {
+			p.replyQuery(r, res)
 			return
 		}
 	}
-	a.onLeader(func(r transport.Responder, cmd *remoting.Command) {
-		res, err := a.query(cmd, q)
+	p.onLeader(func(r transport.Responder, cmd *remoting.Command) {
+		res, err := p.query(cmd, q)
 		if err != nil || len(res.Records) == 0 {
-			if rec := a.byMessageID(r, &q); rec != nil && a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
+			if rec := p.byMessageID(r, &q); rec != nil && p.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
 				resp := queryAnswer(&store.QueryResult{})
 				resp.Body = rec
 				r.Reply(resp)
@@ -78,22 +78,22 @@ func (a *Admin) queryMessage(r transport.Responder, cmd *remoting.Command) {
 		case err != nil:
 			r.ReplyError(remoting.ResponseSystemError, "the query failed: "+err.Error())
 		default:
-			a.replyQuery(r, res)
+			p.replyQuery(r, res)
 		}
 	})(r, cmd)
 }
 
 // query leaves out expired messages, and the copies of messages that the user of a request may not read.
-func (a *Admin) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
-	ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), queryWait)
+func (p *Processor) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
+	ctx, cancel := context.WithTimeout(p.cfg.Leader.Context(), queryWait)
 	defer cancel()
-	q.Skip = a.tables.Expired
-	res, err := a.store.Query(ctx, q)
+	q.Skip = p.tables.Expired
+	res, err := p.store.Query(ctx, q)
 	if err != nil || !auth.HoldsCopies([]byte(q.Topic)) {
 		return res, err
 	}
 	res.Records = slices.DeleteFunc(res.Records, func(rec []byte) bool {
-		return !a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec))
+		return !p.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec))
 	})
 	if len(res.Records) == 0 {
 		res.Release()
@@ -101,14 +101,14 @@ func (a *Admin) query(cmd *remoting.Command, q store.QueryRequest) (*store.Query
 	return res, nil
 }
 
-func (a *Admin) replyQuery(r transport.Responder, res *store.QueryResult) {
+func (p *Processor) replyQuery(r transport.Responder, res *store.QueryResult) {
 	resp := queryAnswer(res)
 	if len(res.Records) == 0 {
 		resp.Code, resp.Remark = remoting.ResponseQueryNotFound, remarkNoMessage
 		r.Reply(resp)
 		return
 	}
-	r.ReplyViews(resp, a.shown(r, res.Records), res.Release)
+	r.ReplyViews(resp, p.shown(r, res.Records), res.Release)
 }
 
 // queryAnswer returns the head of an answer to QUERY_MESSAGE.
@@ -122,18 +122,18 @@ func queryAnswer(res *store.QueryResult) *remoting.Command {
 }
 
 // viewMessage serves VIEW_MESSAGE_BY_ID. A node that lacks the record may be behind, so it asks the leader.
-func (a *Admin) viewMessage(r transport.Responder, cmd *remoting.Command) {
+func (p *Processor) viewMessage(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.ViewMessageHeader
 	if err := h.Decode(cmd); err != nil {
 		answer.BadRequest(r, err)
 		return
 	}
 	offset := h.Offset
-	if done, _ := a.replyRecord(r, cmd, offset); done {
+	if done, _ := p.replyRecord(r, cmd, offset); done {
 		return
 	}
-	a.onLeader(func(r transport.Responder, cmd *remoting.Command) {
-		if done, err := a.replyRecord(r, cmd, offset); err != nil {
+	p.onLeader(func(r transport.Responder, cmd *remoting.Command) {
+		if done, err := p.replyRecord(r, cmd, offset); err != nil {
 			r.ReplyError(remoting.ResponseSystemError, "the message could not be read: "+err.Error())
 		} else if !done {
 			r.ReplyError(remoting.ResponseSystemError,
@@ -143,27 +143,27 @@ func (a *Admin) viewMessage(r transport.Responder, cmd *remoting.Command) {
 }
 
 // replyRecord answers with the record at a physical offset, if there is one.
-func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset int64) (done bool, err error) {
+func (p *Processor) replyRecord(r transport.Responder, cmd *remoting.Command, offset int64) (done bool, err error) {
 	if offset < 0 {
 		return false, nil
 	}
-	rec, release, err := a.store.RecordAt(offset)
+	rec, release, err := p.store.RecordAt(offset)
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return false, nil
 	case err != nil:
 		return false, err
 	}
-	if a.tables.Expired(rec) {
+	if p.tables.Expired(rec) {
 		release()
 		return false, nil
 	}
-	if err := a.cfg.Access.May(cmd, auth.Read, auth.PlaceOf(rec)); err != nil {
+	if err := p.cfg.Access.May(cmd, auth.Read, auth.PlaceOf(rec)); err != nil {
 		release()
 		r.ReplyError(remoting.ResponseNoPermission, err.Error())
 		return true, nil
 	}
-	r.ReplyViews(&remoting.Command{}, a.shown(r, [][]byte{rec}), release)
+	r.ReplyViews(&remoting.Command{}, p.shown(r, [][]byte{rec}), release)
 	return true, nil
 }
 
@@ -173,23 +173,23 @@ func (a *Admin) replyRecord(r transport.Responder, cmd *remoting.Command, offset
 // record as it is.
 
 // shownHost returns the address of broker 0 as routes show it, or false if that is unknown or not an IP address.
-func (a *Admin) shownHost(r transport.Responder) (netip.AddrPort, bool) {
+func (p *Processor) shownHost(r transport.Responder) (netip.AddrPort, bool) {
 	if r.External {
-		if address, host := a.cfg.ExternalLeader(); address != "" {
+		if address, host := p.cfg.ExternalLeader(); address != "" {
 			return host, host.IsValid()
 		}
 	}
-	addr := a.cfg.LeaderAddress()
+	addr := p.cfg.LeaderAddress()
 	if addr == "" {
-		_, addr = a.cfg.LeaderAddr()
+		_, addr = p.cfg.LeaderAddr()
 	}
 	host, err := netip.ParseAddrPort(addr)
 	return host, err == nil
 }
 
 // shown returns records as tools get them. Only their heads are copied.
-func (a *Admin) shown(r transport.Responder, records [][]byte) [][]byte {
-	host, ok := a.shownHost(r)
+func (p *Processor) shown(r transport.Responder, records [][]byte) [][]byte {
+	host, ok := p.shownHost(r)
 	if !ok {
 		return records
 	}
@@ -207,34 +207,34 @@ func (a *Admin) shown(r transport.Responder, records [][]byte) [][]byte {
 // byMessageID finds the message that a tool asks for by its offset message id as if that were a
 // unique key: it does so when the node that the id names does not answer. Tools take only a message
 // whose UNIQ_KEY is what they asked for, so the copy has the id there.
-func (a *Admin) byMessageID(r transport.Responder, q *store.QueryRequest) (rec []byte) {
+func (p *Processor) byMessageID(r transport.Responder, q *store.QueryRequest) (rec []byte) {
 	host, offset, err := record.ParseMessageID(q.Key)
 	if err != nil || !q.Unique || offset < 0 {
 		return nil
 	}
-	found, release, err := a.store.RecordAt(offset)
+	found, release, err := p.store.RecordAt(offset)
 	if err != nil {
 		return nil
 	}
 	defer release()
 	var m record.Message
-	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic || a.tables.Expired(found) ||
-		m.StoreHost != host && !a.ownHost(host) && !(r.External && a.cfg.IsExternalHost(host)) {
+	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic || p.tables.Expired(found) ||
+		m.StoreHost != host && !p.ownHost(host) && !(r.External && p.cfg.IsExternalHost(host)) {
 		return nil
 	}
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyUniqKey)
 	if props = record.AppendProperty(props, record.PropertyUniqKey, q.Key); len(props) <= record.MaxPropertiesLen {
 		m.Properties = props
 	}
-	if leader, ok := a.shownHost(r); ok {
+	if leader, ok := p.shownHost(r); ok {
 		m.StoreHost = leader
 	}
 	return record.Append(nil, &m)
 }
 
 // ownHost reports whether this group's routes may have shown an address for broker 0.
-func (a *Admin) ownHost(host netip.AddrPort) bool {
+func (p *Processor) ownHost(host netip.AddrPort) bool {
 	addr := host.String()
-	return addr == a.cfg.LeaderAddress() ||
-		slices.ContainsFunc(a.tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
+	return addr == p.cfg.LeaderAddress() ||
+		slices.ContainsFunc(p.tables.Nodes(), func(n metadata.Node) bool { return n.ClientAddr == addr })
 }

@@ -1,6 +1,9 @@
-// Package mqadmin serves the administration requests of RocketMQ's mqadmin and dashboard, and the lists, resets and
-// resends that RaftMQ's own tools ask for. The leader serves changes and the answers that must be up to date; other
-// nodes forward those requests to it. DESIGN.md lists the request codes.
+// Package mqadmin serves RocketMQ's administration requests: those that its mqadmin tool and its dashboard send to a
+// broker. It has none of RaftMQ's own requests, which package operator serves, and it sends nothing: the client of the
+// commands is package adminclient.
+//
+// The leader serves changes and the responses that must be up to date. Other nodes forward those requests to the
+// leader. DESIGN.md lists the request codes.
 package mqadmin
 
 import (
@@ -14,12 +17,12 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
-	"raftmq/fsm/retention"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -27,11 +30,12 @@ import (
 // changeTimeout bounds how long a change may take. Tools wait for 5 s or more.
 const changeTimeout = 4 * time.Second
 
-// Config describes an Admin. A field is required unless it has a default in parentheses.
+// Config describes a Processor. A field is required unless it has a default in parentheses.
 type Config struct {
 	Messaging *messaging.Service
 	Tables    *metadata.Tables // only read
 	Store     *store.Store     // only read
+	Groups    *consumergroups.Groups
 	Clients   *clients.Registry
 	Calls     *clientcall.Calls
 	Access    *auth.Access
@@ -52,37 +56,42 @@ type Config struct {
 	BrokerID func() int64
 	// DeleteExpired makes this node, the leader, delete expired messages now, whatever the hour. It must be quick.
 	DeleteExpired func()
-	// Purge is retention.Topics.Purge, and LogRetention is as in catalog.Catalog.
-	Purge        func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error)
+	// LogRetention is as in catalog.Catalog.
 	LogRetention func() time.Duration
 	// Properties are the settings that this node was started with, under RocketMQ's names.
 	Properties map[string]string
 	// CheckSetting returns an error if a setting may not be changed to a value while the cluster runs. Otherwise it
 	// returns the value in the form that all releases read.
 	CheckSetting func(name, value string) (property string, err error)
-	// Down reports whether another broker group is down. With nil, none ever is.
-	Down func(brokerGroup string) bool
 }
 
-// Admin serves the administration requests of one group.
-type Admin struct {
-	cfg          Config
-	svc          *messaging.Service
-	tables       *metadata.Tables
-	store        *store.Store
-	catalog      catalog.Catalog
-	start        time.Time
-	sortedTopics topicList
+// Processor serves RocketMQ's administration requests on one node.
+type Processor struct {
+	cfg     Config
+	svc     *messaging.Service
+	tables  *metadata.Tables
+	store   *store.Store
+	catalog catalog.Catalog
+	start   time.Time
+	groups  *consumergroups.Groups
 }
 
-// New returns an Admin.
-func New(cfg Config) *Admin {
+// New returns a Processor.
+func New(cfg Config) *Processor {
 	if cfg.LeaderAddress == nil {
 		cfg.LeaderAddress = func() string { return "" }
 	}
 	s := cfg.Messaging
 	changes := catalog.Catalog{Tables: cfg.Tables, Commit: s.Commit, Now: s.Now, LogRetention: cfg.LogRetention}
-	return &Admin{cfg: cfg, svc: s, tables: cfg.Tables, store: cfg.Store, catalog: changes, start: s.Now()}
+	return &Processor{
+		cfg:     cfg,
+		svc:     s,
+		tables:  cfg.Tables,
+		store:   cfg.Store,
+		catalog: changes,
+		start:   s.Now(),
+		groups:  cfg.Groups,
+	}
 }
 
 // handler returns the answer to a request.
@@ -91,50 +100,50 @@ type handler func(cmd *remoting.Command) *remoting.Command
 func (h handler) serve(r transport.Responder, cmd *remoting.Command) { r.Reply(h(cmd)) }
 
 // Register registers the requests at the client port's server.
-func (a *Admin) Register(s *transport.Server) {
+func (p *Processor) Register(s *transport.Server) {
 	for code, h := range map[int32]handler{
-		remoting.RequestUpdateAndCreateTopic:                 a.changing(a.putTopic),
-		remoting.RequestUpdateAndCreateTopicList:             a.changing(a.putTopics),
-		remoting.RequestDeleteTopicInBroker:                  a.changing(a.deleteTopic),
-		remoting.RequestGetTopicStatsInfo:                    a.topicStats,
-		remoting.RequestUpdateAndCreateSubscriptionGroup:     a.changing(a.putGroup),
-		remoting.RequestUpdateAndCreateSubscriptionGroupList: a.changing(a.putGroups),
-		remoting.RequestDeleteSubscriptionGroup:              a.changing(a.deleteGroup),
-		remoting.RequestGetSubscriptionGroupConfig:           a.oneGroup,
-		remoting.RequestQueryTopicsByConsumer:                a.topicsOfGroup,
-		remoting.RequestGetConsumeStats:                      a.consumeStats,
-		remoting.RequestGetBrokerConsumeStats:                a.brokerConsumeStats,
-		remoting.RequestInvokeBrokerToResetOffset:            a.changing(a.resetOffset),
-		remoting.RequestQueryConsumeTimeSpan:                 a.timeSpan,
-		remoting.RequestQueryCorrectionOffset:                a.correctionOffsets,
-		remoting.RequestCloneGroupOffset:                     a.changing(a.cloneOffsets),
-		remoting.RequestQueryConsumeQueue:                    a.consumeQueue,
-		remoting.RequestUpdateBrokerConfig:                   a.changing(a.updateConfig),
-		remoting.RequestDeleteExpiredCommitLog:               a.deleteExpired,
-		remoting.RequestTriggerDeleteFiles:                   a.deleteExpired,
+		remoting.RequestUpdateAndCreateTopic:                 p.changing(p.putTopic),
+		remoting.RequestUpdateAndCreateTopicList:             p.changing(p.putTopics),
+		remoting.RequestDeleteTopicInBroker:                  p.changing(p.deleteTopic),
+		remoting.RequestGetTopicStatsInfo:                    p.topicStats,
+		remoting.RequestUpdateAndCreateSubscriptionGroup:     p.changing(p.putGroup),
+		remoting.RequestUpdateAndCreateSubscriptionGroupList: p.changing(p.putGroups),
+		remoting.RequestDeleteSubscriptionGroup:              p.changing(p.deleteGroup),
+		remoting.RequestGetSubscriptionGroupConfig:           p.oneGroup,
+		remoting.RequestQueryTopicsByConsumer:                p.topicsOfGroup,
+		remoting.RequestGetConsumeStats:                      p.consumeStats,
+		remoting.RequestGetBrokerConsumeStats:                p.brokerConsumeStats,
+		remoting.RequestInvokeBrokerToResetOffset:            p.changing(p.resetOffset),
+		remoting.RequestQueryConsumeTimeSpan:                 p.timeSpan,
+		remoting.RequestQueryCorrectionOffset:                p.correctionOffsets,
+		remoting.RequestCloneGroupOffset:                     p.changing(p.cloneOffsets),
+		remoting.RequestQueryConsumeQueue:                    p.consumeQueue,
+		remoting.RequestUpdateBrokerConfig:                   p.changing(p.updateConfig),
+		remoting.RequestDeleteExpiredCommitLog:               p.deleteExpired,
+		remoting.RequestTriggerDeleteFiles:                   p.deleteExpired,
 	} {
-		s.Handle(code, a.onLeader(h.serve))
+		s.Handle(code, p.onLeader(h.serve))
 	}
 	for code, h := range map[int32]transport.Handler{
-		remoting.RequestGetAllTopicConfig:               handler(a.allTopics).serve,
-		remoting.RequestGetTopicConfig:                  a.cfg.Leader.Reads(a.cfg.Leader.Refuse, a.topicConfig),
-		remoting.RequestGetSystemTopicListFromBroker:    handler(a.systemTopics).serve,
-		remoting.RequestQueryTopicConsumeByWho:          handler(a.groupsOfTopic).serve,
-		remoting.RequestGetAllSubscriptionGroupConfig:   handler(a.allGroups).serve,
-		remoting.RequestGetBrokerRuntimeInfo:            handler(a.runtimeInfo).serve,
-		remoting.RequestGetBrokerConfig:                 handler(a.brokerConfig).serve,
-		remoting.RequestViewBrokerStatsData:             handler(a.brokerStats).serve,
+		remoting.RequestGetAllTopicConfig:               handler(p.allTopics).serve,
+		remoting.RequestGetTopicConfig:                  p.cfg.Leader.Reads(p.cfg.Leader.Refuse, p.topicConfig),
+		remoting.RequestGetSystemTopicListFromBroker:    handler(p.systemTopics).serve,
+		remoting.RequestQueryTopicConsumeByWho:          handler(p.groupsOfTopic).serve,
+		remoting.RequestGetAllSubscriptionGroupConfig:   handler(p.allGroups).serve,
+		remoting.RequestGetBrokerRuntimeInfo:            handler(p.runtimeInfo).serve,
+		remoting.RequestGetBrokerConfig:                 handler(p.brokerConfig).serve,
+		remoting.RequestViewBrokerStatsData:             handler(p.brokerStats).serve,
 		remoting.RequestCleanExpiredConsumeQueue:        always(success),
 		remoting.RequestCleanUnusedTopic:                always(success),
-		remoting.RequestGetConsumerConnectionList:       a.askingNodes(a.consumerConnections),
-		remoting.RequestQuerySubscriptionByConsumer:     a.askingNodes(a.subscriptionOf),
-		remoting.RequestGetProducerConnectionList:       a.askingNodes(a.producerConnections),
-		remoting.RequestGetAllProducerInfo:              a.askingNodes(a.allProducers),
-		remoting.RequestInvokeBrokerToGetConsumerStatus: a.waiting(a.consumerStatus),
-		remoting.RequestGetConsumerRunningInfo:          a.waiting(a.callConsumer),
-		remoting.RequestConsumeMessageDirectly:          a.waiting(a.callConsumer),
-		remoting.RequestViewMessageByID:                 a.viewMessage,
-		remoting.RequestQueryMessage:                    a.queryMessage,
+		remoting.RequestGetConsumerConnectionList:       p.askingNodes(p.consumerConnections),
+		remoting.RequestQuerySubscriptionByConsumer:     p.askingNodes(p.subscriptionOf),
+		remoting.RequestGetProducerConnectionList:       p.askingNodes(p.producerConnections),
+		remoting.RequestGetAllProducerInfo:              p.askingNodes(p.allProducers),
+		remoting.RequestInvokeBrokerToGetConsumerStatus: p.waiting(p.consumerStatus),
+		remoting.RequestGetConsumerRunningInfo:          p.waiting(p.callConsumer),
+		remoting.RequestConsumeMessageDirectly:          p.waiting(p.callConsumer),
+		remoting.RequestViewMessageByID:                 p.viewMessage,
+		remoting.RequestQueryMessage:                    p.queryMessage,
 	} {
 		s.Handle(code, h)
 	}
@@ -143,13 +152,13 @@ func (a *Admin) Register(s *transport.Server) {
 // RegisterStandby registers the requests at the standby port's server. Tools take its name for a broker like any other,
 // so it answers as the client port does (Whole-Broker). The exceptions are the requests that tools send to each broker
 // in order to add up or append the answers.
-func (a *Admin) RegisterStandby(s *transport.Server) {
-	a.Register(s)
+func (p *Processor) RegisterStandby(s *transport.Server) {
+	p.Register(s)
 	for code, resp := range map[int32]func() *remoting.Command{
 		remoting.RequestGetConsumeStats:      func() *remoting.Command { return encoded(&remoting.ConsumeStats{}) },
 		remoting.RequestQueryConsumeTimeSpan: func() *remoting.Command { return encoded(&remoting.TimeSpans{}) },
 		remoting.RequestViewBrokerStatsData:  func() *remoting.Command { return asJSON(remoting.BrokerStatsData{}) },
-		remoting.RequestGetBrokerRuntimeInfo: a.standbyRuntimeInfo,
+		remoting.RequestGetBrokerRuntimeInfo: p.standbyRuntimeInfo,
 		remoting.RequestQueryMessage: func() *remoting.Command {
 			return refusal(remoting.ResponseQueryNotFound, remarkNoMessage)
 		},
@@ -161,30 +170,30 @@ func (a *Admin) RegisterStandby(s *transport.Server) {
 			r.Reply(encoded(&remoting.OffsetTable{})) // consumers that were told twice would go back twice
 			return
 		}
-		a.onLeader(a.changing(a.resetOffset).serve)(r, cmd)
+		p.onLeader(p.changing(p.resetOffset).serve)(r, cmd)
 	})
 }
 
-func (a *Admin) onLeader(h transport.Handler) transport.Handler {
-	return a.cfg.Leader.Only(a.cfg.Leader.Refuse, h)
+func (p *Processor) onLeader(h transport.Handler) transport.Handler {
+	return p.cfg.Leader.Only(p.cfg.Leader.Refuse, h)
 }
 
 // waiting runs a handler that waits for clients or other nodes on a goroutine of its own, with its own request.
-func (a *Admin) waiting(h handler) transport.Handler {
+func (p *Processor) waiting(h handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
-		if owned := cmd.Clone(); !a.cfg.Leader.Go(func() { h.serve(r, owned) }) {
+		if owned := cmd.Clone(); !p.cfg.Leader.Go(func() { h.serve(r, owned) }) {
 			answer.Busy(r)
 		}
 	}
 }
 
 // askingNodes is waiting for a handler that waits only for other nodes, and so never for a request that one forwarded.
-func (a *Admin) askingNodes(h handler) transport.Handler {
+func (p *Processor) askingNodes(h handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
 		if leader.Forwarded(cmd) {
 			h.serve(r, cmd)
 		} else {
-			a.waiting(h)(r, cmd)
+			p.waiting(h)(r, cmd)
 		}
 	}
 }
@@ -227,16 +236,16 @@ func withExt(resp *remoting.Command) *remoting.Command {
 }
 
 // changing gives a handler that changes the tables its time.
-func (a *Admin) changing(h func(context.Context, *remoting.Command) *remoting.Command) handler {
+func (p *Processor) changing(h func(context.Context, *remoting.Command) *remoting.Command) handler {
 	return func(cmd *remoting.Command) *remoting.Command {
-		ctx, cancel := context.WithTimeout(a.cfg.Leader.Context(), changeTimeout)
+		ctx, cancel := context.WithTimeout(p.cfg.Leader.Context(), changeTimeout)
 		defer cancel()
 		return h(ctx, cmd)
 	}
 }
 
 // deleteExpired serves DELETE_EXPIRED_COMMITLOG and TRIGGER_DELETE_FILES. The deletion takes effect on all nodes.
-func (a *Admin) deleteExpired(*remoting.Command) *remoting.Command {
-	a.cfg.DeleteExpired()
+func (p *Processor) deleteExpired(*remoting.Command) *remoting.Command {
+	p.cfg.DeleteExpired()
 	return success()
 }

@@ -18,7 +18,7 @@ func TestResetOffsets(t *testing.T) {
 	c := n.dial()
 	n.fill(c, "T", 0, "", "", "")
 	reset := func(topic string, offsets map[int32]int64) (int, error) {
-		a, err := n.admin.ResetOffsets(t.Context(), api.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
+		a, err := n.actions.ResetOffsets(t.Context(), api.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
 		if err != nil {
 			return 0, err
 		}

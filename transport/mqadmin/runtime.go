@@ -17,13 +17,13 @@ import (
 // runtimeInfo serves GET_BROKER_RUNTIME_INFO with the keys that tools read. This broker has no
 // thread pools, so their queues are shown as empty; writes that wait for a leader are shown as the
 // send queue.
-func (a *Admin) runtimeInfo(*remoting.Command) *remoting.Command {
-	return encoded(&remoting.KVTable{Table: a.runtimeTable()})
+func (p *Processor) runtimeInfo(*remoting.Command) *remoting.Command {
+	return encoded(&remoting.KVTable{Table: p.runtimeTable()})
 }
 
 // standbyRuntimeInfo is runtimeInfo without traffic, which the leader's client port reports.
-func (a *Admin) standbyRuntimeInfo() *remoting.Command {
-	table := a.runtimeTable()
+func (p *Processor) standbyRuntimeInfo() *remoting.Command {
+	table := p.runtimeTable()
 	table["brokerActive"] = "true"
 	for key := range table {
 		switch {
@@ -38,28 +38,28 @@ func (a *Admin) standbyRuntimeInfo() *remoting.Command {
 	return encoded(&remoting.KVTable{Table: table})
 }
 
-func (a *Admin) runtimeTable() map[string]string {
+func (p *Processor) runtimeTable() map[string]string {
 	table := map[string]string{
 		"brokerVersionDesc": "V" + strings.ReplaceAll(remoting.VersionName(remoting.Version4_9_4), ".", "_"),
 		"brokerVersion":     strconv.Itoa(int(remoting.Version4_9_4)),
-		"brokerActive":      strconv.FormatBool(a.cfg.Leader.Leads()),
-		"bootTimestamp":     strconv.FormatInt(a.start.UnixMilli(), 10),
-		"runtime":           runtimeText(a.svc.Now().Sub(a.start)),
+		"brokerActive":      strconv.FormatBool(p.cfg.Leader.Leads()),
+		"bootTimestamp":     strconv.FormatInt(p.start.UnixMilli(), 10),
+		"runtime":           runtimeText(p.svc.Now().Sub(p.start)),
 
-		"heldWrites":  strconv.FormatInt(a.cfg.Writes.Stats().Waiting, 10),
-		"parkedPulls": strconv.FormatInt(a.svc.Stats().ParkedPulls, 10),
+		"heldWrites":  strconv.FormatInt(p.cfg.Writes.Stats().Waiting, 10),
+		"parkedPulls": strconv.FormatInt(p.svc.Stats().ParkedPulls, 10),
 	}
 	for _, key := range zeroRuntimeKeys {
 		table[key] = "0"
 	}
-	a.fillTraffic(table)
-	a.fillStore(table)
+	p.fillTraffic(table)
+	p.fillStore(table)
 	return table
 }
 
 // fillTraffic fills in the numbers of stored and consumed messages.
-func (a *Admin) fillTraffic(table map[string]string) {
-	c, st := &a.svc.Counts, a.store.Stats()
+func (p *Processor) fillTraffic(table map[string]string) {
+	c, st := &p.svc.Counts, p.store.Stats()
 	put := max(st.PutMessages, 1) // as RocketMQ, which divides by it
 	given := c.Rates.TPS(false, stats.RateGiven)
 	maps.Copy(table, map[string]string{
@@ -72,7 +72,7 @@ func (a *Admin) fillTraffic(table map[string]string) {
 
 		"putMessageEntireTimeMax":  strconv.FormatInt(c.Puts.Slowest(), 10),
 		"putMessageTimesTotal":     strconv.FormatUint(put, 10),
-		"putMessageFailedTimes":    strconv.FormatUint(a.svc.Stats().FailedWrites, 10),
+		"putMessageFailedTimes":    strconv.FormatUint(p.svc.Stats().FailedWrites, 10),
 		"putMessageSizeTotal":      strconv.FormatUint(st.PutBytes, 10),
 		"putMessageAverageSize":    stats.JavaDouble(float64(st.PutBytes) / float64(put)),
 		"putMessageDistributeTime": c.Puts.Distribution(),
@@ -80,18 +80,18 @@ func (a *Admin) fillTraffic(table map[string]string) {
 		"putLatency999":            fmt.Sprintf("%.2f", c.Puts.Percentile(0.999)),
 		"getMessageEntireTimeMax":  strconv.FormatInt(c.SlowGet.Value(), 10),
 
-		"msgGetTotalTodayNow": strconv.FormatUint(a.svc.Stats().PulledMessages, 10),
+		"msgGetTotalTodayNow": strconv.FormatUint(p.svc.Stats().PulledMessages, 10),
 
-		"sendThreadPoolQueueSize":     strconv.FormatInt(a.cfg.Writes.Stats().Waiting, 10),
-		"sendThreadPoolQueueCapacity": strconv.Itoa(a.cfg.Writes.Stats().MaxWaiting),
-		"pageCacheLockTimeMills":      strconv.FormatInt(a.store.LockTime().Milliseconds(), 10),
+		"sendThreadPoolQueueSize":     strconv.FormatInt(p.cfg.Writes.Stats().Waiting, 10),
+		"sendThreadPoolQueueCapacity": strconv.Itoa(p.cfg.Writes.Stats().MaxWaiting),
+		"pageCacheLockTimeMills":      strconv.FormatInt(p.store.LockTime().Milliseconds(), 10),
 	})
 	c.FillTotals(table)
 }
 
 // fillStore fills in the store's offsets and disk use.
-func (a *Admin) fillStore(table map[string]string) {
-	st, space := a.store.Stats(), a.store.Space()
+func (p *Processor) fillStore(table map[string]string) {
+	st, space := p.store.Stats(), p.store.Space()
 	ratio := stats.JavaDouble(space.CommitLog.Ratio())
 	maps.Copy(table, map[string]string{
 		"commitLogMinOffset":                         strconv.FormatInt(st.MinOffset, 10),
@@ -101,20 +101,20 @@ func (a *Admin) fillStore(table map[string]string) {
 		"consumeQueueDiskRatio":                      stats.JavaDouble(space.ConsumeQueue.Ratio()),
 		"commitLogDirCapacity": fmt.Sprintf("Total : %s, Free : %s.",
 			gibibytes(space.CommitLog.Total), gibibytes(space.CommitLog.Free)),
-		"earliestMessageTimeStamp":        strconv.FormatInt(a.earliestStored(st), 10),
+		"earliestMessageTimeStamp":        strconv.FormatInt(p.earliestStored(st), 10),
 		"dispatchBehindBytes":             strconv.FormatInt(st.MaxOffset-st.DispatchedTo, 10),
 		"remainHowManyDataToFlush":        strconv.FormatInt(st.MaxOffset-st.FlushedTo, 10) + " B",
 		"remainTransientStoreBufferNumbs": strconv.Itoa(freeBuffers(st)),
 		"remainHowManyDataToCommit":       strconv.FormatInt(st.Uncommitted, 10) + " B",
-		"runningFlags":                    a.store.Flags().String(),
+		"runningFlags":                    p.store.Flags().String(),
 	})
-	timers := a.svc.Timers.Stats()
+	timers := p.svc.Timers.Stats()
 	table["timerCongestNum"] = strconv.FormatInt(timers.Pending, 10)
 	table["timerReadBehind"] = strconv.FormatInt(int64(timers.Overdue.Seconds()), 10)
-	for level := range a.svc.MaxDelayLevel() {
-		if end := a.store.MaxOffset(record.ScheduleTopic, level); end > 0 {
+	for level := range p.svc.MaxDelayLevel() {
+		if end := p.store.MaxOffset(record.ScheduleTopic, level); end > 0 {
 			table[fmt.Sprintf("scheduleMessageOffset_%d", level+1)] = fmt.Sprintf("%d,%d",
-				a.tables.DelayProgress(int(level+1)), end)
+				p.tables.DelayProgress(int(level+1)), end)
 		}
 	}
 }
@@ -138,8 +138,8 @@ func gibibytes(n int64) string {
 }
 
 // earliestStored returns the store time of the log's first record, or -1 if there is none.
-func (a *Admin) earliestStored(st store.Stats) int64 {
-	rec, release, err := a.store.RecordAt(st.MinOffset)
+func (p *Processor) earliestStored(st store.Stats) int64 {
+	rec, release, err := p.store.RecordAt(st.MinOffset)
 	if err != nil {
 		return -1
 	}
@@ -160,9 +160,9 @@ var zeroRuntimeKeys = [...]string{
 }
 
 // brokerStats serves VIEW_BROKER_STATS_DATA with this node's figures of one item for a minute, an hour and a day.
-func (a *Admin) brokerStats(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) brokerStats(cmd *remoting.Command) *remoting.Command {
 	name, key := cmd.GetString("statsName"), cmd.GetString("statsKey")
-	item := a.svc.Counts.Items.Find(name, key)
+	item := p.svc.Counts.Items.Find(name, key)
 	if item == nil {
 		return withExt(refusal(remoting.ResponseSystemError, "The stats <%s> <%s> not exist", name, key))
 	}

@@ -17,12 +17,11 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/transport"
 	"raftmq/transport/answer"
-	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
 // putTopic serves UPDATE_AND_CREATE_TOPIC. As in RocketMQ, the field "order" is ignored.
-func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+func (p *Processor) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var h remoting.CreateTopicHeader
 	badHeader := h.Decode(cmd)
 	change := catalog.TopicChange{Standby: cmd.GetString(remoting.StandbyField)}
@@ -39,11 +38,11 @@ func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.C
 	}
 	var err error
 	change.Attributes, err = catalog.ParseAttributeChanges(cmd.GetString("attributes"))
-	if err = cmp.Or(a.catalog.CheckTopicName(h.Topic), badHeader, err); err == nil {
-		err = a.checkFurtherQueues(cmd, change.TopicConfig)
+	if err = cmp.Or(p.catalog.CheckTopicName(h.Topic), badHeader, err); err == nil {
+		err = p.checkFurtherQueues(cmd, change.TopicConfig)
 	}
 	if err == nil {
-		err = a.changeTopics(ctx, change)
+		err = p.changeTopics(ctx, change)
 	}
 	if err != nil {
 		return result(err)
@@ -58,13 +57,13 @@ func (a *Admin) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.C
 }
 
 // checkFurtherQueues applies remoting.FurtherQueuesField.
-func (a *Admin) checkFurtherQueues(cmd *remoting.Command, t command.TopicConfig) error {
+func (p *Processor) checkFurtherQueues(cmd *remoting.Command, t command.TopicConfig) error {
 	further, _ := strconv.ParseUint(cmd.GetString(remoting.FurtherQueuesField), 10, 24) // It is 0 without the field.
 	if further == 0 {
 		return nil
 	}
 	t.ReadQueueNums = queuesOf(t) + int32(further)
-	release, err := a.svc.Quotas.ReserveQueues(t)
+	release, err := p.svc.Quotas.ReserveQueues(t)
 	if err != nil {
 		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 	}
@@ -74,23 +73,23 @@ func (a *Admin) checkFurtherQueues(cmd *remoting.Command, t command.TopicConfig)
 
 // changeTopics makes the changes, and logs what they mean for the order of keys. RocketMQ's tools show nothing of a
 // successful response, so the log is the only place for a warning.
-func (a *Admin) changeTopics(ctx context.Context, changes ...catalog.TopicChange) error {
-	before := make([]api.CatalogTopic, len(changes))
+func (p *Processor) changeTopics(ctx context.Context, changes ...catalog.TopicChange) error {
+	before := make([]metadata.Topic, len(changes))
 	for i, change := range changes {
-		before[i] = a.catalogTopic(change.TopicName)
+		before[i], _ = p.tables.DescribeTopic(change.TopicName)
 	}
-	if err := a.catalog.PutTopics(ctx, changes...); err != nil {
+	if err := p.catalog.PutTopics(ctx, changes...); err != nil {
 		return err
 	}
 	for i, was := range before {
-		is := a.catalogTopic(changes[i].TopicName)
+		is, _ := p.tables.DescribeTopic(changes[i].TopicName)
 		switch {
-		case !is.Order && is.MessageType != metadata.FIFO:
-		case was.TopicName == "" && is.State == command.ShareClosed:
-			a.svc.Logger.Warn("the new share of a FIFO topic is closed, because it would move keys; open it with "+
+		case !is.Order && p.tables.MessageType(is.TopicName) != metadata.FIFO:
+		case was.TopicName == "" && is.Closing.State == command.ShareClosed:
+			p.svc.Logger.Warn("the new share of a FIFO topic is closed, because it would move keys; open it with "+
 				"raftmq topic set --on --pause", "topic", is.TopicName)
-		case was.TopicName != "" && is.State == command.ShareOpen && was.WriteQueueNums != is.WriteQueueNums:
-			a.svc.Logger.Warn("keys move to other queues, so new messages can overtake unconsumed messages; "+
+		case was.TopicName != "" && is.Closing.State == command.ShareOpen && was.WriteQueueNums != is.WriteQueueNums:
+			p.svc.Logger.Warn("keys move to other queues, so new messages can overtake unconsumed messages; "+
 				"raftmq topic set --queues --pause keeps the order", "topic", is.TopicName)
 		}
 	}
@@ -98,7 +97,7 @@ func (a *Admin) changeTopics(ctx context.Context, changes ...catalog.TopicChange
 }
 
 // putTopics serves UPDATE_AND_CREATE_TOPIC_LIST.
-func (a *Admin) putTopics(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+func (p *Processor) putTopics(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var in struct {
 		Topics []remoting.TopicConfig `json:"topicConfigList"`
 	}
@@ -109,53 +108,53 @@ func (a *Admin) putTopics(ctx context.Context, cmd *remoting.Command) *remoting.
 	for i, t := range in.Topics {
 		changes[i] = catalog.TopicChange{TopicConfig: t.TopicConfig, Attributes: t.Attributes}
 	}
-	return result(a.changeTopics(ctx, changes...))
+	return result(p.changeTopics(ctx, changes...))
 }
 
 // deleteTopic serves DELETE_TOPIC_IN_BROKER.
-func (a *Admin) deleteTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
+func (p *Processor) deleteTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	whole := messaging.IsTrue(cmd.Get(remoting.WholeTopicField))
-	return result(a.catalog.DeleteTopic(ctx, cmd.GetString("topic"), whole))
+	return result(p.catalog.DeleteTopic(ctx, cmd.GetString("topic"), whole))
 }
 
 // describeTopic returns a topic as RocketMQ's tools read it.
-func (a *Admin) describeTopic(t command.TopicConfig) remoting.TopicConfig {
-	all, _ := a.tables.DescribeTopic(t.TopicName)
+func (p *Processor) describeTopic(t command.TopicConfig) remoting.TopicConfig {
+	all, _ := p.tables.DescribeTopic(t.TopicName)
 	t.Order = all.Order
 	return remoting.TopicConfig{TopicConfig: t, Attributes: all.Attributes}
 }
 
 // allTopics serves GET_ALL_TOPIC_CONFIG.
-func (a *Admin) allTopics(cmd *remoting.Command) *remoting.Command {
-	topics, version := a.tables.Topics()
+func (p *Processor) allTopics(cmd *remoting.Command) *remoting.Command {
+	topics, version := p.tables.Topics()
 	body := &remoting.TopicConfigSerializeWrapper{
 		DataVersion:      remoting.DataVersion{Counter: version.Counter, Timestamp: version.Timestamp},
 		TopicConfigTable: make(map[string]remoting.TopicConfig, len(topics)),
 	}
 	for _, t := range topics {
-		if a.cfg.Access.Sees(cmd, t.TopicName) {
-			body.TopicConfigTable[t.TopicName] = a.describeTopic(t)
+		if p.cfg.Access.Sees(cmd, t.TopicName) {
+			body.TopicConfigTable[t.TopicName] = p.describeTopic(t)
 		}
 	}
 	return withExt(encoded(body))
 }
 
 // withTopic answers with what f returns for the topic that a request names, if that exists.
-func (a *Admin) withTopic(cmd *remoting.Command, f func(command.TopicConfig) *remoting.Command) *remoting.Command {
-	if t, ok := a.tables.TopicBytes(cmd.Get("topic")); ok {
+func (p *Processor) withTopic(cmd *remoting.Command, f func(command.TopicConfig) *remoting.Command) *remoting.Command {
+	if t, ok := p.tables.TopicBytes(cmd.Get("topic")); ok {
 		return f(t)
 	}
 	return refusal(remoting.ResponseTopicNotExist, "topic[%s] not exist", cmd.Get("topic"))
 }
 
 // topicConfig serves GET_TOPIC_CONFIG.
-func (a *Admin) topicConfig(cmd *remoting.Command) func(transport.Responder) {
-	resp := a.withTopic(cmd, func(t command.TopicConfig) *remoting.Command { return encoded(new(a.describeTopic(t))) })
+func (p *Processor) topicConfig(cmd *remoting.Command) func(transport.Responder) {
+	resp := p.withTopic(cmd, func(t command.TopicConfig) *remoting.Command { return encoded(new(p.describeTopic(t))) })
 	for field, name := range map[string]string{
 		remoting.DuplicatesField: stats.TopicDuplicates,
 		remoting.InDoubtField:    stats.TopicInDoubt,
 	} {
-		if item := a.svc.Counts.Items.Find(name, cmd.GetString("topic")); item != nil {
+		if item := p.svc.Counts.Items.Find(name, cmd.GetString("topic")); item != nil {
 			resp.Set(field, strconv.FormatInt(item.Value(), 10))
 		}
 	}
@@ -163,14 +162,14 @@ func (a *Admin) topicConfig(cmd *remoting.Command) func(transport.Responder) {
 }
 
 // topicStats serves GET_TOPIC_STATS_INFO.
-func (a *Admin) topicStats(cmd *remoting.Command) *remoting.Command {
-	return a.withTopic(cmd, func(t command.TopicConfig) *remoting.Command {
+func (p *Processor) topicStats(cmd *remoting.Command) *remoting.Command {
+	return p.withTopic(cmd, func(t command.TopicConfig) *remoting.Command {
 		body := &remoting.TopicStatsTable{}
 		for q := range queuesOf(t) {
-			span := a.svc.Span(t.TopicName, q)
+			span := p.svc.Span(t.TopicName, q)
 			body.OffsetTable = append(body.OffsetTable, remoting.TopicStats{
-				Queue:               a.queue(t.TopicName, q),
-				LastUpdateTimestamp: max(a.svc.StoreTime(t.TopicName, q, span.End-1), 0),
+				Queue:               p.queue(t.TopicName, q),
+				LastUpdateTimestamp: max(p.svc.StoreTime(t.TopicName, q, span.End-1), 0),
 				MaxOffset:           span.End,
 				MinOffset:           span.First,
 			})
@@ -184,23 +183,23 @@ func (a *Admin) topicStats(cmd *remoting.Command) *remoting.Command {
 func queuesOf(t command.TopicConfig) int32 { return max(t.WriteQueueNums, t.ReadQueueNums) }
 
 // queue names a queue of this broker.
-func (a *Admin) queue(topic string, id int32) remoting.MessageQueue {
-	return remoting.MessageQueue{BrokerName: a.svc.BrokerName, QueueID: id, Topic: topic}
+func (p *Processor) queue(topic string, id int32) remoting.MessageQueue {
+	return remoting.MessageQueue{BrokerName: p.svc.BrokerName, QueueID: id, Topic: topic}
 }
 
 // groupsOfTopic serves QUERY_TOPIC_CONSUME_BY_WHO with the groups that subscribe now and those that have offsets.
-func (a *Admin) groupsOfTopic(cmd *remoting.Command) *remoting.Command {
+func (p *Processor) groupsOfTopic(cmd *remoting.Command) *remoting.Command {
 	topic := cmd.GetString("topic")
-	names := slices.AppendSeq(append([]string{}, a.cfg.Clients.GroupsOfTopic(topic)...),
-		maps.Keys(a.tables.TopicOffsets(topic)))
-	names = slices.DeleteFunc(names, func(g string) bool { return !a.cfg.Access.SeesGroup(cmd, g) })
+	names := slices.AppendSeq(append([]string{}, p.cfg.Clients.GroupsOfTopic(topic)...),
+		maps.Keys(p.tables.TopicOffsets(topic)))
+	names = slices.DeleteFunc(names, func(g string) bool { return !p.cfg.Access.SeesGroup(cmd, g) })
 	slices.Sort(names)
 	return asJSON(map[string][]string{"groupList": slices.Compact(names)})
 }
 
 // systemTopics serves GET_SYSTEM_TOPIC_LIST_FROM_BROKER.
-func (a *Admin) systemTopics(*remoting.Command) *remoting.Command {
-	names := append([]string{a.svc.ClusterName, a.svc.BrokerName, a.svc.ClusterName + record.ReplySuffix},
+func (p *Processor) systemTopics(*remoting.Command) *remoting.Command {
+	names := append([]string{p.svc.ClusterName, p.svc.BrokerName, p.svc.ClusterName + record.ReplySuffix},
 		record.ReservedTopics...)
 	slices.Sort(names)
 	return encoded(&remoting.TopicList{TopicList: names})

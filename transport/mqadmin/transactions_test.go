@@ -14,7 +14,7 @@ import (
 )
 
 func (n *node) transactions(req api.TransactionsRequest) api.TransactionPage {
-	page, err := n.admin.ListTransactions(n.t.Context(), req)
+	page, err := n.actions.ListTransactions(n.t.Context(), req)
 	must(err)
 	return page
 }
@@ -45,7 +45,7 @@ func TestTransactionsInPages(t *testing.T) {
 		id := listed[0].ID
 		changes := func(action, topic, id string, want api.TransactionChanged) {
 			t.Helper()
-			got, err := n.admin.ChangeTransaction(t.Context(), api.TransactionChange{Action: action, Topic: topic,
+			got, err := n.actions.ChangeTransaction(t.Context(), api.TransactionChange{Action: action, Topic: topic,
 				ID: id})
 			if got != want || err != nil {
 				t.Errorf("%s of %s in %s: %+v, %v", action, id, topic, got, err)

@@ -18,7 +18,7 @@ import (
 // held for it, and it needs no leader.
 
 // backupStart takes a snapshot and returns its position.
-func (o *Operator) backupStart(context.Context, api.Empty) (api.BackupStart, error) {
+func (o *Service) backupStart(context.Context, api.Empty) (api.BackupStart, error) {
 	if !o.cfg.Peers.CaughtUp() {
 		return api.BackupStart{}, fmt.Errorf("%w: this node has not caught up: ask another node", ErrRefused)
 	}
@@ -64,7 +64,7 @@ func (o *Operator) backupStart(context.Context, api.Empty) (api.BackupStart, err
 	return api.BackupStart{}, errors.New("this node has nothing to back up yet")
 }
 
-func (o *Operator) readHead(id string) ([]byte, error) {
+func (o *Service) readHead(id string) ([]byte, error) {
 	if id == "" || filepath.Base(id) != id {
 		return nil, fmt.Errorf("%q is not the id of a snapshot", id)
 	}
@@ -80,7 +80,7 @@ func (o *Operator) readHead(id string) ([]byte, error) {
 const statePart = 8 << 20
 
 // backupState serves api.GetBackupState. A snapshot is kept until the one after the next.
-func (o *Operator) backupState(_ context.Context, req api.BackupState) (api.Raw, error) {
+func (o *Service) backupState(_ context.Context, req api.BackupState) (api.Raw, error) {
 	raw, err := o.readHead(req.Snapshot)
 	if err == nil && (req.Offset < 0 || req.Offset > int64(len(raw))) {
 		err = fmt.Errorf("offset %d of %d bytes", req.Offset, len(raw))

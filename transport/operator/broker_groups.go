@@ -12,7 +12,7 @@ import (
 const outdatedNotice = 10 * time.Second
 
 // addBrokerGroups completes the status of a node whose cluster has several broker groups.
-func (o *Operator) addBrokerGroups(s *api.NodeStatus) {
+func (o *Service) addBrokerGroups(s *api.NodeStatus) {
 	d, self := o.cfg.Tables.Directory(), o.cfg.Members.Self()
 	if !d.Several() && self.HomeGroup == "" {
 		return
@@ -35,7 +35,7 @@ func (o *Operator) addBrokerGroups(s *api.NodeStatus) {
 }
 
 // nodesOf lists the nodes of another broker group that the directory has, and those that gossip sees running.
-func (o *Operator) nodesOf(brokerGroup string) (nodes []api.ListedNode) {
+func (o *Service) nodesOf(brokerGroup string) (nodes []api.ListedNode) {
 	for _, n := range o.cfg.Tables.Directory().Copy(brokerGroup).Head.Nodes {
 		nodes = append(nodes, api.ListedNode{NodeID: n.ID, ClientAddr: n.ClientAddr})
 	}
@@ -54,7 +54,7 @@ func (o *Operator) nodesOf(brokerGroup string) (nodes []api.ListedNode) {
 
 // AppendDirectoryMetrics writes a series for each other broker group. Followers have them too: they tell the alerts
 // which groups exist.
-func (o *Operator) AppendDirectoryMetrics(dst []byte) []byte {
+func (o *Service) AppendDirectoryMetrics(dst []byte) []byte {
 	const name = "raftmq_directory_outdated_seconds"
 	dst = append(dst, "# HELP "+name+" on the leader, for how long it has failed to copy the listing of the broker "+
 		"group of_group\n# TYPE "+name+" gauge\n"...)

@@ -19,7 +19,7 @@ const maxCPUProfile = time.Minute
 
 // diagnostics collects what this node can say about itself for a bug report. What cannot be collected is replaced by
 // the reason.
-func (o *Operator) diagnostics(ctx context.Context, r api.DiagnosticsRequest) (api.DiagnosticsAnswer, error) {
+func (o *Service) diagnostics(ctx context.Context, r api.DiagnosticsRequest) (api.DiagnosticsAnswer, error) {
 	a := api.DiagnosticsAnswer{NodeID: o.cfg.Self.NodeID}
 	add := func(name string, write func(w io.Writer) error) error {
 		var packed bytes.Buffer

@@ -9,8 +9,8 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/retention"
 	"raftmq/transport/api"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/metrics"
-	"raftmq/transport/mqadmin"
 )
 
 // maxLosses is how many losses a status names.
@@ -50,7 +50,7 @@ func Unread(counts []command.Loss) *api.LossList {
 }
 
 // diskStatus adds how full the disks are, and what was lost.
-func (o *Operator) diskStatus(s *api.NodeStatus) {
+func (o *Service) diskStatus(s *api.NodeStatus) {
 	space := o.cfg.Store.Space()
 	s.DiskRatio, s.DiskFree, s.DiskTotal = space.CommitLog.Ratio(), space.CommitLog.Usable, space.CommitLog.Total
 	s.DiskReserve = o.cfg.Store.HeldReserve()
@@ -60,19 +60,19 @@ func (o *Operator) diskStatus(s *api.NodeStatus) {
 }
 
 // quotaStatus adds who fills the disk, and the quotas that need attention.
-func (o *Operator) quotaStatus(s *api.NodeStatus) {
+func (o *Service) quotaStatus(s *api.NodeStatus) {
 	if s.Disk.State != api.DiskFine && !s.Disk.RaftDiskFull {
-		s.LargestTopics = o.cfg.Admin.LargestTopics()
+		s.LargestTopics = o.cfg.Resources.LargestTopics()
 	}
 	if s.Ready {
-		s.Quotas = o.cfg.Admin.QuotaTroubles()
+		s.Quotas = o.cfg.Resources.QuotaTroubles()
 	}
 }
 
 // recentLosses returns the recent losses that belong to no group, or nil.
-func (o *Operator) recentLosses() *api.LossList {
+func (o *Service) recentLosses() *api.LossList {
 	since := o.cfg.Now().Add(-api.LossIsRecent).UnixMilli()
-	return largestLosses(slices.DeleteFunc(mqadmin.Losses(o.cfg.Tables.Losses().Of("")),
+	return largestLosses(slices.DeleteFunc(consumergroups.Losses(o.cfg.Tables.Losses().Of("")),
 		func(l api.Loss) bool { return l.LastMillis < since }))
 }
 
@@ -86,7 +86,7 @@ func largestLosses(all []api.Loss) *api.LossList {
 }
 
 // LossMetrics count what the cluster has deleted, by reason.
-func (o *Operator) LossMetrics() (list []metrics.Metric) {
+func (o *Service) LossMetrics() (list []metrics.Metric) {
 	for reason, of := range map[string]func(metadata.ByReason) int64{
 		"age":  func(n metadata.ByReason) int64 { return n.Age },
 		"disk": func(n metadata.ByReason) int64 { return n.Disk },

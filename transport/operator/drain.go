@@ -51,7 +51,7 @@ func millisSince(unixMillis int64) int64 {
 	return max(time.Now().UnixMilli()-unixMillis, 0)
 }
 
-func (o *Operator) drainStatus() api.DrainStatus {
+func (o *Service) drainStatus() api.DrainStatus {
 	d, stats := o.cfg.Drain, o.cfg.Broker.Stats()
 	s := api.DrainStatus{
 		NodeID:          o.cfg.Self.NodeID,
@@ -73,7 +73,7 @@ func (o *Operator) drainStatus() api.DrainStatus {
 
 // drain begins or ends draining. If it is called again, it checks the majority again, and transfers leadership again if
 // this node leads again.
-func (o *Operator) drain(ctx context.Context, req api.DrainRequest) (api.DrainStatus, error) {
+func (o *Service) drain(ctx context.Context, req api.DrainRequest) (api.DrainStatus, error) {
 	if req.Cancel {
 		err := o.endDrain()
 		return o.drainStatus(), err
@@ -101,7 +101,7 @@ func (o *Operator) drain(ctx context.Context, req api.DrainRequest) (api.DrainSt
 }
 
 // drainOnce makes this node drain if the cluster can do without it.
-func (o *Operator) drainOnce(ctx context.Context, force bool) error {
+func (o *Service) drainOnce(ctx context.Context, force bool) error {
 	check := func() error {
 		if force {
 			return nil
@@ -128,7 +128,7 @@ func (o *Operator) drainOnce(ctx context.Context, force bool) error {
 	return nil
 }
 
-func (o *Operator) endDrain() error {
+func (o *Service) endDrain() error {
 	o.cfg.Drain.since.Store(0)
 	return o.announceDrain(false)
 }
@@ -146,7 +146,7 @@ func pause(ctx context.Context) bool {
 
 // DrainToStop drains a node that was told to stop. It returns when clients no longer need the node, when waiting would
 // serve nobody, or when ctx ends. While the cluster has no majority without this node, the node goes on serving.
-func (o *Operator) DrainToStop(ctx context.Context) {
+func (o *Service) DrainToStop(ctx context.Context) {
 	o.cfg.Drain.stopping.Store(true)
 	if o.cfg.Peers.NeverVotes() {
 		return
@@ -175,7 +175,7 @@ func (o *Operator) DrainToStop(ctx context.Context) {
 
 // tooEarlyToDrain reports whether a drain would send clients to a voter that they do not know or have not reconnected
 // to, while ctx leaves time to wait for that and to drain.
-func (o *Operator) tooEarlyToDrain(ctx context.Context) bool {
+func (o *Service) tooEarlyToDrain(ctx context.Context) bool {
 	if end, ok := ctx.Deadline(); o.cfg.Drain.On() || ok && time.Until(end) < 2*knownAfter {
 		return false
 	}
@@ -184,7 +184,7 @@ func (o *Operator) tooEarlyToDrain(ctx context.Context) bool {
 
 // clusterGoesOn reports whether this node belongs to a majority in which another node is not stopping. It asks again
 // before it says no, because the others may just have been slow.
-func (o *Operator) clusterGoesOn(ctx context.Context) bool {
+func (o *Service) clusterGoesOn(ctx context.Context) bool {
 	for attempt := 1; ; attempt++ {
 		others := o.ask(ctx, o.otherVoters())
 		up, stays := 1, false
@@ -203,6 +203,6 @@ func (o *Operator) clusterGoesOn(ctx context.Context) bool {
 }
 
 // announceDrain makes routes name another node's standby port, or this one's again.
-func (o *Operator) announceDrain(drains bool) error {
+func (o *Service) announceDrain(drains bool) error {
 	return o.cfg.Members.UpdateTags(func(t *membership.Tags) { t.Draining = drains })
 }

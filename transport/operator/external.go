@@ -9,7 +9,7 @@ import (
 )
 
 // advertise changes this node's external address.
-func (o *Operator) advertise(_ context.Context, req api.Advertisement) (api.Advertisement, error) {
+func (o *Service) advertise(_ context.Context, req api.Advertisement) (api.Advertisement, error) {
 	if err := o.cfg.Advertise(req.Address); err != nil {
 		return api.Advertisement{}, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
@@ -19,7 +19,7 @@ func (o *Operator) advertise(_ context.Context, req api.Advertisement) (api.Adve
 }
 
 // showExternal gives a status the addresses of the external side, so that a tool outside finds the other nodes.
-func (o *Operator) showExternal(s *api.NodeStatus) {
+func (o *Service) showExternal(s *api.NodeStatus) {
 	s.External, s.LeaderAddress = true, ""
 	s.Standby.Address, s.Standby.Problem = o.cfg.Members.Self().ExternalStandbyAddr, ""
 	for i := range s.Peers {

@@ -7,7 +7,7 @@ import (
 
 // Ready is the rule behind /health/ready: nil when this node can serve clients and counts toward the majority, or when
 // it never votes and follows a leader as a member.
-func (o *Operator) Ready() error {
+func (o *Service) Ready() error {
 	if !o.cfg.Peers.CaughtUp() && len(o.cfg.Peers.Members()) == 0 && o.cfg.Raft.State().LeaderID == "" {
 		return errors.New(o.NoClusterText())
 	}
@@ -28,7 +28,7 @@ func (o *Operator) Ready() error {
 }
 
 // Leading is the rule behind /health/leader: nil when this node leads and takes writes.
-func (o *Operator) Leading() error {
+func (o *Service) Leading() error {
 	if s := o.cfg.Raft.State(); !s.Ready {
 		return fmt.Errorf("this node is %s; leader: %q", s.Role, s.LeaderID)
 	}

@@ -23,7 +23,7 @@ type voterStatus struct {
 
 // ask fetches the status of several nodes at once. Gossip would take seconds to notice a node that has just stopped,
 // and never notices a quick restart.
-func (o *Operator) ask(ctx context.Context, ids []string) []voterStatus {
+func (o *Service) ask(ctx context.Context, ids []string) []voterStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answers := make([]voterStatus, len(ids))
@@ -41,12 +41,12 @@ func (o *Operator) ask(ctx context.Context, ids []string) []voterStatus {
 }
 
 // otherVoters returns the ids of the voters without this node.
-func (o *Operator) otherVoters() []string {
+func (o *Service) otherVoters() []string {
 	return slices.DeleteFunc(o.cfg.Peers.Voters(), func(id string) bool { return id == o.cfg.Self.NodeID })
 }
 
 // hasVote reports whether this node, with its present data, is a voter.
-func (o *Operator) hasVote() bool {
+func (o *Service) hasVote() bool {
 	self, _ := o.cfg.Peers.Self()
 	return self.Voter
 }
@@ -89,7 +89,7 @@ func majorityWithout(self string, others []voterStatus) error {
 }
 
 // checkMajority returns an error if the cluster would have no majority without this node.
-func (o *Operator) checkMajority(ctx context.Context) error {
+func (o *Service) checkMajority(ctx context.Context) error {
 	if !o.hasVote() {
 		return nil
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // transfer transfers leadership. Leader only.
-func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (api.TransferAnswer, error) {
+func (o *Service) transfer(ctx context.Context, req api.TransferRequest) (api.TransferAnswer, error) {
 	raft := o.cfg.Raft
 	if req.To == o.cfg.Self.NodeID {
 		return api.TransferAnswer{From: o.cfg.Self.NodeID, Leader: o.cfg.Self.NodeID}, nil
@@ -55,7 +55,7 @@ func (o *Operator) transfer(ctx context.Context, req api.TransferRequest) (api.T
 
 // removeNode removes a node from the configuration. Leader only. A removal that might not commit,
 // or that would leave no quorum, is refused (F63).
-func (o *Operator) removeNode(ctx context.Context, req api.RemoveRequest) (api.Empty, error) {
+func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Empty, error) {
 	v := Voters{o.cfg.Raft}
 	list, err := v.List()
 	if err != nil {
@@ -113,7 +113,7 @@ func (o *Operator) removeNode(ctx context.Context, req api.RemoveRequest) (api.E
 
 // awaitQuorumWithout waits until a majority of the voters that would stay has answered this leader
 // since now. Earlier answers may be from before a network partition.
-func (o *Operator) awaitQuorumWithout(ctx context.Context, target membership.Voter, list []membership.Voter) error {
+func (o *Service) awaitQuorumWithout(ctx context.Context, target membership.Voter, list []membership.Voter) error {
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	began := time.Now()
@@ -136,7 +136,7 @@ func (o *Operator) awaitQuorumWithout(ctx context.Context, target membership.Vot
 }
 
 // isAlive reports whether gossip sees this very incarnation.
-func (o *Operator) isAlive(v membership.Voter) bool {
+func (o *Service) isAlive(v membership.Voter) bool {
 	for _, m := range o.cfg.Members.Members() {
 		if m.NodeID == v.NodeID && m.Incarnation == v.Incarnation {
 			return !m.Leaving && m.Lives()
@@ -147,7 +147,7 @@ func (o *Operator) isAlive(v membership.Voter) bool {
 
 // staysAlive waits until a node that gossip sees alive answers this leader, which reports true, or gossip sees it fail.
 // That takes some ten seconds after a node has stopped; if it was removed earlier, the reconciler would add it again.
-func (o *Operator) staysAlive(ctx context.Context, v membership.Voter) bool {
+func (o *Service) staysAlive(ctx context.Context, v membership.Voter) bool {
 	ctx, cancel := context.WithTimeout(ctx, failureTimeout)
 	defer cancel()
 	began := time.Now()
@@ -166,7 +166,7 @@ func (o *Operator) staysAlive(ctx context.Context, v membership.Voter) bool {
 
 // awaitLeaving waits until gossip reports that the node is about to leave: otherwise the reconciler
 // would add it again at once.
-func (o *Operator) awaitLeaving(ctx context.Context, v membership.Voter) error {
+func (o *Service) awaitLeaving(ctx context.Context, v membership.Voter) error {
 	ctx, cancel := context.WithTimeout(ctx, gossipTimeout)
 	defer cancel()
 	for o.isAlive(v) {
@@ -180,7 +180,7 @@ func (o *Operator) awaitLeaving(ctx context.Context, v membership.Voter) error {
 }
 
 // leave removes this node from its cluster for good. It stays a member if that is rejected.
-func (o *Operator) leave(ctx context.Context, _ api.Empty) (api.Empty, error) {
+func (o *Service) leave(ctx context.Context, _ api.Empty) (api.Empty, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	servers, err := o.cfg.Raft.Servers()
@@ -214,7 +214,7 @@ func (o *Operator) leave(ctx context.Context, _ api.Empty) (api.Empty, error) {
 
 // askToBeRemoved transfers leadership and asks the next leader to remove this node; it starts over
 // if this node becomes the leader again.
-func (o *Operator) askToBeRemoved(ctx context.Context) error {
+func (o *Service) askToBeRemoved(ctx context.Context) error {
 	for {
 		if removed, err := o.askOnceToBeRemoved(ctx); removed || err != nil {
 			return err
@@ -224,7 +224,7 @@ func (o *Operator) askToBeRemoved(ctx context.Context) error {
 }
 
 // askOnceToBeRemoved reports false when this node leads again.
-func (o *Operator) askOnceToBeRemoved(ctx context.Context) (removed bool, err error) {
+func (o *Service) askOnceToBeRemoved(ctx context.Context) (removed bool, err error) {
 	raft := o.cfg.Raft
 	for raft.State().Role == raftnode.Leader {
 		if err := o.HandOver(ctx); err != nil {
@@ -258,7 +258,7 @@ func (o *Operator) askOnceToBeRemoved(ctx context.Context) (removed bool, err er
 }
 
 // Forget deletes a removed node from the tables. Leader only.
-func (o *Operator) Forget(ctx context.Context, nodeID string) error {
+func (o *Service) Forget(ctx context.Context, nodeID string) error {
 	if _, ok := o.cfg.Tables.Node(nodeID); !ok {
 		return nil
 	}

@@ -3,7 +3,7 @@ package operator
 import "raftmq/transport/metrics"
 
 // Metrics reports this node's figures that no single part lists by itself.
-func (o *Operator) Metrics(gauge, counter metrics.Report) {
+func (o *Service) Metrics(gauge, counter metrics.Report) {
 	g, broker := &o.cfg, o.cfg.Broker.Stats()
 	gauge("leader", "1 while this node leads and takes writes", metrics.Flag(g.Raft.State().Ready))
 	gauge("feature_level", "feature level that the cluster uses", float64(g.Tables.Level()))

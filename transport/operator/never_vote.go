@@ -16,13 +16,13 @@ var levelTooLowText = fmt.Sprintf("runs with --never-vote, which needs feature l
 	"nodes, and run raftmq cluster upgrade", command.LevelNeverVote)
 
 // waitsForLevel reports whether this node has met its cluster, and withholds its Raft address from it.
-func (o *Operator) waitsForLevel() bool {
+func (o *Service) waitsForLevel() bool {
 	return o.cfg.Members.Self().RaftAddr == "" && slices.ContainsFunc(o.cfg.Members.Members(),
 		func(m membership.Member) bool { return m.ClusterID != "" && m.BrokerGroup == o.cfg.Self.BrokerGroup })
 }
 
 // neverVoterLags returns how far each member that never votes is behind, by node id. Only a leader knows any.
-func (o *Operator) neverVoterLags() map[string]time.Duration {
+func (o *Service) neverVoterLags() map[string]time.Duration {
 	if o.cfg.Raft.State().Role != raftnode.Leader {
 		return nil
 	}
@@ -36,7 +36,7 @@ func (o *Operator) neverVoterLags() map[string]time.Duration {
 	return lags
 }
 
-func (o *Operator) neverVoteMetrics(gauge metrics.Report) {
+func (o *Service) neverVoteMetrics(gauge metrics.Report) {
 	var worst time.Duration
 	for _, lag := range o.neverVoterLags() {
 		worst = max(worst, lag)

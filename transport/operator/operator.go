@@ -1,9 +1,11 @@
-// Package operator answers RaftMQ's own requests, which come from operators (raftmq cluster, raftmq
-// node) and from other nodes, and reports this node's status, health and metrics.
+// Package operator is the server of RaftMQ's own requests, which package api declares. It brings each request to the
+// node that must serve it, and carries out the operations on nodes: membership, leadership, drains, upgrades, backups
+// and repairs. It also reports this node's status, health and metrics. The operations on topics, consumer groups and
+// messages are in package operator/resources.
 //
-// An operator's request has a JSON body and a JSON answer. Requests that only the leader can
-// execute are forwarded to it. A request that must not be executed is rejected with the reason and
-// with what to do instead.
+// RocketMQ's administration requests are served by package mqadmin. Package adminclient is the client of both.
+//
+// A request that must not be carried out is refused with the reason, and with what to do instead.
 package operator
 
 import (
@@ -29,7 +31,7 @@ import (
 	"raftmq/transport/api"
 	"raftmq/transport/broker"
 	"raftmq/transport/leader"
-	"raftmq/transport/mqadmin"
+	"raftmq/transport/operator/resources"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -47,7 +49,7 @@ const (
 // ErrRefused: an operator's request was rejected, with the reason.
 var ErrRefused = errors.New("refused")
 
-// Config has the parts of the node that an Operator queries and controls. All fields are required.
+// Config has the parts of the node that a Service queries and controls. All fields are required.
 type Config struct {
 	// Self is the part of this node's status that does not change while it runs.
 	Self api.NodeStatus
@@ -79,7 +81,7 @@ type Config struct {
 	Broker    *broker.Broker
 	Leader    *leader.Router
 	Home      *leader.Router // reaches the home group's leader
-	Admin     *mqadmin.Admin
+	Resources *resources.Actions
 	Server    *transport.Server
 	Standby   *transport.Server // of the standby port
 	// StandbyStatus is what the node knows about its standby port.
@@ -108,7 +110,7 @@ type Config struct {
 	// stops; false when it is stopping.
 	Spawn func(f func(ctx context.Context)) bool
 
-	// Diagnostics write this node's files for a bug report, by their names, beside those that the Operator has itself.
+	// Diagnostics write this node's files for a bug report, by their names, beside those that the Service has itself.
 	Diagnostics map[string]func(io.Writer) error
 
 	Logger hclog.Logger
@@ -122,62 +124,38 @@ type RaftScrub interface {
 	Problem() string
 }
 
-// Operator answers the requests of one node.
-type Operator struct {
+// Service serves RaftMQ's own requests on one node.
+type Service struct {
 	cfg      Config
 	started  time.Time
 	left     chan struct{}
 	leftOnce sync.Once
 }
 
-// New returns an Operator; Register makes a server use it.
-func New(cfg Config) *Operator {
-	return &Operator{cfg: cfg, started: time.Now(), left: make(chan struct{})}
+// New returns a Service; Register makes a server use it.
+func New(cfg Config) *Service {
+	return &Service{cfg: cfg, started: time.Now(), left: make(chan struct{})}
 }
 
 // Left is closed when this node has left its cluster permanently.
-func (o *Operator) Left() <-chan struct{} { return o.left }
+func (o *Service) Left() <-chan struct{} { return o.left }
 
 // RegisterStatus answers only the request for the status, by which a node finds out where an address leads.
-func (o *Operator) RegisterStatus(s *transport.Server) {
+func (o *Service) RegisterStatus(s *transport.Server) {
 	s.Handle(api.GetStatus.Code, o.answerStatus)
 }
 
 // Register answers RaftMQ's own requests on a server.
-func (o *Operator) Register(s *transport.Server) {
+func (o *Service) Register(s *transport.Server) {
 	o.cfg.LogRanges.Register(s)
 	o.RegisterStatus(s)
+	o.Serve(s, o.cfg.Resources.Handlers()...)
 	o.Serve(s,
 		api.TransferLeadership.Handler(o.transfer),
 		api.RemoveNode.Handler(o.removeNode),
 		api.ReadmitNode.Handler(o.readmit),
 		api.Mark.Handler(o.mark),
 		api.Upgrade.Handler(o.upgrade),
-		api.ListGroups.Handler(o.cfg.Admin.ListGroups),
-		api.ListTopics.Handler(o.cfg.Admin.ListTopics),
-		api.ListTimers.Handler(o.cfg.Admin.ListTimers),
-		api.ListTransactions.Handler(o.cfg.Admin.ListTransactions),
-		api.ChangeTransaction.Handler(o.cfg.Admin.ChangeTransaction),
-		api.ListQuotas.Handler(o.cfg.Admin.ListQuotas),
-		api.ChangeQuotas.Handler(o.cfg.Admin.ChangeQuotas),
-		api.PurgeTopic.Handler(o.cfg.Admin.PurgeTopic),
-		api.PlanPurge.Handler(o.cfg.Admin.PlanPurge),
-		api.GetPlacement.Handler(o.cfg.Admin.Placement),
-		api.GetShare.Handler(o.cfg.Admin.Share),
-		api.GetHoldings.Handler(o.cfg.Admin.Holdings),
-		api.ChangeShare.Handler(o.cfg.Admin.ChangeShare),
-		api.Retire.Handler(o.cfg.Admin.Retire),
-		api.GetCatalog.Handler(o.cfg.Admin.Catalog),
-		api.ChangeCatalog.Handler(o.cfg.Admin.ChangeCatalog),
-		api.CheckCatalog.Handler(o.cfg.Admin.CheckCatalog),
-		api.ListInFlight.Handler(o.cfg.Admin.ListInFlight),
-		api.ReleaseMessages.Handler(o.cfg.Admin.ReleaseMessages),
-		api.DeadLetterMessage.Handler(o.cfg.Admin.DeadLetterMessage),
-		api.ListInterventions.Handler(o.cfg.Admin.ListInterventions),
-		api.PlanReset.Handler(o.cfg.Admin.PlanReset),
-		api.ResetOffsets.Handler(o.cfg.Admin.ResetOffsets),
-		api.ResendDeadLetters.Handler(o.cfg.Admin.ResendDeadLetters),
-		api.SettleDeadLetters.Handler(o.cfg.Admin.SettleDeadLetters),
 		api.GetSettings.Handler(o.cfg.Settings),
 		api.Drain.Handler(o.drain),
 		api.Advertise.Handler(o.advertise),

@@ -13,7 +13,7 @@ import (
 )
 
 // readmit helps a node to become a member. Leader only.
-func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (api.ReadmitAnswer, error) {
+func (o *Service) readmit(ctx context.Context, req api.ReadmitRequest) (api.ReadmitAnswer, error) {
 	if req.Gossip != "" {
 		if _, err := o.cfg.Members.Join([]string{req.Gossip}); err != nil {
 			// memberlist's has several lines
@@ -66,7 +66,7 @@ func (o *Operator) readmit(ctx context.Context, req api.ReadmitRequest) (api.Rea
 }
 
 // candidate finds the node in gossip, or returns why it cannot be added.
-func (o *Operator) candidate(req api.ReadmitRequest) (membership.Member, error) {
+func (o *Service) candidate(req api.ReadmitRequest) (membership.Member, error) {
 	for _, m := range o.cfg.Members.Members() {
 		if m.NodeID != req.NodeID && (req.NodeID != "" || m.GossipAddr != req.Gossip) {
 			continue

@@ -14,7 +14,7 @@ import (
 )
 
 // mark appends a mark to the log. Leader only.
-func (o *Operator) mark(ctx context.Context, req api.MarkRequest) (api.MarkRequest, error) {
+func (o *Service) mark(ctx context.Context, req api.MarkRequest) (api.MarkRequest, error) {
 	if req.ID == "" {
 		req.ID = rand.Text()
 	}
@@ -25,7 +25,7 @@ func (o *Operator) mark(ctx context.Context, req api.MarkRequest) (api.MarkReque
 const maxMarkWait = time.Hour
 
 // checksum returns the checksums of this node's state at a mark.
-func (o *Operator) checksum(ctx context.Context, req api.ChecksumRequest) (api.ChecksumAnswer, error) {
+func (o *Service) checksum(ctx context.Context, req api.ChecksumRequest) (api.ChecksumAnswer, error) {
 	if req.Log && req.To > 0 {
 		sum, err := o.logChecksum(req.From, req.To)
 		return api.ChecksumAnswer{LogFrom: req.From, LogTo: req.To, Log: sum}, err
@@ -54,7 +54,7 @@ func (o *Operator) checksum(ctx context.Context, req api.ChecksumRequest) (api.C
 	return answer, err
 }
 
-func (o *Operator) logChecksum(from, to int64) (string, error) {
+func (o *Service) logChecksum(from, to int64) (string, error) {
 	sum, err := o.cfg.Store.Checksum(from, to)
 	if err != nil {
 		return "", fmt.Errorf("checksum of log bytes [%d,%d): %w", from, to, err)
@@ -64,7 +64,7 @@ func (o *Operator) logChecksum(from, to int64) (string, error) {
 
 // progress returns this node's running sums. A node that has not caught up ignores marks, so it
 // cannot be compared yet.
-func (o *Operator) progress(_ context.Context, req api.ProgressRequest) (api.ProgressAnswer, error) {
+func (o *Service) progress(_ context.Context, req api.ProgressRequest) (api.ProgressAnswer, error) {
 	if !o.cfg.Peers.CaughtUp() {
 		return api.ProgressAnswer{}, nil
 	}
@@ -87,13 +87,13 @@ func Aside(dir datadir.Dir) (list []api.DataAside) {
 }
 
 // repairLog compares log bytes with other nodes' and replaces damaged ones.
-func (o *Operator) repairLog(_ context.Context, req api.RepairLogRequest) (api.Empty, error) {
+func (o *Service) repairLog(_ context.Context, req api.RepairLogRequest) (api.Empty, error) {
 	return api.Empty{}, o.cfg.Store.QuarantineLog(req.From, req.To,
 		fmt.Errorf("the leader asks for a comparison: %s", req.Reason))
 }
 
 // rejoin serves the leader's request to join again: this node's state differs from the majority's.
-func (o *Operator) rejoin(_ context.Context, req api.RejoinRequest) (api.Empty, error) {
+func (o *Service) rejoin(_ context.Context, req api.RejoinRequest) (api.Empty, error) {
 	if req.NodeID != o.cfg.Self.NodeID {
 		return api.Empty{}, fmt.Errorf("%w: this node is %s, but the request is for %s", ErrRefused, o.cfg.Self.NodeID,
 			req.NodeID)
@@ -106,7 +106,7 @@ func (o *Operator) rejoin(_ context.Context, req api.RejoinRequest) (api.Empty, 
 }
 
 // snapshot takes a Raft snapshot now.
-func (o *Operator) snapshot(context.Context, api.Empty) (api.SnapshotAnswer, error) {
+func (o *Service) snapshot(context.Context, api.Empty) (api.SnapshotAnswer, error) {
 	if err := o.cfg.Raft.Snapshot(); err != nil {
 		return api.SnapshotAnswer{}, err
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // scrub starts a pass over all data of this node now.
-func (o *Operator) scrub(context.Context, api.Empty) (api.ScrubAnswer, error) {
+func (o *Service) scrub(context.Context, api.Empty) (api.ScrubAnswer, error) {
 	if o.cfg.ScrubRate <= 0 {
 		return api.ScrubAnswer{}, fmt.Errorf("%w: the scrub of %s is switched off (--scrub-rate 0)", ErrRefused,
 			o.cfg.Self.NodeID)

@@ -12,7 +12,7 @@ import (
 // Serve registers handlers on a server. Each request runs on a goroutine of its own, on the node that the declaration
 // of its operation names. Its context ends with the connection, so a request whose caller has given up is not carried
 // out later.
-func (o *Operator) Serve(s *transport.Server, handlers ...api.Handler) {
+func (o *Service) Serve(s *transport.Server, handlers ...api.Handler) {
 	for _, h := range handlers {
 		s.Handle(h.Code, func(r transport.Responder, cmd *remoting.Command) {
 			cmd = cmd.Clone()
@@ -30,7 +30,7 @@ func (o *Operator) Serve(s *transport.Server, handlers ...api.Handler) {
 	}
 }
 
-func (o *Operator) serveOrForward(ctx context.Context, h api.Handler, r transport.Responder, cmd *remoting.Command) {
+func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport.Responder, cmd *remoting.Command) {
 	if h.ServedBy == api.AskedNode {
 		serveHere(ctx, h, r, cmd)
 		return

@@ -19,7 +19,7 @@ import (
 
 // answerStatus serves api.GetStatus. It is no api.Handler, because it needs the port and an ext field of the request,
 // and must respond while the node stops.
-func (o *Operator) answerStatus(r transport.Responder, cmd *remoting.Command) {
+func (o *Service) answerStatus(r transport.Responder, cmd *remoting.Command) {
 	status := o.Status()
 	if r.External {
 		o.showExternal(&status)
@@ -47,7 +47,7 @@ func (o *Operator) answerStatus(r transport.Responder, cmd *remoting.Command) {
 }
 
 // Status is this node's status, as it sees itself.
-func (o *Operator) Status() api.NodeStatus {
+func (o *Service) Status() api.NodeStatus {
 	c := &o.cfg
 	state, idx, st := c.Raft.State(), c.Raft.Indexes(), c.Store.Stats()
 	settings, _ := c.Tables.Settings()
@@ -170,7 +170,7 @@ func (l *peerList) addServers(servers []raftnode.Server, self, incarnation strin
 }
 
 // peers combines Raft's configuration, the tables and gossip.
-func (o *Operator) peers(state raftnode.State) []api.PeerStatus {
+func (o *Service) peers(state raftnode.State) []api.PeerStatus {
 	list := peerList{at: map[string]int{}, leader: state.LeaderID}
 	o.addRaftPeers(&list, state.Role == raftnode.Leader)
 	for _, m := range o.cfg.Members.Members() {
@@ -201,7 +201,7 @@ func (o *Operator) peers(state raftnode.State) []api.PeerStatus {
 	return list.peers
 }
 
-func (o *Operator) addRaftPeers(list *peerList, leads bool) {
+func (o *Service) addRaftPeers(list *peerList, leads bool) {
 	servers, err := o.cfg.Raft.Servers()
 	if err != nil {
 		servers = nil // shutting down
@@ -223,7 +223,7 @@ func (o *Operator) addRaftPeers(list *peerList, leads bool) {
 }
 
 // problem describes the most important problem in one sentence, with what to do.
-func (o *Operator) problem(state raftnode.State, peers []api.PeerStatus, repair *api.RepairStatus) string {
+func (o *Service) problem(state raftnode.State, peers []api.PeerStatus, repair *api.RepairStatus) string {
 	voters, alive := 0, 0
 	var down []string
 	for _, p := range peers {
@@ -283,7 +283,7 @@ func (o *Operator) problem(state raftnode.State, peers []api.PeerStatus, repair 
 }
 
 // NoClusterText describes what a node without a configuration waits for.
-func (o *Operator) NoClusterText() string {
+func (o *Service) NoClusterText() string {
 	bootstrapExpect := o.cfg.BootstrapExpect
 	if bootstrapExpect == 0 && !o.cfg.Joins {
 		return "not part of a cluster, and it waits until one adds it (raftmq cluster add --gossip): start it with " +
@@ -307,7 +307,7 @@ func lostMajorityText(lost *raftnode.LostMajority) string {
 }
 
 // storeHealth fills in the status of scrub and repair.
-func (o *Operator) storeHealth(s *api.NodeStatus) {
+func (o *Service) storeHealth(s *api.NodeStatus) {
 	scrub, repair := o.cfg.Store.ScrubStats(), o.cfg.Store.RepairStats()
 	size := o.cfg.Store.SegmentSize()
 	s.Scrub = &api.ScrubStatus{
@@ -340,7 +340,7 @@ func (o *Operator) storeHealth(s *api.NodeStatus) {
 }
 
 // catchUpStatus is nil when nothing is under way.
-func (o *Operator) catchUpStatus() *api.CatchUpStatus {
+func (o *Service) catchUpStatus() *api.CatchUpStatus {
 	s := o.cfg.CatchUp.Status()
 	if s.State == "" {
 		return nil

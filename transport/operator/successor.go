@@ -22,7 +22,7 @@ func anyUnknown(uptime time.Duration, others []voterStatus) bool {
 }
 
 // HandOver transfers leadership to the voter that clients will miss least, if this node leads.
-func (o *Operator) HandOver(ctx context.Context) error {
+func (o *Service) HandOver(ctx context.Context) error {
 	raft := o.cfg.Raft
 	if raft.State().Role != raftnode.Leader {
 		return nil

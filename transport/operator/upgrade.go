@@ -28,7 +28,7 @@ type memberLevel struct {
 }
 
 // memberLevels lists the members of the Raft configuration.
-func (o *Operator) memberLevels() ([]memberLevel, error) {
+func (o *Service) memberLevels() ([]memberLevel, error) {
 	servers, err := o.cfg.Raft.Servers()
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (o *Operator) memberLevels() ([]memberLevel, error) {
 
 // askedLevels is memberLevels, but each member is asked itself: gossip lists for seconds a
 // node that has just been stopped, perhaps to be rolled back.
-func (o *Operator) askedLevels(ctx context.Context) ([]memberLevel, error) {
+func (o *Service) askedLevels(ctx context.Context) ([]memberLevel, error) {
 	members, err := o.memberLevels()
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func commonLevel(members []memberLevel) (level command.Level, missing []string) 
 
 // FirstLevel is the level of a new cluster: what all its first nodes can apply. If one cannot be
 // asked, an operator raises it later.
-func (o *Operator) FirstLevel() command.Level {
+func (o *Service) FirstLevel() command.Level {
 	members, err := o.memberLevels()
 	if err != nil {
 		return command.Oldest
@@ -104,7 +104,7 @@ func (o *Operator) FirstLevel() command.Level {
 }
 
 // upgrade raises the cluster's feature level to what all members can apply. Leader.
-func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (api.UpgradeAnswer, error) {
+func (o *Service) upgrade(ctx context.Context, req api.UpgradeRequest) (api.UpgradeAnswer, error) {
 	if !req.Check && req.Most == 0 && o.cfg.Tables.Directory().Several() { // All-Or-Aloud
 		return api.UpgradeAnswer{}, fmt.Errorf(
 			"%w: the command has not asked the other broker groups: repeat it with this release's "+
@@ -149,7 +149,7 @@ func (o *Operator) upgrade(ctx context.Context, req api.UpgradeRequest) (api.Upg
 
 // awaitLevel waits briefly until the other nodes have applied the new level: it is then stored in
 // their folders, even if they are stopped next.
-func (o *Operator) awaitLevel(ctx context.Context, members []memberLevel, level command.Level) {
+func (o *Service) awaitLevel(ctx context.Context, members []memberLevel, level command.Level) {
 	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
 	defer cancel()
 	var wg sync.WaitGroup

@@ -30,7 +30,7 @@ type readings struct {
 	votesAnyway      bool // it has a vote although it runs with --never-vote
 }
 
-func (o *Operator) readings(state raftnode.State) readings {
+func (o *Service) readings(state raftnode.State) readings {
 	c := &o.cfg
 	r := readings{
 		now:             c.Now(),
@@ -83,7 +83,7 @@ func (r readings) warnings() (list []string) {
 }
 
 // limitMetrics tell alerts how many connections and how many failed nodes are too many.
-func (o *Operator) limitMetrics(gauge metrics.Report) {
+func (o *Service) limitMetrics(gauge metrics.Report) {
 	var voters, used float64
 	servers, _ := o.cfg.Raft.Servers() // There are none while the node shuts down.
 	for _, s := range servers {

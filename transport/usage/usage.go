@@ -52,7 +52,7 @@ type Clients interface {
 	Reads(group, topic string) bool
 }
 
-// Figures has what the commands and the console show of groups; see mqadmin.Admin.
+// Figures has what the commands and the console show of groups; see consumergroups.Groups.
 type Figures interface {
 	Summaries() []api.GroupSummary
 	Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog

@@ -18,6 +18,7 @@ import (
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/broker"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/grpc"
 	"raftmq/transport/history"
 	"raftmq/transport/leader"
@@ -25,6 +26,7 @@ import (
 	"raftmq/transport/mqadmin"
 	"raftmq/transport/namesrv"
 	"raftmq/transport/operator"
+	"raftmq/transport/operator/resources"
 	"raftmq/transport/remoting"
 	"raftmq/transport/usage"
 )
@@ -62,8 +64,8 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.ports.gate.guard(r.messaging.ReleaseReads, r.raft.QuorumLost, server, standby)
 	r.broker.Register(server)
 	r.broker.RegisterStandby(standby)
-	admin := r.newAdmin()
-	r.admin = admin
+	r.newResources()
+	admin := r.newMQAdmin()
 	admin.Register(server)
 	admin.RegisterStandby(standby)
 	r.grpc.Register(server)
@@ -97,11 +99,11 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	users.Register(server)
 	users.Register(standby)
 	r.usage = r.newUsage()
-	r.operator = r.newOperator(admin)
+	r.operator = r.newOperator()
 	r.operator.Register(server)
 	r.operator.RegisterStatus(standby)
 	if r.cfg.Console {
-		r.history = r.newHistory(admin)
+		r.history = r.newHistory()
 		r.history.Register(server)
 		r.operator.Serve(server, api.GetHistory.Handler(r.history.Read))
 	}
@@ -224,7 +226,32 @@ func (r *Replica) newBroker() {
 	})
 }
 
-func (r *Replica) newAdmin() *mqadmin.Admin {
+// newResources builds what operators and metrics ask about topics and consumer groups.
+func (r *Replica) newResources() {
+	r.groups = consumergroups.New(consumergroups.Config{
+		Messaging: r.messaging,
+		Tables:    r.tables,
+		Store:     r.store,
+		Clients:   r.clients,
+		Calls:     r.clientCalls,
+		Leader:    r.router,
+	})
+	r.resources = resources.New(resources.Config{
+		Messaging:    r.messaging,
+		Tables:       r.tables,
+		Groups:       r.groups,
+		Clients:      r.clients,
+		Calls:        r.clientCalls,
+		Access:       r.access,
+		Down:         r.outages.Down,
+		LogRetention: func() time.Duration { return r.running().FileReservedTime },
+		Purge: func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error) {
+			return r.services.topics.Purge(ctx, topic, dryRun)
+		},
+	})
+}
+
+func (r *Replica) newMQAdmin() *mqadmin.Processor {
 	cfg := r.cfg
 	return mqadmin.New(mqadmin.Config{
 		Messaging:       r.messaging,
@@ -239,15 +266,12 @@ func (r *Replica) newAdmin() *mqadmin.Admin {
 		LeaderAddress:   r.leaderAddress,
 		ExternalLeader:  r.externalLeader,
 		IsExternalHost:  r.isExternalHost,
-		Down:            r.outages.Down,
+		Groups:          r.groups,
 		SlaveReadEnable: cfg.SlaveReadEnable,
 		BrokerID:        func() int64 { return r.peers.BrokerID(cfg.NodeID) },
 		DeleteExpired:   func() { r.services.retention.Arm() },
 		Properties:      cfg.Settings.Properties(cfg),
 		LogRetention:    func() time.Duration { return r.running().FileReservedTime },
-		Purge: func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error) {
-			return r.services.topics.Purge(ctx, topic, dryRun)
-		},
 		CheckSetting: func(name, value string) (string, error) {
 			return cfg.Settings.CheckChange(cfg, r.tables.ChangedSettings(), name, value)
 		},
@@ -281,13 +305,13 @@ func (r *Replica) hasStandby(topic string) bool {
 	return err == nil && len(found.Standby) > 0
 }
 
-func (r *Replica) newHistory(admin *mqadmin.Admin) *history.History {
+func (r *Replica) newHistory() *history.History {
 	return history.New(history.Config{
 		NodeID: r.cfg.NodeID,
 		Raft:   r.raft,
 		Leader: r.router,
 		Counts: &r.messaging.Counts,
-		Lags:   admin.Lags,
+		Lags:   r.groups.Lags,
 		Disk:   func() float64 { return r.store.Space().CommitLog.Ratio() },
 		Now:    r.messaging.Now,
 	})
@@ -302,15 +326,15 @@ func (r *Replica) newUsage() *usage.Reporter {
 		Tables:      r.tables,
 		Store:       r.store,
 		Clients:     r.clients,
-		Figures:     r.admin,
-		Quotas:      r.admin.QuotaUses,
+		Figures:     r.groups,
+		Quotas:      r.resources.QuotaUses,
 		Counts:      &r.messaging.Counts,
 		AtRisk:      func() []command.Loss { return r.services.retention.Watch.Outlook().AtRisk },
 		Now:         r.cfg.Now,
 	})
 }
 
-func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
+func (r *Replica) newOperator() *operator.Service {
 	self := r.cfg.Status()
 	self.Instance = r.instance
 	return operator.New(operator.Config{
@@ -343,7 +367,7 @@ func (r *Replica) newOperator(admin *mqadmin.Admin) *operator.Operator {
 		Broker:          r.broker,
 		Leader:          r.router,
 		Home:            r.home(),
-		Admin:           admin,
+		Resources:       r.resources,
 		Server:          r.ports.server,
 		Drain:           &r.drain,
 		Silences:        r.directory.Silences,

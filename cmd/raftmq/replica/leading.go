@@ -141,7 +141,7 @@ func (r *Replica) startLeading() {
 		r.directory.Run,
 		r.leaveFullDisk,
 		r.maintainUsers,
-		r.admin.CountOrderlyFailures,
+		r.groups.CountOrderlyFailures,
 	)
 }
 

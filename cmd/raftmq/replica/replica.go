@@ -30,12 +30,13 @@ import (
 	"raftmq/transport/broker"
 	"raftmq/transport/client"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/consumergroups"
 	"raftmq/transport/directory"
 	"raftmq/transport/grpc"
 	"raftmq/transport/history"
 	"raftmq/transport/leader"
-	"raftmq/transport/mqadmin"
 	"raftmq/transport/operator"
+	"raftmq/transport/operator/resources"
 	"raftmq/transport/published"
 	"raftmq/transport/raftstream"
 	"raftmq/transport/usage"
@@ -96,8 +97,9 @@ type Replica struct {
 	grpc        *grpc.Server
 	remote      *leader.Remote // forwards its calls
 	drain       operator.Drain
-	admin       *mqadmin.Admin
-	operator    *operator.Operator
+	groups      *consumergroups.Groups
+	resources   *resources.Actions
+	operator    *operator.Service
 	usage       *usage.Reporter
 
 	// What runs in the background.

@@ -236,3 +236,13 @@ func (s *Items) Sample(at time.Time) {
 		}
 	}
 }
+
+// MinuteRate returns by how much an item has grown per second in the last minute.
+func (s *Items) MinuteRate(name, key string) float64 {
+	item := s.Find(name, key)
+	if item == nil {
+		return 0
+	}
+	minute, _, _ := item.Windows()
+	return minute.TPS
+}

@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"context"
@@ -9,11 +9,17 @@ import (
 	"raftmq/transport/auth"
 )
 
+func (a *Actions) timerHandlers() []api.Handler {
+	return []api.Handler{
+		api.ListTimers.Handler(a.ListTimers),
+	}
+}
+
 // maxTimersPassed is how many timer messages of other topics one list passes over.
 const maxTimersPassed = 1_000_000
 
 // ListTimers serves api.ListTimers.
-func (a *Admin) ListTimers(ctx context.Context, req api.TimersRequest) (api.TimerPage, error) {
+func (a *Actions) ListTimers(ctx context.Context, req api.TimersRequest) (api.TimerPage, error) {
 	cmd := auth.RequestIn(ctx)
 	page := api.TimerPage{Pending: a.svc.Timers.Stats().Pending, Messages: []api.TimerSummary{}}
 	if req.Limit < 0 || req.Limit > api.MaxTimers {
@@ -43,7 +49,8 @@ func (a *Admin) ListTimers(ctx context.Context, req api.TimersRequest) (api.Time
 		if req.Topic != "" && req.Topic != string(topic) || !a.cfg.Access.Reads(cmd, topic) {
 			passed++
 			page.More = passed == maxTimersPassed
-		} else if page.More = len(page.Messages) == req.Limit; page.More {
+		} else if len(page.Messages) == req.Limit {
+			page.More = true
 			return false
 		} else {
 			page.Messages = append(page.Messages, a.timerSummary(v, topic, queueID, due))
@@ -56,7 +63,7 @@ func (a *Admin) ListTimers(ctx context.Context, req api.TimersRequest) (api.Time
 }
 
 // readableTimers counts the timer messages that a user may read, among the first maxTimersPassed.
-func (a *Admin) readableTimers(ctx context.Context, cmd auth.Request) (n int64, err error) {
+func (a *Actions) readableTimers(ctx context.Context, cmd auth.Request) (n int64, err error) {
 	seen := 0
 	err = a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool {
 		if topic, _, _ := record.RealQueue(v.Properties()); a.cfg.Access.Reads(cmd, topic) {
@@ -68,7 +75,7 @@ func (a *Admin) readableTimers(ctx context.Context, cmd auth.Request) (n int64, 
 	return n, err
 }
 
-func (a *Admin) timerSummary(v record.View, topic []byte, queueID int32, due int64) api.TimerSummary {
+func (a *Actions) timerSummary(v record.View, topic []byte, queueID int32, due int64) api.TimerSummary {
 	s := api.TimerSummary{
 		Topic:     string(topic),
 		QueueID:   queueID,

@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"cmp"
@@ -16,11 +16,21 @@ import (
 	"raftmq/transport/api"
 )
 
+func (a *Actions) shareHandlers() []api.Handler {
+	return []api.Handler{
+		api.GetPlacement.Handler(a.Placement),
+		api.GetShare.Handler(a.Share),
+		api.GetHoldings.Handler(a.Holdings),
+		api.ChangeShare.Handler(a.ChangeShare),
+		api.Retire.Handler(a.Retire),
+	}
+}
+
 // countingTime bounds how long Holdings reads messages that wait. Tools repeat a request after two seconds.
 const countingTime = time.Second
 
 // Placement serves api.GetPlacement.
-func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (api.Placement, error) {
+func (a *Actions) Placement(_ context.Context, req api.PlacementRequest) (api.Placement, error) {
 	d, own := a.tables.Directory(), a.svc.BrokerName
 	settings, _ := a.tables.Settings()
 	p := api.Placement{From: own, Home: cmp.Or(d.Home, own), AutoCreateGroup: settings.AutoCreateGroup}
@@ -50,7 +60,7 @@ func (a *Admin) Placement(_ context.Context, req api.PlacementRequest) (api.Plac
 }
 
 // Share serves api.GetShare.
-func (a *Admin) Share(ctx context.Context, req api.ShareRequest) (api.ShareDetails, error) {
+func (a *Actions) Share(ctx context.Context, req api.ShareRequest) (api.ShareDetails, error) {
 	t, exists := a.tables.DescribeTopic(req.Topic)
 	if !exists {
 		return api.ShareDetails{}, nil
@@ -79,7 +89,7 @@ func (a *Admin) Share(ctx context.Context, req api.ShareRequest) (api.ShareDetai
 }
 
 // consumersOf names the groups that have offsets or a mode in a topic, or read it now and will have offsets here.
-func (a *Admin) consumersOf(topic string) []string {
+func (a *Actions) consumersOf(topic string) []string {
 	names := slices.Collect(maps.Keys(a.tables.TopicOffsets(topic)))
 	names = append(names, slices.DeleteFunc(a.cfg.Clients.GroupsOfTopic(topic), a.broadcasts)...)
 	for _, m := range a.tables.Pop.Modes() {
@@ -91,13 +101,13 @@ func (a *Admin) consumersOf(topic string) []string {
 	return slices.DeleteFunc(slices.Compact(names), record.IsSystemGroup)
 }
 
-func (a *Admin) broadcasts(group string) bool {
+func (a *Actions) broadcasts(group string) bool {
 	_, _, broadcasting := a.cfg.Clients.Lookup([]byte(group), nil)
 	return broadcasting
 }
 
 // ChangeShare serves api.ChangeShare.
-func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty, error) {
+func (a *Actions) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty, error) {
 	topic := req.Topic.TopicName
 	change := catalog.ShareChange{Topic: a.topicChange(req.Topic), State: req.Topic.State, Gently: req.Gently}
 	change.Topic.Ordered = nil
@@ -113,7 +123,7 @@ func (a *Admin) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty
 }
 
 // Holdings serves api.GetHoldings. It counts in the order in which a message moves, so it misses none.
-func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (api.Holdings, error) {
+func (a *Actions) Holdings(ctx context.Context, req api.ShareRequest) (api.Holdings, error) {
 	own, _ := a.tables.Directory().Entry(a.svc.BrokerName)
 	h := api.Holdings{Retiring: own.State != command.BrokerGroupOpen}
 	h.Unread, h.DeadLetters = map[string]int64{}, map[string]int64{}
@@ -134,7 +144,8 @@ func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (api.Holding
 		case req.Topic != "" || a.tables.IsSystemTopic(name):
 		case record.OfGroup(name):
 			_, group, _ := strings.Cut(name[1:], "%")
-			h.GroupTopics, groups = append(h.GroupTopics, name), append(groups, group)
+			h.GroupTopics = append(h.GroupTopics, name)
+			groups = append(groups, group)
 		default:
 			h.Topics = append(h.Topics, name)
 		}
@@ -154,7 +165,7 @@ func (a *Admin) Holdings(ctx context.Context, req api.ShareRequest) (api.Holding
 }
 
 // countWaiting counts the messages that wait for a topic, or with "" for any. It keeps higher counts.
-func (a *Admin) countWaiting(ctx context.Context, h *api.Holdings, topic string) error {
+func (a *Actions) countWaiting(ctx context.Context, h *api.Holdings, topic string) error {
 	var seen, transactions, delayed, timers int64
 	deadline := time.Now().Add(countingTime / 2)
 	counting := func(n *int64) func(record.View) bool {
@@ -176,12 +187,13 @@ func (a *Admin) countWaiting(ctx context.Context, h *api.Holdings, topic string)
 	all, count := a.svc.Retries.EachDelayed(counting(&delayed)), counting(&timers)
 	err := a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool { return count(v) })
 	h.Incomplete = h.Incomplete || !all
-	h.Transactions, h.Delayed = max(h.Transactions, transactions), max(h.Delayed, delayed)
+	h.Transactions = max(h.Transactions, transactions)
+	h.Delayed = max(h.Delayed, delayed)
 	h.Timers = max(h.Timers, timers)
 	return err
 }
 
 // Retire serves api.Retire.
-func (a *Admin) Retire(ctx context.Context, req api.RetireRequest) (api.Empty, error) {
+func (a *Actions) Retire(ctx context.Context, req api.RetireRequest) (api.Empty, error) {
 	return api.Empty{}, a.catalog.SetBrokerGroup(ctx, req.BrokerGroup, req.State)
 }

@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 )
 
 // addUnread counts what a consumer group has not finished in some topics, also if its consumers now read others.
-func (a *Admin) addUnread(ctx context.Context, to map[string]int64, group string, topics ...string) {
+func (a *Actions) addUnread(ctx context.Context, to map[string]int64, group string, topics ...string) {
 	for _, topic := range topics {
 		t, _ := a.tables.Topic(topic)
 		for q := range queuesOf(t) {
@@ -23,7 +23,7 @@ func (a *Admin) addUnread(ctx context.Context, to map[string]int64, group string
 }
 
 // classifyUnread finds the consumer groups that are not working on their unread messages.
-func (a *Admin) classifyUnread(s *api.ShareDetails) {
+func (a *Actions) classifyUnread(s *api.ShareDetails) {
 	s.Abandoned = map[string]int64{}
 	topic := s.Topic.TopicName
 	for _, group := range slices.Sorted(maps.Keys(s.Unread)) {
@@ -43,7 +43,7 @@ func (a *Admin) classifyUnread(s *api.ShareDetails) {
 
 // addBroadcasting counts, for each broadcasting consumer group that is online, what its slowest consumer has not
 // finished in a topic.
-func (a *Admin) addBroadcasting(ctx context.Context, to map[string]int64, topic string) {
+func (a *Actions) addBroadcasting(ctx context.Context, to map[string]int64, topic string) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, group := range a.cfg.Clients.GroupsOfTopic(topic) {
@@ -66,7 +66,7 @@ func (a *Admin) addBroadcasting(ctx context.Context, to map[string]int64, topic 
 
 // unreadBy counts what a broadcasting consumer has not pulled, and what it holds in its memory: it drops those messages
 // when their queue leaves the route.
-func (a *Admin) unreadBy(ctx context.Context, group string, member clients.Client, topic string) (n int64) {
+func (a *Actions) unreadBy(ctx context.Context, group string, member clients.Client, topic string) (n int64) {
 	t, _ := a.tables.Topic(topic)
 	for q := range t.ReadQueueNums {
 		n += a.svc.Unpulled(ctx, group, topic, q, member.Conn.ID())

@@ -1,4 +1,4 @@
-package mqadmin
+package consumergroups
 
 import (
 	"context"
@@ -25,7 +25,7 @@ const (
 
 // CountOrderlyFailures runs on the leader until ctx ends. An orderly consumer repeats a failed message by itself and
 // sends nothing back. So when its group has stalled, the leader asks it for its own rate of failures and counts them.
-func (a *Admin) CountOrderlyFailures(ctx context.Context) {
+func (gs *Groups) CountOrderlyFailures(ctx context.Context) {
 	tick := time.NewTicker(askFailuresEvery)
 	defer tick.Stop()
 	for {
@@ -35,7 +35,7 @@ func (a *Admin) CountOrderlyFailures(ctx context.Context) {
 		case <-tick.C:
 		}
 		done := make(chan struct{}) // a consumer that does not answer must not hold up the end of the leadership
-		if !a.cfg.Leader.Go(func() { defer close(done); a.askStalled() }) {
+		if !gs.cfg.Leader.Go(func() { defer close(done); gs.askStalled() }) {
 			continue
 		}
 		select {
@@ -45,8 +45,8 @@ func (a *Admin) CountOrderlyFailures(ctx context.Context) {
 	}
 }
 
-func (a *Admin) askStalled() {
-	locks, _ := a.tables.QueueLocks()
+func (gs *Groups) askStalled() {
+	locks, _ := gs.tables.QueueLocks()
 	var names []string
 	for _, l := range locks {
 		names = append(names, l.Group)
@@ -55,7 +55,7 @@ func (a *Admin) askStalled() {
 		return
 	}
 	slices.Sort(names)
-	groups := a.summaries(slices.Compact(names))
+	groups := gs.SummariesOf(slices.Compact(names))
 	rand.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] })
 	var wg sync.WaitGroup
 	asked := 0
@@ -63,10 +63,10 @@ func (a *Admin) askStalled() {
 		if g.LagMillis < stalledAfter.Milliseconds() {
 			continue
 		}
-		for _, m := range a.cfg.Calls.Group(g.Group).Members {
+		for _, m := range gs.cfg.Calls.Group(g.Group).Members {
 			if asked < maxAsked && !otherProtocol(m) && m.Version >= remoting.VersionMinRunningInfo {
 				asked++
-				wg.Go(func() { a.svc.Counts.Failed(g.Group, reportedFailures(g.Group, m)) })
+				wg.Go(func() { gs.svc.Counts.Failed(g.Group, reportedFailures(g.Group, m)) })
 			}
 		}
 	}

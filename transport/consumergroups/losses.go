@@ -1,4 +1,4 @@
-package mqadmin
+package consumergroups
 
 import (
 	"raftmq/fsm/metadata"
@@ -6,9 +6,9 @@ import (
 )
 
 // groupLosses adds up the recorded losses of a group.
-func (a *Admin) groupLosses(group string) (sum api.GroupLosses) {
-	recent := a.svc.Now().Add(-api.LossIsRecent).UnixMilli()
-	for _, l := range a.tables.Losses().Of(group) {
+func (gs *Groups) groupLosses(group string) (sum api.GroupLosses) {
+	recent := gs.svc.Now().Add(-api.LossIsRecent).UnixMilli()
+	for _, l := range gs.tables.Losses().Of(group) {
 		sum.AddLosses(api.GroupLosses{
 			Lost:           l.Messages(),
 			LostByDisk:     l.ByDisk,

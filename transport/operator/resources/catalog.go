@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"cmp"
@@ -17,15 +17,23 @@ import (
 	"raftmq/transport/auth"
 )
 
+func (a *Actions) catalogHandlers() []api.Handler {
+	return []api.Handler{
+		api.GetCatalog.Handler(a.Catalog),
+		api.ChangeCatalog.Handler(a.ChangeCatalog),
+		api.CheckCatalog.Handler(a.CheckCatalog),
+	}
+}
+
 // Catalog serves api.GetCatalog.
-func (a *Admin) Catalog(ctx context.Context, _ api.Empty) (api.Catalog, error) {
+func (a *Actions) Catalog(ctx context.Context, _ api.Empty) (api.Catalog, error) {
 	var all api.Catalog
 	cmd := auth.RequestIn(ctx)
 	for _, config := range a.sortedTopics.get(a.tables) {
 		name := config.TopicName
 		t := a.catalogTopic(name)
-		if t.AsMade = a.ownTopic(name) && !wasChanged(t); !a.tables.IsSystemTopic(name) &&
-			a.cfg.Access.Sees(cmd, name) && (!t.AsMade || record.OfGroup(name)) {
+		t.AsMade = a.ownTopic(name) && !wasChanged(t)
+		if !a.tables.IsSystemTopic(name) && a.cfg.Access.Sees(cmd, name) && (!t.AsMade || record.OfGroup(name)) {
 			all.Topics = append(all.Topics, t)
 		}
 	}
@@ -48,7 +56,7 @@ func (a *Admin) Catalog(ctx context.Context, _ api.Empty) (api.Catalog, error) {
 	return all, nil
 }
 
-func (a *Admin) catalogTopic(name string) api.CatalogTopic {
+func (a *Actions) catalogTopic(name string) api.CatalogTopic {
 	t, _ := a.tables.DescribeTopic(name)
 	used := false
 	for q := int32(0); q < queuesOf(t.TopicConfig) && !used && a.tables.Directory().Several(); q++ {
@@ -74,7 +82,7 @@ func wasChanged(t api.CatalogTopic) bool {
 }
 
 // ChangeCatalog serves api.ChangeCatalog.
-func (a *Admin) ChangeCatalog(ctx context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
+func (a *Actions) ChangeCatalog(ctx context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
 	batch, refusals := a.prepare(req)
 	if len(refusals) > 0 {
 		return refusals, nil
@@ -83,12 +91,12 @@ func (a *Admin) ChangeCatalog(ctx context.Context, req api.CatalogChange) ([]api
 }
 
 // CheckCatalog serves api.CheckCatalog.
-func (a *Admin) CheckCatalog(_ context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
+func (a *Actions) CheckCatalog(_ context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
 	_, refusals := a.prepare(req)
 	return refusals, nil
 }
 
-func (a *Admin) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []api.CatalogRefusal) {
+func (a *Actions) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []api.CatalogRefusal) {
 	b = a.catalog.NewBatch()
 	note := func(topic, group string, err error) {
 		if err != nil {
@@ -97,7 +105,8 @@ func (a *Admin) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []api
 	}
 	for _, name := range req.DeleteGroups {
 		g := a.cfg.Calls.Group(name)
-		if g.AddOtherNodes(); len(g.Members) > 0 {
+		g.AddOtherNodes()
+		if len(g.Members) > 0 {
 			note("", name, fmt.Errorf("it has consumers online (%d), which would create it again", len(g.Members)))
 		}
 		b.DeleteGroup(name, catalog.GroupDeletion{Offsets: true, Topics: true})
@@ -121,7 +130,7 @@ func (a *Admin) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []api
 }
 
 // topicChange names only the settings that differ, because the others may need a higher feature level.
-func (a *Admin) topicChange(t api.CatalogTopic) catalog.TopicChange {
+func (a *Actions) topicChange(t api.CatalogTopic) catalog.TopicChange {
 	was := a.catalogTopic(t.TopicName)
 	c := catalog.TopicChange{TopicConfig: t.TopicConfig, Attributes: map[string]string{}}
 	if t.MessageType == "" && was.MessageType != "" {
@@ -158,7 +167,7 @@ func wholeGroup(g api.CatalogGroup) catalog.GroupChange {
 }
 
 // checkHidden refuses a change after which queues with messages can no longer be read, unless that is allowed.
-func (a *Admin) checkHidden(t command.TopicConfig, allowed bool) error {
+func (a *Actions) checkHidden(t command.TopicConfig, allowed bool) error {
 	was, _ := a.tables.Topic(t.TopicName)
 	var messages int64
 	for q := max(t.ReadQueueNums, 0); q < was.ReadQueueNums && !allowed; q++ {

@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"cmp"
@@ -13,8 +13,15 @@ import (
 	"raftmq/transport/auth"
 )
 
+func (a *Actions) quotaHandlers() []api.Handler {
+	return []api.Handler{
+		api.ListQuotas.Handler(a.ListQuotas),
+		api.ChangeQuotas.Handler(a.ChangeQuotas),
+	}
+}
+
 // ListQuotas serves api.ListQuotas.
-func (a *Admin) ListQuotas(ctx context.Context, _ api.Empty) (api.QuotaList, error) {
+func (a *Actions) ListQuotas(ctx context.Context, _ api.Empty) (api.QuotaList, error) {
 	use, cmd := a.svc.Quotas.Measure(ctx), auth.RequestIn(ctx)
 	list := api.QuotaList{Quotas: []api.QuotaUse{}}
 	hidden := a.hiddenQuotas(cmd, use)
@@ -37,7 +44,7 @@ func (a *Admin) ListQuotas(ctx context.Context, _ api.Empty) (api.QuotaList, err
 }
 
 // hiddenQuotas names the quotas whose figures would tell a user about a topic that the user may not see.
-func (a *Admin) hiddenQuotas(cmd auth.Request, use *quota.Use) map[string]bool {
+func (a *Actions) hiddenQuotas(cmd auth.Request, use *quota.Use) map[string]bool {
 	if a.cfg.Access.SeesCluster(cmd) {
 		return nil
 	}
@@ -75,7 +82,7 @@ func quotaUse(f quota.Figures, use *quota.Use) api.QuotaUse {
 }
 
 // ChangeQuotas serves api.ChangeQuotas.
-func (a *Admin) ChangeQuotas(ctx context.Context, change command.QuotasChange) (api.Empty, error) {
+func (a *Actions) ChangeQuotas(ctx context.Context, change command.QuotasChange) (api.Empty, error) {
 	err := a.catalog.ChangeQuotas(ctx, change)
 	if err == nil {
 		a.svc.Quotas.Measure(ctx) // a new limit holds from the answer on
@@ -85,7 +92,7 @@ func (a *Admin) ChangeQuotas(ctx context.Context, change command.QuotasChange) (
 
 // QuotaUses returns the last figures of the timers' share of the disk and of all quotas, without waiting. The use of a
 // quota is that of all broker groups.
-func (a *Admin) QuotaUses() []api.QuotaUse {
+func (a *Actions) QuotaUses() []api.QuotaUse {
 	use := a.svc.Quotas.Last()
 	var list []api.QuotaUse
 	if timers := use.Timers; timers.MaxStored > 0 {
@@ -101,7 +108,7 @@ func (a *Admin) QuotaUses() []api.QuotaUse {
 }
 
 // LargestTopics returns the few topics that take most of the log, deleted ones too, without waiting.
-func (a *Admin) LargestTopics() []api.TopicSize {
+func (a *Actions) LargestTopics() []api.TopicSize {
 	var all []api.TopicSize
 	for topic, bytes := range a.svc.Quotas.Last().Stored {
 		if !record.SendForbidden([]byte(topic)) {
@@ -115,7 +122,7 @@ func (a *Admin) LargestTopics() []api.TopicSize {
 }
 
 // QuotaTroubles returns those of QuotaUses that are nearly full or refuse, the latter first.
-func (a *Admin) QuotaTroubles() []api.QuotaUse {
+func (a *Actions) QuotaTroubles() []api.QuotaUse {
 	list := slices.DeleteFunc(a.QuotaUses(), func(u api.QuotaUse) bool { return u.State() == api.QuotaOK })
 	slices.SortStableFunc(list, func(a, b api.QuotaUse) int { return cmp.Compare(b.State(), a.State()) })
 	return list

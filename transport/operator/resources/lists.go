@@ -1,10 +1,9 @@
-package mqadmin
+package resources
 
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +14,15 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
+	"raftmq/transport/consumergroups"
 )
+
+func (a *Actions) listHandlers() []api.Handler {
+	return []api.Handler{
+		api.ListGroups.Handler(a.ListGroups),
+		api.ListTopics.Handler(a.ListTopics),
+	}
+}
 
 // page returns the entries of a list, which is sorted by name, that a request asks for. For a request with an order it
 // returns all that match; ranked cuts them once their figures are known.
@@ -77,12 +84,12 @@ func (l *topicList) get(t *metadata.Tables) []command.TopicConfig {
 }
 
 // ownTopic reports whether the broker made a topic by itself: its own, and the retry and dead letter topics of groups.
-func (a *Admin) ownTopic(name string) bool {
+func (a *Actions) ownTopic(name string) bool {
 	return record.OfGroup(name) || a.tables.IsSystemTopic(name)
 }
 
 // ListTopics serves api.ListTopics.
-func (a *Admin) ListTopics(ctx context.Context, req api.ListRequest) (api.TopicPage, error) {
+func (a *Actions) ListTopics(ctx context.Context, req api.ListRequest) (api.TopicPage, error) {
 	all := a.sortedTopics.get(a.tables)
 	topics, more := page(all, func(t command.TopicConfig) string { return t.TopicName }, req,
 		func(t command.TopicConfig) bool {
@@ -102,7 +109,7 @@ func (a *Admin) ListTopics(ctx context.Context, req api.ListRequest) (api.TopicP
 			MessageType: cmp.Or(a.tables.MessageType(t.TopicName), api.AnyMessageType),
 			System:      a.ownTopic(t.TopicName),
 			Bytes:       use.Bytes(t.TopicName),
-			PutTPS:      a.rate(stats.TopicPutNums, t.TopicName),
+			PutTPS:      a.svc.Counts.Items.MinuteRate(stats.TopicPutNums, t.TopicName),
 		}
 		share, _ := a.tables.OwnShare(t.TopicName)
 		s.State = share.State
@@ -115,18 +122,8 @@ func (a *Admin) ListTopics(ctx context.Context, req api.ListRequest) (api.TopicP
 	return out, err
 }
 
-// rate returns by how much an item of the statistics has grown per second in the last minute.
-func (a *Admin) rate(name, key string) float64 {
-	item := a.svc.Counts.Items.Find(name, key)
-	if item == nil {
-		return 0
-	}
-	minute, _, _ := item.Windows()
-	return minute.TPS
-}
-
 // ListGroups serves api.ListGroups.
-func (a *Admin) ListGroups(ctx context.Context, req api.ListRequest) (api.GroupPage, error) {
+func (a *Actions) ListGroups(ctx context.Context, req api.ListRequest) (api.GroupPage, error) {
 	all, _ := a.tables.Groups()
 	groups, more := page(all, func(g command.GroupConfig) string { return g.GroupName }, req,
 		func(g command.GroupConfig) bool {
@@ -138,31 +135,16 @@ func (a *Admin) ListGroups(ctx context.Context, req api.ListRequest) (api.GroupP
 	for i, g := range groups {
 		names[i] = g.GroupName
 	}
-	out := api.GroupPage{Groups: a.summaries(names), More: more, Sort: req.Sort}
+	out := api.GroupPage{Groups: a.groups.SummariesOf(names), More: more, Sort: req.Sort}
 	for i := 0; i < len(out.Groups) && req.Sort == api.OrderTrouble; i++ {
 		out.InTrouble += min(len(out.Groups[i].Troubles()), 1)
 	}
 	if req.Group != "" && len(groups) > 0 {
-		out.Losses = Losses(a.tables.Losses().Of(req.Group))
+		out.Losses = consumergroups.Losses(a.tables.Losses().Of(req.Group))
 	}
 	err := ranked(&out.Groups, &out.More, req, api.GroupOrders)
 	if a.tables.Directory().Several() {
-		r := a.newReport()
-		for _, g := range out.Groups {
-			out.Sets = append(out.Sets, a.setsOf(r, g.Group))
-		}
+		out.Sets = a.groups.Sets(out.Groups)
 	}
 	return out, err
-}
-
-func (a *Admin) setsOf(r report, group string) (s api.GroupSets) {
-	for _, id := range a.cfg.Clients.Consumers(group) {
-		s.Members = append(s.Members, crc32.ChecksumIEEE([]byte(id)))
-	}
-	a.eachConsumed(r, group, func(topic string, _ []int32) {
-		if !strings.HasPrefix(topic, record.RetryPrefix) {
-			s.Topics = append(s.Topics, crc32.ChecksumIEEE([]byte(topic)))
-		}
-	})
-	return s
 }

@@ -1,4 +1,4 @@
-package mqadmin
+package resources
 
 import (
 	"context"
@@ -14,11 +14,18 @@ import (
 	"raftmq/transport/auth"
 )
 
+func (a *Actions) transactionHandlers() []api.Handler {
+	return []api.Handler{
+		api.ListTransactions.Handler(a.ListTransactions),
+		api.ChangeTransaction.Handler(a.ChangeTransaction),
+	}
+}
+
 // transactionsTime is how long one page may read, so that the transactions of other topics cannot make it slow.
 const transactionsTime = 300 * time.Millisecond
 
 // ListTransactions serves api.ListTransactions.
-func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsRequest) (api.TransactionPage, error) {
+func (a *Actions) ListTransactions(ctx context.Context, req api.TransactionsRequest) (api.TransactionPage, error) {
 	if req.Limit < 0 || req.Limit > api.MaxTransactions {
 		return api.TransactionPage{}, fmt.Errorf("the limit is %d; allowed are 0 to %d", req.Limit, api.MaxTransactions)
 	}
@@ -43,7 +50,7 @@ func (a *Admin) ListTransactions(ctx context.Context, req api.TransactionsReques
 }
 
 // transaction describes a half message, or the copy of one that was given up.
-func (a *Admin) transaction(v record.View, topic []byte, withKeys bool) api.Transaction {
+func (a *Actions) transaction(v record.View, topic []byte, withKeys bool) api.Transaction {
 	t := api.Transaction{
 		ID:            messageID(v),
 		State:         api.TransactionOpen,
@@ -72,7 +79,7 @@ func (a *Admin) transaction(v record.View, topic []byte, withKeys bool) api.Tran
 }
 
 // ChangeTransaction serves api.ChangeTransaction. The guard has checked the right to the request's topic.
-func (a *Admin) ChangeTransaction(_ context.Context, req api.TransactionChange) (api.TransactionChanged, error) {
+func (a *Actions) ChangeTransaction(_ context.Context, req api.TransactionChange) (api.TransactionChanged, error) {
 	_, phyOffset, err := record.ParseMessageID(req.ID)
 	if err != nil {
 		return api.TransactionChanged{}, nil

@@ -1,0 +1,92 @@
+package consumergroups
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/membership/clients"
+	"raftmq/transport/clientcall"
+	"raftmq/transport/remoting"
+)
+
+// CheckVersions refuses the requests about offsets if a member of the group is too old for them.
+func CheckVersions(g *clientcall.Group) error {
+	for _, m := range g.Members {
+		if m.Version < remoting.VersionMinResetOffset {
+			return fmt.Errorf("the client does not support this feature. version=%s", remoting.VersionName(m.Version))
+		}
+	}
+	return nil
+}
+
+// Pops reports whether members of a group may pop a topic: its mode says so, or they do not speak remoting.
+func (gs *Groups) Pops(g *clientcall.Group, topic string) bool {
+	mode, _ := gs.tables.Pop.Mode(inflight.Subscription{Topic: topic, Group: g.Name})
+	return mode.Pop || slices.ContainsFunc(g.Members, otherProtocol)
+}
+
+func otherProtocol(m clientcall.Member) bool { return m.Node == "" && !remotes(m.Client) }
+
+// remotes reports whether a client of this node's registry speaks remoting. The others speak gRPC.
+func remotes(c clients.Client) bool {
+	_, is := c.Conn.(clientcall.Remoting)
+	return is
+}
+
+// ResetPopping stores the offsets, because consumers that pop keep none. It tells the members too: those that assign
+// their queues themselves pull, whatever the mode is.
+func (gs *Groups) ResetPopping(ctx context.Context, g *clientcall.Group, topic string, offsets map[int32]int64) error {
+	err := gs.svc.Offsets.Reset(ctx, g.Name, topic, offsets, false)
+	if err == nil {
+		g.Members = slices.DeleteFunc(g.Members, otherProtocol)
+		gs.Tell(g, topic, offsets)
+	}
+	return err
+}
+
+// Tell sends new offsets to the members of a group.
+func (gs *Groups) Tell(g *clientcall.Group, topic string, offsets map[int32]int64) {
+	h := remoting.ResetOffsetHeader{Topic: topic, Group: g.Name, QueueID: -1, Offset: -1}
+	g.ResetOffsets(&h, gs.OffsetTable(topic, offsets).Encode())
+}
+
+// OffsetTable returns offsets in the form in which consumers and tools get them.
+func (gs *Groups) OffsetTable(topic string, offsets map[int32]int64) *remoting.OffsetTable {
+	var list []remoting.QueueOffset
+	for _, id := range slices.Sorted(maps.Keys(offsets)) {
+		list = append(list, remoting.QueueOffset{Queue: gs.queue(topic, id), Offset: offsets[id]})
+	}
+	return &remoting.OffsetTable{OffsetTable: list}
+}
+
+// MovePast moves the consumers of a group past a message that blocks a queue.
+func (gs *Groups) MovePast(g *clientcall.Group, m pop.Unfinished, store func() error) error {
+	if owner, online := g.Member(m.Client); online {
+		if g.ConsumeType == remoting.ConsumeActively {
+			return fmt.Errorf("the consumers of %s pull by themselves and cannot be moved: stop them first", g.Name)
+		}
+		offsets, _ := owner.Offsets(m.StoredIn) // its last commit may be seconds old
+		if slices.ContainsFunc(offsets, func(o remoting.QueueOffset) bool {
+			return o.Queue == gs.queue(m.StoredIn, m.QueueID) && o.Offset > m.Offset
+		}) {
+			return fmt.Errorf("consumer %s has finished the message meanwhile", m.Client)
+		}
+	}
+	g.Members = slices.DeleteFunc(g.Members, otherProtocol)
+	err := CheckVersions(g)
+	if err == nil {
+		err = store()
+	}
+	if err == nil {
+		gs.Tell(g, m.StoredIn, map[int32]int64{m.QueueID: m.Offset + 1})
+	}
+	return err
+}
+
+func (gs *Groups) queue(topic string, id int32) remoting.MessageQueue {
+	return remoting.MessageQueue{BrokerName: gs.svc.BrokerName, QueueID: id, Topic: topic}
+}
