@@ -90,7 +90,8 @@ func (p *process) openBroker() {
 	transactions := transaction.New(transaction.Config{Store: p.store, Tables: p.tables, Checker: p,
 		Proposer: s, Current: p.w.transactionLimits, Logger: quiet})
 	b := &broker{Service: s, sending: make(chan struct{}, 1), releasing: make(chan struct{}, 1)}
-	b.groups = consumergroups.New(consumergroups.Config{Messaging: s, Tables: p.tables, Store: p.store, Clients: groups})
+	b.groups = consumergroups.New(consumergroups.Config{Messaging: s, Tables: p.tables, Store: p.store,
+		Clients: groups})
 	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: s.Timers.Run},
 		{run: p.newRetention(s, groups).Run}}
 	p.broker = b

@@ -116,9 +116,9 @@ func (s *States) skip(ctx context.Context, group string) {
 	cl := client.NewCluster(s.cluster.ClientAddrs())
 	defer cl.Close()
 	a := adminclient.New(cl)
-	plan, err := a.PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
+	plan, err := a.Offsets().PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
 	for err != nil && sleep(ctx, booksPause) {
-		plan, err = a.PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
+		plan, err = a.Offsets().PlanReset(ctx, group, s.cfg.Topic, -1, adminclient.Target{Shift: skipEach})
 	}
 	if err != nil {
 		return
@@ -132,7 +132,8 @@ func (s *States) skip(ctx context.Context, group string) {
 		Count:   int(told),
 	})
 	defer s.rec.End(op)
-	for err := a.ApplyReset(ctx, plan); err != nil; err = a.ApplyReset(ctx, plan) { // its offsets are absolute
+	for err := a.Offsets().ApplyReset(ctx, plan); err != nil; err = a.Offsets().ApplyReset(ctx,
+		plan) { // its offsets are absolute
 		if op.Error = err.Error(); !sleep(ctx, booksPause) {
 			return
 		}

@@ -4,11 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
-	"raftmq/fsm/command"
 	"raftmq/transport/api"
-	"raftmq/transport/remoting"
 )
 
 // catalogBatch is how many topics or groups one request changes, and so one Raft entry. deletionBatch is lower, because
@@ -93,59 +90,6 @@ func batchesOf(c api.CatalogChange) (batches []api.CatalogChange) {
 		batches = append(batches, api.CatalogChange{Catalog: api.Catalog{Groups: part}})
 	}
 	return batches
-}
-
-// ChangePermissions sets permissions and then deletes others, with one request for all that a user gets. keep has
-// defaults that stay, although the deletion of a permission for the same resource takes them with it.
-func (a *Client) ChangePermissions(ctx context.Context, set, remove, keep []Permission) error {
-	err := a.setPermissions(ctx, set)
-	if err == nil { // what denies goes last, so that nobody may do more meanwhile than before or afterwards
-		err = a.deletePermissions(ctx, remove, true)
-	}
-	if err == nil {
-		err = a.deletePermissions(ctx, remove, false)
-	}
-	if err == nil {
-		err = a.setPermissions(ctx, keep)
-	}
-	return err
-}
-
-// deletePermissions deletes those of shorter names first, since an exclusive one for a longer name restricts them.
-func (a *Client) deletePermissions(ctx context.Context, list []Permission, allowing bool) error {
-	byLength := map[int][]Permission{}
-	for _, p := range list {
-		if n := 2*len(p.Resource) - 3*strings.Count(p.Resource, "*"); p.allows() == allowing {
-			byLength[n] = append(byLength[n], p) // a prefix comes before the name of the same length
-		}
-	}
-	for _, n := range slices.Sorted(maps.Keys(byLength)) {
-		if err := each(byLength[n], func(_ int, p Permission) error { return a.DeletePermission(ctx, p) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (a *Client) setPermissions(ctx context.Context, list []Permission) error {
-	var users []remoting.ACLInfo
-	at := map[string]int{}
-	for _, p := range list {
-		if _, ok := at[p.User]; !ok {
-			at[p.User], users = len(users), append(users, remoting.ACLInfo{Subject: remoting.SubjectUser + p.User})
-		}
-		entry := remoting.PolicyEntryInfo{Resource: p.Resource, Actions: p.Actions, SourceIPs: p.Sources}
-		if entry.Decision = command.DecisionDeny; p.allows() {
-			entry.Decision, entry.Exclusive = command.DecisionAllow, p.Exclusive
-		}
-		u := &users[at[p.User]]
-		u.Policies = append(u.Policies,
-			remoting.PolicyInfo{PolicyType: p.policyType(), Entries: []remoting.PolicyEntryInfo{entry}})
-	}
-	return each(users, func(_ int, u remoting.ACLInfo) error {
-		_, err := a.Manage(ctx, remoting.RequestAuthUpdateACL, u)
-		return err
-	})
 }
 
 func (p *Permission) allows() bool { return p.Decision == "allow" }

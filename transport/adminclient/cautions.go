@@ -20,7 +20,7 @@ func (a *Client) Expiring(ctx context.Context, topic string, retention time.Dura
 	for _, q := range queues {
 		first := q.Max
 		if err == nil && q.Min < q.Max && q.LastStored >= limit.UnixMilli() {
-			first, err = a.OffsetAt(ctx, q.Broker, topic, q.Queue, limit)
+			first, err = a.Offsets().At(ctx, q.Broker, topic, q.Queue, limit)
 		}
 		messages += max(first-q.Min, 0)
 	}

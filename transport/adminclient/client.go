@@ -1,7 +1,10 @@
-// Package adminclient has the questions and changes of everyday administration: consumer groups, topics, messages and
-// dead letters. It sends a cluster the requests that RocketMQ's tools send, and RaftMQ's own where those are too slow
-// for a large cluster or cannot say what is needed. It prints nothing: raftmq's commands and HTTP pages show what it
-// returns, whose JSON is the same in both.
+// Package adminclient is the client with which raftmq's commands and the console administer a cluster. It serves
+// nothing. It sends RocketMQ's administration requests, which package mqadmin serves, and RaftMQ's own, which package
+// operator serves. It prints nothing either: commands and HTTP routes show what it returns, with the same JSON.
+//
+// Client itself has the methods about topics, consumer groups and their placement. Each other subject has a service
+// type, as in client.DeadLetters().Resend. An operation that needs no further logic is sent with Operate or
+// OperateEverywhere.
 //
 // Everything is read from leaders, and ends with the caller's context. A call covers all broker groups that have a part
 // of its answer, or fails and names one that is missing (All-Or-Aloud). A call about a topic needs only the groups
@@ -30,10 +33,10 @@ type Client struct {
 	bodyLimit int // bytes; 0 for whole bodies
 }
 
-// New returns an Client; the cluster stays the caller's.
+// New returns a Client; the cluster stays the caller's.
 func New(cluster *client.Cluster) *Client { return &Client{cluster: cluster} }
 
-// WithBodyLimit returns an Client that keeps, and decompresses, only the first bytes of each message's body.
+// WithBodyLimit returns a Client that keeps, and decompresses, only the first bytes of each message's body.
 func (a *Client) WithBodyLimit(bytes int) *Client {
 	return &Client{cluster: a.cluster, bodyLimit: bytes}
 }
@@ -131,6 +134,24 @@ func Operate[Request, Response any](
 		return remark(refused.Remark)
 	}
 	return err
+}
+
+// OperateEverywhere is Operate for each broker group in turn. It sends nothing unless all broker groups can be reached.
+// It stops at the first error, and returns the responses up to there. A leader's refusal is a client.Refusal.
+func OperateEverywhere[Request, Response any](
+	ctx context.Context, a *Client, op *api.Operation[Request, Response], request Request,
+) ([]Response, error) {
+	brokers, err := a.reachAll(ctx)
+	if err != nil {
+		return nil, err
+	}
+	responses := make([]Response, len(brokers))
+	for i, broker := range brokers {
+		if err := Operate(ctx, a, broker, op, request, &responses[i]); err != nil {
+			return responses[:i], asRefusal(err)
+		}
+	}
+	return responses, nil
 }
 
 // remark is why the leader has not carried out a request, in a text for people.

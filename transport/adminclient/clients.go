@@ -12,6 +12,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// ConnectionService lists the producers and consumers that are online.
+type ConnectionService struct{ client *Client }
+
+// Connections returns the client's ConnectionService.
+func (a *Client) Connections() ConnectionService { return ConnectionService{a} }
+
 // Connection is a client's place in a producer or consumer group.
 type Connection struct {
 	Group    string `json:"group"`
@@ -24,14 +30,14 @@ type Connection struct {
 }
 
 // Producers lists the producers that are connected to any node, by group and client id.
-func (a *Client) Producers(ctx context.Context) ([]Connection, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+func (svc ConnectionService) Producers(ctx context.Context) ([]Connection, error) {
+	brokers, err := svc.client.cluster.BrokerNames(ctx)
 	if err != nil {
 		return nil, err
 	}
 	found := []Connection{}
 	for _, broker := range brokers {
-		resp, err := a.ask(ctx, broker, remoting.RequestGetAllProducerInfo, nil)
+		resp, err := svc.client.ask(ctx, broker, remoting.RequestGetAllProducerInfo, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -61,21 +67,23 @@ func (a *Client) Producers(ctx context.Context) ([]Connection, error) {
 
 // Consumers lists the members of a page of the consumer groups that are online. Groups whose members the user may not
 // see are left out. next is the After of the next page, "" at the end.
-func (a *Client) Consumers(ctx context.Context, req api.ListRequest) (found []Connection, next string, err error) {
+func (svc ConnectionService) Consumers(
+	ctx context.Context, req api.ListRequest,
+) (found []Connection, next string, err error) {
 	limit := req.PageSize()
 	req.Online = true
-	page, err := a.Groups(ctx, req)
+	page, err := svc.client.Groups(ctx, req)
 	if err != nil {
 		return nil, "", err
 	}
-	brokers, err := a.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.cluster.BrokerNames(ctx)
 	if err != nil {
 		return nil, "", err
 	}
 	groups := make([]Group, min(len(page.Groups), limit))
 	if err := each(groups, func(i int, _ Group) error {
 		groups[i].Group = page.Groups[i].Group
-		if err := a.members(ctx, brokers, &groups[i]); !answered(err, remoting.ResponseNoPermission) {
+		if err := svc.client.members(ctx, brokers, &groups[i]); !answered(err, remoting.ResponseNoPermission) {
 			return err
 		}
 		return nil

@@ -118,8 +118,10 @@ type letterQueue struct {
 	wanted command.Stretches
 }
 
-func (a *Client) letterQueues(ctx context.Context, group string, search *LetterSearch) ([]letterQueue, error) {
-	_, queues, err := a.DeadLetters(ctx, group)
+func (svc DeadLetterService) letterQueues(
+	ctx context.Context, group string, search *LetterSearch,
+) ([]letterQueue, error) {
+	_, queues, err := svc.Queues(ctx, group)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +130,7 @@ func (a *Client) letterQueues(ctx context.Context, group string, search *LetterS
 		state := command.DeadLetterQueue{First: q.Min, Next: q.Min, End: q.Max}
 		if q.Queue == 0 {
 			// A user may be allowed to read the topic and not to see the group. He gets every message, as waiting.
-			answer, err := a.deadLetterQueue(ctx, q.Broker, group)
+			answer, err := svc.deadLetterQueue(ctx, q.Broker, group)
 			if err == nil {
 				state = answer.DeadLetterQueue
 			} else if !errors.Is(err, ErrOldNode) && !answered(err, remoting.ResponseNoPermission) {
@@ -145,7 +147,7 @@ func (a *Client) letterQueues(ctx context.Context, group string, search *LetterS
 }
 
 // readLetters emits the wanted dead letters of some queues that match.
-func (a *Client) readLetters(
+func (svc DeadLetterService) readLetters(
 	ctx context.Context, group string, queues []letterQueue, search *LetterSearch, emit func(DeadLetter) error,
 ) error {
 	var done, of int64
@@ -156,7 +158,7 @@ func (a *Client) readLetters(
 		for _, r := range q.wanted {
 			part := q.QueueRange
 			part.Min, part.Max = r.From, r.To
-			if err := a.Read(ctx, record.DLQPrefix+group, part, func(m Message) error {
+			if err := svc.client.Messages().Read(ctx, record.DLQPrefix+group, part, func(m Message) error {
 				if done++; search.Progress != nil {
 					search.Progress(done, of)
 				}
@@ -172,15 +174,15 @@ func (a *Client) readLetters(
 	return nil
 }
 
-// ReadDeadLetters calls emit with the dead letters of a group that a search finds, queue by queue, oldest first.
-func (a *Client) ReadDeadLetters(
+// Read calls emit with the dead letters of a group that a search finds, queue by queue, oldest first.
+func (svc DeadLetterService) Read(
 	ctx context.Context, group string, search *LetterSearch, emit func(DeadLetter) error,
 ) error {
-	queues, err := a.letterQueues(ctx, group, search)
+	queues, err := svc.letterQueues(ctx, group, search)
 	if err != nil {
 		return err
 	}
-	return a.readLetters(ctx, group, queues, search, emit)
+	return svc.readLetters(ctx, group, queues, search, emit)
 }
 
 // Chosen are waiting dead letters of a group.
@@ -202,19 +204,19 @@ func (c *Chosen) Count() (n int64) {
 	return n
 }
 
-// ChooseDeadLetters returns the oldest waiting dead letters that are selected, at most most of them (0: all). An id
+// Choose returns the oldest waiting dead letters that are selected, at most most of them (0: all). An id
 // that names no selected dead letter is an error, ErrNoMessage.
-func (a *Client) ChooseDeadLetters(
+func (svc DeadLetterService) Choose(
 	ctx context.Context, group string, s *Selection, most int64, progress func(done, of int64),
 ) (*Chosen, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.cluster.BrokerNames(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c := &Chosen{Group: group, byBroker: map[string]command.Stretches{}}
 	var queues []letterQueue
 	for _, broker := range brokers {
-		state, err := a.deadLetterQueue(ctx, broker, group)
+		state, err := svc.deadLetterQueue(ctx, broker, group)
 		if err != nil {
 			return nil, err
 		}
@@ -233,7 +235,7 @@ func (a *Client) ChooseDeadLetters(
 		return nil, fmt.Errorf("several broker groups have such dead letters of %s: %w", group, ErrAmbiguous)
 	}
 	if s.byContent() {
-		if err := a.chooseByContent(ctx, c, queues, &LetterSearch{Selection: *s, Progress: progress}); err != nil {
+		if err := svc.chooseByContent(ctx, c, queues, &LetterSearch{Selection: *s, Progress: progress}); err != nil {
 			return nil, err
 		}
 	}
@@ -246,9 +248,11 @@ func (a *Client) ChooseDeadLetters(
 	return c, nil
 }
 
-func (a *Client) chooseByContent(ctx context.Context, c *Chosen, queues []letterQueue, search *LetterSearch) error {
+func (svc DeadLetterService) chooseByContent(
+	ctx context.Context, c *Chosen, queues []letterQueue, search *LetterSearch,
+) error {
 	waits := map[string]bool{} // by id
-	if err := a.readLetters(ctx, c.Group, queues, search, func(d DeadLetter) error {
+	if err := svc.readLetters(ctx, c.Group, queues, search, func(d DeadLetter) error {
 		for _, id := range search.idsOf(&d.Message) {
 			waits[id] = waits[id] || d.State == LetterWaiting
 		}

@@ -18,6 +18,12 @@ import (
 	"golang.org/x/time/rate"
 )
 
+// DeadLetterService counts, reads, resends and discards dead letters.
+type DeadLetterService struct{ client *Client }
+
+// DeadLetters returns the client's DeadLetterService.
+func (a *Client) DeadLetters() DeadLetterService { return DeadLetterService{a} }
+
 // DeadLetters is a group's dead letter queue in short.
 type DeadLetters struct {
 	Group string `json:"group"`
@@ -36,8 +42,8 @@ type DeadLetters struct {
 	Settled map[string]command.Stretches `json:"settled,omitempty"`
 }
 
-// DeadLetterQueues lists the groups that have dead letters, by name. Limit 0 is all of them.
-func (a *Client) DeadLetterQueues(
+// List lists the groups that have dead letters, by name. Limit 0 is all of them.
+func (svc DeadLetterService) List(
 	ctx context.Context, req api.ListRequest,
 ) (found []DeadLetters, more bool, err error) {
 	found = []DeadLetters{}
@@ -45,7 +51,7 @@ func (a *Client) DeadLetterQueues(
 	next := api.ListRequest{After: record.DLQPrefix + req.After, Match: record.DLQPrefix, All: true}
 	for more = true; more && (req.Limit == 0 || len(found) <= req.Limit); {
 		var topics []TopicOn
-		if topics, more, err = a.Topics(ctx, next); err != nil {
+		if topics, more, err = svc.client.Topics(ctx, next); err != nil {
 			return nil, false, err
 		}
 		for _, t := range topics {
@@ -61,7 +67,7 @@ func (a *Client) DeadLetterQueues(
 		found = found[:req.Limit]
 	}
 	err = each(found, func(i int, d DeadLetters) (err error) {
-		if found[i], err = a.CountDeadLetters(ctx, d.Group); answered(err, remoting.ResponseNoPermission) {
+		if found[i], err = svc.Count(ctx, d.Group); answered(err, remoting.ResponseNoPermission) {
 			found[i], err = DeadLetters{}, nil // the user may list the topic, but not see the group
 		}
 		found[i].Settled = nil
@@ -70,10 +76,10 @@ func (a *Client) DeadLetterQueues(
 	return slices.DeleteFunc(found, func(d DeadLetters) bool { return d.Group == "" }), more, err
 }
 
-// CountDeadLetters counts those of one group.
-func (a *Client) CountDeadLetters(ctx context.Context, group string) (DeadLetters, error) {
+// Count counts those of one group.
+func (svc DeadLetterService) Count(ctx context.Context, group string) (DeadLetters, error) {
 	d := DeadLetters{Group: group, FirstWaiting: map[string]int64{}, Settled: map[string]command.Stretches{}}
-	_, queues, err := a.DeadLetters(ctx, group)
+	_, queues, err := svc.Queues(ctx, group)
 	if err != nil {
 		return d, err
 	}
@@ -83,7 +89,7 @@ func (a *Client) CountDeadLetters(ctx context.Context, group string) (DeadLetter
 		if _, asked := d.FirstWaiting[q.Broker]; asked {
 			continue
 		}
-		state, err := a.deadLetterQueue(ctx, q.Broker, group)
+		state, err := svc.deadLetterQueue(ctx, q.Broker, group)
 		if err != nil {
 			return d, err
 		}
@@ -100,18 +106,20 @@ func (a *Client) CountDeadLetters(ctx context.Context, group string) (DeadLetter
 }
 
 // deadLetterQueue says how far a group's dead letters of one broker group were delivered again.
-func (a *Client) deadLetterQueue(ctx context.Context, broker, group string) (s api.ResendAnswer, err error) {
-	err = Operate(ctx, a, broker, api.ResendDeadLetters, api.ResendRequest{Group: group}, &s)
+func (svc DeadLetterService) deadLetterQueue(
+	ctx context.Context, broker, group string,
+) (s api.ResendAnswer, err error) {
+	err = Operate(ctx, svc.client, broker, api.ResendDeadLetters, api.ResendRequest{Group: group}, &s)
 	return s, err
 }
 
-// DeadLetters are the queues that hold a group's dead letters; Read reads their messages, from the topic that is
+// Queues are the queues that hold a group's dead letters; Read reads their messages, from the topic that is
 // returned. There are none if the group never had any.
-func (a *Client) DeadLetters(ctx context.Context, group string) (topic string, queues []QueueRange, err error) {
+func (svc DeadLetterService) Queues(ctx context.Context, group string) (topic string, queues []QueueRange, err error) {
 	topic = record.DLQPrefix + group
-	queues, err = a.Ranges(ctx, topic)
+	queues, err = svc.client.Ranges(ctx, topic)
 	if errors.Is(err, ErrNoTopic) {
-		_, err = a.Group(ctx, group) // a mistyped name
+		_, err = svc.client.Group(ctx, group) // a mistyped name
 	}
 	return topic, queues, err
 }
@@ -133,21 +141,23 @@ type Pace struct {
 
 // Resend delivers dead letters to their group again, oldest first: up to most of them (0: all that wait now). Each is
 // delivered once, also if a call is interrupted and repeated.
-func (a *Client) Resend(ctx context.Context, group string, most int64, pace Pace) (sent int64, err error) {
-	chosen, err := a.ChooseDeadLetters(ctx, group, &Selection{}, most, nil)
+func (svc DeadLetterService) Resend(ctx context.Context, group string, most int64, pace Pace) (sent int64, err error) {
+	chosen, err := svc.Choose(ctx, group, &Selection{}, most, nil)
 	if err != nil {
 		return 0, err
 	}
 	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
 		var s api.ResendAnswer
 		req := api.ResendRequest{Group: group, To: part[len(part)-1].To, Max: int(part.Count())}
-		err := Operate(ctx, a, broker, api.ResendDeadLetters, req, &s)
+		err := Operate(ctx, svc.client, broker, api.ResendDeadLetters, req, &s)
 		return s.Next, err
 	}, resendBatch)
 }
 
 // Settle resends or discards the chosen dead letters that still wait.
-func (a *Client) Settle(ctx context.Context, chosen *Chosen, discard bool, pace Pace) (done int64, err error) {
+func (svc DeadLetterService) Settle(
+	ctx context.Context, chosen *Chosen, discard bool, pace Pace,
+) (done int64, err error) {
 	batch := int64(resendBatch)
 	if discard {
 		batch = discardBatch
@@ -155,7 +165,7 @@ func (a *Client) Settle(ctx context.Context, chosen *Chosen, discard bool, pace 
 	return chosen.each(ctx, pace, func(ctx context.Context, broker string, part command.Stretches) (int64, error) {
 		var s api.SettleAnswer
 		req := api.SettleRequest{Group: chosen.Group, Discard: discard, Chosen: part}
-		err := Operate(ctx, a, broker, api.SettleDeadLetters, req, &s)
+		err := Operate(ctx, svc.client, broker, api.SettleDeadLetters, req, &s)
 		return s.Next, err
 	}, batch)
 }

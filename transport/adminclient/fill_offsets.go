@@ -11,19 +11,20 @@ import (
 // ErrNotPermitted is wrapped by the error of FillOffsets if access control has refused it.
 var ErrNotPermitted = errors.New("not permitted")
 
-// FillOffsets lets a consumer group begin at the first message in each queue of a topic in which it has no offset.
+// Fill lets a consumer group begin at the first message in each queue of a topic in which it has no offset.
 // Unlike a reset, it works while consumers of any kind are running.
-func (a *Client) FillOffsets(ctx context.Context, group, topic string) error {
-	ranges, err := a.Ranges(ctx, topic)
+func (svc OffsetService) Fill(ctx context.Context, group, topic string) error {
+	ranges, err := svc.client.Ranges(ctx, topic)
 	if err != nil {
 		return err
 	}
 	err = each(ranges, func(_ int, q QueueRange) error {
-		_, unset, err := a.committed(ctx, q.Broker, group, topic, q.Queue)
+		_, unset, err := svc.committed(ctx, q.Broker, group, topic, q.Queue)
 		if err != nil || !unset {
 			return err
 		}
-		_, err = a.ask(ctx, q.Broker, remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", group, "topic", topic,
+		_, err = svc.client.ask(ctx, q.Broker, remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", group,
+			"topic", topic,
 			"queueId", itoa(q.Queue), "commitOffset", itoa(q.Min))
 		return err
 	})

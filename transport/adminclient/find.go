@@ -17,6 +17,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// MessageService finds and reads stored messages, and sends test messages.
+type MessageService struct{ client *Client }
+
+// Messages returns the client's MessageService.
+func (a *Client) Messages() MessageService { return MessageService{a} }
+
 const (
 	// PullGroup is the group for which RocketMQ's tools read messages; it has no members and commits nothing.
 	PullGroup = "TOOLS_CONSUMER"
@@ -34,16 +40,16 @@ var (
 	ErrNeedTopic = errors.New("a topic name is required")
 )
 
-// MessageByID returns the message with an id: the broker's (offsetMsgId), or the client's (msgId,
+// ByID returns the message with an id: the broker's (offsetMsgId), or the client's (msgId,
 // UNIQ_KEY), for which topic may be "" in a small cluster. A client's id names several messages
 // when a send was repeated, and in its retries.
-func (a *Client) MessageByID(ctx context.Context, id, topic string) ([]Message, error) {
-	if found, err := a.messageWithID(ctx, id, topic); len(found) > 0 || err != nil {
+func (svc MessageService) ByID(ctx context.Context, id, topic string) ([]Message, error) {
+	if found, err := svc.messageWithID(ctx, id, topic); len(found) > 0 || err != nil {
 		return found, err
 	}
 	topics := []TopicOn{{TopicSummary: api.TopicSummary{Topic: topic}}}
 	if topic == "" {
-		all, more, err := a.Topics(ctx, api.ListRequest{Limit: searchedTopics})
+		all, more, err := svc.client.Topics(ctx, api.ListRequest{Limit: searchedTopics})
 		switch {
 		case errors.Is(err, ErrOldNode), more:
 			return nil, fmt.Errorf("%w to find %s: %w", ErrNoMessage, id, ErrNeedTopic)
@@ -55,9 +61,9 @@ func (a *Client) MessageByID(ctx context.Context, id, topic string) ([]Message, 
 	found := make([][]Message, len(topics))
 	if err := each(topics, func(i int, t TopicOn) (err error) {
 		if t.Broker == "" {
-			found[i], err = a.MessagesByKey(ctx, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
+			found[i], err = svc.ByKey(ctx, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
 		} else {
-			found[i], err = a.byKey(ctx, []string{t.Broker}, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
+			found[i], err = svc.byKey(ctx, []string{t.Broker}, t.Topic, id, time.Time{}, time.Time{}, MaxByKey)
 		}
 		return err
 	}); err != nil {
@@ -73,9 +79,9 @@ func (a *Client) MessageByID(ctx context.Context, id, topic string) ([]Message, 
 }
 
 // messageWithID returns the message with a broker's id, if there is one. The group that has it is enough.
-func (a *Client) messageWithID(ctx context.Context, id, topic string) ([]Message, error) {
+func (svc MessageService) messageWithID(ctx context.Context, id, topic string) ([]Message, error) {
 	_, at, malformed := record.ParseMessageID(id)
-	brokers, err := a.holders(ctx, topic)
+	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil || malformed != nil {
 		return nil, err
 	}
@@ -83,7 +89,7 @@ func (a *Client) messageWithID(ctx context.Context, id, topic string) ([]Message
 	defer done()
 	found := make([][]Message, len(brokers))
 	err = each(brokers, func(i int, broker string) (err error) {
-		if found[i], err = a.messageAt(ctx, broker, at); len(found[i]) > 0 && strings.EqualFold(found[i][0].ID, id) {
+		if found[i], err = svc.messageAt(ctx, broker, at); len(found[i]) > 0 && strings.EqualFold(found[i][0].ID, id) {
 			done()
 		}
 		return err
@@ -100,29 +106,29 @@ func (a *Client) messageWithID(ctx context.Context, id, topic string) ([]Message
 }
 
 // messageAt is the message at a physical offset, if there is one.
-func (a *Client) messageAt(ctx context.Context, broker string, at int64) ([]Message, error) {
-	resp, err := a.ask(ctx, broker, remoting.RequestViewMessageByID, nil, "offset", itoa(at))
+func (svc MessageService) messageAt(ctx context.Context, broker string, at int64) ([]Message, error) {
+	resp, err := svc.client.ask(ctx, broker, remoting.RequestViewMessageByID, nil, "offset", itoa(at))
 	if answered(err, remoting.ResponseSystemError) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	return a.messagesOf(broker, resp.Body)
+	return svc.messagesOf(broker, resp.Body)
 }
 
-// MessagesByKey returns the newest messages of a topic with a key, or with a client's id, oldest first. Zero times are
+// ByKey returns the newest messages of a topic with a key, or with a client's id, oldest first. Zero times are
 // no limits.
-func (a *Client) MessagesByKey(
+func (svc MessageService) ByKey(
 	ctx context.Context, topic, key string, from, to time.Time, most int,
 ) ([]Message, error) {
-	brokers, err := a.holders(ctx, topic)
+	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	return a.byKey(ctx, brokers, topic, key, from, to, most)
+	return svc.byKey(ctx, brokers, topic, key, from, to, most)
 }
 
-func (a *Client) byKey(
+func (svc MessageService) byKey(
 	ctx context.Context, brokers []string, topic, key string, from, to time.Time, most int,
 ) ([]Message, error) {
 	begin, end := int64(0), int64(math.MaxInt64)
@@ -134,7 +140,8 @@ func (a *Client) byKey(
 	}
 	all := []Message{}
 	for _, broker := range brokers {
-		resp, err := a.ask(ctx, broker, remoting.RequestQueryMessage, nil, "topic", topic, "key", key, "maxNum",
+		resp, err := svc.client.ask(ctx, broker, remoting.RequestQueryMessage, nil, "topic", topic, "key", key,
+			"maxNum",
 			itoa(min(most, MaxByKey)), "beginTimestamp", itoa(begin), "endTimestamp", itoa(end),
 			remoting.OwnToolField, "true")
 		if answered(err, remoting.ResponseQueryNotFound) {
@@ -142,7 +149,7 @@ func (a *Client) byKey(
 		} else if err != nil {
 			return nil, err
 		}
-		found, err := a.messagesOf(broker, resp.Body)
+		found, err := svc.messagesOf(broker, resp.Body)
 		if err != nil {
 			return nil, err
 		}
@@ -153,10 +160,12 @@ func (a *Client) byKey(
 }
 
 // SearchKey is MessagesByKey for a topic's name that a person has typed: one that does not exist is an error.
-func (a *Client) SearchKey(ctx context.Context, topic, key string, from, to time.Time, most int) ([]Message, error) {
-	found, err := a.MessagesByKey(ctx, topic, key, from, to, most)
+func (svc MessageService) SearchKey(
+	ctx context.Context, topic, key string, from, to time.Time, most int,
+) ([]Message, error) {
+	found, err := svc.ByKey(ctx, topic, key, from, to, most)
 	if err == nil && len(found) == 0 {
-		if _, err := a.Ranges(ctx, topic); errors.Is(err, ErrNoTopic) {
+		if _, err := svc.client.Ranges(ctx, topic); errors.Is(err, ErrNoTopic) {
 			return nil, err
 		}
 	}
@@ -170,29 +179,29 @@ func byTime(messages []Message) {
 	})
 }
 
-// MessagesByTime returns the first messages of a topic that were stored from a time on and before another one, oldest
+// ByTime returns the first messages of a topic that were stored from a time on and before another one, oldest
 // first. more: there are others, which a call with the last one's Position as after returns.
-func (a *Client) MessagesByTime(
+func (svc MessageService) ByTime(
 	ctx context.Context, topic string, from, to time.Time, after *Position, most int,
 ) (found []Message, more bool, err error) {
-	queues, err := a.Ranges(ctx, topic)
+	queues, err := svc.client.Ranges(ctx, topic)
 	if err != nil {
 		return nil, false, err
 	}
 	// One more than is wanted shows whether there are more. Not nil, which is no list in JSON.
 	kept := oldest{most: most + 1, before: to, list: []Message{}}
 	if err := each(queues, func(_ int, q QueueRange) (err error) {
-		if q.Min, err = a.firstWanted(ctx, topic, q, from, after); err != nil {
+		if q.Min, err = svc.firstWanted(ctx, topic, q, from, after); err != nil {
 			return err
 		}
 		if before := kept.limit(); !before.IsZero() {
-			if q.Max, err = a.OffsetAt(ctx, q.Broker, topic, q.Queue, before); err != nil {
+			if q.Max, err = svc.client.Offsets().At(ctx, q.Broker, topic, q.Queue, before); err != nil {
 				return err
 			}
 		}
 		q.Max = min(q.Max, q.Min+int64(kept.most))
 		var part []Message
-		err = a.Read(ctx, topic, q, func(m Message) error {
+		err = svc.Read(ctx, topic, q, func(m Message) error {
 			part = append(part, m)
 			return nil
 		})
@@ -244,7 +253,7 @@ func (m *Message) Position() Position {
 }
 
 // firstWanted is the offset at which a search by time begins in a queue.
-func (a *Client) firstWanted(
+func (svc MessageService) firstWanted(
 	ctx context.Context, topic string, q QueueRange, from time.Time, after *Position,
 ) (int64, error) {
 	if after != nil {
@@ -260,7 +269,7 @@ func (a *Client) firstWanted(
 	if from.IsZero() {
 		return q.Min, nil
 	}
-	return a.OffsetAt(ctx, q.Broker, topic, q.Queue, from)
+	return svc.client.Offsets().At(ctx, q.Broker, topic, q.Queue, from)
 }
 
 // A queue's end includes a message a moment before it can be read.
@@ -271,19 +280,21 @@ const (
 
 // Read calls emit with the messages of a part of a queue, in order, until emit fails. Those that expire meanwhile are
 // left out.
-func (a *Client) Read(ctx context.Context, topic string, q QueueRange, emit func(Message) error) error {
-	return a.ReadRecords(ctx, topic, q, func(stored *record.Message) error {
-		m := messageOf(stored, a.bodyLimit)
-		a.found(&m, q.Broker)
+func (svc MessageService) Read(ctx context.Context, topic string, q QueueRange, emit func(Message) error) error {
+	return svc.ReadRecords(ctx, topic, q, func(stored *record.Message) error {
+		m := messageOf(stored, svc.client.bodyLimit)
+		svc.found(&m, q.Broker)
 		return emit(m)
 	})
 }
 
 // ReadRecords is Read for messages in their stored form.
-func (a *Client) ReadRecords(ctx context.Context, topic string, q QueueRange, emit func(*record.Message) error) error {
+func (svc MessageService) ReadRecords(
+	ctx context.Context, topic string, q QueueRange, emit func(*record.Message) error,
+) error {
 	var waited time.Duration
 	for at := q.Min; at < q.Max; {
-		next, found, err := a.pull(ctx, topic, &q, at)
+		next, found, err := svc.pull(ctx, topic, &q, at)
 		if err != nil {
 			return fmt.Errorf("queue %d of %s at offset %d: %w", q.Queue, topic, at, err)
 		}
@@ -311,12 +322,14 @@ func (a *Client) ReadRecords(ctx context.Context, topic string, q QueueRange, em
 }
 
 // pull reads some messages of a queue, and returns the offset of the next one.
-func (a *Client) pull(ctx context.Context, topic string, q *QueueRange, at int64) (int64, []record.Message, error) {
+func (svc MessageService) pull(
+	ctx context.Context, topic string, q *QueueRange, at int64,
+) (int64, []record.Message, error) {
 	pull := newRequest(remoting.RequestPullMessage, nil, "consumerGroup", PullGroup, "topic", topic,
 		"queueId", itoa(q.Queue), "queueOffset", itoa(at), "maxMsgNums", itoa(min(q.Max-at, pullMax)),
 		"sysFlag", itoa(remoting.PullFlagSubscription), "commitOffset", "0", "suspendTimeoutMillis", "0",
 		"subscription", "*", "subVersion", "0", "expressionType", remoting.ExpressionTag)
-	resp, err := a.invoke(ctx, q.Broker, pull)
+	resp, err := svc.client.invoke(ctx, q.Broker, pull)
 	if err != nil {
 		return 0, nil, err
 	}

@@ -19,8 +19,8 @@ type followedQueue struct {
 }
 
 // Follow returns a Follower that begins at the ends of the queues.
-func (a *Client) Follow(topic string, queues []QueueRange) *Follower {
-	f := &Follower{a, topic, map[followedQueue]int64{}}
+func (svc MessageService) Follow(topic string, queues []QueueRange) *Follower {
+	f := &Follower{svc.client, topic, map[followedQueue]int64{}}
 	for _, q := range queues {
 		f.next[followedQueue{q.Broker, q.Queue}] = q.Max
 	}
@@ -50,7 +50,7 @@ func (f *Follower) Next(ctx context.Context) (messages []Message, gone int64, er
 	if err := each(behind, func(i int, q QueueRange) error {
 		q.Max = min(q.Max, q.Min+pullMax)
 		room := newestBytes / len(behind)
-		err := f.a.Read(ctx, f.topic, q, func(m Message) error {
+		err := f.a.Messages().Read(ctx, f.topic, q, func(m Message) error {
 			parts[i], behind[i].Min = append(parts[i], m), m.Offset+1
 			if room -= len(m.Body); room <= 0 {
 				return errEnough

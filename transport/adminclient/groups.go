@@ -453,7 +453,7 @@ func (a *Client) owners(ctx context.Context, g *Group) {
 
 // deadLetters counts those of a group that were not delivered again.
 func (a *Client) deadLetters(ctx context.Context, broker, group string) (int64, error) {
-	state, err := a.deadLetterQueue(ctx, broker, group)
+	state, err := a.DeadLetters().deadLetterQueue(ctx, broker, group)
 	if errors.Is(err, ErrOldNode) {
 		return 0, nil
 	}

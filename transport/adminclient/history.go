@@ -15,21 +15,27 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// HistoryService collects the figures of the console's graphs from the nodes.
+type HistoryService struct{ client *Client }
+
+// History returns the client's HistoryService.
+func (a *Client) History() HistoryService { return HistoryService{a} }
+
 // otherNodesTime is how long History waits for the nodes that only fill gaps, and otherGroupsTime for all nodes of a
 // cluster with several broker groups.
 const otherNodesTime, otherGroupsTime = 400 * time.Millisecond, 2 * time.Second
 
-// History returns the graphs of the first name server. The other nodes of its broker group add their disks, and what
+// Get returns the graphs of the first name server. The other nodes of its broker group add their disks, and what
 // that node has missed. Those of several broker groups are added up. It needs no leader.
-func (a *Client) History(ctx context.Context, req api.HistoryRequest) (*api.History, error) {
-	first := a.cluster.NameServers()[0]
-	h, err := a.historyAt(ctx, first, req)
+func (svc HistoryService) Get(ctx context.Context, req api.HistoryRequest) (*api.History, error) {
+	first := svc.client.cluster.NameServers()[0]
+	h, err := svc.historyAt(ctx, first, req)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, otherGroupsTime)
 	defer cancel()
-	route, err := a.cluster.Route(ctx, record.SelfTestTopic)
+	route, err := svc.client.cluster.Route(ctx, record.SelfTestTopic)
 	if err != nil || len(route.BrokerDatas) == 0 {
 		return h, nil
 	}
@@ -38,11 +44,11 @@ func (a *Client) History(ctx context.Context, req api.HistoryRequest) (*api.Hist
 		ctx, cancel := context.WithTimeout(ctx, otherNodesTime)
 		defer cancel()
 		maps.DeleteFunc(groups[0].BrokerAddrs, func(_ int64, addr string) bool { return addr == first })
-		return a.historyOf(ctx, groups[0], h, req), nil
+		return svc.historyOf(ctx, groups[0], h, req), nil
 	}
 	parts := make([]*api.History, len(groups))
 	_ = each(groups, func(i int, g remoting.BrokerData) error {
-		parts[i] = a.historyOf(ctx, g, nil, req)
+		parts[i] = svc.historyOf(ctx, g, nil, req)
 		return nil
 	})
 	sum := emptyLike(h)
@@ -57,13 +63,13 @@ func (a *Client) History(ctx context.Context, req api.HistoryRequest) (*api.Hist
 }
 
 // historyOf merges the histories of a broker group's nodes into h, which may be nil. A node that is down adds nothing.
-func (a *Client) historyOf(
+func (svc HistoryService) historyOf(
 	ctx context.Context, g remoting.BrokerData, h *api.History, req api.HistoryRequest,
 ) *api.History {
 	addrs := slices.Compact(slices.Sorted(maps.Values(g.BrokerAddrs)))
 	found := make([]*api.History, len(addrs))
 	_ = each(addrs, func(i int, addr string) error {
-		found[i], _ = a.historyAt(ctx, addr, req)
+		found[i], _ = svc.historyAt(ctx, addr, req)
 		return nil
 	})
 	for _, other := range found {
@@ -122,8 +128,8 @@ func addHistory(sum, part *api.History) {
 	slices.SortStableFunc(sum.LeaderChanges, func(x, y api.LeaderChange) int { return cmp.Compare(x.At, y.At) })
 }
 
-func (a *Client) historyAt(ctx context.Context, addr string, req api.HistoryRequest) (*api.History, error) {
-	c, err := a.cluster.Client(ctx, addr)
+func (svc HistoryService) historyAt(ctx context.Context, addr string, req api.HistoryRequest) (*api.History, error) {
+	c, err := svc.client.cluster.Client(ctx, addr)
 	if err != nil {
 		return nil, err
 	}

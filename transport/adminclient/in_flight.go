@@ -16,18 +16,24 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// Unfinished is a page of the messages that a group has begun and not finished, the oldest of a broker group first.
-type Unfinished struct {
+// InFlightService lists and moves the messages that a consumer group has begun and not finished.
+type InFlightService struct{ client *Client }
+
+// InFlight returns the client's InFlightService.
+func (a *Client) InFlight() InFlightService { return InFlightService{a} }
+
+// InFlightPage is a page of the messages that a group has begun and not finished, the oldest of a broker group first.
+type InFlightPage struct {
 	Group    string                `json:"group"`
 	Messages []api.InFlightMessage `json:"messages"`
 	// Next asks for the next page. It is empty on the last one.
 	Next string `json:"next,omitempty"`
 }
 
-// Unfinished lists up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
-func (a *Client) Unfinished(ctx context.Context, group, clientID, from string, limit int) (Unfinished, error) {
-	all := Unfinished{Group: group, Messages: []api.InFlightMessage{}}
-	brokers, err := a.cluster.BrokerNames(ctx)
+// List lists up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
+func (svc InFlightService) List(ctx context.Context, group, clientID, from string, limit int) (InFlightPage, error) {
+	all := InFlightPage{Group: group, Messages: []api.InFlightMessage{}}
+	brokers, err := svc.client.cluster.BrokerNames(ctx)
 	if err != nil {
 		return all, err
 	}
@@ -42,12 +48,15 @@ func (a *Client) Unfinished(ctx context.Context, group, clientID, from string, l
 	}
 	for _, broker := range brokers {
 		var page api.InFlightPage
-		if req.Limit = limit - len(all.Messages); req.Limit > 0 {
-			if err := Operate(ctx, a, broker, api.ListInFlight, req, &page); err != nil {
+		req.Limit = limit - len(all.Messages)
+		if req.Limit > 0 {
+			if err := Operate(ctx, svc.client, broker, api.ListInFlight, req, &page); err != nil {
 				return all, asRefusal(err)
 			}
 		}
-		if all.Messages, req.From = append(all.Messages, page.Messages...), 0; page.Next > 0 || req.Limit <= 0 {
+		all.Messages = append(all.Messages, page.Messages...)
+		req.From = 0
+		if page.Next > 0 || req.Limit <= 0 {
 			all.Next = fmt.Sprint(page.Next, "@", broker)
 			break
 		}
@@ -68,21 +77,23 @@ func asRefusal(err error) error {
 }
 
 // Release lets a message, or all that a client has, come again now.
-func (a *Client) Release(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
-	return a.intervene(ctx, api.ReleaseMessages, req)
+func (svc InFlightService) Release(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
+	return svc.intervene(ctx, api.ReleaseMessages, req)
 }
 
-// DeadLetter makes an unfinished message a dead letter.
-func (a *Client) DeadLetter(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
-	return a.intervene(ctx, api.DeadLetterMessage, req)
+// DeadLetter makes an in-flight message a dead letter.
+func (svc InFlightService) DeadLetter(ctx context.Context, req api.InterventionRequest) (api.Intervened, error) {
+	return svc.intervene(ctx, api.DeadLetterMessage, req)
 }
 
 // intervention is an operation that moves in-flight messages.
 type intervention = *api.Operation[api.InterventionRequest, api.Intervened]
 
 // intervene takes an ID or a UniqueKey of the list.
-func (a *Client) intervene(ctx context.Context, op intervention, req api.InterventionRequest) (api.Intervened, error) {
-	done, err := a.interveneEverywhere(ctx, op, req)
+func (svc InFlightService) intervene(
+	ctx context.Context, op intervention, req api.InterventionRequest,
+) (api.Intervened, error) {
+	done, err := svc.interveneEverywhere(ctx, op, req)
 	if err != nil || done != (api.Intervened{}) {
 		return done, err
 	}
@@ -90,7 +101,7 @@ func (a *Client) intervene(ctx context.Context, op intervention, req api.Interve
 	if req.ID != "" {
 		what = fmt.Sprintf("message with the id %.100q that is popped or blocks a queue pulled in order", req.ID)
 		req.ID, err = storedID(req.ID, func(from string, found func(stored, unique string)) string {
-			list, _ := a.Unfinished(ctx, req.Group, "", from, api.MaxUnfinished)
+			list, _ := svc.List(ctx, req.Group, "", from, api.MaxInFlightPage)
 			for _, m := range list.Messages {
 				found(m.ID, m.UniqueKey)
 			}
@@ -98,7 +109,7 @@ func (a *Client) intervene(ctx context.Context, op intervention, req api.Interve
 		})
 	}
 	if req.ID != "" {
-		done, err = a.interveneEverywhere(ctx, op, req)
+		done, err = svc.interveneEverywhere(ctx, op, req)
 	}
 	if err == nil && done == (api.Intervened{}) {
 		err = refusalf("group %s has no %s; see %s", req.Group, what, suggest.Command("group in-flight", req.Group))
@@ -106,25 +117,24 @@ func (a *Client) intervene(ctx context.Context, op intervention, req api.Interve
 	return done, err
 }
 
-func (a *Client) interveneEverywhere(
+func (svc InFlightService) interveneEverywhere(
 	ctx context.Context, op intervention, req api.InterventionRequest,
 ) (all api.Intervened, _ error) {
-	brokers, err := a.reachAll(ctx)
-	for i := 0; err == nil && i < len(brokers); i++ {
-		var one api.Intervened
-		err = asRefusal(Operate(ctx, a, brokers[i], op, req, &one))
-		all.Released, all.DeadLetters = all.Released+one.Released, all.DeadLetters+one.DeadLetters
+	responses, err := OperateEverywhere(ctx, svc.client, op, req)
+	for _, one := range responses {
+		all.Released += one.Released
+		all.DeadLetters += one.DeadLetters
 	}
 	return all, err
 }
 
 // addInterventions adds to a trace what operators have done with its message in a group.
-func (a *Client) addInterventions(ctx context.Context, brokers []string, m *Message, g *TraceGroup) error {
+func (svc InFlightService) addInterventions(ctx context.Context, brokers []string, m *Message, g *TraceGroup) error {
 	req := api.InterventionRequest{Group: g.Group}
 	req.ID = cmp.Or(m.UniqueKey(), m.Properties[record.PropertyOriginMessageID], m.ID)
 	for _, broker := range brokers {
 		var found []api.Intervention
-		err := Operate(ctx, a, broker, api.ListInterventions, req, &found)
+		err := Operate(ctx, svc.client, broker, api.ListInterventions, req, &found)
 		if err != nil && !errors.Is(err, ErrOldNode) && !answered(err, remoting.ResponseNoPermission) {
 			return err
 		}

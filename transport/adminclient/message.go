@@ -76,17 +76,17 @@ func decodeMessages(body []byte, bodyLimit int) ([]Message, error) {
 }
 
 // found notes the broker group that has a message.
-func (a *Client) found(m *Message, broker string) {
-	if m.broker = broker; a.cluster.Several() {
+func (svc MessageService) found(m *Message, broker string) {
+	if m.broker = broker; svc.client.cluster.Several() {
 		m.Broker = broker
 	}
 }
 
 // messagesOf decodes the records that a broker group has answered.
-func (a *Client) messagesOf(broker string, body []byte) ([]Message, error) {
-	messages, err := decodeMessages(body, a.bodyLimit)
+func (svc MessageService) messagesOf(broker string, body []byte) ([]Message, error) {
+	messages, err := decodeMessages(body, svc.client.bodyLimit)
 	for i := range messages {
-		a.found(&messages[i], broker)
+		svc.found(&messages[i], broker)
 	}
 	return messages, err
 }

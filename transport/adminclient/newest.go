@@ -34,10 +34,10 @@ type tail struct {
 
 // Newest returns up to most of the newest messages of a topic that match. match may shorten a message. It reads as
 // the tools do, so it leaves no group and no offset behind.
-func (a *Client) Newest(
+func (svc MessageService) Newest(
 	ctx context.Context, topic string, after []int64, most int, match func(*Message) bool,
 ) (*Newest, error) {
-	queues, err := a.Ranges(ctx, topic)
+	queues, err := svc.client.Ranges(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (a *Client) Newest(
 		if len(n.Messages) == most && n.Messages[0].Stored.UnixMilli() > next.LastStored {
 			break
 		}
-		read, err := a.readTail(ctx, topic, next, n, match)
+		read, err := svc.readTail(ctx, topic, next, n, match)
 		if err != nil {
 			return nil, err
 		}
@@ -72,12 +72,12 @@ func (a *Client) Newest(
 }
 
 // readTail reads the last part of a tail into n, and returns the size of its messages.
-func (a *Client) readTail(
+func (svc MessageService) readTail(
 	ctx context.Context, topic string, t *tail, n *Newest, match func(*Message) bool,
 ) (bytes int, err error) {
 	part := t.QueueRange
 	part.Min = max(t.Min, t.Max-t.part)
-	err = a.Read(ctx, topic, part, func(m Message) error {
+	err = svc.Read(ctx, topic, part, func(m Message) error {
 		n.Searched, bytes = n.Searched+1, bytes+max(m.size, len(m.Body))
 		if t.LastStored = min(t.LastStored, m.Stored.UnixMilli()); match(&m) {
 			n.Messages = append(n.Messages, m)

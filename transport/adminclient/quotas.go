@@ -9,15 +9,21 @@ import (
 	"raftmq/transport/api"
 )
 
-// Quotas lists the quotas that the user may see, by name, with their use in all broker groups.
-func (a *Client) Quotas(ctx context.Context) ([]api.QuotaUse, error) {
-	p, err := a.Placement(ctx, "")
+// QuotaService lists and changes quotas.
+type QuotaService struct{ client *Client }
+
+// Quotas returns the client's QuotaService.
+func (a *Client) Quotas() QuotaService { return QuotaService{a} }
+
+// List lists the quotas that the user may see, by name, with their use in all broker groups.
+func (svc QuotaService) List(ctx context.Context) ([]api.QuotaUse, error) {
+	p, err := svc.client.Placement(ctx, "")
 	if err != nil {
 		return nil, err
 	}
 	lists := make([]api.QuotaList, len(p.BrokerGroups))
 	if err := each(p.BrokerGroups, func(i int, g api.BrokerGroupUse) error {
-		return Operate(ctx, a, g.Name, api.ListQuotas, api.Empty{}, &lists[i])
+		return Operate(ctx, svc.client, g.Name, api.ListQuotas, api.Empty{}, &lists[i])
 	}); err != nil {
 		return nil, err
 	}
@@ -38,12 +44,12 @@ func (a *Client) Quotas(ctx context.Context) ([]api.QuotaUse, error) {
 	return all, nil
 }
 
-// Quota returns the limits of a name, which are 0 if it has no quota. It needs only the home group.
-func (a *Client) Quota(ctx context.Context, name string) (q command.Quota, found bool, err error) {
+// Get returns the limits of a name, which are 0 if it has no quota. It needs only the home group.
+func (svc QuotaService) Get(ctx context.Context, name string) (q command.Quota, found bool, err error) {
 	var list api.QuotaList
-	home, err := a.home(ctx)
+	home, err := svc.client.home(ctx)
 	if err == nil {
-		err = Operate(ctx, a, home, api.ListQuotas, api.Empty{}, &list)
+		err = Operate(ctx, svc.client, home, api.ListQuotas, api.Empty{}, &list)
 	}
 	if i := slices.IndexFunc(list.Quotas, func(u api.QuotaUse) bool { return u.Name == name }); i >= 0 {
 		return list.Quotas[i].Quota, true, nil
@@ -51,11 +57,11 @@ func (a *Client) Quota(ctx context.Context, name string) (q command.Quota, found
 	return command.Quota{Name: name}, false, err
 }
 
-// ChangeQuotas deletes and sets quotas, all or none. A quota that is set replaces the one of its name.
-func (a *Client) ChangeQuotas(ctx context.Context, change command.QuotasChange) error {
-	home, err := a.home(ctx)
+// Change deletes and sets quotas, all or none. A quota that is set replaces the one of its name.
+func (svc QuotaService) Change(ctx context.Context, change command.QuotasChange) error {
+	home, err := svc.client.home(ctx)
 	if err != nil {
 		return err
 	}
-	return Operate(ctx, a, home, api.ChangeQuotas, change, nil)
+	return Operate(ctx, svc.client, home, api.ChangeQuotas, change, nil)
 }

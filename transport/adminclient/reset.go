@@ -15,6 +15,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// OffsetService plans and makes resets of consumer offsets.
+type OffsetService struct{ client *Client }
+
+// Offsets returns the client's OffsetService.
+func (a *Client) Offsets() OffsetService { return OffsetService{a} }
+
 // ErrNoQueue: a queue that a topic does not have.
 var ErrNoQueue = errors.New("has no queue")
 
@@ -101,23 +107,23 @@ func (r *Reset) Limited() bool {
 }
 
 // PlanReset returns what a reset would change. queue -1 is all queues.
-func (a *Client) PlanReset(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
-	r, err := a.planOffsets(ctx, group, topic, queue, to)
+func (svc OffsetService) PlanReset(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
+	r, err := svc.planOffsets(ctx, group, topic, queue, to)
 	if err != nil {
 		return nil, err
 	}
-	return r, a.addEffects(ctx, r, api.ResetRequest{Skip: max(to.Shift, 0)})
+	return r, svc.addEffects(ctx, r, api.ResetRequest{Skip: max(to.Shift, 0)})
 }
 
 // addEffects asks the leaders what a plan would do. With an earlier release, the differences of the offsets stand.
-func (a *Client) addEffects(ctx context.Context, r *Reset, req api.ResetRequest) error {
+func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.ResetRequest) error {
 	for broker, offsets := range r.offsets() {
 		if slices.Contains(r.lacking, broker) {
 			continue
 		}
 		var effects api.ResetEffects
 		req.Group, req.Topic, req.Offsets = r.Group, r.Topic, offsets
-		err := Operate(ctx, a, broker, api.PlanReset, req, &effects)
+		err := Operate(ctx, svc.client, broker, api.PlanReset, req, &effects)
 		if errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission) { // its guard has no rule for it
 			continue
 		} else if err != nil {
@@ -146,26 +152,26 @@ func (r *Reset) offsets() map[string]map[int32]int64 {
 	return byBroker
 }
 
-func (a *Client) planOffsets(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
-	brokers, err := a.holders(ctx, topic)
+func (svc OffsetService) planOffsets(ctx context.Context, group, topic string, queue int32, to Target) (*Reset, error) {
+	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
 	r := &Reset{Group: group, Topic: topic, Queues: []ResetQueue{}}
-	if r.settings, err = a.anySettings(ctx, brokers, group); err != nil {
+	if r.settings, err = svc.client.anySettings(ctx, brokers, group); err != nil {
 		return nil, err
 	} else if r.settings == nil {
 		return nil, fmt.Errorf("group %s %w", group, ErrNoGroup)
 	}
 	for _, broker := range brokers {
 		if len(brokers) > 1 {
-			if settings, err := a.groupSettings(ctx, broker, group); err != nil {
+			if settings, err := svc.client.groupSettings(ctx, broker, group); err != nil {
 				return nil, err
 			} else if settings == nil {
 				r.lacking = append(r.lacking, broker)
 			}
 		}
-		queues, err := a.planBroker(ctx, broker, r, queue, to)
+		queues, err := svc.planBroker(ctx, broker, r, queue, to)
 		if err != nil {
 			return nil, err
 		}
@@ -178,14 +184,14 @@ func (a *Client) planOffsets(ctx context.Context, group, topic string, queue int
 }
 
 // PlanOffsets is PlanReset with an offset of its own, To, for each of some queues. forward is as in Reset.
-func (a *Client) PlanOffsets(
+func (svc OffsetService) PlanOffsets(
 	ctx context.Context, group, topic string, wanted []ResetQueue, forward bool,
 ) (*Reset, error) {
-	r, err := a.planOffsets(ctx, group, topic, -1, Target{})
+	r, err := svc.planOffsets(ctx, group, topic, -1, Target{})
 	if err != nil {
 		return nil, err
 	}
-	ranges, err := a.Ranges(ctx, topic)
+	ranges, err := svc.client.Ranges(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +206,7 @@ func (a *Client) PlanOffsets(
 		r.Queues[i] = present[at]
 		r.Queues[i].aim(w.To, ranges[in])
 	}
-	return r, a.addEffects(ctx, r, api.ResetRequest{Forward: forward})
+	return r, svc.addEffects(ctx, r, api.ResetRequest{Forward: forward})
 }
 
 // aim sets To to the offset of the queue that is nearest to the wanted one.
@@ -209,22 +215,22 @@ func (q *ResetQueue) aim(wanted int64, has QueueRange) {
 	q.Limited, q.Skipped, q.Repeated = q.To != wanted, max(q.To-max(q.From, has.Min), 0), max(q.From-q.To, 0)
 }
 
-func (a *Client) planBroker(
+func (svc OffsetService) planBroker(
 	ctx context.Context, broker string, r *Reset, queue int32, to Target,
 ) ([]ResetQueue, error) {
-	ranges, err := a.ranges(ctx, broker, r.Topic)
+	ranges, err := svc.client.ranges(ctx, broker, r.Topic)
 	if errors.Is(err, ErrNoTopic) {
 		return nil, err
 	} else if err != nil {
 		return nil, fmt.Errorf("offsets of %s: %w", r.Topic, err)
 	}
-	at, err := a.consumeStats(ctx, broker, r.Group, "topic", r.Topic) // it has the queues that are read
+	at, err := svc.client.consumeStats(ctx, broker, r.Group, "topic", r.Topic) // it has the queues that are read
 	if err != nil {
 		return nil, fmt.Errorf("offsets of %s: %w", r.Group, err)
 	}
 	if len(at.OffsetTable) == 0 { // it consumes other topics now
 		for _, q := range ranges {
-			offset, _, err := a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
+			offset, _, err := svc.committed(ctx, broker, r.Group, r.Topic, q.Queue)
 			if err != nil {
 				return nil, err
 			}
@@ -246,19 +252,19 @@ func (a *Client) planBroker(
 		if at < 0 {
 			return fmt.Errorf("queue %d of %s is being changed, try again", q.Queue, r.Topic)
 		}
-		wanted, err := a.target(ctx, broker, r.Topic, &ranges[at], q.From, to)
+		wanted, err := svc.target(ctx, broker, r.Topic, &ranges[at], q.From, to)
 		if err != nil {
 			return err
 		}
 		plan[i].aim(wanted, ranges[at])
 		if q.From <= ranges[at].Min && ranges[at].Max > 0 {
-			_, plan[i].Unset, err = a.committed(ctx, broker, r.Group, r.Topic, q.Queue)
+			_, plan[i].Unset, err = svc.committed(ctx, broker, r.Group, r.Topic, q.Queue)
 		}
 		return err
 	})
 }
 
-func (a *Client) target(
+func (svc OffsetService) target(
 	ctx context.Context, broker, topic string, q *QueueRange, from int64, to Target,
 ) (int64, error) {
 	switch {
@@ -269,20 +275,20 @@ func (a *Client) target(
 	case to.Offset != nil:
 		return *to.Offset, nil
 	case !to.Time.IsZero():
-		return a.OffsetAt(ctx, broker, topic, q.Queue, to.Time)
+		return svc.At(ctx, broker, topic, q.Queue, to.Time)
 	}
 	return from + min(to.Shift, math.MaxInt64-max(from, 0)), nil // an overflow would go back to the first message
 }
 
-// OffsetAt is the offset of the first message that was stored at a time or later, the queue's end if there is none.
-func (a *Client) OffsetAt(ctx context.Context, broker, topic string, queue int32, at time.Time) (int64, error) {
-	return a.offset(ctx, broker, remoting.RequestSearchOffsetByTimestamp, "topic", topic, "queueId", itoa(queue),
+// At is the offset of the first message that was stored at a time or later, the queue's end if there is none.
+func (svc OffsetService) At(ctx context.Context, broker, topic string, queue int32, at time.Time) (int64, error) {
+	return svc.offset(ctx, broker, remoting.RequestSearchOffsetByTimestamp, "topic", topic, "queueId", itoa(queue),
 		"timestamp", itoa(at.UnixMilli()))
 }
 
 // offset sends a request that is answered with an offset.
-func (a *Client) offset(ctx context.Context, broker string, code int32, fields ...string) (int64, error) {
-	resp, err := a.ask(ctx, broker, code, nil, fields...)
+func (svc OffsetService) offset(ctx context.Context, broker string, code int32, fields ...string) (int64, error) {
+	resp, err := svc.client.ask(ctx, broker, code, nil, fields...)
 	if err != nil {
 		return 0, err
 	}
@@ -294,10 +300,10 @@ func (a *Client) offset(ctx context.Context, broker string, code int32, fields .
 }
 
 // committed is a group's offset in a queue, 0 and unset when it has none.
-func (a *Client) committed(
+func (svc OffsetService) committed(
 	ctx context.Context, broker, group, topic string, queue int32,
 ) (offset int64, unset bool, err error) {
-	offset, err = a.offset(ctx, broker, remoting.RequestQueryConsumerOffset, "consumerGroup", group, "topic", topic,
+	offset, err = svc.offset(ctx, broker, remoting.RequestQueryConsumerOffset, "consumerGroup", group, "topic", topic,
 		"queueId", itoa(queue), "setZeroIfNotFound", "false")
 	if answered(err, remoting.ResponseQueryNotFound) {
 		return 0, true, nil
@@ -306,19 +312,19 @@ func (a *Client) committed(
 }
 
 // ApplyReset carries out a plan.
-func (a *Client) ApplyReset(ctx context.Context, r *Reset) error {
-	if err := a.reach(ctx, slices.Collect(maps.Keys(r.offsets()))); err != nil {
+func (svc OffsetService) ApplyReset(ctx context.Context, r *Reset) error {
+	if err := svc.client.reach(ctx, slices.Collect(maps.Keys(r.offsets()))); err != nil {
 		return err
 	}
 	for _, broker := range r.lacking {
-		_, err := a.ask(ctx, broker, remoting.RequestUpdateAndCreateSubscriptionGroup, r.settings.Encode())
+		_, err := svc.client.ask(ctx, broker, remoting.RequestUpdateAndCreateSubscriptionGroup, r.settings.Encode())
 		if err != nil {
 			return err
 		}
 	}
 	for broker, offsets := range r.offsets() {
 		var answer api.ResetAnswer
-		if err := Operate(ctx, a, broker, api.ResetOffsets, api.ResetRequest{
+		if err := Operate(ctx, svc.client, broker, api.ResetOffsets, api.ResetRequest{
 			Group:   r.Group,
 			Topic:   r.Topic,
 			Offsets: offsets,

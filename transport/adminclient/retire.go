@@ -11,27 +11,35 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// RetirementService empties and removes shares and broker groups.
+type RetirementService struct{ client *Client }
+
+// Retirement returns the client's RetirementService.
+func (a *Client) Retirement() RetirementService { return RetirementService{a} }
+
 // ShareHoldings says, a line for each kind, what would be lost with a topic's share in a broker group. has is false if
 // the group has none.
-func (a *Client) ShareHoldings(ctx context.Context, topic, broker string) (lines []string, has bool, err error) {
-	p, err := a.Placement(ctx, topic)
+func (svc RetirementService) ShareHoldings(
+	ctx context.Context, topic, broker string,
+) (lines []string, has bool, err error) {
+	p, err := svc.client.Placement(ctx, topic)
 	if err != nil {
 		return nil, false, err
 	} else if p.Group(broker) == nil {
 		return nil, false, fmt.Errorf("the cluster has no broker group %.127q", broker)
 	}
-	if _, has, err = a.TopicSettings(ctx, broker, topic); err != nil || !has {
+	if _, has, err = svc.client.TopicSettings(ctx, broker, topic); err != nil || !has {
 		if err == nil && len(p.Shares) == 0 {
 			err = fmt.Errorf("topic %s %w", topic, ErrNoTopic)
 		}
 		return nil, false, err
 	}
 	var h api.Holdings
-	if err := Operate(ctx, a, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h); err != nil {
+	if err := Operate(ctx, svc.client, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h); err != nil {
 		return nil, true, err
 	}
 	lines = holdingsText(&h)
-	absent, err := a.absentConsumers(ctx, p, topic, broker)
+	absent, err := svc.absentConsumers(ctx, p, topic, broker)
 	if len(absent) > 0 {
 		lines = append(lines, "consumer groups that read the topic's other shares, and never this one: "+some(absent))
 	}
@@ -40,8 +48,10 @@ func (a *Client) ShareHoldings(ctx context.Context, topic, broker string) (lines
 
 // absentConsumers names the consumer groups that have begun with a topic, but not with one share that has had messages.
 // That happens if the share's broker group was down when they began.
-func (a *Client) absentConsumers(ctx context.Context, p *api.Placement, topic, broker string) ([]string, error) {
-	m := &Move{Topic: topic, a: a, shares: map[string]*api.ShareDetails{}}
+func (svc RetirementService) absentConsumers(
+	ctx context.Context, p *api.Placement, topic, broker string,
+) ([]string, error) {
+	m := &Move{Topic: topic, a: svc.client, shares: map[string]*api.ShareDetails{}}
 	err := m.read(ctx, union([]string{broker}, slices.Collect(maps.Keys(p.Shares))))
 	if err != nil || m.shares[broker] == nil || !m.shares[broker].Topic.Used {
 		return nil, err
@@ -77,8 +87,8 @@ func holdingsText(h *api.Holdings) (lines []string) {
 }
 
 // DeleteShare deletes a topic's share in a broker group with its messages.
-func (a *Client) DeleteShare(ctx context.Context, topic, broker string) error {
-	p, err := a.Placement(ctx, topic)
+func (svc RetirementService) DeleteShare(ctx context.Context, topic, broker string) error {
+	p, err := svc.client.Placement(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -91,56 +101,56 @@ func (a *Client) DeleteShare(ctx context.Context, topic, broker string) error {
 		if delete(queues, broker); len(queues) == 0 && len(p.Shares) > 1 {
 			queues[broker] = 0 // The topic stays ordered.
 		}
-		if err := a.putOrder(ctx, p.Home, topic, queues); err != nil {
+		if err := svc.client.putOrder(ctx, p.Home, topic, queues); err != nil {
 			return brokerResponseOf(err)
 		}
 	}
-	if _, err := a.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic,
+	if _, err := svc.client.ask(ctx, broker, remoting.RequestDeleteTopicInBroker, nil, "topic", topic,
 		remoting.WholeTopicField, "true"); err != nil {
 		return brokerResponseOf(err)
 	}
-	return a.awaitPlacement(ctx, topic, func(p *api.Placement) bool { return p.Shares[broker].Topic == "" })
+	return svc.client.awaitPlacement(ctx, topic, func(p *api.Placement) bool { return p.Shares[broker].Topic == "" })
 }
 
 // SetBrokerGroup changes the state of a broker group. It may be repeated.
-func (a *Client) SetBrokerGroup(ctx context.Context, broker string, state command.BrokerGroupState) error {
-	home, err := a.home(ctx)
+func (svc RetirementService) SetBrokerGroup(ctx context.Context, broker string, state command.BrokerGroupState) error {
+	home, err := svc.client.home(ctx)
 	if err != nil {
 		return err
 	}
-	return Operate(ctx, a, home, api.Retire, api.RetireRequest{BrokerGroup: broker, State: state}, nil)
+	return Operate(ctx, svc.client, home, api.Retire, api.RetireRequest{BrokerGroup: broker, State: state}, nil)
 }
 
 // Vacate says, a line for each kind, what a broker group that is being retired still holds. Once its topics are gone
 // it closes those for retries and dead letters, to which consumers send by their routes. So nothing arrives after an
 // answer without lines.
-func (a *Client) Vacate(ctx context.Context, broker string) ([]string, error) {
-	h, err := a.holdings(ctx, broker, true)
+func (svc RetirementService) Vacate(ctx context.Context, broker string) ([]string, error) {
+	h, err := svc.holdings(ctx, broker, true)
 	if err == nil && len(h.Topics) == 0 && len(h.GroupTopics) > 0 {
-		if err = a.changeShares(ctx, broker, h.GroupTopics, command.ShareClosed); err == nil {
+		if err = svc.changeShares(ctx, broker, h.GroupTopics, command.ShareClosed); err == nil {
 			err = pause(ctx, leastPause)
 		}
 		if err == nil {
-			h, err = a.holdings(ctx, broker, true)
+			h, err = svc.holdings(ctx, broker, true)
 		}
 	}
 	return holdingsText(h), err
 }
 
 // Reopen undoes Vacate in a broker group that is open again.
-func (a *Client) Reopen(ctx context.Context, broker string) error {
-	h, err := a.holdings(ctx, broker, false)
+func (svc RetirementService) Reopen(ctx context.Context, broker string) error {
+	h, err := svc.holdings(ctx, broker, false)
 	if err != nil {
 		return err
 	}
-	return a.changeShares(ctx, broker, h.GroupTopics, command.ShareOpen)
+	return svc.changeShares(ctx, broker, h.GroupTopics, command.ShareOpen)
 }
 
 // holdings asks a broker group until it knows its new state.
-func (a *Client) holdings(ctx context.Context, broker string, retiring bool) (*api.Holdings, error) {
+func (svc RetirementService) holdings(ctx context.Context, broker string, retiring bool) (*api.Holdings, error) {
 	for {
 		h := new(api.Holdings)
-		if err := Operate(ctx, a, broker, api.GetHoldings, api.ShareRequest{}, h); err != nil ||
+		if err := Operate(ctx, svc.client, broker, api.GetHoldings, api.ShareRequest{}, h); err != nil ||
 			h.Retiring == retiring {
 			return h, err
 		} else if err := pause(ctx, routePause); err != nil {
@@ -149,10 +159,12 @@ func (a *Client) holdings(ctx context.Context, broker string, retiring bool) (*a
 	}
 }
 
-func (a *Client) changeShares(ctx context.Context, broker string, topics []string, state command.ShareState) error {
+func (svc RetirementService) changeShares(
+	ctx context.Context, broker string, topics []string, state command.ShareState,
+) error {
 	return each(topics, func(_ int, topic string) error {
 		c := api.ShareChange{Topic: api.CatalogTopic{State: state}}
 		c.Topic.TopicName = topic
-		return Operate(ctx, a, broker, api.ChangeShare, c, nil)
+		return Operate(ctx, svc.client, broker, api.ChangeShare, c, nil)
 	})
 }

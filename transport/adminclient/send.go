@@ -24,16 +24,16 @@ type Sent struct {
 
 // Send stores one message in a topic that exists; queue -1 is any of its queues. A send whose outcome is unknown is not
 // repeated.
-func (a *Client) Send(
+func (svc MessageService) Send(
 	ctx context.Context, topic string, queue int32, properties map[string]string, body []byte,
 ) (sent Sent, err error) {
-	route, err := a.cluster.Route(ctx, topic)
+	route, err := svc.client.cluster.Route(ctx, topic)
 	if answered(err, remoting.ResponseTopicNotExist) || err == nil && len(route.QueueDatas) == 0 {
 		return sent, fmt.Errorf("topic %s %w", topic, ErrNoTopic)
 	} else if err != nil {
 		return sent, err
 	}
-	open := slices.DeleteFunc(slices.Clone(a.cluster.ServingShares(ctx, topic, route.QueueDatas)),
+	open := slices.DeleteFunc(slices.Clone(svc.client.cluster.ServingShares(ctx, topic, route.QueueDatas)),
 		func(q remoting.QueueData) bool { return q.Perm&remoting.PermWrite == 0 })
 	to := route.QueueDatas[0]
 	if len(open) > 0 {
@@ -58,7 +58,7 @@ func (a *Client) Send(
 		"n", to.BrokerName}, 2) {
 		cmd.Set(pair[0], pair[1])
 	}
-	resp, err := a.cluster.InvokeLeader(ctx, cmd)
+	resp, err := svc.client.cluster.InvokeLeader(ctx, cmd)
 	if err != nil {
 		return sent, err
 	}

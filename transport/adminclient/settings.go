@@ -12,6 +12,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// SettingService reads and changes the settings of the cluster's nodes.
+type SettingService struct{ client *Client }
+
+// Settings returns the client's SettingService.
+func (a *Client) Settings() SettingService { return SettingService{a} }
+
 // followerTime is how long a follower may take to say its settings.
 const followerTime = 2 * time.Second
 
@@ -24,10 +30,10 @@ type Settings struct {
 	Followers []api.SettingsAnswer
 }
 
-// PreviewSettings asks each leader for its settings, and for what some changes would delete. Changes have RocketMQ's
+// Preview asks each leader for its settings, and for what some changes would delete. Changes have RocketMQ's
 // names and form; an empty value stands for each node's own.
-func (a *Client) PreviewSettings(ctx context.Context, changes map[string]string) ([]Settings, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+func (svc SettingService) Preview(ctx context.Context, changes map[string]string) ([]Settings, error) {
+	brokers, err := svc.client.cluster.BrokerNames(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,19 +41,19 @@ func (a *Client) PreviewSettings(ctx context.Context, changes map[string]string)
 	return all, each(brokers, func(i int, broker string) error {
 		all[i].Broker = broker
 		req := api.SettingsRequest{Changes: changes}
-		return Operate(ctx, a, broker, api.GetSettings, req, &all[i].SettingsAnswer)
+		return Operate(ctx, svc.client, broker, api.GetSettings, req, &all[i].SettingsAnswer)
 	})
 }
 
-// Settings returns the settings of all nodes.
-func (a *Client) Settings(ctx context.Context) ([]Settings, error) {
-	all, err := a.PreviewSettings(ctx, nil)
+// List returns the settings of all nodes.
+func (svc SettingService) List(ctx context.Context) ([]Settings, error) {
+	all, err := svc.Preview(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
 	return all, each(all, func(i int, s Settings) error {
 		var status api.NodeStatus
-		if err := Operate(ctx, a, s.Broker, api.GetStatus, api.Empty{}, &status); err != nil {
+		if err := Operate(ctx, svc.client, s.Broker, api.GetStatus, api.Empty{}, &status); err != nil {
 			return err
 		}
 		peers := slices.DeleteFunc(status.Peers, func(p api.PeerStatus) bool {
@@ -55,16 +61,16 @@ func (a *Client) Settings(ctx context.Context) ([]Settings, error) {
 		})
 		all[i].Followers = make([]api.SettingsAnswer, len(peers))
 		return each(peers, func(k int, p api.PeerStatus) error {
-			all[i].Followers[k] = a.followerSettings(ctx, p)
+			all[i].Followers[k] = svc.followerSettings(ctx, p)
 			return nil
 		})
 	})
 }
 
-func (a *Client) followerSettings(ctx context.Context, p api.PeerStatus) (answer api.SettingsAnswer) {
+func (svc SettingService) followerSettings(ctx context.Context, p api.PeerStatus) (answer api.SettingsAnswer) {
 	ctx, cancel := context.WithTimeout(ctx, followerTime)
 	defer cancel()
-	if c, err := a.cluster.Client(ctx, p.ClientAddr); err == nil {
+	if c, err := svc.client.cluster.Client(ctx, p.ClientAddr); err == nil {
 		if client.Call(ctx, c.Invoke, api.GetSettings, api.SettingsRequest{}, &answer) == nil {
 			return answer
 		}
@@ -72,9 +78,9 @@ func (a *Client) followerSettings(ctx context.Context, p api.PeerStatus) (answer
 	return api.SettingsAnswer{NodeID: p.NodeID}
 }
 
-// ChangeSettings sets values for all nodes. They have the form of PreviewSettings. Leaders of all releases accept it.
-func (a *Client) ChangeSettings(ctx context.Context, changes map[string]string) error {
-	brokers, err := a.reachAll(ctx)
+// Change sets values for all nodes. They have the form of PreviewSettings. Leaders of all releases accept it.
+func (svc SettingService) Change(ctx context.Context, changes map[string]string) error {
+	brokers, err := svc.client.reachAll(ctx)
 	if err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func (a *Client) ChangeSettings(ctx context.Context, changes map[string]string) 
 		body.WriteString(key + "=" + changes[key] + "\n")
 	}
 	return each(brokers, func(_ int, broker string) error {
-		_, err := a.ask(ctx, broker, remoting.RequestUpdateBrokerConfig, []byte(body.String()))
+		_, err := svc.client.ask(ctx, broker, remoting.RequestUpdateBrokerConfig, []byte(body.String()))
 		return err
 	})
 }

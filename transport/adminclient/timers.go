@@ -13,6 +13,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// TimerService lists and recalls timer messages.
+type TimerService struct{ client *Client }
+
+// Timers returns the client's TimerService.
+func (a *Client) Timers() TimerService { return TimerService{a} }
+
 // Timer is a timer message that waits.
 type Timer struct {
 	api.TimerSummary
@@ -31,21 +37,21 @@ type Timers struct {
 	More bool `json:"more"`
 }
 
-// Timers lists up to limit messages, at most api.MaxTimers, by their time. An empty topic stands for all that the
+// List lists up to limit messages, at most api.MaxTimers, by their time. An empty topic stands for all that the
 // user may read.
-func (a *Client) Timers(ctx context.Context, topic string, limit int) (Timers, error) {
+func (svc TimerService) List(ctx context.Context, topic string, limit int) (Timers, error) {
 	all := Timers{Messages: []Timer{}}
-	brokers, err := a.holders(ctx, topic)
+	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil {
 		return all, err
 	}
-	if topic != "" && a.cluster.Several() {
+	if topic != "" && svc.client.cluster.Several() {
 		all.BrokerGroups = brokers
 	}
 	for _, broker := range brokers {
 		var page api.TimerPage
 		req := api.TimersRequest{Topic: topic, Limit: limit}
-		if err := Operate(ctx, a, broker, api.ListTimers, req, &page); err != nil {
+		if err := Operate(ctx, svc.client, broker, api.ListTimers, req, &page); err != nil {
 			return all, err
 		}
 		all.Pending, all.More = all.Pending+page.Pending, all.More || page.More
@@ -53,20 +59,20 @@ func (a *Client) Timers(ctx context.Context, topic string, limit int) (Timers, e
 			all.Messages = append(all.Messages, Timer{m, time.UnixMilli(m.DueMillis), broker})
 		}
 	}
-	slices.SortStableFunc(all.Messages, func(a, b Timer) int { return cmp.Compare(a.DueMillis, b.DueMillis) })
+	slices.SortStableFunc(all.Messages, func(x, y Timer) int { return cmp.Compare(x.DueMillis, y.DueMillis) })
 	if len(all.Messages) > limit {
 		all.Messages, all.More = all.Messages[:limit], true
 	}
 	return all, nil
 }
 
-// TimersAfter returns one page of a topic's timer messages in a broker group. Its Next continues the list while it has
+// ListAfter returns one page of a topic's timer messages in a broker group. Its Next continues the list while it has
 // More; the zero place begins it.
-func (a *Client) TimersAfter(
+func (svc TimerService) ListAfter(
 	ctx context.Context, broker, topic string, after api.TimerPlace,
 ) (page api.TimerPage, err error) {
 	req := api.TimersRequest{Topic: topic, Limit: api.MaxTimers, After: after}
-	err = Operate(ctx, a, broker, api.ListTimers, req, &page)
+	err = Operate(ctx, svc.client, broker, api.ListTimers, req, &page)
 	if err == nil && (page.More || len(page.Messages) > 0) && page.Next == (api.TimerPlace{}) {
 		err = fmt.Errorf("%w: it lists timer messages without pages and checksums", ErrOldNode)
 	}
@@ -74,14 +80,14 @@ func (a *Client) TimersAfter(
 }
 
 // Recall keeps a timer message from being delivered, and returns its unique key.
-func (a *Client) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
-	brokers, err := a.holders(ctx, topic)
+func (svc TimerService) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
+	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil {
 		return "", err
 	}
 	h, _ := timer.ParseHandle(handle) // The leader says what is wrong with it.
 	broker := brokers[max(0, slices.Index(brokers, h.BrokerName))]
-	resp, err := a.ask(ctx, broker, remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle)
+	resp, err := svc.client.ask(ctx, broker, remoting.RequestRecallMessage, nil, "topic", topic, "recallHandle", handle)
 	if answered(err, remoting.ResponseIllegalOperation) {
 		return "", &client.Refusal{Code: resp.Code, Remark: resp.Remark} // a text for people
 	} else if err != nil {

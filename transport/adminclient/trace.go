@@ -13,6 +13,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// TraceService finds out what each consumer group has done with a message.
+type TraceService struct{ client *Client }
+
+// Traces returns the client's TraceService.
+func (a *Client) Traces() TraceService { return TraceService{a} }
+
 // Trace is what is known of a message's way.
 type Trace struct {
 	Message Message `json:"message"`
@@ -66,19 +72,19 @@ type TraceDelivery struct {
 	Success    bool      `json:"success"`
 }
 
-// Trace follows the message with an id, as MessageByID finds it, through the groups that consume its topic.
-func (a *Client) Trace(ctx context.Context, id, topic string) (*Trace, error) {
-	found, err := a.MessageByID(ctx, id, topic)
+// Get follows the message with an id, as MessageByID finds it, through the groups that consume its topic.
+func (svc TraceService) Get(ctx context.Context, id, topic string) (*Trace, error) {
+	found, err := svc.client.Messages().ByID(ctx, id, topic)
 	if err != nil {
 		return nil, err
 	}
 	t := &Trace{Message: found[0], Groups: []TraceGroup{}}
 	first := t.Message.FirstTopic()
-	brokers, err := a.holders(ctx, first)
+	brokers, err := svc.client.holders(ctx, first)
 	if err != nil {
 		return nil, err
 	}
-	names, err := a.groupsOf(ctx, brokers, first)
+	names, err := svc.client.groupsOf(ctx, brokers, first)
 	if err != nil {
 		return nil, err
 	}
@@ -92,11 +98,11 @@ func (a *Client) Trace(ctx context.Context, id, topic string) (*Trace, error) {
 	}
 	var delayed []Message // copies that wait, or have waited, for a retry
 	if key := t.Message.UniqueKey(); key != "" {
-		if delayed, err = a.byKey(ctx, brokers, record.ScheduleTopic, key, time.Time{}, time.Time{},
+		if delayed, err = svc.client.Messages().byKey(ctx, brokers, record.ScheduleTopic, key, time.Time{}, time.Time{},
 			MaxByKey); err != nil {
 			return nil, err
 		}
-		records, err := a.WithBodyLimit(0).MessagesByKey(ctx, record.TraceTopic,
+		records, err := svc.client.WithBodyLimit(0).Messages().ByKey(ctx, record.TraceTopic,
 			key, time.Time{}, time.Time{}, MaxByKey)
 		if t.RecordsRefused = answered(err, remoting.ResponseNoPermission); err != nil && !t.RecordsRefused {
 			return nil, err
@@ -104,31 +110,33 @@ func (a *Client) Trace(ctx context.Context, id, topic string) (*Trace, error) {
 		t.read(records, key)
 	}
 	return t, each(t.Groups, func(i int, _ TraceGroup) error {
-		return a.follow(ctx, brokers, t, &t.Groups[i], delayed)
+		return svc.follow(ctx, brokers, t, &t.Groups[i], delayed)
 	})
 }
 
 // follow finds out how far a group is with the message.
-func (a *Client) follow(
+func (svc TraceService) follow(
 	ctx context.Context, brokers []string, t *Trace, g *TraceGroup, delayed []Message,
 ) error {
 	m := &t.Message
-	if err := a.addInterventions(ctx, brokers, m, g); err != nil {
+	if err := svc.client.InFlight().addInterventions(ctx, brokers, m, g); err != nil {
 		return err
 	}
 	// An orderly consumer sends its dead letters to any broker group that has its retry topic.
-	if a.cluster.Several() {
-		more, _ := a.holders(ctx, record.DLQPrefix+g.Group) // A refusal shows again below.
+	if svc.client.cluster.Several() {
+		more, _ := svc.client.holders(ctx, record.DLQPrefix+g.Group) // A refusal shows again below.
 		brokers = union(brokers, more)
 	}
 	if key := m.UniqueKey(); key != "" {
-		dead, err := a.byKey(ctx, brokers, record.DLQPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
+		dead, err := svc.client.Messages().byKey(ctx, brokers, record.DLQPrefix+g.Group, key, time.Time{},
+			time.Time{}, MaxByKey)
 		if answered(err, remoting.ResponseNoPermission) {
 			g.DeadLettersRefused = true
 		} else if err != nil {
 			return err
 		}
-		retried, err := a.byKey(ctx, brokers, record.RetryPrefix+g.Group, key, time.Time{}, time.Time{}, MaxByKey)
+		retried, err := svc.client.Messages().byKey(ctx, brokers, record.RetryPrefix+g.Group, key, time.Time{},
+			time.Time{}, MaxByKey)
 		if err != nil {
 			return err
 		}
@@ -140,7 +148,8 @@ func (a *Client) follow(
 		waiting := -len(retried)
 		popRetries := record.PopRetryTopic(g.Group, m.FirstTopic())
 		if len(retried) == 0 && record.ValidTopic(popRetries) {
-			retried, err = a.byKey(ctx, brokers, popRetries, key, time.Time{}, time.Time{}, MaxByKey)
+			retried, err = svc.client.Messages().byKey(ctx, brokers, popRetries, key, time.Time{}, time.Time{},
+				MaxByKey)
 			if err != nil && !answered(err, remoting.ResponseNoPermission) {
 				return err
 			}
@@ -163,12 +172,12 @@ func (a *Client) follow(
 			m = &retried[len(retried)-1]
 		}
 	}
-	return a.locate(ctx, t, g, m)
+	return svc.locate(ctx, t, g, m)
 }
 
 // locate sets a group's state from where it is in the queue of m, which is the message or its last retry.
-func (a *Client) locate(ctx context.Context, t *Trace, g *TraceGroup, m *Message) (err error) {
-	if g.State, err = a.stateAt(ctx, m.broker, g.Group, m); err != nil {
+func (svc TraceService) locate(ctx context.Context, t *Trace, g *TraceGroup, m *Message) (err error) {
+	if g.State, err = svc.stateAt(ctx, m.broker, g.Group, m); err != nil {
 		return err
 	}
 	switch {
@@ -177,19 +186,20 @@ func (a *Client) locate(ctx context.Context, t *Trace, g *TraceGroup, m *Message
 	case g.State == StateWaiting && g.Retries > 0:
 		g.State = StateRetrying
 	case g.State == StateConsumed, g.State == StateInFlight:
-		return a.checkFiltered(ctx, m.broker, t, g)
+		return svc.checkFiltered(ctx, m.broker, t, g)
 	}
 	return nil
 }
 
 // stateAt asks a broker group how far a consumer group is with a message. Of an earlier release only the offset tells.
-func (a *Client) stateAt(ctx context.Context, broker, group string, m *Message) (string, error) {
-	resp, err := a.ask(ctx, broker, remoting.RequestGetConsumeStats, nil, "consumerGroup", group, "topic", m.Topic,
+func (svc TraceService) stateAt(ctx context.Context, broker, group string, m *Message) (string, error) {
+	resp, err := svc.client.ask(ctx, broker, remoting.RequestGetConsumeStats, nil, "consumerGroup", group, "topic",
+		m.Topic,
 		remoting.StateQueueField, itoa(m.Queue), remoting.StateOffsetField, itoa(m.Offset))
 	if err == nil && resp.GetString(remoting.StateField) != "" {
 		return resp.GetString(remoting.StateField), nil
 	}
-	offset, _, err := a.committed(ctx, broker, group, m.Topic, m.Queue)
+	offset, _, err := svc.client.Offsets().committed(ctx, broker, group, m.Topic, m.Queue)
 	if offset > m.Offset {
 		return StateConsumed, err
 	}
@@ -197,12 +207,12 @@ func (a *Client) stateAt(ctx context.Context, broker, group string, m *Message) 
 }
 
 // checkFiltered changes the state if the group's consumers do not get the message's tag.
-func (a *Client) checkFiltered(ctx context.Context, broker string, t *Trace, g *TraceGroup) error {
+func (svc TraceService) checkFiltered(ctx context.Context, broker string, t *Trace, g *TraceGroup) error {
 	if len(g.Deliveries) > 0 || g.Retries > 0 {
 		return nil
 	}
 	as := &Group{Group: g.Group}
-	if err := a.connections(ctx, broker, as); err != nil {
+	if err := svc.client.connections(ctx, broker, as); err != nil {
 		return err
 	}
 	for _, s := range as.Subscriptions {

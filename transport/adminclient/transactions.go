@@ -14,6 +14,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// TransactionService lists and ends open transactions.
+type TransactionService struct{ client *Client }
+
+// Transactions returns the client's TransactionService.
+func (a *Client) Transactions() TransactionService { return TransactionService{a} }
+
 // Errors of the calls about transactions.
 var (
 	ErrNoTransaction = errors.New("is not open or given up")
@@ -39,10 +45,10 @@ type TransactionSearch struct {
 	Limit int
 }
 
-// Transactions returns one page.
-func (a *Client) Transactions(ctx context.Context, s TransactionSearch) (Transactions, error) {
+// List returns one page.
+func (svc TransactionService) List(ctx context.Context, s TransactionSearch) (Transactions, error) {
 	all := Transactions{Items: []api.Transaction{}}
-	brokers, err := a.holdersOrAll(ctx, s.Topic)
+	brokers, err := svc.client.holdersOrAll(ctx, s.Topic)
 	if err != nil {
 		return all, err
 	}
@@ -68,7 +74,7 @@ func (a *Client) Transactions(ctx context.Context, s TransactionSearch) (Transac
 		var page api.TransactionPage
 		req := api.TransactionsRequest{Topic: s.Topic, From: from, Limit: s.Limit - len(all.Items)}
 		req.GivenUp = state == api.TransactionGivenUp
-		if err := Operate(ctx, a, broker, api.ListTransactions, req, &page); err != nil {
+		if err := Operate(ctx, svc.client, broker, api.ListTransactions, req, &page); err != nil {
 			return all, err
 		}
 		all.Items, totals[broker], from = append(all.Items, page.Transactions...), page.Totals, 0
@@ -77,16 +83,16 @@ func (a *Client) Transactions(ctx context.Context, s TransactionSearch) (Transac
 			break
 		}
 	}
-	all.Totals, err = a.transactionTotals(ctx, brokers, totals)
+	all.Totals, err = svc.transactionTotals(ctx, brokers, totals)
 	return all, err
 }
 
 // transactionTotals adds up the totals of all broker groups. It returns nil if the user may not see them, or if they
 // need other groups than those of the list.
-func (a *Client) transactionTotals(
+func (svc TransactionService) transactionTotals(
 	ctx context.Context, brokers []string, known map[string]*api.TransactionTotals,
 ) (*api.TransactionTotals, error) {
-	if all, err := a.cluster.BrokerNames(ctx); err != nil || len(all) > len(brokers) {
+	if all, err := svc.client.cluster.BrokerNames(ctx); err != nil || len(all) > len(brokers) {
 		return nil, err
 	}
 	sum := &api.TransactionTotals{}
@@ -94,7 +100,7 @@ func (a *Client) transactionTotals(
 		totals, asked := known[broker]
 		if !asked {
 			var page api.TransactionPage
-			err := Operate(ctx, a, broker, api.ListTransactions, api.TransactionsRequest{}, &page)
+			err := Operate(ctx, svc.client, broker, api.ListTransactions, api.TransactionsRequest{}, &page)
 			if err != nil {
 				return nil, err
 			}
@@ -108,14 +114,14 @@ func (a *Client) transactionTotals(
 	return sum, nil
 }
 
-// ChangeTransaction commits a transaction, rolls it back or has it checked. It takes an ID or a UniqueKey of the list.
-func (a *Client) ChangeTransaction(ctx context.Context, c api.TransactionChange) (api.TransactionChanged, error) {
-	done, failure := a.changeTransaction(ctx, c)
+// Change commits a transaction, rolls it back or has it checked. It takes an ID or a UniqueKey of the list.
+func (svc TransactionService) Change(ctx context.Context, c api.TransactionChange) (api.TransactionChanged, error) {
+	done, failure := svc.changeTransaction(ctx, c)
 	if !errors.Is(failure, ErrNoTransaction) {
 		return done, failure
 	}
 	id, err := storedID(c.ID, func(from string, found func(stored, unique string)) string {
-		list, _ := a.Transactions(ctx, TransactionSearch{Topic: c.Topic, After: from, Limit: api.MaxTransactions})
+		list, _ := svc.List(ctx, TransactionSearch{Topic: c.Topic, After: from, Limit: api.MaxTransactions})
 		for _, t := range list.Items {
 			found(t.ID, t.UniqueKey)
 		}
@@ -124,24 +130,24 @@ func (a *Client) ChangeTransaction(ctx context.Context, c api.TransactionChange)
 	if c.ID = id; id == "" {
 		return done, cmp.Or(err, failure)
 	}
-	return a.changeTransaction(ctx, c)
+	return svc.changeTransaction(ctx, c)
 }
 
-func (a *Client) changeTransaction(
+func (svc TransactionService) changeTransaction(
 	ctx context.Context, c api.TransactionChange,
 ) (done api.TransactionChanged, _ error) {
-	holders, err := a.holders(ctx, c.Topic)
+	holders, err := svc.client.holders(ctx, c.Topic)
 	if err != nil {
 		return done, err
 	}
-	others, err := a.cluster.BrokerNames(ctx) // A transaction may outlast its share.
+	others, err := svc.client.cluster.BrokerNames(ctx) // A transaction may outlast its share.
 	if err != nil {
 		return done, err
 	}
 	others = slices.DeleteFunc(others, func(broker string) bool { return slices.Contains(holders, broker) })
 	for _, broker := range append(holders, others...) {
 		err := client.Call(ctx, func(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
-			return a.ask(ctx, broker, cmd.Code, cmd.Body)
+			return svc.client.ask(ctx, broker, cmd.Code, cmd.Body)
 		}, api.ChangeTransaction, c, &done)
 		refused, ok := errors.AsType[*client.ResponseError](err)
 		if ok && refused.Code == remoting.ResponseSystemError {

@@ -4,11 +4,19 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"raftmq/fsm/command"
 	"raftmq/transport/remoting"
 )
+
+// UserService reads and changes the users of access control and their permissions.
+type UserService struct{ client *Client }
+
+// Users returns the client's UserService.
+func (a *Client) Users() UserService { return UserService{a} }
 
 // User is a user of access control.
 type User struct {
@@ -32,28 +40,28 @@ type Permission struct {
 
 // Manage sends a request about users to the leader of the home group. body may be nil; fields are names and values,
 // and those without a value are left out. All these requests may be repeated.
-func (a *Client) Manage(ctx context.Context, code int32, body any, fields ...string) (*remoting.Command, error) {
+func (svc UserService) Manage(ctx context.Context, code int32, body any, fields ...string) (*remoting.Command, error) {
 	var given []string
 	for i := 0; i < len(fields); i += 2 {
 		if fields[i+1] != "" {
 			given = append(given, fields[i:i+2]...)
 		}
 	}
-	home, err := a.home(ctx)
+	home, err := svc.client.home(ctx)
 	var text []byte
 	if err == nil && body != nil {
 		text, err = json.Marshal(body)
 	}
 	var resp *remoting.Command
 	if err == nil {
-		resp, err = a.ask(ctx, home, code, text, given...)
+		resp, err = svc.client.ask(ctx, home, code, text, given...)
 	}
 	return resp, brokerResponseOf(err)
 }
 
-// Users lists all users.
-func (a *Client) Users(ctx context.Context) ([]User, error) {
-	resp, err := a.Manage(ctx, remoting.RequestAuthListUser, nil)
+// List lists all users.
+func (svc UserService) List(ctx context.Context) ([]User, error) {
+	resp, err := svc.Manage(ctx, remoting.RequestAuthListUser, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -70,8 +78,8 @@ func (a *Client) Users(ctx context.Context) ([]User, error) {
 }
 
 // Permissions lists those of one user or, with "", of all.
-func (a *Client) Permissions(ctx context.Context, user string) ([]Permission, error) {
-	resp, err := a.Manage(ctx, remoting.RequestAuthListACL, nil, "subjectFilter", user)
+func (svc UserService) Permissions(ctx context.Context, user string) ([]Permission, error) {
+	resp, err := svc.Manage(ctx, remoting.RequestAuthListACL, nil, "subjectFilter", user)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +111,7 @@ func (p *Permission) policyType() string {
 }
 
 // SetPermission gives a user a permission, in place of an earlier one for the same resource.
-func (a *Client) SetPermission(ctx context.Context, p Permission) error {
+func (svc UserService) SetPermission(ctx context.Context, p Permission) error {
 	entry := remoting.PolicyEntryInfo{
 		Resource:  p.Resource,
 		Actions:   p.Actions,
@@ -113,7 +121,7 @@ func (a *Client) SetPermission(ctx context.Context, p Permission) error {
 	if p.Decision == "allow" {
 		entry.Decision, entry.Exclusive = command.DecisionAllow, p.Exclusive
 	}
-	_, err := a.Manage(ctx, remoting.RequestAuthUpdateACL, remoting.ACLInfo{
+	_, err := svc.Manage(ctx, remoting.RequestAuthUpdateACL, remoting.ACLInfo{
 		Subject:  remoting.SubjectUser + p.User,
 		Policies: []remoting.PolicyInfo{{PolicyType: p.policyType(), Entries: []remoting.PolicyEntryInfo{entry}}},
 	})
@@ -122,8 +130,64 @@ func (a *Client) SetPermission(ctx context.Context, p Permission) error {
 
 // DeletePermission deletes the permission with the User, Resource and Default of p. As in RocketMQ, deleting one that
 // is no default also deletes the default for the same resource.
-func (a *Client) DeletePermission(ctx context.Context, p Permission) error {
-	_, err := a.Manage(ctx, remoting.RequestAuthDeleteACL, nil, "subject", remoting.SubjectUser+p.User,
+func (svc UserService) DeletePermission(ctx context.Context, p Permission) error {
+	_, err := svc.Manage(ctx, remoting.RequestAuthDeleteACL, nil, "subject", remoting.SubjectUser+p.User,
 		"resource", p.Resource, "policyType", p.policyType())
 	return err
+}
+
+// ChangePermissions sets permissions and then deletes others, with one request for all that a user gets. keep has
+// defaults that stay, although the deletion of a permission for the same resource takes them with it.
+func (svc UserService) ChangePermissions(ctx context.Context, set, remove, keep []Permission) error {
+	err := svc.setPermissions(ctx, set)
+	if err == nil { // what denies goes last, so that nobody may do more meanwhile than before or afterwards
+		err = svc.deletePermissions(ctx, remove, true)
+	}
+	if err == nil {
+		err = svc.deletePermissions(ctx, remove, false)
+	}
+	if err == nil {
+		err = svc.setPermissions(ctx, keep)
+	}
+	return err
+}
+
+// deletePermissions deletes those of shorter names first, since an exclusive one for a longer name restricts them.
+func (svc UserService) deletePermissions(ctx context.Context, list []Permission, allowing bool) error {
+	byLength := map[int][]Permission{}
+	for _, p := range list {
+		if n := 2*len(p.Resource) - 3*strings.Count(p.Resource, "*"); p.allows() == allowing {
+			byLength[n] = append(byLength[n], p) // a prefix comes before the name of the same length
+		}
+	}
+	for _, n := range slices.Sorted(maps.Keys(byLength)) {
+		if err := each(byLength[n], func(_ int,
+			p Permission) error {
+			return svc.DeletePermission(ctx, p)
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (svc UserService) setPermissions(ctx context.Context, list []Permission) error {
+	var users []remoting.ACLInfo
+	at := map[string]int{}
+	for _, p := range list {
+		if _, ok := at[p.User]; !ok {
+			at[p.User], users = len(users), append(users, remoting.ACLInfo{Subject: remoting.SubjectUser + p.User})
+		}
+		entry := remoting.PolicyEntryInfo{Resource: p.Resource, Actions: p.Actions, SourceIPs: p.Sources}
+		if entry.Decision = command.DecisionDeny; p.allows() {
+			entry.Decision, entry.Exclusive = command.DecisionAllow, p.Exclusive
+		}
+		u := &users[at[p.User]]
+		u.Policies = append(u.Policies,
+			remoting.PolicyInfo{PolicyType: p.policyType(), Entries: []remoting.PolicyEntryInfo{entry}})
+	}
+	return each(users, func(_ int, u remoting.ACLInfo) error {
+		_, err := svc.Manage(ctx, remoting.RequestAuthUpdateACL, u)
+		return err
+	})
 }

@@ -51,8 +51,8 @@ var ListInterventions = declare(Operation[InterventionRequest, []Intervention]{
 	Needs:    func(p Permissions, r InterventionRequest) { p.Group([]byte(r.Group), action.DescribeGroup) },
 })
 
-// MaxUnfinished is the most messages of one InFlightPage.
-const MaxUnfinished = 1000
+// MaxInFlightPage is the most messages of one InFlightPage.
+const MaxInFlightPage = 1000
 
 // InFlightRequest is the body of ListInFlight.
 type InFlightRequest struct {

@@ -207,10 +207,20 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	a.Access, a.SlaveReadEnable = cfg.Access, cfg.SlaveReadEnable
 	a.LeaderAddress = func() string { return cfg.LeaderAddress }
 	a.Groups = consumergroups.New(consumergroups.Config{
-		Messaging: a.Messaging, Tables: a.Tables, Store: a.Store, Clients: a.Clients, Calls: a.Calls, Leader: a.Leader,
+		Messaging: a.Messaging,
+		Tables:    a.Tables,
+		Store:     a.Store,
+		Clients:   a.Clients,
+		Calls:     a.Calls,
+		Leader:    a.Leader,
 	})
 	n.actions = resources.New(resources.Config{
-		Messaging: a.Messaging, Tables: a.Tables, Groups: a.Groups, Clients: a.Clients, Calls: a.Calls, Access: a.Access,
+		Messaging: a.Messaging,
+		Tables:    a.Tables,
+		Groups:    a.Groups,
+		Clients:   a.Clients,
+		Calls:     a.Calls,
+		Access:    a.Access,
 	})
 	n.admin = mqadmin.New(a)
 	n.broker.Register(n.server)

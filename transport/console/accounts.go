@@ -37,7 +37,7 @@ func (c *Console) users(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	users, err := c.admin.Users(ctx)
+	users, err := c.admin.Users().List(ctx)
 	users = slices.DeleteFunc(users,
 		func(u adminclient.User) bool { return u.Name <= list.After || !matches(list, u.Name) })
 	slices.SortFunc(users, func(x, y adminclient.User) int { return strings.Compare(x.Name, y.Name) })
@@ -46,7 +46,7 @@ func (c *Console) users(ctx context.Context, r *request) (any, error) {
 }
 
 func (c *Console) findUser(ctx context.Context, name string) (adminclient.User, error) {
-	users, err := c.admin.Users(ctx)
+	users, err := c.admin.Users().List(ctx)
 	if err != nil {
 		return adminclient.User{}, err
 	}
@@ -75,7 +75,7 @@ func (c *Console) user(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	permissions, err := c.admin.Permissions(ctx, u.Name)
+	permissions, err := c.admin.Users().Permissions(ctx, u.Name)
 	return userAnswer{u, permissions}, err
 }
 
@@ -99,7 +99,7 @@ func (c *Console) createUser(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	_, err := c.admin.Manage(ctx, remoting.RequestAuthCreateUser, u)
+	_, err := c.admin.Users().Manage(ctx, remoting.RequestAuthCreateUser, u)
 	c.audit(r, err, remoting.RequestAuthCreateUser, "user=%s type=%s", u.Username, u.UserType)
 	return keysAnswer{u.Username, u.Password}, err
 }
@@ -128,7 +128,7 @@ func (c *Console) changeUser(ctx context.Context, r *request) (any, error) {
 	if body.NewSecret {
 		u.Password = rand.Text()
 	}
-	_, err = c.admin.Manage(ctx, remoting.RequestAuthUpdateUser, u)
+	_, err = c.admin.Users().Manage(ctx, remoting.RequestAuthUpdateUser, u)
 	c.audit(r, err, remoting.RequestAuthUpdateUser, "user=%s %s", u.Username, asked(body))
 	return keysAnswer{u.Username, u.Password}, err
 }
@@ -139,7 +139,7 @@ func (c *Console) deleteUser(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.admin.Manage(ctx, remoting.RequestAuthDeleteUser, nil, "username", u.Name)
+	_, err = c.admin.Users().Manage(ctx, remoting.RequestAuthDeleteUser, nil, "username", u.Name)
 	c.audit(r, err, remoting.RequestAuthDeleteUser, "username=%s", u.Name)
 	return map[string]string{"deleted": u.Name}, err
 }
@@ -170,7 +170,7 @@ func (c *Console) setPermission(ctx context.Context, r *request) (any, error) {
 		Default:   body.Default,
 		Exclusive: !body.Additive && body.Decision == "allow",
 	}
-	err = c.admin.SetPermission(ctx, p)
+	err = c.admin.Users().SetPermission(ctx, p)
 	c.audit(r, err, remoting.RequestAuthUpdateACL, "subject=%s%s %s", remoting.SubjectUser, u.Name, asked(body))
 	return p, err
 }
@@ -188,7 +188,7 @@ func (c *Console) deletePermission(ctx context.Context, r *request) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	err = c.admin.DeletePermission(ctx,
+	err = c.admin.Users().DeletePermission(ctx,
 		adminclient.Permission{User: u.Name, Resource: body.Resource, Default: body.Default})
 	c.audit(r, err, remoting.RequestAuthDeleteACL, "subject=%s%s %s", remoting.SubjectUser, u.Name, asked(body))
 	return map[string]string{"deleted": body.Resource}, err

@@ -27,7 +27,7 @@ func (c *Console) producers(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, err := c.admin.Producers(ctx)
+	found, err := c.admin.Connections().Producers(ctx)
 	found = slices.DeleteFunc(found, func(p adminclient.Connection) bool {
 		return p.Group == innerProducer && !list.All || !matches(list, p.Group, p.ClientID, p.Address)
 	})
@@ -40,6 +40,6 @@ func (c *Console) consumers(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, next, err := c.admin.Consumers(ctx, list)
+	found, next, err := c.admin.Connections().Consumers(ctx, list)
 	return page[adminclient.Connection]{found, next}, err
 }

@@ -106,5 +106,5 @@ func (c *Console) history(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return c.admin.History(ctx, req)
+	return c.admin.History().Get(ctx, req)
 }

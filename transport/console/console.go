@@ -91,7 +91,7 @@ var routes = []route{
 	{"POST", "/v1/groups/{group}/delete", operate, (*Console).deleteGroup},
 	{"GET", "/v1/groups/{group}/reset", overview, (*Console).planReset},
 	{"POST", "/v1/groups/{group}/reset", operate, (*Console).reset},
-	{"GET", "/v1/groups/{group}/in-flight", operate, (*Console).unfinished},
+	{"GET", "/v1/groups/{group}/in-flight", operate, (*Console).inFlight},
 	{"POST", "/v1/groups/{group}/release", operate, (*Console).release},
 	{"POST", "/v1/groups/{group}/dead-letter", operate, (*Console).deadLetter},
 	{"GET", "/v1/messages", operate, (*Console).messages},

@@ -26,7 +26,7 @@ func (c *Console) deadLetterQueues(ctx context.Context, r *request) (any, error)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, more, err := c.admin.DeadLetterQueues(ctx, list)
+	found, more, err := c.admin.DeadLetters().List(ctx, list)
 	return pageOf(found, more, func(d adminclient.DeadLetters) string { return d.Group }), err
 }
 
@@ -35,7 +35,7 @@ func (c *Console) deadLetters(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return c.admin.CountDeadLetters(ctx, group)
+	return c.admin.DeadLetters().Count(ctx, group)
 }
 
 func (c *Console) resend(ctx context.Context, r *request) (any, error) {
@@ -65,16 +65,17 @@ func (c *Console) settle(ctx context.Context, r *request, discard bool) (n int64
 	if err := r.check(); err != nil {
 		return 0, err
 	}
-	if _, _, err := c.admin.DeadLetters(ctx, group); err != nil { // Resend takes an unknown group for one without any
+	if _, _, err := c.admin.DeadLetters().Queues(ctx,
+		group); err != nil { // Resend takes an unknown group for one without any
 		return 0, err
 	}
 	if selection.All() && !discard { // this works at every feature level
-		n, err = c.admin.Resend(ctx, group, limit, adminclient.Pace{})
+		n, err = c.admin.DeadLetters().Resend(ctx, group, limit, adminclient.Pace{})
 		auditOperation(c, r, err, api.ResendDeadLetters, api.ResendRequest{Group: group, Max: int(limit)})
 	} else {
 		var chosen *adminclient.Chosen
-		if chosen, err = c.admin.ChooseDeadLetters(ctx, group, &selection, limit, nil); err == nil {
-			n, err = c.admin.Settle(ctx, chosen, discard, adminclient.Pace{})
+		if chosen, err = c.admin.DeadLetters().Choose(ctx, group, &selection, limit, nil); err == nil {
+			n, err = c.admin.DeadLetters().Settle(ctx, chosen, discard, adminclient.Pace{})
 		}
 		c.audit(r, err, api.SettleDeadLetters.Code, "group=%s discard=%t limit=%d offsets=%.300s", group,
 			discard, limit, fmt.Sprint(body.Offsets))
@@ -111,7 +112,7 @@ func (c *Console) exportDeadLetters(ctx context.Context, r *request) (any, error
 	var lines strings.Builder
 	out := json.NewEncoder(&lines)
 	out.SetEscapeHTML(false)
-	err := c.admin.ReadDeadLetters(ctx, group, &search, func(d adminclient.DeadLetter) error {
+	err := c.admin.DeadLetters().Read(ctx, group, &search, func(d adminclient.DeadLetter) error {
 		if !r.reads(&d.Message) {
 			return errUnreadable // a file that lacks some would pass for complete
 		}

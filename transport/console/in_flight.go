@@ -6,13 +6,13 @@ import (
 	"raftmq/transport/api"
 )
 
-func (c *Console) unfinished(ctx context.Context, r *request) (any, error) {
+func (c *Console) inFlight(ctx context.Context, r *request) (any, error) {
 	group, client, from := r.group(), r.text("client"), r.text("from")
-	limit := r.number("limit", defaultPage, 1, api.MaxUnfinished)
+	limit := r.number("limit", defaultPage, 1, api.MaxInFlightPage)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return c.admin.Unfinished(ctx, group, client, from, int(limit))
+	return c.admin.InFlight().List(ctx, group, client, from, int(limit))
 }
 
 func (c *Console) release(ctx context.Context, r *request) (any, error) {
@@ -28,7 +28,7 @@ func (c *Console) release(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	done, err := c.admin.Release(ctx, req)
+	done, err := c.admin.InFlight().Release(ctx, req)
 	auditOperation(c, r, err, api.ReleaseMessages, req)
 	return done, err
 }
@@ -45,7 +45,7 @@ func (c *Console) deadLetter(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	done, err := c.admin.DeadLetter(ctx, req)
+	done, err := c.admin.InFlight().DeadLetter(ctx, req)
 	auditOperation(c, r, err, api.DeadLetterMessage, req)
 	return done, err
 }

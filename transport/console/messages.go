@@ -32,7 +32,7 @@ func (c *Console) messages(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, more, err := a.MessagesByTime(ctx, topic, from, to, after, int(limit))
+	found, more, err := a.Messages().ByTime(ctx, topic, from, to, after, int(limit))
 	return r.readable(pageOf(found, more, func(m adminclient.Message) string { return cursorOf(m.Position()) })), err
 }
 
@@ -74,7 +74,7 @@ func messagesByKey(ctx context.Context, a *adminclient.Client, topic string, r *
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, err := a.SearchKey(ctx, topic, key, from, to, int(limit))
+	found, err := a.Messages().SearchKey(ctx, topic, key, from, to, int(limit))
 	return r.readable(pageOf(found, false, nil)), err
 }
 
@@ -101,7 +101,7 @@ func messagesOfQueue(ctx context.Context, a *adminclient.Client, topic string, r
 	part.Max = min(part.Max, end)
 	part.Min = max(part.Min, part.Max-limit)
 	var found []adminclient.Message
-	err = a.Read(ctx, topic, part, func(m adminclient.Message) error {
+	err = a.Messages().Read(ctx, topic, part, func(m adminclient.Message) error {
 		found = append(found, m)
 		return nil
 	})
@@ -120,7 +120,7 @@ func (r *request) messageID() (id, topic string, err error) {
 
 // messagesWith returns those with an id that the caller may read, at least one, with bodies as short as in lists.
 func (c *Console) messagesWith(ctx context.Context, r *request, id, topic string) ([]adminclient.Message, error) {
-	found, err := c.admin.WithBodyLimit(listedBody).MessageByID(ctx, id, topic)
+	found, err := c.admin.WithBodyLimit(listedBody).Messages().ByID(ctx, id, topic)
 	if found = r.readable(page[adminclient.Message]{Items: found}).Items; err == nil && len(found) == 0 {
 		return nil, errUnreadable
 	}
@@ -135,7 +135,7 @@ func (c *Console) message(ctx context.Context, r *request) (any, error) {
 	}
 	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && len(found) == 1 && found[0].Truncated {
-		found, err = c.admin.WithBodyLimit(shownBody).MessageByID(ctx, found[0].ID, found[0].Topic)
+		found, err = c.admin.WithBodyLimit(shownBody).Messages().ByID(ctx, found[0].ID, found[0].Topic)
 	}
 	return pageOf(found[:min(len(found), maxMessages)], false, nil), err
 }
@@ -147,7 +147,7 @@ func (c *Console) body(ctx context.Context, r *request) (any, error) {
 	}
 	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && found[0].Truncated {
-		found, err = c.admin.MessageByID(ctx, found[0].ID, found[0].Topic)
+		found, err = c.admin.Messages().ByID(ctx, found[0].ID, found[0].Topic)
 	}
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func (c *Console) trace(ctx context.Context, r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	trace, err := c.admin.WithBodyLimit(listedBody).Trace(ctx, id, topic)
+	trace, err := c.admin.WithBodyLimit(listedBody).Traces().Get(ctx, id, topic)
 	if err == nil && !r.reads(&trace.Message) {
 		return nil, errUnreadable
 	}

@@ -28,7 +28,7 @@ func (c *Console) newest(ctx context.Context, r *request) (any, error) {
 	if filter.Text != "" {
 		a = c.admin.WithBodyLimit(searchedBody)
 	}
-	found, err := a.Newest(ctx, topic, after, int(limit), func(m *adminclient.Message) bool {
+	found, err := a.Messages().Newest(ctx, topic, after, int(limit), func(m *adminclient.Message) bool {
 		wanted := r.reads(m) && filter.Matches(m)
 		m.Cut(listedBody)
 		return wanted

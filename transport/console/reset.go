@@ -23,7 +23,7 @@ func (c *Console) planReset(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return c.admin.PlanReset(ctx, group, topic, queue, to)
+	return c.admin.Offsets().PlanReset(ctx, group, topic, queue, to)
 }
 
 // target takes the parameter that says where a group is to continue.
@@ -84,7 +84,7 @@ func (c *Console) reset(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	plan, err := c.admin.PlanOffsets(ctx, group, topic, wanted, forward)
+	plan, err := c.admin.Offsets().PlanOffsets(ctx, group, topic, wanted, forward)
 	if err != nil || !plan.Changes() {
 		return plan, err
 	}
@@ -92,7 +92,7 @@ func (c *Console) reset(ctx context.Context, r *request) (any, error) {
 	for _, q := range plan.Queues {
 		fmt.Fprintf(&offsets, " %s/%d=%d->%d", q.Broker, q.Queue, q.From, q.To)
 	}
-	err = c.admin.ApplyReset(ctx, plan)
+	err = c.admin.Offsets().ApplyReset(ctx, plan)
 	c.audit(r, err, api.ResetOffsets.Code, "group=%s topic=%s%s", group, topic, &offsets)
 	return plan, err
 }

@@ -41,7 +41,7 @@ func (c *Console) send(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	sent, err := c.admin.Send(ctx, body.Topic, int32(queue), properties, []byte(body.Body))
+	sent, err := c.admin.Messages().Send(ctx, body.Topic, int32(queue), properties, []byte(body.Body))
 	c.audit(r, err, remoting.RequestSendMessageV2, "topic=%s id=%s", body.Topic, sent.ID)
 	return sent, err
 }

@@ -27,7 +27,7 @@ func (c *Console) timers(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, err := c.admin.Timers(ctx, topic, int(limit))
+	found, err := c.admin.Timers().List(ctx, topic, int(limit))
 	answer := timersAnswer{Timers: found, Messages: []listedTimer{}}
 	for _, t := range found.Messages {
 		if r.reads(&adminclient.Message{Topic: t.Topic}) {
@@ -50,7 +50,7 @@ func (c *Console) recall(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	key, err := c.admin.Recall(ctx, body.Topic, body.Handle)
+	key, err := c.admin.Timers().Recall(ctx, body.Topic, body.Handle)
 	c.audit(r, err, remoting.RequestRecallMessage, "topic=%s msgId=%q", body.Topic, key)
 	return map[string]string{"uniqueKey": key}, err
 }

@@ -30,7 +30,7 @@ func (c *Console) transactions(ctx context.Context, r *request) (any, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	found, err := c.admin.Transactions(ctx, s)
+	found, err := c.admin.Transactions().List(ctx, s)
 	answer := transactionsAnswer{found, []listedTransaction{}}
 	for _, t := range found.Items {
 		may := r.caller.user == nil || r.caller.user.MayTopic(t.Topic, auth.Update)
@@ -50,7 +50,7 @@ func changeTransaction(action string) func(*Console, context.Context, *request) 
 		if err := r.check(); err != nil {
 			return nil, err
 		}
-		done, err := c.admin.ChangeTransaction(ctx, change)
+		done, err := c.admin.Transactions().Change(ctx, change)
 		auditOperation(c, r, err, api.ChangeTransaction, change)
 		return done, err
 	}

@@ -133,7 +133,7 @@ interface InFlightMessage {
   id: string; uniqueKey: string; topic: string; storedMillis: number; keys: string; messageGroup: string; state: string;
   client: string; attempt: number; deadlineMillis: number; behind: Whole; moreBehind?: boolean; pulled?: boolean;
 }
-interface Unfinished { group: string; messages: InFlightMessage[]; next?: string }
+interface InFlightPage { group: string; messages: InFlightMessage[]; next?: string }
 
 interface Timer {
   topic: string; id: string; uniqueKey: string; dueMillis: number; tag: string; keys: string; size: number;

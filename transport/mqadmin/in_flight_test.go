@@ -12,7 +12,7 @@ import (
 	"raftmq/transport/remoting"
 )
 
-func (n *node) unfinished(group string) []api.InFlightMessage {
+func (n *node) inFlight(group string) []api.InFlightMessage {
 	n.t.Helper()
 	page, err := n.actions.ListInFlight(n.t.Context(), api.InFlightRequest{Group: group, Limit: 10})
 	must(err)
@@ -36,7 +36,7 @@ func TestAPopNamesItsClient(t *testing.T) {
 		}
 		want(t, c.call(cmd.Code, nil, fields...), 0)
 	}
-	list := n.unfinished("g")
+	list := n.inFlight("g")
 	if len(list) != 2 || list[0].Client != "member" || list[1].Client != "at a follower" {
 		t.Fatalf("%+v", list)
 	}
@@ -60,7 +60,7 @@ func TestAnOrderlyPullerIsMovedPastItsDeadLetter(t *testing.T) {
 		queue := remoting.MessageQueue{Topic: "T", BrokerName: testBroker}
 		lock := remoting.LockBatchRequest{ConsumerGroup: "g", ClientID: "member", MQSet: []remoting.MessageQueue{queue}}
 		want(t, c.call(remoting.RequestLockBatchMQ, lock.Encode()), 0)
-		list := n.unfinished("g")
+		list := n.inFlight("g")
 		if len(list) != 1 {
 			t.Fatalf("%+v", list)
 		}
@@ -87,8 +87,8 @@ func TestAnOrderlyPullerIsMovedPastItsDeadLetter(t *testing.T) {
 		}
 		n.waitReadable("%DLQ%g", 0, 1)
 		tag, _ := record.Property(n.stored("%DLQ%g", 0, 0).Properties, record.PropertyTags)
-		if string(tag) != "poison" || n.store.MaxOffset("%DLQ%g", 0) != 1 || n.unfinished("g")[0].Offset != 2 {
-			t.Errorf("the dead letter is %s, and unfinished is %+v", tag, n.unfinished("g"))
+		if string(tag) != "poison" || n.store.MaxOffset("%DLQ%g", 0) != 1 || n.inFlight("g")[0].Offset != 2 {
+			t.Errorf("the dead letter is %s, and unfinished is %+v", tag, n.inFlight("g"))
 		}
 	})
 }

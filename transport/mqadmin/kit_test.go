@@ -98,10 +98,20 @@ func newNode(t testing.TB, change ...func(*config)) *node {
 	server := transport.NewServer(transport.Config{})
 	b.Register(server)
 	c.Groups = consumergroups.New(consumergroups.Config{
-		Messaging: c.Messaging, Tables: c.Tables, Store: c.Store, Clients: c.Clients, Calls: c.Calls, Leader: c.Leader,
+		Messaging: c.Messaging,
+		Tables:    c.Tables,
+		Store:     c.Store,
+		Clients:   c.Clients,
+		Calls:     c.Calls,
+		Leader:    c.Leader,
 	})
 	n.actions = resources.New(resources.Config{
-		Messaging: c.Messaging, Tables: c.Tables, Groups: c.Groups, Clients: c.Clients, Calls: c.Calls, Access: c.Access,
+		Messaging: c.Messaging,
+		Tables:    c.Tables,
+		Groups:    c.Groups,
+		Clients:   c.Clients,
+		Calls:     c.Calls,
+		Access:    c.Access,
 	})
 	n.figures, n.svc, n.groups = c.Groups, svc, c.Clients
 	mqadmin.New(c.Config).Register(server)

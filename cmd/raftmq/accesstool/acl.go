@@ -138,8 +138,8 @@ func newACLListCommand() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			rows, err := listed(&flags, cmd, "list permissions",
-				func(a *adminclient.Client, ctx context.Context) ([]adminclient.Permission, error) {
-					return a.Permissions(ctx, strings.Join(args, ""))
+				func(users adminclient.UserService, ctx context.Context) ([]adminclient.Permission, error) {
+					return users.Permissions(ctx, strings.Join(args, ""))
 				})
 			if err != nil {
 				return err
@@ -174,7 +174,7 @@ func newACLDeleteCommand() *cobra.Command {
 			}
 			if all {
 				if err := flags.Confirm(cmd, func(ctx context.Context, a *adminclient.Client) (cli.Question, error) {
-					rows, err := a.Permissions(ctx, args[0])
+					rows, err := a.Users().Permissions(ctx, args[0])
 					has := result.Counted(len(rows), "permission")
 					return cli.Question{
 						Loss:   []string{"User " + args[0] + " has " + has + "."},

@@ -59,7 +59,7 @@ they are not taken over.`,
 }
 
 func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) error {
-	users, err := listed(flags, cmd, "list users", (*adminclient.Client).Users)
+	users, err := listed(flags, cmd, "list users", adminclient.UserService.List)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ func importPolicies(cmd *cobra.Command, flags *cli.Flags, files []policies.File)
 			return wouldLockOut(u.Username)
 		}
 	}
-	have, err := listed(flags, cmd, "list users", (*adminclient.Client).Users)
+	have, err := listed(flags, cmd, "list users", adminclient.UserService.List)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func manage(
 	f *cli.Flags, cmd *cobra.Command, what string, code int32, body any, pairs ...string,
 ) (out []byte, err error) {
 	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) error {
-		resp, err := adminclient.New(cluster).Manage(ctx, code, body, pairs...)
+		resp, err := adminclient.New(cluster).Users().Manage(ctx, code, body, pairs...)
 		if resp, err = cli.Invoked(what, resp, err); err != nil {
 			return err
 		}
@@ -83,10 +83,10 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 
 // listed returns the result of a call of package adminclient.
 func listed[T any](
-	f *cli.Flags, cmd *cobra.Command, what string, list func(*adminclient.Client, context.Context) (T, error),
+	f *cli.Flags, cmd *cobra.Command, what string, list func(adminclient.UserService, context.Context) (T, error),
 ) (found T, err error) {
 	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) (err error) {
-		if found, err = list(adminclient.New(cluster), ctx); err != nil {
+		if found, err = list(adminclient.New(cluster).Users(), ctx); err != nil {
 			return fmt.Errorf("%s: %w", what, cli.PlainError(err))
 		}
 		return nil
@@ -103,7 +103,7 @@ func newUserListCommand() *cobra.Command {
 		Example: "  raftmq user list --json",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := listed(&flags, cmd, "list users", (*adminclient.Client).Users)
+			rows, err := listed(&flags, cmd, "list users", adminclient.UserService.List)
 			if err != nil {
 				return err
 			}

@@ -42,7 +42,7 @@ func load(ctx context.Context, a *adminclient.Client, withPermissions bool) (*st
 	if s.placement, err = a.Placement(ctx, ""); err != nil {
 		return nil, err
 	}
-	uses, err := a.Quotas(ctx)
+	uses, err := a.Quotas().List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read quotas: %w", err)
 	}
@@ -52,9 +52,9 @@ func load(ctx context.Context, a *adminclient.Client, withPermissions bool) (*st
 	if !withPermissions {
 		return s, nil
 	}
-	users, err := a.Users(ctx)
+	users, err := a.Users().List(ctx)
 	if err == nil {
-		s.permissions, err = a.Permissions(ctx, "")
+		s.permissions, err = a.Users().Permissions(ctx, "")
 	}
 	if err != nil {
 		return s, fmt.Errorf("read permissions: %w", err)
@@ -225,7 +225,7 @@ func (p *plan) changesQuotas() bool { return len(p.quotas.Set)+len(p.quotas.Dele
 
 // changeQuotas only checks the permission and the feature level if the change is empty.
 func changeQuotas(ctx context.Context, a *adminclient.Client, c command.QuotasChange) error {
-	if err := a.ChangeQuotas(ctx, c); err != nil {
+	if err := a.Quotas().Change(ctx, c); err != nil {
 		return fmt.Errorf("change quotas: %w", cli.PlainError(err))
 	}
 	return nil
@@ -242,7 +242,7 @@ func (p *plan) apply(ctx context.Context, a *adminclient.Client, f *file) error 
 	if f.refused(refusals); err != nil || len(refusals) > 0 {
 		return errors.Join(f.err(), err)
 	}
-	return a.ChangePermissions(ctx, p.permissions.set, p.permissions.remove, p.permissions.keep)
+	return a.Users().ChangePermissions(ctx, p.permissions.set, p.permissions.remove, p.permissions.keep)
 }
 
 func (p *plan) summary() string {
@@ -278,7 +278,7 @@ func (p *plan) question(ctx context.Context, a *adminclient.Client) (q cli.Quest
 			}
 			q.Loss = append(q.Loss, fmt.Sprintf("Topic %s holds %s.", name, result.Counted(messages, "message")))
 		}
-		if timers, err := a.Timers(ctx, name, 1); err == nil && len(timers.Messages) > 0 {
+		if timers, err := a.Timers().List(ctx, name, 1); err == nil && len(timers.Messages) > 0 {
 			q.Loss = append(q.Loss, "Timer messages wait for it: raftmq timer list --topic "+suggest.Word(name))
 		}
 	}

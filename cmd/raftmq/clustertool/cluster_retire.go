@@ -60,25 +60,25 @@ command asks first.`,
 // retire returns the group's new state.
 func retire(ctx context.Context, a *adminclient.Client, name string, force, undo bool) (string, error) {
 	if undo {
-		if err := a.SetBrokerGroup(ctx, name, command.BrokerGroupOpen); err != nil {
+		if err := a.Retirement().SetBrokerGroup(ctx, name, command.BrokerGroupOpen); err != nil {
 			return "", err
 		}
-		return "open", a.Reopen(ctx, name)
+		return "open", a.Retirement().Reopen(ctx, name)
 	}
 	p, err := a.Placement(ctx, "")
 	if err != nil {
 		return "", err
 	}
 	if p.Group(name) != nil && !force { // Otherwise the home group says whether it was retired before.
-		if err := a.SetBrokerGroup(ctx, name, command.BrokerGroupRetiring); err != nil {
+		if err := a.Retirement().SetBrokerGroup(ctx, name, command.BrokerGroupRetiring); err != nil {
 			return "", err
 		}
-		if held, err := a.Vacate(ctx, name); err != nil {
+		if held, err := a.Retirement().Vacate(ctx, name); err != nil {
 			return "", fmt.Errorf("%w\nbroker group %s takes no new topics, but what it holds is not known", err, name)
 		} else if len(held) > 0 {
 			return "", errors.New("broker group " + name + " takes no new topics, and still holds\n  " +
 				strings.Join(held, "\n  ") + "\nrepeat the command when that is gone")
 		}
 	}
-	return string(command.BrokerGroupRetired), a.SetBrokerGroup(ctx, name, command.BrokerGroupRetired)
+	return string(command.BrokerGroupRetired), a.Retirement().SetBrokerGroup(ctx, name, command.BrokerGroupRetired)
 }

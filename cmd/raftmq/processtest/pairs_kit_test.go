@@ -109,7 +109,7 @@ func (c *pairs) receives(clientID, group, topic, want string) *pb.Message {
 // unfinished returns the list of group in-flight, which must have so many messages.
 func (c *pairs) unfinished(group string, want int) []api.InFlightMessage {
 	c.t.Helper()
-	var list adminclient.Unfinished
+	var list adminclient.InFlightPage
 	said := c.does("group in-flight --json " + group)
 	if err := json.Unmarshal([]byte(said), &list); err != nil || len(list.Messages) != want {
 		c.t.Fatalf("want %d unfinished messages (%v):\n%s", want, err, said)

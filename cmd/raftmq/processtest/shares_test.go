@@ -124,8 +124,8 @@ func (c *sharesCluster) addsUp() {
 	c.does("group describe g --json", `"lag": 2`, `"retryMaxTimes": 5`)
 
 	ctx, a := c.admin()
-	plan, err := a.PlanOffsets(ctx, "g", "both", []adminclient.ResetQueue{{Broker: "b", To: 1}}, false)
-	if err != nil || a.ApplyReset(ctx, plan) != nil {
+	plan, err := a.Offsets().PlanOffsets(ctx, "g", "both", []adminclient.ResetQueue{{Broker: "b", To: 1}}, false)
+	if err != nil || a.Offsets().ApplyReset(ctx, plan) != nil {
 		c.t.Fatal(plan, err)
 	}
 	c.does("message trace --json "+ids[0], `"state": "waiting"`)

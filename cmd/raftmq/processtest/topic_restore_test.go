@@ -106,7 +106,7 @@ func queuesOf(t *testing.T, conns *client.Cluster, topic string) (queues [][]adm
 	ranges, err := a.Ranges(ctx, topic)
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		queues = append(queues, nil)
-		err = a.Read(ctx, topic, ranges[i], func(m adminclient.Message) error {
+		err = a.Messages().Read(ctx, topic, ranges[i], func(m adminclient.Message) error {
 			queues[i] = append(queues[i], m)
 			return nil
 		})

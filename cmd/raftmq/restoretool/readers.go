@@ -70,5 +70,8 @@ func (r *restore) placeReader(ctx context.Context, group string) error {
 	if r.dryRun {
 		return nil
 	}
-	return r.target.step(ctx, func(ctx context.Context) error { return r.target.admin.FillOffsets(ctx, group, r.into) })
+	return r.target.step(ctx, func(ctx context.Context) error {
+		return r.target.admin.Offsets().Fill(ctx, group,
+			r.into)
+	})
 }

@@ -151,7 +151,7 @@ func (t *target) eachTimer(ctx context.Context, f func(identity)) (err error) {
 func (t *target) eachTimerIn(ctx context.Context, broker string, f func(identity)) error {
 	for page := (api.TimerPage{More: true}); page.More; {
 		if err := t.step(ctx, func(ctx context.Context) (err error) {
-			page, err = t.admin.TimersAfter(ctx, broker, t.topic, page.Next)
+			page, err = t.admin.Timers().ListAfter(ctx, broker, t.topic, page.Next)
 			return err
 		}); errors.Is(err, adminclient.ErrOldNode) {
 			return fmt.Errorf("%w; upgrade the cluster, or leave waiting timer messages out with --to now", err)
@@ -182,7 +182,7 @@ func (t *target) eachMessage(ctx context.Context, from int64, f func(*record.Mes
 		}
 		if from > 0 && q.Min < q.Max {
 			err = t.step(ctx, func(ctx context.Context) (err error) {
-				q.Min, err = t.admin.OffsetAt(ctx, q.Broker, t.topic, q.Queue, time.UnixMilli(from).Add(-clockRoom))
+				q.Min, err = t.admin.Offsets().At(ctx, q.Broker, t.topic, q.Queue, time.UnixMilli(from).Add(-clockRoom))
 				return err
 			})
 		}
@@ -200,7 +200,7 @@ func (t *target) read(ctx context.Context, q adminclient.QueueRange, f func(*rec
 	for end := q.Max; q.Min < end; q.Min = q.Max {
 		q.Max = min(q.Min+readStep, end)
 		if err := t.step(ctx, func(ctx context.Context) error {
-			return t.admin.ReadRecords(ctx, t.topic, q, func(m *record.Message) error {
+			return t.admin.Messages().ReadRecords(ctx, t.topic, q, func(m *record.Message) error {
 				f(m)
 				return nil
 			})

@@ -74,7 +74,7 @@ cluster.`,
 			return nil
 		},
 	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]settingRow, error) {
-		groups, err := a.Settings(ctx)
+		groups, err := a.Settings().List(ctx)
 		return settingRows(groups, func(s api.NodeSetting) bool {
 			return slices.Contains(names, s.Name) ||
 				len(names) == 0 && (all || s.Changes == setting.WhileRunning.String())

@@ -128,7 +128,7 @@ func unseen(err error) bool {
 
 func (c *settingsChange) preview(ctx context.Context, a *adminclient.Client) error {
 	c.deletions, c.loss = []api.Deletion{}, nil
-	groups, err := a.PreviewSettings(ctx, c.properties)
+	groups, err := a.Settings().Preview(ctx, c.properties)
 	if unseen(err) {
 		c.loss = []string{"It is not known whether this deletes messages: " + cli.PlainError(err).Error()}
 		return nil
@@ -162,10 +162,10 @@ func deletionText(broker string, d *api.Deletion) []string {
 
 // apply makes the change, and shows the values that are in effect afterwards.
 func (c *settingsChange) apply(ctx context.Context, a *adminclient.Client, out io.Writer) error {
-	if err := a.ChangeSettings(ctx, c.properties); err != nil {
+	if err := a.Settings().Change(ctx, c.properties); err != nil {
 		return fmt.Errorf("change %s: %w", strings.Join(c.names, " and "), err)
 	}
-	groups, err := a.Settings(ctx)
+	groups, err := a.Settings().List(ctx)
 	rows := settingRows(groups, func(s api.NodeSetting) bool { return slices.Contains(c.names, s.Name) })
 	result.Set(out, result.Fields{"changed": c.names, "settings": rows, "deletions": c.deletions})
 	if err != nil { // The change was made all the same.

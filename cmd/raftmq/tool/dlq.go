@@ -36,7 +36,7 @@ ones count only in the last column.`,
 		Example: "  raftmq dlq list",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]adminclient.DeadLetters, error) {
-		list, _, err := a.DeadLetterQueues(ctx, api.ListRequest{})
+		list, _, err := a.DeadLetters().List(ctx, api.ListRequest{})
 		return list, err
 	}, func(out io.Writer, list []adminclient.DeadLetters) error {
 		if len(list) == 0 {
@@ -76,7 +76,7 @@ whole message.`,
 		}
 		search.Newest = int64(most)
 		found := []adminclient.DeadLetter{}
-		err = a.ReadDeadLetters(ctx, args[0], search, func(d adminclient.DeadLetter) error {
+		err = a.DeadLetters().Read(ctx, args[0], search, func(d adminclient.DeadLetter) error {
 			found = append(found[max(0, len(found)+1-most):], d)
 			return nil
 		})
@@ -112,7 +112,7 @@ func reachDeadLetters(
 ) (*adminclient.Client, error) {
 	a := adminclient.New(s.Cluster)
 	return a, s.Begin(ctx, timeout, func(ctx context.Context) error {
-		_, _, err := a.DeadLetters(ctx, group)
+		_, _, err := a.DeadLetters().Queues(ctx, group)
 		return withHint(err, adminclient.ErrNoGroup, "raftmq group list")
 	})
 }
@@ -160,7 +160,7 @@ func exportDeadLetters(
 		search.Progress = bar.Set
 	}
 	w := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
-	err = a.ReadDeadLetters(ctx, group, search, func(d adminclient.DeadLetter) error {
+	err = a.DeadLetters().Read(ctx, group, search, func(d adminclient.DeadLetter) error {
 		text, err := result.EncodeJSON(&d, "")
 		if err == nil {
 			_, err = w.Write(text)

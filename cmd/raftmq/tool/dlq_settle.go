@@ -124,9 +124,9 @@ func (o *settleOptions) run(cmd *cobra.Command, group string) error {
 		a, bar := adminclient.New(s.Cluster), result.NewBar(cmd.ErrOrStderr(), cmd.Name()+"ing", result.Number)
 		pace := adminclient.Pace{Rate: o.rate, Patience: o.flags.Timeout, Progress: bar.Set}
 		if !o.discard && o.All() { // this works at every feature level
-			n, err = a.Resend(ctx, group, o.most, pace)
+			n, err = a.DeadLetters().Resend(ctx, group, o.most, pace)
 		} else {
-			n, err = a.Settle(ctx, chosen, o.discard, pace)
+			n, err = a.DeadLetters().Settle(ctx, chosen, o.discard, pace)
 		}
 		if bar.Erase(); err != nil && ctx.Err() == nil {
 			err = s.GaveUp(ctx, err)
@@ -143,7 +143,7 @@ func (o *settleOptions) choose(cmd *cobra.Command, group string) (chosen *adminc
 		}
 		bar := result.NewBar(cmd.ErrOrStderr(), "searching", result.Number)
 		defer bar.Erase()
-		chosen, err = a.ChooseDeadLetters(ctx, group, &o.Selection, o.most, bar.Set)
+		chosen, err = a.DeadLetters().Choose(ctx, group, &o.Selection, o.most, bar.Set)
 		return err
 	})
 	return chosen, err

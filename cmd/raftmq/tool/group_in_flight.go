@@ -29,13 +29,13 @@ the message until DEADLINE, or has failed it. BEHIND counts the later messages o
 which wait for it. Of a queue that is pulled in order, the list has the message at which it stands.`,
 		Example: "  raftmq group in-flight billing --max 5",
 		Args:    groupArgument,
-	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.Unfinished, error) {
-		if most < 1 || most > api.MaxUnfinished {
-			return adminclient.Unfinished{}, setting.FlagError("max", most,
-				fmt.Sprint("allowed: 1 to ", api.MaxUnfinished))
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.InFlightPage, error) {
+		if most < 1 || most > api.MaxInFlightPage {
+			return adminclient.InFlightPage{}, setting.FlagError("max", most,
+				fmt.Sprint("allowed: 1 to ", api.MaxInFlightPage))
 		}
-		return a.Unfinished(ctx, args[0], client, from, most)
-	}, func(out io.Writer, list adminclient.Unfinished) error { return writeUnfinished(out, list, client) })
+		return a.InFlight().List(ctx, args[0], client, from, most)
+	}, func(out io.Writer, list adminclient.InFlightPage) error { return writeInFlight(out, list, client) })
 	cmd.Flags().StringVar(&client, "client", "", "list only the messages that the client with this `id` has")
 	cmd.Flags().StringVar(&from, "from", "", "continue a list at this `page`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
@@ -43,7 +43,7 @@ which wait for it. Of a queue that is pulled in order, the list has the message 
 	return completing(cmd, groupNames)
 }
 
-func writeUnfinished(out io.Writer, list adminclient.Unfinished, client string) error {
+func writeInFlight(out io.Writer, list adminclient.InFlightPage, client string) error {
 	w := result.Table(out)
 	if len(list.Messages) > 0 {
 		fmt.Fprintln(w, "ID\tTOPIC\tKEYS\tMESSAGE GROUP\tSTATE\tCLIENT\tATTEMPT\tDEADLINE\tBEHIND")
@@ -92,7 +92,7 @@ with them. The consumer is not stopped, but its acknowledgement is too late.`,
 		if req.Group = args[0]; (req.ID == "") == (req.Client == "") {
 			return api.Intervened{}, errors.New("say what to release: either --id or --client")
 		}
-		return a.Release(ctx, req)
+		return a.InFlight().Release(ctx, req)
 	}, func(out io.Writer, done api.Intervened) error {
 		return result.Wrote(fmt.Fprintln(out, result.Counted(done.Released, "message"), "released"))
 	})
@@ -118,7 +118,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 		if req.Group = args[0]; req.ID == "" {
 			return api.Intervened{}, setting.FlagError("id", req.ID, "is required")
 		}
-		return a.DeadLetter(ctx, req)
+		return a.InFlight().DeadLetter(ctx, req)
 	}, func(out io.Writer, done api.Intervened) error {
 		if done.Released > 0 {
 			fmt.Fprintln(out, result.Counted(done.Released, "message"), "behind it released")

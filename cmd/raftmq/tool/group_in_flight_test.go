@@ -30,7 +30,7 @@ func TestListOfUnfinishedMessages(t *testing.T) {
 		{nil, "7@a", "w 1", "more: raftmq group in-flight g --from 7@a --client 'w 1'\n"},
 	} {
 		var out strings.Builder
-		err := writeUnfinished(&out, adminclient.Unfinished{Group: "g", Messages: c.messages, Next: c.next}, c.client)
+		err := writeInFlight(&out, adminclient.InFlightPage{Group: "g", Messages: c.messages, Next: c.next}, c.client)
 		if got := regexp.MustCompile(`  +`).ReplaceAllString(out.String(), "|"); err != nil || got != c.want {
 			t.Errorf("error %v, and\n%swant\n%s", err, got, c.want)
 		}

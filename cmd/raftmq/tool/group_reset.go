@@ -74,7 +74,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	}
 	var r *adminclient.Reset
 	if err := o.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
-		if r, err = a.PlanReset(ctx, group, o.topic, o.queue, to); err == nil {
+		if r, err = a.Offsets().PlanReset(ctx, group, o.topic, o.queue, to); err == nil {
 			err = r.Narrow(o.broker, o.queue >= 0)
 		}
 		return withHint(withHint(err, adminclient.ErrNoGroup, "raftmq group list"), adminclient.ErrNoTopic,
@@ -93,7 +93,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 		}
 		// The plan is not made again, so messages that arrived during the question are not skipped.
 		if err := o.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
-			return a.ApplyReset(ctx, r)
+			return a.Offsets().ApplyReset(ctx, r)
 		}); err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func topicLoss(ctx context.Context, a *adminclient.Client, topic string) (cli.Qu
 	if others > 0 {
 		q.Loss = append(q.Loss, result.Counted(others, "other group")+" may not have consumed all of them.")
 	}
-	if timers, err := a.Timers(ctx, topic, 1); err == nil && len(timers.Messages) > 0 {
+	if timers, err := a.Timers().List(ctx, topic, 1); err == nil && len(timers.Messages) > 0 {
 		q.Loss = append(q.Loss, "Timer messages wait for it: raftmq timer list --topic "+suggest.Word(topic))
 	}
 	return q, nil

@@ -63,7 +63,7 @@ else as hex and ASCII. Bodies that a client compressed (zlib, LZ4, Zstandard) ar
   raftmq message get 7F0000010001EC4B7E2A5A0C3A960000 --topic orders --raw > body`,
 		Args: idArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) ([]adminclient.Message, error) {
-		found, err := a.MessageByID(ctx, args[0], topic)
+		found, err := a.Messages().ByID(ctx, args[0], topic)
 		return found, explained(err)
 	}, func(out io.Writer, found []adminclient.Message) error {
 		if raw {
@@ -162,10 +162,10 @@ id. --from finds the first messages that were stored at or after a time. Times a
 			return f, err
 		}
 		if o.key != "" {
-			f.messages, err = a.SearchKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
+			f.messages, err = a.Messages().SearchKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
 			f.more = len(f.messages) == min(o.max, adminclient.MaxByKey)
 		} else {
-			f.messages, f.more, err = a.MessagesByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
+			f.messages, f.more, err = a.Messages().ByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
 		}
 		return f, withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
 	}, func(out io.Writer, f found) error {
@@ -236,7 +236,7 @@ shows who sent and consumed the message, when, and how long that took.
 		Example: "  raftmq message trace 7F0000010001EC4B7E2A5A0C3A960000",
 		Args:    idArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (*adminclient.Trace, error) {
-		t, err := a.Trace(ctx, args[0], topic)
+		t, err := a.Traces().Get(ctx, args[0], topic)
 		return t, explained(err)
 	}, writeTrace)
 	cmd.Flags().StringVar(&topic, "topic", "", "`topic` of a client's id")

@@ -28,7 +28,7 @@ quota, and every quota that matches a topic holds.`,
 }
 
 func quotaNames(ctx context.Context, a *adminclient.Client, _ string) (list []string, err error) {
-	quotas, err := a.Quotas(ctx)
+	quotas, err := a.Quotas().List(ctx)
 	for _, q := range quotas {
 		list = append(list, q.Name)
 	}
@@ -44,7 +44,7 @@ count requests since the leader's process started.`,
 		Example: "  raftmq quota list",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]api.QuotaUse, error) {
-		return a.Quotas(ctx)
+		return a.Quotas().List(ctx)
 	}, writeQuotas), nil)
 }
 
@@ -79,7 +79,7 @@ func quotaUse(ctx context.Context, a *adminclient.Client, q command.Quota) (api.
 		ctx, cancel = context.WithTimeout(ctx, cli.AdminTime/2)
 		defer cancel()
 	}
-	all, err := a.Quotas(ctx)
+	all, err := a.Quotas().List(ctx)
 	if i := slices.IndexFunc(all, func(u api.QuotaUse) bool { return u.Name == q.Name }); i >= 0 {
 		return all[i], nil
 	}
@@ -104,7 +104,7 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 	queues := cmd.Flags().Uint32("max-queues", 0, "`number` of queues that the topics may have together")
 	return completing(cli.Asks(cmd,
 		func(ctx context.Context, a *adminclient.Client, args []string) (api.QuotaUse, error) {
-			limits, found, err := a.Quota(ctx, args[0])
+			limits, found, err := a.Quotas().Get(ctx, args[0])
 			q := api.QuotaUse{Quota: limits}
 			if err != nil {
 				return q, err
@@ -124,7 +124,7 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 			} else if q.Quota == (command.Quota{Name: q.Name}) {
 				return q, errors.New("give --max-stored, --max-send-rate or --max-queues")
 			}
-			if err := a.ChangeQuotas(ctx, command.QuotasChange{Set: []command.Quota{q.Quota}}); err != nil {
+			if err := a.Quotas().Change(ctx, command.QuotasChange{Set: []command.Quota{q.Quota}}); err != nil {
 				return q, fmt.Errorf("set quota %s: %w", q.Name, err)
 			}
 			if q, err = quotaUse(ctx, a, q.Quota); err != nil {
@@ -142,9 +142,9 @@ func newQuotaDeleteCommand() *cobra.Command {
 		Example: "  raftmq quota delete 'logs_*'",
 		Args:    quotaArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (result.Fields, error) {
-		_, found, err := a.Quota(ctx, args[0])
+		_, found, err := a.Quotas().Get(ctx, args[0])
 		if err == nil { // The leader refuses a user who may not delete quotas, even if the list hides this one.
-			err = a.ChangeQuotas(ctx, command.QuotasChange{Delete: args})
+			err = a.Quotas().Change(ctx, command.QuotasChange{Delete: args})
 		}
 		if err == nil && !found {
 			err = fmt.Errorf("quota %s does not exist; see raftmq quota list", args[0])

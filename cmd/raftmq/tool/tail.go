@@ -88,7 +88,7 @@ func (o *tailOptions) run(ctx context.Context, p *printer) error {
 	a := adminclient.New(p.s.Cluster)
 	var newest *adminclient.Newest
 	if err := p.s.Begin(ctx, time.Minute, func(ctx context.Context) (err error) {
-		newest, err = a.Newest(ctx, o.topic, nil, o.last, o.filter.Matches)
+		newest, err = a.Messages().Newest(ctx, o.topic, nil, o.last, o.filter.Matches)
 		return withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
 	}); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (o *tailOptions) run(ctx context.Context, p *printer) error {
 	}
 	var watching sync.WaitGroup
 	watching.Go(func() { p.watch(ctx, nil, nil) })
-	err := o.follow(ctx, p, a.Follow(o.topic, newest.Queues))
+	err := o.follow(ctx, p, a.Messages().Follow(o.topic, newest.Queues))
 	p.end()
 	watching.Wait()
 	return err

@@ -37,7 +37,7 @@ message. The count at the end is that of all topics, and includes recalled messa
 		if most < 0 || most > api.MaxTimers {
 			return adminclient.Timers{}, setting.FlagError("max", most, fmt.Sprint("allowed: 0 to ", api.MaxTimers))
 		}
-		return a.Timers(ctx, topic, most)
+		return a.Timers().List(ctx, topic, most)
 	}, func(out io.Writer, list adminclient.Timers) error { return writeTimers(out, list, handles) })
 	cmd.Flags().StringVar(&topic, "topic", "", "list only the messages for this `topic`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
@@ -94,7 +94,7 @@ func newTimerRecallCommand() *cobra.Command {
 		if err := checkTopic(topic); err != nil {
 			return recalled{}, err
 		}
-		key, err := a.Recall(ctx, topic, args[0])
+		key, err := a.Timers().Recall(ctx, topic, args[0])
 		return recalled{topic, key}, err
 	}, func(out io.Writer, r recalled) error {
 		return result.Wrote(fmt.Fprintf(out, "message %s of topic %s will not be delivered\n",

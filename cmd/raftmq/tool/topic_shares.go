@@ -171,7 +171,7 @@ func deleteShare(cmd *cobra.Command, flags *cli.Flags, topic, broker string) err
 	var has bool
 	what := fmt.Sprintf("share of topic %s in broker group %s", topic, broker)
 	err := flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
-		held, has, err = a.ShareHoldings(ctx, topic, broker)
+		held, has, err = a.Retirement().ShareHoldings(ctx, topic, broker)
 		return err
 	})
 	loss := "The " + what + " is in use:\n  " + strings.Join(held, "\n  ")
@@ -186,7 +186,7 @@ func deleteShare(cmd *cobra.Command, flags *cli.Flags, topic, broker string) err
 	}
 	if err == nil && has {
 		err = flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
-			return a.DeleteShare(ctx, topic, broker)
+			return a.Retirement().DeleteShare(ctx, topic, broker)
 		})
 	}
 	if err != nil {

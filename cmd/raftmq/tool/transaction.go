@@ -63,7 +63,7 @@ how often a producer was asked. "raftmq message get ID" shows the message.`,
 		all.Items = []api.Transaction{}
 		for s := search; ; s.After = all.Next {
 			s.Limit = min(most-len(all.Items), api.MaxTransactions)
-			page, err := a.Transactions(ctx, s)
+			page, err := a.Transactions().List(ctx, s)
 			all.Items = append(all.Items, page.Items...)
 			all.Next, all.Totals = page.Next, page.Totals
 			if err != nil || all.Next == "" || len(all.Items) == most {
@@ -126,7 +126,7 @@ func changingTransaction(action string, cmd *cobra.Command) *cobra.Command {
 			}
 		}
 		return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
-			done, err := a.ChangeTransaction(ctx, change)
+			done, err := a.Transactions().Change(ctx, change)
 			if err != nil {
 				return withHint(err, adminclient.ErrNoTransaction, "raftmq transaction list")
 			} else if asJSON {

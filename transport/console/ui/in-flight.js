@@ -12,7 +12,7 @@ import {t} from './text.js';
 /** @type {Record<string, [string, string]>} */
 const states = {'in flight': [t('in flight'), ''], retrying: [t('retrying'), 'warn'], waiting: [t('waiting'), '']};
 
-/** @type {(place: Place) => Page<[Unfinished, Allowed]>} */
+/** @type {(place: Place) => Page<[InFlightPage, Allowed]>} */
 export const inFlightPage = ({path, query}) => ({
   title: t('Unfinished messages of {name}', {name: path[1]}),
   form: filterForm({path, query: {client: query.client}},

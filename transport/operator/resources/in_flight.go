@@ -50,8 +50,8 @@ func (a *Actions) intervention(ctx context.Context, req api.InterventionRequest)
 
 // ListInFlight serves api.ListInFlight.
 func (a *Actions) ListInFlight(ctx context.Context, req api.InFlightRequest) (api.InFlightPage, error) {
-	if req.Limit < 1 || req.Limit > api.MaxUnfinished {
-		return api.InFlightPage{}, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxUnfinished)
+	if req.Limit < 1 || req.Limit > api.MaxInFlightPage {
+		return api.InFlightPage{}, fmt.Errorf("the limit is %d; allowed are 1 to %d", req.Limit, api.MaxInFlightPage)
 	}
 	in := a.intervention(ctx, api.InterventionRequest{Group: req.Group, Client: req.Client})
 	list, next, err := a.svc.InFlight.List(in.Selection, in.Filter, req.From, req.Limit)
