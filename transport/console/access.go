@@ -115,20 +115,6 @@ func checkOrigin(r *http.Request) error {
 		"Host on unchanged")
 }
 
-// session tells a caller where it is and what it may do.
-func (c *Console) session(_ context.Context, r *request) (any, error) {
-	answer := map[string]any{
-		"right": rightNames[r.caller.may], "tokens": c.cfg.Access.Tokens != nil, "users": c.cfg.Users.HasUsers(),
-	}
-	if r.caller.user != nil {
-		answer["user"] = r.caller.name
-	}
-	if r.caller.may >= overview {
-		answer["node"], answer["cluster"] = c.cfg.NodeID, c.cfg.ClusterName
-	}
-	return answer, nil
-}
-
 // audit writes the line that package auth writes for a user's change. It writes none for requests of nodes, as which
 // the console sends them.
 func (c *Console) audit(r *request, err error, code int32, format string, args ...any) {

@@ -12,6 +12,19 @@ import (
 	"raftmq/transport/remoting"
 )
 
+var accountRoutes = []route{
+	get("/v1/users", "listUsers", administer, (*Console).users, "List users"),
+	post("/v1/users", "createUser", administer, (*Console).createUser, "Create a user, and show the secret key once"),
+	get("/v1/users/{user}", "getUser", administer, (*Console).user, "Show a user and the user's permissions"),
+	post("/v1/users/{user}", "changeUser", administer, (*Console).changeUser,
+		"Change a user, or make a new secret key"),
+	post("/v1/users/{user}/delete", "deleteUser", administer, (*Console).deleteUser, "Delete a user"),
+	post("/v1/users/{user}/permissions", "setPermission", administer, (*Console).setPermission,
+		"Set a user's permission on a resource"),
+	post("/v1/users/{user}/permissions/delete", "deletePermission", administer, (*Console).deletePermission,
+		"Delete a user's permission on a resource"),
+}
+
 // The administration of users and permissions. The node makes each secret key, and shows it once.
 
 func (r *request) userName(name string) string {
@@ -32,11 +45,8 @@ func choose(field *bool, ifTrue, ifFalse string) string {
 	return ifFalse
 }
 
-func (c *Console) users(ctx context.Context, r *request) (any, error) {
-	list := r.list()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) users(ctx context.Context, _ *request, q listQuery) (page[adminclient.User], error) {
+	list := q.request()
 	users, err := c.admin.Users().List(ctx)
 	users = slices.DeleteFunc(users,
 		func(u adminclient.User) bool { return u.Name <= list.After || !matches(list, u.Name) })
@@ -56,68 +66,59 @@ func (c *Console) findUser(ctx context.Context, name string) (adminclient.User, 
 	return adminclient.User{}, refuse(http.StatusNotFound, "user %s does not exist", name)
 }
 
-// existingUser ends the input of a request about the user in its path, and returns that user.
-func (c *Console) existingUser(ctx context.Context, r *request) (adminclient.User, error) {
-	name := r.userName(r.PathValue("user"))
-	if err := r.check(); err != nil {
-		return adminclient.User{}, err
-	}
-	return c.findUser(ctx, name)
-}
-
-type userAnswer struct {
+type userDetails struct {
 	adminclient.User
 	Permissions []adminclient.Permission `json:"permissions"`
 }
 
-func (c *Console) user(ctx context.Context, r *request) (any, error) {
-	u, err := c.existingUser(ctx, r)
+func (c *Console) user(ctx context.Context, r *request, _ none) (userDetails, error) {
+	u, err := c.findUser(ctx, r.PathValue("user"))
 	if err != nil {
-		return nil, err
+		return userDetails{}, err
 	}
 	permissions, err := c.admin.Users().Permissions(ctx, u.Name)
-	return userAnswer{u, permissions}, err
+	return userDetails{u, permissions}, err
 }
 
-// keysAnswer has a secret key only if the request has made one.
-type keysAnswer struct {
+// userKeys has a secret key only if the request has made one.
+type userKeys struct {
 	AccessKey string `json:"accessKey"`
 	SecretKey string `json:"secretKey,omitempty"`
 }
 
-func (c *Console) createUser(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Name          string `json:"name"`
-		Administrator bool   `json:"administrator"`
-	}
-	r.decode(&body)
+type newUserBody struct {
+	Name          string `json:"name"`
+	Administrator bool   `json:"administrator,omitempty"`
+}
+
+func (c *Console) createUser(ctx context.Context, r *request, body newUserBody) (userKeys, error) {
 	u := remoting.UserInfo{
 		Username: r.userName(body.Name),
 		Password: rand.Text(),
 		UserType: choose(&body.Administrator, command.UserSuper, command.UserNormal),
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return userKeys{}, err
 	}
 	_, err := c.admin.Users().Manage(ctx, remoting.RequestAuthCreateUser, u)
 	c.audit(r, err, remoting.RequestAuthCreateUser, "user=%s type=%s", u.Username, u.UserType)
-	return keysAnswer{u.Username, u.Password}, err
+	return userKeys{u.Username, u.Password}, err
 }
 
-func (c *Console) changeUser(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Administrator *bool `json:"administrator,omitempty"`
-		Enabled       *bool `json:"enabled,omitempty"`
-		NewSecret     bool  `json:"newSecret,omitempty"`
-		OldSecret     *bool `json:"oldSecret,omitempty"`
-	}
-	r.decode(&body)
+type userChangeBody struct {
+	Administrator *bool `json:"administrator,omitempty"`
+	Enabled       *bool `json:"enabled,omitempty"`
+	NewSecret     bool  `json:"newSecret,omitempty" doc:"Gives the user a new secret key."`
+	OldSecret     *bool `json:"oldSecret,omitempty" doc:"Whether the previous secret key stays valid."`
+}
+
+func (c *Console) changeUser(ctx context.Context, r *request, body userChangeBody) (userKeys, error) {
 	if body.OldSecret != nil && *body.OldSecret && !body.NewSecret {
-		r.wrong("oldSecret can be true only with newSecret")
+		return userKeys{}, refuse(http.StatusBadRequest, "oldSecret can be true only with newSecret")
 	}
-	was, err := c.existingUser(ctx, r)
+	was, err := c.findUser(ctx, r.PathValue("user"))
 	if err != nil {
-		return nil, err
+		return userKeys{}, err
 	}
 	u := remoting.UserInfo{
 		Username:   was.Name,
@@ -130,36 +131,36 @@ func (c *Console) changeUser(ctx context.Context, r *request) (any, error) {
 	}
 	_, err = c.admin.Users().Manage(ctx, remoting.RequestAuthUpdateUser, u)
 	c.audit(r, err, remoting.RequestAuthUpdateUser, "user=%s %s", u.Username, asked(body))
-	return keysAnswer{u.Username, u.Password}, err
+	return userKeys{u.Username, u.Password}, err
 }
 
-func (c *Console) deleteUser(ctx context.Context, r *request) (any, error) {
-	r.decode(&struct{}{})
-	u, err := c.existingUser(ctx, r)
+func (c *Console) deleteUser(ctx context.Context, r *request, _ none) (deletion, error) {
+	u, err := c.findUser(ctx, r.PathValue("user"))
 	if err != nil {
-		return nil, err
+		return deletion{}, err
 	}
 	_, err = c.admin.Users().Manage(ctx, remoting.RequestAuthDeleteUser, nil, "username", u.Name)
 	c.audit(r, err, remoting.RequestAuthDeleteUser, "username=%s", u.Name)
-	return map[string]string{"deleted": u.Name}, err
+	return deletion{u.Name}, err
 }
 
-func (c *Console) setPermission(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Resource string   `json:"resource"`
-		Decision string   `json:"decision"`
-		Actions  []string `json:"actions"`
-		Sources  []string `json:"sources,omitempty"`
-		Default  bool     `json:"default,omitempty"`
-		Additive bool     `json:"additive,omitempty"`
-	}
-	r.decode(&body)
+type permissionBody struct {
+	Resource string   `json:"resource" doc:"For example Topic:orders*, Group:billing or Cluster:*."`
+	Decision string   `json:"decision" doc:"allow or deny."`
+	Actions  []string `json:"actions" doc:"Any of Pub, Sub, Create, Update, Delete, Get, List and All."`
+	Sources  []string `json:"sources,omitempty" doc:"The IP addresses or ranges from which it applies."`
+	Default  bool     `json:"default,omitempty" doc:"Applies only to names that no other permission matches."`
+	Additive bool     `json:"additive,omitempty" doc:"Leaves the other actions to less specific permissions."`
+}
+
+func (c *Console) setPermission(ctx context.Context, r *request, body permissionBody) (adminclient.Permission, error) {
 	if body.Decision != "allow" && body.Decision != "deny" {
-		r.wrong("decision %.40q: allowed: allow, deny", body.Decision)
+		return adminclient.Permission{}, refuse(http.StatusBadRequest, "decision %.40q: allowed: allow, deny",
+			body.Decision)
 	}
-	u, err := c.existingUser(ctx, r)
+	u, err := c.findUser(ctx, r.PathValue("user"))
 	if err != nil {
-		return nil, err
+		return adminclient.Permission{}, err
 	}
 	p := adminclient.Permission{
 		User:      u.Name,
@@ -175,21 +176,21 @@ func (c *Console) setPermission(ctx context.Context, r *request) (any, error) {
 	return p, err
 }
 
-func (c *Console) deletePermission(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Resource string `json:"resource"`
-		Default  bool   `json:"default,omitempty"`
-	}
-	r.decode(&body)
+type permissionNameBody struct {
+	Resource string `json:"resource"`
+	Default  bool   `json:"default,omitempty"`
+}
+
+func (c *Console) deletePermission(ctx context.Context, r *request, body permissionNameBody) (deletion, error) {
 	if body.Resource == "" { // it would delete all
-		r.wrong("resource is required")
+		return deletion{}, refuse(http.StatusBadRequest, "resource is required")
 	}
-	u, err := c.existingUser(ctx, r)
+	u, err := c.findUser(ctx, r.PathValue("user"))
 	if err != nil {
-		return nil, err
+		return deletion{}, err
 	}
 	err = c.admin.Users().DeletePermission(ctx,
 		adminclient.Permission{User: u.Name, Resource: body.Resource, Default: body.Default})
 	c.audit(r, err, remoting.RequestAuthDeleteACL, "subject=%s%s %s", remoting.SubjectUser, u.Name, asked(body))
-	return map[string]string{"deleted": body.Resource}, err
+	return deletion{body.Resource}, err
 }

@@ -58,7 +58,17 @@ func writeError(w http.ResponseWriter, err error) {
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)
 	}
-	writeAnswer(w, status, map[string]string{"error": err.Error()})
+	writeAnswer(w, status, errorResponse{err.Error()})
+}
+
+// errorResponse is the body of every status but 200.
+type errorResponse struct {
+	Error string `json:"error" doc:"What is wrong, for people. Programs should decide by the status."`
+}
+
+// deletion names what a request has deleted.
+type deletion struct {
+	Deleted string `json:"deleted"`
 }
 
 // download is an answer that is sent as it is, and that no browser displays.
@@ -80,23 +90,4 @@ func writeAnswer(w http.ResponseWriter, status int, answer any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(append(text, '\n'))
-}
-
-// page is a part of a list. Next, if there is more, is the parameter "after" of the request for it.
-type page[T any] struct {
-	Items []T    `json:"items"`
-	Next  string `json:"next,omitempty"`
-}
-
-func pageOf[T any](items []T, more bool, cursor func(T) string) page[T] {
-	p := page[T]{Items: append([]T{}, items...)} // not nil, which is no list in JSON
-	if more && len(items) > 0 {
-		p.Next = cursor(items[len(items)-1])
-	}
-	return p
-}
-
-// pageFrom is the page of a list that begins at a position. Its cursor is the next position.
-func pageFrom[T any](items []T, skip int, more bool) page[T] {
-	return pageOf(items[min(skip, len(items)):], more, func(T) string { return fmt.Sprint(len(items)) })
 }

@@ -5,27 +5,23 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strings"
 
 	"raftmq/transport/adminclient"
-	"raftmq/transport/api"
 )
 
-// matches reports whether one of some texts contains the match of a list, in any case.
-func matches(list api.ListRequest, texts ...string) bool {
-	return slices.ContainsFunc(texts, func(text string) bool {
-		return strings.Contains(strings.ToLower(text), strings.ToLower(list.Match))
-	})
+var clientRoutes = []route{
+	get("/v1/producers", "listProducers", overview, (*Console).producers, "List the connections of producers"),
+	get("/v1/consumers", "listConsumers", overview, (*Console).consumers, "List the connections of consumers"),
 }
 
 // innerProducer is the group that each of RocketMQ's clients registers for itself.
 const innerProducer = "CLIENT_INNER_PRODUCER"
 
-func (c *Console) producers(ctx context.Context, r *request) (any, error) {
-	list := r.list()
+func (c *Console) producers(ctx context.Context, r *request, q listQuery) (page[adminclient.Connection], error) {
+	list := q.request()
 	skip := int(r.within("after", cmp.Or(list.After, "0"), 0, math.MaxInt32-maxPage))
 	if err := r.check(); err != nil {
-		return nil, err
+		return page[adminclient.Connection]{}, err
 	}
 	found, err := c.admin.Connections().Producers(ctx)
 	found = slices.DeleteFunc(found, func(p adminclient.Connection) bool {
@@ -35,11 +31,7 @@ func (c *Console) producers(ctx context.Context, r *request) (any, error) {
 	return pageFrom(found[:end], skip, end < len(found)), err
 }
 
-func (c *Console) consumers(ctx context.Context, r *request) (any, error) {
-	list := r.list()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	found, next, err := c.admin.Connections().Consumers(ctx, list)
+func (c *Console) consumers(ctx context.Context, _ *request, q listQuery) (page[adminclient.Connection], error) {
+	found, next, err := c.admin.Connections().Consumers(ctx, q.request())
 	return page[adminclient.Connection]{found, next}, err
 }

@@ -13,10 +13,18 @@ import (
 	"raftmq/transport/survey"
 )
 
+var clusterRoutes = []route{
+	get("/v1/cluster", "getCluster", overview, (*Console).cluster,
+		"Show the nodes and the problems of the cluster, also without a leader"),
+	post("/v1/cluster/transfer", "transferLeadership", operate, (*Console).transfer,
+		"Make another node the leader of its broker group"),
+	get("/v1/history", "getHistory", overview, (*Console).history, "Get the figures of the last hour or day"),
+}
+
 // statusTime is how long a node may take to send its status. It is below electionTime: this page needs no leader.
 const statusTime = 1500 * time.Millisecond
 
-type clusterAnswer struct {
+type clusterStatus struct {
 	Leader   string        `json:"leader"` // of this node's broker group; "" if none takes writes
 	Nodes    []survey.Node `json:"nodes"`
 	Problems []string      `json:"problems"`
@@ -33,20 +41,19 @@ type brokerGroup struct {
 	Leader string `json:"leader"`
 }
 
-func (c *Console) cluster(ctx context.Context, r *request) (any, error) {
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) cluster(ctx context.Context, r *request, _ none) (clusterStatus, error) {
 	if user := r.caller.user; user != nil && !user.MayCluster(auth.Get) { // else all nodes would seem to be silent
-		return nil, refuse(http.StatusForbidden, "access control: user %s may not see the cluster", r.caller.name)
+		return clusterStatus{}, refuse(http.StatusForbidden, "access control: user %s may not see the cluster",
+			r.caller.name)
 	}
 	nodes := survey.Ask(ctx, []string{c.cfg.ClientAddr}, statusTime, true)
 	if survey.FirstAnswer(nodes) == nil {
-		return nil, refuse(http.StatusServiceUnavailable, "node %s gets no answer at its own client address %s (%s): "+
-			"if it is not starting or stopping, check --client-advertise", c.cfg.NodeID, c.cfg.ClientAddr,
+		return clusterStatus{}, refuse(http.StatusServiceUnavailable,
+			"node %s gets no answer at its own client address %s (%s): "+
+				"if it is not starting or stopping, check --client-advertise", c.cfg.NodeID, c.cfg.ClientAddr,
 			nodes[0].Error)
 	}
-	answer := clusterAnswer{
+	answer := clusterStatus{
 		Groups:      survey.AskGroups(ctx, nodes, statusTime),
 		Nodes:       nodes,
 		Problems:    survey.Problems(nodes),
@@ -67,12 +74,7 @@ func (c *Console) cluster(ctx context.Context, r *request) (any, error) {
 	return answer, nil
 }
 
-func (c *Console) transfer(ctx context.Context, r *request) (any, error) {
-	var body api.TransferRequest
-	r.decode(&body)
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) transfer(ctx context.Context, r *request, body api.TransferRequest) (api.TransferAnswer, error) {
 	var answer api.TransferAnswer
 	err := client.Operate(ctx, c.groupOf(ctx, body.To), api.TransferLeadership, body, &answer)
 	auditOperation(c, r, err, api.TransferLeadership, body)
@@ -92,19 +94,16 @@ func (c *Console) groupOf(ctx context.Context, nodeID string) []string {
 	return own
 }
 
-func (c *Console) history(ctx context.Context, r *request) (any, error) {
-	req := api.HistoryRequest{Topic: r.text("topic"), Group: r.text("group")}
+type historyQuery struct {
+	Topic string `query:"topic" doc:"Asks for this topic instead of the cluster."`
+	Group string `query:"group" doc:"Asks for this consumer group instead of the cluster."`
+	Span  string `query:"span" enum:"hour,day" default:"hour" doc:"How far the history reaches back."`
+}
+
+func (c *Console) history(ctx context.Context, _ *request, q historyQuery) (*api.History, error) {
+	req := api.HistoryRequest{Topic: q.Topic, Group: q.Group, Day: q.Span == "day"}
 	if req.Topic != "" && req.Group != "" {
-		r.wrong("give either topic or group")
-	}
-	switch span := r.text("span"); span {
-	case "", "hour", "day":
-		req.Day = span == "day"
-	default:
-		r.wrong("span %q: allowed: hour, day", span)
-	}
-	if err := r.check(); err != nil {
-		return nil, err
+		return nil, refuse(http.StatusBadRequest, "give either topic or group")
 	}
 	return c.admin.History().Get(ctx, req)
 }

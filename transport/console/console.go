@@ -2,7 +2,7 @@
 //
 // It keeps no state and reads none of its node's. Like raftmq's commands it asks the cluster through package
 // adminclient, so every node gives the leader's answers. It asks with the node's own credentials, which may do
-// everything, so what a caller may do is decided here: by the table of routes and access.go, and for a user of access
+// everything, so what a caller may do is decided here: by each route and access.go, and for a user of access
 // control also by that user's permissions, against which each request to the cluster is checked before it is sent
 // (user.go).
 package console
@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"raftmq/transport/adminclient"
-	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/auth/guard"
 	"raftmq/transport/client"
@@ -62,64 +61,6 @@ type Console struct {
 	mux      *http.ServeMux
 	working  [rights]chan struct{} // by right, so that callers without a token cannot hold up a change
 	forUsers chan struct{}         // the same for users who are no administrators
-}
-
-// route is one request of the API. What answer returns is sent as JSON.
-type route struct {
-	method, path string
-	needs        right
-	answer       func(c *Console, ctx context.Context, r *request) (any, error)
-}
-
-var routes = []route{
-	{"GET", "/v1/session", anybody, (*Console).session},
-	{"POST", "/v1/session", anybody, (*Console).signIn},
-	{"GET", "/v1/allowed", overview, (*Console).allowed},
-	{"GET", "/v1/cluster", overview, (*Console).cluster},
-	{"POST", "/v1/cluster/transfer", operate, (*Console).transfer},
-	{"GET", "/v1/broker-groups", overview, (*Console).brokerGroups},
-	{"GET", "/v1/history", overview, (*Console).history},
-	{"GET", "/v1/topics", overview, (*Console).topics},
-	{"POST", "/v1/topics", operate, (*Console).createTopic},
-	{"GET", "/v1/topics/{topic}", overview, (*Console).topic},
-	{"POST", "/v1/topics/{topic}", operate, (*Console).changeTopic},
-	{"POST", "/v1/topics/{topic}/delete", operate, (*Console).deleteTopic},
-	{"GET", "/v1/topics/{topic}/newest", operate, (*Console).newest},
-	{"GET", "/v1/groups", overview, (*Console).groups},
-	{"GET", "/v1/groups/{group}", overview, (*Console).group},
-	{"POST", "/v1/groups/{group}", operate, (*Console).changeGroup},
-	{"POST", "/v1/groups/{group}/delete", operate, (*Console).deleteGroup},
-	{"GET", "/v1/groups/{group}/reset", overview, (*Console).planReset},
-	{"POST", "/v1/groups/{group}/reset", operate, (*Console).reset},
-	{"GET", "/v1/groups/{group}/in-flight", operate, (*Console).inFlight},
-	{"POST", "/v1/groups/{group}/release", operate, (*Console).release},
-	{"POST", "/v1/groups/{group}/dead-letter", operate, (*Console).deadLetter},
-	{"GET", "/v1/messages", operate, (*Console).messages},
-	{"POST", "/v1/messages", operate, (*Console).send},
-	{"GET", "/v1/messages/{id}", operate, (*Console).message},
-	{"GET", "/v1/messages/{id}/body", operate, (*Console).body},
-	{"GET", "/v1/messages/{id}/trace", operate, (*Console).trace},
-	{"GET", "/v1/dead-letters", overview, (*Console).deadLetterQueues},
-	{"GET", "/v1/dead-letters/{group}", overview, (*Console).deadLetters},
-	{"POST", "/v1/dead-letters/{group}/resend", operate, (*Console).resend},
-	{"POST", "/v1/dead-letters/{group}/discard", operate, (*Console).discard},
-	{"GET", "/v1/dead-letters/{group}/export", operate, (*Console).exportDeadLetters},
-	{"GET", "/v1/timers", operate, (*Console).timers},
-	{"POST", "/v1/timers/recall", operate, (*Console).recall},
-	{"GET", "/v1/transactions", operate, (*Console).transactions},
-	{"POST", "/v1/transactions/{id}/commit", operate, changeTransaction(api.TransactionCommit)},
-	{"POST", "/v1/transactions/{id}/rollback", operate, changeTransaction(api.TransactionRollBack)},
-	{"POST", "/v1/transactions/{id}/check", operate, changeTransaction(api.TransactionCheck)},
-	{"GET", "/v1/quotas", overview, (*Console).quotas},
-	{"GET", "/v1/producers", overview, (*Console).producers},
-	{"GET", "/v1/consumers", overview, (*Console).consumers},
-	{"GET", "/v1/users", administer, (*Console).users},
-	{"POST", "/v1/users", administer, (*Console).createUser},
-	{"GET", "/v1/users/{user}", administer, (*Console).user},
-	{"POST", "/v1/users/{user}", administer, (*Console).changeUser},
-	{"POST", "/v1/users/{user}/delete", administer, (*Console).deleteUser},
-	{"POST", "/v1/users/{user}/permissions", administer, (*Console).setPermission},
-	{"POST", "/v1/users/{user}/permissions/delete", administer, (*Console).deletePermission},
 }
 
 // New returns a console. It connects to the cluster with its first request.
@@ -201,7 +142,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 	if to.needs == anybody {
 		// These ask nothing of the cluster, and a stranger's unfinished body must not hold up a sign-in.
 		r.Body = http.MaxBytesReader(nil, r.Body, maxSignIn)
-		return to.answer(c, r.Context(), r)
+		return to.serve(c, r.Context(), r)
 	}
 	if c.cfg.NeverVotes != nil && c.cfg.NeverVotes() && to.path != "/v1/allowed" &&
 		!strings.HasPrefix(to.path, "/v1/cluster") {
@@ -229,7 +170,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 	select {
 	case working <- struct{}{}:
 		defer func() { <-working }()
-		answer, err = to.answer(c, ctx, r)
+		answer, err = to.serve(c, ctx, r)
 	case <-ctx.Done():
 		err = errors.New("the console is busy with other requests")
 	}

@@ -14,6 +14,19 @@ import (
 	"raftmq/transport/api"
 )
 
+var deadLetterRoutes = []route{
+	get("/v1/dead-letters", "listDeadLetterQueues", overview, (*Console).deadLetterQueues,
+		"List the consumer groups that have dead letters"),
+	get("/v1/dead-letters/{group}", "countDeadLetters", overview, (*Console).deadLetters,
+		"Count the dead letters of a consumer group"),
+	post("/v1/dead-letters/{group}/resend", "resendDeadLetters", operate, (*Console).resend,
+		"Redeliver dead letters, each only once"),
+	post("/v1/dead-letters/{group}/discard", "discardDeadLetters", operate, (*Console).discard,
+		"Discard dead letters"),
+	get("/v1/dead-letters/{group}/export", "exportDeadLetters", operate, (*Console).exportDeadLetters,
+		"Download up to 32 MiB of dead letters, with one JSON object per line"),
+}
+
 const (
 	// maxResend is how many dead letters one request resends or discards, so that it ends within answerTime.
 	maxResend = 10_000
@@ -21,42 +34,46 @@ const (
 	maxExport = 32 << 20
 )
 
-func (c *Console) deadLetterQueues(ctx context.Context, r *request) (any, error) {
-	list := r.list()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	found, more, err := c.admin.DeadLetters().List(ctx, list)
+func (c *Console) deadLetterQueues(
+	ctx context.Context, _ *request, q listQuery,
+) (page[adminclient.DeadLetters], error) {
+	found, more, err := c.admin.DeadLetters().List(ctx, q.request())
 	return pageOf(found, more, func(d adminclient.DeadLetters) string { return d.Group }), err
 }
 
-func (c *Console) deadLetters(ctx context.Context, r *request) (any, error) {
-	group := r.group()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	return c.admin.DeadLetters().Count(ctx, group)
+func (c *Console) deadLetters(ctx context.Context, r *request, _ none) (adminclient.DeadLetters, error) {
+	return c.admin.DeadLetters().Count(ctx, r.group())
 }
 
-func (c *Console) resend(ctx context.Context, r *request) (any, error) {
-	n, err := c.settle(ctx, r, false)
-	return map[string]int64{"resent": n}, err
+type settleBody struct {
+	Limit   json.Number   `json:"limit,omitempty" doc:"Takes the oldest 1 to 10,000. It excludes offsets."`
+	Broker  string        `json:"broker,omitempty" doc:"The broker group of the offsets."`
+	Offsets []json.Number `json:"offsets,omitempty" doc:"Up to 1,000 offsets in the dead letter queue."`
 }
 
-func (c *Console) discard(ctx context.Context, r *request) (any, error) {
-	n, err := c.settle(ctx, r, true)
-	return map[string]int64{"discarded": n}, err
+type resentCount struct {
+	Resent int64 `json:"resent"`
+}
+
+func (c *Console) resend(ctx context.Context, r *request, body settleBody) (resentCount, error) {
+	n, err := c.settle(ctx, r, body, false)
+	return resentCount{n}, err
+}
+
+type discardedCount struct {
+	Discarded int64 `json:"discarded"`
+}
+
+func (c *Console) discard(ctx context.Context, r *request, body settleBody) (discardedCount, error) {
+	n, err := c.settle(ctx, r, body, true)
+	return discardedCount{n}, err
 }
 
 // settle resends or discards the oldest dead letters, or chosen ones.
-func (c *Console) settle(ctx context.Context, r *request, discard bool) (n int64, err error) {
-	var body struct {
-		Limit   json.Number   `json:"limit"`
-		Broker  string        `json:"broker"`
-		Offsets []json.Number `json:"offsets"`
-	}
-	r.decode(&body)
-	group, selection, limit := r.group(), chosenLetters(r, body.Broker, body.Offsets), int64(len(body.Offsets))
+func (c *Console) settle(ctx context.Context, r *request, body settleBody, discard bool) (n int64, err error) {
+	group := r.group()
+	selection := chosenLetters(r, body.Broker, body.Offsets)
+	limit := int64(len(body.Offsets))
 	if limit == 0 {
 		limit = r.within("limit", body.Limit.String(), 1, maxResend)
 	} else if body.Limit != "" {
@@ -100,14 +117,19 @@ func chosenLetters[T ~string](r *request, broker string, offsets []T) adminclien
 	return s
 }
 
+type exportQuery struct {
+	Broker  string `query:"broker" doc:"The broker group of the offsets."`
+	Offsets string `query:"offsets" doc:"Exports only these offsets, with commas between them."`
+}
+
 // exportDeadLetters answers with the lines of "raftmq dlq export".
-func (c *Console) exportDeadLetters(ctx context.Context, r *request) (any, error) {
-	offsets := strings.FieldsFunc(r.text("offsets"), func(c rune) bool { return c == ',' })
+func (c *Console) exportDeadLetters(ctx context.Context, r *request, q exportQuery) (download, error) {
+	offsets := strings.FieldsFunc(q.Offsets, func(c rune) bool { return c == ',' })
 	group := r.group()
 	search := adminclient.LetterSearch{States: []string{adminclient.LetterWaiting, adminclient.LetterResent}}
-	search.Selection = chosenLetters(r, r.text("broker"), offsets)
+	search.Selection = chosenLetters(r, q.Broker, offsets)
 	if err := r.check(); err != nil {
-		return nil, err
+		return "", err
 	}
 	var lines strings.Builder
 	out := json.NewEncoder(&lines)

@@ -12,19 +12,29 @@ import (
 	"raftmq/transport/remoting"
 )
 
+var groupRoutes = []route{
+	get("/v1/groups", "listGroups", overview, (*Console).groups, "List consumer groups with their lag"),
+	get("/v1/groups/{group}", "getGroup", overview, (*Console).group,
+		"Show the settings, members and offsets of a consumer group"),
+	post("/v1/groups/{group}", "changeGroup", operate, (*Console).changeGroup,
+		"Create a consumer group, or change its settings"),
+	post("/v1/groups/{group}/delete", "deleteGroup", operate, (*Console).deleteGroup,
+		"Delete a consumer group with its offsets, retries and dead letters"),
+}
+
 type listedGroup struct {
 	api.GroupSummary
 	Troubles []string `json:"troubles,omitempty"`
 }
 
-func (c *Console) groups(ctx context.Context, r *request) (any, error) {
-	list, skip := sorted(r, api.GroupOrders)
+func (c *Console) groups(ctx context.Context, r *request, q sortedQuery) (page[listedGroup], error) {
+	list, skip := sorted(r, q, api.GroupOrders)
 	if err := r.check(); err != nil {
-		return nil, err
+		return page[listedGroup]{}, err
 	}
 	found, err := c.admin.Groups(ctx, list)
 	if err != nil {
-		return nil, err
+		return page[listedGroup]{}, err
 	}
 	groups := make([]listedGroup, len(found.Groups))
 	for i, g := range found.Groups {
@@ -36,25 +46,23 @@ func (c *Console) groups(ctx context.Context, r *request) (any, error) {
 	return pageOf(groups, found.More, func(g listedGroup) string { return g.Group }), nil
 }
 
-func (c *Console) group(ctx context.Context, r *request) (any, error) {
-	group := r.group()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	return c.admin.Group(ctx, group)
+func (c *Console) group(ctx context.Context, r *request, _ none) (*adminclient.Group, error) {
+	return c.admin.Group(ctx, r.group())
+}
+
+type groupChangeBody struct {
+	RetryMaxTimes          json.Number `json:"retryMaxTimes,omitempty"`
+	RetryQueueNums         json.Number `json:"retryQueueNums,omitempty"`
+	ConsumeEnable          *bool       `json:"consumeEnable,omitempty"`
+	ConsumeBroadcastEnable *bool       `json:"consumeBroadcastEnable,omitempty"`
+	ConsumeFromMinEnable   *bool       `json:"consumeFromMinEnable,omitempty"`
+	ConsumeMessageOrderly  *bool       `json:"consumeMessageOrderly,omitempty"`
 }
 
 // changeGroup creates a group that does not exist.
-func (c *Console) changeGroup(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		RetryMaxTimes          json.Number `json:"retryMaxTimes,omitempty"`
-		RetryQueueNums         json.Number `json:"retryQueueNums,omitempty"`
-		ConsumeEnable          *bool       `json:"consumeEnable,omitempty"`
-		ConsumeBroadcastEnable *bool       `json:"consumeBroadcastEnable,omitempty"`
-		ConsumeFromMinEnable   *bool       `json:"consumeFromMinEnable,omitempty"`
-		ConsumeMessageOrderly  *bool       `json:"consumeMessageOrderly,omitempty"`
-	}
-	r.decode(&body)
+func (c *Console) changeGroup(
+	ctx context.Context, r *request, body groupChangeBody,
+) (*remoting.SubscriptionGroupConfig, error) {
 	group := r.group()
 	retries, hasRetries := r.optional("retryMaxTimes", body.RetryMaxTimes, 0, math.MaxInt32)
 	queues, hasQueues := r.optional("retryQueueNums", body.RetryQueueNums, 0, adminclient.MaxTopicQueues)
@@ -77,16 +85,12 @@ func (c *Console) changeGroup(ctx context.Context, r *request) (any, error) {
 	return settings, err
 }
 
-func (c *Console) deleteGroup(ctx context.Context, r *request) (any, error) {
-	r.decode(&struct{}{})
+func (c *Console) deleteGroup(ctx context.Context, r *request, _ none) (deletion, error) {
 	group := r.group()
-	if err := r.check(); err != nil {
-		return nil, err
-	}
 	if _, err := c.admin.Group(ctx, group); errors.Is(err, adminclient.ErrNoGroup) { // DeleteGroup accepts any name
-		return nil, err
+		return deletion{}, err
 	}
 	err := c.admin.DeleteGroup(ctx, group)
 	c.audit(r, err, remoting.RequestDeleteSubscriptionGroup, "group=%s", group)
-	return map[string]string{"deleted": group}, err
+	return deletion{group}, err
 }

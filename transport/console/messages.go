@@ -1,44 +1,71 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"raftmq/transport/adminclient"
 )
 
+var messageRoutes = []route{
+	get("/v1/messages", "searchMessages", operate, (*Console).messages, "Search a topic by time, by key or by queue"),
+	get("/v1/messages/{id}", "getMessage", operate, (*Console).message, "Get the messages that have an id"),
+	get("/v1/messages/{id}/body", "getMessageBody", operate, (*Console).body,
+		"Download the whole body of a message, decompressed"),
+	get("/v1/messages/{id}/trace", "traceMessage", operate, (*Console).trace,
+		"Show what each consumer group has done with a message"),
+}
+
 // Bodies are cut, since a list of large or highly compressed ones would take the broker's memory.
 const (
-	listedBody  = 256
-	shownBody   = 256 << 10
-	maxMessages = 200 // of a page
+	listedBody      = 256
+	shownBody       = 256 << 10
+	maxMessages     = 200 // of a page
+	defaultMessages = 50
 )
 
+type messagePage = page[adminclient.Message]
+
+type searchQuery struct {
+	Topic  string  `query:"topic" required:"true" doc:"The topic to search."`
+	Key    *string `query:"key" doc:"Finds the newest messages with this key, in one page."`
+	Queue  *int32  `query:"queue" doc:"Lists this queue, the newest first. It excludes key, from and to."`
+	Broker string  `query:"broker" doc:"The broker group of the queue."`
+	From   string  `query:"from" doc:"A time such as 2026-12-24T18:30:00Z, 2h (ago), or milliseconds since 1970."`
+	To     string  `query:"to" doc:"The end of the period, written like from."`
+	After  string  `query:"after" doc:"The field next of the previous page."`
+	Limit  int     `query:"limit" min:"1" max:"200" doc:"It is 50 by default. With key, default and maximum are 64."`
+}
+
 // messages searches a topic: by key, in one queue, or by time.
-func (c *Console) messages(ctx context.Context, r *request) (any, error) {
-	a, topic := c.admin.WithBodyLimit(listedBody), r.topic(r.text("topic"))
+func (c *Console) messages(ctx context.Context, r *request, q searchQuery) (messagePage, error) {
+	a := c.admin.WithBodyLimit(listedBody)
+	r.topic(q.Topic)
 	switch {
-	case r.has("key"):
-		return messagesByKey(ctx, a, topic, r)
-	case r.has("queue"):
-		return messagesOfQueue(ctx, a, topic, r)
+	case q.Key != nil:
+		return messagesByKey(ctx, a, r, q)
+	case q.Queue != nil:
+		return messagesOfQueue(ctx, a, r, q)
 	}
-	from, to := r.period()
-	after := r.position()
-	limit := r.number("limit", defaultPage, 1, maxMessages)
+	from, to := r.period(q)
+	after := r.position(q.After)
+	r.without("broker")
 	if err := r.check(); err != nil {
-		return nil, err
+		return messagePage{}, err
 	}
-	found, more, err := a.Messages().ByTime(ctx, topic, from, to, after, int(limit))
+	found, more, err := a.Messages().ByTime(ctx, q.Topic, from, to, after, cmp.Or(q.Limit, defaultMessages))
 	return r.readable(pageOf(found, more, func(m adminclient.Message) string { return cursorOf(m.Position()) })), err
 }
 
-// period takes the parameters "from" and "to", each zero if it is missing.
-func (r *request) period() (from, to time.Time) {
-	from, to = r.time("from"), r.time("to")
+// period reads the parameters "from" and "to", each zero if it is missing.
+func (r *request) period(q searchQuery) (from, to time.Time) {
+	from = r.time("from", q.From)
+	to = r.time("to", q.To)
 	if !to.IsZero() && to.Before(from) {
 		r.wrong("to is earlier than from")
 	}
@@ -51,9 +78,9 @@ func cursorOf(p adminclient.Position) string {
 	return fmt.Sprintf(cursorFormat, p.Stored, p.Queue, p.Offset, p.Broker)
 }
 
-// position takes the parameter "after" of a search by time, nil if it is missing.
-func (r *request) position() *adminclient.Position {
-	text, p := r.text("after"), new(adminclient.Position)
+// position reads the parameter "after" of a search by time, nil if it is missing.
+func (r *request) position(text string) *adminclient.Position {
+	p := new(adminclient.Position)
 	if text == "" {
 		return nil
 	}
@@ -64,38 +91,44 @@ func (r *request) position() *adminclient.Position {
 	return p
 }
 
-func messagesByKey(ctx context.Context, a *adminclient.Client, topic string, r *request) (any, error) {
-	key := r.text("key")
-	from, to := r.period()
-	limit := r.number("limit", adminclient.MaxByKey, 1, adminclient.MaxByKey)
+func messagesByKey(ctx context.Context, a *adminclient.Client, r *request, search searchQuery) (messagePage, error) {
+	r.without("after", "broker", "queue")
+	topic, key := search.Topic, *search.Key
+	from, to := r.period(search)
+	limit := r.within("limit", strconv.Itoa(cmp.Or(search.Limit, adminclient.MaxByKey)), 1, adminclient.MaxByKey)
 	if key == "" {
 		r.wrong("key is empty")
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return messagePage{}, err
 	}
 	found, err := a.Messages().SearchKey(ctx, topic, key, from, to, int(limit))
 	return r.readable(pageOf(found, false, nil)), err
 }
 
 // messagesOfQueue lists them from the newest on.
-func messagesOfQueue(ctx context.Context, a *adminclient.Client, topic string, r *request) (any, error) {
-	broker, queue := r.text("broker"), int32(r.number("queue", 0, 0, math.MaxInt32))
-	end, limit := r.number("after", math.MaxInt64, 0, math.MaxInt64), r.number("limit", defaultPage, 1, maxMessages)
+func messagesOfQueue(ctx context.Context, a *adminclient.Client, r *request, search searchQuery) (messagePage, error) {
+	r.without("from", "to")
+	topic, broker, queue := search.Topic, search.Broker, *search.Queue
+	limit := int64(cmp.Or(search.Limit, defaultMessages))
+	end := int64(math.MaxInt64)
+	if search.After != "" {
+		end = r.within("after", search.After, 0, math.MaxInt64)
+	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return messagePage{}, err
 	}
 	queues, err := a.Ranges(ctx, topic)
 	if err != nil {
-		return nil, err
+		return messagePage{}, err
 	}
 	at := slices.IndexFunc(queues, func(q adminclient.QueueRange) bool {
 		return q.Queue == queue && (broker == "" || q.Broker == broker)
 	})
 	if at < 0 && broker != "" {
-		return nil, fmt.Errorf("topic %s %w %s/%d", topic, adminclient.ErrNoQueue, broker, queue)
+		return messagePage{}, fmt.Errorf("topic %s %w %s/%d", topic, adminclient.ErrNoQueue, broker, queue)
 	} else if at < 0 {
-		return nil, fmt.Errorf("topic %s %w %d", topic, adminclient.ErrNoQueue, queue)
+		return messagePage{}, fmt.Errorf("topic %s %w %d", topic, adminclient.ErrNoQueue, queue)
 	}
 	part := queues[at]
 	part.Max = min(part.Max, end)
@@ -110,28 +143,33 @@ func messagesOfQueue(ctx context.Context, a *adminclient.Client, topic string, r
 	return r.readable(pageOf(found, part.Min > queues[at].Min, cursor)), err
 }
 
-// messageID takes all input of a request about one message.
-func (r *request) messageID() (id, topic string, err error) {
-	if topic = r.text("topic"); topic != "" {
-		r.topic(topic)
+type messageQuery struct {
+	Topic string `query:"topic" doc:"The topic. A producer's id needs it in a cluster of over 1,000 topics."`
+}
+
+// messageID checks the input of a request about one message.
+func (r *request) messageID(q messageQuery) (id, topic string, err error) {
+	if q.Topic != "" {
+		r.topic(q.Topic)
 	}
-	return r.PathValue("id"), topic, r.check()
+	return r.PathValue("id"), q.Topic, r.check()
 }
 
 // messagesWith returns those with an id that the caller may read, at least one, with bodies as short as in lists.
 func (c *Console) messagesWith(ctx context.Context, r *request, id, topic string) ([]adminclient.Message, error) {
 	found, err := c.admin.WithBodyLimit(listedBody).Messages().ByID(ctx, id, topic)
-	if found = r.readable(page[adminclient.Message]{Items: found}).Items; err == nil && len(found) == 0 {
+	found = r.readable(messagePage{Items: found}).Items
+	if err == nil && len(found) == 0 {
 		return nil, errUnreadable
 	}
 	return found, err
 }
 
 // message has several items if a producer's id was stored several times.
-func (c *Console) message(ctx context.Context, r *request) (any, error) {
-	id, topic, err := r.messageID()
+func (c *Console) message(ctx context.Context, r *request, q messageQuery) (messagePage, error) {
+	id, topic, err := r.messageID(q)
 	if err != nil {
-		return nil, err
+		return messagePage{}, err
 	}
 	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && len(found) == 1 && found[0].Truncated {
@@ -140,23 +178,23 @@ func (c *Console) message(ctx context.Context, r *request) (any, error) {
 	return pageOf(found[:min(len(found), maxMessages)], false, nil), err
 }
 
-func (c *Console) body(ctx context.Context, r *request) (any, error) {
-	id, topic, err := r.messageID()
+func (c *Console) body(ctx context.Context, r *request, q messageQuery) (download, error) {
+	id, topic, err := r.messageID(q)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	found, err := c.messagesWith(ctx, r, id, topic)
 	if err == nil && found[0].Truncated {
 		found, err = c.admin.Messages().ByID(ctx, found[0].ID, found[0].Topic)
 	}
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	return download(found[0].Body), nil
 }
 
-func (c *Console) trace(ctx context.Context, r *request) (any, error) {
-	id, topic, err := r.messageID()
+func (c *Console) trace(ctx context.Context, r *request, q messageQuery) (*adminclient.Trace, error) {
+	id, topic, err := r.messageID(q)
 	if err != nil {
 		return nil, err
 	}

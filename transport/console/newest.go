@@ -8,35 +8,48 @@ import (
 	"raftmq/transport/adminclient"
 )
 
+var newestRoutes = []route{
+	get("/v1/topics/{topic}/newest", "listNewestMessages", operate, (*Console).newest,
+		"List the newest messages of a topic, or follow the topic"),
+}
+
 // searchedBody is how much of each body the filter by text looks at.
 const searchedBody = 256 << 10
 
-type newestAnswer struct {
+type newestMessages struct {
 	page[adminclient.Message]
 	Searched int  `json:"searched"`
 	Skipped  bool `json:"skipped"`
 }
 
+type newestQuery struct {
+	Tag   string `query:"tag" doc:"Keeps the messages with this tag; a||b is either tag."`
+	Key   string `query:"key" doc:"Keeps the messages with this key."`
+	Text  string `query:"text" doc:"Keeps the messages with this text in the first 256 KiB of their body."`
+	After string `query:"after" doc:"The field next of an earlier response, to get only what has arrived since."`
+	Limit int    `query:"limit" default:"50" min:"1" max:"200" doc:"The largest number of messages to return."`
+}
+
 // newest lists the newest messages of a topic. Its cursor leads forward in time, so that a page can follow the topic.
-func (c *Console) newest(ctx context.Context, r *request) (any, error) {
-	topic, after, limit := r.topic(r.PathValue("topic")), r.ends(), r.number("limit", defaultPage, 1, maxMessages)
-	filter := adminclient.Filter{Tag: r.text("tag"), Key: r.text("key"), Text: r.text("text")}
+func (c *Console) newest(ctx context.Context, r *request, q newestQuery) (newestMessages, error) {
+	after := r.ends(q.After)
+	filter := adminclient.Filter{Tag: q.Tag, Key: q.Key, Text: q.Text}
 	if err := r.check(); err != nil {
-		return nil, err
+		return newestMessages{}, err
 	}
 	a := c.admin.WithBodyLimit(listedBody)
 	if filter.Text != "" {
 		a = c.admin.WithBodyLimit(searchedBody)
 	}
-	found, err := a.Messages().Newest(ctx, topic, after, int(limit), func(m *adminclient.Message) bool {
+	found, err := a.Messages().Newest(ctx, r.PathValue("topic"), after, q.Limit, func(m *adminclient.Message) bool {
 		wanted := r.reads(m) && filter.Matches(m)
 		m.Cut(listedBody)
 		return wanted
 	})
 	if err != nil {
-		return nil, err
+		return newestMessages{}, err
 	}
-	return newestAnswer{page[adminclient.Message]{found.Messages, endsCursor(found.Ends)}, found.Searched,
+	return newestMessages{page[adminclient.Message]{found.Messages, endsCursor(found.Ends)}, found.Searched,
 		found.Skipped}, nil
 }
 
@@ -48,9 +61,8 @@ func endsCursor(ends []int64) string {
 	return strings.Join(parts, ".")
 }
 
-// ends takes the parameter "after" of newest, nil if it is missing.
-func (r *request) ends() (ends []int64) {
-	text := r.text("after")
+// ends reads the parameter "after" of newest, nil if it is missing.
+func (r *request) ends(text string) (ends []int64) {
 	if text == "" {
 		return nil
 	}

@@ -6,19 +6,24 @@ import (
 	"raftmq/transport/api"
 )
 
+var quotaRoutes = []route{
+	get("/v1/quotas", "listQuotas", overview, (*Console).quotas, "List quotas with their use"),
+}
+
 type listedQuota struct {
 	api.QuotaUse
 	State string `json:"state"`
 }
 
-func (c *Console) quotas(ctx context.Context, r *request) (any, error) {
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+type quotaList struct {
+	Quotas []listedQuota `json:"quotas"`
+}
+
+func (c *Console) quotas(ctx context.Context, _ *request, _ none) (quotaList, error) {
 	quotas, err := c.admin.Quotas().List(ctx)
 	list := []listedQuota{}
 	for _, q := range quotas {
 		list = append(list, listedQuota{q, q.StateText()})
 	}
-	return map[string][]listedQuota{"quotas": list}, err
+	return quotaList{list}, err
 }

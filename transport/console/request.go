@@ -15,15 +15,10 @@ import (
 	"time"
 
 	"raftmq/transport/adminclient"
-	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
-const (
-	defaultPage = 50
-	maxPage     = 1000
-	maxRequest  = 1 << 20 // bytes of a body
-)
+const maxRequest = 1 << 20 // bytes of a body
 
 // request reads a call's input. Its methods keep the first mistake, which check returns.
 type request struct {
@@ -47,28 +42,10 @@ func (r *request) wrong(format string, args ...any) {
 	r.mistake = cmp.Or(r.mistake, refuse(http.StatusBadRequest, format, args...))
 }
 
-// check is called when all input was read. A parameter that is left over would silently have no effect.
+// check returns the first mistake. A parameter that is left over is a mistake, because it would have no effect.
 func (r *request) check() error {
-	for _, name := range slices.Sorted(maps.Keys(r.unread)) {
-		r.wrong("this request has no parameter %q (docs/http-api.md)", name)
-	}
+	r.without(slices.Sorted(maps.Keys(r.unread))...)
 	return r.mistake
-}
-
-func (r *request) has(name string) bool { return r.unread.Has(name) }
-
-// text takes a parameter, "" if it is missing.
-func (r *request) text(name string) string {
-	defer r.unread.Del(name)
-	return r.unread.Get(name)
-}
-
-// number takes a parameter that is a whole number.
-func (r *request) number(name string, missing, least, most int64) int64 {
-	if !r.has(name) {
-		return missing
-	}
-	return r.within(name, r.text(name), least, most)
 }
 
 func (r *request) within(name, text string, least, most int64) int64 {
@@ -79,9 +56,9 @@ func (r *request) within(name, text string, least, most int64) int64 {
 	return n
 }
 
-// time takes a parameter that is a time, zero if it is missing.
-func (r *request) time(name string) (at time.Time) {
-	if text := r.text(name); text != "" {
+// time reads a parameter that is a time, zero if it is missing.
+func (r *request) time(name, text string) (at time.Time) {
+	if text != "" {
 		var err error
 		if at, err = adminclient.ParseTime(text, time.Now()); err != nil {
 			r.wrong("%s %q: allowed: %v", name, text, err)
@@ -103,35 +80,30 @@ func (r *request) name(what, name string, limit int) string {
 // topic checks the name of a topic that exists, which may be that of a group with a prefix.
 func (r *request) topic(name string) string { return r.name("topic", name, remoting.MaxGroupLen) }
 
-func (r *request) group() string { return r.name("group", r.PathValue("group"), remoting.MaxGroupLen) }
-
-// list takes the parameters of a list of names.
-func (r *request) list() api.ListRequest {
-	all, err := strconv.ParseBool(cmp.Or(r.text("all"), "false"))
-	if err != nil {
-		r.wrong("all: allowed: true or false")
+// checkPath checks the names in the path.
+func (r *request) checkPath() {
+	if name := r.PathValue("topic"); name != "" {
+		r.topic(name)
 	}
-	return api.ListRequest{
-		After: r.text("after"),
-		Limit: int(r.number("limit", defaultPage, 1, maxPage)),
-		Match: r.text("match"),
-		All:   all,
+	if name := r.group(); name != "" {
+		r.name("group", name, remoting.MaxGroupLen)
+	}
+	if name := r.PathValue("user"); name != "" {
+		r.userName(name)
 	}
 }
 
-// sorted takes the parameters of a list that has orders. In a sorted list "after" counts the entries to skip, and the
-// request asks for those too.
-func sorted[T any](r *request, orders map[string]func(*T) float64) (list api.ListRequest, skip int) {
-	list = r.list()
-	if list.Sort = r.text("sort"); list.Sort == "" {
-		return list, 0
+// group returns the consumer group that the path names.
+func (r *request) group() string { return r.PathValue("group") }
+
+// without refuses parameters that would have no effect.
+func (r *request) without(names ...string) {
+	given := r.URL.Query()
+	for _, name := range names {
+		if given.Has(name) {
+			r.wrong("this request has no parameter %q (docs/http-api.md)", name)
+		}
 	}
-	if orders[list.Sort] == nil {
-		r.wrong("sort %q: allowed: %s", list.Sort, strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
-	}
-	skip = int(r.within("after", cmp.Or(list.After, "0"), 0, api.MaxListPage-1))
-	list.After, list.Limit = "", min(skip+list.Limit, api.MaxListPage)
-	return list, skip
 }
 
 // optional reads a number of a body, and returns whether the body has it.

@@ -19,6 +19,13 @@ var mistakes = []struct {
 	{"DELETE", "/v1/topics", "", 405, "allowed: GET, POST"},
 	{"GET", "/v1/topics?limit=0", "", 400, "from 1 to 1000"},
 	{"GET", "/v1/topics?match=%DLQ", "", 400, "query: "},
+	{"GET", "/v1/messages?topic=t&key=k&limit=65", "", 400, "from 1 to 64"},
+	{"GET", "/v1/messages?topic=t&queue=2147483648", "", 400, "from 0 to 2147483647"},
+	{"GET", "/v1/messages?topic=t&queue=0&from=1h", "", 400, "no parameter"},
+	{"GET", "/v1/messages?topic=t&broker=b", "", 400, "no parameter"},
+	{"GET", "/v1/topics/a%20b", "", 400, "topic "},
+	{"GET", "/v1/groups/a%20b", "", 400, "group "},
+	{"GET", "/v1/session?any=1", "", 200, "operate"},
 	{"GET", "/v1/groups?all=some", "", 400, "true or false"},
 	{"GET", "/v1/messages", "", 400, "topic is required"},
 	{"GET", "/v1/messages?topic=t&from=soon", "", 400, "allowed: a time"},
@@ -71,29 +78,39 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
+func queryOf[Query any](r *request) (q Query) {
+	r.decodeQuery(&q)
+	return q
+}
+
 // FuzzRequest: input that passes the check is within its bounds.
 func FuzzRequest(f *testing.F) {
-	f.Add("after=1798129815000.3.77.raftmq-a", `{"topic":"t","queues":[{"broker":"b","queue":0,"to":"7"}]}`)
-	f.Add("offset=7", "null")
+	f.Add("topic=t&after=1798129815000.3.77.raftmq-a", `{"topic":"t","queues":[{"broker":"b","queue":0,"to":"7"}]}`)
+	f.Add("topic=t&offset=7", "null")
 	for _, tc := range mistakes {
 		_, query, _ := strings.Cut(tc.path, "?")
 		f.Add(query, tc.body)
 	}
 	f.Fuzz(func(t *testing.T, query, body string) {
 		for name, valid := range map[string]func(r *request) bool{
-			"list":   func(r *request) bool { l := r.list(); return l.Limit >= 1 && l.Limit <= maxPage },
-			"target": func(r *request) bool { to := r.target(); return to.Offset == nil || *to.Offset >= 0 },
+			"list": func(r *request) bool { l := queryOf[listQuery](r); return l.Limit >= 1 && l.Limit <= maxPage },
+			"target": func(r *request) bool {
+				to := r.target(queryOf[resetQuery](r))
+				return to.Offset == nil || *to.Offset >= 0
+			},
 			"sorted": func(r *request) bool {
-				l, skip := sorted(r, api.GroupOrders)
+				l, skip := sorted(r, queryOf[sortedQuery](r), api.GroupOrders)
 				return skip >= 0 && skip < l.Limit && l.Limit <= api.MaxListPage
 			},
-			"ends": func(r *request) bool { return slices.Min(append(r.ends(), 0)) == 0 },
+			"ends": func(r *request) bool { return slices.Min(append(r.ends(queryOf[newestQuery](r).After), 0)) == 0 },
 			"position": func(r *request) bool {
-				p := r.position()
+				p := r.position(queryOf[searchQuery](r).After)
 				return p == nil || cursorOf(*p) == r.URL.Query().Get("after")
 			},
 			"offsets": func(r *request) bool {
-				topic, queues, _ := r.wantedOffsets()
+				var body resetBody
+				r.decode(&body)
+				topic, queues, _ := r.wantedOffsets(body)
 				return topic != "" && len(queues) > 0 &&
 					!slices.ContainsFunc(queues, func(q adminclient.ResetQueue) bool { return q.To < 0 || q.Queue < 0 })
 			},

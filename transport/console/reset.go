@@ -14,30 +14,49 @@ import (
 	"raftmq/transport/remoting"
 )
 
+var resetRoutes = []route{
+	get("/v1/groups/{group}/reset", "planReset", overview, (*Console).planReset,
+		"Show what a reset of offsets would change"),
+	post("/v1/groups/{group}/reset", "resetOffsets", operate, (*Console).reset, "Set the offsets of a consumer group"),
+}
+
 // A reset takes two requests. The second names offsets, so it does what the first has shown, also if messages have
 // arrived meanwhile or if it is repeated.
 
-func (c *Console) planReset(ctx context.Context, r *request) (any, error) {
-	group, topic := r.group(), r.topic(r.text("topic"))
-	queue, to := int32(r.number("queue", -1, 0, math.MaxInt32)), r.target()
+type resetQuery struct {
+	Topic   string  `query:"topic" required:"true" doc:"The topic whose offsets are reset."`
+	Queue   *int32  `query:"queue" doc:"Resets only this queue."`
+	To      *string `query:"to" doc:"first, last or a time. Exactly one of to, offset and shiftBy is required."`
+	Offset  *int64  `query:"offset" doc:"The new offset."`
+	ShiftBy *int64  `query:"shiftBy" min:"-9223372036854775807" doc:"Moves by so many messages; back if negative."`
+}
+
+func (c *Console) planReset(ctx context.Context, r *request, q resetQuery) (*adminclient.Reset, error) {
+	r.topic(q.Topic)
+	to := r.target(q)
+	queue := int32(-1)
+	if q.Queue != nil {
+		queue = *q.Queue
+	}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return c.admin.Offsets().PlanReset(ctx, group, topic, queue, to)
+	return c.admin.Offsets().PlanReset(ctx, r.group(), q.Topic, queue, to)
 }
 
-// target takes the parameter that says where a group is to continue.
-func (r *request) target() (to adminclient.Target) {
-	given := slices.DeleteFunc([]string{"to", "offset", "shiftBy"}, func(name string) bool { return !r.has(name) })
+// target reads the parameter that says where a group is to continue.
+func (r *request) target(q resetQuery) (to adminclient.Target) {
+	given := slices.DeleteFunc([]bool{q.To != nil, q.Offset != nil, q.ShiftBy != nil},
+		func(is bool) bool { return !is })
 	switch {
 	case len(given) != 1:
 		r.wrong("exactly one of to, offset and shiftBy is required")
-	case r.has("offset"):
-		to.Offset = new(r.number("offset", 0, 0, math.MaxInt64))
-	case r.has("shiftBy"):
-		to.Shift = r.number("shiftBy", 0, -math.MaxInt64, math.MaxInt64)
+	case q.Offset != nil:
+		to.Offset = q.Offset
+	case q.ShiftBy != nil:
+		to.Shift = *q.ShiftBy
 	default:
-		text := r.text("to")
+		text := *q.To
 		var err error
 		if to, err = adminclient.ParseTarget(text, time.Now()); err != nil {
 			r.wrong("to %q: %v", text, err)
@@ -46,18 +65,18 @@ func (r *request) target() (to adminclient.Target) {
 	return to
 }
 
+type resetBody struct {
+	Topic  string `json:"topic"`
+	Queues []struct {
+		Broker string      `json:"broker"`
+		Queue  json.Number `json:"queue"`
+		To     json.Number `json:"to" doc:"The new offset."`
+	} `json:"queues"`
+	Forward bool `json:"forward,omitempty" doc:"Must be as in the plan, or finished messages are redelivered."`
+}
+
 // wantedOffsets reads the body of a reset. Numbers may be in quotation marks, for callers without 64-bit integers.
-func (r *request) wantedOffsets() (topic string, queues []adminclient.ResetQueue, forward bool) {
-	var body struct {
-		Topic  string `json:"topic"`
-		Queues []struct {
-			Broker string      `json:"broker"`
-			Queue  json.Number `json:"queue"`
-			To     json.Number `json:"to"`
-		} `json:"queues"`
-		Forward bool `json:"forward"`
-	}
-	r.decode(&body)
+func (r *request) wantedOffsets(body resetBody) (topic string, queues []adminclient.ResetQueue, forward bool) {
 	topic = r.topic(body.Topic)
 	if len(body.Queues) == 0 {
 		r.wrong("queues is required")
@@ -78,9 +97,9 @@ func (r *request) wantedOffsets() (topic string, queues []adminclient.ResetQueue
 	return topic, queues, body.Forward
 }
 
-func (c *Console) reset(ctx context.Context, r *request) (any, error) {
+func (c *Console) reset(ctx context.Context, r *request, body resetBody) (*adminclient.Reset, error) {
 	group := r.group()
-	topic, wanted, forward := r.wantedOffsets()
+	topic, wanted, forward := r.wantedOffsets(body)
 	if err := r.check(); err != nil {
 		return nil, err
 	}

@@ -8,20 +8,25 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 )
 
+var sendRoutes = []route{
+	post("/v1/messages", "sendMessage", operate, (*Console).send, "Send a test message"),
+}
+
+type sendBody struct {
+	Topic      string            `json:"topic"`
+	Queue      json.Number       `json:"queue,omitempty"`
+	Tag        string            `json:"tag,omitempty"`
+	Keys       string            `json:"keys,omitempty" doc:"The keys, with spaces between them."`
+	Properties map[string]string `json:"properties,omitempty"`
+	Body       string            `json:"body" doc:"The body, as text."`
+}
+
 // send stores a test message.
-func (c *Console) send(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Topic      string            `json:"topic"`
-		Queue      json.Number       `json:"queue"`
-		Tag        string            `json:"tag"`
-		Keys       string            `json:"keys"`
-		Properties map[string]string `json:"properties"`
-		Body       string            `json:"body"`
-	}
-	r.decode(&body)
+func (c *Console) send(ctx context.Context, r *request, body sendBody) (adminclient.Sent, error) {
 	r.topic(body.Topic)
 	queue, given := r.optional("queue", body.Queue, 0, math.MaxInt32)
 	if !given {
@@ -39,7 +44,7 @@ func (c *Console) send(ctx context.Context, r *request) (any, error) {
 		}
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return adminclient.Sent{}, err
 	}
 	sent, err := c.admin.Messages().Send(ctx, body.Topic, int32(queue), properties, []byte(body.Body))
 	c.audit(r, err, remoting.RequestSendMessageV2, "topic=%s id=%s", body.Topic, sent.ID)

@@ -4,12 +4,16 @@ import (
 	"context"
 
 	"raftmq/transport/adminclient"
-	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
 )
 
-type timersAnswer struct {
+var timerRoutes = []route{
+	get("/v1/timers", "listTimers", operate, (*Console).timers, "List the earliest timer messages that wait"),
+	post("/v1/timers/recall", "recallTimer", operate, (*Console).recall, "Cancel a timer message"),
+}
+
+type timerList struct {
 	adminclient.Timers
 	Messages []listedTimer `json:"messages"`
 }
@@ -19,16 +23,20 @@ type listedTimer struct {
 	MayRecall bool `json:"mayRecall"`
 }
 
-func (c *Console) timers(ctx context.Context, r *request) (any, error) {
-	topic, limit := r.text("topic"), r.number("limit", defaultPage, 1, api.MaxTimers)
-	if topic != "" {
-		r.topic(topic)
+type timersQuery struct {
+	Topic string `query:"topic" doc:"Lists only this topic."`
+	limitQuery
+}
+
+func (c *Console) timers(ctx context.Context, r *request, q timersQuery) (timerList, error) {
+	if q.Topic != "" {
+		r.topic(q.Topic)
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return timerList{}, err
 	}
-	found, err := c.admin.Timers().List(ctx, topic, int(limit))
-	answer := timersAnswer{Timers: found, Messages: []listedTimer{}}
+	found, err := c.admin.Timers().List(ctx, q.Topic, q.Limit)
+	answer := timerList{Timers: found, Messages: []listedTimer{}}
 	for _, t := range found.Messages {
 		if r.reads(&adminclient.Message{Topic: t.Topic}) {
 			may := r.caller.user == nil || r.caller.user.MayTopic(t.Topic, auth.Pub)
@@ -38,19 +46,24 @@ func (c *Console) timers(ctx context.Context, r *request) (any, error) {
 	return answer, err
 }
 
-func (c *Console) recall(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Topic  string `json:"topic"`
-		Handle string `json:"recallHandle"`
-	}
-	r.decode(&body)
-	if r.topic(body.Topic); body.Handle == "" {
+type recallBody struct {
+	Topic  string `json:"topic"`
+	Handle string `json:"recallHandle" doc:"The handle from the list of timer messages."`
+}
+
+type recalledTimer struct {
+	UniqueKey string `json:"uniqueKey"`
+}
+
+func (c *Console) recall(ctx context.Context, r *request, body recallBody) (recalledTimer, error) {
+	r.topic(body.Topic)
+	if body.Handle == "" {
 		r.wrong("recallHandle is required")
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return recalledTimer{}, err
 	}
 	key, err := c.admin.Timers().Recall(ctx, body.Topic, body.Handle)
 	c.audit(r, err, remoting.RequestRecallMessage, "topic=%s msgId=%q", body.Topic, key)
-	return map[string]string{"uniqueKey": key}, err
+	return recalledTimer{key}, err
 }

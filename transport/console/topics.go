@@ -11,10 +11,21 @@ import (
 	"raftmq/transport/remoting"
 )
 
-func (c *Console) topics(ctx context.Context, r *request) (any, error) {
-	list, skip := sorted(r, api.TopicOrders)
+var topicRoutes = []route{
+	get("/v1/broker-groups", "listBrokerGroups", overview, (*Console).brokerGroups, "List the broker groups"),
+	get("/v1/topics", "listTopics", overview, (*Console).topics, "List topics"),
+	post("/v1/topics", "createTopic", operate, (*Console).createTopic, "Create a topic"),
+	get("/v1/topics/{topic}", "getTopic", overview, (*Console).topic,
+		"Show the settings, queues and consumer groups of a topic"),
+	post("/v1/topics/{topic}", "changeTopic", operate, (*Console).changeTopic, "Change the settings of a topic"),
+	post("/v1/topics/{topic}/delete", "deleteTopic", operate, (*Console).deleteTopic,
+		"Delete a topic with its messages"),
+}
+
+func (c *Console) topics(ctx context.Context, r *request, q sortedQuery) (page[adminclient.TopicOn], error) {
+	list, skip := sorted(r, q, api.TopicOrders)
 	if err := r.check(); err != nil {
-		return nil, err
+		return page[adminclient.TopicOn]{}, err
 	}
 	topics, more, err := c.admin.Topics(ctx, list)
 	if list.Sort != "" {
@@ -35,44 +46,38 @@ type topicAnswer struct {
 }
 
 // brokerGroups lists the groups among which a new topic can choose.
-func (c *Console) brokerGroups(ctx context.Context, r *request) (any, error) {
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) brokerGroups(ctx context.Context, _ *request, _ none) (page[api.BrokerGroupUse], error) {
 	p, err := c.admin.Placement(ctx, "")
 	if err != nil {
-		return nil, err
+		return page[api.BrokerGroupUse]{}, err
 	}
 	return page[api.BrokerGroupUse]{Items: p.BrokerGroups}, nil
 }
 
-func (c *Console) topic(ctx context.Context, r *request) (any, error) {
-	t := topicAnswer{Topic: r.topic(r.PathValue("topic")), Queues: []adminclient.QueueRange{}}
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) topic(ctx context.Context, r *request, _ none) (topicAnswer, error) {
+	t := topicAnswer{Topic: r.PathValue("topic"), Queues: []adminclient.QueueRange{}}
 	queues, err := c.admin.Ranges(ctx, t.Topic)
 	if err != nil {
-		return nil, err
+		return topicAnswer{}, err
 	}
 	if len(queues) > 0 {
 		t.Queues = queues
 		if t.Settings, _, err = c.admin.TopicSettings(ctx, queues[0].Broker, t.Topic); err != nil {
-			return nil, err
+			return topicAnswer{}, err
 		}
 		if t.Attributes, err = c.admin.TopicAttributes(ctx, t.Topic, queues); err != nil {
-			return nil, err
+			return topicAnswer{}, err
 		}
 	}
 	if t.Traffic, err = c.admin.Traffic(ctx, t.Topic, queues); err != nil {
-		return nil, err
+		return topicAnswer{}, err
 	}
 	if t.Groups, err = c.admin.TopicGroups(ctx, t.Topic); err != nil {
-		return nil, err
+		return topicAnswer{}, err
 	}
 	p, err := c.admin.Placement(ctx, t.Topic)
 	if err != nil {
-		return nil, err
+		return topicAnswer{}, err
 	}
 	t.Shares = map[string]string{}
 	for name, share := range p.Shares {
@@ -81,15 +86,15 @@ func (c *Console) topic(ctx context.Context, r *request) (any, error) {
 	return t, nil
 }
 
-func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		Topic  string      `json:"topic"`
-		Queues json.Number `json:"queues"`
-		Order  bool        `json:"order"`
-		Type   string      `json:"messageType"`
-		On     []string    `json:"on"`
-	}
-	r.decode(&body)
+type newTopicBody struct {
+	Topic  string      `json:"topic"`
+	Queues json.Number `json:"queues,omitempty"`
+	Order  bool        `json:"order,omitempty"`
+	Type   string      `json:"messageType,omitempty"`
+	On     []string    `json:"on,omitempty"`
+}
+
+func (c *Console) createTopic(ctx context.Context, r *request, body newTopicBody) (adminclient.TopicSettings, error) {
 	if body.Type != "" {
 		r.name("messageType", body.Type, remoting.MaxTopicLen) // the leader knows the types
 	}
@@ -102,7 +107,7 @@ func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
 		queues = int(r.within("queues", body.Queues.String(), 1, adminclient.MaxTopicQueues))
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return adminclient.TopicSettings{}, err
 	}
 	made, err := c.admin.ChangeTopic(ctx, adminclient.TopicChange{
 		Topic:       body.Topic,
@@ -118,17 +123,19 @@ func (c *Console) createTopic(ctx context.Context, r *request) (any, error) {
 	return made, err
 }
 
-func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
-	var body struct {
-		ReadQueues  json.Number `json:"readQueues,omitempty"`
-		WriteQueues json.Number `json:"writeQueues,omitempty"`
-		Perm        json.Number `json:"perm,omitempty"`
-		Order       *bool       `json:"order,omitempty"`
-		DedupWindow string      `json:"dedupWindow,omitempty"`
-		Retention   string      `json:"retention,omitempty"`
-		Anyway      bool        `json:"anyway,omitempty"`
-	}
-	r.decode(&body)
+type topicChangeBody struct {
+	ReadQueues  json.Number `json:"readQueues,omitempty"`
+	WriteQueues json.Number `json:"writeQueues,omitempty"`
+	Perm        json.Number `json:"perm,omitempty"`
+	Order       *bool       `json:"order,omitempty"`
+	DedupWindow string      `json:"dedupWindow,omitempty"`
+	Retention   string      `json:"retention,omitempty"`
+	Anyway      bool        `json:"anyway,omitempty"`
+}
+
+func (c *Console) changeTopic(
+	ctx context.Context, r *request, body topicChangeBody,
+) (adminclient.TopicSettings, error) {
 	read, _ := r.optional("readQueues", body.ReadQueues, 1, adminclient.MaxTopicQueues)
 	write, _ := r.optional("writeQueues", body.WriteQueues, 1, adminclient.MaxTopicQueues)
 	perm, _ := r.optional("perm", body.Perm, 2, 6)
@@ -142,7 +149,7 @@ func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
 		r.wrong("retention %.40q: %v", body.Retention, err)
 	}
 	change := adminclient.TopicChange{
-		Topic:       r.topic(r.PathValue("topic")),
+		Topic:       r.PathValue("topic"),
 		ReadQueues:  int(read),
 		WriteQueues: int(write),
 		Perm:        int(perm),
@@ -153,20 +160,16 @@ func (c *Console) changeTopic(ctx context.Context, r *request) (any, error) {
 		Anyway:      body.Anyway,
 	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return adminclient.TopicSettings{}, err
 	}
 	is, err := c.admin.ChangeTopic(ctx, change)
 	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s %s", change.Topic, asked(body))
 	return is, err
 }
 
-func (c *Console) deleteTopic(ctx context.Context, r *request) (any, error) {
-	r.decode(&struct{}{})
-	topic := r.topic(r.PathValue("topic"))
-	if err := r.check(); err != nil {
-		return nil, err
-	}
+func (c *Console) deleteTopic(ctx context.Context, r *request, _ none) (deletion, error) {
+	topic := r.PathValue("topic")
 	err := c.admin.DeleteTopic(ctx, topic)
 	c.audit(r, err, remoting.RequestDeleteTopicInBroker, "topic=%s", topic)
-	return map[string]string{"deleted": topic}, err
+	return deletion{topic}, err
 }

@@ -2,14 +2,24 @@ package console
 
 import (
 	"context"
-	"slices"
 
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 )
 
-type transactionsAnswer struct {
+var transactionRoutes = []route{
+	get("/v1/transactions", "listTransactions", operate, (*Console).transactions,
+		"List the transactions that are open or were given up"),
+	post("/v1/transactions/{id}/commit", "commitTransaction", operate, changeTransaction(api.TransactionCommit),
+		"Commit a transaction"),
+	post("/v1/transactions/{id}/rollback", "rollBackTransaction", operate, changeTransaction(api.TransactionRollBack),
+		"Roll a transaction back"),
+	post("/v1/transactions/{id}/check", "checkTransaction", operate, changeTransaction(api.TransactionCheck),
+		"Ask a producer about a transaction again"),
+}
+
+type transactionList struct {
 	adminclient.Transactions
 	Items []listedTransaction `json:"items"`
 }
@@ -19,19 +29,22 @@ type listedTransaction struct {
 	MayEnd bool `json:"mayEnd"`
 }
 
-func (c *Console) transactions(ctx context.Context, r *request) (any, error) {
-	s := adminclient.TransactionSearch{Topic: r.text("topic"), State: r.text("state"), After: r.text("after")}
-	if s.Limit = int(r.number("limit", defaultPage, 1, api.MaxTransactions)); s.Topic != "" {
+type transactionsQuery struct {
+	Topic string `query:"topic" doc:"Lists only this topic."`
+	State string `query:"state" enum:"open,givenUp" doc:"Lists only the transactions in this state."`
+	pageQuery
+}
+
+func (c *Console) transactions(ctx context.Context, r *request, q transactionsQuery) (transactionList, error) {
+	s := adminclient.TransactionSearch{Topic: q.Topic, State: q.State, After: q.After, Limit: q.Limit}
+	if s.Topic != "" {
 		r.topic(s.Topic)
 	}
-	if !slices.Contains([]string{"", api.TransactionOpen, api.TransactionGivenUp}, s.State) {
-		r.wrong("state %.40q: allowed: open, givenUp", s.State)
-	}
 	if err := r.check(); err != nil {
-		return nil, err
+		return transactionList{}, err
 	}
 	found, err := c.admin.Transactions().List(ctx, s)
-	answer := transactionsAnswer{found, []listedTransaction{}}
+	answer := transactionList{found, []listedTransaction{}}
 	for _, t := range found.Items {
 		may := r.caller.user == nil || r.caller.user.MayTopic(t.Topic, auth.Update)
 		answer.Items = append(answer.Items, listedTransaction{t, may})
@@ -39,16 +52,16 @@ func (c *Console) transactions(ctx context.Context, r *request) (any, error) {
 	return answer, err
 }
 
+type transactionBody struct {
+	Topic string `json:"topic" doc:"The topic of the transaction."`
+}
+
 // changeTransaction returns the handler of an action.
-func changeTransaction(action string) func(*Console, context.Context, *request) (any, error) {
-	return func(c *Console, ctx context.Context, r *request) (any, error) {
-		var body struct {
-			Topic string `json:"topic"`
-		}
-		r.decode(&body)
+func changeTransaction(action string) handler[transactionBody, api.TransactionChanged] {
+	return func(c *Console, ctx context.Context, r *request, body transactionBody) (api.TransactionChanged, error) {
 		change := api.TransactionChange{Action: action, Topic: r.topic(body.Topic), ID: r.PathValue("id")}
 		if err := r.check(); err != nil {
-			return nil, err
+			return api.TransactionChanged{}, err
 		}
 		done, err := c.admin.Transactions().Change(ctx, change)
 		auditOperation(c, r, err, api.ChangeTransaction, change)

@@ -1,14 +1,12 @@
 package console
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/auth"
@@ -29,23 +27,6 @@ func unauthorized(err error) error {
 		return refuse(http.StatusUnauthorized, "%s", refused.Remark)
 	}
 	return err
-}
-
-func (c *Console) signIn(_ context.Context, r *request) (any, error) {
-	var body struct {
-		User   string `json:"user"`
-		Secret string `json:"secret"`
-	}
-	r.decode(&body)
-	if err := r.check(); err != nil {
-		return nil, err
-	}
-	if !c.cfg.Users.HasUsers() {
-		return nil, refuse(http.StatusConflict, "node %s has no users: it runs without a security folder", c.cfg.NodeID)
-	}
-	r.delay = c.cfg.Users.Delay([]byte(body.User), addressOf(r.Request))
-	pass, err := c.cfg.Users.SignIn(body.User, body.Secret, addressOf(r.Request))
-	return map[string]any{"token": pass, "validSeconds": auth.PassLife.Seconds()}, unauthorized(err)
 }
 
 // visitor returns the caller who has a token of signIn.
@@ -83,26 +64,4 @@ func (r *request) reads(m *adminclient.Message) bool {
 func (r *request) readable(p page[adminclient.Message]) page[adminclient.Message] {
 	p.Items = slices.DeleteFunc(p.Items, func(m adminclient.Message) bool { return !r.reads(&m) })
 	return p
-}
-
-// allowed tells the pages which of their buttons will work for a topic or group. It decides nothing.
-func (c *Console) allowed(_ context.Context, r *request) (any, error) {
-	topic, group, user := r.text("topic"), r.text("group"), r.caller.user
-	operates := r.caller.may >= operate
-	onTopic := func(name string, do auth.Action) bool { return operates && (user == nil || user.MayTopic(name, do)) }
-	onGroup := func(do auth.Action) bool { return operates && (user == nil || user.MayGroup(group, do)) }
-	may := map[string]bool{
-		"seeCluster": user == nil || user.MayCluster(auth.Get),
-		"moveLeader": operates && (user == nil || user.Administers()),
-	}
-	if topic != "" {
-		may["read"], may["send"] = onTopic(topic, auth.Sub), onTopic(topic, auth.Pub)
-		may["changeTopic"], may["deleteTopic"] = onTopic(topic, auth.Create), onTopic(topic, auth.Delete)
-	}
-	if group != "" {
-		may["changeGroup"], may["deleteGroup"] = onGroup(auth.Create), onGroup(auth.Delete)
-		may["reset"], may["resend"] = onGroup(auth.Update), onGroup(auth.Update)
-		may["readDeadLetters"] = onTopic(record.DLQPrefix+group, auth.Sub)
-	}
-	return may, r.check()
 }

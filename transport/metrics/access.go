@@ -25,7 +25,7 @@ func (a Access) NeedsToken() bool { return a.Required && (a.Tolerates == nil || 
 func (a Access) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
-		case r.URL.Path == "/" || strings.HasPrefix(r.URL.Path, "/health/"):
+		case r.URL.Path == "/" || r.URL.Path == OpenAPIPath || strings.HasPrefix(r.URL.Path, "/health/"):
 		case a.Holds(r):
 		case a.NeedsToken():
 			w.Header().Set("WWW-Authenticate", `Bearer realm="raftmq"`)

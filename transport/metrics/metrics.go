@@ -36,6 +36,8 @@ type Config struct {
 	// TLS, if any, is served beside plain text or instead of it.
 	TLS    *tlsconn.Port
 	Logger hclog.Logger
+	// OpenAPI is the description of the port, as JSON. If it is empty, none is served.
+	OpenAPI string
 }
 
 // Pages is what a Server shows. The functions are called for each request, from several goroutines, and must not block.
@@ -54,7 +56,7 @@ type Pages struct {
 	// Live, Ready and Leader are the health checks: nil error is 200, an error 503 with its text as
 	// the reason. A nil function always succeeds.
 	Live, Ready, Leader func() error
-	// Console, if any, answers below /ui/ and /v1/, except for /v1/status. It checks access by itself.
+	// Console, if any, answers below /ui/ and /v1/, except for /v1/status and OpenAPIPath. It checks access by itself.
 	Console http.Handler
 }
 

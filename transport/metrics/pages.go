@@ -14,12 +14,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-const indexPage = `/metrics        Prometheus metrics
-/health/live    200 while the process is healthy
-/health/ready   200 while it can serve clients
-/health/leader  200 while it leads and takes writes
-/v1/status      what this node is and how it is doing, as JSON
-/debug/pprof/   profiles
+// OpenAPIPath is where Config.OpenAPI is served. It needs no token, because it is the same on every node of a release.
+const OpenAPIPath = "/v1/openapi.json"
+
+const indexPage = `/metrics          Prometheus metrics
+/health/live      200 while the process is healthy
+/health/ready     200 while it can serve clients
+/health/leader    200 while it leads and takes writes
+/v1/status        what this node is and how it is doing, as JSON
+/v1/openapi.json  the OpenAPI description of this port
+/debug/pprof/     profiles
 `
 
 func (s *Server) handler(p Pages, metrics http.Handler) http.Handler {
@@ -31,6 +35,12 @@ func (s *Server) handler(p Pages, metrics http.Handler) http.Handler {
 	if p.Status != nil {
 		mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) {
 			writeJSON(w, http.StatusOK, p.Status())
+		})
+	}
+	if s.cfg.OpenAPI != "" {
+		mux.HandleFunc("GET "+OpenAPIPath, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = io.WriteString(w, s.cfg.OpenAPI) // The error of a client that has disconnected is ignored.
 		})
 	}
 	if !s.cfg.NoPprof {
@@ -52,6 +62,7 @@ func (s *Server) handler(p Pages, metrics http.Handler) http.Handler {
 	all := http.NewServeMux()
 	all.Handle("/", pages)
 	all.Handle("/v1/status", pages)
+	all.Handle(OpenAPIPath, pages)
 	all.Handle("/v1/", p.Console)
 	all.Handle("/ui/", p.Console)
 	return all
@@ -114,8 +125,8 @@ func (p *writtenPage) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-// healthAnswer is the one-line body of the health pages.
-type healthAnswer struct {
+// Health is the one-line body of the health pages.
+type Health struct {
 	Check  string `json:"check"`
 	OK     bool   `json:"ok"`
 	Reason string `json:"reason,omitempty"`
@@ -123,7 +134,7 @@ type healthAnswer struct {
 
 func health(name string, check func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		a, code := healthAnswer{Check: name, OK: true}, http.StatusOK
+		a, code := Health{Check: name, OK: true}, http.StatusOK
 		if check != nil {
 			if err := check(); err != nil {
 				a.OK, a.Reason, code = false, err.Error(), http.StatusServiceUnavailable

@@ -49,10 +49,11 @@ func (h *httpPort) listen() (err error) {
 		return nil
 	}
 	h.server, err = metrics.New(metrics.Config{
-		Listen: h.cfg.HTTPAddress,
-		TLS:    h.cfg.Keys.HTTPPort(),
-		Access: h.cfg.Keys.HTTPAccess(),
-		Logger: h.logger.Named("http"),
+		Listen:  h.cfg.HTTPAddress,
+		TLS:     h.cfg.Keys.HTTPPort(),
+		Access:  h.cfg.Keys.HTTPAccess(),
+		Logger:  h.logger.Named("http"),
+		OpenAPI: console.OpenAPI,
 	})
 	if err != nil {
 		return fmt.Errorf("--http-address %s: %w", h.cfg.HTTPAddress, err)
