@@ -54,7 +54,7 @@ func popping(s *site, b *tab) {
 // singleMessages makes one of the workers' two messages a dead letter, and releases the other.
 func singleMessages(s *site, b *tab) {
 	b.visit("groups/workers")
-	b.press("Unfinished messages", "jobs", "in flight", "@")
+	b.press("In-flight messages", "jobs", "in flight", "@")
 	b.rows(2)
 	b.picture("in-flight")
 	b.press("Dead letter", "workers goes on without message")

@@ -159,7 +159,8 @@ func (svc DeadLetterService) readLetters(
 			part := q.QueueRange
 			part.Min, part.Max = r.From, r.To
 			if err := svc.client.Messages().Read(ctx, record.DLQPrefix+group, part, func(m Message) error {
-				if done++; search.Progress != nil {
+				done++
+				if search.Progress != nil {
 					search.Progress(done, of)
 				}
 				if !search.matches(&m) {
@@ -221,7 +222,8 @@ func (svc DeadLetterService) Choose(
 			return nil, err
 		}
 		wanted := state.Waiting()
-		if c.Waiting += wanted.Count(); len(s.IDs) > 0 { // to tell a mistyped id from one that was settled
+		c.Waiting += wanted.Count()
+		if len(s.IDs) > 0 { // to tell a mistyped id from one that was settled
 			wanted = command.Stretches{}.Append(command.Stretch{From: state.First, To: state.End})
 		}
 		wanted = s.among(broker, wanted)

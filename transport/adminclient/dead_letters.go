@@ -98,7 +98,8 @@ func (svc DeadLetterService) Count(ctx context.Context, group string) (DeadLette
 		d.Discarded += discarded
 		d.Total -= discarded
 		d.Resent += state.End - state.First - waiting - discarded
-		if d.FirstWaiting[q.Broker] = state.Next; len(state.Settled) > 0 {
+		d.FirstWaiting[q.Broker] = state.Next
+		if len(state.Settled) > 0 {
 			d.Settled[q.Broker] = state.Settled
 		}
 	}
@@ -193,7 +194,8 @@ func (c *Chosen) each(
 			if err != nil {
 				return done, err
 			}
-			done, left = done+left.Within(0, next).Count(), left.Within(next, math.MaxInt64)
+			done += left.Within(0, next).Count()
+			left = left.Within(next, math.MaxInt64)
 			if pace.Progress != nil {
 				pace.Progress(done, of)
 			}

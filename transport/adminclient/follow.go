@@ -51,8 +51,10 @@ func (f *Follower) Next(ctx context.Context) (messages []Message, gone int64, er
 		q.Max = min(q.Max, q.Min+pullMax)
 		room := newestBytes / len(behind)
 		err := f.a.Messages().Read(ctx, f.topic, q, func(m Message) error {
-			parts[i], behind[i].Min = append(parts[i], m), m.Offset+1
-			if room -= len(m.Body); room <= 0 {
+			parts[i] = append(parts[i], m)
+			behind[i].Min = m.Offset + 1
+			room -= len(m.Body)
+			if room <= 0 {
 				return errEnough
 			}
 			return nil

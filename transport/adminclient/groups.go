@@ -72,7 +72,8 @@ func (a *Client) allGroups(ctx context.Context, broker string, req api.ListReque
 	for req.Sort, req.Limit = "", 0; ; {
 		var page api.GroupPage
 		err := Operate(ctx, a, broker, api.ListGroups, req, &page)
-		all.Groups, all.Sets = append(all.Groups, page.Groups...), append(all.Sets, page.Sets...)
+		all.Groups = append(all.Groups, page.Groups...)
+		all.Sets = append(all.Sets, page.Sets...)
 		if err != nil || !page.More || len(page.Groups) == 0 {
 			return err
 		}

@@ -97,7 +97,8 @@ func emptyLike(h *api.History) *api.History {
 func addHistory(sum, part *api.History) {
 	shift := int((sum.Start - part.Start) / sum.Step)
 	at := func(points api.Points, i int) float32 {
-		if i += shift; i < 0 || i >= len(points) {
+		i += shift
+		if i < 0 || i >= len(points) {
 			return api.Unknown
 		}
 		return points[i]
@@ -107,7 +108,8 @@ func addHistory(sum, part *api.History) {
 		sumBegun, partBegun, times := false, false, strings.HasPrefix(name, "send")
 		for i, have := range points {
 			point := at(part.Series[name], i)
-			sumBegun, partBegun = sumBegun || api.Known(have), partBegun || api.Known(point)
+			sumBegun = sumBegun || api.Known(have)
+			partBegun = partBegun || api.Known(point)
 			switch {
 			case times && api.Known(have) && !(point > have), !times && !partBegun:
 			case times || !sumBegun:

@@ -38,7 +38,8 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		}
 	}
 	date, millis := text, time.Duration(0)
-	if i := strings.LastIndexByte(text, ':'); strings.Contains(text, "#") && strings.Count(text, ":") == 3 {
+	i := strings.LastIndexByte(text, ':')
+	if strings.Contains(text, "#") && strings.Count(text, ":") == 3 {
 		n, err := strconv.ParseUint(text[i+1:], 10, 10)
 		if err != nil {
 			return time.Time{}, errTime

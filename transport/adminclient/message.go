@@ -77,7 +77,8 @@ func decodeMessages(body []byte, bodyLimit int) ([]Message, error) {
 
 // found notes the broker group that has a message.
 func (svc MessageService) found(m *Message, broker string) {
-	if m.broker = broker; svc.client.cluster.Several() {
+	m.broker = broker
+	if svc.client.cluster.Several() {
 		m.Broker = broker
 	}
 }
@@ -98,7 +99,8 @@ func decodeRecords(body []byte) (records []record.Message, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		body, records = body[n:], append(records, m)
+		body = body[n:]
+		records = append(records, m)
 	}
 	return records, nil
 }
@@ -147,7 +149,9 @@ func (m *Message) setBody(text []byte, limit int) {
 		}
 		text, m.Truncated = text[:end], true
 	}
-	if m.Body, m.BodyBase64 = string(text), nil; !utf8.Valid(text) {
+	m.Body = string(text)
+	m.BodyBase64 = nil
+	if !utf8.Valid(text) {
 		m.BodyBase64 = []byte(m.Body)
 	}
 }

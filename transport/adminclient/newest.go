@@ -44,7 +44,8 @@ func (svc MessageService) Newest(
 	n := &Newest{Messages: []Message{}, Queues: queues}
 	var tails []*tail
 	for i, q := range queues {
-		if n.Ends = append(n.Ends, q.Max); len(after) == len(queues) {
+		n.Ends = append(n.Ends, q.Max)
+		if len(after) == len(queues) {
 			q.Min = max(q.Min, after[i])
 		}
 		if q.Min < q.Max && most > 0 {
@@ -62,7 +63,8 @@ func (svc MessageService) Newest(
 		}
 		bytes += read
 		tails = slices.DeleteFunc(tails, func(t *tail) bool { return t.Min >= t.Max })
-		if byTime(n.Messages); len(n.Messages) > most {
+		byTime(n.Messages)
+		if len(n.Messages) > most {
 			n.Messages, n.Skipped = slices.Delete(n.Messages, 0, len(n.Messages)-most), true
 		}
 	}
@@ -78,13 +80,16 @@ func (svc MessageService) readTail(
 	part := t.QueueRange
 	part.Min = max(t.Min, t.Max-t.part)
 	err = svc.Read(ctx, topic, part, func(m Message) error {
-		n.Searched, bytes = n.Searched+1, bytes+max(m.size, len(m.Body))
-		if t.LastStored = min(t.LastStored, m.Stored.UnixMilli()); match(&m) {
+		n.Searched++
+		bytes += max(m.size, len(m.Body))
+		t.LastStored = min(t.LastStored, m.Stored.UnixMilli())
+		if match(&m) {
 			n.Messages = append(n.Messages, m)
 		}
 		return nil
 	})
-	if t.Max = part.Min; 2*bytes < partBytes {
+	t.Max = part.Min
+	if 2*bytes < partBytes {
 		t.part = min(2*t.part, largestPart)
 	}
 	return bytes, err

@@ -42,7 +42,8 @@ func (a *Client) placement(ctx context.Context, req api.PlacementRequest) (*api.
 		}
 	}
 	for _, name := range brokers {
-		p.Home, p.BrokerGroups = brokers[0], append(p.BrokerGroups, api.BrokerGroupUse{Name: name})
+		p.Home = brokers[0]
+		p.BrokerGroups = append(p.BrokerGroups, api.BrokerGroupUse{Name: name})
 	}
 	return p, nil
 }

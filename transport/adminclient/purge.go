@@ -21,7 +21,8 @@ func (a *Client) Purge(ctx context.Context, topic string, dryRun bool) (api.Purg
 	for i := 0; i < len(brokers) && err == nil; i++ {
 		var p api.Purge
 		err = Operate(ctx, a, brokers[i], op, api.PurgeRequest{Topic: topic}, &p)
-		sum.Messages, sum.Retries = sum.Messages+p.Messages, sum.Retries+p.Retries
+		sum.Messages += p.Messages
+		sum.Retries += p.Retries
 		sum.Unread = addLosses(sum.Unread, p.Unread)
 	}
 	return sum, err
@@ -38,7 +39,8 @@ func addLosses(sum, more []api.Loss) []api.Loss {
 			sum = append(sum, l)
 		} else {
 			s := &sum[i]
-			s.Messages, s.ByDisk = s.Messages+l.Messages, s.ByDisk+l.ByDisk
+			s.Messages += l.Messages
+			s.ByDisk += l.ByDisk
 			s.LastMillis = max(s.LastMillis, l.LastMillis)
 		}
 	}

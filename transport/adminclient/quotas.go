@@ -35,9 +35,12 @@ func (svc QuotaService) List(ctx context.Context) ([]api.QuotaUse, error) {
 				return cmp.Compare(u.Name, name)
 			}); found { // Each group counts the queues of all.
 				sum := &all[i]
-				sum.Stored, sum.SendRate = sum.Stored+q.Stored, sum.SendRate+q.SendRate
-				sum.Slowed, sum.Refused = sum.Slowed+q.Slowed, sum.Refused+q.Refused
-				sum.Refusing, sum.Counting = sum.Refusing || q.Refusing, sum.Counting || q.Counting
+				sum.Stored += q.Stored
+				sum.SendRate += q.SendRate
+				sum.Slowed += q.Slowed
+				sum.Refused += q.Refused
+				sum.Refusing = sum.Refusing || q.Refusing
+				sum.Counting = sum.Counting || q.Counting
 			}
 		}
 	}

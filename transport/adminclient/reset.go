@@ -94,7 +94,9 @@ func (r *Reset) Changes() bool {
 // Effects adds up the skipped and the repeated messages, and counts the queues in which some are skipped.
 func (r *Reset) Effects() (skipped, repeated int64, queues int) {
 	for _, q := range r.Queues {
-		if skipped, repeated = skipped+q.Skipped, repeated+q.Repeated; q.Skipped > 0 {
+		skipped += q.Skipped
+		repeated += q.Repeated
+		if q.Skipped > 0 {
 			queues++
 		}
 	}

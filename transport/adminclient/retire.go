@@ -98,7 +98,8 @@ func (svc RetirementService) DeleteShare(ctx context.Context, topic, broker stri
 		for _, name := range open {
 			queues[name] = int(p.Shares[name].Write)
 		}
-		if delete(queues, broker); len(queues) == 0 && len(p.Shares) > 1 {
+		delete(queues, broker)
+		if len(queues) == 0 && len(p.Shares) > 1 {
 			queues[broker] = 0 // The topic stays ordered.
 		}
 		if err := svc.client.putOrder(ctx, p.Home, topic, queues); err != nil {

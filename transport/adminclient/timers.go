@@ -54,7 +54,8 @@ func (svc TimerService) List(ctx context.Context, topic string, limit int) (Time
 		if err := Operate(ctx, svc.client, broker, api.ListTimers, req, &page); err != nil {
 			return all, err
 		}
-		all.Pending, all.More = all.Pending+page.Pending, all.More || page.More
+		all.Pending += page.Pending
+		all.More = all.More || page.More
 		for _, m := range page.Messages {
 			all.Messages = append(all.Messages, Timer{m, time.UnixMilli(m.DueMillis), broker})
 		}

@@ -80,7 +80,8 @@ func (a *Client) Ranges(ctx context.Context, topic string) ([]QueueRange, error)
 	for _, broker := range brokers {
 		ranges, err := a.ranges(ctx, broker, topic)
 		if errors.Is(err, ErrNoTopic) {
-			if missing++; missing == len(brokers) {
+			missing++
+			if missing == len(brokers) {
 				return nil, err
 			}
 			continue

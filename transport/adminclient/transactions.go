@@ -77,7 +77,9 @@ func (svc TransactionService) List(ctx context.Context, s TransactionSearch) (Tr
 		if err := Operate(ctx, svc.client, broker, api.ListTransactions, req, &page); err != nil {
 			return all, err
 		}
-		all.Items, totals[broker], from = append(all.Items, page.Transactions...), page.Totals, 0
+		all.Items = append(all.Items, page.Transactions...)
+		totals[broker] = page.Totals
+		from = 0
 		if page.Next != nil {
 			all.Next = itoa(*page.Next) + ":" + list
 			break
@@ -109,7 +111,8 @@ func (svc TransactionService) transactionTotals(
 		if totals == nil {
 			return nil, nil
 		}
-		sum.Open, sum.GivenUp = sum.Open+totals.Open, sum.GivenUp+totals.GivenUp
+		sum.Open += totals.Open
+		sum.GivenUp += totals.GivenUp
 	}
 	return sum, nil
 }
@@ -127,7 +130,8 @@ func (svc TransactionService) Change(ctx context.Context, c api.TransactionChang
 		}
 		return list.Next
 	})
-	if c.ID = id; id == "" {
+	c.ID = id
+	if id == "" {
 		return done, cmp.Or(err, failure)
 	}
 	return svc.changeTransaction(ctx, c)

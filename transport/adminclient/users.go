@@ -156,7 +156,8 @@ func (svc UserService) ChangePermissions(ctx context.Context, set, remove, keep 
 func (svc UserService) deletePermissions(ctx context.Context, list []Permission, allowing bool) error {
 	byLength := map[int][]Permission{}
 	for _, p := range list {
-		if n := 2*len(p.Resource) - 3*strings.Count(p.Resource, "*"); p.allows() == allowing {
+		n := 2*len(p.Resource) - 3*strings.Count(p.Resource, "*")
+		if p.allows() == allowing {
 			byLength[n] = append(byLength[n], p) // a prefix comes before the name of the same length
 		}
 	}
@@ -176,10 +177,12 @@ func (svc UserService) setPermissions(ctx context.Context, list []Permission) er
 	at := map[string]int{}
 	for _, p := range list {
 		if _, ok := at[p.User]; !ok {
-			at[p.User], users = len(users), append(users, remoting.ACLInfo{Subject: remoting.SubjectUser + p.User})
+			at[p.User] = len(users)
+			users = append(users, remoting.ACLInfo{Subject: remoting.SubjectUser + p.User})
 		}
 		entry := remoting.PolicyEntryInfo{Resource: p.Resource, Actions: p.Actions, SourceIPs: p.Sources}
-		if entry.Decision = command.DecisionDeny; p.allows() {
+		entry.Decision = command.DecisionDeny
+		if p.allows() {
 			entry.Decision, entry.Exclusive = command.DecisionAllow, p.Exclusive
 		}
 		u := &users[at[p.User]]

@@ -60,8 +60,10 @@ type GroupLosses struct {
 
 // AddLosses adds those of another topic or broker group.
 func (g *GroupLosses) AddLosses(o GroupLosses) {
-	g.Lost, g.LostByDisk = g.Lost+o.Lost, g.LostByDisk+o.LostByDisk
-	g.LastLossMillis, g.LostRecently = max(g.LastLossMillis, o.LastLossMillis), g.LostRecently || o.LostRecently
+	g.Lost += o.Lost
+	g.LostByDisk += o.LostByDisk
+	g.LastLossMillis = max(g.LastLossMillis, o.LastLossMillis)
+	g.LostRecently = g.LostRecently || o.LostRecently
 }
 
 // LossList has the largest losses first. More is the number of further ones.

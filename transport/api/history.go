@@ -88,7 +88,8 @@ func (p *Points) UnmarshalJSON(text []byte) error {
 	}
 	*p = make(Points, len(points))
 	for i, point := range points {
-		if (*p)[i] = Unknown; point != nil {
+		(*p)[i] = Unknown
+		if point != nil {
 			(*p)[i] = *point
 		}
 	}

@@ -132,7 +132,8 @@ func gibibytes(n int64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	size, unit := float64(n), 0
 	for size >= 1024 && unit < len(units)-1 {
-		size, unit = size/1024, unit+1
+		size /= 1024
+		unit++
 	}
 	return fmt.Sprintf("%.1f %s", size, units[unit])
 }

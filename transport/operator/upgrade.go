@@ -62,7 +62,8 @@ func (o *Service) askedLevels(ctx context.Context) ([]memberLevel, error) {
 			asking, cancel := context.WithTimeout(ctx, levelTimeout)
 			defer cancel()
 			s, err := client.NodeStatus(asking, o.cfg.Peers.ClientAddr(m.nodeID))
-			if m.level = 0; err == nil && s.NodeID == m.nodeID {
+			m.level = 0
+			if err == nil && s.NodeID == m.nodeID {
 				m.version, m.level = s.Version, max(command.Level(s.Level), command.Oldest)
 			}
 		})

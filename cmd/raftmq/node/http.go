@@ -71,7 +71,8 @@ func (h *httpPort) show(pages metrics.Pages, c *console.Console) error {
 	if h.console != nil {
 		defer h.console.Close()
 	}
-	if h.console = c; c != nil {
+	h.console = c
+	if c != nil {
 		pages.Console = c
 	}
 	return h.server.Serve(pages)

@@ -143,6 +143,6 @@ func TestAccessControl(t *testing.T) {
 		t.Errorf("no audit line:\n%s", tail(log))
 	}
 	if _, missing, found := strings.Cut(log, "requests without an access rule are refused"); found {
-		t.Errorf("add rules to transport/auth/rules.go: %s", strings.SplitN(missing, "\n", 2)[0])
+		t.Errorf("set For in transport/api, or add to guard/rules.go: %s", strings.SplitN(missing, "\n", 2)[0])
 	}
 }

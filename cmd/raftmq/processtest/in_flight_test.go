@@ -22,7 +22,7 @@ func (s shell) ask(code int32, fields ...string) {
 }
 
 // An operator has the id from an application's log, which is not the one of the stored record.
-func TestUnfinishedMessagesAreNamedByTheirClientsID(t *testing.T) {
+func TestInFlightMessagesAreNamedByTheirClientsID(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.run("", "topic create orders --queues 1")

@@ -109,7 +109,8 @@ func (r *Replica) maintainUsers(ctx context.Context) {
 		if !ensured && r.tables.Level() >= command.LevelUsers {
 			first := r.cfg.Keys.Folder().Administrator
 			created, err := r.users.EnsureAdministrator(ctx, first.AccessKey, first.SecretKey)
-			if ensured = err == nil; created {
+			ensured = err == nil
+			if created {
 				audit.Info("created the first administrator", "user", first.AccessKey, "node", r.cfg.NodeID)
 			} else if !ensured && ctx.Err() == nil {
 				r.logger.Warn("could not create the first administrator", "error", err)

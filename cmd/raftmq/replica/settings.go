@@ -38,7 +38,8 @@ func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (api.
 		if err != nil {
 			return api.SettingsAnswer{}, err
 		}
-		if changed[name] = value; value == "" {
+		changed[name] = value
+		if value == "" {
 			delete(changed, name)
 		}
 	}

@@ -24,7 +24,7 @@ func newGroupInFlightCommand() *cobra.Command {
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "in-flight GROUP",
 		Short: "List the messages that a group has begun and not finished",
-		Long: `Lists the unfinished messages of a group that pops or consumes over gRPC, the oldest first. CLIENT has
+		Long: `Lists the in-flight messages of a group that pops or consumes over gRPC, the oldest first. CLIENT has
 the message until DEADLINE, or has failed it. BEHIND counts the later messages of its message group,
 which wait for it. Of a queue that is pulled in order, the list has the message at which it stands.`,
 		Example: "  raftmq group in-flight billing --max 5",
@@ -89,7 +89,8 @@ with them. The consumer is not stopped, but its acknowledgement is too late.`,
   raftmq group release billing --client worker-3@4711@0@h2k9`,
 		Args: groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {
-		if req.Group = args[0]; (req.ID == "") == (req.Client == "") {
+		req.Group = args[0]
+		if (req.ID == "") == (req.Client == "") {
 			return api.Intervened{}, errors.New("say what to release: either --id or --client")
 		}
 		return a.InFlight().Release(ctx, req)
@@ -108,14 +109,15 @@ func newGroupDeadLetterCommand() *cobra.Command {
 	var req api.InterventionRequest
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "dead-letter GROUP",
-		Short: "Make an unfinished message a dead letter, so that the group continues",
-		Long: `Moves one unfinished message to the group's dead letters. Its message group continues, or the queue if it
+		Short: "Make an in-flight message a dead letter, so that the group continues",
+		Long: `Moves one in-flight message to the group's dead letters. Its message group continues, or the queue if it
 is pulled in order. Later messages of its message group that a consumer has are released.
 "raftmq dlq resend" delivers the message again, out of order.`,
 		Example: "  raftmq group dead-letter billing --id 7F00000100002A9F00000000000004D2",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {
-		if req.Group = args[0]; req.ID == "" {
+		req.Group = args[0]
+		if req.ID == "" {
 			return api.Intervened{}, setting.FlagError("id", req.ID, "is required")
 		}
 		return a.InFlight().DeadLetter(ctx, req)

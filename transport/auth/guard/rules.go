@@ -92,14 +92,16 @@ func putsTopic(q *auth.Question, cmd *remoting.Command) {
 
 func deletesGroup(q *auth.Question, cmd *remoting.Command) {
 	onGroup("groupName", auth.Delete)(q, cmd)
-	if group := cmd.GetString("groupName"); len(cmd.Get(remoting.GroupTopicsField)) > 0 {
+	group := cmd.GetString("groupName")
+	if len(cmd.Get(remoting.GroupTopicsField)) > 0 {
 		q.DeletesOwnPart([]byte(record.RetryPrefix + group))
 		q.Topic([]byte(record.DLQPrefix+group), auth.Delete)
 	}
 }
 
 func deletesTopic(q *auth.Question, cmd *remoting.Command) {
-	if name := cmd.Get("topic"); cmd.Get(remoting.WholeTopicField) != nil {
+	name := cmd.Get("topic")
+	if cmd.Get(remoting.WholeTopicField) != nil {
 		q.Topic(name, auth.Delete)
 	} else if len(name) > 0 {
 		q.DeletesOwnPart(name)
@@ -214,7 +216,8 @@ func messagesByKey(q *auth.Question, cmd *remoting.Command) {
 // statistics are about the cluster, a topic (TOPIC_…), or a topic and a group (GROUP_…, key TOPIC@GROUP).
 func statistics(q *auth.Question, cmd *remoting.Command) {
 	trial := *q
-	if trial.Cluster(auth.Get); trial.Refusal == "" {
+	trial.Cluster(auth.Get)
+	if trial.Refusal == "" {
 		return
 	}
 	key := cmd.Get("statsKey")

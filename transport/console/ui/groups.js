@@ -98,7 +98,7 @@ export const groupPage = place => ({
     g.members.filter(m => m.silent).map(m => notice('warn',
       t('The consumer {id} is connected and does not answer. Its process is frozen or overloaded.', {id: m.clientId}))),
     groupFigures(g),
-    h('p', {}, link(t('Unfinished messages'), ['groups', g.group, 'in-flight'])),
+    h('p', {}, link(t('In-flight messages'), ['groups', g.group, 'in-flight'])),
     g.losses && lossSection(place, g.losses),
     graphsHere(),
     tableSection(place, {title: t('Queues'), parameter: 'queues', none: empty(t('The group has no offsets yet'))},

@@ -14,7 +14,7 @@ const states = {'in flight': [t('in flight'), ''], retrying: [t('retrying'), 'wa
 
 /** @type {(place: Place) => Page<[InFlightPage, Allowed]>} */
 export const inFlightPage = ({path, query}) => ({
-  title: t('Unfinished messages of {name}', {name: path[1]}),
+  title: t('In-flight messages of {name}', {name: path[1]}),
   form: filterForm({path, query: {client: query.client}},
     field(t('Client'), {name: 'client', type: 'search', value: query.client})),
   load: () => Promise.all([get(path, {client: query.client, from: query.from}), allowed({group: path[1]})]),
@@ -24,7 +24,7 @@ export const inFlightPage = ({path, query}) => ({
   ],
   show: ([{group, messages, next}, may]) => [
     messages.length === 0 ? empty(t('No message is popped, or blocks a queue that is pulled in order')) :
-      table(t('Unfinished messages'), messages,
+      table(t('In-flight messages'), messages,
         [t('Stored'), m => link(time(m.storedMillis), ['messages', m.id])],
         [t('Topic'), topicLink],
         [t('Keys'), m => shortened(m.keys)],
