@@ -15,7 +15,7 @@ var reserved = []struct {
 	instead           string
 }{{
 	regexp.MustCompile(`command\.(Kind\w+|(Topic|Group|KV|User|Permissions)(Put|Delete)|Offsets(Commit|Skip))\b`),
-	regexp.MustCompile(`^transport/`), regexp.MustCompile(`^$`),
+	regexp.MustCompile(`^transport/`), regexp.MustCompile(`^transport/broker/brokertest/`),
 	"a front end decodes a request and calls fsm/catalog or fsm/messaging",
 }, {
 	regexp.MustCompile(`metadata\.\w+Namespace\b|\.(Put|Delete)?KV(Namespace)?\(|command\.(Kind)?KV(Put|Delete)\b`),

@@ -8,14 +8,16 @@ import (
 
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/scripts/testkit/wire"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/remoting"
 )
 
 func TestTopicAttributes(t *testing.T) {
-	n := newNode(t)
-	c := n.dial()
+	n := brokertest.NewNode(t)
+	c := n.Dial()
 	put := func(topic, attributes string) *remoting.Command {
-		return c.call(remoting.RequestUpdateAndCreateTopic, nil, "topic", topic, "defaultTopic", "TBW102",
+		return c.Call(remoting.RequestUpdateAndCreateTopic, nil, "topic", topic, "defaultTopic", "TBW102",
 			"readQueueNums", "4",
 			"writeQueueNums", "4", "perm", "6", "topicFilterType", "SINGLE_TAG", "order", "false", "attributes",
 			attributes)
@@ -24,10 +26,10 @@ func TestTopicAttributes(t *testing.T) {
 		t.Helper()
 		var one remoting.TopicConfig
 		var all remoting.TopicConfigSerializeWrapper
-		if err := one.Decode(c.call(remoting.RequestGetTopicConfig, nil, "topic", topic).Body); err != nil {
+		if err := one.Decode(c.Call(remoting.RequestGetTopicConfig, nil, "topic", topic).Body); err != nil {
 			t.Fatal(err)
 		}
-		if err := all.Decode(c.call(remoting.RequestGetAllTopicConfig, nil).Body); err != nil {
+		if err := all.Decode(c.Call(remoting.RequestGetAllTopicConfig, nil).Body); err != nil {
 			t.Fatal(err)
 		}
 		if got := all.TopicConfigTable[topic].Attributes; !maps.Equal(one.Attributes, want) || !maps.Equal(got, want) {
@@ -61,15 +63,15 @@ func TestTopicAttributes(t *testing.T) {
 		}
 		check("A", tc.want)
 	}
-	want(t, put("B", "+queue.type=SimpleCQ,+message.type=NORMAL"), 0)
+	wire.Want(t, put("B", "+queue.type=SimpleCQ,+message.type=NORMAL"), 0)
 	check("B", map[string]string{"queue.type": "SimpleCQ", "message.type": "NORMAL"})
 
 	// A topic that is made again does not have those of the deleted one.
-	want(t, c.call(remoting.RequestDeleteTopicInBroker, nil, "topic", "A"), 0)
-	if left, ok := n.tables.KV(metadata.AttributesNamespace, "A"); ok {
+	wire.Want(t, c.Call(remoting.RequestDeleteTopicInBroker, nil, "topic", "A"), 0)
+	if left, ok := n.Tables.KV(metadata.AttributesNamespace, "A"); ok {
 		t.Errorf("left behind: %q", left)
 	}
-	want(t, put("A", ""), 0)
+	wire.Want(t, put("A", ""), 0)
 	check("A", nil)
 
 	b := messaging.NewTopic("B", 1)
@@ -81,32 +83,32 @@ func TestTopicAttributes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want(t, c.call(remoting.RequestUpdateAndCreateTopicList, list), 0)
+	wire.Want(t, c.Call(remoting.RequestUpdateAndCreateTopicList, list), 0)
 	check("A", map[string]string{"message.type": "FIFO"})
 	check("B", map[string]string{"queue.type": "SimpleCQ", "message.type": "NORMAL"})
-	if stored, _ := n.tables.Topic("B"); stored != messaging.NewTopic("B", 1) {
+	if stored, _ := n.Tables.Topic("B"); stored != messaging.NewTopic("B", 1) {
 		t.Errorf("stored: %+v", stored)
 	}
 }
 
 // Tools read a group, change a value and write all of it: what 5.x added must come back.
 func TestGroupSettings(t *testing.T) {
-	n := newNode(t)
-	c := n.dial()
+	n := brokertest.NewNode(t)
+	c := n.Dial()
 	const policy = `{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":5000}}`
 	put := func(settings string) {
 		t.Helper()
 		body := `{"groupName":"g","retryMaxTimes":7` + settings + `}`
-		want(t, c.call(remoting.RequestUpdateAndCreateSubscriptionGroup, []byte(body)), 0)
+		wire.Want(t, c.Call(remoting.RequestUpdateAndCreateSubscriptionGroup, []byte(body)), 0)
 	}
 	check := func(orderly, minutes, retry string) {
 		t.Helper()
 		var all remoting.SubscriptionGroupTable
-		if err := all.Decode(c.call(remoting.RequestGetAllSubscriptionGroupConfig, nil).Body); err != nil {
+		if err := all.Decode(c.Call(remoting.RequestGetAllSubscriptionGroupConfig, nil).Body); err != nil {
 			t.Fatal(err)
 		}
 		var one remoting.SubscriptionGroupConfig
-		if err := one.Decode(c.call(remoting.RequestGetSubscriptionGroupConfig, nil, "group", "g").Body); err != nil {
+		if err := one.Decode(c.Call(remoting.RequestGetSubscriptionGroupConfig, nil, "group", "g").Body); err != nil {
 			t.Fatal(err)
 		}
 		for _, g := range []remoting.SubscriptionGroupConfig{one, all.SubscriptionGroupTable["g"]} {
@@ -122,7 +124,7 @@ func TestGroupSettings(t *testing.T) {
 	check("true", "20", policy)
 	put(`,"consumeTimeoutMinute":15`)
 	check("null", "15", "")
-	want(t, c.call(remoting.RequestDeleteSubscriptionGroup, nil, "groupName", "g"), 0)
+	wire.Want(t, c.Call(remoting.RequestDeleteSubscriptionGroup, nil, "groupName", "g"), 0)
 	put("")
 	check("null", "null", "")
 }

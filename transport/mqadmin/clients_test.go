@@ -3,6 +3,7 @@ package mqadmin_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,40 +12,42 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
+	"raftmq/scripts/testkit/wire"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // TestResetOffset: all consumers of the group get the new offsets, and so does the tool; nothing is stored here.
 func TestResetOffset(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 2)
-	c := n.dial()
-	n.fill(c, "T", 0, "", "", "")
+	n := brokertest.NewNode(t)
+	n.PutTopic("T", 2)
+	c := n.Dial()
+	n.Fill(c, "T", 0, "", "", "")
 	reset := func(fields ...string) *remoting.Command {
-		return c.call(remoting.RequestInvokeBrokerToResetOffset, nil,
+		return c.Call(remoting.RequestInvokeBrokerToResetOffset, nil,
 			append([]string{"topic", "T", "group", "g", "timestamp", "0", "isForce", "true"}, fields...)...)
 	}
-	want(t, reset("topic", "None"), 1, "[reset-offset] reset offset failed, no topic in this broker. topic=None")
-	want(t, reset(), 1, "THe consumer group <g> not exist")
-	commitOffsets(n, "g", "T", 2, 0)
-	want(t, reset(), 206, "Consumer not online, so can not reset offset, Group: g Topic: T Timestamp: 0")
-	a, b := n.consumer("a@1", "g", "T", nil), n.consumer("b@2", "g", "T", nil)
+	wire.Want(t, reset("topic", "None"), 1, "[reset-offset] reset offset failed, no topic in this broker. topic=None")
+	wire.Want(t, reset(), 1, "THe consumer group <g> not exist")
+	brokertest.CommitOffsets(n, "g", "T", 2, 0)
+	wire.Want(t, reset(), 206, "Consumer not online, so can not reset offset, Group: g Topic: T Timestamp: 0")
+	a, b := n.Consumer("a@1", "g", "T", nil), n.Consumer("b@2", "g", "T", nil)
 	queue := func(q int32) remoting.MessageQueue {
-		return remoting.MessageQueue{BrokerName: testBroker, QueueID: q, Topic: "T"}
+		return remoting.MessageQueue{BrokerName: brokertest.Broker, QueueID: q, Topic: "T"}
 	}
 	for _, tc := range []struct {
 		timestamp, force string
 		first            int64
 	}{{"0", "true", 0}, {"-1", "true", 3}, {"-1", "false", 2}, {"0", "false", 0}} {
-		a.mu.Lock()
-		a.requests = nil
-		a.mu.Unlock()
-		b.mu.Lock()
-		b.requests = nil
-		b.mu.Unlock()
+		a.Mu.Lock()
+		a.Requests = nil
+		a.Mu.Unlock()
+		b.Mu.Lock()
+		b.Requests = nil
+		b.Mu.Unlock()
 		var got remoting.OffsetTable
-		resp := want(t, reset("timestamp", tc.timestamp, "isForce", tc.force), 0, "not set any response code")
+		resp := wire.Want(t, reset("timestamp", tc.timestamp, "isForce", tc.force), 0, "not set any response code")
 		if err := got.Decode(resp.Body); err != nil || len(got.OffsetTable) != 2 ||
 			got.OffsetTable[0] != (remoting.QueueOffset{
 				Queue:  queue(0),
@@ -52,8 +55,8 @@ func TestResetOffset(t *testing.T) {
 			}) || got.OffsetTable[1] != (remoting.QueueOffset{Queue: queue(1)}) {
 			t.Errorf("%+v: %s, %v", tc, resp.Body, err)
 		}
-		for _, k := range []*conn{a, b} {
-			reset := k.request(remoting.RequestResetConsumerClientOffset)
+		for _, k := range []*brokertest.Conn{a, b} {
+			reset := k.Request(remoting.RequestResetConsumerClientOffset)
 			if string(reset.Body) != string(resp.Body) || reset.GetString("topic") != "T" ||
 				reset.GetString("group") != "g" ||
 				reset.GetString("timestamp") != tc.timestamp || reset.GetString("isForce") != "false" ||
@@ -62,52 +65,52 @@ func TestResetOffset(t *testing.T) {
 			}
 		}
 	}
-	if o, _ := n.tables.ConsumerOffset("g", "T", 0); o != 2 {
+	if o, _ := n.Tables.ConsumerOffset("g", "T", 0); o != 2 {
 		t.Errorf("stored %d", o)
 	}
 	// C++ tools' consumers get a list.
-	cpp := request(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g", "timestamp", "-1",
+	cpp := wire.Request(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g", "timestamp", "-1",
 		"isForce", "true")
 	cpp.Language = remoting.LanguageCPP
-	a.mu.Lock()
-	a.requests = nil
-	a.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), waitLong)
+	a.Mu.Lock()
+	a.Requests = nil
+	a.Mu.Unlock()
+	ctx, cancel := context.WithTimeout(t.Context(), brokertest.Patience)
 	defer cancel()
 	if resp, err := c.Invoke(ctx, cpp); err != nil || resp.Code != 0 {
 		t.Fatalf("%+v %v", resp, err)
 	}
-	if reset := a.request(remoting.RequestResetConsumerClientOffset); string(reset.Body) !=
+	if reset := a.Request(remoting.RequestResetConsumerClientOffset); string(reset.Body) !=
 		`{"offsetTable":[{"brokerName":"peer-a","offset":3,"queueId":0,"topic":"T"},{"brokerName":"peer-a","offset":0,"queueId":1,"topic":"T"}]}` {
 		t.Errorf("sent %s", reset.Body)
 	}
-	old := n.dial()
-	hb := request(remoting.RequestHeartBeat, heartbeatBody("old@3", "g", "T"))
+	old := n.Dial()
+	hb := wire.Request(remoting.RequestHeartBeat, wire.HeartbeatBody("old@3", "g", "T"))
 	hb.Version = 26
 	if _, err := old.Invoke(ctx, hb); err != nil {
 		t.Fatal(err)
 	}
-	want(t, reset(), 1, "the client does not support this feature. version=3.0.6-SNAPSHOT")
+	wire.Want(t, reset(), 1, "the client does not support this feature. version=3.0.6-SNAPSHOT")
 }
 
 // A group without consumers gets its offsets at once if the tool is of 5.x; also in queues that it has never consumed.
 func TestResetOffsetOffline(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 3)
-	c := n.dial()
+	n := brokertest.NewNode(t)
+	n.PutTopic("T", 3)
+	c := n.Dial()
 	for queue, tags := range [][]string{{"", ""}, {"", "", "", ""}, {""}} {
-		n.fill(c, "T", queue, tags...)
+		n.Fill(c, "T", queue, tags...)
 	}
-	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("new")}))
-	commitOffsets(n, "partly", "T", 2)
+	brokertest.Must(n.Tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("new")}))
+	brokertest.CommitOffsets(n, "partly", "T", 2)
 	reset := func(version int32, group string, fields ...string) *remoting.Command {
 		fields = append([]string{"topic", "T", "group", group, "timestamp", "-1", "isForce", "true"}, fields...)
-		return c.callAs(version, remoting.RequestInvokeBrokerToResetOffset, nil, fields...)
+		return c.CallAs(version, remoting.RequestInvokeBrokerToResetOffset, nil, fields...)
 	}
 	// Older tools look themselves then (GET_CONSUME_STATS) and commit.
-	want(t, reset(remoting.Version4_9_4, "partly"), remoting.ResponseConsumerNotOnline)
-	want(t, reset(remoting.Version4_9_4, "new"), 1, "THe consumer group <new> not exist")
-	want(t, reset(remoting.Version5_3_3, "none"), 1, "THe consumer group <none> not exist")
+	wire.Want(t, reset(remoting.Version4_9_4, "partly"), remoting.ResponseConsumerNotOnline)
+	wire.Want(t, reset(remoting.Version4_9_4, "new"), 1, "THe consumer group <new> not exist")
+	wire.Want(t, reset(remoting.Version5_3_3, "none"), 1, "THe consumer group <none> not exist")
 	for _, tc := range []struct {
 		group  string
 		fields []string
@@ -121,28 +124,28 @@ func TestResetOffsetOffline(t *testing.T) {
 		{"new", nil, []int64{2, 4, 1}},
 		{"new", []string{"timestamp", "0"}, []int64{0, 0, 0}},
 	} {
-		want(t, reset(remoting.Version5_3_3, tc.group, tc.fields...), 0)
+		wire.Want(t, reset(remoting.Version5_3_3, tc.group, tc.fields...), 0)
 		for queue, offset := range tc.want {
-			got, ok := n.tables.ConsumerOffset(tc.group, "T", int32(queue))
+			got, ok := n.Tables.ConsumerOffset(tc.group, "T", int32(queue))
 			if ok != (offset >= 0) || ok && got != offset {
 				t.Errorf("%s %v: queue %d is at %d (%v), want %d", tc.group, tc.fields, queue, got, ok, offset)
 			}
 		}
 	}
-	want(t, reset(remoting.Version5_3_3, "new", "queueId", "0", "offset", "3"), 1,
+	wire.Want(t, reset(remoting.Version5_3_3, "new", "queueId", "0", "offset", "3"), 1,
 		"Target offset 3 not in consume queue range [0-2]")
-	want(t, reset(remoting.Version5_3_3, "new", "queueId", "3"), 1, "topic T has 3 read queues, none with id 3")
+	wire.Want(t, reset(remoting.Version5_3_3, "new", "queueId", "3"), 1, "topic T has 3 read queues, none with id 3")
 }
 
 func TestConsumerStatus(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t)
-		c := n.dial()
+		n := brokertest.NewNode(t)
+		c := n.Dial()
 		status := func(fields ...string) *remoting.Command {
-			return c.call(remoting.RequestInvokeBrokerToGetConsumerStatus, nil,
+			return c.Call(remoting.RequestInvokeBrokerToGetConsumerStatus, nil,
 				append([]string{"topic", "T", "group", "g"}, fields...)...)
 		}
-		want(t, status(), 1, "No Any Consumer online in the consumer group: [g]")
+		wire.Want(t, status(), 1, "No Any Consumer online in the consumer group: [g]")
 		answer := func(offset string) func(cmd *remoting.Command) *remoting.Command {
 			return func(cmd *remoting.Command) *remoting.Command {
 				if cmd.Code != remoting.RequestGetConsumerStatusFromClient {
@@ -154,17 +157,18 @@ func TestConsumerStatus(t *testing.T) {
 				}
 			}
 		}
-		n.consumer("a@1", "g", "T", answer("7"))
-		n.consumer("b@2", "g", "T", answer("nonsense"))
-		n.consumer("c@3", "g", "T", func(cmd *remoting.Command) *remoting.Command { return &remoting.Command{Code: 1} })
+		n.Consumer("a@1", "g", "T", answer("7"))
+		n.Consumer("b@2", "g", "T", answer("nonsense"))
+		n.Consumer("c@3", "g", "T", func(cmd *remoting.Command) *remoting.Command { return &remoting.Command{Code: 1} })
 		const a = `{"consumerTable":{"a@1":{{"brokerName":"peer-a","queueId":0,"topic":"T"}:7}},"messageQueueTable":{}}`
-		if r := want(t, status(), 0); string(r.Body) != a {
+		if r := wire.Want(t, status(), 0); string(r.Body) != a {
 			t.Errorf("%s", r.Body)
 		}
-		if r := want(t, status("clientAddr", "a@1"), 0); string(r.Body) != a {
+		if r := wire.Want(t, status("clientAddr", "a@1"), 0); string(r.Body) != a {
 			t.Errorf("%s", r.Body)
 		}
-		if r := want(t, status("clientAddr", "z@9"), 0); string(r.Body) != `{"consumerTable":{},"messageQueueTable":{}}` {
+		if r := wire.Want(t, status("clientAddr", "z@9"),
+			0); string(r.Body) != `{"consumerTable":{},"messageQueueTable":{}}` {
 			t.Errorf("%s", r.Body)
 		}
 	})
@@ -172,60 +176,60 @@ func TestConsumerStatus(t *testing.T) {
 
 func TestCallConsumer(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t)
-		n.putTopic("T", 1)
-		c := n.dial()
-		n.fill(c, "T", 0, "tag")
+		n := brokertest.NewNode(t)
+		n.PutTopic("T", 1)
+		c := n.Dial()
+		n.Fill(c, "T", 0, "tag")
 		info := func(id string) *remoting.Command {
-			return c.call(remoting.RequestGetConsumerRunningInfo, nil, "consumerGroup", "g", "clientId", id,
+			return c.Call(remoting.RequestGetConsumerRunningInfo, nil, "consumerGroup", "g", "clientId", id,
 				"jstackEnable",
 				"true")
 		}
-		want(t, info("a@1"), 1, "The Consumer <g> <a@1> not online")
-		n.consumer("a@1", "g", "T", func(cmd *remoting.Command) *remoting.Command {
+		wire.Want(t, info("a@1"), 1, "The Consumer <g> <a@1> not online")
+		n.Consumer("a@1", "g", "T", func(cmd *remoting.Command) *remoting.Command {
 			return &remoting.Command{
 				Remark: "mine",
 				Body: append([]byte(`{{"odd":1}:`+cmd.GetString("jstackEnable")+`,"b":"`+cmd.GetString("brokerName")+
 					`"}`), cmd.Body...),
 			}
 		})
-		if r := want(t, info("a@1"), 0, "mine"); string(r.Body) != `{{"odd":1}:true,"b":""}` {
+		if r := wire.Want(t, info("a@1"), 0, "mine"); string(r.Body) != `{{"odd":1}:true,"b":""}` {
 			t.Errorf("%s", r.Body)
 		}
-		stored := n.stored("T", 0, 0)
+		stored := n.Stored("T", 0, 0)
 		directly := func(id, msgID string) *remoting.Command {
-			return c.call(remoting.RequestConsumeMessageDirectly, nil, "consumerGroup", "g", "clientId", id, "msgId",
+			return c.Call(remoting.RequestConsumeMessageDirectly, nil, "consumerGroup", "g", "clientId", id, "msgId",
 				msgID)
 		}
 		id := string(record.AppendMessageID(nil, stored.StoreHost, stored.PhyOffset))
-		r := want(t, directly("a@1", id), 0)
+		r := wire.Want(t, directly("a@1", id), 0)
 		const head = `{{"odd":1}:,"b":"peer-a"}`
 		if !strings.HasPrefix(string(r.Body), head) || record.View(r.Body[len(head):]).PhyOffset() != stored.PhyOffset {
 			t.Errorf("%q", r.Body)
 		}
-		want(t, directly("z@9", id), 1, "The Consumer <g> <z@9> not online")
-		want(t, directly("a@1", string(record.AppendMessageID(nil, stored.StoreHost, 1<<40))), 1,
+		wire.Want(t, directly("z@9", id), 1, "The Consumer <g> <z@9> not online")
+		wire.Want(t, directly("a@1", string(record.AppendMessageID(nil, stored.StoreHost, 1<<40))), 1,
 			"can not find message by the offset, 1099511627776")
 		if r := directly("a@1", "nonsense"); r.Code != 1 {
 			t.Errorf("%+v", r)
 		}
-		gone := n.consumer("gone@1", "g", "T", nil)
+		gone := n.Consumer("gone@1", "g", "T", nil)
 		go func() {
-			gone.request(remoting.RequestGetConsumerRunningInfo)
+			gone.Request(remoting.RequestGetConsumerRunningInfo)
 			_ = gone.Close()
 		}()
 		if r := info("gone@1"); r.Code != 1 ||
 			!strings.HasPrefix(r.Remark, "invoke consumer <g> <gone@1> Exception: ") {
 			t.Errorf("%+v", r)
 		}
-		old := request(remoting.RequestHeartBeat, heartbeatBody("old@3", "g", "T"))
+		old := wire.Request(remoting.RequestHeartBeat, wire.HeartbeatBody("old@3", "g", "T"))
 		old.Version = 61
-		ctx, cancel := context.WithTimeout(t.Context(), waitLong)
+		ctx, cancel := context.WithTimeout(t.Context(), brokertest.Patience)
 		defer cancel()
-		if _, err := n.dial().Invoke(ctx, old); err != nil {
+		if _, err := n.Dial().Invoke(ctx, old); err != nil {
 			t.Fatal(err)
 		}
-		want(t, info("old@3"), 1,
+		wire.Want(t, info("old@3"), 1,
 			"The Consumer <old@3> Version <61> too low to finish, please upgrade it to V3_1_8_SNAPSHOT")
 	})
 }
@@ -233,10 +237,10 @@ func TestCallConsumer(t *testing.T) {
 // TestProducersElsewhere: producers are connected to one node only, and any node can list them.
 func TestProducersElsewhere(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		one := newNode(t)
+		one := brokertest.NewNode(t)
 		var peer atomic.Pointer[client.Client]
-		two := newNode(t, func(c *config) {
-			c.others = func() []string { return []string{"one", "down"} }
+		two := brokertest.NewNode(t, func(c *brokertest.Config) {
+			c.Others = func() []string { return []string{"one", "down"} }
 			c.Ask = func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error) {
 				if addr == "down" {
 					return nil, errTest
@@ -244,18 +248,19 @@ func TestProducersElsewhere(t *testing.T) {
 				return peer.Load().Invoke(ctx, cmd)
 			}
 		})
-		peer.Store(one.dial().Client)
-		one.dial().beat("a@1", "g", "T")
-		c := two.dial()
-		c.beat("b@2", "h", "T")
-		if r := want(t, c.call(remoting.RequestGetProducerConnectionList, nil, "producerGroup", "pg-g"),
+		peer.Store(one.Dial().Client)
+		one.Dial().Beat("a@1", "g", "T")
+		c := two.Dial()
+		c.Beat("b@2", "h", "T")
+		if r := wire.Want(t, c.Call(remoting.RequestGetProducerConnectionList, nil, "producerGroup", "pg-g"),
 			0); !strings.Contains(string(r.Body), `"clientId":"a@1"`) {
 			t.Errorf("%s", r.Body)
 		}
-		want(t, c.call(remoting.RequestGetProducerConnectionList, nil, "producerGroup", "none"), 1,
+		wire.Want(t, c.Call(remoting.RequestGetProducerConnectionList, nil, "producerGroup", "none"), 1,
 			"the producer group[none] not exist")
 		var all remoting.AllProducers
-		if err := json.Unmarshal(want(t, c.call(remoting.RequestGetAllProducerInfo, nil), 0).Body, &all); err != nil ||
+		if err := json.Unmarshal(wire.Want(t, c.Call(remoting.RequestGetAllProducerInfo, nil), 0).Body,
+			&all); err != nil ||
 			len(all.Data) != 2 {
 			t.Fatalf("%+v %v", all, err)
 		}
@@ -265,12 +270,14 @@ func TestProducersElsewhere(t *testing.T) {
 			t.Errorf("%+v", p)
 		}
 		// A client that two nodes know is listed once, with its newest heartbeat.
-		two.clock.Add(int64(time.Second))
-		c.beat("a@1", "g", "T")
+		two.Clock.Add(int64(time.Second))
+		c.Beat("a@1", "g", "T")
 		before := all.Data["pg-g"][0].LastUpdate
-		must(json.Unmarshal(want(t, c.call(remoting.RequestGetAllProducerInfo, nil), 0).Body, &all))
+		brokertest.Must(json.Unmarshal(wire.Want(t, c.Call(remoting.RequestGetAllProducerInfo, nil), 0).Body, &all))
 		if p := all.Data["pg-g"]; len(p) != 1 || p[0].LastUpdate <= before {
 			t.Errorf("merged %+v", p)
 		}
 	})
 }
+
+var errTest = errors.New("test error")

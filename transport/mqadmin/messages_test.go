@@ -8,12 +8,14 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/scripts/testkit"
+	"raftmq/scripts/testkit/wire"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/remoting"
 )
 
 // withIndex gives the node's store a small key index.
-func withIndex(o *config) {
-	o.store.MessageIndexEnable, o.store.MaxHashSlotNum, o.store.MaxIndexNum = true, 100, 1000
+func withIndex(o *brokertest.Config) {
+	o.StoreConfig.MessageIndexEnable, o.StoreConfig.MaxHashSlotNum, o.StoreConfig.MaxIndexNum = true, 100, 1000
 }
 
 // TestQueryMessage: codes, remarks and ext names are those of the captured cases "broker/query by key", "… unique
@@ -21,19 +23,19 @@ func withIndex(o *config) {
 func TestQueryMessage(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t, withIndex)
-		n.putTopic("T", 2)
-		c := n.dial()
+		n := brokertest.NewNode(t, withIndex)
+		n.PutTopic("T", 2)
+		c := n.Dial()
 		for i := range 40 {
 			props := fmt.Sprintf("KEYS\x01Aa k%d\x02UNIQ_KEY\x01U%d", i, i)
 			if i%2 == 1 {
 				props = "KEYS\x01BB" // the same hash
 			}
-			want(t, c.send("T", i%2, props, []byte{byte(i)}), 0)
+			wire.Want(t, c.Send("T", i%2, props, []byte{byte(i)}), 0)
 		}
 		bodies := func(r *remoting.Command) (got []byte) {
 			t.Helper()
-			for _, m := range records(t, r.Body) {
+			for _, m := range wire.Records(t, r.Body) {
 				got = append(got, m.Body[0])
 			}
 			return got
@@ -57,14 +59,16 @@ func TestQueryMessage(t *testing.T) {
 			{"None", "Aa", 32, false, notFound, nil},
 			{"T", "", 32, false, notFound, nil},
 		} {
-			r := want(t, c.call(remoting.RequestQueryMessage, nil, queryFields(q.topic, q.key, q.max, q.unique)...),
+			r := wire.Want(t, c.Call(remoting.RequestQueryMessage, nil,
+				wire.QueryFields(q.topic, q.key, q.max, q.unique)...),
 				q.code)
 			if got := bodies(r); !slices.Equal(got, q.want) {
 				t.Errorf("%+v: %v", q, got)
 			}
 			var h remoting.QueryMessageResponse
-			if err := h.Decode(r); err != nil || extNames(r) != "indexLastUpdatePhyoffset indexLastUpdateTimestamp" {
-				t.Errorf("%+v: ext %q, %v", q, extNames(r), err)
+			if err := h.Decode(r); err != nil ||
+				wire.ExtNames(r) != "indexLastUpdatePhyoffset indexLastUpdateTimestamp" {
+				t.Errorf("%+v: ext %q, %v", q, wire.ExtNames(r), err)
 			}
 			if (h.IndexLastUpdateTimestamp > 0) != (q.code == found) {
 				t.Errorf("%+v: %+v", q, h)
@@ -73,17 +77,17 @@ func TestQueryMessage(t *testing.T) {
 				t.Errorf("%+v: %q", q, r.Remark)
 			}
 		}
-		if r := c.call(remoting.RequestQueryMessage, nil, "topic", "T", "key", "k"); r.Code != 1 ||
+		if r := c.Call(remoting.RequestQueryMessage, nil, "topic", "T", "key", "k"); r.Code != 1 ||
 			!strings.Contains(r.Remark, "maxNum") {
 			t.Errorf("without maxNum: %d %q", r.Code, r.Remark)
 		}
 		// A follower gives what it has; "nothing" only the leader may say.
-		n.raft.Follow(2, "n2")
-		r := want(t, c.call(remoting.RequestQueryMessage, nil, queryFields("T", "k4", 32, false)...), 0)
+		n.Raft.Follow(2, "n2")
+		r := wire.Want(t, c.Call(remoting.RequestQueryMessage, nil, wire.QueryFields("T", "k4", 32, false)...), 0)
 		if got := bodies(r); !slices.Equal(got, []byte{4}) {
 			t.Errorf("follower: %v", got)
 		}
-		want(t, c.call(remoting.RequestQueryMessage, nil, queryFields("T", "none", 32, false)...),
+		wire.Want(t, c.Call(remoting.RequestQueryMessage, nil, wire.QueryFields("T", "none", 32, false)...),
 			remoting.ResponseServiceNotAvailable)
 	})
 }
@@ -91,8 +95,8 @@ func TestQueryMessage(t *testing.T) {
 // TestQueryMessageWithoutIndex: "not found" would be a guess.
 func TestQueryMessageWithoutIndex(t *testing.T) {
 	t.Parallel()
-	n := newNode(t, func(o *config) { o.store.MessageIndexEnable = false })
-	r := n.dial().call(remoting.RequestQueryMessage, nil, queryFields("T", "k", 32, false)...)
+	n := brokertest.NewNode(t, func(o *brokertest.Config) { o.StoreConfig.MessageIndexEnable = false })
+	r := n.Dial().Call(remoting.RequestQueryMessage, nil, wire.QueryFields("T", "k", 32, false)...)
 	if r.Code != remoting.ResponseSystemError || !strings.Contains(r.Remark, "messageIndexEnable") {
 		t.Errorf("%d %q", r.Code, r.Remark)
 	}
@@ -102,16 +106,16 @@ func TestQueryMessageWithoutIndex(t *testing.T) {
 func TestViewMessageByID(t *testing.T) {
 	t.Parallel()
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t, withIndex)
-		n.putTopic("T", 1)
-		c := n.dial()
-		sent := want(t, c.send("T", 0, "KEYS\x01k", []byte("body")), 0)
+		n := brokertest.NewNode(t, withIndex)
+		n.PutTopic("T", 1)
+		c := n.Dial()
+		sent := wire.Want(t, c.Send("T", 0, "KEYS\x01k", []byte("body")), 0)
 		_, phyOffset, err := record.ParseMessageID(sent.GetString("msgId"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		view := want(t, c.call(remoting.RequestViewMessageByID, nil, "offset", fmt.Sprint(phyOffset)), 0)
-		query := want(t, c.call(remoting.RequestQueryMessage, nil, queryFields("T", "k", 32, false)...), 0)
+		view := wire.Want(t, c.Call(remoting.RequestViewMessageByID, nil, "offset", fmt.Sprint(phyOffset)), 0)
+		query := wire.Want(t, c.Call(remoting.RequestQueryMessage, nil, wire.QueryFields("T", "k", 32, false)...), 0)
 		if len(view.Body) == 0 || !slices.Equal(view.Body, query.Body) {
 			t.Errorf("view %d bytes, query %d bytes", len(view.Body), len(query.Body))
 		}

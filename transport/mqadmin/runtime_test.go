@@ -8,17 +8,18 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit/wire"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/remoting"
 )
 
 // TestRuntimeInfoKeys: every key of a real broker's answer is there, and each value has the form of its.
 func TestRuntimeInfoKeys(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 1)
-	c := n.dial()
-	n.fill(c, "T", 0, "", "")
-	want(t, c.send("T", 0, "DELAY\x011", []byte("later")), 0)
-	got := wire.RuntimeInfo(t, c.call(remoting.RequestGetBrokerRuntimeInfo, nil))
+	n := brokertest.NewNode(t)
+	n.PutTopic("T", 1)
+	c := n.Dial()
+	n.Fill(c, "T", 0, "", "")
+	wire.Want(t, c.Send("T", 0, "DELAY\x011", []byte("later")), 0)
+	got := wire.RuntimeInfo(t, c.Call(remoting.RequestGetBrokerRuntimeInfo, nil))
 	f, err := os.Open("testdata/mqadmin-brokerStatus-4.9.4.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +34,7 @@ func TestRuntimeInfoKeys(t *testing.T) {
 		}
 		keys++
 		if strings.HasPrefix(key, "commitLogDiskRatio_") {
-			key = "commitLogDiskRatio_" + n.store.Space().CommitLog.Path
+			key = "commitLogDiskRatio_" + n.Store.Space().CommitLog.Path
 		}
 		if _, ok := got[key]; !ok {
 			t.Errorf("%s is missing", key)

@@ -1,4 +1,4 @@
-package mqadmin_test
+package resources_test
 
 import (
 	"fmt"
@@ -6,33 +6,36 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/scripts/testkit/wire"
 	"raftmq/transport/api"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/remoting"
 )
 
 // TestListPages: pages bring each entry once, in order, with what was asked for.
 func TestListPages(t *testing.T) {
-	n := newNode(t)
+	n := brokertest.NewNode(t)
 	for i := range 25 {
-		n.putTopic(fmt.Sprintf("Orders-%02d", i), 2)
-		must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup(fmt.Sprintf("billing-%02d", i))}))
+		n.PutTopic(fmt.Sprintf("Orders-%02d", i), 2)
+		brokertest.Must(n.Tables.PutGroup(command.GroupPut{Group: command.DefaultGroup(fmt.Sprintf("billing-%02d",
+			i))}))
 	}
-	n.putTopic("%RETRY%billing-03", 1)
-	n.putTopic("%DLQ%billing-03", 1)
-	c := n.dial()
+	n.PutTopic("%RETRY%billing-03", 1)
+	n.PutTopic("%DLQ%billing-03", 1)
+	c := n.Dial()
 	for range 3 {
-		want(t, c.send("Orders-07", 1, "", []byte("x")), 0)
-		want(t, c.send("%RETRY%billing-03", 0, "", []byte("x")), 0)
-		want(t, c.send("%DLQ%billing-03", 0, "", []byte("x")), 0)
+		wire.Want(t, c.Send("Orders-07", 1, "", []byte("x")), 0)
+		wire.Want(t, c.Send("%RETRY%billing-03", 0, "", []byte("x")), 0)
+		wire.Want(t, c.Send("%DLQ%billing-03", 0, "", []byte("x")), 0)
 	}
-	commitOffsets(n, "billing-03", "Orders-07", 0, 1)
-	commitOffsets(n, "billing-03", "%RETRY%billing-03", 2)
-	n.consumer("a@1", "billing-04", "Orders-07", nil)
+	brokertest.CommitOffsets(n, "billing-03", "Orders-07", 0, 1)
+	brokertest.CommitOffsets(n, "billing-03", "%RETRY%billing-03", 2)
+	n.Consumer("a@1", "billing-04", "Orders-07", nil)
 
 	var topics []string
 	messages := map[string]int64{}
 	for req := (api.ListRequest{Limit: 7, Match: "orders"}); ; {
-		page, err := n.actions.ListTopics(t.Context(), req)
+		page, err := n.Actions.ListTopics(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,14 +55,14 @@ func TestListPages(t *testing.T) {
 		messages["Orders-07"] != 3 || messages["Orders-08"] != 0 {
 		t.Errorf("%s, %v", got, messages)
 	}
-	n.putTopic("New", 1) // the sorted list is made again
-	a, err := n.actions.ListTopics(t.Context(), api.ListRequest{Match: "n", All: true})
+	n.PutTopic("New", 1) // the sorted list is made again
+	a, err := n.Actions.ListTopics(t.Context(), api.ListRequest{Match: "n", All: true})
 	if page := a; err != nil || page.Topics[0].Topic != "%DLQ%billing-03" ||
 		!page.Topics[0].System || !containsTopic(page, "New") {
 		t.Errorf("%+v, %v", page, err)
 	}
 
-	page, err := n.actions.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
+	page, err := n.Actions.ListGroups(t.Context(), api.ListRequest{Limit: 2, After: "billing-02"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +77,7 @@ func TestListPages(t *testing.T) {
 	}) || page.Groups[1].Members != 1 || page.Groups[1].ConsumeType != remoting.ConsumePassively {
 		t.Errorf("%+v", page)
 	}
-	if a, err := n.actions.ListGroups(t.Context(), api.ListRequest{}); err != nil ||
+	if a, err := n.Actions.ListGroups(t.Context(), api.ListRequest{}); err != nil ||
 		len(a.Groups) != 25 {
 		t.Errorf("the broker's own groups are listed: %+v, %v", a, err)
 	}

@@ -1,24 +1,26 @@
-package mqadmin_test
+package resources_test
 
 import (
 	"strings"
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/scripts/testkit"
 	"raftmq/transport/api"
+	"raftmq/transport/broker/brokertest"
 	"raftmq/transport/remoting"
 )
 
 // TestResetOffsets: consumers of the topic are notified; without any, the offsets are stored.
 func TestResetOffsets(t *testing.T) {
-	n := newNode(t)
-	n.putTopic("T", 2)
-	n.putTopic("Other", 1)
-	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
-	c := n.dial()
-	n.fill(c, "T", 0, "", "", "")
+	n := brokertest.NewNode(t)
+	n.PutTopic("T", 2)
+	n.PutTopic("Other", 1)
+	brokertest.Must(n.Tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
+	c := n.Dial()
+	n.Fill(c, "T", 0, "", "", "")
 	reset := func(topic string, offsets map[int32]int64) (int, error) {
-		a, err := n.actions.ResetOffsets(t.Context(), api.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
+		a, err := n.Actions.ResetOffsets(t.Context(), api.ResetRequest{Group: "g", Topic: topic, Offsets: offsets})
 		if err != nil {
 			return 0, err
 		}
@@ -40,7 +42,7 @@ func TestResetOffsets(t *testing.T) {
 	}
 	stored := func(want int64) {
 		t.Helper()
-		if o, _ := n.tables.ConsumerOffset("g", "T", 0); o != want {
+		if o, _ := n.Tables.ConsumerOffset("g", "T", 0); o != want {
 			t.Errorf("stored %d, want %d", o, want)
 		}
 	}
@@ -48,20 +50,20 @@ func TestResetOffsets(t *testing.T) {
 		t.Errorf("no consumer online: %d notified, %v", notified, err)
 	}
 	stored(2)
-	other := n.consumer("o@1", "g", "Other", nil)
+	other := n.Consumer("o@1", "g", "Other", nil)
 	if notified, err := reset("T", map[int32]int64{0: 1}); notified != 0 || err != nil {
 		t.Errorf("consumers of another topic: %d notified, %v", notified, err)
 	}
 	stored(1)
 	_ = other.Close()
-	eventually(t, "it is gone", func() bool { return len(n.groups.Members("g")) == 0 })
-	a := n.consumer("a@1", "g", "T", nil)
+	testkit.Eventually(t, "it is gone", func() bool { return len(n.Clients.Members("g")) == 0 })
+	a := n.Consumer("a@1", "g", "T", nil)
 	if notified, err := reset("T", map[int32]int64{0: 3}); notified != 1 || err != nil {
 		t.Errorf("online: %d notified, %v", notified, err)
 	}
 	stored(1) // the consumer stores it
 	var got remoting.OffsetTable
-	if err := got.Decode(a.request(remoting.RequestResetConsumerClientOffset).Body); err != nil ||
+	if err := got.Decode(a.Request(remoting.RequestResetConsumerClientOffset).Body); err != nil ||
 		len(got.OffsetTable) != 1 || got.OffsetTable[0].Offset != 3 {
 		t.Errorf("sent %+v, %v", got, err)
 	}
