@@ -23,12 +23,13 @@ import (
 )
 
 func newGroupCommand() *cobra.Command {
-	return cli.Parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:   "group",
 		Short: "List, describe, reset, change and delete consumer groups",
 	}, newGroupListCommand(), newGroupDescribeCommand(), newGroupResetCommand(), newGroupSetCommand(),
-		newGroupModeCommand(), newGroupInFlightCommand(), newGroupReleaseCommand(), newGroupDeadLetterCommand(),
-		newGroupDeleteCommand())
+		newGroupModeCommand(), newGroupDeleteCommand())
+	cmd.AddCommand(inFlightCommands()...)
+	return cmd
 }
 
 func newGroupListCommand() *cobra.Command {

@@ -19,6 +19,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
+func inFlightCommands() []*cobra.Command {
+	return []*cobra.Command{newGroupInFlightCommand(), newGroupReleaseCommand(), newGroupDeadLetterCommand()}
+}
+
 func newGroupInFlightCommand() *cobra.Command {
 	client, from, most := "", "", 20
 	cmd := cli.Asks(&cobra.Command{
