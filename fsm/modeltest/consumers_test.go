@@ -75,6 +75,8 @@ type received struct {
 	until      time.Time    // the end of the invisible time, as the client knows it
 	answer     int          // numbers the answers to receives
 	done       bool
+	// acknowledged says that another delivery of the same record was acknowledged.
+	acknowledged bool
 }
 
 // start starts a consumer, and adds a topic to the group's subscriptions. It replaces the consumers of another client,
@@ -536,10 +538,24 @@ func (w *world) ack(c *consumer, r *received) (ok bool) {
 		ok, err = b.ack(c.group, r.topic, r.handle)
 		return err
 	})
-	if w.note("acknowledgement", c.group, r.id, ok, err); ok && (c.overGRPC() || !w.isBehind(c.group, r.id)) {
+	w.note("acknowledgement", c.group, r.id, ok, err)
+	if ok && !r.acknowledged && (c.overGRPC() || !w.isBehind(c.group, r.id)) {
 		w.finish(c.group, r.id)
+		w.markAcknowledged(c.group, r)
 	}
 	return ok
+}
+
+// markAcknowledged marks the other deliveries of the same record, which consumers have after an operator's release.
+// Their acknowledgements succeed too, but finish no further copy.
+func (w *world) markAcknowledged(group string, r *received) {
+	for _, member := range w.members[group] {
+		for _, other := range member.cache {
+			if other.id == r.id && other.on == r.on && other.stored.PhyOffset == r.stored.PhyOffset {
+				other.acknowledged = true
+			}
+		}
+	}
 }
 
 // dropMessageGroup is what a consumer of FIFO messages does after one that it could not finish: it leaves the later
