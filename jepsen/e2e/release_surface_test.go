@@ -146,6 +146,8 @@ store export-config DIR/data --out DIR/config
 server --check --node-id n1 --data-dir DIR/empty --bootstrap-expect 1 --advertise-host 127.0.0.1
 node drain --detach --name-servers FOLLOWER
 node drain --cancel --name-servers FOLLOWER
+bucket check DIR/bucket
+! cluster retire none
 ! cluster remove n7
 ! cluster add n7 --promote
 ! cluster transfer --to n7
@@ -177,10 +179,24 @@ dlq show retried-released
 dlq export retried-released
 dlq resend retried-released --dry-run
 dlq discard retried-released --all --dry-run
+group in-flight popped-released
+! group release NEW --client none
+! group dead-letter NEW --id ID
+transaction list
+! transaction check --topic NEW ID
+! transaction commit --topic NEW ID
+! transaction rollback --topic NEW ID
+quota set NEW --max-stored 1GiB
+quota list
+quota delete NEW
+topic restore plain-released DIR/backup --into NEW-copy --dry-run
+topic purge NEW
 timer list --handles
 timer recall --topic timer-released HANDLE
 group delete NEW --force
 topic delete NEW
+apply DIR/apply.yaml
+export
 bench --topic NEW --create --duration 1s --warmup 0s --rate 100
 user create NEW
 user set NEW --new-secret
@@ -211,6 +227,7 @@ debug bundle --output DIR/bundle.tgz --cpu-profile 0s
 // untriedCommands would change the cluster's members or keys, or need a store of RocketMQ. Only their flags are
 // compared.
 const untriedCommands = `
+cluster first-start
 cluster import
 node advertise
 node leave
@@ -225,8 +242,13 @@ func (r *released) commands(bin string, offered map[string][]string, run string)
 	facts := surface{}
 	for _, format := range []string{"", "--json"} {
 		dir := r.t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "broker.conf"), []byte("brokerName=b\n"), 0o600); err != nil {
-			r.t.Fatal(err)
+		for name, text := range map[string]string{
+			"broker.conf": "brokerName=b\n",
+			"apply.yaml":  "topics:\n  applied-" + run + format + ": {queues: 2}\n",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+				r.t.Fatal(err)
+			}
 		}
 		fill := r.placeholders(run+format, dir)
 		for _, line := range lines(commandLines) {
@@ -247,7 +269,7 @@ func (r *released) commands(bin string, offered map[string][]string, run string)
 			}
 			facts.add("%s: exit status %d", line, cmd.ProcessState.ExitCode())
 			if !facts.addJSON(line, out) {
-				facts.addColumns(line, string(out), r.level == releaseLevels[thirdRelease])
+				facts.addColumns(line, string(out), r.level >= releaseLevels[thirdRelease])
 			}
 		}
 	}
@@ -378,6 +400,16 @@ GET /metrics
 POST /v1/cluster/transfer {}
 `
 
+// fourthReleasePages are more requests, which releases from 0.4 on have.
+const fourthReleasePages = `
+GET /v1/broker-groups
+GET /v1/groups/popped-released/in-flight
+GET /v1/dead-letters/retried-released/export
+GET /v1/transactions
+GET /v1/quotas
+POST /v1/topics/plain-released {"retention":"48"}
+`
+
 // pages asks for all pages while a consumer is connected.
 func (r *released) pages(run string) surface {
 	facts, leader := surface{}, r.leaderNode().Index
@@ -395,10 +427,16 @@ func (r *released) pages(run string) surface {
 	defer stop()
 	eventually(r.t, time.Minute, "a delivery", func() bool { return len(box.bodies()) > 0 })
 	web := r.browser()
-	for _, line := range lines(pageLines) {
+	requests := lines(pageLines)
+	if r.level >= releaseLevels[fourthRelease] {
+		// A reset reports redeliveries only if it moves the consumer group back.
+		r.tool("group", "reset", "retried-released", "--topic", "retried-released", "--to", "last")
+		requests = append(lines(fourthReleasePages), requests...)
+	}
+	for _, line := range requests {
 		resp, body := web(leader, fill.Replace(line))
 		if resp.StatusCode >= 300 {
-			if r.level == releaseLevels[thirdRelease] {
+			if r.level >= releaseLevels[thirdRelease] {
 				r.t.Errorf("%s: %s %s", line, resp.Status, body)
 			}
 			continue

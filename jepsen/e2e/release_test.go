@@ -22,10 +22,11 @@ const (
 	firstRelease  = "9a09031"
 	secondRelease = "ac4ea71"
 	thirdRelease  = "88ee2c3"
+	fourthRelease = "ef36977"
 )
 
 // releaseLevels are the highest feature levels of the releases.
-var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5}
+var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5, fourthRelease: 6}
 
 var (
 	releaseBuilds sync.Map // of commits to functions that build them once
