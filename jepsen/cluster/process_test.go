@@ -32,7 +32,7 @@ func testBinary(t *testing.T) string {
 func TestHelperListen(t *testing.T) {
 	addr := os.Getenv(helperEnv)
 	if addr == "" {
-		t.Skip("only a helper process")
+		t.Skip("this is no test: other tests start it as a process")
 	}
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)

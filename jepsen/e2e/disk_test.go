@@ -33,7 +33,7 @@ func limitDisks(t *testing.T, c *cluster.Cluster) {
 			t.Fatal(err)
 		}
 		if err := syscall.Mount("tmpfs", n.DataDir, "tmpfs", 0, "size=96m"); err != nil {
-			t.Skipf("no file system of a limited size: %v", err)
+			t.Skipf("it needs root, to mount a small file system: %v", err)
 		}
 		t.Cleanup(func() {
 			if err := syscall.Unmount(n.DataDir, syscall.MNT_DETACH); err != nil {

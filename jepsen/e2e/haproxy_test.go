@@ -73,7 +73,7 @@ func TestHAProxy(t *testing.T) {
 	nightly(t)
 	t.Parallel()
 	if _, err := exec.LookPath("haproxy"); err != nil {
-		t.Skip("no haproxy on this machine")
+		t.Skip("install haproxy")
 	}
 	address := freePort(t)
 	c := startCluster(t, cluster.Config{Flags: append(jepsen.DefaultFlags(), "--leader-address", address)})
@@ -154,7 +154,7 @@ func TestLeaderChangeGaps(t *testing.T) {
 				proxied := strings.HasPrefix(way, "haproxy")
 				if proxied {
 					if _, err := exec.LookPath("haproxy"); err != nil {
-						t.Skip("no haproxy on this machine")
+						t.Skip("install haproxy")
 					}
 					flags = append(flags, "--leader-address", address)
 				}

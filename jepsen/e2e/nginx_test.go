@@ -57,7 +57,7 @@ func TestGRPCBehindNginx(t *testing.T) {
 	nightly(t)
 	t.Parallel()
 	if _, err := exec.LookPath("nginx"); err != nil {
-		t.Skip("no nginx on this machine")
+		t.Skip("install nginx")
 	}
 	c := startCluster(t, cluster.Config{
 		Flags: steadyFlags("--transaction-timeout", "1s", "--transaction-check-interval", "1s"),

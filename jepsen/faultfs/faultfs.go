@@ -37,7 +37,7 @@ import (
 )
 
 // ErrUnavailable: FUSE cannot be used on this machine.
-var ErrUnavailable = errors.New("faultfs: FUSE is not available")
+var ErrUnavailable = errors.New("faultfs: FUSE is not available; it needs root and /dev/fuse")
 
 // Op is what a Hook is asked about.
 type Op string

@@ -313,7 +313,7 @@ const mappedEnv = "RAFTMQ_TEST_FAULTFS_MAPPED"
 func TestHelperMapped(t *testing.T) {
 	path := os.Getenv(mappedEnv)
 	if path == "" {
-		t.Skip("only a helper process")
+		t.Skip("this is no test: other tests start it as a process")
 	}
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	must(t, err)

@@ -25,7 +25,7 @@ const argsEnv = "RAFTMQ_TEST_ARGS"
 func TestHelperServer(t *testing.T) {
 	args := strings.Fields(os.Getenv(argsEnv))
 	if len(args) == 0 {
-		t.Skip("only a helper process")
+		t.Skip("this is no test: other tests start it as a process")
 	}
 	term := make(chan os.Signal, 1)
 	signal.Notify(term, syscall.SIGTERM)

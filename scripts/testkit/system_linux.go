@@ -12,7 +12,7 @@ import (
 func SmallDisk(t *testing.T, dir string, mib int) {
 	t.Helper()
 	if err := unix.Mount("raftmq-test", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", mib)); err != nil {
-		t.Skipf("no file system of a limited size: %v", err)
+		t.Skipf("it needs root, to mount a small file system: %v", err)
 	}
 	t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
