@@ -6,23 +6,22 @@ import (
 	"slices"
 	"strings"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/phrase"
+	"raftmq/fsm/settings"
 )
 
-// topicAttribute is one that a topic may have (RocketMQ TopicAttributes).
-type topicAttribute struct {
+// otherAttributes are the attributes that a topic may have beside its settings (RocketMQ TopicAttributes).
+var otherAttributes = map[string]struct {
 	values     []string
 	changeable bool
-}
+	level      command.Level
+}{
+	"queue.type":     {values: []string{"SimpleCQ"}},
+	"cleanup.policy": {values: []string{"DELETE"}},
 
-var topicAttributes = map[string]topicAttribute{
-	"message.type":   {append([]string{"UNSPECIFIED"}, metadata.MessageTypes...), true},
-	"queue.type":     {[]string{"SimpleCQ"}, false},
-	"cleanup.policy": {[]string{"DELETE"}, false},
-
-	command.KeepQueuesAttribute: {[]string{"true", "false"}, true},
+	command.KeepQueuesAttribute: {values: []string{"true", "false"}, changeable: true, level: command.LevelOutages},
 }
 
 // ParseAttributeChanges reads the changes of a request, as in "+message.type=FIFO,-queue.type".
@@ -38,110 +37,77 @@ func ParseAttributeChanges(text string) (map[string]string, error) {
 	return metadata.ParseAttributes(text), nil
 }
 
-// alterAttributes applies changes, whose names begin with + or -, to the attributes of a topic (RocketMQ
-// AttributeUtil). Attributes that are not named stay.
-func (c Catalog) alterAttributes(have, changes map[string]string, exists bool) error {
-	for _, signed := range slices.Sorted(maps.Keys(changes)) {
-		name, add := strings.CutPrefix(signed, "+")
-		if !add {
-			var remove bool
-			if name, remove = strings.CutPrefix(signed, "-"); !remove {
-				return fmt.Errorf("wrong format key: %s: it begins with + or -", signed)
-			}
+// alterAttribute applies a change, whose name begins with + or -, to the attributes of a topic (RocketMQ
+// AttributeUtil).
+func (c Catalog) alterAttribute(t *metadata.Topic, signed, value string, exists bool) error {
+	add := strings.HasPrefix(signed, "+")
+	if !add && !strings.HasPrefix(signed, "-") {
+		return fmt.Errorf("wrong format key: %s: it begins with + or -", signed)
+	}
+	name := signed[1:]
+	setting := settings.OfTopics.ByAttribute(name)
+	other, isOther := otherAttributes[name]
+	old, had := t.Attributes()[name]
+	switch {
+	case setting == nil && !isOther:
+		return fmt.Errorf("unsupported key: %s", name)
+	case !add && !had && (isOther || setting.Key == settings.MessageType):
+		return fmt.Errorf("attempt to delete a nonexistent key: %s", name)
+	case setting != nil: // Its row has the rules.
+	case add && !slices.Contains(other.values, value):
+		return fmt.Errorf("attribute %s is %q, allowed are %s", name, value, strings.Join(other.values, ", "))
+	case c.Tables.Level() < other.level:
+		return settings.LevelError("attribute "+name, other.level)
+	case exists && !other.changeable && (!add || old != value):
+		return fmt.Errorf("attempt to update an unchangeable attribute. key: %s", name)
+	}
+	if add {
+		return t.SetAttribute(name, value)
+	}
+	t.DeleteAttribute(name)
+	return nil
+}
+
+// namingAttribute adds the attribute to the refusal of a setting that the request has given as an attribute.
+func namingAttribute[T any](table settings.Table[T], changes map[string]string, err error) error {
+	s := table.ByKey(settings.KeyOf(err))
+	if s == nil {
+		return err
+	}
+	for _, name := range []string{"+" + s.Attribute, s.Attribute} {
+		if value, given := changes[name]; given {
+			return fmt.Errorf(phrase.AttributeIs+"%w", s.Attribute, value, err)
 		}
-		value := changes[signed]
-		attribute, known := topicAttributes[name]
-		old, had := have[name]
+	}
+	return err
+}
+
+// alterGroupAttributes gives g the attributes that a consumer group has after some changes. A name without a sign is
+// set, so that a tool can send back what it has read.
+func alterGroupAttributes(g, was *settings.Group, changes map[string]string) error {
+	for _, s := range settings.OfGroups {
+		if s.Attribute != "" {
+			s.Clear(g)
+		}
+	}
+	settings.OfGroups.ReadAttributes(g, settings.OfGroups.Attributes(was, nil))
+	for _, signed := range slices.Sorted(maps.Keys(changes)) {
+		name, remove := strings.CutPrefix(strings.TrimPrefix(signed, "+"), "-")
+		s := settings.OfGroups.ByAttribute(name)
 		switch {
-		case name == record.DedupAttribute:
-			if err := c.setDedupWindow(have, value, add); err != nil {
-				return fmt.Errorf("attribute %s is %q: %w", name, value, err)
-			}
-		case name == record.RetentionAttribute:
-			if err := c.setRetention(have, value, add); err != nil {
-				return fmt.Errorf("attribute %s is %.40q: %w", name, value, err)
-			}
-		case !known:
-			return fmt.Errorf("unsupported key: %s", name)
-		case !add && !had:
-			return fmt.Errorf("attempt to delete a nonexistent key: %s", name)
-		case add && !slices.Contains(attribute.values, value):
-			return fmt.Errorf("attribute %s is %q, allowed are %s", name, value,
-				strings.Join(attribute.values, ", "))
-		case add && value == metadata.Priority && c.Tables.Level() < command.LevelPriority:
-			return c.needLevel("the type "+value, command.LevelPriority)
-		case name == command.KeepQueuesAttribute && c.Tables.Level() < command.LevelOutages:
-			return c.needLevel("attribute "+name, command.LevelOutages)
-		case exists && !attribute.changeable && (!add || old != value):
-			return fmt.Errorf("attempt to update an unchangeable attribute. key: %s", name)
-		case add:
-			have[name] = value
-		default:
-			delete(have, name)
-		}
-	}
-	return nil
-}
-
-// setRetention changes for how long a topic's messages can be read. A topic may keep a time that the log's has fallen
-// below since.
-func (c Catalog) setRetention(attributes map[string]string, value string, add bool) error {
-	retention, err := record.ParseRetention(value)
-	had, _ := record.ParseRetention(attributes[record.RetentionAttribute])
-	switch {
-	case !add || err == nil && retention == 0:
-		delete(attributes, record.RetentionAttribute)
-	case err != nil:
-		return err
-	case c.Tables.Level() < command.LevelTopicRetention:
-		return c.needLevel("a retention", command.LevelTopicRetention)
-	case retention != had && c.LogRetention != nil && retention > c.LogRetention():
-		return fmt.Errorf("all topics share one log, so no retention can be above file-reserved-time (%v)",
-			c.LogRetention())
-	default:
-		attributes[record.RetentionAttribute] = record.FormatRetention(retention)
-	}
-	return nil
-}
-
-// setDedupWindow changes a topic's window for retried sends. Every node that may lead must know the attribute.
-func (c Catalog) setDedupWindow(attributes map[string]string, value string, add bool) error {
-	window, err := record.ParseDedupWindow(value)
-	switch {
-	case !add || err == nil && window == 0:
-		delete(attributes, record.DedupAttribute)
-	case err != nil:
-		return err
-	case c.Tables.Level() < command.LevelDedup:
-		return c.needLevel("it", command.LevelDedup)
-	default:
-		attributes[record.DedupAttribute] = value
-	}
-	return nil
-}
-
-// priorityFactor returns the factor that a group has after changes of its attributes. A name without a sign is set, so
-// that a tool can send back what it has read.
-func (c Catalog) priorityFactor(group string, changes map[string]string) (factor *int, err error) {
-	factor = c.Tables.GroupExtensions(group).PriorityFactor
-	for _, signed := range slices.Sorted(maps.Keys(changes)) {
-		switch name := strings.TrimPrefix(signed, "+"); {
-		case name == "-"+command.PriorityFactorAttribute:
-			factor = nil
-		case name == command.PriorityFactorAttribute:
-			if factor, err = command.ParsePriorityFactor(changes[signed]); err == nil {
-				err = c.needLevel("attribute "+name, command.LevelPriority)
-			}
 		case strings.HasPrefix(name, "lite."):
-			err = fmt.Errorf("unsupported key: %.80s: lite topics are not supported", name)
+			return fmt.Errorf("unsupported key: %.80s: lite topics are not supported", name)
+		case s == nil:
+			return fmt.Errorf("unsupported key: %.80s", signed)
+		case remove:
+			s.Clear(g)
 		default:
-			err = fmt.Errorf("unsupported key: %.80s", signed)
-		}
-		if err != nil {
-			return nil, err
+			if err := s.SetAttribute(g, changes[signed]); err != nil {
+				return &settings.Error{Key: s.Key, Err: err}
+			}
 		}
 	}
-	return factor, nil
+	return nil
 }
 
 // needLevel refuses what not every node that may lead would understand.
@@ -149,6 +115,5 @@ func (c Catalog) needLevel(what string, level command.Level) error {
 	if c.Tables.Level() >= level {
 		return nil
 	}
-	return fmt.Errorf("%s needs feature level %d: run raftmq cluster upgrade when all nodes have this version", what,
-		level)
+	return settings.LevelError(what, level)
 }

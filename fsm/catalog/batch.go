@@ -1,14 +1,13 @@
 package catalog
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
 )
 
 // Batch gathers changes of different topics and groups for one Raft entry. Each is checked against the tables as they
@@ -34,7 +33,10 @@ func (b *Batch) add(err error, changes ...command.Change) error {
 // PutTopic creates or changes a topic.
 func (b *Batch) PutTopic(change TopicChange) error {
 	t, err := b.c.changed(change)
-	return b.add(err, b.c.Tables.TopicChanges(t, b.c.millis())...)
+	if err != nil {
+		return namingAttribute(settings.OfTopics, change.Attributes, err)
+	}
+	return b.add(nil, b.c.Tables.TopicChanges(t, b.c.millis())...)
 }
 
 // DeleteTopic is as Catalog.DeleteTopic.
@@ -43,12 +45,14 @@ func (b *Batch) DeleteTopic(name string, whole bool) error {
 	return b.add(b.c.CheckTopicName(name), b.c.Tables.TopicDeletion(d)...)
 }
 
-// PutGroup creates or changes a group.
-func (b *Batch) PutGroup(g GroupChange) error {
-	var refused error
-	g.PriorityFactor, refused = b.c.priorityFactor(g.GroupName, g.Attributes)
-	changes, err := b.c.Tables.GroupChanges(g.Group, b.c.millis())
-	return b.add(cmp.Or(b.c.checkGroup(g.Group), refused, err), changes...)
+// PutGroup creates or changes a consumer group.
+func (b *Batch) PutGroup(change GroupChange) error {
+	g, err := b.c.changedGroup(change)
+	if err != nil {
+		return namingAttribute(settings.OfGroups, change.Attributes, err)
+	}
+	changes, err := b.c.Tables.GroupChanges(g, b.c.millis())
+	return b.add(err, changes...)
 }
 
 // DeleteGroup is as Catalog.DeleteGroup.
@@ -66,7 +70,10 @@ func (b *Batch) DeleteGroup(name string, with GroupDeletion) {
 // SetMode stores the mode of a group in a topic, which need not exist yet.
 func (b *Batch) SetMode(m inflight.Mode) error {
 	if !record.ValidTopic(m.Topic) || strings.HasPrefix(m.Topic, record.RetryPrefix) {
-		return fmt.Errorf("%.127q is no topic that can have a mode", m.Topic)
+		return settings.Refuse(settings.Modes, "%.127q is no topic that can have a mode", m.Topic)
 	}
-	return b.add(b.c.needLevel("a mode", command.LevelPop), m)
+	if err := b.c.needLevel("a mode", command.LevelPop); err != nil {
+		return &settings.Error{Key: settings.Modes, Err: err}
+	}
+	return b.add(nil, m)
 }

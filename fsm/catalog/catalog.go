@@ -18,9 +18,6 @@ import (
 	"raftmq/fsm/metadata"
 )
 
-// MaxQueues is the most queues of a topic.
-const MaxQueues = 65_535
-
 // Catalog changes the tables of one broker group. Its methods work on the leader, from any goroutine. An error that is
 // not a messaging.Error lies with the request.
 type Catalog struct {

@@ -14,6 +14,7 @@ import (
 	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/settings"
 )
 
 func newCatalog(t *testing.T, level command.Level) (Catalog, *messagingtest.Raft) {
@@ -49,7 +50,7 @@ func TestALeaderChangeLeavesNoHalfOfAChange(t *testing.T) {
 		return commit(ctx, changes...)
 	}
 	full := topic("T", "+message.type=FIFO,+dedup.window=2m")
-	full.Standby, full.Ordered = "false", new(true)
+	full.Values, full.Ordered = settings.Values{settings.Standby: "false"}, new(true)
 	for i, step := range []struct {
 		change func() error
 		done   func() bool
@@ -57,7 +58,7 @@ func TestALeaderChangeLeavesNoHalfOfAChange(t *testing.T) {
 		{func() error { return c.PutTopics(ctx, full, topic("%RETRY%g", ""), topic("%DLQ%g", "")) }, func() bool {
 			got, _ := tables.DescribeTopic("T")
 			_, last := tables.Topic("%DLQ%g")
-			return last && len(got.Attributes) == 2 && got.Standby == "false" && got.OrderedQueues == "peer-a:4"
+			return last && len(got.Attributes()) == 2 && got.Standby == "false" && got.OrderedQueues == "peer-a:4"
 		}},
 		{func() error { return c.PutGroups(ctx, orderlyGroup("g")) }, func() bool {
 			_, exists := tables.Group("g")
@@ -93,11 +94,11 @@ func TestALeaderChangeLeavesNoHalfOfAChange(t *testing.T) {
 func TestATopicKeepsWhatAChangeDoesNotName(t *testing.T) {
 	c, _ := newCatalog(t, command.Newest)
 	first := topic("T", "+message.type=FIFO,+queue.type=SimpleCQ,+dedup.window=2m")
-	first.Standby, first.Ordered = "true", new(true)
+	first.Values, first.Ordered = settings.Values{settings.Standby: "true"}, new(true)
 	must(t, c.PutTopics(t.Context(), first))
 	must(t, c.PutTopics(t.Context(), topic("T", "+message.type=DELAY,-dedup.window")))
 	got, _ := c.Tables.DescribeTopic("T")
-	if !maps.Equal(got.Attributes, map[string]string{"message.type": "DELAY", "queue.type": "SimpleCQ"}) ||
+	if !maps.Equal(got.Attributes(), map[string]string{"message.type": "DELAY", "queue.type": "SimpleCQ"}) ||
 		got.Standby != "true" || !got.Order {
 		t.Fatalf("the topic is %+v", got)
 	}
@@ -105,7 +106,7 @@ func TestATopicKeepsWhatAChangeDoesNotName(t *testing.T) {
 		t.Fatalf("earlier releases would read %q", text)
 	}
 	last := topic("T", "")
-	last.Standby, last.Ordered = "auto", new(false)
+	last.Values, last.Ordered = settings.Values{settings.Standby: "auto"}, new(false)
 	must(t, c.PutTopics(t.Context(), last))
 	if got, _ := c.Tables.DescribeTopic("T"); got.Standby != "" || got.Order {
 		t.Fatalf("the topic is %+v", got)
@@ -127,8 +128,8 @@ func TestOneBadTopicRefusesTheWholeList(t *testing.T) {
 		"nonexistent key":            topic("T", "-message.type"),
 		"it begins with + or -":      topic("T", "message.type=FIFO"),
 		"it needs feature level 5":   topic("T", "+dedup.window=2m"),
-		"standby names by topic":     with(func(t *TopicChange) { t.Standby = "true" }),
-		"between 0 and 65535":        with(func(t *TopicChange) { t.ReadQueueNums = MaxQueues + 1 }),
+		"needs feature level 5: run": with(func(t *TopicChange) { t.Values = settings.Values{"standby": "true"} }),
+		"between 0 and 65535":        with(func(t *TopicChange) { t.ReadQueueNums = settings.MaxQueues + 1 }),
 		"perm 16":                    with(func(t *TopicChange) { t.Perm = 16 }),
 		"topicFilterType":            with(func(t *TopicChange) { t.TopicFilterType = "" }),
 	} {

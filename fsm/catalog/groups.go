@@ -8,6 +8,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 )
 
 // GroupChange creates a consumer group, or replaces all its settings.
@@ -15,6 +16,8 @@ type GroupChange struct {
 	metadata.Group
 	// Attributes are as those of a TopicChange.
 	Attributes map[string]string
+	// Whole says that Group also has the settings that RocketMQ's tools send as Attributes.
+	Whole bool
 }
 
 // PutGroups checks all changes, and then makes them together.
@@ -28,16 +31,31 @@ func (c Catalog) PutGroups(ctx context.Context, groups ...GroupChange) error {
 	return b.Commit(ctx)
 }
 
-// checkGroup accepts a retry policy that cannot be used only if the group has it already.
-func (c Catalog) checkGroup(g metadata.Group) (err error) {
-	switch err = c.CheckGroupName(g.GroupName); {
-	case err != nil:
-	case g.RetryQueueNums > MaxQueues:
-		err = fmt.Errorf("retryQueueNums %d is more than %d", g.RetryQueueNums, MaxQueues)
-	case !bytes.Equal(g.GroupRetryPolicy, c.Tables.GroupExtensions(g.GroupName).GroupRetryPolicy):
-		_, err = command.ParseRetryPolicy(g.GroupRetryPolicy)
+// changedGroup returns a consumer group as it is after a change.
+func (c Catalog) changedGroup(change GroupChange) (metadata.Group, error) {
+	was := settings.Group{GroupExtensions: c.Tables.GroupExtensions(change.GroupName)}
+	g := settings.Group{GroupConfig: change.GroupConfig, GroupExtensions: change.GroupExtensions}
+	if !change.Whole {
+		if err := alterGroupAttributes(&g, &was, change.Attributes); err != nil {
+			return metadata.Group{}, err
+		}
 	}
-	return err
+	return metadata.Group{GroupConfig: g.GroupConfig, GroupExtensions: g.GroupExtensions}, c.checkGroup(&was, &g)
+}
+
+// checkGroup accepts a retry policy that cannot be used only if the consumer group has it already.
+func (c Catalog) checkGroup(was, g *settings.Group) error {
+	if err := c.CheckGroupName(g.GroupName); err != nil {
+		return err
+	}
+	if g.RetryQueueNums > settings.MaxQueues {
+		return fmt.Errorf("retryQueueNums %d is more than %d", g.RetryQueueNums, settings.MaxQueues)
+	}
+	_, err := command.ParseRetryPolicy(g.GroupRetryPolicy)
+	if err != nil && !bytes.Equal(g.GroupRetryPolicy, was.GroupRetryPolicy) {
+		return &settings.Error{Key: settings.RetryPolicy, Err: err}
+	}
+	return settings.OfGroups.Check(was, g, c.Tables.Level())
 }
 
 // CheckGroupName refuses a name that no new group may get.

@@ -3,7 +3,6 @@ package catalog
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"raftmq/commitlog/record"
@@ -11,6 +10,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
 )
 
 // offsetsAtOnce bounds the first offsets in one Raft entry.
@@ -103,12 +103,15 @@ func (c Catalog) inherit(t *metadata.Topic, change TopicChange) {
 	firstOpen := slices.IndexFunc(others, func(s command.Share) bool { return s.State == command.ShareOpen })
 	like := others[max(firstOpen, 0)]
 	if c.Tables.Level() >= command.LevelOutages {
-		maps.Copy(t.Attributes, metadata.ParseAttributes(like.Attributes))
+		for name, value := range metadata.ParseAttributes(like.Attributes) {
+			_ = t.SetAttribute(name, value) // The other broker group has checked it.
+		}
 	}
 	if like.MessageType != "" {
-		t.Attributes["message.type"] = like.MessageType
+		_ = t.SetAttribute(settings.MessageTypeAttribute, like.MessageType) // The same holds here.
 	}
-	if like.MessageType == metadata.FIFO && change.Attributes["+message.type"] == "" {
+	namesType := change.Attributes["+"+settings.MessageTypeAttribute] != "" || change.Values[settings.MessageType] != ""
+	if like.MessageType == metadata.FIFO && !namesType {
 		t.Closing = metadata.Closing{State: command.ShareClosed, Millis: c.millis()}
 	}
 }
@@ -166,14 +169,14 @@ func (b *Batch) spreadRetryTopic(group string) {
 // makes nothing worse, so that the result of a race can be mended.
 func (c Catalog) checkShare(was, t metadata.Topic, exists bool) error {
 	d := c.Tables.Directory()
-	settings, _ := c.Tables.Settings()
+	cluster, _ := c.Tables.Settings()
 	opens := isOpen(t) && !(exists && isOpen(was))
-	if own, _ := d.Entry(settings.BrokerName); own.State != command.BrokerGroupOpen && !record.OfGroup(t.TopicName) &&
+	if own, _ := d.Entry(cluster.BrokerName); own.State != command.BrokerGroupOpen && !record.OfGroup(t.TopicName) &&
 		(!exists || was.Closing.State != command.ShareOpen && t.Closing.State == command.ShareOpen) {
 		return fmt.Errorf("broker group %s is being retired, and takes no new share of a topic", own.Name)
 	}
-	window := t.Attributes[record.DedupAttribute] != ""
-	if !opens && !(isOpen(t) && window && was.Attributes[record.DedupAttribute] == "") {
+	window := t.DedupWindow > 0
+	if !opens && !(isOpen(t) && window && was.DedupWindow == 0) {
 		return nil
 	}
 	for _, name := range d.Names() {
@@ -181,8 +184,9 @@ func (c Catalog) checkShare(was, t metadata.Topic, exists bool) error {
 			continue
 		}
 		if s, has := d.Copy(name).Share(t.TopicName); has && s.Perm&metadata.PermWrite != 0 && (window || s.Dedup) {
-			return fmt.Errorf("a topic with a %s takes sends in only one broker group, because a retry in another "+
-				"would not be seen, and %s takes them in %s", record.DedupAttribute, t.TopicName, name) // One-Window
+			return settings.Refuse(settings.DedupWindow, "a topic with a dedup window takes sends in only one broker "+
+				"group, because a retry in another would not be seen, and %s takes them in %s", t.TopicName,
+				name) // One-Window
 		}
 	}
 	return nil
@@ -194,10 +198,10 @@ func isOpen(t metadata.Topic) bool {
 
 // SetBrokerGroup changes the state of a broker group, in the home group.
 func (c Catalog) SetBrokerGroup(ctx context.Context, name string, state command.BrokerGroupState) error {
-	settings, _ := c.Tables.Settings()
+	cluster, _ := c.Tables.Settings()
 	g, listed := c.Tables.Directory().Entry(name)
 	switch {
-	case name == settings.BrokerName:
+	case name == cluster.BrokerName:
 		return fmt.Errorf("%s is the home group, which cannot be retired", name)
 	case !listed:
 		return fmt.Errorf("the cluster has no broker group %.127q", name)

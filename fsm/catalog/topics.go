@@ -6,22 +6,26 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
+	"time"
 
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 )
 
 // TopicChange creates a topic or changes it.
 type TopicChange struct {
 	// TopicConfig replaces the topic's. Its Order is ignored, as in RocketMQ.
 	command.TopicConfig
-	// Attributes has those to add, whose names begin with +, and those to remove, with -.
+	// Values has the other settings that change.
+	Values settings.Values
+	// Attributes are changes in RocketMQ's form: the names to add begin with +, and the names to remove with -.
 	Attributes map[string]string
-	// Standby is "true", "false" or "auto". The topic keeps its choice with "".
-	Standby string
 	// Ordered, unless it is nil, says whether producers get the write queues of this broker as an ordered list.
 	Ordered *bool
 
@@ -42,30 +46,61 @@ func (c Catalog) PutTopics(ctx context.Context, topics ...TopicChange) error {
 
 // changed returns a topic as it is after a change.
 func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
-	t, exists := c.Tables.DescribeTopic(change.TopicName)
-	was, attributes := t, map[string]string{}
-	maps.Copy(attributes, t.Attributes)
-	t.TopicConfig, t.Attributes = change.TopicConfig, attributes
+	was, exists := c.Tables.DescribeTopic(change.TopicName)
+	t := was
+	t.TopicConfig = change.TopicConfig
+	if err := cmp.Or(c.CheckTopicName(t.TopicName), checkTopicConfig(t.TopicConfig)); err != nil {
+		return t, err
+	}
 	if change.closing != nil {
 		t.Closing, t.Closes = *change.closing, change.closes
 	}
 	if !exists {
 		c.inherit(&t, change)
 	}
-	if settings, _ := c.Tables.Settings(); change.Ordered != nil && c.Tables.Directory().Several() {
-		return t, errors.New("the list of an ordered topic covers all broker groups: change it at the name server")
-	} else if change.Ordered != nil && *change.Ordered {
-		t.OrderedQueues = fmt.Sprintf("%s:%d", settings.BrokerName, t.WriteQueueNums)
-	} else if change.Ordered != nil {
-		t.OrderedQueues = ""
+	inherited := t.Topic
+	for _, signed := range slices.Sorted(maps.Keys(change.Attributes)) {
+		if err := c.alterAttribute(&t, signed, change.Attributes[signed], exists); err != nil {
+			return t, err
+		}
 	}
-	err := cmp.Or(c.CheckTopicName(t.TopicName), checkTopicConfig(t.TopicConfig),
-		c.alterAttributes(attributes, change.Attributes, exists), c.chooseStandby(&t, change.Standby),
-		c.checkShare(was, t, exists))
-	if err == nil && attributes[record.RetentionAttribute] != "" && strings.HasPrefix(t.TopicName, record.RetryPrefix) {
-		err = fmt.Errorf("%s holds retries, which expire with their messages: set the retention there", t.TopicName)
+	if err := settings.OfTopics.Set(&t.Topic, change.Values); err != nil {
+		return t, err
 	}
-	return t, err
+	if change.Ordered != nil {
+		if err := c.setOrder(&t, *change.Ordered); err != nil {
+			return t, err
+		}
+	}
+	return t, cmp.Or(settings.OfTopics.Check(&inherited, &t.Topic, c.Tables.Level()),
+		c.checkRetention(inherited.Retention, t.Topic), c.checkShare(was, t, exists))
+}
+
+func (c Catalog) setOrder(t *metadata.Topic, ordered bool) error {
+	if c.Tables.Directory().Several() {
+		return errors.New("the list of an ordered topic covers all broker groups: change it at the name server")
+	}
+	t.OrderedQueues = ""
+	if ordered {
+		cluster, _ := c.Tables.Settings()
+		t.OrderedQueues = fmt.Sprintf("%s:%d", cluster.BrokerName, t.WriteQueueNums)
+	}
+	return nil
+}
+
+// checkRetention refuses a retention that would have no effect. An existing retention stays valid if
+// file-reserved-time is later set below it.
+func (c Catalog) checkRetention(had time.Duration, t settings.Topic) error {
+	if t.Retention > 0 && strings.HasPrefix(t.TopicName, record.RetryPrefix) {
+		return settings.Refuse(settings.Retention, "%s holds retries, which expire with their messages: set the "+
+			"retention of the original topic", t.TopicName)
+	}
+	if t.Retention != had && c.LogRetention != nil && t.Retention > c.LogRetention() {
+		return settings.Refuse(settings.Retention, "all topics share one log, so no retention can be above "+
+			"file-reserved-time (%s); to raise that limit, run raftmq config set file-reserved-time=%s",
+			quantity.FormatDuration(c.LogRetention()), quantity.FormatDuration(t.Retention))
+	}
+	return nil
 }
 
 // CheckTopicName refuses illegal names, and those of topics that only the broker creates.
@@ -85,29 +120,13 @@ func (e systemTopicError) Error() string {
 
 func checkTopicConfig(t command.TopicConfig) error {
 	switch {
-	case min(t.ReadQueueNums, t.WriteQueueNums) < 0 || max(t.ReadQueueNums, t.WriteQueueNums) > MaxQueues:
+	case min(t.ReadQueueNums, t.WriteQueueNums) < 0 || max(t.ReadQueueNums, t.WriteQueueNums) > settings.MaxQueues:
 		return fmt.Errorf("readQueueNums %d and writeQueueNums %d must be between 0 and %d", t.ReadQueueNums,
-			t.WriteQueueNums, MaxQueues)
+			t.WriteQueueNums, settings.MaxQueues)
 	case t.Perm < 0 || t.Perm > 15:
 		return fmt.Errorf("perm %d must be a sum of 1 (inherit), 2 (write), 4 (read) and 8 (priority)", t.Perm)
 	case t.TopicFilterType != "SINGLE_TAG" && t.TopicFilterType != "MULTI_TAG":
 		return fmt.Errorf("topicFilterType = [%s] value invalid", t.TopicFilterType)
-	}
-	return nil
-}
-
-func (c Catalog) chooseStandby(t *metadata.Topic, choice string) error {
-	switch {
-	case choice == "":
-	case c.Tables.Level() < command.LevelStandbyChoice:
-		return fmt.Errorf("a choice of standby names by topic needs feature level %d: "+
-			"run raftmq cluster upgrade when all nodes have this version", command.LevelStandbyChoice)
-	case choice == "true" || choice == "false":
-		t.Standby = choice
-	case choice == "auto":
-		t.Standby = ""
-	default:
-		return fmt.Errorf("raftmqStandby is %q; allowed: true, false, auto", choice)
 	}
 	return nil
 }

@@ -35,6 +35,10 @@ const LevelPublished Level = 7
 // LevelFormerReaders is the level from which on the deletion of a topic records its consumer groups.
 const LevelFormerReaders Level = 7
 
+// LevelNamedSettings is the level from which on every leader can change single settings of a topic in a change of the
+// catalog. It adds nothing to the stored formats.
+const LevelNamedSettings Level = 7
+
 // LevelPop is the level from which on consumers may pop.
 const LevelPop Level = 5
 

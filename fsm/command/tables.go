@@ -2,8 +2,6 @@ package command
 
 import (
 	"encoding/json"
-	"fmt"
-	"strconv"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -114,15 +112,6 @@ type GroupExtensions struct {
 
 // PriorityFactorAttribute is the only attribute that a group may have.
 const PriorityFactorAttribute = "priority.factor"
-
-// ParsePriorityFactor reads the value of that attribute.
-func ParsePriorityFactor(text string) (*int, error) {
-	factor, err := strconv.Atoi(text)
-	if err != nil || factor < 0 || factor > 100 {
-		return nil, fmt.Errorf("attribute %s is %.40q, allowed are 0 to 100", PriorityFactorAttribute, text)
-	}
-	return &factor, nil
-}
 
 // DefaultRetries is the number of retries of a new group, and of a stock consumer.
 const DefaultRetries = 16

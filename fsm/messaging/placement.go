@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 )
 
 // Placement has the rules of a topic for a protocol that leaves the choice of the queue to the broker, and whose
@@ -17,7 +17,7 @@ type Placement struct {
 
 // CheckType refuses a type of message, such as FIFO, that the topic does not take.
 func (p Placement) CheckType(messageType string) error {
-	if p.MessageType == messageType || !slices.Contains(metadata.MessageTypes, p.MessageType) {
+	if p.MessageType == messageType || !slices.Contains(settings.MessageTypes, p.MessageType) {
 		return nil
 	}
 	return failure(ErrMessageType, "the message is of type %s, but topic %s has the attribute message.type=%s",

@@ -47,8 +47,8 @@ func twoGroups(t testing.TB) (a, b *Tables) {
 
 // copyTo brings a group's copy of another one's listing up to date, and returns how many buckets differed.
 func copyTo(t testing.TB, to, from *Tables, l *Listing) int {
-	settings, _ := from.Settings()
-	c := command.ListingCopy{BrokerGroup: settings.BrokerName, Home: settings.BrokerName == "a", Head: &l.Head}
+	testSettings, _ := from.Settings()
+	c := command.ListingCopy{BrokerGroup: testSettings.BrokerName, Home: testSettings.BrokerName == "a", Head: &l.Head}
 	for i, b := range l.Buckets {
 		if b.Sum != to.Directory().Copy(c.BrokerGroup).Buckets[i].Sum {
 			c.Buckets = append(c.Buckets, b)
@@ -184,8 +184,8 @@ func TestDirectorySectionFormat(t *testing.T) {
 	if share.BrokerGroup = "b"; !reflect.DeepEqual(restored.Shares("t"), []command.Share{share}) {
 		t.Errorf("restored: %+v", restored.Shares("t"))
 	}
-	settings, _ := a.Settings()
-	if err := a.Detach(settings.BrokerGroupID + "-2-x"); err != nil || len(a.Shares("t")) != 1 {
+	testSettings, _ := a.Settings()
+	if err := a.Detach(testSettings.BrokerGroupID + "-2-x"); err != nil || len(a.Shares("t")) != 1 {
 		t.Errorf("a group that takes its own place has the shares %+v: %v", a.Shares("t"), err)
 	}
 	if err := a.Detach("drill"); err != nil || a.Directory().Several() || len(a.Shares("t")) != 0 {

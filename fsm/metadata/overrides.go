@@ -23,8 +23,6 @@ func (t *catalog) Override(o Overrides) {
 		t.own.put(SettingsNamespace, name, value)
 	}
 	for topic, retention := range o.Retentions {
-		text, _ := t.own.get(AttributesNamespace, topic)
-		attributes := ParseAttributes(text + "," + record.RetentionAttribute + "=" + record.FormatRetention(retention))
-		t.own.put(AttributesNamespace, topic, formatAttributes(attributes))
+		t.putAttribute(topic, record.RetentionAttribute, record.FormatRetention(retention))
 	}
 }

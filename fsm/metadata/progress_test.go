@@ -154,7 +154,7 @@ func TestDelayProgress(t *testing.T) {
 	if err := tb.CheckDelay(2, 0); err != nil {
 		t.Errorf("another level: %v", err)
 	}
-	s := settings
+	s := testSettings
 	s.MessageDelayLevel = "1s 1x"
 	if err := New().PutSettings(s); !errors.Is(err, record.ErrDelayLevels) {
 		t.Errorf("settings with illegal levels: %v", err)

@@ -38,15 +38,9 @@ func (t *Tables) applyLevel(r command.Raise) error {
 		return t.RaiseLevel(r)
 	}
 	for other := range t.EachOtherShare {
-		topic, here := t.DescribeTopic(other.Topic)
-		if !here {
-			continue
+		if _, here := t.Topic(other.Topic); here {
+			t.putAttribute(other.Topic, command.KeepQueuesAttribute, "true")
 		}
-		if topic.Attributes == nil {
-			topic.Attributes = map[string]string{}
-		}
-		topic.Attributes[command.KeepQueuesAttribute] = "true"
-		t.own.put(AttributesNamespace, other.Topic, formatAttributes(topic.Attributes))
 	}
 	return t.RaiseLevel(r)
 }

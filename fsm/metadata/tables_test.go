@@ -10,7 +10,7 @@ import (
 	"raftmq/fsm/command"
 )
 
-var settings = command.Settings{
+var testSettings = command.Settings{
 	BrokerGroupID:      "c1",
 	ClusterName:        "C",
 	BrokerName:         "B",
@@ -29,7 +29,7 @@ func filled(t testing.TB) *Tables {
 			t.Fatal(err)
 		}
 	}
-	must(tb.PutSettings(settings))
+	must(tb.PutSettings(testSettings))
 	for _, id := range []string{"n1", "n2", "n3"} {
 		_, err := tb.PutNode(command.NodePut{ID: id, ClientAddr: id + ":1"})
 		must(err)
@@ -97,13 +97,13 @@ func TestSettingsAreFixedAndMakeTheBuiltIns(t *testing.T) {
 	}); !errors.Is(err, ErrNoSettings) {
 		t.Errorf("topic before settings: %v", err)
 	}
-	if err := tb.PutSettings(settings); err != nil {
+	if err := tb.PutSettings(testSettings); err != nil {
 		t.Fatal(err)
 	}
-	if err := tb.PutSettings(settings); err != nil {
+	if err := tb.PutSettings(testSettings); err != nil {
 		t.Errorf("the same settings again: %v", err)
 	}
-	other := settings
+	other := testSettings
 	other.SegmentSize++
 	if err := tb.PutSettings(other); !errors.Is(err, ErrSettingsFixed) {
 		t.Errorf("other settings: %v", err)

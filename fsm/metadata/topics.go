@@ -8,29 +8,67 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 )
 
 // Topic is a topic with all its settings.
 type Topic struct {
-	// TopicConfig's Order says whether the topic has OrderedQueues.
-	command.TopicConfig
-	// Attributes are what RocketMQ 5 keeps with a topic beside its queues.
-	Attributes map[string]string
-	// Standby is the topic's own choice about a standby name: "true", "false", or "" for none.
-	Standby string
+	// Topic's Order says whether the topic has OrderedQueues.
+	settings.Topic
 	// OrderedQueues is the list that producers of an ordered topic get, as in "broker-a:4".
 	OrderedQueues string
 	Closing       Closing
 	// Closes is as in command.Share.
 	Closes []string
+
+	// stored has the attributes as they were spelled, with those that are no settings. Copies of a Topic share the map,
+	// so it is replaced and never changed.
+	stored map[string]string
+}
+
+// Attributes returns the topic's attributes as they are stored, and as RocketMQ's tools read them.
+func (t Topic) Attributes() map[string]string {
+	return settings.OfTopics.Attributes(&t.Topic, t.stored)
+}
+
+// SetAttribute stores an attribute with its spelling. If it stands for a setting, it also changes that setting's field.
+func (t *Topic) SetAttribute(name, value string) error {
+	if s := settings.OfTopics.ByAttribute(name); s != nil {
+		if err := s.SetAttribute(&t.Topic, value); err != nil {
+			return &settings.Error{Key: s.Key, Err: err}
+		}
+		if s.IsZero(&t.Topic) {
+			t.DeleteAttribute(name)
+			return nil
+		}
+		if s.Key == settings.Retention {
+			value = s.GetAttribute(&t.Topic) // RocketMQ reads only hours.
+		}
+	}
+	stored := map[string]string{}
+	maps.Copy(stored, t.stored)
+	stored[name] = value
+	t.stored = stored
+	return nil
+}
+
+// DeleteAttribute removes an attribute. If it stands for a setting, that setting gets its default.
+func (t *Topic) DeleteAttribute(name string) {
+	if s := settings.OfTopics.ByAttribute(name); s != nil {
+		s.Clear(&t.Topic)
+	}
+	t.stored = maps.Clone(t.stored)
+	delete(t.stored, name)
 }
 
 // DescribeTopic returns a topic with all its settings. One that does not exist may have OrderedQueues already.
 func (t *Tables) DescribeTopic(name string) (topic Topic, exists bool) {
 	topic.TopicConfig, exists = t.Topic(name)
-	if topic.OrderedQueues, topic.Order = t.OrderedQueues(name); exists {
+	topic.OrderedQueues, topic.Order = t.OrderedQueues(name)
+	if exists {
 		text, _ := t.own.get(AttributesNamespace, name)
-		topic.Attributes = ParseAttributes(text)
+		topic.stored = ParseAttributes(text)
+		settings.OfTopics.ReadAttributes(&topic.Topic, topic.stored)
 		topic.Standby, _ = t.own.get(StandbyNamespace, name)
 		topic.Closing = t.closing(name)
 		topic.Closes = t.closes(name)
@@ -49,7 +87,7 @@ func (t *Tables) TopicChanges(topic Topic, millis int64) []command.Change {
 	name, config := topic.TopicName, topic.TopicConfig
 	config.Order = false // as in RocketMQ, only the list says so
 	return slices.Concat(
-		t.own.change(AttributesNamespace, name, formatAttributes(topic.Attributes)),
+		t.own.change(AttributesNamespace, name, formatAttributes(topic.Attributes())),
 		t.own.change(StandbyNamespace, name, topic.Standby),
 		t.own.change(SharesNamespace, name, topic.Closing.text()),
 		t.own.change(ClosesNamespace, name, strings.Join(topic.Closes, ",")),
@@ -59,8 +97,8 @@ func (t *Tables) TopicChanges(topic Topic, millis int64) []command.Change {
 
 // ImportTopic stores a topic with its attributes at once, in tables that no running cluster uses.
 func (t *catalog) ImportTopic(topic Topic, millis int64) error {
-	if len(topic.Attributes) > 0 {
-		t.own.put(AttributesNamespace, topic.TopicName, formatAttributes(topic.Attributes))
+	if attributes := topic.Attributes(); len(attributes) > 0 {
+		t.own.put(AttributesNamespace, topic.TopicName, formatAttributes(attributes))
 	}
 	return t.PutTopic(command.TopicPut{Topic: topic.TopicConfig, Millis: millis})
 }
@@ -104,16 +142,15 @@ func formatAttributes(attributes map[string]string) string {
 }
 
 // FIFO is the message type of a topic whose messages are consumed in order.
-const FIFO = "FIFO"
+const FIFO = settings.FIFO
 
 // Priority is the message type of a topic whose higher queues are popped first. It needs command.LevelPriority.
-const Priority = "PRIORITY"
-
-// MessageTypes are the values of message.type that restrict a topic. With any other it takes all messages.
-var MessageTypes = []string{"NORMAL", FIFO, "DELAY", "TRANSACTION", Priority}
+const Priority = settings.Priority
 
 // MessageType returns a topic's attribute message.type, or "" if it has none.
-func (t *catalog) MessageType(topic string) string { return t.attribute(topic, "message.type=") }
+func (t *catalog) MessageType(topic string) string {
+	return t.attribute(topic, settings.MessageTypeAttribute+"=")
+}
 
 // DedupWindow returns for how long a send to the topic is compared with earlier ones, or 0 if it is not.
 func (t *catalog) DedupWindow(topic string) (window time.Duration) {
@@ -131,4 +168,10 @@ func (t *catalog) attribute(topic, prefix string) string {
 		}
 	}
 	return ""
+}
+
+// putAttribute changes the stored text of a topic's attributes at once.
+func (t *catalog) putAttribute(topic, name, value string) {
+	text, _ := t.own.get(AttributesNamespace, topic)
+	t.own.put(AttributesNamespace, topic, formatAttributes(ParseAttributes(text+","+name+"="+value)))
 }

@@ -28,3 +28,9 @@ const (
 	// SnapshotNotYet is a follower's response to a snapshot whose log it still fetches. Raft carries errors as text.
 	SnapshotNotYet = "raftnode: not yet, this node still fetches what belongs to the snapshot"
 )
+
+// HiddenQueues begins the refusal to remove queues that hold messages. Release 0.4 has no field for that.
+const HiddenQueues = "its queues"
+
+// AttributeIs is the format of the words before the reason for which an attribute of request 17 is refused.
+const AttributeIs = "attribute %s is %.40q: "

@@ -11,6 +11,8 @@ func TestPhrasesAreThoseOfTheReleases(t *testing.T) {
 		DiskFull:       "the broker's disk is full",
 		MajorityFull:   "no majority could store",
 		AccessDenied:   "access control: ",
+		HiddenQueues:   "its queues",
+		AttributeIs:    "attribute %s is %.40q: ",
 		NoRule:         "has no rule",
 		NoUsers:        "has no users",
 		SnapshotNotYet: "raftnode: not yet, this node still fetches what belongs to the snapshot",

@@ -150,7 +150,7 @@ func (b *tab) filter(text string) {
 // focus puts the focus on the control with a text or a name, which the Tab key must be able to reach.
 func (b *tab) focus(name string) {
 	b.t.Helper()
-	b.until(fmt.Sprintf(`[...document.querySelectorAll('a, button, input, select, textarea')].some(e => {
+	b.until(fmt.Sprintf(`[...document.querySelectorAll('a, button, input, select, textarea, summary')].some(e => {
 		if (![e.textContent, e.name, e.id].includes(%q) || e.tabIndex < 0) return false;
 		e.focus();
 		e.select?.();

@@ -53,13 +53,13 @@ func TestNewFeaturesBesideTheThirdRelease(t *testing.T) {
 			"group dead-letter g --id 0", "group set g --priority-factor 50"} {
 			c.says(false, "", line, step.reason)
 		}
-		c.says(false, "", "topic set t --retention 1h", "reserve.time")
-		c.says(false, "", "topic set t --message-type priority", "PRIORITY")
+		c.says(false, "", "topic set t --retention 1h", `--retention "1h"`)
+		c.says(false, "", "topic set t --message-type priority", `--message-type "priority"`)
 		for _, file := range []string{"quotas: {t: {max-stored: 1}}", "topics: {t: {queues: 2, retention: 1h}}"} {
 			c.says(false, file, "apply - --dry-run", "(?s)"+step.reason+".*nothing was changed")
 		}
 		if step.leader == "n1" {
-			c.says(false, "", "export", "the leader of the cluster does not know")
+			c.says(false, "", "export", "the leader of .* does not know")
 		} else {
 			c.says(true, "topics: {filed: {dedup-window: 1m}}", "apply -", "1 created")
 		}

@@ -40,8 +40,8 @@ var rules = []struct {
 	reason          string
 }{
 	{
-		of:     packages{"fsm/command", "fsm/metadata", "fsm/pop/inflight"},
-		only:   packages{"fsm/command", "fsm/pop/inflight"},
+		of:     packages{"fsm/command", "fsm/metadata", "fsm/pop/inflight", "fsm/settings"},
+		only:   packages{"fsm/command", "fsm/pop/inflight", "fsm/settings"},
 		reason: "entries and tables depend on nothing that is local to a node (Deterministic-Apply)",
 	},
 	{

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -44,12 +44,11 @@ func (a *Client) Attributes(ctx context.Context, broker, topic string) (d Attrib
 	if err := json.Unmarshal(resp.Body, &body); err != nil {
 		return d, err
 	}
-	d.MessageType = cmp.Or(body.Attributes["message.type"], api.AnyMessageType)
+	var t settings.Topic
+	settings.OfTopics.ReadAttributes(&t, body.Attributes)
+	d.WindowMillis, d.RetentionMillis = t.DedupWindow.Milliseconds(), t.Retention.Milliseconds()
+	d.MessageType = cmp.Or(body.Attributes[settings.MessageTypeAttribute], api.AnyMessageType) // also RocketMQ's own
 	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
-	// Absent values are 0.
-	window, _ := record.ParseDedupWindow(body.Attributes[record.DedupAttribute])
-	retention, _ := record.ParseRetention(body.Attributes[record.RetentionAttribute])
-	d.WindowMillis, d.RetentionMillis = window.Milliseconds(), retention.Milliseconds()
 	d.Dropped, _ = strconv.ParseInt(resp.GetString(remoting.DuplicatesField), 10, 64)
 	d.InDoubt, _ = strconv.ParseInt(resp.GetString(remoting.InDoubtField), 10, 64)
 	return d, nil

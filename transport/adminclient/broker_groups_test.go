@@ -228,7 +228,11 @@ func TestChangeCatalogPlacesTopics(t *testing.T) {
 			return nil
 		}
 		a := threeGroups(t, have, fakecluster.Script{api.ChangeCatalog.Code: store})
-		refusals, err := a.ChangeCatalog(t.Context(), api.CatalogChange{Catalog: api.Catalog{Topics: c.topics}})
+		plan, err := a.PlanCatalog(t.Context(), api.CatalogChange{Catalog: api.Catalog{Topics: c.topics}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		refusals, err := plan.Apply(t.Context())
 		mu.Lock()
 		if slices.Sort(stored); err != nil || strings.Join(stored, " ") != c.stored ||
 			(refusals == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(refusals), c.refusal) {

@@ -185,3 +185,12 @@ func each[T any](list []T, do func(i int, e T) error) error {
 	}
 	return g.Wait()
 }
+
+// brokerResponseOf leaves only the broker's answer of an error that has one.
+func brokerResponseOf(err error) error {
+	var refused *client.ResponseError
+	if _, named := errors.AsType[*Unreached](err); !named && errors.As(err, &refused) {
+		return refused
+	}
+	return err
+}

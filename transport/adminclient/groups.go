@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/command"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -459,35 +458,6 @@ func (a *Client) deadLetters(ctx context.Context, broker, group string) (int64, 
 		return 0, nil
 	}
 	return state.Waiting().Count(), err
-}
-
-// SetGroup creates a group or changes its settings: change gets them as they are, or as those of a new group.
-func (a *Client) SetGroup(
-	ctx context.Context, name string, change func(*remoting.SubscriptionGroupConfig),
-) (settings *remoting.SubscriptionGroupConfig, created bool, err error) {
-	brokers, err := a.reachAll(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	if settings, err = a.anySettings(ctx, brokers, name); err != nil {
-		return nil, false, err
-	} else if created = settings == nil; created {
-		settings = &remoting.SubscriptionGroupConfig{GroupConfig: command.DefaultGroup(name)}
-	}
-	change(settings)
-	for _, broker := range brokers { // All get the same, so that a repetition mends a change that has ended halfway.
-		if _, err := a.ask(ctx, broker, remoting.RequestUpdateAndCreateSubscriptionGroup,
-			settings.Encode()); err != nil {
-			return nil, false, err
-		}
-	}
-	if _, given := settings.Attributes[command.PriorityFactorAttribute]; given {
-		// Release 0.3 takes any attribute, and drops it.
-		if is, err := a.anySettings(ctx, brokers, name); err == nil && is != nil && len(is.Attributes) == 0 {
-			return nil, false, fmt.Errorf("%w: it has dropped the priority factor; upgrade the cluster", ErrOldNode)
-		}
-	}
-	return settings, created, nil
 }
 
 // DeleteGroup deletes a group with its offsets, its retry and its dead letter topic.

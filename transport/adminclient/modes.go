@@ -39,14 +39,17 @@ func (a *Client) Mode(ctx context.Context, group, topic string) (remoting.Reques
 	if err != nil {
 		return mode, err
 	}
-	resp, err := a.ask(ctx, brokers[0], remoting.RequestGetAllMessageRequestMode, nil)
-	if err != nil {
-		return mode, err
-	}
-	var all remoting.RequestModes
-	err = json.Unmarshal(resp.Body, &all)
+	all, err := a.allModes(ctx, brokers[0])
 	if set, ok := all.ByTopicAndGroup[topic][group]; ok {
 		mode = set
 	}
 	return mode, err
+}
+
+func (a *Client) allModes(ctx context.Context, broker string) (all remoting.RequestModes, _ error) {
+	resp, err := a.ask(ctx, broker, remoting.RequestGetAllMessageRequestMode, nil)
+	if err == nil {
+		err = json.Unmarshal(resp.Body, &all)
+	}
+	return all, err
 }

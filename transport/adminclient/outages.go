@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -93,7 +94,7 @@ func (m *Move) closesDown() bool {
 
 // topicLike returns the settings for a new share of a topic that is known only from the directory.
 func topicLike(s command.Share) api.CatalogTopic {
-	t := api.CatalogTopic{MessageType: s.MessageType, Standby: s.Standby}
+	t := api.CatalogTopic{Topic: settings.Topic{MessageType: s.MessageType, Standby: s.Standby}}
 	t.TopicConfig = command.TopicConfig{
 		TopicName:       s.Topic,
 		ReadQueueNums:   s.Read,

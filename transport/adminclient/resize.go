@@ -1,6 +1,7 @@
 package adminclient
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 )
 
@@ -23,20 +25,16 @@ func presentShares(p *api.Placement, topic string) ([]string, error) {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.Shares)), isClosed), nil
 }
 
-func settingsOf(t api.CatalogTopic) TopicSettings {
-	return TopicSettings{
-		ReadQueues:  int(t.ReadQueueNums),
-		WriteQueues: int(t.WriteQueueNums),
-		Perm:        int(t.Perm),
-		Order:       t.Order,
-		FilterType:  t.TopicFilterType,
-		SysFlag:     int(t.TopicSysFlag),
-	}
+// resized returns a share with the queues that it has after the Move.
+func (m *Move) resized(t api.CatalogTopic) api.CatalogTopic {
+	t.ReadQueueNums = cmp.Or(int32(m.options.ReadQueues), t.ReadQueueNums)
+	t.WriteQueueNums = cmp.Or(int32(m.options.WriteQueues), t.WriteQueueNums)
+	return t
 }
 
 // Result returns the topic's settings after the Move.
 func (m *Move) Result() TopicSettings {
-	is := m.queues.of(settingsOf(m.like))
+	is := settingsOf(m.resized(m.like).TopicConfig)
 	if m.a.cluster.Several() {
 		is.On = strings.Join(m.To, ",")
 	}
@@ -46,7 +44,7 @@ func (m *Move) Result() TopicSettings {
 // resizes reports whether the Move changes the number of queues in any share.
 func (m *Move) resizes() bool {
 	for _, s := range m.shares {
-		if was := settingsOf(s.Topic); m.queues.of(was) != was {
+		if m.resized(s.Topic) != s.Topic {
 			return true
 		}
 	}
@@ -59,8 +57,7 @@ func (m *Move) checkHidden(ctx context.Context, anyway bool) error {
 		if anyway || len(s.Consumers) > 0 && len(s.Abandoned) == 0 {
 			continue
 		}
-		was := settingsOf(s.Topic)
-		if err := m.a.checkHidden(ctx, broker, m.Topic, was, m.queues.of(was)); err != nil {
+		if err := m.a.checkHidden(ctx, broker, s.Topic.TopicConfig, m.resized(s.Topic).ReadQueueNums); err != nil {
 			return err
 		}
 	}
@@ -73,8 +70,11 @@ func (m *Move) resize(ctx context.Context) error {
 		return nil
 	}
 	for _, broker := range m.holders() {
-		wanted := m.queues.of(settingsOf(m.shares[broker].Topic))
-		if _, err := m.a.putTopic(ctx, broker, &m.queues, wanted, false); err != nil {
+		change := api.CatalogChange{Hide: true, Only: []string{settings.ReadQueues, settings.WriteQueues}}
+		change.Topics = []api.CatalogTopic{m.resized(m.shares[broker].Topic)} // Release 0.4 stores it whole.
+		var refusals []api.CatalogRefusal
+		err := Operate(ctx, m.a, broker, api.ChangeCatalog, change, &refusals)
+		if err := firstRefusal(refusals, err); err != nil {
 			return brokerResponseOf(err)
 		}
 	}

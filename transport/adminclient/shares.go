@@ -10,8 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -42,8 +44,8 @@ type Move struct {
 	home     string
 	pause    bool
 	homeDown bool
-	queues   TopicChange // has only numbers of queues
-	reopens  bool        // a share that takes sends afterwards has existed before
+	options  MoveOptions
+	reopens  bool // a share that takes sends afterwards has existed before
 	// Broadcasting consumers begin at the end of a queue that they find, so it must be empty until then.
 	broadcasts bool
 	shares     map[string]*api.ShareDetails
@@ -77,7 +79,7 @@ func (a *Client) PlanMove(ctx context.Context, topic string, on []string, o Move
 		return nil, err
 	}
 	m.From = openShares(p)
-	m.queues = TopicChange{Topic: topic, ReadQueues: o.ReadQueues, WriteQueues: o.WriteQueues, Exists: true}
+	m.options = o
 	resizes := o.ReadQueues+o.WriteQueues > 0
 	if len(on) == 0 && resizes {
 		if m.To, err = presentShares(p, topic); err != nil {
@@ -133,7 +135,7 @@ func anyPaused(p *api.Placement) bool {
 // needsPause says why a topic's keys must not move while producers send, or returns "".
 func needsPause(t api.CatalogTopic) string {
 	switch {
-	case t.MessageType == "FIFO":
+	case t.MessageType == settings.FIFO:
 		return "is of type FIFO"
 	case t.Order:
 		return "is ordered"
@@ -219,7 +221,8 @@ func (m *Move) prepare(ctx context.Context, state command.ShareState) error {
 	for left := slices.Collect(maps.Values(byName)); ; {
 		part := left[:min(len(left), consumersAtOnce)]
 		err := m.change(ctx, opening, api.ShareChange{Consumers: part}, state)
-		if left = left[len(part):]; err != nil || len(left) == 0 {
+		left = left[len(part):]
+		if err != nil || len(left) == 0 {
 			return err
 		}
 	}
@@ -232,10 +235,11 @@ func (m *Move) putOrder(ctx context.Context) error {
 	}
 	queues := map[string]int{}
 	for _, broker := range m.To {
-		if queues[broker] = int(m.like.WriteQueueNums); m.shares[broker] != nil {
+		queues[broker] = int(m.like.WriteQueueNums)
+		if m.shares[broker] != nil {
 			queues[broker] = int(m.shares[broker].Topic.WriteQueueNums)
 		}
-		queues[broker] = cmp.Or(m.queues.WriteQueues, queues[broker])
+		queues[broker] = cmp.Or(m.options.WriteQueues, queues[broker])
 	}
 	return m.a.putOrder(ctx, m.home, m.Topic, queues)
 }
@@ -329,7 +333,7 @@ func (m *Move) Waiting(ctx context.Context) (string, error) {
 	case len(unread) > 0:
 		return "unconsumed messages: " + byGroup(unread), nil
 	case m.like.DedupWindow > max(paused, 0):
-		return fmt.Sprintf("the dedup window of %v to pass", m.like.DedupWindow), nil
+		return fmt.Sprintf("the dedup window of %s to pass", quantity.FormatDuration(m.like.DedupWindow)), nil
 	case m.reopens && paused < command.ClosingTime: // They would send a key to its former queue once that is open.
 		return fmt.Sprintf("producers to drop their routes, which takes %v", command.ClosingTime), nil
 	case paused < leastPause:

@@ -194,3 +194,5 @@ func (svc UserService) setPermissions(ctx context.Context, list []Permission) er
 		return err
 	})
 }
+
+func (p *Permission) allows() bool { return p.Decision == "allow" }

@@ -1,12 +1,13 @@
 package api
 
 import (
+	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/auth/action"
 )
 
@@ -47,41 +48,28 @@ type Catalog struct {
 
 // CatalogTopic is a topic of a Catalog.
 type CatalogTopic struct {
-	command.TopicConfig
-	MessageType string        `json:"messageType,omitempty"`
-	DedupWindow time.Duration `json:"dedupWindow,omitempty"`
-	Retention   time.Duration `json:"retention,omitempty"`
-	// Standby is "true", "false", or "" for the cluster's choice.
-	Standby string `json:"standby,omitempty"`
+	settings.Topic
 	// State is that of the answering broker group's share. Only ChangeShare changes it.
 	State command.ShareState `json:"state,omitempty"`
 	// Used says that the share has ever had a message. It is set only in a cluster of several broker groups.
 	Used bool `json:"used,omitempty"`
-	// On names the broker groups in which it takes sends, with commas, and Holders all that have a share. Differs says
-	// that the shares are not alike. Only tools set them, and only in a cluster of several groups.
-	On      string `json:"-"`
+	// Holders names the broker groups that have a share, with commas. Differs says that the shares are not alike. Only
+	// tools set them and On, and only in a cluster of several broker groups.
 	Holders string `json:"-"`
 	Differs bool   `json:"-"`
 	// AsMade says that it is a group's topic with the settings that the broker has given it. An export leaves it out.
 	AsMade bool `json:"asMade,omitempty"`
 	// Reorder says in a change that Order counts. That needs a permission of its own.
 	Reorder bool `json:"reorder,omitempty"`
+	// ReleaseQueues turns command.KeepQueuesAttribute off in a change.
+	ReleaseQueues bool `json:"releaseQueues,omitempty"`
 }
 
 // CatalogGroup is a consumer group of a Catalog.
 type CatalogGroup struct {
-	command.GroupConfig
-	command.GroupExtensions
-	// Modes has the modes that were set, by topic.
-	Modes map[string]CatalogMode `json:"modes,omitempty"`
+	settings.Group
 	// Differs is as in CatalogTopic.
 	Differs bool `json:"-"`
-}
-
-// CatalogMode says how the consumers of a group consume a topic if they ask the broker for their queues.
-type CatalogMode struct {
-	Pop   bool  `json:"pop"`
-	Share int32 `json:"share,omitempty"`
 }
 
 // CatalogChange is the body of ChangeCatalog and CheckCatalog. It stores the Catalog's topics and groups
@@ -93,6 +81,12 @@ type CatalogChange struct {
 	DeleteTopics []string `json:"deleteTopics,omitempty"`
 	// Hide allows fewer queues even if messages can no longer be read then.
 	Hide bool `json:"hide,omitempty"`
+	// Only, unless it is nil, has the keys of the settings that change in a topic that exists. The topic keeps its
+	// other settings, so that two changes at the same time do not undo each other (command.LevelNamedSettings).
+	Only []string `json:"only,omitzero"`
+	// FurtherQueues counts the queues that the same command will give the topic in other broker groups. With Only, the
+	// change is refused unless the quotas have room for them too.
+	FurtherQueues int32 `json:"furtherQueues,omitempty"`
 }
 
 // CatalogRefusal says why a topic or a group of a CatalogChange is refused. The answer to both requests is a list of
@@ -101,6 +95,21 @@ type CatalogRefusal struct {
 	Topic  string `json:"topic,omitempty"`
 	Group  string `json:"group,omitempty"`
 	Reason string `json:"reason"`
+	// Key names the refused setting, if the reason lies with one. Release 0.4 sends neither Key nor Hides.
+	Key string `json:"key,omitempty"`
+	// Hides says that CatalogChange.Hide would allow the change.
+	Hides bool `json:"hides,omitempty"`
+}
+
+// RefusalOf returns the refusal of a topic or of a consumer group for an error.
+func RefusalOf(topic, group string, err error) CatalogRefusal {
+	return CatalogRefusal{
+		Topic:  topic,
+		Group:  group,
+		Reason: err.Error(),
+		Key:    settings.KeyOf(err),
+		Hides:  errors.Is(err, settings.ErrHidden),
+	}
 }
 
 // catalogChangeNeeds asks for the rights of the requests that make each change alone.
@@ -148,8 +157,14 @@ func namesInCatalog(in CatalogChange) string {
 	}
 	for _, t := range in.Topics {
 		add("topic", t.TopicName)
+		values := settings.OfTopics.Get(&t.Topic, in.Only)
 		if t.Retention != 0 && more == 0 {
-			b.WriteString("retention=" + t.Retention.String() + " ")
+			values[settings.Retention] = t.Retention.String()
+		}
+		for _, key := range settings.OfTopics.Keys() {
+			if values.Has(key) {
+				add(key, values[key])
+			}
 		}
 	}
 	for _, g := range in.Groups {

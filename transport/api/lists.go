@@ -1,6 +1,9 @@
 package api
 
-import "raftmq/fsm/command"
+import (
+	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
+)
 
 // ListGroups returns a page of the consumer groups that the user may see.
 var ListGroups = declare(Operation[ListRequest, GroupPage]{
@@ -111,7 +114,7 @@ type TopicPage struct {
 }
 
 // AnyMessageType is the type of a topic that was given none.
-const AnyMessageType = "UNSPECIFIED"
+const AnyMessageType = settings.AnyMessageType
 
 // TopicSummary is a topic in short.
 type TopicSummary struct {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
@@ -42,8 +43,8 @@ func statusOf(err error) int {
 	case errors.As(err, &answered) && answered.Code == remoting.ResponseInvalidParameter,
 		errors.Is(err, adminclient.ErrCursor):
 		return http.StatusBadRequest
-	case errors.Is(err, adminclient.ErrTopicExists), errors.Is(err, adminclient.ErrHidden),
-		errors.Is(err, adminclient.ErrOldNode),
+	case errors.Is(err, adminclient.ErrTopicExists), errors.As(err, new(*settings.Error)),
+		errors.Is(err, adminclient.ErrOldNode), errors.Is(err, adminclient.ErrNeedsPause),
 		errors.Is(err, adminclient.ErrPlacement), errors.As(err, &answered), errors.As(err, &declined):
 		return http.StatusConflict
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"raftmq/fsm/settings"
 	"raftmq/transport/metrics"
 )
 
@@ -53,6 +54,10 @@ func TestTranslations(t *testing.T) {
 		for _, m := range text.FindAllStringSubmatch(string(source), -1) {
 			used[m[1]+m[2]] = true
 		}
+	}
+	for _, f := range slices.Concat(settingFields(settings.OfTopics, settings.Topic{}, settings.Topic{}),
+		settingFields(settings.OfGroups, settings.Group{}, settings.Group{})) {
+		used[f.Label], used[f.Help] = true, true
 	}
 	valuesOf := func(text string) []string { return slices.Sorted(slices.Values(value.FindAllString(text, -1))) }
 	source, _ := embedded.ReadFile("ui/chinese.js")

@@ -1,12 +1,10 @@
 package console
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
-	"math"
 
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -20,6 +18,8 @@ var groupRoutes = []route{
 		"Create a consumer group, or change its settings"),
 	post("/v1/groups/{group}/delete", "deleteGroup", operate, (*Console).deleteGroup,
 		"Delete a consumer group with its offsets, retries and dead letters"),
+	get("/v1/group-settings", "describeGroupSettings", overview, (*Console).groupSettings,
+		"Describe the settings of a consumer group, with their values"),
 }
 
 type listedGroup struct {
@@ -50,39 +50,30 @@ func (c *Console) group(ctx context.Context, r *request, _ none) (*adminclient.G
 	return c.admin.Group(ctx, r.group())
 }
 
-type groupChangeBody struct {
-	RetryMaxTimes          json.Number `json:"retryMaxTimes,omitempty"`
-	RetryQueueNums         json.Number `json:"retryQueueNums,omitempty"`
-	ConsumeEnable          *bool       `json:"consumeEnable,omitempty"`
-	ConsumeBroadcastEnable *bool       `json:"consumeBroadcastEnable,omitempty"`
-	ConsumeFromMinEnable   *bool       `json:"consumeFromMinEnable,omitempty"`
-	ConsumeMessageOrderly  *bool       `json:"consumeMessageOrderly,omitempty"`
+// groupChange is the body that creates or changes a consumer group.
+type groupChange struct {
+	given givenSettings[settings.Group]
 }
 
-// changeGroup creates a group that does not exist.
+func (*groupChange) properties() []property {
+	return settingProperties(settings.OfGroups, settings.NewGroup(""))
+}
+
+func (b *groupChange) UnmarshalJSON(body []byte) error {
+	return b.given.decode(settings.OfGroups, body, &struct{}{})
+}
+
+// changeGroup creates a consumer group that does not exist.
 func (c *Console) changeGroup(
-	ctx context.Context, r *request, body groupChangeBody,
+	ctx context.Context, r *request, body groupChange,
 ) (*remoting.SubscriptionGroupConfig, error) {
-	group := r.group()
-	retries, hasRetries := r.optional("retryMaxTimes", body.RetryMaxTimes, 0, math.MaxInt32)
-	queues, hasQueues := r.optional("retryQueueNums", body.RetryQueueNums, 0, adminclient.MaxTopicQueues)
+	group, values := r.group(), body.given.values(r)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	settings, _, err := c.admin.SetGroup(ctx, group, func(s *remoting.SubscriptionGroupConfig) {
-		if hasRetries {
-			s.RetryMaxTimes = int32(retries)
-		}
-		if hasQueues {
-			s.RetryQueueNums = int32(queues)
-		}
-		s.ConsumeEnable = *cmp.Or(body.ConsumeEnable, &s.ConsumeEnable)
-		s.ConsumeBroadcastEnable = *cmp.Or(body.ConsumeBroadcastEnable, &s.ConsumeBroadcastEnable)
-		s.ConsumeFromMinEnable = *cmp.Or(body.ConsumeFromMinEnable, &s.ConsumeFromMinEnable)
-		s.ConsumeMessageOrderly = cmp.Or(body.ConsumeMessageOrderly, s.ConsumeMessageOrderly)
-	})
-	c.audit(r, err, remoting.RequestUpdateAndCreateSubscriptionGroup, "group=%s %s", group, asked(body))
-	return settings, err
+	g, _, err := c.admin.SetGroup(ctx, group, values)
+	c.audit(r, err, remoting.RequestUpdateAndCreateSubscriptionGroup, "group=%s %s", group, asked(body.given.fields))
+	return new(remoting.GroupConfigOf(g)), blame(settings.OfGroups, values, err)
 }
 
 func (c *Console) deleteGroup(ctx context.Context, r *request, _ none) (deletion, error) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
@@ -34,7 +35,7 @@ var mistakes = []struct {
 	{"GET", "/v1/groups/g/reset?topic=t&to=last&shiftBy=1", "", 400, "exactly one"},
 	{"POST", "/v1/groups/g/reset", `{"topic":"t","queues":[{"broker":"b","queue":0}]}`, 400, "a whole number"},
 	{"POST", "/v1/groups/g/reset", `{"topic":"t","dryRun":true}`, 400, "unknown field"},
-	{"POST", "/v1/topics", `{"topic":"t","queues":0}`, 400, "from 1 to 1024"},
+	{"POST", "/v1/topics", `{"topic":"t","queues":-1}`, 400, "from 0 to 65535"},
 	{"POST", "/v1/groups/g/reset",
 		`{"topic":"t","queues":[{"broker":"b","queue":0,"to":1},{"broker":"b","queue":0,"to":2}]}`,
 		400, "b/0 is named twice"},
@@ -46,9 +47,12 @@ var mistakes = []struct {
 	{"GET", "/v1/history?span=week", "", 400, "allowed: hour, day"},
 	{"GET", "/v1/history?topic=t&group=g", "", 400, "either topic or group"},
 	{"GET", "/v1/topics/t/newest?after=1.-2", "", 400, "the answer before"},
-	{"POST", "/v1/topics/t", `{"perm":5}`, 400, "allowed: 2 (write)"},
+	{"POST", "/v1/topics/t", `{"perm":16}`, 400, "allowed: rw, r, w"},
+	{"POST", "/v1/topics/t", `{"retension":"1h"}`, 400, "unknown field"},
+	{"POST", "/v1/topics/t", `{"queues":2,"readQueues":3}`, 400, "queues contradicts readQueues"},
+	{"POST", "/v1/groups/g", `{"modes":{"t":"push"}}`, 400, "allowed: pop, pull"},
 	{"POST", "/v1/topics/t/delete", `{"dryRun":true}`, 400, "unknown field"},
-	{"POST", "/v1/groups/g", `{"retryMaxTimes":-1}`, 400, "from 0 to"},
+	{"POST", "/v1/groups/g", `{"retryMaxTimes":-2}`, 400, "from -1 to"},
 	{"POST", "/v1/messages", `{"topic":"t"}`, 400, "body is required"},
 	{"POST", "/v1/messages", `{"topic":"t","body":"b","tag":"a\u0002DELAY"}`, 400, "without the characters"},
 	{"GET", "/v1/groups/g/in-flight?limit=0", "", 400, "limit"},
@@ -101,6 +105,16 @@ func FuzzRequest(f *testing.F) {
 			"sorted": func(r *request) bool {
 				l, skip := sorted(r, queryOf[sortedQuery](r), api.GroupOrders)
 				return skip >= 0 && skip < l.Limit && l.Limit <= api.MaxListPage
+			},
+			"topic settings": func(r *request) bool {
+				var body topicChange
+				r.decode(&body)
+				return settings.OfTopics.Set(new(settings.Topic), body.given.values(r)) == nil
+			},
+			"group settings": func(r *request) bool {
+				var body groupChange
+				r.decode(&body)
+				return settings.OfGroups.Set(new(settings.Group), body.given.values(r)) == nil
 			},
 			"ends": func(r *request) bool { return slices.Min(append(r.ends(queryOf[newestQuery](r).After), 0)) == 0 },
 			"position": func(r *request) bool {

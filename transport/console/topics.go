@@ -3,9 +3,10 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"fmt"
+	"slices"
 
-	"raftmq/commitlog/record"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -20,6 +21,8 @@ var topicRoutes = []route{
 	post("/v1/topics/{topic}", "changeTopic", operate, (*Console).changeTopic, "Change the settings of a topic"),
 	post("/v1/topics/{topic}/delete", "deleteTopic", operate, (*Console).deleteTopic,
 		"Delete a topic with its messages"),
+	get("/v1/topic-settings", "describeTopicSettings", overview, (*Console).topicSettings,
+		"Describe the settings of a topic, with their values"),
 }
 
 func (c *Console) topics(ctx context.Context, r *request, q sortedQuery) (page[adminclient.TopicOn], error) {
@@ -86,85 +89,107 @@ func (c *Console) topic(ctx context.Context, r *request, _ none) (topicAnswer, e
 	return t, nil
 }
 
-type newTopicBody struct {
-	Topic  string      `json:"topic"`
-	Queues json.Number `json:"queues,omitempty"`
-	Order  bool        `json:"order,omitempty"`
-	Type   string      `json:"messageType,omitempty"`
-	On     []string    `json:"on,omitempty"`
+// topicCreation is the body that creates a topic.
+type topicCreation struct {
+	Topic  string `json:"topic"`
+	DryRun bool   `json:"dryRun,omitempty" doc:"Only check the request, and return its warnings."`
+
+	given givenSettings[settings.Topic]
 }
 
-func (c *Console) createTopic(ctx context.Context, r *request, body newTopicBody) (adminclient.TopicSettings, error) {
-	if body.Type != "" {
-		r.name("messageType", body.Type, remoting.MaxTopicLen) // the leader knows the types
-	}
-	r.name("topic", body.Topic, remoting.MaxTopicLen)
-	for _, name := range body.On {
-		r.name("on", name, remoting.MaxTopicLen)
-	}
-	queues := adminclient.DefaultTopicQueues
-	if body.Queues != "" {
-		queues = int(r.within("queues", body.Queues.String(), 1, adminclient.MaxTopicQueues))
+func (*topicCreation) properties() []property {
+	return settingProperties(settings.OfTopics, settings.NewTopic(""))
+}
+
+func (b *topicCreation) UnmarshalJSON(body []byte) error {
+	type ownFields topicCreation
+	return b.given.decode(settings.OfTopics, body, (*ownFields)(b))
+}
+
+// topicChange is the body that changes a topic.
+type topicChange struct {
+	Anyway bool `json:"anyway,omitempty" doc:"Remove queues even if their messages can no longer be read then."`
+	DryRun bool `json:"dryRun,omitempty" doc:"Only check the request, and return its warnings."`
+
+	given givenSettings[settings.Topic]
+}
+
+func (*topicChange) properties() []property {
+	return settingProperties(settings.OfTopics, settings.NewTopic(""))
+}
+
+func (b *topicChange) UnmarshalJSON(body []byte) error {
+	type ownFields topicChange
+	return b.given.decode(settings.OfTopics, body, (*ownFields)(b))
+}
+
+// changedTopic is the response to both.
+type changedTopic struct {
+	adminclient.TopicSettings
+	adminclient.Warnings
+}
+
+func (c *Console) createTopic(ctx context.Context, r *request, body topicCreation) (changedTopic, error) {
+	change := adminclient.TopicChange{
+		Topic:  r.name("topic", body.Topic, remoting.MaxTopicLen),
+		Values: body.given.values(r),
+		New:    true,
 	}
 	if err := r.check(); err != nil {
-		return adminclient.TopicSettings{}, err
+		return changedTopic{}, err
 	}
-	made, err := c.admin.ChangeTopic(ctx, adminclient.TopicChange{
-		Topic:       body.Topic,
-		ReadQueues:  queues,
-		WriteQueues: queues,
-		Order:       &body.Order,
-		MessageType: body.Type,
-		On:          body.On,
-		New:         true,
-	})
-	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s queues=%d order=%t type=%s", body.Topic, queues,
-		body.Order, cmp.Or(body.Type, api.AnyMessageType))
+	made, err := c.storeTopic(ctx, change, body.DryRun)
+	if !body.DryRun {
+		c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "%s", creationText(change))
+	}
 	return made, err
 }
 
-type topicChangeBody struct {
-	ReadQueues  json.Number `json:"readQueues,omitempty"`
-	WriteQueues json.Number `json:"writeQueues,omitempty"`
-	Perm        json.Number `json:"perm,omitempty"`
-	Order       *bool       `json:"order,omitempty"`
-	DedupWindow string      `json:"dedupWindow,omitempty"`
-	Retention   string      `json:"retention,omitempty"`
-	Anyway      bool        `json:"anyway,omitempty"`
+// creationText describes a new topic to the audit log.
+func creationText(change adminclient.TopicChange) string {
+	t := settings.NewTopic(change.Topic)
+	_ = settings.OfTopics.Set(&t, change.Values) // The request has checked them.
+	text := fmt.Sprintf("topic=%s queues=%d order=%t type=%s", t.TopicName, t.WriteQueueNums, t.Order,
+		cmp.Or(t.MessageType, settings.AnyMessageType))
+	listed := []string{settings.Queues, settings.Order, settings.MessageType}
+	for _, s := range settings.OfTopics {
+		if change.Values.Has(s.Key) && !slices.Contains(listed, s.Key) {
+			text += fmt.Sprintf(" %s=%.80s", s.Key, s.Get(&t))
+		}
+	}
+	return text
 }
 
-func (c *Console) changeTopic(
-	ctx context.Context, r *request, body topicChangeBody,
-) (adminclient.TopicSettings, error) {
-	read, _ := r.optional("readQueues", body.ReadQueues, 1, adminclient.MaxTopicQueues)
-	write, _ := r.optional("writeQueues", body.WriteQueues, 1, adminclient.MaxTopicQueues)
-	perm, _ := r.optional("perm", body.Perm, 2, 6)
-	if perm%2 != 0 {
-		r.wrong("perm %d: allowed: 2 (write), 4 (read), 6 (both)", perm)
-	}
-	if _, err := record.ParseDedupWindow(body.DedupWindow); err != nil && body.DedupWindow != "" {
-		r.wrong("dedupWindow %.40q: %v", body.DedupWindow, err)
-	}
-	if _, err := record.ParseRetention(body.Retention); err != nil && body.Retention != "" {
-		r.wrong("retention %.40q: %v", body.Retention, err)
-	}
+func (c *Console) changeTopic(ctx context.Context, r *request, body topicChange) (changedTopic, error) {
 	change := adminclient.TopicChange{
-		Topic:       r.PathValue("topic"),
-		ReadQueues:  int(read),
-		WriteQueues: int(write),
-		Perm:        int(perm),
-		Order:       body.Order,
-		DedupWindow: body.DedupWindow,
-		Retention:   body.Retention,
-		Exists:      true,
-		Anyway:      body.Anyway,
+		Topic:   r.PathValue("topic"),
+		Values:  body.given.values(r),
+		Exists:  true,
+		Placing: adminclient.MoveNow,
+		Anyway:  body.Anyway,
 	}
 	if err := r.check(); err != nil {
-		return adminclient.TopicSettings{}, err
+		return changedTopic{}, err
 	}
-	is, err := c.admin.ChangeTopic(ctx, change)
-	c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s %s", change.Topic, asked(body))
+	is, err := c.storeTopic(ctx, change, body.DryRun)
+	if !body.DryRun {
+		c.audit(r, err, remoting.RequestUpdateAndCreateTopic, "topic=%s %s", change.Topic, asked(body.given.fields))
+	}
 	return is, err
+}
+
+func (c *Console) storeTopic(ctx context.Context, change adminclient.TopicChange, dryRun bool) (changedTopic, error) {
+	plan, err := c.admin.PlanTopic(ctx, change)
+	if err != nil {
+		return changedTopic{}, blame(settings.OfTopics, change.Values, err)
+	}
+	is := changedTopic{plan.Result(), plan.Warnings(ctx)}
+	if dryRun {
+		err = plan.Check(ctx)
+	} else {
+		err = plan.Apply(ctx)
+	}
+	return is, blame(settings.OfTopics, change.Values, err)
 }
 
 func (c *Console) deleteTopic(ctx context.Context, r *request, _ none) (deletion, error) {

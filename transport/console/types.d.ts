@@ -72,6 +72,11 @@ interface TopicSummary {
   messageType?: string; order?: boolean; system?: boolean; messages: Whole; bytes: Whole; putTps: number;
 }
 interface TopicSettings { readQueueNums: number; writeQueueNums: number; perm: number; order: boolean }
+interface ChangedTopic extends TopicSettings { cautions?: string[]; notes?: string[] }
+interface Setting {
+  name: string; label: string; help: string; type: string; choices?: string[]; example: string; advanced?: boolean;
+  default: string; value: string;
+}
 interface Topic {
   topic: string; settings: TopicSettings; messages: Whole; bytes: Whole; putTps: number; putBytesPerSecond: number;
   retentionMillis: number; dedupWindowMillis: number; duplicatesDropped: Whole; storedInDoubt: Whole;

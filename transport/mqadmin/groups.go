@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 	"raftmq/transport/remoting"
 )
 
@@ -54,12 +54,8 @@ func (p *Processor) deleteGroup(ctx context.Context, cmd *remoting.Command) *rem
 
 // describeGroup returns a group as RocketMQ's tools read it.
 func (p *Processor) describeGroup(g command.GroupConfig) remoting.SubscriptionGroupConfig {
-	out := remoting.SubscriptionGroupConfig{GroupConfig: g, GroupExtensions: p.tables.GroupExtensions(g.GroupName)}
-	if factor := out.PriorityFactor; factor != nil {
-		out.Attributes = map[string]string{command.PriorityFactorAttribute: strconv.Itoa(*factor)}
-		out.PriorityFactor = nil
-	}
-	return out
+	all := settings.Group{GroupConfig: g, GroupExtensions: p.tables.GroupExtensions(g.GroupName)}
+	return remoting.GroupConfigOf(all)
 }
 
 // allGroups serves GET_ALL_SUBSCRIPTIONGROUP_CONFIG.

@@ -15,6 +15,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -24,7 +25,10 @@ import (
 func (p *Processor) putTopic(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var h remoting.CreateTopicHeader
 	badHeader := h.Decode(cmd)
-	change := catalog.TopicChange{Standby: cmd.GetString(remoting.StandbyField)}
+	var change catalog.TopicChange
+	if choice := cmd.GetString(remoting.StandbyField); choice != "" {
+		change.Values = settings.Values{settings.Standby: choice}
+	}
 	change.TopicConfig = command.TopicConfig{
 		TopicName:       h.Topic,
 		ReadQueueNums:   h.ReadQueueNums,
@@ -39,9 +43,6 @@ func (p *Processor) putTopic(ctx context.Context, cmd *remoting.Command) *remoti
 	var err error
 	change.Attributes, err = catalog.ParseAttributeChanges(cmd.GetString("attributes"))
 	if err = cmp.Or(p.catalog.CheckTopicName(h.Topic), badHeader, err); err == nil {
-		err = p.checkFurtherQueues(cmd, change.TopicConfig)
-	}
-	if err == nil {
 		err = p.changeTopics(ctx, change)
 	}
 	if err != nil {
@@ -54,21 +55,6 @@ func (p *Processor) putTopic(ctx context.Context, cmd *remoting.Command) *remoti
 		}
 	}
 	return resp
-}
-
-// checkFurtherQueues applies remoting.FurtherQueuesField.
-func (p *Processor) checkFurtherQueues(cmd *remoting.Command, t command.TopicConfig) error {
-	further, _ := strconv.ParseUint(cmd.GetString(remoting.FurtherQueuesField), 10, 24) // It is 0 without the field.
-	if further == 0 {
-		return nil
-	}
-	t.ReadQueueNums = queuesOf(t) + int32(further)
-	release, err := p.svc.Quotas.ReserveQueues(t)
-	if err != nil {
-		return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
-	}
-	release()
-	return nil
 }
 
 // changeTopics makes the changes, and logs what they mean for the order of keys. RocketMQ's tools show nothing of a
@@ -84,7 +70,7 @@ func (p *Processor) changeTopics(ctx context.Context, changes ...catalog.TopicCh
 	for i, was := range before {
 		is, _ := p.tables.DescribeTopic(changes[i].TopicName)
 		switch {
-		case !is.Order && p.tables.MessageType(is.TopicName) != metadata.FIFO:
+		case !is.Order && is.MessageType != metadata.FIFO:
 		case was.TopicName == "" && is.Closing.State == command.ShareClosed:
 			p.svc.Logger.Warn("the new share of a FIFO topic is closed, because it would move keys; open it with "+
 				"raftmq topic set --on --pause", "topic", is.TopicName)
@@ -121,7 +107,7 @@ func (p *Processor) deleteTopic(ctx context.Context, cmd *remoting.Command) *rem
 func (p *Processor) describeTopic(t command.TopicConfig) remoting.TopicConfig {
 	all, _ := p.tables.DescribeTopic(t.TopicName)
 	t.Order = all.Order
-	return remoting.TopicConfig{TopicConfig: t, Attributes: all.Attributes}
+	return remoting.TopicConfig{TopicConfig: t, Attributes: all.Attributes()}
 }
 
 // allTopics serves GET_ALL_TOPIC_CONFIG.
@@ -156,6 +142,13 @@ func (p *Processor) topicConfig(cmd *remoting.Command) func(transport.Responder)
 	} {
 		if item := p.svc.Counts.Items.Find(name, cmd.GetString("topic")); item != nil {
 			resp.Set(field, strconv.FormatInt(item.Value(), 10))
+		}
+	}
+	if cmd.GetString(remoting.LevelField) != "" {
+		t, _ := p.tables.DescribeTopic(cmd.GetString("topic"))
+		resp.Set(remoting.LevelField, strconv.Itoa(int(p.tables.Level())))
+		if t.Standby != "" {
+			resp.Set(remoting.StandbyField, t.Standby)
 		}
 	}
 	return func(r transport.Responder) { r.Reply(resp) }

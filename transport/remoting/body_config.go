@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 )
 
 // TopicConfig is one topic's configuration (RocketMQ TopicConfig): the one that is stored, and what 5.x has added.
@@ -72,6 +73,22 @@ type SubscriptionGroupConfig struct {
 	command.GroupConfig
 	command.GroupExtensions
 	Attributes map[string]string `json:"attributes,omitzero"`
+}
+
+// GroupConfigOf returns a consumer group in RocketMQ's form, which has some settings as attributes and has no modes.
+func GroupConfigOf(g settings.Group) SubscriptionGroupConfig {
+	attributes := settings.OfGroups.Attributes(&g, nil)
+	for name := range attributes {
+		settings.OfGroups.ByAttribute(name).Clear(&g)
+	}
+	return SubscriptionGroupConfig{g.GroupConfig, g.GroupExtensions, attributes}
+}
+
+// Settings is the reverse of GroupConfigOf.
+func (b *SubscriptionGroupConfig) Settings() settings.Group {
+	g := settings.Group{GroupConfig: b.GroupConfig, GroupExtensions: b.GroupExtensions}
+	settings.OfGroups.ReadAttributes(&g, b.Attributes)
+	return g
 }
 
 // MarshalJSON writes the keys in the order in which fastjson does.

@@ -58,6 +58,6 @@ const (
 // same in all broker groups and generations.
 const ClusterIDField = "raftmqCluster"
 
-// FurtherQueuesField is an ext field of UPDATE_AND_CREATE_TOPIC with the number of queues that the same command will
-// add in other broker groups. The request is refused if the quotas have no room for those queues too.
-const FurtherQueuesField = "raftmqFurtherQueues"
+// LevelField is an ext field of GET_TOPIC_CONFIG. If the request has it, the response has it with the feature level of
+// the broker group, and has the topic's StandbyField. RocketMQ and the releases before 0.5 ignore it.
+const LevelField = "raftmqLevel"

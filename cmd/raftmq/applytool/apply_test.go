@@ -30,8 +30,8 @@ func valuesOf[T any](s section[T]) (list []T) {
 
 // stateOf is a cluster that matches a file.
 func stateOf(f *file) *state {
-	s := &state{&api.Placement{}, valuesOf(f.topics), valuesOf(f.groups), valuesOf(f.quotas), valuesOf(f.permissions),
-		map[string]bool{}}
+	s := &state{placement: &api.Placement{}, topics: valuesOf(f.topics), groups: valuesOf(f.groups),
+		quotas: valuesOf(f.quotas), permissions: valuesOf(f.permissions), users: map[string]bool{}}
 	for _, p := range s.permissions {
 		s.users[p.User] = true
 	}
@@ -54,25 +54,22 @@ func everyKey(t testing.TB) string {
 	return string(text)
 }
 
-// TestEverySettingHasAKey fails when a topic, a group, a quota or a permission gains a setting that a file would lose.
+// TestEverySettingHasAKey fails when a quota or a permission gains a setting that a file would lose. Package settings
+// has that test for topics and consumer groups.
 func TestEverySettingHasAKey(t *testing.T) {
 	s := stateOf(mustParse(t, everyKey(t)))
 	if got := exported(t, s); got != everyKey(t) {
 		t.Errorf("the export differs from the file:\n%s", got)
 	}
-	// The file is for a cluster of one broker group. TestTopicCommandsInTwoGroups has On.
-	checkAllVary(t, topics, s.topics, "Reorder", "AsMade", "State", "Used", "Differs", "On", "Holders")
-	checkAllVary(t, groups, s.groups, "Differs")
 	checkAllVary(t, quotas, s.quotas)
 	checkAllVary(t, permissions, s.permissions)
 }
 
-func checkAllVary[T any](t *testing.T, k *kind[T], list []T, except ...string) {
+func checkAllVary[T any](t *testing.T, k *kind[T], list []T) {
 	fresh, _ := k.fresh("fresh")
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
 		of := func(v T) any { return reflect.ValueOf(v).FieldByIndex(f.Index).Interface() }
-		if !slices.Contains(except, f.Name) &&
-			!slices.ContainsFunc(list, func(v T) bool { return !reflect.DeepEqual(of(v), of(fresh)) }) {
+		if !slices.ContainsFunc(list, func(v T) bool { return !reflect.DeepEqual(of(v), of(fresh)) }) {
 			t.Errorf("no %s of the file sets %s", k.noun, f.Name)
 		}
 	}
@@ -179,12 +176,12 @@ func TestChangesThatWouldHideMessagesOrWidenRightsAreRefused(t *testing.T) {
 func TestRefusalsOfTheServerNameTheirLine(t *testing.T) {
 	const text = "topics:\n  a:\n    retention: 1h\ngroups:\n  a:\n    modes: {a: pop}\n"
 	for refusal, want := range map[api.CatalogRefusal]string{
-		{Topic: "a", Reason: "no"}:           "f:2: topic a: no",
-		{Topic: "a", Reason: "no retention"}: `f:3: topic a: retention is "1h": no retention`,
-		{Topic: "b", Reason: "no"}:           "f: topic b is not in the file, and cannot be deleted: no",
-		{Group: "a", Reason: "no"}:           "f:5: group a: no",
-		{Group: "a", Reason: "not a mode"}:   `f:6: group a: modes is "a=pop": not a mode`,
-		{Group: "b", Reason: "no"}:           "f: group b is not in the file, and cannot be deleted: no",
+		{Topic: "a", Reason: "no"}:                   "f:2: topic a: no",
+		{Topic: "a", Key: "retention", Reason: "no"}: `f:3: topic a: retention is "1h": no`,
+		{Topic: "b", Reason: "no"}:                   "f: topic b is not in the file, and cannot be deleted: no",
+		{Group: "a", Reason: "no"}:                   "f:5: group a: no",
+		{Group: "a", Key: "modes", Reason: "no"}:     `f:6: group a: modes is "a=pop": no`,
+		{Group: "b", Reason: "no"}:                   "f: group b is not in the file, and cannot be deleted: no",
 	} {
 		f := mustParse(t, text)
 		if f.refused([]api.CatalogRefusal{refusal}); fmt.Sprint(f.err()) != want {

@@ -2,7 +2,7 @@
 // make a cluster match such a file.
 //
 // It keeps no state of its own: each run compares the file with what the leader has then, so a run that was interrupted
-// is simply repeated. kinds.go has the keys of the file.
+// is simply repeated. Package settings has the keys of topics and consumer groups, and kinds.go the other keys.
 package applytool
 
 import (
@@ -21,6 +21,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/phrase"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -38,7 +39,7 @@ func load(ctx context.Context, a *adminclient.Client, withPermissions bool) (*st
 	if err != nil {
 		return nil, fmt.Errorf("read topics and groups: %w", err)
 	}
-	s := &state{topics: all.Topics, groups: all.Groups}
+	s := newState(all)
 	if s.placement, err = a.Placement(ctx, ""); err != nil {
 		return nil, err
 	}
@@ -92,11 +93,11 @@ that have their default are left out, and so are users, secrets, offsets and the
 				if !asJSON {
 					return s.write(cmd.OutOrStdout())
 				}
-				var plain any
-				if err := s.document().Decode(&plain); err != nil {
+				var document any
+				if err := s.document().Decode(&document); err != nil {
 					return err
 				}
-				return result.WriteJSON(cmd.OutOrStdout(), plain)
+				return result.WriteJSON(cmd.OutOrStdout(), document)
 			})
 		},
 	}
@@ -170,8 +171,12 @@ func (r *applying) run(cmd *cobra.Command, path string) error {
 	for _, c := range p.Changes {
 		lines.WriteString(result.Printable(c.String(), false) + "\n")
 	}
+	for _, note := range p.Notes {
+		lines.WriteString(note + "\n")
+	}
 	if len(p.Cautions) > 0 && !r.dryRun && cli.WillAsk(cmd) {
-		question.Loss, question.Action = append(question.Loss, p.Cautions...), cmp.Or(question.Action, "Apply the file")
+		question.Loss = append(question.Loss, p.Cautions...)
+		question.Action = cmp.Or(question.Action, "Apply the file")
 	} else {
 		for _, caution := range p.Cautions {
 			lines.WriteString(caution + "\n")
@@ -200,24 +205,25 @@ func (r *applying) prepare(ctx context.Context, a *adminclient.Client, f *file) 
 	if err != nil && !hasNoUsers(err) {
 		return nil, err
 	}
-	if f.problems = nil; err != nil && len(f.permissions) > 0 {
+	f.problems = nil
+	if err != nil && len(f.permissions) > 0 {
 		f.wrong(f.permissions[0].line, "%v", cli.PlainError(err))
 		return nil, f.err()
 	}
 	p := newPlan(f, s, r.prune)
-	refusals, err := a.CheckCatalog(ctx, p.catalog)
-	if f.refused(refusals); err == nil && p.changesQuotas() {
+	planned, err := a.PlanCatalog(ctx, p.catalog)
+	if err != nil {
+		return nil, err
+	}
+	refusals, err := planned.Check(ctx)
+	f.refused(refusals)
+	if err == nil && p.changesQuotas() {
 		err = changeQuotas(ctx, a, command.QuotasChange{})
 	}
 	if err != nil || len(f.problems) > 0 {
 		return nil, errors.Join(f.err(), err)
 	}
-	before := byName(topics, s.topics)
-	for _, t := range p.catalog.Topics {
-		if was, exists := before[t.TopicName]; exists {
-			p.Cautions = append(p.Cautions, a.Cautions(ctx, was, t)...)
-		}
-	}
+	p.Warnings = planned.Warnings(ctx)
 	return p, nil
 }
 
@@ -238,8 +244,13 @@ func (p *plan) apply(ctx context.Context, a *adminclient.Client, f *file) error 
 			return err
 		}
 	}
-	refusals, err := a.ChangeCatalog(ctx, p.catalog)
-	if f.refused(refusals); err != nil || len(refusals) > 0 {
+	planned, err := a.PlanCatalog(ctx, p.catalog) // The cluster may have changed while a person was asked.
+	if err != nil {
+		return err
+	}
+	refusals, err := planned.Apply(ctx)
+	f.refused(refusals)
+	if err != nil || len(refusals) > 0 {
 		return errors.Join(f.err(), err)
 	}
 	return a.Users().ChangePermissions(ctx, p.permissions.set, p.permissions.remove, p.permissions.keep)
@@ -293,7 +304,11 @@ func (p *plan) question(ctx context.Context, a *adminclient.Client) (q cli.Quest
 	}
 	careful := p.catalog
 	careful.DeleteTopics, careful.DeleteGroups, careful.Groups, careful.Hide = nil, nil, nil, false
-	hidden, err := a.CheckCatalog(ctx, careful)
+	var hidden []api.CatalogRefusal
+	planned, err := a.PlanCatalog(ctx, careful)
+	if err == nil {
+		hidden, err = planned.Check(ctx)
+	}
 	for _, r := range hidden {
 		q.Loss = append(q.Loss, "Topic "+r.Topic+": "+r.Reason+".")
 	}

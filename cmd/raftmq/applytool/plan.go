@@ -9,6 +9,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
@@ -35,12 +36,12 @@ type difference struct {
 }
 
 func (c change) String() string {
-	var settings []string
+	var parts []string
 	for _, d := range c.Settings {
-		settings = append(settings, d.Key+" "+textIf(c.Action == update, cmp.Or(d.From, "-")+" -> ")+cmp.Or(d.To, "-"))
+		parts = append(parts, d.Key+" "+textIf(c.Action == update, cmp.Or(d.From, "-")+" -> ")+cmp.Or(d.To, "-"))
 	}
 	sign := map[string]string{create: "+", update: "~", remove: "-"}[c.Action]
-	return fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, textIf(settings != nil, ": "+strings.Join(settings, ", ")))
+	return fmt.Sprintf("%s %s %s%s", sign, c.Kind, c.Name, textIf(parts != nil, ": "+strings.Join(parts, ", ")))
 }
 
 // plan is what makes a cluster match a file.
@@ -50,8 +51,7 @@ type plan struct {
 	Unchanged int  `json:"unchanged"`
 	Unlisted  int  `json:"unlisted"`
 	Applied   bool `json:"applied"`
-	// Cautions say how changes of topics harm the messages that those have.
-	Cautions []string `json:"cautions,omitempty"`
+	adminclient.Warnings
 
 	prune       bool
 	catalog     api.CatalogChange
@@ -62,7 +62,7 @@ type plan struct {
 // newPlan compares a file with a cluster, and adds to the file's problems what does not fit that cluster.
 func newPlan(f *file, s *state, prune bool) *plan {
 	p := &plan{Changes: []change{}, prune: prune, catalog: api.CatalogChange{Hide: prune}}
-	setQuotas, goneQuotas := compare(p, quotas, f.quotas, s.quotas)
+	setQuotas, goneQuotas := compare(p, quotas, f.quotas, s.quotas, nil)
 	p.quotas = command.QuotasChange{Set: setQuotas, Delete: names(quotas, goneQuotas)}
 	after := p.planTopics(f, s)
 	p.planGroups(f, s, after)
@@ -71,30 +71,33 @@ func newPlan(f *file, s *state, prune bool) *plan {
 	return p
 }
 
-// compare notes the changes of one kind. It returns the entries that differ, and what is to be deleted.
-func compare[T any](p *plan, k *kind[T], wanted section[T], have []T) (set, gone []T) {
+// compare notes the changes of one kind. It returns the entries that differ, and what is to be deleted. differs has
+// the names whose settings are not the same in all broker groups.
+func compare[T any](p *plan, k *kind[T], wanted section[T], have []T, differs map[string]bool) (set, gone []T) {
 	left := byName(k, have)
 	for _, e := range wanted {
 		c := change{Action: update, Kind: k.noun, Name: k.name(&e.value)}
 		was, exists := left[c.Name]
-		if delete(left, c.Name); !exists {
+		delete(left, c.Name)
+		if !exists {
 			c.Action = create
 			was, _ = k.fresh(c.Name) // only its defaults matter
 		}
 		for _, f := range k.fields {
-			if from, to := f.get(&was), f.get(&e.value); from != to && exists {
-				c.Settings = append(c.Settings, difference{f.key, from, to})
-			} else if !exists && to != "" && (from != to || f.always) {
-				c.Settings = append(c.Settings, difference{Key: f.key, To: to})
+			if from, to := f.Shown(&was), f.Shown(&e.value); from != to && exists {
+				c.Settings = append(c.Settings, difference{f.Key, from, to})
+			} else if !exists && to != "" && (from != to || f.AlwaysExported) {
+				c.Settings = append(c.Settings, difference{Key: f.Key, To: to})
 			}
 		}
-		if exists && k.differs != nil && k.differs(&was) {
+		if differs[c.Name] {
 			c.Settings = append(c.Settings, difference{"in the broker groups", "different", "alike"})
 		}
 		if exists && c.Settings == nil {
 			p.Unchanged++
 		} else {
-			p.Changes, set = append(p.Changes, c), append(set, e.value)
+			p.Changes = append(p.Changes, c)
+			set = append(set, e.value)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(left)) {
@@ -121,8 +124,8 @@ func byName[T any](k *kind[T], list []T) map[string]T {
 func names[T any](k *kind[T], list []T) []string { return slices.Sorted(maps.Keys(byName(k, list))) }
 
 // queuesOf counts as a quota does: a closed share keeps its queues.
-func queuesOf(t topic) int64 {
-	shares := slices.Compact(slices.Sorted(slices.Values(split(t.On + "," + t.Holders))))
+func (s *state) queuesOf(t topic) int64 {
+	shares := slices.Compact(slices.Sorted(slices.Values(settings.SplitList(t.On + "," + s.holders[t.TopicName]))))
 	return int64(max(t.ReadQueueNums, t.WriteQueueNums)) * int64(max(len(shares), 1))
 }
 
@@ -131,17 +134,17 @@ func placed(f *file, s *state, before map[string]topic) section[topic] {
 	wanted := slices.Clone(f.topics)
 	for i, e := range wanted {
 		t := &wanted[i].value
-		names, err := adminclient.Resolve(s.placement, t.TopicName, split(t.On))
+		names, err := adminclient.Resolve(s.placement, t.TopicName, settings.SplitList(t.On))
 		if err == nil && names != nil && record.OfGroup(t.TopicName) {
 			err = fmt.Errorf("topic %s lies where its group consumes", t.TopicName)
 		}
 		if err != nil {
 			f.wrong(cmp.Or(e.lines["on"], e.line), "%v", err)
 		}
-		if t.On = strings.Join(names, ","); t.On == "" || len(s.placement.BrokerGroups) == 1 {
+		t.On = strings.Join(names, ",")
+		if t.On == "" || len(s.placement.BrokerGroups) == 1 {
 			t.On = before[t.TopicName].On
 		}
-		t.Holders = before[t.TopicName].Holders
 	}
 	return wanted
 }
@@ -149,26 +152,27 @@ func placed(f *file, s *state, before map[string]topic) section[topic] {
 // planTopics returns the topics that the cluster has afterwards.
 func (p *plan) planTopics(f *file, s *state) map[string]topic {
 	before := byName(topics, s.topics)
-	set, gone := compare(p, topics, placed(f, s, before), s.topics)
+	set, gone := compare(p, topics, placed(f, s, before), s.topics, s.topicDiffers)
 	after := maps.Clone(before)
 	for _, e := range f.topics {
 		t, was := e.value, before[e.value.TopicName]
-		if t.WriteQueueNums > t.ReadQueueNums &&
+		// A file that gives both numbers means them, and gets a warning as the flags do.
+		givesBoth := e.lines[settings.ReadQueues] > 0 && e.lines[settings.WriteQueues] > 0
+		if t.WriteQueueNums > t.ReadQueueNums && !givesBoth &&
 			(t.WriteQueueNums != was.WriteQueueNums || t.ReadQueueNums != was.ReadQueueNums) {
 			f.wrong(cmp.Or(e.lines["write-queue-nums"], e.line), "topic %s: consumers would read only %d of its %d "+
-				"queues; allowed: write-queue-nums up to read-queue-nums", t.TopicName, t.ReadQueueNums,
+				"queues; give both write-queue-nums and read-queue-nums", t.TopicName, t.ReadQueueNums,
 				t.WriteQueueNums)
 		}
 	}
-	for i, t := range set {
-		was := before[t.TopicName]
-		set[i].Reorder = t.Order != was.Order || t.Order && t.WriteQueueNums != was.WriteQueueNums
+	// Those that lose queues come first, so that they make room under a quota.
+	growth := func(t topic) int { return cmp.Compare(s.queuesOf(t), s.queuesOf(before[t.TopicName])) }
+	slices.SortStableFunc(set, func(a, b topic) int { return growth(a) - growth(b) })
+	for _, t := range set {
+		p.catalog.Topics = append(p.catalog.Topics, api.CatalogTopic{Topic: t})
 		after[t.TopicName] = t
 	}
-	// Those that lose queues come first, so that they make room under a quota.
-	growth := func(t topic) int { return cmp.Compare(queuesOf(t), queuesOf(before[t.TopicName])) }
-	slices.SortStableFunc(set, func(a, b topic) int { return growth(a) - growth(b) })
-	p.catalog.Topics, p.catalog.DeleteTopics = set, names(topics, gone)
+	p.catalog.DeleteTopics = names(topics, gone)
 	for _, name := range p.catalog.DeleteTopics {
 		delete(after, name)
 	}
@@ -187,17 +191,20 @@ func (p *plan) planGroups(f *file, s *state, after map[string]topic) {
 			}
 		}
 		// A mode cannot be deleted, so one that the file does not name becomes the default.
-		modes := map[string]api.CatalogMode{}
+		modes := map[string]settings.Mode{}
 		for name := range had {
 			if !slices.Contains(p.catalog.DeleteTopics, name) {
-				modes[name] = api.CatalogMode{}
+				modes[name] = settings.Mode{}
 			}
 		}
 		maps.Copy(modes, g.Modes)
 		g.Modes = modes
 	}
-	set, gone := compare(p, groups, wanted, s.groups)
-	p.catalog.Groups, p.catalog.DeleteGroups = set, names(groups, gone)
+	set, gone := compare(p, groups, wanted, s.groups, s.groupDiffers)
+	for _, g := range set {
+		p.catalog.Groups = append(p.catalog.Groups, api.CatalogGroup{Group: g})
+	}
+	p.catalog.DeleteGroups = names(groups, gone)
 }
 
 func (p *plan) planPermissions(f *file, s *state) {
@@ -210,7 +217,7 @@ func (p *plan) planPermissions(f *file, s *state) {
 		}
 	}
 	all := &p.permissions
-	all.set, all.remove = compare(p, permissions, f.permissions, s.permissions)
+	all.set, all.remove = compare(p, permissions, f.permissions, s.permissions, nil)
 	after := byName(permissions, slices.Concat(s.permissions, all.set))
 	for _, name := range names(permissions, all.remove) {
 		delete(after, name)
@@ -236,14 +243,14 @@ func (p *plan) checkQueueLimits(f *file, s *state, after map[string]topic) {
 		var sum int64
 		for name, t := range after {
 			if counts(q, name) {
-				sum += queuesOf(t)
+				sum += s.queuesOf(t)
 			}
 		}
 		for _, e := range f.topics {
 			name := e.value.TopicName
-			if sum > q.MaxQueues && counts(q, name) && queuesOf(after[name]) > queuesOf(before[name]) {
+			if sum > q.MaxQueues && counts(q, name) && s.queuesOf(after[name]) > s.queuesOf(before[name]) {
 				f.wrong(cmp.Or(e.lines["queues"], e.line), "topic %s: with its %d queues the topics of quota %s have "+
-					"%d; allowed: %d", name, queuesOf(after[name]), q.Name, sum, q.MaxQueues)
+					"%d; allowed: %d", name, s.queuesOf(after[name]), q.Name, sum, q.MaxQueues)
 				break
 			}
 		}
@@ -258,35 +265,38 @@ func counts(q quota, topic string) bool {
 
 // refused adds the server's refusals to the file's problems.
 func (f *file) refused(refusals []api.CatalogRefusal) {
-	ofTopics, ofGroups := map[string]string{}, map[string]string{}
+	ofTopics, ofGroups := map[string]api.CatalogRefusal{}, map[string]api.CatalogRefusal{}
 	for _, r := range refusals {
+		if r.Hides {
+			r.Reason += "; only --prune removes them"
+		}
 		if r.Topic != "" {
-			ofTopics[r.Topic] = r.Reason
+			ofTopics[r.Topic] = r
 		} else {
-			ofGroups[r.Group] = r.Reason
+			ofGroups[r.Group] = r
 		}
 	}
 	locate(f, topics, f.topics, ofTopics)
 	locate(f, groups, f.groups, ofGroups)
 }
 
-func locate[T any](f *file, k *kind[T], entries section[T], reasons map[string]string) {
+// locate notes each refusal at the line of its key, or else at the line of its entry.
+func locate[T any](f *file, k *kind[T], entries section[T], refusals map[string]api.CatalogRefusal) {
 	for _, e := range entries {
 		name := k.name(&e.value)
-		reason, refused := reasons[name]
-		if delete(reasons, name); !refused {
+		r, refused := refusals[name]
+		if !refused {
 			continue
 		}
-		line := e.line
-		for _, field := range k.fields {
-			if at := e.lines[field.key]; at > 0 && field.mention != "" && strings.Contains(reason, field.mention) {
-				line, reason = at, fmt.Sprintf("%s is %q: %s", field.key, field.get(&e.value), reason)
-				break
-			}
+		delete(refusals, name)
+		given := k.fields.Get(&e.value, slices.Collect(maps.Keys(e.lines)))
+		if field := k.fields.Blamed(r.Key, given); field != nil {
+			f.wrong(e.lines[field.Key], "%s %s: %s is %q: %s", k.noun, name, field.Key, given[field.Key], r.Reason)
+		} else {
+			f.wrong(e.line, "%s %s: %s", k.noun, name, r.Reason)
 		}
-		f.wrong(line, "%s %s: %s", k.noun, name, reason)
 	}
-	for _, name := range slices.Sorted(maps.Keys(reasons)) {
-		f.wrong(0, "%s %s is not in the file, and cannot be deleted: %s", k.noun, name, reasons[name])
+	for _, name := range slices.Sorted(maps.Keys(refusals)) {
+		f.wrong(0, "%s %s is not in the file, and cannot be deleted: %s", k.noun, name, refusals[name].Reason)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/settings"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -87,7 +88,8 @@ func parse(path string, text []byte) (*file, error) {
 			break
 		}
 		for _, p := range f.pairs(doc.Content[0], "the file") {
-			if found = true; f.first(seen, p.key, p.line, "section "+p.key) {
+			found = true
+			if f.first(seen, p.key, p.line, "section "+p.key) {
 				f.readSection(p)
 			}
 		}
@@ -150,7 +152,7 @@ func (f *file) readSection(p pair) {
 		f.quotas = readNamed(f, quotas, p.value)
 		for _, e := range f.quotas {
 			if err := e.value.Check(); err != nil && before == len(f.problems) {
-				defer f.wrong(e.line, "%v; allowed: %s", err, strings.Join(quotas.keys(), ", "))
+				defer f.wrong(e.line, "%v; allowed: %s", err, strings.Join(quotas.fields.Keys(), ", "))
 			}
 		}
 	default:
@@ -199,22 +201,22 @@ func readEntry[T any](f *file, k *kind[T], named pair) (e entry[T], ok bool) {
 	}
 	e, where := entry[T]{value, named.line, map[string]int{}}, k.noun+" "+named.key
 	for _, p := range f.pairs(named.value, where) {
-		i := slices.IndexFunc(k.fields, func(f field[T]) bool { return f.key == p.key })
-		if i < 0 {
-			f.unknown(p, where, k.keys())
+		field := k.fields.ByKey(p.key)
+		if field == nil {
+			f.unknown(p, where, k.fields.Keys())
 			continue
 		}
 		e.lines[p.key] = p.line
-		for _, text := range f.texts(p, k.fields[i].shape, where) {
-			if err := k.fields[i].set(&e.value, text.key); err != nil {
+		for _, text := range f.texts(p, field.Type, where) {
+			if err := field.Set(&e.value, text.key); err != nil {
 				f.wrong(text.line, "%s: %s is %.80q: %v", where, p.key, text.key, err)
 			}
 		}
 	}
 	for _, field := range k.fields {
-		for _, other := range field.excludes {
-			if e.lines[field.key] > 0 && e.lines[other] > 0 {
-				f.wrong(e.lines[other], "%s: %s contradicts %s; give one of them", where, other, field.key)
+		for _, other := range field.Excludes {
+			if e.lines[field.Key] > 0 && e.lines[other] > 0 {
+				f.wrong(e.lines[other], "%s: %s contradicts %s; give one of them", where, other, field.Key)
 			}
 		}
 	}
@@ -222,28 +224,30 @@ func readEntry[T any](f *file, k *kind[T], named pair) (e entry[T], ok bool) {
 }
 
 // texts returns, as keys, what a field is set to. Scalars keep their own text: 007 is no 7.
-func (f *file) texts(p pair, s shape, where string) (texts []pair) {
+func (f *file) texts(p pair, s settings.Type, where string) (texts []pair) {
 	scalar := func(n *yaml.Node, allowed string) (string, bool) {
 		ok := n.Kind == yaml.ScalarNode && !isNull(n)
-		if f.visits++; !ok {
+		f.visits++
+		if !ok {
 			f.wrong(n.Line, "%s: %s has %s; allowed: %s", where, p.key, describe(n), allowed)
 		}
 		return strings.TrimSpace(n.Value), ok
 	}
 	switch {
-	case s == byTopic:
+	case s == settings.ByTopic:
 		for _, of := range f.pairs(p.value, where+": "+p.key) {
 			if text, ok := scalar(of.value, "one value for each topic"); ok {
 				texts = append(texts, pair{key: of.key + "=" + text, line: of.line})
 			}
 		}
-	case s == list && p.value.Kind == yaml.SequenceNode:
+	case s == settings.List && p.value.Kind == yaml.SequenceNode:
 		var elements []string
 		for _, n := range p.value.Content {
 			text, ok := scalar(resolve(n), "a list of single values")
-			if elements = append(elements, text); !ok {
+			if !ok {
 				return nil
 			}
+			elements = append(elements, text)
 		}
 		texts = []pair{{key: strings.Join(elements, ","), line: p.line}}
 	default:
@@ -266,11 +270,13 @@ func (f *file) pairs(n *yaml.Node, where string) []pair { return f.merged(n, whe
 
 func (f *file) merged(n *yaml.Node, where string, depth int) (all []pair) {
 	n = resolve(n)
-	switch f.visits += 1 + len(n.Content); {
+	f.visits += 1 + len(n.Content)
+	switch {
 	case isNull(n):
 		return nil
 	case f.visits > mostVisits || depth > mostMerges:
-		if f.visits = mostVisits; len(f.problems) == 0 {
+		f.visits = mostVisits
+		if len(f.problems) == 0 {
 			f.wrong(n.Line, "%s has an alias that contains itself, or there are too many aliases", where)
 		}
 		return nil
@@ -296,7 +302,8 @@ func (f *file) merged(n *yaml.Node, where string, depth int) (all []pair) {
 	}
 	for _, p := range inherited {
 		if _, given := seen[p.key]; !given {
-			seen[p.key], all = p.line, append(all, p)
+			seen[p.key] = p.line
+			all = append(all, p)
 		}
 	}
 	return all

@@ -3,9 +3,11 @@ package applytool
 import (
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"raftmq/commitlog/quantity"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 
 	"go.yaml.in/yaml/v3"
@@ -20,12 +22,37 @@ type state struct {
 	permissions []permission
 	// users is nil if the user may not see them and their permissions.
 	users map[string]bool
+
+	// These have the fields of api.CatalogTopic and api.CatalogGroup that are no settings, by name.
+	holders                            map[string]string
+	asMade, topicDiffers, groupDiffers map[string]bool
+}
+
+func newState(all api.Catalog) *state {
+	s := &state{
+		holders:      map[string]string{},
+		asMade:       map[string]bool{},
+		topicDiffers: map[string]bool{},
+		groupDiffers: map[string]bool{},
+	}
+	for _, t := range all.Topics {
+		s.topics = append(s.topics, t.Topic)
+		s.holders[t.TopicName] = t.Holders
+		s.asMade[t.TopicName] = t.AsMade
+		s.topicDiffers[t.TopicName] = t.Differs
+	}
+	for _, g := range all.Groups {
+		s.groups = append(s.groups, g.Group)
+		s.groupDiffers[g.GroupName] = g.Differs
+	}
+	return s
 }
 
 // document returns the file that describes the state. It leaves out what has its default.
 func (s *state) document() *yaml.Node {
 	root := &yaml.Node{Kind: yaml.MappingNode}
-	addNamed(root, topics, slices.DeleteFunc(slices.Clone(s.topics), func(t topic) bool { return t.AsMade }))
+	asMade := func(t topic) bool { return s.asMade[t.TopicName] }
+	addNamed(root, topics, slices.DeleteFunc(slices.Clone(s.topics), asMade))
 	addNamed(root, groups, s.groups)
 	addNamed(root, quotas, s.quotas)
 	if s.users == nil {
@@ -37,7 +64,8 @@ func (s *state) document() *yaml.Node {
 			byUser[p.User] = add(all, p.User, &yaml.Node{Kind: yaml.SequenceNode})
 		}
 		n := nodeOf(permissions, p.User, &p)
-		n.Style, byUser[p.User].Content = yaml.FlowStyle, append(byUser[p.User].Content, n)
+		n.Style = yaml.FlowStyle
+		byUser[p.User].Content = append(byUser[p.User].Content, n)
 	}
 	return root
 }
@@ -62,24 +90,24 @@ func nodeOf[T any](k *kind[T], name string, value *T) *yaml.Node {
 	n := &yaml.Node{Kind: yaml.MappingNode}
 	fresh, _ := k.fresh(name) // the cluster has accepted the name
 	for _, f := range k.fields {
-		text := f.get(value)
-		if text == "" || text == f.get(&fresh) && !f.always {
+		text := f.Shown(value)
+		if text == "" || text == f.Shown(&fresh) && !f.AlwaysExported {
 			continue
 		}
-		switch f.shape {
-		case single:
-			add(n, f.key, scalarOf(text))
-		case list:
-			elements := add(n, f.key, &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle})
-			for _, e := range split(text) {
+		switch f.Type {
+		case settings.List:
+			elements := add(n, f.Key, &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle})
+			for _, e := range settings.SplitList(text) {
 				elements.Content = append(elements.Content, scalarOf(e))
 			}
-		case byTopic:
-			values := add(n, f.key, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})
-			for _, e := range split(text) {
+		case settings.ByTopic:
+			values := add(n, f.Key, &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle})
+			for _, e := range settings.SplitList(text) {
 				key, text, _ := strings.Cut(e, "=")
 				add(values, key, scalarOf(text))
 			}
+		default:
+			add(n, f.Key, scalarOf(text))
 		}
 	}
 	return n
@@ -92,7 +120,8 @@ func add(mapping *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 
 // scalarOf writes plain numbers and truths without quotes.
 func scalarOf(text string) *yaml.Node {
-	if n, err := anyInt32.parse(text); text == "true" || text == "false" || err == nil && anyInt32.format(n) == text {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if text == "true" || text == "false" || err == nil && strconv.FormatInt(n, 10) == text {
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: text}
 	}
 	return textOf(text)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strconv"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/quantity"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
@@ -251,12 +253,11 @@ func (b *bench) prepare(ctx context.Context) error {
 	if b.o.create {
 		ctx, cancel := context.WithTimeout(ctx, max(b.timeout, 10*time.Second))
 		defer cancel()
-		if _, err := adminclient.New(b.target.clusters[0]).ChangeTopic(ctx, adminclient.TopicChange{
-			Topic:       b.o.topic,
-			ReadQueues:  b.o.queues,
-			WriteQueues: b.o.queues,
-			Perm:        int(remoting.PermRead | remoting.PermWrite),
-		}); err != nil {
+		change := adminclient.TopicChange{Topic: b.o.topic, Values: settings.Values{settings.Perm: "rw"}}
+		if b.o.queues > 0 {
+			change.Values[settings.Queues] = strconv.Itoa(b.o.queues)
+		}
+		if _, err := adminclient.New(b.target.clusters[0]).ChangeTopic(ctx, change); err != nil {
 			return err
 		}
 	}

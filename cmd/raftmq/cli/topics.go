@@ -12,8 +12,8 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// MaxTopicQueues is the most queues that the tools give a topic.
-const MaxTopicQueues = adminclient.MaxTopicQueues
+// MaxTopicQueues is the most queues of a topic that a send or a benchmark creates.
+const MaxTopicQueues = 1024
 
 // Where a reader begins.
 const (

@@ -10,10 +10,12 @@ import (
 	"strings"
 
 	"raftmq/commitlog/inspect"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
 	"raftmq/transport/remoting"
 )
 
@@ -155,19 +157,14 @@ func (t *rocketTables) readTopics(file object) error {
 			return fmt.Errorf("topic %s: %w", name, err)
 		}
 		c.TopicName = name
-		kept := map[string]string{}
-		t.topics[name] = metadata.Topic{TopicConfig: c, Attributes: kept}
+		topic := settings.Topic{TopicConfig: c}
 		t.unused = append(t.unused, o.rest("topic "+name)...)
 		for key, value := range attributes {
+			if takeAttribute(&topic, key, value) {
+				continue
+			}
 			switch attribute := key + "=" + value; {
 			case attribute == "queue.type=SimpleCQ", attribute == "cleanup.policy=DELETE":
-			case key == "message.type" && slices.Contains(metadata.MessageTypes, value):
-				kept[key] = value
-			case key == record.RetentionAttribute && !strings.HasPrefix(name, record.RetryPrefix):
-				if retention, _ := record.ParseRetention(value); retention > 0 {
-					kept[key] = record.FormatRetention(retention)
-					t.retentions = append(t.retentions, fmt.Sprintf("%s: %v", name, retention))
-				}
 			case key == "queue.type":
 				t.batchTopics = append(t.batchTopics, fmt.Sprintf("topic %s has queues of type %s", name, value))
 			case key == "cleanup.policy":
@@ -177,8 +174,21 @@ func (t *rocketTables) readTopics(file object) error {
 				t.unused = append(t.unused, fmt.Sprintf("topic %s: %s", name, attribute))
 			}
 		}
+		if topic.Retention > 0 {
+			t.retentions = append(t.retentions, name+": "+quantity.FormatDuration(topic.Retention))
+		}
+		t.topics[name] = metadata.Topic{Topic: topic}
 	}
 	return nil
+}
+
+// takeAttribute gives a topic the setting for which an attribute stands, and reports whether that is possible.
+func takeAttribute(topic *settings.Topic, name, value string) bool {
+	s := settings.OfTopics.ByAttribute(name)
+	if s == nil || s.Key == settings.Retention && strings.HasPrefix(topic.TopicName, record.RetryPrefix) {
+		return false
+	}
+	return s.SetAttribute(topic, value) == nil
 }
 
 func (t *rocketTables) readGroups(file object) error {
@@ -190,7 +200,7 @@ func (t *rocketTables) readGroups(file object) error {
 	}
 	t.groups = map[string]metadata.Group{}
 	for name, o := range table {
-		g := metadata.Group{GroupConfig: command.DefaultGroup(name)}
+		g := settings.NewGroup(name)
 		if err := errors.Join(o.takeFields(&g.GroupConfig), o.takeFields(&g.GroupExtensions)); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}
@@ -198,7 +208,8 @@ func (t *rocketTables) readGroups(file object) error {
 		if err := t.takeGroupAttributes(o, &g); err != nil {
 			return fmt.Errorf("group %s: %w", name, err)
 		}
-		t.groups[name], t.unused = g, append(t.unused, o.rest("group "+name)...)
+		t.groups[name] = metadata.Group{GroupConfig: g.GroupConfig, GroupExtensions: g.GroupExtensions}
+		t.unused = append(t.unused, o.rest("group "+name)...)
 	}
 	for group, topics := range forbidden {
 		for topic, bits := range topics {
@@ -210,17 +221,22 @@ func (t *rocketTables) readGroups(file object) error {
 	return nil
 }
 
-func (t *rocketTables) takeGroupAttributes(o object, g *metadata.Group) error {
+func (t *rocketTables) takeGroupAttributes(o object, g *settings.Group) error {
 	var attributes map[string]string
-	err := o.take("attributes", &attributes)
-	for key, value := range attributes {
-		if key != command.PriorityFactorAttribute {
-			t.unused = append(t.unused, fmt.Sprintf("group %s: %s=%s", g.GroupName, key, value))
-		} else if err == nil {
-			g.PriorityFactor, err = command.ParsePriorityFactor(value)
+	if err := o.take("attributes", &attributes); err != nil {
+		return err
+	}
+	for name, value := range attributes {
+		s := settings.OfGroups.ByAttribute(name)
+		if s == nil {
+			t.unused = append(t.unused, fmt.Sprintf("group %s: %s=%s", g.GroupName, name, value))
+			continue
+		}
+		if err := s.SetAttribute(g, value); err != nil {
+			return fmt.Errorf("attribute %s is %.40q: %w", name, value, err)
 		}
 	}
-	return err
+	return nil
 }
 
 func (t *rocketTables) readModes(file object) error {

@@ -17,8 +17,8 @@ func TestTopicsKeepTheirRetention(t *testing.T) {
 	if err := got.readTopics(file); err != nil {
 		t.Fatal(err)
 	}
-	if !maps.Equal(got.topics["A"].Attributes, map[string]string{"reserve.time": "12", "message.type": "FIFO"}) ||
-		len(got.topics["B"].Attributes) > 0 || len(got.retentions) != 1 {
+	if !maps.Equal(got.topics["A"].Attributes(), map[string]string{"reserve.time": "12", "message.type": "FIFO"}) ||
+		len(got.topics["B"].Attributes()) > 0 || len(got.retentions) != 1 {
 		t.Errorf("%+v, reported: %q", got.topics, got.retentions)
 	}
 }

@@ -72,6 +72,8 @@ func (a apiTour) produce(properties string, fields ...string) {
 func (a apiTour) topicsAndMessages() {
 	a.ok(`POST /v1/topics {"topic":"orders","queues":1}`)
 	a.ok(`POST /v1/topics/orders {"retention":"12h","dedupWindow":"2m"}`)
+	a.ok("GET /v1/topic-settings?topic=orders")
+	a.ok("GET /v1/group-settings")
 	a.ok("GET /v1/topics?all=true&limit=2")
 	for _, id := range []string{"A1", "B2", "C3"} {
 		a.produce("UNIQ_KEY\x01" + id)

@@ -355,7 +355,7 @@ func (c *sharesCluster) pausesAndResumes() {
 	}
 	waits("unconsumed messages: 1 of group slow")
 	c.does("group reset slow --topic o --to last")
-	waits("the dedup window of 1h0m0s to pass")
+	waits("the dedup window of 1h to pass")
 	c.does("topic set o --dedup-window 0")
 
 	// The command is killed when it has opened one of two shares. Producers must not hash over that one alone.

@@ -12,7 +12,7 @@ import (
 func TestNobodyGetsExpiredOrPurgedMessages(t *testing.T) {
 	t.Parallel()
 	s := newShell(t, "--clean-resource-interval", "200ms")
-	s.refused("", "topic create logs --retention 4d", "above file-reserved-time (72h")
+	s.refused("", "topic create logs --retention 4d", `--retention "4d": all topics share one log, so no retention can be above file-reserved-time (3d); to raise that limit, run raftmq config set file-reserved-time=4d`)
 	s.refused("", "topic create logs --retention 5", "write 5s, 5m, 5h or 5d")
 	s.refused("", "topic create %RETRY%g --retention 1h", "expire with their messages")
 	s.refused("", "topic purge TBW102", "belongs to the broker")

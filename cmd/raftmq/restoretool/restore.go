@@ -13,6 +13,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 )
 
@@ -224,11 +225,11 @@ func (r *restore) prepareTarget(ctx context.Context) error {
 }
 
 func shapeOf(t metadata.Topic) string {
-	return shapeText(int(t.WriteQueueNums), t.Attributes["message.type"])
+	return shapeText(int(t.WriteQueueNums), t.MessageType)
 }
 
 func shapeText(queues int, messageType string) string {
-	if !slices.Contains(metadata.MessageTypes, messageType) {
+	if !slices.Contains(settings.MessageTypes, messageType) {
 		return result.Counted(queues, "queue")
 	}
 	return result.Counted(queues, "queue") + " of type " + messageType

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
@@ -14,6 +15,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -87,7 +89,7 @@ func (t *target) open(ctx context.Context) (exists bool, err error) {
 
 // openShare adds a broker group's share, if it has one.
 func (t *target) openShare(ctx context.Context, broker string) error {
-	settings, exists, err := t.admin.TopicSettings(ctx, broker, t.topic)
+	config, exists, err := t.admin.TopicSettings(ctx, broker, t.topic)
 	if err != nil || !exists {
 		return cli.PlainError(err)
 	}
@@ -96,12 +98,12 @@ func (t *target) openShare(ctx context.Context, broker string) error {
 		return cli.PlainError(err)
 	}
 	const both = int(remoting.PermRead | remoting.PermWrite)
-	if settings.Perm&both != both || settings.WriteQueues < 1 || settings.ReadQueues < settings.WriteQueues {
+	if config.Perm&both != both || config.WriteQueues < 1 || config.ReadQueues < config.WriteQueues {
 		return fmt.Errorf("topic %s has %d write and %d read queues, %s: the copies must be written and read "+
-			"there; change that with raftmq topic set", t.topic, settings.WriteQueues, settings.ReadQueues,
-			cli.PermText(settings.Perm))
+			"there; change that with raftmq topic set", t.topic, config.WriteQueues, config.ReadQueues,
+			cli.PermText(config.Perm))
 	}
-	s := share{Placement: messaging.Placement{MessageType: attributes.MessageType, Queues: int32(settings.WriteQueues)}}
+	s := share{Placement: messaging.Placement{MessageType: attributes.MessageType, Queues: int32(config.WriteQueues)}}
 	for id := range s.Queues {
 		s.queues = append(s.queues, &queue{broker: broker, id: id})
 	}
@@ -114,21 +116,17 @@ func (t *target) shape() string { return shapeText(int(t.shares[0].Queues), t.sh
 // create creates the topic in those of some broker groups that take new ones, and opens it.
 func (t *target) create(ctx context.Context, like metadata.Topic, on []string) error {
 	on = slices.DeleteFunc(on, func(name string) bool { g := t.placement.Group(name); return g == nil || g.Retiring })
-	if like.Attributes[record.DedupAttribute] != "" { // It has moved, and can be in only one of them.
+	if like.DedupWindow > 0 { // It has moved, and can be in only one of them.
 		on = on[:min(len(on), 1)]
 	}
+	defaults := settings.NewTopic(t.topic)
+	like.On = strings.Join(on, ",")
+	like.Perm = defaults.Perm // The copies must be written and read.
+	like.WriteQueueNums = cmp.Or(like.WriteQueueNums, like.ReadQueueNums, defaults.WriteQueueNums)
+	like.ReadQueueNums = max(like.ReadQueueNums, like.WriteQueueNums)
+	change := adminclient.TopicChange{Topic: t.topic, Values: settings.OfTopics.Changes(&defaults, &like.Topic)}
 	if err := t.step(ctx, func(ctx context.Context) error {
-		_, err := t.admin.ChangeTopic(ctx, adminclient.TopicChange{
-			Topic:       t.topic,
-			On:          on,
-			ReadQueues:  int(max(like.ReadQueueNums, like.WriteQueueNums)),
-			WriteQueues: int(like.WriteQueueNums),
-			Order:       &like.Order,
-			MessageType: like.Attributes["message.type"],
-			DedupWindow: like.Attributes[record.DedupAttribute],
-			Retention:   like.Attributes[record.RetentionAttribute],
-			Standby:     like.Standby,
-		})
+		_, err := t.admin.ChangeTopic(ctx, change)
 		return err
 	}); err != nil {
 		return err

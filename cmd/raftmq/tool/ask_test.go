@@ -20,7 +20,7 @@ func TestRefusedAtOnce(t *testing.T) {
 		"group reset g --topic t --to=-5":             "--shift-by goes back",
 		"group reset g --topic t --to 1 --shift-by=2": "--to contradicts --shift-by",
 		"group reset g --topic t --to 1 --queue=-2":   "the id of a queue",
-		"group set g --retry-max-times=-1":            "0 and more",
+		"group set g --retry-max-times=-2":            "from -1 to",
 		"message get":                                 "name one message id",
 		"message find":                                `--topic "" is required`,
 		"message find k":                              "a key is given by --key",

@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
-	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -321,103 +318,4 @@ terminal, the command says what would be lost and asks first.`,
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
 	return completing(cli.Confirming(result.Flag(cmd)), groupNames)
-}
-
-// groupSettings are a group's settings after a change.
-type groupSettings struct {
-	*remoting.SubscriptionGroupConfig
-	created bool
-}
-
-func newGroupSetCommand() *cobra.Command {
-	var wanted remoting.SubscriptionGroupConfig
-	var orderlyFlag, delays, factor string
-	var cmd *cobra.Command
-	cmd = cli.Asks(&cobra.Command{
-		Use:   "set GROUP",
-		Short: "Change a consumer group's settings, or create it",
-		Long: `Changes the given settings of a consumer group and keeps the others. A group that does not exist is
-created. Clients create their groups automatically unless the cluster runs with
---auto-create-group=false.`,
-		Example: `  raftmq group set billing --retry-max-times 3
-  raftmq group set billing --consume-enable=false    # stop deliveries; =true resumes them`,
-		Args: groupArgument,
-	}, func(ctx context.Context, a *adminclient.Client, args []string) (is groupSettings, err error) {
-		if wanted.RetryMaxTimes < 0 {
-			return is, setting.FlagError("retry-max-times", wanted.RetryMaxTimes, "allowed: 0 and more")
-		}
-		if wanted.RetryQueueNums < 0 {
-			return is, setting.FlagError("retry-queue-nums", wanted.RetryQueueNums, "allowed: 0 and more")
-		}
-		policy, err := retryPolicyOf(delays)
-		if err != nil {
-			return is, err
-		}
-		var orderly *bool // nil for auto
-		if on, err := strconv.ParseBool(orderlyFlag); err == nil {
-			orderly = &on
-		} else if orderlyFlag != "auto" {
-			return is, setting.FlagError("orderly", orderlyFlag, "allowed: true, false and auto")
-		}
-		if _, err := command.ParsePriorityFactor(factor); err != nil {
-			return is, setting.FlagError("priority-factor", factor, "allowed: 0 to 100")
-		}
-		given := cmd.Flags().Changed
-		is.SubscriptionGroupConfig, is.created, err = a.SetGroup(ctx, args[0],
-			func(s *remoting.SubscriptionGroupConfig) {
-				take(&s.RetryMaxTimes, wanted.RetryMaxTimes, given("retry-max-times"))
-				take(&s.RetryQueueNums, wanted.RetryQueueNums, given("retry-queue-nums"))
-				take(&s.GroupRetryPolicy, policy, given("retry-delays"))
-				take(&s.ConsumeEnable, wanted.ConsumeEnable, given("consume-enable"))
-				take(&s.ConsumeBroadcastEnable, wanted.ConsumeBroadcastEnable, given("consume-broadcast-enable"))
-				take(&s.ConsumeFromMinEnable, wanted.ConsumeFromMinEnable, given("consume-from-min-enable"))
-				take(&s.ConsumeMessageOrderly, orderly, given("orderly"))
-				if given("priority-factor") {
-					s.Attributes = map[string]string{command.PriorityFactorAttribute: factor}
-				}
-			})
-		return is, err
-	}, func(out io.Writer, is groupSettings) error {
-		how := ""
-		if is.created {
-			how = " created"
-		}
-		return result.Wrote(fmt.Fprintf(out, "group %s%s: retryMaxTimes %d, retryQueueNums %d, consumeEnable %t, "+
-			"consumeBroadcastEnable %t, consumeFromMinEnable %t%s\n", is.GroupName, how, is.RetryMaxTimes,
-			is.RetryQueueNums, is.ConsumeEnable, is.ConsumeBroadcastEnable, is.ConsumeFromMinEnable,
-			orderText(is.SubscriptionGroupConfig)+retryDelaysText(is.SubscriptionGroupConfig)))
-	})
-	fs := cmd.Flags()
-	fs.Int32Var(&wanted.RetryMaxTimes, "retry-max-times", 16,
-		"`number` of retries before a message becomes a dead letter; with 16, consumers may ask for more")
-	fs.StringVar(&delays, "retry-delays", defaultDelays,
-		"`pauses` of gRPC push consumers after a message's failures, such as 10s,1m,5m; the last one is repeated")
-	fs.Int32Var(&wanted.RetryQueueNums, "retry-queue-nums", 1, "`number` of queues for retries; 0 switches them off")
-	fs.BoolVar(&wanted.ConsumeEnable, "consume-enable", true, "deliver messages to the group")
-	fs.BoolVar(&wanted.ConsumeBroadcastEnable, "consume-broadcast-enable", true,
-		"allow broadcasting consumers, which each get all messages")
-	fs.BoolVar(&wanted.ConsumeFromMinEnable, "consume-from-min-enable", true,
-		"only stored and shown, as in RocketMQ: the consumer says where a new group begins")
-	fs.StringVar(&orderlyFlag, "orderly", "auto", "`which` messages gRPC consumers get in order: all (true), none "+
-		"(false), or those that have a message group (auto)")
-	fs.StringVar(&factor, "priority-factor", "100",
-		"`percentage` of receives that begin with the highest level of a priority topic")
-	fs.Lookup("orderly").NoOptDefVal = "true"
-	return completing(cmd, groupNames)
-}
-
-func orderText(s *remoting.SubscriptionGroupConfig) (text string) {
-	if s.ConsumeMessageOrderly != nil && *s.ConsumeMessageOrderly {
-		text = ", orderly"
-	}
-	if factor, ok := s.Attributes[command.PriorityFactorAttribute]; ok {
-		text += ", priority factor " + factor
-	}
-	return text
-}
-
-func take[T any](into *T, value T, given bool) {
-	if given {
-		*into = value
-	}
 }

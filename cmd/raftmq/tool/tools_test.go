@@ -90,7 +90,7 @@ func TestTopicCommands(t *testing.T) {
 		}
 	}
 	if _, _, err := runTool(t, "", "topic", "create", "a!", at); err == nil ||
-		err.Error() != "create topic a!: SYSTEM_ERROR (code 1): The specified topic contains illegal characters" {
+		err.Error() != `topic "a!": allowed: letters, digits and % | _ -` {
 		t.Errorf("illegal name: %v", err)
 	}
 }
@@ -111,7 +111,7 @@ func TestTopicCreateKeepsWhatIsNotGiven(t *testing.T) {
 			t.Errorf("%v: the topic is %+v, want %+v", args, c.Topics["orders"], want)
 		}
 	}
-	const rw, r = permRead | permWrite, permRead
+	const rw, r = 6, 4
 	topic(fakecluster.Topic("", 8, 8, rw, false), "8 queues, rw")
 	topic(fakecluster.Topic("", 12, 12, rw, true), "12 queues, rw", "--queues", "12", "--order")
 	topic(fakecluster.Topic("", 12, 12, rw, true), "12 queues, rw")
@@ -254,9 +254,9 @@ func TestProduceErrors(t *testing.T) {
 		{[]string{"consume", "--topic", "t", "--group", "g", "--from", "middle"},
 			`--from "middle": allowed: first and last`},
 		{[]string{"consume", "--topic", "t", "--group", "g", "-v", "--json"}, "--verbose contradicts --json"},
-		{[]string{"topic", "create", "t", "--queues", "0"}, `--queues "0": allowed: 1 to 1024`},
-		{[]string{"topic", "create", "t", "--perm", "x"}, `--perm "x": allowed: rw, r and w`},
-		{[]string{"topic", "create"}, "raftmq topic create needs TOPIC"},
+		{[]string{"topic", "create", "t", "--queues", "-1"}, `--queues "-1": allowed: a whole number from 0 to 65535`},
+		{[]string{"topic", "create", "t", "--perm", "x"}, `--perm "x": allowed: rw, r, w, none`},
+		{[]string{"topic", "create"}, "raftmq topic create TOPIC"},
 		{[]string{"cluster", "status", "extra"}, "takes no argument"},
 	} {
 		if _, _, err := runTool(t, "", test.args...); err == nil || !strings.Contains(err.Error(), test.want) {

@@ -9,25 +9,13 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/quantity"
-	"raftmq/commitlog/record"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )
-
-const freesNoDisk = "This frees no disk: all topics share one log, which keeps the bytes for file-reserved-time."
-
-// parseRetention returns the attribute for a value of --retention.
-func parseRetention(text string) (string, error) {
-	retention, err := cli.ParseRetention(text)
-	if err != nil {
-		return "", setting.FlagError("retention", text, err.Error())
-	}
-	return record.FormatRetention(retention), nil
-}
 
 func retentionText(retention time.Duration) string {
 	if retention == 0 {
@@ -46,7 +34,7 @@ func newTopicPurgeCommand() *cobra.Command {
 any more. Those that a group has not consumed count as lost. Dead letters stay, and messages that
 wait for their time or their transaction still arrive. On a terminal, the command asks first.
 
-` + freesNoDisk,
+` + settings.FreesNoDisk,
 		Example: "  raftmq topic purge orders --dry-run\n  raftmq topic purge orders",
 		Args:    topicArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,7 +46,7 @@ wait for their time or their transaction still arrive. On a terminal, the comman
 				result.Set(cmd.OutOrStdout(), p)
 				lines := purgeText(p, "would lose", "would lose")
 				if !dryRun {
-					lines = append(purgeText(p, "was purged of", "has lost"), freesNoDisk)
+					lines = append(purgeText(p, "was purged of", "has lost"), settings.FreesNoDisk)
 				}
 				return result.Wrote(io.WriteString(cmd.OutOrStdout(), strings.Join(lines, "\n")+"\n"))
 			})

@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/remoting"
 
@@ -45,46 +46,43 @@ func (s stepper) step(ctx context.Context, do func(ctx context.Context) error) e
 func (s stepper) planMove(
 	ctx context.Context, spec *adminclient.TopicChange, o adminclient.MoveOptions,
 ) (*adminclient.Move, error) {
-	m, err := s.admin.PlanMove(ctx, spec.Topic, spec.On, o)
+	m, err := s.admin.PlanMove(ctx, spec.Topic, spec.On(), o)
 	if errors.Is(err, adminclient.ErrNeedsPause) {
 		err = fmt.Errorf("%w, during which sends fail: %s", err,
-			suggest.Command("topic set", spec.Topic, "--on "+strings.Join(spec.On, ",")+" --pause"))
+			suggest.Command("topic set", spec.Topic, "--on "+strings.Join(spec.On(), ",")+" --pause"))
 	}
 	return m, err
 }
 
-// changeAndMove changes a topic's settings and then its shares. It returns the lines that say what that means for keys.
-func (s stepper) changeAndMove(
-	ctx context.Context, spec *adminclient.TopicChange, o adminclient.MoveOptions,
-) (is adminclient.TopicSettings, text string, err error) {
-	moves := len(spec.On) > 0 || o.Pause
-	var warning string
+// storeAndMove changes a topic's settings and then its shares. It returns the lines that say what that means for keys.
+func (c *changingTopic) storeAndMove(ctx context.Context, s stepper) (is changedTopic, text string, err error) {
+	changesNeedForPause := c.change.Values.Has(settings.DedupWindow, settings.MessageType, settings.Order)
 	err = s.step(ctx, func(ctx context.Context) (err error) {
-		if spec.Exists && moves && spec.DedupWindow+spec.MessageType == "" && spec.Order == nil {
-			m, err := s.planMove(ctx, spec, o) // Its refusal comes before any other change.
+		if c.change.Exists && c.moves() && !changesNeedForPause {
+			m, err := s.planMove(ctx, &c.change, c.move) // Its refusal comes before any other change.
 			if err != nil {
 				return err
 			}
-			if len(m.Down) > 0 && !changesSettings(spec) { // ChangeTopic needs all shares.
-				is = m.Result()
+			if len(m.Down) > 0 && !c.changesSettings() { // A change of settings needs all shares.
+				is.TopicSettings = m.Result()
 				return nil
 			}
 		}
-		warning = s.admin.Reordering(ctx, spec.Topic, spec.WriteQueues)
-		is, err = s.admin.ChangeTopic(ctx, *spec)
+		is, err = c.store(ctx, s.admin)
 		return err
 	})
-	if err == nil && warning != "" {
-		s.Warn(warning)
+	for _, caution := range is.Cautions {
+		s.Warn(caution)
 	}
-	if err == nil && moves {
-		text, err = s.move(ctx, spec, o, &is)
+	if err != nil || !c.moves() {
+		return is, "", err
 	}
-	if !spec.Exists && is.On != "" && cli.AnsweredWith(err, remoting.ResponseNoPermission) {
+	text, err = s.move(ctx, &c.change, c.move, &is.TopicSettings)
+	if !c.change.Exists && is.On != "" && cli.AnsweredWith(err, remoting.ResponseNoPermission) {
 		// Only administrators move a topic, but a user who may create it may also complete it.
-		spec.Complete = true
+		c.change.Placing = adminclient.Complete
 		err = s.step(ctx, func(ctx context.Context) (err error) {
-			is, err = s.admin.ChangeTopic(ctx, *spec)
+			is, err = c.store(ctx, s.admin)
 			return err
 		})
 	}
@@ -123,7 +121,8 @@ func (s stepper) move(
 		return "", fmt.Errorf("%w\nrepeat the command to complete the change of topic %s", err, m.Topic)
 	}
 	*is = m.Result()
-	if text = "\nHashed keys now go to other queues"; !o.Pause {
+	text = "\nHashed keys now go to other queues"
+	if !o.Pause {
 		text += ", so a message can overtake an earlier one of its key"
 	}
 	text += "."

@@ -53,7 +53,7 @@ func (s *servers) startApplication(ctx context.Context, m *masters, version, cla
 	asked := client.NewCluster([]string{m.nameServers})
 	defer asked.Close()
 	for topic, on := range map[string]string{a.wide: "all", a.narrow: m.survivor} {
-		change := adminclient.TopicChange{Topic: topic, ReadQueues: 4, WriteQueues: 4, On: []string{on}}
+		change := adminclient.TopicChange{Topic: topic, Values: map[string]string{"queues": "4", "on": on}}
 		if _, err := adminclient.New(asked).ChangeTopic(ctx, change); err != nil {
 			return nil, fmt.Errorf("%s: %w", m.name, err)
 		}

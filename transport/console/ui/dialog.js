@@ -39,6 +39,7 @@ export function openDialog({title, content, confirm, submit, oninput, kind = 'pr
       const text = notice('bad', message, passing && [h('br', {}), t('A change may still have been made.')]);
       if (dialog.open) update(failure, text);
       else report(text);
+      failure.scrollIntoView({block: 'nearest'});
     }
     form.ariaBusy = 'false';
   }
@@ -53,6 +54,9 @@ export function report(outcome) {
   update(part('done'), outcome);
   dispatchEvent(new Event('outdated'));
 }
+
+/** @type {(action: Promise<void>) => Promise<void>} Reports the failure of an action that has no dialog yet. */
+export const reporting = action => action.catch(error => report(notice('bad', failureOf(error).message)));
 
 /** @type {(name: string, path: string[], query?: Query) => Promise<void>} Saves an answer as a file. */
 export async function save(name, path, query) {

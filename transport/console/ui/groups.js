@@ -2,16 +2,17 @@
 
 import {allowed, get, post} from './api.js';
 import {clientColumns} from './clients.js';
-import {confirmDeletion, openDialog} from './dialog.js';
+import {confirmDeletion, openDialog, reporting} from './dialog.js';
 import {h} from './dom.js';
 import {difference, duration, number, time, yesNo} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
-  action, badge, brokerColumn, checkbox, code, empty, facts, field, figures, groupLink, link, notice, section, table,
+  action, badge, brokerColumn, code, empty, facts, field, figures, groupLink, link, mayOperate, notice, section, table,
   tableSection, topicLink,
 } from './parts.js';
 import {resetOffsets} from './reset.js';
+import {changedSettings, settingFields} from './settings-form.js';
 import {t} from './text.js';
 
 /** @param {Progress} g */
@@ -57,6 +58,7 @@ export const groupsPage = place => listPage(place, {
     inFlight: t('In flight'), consumeTps: t('Consumed/s'), failTps: t('Failed/s'),
     waitingRetries: t('Waiting retries'), retries: t('Due retries'), deadLetters: t('Dead letters'), lost: t('Lost'),
   },
+  actions: () => action(t('Create consumer group'), () => reporting(createGroup()), mayOperate()),
   none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
   show: (groups, sortable) => table(t('Groups'), groups,
     [t('Group'), g => [groupLink(g), ' ', troubles(g)], 'name'],
@@ -88,7 +90,7 @@ export const groupPage = place => ({
   load: () => Promise.all([get(place.path), allowed({group: place.path[1]})]),
   actions: ([g, may]) => [
     action(t('Reset offsets'), () => resetOffsets(g), may.reset),
-    action(t('Change'), () => changeGroup(g), may.changeGroup, {possible: Boolean(g.settings)}),
+    action(t('Change'), () => reporting(changeGroup(g)), may.changeGroup, {possible: Boolean(g.settings)}),
     action(t('Delete'), () => deleteGroup(g), may.deleteGroup, {kind: 'bad'}),
   ],
   show: ([g]) => [
@@ -162,26 +164,36 @@ const settingsSection = settings => section(t('Settings'), facts([
   ...switches.map(([name, text]) => /** @type {[string, Child]} */ ([text, yesNo(settings[name])])),
 ]));
 
+async function createGroup() {
+  /** @type {List<Setting>} */
+  const {items} = await get(['group-settings']);
+  openDialog({
+    title: t('Create a consumer group'),
+    content: [
+      field(t('Name'), {name: 'group', required: true}, t('Letters, digits and % | _ -')),
+      settingFields(items),
+    ],
+    confirm: t('Create'),
+    async submit(values) {
+      const {group} = values;
+      const exists = await get(['group-settings'], {group}).then(() => true, () => false);
+      if (exists) throw new Error(t('{name} exists already.', {name: group}));
+      await post(['groups', group], changedSettings(items, values));
+      return t('{name} was created.', {name: group});
+    },
+  });
+}
+
 /** @param {Group} group */
-function changeGroup({group, settings}) {
-  const count = {type: 'number', min: 0, required: true};
+async function changeGroup({group}) {
+  /** @type {List<Setting>} */
+  const {items} = await get(['group-settings'], {group});
   openDialog({
     title: t('Change {name}', {name: group}),
-    content: [
-      field(t('Retries at most'), {...count, name: 'retryMaxTimes', value: settings?.retryMaxTimes},
-        t('After that a message becomes a dead letter.')),
-      field(t('Queues for retries'), {...count, name: 'retryQueueNums', value: settings?.retryQueueNums},
-        t('0 switches retries off.')),
-      switches.map(([name, text]) => checkbox(text, {name, checked: settings?.[name]})),
-    ],
+    content: settingFields(items),
     confirm: t('Save'),
     async submit(values) {
-      const switched = switches.filter(([name]) => name in values !== Boolean(settings?.[name]));
-      await post(['groups', group], {
-        retryMaxTimes: values.retryMaxTimes,
-        retryQueueNums: values.retryQueueNums,
-        ...Object.fromEntries(switched.map(([name]) => [name, name in values])),
-      });
+      await post(['groups', group], changedSettings(items, values));
       return t('{name} was changed.', {name: group});
     },
   });

@@ -1,27 +1,24 @@
 // Topics: the list, one topic, and creating, changing and deleting one.
 
 import {allowed, get, post} from './api.js';
-import {confirmDeletion, openDialog} from './dialog.js';
+import {confirmDeletion, openDialog, reporting} from './dialog.js';
+import {h, update} from './dom.js';
 import {bytes, difference, duration, number, time, yesNo} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
-  action, badge, brokerColumn, checkbox, choice, empty, facts, field, figures, groupLink, link, linkButton, mayOperate,
-  section, table, tableSection, topicLink,
+  action, badge, brokerColumn, checkbox, empty, facts, field, figures, groupLink, link, linkButton, mayOperate,
+  notice, section, table, tableSection, topicLink,
 } from './parts.js';
 import {sendAction} from './send.js';
+import {changedSettings, choiceWords, settingFields} from './settings-form.js';
 import {counted, rich, t} from './text.js';
 
 /** @type {Record<number, string>} by RocketMQ's bits */
 const permissions = {6: t('read, write'), 4: t('read only'), 2: t('write only'), 0: t('none')};
 
-/** @type {Values} by the attribute message.type */
-const messageTypes = {
-  UNSPECIFIED: t('any'), NORMAL: t('normal'), FIFO: t('FIFO'), DELAY: t('delay'), TRANSACTION: t('transaction'),
-  PRIORITY: t('priority'),
-};
 /** @param {{messageType?: string}} topic */
-const typeOf = ({messageType = '–'}) => messageTypes[messageType] ?? messageType;
+const typeOf = ({messageType = '–'}) => choiceWords[messageType] ?? messageType;
 
 /** @type {(write: number, read: number) => string} */
 const queuesOf = (write, read) => write === read ? number(write) : t('{write} write, {read} read', {write, read});
@@ -31,7 +28,7 @@ export const topicsPage = place => listPage(place, {
   title: t('Topics'),
   all: t('Include system topics'),
   orders: {messages: t('Messages'), bytes: t('Size'), putTps: t('Sent/s')},
-  actions: () => action(t('Create topic'), createTopic, mayOperate(), {kind: 'primary'}),
+  actions: () => action(t('Create topic'), () => reporting(createTopic()), mayOperate(), {kind: 'primary'}),
   none: () => empty(t('No topics yet'), t('Topics that you or your producers create are listed here.')),
   show: (topics, sortable) => table(t('Topics'), topics,
     [t('Topic'), row =>
@@ -55,7 +52,7 @@ export const topicPage = place => ({
     may.read && linkButton(t('Live messages'), [...place.path, 'live']),
     linkButton(t('Find messages'), ['messages'], {topic: topic.topic}),
     sendAction(topic.topic, may),
-    action(t('Change'), () => changeTopic(topic), may.changeTopic),
+    action(t('Change'), () => reporting(changeTopic(topic)), may.changeTopic),
     action(t('Delete'), () => deleteTopic(topic), may.deleteTopic, {kind: 'bad'}),
   ],
   show: ([{topic, settings, queues, groups, ...use}]) => [
@@ -93,72 +90,66 @@ export const topicPage = place => ({
   ],
 });
 
-/** @param {boolean} checked */
-const orderBox = checked =>
-  checkbox(t('Fixed queues: clients keep the same queues while a broker is away'), {name: 'order', checked});
-
-/** The choice among several broker groups. Without an answer the cluster chooses. */
-async function groupChoice() {
-  /** @type {{items: {name: string, retiring?: boolean}[]}} */
-  const {items} = await get(['broker-groups']).catch(() => ({items: []}));
-  return items.length > 1 && choice(t('Broker group'), {name: 'on'}, [
-    ['', t('The one with the fewest queues')], ['all', t('All, with this many queues in each')],
-    ...items.filter(g => !g.retiring).map(({name}) => [name, name])]);
+/**
+ * Returns the settings of a topic, or of a new topic. Broker groups are offered only if the cluster has several.
+ * @type {(topic?: string) => Promise<Setting[]>}
+ */
+async function settingsOf(topic) {
+  /** @type {[List<Setting>, {items: {name: string, retiring?: boolean}[]}]} */
+  const [settings, groups] =
+    await Promise.all([get(['topic-settings'], {topic}), get(['broker-groups']).catch(() => ({items: []}))]);
+  if (groups.items.length < 2) return settings.items.filter(s => s.name !== 'on');
+  const choices = ['all', ...groups.items.filter(g => !g.retiring).map(g => g.name)];
+  return settings.items.map(s => s.name === 'on' ? {...s, choices} : s);
 }
 
+/** @param {ChangedTopic} changed */
+const notesOf = ({notes = []}) => notes.map(note => [h('br', {}), note]);
+
 async function createTopic() {
-  const groups = await groupChoice();
+  const settings = await settingsOf();
   openDialog({
     title: t('Create a topic'),
     content: [
       field(t('Name'), {name: 'topic', required: true}, t('Letters, digits and % | _ -')),
-      field(t('Queues'), {name: 'queues', type: 'number', value: 8, min: 1, required: true},
-        t('At most this many consumers of a group share the work.') + ' ' +
-          t('With the type priority, each queue is one level.')),
-      choice(t('Message type'), {name: 'messageType'}, Object.entries(messageTypes)),
-      groups,
-      orderBox(false),
+      settingFields(settings),
     ],
     confirm: t('Create'),
-    async submit({topic, queues, messageType, order, on}) {
-      /** @type {TopicSettings} */
-      const made = await post(['topics'],
-        {topic, queues: Number(queues), messageType, order: Boolean(order), on: on ? [on] : undefined});
-      return rich('Topic {topic} was created with {queues}.',
-        {topic: topicLink({topic}), queues: counted(made.writeQueueNums, '{n} queue', '{n} queues')});
+    async submit(values) {
+      const {topic} = values;
+      /** @type {ChangedTopic} */
+      const made = await post(['topics'], {topic, ...changedSettings(settings, values)});
+      return [rich('Topic {topic} was created with {queues}.',
+        {topic: topicLink({topic}), queues: counted(made.writeQueueNums, '{n} queue', '{n} queues')}), notesOf(made)];
     },
   });
 }
 
 /** @param {Topic} topic */
-function changeTopic({topic, settings, dedupWindowMillis, retentionMillis}) {
-  const count = {type: 'number', min: 1, required: true}, was = String(settings.perm & 6);
+async function changeTopic({topic}) {
+  const settings = await settingsOf(topic), warnings = h('div', {role: 'alert'});
+  let warnedOf = '';
   openDialog({
     title: t('Change {name}', {name: topic}),
     content: [
-      field(t('Queues for writing'), {...count, name: 'writeQueues', value: settings.writeQueueNums},
-        t('Another number sends keys to other queues, so their order is lost once.')),
-      field(t('Queues for reading'), {...count, name: 'readQueues', value: settings.readQueueNums}),
-      choice(t('Permission'), {name: 'perm'},
-        [...new Set(['6', '4', '2', was])].map(bits => [bits, permissions[Number(bits)]]), was),
-      field(t('Dedup window in seconds'),
-        {...count, name: 'dedup', min: 0, step: 'any', value: dedupWindowMillis / 1000},
-        t('A send that is repeated within this time is stored once, even an intended one. 0 switches this off.')),
-      field(t('Retention in hours'),
-        {...count, name: 'retention', min: 0, step: 'any', value: retentionMillis / 3600000},
-        t('Older messages are lost, even unread ones. This frees no disk. 0 keeps them as long as the log does.')),
-      orderBox(settings.order),
+      settingFields(settings),
       checkbox(t('Reduce the queues for reading even if messages can no longer be read'), {name: 'anyway'}),
+      warnings,
     ],
     confirm: t('Save'),
-    async submit({writeQueues, readQueues, perm, dedup, retention, order, anyway}) {
-      await post(['topics', topic], {
-        writeQueues, readQueues, perm: perm === was ? undefined : perm, anyway: Boolean(anyway),
-        order: Boolean(order) === settings.order ? undefined : Boolean(order),
-        dedupWindow: Number(dedup) === dedupWindowMillis / 1000 ? undefined : `${Number(dedup)}s`,
-        retention: Number(retention) === retentionMillis / 3600000 ? undefined : `${Number(retention)}h`,
-      });
-      return t('{name} was changed.', {name: topic});
+    async submit(values) {
+      const change = {...changedSettings(settings, values), anyway: 'anyway' in values};
+      update(warnings);
+      /** @type {ChangedTopic} */
+      const {cautions} = await post(['topics', topic], {...change, dryRun: true});
+      if (cautions && warnedOf !== JSON.stringify(change)) {
+        warnedOf = JSON.stringify(change);
+        update(warnings, notice('warn', cautions.join(' '), ' ', t('Save again to make the change.')));
+        warnings.scrollIntoView();
+        return undefined;
+      }
+      const changed = await post(['topics', topic], change);
+      return [t('{name} was changed.', {name: topic}), notesOf(changed)];
     },
   });
 }

@@ -13,6 +13,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 )
@@ -37,20 +38,20 @@ func (a *Actions) Catalog(ctx context.Context, _ api.Empty) (api.Catalog, error)
 			all.Topics = append(all.Topics, t)
 		}
 	}
-	modes := map[string]map[string]api.CatalogMode{}
+	modes := map[string]map[string]settings.Mode{}
 	for _, m := range a.tables.Pop.Modes() {
 		if modes[m.Group] == nil {
-			modes[m.Group] = map[string]api.CatalogMode{}
+			modes[m.Group] = map[string]settings.Mode{}
 		}
 		if a.cfg.Access.Sees(cmd, m.Topic) {
-			modes[m.Group][m.Topic] = api.CatalogMode{Pop: m.Pop, Share: m.Share}
+			modes[m.Group][m.Topic] = settings.Mode{Pop: m.Pop, Share: m.Share}
 		}
 	}
 	groups, _ := a.tables.Groups()
 	for _, g := range groups {
 		if name := g.GroupName; !record.IsSystemGroup(name) && a.cfg.Access.SeesGroup(cmd, name) {
-			all.Groups = append(all.Groups,
-				api.CatalogGroup{GroupConfig: g, GroupExtensions: a.tables.GroupExtensions(name), Modes: modes[name]})
+			group := settings.Group{GroupConfig: g, GroupExtensions: a.tables.GroupExtensions(name), Modes: modes[name]}
+			all.Groups = append(all.Groups, api.CatalogGroup{Group: group})
 		}
 	}
 	return all, nil
@@ -63,22 +64,14 @@ func (a *Actions) catalogTopic(name string) api.CatalogTopic {
 		span := a.svc.Span(name, q)
 		used = span.End > span.Floor
 	}
-	return api.CatalogTopic{
-		Used:        used,
-		TopicConfig: t.TopicConfig,
-		MessageType: a.tables.MessageType(name),
-		DedupWindow: a.tables.DedupWindow(name),
-		Retention:   a.tables.Retention(name),
-		Standby:     t.Standby,
-		State:       t.Closing.State,
-	}
+	return api.CatalogTopic{Topic: t.Topic, State: t.Closing.State, Used: used}
 }
 
 // wasChanged reports whether a group's own topic has a setting that the broker does not give it.
 func wasChanged(t api.CatalogTopic) bool {
 	made := t.TopicConfig
 	made.Perm, made.Order = messaging.NewTopic(t.TopicName, 1).Perm, false
-	return t != api.CatalogTopic{TopicConfig: made, State: t.State, Used: t.Used}
+	return t.Topic != settings.Topic{TopicConfig: made}
 }
 
 // ChangeCatalog serves api.ChangeCatalog.
@@ -100,7 +93,7 @@ func (a *Actions) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []a
 	b = a.catalog.NewBatch()
 	note := func(topic, group string, err error) {
 		if err != nil {
-			refusals = append(refusals, api.CatalogRefusal{Topic: topic, Group: group, Reason: err.Error()})
+			refusals = append(refusals, api.RefusalOf(topic, group, err))
 		}
 	}
 	for _, name := range req.DeleteGroups {
@@ -115,7 +108,7 @@ func (a *Actions) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []a
 		note(name, "", b.DeleteTopic(name, true))
 	}
 	for _, t := range req.Topics {
-		note(t.TopicName, "", cmp.Or(b.PutTopic(a.topicChange(t)), a.checkHidden(t.TopicConfig, req.Hide)))
+		note(t.TopicName, "", a.putTopic(b, t, req))
 	}
 	for _, g := range req.Groups {
 		err := b.PutGroup(wholeGroup(g))
@@ -129,23 +122,47 @@ func (a *Actions) prepare(req api.CatalogChange) (b *catalog.Batch, refusals []a
 	return b, refusals
 }
 
-// topicChange names only the settings that differ, because the others may need a higher feature level.
-func (a *Actions) topicChange(t api.CatalogTopic) catalog.TopicChange {
-	was := a.catalogTopic(t.TopicName)
-	c := catalog.TopicChange{TopicConfig: t.TopicConfig, Attributes: map[string]string{}}
-	if t.MessageType == "" && was.MessageType != "" {
-		c.Attributes["-message.type"] = ""
-	} else if t.MessageType != was.MessageType {
-		c.Attributes["+message.type"] = t.MessageType
+// putTopic adds a topic of a request to a batch.
+func (a *Actions) putTopic(b *catalog.Batch, t api.CatalogTopic, req api.CatalogChange) error {
+	was, exists := a.tables.DescribeTopic(t.TopicName)
+	if exists && req.Only != nil {
+		values := settings.OfTopics.Get(&t.Topic, req.Only)
+		t.Topic = was.Topic
+		if err := settings.OfTopics.Set(&t.Topic, values); err != nil {
+			return err
+		}
 	}
-	if t.DedupWindow != was.DedupWindow {
-		c.Attributes["+"+record.DedupAttribute] = t.DedupWindow.String()
+	if err := b.PutTopic(a.topicChange(was.Topic, t)); err != nil {
+		return err
 	}
-	if t.Retention != was.Retention {
-		c.Attributes["+"+record.RetentionAttribute] = t.Retention.String()
+	if req.Only != nil {
+		if err := a.checkQueueQuota(t.TopicConfig, req.FurtherQueues); err != nil {
+			return err
+		}
 	}
-	if t.Standby != was.Standby {
-		c.Standby = cmp.Or(t.Standby, "auto")
+	if req.Hide {
+		return nil
+	}
+	return settings.CheckHidden(a.svc.BrokerName, was.ReadQueueNums, t.ReadQueueNums,
+		func(queueID int32) int64 { return a.svc.Span(t.TopicName, queueID).Lag(0) })
+}
+
+// checkQueueQuota applies api.CatalogChange.FurtherQueues.
+func (a *Actions) checkQueueQuota(t command.TopicConfig, further int32) error {
+	t.ReadQueueNums = queuesOf(t) + max(further, 0)
+	release, err := a.svc.Quotas.ReserveQueues(t)
+	if err != nil {
+		return &settings.Error{Key: settings.Queues, Err: err}
+	}
+	release()
+	return nil
+}
+
+// topicChange names only the settings that differ, so that a new share inherits the others.
+func (a *Actions) topicChange(was settings.Topic, t api.CatalogTopic) catalog.TopicChange {
+	c := catalog.TopicChange{TopicConfig: t.TopicConfig, Values: settings.OfTopics.Changes(&was, &t.Topic)}
+	if t.ReleaseQueues {
+		c.Attributes = map[string]string{"+" + command.KeepQueuesAttribute: "false"}
 	}
 	if t.Reorder {
 		c.Ordered = &t.Order
@@ -156,26 +173,8 @@ func (a *Actions) topicChange(t api.CatalogTopic) catalog.TopicChange {
 }
 
 func wholeGroup(g api.CatalogGroup) catalog.GroupChange {
-	attributes := map[string]string{"-" + command.PriorityFactorAttribute: ""}
-	if g.PriorityFactor != nil {
-		attributes = map[string]string{"+" + command.PriorityFactorAttribute: fmt.Sprint(*g.PriorityFactor)}
-	}
 	return catalog.GroupChange{
-		Group:      metadata.Group{GroupConfig: g.GroupConfig, GroupExtensions: g.GroupExtensions},
-		Attributes: attributes,
+		Group: metadata.Group{GroupConfig: g.GroupConfig, GroupExtensions: g.GroupExtensions},
+		Whole: true,
 	}
-}
-
-// checkHidden refuses a change after which queues with messages can no longer be read, unless that is allowed.
-func (a *Actions) checkHidden(t command.TopicConfig, allowed bool) error {
-	was, _ := a.tables.Topic(t.TopicName)
-	var messages int64
-	for q := max(t.ReadQueueNums, 0); q < was.ReadQueueNums && !allowed; q++ {
-		messages += a.svc.Span(t.TopicName, q).Lag(0)
-	}
-	if messages == 0 {
-		return nil
-	}
-	return fmt.Errorf("its queues %d to %d hold %d messages, which could no longer be read; only --prune removes them",
-		t.ReadQueueNums, was.ReadQueueNums-1, messages)
 }

@@ -13,6 +13,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
 	"raftmq/transport/api"
 )
 
@@ -76,11 +77,11 @@ func (a *Actions) Share(ctx context.Context, req api.ShareRequest) (api.ShareDet
 			continue // it was deleted without its offsets
 		}
 		m, _ := a.tables.Pop.Mode(inflight.Subscription{Topic: req.Topic, Group: name})
-		s.Consumers = append(s.Consumers, api.CatalogGroup{
+		s.Consumers = append(s.Consumers, api.CatalogGroup{Group: settings.Group{
 			GroupConfig:     config,
 			GroupExtensions: a.tables.GroupExtensions(name),
-			Modes:           map[string]api.CatalogMode{req.Topic: {Pop: m.Pop, Share: m.Share}},
-		})
+			Modes:           map[string]settings.Mode{req.Topic: {Pop: m.Pop, Share: m.Share}},
+		}})
 		a.addUnread(ctx, s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic))
 	}
 	a.classifyUnread(&s)
@@ -109,7 +110,8 @@ func (a *Actions) broadcasts(group string) bool {
 // ChangeShare serves api.ChangeShare.
 func (a *Actions) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty, error) {
 	topic := req.Topic.TopicName
-	change := catalog.ShareChange{Topic: a.topicChange(req.Topic), State: req.Topic.State, Gently: req.Gently}
+	change := catalog.ShareChange{State: req.Topic.State, Gently: req.Gently}
+	change.Topic = a.topicChange(settings.Topic{}, req.Topic) // It counts only for a new share.
 	change.Topic.Ordered = nil
 	change.Closes = req.Closes
 	for _, g := range req.Consumers {
