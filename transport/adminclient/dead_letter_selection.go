@@ -76,7 +76,7 @@ func (s *Selection) among(broker string, all command.Stretches) command.Stretche
 	return all.Without(all.Without(s.Offsets))
 }
 
-// LetterSearch is what ReadDeadLetters looks for.
+// LetterSearch is what DeadLetterService.Read looks for.
 type LetterSearch struct {
 	Selection
 	States []string

@@ -42,7 +42,7 @@ type DeadLetters struct {
 	Settled map[string]command.Stretches `json:"settled,omitempty"`
 }
 
-// List lists the groups that have dead letters, by name. Limit 0 is all of them.
+// List returns the groups that have dead letters, by name. Limit 0 is all of them.
 func (svc DeadLetterService) List(
 	ctx context.Context, req api.ListRequest,
 ) (found []DeadLetters, more bool, err error) {
@@ -76,7 +76,7 @@ func (svc DeadLetterService) List(
 	return slices.DeleteFunc(found, func(d DeadLetters) bool { return d.Group == "" }), more, err
 }
 
-// Count counts those of one group.
+// Count counts the dead letters of one consumer group.
 func (svc DeadLetterService) Count(ctx context.Context, group string) (DeadLetters, error) {
 	d := DeadLetters{Group: group, FirstWaiting: map[string]int64{}, Settled: map[string]command.Stretches{}}
 	_, queues, err := svc.Queues(ctx, group)
@@ -114,8 +114,8 @@ func (svc DeadLetterService) deadLetterQueue(
 	return s, err
 }
 
-// Queues are the queues that hold a group's dead letters; Read reads their messages, from the topic that is
-// returned. There are none if the group never had any.
+// Queues returns the topic and the queues that hold a consumer group's dead letters, as MessageService.Read takes them.
+// There are no queues if the consumer group never had a dead letter.
 func (svc DeadLetterService) Queues(ctx context.Context, group string) (topic string, queues []QueueRange, err error) {
 	topic = record.DLQPrefix + group
 	queues, err = svc.client.Ranges(ctx, topic)

@@ -8,7 +8,7 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// ErrNotPermitted is wrapped by the error of FillOffsets if access control has refused it.
+// ErrNotPermitted is wrapped by the error of OffsetService.Fill if access control has refused it.
 var ErrNotPermitted = errors.New("not permitted")
 
 // Fill lets a consumer group begin at the first message in each queue of a topic in which it has no offset.

@@ -33,7 +33,7 @@ const (
 	searchedTopics = 1000
 )
 
-// Errors of MessageByID.
+// Errors of MessageService.ByID.
 var (
 	ErrNoMessage = errors.New("no such message")
 	// ErrNeedTopic: a client's id is found only with the topic's name, since there are many topics.
@@ -159,7 +159,7 @@ func (svc MessageService) byKey(
 	return all[max(0, len(all)-most):], nil
 }
 
-// SearchKey is MessagesByKey for a topic's name that a person has typed: one that does not exist is an error.
+// SearchKey is ByKey for a topic's name that a person has typed: one that does not exist is an error.
 func (svc MessageService) SearchKey(
 	ctx context.Context, topic, key string, from, to time.Time, most int,
 ) ([]Message, error) {
@@ -239,7 +239,7 @@ func (o *oldest) add(part []Message) {
 	}
 }
 
-// Position is a message's place in the order of MessagesByTime.
+// Position is a message's place in the order of MessageService.ByTime.
 type Position struct {
 	Stored int64 // Unix ms
 	Broker string
@@ -247,7 +247,7 @@ type Position struct {
 	Offset int64
 }
 
-// Position is the place of a message that MessagesByTime has returned.
+// Position is the place of a message that MessageService.ByTime has returned.
 func (m *Message) Position() Position {
 	return Position{m.Stored.UnixMilli(), m.broker, m.Queue, m.Offset}
 }

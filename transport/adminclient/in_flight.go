@@ -30,7 +30,7 @@ type InFlightPage struct {
 	Next string `json:"next,omitempty"`
 }
 
-// List lists up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
+// List returns up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
 func (svc InFlightService) List(ctx context.Context, group, clientID, from string, limit int) (InFlightPage, error) {
 	all := InFlightPage{Group: group, Messages: []api.InFlightMessage{}}
 	brokers, err := svc.client.cluster.BrokerNames(ctx)

@@ -15,7 +15,7 @@ type QuotaService struct{ client *Client }
 // Quotas returns the client's QuotaService.
 func (a *Client) Quotas() QuotaService { return QuotaService{a} }
 
-// List lists the quotas that the user may see, by name, with their use in all broker groups.
+// List returns the quotas that the user may see, by name, with their use in all broker groups.
 func (svc QuotaService) List(ctx context.Context) ([]api.QuotaUse, error) {
 	p, err := svc.client.Placement(ctx, "")
 	if err != nil {

@@ -78,7 +78,7 @@ func (svc SettingService) followerSettings(ctx context.Context, p api.PeerStatus
 	return api.SettingsAnswer{NodeID: p.NodeID}
 }
 
-// Change sets values for all nodes. They have the form of PreviewSettings. Leaders of all releases accept it.
+// Change sets values for all nodes. They have the form of Preview. Leaders of all releases accept it.
 func (svc SettingService) Change(ctx context.Context, changes map[string]string) error {
 	brokers, err := svc.client.reachAll(ctx)
 	if err != nil {

@@ -178,7 +178,8 @@ func (m *Move) survey(anyway bool) (paused, used bool) {
 		if s.Topic.State == command.ShareOpen {
 			m.From = append(m.From, broker)
 		}
-		paused, used = paused || s.Topic.State == command.SharePaused, used || s.Topic.Used
+		paused = paused || s.Topic.State == command.SharePaused
+		used = used || s.Topic.Used
 		m.broadcasts = m.broadcasts || s.Broadcasts && !anyway
 		m.reopens = m.reopens || slices.Contains(m.To, broker) && (s.Topic.Used || s.Topic.State != command.ShareClosed)
 	}

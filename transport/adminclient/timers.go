@@ -37,7 +37,7 @@ type Timers struct {
 	More bool `json:"more"`
 }
 
-// List lists up to limit messages, at most api.MaxTimers, by their time. An empty topic stands for all that the
+// List returns up to limit messages, at most api.MaxTimers, by their time. An empty topic stands for all that the
 // user may read.
 func (svc TimerService) List(ctx context.Context, topic string, limit int) (Timers, error) {
 	all := Timers{Messages: []Timer{}}

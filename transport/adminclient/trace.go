@@ -72,7 +72,7 @@ type TraceDelivery struct {
 	Success    bool      `json:"success"`
 }
 
-// Get follows the message with an id, as MessageByID finds it, through the groups that consume its topic.
+// Get follows the message with an id, as MessageService.ByID finds it, through the groups that consume its topic.
 func (svc TraceService) Get(ctx context.Context, id, topic string) (*Trace, error) {
 	found, err := svc.client.Messages().ByID(ctx, id, topic)
 	if err != nil {

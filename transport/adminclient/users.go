@@ -59,7 +59,7 @@ func (svc UserService) Manage(ctx context.Context, code int32, body any, fields 
 	return resp, brokerResponseOf(err)
 }
 
-// List lists all users.
+// List returns all users.
 func (svc UserService) List(ctx context.Context) ([]User, error) {
 	resp, err := svc.Manage(ctx, remoting.RequestAuthListUser, nil)
 	if err != nil {

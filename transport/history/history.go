@@ -3,7 +3,7 @@
 // Each node counts what it serves itself, and followers serve pulls too. Every 15 seconds they send their part to the
 // leader, which adds the parts and the lag up to a sample. Each node fetches and keeps the samples, so the history
 // outlives the leader whose failure it is to explain. A node that restarts begins with none; readers ask all nodes and
-// put their answers together (admin.History).
+// put their answers together (adminclient.HistoryService).
 //
 // Memory is allocated as the history fills, and is bounded: see maxTracks. Nothing here is replicated state.
 package history

@@ -190,7 +190,8 @@ func (o *Service) clusterGoesOn(ctx context.Context) bool {
 		up, stays := 1, false
 		for _, v := range others {
 			if v.NodeStatus != nil {
-				up, stays = up+1, stays || !v.Stopping
+				up++
+				stays = stays || !v.Stopping
 			}
 		}
 		if stays && up > (len(others)+1)/2 {

@@ -28,7 +28,7 @@ type Node struct {
 	// Groups is set for the leader (AddGroups).
 	Groups *Groups `json:"consumerGroups,omitempty"`
 	// Differences are sentences about topics and consumer groups that differ between broker groups. Only the first node
-	// has them, and only if the caller has asked the groups (admin.Differences).
+	// has them, and only if the caller has asked the groups (adminclient.Client.Differences).
 	Differences []string `json:"differences,omitempty"`
 
 	Cause error `json:"-"` // of Error
