@@ -1,5 +1,5 @@
-# Prometheus alert rules for RaftMQ. docs/alerts.md says what to do about each alert.
-# They expect one cluster in the scrape job "raftmq", scraped at least every 30 s (docs/monitoring.md).
+# Prometheus alert rules for RaftMQ. docs/operations/alerts.md says what to do about each alert.
+# They expect one cluster in the scrape job "raftmq", scraped at least every 30 s (docs/operations/monitoring.md).
 #
 # A node that is down reports nothing, and only the leader reports consumer groups. An alert on the plain metrics would
 # resolve just when things get worse. So each alert has a recording rule, raftmq:...:held, with the series that are over
@@ -60,7 +60,7 @@ groups:
         annotations:
           summary: "No node{{ with $labels.broker_group }} of broker group {{ . }}{{ end }} takes writes"
           description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
-          runbook: docs/alerts.md#raftmqnoleader
+          runbook: docs/operations/alerts.md#raftmqnoleader
 
       - alert: RaftMQNodeDown
         expr: raftmq:node_running{job="raftmq"} == 0
@@ -69,7 +69,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer"
           description: The cluster serves as long as a majority is there. Start the node again, or replace it.
-          runbook: docs/alerts.md#raftmqnodedown
+          runbook: docs/operations/alerts.md#raftmqnodedown
 
       - alert: RaftMQOneFailureFromOutage
         expr: >-
@@ -81,7 +81,7 @@ groups:
           summary: >-
             {{ with $labels.broker_group }}Broker group {{ . }}{{ else }}The cluster{{ end }} has no voter to spare
           description: It stops when one more node fails, or has stopped already. Start or replace the missing nodes.
-          runbook: docs/alerts.md#raftmqonefailurefromoutage
+          runbook: docs/operations/alerts.md#raftmqonefailurefromoutage
 
       - record: raftmq:directory_outdated_seconds:held
         expr: >-
@@ -97,7 +97,7 @@ groups:
         annotations:
           summary: "Broker group {{ $labels.broker_group }} gets no news from {{ $labels.of_group }}"
           description: Its routes and users may be out of date. Run "raftmq cluster status".
-          runbook: docs/alerts.md#raftmqdirectoryold
+          runbook: docs/operations/alerts.md#raftmqdirectoryold
 
       # Consumer groups
 
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: "{{ $labels.consumer_group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}"
           description: Run "raftmq group describe -- '{{ $labels.consumer_group }}'".
-          runbook: docs/alerts.md#raftmqconsumerbehind
+          runbook: docs/operations/alerts.md#raftmqconsumerbehind
 
       # A group whose consumers have crashed fails nothing any more. It counts as failing while messages wait for it,
       # until it has received messages for two minutes.
@@ -146,7 +146,7 @@ groups:
         annotations:
           summary: "{{ $labels.consumer_group }} fails at least a tenth of its messages"
           description: They are retried and then become dead letters. The consumers' logs say why they fail.
-          runbook: docs/alerts.md#raftmqconsumerfailing
+          runbook: docs/operations/alerts.md#raftmqconsumerfailing
 
       - record: raftmq:consumer_dead_letters:held
         expr: >-
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: "{{ $labels.consumer_group }} has dead letters: {{ $value | humanize }}"
           description: Run "raftmq dlq show -- '{{ $labels.consumer_group }}'", then resend or discard them.
-          runbook: docs/alerts.md#raftmqdeadletters
+          runbook: docs/operations/alerts.md#raftmqdeadletters
 
       - record: raftmq:consumer_last_loss_timestamp_seconds:held
         expr: >-
@@ -177,7 +177,7 @@ groups:
         annotations:
           summary: "Messages of {{ $labels.topic }} were deleted before {{ $labels.consumer_group }} had read them"
           description: Run "raftmq cluster status"; it says how many, and whether age or a full disk was the reason.
-          runbook: docs/alerts.md#raftmqmessageslost
+          runbook: docs/operations/alerts.md#raftmqmessageslost
 
       # Messages
 
@@ -197,7 +197,7 @@ groups:
         annotations:
           summary: "Timer messages are {{ $value | humanizeDuration }} late"
           description: They wait while a disk is full or a message is damaged. The leader's log says why.
-          runbook: docs/alerts.md#raftmqtimersoverdue
+          runbook: docs/operations/alerts.md#raftmqtimersoverdue
 
       - record: raftmq:transaction_given_up_waiting:held
         expr: >-
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: "Transactions were given up, and their messages are not delivered: {{ $value }}"
           description: Run "raftmq transaction list --state given-up", and commit, roll back or check each of them.
-          runbook: docs/alerts.md#raftmqtransactionsgivenup
+          runbook: docs/operations/alerts.md#raftmqtransactionsgivenup
 
       - record: raftmq:quota_state:held
         expr: >-
@@ -229,7 +229,7 @@ groups:
         annotations:
           summary: "Quota {{ $labels.quota }} {{ if eq $value 2.0 }}refuses requests{{ else }}is 80 % used{{ end }}"
           description: Run "raftmq cluster status"; it says which limit is reached and how to raise it.
-          runbook: docs/alerts.md#raftmqquota
+          runbook: docs/operations/alerts.md#raftmqquota
 
       - record: raftmq:send_duration_seconds_p99:held
         expr: >-
@@ -247,7 +247,7 @@ groups:
         annotations:
           summary: 1 % of the sends take longer than {{ $value | humanizeDuration }}
           description: A send waits for the disks of a majority. Look at the disks and at the network between the nodes.
-          runbook: docs/alerts.md#raftmqslowsends
+          runbook: docs/operations/alerts.md#raftmqslowsends
 
       # Disks
 
@@ -263,7 +263,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is filling: it is {{ $value | humanizePercentage }} full"
           description: Run "raftmq cluster status"; it says how much time is left and which groups would lose messages.
-          runbook: docs/alerts.md#raftmqdiskfilling
+          runbook: docs/operations/alerts.md#raftmqdiskfilling
 
       # The leader decides on deletions, so a new leader may need a moment to go on with them.
       - record: raftmq:disk_full:held
@@ -281,7 +281,7 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is so full that messages are deleted early or refused"
           description: Free or add space now. "raftmq cluster status" says which groups lose messages.
-          runbook: docs/alerts.md#raftmqdiskfull
+          runbook: docs/operations/alerts.md#raftmqdiskfull
 
       - record: raftmq:store_running_flags:held
         expr: >-
@@ -295,7 +295,7 @@ groups:
         annotations:
           summary: "The store of {{ $labels.instance }} cannot read or write: its disk is full or fails"
           description: Free some space or repair the disk. The node resumes by itself.
-          runbook: docs/alerts.md#raftmqstorerefuses
+          runbook: docs/operations/alerts.md#raftmqstorerefuses
 
       # Replicas
 
@@ -311,7 +311,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has damaged data that was not repaired from another node"
           description: Start all nodes; one of them may have a good copy. "raftmq cluster status" names the range.
-          runbook: docs/alerts.md#raftmqdamageddata
+          runbook: docs/operations/alerts.md#raftmqdamageddata
 
       # A leader cannot compare itself with a node that is down.
       - record: raftmq:replicas_differ:held
@@ -332,7 +332,7 @@ groups:
         annotations:
           summary: Nodes hold different data
           description: Run "raftmq cluster status"; it says which nodes differ and what to do.
-          runbook: docs/alerts.md#raftmqreplicasdiffer
+          runbook: docs/operations/alerts.md#raftmqreplicasdiffer
 
       - record: raftmq:data_aside_folders:held
         expr: >-
@@ -345,7 +345,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has moved damaged or different data to aside/"
           description: Examine that folder, then delete it. "raftmq cluster status" names the reason.
-          runbook: docs/alerts.md#raftmqdatasetaside
+          runbook: docs/operations/alerts.md#raftmqdatasetaside
 
       # A node begins its fetch again with each new leader.
       - record: raftmq:catch_up_remaining_bytes:held
@@ -364,7 +364,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} still lacks {{ $value | humanize1024 }}B of the log"
           description: Run "raftmq cluster status"; it shows the rate and the time that is left.
-          runbook: docs/alerts.md#raftmqreplicabehind
+          runbook: docs/operations/alerts.md#raftmqreplicabehind
 
       # Machines and settings
 
@@ -389,7 +389,7 @@ groups:
         annotations:
           summary: The continuous backup is more than a minute late
           description: A loss of all nodes would cost what came since. Run "raftmq cluster status"; it says why.
-          runbook: docs/alerts.md#raftmqbackuplate
+          runbook: docs/operations/alerts.md#raftmqbackuplate
 
       - record: raftmq:clock_difference_seconds:held
         expr: >-
@@ -403,7 +403,7 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} differs by {{ $value | humanizeDuration }} from another node's"
           description: Run "raftmq cluster status"; it says whose clock differs from most others.
-          runbook: docs/alerts.md#raftmqclocksdiffer
+          runbook: docs/operations/alerts.md#raftmqclocksdiffer
 
       # A node refuses connections before it runs out of files, so the limit of connections is usually reached first.
       - record: raftmq:open_files_ratio:held
@@ -419,7 +419,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections or open files"
           description: Raise LimitNOFILE, or find the clients that leave connections open.
-          runbook: docs/alerts.md#raftmqfewfilesleft
+          runbook: docs/operations/alerts.md#raftmqfewfilesleft
 
       - record: raftmq:certificate_expiry_timestamp_seconds:held
         expr: >-
@@ -432,7 +432,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} is valid only until {{ $value | humanizeTimestamp }}"
           description: After that, clients and other nodes refuse this node. Run "raftmq security renew".
-          runbook: docs/alerts.md#raftmqcertificateexpiring
+          runbook: docs/operations/alerts.md#raftmqcertificateexpiring
 
       - record: raftmq:omitted_series:held
         expr: >-
@@ -448,4 +448,4 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} series of topics and consumer groups are left out of the metrics"
           description: Graphs and alerts miss these groups. Raise --metrics-max-series, or delete unused groups.
-          runbook: docs/alerts.md#raftmqseriesomitted
+          runbook: docs/operations/alerts.md#raftmqseriesomitted

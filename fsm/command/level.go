@@ -11,7 +11,7 @@ import (
 // leader proposes no command of that level, so that nodes of both versions work side by side and an
 // upgraded node can be rolled back (F83).
 //
-// docs/storage.md lists what each level adds, and Kind.level says which commands belong to it.
+// docs/reference/storage.md lists what each level adds, and Kind.level says which commands belong to it.
 //
 // Anything new in entries, tables, snapshots or files of a node's folder belongs to a level that no
 // released raftmq has: write it only when the cluster's level (metadata.Tables.Level) has reached

@@ -28,7 +28,7 @@ import (
 
 const (
 	ownerFile = "owner.json"
-	moveSteps = `"A second disk" in docs/storage.md`
+	moveSteps = `"A second disk" in docs/reference/storage.md`
 )
 
 // stamp has the names of node.json, so that an operator who moves a log can copy that file to ownerFile.

@@ -559,7 +559,7 @@ func (w *world) markAcknowledged(group string, r *received) {
 }
 
 // dropMessageGroup is what a consumer of FIFO messages does after one that it could not finish: it leaves the later
-// ones of that message group untried, as docs/pop.md advises.
+// ones of that message group untried, as docs/applications/pop.md advises.
 func (c *consumer) dropMessageGroup(r *received) {
 	c.cache = slices.DeleteFunc(c.cache, func(later *received) bool { return c.overGRPC() && later.follows(r) })
 }

@@ -60,7 +60,7 @@ type subscription struct {
 	tag     string // or "all"
 	version int64
 	joined  bool // the group has offsets in the topic
-	// reached says where it has them. Only there do lag and losses count it, as docs/broker-groups.md says.
+	// reached says where it has them. Only there do lag and losses count it, as docs/operations/broker-groups.md says.
 	reached   [maxBrokerGroups]bool
 	unordered bool // something has happened after which no order is promised
 }
@@ -257,7 +257,7 @@ func (m *model) listen(group string, i id, succeeds bool) {
 func (m *model) chain(group string, i id) { m.accounts[group].of[i].chained = true }
 
 // isBehind reports whether an unfinished message may precede a message in a queue that was consumed in order. An
-// acknowledgement does not finish it then: it comes again if that one does, as docs/pop.md says.
+// acknowledgement does not finish it then: it comes again if that one does, as docs/applications/pop.md says.
 func (m *model) isBehind(group string, i id) bool {
 	chained, unfinished := false, false
 	for j, s := range m.accounts[group].of {

@@ -258,7 +258,7 @@ func (w *world) endLate(s step) {
 			return // a check may have ended another half message of it
 		}
 		if w.messages[t.id].duplicate && !t.commit {
-			return // the first rollback has left it open, as docs/dedup.md says
+			return // the first rollback has left it open, as docs/applications/dedup.md says
 		}
 		if w.call(t.half.on, func(b *brokerGroup) error { return b.end(t.half, !t.commit, false) }) == nil {
 			violate("contrary end", "%v has ended, and the contrary end is answered with success", t.id)
@@ -326,7 +326,7 @@ func (w *world) sendOn(r *received, topic string, later bool) {
 	o := object{r.stored.Body, r.properties}
 	m, request := w.route(topic, o), topic+" "+string(o.body)
 	if w.topics[topic].window && slices.ContainsFunc(w.sentOn[request], w.isHidden) {
-		return // no rule can tell this from a retry, as docs/dedup.md says
+		return // no rule can tell this from a retry, as docs/applications/dedup.md says
 	}
 	if later {
 		o, m = o.with(record.PropertyDelay, "1"), m.after(delayLevels[0])

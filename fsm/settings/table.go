@@ -1,6 +1,6 @@
 // Package settings describes each setting of a topic and of a consumer group once: OfTopics and OfGroups have one row
 // for each. The flags of commands, the files of raftmq apply, the HTTP API, the console's forms, the leader's checks,
-// restores and imports all come from these rows. docs/code.md has the recipe for a new setting.
+// restores and imports all come from these rows. docs/internals/code.md has the recipe for a new setting.
 //
 // The package knows no cluster. Rules that depend on a cluster's state are in fsm/catalog, and the settings of a server
 // are in cmd/raftmq/app.

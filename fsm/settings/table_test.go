@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of docs/topic-settings.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/reference/topic-settings.md")
 
 func TestEveryFieldHasACompleteRow(t *testing.T) {
 	checkRows(t, OfTopics, NewTopic("t"), "TopicName")
@@ -90,7 +90,7 @@ func checkRoundTrip[T any](t *testing.T, table Table[T], text string) {
 }
 
 func TestTheManualListsAllSettings(t *testing.T) {
-	const path, mark = "../../docs/topic-settings.md", "-update -->\n"
+	const path, mark = "../../docs/reference/topic-settings.md", "-update -->\n"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func TestTheManualListsAllSettings(t *testing.T) {
 	if *update {
 		err = os.WriteFile(path, []byte(want), 0o644)
 	} else if string(page) != want {
-		err = errors.New("docs/topic-settings.md is outdated: run go test ./fsm/settings -update")
+		err = errors.New("docs/reference/topic-settings.md is outdated: run go test ./fsm/settings -update")
 	}
 	if err != nil {
 		t.Error(err)

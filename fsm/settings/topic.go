@@ -145,7 +145,7 @@ var OfTopics = Table[Topic]{
 		Attribute: record.DedupAttribute,
 		Level:     command.LevelDedup,
 		Note: "Within the dedup window, an unchanged message object that a remoting producer sends twice on purpose " +
-			"is stored once, and so are equal messages to which it gives the same key (docs/dedup.md).",
+			"is stored once, and so are equal messages to which it gives the same key (docs/applications/dedup.md).",
 	},
 	{
 		Key:      Standby,

@@ -8,7 +8,7 @@ import (
 )
 
 // inDoubt reports whether a timer message fell due while it was being sent over gRPC. The leader cannot recognize a
-// retry or a node's repeat of such a message, and stores it (docs/dedup.md).
+// retry or a node's repeat of such a message, and stores it (docs/applications/dedup.md).
 func (v *view) inDoubt(value string) bool {
 	op := v.sends[value]
 	return OverGRPC(v.run.Info.Workload) && op != nil && op.Delay > 0 && op.End > op.Start+op.Delay &&

@@ -33,7 +33,7 @@ tests:
             exp_annotations:
               summary: n3 does not answer
               description: The cluster serves as long as a majority is there. Start the node again, or replace it.
-              runbook: docs/alerts.md#raftmqnodedown
+              runbook: docs/operations/alerts.md#raftmqnodedown
       - {eval_time: 14m, alertname: RaftMQOneFailureFromOutage}
       - eval_time: 15m
         alertname: RaftMQOneFailureFromOutage
@@ -43,7 +43,7 @@ tests:
               summary: The cluster has no voter to spare
               description: >-
                 It stops when one more node fails, or has stopped already. Start or replace the missing nodes.
-              runbook: docs/alerts.md#raftmqonefailurefromoutage
+              runbook: docs/operations/alerts.md#raftmqonefailurefromoutage
       - {eval_time: 20m15s, alertname: RaftMQNoLeader}
       - eval_time: 20m30s
         alertname: RaftMQNoLeader
@@ -52,7 +52,7 @@ tests:
             exp_annotations:
               summary: No node takes writes
               description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
-              runbook: docs/alerts.md#raftmqnoleader
+              runbook: docs/operations/alerts.md#raftmqnoleader
       - {eval_time: 30m, alertname: RaftMQNoLeader, exp_alerts: *noLeader} # the last node has died
       - {eval_time: 59m, alertname: RaftMQNoLeader, exp_alerts: *noLeader}
       - {eval_time: 59m, alertname: RaftMQOneFailureFromOutage, exp_alerts: *noSpare}
@@ -215,7 +215,7 @@ tests:
             exp_annotations:
               summary: billing is 15m 0s behind in t
               description: Run "raftmq group describe -- 'billing'".
-              runbook: docs/alerts.md#raftmqconsumerbehind
+              runbook: docs/operations/alerts.md#raftmqconsumerbehind
       - {eval_time: 70m30s, alertname: RaftMQConsumerBehind, exp_alerts: *behind}
       - {eval_time: 71m30s, alertname: RaftMQConsumerBehind, exp_alerts: *behind}
       - {eval_time: 99m, alertname: RaftMQConsumerBehind, exp_alerts: *behind}
@@ -230,7 +230,7 @@ tests:
             exp_annotations:
               summary: billing fails at least a tenth of its messages
               description: They are retried and then become dead letters. The consumers' logs say why they fail.
-              runbook: docs/alerts.md#raftmqconsumerfailing
+              runbook: docs/operations/alerts.md#raftmqconsumerfailing
       - {eval_time: 70m30s, alertname: RaftMQConsumerFailing, exp_alerts: *failing}
       - {eval_time: 71m30s, alertname: RaftMQConsumerFailing, exp_alerts: *failing}
       - {eval_time: 99m, alertname: RaftMQConsumerFailing, exp_alerts: *failing}
@@ -245,7 +245,7 @@ tests:
             exp_annotations:
               summary: "billing has dead letters: 37"
               description: Run "raftmq dlq show -- 'billing'", then resend or discard them.
-              runbook: docs/alerts.md#raftmqdeadletters
+              runbook: docs/operations/alerts.md#raftmqdeadletters
       - {eval_time: 70m30s, alertname: RaftMQDeadLetters, exp_alerts: *deadLetters}
       - {eval_time: 71m30s, alertname: RaftMQDeadLetters, exp_alerts: *deadLetters}
       - {eval_time: 99m, alertname: RaftMQDeadLetters, exp_alerts: *deadLetters}
@@ -260,7 +260,7 @@ tests:
             exp_annotations:
               summary: Timer messages are 1m 30s late
               description: They wait while a disk is full or a message is damaged. The leader's log says why.
-              runbook: docs/alerts.md#raftmqtimersoverdue
+              runbook: docs/operations/alerts.md#raftmqtimersoverdue
       - {eval_time: 70m30s, alertname: RaftMQTimersOverdue, exp_alerts: *timers}
       - {eval_time: 71m30s, alertname: RaftMQTimersOverdue, exp_alerts: *timers}
       - {eval_time: 99m, alertname: RaftMQTimersOverdue, exp_alerts: *timers}
@@ -275,7 +275,7 @@ tests:
             exp_annotations:
               summary: "Transactions were given up, and their messages are not delivered: 3"
               description: Run "raftmq transaction list --state given-up", and commit, roll back or check each of them.
-              runbook: docs/alerts.md#raftmqtransactionsgivenup
+              runbook: docs/operations/alerts.md#raftmqtransactionsgivenup
       - {eval_time: 70m30s, alertname: RaftMQTransactionsGivenUp, exp_alerts: *transactions}
       - {eval_time: 71m30s, alertname: RaftMQTransactionsGivenUp, exp_alerts: *transactions}
       - {eval_time: 99m, alertname: RaftMQTransactionsGivenUp, exp_alerts: *transactions}
@@ -290,7 +290,7 @@ tests:
             exp_annotations:
               summary: Quota logs_* is 80 % used
               description: Run "raftmq cluster status"; it says which limit is reached and how to raise it.
-              runbook: docs/alerts.md#raftmqquota
+              runbook: docs/operations/alerts.md#raftmqquota
       - eval_time: 20m
         alertname: RaftMQQuota
         exp_alerts: &quota
@@ -298,7 +298,7 @@ tests:
             exp_annotations:
               summary: Quota logs_* refuses requests
               description: Run "raftmq cluster status"; it says which limit is reached and how to raise it.
-              runbook: docs/alerts.md#raftmqquota
+              runbook: docs/operations/alerts.md#raftmqquota
       - {eval_time: 70m30s, alertname: RaftMQQuota, exp_alerts: *quota}
       - {eval_time: 71m30s, alertname: RaftMQQuota, exp_alerts: *quota}
       - {eval_time: 99m, alertname: RaftMQQuota, exp_alerts: *quota}
@@ -313,7 +313,7 @@ tests:
             exp_annotations:
               summary: 12 series of topics and consumer groups are left out of the metrics
               description: Graphs and alerts miss these groups. Raise --metrics-max-series, or delete unused groups.
-              runbook: docs/alerts.md#raftmqseriesomitted
+              runbook: docs/operations/alerts.md#raftmqseriesomitted
       - {eval_time: 70m30s, alertname: RaftMQSeriesOmitted, exp_alerts: *omitted}
       - {eval_time: 71m30s, alertname: RaftMQSeriesOmitted, exp_alerts: *omitted}
       - {eval_time: 99m, alertname: RaftMQSeriesOmitted, exp_alerts: *omitted}
@@ -328,7 +328,7 @@ tests:
             exp_annotations:
               summary: Nodes hold different data
               description: Run "raftmq cluster status"; it says which nodes differ and what to do.
-              runbook: docs/alerts.md#raftmqreplicasdiffer
+              runbook: docs/operations/alerts.md#raftmqreplicasdiffer
       - {eval_time: 70m30s, alertname: RaftMQReplicasDiffer, exp_alerts: *differ}
       - {eval_time: 71m30s, alertname: RaftMQReplicasDiffer, exp_alerts: *differ}
       - {eval_time: 99m, alertname: RaftMQReplicasDiffer, exp_alerts: *differ}
@@ -343,7 +343,7 @@ tests:
             exp_annotations:
               summary: Messages of t were deleted before billing had read them
               description: Run "raftmq cluster status"; it says how many, and whether age or a full disk was the reason.
-              runbook: docs/alerts.md#raftmqmessageslost
+              runbook: docs/operations/alerts.md#raftmqmessageslost
       - {eval_time: 70m30s, alertname: RaftMQMessagesLost, exp_alerts: *lost}
       - {eval_time: 99m, alertname: RaftMQMessagesLost, exp_alerts: *lost}
       - {eval_time: 103m, alertname: RaftMQMessagesLost} # the last loss is more than an hour ago
@@ -393,7 +393,7 @@ tests:
               summary: "The disk of n1 is filling: it is 85% full"
               description: >-
                 Run "raftmq cluster status"; it says how much time is left and which groups would lose messages.
-              runbook: docs/alerts.md#raftmqdiskfilling
+              runbook: docs/operations/alerts.md#raftmqdiskfilling
       - {eval_time: 70m30s, alertname: RaftMQDiskFilling, exp_alerts: *filling}
       - {eval_time: 71m30s, alertname: RaftMQDiskFilling, exp_alerts: *filling}
       - {eval_time: 99m, alertname: RaftMQDiskFilling, exp_alerts: *filling}
@@ -408,7 +408,7 @@ tests:
             exp_annotations:
               summary: The disk of n1 is so full that messages are deleted early or refused
               description: Free or add space now. "raftmq cluster status" says which groups lose messages.
-              runbook: docs/alerts.md#raftmqdiskfull
+              runbook: docs/operations/alerts.md#raftmqdiskfull
       - {eval_time: 70m30s, alertname: RaftMQDiskFull, exp_alerts: *full}
       - {eval_time: 71m30s, alertname: RaftMQDiskFull, exp_alerts: *full}
       - {eval_time: 99m, alertname: RaftMQDiskFull, exp_alerts: *full}
@@ -423,7 +423,7 @@ tests:
             exp_annotations:
               summary: "The store of n1 cannot read or write: its disk is full or fails"
               description: Free some space or repair the disk. The node resumes by itself.
-              runbook: docs/alerts.md#raftmqstorerefuses
+              runbook: docs/operations/alerts.md#raftmqstorerefuses
       - {eval_time: 70m30s, alertname: RaftMQStoreRefuses, exp_alerts: *refuses}
       - {eval_time: 71m30s, alertname: RaftMQStoreRefuses, exp_alerts: *refuses}
       - {eval_time: 99m, alertname: RaftMQStoreRefuses, exp_alerts: *refuses}
@@ -438,7 +438,7 @@ tests:
             exp_annotations:
               summary: n1 has damaged data that was not repaired from another node
               description: Start all nodes; one of them may have a good copy. "raftmq cluster status" names the range.
-              runbook: docs/alerts.md#raftmqdamageddata
+              runbook: docs/operations/alerts.md#raftmqdamageddata
       - {eval_time: 70m30s, alertname: RaftMQDamagedData, exp_alerts: *damaged}
       - {eval_time: 71m30s, alertname: RaftMQDamagedData, exp_alerts: *damaged}
       - {eval_time: 99m, alertname: RaftMQDamagedData, exp_alerts: *damaged}
@@ -453,7 +453,7 @@ tests:
             exp_annotations:
               summary: n1 has moved damaged or different data to aside/
               description: Examine that folder, then delete it. "raftmq cluster status" names the reason.
-              runbook: docs/alerts.md#raftmqdatasetaside
+              runbook: docs/operations/alerts.md#raftmqdatasetaside
       - {eval_time: 70m30s, alertname: RaftMQDataSetAside, exp_alerts: *aside}
       - {eval_time: 71m30s, alertname: RaftMQDataSetAside, exp_alerts: *aside}
       - {eval_time: 99m, alertname: RaftMQDataSetAside, exp_alerts: *aside}
@@ -468,7 +468,7 @@ tests:
             exp_annotations:
               summary: n1 still lacks 1MiB of the log
               description: Run "raftmq cluster status"; it shows the rate and the time that is left.
-              runbook: docs/alerts.md#raftmqreplicabehind
+              runbook: docs/operations/alerts.md#raftmqreplicabehind
       - {eval_time: 70m30s, alertname: RaftMQReplicaBehind, exp_alerts: *lacks}
       - {eval_time: 71m30s, alertname: RaftMQReplicaBehind, exp_alerts: *lacks}
       - {eval_time: 99m, alertname: RaftMQReplicaBehind, exp_alerts: *lacks}
@@ -483,7 +483,7 @@ tests:
             exp_annotations:
               summary: The clock of n1 differs by 5s from another node's
               description: Run "raftmq cluster status"; it says whose clock differs from most others.
-              runbook: docs/alerts.md#raftmqclocksdiffer
+              runbook: docs/operations/alerts.md#raftmqclocksdiffer
       - {eval_time: 70m30s, alertname: RaftMQClocksDiffer, exp_alerts: *clocks}
       - {eval_time: 71m30s, alertname: RaftMQClocksDiffer, exp_alerts: *clocks}
       - {eval_time: 99m, alertname: RaftMQClocksDiffer, exp_alerts: *clocks}
@@ -498,7 +498,7 @@ tests:
             exp_annotations:
               summary: n1 uses 90% of its connections or open files
               description: Raise LimitNOFILE, or find the clients that leave connections open.
-              runbook: docs/alerts.md#raftmqfewfilesleft
+              runbook: docs/operations/alerts.md#raftmqfewfilesleft
       - {eval_time: 70m30s, alertname: RaftMQFewFilesLeft, exp_alerts: *files}
       - {eval_time: 71m30s, alertname: RaftMQFewFilesLeft, exp_alerts: *files}
       - {eval_time: 99m, alertname: RaftMQFewFilesLeft, exp_alerts: *files}
@@ -513,7 +513,7 @@ tests:
             exp_annotations:
               summary: The certificate of n1 is valid only until 1970-01-11 00:00:00 +0000 UTC
               description: After that, clients and other nodes refuse this node. Run "raftmq security renew".
-              runbook: docs/alerts.md#raftmqcertificateexpiring
+              runbook: docs/operations/alerts.md#raftmqcertificateexpiring
       - {eval_time: 70m30s, alertname: RaftMQCertificateExpiring, exp_alerts: *certificate}
       - {eval_time: 71m30s, alertname: RaftMQCertificateExpiring, exp_alerts: *certificate}
       - {eval_time: 99m, alertname: RaftMQCertificateExpiring, exp_alerts: *certificate}
@@ -627,7 +627,7 @@ tests:
               summary: 1 % of the sends take longer than 995ms
               description: >-
                 A send waits for the disks of a majority. Look at the disks and at the network between the nodes.
-              runbook: docs/alerts.md#raftmqslowsends
+              runbook: docs/operations/alerts.md#raftmqslowsends
       - {eval_time: 41m, alertname: RaftMQSlowSends, exp_alerts: *slow}
       - {eval_time: 43m, alertname: RaftMQSlowSends}
 
@@ -655,7 +655,7 @@ tests:
             exp_annotations:
               summary: The continuous backup is more than a minute late
               description: A loss of all nodes would cost what came since. Run "raftmq cluster status"; it says why.
-              runbook: docs/alerts.md#raftmqbackuplate
+              runbook: docs/operations/alerts.md#raftmqbackuplate
       - {eval_time: 22m, alertname: RaftMQBackupLate, exp_alerts: *backup}
       - {eval_time: 30m, alertname: RaftMQBackupLate}
       - {eval_time: 45m, alertname: RaftMQBackupLate, exp_alerts: *backup}
@@ -693,7 +693,7 @@ tests:
             exp_annotations:
               summary: No node of broker group b takes writes
               description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
-              runbook: docs/alerts.md#raftmqnoleader
+              runbook: docs/operations/alerts.md#raftmqnoleader
       - {eval_time: 20m, alertname: RaftMQNoLeader, exp_alerts: *noLeaderInB}
       - {eval_time: 39m, alertname: RaftMQNoLeader, exp_alerts: *noLeaderInB}
       - eval_time: 39m
@@ -703,7 +703,7 @@ tests:
             exp_annotations:
               summary: b1 does not answer
               description: The cluster serves as long as a majority is there. Start the node again, or replace it.
-              runbook: docs/alerts.md#raftmqnodedown
+              runbook: docs/operations/alerts.md#raftmqnodedown
       - {eval_time: 14m, alertname: RaftMQDirectoryOld}
       - eval_time: 15m
         alertname: RaftMQDirectoryOld
@@ -712,7 +712,7 @@ tests:
             exp_annotations:
               summary: Broker group a gets no news from b
               description: Its routes and users may be out of date. Run "raftmq cluster status".
-              runbook: docs/alerts.md#raftmqdirectoryold
+              runbook: docs/operations/alerts.md#raftmqdirectoryold
       - eval_time: 39m # The leader of a does not end what that of b has reported.
         alertname: RaftMQDeadLetters
         exp_alerts:
@@ -720,7 +720,7 @@ tests:
             exp_annotations:
               summary: "billing has dead letters: 3"
               description: Run "raftmq dlq show -- 'billing'", then resend or discard them.
-              runbook: docs/alerts.md#raftmqdeadletters
+              runbook: docs/operations/alerts.md#raftmqdeadletters
     promql_expr_test:
       - {eval_time: 41m, expr: ALERTS}
 
@@ -809,4 +809,4 @@ tests:
               summary: Broker group b has no voter to spare
               description: >-
                 It stops when one more node fails, or has stopped already. Start or replace the missing nodes.
-              runbook: docs/alerts.md#raftmqonefailurefromoutage
+              runbook: docs/operations/alerts.md#raftmqonefailurefromoutage

@@ -76,7 +76,7 @@ func TestEachAlertHasADrillATestAndInstructions(t *testing.T) {
 			drilled = append(drilled, sign.Alert)
 		}
 	}
-	for _, m := range regexp.MustCompile(`(?m)^### (.*)`).FindAllStringSubmatch(read(t, "../../docs/alerts.md"), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^### (.*)`).FindAllStringSubmatch(read(t, "../../docs/operations/alerts.md"), -1) {
 		documented = append(documented, m[1])
 	}
 	for _, r := range rules {
@@ -84,7 +84,7 @@ func TestEachAlertHasADrillATestAndInstructions(t *testing.T) {
 			continue
 		}
 		names = append(names, r.Alert)
-		if want := "docs/alerts.md#" + strings.ToLower(r.Alert); r.Annotations["runbook"] != want {
+		if want := "docs/operations/alerts.md#" + strings.ToLower(r.Alert); r.Annotations["runbook"] != want {
 			t.Errorf("%s has the runbook %q, want %q", r.Alert, r.Annotations["runbook"], want)
 		}
 	}
@@ -92,7 +92,7 @@ func TestEachAlertHasADrillATestAndInstructions(t *testing.T) {
 	firing, quiet := tested(t)
 	for what, list := range map[string][]string{
 		"a drill":                            drilled,
-		"a section in docs/alerts.md":        documented,
+		"a section in docs/operations/alerts.md":        documented,
 		"a test in which they fire":          firing,
 		"a test in which they must not fire": quiet,
 	} {

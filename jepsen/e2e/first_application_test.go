@@ -12,12 +12,12 @@ import (
 	"raftmq/jepsen/cluster"
 )
 
-// TestFirstApplication runs the Go program of docs/first-application.md against one node, and expects the output that
+// TestFirstApplication runs the Go program of docs/getting-started/first-application.md against one node, and expects the output that
 // the page shows. scripts/test-java does the same with the Java program.
 func TestFirstApplication(t *testing.T) {
 	long(t)
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/first-application.md")
+	page, err := os.ReadFile("../../docs/getting-started/first-application.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"raftmq/jepsen/cluster"
 )
 
-// securityPage has the commands and settings of docs/security.md.
+// securityPage has the commands and settings of docs/operations/security.md.
 type securityPage struct {
 	create   string   // makes the nodes' folders
 	settings string   // raftmq.yaml, for turning security on in a running cluster
@@ -29,7 +29,7 @@ var fence = regexp.MustCompile("(?ms)^ *```([a-z]*)\n(.*?)^ *```$")
 
 func readSecurityPage(t *testing.T) (p securityPage) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations", "security.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 	}
 	p.create = regexp.MustCompile(`(?m)^raftmq security init .*$`).FindString(string(text))
 	if !ok || p.create == "" || p.settings == "" || p.export == "" || len(p.modes) != 3 {
-		t.Fatalf("docs/security.md has not what this test types: %+v", p)
+		t.Fatalf("docs/operations/security.md has not what this test types: %+v", p)
 	}
 	return p
 }
@@ -121,7 +121,7 @@ func (l *rollingLoad) noFailure(t *testing.T, what string) {
 	}
 }
 
-// TestTurnSecurityOn types what docs/security.md says, in a running cluster under load: no send fails. In the end a
+// TestTurnSecurityOn types what docs/operations/security.md says, in a running cluster under load: no send fails. In the end a
 // client without TLS and a node without a folder are refused.
 func TestTurnSecurityOn(t *testing.T) {
 	nightly(t)

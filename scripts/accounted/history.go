@@ -1,4 +1,4 @@
-// Package accounted holds a history against the invariant Accounted-For (docs/invariants.md) and against the figures
+// Package accounted holds a history against the invariant Accounted-For (docs/internals/invariants.md) and against the figures
 // that the product reports. Tests of the server's module and of jepsen's import it; nothing else does.
 //
 // A history is what producers, listeners and operators did and saw. It may be concurrent and may have unknown outcomes,

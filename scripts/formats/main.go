@@ -18,7 +18,7 @@ import (
 
 const (
 	recordFile  = "scripts/formats/recorded.txt"
-	upgradePage = "docs/upgrade.md"
+	upgradePage = "docs/operations/upgrade.md"
 	versionFile = "cmd/raftmq/config/version.go"
 )
 

@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// TestFaultCases: each fault case that source and documents cite is in docs/faults.md, and each that
+// TestFaultCases: each fault case that source and documents cite is in docs/internals/faults.md, and each that
 // is there has a test.
 func TestFaultCases(t *testing.T) {
 	const root = "../.."
-	page := filepath.Join(root, "docs/faults.md")
+	page := filepath.Join(root, "docs/internals/faults.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestFaultCases(t *testing.T) {
 		source, err := os.ReadFile(path)
 		for _, cited := range id.FindAllString(string(source), -1) {
 			if _, ok := tested[cited]; !ok {
-				t.Errorf("%s cites %s, which is not in docs/faults.md", path, cited)
+				t.Errorf("%s cites %s, which is not in docs/internals/faults.md", path, cited)
 			}
 		}
 		for _, m := range test.FindAllStringSubmatch(string(source), -1) {

@@ -59,7 +59,7 @@ has_ended() { flock -n "m$1/log" true; }
 
 configure() { # MACHINE BROKER-GROUP LINE...
   {
-    manual backups.md 'Continuous backup' 1
+    manual operations/backups.md 'Continuous backup' 1
     cat <<SETTINGS
 node-id: n$1
 broker-name: $2
@@ -109,7 +109,7 @@ now() { date -u +%FT%T.%3NZ; }
 
 # restore_command MACHINE TIME prints the manual's command.
 restore_command() {
-  echo "ssh root@10.0.0.$1 $(manual backups.md Restoring 1 | sed -n "2s/\"[^\"]*\"/$2/p")"
+  echo "ssh root@10.0.0.$1 $(manual operations/backups.md Restoring 1 | sed -n "2s/\"[^\"]*\"/$2/p")"
 }
 
 # restore_hurriedly MACHINE COMMAND LINE: the second run must refuse to overwrite the folder.

@@ -15,7 +15,7 @@ import (
 
 var home = netip.MustParseAddr("10.1.2.3")
 
-// These are limits that docs/access-control.md states.
+// These are limits that docs/operations/access-control.md states.
 const maxUnderWay, maxParked, parkedUnit = 64 << 20, 50_000, 256
 
 // kit is access control over tables that the test changes.

@@ -15,7 +15,7 @@ import (
 )
 
 // What one user may hold on one node, so that no user can take the node from the others. Administrators and nodes have
-// no limits. docs/access-control.md states them.
+// no limits. docs/operations/access-control.md states them.
 const (
 	maxUserConns = 20_000
 	// maxReading bounds the read buffers of a user's connections. Above half of it they shrink after each request.

@@ -65,13 +65,13 @@ func (c *Console) admit(r *http.Request, needs right) (caller, error) {
 		return who, nil
 	case needs == administer && who.may > anybody:
 		return who, refuse(http.StatusForbidden, "users and permissions are served only to an administrator of "+
-			"access control who has signed in (docs/console.md)")
+			"access control who has signed in (docs/operations/console.md)")
 	case c.cfg.Access.Tokens != nil:
 		return who, refuse(http.StatusUnauthorized, "this request needs the header Authorization: Bearer TOKEN, with "+
 			"a token of http.token in the node's security folder")
 	}
 	return who, refuse(http.StatusForbidden, "without a security folder, messages and changes are served only at "+
-		"localhost on the node's machine, for example through an SSH tunnel (docs/console.md)")
+		"localhost on the node's machine, for example through an SSH tunnel (docs/operations/console.md)")
 }
 
 // direct reports whether a request was made on this machine. Those that a proxy on it passes on come from loopback too,

@@ -88,7 +88,7 @@ func New(cfg Config) *Console {
 		})
 	}
 	c.mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
-		writeError(w, refuse(http.StatusNotFound, "the API has no path %s (docs/http-api.md)", r.URL.Path))
+		writeError(w, refuse(http.StatusNotFound, "the API has no path %s (docs/reference/http-api.md)", r.URL.Path))
 	})
 	return c
 }

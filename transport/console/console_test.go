@@ -73,14 +73,14 @@ func TestTranslations(t *testing.T) {
 }
 
 func TestRoutesAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/http-api.md")
+	text, err := os.ReadFile("../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, to := range routes {
 		row := fmt.Sprintf("| `%s %s` | %s |", to.method, to.path, rightNames[to.needs])
 		if !strings.Contains(string(text), row) {
-			t.Errorf("docs/http-api.md lacks %s", row)
+			t.Errorf("docs/reference/http-api.md lacks %s", row)
 		}
 	}
 }

@@ -101,7 +101,7 @@ func (r *request) without(names ...string) {
 	given := r.URL.Query()
 	for _, name := range names {
 		if given.Has(name) {
-			r.wrong("this request has no parameter %q (docs/http-api.md)", name)
+			r.wrong("this request has no parameter %q (docs/reference/http-api.md)", name)
 		}
 	}
 }

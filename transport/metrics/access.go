@@ -34,7 +34,7 @@ func (a Access) guard(next http.Handler) http.Handler {
 				"folder", http.StatusUnauthorized)
 			return
 		case strings.HasPrefix(r.URL.Path, "/debug/") && !FromHere(r):
-			http.Error(w, "profiles are served to this machine only, or with a token (docs/security.md)",
+			http.Error(w, "profiles are served to this machine only, or with a token (docs/operations/security.md)",
 				http.StatusForbidden)
 			return
 		}

@@ -182,7 +182,7 @@ func UnprotectedText(nodes []Node) string {
 		return ""
 	}
 	return "access: anyone who reaches the ports of " + strings.Join(open, ", ") +
-		" can read and change everything; there is no access control (docs/security.md)\n"
+		" can read and change everything; there is no access control (docs/operations/security.md)\n"
 }
 
 // differences says where nodes should be alike and are not.

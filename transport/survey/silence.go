@@ -43,9 +43,9 @@ func Silence(err error) (reason, cure string) {
 		return refused.Error(), "name a user with the required permission: --credentials FILE"
 	case expired(err):
 		return "its certificate has expired or is not valid yet", "check the clocks, or run raftmq security renew " +
-			"DIR and copy the new files to the node (docs/security.md)"
+			"DIR and copy the new files to the node (docs/operations/security.md)"
 	case ownExpired(err):
-		return "it says that the certificate of --tls-cert has expired", "use a newer one (docs/security.md)"
+		return "it says that the certificate of --tls-cert has expired", "use a newer one (docs/operations/security.md)"
 	case errors.Is(err, client.ErrHTTP):
 		return "this port speaks HTTP", "name the node's client port, 9876 by default"
 	case errors.As(err, &dns) && dns.IsNotFound:

@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var update = flag.Bool("update", false, "write docs/settings.md and docs/metrics.md")
+var update = flag.Bool("update", false, "write docs/reference/settings.md and docs/reference/metrics.md")
 
 // parse runs the server command's way from arguments to a configuration.
 func parse(t *testing.T, args ...string) (config.Node, error) {
@@ -71,7 +71,7 @@ func TestEveryFieldIsInTheTable(t *testing.T) {
 	}
 }
 
-// settingsPage is docs/settings.md.
+// settingsPage is docs/reference/settings.md.
 func settingsPage() string {
 	return `<!-- Written by go test ./cmd/raftmq/app -run TestSettingsPage -update; change cmd/raftmq/app/*_settings.go instead. -->
 
@@ -82,8 +82,8 @@ Each setting can be given as a flag (` + "`--node-id n1`" + `), in the environme
 file that ` + "`--config`" + ` names (` + "`node-id: n1`" +
 		`). If several of them have a value, the first in this order applies.
 ` + "`raftmq server --check`" + ` prints the value of each setting and where it comes from, and starts nothing.
-The file may also be [RocketMQ's broker.conf](migration.md#brokerconf).
-A value that was [set for the running cluster](configuration.md) overrides all of them.
+The file may also be [RocketMQ's broker.conf](../migration.md#brokerconf).
+A value that was [set for the running cluster](../operations/configuration.md) overrides all of them.
 A change needs a restart of the node, unless its setting says otherwise.
 
 | kind of value | spellings |
@@ -98,9 +98,9 @@ Words may be in small or capital letters. In the file, text stays as it is writt
 ` + table.Page()
 }
 
-// TestSettingsPage holds that docs/settings.md is what the table says.
+// TestSettingsPage holds that docs/reference/settings.md is what the table says.
 func TestSettingsPage(t *testing.T) {
-	path := filepath.Join("..", "..", "..", "docs", "settings.md")
+	path := filepath.Join("..", "..", "..", "docs", "reference", "settings.md")
 	want := settingsPage()
 	if *update {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -111,7 +111,7 @@ func TestSettingsPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/settings.md is out of date (%v): run go test ./cmd/raftmq/app -run TestSettingsPage -update", err)
+		t.Errorf("docs/reference/settings.md is out of date (%v): run go test ./cmd/raftmq/app -run TestSettingsPage -update", err)
 	}
 }
 

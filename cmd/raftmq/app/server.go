@@ -155,7 +155,7 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 	}
 	if address := c.Unprotected(); address != "" {
 		logger.Warn("there is no access control: anyone who reaches this address can read and change everything",
-			"address", address, "client-address", c.ClientAddress, "see", "docs/security.md")
+			"address", address, "client-address", c.ClientAddress, "see", "docs/operations/security.md")
 	}
 	if c.LogFormat == logJSON {
 		args := []any{"version", config.Version, "node-id", c.NodeID, "cluster-name", c.ClusterName, "broker-name",

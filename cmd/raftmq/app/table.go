@@ -11,7 +11,7 @@ type (
 )
 
 // table describes every setting once: flags, file, environment, mqadmin's settings, help texts and
-// docs/settings.md come from it. Its sections are in the files *_settings.go. A value has one range
+// docs/reference/settings.md come from it. Its sections are in the files *_settings.go. A value has one range
 // there; where a part of the server has a limit, the range is that part's constant.
 var table = setting.Table[config.Node]{
 	{Title: "Identity and data", Settings: identitySettings},

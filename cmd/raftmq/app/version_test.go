@@ -32,7 +32,7 @@ func TestChartHasThisVersion(t *testing.T) {
 }
 
 func TestUpgradePageNamesThisVersionAndItsLevel(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/upgrade.md")
+	page, err := os.ReadFile("../../../docs/operations/upgrade.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,5 +42,5 @@ func TestUpgradePageNamesThisVersionAndItsLevel(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("docs/upgrade.md has no row for version %s with feature level %d", config.Version, command.Newest)
+	t.Errorf("docs/operations/upgrade.md has no row for version %s with feature level %d", config.Version, command.Newest)
 }

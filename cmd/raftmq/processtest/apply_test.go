@@ -74,7 +74,7 @@ func TestApplyAndExport(t *testing.T) {
 
 // runApplyPage runs the commands of the manual, and returns what they print.
 func runApplyPage(t *testing.T, n *securedNode) (printed string) {
-	page, err := os.ReadFile("../../../docs/apply.md")
+	page, err := os.ReadFile("../../../docs/operations/apply.md")
 	if err != nil {
 		t.Fatal(err)
 	}

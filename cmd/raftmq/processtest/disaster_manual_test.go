@@ -11,7 +11,7 @@ import (
 
 // disasterBlocks returns the blocks of a section of the page on disasters, with the paths of the test's machines.
 func (m *manual) disasterBlocks(heading string, count int) []string {
-	blocks := m.blocks("disaster.md", heading)
+	blocks := m.blocks("operations/disaster.md", heading)
 	if len(blocks) != count {
 		m.t.Fatalf("%q has %d blocks, and the test follows %d", heading, len(blocks), count)
 	}

@@ -20,13 +20,13 @@ const metricsPageHead = `<!-- Written by go test ./cmd/raftmq/processtest -run T
 
 # Metrics
 
-[Monitoring](monitoring.md) says how to collect these, and describes their labels. A node also reports the metrics of
+[Monitoring](../operations/monitoring.md) says how to collect these, and describes their labels. A node also reports the metrics of
 Go, of its process, and of the libraries for Raft and gossip. Those of certificates and access control need a
-[security folder](security.md), and those of the backup need ` + "`--bucket`" + `. With ` + "`--raft-dir`" + `,
+[security folder](../operations/security.md), and those of the backup need ` + "`--bucket`" + `. With ` + "`--raft-dir`" + `,
 ` + "`raftmq_raft_disk_usable_bytes`" + ` is the space on that disk.
 `
 
-var update = flag.Bool("update", false, "write docs/metrics.md")
+var update = flag.Bool("update", false, "write docs/reference/metrics.md")
 
 var metricFamily = regexp.MustCompile(`(?m)^# HELP ((?:raftmq|rocketmq)_\w+) (.*)\n# TYPE \w+ (\w+)$`)
 
@@ -68,7 +68,7 @@ func scrapeWithToken(t *testing.T, port int, token string) string {
 	return string(page)
 }
 
-// TestMetricsPage holds that docs/metrics.md lists what a leader and a follower report.
+// TestMetricsPage holds that docs/reference/metrics.md lists what a leader and a follower report.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	c, dir := startSecured(t, "--bucket", t.TempDir())
@@ -93,13 +93,13 @@ func TestMetricsPage(t *testing.T) {
 	maps.DeleteFunc(leader, func(name, _ string) bool { return follower[name] != "" })
 	want := metricsPageHead + metricTable("Only the leader", leader) + metricTable("Every node", follower)
 
-	path := filepath.Join("..", "..", "..", "docs", "metrics.md")
+	path := filepath.Join("..", "..", "..", "docs", "reference", "metrics.md")
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
-		t.Errorf("docs/metrics.md is out of date (%v): run go test ./cmd/raftmq/processtest -run TestMetricsPage -update", err)
+		t.Errorf("docs/reference/metrics.md is out of date (%v): run go test ./cmd/raftmq/processtest -run TestMetricsPage -update", err)
 	}
 }

@@ -80,7 +80,7 @@ func (s *server) endBy(signal syscall.Signal) {
 // TestMoveRaftLog follows the page there and back, with a kill and the commands for stopped nodes in between.
 func TestMoveRaftLog(t *testing.T) {
 	n := newTwoDisks(t)
-	steps, flag := (&manual{t: t}).blocks("storage.md", "A second disk"), "--raft-dir="+n.raftDir
+	steps, flag := (&manual{t: t}).blocks("reference/storage.md", "A second disk"), "--raft-dir="+n.raftDir
 	n.serves().endBy(syscall.SIGTERM)
 	n.refuses("move all of the log first", flag)
 	n.refuses("neither folder may be inside the other", "--raft-dir", filepath.Join(n.data, "raft"))

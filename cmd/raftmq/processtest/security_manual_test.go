@@ -168,19 +168,19 @@ func (m *manual) follow(blocks ...string) {
 // works in the end.
 func TestManualOfANewCluster(t *testing.T) {
 	m := newManual(t)
-	m.follow(slices.Concat(m.blocks("security.md", "A new cluster"),
-		m.blocks("access-control.md", "Users and permissions"), m.blocks("security.md", "HTTP pages")[:1])...)
+	m.follow(slices.Concat(m.blocks("operations/security.md", "A new cluster"),
+		m.blocks("operations/access-control.md", "Users and permissions"), m.blocks("operations/security.md", "HTTP pages")[:1])...)
 	send := func(keys, topic string) string {
 		return "echo x | raftmq produce --topic " + topic + " --credentials " + keys
 	}
 	m.run("raftmq topic create orders; raftmq topic create orders-archive; cp orders-app.yml before.yml")
 	m.fails(send("orders-app.yml", "orders-archive"), "may not publish")
-	secrets := m.blocks("access-control.md", "Changing a secret key")
+	secrets := m.blocks("operations/access-control.md", "Changing a secret key")
 	m.follow(secrets[0], send("before.yml", "orders"), send("orders-app.yml", "orders"), secrets[1])
 	m.fails(send("before.yml", "orders"), "no user orders-app with this secret key")
 
 	m.run(`cp -r ./security/n2 stolen; raftmq security keys list | grep -o '[0-9a-f]\{8\}' >stolen/ids`)
-	m.follow(m.blocks("security.md", "After a folder was stolen")...)
+	m.follow(m.blocks("operations/security.md", "After a folder was stolen")...)
 	m.run(send("orders-app.yml", "orders"))
 	m.fails("raftmq user list --credentials stolen/administrator.yml", "no user administrator with this secret key")
 	m.fails("raftmq user list --tls-ca stolen/ca.pem", "certificate")
@@ -201,11 +201,11 @@ func TestManualOfARunningCluster(t *testing.T) {
 	m := newManual(t)
 	m.run(`for n in 1 2 3; do ssh root@10.0.0.$n systemctl start raftmq; done
 raftmq cluster wait --name-servers 10.0.0.1:9876; raftmq topic create T --name-servers 10.0.0.1:9876`)
-	steps := m.blocks("security.md", "A running cluster")
+	steps := m.blocks("operations/security.md", "A running cluster")
 	if len(steps) != 5 {
 		t.Fatalf("the section has %d blocks", len(steps))
 	}
-	m.follow(slices.Concat(m.blocks("security.md", "A new cluster")[:2], steps[:3])...)
+	m.follow(slices.Concat(m.blocks("operations/security.md", "A new cluster")[:2], steps[:3])...)
 	const (
 		plain    = "echo x | RAFTMQ_TLS_CA= raftmq produce --topic T"
 		unsigned = "echo x | RAFTMQ_CREDENTIALS= raftmq produce --topic T"

@@ -63,7 +63,7 @@ apply:
   # Delete what the file's sections do not list, with its messages and without a question.
   prune: false
 
-# Each pod's volume. An upgrade cannot change these two; docs/kubernetes.md has the steps for a larger size.
+# Each pod's volume. An upgrade cannot change these two; docs/getting-started/kubernetes.md has the steps for a larger size.
 storage:
   size: 20Gi
   # The default is the cluster's default class.

@@ -17,7 +17,7 @@ import (
 
 var home = netip.MustParseAddr("10.1.2.3")
 
-// These are the limits that docs/access-control.md states.
+// These are the limits that docs/operations/access-control.md states.
 const (
 	maxReading, maxUnderWay = 256 << 20, 64 << 20
 	maxParked, parkedUnit   = 50_000, 256

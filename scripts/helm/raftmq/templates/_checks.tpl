@@ -112,11 +112,11 @@ only the pods before this one can be down by then. It takes (list $ checksumOfTh
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "raftmq.name" .) -}}
 {{- $size := dig "metadata" "annotations" "raftmq/storage-size" .Values.storage.size $set -}}
 {{- if ne $size .Values.storage.size -}}
-  {{- fail (printf "storage.size was %s: to change it, follow \"Larger volumes\" in docs/kubernetes.md" $size) -}}
+  {{- fail (printf "storage.size was %s: to change it, follow \"Larger volumes\" in docs/getting-started/kubernetes.md" $size) -}}
 {{- end -}}
 {{- $raft := dig "metadata" "annotations" "raftmq/raft-storage-size" "" $set -}}
 {{- if and $set (ne $raft .Values.raftStorage.size) -}}
-  {{- fail (printf "raftStorage.size was %q, and an upgrade cannot change it: see \"A second volume\" in docs/kubernetes.md"
+  {{- fail (printf "raftStorage.size was %q, and an upgrade cannot change it: see \"A second volume\" in docs/getting-started/kubernetes.md"
     $raft) -}}
 {{- end -}}
 {{- end -}}
