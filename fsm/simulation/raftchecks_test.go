@@ -11,7 +11,8 @@ import (
 	"raftmq/fsm/command"
 )
 
-// The names of the checks. The first five are Raft's safety properties, and docs/internals/invariants.md has the next six.
+// The names of the checks. The first five are Raft's safety properties, and docs/internals/invariants.md has the next
+// six.
 const (
 	checkElection     = "election safety"
 	checkMatching     = "log matching"

@@ -107,7 +107,8 @@ func adjustableClocks(s *site) {
 	s.must(err)
 }
 
-// fewFiles starts n3 with a limit of 1,024 open files, which leaves room for 103 connections (docs/getting-started/sizing.md).
+// fewFiles starts n3 with a limit of 1,024 open files, which leaves room for 103 connections
+// (docs/getting-started/sizing.md).
 func fewFiles(s *site) {
 	binary, err := filepath.Abs(s.Binary)
 	s.must(err)

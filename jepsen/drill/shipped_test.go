@@ -76,7 +76,8 @@ func TestEachAlertHasADrillATestAndInstructions(t *testing.T) {
 			drilled = append(drilled, sign.Alert)
 		}
 	}
-	for _, m := range regexp.MustCompile(`(?m)^### (.*)`).FindAllStringSubmatch(read(t, "../../docs/operations/alerts.md"), -1) {
+	page := read(t, "../../docs/operations/alerts.md")
+	for _, m := range regexp.MustCompile(`(?m)^### (.*)`).FindAllStringSubmatch(page, -1) {
 		documented = append(documented, m[1])
 	}
 	for _, r := range rules {

@@ -20,7 +20,8 @@ import (
 	"github.com/apache/rocketmq-clients/golang/v5/credentials"
 )
 
-// A consumer cannot get past the second of four messages that have an order. The cure is the runbook in docs/operations/alerts.md.
+// A consumer cannot get past the second of four messages that have an order. The cure is the runbook in
+// docs/operations/alerts.md.
 const (
 	orderedTopic = "payments"
 	poison       = "poison"

@@ -87,8 +87,8 @@ func (e *engine) grpcSend(topic, endpoint string) (body string) {
 	return body
 }
 
-// TestImageWithoutArguments follows docs/getting-started/containers.md: one node behind published ports, its volume in a new
-// container, and what Testcontainers does.
+// TestImageWithoutArguments follows docs/getting-started/containers.md: one node behind published ports, its volume in
+// a new container, and what Testcontainers does.
 func TestImageWithoutArguments(t *testing.T) {
 	e := newEngine(t)
 	if e == nil {

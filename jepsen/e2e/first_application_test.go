@@ -12,8 +12,8 @@ import (
 	"raftmq/jepsen/cluster"
 )
 
-// TestFirstApplication runs the Go program of docs/getting-started/first-application.md against one node, and expects the output that
-// the page shows. scripts/test-java does the same with the Java program.
+// TestFirstApplication runs the Go program of docs/getting-started/first-application.md against one node, and expects
+// the output that the page shows. scripts/test-java does the same with the Java program.
 func TestFirstApplication(t *testing.T) {
 	long(t)
 	t.Parallel()

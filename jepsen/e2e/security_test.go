@@ -121,8 +121,8 @@ func (l *rollingLoad) noFailure(t *testing.T, what string) {
 	}
 }
 
-// TestTurnSecurityOn types what docs/operations/security.md says, in a running cluster under load: no send fails. In the end a
-// client without TLS and a node without a folder are refused.
+// TestTurnSecurityOn types what docs/operations/security.md says, in a running cluster under load: no send fails. In
+// the end a client without TLS and a node without a folder are refused.
 func TestTurnSecurityOn(t *testing.T) {
 	nightly(t)
 	// WithTls changes a default that all of Apache's clients in this process share. So this test does not run beside

@@ -1,5 +1,5 @@
-// Package accounted holds a history against the invariant Accounted-For (docs/internals/invariants.md) and against the figures
-// that the product reports. Tests of the server's module and of jepsen's import it; nothing else does.
+// Package accounted holds a history against the invariant Accounted-For (docs/internals/invariants.md) and against the
+// figures that the product reports. Tests of the server's module and of jepsen's import it; nothing else does.
 //
 // A history is what producers, listeners and operators did and saw. It may be concurrent and may have unknown outcomes,
 // so the checker works with bounds: it reports only what no order of the events explains. A history without overlaps

@@ -122,7 +122,8 @@ func (c *brokerConf) check(r *report) {
 		r.say("slave", c.path+" is a slave's file. The master's store may have later messages and offsets.")
 	}
 	if c.accessControl {
-		r.say("access-control", "The broker has access control. Its users are not in the store: see docs/operations/security.md.")
+		r.say("access-control",
+			"The broker has access control. Its users are not in the store: see docs/operations/security.md.")
 	}
 	if c.storePlugIn != "" {
 		r.say("store-plug-in", "Messages that only the plug-in "+c.storePlugIn+" holds are not imported.")

@@ -20,9 +20,11 @@ const metricsPageHead = `<!-- Written by go test ./cmd/raftmq/processtest -run T
 
 # Metrics
 
-[Monitoring](../operations/monitoring.md) says how to collect these, and describes their labels. A node also reports the metrics of
+[Monitoring](../operations/monitoring.md) says how to collect these, and describes their labels.
+A node also reports the metrics of
 Go, of its process, and of the libraries for Raft and gossip. Those of certificates and access control need a
-[security folder](../operations/security.md), and those of the backup need ` + "`--bucket`" + `. With ` + "`--raft-dir`" + `,
+[security folder](../operations/security.md),
+and those of the backup need ` + "`--bucket`" + `. With ` + "`--raft-dir`" + `,
 ` + "`raftmq_raft_disk_usable_bytes`" + ` is the space on that disk.
 `
 
