@@ -32,7 +32,8 @@ func (m *Membership) Join(addrs []string) (int, error) {
 	return 0, errors.Join(errs...)
 }
 
-// joinError restores the error of this package's delegate, which memberlist returns as text only.
+// joinError restores the error of this package's delegate, which memberlist returns as text only. It searches for the
+// texts of the errors themselves, which this same process has written, so they may be reworded.
 func joinError(addr string, err error) error {
 	for _, s := range []error{ErrOtherCluster, ErrBadTags} {
 		if _, text, ok := strings.Cut(err.Error(), s.Error()); ok {

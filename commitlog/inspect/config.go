@@ -1,9 +1,11 @@
 package inspect
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -106,9 +108,11 @@ func StandardJSON(text []byte) (json.RawMessage, error) {
 	if err == nil {
 		return v, nil
 	}
-	var syntax *json.SyntaxError
+	// Unlike Unmarshal, a Decoder tells by the type of its error that a text only ends too early.
+	ending := json.NewDecoder(bytes.NewReader(out)).Decode(&v)
+	truncated := errors.Is(ending, io.ErrUnexpectedEOF) || errors.Is(ending, io.EOF)
 	at := int64(len(out))
-	if errors.As(err, &syntax) && !strings.HasPrefix(syntax.Error(), "unexpected end") {
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok && !truncated {
 		at = max(syntax.Offset-1, 0) // it counts the byte it stumbled over
 	}
 	i, _ := slices.BinarySearch(quotes, at)

@@ -34,3 +34,9 @@ const HiddenQueues = "its queues"
 
 // AttributeIs is the format of the words before the reason for which an attribute of request 17 is refused.
 const AttributeIs = "attribute %s is %.40q: "
+
+// VotersDown and StartVoters enclose the ids, separated by spaces, in a node's report that some voters are down.
+const (
+	VotersDown  = "voters down: ["
+	StartVoters = "]; start them; "
+)

@@ -13,6 +13,8 @@ func TestPhrasesAreThoseOfTheReleases(t *testing.T) {
 		AccessDenied:   "access control: ",
 		HiddenQueues:   "its queues",
 		AttributeIs:    "attribute %s is %.40q: ",
+		VotersDown:     "voters down: [",
+		StartVoters:    "]; start them; ",
 		NoRule:         "has no rule",
 		NoUsers:        "has no users",
 		SnapshotNotYet: "raftnode: not yet, this node still fetches what belongs to the snapshot",

@@ -99,8 +99,7 @@ func refusalOf(request int32, resp *remoting.Command) error {
 	if resp.Code == remoting.ResponseSuccess {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", remoting.RequestCodeName(request),
-		&client.ResponseError{Request: request, Code: resp.Code, Remark: resp.Remark})
+	return client.ErrorOf(request, resp)
 }
 
 // decoder is a body of RocketMQ's.

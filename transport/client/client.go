@@ -117,7 +117,7 @@ func (c *Client) Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 	if check := OptionsOf(ctx).Check; check != nil {
 		var err error
 		if cmd, err = check(cmd); err != nil {
-			return &remoting.Command{Code: remoting.ResponseNoPermission, Remark: err.Error()}, nil
+			return remoting.RefusalWith(remoting.CauseAccessDenied, remoting.ResponseNoPermission, err.Error()), nil
 		}
 	}
 	answer := make(chan result, 1)

@@ -35,6 +35,7 @@ type ResponseError struct {
 	Request int32 // code of the request
 	Code    int32
 	Remark  string
+	Cause   string // see CauseOf
 }
 
 // Error is for people: the code's name and the first line of the remark.
@@ -261,7 +262,7 @@ func (c *Cluster) ask(ctx context.Context, addr string, cmd *remoting.Command) (
 	}
 	resp, err := client.Invoke(ctx, cmd)
 	if err == nil && resp.Code != remoting.ResponseSuccess {
-		err = &ResponseError{Request: cmd.Code, Code: resp.Code, Remark: resp.Remark}
+		err = ErrorOf(cmd.Code, resp)
 	}
 	return resp, err
 }

@@ -18,6 +18,7 @@ var ErrNoNode = errors.New("this is not a RaftMQ node: it does not know the stat
 type Refusal struct {
 	Code   int32
 	Remark string
+	Cause  string // see CauseOf
 }
 
 func (e *Refusal) Error() string { return e.Remark }
@@ -50,7 +51,7 @@ func NodeStatus(ctx context.Context, addr string) (*api.NodeStatus, error) {
 	case remoting.ResponseRequestCodeNotSupported:
 		return nil, ErrNoNode
 	default:
-		return nil, &ResponseError{Request: api.GetStatus.Code, Code: resp.Code, Remark: resp.Remark}
+		return nil, ErrorOf(api.GetStatus.Code, resp)
 	}
 	status := new(api.NodeStatus)
 	if err := json.Unmarshal(resp.Body, status); err != nil {
@@ -77,7 +78,7 @@ func Call[Request, Response any](
 	case err != nil:
 		return err
 	case resp.Code != remoting.ResponseSuccess:
-		return &Refusal{resp.Code, resp.Remark}
+		return &Refusal{Code: resp.Code, Remark: resp.Remark, Cause: resp.GetString(remoting.CauseField)}
 	case response == nil:
 		return nil
 	}

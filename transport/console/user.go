@@ -5,12 +5,11 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 
-	"raftmq/fsm/phrase"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/auth"
 	"raftmq/transport/client"
+	"raftmq/transport/remoting"
 )
 
 // What is special about a caller who has signed in as a user of access control.
@@ -43,14 +42,8 @@ func (c *Console) visitor(r *http.Request, pass string) (caller, error) {
 
 // deniedBy returns the remark of an error that is a refusal of access control.
 func deniedBy(err error) (remark string, denied bool) {
-	var answered *client.ResponseError
-	var declined *client.Refusal
-	if errors.As(err, &answered) {
-		remark = answered.Remark
-	} else if errors.As(err, &declined) {
-		remark = declined.Remark
-	}
-	return remark, strings.HasPrefix(remark, phrase.AccessDenied)
+	cause, remark := client.CauseOf(err)
+	return remark, cause == remoting.CauseAccessDenied
 }
 
 var errUnreadable = refuse(http.StatusForbidden, "access control: you have no permission for the topic of this message")

@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/audit"
+	"raftmq/fsm/phrase"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership"
 	"raftmq/transport"
@@ -275,7 +276,8 @@ func (o *Service) problem(state raftnode.State, peers []api.PeerStatus, repair *
 		return "messages are refused because the disks of other voters are full and no majority could store them; " +
 			"free some space there, then they are accepted again"
 	case len(down) > 0:
-		return fmt.Sprintf("voters down: %v; start them; the cluster works while a majority is up", down)
+		return phrase.VotersDown + strings.Join(down, " ") + phrase.StartVoters +
+			"the cluster works while a majority is up"
 	case !o.cfg.Peers.CaughtUp() && o.catchUpStatus() == nil: // whose status is more precise
 		return "catching up with what it had applied before it stopped"
 	}

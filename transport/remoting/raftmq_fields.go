@@ -61,3 +61,19 @@ const ClusterIDField = "raftmqCluster"
 // LevelField is an ext field of GET_TOPIC_CONFIG. If the request has it, the response has it with the feature level of
 // the broker group, and has the topic's StandbyField. RocketMQ and the releases before 0.5 ignore it.
 const LevelField = "raftmqLevel"
+
+// CauseField is an ext field of a refusal whose code has several meanings.
+const CauseField = "raftmqCause"
+
+// These are the values of CauseField.
+const (
+	CauseAccessDenied = "accessDenied"
+	CauseNoUsers      = "noUsers" // The cluster has no security folder.
+)
+
+// RefusalWith returns a response that has CauseField.
+func RefusalWith(cause string, code int32, remark string) *Command {
+	resp := &Command{Code: code, Remark: remark}
+	resp.Set(CauseField, cause)
+	return resp
+}

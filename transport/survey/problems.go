@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/clusterid"
+	"raftmq/fsm/phrase"
 	"raftmq/transport/api"
 )
 
@@ -53,7 +54,8 @@ func problemText(nodes []Node) string {
 	return b.String()
 }
 
-var votersDown = regexp.MustCompile(`^voters down: \[(.+?)\]; start them; [^;]*$`)
+var votersDown = regexp.MustCompile(
+	"^" + regexp.QuoteMeta(phrase.VotersDown) + "(.+?)" + regexp.QuoteMeta(phrase.StartVoters) + "[^;]*$")
 
 // withoutEcho drops a node's report of voters that are down if each of those gets a sentence of its own.
 func withoutEcho(n Node, nodes []Node) Node {

@@ -24,10 +24,12 @@ func expired(err error) bool {
 	return ok && invalid.Reason == x509.Expired
 }
 
-// ownExpired reports whether the node has said so of the caller's certificate. Package tls has no type for that alert.
-func ownExpired(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "remote error: tls: expired certificate")
-}
+// expiredAlert is the text of the TLS alert certificate_expired. Package tls has no exported type for an alert that it
+// has received, so TestExpiredCertificatesAreNamed provokes it.
+const expiredAlert = "remote error: tls: expired certificate"
+
+// ownExpired reports whether the node has said so of the caller's certificate.
+func ownExpired(err error) bool { return err != nil && strings.Contains(err.Error(), expiredAlert) }
 
 // failsTLS reports whether a node runs, but no TLS connection with it can be made.
 func failsTLS(n Node) bool { return errors.Is(n.Cause, tlsconn.ErrHandshake) || ownExpired(n.Cause) }

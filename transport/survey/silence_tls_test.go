@@ -1,12 +1,15 @@
 package survey
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/transport/client"
 	"raftmq/transport/tlsconn"
@@ -14,7 +17,7 @@ import (
 
 func TestExpiredCertificatesAreNamed(t *testing.T) {
 	ofNode := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}
-	alert := errors.New("remote error: tls: expired certificate")
+	alert := alertForAnExpiredCertificate(t)
 	for want, cause := range map[string]error{
 		"raftmq security renew":  fmt.Errorf("%w: %w", tlsconn.ErrHandshake, ofNode),
 		"--tls-cert has expired": errors.Join(client.ErrConnClosed, alert),
@@ -27,4 +30,38 @@ func TestExpiredCertificatesAreNamed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// alertForAnExpiredCertificate returns the error of a real TLS client whose certificate the server finds expired.
+func alertForAnExpiredCertificate(t *testing.T) error {
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	template := &x509.Certificate{NotBefore: time.Unix(1, 0), NotAfter: time.Unix(2, 0)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := &tls.Config{
+		Certificates:       []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		ClientAuth:         tls.RequireAndVerifyClientCert,
+		ClientCAs:          x509.NewCertPool(),
+		InsecureSkipVerify: true, // The server has the same certificate.
+	}
+	listener, err := tls.Listen("tcp", "127.0.0.1:0", config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			_, _ = conn.Read(make([]byte, 1))
+			<-t.Context().Done() // A reset could overtake the alert.
+			conn.Close()
+		}
+	}()
+	conn, err := tls.Dial("tcp", listener.Addr().String(), config)
+	if err == nil {
+		defer conn.Close()
+		_, err = conn.Read(make([]byte, 1))
+	}
+	return err
 }

@@ -19,9 +19,9 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
-	"raftmq/fsm/phrase"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -67,9 +67,10 @@ func load(ctx context.Context, a *adminclient.Client, withPermissions bool) (*st
 	return s, nil
 }
 
-// hasNoUsers reports whether err comes from a cluster without a security folder, which has no code of its own for that.
+// hasNoUsers reports whether err comes from a cluster without a security folder.
 func hasNoUsers(err error) bool {
-	return cli.AnsweredWith(err, remoting.ResponseSystemError) && strings.Contains(err.Error(), phrase.NoUsers)
+	cause, _ := client.CauseOf(err)
+	return cause == remoting.CauseNoUsers
 }
 
 func newExportCommand() *cobra.Command {

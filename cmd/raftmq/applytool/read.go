@@ -100,19 +100,9 @@ func parse(path string, text []byte) (*file, error) {
 	return f, f.err()
 }
 
-// syntax notes an error of the library, which names no line when that is the first.
+// syntax notes an error of the library.
 func (f *file) syntax(err error, text []byte) {
-	line, reason := 1, strings.TrimPrefix(err.Error(), "yaml: ")
-	if _, err := fmt.Sscanf(reason, "line %d:", &line); err == nil {
-		_, reason, _ = strings.Cut(reason, ": ")
-	}
-	hint := ""
-	switch {
-	case strings.Contains(reason, "alphabetic or numeric"), strings.Contains(reason, "cannot start any token"):
-		hint = "; indent with spaces, and put a name that begins with * or % in quotes"
-	case strings.Contains(reason, "UTF-8"):
-		hint = "; save the file as UTF-8"
-	}
+	line, reason, hint := setting.YAMLSyntax(err)
 	if lines := bytes.Split(text, []byte("\n")); line > 1 && line <= len(lines) {
 		reason += fmt.Sprintf(" near %.80q", bytes.TrimSpace(lines[line-1]))
 	}

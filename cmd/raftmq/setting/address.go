@@ -7,9 +7,6 @@ import (
 	"regexp"
 )
 
-// ErrNotAllowed: the value is none of those that its kind lists.
-var ErrNotAllowed = errors.New("")
-
 var nodeIDPattern = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 
 // NodeID is the name of a node, or of a client in its certificate.

@@ -15,7 +15,7 @@ func BoolOrAuto() Kind {
 		}
 		b, err := quantity.ParseBool(text)
 		if err != nil {
-			return "", errRange
+			return "", ErrNotAllowed
 		}
 		return strconv.FormatBool(b), nil
 	})

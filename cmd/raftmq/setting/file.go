@@ -63,13 +63,9 @@ func parseFile(b []byte) ([]entry, error) {
 	return entries(root, ""), nil
 }
 
-// yamlError drops the library's name. It names no line when that is the first.
 func yamlError(err error) error {
-	text := strings.TrimPrefix(err.Error(), "yaml: ")
-	if !strings.HasPrefix(text, "line ") {
-		text = "line 1: " + text
-	}
-	return errors.New("is not valid YAML: " + text)
+	line, reason, advice := YAMLSyntax(err)
+	return fmt.Errorf("is not valid YAML: line %d: %s%s", line, reason, advice)
 }
 
 // entries lists the keys of a mapping; those of a mapping inside it get its key as prefix.

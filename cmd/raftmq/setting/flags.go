@@ -80,7 +80,7 @@ func adopt(cmd *cobra.Command) {
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		err := check(cmd, args)
-		if err == nil || !cobrasWords.MatchString(err.Error()) {
+		if err == nil || !cobrasCountError.MatchString(err.Error()) {
 			return err
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
@@ -94,7 +94,9 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-var cobrasWords = regexp.MustCompile(`^(accepts|requires|unknown command) `)
+// cobrasCountError matches the errors of cobra's checks of the number of arguments, which have no type.
+// TestCobrasCountErrors provokes each of them.
+var cobrasCountError = regexp.MustCompile(`^(accepts|requires) .* arg\(s\), |^unknown command ".*" for `)
 
 // spelled reads every usual spelling of a value and gives the wrapped flag the one that it knows.
 type spelled struct {

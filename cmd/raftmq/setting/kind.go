@@ -58,7 +58,7 @@ func (k Kind) Read(text string) (any, error) {
 		return value, nil
 	}
 	refused := &Refused{Allowed: k.Allowed}
-	if !errors.Is(err, errRange) {
+	if !errors.Is(err, ErrNotAllowed) {
 		refused.Reason = err.Error()
 		if k.Forms != "" {
 			refused.Allowed += ", " + k.Forms
@@ -92,8 +92,8 @@ func (k Kind) readTyped(text string) (any, error) {
 // Write returns the text of a value, which Read reads again.
 func (k Kind) Write(value any) string { return k.write(value) }
 
-// errRange: the value is well formed, but outside of what is allowed.
-var errRange = errors.New("out of range")
+// ErrNotAllowed refuses a value for which Kind.Allowed is explanation enough.
+var ErrNotAllowed = errors.New("is not allowed")
 
 func number[N int | int64 | time.Duration](
 	parse func(string) (N, error), format func(N) string, least, most N, multiple N,
@@ -101,7 +101,7 @@ func number[N int | int64 | time.Duration](
 	read = func(text string) (any, error) {
 		n, err := parse(text)
 		if err == nil && (n < least || n > most || multiple > 0 && n%multiple != 0) {
-			err = errRange
+			err = ErrNotAllowed
 		}
 		return n, err
 	}
@@ -112,7 +112,7 @@ func nearest[N int | int64 | time.Duration](parse func(string) (N, error), least
 	return func(text string) (any, error) {
 		n, err := parse(text)
 		if err == nil && n < 0 {
-			err = errRange // it may have meant "no limit"
+			err = ErrNotAllowed // it may have meant "no limit"
 		}
 		return min(max(n, least), most), err
 	}
@@ -186,7 +186,7 @@ func (k Kind) Or0(meaning string) Kind {
 	k.Allowed += ", or 0: " + meaning
 	k.read = func(text string) (any, error) {
 		value, err := read(text)
-		if errors.Is(err, errRange) && (value == int64(0) || value == time.Duration(0) || value == 0) {
+		if errors.Is(err, ErrNotAllowed) && (value == int64(0) || value == time.Duration(0) || value == 0) {
 			err = nil
 		}
 		return value, err
@@ -218,13 +218,13 @@ func Word(words ...string) Kind {
 				return names[i], nil
 			}
 		}
-		return "", errRange
+		return "", ErrNotAllowed
 	}
 	return Text(strings.Join(names, "|"), strings.Join(names, ", "), read)
 }
 
 // Text is a string. read checks it and may write it in another way; an error without a text of its own is
-// errors.New("").
+// ErrNotAllowed.
 func Text(kind, allowed string, read func(text string) (string, error)) Kind {
 	return Kind{
 		Type:    kind,
@@ -234,11 +234,7 @@ func Text(kind, allowed string, read func(text string) (string, error)) Kind {
 			if err := unfilled(text); err != nil {
 				return text, err
 			}
-			value, err := read(text)
-			if err != nil && err.Error() == "" {
-				err = errRange
-			}
-			return value, err
+			return read(text)
 		},
 		write: func(v any) string { return v.(string) },
 	}
@@ -262,9 +258,7 @@ func List(kind, allowed string, check func(item string) error) Kind {
 			}
 			list := quantity.SplitList(text)
 			for _, item := range list {
-				if err := check(item); err != nil && err.Error() == "" {
-					return nil, fmt.Errorf("%q is not allowed", item)
-				} else if err != nil {
+				if err := check(item); err != nil {
 					return nil, fmt.Errorf("%q %w", item, err)
 				}
 			}

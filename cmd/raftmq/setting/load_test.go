@@ -1,7 +1,6 @@
 package setting
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -25,7 +24,7 @@ type boat struct {
 
 func noName(text string) (string, error) {
 	if strings.ContainsAny(text, " /") || text == "" {
-		return "", errors.New("")
+		return "", ErrNotAllowed
 	}
 	return text, nil
 }

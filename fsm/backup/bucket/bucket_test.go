@@ -161,7 +161,7 @@ func TestErrorsOfTLSNameTheCause(t *testing.T) {
 		{private.URL, "", "name the store's authority in SSL_CERT_FILE"},
 		{private.URL, c.Keys + ".missing", "SSL_CERT_FILE: open " + c.Keys + ".missing"},
 		{private.URL, c.Keys, "SSL_CERT_FILE: " + c.Keys + " has no certificate"},
-		{strings.Replace(private.URL, "https", "http", 1), "", "check --bucket-endpoint"},
+		{strings.Replace(private.URL, "https", "http", 1), "", "which may need https://"},
 	} {
 		t.Setenv("SSL_CERT_FILE", test.file)
 		c.Endpoint = test.endpoint

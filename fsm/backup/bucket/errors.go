@@ -32,6 +32,10 @@ var rights = map[string]string{
 	"delete": "delete (s3:DeleteObject)",
 }
 
+// wantsHTTPS is in the text with which Go's HTTP server, and so MinIO, refuses plain HTTP at a TLS port. The response
+// has no code for that. TestErrorsOfTLSNameTheCause provokes it.
+const wantsHTTPS = "HTTPS"
+
 // explain says in one line what has failed, and what to look at.
 func (s *store) explain(verb string, err error) string {
 	answer := minio.ToErrorResponse(err)
@@ -60,7 +64,7 @@ func (s *store) explain(verb string, err error) string {
 		return text + ": give these keys the right to " + rights[verb]
 	case status == http.StatusRequestEntityTooLarge:
 		return text + ": let the store and its proxy take objects of 16 MiB and more"
-	case strings.HasPrefix(s.Endpoint, "http:") && strings.Contains(answer.Message, "HTTPS"):
+	case strings.HasPrefix(s.Endpoint, "http:") && strings.Contains(answer.Message, wantsHTTPS):
 		return text + ": check --bucket-endpoint, which may need https://"
 	}
 	return text

@@ -72,13 +72,13 @@ func noLeader(r transport.Responder) {
 	r.ReplyError(remoting.ResponseServiceNotAvailable, leader.ErrNoLeader.Error())
 }
 
-// errNoKey: there can be no users without a cluster key.
-var errNoKey = errors.New("this cluster " + phrase.NoUsers +
-	": start its nodes with --security-dir, and with --access-control")
+// There can be no users without a cluster key.
+const remarkNoKey = "this cluster " + phrase.NoUsers +
+	": start its nodes with --security-dir, and with --access-control"
 
 func (q *Requests) serve(ctx context.Context, cmd *remoting.Command, serve service) (*remoting.Command, error) {
 	if q.Access.Config().Key == nil {
-		return nil, errNoKey
+		return remoting.RefusalWith(remoting.CauseNoUsers, remoting.ResponseSystemError, remarkNoKey), nil
 	}
 	return serve(ctx, cmd)
 }
@@ -90,7 +90,7 @@ func refusalOf(err error) *answer.Refusal {
 		code = remoting.ResponseServiceNotAvailable
 	case invalid:
 		code = remoting.ResponseInvalidParameter
-	case errors.Is(err, command.ErrLevel), errors.Is(err, errNoKey):
+	case errors.Is(err, command.ErrLevel):
 		code = remoting.ResponseSystemError
 	}
 	return answer.Refuse(code, "%v", err)
