@@ -3,7 +3,6 @@ package inspect
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"path/filepath"
@@ -59,7 +58,7 @@ func readHead(path string, max int64) ([]byte, error) {
 	b := make([]byte, min(src.size, max))
 	n, err := src.ReadAt(b, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	return b[:n], nil
 }

@@ -21,13 +21,13 @@ import "errors"
 // Errors; they come wrapped with the facts.
 var (
 	// ErrNoStore: the folder holds nothing that could be a store.
-	ErrNoStore = errors.New("inspect: no store folder")
+	ErrNoStore = errors.New("no store folder")
 	// ErrDLedger: the folder holds DLedger's log, which is not read.
-	ErrDLedger = errors.New("inspect: the log is DLedger's, which is not read")
+	ErrDLedger = errors.New("the log is DLedger's, which is not read")
 	// ErrLayout: the log's files don't tell how large a segment is.
-	ErrLayout = errors.New("inspect: segment size unknown")
+	ErrLayout = errors.New("segment size unknown")
 	// ErrStop ends a walk early when a visitor returns it; the walk then returns nil.
-	ErrStop = errors.New("inspect: stop")
+	ErrStop = errors.New("stop")
 )
 
 const (

@@ -106,7 +106,7 @@ func (e *extReader) unit(address int64) (*ExtUnit, error) {
 	}
 	n, err := e.src.ReadAt(e.buf, off-e.files[i].From)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	u, err := decodeExt(e.buf[:n])
 	if err != nil {

@@ -112,7 +112,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	fi, err := os.Stat(s.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	if !fi.IsDir() {
 		return nil, fmt.Errorf("%w: %s is a file", ErrNoStore, s.Dir)
@@ -197,7 +197,7 @@ func listDir(dir string) ([]fs.FileInfo, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	list := make([]fs.FileInfo, 0, len(entries))
 	for _, e := range entries {
@@ -206,7 +206,7 @@ func listDir(dir string) ([]fs.FileInfo, error) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("inspect: %w", err)
+			return nil, err
 		}
 		list = append(list, info)
 	}

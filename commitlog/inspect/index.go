@@ -117,7 +117,7 @@ func (s *Store) readIndexHeader(f *IndexFile) error {
 	var b [indexHeaderSize]byte
 	n, err := src.ReadAt(b[:], 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("inspect: %w", err)
+		return err
 	}
 	if n == len(b) {
 		f.IndexHeader = keyindex.DecodeHeader(b[:])

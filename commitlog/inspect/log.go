@@ -215,7 +215,7 @@ func (l *logReader) record(phy int64) (record.View, error) {
 	}
 	if seg != l.seg {
 		if err := l.close(); err != nil {
-			return nil, fmt.Errorf("inspect: %w", err)
+			return nil, err
 		}
 		src, err := openSource(seg.path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -257,7 +257,7 @@ func (l *logReader) read(pos int64, n int) ([]byte, error) {
 	n = int(min(int64(n), l.src.size-pos))
 	got, err := l.src.ReadAt(l.buf[:max(n, 0)], pos)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	return l.buf[:got], nil
 }

@@ -217,7 +217,7 @@ func (j *journalCheck) checksum(from, to int64) (crc uint32, end int64, err erro
 		n, err := j.src.ReadAt(j.buf[:min(int64(len(j.buf)), to-from, room)], from-seg.From)
 		if n == 0 {
 			if err != nil && !isEOF(err) {
-				return 0, 0, fmt.Errorf("inspect: %w", err)
+				return 0, 0, err
 			}
 			return crc, from, nil
 		}

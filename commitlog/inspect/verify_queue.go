@@ -338,7 +338,7 @@ func (v *verifier) fillWindow(q *queueState, n int64) error {
 	}
 	got, err := src.ReadAt(q.win[:room], pos-files[i].From)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("inspect: %w", err)
+		return err
 	}
 	q.win = q.win[:got]
 	return nil

@@ -3,7 +3,6 @@ package inspect
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
@@ -27,11 +26,11 @@ func (f fileSource) Size() int64 { return f.size }
 func openSource(path string) (*fileSource, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	fi, err := f.Stat()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("inspect: %w", err), f.Close())
+		return nil, errors.Join(err, f.Close())
 	}
 	return &fileSource{f, fi.Size()}, nil
 }
@@ -79,7 +78,7 @@ func (w *window) at(pos int64, n int) ([]byte, error) {
 	w.read += int64(got)
 	w.buf = w.buf[:kept+got]
 	if err != nil && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("inspect: %w", err)
+		return nil, err
 	}
 	// The file was cut meanwhile: what is there counts.
 	return w.buf[:min(n, len(w.buf))], nil

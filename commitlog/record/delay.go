@@ -17,7 +17,7 @@ const MaxDelayLevels = 64
 const maxDelay = 10 * 365 * 24 * time.Hour
 
 // ErrDelayLevels: the text is not a valid messageDelayLevel.
-var ErrDelayLevels = errors.New("record: illegal delay levels")
+var ErrDelayLevels = errors.New("illegal delay levels")
 
 // DelayLevels are the delays of levels 1, 2, … (RocketMQ's messageDelayLevel). The table decides bytes of the schedule
 // topic's queues, so all nodes of a cluster have the same.
@@ -42,7 +42,7 @@ func ParseDelayLevels(text string) ([]time.Duration, error) {
 		n, err := strconv.ParseInt(f[:len(f)-1], 10, 32)
 		if !ok || err != nil || n < 1 || time.Duration(n) > maxDelay/unit {
 			return nil, fmt.Errorf(
-				"%w: level %d is %q; expected a number and s, m, h or d, such as 30s, at most ten years",
+				"%w: level %d is %q; allowed: a number and s, m, h or d, such as 30s, at most ten years",
 				ErrDelayLevels, i+1, f)
 		}
 		levels[i] = time.Duration(n) * unit

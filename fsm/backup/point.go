@@ -223,7 +223,8 @@ func Points(ctx context.Context, from Target) ([]Point, error) {
 		return points, nil
 	}
 	if _, err := from.Get(ctx, ClusterFile, 0, 1); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%w in %s: there is no point and no %s", errBackup, from.Where(""), ManifestFile)
+		return nil, fmt.Errorf("%w in %s: there is no point and no %s; check the path", errBackup,
+			from.Where(""), ManifestFile)
 	}
 	return nil, fmt.Errorf("%w in %s: it was not finished; run raftmq cluster backup again to resume", errBackup,
 		from.Where(""))

@@ -204,7 +204,7 @@ func (c Catalog) SetBrokerGroup(ctx context.Context, name string, state command.
 	case name == cluster.BrokerName:
 		return fmt.Errorf("%s is the home group, which cannot be retired", name)
 	case !listed:
-		return fmt.Errorf("the cluster has no broker group %.127q", name)
+		return fmt.Errorf("the cluster has no broker group %.127q; raftmq cluster status shows their names", name)
 	case g.State == state:
 		return nil
 	case g.State == command.BrokerGroupRetired:

@@ -53,6 +53,8 @@ func ParseRetryPolicy(text []byte) (RetryPolicy, error) {
 	p := DefaultRetryPolicy()
 	switch {
 	case err != nil:
+		err = errors.New("allowed: a JSON object with a type, and a customizedRetryPolicy or an " +
+			"exponentialRetryPolicy of whole numbers")
 	case in.Type == "EXPONENTIAL" && in.Exponential != nil:
 		p, err = in.Exponential.policy()
 	case in.Type != "EXPONENTIAL" && in.Type != "CUSTOMIZED" && in.Type != "":

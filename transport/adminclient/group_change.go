@@ -2,7 +2,6 @@ package adminclient
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -73,7 +72,7 @@ func (a *Client) ReadGroup(ctx context.Context, name string) (g settings.Group, 
 		return g, err
 	}
 	if config == nil {
-		return g, fmt.Errorf("group %s %w", name, ErrNoGroup)
+		return g, NoGroup(name)
 	}
 	g = config.Settings()
 	g.Modes = map[string]settings.Mode{}

@@ -17,9 +17,6 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// ErrNoGroup: a consumer group that the cluster does not know.
-var ErrNoGroup = errors.New("does not exist")
-
 // Groups returns a page of the cluster's consumer groups, by name; the next one begins after the last of it.
 // With req.Sort it returns the largest ones.
 func (a *Client) Groups(ctx context.Context, req api.ListRequest) (*api.GroupPage, error) {
@@ -196,7 +193,7 @@ func (a *Client) Group(ctx context.Context, name string) (*Group, error) {
 		g.DeadLetters += waiting
 	}
 	if g.Settings == nil && len(g.Members)+len(g.Queues) == 0 {
-		return nil, fmt.Errorf("group %s %w", name, ErrNoGroup)
+		return nil, NoGroup(name)
 	}
 	if err := a.addFigures(ctx, g); err != nil {
 		return nil, err

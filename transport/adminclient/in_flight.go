@@ -42,7 +42,7 @@ func (svc InFlightService) List(ctx context.Context, group, clientID, from strin
 		position, broker, _ := strings.Cut(from, "@")
 		first := slices.Index(brokers, broker)
 		if req.From, err = strconv.ParseInt(position, 10, 64); err != nil || first < 0 || req.From < 0 {
-			return all, refusalf("%.100q does not name a page of this list", from)
+			return all, refusalf("%.100q does not name a page of this list; use the end of the previous page", from)
 		}
 		brokers = brokers[first:]
 	}

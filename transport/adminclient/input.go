@@ -59,10 +59,21 @@ var errTime = errors.New("a time: 2026-12-24T18:30, 18:30 (today), 2h (ago), or 
 // ErrNegativeOffset is ParseTarget's error for a number below 0.
 var ErrNegativeOffset = errors.New("allowed: 0 and more")
 
+// These are the ends of a queue.
+const (
+	First = "first"
+	Last  = "last"
+)
+
+// ParseEnd returns First or Last, also for Kafka's words. For any other text it returns "".
+func ParseEnd(text string) string {
+	return map[string]string{First: First, "earliest": First, Last: Last, "latest": Last}[strings.ToLower(text)]
+}
+
 // ParseTarget reads where a group is to continue: first, last, an offset, or a time as ParseTime reads it.
 func ParseTarget(text string, now time.Time) (Target, error) {
-	if text == "first" || text == "last" {
-		return Target{First: text == "first", Last: text == "last"}, nil
+	if end := ParseEnd(text); end != "" {
+		return Target{First: end == First, Last: end == Last}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n < firstMillis {
 		if n < 0 {

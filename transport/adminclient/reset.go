@@ -79,7 +79,8 @@ func (r *Reset) Narrow(broker string, one bool) error {
 	r.Queues = slices.DeleteFunc(r.Queues, func(q ResetQueue) bool { return other(q.Broker) })
 	r.lacking = slices.DeleteFunc(r.lacking, other)
 	if broker != "" && len(r.Queues) == 0 {
-		return fmt.Errorf("topic %s %w in broker group %.127q", r.Topic, ErrNoQueue, broker)
+		return fmt.Errorf("topic %s %w in broker group %.127q; raftmq topic describe shows its queues",
+			r.Topic, ErrNoQueue, broker)
 	} else if one && len(r.Queues) > 1 {
 		return fmt.Errorf("several broker groups have queue %d of %s: %w", r.Queues[0].Queue, r.Topic, ErrAmbiguous)
 	}
@@ -163,7 +164,7 @@ func (svc OffsetService) planOffsets(ctx context.Context, group, topic string, q
 	if r.settings, err = svc.client.anySettings(ctx, brokers, group); err != nil {
 		return nil, err
 	} else if r.settings == nil {
-		return nil, fmt.Errorf("group %s %w", group, ErrNoGroup)
+		return nil, NoGroup(group)
 	}
 	for _, broker := range brokers {
 		if len(brokers) > 1 {

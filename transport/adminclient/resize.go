@@ -3,7 +3,6 @@ package adminclient
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ func presentShares(p *api.Placement, topic string) ([]string, error) {
 		return namesOf(p), nil
 	}
 	if len(p.Shares) == 0 {
-		return nil, fmt.Errorf("topic %s %w", topic, ErrNoTopic)
+		return nil, NoTopic(topic)
 	}
 	isClosed := func(broker string) bool { return p.Shares[broker].State == command.ShareClosed }
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.Shares)), isClosed), nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"raftmq/fsm/command"
 	"raftmq/transport/api"
@@ -26,11 +27,12 @@ func (svc RetirementService) ShareHoldings(
 	if err != nil {
 		return nil, false, err
 	} else if p.Group(broker) == nil {
-		return nil, false, fmt.Errorf("the cluster has no broker group %.127q", broker)
+		return nil, false, fmt.Errorf("the cluster has no broker group %.127q; allowed: %s", broker,
+			strings.Join(namesOf(p), ", "))
 	}
 	if _, has, err = svc.client.TopicSettings(ctx, broker, topic); err != nil || !has {
 		if err == nil && len(p.Shares) == 0 {
-			err = fmt.Errorf("topic %s %w", topic, ErrNoTopic)
+			err = NoTopic(topic)
 		}
 		return nil, false, err
 	}

@@ -29,7 +29,7 @@ func (svc MessageService) Send(
 ) (sent Sent, err error) {
 	route, err := svc.client.cluster.Route(ctx, topic)
 	if answered(err, remoting.ResponseTopicNotExist) || err == nil && len(route.QueueDatas) == 0 {
-		return sent, fmt.Errorf("topic %s %w", topic, ErrNoTopic)
+		return sent, NoTopic(topic)
 	} else if err != nil {
 		return sent, err
 	}

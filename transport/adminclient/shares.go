@@ -160,7 +160,7 @@ func (m *Move) read(ctx context.Context, brokers []string) error {
 		}
 	}
 	if len(m.shares)+len(m.Down) == 0 {
-		return fmt.Errorf("topic %s %w", m.Topic, ErrNoTopic)
+		return NoTopic(m.Topic)
 	}
 	return nil
 }

@@ -61,7 +61,7 @@ var ErrTopicExists = errors.New("exists already")
 func (c *TopicChange) checkExistence(exists bool) error {
 	switch {
 	case c.Exists && !exists:
-		return fmt.Errorf("topic %s %w", c.Topic, ErrNoTopic)
+		return NoTopic(c.Topic)
 	case c.New && exists:
 		return fmt.Errorf("topic %s %w", c.Topic, ErrTopicExists)
 	}

@@ -103,7 +103,7 @@ func (a *Client) ReadTopic(ctx context.Context, name string) (settings.Topic, er
 		return settings.Topic{}, err
 	}
 	if len(c.topics) == 0 {
-		return settings.Topic{}, fmt.Errorf("topic %s %w", name, ErrNoTopic)
+		return settings.Topic{}, NoTopic(name)
 	}
 	t, _, _ := c.topic(name)
 	return t.Topic, nil

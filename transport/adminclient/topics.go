@@ -14,9 +14,6 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// ErrNoTopic: a topic that the cluster does not have.
-var ErrNoTopic = errors.New("does not exist")
-
 // TopicOn is a topic in one broker group.
 type TopicOn struct {
 	api.TopicSummary
@@ -97,7 +94,7 @@ func (a *Client) ranges(ctx context.Context, broker, topic string) ([]QueueRange
 	var stats remoting.TopicStatsTable
 	err := a.askInto(ctx, broker, remoting.RequestGetTopicStatsInfo, &stats, "topic", topic)
 	if answered(err, remoting.ResponseTopicNotExist) {
-		return nil, fmt.Errorf("topic %s %w", topic, ErrNoTopic)
+		return nil, NoTopic(topic)
 	} else if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func (a *Client) Transactions() TransactionService { return TransactionService{a
 // Errors of the calls about transactions.
 var (
 	ErrNoTransaction = errors.New("is not open or given up")
-	ErrCursor        = errors.New("is not the end of an earlier page")
+	ErrCursor        = errors.New("is not the end of an earlier page; use the place that the previous page has given")
 )
 
 // Transactions is a page of the transactions that have not ended: first those that are given up, then the open ones,

@@ -38,13 +38,13 @@ type ResponseError struct {
 	Cause   string // see CauseOf
 }
 
-// Error is for people: the code's name and the first line of the remark.
+// Error is for people: it is the first line of the remark. Only without a remark does it put the code into words.
 func (e *ResponseError) Error() string {
-	s := fmt.Sprintf("%s (code %d)", remoting.ResponseCodeName(e.Code), e.Code)
-	if remark, _, _ := strings.Cut(e.Remark, "\n"); strings.TrimSpace(remark) != "" {
-		s += ": " + strings.TrimSpace(remark)
+	line, _, _ := strings.Cut(strings.TrimSpace(e.Remark), "\n")
+	if line != "" {
+		return strings.TrimSpace(line)
 	}
-	return s
+	return "the broker responds: " + strings.ToLower(strings.ReplaceAll(remoting.ResponseCodeName(e.Code), "_", " "))
 }
 
 // Cluster finds topics and leaders through name servers and caches one connection per

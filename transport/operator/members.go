@@ -73,7 +73,8 @@ func (o *Service) removeNode(ctx context.Context, req api.RemoveRequest) (api.Em
 		// it. The command that deletes it from the tables follows in the log.
 		return api.Empty{}, o.Forget(ctx, req.NodeID)
 	case target == nil:
-		return api.Empty{}, fmt.Errorf("%w: %s is not in the configuration of this group", ErrRefused, req.NodeID)
+		return api.Empty{}, fmt.Errorf("%w: %s is not in the configuration of this broker group; raftmq cluster "+
+			"peers lists its nodes", ErrRefused, req.NodeID)
 	case req.NodeID == o.cfg.Self.NodeID:
 		return api.Empty{}, fmt.Errorf(
 			"%w: %s leads; transfer leadership first (raftmq cluster transfer), or let it leave (raftmq node leave)",

@@ -94,7 +94,7 @@ retry and dead-letter topics.`,
 					Subject:  remoting.SubjectUser + args[0],
 					Policies: []remoting.PolicyInfo{policy},
 				}); err != nil {
-				return err
+				return orNoUser(&flags, cmd, args[0], err)
 			}
 			result.Set(cmd.OutOrStdout(), result.Fields{"user": args[0], "resources": resources.list()})
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "permissions of %s were set: %s\n", args[0],
@@ -187,7 +187,7 @@ func newACLDeleteCommand() *cobra.Command {
 			for _, resource := range list {
 				if _, err := manage(&flags, cmd, "delete permissions of "+args[0], remoting.RequestAuthDeleteACL, nil,
 					"subject", remoting.SubjectUser+args[0], "resource", resource); err != nil {
-					return err
+					return orNoUser(&flags, cmd, args[0], err)
 				}
 			}
 			result.Set(cmd.OutOrStdout(), result.Fields{"user": args[0], "resources": resources.list()})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/suggest"
@@ -22,9 +23,8 @@ func NewSecurityCommand() *cobra.Command {
 		Use:   "security",
 		Short: "Create certificates and keys, and change keys and modes of a running cluster",
 	}
-	cmd.AddCommand(result.Flag(newInitCommand()), result.Flag(newAddNodeCommand()), result.Flag(newAddClientCommand()),
-		result.Flag(newRenewCommand()), newKeysCommand(), newModeCommand())
-	return cmd
+	return cli.Parent(cmd, result.Flag(newInitCommand()), result.Flag(newAddNodeCommand()),
+		result.Flag(newAddClientCommand()), result.Flag(newRenewCommand()), newKeysCommand(), newModeCommand())
 }
 
 // written is what a command has made, as --json prints it.
@@ -198,7 +198,7 @@ func parseNodes(list []string) (nodes []keys.Node, err error) {
 		}
 	}
 	if len(nodes) == 0 {
-		return nil, errors.New("--node is needed for each node: NAME=ADDRESS")
+		return nil, errors.New("--node is needed for each node: write --node NAME=ADDRESS")
 	}
 	return nodes, nil
 }

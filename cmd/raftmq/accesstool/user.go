@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
@@ -39,12 +41,33 @@ func manage(
 		if resp, err = cli.Invoked(what, resp, err); err != nil {
 			return err
 		}
-		if out = resp.Body; resp.Remark != "" {
+		out = resp.Body
+		if resp.Remark != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "note:", resp.Remark)
 		}
 		return nil
 	})
 	return out, err
+}
+
+// orNoUser replaces the refusal of a change if the user that it is about does not exist. RocketMQ's protocol has no
+// code for that.
+func orNoUser(f *cli.Flags, cmd *cobra.Command, name string, err error) error {
+	if _, refused := errors.AsType[*client.ResponseError](err); !refused {
+		return err
+	}
+	users, unknown := listed(f, cmd, "list users", adminclient.UserService.List)
+	var names []string
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	if unknown != nil || slices.Contains(names, name) {
+		return err
+	}
+	if near := setting.Nearest(name, names); near != "" {
+		return fmt.Errorf("user %s does not exist; did you mean %s?", name, near)
+	}
+	return fmt.Errorf("user %s does not exist; raftmq user list shows the users", name)
 }
 
 func newUserCreateCommand() *cobra.Command {
@@ -197,7 +220,7 @@ valid until --drop-old-secret, so no send fails while clients switch.`,
 			}
 			return change.secret.hand(cmd, u, change.newSecret, asJSON, "changed", func() error {
 				_, err := manage(&flags, cmd, "change user "+args[0], remoting.RequestAuthUpdateUser, u)
-				return err
+				return orNoUser(&flags, cmd, args[0], err)
 			})
 		},
 	}

@@ -75,7 +75,7 @@ func probe(cmd *cobra.Command, to backup.Target) error {
 	}
 	result.Set(out, result.Fields{"place": to.Where(""), "steps": steps, "warnings": warnings, "ok": ok})
 	if !ok {
-		return fmt.Errorf("%s cannot keep backups", to.Where(""))
+		return fmt.Errorf("%s cannot keep backups; check the step above that has failed", to.Where(""))
 	}
 	return result.Wrote(fmt.Fprintf(out, "%s can keep backups\n", to.Where("")))
 }

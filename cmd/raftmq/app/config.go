@@ -129,9 +129,9 @@ func checkOrigin(l *setting.Loader[config.Node], c *config.Node) error {
 	if len(entries) > 0 {
 		return nil
 	}
-	return l.Refuse("bootstrap-expect", c, fmt.Sprintf("%s holds no data and there is no node to join; allowed: "+
-		"--data-dir with the folder of this node's data, if it has some, "+
-		"--bootstrap-expect 1 for a new cluster of this node alone, --bootstrap-expect 3 with --join for a new "+
-		"cluster of three, "+
-		"or --join to enter an existing one", c.DataDir))
+	return fmt.Errorf(`%s holds no data, and there is no node to join. Choose how this node starts:
+  raftmq server --bootstrap-expect 1                     # as a new cluster of one node
+  raftmq server --bootstrap-expect 3 --join HOST:9878    # as a node of a new cluster of three
+  raftmq server --join HOST:9878                         # as a further node of a cluster
+  raftmq server --data-dir FOLDER                        # with the data that it has in another folder`, c.DataDir)
 }

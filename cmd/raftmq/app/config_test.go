@@ -455,7 +455,9 @@ func TestAllErrorsAtOnce(t *testing.T) {
 		root.SetArgs(append([]string{"server", "--check", "--config", clitest.SettingsFile(t, text), "--data-dir",
 			t.TempDir()},
 			base...))
-		if err := root.Execute(); err == nil || strings.Count(err.Error(), "\n")+1 != want {
+		err := root.Execute()
+		// An indented line continues the error before it.
+		if err == nil || strings.Count(err.Error(), "\n")-strings.Count(err.Error(), "\n  ")+1 != want {
 			t.Errorf("%q: %v\nwant %d lines", text, err, want)
 		}
 	}

@@ -43,7 +43,7 @@ cluster then knows that consumers may hold offsets of lost messages, and moves t
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return setting.FromEnv(cmd.Flags(), cli.EnvPrefix) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dir == "" {
-				return setting.FlagError("data-dir", dir, "is required: the folder of the stopped node that is left")
+				return setting.Required("data-dir", "the folder of the stopped node that is left")
 			}
 			raftDir, err := absRaftDir(raftDir)
 			if err != nil {

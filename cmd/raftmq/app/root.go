@@ -31,11 +31,19 @@ func Main() {
 	keepFilesPrivate(root, os.Args[1:])
 	if err := root.ExecuteContext(context.Background()); err != nil {
 		if !errors.Is(err, cli.ErrReported) {
-			for line := range strings.Lines(err.Error()) {
-				fmt.Fprintln(os.Stderr, "raftmq: "+strings.TrimSuffix(line, "\n"))
-			}
+			printError(err)
 		}
 		os.Exit(storetool.ExitStatus(err))
+	}
+}
+
+// printError begins each line with the program's name, except for indented lines, which may be commands to copy.
+func printError(err error) {
+	for line := range strings.Lines(err.Error()) {
+		if !strings.HasPrefix(line, "  ") {
+			line = "raftmq: " + line
+		}
+		fmt.Fprintln(os.Stderr, strings.TrimSuffix(line, "\n"))
 	}
 }
 
@@ -70,6 +78,7 @@ context" saves the addresses and the user of a cluster.`,
 	cli.AsRoot(root, append(commands, benchtool.NewCommand(), newServerCommand(), settings,
 		accesstool.NewSecurityCommand(), storetool.NewCommand(), newVersionCommand(),
 		cli.NewContextCommand(), newBucketCommand())...)
+	groupByPurpose(root)
 	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
 	// of every type, which costs each node about 4 MB of memory.
 	version := root.Flags().Bool("version", false, "print the version")

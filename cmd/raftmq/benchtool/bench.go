@@ -2,6 +2,7 @@
 package benchtool
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,22 +128,26 @@ func (o *benchOptions) validate(changed func(string) bool) error {
 	if o.mode != benchProduce && o.mode != benchConsume && o.mode != benchBoth {
 		errs = append(errs, setting.FlagError("mode", o.mode, "allowed: produce, consume and both"))
 	}
+	if err := adminclient.CheckName(o.topic, remoting.MaxTopicLen); err != nil {
+		errs = append(errs, setting.FlagError("topic", o.topic, err.Error()))
+	}
+	if err := adminclient.CheckName(o.group, remoting.MaxGroupLen); err != nil {
+		errs = append(errs, setting.FlagError("group", o.group, err.Error()))
+	}
 	if o.serialize != "json" && o.serialize != "rocketmq" {
 		errs = append(errs, setting.FlagError("serialize", o.serialize, "allowed: json and rocketmq"))
 	}
 	if err := o.checkBody(); err != nil {
 		errs = append(errs, err)
 	}
-	switch o.from {
-	case "":
-		o.from = cli.FromFirst
-		if o.mode == benchBoth {
-			o.from = cli.FromLast
-		}
-	case cli.FromFirst, cli.FromLast:
-	default:
-		errs = append(errs, setting.FlagError("from", o.from, "allowed: first and last"))
+	if o.from == "" && o.mode == benchBoth {
+		o.from = cli.FromLast
 	}
+	from, err := cli.ParseFrom(cmp.Or(o.from, cli.FromFirst))
+	if err != nil {
+		errs = append(errs, err)
+	}
+	o.from = from
 	least := 0
 	if o.create && changed("queues") {
 		least = 1
@@ -264,7 +269,7 @@ func (b *bench) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
 	route, err := cli.RouteWithRetry(ctx, b.target.clusters[0], b.o.topic)
-	if cli.AnsweredWith(err, remoting.ResponseTopicNotExist) {
+	if errors.Is(err, adminclient.ErrNoTopic) {
 		return fmt.Errorf("topic %s does not exist; --create creates it", b.o.topic)
 	}
 	if err != nil {

@@ -24,6 +24,7 @@ var ErrReported = errors.New("reported")
 func AsRoot(cmd *cobra.Command, commands ...*cobra.Command) *cobra.Command {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	setting.Adopt(Parent(cmd, commands...))
+	adviseOnPaths(cmd)
 	help := cmd.HelpFunc()
 	cmd.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		// The help of a command that does not exist is not that of the one above it.

@@ -141,7 +141,7 @@ choose one for a single shell, set RAFTMQ_CONTEXT instead.`,
 	cmd.Flags().BoolVar(&none, "none", false, "have no current context")
 	return withContexts(cmd, func(out io.Writer, f *contextFile, args []string) error {
 		if none == (len(args) > 0) {
-			return errors.New("give either the name of a context or --none")
+			return errors.New("give either the NAME of a context or --none")
 		}
 		text := "there is no current context now"
 		if f.Current = strings.Join(args, ""); !none {

@@ -106,7 +106,8 @@ func TestContextCommands(t *testing.T) {
 		t.Errorf("%s%v", text, err)
 	}
 	for _, command := range []string{"context list", "context list --json", "context show", "context show a --json"} {
-		if got := run(t, command); !strings.Contains(got, "ann") || strings.Contains(got, "007") {
+		got := strings.ReplaceAll(run(t, command), path, "") // A temporary path may have the digits of the secret.
+		if !strings.Contains(got, "ann") || strings.Contains(got, "007") {
 			t.Errorf("%s: %s", command, got)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/result"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 
 	"github.com/spf13/cobra"
@@ -42,7 +43,9 @@ func (f *Flags) Open(cmd *cobra.Command, do func(ctx context.Context, s *Session
 	}
 	ctx, cancel := UntilSignal(cmd)
 	defer cancel()
-	return do(ctx, &Session{Cluster: cluster, Try: try, errOut: cmd.ErrOrStderr(), good: time.Now()})
+	err = do(ctx, &Session{Cluster: cluster, Try: try, errOut: cmd.ErrOrStderr(), good: time.Now()})
+	a := adminclient.New(cluster)
+	return withSimilarName(ctx, a, orNotFound(ctx, cmd, a, err))
 }
 
 // Begin runs the first part of a command, which shows whether the cluster works. timeout bounds it, 0 does not.

@@ -27,8 +27,12 @@ func (t *TLS) Register(cmd *cobra.Command) {
 // Use has the command's connections use TLS if the flag is given. It changes the command's context.
 func (t *TLS) Use(cmd *cobra.Command) error {
 	if t.authorities == "" {
-		if t.certificate != "" || t.key != "" {
-			return setting.FlagError("tls-cert", t.certificate, "needs --tls-ca, which turns TLS on")
+		const needsCA = "needs --tls-ca, which turns TLS on: give that flag too"
+		if t.certificate != "" {
+			return setting.FlagError("tls-cert", t.certificate, needsCA)
+		}
+		if t.key != "" {
+			return setting.FlagError("tls-key", t.key, needsCA)
 		}
 		return nil
 	}
@@ -36,13 +40,14 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 	if t.certificate != "" || t.key != "" {
 		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
 		if err != nil {
-			return setting.FlagError("tls-cert", t.certificate, "cannot be used with --tls-key: "+err.Error())
+			return setting.FlagError("tls-cert", t.certificate, "cannot be used with --tls-key: "+
+				withPathAdvice(err).Error())
 		}
 		own = append(own, pair)
 	}
 	data, err := os.ReadFile(t.authorities)
 	if err != nil {
-		return setting.FlagError("tls-ca", t.authorities, err.Error())
+		return setting.FlagError("tls-ca", t.authorities, setting.FileProblem(err).Error())
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(data) {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -17,9 +18,17 @@ const MaxTopicQueues = 1024
 
 // Where a reader begins.
 const (
-	FromFirst = "first"
-	FromLast  = "last"
+	FromFirst = adminclient.First
+	FromLast  = adminclient.Last
 )
+
+// ParseFrom reads the flag --from as FromFirst or FromLast.
+func ParseFrom(text string) (string, error) {
+	if end := adminclient.ParseEnd(text); end != "" {
+		return end, nil
+	}
+	return "", setting.FlagError("from", text, "allowed: first (or earliest) and last (or latest)")
+}
 
 // NoLeaderOf is the broker group or topic whose leader is not known.
 type NoLeaderOf string
@@ -54,7 +63,7 @@ func RouteWithRetry(ctx context.Context, cluster *client.Cluster, topic string) 
 			}
 			err = NoLeaderOf("topic " + topic)
 		} else if AnsweredWith(err, remoting.ResponseTopicNotExist) {
-			return nil, fmt.Errorf("topic %s does not exist: %w", topic, PlainError(err))
+			return nil, adminclient.NoTopic(topic)
 		} else if AnsweredWith(err, remoting.ResponseNoPermission) {
 			return nil, PlainError(err)
 		}
@@ -93,7 +102,7 @@ func QueueOffset(
 		cmd.Set(k, v)
 	}
 	resp, err := c.Invoke(ctx, cmd)
-	what := fmt.Sprintf("%s of queue %d of %s", remoting.RequestCodeName(code), queue, topic)
+	what := fmt.Sprintf("read an offset of queue %d of %s", queue, topic)
 	if resp, err = Invoked(what, resp, err); err != nil {
 		return 0, err
 	}

@@ -206,7 +206,8 @@ func findSource(nodes []survey.Node, from string) (*source, error) {
 	case len(well) == 0:
 		return nil, errors.New("no node has caught up with its cluster")
 	case from != "" && well[0].Status.NodeID != from:
-		return nil, fmt.Errorf("--from %s: there is no such node, or it has not caught up", from)
+		return nil, fmt.Errorf("--from %s: there is no such node, or it has not caught up; raftmq cluster "+
+			"status shows the nodes", from)
 	}
 	return s, nil
 }

@@ -57,7 +57,8 @@ func (s scope) choose(nodes []survey.Node) ([]survey.Node, error) {
 			return g.Nodes, nil
 		}
 	}
-	return nil, setting.FlagError("broker-group", string(s), "the cluster has "+groupNames(first))
+	return nil, setting.FlagError("broker-group", string(s), "the cluster has "+groupNames(first)+
+		"; give one of these names")
 }
 
 func groupNames(s *survey.Status) string {

@@ -9,6 +9,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
 
@@ -31,6 +32,9 @@ command asks first.`,
 		Example: "  raftmq cluster retire b",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := setting.Exclusive(cmd, "force", "undo"); err != nil {
+				return err
+			}
 			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				state, err := retire(ctx, a, args[0], force, undo)
 				if err != nil {
@@ -44,10 +48,9 @@ command asks first.`,
 	flags.Register(cmd, 30*time.Second, "how long to keep trying")
 	cmd.Flags().BoolVar(&force, "force", false, "strike the group with all that it holds, even if it is down")
 	cmd.Flags().BoolVar(&undo, "undo", false, "open a group again that has not been struck yet")
-	cmd.MarkFlagsMutuallyExclusive("force", "undo")
 	result.Flag(cmd)
 	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *adminclient.Client, args []string) (cli.Question, error) {
-		if !force {
+		if !force || undo {
 			return cli.Question{}, nil
 		}
 		return cli.Question{

@@ -71,7 +71,7 @@ func scrubNodes(ctx context.Context, out io.Writer, nodes []survey.Node, id stri
 	}
 	result.Set(out, begun)
 	if !found {
-		errs = append(errs, fmt.Errorf("no node %s answers", id))
+		errs = append(errs, fmt.Errorf("no node %s answers; raftmq cluster status shows the nodes", id))
 	}
 	return errors.Join(errs...)
 }

@@ -28,7 +28,7 @@ a restart the node uses --external-advertise again.`,
 		var now api.Advertisement
 		request := api.Advertisement{Address: args[0]}
 		if err := client.Operate(ctx, addrs[:1], api.Advertise, request, &now); err != nil {
-			return err
+			return fmt.Errorf("advertise %s: %w", args[0], err)
 		}
 		result.Set(out, now)
 		_, err := fmt.Fprintf(out, "external clients now reach %s at %s\n", now.NodeID, now.Address)

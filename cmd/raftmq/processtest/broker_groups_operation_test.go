@@ -218,7 +218,7 @@ func TestSecuredBrokerGroups(t *testing.T) {
 	for _, home := range []string{"a", "b"} { // Each group has a topic of its name.
 		user, other := "made-at-"+home, map[string]string{"a": "b", "b": "a"}[home]
 		c.says(true, fmt.Sprintf("user create %s --output %s/%[1]s.yml%[3]s", user, dir, admin(home)))
-		c.says(false, "topic describe "+other+as(user+".yml", other), "NO_PERMISSION")
+		c.says(false, "topic describe "+other+as(user+".yml", other), "access control: ")
 		c.says(true, "acl set "+user+" --topic "+other+" --allow pub,sub,get"+admin(home))
 		c.says(true, "topic describe "+other+as(user+".yml", other))
 	}

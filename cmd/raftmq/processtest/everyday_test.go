@@ -52,12 +52,12 @@ func TestEverydayCommands(t *testing.T) {
 
 	run("", "group list", "billing 0 - 1 0 0 0")
 	run("", "group describe billing", "0 consumers", "orders 0 1 1 0 - -", "orders 1 1 1 0 - -")
-	refused("group describe bill", "group bill does not exist; raftmq group list")
+	refused("group describe bill", "group bill does not exist; did you mean billing?")
 	run("", "group reset billing --topic orders --to first --dry-run", "orders raftmq-a/1 1 0 -1", "nothing was changed")
 	run("", "group reset billing --topic orders --to last", "nothing changes")
 	run("", "group reset billing --topic orders --queue 1 --shift-by -7", "orders raftmq-a/1 1 0 -1 *", "are stored")
 	refused("group reset billing --topic orders --queue 2 --to first", "no queue 2")
-	refused("group reset billing --topic order --to first", "topic order does not exist; raftmq topic list")
+	refused("group reset billing --topic order --to first", "topic order does not exist; did you mean orders?")
 	var g adminclient.Group
 	if err := json.Unmarshal([]byte(run("", "group describe billing --json")), &g); err != nil || g.Lag != 1 ||
 		g.LagMillis <= 0 || len(g.Queues) != 2 || g.Queues[1].Lag != 1 || g.Settings.RetryMaxTimes != 16 {

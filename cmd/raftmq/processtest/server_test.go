@@ -146,7 +146,7 @@ func TestServerRefusals(t *testing.T) {
 		want string
 	}{
 		{[]string{"--log-format", "xml", "--bootstrap-expect", "1"}, `raftmq: --log-format "xml": allowed: text, json`},
-		{nil, `raftmq: --bootstrap-expect "0": `},
+		{nil, "Choose how this node starts:\n  raftmq server --bootstrap-expect 1 "},
 		{[]string{"--data-dir", filepath.Join(dir, "file", "below"), "--bootstrap-expect", "1"}, "not a directory"},
 		{[]string{"extra"}, "raftmq: "},
 	} {

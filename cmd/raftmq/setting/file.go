@@ -28,13 +28,18 @@ func (*notYAML) Error() string { return "is a file of key=value lines" }
 // readFile returns the keys of a YAML file. Scalars keep their own text: 007 is no 7.
 func readFile(path string) ([]entry, error) {
 	b, err := os.ReadFile(path)
-	var bad *os.PathError
-	if errors.As(err, &bad) {
-		return nil, bad.Err
-	} else if err != nil {
-		return nil, err
+	if err != nil {
+		return nil, FileProblem(err)
 	}
 	return parseFile(b)
+}
+
+// FileProblem says why a file cannot be read, for an error that names the file already.
+func FileProblem(err error) error {
+	if bad, ok := errors.AsType[*os.PathError](err); ok {
+		return fmt.Errorf("%w; check the path", bad.Err)
+	}
+	return err
 }
 
 func parseFile(b []byte) ([]entry, error) {

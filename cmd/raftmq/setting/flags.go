@@ -3,12 +3,15 @@ package setting
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"raftmq/commitlog/quantity"
+	"raftmq/commitlog/suggest"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -85,12 +88,16 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
 		switch {
+		case wanted == "" && cmd.Flags().Lookup("topic") != nil:
+			return fmt.Errorf("%s takes no argument, only flags: %q; for a topic, write --topic %s", cmd.CommandPath(),
+				args[0], suggest.Word(args[0]))
 		case wanted == "":
-			return fmt.Errorf("%s takes no argument, only flags: %q", cmd.CommandPath(), args[0])
+			return fmt.Errorf("%s takes no argument, only flags: %q; see %[1]s --help", cmd.CommandPath(), args[0])
 		case len(args) == 0:
 			return fmt.Errorf("%s needs %s; see %[1]s --help", cmd.CommandPath(), wanted)
 		}
-		return fmt.Errorf("%s takes %s, and got %q", cmd.CommandPath(), wanted, args)
+		return fmt.Errorf("%s takes %s, and got %q; see %[1]s --help", cmd.CommandPath(), wanted,
+			strings.Join(args, " "))
 	}
 }
 
@@ -154,19 +161,34 @@ func BadFlag(cmd *cobra.Command, err error) error {
 	}
 	switch {
 	case errors.As(err, &missing) && missing.GetSpecifiedShortnames() == "":
-		name, near := missing.GetSpecifiedName(), ""
-		if meant := Nearest(name, flagNames(cmd)); meant != "" {
-			near = "--" + meant
-		}
-		return fmt.Errorf("there is no flag --%s%s", name, didYouMean(near))
+		return unknownFlag(cmd, missing.GetSpecifiedName())
 	case errors.As(err, &missing):
-		return fmt.Errorf("there is no flag -%s", missing.GetSpecifiedName()[:1])
+		return fmt.Errorf("there is no flag -%s; see %s --help", missing.GetSpecifiedName()[:1], cmd.CommandPath())
 	case errors.As(err, &empty):
-		return fmt.Errorf("--%s needs a value", empty.GetFlag().Name)
+		return fmt.Errorf("--%s needs a value; see %s --help", empty.GetFlag().Name, cmd.CommandPath())
 	case errors.As(err, &invalid):
 		return invalidFlag(invalid)
 	}
 	return err
+}
+
+func unknownFlag(cmd *cobra.Command, name string) error {
+	if slices.Contains(strings.Fields(cmd.Use), strings.ToUpper(name)) {
+		return fmt.Errorf("there is no flag --%s; give it as an argument: %s", name, cmd.UseLine())
+	}
+	if meant := Nearest(name, flagNames(cmd)); meant != "" {
+		return fmt.Errorf("there is no flag --%s%s", name, didYouMean("--"+meant))
+	}
+	return fmt.Errorf("there is no flag --%s; see %s --help", name, cmd.CommandPath())
+}
+
+// Exclusive refuses more than one of some flags.
+func Exclusive(cmd *cobra.Command, flags ...string) error {
+	given := slices.DeleteFunc(slices.Clone(flags), func(name string) bool { return !cmd.Flags().Changed(name) })
+	if len(given) > 1 {
+		return fmt.Errorf("--%s contradicts --%s; give one of them", given[0], given[1])
+	}
+	return nil
 }
 
 func invalidFlag(err *pflag.InvalidValueError) error {
@@ -204,10 +226,40 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 		}
 	}
 	near := Nearest(args[0], names)
+	if near == "" {
+		near = commandElsewhere(cmd, args)
+	}
 	if near != "" {
 		return fmt.Errorf("%s has no command %q: did you mean %s?", cmd.CommandPath(), args[0], near)
 	}
+	if !cmd.HasParent() {
+		return fmt.Errorf("%s has no command %q; %[1]s --help lists the commands", cmd.CommandPath(), args[0])
+	}
 	return fmt.Errorf("%s has no command %q; it has %s", cmd.CommandPath(), args[0], strings.Join(names, ", "))
+}
+
+// commandElsewhere returns the commands at other places of the tree that some words may mean, such as "cluster status"
+// for "status" and "topic list" for "list topics". Below the root, it returns only a command that is the only match.
+func commandElsewhere(cmd *cobra.Command, words []string) string {
+	byName := map[string][]*cobra.Command{}
+	for left := []*cobra.Command{cmd.Root()}; len(left) > 0; left = left[1:] {
+		left = append(left, left[0].Commands()...)
+		if left[0].HasParent() && left[0].IsAvailableCommand() {
+			byName[left[0].Name()] = append(byName[left[0].Name()], left[0])
+		}
+	}
+	var paths []string
+	for _, found := range byName[Nearest(words[0], slices.Sorted(maps.Keys(byName)))] {
+		if len(words) > 1 && Nearest(words[1], []string{found.Parent().Name()}) != "" {
+			return found.CommandPath()
+		}
+		paths = append(paths, found.CommandPath())
+	}
+	const most = 3
+	if len(paths) > most || len(paths) > 1 && cmd.HasParent() {
+		return ""
+	}
+	return strings.Join(paths, " or ")
 }
 
 const notFromEnv = "not-from-env"

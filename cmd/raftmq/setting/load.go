@@ -1,6 +1,7 @@
 package setting
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -191,7 +192,8 @@ func (l *Loader[C]) unknownFlags() (errs []error) {
 			errs = append(errs, fmt.Errorf("there is no flag %s", name))
 			continue
 		}
-		errs = append(errs, fmt.Errorf("there is no flag --%s%s", name, l.instead(name, "--")))
+		advice := cmp.Or(l.instead(name, "--"), "; --help lists the flags")
+		errs = append(errs, fmt.Errorf("there is no flag --%s%s", name, advice))
 	}
 	return errs
 }

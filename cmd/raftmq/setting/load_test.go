@@ -175,7 +175,7 @@ func TestLoadRefusals(t *testing.T) {
 		{"all at once", "crew: 200\nwatch: 3x\n", []string{"--draught=1", "--boats", "4", "--motr"}, []string{
 			`boat.yaml line 1: crew "200": allowed: 1 to 100`,
 			`boat.yaml line 2: watch "3x" is not a duration: there is no unit "x"; allowed: 1m to 7d, or 0: none, with`,
-			`--draught "1": allowed: 1KiB to 1GiB`, "there is no flag --boats\n",
+			`--draught "1": allowed: 1KiB to 1GiB`, "there is no flag --boats; --help lists the flags\n",
 			"there is no flag --motr: did you mean --motor?"}},
 		{"no unit", "watch: 72\n", nil, []string{"ambiguous: write 72s, 72m, 72h or 72d"}},
 		{"unknown without a value", "shipname:\n", nil, []string{"line 1: shipname: there is no such setting"}},
@@ -324,7 +324,7 @@ func TestAdopt(t *testing.T) {
 		"group create --size much":     `--size "much" is not a size; allowed: a number in bytes or with KiB`,
 		"group create --fast=perhaps":  `--fast "perhaps" is neither true nor false`,
 		"group create --queues":        "--queues needs a value",
-		"group create a b":             `tool group create takes NAME, and got ["a" "b"]`,
+		"group create a b":             `tool group create takes NAME, and got "a b"`,
 		"group show":                   "tool group show needs NAME; see tool group show --help",
 		"group delete a":               `tool group delete takes no argument, only flags: "a"`,
 		"group create -x":              "there is no flag -x",

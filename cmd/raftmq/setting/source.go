@@ -3,6 +3,9 @@ package setting
 import (
 	"fmt"
 	"regexp"
+	"time"
+
+	"raftmq/commitlog/quantity"
 )
 
 // Source is where a value was typed.
@@ -44,11 +47,13 @@ type Error struct {
 	Err    error  // what is allowed, or the reason
 }
 
-// predicate matches a reason that continues the sentence of which the value is the subject.
+// predicate matches a reason that continues the sentence of which the value is the subject. It chooses only the
+// punctuation.
 var predicate = regexp.MustCompile(`^(is|has|holds|names|needs|begins|exists|contains|contradicts|must|cannot) `)
 
 func (e *Error) Error() string {
-	if reason := e.Err.Error(); predicate.MatchString(reason) {
+	reason := e.Err.Error()
+	if predicate.MatchString(reason) {
 		return fmt.Sprintf("%s %q %s", e.Source, e.Value, reason)
 	}
 	return fmt.Sprintf("%s %q: %s", e.Source, e.Value, e.Err)
@@ -59,5 +64,11 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // FlagError says what is wrong with a flag's value. reason is "allowed: …", or says what else is wrong.
 func FlagError(flag string, value any, reason string) error {
+	if d, ok := value.(time.Duration); ok {
+		value = quantity.FormatDuration(d)
+	}
 	return &Error{Source{Kind: FromFlag, Key: flag}, fmt.Sprint(value), fmt.Errorf("%s", reason)}
 }
+
+// Required is the error for a flag that is missing. what describes its value.
+func Required(flag, what string) error { return fmt.Errorf("--%s is required: give it %s", flag, what) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"raftmq/cmd/raftmq/result"
@@ -59,13 +60,19 @@ func (f *storeFlags) open(cmd *cobra.Command, dir, doing string) (*inspect.Store
 	if !f.quiet {
 		p := progress{out: cmd.ErrOrStderr(), doing: doing, begun: time.Now()}
 		p.reported = p.begun
-		if o.Progress = p.report; f.bar != nil {
+		o.Progress = p.report
+		if f.bar != nil {
 			o.Progress = f.bar.Set
 		}
 	}
 	s, err := inspect.Open(dir, o)
 	if err != nil || f.quiet {
 		return s, err
+	}
+	for _, folder := range f.commitLog {
+		if _, err := os.Stat(folder); err != nil { // A broker creates such a folder only when it needs it.
+			fmt.Fprintf(cmd.ErrOrStderr(), "raftmq: --commit-log %q is skipped: %v\n", folder, setting.FileProblem(err))
+		}
 	}
 	switch {
 	case s.InUse.Running && s.InUse.PID > 0:

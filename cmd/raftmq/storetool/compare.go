@@ -46,7 +46,7 @@ the broker cannot be read.`,
 		Args:    oneFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.broker == "" {
-				return unreadable(setting.FlagError("broker", o.broker, "is required"))
+				return unreadable(setting.Required("broker", "the host:port of a running broker"))
 			}
 			if o.every < 1 {
 				return unreadable(setting.FlagError("every", o.every, "allowed: 1 and more"))

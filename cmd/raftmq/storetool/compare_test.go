@@ -35,7 +35,7 @@ func TestCompareNamesWhyABrokerDoesNotAnswer(t *testing.T) {
 func TestFolderIsNamedInRefusals(t *testing.T) {
 	for args, want := range map[string]string{
 		"dump":     "raftmq store dump needs DIR",
-		"stat a b": `raftmq store stat takes DIR, and got ["a" "b"]`,
+		"stat a b": `raftmq store stat takes DIR, and got "a b"; see raftmq store stat --help`,
 	} {
 		root := cli.AsRoot(&cobra.Command{Use: "raftmq"}, NewCommand())
 		_, _, err := clitest.Run(t, root, "", strings.Fields("store "+args)...)

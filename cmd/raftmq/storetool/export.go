@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"raftmq/cmd/raftmq/result"
+	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/inspect"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -39,6 +40,9 @@ folders commitlog, consumequeue and index, these files form a RocketMQ store.`,
 		Example: "  raftmq store export-config /var/lib/raftmq --out /root/store/config",
 		Args:    oneFolder,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("out") {
+				return setting.Required("out", "the folder to write to")
+			}
 			s, err := flags.open(cmd, args[0], "export")
 			if err != nil {
 				return unreadable(err)
@@ -48,9 +52,6 @@ folders commitlog, consumequeue and index, these files form a RocketMQ store.`,
 	}
 	cmd.Flags().StringVar(&out, "out", "", "`folder` to write to; it is created if necessary (required)")
 	cmd.Flags().BoolVarP(&flags.quiet, "quiet", "q", false, "print no notes to standard error")
-	if err := cmd.MarkFlagRequired("out"); err != nil {
-		panic(err) // the flag is defined above
-	}
 	return result.Flag(cmd)
 }
 

@@ -12,9 +12,9 @@ func TestRefusedAtOnce(t *testing.T) {
 	c := fakecluster.Start(t, 1)
 	for command, want := range map[string]string{
 		"group describe":                              "name one group: raftmq group describe GROUP",
-		"group describe a b":                          "name one group",
+		"group describe a b":                          `takes GROUP, and got "a b"`,
 		"group describe a/b":                          `group "a/b": allowed: letters`,
-		"group reset g":                               `--topic "" is required`,
+		"group reset g":                               "--topic is required",
 		"group reset g --topic t":                     "--to first, last, an offset or a time, or --shift-by",
 		"group reset g --topic t --to x":              `--to "x": allowed: first, last, an offset, or a time`,
 		"group reset g --topic t --to=-5":             "--shift-by goes back",
@@ -22,7 +22,7 @@ func TestRefusedAtOnce(t *testing.T) {
 		"group reset g --topic t --to 1 --queue=-2":   "the id of a queue",
 		"group set g --retry-max-times=-2":            "from -1 to",
 		"message get":                                 "name one message id",
-		"message find":                                `--topic "" is required`,
+		"message find":                                "--topic is required",
 		"message find k":                              "a key is given by --key",
 		"message find --topic t":                      "--key, or a time with --from and --to",
 		"message find --topic t --key k --max 0":      "1 to 10000",

@@ -7,7 +7,6 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/transport/adminclient"
-	"raftmq/transport/api"
 
 	"github.com/spf13/cobra"
 )
@@ -17,25 +16,6 @@ const completionTime = time.Second
 
 // names lists names that contain a text.
 type names func(ctx context.Context, a *adminclient.Client, match string) ([]string, error)
-
-func topicNames(ctx context.Context, a *adminclient.Client, match string) (list []string, err error) {
-	topics, _, err := a.Topics(ctx, api.ListRequest{Match: match})
-	for _, t := range topics {
-		list = append(list, t.Topic)
-	}
-	return list, err
-}
-
-func groupNames(ctx context.Context, a *adminclient.Client, match string) (list []string, err error) {
-	page, err := a.Groups(ctx, api.ListRequest{Match: match})
-	if err != nil {
-		return nil, err
-	}
-	for _, g := range page.Groups {
-		list = append(list, g.Group)
-	}
-	return list, nil
-}
 
 // completing has the shell complete the command's argument with names of the cluster, and its flags --topic and
 // --group.
@@ -50,7 +30,7 @@ func completing(cmd *cobra.Command, argument names) *cobra.Command {
 			return complete(cmd, argument, text)
 		}
 	}
-	for flag, list := range map[string]names{"topic": topicNames, "group": groupNames} {
+	for flag, list := range map[string]names{"topic": cli.TopicNames, "group": cli.GroupNames} {
 		if cmd.Flags().Lookup(flag) != nil {
 			_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, text string) ([]string,
 				cobra.ShellCompDirective) {

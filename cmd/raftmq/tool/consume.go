@@ -27,6 +27,7 @@ type consumeOptions struct {
 	tag          string
 	max          int
 	noCommit     bool
+	withoutGroup bool
 	verbose      bool
 	asJSON       bool
 	terminal     bool // bodies must not change it
@@ -36,23 +37,24 @@ func newConsumeCommand() *cobra.Command {
 	var flags cli.Flags
 	var o consumeOptions
 	cmd := &cobra.Command{
-		Use:   "consume",
+		Use:   "consume [TOPIC]",
 		Short: "Print a topic's messages",
 		Long: `Prints the bodies of a topic's messages as they arrive, one per line. It stops after --max messages,
 when no message has arrived for --timeout, or when it is interrupted. It starts at the group's
 offsets and commits them for the messages that it has printed. It reads all queues and does not
-share them with other consumers of the group.
+share them with other consumers of the group. Without --group it starts at --from, and stores nothing.
 
 Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json, a body
 that is not UTF-8 is also given byte for byte in the field bodyBase64; the field body then has
 U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
-		Example: `  raftmq consume --topic greetings --group readers --from first
+		Example: `  raftmq consume greetings
+  raftmq consume --topic greetings --group readers --from first
   raftmq consume --topic greetings --group readers --tag 'en || fr' --max 10 --timeout 5s
   raftmq consume --topic greetings --group readers --json | jq -r .body
   raftmq consume --topic images --group readers --json --max 1 | jq -r .bodyBase64 | base64 -d`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := o.validate(); err != nil {
+		Args: o.topicOnce,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.complete(args); err != nil {
 				return err
 			}
 			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
@@ -65,14 +67,14 @@ U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
 	}
 	flags.Register(cmd, 0, "stop when no message has arrived for this long; 0 means no limit")
 	fs := cmd.Flags()
-	fs.StringVar(&o.topic, "topic", "", "`topic` to read")
+	fs.StringVar(&o.topic, "topic", "", "`topic` to read, instead of the argument")
 	fs.StringVar(&o.group, "group", "", "consumer `group` whose offsets are used")
 	fs.StringVar(&o.from, "from", cli.FromFirst,
-		"where to begin in queues in which the group has no offset: first or last")
+		"where to begin in queues in which the group has no offset: first (earliest) or last (latest)")
 	fs.StringVar(&o.tag, "tag", "*", "`tags` to read, separated by ||; * reads all")
 	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets, and don't create the group")
 	o.outputFlags(fs)
-	return completing(cmd, nil)
+	return completing(cmd, cli.TopicNames)
 }
 
 // outputFlags adds the flags that "tail" has too.
@@ -82,20 +84,42 @@ func (o *consumeOptions) outputFlags(fs *pflag.FlagSet) {
 	fs.BoolVar(&o.asJSON, "json", false, "print a JSON object for each message")
 }
 
-func (o *consumeOptions) validate() error {
-	var errs []error
-	if err := checkTopic(o.topic); err != nil {
-		errs = append(errs, err)
+// topicOnce checks the arguments of a command that takes its topic as the argument or from --topic.
+func (o *consumeOptions) topicOnce(cmd *cobra.Command, args []string) error {
+	switch {
+	case len(args) == 0:
+		return nil // The environment may still give --topic.
+	case o.topic != "":
+		return fmt.Errorf("name the topic once: as the argument %q, or with --topic %q", args[0], o.topic)
 	}
+	return topicArgument(cmd, args)
+}
+
+// takeTopic follows topicOnce, when the environment has been read.
+func (o *consumeOptions) takeTopic(args []string) error {
+	if len(args) > 0 {
+		o.topic = args[0]
+	}
+	if o.topic == "" {
+		return errors.New("name one topic: give TOPIC as the argument, or with --topic")
+	}
+	return checkTopic(o.topic)
+}
+
+// complete checks the options, and fills in what follows from them.
+func (o *consumeOptions) complete(args []string) error {
+	errs := []error{o.takeTopic(args)}
 	if o.group == "" {
-		errs = append(errs, setting.FlagError("group", o.group, "is required"))
-	} else if err := adminclient.CheckName(o.group, remoting.MaxGroupLen); err != nil {
+		o.withoutGroup = true
+		o.noCommit = true
+		o.group = adminclient.PullGroup
+	}
+	if err := adminclient.CheckName(o.group, remoting.MaxGroupLen); err != nil {
 		errs = append(errs, setting.FlagError("group", o.group, err.Error()))
 	}
-	if o.from != cli.FromFirst && o.from != cli.FromLast {
-		errs = append(errs, setting.FlagError("from", o.from, "allowed: first and last"))
-	}
-	return errors.Join(append(errs, o.validateOutput())...)
+	from, err := cli.ParseFrom(o.from)
+	o.from = from
+	return errors.Join(append(errs, err, o.validateOutput())...)
 }
 
 func (o *consumeOptions) validateOutput() error {

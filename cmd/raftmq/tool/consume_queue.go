@@ -57,8 +57,13 @@ func (r *queueReader) request(code int32, ext ...string) *remoting.Command {
 
 // findOffset asks for the group's offset, and for an end of the queue when it has none.
 func (r *queueReader) findOffset(ctx context.Context, from string) error {
-	offset, err := r.askOffset(ctx, remoting.RequestQueryConsumerOffset)
-	missing := cli.AnsweredWith(err, remoting.ResponseQueryNotFound)
+	var offset int64
+	var err error
+	missing := r.p.o.withoutGroup
+	if !missing {
+		offset, err = r.askOffset(ctx, remoting.RequestQueryConsumerOffset)
+		missing = cli.AnsweredWith(err, remoting.ResponseQueryNotFound)
+	}
 	if missing {
 		code := remoting.RequestGetMinOffset
 		if from == cli.FromLast {
@@ -79,7 +84,7 @@ func (r *queueReader) findOffset(ctx context.Context, from string) error {
 func (r *queueReader) askOffset(ctx context.Context, code int32) (int64, error) {
 	// Otherwise a broker answers 0 for a queue of which it still has all messages, whatever --from says.
 	resp, err := r.p.s.Cluster.InvokeRepeated(ctx, r.request(code, "setZeroIfNotFound", "false"))
-	what := fmt.Sprintf("%s of queue %d of %s", remoting.RequestCodeName(code), r.id, r.p.o.topic)
+	what := fmt.Sprintf("read an offset of queue %d of %s", r.id, r.p.o.topic)
 	if resp, err = cli.Invoked(what, resp, err); err != nil {
 		return 0, err
 	}

@@ -80,11 +80,11 @@ whole message.`,
 			found = append(found[max(0, len(found)+1-most):], d)
 			return nil
 		})
-		return found, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
+		return found, err
 	}, writeDeadLetters)
 	cmd.Flags().IntVar(&most, "max", most, "show at most this `number` of dead letters")
 	o.register(cmd)
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 func writeDeadLetters(out io.Writer, found []adminclient.DeadLetter) error {
@@ -113,7 +113,7 @@ func reachDeadLetters(
 	a := adminclient.New(s.Cluster)
 	return a, s.Begin(ctx, timeout, func(ctx context.Context) error {
 		_, _, err := a.DeadLetters().Queues(ctx, group)
-		return withHint(err, adminclient.ErrNoGroup, "raftmq group list")
+		return err
 	})
 }
 
@@ -148,7 +148,7 @@ func newDLQExportCommand() *cobra.Command {
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying to reach the cluster")
 	o.register(cmd)
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 func exportDeadLetters(

@@ -76,7 +76,7 @@ func (o *settleOptions) command(cmd *cobra.Command, verb string) *cobra.Command 
 	fs.Int64Var(&o.most, "max", 0, verb+" at most this `number` of dead letters, the oldest; 0 means no limit")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print how many dead letters are selected, and change nothing")
 	fs.BoolVar(&o.asJSON, "json", false, "print JSON")
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 func (o *settleOptions) validate(cmd *cobra.Command) error {

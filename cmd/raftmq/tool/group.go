@@ -3,7 +3,6 @@ package tool
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -24,8 +23,10 @@ func newGroupCommand() *cobra.Command {
 		Use:   "group",
 		Short: "List, describe, reset, change and delete consumer groups",
 	}, newGroupListCommand(), newGroupDescribeCommand(), newGroupResetCommand(), newGroupSetCommand(),
-		newGroupModeCommand(), newGroupDeleteCommand())
-	cmd.AddCommand(inFlightCommands()...)
+		cli.NeedsTopic(newGroupModeCommand()), newGroupDeleteCommand())
+	for _, sub := range inFlightCommands() {
+		cmd.AddCommand(cli.NeedsGroup(sub))
+	}
 	return cmd
 }
 
@@ -110,9 +111,9 @@ that consumers sent back, and %RETRY%GROUP_TOPIC those that they popped and did 
 		Args: groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (*adminclient.Group, error) {
 		g, err := a.Group(ctx, args[0])
-		return g, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
+		return g, err
 	}, writeGroup)
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 // groupArgument accepts one name of a group.
@@ -125,21 +126,16 @@ func topicArgument(cmd *cobra.Command, args []string) error {
 }
 
 func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
-	if len(args) != 1 {
+	if len(args) > 1 {
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	if len(args) == 0 || args[0] == "" {
 		return fmt.Errorf("name one %s: %s %s", what, cmd.CommandPath(), strings.ToUpper(what))
 	}
 	if err := adminclient.CheckName(args[0], limit); err != nil {
 		return fmt.Errorf("%s %q: %w", what, args[0], err)
 	}
 	return nil
-}
-
-// withHint adds to an error of a kind the command that shows what there is.
-func withHint(err, kind error, command string) error {
-	if errors.Is(err, kind) {
-		return fmt.Errorf("%w; %s lists the existing ones", err, command)
-	}
-	return err
 }
 
 func writeGroup(out io.Writer, g *adminclient.Group) error {
@@ -292,7 +288,7 @@ terminal, the command says what would be lost and asks first.`,
 			look := func(ctx context.Context, a *adminclient.Client) (cli.Question, error) {
 				g, err := a.Group(ctx, args[0])
 				if err != nil {
-					return cli.Question{}, withHint(err, adminclient.ErrNoGroup, "raftmq group list")
+					return cli.Question{}, err
 				}
 				if len(g.Members) > 0 && !force {
 					return cli.Question{}, fmt.Errorf("group %s has %s online: stop them first, or use --force",
@@ -317,5 +313,5 @@ terminal, the command says what would be lost and asks first.`,
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
-	return completing(cli.Confirming(result.Flag(cmd)), groupNames)
+	return completing(cli.Confirming(result.Flag(cmd)), cli.GroupNames)
 }

@@ -44,7 +44,7 @@ which wait for it. Of a queue that is pulled in order, the list has the message 
 	cmd.Flags().StringVar(&from, "from", "", "continue a list at this `page`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
 	setting.NotFromEnv(cmd.Flags(), "client", "from")
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 func writeInFlight(out io.Writer, list adminclient.InFlightPage, client string) error {
@@ -104,7 +104,7 @@ with them. The consumer is not stopped, but its acknowledgement is too late.`,
 	cmd.Flags().StringVar(&req.ID, "id", "", idUsage)
 	cmd.Flags().StringVar(&req.Client, "client", "", "release all messages that the client with this `id` has")
 	setting.NotFromEnv(cmd.Flags(), "id", "client")
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 const idUsage = "the message's `id`, as a client or \"raftmq group in-flight\" shows it"
@@ -122,7 +122,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {
 		req.Group = args[0]
 		if req.ID == "" {
-			return api.Intervened{}, setting.FlagError("id", req.ID, "is required")
+			return api.Intervened{}, setting.Required("id", "an id that raftmq group in-flight shows")
 		}
 		return a.InFlight().DeadLetter(ctx, req)
 	}, func(out io.Writer, done api.Intervened) error {
@@ -134,7 +134,7 @@ is pulled in order. Later messages of its message group that a consumer has are 
 	})
 	cmd.Flags().StringVar(&req.ID, "id", "", idUsage)
 	setting.NotFromEnv(cmd.Flags(), "id")
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 // writeInterventions adds to a trace what operators have done with its message.

@@ -35,6 +35,9 @@ The group's retries reach its consumers in either mode.`,
 			return groupArgument(cmd, args[:1])
 		},
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (m groupMode, err error) {
+		if err := checkTopic(topic); err != nil {
+			return m, err
+		}
 		if len(args) == 1 {
 			m.RequestMode, err = a.Mode(ctx, args[0], topic)
 			return m, err
@@ -44,8 +47,7 @@ The group's retries reach its consumers in either mode.`,
 		return m, err
 	}, showGroupMode)
 	cmd.Flags().StringVar(&topic, "topic", "", "the `topic` to which the mode applies")
-	_ = cmd.MarkFlagRequired("topic")
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 
 // groupMode is the result of the command.

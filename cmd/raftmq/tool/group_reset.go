@@ -56,14 +56,14 @@ On a terminal, a reset that skips messages says how many and asks first.`,
 	fs := cmd.Flags()
 	fs.BoolVar(&o.asJSON, "json", false, "print JSON")
 	fs.StringVar(&o.topic, "topic", "", "`topic` in which to reset the group")
-	fs.StringVar(&o.to, "to", "", "where to resume: first, last, an offset or a `time`")
+	fs.StringVar(&o.to, "to", "", "where to resume: first (earliest), last (latest), an offset or a `time`")
 	fs.Int64Var(&o.shiftBy, "shift-by", 0, "move forward by this number of `messages`, or back if it is negative")
 	fs.Int32Var(&o.queue, "queue", -1, "reset only the queue with this `id`; -1 means all queues")
 	fs.StringVar(&o.broker, "broker-group", "", "reset only the queues in the broker group with this `name`")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print what would change, and change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"first", "last"},
 		cobra.ShellCompDirectiveNoFileComp))
-	return completing(cli.Confirming(cmd), groupNames)
+	return completing(cli.Confirming(cmd), cli.GroupNames)
 }
 
 func (o *resetOptions) run(cmd *cobra.Command, group string) error {
@@ -77,8 +77,7 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 		if r, err = a.Offsets().PlanReset(ctx, group, o.topic, o.queue, to); err == nil {
 			err = r.Narrow(o.broker, o.queue >= 0)
 		}
-		return withHint(withHint(err, adminclient.ErrNoGroup, "raftmq group list"), adminclient.ErrNoTopic,
-			"raftmq topic list")
+		return err
 	}); err != nil {
 		return err
 	}
@@ -132,7 +131,7 @@ func (o *resetOptions) target(cmd *cobra.Command, now time.Time) (to adminclient
 
 func checkTopic(name string) error {
 	if name == "" {
-		return setting.FlagError("topic", name, "is required")
+		return setting.Required("topic", "the name of a topic")
 	}
 	if err := adminclient.CheckName(name, remoting.MaxTopicLen); err != nil {
 		return setting.FlagError("topic", name, err.Error())

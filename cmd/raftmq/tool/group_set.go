@@ -53,7 +53,7 @@ created. Clients create their groups automatically unless the cluster runs with
 			orderText(is.SubscriptionGroupConfig)+retryDelaysText(is.SubscriptionGroupConfig)+others))
 	})
 	flags = addSettingFlags(cmd, settings.OfGroups, settings.NewGroup(""))
-	return completing(cmd, groupNames)
+	return completing(cmd, cli.GroupNames)
 }
 func orderText(s *remoting.SubscriptionGroupConfig) (text string) {
 	if s.ConsumeMessageOrderly != nil && *s.ConsumeMessageOrderly {

@@ -25,7 +25,7 @@ func newMessageCommand() *cobra.Command {
 	return cli.Parent(&cobra.Command{
 		Use:   "message",
 		Short: "Get, find and trace stored messages",
-	}, newMessageGetCommand(), newMessageFindCommand(), newMessageTraceCommand())
+	}, cli.NeedsTopic(newMessageGetCommand()), newMessageFindCommand(), cli.NeedsTopic(newMessageTraceCommand()))
 }
 
 const idHelp = `The id is either the one in a client's send result (msgId, the property UNIQ_KEY) or the broker's
@@ -33,7 +33,10 @@ own (offsetMsgId). A client's id is looked up in the topic that --topic names. W
 topics are searched if the cluster has at most 1000.`
 
 func idArgument(cmd *cobra.Command, args []string) error {
-	if len(args) != 1 || strings.TrimSpace(args[0]) == "" {
+	if len(args) > 1 {
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	if len(args) == 0 || strings.TrimSpace(args[0]) == "" {
 		return fmt.Errorf("name one message id: %s ID", cmd.CommandPath())
 	}
 	return nil
@@ -45,7 +48,8 @@ func explained(err error) error {
 	case errors.Is(err, adminclient.ErrNeedTopic):
 		return fmt.Errorf("%w: give --topic", err)
 	case errors.Is(err, adminclient.ErrNoMessage):
-		return fmt.Errorf("%w: it may have expired, or belong to another cluster", err)
+		return fmt.Errorf("%w: it may have expired, or belong to another cluster; raftmq message find searches by "+
+			"key and time", err)
 	}
 	return err
 }
@@ -167,7 +171,7 @@ id. --from finds the first messages that were stored at or after a time. Times a
 		} else {
 			f.messages, f.more, err = a.Messages().ByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
 		}
-		return f, withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
+		return f, err
 	}, func(out io.Writer, f found) error {
 		if len(f.messages) == 0 {
 			return result.Wrote(fmt.Fprintln(out, "no message found"))

@@ -12,8 +12,11 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/suggest"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
 )
@@ -76,7 +79,6 @@ func newProduceCommand() *cobra.Command {
 	fs.DurationVar(&o.delay, "delay", 0, "deliver each message this long after it is stored")
 	fs.StringVar(&o.at, "at", "", "deliver the messages at this `time`, such as 18:30 or 2027-03-01T08:00:00Z")
 	fs.StringVar(&o.priority, "priority", "", "`level` of the messages in a priority topic; 0 is the lowest")
-	cmd.MarkFlagsMutuallyExclusive("delay", "at", "priority")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false,
 		"print where each message went: queue, offset, message id, and the recall handle of a timer message")
 	fs.StringVar(&o.input, "input", inputLines, "`format` of a line: lines (it is the body) or json")
@@ -88,6 +90,13 @@ func newProduceCommand() *cobra.Command {
 }
 
 func (o *produceOptions) run(cmd *cobra.Command, flags *cli.Flags, args []string) error {
+	if o.topic == "" && len(args) > 0 && args[0] != "-" && record.ValidTopic(args[0]) {
+		return fmt.Errorf("the argument is a file whose lines are sent; to send to topic %s, write --topic %s",
+			args[0], suggest.Word(args[0]))
+	}
+	if err := setting.Exclusive(cmd, "delay", "at", "priority"); err != nil {
+		return err
+	}
 	properties, err := o.propertiesText()
 	switch {
 	case err != nil:
@@ -110,8 +119,20 @@ func (o *produceOptions) run(cmd *cobra.Command, flags *cli.Flags, args []string
 		p := newLineProducer(s, o, properties, flags.Timeout, cmd.OutOrStdout())
 		err := p.run(ctx, in)
 		p.report()
-		return err
+		return o.namingDelay(err)
 	})
+}
+
+// namingDelay adds --delay or --at to the refusal of a message, because the broker knows only the property.
+func (o *produceOptions) namingDelay(err error) error {
+	if !cli.AnsweredWith(err, remoting.ResponseMessageIllegal) || o.delay == 0 && o.at == "" {
+		return err
+	}
+	flag := "--at " + o.at
+	if o.delay > 0 {
+		flag = "--delay " + quantity.FormatDuration(o.delay)
+	}
+	return fmt.Errorf("%w\nthe message has %s; raftmq config get timer-max-delay shows the limit", err, flag)
 }
 
 // propertiesText puts the flags into the wire's form.

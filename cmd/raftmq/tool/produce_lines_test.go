@@ -94,7 +94,7 @@ func TestProduceNamesTheLine(t *testing.T) {
 		Remark: "too large",
 	}})
 	_, errOut, err := runTool(t, "a\nb\nc\n\nbad\nd\ne\n", "produce", "--topic", "t", "--name-servers="+c.Addrs())
-	if err == nil || !strings.HasPrefix(err.Error(), "line 5: send to t: MESSAGE_ILLEGAL (code 13): too large") ||
+	if err == nil || !strings.HasPrefix(err.Error(), "line 5: send to t: too large") ||
 		errOut != "3 messages sent to t, 1 empty line skipped\n" {
 		t.Errorf("%v, %q", err, errOut)
 	}

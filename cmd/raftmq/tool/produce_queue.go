@@ -13,6 +13,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/commitlog/record"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -36,11 +37,11 @@ type brokerQueue struct {
 func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (queues []brokerQueue, err error) {
 	most := cli.MaxTopicQueues
 	route, err := cli.RouteWithRetry(ctx, cluster, topic)
-	if cli.AnsweredWith(err, remoting.ResponseTopicNotExist) {
+	if errors.Is(err, adminclient.ErrNoTopic) {
 		missing := err
 		most = 4
-		if route, err = cli.RouteWithRetry(ctx, cluster, record.AutoCreateTopic); cli.AnsweredWith(err,
-			remoting.ResponseTopicNotExist) {
+		route, err = cli.RouteWithRetry(ctx, cluster, record.AutoCreateTopic)
+		if errors.Is(err, adminclient.ErrNoTopic) {
 			return nil, missing
 		}
 	}

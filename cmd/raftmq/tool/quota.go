@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
@@ -65,9 +66,12 @@ func writeQuotas(out io.Writer, quotas []api.QuotaUse) error {
 }
 
 // quotaArgument checks the name, which is the only argument.
-func quotaArgument(_ *cobra.Command, args []string) error {
-	if len(args) != 1 {
-		return fmt.Errorf("one name is expected, not %d; put a name with * in quotes", len(args))
+func quotaArgument(cmd *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return cobra.ExactArgs(1)(cmd, args)
+	}
+	if len(args) > 1 {
+		return fmt.Errorf("give one name, not %.80q; put a name with * in quotes", strings.Join(args, " "))
 	}
 	return command.Quota{Name: args[0], MaxQueues: 1}.Check()
 }
@@ -131,7 +135,7 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 				fmt.Fprintf(cmd.ErrOrStderr(), "raftmq: the quota is set, but its use is not known: %v\n", err)
 			}
 			return q, nil
-		}, func(out io.Writer, q api.QuotaUse) error { return writeQuotas(out, []api.QuotaUse{q}) }), topicNames)
+		}, func(out io.Writer, q api.QuotaUse) error { return writeQuotas(out, []api.QuotaUse{q}) }), cli.TopicNames)
 }
 
 func newQuotaDeleteCommand() *cobra.Command {

@@ -49,17 +49,10 @@ among the newest 5000; "raftmq message find" searches older ones.`,
 		Example: `  raftmq tail orders
   raftmq tail orders --tag 'paid || refunded' --text 4711 --verbose
   raftmq tail orders --last 0 --json | jq .keys`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 && o.topic != "" {
-				return checkTopic(o.topic)
-			} else if o.topic != "" {
-				return errors.New("name the topic once: as the argument, or with --topic")
-			}
-			return topicArgument(cmd, args)
-		},
+		Args: o.topicOnce,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				o.topic = args[0]
+			if err := o.takeTopic(args); err != nil {
+				return err
 			}
 			if o.last < 0 || o.last > maxLast {
 				return setting.FlagError("last", o.last, fmt.Sprint("allowed: 0 to ", maxLast))
@@ -81,7 +74,7 @@ among the newest 5000; "raftmq message find" searches older ones.`,
 	fs.IntVar(&o.last, "last", 10, "begin with this `number` of messages that are stored already")
 	filterFlags(fs, &o.filter)
 	o.outputFlags(fs)
-	return completing(cmd, topicNames)
+	return completing(cmd, cli.TopicNames)
 }
 
 func (o *tailOptions) run(ctx context.Context, p *printer) error {
@@ -89,7 +82,7 @@ func (o *tailOptions) run(ctx context.Context, p *printer) error {
 	var newest *adminclient.Newest
 	if err := p.s.Begin(ctx, time.Minute, func(ctx context.Context) (err error) {
 		newest, err = a.Messages().Newest(ctx, o.topic, nil, o.last, o.filter.Matches)
-		return withHint(err, adminclient.ErrNoTopic, "raftmq topic list")
+		return err
 	}); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package tool
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 
 	"github.com/spf13/cobra"
 )
@@ -21,7 +23,7 @@ func newTimerCommand() *cobra.Command {
 		Short: "List and recall timer messages",
 		Long: `A timer message waits until the time that its producer has chosen. "raftmq produce" sends one with
 --delay or --at.`,
-	}, newTimerListCommand(), newTimerRecallCommand())
+	}, cli.NeedsTopic(newTimerListCommand()), cli.NeedsTopic(newTimerRecallCommand()))
 }
 
 func newTimerListCommand() *cobra.Command {
@@ -95,6 +97,9 @@ func newTimerRecallCommand() *cobra.Command {
 			return recalled{}, err
 		}
 		key, err := a.Timers().Recall(ctx, topic, args[0])
+		if _, refused := errors.AsType[*client.Refusal](err); refused {
+			err = fmt.Errorf("handle %q: %w; raftmq timer list --handles shows the handles", args[0], err)
+		}
 		return recalled{topic, key}, err
 	}, func(out io.Writer, r recalled) error {
 		return result.Wrote(fmt.Fprintf(out, "message %s of topic %s will not be delivered\n",

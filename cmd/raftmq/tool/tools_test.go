@@ -227,7 +227,7 @@ func TestProduceErrors(t *testing.T) {
 		Remark: "the message body size over max value\nmore",
 	})
 	_, errOut, err := runTool(t, "a\nb\n", "produce", "--topic", "t", "--name-servers="+c.Addrs())
-	if want := "line 1: send to t: MESSAGE_ILLEGAL (code 13): the message body size over max value"; err == nil ||
+	if want := "line 1: send to t: the message body size over max value"; err == nil ||
 		err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
@@ -238,13 +238,13 @@ func TestProduceErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"produce"}, `--topic "" is required`},
+		{[]string{"produce"}, "--topic is required"},
 		{[]string{"produce", "--topic", "t", "--property", "x"}, `--property "x": allowed: name=value`},
 		{[]string{"produce", "--topic", "t", "--tag", "a\x01b"}, "separators"},
 		{[]string{"produce", "--topic", "t", "--name-servers", "localhost"},
 			`--name-servers "localhost" is not a host:port`},
 		{[]string{"produce", "--topic", "t", "--name-servers", ";"}, `--name-servers ";"`},
-		{[]string{"consume", "--topic", "t"}, `--group "" is required`},
+		{[]string{"consume", "t", "--topic", "u"}, "name the topic once"},
 		{[]string{"consume", "--topic", "t", "--group", "a b"},
 			`--group "a b": allowed: letters, digits and % | _ -`},
 		{[]string{"consume", "--topic", "t", "--group", strings.Repeat("g", 256)},
@@ -252,7 +252,7 @@ func TestProduceErrors(t *testing.T) {
 		{[]string{"consume", "--topic", "a/b", "--group", "g"},
 			`--topic "a/b": allowed: letters, digits and % | _ -`},
 		{[]string{"consume", "--topic", "t", "--group", "g", "--from", "middle"},
-			`--from "middle": allowed: first and last`},
+			`--from "middle": allowed: first (or earliest) and last (or latest)`},
 		{[]string{"consume", "--topic", "t", "--group", "g", "-v", "--json"}, "--verbose contradicts --json"},
 		{[]string{"topic", "create", "t", "--queues", "-1"}, `--queues "-1": allowed: a whole number from 0 to 65535`},
 		{[]string{"topic", "create", "t", "--perm", "x"}, `--perm "x": allowed: rw, r, w, none`},

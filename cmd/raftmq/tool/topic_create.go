@@ -45,7 +45,7 @@ can be repeated.`,
   raftmq topic set orders --read-queue-nums 4
   raftmq topic set orders --on a,b --pause`,
 	}, adminclient.TopicChange{Exists: true})
-	return completing(cmd, topicNames)
+	return completing(cmd, cli.TopicNames)
 }
 
 // changingTopic is a run of topic create or topic set.
@@ -170,6 +170,7 @@ func (c *changingTopic) store(ctx context.Context, a *adminclient.Client) (chang
 
 // failed says what has failed, and which flag is the cause.
 func (c *changingTopic) failed(err error) error {
+	err = orReserved(c.change.Topic, err)
 	switch {
 	case errors.Is(err, adminclient.ErrNoTopic), errors.Is(err, adminclient.ErrPlacement):
 		return err // It names the topic.

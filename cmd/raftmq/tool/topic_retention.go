@@ -61,7 +61,7 @@ wait for their time or their transaction still arrive. On a terminal, the comman
 		p, err := a.Purge(ctx, args[0], true)
 		return cli.Question{Loss: purgeText(p, "would lose", "would lose"), Action: "Purge topic " + args[0]}, err
 	})
-	return completing(result.Flag(cmd), topicNames)
+	return completing(result.Flag(cmd), cli.TopicNames)
 }
 
 // purgeText says what a topic and its groups lose, with a verb for each.

@@ -176,7 +176,7 @@ func deleteShare(cmd *cobra.Command, flags *cli.Flags, topic, broker string) err
 	loss := "The " + what + " is in use:\n  " + strings.Join(held, "\n  ")
 	switch {
 	case err != nil:
-		return fmt.Errorf("delete the %s: %w", what, withHint(err, adminclient.ErrNoTopic, "raftmq topic list"))
+		return fmt.Errorf("delete the %s: %w", what, err)
 	case len(held) == 0 || cmd.Flag("yes").Value.String() == "true":
 	case !cli.WillAsk(cmd):
 		return fmt.Errorf("%s\nnothing was deleted; --yes deletes the share anyway", loss)

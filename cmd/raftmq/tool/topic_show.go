@@ -207,7 +207,7 @@ last minute.`,
 		Args: topicArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (*topicDescription, error) {
 		return describeTopic(ctx, a, args[0])
-	}, writeDescription), topicNames)
+	}, writeDescription), cli.TopicNames)
 }
 
 func describeTopic(ctx context.Context, a *adminclient.Client, topic string) (*topicDescription, error) {
@@ -326,8 +326,7 @@ or waits, the command asks, or needs --yes.`,
 			}
 			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 				if err := a.DeleteTopic(ctx, args[0]); err != nil {
-					return fmt.Errorf("delete topic %s: %w", args[0],
-						withHint(err, adminclient.ErrNoTopic, "raftmq topic list"))
+					return fmt.Errorf("delete topic %s: %w", args[0], orReserved(args[0], err))
 				}
 				result.Set(cmd.OutOrStdout(), result.Fields{"deleted": args[0]})
 				_, err := fmt.Fprintf(cmd.OutOrStdout(), "topic %s deleted\n", args[0])
@@ -343,7 +342,7 @@ or waits, the command asks, or needs --yes.`,
 		}
 		return topicLoss(ctx, a, args[0])
 	})
-	return completing(result.Flag(cmd), topicNames)
+	return completing(result.Flag(cmd), cli.TopicNames)
 }
 
 func writeAttributes(out io.Writer, a adminclient.Attributes) {

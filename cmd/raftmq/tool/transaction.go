@@ -3,6 +3,7 @@ package tool
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -111,7 +112,9 @@ func changingTransaction(action string, cmd *cobra.Command) *cobra.Command {
 	var flags cli.Flags
 	var asJSON bool
 	change := api.TransactionChange{Action: action}
-	cmd.Use, cmd.Args = action+" ID", cobra.ExactArgs(1)
+	cmd.Use = action + " ID"
+	cmd.Args = cobra.ExactArgs(1)
+	cli.NeedsTopic(cmd)
 	cmd.Example = "  raftmq transaction " + action + " --topic orders C000020200002694000000000001F3A0"
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := checkTopic(change.Topic); err != nil {
@@ -128,7 +131,10 @@ func changingTransaction(action string, cmd *cobra.Command) *cobra.Command {
 		return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
 			done, err := a.Transactions().Change(ctx, change)
 			if err != nil {
-				return withHint(err, adminclient.ErrNoTransaction, "raftmq transaction list")
+				if errors.Is(err, adminclient.ErrNoTransaction) {
+					return fmt.Errorf("%w; raftmq transaction list shows the transactions", err)
+				}
+				return err
 			} else if asJSON {
 				return result.WriteJSON(cmd.OutOrStdout(), done)
 			}
