@@ -16,6 +16,8 @@ import (
 	"raftmq/fsm/command"
 )
 
+//go:generate go test -run TestTheManualListsAllSettings -update
+
 // Setting is a row of a Table.
 type Setting[T any] struct {
 	// Key is the name of the flag, and the key in a file. JSON is the name in the HTTP API.
