@@ -141,7 +141,7 @@ func (t Table[C]) Page() string {
 // changes lacks AtRestart, which the page states once.
 var changes = map[When]string{
 	WhileRunning: "with a restart, or on all nodes at once with `raftmq config set`",
-	Never:        "never; it is fixed when the cluster is bootstrapped and must be equal on all nodes",
+	Never:        "never; it is fixed at bootstrap and must be equal on all nodes of a broker group",
 }
 
 func code(value, text string) string {
