@@ -45,7 +45,7 @@ func TestWorkOutlastsARestore(t *testing.T) {
 func TestWorkOutlastsApply(t *testing.T) {
 	c := startPairs(t, "a")
 	w := c.beginWork()
-	c.refusesFile(strings.Replace(w.file, "queues: 3", "queues: 2", 1), "", "queues 2 to 2 hold 1 mess")
+	c.refusesFile(strings.Replace(w.file, "queues: 3", "queues: 2", 1), "", "queues 2 to 2 on a hold 1 mess")
 	c.refusesFile("groups: {}", "--prune", "group g .* has consumers online")
 	w.file = strings.NewReplacer("queues: 3", "queues: 4", "queues: 2", "queues: 1", "FIFO}", "FIFO, retention: 2d}",
 		"30m", "20m", "times: 3", "times: 4", "2000}", "2000, max-queues: 1}").Replace(w.file)

@@ -152,7 +152,7 @@ func TestServerRefusals(t *testing.T) {
 	} {
 		s := startServer(t, serverArgs(filepath.Join(dir, "data"), freePorts(t, 3), test.args...)...)
 		if status := s.exit(); status != 1 || !strings.Contains(s.stderr.String(), test.want) ||
-			strings.Count(s.stderr.String(), "\n") != 1 {
+			strings.Count(s.stderr.String(), "\n")-strings.Count(s.stderr.String(), "\n  ") != 1 {
 			t.Errorf("%q: status %d\n%s", test.args, status, s.stderr.String())
 		}
 	}

@@ -212,7 +212,7 @@ func TestStandbyNameByTopic(t *testing.T) {
 	c.run("topic", "create", "plain", "--queues", "2")
 	c.await("the choice ends with its topic", func() bool { return len(c.clusterTable().BrokerAddrTable) == 1 })
 	if _, _, err := runRaftmq(t, "", "topic", "set", "plain", "--standby=sometimes", "--name-servers",
-		loopback(c.ports[0])); err == nil || !strings.Contains(err.Error(), "true, false or auto") {
+		loopback(c.ports[0])); err == nil || !strings.Contains(err.Error(), "true or false, or auto") {
 		t.Errorf("a value that is none: %v", err)
 	}
 }

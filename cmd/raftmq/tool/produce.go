@@ -132,7 +132,7 @@ func (o *produceOptions) namingDelay(err error) error {
 	if o.delay > 0 {
 		flag = "--delay " + quantity.FormatDuration(o.delay)
 	}
-	return fmt.Errorf("%w\nthe message has %s; raftmq config get timer-max-delay shows the limit", err, flag)
+	return fmt.Errorf("%w\nthe message has %s; if that is too far ahead, choose an earlier time", err, flag)
 }
 
 // propertiesText puts the flags into the wire's form.
