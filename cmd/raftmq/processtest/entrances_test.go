@@ -89,6 +89,7 @@ func (s shell) exportedEntry(kind, name string) map[string]any {
 type settingCase struct{ key, value, stored, refusal string }
 
 func TestAllEntrancesTakeTheSameValues(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	t.Parallel()
 	s := newShell(t)
 	s.run("", "topic create orders")

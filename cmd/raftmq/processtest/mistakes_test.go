@@ -15,6 +15,7 @@ import (
 	"raftmq/cmd/raftmq/app"
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
+	"raftmq/scripts/testkit"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -90,6 +91,7 @@ type mistakes struct {
 // TestEveryCommandExplainsMistakes gives each command, argument and flag a missing, a misspelled and a too large value.
 // The error must name what was typed and say what to do, in the user's words.
 func TestEveryCommandExplainsMistakes(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	n := startSecuredNode(t)
 	t.Chdir(n.dir)
 	t.Setenv("RAFTMQ_CONTEXTS_FILE", n.path("contexts.yaml"))
