@@ -87,10 +87,17 @@ func (p *startPart) drop(match func(topic, group string) bool) {
 }
 
 // trim forgets the starts that the log no longer has. One with a time stays, because other logs may reach further back.
-func (p *startPart) trim(minOffset int64) {
+// A start in a retry topic stays until that topic is deleted. It shows that a deleted consumer group has shared the
+// topic, and retries of that group may have arrived after the start.
+func (p *startPart) trim(minOffset int64, level command.Level) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.starts, func(_ offsetKey, s beginning) bool { return s.phyOffset <= minOffset && s.millis == 0 })
+	maps.DeleteFunc(p.starts, func(k offsetKey, s beginning) bool {
+		if level >= command.LevelFormerReaders && strings.HasPrefix(k.topic, record.RetryPrefix) {
+			return false
+		}
+		return s.phyOffset <= minOffset && s.millis == 0
+	})
 }
 
 func (p *startPart) Commands() command.Handlers { return nil } // a commit concerns other parts too
