@@ -40,6 +40,7 @@ type Conn struct {
 	local  netip.AddrPort
 
 	external bool // it was accepted at an external port
+	relayed  atomic.Pointer[Relayed]
 
 	out     outbox
 	done    chan struct{} // closed when the socket is
@@ -107,7 +108,15 @@ func addrPort(a net.Addr) netip.AddrPort {
 func (c *Conn) ID() uint64 { return c.id }
 
 // RemoteAddr is the address of the peer, or that of its client if it is one of Config.Proxies.
-func (c *Conn) RemoteAddr() netip.AddrPort { return c.remote }
+func (c *Conn) RemoteAddr() netip.AddrPort {
+	if relayed := c.Relayed(); relayed != nil {
+		return netip.AddrPortFrom(c.remote.Addr(), relayed.ClientPort)
+	}
+	return c.remote
+}
+
+// External reports whether the connection was accepted at an external port.
+func (c *Conn) External() bool { return c.external }
 
 // LocalAddr is the address the client connected to.
 func (c *Conn) LocalAddr() netip.AddrPort { return c.local }
@@ -360,7 +369,7 @@ func (c *Conn) dispatch(cmd *remoting.Command) error {
 		Opaque:    cmd.Opaque,
 		Version:   cmd.Version,
 		Serialize: cmd.Serialize,
-		OneWay:    cmd.IsOneWay(),
+		OneWay:    cmd.IsOneWay() && c.Relayed() == nil,
 		External:  c.external || cmd.IsExternal(),
 	}
 	if !answer.OneWay {

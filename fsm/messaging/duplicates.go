@@ -106,11 +106,15 @@ func (d *duplicates) leaderChanged(last, now raftnode.State) {
 
 // takes reports whether m is a duplicate, which is then answered instead of being proposed. After false and no error,
 // settle must follow. sent are the properties as the client has given them. Sends to retry and dead letter topics
-// keep the key of their original and are never checked.
+// keep the key of their original and are checked only if a gateway repeats them.
 func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 	window := d.s.tables.DedupWindow(m.topic)
 	m.claim, m.usedKey = 0, 0
 	m.NeedsID = window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
+	d.expect(m.Options.Unanswered)
+	if m.Options.Unanswered != nil && record.OfGroup(m.topic) {
+		return d.takesFromQueue(m), nil
+	}
 	if window == 0 && m.Options.Repeat == FirstTry && m.Options.MayRepeat == FirstTry || record.OfGroup(m.topic) {
 		return false, nil
 	}
@@ -136,6 +140,13 @@ func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 		}
 		r.history = historyOf(m, sent)
 		taken, sure = d.check(r, key, hash, state.Term)
+	}
+	if !taken && !sure && m.Options.Unanswered != nil {
+		taken, sure = r.scan()
+		if taken {
+			d.settle(m, m.PhyOffset, nil)
+			r.answer()
+		}
 	}
 	if !taken && d.s.raft.State().Term != state.Term { // The check may wait, and another leader may have stored a copy.
 		err := d.s.typed(raftnode.ErrNotLeader)

@@ -39,6 +39,8 @@ type SendOptions struct {
 	MayRepeat Repeat
 	// ForwardedIn is the term of the leader to which that node has sent it, or 0 if that is not known.
 	ForwardedIn uint64
+	// Unanswered is set for a Repeat that a gateway makes.
+	Unanswered *Unanswered
 	// BacksOff says that the protocol's clients pause by themselves after a quota has refused them.
 	BacksOff bool
 	// Follows is the send before this one in the same request. A quota takes or refuses a request as a whole.
@@ -88,6 +90,8 @@ type Send struct {
 	flushed func(error) // a method value, made once
 	resent  resent
 	charge  quota.Charge
+
+	asIfOnTime bool // it is prepared as a timer message although it is overdue, to be compared
 }
 
 // Reset forgets the request, and keeps the functions and the small buffers for the next one.
@@ -107,6 +111,9 @@ func (s *Service) Send(m *Send) error {
 	}
 	if err := s.ChooseQueue(m); err != nil {
 		return err
+	}
+	if m.Options.Unanswered != nil && s.duplicates.takesOverdue(m) {
+		return nil
 	}
 	sent := m.Message.Properties
 	if err := m.prepare(); err != nil {

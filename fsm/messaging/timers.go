@@ -55,7 +55,7 @@ func (m *Send) timerDue(text []byte, props *sendProperties) (due int64, err erro
 		return 0, failure(ErrTimerTime, "property %s is %.40q; it must be a whole number", r.Property, r.Value)
 	case due <= now && r.Recall:
 		return 0, failure(ErrTimerTime, "the message recalls a timer message whose time has passed")
-	case due <= now:
+	case due <= now && !m.asIfOnTime:
 		m.overdue = true
 		return 0, nil
 	case due-now > longest.Milliseconds():

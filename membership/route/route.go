@@ -81,6 +81,8 @@ type BrokerGroup struct {
 	Standby StandbyChoice
 	// LeaderAddress returns Broker.LeaderAddress. It may be nil.
 	LeaderAddress func() string
+	// Silent reports whether a replica does not respond. Routes with a leader address leave it out. It may be nil.
+	Silent func(nodeID string) bool
 	// Withheld returns an error while this node's own address may lead to another cluster. It may be nil.
 	Withheld func() error
 }
@@ -308,6 +310,9 @@ func (r *Router) broker(v *groupView) (Broker, bool) {
 	}
 	for _, n := range v.nodes {
 		if n.ID == v.leader || n.Number < 1 || v.dead(n.ID) || configured && !slices.Contains(members, n.ID) {
+			continue
+		}
+		if silent := r.cfg.Own.Silent; v.leaderAddress != "" && silent != nil && silent(n.ID) {
 			continue
 		}
 		if a := v.addr(n.ID); a != "" {

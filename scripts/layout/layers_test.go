@@ -26,7 +26,7 @@ var (
 	// wire has the forms of requests, and clients sends them.
 	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
 		"transport/compression", "transport/auth/action"}
-	clients = packages{"transport/client", "transport/adminclient/...", "transport/survey"}
+	clients = packages{"transport/client", "transport/adminclient/...", "transport/survey", "transport/gateway"}
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",

@@ -24,6 +24,7 @@ func (r *release) archive(system, arch, binary string) error {
 		t.file(name+"/LICENSE", filepath.Join(r.root, "LICENSE"), 0o644)
 		if system == "linux" {
 			t.file(name+"/raftmq.service", r.file("raftmq.service"), 0o644)
+			t.file(name+"/raftmq-gateway.service", r.file("raftmq-gateway.service"), 0o644)
 			t.file(name+"/raftmq.yaml", r.file("raftmq.yaml"), 0o644)
 			t.files(name+"/monitoring", filepath.Join(r.root, "docs", "monitoring"))
 		}

@@ -30,6 +30,9 @@ contents:
   - src: ${ROOT}/scripts/packaging/files/raftmq.service
     dst: /usr/lib/systemd/system/raftmq.service
     file_info: {mode: 0644}
+  - src: ${ROOT}/scripts/packaging/files/raftmq-gateway.service
+    dst: /usr/lib/systemd/system/raftmq-gateway.service
+    file_info: {mode: 0644}
   - src: ${ROOT}/scripts/packaging/files/raftmq.yaml
     dst: /etc/raftmq/raftmq.yaml
     type: config|noreplace

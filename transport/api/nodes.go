@@ -132,12 +132,16 @@ var Advertise = declare(Operation[Advertisement, Advertisement]{
 // TransferRequest is the body of TransferLeadership.
 type TransferRequest struct {
 	To string `json:"to,omitempty"` // node id; "": the most caught-up voter
+	// Forward makes the former leader forward writes until stock clients have asked for new routes.
+	Forward bool `json:"forward,omitempty"`
 }
 
 // TransferAnswer names the new leader.
 type TransferAnswer struct {
 	From   string `json:"from"`
 	Leader string `json:"leader"`
+	// ForwardMillis is for how long the former leader forwards writes. A leader of 0.4 or earlier ignores Forward.
+	ForwardMillis int64 `json:"forwardMillis,omitempty"`
 }
 
 // RemoveRequest is the body of RemoveNode.

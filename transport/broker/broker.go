@@ -46,6 +46,9 @@ type Broker struct {
 	reach          standbyReach
 	goHosts        goConsumers
 
+	gatewaySessions sync.Map                  // the newest *gatewayConn of each session, by its name
+	leadsSince      atomic.Pointer[time.Time] // nil if this node has never led
+
 	lastState raftnode.State // of StateChanged
 
 	ctx context.Context // ends when the leader.Router stops
@@ -76,9 +79,11 @@ func New(cfg Config) *Broker {
 
 // Register registers all handlers at the client port's server, before it serves.
 func (b *Broker) Register(s *transport.Server) {
-	b.register(s, b.reach.watch(b.Writes.Handle))
+	b.register(s, b.gatewayWrites(b.reach.watch(b.Writes.Handle)))
+	s.HandleInline(remoting.RequestGatewayHello, b.gatewayHello)
 	s.Handle(remoting.RequestStandbyHosts, b.reach.handleHosts)
 	s.OnClose(b.closed)
+	s.OnClose(b.gatewayClosed)
 }
 
 // closed forgets a connection that has ended.
@@ -128,6 +133,7 @@ func (b *Broker) StateChanged(s raftnode.State) {
 	last := b.lastState
 	b.lastState = s
 	if s.Ready && (!last.Ready || last.Term != s.Term) {
+		b.leadsSince.Store(new(time.Now()))
 		b.calls.BecameLeader()
 	}
 	b.Writes.StateChanged()

@@ -32,8 +32,11 @@ type Config struct {
 	Calls     *clientcall.Calls
 	Peers     Peers
 
-	// LeaderAddress is what routes show for broker 0 (the leader's own address).
-	LeaderAddress string
+	// ClusterID returns the id of the cluster for gateways, and HasGateways whether any gateway watches this node.
+	ClusterID   func() string
+	HasGateways func() bool
+	// LeaderAddress returns what routes show for broker 0, or "" if that is the leader's own address.
+	LeaderAddress func() string
 	// ExternalLeader returns the leader's external address, also as message ids can hold it; zero if there is none.
 	ExternalLeader func() (address string, host netip.AddrPort)
 

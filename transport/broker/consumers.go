@@ -26,16 +26,47 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 	}
 	group := h.ConsumerGroup
 	b.cfg.Clients.NoteRequest([]byte(group), r.Conn.ID())
-	ids := b.cfg.Clients.Consumers(group)
-	if b.leaderChange.lettingGo(cmd.Language) {
-		r.Reply(&remoting.Command{
-			Ext:  []remoting.Field{},
-			Body: (&remoting.ConsumerList{ConsumerIDList: b.without(ids, group, r.Conn)}).Encode(),
-		})
+	if g := gatewayOf(r.Conn); g != nil && !b.serves(g) { // The other members are leaving for the next leader.
+		b.leader.Refuse(r)
 		return
 	}
-	elsewhere := !leader.Forwarded(cmd) && b.calls.OthersMayKnow(len(ids) > 0)
-	wait := len(ids) == 0 && b.calls.JustStarted() && !leader.Forwarded(cmd)
+	if ids, releases := b.membersToRelease(r.Conn, cmd, group); releases {
+		list := remoting.ConsumerList{ConsumerIDList: ids}
+		r.Reply(&remoting.Command{Ext: []remoting.Field{}, Body: list.Encode()})
+		return
+	}
+	forwarded, wait := leader.Forwarded(cmd), b.untilGatewaysReturn()
+	if forwarded || wait == 0 || !slices.ContainsFunc(b.cfg.Clients.Members(group), isRelayed) {
+		b.listConsumers(r, group, forwarded)
+		return
+	}
+	started := b.leader.Go(func() {
+		b.sleep(wait)
+		b.listConsumers(r, group, false)
+	})
+	if !started {
+		answer.Busy(r)
+	}
+}
+
+// membersToRelease returns a list without the consumer that asks, if that consumer is to release its queues now.
+func (b *Broker) membersToRelease(c *transport.Conn, cmd *remoting.Command, group string) (ids []string, ok bool) {
+	switch {
+	case c.Relayed() != nil || leader.Forwarded(cmd):
+		return nil, false
+	case b.getsLeaderAddress(c):
+		return []string{nobody}, missesClose(cmd.Language, cmd.Version) && b.leaderChange.releasesOnce(c, group)
+	case b.leaderChange.lettingGo(cmd.Language):
+		return b.without(b.cfg.Clients.Consumers(group), group, c), true
+	}
+	return nil, false
+}
+
+// listConsumers responds with all members of a consumer group. Only the leader knows the members behind gateways.
+func (b *Broker) listConsumers(r transport.Responder, group string, forwarded bool) {
+	ids := b.cfg.Clients.Consumers(group)
+	elsewhere := !forwarded && (b.calls.OthersMayKnow(len(ids) > 0) || b.cfg.HasGateways() && !b.leader.Leads())
+	wait := len(ids) == 0 && b.calls.JustStarted() && !forwarded
 	if !elsewhere && !wait {
 		replyConsumers(r, group, ids)
 		return

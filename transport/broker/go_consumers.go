@@ -30,7 +30,7 @@ type hostTopic struct {
 // asks only the leader. So its route lists the other nodes once more, as a broker without queues and without a leader,
 // which Go's applications cannot see.
 func (b *Broker) RouteWithReplicas(topic string, c *transport.Conn, language uint8) bool {
-	if language != remoting.LanguageGo {
+	if language != remoting.LanguageGo || c.Relayed() != nil {
 		return false
 	}
 	g, now := &b.goHosts, b.svc.Now()

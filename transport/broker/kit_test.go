@@ -147,6 +147,8 @@ func (n *node) aloneConfig() *testConfig {
 		Peers:              c,
 		ForwardWrite:       noLink,
 		ForwardStandby:     noLink,
+		HasGateways:        never,
+		LeaderAddress:      func() string { return "" },
 		ForwardsWrites:     never,
 		StandbyInUse:       never,
 		TransactionUnknown: func(int64) {},
@@ -205,7 +207,7 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 	a := cfg.admin
 	a.Messaging, a.Calls, a.Leader, a.Writes = n.svc, cfg.Calls, router, n.broker.Writes
 	a.Access, a.SlaveReadEnable = cfg.Access, cfg.SlaveReadEnable
-	a.LeaderAddress = func() string { return cfg.LeaderAddress }
+	a.LeaderAddress = cfg.LeaderAddress
 	a.Groups = consumergroups.New(consumergroups.Config{
 		Messaging: a.Messaging,
 		Tables:    a.Tables,

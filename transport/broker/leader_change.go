@@ -34,6 +34,8 @@ import (
 //   - Java's clients fail their pending requests when the connection is reset, which package
 //     transport ensures. A machine that is down resets nothing, so Java's consumers release their
 //     queues then too.
+//
+// The clients of gateways need none of this, and those behind a leader address have measures of their own.
 const (
 	// stableTime is how long after a change of the leader or of a group's members routes name brokers.
 	stableTime = 10 * time.Second
@@ -59,9 +61,13 @@ type leaderChange struct {
 		letFrom time.Time // consumers release their queues from then on
 		letTo   time.Time // and until then
 		letAll  bool      // all consumers do, not only Go's
+		// lostPulls is when a node of this broker group last stopped serving pulls.
+		lostPulls time.Time
 	}
 	membersChanged *lru.Cache[string, time.Time] // when the members of a group last changed
 	retryRoutes    *lru.Cache[asker, knownShares]
+	released       *lru.Cache[asker, time.Time] // when a consumer behind the leader address released its queues
+	silentNodes    sync.Map                     // has the ids of former leaders that do not respond
 }
 
 // asker is a connection that asks for the route of a group's retry topic.
@@ -83,6 +89,7 @@ func (l *leaderChange) init(b *Broker) {
 	l.b = b
 	l.membersChanged, _ = lru.New[string, time.Time](maxChangedGroups) // it fails only for a size below 1
 	l.retryRoutes, _ = lru.New[asker, knownShares](maxChangedGroups)
+	l.released, _ = lru.New[asker, time.Time](maxChangedGroups)
 }
 
 // stateChanged takes a change of Raft's state.
@@ -95,12 +102,17 @@ func (l *leaderChange) stateChanged(s raftnode.State) {
 	l.mu.leader = s.LeaderID
 	if former != "" && former != s.LeaderID {
 		l.mu.since = l.b.svc.Now()
+		l.mu.lostPulls = l.mu.since
 	}
 	l.mu.Unlock()
 	if former == "" || former == s.LeaderID {
 		return
 	}
 	l.b.leader.Go(func() { l.notify(func() condition { return l.conditionOf(former) }) })
+	if l.b.cfg.LeaderAddress() != "" {
+		l.b.leader.Go(l.notifyUntilStable)
+		l.b.leader.Go(func() { l.watchSilent(former) })
+	}
 }
 
 // ReplicaLost is called when another node that does not lead has died. Consumers that were sent
@@ -111,6 +123,7 @@ func (b *Broker) ReplicaLost() {
 	}
 	b.leaderChange.mu.Lock()
 	b.leaderChange.mu.since = b.svc.Now()
+	b.leaderChange.mu.lostPulls = b.leaderChange.mu.since
 	b.leaderChange.mu.Unlock()
 	b.leader.Go(func() { b.leaderChange.notify(func() condition { return gone }) })
 }
@@ -169,7 +182,7 @@ func (l *leaderChange) notify(former func() condition) {
 	case gone:
 		l.letGo(letGoDelay, letGoTime, false)
 		l.b.sleep(letGoDelay)
-		isGo := func(c clients.Client) bool { return c.Language == remoting.LanguageGo }
+		isGo := func(c clients.Client) bool { return c.Language == remoting.LanguageGo && !isRelayed(c) }
 		for range 2 { // to release the queues, and to take them back
 			for end := time.Now().Add(letGoTime); time.Now().Before(end) && l.b.ctx.Err() == nil; {
 				sent := l.notifyAll(groups, isGo)
@@ -219,6 +232,9 @@ func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool
 // complete one: they are on connections that no member of the group has. Go's client asks on
 // another connection than it consumes on.
 func (b *Broker) RetryRouteWithoutBrokers(name string, brokerGroups []string, c *transport.Conn, language uint8) bool {
+	if b.keepsRoutes(c, brokerGroups) {
+		return false
+	}
 	if !b.leaderChange.hasTaken(asker{c.ID(), name}, brokerGroups) || !b.leaderChange.isStable(name) ||
 		!b.subscribesIn(name, append(brokerGroups, b.svc.BrokerName)) {
 		return false

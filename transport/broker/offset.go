@@ -46,7 +46,7 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		return
 	}
 	consumer := b.consumerOf(r.Conn, cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID)
-	if r.OneWay { // Consumers commit in this way. A tool waits for the response, and may name any offset.
+	if cmd.IsOneWay() { // Consumers commit in this way. A tool waits for the response, and may name any offset.
 		b.svc.Rollback.Detect(consumer, h.CommitOffset)
 	}
 	switch err := b.checkCommit(consumer, h.CommitOffset); {

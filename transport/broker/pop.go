@@ -67,6 +67,9 @@ func (b *Broker) handlePop(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	b.cfg.Clients.NoteRequest([]byte(p.h.ConsumerGroup), r.Conn.ID())
+	if r.Conn.Repeats(cmd) { // Its client does not wait for the whole time again.
+		p.h.PollTime = 0
+	}
 	p.deadline = time.Now().Add(millis(p.h.PollTime, maxPollTime))
 	if b.pops.Add(1) > pop.MaxWaitingTotal {
 		b.pops.Add(-1)

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
+	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -30,6 +31,11 @@ type pull struct {
 	h      remoting.PullHeader // without its slices once handlePull has read them
 	signer *auth.Signer        // nil without access control
 	java   bool
+	// repeated is true if a gateway has sent the pull to a former leader. The offset that it commits is outdated then,
+	// and its client does not wait for the whole time again.
+	repeated bool
+	// told is the subscription that a consumer without a heartbeat on this connection has named when it was asked.
+	told *clients.Subscription
 	// checksTags is true for a client that says in its pull that it has a tag filter, and checks tags itself.
 	checksTags      bool
 	expressionBytes int
@@ -66,6 +72,7 @@ func (p *pull) free() {
 func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p := b.pulls.Get().(*pull)
 	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, auth.SignerOf(r.Conn)
+	p.repeated, p.told = r.Conn.Repeats(cmd), nil
 	h := &p.h
 	if err := h.Decode(cmd); err != nil {
 		p.answer(err)
@@ -98,7 +105,7 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	h.ConsumerGroup, h.Topic, h.Subscription, h.ExpressionType, h.BrokerName = nil, nil, nil, nil, nil
 	if err == nil {
 		p.begin()
-	} else if !p.awaitSubscription(err) {
+	} else if !p.awaitSubscription(cmd, err) {
 		p.answer(err)
 	}
 }
@@ -114,10 +121,10 @@ func (p *pull) begin() {
 		p.moveBack(resume, commit >= 0)
 		return
 	}
-	if commit >= 0 && b.leader.Leads() {
+	if commit >= 0 && b.leader.Leads() && !p.repeated {
 		b.svc.Offsets.Commit(p.Group, p.Topic, p.QueueID, commit, nil)
 	}
-	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 {
+	if h.SysFlag&remoting.PullFlagSuspend != 0 && h.SuspendTimeoutMillis > 0 && !p.repeated {
 		millis := min(h.SuspendTimeoutMillis, maxSuspend.Milliseconds())
 		p.Deadline = time.Now().Add(time.Duration(millis) * time.Millisecond)
 	}
@@ -131,6 +138,9 @@ func (p *pull) check() error {
 		return err
 	}
 	sub, online, broadcasting := p.b.cfg.Clients.LookupFor(p.r.Conn.ID(), p.Group, p.Topic)
+	if p.told != nil && (sub == nil || sub.Version < p.told.Version) {
+		sub, online = p.told, true
+	}
 	if broadcasting {
 		p.Broadcaster = p.r.Conn.ID()
 	}
@@ -239,6 +249,9 @@ func (p *pull) head() *remoting.Command {
 // number. When it has caught up, it is sent back. Answers about the ends of a queue send it to the leader.
 func (p *pull) suggestedBroker() int64 {
 	b, status := p.b, p.Result.Status
+	if p.r.Conn.Relayed() != nil { // A gateway's routes name no replica.
+		return 0
+	}
 	if p.Outcome == messaging.Released {
 		if s := b.leader.State(); s.Role != raftnode.Leader && s.LeaderID != "" {
 			return b.cfg.Peers.BrokerID(s.LeaderID)

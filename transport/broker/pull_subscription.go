@@ -33,7 +33,7 @@ type askedConsumer struct {
 
 // awaitSubscription takes a pull that would be refused for its subscription, and checks it again when the consumer has
 // been asked. It returns false if the refusal stands.
-func (p *pull) awaitSubscription(err error) bool {
+func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {
 	f, ok := err.(*answer.Refusal)
 	if !ok || !p.java ||
 		f.Code != remoting.ResponseSubscriptionNotLatest && f.Code != remoting.ResponseSubscriptionNotExist {
@@ -41,6 +41,10 @@ func (p *pull) awaitSubscription(err error) bool {
 	}
 	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.Group)}
 	m, ok := b.cfg.Clients.Member(key.group, key.conn)
+	// A client that has connected to a proxy or a gateway again sends no heartbeat, because its route is the same.
+	if !ok && (b.getsLeaderAddress(p.r.Conn) || p.r.Conn.Relayed() != nil) {
+		m, ok = b.clientOf(p.r, cmd, p.r.Conn.RemoteAddr().String()), true
+	}
 	if !ok || m.Version < remoting.VersionMinRunningInfo {
 		return false
 	}
@@ -70,10 +74,16 @@ func (b *Broker) learnSubscriptions(key askedConsumer, m clients.Client) {
 	pulls := b.asked.pulls[key]
 	delete(b.asked.pulls, key)
 	b.asked.mu.Unlock()
+	_, member := b.cfg.Clients.Member(key.group, key.conn)
+	compiled := map[string]*clients.Subscription{}
 	for _, p := range pulls {
 		if s := told[string(p.Topic)]; s != nil {
-			b.cfg.Clients.Resubscribe(key.group, key.conn, b.subscription(s))
+			compiled[s.Topic] = b.subscription(s)
+			b.cfg.Clients.Resubscribe(key.group, key.conn, compiled[s.Topic])
 			delete(told, s.Topic)
+		}
+		if !member {
+			p.told = compiled[string(p.Topic)]
 		}
 		if err := p.checkAgain(); err != nil {
 			p.answer(err)

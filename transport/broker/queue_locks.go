@@ -1,7 +1,10 @@
 package broker
 
 import (
+	"strconv"
+
 	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
@@ -32,6 +35,26 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 			queue := remoting.MessageQueue{BrokerName: q.Broker, QueueID: q.QueueID, Topic: q.Topic}
 			out.LockOKMQSet = append(out.LockOKMQSet, queue)
 		}
-		answer.Body(r, out.Encode())
+		if r.Conn.Relayed() == nil || !b.recordsOwner(in.ConsumerGroup, in.ClientID, owned) {
+			answer.Body(r, out.Encode())
+			return
+		}
+		resp := &remoting.Command{Body: out.Encode()}
+		resp.Set(remoting.LeaseField, strconv.FormatInt(messaging.LockLease.Milliseconds(), 10))
+		r.Reply(resp)
 	})
+}
+
+// recordsOwner reports whether the tables name a client as the owner of some queues. Every later leader then gives that
+// client a whole lease.
+func (b *Broker) recordsOwner(group, client string, queues []command.QueueName) bool {
+	for _, q := range queues {
+		if q.Broker == b.svc.BrokerName {
+			q.Broker = "" // The tables leave this broker group's name out.
+		}
+		if b.cfg.Tables.QueueLockOwner(group, q) != client {
+			return false
+		}
+	}
+	return true
 }

@@ -87,6 +87,9 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 		StoreHost:      b.svc.StoreHost.String(),
 		StoreTimestamp: b.svc.Now().UnixMilli(),
 	}
+	if wait := b.untilGatewaysReturn(); wait > 0 { // The producer may be a gateway's client that is about to register.
+		b.sleep(wait)
+	}
 	switch b.calls.PushReply(client, &push, m.Body) {
 	case remoting.ResponseSuccess:
 		return ""

@@ -66,6 +66,7 @@ type send struct {
 	cmd         *remoting.Command // valid until Service.Send returns
 	h           remoting.SendHeader
 	appendFrame func(dst []byte) []byte
+	gateway     *gatewayConn // nil unless the send counts as work of a gateway's connection
 }
 
 func (b *Broker) newSend() *send {
@@ -79,6 +80,10 @@ func (b *Broker) newSend() *send {
 
 // free returns m to the pool.
 func (m *send) free() {
+	if m.gateway != nil {
+		m.gateway.work.Done()
+		m.gateway = nil
+	}
 	m.Reset()
 	m.r, m.cmd, m.h = transport.Responder{}, nil, remoting.SendHeader{}
 	m.b.sends.Put(m)
@@ -88,6 +93,10 @@ func (m *send) free() {
 // not to lead.
 func (b *Broker) send(r transport.Responder, cmd *remoting.Command) bool {
 	m := b.sends.Get().(*send)
+	m.gateway = gatewayOf(r.Conn)
+	if m.gateway != nil {
+		m.gateway.work.Add(1)
+	}
 	err := m.decode(r, cmd)
 	if err == nil {
 		if err = b.svc.Send(&m.Send); err == nil {
@@ -136,9 +145,12 @@ func (m *send) decode(r transport.Responder, cmd *remoting.Command) error {
 	if h.QueueID < 0 {
 		repeat = messaging.RepeatToAnyQueue
 	}
-	if h.Repeated {
+	switch {
+	case m.gateway != nil && r.Conn.Repeats(cmd):
+		m.Options.Repeat, m.Options.Unanswered = repeat, &m.gateway.unanswered
+	case h.Repeated:
 		m.Options.Repeat = repeat
-	} else if h.BornHost != nil {
+	case h.BornHost != nil:
 		m.Options.MayRepeat, m.Options.ForwardedIn = repeat, h.Term
 	}
 	return nil
@@ -150,6 +162,9 @@ func retryLimit(r transport.Responder, times int32, sent bool) messaging.RetryLi
 }
 
 func (m *send) answer(err error) {
+	if m.gateway != nil && messaging.ForNextLeader(err) {
+		m.gateway.term.Store(0)
+	}
 	if err != nil {
 		refuseSend(m.r, err)
 	} else {

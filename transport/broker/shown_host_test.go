@@ -105,7 +105,7 @@ func TestToolsSeeTheLeaderAsStoreHost(t *testing.T) {
 // Routes may show an operator's address for broker 0, which tools compare then.
 func TestToolsSeeTheAddressOfRoutes(t *testing.T) {
 	n := newNode(t, func(o *nodeOptions) {
-		o.config = func(c *testConfig) { c.LeaderAddress = "10.1.1.1:999" }
+		o.config = func(c *testConfig) { c.LeaderAddress = func() string { return "10.1.1.1:999" } }
 	})
 	n.putTopic("T", 1)
 	c := n.dial()

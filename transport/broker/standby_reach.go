@@ -53,12 +53,9 @@ func (s *standbyReach) init(b *Broker) { s.b, s.hosts = b, map[netip.Addr]*sende
 // watch notes who sends at the client port. Behind a proxy or at an external port, the address of a send
 // says nothing about its sender.
 func (s *standbyReach) watch(next transport.Handler) transport.Handler {
-	if s.b.cfg.LeaderAddress != "" {
-		return next
-	}
 	return func(r transport.Responder, cmd *remoting.Command) {
 		if s.b.cfg.StandbyInUse() && cmd.Version > remoting.VersionMaxVIPChannel && !leader.Forwarded(cmd) &&
-			!r.External {
+			!r.External && s.b.cfg.LeaderAddress() == "" {
 			s.sent(r.Conn, cmd)
 		}
 		next(r, cmd)

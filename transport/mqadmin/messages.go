@@ -174,6 +174,9 @@ func (p *Processor) replyRecord(r transport.Responder, cmd *remoting.Command, of
 
 // shownHost returns the address of broker 0 as routes show it, or false if that is unknown or not an IP address.
 func (p *Processor) shownHost(r transport.Responder) (netip.AddrPort, bool) {
+	if relayed := r.Conn.Relayed(); relayed != nil {
+		return relayed.Gateway, relayed.Gateway.IsValid()
+	}
 	if r.External {
 		if address, host := p.cfg.ExternalLeader(); address != "" {
 			return host, host.IsValid()
@@ -217,9 +220,10 @@ func (p *Processor) byMessageID(r transport.Responder, q *store.QueryRequest) (r
 		return nil
 	}
 	defer release()
+	shown, _ := p.shownHost(r)
 	var m record.Message
 	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic || p.tables.Expired(found) ||
-		m.StoreHost != host && !p.ownHost(host) && !(r.External && p.cfg.IsExternalHost(host)) {
+		m.StoreHost != host && shown != host && !p.ownHost(host) && !(r.External && p.cfg.IsExternalHost(host)) {
 		return nil
 	}
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyUniqKey)

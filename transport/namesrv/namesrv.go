@@ -185,9 +185,9 @@ func (p *Processor) answers() map[int32]answer {
 // Register registers all handlers at a client port's server. Routes are asked by every client all the
 // time and cost a few microseconds, so they are answered where they are read.
 func (p *Processor) Register(s *transport.Server) {
-	s.HandleInline(remoting.RequestGetRouteInfoByTopic, p.routeQuery)
+	s.HandleInline(remoting.RequestGetRouteInfoByTopic, markRelayed(p.routeQuery))
 	for code, a := range p.answers() {
-		s.Handle(code, func(r transport.Responder, cmd *remoting.Command) { r.Reply(a(cmd)) })
+		s.Handle(code, markRelayed(func(r transport.Responder, cmd *remoting.Command) { r.Reply(a(cmd)) }))
 	}
 }
 

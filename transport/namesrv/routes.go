@@ -123,9 +123,10 @@ func appendReplicas(list []remoting.BrokerData, b route.Broker, cmd *remoting.Co
 }
 
 // getsStandby reports whether a client is told of standby names. RaftMQ's own tools follow the leader at once. Old Java
-// clients send to a broker's port - 2 only, which may not be open.
+// clients send to a broker's port - 2 only, which may not be open. A gateway needs none.
 func getsStandby(cmd *remoting.Command) bool {
-	return cmd.Get(remoting.OwnToolField) == nil && cmd.Version > remoting.VersionMaxVIPChannel
+	return cmd.Get(remoting.OwnToolField) == nil && cmd.Get(relayedField) == nil &&
+		cmd.Version > remoting.VersionMaxVIPChannel
 }
 
 // writeQueues lists the queues that can be written in the form of orderTopicConf. A producer builds its list from that

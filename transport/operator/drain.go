@@ -31,10 +31,38 @@ type Drain struct {
 	leads atomic.Bool
 
 	stopping atomic.Bool // the process was told to stop
+
+	forwardUntil atomic.Pointer[time.Time] // after a transfer with api.TransferRequest.Forward; nil otherwise
 }
 
 // On reports whether this node drains.
 func (d *Drain) On() bool { return d.since.Load() != 0 }
+
+// Forwards reports whether this node forwards writes because it drains, or because it has just transferred leadership.
+func (d *Drain) Forwards() bool {
+	until := d.forwardUntil.Load()
+	return d.On() || until != nil && time.Now().Before(*until)
+}
+
+// transferAndForward transfers leadership. If the request says so, this node then forwards writes for as long as a
+// drain would take.
+func (o *Service) transferAndForward(ctx context.Context, req api.TransferRequest) (api.TransferAnswer, error) {
+	until := &o.cfg.Drain.forwardUntil
+	if !req.Forward || req.To == o.cfg.Self.NodeID {
+		until.Store(nil)
+		return o.transfer(ctx, req)
+	}
+	_, period := survey.DrainTime(api.DrainStatus{}, survey.RoutesEvery)
+	until.Store(new(time.Now().Add(period))) // The writes that wait during the election are forwarded too.
+	answer, err := o.transfer(ctx, req)
+	if err != nil && o.cfg.Raft.State().Role == raftnode.Leader {
+		until.Store(nil)
+		return answer, err
+	}
+	until.Store(new(time.Now().Add(period)))
+	answer.ForwardMillis = period.Milliseconds()
+	return answer, err
+}
 
 // StateChanged notes a change of leadership.
 func (d *Drain) StateChanged(s raftnode.State) {

@@ -151,7 +151,7 @@ func (o *Service) Register(s *transport.Server) {
 	o.RegisterStatus(s)
 	o.Serve(s, o.cfg.Resources.Handlers()...)
 	o.Serve(s,
-		api.TransferLeadership.Handler(o.transfer),
+		api.TransferLeadership.Handler(o.transferAndForward),
 		api.RemoveNode.Handler(o.removeNode),
 		api.ReadmitNode.Handler(o.readmit),
 		api.Mark.Handler(o.mark),

@@ -236,6 +236,8 @@ var requestNames = map[int32]string{
 	RequestForwardReply:                         "RELAY_REPLY",
 	RequestStandbyHosts:                         "STANDBY_HOSTS",
 	RequestForwardedCall:                        "FORWARDED_CALL",
+	RequestGatewayWatch:                         "GATEWAY_WATCH",
+	RequestGatewayHello:                         "GATEWAY_HELLO",
 	RequestForwardToClient:                      "RELAY_CLIENT",
 	RequestLogRange:                             "LOG_RANGE",
 	RequestLogSum:                               "LOG_SUM",

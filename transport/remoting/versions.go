@@ -19,6 +19,7 @@ const (
 	Version4_9_5         int32 = 403
 	Version4_9_8         int32 = 409
 	Version5_0_0         int32 = 413
+	Version5_1_3         int32 = 439
 	Version5_1_4         int32 = 441
 	Version5_2_0         int32 = 453
 	Version5_3_0         int32 = 473
@@ -77,6 +78,8 @@ func VersionName(version int32) string {
 		return "4.9.8"
 	case Version5_0_0:
 		return "5.0.0"
+	case Version5_1_3:
+		return "5.1.3"
 	case Version5_1_4:
 		return "5.1.4"
 	case Version5_2_0:

@@ -75,7 +75,7 @@ context" saves the addresses and the user of a cluster.`,
 		clustertool.Commands(importer.NewCommand(readBuildInfo().String(), table.Check), newClusterRestoreCommand(),
 			newClusterFirstStartCommand(), newClusterRecoverCommand()))
 	settings := cli.Parent(newLoader().NewConfigCommand(), tool.ConfigCommands(table)...)
-	cli.AsRoot(root, append(commands, benchtool.NewCommand(), newServerCommand(), settings,
+	cli.AsRoot(root, append(commands, benchtool.NewCommand(), newServerCommand(), newGatewayCommand(), settings,
 		accesstool.NewSecurityCommand(), storetool.NewCommand(), newVersionCommand(),
 		cli.NewContextCommand(), newBucketCommand())...)
 	groupByPurpose(root)

@@ -61,7 +61,7 @@ of its lines that has no effect here is logged with the reason.`,
 				return err
 			}
 			tail := node.NewLogTail()
-			logger := newLogger(&cfg, io.MultiWriter(cmd.ErrOrStderr(), tail))
+			logger := newLogger(cfg.LogLevel, cfg.LogFormat, io.MultiWriter(cmd.ErrOrStderr(), tail))
 			warnAboutSettings(cmd, loader, logger)
 			if check {
 				return printSettings(loader.Effective(&cfg), asJSON, cmd.OutOrStdout())
@@ -125,12 +125,12 @@ func printSettings(list []setting.Effective, asJSON bool, out io.Writer) error {
 	return encoder.Encode(list)
 }
 
-func newLogger(c *config.Node, out io.Writer) hclog.Logger {
+func newLogger(level, format string, out io.Writer) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name:       "raftmq",
-		Level:      hclog.LevelFromString(c.LogLevel),
+		Level:      hclog.LevelFromString(level),
 		Output:     out,
-		JSONFormat: c.LogFormat == logJSON,
+		JSONFormat: format == logJSON,
 		TimeFormat: "2006-01-02T15:04:05.000Z07:00",
 	})
 }

@@ -24,7 +24,7 @@ func TestUnprotectedNodeSaysSo(t *testing.T) {
 	} {
 		c := &config.Node{ClientAddress: test.address, AccessControl: test.mode}
 		var log strings.Builder
-		announce(c, newLogger(c, &log), io.Discard)
+		announce(c, newLogger(c.LogLevel, c.LogFormat, &log), io.Discard)
 		answered := &survey.Status{NodeStatus: api.NodeStatus{Unprotected: c.Unprotected()}}
 		status := survey.UnprotectedText([]survey.Node{{Status: answered}})
 		for _, text := range []string{log.String(), status} {

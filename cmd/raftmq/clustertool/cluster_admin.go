@@ -17,9 +17,10 @@ import (
 )
 
 func newClusterTransferCommand() *cobra.Command {
-	var to string
+	var request api.TransferRequest
 	var group scope
-	cmd, _ := cli.NodeCommand(&cobra.Command{
+	var cmd *cobra.Command
+	cmd, _ = cli.NodeCommand(&cobra.Command{
 		Use:   "transfer",
 		Short: "Transfer leadership to another node",
 		Long: `Transfers leadership to the named node, or to the voter with the most recent log, and prints the new
@@ -27,29 +28,44 @@ leader. If that voter does not answer or is far behind, the transfer is refused 
 accepting writes.
 
 Writes pause during the election, usually for tens of milliseconds. RocketMQ's clients ask for
-routes every 30 s. Until they do, the old leader refuses their writes, unless the servers run with
---forward-writes. To avoid these failures, run "raftmq node drain" on the leader instead.`,
-		Example: "  raftmq cluster transfer --to n2",
+routes every 30 s. Until they do, the old leader refuses their writes. With --forward it forwards
+them to the new leader for that time, so no send fails. Clients behind "raftmq gateway" and gRPC
+clients follow the new leader at once.`,
+		Example: "  raftmq cluster transfer --to n2 --forward",
 		Args:    cobra.NoArgs,
 	}, cli.NeedLeader, 30*time.Second, func(ctx context.Context, addrs []string, out io.Writer, _ []string) error {
-		addrs, err := group.addresses(ctx, addrs, to)
+		addrs, err := group.addresses(ctx, addrs, request.To)
 		if err != nil {
 			return err
 		}
 		var a api.TransferAnswer
-		if err := client.Operate(ctx, addrs, api.TransferLeadership, api.TransferRequest{To: to},
-			&a); err != nil {
+		if err := client.Operate(ctx, addrs, api.TransferLeadership, request, &a); err != nil {
 			return err
 		}
 		result.Set(out, a)
 		if a.From == a.Leader {
 			return result.Wrote(fmt.Fprintf(out, "%s leads already\n", a.Leader))
 		}
+		defer cmd.PrintErrln(effectOnProducers(request, a))
 		return result.Wrote(fmt.Fprintf(out, "%s is now the leader; the previous leader was %s\n", a.Leader, a.From))
 	})
-	cmd.Flags().StringVar(&to, "to", "", "`node id` of the voter to make leader")
+	cmd.Flags().StringVar(&request.To, "to", "", "`node id` of the voter to make leader")
+	cmd.Flags().BoolVar(&request.Forward, "forward", false,
+		"let the old leader forward writes until clients have asked for new routes")
 	group.register(cmd, "`name` of the broker group, if there are several and --to is not given")
 	return cmd
+}
+
+// effectOnProducers says what producers notice of a transfer.
+func effectOnProducers(request api.TransferRequest, a api.TransferAnswer) string {
+	const failures = "Sends of producers that connect directly can fail for up to 30 s"
+	switch {
+	case a.ForwardMillis > 0:
+		return fmt.Sprintf("%s forwards writes for the next %d s; keep it running.", a.From, a.ForwardMillis/1000)
+	case request.Forward:
+		return fmt.Sprintf("%s, because %s runs a release that does not know --forward.", failures, a.From)
+	}
+	return failures + ". A transfer with --forward avoids that."
 }
 
 func newClusterRemoveCommand() *cobra.Command {

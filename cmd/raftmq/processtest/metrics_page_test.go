@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"raftmq/scripts/testkit"
+	"raftmq/transport/gateway"
 )
 
 const metricsPageHead = `<!-- Written by go test ./cmd/raftmq/processtest -run TestMetricsPage -update; do not edit. -->
@@ -70,7 +71,26 @@ func scrapeWithToken(t *testing.T, port int, token string) string {
 	return string(page)
 }
 
-// TestMetricsPage holds that docs/reference/metrics.md lists what a leader and a follower report.
+func gatewayRows(t *testing.T, node int) map[string]string {
+	g, err := gateway.Start(gateway.Config{
+		NameServers: []string{fmt.Sprint("127.0.0.1:", node)},
+		Address:     "127.0.0.1:0",
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	scrape := ""
+	as := func(kind string) func(name, help string, _ float64) {
+		return func(name, help string, _ float64) {
+			scrape += fmt.Sprintf("# HELP raftmq_%s %s\n# TYPE raftmq_%[1]s %[3]s\n", name, help, kind)
+		}
+	}
+	g.Metrics(as("gauge"), as("counter"))
+	return metricRows(scrape)
+}
+
+// TestMetricsPage holds that docs/reference/metrics.md lists what a leader, a follower and a gateway report.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
 	c, dir := startSecured(t, "--bucket", t.TempDir())
@@ -93,7 +113,8 @@ func TestMetricsPage(t *testing.T) {
 		return leader != nil && follower != nil
 	})
 	maps.DeleteFunc(leader, func(name, _ string) bool { return follower[name] != "" })
-	want := metricsPageHead + metricTable("Only the leader", leader) + metricTable("Every node", follower)
+	want := metricsPageHead + metricTable("Only the leader", leader) + metricTable("Every node", follower) +
+		metricTable("A gateway", gatewayRows(t, c.ports[0]))
 
 	path := filepath.Join("..", "..", "..", "docs", "reference", "metrics.md")
 	if *update {

@@ -51,6 +51,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	}
 	r.newRouter()
 	r.newDirectory()
+	r.gateways = namesrv.NewGateways(r.gatewayView)
 	r.newBroker()
 	r.marks = audit.NewMarks(r.store)
 	r.raftScrub = newRaftScrub(r)
@@ -70,6 +71,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	admin.RegisterStandby(standby)
 	r.grpc.Register(server)
 	r.directory.Register(server)
+	r.gateways.Register(server)
 	changes := catalog.Catalog{Tables: r.tables, Commit: r.messaging.Commit, Now: r.cfg.Now}
 	r.users = catalog.NewUsers(changes, r.access.Config().Key)
 	namesrv.New(namesrv.Config{
@@ -126,6 +128,7 @@ func (r *Replica) brokerGroup() route.BrokerGroup {
 		Members:  r.peers.Members,
 
 		LeaderAddress: r.leaderAddress,
+		Silent:        func(nodeID string) bool { return r.broker.Silent(nodeID) },
 		Withheld:      func() error { return r.addresses.Withheld(clientSetting) },
 	}
 }
@@ -209,7 +212,9 @@ func (r *Replica) newBroker() {
 		Clients:            r.clients,
 		Access:             r.access,
 		SlaveReadEnable:    cfg.SlaveReadEnable,
-		LeaderAddress:      cfg.LeaderAddress,
+		LeaderAddress:      r.leaderAddress,
+		ClusterID:          r.clusterID,
+		HasGateways:        func() bool { return r.gateways.Count() > 0 },
 		ExternalLeader:     r.externalLeader,
 		Leader:             r.router,
 		Calls:              r.clientCalls,
@@ -217,7 +222,7 @@ func (r *Replica) newBroker() {
 		StandbyInUse:       r.ports.standbyInUse.Load,
 		HasStandby:         r.hasStandby,
 		ForwardStandby:     r.standbyLink.Send,
-		ForwardsWrites:     func() bool { return cfg.ForwardWrites || r.drain.On() },
+		ForwardsWrites:     func() bool { return cfg.ForwardWrites || r.drain.Forwards() },
 		Peers:              r.peers,
 		Ask:                r.calls.Ask,
 		HoldWrites:         cfg.HoldWrites,

@@ -99,8 +99,8 @@ func (r *Replica) stateChanged(s raftnode.State) {
 	r.broker.StateChanged(s)
 	r.grpc.StateChanged(s)
 	r.routes.LeaderChanged()
-	// A group that has not been admitted may be a restored copy of one that runs, whose routes it must not take.
-	admitted := r.cfg.FurtherTo() == "" || r.tables.Directory().Joined
+	r.gateways.Changed()
+	admitted := r.admitted()
 	r.announce("leadership", func(t *membership.Tags) {
 		if t.LeaderTerm = 0; s.Role == raftnode.Leader && admitted {
 			t.LeaderTerm = s.Term
@@ -113,6 +113,10 @@ func (r *Replica) stateChanged(s raftnode.State) {
 		r.leading.stop()
 	}
 }
+
+// admitted reports whether this broker group belongs to its cluster. Before that it may be a restored copy of a broker
+// group that runs, whose routes it must not take.
+func (r *Replica) admitted() bool { return r.cfg.FurtherTo() == "" || r.tables.Directory().Joined }
 
 // startLeading starts the leader's loops, unless they run.
 func (r *Replica) startLeading() {

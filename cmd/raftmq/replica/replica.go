@@ -35,6 +35,7 @@ import (
 	"raftmq/transport/grpc"
 	"raftmq/transport/history"
 	"raftmq/transport/leader"
+	"raftmq/transport/namesrv"
 	"raftmq/transport/operator"
 	"raftmq/transport/operator/resources"
 	"raftmq/transport/published"
@@ -84,6 +85,7 @@ type Replica struct {
 	addresses   *published.Checker
 	clients     *clients.Registry
 	routes      *route.Router
+	gateways    *namesrv.Gateways
 	outages     route.Outages
 	access      *auth.Access
 	users       *catalog.Users
@@ -195,6 +197,7 @@ func (r *Replica) Start() error {
 	r.ports.announceExternal() // before the ports are served
 	r.run(r.ports.serve)
 	r.run(r.watchAddresses)
+	r.run(r.gateways.Run)
 	r.run(r.ports.runStandby)
 	r.run(r.watchStep)
 	r.run(r.services.retention.Watch.Run)

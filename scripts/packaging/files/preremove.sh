@@ -4,7 +4,7 @@ set -e
 case "$1" in
   remove | 0)
     if [ -d /run/systemd/system ]; then
-      systemctl disable --now raftmq.service || true
+      systemctl disable --now raftmq.service raftmq-gateway.service || true
     fi
     ;;
 esac

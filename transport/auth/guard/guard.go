@@ -79,6 +79,11 @@ func (g *guard) Check(cmd *remoting.Command) (code int32, remark string) {
 	if g.access.Mode() == auth.Disabled && !r.always {
 		return remoting.ResponseSuccess, ""
 	}
+	if r.unsigned {
+		g.frequent = true
+		g.NoteRefusal() // Its response may wait in memory, as a refusal does.
+		return remoting.ResponseSuccess, ""
+	}
 	q, accessKey := &g.question, cmd.Get(signature.AccessKeyField)
 	if g.access.Enforces() || r.always {
 		time.Sleep(g.Delay(accessKey))

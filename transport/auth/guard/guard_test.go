@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -332,7 +333,7 @@ func FuzzCheck(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, frame []byte) {
 		var cmd remoting.Command
-		if remoting.DecodeFrame(frame, &cmd, nil) != nil {
+		if remoting.DecodeFrame(frame, &cmd, nil) != nil || slices.Contains(forGateways, cmd.Code) {
 			return
 		}
 		signed := cmd.GetString(signature.SignatureField)

@@ -69,6 +69,9 @@ func full(code int32) *remoting.Command {
 	return cmd
 }
 
+// forGateways are the only requests that need no signature.
+var forGateways = []int32{remoting.RequestGatewayWatch, remoting.RequestGatewayHello}
+
 // TestMatrix: each request, unsigned, and signed by a user without and one with permissions, an
 // administrator and a node.
 func TestMatrix(t *testing.T) {
@@ -91,6 +94,7 @@ func TestMatrix(t *testing.T) {
 			{"admin", !nodes},
 			{auth.NodeUser, true},
 		} {
+			who.may = who.may || slices.Contains(forGateways, code)
 			if remark := k.check(who.name, full(code)); (remark == "") != who.may {
 				t.Errorf("%s from %q: %q, want allowed: %t", remoting.RequestCodeName(code), who.name, remark, who.may)
 			} else if who.name != "" && remark != "" && !strings.Contains(remark, who.name) {

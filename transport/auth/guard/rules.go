@@ -29,6 +29,8 @@ type rule struct {
 	// shared: other broker groups forward it to the home group, which asks again for its user. Their copy of the users
 	// may be outdated.
 	shared bool
+	// unsigned: it needs no user, because a gateway has no key. It does not sign its connection in.
+	unsigned bool
 	// operation is set for the requests that package api declares. It decides about the audit log instead of change.
 	operation *api.Rule
 }
@@ -368,4 +370,6 @@ var rules = withOperations(map[int32]rule{
 	remoting.RequestListing:         {ask: onlyNodes, always: true}, // a listing has the users
 	remoting.RequestJoinCluster:     {ask: onlyNodes, always: true},
 	remoting.RequestForwardedCall:   need(onlyNodes),
+	remoting.RequestGatewayWatch:    {ask: anyUser, unsigned: true},
+	remoting.RequestGatewayHello:    {ask: anyUser, unsigned: true},
 })

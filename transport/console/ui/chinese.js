@@ -194,6 +194,7 @@ export const chinese = {
   'First offset': '最小位点',
   'First page': '第一页',
   'follower': '从节点',
+  'Forward sends until clients know the new leader': '在客户端获知新主节点之前转发发送请求',
   'From': '从',
   'full': '已用尽',
   'Go to the cluster': '前往集群页面',

@@ -7,7 +7,7 @@ import {bytes, difference, duration, number} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {troubleTable} from './groups.js';
 import {
-  action, badge, choice, facts, figures, link, mayOperate, muted, notice, section, table, whyNot,
+  action, badge, checkbox, choice, facts, figures, link, mayOperate, muted, notice, section, table, whyNot,
 } from './parts.js';
 import {counted, t} from './text.js';
 
@@ -187,8 +187,10 @@ function moveLeader(leader, candidates) {
       choice(t('New leader'), {name: 'to'},
         candidates.map(n => [n.nodeId ?? '',
           t('{node} (lag: {lag})', {node: (n.brokerGroup ? n.brokerGroup + ': ' : '') + n.nodeId, lag: lag(n)})])),
+      checkbox(t('Forward sends until clients know the new leader'), {name: 'forward', checked: true}),
     ],
     confirm: t('Move'),
-    submit: async ({to}) => t('Leadership was moved to {leader}.', await post(['cluster', 'transfer'], {to})),
+    submit: async ({to, forward}) =>
+      t('Leadership was moved to {leader}.', await post(['cluster', 'transfer'], {to, forward: Boolean(forward)})),
   });
 }

@@ -1,0 +1,74 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"raftmq/transport/remoting"
+	"raftmq/transport/tlsconn"
+)
+
+// dialTimeout bounds the opening of a connection, with its handshake.
+const dialTimeout = 2 * time.Second
+
+var errOldNode = errors.New("the node runs RaftMQ 0.4 or earlier, which does not work with a gateway: " +
+	"upgrade the node, or connect the clients directly")
+
+// dial opens a connection to a node, which is reset when ctx ends. proxyHeader is written first.
+func (g *Gateway) dial(ctx context.Context, address, proxyHeader string, secure *tlsconn.Dialer) (net.Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return secure.Dial(dialing, address, func(dialing context.Context) (net.Conn, error) {
+		socket, err := g.cfg.Dial(dialing, "tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		// After an orderly close, the system would go on trying to deliver requests that have been given up.
+		resetOnClose(socket)
+		context.AfterFunc(ctx, func() { _ = socket.Close() })
+		if proxyHeader != "" {
+			_, err = io.WriteString(socket, proxyHeader)
+		}
+		return socket, err
+	})
+}
+
+// proxyHeader returns the header of the PROXY protocol for a client on another machine, and "" for a local client.
+// Permissions may depend on the source address, so no client may appear with an address that it does not have.
+func proxyHeader(client net.Conn) string {
+	from, to := addrPort(client.RemoteAddr()), addrPort(client.LocalAddr())
+	if from.Addr().IsLoopback() || from.Addr() == to.Addr() {
+		return ""
+	}
+	family := "TCP4"
+	if from.Addr().Is6() {
+		family = "TCP6"
+	}
+	return fmt.Sprintf("PROXY %s %s %s %d %d\r\n", family, from.Addr(), to.Addr(), from.Port(), to.Port())
+}
+
+// ownRequest returns the frame of one of the gateway's own requests.
+func ownRequest(code int32, body []byte) []byte {
+	return remoting.AppendFrame(nil, &remoting.Command{
+		Code:      code,
+		Language:  remoting.LanguageGo,
+		Version:   remoting.ClientVersion,
+		Serialize: remoting.SerializeRocketMQ,
+		Body:      body,
+	})
+}
+
+// refusalOf returns the error in a node's response to one of the gateway's own requests, or nil.
+func refusalOf(resp *remoting.Command) error {
+	switch resp.Code {
+	case remoting.ResponseSuccess:
+		return nil
+	case remoting.ResponseRequestCodeNotSupported:
+		return errOldNode
+	}
+	return errors.New(resp.Remark)
+}
