@@ -136,6 +136,22 @@ func checkProofs() []Proof {
 			Rate:     50,
 			By:       "list of queues changed",
 		},
+		{
+			Bug:      "reorder-repeats",
+			Workload: checker.Pipeline,
+			Nemesis:  "pause",
+			Time:     8 * time.Second,
+			Leader:   1,
+			By:       "out of order",
+		},
+		{
+			Bug:      "drop-repeated-pull",
+			Workload: checker.Pipeline,
+			Nemesis:  "pause",
+			Time:     8 * time.Second,
+			Leader:   1,
+			By:       checker.PullUnanswered,
+		},
 		{Bug: "heartbeat-race", Workload: checker.Storm, Time: 2 * time.Minute, By: storm.ReplicasDiffer},
 	}
 }

@@ -11,16 +11,16 @@ import (
 )
 
 // Each planted bug has a run that is to find it, by a check that the run makes. Only the check of Accounted-For has
-// several bugs, for its states.
+// several bugs in one workload, for its states.
 func TestProofs(t *testing.T) {
 	var names []string
 	by := map[string]string{}
 	for _, p := range Proofs() {
 		names = append(names, p.Bug)
-		if other := by[p.By]; other != "" && p.Rule == "" {
+		if other := by[p.Workload+p.By]; other != "" && p.Rule == "" {
 			t.Errorf("%s and %s both prove %q", p.Bug, other, p.By)
 		}
-		by[p.By] = p.Bug
+		by[p.Workload+p.By] = p.Bug
 		checks := checker.Checks(p.Workload)
 		if p.Workload == checker.Storm {
 			checks = storm.Checks()

@@ -28,7 +28,7 @@ type QuickConfig struct {
 	BodySize int // bytes (1024)
 	Senders  int // goroutines (16)
 	Queues   int // of the topic (8)
-	// Rate is how many messages are sent a second (half of them in 33 s); negative: no limit.
+	// Rate is how many messages are sent a second (all of them in 20 s); negative: no limit.
 	Rate   float64
 	Binary string
 	// Dir gets data and logs; it must be empty or missing. It is removed at the end unless Keep is set or the
@@ -80,8 +80,7 @@ func Quickstart(ctx context.Context, cfg QuickConfig) (err error) {
 	def(&cfg.Senders, 16)
 	def(&cfg.Queues, 8)
 	if cfg.Rate == 0 {
-		// Clients ask for routes every 30 s, and a consumer finds a new leader early from the first time on.
-		cfg.Rate = float64(cfg.Messages) / 2 / 33
+		cfg.Rate = float64(cfg.Messages) / 20
 	}
 	q := &quick{cfg: cfg, began: time.Now(), sent: make(chan error, 1)}
 	if err := q.open(); err != nil {
@@ -123,7 +122,7 @@ func (q *quick) open() error {
 		Dir:      q.cfg.Dir,
 		Binary:   q.cfg.Binary,
 		Network:  cluster.NewLoopbackAt(q.port, 3),
-		Flags:    []string{"--standby-names"},
+		Gateways: 1,
 		Detached: q.cfg.Keep,
 	})
 	if err != nil {
@@ -134,7 +133,7 @@ func (q *quick) open() error {
 		return err
 	}
 	q.load = workload.NewQueue(q.cluster, q.rec, workload.Config{
-		Kind:      checker.Dedup,
+		Kind:      checker.Queue,
 		Topic:     quickTopic,
 		Queues:    q.cfg.Queues,
 		Producers: q.cfg.Senders,
@@ -201,7 +200,7 @@ func (q *quick) start(ctx context.Context) error {
 		return err
 	}
 	q.say("cluster serves, %s leads", leader.ID)
-	q.say("standby names are on (--standby-names); by default producers need up to 30 s to find a new leader")
+	q.say("the nodes have default settings, and the clients connect through a gateway (raftmq gateway)")
 	return nil
 }
 
@@ -209,7 +208,6 @@ func (q *quick) startLoad(ctx context.Context) error {
 	if err := within(ctx, startTimeout, q.load.SetUp); err != nil {
 		return err
 	}
-	q.say("the topic has a dedup window (--dedup-window), so a send that is retried is stored once")
 	q.watch = WatchLeader(q.cluster, nil)
 	speed := "as fast as they can"
 	if q.cfg.Rate > 0 {
@@ -333,7 +331,8 @@ func (q *quick) judge() error {
 		Nodes:    []string{"n1", "n2", "n3"},
 		Groups:   q.load.Groups(),
 		Statuses: q.statuses,
-		Checks:   checker.Checks(checker.Dedup),
+		Info:     history.RunInfo{Gateways: true},
+		Checks:   checker.Checks(checker.Queue),
 	})
 	for _, g := range checker.Gaps(q.ops) {
 		q.gap = max(q.gap, g.Length)
@@ -361,9 +360,12 @@ func (q *quick) print() error {
 		count[r.Name] = r.Count
 	}
 	consumed := map[string]bool{}
-	deliveries := 0
+	deliveries, failed := 0, 0
 	for i := range q.ops {
-		if op := &q.ops[i]; op.Kind == history.Receive {
+		switch op := &q.ops[i]; op.Kind {
+		case history.Send:
+			failed += op.Attempts - btoi(op.Outcome == history.OK)
+		case history.Receive:
 			deliveries++
 			consumed[op.Value] = true
 		}
@@ -373,6 +375,7 @@ func (q *quick) print() error {
 	fmt.Fprintln(t)
 	row := func(name string, value any) { fmt.Fprintf(t, "%s\t%v\n", name, value) }
 	row("acknowledged", acked)
+	row("failed sends", failed)
 	row("consumed", len(consumed))
 	row("lost", max(count["missing on a node"], count[checker.Unaccounted]))
 	row("stored twice", count["duplicates"])
@@ -434,7 +437,7 @@ func (q *quick) sayKept() {
 	if dir != "cluster-data" {
 		d = " -d " + strconv.Quote(dir)
 	}
-	fmt.Fprintf(q.cfg.Out, `The cluster is still running. Name servers and brokers: %s
+	fmt.Fprintf(q.cfg.Out, `The cluster is still running, without the gateway. Name servers and brokers: %s
 
   scripts/cluster status%s
   scripts/cluster kill 1%s

@@ -35,6 +35,9 @@ type Config struct {
 	// WithHome puts a home group beside the nodes, at which stock clients and gRPC clients begin. Workloads and faults
 	// that need it set it.
 	WithHome bool
+	// WithGateways connects the clients through gateways. Workloads and faults that need gateways set it.
+	WithGateways bool
+
 	Time     time.Duration // of load and faults; recovery and checks come on top (60 s)
 	Faults   []nemesis.Fault
 	Nemesis  string // how the faults were asked for
@@ -128,6 +131,7 @@ func complete(cfg *Config) (kind workload.Kind, err error) {
 		return kind, fmt.Errorf("%w: %s puts nothing into the log", ErrNotHere, kind.Name)
 	}
 	cfg.WithHome = cfg.WithHome || kind.Spreads || needs(cfg.Faults)&nemesis.NeedsHome != 0
+	cfg.WithGateways = cfg.WithGateways || kind.NeedsGateways || needs(cfg.Faults)&nemesis.NeedsGateways != 0
 	if needs(cfg.Faults)&nemesis.NeedsSpares != 0 && cfg.First == 0 {
 		cfg.First, cfg.Nodes = cfg.Nodes, cfg.Nodes+spares
 	}
@@ -270,6 +274,7 @@ func newCluster(cfg *Config, net cluster.Network, flags []string) (*cluster.Clus
 		Flags:   slices.Concat(cfg.Flags, flags),
 
 		WithHome: cfg.WithHome,
+		Gateways: cluster.GatewaysIf(cfg.WithGateways),
 	})
 	if err != nil {
 		return nil, errors.Join(err, net.Close())
@@ -292,6 +297,7 @@ func needs(faults []nemesis.Fault) (all nemesis.Needs) {
 func writeHeader(c *cluster.Cluster, rec *history.Recorder, w workload.Workload, cfg *Config) {
 	info := w.Info()
 	info.Nemesis, info.Seed, info.Began = cfg.Nemesis, cfg.Seed, rec.Began().UnixMilli()
+	info.Gateways = cfg.WithGateways
 	info.Checks = checker.Checks(info.Workload)
 	for _, n := range c.Nodes() {
 		info.Nodes = append(info.Nodes, n.ID)

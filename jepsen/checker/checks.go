@@ -143,7 +143,7 @@ func ackedPosition(v *view) Result {
 }
 
 // order: of one producer's messages acknowledged for one queue, the first copies lie in the
-// order of sending. A producer sends the next one after the last has ended.
+// order of sending. A producer sends the next one after the last has ended, or on the same connection.
 func order(v *view) Result {
 	r := Result{Name: "out of order", Valid: true}
 	for _, node := range v.run.Nodes {
@@ -168,7 +168,7 @@ func order(v *view) Result {
 				return // lost, or acknowledged for another queue: other checks tell
 			}
 			if prev := last[l]; prev != nil && firstCopy[l.queue][prev.Value] > at {
-				r.problem("%s: %v: %s@%d was sent after %s@%d was acknowledged", node, l.queue, op.Value, at,
+				r.problem("%s: %v: %s@%d was sent after %s@%d", node, l.queue, op.Value, at,
 					prev.Value, firstCopy[l.queue][prev.Value])
 			}
 			last[l] = op
@@ -281,7 +281,7 @@ func duplicates(v *view) Result {
 // standbyRetries is how often a standby port may have sent a message again: once a fault that the
 // send met. Only stock clients, which do not say which node answered, send there.
 func (v *view) standbyRetries(op *history.Op) (n int) {
-	if op.Outcome != history.OK || op.Node != "" {
+	if op.Outcome != history.OK || op.Node != "" || v.run.Info.Gateways {
 		return 0
 	}
 	for _, f := range v.faults {

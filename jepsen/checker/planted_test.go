@@ -62,7 +62,7 @@ func TestEveryCheckIsTested(t *testing.T) {
 	}
 	used := map[string]bool{}
 	for _, w := range []string{Queue, Ordered, Offsets, Batch, Delay, Transaction, Retry, Topics, Sizes, Retention,
-		Membership, Pop, Timer, Dedup, Spread, Reshare} {
+		Membership, Pop, Timer, Dedup, Spread, Reshare, Pipeline} {
 		for _, name := range Checks(w) {
 			used[name] = true
 		}

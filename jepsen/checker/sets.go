@@ -23,6 +23,7 @@ const (
 	Membership  = "membership"
 	Spread      = "spread"
 	Reshare     = "reshare"
+	Pipeline    = "pipeline"
 	// Storm is the load of package storm.
 	Storm = "storm"
 )
@@ -50,6 +51,7 @@ func checks() []check {
 		{"stored twice", storedTwice},
 		{"delivered again", redelivered},
 		{Unaccounted, accountedFor},
+		{PullUnanswered, pullUnanswered},
 		{"half a batch", halfBatch},
 		{"key out of order", keyOrder},
 		{"two owners of a queue", twoOwners},
@@ -106,6 +108,8 @@ func Checks(workload string) []string {
 		return slices.Concat(stored, placed, ended)
 	case Dedup:
 		return append(Checks(Queue), "stored twice")
+	case Pipeline:
+		return append(Checks(Queue), PullUnanswered)
 	case Batch:
 		return slices.Concat(stored, placed, []string{"half a batch"}, ended)
 	case Retention:

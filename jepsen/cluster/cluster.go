@@ -57,6 +57,8 @@ type Config struct {
 	Env []string
 	// WithHome makes the nodes a further broker group, beside a home group for which Network has HomeNodes more places.
 	WithHome bool
+	// Gateways is the number of gateways through which clients connect (none).
+	Gateways int
 }
 
 // Cluster is a set of node processes.
@@ -68,6 +70,8 @@ type Cluster struct {
 
 	home  *Cluster // see Home
 	other *Cluster // the other broker group, seen from either
+
+	gateways []*Gateway
 }
 
 // New prepares folders and addresses; no process runs yet.
@@ -96,6 +100,7 @@ func New(cfg Config) (*Cluster, error) {
 	if err == nil && cfg.WithHome {
 		err = c.addHome()
 	}
+	c.addGateways()
 	return c, err
 }
 
@@ -187,6 +192,11 @@ func (c *Cluster) StartAll() error { return c.startFirst(len(c.nodes)) }
 func (c *Cluster) StartExpected() error { return c.startFirst(c.cfg.Expect) }
 
 func (c *Cluster) startFirst(count int) error {
+	for _, g := range c.gateways {
+		if err := g.Start(); err != nil {
+			return err
+		}
+	}
 	if c.home != nil {
 		if err := c.home.StartAll(); err != nil {
 			return err
@@ -208,6 +218,9 @@ func (c *Cluster) startFirst(count int) error {
 func (c *Cluster) Close() error {
 	var err error
 	c.once.Do(func() {
+		for _, g := range c.gateways {
+			err = errors.Join(err, g.Kill())
+		}
 		for _, n := range c.AllNodes() {
 			if kerr := n.Kill(); kerr != nil && !errors.Is(kerr, ErrNotRunning) {
 				err = errors.Join(err, kerr)

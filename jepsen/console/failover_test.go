@@ -1,6 +1,10 @@
 package console
 
-import "testing"
+import (
+	"testing"
+
+	"raftmq/transport/remoting"
+)
 
 // TestLeaderChanges: the leader is moved, and killed, while a page is open.
 func TestLeaderChanges(t *testing.T) {
@@ -16,6 +20,15 @@ func TestLeaderChanges(t *testing.T) {
 	b.set("to", second.ID)
 	b.confirmMove("Leadership was moved to "+second.ID, "Leader "+second.ID)
 	s.run("", "cluster leader", second.ID)
+	// The ticked box has made the former leader forward sends, so the new leader judges this empty request.
+	former, err := first.Dial(t.Context())
+	must(t, err)
+	defer former.Close()
+	resp, err := former.Invoke(t.Context(), &remoting.Command{Code: remoting.RequestSendMessage})
+	must(t, err)
+	if resp.Code == remoting.ResponseServiceNotAvailable {
+		t.Errorf("the former leader does not forward: %s", resp.Remark)
+	}
 
 	// The page's node is a follower.
 	b.visit("groups/billing", "Lag 0")

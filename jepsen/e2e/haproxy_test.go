@@ -67,8 +67,8 @@ const goPull = 33 * time.Second
 // routes, up to 30 s: HAProxy holds their requests until there is a leader. No send fails that
 // began after the kill. Requests in flight on the dead connection are the client's to repeat: it
 // notices that the connection has ended and does not tell those that wait on it, so that a send
-// hangs for its timeout (3 s) and is then tried again if it is a synchronous one, and a parked pull
-// of a push consumer for 30 s. Java clients: scripts/test-java.
+// hangs for its timeout (3 s) and is then tried again if it is a synchronous one.
+// Java clients: scripts/test-java.
 func TestHAProxy(t *testing.T) {
 	nightly(t)
 	t.Parallel()

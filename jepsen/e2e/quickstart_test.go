@@ -40,8 +40,8 @@ func TestQuickstart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"acknowledged  ", "consumed  ", "lost  ", "stored twice  ", "duplicated  ",
-		"seconds without a leader  ",
-		"seconds without an acknowledged send  ", "log end", "checksum", "was killed", "standby names are on"} {
+		"failed sends  ", "seconds without a leader  ",
+		"seconds without an acknowledged send  ", "log end", "checksum", "was killed", "through a gateway"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("the output lacks %q", want)
 		}

@@ -41,6 +41,8 @@ const (
 
 	// Acknowledge is the acknowledgement of a message that was popped; it has the fields of its Receive.
 	Acknowledge Kind = "acknowledge"
+	// Pull is a pull through a gateway. Its outcome is unknown if it got no response on a connection that stayed open.
+	Pull Kind = "pull"
 
 	Subscribe  Kind = "subscribe"   // a Group has its starting position in a Topic; with Subscription
 	Skip       Kind = "skip"        // an operator moved a Group forward, and was told that this skips Count messages
@@ -156,6 +158,8 @@ type RunInfo struct {
 	Checks   []string `json:"checks"` // by name; see package checker
 	// Began is the wall clock at the history's start, Unix milliseconds.
 	Began int64 `json:"began"`
+	// Gateways is set when the clients connect through gateways.
+	Gateways bool `json:"gateways,omitempty"`
 	// Trimmed is set when messages expire during the run.
 	Trimmed bool `json:"trimmed,omitempty"`
 	// Kept is how long messages are kept at least, where they expire.

@@ -48,6 +48,7 @@ const (
 	NeedsLog                          // messages in the commit log
 	NeedsHome                         // a home group beside the nodes
 	needsBackup                       // a continuous backup
+	NeedsGateways                     // gateways, through which the clients connect
 )
 
 // Names are the needs in words.
@@ -101,6 +102,7 @@ func Faults() []Fault {
 		},
 		{Name: "kill-majority", About: "SIGKILL of more than half", inject: kill(func(n int) int { return n/2 + 1 })},
 		{Name: "kill-all", About: "SIGKILL of all", inject: kill(everyNode)},
+		{Name: "kill-gateway", About: "SIGKILL of one gateway", Needs: NeedsGateways, inject: killGateway},
 		{Name: "stop", About: "SIGTERM of one node, which ends in order", inject: stop},
 		{Name: "rolling", About: "SIGTERM and start of one node after the other", inject: rolling},
 		{Name: "pause", About: "SIGSTOP of one node: connections stay open, nothing is answered", inject: pause},

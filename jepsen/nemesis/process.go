@@ -45,6 +45,20 @@ func kill(count func(nodes int) int) func(context.Context, *site) (*damage, erro
 	}
 }
 
+// killGateway sends SIGKILL to one gateway, and leaves the nodes alone.
+func killGateway(ctx context.Context, s *site) (*damage, error) {
+	g := s.c.Gateways()[s.rng.IntN(len(s.c.Gateways()))]
+	w := &damage{heal: func(context.Context) (string, error) { return "", g.Start() }}
+	if err := g.Kill(); err != nil {
+		return w, err
+	}
+	if s.c.Network().Probe(ctx, cluster.Host, g.NameServer) == nil {
+		return w, fmt.Errorf("%w: %s takes connections after SIGKILL", ErrNoEffect, g.ID)
+	}
+	w.proof = g.ID + " refuses connections"
+	return w, nil
+}
+
 // stopTimeout is how long a graceful stop may take: the server drains and hands leadership over.
 const stopTimeout = 30 * time.Second
 

@@ -41,6 +41,9 @@ func (c *Config) guestKind(number int) (workload.Kind, error) {
 	if c.TwoGroups {
 		names = []string{checker.Spread, checker.Reshare, checker.States, checker.Transaction, checker.GRPCDedup}
 	}
+	if c.Gateways {
+		names = slices.Insert(names, 0, checker.Pipeline)
+	}
 	return workload.KindOf(names[(number-1)%len(names)])
 }
 
@@ -92,7 +95,7 @@ func (t *trial) useFeatures(ctx context.Context) error {
 		Seed:      t.cfg.Seed + uint64(t.round),
 	})
 	info := g.Info()
-	info.Seed, info.Began = t.cfg.Seed, rec.Began().UnixMilli()
+	info.Seed, info.Began, info.Gateways = t.cfg.Seed, rec.Began().UnixMilli(), t.cfg.Gateways
 	info.Checks = slices.DeleteFunc(checker.Checks(info.Workload),
 		func(check string) bool { return slices.Contains(notForGuests, check) })
 	for _, n := range t.nodes {

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"raftmq/jepsen/checker"
+	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
+	"raftmq/transport/client"
 )
 
 const (
@@ -36,6 +38,9 @@ type load struct {
 	topics []string // the last one is in use
 	serial atomic.Int64
 	wg     sync.WaitGroup // requests under way
+	// gateways get every second connection, whichever node it was meant for.
+	gateways []*cluster.Gateway
+	dials    atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -65,12 +70,12 @@ func popGroup(topic string, ordered bool) string {
 // stall is a time without an acknowledgement.
 type stall struct{ from, to time.Time }
 
-func newLoad(path string, seed uint64, cluster int) (*load, error) {
+func newLoad(path string, seed uint64, number int) (*load, error) {
 	rec, err := history.Create(path)
 	if err != nil {
 		return nil, err
 	}
-	l := &load{rec: rec, rng: rand.New(rand.NewPCG(^seed, uint64(cluster)))}
+	l := &load{rec: rec, rng: rand.New(rand.NewPCG(^seed, uint64(number)))}
 	l.mu.idle, l.mu.probing = map[*node][]*workload.Caller{}, map[*node]bool{}
 	return l, nil
 }
@@ -130,11 +135,16 @@ func (l *load) take(ctx context.Context, n *node) *workload.Caller {
 		}
 	}
 	l.mu.Unlock()
-	conn, err := n.Dial(ctx)
+	id, address := n.ID, n.Addrs.Client
+	if turn := int(l.dials.Add(1)); len(l.gateways) > 0 && turn%2 == 0 {
+		g := l.gateways[turn/2%len(l.gateways)]
+		id, address = g.ID, g.Broker
+	}
+	conn, err := client.Dial(ctx, address)
 	if err != nil {
 		return nil
 	}
-	return &workload.Caller{Name: fmt.Sprint("c", l.serial.Add(1)), Node: n.ID, Conn: conn}
+	return &workload.Caller{Name: fmt.Sprint("c", l.serial.Add(1)), Node: id, Conn: conn}
 }
 
 func (l *load) giveBack(n *node, callers ...*workload.Caller) {

@@ -40,6 +40,8 @@ type Config struct {
 	Features bool
 	// TwoGroups makes the nodes a further broker group, beside a home group whose leader has faults too.
 	TwoGroups bool
+	// Gateways makes half of the connections, and those of the guests, through gateways, which are killed too.
+	Gateways bool
 	// OnDisk keeps the nodes' data in Dir. Otherwise each node has a small tmpfs, if this process may mount one.
 	OnDisk bool
 	Keep   bool     // the folders of clusters without a violation stay too

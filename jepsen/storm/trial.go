@@ -87,7 +87,7 @@ func (t *trial) open() (err error) {
 	if t.number%3 == 0 { // a former leader then passes the waiting writes on
 		cfg.Flags = append([]string{"--forward-writes"}, cfg.Flags...)
 	}
-	cfg.WithHome = t.cfg.TwoGroups
+	cfg.WithHome, cfg.Gateways = t.cfg.TwoGroups, cluster.GatewaysIf(t.cfg.Gateways)
 	if t.cfg.Features {
 		if t.guestKind, err = t.cfg.guestKind(t.number); err != nil {
 			return err
@@ -129,6 +129,7 @@ func (t *trial) open() (err error) {
 	if t.load, err = newLoad(filepath.Join(t.dir, "history.jsonl"), t.cfg.Seed, t.number); err != nil {
 		return err
 	}
+	t.load.gateways = t.cluster.Gateways()
 	return t.cluster.StartAll()
 }
 
@@ -247,7 +248,7 @@ func (t *trial) play(ctx context.Context, r round) error {
 		err = nil
 	} else if err == nil {
 		t.load.burst(ctx, victim, r.early)
-		err = t.hold(ctx, r, term)
+		err = errors.Join(t.restartGateway(op), t.hold(ctx, r, term))
 	}
 	if err != nil {
 		return err
@@ -263,6 +264,20 @@ func (t *trial) play(ctx context.Context, r round) error {
 	err = t.resume(ctx, r)
 	t.report.count(r.fault.name, t.term > term)
 	return err
+}
+
+// gatewayKillEvery is the number of rounds in which one gateway is killed.
+const gatewayKillEvery = 7
+
+// restartGateway kills a gateway in some rounds, while that gateway holds requests, and starts it again.
+func (t *trial) restartGateway(op *history.Op) error {
+	gateways := t.cluster.Gateways()
+	if len(gateways) == 0 || t.round%gatewayKillEvery != 0 {
+		return nil
+	}
+	g := gateways[t.round%len(gateways)]
+	op.Detail += ", with kill of " + g.ID
+	return errors.Join(g.Kill(), g.Start())
 }
 
 // strikeSecond strikes a follower, if the round has a second fault, and sets the timer that heals it.

@@ -39,6 +39,8 @@ type Kind struct {
 	Tables bool
 	// Spreads is set if its topic is in two broker groups.
 	Spreads bool
+	// NeedsGateways is set if it checks what only gateways promise.
+	NeedsGateways bool
 	// Faults are nemeses that belong to the workload: they take turns with a run's own ones.
 	Faults []string
 }
@@ -63,6 +65,11 @@ func Kinds() []Kind {
 		},
 		{Name: checker.Offsets, About: "consumer offsets are committed and read: linearizable", Tables: true},
 		{Name: checker.Dedup, About: "as queue, on a topic with a dedup window: no retried message is stored twice"},
+		{
+			Name:          checker.Pipeline,
+			About:         "as queue, with many open sends and a pull on each connection to a gateway",
+			NeedsGateways: true,
+		},
 		{Name: checker.Batch, About: "batches of 2 to 12: whole or not at all"},
 		{Name: checker.Delay, About: "delay levels of 1 to 7 s: not early, not late, once",
 			Flags: []string{"--message-delay-level", strings.Join(levels, " ")}},

@@ -37,6 +37,13 @@ func pull(
 ) (pulled, error) {
 	ctx, cancel := context.WithTimeout(ctx, rawPullTimeout)
 	defer cancel()
+	return pullUntil(ctx, c, group, topic, queue, offset, hold)
+}
+
+// pullUntil is pull without a timeout of its own.
+func pullUntil(
+	ctx context.Context, c *client.Client, group, topic string, queue int32, offset int64, hold bool,
+) (pulled, error) {
 	flags, suspend := pullSubscription, int64(0)
 	if hold {
 		flags |= pullSuspend

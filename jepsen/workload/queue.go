@@ -51,7 +51,7 @@ func (c *Config) ensureDefaults() {
 	switch c.Kind {
 	case checker.Sizes:
 		rate = 100
-	case checker.Ordered, checker.Transaction, checker.Delay, checker.Timer, checker.Membership:
+	case checker.Ordered, checker.Transaction, checker.Delay, checker.Timer, checker.Membership, checker.Pipeline:
 		rate = 400
 	case checker.Pop, checker.GRPC, checker.GRPCDedup, checker.Spread, checker.Reshare:
 		rate, client = 200, Raw // Apache's Go client for remoting has no POP
@@ -140,7 +140,7 @@ func (w *Queue) Info() history.RunInfo {
 
 // SetUp creates the topics and starts the consumers.
 func (w *Queue) SetUp(ctx context.Context) error {
-	addrs := w.cluster.ClientAddrs()
+	addrs := w.cluster.BrokerAddrs()
 	var attributes []string
 	if w.cfg.Kind == checker.Dedup || w.cfg.Kind == checker.GRPCDedup {
 		attributes = []string{DedupWindow}
@@ -202,18 +202,18 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 		if w.cluster.Home() != nil {
 			first = g + i*cluster.HomeNodes
 		}
-		return w.newGRPCConsumer(w.cluster.NameServers(), name, group, first, g%2 == 1 && !w.cfg.spreads())
+		return w.newGRPCConsumer(w.cluster.NameServersOf(i), name, group, first, g%2 == 1 && !w.cfg.spreads())
 	case w.cfg.Kind == checker.Pop:
 		return w.newPopConsumer(addrs, name, group, g+i, g%2 == 1), nil
 	case w.cfg.Kind == checker.Retry: // sending back is the stock client's business
-		return newStockConsumer(w.cluster.NameServers(), name, group, w.cfg.Topic, stockConsumption{
+		return newStockConsumer(w.cluster.NameServersOf(i), name, group, w.cfg.Topic, stockConsumption{
 			tries: retryTries,
 			deliver: func(d Delivery) bool {
 				return w.deliver(name, group, d, w.verdict(d)) == history.OK
 			},
 		})
 	case w.cfg.Kind == checker.Ordered: // and so is the lock
-		return newStockConsumer(w.cluster.NameServers(), name, group, w.cfg.Topic, stockConsumption{
+		return newStockConsumer(w.cluster.NameServersOf(i), name, group, w.cfg.Topic, stockConsumption{
 			ordered: true,
 			now:     w.rec.Now,
 			deliver: func(d Delivery) bool {
@@ -223,7 +223,7 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 			work: w.cfg.Work,
 		})
 	case w.stock(g):
-		return NewStockConsumer(w.cluster.NameServers(), name, group, w.cfg.Topic, deliver)
+		return NewStockConsumer(w.cluster.NameServersOf(i), name, group, w.cfg.Topic, deliver)
 	}
 	var queues []int32
 	for q := i; q < w.cfg.Queues; q += w.cfg.Consumers {
@@ -278,6 +278,10 @@ func (w *Queue) Produce(ctx context.Context) error {
 	}
 	var wg sync.WaitGroup
 	for i, s := range senders {
+		if w.cfg.Kind == checker.Pipeline && i%2 == 1 {
+			wg.Go(func() { w.pipeline(ctx, i/2) })
+			continue
+		}
 		wg.Go(func() { w.produce(ctx, giveUp, i, s) })
 	}
 	err := w.joinLate(ctx)
@@ -296,7 +300,7 @@ func (w *Queue) joinLate(ctx context.Context) error {
 	case <-time.After(w.cfg.Late):
 	}
 	for g := range w.groups {
-		c, err := w.newConsumer(w.cluster.ClientAddrs(), g, w.cfg.Consumers)
+		c, err := w.newConsumer(w.cluster.BrokerAddrs(), g, w.cfg.Consumers)
 		if err != nil {
 			return err
 		}
@@ -307,12 +311,12 @@ func (w *Queue) joinLate(ctx context.Context) error {
 
 func (w *Queue) newSender(i int) (Sender, error) {
 	name := fmt.Sprintf("%s-p%d", w.cfg.Topic, i+1)
-	addrs := w.cluster.ClientAddrs()
+	addrs := w.cluster.BrokerAddrs()
 	switch {
 	case w.cfg.overGRPC():
-		return &grpcSender{grpcClient: grpcClient{name: name, addrs: w.cluster.NameServers(), next: i}, w: w}, nil
+		return &grpcSender{grpcClient: grpcClient{name: name, addrs: w.cluster.NameServersOf(i), next: i}, w: w}, nil
 	case w.cfg.Kind == checker.Transaction && w.stock(i):
-		t, err := newStockTransactor(w.cluster.NameServers(), name, w.cfg.Topic, w.wishes)
+		t, err := newStockTransactor(w.cluster.NameServersOf(i), name, w.cfg.Topic, w.wishes)
 		if err == nil {
 			w.transactors = append(w.transactors, t)
 		}
@@ -322,7 +326,7 @@ func (w *Queue) newSender(i int) (Sender, error) {
 		w.transactors = append(w.transactors, t)
 		return t, nil
 	case w.stock(i) && w.cfg.Kind != checker.States:
-		return NewStockSender(w.cluster.NameServers(), name, w.cfg.Topic)
+		return NewStockSender(w.cluster.NameServersOf(i), name, w.cfg.Topic)
 	}
 	s := newRawSender(addrs, name, w.cfg.Topic, int32(i%w.cfg.Queues), w.cfg.Queues)
 	if w.cfg.SendTimeout > 0 {

@@ -165,7 +165,7 @@ func (r *registerClient) invoke(ctx context.Context, op *history.Op, cmd *remoti
 		r.leader = r.only
 	}
 	if r.leader == "" {
-		addrs := r.cluster.ClientAddrs()
+		addrs := r.cluster.BrokerAddrs()
 		r.asked++
 		var err error
 		// Each broker group has a topic of its name.

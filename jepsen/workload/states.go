@@ -67,7 +67,7 @@ func (s *States) SetUp(ctx context.Context) error {
 	if err := s.Queue.SetUp(ctx); err != nil {
 		return err
 	}
-	addrs := s.cluster.ClientAddrs()
+	addrs := s.cluster.BrokerAddrs()
 	err := createGroup(ctx, addrs, s.picky.header.ConsumerGroup, fmt.Sprint(`"retryMaxTimes":`, deadAfter))
 	if err = errors.Join(err, s.books.join(ctx, s.picky), s.books.join(ctx, s.behind)); err != nil {
 		return err
@@ -84,7 +84,7 @@ func (s *States) Produce(ctx context.Context) error {
 	joining, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
 	defer cancel()
 	err := s.books.join(joining, s.late)
-	late := s.late.start(s.cluster.ClientAddrs(), 1)
+	late := s.late.start(s.cluster.BrokerAddrs(), 1)
 	err = errors.Join(err, <-sent)
 	s.consumers = append(s.consumers, late)
 	return err

@@ -1,5 +1,6 @@
 # Judges the lines "MILLISECONDS sent|failed|received CLIENT BODY" of a failover. Every consumer has a group of its own.
-# Variables: fault (when the leader was killed), last (sends after it need not have arrived), clients.
+# Variables: fault (when the leader was killed), last (sends after it need not have arrived), clients, strike (kill
+# or pause; only after a kill may no send fail).
 $2 == "failed" && $1 >= fault { failed++ }
 $2 == "sent" && $1 < last { sent[$4] = 1 }
 $2 == "received" && got[$3, $4]++ { repeated++ }
@@ -19,5 +20,5 @@ END {
   printf "   %d failed sends; longest pause of a producer %.1f s, of a consumer %.1f s; ", failed, gap["sent"] / 1000,
     gap["received"] / 1000
   printf "%d deliveries missing, %d repeated; %d clients stuck\n", missing, repeated, stuck
-  exit failed + missing + stuck > 0
+  exit (strike == "kill") * failed + missing + stuck > 0
 }

@@ -32,6 +32,7 @@ func (f *runFlags) register(fs *pflag.FlagSet) {
 	fs.IntVar(&f.cfg.Nodes, "nodes", 3, "`number` of nodes: 3 or 5")
 	fs.BoolVar(&f.cfg.WithHome, "two-groups", false,
 		"make the nodes a further broker group, beside a home group at which stock and gRPC clients begin")
+	fs.BoolVar(&f.cfg.WithGateways, "gateways", false, "connect the clients through two gateways")
 	fs.BoolVar(&f.cfg.Workload.Untidy, "untidy", false,
 		"add bursts of large bodies and a quiet topic with a stopped consumer group, and treat no backlog as recent")
 	fs.Uint64Var(&f.cfg.Seed, "seed", 0, "`number` that repeats a run's plan (default random)")
@@ -60,7 +61,8 @@ func (f *runFlags) check(cmd *cobra.Command, args []string) error {
 	}
 	if f.cfg.Flags = args; len(args) == 0 {
 		f.cfg.Flags = jepsen.DefaultFlags()
-		if f.cfg.Workload.Client != workload.Raw { // or stock producers would send nothing for most of a run
+		// Otherwise stock producers would send nothing for most of a run.
+		if f.cfg.Workload.Client != workload.Raw && !f.cfg.WithGateways {
 			f.cfg.Flags = append(f.cfg.Flags, "--standby-names")
 		}
 	}

@@ -14,25 +14,40 @@ import org.apache.rocketmq.client.producer.SendStatus;
 import org.apache.rocketmq.common.message.Message;
 
 /**
- * What forwarding costs. Threads of one producer send 1 KiB synchronously, by turns to a topic without and to one with a standby
- * name. The turns are short, so that other work on the machine slows both down alike.
+ * What forwarding costs. Threads send 1 KiB synchronously, by turns directly and by way of a standby name or a
+ * gateway. The turns are short, so that other work on the machine slows both down alike.
  *
- * <pre>Forwarding NAME-SERVERS PLAIN-TOPIC STANDBY-TOPIC THREADS TURNS PID-FILE...</pre>
+ * <pre>Forwarding NAME-SERVERS TOPIC OTHER-NAME-SERVERS OTHER-TOPIC THREADS TURNS PID-FILE...</pre>
  */
 public final class Forwarding {
     private static final int TURN_MILLIS = 1000, WARM_UP_TURNS = 15;
 
     private final LongAdder sent = new LongAdder(), failed = new LongAdder();
     private final List<ProcessHandle> nodes = new ArrayList<>();
-    private volatile String topic;
+    private volatile Way way;
+
+    /** A producer with the topic to which it sends. */
+    private static final class Way {
+        final DefaultMQProducer producer;
+        final String topic;
+
+        Way(String name, String nameServers, String topic) throws Exception {
+            this.producer = new Kit(name, nameServers, new Phase(false, 1)).producer();
+            this.topic = topic;
+        }
+
+        int queues() throws Exception {
+            return producer.fetchPublishMessageQueues(topic).size();
+        }
+    }
 
     /** Sums of one topic's turns. */
     private static final class Totals {
         double seconds, messages, clientMicros, nodeMicros;
 
-        void print(String name) {
-            System.out.printf(Locale.ROOT, "  %-8s %7.0f messages/s; CPU per message: client %.1f us, nodes %.1f us%n", name,
-                    messages / seconds, clientMicros / messages, nodeMicros / messages);
+        void print(String name, int threads) {
+            System.out.printf(Locale.ROOT, "  %-8s %7.0f messages/s, %.3f ms per send; CPU per message: client %.1f us, servers %.1f us%n", name,
+                    messages / seconds, 1000 * seconds * threads / messages, clientMicros / messages, nodeMicros / messages);
         }
 
         double cpu() {
@@ -45,42 +60,43 @@ public final class Forwarding {
     }
 
     private boolean run(String[] args) throws Exception {
-        for (int i = 5; i < args.length; i++) {
+        for (int i = 6; i < args.length; i++) {
             nodes.add(ProcessHandle.of(Long.parseLong(Files.readAllLines(Path.of(args[i])).get(0))).orElseThrow());
         }
-        DefaultMQProducer p = new Kit("forwarding", args[0], new Phase(false, 1)).producer();
-        Kit.check(p.fetchPublishMessageQueues(args[2]).size() == 2 * p.fetchPublishMessageQueues(args[1]).size(),
-                "%s has no standby name", args[2]);
-        topic = args[1];
-        for (int i = 0; i < Integer.parseInt(args[3]); i++) {
-            new Thread(() -> send(p)).start();
+        Way direct = new Way("direct", args[0], args[1]), other = new Way("forwarding", args[2], args[3]);
+        Kit.check(Kit.GATEWAY || other.queues() == 2 * direct.queues(), "%s has no standby name", other.topic);
+        way = direct;
+        int threads = Integer.parseInt(args[4]);
+        for (int i = 0; i < threads; i++) {
+            new Thread(this::send).start();
         }
         for (int i = 0; i < WARM_UP_TURNS; i++) {
-            turn(args[1], new Totals());
-            turn(args[2], new Totals());
+            turn(direct, new Totals());
+            turn(other, new Totals());
         }
-        Totals plain = new Totals(), standby = new Totals();
-        double[] ratios = new double[Integer.parseInt(args[4])];
+        Totals plain = new Totals(), forwarded = new Totals();
+        double[] ratios = new double[Integer.parseInt(args[5])];
         for (int i = 0; i < ratios.length; i++) {
-            double without = turn(args[1], plain);
-            ratios[i] = turn(args[2], standby) / without;
+            double without = turn(direct, plain);
+            ratios[i] = turn(other, forwarded) / without;
         }
         Arrays.sort(ratios);
-        plain.print("plain");
-        standby.print("standby");
+        plain.print("plain", threads);
+        forwarded.print(Kit.GATEWAY ? "gateway" : "standby", threads);
         System.out.printf(Locale.ROOT, "  ratio of throughput %.2f (of pairs: median %.2f, quartiles %.2f and %.2f), "
                 + "of messages per CPU second %.2f; %d sends failed%n",
-                standby.messages / standby.seconds / (plain.messages / plain.seconds), ratios[ratios.length / 2],
-                ratios[ratios.length / 4], ratios[ratios.length * 3 / 4], plain.cpu() / standby.cpu(), failed.sum());
+                forwarded.messages / forwarded.seconds / (plain.messages / plain.seconds), ratios[ratios.length / 2],
+                ratios[ratios.length / 4], ratios[ratios.length * 3 / 4], plain.cpu() / forwarded.cpu(), failed.sum());
         return failed.sum() == 0;
     }
 
-    private void send(DefaultMQProducer p) {
+    private void send() {
         byte[] body = new byte[1024];
         new Random(1).nextBytes(body);
         while (true) {
             try {
-                (p.send(new Message(topic, body)).getSendStatus() == SendStatus.SEND_OK ? sent : failed).increment();
+                Way now = way;
+                (now.producer.send(new Message(now.topic, body)).getSendStatus() == SendStatus.SEND_OK ? sent : failed).increment();
             } catch (Exception e) {
                 failed.increment();
             }
@@ -88,8 +104,8 @@ public final class Forwarding {
     }
 
     /** Returns the messages per second of one turn. */
-    private double turn(String to, Totals totals) throws InterruptedException {
-        topic = to;
+    private double turn(Way to, Totals totals) throws InterruptedException {
+        way = to;
         Thread.sleep(TURN_MILLIS / 20);
         List<ProcessHandle> self = List.of(ProcessHandle.current());
         long client = cpuMicros(self), servers = cpuMicros(nodes), before = sent.sum(), begin = System.nanoTime();

@@ -96,9 +96,12 @@ final class Kit {
     /** Clients ask for routes several times a second, so that a short test sees what an application sees after 30 s. */
     boolean polling = Boolean.getBoolean("raftmq.polling");
 
-    /** Whether the cluster has standby names. */
+    /** Whether the clients connect through a gateway. */
+    static final boolean GATEWAY = Boolean.getBoolean("raftmq.gateway");
+
+    /** Whether routes have standby names. */
     boolean standby() {
-        return Boolean.getBoolean("raftmq.standby");
+        return Boolean.getBoolean("raftmq.standby") && !GATEWAY;
     }
 
     private static final int POLLING_MILLIS = 200;

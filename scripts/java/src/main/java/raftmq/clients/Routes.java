@@ -113,7 +113,7 @@ final class Routes {
             // A name server whose own broker group lacks the consumer's topic always names the brokers.
             boolean elsewhere = route != null && !Kit.PLACEMENT.isEmpty()
                     && route.getQueueDatas().stream().noneMatch(q -> q.getBrokerName().equals("raftmq-a"));
-            return elsewhere || route != null && route.getBrokerDatas().isEmpty();
+            return elsewhere || route != null && route.getBrokerDatas().isEmpty() != Kit.GATEWAY; // A gateway's route stays whole.
         });
     }
 
