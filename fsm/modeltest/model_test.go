@@ -60,7 +60,8 @@ type subscription struct {
 	tag     string // or "all"
 	version int64
 	joined  bool // the group has offsets in the topic
-	// reached says where it has them. Only there do lag and losses count it, as docs/operations/broker-groups.md says.
+	// reached says where it has them. Only there do lag and losses count it, as
+	// docs/operations/broker-group-failures.md says.
 	reached   [maxBrokerGroups]bool
 	unordered bool // something has happened after which no order is promised
 }

@@ -48,7 +48,7 @@ func readSecurityPage(t *testing.T) (p securityPage) {
 			}
 		}
 	}
-	p.create = regexp.MustCompile(`(?m)^raftmq security init .*$`).FindString(string(text))
+	p.create = strings.TrimSpace(regexp.MustCompile(`(?m)^ *raftmq security init .*$`).FindString(string(text)))
 	if !ok || p.create == "" || p.settings == "" || p.export == "" || len(p.modes) != 3 {
 		t.Fatalf("docs/operations/security.md has not what this test types: %+v", p)
 	}

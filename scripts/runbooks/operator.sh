@@ -11,10 +11,13 @@ await() {
   done
 }
 
-# manual PAGE HEADING N prints a section's Nth block of code, with the paths and the store of this test.
+# manual PAGE HEADING N prints a section's Nth block of code, with the paths and the store of this test. Blocks of
+# the language "text" show output, and are not counted.
 manual() {
   awk -v heading="$2" -v wanted="$3" '
     /^#+ / { title = $0; sub(/^#+ /, "", title); inside = title == heading }
+    /^ *```text$/ { output = 1; next }
+    output { if (/^ *```/) output = 0; next }
     inside && /^ *```/ { fences++; next }
     inside && fences == 2 * wanted - 1 { sub(/^ +/, ""); if (sub(/\\$/, "")) printf "%s", $0; else print }
   ' "$root/docs/$1" |

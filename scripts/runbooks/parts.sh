@@ -11,7 +11,7 @@ begin() {
 part_drill() {
   local port
   begin
-  hurry "ssh root@10.0.0.1 $(manual operations/backups.md Restoring 1 | head -n 1)"
+  hurry "ssh root@10.0.0.1 $(manual operations/restore.md 'Restore a cluster' 1)"
   restore_drill
   stop_application restarted
   send live 200
@@ -54,8 +54,8 @@ part_topic() {
   stop_application restarted
   send backlog 400 65536 # Only the last 5 MiB of each broker group are recent.
   must "raftmq topic delete orders"
-  hurry "$(manual operations/disaster.md 'A topic was deleted' 1)"
-  hurry "$(manual operations/disaster.md 'A topic was deleted' 2)"
+  hurry "$(manual operations/restore-topic.md 'Restore all messages' 1)"
+  hurry "$(manual operations/restore-topic.md 'Restore a time range' 1)"
   must "raftmq topic restore orders $place ${store[*]}"
   await "$patience" "the lag of the stopped consumer group" has_lag push-restarted 400
   start_restarted
@@ -79,7 +79,7 @@ part_weekly() {
   done
   find folder -path '*/points/*' | sort >weekly.txt
   must "raftmq topic delete orders"
-  hurry "$(manual operations/disaster.md 'A topic was deleted' 1)"
+  hurry "$(manual operations/restore-topic.md 'Restore all messages' 1)"
   lost=$(find folder -path '*/points/*' | sort | comm -13 - weekly.txt | wc -l)
   [ "$lost" = 0 ] || die "the runbook has deleted $lost of $(wc -l <weekly.txt) weekly restore points"
   deliver late 40
@@ -127,28 +127,28 @@ part_restore() {
 part_site() {
   local n
   begin
-  configure 4 a "$(manual operations/disaster.md 'A member in another site' 1)"
-  hurry "$(manual operations/disaster.md 'A member in another site' 2)"
+  configure 4 a "$(manual operations/disaster-recovery.md 'A member in another site' 1)"
+  hurry "$(manual operations/disaster-recovery.md 'A member in another site' 2)"
   on kill 4 # The line is cut before the site is lost.
   deliver lost 200
   freeze_consumers
   on kill 1 2 3
   on start 4
   await "$patience" "the advice to recover" status_says 'raftmq cluster recover' -n 10.0.0.4:9876
-  may "$(manual operations/disaster.md 'The site is lost' 1)"
-  hurry "$(manual operations/disaster.md 'The site is lost' 2)"
+  may "$(manual operations/disaster-recovery.md 'The site is lost' 1)"
+  hurry "$(manual operations/disaster-recovery.md 'The site is lost' 2)"
   send beyond 400
   thaw_consumers
-  for n in 5 6; do configure "$n" a "$(manual operations/disaster.md 'The site is lost' 3)"; done
-  hurry "$(manual operations/disaster.md 'The site is lost' 4)"
+  for n in 5 6; do configure "$n" a "$(manual operations/disaster-recovery.md 'The site is lost' 3)"; done
+  hurry "$(manual operations/disaster-recovery.md 'The site is lost' 4)"
   expect_consumed beyond
 
   on start 1 2 3
   for n in 1 2 3; do await "$patience" "the end of the former member n$n" has_ended "$n"; done
-  ! try "$(manual operations/disaster.md 'The old site comes back' 1)" || die "the comparison finds no lost messages"
+  ! try "$(manual operations/disaster-recovery.md 'The old site comes back' 1)" || die "the comparison finds no lost messages"
   said 'by id ' || die "the comparison does not list the lost messages: $(cat said.log)"
-  configure 1 a "$(manual operations/disaster.md 'The old site comes back' 2)"
-  hurry "$(manual operations/disaster.md 'The old site comes back' 3)"
+  configure 1 a "$(manual operations/disaster-recovery.md 'The old site comes back' 2)"
+  hurry "$(manual operations/disaster-recovery.md 'The old site comes back' 3)"
   deliver late 40
   await_backups
   expect_restorable early beyond late
@@ -172,7 +172,7 @@ roll_back() {
 
 continue_backup() { # WHAT THE STATUS SAYS
   await "$patience" "a status that says \"$1\"" status_says "$1"
-  hurry "$(manual operations/backups.md 'When the backup does not fit the cluster' 1)"
+  hurry "$(manual operations/backup-conflicts.md 'Begin a new generation' 1)"
   await_backups
 }
 
@@ -191,7 +191,7 @@ part_rollback() {
 
   roll_back abandoned2
   lose 2 3
-  for n in 1 7; do hurry "ssh root@10.0.0.$n $(manual operations/backups.md 'After a rollback to volume snapshots' 1)"; done
+  for n in 1 7; do hurry "ssh root@10.0.0.$n $(manual operations/backup-conflicts.md 'After a rollback to volume snapshots' 1)"; done
   on start "${production[@]}"
   await_production
   send beyond 400

@@ -45,7 +45,7 @@ func Silence(err error) (reason, cure string) {
 		return refused.Error(), "name a user with the required permission: --credentials FILE"
 	case expired(err):
 		return "its certificate has expired or is not valid yet", "check the clocks, or run raftmq security renew " +
-			"DIR and copy the new files to the node (docs/operations/security.md)"
+			"DIR and copy the new files to the node (docs/operations/key-rotation.md)"
 	case ownExpired(err):
 		return "it says that the certificate of --tls-cert has expired", "use a newer one (docs/operations/security.md)"
 	case errors.Is(err, client.ErrHTTP):

@@ -123,7 +123,7 @@ func (c *brokerConf) check(r *report) {
 	}
 	if c.accessControl {
 		r.say("access-control",
-			"The broker has access control. Its users are not in the store: see docs/operations/security.md.")
+			"The broker has access control. Its users are not in the store: see docs/operations/acl-import.md.")
 	}
 	if c.storePlugIn != "" {
 		r.say("store-plug-in", "Messages that only the plug-in "+c.storePlugIn+" holds are not imported.")

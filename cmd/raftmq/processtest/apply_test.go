@@ -78,9 +78,11 @@ func runApplyPage(t *testing.T, n *securedNode) (printed string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```.*```bash\n(.*?)```").FindStringSubmatch(string(page))
+	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```.*```bash\n(.*?)```.*```bash\n(.*?)```").
+		FindStringSubmatch(string(page))
+	commands := blocks[2] + blocks[3]
 	writeText(t, n.path("mq.yaml"), blocks[1])
-	for line := range strings.Lines(regexp.MustCompile(`[\w-]+\.ya?ml`).ReplaceAllStringFunc(blocks[2], n.path)) {
+	for line := range strings.Lines(regexp.MustCompile(`[\w-]+\.ya?ml`).ReplaceAllStringFunc(commands, n.path)) {
 		line, comment, _ := strings.Cut(strings.TrimPrefix(line, "raftmq "), " #")
 		line, to, redirected := strings.Cut(line, ">")
 		out := n.admin(line)

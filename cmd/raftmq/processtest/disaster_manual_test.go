@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// disasterBlocks returns the blocks of a section of the page on disasters, with the paths of the test's machines.
-func (m *manual) disasterBlocks(heading string, count int) []string {
-	blocks := m.blocks("operations/disaster.md", heading)
+// disasterBlocks returns the blocks of a section of a page on disasters, with the paths of the test's machines.
+func (m *manual) disasterBlocks(page, heading string, count int) []string {
+	blocks := m.blocks("operations/"+page, heading)
 	if len(blocks) != count {
 		m.t.Fatalf("%q has %d blocks, and the test follows %d", heading, len(blocks), count)
 	}
@@ -41,11 +41,12 @@ func (m *manual) cutPower(machines ...int) {
 	}
 }
 
-// followDeletedTopic follows the section on a deleted topic in a running cluster.
+// followDeletedTopic follows the page on a deleted topic in a running cluster.
 func (m *manual) followDeletedTopic() {
 	m.run(`raftmq topic create orders --queues 1; printf 'a\nb\n' | raftmq produce --topic orders
 raftmq topic delete orders; raftmq cluster verify`)
-	m.follow(m.disasterBlocks("A topic was deleted", 2)...)
+	m.follow(m.disasterBlocks("restore-topic.md", "Restore all messages", 1)...)
+	m.follow(m.disasterBlocks("restore-topic.md", "Restore a time range", 1)...)
 	for _, topic := range []string{"orders", "orders-replay"} {
 		if out := m.run("raftmq consume --group g --from first --max 2 --timeout 2m --topic " + topic +
 			" 2>/dev/null"); out != "a\nb\n" {
@@ -54,14 +55,14 @@ raftmq topic delete orders; raftmq cluster verify`)
 	}
 }
 
-// TestManualOfDisasters follows the page: a deleted topic, and a member in another site from its start until the old
+// TestManualOfDisasters follows the pages: a deleted topic, and a member in another site from its start until the old
 // site has come back.
 func TestManualOfDisasters(t *testing.T) {
 	m := newManual(t)
 	m.run(`for n in 1 2 3; do ssh root@10.0.0.$n systemctl start raftmq; done
 export RAFTMQ_NAME_SERVERS=10.0.0.1:9876; raftmq cluster wait; raftmq topic create t --queues 1
 echo before | raftmq produce --topic t`)
-	setUp := m.disasterBlocks("A member in another site", 2)
+	setUp := m.disasterBlocks("disaster-recovery.md", "A member in another site", 2)
 	m.configure(setUp[0], 4)
 	m.run(setUp[1])
 	m.run("echo copied | raftmq produce --topic t")
@@ -83,7 +84,7 @@ echo before | raftmq produce --topic t`)
 	m.cutPower(1, 2, 3)
 	m.run("ssh root@10.0.0.4 systemctl start raftmq")
 
-	steps := m.disasterBlocks("The site is lost", 4)
+	steps := m.disasterBlocks("disaster-recovery.md", "The site is lost", 4)
 	eventually(t, func() string {
 		out, _ := m.try(steps[0])
 		return out
@@ -105,7 +106,7 @@ echo before | raftmq produce --topic t`)
 			m.run(fmt.Sprintf(`cd %s; flock log true; rm pid; cd -`, m.machine(n)))
 		}
 	}
-	back := m.disasterBlocks("The old site comes back", 3)
+	back := m.disasterBlocks("disaster-recovery.md", "The old site comes back", 3)
 	if out, err := m.try(back[0]); err == nil || strings.Count(out, "by id ") != 1 {
 		t.Errorf("one message was lost, and the comparison says %v:\n%s", err, out)
 	}

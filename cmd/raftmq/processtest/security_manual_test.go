@@ -134,7 +134,8 @@ func (m *manual) fails(commands, says string) {
 	}
 }
 
-// blocks returns the blocks of code under a heading of a page, each with its language in the first line.
+// blocks returns the blocks of code under a heading of a page, each with its language in the first line. It leaves
+// out the blocks of the language "text", which show output.
 func (m *manual) blocks(page, heading string) (blocks []string) {
 	text, err := os.ReadFile("../../../docs/" + page)
 	_, section, found := strings.Cut(string(text), "# "+heading+"\n")
@@ -143,6 +144,9 @@ func (m *manual) blocks(page, heading string) (blocks []string) {
 	}
 	section, _, _ = strings.Cut(section, "\n##")
 	for _, block := range regexp.MustCompile("(?s)```(.*?)```").FindAllStringSubmatch(section, -1) {
+		if strings.HasPrefix(block[1], "text\n") {
+			continue
+		}
 		blocks = append(blocks, strings.ReplaceAll(block[1], "\n   ", "\n"))
 	}
 	return blocks
@@ -180,7 +184,7 @@ func TestManualOfANewCluster(t *testing.T) {
 	m.fails(send("before.yml", "orders"), "no user orders-app with this secret key")
 
 	m.run(`cp -r ./security/n2 stolen; raftmq security keys list | grep -o '[0-9a-f]\{8\}' >stolen/ids`)
-	m.follow(m.blocks("operations/security.md", "After a folder was stolen")...)
+	m.follow(m.blocks("operations/key-rotation.md", "After a folder was stolen")...)
 	m.run(send("orders-app.yml", "orders"))
 	m.fails("raftmq user list --credentials stolen/administrator.yml", "no user administrator with this secret key")
 	m.fails("raftmq user list --tls-ca stolen/ca.pem", "certificate")

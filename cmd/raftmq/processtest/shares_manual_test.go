@@ -222,15 +222,15 @@ func TestManualOfBrokerGroups(t *testing.T) {
 	}
 	c.launch("b", 1)
 	c.awaitGroup("b")
-	c.followUnderLoad(page.blocks("operations/broker-groups.md", "Placing topics")[0], loads)
+	c.followUnderLoad(page.blocks("operations/broker-groups.md", "Place new topics")[0], loads)
 	c.routeIs("audit", "b=6")
 	c.does("topic delete audit")
 	c.does("topic delete clicks")
-	c.followUnderLoad(page.blocks("operations/broker-groups.md", "From one group to two")[0], loads)
+	c.followUnderLoad(page.blocks("operations/broker-groups.md", "Spread or move a topic")[0], loads)
 	for _, l := range loads {
 		l.awaitSends(c, "b")
 	}
-	for _, block := range page.blocks("operations/broker-groups.md", "Back to one group") {
+	for _, block := range page.blocks("operations/broker-groups.md", "Remove a broker group") {
 		c.followUnderLoad(block, loads)
 	}
 	c.await(func() string {

@@ -205,7 +205,8 @@ func (r *run) bringBack(ctx context.Context) (time.Duration, error) {
 	return at, err
 }
 
-// recoverSnapshot puts a data folder back as docs/operations/backups.md says, and returns the time of its snapshot.
+// recoverSnapshot puts a data folder back as docs/operations/backup-conflicts.md says, and returns the time of its
+// snapshot.
 func (r *run) recoverSnapshot(ctx context.Context) (time.Duration, error) {
 	dir := r.copied.DataDir
 	if err := errors.Join(os.MkdirAll(dir, 0o750), r.copied.RollBack(ctx, dir+"-snapshot")); err != nil {
