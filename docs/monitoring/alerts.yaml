@@ -434,6 +434,34 @@ groups:
           description: After that, clients and other nodes refuse this node. Run "raftmq security renew".
           runbook: docs/operations/alerts.md#raftmqcertificateexpiring
 
+      - record: raftmq:registration_failing:held
+        expr: >-
+          raftmq_registration_failing{job="raftmq"} > 0
+          or raftmq:registration_failing:held{job="raftmq"} and on (job, instance) up{job="raftmq"} == 0
+      - alert: RaftMQRegistrationFails
+        expr: raftmq:registration_failing:held{job="raftmq"}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not properly registered with RocketMQ at {{ $labels.name_server }}"
+          description: Clients of that name server may not find the moved topics. Run "raftmq cluster status".
+          runbook: docs/operations/alerts.md#raftmqregistrationfails
+
+      - record: raftmq:split_topics:held
+        expr: >-
+          max by (job) (raftmq_registration_split_topics{job="raftmq"}) > 0
+          or raftmq:split_topics:held{job="raftmq"}
+          and on (job) raftmq:voters{job="raftmq"}
+          unless on (job) (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
+      - alert: RaftMQTopicSplit
+        expr: raftmq:split_topics:held{job="raftmq"}
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Some clients see only RaftMQ's queues of a topic, or only RocketMQ's queues
+          description: They miss messages. Run "raftmq cluster status"; it names the topics and the clients.
+          runbook: docs/operations/alerts.md#raftmqtopicsplit
+
       - record: raftmq:omitted_series:held
         expr: >-
           max by (job, broker_group) (raftmq_metrics_omitted_series{job="raftmq"}) > 0

@@ -2,7 +2,9 @@ package catalog
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"raftmq/commitlog/record"
@@ -26,12 +28,16 @@ type ShareChange struct {
 	Consumers []ShareConsumer
 	// Closes names the broker groups that are down, and whose shares of the topic are closed from now on.
 	Closes []string
+	// Moved says that the topic's other shares are on RocketMQ. Hidden then takes a closed share from its consumers.
+	Moved, Hidden bool
 }
 
 // ShareConsumer is a consumer group of a topic's other shares.
 type ShareConsumer struct {
 	GroupChange
 	Mode inflight.Mode
+	// Broadcasts says that its consumers keep their own offsets.
+	Broadcasts bool
 }
 
 // ChangeShare can be repeated. A new share is closed until its consumers have their first offsets, because one that
@@ -49,7 +55,7 @@ func (c Catalog) ChangeShare(ctx context.Context, change ShareChange, first func
 		}
 	}
 	t, _ := c.Tables.DescribeTopic(name)
-	if err := c.welcome(ctx, t, change.Consumers, first); err != nil {
+	if err := c.welcome(ctx, t, change, first); err != nil {
 		return err
 	}
 	next := metadata.Closing{State: change.State, Millis: c.millis()}
@@ -61,7 +67,13 @@ func (c Catalog) ChangeShare(ctx context.Context, change ShareChange, first func
 	case change.Gently:
 		next.Millis += command.ClosingTime.Milliseconds()
 	}
-	return c.PutTopics(ctx, TopicChange{TopicConfig: t.TopicConfig, closing: &next, closes: c.stillOpen(change)})
+	if change.Hidden {
+		t.Perm &^= metadata.PermRead
+	} else if c.Tables.IsHidden(name) {
+		t.Perm |= metadata.PermRead
+	}
+	return c.PutTopics(ctx,
+		TopicChange{TopicConfig: t.TopicConfig, closing: &next, closes: c.stillOpen(change), moved: change.Moved})
 }
 
 func (c Catalog) checkShareChange(change ShareChange, had metadata.Topic) error {
@@ -70,6 +82,10 @@ func (c Catalog) checkShareChange(change ShareChange, had metadata.Topic) error 
 	switch {
 	case !slices.Contains(command.ShareStates, change.State):
 		return fmt.Errorf("a share cannot be %.40q", change.State)
+	case change.Hidden && (!change.Moved || change.State != command.ShareClosed):
+		return errors.New("only a closed share of a topic that moves to RocketMQ can be hidden")
+	case change.Moved:
+		return c.needLevel("moving a topic between RocketMQ and this cluster", command.LevelMoves)
 	case alone && (change.State == command.ShareClosed || had.TopicName == ""):
 		return fmt.Errorf("the cluster has one broker group, so topic %.127q has no shares", change.Topic.TopicName)
 	case alone:
@@ -118,13 +134,13 @@ func (c Catalog) inherit(t *metadata.Topic, change TopicChange) {
 
 // welcome gives consumer groups their mode in a share, and the settings and offsets that they lack here.
 func (c Catalog) welcome(
-	ctx context.Context, t metadata.Topic, consumers []ShareConsumer, first func(queueID int32) int64,
+	ctx context.Context, t metadata.Topic, change ShareChange, first func(queueID int32) int64,
 ) error {
-	for some := range slices.Chunk(consumers, max(1, offsetsAtOnce/(16+int(t.ReadQueueNums)))) {
+	for some := range slices.Chunk(change.Consumers, max(1, offsetsAtOnce/(16+int(t.ReadQueueNums)))) {
 		b, offsets := c.NewBatch(), command.OffsetsCommit{Millis: c.millis()}
 		for _, g := range some {
 			var err error
-			if _, exists := c.Tables.Group(g.GroupName); !exists {
+			if _, exists := c.Tables.Group(g.GroupName); !exists || change.Moved && c.hasDefaults(g.GroupName) {
 				err = b.PutGroup(g.GroupChange)
 			}
 			if have, _ := c.Tables.Pop.Mode(g.Mode.Subscription); err == nil &&
@@ -135,7 +151,7 @@ func (c Catalog) welcome(
 				return fmt.Errorf("consumer group %.127s: %w", g.GroupName, err)
 			}
 			b.spreadRetryTopic(g.GroupName)
-			begun := c.Tables.HasOffsets(g.GroupName, t.TopicName)
+			begun := g.Broadcasts || c.Tables.HasOffsets(g.GroupName, t.TopicName)
 			for id := int32(0); id < t.ReadQueueNums && !begun; id++ {
 				offsets.Offsets = append(offsets.Offsets,
 					command.ConsumerOffset{Topic: t.TopicName, Group: g.GroupName, QueueID: id, Offset: first(id)})
@@ -149,6 +165,13 @@ func (c Catalog) welcome(
 		}
 	}
 	return nil
+}
+
+// hasDefaults reports whether a consumer group is as a heartbeat creates it. A client sends the heartbeats of all its
+// consumer groups to each broker that it knows, so they can exist here long before their topics move.
+func (c Catalog) hasDefaults(group string) bool {
+	config, _ := c.Tables.Group(group)
+	return config == command.DefaultGroup(group) && reflect.ValueOf(c.Tables.GroupExtensions(group)).IsZero()
 }
 
 // spreadRetryTopic creates a consumer group's retry topic here, if another broker group has it. RocketMQ's tools ask

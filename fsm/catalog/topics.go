@@ -31,6 +31,7 @@ type TopicChange struct {
 
 	closing *metadata.Closing // nil: the share stays as open as it is
 	closes  []string          // replaces metadata.Topic.Closes, unless closing is nil
+	moved   bool              // sets metadata.Topic.Moved
 }
 
 // PutTopics checks all changes, and then makes them together.
@@ -52,6 +53,7 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 	if err := cmp.Or(c.CheckTopicName(t.TopicName), checkTopicConfig(t.TopicConfig)); err != nil {
 		return t, err
 	}
+	t.Moved = t.Moved || change.moved
 	if change.closing != nil {
 		t.Closing, t.Closes = *change.closing, change.closes
 	}

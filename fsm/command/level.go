@@ -39,6 +39,9 @@ const LevelFormerReaders Level = 7
 // catalog. It adds nothing to the stored formats.
 const LevelNamedSettings Level = 7
 
+// LevelMoves is the level from which on topics move between a running RocketMQ and this cluster.
+const LevelMoves Level = 7
+
 // LevelPop is the level from which on consumers may pop.
 const LevelPop Level = 5
 

@@ -107,6 +107,9 @@ func (s *Service) topicOf(m *Send) (command.TopicConfig, error) {
 // mayCreateTopic reports whether a send may create a topic here. Only the home group does that, and not if another
 // group has the topic: a producer that has an outdated route would spread it.
 func (s *Service) mayCreateTopic(name string) bool {
+	if s.IsGuest {
+		return record.OfGroup(name)
+	}
 	d := s.tables.Directory()
 	elsewhere := func(share command.Share) bool { return share.BrokerGroup != s.BrokerName }
 	return !d.Several() || record.OfGroup(name) ||

@@ -86,6 +86,8 @@ type Config struct {
 	// that one command stores again: retries, timer messages and resent dead letters. 0 leaves each its own bound.
 	CommandBytes  int
 	MaxUnfinished int // (pop.MaxUnfinished)
+	// IsGuest says that the cluster registers with RocketMQ's name servers. No send creates a topic then (Guest-Only).
+	IsGuest bool
 }
 
 // Service is the broker of one Raft group. Its methods may be called from any goroutine. Front ends read its Config

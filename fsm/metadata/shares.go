@@ -34,11 +34,26 @@ func (t *catalog) closing(topic string) (c Closing) {
 	return c
 }
 
+// IsMoved returns a topic's Topic.Moved.
+func (t *catalog) IsMoved(topic string) bool {
+	_, moved := t.own.get(MovedNamespace, topic)
+	return moved
+}
+
+// IsHidden reports whether a topic has moved back to RocketMQ, so that clients no longer use this share.
+func (t *catalog) IsHidden(topic string) bool {
+	config, _ := t.Topic(topic)
+	return config.Perm&PermRead == 0 && t.IsMoved(topic) && t.closing(topic).State == command.ShareClosed
+}
+
 // RefusesSends reports whether this group's share of a topic is closed for sends. It is called for each of them.
 func (t *Tables) RefusesSends(topic string, now func() time.Time) bool {
 	c := t.closing(topic)
-	if len(t.Directory().List) == 0 { // A broker group that was restored alone takes sends in its closed shares.
-		return c.State == command.SharePaused && t.Level() >= command.LevelOutages
+	if len(t.Directory().List) == 0 {
+		// A broker group that was restored alone takes sends in its closed shares. Beside RocketMQ, whose proxy keeps
+		// routes for longer than clients do, a closed share takes them for as long as consumers see it.
+		return c.State == command.SharePaused && t.Level() >= command.LevelOutages ||
+			c.State == command.ShareClosed && t.IsHidden(topic)
 	}
 	return c.State == command.SharePaused || c.State != command.ShareOpen && now().UnixMilli() >= c.Millis
 }

@@ -20,6 +20,8 @@ type Topic struct {
 	Closing       Closing
 	// Closes is as in command.Share.
 	Closes []string
+	// Moved says that raftmq topic move has made this share a part of RocketMQ's topic of the same name.
+	Moved bool
 
 	// stored has the attributes as they were spelled, with those that are no settings. Copies of a Topic share the map,
 	// so it is replaced and never changed.
@@ -72,6 +74,7 @@ func (t *Tables) DescribeTopic(name string) (topic Topic, exists bool) {
 		topic.Standby, _ = t.own.get(StandbyNamespace, name)
 		topic.Closing = t.closing(name)
 		topic.Closes = t.closes(name)
+		topic.Moved = t.IsMoved(name)
 	}
 	return topic, exists
 }
@@ -86,11 +89,16 @@ func (t *Cluster) OrderedQueues(topic string) (string, bool) {
 func (t *Tables) TopicChanges(topic Topic, millis int64) []command.Change {
 	name, config := topic.TopicName, topic.TopicConfig
 	config.Order = false // as in RocketMQ, only the list says so
+	moved := ""
+	if topic.Moved {
+		moved = "true"
+	}
 	return slices.Concat(
 		t.own.change(AttributesNamespace, name, formatAttributes(topic.Attributes())),
 		t.own.change(StandbyNamespace, name, topic.Standby),
 		t.own.change(SharesNamespace, name, topic.Closing.text()),
 		t.own.change(ClosesNamespace, name, strings.Join(topic.Closes, ",")),
+		t.own.change(MovedNamespace, name, moved),
 		t.shared.change(OrderNamespace, name, topic.OrderedQueues),
 		[]command.Change{command.TopicPut{Topic: config, Millis: millis}})
 }
@@ -107,7 +115,7 @@ func (t *catalog) ImportTopic(topic Topic, millis int64) error {
 func (t *catalog) TopicDeletion(d command.TopicDelete) []command.Change {
 	return slices.Concat([]command.Change{d}, t.own.change(AttributesNamespace, d.Topic, ""),
 		t.own.change(StandbyNamespace, d.Topic, ""), t.own.change(SharesNamespace, d.Topic, ""),
-		t.own.change(ClosesNamespace, d.Topic, ""))
+		t.own.change(ClosesNamespace, d.Topic, ""), t.own.change(MovedNamespace, d.Topic, ""))
 }
 
 // DeliveryQueue returns the queue for a message that has waited. That is another than the one that it was sent to if

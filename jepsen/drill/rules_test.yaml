@@ -538,6 +538,35 @@ tests:
       - {eval_time: 9m, alertname: RaftMQDiskFilling, exp_alerts: *filling}
       - {eval_time: 9m, alertname: RaftMQDiskFull}
 
+  - name: a registration with RocketMQ fails, and a client is repointed too early
+    interval: 1m
+    input_series:
+      - series: raftmq_registration_failing{job="raftmq", instance="n1", name_server="ns1:9876"}
+        values: 1 0 1x5 0x5
+      - series: raftmq_registration_split_topics{job="raftmq", instance="n1"}
+        values: 1 0 1x5 0x5
+    alert_rule_test:
+      - {eval_time: 3m, alertname: RaftMQRegistrationFails}
+      - {eval_time: 3m, alertname: RaftMQTopicSplit}
+      - eval_time: 6m
+        alertname: RaftMQRegistrationFails
+        exp_alerts:
+          - exp_labels: {job: raftmq, instance: n1, name_server: "ns1:9876", severity: warning}
+            exp_annotations:
+              summary: n1 is not properly registered with RocketMQ at ns1:9876
+              description: Clients of that name server may not find the moved topics. Run "raftmq cluster status".
+              runbook: docs/operations/alerts.md#raftmqregistrationfails
+      - eval_time: 6m
+        alertname: RaftMQTopicSplit
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: critical}
+            exp_annotations:
+              summary: Some clients see only RaftMQ's queues of a topic, or only RocketMQ's queues
+              description: They miss messages. Run "raftmq cluster status"; it names the topics and the clients.
+              runbook: docs/operations/alerts.md#raftmqtopicsplit
+      - {eval_time: 10m, alertname: RaftMQRegistrationFails}
+      - {eval_time: 10m, alertname: RaftMQTopicSplit}
+
   - name: connections reach their limit while files are left
     interval: 1m
     input_series:

@@ -11,6 +11,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/workload"
+	"raftmq/scripts/testkit/fakerocketmq"
 	"raftmq/transport/api"
 )
 
@@ -32,6 +33,7 @@ type site struct {
 	dir        string
 	cluster    *cluster.Cluster
 	prometheus prometheus
+	nameServer *fakerocketmq.NameServer // only in rocketMQDrills
 
 	ends []func()
 	err  error

@@ -30,7 +30,7 @@ var (
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",
-		"transport/operator/...", "transport/consumergroups"}
+		"transport/operator/...", "transport/consumergroups", "transport/guest"}
 	frontEnds = packages{"transport/broker", "transport/grpc", "transport/mqadmin", "transport/namesrv"}
 )
 
@@ -80,8 +80,9 @@ var rules = []struct {
 		reason: "a client reaches a node only over the wire",
 	},
 	{
-		of:     packages{"jepsen/..."},
-		only:   slices.Concat(wire, clients, packages{"jepsen/...", "scripts/accounted", "commitlog/inspect"}),
+		of: packages{"jepsen/..."},
+		only: slices.Concat(wire, clients, packages{"jepsen/...", "scripts/accounted", "commitlog/inspect",
+			"scripts/testkit/fakerocketmq"}),
 		reason: "these tests see a cluster from outside",
 	},
 }

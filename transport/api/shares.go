@@ -5,6 +5,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/transport/auth/action"
+	"raftmq/transport/remoting"
 )
 
 // GetPlacement returns the broker groups, which every user may know, and the shares of a topic, for which any
@@ -114,6 +115,19 @@ type ShareDetails struct {
 	Stopped []string `json:"stopped,omitempty"`
 	// Abandoned is as Unread for the consumer groups whose consumers now read only other topics. Unread lacks them.
 	Abandoned map[string]int64 `json:"abandoned,omitempty"`
+	// Moved is as in ShareChange.
+	Moved bool `json:"moved,omitempty"`
+	// Broadcasters are the consumer groups for which Broadcasts is set.
+	Broadcasters []CatalogGroup `json:"broadcasters,omitempty"`
+	// Stored counts the messages that the share has ever stored.
+	Stored int64 `json:"stored,omitempty"`
+	// Members has the client ids of the consumers that subscribe to the topic now, by consumer group.
+	Members map[string][]string `json:"members,omitempty"`
+}
+
+// Hidden reports whether neither producers nor consumers use the share.
+func (s *ShareDetails) Hidden() bool {
+	return s.Topic.State == command.ShareClosed && s.Topic.Perm&remoting.PermRead == 0
 }
 
 // Refuses reports whether the share is closed, and no longer takes the sends of producers with old routes.
@@ -129,6 +143,12 @@ type ShareChange struct {
 	Gently bool `json:"gently,omitempty"`
 	// Closes names the broker groups that are down, and whose shares of the topic are closed from now on.
 	Closes []string `json:"closes,omitempty"`
+	// Broadcasters are created if they are missing, and get no offsets.
+	Broadcasters []CatalogGroup `json:"broadcasters,omitempty"`
+	// Moved makes the share a part of RocketMQ's topic of the same name. Hidden then takes a closed share from its
+	// consumers. Without Hidden, they see it again.
+	Moved  bool `json:"moved,omitempty"`
+	Hidden bool `json:"hidden,omitempty"`
 	// Consumers get the first offsets of the share, unless they have offsets in it.
 	Consumers []CatalogGroup `json:"consumers,omitempty"`
 }
@@ -151,6 +171,8 @@ type Holdings struct {
 	Timers       int64 `json:"timers,omitempty"`
 	Delayed      int64 `json:"delayed,omitempty"`
 	Transactions int64 `json:"transactions,omitempty"`
+	// InFlight counts what POP consumers have not acknowledged at a broker of RocketMQ. RaftMQ has that in Unread.
+	InFlight int64 `json:"inFlight,omitempty"`
 	// Incomplete says that there were too many of them to count.
 	Incomplete bool `json:"incomplete,omitempty"`
 }

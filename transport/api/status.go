@@ -121,6 +121,9 @@ type NodeStatus struct {
 	// LeaderAddress is what this node's routes name instead of the leader's own address, "" for that one.
 	LeaderAddress string `json:"leaderAddress,omitempty"`
 
+	// Registrations has an entry for each name server of --register-with.
+	Registrations []Registration `json:"registrations,omitempty"`
+
 	// Drain is set while the node is being drained.
 	Drain *DrainStatus `json:"drain,omitempty"`
 	// External is set if the status was requested at an external port. Client and standby addresses are then external.

@@ -34,6 +34,7 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 	if q.MessageModel == remoting.Broadcasting { // It would forget its offsets in the queues that it loses.
 		shares = append(shares, left...)
 	}
+	shares = b.cfg.Guest.WithHostShares(q.Topic, shares)
 	if len(shares) == 0 || !b.svc.CaughtUp() {
 		answer.JSON(r, remoting.Assignments{})
 		return

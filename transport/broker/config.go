@@ -10,6 +10,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/guest"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -61,4 +62,6 @@ type Config struct {
 	SlaveReadEnable bool
 	// Down reports whether another broker group is down. With nil, none ever is.
 	Down func(brokerGroup string) bool
+	// Guest is nil unless the node registers with RocketMQ's name servers.
+	Guest *guest.Guest
 }

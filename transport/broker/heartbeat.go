@@ -92,7 +92,7 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 // readsHere reports whether a consumer needs its retry topic in this broker group. Clients send heartbeats to all
 // groups that they know, and an orderly consumer sends its dead letters to any group that has the retry topic.
 func (b *Broker) readsHere(c *remoting.ConsumerData) bool {
-	return !b.cfg.Tables.Directory().Several() ||
+	return !b.cfg.Tables.Directory().Several() && b.cfg.Guest == nil ||
 		slices.ContainsFunc(c.SubscriptionDataSet, func(s remoting.SubscriptionData) bool {
 			_, here := b.cfg.Tables.OwnShare(s.Topic)
 			return here && !strings.HasPrefix(s.Topic, record.RetryPrefix)

@@ -159,7 +159,7 @@ func (c *Cluster) Route(ctx context.Context, topic string) (*remoting.TopicRoute
 
 // StockRoute is Route as applications get it: with standby names, and maybe without broker groups that are down.
 func (c *Cluster) StockRoute(ctx context.Context, topic string) (*remoting.TopicRouteData, error) {
-	return c.route(ctx, topic)
+	return c.route(ctx, topic, remoting.Field{Key: remoting.PreviewField, Value: []byte("true")})
 }
 
 // ServingShares returns those shares of a topic's route that applications are told of. If that is not known, it returns

@@ -49,6 +49,7 @@ interface NodeStatus {
   logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
   disk?: DiskOutlook; neverVotes?: boolean;
   backup?: {place: string, ageMillis: number};
+  registrations?: {nameServer: string, listed: boolean, problem?: string}[];
 }
 interface DiskOutlook { state: string; limitPercent: number; deletes: boolean; secondsLeft: number }
 interface ClusterNode {

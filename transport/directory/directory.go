@@ -36,6 +36,8 @@ type Config struct {
 	// Head returns what the node's settings add to the group's listing.
 	Head   func() command.ListingHead
 	Logger hclog.Logger
+	// Closed, unless it is nil, says why no further broker group may join.
+	Closed error
 }
 
 // Exchange is one node's part in it. Its methods may be called from any goroutine.

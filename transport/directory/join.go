@@ -84,6 +84,8 @@ func (e *Exchange) check(a application, terms Terms) error {
 	case listed:
 		return refuse("the cluster has a broker group %s already: start its nodes with their data, restore its "+
 			"backup, or choose another --broker-name", name)
+	case e.cfg.Closed != nil:
+		return refuse("%v", e.cfg.Closed)
 	case len(d.Names()) >= command.MaxBrokerGroups:
 		return refuse("a cluster has at most %d broker groups", command.MaxBrokerGroups)
 	case !slices.Equal(a.Settings.DelayLevels(), terms.Settings.DelayLevels()):

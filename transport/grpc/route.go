@@ -133,6 +133,14 @@ func (c *call) describe(ctx context.Context, name string) (*topicInfo, error) {
 	return describeTopic.ask(ctx, c.server, c.server.own(), c.from(), &topicInfo{Name: name})
 }
 
+// describeWhole is describe, but refuses a topic that is partly on RocketMQ.
+func (c *call) describeWhole(ctx context.Context, name string) (*topicInfo, error) {
+	if err := c.server.cfg.Guest.AdmitDirect(name, c.from().Addr()); err != nil {
+		return nil, fail(pb.Code_FORBIDDEN, "%v", err)
+	}
+	return c.describe(ctx, name)
+}
+
 // queryRoute answers one broker at the addresses that the client has asked with. So the client needs no address that
 // it does not know already, and keeps its connection when the leader changes.
 func (c *call) queryRoute(ctx context.Context, request *pb.QueryRouteRequest) (*pb.QueryRouteResponse, error) {
@@ -147,7 +155,7 @@ func (c *call) queryRoute(ctx context.Context, request *pb.QueryRouteRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.describe(ctx, name)
+	t, err := c.describeWhole(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +178,7 @@ func (c *call) queryAssignment(
 	if err != nil {
 		return nil, err
 	}
-	t, err := c.describe(ctx, name)
+	t, err := c.describeWhole(ctx, name)
 	if err != nil {
 		return nil, err
 	}

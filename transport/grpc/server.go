@@ -18,6 +18,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/auth"
+	"raftmq/transport/guest"
 	"raftmq/transport/leader"
 
 	"github.com/hashicorp/go-hclog"
@@ -73,6 +74,8 @@ type Config struct {
 	// ReceiveMemory bounds the bytes of large answers to receives, until they are written.
 	ReceiveMemory int64
 	Logger        hclog.Logger
+	// Guest is nil unless the node registers with RocketMQ's name servers.
+	Guest *guest.Guest
 }
 
 // Server serves gRPC on the connections that it is given. It has no goroutine before the first one.

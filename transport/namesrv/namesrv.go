@@ -20,6 +20,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/membership/route"
 	"raftmq/transport"
+	"raftmq/transport/guest"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -48,12 +49,25 @@ type Leader interface {
 // routeQuery answers 105. It waits for a leader if none is known, unless the query comes from one
 // of RaftMQ's own tools, which try other nodes by themselves.
 func (p *Processor) routeQuery(r transport.Responder, cmd *remoting.Command) {
+	if err := p.admitDirect(r, cmd); err != nil {
+		r.ReplyError(remoting.ResponseSystemError, err.Error())
+		return
+	}
 	resp, err := p.topicRoute(r, cmd)
 	if errors.Is(err, route.ErrNoLeader) && cmd.Get(remoting.OwnToolField) == nil && p.cfg.Spawn != nil {
 		p.hold(r, cmd)
 		return
 	}
 	p.confirm(r, cmd, resp)
+}
+
+// admitDirect refuses an application the route of a topic that is partly on RocketMQ.
+func (p *Processor) admitDirect(r transport.Responder, cmd *remoting.Command) error {
+	if p.cfg.Guest == nil || leader.Forwarded(cmd) || cmd.Get(remoting.OwnToolField) != nil ||
+		cmd.Get(remoting.PreviewField) != nil {
+		return nil
+	}
+	return p.cfg.Guest.AdmitDirect(cmd.GetString("topic"), r.Conn.RemoteAddr().Addr())
 }
 
 // confirm answers with resp, but asks the leader before it answers that a topic does not exist.
@@ -136,6 +150,8 @@ type Config struct {
 	// Sees reports whether a list may show a topic to the user of the request. nil: always.
 	Sees   func(cmd *remoting.Command, topic string) bool
 	Logger hclog.Logger
+	// Guest is nil unless the node registers with RocketMQ's name servers.
+	Guest *guest.Guest
 }
 
 // Processor answers the requests.

@@ -30,6 +30,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/api"
 	"raftmq/transport/broker"
+	"raftmq/transport/guest"
 	"raftmq/transport/leader"
 	"raftmq/transport/operator/resources"
 
@@ -114,6 +115,8 @@ type Config struct {
 	Diagnostics map[string]func(io.Writer) error
 
 	Logger hclog.Logger
+	// Guest is nil unless the node registers with RocketMQ's name servers.
+	Guest *guest.Guest
 }
 
 // RaftScrub verifies the Raft log and the snapshots in the background.

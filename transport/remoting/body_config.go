@@ -49,6 +49,8 @@ type TopicConfigSerializeWrapper struct {
 	DataVersion        DataVersion            `json:"dataVersion"`
 	MappingDataVersion *DataVersion           `json:"mappingDataVersion,omitempty"` // 5.x
 	TopicConfigTable   map[string]TopicConfig `json:"topicConfigTable"`
+	// StaticTopics has the mappings of logical queues. Only RocketMQ 5 sends them.
+	StaticTopics map[string]json.RawMessage `json:"topicQueueMappingDetailMap,omitempty"`
 }
 
 // Decode reads b from body.
@@ -122,6 +124,8 @@ func (b *SubscriptionGroupConfig) Encode() []byte { return encodeBody(b) }
 type SubscriptionGroupTable struct {
 	DataVersion            DataVersion                        `json:"dataVersion"`
 	SubscriptionGroupTable map[string]SubscriptionGroupConfig `json:"subscriptionGroupTable"`
+	// ForbiddenTable has the bits of what each consumer group may not do with a topic. Only RocketMQ 5 sends it.
+	ForbiddenTable map[string]map[string]int `json:"forbiddenTable,omitempty"`
 }
 
 // Decode reads b from body.

@@ -91,3 +91,12 @@ func (c *Command) Set(key, value string) {
 
 // Name returns the name of a request's code.
 func (c *Command) Name() string { return RequestCodeName(c.Code) }
+
+// NewRequest returns a request. fields has the names and the values of its header in turn.
+func NewRequest(code int32, body []byte, fields ...string) *Command {
+	cmd := &Command{Code: code, Body: body}
+	for i := 0; i < len(fields); i += 2 {
+		cmd.Set(fields[i], fields[i+1])
+	}
+	return cmd
+}

@@ -4,6 +4,9 @@ package remoting
 // if a node knows no leader, since they try other nodes by themselves.
 const OwnToolField = "raftmqTool"
 
+// PreviewField marks the route query of one of RaftMQ's own tools that wants to see the route of applications.
+const PreviewField = "raftmqPreview"
+
 // Ext fields of RequestForwardReply and RequestForwardToClient: the client's id, its group, and the code
 // of the request to it.
 const (

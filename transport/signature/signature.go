@@ -255,6 +255,14 @@ func (s *Signer) Sign(cmd *remoting.Command, now time.Time) {
 	cmd.Ext = s.ext
 }
 
+// SignForRocketMQ adds a signature as stock clients make it. RocketMQ's brokers cannot check that of a Signer.
+func SignForRocketMQ(cmd *remoting.Command, accessKey, secretKey string) {
+	cmd.Set(AccessKeyField, accessKey)
+	key := NewKey(secretKey)
+	key.sort(cmd)
+	cmd.Set(SignatureField, string(key.compute(cmd, SignsAll)))
+}
+
 // RequestField is what RaftMQ's own tools and nodes sign besides: "code unixSeconds", which a
 // signature of RocketMQ does not cover. So a recorded request cannot become another one, nor an
 // operator's be repeated later. A request that has it is signed field by field.

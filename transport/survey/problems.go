@@ -42,7 +42,7 @@ func problemText(nodes []Node) string {
 	}
 	b.WriteString(diskText(nodes) + largestText(nodes) + lossText(view) + givenUpText(view) + quotaText(leader))
 	b.WriteString(warningText(nodes) + neverVoterText(leader) + backupProblems(nodes, leader))
-	b.WriteString(refusedText(nodes))
+	b.WriteString(refusedText(nodes) + unregisteredText(nodes))
 	if view != nil {
 		for _, p := range view.GroupProblems {
 			fmt.Fprintf(&b, "consumer group %s: %s\n", p.Group, p.Problem)

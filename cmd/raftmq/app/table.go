@@ -18,6 +18,7 @@ var table = setting.Table[config.Node]{
 	{Title: "Addresses", Settings: addressSettings},
 	{Title: "External clients", Settings: externalSettings},
 	{Title: "Cluster", Settings: clusterSettings},
+	{Title: "Moving in from RocketMQ", Settings: registerSettings},
 	{Title: "Security", Settings: securitySettings},
 	{Title: "Web console", Settings: consoleSettings},
 	{Title: "Commit log", Settings: commitLogSettings},

@@ -249,7 +249,7 @@ func groupText(nodes []survey.Node) string {
 			view.ClusterName, cmp.Or(view.BrokerGroupID, "-"), name, view.Version, max(view.ClusterLevel, 1),
 			view.Durability)
 	}
-	return text + survey.BackupText(nodes) + survey.StandbyText(nodes)
+	return text + survey.BackupText(nodes) + survey.StandbyText(nodes) + survey.RegistrationText(nodes)
 }
 
 // writeRemarks prints what is wrong, a line each.

@@ -56,6 +56,10 @@ type Node struct {
 	ClusterSizeFile   string
 	DrainOnStop       time.Duration
 
+	RegisterWith    []string
+	RegisterTLSCA   string
+	RegisterTLSCert string
+
 	SecurityDir   string
 	TLSMode       string
 	PeerTLSMode   string

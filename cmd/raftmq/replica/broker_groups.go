@@ -40,6 +40,7 @@ func (r *Replica) newDirectory() {
 		Commit:  r.messaging.Commit,
 		Quotas:  r.messaging.Quotas,
 		Leaders: r.leaders,
+		Closed:  r.refusesBrokerGroups(),
 		Head: func() command.ListingHead {
 			choice := r.cfg.StandbyChoice()
 			return command.ListingHead{

@@ -87,6 +87,7 @@ func (r *Replica) tablesChanged() {
 		return
 	}
 	r.directoryChanged()
+	r.guest.TablesChanged()
 	r.joined.Do(func() { r.spawn(func() { r.joinedCluster(s) }) })
 	if r.folder.Identity().Behind(r.tables.Level()) {
 		r.spawn(r.levelRaised)

@@ -43,6 +43,9 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		LeaderOf: r.members.Leader,
 		Down:     r.outages.Down,
 	})
+	if err := r.newGuest(); err != nil {
+		return err
+	}
 	if err := r.newAccess(maxConns); err != nil {
 		return err
 	}
@@ -78,6 +81,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		Routes:         r.routes,
 		ExternalRoutes: r.routes.External(),
 		ClusterID:      r.clusterID,
+		Guest:          r.guest,
 		Catalog:        changes,
 		Leader:         r.router,
 		Home:           r.home(),
@@ -104,6 +108,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.operator = r.newOperator()
 	r.operator.Register(server)
 	r.operator.RegisterStatus(standby)
+	r.operator.Serve(server, api.GetGuest.Handler(r.describeGuest))
 	if r.cfg.Console {
 		r.history = r.newHistory()
 		r.history.Register(server)
@@ -145,6 +150,7 @@ func (r *Replica) newMessaging() error {
 		ClusterName:      cfg.ClusterName,
 		BrokerName:       cfg.BrokerName,
 		StoreHost:        storeHost,
+		IsGuest:          r.guest != nil,
 		MaxMessageSize:   int(cfg.MaxMessageSize),
 		TraceTopicEnable: cfg.TraceTopicEnable,
 		TimerMaxDelay:    cfg.TimerMaxDelay,
@@ -226,6 +232,7 @@ func (r *Replica) newBroker() {
 		Peers:              r.peers,
 		Ask:                r.calls.Ask,
 		HoldWrites:         cfg.HoldWrites,
+		Guest:              r.guest,
 		Down:               r.outages.Down,
 		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
 	})
@@ -249,6 +256,7 @@ func (r *Replica) newResources() {
 		Calls:        r.clientCalls,
 		Access:       r.access,
 		Down:         r.outages.Down,
+		Guest:        r.guest,
 		LogRetention: func() time.Duration { return r.running().FileReservedTime },
 		Purge: func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error) {
 			return r.services.topics.Purge(ctx, topic, dryRun)
@@ -296,6 +304,7 @@ func (r *Replica) newGRPC() {
 		Clients:   r.clients,
 		Access:    r.access,
 		Draining:  r.drain.On,
+		Guest:     r.guest,
 		Language:  remoting.LanguageOf,
 		Logger:    r.logger,
 
@@ -346,6 +355,7 @@ func (r *Replica) newOperator() *operator.Service {
 		Self:            self,
 		LeaderAddress:   r.leaderAddress,
 		AddressWarnings: r.addresses.Warnings,
+		Guest:           r.guest,
 		Incarnation:     r.folder.Identity().Incarnation,
 		BootstrapExpect: r.cfg.BootstrapExpect,
 		Joins:           len(r.cfg.Join) > 0,
@@ -395,7 +405,9 @@ func (r *Replica) Pages() metrics.Pages {
 	return metrics.Pages{
 		Metrics: append(r.operator.LossMetrics(), r.grpc.Metrics()...),
 		Parts:   r.metrics,
-		Text:    func(dst []byte) []byte { return r.usage.Append(r.operator.AppendDirectoryMetrics(dst)) },
+		Text: func(dst []byte) []byte {
+			return r.usage.Append(r.guest.AppendMetrics(r.operator.AppendDirectoryMetrics(dst)))
+		},
 		BrokerGroup: func() string { // The alert rules of earlier releases do not work with the label.
 			if r.cfg.FurtherTo() == "" && len(r.tables.Directory().List) == 0 {
 				return ""
@@ -421,7 +433,7 @@ func (r *Replica) metrics(gauge, counter metrics.Report) {
 	}{
 		r.store.Stats(), r.store.ScrubStats(), r.store.RepairStats(), r.raft.Stats(), r.catchUp.Status(),
 		r.services.delay.Stats(), r.services.transactions.Stats(), r.messaging.Timers.Stats(), r.messaging.Stats().Pop,
-		r.ports.server.Stats(), r.ports.server.Memory().Stats(), r.services.backup.Status(), r.operator,
+		r.ports.server.Stats(), r.ports.server.Memory().Stats(), r.services.backup.Status(), r.operator, r.guest,
 	} {
 		part.Metrics(gauge, counter)
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -121,7 +122,7 @@ func (r *Replica) bootstrap(ctx context.Context) {
 			joined = true
 			continue
 		}
-		if why := home.waitsFor(ctx, decision); why != "" {
+		if why := cmp.Or(home.waitsFor(ctx, decision), r.waitsForHost(ctx, decision)); why != "" {
 			decision, reason = membership.Wait, why
 		}
 		if reason != last {

@@ -100,6 +100,7 @@ func (r *Replica) stateChanged(s raftnode.State) {
 	r.grpc.StateChanged(s)
 	r.routes.LeaderChanged()
 	r.gateways.Changed()
+	r.guest.RoleChanged()
 	admitted := r.admitted()
 	r.announce("leadership", func(t *membership.Tags) {
 		if t.LeaderTerm = 0; s.Role == raftnode.Leader && admitted {

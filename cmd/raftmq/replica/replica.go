@@ -33,6 +33,7 @@ import (
 	"raftmq/transport/consumergroups"
 	"raftmq/transport/directory"
 	"raftmq/transport/grpc"
+	"raftmq/transport/guest"
 	"raftmq/transport/history"
 	"raftmq/transport/leader"
 	"raftmq/transport/namesrv"
@@ -83,6 +84,7 @@ type Replica struct {
 	// What faces clients and operators.
 	ports       *ports
 	addresses   *published.Checker
+	guest       *guest.Guest // nil without --register-with
 	clients     *clients.Registry
 	routes      *route.Router
 	gateways    *namesrv.Gateways
@@ -197,6 +199,7 @@ func (r *Replica) Start() error {
 	r.ports.announceExternal() // before the ports are served
 	r.run(r.ports.serve)
 	r.run(r.watchAddresses)
+	r.run(r.guest.Run)
 	r.run(r.gateways.Run)
 	r.run(r.ports.runStandby)
 	r.run(r.watchStep)

@@ -118,6 +118,7 @@ function describeGroup(group, graphs) {
       [t('Disk'), n => n.status && disk(n.status), 'wide'],
       [t('Version'), n => n.status?.version, 'wide'],
       [t('Client address'), n => n.address, 'wide'])),
+    registrations(nodes),
     view && section(t('Details'), facts([
       [t('Cluster'), `${view.clusterName} (${view.clusterId || t('not formed yet')})`],
       [t('Broker group'), view.group],
@@ -128,6 +129,21 @@ function describeGroup(group, graphs) {
         t('{place}, {age} old', {place: view.backup.place, age: duration(view.backup.ageMillis)})],
     ])),
   ];
+}
+
+/**
+ * The state of each node at each name server of RocketMQ, while topics move in from there.
+ * @type {(nodes: ClusterNode[]) => Child}
+ */
+function registrations(nodes) {
+  const rows = nodes.flatMap(n => (n.status?.registrations ?? []).map(r => ({...r, node: n.nodeId})))
+    .toSorted((a, b) => a.nameServer.localeCompare(b.nameServer));
+  const title = t('Registration with RocketMQ');
+  return rows.length > 0 && section(title, table(title, rows,
+    [t('Name server'), r => r.nameServer],
+    [t('Node'), r => r.node],
+    [t('State'), r => r.listed ? badge(t('registered'), r.problem ? 'warn' : 'good') :
+      badge(t('not registered'), 'bad')]));
 }
 
 /** @type {Record<string, [string, string]>} The text and tone of each state of a disk that is not fine. */

@@ -21,6 +21,7 @@ import (
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
 	"raftmq/transport/consumergroups"
+	"raftmq/transport/guest"
 )
 
 // Config has the parts of the node that Actions uses.
@@ -36,6 +37,8 @@ type Config struct {
 	LogRetention func() time.Duration
 	// Down reports whether another broker group is down. With nil, none ever is.
 	Down func(brokerGroup string) bool
+	// Guest is nil unless the node registers with RocketMQ's name servers.
+	Guest *guest.Guest
 }
 
 // Actions has a method for each operation. It is safe for concurrent use.

@@ -70,6 +70,9 @@ func (a *Actions) Share(ctx context.Context, req api.ShareRequest) (api.ShareDet
 	if t.Closing.State != command.ShareOpen {
 		s.RefusingMillis = a.svc.Now().UnixMilli() - t.Closing.Millis
 	}
+	if a.cfg.Guest != nil {
+		a.addUse(&s)
+	}
 	s.Broadcasts = slices.ContainsFunc(a.cfg.Clients.GroupsOfTopic(req.Topic), a.broadcasts)
 	for _, name := range a.consumersOf(req.Topic) {
 		config, exists := a.tables.Group(name)
@@ -82,11 +85,32 @@ func (a *Actions) Share(ctx context.Context, req api.ShareRequest) (api.ShareDet
 			GroupExtensions: a.tables.GroupExtensions(name),
 			Modes:           map[string]settings.Mode{req.Topic: {Pop: m.Pop, Share: m.Share}},
 		}})
+		if s.Hidden() && !a.tables.HasOffsets(name, req.Topic) {
+			continue // It has begun after the topic had moved back.
+		}
 		a.addUnread(ctx, s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic))
 	}
 	a.classifyUnread(&s)
 	a.addBroadcasting(ctx, s.Unread, req.Topic)
 	return s, nil
+}
+
+// addUse says how a share is used, for a move between RocketMQ and this cluster.
+func (a *Actions) addUse(s *api.ShareDetails) {
+	topic := s.Topic.TopicName
+	s.Moved = a.tables.IsMoved(topic)
+	for q := range queuesOf(s.Topic.TopicConfig) {
+		span := a.svc.Span(topic, q)
+		s.Stored += span.End - span.Floor
+	}
+	s.Members = map[string][]string{}
+	for _, group := range a.cfg.Clients.GroupsOfTopic(topic) {
+		s.Members[group] = a.cfg.Clients.Consumers(group)
+		if config, exists := a.tables.Group(group); exists && a.broadcasts(group) {
+			g := settings.Group{GroupConfig: config, GroupExtensions: a.tables.GroupExtensions(group)}
+			s.Broadcasters = append(s.Broadcasters, api.CatalogGroup{Group: g})
+		}
+	}
 }
 
 // consumersOf names the groups that have offsets or a mode in a topic, or read it now and will have offsets here.
@@ -110,10 +134,19 @@ func (a *Actions) broadcasts(group string) bool {
 // ChangeShare serves api.ChangeShare.
 func (a *Actions) ChangeShare(ctx context.Context, req api.ShareChange) (api.Empty, error) {
 	topic := req.Topic.TopicName
+	if brokers := a.cfg.Guest.AlsoOn(topic); len(brokers) > 0 && !req.Moved {
+		return api.Empty{}, fmt.Errorf("topic %s also has queues on RocketMQ (%s): change its shares with raftmq "+
+			"topic move", topic, strings.Join(brokers, ", "))
+	}
 	change := catalog.ShareChange{State: req.Topic.State, Gently: req.Gently}
 	change.Topic = a.topicChange(settings.Topic{}, req.Topic) // It counts only for a new share.
 	change.Topic.Ordered = nil
 	change.Closes = req.Closes
+	change.Moved = req.Moved
+	change.Hidden = req.Hidden
+	if req.Moved {
+		change.Topic.Ordered = &req.Topic.Order
+	}
 	for _, g := range req.Consumers {
 		of, m := inflight.Subscription{Topic: topic, Group: g.GroupName}, g.Modes[topic]
 		change.Consumers = append(change.Consumers, catalog.ShareConsumer{
@@ -121,7 +154,15 @@ func (a *Actions) ChangeShare(ctx context.Context, req api.ShareChange) (api.Emp
 			Mode:        inflight.Mode{Subscription: of, Pop: m.Pop, Share: m.Share},
 		})
 	}
-	return api.Empty{}, a.catalog.ChangeShare(ctx, change, func(q int32) int64 { return a.svc.Span(topic, q).First })
+	for _, g := range req.Broadcasters {
+		consumer := catalog.ShareConsumer{GroupChange: wholeGroup(g), Broadcasts: true}
+		change.Consumers = append(change.Consumers, consumer)
+	}
+	first := func(q int32) int64 { return a.svc.Span(topic, q).First }
+	if a.tables.IsHidden(topic) { // A consumer group without offsets has begun after these messages.
+		first = func(q int32) int64 { return a.svc.Span(topic, q).End }
+	}
+	return api.Empty{}, a.catalog.ChangeShare(ctx, change, first)
 }
 
 // Holdings serves api.GetHoldings. It counts in the order in which a message moves, so it misses none.

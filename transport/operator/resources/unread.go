@@ -44,6 +44,9 @@ func (a *Actions) classifyUnread(s *api.ShareDetails) {
 // addBroadcasting counts, for each broadcasting consumer group that is online, what its slowest consumer has not
 // finished in a topic.
 func (a *Actions) addBroadcasting(ctx context.Context, to map[string]int64, topic string) {
+	if a.tables.IsHidden(topic) { // They had finished the share, and no longer tell their offsets in it.
+		return
+	}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, group := range a.cfg.Clients.GroupsOfTopic(topic) {

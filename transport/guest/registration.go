@@ -1,0 +1,153 @@
+package guest
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	// silenceLimit is how long a connection without responses is kept. Closing it takes the node out of the routes, so
+	// one slow response is no reason for that.
+	silenceLimit = 30 * time.Second
+)
+
+// entry is what a name server is to have about one address.
+type entry struct {
+	remoting.BrokerRegistration
+	// untouched are topics that are neither registered nor removed.
+	untouched []string
+}
+
+// registration is a connection to a name server, which keeps one entry for as long as the connection is open.
+type registration struct {
+	nameServer       string
+	conn             *client.Client
+	connected, heard time.Time
+	version          int32 // of the name server
+
+	sent        entry
+	first, last time.Time // of the registrations on this connection
+	count       int64
+}
+
+func (r *registration) connect(ctx context.Context) error {
+	if r.conn != nil && r.conn.Err() == nil && time.Since(r.heard) < silenceLimit {
+		return nil
+	}
+	r.close()
+	conn, err := client.Dial(ctx, r.nameServer)
+	if err != nil {
+		return err
+	}
+	*r = registration{nameServer: r.nameServer, conn: conn, connected: time.Now(), heard: time.Now()}
+	return nil
+}
+
+func (r *registration) close() {
+	if r.conn != nil {
+		_ = r.conn.Close() // It cannot fail.
+		r.conn.Wait()
+		r.conn = nil
+	}
+}
+
+// ask sends a request on the open connection. Calls of it may overlap.
+func (r *registration) ask(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := r.conn.Invoke(ctx, cmd)
+	if err == nil && resp.Code != remoting.ResponseSuccess {
+		err = &client.ResponseError{Request: cmd.Code, Code: resp.Code, Remark: resp.Remark}
+	}
+	return resp, err
+}
+
+// brokers connects if necessary, and returns the name server's brokers.
+func (r *registration) brokers(ctx context.Context) (brokerTable, error) {
+	if err := r.connect(ctx); err != nil {
+		return nil, err
+	}
+	resp, err := r.ask(ctx, remoting.NewRequest(remoting.RequestGetBrokerClusterInfo, nil))
+	if err != nil {
+		return nil, err
+	}
+	r.heard = time.Now()
+	var info remoting.ClusterInfo
+	err = info.Decode(resp.Body)
+	return info.BrokerAddrTable, err
+}
+
+// update registers an entry, unless the name server has got it lately and still lists it.
+func (r *registration) update(ctx context.Context, e entry, brokers brokerTable) error {
+	isListed := brokers[e.BrokerName].BrokerAddrs[e.BrokerID] == e.Address
+	isSent := e.Term == r.sent.Term && maps.Equal(e.Topics, r.sent.Topics)
+	if isListed && isSent && time.Since(r.last) < refreshEvery {
+		return nil
+	}
+	if err := r.register(ctx, e.BrokerRegistration); err != nil {
+		return err
+	}
+	r.sent = e
+	if e.BrokerID != 0 {
+		return nil
+	}
+	return r.removeFormerTopics(ctx, e, brokers)
+}
+
+// register uses a new data version each time, because a name server ignores the topics of a version that it has seen.
+func (r *registration) register(ctx context.Context, b remoting.BrokerRegistration) error {
+	r.count++
+	resp, err := r.ask(ctx, b.Request(r.count, time.Now().UnixMilli()))
+	if err != nil {
+		return err
+	}
+	r.version = resp.Version
+	r.last = time.Now()
+	r.heard = r.last
+	if r.first.IsZero() {
+		r.first = r.last
+	}
+	return nil
+}
+
+// removeFormerTopics takes this broker out of the routes of the topics that it no longer has. A name server keeps a
+// topic that a registration only omits.
+func (r *registration) removeFormerTopics(ctx context.Context, e entry, brokers brokerTable) error {
+	if checkClusterName(brokers, e.ClusterName, e.BrokerName) != nil {
+		return nil // Both requests below would cover the other broker too. The status names the problem.
+	}
+	resp, err := r.ask(ctx, remoting.NewRequest(remoting.RequestGetTopicsByCluster, nil, "cluster", e.ClusterName))
+	if err != nil {
+		return err
+	}
+	var listed remoting.TopicList
+	if err := listed.Decode(resp.Body); err != nil {
+		return err
+	}
+	former := slices.DeleteFunc(listed.TopicList, func(topic string) bool {
+		_, registered := e.Topics[topic]
+		return registered || slices.Contains(e.untouched, topic)
+	})
+	if len(former) > 0 && r.version < remoting.VersionMinDeleteInCluster {
+		e.Topics = maps.Clone(e.Topics)
+		for _, topic := range former {
+			e.Topics[topic] = command.TopicConfig{TopicName: topic} // It has no queues and no permission.
+		}
+		return r.register(ctx, e.BrokerRegistration)
+	}
+	for _, topic := range former {
+		remove := remoting.NewRequest(remoting.RequestDeleteTopicInNameServer, nil, "topic", topic,
+			"clusterName", e.ClusterName)
+		if _, err := r.ask(ctx, remove); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package guest
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
+	"raftmq/membership/route"
+	"raftmq/transport/remoting"
+)
+
+// This file decides which topics are registered (Guest-Only).
+
+// ownShares returns this cluster's shares by topic. Of the system topics it has only those of ownNames: with TBW102,
+// for example, the host's producers would create their new topics here.
+func (g *Guest) ownShares() map[string]ownShare {
+	tables, names := g.cfg.Tables, g.ownNames()
+	shares := map[string]ownShare{}
+	for _, t := range slices.Collect(tables.EachTopic) {
+		if tables.IsSystemTopic(t.TopicName) && !slices.Contains(names, t.TopicName) {
+			continue
+		}
+		// The mark is stored after the share is closed, so it is read first.
+		moved := tables.IsMoved(t.TopicName)
+		if s, exists := tables.OwnShare(t.TopicName); exists {
+			shares[t.TopicName] = ownShare{s, moved}
+		}
+	}
+	return shares
+}
+
+// ownShare is a share of this cluster. moved is metadata.Topic.Moved.
+type ownShare struct {
+	command.Share
+	moved bool
+}
+
+// offer divides this cluster's topics into those that a name server gets and those that it does not get.
+type offer struct {
+	topics   map[string]command.TopicConfig
+	withheld []string
+	// namesakes are withheld because the host has topics of the same names, which were not moved.
+	namesakes []string
+	// expectsHost says that some topics are withheld only until the host's brokers have registered.
+	expectsHost bool
+}
+
+// offer chooses the topics for the name server. isNew says that the name server may have just started.
+func (l *link) offer(shares map[string]ownShare, isNew bool) offer {
+	o := offer{topics: map[string]command.TopicConfig{}}
+	offsetTopics := sync.OnceValue(l.g.cfg.Tables.OffsetTopics)
+	mayShow := func(topic string) bool {
+		s, exists := shares[topic]
+		r := l.routes.get(topic)
+		return exists && (s.moved || r.hasGuest || len(r.brokers) == 0)
+	}
+	readsHere := func(group string) bool {
+		return slices.ContainsFunc(offsetTopics()[group], func(topic string) bool {
+			return !record.OfGroup(topic) && mayShow(topic)
+		})
+	}
+	for topic, s := range shares {
+		switch r := l.routes.get(topic); {
+		case !mayShow(topic) && !slices.ContainsFunc(groupsOf(topic), readsHere):
+			o.withheld = append(o.withheld, topic)
+			if !record.OfGroup(topic) && s.State == command.ShareOpen {
+				o.namesakes = append(o.namesakes, topic)
+			}
+		case isNew && !r.hasGuest && len(r.shares) == 0 && len(r.brokers) > 0:
+			// Clients keep their route while a name server has none, but they would believe half a route.
+			o.withheld = append(o.withheld, topic)
+			o.expectsHost = true
+		default:
+			o.topics[topic] = command.TopicConfig{
+				TopicName:      topic,
+				ReadQueueNums:  s.Read,
+				WriteQueueNums: s.Write,
+				Perm:           s.Perm,
+				TopicSysFlag:   s.SysFlag,
+			}
+		}
+	}
+	return o
+}
+
+// groupsOf names the consumer groups whose retries or dead letters a topic may hold.
+func groupsOf(topic string) (groups []string) {
+	if group, ok := strings.CutPrefix(topic, record.DLQPrefix); ok {
+		return []string{group}
+	}
+	for group := range record.RetryGroups(topic) {
+		groups = append(groups, group)
+	}
+	return groups
+}
+
+// ownEntry has topics only for the leader. Followers register so that the shares stay in the routes during an election.
+func (g *Guest) ownEntry(role Role, o offer) entry {
+	e := entry{untouched: o.withheld}
+	e.BrokerRegistration = remoting.BrokerRegistration{
+		ClusterName: g.cfg.ClusterName,
+		BrokerName:  g.cfg.BrokerName,
+		Address:     g.cfg.Address,
+		BrokerID:    role.BrokerID,
+		Term:        int64(role.Term),
+	}
+	if role.BrokerID == 0 {
+		e.Topics = o.topics
+	}
+	return e
+}
+
+// standbyEntry has the topics that take sends only in this cluster. Beside another open share, a standby name would
+// break Same-Queue, and producers retry at that share anyway.
+func (l *link) standbyEntry(name route.Broker, o offer) entry {
+	topics := map[string]command.TopicConfig{}
+	for _, own := range []string{name.Name, name.Cluster} { // RocketMQ's proxy finds a broker by these routes.
+		topics[own] = messaging.NewTopic(own, 1)
+	}
+	for topic, t := range o.topics {
+		if len(l.routes.get(topic).brokersWith(metadata.PermWrite)) == 0 && l.g.cfg.HasStandby(topic) {
+			t.Perm = metadata.PermWrite
+			t.ReadQueueNums = 0
+			topics[topic] = t
+		}
+	}
+	return entry{BrokerRegistration: remoting.BrokerRegistration{
+		ClusterName: name.Cluster,
+		BrokerName:  name.Name,
+		Address:     name.Addrs[0],
+		Topics:      topics,
+	}}
+}
