@@ -44,14 +44,7 @@ func (a *Client) WithBodyLimit(bytes int) *Client {
 // Cluster is what New was given.
 func (a *Client) Cluster() *client.Cluster { return a.cluster }
 
-// newRequest takes the names and values of the header as fields.
-func newRequest(code int32, body []byte, fields ...string) *remoting.Command {
-	cmd := &remoting.Command{Code: code, Body: body}
-	for i := 0; i < len(fields); i += 2 {
-		cmd.Set(fields[i], fields[i+1])
-	}
-	return cmd
-}
+var newRequest = remoting.NewRequest
 
 // invoke sends a request to the leader of a broker group until there is an answer or ctx ends. Its error names the
 // group, if the cluster has several (All-Or-Aloud).

@@ -80,6 +80,7 @@ func holdingsText(h *api.Holdings) (lines []string) {
 	add(len(h.Topics) > 0, "topics: %s", some(h.Topics))
 	add(h.Unclaimed > 0, "messages that no consumer group reads: %d", h.Unclaimed)
 	add(len(h.Unread) > 0, "unconsumed messages and retries: %s", byGroup(h.Unread))
+	add(h.InFlight > 0, "POP deliveries that are not acknowledged: %d", h.InFlight)
 	add(h.Timers > 0, "timer messages that wait: %d", h.Timers)
 	add(h.Delayed > 0, "delayed messages and retries that wait: %d", h.Delayed)
 	add(h.Transactions > 0, "transactions that have not ended: %d", h.Transactions)

@@ -41,6 +41,7 @@ type Move struct {
 	Down []string
 
 	a        *Client
+	host     *Migration // nil unless some shares are on RocketMQ
 	home     string
 	pause    bool
 	homeDown bool
@@ -149,6 +150,9 @@ func needsPause(t api.CatalogTopic) string {
 func (m *Move) read(ctx context.Context, brokers []string) error {
 	found := make([]api.ShareDetails, len(brokers))
 	if err := each(brokers, func(i int, broker string) error {
+		if m.host != nil {
+			return m.host.readShare(ctx, broker, m.Topic, &found[i])
+		}
 		return Operate(ctx, m.a, broker, api.GetShare, api.ShareRequest{Topic: m.Topic}, &found[i])
 	}); err != nil {
 		return err
@@ -197,6 +201,9 @@ func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, 
 	c.Topic = m.like
 	c.Topic.State = state
 	c.Closes = m.Down
+	if m.host != nil {
+		return m.host.changeShares(ctx, m, brokers, c)
+	}
 	for _, broker := range brokers {
 		if err := Operate(ctx, m.a, broker, api.ChangeShare, c, nil); err != nil {
 			return err
@@ -208,6 +215,13 @@ func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, 
 // prepare creates the wanted shares that are missing, in a state, and gives consumer groups their first offsets in
 // all that are about to open.
 func (m *Move) prepare(ctx context.Context, state command.ShareState) error {
+	opening := slices.DeleteFunc(slices.Clone(m.To),
+		func(broker string) bool { return !m.pause && slices.Contains(m.From, broker) })
+	return m.welcome(ctx, opening, state)
+}
+
+// consumers returns the topic's consumer groups by their names.
+func (m *Move) consumers() map[string]api.CatalogGroup {
 	byName := map[string]api.CatalogGroup{}
 	for _, broker := range slices.Concat(m.holders(), m.From) { // The settings of an open share count.
 		if slices.Contains(m.Down, broker) {
@@ -217,9 +231,12 @@ func (m *Move) prepare(ctx context.Context, state command.ShareState) error {
 			byName[g.GroupName] = g
 		}
 	}
-	opening := slices.DeleteFunc(slices.Clone(m.To),
-		func(broker string) bool { return !m.pause && slices.Contains(m.From, broker) })
-	for left := slices.Collect(maps.Values(byName)); ; {
+	return byName
+}
+
+// welcome is prepare for the shares of some broker groups.
+func (m *Move) welcome(ctx context.Context, opening []string, state command.ShareState) error {
+	for left := slices.Collect(maps.Values(m.consumers())); ; {
 		part := left[:min(len(left), consumersAtOnce)]
 		err := m.change(ctx, opening, api.ShareChange{Consumers: part}, state)
 		left = left[len(part):]
@@ -234,6 +251,14 @@ func (m *Move) putOrder(ctx context.Context) error {
 	if !m.like.Order || m.homeDown {
 		return nil
 	}
+	if m.host != nil {
+		return m.host.putOrder(ctx, m, m.pause)
+	}
+	return m.a.putOrder(ctx, m.home, m.Topic, m.wantedQueues())
+}
+
+// wantedQueues returns the number of write queues in each wanted share.
+func (m *Move) wantedQueues() map[string]int {
 	queues := map[string]int{}
 	for _, broker := range m.To {
 		queues[broker] = int(m.like.WriteQueueNums)
@@ -242,7 +267,7 @@ func (m *Move) putOrder(ctx context.Context) error {
 		}
 		queues[broker] = cmp.Or(m.options.WriteQueues, queues[broker])
 	}
-	return m.a.putOrder(ctx, m.home, m.Topic, queues)
+	return queues
 }
 
 // Obstacle says why a pause would not end if it began now, or returns "". The topic still takes sends meanwhile.
@@ -262,8 +287,12 @@ func (m *Move) Obstacle(ctx context.Context) (string, error) {
 	if len(stopped) == 0 {
 		return "", nil
 	}
+	skip := "raftmq group reset or raftmq group delete"
+	if m.host != nil {
+		skip = "mqadmin resetOffsetByTime"
+	}
 	return "unconsumed messages: " + byGroup(stopped) + ". No consumer reads them, so a pause would not end. Start " +
-		"the consumers, or skip the messages with raftmq group reset or raftmq group delete", nil
+		"the consumers, or skip the messages with " + skip, nil
 }
 
 // Abandoned describes the messages for which a pause does not wait, because their consumer groups no longer subscribe
@@ -362,6 +391,9 @@ func (m *Move) Finish(ctx context.Context) error {
 		if err := step(); err != nil {
 			return err
 		}
+	}
+	if m.host != nil {
+		return nil // Each change has waited for the routes.
 	}
 	return m.a.awaitPlacement(ctx, m.Topic, func(p *api.Placement) bool {
 		return slices.Equal(openShares(p), m.To) && !anyPaused(p)

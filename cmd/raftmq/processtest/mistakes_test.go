@@ -68,6 +68,8 @@ var freeInput = anyOf(
 	` --(out|output)$`, `^(context add|user delete) NAME$`,
 	// These are addresses, and no command of this test is to look up a host.
 	` --(name-servers|gossip|broker|bucket-.*)$`, `^security .* --node$`,
+	// These need a RocketMQ beside the node, as in TestGuestOfRocketMQ.
+	`^topic move (TOPIC|--on|--prefix)$`,
 	// These have no effect here, or count only with a stopped node, a store of RocketMQ or a pod, as in other tests.
 	`^bucket check --config$`, `^cluster recover --raft-`, `^cluster first-start SOURCE$`,
 	`^cluster import (DIR|--(broker|cluster)-name)$`)

@@ -14,9 +14,9 @@ import (
 func newTopicCommand() *cobra.Command {
 	return cli.Parent(&cobra.Command{
 		Use:   "topic",
-		Short: "Create, list, describe, change, purge, delete and restore topics",
+		Short: "Create, list, describe, change, move, purge, delete and restore topics",
 	}, newTopicCreateCommand(), newTopicListCommand(), newTopicDescribeCommand(), newTopicSetCommand(),
-		cli.NeedsTopic(newTopicPurgeCommand()), cli.NeedsTopic(newTopicDeleteCommand()))
+		newTopicMoveCommand(), cli.NeedsTopic(newTopicPurgeCommand()), cli.NeedsTopic(newTopicDeleteCommand()))
 }
 
 // orReserved replaces a leader's refusal to change one of the broker's own topics, which has RocketMQ's words.

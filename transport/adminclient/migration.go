@@ -1,0 +1,252 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/transport/adminclient/rocketmq"
+	"raftmq/transport/api"
+	"raftmq/transport/client"
+	"raftmq/transport/remoting"
+)
+
+// ErrNotRegistered is returned for a cluster that has no RocketMQ beside it.
+var ErrNotRegistered = errors.New("this cluster does not register with RocketMQ: start its nodes with " +
+	"--register-with (docs/migration.md); between broker groups, topics move with raftmq topic set --on")
+
+// Migration moves topics between this cluster and the RocketMQ with which it registers. It lets a Move use RocketMQ's
+// brokers like broker groups. Its methods must not be called at the same time.
+type Migration struct {
+	a    *Client
+	host *rocketmq.Host
+	// own is this cluster's broker name.
+	own        string
+	leader     api.NodeStatus
+	guest      api.Guest // the leader's, with the direct clients of all nodes
+	properties rocketmq.Properties
+	// nodes has the status of the nodes that serve clients and respond.
+	nodes []api.NodeStatus
+}
+
+// Migration reads both sides, and changes nothing. The caller closes the result.
+func (a *Client) Migration(ctx context.Context, access rocketmq.Access) (*Migration, error) {
+	brokers, err := a.cluster.BrokerNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	g := &Migration{a: a, own: brokers[0]}
+	err = Operate(ctx, a, g.own, api.GetStatus, api.Empty{}, &g.leader)
+	switch {
+	case errors.Is(err, ErrOldNode):
+		return nil, errors.New("--name-servers leads to RocketMQ: give this command the addresses of RaftMQ's nodes")
+	case err != nil:
+		return nil, err
+	case len(g.leader.Registrations) == 0:
+		return nil, ErrNotRegistered
+	case len(brokers) > 1:
+		return nil, errors.New("topics move only between RocketMQ and a cluster of one broker group")
+	}
+	if err := g.readNodes(ctx); err != nil {
+		return nil, err
+	}
+	var nameServers []string
+	for _, r := range g.leader.Registrations {
+		nameServers = append(nameServers, r.NameServer)
+	}
+	g.host = rocketmq.New(nameServers, []string{g.own, g.own + "-standby"}, access)
+	if err := g.host.Discover(ctx); err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	return g, nil
+}
+
+// Close closes the connections to RocketMQ.
+func (g *Migration) Close() error { return g.host.Close() }
+
+func (g *Migration) readNodes(ctx context.Context) error {
+	if err := g.a.askInto(ctx, g.own, remoting.RequestGetBrokerConfig, &g.properties); err != nil {
+		return err
+	}
+	if err := Operate(ctx, g.a, g.own, api.GetGuest, api.Empty{}, &g.guest); err != nil {
+		return err
+	}
+	g.nodes = []api.NodeStatus{g.leader}
+	for _, p := range g.leader.Peers {
+		if p.NodeID != g.leader.NodeID && p.Suffrage == "voter" {
+			g.readFollower(ctx, p.ClientAddr)
+		}
+	}
+	return nil
+}
+
+// readFollower leaves out a node that does not respond. That must not bar the way back to RocketMQ.
+func (g *Migration) readFollower(ctx context.Context, address string) {
+	ctx, cancel := context.WithTimeout(ctx, followerTime)
+	defer cancel()
+	status, err := client.NodeStatus(ctx, address)
+	if err != nil {
+		return
+	}
+	g.nodes = append(g.nodes, *status)
+	var guest api.Guest
+	if client.Operate(ctx, []string{address}, api.GetGuest, api.Empty{}, &guest) == nil {
+		g.guest.DirectClients = append(g.guest.DirectClients, guest.DirectClients...)
+	}
+}
+
+// refresh reads the tables of some of RocketMQ's brokers. It ignores other names.
+func (g *Migration) refresh(ctx context.Context, brokers []string) error {
+	return each(brokers, func(_ int, name string) error {
+		if b := g.host.Broker(name); b != nil {
+			return b.Refresh(ctx)
+		}
+		return nil
+	})
+}
+
+// ownTopics names this cluster's topics of applications.
+func (g *Migration) ownTopics(ctx context.Context) (names []string, err error) {
+	var catalog api.Catalog
+	err = Operate(ctx, g.a, g.own, api.GetCatalog, api.Empty{}, &catalog)
+	for _, t := range catalog.Topics {
+		if !record.OfGroup(t.TopicName) {
+			names = append(names, t.TopicName)
+		}
+	}
+	return names, err
+}
+
+// Topics returns the sorted names of the applications' topics on both sides that begin with a prefix.
+func (g *Migration) Topics(ctx context.Context, prefix string) ([]string, error) {
+	if err := g.refresh(ctx, g.host.BrokerNames()); err != nil {
+		return nil, err
+	}
+	names, err := g.ownTopics(ctx)
+	for _, broker := range g.host.BrokerNames() {
+		names = append(names, g.host.Broker(broker).ApplicationTopics()...)
+	}
+	return slices.DeleteFunc(union(names), func(name string) bool { return !strings.HasPrefix(name, prefix) }), err
+}
+
+// readShare is api.GetShare for either side.
+func (g *Migration) readShare(ctx context.Context, broker, topic string, s *api.ShareDetails) (err error) {
+	if broker == g.own {
+		return Operate(ctx, g.a, broker, api.GetShare, api.ShareRequest{Topic: topic}, s)
+	}
+	*s, err = g.host.Broker(broker).Share(ctx, topic)
+	return err
+}
+
+// changeShares is api.ChangeShare for either side. It changes all shares at the same time, because a producer that gets
+// its route in between hashes its keys over other queues. It returns when all name servers show the change.
+func (g *Migration) changeShares(ctx context.Context, m *Move, brokers []string, c api.ShareChange) error {
+	return each(brokers, func(_ int, broker string) error {
+		c, wanted := c, slices.Contains(m.To, broker)
+		if wanted {
+			c.Broadcasters = m.broadcasters()
+		}
+		c.Hidden = !wanted && m.shares[broker].Hidden()
+		return g.changeShare(ctx, broker, c)
+	})
+}
+
+// broadcasters returns the topic's broadcasting consumer groups that are online.
+func (m *Move) broadcasters() []api.CatalogGroup {
+	byName := map[string]api.CatalogGroup{}
+	for _, broker := range slices.Concat(m.holders(), m.From) { // The settings of an open share count.
+		for _, g := range m.shares[broker].Broadcasters {
+			byName[g.GroupName] = g
+		}
+	}
+	return slices.Collect(maps.Values(byName))
+}
+
+func (g *Migration) changeShare(ctx context.Context, broker string, c api.ShareChange) (err error) {
+	c.Moved = true
+	if broker == g.own {
+		err = Operate(ctx, g.a, broker, api.ChangeShare, c, nil)
+	} else {
+		err = g.host.Broker(broker).ChangeShare(ctx, c)
+	}
+	if err != nil {
+		return err
+	}
+	return g.awaitRoutes(ctx, c.Topic.TopicName, broker, rocketmq.PermOf(c.Topic.State, c.Hidden))
+}
+
+const (
+	// registerTime is how long a broker may take to register a change, and registerLook how often that is checked.
+	registerTime = 10 * time.Second
+	registerLook = 100 * time.Millisecond
+)
+
+// awaitRoutes waits until all name servers show a share with some permissions.
+func (g *Migration) awaitRoutes(ctx context.Context, topic, broker string, perm int32) error {
+	for began := time.Now(); ; {
+		routes, err := g.host.Routes(ctx, topic)
+		if err != nil {
+			return err
+		}
+		outdated := checkRoutes(routes, broker, perm)
+		if outdated == nil {
+			return nil
+		}
+		if time.Since(began) > registerTime {
+			return g.announce(ctx, topic, broker, outdated)
+		}
+		if err := pause(ctx, registerLook); err != nil {
+			return outdated
+		}
+	}
+}
+
+// announce asks a broker to register a share again. It returns the error that has made that necessary.
+func (g *Migration) announce(ctx context.Context, topic, broker string, outdated error) error {
+	if b := g.host.Broker(broker); b != nil {
+		return cmp.Or(b.Announce(ctx, topic), outdated)
+	}
+	return outdated
+}
+
+func checkRoutes(routes []rocketmq.Route, broker string, wanted int32) error {
+	for _, r := range routes {
+		if perm, listed := r.Perm(broker); perm != wanted || !listed && wanted != 0 {
+			return fmt.Errorf("RocketMQ's name server %s does not show the share on %s with a master and the "+
+				"permission %d", r.NameServer, broker, wanted)
+		}
+	}
+	return nil
+}
+
+// orderedList returns the list that overrides the permissions for the producers of an ordered topic, or "".
+func orderedList(routes []rocketmq.Route) (list string) {
+	for _, r := range routes {
+		list = cmp.Or(list, r.OrderTopicConf)
+	}
+	return list
+}
+
+// wantedList returns the list of a Move's topic. RocketMQ refuses no send, so during a pause the list has no queues.
+func wantedList(m *Move, paused bool) string {
+	queues := m.wantedQueues()
+	if paused {
+		queues = map[string]int{m.To[0]: 0}
+	}
+	return orderChange(m.Topic, queues).GetString("value")
+}
+
+// putOrder changes a topic's list if RocketMQ's routes have one.
+func (g *Migration) putOrder(ctx context.Context, m *Move, paused bool) error {
+	routes, err := g.host.Routes(ctx, m.Topic)
+	if err != nil || orderedList(routes) == "" {
+		return err
+	}
+	return g.host.PutOrder(ctx, orderNamespace, m.Topic, wantedList(m, paused))
+}

@@ -1,0 +1,209 @@
+package adminclient
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/settings"
+	"raftmq/fsm/timer"
+	"raftmq/transport/adminclient/rocketmq"
+	"raftmq/transport/api"
+	"raftmq/transport/keys"
+)
+
+// This file finds, before any change, why a topic cannot move between RocketMQ and this cluster.
+
+func (t *TopicMove) check(ctx context.Context) error {
+	if level := command.Level(t.g.leader.ClusterLevel); level < command.LevelMoves {
+		t.refuse("a move needs feature level %d, and the cluster has %d: run raftmq cluster upgrade",
+			command.LevelMoves, level)
+	}
+	t.checkShares()
+	t.checkOrder()
+	for _, b := range t.hostBrokers(t.opening()) {
+		t.checkWayBack(b)
+	}
+	if !slices.Contains(t.opening(), t.g.own) {
+		return nil
+	}
+	t.checkRegistrations()
+	for _, b := range t.hostBrokers(t.move.holders()) {
+		t.checkHostTopic(b)
+		t.checkHostSettings(b)
+	}
+	return t.checkCatalog(ctx)
+}
+
+func (t *TopicMove) checkShares() {
+	m, own := t.move, t.g.own
+	switch {
+	case !slices.Contains(m.To, own) && (m.shares[own] == nil || t.unlisted):
+		if m.Changes() || len(except(t.others(), []string{own})) > 0 {
+			t.refuse("it has never moved to %s, and --on does not name that broker; between RocketMQ's own brokers, "+
+				"use mqadmin", own)
+		}
+		t.Stage = StageDone
+	case len(m.From) == 0 && (m.shares[own] == nil || t.unlisted):
+		t.refuse("it takes no sends on any broker: open it with mqadmin updateTopic -p 6 first")
+	case t.unlisted && m.shares[own].Stored > 0 && !t.options.Now:
+		t.refuse("%s has another topic of this name with %d messages, which RocketMQ's consumers would get: delete "+
+			"it with raftmq topic delete, or join both topics with --now", own, m.shares[own].Stored)
+	}
+	for broker, s := range m.shares {
+		perm := s.Topic.Perm & readWrite
+		if slices.Contains(m.From, broker) && perm != readWrite || broker == own && perm != readWrite && !s.Hidden() {
+			t.refuse("its permission on %s is %d, and a move needs 6 (read and write)", broker, perm)
+		}
+	}
+	for _, b := range t.hostBrokers(union(m.holders(), m.To)) {
+		if perm := b.Properties.Number("brokerPermission"); int32(perm)&readWrite != readWrite {
+			t.refuse("%s has brokerPermission=%d, which overrides the permissions of topics: set it to 6", b.Name, perm)
+		}
+	}
+}
+
+func (t *TopicMove) checkOrder() {
+	m, o := t.move, t.options
+	switch why := needsPause(m.like); {
+	case !m.Changes() || t.Stage == StageDone:
+	case m.like.DedupWindow > 0 && len(m.To) > 1: // One-Window
+		t.refuse("it has a dedup window, so it takes sends on only one broker")
+	case o.Pause && len(m.To) > 1 && orderedList(t.routes) == "":
+		t.refuse("several brokers cannot open it at the same moment, so --pause could not keep the order of keys: " +
+			"name one broker, or stop the producers, let the consumers finish, and use --now")
+	case o.Pause || o.Now:
+	case t.paused:
+		t.refuse("it is paused: go on with --pause, or open it at once with --now")
+	case why != "":
+		t.refuse("it %s, so it moves only with --pause, during which sends fail", why)
+	}
+}
+
+// checkRegistrations makes sure that clients find whichever node leads.
+func (t *TopicMove) checkRegistrations() {
+	for _, n := range t.g.nodes {
+		for _, address := range t.g.host.NameServers() {
+			i := slices.IndexFunc(n.Registrations, func(r api.Registration) bool { return r.NameServer == address })
+			if i < 0 {
+				t.refuse("the --register-with of node %s lacks %s: give all nodes the same list", n.NodeID, address)
+			} else if problem := n.Registrations[i].Problem; problem != "" && n.CaughtUp {
+				t.refuse("node %s cannot register with %s: %s", n.NodeID, address, problem)
+			}
+		}
+	}
+}
+
+// checkHostTopic refuses the kinds of topic that this cluster does not have.
+func (t *TopicMove) checkHostTopic(b *rocketmq.Broker) {
+	config, _ := b.Topic(t.Topic)
+	if b.IsStatic(t.Topic) {
+		t.refuse("it is a static topic on %s, and RaftMQ has no static topics", b.Name)
+	}
+	served := map[string][]string{
+		settings.MessageTypeAttribute: append([]string{settings.AnyMessageType}, settings.MessageTypes...),
+		"cleanup.policy":              {"DELETE"},
+		"queue.type":                  {"SimpleCQ"},
+	}
+	for _, name := range slices.Sorted(maps.Keys(served)) {
+		if value, set := config.Attributes[name]; set && !slices.Contains(served[name], value) {
+			t.refuse("it has %s=%s on %s, and RaftMQ serves only %s", name, value, b.Name,
+				strings.Join(served[name], ", "))
+		}
+	}
+	for _, g := range t.groups() {
+		if b.Forbids(g.GroupName, t.Topic) {
+			t.refuse("%s forbids consumer group %s to read it, and RaftMQ would not", b.Name, g.GroupName)
+		}
+	}
+}
+
+// groups returns all consumer groups of the topic, sorted by name.
+func (t *TopicMove) groups() []api.CatalogGroup {
+	byName := t.move.consumers()
+	for _, g := range t.move.broadcasters() {
+		byName[g.GroupName] = g
+	}
+	return slices.SortedFunc(maps.Values(byName), func(a, b api.CatalogGroup) int {
+		return strings.Compare(a.GroupName, b.GroupName)
+	})
+}
+
+// checkHostSettings refuses a broker that serves sends which this cluster would refuse or treat differently.
+func (t *TopicMove) checkHostSettings(b *rocketmq.Broker) {
+	here, there := t.g.properties, b.Properties
+	t.checkDelayLevels(b)
+	if size := there.Number("maxMessageSize"); size > here.Number("maxMessageSize") {
+		t.refuse("%s takes messages of %d bytes, and RaftMQ only of %s: raise --max-message-size", b.Name, size,
+			here["maxMessageSize"])
+	}
+	limit := cmp.Or(here.Number("timerMaxDelaySec"), int64(timer.DefaultLongest.Seconds()))
+	if seconds := there.Number("timerMaxDelaySec"); seconds > limit {
+		t.refuse("%s takes timer messages for %d s, and RaftMQ only for %d s: raise --timer-max-delay", b.Name,
+			seconds, limit)
+	}
+	if there.IsOn("enableLmq") {
+		t.refuse("%s has light message queues (enableLmq), and RaftMQ would not fill them", b.Name)
+	}
+	guarded := there.IsOn("aclEnable", "authenticationEnabled", "authorizationEnabled")
+	switch mode := t.g.guest.Security.AccessControl; {
+	case guarded && mode != keys.Enforcing && mode != keys.Permissive:
+		t.refuse("%s has access control, and RaftMQ would serve everybody: turn access control on, and run raftmq "+
+			"acl import", b.Name)
+	case !guarded && mode == keys.Enforcing:
+		t.refuse("%s has no access control, so RaftMQ would refuse its clients: use --access-control permissive "+
+			"until they have users", b.Name)
+	}
+	if t.g.guest.Security.TLS == keys.Enforcing && !t.g.host.UsesTLS() {
+		t.refuse("%s serves clients without TLS, which RaftMQ would refuse: use --tls-mode permissive, or give "+
+			"--host-tls-ca if all clients use TLS", b.Name)
+	}
+}
+
+func (t *TopicMove) checkDelayLevels(b *rocketmq.Broker) {
+	const name = "messageDelayLevel"
+	here, _ := record.ParseDelayLevels(t.g.properties[name])
+	there, err := record.ParseDelayLevels(b.Properties[name])
+	if err != nil || !slices.Equal(here, there) {
+		t.refuse("%s has the delay levels %q, and RaftMQ has %q: form the cluster with the same --message-delay-level",
+			b.Name, b.Properties[name], t.g.properties[name])
+	}
+}
+
+// checkCatalog lets the leader check the settings that it would get.
+func (t *TopicMove) checkCatalog(ctx context.Context) error {
+	var change api.CatalogChange
+	change.Groups = t.groups()
+	if t.move.shares[t.g.own] == nil {
+		change.Topics = []api.CatalogTopic{t.move.like}
+		change.Only = []string{} // With it, the leader checks the quotas too.
+	}
+	var refusals []api.CatalogRefusal
+	err := Operate(ctx, t.g.a, t.g.own, api.CheckCatalog, change, &refusals)
+	for _, r := range refusals {
+		t.refuse("RaftMQ refuses the settings of %s: %s", r.Topic+r.Group, r.Reason)
+	}
+	return err
+}
+
+// checkWayBack refuses to open a share on RocketMQ that some clients could not use.
+func (t *TopicMove) checkWayBack(b *rocketmq.Broker) {
+	if t.move.shares[b.Name] == nil {
+		t.checkDelayLevels(b)
+	}
+	for _, c := range t.g.guest.DirectClients {
+		if c.Topic == t.Topic && !t.options.Now && t.isUnseen(b.Name) {
+			t.refuse("a client on %s gets its route from RaftMQ, and would not see %s: give it RocketMQ's name "+
+				"servers or proxy again, and wait 70 s", c.Host, b.Name)
+		}
+	}
+	for _, g := range t.groups() {
+		if g.Modes[t.Topic].Pop && !b.IsVersion5() {
+			t.refuse("consumer group %s uses POP, which %s does not have", g.GroupName, b.Name)
+		}
+	}
+}

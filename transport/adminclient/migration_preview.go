@@ -1,0 +1,186 @@
+package adminclient
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"raftmq/transport/adminclient/rocketmq"
+	"raftmq/transport/api"
+	"raftmq/transport/keys"
+)
+
+const (
+	// rateTime is for how long Preview counts a topic's new messages.
+	rateTime = 2 * time.Second
+	// routeSkew is how far apart two consumers may learn of a new route.
+	routeSkew = 30 * time.Second
+)
+
+// MovePreview says in sentences what a TopicMove would do.
+type MovePreview struct {
+	Topic          string        `json:"topic"`
+	Shares         []ListedShare `json:"shares,omitempty"`
+	ConsumerGroups []string      `json:"consumerGroups,omitempty"`
+	Changes        []string      `json:"changes,omitempty"`
+	Effects        []string      `json:"effects,omitempty"`
+	Differences    []string      `json:"differences,omitempty"`
+	Refusals       []string      `json:"refusals,omitempty"`
+}
+
+// Preview describes the result of Plan. It only reads.
+func (g *Migration) Preview(ctx context.Context, moves []*TopicMove) ([]MovePreview, error) {
+	if err := pause(ctx, rateTime); err != nil {
+		return nil, err
+	}
+	if err := g.refresh(ctx, brokersOf(moves)); err != nil {
+		return nil, err
+	}
+	previews := make([]MovePreview, len(moves))
+	return previews, each(moves, func(i int, t *TopicMove) (err error) {
+		previews[i], err = t.preview(ctx)
+		return err
+	})
+}
+
+func (t *TopicMove) preview(ctx context.Context) (MovePreview, error) {
+	p := MovePreview{Topic: t.Topic, Refusals: t.Refusals}
+	if len(t.move.shares) == 0 {
+		return p, nil
+	}
+	before := t.allStored()
+	err := t.read(ctx)
+	if err != nil {
+		return p, err
+	}
+	rate := float64(t.allStored()-before) / time.Since(t.plannedAt).Seconds()
+	p.Shares, err = t.g.listShares(ctx, t.Topic, t.brokers, true)
+	for _, g := range t.groups() {
+		p.ConsumerGroups = append(p.ConsumerGroups, t.describeGroup(g))
+	}
+	if len(t.Refusals) == 0 && t.Stage != StageDone {
+		p.Changes = t.changes(p.Shares)
+		p.Effects = t.effects(rate)
+		p.Differences = t.Differences()
+	}
+	return p, err
+}
+
+func (t *TopicMove) allStored() (n int64) {
+	for _, s := range t.move.shares {
+		n += s.Stored
+	}
+	return n
+}
+
+func (t *TopicMove) describeGroup(g api.CatalogGroup) string {
+	var members []string
+	for _, s := range t.move.shares {
+		members = union(members, s.Members[g.GroupName])
+	}
+	text := fmt.Sprintf("%s: %d online", g.GroupName, len(members))
+	if len(members) == 0 {
+		text = g.GroupName + ": offline, or behind a proxy"
+	}
+	switch mode, hasOffsets := g.Modes[t.Topic]; {
+	case !hasOffsets:
+		text += ", broadcasting"
+	case mode.Pop:
+		text += ", POP"
+	}
+	return text
+}
+
+// sentences collects the lines of a MovePreview.
+type sentences []string
+
+func (s *sentences) add(applies bool, format string, args ...any) {
+	if line := fmt.Sprintf(format, args...); applies && !slices.Contains(*s, line) {
+		*s = append(*s, line)
+	}
+}
+
+func (t *TopicMove) changes(shares []ListedShare) (list sentences) {
+	m := t.move
+	for _, broker := range t.opening() {
+		isNew := m.shares[broker] == nil
+		list.add(isNew, "%s: create the topic with %d queues, read-only", broker, m.like.WriteQueueNums)
+		list.add(t.isRead(), "%s: add the settings, modes and first offsets that the consumer groups lack", broker)
+		list.add(!isNew && t.isUnseen(broker), "%s: show the queues to consumers (permission 4)", broker)
+	}
+	for _, broker := range m.From {
+		list.add(m.pause && m.Changes(), "%s: stop the sends (permission 4), and wait for the consumers", broker)
+	}
+	for _, broker := range m.To {
+		opens := m.pause && m.Changes() || !slices.Contains(m.From, broker)
+		list.add(opens, "%s: open the queues for sends (permission 6)", broker)
+	}
+	was, wanted := orderedList(t.routes), wantedList(m, false)
+	list.add(was != "" && was != wanted, "each name server: change the ordered list from %s to %s", was, wanted)
+	for _, broker := range t.closing() {
+		list.add(!m.pause, "%s: close the queues for sends (permission 4)", broker)
+	}
+	for _, s := range shares {
+		if slices.Contains(m.To, s.Broker) {
+			continue
+		}
+		isLate := s.State == stateHidden && len(s.Holds) > 0 && !t.options.Abandon
+		list.add(isLate, "%s: show the queues to consumers again (permission 4)", s.Broker)
+		list.add(isLate || s.State != stateHidden,
+			"%s: hide the queues when they are consumed (permission 0)", s.Broker)
+	}
+	return list
+}
+
+func (t *TopicMove) effects(rate float64) (list sentences) {
+	m := t.move
+	list.add(m.Changes() && !m.pause, "No send fails, but a message can overtake an earlier message of its key.")
+	list.add(m.Changes() && m.pause, "Sends fail for about a minute, and for longer if consumers are behind.")
+	isSeen := func(broker string) bool { return !t.isUnseen(broker) }
+	rebalances := slices.ContainsFunc(m.To, t.isUnseen) || slices.ContainsFunc(t.others(), isSeen)
+	list.add(rebalances, "Consumers rebalance when queues are shown or hidden, so messages can be a minute late.")
+	list.add(rebalances, "A consumer group can then get the messages of %v twice: up to %.0f at the present rate.",
+		routeSkew, math.Ceil(rate*routeSkew.Seconds()))
+	list.add(len(t.closing()) > 0, "Some consumers are idle until the closed queues are hidden.")
+	list.add(len(t.opening()) > 0, "A broadcasting consumer that is offline now can miss messages in the new queues.")
+	return list
+}
+
+// Differences says what behaves differently after the move, and where the move cannot keep its usual promises.
+func (t *TopicMove) Differences() []string {
+	var list sentences
+	m, own := t.move, t.g.own
+	list.add(m.pause && m.Changes() && len(m.From) > 1 && orderedList(t.routes) == "",
+		"%s close some milliseconds apart. A producer that gets its route just then can reorder keys.",
+		strings.Join(m.From, " and "))
+	for _, broker := range t.closing() {
+		list.add(true, "Consumed messages stay on %s. A consumer cannot rewind to them once they are hidden.", broker)
+	}
+	for _, b := range t.hostBrokers(t.opening()) {
+		list.add(m.like.DedupWindow > 0, "%s has no dedup window.", b.Name)
+		list.add(!b.IsVersion5(), "%s has no timer messages, and delivers them at once.", b.Name)
+		t.compareSettings(&list, b)
+	}
+	if !slices.Contains(t.opening(), own) {
+		return list
+	}
+	for _, b := range t.hostBrokers(m.From) {
+		t.compareSettings(&list, b)
+	}
+	list.add(t.g.guest.Security.AccessControl == keys.Enforcing,
+		"Each producer needs a user on %s, also a producer that RocketMQ admits by its address.", own)
+	list.add(len(t.g.nodes) < 3, "%s has fewer than three running nodes, so it stops if one of them fails.", own)
+	list.add(true, "If the leader of %s fails, clients find the next leader within 30 s.", own)
+	return list
+}
+
+func (t *TopicMove) compareSettings(list *sentences, b *rocketmq.Broker) {
+	for _, name := range []string{"fileReservedTime", "maxMessageSize", "transactionTimeOut",
+		"transactionCheckInterval", "transactionCheckMax", "autoCreateSubscriptionGroup", "traceTopicEnable"} {
+		here, there := t.g.properties[name], b.Properties[name]
+		list.add(here != there, "The setting %s is %s on %s, and %s on %s.", name, there, b.Name, here, t.g.own)
+	}
+}
