@@ -10,13 +10,19 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
-	"raftmq/fsm/timer"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
-	"raftmq/transport/keys"
 )
 
 // This file finds, before any change, why a topic cannot move between RocketMQ and this cluster.
+
+const (
+	// These are values of api.SecurityModes.
+	enforcing  = "enforcing"
+	permissive = "permissive"
+	// defaultTimerSeconds is RocketMQ's default of timerMaxDelaySec. A node that has this default reports 0.
+	defaultTimerSeconds = 3 * 24 * 60 * 60
+)
 
 func (t *TopicMove) check(ctx context.Context) error {
 	if level := command.Level(t.g.leader.ClusterLevel); level < command.LevelMoves {
@@ -141,7 +147,7 @@ func (t *TopicMove) checkHostSettings(b *rocketmq.Broker) {
 		t.refuse("%s takes messages of %d bytes, and RaftMQ only of %s: raise --max-message-size", b.Name, size,
 			here["maxMessageSize"])
 	}
-	limit := cmp.Or(here.Number("timerMaxDelaySec"), int64(timer.DefaultLongest.Seconds()))
+	limit := cmp.Or(here.Number("timerMaxDelaySec"), defaultTimerSeconds)
 	if seconds := there.Number("timerMaxDelaySec"); seconds > limit {
 		t.refuse("%s takes timer messages for %d s, and RaftMQ only for %d s: raise --timer-max-delay", b.Name,
 			seconds, limit)
@@ -151,14 +157,14 @@ func (t *TopicMove) checkHostSettings(b *rocketmq.Broker) {
 	}
 	guarded := there.IsOn("aclEnable", "authenticationEnabled", "authorizationEnabled")
 	switch mode := t.g.guest.Security.AccessControl; {
-	case guarded && mode != keys.Enforcing && mode != keys.Permissive:
+	case guarded && mode != enforcing && mode != permissive:
 		t.refuse("%s has access control, and RaftMQ would serve everybody: turn access control on, and run raftmq "+
 			"acl import", b.Name)
-	case !guarded && mode == keys.Enforcing:
+	case !guarded && mode == enforcing:
 		t.refuse("%s has no access control, so RaftMQ would refuse its clients: use --access-control permissive "+
 			"until they have users", b.Name)
 	}
-	if t.g.guest.Security.TLS == keys.Enforcing && !t.g.host.UsesTLS() {
+	if t.g.guest.Security.TLS == enforcing && !t.g.host.UsesTLS() {
 		t.refuse("%s serves clients without TLS, which RaftMQ would refuse: use --tls-mode permissive, or give "+
 			"--host-tls-ca if all clients use TLS", b.Name)
 	}

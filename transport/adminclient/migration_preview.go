@@ -10,7 +10,6 @@ import (
 
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
-	"raftmq/transport/keys"
 )
 
 const (
@@ -170,7 +169,7 @@ func (t *TopicMove) Differences() []string {
 	for _, b := range t.hostBrokers(m.From) {
 		t.compareSettings(&list, b)
 	}
-	list.add(t.g.guest.Security.AccessControl == keys.Enforcing,
+	list.add(t.g.guest.Security.AccessControl == enforcing,
 		"Each producer needs a user on %s, also a producer that RocketMQ admits by its address.", own)
 	list.add(len(t.g.nodes) < 3, "%s has fewer than three running nodes, so it stops if one of them fails.", own)
 	list.add(true, "If the leader of %s fails, clients find the next leader within 30 s.", own)
