@@ -57,7 +57,7 @@ func main() {
 	flag.StringVar(&s.raftmq, "raftmq", "", "the raftmq binary")
 	flag.StringVar(&s.serverJars, "rocketmq", "", "the class path of RocketMQ's servers")
 	flag.StringVar(&s.clientJars, "clients", "", "the class path of the applications")
-	flag.StringVar(&s.guidePath, "guide", "", "docs/migration.md")
+	flag.StringVar(&s.guidePath, "guide", "", "docs/getting-started/migration.md")
 	flag.IntVar(&s.roundCount, "rounds", 5, "the number of moves there and back")
 	flag.Parse()
 	log.SetFlags(log.Ltime | log.Lmsgprefix)
