@@ -19,7 +19,8 @@ import (
 
 // ErrNotRegistered is returned for a cluster that has no RocketMQ beside it.
 var ErrNotRegistered = errors.New("this cluster does not register with RocketMQ: start its nodes with " +
-	"--register-with (docs/getting-started/migration.md); between broker groups, topics move with raftmq topic set --on")
+	"--register-with (docs/getting-started/migration.md); " +
+	"between broker groups, topics move with raftmq topic set --on")
 
 // Migration moves topics between this cluster and the RocketMQ with which it registers. It lets a Move use RocketMQ's
 // brokers like broker groups. Its methods must not be called at the same time.
