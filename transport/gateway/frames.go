@@ -21,6 +21,8 @@ import (
 const (
 	// bufferSize is what a connection reads at a time. A frame that does not fit is a large frame.
 	bufferSize = 32 << 10
+	// firstBufferSize is what it reads until that is too little once. Most connections never need more.
+	firstBufferSize = 4 << 10
 	// poolBytes is the size of each part of memory. It holds two frames of the largest size.
 	poolBytes = 2*remoting.MaxFrameSize + 1<<20
 	// stallTimeout is how long a peer may take to send a large frame or to take a response. It holds memory meanwhile.
@@ -73,7 +75,7 @@ func (p *pool) give(bytes int) {
 var batches = sync.Pool{New: func() any { return new([2 * bufferSize]byte) }}
 
 // frameReader reads whole frames with their length fields. Unlike remoting.FrameReader it tells the size of a frame
-// before it takes memory for the frame, and its own buffer never grows.
+// before it takes memory for the frame, and its own buffer never grows beyond bufferSize.
 type frameReader struct {
 	conn net.Conn
 	in   *bufio.Reader
@@ -84,7 +86,7 @@ type frameReader struct {
 
 // newFrameReader reads stream, whose deadlines are those of conn.
 func newFrameReader(conn net.Conn, stream io.Reader) *frameReader {
-	return &frameReader{conn: conn, in: bufio.NewReaderSize(stream, bufferSize)}
+	return &frameReader{conn: conn, in: bufio.NewReaderSize(stream, firstBufferSize)}
 }
 
 // size waits for the next frame and returns its size. Of a frame that is not large it waits for all bytes.
@@ -96,6 +98,9 @@ func (f *frameReader) size() (int, error) {
 	size := remoting.LengthSize + int64(binary.BigEndian.Uint32(head))
 	if size > remoting.MaxFrameSize {
 		return 0, fmt.Errorf("%w: it has %d bytes, allowed are %d", remoting.ErrFrame, size, remoting.MaxFrameSize)
+	}
+	if f.in.Size() < bufferSize && (size > firstBufferSize || f.in.Buffered() == firstBufferSize) {
+		f.in = bufio.NewReaderSize(f.in, bufferSize) // It empties the first buffer, and then reads past it.
 	}
 	if size <= bufferSize {
 		_, err = f.in.Peek(int(size))

@@ -81,7 +81,7 @@ func (o *options) memory(ctx context.Context) error {
 	var wg sync.WaitGroup
 	var sent atomic.Int64
 	for i := range o.connections {
-		s := workload.NewRawSender(c.BrokerAddrs(), fmt.Sprint("p", i), sentTopic, int32(i%queues))
+		s := workload.NewPatientRawSender(c.BrokerAddrs(), fmt.Sprint("p", i), sentTopic, int32(i%queues), patience)
 		defer s.Close()
 		wg.Go(func() {
 			for sleep(sending, sendEvery) {
