@@ -113,6 +113,7 @@ func decode(body []byte, topic string, queue int32) ([]Delivery, error) {
 			Size:    len(m.Body),
 			Sum:     crc32.ChecksumIEEE(m.Body),
 			Stored:  m.StoreTimestamp,
+			Born:    m.BornTimestamp,
 			Tries:   int(m.ReconsumeTimes),
 			Origin:  originOf(m),
 		})

@@ -98,6 +98,7 @@ type Delivery struct {
 	Size           int    // of the body
 	Sum            uint32 // CRC-32 of the body
 	Stored         int64  // Unix milliseconds
+	Born           int64  // Unix milliseconds; only raw pulls have it
 	Tries          int    // how often it was sent back before
 	Origin         int64  // where a retry or a dead letter has its first record in the commit log
 	// Began is when the consumer got it, zero for now.

@@ -165,7 +165,8 @@ func (e *events) printPauses(changes []change) {
 }
 
 // checkStored reads what the producers have sent. Asynchronous sends leave the client on several threads, and a
-// transaction takes its place when it is committed, so neither has an order.
+// transaction takes its place when it is committed, so neither has an order. A copy with another born time is the
+// client's own retry, which follows an election that has outlasted its timeout.
 func (e *events) checkStored(ctx context.Context, c *cluster.Cluster) error {
 	e.mu.Lock()
 	acknowledged := slices.Clone(e.acknowledged)
@@ -180,7 +181,7 @@ func (e *events) checkStored(ctx context.Context, c *cluster.Cluster) error {
 		return err
 	}
 	defer conn.Close()
-	stored := map[message]bool{}
+	bornTimes, retried := map[message][]int64{}, 0
 	var missing, twice, reordered []message
 	for queue := range int32(queues) {
 		newest := map[string]int{}
@@ -188,25 +189,29 @@ func (e *events) checkStored(ctx context.Context, c *cluster.Cluster) error {
 			var m message
 			_, _ = fmt.Sscan(d.Value, &m.client, &m.number) // A damaged message then counts as missing.
 			ordered := !strings.HasSuffix(m.client, "async") && !strings.HasSuffix(m.client, "transaction")
-			if stored[m] {
+			switch {
+			case slices.Contains(bornTimes[m], d.Born):
 				twice = append(twice, m)
-			} else if ordered && m.number < newest[m.client] {
+			case len(bornTimes[m]) > 0:
+				retried++
+			case ordered && m.number < newest[m.client]:
 				reordered = append(reordered, m)
 			}
-			stored[m], newest[m.client] = true, m.number
+			bornTimes[m], newest[m.client] = append(bornTimes[m], d.Born), m.number
 		})
 		if err != nil {
 			return err
 		}
 	}
 	for _, m := range acknowledged {
-		if !stored[m] {
+		if len(bornTimes[m]) == 0 {
 			missing = append(missing, m)
 		}
 	}
 	fmt.Printf("%d sends succeeded: %d are missing, %d are stored twice, %d are out of order\n",
 		len(acknowledged), len(missing), len(twice), len(reordered))
-	// Without a gateway, one-way sends get lost, commits wait for a check, and clients' retries are stored again.
+	fmt.Printf("%d messages are stored again because their client has retried the send\n", retried)
+	// Without a gateway, one-way sends get lost, and commits wait for a check.
 	wrong := slices.Concat(missing, twice, reordered)
 	if len(wrong) > 0 && len(c.Gateways()) > 0 {
 		return fmt.Errorf("the first of these messages: %v", wrong[:min(len(wrong), 20)])

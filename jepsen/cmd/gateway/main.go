@@ -1,5 +1,5 @@
 // Command gateway measures what "raftmq gateway" achieves and costs. scripts/bench gateway runs it. It fails if a
-// message that went through a gateway is missing, stored twice or out of order, but never because of a time.
+// send that went through a gateway is missing, stored twice or out of order, but never because of a time.
 package main
 
 import (
