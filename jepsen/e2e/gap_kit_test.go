@@ -337,7 +337,7 @@ func (l *gapLoad) settle(t *testing.T) {
 	eventually(t, 90*time.Second, "all clients continue", func() bool { return l.allGo(now) })
 }
 
-// within checks what docs/failover.md promises of a kind.
+// within checks what docs/applications/failover.md promises of a kind.
 func (l *gapLoad) within(t *testing.T, change time.Time, kind string, limit time.Duration) {
 	t.Helper()
 	if after := l.kinds[kind].gap(change).after; after > limit {
