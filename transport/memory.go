@@ -45,7 +45,7 @@ type MemoryStats struct {
 
 // Metrics reports the figures by their names as metrics.
 func (s MemoryStats) Metrics(gauge, counter func(name, help string, value float64)) {
-	gauge("large_requests_bytes", "memory of large requests that are being read or wait for their answers",
+	gauge("large_requests_bytes", "memory of large requests that are being read or wait for their responses",
 		float64(s.Reserved))
 	gauge("large_requests_limit_bytes", "memory that large requests may take, an eighth of the node's",
 		float64(s.Limit))

@@ -33,7 +33,7 @@ type Stats struct {
 // Metrics reports the figures by their names as metrics.
 func (s Stats) Metrics(gauge, counter func(name, help string, value float64)) {
 	gauge("client_connections", "open client connections", float64(s.Conns))
-	gauge("client_backlog_bytes", "memory used by answers that wait to be written to clients, in bytes",
+	gauge("client_backlog_bytes", "memory used by responses that wait to be written to clients, in bytes",
 		float64(s.Backlog))
 	counter("client_requests_total", "requests from clients", float64(s.Requests))
 	gauge("client_plain_connections", "open client connections without TLS", float64(s.Plain))

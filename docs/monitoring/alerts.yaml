@@ -58,7 +58,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No node{{ with $labels.broker_group }} of broker group {{ . }}{{ end }} takes writes"
+          summary: "No node{{ with $labels.broker_group }} of broker group {{ . }}{{ end }} accepts writes"
           description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
           runbook: docs/operations/alerts.md#raftmqnoleader
 
@@ -67,7 +67,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} does not respond"
           description: The cluster serves as long as a majority is there. Start the node again, or replace it.
           runbook: docs/operations/alerts.md#raftmqnodedown
 
@@ -95,7 +95,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Broker group {{ $labels.broker_group }} gets no news from {{ $labels.of_group }}"
+          summary: "Broker group {{ $labels.broker_group }} gets no updates from {{ $labels.of_group }}"
           description: Its routes and users may be out of date. Run "raftmq cluster status".
           runbook: docs/operations/alerts.md#raftmqdirectoryold
 
@@ -262,7 +262,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is filling: it is {{ $value | humanizePercentage }} full"
-          description: Run "raftmq cluster status"; it says how much time is left and which groups would lose messages.
+          description: >-
+            Run "raftmq cluster status"; it says how much time is left and which consumer groups would lose messages.
           runbook: docs/operations/alerts.md#raftmqdiskfilling
 
       # The leader decides on deletions, so a new leader may need a moment to go on with them.
@@ -280,7 +281,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} is so full that messages are deleted early or refused"
-          description: Free or add space now. "raftmq cluster status" says which groups lose messages.
+          description: Free or add space now. "raftmq cluster status" says which consumer groups lose messages.
           runbook: docs/operations/alerts.md#raftmqdiskfull
 
       - record: raftmq:store_running_flags:held
@@ -388,7 +389,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The continuous backup is more than a minute late
-          description: A loss of all nodes would cost what came since. Run "raftmq cluster status"; it says why.
+          description: >-
+            A loss of all nodes would cost everything since the last restore point. Run "raftmq cluster status"; it says why.
           runbook: docs/operations/alerts.md#raftmqbackuplate
 
       - record: raftmq:clock_difference_seconds:held
@@ -475,5 +477,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} series of topics and consumer groups are left out of the metrics"
-          description: Graphs and alerts miss these groups. Raise --metrics-max-series, or delete unused groups.
+          description: >-
+            Graphs and alerts miss these consumer groups. Raise --metrics-max-series, or delete unused consumer groups.
           runbook: docs/operations/alerts.md#raftmqseriesomitted

@@ -305,7 +305,7 @@ func (s Status) Metrics(gauge, _ func(name, help string, value float64)) {
 	if s.Place == "" {
 		return
 	}
-	gauge("backup_interval_seconds", "time between two points of the backup, on a node with --bucket",
+	gauge("backup_interval_seconds", "time between two restore points of the backup, on a node with --bucket",
 		s.Interval.Seconds())
 	age := s.Age.Seconds()
 	if s.Age < 0 {

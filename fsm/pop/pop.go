@@ -124,7 +124,7 @@ func (s Stats) Metrics(gauge, counter func(name, help string, value float64)) {
 	counter("pop_retried_messages_total", "unacknowledged messages that were copied to a retry topic",
 		float64(s.Retried))
 	counter("pop_dead_letters_total", "popped messages that became dead letters", float64(s.DeadLetters))
-	counter("pop_lost_messages_total", "unacknowledged messages that were deleted before they could come again",
+	counter("pop_lost_messages_total", "unacknowledged messages that were deleted before they could be redelivered",
 		float64(s.Lost))
 	gauge("pop_unfinished_messages", "messages that are with POP consumers or wait behind those of their message group",
 		float64(s.Unfinished))

@@ -49,7 +49,8 @@ func (s Stats) Metrics(gauge, counter func(name, help string, value float64)) {
 	counter("raft_proposed_commands_total", "commands proposed by this node", float64(s.Commands))
 	counter("raft_proposed_bytes_total", "bytes of the Raft entries proposed by this node, before compression",
 		float64(s.Bytes))
-	counter("raft_saved_bytes_total", "bytes that compression has taken off them", float64(s.SavedBytes))
+	counter("raft_saved_bytes_total",
+		"bytes that compression has saved in the Raft entries proposed by this node", float64(s.SavedBytes))
 	counter("raft_gathered_entries_total", "Raft entries that waited for synchronous senders", float64(s.Gathered))
 	counter("raft_busy_refusals_total", "commands refused because too many bytes were in flight",
 		float64(s.BusyRefusals))

@@ -144,7 +144,7 @@ func troubles(s *site, b *tab) {
 	b.sees("No match")
 	b.visit("consumers", "mailer", "@postman 127.0.0.1:", "shipping", "@packer")
 	s.run("again\n", "produce --topic clicks") // failures count for a minute
-	b.visit("cluster", "Groups that need attention", "mailer failing", "dead letters")
+	b.visit("cluster", "Consumer groups that need attention", "mailer failing", "dead letters")
 	b.until(`document.querySelector('#problems tbody a').textContent === 'mailer' &&
 		!document.body.innerText.includes('Nothing is known to be wrong')`)
 	s.run("again\n", "produce --topic clicks")

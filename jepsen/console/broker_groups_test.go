@@ -36,6 +36,6 @@ func TestBrokerGroups(t *testing.T) {
 
 	must(t, home.Kill())
 	b.visit("cluster", "broker group raftmq-a: no leader takes writes", "Broker group raftmq-a Leader none",
-		"The graphs lack these broker groups, which do not answer: raftmq-a")
+		"The graphs lack these broker groups, which do not respond: raftmq-a")
 	b.picture("broker-group-down")
 }

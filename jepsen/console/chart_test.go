@@ -163,7 +163,7 @@ func TestChart(t *testing.T) {
 	b.reads(traffic, "axes()", "0 200 400 | 10:15 10:30 10:45 11:00")
 	b.reads(lag, "axes()", "0 10K 20K | 10:15 10:30 10:45 11:00")
 	b.reads("Failures per second", "axes()", "0 0.5 1 | 10:15 10:30 10:45 11:00")
-	b.reads("Time of a send in ms", "axes()", "0 0.02 0.04 | 10:10 10:20 10:30 10:40 10:50 11:00")
+	b.reads("Send latency in ms", "axes()", "0 0.02 0.04 | 10:10 10:20 10:30 10:40 10:50 11:00")
 	b.reads(disk, "axes()", "0 50 100 | 10:10 10:20 10:30 10:40 10:50 11:00")
 	drawn := func() {
 		b.drawnAt(traffic, "10:10", "200", "line0")

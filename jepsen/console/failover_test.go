@@ -51,7 +51,7 @@ func TestLeaderChanges(t *testing.T) {
 	})
 	b.visit("topics", "orders 4 121")
 	must(t, third.Kill())
-	b.sees("Node "+third.ID+" does not answer", "orders 4 121")
+	b.sees("Node "+third.ID+" does not respond", "orders 4 121")
 	b.picture("own-node-down")
 	b.press(first.ID, "node "+first.ID+" knows no leader")
 	b.press("Show the cluster", "Leader none", "1 of 3 voters answer, and a majority is needed: start the others")

@@ -67,7 +67,7 @@ func TestGraphs(t *testing.T) {
 	s.total("topic=orders", "in", 157)
 	s.total("group=billing", "out", 120)
 	b.sees("Lag in messages lag 37", "Disk in use, in % n1", " n2 ", " n3 ")
-	b.painted("Time of a send in ms", "line0")
+	b.painted("Send latency in ms", "line0")
 	b.visit("topics/orders", "Lag in messages lag 37")
 	b.painted("Messages per second", "line1")
 

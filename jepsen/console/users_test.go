@@ -79,7 +79,7 @@ func TestUsers(t *testing.T) {
 	b.signIn("anna", secret)
 	b.sees("No permission", "only to an administrator")
 	b.until(`!document.querySelector('nav a[href="#/users"]')`)
-	b.visit("cluster", "None of your groups is in trouble", "permission get on the cluster")
+	b.visit("cluster", "None of your consumer groups is in trouble", "permission get on the cluster")
 	b.picture("user-first-page")
 	b.visit("topics", "orders")
 	b.rows(1)

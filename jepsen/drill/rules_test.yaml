@@ -31,7 +31,7 @@ tests:
         exp_alerts: &n3Down
           - exp_labels: {job: raftmq, instance: n3, severity: warning}
             exp_annotations:
-              summary: n3 does not answer
+              summary: n3 does not respond
               description: The cluster serves as long as a majority is there. Start the node again, or replace it.
               runbook: docs/operations/alerts.md#raftmqnodedown
       - {eval_time: 14m, alertname: RaftMQOneFailureFromOutage}
@@ -50,7 +50,7 @@ tests:
         exp_alerts: &noLeader
           - exp_labels: {job: raftmq, severity: critical}
             exp_annotations:
-              summary: No node takes writes
+              summary: No node accepts writes
               description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
               runbook: docs/operations/alerts.md#raftmqnoleader
       - {eval_time: 30m, alertname: RaftMQNoLeader, exp_alerts: *noLeader} # the last node has died
@@ -312,7 +312,7 @@ tests:
           - exp_labels: {job: raftmq, severity: warning}
             exp_annotations:
               summary: 12 series of topics and consumer groups are left out of the metrics
-              description: Graphs and alerts miss these groups. Raise --metrics-max-series, or delete unused groups.
+              description: Graphs and alerts miss these consumer groups. Raise --metrics-max-series, or delete unused consumer groups.
               runbook: docs/operations/alerts.md#raftmqseriesomitted
       - {eval_time: 70m30s, alertname: RaftMQSeriesOmitted, exp_alerts: *omitted}
       - {eval_time: 71m30s, alertname: RaftMQSeriesOmitted, exp_alerts: *omitted}
@@ -392,7 +392,7 @@ tests:
             exp_annotations:
               summary: "The disk of n1 is filling: it is 85% full"
               description: >-
-                Run "raftmq cluster status"; it says how much time is left and which groups would lose messages.
+                Run "raftmq cluster status"; it says how much time is left and which consumer groups would lose messages.
               runbook: docs/operations/alerts.md#raftmqdiskfilling
       - {eval_time: 70m30s, alertname: RaftMQDiskFilling, exp_alerts: *filling}
       - {eval_time: 71m30s, alertname: RaftMQDiskFilling, exp_alerts: *filling}
@@ -407,7 +407,7 @@ tests:
           - exp_labels: {job: raftmq, instance: n1, severity: critical}
             exp_annotations:
               summary: The disk of n1 is so full that messages are deleted early or refused
-              description: Free or add space now. "raftmq cluster status" says which groups lose messages.
+              description: Free or add space now. "raftmq cluster status" says which consumer groups lose messages.
               runbook: docs/operations/alerts.md#raftmqdiskfull
       - {eval_time: 70m30s, alertname: RaftMQDiskFull, exp_alerts: *full}
       - {eval_time: 71m30s, alertname: RaftMQDiskFull, exp_alerts: *full}
@@ -683,7 +683,7 @@ tests:
           - exp_labels: {job: raftmq, severity: warning}
             exp_annotations:
               summary: The continuous backup is more than a minute late
-              description: A loss of all nodes would cost what came since. Run "raftmq cluster status"; it says why.
+              description: A loss of all nodes would cost everything since the last restore point. Run "raftmq cluster status"; it says why.
               runbook: docs/operations/alerts.md#raftmqbackuplate
       - {eval_time: 22m, alertname: RaftMQBackupLate, exp_alerts: *backup}
       - {eval_time: 30m, alertname: RaftMQBackupLate}
@@ -720,7 +720,7 @@ tests:
         exp_alerts: &noLeaderInB
           - exp_labels: {job: raftmq, broker_group: b, severity: critical}
             exp_annotations:
-              summary: No node of broker group b takes writes
+              summary: No node of broker group b accepts writes
               description: Run "raftmq cluster status"; it says which nodes are missing and what to do.
               runbook: docs/operations/alerts.md#raftmqnoleader
       - {eval_time: 20m, alertname: RaftMQNoLeader, exp_alerts: *noLeaderInB}
@@ -730,7 +730,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: raftmq, broker_group: b, instance: b1, severity: warning}
             exp_annotations:
-              summary: b1 does not answer
+              summary: b1 does not respond
               description: The cluster serves as long as a majority is there. Start the node again, or replace it.
               runbook: docs/operations/alerts.md#raftmqnodedown
       - {eval_time: 14m, alertname: RaftMQDirectoryOld}
@@ -739,7 +739,7 @@ tests:
         exp_alerts: &oldDirectory
           - exp_labels: {job: raftmq, broker_group: a, of_group: b, severity: warning}
             exp_annotations:
-              summary: Broker group a gets no news from b
+              summary: Broker group a gets no updates from b
               description: Its routes and users may be out of date. Run "raftmq cluster status".
               runbook: docs/operations/alerts.md#raftmqdirectoryold
       - eval_time: 39m # The leader of a does not end what that of b has reported.

@@ -38,8 +38,9 @@ func (s *Server) Metrics() []metrics.Metric {
 		Help:  "receives of this node's gRPC clients that wait for messages",
 		Value: func() float64 { return float64(s.counters.waiting.Load()) },
 	}, {
-		Name:  "grpc_receive_memory_waits_total",
-		Help:  "how often the answer to a receive had to wait for memory, because earlier ones were not written yet",
+		Name: "grpc_receive_memory_waits_total",
+		Help: "how often the response to a receive had to wait for memory, because earlier responses were not " +
+			"written yet",
 		Kind:  metrics.Counter,
 		Value: func() float64 { return float64(s.recordMemory.Stats().Waits + s.plainMemory.Stats().Waits) },
 	}, {

@@ -94,7 +94,7 @@ func (o *Service) LossMetrics() (list []metrics.Metric) {
 		labels := map[string]string{"reason": reason}
 		list = append(list, metrics.Metric{
 			Name:   "lost_messages_total",
-			Help:   "messages that the cluster deleted unread, counted once per group",
+			Help:   "messages that the cluster deleted unread, counted once per consumer group",
 			Kind:   metrics.Counter,
 			Labels: labels,
 			Value:  func() float64 { return float64(of(o.cfg.Tables.Losses().Messages)) },

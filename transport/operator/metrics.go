@@ -5,7 +5,7 @@ import "raftmq/transport/metrics"
 // Metrics reports this node's figures that no single part lists by itself.
 func (o *Service) Metrics(gauge, counter metrics.Report) {
 	g, broker := &o.cfg, o.cfg.Broker.Stats()
-	gauge("leader", "1 while this node leads and takes writes", metrics.Flag(g.Raft.State().Ready))
+	gauge("leader", "1 while this node leads and accepts writes", metrics.Flag(g.Raft.State().Ready))
 	gauge("feature_level", "feature level that the cluster uses", float64(g.Tables.Level()))
 	gauge("clock_difference_seconds", "largest difference between the clocks of this node and another node",
 		g.Members.ClockDifference().Seconds())

@@ -21,13 +21,16 @@ func (r *Reporter) failures(p *page, groups []api.GroupSummary) {
 		trouble          string // which the series shows
 		value            func(*api.GroupSummary) int64
 	}{
-		{"rocketmq_send_to_dlq_messages_total", "counter", "messages that a group has given up since it was created",
+		{"rocketmq_send_to_dlq_messages_total", "counter",
+			"messages that became dead letters of a consumer group since its creation",
 			api.TroubleDeadLetters, r.givenUp},
-		{"raftmq_consumer_dead_letters", "gauge", "dead letters of a group that wait for an operator",
+		{"raftmq_consumer_dead_letters", "gauge", "dead letters of a consumer group that wait for an operator",
 			api.TroubleDeadLetters, func(g *api.GroupSummary) int64 { return g.DeadLetters }},
-		{"raftmq_consumer_failed_messages_total", "counter", "deliveries to a group that failed while this node led",
+		{"raftmq_consumer_failed_messages_total", "counter",
+			"deliveries to a consumer group that failed while this node led",
 			api.TroubleFailing, r.failed},
-		{"raftmq_consumer_waiting_retries", "gauge", "failed messages of a group that wait for their retry's delay",
+		{"raftmq_consumer_waiting_retries", "gauge",
+			"failed messages of a consumer group that wait for the end of their backoff",
 			api.TroubleRetrying, func(g *api.GroupSummary) int64 { return g.WaitingRetries }},
 	} {
 		p.family(f.name, f.kind, f.help)
@@ -60,7 +63,7 @@ func (r *Reporter) failed(g *api.GroupSummary) int64 {
 func (r *Reporter) troubles(p *page, groups []api.GroupSummary) {
 	const name, total = "raftmq_consumer_trouble", "raftmq_consumer_groups_in_trouble"
 	counts := map[string]int64{}
-	p.family(name, "gauge", "1 while a group has a trouble that cluster status names")
+	p.family(name, "gauge", "1 while a consumer group has a trouble that cluster status names")
 	for i := range groups {
 		for _, trouble := range groups[i].Troubles() {
 			counts[trouble]++
@@ -69,7 +72,7 @@ func (r *Reporter) troubles(p *page, groups []api.GroupSummary) {
 			}
 		}
 	}
-	p.family(total, "gauge", "consumer groups that have a trouble")
+	p.family(total, "gauge", "consumer groups that are in trouble")
 	for _, trouble := range api.AllTroubles() {
 		p.value(total, "{"+r.common+`,trouble="`+trouble+`"}`, counts[trouble])
 	}

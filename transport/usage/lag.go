@@ -46,16 +46,17 @@ func (r *Reporter) lag(p *page) {
 		r.lags.list[i].sum(storeTime, now)
 	}
 	const messages, latency = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
-	p.family(messages, "gauge", "messages of a topic that a group has not consumed yet")
+	p.family(messages, "gauge", "messages of a topic that a consumer group has not consumed yet")
 	for _, l := range r.lags.list {
 		p.ranked(l.rank(detail), messages, l.labels, l.messages)
 	}
-	p.family(latency, "gauge", "age of the oldest message that a group has not consumed yet, 0 without one")
+	p.family(latency, "gauge", "age of the oldest message that a consumer group has not consumed yet, 0 without one")
 	for _, l := range r.lags.list {
 		p.ranked(l.rank(alarm), latency, l.labels, l.millis)
 	}
 	const inFlight = "rocketmq_consumer_inflight_messages"
-	p.family(inFlight, "gauge", "messages of a topic that a group has got, and has not acknowledged or committed")
+	p.family(inFlight, "gauge",
+		"messages of a topic that a consumer group has got, and has not acknowledged or committed")
 	for _, l := range r.lags.list {
 		rank := quiet
 		if l.inFlight > 0 {

@@ -93,7 +93,7 @@ func (p *page) cut() {
 // sendDurations writes how long sends took from the proposal to the answer.
 func (p *page) sendDurations(puts *stats.Puts) {
 	const name = "raftmq_send_duration_seconds"
-	p.family(name, "histogram", "time from the arrival of a message in the leader's Raft to its answer")
+	p.family(name, "histogram", "time from the arrival of a message in the leader's Raft to its response")
 	buckets, count, seconds := puts.Histogram()
 	for _, b := range buckets {
 		p.value(name+"_bucket", `{le="`+strconv.FormatFloat(b.Seconds, 'g', -1, 64)+`"}`, b.Count)

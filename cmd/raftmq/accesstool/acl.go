@@ -62,14 +62,14 @@ func newACLSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set USER",
 		Short: "Allow or deny actions to a user",
-		Long: `Sets a user's permission for topics and groups, and replaces an earlier one for the same name. If
-several permissions match, the one with the longest name decides: --allow lists everything that the
-user may do with that name, and --deny removes only the given actions. What no permission allows is
-denied.
+		Long: `Sets a user's permission for topics and consumer groups, and replaces an earlier one for the same
+name. If several permissions match, the one with the longest name decides: --allow lists everything
+that the user may do with that name, and --deny removes only the given actions. What no permission
+allows is denied.
 
 The actions are pub (send), sub (consume), get (see settings and progress), create, update, delete,
-list and all. A consumer needs sub for its topics and for its group, which also covers the group's
-retry and dead-letter topics.`,
+list and all. A consumer needs sub for its topics and for its consumer group, which also covers the
+consumer group's retry and dead-letter topics.`,
 		Example: `  raftmq acl set orders-app --topic 'orders*' --allow pub
   raftmq acl set billing --topic orders --group billing --allow sub --source 10.2.0.0/16
   raftmq acl set orders-app --topic orders-archive --allow sub    # read-only, in spite of orders*`,

@@ -24,7 +24,7 @@ func newACLImportCommand() *cobra.Command {
 	var flags cli.Flags
 	cmd := &cobra.Command{
 		Use:   "import FILE...",
-		Short: "Import RocketMQ's users and permissions: a plain_acl.yml, or those of ACL 2.0",
+		Short: "Import RocketMQ's users and permissions: a plain_acl.yml, or the lists of ACL 2.0",
 		Long: `FILE is a plain_acl.yml, or the output of "mqadmin listUser" and "mqadmin listAcl" of RocketMQ 5.3, in
 one file or two. Each user gets its secret key and permissions. A user that exists loses all other
 permissions. All users are checked before the first is imported.

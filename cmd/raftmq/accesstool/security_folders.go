@@ -123,8 +123,8 @@ func newAddClientCommand() *cobra.Command {
 		Use:   "add-client DIR NAME",
 		Short: "Make a client's certificate",
 		Long: `Creates a folder NAME in DIR with a client certificate, its key and the certificate of the nodes'
-authority. Clients need a certificate only if the nodes run with --tls-client-auth require. A client
-certificate cannot be used to act as a node.`,
+certificate authority (CA). Clients need a certificate only if the nodes run with --tls-client-auth
+require. A client certificate cannot be used to act as a node.`,
 		Example: `  raftmq security add-client ./security orders-app`,
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -18,8 +18,8 @@ var backupSettings = settings{
 	{
 		Name: "bucket",
 		Kind: setting.Text("place", "s3://NAME/PREFIX, or a folder that all nodes share", checked(bucket.CheckPlace)),
-		Help: "Place to which the leader copies the cluster all the time. Use the same value on all nodes, and try " +
-			"it with raftmq bucket check",
+		Help: "Bucket or folder to which the leader writes a continuous backup. Use the same value on all nodes, and " +
+			"try it with raftmq bucket check",
 		Check: checkBackupFolder,
 	},
 	{
@@ -62,8 +62,8 @@ var backupSettings = settings{
 		Name:    "backup-interval",
 		Kind:    setting.Duration(100*time.Millisecond, setting.Day, 0),
 		Default: "10s",
-		Help: "Time between two points in the bucket while anything changes. A loss of all nodes costs this time " +
-			"and that of one upload",
+		Help: "Time between two restore points in the bucket while anything changes. A loss of all nodes costs this " +
+			"time plus one upload: this is the recovery point objective (RPO)",
 	},
 	{
 		Name:    "backup-keep",

@@ -48,8 +48,8 @@ var identitySettings = settings{
 		Name:   "home-group",
 		Kind:   topicName,
 		Change: setting.Never,
-		Help: "Broker name of the cluster's first broker group, on the nodes of a further one. Their join list names " +
-			"nodes of both groups",
+		Help: "Broker name of the cluster's first broker group, on the nodes of a further broker group. Their join " +
+			"list names nodes of both broker groups",
 	},
 	{
 		Name:     "data-dir",
@@ -189,7 +189,7 @@ var clusterSettings = settings{
 		Name:     "join",
 		Replaces: []string{"dLegerPeers", "controllerAddr"},
 		Kind:     setting.List("addresses", "addresses host:port, separated by commas", joinAddress),
-		Help:     "Gossip addresses of other nodes. It is enough if one of them answers",
+		Help:     "Gossip addresses of other nodes. It is enough if one of them responds",
 	},
 	{
 		Name:    "bootstrap-expect",
@@ -236,7 +236,7 @@ var clusterSettings = settings{
 		Name:    "dead-server-timeout",
 		Kind:    setting.Duration(10*time.Second, 365*setting.Day, 0).Or0("never"),
 		Default: "0s",
-		Help: "Remove a node that has been silent for this long, if a majority of the others answers; 0 never " +
+		Help: "Remove a node that has been silent for this long, if a majority of the others responds; 0 never " +
 			"removes a node",
 	},
 	{

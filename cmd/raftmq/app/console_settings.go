@@ -15,7 +15,7 @@ var consoleSettings = settings{
 			_, err := setting.AdvertisedHost(name)
 			return err
 		}),
-		Help: "Additional host names under which the console answers, such as that of a proxy. It always answers " +
-			"under IP addresses, localhost, the machine's name and the host of http-advertise",
+		Help: "Additional host names under which the console responds, such as the name of a proxy. It always " +
+			"responds under IP addresses, localhost, the machine's name and the host of http-advertise",
 	},
 }

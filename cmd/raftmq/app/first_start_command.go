@@ -34,7 +34,7 @@ func newClusterFirstStartCommand() *cobra.Command {
 every start of every node, with the server's flags, as the Helm chart's init container does.
 
 Node ids must end in -0, -1 and so on, and --cluster-size-file must give their number. Only node 0
-restores; the others then receive the data from it. It first waits until each of them answers that
+restores; the others then receive the data from it. It first waits until each of them responds that
 it has no data, at --client-advertise with that node's id in place of its own. If any node has data,
 the command changes nothing and succeeds, so a lost volume never brings an old backup back.
 

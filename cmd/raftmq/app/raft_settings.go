@@ -67,8 +67,8 @@ var raftSettings = settings{
 		Name:    "gather-senders",
 		Kind:    setting.Bool(),
 		Default: "true",
-		Help: "Let the leader delay a commit by up to 45 ms, so that synchronous senders that it has just answered " +
-			"share it. It tries that from time to time, and keeps it while more messages get through",
+		Help: "Let the leader delay a commit by up to 45 ms, so that synchronous senders that have just got their " +
+			"responses share the commit. It tries that from time to time, and keeps it while more messages get through",
 	},
 	{
 		Name:    "compress-replication",

@@ -43,9 +43,9 @@ func restoreCommand(loader *setting.Loader[config.Node]) *cobra.Command {
 		Use:   "restore PLACE",
 		Short: "Create a node's data folder from a backup",
 		Long: `Creates the data folder of a node of a new cluster from a backup in a folder or in s3://NAME/PREFIX:
-messages at the same offsets, topics, groups, consumer offsets and all other state. It takes the
-newest point, or the one that --at or --point selects. If that one is damaged, it names the object
-and the newest whole point.
+messages at the same offsets, topics, consumer groups, consumer offsets and all other state. It
+takes the newest restore point, or the one that --at or --point selects. If that restore point is
+damaged, it names the object and the newest intact restore point.
 
 It only writes files; start the node afterwards with the same flags. The new cluster has its own id,
 so its nodes never mix with those of the original cluster. With --replace it takes the original's
@@ -53,16 +53,16 @@ place: it continues the original's backups, and nodes of the original that come 
 meet it, and keep their data.
 
 Without --members, the node forms a cluster of one; other nodes join it empty and receive the data
-from it. To start all members with the data, restore the same point on each with the same --members
-and --token. The token is any text that no other restore has used. Never use this command to bring
-back one node of a running cluster: start that node with an empty folder.
+from it. To start all members with the data, use the same restore point on each with the same
+--members and --token. The token is any text that no other restore has used. Never use this command
+to bring back one node of a running cluster: start that node with an empty folder.
 
 Messages keep their age. If retention would delete unread messages of an old restore point, the
 command names their topics first, and on a terminal it asks. --extend-retention keeps these messages.
 
 Each broker group is restored by itself, with its --broker-name and --home-group; with --replace it
-returns into the running cluster. --list and --check cover all groups, unless those flags name a
-further one or --point is given.
+returns into the running cluster. --list and --check cover all broker groups, unless those flags
+name a further broker group or --point is given.
 
 The command takes the server's flags, environment and configuration file. It uses --data-dir,
 --raft-dir, --node-id, --raft-advertise, the file sizes and --bucket-*. When root runs it, the files
@@ -85,10 +85,10 @@ are given to the owner of the data folder.`,
 		},
 	}
 	fs := cmd.Flags()
-	fs.BoolVar(&f.list, "list", false, "only list the points")
-	fs.StringVar(&f.at, "at", "", "take the newest point up to this `time`, such as 2026-05-07T14:30:00Z")
-	fs.StringVar(&f.point, "point", "", "take the point with this `name`")
-	fs.BoolVar(&f.check, "check", false, "only check that the point is complete and undamaged")
+	fs.BoolVar(&f.list, "list", false, "only list the restore points")
+	fs.StringVar(&f.at, "at", "", "take the newest restore point up to this `time`, such as 2026-05-07T14:30:00Z")
+	fs.StringVar(&f.point, "point", "", "take the restore point with this `name`")
+	fs.BoolVar(&f.check, "check", false, "only check that the restore point is complete and undamaged")
 	setting.ListVar(fs, &f.members, "members",
 		"all first members of the new cluster, `id=host:port,…` of their Raft ports (default: this node alone)")
 	fs.StringVar(&f.token, "token", "",

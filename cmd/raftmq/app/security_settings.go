@@ -47,8 +47,8 @@ var securitySettings = settings{
 		Replaces: []string{"tls.server.need.client.auth", "tls.server.authClient"},
 		Kind:     setting.Word(keys.ClientAuthNone, keys.ClientAuthOptional, keys.ClientAuthRequire),
 		Default:  keys.ClientAuthNone,
-		Help: "Whether TLS clients need a certificate from an authority in the security folder; optional refuses " +
-			"only invalid certificates. Go clients cannot present a certificate",
+		Help: "Whether TLS clients need a certificate from a certificate authority (CA) in the security folder; " +
+			"optional refuses only invalid certificates. Go clients cannot present a certificate",
 		Check: func(c *config.Node) *conflict {
 			if c.SecurityDir != "" || c.TLSClientAuth == keys.ClientAuthNone {
 				return nil

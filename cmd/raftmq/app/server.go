@@ -31,10 +31,10 @@ func newServerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a node",
-		Long: `Runs a node until it gets SIGTERM or SIGINT. It then transfers leadership, answers waiting clients,
-flushes and exits. A second signal stops it at once. With --drain-on-stop, SIGTERM first drains the
-node, and a second signal only ends that wait. SIGHUP, SIGUSR1 and SIGUSR2 are ignored: to apply a
-change of the configuration file, restart the node.
+		Long: `Runs a node until it gets SIGTERM or SIGINT. It then transfers leadership, responds to waiting
+clients, flushes and exits. A second signal stops it at once. With --drain-on-stop, SIGTERM first
+drains the node, and a second signal only ends that wait. SIGHUP, SIGUSR1 and SIGUSR2 are ignored:
+to apply a change of the configuration file, restart the node.
 
 Values come from flags, then from the environment (--node-id is RAFTMQ_NODE_ID), then from the YAML
 file of --config, whose keys are the flags' names. --config also takes RocketMQ's broker.conf; each

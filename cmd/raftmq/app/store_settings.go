@@ -15,8 +15,8 @@ var commitLogSettings = settings{
 		RocketMQ: "flushDiskType",
 		Kind:     setting.Word(config.AsyncFlush+"|async", config.SyncFlush+"|sync"),
 		Default:  config.AsyncFlush,
-		Help: "With SYNC_FLUSH an answer also waits until the leader has flushed its commit log. Both modes wait for " +
-			"the fsync of a majority's Raft logs",
+		Help: "With SYNC_FLUSH a response also waits until the leader has flushed its commit log. Both modes wait " +
+			"for the fsync of a majority's Raft logs",
 	},
 	{
 		Name:     "mapped-file-size-commit-log",
@@ -73,7 +73,8 @@ var commitLogSettings = settings{
 		RocketMQ: "syncFlushTimeout",
 		Kind:     setting.Duration(10*time.Millisecond, time.Minute, time.Millisecond),
 		Default:  "5s",
-		Help:     "With SYNC_FLUSH, time after which a send is answered with FLUSH_DISK_TIMEOUT. The message is stored",
+		Help: "With SYNC_FLUSH, time after which a send gets the response FLUSH_DISK_TIMEOUT. The message " +
+			"is stored",
 	},
 	{
 		Name:     "os-page-cache-busy-timeout",

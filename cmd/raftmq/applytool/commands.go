@@ -78,7 +78,7 @@ func newExportCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print topics, groups, quotas and permissions as a file for apply",
+		Short: "Print topics, consumer groups, quotas and permissions as YAML",
 		Long: `Prints the topics, consumer groups, quotas and permissions that the user may see, as YAML. Settings
 that have their default are left out, and so are users, secrets, offsets and the broker's own topics.`,
 		Example: "  raftmq export >raftmq-topics.yaml",
@@ -117,7 +117,7 @@ func newApplyCommand() *cobra.Command {
 	var run applying
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
-		Short: "Make topics, groups, quotas and permissions match a file",
+		Short: "Make topics, consumer groups, quotas and permissions match a file",
 		Long: `Creates and changes what a file describes; "raftmq export" writes such a file, and - reads standard
 input. A setting that an entry leaves out gets its default. The whole file is checked before anything
 is changed, and a run that was interrupted can be repeated. Users must exist already.

@@ -64,9 +64,9 @@ func NewCommand() *cobra.Command {
 percentiles, errors by code and the longest time without an acknowledged send. It uses the plain
 RocketMQ protocol and follows leader changes.
 
-Without --rate, each connection keeps --in-flight requests open and sends the next one when an
-answer arrives (closed loop). With --rate, requests are sent on a fixed schedule and latency counts
-from the scheduled time, so a stall shows in every request that it delays (open loop).
+Without --rate, each connection keeps --in-flight requests open and sends the next one when a
+response arrives (closed loop). With --rate, requests are sent on a fixed schedule and latency
+counts from the scheduled time, so a stall shows in every request that it delays (open loop).
 
 The consumer uses one connection per queue. It starts at the first message and stops when it has
 read all messages that existed at its start.`,
@@ -89,7 +89,7 @@ read all messages that existed at its start.`,
 			return runBench(ctx, try, flags.Timeout, &o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
-	flags.Register(cmd, 10*time.Second, "a request fails if it gets no answer within this time")
+	flags.Register(cmd, 10*time.Second, "a request fails if it gets no response within this time")
 	o.register(cmd.Flags())
 	return cmd
 }
@@ -105,7 +105,7 @@ func (o *benchOptions) register(fs *pflag.FlagSet) {
 	fs.IntVar(&o.inFlight, "in-flight", 256, "`number` of requests that each connection keeps open")
 	fs.IntVar(&o.batch, "batch", 1, "`number` of messages per request")
 	fs.Float64Var(&o.rate, "rate", 0,
-		"messages per second over all connections, on schedule; 0 sends as fast as answers arrive")
+		"messages per second over all connections, on schedule; 0 sends as fast as responses arrive")
 	fs.DurationVar(&o.duration, "duration", 10*time.Second, "how long to measure")
 	fs.DurationVar(&o.warmup, "warmup", 2*time.Second, "how long to send before measuring")
 	fs.StringVar(&o.mode, "mode", benchProduce, "`mode`: produce, consume or both")

@@ -66,6 +66,6 @@ func NodeCommand(
 		}
 		return try.Run(ctx, func(ctx context.Context) error { return run(ctx, try.Addrs, cmd.OutOrStdout(), args) })
 	}
-	flags.Register(cmd, timeout, "how long to wait for the answer; 0 means no limit")
+	flags.Register(cmd, timeout, "how long to wait for the response; 0 means no limit")
 	return result.Flag(cmd), flags
 }

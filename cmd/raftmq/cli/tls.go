@@ -18,7 +18,7 @@ type TLS struct{ authorities, certificate, key string }
 // Register adds the flags to a command.
 func (t *TLS) Register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&t.authorities, "tls-ca", "",
-		"connect with TLS to nodes whose certificates an authority in this PEM `file` has signed")
+		"connect with TLS to nodes whose certificate authority (CA) is in this PEM `file`")
 	cmd.Flags().StringVar(&t.certificate, "tls-cert", "",
 		"PEM `file` with a client certificate, where the nodes want one")
 	cmd.Flags().StringVar(&t.key, "tls-key", "", "PEM `file` with its private key")

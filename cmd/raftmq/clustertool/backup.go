@@ -35,24 +35,24 @@ func newClusterBackupCommand() *cobra.Command {
 	cmd, _ = cli.NodeCommand(&cobra.Command{
 		Use:   "backup PLACE",
 		Short: "Copy the cluster's messages, offsets and settings into a folder or a bucket",
-		Long: `Adds a point to the backups in a folder or in s3://NAME/PREFIX, while the cluster runs. A point holds
-the commit log and all tables (topics, groups, consumer offsets and so on) as they were at one
-moment. Any node can be the source; the default is a follower. All bytes are verified against the
-node's checksums.
+		Long: `Adds a restore point to the backups in a folder or in s3://NAME/PREFIX, while the cluster runs. A
+restore point holds the commit log and all tables (topics, consumer groups, consumer offsets and so
+on) as they were at one moment. Any node can be the source; the default is a follower. All bytes are
+verified against the node's checksums.
 
-Only new data is copied, so an interrupted backup resumes when you run the command again. The points
-of earlier runs stay for --backup-keep after a newer one was written, and the command says what it
-deletes. The backup records that time, and a run without the flag never shortens it. To restore a
-point, use "raftmq cluster restore". With the server's setting --bucket, the leader adds points all
-the time.
+Only new data is copied, so an interrupted backup resumes when you run the command again. The
+restore points of earlier runs stay for --backup-keep after a newer one was written, and the command
+says what it deletes. The backup records that time, and a run without the flag never shortens it. To
+restore the backup, use "raftmq cluster restore". With the server's setting --bucket, the
+leader writes a continuous backup.
 
 The command and the leader stop with an error if the place does not fit the cluster: the data folders
 were rolled back to an earlier copy, a restore with --replace has taken the place over, or the
 leader's place is empty now. --new-generation says that this cluster is the right one. It keeps the
 existing restore points, and the leader continues by itself. Without such an error it has no effect.
 
-Each further broker group has its points in PLACE/groups/NAME. The groups are copied one after the
-other, so their points are not of one moment.`,
+Each further broker group has its restore points in PLACE/groups/NAME. The broker groups are copied
+one after the other, so their restore points are not of one moment.`,
 		Example: `  raftmq cluster backup /backup/raftmq --name-servers 10.0.0.1:9876
   raftmq cluster backup /backup/raftmq --from n3 --rate 50MiB
   raftmq cluster backup s3://backups/mq --bucket-endpoint https://s3.example.com --bucket-keys keys.yml`,
@@ -106,7 +106,7 @@ other, so their points are not of one moment.`,
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")
 	cmd.Flags().Var(&rate, "rate", "maximum `size` to read per second; 0 means no limit")
 	cmd.Flags().DurationVar(&keep, "backup-keep", backup.DefaultKeep,
-		"how long a point of this command stays after a newer one was written; 0 keeps only the newest")
+		"how long a restore point of this command stays after a newer one was written; 0 keeps only the newest")
 	cmd.Flags().BoolVar(&newGeneration, "new-generation", false,
 		"continue with this cluster in a place that was emptied, was taken over, or is ahead after a rollback")
 	setting.NotFromEnv(cmd.Flags(), "new-generation")

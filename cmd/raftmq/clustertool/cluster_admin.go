@@ -24,8 +24,8 @@ func newClusterTransferCommand() *cobra.Command {
 		Use:   "transfer",
 		Short: "Transfer leadership to another node",
 		Long: `Transfers leadership to the named node, or to the voter with the most recent log, and prints the new
-leader. If that voter does not answer or is far behind, the transfer is refused and the leader keeps
-accepting writes.
+leader. If that voter does not respond or is far behind, the transfer is refused and the leader
+keeps accepting writes.
 
 Writes pause during the election, usually for tens of milliseconds. RocketMQ's clients ask for
 routes every 30 s. Until they do, the old leader refuses their writes. With --forward it forwards
@@ -75,8 +75,8 @@ func newClusterRemoveCommand() *cobra.Command {
 		Short: "Remove a permanently lost node from the cluster",
 		Long: `Removes a node whose machine is permanently lost. Until then, a failed node stays a member and
 counts towards the size of the majority. The removal is refused while the node is running, or if too
-few of the remaining nodes answer the leader. The cluster needs about 10 s to notice that a node has
-stopped, and the command waits for that. A removed node that comes back joins as a new member.
+few of the remaining nodes respond to the leader. The cluster needs about 10 s to notice that a node
+has stopped, and the command waits for that. A removed node that comes back joins as a new member.
 
 --force removes a running node. It is then kept out until you run "raftmq cluster add NODE" or start
 it with an empty data folder. For a node that you can reach, prefer "raftmq node leave".`,

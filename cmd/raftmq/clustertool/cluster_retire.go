@@ -23,12 +23,12 @@ func newClusterRetireCommand() *cobra.Command {
 		Use:   "retire BROKER-GROUP",
 		Short: "Take a broker group out of the cluster",
 		Long: `Closes a broker group for new topics, and lists what it still holds. Move its topics away with
-"raftmq topic set --on" and "raftmq topic delete --on", and repeat the command. When nothing is left,
-it strikes the group from the cluster for good, and the group's nodes end. The home group cannot be
-retired.
+"raftmq topic set --on" and "raftmq topic delete --on", and repeat the command. Once the broker
+group is empty, the command removes it permanently, and its nodes shut down. The home group cannot
+be retired.
 
---force strikes a group without asking it, as after the loss of all its machines. On a terminal, the
-command asks first.`,
+--force removes a broker group without asking it, as after the loss of all its machines. On a
+terminal, the command asks first.`,
 		Example: "  raftmq cluster retire b",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,8 +46,8 @@ command asks first.`,
 		},
 	}
 	flags.Register(cmd, 30*time.Second, "how long to keep trying")
-	cmd.Flags().BoolVar(&force, "force", false, "strike the group with all that it holds, even if it is down")
-	cmd.Flags().BoolVar(&undo, "undo", false, "open a group again that has not been struck yet")
+	cmd.Flags().BoolVar(&force, "force", false, "remove the broker group with all that it holds, even if it is down")
+	cmd.Flags().BoolVar(&undo, "undo", false, "reopen a broker group that has not been removed yet")
 	result.Flag(cmd)
 	return flags.ConfirmFirst(cmd, func(_ context.Context, _ *adminclient.Client, args []string) (cli.Question, error) {
 		if !force || undo {

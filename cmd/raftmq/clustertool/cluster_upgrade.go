@@ -30,7 +30,7 @@ them back. Afterwards an older raftmq refuses to start. The step cannot be undon
 
 The command is refused while a member is down, because that member's version is unknown. A new
 cluster starts at the level of its first nodes and does not need this step. With several broker
-groups, it asks the nodes of all, and then raises one group after the other.`,
+groups, it asks the nodes of all, and then raises one broker group after the other.`,
 		Example: `  raftmq cluster upgrade --check
   raftmq cluster upgrade`,
 		Args: cobra.NoArgs,

@@ -39,7 +39,7 @@ func newClusterVerifyCommand() *cobra.Command {
 		Short: "Compare the data of all nodes",
 		Long: `Writes a mark into the Raft log and compares the nodes' state at that mark: the checksums of the
 replicated tables, of the queues' next offsets and of the commit log. The cluster keeps accepting
-writes. The exit status is 1 if nodes differ or a node does not answer.`,
+writes. The exit status is 1 if nodes differ or a node does not respond.`,
 		Example: `  raftmq cluster verify
   raftmq cluster verify --last 1GiB`,
 		Args: cobra.NoArgs,

@@ -29,7 +29,7 @@ func newClusterWaitCommand() *cobra.Command {
 	cmd, _ := cli.NodeCommand(&cobra.Command{
 		Use:   "wait",
 		Short: "Wait until every node serves and has caught up",
-		Long: `Waits until a leader accepts writes and every member answers, follows that leader, votes and has
+		Long: `Waits until a leader accepts writes and every member responds, follows that leader, votes and has
 caught up. It is then safe to restart the next node. The command prints what it is waiting for. The
 exit status is 1 if --timeout expires. A member with --never-vote counts only if --nodes names it.
 With --nodes, only the broker groups of those nodes need a leader.`,

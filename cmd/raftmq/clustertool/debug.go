@@ -46,7 +46,7 @@ settings with their sources, the last 512 KiB of the log, metrics, and profiles 
 memory and CPU. It holds no messages and no keys. The log and the status name topics, consumer
 groups and addresses, so review the files before you publish them.
 
-A node that does not answer is noted in the archive, and delays the command by at most --timeout.`,
+A node that does not respond is noted in the archive, and delays the command by at most --timeout.`,
 		Example: `  raftmq debug bundle
   raftmq debug bundle --name-servers 10.0.0.1:9876 --output report.tar.gz --cpu-profile 30s
   kubectl exec raftmq-0 -- raftmq debug bundle --output - > report.tar.gz`,

@@ -39,7 +39,7 @@ func newClusterStatusCommand() *cobra.Command {
 		Short: "Show the state of every node and any problems",
 		Long: `Asks the named nodes and their peers for their status. It prints a table of the nodes, a table of
 their stores, and one sentence per problem with what to do. It also connects to the addresses in the
-routes, as a client on this machine would. The exit status is 1 if a node does not answer or a
+routes, as a client on this machine would. The exit status is 1 if a node does not respond or a
 broker group has no leader that accepts writes. Consumer groups that fail, are behind or have dead
 letters are named too, the worst first, but do not change the exit status.
 
@@ -117,8 +117,8 @@ func newClusterPeersCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "peers",
 		Short: "List the members as the leader sees them",
-		Long: `Lists the members of the cluster with their addresses, as the leader sees them, or
-the first node that answers if there is no leader.`,
+		Long: `Lists the members of the cluster with their addresses, as the leader sees them, or the first node
+that responds if there is no leader.`,
 		Example: "  raftmq cluster peers",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -167,7 +167,8 @@ func newClusterLeaderCommand() *cobra.Command {
 		Use:   "leader",
 		Short: "Print the leader's node id and client address",
 		Long: `Prints the node id and the client address of the leader that accepts writes. The exit status is 1 if
-there is none. With several broker groups it prints a line for each, which ends with the group's name.`,
+there is none. With several broker groups it prints a line for each, which ends with the broker
+group's name.`,
 		Example: "  raftmq cluster leader",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -184,7 +185,7 @@ there is none. With several broker groups it prints a line for each, which ends 
 	}
 	flags.Register(cmd, cli.AskTime, "how long to wait for a node")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&all, "all", false, "each named node must answer and know this leader")
+	cmd.Flags().BoolVar(&all, "all", false, "each named node must respond and know this leader")
 	group.register(cmd, onlyOneGroup)
 	return cmd
 }

@@ -21,9 +21,9 @@ func NewCommand(version string, checkSetting func(name, value string) error) *co
 		Short: "Create a backup from the store of a stopped RocketMQ broker",
 		Long: `Reads the store folder of a stopped RocketMQ broker (storePathRootDir of 4.9 or 5.x, including
 DLedger) and writes a raftmq backup into the folder DIR. The backup holds messages with their ids
-and offsets, topics, groups, consumer offsets, delayed messages and open transactions. The store is
-not changed. Then create the nodes' data folders with "raftmq cluster restore". Consumers resume
-where they were.
+and offsets, topics, consumer groups, consumer offsets, delayed messages and open transactions. The
+store is not changed. Then create the nodes' data folders with "raftmq cluster restore". Consumers
+resume where they were.
 
 Everything is checked before anything is written. A note names whatever is changed or left out.
 Anything that would lose messages or change their delivery time stops the import, unless --ignore

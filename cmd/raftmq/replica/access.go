@@ -67,8 +67,8 @@ func (r *Replica) securityMetrics(gauge, counter metrics.Report) {
 		return
 	}
 	keys, stats := r.cfg.Keys, r.access.Stats()
-	gauge("tls_certificate_expiry_timestamp_seconds", "when this node's certificate expires, or before that the "+
-		"authority that signed it, Unix time", float64(keys.CertificateEnds().Unix()))
+	gauge("tls_certificate_expiry_timestamp_seconds", "when this node's certificate expires, or its certificate "+
+		"authority (CA) if that is earlier, in Unix time", float64(keys.CertificateEnds().Unix()))
 	gauge("security_dir_invalid", "1 while the files of --security-dir cannot be used; what was read before stays in "+
 		"use", metrics.Flag(keys.Failing()))
 	counter("access_control_refused_total", "requests that access control refused", float64(stats.Refused))

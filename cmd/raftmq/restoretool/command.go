@@ -25,20 +25,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const help = `Copies the messages that a topic has in a backup into a topic of a running cluster, with their order,
-ids, keys, tags and properties. PLACE is a folder or s3://NAME/PREFIX. The topic may have been deleted
-or purged before the backup's point. A target that does not exist gets the topic's former settings.
+const help = `Copies the messages that a topic has in a backup into a topic of a running cluster, with their
+order, ids, keys, tags and properties. PLACE is a folder or s3://NAME/PREFIX. The topic may have
+been deleted or purged before the backup's restore point. A target that does not exist gets the
+topic's former settings.
 
-The copies are new messages at the end of their queues, so every group gets them, also if it has
-consumed the originals. Messages that the target has already are left out. So if the command is
-interrupted, run it again with the same --from. Do not run it twice at the same time.
+The copies are new messages at the end of their queues, so every consumer group gets them, also if
+it has consumed the originals. Messages that the target has already are left out. So if the command
+is interrupted, run it again with the same --from. Do not run it twice at the same time.
 
 The consumer groups that had read a deleted topic get offsets in it again, before the first copy.
 
 Times are those at which the messages entered the topic. Without --to, timer messages that had not
 arrived are copied too, and wait for their time.
 
-With several broker groups, the backups of all are merged by time, also those of retired groups.
+With several broker groups, the backups of all are merged by time, including retired broker groups.
 With --point, only the one at PLACE is read.`
 
 // options are the command's arguments.
@@ -90,10 +91,11 @@ func NewCommand() *cobra.Command {
 	fs := cmd.Flags()
 	fs.StringVar(&o.into, "into", "", "the `topic` that gets the copies (default the same name)")
 	fs.StringVar(&from, "from", "", "copy from this `time` on: 2h (ago), 18:30 or 2027-03-01T08:00:00Z; it may be "+
-		"before the point's oldest message (default all that the point has)")
+		"before the restore point's oldest message (default all that the restore point has)")
 	fs.StringVar(&to, "to", "", "copy only what was stored before this `time`")
-	fs.StringVar(&at, "at", "", "use the newest point up to this `time` (default the newest)")
-	fs.StringVar(&o.choice.Point, "point", "", "use the point with this `name`; raftmq cluster restore --list has them")
+	fs.StringVar(&at, "at", "", "use the newest restore point up to this `time` (default the newest)")
+	fs.StringVar(&o.choice.Point, "point", "",
+		"use the restore point with this `name`; raftmq cluster restore --list has them")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "only count what would be copied")
 	return result.Flag(cmd)
 }

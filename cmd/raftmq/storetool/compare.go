@@ -77,7 +77,7 @@ the broker cannot be read.`,
 	fs.Int64Var(&o.every, "every", 1, "look up only every `n`-th record by id and key; queues are always "+
 		"read completely")
 	fs.BoolVar(&o.noKeys, "no-keys", false, "skip lookups by key, for a broker without a key index")
-	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to wait for each answer")
+	fs.DurationVar(&o.timeout, "timeout", 10*time.Second, "how long to wait for each response")
 	return cmd
 }
 

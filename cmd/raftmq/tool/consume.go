@@ -40,9 +40,10 @@ func newConsumeCommand() *cobra.Command {
 		Use:   "consume [TOPIC]",
 		Short: "Print a topic's messages",
 		Long: `Prints the bodies of a topic's messages as they arrive, one per line. It stops after --max messages,
-when no message has arrived for --timeout, or when it is interrupted. It starts at the group's
-offsets and commits them for the messages that it has printed. It reads all queues and does not
-share them with other consumers of the group. Without --group it starts at --from, and stores nothing.
+when no message has arrived for --timeout, or when it is interrupted. It starts at the consumer
+group's offsets and commits them for the messages that it has printed. It reads all queues and does
+not share them with other consumers of the consumer group. Without --group it starts at --from, and
+stores nothing.
 
 Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json, a body
 that is not UTF-8 is also given byte for byte in the field bodyBase64; the field body then has
@@ -70,9 +71,9 @@ U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
 	fs.StringVar(&o.topic, "topic", "", "`topic` to read, instead of the argument")
 	fs.StringVar(&o.group, "group", "", "consumer `group` whose offsets are used")
 	fs.StringVar(&o.from, "from", cli.FromFirst,
-		"where to begin in queues in which the group has no offset: first (earliest) or last (latest)")
+		"where to begin in queues in which the consumer group has no offset: first (earliest) or last (latest)")
 	fs.StringVar(&o.tag, "tag", "*", "`tags` to read, separated by ||; * reads all")
-	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets, and don't create the group")
+	fs.BoolVar(&o.noCommit, "no-commit", false, "don't commit offsets, and don't create the consumer group")
 	o.outputFlags(fs)
 	return completing(cmd, cli.TopicNames)
 }

@@ -21,8 +21,9 @@ func newDLQCommand() *cobra.Command {
 	return cli.Parent(&cobra.Command{
 		Use:   "dlq",
 		Short: "List, show, resend, discard and export dead letters",
-		Long: `Dead letters are messages that consumers of a group have sent back too often (16 times unless
-the group or its clients say otherwise). They are kept in the topic %DLQ%GROUP until they expire.`,
+		Long: `Dead letters are messages that consumers of a consumer group have sent back too often (16 times
+unless the consumer group or its clients say otherwise). They are kept in the topic %DLQ%GROUP until
+they expire.`,
 	}, newDLQListCommand(), newDLQShowCommand(), newDLQResendCommand(), newDLQDiscardCommand(),
 		newDLQExportCommand())
 }
@@ -30,9 +31,9 @@ the group or its clients say otherwise). They are kept in the topic %DLQ%GROUP u
 func newDLQListCommand() *cobra.Command {
 	return completing(cli.Asks(&cobra.Command{
 		Use:   "list",
-		Short: "List the groups that have dead letters",
-		Long: `Lists the groups that have dead letters. WAITING counts those that have not been resent. Discarded
-ones count only in the last column.`,
+		Short: "List the consumer groups that have dead letters",
+		Long: `Lists the consumer groups that have dead letters. WAITING counts those that have not been resent.
+Discarded ones count only in the last column.`,
 		Example: "  raftmq dlq list",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]adminclient.DeadLetters, error) {
@@ -58,10 +59,10 @@ func newDLQShowCommand() *cobra.Command {
 	var cmd *cobra.Command
 	cmd = cli.Asks(&cobra.Command{
 		Use:   "show GROUP",
-		Short: "Show a group's newest dead letters",
-		Long: `Lists the newest dead letters of a group, oldest first. TOPIC is the message's original topic, and
-SENT BACK is how often consumers sent it back. "raftmq message get ID --topic %DLQ%GROUP" shows a
-whole message.`,
+		Short: "Show a consumer group's newest dead letters",
+		Long: `Lists the newest dead letters of a consumer group, oldest first. TOPIC is the message's original
+topic, and SENT BACK is how often consumers sent it back. "raftmq message get ID --topic %DLQ%GROUP"
+shows a whole message.`,
 		Example: `  raftmq dlq show billing --max 5
   raftmq dlq show billing --state waiting --text "order 43"`,
 		Args: groupArgument,
@@ -122,9 +123,10 @@ func newDLQExportCommand() *cobra.Command {
 	var o searchFlags
 	cmd := &cobra.Command{
 		Use:   "export GROUP",
-		Short: "Print the dead letters of a group as JSON lines",
-		Long: `Prints the dead letters of a group, one JSON object per line, with the fields of "raftmq consume
---json" and the field state. It changes nothing. "raftmq produce --input json" reads these lines.`,
+		Short: "Print the dead letters of a consumer group as JSON lines",
+		Long: `Prints the dead letters of a consumer group, one JSON object per line, with the fields of "raftmq
+consume --json" and the field state. It changes nothing. "raftmq produce --input json" reads these
+lines.`,
 		Example: `  raftmq dlq export billing > dead-letters.jsonl
   raftmq dlq export billing --state waiting | raftmq produce --topic orders-by-hand --input json`,
 		Args: groupArgument,

@@ -36,11 +36,12 @@ func newDLQResendCommand() *cobra.Command {
 	o := new(settleOptions)
 	cmd := o.command(&cobra.Command{
 		Use:   "resend GROUP",
-		Short: "Deliver a group's dead letters to it again",
-		Long: `Delivers the waiting dead letters of a group to its consumers again, oldest first, as if they had
-never failed. Other groups do not get them. The cluster stores the progress with each copy, so each
-dead letter is resent once, even if the command is interrupted and run again. A message that fails
-again becomes a new dead letter. Resent messages stay in the dead letter queue until they expire.`,
+		Short: "Redeliver the dead letters of a consumer group",
+		Long: `Delivers the waiting dead letters of a consumer group to its consumers again, oldest first, as if
+they had never failed. Other consumer groups do not get them. The cluster stores the progress with
+each copy, so each dead letter is resent once, even if the command is interrupted and run again. A
+message that fails again becomes a new dead letter. Resent messages stay in the dead letter queue
+until they expire.`,
 		Example: `  raftmq dlq resend billing --max 1      # does it work now?
   raftmq dlq resend billing --rate 100   # the others, 100 per second
   raftmq dlq resend billing --topic orders --from 2h`,
@@ -54,10 +55,10 @@ func newDLQDiscardCommand() *cobra.Command {
 	o := &settleOptions{discard: true}
 	cmd := o.command(&cobra.Command{
 		Use:   "discard GROUP",
-		Short: "Give up dead letters of a group",
-		Long: `Discards waiting dead letters of a group: they are no longer counted, shown, exported or resent. On a
-terminal, the command says how many and asks first. Their bytes stay on disk until they expire; until
-then "raftmq dlq export --state discarded" prints them.`,
+		Short: "Discard dead letters of a consumer group",
+		Long: `Discards waiting dead letters of a consumer group: they are no longer counted, shown, exported or
+resent. On a terminal, the command says how many and asks first. Their bytes stay on disk until they
+expire; until then "raftmq dlq export --state discarded" prints them.`,
 		Example: `  raftmq dlq discard billing --id AA4F8B1AE90504F5E570CB5266BB7C0B
   raftmq dlq discard billing --to 7d --dry-run
   raftmq dlq discard billing --all`,

@@ -35,12 +35,13 @@ func newGroupListCommand() *cobra.Command {
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "list",
 		Short: "List consumer groups with their lag",
-		Long: `Lists consumer groups. LAG counts the messages that a group has not consumed. RETRIES counts those
-among them that have failed before and are due again, and IN FLIGHT those that consumers are working
-on. WAITING RETRIES counts failed messages whose delay is not over yet. DEAD LETTERS counts the
-messages that have failed too often and have not been resent. The rates are those of the last minute;
-CONSUMED/S counts every delivery, also one that fails. LOST counts the messages that were deleted
-before the group had consumed them, by age or by a full disk. TROUBLE is what cluster status says of a group.`,
+		Long: `Lists consumer groups. LAG counts the messages that a consumer group has not consumed. RETRIES
+counts those among them that have failed before and are due again, and IN FLIGHT those that
+consumers are working on. WAITING RETRIES counts failed messages whose backoff is not over yet. DEAD
+LETTERS counts the messages that have failed too often and have not been resent. The rates are those
+of the last minute; CONSUMED/S counts every delivery, also one that fails. LOST counts the messages
+that were deleted before the consumer group had consumed them, by age or by a full disk. TROUBLE is
+what cluster status says of a consumer group.`,
 		Example: `  raftmq group list
   raftmq group list --json | jq '.[] | select(.lag > 1000)'`,
 		Args: cobra.NoArgs,
@@ -69,7 +70,7 @@ before the group had consumed them, by age or by a full disk. TROUBLE is what cl
 		}
 		return w.Flush()
 	})
-	cmd.Flags().BoolVar(&all, "all", false, "include the broker's own groups")
+	cmd.Flags().BoolVar(&all, "all", false, "include the broker's own consumer groups")
 	return cmd
 }
 
@@ -101,11 +102,12 @@ func rateText(tps float64) string {
 func newGroupDescribeCommand() *cobra.Command {
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "describe GROUP",
-		Short: "Show a group's members and its progress in each queue",
-		Long: `Shows the online consumers of a group. For each queue it shows the group's position (OFFSET), the
-end of the queue (END), the number of messages between them (LAG), how long the next message has
-been waiting (BEHIND), and the consumer that owns the queue. The topic %RETRY%GROUP holds messages
-that consumers sent back, and %RETRY%GROUP_TOPIC those that they popped and did not acknowledge.`,
+		Short: "Show a consumer group's members and its progress in each queue",
+		Long: `Shows the online consumers of a consumer group. For each queue it shows the consumer group's
+position (OFFSET), the end of the queue (END), the number of messages between them (LAG), how long
+the next message has been waiting (BEHIND), and the consumer that owns the queue. The topic
+%RETRY%GROUP holds messages that consumers sent back, and %RETRY%GROUP_TOPIC those that they popped
+and did not acknowledge.`,
 		Example: `  raftmq group describe billing
   raftmq group describe billing --json | jq .lag`,
 		Args: groupArgument,
@@ -279,9 +281,9 @@ func newGroupDeleteCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete GROUP",
 		Short: "Delete a consumer group with its offsets, retries and dead letters",
-		Long: `Deletes a consumer group, its offsets in all topics, and its retry and dead-letter topics. A group
-with online consumers is not deleted without --force, because they would create it again. On a
-terminal, the command says what would be lost and asks first.`,
+		Long: `Deletes a consumer group, its offsets in all topics, and its retry and dead-letter topics. A
+consumer group with online consumers is not deleted without --force, because they would create it
+again. On a terminal, the command says what would be lost and asks first.`,
 		Example: "  raftmq group delete billing",
 		Args:    groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -312,6 +314,6 @@ terminal, the command says what would be lost and asks first.`,
 		},
 	}
 	flags.Register(cmd, cli.AdminTime, "how long to keep trying")
-	cmd.Flags().BoolVar(&force, "force", false, "delete the group even if consumers are online")
+	cmd.Flags().BoolVar(&force, "force", false, "delete the consumer group even if consumers are online")
 	return completing(cli.Confirming(result.Flag(cmd)), cli.GroupNames)
 }

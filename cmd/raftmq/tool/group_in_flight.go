@@ -27,10 +27,11 @@ func newGroupInFlightCommand() *cobra.Command {
 	client, from, most := "", "", 20
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "in-flight GROUP",
-		Short: "List the messages that a group has begun and not finished",
-		Long: `Lists the in-flight messages of a group that pops or consumes over gRPC, the oldest first. CLIENT has
-the message until DEADLINE, or has failed it. BEHIND counts the later messages of its message group,
-which wait for it. Of a queue that is pulled in order, the list has the message at which it stands.`,
+		Short: "List the in-flight messages of a consumer group",
+		Long: `Lists the in-flight messages of a consumer group that pops or consumes over gRPC, the oldest first.
+CLIENT has the message until DEADLINE, or has failed it. BEHIND counts the later messages of its
+message group, which wait for it. Of a queue that is pulled in order, the list has the message at
+which it stands.`,
 		Example: "  raftmq group in-flight billing --max 5",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.InFlightPage, error) {
@@ -85,10 +86,10 @@ func newGroupReleaseCommand() *cobra.Command {
 	var req api.InterventionRequest
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "release GROUP",
-		Short: "Take messages from their consumer, so that they come again now",
-		Long: `Ends the invisible time of a popped message, or of all that a client has. They come again, to any
-consumer, and use no attempt. So do the later messages of their message groups that were delivered
-with them. The consumer is not stopped, but its acknowledgement is too late.`,
+		Short: "Take messages from their consumer, so that they are redelivered now",
+		Long: `Ends the invisible time of a popped message, or of all that a client has. They are redelivered, to
+any consumer, and use no attempt. So do the later messages of their message groups that were
+delivered with them. The consumer is not stopped, but its acknowledgement is too late.`,
 		Example: `  raftmq group release billing --id 7F00000100002A9F00000000000004D2
   raftmq group release billing --client worker-3@4711@0@h2k9`,
 		Args: groupArgument,
@@ -113,10 +114,10 @@ func newGroupDeadLetterCommand() *cobra.Command {
 	var req api.InterventionRequest
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "dead-letter GROUP",
-		Short: "Make an in-flight message a dead letter, so that the group continues",
-		Long: `Moves one in-flight message to the group's dead letters. Its message group continues, or the queue if it
-is pulled in order. Later messages of its message group that a consumer has are released.
-"raftmq dlq resend" delivers the message again, out of order.`,
+		Short: "Move an in-flight message to the dead letter queue",
+		Long: `Moves one in-flight message to the consumer group's dead letters. Its message group continues, or
+the queue if it is pulled in order. Later messages of its message group that a consumer has are
+released. "raftmq dlq resend" delivers the message again, out of order.`,
 		Example: "  raftmq group dead-letter billing --id 7F00000100002A9F00000000000004D2",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (api.Intervened, error) {

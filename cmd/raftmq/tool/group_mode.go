@@ -18,11 +18,11 @@ func newGroupModeCommand() *cobra.Command {
 	var topic string
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "mode GROUP [pop|pull] --topic TOPIC",
-		Short: "Show or set whether a group's Java consumers pop or pull a topic",
-		Long: `Shows or sets how a group consumes a topic, as mqadmin's setConsumeMode does. With pop, all consumers
-share all queues and acknowledge each message. The mode applies to push consumers of Java 5.x with
-setClientRebalance(false), which follow it without a restart. Consumers over gRPC always pop.
-The group's retries reach its consumers in either mode.`,
+		Short: "Show or set whether a consumer group pops or pulls a topic",
+		Long: `Shows or sets how a consumer group consumes a topic, as mqadmin's setConsumeMode does. With pop, all
+consumers share all queues and acknowledge each message. The mode applies to push consumers of Java
+5.x with setClientRebalance(false), which follow it without a restart. Consumers over gRPC always
+pop. The consumer group's retries reach its consumers in either mode.`,
 		Example: `  raftmq group mode billing pop --topic orders
   raftmq group mode billing --topic orders`,
 		Args: func(cmd *cobra.Command, args []string) error {

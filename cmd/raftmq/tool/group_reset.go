@@ -34,16 +34,17 @@ func newGroupResetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset GROUP",
 		Short: "Reset a consumer group's offsets in a topic",
-		Long: `Sets the offsets of a group in one queue or all queues of a topic, and prints them. Online consumers
-need not be stopped: they are notified and resume from the new offsets in about 10 s. An offset
-outside a queue's range is replaced by the nearest offset in the range.
+		Long: `Sets the offsets of a consumer group in one queue or all queues of a topic, and prints them. Online
+consumers need not be stopped: they are notified and resume from the new offsets in about 10 s. An
+offset outside a queue's range is replaced by the nearest offset in the range.
 
 --to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
-hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The group resumes with
-the first message that was stored at that time or later.
+hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The consumer group
+resumes with the first message that was stored at that time or later.
 
-For a group that pops, --shift-by N skips the N oldest messages of a queue that the group has not
-finished, and repeats nothing. With --to, the finished messages behind the new offset come again.
+For a consumer group that pops, --shift-by N skips the N oldest messages of a queue that the
+consumer group has not finished, and repeats nothing. With --to, the finished messages behind the
+new offset are redelivered.
 
 On a terminal, a reset that skips messages says how many and asks first.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
@@ -55,7 +56,7 @@ On a terminal, a reset that skips messages says how many and asks first.`,
 	o.flags.Register(cmd, cli.AdminTime, "how long to keep trying")
 	fs := cmd.Flags()
 	fs.BoolVar(&o.asJSON, "json", false, "print JSON")
-	fs.StringVar(&o.topic, "topic", "", "`topic` in which to reset the group")
+	fs.StringVar(&o.topic, "topic", "", "`topic` in which to reset the consumer group")
 	fs.StringVar(&o.to, "to", "", "where to resume: first (earliest), last (latest), an offset or a `time`")
 	fs.Int64Var(&o.shiftBy, "shift-by", 0, "move forward by this number of `messages`, or back if it is negative")
 	fs.Int32Var(&o.queue, "queue", -1, "reset only the queue with this `id`; -1 means all queues")

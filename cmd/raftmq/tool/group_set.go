@@ -28,8 +28,8 @@ func newGroupSetCommand() *cobra.Command {
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
 		Short: "Change a consumer group's settings, or create it",
-		Long: `Changes the given settings of a consumer group and keeps the others. A group that does not exist is
-created. Clients create their groups automatically unless the cluster runs with
+		Long: `Changes the given settings of a consumer group and keeps the others. A consumer group that does not
+exist is created. Clients create their consumer groups automatically unless the cluster runs with
 --auto-create-group=false.`,
 		Example: `  raftmq group set billing --retry-max-times 3
   raftmq group set billing --consume-enable=false    # stop deliveries; =true resumes them`,

@@ -229,12 +229,12 @@ func newMessageTraceCommand() *cobra.Command {
 	topic := ""
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "trace ID",
-		Short: "Show who sent a message and which groups have consumed it",
-		Long: `Shows a message's producer and its state in each group that consumes the topic: consumed, not
-reached yet (waiting), with a consumer (in flight), failed and to be delivered again (retrying), a
-dead letter, skipped by a reset of the offsets, or filtered out by its tag. If clients write
-traces (Java: enableMsgTrace; Go: WithTrace) and the servers run with --trace-topic-enable, it also
-shows who sent and consumed the message, when, and how long that took.
+		Short: "Show a message's producer and its state in each consumer group",
+		Long: `Shows a message's producer and its state in each consumer group that consumes the topic: consumed,
+not reached yet (waiting), with a consumer (in flight), failed and to be redelivered (retrying), a
+dead letter, skipped by a reset of the offsets, or filtered out by its tag. If clients write traces
+(Java: enableMsgTrace; Go: WithTrace) and the servers run with --trace-topic-enable, it also shows
+who sent and consumed the message, when, and how long that took.
 
 ` + idHelp,
 		Example: "  raftmq message trace 7F0000010001EC4B7E2A5A0C3A960000",

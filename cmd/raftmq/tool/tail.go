@@ -40,9 +40,9 @@ func newTailCommand() *cobra.Command {
 		Use:   "tail TOPIC",
 		Short: "Follow a topic's messages without a consumer group",
 		Long: `Prints the last messages of a topic, and then each new one as it arrives, in the formats of "raftmq
-consume". It creates no group and stores no offset. It continues through a change of the leader, and
-neither skips nor repeats a message. It stops after --max messages, when no message has been printed
-for --timeout, or when it is interrupted.
+consume". It creates no consumer group and stores no offset. It continues through a change of the
+leader, and neither skips nor repeats a message. It stops after --max messages, when no message has
+been printed for --timeout, or when it is interrupted.
 
 A message must match all of --tag, --key and --text that are given. The last messages are looked for
 among the newest 5000; "raftmq message find" searches older ones.`,

@@ -32,7 +32,7 @@ func newTimerListCommand() *cobra.Command {
 		Use:   "list",
 		Short: "List the timer messages that wait",
 		Long: `Lists the timer messages that wait, the earliest first. "raftmq message get ID" shows a whole
-message. The count at the end is that of all topics, and includes recalled messages until their time.`,
+message. The count at the end covers all topics, and includes recalled messages until their time.`,
 		Example: "  raftmq timer list --topic reminders --max 5",
 		Args:    cobra.NoArgs,
 	}, func(ctx context.Context, a *adminclient.Client, _ []string) (adminclient.Timers, error) {
@@ -88,8 +88,8 @@ func newTimerRecallCommand() *cobra.Command {
 	cmd := cli.Asks(&cobra.Command{
 		Use:   "recall HANDLE",
 		Short: "Keep a timer message from being delivered",
-		Long: `Recalls a timer message before its time. Its producer got the handle with the answer to the send, and
-"raftmq timer list --handles" shows it too. A recall can be repeated.`,
+		Long: `Recalls a timer message before its time. Its producer got the handle with the response to the send,
+and "raftmq timer list --handles" shows it too. A recall can be repeated.`,
 		Example: "  raftmq timer recall --topic reminders djEgcmVtaW5kZXJzIGJyb2tlci1hIDE4MDAwMDAwMDAwMDAgQUI=",
 		Args:    cobra.ExactArgs(1),
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (recalled, error) {

@@ -30,9 +30,10 @@ func newTopicPurgeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge TOPIC",
 		Short: "Remove all messages of a topic, and keep the topic",
-		Long: `Removes the messages that a topic has now, and their retries: no consumer, search or look-up gets them
-any more. Those that a group has not consumed count as lost. Dead letters stay, and messages that
-wait for their time or their transaction still arrive. On a terminal, the command asks first.
+		Long: `Removes the messages that a topic has now, and their retries: no consumer, search or look-up gets
+them any more. Those that a consumer group has not consumed count as lost. Dead letters stay, and
+messages that wait for their time or their transaction still arrive. On a terminal, the command asks
+first.
 
 ` + settings.FreesNoDisk,
 		Example: "  raftmq topic purge orders --dry-run\n  raftmq topic purge orders",

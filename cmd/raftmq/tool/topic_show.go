@@ -198,7 +198,7 @@ type brokerRow struct {
 func newTopicDescribeCommand() *cobra.Command {
 	return completing(cli.Asks(&cobra.Command{
 		Use:   "describe TOPIC",
-		Short: "Show a topic's traffic, size, groups, brokers, queues and offsets",
+		Short: "Show a topic's traffic, size, consumer groups, queues and offsets",
 		Long: `Shows a topic's size and traffic, the consumer groups that read it with their lag, and the offsets
 of each queue. The size of a large queue is estimated from a sample of its messages. Rates cover the
 last minute.`,

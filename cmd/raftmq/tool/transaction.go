@@ -36,8 +36,8 @@ by its producer gets an error. On a terminal, the command asks first.`,
 		}),
 		changingTransaction(api.TransactionCheck, &cobra.Command{
 			Short: "Ask the producers about a transaction now",
-			Long: `Asks a producer how a transaction has ended, and does not wait for the answer. A transaction that was
-given up is open again under a new id, and gets all its checks once more.`,
+			Long: `Asks a producer how a transaction has ended, and does not wait for the response. A transaction that
+was given up is open again under a new id, and gets all its checks once more.`,
 		}))
 }
 

@@ -60,11 +60,11 @@ async function call(path, query, body) {
     content = await answer.blob();
   } catch {
     const {node} = session;
-    throw new Failure(0, node ? t('Node {node} does not answer.', {node}) : t('The node does not answer.'));
+    throw new Failure(0, node ? t('Node {node} does not respond.', {node}) : t('The node does not respond.'));
   }
   if (answer.ok) return content;
   const error = content.type === 'application/json' && parse(await content.text()).error;
-  throw new Failure(answer.status, error || t('The node answers with status {status}.', {status: answer.status}));
+  throw new Failure(answer.status, error || t('The node responds with status {status}.', {status: answer.status}));
 }
 
 /** @type {(path: string[], query?: Query) => Promise<Blob>} */

@@ -77,10 +77,11 @@ export const clusterPage = () => ({
     return [
       h('div', {id: 'problems'},
         cluster?.problems.map(text => notice(groupsOf(cluster).every(g => g.leader) ? 'warn' : 'bad', text)),
-        unknown && notice('warn', t('The state of the groups is not known: {reason}', {reason: unknown})),
-        troubled.length > 0 && section(t('Groups that need attention'), troubleTable(troubled),
-          more && muted(link(t('All groups, the worst first'), ['groups'], {sort: 'trouble'}))),
-        well && notice('good', cluster ? t('Nothing is known to be wrong.') : t('None of your groups is in trouble.')),
+        unknown && notice('warn', t('The state of the consumer groups is not known: {reason}', {reason: unknown})),
+        troubled.length > 0 && section(t('Consumer groups that need attention'), troubleTable(troubled),
+          more && muted(link(t('All consumer groups, the worst first'), ['groups'], {sort: 'trouble'}))),
+        well && notice('good',
+          cluster ? t('Nothing is known to be wrong.') : t('None of your consumer groups is in trouble.')),
         cluster?.unprotected && notice('warn', cluster.unprotected),
         !mayOperate() && notice('', whyNot())),
       cluster ? describe(cluster) : muted(t('The nodes are shown to users with the permission get on the cluster.')),
@@ -105,7 +106,7 @@ function describeGroup(group, graphs) {
   return [
     figures(
       [t('Leader'), leader || t('none'), !leader && 'bad'],
-      [t('Nodes that answer'), t('{up} of {all}', {up, all: nodes.length}), up < nodes.length && 'warn'],
+      [t('Nodes that respond'), t('{up} of {all}', {up, all: nodes.length}), up < nodes.length && 'warn'],
       view !== undefined && [t('Commit log'), bytes(difference(view.logMax, view.logMin))],
       view !== undefined && [t('Queues in use'), number(view.queues)],
       diskFigure(nodes)),
@@ -176,7 +177,7 @@ const roles = {leader: t('leader'), follower: t('follower'), candidate: t('candi
 /** @param {ClusterNode} node */
 function role(node) {
   const s = node.status;
-  if (!s) return badge(t('no answer'), 'bad');
+  if (!s) return badge(t('no response'), 'bad');
   return [
     badge(roles[s.role] ?? s.role, s.ready ? 'good' : s.role === 'follower' ? '' : 'warn'),
     s.neverVotes ? badge(t('never votes'), '') : !votes(node) && badge(t('no vote'), 'warn'),

@@ -118,8 +118,8 @@ function settle({group, broker, waiting}, chosen, how) {
   openDialog({
     title: discard ? t('Discard dead letters of {group}', {group}) : t('Resend dead letters of {group}', {group}),
     content: [
-      discard ? notice('warn', t('The group will never get them.'), ' ', t('This cannot be undone.')) :
-        h('p', {}, t('They are delivered to this group only, oldest first, each of them once.')),
+      discard ? notice('warn', t('The consumer group will never get them.'), ' ', t('This cannot be undone.')) :
+        h('p', {}, t('They are delivered to this consumer group only, oldest first, each of them once.')),
       offsets.length > 0 ? h('p', {}, t('Chosen offsets: {offsets}', {offsets: offsets.join(', ')})) :
         field(t('How many of the oldest'), {name: 'limit', type: 'number', min: 1, max: most, required: true},
           t('At most {n}.', {n: number(most)})),
@@ -145,7 +145,7 @@ function resend({group, waiting}) {
   const {dialog, form} = openDialog({
     title: t('Resend dead letters of {group}', {group}),
     content: [
-      h('p', {}, t('They are delivered to this group only, oldest first, each of them once.')),
+      h('p', {}, t('They are delivered to this consumer group only, oldest first, each of them once.')),
       field(t('How many'), {name: 'count', type: 'number', value: waiting, min: 1, max: waiting, required: true}),
       field(t('Per second'), {name: 'rate', type: 'number', value: 1000, min: 1, max: 10000, required: true}),
       progress,

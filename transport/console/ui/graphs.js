@@ -27,7 +27,7 @@ export const charts = {
   traffic: chartOf(t('Messages per second'), {in: t('in'), out: t('out')}),
   lag: chartOf(t('Lag in messages'), {lag: t('lag')}),
   failures: chartOf(t('Failures per second'), {failed: t('failed')}),
-  latency: chartOf(t('Time of a send in ms'), {sendMean: t('mean'), send99: t('99 % below')}),
+  latency: chartOf(t('Send latency in ms'), {sendMean: t('mean'), send99: t('99 % below')}),
   disk: {
     title: t('Disk in use, in %'),
     top: 100,
@@ -59,8 +59,8 @@ function remarks({leaderChanges, leftOut, series, missing}) {
   const changes = leaderChanges.slice(-listedChanges).map(({at, leader}) => `${clock(at)} ${leader}`).join(', ');
   return [
     missing && notice('warn',
-      t('The graphs lack these broker groups, which do not answer: {names}', {names: missing.join(', ')})),
-    leftOut ? muted(t('The node keeps graphs only for the busiest topics and groups.')) :
+      t('The graphs lack these broker groups, which do not respond: {names}', {names: missing.join(', ')})),
+    leftOut ? muted(t('The node keeps graphs only for the busiest topics and consumer groups.')) :
       series.lag.every(point => point === null) && muted(t('The first points appear within half a minute.')),
     changes && h('p', {class: 'muted changes'},
       t('Leader changes: {changes}', {changes: (leaderChanges.length > listedChanges ? '…, ' : '') + changes})),

@@ -38,7 +38,7 @@ const troubleBadges = {
 const troubles = g => g.troubles?.map(name => [badge(...troubleBadges[name] ?? [name, 'warn']), ' ']);
 
 /** @param {GroupSummary[]} groups */
-export const troubleTable = groups => table(t('Groups that need attention'), groups,
+export const troubleTable = groups => table(t('Consumer groups that need attention'), groups,
   [t('Group'), groupLink],
   [t('Trouble'), troubles, 'wide'],
   [t('Members'), members],
@@ -59,7 +59,8 @@ export const groupsPage = place => listPage(place, {
     waitingRetries: t('Waiting retries'), retries: t('Due retries'), deadLetters: t('Dead letters'), lost: t('Lost'),
   },
   actions: () => action(t('Create consumer group'), () => reporting(createGroup()), mayOperate()),
-  none: () => empty(t('No consumer groups yet'), t('A group is listed here when its first consumer has connected.')),
+  none: () => empty(t('No consumer groups yet'),
+    t('A consumer group is listed here when its first consumer has connected.')),
   show: (groups, sortable) => table(t('Groups'), groups,
     [t('Group'), g => [groupLink(g), ' ', troubles(g)], 'name'],
     sortable('members', members),
@@ -95,15 +96,18 @@ export const groupPage = place => ({
   ],
   show: ([g]) => [
     g.messageModel === 'BROADCASTING' &&
-      notice('', t('This group broadcasts: each member keeps its own offsets, which the cluster does not know.')),
-    g.settings?.consumeEnable === false && notice('warn', t('Consumption is turned off for this group.')),
+      notice('',
+        t('This consumer group broadcasts: each member keeps its own offsets, which the cluster does not know.')),
+    g.settings?.consumeEnable === false && notice('warn', t('Consumption is turned off for this consumer group.')),
     g.members.filter(m => m.silent).map(m => notice('warn',
-      t('The consumer {id} is connected and does not answer. Its process is frozen or overloaded.', {id: m.clientId}))),
+      t('The consumer {id} is connected and does not respond. Its process is frozen or overloaded.',
+        {id: m.clientId}))),
     groupFigures(g),
     h('p', {}, link(t('In-flight messages'), ['groups', g.group, 'in-flight'])),
     g.losses && lossSection(place, g.losses),
     graphsHere(),
-    tableSection(place, {title: t('Queues'), parameter: 'queues', none: empty(t('The group has no offsets yet'))},
+    tableSection(place,
+      {title: t('Queues'), parameter: 'queues', none: empty(t('The consumer group has no offsets yet'))},
       g.queues,
       [t('Topic'), topicLink],
       brokerColumn(g.queues),
@@ -151,7 +155,7 @@ const lossSection = (place, losses) =>
     [t('Last loss'), l => time(l.lastMillis), 'wide']);
 
 /** @param {Member} member */
-const queuesOf = ({queues, silent}) => silent ? badge(t('no answer'), 'warn') : queues < 0 ? '–' : queues;
+const queuesOf = ({queues, silent}) => silent ? badge(t('no response'), 'warn') : queues < 0 ? '–' : queues;
 
 /** With this number of retries in a group's settings, the number that a consumer asks for counts. */
 const defaultRetries = 16;
@@ -205,6 +209,6 @@ function deleteGroup(g) {
     t('Its offsets are lost (lag: {lag}), with its retries ({retries}) and waiting dead letters ({dead}).',
       {lag: number(g.lag), retries: number(BigInt(g.retries) + BigInt(g.waitingRetries)),
         dead: number(g.deadLetters)}), ' ',
-    g.members.length > 0 && t('Consumers are online, and may create the group again.'),
+    g.members.length > 0 && t('Consumers are online, and may create the consumer group again.'),
   ]);
 }

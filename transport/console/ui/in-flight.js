@@ -47,7 +47,7 @@ export const inFlightPage = ({path, query}) => ({
 function release(group, which) {
   openDialog({
     title: t('Release'),
-    content: h('p', {}, t('Released messages come again now, and use no attempt. Their consumer is not stopped.')),
+    content: h('p', {}, t('Released messages are redelivered now, and use no attempt. Their consumer is not stopped.')),
     confirm: t('Release now'),
     async submit() {
       /** @type {{released: number}} */

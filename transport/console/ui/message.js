@@ -63,7 +63,7 @@ function outcome({tookMillis, success}) {
 
 /** @param {Trace} trace */
 function consumers({groups, moreGroups}) {
-  if (groups.length === 0) return empty(t('No group consumes this topic'));
+  if (groups.length === 0) return empty(t('No consumer group consumes this topic'));
   return [
     table(t('Consumer groups'), groups,
       [t('Group'), groupLink],
@@ -73,6 +73,6 @@ function consumers({groups, moreGroups}) {
         h('div', {}, `${time(was.millis)}, ${was.action === 'released' ? t('released') : t('dead letter')}`))],
       groups.some(g => g.deliveries) &&
         [t('Deliveries'), g => g.deliveries?.map(d => h('div', {}, `${time(d.at)}, ${outcome(d)}`)), 'wide']),
-    moreGroups && muted(counted(moreGroups, 'and {n} more group', 'and {n} more groups')),
+    moreGroups && muted(counted(moreGroups, 'and {n} more consumer group', 'and {n} more consumer groups')),
   ];
 }

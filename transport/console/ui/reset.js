@@ -60,7 +60,8 @@ export function resetOffsets({group, queues}) {
   function show(answer) {
     plan = answer?.queues.some(q => q.unset || q.repeated || change(q) !== 0n) ? answer : null;
     button.textContent = plan ? t('Apply reset') : t('Preview');
-    update(preview, plan ? describe(plan) : answer && notice('', t('Nothing changes: the group is there already.')));
+    update(preview,
+      plan ? describe(plan) : answer && notice('', t('Nothing changes: the consumer group is there already.')));
   }
 }
 
@@ -76,7 +77,7 @@ function describe({queues}) {
     notice('warn', [
       repeated > 0n && counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
       skipped > 0n && counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
-      queues.some(q => q.unset) && t('The group gets offsets in queues where it has none yet.'),
+      queues.some(q => q.unset) && t('The consumer group gets offsets in queues where it has none yet.'),
       queues.some(q => q.limited) && t('* is the nearest offset that the queue has.'),
     ].filter(Boolean).join(' ')),
     table(t('Preview'), queues, [t('Queue'), q => q.queue], brokerColumn(queues),
@@ -90,7 +91,7 @@ function describe({queues}) {
 async function apply(path, {topic, queues, forward}) {
   /** @type {Reset} */
   const done = await post(path, {topic, forward, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
-  if (!done.applied) return t('Nothing was changed: the group is there already.');
+  if (!done.applied) return t('Nothing was changed: the consumer group is there already.');
   return [t('The offsets in {topic} were reset.', {topic}), ' ', done.notified > 0 &&
     counted(done.notified, '{n} consumer resumes there in about 10 s.', '{n} consumers resume there in about 10 s.')];
 }

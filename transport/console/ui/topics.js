@@ -63,7 +63,7 @@ export const topicPage = place => ({
       [t('Traffic'), bytes(use.putBytesPerSecond) + '/s']),
     graphsHere(),
     tableSection(place,
-      {title: t('Consumer groups'), parameter: 'groups', none: empty(t('No group consumes this topic'))},
+      {title: t('Consumer groups'), parameter: 'groups', none: empty(t('No consumer group consumes this topic'))},
       groups.toSorted((a, b) => Number(difference(b.lag, a.lag))),
       [t('Group'), groupLink],
       [t('Lag'), g => g.lag < 0 ? '–' : number(g.lag), 'number']),
@@ -159,7 +159,7 @@ function deleteTopic({topic, messages, groups}) {
   const behind = groups.filter(g => g.lag > 0).map(g => `${g.group} (${number(g.lag)})`);
   confirmDeletion(['topics', topic], [
     counted(messages, 'The topic has {n} message, which is lost.', 'The topic has {n} messages, which are lost.'), ' ',
-    behind.length > 0 && t('Groups that have not consumed all of them: {groups}.',
+    behind.length > 0 && t('Consumer groups that have not consumed all of them: {groups}.',
       {groups: behind.slice(0, 10).join(', ') + (behind.length > 10 ? ', …' : '')}),
   ]);
 }
