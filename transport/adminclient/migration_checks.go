@@ -60,6 +60,11 @@ func (t *TopicMove) checkShares() {
 		t.refuse("%s has another topic of this name with %d messages, which RocketMQ's consumers would get: delete "+
 			"it with raftmq topic delete, or join both topics with --now", own, m.shares[own].Stored)
 	}
+	for _, broker := range except(t.routedBrokers(), m.holders()) {
+		// A replica can become the master before it has copied the table of topics. It may still have the messages.
+		t.refuse("its route names %s, but that broker's master does not have the topic: create it there again with "+
+			"mqadmin updateTopic", broker)
+	}
 	for broker, s := range m.shares {
 		perm := s.Topic.Perm & readWrite
 		if slices.Contains(m.From, broker) && perm != readWrite || broker == own && perm != readWrite && !s.Hidden() {

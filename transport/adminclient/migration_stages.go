@@ -65,7 +65,7 @@ func (w *stopwatch[T]) elapsed() time.Duration {
 	return time.Since(w.since)
 }
 
-// Advance reads both sides, and takes the next step of each move that is ready for it. It can be called again after any
+// Advance reads both sides, and takes the next step of each move that is ready for it. A move goes on after any
 // error but ErrOvertaken. All moves wait together, so many topics take hardly longer than one.
 func (g *Migration) Advance(ctx context.Context, moves []*TopicMove) {
 	err := g.host.Discover(ctx)
@@ -73,6 +73,9 @@ func (g *Migration) Advance(ctx context.Context, moves []*TopicMove) {
 		err = g.refresh(ctx, brokersOf(moves))
 	}
 	_ = each(moves, func(_ int, t *TopicMove) error { // Each move keeps its own error.
+		if errors.Is(t.Err, ErrOvertaken) {
+			return nil
+		}
 		t.Err = err
 		t.Stalled = false
 		if err == nil {

@@ -227,6 +227,17 @@ func TestMigrationYieldsToAnOperator(t *testing.T) {
 	})
 }
 
+func TestMigrationNoticesAMasterThatLacksTheTopic(t *testing.T) {
+	withSite(t, version5, func(s *site) {
+		r := s.plan("clicks", here).reach(adminclient.StageDrain)
+		s.host.Change(func(h *hostState) { delete(h.Topics, "clicks") })
+		r.sticks(adminclient.ErrOvertaken.Error())
+		for _, to := range []string{here, there} {
+			s.says(s.plan("clicks", to).moves[0].Refusals, "master does not have the topic")
+		}
+	})
+}
+
 func TestMigrationOfTopicsThatWereCreatedHere(t *testing.T) {
 	withSite(t, version5, func(s *site) {
 		s.createHere("clicks")

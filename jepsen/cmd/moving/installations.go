@@ -137,6 +137,12 @@ func (s *site) dledger() {
 	s.startNodes()
 	s.startBasicLoad(4)
 	s.awaitFlow()
+	for i := range 3 { // A replica copies the topics only from time to time.
+		s.await(func() error {
+			table, err := s.ask(addressAt(10911+20*i), remoting.RequestGetAllTopicConfig, "")
+			return unless(strings.Contains(string(table), `"clicks"`), "replica %d lacks the topic (%v)", i, err)
+		})
+	}
 	// The next master may not have copied the last permissions. The command then says so, and is repeated.
 	said, err := s.try("topic move clicks --on "+ownBroker, at(whenClosed, func() {
 		log.Print("killing DLedger's leader")
@@ -160,6 +166,12 @@ func (s *site) secure() {
 	s.startApplications("-Dsecret=" + applicationSecret)
 	s.createTopics("broker-a", "clicks", keptTopic)
 	checkReturned := s.remember("clicks")
+	if s.isVersion5() { // There, a broadcasting consumer also needs Get, to find the end of a queue.
+		s.askMaster("broker-a", remoting.RequestAuthCreateACL, `{"subject":"User:application","policies":[`+
+			`{"policyType":"Custom","entries":[`+
+			`{"resource":"Topic:clicks","actions":["Pub","Sub","Get"],"decision":"Allow"}]}]}`,
+			"subject", "User:application")
+	}
 	s.env = []string{"RAFTMQ_TLS_CA=security/ca.pem", "RAFTMQ_CREDENTIALS=security/tools.yml"}
 	s.startNodes("--register-tls-ca", filepath.Join(s.work, "host/ca.pem"))
 	s.startBasicLoad(4)

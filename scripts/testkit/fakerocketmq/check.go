@@ -15,6 +15,8 @@ import (
 // Check tries the behaviour on which the tests with these fakes rely. It needs a name server with orderMessageEnable
 // and its broker "broker-a", both of which it leaves untidy.
 func Check(ctx context.Context, nameServer, broker string, version int32) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
 	c := &checker{ctx: ctx, version: version}
 	for _, address := range []string{nameServer, nameServer, nameServer, nameServer, broker} {
 		conn, err := client.Dial(ctx, address)
@@ -103,8 +105,9 @@ func (c *checker) checkBroker() {
 	c.want("an offline consumer group has no connections", remoting.ResponseConsumerNotOnline, func() any {
 		return c.ask(toBroker, remoting.RequestGetConsumerConnectionList, "consumerGroup g").Code
 	})
-	for _, conn := range []int{asking, toBroker} {
-		c.want("responses have the server's version", c.version, func() any { return c.ask(conn, 9, "").Version })
+	queries := map[int]int32{asking: remoting.RequestGetBrokerClusterInfo, toBroker: remoting.RequestGetBrokerConfig}
+	for conn, code := range queries {
+		c.want("responses have the server's version", c.version, func() any { return c.ask(conn, code, "").Version })
 	}
 }
 
