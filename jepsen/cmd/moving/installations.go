@@ -19,6 +19,7 @@ import (
 // These parts move topics in other installations than one name server and one broker.
 
 func (s *site) masters() {
+	s.host.hasReplicas = true
 	s.host.settings = []string{"traceTopicEnable=true"}
 	s.startNameServers(9876, 9886)
 	brokers := []string{"broker-a", "broker-b"}
@@ -125,6 +126,7 @@ func (s *site) goBackWithoutNodes() {
 }
 
 func (s *site) dledger() {
+	s.host.hasReplicas = true
 	s.startNameServers(9876)
 	peers := fmt.Sprintf("dLegerPeers=n0-%s;n1-%s;n2-%s", addressAt(10916), addressAt(10936), addressAt(10956))
 	for i := range 3 {

@@ -34,6 +34,7 @@ type host struct {
 	jvmFlags, settings []string
 	options            client.Options
 	admin              client.Credentials
+	hasReplicas        bool
 }
 
 func (s *site) java(home, classPath string, args ...string) *exec.Cmd {
@@ -178,9 +179,23 @@ var topicTypes = map[string]string{"orders": "FIFO", "reminders": "DELAY", "paym
 
 func (s *site) createTopics(broker string, topics ...string) {
 	for _, topic := range topics {
+		attributes := "+message.type=" + cmp.Or(topicTypes[topic], "NORMAL")
+		if s.host.hasReplicas { // The replicas of 5.3.3 fail to copy a topic with attributes.
+			attributes = ""
+		}
 		s.askMaster(broker, remoting.RequestUpdateAndCreateTopic, "", "topic", topic, "defaultTopic", "TBW102",
 			"readQueueNums", "4", "writeQueueNums", "4", "perm", "6", "topicFilterType", "SINGLE_TAG", "order", "false",
-			"attributes", "+message.type="+cmp.Or(topicTypes[topic], "NORMAL"))
+			"attributes", attributes)
+	}
+}
+
+// beginAtFirstMessage is for a consumer group that starts after awaitFlow. Without offsets, RocketMQ may let it skip
+// the messages of its first seconds.
+func (s *site) beginAtFirstMessage(group, topic string) {
+	s.askMaster("broker-a", remoting.RequestUpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"}`)
+	for id := range 4 {
+		s.askMaster("broker-a", remoting.RequestUpdateConsumerOffset, "", "consumerGroup", group, "topic", topic,
+			"queueId", fmt.Sprint(id), "commitOffset", "0")
 	}
 }
 
