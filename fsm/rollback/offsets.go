@@ -131,6 +131,9 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		return resume, true
 	}
 	p.lastPull = offset
+	if !p.valid && commit < 0 {
+		g.inheritBuffer(c, p)
+	}
 	if !p.valid || c.Broadcasting && !p.broadcasting {
 		p.valid, p.broadcasting = true, c.Broadcasting
 		for _, reader := range c.readers() {
@@ -138,6 +141,19 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		}
 	}
 	return 0, false
+}
+
+// inheritBuffer applies an earlier move of a consumer to its new connection, since its buffer outlives connections.
+func (g *Guard) inheritBuffer(c Consumer, p *progress) {
+	r, returned := g.cfg.Tables.ReturnOf(c.readers()[0])
+	until := time.UnixMilli(r.Millis).Add(ReturnTime)
+	if !returned || c.Broadcasting || r.StaleOffset <= p.stalePull || g.cfg.Now().After(until) {
+		return
+	}
+	p.stalePull = r.StaleOffset
+	if until.After(p.buffersUntil) {
+		p.buffersUntil = until
+	}
 }
 
 // Commit checks an offset that is committed without a pull. If it is stale, Commit returns where the consumer group

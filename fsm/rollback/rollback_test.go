@@ -206,6 +206,21 @@ func TestCommitsOfBufferedLostMessages(t *testing.T) {
 	}
 }
 
+func TestTheBufferOutlivesTheConnection(t *testing.T) {
+	w, lite := newWorld(t), connect("")
+	w.restore()
+	w.expectRead(lite, 40, 10)
+	w.expectRead(lite, 10, 10)
+	w.pass(time.Second)
+	w.elect(false)
+	lite = connect("")
+	w.expectRead(lite, 15, 10)
+	w.expectRead(lite, 10, 10)
+	if _, stale := w.Commit(lite, 35); !stale {
+		t.Error("the commit skips new messages")
+	}
+}
+
 func TestASearchAllowsOnlyItsResult(t *testing.T) {
 	w, c := newWorld(t), connect("")
 	w.restore()
