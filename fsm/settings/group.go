@@ -40,6 +40,7 @@ var OfGroups = Table[Group]{
 		Help:    "The number of retries before a message becomes a dead letter. With 16, consumers may ask for more.",
 		Example: "5",
 		Value:   Field(Whole[int32](-1, math.MaxInt32), func(g *Group) *int32 { return &g.RetryMaxTimes }),
+		Risky:   map[string]string{"-1": "on a broker this is not the default: write 16, or 0 for no retries"},
 	},
 	{
 		Key:     "retry-queue-nums",

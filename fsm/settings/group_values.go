@@ -44,6 +44,9 @@ var retryDelays = Codec[json.RawMessage]{
 			}
 			delays = append(delays, d)
 		}
+		if len(delays) == 0 {
+			return nil, ErrNotAllowed
+		}
 		policy := command.RetryPolicyText(delays)
 		_, err := command.ParseRetryPolicy(policy)
 		return policy, err

@@ -42,6 +42,9 @@ type Setting[T any] struct {
 	Advanced bool
 	// Note is what a user is told who changes the setting to another value than the default.
 	Note string
+	// Risky has the values that are more likely a mistake than a wish, each with the reason for refusing it. A file may
+	// have them, because an export must describe any cluster.
+	Risky map[string]string
 }
 
 // Shown returns the value as an export writes it, or "" if the key does not apply.
@@ -149,6 +152,16 @@ func (table Table[T]) Set(t *T, values Values) error {
 		}
 		if err := s.Set(t, values[key]); err != nil {
 			return &Error{key, err}
+		}
+	}
+	return nil
+}
+
+// CheckRisks refuses a Risky value among the given settings, which t has taken.
+func (table Table[T]) CheckRisks(t *T, given Values) error {
+	for _, s := range table {
+		if reason := s.Risky[s.Get(t)]; reason != "" && given.Has(s.Key) {
+			return Refuse(s.Key, "%s", reason)
 		}
 	}
 	return nil

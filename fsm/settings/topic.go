@@ -55,11 +55,14 @@ const (
 // FreesNoDisk is true of everything that removes the messages of a single topic.
 const FreesNoDisk = "This frees no disk: all topics share one log, which keeps the bytes for file-reserved-time."
 
+const stopsClients = "this value stops the clients of the topic; confirm it with --yes, or with \"anyway\" over HTTP"
+
 // OfTopics has the settings of a topic, in the order of an export.
 var OfTopics = Table[Topic]{
 	{
 		Key:   Queues,
 		JSON:  "queues",
+		Risky: map[string]string{"0": stopsClients},
 		Label: "Queues",
 		Help: "The number of queues. At most this many pulling consumers share the work. With PRIORITY, each " +
 			"is one level.",
@@ -71,6 +74,7 @@ var OfTopics = Table[Topic]{
 	{
 		Key:            ReadQueues,
 		JSON:           "readQueues",
+		Risky:          map[string]string{"0": stopsClients},
 		Label:          "Queues for reading",
 		Help:           "The number of queues that consumers read.",
 		Example:        "12",
@@ -82,6 +86,7 @@ var OfTopics = Table[Topic]{
 	{
 		Key:            WriteQueues,
 		JSON:           "writeQueues",
+		Risky:          map[string]string{"0": stopsClients},
 		Label:          "Queues for writing",
 		Help:           "The number of queues that producers write.",
 		Example:        "4",
@@ -101,6 +106,7 @@ var OfTopics = Table[Topic]{
 	{
 		Key:     Perm,
 		JSON:    "perm",
+		Risky:   map[string]string{"none": stopsClients},
 		Label:   "Permission",
 		Help:    "Whether clients may read and write the topic.",
 		Example: "r",

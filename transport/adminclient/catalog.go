@@ -90,6 +90,9 @@ func (c *catalogs) topic(name string) (t api.CatalogTopic, first, other string) 
 			continue
 		}
 		share.Order, share.Used = t.Order, t.Used
+		if len(settings.OfTopics.Changes(&t.Topic, &share.Topic)) == 0 {
+			share.MessageType = t.MessageType // UNSPECIFIED may be stored or left out.
+		}
 		if share != t && !(share.AsMade && t.AsMade) {
 			other, t.AsMade = broker, false
 		}

@@ -19,6 +19,9 @@ func (a *Client) SetGroup(
 	if err := settings.OfGroups.Set(&given, values); err != nil {
 		return g, false, err
 	}
+	if err := settings.OfGroups.CheckRisks(&given, values); err != nil {
+		return g, false, err
+	}
 	placement, err := a.Placement(ctx, "")
 	if err != nil {
 		return g, false, err

@@ -34,7 +34,7 @@ type TopicChange struct {
 	Exists, New bool
 	// Placing says what settings.On means for a topic that exists.
 	Placing Placing
-	// Anyway makes the change even if messages can no longer be read then.
+	// Anyway makes the change even if messages can no longer be read then, or if a value is risky.
 	Anyway bool
 }
 
@@ -92,6 +92,9 @@ func (a *Client) PlanTopic(ctx context.Context, change TopicChange) (*TopicPlan,
 	if err := settings.OfTopics.Set(&t.Topic, change.Values); err != nil {
 		return nil, err
 	}
+	if err := settings.OfTopics.CheckRisks(&t.Topic, change.Values); err != nil && !change.Anyway {
+		return nil, err
+	}
 	p, err := a.placement(ctx, api.PlacementRequest{Topic: change.Topic, Count: !change.Exists})
 	if err != nil {
 		return nil, err
@@ -125,6 +128,12 @@ func (a *Client) PlanTopic(ctx context.Context, change TopicChange) (*TopicPlan,
 	}
 	if err := plan.addTopic(t); err != nil {
 		return nil, err
+	}
+	// A move that is refused, as for a user who is no administrator, must not follow a change of the settings.
+	if to, moves := plan.moves[change.Topic]; moves {
+		if _, err := a.PlanMove(ctx, change.Topic, to, MoveOptions{New: true}); err != nil {
+			return nil, err
+		}
 	}
 	if len(plan.orders) > 0 {
 		on = append(on, p.Home)

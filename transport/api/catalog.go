@@ -21,13 +21,14 @@ var GetCatalog = declare(Operation[Empty, Catalog]{
 
 // ChangeCatalog changes many topics and consumer groups in one Raft entry.
 var ChangeCatalog = declare(Operation[CatalogChange, []CatalogRefusal]{
-	Code:     9163,
-	Name:     "CHANGE_CATALOG",
-	ServedBy: Leader,
-	For:      Users,
-	Needs:    catalogChangeNeeds,
-	Changes:  true,
-	Audit:    namesInCatalog,
+	Code:       9163,
+	Name:       "CHANGE_CATALOG",
+	Idempotent: true,
+	ServedBy:   Leader,
+	For:        Users,
+	Needs:      catalogChangeNeeds,
+	Changes:    true,
+	Audit:      namesInCatalog,
 })
 
 // CheckCatalog says what ChangeCatalog would refuse.

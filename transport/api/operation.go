@@ -23,6 +23,9 @@ type Operation[Request, Response any] struct {
 	// Name stands for the operation in logs, errors and the audit log.
 	Name     string
 	ServedBy ServedBy
+	// Idempotent says that the request may be carried out twice. If a leader change interrupts it, the response is
+	// SERVICE_NOT_AVAILABLE, after which clients repeat the request at the next leader.
+	Idempotent bool
 
 	// For says who may send the request. Without it, access control refuses the request to everybody.
 	For Senders
@@ -78,8 +81,9 @@ func declare[Request, Response any](op Operation[Request, Response]) *Operation[
 
 // Handler is an operation together with the function that carries it out.
 type Handler struct {
-	Code     int32
-	ServedBy ServedBy
+	Code       int32
+	ServedBy   ServedBy
+	Idempotent bool
 	// Serve takes the body of a request, and returns the body of the response.
 	Serve func(ctx context.Context, body []byte) ([]byte, error)
 }
@@ -102,7 +106,7 @@ func (op *Operation[Request, Response]) Handler(carryOut func(context.Context, R
 		}
 		return json.Marshal(response)
 	}
-	return Handler{Code: op.Code, ServedBy: op.ServedBy, Serve: serve}
+	return Handler{Code: op.Code, ServedBy: op.ServedBy, Idempotent: op.Idempotent, Serve: serve}
 }
 
 // DecodeResponse reads the body that the operation's Handler has returned.

@@ -3,7 +3,9 @@ package operator
 import (
 	"context"
 
+	"raftmq/fsm/messaging"
 	"raftmq/transport"
+	"raftmq/transport/answer"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 	"raftmq/transport/remoting"
@@ -53,6 +55,10 @@ func (o *Service) serveOrForward(ctx context.Context, h api.Handler, r transport
 
 func serveHere(ctx context.Context, h api.Handler, r transport.Responder, cmd *remoting.Command) {
 	body, err := h.Serve(auth.For(ctx, cmd), cmd.Body)
+	if h.Idempotent && messaging.ForNextLeader(err) {
+		answer.Result(r, err)
+		return
+	}
 	if err != nil {
 		r.ReplyError(remoting.ResponseSystemError, err.Error())
 		return

@@ -208,7 +208,8 @@ func (f *restoreFlags) runFor(
 }
 
 func (f *restoreFlags) choice() (c backup.Choice, err error) {
-	if c.Point = f.point; f.at == "" {
+	c.Point = f.point
+	if f.at == "" {
 		return c, nil
 	} else if f.point != "" {
 		return c, setting.FlagError("at", f.at, "contradicts --point: give one of them")
@@ -266,7 +267,8 @@ func parseMembers(cfg *config.Node, members []string, token string) ([]raftnode.
 func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place string, b *backup.Backup) error {
 	bar := result.NewBar(cmd.ErrOrStderr(), "checking", api.FormatBytes)
 	err := b.CopyLog(ctx, b.LogMin, b.LogEnd, &backup.Counter{Total: b.LogEnd - b.LogMin, Progress: bar.Set})
-	if bar.Erase(); err != nil {
+	bar.Erase()
+	if err != nil {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": b.Manifest})
@@ -280,7 +282,8 @@ func restoreNode(ctx context.Context, cmd *cobra.Command, cfg *config.Node, r da
 	r.NodeID, r.Store, r.Check, r.Progress = cfg.NodeID, cfg.Store(), cfg.CheckCluster, bar.Set
 	m := r.Backup.Manifest
 	clusterID, err := cfg.Dir().Restore(ctx, r)
-	if bar.Erase(); err != nil {
+	bar.Erase()
+	if err != nil {
 		return err
 	}
 	result.Set(out, result.Fields{"backup": m, "nodeId": cfg.NodeID, "clusterId": clusterID})

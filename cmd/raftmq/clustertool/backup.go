@@ -122,7 +122,8 @@ func runBackup(ctx context.Context, t *backup.Transfer, out io.Writer, bar *resu
 	began := time.Now()
 	due := began.Add(2 * time.Second)
 	t.Progress = func(done, total int64) {
-		if bar.Set(done, total); bar == nil && t.Fetched > 0 && time.Now().After(due) {
+		bar.Set(done, total)
+		if bar == nil && t.Fetched > 0 && time.Now().After(due) {
 			due = time.Now().Add(5 * time.Second)
 			fmt.Fprintf(out, "copied %s, %s to come\n", api.FormatBytes(t.Fetched), api.FormatBytes(total-done))
 		}
@@ -132,7 +133,8 @@ func runBackup(ctx context.Context, t *backup.Transfer, out io.Writer, bar *resu
 		fmt.Fprintf(out, "%s differs from the cluster's data and is copied again\n", t.To.Where(name))
 	}
 	m, err := t.Run(ctx)
-	if bar.Erase(); err != nil && t.Fetched > 0 {
+	bar.Erase()
+	if err != nil && t.Fetched > 0 {
 		return fmt.Errorf("%w\nthe backup is not complete; run the command again to resume", err)
 	} else if err != nil {
 		return err

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"raftmq/cmd/raftmq/setting"
@@ -97,12 +99,11 @@ func TestAllEntrancesTakeTheSameValues(t *testing.T) {
 	defer cluster.Close()
 	a := adminclient.New(cluster)
 	checkEntrances(s, "topic", settings.OfTopics, a.ReadTopic, []settingCase{
-		{key: "queues", value: "0", stored: "0"},
 		{key: "queues", value: "2_000", stored: "2000"},
 		{key: "queues", value: "65536", refusal: "allowed: a whole number from 0 to 65535"},
 		{key: "on", value: "elsewhere", refusal: `no broker group "elsewhere"`},
 		{key: "perm", value: "4", stored: "r"},
-		{key: "perm", value: "NONE", stored: "none"},
+		{key: "perm", value: "W", stored: "w"},
 		{key: "order", value: "yes", stored: "true"},
 		{key: "message-type", value: "priority", stored: "PRIORITY"},
 		{key: "message-type", value: "unspecified", stored: "UNSPECIFIED"},
@@ -116,7 +117,7 @@ func TestAllEntrancesTakeTheSameValues(t *testing.T) {
 		{key: "standby", value: "auto", stored: "auto"},
 	})
 	checkEntrances(s, "group", settings.OfGroups, a.ReadGroup, []settingCase{
-		{key: "retry-max-times", value: "-1", stored: "-1"},
+		{key: "retry-max-times", value: "0", stored: "0"},
 		{key: "retry-delays", value: "default", stored: "default"},
 		{key: "retry-delays", value: "1s,13h", refusal: "from 0s to 12h"},
 		{key: "orderly", value: "auto", stored: "auto"},
@@ -208,5 +209,51 @@ func TestAChangeKeepsWhatAnotherHasChangedMeanwhile(t *testing.T) {
 	got := fmt.Sprint(s.exportedEntry("topic", "t"))
 	if err != nil || got != "map[dedup-window:1m queues:8 retention:1h standby:false]" {
 		t.Errorf("the topic is %s: %v", got, err)
+	}
+}
+
+func TestRiskyValuesNeedAConfirmationOrAFile(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	for _, c := range []struct{ kind, key, field, value string }{
+		{"topic", "queues", "queues", "0"},
+		{"topic", "perm", "perm", "NONE"},
+		{"group", "retry-max-times", "retryMaxTimes", "-1"},
+	} {
+		for name, enter := range s.entrances() {
+			said, accepted := enter(c.kind, name+c.field, true, c.key, c.field, c.value)
+			if accepted != (name == "apply") {
+				t.Errorf("%s %s by %s: accepted is %t: %s", c.key, c.value, name, accepted, said)
+			}
+		}
+	}
+	s.run("", "topic create stopped --perm none --yes", "8 queues, -")
+	s.refused("", "group set g --retry-delays=", "--retry-delays")
+}
+
+func TestSettingsChangeWhileTheLeaderMoves(t *testing.T) {
+	t.Parallel()
+	c := startTrio(t, [3]string{t.TempDir(), t.TempDir(), t.TempDir()}, anyDisk...)
+	c.healthy()
+	cluster := client.NewCluster([]string{c.addr(0), c.addr(1), c.addr(2)})
+	defer cluster.Close()
+	a := adminclient.New(cluster)
+	var writers sync.WaitGroup
+	var done atomic.Bool
+	defer writers.Wait()
+	defer done.Store(true)
+	for writer := range 4 {
+		writers.Go(func() {
+			for i := 0; !done.Load(); i++ {
+				values := settings.Values{"retry-max-times": strconv.Itoa(i)}
+				if _, _, err := a.SetGroup(t.Context(), fmt.Sprint("g", writer), values); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	for range 6 {
+		mustRunRaftmq(t, "", "cluster", "transfer", c.nameServers())
 	}
 }

@@ -129,7 +129,8 @@ func (o *settleOptions) run(cmd *cobra.Command, group string) error {
 		} else {
 			n, err = a.DeadLetters().Settle(ctx, chosen, o.discard, pace)
 		}
-		if bar.Erase(); err != nil && ctx.Err() == nil {
+		bar.Erase()
+		if err != nil && ctx.Err() == nil {
 			err = s.GaveUp(ctx, err)
 		}
 		return errors.Join(err, o.report(cmd, group, n))

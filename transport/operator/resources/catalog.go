@@ -76,6 +76,14 @@ func wasChanged(t api.CatalogTopic) bool {
 
 // ChangeCatalog serves api.ChangeCatalog.
 func (a *Actions) ChangeCatalog(ctx context.Context, req api.CatalogChange) ([]api.CatalogRefusal, error) {
+	exists := func(t api.CatalogTopic) bool {
+		_, ok := a.tables.Topic(t.TopicName)
+		return ok
+	}
+	if req.Only != nil && slices.ContainsFunc(req.Topics, exists) {
+		a.merging.Lock()
+		defer a.merging.Unlock()
+	}
 	batch, refusals := a.prepare(req)
 	if len(refusals) > 0 {
 		return refusals, nil

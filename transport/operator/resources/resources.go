@@ -9,6 +9,7 @@ package resources
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"raftmq/fsm/catalog"
@@ -49,6 +50,8 @@ type Actions struct {
 	groups       *consumergroups.Groups
 	catalog      catalog.Catalog
 	sortedTopics topicList
+	// merging is held from the reading of a topic until some of its settings are changed, so that no change is lost.
+	merging sync.Mutex
 }
 
 // New returns the actions on the resources of a node's broker group.
