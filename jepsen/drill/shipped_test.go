@@ -92,10 +92,10 @@ func TestEachAlertHasADrillATestAndInstructions(t *testing.T) {
 	slices.Sort(names)
 	firing, quiet := tested(t)
 	for what, list := range map[string][]string{
-		"a drill":                            drilled,
-		"a section in docs/operations/alerts.md":        documented,
-		"a test in which they fire":          firing,
-		"a test in which they must not fire": quiet,
+		"a drill":                                drilled,
+		"a section in docs/operations/alerts.md": documented,
+		"a test in which they fire":              firing,
+		"a test in which they must not fire":     quiet,
 	} {
 		if slices.Sort(list); !slices.Equal(slices.Compact(list), names) {
 			t.Errorf("the alerts are %v,\nbut those with %s are %v", names, what, slices.Compact(list))
