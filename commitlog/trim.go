@@ -87,6 +87,9 @@ func (l *Log) NewestBefore(boundary int64) (millis int64, err error) {
 	if err != nil {
 		return 0, l.journal.corrupt(pos, err)
 	}
+	if crossing.Start < boundary-l.cfg.SegmentSize {
+		return millis, nil // The entry fills the whole segment, and retention may have deleted its start.
+	}
 	before, err := l.journal.read(pos - JournalRecordSize)
 	if errors.Is(err, mappedfile.ErrOutOfRange) {
 		return millis, nil // deleted just now
