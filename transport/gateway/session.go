@@ -79,10 +79,12 @@ func (s *session) run(stream io.Reader) error {
 	s.flush()
 	s.wg.Wait()
 
+	s.mu.Lock() // A leader change may still be retiring the last link.
 	for r := range s.open.all {
 		s.finishLocked(r)
 	}
 	s.registration.clear()
+	s.mu.Unlock()
 	if errors.Is(err, remoting.ErrFrame) || errors.Is(err, errStalled) {
 		return err
 	}
