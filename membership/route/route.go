@@ -79,6 +79,9 @@ type BrokerGroup struct {
 	CaughtUp func() bool
 	// Standby says which topics get a standby name.
 	Standby StandbyChoice
+	// NodeID and ClientAddr are this node's. The address overrides the tables, which in a clone have the address of the
+	// original until the leader has recorded the new one (Copy-Harms-Nothing).
+	NodeID, ClientAddr string
 	// LeaderAddress returns Broker.LeaderAddress. It may be nil.
 	LeaderAddress func() string
 	// Silent reports whether a replica does not respond. Routes with a leader address leave it out. It may be nil.

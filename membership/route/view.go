@@ -42,7 +42,12 @@ func (r *Router) view(name, ownLeader string, members []membership.Member) *grou
 	own := &r.cfg.Own
 	v := &groupView{name: name, cluster: own.ClusterName, external: r.external}
 	if name == own.Name {
-		v.leader, v.nodes = ownLeader, own.Tables.ServingNodes()
+		v.leader, v.nodes = ownLeader, slices.Clone(own.Tables.ServingNodes())
+		for i := range v.nodes {
+			if v.nodes[i].ID == own.NodeID {
+				v.nodes[i].ClientAddr = own.ClientAddr
+			}
+		}
 		if own.LeaderAddress != nil {
 			v.leaderAddress = own.LeaderAddress()
 		}

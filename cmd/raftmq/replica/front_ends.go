@@ -120,6 +120,8 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 
 func (r *Replica) brokerGroup() route.BrokerGroup {
 	return route.BrokerGroup{
+		NodeID:      r.cfg.NodeID,
+		ClientAddr:  r.cfg.ClientAdvertise,
 		Name:        r.cfg.BrokerName,
 		ClusterName: r.cfg.ClusterName,
 		Tables:      r.tables,
