@@ -156,6 +156,7 @@ func TestMigrationListSaysWhenABrokerCanStop(t *testing.T) {
 }
 
 func TestMigrationIsContinuedOrReversedAfterAnyStage(t *testing.T) {
+	testkit.Slow(t, "it makes two moves for each stage")
 	testkit.TooSlowForRace(t)
 	routes := map[string]string{here: "broker-a=0 peer-a=6", there: "broker-a=6 peer-a=0"}
 	for _, flag := range []string{"", "pause"} {

@@ -72,6 +72,7 @@ var clusterCommands = map[string]string{
 	"topic delete":     "t",
 	"topic describe":   "t",
 	"topic list":       "",
+	"topic move":       "t --on raftmq-a",
 	"topic purge":      "t",
 	"topic set":        "t --perm r",
 	"user create":      "u",
