@@ -215,6 +215,9 @@ func (v *verifier) item(walk *logWalk, seg *Segment, it *item) error {
 	if phy >= v.bound && it.kind != "" {
 		return ErrStop // being written
 	}
+	if v.hole != nil && v.hole.PhyOffset >= v.bound {
+		return ErrStop // The broker has filled that segment since it was read.
+	}
 	if v.hole != nil {
 		v.r.add(*v.hole)
 		v.hole = nil
