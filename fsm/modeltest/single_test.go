@@ -46,7 +46,8 @@ func (w *world) unfinishedIn(b *brokerGroup, group string) (all []listed) {
 			i := w.identify(&b.scan(queue{b.on, m.StoredIn, m.QueueID}, m.Offset)[0])
 			all = append(all, listed{m, i, b.on})
 		}
-		if from = next; next == 0 {
+		from = next
+		if next == 0 {
 			return all
 		}
 	}
@@ -92,7 +93,8 @@ func (w *world) release(s step) {
 	}
 	w.mustIn(where, func(b *brokerGroup) error {
 		released, err := b.svc.InFlight.Release(ctx, in)
-		if w.note("release", s[1], len(released), err); errors.Is(err, pop.ErrNotHeld) {
+		w.note("release", s[1], len(released), err)
+		if errors.Is(err, pop.ErrNotHeld) {
 			return nil
 		}
 		return err
@@ -122,7 +124,8 @@ func (w *world) makeDeadLetter(s step) {
 		return err
 	})
 	// Once its time is over, the leader may have moved it to the retry topic first.
-	if w.catchUp(); w.accounts[s[1]].nextDead == before && time.Now().UnixMilli() < m.DeadlineMillis {
+	w.catchUp()
+	if w.accounts[s[1]].nextDead == before && time.Now().UnixMilli() < m.DeadlineMillis {
 		violate("no dead letter", "%v did not become a dead letter of %s", m.id, s[1])
 	}
 }
