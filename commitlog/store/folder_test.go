@@ -221,6 +221,7 @@ func TestWaitFlushed(t *testing.T) {
 				t.Fatalf("%+v, end %d", st, end)
 			}
 		}
+		waitDispatched(t, s)
 		if st := s.Stats(); st.FlushCount == 0 || st.PutMessages != 60 || st.Queues != 1 || st.Segments < 2 {
 			t.Fatalf("%+v", st)
 		}

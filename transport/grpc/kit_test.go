@@ -211,10 +211,12 @@ func (c *client) trySend(messages ...*pb.Message) (*pb.SendMessageResponse, erro
 	return c.SendMessage(c.ctx, &pb.SendMessageRequest{Messages: messages})
 }
 
+// send returns when the messages can be received. The response to a send comes before that.
 func (c *client) send(messages ...*pb.Message) []*pb.SendResultEntry {
 	c.t.Helper()
 	r, err := c.trySend(messages...)
 	c.expect(pb.Code_OK)(r, err)
+	c.leader.raft.AwaitDispatch()
 	return r.Entries
 }
 

@@ -347,6 +347,14 @@ func (r *Raft) Apply(entry []byte) (results any) {
 	return results
 }
 
+// AwaitDispatch waits until the consume queues have all messages that are stored.
+func (r *Raft) AwaitDispatch() {
+	_, end := r.Store.LogRange()
+	dispatched := make(chan struct{})
+	r.Store.WaitDispatched(end, func() { close(dispatched) })
+	<-dispatched
+}
+
 // KeepEntries makes the node remember the entries that it applies from now on.
 func (r *Raft) KeepEntries() {
 	r.mu.Lock()
