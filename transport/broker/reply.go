@@ -87,10 +87,13 @@ func (b *Broker) pushReply(h *remoting.SendHeader, m *record.Message) (remark st
 		StoreHost:      b.svc.StoreHost.String(),
 		StoreTimestamp: b.svc.Now().UnixMilli(),
 	}
-	if wait := b.untilGatewaysReturn(); wait > 0 { // The producer may be a gateway's client that is about to register.
-		b.sleep(wait)
+	early := b.untilGatewaysReturn() > 0
+	code := b.calls.PushReply(client, &push, m.Body)
+	if early && code == remoting.ResponseConsumerNotOnline { // A gateway may be about to register the producer.
+		b.sleep(b.untilGatewaysReturn())
+		code = b.calls.PushReply(client, &push, m.Body)
 	}
-	switch b.calls.PushReply(client, &push, m.Body) {
+	switch code {
 	case remoting.ResponseSuccess:
 		return ""
 	case remoting.ResponseConsumerNotOnline:

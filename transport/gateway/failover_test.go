@@ -320,3 +320,29 @@ func TestRecentLocksAreConfirmedDuringAnElection(t *testing.T) {
 		})
 	}
 }
+
+func TestReplyRightAfterAnElection(t *testing.T) {
+	onSite(t, withIndex, func(t *testing.T, s *site) {
+		register := func(id string) {
+			requester := s.client()
+			requester.OnRequest(func(*remoting.Command) *remoting.Command { return &remoting.Command{} })
+			requester.want(heartbeat(id), remoting.ResponseSuccess)
+		}
+		replyTo := func(id string) *remoting.Command {
+			cmd := sendTo(testTopic, "REPLY_TO_CLIENT\x01"+id, "reply")
+			cmd.Code = remoting.RequestSendReplyMessage
+			return cmd
+		}
+		register("quick")
+		s.elect(s.b)
+		replier, began := s.client(), time.Now()
+		replier.want(replyTo("quick"), remoting.ResponseSuccess)
+		if waited := time.Since(began); waited > moment {
+			t.Errorf("the reply to a registered producer waited for %s of simulated time", waited)
+		}
+		response := replier.begin(replyTo("slow"))
+		time.Sleep(moment)
+		register("slow")
+		wire.Want(t, response(), remoting.ResponseSuccess)
+	})
+}
