@@ -56,6 +56,25 @@ func TestMemoryIsBounded(t *testing.T) {
 	})
 }
 
+func TestFrameCountsUntilItIsWritten(t *testing.T) {
+	onSite(t, withIndex, func(t *testing.T, s *site) {
+		conn, _ := pipeTo(s.gateway, localClient)
+		go io.Copy(io.Discard, conn)
+		_, err := conn.Write(remoting.AppendFrame(nil, maxOffsetRequest()))
+		must(err)
+		time.Sleep(moment)
+		s.a.clogged.Store(true)
+		response := &remoting.Command{Flag: remoting.FlagResponse, Body: make([]byte, 1<<20)}
+		_, err = conn.Write(remoting.AppendFrame(nil, response))
+		must(err)
+		time.Sleep(moment)
+		if used := s.gateway.memory.used(); used>>20 != 1 {
+			t.Errorf("%d bytes are counted, want the frame that is being written", used)
+		}
+		s.a.clogged.Store(false)
+	})
+}
+
 func TestClientThatDoesNotRead(t *testing.T) {
 	onSite(t, withIndex, func(t *testing.T, s *site) {
 		s.client().want(sendTo(testTopic, "", strings.Repeat("x", 1<<20)), remoting.ResponseSuccess)

@@ -57,6 +57,8 @@ type testNode struct {
 	view     atomic.Pointer[remoting.GatewayView]
 	// A deaf node gets nothing from the gateway, and the gateway gets nothing from a mute node.
 	deaf, mute atomic.Bool
+	// A write to a clogged node waits.
+	clogged atomic.Bool
 }
 
 func must(err error) {
@@ -209,6 +211,9 @@ type lossyConn struct {
 }
 
 func (c lossyConn) Write(b []byte) (int, error) {
+	for c.to.clogged.Load() {
+		time.Sleep(moment)
+	}
 	if c.to.deaf.Load() {
 		return len(b), nil
 	}

@@ -15,6 +15,8 @@ const requestOverhead = 256
 type request struct {
 	frame []byte // as the client has sent it
 	pool  *pool  // from which its memory is taken
+	// writers counts the links to which a large frame is being written. Each of them calls free once more.
+	writers int
 
 	kind      kind
 	code      int32
@@ -51,8 +53,12 @@ func newRequest(size int, from *pool) *request {
 	return r
 }
 
-// free gives the memory back. A large frame is not used again, because it may still be being written.
+// free gives the memory back, unless the frame is still in use.
 func (r *request) free() {
+	if r.writers > 0 {
+		r.writers--
+		return
+	}
 	r.pool.give(costOf(len(r.frame)))
 	if len(r.frame) <= bufferSize {
 		*r = request{frame: r.frame}

@@ -203,7 +203,7 @@ func (s *session) flush() {
 	defer s.mu.Unlock()
 	for s.link.usable() && !s.link.writing && s.maySendLocked() {
 		l, buffer := s.link, batches.Get().(*[2 * bufferSize]byte)
-		batch, large := s.gatherLocked(buffer[:0])
+		batch, large, owner := s.gatherLocked(buffer[:0])
 		l.writing = true
 		s.mu.Unlock()
 		l.write(batch)
@@ -211,6 +211,9 @@ func (s *session) flush() {
 		batches.Put(buffer)
 		s.mu.Lock()
 		l.writing = false
+		if owner != nil {
+			owner.free()
+		}
 	}
 }
 
@@ -224,15 +227,17 @@ func (s *session) maySendLocked() bool {
 	return r != nil
 }
 
-// gatherLocked copies unsent requests into batch. It returns the bytes of a large request separately.
-func (s *session) gatherLocked(batch []byte) (_, large []byte) {
+// gatherLocked copies unsent requests into batch. It returns the bytes of a large request separately, and that request
+// as their owner. The caller frees the owner when the bytes are written.
+func (s *session) gatherLocked(batch []byte) (_, large []byte, owner *request) {
 	for len(batch) < bufferSize && large == nil && s.maySendLocked() {
 		r := s.open.unsent
 		s.open.unsent, r.onLink = r.next, true
 		head, rest := r.forLink()
 		batch = append(batch, head...)
 		if len(rest) > bufferSize {
-			large = rest
+			large, owner = rest, r
+			r.writers++
 		} else {
 			batch = append(batch, rest...)
 		}
@@ -243,7 +248,7 @@ func (s *session) gatherLocked(batch []byte) (_, large []byte) {
 			s.finishLocked(r)
 		}
 	}
-	return batch, large
+	return batch, large, owner
 }
 
 // write writes whole frames to the client. A client that does not take them in time is disconnected.
