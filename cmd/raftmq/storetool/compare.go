@@ -130,6 +130,9 @@ func (p *comparison) run(ctx context.Context) error {
 	if p.differences > 0 {
 		verdict = fmt.Sprintf("%d differences", p.differences)
 	}
+	if errors.Is(err, errDiffers) {
+		verdict += ", after which the rest was not compared"
+	}
 	if _, err := fmt.Fprintf(p.out, "%s: %s; %d records: %d by id, %d by key, %d by offset in %d queues\n", p.o.broker,
 		verdict, p.records, p.byID, p.byKey,
 		p.byOffset, p.queues); err != nil {
