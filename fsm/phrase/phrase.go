@@ -32,6 +32,16 @@ const (
 // HiddenQueues begins the refusal to remove queues that hold messages. Release 0.4 has no field for that.
 const HiddenQueues = "its queues"
 
+// These are in the refusals of release 0.4 that concern a setting. Later releases send the setting's key instead, and
+// are free in their wording.
+const (
+	AboutMessageType = "the type"
+	AboutRetention   = "retention"
+	AboutStandby     = "standby"
+	AboutRetryPolicy = "groupRetryPolicy"
+	AboutMode        = "a mode"
+)
+
 // AttributeIs is the format of the words before the reason for which an attribute of request 17 is refused.
 const AttributeIs = "attribute %s is %.40q: "
 

@@ -58,8 +58,10 @@ func (p *Plan) send(
 	if single && len(batch.Groups) > 0 && op.Changes && lacksCatalog(err) {
 		return nil, p.sendGroupAsRocketMQ(ctx, broker, batch.Groups[0].Group)
 	}
-	for i := range refusals {
-		completeOlderRefusal(&refusals[i])
+	if p.have.levels[broker] < command.LevelNamedSettings {
+		for i := range refusals {
+			completeOlderRefusal(&refusals[i])
+		}
 	}
 	for _, t := range batch.Topics {
 		if t.Reorder && op.Changes {
@@ -75,8 +77,8 @@ func (p *Plan) batches(yield func(broker string, batch api.CatalogChange) bool) 
 		for _, broker := range p.have.brokers {
 			for _, batch := range batchesOf(*parts[broker]) {
 				batch.Hide = p.hide
+				batch.Only = p.only
 				if p.only != nil && len(batch.Topics) > 0 {
-					batch.Only = p.only
 					batch.FurtherQueues = p.topics[0].addedAfter(broker)
 				}
 				if !yield(broker, batch) {

@@ -157,13 +157,13 @@ func (p *Plan) sendGroupAsRocketMQ(ctx context.Context, broker string, g setting
 // olderRefusals has the words by which the refusals of release 0.4, which name no key, are known to be about a setting.
 var olderRefusals = []struct{ words, key string }{
 	{phrase.HiddenQueues, settings.ReadQueues},
-	{"the type", settings.MessageType},
-	{"retention", settings.Retention},
+	{phrase.AboutMessageType, settings.MessageType},
+	{phrase.AboutRetention, settings.Retention},
 	{record.DedupAttribute, settings.DedupWindow},
-	{"standby", settings.Standby},
-	{"groupRetryPolicy", settings.RetryPolicy},
+	{phrase.AboutStandby, settings.Standby},
+	{phrase.AboutRetryPolicy, settings.RetryPolicy},
 	{command.PriorityFactorAttribute, settings.PriorityFactor},
-	{"a mode", settings.Modes},
+	{phrase.AboutMode, settings.Modes},
 }
 
 func completeOlderRefusal(r *api.CatalogRefusal) {

@@ -1,12 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"raftmq/transport/auth/action"
+	"raftmq/transport/remoting"
 )
 
 // Senders says who may send an operation. Nodes may send all operations.
@@ -43,6 +45,8 @@ type Rule struct {
 	Needs func(p Permissions, body []byte) error
 	// Audit returns the text for the audit log, and whether the request gets a line there.
 	Audit func(body []byte) (text string, audited bool)
+	// AuditedName returns the name that a request has in the audit log.
+	AuditedName func(body []byte) string
 }
 
 // rules is written only while the package is initialized.
@@ -61,6 +65,7 @@ func (op *Operation[Request, Response]) rule() Rule {
 		Polled:        op.Polled,
 		Needs:         op.needs,
 		Audit:         op.audit,
+		AuditedName:   op.auditedName,
 	}
 }
 
@@ -86,6 +91,14 @@ func (op *Operation[Request, Response]) audit(body []byte) (text string, audited
 	}
 	_ = json.Unmarshal(body, &request) // The handler refuses a body that cannot be read.
 	return op.Audit(request), true
+}
+
+func (op *Operation[Request, Response]) auditedName(body []byte) string {
+	var request Request
+	if op.AuditedAs == nil || json.Unmarshal(body, &request) != nil {
+		return op.Name
+	}
+	return remoting.RequestCodeName(cmp.Or(op.AuditedAs(request), op.Code))
 }
 
 // AuditInConsole is Rule.Audit for a request that the console sends for its caller.

@@ -9,6 +9,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
 	"raftmq/transport/auth/action"
+	"raftmq/transport/remoting"
 )
 
 // GetCatalog returns the topics and consumer groups that the user may see, with all their settings.
@@ -29,6 +30,7 @@ var ChangeCatalog = declare(Operation[CatalogChange, []CatalogRefusal]{
 	Needs:      catalogChangeNeeds,
 	Changes:    true,
 	Audit:      namesInCatalog,
+	AuditedAs:  releasedRequest,
 })
 
 // CheckCatalog says what ChangeCatalog would refuse.
@@ -83,7 +85,8 @@ type CatalogChange struct {
 	// Hide allows fewer queues even if messages can no longer be read then.
 	Hide bool `json:"hide,omitempty"`
 	// Only, unless it is nil, has the keys of the settings that change in a topic that exists. The topic keeps its
-	// other settings, so that two changes at the same time do not undo each other (command.LevelNamedSettings).
+	// other settings, so that two changes at the same time do not undo each other (command.LevelNamedSettings). A
+	// consumer group is stored whole in any case.
 	Only []string `json:"only,omitzero"`
 	// FurtherQueues counts the queues that the same command will give the topic in other broker groups. With Only, the
 	// change is refused unless the quotas have room for them too.
@@ -139,6 +142,17 @@ func catalogChangeNeeds(p Permissions, in CatalogChange) {
 	}
 }
 
+// releasedRequest returns the request of RocketMQ with which the commands of release 0.4 made a change, or 0.
+func releasedRequest(in CatalogChange) int32 {
+	switch {
+	case in.Only == nil || len(in.Topics)+len(in.Groups) != 1 || len(in.DeleteTopics)+len(in.DeleteGroups) > 0:
+		return 0
+	case len(in.Topics) == 1:
+		return remoting.RequestUpdateAndCreateTopic
+	}
+	return remoting.RequestUpdateAndCreateSubscriptionGroup
+}
+
 // namesInCatalog lists what a change is about, up to MaxAudited bytes.
 func namesInCatalog(in CatalogChange) string {
 	var b strings.Builder
@@ -158,6 +172,9 @@ func namesInCatalog(in CatalogChange) string {
 	}
 	for _, t := range in.Topics {
 		add("topic", t.TopicName)
+		if releasedRequest(in) != 0 {
+			fmt.Fprintf(&b, "perm=%d readQueueNums=%d writeQueueNums=%d ", t.Perm, t.ReadQueueNums, t.WriteQueueNums)
+		}
 		values := settings.OfTopics.Get(&t.Topic, in.Only)
 		if t.Retention != 0 && more == 0 {
 			values[settings.Retention] = t.Retention.String()

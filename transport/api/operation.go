@@ -47,6 +47,9 @@ type Operation[Request, Response any] struct {
 	Polled bool
 	// Audit returns the text of the line. If it is nil, the text is the start of the body, which must have no secret.
 	Audit func(Request) string
+	// AuditedAs returns the code whose name the line has, if released tools made the same change with another request.
+	// It returns 0 for the operation's own name. New operations leave it out.
+	AuditedAs func(Request) int32
 	// ConsoleAudit is set where released consoles write another text than the client port. New operations leave it out.
 	ConsoleAudit func(Request) string
 }

@@ -67,8 +67,12 @@ func TestApplyAndExport(t *testing.T) {
 	n.admin("topic purge 007")
 	eventually(t, n.stderr.String, `audit: .*CHANGE_CATALOG.*deleted-topic=logs_web`)
 	eventually(t, n.stderr.String, `audit: .*PURGE_TOPIC.*007`)
+	n.admin("topic create audited --queues 3")
+	n.admin("group set auditors --retry-max-times 3")
+	eventually(t, n.stderr.String, `audit: .*UPDATE_AND_CREATE_TOPIC.*topic=audited perm=6 readQueueNums=3`)
+	eventually(t, n.stderr.String, `audit: .*UPDATE_AND_CREATE_SUBSCRIPTIONGROUP.*group=auditors`)
 
-	says(n.admin("apply --prune "+writeText(t, n.path("none.yaml"), "{topics: {}, groups: {}, quotas: {}}")), "9 deleted")
+	says(n.admin("apply --prune "+writeText(t, n.path("none.yaml"), "{topics: {}, groups: {}, quotas: {}}")), "11 deleted")
 	says(n.admin("topic list --all")+n.admin("user list")+n.admin("acl list"), "TBW102", "billing-app", "Topic:team*")
 }
 

@@ -27,7 +27,7 @@ func changeOf(q *auth.Question, r *rule, cmd *remoting.Command) *auth.Change {
 		if !audited {
 			return nil
 		}
-		return q.Change(cmd.Name(), strings.TrimSpace(what(cmd)+" "+text), op.Polled)
+		return q.Change(op.AuditedName(cmd.Body), strings.TrimSpace(what(cmd)+" "+text), op.Polled)
 	}
 	if !r.change {
 		return nil
