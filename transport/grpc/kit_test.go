@@ -216,7 +216,9 @@ func (c *client) send(messages ...*pb.Message) []*pb.SendResultEntry {
 	c.t.Helper()
 	r, err := c.trySend(messages...)
 	c.expect(pb.Code_OK)(r, err)
-	c.leader.raft.AwaitDispatch()
+	if c.leader != nil {
+		c.leader.raft.AwaitDispatch()
+	}
 	return r.Entries
 }
 
