@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// benchTopic is the topic of raftmq bench, which createTopic creates.
+const benchTopic = "raftmq-bench"
+
 // broker is a running cluster that speaks RocketMQ's protocol.
 type broker struct {
 	*machine

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -19,11 +20,17 @@ import (
 // cluster is the nodes of one system, with their data and the ways between them.
 type cluster struct {
 	*machine
-	dir      string
-	nodes    []*exec.Cmd
-	internal []int          // ports at which nodes take connections from other nodes
-	cleanUp  []func() error // after the nodes have ended
-	tidy     func() error   // after each turn, not measured
+	dir       string
+	internal  []int          // ports at which nodes take connections from other nodes
+	cleanUp   []func() error // after the nodes have ended
+	tidy      func() error   // after each turn, not measured
+	retention time.Duration  // of the workload
+	connect   connector      // for workloads
+	members   []raftmqNode   // nil unless the system is RaftMQ
+	warm      bool           // its JVMs have had their warm-up
+
+	mu    sync.Mutex // guards the elements of nodes while an event may restart a node
+	nodes []*exec.Cmd
 }
 
 func (m *machine) newCluster() (*cluster, error) {
@@ -43,19 +50,54 @@ func (c *cluster) launch(args ...string) error {
 	if c.cgroup != "" {
 		args = append([]string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, c.cgroup}, args...)
 	}
-	log, err := os.Create(c.path(len(c.nodes), ".log"))
+	cmd, err := c.startProcess(len(c.nodes), args)
+	if err == nil {
+		c.nodes = append(c.nodes, cmd)
+	}
+	return err
+}
+
+func (c *cluster) startProcess(node int, args []string) (*exec.Cmd, error) {
+	log, err := os.OpenFile(c.path(node, ".log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer log.Close()
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = root, log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return err
+	// In a process group of its own, a node does not get the terminal's interrupt, which would fail the turn.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
+	return cmd, cmd.Start()
+}
+
+// kill ends a node on purpose.
+func (c *cluster) kill(node int) {
+	_ = c.nodes[node].Process.Kill() // it may have ended already
+	_ = c.nodes[node].Wait()         // the signal is its exit status
+}
+
+// restart starts a node that was killed.
+func (c *cluster) restart(node int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	cmd, err := c.startProcess(node, c.nodes[node].Args)
+	if err == nil {
+		c.nodes[node] = cmd
 	}
-	c.nodes = append(c.nodes, cmd)
-	return nil
+	return err
+}
+
+// running returns the process ids of the nodes that were not killed on purpose, by node.
+func (c *cluster) running() map[int]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	pids := map[int]int{}
+	for node, cmd := range c.nodes {
+		if cmd.ProcessState == nil {
+			pids[node] = cmd.Process.Pid
+		}
+	}
+	return pids
 }
 
 // between notes that a node listens for other nodes at a port, and returns the address that they are to use.
@@ -106,6 +148,20 @@ func (c *cluster) logs() (all error) {
 		all = errors.Join(all, err, fmt.Errorf("the log of node %d ends with:\n%s", i, log[max(0, len(log)-1000):]))
 	}
 	return all
+}
+
+// copyLogs keeps what the nodes have printed, as n1.log and so on.
+func (c *cluster) copyLogs(dir string) error {
+	for i := range c.nodes {
+		log, err := os.ReadFile(c.path(i, ".log"))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprint("n", i+1, ".log")), log, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // size is the space that the data takes on the disk.
@@ -161,22 +217,32 @@ func (c *cluster) settled(ctx context.Context) (u usage, err error) {
 
 // cpu is the CPU time of the nodes. It fails if one has ended.
 func (c *cluster) cpu() (sum time.Duration, err error) {
-	for i, node := range c.nodes {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.Process.Pid))
+	for node, pid := range c.running() {
+		used, err := processorTime(fmt.Sprint("/proc/", pid))
+		if err != nil {
+			return 0, fmt.Errorf("node %d: %w", node, err)
+		}
+		sum += used
+	}
+	return sum, nil
+}
+
+// processorTime is the CPU time of the process or thread that has this folder in /proc.
+func processorTime(dir string) (sum time.Duration, err error) {
+	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
+	if err != nil {
+		return 0, err
+	}
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')'):])
+	if string(fields[1]) == "Z" {
+		return 0, errors.New("the process has ended")
+	}
+	for _, field := range fields[12:14] { // user and system time
+		ticks, err := strconv.Atoi(string(field))
 		if err != nil {
 			return 0, err
 		}
-		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')'):])
-		if string(fields[1]) == "Z" {
-			return 0, fmt.Errorf("node %d has ended", i)
-		}
-		for _, field := range fields[12:14] { // user and system time
-			ticks, err := strconv.Atoi(string(field))
-			if err != nil {
-				return 0, err
-			}
-			sum += time.Duration(ticks) * 10 * time.Millisecond
-		}
+		sum += time.Duration(ticks) * 10 * time.Millisecond
 	}
 	return sum, nil
 }

@@ -24,7 +24,7 @@ func (j jetStream) as(name string) system {
 		_, err := natsServer(ctx)
 		return err
 	}
-	return system{name: name, fetch: fetch, start: j.start}
+	return system{name: name, fetch: fetch, start: j.start, scheduled: true}
 }
 
 // natsServer returns the path of the binary, which is built once and then cached.
@@ -60,9 +60,10 @@ jetstream { store_dir: %q, sync_interval: %s, max_file_store: 20GB }
 			return nil, err
 		}
 	}
+	c.connect = connectJetStream(c, urls[:])
 	var leader string
 	err = c.await(ctx, func() (err error) {
-		leader, err = createStream(ctx, strings.Join(urls[:], ","))
+		leader, err = createStream(ctx, strings.Join(urls[:], ","), "bench")
 		return err
 	})
 	// As RaftMQ's clients do, these send to the leader. Another server would forward each message.
@@ -84,7 +85,7 @@ func sendJetStream(ctx context.Context, server string, l load) (result, error) {
 }
 
 // createStream returns the name of the stream's leader.
-func createStream(ctx context.Context, servers string) (leader string, err error) {
+func createStream(ctx context.Context, servers, name string) (leader string, err error) {
 	nc, err := nats.Connect(servers)
 	if err != nil {
 		return "", err
@@ -97,8 +98,8 @@ func createStream(ctx context.Context, servers string) (leader string, err error
 	ctx, cancel := context.WithTimeout(ctx, time.Second) // there may be no leader that answers
 	defer cancel()
 	stream, err := js.CreateStream(ctx, jetstream.StreamConfig{
-		Name:     "bench",
-		Subjects: []string{"bench"},
+		Name:     name,
+		Subjects: []string{name},
 		Storage:  jetstream.FileStorage,
 		Replicas: 3,
 	})

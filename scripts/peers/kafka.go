@@ -11,19 +11,21 @@ import (
 
 var kafkaJars = jars{"kafka", "scripts/peers/java/kafka.xml", "4.4.0"}
 
-// kafka is the producer's compression.type. Each of three nodes is a broker and a controller, and acks=all waits for
-// all replicas that are in sync. As it comes, Kafka does not fsync messages.
-type kafka string
+// kafka is three nodes, each a broker and a controller. With acks=all, a send waits for all replicas that are in sync.
+type kafka struct {
+	compression string // the producer's compression.type
+	fsync       bool   // after each write; as it comes, Kafka does not fsync messages
+}
 
 func (k kafka) as(name string) system {
-	return system{name: name, fetch: kafkaJars.fetch, start: k.start, jvm: true}
+	return system{name: name, fetch: kafkaJars.fetch, start: k.start, jvm: true, scheduled: true}
 }
 
 func (k kafka) start(ctx context.Context, c *cluster) (sender, error) {
 	port := c.ports(9) // for each node those of clients, replication and its controller
 	var formatting errgroup.Group
 	for node := range 3 {
-		if err := configureKafka(c, port, node); err != nil {
+		if err := k.configure(c, port, node); err != nil {
 			return nil, err
 		}
 		formatting.Go(func() error {
@@ -43,11 +45,15 @@ func (k kafka) start(ctx context.Context, c *cluster) (sender, error) {
 			return nil, err
 		}
 	}
+	if len(c.workloads) > 0 { // They need no Java client.
+		c.connect = connectKafka(c, loopback(port), k.compression)
+		return nil, nil
+	}
 	client, err := c.javaClient(ctx, "SendKafka", kafkaJars)
 	if err != nil {
 		return nil, err
 	}
-	target := loopback(port) + "/" + string(k)
+	target := loopback(port) + "/" + k.compression
 	c.tidy = func() error { // it cannot be started anew when it has filled the disk, so each turn has a new topic
 		_, err := client.ask("renew", target)
 		return err
@@ -55,7 +61,7 @@ func (k kafka) start(ctx context.Context, c *cluster) (sender, error) {
 	return func(_ context.Context, l load) (result, error) { return client.send(target, l) }, c.tidy()
 }
 
-func configureKafka(c *cluster, first, node int) error {
+func (k kafka) configure(c *cluster, first, node int) error {
 	port := first + 3*node
 	replication, err := c.between(port + 1)
 	if err != nil {
@@ -80,5 +86,8 @@ log.initial.task.delay.ms=0
 log.segment.delete.delay.ms=100
 `, node, c.path("data", node), strings.Join(voters, ","), loopback(port), loopback(port+1), loopback(port+2),
 		replication)
+	if k.fsync {
+		text += "log.flush.interval.messages=1\n"
+	}
 	return os.WriteFile(c.path(node, ".properties"), []byte(text), 0o644)
 }

@@ -11,6 +11,7 @@ import (
 
 const (
 	firstPort = 19760
+	lastPort  = 32767 // Linux gives higher ports to outgoing connections.
 	// isolatedVariable is set in the environment once the command has a network of its own.
 	isolatedVariable = "PEERS_ISOLATED"
 )
@@ -67,6 +68,9 @@ func (m *machine) close() error {
 
 // ports reserves n ports in a row, and returns the first.
 func (m *machine) ports(n int) int {
+	if m.nextPort+n > lastPort && len(m.workloads) > 0 { // The clusters that had the first ports have stopped.
+		m.nextPort = firstPort
+	}
 	m.nextPort += n
 	return m.nextPort - n
 }

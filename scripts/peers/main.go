@@ -1,6 +1,8 @@
 // Command peers measures RaftMQ and systems that do the same work, by turns on this machine: the floor of a durable
 // quorum write, hashicorp/raft alone, NATS JetStream, RocketMQ and Kafka. It starts their nodes on loopback and sends
 // the same kind of messages to each. It also compares RaftMQ with another build of it, and with other settings.
+//
+// It measures either throughput (turns.go), or latency under workloads with a fixed schedule (workload_turns.go).
 package main
 
 import (
@@ -33,6 +35,8 @@ type load struct {
 // options are the flags.
 type options struct {
 	load
+	workloadOptions
+	alone     bool
 	systems   []system
 	turns     int
 	diskLimit int // MB/s
@@ -46,8 +50,11 @@ type system struct {
 	fetch func(context.Context) error // if not nil, it downloads what start needs
 	// start runs the nodes, and returns when they take messages.
 	start func(context.Context, *cluster) (sender, error)
-	jvm   bool // it needs a long warm-up, so it is started only once
+	jvm   bool // it needs a long warm-up, so it is started as seldom as possible
 	fresh bool // it is started again for each turn
+
+	scheduled bool // it can run workloads: start sets the cluster's connect
+	raftmq    bool // start sets the cluster's members
 }
 
 // sender sends for one turn. It fills in the figures that a client sees.
@@ -60,6 +67,7 @@ var systems = []system{
 	raftmq{backlog: popBacklog}.as("raftmq-backlog-pop"),
 	raftmq{backlog: popBacklog, flags: unpaced}.as("raftmq-unpaced-pop"),
 	raftmq{flags: []string{"--gather-senders=false"}}.as("raftmq-at-once"),
+	raftmq{bucket: true}.as("raftmq-bucket"),
 	raftmq{groups: 2}.as("raftmq-groups"),
 	raftmq{tls: true, signed: true, checked: true}.as("raftmq-signed"),
 	raftmq{tls: true, signed: true}.as("raftmq-unchecked"),
@@ -71,9 +79,10 @@ var systems = []system{
 	rocketMQ{"ASYNC_MASTER", "ASYNC_FLUSH"}.as("rocketmq-async"),
 	rocketMQ{"SYNC_MASTER", "ASYNC_FLUSH"}.as("rocketmq"),
 	rocketMQ{"SYNC_MASTER", "SYNC_FLUSH"}.as("rocketmq-fsync"),
-	kafka("none").as("kafka"),
-	kafka("lz4").as("kafka-lz4"),
-	kafka("zstd").as("kafka-zstd"),
+	kafka{compression: "none"}.as("kafka"),
+	kafka{compression: "none", fsync: true}.as("kafka-fsync"),
+	kafka{compression: "lz4"}.as("kafka-lz4"),
+	kafka{compression: "zstd"}.as("kafka-zstd"),
 }
 
 func main() {
@@ -93,6 +102,9 @@ func measure(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if o.report != "" {
+		return writeReport(os.Stdout, inWorkTree(o.report))
+	}
 	if !isolated() {
 		if err := fetch(ctx, o); err != nil {
 			return err
@@ -106,6 +118,9 @@ func measure(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
+	if len(o.workloads) > 0 {
+		return compareWorkloads(ctx, m)
+	}
 	return compare(ctx, m)
 }
 
@@ -116,6 +131,9 @@ func parseFlags(args []string) (o options, err error) {
 	}
 	names := strings.Join(slices.Sorted(maps.Keys(known)), ", ")
 	flags := pflag.NewFlagSet("peers", pflag.ContinueOnError)
+	flags.Usage = func() { fmt.Fprint(os.Stderr, help, flags.FlagUsagesWrapped(120)) }
+	o.register(flags)
+	flags.BoolVar(&o.alone, "alone", false, "stop each system after its turn, as --workload always does")
 	flags.IntVar(&o.turns, "turns", 10, "how often each system is measured")
 	only := flags.StringSlice("only", []string{"raftmq", "raft", "jetstream-fsync", "jetstream"},
 		"systems to measure, of "+names)
@@ -126,14 +144,19 @@ func parseFlags(args []string) (o options, err error) {
 	flags.IntVar(&o.inFlight, "in-flight", 256, "messages without an answer on each connection; in an entry of raft")
 	flags.IntVar(&o.size, "size", 1024, "bytes of a message; raft always has 1024")
 	flags.StringVar(&o.body, "body", payload.JSON, "json or random; all bodies differ. floor and raft ignore it")
-	flags.IntVar(&o.rate, "rate", 0, "messages per second, on schedule; for RaftMQ and RocketMQ only")
+	flags.IntVar(&o.rate, "rate", 0, "messages per second, on schedule; without --workload, for RaftMQ and "+
+		"RocketMQ only")
 	flags.BoolVar(&o.stock, "stock", false, "send with Apache's Go client; not with --rate or TLS")
 	flags.BoolVar(&o.java, "java", false, "send with Apache's Java client "+rocketMQVersion+"; not with --rate or TLS")
 	flags.DurationVar(&o.duration, "duration", 3*time.Second, "how long each turn sends")
-	flags.DurationVar(&o.jvmWarmup, "jvm-warmup", 30*time.Second, "how long a JVM works before it is measured")
+	flags.DurationVar(&o.jvmWarmup, "jvm-warmup", 30*time.Second, "how long a JVM works before it is measured; with "+
+		"--workload, it works until its compilers are nearly idle unless this flag is given")
 	flags.IntVar(&o.diskLimit, "disk-limit", 0, "`MB/s` that all nodes of a system may write together; needs root")
 	flags.DurationVar(&o.delay, "delay", 0, "time that bytes take from one node to another, each way")
 	if err := flags.Parse(args); err != nil {
+		return o, err
+	}
+	if err := o.setDefaults(flags); err != nil {
 		return o, err
 	}
 	for _, name := range *only {
@@ -158,8 +181,10 @@ func parseFlags(args []string) (o options, err error) {
 		return o, fmt.Errorf("--body %q: want json or random", o.body)
 	case o.body == payload.JSON && o.size < payload.MinJSON:
 		return o, fmt.Errorf("--size %d: JSON needs at least %d bytes", o.size, payload.MinJSON)
+	case len(o.workloadNames) > 0:
+		err = o.chooseWorkloads()
 	}
-	return o, nil
+	return o, err
 }
 
 // fetch downloads and builds all that the run needs.
@@ -177,7 +202,7 @@ func fetch(ctx context.Context, o options) error {
 	return nil
 }
 
-// root is the work tree; go run starts the command in its own module.
+// root is the work tree; scripts/bench starts the command in its own module.
 var root = filepath.Join("..", "..")
 
 // output runs a command in the work tree.

@@ -22,7 +22,7 @@ const (
 
 // popBacklog receives batches of 32, and acknowledges each with one request.
 func popBacklog(ctx context.Context, b broker) (float64, error) {
-	leader, err := leaderOf(ctx, b.nameServer)
+	leader, err := leaderOf(ctx, b.nameServer, backlogTopic)
 	if err != nil {
 		return 0, err
 	}
@@ -52,14 +52,14 @@ func popBacklog(ctx context.Context, b broker) (float64, error) {
 	return float64(received.Load()) / time.Since(began).Seconds(), err
 }
 
-func leaderOf(ctx context.Context, nameServer string) (string, error) {
+func leaderOf(ctx context.Context, nameServer, topic string) (string, error) {
 	c, err := client.Dial(ctx, nameServer)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
 	ask := &remoting.Command{Code: remoting.RequestGetRouteInfoByTopic}
-	ask.Set("topic", backlogTopic)
+	ask.Set("topic", topic)
 	answer, err := invoke(ctx, c, ask)
 	if err != nil {
 		return "", err

@@ -26,18 +26,26 @@ type raftmq struct {
 	flags   []string      // of the servers
 	backlog backlogReader // if not nil, it reads old messages from the disk meanwhile
 	groups  int           // consumer groups that read all messages meanwhile
+	bucket  bool          // the continuous backup writes to a folder
 	tls     bool          // on all ports
 	signed  bool          // clients sign their requests; needs tls
 	checked bool          // nodes check them
 }
 
 func (r raftmq) as(name string) system {
-	return system{name: name, start: r.start, fresh: r.backlog != nil} // a backlog that was read is in the page cache
+	return system{
+		name:      name,
+		start:     r.start,
+		fresh:     r.backlog != nil, // a backlog that was read is in the page cache
+		scheduled: r.backlog == nil && r.groups == 0 && !r.tls,
+		raftmq:    true,
+	}
 }
 
 func (r raftmq) start(ctx context.Context, c *cluster) (sender, error) {
 	port := c.ports(30)
 	b := broker{machine: c.machine, nameServer: loopback(port)}
+	c.connect = b.connect
 	var err error
 	if b.env, err = r.secure(ctx, c.path("security")); err != nil {
 		return nil, err
@@ -72,6 +80,17 @@ func (r raftmq) launch(c *cluster, first, node int) error {
 		"--bootstrap-expect", "3", "--client-address", loopback(port), "--raft-address", loopback(port + 1),
 		"--raft-advertise", raftAddress, "--gossip-address", loopback(port + 2), "--http-address", loopback(port + 3),
 		"--join", loopback(first+2+(node+1)%3*10) + "," + loopback(first+2+(node+2)%3*10)}
+	c.members = append(c.members, raftmqNode{id, args[0], loopback(port), loopback(port + 3)})
+	if c.retention > 0 {
+		const allHours = "00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23"
+		args = append(args, "--file-reserved-time", c.retention.String(), "--delete-when", allHours)
+	}
+	if r.bucket {
+		if err := os.MkdirAll(c.path("bucket"), 0o755); err != nil {
+			return err
+		}
+		args = append(args, "--bucket", c.path("bucket"))
+	}
 	if r.tls {
 		args = append(args, "--security-dir", filepath.Join(c.path("security"), id))
 	}

@@ -16,7 +16,7 @@ var rocketMQJars = jars{"rocketmq", "scripts/rocketmq/pom.xml", rocketMQVersion}
 type rocketMQ struct{ masterRole, flushDiskType string }
 
 func (r rocketMQ) as(name string) system {
-	return system{name: name, fetch: rocketMQJars.fetch, start: r.start, jvm: true}
+	return system{name: name, fetch: rocketMQJars.fetch, start: r.start, jvm: true, scheduled: true}
 }
 
 func (r rocketMQ) start(ctx context.Context, c *cluster) (sender, error) {
@@ -28,6 +28,7 @@ func (r rocketMQ) start(ctx context.Context, c *cluster) (sender, error) {
 	}
 	port := c.ports(10)
 	b := broker{machine: c.machine, nameServer: loopback(port)}
+	c.connect = b.connect
 	master, slave := port+3, port+7 // a broker also takes the ports P-2 and P+1
 	c.internal = append(c.internal, master+1)
 	common := "brokerName=broker-a brokerIP1=127.0.0.1 brokerIP2=127.0.0.1 namesrvAddr=" + b.nameServer +

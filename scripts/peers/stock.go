@@ -32,7 +32,7 @@ func sendStock(ctx context.Context, nameServer string, l load) (result, error) {
 	send := func(fill func([]byte)) {
 		body := make([]byte, l.size)
 		fill(body)
-		if _, err := p.SendSync(ctx, primitive.NewMessage("raftmq-bench", body)); err != nil {
+		if _, err := p.SendSync(ctx, primitive.NewMessage(benchTopic, body)); err != nil {
 			fail(fmt.Errorf("send: %w", err))
 		}
 	}

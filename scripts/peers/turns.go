@@ -24,7 +24,7 @@ type result struct {
 	cpuMicros, diskBytes, networkBytes float64
 }
 
-// row is a system during a run. Its nodes keep running while the others have their turns.
+// row is a system during a run. In a run for throughput without --alone, its nodes keep running between its turns.
 type row struct {
 	system
 	cluster *cluster // nil while it does not run
@@ -44,7 +44,7 @@ func compare(ctx context.Context, m *machine) (err error) {
 		}
 	}()
 	for _, r := range rows {
-		if !r.jvm {
+		if !r.jvm || m.alone {
 			continue
 		}
 		if err := r.start(ctx, m); err != nil { // first, since this warms the Java client too
@@ -64,13 +64,22 @@ func compare(ctx context.Context, m *machine) (err error) {
 	return printTable(os.Stdout, rows)
 }
 
-// start starts the nodes and warms them up.
-func (r *row) start(ctx context.Context, m *machine) (err error) {
+// launch starts the nodes.
+func (r *row) launch(ctx context.Context, m *machine, retention time.Duration) (err error) {
 	if r.cluster, err = m.newCluster(); err != nil {
 		return err
 	}
+	r.cluster.retention = retention
 	if r.send, err = r.system.start(ctx, r.cluster); err != nil {
 		return errors.Join(err, r.cluster.logs())
+	}
+	return nil
+}
+
+// start starts the nodes and warms them up.
+func (r *row) start(ctx context.Context, m *machine) error {
+	if err := r.launch(ctx, m, 0); err != nil {
+		return err
 	}
 	if r.fresh || len(r.cluster.nodes) == 0 {
 		return nil
@@ -117,7 +126,7 @@ func (r *row) turn(ctx context.Context, m *machine) error {
 		return errors.Join(err, r.cluster.logs())
 	}
 	r.results = append(r.results, res)
-	if r.fresh || !r.jvm && r.cluster.size() > mostData {
+	if m.alone || r.fresh || !r.jvm && r.cluster.size() > mostData {
 		return r.stop()
 	}
 	return r.cluster.tidy()
