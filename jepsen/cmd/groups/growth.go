@@ -35,16 +35,56 @@ var loads = map[string]load{"remoting": overRemoting, "gRPC": overGRPC}
 // series are the figures of one protocol and number of groups, one for each turn.
 type series struct{ rates, micros []float64 }
 
+// build is an executable and its figures.
+type build struct {
+	server string
+	all    map[string]*series
+}
+
+var sizes = []int{1, 2, 4}
+
 // growth measures 1, 2 and 4 groups by turns, each time on a new cluster with one spread topic.
 func growth(ctx context.Context) error {
-	sizes, all := []int{1, 2, 4}, map[string]*series{}
+	builds := []build{{*binary, map[string]*series{}}}
+	if *base != "" {
+		builds = append(builds, build{*base, map[string]*series{}})
+	}
 	for turn := range *turns {
 		for i := range sizes {
-			if err := measure(ctx, sizes[(i+turn)%len(sizes)], all); err != nil {
-				return err
+			for j := range builds {
+				b := builds[(j+turn)%len(builds)]
+				if err := measure(ctx, b.server, sizes[(i+turn)%len(sizes)], b.all); err != nil {
+					return err
+				}
 			}
 		}
 	}
+	for _, b := range builds {
+		fmt.Println(b.server)
+		printMedians(b.all)
+	}
+	if *base != "" {
+		printRatios(builds[0].all, builds[1].all)
+	}
+	return nil
+}
+
+func printRatios(own, other map[string]*series) {
+	fmt.Println("divided by the base, turn by turn: protocol, groups, messages/s, processor time per message")
+	for _, protocol := range slices.Sorted(maps.Keys(loads)) {
+		for _, groups := range sizes {
+			a, b := own[fmt.Sprint(protocol, groups)], other[fmt.Sprint(protocol, groups)]
+			var ratios series
+			for turn := range a.rates {
+				ratios.rates = append(ratios.rates, a.rates[turn]/b.rates[turn])
+				ratios.micros = append(ratios.micros, a.micros[turn]/b.micros[turn])
+			}
+			fmt.Printf("%-8s %d %5.2f %5.2f\n", protocol, groups, median(ratios.rates), median(ratios.micros))
+		}
+	}
+}
+
+func printMedians(all map[string]*series) {
 	fmt.Println("medians: protocol, groups, messages/s, ratio to one group, processor time of all nodes per message")
 	for _, protocol := range slices.Sorted(maps.Keys(loads)) {
 		for _, groups := range sizes {
@@ -53,11 +93,10 @@ func growth(ctx context.Context) error {
 				median(s.rates)/median(one.rates), median(s.micros))
 		}
 	}
-	return nil
 }
 
-func measure(ctx context.Context, groups int, all map[string]*series) (err error) {
-	n, err := start(ctx, groups)
+func measure(ctx context.Context, server string, groups int, all map[string]*series) (err error) {
+	n, err := start(ctx, server, groups)
 	if err != nil {
 		return err
 	}
@@ -85,7 +124,7 @@ func measure(ctx context.Context, groups int, all map[string]*series) (err error
 		}
 		rate := float64(count) / time.Since(began).Seconds()
 		micros := float64((n.processorTime() - before).Microseconds()) / float64(count)
-		fmt.Printf("%-8s %d groups: %6.0f messages/s, %5.1f µs each\n", protocol, groups, rate, micros)
+		fmt.Printf("%-8s %d groups: %6.0f messages/s, %5.1f µs each (%s)\n", protocol, groups, rate, micros, server)
 		key := fmt.Sprint(protocol, groups)
 		if all[key] == nil {
 			all[key] = &series{}

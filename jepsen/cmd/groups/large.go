@@ -29,7 +29,7 @@ type watched struct {
 
 // large measures a cluster of 30 nodes with many topics.
 func large(ctx context.Context) error {
-	n, err := start(ctx, largeGroups)
+	n, err := start(ctx, *binary, largeGroups)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 
 var (
 	binary   = flag.String("binary", "bin/raftmq", "the raftmq executable")
+	base     = flag.String("base", "", "another raftmq executable, which growth measures by turns with the first")
 	script   = flag.String("script", "scripts/cluster", "the script that starts clusters")
 	port     = flag.Int("port", 23876, "the first of 320 free ports")
 	turns    = flag.Int("turns", 10, "how often each figure is measured")
@@ -46,14 +47,15 @@ func main() {
 type nodes struct {
 	dir    string
 	groups int
+	server string // the executable
 }
 
-func start(ctx context.Context, groups int) (*nodes, error) {
+func start(ctx context.Context, server string, groups int) (*nodes, error) {
 	dir, err := os.MkdirTemp("", "raftmq-groups-")
 	if err != nil {
 		return nil, err
 	}
-	n := &nodes{dir, groups}
+	n := &nodes{dir, groups, server}
 	if err := n.script(ctx, "up", "--groups", fmt.Sprint(groups), "-p", fmt.Sprint(*port), "--",
 		"--mapped-file-size-commit-log", "64MiB", "--clean-file-forcibly-enable=false"); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
@@ -63,7 +65,7 @@ func start(ctx context.Context, groups int) (*nodes, error) {
 
 func (n *nodes) script(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, *script, append([]string{"-d", n.dir}, args...)...)
-	cmd.Env = append(os.Environ(), "RAFTMQ_BIN="+*binary)
+	cmd.Env = append(os.Environ(), "RAFTMQ_BIN="+n.server)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s %s: %w: %s", *script, args[0], err, out)
 	}
