@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
@@ -39,6 +40,7 @@ func (t *TopicMove) check(ctx context.Context) error {
 	}
 	t.checkRegistrations()
 	for _, b := range t.hostBrokers(t.move.holders()) {
+		t.checkNameServers(b)
 		t.checkHostTopic(b)
 		t.checkHostSettings(b)
 	}
@@ -84,14 +86,34 @@ func (t *TopicMove) checkOrder() {
 	case !m.Changes() || t.Stage == StageDone:
 	case m.like.DedupWindow > 0 && len(m.To) > 1: // One-Window
 		t.refuse("it has a dedup window, so it takes sends on only one broker")
-	case o.Pause && len(m.To) > 1 && orderedList(t.routes) == "":
-		t.refuse("several brokers cannot open it at the same moment, so --pause could not keep the order of keys: " +
-			"name one broker, or stop the producers, let the consumers finish, and use --now")
-	case o.Pause || o.Now:
+	case o.Now:
+	case (o.Pause || why != "") && !t.switchesAtOnce():
+		t.refuse("several brokers cannot open or close it at the same moment, so --pause could not keep the order " +
+			"of keys: stop the producers, let the consumers finish, and use --now; or give the topic an ordered list " +
+			"(docs/getting-started/migration.md#keep-the-order-of-keys)")
+	case o.Pause:
 	case t.paused:
 		t.refuse("it is paused: go on with --pause, or open it at once with --now")
 	case why != "":
 		t.refuse("it %s, so it moves only with --pause, during which sends fail", why)
+	}
+}
+
+// switchesAtOnce reports whether one change of the route begins a pause, and one change ends it. Otherwise a producer
+// can get a route with only some of the queues, and hashes its keys over those queues.
+func (t *TopicMove) switchesAtOnce() bool {
+	lacksList := func(r rocketmq.Route) bool { return r.OrderTopicConf == "" }
+	return len(t.move.From) <= 1 && len(t.move.To) == 1 || !slices.ContainsFunc(t.routes, lacksList)
+}
+
+// checkNameServers refuses a broker that has more name servers than this cluster. The clients of the other name servers
+// would see the old share close, and no new share. Only the numbers are compared, because a server has many names.
+func (t *TopicMove) checkNameServers(b *rocketmq.Broker) {
+	theirs := union(quantity.SplitList(b.Properties["namesrvAddr"]))
+	if len(theirs) > len(t.g.leader.Registrations) {
+		t.refuse("%s has %d name servers (%s), and RaftMQ registers with only %d, so some clients would lose the "+
+			"topic: name all of them in --register-with, or remove unused addresses from the broker's namesrvAddr",
+			b.Name, len(theirs), strings.Join(theirs, ", "), len(t.g.leader.Registrations))
 	}
 }
 

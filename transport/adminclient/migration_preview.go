@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"raftmq/transport/adminclient/rocketmq"
@@ -145,16 +144,14 @@ func (t *TopicMove) effects(rate float64) (list sentences) {
 		routeSkew, math.Ceil(rate*routeSkew.Seconds()))
 	list.add(len(t.closing()) > 0, "Some consumers are idle until the closed queues are hidden.")
 	list.add(len(t.opening()) > 0, "A broadcasting consumer that is offline now can miss messages in the new queues.")
+	list.add(len(t.opening()) > 0, "A consumer that assigns its queues itself must add the new queues.")
 	return list
 }
 
-// Differences says what behaves differently after the move, and where the move cannot keep its usual promises.
+// Differences says what behaves differently after the move.
 func (t *TopicMove) Differences() []string {
 	var list sentences
 	m, own := t.move, t.g.own
-	list.add(m.pause && m.Changes() && len(m.From) > 1 && orderedList(t.routes) == "",
-		"%s close some milliseconds apart. A producer that gets its route just then can reorder keys.",
-		strings.Join(m.From, " and "))
 	for _, broker := range t.closing() {
 		list.add(true, "Consumed messages stay on %s. A consumer cannot rewind to them once they are hidden.", broker)
 	}

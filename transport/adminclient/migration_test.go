@@ -175,7 +175,8 @@ func TestMigrationIsContinuedOrReversedAfterAnyStage(t *testing.T) {
 func TestMigrationPausesAnOrderedTopicOfTwoMasters(t *testing.T) {
 	withSite(t, version4, func(s *site) {
 		s.startHost("broker-b")
-		for _, n := range s.names {
+		for _, n := range s.names { // Every name server needs the list.
+			s.says(s.plan("clicks", here, "pause").moves[0].Refusals, "could not keep the order")
 			n.Take(wire.Request(remoting.RequestPutKVConfig, nil, "key", "clicks", "value", "broker-a:4;broker-b:4"))
 		}
 		s.says(s.plan("clicks", here).moves[0].Refusals, "is ordered, so it moves only with --pause")
@@ -290,6 +291,7 @@ func TestMigrationRefusesAndPreviewsWithoutAChange(t *testing.T) {
 			{"messageDelayLevel", "1s 2s", "--message-delay-level"}, {"maxMessageSize", "5000000", "--max-message-size"},
 			{"timerMaxDelaySec", "9999999", "--timer-max-delay"}, {"aclEnable", "true", "would serve everybody"},
 			{"enableLmq", "true", "light message queues"}, {"brokerPermission", "4", "brokerPermission=4"},
+			{"namesrvAddr", "ns1:9876;ns2:9876;ns3:9876", "RaftMQ registers with only 2"},
 		} {
 			s.host.Change(func(h *hostState) { h.Properties[c[0]] = c[1] })
 			refuses("clicks", here, c[2])

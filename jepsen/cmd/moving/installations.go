@@ -44,6 +44,8 @@ func (s *site) masters() {
 	s.startGoClients("events")
 	s.awaitFlow()
 
+	s.refused("topic move clicks --pause --on "+ownBroker, "could not keep the order")
+	s.forgetNameServer()
 	s.moveWithOrders("clicks events", ownBroker, at(whenShown, s.restartNameServer))
 	_, hasStandby := s.route(s.host.nameServers[0], "clicks").Leader(ownBroker + "-standby")
 	s.expect(hasStandby, "the route of clicks has no standby name")
@@ -59,6 +61,14 @@ func (s *site) moveWithOrders(topics, to string, cues ...cue) {
 	moving.Go(func() { s.run("topic move orders --pause --on " + to) })
 	s.run("topic move "+topics+" --on "+to, cues...)
 	moving.Wait()
+}
+
+// forgetNameServer lets a broker report, for a moment, a name server that --register-with lacks.
+func (s *site) forgetNameServer() {
+	setting := "namesrvAddr=" + strings.Join(s.host.nameServers, ";")
+	s.askMaster("broker-b", remoting.RequestUpdateBrokerConfig, setting+";"+addressAt(9896))
+	s.refused("topic move clicks --on "+ownBroker, "broker-b has 3 name servers")
+	s.askMaster("broker-b", remoting.RequestUpdateBrokerConfig, setting)
 }
 
 func (s *site) restartNameServer() {
