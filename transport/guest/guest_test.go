@@ -217,6 +217,22 @@ func TestTakenNamesAreNeverRegistered(t *testing.T) {
 	})
 }
 
+func TestNameIsYieldedToABrokerThatWasDown(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		s := newSite(t, remoting.Version4_9_4)
+		leader := s.start(0)
+		s.start(1)
+		s.addressesAre("peer-a", "map[0:n0 1:n1]")
+		owner := fakerocketmq.NewBroker(testkit.Listen(s), "peer-a", s.names)
+		defer owner.Close()
+		owner.Change(func(b *fakerocketmq.State) { b.AddTopic("theirs") })
+		time.Sleep(2 * refreshEvery)
+		s.addressesAre("peer-a", "map[0:"+owner.Address()+"]")
+		s.routesAre("theirs", "peer-a=6")
+		s.warns(leader, "the broker name peer-a is already in use")
+	})
+}
+
 func TestCopiesAndDistantMembersDoNotRegister(t *testing.T) {
 	withVersions(t, func(s *site) {
 		s.start(0)

@@ -51,6 +51,7 @@ func newLink(g *Guest, address string) *link {
 	l := &link{g: g, address: address, wake: make(chan struct{}, 1), leaderListed: time.Now()}
 	l.own.nameServer = address
 	l.standby.nameServer = address
+	l.routes.byTopic = map[string]hostRoute{}
 	l.status = api.Registration{NameServer: address, Problem: errNotServing.Error()}
 	return l
 }
@@ -95,6 +96,9 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 			return true, nil
 		}
 		return false, errNotServing
+	}
+	if err := l.yieldName(ctx, brokers); err != nil {
+		return listed, err
 	}
 	if err := l.g.mayRegister(brokers); err != nil {
 		return listed, err

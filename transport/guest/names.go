@@ -117,6 +117,29 @@ func (g *Guest) mayRegister(brokers brokerTable) error {
 	return g.names.remember(g.checkUnused(brokers))
 }
 
+// yieldName ends this node's registrations if a broker of the host has registered under the same broker name. That
+// broker may have been down when this cluster was formed. An unknown address alone may be that of a former member, but
+// only the host's brokers register record.SelfTestTopic.
+func (l *link) yieldName(ctx context.Context, brokers brokerTable) error {
+	others, members := brokers[l.g.cfg.BrokerName], l.g.cfg.Members()
+	others.BrokerAddrs = maps.Clone(others.BrokerAddrs)
+	maps.DeleteFunc(others.BrokerAddrs, func(_ int64, address string) bool { return slices.Contains(members, address) })
+	if len(others.BrokerAddrs) == 0 {
+		return nil
+	}
+	if err := l.readRoute(ctx, brokers, record.SelfTestTopic); err != nil {
+		return err
+	}
+	if !l.routes.get(record.SelfTestTopic).hasGuest {
+		return nil
+	}
+	if !l.own.first.IsZero() {
+		l.own.close()
+		l.standby.close()
+	}
+	return l.g.names.remember(brokerNameTaken(others))
+}
+
 // nameWatch remembers that a name was taken, so that a restart of its owner does not make it free. An owner that
 // vanishes within expiryTime may have been this cluster at former addresses.
 type nameWatch struct {

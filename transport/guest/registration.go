@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -130,6 +131,9 @@ func (r *registration) removeFormerTopics(ctx context.Context, e entry, brokers 
 	var listed remoting.TopicList
 	if err := listed.Decode(resp.Body); err != nil {
 		return err
+	}
+	if slices.Contains(listed.TopicList, record.SelfTestTopic) {
+		return nil // The list has the topics of a broker of the host, which has registered since the last check.
 	}
 	former := slices.DeleteFunc(listed.TopicList, func(topic string) bool {
 		_, registered := e.Topics[topic]
