@@ -78,6 +78,7 @@ func (a *Client) holders(ctx context.Context, topic string) ([]string, error) {
 	case err != nil:
 		return nil, err
 	case hasOnlyNames(p):
+		a.cluster.ReportPartialRoute(ctx, topic)
 		return namesOf(p), nil
 	case len(p.Shares) == 0:
 		return []string{p.From}, nil

@@ -50,8 +50,13 @@ func (e *ResponseError) Error() string {
 // Cluster finds topics and leaders through name servers and caches one connection per
 // address. Safe for concurrent use.
 type Cluster struct {
+	// OnPartialRoute, unless it is nil, is called for each route that lacks a topic's queues on some brokers of
+	// RocketMQ. Set it before the first request.
+	OnPartialRoute func(topic, brokers string)
+
 	nameServers []string
 	several     atomic.Bool
+	isGuest     atomic.Bool
 	id          atomic.Pointer[string] // of the cluster, once a route has named it
 
 	mu      sync.Mutex // guards what follows
@@ -208,14 +213,26 @@ func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Fi
 	if id := resp.GetString(remoting.ClusterIDField); id != "" {
 		c.id.Store(&id)
 	}
+	if brokers := resp.GetString(remoting.AlsoOnField); brokers != "" && c.OnPartialRoute != nil {
+		c.OnPartialRoute(topic, brokers)
+	}
 	var data remoting.TopicRouteData
 	if err := data.Decode(resp.Body); err != nil {
 		return nil, fmt.Errorf("client: route of topic %q: %w", topic, err)
 	}
 	if topic == record.SelfTestTopic {
 		c.several.Store(len(data.BrokerDatas) > 1)
+		c.isGuest.Store(resp.Get(remoting.GuestField) != nil)
 	}
 	return &data, nil
+}
+
+// ReportPartialRoute calls OnPartialRoute for a caller that uses BrokerNames instead of a topic's route. It makes a
+// request only if the cluster registers with RocketMQ's name servers.
+func (c *Cluster) ReportPartialRoute(ctx context.Context, topic string) {
+	if c.OnPartialRoute != nil && c.isGuest.Load() {
+		_, _ = c.Route(ctx, topic) // The caller's own requests show a missing topic or an outage.
+	}
 }
 
 // Several reports whether the cluster had more than one broker group at the last call of BrokerNames or InvokeBroker.

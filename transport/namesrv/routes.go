@@ -110,6 +110,10 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 	if cmd.Get(remoting.OwnToolField) != nil && p.cfg.ClusterID != nil {
 		resp.Set(remoting.ClusterIDField, p.cfg.ClusterID())
 	}
+	if cmd.Get(remoting.OwnToolField) != nil && p.cfg.Guest != nil {
+		resp.Set(remoting.GuestField, "true")
+		resp.Set(remoting.AlsoOnField, strings.Join(p.cfg.Guest.AlsoOn(topic), ", "))
+	}
 	return resp, nil
 }
 

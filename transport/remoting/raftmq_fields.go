@@ -61,6 +61,13 @@ const (
 // same in all broker groups and generations.
 const ClusterIDField = "raftmqCluster"
 
+// A route for one of RaftMQ's own tools has these ext fields while the cluster registers with RocketMQ's name servers.
+const (
+	GuestField = "raftmqGuest"
+	// AlsoOnField names the brokers of RocketMQ that have further queues of the topic.
+	AlsoOnField = "raftmqAlsoOn"
+)
+
 // LevelField is an ext field of GET_TOPIC_CONFIG. If the request has it, the response has it with the feature level of
 // the broker group, and has the topic's StandbyField. RocketMQ and the releases before 0.5 ignore it.
 const LevelField = "raftmqLevel"

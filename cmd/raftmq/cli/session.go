@@ -22,6 +22,8 @@ type Session struct {
 	Cluster *client.Cluster
 	Try     *Attempt
 
+	partial sync.Map // has the topics that warnOfPartialRoute has named
+
 	mu       sync.Mutex // guards what follows
 	errOut   io.Writer
 	progress string    // the line that shows it now; "" for none
@@ -43,7 +45,9 @@ func (f *Flags) Open(cmd *cobra.Command, do func(ctx context.Context, s *Session
 	}
 	ctx, cancel := UntilSignal(cmd)
 	defer cancel()
-	err = do(ctx, &Session{Cluster: cluster, Try: try, errOut: cmd.ErrOrStderr(), good: time.Now()})
+	session := &Session{Cluster: cluster, Try: try, errOut: cmd.ErrOrStderr(), good: time.Now()}
+	cluster.OnPartialRoute = session.warnOfPartialRoute
+	err = do(ctx, session)
 	a := adminclient.New(cluster)
 	return withSimilarName(ctx, a, orNotFound(ctx, cmd, a, err))
 }
@@ -80,6 +84,14 @@ func (s *Session) Warn(text string) {
 func (s *Session) warnLocked(text string) {
 	for line := range strings.SplitSeq(text, "\n") {
 		s.noteLocked("raftmq: " + line)
+	}
+}
+
+// warnOfPartialRoute warns once for each topic.
+func (s *Session) warnOfPartialRoute(topic, brokers string) {
+	if _, warned := s.partial.LoadOrStore(topic, true); !warned {
+		s.Warn(fmt.Sprintf("topic %s also has queues on RocketMQ (%s), and this command covers only RaftMQ's queues; "+
+			"use mqadmin with RocketMQ's name servers for both sides", topic, result.Printable(brokers, false)))
 	}
 }
 

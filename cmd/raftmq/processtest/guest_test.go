@@ -47,7 +47,10 @@ func TestGuestOfRocketMQ(t *testing.T) {
 	c.does("topic move clicks --on a,broker-a --now --json", `"moved": \[\s*"clicks"`)
 	c.send("a", "clicks", "", codeOK)
 	c.send("a", "kept", "", remoting.ResponseTopicNotExist)
-	c.does("topic describe clicks")
+	for _, line := range []string{"topic describe clicks", "consume clicks --max 1", "tail clicks --timeout 1s",
+		"group reset billing --topic clicks --to first --yes"} {
+		c.comesTo(line, `clicks also has queues on RocketMQ \(broker-a\), and this command covers only`)
+	}
 
 	former := c.leader("a")
 	if _, resp := former.route("clicks"); !strings.Contains(resp.Remark, "also has queues on RocketMQ (broker-a)") {
