@@ -61,6 +61,8 @@ func (s *site) takeEvent(line string) {
 		s.ledger.sent(words[1], number(2), number(3), withdrawn)
 	case "failed":
 		s.ledger.failed(failure{words[1], time.Now(), number(3), words[4]})
+	case "slow":
+		s.ledger.slow(words[1])
 	case "got":
 		s.ledger.got(words[1], number(2), time.Duration(number(3))*time.Millisecond)
 	}

@@ -33,6 +33,8 @@ type ledger struct {
 	groups   map[string]*reader
 	failures []failure
 	excuses  []excuse
+	// slowSends have succeeded, but would have failed with the default timeout of a client.
+	slowSends []failure
 }
 
 // reader is a consumer group.
@@ -109,6 +111,12 @@ func (l *ledger) failed(f failure) {
 	l.failures = append(l.failures, f)
 }
 
+func (l *ledger) slow(topic string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.slowSends = append(l.slowSends, failure{topic: topic, at: time.Now()})
+}
+
 func (l *ledger) got(group string, number int, late time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -167,6 +175,7 @@ func (l *ledger) begin() error {
 	}
 	l.began = time.Now()
 	l.failures = nil
+	l.slowSends = nil
 	for topic, outcomes := range l.topics {
 		l.first[topic] = len(outcomes)
 	}
@@ -217,6 +226,25 @@ func (l *ledger) isComplete() bool {
 	return true
 }
 
+// totalLocked counts the acknowledged messages since begin.
+func (l *ledger) totalLocked() (total int, perSecond float64) {
+	for topic, outcomes := range l.topics {
+		for _, o := range outcomes[l.first[topic]:] {
+			if o == acknowledged {
+				total++
+			}
+		}
+	}
+	return total, float64(total) / l.lastSent.Sub(l.began).Seconds()
+}
+
+func (l *ledger) rate() float64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, perSecond := l.totalLocked()
+	return perSecond
+}
+
 func (e excuse) covers(f failure) bool {
 	applies := e.topics == f.topic || e.topics == allTopics || e.topics == movedTopics && f.topic != keptTopic
 	return applies && !f.at.Before(e.from) && (e.to.IsZero() || f.at.Before(e.to))
@@ -229,11 +257,9 @@ func (l *ledger) verdict() (figures string, faults []string) {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "CONSUMER GROUP\tACKNOWLEDGED\tLOST\tDUPLICATES\tLONGEST DELAY")
-	sent := map[string]int{}
 	for _, group := range slices.Sorted(maps.Keys(l.groups)) {
 		r := l.groups[group]
 		t := l.tallyLocked(r)
-		sent[r.topic] = max(sent[r.topic], t.acknowledged)
 		fmt.Fprintf(table, "%s\t%d\t%d\t%d\t%.0f s\n", group, t.acknowledged, len(t.lost), t.duplicates,
 			r.longest.Seconds())
 		for what, numbers := range map[string][]int{"lost": t.lost, "rolled back": t.undue, "overtaken": t.overtaken} {
@@ -244,13 +270,14 @@ func (l *ledger) verdict() (figures string, faults []string) {
 		}
 	}
 	_ = table.Flush() // It writes to memory.
-	total := 0
-	for _, n := range sent {
-		total += n
+	total, rate := l.totalLocked()
+	excused, unexcused := l.sortLocked(l.failures)
+	fmt.Fprintf(&text, "%d messages, %.0f a second; failed in pauses and after faults: %v", total, rate, excused)
+	_, slow := l.sortLocked(l.slowSends)
+	for topic, list := range slow {
+		fmt.Fprintf(&text, "\n%d sends to %s took longer than a client's default timeout without a fault, first at %s",
+			len(list), topic, list[0].at.Format(time.TimeOnly))
 	}
-	excused, unexcused := l.sortFailuresLocked()
-	fmt.Fprintf(&text, "%d messages, %.0f a second; failed in pauses and after faults: %v", total,
-		float64(total)/l.lastSent.Sub(l.began).Seconds(), excused)
 	for topic, list := range unexcused {
 		faults = append(faults, fmt.Sprintf("%d sends to %s have failed without a fault or a pause, from %s to %s: %s",
 			len(list), topic, list[0].at.Format(time.TimeOnly), list[len(list)-1].at.Format(time.TimeOnly),
@@ -259,10 +286,10 @@ func (l *ledger) verdict() (figures string, faults []string) {
 	return text.String(), faults
 }
 
-// sortFailuresLocked divides the failed sends of each topic.
-func (l *ledger) sortFailuresLocked() (excused map[string]int, unexcused map[string][]failure) {
+// sortLocked divides some failed or slow sends of each topic.
+func (l *ledger) sortLocked(sends []failure) (excused map[string]int, unexcused map[string][]failure) {
 	excused, unexcused = map[string]int{}, map[string][]failure{}
-	for _, f := range l.failures {
+	for _, f := range sends {
 		if slices.ContainsFunc(l.excuses, func(e excuse) bool { return e.covers(f) }) {
 			excused[f.topic] += f.count
 		} else {

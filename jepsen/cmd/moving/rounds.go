@@ -9,6 +9,9 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// leastRate is how many messages a second must be acknowledged, on average over all rounds.
+const leastRate = 1000
+
 // fault is what happens during a move: the leader or the commands are killed when the commands print a text.
 type fault struct{ killLeader, killCommands string }
 
@@ -41,9 +44,11 @@ func (s *site) rounds() {
 	}
 	checkReturned()
 	s.run("topic move")
+	rate := s.ledger.rate()
+	s.expect(rate >= leastRate, "only %.0f messages a second were acknowledged; this part needs an idle machine", rate)
 }
 
-// startFullLoad starts clients of every kind, which send a little over 1,000 messages a second.
+// startFullLoad starts clients of every kind, which send more than leastRate, because faults fail some sends.
 func (s *site) startFullLoad() {
 	if s.isVersion5() {
 		s.startProxy()
@@ -62,7 +67,7 @@ func (s *site) startFullLoad() {
 	s.consume("orderly", "orders", "first", "third")
 	s.consume("concurrent", "reminders", "third")
 	s.consume("concurrent", "payments", "third")
-	s.produce("batch", "bulk", 1000)
+	s.produce("batch", "bulk", leastRate+leastRate/10)
 	s.produce("keyed", "orders", 10)
 	s.produce("delay", "reminders", 2)
 	s.produce("transaction", "payments", 3)

@@ -33,6 +33,7 @@ import org.apache.rocketmq.remoting.RPCHook;
 public final class Applications {
     /** The machine is shared by all servers and clients, so the default of 3 s would measure its load. */
     static final int SEND_TIMEOUT = 20_000;
+    static final int DEFAULT_SEND_TIMEOUT = 3_000;
     static final int BATCH = 100;
     static final int KEYS = 16;
     static final boolean TRACE = Boolean.getBoolean("trace");
@@ -137,7 +138,12 @@ public final class Applications {
                 LockSupport.parkNanos(due - System.nanoTime());
                 int number = next.getAndAdd(count);
                 try {
+                    long began = millis();
                     sender.send(number);
+                    if (millis() - began > DEFAULT_SEND_TIMEOUT) {
+                        events.println("slow " + topic);
+                        events.flush();
+                    }
                     boolean withdrawn = kind.endsWith("transaction") && rollsBack(number);
                     events.println((withdrawn ? "withdrawn " : "sent ") + topic + " " + number + " " + count);
                 } catch (Exception e) {
