@@ -218,8 +218,7 @@ func TestTakenNamesAreNeverRegistered(t *testing.T) {
 }
 
 func TestNameIsYieldedToABrokerThatWasDown(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		s := newSite(t, remoting.Version4_9_4)
+	withVersions(t, func(s *site) {
 		leader := s.start(0)
 		s.start(1)
 		s.addressesAre("peer-a", "map[0:n0 1:n1]")
@@ -268,7 +267,7 @@ func TestRoutesFollowTheLeader(t *testing.T) {
 		for range 10 {
 			s.addressesAre("peer-a", "map[0:n1]")
 		}
-		late := remoting.BrokerRegistration{ClusterName: "PeerCluster", BrokerName: "peer-a", Address: "n0", Term: 1}
+		late := former.ownEntry(Role{Term: 1}, offer{})
 		s.names.Take(late.Request(0, 0))
 		s.addressesAre("peer-a", "map[0:n1]")
 		former.role.Store(&Role{BrokerID: 2, Term: 2, HasLeader: true})
@@ -289,7 +288,7 @@ func TestRestartedNameServerGetsNoHalfRoute(t *testing.T) {
 		s.routesAre("clicks", "broker-a=6 peer-a=4")
 		s.names.SetDown(true)
 		time.Sleep(2 * checkEvery)
-		s.warns(n, s.names.Address()+" fails")
+		s.warns(n, s.names.Address()+" fails: "+errClosed.Error())
 		if page := string(n.AppendMetrics(nil)); !strings.HasSuffix(page, s.names.Address()+"\"} 1\n") {
 			s.Errorf("the metrics are\n%s", page)
 		}

@@ -3,11 +3,13 @@ package guest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -28,6 +30,8 @@ var (
 	errNotServing = errors.New("this node does not serve clients yet")
 	errEmpty      = errors.New("the name server lists no broker yet, so this node waits up to " +
 		returnTime.String() + " for RocketMQ's brokers")
+	errClosed = errors.New("the name server has closed the connection: check that it runs, and set " +
+		"--register-tls-ca if it requires TLS")
 	errNoLeader = errors.New("the name server lists no leader of this cluster: give all nodes the same " +
 		"--register-with, and check that the leader reaches the name server")
 )
@@ -86,8 +90,11 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 		return false, nil
 	}
 	brokers, err := l.own.brokers(ctx)
+	if errors.Is(err, client.ErrConnClosed) { // Its text has the local port, so each attempt would be logged.
+		return false, errClosed
+	}
 	if err != nil {
-		return false, err
+		return false, fmt.Errorf("%w; check that the name server runs, and that this node can reach it", err)
 	}
 	cfg := &l.g.cfg
 	listed = hasAddress(brokers[cfg.BrokerName], cfg.Address)

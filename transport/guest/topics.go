@@ -98,6 +98,10 @@ func groupsOf(topic string) (groups []string) {
 	return groups
 }
 
+// termBase makes the state versions of this cluster negative. RocketMQ 5 prefers the higher state version, so a newer
+// leader replaces a former leader, but never a master of the host that has the same names.
+const termBase = -1 << 40
+
 // ownEntry has topics only for the leader. Followers register so that the shares stay in the routes during an election.
 func (g *Guest) ownEntry(role Role, o offer) entry {
 	e := entry{untouched: o.withheld}
@@ -106,7 +110,7 @@ func (g *Guest) ownEntry(role Role, o offer) entry {
 		BrokerName:  g.cfg.BrokerName,
 		Address:     g.cfg.Address,
 		BrokerID:    role.BrokerID,
-		Term:        int64(role.Term),
+		Term:        termBase + int64(role.Term),
 	}
 	if role.BrokerID == 0 {
 		e.Topics = o.topics

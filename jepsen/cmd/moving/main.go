@@ -23,6 +23,7 @@ const patience = 6 * time.Minute
 
 var parts = map[string]func(*site){
 	"fakes":   (*site).fakes,
+	"names":   (*site).names,
 	"guide":   (*site).guide,
 	"masters": (*site).masters,
 	"dledger": (*site).dledger,

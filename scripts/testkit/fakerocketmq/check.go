@@ -123,7 +123,7 @@ func (c *checker) register(conn int, r remoting.BrokerRegistration, dataVersion 
 }
 
 func (c *checker) checkRegistrations() {
-	leader := remoting.BrokerRegistration{BrokerName: "guest", Term: 2}
+	leader := remoting.BrokerRegistration{BrokerName: "guest", Term: -1}
 	master := func() any {
 		address, _ := c.route("u").Leader("guest")
 		return address
@@ -140,9 +140,9 @@ func (c *checker) checkRegistrations() {
 	c.ask(asking, remoting.RequestPutKVConfig, "namespace ORDER_TOPIC_CONFIG key v value guest:0")
 	c.wantRoute("a route has the ordered list", "v", "guest=6 guest:0")
 
-	c.register(secondNode, remoting.BrokerRegistration{BrokerName: "guest", Term: 1}, 1, 6, "u", "v")
+	c.register(secondNode, remoting.BrokerRegistration{BrokerName: "guest", Term: -2}, 1, 6, "u", "v")
 	c.want("only RocketMQ 4 believes a former leader", c.byVersion("127.0.0.1:2", "127.0.0.1:1"), master)
-	c.register(secondNode, remoting.BrokerRegistration{BrokerName: "guest", Term: 2, BrokerID: 2}, 2, 0)
+	c.register(secondNode, remoting.BrokerRegistration{BrokerName: "guest", Term: -1, BrokerID: 2}, 2, 0)
 	c.register(firstNode, leader, 3, 6, "u", "v")
 	_ = c.conns[firstNode].Close()
 	c.want("an address goes with its connection", "", master)

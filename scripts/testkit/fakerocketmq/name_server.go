@@ -144,7 +144,7 @@ func (n *NameServer) register(conn net.Conn, cmd *remoting.Command) (code int32)
 	maps.DeleteFunc(addresses, func(other int64, a string) bool { return a == address && other != id })
 	now, former := liveAddress{conn, fmt.Sprint(v.Counter, v.Timestamp), *v.StateVersion}, addresses[id]
 	switch {
-	case n.isVersion5() && former != address && n.live[former].term > now.term:
+	case n.isVersion5() && former != "" && former != address && n.live[former].term > now.term:
 		return remoting.ResponseSuccess
 	case n.isVersion5() && former == "" && len(body.Topics.TopicConfigTable) == 1:
 		return remoting.ResponseSystemError
