@@ -105,7 +105,7 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 		return false, errNotServing
 	}
 	if err := l.yieldName(ctx, brokers); err != nil {
-		return listed, err
+		return false, err
 	}
 	if err := l.g.mayRegister(brokers); err != nil {
 		return listed, err
