@@ -208,3 +208,8 @@ func orderChange(topic string, queues map[string]int) *remoting.Command {
 	cmd.Set("key", topic)
 	return cmd
 }
+
+// BrokerNames returns the names of the cluster's broker groups.
+func (a *Client) BrokerNames(ctx context.Context) ([]string, error) {
+	return a.cluster.BrokerNames(ctx)
+}

@@ -55,8 +55,8 @@ func (s *session) fitCommand(command *pb.TelemetryCommand) {
 func (c *call) tooLarge(t *take, m *pb.Message) error {
 	id := m.SystemProperties.MessageId
 	if ok, suppressed := c.server.logs.tooLarge.Allow(time.Now()); ok {
-		c.server.logger.Warn("a message is too large for the SDK of its consumer, and comes again after its invisible "+
-			"time", "topic", t.Topic, "group", t.Group, "message-id", id, "client", c.session.clientID,
+		c.server.logger.Warn("a message is too large for the SDK of its consumer, and is redelivered after its "+
+			"invisible time", "topic", t.Topic, "group", t.Group, "message-id", id, "client", c.session.clientID,
 			"suppressed", suppressed)
 	}
 	return fail(pb.Code_MESSAGE_BODY_TOO_LARGE, "message %s does not fit the %d MiB that this SDK can receive: "+

@@ -60,7 +60,8 @@ func Silence(err error) (reason, cure string) {
 		return "connection refused", other
 	case errors.Is(err, context.DeadlineExceeded) && errors.Is(err, client.ErrNoAnswer):
 		return "connected, but no reply in time",
-			"look at the node's log, and check that this is its client port, 9876 by default"
+			"look at the node's log, and check that this is its client port, 9876 by default; if it is a " +
+				"gateway, it may be waiting for a leader: run raftmq cluster status with the nodes' addresses"
 	case errors.Is(err, client.ErrConnClosed):
 		return "it closed the connection", "check that this is the node's client port, 9876 by default; " +
 			"if the cluster requires TLS, use --tls-ca"

@@ -29,9 +29,9 @@ func newACLImportCommand() *cobra.Command {
 one file or two. Each user gets its secret key and permissions. A user that exists loses all other
 permissions. All users are checked before the first is imported.
 
-No user gets more than it had on RocketMQ. Each entry that means something else than it seems to,
-such as a pattern in a plain_acl.yml, is named, and so are addresses that bypassed access control:
-they are not taken over.`,
+No user gets more permissions than it had on RocketMQ. The command prints a note for each entry whose
+meaning may surprise you, such as a pattern in a plain_acl.yml. It also lists the addresses that
+bypassed access control, and does not import them.`,
 		Example: `  raftmq acl import /opt/rocketmq/conf/plain_acl.yml
   raftmq acl import users.txt acls.txt`,
 		Args: cobra.MinimumNArgs(1),
@@ -78,7 +78,7 @@ func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) er
 	for i, a := range file.Accounts {
 		if _, err := manage(flags, cmd, "import "+a.AccessKey, remoting.RequestUpdateAndCreateACLConfig, nil,
 			a.Fields()...); err != nil {
-			return fmt.Errorf("%w; the %d accounts before it were imported, and the command can be repeated", err, i)
+			return importStopped(err, i)
 		}
 	}
 	others := []string{}
@@ -88,6 +88,11 @@ func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) er
 		}
 	}
 	return reportImport(cmd.OutOrStdout(), len(file.Accounts), file.Notes, others)
+}
+
+// importStopped adds to an error how far the import has come.
+func importStopped(err error, imported int) error {
+	return fmt.Errorf("%w; the command has imported %s, and can be repeated", err, result.Counted(imported, "user"))
 }
 
 func wouldLockOut(self string) error {
@@ -108,6 +113,6 @@ func reportImport(out io.Writer, imported int, notes, others []string) error {
 		"notes":      append([]string{}, notes...),
 		"otherUsers": others,
 	})
-	_, err := fmt.Fprintf(out, "%d users were imported\n", imported)
+	_, err := fmt.Fprintf(out, "%s imported\n", result.Counted(imported, "user"))
 	return err
 }

@@ -38,7 +38,7 @@ func importPolicies(cmd *cobra.Command, flags *cli.Flags, files []policies.File)
 	for i, u := range users {
 		at := slices.Index(others, u.Username)
 		if err := importUser(cmd, flags, u, at >= 0); err != nil {
-			return fmt.Errorf("%w; the %d users before it were imported, and the command can be repeated", err, i)
+			return importStopped(err, i)
 		} else if at >= 0 {
 			others = slices.Delete(others, at, at+1)
 		}

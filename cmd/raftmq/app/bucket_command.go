@@ -19,11 +19,11 @@ func newBucketCommand() *cobra.Command {
 	loader := newLoader()
 	check := &cobra.Command{
 		Use:   "check [PLACE]",
-		Short: "Try whether backups can be kept in a bucket or a folder",
+		Short: "Test whether backups can be kept in a bucket or a folder",
 		Long: `Lists the place, writes an object of 16 MiB, reads it whole and in part, and deletes it. It names what
 is wrong with the endpoint, the keys or their rights, and touches no backup. It needs no cluster.
 It warns of lifecycle rules that would expire or archive the backup, and of versioning that would
-keep deleted objects for ever.
+keep deleted objects forever.
 
 The command takes the server's flags, environment and configuration file. PLACE is s3://NAME/PREFIX
 or a folder; the default is --bucket.`,
@@ -47,7 +47,7 @@ or a folder; the default is --bucket.`,
 		},
 	}
 	loader.Register(check)
-	return cli.Parent(&cobra.Command{Use: "bucket", Short: "Try the object store for backups"}, result.Flag(check))
+	return cli.Parent(&cobra.Command{Use: "bucket", Short: "Test the object store for backups"}, result.Flag(check))
 }
 
 // bucketRefused reports whether a setting that is needed to reach a place could not be read. A command that makes no

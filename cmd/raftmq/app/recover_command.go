@@ -59,7 +59,7 @@ cluster then knows that consumers may hold offsets of lost messages, and moves t
 	cmd.Flags().String("raft-log-store", "", "has no effect: the type of the Raft log `store` is read from the folder")
 	cmd.Flags().BoolVar(&rolledBack, "rolled-back", false,
 		"the folder was put back to an earlier copy: recover it even if the node is the only member")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do it")
+	cmd.Flags().BoolVar(&yes, "yes", false, "recover the node, instead of only printing what would change")
 	return result.Flag(cmd)
 }
 

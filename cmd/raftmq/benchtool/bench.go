@@ -98,7 +98,7 @@ func (o *benchOptions) register(fs *pflag.FlagSet) {
 	fs.StringVar(&o.topic, "topic", "raftmq-bench", "`topic` to send to or read")
 	fs.BoolVar(&o.create, "create", false, "create the topic first if it does not exist, or change it to --queues")
 	fs.IntVar(&o.queues, "queues", 0, "`number` of queues to use (default all; a topic that --create creates has 8)")
-	setting.SizeVar(fs, &o.size, "size", setting.KiB, "body of a message, `size`")
+	setting.SizeVar(fs, &o.size, "size", setting.KiB, "`size` of a message body")
 	fs.StringVar(&o.body, "body", payload.Random,
 		"`kind` of body: random, which cannot be compressed, or json, the orders of a shop; all bodies differ")
 	fs.IntVar(&o.connections, "connections", 4, "`number` of connections that send")

@@ -20,8 +20,8 @@ func (t *TLS) Register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&t.authorities, "tls-ca", "",
 		"connect with TLS to nodes whose certificate authority (CA) is in this PEM `file`")
 	cmd.Flags().StringVar(&t.certificate, "tls-cert", "",
-		"PEM `file` with a client certificate, where the nodes want one")
-	cmd.Flags().StringVar(&t.key, "tls-key", "", "PEM `file` with its private key")
+		"PEM `file` with a client certificate, for nodes that require mutual TLS")
+	cmd.Flags().StringVar(&t.key, "tls-key", "", "PEM `file` with the private key of --tls-cert")
 }
 
 // Use has the command's connections use TLS if the flag is given. It changes the command's context.

@@ -48,7 +48,7 @@ With --nodes, only the broker groups of those nodes need a leader.`,
 			}
 			result.Set(out, result.Fields{"ready": missing == "", "waitingFor": missing})
 			if missing == "" {
-				return result.Wrote(fmt.Fprintf(out, "%s with all that the leader has, after %v\n", waitedFor(want),
+				return result.Wrote(fmt.Fprintf(out, "%s caught up, after %v\n", waitedFor(want),
 					time.Since(began).Round(100*time.Millisecond)))
 			}
 			select {
@@ -70,11 +70,11 @@ With --nodes, only the broker groups of those nodes need a leader.`,
 func waitedFor(want []string) string {
 	switch len(want) {
 	case 0:
-		return "all nodes serve"
+		return "all nodes serve and have"
 	case 1:
-		return want[0] + " serves"
+		return want[0] + " serves and has"
 	}
-	return strings.Join(want, ", ") + " serve"
+	return strings.Join(want, ", ") + " serve and have"
 }
 
 // notReady says what is missing for all nodes to be well, "" when nothing is.

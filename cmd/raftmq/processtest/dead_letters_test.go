@@ -61,6 +61,9 @@ func TestChosenDeadLetters(t *testing.T) {
 	s.refused("", "dlq discard billing", "say which dead letters")
 	s.refused("", "dlq discard billing --id=", "needs a value")
 	s.refused("", "dlq discard billing --offset 5-3", "ascending ranges")
+	for _, verb := range []string{"show", "export", "resend", "discard"} {
+		s.refused("", "dlq "+verb+" billing --broker-group nope", "the cluster has no such broker group")
+	}
 	s.refused("", "dlq discard billing --id "+letters[0].ID+",C0FFEE", `no such message among the selected`)
 	s.run("", "dlq discard billing --all --dry-run", "10 dead letters of billing would be discarded")
 	s.run("", "dlq discard billing --to 1h", "0 dead letters")

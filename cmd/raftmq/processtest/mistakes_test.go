@@ -62,7 +62,8 @@ var conflictingFlags = map[string]string{"acl set --deny": "--topic=orders"}
 // freeInput matches "COMMAND INPUT" for which no value is a mistake.
 var freeInput = anyOf(
 	// These are filters, which may match nothing, and things that a command waits for.
-	` --(key|tag|text|client)$`, `^dlq .* --(id|topic|broker-group)$`, `^(store dump|transaction list) --topic$`,
+	` --(key|tag|text|client)$`, `^dlq .* --(id|topic)$`, `^(store dump|transaction list) --topic$`,
+	`^dlq discard --broker-group$`, // It contradicts --all here. TestChosenDeadLetters tries the flag alone.
 	`^acl (list USER|.* --(topic|group))$`, `^cluster wait --(nodes|broker-group)$`,
 	// These name something new, or something that may be gone already.
 	` --(out|output)$`, `^(context add|user delete) NAME$`,

@@ -183,6 +183,12 @@ func TestManualOfANewCluster(t *testing.T) {
 	m.follow(secrets[0], send("before.yml", "orders"), send("orders-app.yml", "orders"), secrets[1])
 	m.fails(send("before.yml", "orders"), "no user orders-app with this secret key")
 
+	m.run("raftmq cluster wait")
+	compare := "raftmq store compare " + m.machine(1) + "/data --no-keys --broker 10.0.0.1:9876 --timeout 3m " +
+		"--tls-ca security/ca.pem"
+	m.fails(compare, "name an administrator with --credentials")
+	m.run(compare + " --credentials security/tools.yml")
+
 	m.run(`cp -r ./security/n2 stolen; raftmq security keys list | grep -o '[0-9a-f]\{8\}' >stolen/ids`)
 	m.follow(m.blocks("operations/key-rotation.md", "After a folder was stolen")...)
 	m.run(send("orders-app.yml", "orders"))

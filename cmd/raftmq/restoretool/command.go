@@ -87,7 +87,7 @@ func NewCommand() *cobra.Command {
 			return err
 		})
 	}
-	flags.Register(cmd, time.Minute, "how long to keep trying while the cluster takes no messages; 0 for ever")
+	flags.Register(cmd, time.Minute, "how long to retry while the cluster refuses messages; 0 means no limit")
 	fs := cmd.Flags()
 	fs.StringVar(&o.into, "into", "", "the `topic` that gets the copies (default the same name)")
 	fs.StringVar(&from, "from", "", "copy from this `time` on: 2h (ago), 18:30 or 2027-03-01T08:00:00Z; it may be "+

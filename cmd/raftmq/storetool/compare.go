@@ -28,6 +28,7 @@ type compareOptions struct {
 	noKeys  bool
 	timeout time.Duration
 	tls     cli.TLS
+	user    cli.Credentials
 }
 
 func newStoreCompareCommand() *cobra.Command {
@@ -39,6 +40,9 @@ func newStoreCompareCommand() *cobra.Command {
 compares the bytes. It also compares the range of each queue. The broker may be RocketMQ or RaftMQ,
 running on a copy of the folder or on an import of it. Additional messages on the broker do not
 count as a difference.
+
+For a secured broker, give --tls-ca, and --credentials with an administrator. The command takes these
+flags neither from the environment nor from a context, because the broker may be of another cluster.
 
 The exit status is 0 if the broker serves everything, 1 if something differs, and 2 if the folder or
 the broker cannot be read.`,
@@ -58,6 +62,9 @@ the broker cannot be read.`,
 			if err := o.tls.Use(cmd); err != nil {
 				return unreadable(err)
 			}
+			if err := o.user.Use(cmd); err != nil {
+				return unreadable(err)
+			}
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
 			c, err := dialBroker(ctx, o.broker, o.timeout)
@@ -72,6 +79,7 @@ the broker cannot be read.`,
 	}
 	o.register(cmd)
 	o.tls.Register(cmd)
+	o.user.Register(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&o.broker, "broker", "", "the broker's `address` for clients (required)")
 	fs.Int64Var(&o.every, "every", 1, "look up only every `n`-th record by id and key; queues are always "+
@@ -172,6 +180,9 @@ func (p *comparison) record(ctx context.Context, r *inspect.Record) error {
 	resp, err := p.invoke(ctx, cmd)
 	if err != nil {
 		return err
+	}
+	if resp.Code == remoting.ResponseNoPermission {
+		return fmt.Errorf("%s: %s; name an administrator with --credentials", p.o.broker, resp.Remark)
 	}
 	p.byID++
 	if resp.Code != remoting.ResponseSuccess || !sameRecord(resp.Body, r) {

@@ -75,6 +75,9 @@ shows a whole message.`,
 		if err != nil {
 			return nil, err
 		}
+		if err := o.checkBrokerGroup(ctx, a); err != nil {
+			return nil, err
+		}
 		search.Newest = int64(most)
 		found := []adminclient.DeadLetter{}
 		err = a.DeadLetters().Read(ctx, args[0], search, func(d adminclient.DeadLetter) error {
@@ -107,12 +110,15 @@ func writeDeadLetters(out io.Writer, found []adminclient.DeadLetter) error {
 	return w.Flush()
 }
 
-// reachDeadLetters makes sure that the cluster answers and has the group.
-func reachDeadLetters(
+// reachDeadLetters makes sure that the cluster responds, and has the consumer group and the selected broker group.
+func (o *selectionFlags) reachDeadLetters(
 	ctx context.Context, s *cli.Session, group string, timeout time.Duration,
 ) (*adminclient.Client, error) {
 	a := adminclient.New(s.Cluster)
 	return a, s.Begin(ctx, timeout, func(ctx context.Context) error {
+		if err := o.checkBrokerGroup(ctx, a); err != nil {
+			return err
+		}
 		_, _, err := a.DeadLetters().Queues(ctx, group)
 		return err
 	})
@@ -136,7 +142,7 @@ lines.`,
 				return err
 			}
 			return flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
-				a, err := reachDeadLetters(ctx, s, args[0], flags.Timeout)
+				a, err := o.reachDeadLetters(ctx, s, args[0], flags.Timeout)
 				if err != nil {
 					return err
 				}

@@ -1,6 +1,7 @@
 package tool
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -73,6 +74,19 @@ func (o *selectionFlags) read(cmd *cobra.Command, now time.Time) (err error) {
 	}
 	o.From, o.To, err = parsePeriod(o.from, o.to, now)
 	return err
+}
+
+// checkBrokerGroup returns an error if --broker-group names a broker group that the cluster does not have.
+func (o *selectionFlags) checkBrokerGroup(ctx context.Context, a *adminclient.Client) error {
+	if o.Broker == "" {
+		return nil
+	}
+	names, err := a.BrokerNames(ctx)
+	if err != nil || slices.Contains(names, o.Broker) {
+		return err
+	}
+	return setting.FlagError("broker-group", o.Broker,
+		"the cluster has no such broker group; allowed: "+strings.Join(names, ", "))
 }
 
 // parseStretch reads an offset, or the first and the last one with a hyphen between them.

@@ -139,7 +139,7 @@ func (o *settleOptions) run(cmd *cobra.Command, group string) error {
 
 func (o *settleOptions) choose(cmd *cobra.Command, group string) (chosen *adminclient.Chosen, err error) {
 	err = o.flags.Open(cmd, func(ctx context.Context, s *cli.Session) error {
-		a, err := reachDeadLetters(ctx, s, group, o.flags.Timeout)
+		a, err := o.reachDeadLetters(ctx, s, group, o.flags.Timeout)
 		if err != nil {
 			return err
 		}

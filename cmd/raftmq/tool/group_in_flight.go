@@ -30,8 +30,8 @@ func newGroupInFlightCommand() *cobra.Command {
 		Short: "List the in-flight messages of a consumer group",
 		Long: `Lists the in-flight messages of a consumer group that pops or consumes over gRPC, the oldest first.
 CLIENT has the message until DEADLINE, or has failed it. BEHIND counts the later messages of its
-message group, which wait for it. Of a queue that is pulled in order, the list has the message at
-which it stands.`,
+message group, which wait for it. For an orderly consumer that pulls, the list has the first
+unfinished message of each queue.`,
 		Example: "  raftmq group in-flight billing --max 5",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.InFlightPage, error) {
@@ -88,8 +88,8 @@ func newGroupReleaseCommand() *cobra.Command {
 		Use:   "release GROUP",
 		Short: "Take messages from their consumer, so that they are redelivered now",
 		Long: `Ends the invisible time of a popped message, or of all that a client has. They are redelivered, to
-any consumer, and use no attempt. So do the later messages of their message groups that were
-delivered with them. The consumer is not stopped, but its acknowledgement is too late.`,
+any consumer, and use no attempt. Later messages of the same message group are released too, if they
+were delivered together. The consumer is not stopped, but its acknowledgement no longer counts.`,
 		Example: `  raftmq group release billing --id 7F00000100002A9F00000000000004D2
   raftmq group release billing --client worker-3@4711@0@h2k9`,
 		Args: groupArgument,

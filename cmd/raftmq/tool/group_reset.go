@@ -165,7 +165,7 @@ func writeReset(out io.Writer, r *adminclient.Reset) error {
 	}
 	if slices.ContainsFunc(r.Queues, adminclient.ResetQueue.Uneven) {
 		skipped, repeated, _ := r.Effects()
-		fmt.Fprintf(out, "messages skipped: %d; finished messages that come again: %d\n", skipped, repeated)
+		fmt.Fprintf(out, "messages skipped: %d; finished messages that are redelivered: %d\n", skipped, repeated)
 	}
 	text := fmt.Sprintf("reset of %s: its new offsets are stored", r.Group)
 	switch {

@@ -24,7 +24,7 @@ func newQuotaCommand() *cobra.Command {
 		Use:   "quota",
 		Short: "Limit what topics store, how fast they are sent to, and their queues",
 		Long: `A quota is named after a topic, or after a prefix that ends in *. The topics of a prefix share the
-quota, and every quota that matches a topic holds.`,
+quota, and every quota that matches a topic applies.`,
 	}, newQuotaListCommand(), newQuotaSetCommand(), newQuotaDeleteCommand())
 }
 
@@ -94,7 +94,8 @@ func newQuotaSetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Create or change a quota",
-		Long: `Sets the limits that are given and keeps the others; 0 removes a limit. Only administrators may.
+		Long: `Sets the limits that are given and keeps the others; 0 removes a limit. With access control, the
+command needs an administrator.
 
 Stored bytes are what the topics take in the commit log, with their timer messages, half messages,
 retries and dead letters, until retention deletes their segment. At that limit producers are refused.
@@ -142,7 +143,7 @@ func newQuotaDeleteCommand() *cobra.Command {
 	return completing(cli.Asks(&cobra.Command{
 		Use:     "delete NAME",
 		Short:   "Delete a quota",
-		Long:    "Deletes a quota. Its topics and their messages stay. Only administrators may.",
+		Long:    "Deletes a quota. Its topics and their messages stay. With access control, it needs an administrator.",
 		Example: "  raftmq quota delete 'logs_*'",
 		Args:    quotaArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (result.Fields, error) {
