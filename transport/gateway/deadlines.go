@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftmq/fsm/phrase"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -20,6 +21,8 @@ const (
 	// longPatience is how long polls, settlements and one-way sends wait for a leader. Java waits 10 s longer than its
 	// poll lasts.
 	longPatience = 9 * time.Second
+	// statusPatience is short, because commands ask for the status to learn why their other requests wait.
+	statusPatience = 500 * time.Millisecond
 	// maxPollAge is when stock clients have given a poll up.
 	maxPollAge = 30 * time.Second
 	// lastRequests is for how long a request is still delivered after its arrival if its client has left. Go's client
@@ -34,6 +37,8 @@ func (g *Gateway) patience(r *request) time.Duration {
 		return longPatience
 	case r.kind == send:
 		return g.cfg.ClientTimeout - responseMargin
+	case r.code == api.GetStatus.Code:
+		return statusPatience
 	case r.kind == memberList:
 		return DefaultClientTimeout - 5*responseMargin
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,6 +14,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport"
+	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
@@ -344,5 +346,19 @@ func TestReplyRightAfterAnElection(t *testing.T) {
 		time.Sleep(moment)
 		register("slow")
 		wire.Want(t, response(), remoting.ResponseSuccess)
+	})
+}
+
+func TestCommandsLearnWhyTheyWait(t *testing.T) {
+	onSite(t, withIndex, func(t *testing.T, s *site) {
+		tool := s.client()
+		must(s.a.server.Shutdown(t.Context()))
+		s.elect(nil)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		resp, err := tool.Invoke(ctx, wire.Request(api.GetStatus.Code, nil))
+		if err != nil || !strings.Contains(resp.Remark, "has no leader") {
+			t.Errorf("%v, %v", resp, err)
+		}
 	})
 }

@@ -133,7 +133,7 @@ func SilentText(n Node, led bool) string {
 	case n.gone:
 		return fmt.Sprintf("%s: no answer at %s (%s): it is no longer a member; leave its address out of "+
 			"--name-servers\n", n.NodeID, n.Address, reason)
-	case failsTLS(n):
+	case failsTLS(n), isForbidden(n.Cause):
 		return fmt.Sprintf("%s: no answer at %s (%s): %s\n", n.NodeID, n.Address, reason, cure)
 	case !led:
 		return fmt.Sprintf("%s: no answer at %s (%s): start it\n", n.NodeID, n.Address, reason)

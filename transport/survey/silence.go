@@ -43,6 +43,8 @@ func Silence(err error) (reason, cure string) {
 	switch {
 	case isForbidden(err) && errors.As(err, &refused):
 		return refused.Error(), "name a user with the required permission: --credentials FILE"
+	case WaitsForLeader(err) && errors.As(err, &refused):
+		return refused.Remark, "run raftmq cluster status with the addresses of the nodes"
 	case expired(err):
 		return "its certificate has expired or is not valid yet", "check the clocks, or run raftmq security renew " +
 			"DIR and copy the new files to the node (docs/operations/key-rotation.md)"
@@ -60,8 +62,7 @@ func Silence(err error) (reason, cure string) {
 		return "connection refused", other
 	case errors.Is(err, context.DeadlineExceeded) && errors.Is(err, client.ErrNoAnswer):
 		return "connected, but no reply in time",
-			"look at the node's log, and check that this is its client port, 9876 by default; if it is a " +
-				"gateway, it may be waiting for a leader: run raftmq cluster status with the nodes' addresses"
+			"look at the node's log, and check that this is its client port, 9876 by default"
 	case errors.Is(err, client.ErrConnClosed):
 		return "it closed the connection", "check that this is the node's client port, 9876 by default; " +
 			"if the cluster requires TLS, use --tls-ca"
@@ -73,4 +74,10 @@ func Silence(err error) (reason, cure string) {
 		return "no connection in time", "start the node or its machine, or check the network and firewalls"
 	}
 	return strings.TrimPrefix(err.Error(), "client: "), other
+}
+
+// WaitsForLeader reports whether a request for the status has failed at a gateway that has no leader.
+func WaitsForLeader(err error) bool {
+	refused, ok := errors.AsType[*client.ResponseError](err)
+	return ok && refused.Code == remoting.ResponseServiceNotAvailable
 }

@@ -56,6 +56,9 @@ func NoLeader(nodes []survey.Node) *noLeaderError {
 			if n.Status == nil {
 				why.text += g.Says(survey.SilentText(n, false))
 			}
+			if survey.WaitsForLeader(n.Cause) { // A gateway does not tell how many voters are left.
+				why.lasting = false
+			}
 		}
 		there, voters := survey.Voters(g.Nodes, survey.FirstAnswer(g.Nodes))
 		why.lasting = why.lasting && there*2 <= voters
