@@ -59,8 +59,9 @@ func (s *site) masters() {
 
 func (s *site) moveWithOrders(topics, to string, cues ...cue) {
 	var moving sync.WaitGroup
-	moving.Go(func() { s.run("topic move orders --pause --on " + to) })
-	s.run("topic move "+topics+" --on "+to, cues...)
+	flags := fmt.Sprint(" --on ", to, " --timeout ", patience) // A name server may need minutes for its restart.
+	moving.Go(func() { s.run("topic move orders --pause" + flags) })
+	s.run("topic move "+topics+flags, cues...)
 	moving.Wait()
 }
 

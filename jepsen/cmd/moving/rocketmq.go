@@ -101,7 +101,8 @@ func (s *site) startBroker(name string, port int, settings ...string) {
 	common := []string{"brokerName=" + name, fmt.Sprint("listenPort=", port), "brokerIP1=" + hostIP,
 		"brokerIP2=" + hostIP, "mappedFileSizeCommitLog=67108864", "maxHashSlotNum=50000", "maxIndexNum=2000000",
 		"brokerFastFailureEnable=false", "osPageCacheBusyTimeOutMills=60000", "transactionCheckInterval=5000",
-		"diskMaxUsedSpaceRatio=95", "cleanFileForciblyEnable=false", "reviveQueueNum=1"}
+		"diskMaxUsedSpaceRatio=95", "cleanFileForciblyEnable=false", "reviveQueueNum=1",
+		"timerFlushIntervalMs=120000"} // Flushing the timer wheel takes most of an idle broker's processor time.
 	s.startServer("broker.BrokerStartup", "-c", port, slices.Concat(common, s.host.settings, settings)...)
 }
 
