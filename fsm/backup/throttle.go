@@ -4,29 +4,26 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"raftmq/commitlog/pace"
 )
 
 // Reading, summing and sending a piece takes a processor for a tenth of a second, and sends would wait behind that. So
 // a throttled run rests after each slice of its work.
-const (
-	throttleSlice = 256 << 10
-	throttleRate  = 64 << 20 // bytes per second, for each pass over a piece
-)
+const throttleRate = 64 << 20 // bytes per second, for each pass over a piece
 
 type throttleKey struct{}
 
 // throttleUntil returns a context in which the backup rests until a time. What is left then is done at full speed.
 func throttleUntil(ctx context.Context, end time.Time) context.Context {
-	return context.WithValue(ctx, throttleKey{}, end)
+	return context.WithValue(ctx, throttleKey{}, pace.Job{Rate: throttleRate, Due: end})
 }
 
 // rest follows the work on so many bytes.
 func rest(ctx context.Context, bytes int) {
-	if end, throttled := ctx.Value(throttleKey{}).(time.Time); throttled && bytes >= throttleSlice {
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(time.Duration(bytes)*time.Second/throttleRate, time.Until(end))):
-		}
+	if bytes >= pace.Slice {
+		job, _ := ctx.Value(throttleKey{}).(pace.Job)
+		job.Rest(ctx.Done(), bytes)
 	}
 }
 
@@ -42,11 +39,11 @@ type throttledReader struct {
 }
 
 func (r *throttledReader) next(most int) (slice []byte) {
-	if r.worked >= throttleSlice {
+	if r.worked >= pace.Slice {
 		rest(r.ctx, r.worked)
 		r.worked = 0
 	}
-	n := min(most, throttleSlice, len(r.left))
+	n := min(most, pace.Slice, len(r.left))
 	slice, r.left, r.worked = r.left[:n], r.left[n:], r.worked+n
 	return slice
 }
@@ -61,7 +58,7 @@ func (r *throttledReader) Read(p []byte) (int, error) {
 // WriteTo spares io.Copy a copy.
 func (r *throttledReader) WriteTo(w io.Writer) (written int64, err error) {
 	for n := 0; len(r.left) > 0 && err == nil; written += int64(n) {
-		n, err = w.Write(r.next(throttleSlice))
+		n, err = w.Write(r.next(pace.Slice))
 	}
 	return written, err
 }

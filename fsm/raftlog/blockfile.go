@@ -17,6 +17,8 @@ const (
 	blockBytes = 4096
 	// blockBuffer is the most that one system call writes.
 	blockBuffer = 1 << 20
+	// clearPiece is marked as unwritten in one step.
+	clearPiece = 1 << 20
 )
 
 var blockBuffers = sync.Pool{New: func() any {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"raftmq/commitlog/pace"
 	"raftmq/commitlog/platform"
 
 	"github.com/hashicorp/go-hclog"
@@ -52,6 +53,7 @@ type spareFS struct {
 	size    int64        // of a segment
 	direct  bool         // each write is synced, so it may bypass the page cache
 	batch   atomic.Int64 // moving average of the bytes of a write
+	filled  atomic.Int64 // how far the last segment is written
 	noSpace func()       // Config.NoSpace
 	logger  hclog.Logger
 	wake    chan struct{}
@@ -265,8 +267,17 @@ func (v *spareFS) makeSpare() bool {
 	return true
 }
 
-// clearPiece is cleared in one step: the log's own writes wait for at most that.
-const clearPiece = 1 << 20
+// clearRate is the bytes of zeros per second that are written while no spare is urgent. All nodes fill their segments
+// at the same moment, so at full speed the zeros would delay the commits on a majority.
+const clearRate = 8 << 20
+
+// late reports whether a spare that lacks so many zeros is urgent. A new spare is begun when the last segment is half
+// full, and is to be ready when three quarters are.
+func (v *spareFS) late(lacking int64) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.ready) == 0 && lacking/4 > v.size*3/4-v.filled.Load()
+}
 
 // clear makes a file zeros, durably, and returns how many it wrote. os.ErrClosed when it was interrupted.
 func (v *spareFS) clear(s spare, create bool) (written int64, err error) {
@@ -286,14 +297,19 @@ func (v *spareFS) clear(s spare, create bool) (written int64, err error) {
 			return 0, err
 		}
 	}
-	for at := int64(0); at < s.size; at += clearPiece {
+	var at int64
+	job := pace.Job{Rate: clearRate, Late: func() bool { return v.late(s.size - at) }}
+	for ; at < s.size; at += pace.Slice {
+		if at > 0 {
+			job.Rest(v.stop, pace.Slice)
+		}
 		select {
 		case <-v.stop:
 			return 0, os.ErrClosed
 		default:
 		}
 		v.syncNames()
-		if err := f.writeZeros(at, min(at+clearPiece, s.size)); err != nil {
+		if err := f.writeZeros(at, min(at+pace.Slice, s.size)); err != nil {
 			return 0, err
 		}
 		if err := f.dataSync(); err != nil {
@@ -327,6 +343,7 @@ const allocateAhead = 1 << 20
 // WriteAt implements types.WritableFile.
 func (f *segmentFile) WriteAt(b []byte, at int64) (int, error) {
 	end := at + int64(len(b))
+	f.fs.filled.Store(end)
 	if end > f.fs.size/2 && at <= f.fs.size/2 {
 		f.fs.prepare()
 	}

@@ -14,8 +14,10 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/pace"
 	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/raft"
@@ -343,5 +345,40 @@ func TestSparesOfLargeBatchesAreEmpty(t *testing.T) {
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// Time is simulated, so it passes only while the zeros rest.
+func TestZerosRestUnlessTheSpareIsUrgent(t *testing.T) {
+	const segment, entry = 8 * pace.Slice, largeBatch / 2
+	for percent, urgent := range map[int]bool{51: false, 80: true} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := crashConfig(t.TempDir())
+			cfg.SegmentBytes = segment
+			s, err := openLog(cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close()
+			for i := range uint64(segment * percent / 100 / entry) {
+				if err := s.StoreLog(&raft.Log{Index: i + 1, Term: 1, Data: make([]byte, entry)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			readyAfter := func(rests time.Duration) bool {
+				time.Sleep(rests * pace.Slice * time.Second / clearRate)
+				synctest.Wait()
+				v := s.backing.(*segmentLog).spares
+				v.mu.Lock()
+				defer v.mu.Unlock()
+				return len(v.ready) > 0
+			}
+			if got := readyAfter(1); got != urgent {
+				t.Errorf("segment %d %% full: the spare is ready after one rest: %t", percent, got)
+			}
+			if !readyAfter(7) {
+				t.Errorf("segment %d %% full: the spare is not ready after all rests", percent)
+			}
+		})
 	}
 }
