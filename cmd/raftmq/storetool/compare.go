@@ -62,8 +62,10 @@ the broker cannot be read.`,
 			if err := o.tls.Use(cmd); err != nil {
 				return unreadable(err)
 			}
-			if err := o.user.Use(cmd); err != nil {
-				return unreadable(err)
+			if cmd.Flags().Changed("credentials") {
+				if err := o.user.Use(cmd); err != nil {
+					return unreadable(err)
+				}
 			}
 			ctx, cancel := cli.UntilSignal(cmd)
 			defer cancel()
@@ -81,6 +83,7 @@ the broker cannot be read.`,
 	o.tls.Register(cmd)
 	o.user.Register(cmd)
 	fs := cmd.Flags()
+	fs.Lookup("credentials").Usage = "`file` with accessKey and secretKey, as RocketMQ's tools.yml"
 	fs.StringVar(&o.broker, "broker", "", "the broker's `address` for clients (required)")
 	fs.Int64Var(&o.every, "every", 1, "look up only every `n`-th record by id and key; queues are always "+
 		"read completely")
