@@ -13,6 +13,9 @@ const (
 	OutcomeUnknown = "the outcome is unknown"
 	CommandFailed  = "The command failed on this node"
 
+	// Gateway begins the remark of a gateway that has not reached a leader in time.
+	Gateway = "raftmq gateway: "
+
 	// DiskFull and MajorityFull mean that the leader has stored nothing, and would refuse the request again.
 	DiskFull     = "the broker's disk is full"
 	MajorityFull = "no majority could store"

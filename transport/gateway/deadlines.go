@@ -21,7 +21,8 @@ const (
 	// longPatience is how long polls, settlements and one-way sends wait for a leader. Java waits 10 s longer than its
 	// poll lasts.
 	longPatience = 9 * time.Second
-	// statusPatience is short, because commands ask for the status to learn why their other requests wait.
+	// statusPatience is how long a request for the status waits without any leader. Commands ask for the status to
+	// learn why their other requests wait.
 	statusPatience = 500 * time.Millisecond
 	// maxPollAge is when stock clients have given a poll up.
 	maxPollAge = 30 * time.Second
@@ -37,8 +38,6 @@ func (g *Gateway) patience(r *request) time.Duration {
 		return longPatience
 	case r.kind == send:
 		return g.cfg.ClientTimeout - responseMargin
-	case r.code == api.GetStatus.Code:
-		return statusPatience
 	case r.kind == memberList:
 		return DefaultClientTimeout - 5*responseMargin
 	}
@@ -84,6 +83,9 @@ func (s *session) expire() (responses []byte, more bool) {
 			leader.probe()
 		}
 		responses = s.locks.appendRenewal(responses, r, now)
+		if r.code == api.GetStatus.Code && !r.onLink && leader == nil {
+			r.deadline = r.arrived.Add(statusPatience)
+		}
 		if now.Before(r.deadline) || r.onLink && leader != nil && !s.left && r.kind != memberList {
 			more = true
 			continue
@@ -125,7 +127,7 @@ func (s *session) failLocked(responses []byte, r *request) []byte {
 		outcome = remarkUnknown
 	}
 	return appendError(responses, r, remoting.ResponseServiceNotAvailable,
-		fmt.Sprintf("raftmq gateway: %v. %s", reason, outcome))
+		fmt.Sprintf("%s%v. %s", phrase.Gateway, reason, outcome))
 }
 
 const remarkUnknown = "A node may have carried out the request, so " + phrase.OutcomeUnknown + "."

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 
+	"raftmq/fsm/phrase"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 	"raftmq/transport/tlsconn"
@@ -79,5 +80,6 @@ func Silence(err error) (reason, cure string) {
 // WaitsForLeader reports whether a request for the status has failed at a gateway that has no leader.
 func WaitsForLeader(err error) bool {
 	refused, ok := errors.AsType[*client.ResponseError](err)
-	return ok && refused.Code == remoting.ResponseServiceNotAvailable
+	return ok && refused.Code == remoting.ResponseServiceNotAvailable &&
+		strings.HasPrefix(refused.Remark, phrase.Gateway)
 }
