@@ -203,13 +203,18 @@ func (e *events) checkStored(ctx context.Context, c *cluster.Cluster) error {
 			return err
 		}
 	}
+	missingOf := map[string]int{}
 	for _, m := range acknowledged {
 		if len(bornTimes[m]) == 0 {
 			missing = append(missing, m)
+			missingOf[m.client]++
 		}
 	}
 	fmt.Printf("%d sends succeeded: %d are missing, %d are stored twice, %d are out of order\n",
 		len(acknowledged), len(missing), len(twice), len(reordered))
+	for _, client := range slices.Sorted(maps.Keys(missingOf)) {
+		fmt.Printf("  %d of the missing messages are from %s\n", missingOf[client], client)
+	}
 	fmt.Printf("%d messages are stored again because their client has retried the send\n", retried)
 	// Without a gateway, one-way sends get lost, and commits wait for a check.
 	wrong := slices.Concat(missing, twice, reordered)
