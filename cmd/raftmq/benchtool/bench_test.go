@@ -127,6 +127,7 @@ func TestBenchSendsBodiesThatAllDiffer(t *testing.T) {
 	}
 }
 
+// It has one connection. A second connection could begin at a later leader, and would then not see the change.
 func TestBenchFollowsTheLeader(t *testing.T) {
 	c := fakecluster.Start(t, 3)
 	c.AddTopic("t", 2)
@@ -137,7 +138,7 @@ func TestBenchFollowsTheLeader(t *testing.T) {
 		c.SetLeader(2)
 		c.Nodes[1].Server.CloseConns()
 		fakecluster.Reaches(t, &c.Nodes[2].Stored, 10)
-	}, "--topic=t", "--connections=2", "--in-flight=4", "--name-servers="+c.Addrs())
+	}, "--topic=t", "--connections=1", "--in-flight=4", "--name-servers="+c.Addrs())
 	if err != nil {
 		t.Fatal(err)
 	}
