@@ -34,6 +34,8 @@ type machine struct {
 	t      testing.TB
 	store  *store.Store
 	tables *metadata.Tables
+	// services note the arrivals of half messages.
+	services []*Service
 
 	mu     sync.Mutex
 	fsm    *fsm.FSM
@@ -147,6 +149,12 @@ func (m *machine) half(n int, props string) {
 	eventually(m.t, "half messages readable", func() bool {
 		return m.store.ReadableOffset(record.HalfTopic, 0) == first+int64(n)
 	})
+	// A service reads the clock a moment later, so the test must not move the clock yet.
+	for _, s := range m.services {
+		eventually(m.t, "their arrival is noted", func() bool {
+			return s.arrivals.Age(first+int64(n)-1, m.now, 0, m.now.Add(time.Second)) > 0
+		})
+	}
 }
 
 func (m *machine) end(half int64) error {
@@ -169,7 +177,9 @@ func (m *machine) service(change ...func(*setup)) *Service {
 	for _, f := range change {
 		f(&s)
 	}
-	return New(s.Config)
+	service := New(s.Config)
+	m.services = append(m.services, service)
+	return service
 }
 
 type setup struct {
@@ -280,7 +290,6 @@ func TestTimesOfChecks(t *testing.T) {
 	m.answer = s.Unknown
 	m.after(17*time.Second, s)
 	m.half(1, "")
-	m.awaitArrival(s)
 	var got, want []time.Duration
 	age := time.Duration(0)
 	for !m.tables.HalfEnded(0) && age < time.Hour {
@@ -300,7 +309,6 @@ func TestFirstCheckDoesNotWaitForTheInterval(t *testing.T) {
 	m := newMachine(t)
 	s := m.service(func(c *setup) { c.Interval = 24 * time.Hour })
 	m.half(1, "")
-	m.awaitArrival(s)
 	m.set(m.now.Add(s.limits.Timeout))
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -327,7 +335,6 @@ func TestProducerThatConnectsLateIsAskedSoon(t *testing.T) {
 	m := newMachine(t)
 	s := m.service()
 	m.half(1, "")
-	m.awaitArrival(s)
 	m.absent[0] = true
 	m.wantAsked("no producer is connected", m.after(6*time.Second, s))
 	delete(m.absent, 0)
@@ -505,7 +512,6 @@ func TestClockWasAhead(t *testing.T) {
 	s := m.service()
 	m.ahead = time.Hour
 	m.half(1, "")
-	m.awaitArrival(s)
 	m.wantAsked("younger than the timeout", m.after(s.limits.Timeout-time.Second, s))
 	m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 }
@@ -521,19 +527,10 @@ func TestClockWasBehind(t *testing.T) {
 			s := m.service(known)
 			m.ahead = -behind
 			m.half(1, "")
-			m.awaitArrival(s)
 			m.wantAsked("younger than the timeout", m.after(s.limits.Timeout-time.Second, s))
 			m.wantAsked("older than the timeout", m.after(2*time.Second, s), 0)
 		}
 	}
-}
-
-// awaitArrival waits until the service has noted the first half message.
-func (m *machine) awaitArrival(s *Service) {
-	m.t.Helper()
-	eventually(m.t, "its arrival is noted", func() bool {
-		return s.arrivals.Age(0, m.now, 0, m.now.Add(time.Second)) > 0
-	})
 }
 
 // TestRun passes by itself and ends with its context; what another leadership remembered is forgotten.
