@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// coolDown is how long the schedule goes on after the last measured message. Some brokers hand a message to a
+	// coolDown is how long sending continues after the last measured message. Some brokers deliver a message to a
 	// waiting consumer only when the next message arrives, and the end of a turn should not count as their latency.
 	coolDown = 250 * time.Millisecond
 	// mostInFlight is below the number of requests that RocketMQ and JetStream queue before they drop requests.
