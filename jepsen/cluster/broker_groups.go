@@ -59,6 +59,9 @@ func (c *Cluster) NameServers() (addrs []string) {
 
 // Command returns a raftmq command for the cluster, which is killed when ctx ends. It has the first node's planted bug.
 func (c *Cluster) Command(ctx context.Context, args ...string) *exec.Cmd {
+	if c.security != nil {
+		args = append(args, "--tls-ca", c.securityPath("ca.pem"), "--credentials", c.securityPath("tools.yml"))
+	}
 	return c.LocalCommand(ctx, append(args, "--name-servers", strings.Join(c.NameServers(), ";"))...)
 }
 
@@ -67,6 +70,17 @@ func (c *Cluster) LocalCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, c.nodes[0].binary(), args...)
 	cmd.Env = inheritedEnv()
 	return cmd
+}
+
+// Output runs a command, whose complaint becomes part of the error.
+func Output(cmd *exec.Cmd) ([]byte, error) {
+	var said strings.Builder
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(said.String()))
+	}
+	return out, nil
 }
 
 // waitGroupsAgree waits until the home group serves, and every running node knows both groups' leaders.
@@ -93,7 +107,7 @@ func (c *Cluster) groupsAgree(ctx context.Context) error {
 		}
 		for _, n := range slices.DeleteFunc(c.AllNodes(), func(n *Node) bool { return !n.Running() }) {
 			asked := client.NewCluster([]string{n.Addrs.Client})
-			route, err := asked.Route(ctx, name)
+			route, err := asked.Route(c.asAdministrator(ctx), name)
 			if err = errors.Join(err, asked.Close()); err != nil {
 				return fmt.Errorf("%s has no route of %s: %w", n.ID, name, err)
 			} else if addr, _ := route.Leader(name); addr != leader.Addrs.Client {

@@ -59,6 +59,9 @@ type Config struct {
 	WithHome bool
 	// Gateways is the number of gateways through which clients connect (none).
 	Gateways int
+	// Secure enforces TLS and access control. The methods of Cluster and Node then act as the administrator, and other
+	// clients need CreateUser.
+	Secure bool
 }
 
 // Cluster is a set of node processes.
@@ -72,6 +75,7 @@ type Cluster struct {
 	other *Cluster // the other broker group, seen from either
 
 	gateways []*Gateway
+	security *security // nil without Config.Secure
 }
 
 // New prepares folders and addresses; no process runs yet.
@@ -101,6 +105,9 @@ func New(cfg Config) (*Cluster, error) {
 		err = c.addHome()
 	}
 	c.addGateways()
+	if err == nil && cfg.Secure {
+		err = c.secure()
+	}
 	return c, err
 }
 

@@ -100,6 +100,9 @@ func (g *Gateway) Start() error {
 		c.nodes[0].binary(), "gateway", "--listen", g.NameServer, "--name-servers", strings.Join(c.NameServers(), ";"),
 		"--broker-group-ports", fmt.Sprint(BrokerGroup, "=", gatewayFurtherPort),
 	}
+	if c.security != nil {
+		argv = append(argv, "--tls-ca", c.securityPath("ca.pem"))
+	}
 	g.proc, err = startProcess(append(argv, g.Flags...), inheritedEnv(), log, false)
 	if err != nil {
 		return fmt.Errorf("cluster: start %s: %w", g.ID, err)

@@ -71,6 +71,9 @@ func (n *Node) Args() []string {
 		"--gossip-address", n.Addrs.Gossip,
 		"--http-address", n.Addrs.HTTP,
 	}
+	if c.security != nil {
+		args = append(args, "--security-dir", c.securityPath(n.ID))
+	}
 	switch first := slices.Index(c.nodes, n) < c.cfg.Expect; {
 	case first && (c.cfg.Expect > 1 || len(join) == 0 || c.other != nil):
 		args = append(args, "--bootstrap-expect", strconv.Itoa(c.cfg.Expect))
@@ -319,17 +322,17 @@ func (n *Node) Wipe() error {
 
 // Dial opens a client connection to the node.
 func (n *Node) Dial(ctx context.Context) (*client.Client, error) {
-	return client.Dial(ctx, n.Addrs.Client)
+	return client.Dial(n.cluster.asAdministrator(ctx), n.Addrs.Client)
 }
 
 // Status asks the node for its status.
 func (n *Node) Status(ctx context.Context) (api.NodeStatus, error) {
-	return Status(ctx, n.Addrs.Client, -1)
+	return Status(n.cluster.asAdministrator(ctx), n.Addrs.Client, -1)
 }
 
 // Checksum is Status with the checksum of the log up to the physical offset to.
 func (n *Node) Checksum(ctx context.Context, to int64) (api.NodeStatus, error) {
-	return Status(ctx, n.Addrs.Client, to)
+	return Status(n.cluster.asAdministrator(ctx), n.Addrs.Client, to)
 }
 
 // WaitStatus asks the node until ok likes its answer or ctx ends; what names the condition in

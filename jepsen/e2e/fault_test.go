@@ -302,7 +302,7 @@ func f05(ctx context.Context, t *testing.T, c *cluster.Cluster, rec *history.Rec
 	for q := range int32(8) {
 		queues = append(queues, q)
 	}
-	watcher := workload.NewRawConsumer([]string{old.Addrs.Client}, 0, "watch-old-leader", topic, queues,
+	watcher := workload.NewRawConsumer(t.Context(), []string{old.Addrs.Client}, 0, "watch-old-leader", topic, queues,
 		func(d workload.Delivery) {
 			rec.Add(history.Op{
 				Kind:    history.Receive,

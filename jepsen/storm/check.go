@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/checker"
+	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
@@ -230,13 +231,13 @@ func (t *trial) checkHistory(ctx context.Context, topics []string) error {
 	if err != nil {
 		return err
 	}
-	return judge(t.load.rec.Select(func(op *history.Op) bool {
+	return Judge(t.load.rec.Select(func(op *history.Op) bool {
 		return op.Kind == history.Header || slices.Contains(topics, op.Topic)
 	}), "")
 }
 
-// judge returns the violations of a history, each with a prefix before its details.
-func judge(ops []history.Op, prefix string) error {
+// Judge returns the violations of a history, each with a prefix before its details.
+func Judge(ops []history.Op, prefix string) error {
 	run, err := checker.FromHistory(ops)
 	if err != nil {
 		return err
@@ -284,6 +285,15 @@ func (t *trial) inspectNodes() (found violations) {
 		found = append(found, differs(n.ID, lines), n.putAside(), n.ended())
 	}
 	return slices.DeleteFunc(found, func(v *Violation) bool { return v == nil })
+}
+
+// CheckLog returns a violation if a node has ever logged that replicas differ.
+func CheckLog(n *cluster.Node) error {
+	lines, err := os.ReadFile(n.LogPath)
+	if v := differs(n.ID, lines); v != nil {
+		return v
+	}
+	return err
 }
 
 // newLogLines returns the whole lines that the node has logged since the last call.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,6 +22,12 @@ const guestRate, guestLeast = 20, 100
 // notForGuests are the checks that judge by the times of a nemesis, or that the storm makes itself.
 var notForGuests = []string{"delay not kept", "healthy group stalled", "leader deposed without cause",
 	"unknown outcomes", "logs differ"}
+
+// GuestChecks returns the checks for a workload that runs beside faults which its history does not list.
+func GuestChecks(kind string) []string {
+	return slices.DeleteFunc(checker.Checks(kind),
+		func(name string) bool { return slices.Contains(notForGuests, name) })
+}
 
 // guest is a workload of the chaos runs that sends beside the rounds between two checks, with a topic and a history
 // of its own.
@@ -54,17 +59,6 @@ func (t *trial) featureFlags() []string {
 	return append([]string{"--bucket", t.bucket(), "--backup-interval", "500ms"}, t.guestKind.Flags...)
 }
 
-// output runs a command, whose complaint becomes part of the error.
-func output(cmd *exec.Cmd) ([]byte, error) {
-	var said strings.Builder
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s", err, strings.TrimSpace(said.String()))
-	}
-	return out, nil
-}
-
 // useFeatures gives the topic of the next rounds a quota and a retention that it does not reach, and starts a guest.
 func (t *trial) useFeatures(ctx context.Context) error {
 	topic := t.load.topic()
@@ -73,7 +67,7 @@ func (t *trial) useFeatures(ctx context.Context) error {
 		{"topic", "set", topic, "--retention", "2h"},
 	} {
 		if err := t.persist(ctx, "raftmq "+strings.Join(args, " "), func(ctx context.Context) error {
-			_, err := output(t.cluster.Command(ctx, args...))
+			_, err := cluster.Output(t.cluster.Command(ctx, args...))
 			return err
 		}); err != nil {
 			return err
@@ -96,8 +90,7 @@ func (t *trial) useFeatures(ctx context.Context) error {
 	})
 	info := g.Info()
 	info.Seed, info.Began, info.Gateways = t.cfg.Seed, rec.Began().UnixMilli(), t.cfg.Gateways
-	info.Checks = slices.DeleteFunc(checker.Checks(info.Workload),
-		func(check string) bool { return slices.Contains(notForGuests, check) })
+	info.Checks = GuestChecks(info.Workload)
 	for _, n := range t.nodes {
 		info.Nodes = append(info.Nodes, n.ID)
 	}
@@ -197,7 +190,7 @@ func (t *trial) finishGuest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return judge(ops, "workload "+t.guestKind.Name+": ")
+	return Judge(ops, "workload "+t.guestKind.Name+": ")
 }
 
 // checkBackup waits for a point that has the whole log, and lets restore verify it.
@@ -210,7 +203,7 @@ func (t *trial) checkBackup(ctx context.Context) error {
 	var damage error
 	err := t.persist(ctx, "a backup of the whole log", func(ctx context.Context) error {
 		var point struct{ Backup struct{ LogEnd int64 } }
-		out, err := output(t.cluster.LocalCommand(ctx, "cluster", "restore", place, "--check", "--json"))
+		out, err := cluster.Output(t.cluster.LocalCommand(ctx, "cluster", "restore", place, "--check", "--json"))
 		if err == nil {
 			err = json.Unmarshal(out, &point)
 		}

@@ -42,6 +42,8 @@ type Config struct {
 	TwoGroups bool
 	// Gateways makes half of the connections, and those of the guests, through gateways, which are killed too.
 	Gateways bool
+	// Secure enforces TLS on all ports and access control.
+	Secure bool
 	// OnDisk keeps the nodes' data in Dir. Otherwise each node has a small tmpfs, if this process may mount one.
 	OnDisk bool
 	Keep   bool     // the folders of clusters without a violation stay too

@@ -88,6 +88,7 @@ func (t *trial) open() (err error) {
 		cfg.Flags = append([]string{"--forward-writes"}, cfg.Flags...)
 	}
 	cfg.WithHome, cfg.Gateways = t.cfg.TwoGroups, cluster.GatewaysIf(t.cfg.Gateways)
+	cfg.Secure = t.cfg.Secure
 	if t.cfg.Features {
 		if t.guestKind, err = t.cfg.guestKind(t.number); err != nil {
 			return err
@@ -159,6 +160,10 @@ func (t *trial) close(keep bool) (err error) {
 func (t *trial) rounds(ctx context.Context) error {
 	t.load.describe(t.cfg.Seed, t.nodes)
 	if err := t.settle(ctx); err != nil {
+		return err
+	}
+	ctx, err := t.signIn(ctx)
+	if err != nil {
 		return err
 	}
 	plan := newPlanner(t.cfg.Seed, t.number, t.faults)

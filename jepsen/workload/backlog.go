@@ -53,7 +53,7 @@ func (b *Books) join(ctx context.Context, p popper) error {
 func (b *Books) finish(ctx context.Context, p popper) {
 	for i := range backlogConsumers {
 		p.Caller = &Caller{Name: fmt.Sprint(p.header.ConsumerGroup, "-last", i+1)}
-		defer p.start(b.Cluster.ClientAddrs(), i).Close()
+		defer p.start(ctx, b.Cluster.ClientAddrs(), i).Close()
 	}
 	b.Close(ctx, p.header.ConsumerGroup)
 }
@@ -104,7 +104,7 @@ func (w *Queue) wakeSleeper(ctx context.Context) {
 	for q := range int32(w.cfg.Queues) {
 		queues = append(queues, q)
 	}
-	c := NewRawConsumer(w.cluster.ClientAddrs(), 0, w.sleeper(), w.cfg.Topic, queues, func(d Delivery) {
+	c := NewRawConsumer(ctx, w.cluster.ClientAddrs(), 0, w.sleeper(), w.cfg.Topic, queues, func(d Delivery) {
 		op := d.op(history.Receive, w.sleeper()+"-c", d.Node)
 		op.Group = w.sleeper()
 		w.rec.Add(op)

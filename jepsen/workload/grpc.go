@@ -3,16 +3,20 @@ package workload
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
+	"net"
 	"strconv"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/history"
+	"raftmq/transport/client"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/grpc"
@@ -50,7 +54,7 @@ func (c *grpcClient) call(
 		c.Close()
 		return 0, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
-	status, err := f(ctx, pb.NewMessagingServiceClient(c.conn))
+	status, err := f(signed(ctx), pb.NewMessagingServiceClient(c.conn))
 	code := status.GetCode()
 	if err == nil && code != pb.Code_OK && code != pb.Code_MESSAGE_NOT_FOUND && code != pb.Code_INVALID_RECEIPT_HANDLE {
 		err = fmt.Errorf("workload: %s: %s", code, status.GetMessage())
@@ -61,14 +65,33 @@ func (c *grpcClient) call(
 	return code, err
 }
 
+// signed adds the signature of the context's user to a call, if the context has a user.
+func signed(ctx context.Context) context.Context {
+	user := client.OptionsOf(ctx).Credentials
+	if user.AccessKey == "" {
+		return ctx
+	}
+	now := time.Now().UTC().Format("20060102T150405Z")
+	mac := hmac.New(sha1.New, []byte(user.SecretKey))
+	mac.Write([]byte(now))
+	authorization := fmt.Sprintf("MQv2-HMAC-SHA1 Credential=%s, SignedHeaders=x-mq-date-time, Signature=%x",
+		user.AccessKey, mac.Sum(nil))
+	return metadata.AppendToOutgoingContext(ctx, "x-mq-date-time", now, "authorization", authorization)
+}
+
 func (c *grpcClient) addr() string { return c.addrs[c.next%len(c.addrs)] }
 
 func (c *grpcClient) connect(ctx context.Context) (err error) {
 	if c.conn != nil {
 		return nil
 	}
-	if c.conn, err = grpc.NewClient("passthrough:///"+c.addr(), grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(insecure.NewCredentials())); err != nil {
+	options := client.OptionsOf(ctx)
+	dial := func(ctx context.Context, address string) (net.Conn, error) { // It adds TLS where the options have TLS.
+		return client.Connect(client.With(ctx, options), address)
+	}
+	c.conn, err = grpc.NewClient("passthrough:///"+c.addr(), grpc.WithContextDialer(dial),
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -151,8 +174,10 @@ type grpcConsumer struct {
 	queues       int64
 }
 
-func (w *Queue) newGRPCConsumer(addrs []string, name, group string, first int, ordered bool) (Consumer, error) {
-	ctx, cancel := context.WithCancel(context.Background())
+func (w *Queue) newGRPCConsumer(
+	ctx context.Context, addrs []string, name, group string, first int, ordered bool,
+) (Consumer, error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &grpcConsumer{
 		grpcClient: grpcClient{name: name, addrs: addrs, next: first},
 		popWorker:  w.popWorker(group, ordered),

@@ -48,6 +48,9 @@ type Kind struct {
 // kept is how long the retention workload's messages are.
 const kept = 15 * time.Second
 
+// EveryHour is the value of --delete-when with which messages are deleted as soon as they expire.
+const EveryHour = "00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23"
+
 // Kinds are all workloads.
 func Kinds() []Kind {
 	levels := make([]string, len(delays))
@@ -112,8 +115,7 @@ func Kinds() []Kind {
 			Name:  checker.Retention,
 			About: fmt.Sprintf("messages expire after %v while others are sent", kept),
 			Flags: []string{"--file-reserved-time", kept.String(), "--clean-resource-interval", "1s", "--delete-when",
-				"00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23",
-				"--mapped-file-size-commit-log", "2MiB"},
+				EveryHour, "--mapped-file-size-commit-log", "2MiB"},
 			Least: 40 * time.Second,
 		},
 		{

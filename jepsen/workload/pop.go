@@ -89,14 +89,16 @@ type popConsumer struct {
 	done chan struct{}
 }
 
-func (w *Queue) newPopConsumer(addrs []string, name, group string, first int, ordered bool) Consumer {
+func (w *Queue) newPopConsumer(
+	ctx context.Context, addrs []string, name, group string, first int, ordered bool,
+) Consumer {
 	p := popper{&Caller{Name: name}, w.popWorker(group, ordered), popHeader(group, w.cfg.Topic, ordered)}
-	return p.start(addrs, first)
+	return p.start(ctx, addrs, first)
 }
 
 // start runs a copy of the popper, beginning at one of the nodes.
-func (p popper) start(addrs []string, first int) Consumer {
-	ctx, cancel := context.WithCancel(context.Background())
+func (p popper) start(ctx context.Context, addrs []string, first int) Consumer {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &popConsumer{stop: cancel, done: make(chan struct{})}
 	p.Caller = &Caller{Name: p.Name}
 	go func() {

@@ -159,7 +159,7 @@ func (w *Queue) SetUp(ctx context.Context) error {
 	}
 	for g, group := range w.groups {
 		for i := range w.cfg.Consumers {
-			c, err := w.newConsumer(addrs, g, i)
+			c, err := w.newConsumer(ctx, addrs, g, i)
 			if err != nil {
 				return errors.Join(err, ctx.Err())
 			}
@@ -192,7 +192,7 @@ func (w *Queue) stock(i int) bool {
 	return w.cfg.Client == Stock || w.cfg.Client == Mixed && i%2 == 0
 }
 
-func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
+func (w *Queue) newConsumer(ctx context.Context, addrs []string, g, i int) (Consumer, error) {
 	group := w.groups[g]
 	name := fmt.Sprintf("%s-c%d", group, i+1)
 	deliver := func(d Delivery) { w.deliver(name, group, d, history.OK) }
@@ -202,9 +202,9 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 		if w.cluster.Home() != nil {
 			first = g + i*cluster.HomeNodes
 		}
-		return w.newGRPCConsumer(w.cluster.NameServersOf(i), name, group, first, g%2 == 1 && !w.cfg.spreads())
+		return w.newGRPCConsumer(ctx, w.cluster.NameServersOf(i), name, group, first, g%2 == 1 && !w.cfg.spreads())
 	case w.cfg.Kind == checker.Pop:
-		return w.newPopConsumer(addrs, name, group, g+i, g%2 == 1), nil
+		return w.newPopConsumer(ctx, addrs, name, group, g+i, g%2 == 1), nil
 	case w.cfg.Kind == checker.Retry: // sending back is the stock client's business
 		return newStockConsumer(w.cluster.NameServersOf(i), name, group, w.cfg.Topic, stockConsumption{
 			tries: retryTries,
@@ -229,7 +229,7 @@ func (w *Queue) newConsumer(addrs []string, g, i int) (Consumer, error) {
 	for q := i; q < w.cfg.Queues; q += w.cfg.Consumers {
 		queues = append(queues, int32(q))
 	}
-	return NewRawConsumer(addrs, i, group, w.cfg.Topic, queues, deliver), nil
+	return NewRawConsumer(ctx, addrs, i, group, w.cfg.Topic, queues, deliver), nil
 }
 
 func (w *Queue) deliver(process, group string, d Delivery, verdict history.Outcome) history.Outcome {
@@ -269,7 +269,7 @@ func (w *Queue) Produce(ctx context.Context) error {
 	defer stop()
 	senders := make([]Sender, w.cfg.Producers)
 	for i := range senders {
-		s, err := w.newSender(i)
+		s, err := w.newSender(ctx, i)
 		if err != nil {
 			return err
 		}
@@ -300,7 +300,7 @@ func (w *Queue) joinLate(ctx context.Context) error {
 	case <-time.After(w.cfg.Late):
 	}
 	for g := range w.groups {
-		c, err := w.newConsumer(w.cluster.BrokerAddrs(), g, w.cfg.Consumers)
+		c, err := w.newConsumer(ctx, w.cluster.BrokerAddrs(), g, w.cfg.Consumers)
 		if err != nil {
 			return err
 		}
@@ -309,7 +309,7 @@ func (w *Queue) joinLate(ctx context.Context) error {
 	return nil
 }
 
-func (w *Queue) newSender(i int) (Sender, error) {
+func (w *Queue) newSender(ctx context.Context, i int) (Sender, error) {
 	name := fmt.Sprintf("%s-p%d", w.cfg.Topic, i+1)
 	addrs := w.cluster.BrokerAddrs()
 	switch {
@@ -322,7 +322,7 @@ func (w *Queue) newSender(i int) (Sender, error) {
 		}
 		return t, err
 	case w.cfg.Kind == checker.Transaction, w.cfg.Kind == checker.States && producerName(i) == opener:
-		t := newRawTransactor(addrs, name, w.cfg.Topic, int32(i%w.cfg.Queues), w.wishes)
+		t := newRawTransactor(ctx, addrs, name, w.cfg.Topic, int32(i%w.cfg.Queues), w.wishes)
 		w.transactors = append(w.transactors, t)
 		return t, nil
 	case w.stock(i) && w.cfg.Kind != checker.States:

@@ -257,9 +257,11 @@ type rawConsumer struct {
 }
 
 // NewRawConsumer starts pulling queues from the node at addrs[first mod n] on; deliver is called from one goroutine per
-// queue.
-func NewRawConsumer(addrs []string, first int, group, topic string, queues []int32, deliver func(Delivery)) Consumer {
-	ctx, cancel := context.WithCancel(context.Background())
+// queue. It connects with the options of ctx, and runs until Close even if ctx ends.
+func NewRawConsumer(
+	ctx context.Context, addrs []string, first int, group, topic string, queues []int32, deliver func(Delivery),
+) Consumer {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r := &rawConsumer{addrs: slices.Clone(addrs), group: group, topic: topic, deliver: deliver, stop: cancel}
 	r.hurry = make(chan struct{}, 1)
 	progress := make([]atomic.Int64, len(queues))

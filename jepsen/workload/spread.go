@@ -43,7 +43,7 @@ func (s *Spread) SetUp(ctx context.Context) error {
 	}
 	s.consumers = s.consumers[:last*s.cfg.Consumers]
 	s.wake = func() error {
-		c, err := s.newConsumer(s.cluster.BrokerAddrs(), last, 0)
+		c, err := s.newConsumer(ctx, s.cluster.BrokerAddrs(), last, 0)
 		if err == nil {
 			s.consumers = append(s.consumers, c)
 		}

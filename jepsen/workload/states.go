@@ -72,7 +72,7 @@ func (s *States) SetUp(ctx context.Context) error {
 	if err = errors.Join(err, s.books.join(ctx, s.picky), s.books.join(ctx, s.behind)); err != nil {
 		return err
 	}
-	s.consumers = append(s.consumers, s.picky.start(addrs, 0))
+	s.consumers = append(s.consumers, s.picky.start(ctx, addrs, 0))
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (s *States) Produce(ctx context.Context) error {
 	joining, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute)
 	defer cancel()
 	err := s.books.join(joining, s.late)
-	late := s.late.start(s.cluster.BrokerAddrs(), 1)
+	late := s.late.start(ctx, s.cluster.BrokerAddrs(), 1)
 	err = errors.Join(err, <-sent)
 	s.consumers = append(s.consumers, late)
 	return err

@@ -123,8 +123,8 @@ type rawTransactor struct {
 	wg   sync.WaitGroup
 }
 
-func newRawTransactor(addrs []string, name, topic string, queue int32, w *wishes) *rawTransactor {
-	ctx, cancel := context.WithCancel(context.Background())
+func newRawTransactor(ctx context.Context, addrs []string, name, topic string, queue int32, w *wishes) *rawTransactor {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	t := &rawTransactor{rawSender: newRawSender(addrs, name, topic, queue, 1), w: w, stop: cancel}
 	for _, addr := range addrs {
 		t.wg.Go(func() { t.listen(ctx, addr) })

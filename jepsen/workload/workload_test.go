@@ -282,7 +282,8 @@ func TestRawConsumerFollowsTheQueue(t *testing.T) {
 	defer s.Close()
 	got := make(chan Delivery, 100)
 	// The first address is dead: the consumer tries the next.
-	c := NewRawConsumer([]string{"127.0.0.1:1", f.addr}, 0, "g", "T", []int32{2}, func(d Delivery) { got <- d })
+	c := NewRawConsumer(t.Context(), []string{"127.0.0.1:1", f.addr}, 0, "g", "T", []int32{2},
+		func(d Delivery) { got <- d })
 	defer c.Close()
 	for i := range 10 {
 		if _, err := s.Send(t.Context(), NewMessage(fmt.Sprint("p1-", i), 60)); err != nil {
@@ -346,7 +347,8 @@ func TestReadersPassOverWhatHasExpired(t *testing.T) {
 		}
 		_ = c.Close()
 		got := make(chan string, 8)
-		r := NewRawConsumer([]string{f.addr}, 0, "g", "T", []int32{2}, func(d Delivery) { got <- d.Value })
+		r := NewRawConsumer(t.Context(), []string{f.addr}, 0, "g", "T", []int32{2},
+			func(d Delivery) { got <- d.Value })
 		select {
 		case v := <-got:
 			if v != "3" {

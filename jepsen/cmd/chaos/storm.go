@@ -59,6 +59,7 @@ and the history, logs and data of that cluster are kept.`,
 		"make each cluster a further broker group, beside a home group whose leader has faults too")
 	fs.BoolVar(&f.cfg.Gateways, "gateways", false,
 		"make half of the connections, and those of the other workloads, through gateways, which are killed too")
+	fs.BoolVar(&f.cfg.Secure, "secure", false, "enforce TLS on all ports and access control")
 	fs.IntVar(&f.cfg.CheckEvery, "check-every", 0,
 		"`number` of rounds between two checks (default 15, or 75 with --features)")
 	fs.IntVar(&f.cfg.Rounds, "rounds", 450, "`number` of rounds after which a cluster is replaced by a new one")

@@ -21,7 +21,8 @@ func (b *bench) calm(ctx context.Context) error {
 	}
 	var due sync.Map
 	came := make(chan time.Duration, messages)
-	consumer := workload.NewRawConsumer(addrs, b.leader.Index-1, name, name, []int32{0}, func(d workload.Delivery) {
+	first := b.leader.Index - 1
+	consumer := workload.NewRawConsumer(ctx, addrs, first, name, name, []int32{0}, func(d workload.Delivery) {
 		if at, ok := due.LoadAndDelete(d.Value); ok {
 			came <- time.Since(at.(time.Time))
 		}
