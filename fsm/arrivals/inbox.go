@@ -11,6 +11,8 @@ const (
 	maxTags = 32
 	// maxKept is how many queues an Inbox remembers before it forgets them all.
 	maxKept = 100_000
+	// forgetEvery is the shortest time between two searches for topics without arrivals, which may have been deleted.
+	forgetEvery = time.Minute
 	// A topic whose arrivals took more than freeWork comparisons is not drained again for restPerWork for each of them,
 	// which is about twenty times what they took, and for maxRest at most.
 	freeWork    = 500
@@ -24,10 +26,11 @@ const (
 type Inbox struct {
 	ready chan struct{}
 
-	mu      sync.Mutex
-	topics  map[string]*topicInbox
-	queues  int           // in topics
-	pending []*topicInbox // that have arrivals and do not rest
+	mu       sync.Mutex
+	topics   map[string]*topicInbox
+	queues   int           // in topics
+	pending  []*topicInbox // that have arrivals and do not rest
+	searched time.Time     // for topics without arrivals
 
 	spare []*topicInbox // these two belong to Drain
 	taken []Arrival
@@ -39,6 +42,8 @@ type topicInbox struct {
 	arrivals []Arrival
 	// busy means that the topic is pending, is being drained or rests.
 	busy bool
+	// recent means that the topic has had an arrival since the last search.
+	recent bool
 }
 
 // Arrival describes the messages that have arrived in a queue since the last drain.
@@ -75,12 +80,14 @@ func (in *Inbox) Note(topic []byte, queueID int32, next, tagsCode int64) {
 	defer in.mu.Unlock()
 	t := in.topics[string(topic)]
 	if t == nil {
+		in.forgetQuietLocked()
 		if in.queues > maxKept {
 			in.topics, in.queues = map[string]*topicInbox{}, 0 // the busy ones are drained nevertheless
 		}
 		t = &topicInbox{name: string(topic), position: map[int32]int{}}
 		in.topics[t.name] = t
 	}
+	t.recent = true
 	at, known := t.position[queueID]
 	if !known {
 		in.queues++
@@ -99,6 +106,21 @@ func (in *Inbox) Note(topic []byte, queueID int32, next, tagsCode int64) {
 	}
 	if !t.busy {
 		in.scheduleLocked(t)
+	}
+}
+
+// forgetQuietLocked forgets the topics that have had no arrival since the last search, if a search is due.
+func (in *Inbox) forgetQuietLocked() {
+	if time.Since(in.searched) < forgetEvery {
+		return
+	}
+	in.searched = time.Now()
+	for name, t := range in.topics {
+		if !t.recent && !t.busy {
+			delete(in.topics, name)
+			in.queues -= len(t.position)
+		}
+		t.recent = false
 	}
 }
 

@@ -66,3 +66,24 @@ func TestATopicWithManyWaitersRestsAndHoldsUpNoOther(t *testing.T) {
 		}
 	})
 }
+
+func TestAnInboxForgetsQuietTopicsAndLosesNoArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := NewInbox()
+		for i := range 1000 {
+			drained(in, 7, 1)
+			in.Note(fmt.Append(nil, "T", i), 0, 1, 7)
+			time.Sleep(forgetEvery / 10)
+		}
+		if len(in.topics) > 21 || in.queues != len(in.topics) {
+			t.Errorf("the inbox remembers %d topics with %d queues", len(in.topics), in.queues)
+		}
+		for _, topic := range []string{"T0", "T1"} {
+			time.Sleep(forgetEvery)
+			in.Note([]byte(topic), 0, 2, 7)
+		}
+		if got := fmt.Sprint(drained(in, 7, 1)); got != "[T999/0:1 T0/0:2 T1/0:2]" {
+			t.Errorf("the arrivals are %s", got)
+		}
+	})
+}

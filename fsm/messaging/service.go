@@ -248,6 +248,7 @@ func (s *Service) housekeep() {
 		if seconds > 0 && seconds%60 == 0 {
 			s.LogMinute()
 			s.forgetPulled()
+			s.Counts.ForgetDeleted(Names{s.tables})
 			s.readers.forget(s.Now())
 		}
 		select {

@@ -120,6 +120,7 @@ func (a *Access) user(accessKey []byte) (*user, bool) {
 	if known.version != version {
 		known = &knownUsers{version: version}
 		a.known.Store(known)
+		a.forgetDeletedUsers()
 	}
 	name := string(accessKey)
 	if u, ok := known.users.Load(name); ok {

@@ -73,6 +73,21 @@ func (a *Access) usageOf(u *user) *usage {
 	return known.(*usage)
 }
 
+// forgetDeletedUsers drops the usage of each deleted user that has no connection left.
+func (a *Access) forgetDeletedUsers() {
+	for name, u := range a.usages.Range {
+		if u.(*usage).conns.Load() == 0 && a.isDeleted(name.(string)) {
+			a.usages.CompareAndDelete(name, u)
+		}
+	}
+}
+
+// isDeleted reports whether a user who has once signed in does not exist any more.
+func (a *Access) isDeleted(name string) bool {
+	_, _, exists := a.cfg.Tables.User(name)
+	return !exists && name != NodeUser
+}
+
 // budget is a number of bytes that connections take and give back.
 type budget struct {
 	free *semaphore.Weighted

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -86,6 +87,9 @@ func (s *Session) Authenticate(name []byte, signedWith func(secret string) bool)
 		u, ok := a.user(name)
 		if !ok {
 			u = a.nobody // checking its secret takes as long
+		}
+		if s.version != version {
+			maps.DeleteFunc(s.proven, func(name string, _ bool) bool { return a.isDeleted(name) })
 		}
 		s.user, s.version = u, version
 	}

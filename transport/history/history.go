@@ -29,6 +29,7 @@ type Config struct {
 	Raft   interface{ State() raftnode.State }
 	Leader *leader.Router
 	Counts *stats.Counts
+	Names  stats.Names
 	// Lags reports how far each consumer group is behind in each of its topics.
 	Lags func(report func(group, topic string, lag int64))
 	// Disk returns the part of this node's disk that is in use, or a negative number if that is not known.
@@ -93,12 +94,14 @@ func (h *History) Run(ctx context.Context) {
 	}
 }
 
-// endStep records the disk, and returns what this node has served in the step that has just ended.
+// endStep records the disk, forgets deleted names, and returns what this node has served in the step that has ended.
 func (h *History) endStep(counters *sampler, now time.Time) *sample {
 	own, disk := newSample(slotOf(now)-1), h.cfg.Disk()
 	counters.advance(now, own)
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.kept.topics.forgetDeleted(own.Slot, h.cfg.Names.HasTopic)
+	h.kept.groups.forgetDeleted(own.Slot, h.cfg.Names.HasGroup)
 	if disk >= 0 {
 		h.kept.disk.put(own.Slot, float32(disk), true)
 	}

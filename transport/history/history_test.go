@@ -244,3 +244,42 @@ func BenchmarkStep(b *testing.B) {
 		}
 	}
 }
+
+// allBut has all topics and consumer groups except those with one name.
+type allBut string
+
+func (a allBut) HasTopic(name string) bool { return name != string(a) }
+func (a allBut) HasGroup(name string) bool { return name != string(a) }
+
+func TestDeletedNamesLoseTheirHistory(t *testing.T) {
+	c := newClock()
+	c.pass(func(s *sample) {
+		s.addLag("stays", "stays", 3)
+		s.addLag("goes", "goes", 3)
+	})
+	h := New(Config{Names: allBut("goes"), Disk: func() float64 { return 0 }})
+	h.kept = c.kept
+	for minutes, want := range []int{2, 1} {
+		h.endStep(&sampler{counts: &stats.Counts{}}, c.now.Add(time.Duration(2*minutes)*time.Minute))
+		if len(h.kept.topics.tracks) != want || len(h.kept.groups.tracks) != want {
+			t.Errorf("the tracks are %v and %v, want %d of each", h.kept.topics.tracks, h.kept.groups.tracks, want)
+		}
+	}
+}
+
+func TestRatesStayRightWhenCountersAreForgotten(t *testing.T) {
+	var counts stats.Counts
+	counts.Init("C")
+	counters := sampler{counts: &counts}
+	for range 3 {
+		for i, topic := range []string{"a", "goes", "b"} {
+			counts.Put(counts.Topic([]byte(topic), 1), 0, int64(i+1)<<32, 1)
+		}
+		got := map[string]int64{}
+		counters.growth(stats.TopicPutNums, func(topic string, n int64) { got[topic] = n })
+		if got["a"] != 1<<32 || got["goes"] != 2<<32 || got["b"] != 3<<32 {
+			t.Errorf("the topics have grown by %v", got)
+		}
+		counts.ForgetDeleted(allBut("goes"))
+	}
+}

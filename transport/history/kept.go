@@ -89,6 +89,12 @@ func (t *table) add(slot int64, e *entries, of []measure) {
 	}
 }
 
+// forgetDeleted drops the tracks of names that do not exist. It spares a track with recent figures, because a follower
+// may get a sample before it has applied the creation of a topic.
+func (t *table) forgetDeleted(slot int64, exists func(name string) bool) {
+	maps.DeleteFunc(t.tracks, func(name string, tr *track) bool { return slot-tr.active > staleSlots && !exists(name) })
+}
+
 // admit begins tracks for entries, which come with the heaviest first. In a full table an entry replaces a track of
 // less than half its weight, so that names of about the same weight do not keep replacing each other. It reports
 // whether there was room for all.

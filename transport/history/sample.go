@@ -121,11 +121,17 @@ func (s *sample) finish() {
 type sampler struct {
 	counts *stats.Counts
 	at     time.Time
-	items  map[string][]int64 // by name, in the order of Items.Named
+	items  map[string][]counted // by name, in the order of Items.Named
 
 	buckets []stats.Bucket
 	sends   int64
 	seconds float64 // of all sends
+}
+
+// counted is the value that an item had at the end of a step.
+type counted struct {
+	item  *stats.Item
+	value int64
 }
 
 // advance ends a step, and adds its rates to a sample.
@@ -155,20 +161,26 @@ func (c *sampler) advance(now time.Time, s *sample) {
 // growth reports the items of a name that have grown since the last call.
 func (c *sampler) growth(name string, report func(key string, n int64)) {
 	if c.items == nil {
-		c.items = map[string][]int64{}
+		c.items = map[string][]counted{}
 	}
 	before := c.items[name]
-	for i, item := range c.counts.Items.Named(name) {
-		if i == len(before) {
-			before = append(before, 0)
+	after := before[:0] // It never overtakes the reading of before, because new items come last.
+	for _, item := range c.counts.Items.Named(name) {
+		for len(before) > 0 && before[0].item != item.Item { // That item was forgotten.
+			before = before[1:]
+		}
+		var last int64
+		if len(before) > 0 {
+			last, before = before[0].value, before[1:]
 		}
 		value := item.Value()
-		if value > before[i] {
-			report(item.Key, value-before[i])
+		if value > last {
+			report(item.Key, value-last)
 		}
-		before[i] = value
+		after = append(after, counted{item.Item, value})
 	}
-	c.items[name] = before
+	clear(after[len(after):cap(after)])
+	c.items[name] = after
 }
 
 // sendTimes returns the mean time of the sends since the last call, and a time that 99 % of them stayed below, in ms.

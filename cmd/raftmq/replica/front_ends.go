@@ -327,6 +327,7 @@ func (r *Replica) newHistory() *history.History {
 		Raft:   r.raft,
 		Leader: r.router,
 		Counts: &r.messaging.Counts,
+		Names:  messaging.Names{Tables: r.tables},
 		Lags:   r.groups.Lags,
 		Disk:   func() float64 { return r.store.Space().CommitLog.Ratio() },
 		Now:    r.messaging.Now,

@@ -63,6 +63,8 @@ func (c *Counts) Topic(topic []byte, queues int32) *TopicCounts {
 	if t != nil {
 		return t
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	name := string(topic)
 	t = &TopicCounts{nums: c.Items.Get(TopicPutNums, name), size: c.Items.Get(TopicPutSize, name)}
 	if name == record.ScheduleTopic {
@@ -72,8 +74,6 @@ func (c *Counts) Topic(topic []byte, queues int32) *TopicCounts {
 				queueCount{c.Items.Get(QueuePutNums, key), c.Items.Get(QueuePutSize, key)})
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.topics[name] = t
 	return t
 }
@@ -103,6 +103,8 @@ func (c *Counts) Pull(topic, group []byte, queueID int32) *PullCounts {
 	if p != nil {
 		return p
 	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	k := pullKey{string(topic), string(group), queueID}
 	id := strconv.Itoa(int(queueID))
 	ofGroup, ofQueue, byQueue := k.topic+"@"+k.group, k.topic+"@"+id+"@"+k.group, id+"@"+k.topic+"@"+k.group
@@ -117,8 +119,6 @@ func (c *Counts) Pull(topic, group []byte, queueID int32) *PullCounts {
 		fallSize:  c.Items.Get(GroupFallSize, byQueue),
 		fallTime:  c.Items.Get(GroupFallTime, byQueue),
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.pulls[k] = p
 	return p
 }

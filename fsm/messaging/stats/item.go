@@ -199,8 +199,8 @@ type NamedItem struct {
 	*Item
 }
 
-// Named lists the items of a name in the order in which they were made. A later list begins with the same items. The
-// caller must not change it.
+// Named lists the items of a name in the order in which they were made. A later list begins with the same items,
+// except for those that were forgotten. The caller must not change it.
 func (s *Items) Named(name string) []NamedItem {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
