@@ -41,7 +41,7 @@ func newRoot() *cobra.Command {
 	}
 	root.CompletionOptions.HiddenDefaultCmd = true
 	root.AddCommand(newRun(), newStorm(), newList(), newMatrix(), newTotals(), newCheck(), newPage(), newProve(),
-		newQuickstart())
+		newQuickstart(), newAge())
 	return root
 }
 
