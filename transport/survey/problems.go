@@ -150,6 +150,10 @@ func NoLeaderText(nodes []Node) string {
 	if slices.ContainsFunc(nodes, failsTLS) {
 		return "it is unknown whether a leader takes writes: nodes run, but TLS connections with them fail"
 	}
+	if FirstAnswer(nodes) == nil && slices.ContainsFunc(nodes, closesConnection) {
+		return "it is unknown whether a leader takes writes: the connection was closed without a response; if the " +
+			"cluster requires TLS, use --tls-ca"
+	}
 	return "no leader takes writes" + whyNoLeader(nodes, FirstAnswer(nodes))
 }
 
@@ -164,12 +168,21 @@ func whyNoLeader(nodes []Node, view *Status) string {
 	switch {
 	case voters == 0:
 		return ""
+	case there*2 <= voters && !slices.ContainsFunc(nodes, hasData):
+		return fmt.Sprintf(": %d of %d voters answer, and a majority is needed: start the others, or wait while "+
+			"they start", there, voters)
 	case there*2 <= voters:
 		return fmt.Sprintf(": %d of %d voters answer, and a majority is needed: start the others; if their disks "+
 			"are gone for good: raftmq cluster recover", there, voters)
 	}
 	return fmt.Sprintf(", though %d of %d voters answer: an election is under way, or they do not reach each other's "+
 		"Raft ports", there, voters)
+}
+
+// hasData reports whether a node has anything to recover. Before the first election, its Raft log has one entry, which
+// names the voters.
+func hasData(n Node) bool {
+	return n.Status != nil && (n.Status.BrokerGroupID != "" || n.Status.LastRaftIndex > 1)
 }
 
 // UnprotectedText names the nodes that serve everybody.
