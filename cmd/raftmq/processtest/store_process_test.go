@@ -140,6 +140,10 @@ func TestStoreCompare(t *testing.T) {
 	if status != 1 || !strings.Contains(out, "differences") || !strings.Contains(out, "by id") {
 		t.Errorf("another store: status %d\n%s", status, out)
 	}
+	out, _, status = runStore(t, "compare", golden.Unpack(t, "4.9.4-ext"), broker, "--no-keys", "--json")
+	if status != 1 || !strings.HasPrefix(out, `{"difference":"`) || !strings.Contains(lastLine(out), `"differences":`) {
+		t.Errorf("another store, as JSON: status %d\n%s", status, out)
+	}
 	for _, args := range [][]string{{dir}, {dir, "--broker=127.0.0.1:1"}, {dir, broker, "--every", "0"}} {
 		if _, errs, status := runStore(t, append([]string{"compare"}, args...)...); status != 2 || errs == "" {
 			t.Errorf("%v: status %d, %q", args, status, errs)

@@ -3,6 +3,7 @@ package storetool
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -144,9 +145,19 @@ func (p *comparison) run(ctx context.Context) error {
 	if errors.Is(err, errDiffers) {
 		verdict += ", after which the rest was not compared"
 	}
-	if _, err := fmt.Fprintf(p.out, "%s: %s; %d records: %d by id, %d by key, %d by offset in %d queues\n", p.o.broker,
-		verdict, p.records, p.byID, p.byKey,
-		p.byOffset, p.queues); err != nil {
+	summary := fmt.Sprintf("%s: %s; %d records: %d by id, %d by key, %d by offset in %d queues", p.o.broker, verdict,
+		p.records, p.byID, p.byKey, p.byOffset, p.queues)
+	totals := map[string]any{
+		"summary":     summary,
+		"complete":    err == nil,
+		"differences": p.differences,
+		"records":     p.records,
+		"byId":        p.byID,
+		"byKey":       p.byKey,
+		"byOffset":    p.byOffset,
+		"queues":      p.queues,
+	}
+	if err := p.print(summary, totals); err != nil {
 		return err
 	}
 	if p.differences > 0 {
@@ -155,10 +166,22 @@ func (p *comparison) run(ctx context.Context) error {
 	return nil
 }
 
+// print writes one line: the text, or with --json the object.
+func (p *comparison) print(text string, object map[string]any) error {
+	if p.o.asJSON {
+		return json.NewEncoder(p.out).Encode(object)
+	}
+	_, err := fmt.Fprintln(p.out, text)
+	return err
+}
+
 // differs tells of a difference; an error when there are enough.
 func (p *comparison) differs(format string, args ...any) error {
 	p.differences++
-	fmt.Fprintf(p.out, format+"\n", args...)
+	text := fmt.Sprintf(format, args...)
+	if err := p.print(text, map[string]any{"difference": text}); err != nil {
+		return err
+	}
 	if p.differences >= maxDifferences {
 		return errDiffers
 	}
