@@ -134,8 +134,11 @@ func (b *brokerGroup) filter(tag string) messaging.Filter {
 // startOffset is where a stock client begins to pull a queue.
 func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 	group := c.group
+	b.svc.Rollback.AskedForStored(b.consumerIn(c, q))
 	offset, ok := b.node.Tables.ConsumerOffset(group, q.topic, q.id)
-	if !ok {
+	if ok {
+		b.svc.Rollback.Gave(group, q.topic, q.id, offset)
+	} else {
 		from, err := messaging.FromLast, error(nil)
 		if fromFirst {
 			from = messaging.FromOther
@@ -144,7 +147,7 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		offset, ok, err = b.svc.Offsets.Start(group, q.topic, q.id, from)
 		b.check(err)
 		if ok {
-			b.svc.Rollback.LookedUp(c.socket, q.topic, q.id, offset)
+			b.svc.Rollback.Told(c.socket, q.topic, q.id, offset)
 		}
 	}
 	switch {
@@ -154,13 +157,28 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		return 0
 	}
 	end := b.svc.Span(q.topic, q.id).End
-	b.svc.Rollback.AskedForEnd(c.socket, q.topic, q.id)
+	b.svc.Rollback.ToldEnd(c.socket, q.topic, q.id, end)
 	return end
 }
 
-// in names a consumer to the guard against offsets from before a rollback.
-func (c *consumer) in(q queue) rollback.Consumer {
-	return rollback.Consumer{Conn: c.socket, Group: []byte(c.group), Topic: []byte(q.topic), QueueID: q.id}
+// consumerIn names a consumer to the guard against offsets from before a rollback.
+func (b *brokerGroup) consumerIn(c *consumer, q queue) rollback.Consumer {
+	return rollback.Consumer{
+		Conn:       c.socket,
+		Group:      []byte(c.group),
+		Topic:      []byte(q.topic),
+		QueueID:    q.id,
+		Sender:     rollback.Push,
+		Heartbeats: b.members,
+		ConnID:     c.conn.ID(),
+	}
+}
+
+// investigate looks for the source of a consumer's offset. No other node has served pulls.
+func (b *brokerGroup) investigate(c rollback.Consumer, offset int64) {
+	if b.svc.Rollback.Unexplained(c, offset) {
+		b.svc.Rollback.Investigate(c, offset, nil)
+	}
 }
 
 // pulled is the answer to a pull.

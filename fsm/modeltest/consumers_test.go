@@ -357,6 +357,7 @@ func (w *world) pull(c *consumer, q queue, n int) {
 		}
 		from.servedBy = b.svc
 		got, err = b.pull(c.group, q, from.next, filter, n)
+		b.svc.Rollback.Served(b.consumerIn(c, q), from.next, got.next)
 		return err
 	})
 	from.next = got.next
@@ -380,7 +381,9 @@ func (w *world) pull(c *consumer, q queue, n int) {
 func (w *world) moveBackIfStale(c *consumer, q queue) error {
 	from, guard := c.queues[q], w.cluster[q.on].svc.Rollback
 	commit, _ := from.committable()
-	resume, stale := guard.Pull(c.in(q), from.next, commit)
+	sender := w.cluster[q.on].consumerIn(c, q)
+	w.cluster[q.on].investigate(sender, from.next)
+	resume, stale := guard.Pull(sender, from.next, commit)
 	if !stale {
 		return nil
 	}
@@ -389,7 +392,7 @@ func (w *world) moveBackIfStale(c *consumer, q queue) error {
 	from.next, from.pending = resume, nil
 	_, behind := w.split(q, resume)
 	w.takeOver(c.group, behind)
-	if _, stale := guard.Pull(c.in(q), resume, resume); stale {
+	if _, stale := guard.Pull(sender, resume, resume); stale {
 		violate("refusal", "%s is moved back to offset %d of %v, which is stale too", c.group, resume, q)
 	}
 	return w.cluster[q.on].commit(c.group, map[queue]int64{q: resume})
@@ -412,8 +415,10 @@ func (w *world) commitIn(c *consumer, on int) {
 		}
 		offset, n := from.committable()
 		svc := w.cluster[on].svc
-		svc.Rollback.Detect(c.in(q), offset)
-		if resume, stale := svc.Rollback.Commit(c.in(q), offset); stale && from.servedBy != svc {
+		sender := w.cluster[on].consumerIn(c, q)
+		svc.Rollback.Detect(sender, offset)
+		w.cluster[on].investigate(sender, offset)
+		if resume, stale := svc.Rollback.Commit(sender, offset); stale && from.servedBy != svc {
 			w.note("stale commit", c.group, q, offset)
 			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {
 				offsets[q] = resume // The node keeps the place of the consumer group.

@@ -76,16 +76,25 @@ func (w *world) rollBack(s step) {
 	for _, g := range groups {
 		w.members[g] = running[g]
 		for _, c := range running[g] {
-			w.reconnect(c, marked)
+			w.reconnect(c)
 		}
 	}
 	for _, g := range groups {
 		for _, topic := range slices.Sorted(maps.Keys(w.accounts[g].topics)) {
 			w.rebalance(g, topic)
 		}
-		if !marked { // Only a consumer that is ahead of its queue reveals this, so it must come before the producers.
-			w.fetchOnly(step{"fetch", g, "oldest", "1"})
-		}
+	}
+	if marked {
+		return
+	}
+	// The producers may overtake the consumers. Only the first leader looks for an earlier copy, so the consumers
+	// return before the next step.
+	if s[1] == "overtaken" {
+		w.sendPlain(step{"send", s[2], s[3], "x"})
+		w.sendPlain(step{"send", s[2], s[3], "x"})
+	}
+	for _, g := range groups {
+		w.fetchOnly(step{"fetch", g, "oldest", "1"})
 	}
 }
 
@@ -102,7 +111,7 @@ func (w *world) survivors() map[string][]*consumer {
 
 // reconnect lets a consumer go on with the offsets and the receipt handles that it has from before a rollback. Its
 // listener has finished its cache meanwhile. The messages that it has passed are not owed again.
-func (w *world) reconnect(c *consumer, marked bool) {
+func (w *world) reconnect(c *consumer) {
 	w.note("consumer through a rollback", c.group, c.client)
 	for _, r := range c.cache {
 		if r.from == nil && int(r.id) >= len(w.messages) && r.on < len(w.cluster) {
@@ -112,7 +121,7 @@ func (w *world) reconnect(c *consumer, marked bool) {
 	c.cache, c.greeted = nil, [maxBrokerGroups]bool{}
 	for q, from := range c.queues {
 		gone := q.on >= len(w.cluster) || q.id >= w.cluster[q.on].readQueues(q.topic)
-		if gone || !marked && w.cluster[q.on].restoredTo == 0 { // Folders without a message count as a new cluster.
+		if gone {
 			delete(c.queues, q)
 			continue
 		}
@@ -121,7 +130,7 @@ func (w *world) reconnect(c *consumer, marked bool) {
 		w.takeOver(c.group, slices.Concat(passed, behind))
 		w.loseOrder(c.group, q.topic)
 		for _, m := range w.cluster[q.on].scan(q, 0)[:len(passed)] {
-			if !marked || m.PhyOffset < w.cluster[q.on].restoredTo {
+			if m.PhyOffset < w.cluster[q.on].restoredTo {
 				w.accounts[c.group].of[w.identify(&m)].owed = false
 			}
 		}

@@ -122,7 +122,7 @@ var kindsOfOne = []kind{
 	{"decide", 3, false, []values{oneOf("end check"), oneOf("0 7 31")}, (*world).decide},
 	{"backup", 1, false, nil, (*world).backUp},
 	{"restore", 1, false, nil, (*world).restore},
-	{"rollback", 1, false, []values{oneOf("restore folders"), topics, counts, listeners}, (*world).rollBack},
+	{"rollback", 1, false, []values{oneOf("restore folders overtaken"), topics, counts, listeners}, (*world).rollBack},
 
 	// Users.
 	{"snoop", 3, false, nil, (*world).snoop},

@@ -9,6 +9,24 @@ import (
 	"raftmq/fsm/metadata"
 )
 
+// Sender is the kind of client that a request shows. It says where the request's offset can come from.
+type Sender uint8
+
+const (
+	// AnyConsumer is a consumer whose request does not show its kind, as a one-way commit does not.
+	AnyConsumer Sender = iota
+	// Push is a push consumer. It has all its offsets from the cluster.
+	Push
+	// LitePull is a lite pull consumer. It has its offsets from the cluster, or from a seek that begins with lookups.
+	LitePull
+	// PlainPull is a pull consumer whose application chooses the offset of each pull.
+	PlainPull
+	// Tool is a client that waits for the response to its commit. It may name any offset.
+	Tool
+)
+
+func (s Sender) seeks() bool { return s == LitePull || s == PlainPull }
+
 // Consumer is the sender of a pull or of a commit, in one queue.
 type Consumer struct {
 	// Conn identifies the connection, and is closed when the connection is.
@@ -17,7 +35,16 @@ type Consumer struct {
 	Group, Topic []byte
 	QueueID      int32
 	Broadcasting bool
+	Sender       Sender
+	// Heartbeats knows the connection by ConnID.
+	Heartbeats Heartbeats
+	ConnID     uint64
 }
+
+func (c Consumer) queue() queue { return queue{string(c.Topic), c.QueueID} }
+
+// isBuiltin reports whether the consumer group belongs to tools, which read at any offset.
+func (c Consumer) isBuiltin() bool { return slices.Contains(record.BuiltinGroups, string(c.Group)) }
 
 // readers returns the consumer group, and the host if that has offsets of its own. The last one owns the offset.
 func (c Consumer) readers() []metadata.QueueReader {
@@ -56,7 +83,8 @@ type progress struct {
 	// buffersUntil is set for a consumer that was moved back without dropping the queue. Until then its application may
 	// still be working on lost messages, whose offsets it commits.
 	buffersUntil time.Time
-	doubted      int64 // the latest commit that may have been such an offset, or 0
+	doubted      int64  // the latest commit that may have been such an offset, or 0
+	revoked      *claim // a lookup that no longer counts for it, until its next pull
 }
 
 // followsFromPulls reports whether a committed offset refers to messages that the connection has pulled from this log.
@@ -96,6 +124,9 @@ func (g *Guard) Closed(conn <-chan struct{}) {
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
 func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {
+	if c.Sender == PlainPull {
+		g.acceptAll(c)
+	}
 	if commit <= offset {
 		g.Detect(c, commit)
 	}
@@ -103,7 +134,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if !ok {
 		position, ok = g.suspect(c, offset)
 	}
-	if !ok || slices.Contains(record.BuiltinGroups, string(c.Group)) { // Tools read at any offset.
+	if !ok || c.isBuiltin() {
 		return 0, false
 	}
 	g.mu.Lock()
@@ -113,11 +144,18 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if p == nil {
 		p = &progress{}
 		conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}] = p
+		conn.join(c, g.cfg.Now())
 	}
-	if !p.valid {
+	switch {
+	case p.revoked != nil:
+		resume, stale = p.revoked.resume, true
+		p.revoked = nil
+	case !p.valid:
 		resume, stale = g.judge(c, conn, position, max(offset, commit))
 	}
-	conn.lookups[queue{string(c.Topic), c.QueueID}].endSeek()
+	if c.Sender.seeks() { // A seek counts for one pull.
+		conn.lookups[queue{string(c.Topic), c.QueueID}].seeks = false
+	}
 	if stale {
 		if p.stalePull == 0 {
 			g.cfg.Logger.Info("a consumer has an offset from before the restore, and is moved back", "client", c.Host,
@@ -198,7 +236,7 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64) (res
 		return 0, false
 	case g.beyondEnd(c, offset):
 		return resume, true
-	case conn.lookups[queue{topic, c.QueueID}].allows(offset):
+	case g.Doubts(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
 		return 0, false
 	}
 	return resume, g.Doubts(c, offset)

@@ -48,9 +48,10 @@ type Config struct {
 type Guard struct {
 	cfg Config
 
-	start    atomic.Pointer[start] // nil unless a rollback of the data folders can still be detected
-	detected atomic.Pointer[start] // a rollback that is not in the tables yet
-	passed   *start                // when retention was first seen beyond a position; only Run uses it
+	start    atomic.Pointer[start]   // nil unless a rollback of the data folders can still be detected
+	detected atomic.Pointer[start]   // a rollback that is not in the tables yet
+	journal  atomic.Pointer[journal] // nil when it has ended
+	passed   *start                  // when retention was first seen beyond a position; only Run uses it
 
 	mu      sync.Mutex
 	conns   map[<-chan struct{}]*connection // guarded by mu
@@ -59,13 +60,17 @@ type Guard struct {
 
 // start is where the log ended when a broker group began to serve after all its nodes were stopped.
 type start struct {
-	position int64
+	logEnd   int64
+	position int64 // logEnd, or the position of a rollback that was on record then
 	at       time.Time
 }
 
 // New returns a Guard.
 func New(cfg Config) *Guard {
-	return &Guard{cfg: cfg, conns: map[<-chan struct{}]*connection{}, returns: map[metadata.QueueReader]int64{}}
+	g := &Guard{cfg: cfg, conns: map[<-chan struct{}]*connection{}, returns: map[metadata.QueueReader]int64{}}
+	_, end := cfg.Log.LogRange()
+	g.journal.Store(&journal{logEnd: end, reads: map[groupQueue]*[]Read{}, told: map[queue]*told{}})
+	return g
 }
 
 // Position returns the physical offset of the rollback, or false if there is none.
@@ -77,14 +82,14 @@ func (g *Guard) Position() (int64, bool) {
 }
 
 // Prepare runs on a new leader before it accepts writes. It records the position of a restore or a recovery. first says
-// that this node has not served under any leader since its start.
+// that this node has not served under any leader since its start, and that the broker group is not new.
 func (g *Guard) Prepare(ctx context.Context, first bool, commit command.Commit) error {
 	_, end := g.cfg.Log.LogRange()
 	position, known := g.cfg.Tables.Rollback()
 	if position == metadata.RollbackPending {
 		return g.replace(ctx, metadata.RollbackAt(end), commit)
 	}
-	if !first || end == 0 {
+	if !first {
 		return nil
 	}
 	// A consumer that is ahead may come from before the known rollback or from before a new rollback. The earlier
@@ -92,7 +97,7 @@ func (g *Guard) Prepare(ctx context.Context, first bool, commit command.Commit) 
 	if !known {
 		position = end
 	}
-	g.start.Store(&start{position: position, at: g.cfg.Now()})
+	g.start.Store(&start{logEnd: end, position: position, at: g.cfg.Now()})
 	return nil
 }
 
@@ -108,45 +113,6 @@ func commitAll(ctx context.Context, changes []command.Change, commit command.Com
 		}
 	}
 	return nil
-}
-
-// Detect notices data folders that were put back to an earlier copy: soon after the start, a consumer has consumed more
-// than its queue has.
-func (g *Guard) Detect(c Consumer, consumed int64) {
-	began := g.start.Load()
-	if began == nil || consumed <= 0 || !g.beyondEnd(c, consumed) {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.start.Load() == nil {
-		return
-	}
-	clear(g.conns)
-	g.detected.Store(began)
-	g.start.Store(nil)
-	g.cfg.Logger.Warn("a consumer is ahead of its queue, so the data folders seem to be an earlier copy; consumers "+
-		"are moved back to the messages that were stored since the start", "consumer-group", string(c.Group),
-		"topic", string(c.Topic), "queue", c.QueueID, "offset", consumed)
-}
-
-// suspect returns the position of a rollback that would explain a pull beyond the end of its queue. Such a pull proves
-// nothing, so only its own consumer is moved back.
-func (g *Guard) suspect(c Consumer, offset int64) (position int64, ok bool) {
-	began := g.start.Load()
-	if began == nil || !g.beyondEnd(c, offset) {
-		return 0, false
-	}
-	return began.position, true
-}
-
-// beyondEnd reports whether a queue is certain never to have reached an offset.
-func (g *Guard) beyondEnd(c Consumer, offset int64) bool {
-	beyond := func() bool {
-		_, end := g.cfg.Span(string(c.Topic), c.QueueID)
-		return offset > end
-	}
-	return beyond() && g.cfg.Current() && beyond() // The node may have applied more in between.
 }
 
 // Run keeps the tables up to date until ctx ends, which it does with the leadership.

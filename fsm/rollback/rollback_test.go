@@ -2,6 +2,7 @@ package rollback
 
 import (
 	"context"
+	"encoding/json"
 	"net/netip"
 	"testing"
 	"time"
@@ -77,6 +78,13 @@ func (w *world) pass(d time.Duration) {
 	w.must(w.record(w.t.Context()))
 }
 
+// onlyGroup stands for heartbeats that name one consumer group.
+type onlyGroup string
+
+func (g onlyGroup) Neighbors(_ uint64, group, _ []byte) (announced, pullConsumers, pushConsumers bool) {
+	return string(group) == string(g), string(group) != string(g), false
+}
+
 // connect returns a consumer on a new connection. With a host, it is a broadcasting consumer.
 func connect(host string) Consumer {
 	addr, _ := netip.ParseAddr(host)
@@ -86,6 +94,8 @@ func connect(host string) Consumer {
 		Group:        []byte("g"),
 		Topic:        []byte("t"),
 		Broadcasting: host != "",
+		Sender:       LitePull,
+		Heartbeats:   onlyGroup("g"),
 	}
 }
 
@@ -224,7 +234,7 @@ func TestTheBufferOutlivesTheConnection(t *testing.T) {
 func TestASearchAllowsOnlyItsResult(t *testing.T) {
 	w, c := newWorld(t), connect("")
 	w.restore()
-	w.LookedUp(c.Conn, "t", 0, 25)
+	w.Told(c.Conn, "t", 0, 25)
 	w.expectRead(c, 40, 10)
 	w.expectRead(c, 25, 25)
 }
@@ -240,4 +250,93 @@ func TestAnEarlierCopyWhileARollbackIsOnRecord(t *testing.T) {
 	w.Pull(connect(""), 200, 200)
 	w.pass(time.Second)
 	w.expectRead(connect("192.0.2.1"), 120, 10)
+}
+
+func TestAnEndAllowsNoLaterOffset(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.restore()
+	w.ToldEnd(c.Conn, "t", 0, 25)
+	w.expectRead(c, 40, 10)
+	w.expectRead(c, 25, 25)
+}
+
+func TestASeekOfAConsumerGroupThatNoHeartbeatHasNamed(t *testing.T) {
+	w, stale := newWorld(t), connect("")
+	w.restore()
+	seeker := stale
+	seeker.Group = []byte("started-later")
+	w.ToldFirst(seeker.Conn, "t", 0)
+	w.ToldEnd(seeker.Conn, "t", 0, 100)
+	w.expectRead(stale, 40, 40)
+	w.expectRead(seeker, 70, 10)
+	if _, refused := w.Commit(stale, 50); !refused {
+		t.Error("the commit skips new messages")
+	}
+	w.expectRead(stale, 50, 10)
+	w.expectRead(stale, 10, 10)
+}
+
+// The queue ended at 10 at the start, and ends at 100 when a consumer names the offset 40.
+func TestDetectionOfAnOvertakenConsumer(t *testing.T) {
+	served := func(reads ...Read) Report { return Report{Complete: true, LogEnd: 10, Reads: reads} }
+	for name, c := range map[string]struct {
+		given    int64
+		reports  []Report
+		detected bool
+	}{
+		"no node has given it":  {0, []Report{served()}, true},
+		"the leader gave less":  {39, nil, true},
+		"the leader gave it":    {40, nil, false},
+		"two followers in turn": {0, []Report{served(Read{From: 20, To: 40}), served(Read{From: 5, To: 20})}, false},
+		"stale at a follower":   {0, []Report{served(Read{From: 5, To: 20}, Read{From: 30, To: 40})}, true},
+		"a silent follower":     {0, []Report{served(), {}}, false},
+		"a restarted follower":  {0, []Report{{Complete: true, LogEnd: 50}}, false},
+		"an emptied follower":   {0, []Report{{Complete: true}}, false},
+	} {
+		w, consumer := newWorld(t), connect("")
+		w.elect(true)
+		w.end = 100
+		w.Gave("other", "t", 0, 100)
+		w.Gave("g", "t", 0, c.given)
+		w.Investigate(consumer, 40, c.reports)
+		if _, detected := w.Position(); detected != c.detected {
+			t.Errorf("%s: detected is %t", name, detected)
+		}
+		if w.Unexplained(consumer, 40) {
+			t.Errorf("%s: the request would wait again", name)
+		}
+	}
+}
+
+func TestAQueueThatLagsProvesNothing(t *testing.T) {
+	w := newWorld(t)
+	w.elect(true)
+	w.cfg.Current = func() bool { return false }
+	w.end = 5
+	if w.Unexplained(connect(""), 8) {
+		t.Error("an offset from before the start is unexplained")
+	}
+	w.end = 100
+	if !w.Unexplained(connect(""), 40) {
+		t.Error("a busy leader overlooks a stale offset")
+	}
+}
+
+func TestTheJournalOfAFollower(t *testing.T) {
+	w, c := newWorld(t), connect("")
+	w.elect(false)
+	w.Served(c, 5, 20)
+	if n := testing.AllocsPerRun(10, func() { w.Served(c, 20, 30) }); n != 0 {
+		t.Errorf("a pull allocates %v times", n)
+	}
+	text, err := json.Marshal(w.Report("g", "t", 0))
+	w.must(err)
+	if string(text) != `{"complete":true,"logEnd":10,"reads":[{"from":5,"to":30,"maySeek":true}]}` {
+		t.Errorf("the report is %s", text)
+	}
+	w.pass(2 * ReturnTime)
+	w.Served(c, 30, 40)
+	if w.Report("g", "t", 0).Complete {
+		t.Error("the journal has not ended")
+	}
 }

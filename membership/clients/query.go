@@ -47,6 +47,30 @@ func (r *Registry) Reads(group, topic string) bool {
 	return g == nil || g.model != Broadcasting && (g.subscriptions[topic] != nil || g.subscriptions[origin] != nil)
 }
 
+// Neighbors reports whether the heartbeats on a connection name a consumer group, and which consumers of other consumer
+// groups may read a topic on that connection. A pull consumer can read a topic to which it has not subscribed.
+func (r *Registry) Neighbors(conn uint64, group, topic []byte) (announced, pullConsumers, pushConsumers bool) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	m := r.mu.conns[conn]
+	if m == nil {
+		return false, false, false
+	}
+	for name := range m.consumers {
+		g := r.mu.consumers[name]
+		switch {
+		case g == nil || g.members[conn] == nil:
+		case name == string(group):
+			announced = true
+		case g.members[conn].announced.kind != Passively:
+			pullConsumers = true
+		case g.subscriptions[string(topic)] != nil:
+			pushConsumers = true
+		}
+	}
+	return announced, pullConsumers, pushConsumers
+}
+
 // Produces reports whether a connection's heartbeats have named a producer group.
 func (r *Registry) Produces(conn uint64) bool {
 	r.mu.RLock()

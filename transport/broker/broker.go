@@ -82,6 +82,7 @@ func (b *Broker) Register(s *transport.Server) {
 	b.register(s, b.gatewayWrites(b.reach.watch(b.Writes.Handle)))
 	s.HandleInline(remoting.RequestGatewayHello, b.gatewayHello)
 	s.Handle(remoting.RequestStandbyHosts, b.reach.handleHosts)
+	s.Handle(remoting.RequestServedOffsets, b.servedOffsets)
 	s.OnClose(b.closed)
 	s.OnClose(b.gatewayClosed)
 }
@@ -106,17 +107,18 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 		s.HandleInline(code, b.handlePull)
 	}
 	s.HandleInline(remoting.RequestUpdateConsumerOffset,
-		dropIgnoredCommits(b.offsets.Set(b.leader.Refuse, b.updateConsumerOffset)))
-	s.HandleInline(remoting.RequestQueryConsumerOffset, b.offsets.Get(closeConnection, b.queryConsumerOffset))
+		dropIgnoredCommits(b.markOneWay(b.offsets.Set(b.leader.Refuse, b.updateConsumerOffset))))
+	s.HandleInline(remoting.RequestQueryConsumerOffset,
+		b.noteQuery(b.offsets.Get(closeConnection, b.queryConsumerOffset)))
 	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
 		remoting.RequestGetEarliestMsgStoreTime} {
-		s.HandleInline(code, b.noteLookup(b.leader.Reads(b.leader.Refuse, b.queueOffset)))
+		s.HandleInline(code, b.lookup(b.queueOffset))
 	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
 	// The next half message of a connection must not overtake an end, or it could be taken for a retry.
 	s.HandleInline(remoting.RequestEndTransaction, b.withOrigin(b.leader.Only(b.leader.Refuse, b.endTransaction)))
 	// These may read cold pages.
-	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.noteLookup(b.leader.Reads(b.leader.Refuse, b.searchOffset)))
+	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.lookup(b.searchOffset))
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
 	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.leader.Refuse, b.recall))
 	s.Handle(remoting.RequestResumeCheckHalfMessage, b.leader.Only(b.leader.Refuse, b.resumeHalf))

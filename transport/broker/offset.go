@@ -45,9 +45,13 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		answer.BadRequest(r, err)
 		return
 	}
-	consumer := b.consumerOf(r.Conn, cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID)
-	if cmd.IsOneWay() { // Consumers commit in this way. A tool waits for the response, and may name any offset.
+	consumer := b.committer(r.Conn, cmd, h.QueueID)
+	if cmd.IsOneWay() {
 		b.svc.Rollback.Detect(consumer, h.CommitOffset)
+	}
+	if b.svc.Rollback.Unexplained(consumer, h.CommitOffset) {
+		b.investigateCommit(r, cmd.Clone(), h.QueueID, h.CommitOffset)
+		return
 	}
 	switch err := b.checkCommit(consumer, h.CommitOffset); {
 	case err != nil:
@@ -122,11 +126,8 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 		if offset, ok, err = b.svc.Offsets.Start(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
 			return closeConnection // any answer would let the client begin at the end
 		}
-		if ok && !leader.Forwarded(cmd) {
-			return func(r transport.Responder) {
-				b.svc.Rollback.LookedUp(r.Conn.Done(), h.Topic, h.QueueID, offset)
-				replyOffset(r, offset)
-			}
+		if ok {
+			return b.tellOffset(cmd, offset)
 		}
 	}
 	if !ok {
@@ -135,5 +136,6 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 				"Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first")
 		}
 	}
+	b.svc.Rollback.Gave(h.ConsumerGroup, h.Topic, h.QueueID, offset)
 	return answerOffset(offset)
 }

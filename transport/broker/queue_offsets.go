@@ -18,9 +18,9 @@ func (b *Broker) queueOffset(cmd *remoting.Command) func(transport.Responder) {
 	span := b.svc.Span(h.Topic, h.QueueID)
 	switch cmd.Code {
 	case remoting.RequestGetMaxOffset:
-		return answerOffset(span.End)
+		return b.tellOffset(cmd, span.End)
 	case remoting.RequestGetMinOffset:
-		return answerOffset(span.First)
+		return b.tellOffset(cmd, span.First)
 	}
 	resp := &remoting.Command{}
 	(&remoting.TimestampResponse{Timestamp: b.svc.StoreTime(h.Topic, h.QueueID, span.First)}).Encode(resp)
@@ -38,15 +38,11 @@ func (b *Broker) searchOffset(cmd *remoting.Command) func(transport.Responder) {
 	if len(cmd.Get(remoting.LiteTopicField)) > 0 {
 		return func(r transport.Responder) { answer.Result(r, errLiteTopic) }
 	}
-	offset, err := b.offsetAt(&h)
+	offset, err := b.svc.Offsets.AtTime(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
 	if err != nil {
 		return func(r transport.Responder) {
 			r.ReplyError(remoting.ResponseSystemBusy, "the offset cannot be looked up now: "+err.Error())
 		}
 	}
-	return answerOffset(offset)
-}
-
-func (b *Broker) offsetAt(h *remoting.SearchOffsetHeader) (int64, error) {
-	return b.svc.Offsets.AtTime(h.Topic, h.QueueID, h.Timestamp, strings.EqualFold(h.BoundaryType, "upper"))
+	return b.tellOffset(cmd, offset)
 }

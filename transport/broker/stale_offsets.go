@@ -17,11 +17,13 @@ import (
 
 func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID int32) rollback.Consumer {
 	c := rollback.Consumer{
-		Conn:    conn.Done(),
-		Host:    conn.RemoteAddr().Addr(),
-		Group:   group,
-		Topic:   topic,
-		QueueID: queueID,
+		Conn:       conn.Done(),
+		Host:       conn.RemoteAddr().Addr(),
+		Group:      group,
+		Topic:      topic,
+		QueueID:    queueID,
+		Heartbeats: b.cfg.Clients,
+		ConnID:     conn.ID(),
 	}
 	if _, rolledBack := b.svc.Rollback.Position(); rolledBack {
 		_, _, c.Broadcasting = b.cfg.Clients.Lookup(group, topic)
@@ -30,7 +32,42 @@ func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID i
 }
 
 func (p *pull) consumer() rollback.Consumer {
-	return p.b.consumerOf(p.r.Conn, p.Group, p.Topic, p.QueueID)
+	c := p.b.consumerOf(p.r.Conn, p.Group, p.Topic, p.QueueID)
+	c.Sender = p.sender()
+	return c
+}
+
+// sender tells the kinds of consumers apart. Only push consumers commit in a pull, or leave out their subscription.
+func (p *pull) sender() rollback.Sender {
+	switch flags := p.h.SysFlag; {
+	case flags&remoting.PullFlagLitePull != 0:
+		return rollback.LitePull
+	case flags&remoting.PullFlagCommitOffset != 0, flags&remoting.PullFlagSubscription == 0:
+		return rollback.Push
+	}
+	return rollback.PlainPull
+}
+
+// committer returns the sender of a commit. Consumers commit one-way, and tools wait for the response.
+func (b *Broker) committer(conn *transport.Conn, cmd *remoting.Command, queueID int32) rollback.Consumer {
+	c := b.consumerOf(conn, cmd.Get("consumerGroup"), cmd.Get("topic"), queueID)
+	if !cmd.IsOneWay() && cmd.Get(remoting.BornHostField) == nil {
+		c.Sender = rollback.Tool
+	}
+	return c
+}
+
+// markOneWay adds the client's address to a one-way commit that will be forwarded. No forwarded request is one-way, so
+// the leader recognizes a consumer's commit by that address.
+func (b *Broker) markOneWay(next transport.Handler) transport.Handler {
+	marked := b.withOrigin(next)
+	return func(r transport.Responder, cmd *remoting.Command) {
+		if cmd.IsOneWay() {
+			marked(r, cmd)
+			return
+		}
+		next(r, cmd)
+	}
 }
 
 // moveBack responds to a pull with a stale offset. A push consumer that commits lowers its offset only after
@@ -68,35 +105,51 @@ func (b *Broker) keepPlace(c rollback.Consumer, resume int64) {
 	}
 }
 
-// noteLookup wraps the handler of a request for an offset of a queue.
-func (b *Broker) noteLookup(next transport.Handler) transport.Handler {
+// noteQuery wraps the handler of a request for a consumer group's stored offset.
+func (b *Broker) noteQuery(next transport.Handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
-		if _, rolledBack := b.svc.Rollback.Position(); rolledBack && !leader.Forwarded(cmd) {
-			b.lookedUp(r.Conn, cmd)
+		var h remoting.QueueHeader
+		if !leader.Forwarded(cmd) && h.Decode(cmd) == nil {
+			b.svc.Rollback.AskedForStored(b.consumerOf(r.Conn, cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID))
 		}
 		next(r, cmd)
 	}
 }
 
-// lookedUp ignores errors, which the request's handler reports.
-func (b *Broker) lookedUp(conn *transport.Conn, cmd *remoting.Command) {
+// lookup returns the handler of a request for an offset of a queue. A follower notes the leader's response.
+func (b *Broker) lookup(read leader.Reader) transport.Handler {
+	return b.leader.ObservedReads(b.leader.Refuse, read, func(r transport.Responder, cmd, resp *remoting.Command) {
+		var told remoting.OffsetResponse
+		if resp.Code == remoting.ResponseSuccess && told.Decode(resp) == nil {
+			b.noteLookup(r.Conn, cmd, told.Offset)
+		}
+	})
+}
+
+// tellOffset returns what responds to a lookup on the leader.
+func (b *Broker) tellOffset(cmd *remoting.Command, offset int64) func(transport.Responder) {
+	return func(r transport.Responder) {
+		b.noteLookup(r.Conn, cmd, offset)
+		replyOffset(r, offset)
+	}
+}
+
+func (b *Broker) noteLookup(from *transport.Conn, cmd *remoting.Command, offset int64) {
 	var h remoting.QueueHeader
 	if h.Decode(cmd) != nil {
 		return
 	}
+	conn := from.Done()
+	if leader.Forwarded(cmd) { // The connection belongs to a node, and carries the requests of many clients.
+		conn = nil
+	}
 	switch cmd.Code {
 	case remoting.RequestGetMinOffset:
-		b.svc.Rollback.AskedForFirst(conn.Done(), h.Topic, h.QueueID)
+		b.svc.Rollback.ToldFirst(conn, h.Topic, h.QueueID)
 	case remoting.RequestGetMaxOffset:
-		b.svc.Rollback.AskedForEnd(conn.Done(), h.Topic, h.QueueID)
-	case remoting.RequestSearchOffsetByTimestamp:
-		var search remoting.SearchOffsetHeader
-		if search.Decode(cmd) != nil {
-			return
-		}
-		if offset, err := b.offsetAt(&search); err == nil {
-			b.svc.Rollback.LookedUp(conn.Done(), h.Topic, h.QueueID, offset)
-		}
+		b.svc.Rollback.ToldEnd(conn, h.Topic, h.QueueID, offset)
+	default:
+		b.svc.Rollback.Told(conn, h.Topic, h.QueueID, offset)
 	}
 }
 

@@ -326,6 +326,14 @@ type Reader func(cmd *remoting.Command) (answer func(r transport.Responder))
 // Reads wraps a reader whose answer must not be older than the request. A leader that was paused
 // may read outdated data: so it checks after the read that it still leads, and only then answers.
 func (l *Router) Reads(fail GiveUp, read Reader) transport.Handler {
+	return l.ObservedReads(fail, read, nil)
+}
+
+// Observer sees the response of another node to a request, before the client gets that response.
+type Observer func(r transport.Responder, cmd, resp *remoting.Command)
+
+// ObservedReads is Reads with an Observer for the requests that are forwarded.
+func (l *Router) ObservedReads(fail GiveUp, read Reader, observe Observer) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
 		if l.Leads() {
 			if answer := read(cmd); l.Certain() {
@@ -334,14 +342,16 @@ func (l *Router) Reads(fail GiveUp, read Reader) transport.Handler {
 			}
 		}
 		owned := cmd.Clone()
-		l.await(l.newRequest(r, owned, fail, func(ctx context.Context) bool {
+		req := l.newRequest(r, owned, fail, func(ctx context.Context) bool {
 			answer := read(owned)
 			if !l.Certain() && l.Confirm(ctx) != nil {
 				return false
 			}
 			answer(r)
 			return true
-		}))
+		})
+		req.observe = observe
+		l.await(req)
 	}
 }
 
@@ -351,6 +361,7 @@ type request struct {
 	cmd      *remoting.Command // owned
 	fail     GiveUp
 	serve    Service
+	observe  Observer // may be nil
 	deadline time.Time
 }
 
@@ -386,6 +397,9 @@ func (l *Router) finish(req request) {
 	case err != nil:
 		req.fail(req.r)
 	case resp != nil:
+		if req.observe != nil {
+			req.observe(req.r, req.cmd, resp)
+		}
 		req.r.Reply(resp)
 	}
 }

@@ -32,9 +32,10 @@ const (
 
 // Bits of a pull's sysFlag (RocketMQ PullSysFlag).
 const (
-	PullFlagCommitOffset int32 = 1 // commitOffset is valid
-	PullFlagSuspend      int32 = 2 // the broker may hold the request
-	PullFlagSubscription int32 = 4 // the request carries its expression
+	PullFlagCommitOffset int32 = 1  // commitOffset is valid
+	PullFlagSuspend      int32 = 2  // the broker may hold the request
+	PullFlagSubscription int32 = 4  // the request carries its expression
+	PullFlagLitePull     int32 = 16 // the sender is a lite pull consumer
 )
 
 // ExpressionTag is the type of a filter by tags.

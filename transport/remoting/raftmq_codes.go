@@ -41,6 +41,10 @@ const RequestHistorySample int32 = 9100
 // IP addresses.
 const RequestStandbyHosts int32 = 9045
 
+// RequestServedOffsets asks a node which offsets it has given to a consumer group in a queue since its start. It has
+// the fields of RequestQueryConsumerOffset. The body of the response is a rollback.Report as JSON.
+const RequestServedOffsets int32 = 9046
+
 // RequestForwardedCall carries a gRPC call from the node that has the client to the leader. The body of the request
 // and of its answer mean nothing to remoting. Answer 14 says that the node does not lead and has done nothing.
 const RequestForwardedCall int32 = 9080

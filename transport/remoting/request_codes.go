@@ -235,6 +235,7 @@ var requestNames = map[int32]string{
 	RequestGetAllMessageRequestMode:             "GET_ALL_MESSAGE_REQUEST_MODE",
 	RequestForwardReply:                         "RELAY_REPLY",
 	RequestStandbyHosts:                         "STANDBY_HOSTS",
+	RequestServedOffsets:                        "SERVED_OFFSETS",
 	RequestForwardedCall:                        "FORWARDED_CALL",
 	RequestGatewayWatch:                         "GATEWAY_WATCH",
 	RequestGatewayHello:                         "GATEWAY_HELLO",

@@ -151,16 +151,118 @@ func TestConsumersThatRanBeforeARollbackSkipNothing(t *testing.T) {
 			c.expectOffset("younger", "10")
 			c.expectPull("lite", 20, 0, remoting.ResponsePullRetryImmediately, 10)
 
-			c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
-			c.expectPull("new", 30, 0, remoting.ResponsePullNotFound, 30)
-			c.ask(remoting.RequestGetMinOffset, nil, "topic", "t", "queueId", "0")
-			c.ask(remoting.RequestSearchOffsetByTimestamp, nil, "topic", "t", "queueId", "0", "timestamp", "0")
-			c.expectPull("bystander", 25, 0, remoting.ResponsePullRetryImmediately, 10)
-			c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
-			c.expectPull("seeks", 25, 0, remoting.ResponseSuccess, 30)
-			c.expectPull("after-the-seek", 25, 0, remoting.ResponsePullRetryImmediately, 10)
+			checkLookups(t, n.address)
 		})
 	}
+}
+
+// announce sends the heartbeat of a process that has a lite pull consumer in each of some consumer groups.
+func (c wireClient) announce(groups ...string) {
+	var consumers []string
+	for _, group := range groups {
+		consumers = append(consumers, fmt.Sprintf(
+			`{"groupName":%q,"consumeType":"CONSUME_ACTIVELY","messageModel":"CLUSTERING"}`, group))
+	}
+	body := `{"clientID":"app","consumerDataSet":[` + strings.Join(consumers, ",") + `]}`
+	wire.Want(c.t, c.ask(remoting.RequestHeartBeat, []byte(body)), remoting.ResponseSuccess)
+}
+
+// seek sends the requests with which Java's client checks the offset of a seek.
+func (c wireClient) seek() {
+	c.ask(remoting.RequestGetMinOffset, nil, "topic", "t", "queueId", "0")
+	c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
+}
+
+func (c wireClient) commitOneWay(group string, offset int) {
+	c.t.Helper()
+	commit := wire.Request(remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", group, "topic", "t",
+		"queueId", "0", "commitOffset", fmt.Sprint(offset))
+	if err := c.conn.SendOneWay(commit); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// checkLookups expects that a lookup counts only for its own consumer group. The offsets 10 to 29 were used again.
+func checkLookups(t *testing.T, address string) {
+	const lite, commits = remoting.PullFlagLitePull, remoting.PullFlagCommitOffset
+	c := connectTo(t, address)
+	c.expectOffset("new", "")
+	c.ask(remoting.RequestGetMaxOffset, nil, "topic", "t", "queueId", "0")
+	c.expectPull("at-the-end", 30, commits, remoting.ResponsePullOffsetMoved, 10)
+	c.expectPull("new", 30, commits, remoting.ResponsePullNotFound, 30)
+
+	c = connectTo(t, address)
+	c.announce("seeks")
+	c.seek()
+	c.commitOneWay("commits-beside", 20)
+	c.expectOffset("commits-beside", "10")
+
+	c = connectTo(t, address)
+	c.announce("seeks")
+	c.seek()
+	c.expectPull("push-beside", 20, commits, remoting.ResponsePullOffsetMoved, 10)
+	c.expectPull("seeks", 25, lite, remoting.ResponseSuccess, 30)
+
+	c = connectTo(t, address)
+	c.announce("seeks", "lite-beside")
+	c.seek()
+	c.expectPull("lite-beside", 20, lite, remoting.ResponsePullRetryImmediately, 10)
+
+	c = connectTo(t, address)
+	c.seek()
+	c.expectPull("before-the-heartbeat", 20, lite, remoting.ResponsePullRetryImmediately, 10)
+}
+
+// The copy has no message, and the producers have overtaken the consumer when it returns.
+func TestAnOvertakenConsumerAfterAnEmptyCopy(t *testing.T) {
+	t.Parallel()
+	n := newLoneNode(t)
+	n.start()
+	n.run("", "topic create t --queues 1")
+	n.kill()
+	n.start()
+	n.run(numbered(0, 30, 0), "produce --topic t")
+	c := connectTo(t, n.address)
+	c.seek()
+	c.expectPull("seeks", 25, remoting.PullFlagLitePull, remoting.ResponseSuccess, 30)
+	c.expectPull("own-offsets", 15, 0, remoting.ResponseSuccess, 30)
+	c.expectPull("from-the-end", 30, remoting.PullFlagCommitOffset, remoting.ResponsePullNotFound, 30)
+	c.expectPull("overtaken", 20, remoting.PullFlagCommitOffset, remoting.ResponsePullOffsetMoved, 0)
+}
+
+// After a start, the routes of running consumers may still name a node that is a follower now.
+func TestOvertakenConsumersAtAFollower(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.must(0, "", "topic", "create", "t", "--queues", "1")
+	s.must(0, numbered(0, 10, 0), "produce", "--topic", "t")
+	for _, group := range []string{"current", "overtaken"} {
+		s.must(0, "", "consume", "--topic", "t", "--group", group, "--from", "first", "--max", "10")
+	}
+	for leaders := 0; leaders != 1; { // Only the first leader looks for an earlier copy.
+		s.killAll()
+		s.startAll()
+		s.settle()
+		leaders = 0
+		for _, server := range s.servers {
+			leaders += strings.Count(server.stderr.String(), "this node leads and takes writes")
+		}
+		if leaders == 0 {
+			t.Fatal("no node has logged that it leads")
+		}
+	}
+	s.must(s.healthy(), numbered(10, 30, 0), "produce", "--topic", "t")
+	leads := s.healthy()
+	leader, follower := connectTo(t, s.addr(leads)), connectTo(t, s.addr((leads+1)%3))
+
+	const commits = remoting.PullFlagCommitOffset
+	follower.expectPull("current", 10, commits, remoting.ResponseSuccess, 30)
+	leader.expectPull("current", 30, commits, remoting.ResponsePullNotFound, 30)
+
+	follower.expectPull("overtaken", 20, commits, remoting.ResponseSuccess, 30)
+	follower.commitOneWay("overtaken", 30)
+	follower.expectOffset("overtaken", "10")
+	leader.expectPull("overtaken", 30, commits, remoting.ResponsePullOffsetMoved, 10)
 }
 
 // A new message has the physical offset of a lost one, whose clients still end its transaction and send it back.
@@ -208,11 +310,7 @@ func TestLitePullConsumersAfterAnEarlierCopy(t *testing.T) {
 	c := connectTo(t, n.address)
 	c.expectPull("ahead", 50, 0, remoting.ResponsePullRetryImmediately, 10)
 	c.expectPull("within", 20, 0, remoting.ResponseSuccess, 30)
-	commit := wire.Request(remoting.RequestUpdateConsumerOffset, nil, "consumerGroup", "stopping", "topic", "t",
-		"queueId", "0", "commitOffset", "50")
-	if err := c.conn.SendOneWay(commit); err != nil {
-		t.Fatal(err)
-	}
+	c.commitOneWay("stopping", 50)
 	c.expectOffset("stopping", "10")
 	c.expectPull("within", 30, 0, remoting.ResponsePullRetryImmediately, 10)
 }

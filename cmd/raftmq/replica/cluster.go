@@ -12,10 +12,13 @@ import (
 
 // prepareToLead runs on a new leader before it accepts writes.
 func (r *Replica) prepareToLead(apply func([]byte) error) error {
+	_, formed := r.tables.Settings()
+	_, end := r.store.LogRange()
+	isNew := !formed && end == 0
 	if err := r.formCluster(apply); err != nil {
 		return err
 	}
-	return r.messaging.Rollback.Prepare(r.ctx, !r.peers.CaughtUp(), commitBy(apply))
+	return r.messaging.Rollback.Prepare(r.ctx, !isNew && !r.peers.CaughtUp(), commitBy(apply))
 }
 
 // commitBy returns the Commit of a leader that does not accept writes yet.

@@ -366,6 +366,7 @@ var rules = withOperations(map[int32]rule{
 	remoting.RequestForwardReply:    need(onlyNodes),
 	remoting.RequestForwardToClient: need(onlyNodes),
 	remoting.RequestStandbyHosts:    need(onlyNodes),
+	remoting.RequestServedOffsets:   need(onlyNodes),
 	remoting.RequestQuotaReport:     {ask: onlyNodes, always: true},
 	remoting.RequestListing:         {ask: onlyNodes, always: true}, // a listing has the users
 	remoting.RequestJoinCluster:     {ask: onlyNodes, always: true},
