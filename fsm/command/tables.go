@@ -42,6 +42,13 @@ func (s Settings) IsSystemTopic(name string) bool {
 		name == s.ClusterName+record.ReplySuffix
 }
 
+// SubstituteName returns the name under which a cluster registers with RocketMQ while a broker there has taken its
+// broker name or its cluster name. Both broker names stand for the same queues.
+func SubstituteName(name string) string { return name + "-substitute" }
+
+// NamesBroker reports whether a client means the broker own with the broker name of a queue.
+func NamesBroker(name, own string) bool { return name == own || name == SubstituteName(own) }
+
 // NodePut stores or changes a node's addresses. Apply gives a new node the next free
 // number ≥ 1, its stable broker id as a replica.
 type NodePut struct {

@@ -48,7 +48,7 @@ func (l lease) over(now time.Time) bool {
 
 // key names a queue as the tables do, where this broker's own name is left out.
 func (l *QueueLocks) key(group string, q command.QueueName) lockKey {
-	if q.Broker == l.s.BrokerName {
+	if command.NamesBroker(q.Broker, l.s.BrokerName) {
 		q.Broker = ""
 	}
 	return lockKey{group, q}

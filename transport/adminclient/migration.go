@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
@@ -63,6 +64,11 @@ func (a *Client) Migration(ctx context.Context, access rocketmq.Access) (*Migrat
 	}
 	g.host = rocketmq.New(nameServers, []string{g.own, g.own + "-standby"}, access)
 	if err := g.host.Discover(ctx); err != nil {
+		return nil, errors.Join(err, g.Close())
+	}
+	if substitute := command.SubstituteName(g.own); g.host.Broker(substitute) != nil {
+		err := fmt.Errorf("this cluster registers as %s, because a broker of RocketMQ has taken one of its names: "+
+			"rename or stop that broker first; raftmq cluster status names it", substitute)
 		return nil, errors.Join(err, g.Close())
 	}
 	return g, nil

@@ -140,8 +140,10 @@ func (t *TopicMove) effects(rate float64) (list sentences) {
 	isSeen := func(broker string) bool { return !t.isUnseen(broker) }
 	rebalances := slices.ContainsFunc(m.To, t.isUnseen) || slices.ContainsFunc(t.others(), isSeen)
 	list.add(rebalances, "Consumers rebalance when queues are shown or hidden, so messages can be a minute late.")
-	list.add(rebalances, "A consumer group can then get the messages of %v twice: up to %.0f at the present rate.",
+	const duplicates = "A consumer group can then get the messages of %v twice"
+	list.add(rebalances && rate > 0, duplicates+": up to %.0f at the present rate.",
 		routeSkew, math.Ceil(rate*routeSkew.Seconds()))
+	list.add(rebalances && rate <= 0, duplicates+". The topic got no message during this dry run.", routeSkew)
 	list.add(len(t.closing()) > 0, "Some consumers are idle until the closed queues are hidden.")
 	list.add(len(t.opening()) > 0, "A broadcasting consumer that is offline now can miss messages in the new queues.")
 	list.add(len(t.opening()) > 0, "A consumer that assigns its queues itself must add the new queues.")

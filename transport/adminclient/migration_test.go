@@ -274,6 +274,10 @@ func TestMigrationRefusesAndPreviewsWithoutAChange(t *testing.T) {
 		s.must(err)
 		s.says(previews, "billing: offline", "2 of group billing", "create the topic with 4 queues", "up to 15 ",
 			"broker-a: close", "broker-a: hide")
+		r = s.plan("clicks", here)
+		previews, err = r.migration.Preview(s.ctx, r.moves)
+		s.must(err)
+		s.says(previews, "the messages of 30s twice. The topic got no message during this dry run")
 
 		refuses("clikcs", here, "exists neither")
 		for _, topic := range []string{"TBW102", "DefaultCluster", there, "%RETRY%billing"} {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/phrase"
 	"raftmq/transport"
 
@@ -311,7 +312,7 @@ func (q *Question) UsesQueue(group, topic []byte, broker string, id int32) {
 	t, ok := q.access.cfg.Tables.TopicBytes(topic)
 	if ok && broker != "" {
 		s, _ := q.access.cfg.Tables.Settings()
-		ok = broker == s.BrokerName
+		ok = command.NamesBroker(broker, s.BrokerName)
 	}
 	if !ok || id < 0 || id >= max(t.ReadQueueNums, t.WriteQueueNums) {
 		q.uses(newName{string(group), string(topic), broker, id})

@@ -30,6 +30,9 @@ func TestLockRequests(t *testing.T) {
 	}
 	gets("a", here, there)
 	gets("b")
+	here.BrokerName = testBroker + "-substitute" // That is the same queue.
+	gets("b")
+	gets("a", here, there)
 	want(t, c.call(unlock, body("a", here)), 0)
 	gets("b", here)
 	want(t, c.call(lock, nil), remoting.ResponseSystemError)

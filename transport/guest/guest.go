@@ -59,6 +59,7 @@ type Guest struct {
 	links   []*link
 	version atomic.Uint64 // of the tables, when the links were last woken
 	names   nameWatch
+	rivalry rivalry
 	direct  directClients
 }
 
@@ -126,6 +127,11 @@ func (g *Guest) WithHostShares(topic string, own []command.Share) []command.Shar
 		return own
 	}
 	all := slices.Concat(own, r.shares)
+	for i := range own {
+		if all[i].BrokerGroup == g.cfg.BrokerName {
+			all[i].BrokerGroup = g.registeredName()
+		}
+	}
 	slices.SortFunc(all, func(a, b command.Share) int { return cmp.Compare(a.BrokerGroup, b.BrokerGroup) })
 	return all
 }

@@ -217,21 +217,6 @@ func TestTakenNamesAreNeverRegistered(t *testing.T) {
 	})
 }
 
-func TestNameIsYieldedToABrokerThatWasDown(t *testing.T) {
-	withVersions(t, func(s *site) {
-		leader := s.start(0)
-		s.start(1)
-		s.addressesAre("peer-a", "map[0:n0 1:n1]")
-		owner := fakerocketmq.NewBroker(testkit.Listen(s), "peer-a", s.names)
-		defer owner.Close()
-		owner.Change(func(b *fakerocketmq.State) { b.AddTopic("theirs") })
-		time.Sleep(2 * refreshEvery)
-		s.addressesAre("peer-a", "map[0:"+owner.Address()+"]")
-		s.routesAre("theirs", "peer-a=6")
-		s.warns(leader, "the broker name peer-a is already in use")
-	})
-}
-
 func TestCopiesAndDistantMembersDoNotRegister(t *testing.T) {
 	withVersions(t, func(s *site) {
 		s.start(0)
@@ -267,7 +252,7 @@ func TestRoutesFollowTheLeader(t *testing.T) {
 		for range 10 {
 			s.addressesAre("peer-a", "map[0:n1]")
 		}
-		late := former.ownEntry(Role{Term: 1}, offer{})
+		late := newLink(former.Guest, "").ownEntry(Role{Term: 1}, offer{})
 		s.names.Take(late.Request(0, 0))
 		s.addressesAre("peer-a", "map[0:n1]")
 		former.role.Store(&Role{BrokerID: 2, Term: 2, HasLeader: true})

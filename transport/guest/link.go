@@ -28,6 +28,7 @@ const (
 
 var (
 	errNotServing = errors.New("this node does not serve clients yet")
+	errRenaming   = errors.New("this node is changing the names under which it registers")
 	errEmpty      = errors.New("the name server lists no broker yet, so this node waits up to " +
 		returnTime.String() + " for RocketMQ's brokers")
 	errClosed = errors.New("the name server has closed the connection: check that it runs, and set " +
@@ -43,16 +44,18 @@ type link struct {
 	wake         chan struct{}
 	own, standby registration
 	routes       hostRoutes
-	expectsHost  bool      // something is held back until the host's brokers have registered
+	expectsHost  bool      // something is held back until the name server's list has changed
 	leaderListed time.Time // when the name server last had the leader, or there was none
 
 	mu        sync.Mutex // guards what follows
+	identity  identity   // run may read it without the lock
 	status    api.Registration
 	namesakes []string // as in offer
 }
 
 func newLink(g *Guest, address string) *link {
 	l := &link{g: g, address: address, wake: make(chan struct{}, 1), leaderListed: time.Now()}
+	l.identity = g.ownIdentity()
 	l.own.nameServer = address
 	l.standby.nameServer = address
 	l.routes.byTopic = map[string]hostRoute{}
@@ -96,18 +99,23 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("%w; check that the name server runs, and that this node can reach it", err)
 	}
+	changed, err := l.chooseIdentity(ctx, brokers)
+	if err != nil {
+		return false, err
+	}
+	if changed || l.isLeaving(brokers) {
+		l.expectsHost = true
+		return false, errRenaming
+	}
 	cfg := &l.g.cfg
-	listed = hasAddress(brokers[cfg.BrokerName], cfg.Address)
+	listed = hasAddress(brokers[l.identity.broker], cfg.Address)
 	if _, serves := cfg.Role(); !serves {
 		if listed {
 			return true, nil
 		}
 		return false, errNotServing
 	}
-	if err := l.yieldName(ctx, brokers); err != nil {
-		return false, err
-	}
-	if err := l.g.mayRegister(brokers); err != nil {
+	if err := l.g.mayRegister(brokers, l.identity); err != nil {
 		return listed, err
 	}
 	// An empty name server cannot show that a name is taken.
@@ -129,8 +137,13 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 	if !serves {
 		return listed, nil
 	}
-	if err := l.own.update(ctx, l.g.ownEntry(role, offered), brokers); err != nil {
+	if err := l.own.update(ctx, l.ownEntry(role, offered), brokers); err != nil {
 		return listed, err
+	}
+	if role.BrokerID == 0 {
+		if err := l.repairRoutes(ctx, brokers, offered); err != nil {
+			return true, err
+		}
 	}
 	if err := l.updateStandby(ctx, role, offered, brokers); err != nil {
 		return true, err
@@ -144,11 +157,14 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 // checkListing finds what is wrong although the name server takes this node's registration.
 func (l *link) checkListing(role Role, brokers brokerTable) error {
 	cfg := &l.g.cfg
-	if !role.HasLeader || slices.Contains(cfg.Members(), brokers[cfg.BrokerName].BrokerAddrs[0]) {
+	if !role.HasLeader || slices.Contains(cfg.Members(), brokers[l.identity.broker].BrokerAddrs[0]) {
 		l.leaderListed = time.Now()
 	}
 	if min(time.Since(l.leaderListed), time.Since(l.own.first)) > refreshEvery {
 		return errNoLeader
+	}
+	if l.usesSubstitute() {
+		return l.g.substituteProblem()
 	}
 	return checkClusterName(brokers, cfg.ClusterName, cfg.BrokerName)
 }

@@ -33,26 +33,38 @@ var (
 
 func brokerNameTaken(b remoting.BrokerData) error {
 	return fmt.Errorf("the broker name %s %w, by %s: RaftMQ needs a --broker-name of its own", b.BrokerName,
-		ErrNameTaken, strings.Join(slices.Sorted(maps.Values(b.BrokerAddrs)), ", "))
+		ErrNameTaken, addressesOf(b))
+}
+
+func addressesOf(b remoting.BrokerData) string {
+	return strings.Join(slices.Sorted(maps.Values(b.BrokerAddrs)), ", ")
 }
 
 // checkClusterName refuses a cluster that has other brokers, because tools change all brokers of a cluster together.
 func checkClusterName(brokers brokerTable, cluster, own string) error {
-	for _, name := range slices.Sorted(maps.Keys(brokers)) {
-		if name != own && brokers[name].Cluster == cluster {
-			return fmt.Errorf("the cluster name %s %w, by broker %s: RaftMQ needs a --cluster-name of its own", cluster,
-				ErrNameTaken, name)
-		}
+	if other := otherBrokerOf(brokers, cluster, own); other != "" {
+		return fmt.Errorf("the cluster name %s %w, by broker %s: RaftMQ needs a --cluster-name of its own", cluster,
+			ErrNameTaken, other)
 	}
 	return nil
 }
 
+// otherBrokerOf returns the name of a broker of a cluster other than own, or "".
+func otherBrokerOf(brokers brokerTable, cluster, own string) string {
+	for _, name := range slices.Sorted(maps.Keys(brokers)) {
+		if name != own && brokers[name].Cluster == cluster {
+			return name
+		}
+	}
+	return ""
+}
+
 // checkUnused is for a name server that lists no node of this cluster.
-func (g *Guest) checkUnused(brokers brokerTable) error {
-	if b, exists := brokers[g.cfg.BrokerName]; exists {
+func checkUnused(brokers brokerTable, id identity) error {
+	if b, exists := brokers[id.broker]; exists {
 		return brokerNameTaken(b)
 	}
-	return checkClusterName(brokers, g.cfg.ClusterName, g.cfg.BrokerName)
+	return checkClusterName(brokers, id.cluster, id.broker)
 }
 
 // ownNames are the topics that every broker has, and by which tools, the proxy and replies find it.
@@ -98,46 +110,23 @@ func (g *Guest) checkNewNamesAt(ctx context.Context, nameServer string) error {
 	if err != nil {
 		return err
 	}
-	if err := g.checkUnused(brokers); err != nil {
+	if err := checkUnused(brokers, l.identity); err != nil {
 		return err
 	}
 	return l.readNewRoutes(ctx, brokers, nil)
 }
 
 // mayRegister returns why this node must stay away from a name server, or nil.
-func (g *Guest) mayRegister(brokers brokerTable) error {
+func (g *Guest) mayRegister(brokers brokerTable, id identity) error {
 	switch {
 	case g.cfg.Tables.Directory().Several():
 		return ErrSeveralGroups
 	case len(g.cfg.Tables.OriginalAddresses()) > 0: // Copy-Harms-Nothing
 		return errCopy
-	case hasAddress(brokers[g.cfg.BrokerName], g.cfg.Members()...):
+	case hasAddress(brokers[id.broker], g.cfg.Members()...):
 		return nil
 	}
-	return g.names.remember(g.checkUnused(brokers))
-}
-
-// yieldName ends this node's registrations if a broker of the host has registered under the same broker name. That
-// broker may have been down when this cluster was formed. An unknown address alone may be that of a former member, but
-// only the host's brokers register record.SelfTestTopic.
-func (l *link) yieldName(ctx context.Context, brokers brokerTable) error {
-	others, members := brokers[l.g.cfg.BrokerName], l.g.cfg.Members()
-	others.BrokerAddrs = maps.Clone(others.BrokerAddrs)
-	maps.DeleteFunc(others.BrokerAddrs, func(_ int64, address string) bool { return slices.Contains(members, address) })
-	if len(others.BrokerAddrs) == 0 {
-		return nil
-	}
-	if err := l.readRoute(ctx, brokers, record.SelfTestTopic); err != nil {
-		return err
-	}
-	if !l.routes.get(record.SelfTestTopic).hasGuest {
-		return nil
-	}
-	if !l.own.first.IsZero() {
-		l.own.close()
-		l.standby.close()
-	}
-	return l.g.names.remember(brokerNameTaken(others))
+	return g.names.remember(checkUnused(brokers, id))
 }
 
 // nameWatch remembers that a name was taken, so that a restart of its owner does not make it free. An owner that

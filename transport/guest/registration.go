@@ -17,6 +17,8 @@ const (
 	// silenceLimit is how long a connection without responses is kept. Closing it takes the node out of the routes, so
 	// one slow response is no reason for that.
 	silenceLimit = 30 * time.Second
+	// leftoverTime is longer than the longest period of a broker's registrations, which is a minute.
+	leftoverTime = 90 * time.Second
 )
 
 // entry is what a name server is to have about one address.
@@ -36,6 +38,8 @@ type registration struct {
 	sent        entry
 	first, last time.Time // of the registrations on this connection
 	count       int64
+	// foreignSince is when the topics of a broker of the host were first seen under the registered name.
+	foreignSince time.Time
 }
 
 func (r *registration) connect(ctx context.Context) error {
@@ -85,6 +89,18 @@ func (r *registration) brokers(ctx context.Context) (brokerTable, error) {
 	return info.BrokerAddrTable, err
 }
 
+// route returns an empty route for an unknown topic.
+func (r *registration) route(ctx context.Context, topic string) (data remoting.TopicRouteData, err error) {
+	resp, err := r.ask(ctx, remoting.NewRequest(remoting.RequestGetRouteInfoByTopic, nil, "topic", topic))
+	if resp != nil && resp.Code == remoting.ResponseTopicNotExist {
+		return data, nil
+	}
+	if err == nil {
+		err = data.Decode(resp.Body)
+	}
+	return data, err
+}
+
 // update registers an entry, unless the name server has got it lately and still lists it.
 func (r *registration) update(ctx context.Context, e entry, brokers brokerTable) error {
 	isListed := brokers[e.BrokerName].BrokerAddrs[e.BrokerID] == e.Address
@@ -132,8 +148,8 @@ func (r *registration) removeFormerTopics(ctx context.Context, e entry, brokers 
 	if err := listed.Decode(resp.Body); err != nil {
 		return err
 	}
-	if slices.Contains(listed.TopicList, record.SelfTestTopic) {
-		return nil // The list has the topics of a broker of the host, which has registered since the last check.
+	if r.mayBelongToRival(listed.TopicList) {
+		return nil
 	}
 	former := slices.DeleteFunc(listed.TopicList, func(topic string) bool {
 		_, registered := e.Topics[topic]
@@ -147,11 +163,28 @@ func (r *registration) removeFormerTopics(ctx context.Context, e entry, brokers 
 		return r.register(ctx, e.BrokerRegistration)
 	}
 	for _, topic := range former {
-		remove := remoting.NewRequest(remoting.RequestDeleteTopicInNameServer, nil, "topic", topic,
-			"clusterName", e.ClusterName)
-		if _, err := r.ask(ctx, remove); err != nil {
+		if _, err := r.ask(ctx, removalRequest(topic, e.ClusterName)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// mayBelongToRival reports whether some of the topics under the registered name may belong to a running broker of the
+// host. This node may just have replaced that broker's address. A running broker registers again within leftoverTime,
+// which ends this registration. After that time, the topics are left over from a broker that is gone.
+func (r *registration) mayBelongToRival(topics []string) bool {
+	if !slices.Contains(topics, record.SelfTestTopic) {
+		r.foreignSince = time.Time{}
+		return false
+	}
+	if r.foreignSince.IsZero() {
+		r.foreignSince = time.Now()
+	}
+	return time.Since(r.foreignSince) < leftoverTime
+}
+
+// removalRequest takes all brokers of a cluster out of a topic's route.
+func removalRequest(topic, cluster string) *remoting.Command {
+	return remoting.NewRequest(remoting.RequestDeleteTopicInNameServer, nil, "topic", topic, "clusterName", cluster)
 }

@@ -9,7 +9,6 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/membership/route"
-	"raftmq/transport/remoting"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -31,6 +30,9 @@ type hostRoute struct {
 	brokers []string
 	// hasGuest says that clients can use this cluster's share.
 	hasGuest bool
+	// leadsToRival says that this cluster's share is still listed under the broker name that a rival has taken.
+	leadsToRival bool
+	orderedList  string
 }
 
 // brokersWith names the host's brokers whose shares have a permission.
@@ -66,6 +68,15 @@ func (h *hostRoutes) put(topic string, r hostRoute) {
 	h.byTopic[topic] = r
 }
 
+// noteRegistered adds to the routes what a registration has changed since they were read.
+func (h *hostRoutes) noteRegistered(topics map[string]command.TopicConfig) {
+	for topic, t := range topics {
+		r := h.get(topic)
+		r.hasGuest = t.Perm != 0
+		h.put(topic, r)
+	}
+}
+
 // keepOnly forgets the routes of all other topics.
 func (h *hostRoutes) keepOnly(topics []string) {
 	kept := make(map[string]hostRoute, len(topics))
@@ -90,8 +101,11 @@ func (h *hostRoutes) oldest() (topics []string) {
 	return topics[:min(len(topics), routesPerCheck)]
 }
 
-func (g *Guest) isOwn(broker string) bool {
-	return broker == g.cfg.BrokerName || route.GroupOf(broker) == g.cfg.BrokerName
+func (l *link) isOwn(broker string) bool {
+	if broker == l.g.cfg.BrokerName {
+		return !l.usesSubstitute()
+	}
+	return command.NamesBroker(route.GroupOf(broker), l.g.cfg.BrokerName)
 }
 
 // readNewRoutes reads the routes without which nothing may be registered: those of new topics, or all routes if the
@@ -104,7 +118,7 @@ func (l *link) readNewRoutes(ctx context.Context, brokers brokerTable, shares ma
 	}
 	l.routes.keepOnly(watched)
 	masters := slices.DeleteFunc(slices.Sorted(maps.Keys(brokers)), func(name string) bool {
-		return l.g.isOwn(name) || brokers[name].BrokerAddrs[0] == ""
+		return l.isOwn(name) || brokers[name].BrokerAddrs[0] == ""
 	})
 	if l.routes.connected.Equal(l.own.connected) && slices.Equal(l.routes.masters, masters) {
 		topics = slices.DeleteFunc(topics, func(topic string) bool { return !l.routes.get(topic).asked.IsZero() })
@@ -114,6 +128,9 @@ func (l *link) readNewRoutes(ctx context.Context, brokers brokerTable, shares ma
 	}
 	l.routes.connected = l.own.connected
 	l.routes.masters = masters
+	if l.usesSubstitute() {
+		return nil
+	}
 	for _, name := range l.g.ownNames() {
 		if err := checkOwnTopic(name, l.routes.get(name)); err != nil {
 			return err
@@ -139,19 +156,23 @@ func (l *link) readRoute(ctx context.Context, brokers brokerTable, topic string)
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	var data remoting.TopicRouteData
-	resp, err := l.own.ask(ctx, remoting.NewRequest(remoting.RequestGetRouteInfoByTopic, nil, "topic", topic))
-	if err == nil {
-		err = data.Decode(resp.Body)
-	}
-	if err != nil && (resp == nil || resp.Code != remoting.ResponseTopicNotExist) {
+	data, err := l.own.route(ctx, topic)
+	if err != nil {
 		return err
 	}
-	r := hostRoute{asked: time.Now()}
+	before := l.routes.get(topic)
+	r := hostRoute{asked: time.Now(), orderedList: data.OrderTopicConf}
 	for _, q := range data.QueueDatas {
-		if l.g.isOwn(q.BrokerName) {
+		if l.isOwn(q.BrokerName) {
 			r.hasGuest = r.hasGuest || q.Perm != 0
 			continue
+		}
+		if q.BrokerName == l.g.cfg.BrokerName { // A rival has the name, and may have replaced this cluster's share.
+			r.hasGuest = r.hasGuest || before.hasGuest
+			r.leadsToRival = q.TopicSysFlag&guestFlag != 0
+			if r.leadsToRival {
+				continue
+			}
 		}
 		r.brokers = append(r.brokers, q.BrokerName)
 		r.shares = append(r.shares, command.Share{
@@ -162,8 +183,8 @@ func (l *link) readRoute(ctx context.Context, brokers brokerTable, topic string)
 			Perm:        q.Perm,
 		})
 	}
-	for _, name := range l.routes.get(topic).brokers {
-		if brokers[name].BrokerAddrs[0] == "" && !slices.Contains(r.brokers, name) {
+	for _, name := range before.brokers {
+		if brokers[name].BrokerAddrs[0] == "" && !l.isOwn(name) && !slices.Contains(r.brokers, name) {
 			r.brokers = append(r.brokers, name)
 		}
 	}

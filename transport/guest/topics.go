@@ -39,6 +39,10 @@ type ownShare struct {
 	moved bool
 }
 
+// guestFlag is a bit of a topic's system flags that RocketMQ does not use. It marks the shares that this cluster has
+// registered, so that they can be told from the shares of a rival under the same broker name.
+const guestFlag = 1 << 30
+
 // offer divides this cluster's topics into those that a name server gets and those that it does not get.
 type offer struct {
 	topics   map[string]command.TopicConfig
@@ -65,9 +69,11 @@ func (l *link) offer(shares map[string]ownShare, isNew bool) offer {
 	}
 	for topic, s := range shares {
 		switch r := l.routes.get(topic); {
+		case l.usesSubstitute() && (topic == l.g.cfg.ClusterName || topic == l.g.cfg.BrokerName):
+			// Tools must find only the rival by these topics.
 		case !mayShow(topic) && !slices.ContainsFunc(groupsOf(topic), readsHere):
 			o.withheld = append(o.withheld, topic)
-			if !record.OfGroup(topic) && s.State == command.ShareOpen {
+			if !record.OfGroup(topic) && !l.g.cfg.Tables.IsSystemTopic(topic) && s.State == command.ShareOpen {
 				o.namesakes = append(o.namesakes, topic)
 			}
 		case isNew && !r.hasGuest && len(r.shares) == 0 && len(r.brokers) > 0:
@@ -80,8 +86,13 @@ func (l *link) offer(shares map[string]ownShare, isNew bool) offer {
 				ReadQueueNums:  s.Read,
 				WriteQueueNums: s.Write,
 				Perm:           s.Perm,
-				TopicSysFlag:   s.SysFlag,
+				TopicSysFlag:   s.SysFlag | guestFlag,
 			}
+		}
+	}
+	if l.usesSubstitute() {
+		for _, name := range []string{l.identity.cluster, l.identity.broker} { // as in ownNames
+			o.topics[name] = messaging.NewTopic(name, 1)
 		}
 	}
 	return o
@@ -103,12 +114,12 @@ func groupsOf(topic string) (groups []string) {
 const termBase = -1 << 40
 
 // ownEntry has topics only for the leader. Followers register so that the shares stay in the routes during an election.
-func (g *Guest) ownEntry(role Role, o offer) entry {
+func (l *link) ownEntry(role Role, o offer) entry {
 	e := entry{untouched: o.withheld}
 	e.BrokerRegistration = remoting.BrokerRegistration{
-		ClusterName: g.cfg.ClusterName,
-		BrokerName:  g.cfg.BrokerName,
-		Address:     g.cfg.Address,
+		ClusterName: l.identity.cluster,
+		BrokerName:  l.identity.broker,
+		Address:     l.g.cfg.Address,
 		BrokerID:    role.BrokerID,
 		Term:        termBase + int64(role.Term),
 	}

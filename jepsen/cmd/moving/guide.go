@@ -34,7 +34,7 @@ func (s *site) guide() {
 		topic := fmt.Sprintf("shop-%02d", i)
 		s.createTopics("broker-a", topic)
 		if i%20 == 0 {
-			s.beginAtFirstMessage(topic+"-concurrent", topic)
+			s.beginAtFirstMessage("broker-a", topic+"-concurrent", topic)
 			s.consume("concurrent", topic, "first")
 			s.produce("plain", topic, 1)
 		}

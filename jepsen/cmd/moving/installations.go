@@ -5,7 +5,6 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -220,28 +219,6 @@ func (s *site) secureHost() {
 	var err error
 	h.options.TLS, err = tlsconn.LoadDialer("host/ca.pem", "")
 	s.must(err)
-}
-
-// names starts a broker of RocketMQ that has RaftMQ's names, and was down when RaftMQ was formed.
-func (s *site) names() {
-	s.startNameServers(9876)
-	s.startBroker("broker-a", 10911)
-	s.master("broker-a")
-	s.startNodes()
-	s.startBroker(ownBroker, 11011, "brokerClusterName=Raft")
-	ownsName := func() error {
-		brokers := s.route(s.host.nameServers[0], "TBW102").BrokerDatas
-		isAlone := func(b remoting.BrokerData) bool {
-			return len(b.BrokerAddrs) == 1 && b.BrokerAddrs[0] == addressAt(11011)
-		}
-		return unless(slices.ContainsFunc(brokers, isAlone), "the name server lists %v", brokers)
-	}
-	s.must(within(90*time.Second, ownsName))
-	s.awaitOutput("cluster status", "the broker name "+ownBroker+" is already in use")
-	for range 12 { // That covers a periodic registration of the nodes.
-		time.Sleep(time.Second)
-		s.must(ownsName())
-	}
 }
 
 // fakes checks that RocketMQ behaves like the fakes of the quick tests.

@@ -192,10 +192,10 @@ func (s *site) createTopics(broker string, topics ...string) {
 
 // beginAtFirstMessage is for a consumer group that starts after awaitFlow. Without offsets, RocketMQ may let it skip
 // the messages of its first seconds.
-func (s *site) beginAtFirstMessage(group, topic string) {
-	s.askMaster("broker-a", remoting.RequestUpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"}`)
+func (s *site) beginAtFirstMessage(broker, group, topic string) {
+	s.askMaster(broker, remoting.RequestUpdateAndCreateSubscriptionGroup, `{"groupName":"`+group+`"}`)
 	for id := range 4 {
-		s.askMaster("broker-a", remoting.RequestUpdateConsumerOffset, "", "consumerGroup", group, "topic", topic,
+		s.askMaster(broker, remoting.RequestUpdateConsumerOffset, "", "consumerGroup", group, "topic", topic,
 			"queueId", fmt.Sprint(id), "commitOffset", "0")
 	}
 }

@@ -56,6 +56,11 @@ func (n *NameServer) Take(cmd *remoting.Command) {
 	})
 }
 
+// Drop forgets the address of a broker that has stopped.
+func (n *NameServer) Drop(b *Broker) {
+	n.locked(func() { n.forgetAddresses(func(address string) bool { return address == b.Address() }) })
+}
+
 // Route describes a topic's shares with their permissions, and its list if it is ordered: "a=6 b=4 a:4".
 func (n *NameServer) Route(topic string) (text string) {
 	n.locked(func() { text = describe(n.route(topic)) })
@@ -88,6 +93,7 @@ func (n *NameServer) route(topic string) *remoting.TopicRouteData {
 				Perm:           t.Perm,
 				ReadQueueNums:  t.ReadQueueNums,
 				WriteQueueNums: t.WriteQueueNums,
+				TopicSysFlag:   t.TopicSysFlag,
 			})
 		}
 	}
@@ -157,8 +163,12 @@ func (n *NameServer) register(conn net.Conn, cmd *remoting.Command) (code int32)
 }
 
 func (n *NameServer) forget(conn net.Conn) {
+	n.forgetAddresses(func(address string) bool { return n.live[address].conn == conn })
+}
+
+func (n *NameServer) forgetAddresses(isGone func(address string) bool) {
 	for name, b := range n.brokers {
-		maps.DeleteFunc(b.BrokerAddrs, func(_ int64, address string) bool { return n.live[address].conn == conn })
+		maps.DeleteFunc(b.BrokerAddrs, func(_ int64, address string) bool { return isGone(address) })
 		if len(b.BrokerAddrs) == 0 {
 			delete(n.brokers, name)
 			delete(n.shares, name)

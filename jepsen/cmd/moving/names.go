@@ -1,0 +1,77 @@
+package main
+
+import (
+	"log"
+	"slices"
+	"time"
+
+	"raftmq/fsm/command"
+)
+
+// names starts a broker of RocketMQ with RaftMQ's names after a topic has moved. The messages of both must reach their
+// consumers, also the messages that RaftMQ had acknowledged before.
+func (s *site) names() {
+	const rivalPort = 11011
+	s.startNameServers(9876)
+	s.startBroker("broker-a", 10911)
+	s.startApplications()
+	s.createTopics("broker-a", "clicks", keptTopic)
+	s.startNodes()
+	s.beginAtFirstMessage("broker-a", "clicks-offline", "clicks")
+	s.consume("retrying", "clicks", "first")
+	s.ledger.subscribe("clicks-orderly", "clicks", false) // Its locks count, but these sends have no order.
+	s.consume("orderly", "clicks", "second")
+	s.consume("retrying", keptTopic, "first")
+	s.produce("plain", "clicks", 8)
+	s.produce("plain", keptTopic, 8)
+	s.awaitFlow()
+	// The command would wait for the offline consumer group, so it is killed.
+	_, _ = s.try("topic move clicks --on "+ownBroker, killAt(whenSwitched))
+	s.tell("stop", "sends")
+	s.tell("stop", "producers") // New producers read the routes at once.
+	s.produce("plain", "clicks", 8)
+	s.produce("plain", keptTopic, 8)
+	s.awaitSends("clicks")
+
+	s.startBroker(ownBroker, rivalPort, "brokerClusterName=Raft")
+	substitute := command.SubstituteName(ownBroker)
+	areApart := func() error {
+		var holders []string
+		for _, q := range s.route(s.host.nameServers[0], "clicks").QueueDatas {
+			holders = append(holders, q.BrokerName)
+		}
+		rival := s.route(s.host.nameServers[0], ownBroker).BrokerDatas
+		isAlone := len(rival) == 1 && len(rival[0].BrokerAddrs) == 1 && rival[0].BrokerAddrs[0] == addressAt(rivalPort)
+		return unless(isAlone && slices.Contains(holders, substitute) && !slices.Contains(holders, ownBroker),
+			"clicks is on %v, and the name server lists %v", holders, rival)
+	}
+	s.must(within(90*time.Second, areApart))
+	log.Print("the routes of clicks name ", substitute)
+	s.awaitOutput("cluster status", "registers as "+substitute)
+	s.refused("topic move clicks --on broker-a", "registers as "+substitute)
+
+	s.createTopics(ownBroker, "theirs")
+	s.beginAtFirstMessage(ownBroker, "theirs-plain", "theirs")
+	s.await(func() error {
+		return unless(len(s.route(s.host.nameServers[0], "theirs").QueueDatas) == 1, "theirs has no route")
+	})
+	s.consume("plain", "theirs", "third")
+	s.tell("produce", "plain", "theirs", 8, "third")
+	s.consume("offline", "clicks", "third")
+	s.awaitSends("theirs")
+	for range 35 { // That covers a registration of that broker, and new routes in all clients.
+		time.Sleep(time.Second)
+		s.must(areApart())
+	}
+	s.awaitSends("clicks")
+}
+
+// awaitSends waits until some further messages of a topic are acknowledged.
+func (s *site) awaitSends(topic string) {
+	s.tell("flush")
+	before := s.ledger.reached(topic)
+	s.await(func() error {
+		s.tell("flush")
+		return unless(s.ledger.reached(topic) > before+keys, "no send to %s succeeds", topic)
+	})
+}
