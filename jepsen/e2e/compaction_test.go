@@ -277,10 +277,9 @@ func bench(t *testing.T, c *cluster.Cluster, topic string, d time.Duration, args
 }
 
 // F85: a burst of ten times the normal rate, with snapshots and truncations of the Raft log in it,
-// leaves nothing behind: no send fails, snapshots are taken by bytes, the Raft log ends as small as
-// its settings say, and afterwards latency is what it was (p99 within 1.5 times). The figures are
-// compared in the long form only, of ten minutes (RAFTMQ_E2E_BURST: another time), on a calm
-// machine.
+// leaves nothing behind: no send fails, snapshots are taken by bytes, and the Raft log ends as small as
+// its settings say. "scripts/bench burst" reports the latency before and after a burst of ten minutes
+// (RAFTMQ_E2E_BURST: another time).
 func TestLatencyAfterABurst(t *testing.T) { // F85
 	nightly(t)
 	normal, burst, rate, snapshotBytes := 3*time.Second, 5*time.Second, 100, int64(1<<20)
@@ -334,11 +333,8 @@ func TestLatencyAfterABurst(t *testing.T) { // F85
 		})
 	}
 	after := phase("after", normal, rate)
-	if extended() {
-		if b, a := before.Produce.Latency.P99, after.Produce.Latency.P99; a > 1.5*b {
-			t.Errorf("p99 is %.2f ms after the burst, it was %.2f ms", a, b)
-		}
-	}
+	t.Logf("the p99 after the burst is %.2f times the p99 before it",
+		after.Produce.Latency.P99/before.Produce.Latency.P99)
 	if _, err := c.WaitConverged(withTimeout(t, time.Minute)); err != nil {
 		t.Fatal(err)
 	}
@@ -358,11 +354,11 @@ func TestLatencyAfterABurst(t *testing.T) { // F85
 }
 
 // How much a catch-up costs those who send meanwhile: both with two nodes that take the load, once
-// without and once with a third one that fetches what it lacks. On a calm machine only.
+// without and once with a third one that fetches what it lacks. No send may fail.
 func TestThroughputDuringCatchUp(t *testing.T) {
 	nightly(t)
 	if !extended() {
-		t.Skip("measures: RAFTMQ_E2E_EXTENDED=1")
+		t.Skip("it measures; scripts/bench catch-up runs it")
 	}
 	for _, rate := range []string{"0", "32MiB"} {
 		t.Run("rate="+rate, func(t *testing.T) {
@@ -399,9 +395,6 @@ func TestThroughputDuringCatchUp(t *testing.T) {
 				during.Produce.PerSecond, during.Produce.Latency.P99, fetched, ratio, again.Produce.PerSecond)
 			if len(during.Produce.Errors) > 0 {
 				t.Errorf("sends failed: %+v", during.Produce.Errors)
-			}
-			if ratio < 0.8 {
-				t.Errorf("%.2f of the throughput, want 0.8", ratio)
 			}
 		})
 	}

@@ -1,0 +1,133 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2034,SC2154 # long.sh and run.sh share these variables
+# The suites of "scripts/test --long". The minutes are a plan for the short form on two idle cores.
+
+ci_minutes=18
+
+# The lanes of a stage must not share ports or network interfaces. Suites whose nodes have short timeouts, or that fill
+# both cores, have a stage of their own.
+release() {
+  export TEST_LAYER=long
+  stage package_suites
+  stage fuzz_suites model_suites
+  stage fault_suites
+  stage java_suites sdk_suites
+  stage installation_suites
+  stage moving_suites delivery_suites operator_suites
+}
+
+in_layer() { TEST_LAYER=$1 "${@:2}"; }
+
+vet_large_modules() { go -C scripts/peers vet ./... && go -C scripts/packaging vet ./...; }
+
+test_peers() { (cd scripts/peers && go_test ./...); }
+
+planted_bugs() { # [PATTERN]: of the patches' names
+  local patch
+  for patch in fsm/modeltest/testdata/bugs/${1:-*}.patch; do
+    scripts/programs --broker-groups 2 --seed 1 --programs 2000 --bug "$patch" || return
+  done
+}
+
+# cells NAME COMMAND... keeps the results of a matrix with those of the steps, so that it continues at its next cell.
+cells() { "${@:2}" --again --results "$scratch/$1.jsonl" --dir "$scratch/$1-failed"; }
+
+untidy_chaos() {
+  local list=pop:old-copy,grpc:kill,queue:drill,queue:clone,transaction:clock-step,timer:old-copy,delay:pause
+  list+=,batch:kill,dedup:isolate,states:kill,retention:clock-step,spread:home-outage
+  cells untidy scripts/chaos matrix --untidy --client raw --time 30s --rate 200 \
+    --cells "$(pick pop:old-copy,transaction:clock-step "$list")"
+}
+
+gateway_chaos() {
+  local list=pipeline:kill,pipeline:isolate,pipeline:transfer,queue:kill-gateway+pause,batch:kill,ordered:pause
+  list+=,transaction:kill,retry:transfer,pop:pause,timer:kill,offsets:transfer,sizes:kill,grpc:pause,queue:home-down
+  cells gateways scripts/chaos matrix --gateways --time 20s --rate 100 \
+    --cells "$(pick pipeline:kill,queue:kill-gateway+pause,grpc:pause "$list")"
+}
+
+process_test() { go_test ./cmd/raftmq/processtest -run "^$1\$" "${@:2}"; }
+
+package_suites() {
+  suite 3 plain in_layer "$(pick quick long)" go_test ./...
+  suite 8 race+ in_layer "$(pick quick long)" test_all_raced --in-short -short
+}
+
+fuzz_suites() {
+  suite 14 fuzz scripts/fuzz --time "$(pick 1s 20s)"
+}
+
+model_suites() {
+  suite 2 modules vet_large_modules
+  suite 1 peers test_peers
+  suite 5 portable+ in_layer "$(pick ci long)" scripts/test-portable others "$(pick run run-all)"
+  suite 2 programs+ scripts/programs --programs "$(pick 4000 100000)"
+  suite 1 programs-2 scripts/programs --broker-groups 2 --programs "$(pick 1000 20000)"
+  suite 2 programs-bugs planted_bugs --in-short 'trust-s*'
+  suite 2 simulation+ scripts/simulate --leader-changes "$(pick 10000 200000)"
+}
+
+fault_suites() {
+  local storm=(scripts/chaos storm --features --leader-changes)
+  suite 21 e2e scripts/e2e # with the upgrades from all releases
+  suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
+  suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
+  suite 2 untidy untidy_chaos
+  suite 2 storm "${storm[@]}" "$(pick 250 10000)"
+  suite 2 storm-2 "${storm[@]}" "$(pick 200 10000)" --two-groups
+  suite 2 storm-secure "${storm[@]}" "$(pick 200 5000)" --secure --gateways
+  suite 1 gateway-storm "${storm[@]}" "$(pick 100 2000)" --gateways
+  suite 3 night cells night scripts/chaos-night --limit 2h --in-short --draw 3
+  suite 2 night-2 cells night-2 scripts/chaos-night --limit 1h --two-groups --in-short --draw 2
+  suite 2 gateway-chaos gateway_chaos
+  suite 2 gateway-failover scripts/bench gateway failover --in-short --changes 12
+  suite 6 age scripts/chaos age --time "$(pick 5m 90m)"
+}
+
+# These use the machine's network, one after the other.
+java_suites() {
+  local old=(--version 4.9.4 --routes plain) new=(--version 5.3.3 --routes plain)
+  suite 4 java+ scripts/test-java --in-short "${new[@]}" --part calm --part mqadmin --part examples
+  suite 2 java-further scripts/test-java --topics further --in-short "${old[@]}" --part moves
+  suite 2 java-spread scripts/test-java --topics spread --in-short "${new[@]}" --part calm
+  suite 3 java-tls scripts/test-java --tls --part calm --part moves --in-short "${old[@]}"
+  suite 3 java-polling scripts/test-java --polling --part calm --part moves --in-short --version 5.3.3 --routes standby
+  suite 2 java-gaps scripts/test-java --part gaps --in-short --version 5.3.3 --only plain/kill
+  suite 2 gateway-java scripts/test-java --gateway --in-short --version 4.9.4 --part moves
+  suite 2 gateway-java-spread scripts/test-java --gateway --tls --topics spread --version 5.3.3 --in-short --part calm
+}
+
+# The SDKs have a network namespace, and the other suites have ports of their own.
+sdk_suites() {
+  suite 6 sdks scripts/test-sdks
+  suite 2 sdks-spread scripts/test-sdks --groups 2 --in-short --sdk java
+  suite 2 sdks-other scripts/test-sdks --groups 2 --on raftmq-a --in-short --sdk go
+  suite 2 gateway-sdks scripts/test-sdks --gateway --in-short --sdk java
+  suite 2 compare scripts/compare-rocketmq
+  suite 1 open scripts/open-with-rocketmq
+  suite 4 resharing process_test TestManualOfBrokerGroups -real-routes
+  suite 1 moving-fakes scripts/test-moving fakes # It also fetches the jars that the lanes of the last stage share.
+}
+
+installation_suites() {
+  suite 2 memory process_test TestLargeSendsUnderMemoryCap -every-round
+  suite 1 site go test -timeout "$test_timeout" ./cmd/raftmq/processtest -run '^TestDistantSite$' -v \
+    -site-round-trip 50ms --in-short -site-rounds 1
+  suite 5 helm scripts/test-helm --in-short values security
+  suite 6 release scripts/test-release --in-short source deb
+}
+
+# The following suites mostly wait for clocks. All but the drills have network namespaces of their own.
+moving_suites() {
+  suite 17 moving scripts/test-moving --in-short names guide
+}
+
+delivery_suites() {
+  suite 20 delivery scripts/compare-delivery --in-short --random 4
+}
+
+operator_suites() {
+  suite 8 runbooks scripts/test-runbooks --in-short topic restore
+  suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
+  suite 6 drill scripts/drill --in-short no-leader dead-letters disk-full backup-fails
+}
