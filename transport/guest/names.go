@@ -126,6 +126,9 @@ func (g *Guest) mayRegister(brokers brokerTable, id identity) error {
 	case hasAddress(brokers[id.broker], g.cfg.Members()...):
 		return nil
 	}
+	if b, exists := brokers[g.substitute().broker]; exists && !hasAddress(b, g.cfg.Members()...) {
+		return g.names.remember(brokerNameTaken(b)) // This cluster may be a clone, whose original will return.
+	}
 	return g.names.remember(checkUnused(brokers, id))
 }
 

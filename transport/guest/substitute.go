@@ -12,7 +12,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 	"raftmq/transport/remoting"
 )
 
@@ -22,6 +21,9 @@ import (
 
 // rivalTime is how long a rival must be absent before the nodes use their own names again. It may only be restarting.
 const rivalTime = 5 * time.Minute
+
+// orderNamespace is where RocketMQ's name servers keep the lists of ordered topics.
+const orderNamespace = "ORDER_TOPIC_CONFIG"
 
 // identity has the names under which a node registers.
 type identity struct{ cluster, broker string }
@@ -173,7 +175,7 @@ func (l *link) repairRoutes(ctx context.Context, brokers brokerTable, offered of
 		isRivalsTopic := slices.Contains(r.brokers, l.unusedName())
 		if list != r.orderedList && !isRivalsTopic {
 			repairs = append(repairs, remoting.NewRequest(remoting.RequestPutKVConfig, nil,
-				"namespace", metadata.OrderNamespace, "key", topic, "value", list))
+				"namespace", orderNamespace, "key", topic, "value", list))
 		}
 		for _, request := range repairs {
 			if _, err := l.own.ask(ctx, request); err != nil {

@@ -62,8 +62,13 @@ func TestBothSidesStayReachableBesideARival(t *testing.T) {
 		areApart()
 
 		s.names.Drop(rival) // It restarts.
+		clone := s.start(0, func(c *Config) {
+			c.Address = "clone"
+			c.Members = func() []string { return []string{"clone"} }
+		})
 		time.Sleep(time.Minute)
 		s.addressesAre("peer-a", "map[]")
+		clone.stop()
 		rival.Register()
 		areApart()
 

@@ -4,8 +4,6 @@ import (
 	"log"
 	"slices"
 	"time"
-
-	"raftmq/fsm/command"
 )
 
 // names starts a broker of RocketMQ with RaftMQ's names after a topic has moved. The messages of both must reach their
@@ -34,7 +32,7 @@ func (s *site) names() {
 	s.awaitSends("clicks")
 
 	s.startBroker(ownBroker, rivalPort, "brokerClusterName=Raft")
-	substitute := command.SubstituteName(ownBroker)
+	const substitute = ownBroker + "-substitute"
 	areApart := func() error {
 		var holders []string
 		for _, q := range s.route(s.host.nameServers[0], "clicks").QueueDatas {
