@@ -32,6 +32,10 @@ func (s *site) names() {
 	s.awaitSends("clicks")
 
 	s.startBroker(ownBroker, rivalPort, "brokerClusterName=Raft")
+	s.await(func() error {
+		_, isListed := s.route(s.host.nameServers[0], "TBW102").Leader(ownBroker)
+		return unless(isListed, "RocketMQ's broker %s has not registered", ownBroker)
+	})
 	const substitute = ownBroker + "-substitute"
 	areApart := func() error {
 		var holders []string
