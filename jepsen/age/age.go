@@ -22,6 +22,8 @@ const (
 	segmentBytes = 256 << 10
 	// patience is how long the start, one round or the last checks may take.
 	patience = 3 * time.Minute
+	// roundEvery paces the rounds. Otherwise the amount of retained data would follow the speed of the machine.
+	roundEvery = 8 * time.Second
 	// LeastTime is the shortest run in which the cluster fills up before its series are judged.
 	LeastTime = 5 * time.Minute
 )
@@ -107,11 +109,17 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 func (r *run) rounds(ctx context.Context) error {
 	r.began = time.Now()
 	for number := 1; time.Since(r.began) < r.cfg.Time; number++ {
+		next := time.After(roundEvery)
 		if err := r.round(ctx, number); err != nil {
 			return fmt.Errorf("round %d with the workload %s: %w", number, kindOf(number), err)
 		}
 		if number%len(visitorKinds) == 0 {
 			r.cfg.Logf("%d rounds are valid", number)
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
 	return r.checkCopies(ctx)

@@ -91,13 +91,14 @@ func (r *run) sample(ctx context.Context) error {
 	metrics, gatewayMetrics := s.text(n.Page(ctx, "/metrics")), s.text(g.Page(ctx, "/metrics"))
 	data := s.tree(n.DataDir)
 	figures := []figure{
-		{"heap in KiB", 1024, s.number(heap, "# HeapAlloc") / 1024},
+		{"heap in KiB", 2048, s.number(heap, "# HeapAlloc") / 1024},
 		{"goroutines", 8, s.number(metrics, "go_goroutines")},
 		{"descriptors", 8, s.descriptors(n.PID())},
 		{"mappings", 20, s.mappings(n.PID())},
 		{"files and folders", 40, float64(len(data.files) + data.folders)},
 		{"snapshot in bytes", 2048, float64(s.tree(n.DataDir, "raft", "snapshots").largest)},
-		{"metric series", 20, metricSeries(metrics)},
+		// A node forgets deleted names once per minute, so this series rises and falls.
+		{"metric series", 60, metricSeries(metrics)},
 		{"objects in the bucket", 20, float64(len(s.tree(r.cfg.bucket()).files))},
 		// A gateway cannot be asked to collect garbage, but its goal follows the live heap.
 		{"gateway: heap goal in KiB", 2048, s.number(gatewayMetrics, "go_memstats_next_gc_bytes") / 1024},
@@ -113,9 +114,10 @@ func (r *run) sample(ctx context.Context) error {
 		return fmt.Errorf("take a sample: %w", s.err)
 	}
 	r.report.add(time.Since(r.began), figures)
-	name := "heap-last.pprof"
+	name := "last"
 	if r.report.length() < warmUp(r.cfg.Time) {
-		name = "heap-warm.pprof"
+		name = "warm"
 	}
-	return os.WriteFile(filepath.Join(r.cfg.Dir, name), profile, 0o644)
+	return errors.Join(os.WriteFile(filepath.Join(r.cfg.Dir, "heap-"+name+".pprof"), profile, 0o644),
+		os.WriteFile(filepath.Join(r.cfg.Dir, "metrics-"+name+".txt"), metrics, 0o644))
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -75,20 +76,31 @@ func (c *Cluster) asAdministrator(ctx context.Context) context.Context {
 	return client.With(ctx, client.Options{Credentials: c.security.administrator, TLS: c.security.tls})
 }
 
-// dialSecurely uses TLS for a node, and plain text for a gateway, which encrypts its own connections to the nodes.
-func (c *Cluster) dialSecurely(ctx context.Context, network, address string) (net.Conn, error) {
-	plain := func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, network, address) }
-	if slices.ContainsFunc(c.gateways, func(g *Gateway) bool { return hostOf(g.NameServer) == hostOf(address) }) {
-		return plain(ctx)
+// dial uses TLS for a node of a secure cluster, and offers the given protocols in the handshake. It uses plain text for
+// a gateway, which encrypts its own connections to the nodes.
+func (c *Cluster) dial(ctx context.Context, address string, protocols ...string) (net.Conn, error) {
+	host := hostOf(address)
+	isGateway := slices.ContainsFunc(c.gateways, func(g *Gateway) bool { return hostOf(g.NameServer) == host })
+	if c.security == nil || isGateway {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	return c.security.tls.Dial(ctx, address, plain)
+	dialer := tls.Dialer{Config: c.security.tls.Config(host)}
+	dialer.Config.NextProtos = protocols
+	return dialer.DialContext(ctx, "tcp", address)
+}
+
+// DialGRPC opens the connection of a gRPC client to a node or a gateway, with TLS where the cluster needs it.
+func (c *Cluster) DialGRPC(ctx context.Context, address string) (net.Conn, error) {
+	return c.dial(ctx, address, "h2")
 }
 
 // CreateUser creates a user of a secure cluster who is no administrator, and may use the topics and consumer groups
 // whose names begin with prefix or with "jepsen". It waits until all nodes know the user, and returns the options for
 // client.With.
 func (c *Cluster) CreateUser(ctx context.Context, name, prefix string) (client.Options, error) {
-	options := client.Options{Dial: c.dialSecurely}
+	options := client.Options{
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return c.dial(ctx, address) },
+	}
 	keys, err := Output(c.Command(ctx, "user", "create", name))
 	if err != nil {
 		return options, err

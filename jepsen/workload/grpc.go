@@ -9,12 +9,12 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net"
 	"strconv"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/jepsen/checker"
+	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
 	"raftmq/transport/client"
 
@@ -38,10 +38,11 @@ const (
 
 // grpcClient calls one node, whether or not that leads, and takes the next node after an error.
 type grpcClient struct {
-	name  string
-	addrs []string
-	next  int
-	conn  *grpc.ClientConn
+	cluster *cluster.Cluster
+	name    string
+	addrs   []string
+	next    int
+	conn    *grpc.ClientConn
 }
 
 // call makes one call, which returns its status. An error with ErrRefused means that no node was reached.
@@ -85,11 +86,7 @@ func (c *grpcClient) connect(ctx context.Context) (err error) {
 	if c.conn != nil {
 		return nil
 	}
-	options := client.OptionsOf(ctx)
-	dial := func(ctx context.Context, address string) (net.Conn, error) { // It adds TLS where the options have TLS.
-		return client.Connect(client.With(ctx, options), address)
-	}
-	c.conn, err = grpc.NewClient("passthrough:///"+c.addr(), grpc.WithContextDialer(dial),
+	c.conn, err = grpc.NewClient("passthrough:///"+c.addr(), grpc.WithContextDialer(c.cluster.DialGRPC),
 		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		return err
@@ -179,7 +176,7 @@ func (w *Queue) newGRPCConsumer(
 ) (Consumer, error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &grpcConsumer{
-		grpcClient: grpcClient{name: name, addrs: addrs, next: first},
+		grpcClient: grpcClient{cluster: w.cluster, name: name, addrs: addrs, next: first},
 		popWorker:  w.popWorker(group, ordered),
 		group:      &pb.Resource{Name: group},
 		topic:      &pb.Resource{Name: w.cfg.Topic},

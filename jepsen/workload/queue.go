@@ -314,7 +314,8 @@ func (w *Queue) newSender(ctx context.Context, i int) (Sender, error) {
 	addrs := w.cluster.BrokerAddrs()
 	switch {
 	case w.cfg.overGRPC():
-		return &grpcSender{grpcClient: grpcClient{name: name, addrs: w.cluster.NameServersOf(i), next: i}, w: w}, nil
+		c := grpcClient{cluster: w.cluster, name: name, addrs: w.cluster.NameServersOf(i), next: i}
+		return &grpcSender{grpcClient: c, w: w}, nil
 	case w.cfg.Kind == checker.Transaction && w.stock(i):
 		t, err := newStockTransactor(w.cluster.NameServersOf(i), name, w.cfg.Topic, w.wishes)
 		if err == nil {
