@@ -7,18 +7,21 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// labelCache has the labels of counters, by their place in the list of counters, which only grows.
-type labelCache struct{ labels []string }
+// labelCache has the labels of counters, by their place in the list of counters. A place gets another counter when the
+// counters of a deleted name are forgotten.
+type labelCache struct{ places []labelled }
+
+type labelled struct{ key, labels string }
 
 // at returns the labels of the i-th counter; "" for one that is not reported.
 func (c *labelCache) at(i int, key string, labels func(key string) string) string {
-	for len(c.labels) <= i {
-		c.labels = append(c.labels, "?")
+	for len(c.places) <= i {
+		c.places = append(c.places, labelled{})
 	}
-	if c.labels[i] == "?" {
-		c.labels[i] = labels(key)
+	if c.places[i].key != key {
+		c.places[i] = labelled{key, labels(key)}
 	}
-	return c.labels[i]
+	return c.places[i].labels
 }
 
 func (r *Reporter) topicLabels(topic string) string {

@@ -348,3 +348,25 @@ func TestEmptyQueuesCostNothingForEachGroup(t *testing.T) {
 		t.Errorf("%d groups have the lag 4, after %d looks at queues", len(lags), k.log.looks)
 	}
 }
+
+// allBut has all topics and consumer groups except those with one name.
+type allBut string
+
+func (a allBut) HasTopic(name string) bool { return name != string(a) }
+func (a allBut) HasGroup(name string) bool { return name != string(a) }
+
+func TestCountersKeepTheirLabelsWhenOthersAreForgotten(t *testing.T) {
+	k := newKit(t, 1000)
+	for i, name := range []string{"goes", "stays"} {
+		k.counts.Put(k.counts.Topic([]byte(name), 18), 0, int64(i+1), 10)
+		k.counts.Got(k.counts.Pull([]byte("stays"), []byte(name), 0), int64(i+3), 10, 0, 0, 0)
+	}
+	k.expect(t, map[string]float64{"messages_in_total goes": 1, "messages_out_total stays goes": 3})
+	k.counts.ForgetDeleted(allBut("goes"))
+	k.expect(t, map[string]float64{
+		"messages_in_total goes":         absent,
+		"messages_in_total stays":        2,
+		"messages_out_total stays goes":  absent,
+		"messages_out_total stays stays": 4,
+	})
+}
