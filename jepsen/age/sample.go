@@ -93,7 +93,8 @@ func (r *run) sample(ctx context.Context) error {
 	figures := []figure{
 		{"heap in KiB", 2048, s.number(heap, "# HeapAlloc") / 1024},
 		{"goroutines", 8, s.number(metrics, "go_goroutines")},
-		{"descriptors", 8, s.descriptors(n.PID())},
+		// Each retained file has a descriptor and a mapping, and slow rounds leave fewer files.
+		{"descriptors", 20, s.descriptors(n.PID())},
 		{"mappings", 20, s.mappings(n.PID())},
 		{"files and folders", 40, float64(len(data.files) + data.folders)},
 		{"snapshot in bytes", 2048, float64(s.tree(n.DataDir, "raft", "snapshots").largest)},
