@@ -32,6 +32,9 @@ type commitNotices struct {
 	peers map[raft.ServerID]*notified // guarded by mu
 	// guarded by mu: closed when a follower has accepted a commit index; nil: no waiter
 	changed chan struct{}
+	// guarded by mu: a caller waits until all followers have the entry at awaited; hurried is closed for each such caller
+	awaited uint64
+	hurried chan struct{}
 }
 
 // notified is what a follower has got.
@@ -42,13 +45,16 @@ type notified struct {
 	offered  uint64                    // newest commit index that was sent
 	accepted uint64                    // newest commit index that was answered
 	presend  *presend                  // nil: Raft's next call sends its entries itself
+	copied   copied
+	nextCall time.Time // no call begins earlier (see surplus.go)
 }
 
 func newCommitNotices() *commitNotices {
 	return &commitNotices{
-		wake:   make(chan struct{}, 1),
-		urgent: make(chan struct{}, 1),
-		peers:  map[raft.ServerID]*notified{},
+		wake:    make(chan struct{}, 1),
+		urgent:  make(chan struct{}, 1),
+		hurried: make(chan struct{}),
+		peers:   map[raft.ServerID]*notified{},
 	}
 }
 
@@ -224,6 +230,7 @@ func (n *Node) awaitFollowers(ctx context.Context) {
 	if !leads {
 		return
 	}
+	n.link.notices.hurry(commit)
 	signal(n.link.notices.urgent)
 	near := n.link.answering(n.otherVoters(), n.cfg.HeartbeatTimeout/2)
 	late := time.NewTimer(noticeWait)

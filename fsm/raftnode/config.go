@@ -107,6 +107,7 @@ type Config struct {
 	InFlightBytes    int64 // waiting and in flight; beyond it Propose says ErrBusy (64 MiB)
 
 	// GatherSenders lets an entry wait for synchronous senders while that is measured to be faster (see gathering).
+	// It also keeps a distance between small entries (see spacing).
 	GatherSenders bool
 
 	SnapshotBytes int64 // log bytes after which the next snapshot is taken

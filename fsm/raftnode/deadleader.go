@@ -126,29 +126,34 @@ func (n *Node) turn(term uint64) (from, until time.Time) {
 
 // campaigns reports whether this node still asks for pre-votes of a term.
 func (n *Node) campaigns(term uint64) bool {
-	return n.raft.State() == raft.Candidate && n.raft.CurrentTerm()+1 == term
+	return n.campaigning() && n.term()+1 == term
 }
 
-// askInTurn asks a voter for its pre-vote when it is this node's turn, and again until it has given
-// up the dead leader too.
+// askInTurn asks a voter for its pre-vote when it is this node's turn, and again until it has given up the dead leader
+// too. A voter that still follows its leader then is asked once more if it campaigns with a shorter log.
 func (l *link) askInTurn(term uint64, resp *raft.RequestPreVoteResponse, ask func() error) error {
 	from, until := l.turn(term)
-	if from.IsZero() {
-		return ask()
-	}
-	for pause := time.Until(from); ; pause = repeatPreVote {
-		select {
-		case <-time.After(pause):
-		case <-l.stop:
-			return ErrClosed
-		}
-		if !l.campaigns(term) {
+	l.awaitShorterRival(term, from)
+	for lastTry := false; ; {
+		if !from.IsZero() && !l.campaigns(term) {
 			return errOutrun
 		}
 		*resp = raft.RequestPreVoteResponse{}
 		err := ask()
-		if err != nil || resp.Granted || resp.Term >= term || time.Now().After(until) {
+		if err != nil || resp.Granted || resp.Term >= term || lastTry {
 			return err
+		}
+		if time.Now().After(until) {
+			lastTry = l.awaitShorterRival(term, time.Now().Add(l.longestCampaign))
+			if !lastTry {
+				return nil
+			}
+			continue
+		}
+		select {
+		case <-time.After(repeatPreVote):
+		case <-l.stop:
+			return ErrClosed
 		}
 	}
 }

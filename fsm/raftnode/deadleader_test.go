@@ -196,7 +196,7 @@ func TestAskInTurn(t *testing.T) {
 		{"granted at once", true, 0, time.Millisecond, 1, 100 * time.Millisecond, nil},
 		{"granted later", true, 0, 130 * time.Millisecond, 3, 140 * time.Millisecond, nil},
 		{"never granted", true, 0, 0, 12, 320 * time.Millisecond, nil},
-		{"another node was elected", true, 50 * time.Millisecond, 0, 0, 100 * time.Millisecond, errOutrun},
+		{"another node was elected", true, 50 * time.Millisecond, 0, 0, 50 * time.Millisecond, errOutrun},
 		{"another node was elected later", true, 110 * time.Millisecond, 0, 1, 120 * time.Millisecond, errOutrun},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -209,7 +209,8 @@ func TestAskInTurn(t *testing.T) {
 						}
 						return began.Add(100 * time.Millisecond), began.Add(300 * time.Millisecond)
 					},
-					campaigns: func(uint64) bool { return c.elected == 0 || time.Since(began) < c.elected },
+					outranksRival: func() bool { return false },
+					campaigns:     func(uint64) bool { return c.elected == 0 || time.Since(began) < c.elected },
 				}
 				var resp raft.RequestPreVoteResponse
 				err := l.askInTurn(8, &resp, func() error {

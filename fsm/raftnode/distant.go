@@ -1,36 +1,10 @@
 package raftnode
 
 import (
-	"slices"
 	"time"
-
-	"raftmq/fsm/raftlog"
 
 	"github.com/hashicorp/raft"
 )
-
-// maxExtendedEntries bounds a replication call to a member without a vote.
-const maxExtendedEntries = 2048
-
-// extend adds committed entries to a full request for a member without a vote. Nothing waits for such a member, so
-// entries stay small however far away it is, and maxAppendEntries for each round trip of 50 ms would be 320 per second.
-// A committed entry never changes, so the request stays one that Raft could have made.
-func (n *Node) extend(id raft.ServerID, args *raft.AppendEntriesRequest) {
-	if len(args.Entries) < maxAppendEntries || slices.Contains(n.otherVoters(), id) {
-		return
-	}
-	var size int64
-	for _, e := range args.Entries {
-		size += raftlog.EntrySize(e)
-	}
-	for size < maxAppendBytes && len(args.Entries) < maxExtendedEntries && lastOf(args) < args.LeaderCommitIndex {
-		e := new(raft.Log)
-		if n.logs.GetLog(lastOf(args)+1, e) != nil {
-			return // It was compacted. Raft's next request finds that out.
-		}
-		args.Entries, size = append(args.Entries, e), size+raftlog.EntrySize(e)
-	}
-}
 
 // Lag returns the age of the oldest committed entry that a member is not known to hold, or 0 if there is none. It is a
 // lower bound if the member has stored nothing since this node leads, or if the entry was compacted. Leader only.

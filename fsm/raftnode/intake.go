@@ -27,6 +27,8 @@ type intake struct {
 	follows func(term uint64) bool
 	// campaigning reports whether Raft is a candidate.
 	campaigning func() bool
+	// noteRival sees each request for a pre-vote.
+	noteRival func(req *raft.RequestPreVoteRequest)
 	// settle waits until the FSM has applied the entries up to an index; nil: answers do not wait
 	// for that.
 	settle func(commit uint64)
@@ -67,6 +69,7 @@ func newIntake(
 		beyond:       beyond,
 		precedesLog:  func(uint64, uint64) bool { return false },
 		campaigning:  func() bool { return false },
+		noteRival:    func(*raft.RequestPreVoteRequest) {},
 		rpcs:         make(chan raft.RPC),
 		heartbeats:   make(chan raft.RPC),
 		snapshots:    make(chan raft.RPC),
@@ -156,6 +159,7 @@ func (in *intake) handle(rpc raft.RPC) {
 		got = in.votes.vote(*req, in.ask)
 	case *raft.RequestPreVoteRequest:
 		got = in.votes.preVote(*req, in.ask)
+		in.noteRival(req)
 	case *raft.TimeoutNowRequest:
 		got.Error = errFormerLeader
 		if in.obeys(req) {

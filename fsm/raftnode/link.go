@@ -39,15 +39,17 @@ type link struct {
 	stop    <-chan struct{}
 	obeyed  atomic.Uint64 // the newest term whose leader has chosen this node as the next one
 	// turn and campaigns order the candidates after a leader has ended (see deadleader.go)
-	turn      func(term uint64) (from, until time.Time)
-	campaigns func(term uint64) bool
-	lease     *lease // gets each answer; nil: not needed
+	turn            func(term uint64) (from, until time.Time)
+	campaigns       func(term uint64) bool
+	outranksRival   func() bool   // see rival.go
+	longestCampaign time.Duration // after this time, Raft has asked for pre-votes again
+	lease           *lease        // gets each answer; nil: not needed
 	// heartbeatTimeout is that of the node at an address, 0 when it is not known
 	heartbeatTimeout func(address string) time.Duration
 	notices          *commitNotices
 	idle             chan func() // to a goroutine of beside that has nothing to do
-	// extend adds entries to a request of Raft's (see distant.go); nil: none
-	extend func(id raft.ServerID, args *raft.AppendEntriesRequest)
+	// extend adds entries to a request of Raft's (see extend.go); nil: none
+	extend func(id raft.ServerID, args *raft.AppendEntriesRequest, postponed bool)
 
 	mu    sync.Mutex
 	peers map[raft.ServerID]contact // guarded by mu
@@ -136,11 +138,12 @@ const maxAppendBytes = 4 << 20
 func (l *link) AppendEntries(
 	id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	postponed := l.notices.postpone(id, args)
 	if l.shut.Load() {
 		return errSuspended
 	}
 	if l.extend != nil {
-		l.extend(id, args)
+		l.extend(id, args, postponed)
 	}
 	// Raft's goroutine for a follower may outlive the leadership. What it has read from the log since
 	// the term changed may be partly this node's entries and partly the next leader's.
@@ -175,6 +178,10 @@ func (l *link) AppendEntries(
 	if err == nil && l.lease != nil && resp.Success && resp.Term == args.Term &&
 		(len(resp.ID) == 0 || raft.ServerID(resp.ID) == id) {
 		l.lease.answered(id, args.Term, began, l.heartbeatTimeout(string(at)))
+		if len(args.Entries) > 0 {
+			voters, _ := l.lease.voters()
+			l.notices.noteCopy(id, args, voters, l.lease.clock()-began)
+		}
 	}
 	if err == nil { // in a newer term too: Raft's next call then ends this leadership
 		var last uint64
@@ -260,11 +267,14 @@ func (l *link) RequestPreVote(
 	if !ok {
 		return errors.New("raftnode: the transport has no pre-vote")
 	}
-	err := l.askInTurn(args.Term, resp, func() error {
-		return t.RequestPreVote(id, l.where(id, target), args, resp)
+	return l.askInTurn(args.Term, resp, func() error {
+		if l.shut.Load() { // The node may have been suspended while it waited.
+			return errSuspended
+		}
+		err := t.RequestPreVote(id, l.where(id, target), args, resp)
+		resp.Granted = l.ballots.counts(true, args.Term, id, resp.ID, err == nil && resp.Granted)
+		return err
 	})
-	resp.Granted = l.ballots.counts(true, args.Term, id, resp.ID, err == nil && resp.Granted)
-	return err
 }
 
 // Close implements raft.WithClose.

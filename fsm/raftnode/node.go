@@ -40,8 +40,9 @@ type Node struct {
 	paused    atomic.Bool // this leader accepts no writes until the transfer has ended
 	barriers  chan uint64 // terms whose barrier has been applied
 
-	dead      atomic.Pointer[deadLeader] // the last leader that was found to have ended
-	reloading sync.Mutex                 // held while Raft's configuration is changed
+	dead         atomic.Pointer[deadLeader] // the last leader that was found to have ended
+	shorterRival atomic.Pointer[time.Time]  // when a voter with a shorter log has campaigned last
+	reloading    sync.Mutex                 // held while Raft's configuration is changed
 
 	stop     chan struct{}
 	wg       sync.WaitGroup
@@ -72,6 +73,8 @@ func Open(cfg Config) (*Node, error) {
 	n.link = newLink(cfg.Transport, newBallots(n.otherVoters, cfg.ElectionTimeout, cfg.Logger), cfg.PeerAddr, time.Now)
 	n.link.stop, n.link.leads = n.stop, n.leadsTo
 	n.link.turn, n.link.campaigns = n.turn, n.campaigns
+	n.link.outranksRival = n.outranksRival
+	n.link.longestCampaign = 2 * cfg.ElectionTimeout
 	n.link.heartbeatTimeout = func(string) time.Duration { return cfg.HeartbeatTimeout }
 	if cfg.Streams != nil {
 		n.link.heartbeatTimeout = cfg.Streams.PeerHeartbeatTimeout
@@ -93,6 +96,7 @@ func Open(cfg Config) (*Node, error) {
 func (n *Node) newIntake() *intake {
 	in := newIntake(n.cfg.ReadSnapshot, n.cfg.Receive, n.term, n.beyond)
 	in.obeys, in.follows, in.campaigning = n.obeys, n.follows, n.campaigning
+	in.noteRival = n.noteRival
 	in.votes = voteGuard{clock: n.cfg.SinceBoot, standIn: n.standIn}
 	in.logEnd, in.precedesLog = &logEnd{empty: n.logs.Empty}, n.logs.FollowsSnapshot
 	if n.cfg.FSMApplied != nil {

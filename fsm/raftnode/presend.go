@@ -40,7 +40,7 @@ func (l *link) presend(commit uint64, logs []*raft.Log) {
 	for _, id := range voters {
 		p := c.peers[id]
 		if p == nil || p.request.Term != logs[0].Term || p.request.PrevLogEntry+1 != logs[0].Index || p.calls > 0 ||
-			p.presend != nil && p.presend.args.Term == logs[0].Term {
+			p.postponedFor() > 0 || p.presend != nil && p.presend.args.Term == logs[0].Term {
 			continue
 		}
 		s := &presend{args: p.request, began: began, done: make(chan struct{})}

@@ -59,7 +59,7 @@ func (s Stats) Metrics(gauge, counter func(name, help string, value float64)) {
 
 // proposer gathers commands into entries. Commands that arrive while entries are in flight share
 // the next entry; when none is in flight, a command is sent at once, unless its entry waits for the senders that were
-// just answered (see gathering).
+// just answered (see gathering), or keeps its distance from the entry before it (see spacing).
 //
 // Only a full entry joins others in flight. Each entry costs every node a sync and several wake-ups,
 // and followers take one call at a time: a small one would not be committed any earlier.
@@ -81,10 +81,11 @@ type proposer struct {
 		flying      int // entries handed to Raft and not yet settled
 		flyingBytes int
 		gathering   gathering
+		spacing     spacing
 	}
 	batches  sync.Pool     // of emptied *batch
 	wake     chan struct{} // take may have an entry
-	step     *time.Timer   // gathering is to be checked; set under mu
+	step     *time.Timer   // a delay of the next entry may be over; set under mu
 	inFlight chan flight
 	stop     chan struct{}
 	wg       sync.WaitGroup
@@ -161,7 +162,7 @@ func (p *proposer) propose(pr Proposal) error {
 	}
 	b.proposals = append(b.proposals, pr)
 	p.mu.bytes += int64(size)
-	due := p.mu.flying == 0 && !p.mu.gathering.holds(len(b.proposals))
+	due := p.mu.flying == 0 && !p.heldLocked()
 	if len(b.buf) >= p.cfg.MaxEntryBytes || len(b.proposals) >= p.cfg.MaxEntryCommands {
 		p.mu.full, p.mu.building, due = append(p.mu.full, b), nil, true
 	}
@@ -210,12 +211,14 @@ func (p *proposer) take(all bool) *batch {
 	case len(p.mu.full) > 0:
 		b = p.mu.full[0]
 		p.mu.full = slices.Delete(p.mu.full, 0, 1)
-	case p.waitingLocked() == 0, !all && (p.mu.flying > 0 || p.mu.gathering.holds(len(b.proposals))):
+	case p.waitingLocked() == 0, !all && (p.mu.flying > 0 || p.heldLocked()):
 		return nil
 	default:
 		p.mu.building = nil
 	}
 	p.mu.gathering.left(time.Now)
+	p.mu.spacing.left(time.Now())
+	p.step.Stop()
 	p.mu.flying++
 	p.mu.flyingBytes += len(b.buf)
 	return b
@@ -227,6 +230,29 @@ func (p *proposer) waitingLocked() int {
 		return 0
 	}
 	return len(p.mu.building.proposals)
+}
+
+// heldLocked reports whether the entry that is being built waits for more commands.
+func (p *proposer) heldLocked() bool {
+	commands := p.waitingLocked()
+	return p.mu.gathering.holds(commands) || p.mu.spacing.holds(time.Now, commands)
+}
+
+// delayLocked notes that an entry of so many commands was settled. It returns after which time the next entry is to be
+// checked, or 0 if that entry does not wait. idle says that no entry is in flight or full.
+func (p *proposer) delayLocked(commands int, idle bool) time.Duration {
+	if !p.cfg.GatherSenders {
+		return 0
+	}
+	now, waiting := time.Now(), p.waitingLocked()
+	if p.mu.gathering.settled(now, commands, waiting, idle) {
+		p.gathered.Add(1)
+		return p.mu.gathering.step
+	}
+	if !idle || p.mu.gathering.on {
+		return 0
+	}
+	return p.mu.spacing.settled(now, waiting)
 }
 
 // checkGathering lets the next entry go if its senders have stopped coming.
@@ -326,9 +352,8 @@ func (p *proposer) finish(b *batch, result any, err error) {
 	p.mu.flyingBytes -= len(b.buf)
 	due := p.mu.building != nil || len(p.mu.full) > 0
 	idle := err == nil && p.mu.flying == 0 && len(p.mu.full) == 0
-	if p.cfg.GatherSenders && p.mu.gathering.settled(time.Now(), len(b.proposals), p.waitingLocked(), idle) {
-		p.step.Reset(p.mu.gathering.step)
-		p.gathered.Add(1)
+	if delay := p.delayLocked(len(b.proposals), idle); delay > 0 {
+		p.step.Reset(delay)
 		due = false
 	}
 	p.mu.Unlock()

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 // TestWhichEntriesAreDue: each step proposes commands or settles the oldest entry, and names the sizes of the entries
@@ -10,7 +11,7 @@ import (
 func TestWhichEntriesAreDue(t *testing.T) {
 	cfg := Config{MaxEntryBytes: 100, InFlightEntries: 4}
 	cfg.ensureDefaults()
-	p := &proposer{cfg: cfg}
+	p := &proposer{step: time.NewTimer(time.Hour), cfg: cfg}
 	p.batches.New = func() any { return &batch{} }
 	done := make(chan outcomeOf, 100)
 	var flying []*batch
