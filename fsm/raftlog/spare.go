@@ -337,8 +337,8 @@ type segmentFile struct {
 	allocated int64
 }
 
-// allocateAhead is how much of a new file small writes find allocated.
-const allocateAhead = 1 << 20
+// allocateAhead is how much of a new file small writes find allocated. A commit waits for these zeros.
+const allocateAhead = 128 << 10
 
 // WriteAt implements types.WritableFile.
 func (f *segmentFile) WriteAt(b []byte, at int64) (int, error) {
