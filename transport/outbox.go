@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+
+	"raftmq/transport/remoting"
 )
 
 const (
@@ -307,8 +309,10 @@ func (o *outbox) take(b *batch) (ok, graceful bool) {
 			return false, true
 		}
 		o.awake = false
+		open := int(o.dispatched - o.written)
 		o.mu.Unlock()
 		<-o.wake
+		remoting.YieldBeforeWrite(open)
 		o.mu.Lock()
 	}
 	return false, false

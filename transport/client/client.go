@@ -343,8 +343,10 @@ func (c *Client) write() {
 		c.mu.Lock()
 		for len(c.out) == 0 && c.err == nil {
 			c.awake = false
+			open := len(c.calls)
 			c.mu.Unlock()
 			<-c.wake
+			remoting.YieldBeforeWrite(open)
 			c.mu.Lock()
 		}
 		if c.err != nil {

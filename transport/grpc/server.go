@@ -93,6 +93,7 @@ type Server struct {
 	table   sessionTable
 	present presenceTable // while this node leads
 	groups  sync.Map      // name → *brokerGroup, in a cluster with several
+	bursts  bursts
 	// stalledAfter is leader.StalledAfter, except in tests that a busy machine must not reorder.
 	stalledAfter time.Duration
 

@@ -46,20 +46,20 @@ func (c *call) store(
 	case key == "":
 		return c.storeAnywhere(ctx, shares, request)
 	}
-	name, queueID := place(shares, key)
+	name, queueID := place(shares, key, 0)
 	for _, m := range request.Messages {
 		m.SystemProperties.QueueId = queueID
 	}
 	return storePlaced.ask(ctx, s, name, c.from(), request)
 }
 
-// place returns the queue of a message group among those of all shares, or a random one for "".
-func place(shares []share, messageGroup string) (brokerGroup string, queueID int32) {
+// place returns the queue of a message group among those of all shares, or for "" the queue that random chooses.
+func place(shares []share, messageGroup string, random int32) (brokerGroup string, queueID int32) {
 	var all messaging.Placement
 	for _, s := range shares {
 		all.Queues += s.Write
 	}
-	for queueID = all.Queue(messageGroup, rand.Int32()); queueID >= shares[0].Write; shares = shares[1:] {
+	for queueID = all.Queue(messageGroup, random); queueID >= shares[0].Write; shares = shares[1:] {
 		queueID -= shares[0].Write
 	}
 	return shares[0].BrokerGroup, queueID
@@ -70,11 +70,13 @@ func place(shares []share, messageGroup string) (brokerGroup string, queueID int
 func (c *call) storeAnywhere(
 	ctx context.Context, shares []share, request *pb.SendMessageRequest,
 ) (*pb.SendMessageResponse, error) {
-	for op := storeMessages; ; {
+	random := c.server.bursts.begin()
+	defer c.server.bursts.end()
+	for op := storeMessages; ; random = rand.Int32() {
 		if op.patience = 0; len(shares) > 1 {
 			op.patience = otherShareAfter
 		}
-		name, _ := place(c.server.answering(shares), "")
+		name, _ := place(c.server.answering(shares), "", random)
 		response, err := op.ask(ctx, c.server, name, c.from(), request)
 		switch {
 		case err == nil, ctx.Err() != nil, errors.Is(err, leader.ErrNoLeader):

@@ -235,6 +235,7 @@ func (r *Remote) Register(s *transport.Server, serve Serve) {
 			reply.ReplyError(remoting.ResponseSystemBusy, ErrOverloaded.Error())
 		case r.router.Leads() && r.router.Spawn(func() {
 			defer end()
+			growStack(0)
 			reply.Reply(responseOf(serve(ctx, name, request)))
 		}):
 			return
