@@ -100,6 +100,7 @@ func (l *Log) WriteRaw(p []byte) error {
 	case l.entry.open:
 		return fmt.Errorf("%w: raw bytes inside entry %d", ErrIndex, l.entry.index)
 	}
+	from := l.log.WriteOffset()
 	for len(p) > 0 {
 		n := min(int64(len(p)), l.log.Remaining())
 		if err := l.appendRaw(p[:n]); err != nil {
@@ -111,6 +112,7 @@ func (l *Log) WriteRaw(p []byte) error {
 	if err := l.log.WriteOut(); err != nil {
 		return l.fail(err)
 	}
+	l.log.StartWriteback(pieceOf(from), pieceOf(l.log.WriteOffset()))
 	return nil
 }
 

@@ -17,9 +17,9 @@ import (
 
 // LogSource is a peer's commit log. Its own checksums are verified before bytes are returned.
 type LogSource interface {
-	// Range returns bytes from off on, at most n, fewer at the log's end. ErrSourceOutside: the
-	// peer does not have them.
-	Range(ctx context.Context, off, n int64) ([]byte, error)
+	// Range returns bytes from off on, at most n, fewer at the log's end. It also returns where the peer's log ends.
+	// It fails with ErrSourceOutside if the peer does not have the bytes.
+	Range(ctx context.Context, off, n int64) (data []byte, logEnd int64, err error)
 	// Sum is the CRC-32C over [from, to) as the peer applied it, and the first offset that the peer
 	// has. ErrSourceOutside as above; low is set then too.
 	Sum(ctx context.Context, from, to int64) (sum uint32, low int64, err error)
@@ -49,7 +49,7 @@ type CatchUpConfig struct {
 	// MayReplace is asked when this node's log differs from the leader's in [from, to). With an error
 	// the log stays as it is, and the transfer is tried again later. nil: it is always replaced.
 	MayReplace func(ctx context.Context, leader string, from, to int64) error
-	// Rate is how many bytes per second are fetched (0: no limit).
+	// Rate is how many bytes per second are fetched. With 0, the transfer yields to commits as pace.Copy decides.
 	Rate int64
 	// Piece is how many bytes are asked for at once (1 MiB).
 	Piece int64
@@ -170,7 +170,7 @@ func (c *CatchUp) transferFor(leader string, h *head) (t *transfer, wait <-chan 
 	t = &transfer{
 		owner:  c,
 		piece:  c.cfg.Piece,
-		pace:   rate.NewLimiter(cmp.Or(rate.Limit(c.cfg.Rate), rate.Inf), int(c.cfg.Piece)),
+		limit:  rate.NewLimiter(cmp.Or(rate.Limit(c.cfg.Rate), rate.Inf), int(c.cfg.Piece)),
 		leader: leader,
 		head:   h,
 		began:  time.Now(),

@@ -320,6 +320,27 @@ func TestCatchUpHasALimit(t *testing.T) {
 	})
 }
 
+func TestCatchUpRestsOnlyWhileTheLeaderStoresMessages(t *testing.T) {
+	for _, c := range []struct {
+		growth, rate int64
+		rests        bool
+	}{{0, 0, false}, {100, 0, true}, {1 << 20, 0, false}, {100, 64 << 30, false}} {
+		testkit.Bubble(t, func(t *testing.T) {
+			leader, _, snapshot := leaderWithSnapshot(t, script(t, 9)[:40])
+			defer leader.close()
+			f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+			defer f.close()
+			f.catchUp.cfg.Rate = c.rate
+			f.sources["leader"].growth = c.growth
+			began := time.Now()
+			f.receive(t, "leader", snapshot)
+			if took := time.Since(began); took > 50*time.Microsecond != c.rests {
+				t.Errorf("%+v: the transfer took %v of simulated time", c, took)
+			}
+		})
+	}
+}
+
 // TestCatchUpEnds: Close ends a transfer and an installation; one that is no longer asked for ends by itself.
 func TestCatchUpEnds(t *testing.T) {
 	logs := script(t, 9)

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"raftmq/commitlog/pace"
 	"raftmq/commitlog/store"
 
 	"golang.org/x/time/rate"
@@ -29,7 +30,7 @@ type transfer struct {
 	progress CatchUpStatus // likewise
 
 	piece    int64         // what is asked for at once
-	pace     *rate.Limiter // of bytes; its burst is one piece
+	limit    *rate.Limiter // of bytes; its burst is one piece
 	logged   time.Time     // when progress was last logged
 	loggedTo int64
 }
@@ -250,19 +251,20 @@ func (s *summer) Write(p []byte) (int, error) {
 func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 	c, end := t.owner, t.head.Position.LogEnd
 	st := c.cfg.Staging
+	var copying pace.Copy
 	for {
 		_, at, _ := st.Range()
 		if at >= end {
 			return nil
 		}
-		if err := t.pace.WaitN(ctx, int(min(end-at, t.piece))); err != nil {
+		if err := t.limit.WaitN(ctx, int(min(end-at, t.piece))); err != nil {
 			return err
 		}
-		b, err := src.Range(ctx, at, min(end-at, t.piece))
+		b, logEnd, err := src.Range(ctx, at, min(end-at, t.piece))
 		if err != nil {
 			if errors.Is(err, context.DeadlineExceeded) { // a slow link
 				t.piece = max(t.piece/2, leastPiece)
-				t.pace.SetBurst(int(t.piece))
+				t.limit.SetBurst(int(t.piece))
 			}
 			return err
 		}
@@ -273,6 +275,10 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 			return err
 		}
 		t.tell(at+int64(len(b)), int64(len(b)))
+		if c.cfg.Rate == 0 {
+			copying.Note(len(b), logEnd)
+			copying.Job().Rest(ctx.Done(), len(b))
+		}
 	}
 }
 
@@ -286,7 +292,7 @@ func (t *transfer) tell(at, n int64) {
 	if since > time.Second || t.progress.BytesPerSecond == 0 {
 		t.progress.BytesPerSecond = float64(at-t.loggedTo) / max(since.Seconds(), 1e-3)
 	}
-	pace, from := t.progress.BytesPerSecond, t.progress.From
+	speed, from := t.progress.BytesPerSecond, t.progress.From
 	c.mu.Unlock()
 	if since < c.cfg.ProgressEvery {
 		return
@@ -294,8 +300,8 @@ func (t *transfer) tell(at, n int64) {
 	t.logged, t.loggedTo = time.Now(), at
 	c.cfg.Logger.Info("catching up", "leader", t.leader, "log-at", at, "log-to", end,
 		"percent", fmt.Sprintf("%.1f", 100*float64(at-from)/float64(max(end-from, 1))),
-		"bytes-per-second", int64(pace),
-		"left", time.Duration(float64(end-at)/max(pace, 1)*float64(time.Second)).Round(time.Second))
+		"bytes-per-second", int64(speed),
+		"left", time.Duration(float64(end-at)/max(speed, 1)*float64(time.Second)).Round(time.Second))
 }
 
 // finish compares all that is staged with what the leader has applied, and seals it.

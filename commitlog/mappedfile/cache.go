@@ -49,12 +49,17 @@ func (h *osHandle) Uncache(off, n int64) error {
 // makes nothing durable, and the next Flush reports a write that fails.
 func (q *Queue) StartWriteback(from, to int64) {
 	_ = q.eachPart(q.list(), max(from, q.FlushedOffset()), to, func(h Handle, at, n int64) error {
-		if h, ok := h.(*osHandle); ok {
-			h.unmapPages(at, n)
-			return platform.StartWriteback(h.file, at, n)
-		}
+		StartWriteback(h, at, n)
 		return nil
 	})
+}
+
+// StartWriteback is Queue.StartWriteback for the mapped bytes [off, off+n) of one file.
+func StartWriteback(h Handle, off, n int64) {
+	if h, ok := h.(*osHandle); ok {
+		h.unmapPages(off, n)
+		_ = platform.StartWriteback(h.file, off, n)
+	}
 }
 
 // unmapFrom is the size from which unmapPages saves more than the page faults of later readers cost.

@@ -237,6 +237,7 @@ func (s *Staging) Append(p []byte) error {
 	if err := s.handle.WriteAt(header[:], s.at); err != nil {
 		return fmt.Errorf("store: staging: %w", err)
 	}
+	mappedfile.StartWriteback(s.handle, s.at, frameHeaderSize+int64(len(p)))
 	s.at += frameHeaderSize + int64(len(p))
 	s.to += int64(len(p))
 	s.sum = commitlog.CombineSums(s.sum, sum, int64(len(p)))

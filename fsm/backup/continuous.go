@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/commitlog/pace"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 
@@ -191,7 +192,8 @@ func (l *leadership) addPoint(ctx context.Context) error {
 	if upToDate {
 		return nil
 	}
-	m, err := t.Run(throttleUntil(ctx, time.Now().Add(l.cfg.Interval/throttleShare)))
+	job := pace.Job{Rate: pace.CopyRate, Due: time.Now().Add(l.cfg.Interval / throttleShare)}
+	m, err := t.Run(Throttle(ctx, job))
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/pace"
+	"raftmq/commitlog/platform"
 )
 
 // Target is where backups are kept. Names have slashes on every system. Calls may overlap, also from several machines,
@@ -99,7 +101,14 @@ func (f Folder) Write(name string, fill func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	written := new(Counter)
+	var started int64
+	written := &Counter{Progress: func(done, _ int64) {
+		// One sync of the whole file would delay the commits of a node that shares the disk.
+		if upTo := done - done%pace.Slice; upTo > started {
+			_ = platform.StartWriteback(file, started, upTo-started) // Sync reports a write that fails.
+			started = upTo
+		}
+	}}
 	err = fill(io.MultiWriter(file, written))
 	switch err = errors.Join(err, file.Truncate(written.Done), file.Sync(), file.Close()); {
 	case to != final && err != nil:

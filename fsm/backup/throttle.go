@@ -3,20 +3,16 @@ package backup
 import (
 	"context"
 	"io"
-	"time"
 
 	"raftmq/commitlog/pace"
 )
 
-// Reading, summing and sending a piece takes a processor for a tenth of a second, and sends would wait behind that. So
-// a throttled run rests after each slice of its work.
-const throttleRate = 64 << 20 // bytes per second, for each pass over a piece
-
 type throttleKey struct{}
 
-// throttleUntil returns a context in which the backup rests until a time. What is left then is done at full speed.
-func throttleUntil(ctx context.Context, end time.Time) context.Context {
-	return context.WithValue(ctx, throttleKey{}, pace.Job{Rate: throttleRate, Due: end})
+// Throttle returns a context in which the backup rests after each slice of its work, as job says. Reading, summing and
+// sending a piece takes a processor for a tenth of a second, and sends would wait behind that.
+func Throttle(ctx context.Context, job pace.Job) context.Context {
+	return context.WithValue(ctx, throttleKey{}, job)
 }
 
 // rest follows the work on so many bytes.

@@ -68,7 +68,8 @@ var raftSettings = settings{
 		Kind:    setting.Bool(),
 		Default: "true",
 		Help: "Let the leader delay a commit by up to 45 ms, so that synchronous senders that have just got their " +
-			"responses share the commit. It tries that from time to time, and keeps it while more messages get through",
+			"responses share the commit. It tries that from time to time, and keeps it while more messages get through. " +
+			"It also lets messages that arrive steadily wait about a millisecond to share a commit",
 	},
 	{
 		Name:    "compress-replication",
@@ -81,8 +82,8 @@ var raftSettings = settings{
 		Name:    "catch-up-rate",
 		Kind:    setting.Size(0, 64*setting.GiB),
 		Default: "0",
-		Help: "Maximum bytes per second that this node fetches from the leader while it is far behind; 0 " +
-			"means no limit",
+		Help: "Maximum bytes per second that this node fetches from the leader while it is far behind; with 0, " +
+			"it fetches at full speed but slows down while messages arrive",
 	},
 }
 

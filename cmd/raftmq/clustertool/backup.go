@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/pace"
 	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket"
@@ -100,11 +101,17 @@ one after the other, so their restore points are not of one moment.`,
 			if cmd.Flags().Changed("backup-keep") {
 				t.Keep = &keep
 			}
-			return runBackup(ctx, t, out, result.NewBar(cmd.ErrOrStderr(), "copying", api.FormatBytes))
+			var job pace.Job
+			if !cmd.Flags().Changed("rate") {
+				job = src.copying.Job()
+			}
+			bar := result.NewBar(cmd.ErrOrStderr(), "copying", api.FormatBytes)
+			return runBackup(backup.Throttle(ctx, job), t, out, bar)
 		})
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")
-	cmd.Flags().Var(&rate, "rate", "maximum `size` to read per second; 0 means no limit")
+	cmd.Flags().Var(&rate, "rate",
+		"maximum `size` to read per second, or 0 for no limit; by default the backup slows down while messages arrive")
 	cmd.Flags().DurationVar(&keep, "backup-keep", backup.DefaultKeep,
 		"how long a restore point of this command stays after a newer one was written; 0 keeps only the newest")
 	cmd.Flags().BoolVar(&newGeneration, "new-generation", false,
@@ -176,6 +183,7 @@ type source struct {
 	peer  string
 	// clockAhead is how far this machine's clock is ahead of the node's. Restore points expire only by both clocks.
 	clockAhead time.Duration
+	copying    pace.Copy
 }
 
 // clockTolerance is the difference that counts as none. It includes the time that the tables take to arrive.
@@ -337,7 +345,8 @@ func (s *source) Read(ctx context.Context, p []byte, offset int64) (n int, err e
 	err = s.ask(ctx, func(c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		part, _, err := c.LogRange(ctx, remoting.LogRange{Offset: offset, Length: int64(len(p)), Peer: s.peer})
+		part, response, err := c.LogRange(ctx, remoting.LogRange{Offset: offset, Length: int64(len(p)), Peer: s.peer})
+		s.copying.Note(len(part), response.MaxOffset)
 		if n = copy(p, part); err == nil && n == 0 {
 			err = fmt.Errorf("%w: nothing at %d", client.ErrLogOutside, offset)
 		}
