@@ -147,12 +147,12 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		conn.join(c, g.cfg.Now())
 	}
 	switch {
-	case p.revoked != nil:
+	case p.revoked != nil && max(offset, commit) > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
-		p.revoked = nil
 	case !p.valid:
 		resume, stale = g.judge(c, conn, position, max(offset, commit))
 	}
+	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
 		conn.lookups[queue{string(c.Topic), c.QueueID}].seeks = false
 	}

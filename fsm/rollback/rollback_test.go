@@ -276,6 +276,18 @@ func TestASeekOfAConsumerGroupThatNoHeartbeatHasNamed(t *testing.T) {
 	w.expectRead(stale, 10, 10)
 }
 
+func TestARevokedSeekMovesNoConsumerForward(t *testing.T) {
+	w, seeker := newWorld(t), connect("")
+	w.restore()
+	other := seeker
+	other.Group = []byte("started-later")
+	w.ToldFirst(seeker.Conn, "t", 0)
+	w.ToldEnd(seeker.Conn, "t", 0, 100)
+	w.expectRead(seeker, 40, 40)
+	w.expectRead(other, 10, 10)
+	w.expectRead(seeker, 3, 3)
+}
+
 // The queue ended at 10 at the start, and ends at 100 when a consumer names the offset 40.
 func TestDetectionOfAnOvertakenConsumer(t *testing.T) {
 	served := func(reads ...Read) Report { return Report{Complete: true, LogEnd: 10, Reads: reads} }

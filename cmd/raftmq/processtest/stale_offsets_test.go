@@ -255,6 +255,11 @@ func TestOvertakenConsumersAtAFollower(t *testing.T) {
 	leads := s.healthy()
 	leader, follower := connectTo(t, s.addr(leads)), connectTo(t, s.addr((leads+1)%3))
 
+	eventually(t, func() string {
+		fields := wire.PullFields("TOOLS_CONSUMER", "t", 0, 10, remoting.PullFlagSubscription, 0)
+		return follower.ask(remoting.RequestPullMessage, nil, fields...).GetString("nextBeginOffset")
+	}, "^30$")
+
 	const commits = remoting.PullFlagCommitOffset
 	follower.expectPull("current", 10, commits, remoting.ResponseSuccess, 30)
 	leader.expectPull("current", 30, commits, remoting.ResponsePullNotFound, 30)
