@@ -49,7 +49,7 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 // client a whole lease.
 func (b *Broker) recordsOwner(group, client string, queues []command.QueueName) bool {
 	for _, q := range queues {
-		if q.Broker == b.svc.BrokerName {
+		if command.NamesBroker(q.Broker, b.svc.BrokerName) {
 			q.Broker = "" // The tables leave this broker group's name out.
 		}
 		if b.cfg.Tables.QueueLockOwner(group, q) != client {

@@ -104,6 +104,9 @@ func (r *registration) route(ctx context.Context, topic string) (data remoting.T
 // update registers an entry, unless the name server has got it lately and still lists it.
 func (r *registration) update(ctx context.Context, e entry, brokers brokerTable) error {
 	isListed := brokers[e.BrokerName].BrokerAddrs[e.BrokerID] == e.Address
+	if e.BrokerID != 0 || !isListed { // Another master may have registered since the foreign topics were seen.
+		r.foreignSince = time.Time{}
+	}
 	isSent := e.Term == r.sent.Term && maps.Equal(e.Topics, r.sent.Topics)
 	if isListed && isSent && time.Since(r.last) < refreshEvery {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"raftmq/fsm/command"
 	"raftmq/membership/clients"
 	"raftmq/transport/api"
 )
@@ -75,7 +76,7 @@ func (a *Actions) unreadBy(ctx context.Context, group string, member clients.Cli
 		n += a.svc.Unpulled(ctx, group, topic, q, member.Conn.ID())
 	}
 	for q, cached := range a.cfg.Calls.RunningInfo(group, member, countingTime).Cached {
-		if q.Topic == topic && q.BrokerName == a.svc.BrokerName {
+		if q.Topic == topic && command.NamesBroker(q.BrokerName, a.svc.BrokerName) {
 			n += cached
 		}
 	}
