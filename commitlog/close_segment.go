@@ -60,6 +60,23 @@ func (l *Log) UnusedBefore(boundary int64) (unused int64) {
 	return unused
 }
 
+// unwrittenFrom returns where the bytes [from, to) of one segment need not be read any further, because they belong to
+// the filler of CloseSegment and the file has no data there. Reading them would fill the page cache with zeros.
+func (l *Log) unwrittenFrom(from, to int64) int64 {
+	if to-from < checksumChunk {
+		return to
+	}
+	segment := from - from%l.cfg.SegmentSize
+	boundary := segment + l.cfg.SegmentSize
+	from = max(from, boundary-l.UnusedBefore(boundary)+record.BlankMinSize)
+	for ; from < to; from += checksumChunk {
+		if l.log.IsHole(from, to) {
+			return from
+		}
+	}
+	return to
+}
+
 // Stamp is the place and the store time of a record.
 type Stamp struct{ PhyOffset, Millis int64 }
 

@@ -5,17 +5,21 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"slices"
 	"testing"
 
+	"raftmq/commitlog/platform"
 	"raftmq/commitlog/record"
 )
 
 // closedLog returns a log with one message at the store time 0x1234, whose first segment is closed.
-func closedLog(t *testing.T) (l *Log, used int64) {
+func closedLog(t *testing.T) (l *Log, used int64) { return closedLogOf(t, 1<<16) }
+
+func closedLogOf(t *testing.T, segmentSize int64) (l *Log, used int64) {
 	cfg := testConfig(t.TempDir())
-	cfg.SegmentSize = 1 << 16
+	cfg.SegmentSize = segmentSize
 	l = openLog(t, cfg)
 	t.Cleanup(func() { closeLog(t, l) })
 	apply(t, l, 1, "T", 0, records("T", 0, 1, 100, 0x1234, 0), 1)
@@ -85,5 +89,29 @@ func TestOnlyTheServedPieceOfAFillerIsRead(t *testing.T) {
 	}
 	if l.CheckServed(damaged, damaged+1) == nil {
 		t.Error("the damaged piece may be served")
+	}
+}
+
+func TestChecksumSkipsOnlyAnUnwrittenFiller(t *testing.T) {
+	const size = 48 << 20 // far more than the kernel reads ahead
+	for _, damaged := range []bool{false, true} {
+		l, used := closedLogOf(t, size)
+		if damaged {
+			file, err := os.OpenFile(l.SegmentPath(0), os.O_WRONLY, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = file.WriteAt([]byte{1}, size/2)
+			if err := errors.Join(err, file.Close()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if l.unwrittenFrom(used, size) == size && !platform.Portable {
+			t.Errorf("damaged: %t: the whole filler is read", damaged)
+		}
+		sum, err := l.Checksum(0, l.MaxOffset())
+		if want := crc32.Checksum(content(t, l), castagnoli); sum != want || err != nil {
+			t.Errorf("damaged: %t: the checksum is %#x, %v, want %#x", damaged, sum, err, want)
+		}
 	}
 }

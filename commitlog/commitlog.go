@@ -295,9 +295,25 @@ func (l *Log) Checksum(from, to int64) (uint32, error) {
 
 // checksum continues from crc with the bytes [from, to).
 func (l *Log) checksum(crc uint32, from, to int64) (uint32, error) {
-	const chunk = 1 << 20 // bounds how long a view is held
 	for from < to {
-		n, c, err := l.checksumView(crc, from, int(min(to-from, chunk)))
+		end := min(to, from-from%l.cfg.SegmentSize+l.cfg.SegmentSize)
+		zeros := l.unwrittenFrom(from, end)
+		var err error
+		if crc, err = l.readChecksum(crc, from, zeros); err != nil {
+			return 0, err
+		}
+		crc = appendZerosToSum(crc, end-zeros)
+		from = end
+	}
+	return crc, nil
+}
+
+// checksumChunk bounds how long a view is held.
+const checksumChunk = 1 << 20
+
+func (l *Log) readChecksum(crc uint32, from, to int64) (uint32, error) {
+	for from < to {
+		n, c, err := l.checksumView(crc, from, int(min(to-from, checksumChunk)))
 		if err != nil {
 			return 0, err
 		}

@@ -87,16 +87,9 @@ var powers = func() (p [64]uint32) {
 
 // multiply multiplies two polynomials over GF(2) modulo CRC-32C's; the highest bit is x^0.
 func multiply(a, b uint32) (product uint32) {
-	for bit := uint32(1 << 31); a != 0; bit >>= 1 {
-		if a&bit != 0 {
-			product ^= b
-			a &^= bit
-		}
-		carry := b & 1
-		b >>= 1
-		if carry != 0 {
-			b ^= castagnoliPoly
-		}
+	for ; a != 0; a <<= 1 { // Masks replace branches, which the processor could not predict.
+		product ^= b & -(a >> 31)
+		b = b>>1 ^ castagnoliPoly&-(b&1)
 	}
 	return product
 }

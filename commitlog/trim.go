@@ -59,6 +59,9 @@ func (l *Log) DeleteBefore(off int64) (int, error) {
 	return removed, err
 }
 
+// SegmentPath is the file of the segment that holds an offset.
+func (l *Log) SegmentPath(off int64) string { return l.log.Path(off) }
+
 // RemovedInUse is how many removed segments are still mapped, because there are views on them: their
 // space is freed with the last view.
 func (l *Log) RemovedInUse() int { return l.log.RemovedInUse() }
