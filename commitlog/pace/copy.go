@@ -11,8 +11,8 @@ const (
 	maxCredit = 16 << 20
 )
 
-// Copy decides whether a job that copies another node's commit log rests. The job rests only while that node stores
-// messages, and only as long as the job gains on the end of the log. The zero Copy is ready for use by any goroutine.
+// Copy decides whether a job rests that passes over a commit log, to copy it or to free it. The job rests only while
+// the log grows, and only as long as the job gains on its end. The zero Copy is ready for use by any goroutine.
 type Copy struct {
 	mu      sync.Mutex
 	logEnd  int64
@@ -20,7 +20,7 @@ type Copy struct {
 	credit  int64 // bytes by which the copy was faster than it must be
 }
 
-// Note records that so many bytes were read, and where the other node's log ended at that moment.
+// Note records that so many bytes are done, and where the log ended at that moment.
 func (c *Copy) Note(bytes int, logEnd int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -158,3 +158,17 @@ func TryLock(f Descriptor) (bool, error) {
 
 // LockHolder reports whether a file is locked, and takes no lock. The pid is -1 for a lock of TryLock.
 func LockHolder(f Descriptor) (held bool, pid int, err error) { return recordLock(f, unix.F_OFD_GETLK) }
+
+// IsLastReference reports whether a file has no name, and is neither open nor mapped anywhere but through f. The kernel
+// grants a write lease only then.
+func IsLastReference(f Descriptor) bool {
+	var st unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}

@@ -48,3 +48,6 @@ func DropCache(Descriptor, int64, int64) error { return nil }
 
 // Advise gives no advice.
 func Advise([]byte, Advice) error { return nil }
+
+// IsLastReference returns false, because there is no portable way to find out.
+func IsLastReference(Descriptor) bool { return false }

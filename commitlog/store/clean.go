@@ -31,7 +31,8 @@ type cleaner struct {
 	raised  int64        // what the queues' minimum was last raised to
 	cleaned atomic.Int64 // up to there nothing is left to do
 
-	freed atomic.Pointer[[]*consumequeue.Queue] // for dispatch to drop
+	freed     atomic.Pointer[[]*consumequeue.Queue] // for dispatch to drop
+	shrinking atomic.Pointer[shrinking]
 }
 
 // Trim moves the log's minimum to a segment boundary, never into or behind the last segment: what is below can't be
@@ -51,6 +52,7 @@ func (s *Store) Trim(minOffset int64) error {
 func (s *Store) cleanLoop() {
 	tick := time.NewTicker(cleanInterval)
 	defer tick.Stop()
+	defer s.endShrinking()
 	for {
 		select {
 		case <-s.cleaner.wake:
@@ -61,10 +63,16 @@ func (s *Store) cleanLoop() {
 		for more := true; more; {
 			var err error
 			if more, err = s.clean(); err != nil {
+				s.endShrinking()
 				s.cleanFailed(err)
 				break
 			}
-			if more && !s.pause(cleanPause) {
+			if s.shrink() {
+				more = true
+			} else if more {
+				s.pause(cleanPause)
+			}
+			if s.stopping() {
 				return
 			}
 		}
@@ -158,7 +166,15 @@ func (s *Store) removeSegments(low int64) (removed int, more bool, err error) {
 	if first >= limit {
 		return 0, false, nil
 	}
-	removed, err = s.log.DeleteBefore(min(limit, first-first%s.cfg.SegmentSize+cleanBatch*s.cfg.SegmentSize))
+	first -= first % s.cfg.SegmentSize
+	switch {
+	case s.cleaner.shrinking.Load() != nil:
+		return 0, true, nil
+	case s.mayShrinkSlowly():
+		removed, err = s.removeFirstSlowly(first)
+	default:
+		removed, err = s.log.DeleteBefore(min(limit, first+cleanBatch*s.cfg.SegmentSize))
+	}
 	return removed, removed > 0 && s.log.FileMin() < limit, err
 }
 
@@ -174,7 +190,7 @@ func (p *points) raised(begin, grew int64) {
 // Cleaning reports that segments of what was trimmed still take space: waiting their turn, or in
 // use.
 func (s *Store) Cleaning() bool {
-	return s.log.FileMin() < s.log.MinOffset() || s.log.RemovedInUse() > 0
+	return s.log.FileMin() < s.log.MinOffset() || s.log.RemovedInUse() > 0 || s.cleaner.shrinking.Load() != nil
 }
 
 // CleanedTo is the minimum up to which the work is done: queues corrected, files gone.

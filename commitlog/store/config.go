@@ -112,6 +112,9 @@ type Config struct {
 	// before the disk was found to be full (0: none). As long as it cannot be created, the disk
 	// counts as full.
 	ReserveBytes int64
+	// ForcedCleaningRatio returns the percent of the disk above which retention deletes messages that have not expired.
+	// Well below that ratio, deleted segments are freed slowly. If it is nil, they are freed at once.
+	ForcedCleaningRatio func() int
 	// SpaceInterval is how often the disk space is checked (1 s), with Disk (StatDisk).
 	SpaceInterval time.Duration
 	Disk          func(path string) Disk

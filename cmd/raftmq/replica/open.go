@@ -85,6 +85,7 @@ func (r *Replica) openStore(staging *store.Staging, sizes diskSizes) (err error)
 		}
 		return r.calls.copies()
 	}
+	cfg.ForcedCleaningRatio = func() int { return r.running().DiskSpaceCleanForciblyRatio }
 	// A Raft log that syncs on a timer is synced before the store calls applied entries durable. After a loss of power
 	// the store must not be ahead of it.
 	cfg.BeforePoint = func() error {
