@@ -33,7 +33,13 @@ func (s *Store) mayShrinkSlowly() bool {
 		return false
 	}
 	limit := min(s.cfg.ForcedCleaningRatio(), s.cfg.DiskWarningRatio) - shrinkMargin
-	return s.Flags().Writeable() && !s.space.tight.Load() && s.Space().CommitLog.Ratio() <= float64(limit)/100
+	space := s.Space() // The files of the queues and the key index are deleted after the segments.
+	for _, disk := range []Disk{space.CommitLog, space.ConsumeQueue, space.Index} {
+		if disk.Ratio() > float64(limit)/100 || s.isTight(disk) {
+			return false
+		}
+	}
+	return s.Flags().Writeable()
 }
 
 // removeFirstSlowly deletes the segment at an offset, and leaves it to shrink to free its space.

@@ -13,21 +13,22 @@ import (
 func TestDeletedSegmentsAreFreedStepByStep(t *testing.T) {
 	const segment, segments = 2 * smallSegment, 3
 	for name, c := range map[string]struct {
-		usedPercent int64
+		filling string // the folder whose disk is close to forced cleaning
 		// keep makes a further reference to the first segment, and returns how to get its size.
 		keep       func(t *testing.T, path string) func() (os.FileInfo, error)
 		wantShrunk int64
 	}{
-		"enough space":      {50, nil, segments},
-		"a disk that fills": {81, nil, 0},
-		"a hard link": {50, func(t *testing.T, path string) func() (os.FileInfo, error) {
+		"enough space":      {"", nil, segments},
+		"a disk that fills": {commitLogDir, nil, 0},
+		"a separate disk of the queues that fills": {queueDir, nil, 0},
+		"a hard link": {"", func(t *testing.T, path string) func() (os.FileInfo, error) {
 			link := filepath.Join(t.TempDir(), "link")
 			if err := os.Link(path, link); err != nil {
 				t.Fatal(err)
 			}
 			return func() (os.FileInfo, error) { return os.Stat(link) }
 		}, segments - 1},
-		"another reader": {50, func(t *testing.T, path string) func() (os.FileInfo, error) {
+		"another reader": {"", func(t *testing.T, path string) func() (os.FileInfo, error) {
 			file, err := os.Open(path)
 			if err != nil {
 				t.Fatal(err)
@@ -42,8 +43,11 @@ func TestDeletedSegmentsAreFreedStepByStep(t *testing.T) {
 			var counted *shrinking
 			cfg := testConfig(t, t.TempDir())
 			cfg.FS, cfg.SegmentSize, cfg.MessageIndexEnable = lazyFS{}, segment, false
-			cfg.Disk = func(string) Disk {
-				free := (100 - c.usedPercent) << 40
+			cfg.Disk = func(path string) Disk {
+				free := int64(50 << 40)
+				if filepath.Base(path) == c.filling {
+					free = 19 << 40
+				}
 				return Disk{Total: 100 << 40, Free: free, Usable: free}
 			}
 			cfg.ForcedCleaningRatio = func() int { // The cleaner asks before each step.

@@ -150,10 +150,13 @@ func (s *Store) spaceInterval() time.Duration {
 	return s.cfg.SpaceInterval
 }
 
+// isTight reports whether little space is left on a disk.
+func (s *Store) isTight(d Disk) bool { return d.Total > 0 && d.Usable < 8*s.cfg.MinFreeBytes }
+
 // checkSpace sets and clears the disk-full flag, and creates or releases the reserve.
 func (s *Store) checkSpace() {
 	space := s.Space()
-	s.space.tight.Store(space.CommitLog.Total > 0 && space.CommitLog.Usable < 8*s.cfg.MinFreeBytes)
+	s.space.tight.Store(s.isTight(space.CommitLog))
 	usable := space.CommitLog.Usable
 	known := space.CommitLog.Total > 0
 	if known && usable < s.cfg.MinFreeBytes/2 && s.reserve.release() {
