@@ -375,7 +375,6 @@ func (b *bench) run(ctx context.Context, progress io.Writer) *benchResult {
 		m.warmUp(ctx, b.o.warmup)
 		m.measure(ctx, b.o.duration, nil)
 	}
-	b.stop()
 	sending.Wait()
 	<-readAll
 	endWatch()

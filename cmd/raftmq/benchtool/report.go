@@ -62,22 +62,22 @@ func newMeter(b *bench, progress io.Writer) *meter {
 func (m *meter) warmUp(ctx context.Context, d time.Duration) {
 	m.begin = m.b.now()
 	if d > 0 {
-		m.follow(ctx, d, nil, "warm-up ")
+		m.follow(ctx, d, nil, "warm-up ", func() {})
 	}
 	m.produced, m.consumed = newProduceCounts(), newConsumeCounts()
 }
 
-// measure counts for d, or until done is closed or ctx ends.
+// measure counts for d, or until done is closed or ctx ends, and stops the load.
 func (m *meter) measure(ctx context.Context, d time.Duration, done <-chan struct{}) {
 	m.begin = m.b.now()
 	m.b.gap.reset(m.begin)
-	m.follow(ctx, d, done, "")
+	m.follow(ctx, d, done, "", m.b.stop)
 	m.end = m.b.now()
 	m.gap = m.b.gap.close(m.end)
 }
 
-// follow gathers each second, and prints a line for it.
-func (m *meter) follow(ctx context.Context, d time.Duration, done <-chan struct{}, prefix string) {
+// follow gathers each second, and prints a line for it. It calls atEnd before it gathers for the last time.
+func (m *meter) follow(ctx context.Context, d time.Duration, done <-chan struct{}, prefix string, atEnd func()) {
 	end := time.NewTimer(d)
 	defer end.Stop()
 	tick := time.NewTicker(time.Second)
@@ -93,6 +93,9 @@ func (m *meter) follow(ctx context.Context, d time.Duration, done <-chan struct{
 			over = true
 		case <-ctx.Done():
 			over = true
+		}
+		if over {
+			atEnd()
 		}
 		now := m.b.now()
 		line := m.gather(time.Duration(now - last))
