@@ -36,7 +36,9 @@ func ownExpired(err error) bool { return err != nil && strings.Contains(err.Erro
 func failsTLS(n Node) bool { return errors.Is(n.Cause, tlsconn.ErrHandshake) || ownExpired(n.Cause) }
 
 // closesConnection reports whether a node has behaved as a port with TLS does towards a client without TLS.
-func closesConnection(n Node) bool { return errors.Is(n.Cause, client.ErrConnClosed) }
+func closesConnection(n Node) bool {
+	return errors.Is(n.Cause, client.ErrConnClosed) && !errors.Is(n.Cause, client.ErrHTTP)
+}
 
 // Silence says why an address gave no answer, and what to do.
 func Silence(err error) (reason, cure string) {
