@@ -32,7 +32,8 @@ type commitNotices struct {
 	peers map[raft.ServerID]*notified // guarded by mu
 	// guarded by mu: closed when a follower has accepted a commit index; nil: no waiter
 	changed chan struct{}
-	// guarded by mu: a caller waits until all followers have the entry at awaited; hurried is closed for each such caller
+	// guarded by mu: a caller waits until all followers have the entry at awaited; hurried is closed for each such
+	// caller
 	awaited uint64
 	hurried chan struct{}
 }

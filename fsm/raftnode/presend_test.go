@@ -71,8 +71,8 @@ func proposeOnce(t *testing.T, leader *Node, text string) {
 	}
 }
 
-// untilFollowersIdle waits until both followers have all entries and no call is in flight: only then is the next entry
-// sent early.
+// untilFollowersIdle waits until both followers have all entries and no call is in flight or postponed: only then is
+// the next entry sent early.
 func untilFollowersIdle(t *testing.T, leader *Node) {
 	t.Helper()
 	eventually(t, "both followers are idle", func() bool {
@@ -81,7 +81,7 @@ func untilFollowersIdle(t *testing.T, leader *Node) {
 		defer c.mu.Unlock()
 		idle := 0
 		for _, p := range c.peers {
-			if p.calls == 0 && p.presend == nil && p.accepted == leader.raft.LastIndex() {
+			if p.calls == 0 && p.presend == nil && p.postponedFor() <= 0 && p.accepted == leader.raft.LastIndex() {
 				idle++
 			}
 		}

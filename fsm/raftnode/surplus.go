@@ -9,8 +9,8 @@ import (
 
 // A commit needs only a majority, but each replication call costs a sync and several wake-ups. So a follower is called
 // less often while its copy is surplus: a majority had its latest entries before it responded. Its next call then
-// carries all entries that have come meanwhile. If the other follower has stalled, that call completes the majority, and
-// the follower is called at once again.
+// carries all entries that have come meanwhile. If the other follower has stalled, that call completes the majority,
+// and the follower is called at once again.
 const (
 	// surplusInterval is the time from the beginning of a surplus call to the next call. A follower that stalls delays
 	// commits by at most this time.

@@ -68,8 +68,8 @@ var raftSettings = settings{
 		Kind:    setting.Bool(),
 		Default: "true",
 		Help: "Let the leader delay a commit by up to 45 ms, so that synchronous senders that have just got their " +
-			"responses share the commit. It tries that from time to time, and keeps it while more messages get through. " +
-			"It also lets messages that arrive steadily wait about a millisecond to share a commit",
+			"responses share the commit. It tries that from time to time, and keeps it while more messages get " +
+			"through. It also lets messages that arrive steadily wait about a millisecond to share a commit",
 	},
 	{
 		Name:    "compress-replication",
