@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -316,19 +317,29 @@ func (s *Set) flushFiles() error {
 	return s.flush()
 }
 
-// manyDirty is how many queues are cheaper to flush by syncing the whole file system: a new
-// queue alone costs three syncs.
-const manyDirty = 64
+// To sync the whole file system is the cheapest way to flush many queues. But it also writes all slots of the key
+// index, and commits wait behind that. So it is used only beyond these limits.
+const (
+	manyDirty = 64 // queues that are new, and so cost three syncs each, or are left after longestSyncing
+	mostSyncs = 1024
+	// longestSyncing is how long queues are synced one by one on a slow disk.
+	longestSyncing = time.Second
+)
 
 func (s *Set) flush() error {
 	s.dirty.Lock()
 	queues, made := s.dirty.queues, s.dirty.made
 	s.dirty.queues, s.dirty.made = nil, nil
 	s.dirty.Unlock()
-	if _, real := s.opts.FS.(mappedfile.OS); len(queues) > manyDirty && (real || s.opts.FS == nil) && s.whole != nil {
-		return s.flushAll(queues)
-	}
-	for _, q := range queues {
+	_, real := s.opts.FS.(mappedfile.OS)
+	canSyncAll := (real || s.opts.FS == nil) && s.whole != nil
+	tooMany := len(made) > manyDirty || len(queues) > mostSyncs
+	began := time.Now()
+	for i, q := range queues {
+		tooSlow := len(queues)-i > manyDirty && time.Since(began) > longestSyncing
+		if canSyncAll && (tooMany || tooSlow) {
+			return s.flushAll(queues[i:])
+		}
 		if err := q.flush(); err != nil {
 			return err
 		}
