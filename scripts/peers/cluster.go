@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -223,26 +222,6 @@ func (c *cluster) cpu() (sum time.Duration, err error) {
 			return 0, fmt.Errorf("node %d: %w", node, err)
 		}
 		sum += used
-	}
-	return sum, nil
-}
-
-// processorTime is the CPU time of the process or thread that has this folder in /proc.
-func processorTime(dir string) (sum time.Duration, err error) {
-	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
-	if err != nil {
-		return 0, err
-	}
-	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')'):])
-	if string(fields[1]) == "Z" {
-		return 0, errors.New("the process has ended")
-	}
-	for _, field := range fields[12:14] { // user and system time
-		ticks, err := strconv.Atoi(string(field))
-		if err != nil {
-			return 0, err
-		}
-		sum += time.Duration(ticks) * 10 * time.Millisecond
 	}
 	return sum, nil
 }

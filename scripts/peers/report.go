@@ -83,6 +83,7 @@ var costs = []figure{
 
 var conditions = []figure{
 	{"servers' cores", "%.2f", func(m *measurement) float64 { return float64(m.CPU.Servers) / float64(m.Took) }},
+	{"stolen cores", "%.3f", func(m *measurement) float64 { return float64(m.CPU.Stolen) / float64(m.Took) }},
 	{"sent late, p50 ms", "%.2f", func(m *measurement) float64 { return m.Sent.millis(50) }},
 	{"sent late, p99 ms", "%.2f", func(m *measurement) float64 { return m.Sent.millis(99) }},
 	{"event's seconds", "%.2f", func(m *measurement) float64 { return m.EventTook.Seconds() }},

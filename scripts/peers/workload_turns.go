@@ -185,18 +185,6 @@ func (t *turn) load(ctx context.Context, live *generator) error {
 	}
 	t.Took = time.Since(began)
 	after, err := t.cluster.processorTimes()
-	t.CPU = processorTimes{after.Servers - before.Servers, after.Compilers - before.Compilers, after.Load - before.Load}
+	t.CPU = after.since(before)
 	return err
-}
-
-// processorTimes says who has used the processors. The compilers are a part of the servers.
-type processorTimes struct{ Servers, Compilers, Load time.Duration }
-
-func (c *cluster) processorTimes() (processorTimes, error) {
-	servers, err := c.cpu()
-	if err != nil {
-		return processorTimes{}, err
-	}
-	own, err := processorTime("/proc/self")
-	return processorTimes{servers, c.compilerTime(), own}, err
 }

@@ -100,3 +100,13 @@ func TestFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestStolenTimeIsThatOfAllProcessors(t *testing.T) {
+	stolen, err := stolenTime([]byte("cpu  41400 0 11906 544770 5244 0 1870 1472 3 4\ncpu0 1 2 3 4 5 6 7 8 9 10\n"))
+	if want := 14720 * time.Millisecond; err != nil || stolen != want {
+		t.Errorf("the stolen time is %v (%v), want %v", stolen, err, want)
+	}
+	if stolen, err := stolenTime([]byte("cpu  1 2 3 4\ncpu0 1 2 3 4 5 6 7 8 9 10\n")); err == nil {
+		t.Errorf("a line without the column gave %v", stolen)
+	}
+}
