@@ -47,10 +47,10 @@ type link struct {
 	expectsHost  bool      // something is held back until the name server's list has changed
 	leaderListed time.Time // when the name server last had the leader, or there was none
 
-	mu        sync.Mutex // guards what follows
-	identity  identity   // run may read it without the lock
-	status    api.Registration
-	namesakes []string // as in offer
+	mu       sync.Mutex // guards what follows
+	identity identity   // run may read it without the lock
+	status   api.Registration
+	offered  offer
 }
 
 func newLink(g *Guest, address string) *link {
@@ -131,7 +131,7 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 	offered := l.offer(shares, isNew)
 	l.expectsHost = offered.expectsHost
 	l.mu.Lock()
-	l.namesakes = offered.namesakes
+	l.offered = offered
 	l.mu.Unlock()
 	role, serves := cfg.Role() // It may have changed during the requests.
 	if !serves {

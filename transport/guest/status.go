@@ -38,6 +38,11 @@ func (g *Guest) Warnings() (list []string) {
 		list = append(list, "RocketMQ's clients do not see these topics here, because RocketMQ has topics of the same "+
 			"names: "+some(topics)+"; delete them here, or run raftmq topic move")
 	}
+	if topics := g.topicsOnRival(); len(topics) > 0 {
+		list = append(list, "the broker that has taken the name "+g.cfg.BrokerName+" has these topics too, and "+
+			"running consumers may have skipped its first messages: "+some(topics)+"; read those messages before you "+
+			"stop that broker")
+	}
 	if clients := g.misdirected(); len(clients) > 0 {
 		list = append(list, "clients ask this node for topics that have queues on RocketMQ, and miss the messages "+
 			"there: "+some(clients)+"; give those clients RocketMQ's name servers or its proxy, or complete the move")
@@ -45,13 +50,22 @@ func (g *Guest) Warnings() (list []string) {
 	return list
 }
 
-func (g *Guest) namesakes() (topics []string) {
+func (g *Guest) namesakes() []string {
+	return g.topicsOfOffers(func(o offer) []string { return o.namesakes })
+}
+
+func (g *Guest) topicsOnRival() []string {
+	return g.topicsOfOffers(func(o offer) []string { return o.onRival })
+}
+
+// topicsOfOffers merges a list from the latest offers to all name servers.
+func (g *Guest) topicsOfOffers(list func(offer) []string) (topics []string) {
 	if g == nil {
 		return nil
 	}
 	for _, l := range g.links {
 		l.mu.Lock()
-		topics = append(topics, l.namesakes...)
+		topics = append(topics, list(l.offered)...)
 		l.mu.Unlock()
 	}
 	slices.Sort(topics)

@@ -84,6 +84,25 @@ func TestBothSidesStayReachableBesideARival(t *testing.T) {
 	})
 }
 
+// A producer reads its route before the nodes have reacted, and the rival creates the topic for its first send.
+func TestTopicThatARivalCreatesIsReported(t *testing.T) {
+	withVersions(t, func(s *site) {
+		s.create("own", "%RETRY%moved")
+		s.moveClicks(command.ShareOpen)
+		leader := s.start(0)
+		rival := s.startRival("theirs", "%RETRY%moved")
+		time.Sleep(2 * refreshEvery)
+		if warnings := leader.Warnings(); len(warnings) != 1 {
+			s.Errorf("the warnings are %q, want only the warning about the name", warnings)
+		}
+
+		rival.Change(func(b *fakerocketmq.State) { b.AddTopic("clicks") })
+		time.Sleep(2 * refreshEvery)
+		s.routesAre("clicks", "broker-a=6 peer-a-substitute=6 peer-a=6")
+		s.warns(leader, "may have skipped its first messages: clicks; read")
+	})
+}
+
 func TestMovedTopicsStayReachableIfTheClusterNameIsTaken(t *testing.T) {
 	withVersions(t, func(s *site) {
 		s.moveClicks(command.ShareOpen)

@@ -49,6 +49,8 @@ type offer struct {
 	withheld []string
 	// namesakes are withheld because the host has topics of the same names, which were not moved.
 	namesakes []string
+	// onRival are offered, and a rival has them too. It may have created them for producers with an outdated route.
+	onRival []string
 	// expectsHost says that some topics are withheld only until the host's brokers have registered.
 	expectsHost bool
 }
@@ -68,12 +70,14 @@ func (l *link) offer(shares map[string]ownShare, isNew bool) offer {
 		})
 	}
 	for topic, s := range shares {
-		switch r := l.routes.get(topic); {
+		r := l.routes.get(topic)
+		ofApplication := !record.OfGroup(topic) && !l.g.cfg.Tables.IsSystemTopic(topic)
+		switch {
 		case l.usesSubstitute() && (topic == l.g.cfg.ClusterName || topic == l.g.cfg.BrokerName):
 			// Tools must find only the rival by these topics.
 		case !mayShow(topic) && !slices.ContainsFunc(groupsOf(topic), readsHere):
 			o.withheld = append(o.withheld, topic)
-			if !record.OfGroup(topic) && !l.g.cfg.Tables.IsSystemTopic(topic) && s.State == command.ShareOpen {
+			if ofApplication && s.State == command.ShareOpen {
 				o.namesakes = append(o.namesakes, topic)
 			}
 		case isNew && !r.hasGuest && len(r.shares) == 0 && len(r.brokers) > 0:
@@ -87,6 +91,9 @@ func (l *link) offer(shares map[string]ownShare, isNew bool) offer {
 				WriteQueueNums: s.Write,
 				Perm:           s.Perm,
 				TopicSysFlag:   s.SysFlag | guestFlag,
+			}
+			if ofApplication && slices.Contains(r.brokers, l.g.cfg.BrokerName) {
+				o.onRival = append(o.onRival, topic)
 			}
 		}
 	}
