@@ -4,6 +4,8 @@ import (
 	"log"
 	"slices"
 	"time"
+
+	"raftmq/commitlog/record"
 )
 
 // names starts a broker of RocketMQ with RaftMQ's names after a topic has moved. The messages of both must reach their
@@ -31,11 +33,15 @@ func (s *site) names() {
 	s.produce("plain", keptTopic, 8)
 	s.awaitSends("clicks")
 
-	s.startBroker(ownBroker, rivalPort, "brokerClusterName=Raft")
+	// A producer that reads its route before the nodes have reacted sends to that broker until its next route. The
+	// broker must refuse those sends. If it created the topic, it would keep a share of its own.
+	began := time.Now()
+	s.startBroker(ownBroker, rivalPort, "brokerClusterName=Raft", "autoCreateTopicEnable=false")
 	s.await(func() error {
-		_, isListed := s.route(s.host.nameServers[0], "TBW102").Leader(ownBroker)
+		_, isListed := s.route(s.host.nameServers[0], record.SelfTestTopic).Leader(ownBroker)
 		return unless(isListed, "RocketMQ's broker %s has not registered", ownBroker)
 	})
+	s.ledger.excuse("clicks", began, time.Now().Add(faultTime))
 	const substitute = ownBroker + "-substitute"
 	areApart := func() error {
 		var holders []string
