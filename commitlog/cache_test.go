@@ -10,7 +10,7 @@ import (
 func TestPageCacheIsReleased(t *testing.T) {
 	now := time.Now()
 	l := &Log{}
-	l.cached.begin(1000, now)
+	l.cached.begin(1000, now, segmentsWithFiller(0))
 	const keep = 100
 	for i, step := range []struct {
 		after    time.Duration
@@ -41,6 +41,36 @@ func TestPageCacheIsReleased(t *testing.T) {
 		now = now.Add(step.after)
 		from, to := l.cached.next(step.flushed+step.dirty, step.flushed, keep, now)
 		if from != step.from || to != step.to {
+			t.Errorf("step %d: [%d, %d), expected [%d, %d)", i, from, to, step.from, step.to)
+		}
+	}
+}
+
+// segmentsWithFiller describes segments of 1,000 bytes, of which the first was closed with so many bytes unused.
+func segmentsWithFiller(unused int64) func(off int64) (from, boundary int64) {
+	return func(off int64) (from, boundary int64) {
+		boundary = off - off%1000 + 1000
+		if boundary == 1000 {
+			return boundary - unused, boundary
+		}
+		return boundary, boundary
+	}
+}
+
+// A filler takes no pages. If it counted as written, a closed segment would free all kept pages at once.
+func TestClosedSegmentReleasesPagesAtThePaceOfTheWriter(t *testing.T) {
+	const keep = 100
+	now := time.Now()
+	var c cached
+	c.begin(0, now, segmentsWithFiller(600))
+	for i, step := range []struct{ end, from, to int64 }{
+		{400, 0, 300},
+		{1010, 300, 310},
+		{1060, 310, 360},
+		{1130, 360, 1030},
+		{1150, 1030, 1050},
+	} {
+		if from, to := c.next(step.end, step.end, keep, now); from != step.from || to != step.to {
 			t.Errorf("step %d: [%d, %d), expected [%d, %d)", i, from, to, step.from, step.to)
 		}
 	}

@@ -131,7 +131,7 @@ func (l *Log) open() error {
 	l.recovered = end
 	l.setTail(end)
 	l.woke = end
-	l.cached.begin(end.end, time.Now())
+	l.cached.begin(end.end, time.Now(), l.fillerBefore)
 	return l.restoreEmpty()
 }
 

@@ -231,6 +231,7 @@ func (s *Store) scrubSome() (n int64, done bool, err error) {
 		}
 		paced, at = paced+n, end
 	}
+	s.log.Scanned(from, next)
 	s.verified.Add(uint64(next - from))
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
