@@ -90,6 +90,7 @@ func TestTopicThatARivalCreatesIsReported(t *testing.T) {
 		s.create("own", "%RETRY%moved")
 		s.moveClicks(command.ShareOpen)
 		leader := s.start(0)
+		s.addressesAre("peer-a", "map[0:n0]")
 		rival := s.startRival("theirs", "%RETRY%moved")
 		time.Sleep(2 * refreshEvery)
 		if warnings := leader.Warnings(); len(warnings) != 1 {
@@ -99,7 +100,7 @@ func TestTopicThatARivalCreatesIsReported(t *testing.T) {
 		rival.Change(func(b *fakerocketmq.State) { b.AddTopic("clicks") })
 		time.Sleep(2 * refreshEvery)
 		s.routesAre("clicks", "broker-a=6 peer-a-substitute=6 peer-a=6")
-		s.warns(leader, "may have skipped its first messages: clicks; read")
+		s.warns(leader, "may have skipped its first messages: clicks; rewind")
 	})
 }
 
