@@ -88,6 +88,9 @@ type Config struct {
 	MaxUnfinished int // (pop.MaxUnfinished)
 	// IsGuest says that the cluster registers with RocketMQ's name servers. No send creates a topic then (Guest-Only).
 	IsGuest bool
+	// RegisteredName returns the broker name under which clients know this cluster's queues. A guest's name changes
+	// while a broker of RocketMQ has taken it. The default returns BrokerName.
+	RegisteredName func() string
 }
 
 // Service is the broker of one Raft group. Its methods may be called from any goroutine. Front ends read its Config
@@ -148,6 +151,9 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, 64<<20)
 	cfg.OffsetGather = cmp.Or(cfg.OffsetGather, 100*time.Millisecond)
 	cfg.Logger = cfg.Logger.Named("broker")
+	if cfg.RegisteredName == nil {
+		cfg.RegisteredName = func() string { return cfg.BrokerName }
+	}
 	s := &Service{Config: cfg, raft: raft, store: st, tables: tables}
 	s.DeadLetters = DeadLetters{s: s, resending: make(chan struct{}, 1)}
 	s.InFlight.s = s

@@ -93,7 +93,7 @@ func (m *Send) prepareTimer(due int64) error {
 func (s *Service) RecallHandle(topic, uniqueKey []byte, dueMillis int64) string {
 	return timer.Handle{
 		Topic:      string(topic),
-		BrokerName: s.BrokerName,
+		BrokerName: s.RegisteredName(),
 		DueMillis:  dueMillis,
 		UniqueKey:  string(uniqueKey),
 	}.String()
@@ -156,7 +156,7 @@ func (s *Service) checkRecall(topic, handle string) (timer.Handle, error) {
 		return h, errTraceTimer
 	case h.Topic != topic:
 		return h, failure(ErrRecallHandle, "the recall handle belongs to another topic than %s", topic)
-	case h.BrokerName != s.BrokerName:
+	case !command.NamesBroker(h.BrokerName, s.BrokerName):
 		return h, failure(ErrRecallHandle, "the recall handle belongs to another broker than %s", s.BrokerName)
 	case s.tables.Level() < command.LevelTimers:
 		return h, &Error{Reason: ErrTimerLevel}

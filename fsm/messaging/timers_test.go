@@ -123,6 +123,21 @@ func TestRecall(t *testing.T) {
 	is(t, err, messaging.ErrRecallLate)
 }
 
+// A remoting client sends a recall to the broker that the handle names.
+func TestRecallUnderASubstituteName(t *testing.T) {
+	n := newTimerNode(t, func(c *messaging.Config) {
+		c.RegisteredName = func() string { return command.SubstituteName(c.BrokerName) }
+	})
+	at := n.Now().Add(time.Hour).UnixMilli()
+	text := n.put("T", fmt.Sprint("UNIQ_KEY=a,TIMER_DELIVER_MS=", at), "recalled").RecallHandle
+	if handle, err := timer.ParseHandle(text); err != nil || handle.BrokerName != "peer-a-substitute" {
+		t.Fatalf("the handle is %+v, %v", handle, err)
+	}
+	if key, err := n.recall("T", text); key != "a" || err != nil {
+		t.Fatalf("the recall returns %q, %v", key, err)
+	}
+}
+
 func TestARecallThatIsAppliedTooLateIsNoSuccess(t *testing.T) {
 	n := newTimerNode(t)
 	handle := n.put("T", "UNIQ_KEY=a,TIMER_DELAY_SEC=3600", "body").RecallHandle

@@ -88,5 +88,5 @@ func (gs *Groups) MovePast(g *clientcall.Group, m pop.Unfinished, store func() e
 }
 
 func (gs *Groups) queue(topic string, id int32) remoting.MessageQueue {
-	return remoting.MessageQueue{BrokerName: gs.svc.BrokerName, QueueID: id, Topic: topic}
+	return remoting.MessageQueue{BrokerName: gs.svc.RegisteredName(), QueueID: id, Topic: topic}
 }

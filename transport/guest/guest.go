@@ -129,7 +129,7 @@ func (g *Guest) WithHostShares(topic string, own []command.Share) []command.Shar
 	all := slices.Concat(own, r.shares)
 	for i := range own {
 		if all[i].BrokerGroup == g.cfg.BrokerName {
-			all[i].BrokerGroup = g.registeredName()
+			all[i].BrokerGroup = g.RegisteredName()
 		}
 	}
 	slices.SortFunc(all, func(a, b command.Share) int { return cmp.Compare(a.BrokerGroup, b.BrokerGroup) })

@@ -133,8 +133,8 @@ func (g *Guest) substituteProblem() error {
 		g.substitute().broker, cmp.Or(g.rivalry.rival, "no longer listed"), rivalTime.Minutes())
 }
 
-// registeredName returns the broker name that the host's routes give this cluster.
-func (g *Guest) registeredName() string {
+// RegisteredName returns the broker name that the host's routes give this cluster.
+func (g *Guest) RegisteredName() string {
 	for _, l := range g.links {
 		l.mu.Lock()
 		name := l.identity.broker

@@ -93,6 +93,24 @@ func TestResetOffset(t *testing.T) {
 	wire.Want(t, reset(), 1, "the client does not support this feature. version=3.0.6-SNAPSHOT")
 }
 
+// Under a substitute name, the own broker name means the queues of a RocketMQ broker. Consumers would skip messages
+// there if they got this cluster's offsets for them.
+func TestResetOffsetUnderASubstituteName(t *testing.T) {
+	const substitute = brokertest.Broker + "-substitute"
+	n := brokertest.NewNode(t, func(c *brokertest.Config) { c.RegisteredName = func() string { return substitute } })
+	n.PutTopic("T", 1)
+	tool, consumer := n.Dial(), n.Consumer("a@1", "g", "T", nil)
+	brokertest.CommitOffsets(n, "g", "T", 0)
+	wire.Want(t, tool.Call(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g", "timestamp", "0",
+		"isForce", "true"), 0, "not set any response code")
+	progress := tool.Call(remoting.RequestGetConsumeStats, nil, "consumerGroup", "g", "topic", "T")
+	for _, body := range [][]byte{consumer.Request(remoting.RequestResetConsumerClientOffset).Body, progress.Body} {
+		if !strings.Contains(string(body), `"brokerName":"`+substitute+`"`) {
+			t.Errorf("the queues are named in %s", body)
+		}
+	}
+}
+
 // A group without consumers gets its offsets at once if the tool is of 5.x; also in queues that it has never consumed.
 func TestResetOffsetOffline(t *testing.T) {
 	n := brokertest.NewNode(t)

@@ -177,7 +177,7 @@ func queuesOf(t command.TopicConfig) int32 { return max(t.WriteQueueNums, t.Read
 
 // queue names a queue of this broker.
 func (p *Processor) queue(topic string, id int32) remoting.MessageQueue {
-	return remoting.MessageQueue{BrokerName: p.svc.BrokerName, QueueID: id, Topic: topic}
+	return remoting.MessageQueue{BrokerName: p.svc.RegisteredName(), QueueID: id, Topic: topic}
 }
 
 // groupsOfTopic serves QUERY_TOPIC_CONSUME_BY_WHO with the groups that subscribe now and those that have offsets.

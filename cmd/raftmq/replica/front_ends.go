@@ -153,6 +153,7 @@ func (r *Replica) newMessaging() error {
 		BrokerName:       cfg.BrokerName,
 		StoreHost:        storeHost,
 		IsGuest:          r.guest != nil,
+		RegisteredName:   r.registeredName,
 		MaxMessageSize:   int(cfg.MaxMessageSize),
 		TraceTopicEnable: cfg.TraceTopicEnable,
 		TimerMaxDelay:    cfg.TimerMaxDelay,

@@ -37,6 +37,14 @@ func (r *Replica) newGuest() error {
 	return nil
 }
 
+// registeredName is messaging.Config.RegisteredName.
+func (r *Replica) registeredName() string {
+	if r.guest == nil {
+		return r.cfg.BrokerName
+	}
+	return r.guest.RegisteredName()
+}
+
 func (r *Replica) guestRole() (guest.Role, bool) {
 	state := r.raft.State()
 	role := guest.Role{Term: state.Term, HasLeader: state.LeaderID != ""}

@@ -58,6 +58,8 @@ type Config struct {
 	StoreConfig store.Config
 	Others      func() []string
 	Ask         func(ctx context.Context, addr string, cmd *remoting.Command) (*remoting.Command, error)
+	// RegisteredName is as in messaging.Config.
+	RegisteredName func() string
 }
 
 // NewNode starts a node that stops with the test.
@@ -70,7 +72,10 @@ func NewNode(t testing.TB, change ...func(*Config)) *Node {
 	raft := messagingtest.Open(t, messagingtest.Settings(), c.StoreConfig)
 	listener := testkit.Listen(t)
 	n := &Node{t, raft, raft.Store, raft.Tables, &raft.Clock, listener.Addr().String(), nil, nil, nil, nil}
-	svc := raft.Service(func(c *messaging.Config) { c.StoreHost = netip.MustParseAddrPort(n.Addr) })
+	svc := raft.Service(func(m *messaging.Config) {
+		m.StoreHost = netip.MustParseAddrPort(n.Addr)
+		m.RegisteredName = c.RegisteredName
+	})
 	raft.Lead(1)
 	c.Messaging, c.Tables, c.Store, c.Clients = svc, n.Tables, n.Store, clients.NewRegistry(raft.Now)
 	c.LeaderAddr = func() (string, string) { return messagingtest.Self, n.Addr }
