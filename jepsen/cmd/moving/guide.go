@@ -106,11 +106,13 @@ func (s *site) switchOff() {
 var consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
 
 // follow runs the commands under a heading of the guide, checks the output that it shows, and returns their time.
-func (s *site) follow(heading string) time.Duration {
+// replacements are pairs of an example value in the guide and its value in this run.
+func (s *site) follow(heading string, replacements ...string) time.Duration {
 	page, err := os.ReadFile(s.guidePath)
 	s.must(err)
 	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
+	section, _, _ = strings.Cut(section, "\n##")
+	section = strings.NewReplacer(replacements...).Replace(section)
 	blocks := consoleBlock.FindAllStringSubmatch(section, -1)
 	s.must(unless(len(blocks) > 0, "the guide has no commands under %q", heading))
 	began, said := time.Now(), ""
