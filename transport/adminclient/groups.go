@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
@@ -444,7 +445,8 @@ func (a *Client) owners(ctx context.Context, g *Group) {
 		return // each member has all queues
 	}
 	for i, q := range g.Queues {
-		g.Queues[i].Owner = owner[key{q.Topic, q.Broker, q.Queue}]
+		substitute := command.SubstituteName(q.Broker)
+		g.Queues[i].Owner = cmp.Or(owner[key{q.Topic, substitute, q.Queue}], owner[key{q.Topic, q.Broker, q.Queue}])
 	}
 }
 

@@ -105,7 +105,7 @@ func (p *Processor) attachMessage(cmd *remoting.Command, consumer clients.Client
 	if err != nil {
 		return err
 	}
-	cmd.Set("brokerName", p.svc.BrokerName)
+	cmd.Set("brokerName", p.svc.RegisteredName())
 	return p.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
 		if p.tables.Expired(v) {
 			return &messaging.Error{Reason: messaging.ErrNoMessage, Number: offset}
