@@ -14,6 +14,9 @@ import (
 // readMemory is how long the position of a consumer that no longer reads keeps the pages behind it, at least.
 const readMemory = time.Minute
 
+// mostAtOnce bounds what one step gives back. The log grows by more than that only at the end of an installation.
+const mostAtOnce = 32 << 20
+
 // cached is the part of the log that stays in the page cache.
 type cached struct {
 	from    int64 // what is before it was given back, or is left to the kernel; writebackLoop's
@@ -55,7 +58,7 @@ func (c *cached) next(end, flushed, keep int64, now time.Time) (from, to int64) 
 		c.rotated = now
 		c.before.Store(c.lowest.Swap(math.MaxInt64))
 	}
-	taken := c.writtenBetween(c.end, end)
+	taken := min(c.writtenBetween(c.end, end), mostAtOnce)
 	c.end = end
 	c.from = min(c.from, flushed) // the log may have been replaced by a shorter one
 	from = c.from

@@ -75,3 +75,13 @@ func TestClosedSegmentReleasesPagesAtThePaceOfTheWriter(t *testing.T) {
 		}
 	}
 }
+
+// An installation publishes all its bytes in one step. Their pages must not leave the machine in one step too.
+func TestAnInstallationDoesNotReleaseThePageCacheAtOnce(t *testing.T) {
+	const installed = 1 << 30
+	var c cached
+	c.begin(0, time.Now(), func(int64) (from, boundary int64) { return 2 * installed, 2 * installed })
+	if from, to := c.next(installed, installed, 0, time.Now()); from != 0 || to != mostAtOnce {
+		t.Errorf("[%d, %d) is released, expected [0, %d)", from, to, mostAtOnce)
+	}
+}
