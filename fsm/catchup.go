@@ -89,7 +89,8 @@ type CatchUp struct {
 	ctx    context.Context
 	wg     sync.WaitGroup
 
-	staging sync.Mutex // held while a transfer or an installation changes Staging
+	staging   sync.Mutex // held while a transfer or an installation changes Staging
+	installed store.Seal // of the latest installation; guarded by staging
 
 	mu         sync.Mutex
 	transfer   *transfer // guarded by mu, as what follows

@@ -326,7 +326,7 @@ func TestCatchUpRestsOnlyWhileTheLeaderStoresMessages(t *testing.T) {
 		rests        bool
 	}{{0, 0, false}, {100, 0, true}, {1 << 20, 0, false}, {100, 64 << 30, false}} {
 		testkit.Bubble(t, func(t *testing.T) {
-			leader, _, snapshot := leaderWithSnapshot(t, script(t, 9)[:40])
+			leader, meta, snapshot := leaderWithSnapshot(t, script(t, 9)[:40])
 			defer leader.close()
 			f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
 			defer f.close()
@@ -337,8 +337,72 @@ func TestCatchUpRestsOnlyWhileTheLeaderStoresMessages(t *testing.T) {
 			if took := time.Since(began); took > 50*time.Microsecond != c.rests {
 				t.Errorf("%+v: the transfer took %v of simulated time", c, took)
 			}
+			if took := f.timeOfInstall(t, meta, snapshot); took > 50*time.Microsecond != c.rests {
+				t.Errorf("%+v: the installation took %v of simulated time", c, took)
+			}
 		})
 	}
+}
+
+// The cluster may need this node for its majority when the leader has failed.
+func TestInstallationDoesNotRestWithoutTheLeader(t *testing.T) {
+	for name, c := range map[string]struct {
+		fail func(*follower)
+		most time.Duration
+	}{
+		"unreachable": {func(f *follower) { delete(f.sources, "leader") }, 0},
+		"failing":     {func(f *follower) { f.sources["leader"].before = func(int64) error { return errCut } }, 0},
+		"silent": {func(f *follower) {
+			f.sources["leader"].before = func(int64) error { time.Sleep(askLeaderTime + 1); return nil }
+		}, askLeaderTime + 1},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			leader, meta, snapshot := leaderWithSnapshot(t, script(t, 9)[:40])
+			defer leader.close()
+			f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+			defer f.close()
+			f.sources["leader"].growth = 100
+			f.receive(t, "leader", snapshot)
+			c.fail(f)
+			if took := f.timeOfInstall(t, meta, snapshot); took > c.most {
+				t.Errorf("the leader is %s, and the installation took %v of simulated time", name, took)
+			}
+		})
+	}
+}
+
+func TestInstallationDoesNotRestWhenTheRoundsShrinkTooSlowly(t *testing.T) {
+	for second, rests := range map[int]bool{6: true, 22: false} {
+		testkit.Bubble(t, func(t *testing.T) {
+			const first = 20
+			logs := script(t, 9)
+			leader, _, _ := leaderWithSnapshot(t, logs[:first])
+			defer leader.close()
+			f := openFollower(t, t.TempDir(), map[string]*follower{"leader": leader})
+			defer f.close()
+			f.catchUp.cfg.Piece = 500
+			f.sources["leader"].growth = 10
+			f.install(t, leader)
+			leader.fsm.ApplyBatch(logs[first : first+second])
+			leader.snapshot(t, logs[first+second-1].Index)
+			meta, snapshot := leader.newest(t)
+			f.receive(t, "leader", snapshot)
+			if took := f.timeOfInstall(t, meta, snapshot); took > 0 != rests {
+				t.Errorf("a second round of %d entries took %v of simulated time", second, took)
+			}
+		})
+	}
+}
+
+func (f *follower) timeOfInstall(t *testing.T, meta *raft.SnapshotMeta, snapshot []byte) time.Duration {
+	t.Helper()
+	id, err := f.take(t, meta, snapshot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	f.restore(t, id)
+	return time.Since(began)
 }
 
 // TestCatchUpEnds: Close ends a transfer and an installation; one that is no longer asked for ends by itself.

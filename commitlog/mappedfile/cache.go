@@ -32,6 +32,13 @@ func (q *Queue) Uncache(from, to int64) error {
 	})
 }
 
+// Uncache is Queue.Uncache for the mapped bytes [off, off+n) of one file.
+func Uncache(h Handle, off, n int64) {
+	if can, ok := h.(uncacher); ok {
+		_ = can.Uncache(off, n) // The pages then stay until the kernel needs them.
+	}
+}
+
 // Uncache implements uncacher. Pages that a process has mapped stay in the cache, so the mapping forgets them first.
 func (h *osHandle) Uncache(off, n int64) error {
 	page := int64(os.Getpagesize())
