@@ -116,6 +116,9 @@ func (t *turn) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := awaitQuietDisk(ctx, c.path("probe")); err != nil {
+		return fmt.Errorf("wait for a quiet disk: %w", err)
+	}
 	if err := live.consume(ctx); err != nil {
 		return err
 	}
