@@ -1,0 +1,51 @@
+// Command mutants measures how many random bugs the tests catch. Run it in the root of the repository.
+//
+//	mutants draw SEED COUNT FOLDER   writes COUNT patches, each of which plants one bug
+//	mutants try FOLDER               runs the tests of the changed package with each patch that has no verdict yet
+//
+// "Plant random bugs" in scripts/README.md describes the whole procedure.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+)
+
+var errUsage = errors.New("usage: mutants draw SEED COUNT FOLDER | mutants try FOLDER")
+
+// messageCode are the packages that store, deliver, delete or restore messages.
+var messageCode = []string{
+	"flush",
+	"commitlog", "commitlog/consumequeue", "commitlog/dispatch", "commitlog/keyindex", "commitlog/mappedfile",
+	"commitlog/record", "commitlog/store",
+	"fsm", "fsm/backup", "fsm/command", "fsm/delay", "fsm/messaging", "fsm/metadata", "fsm/pop", "fsm/pop/inflight",
+	"fsm/raftlog", "fsm/retention", "fsm/timer", "fsm/transaction",
+	"transport/broker", "transport/grpc",
+}
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "mutants:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	switch {
+	case len(args) == 4 && args[0] == "draw":
+		seed, err := strconv.ParseUint(args[1], 10, 64)
+		if err != nil {
+			return fmt.Errorf("the seed must be a whole number from 0, not %q", args[1])
+		}
+		count, err := strconv.Atoi(args[2])
+		if err != nil || count < 1 {
+			return fmt.Errorf("the count must be a whole number from 1, not %q", args[2])
+		}
+		return draw(messageCode, seed, count, args[3])
+	case len(args) == 2 && args[0] == "try":
+		return tryAll(args[1], os.Stdout)
+	}
+	return errUsage
+}
