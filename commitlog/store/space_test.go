@@ -246,6 +246,23 @@ func TestDiskFullFlag(t *testing.T) {
 	})
 }
 
+func TestFullRaftDiskRefusesMessages(t *testing.T) {
+	const usable = 64 << 20
+	for needed, want := range map[int64]PutStatus{usable: PutOK, usable + 1: ServiceNotAvailable} {
+		cfg := testConfig(t, t.TempDir())
+		cfg.RaftDir, cfg.RaftMinFreeBytes = t.TempDir(), needed
+		cfg.Disk = func(path string) Disk {
+			if path == cfg.RaftDir {
+				return Disk{Path: path, Total: 2 * usable, Free: usable, Usable: usable}
+			}
+			return Disk{Path: path, Total: 1 << 40, Free: 1 << 39, Usable: 1 << 39}
+		}
+		if got := open(t, cfg).PutStatus(); got != want {
+			t.Errorf("the Raft log needs %d of %d usable bytes: the status is %d, want %d", needed, usable, got, want)
+		}
+	}
+}
+
 // TestSpaceInterval: a disk of which little is left is looked at more often.
 func TestSpaceInterval(t *testing.T) {
 	disk := &fakeDisk{}

@@ -31,6 +31,21 @@ func (a *arrivals) take() []string {
 	return list
 }
 
+func TestEveryListenerIsNotified(t *testing.T) {
+	s := open(t, testConfig(t, t.TempDir()))
+	var listeners [3]arrivals
+	for i := range listeners {
+		s.OnArrival(listeners[i].listen)
+	}
+	apply(t, s, 1, command{topic: "A", bodies: [][]byte{body(100)}})
+	settle(t, s)
+	for i := range listeners {
+		eventually(t, fmt.Sprintf("the notification of listener %d", i), func() bool {
+			return len(listeners[i].take()) > 0
+		})
+	}
+}
+
 // TestRepairedMessagesArriveAgain: pulls that wait because of damage are notified when it is repaired,
 // in the queue or the log, whatever their tag.
 func TestRepairedMessagesArriveAgain(t *testing.T) {

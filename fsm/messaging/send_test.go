@@ -120,6 +120,17 @@ func TestFirstSendCreatesItsTopicOnce(t *testing.T) {
 	}
 }
 
+func TestStoreMessageTakesPropertiesUpToTheirLimit(t *testing.T) {
+	n := newNode(t)
+	const limit = record.MaxPropertiesLen
+	for size, want := range map[int]error{limit: nil, limit + 1: messaging.ErrTooLarge} {
+		m := message("T", "k="+strings.Repeat("v", size-len("k=")), "x")
+		stored := make(chan error, 1)
+		n.StoreMessage(&m.Message, func(_ command.Result, err error) { stored <- err })
+		is(t, <-stored, want)
+	}
+}
+
 // TestEveryWriterAsksMayStore: no call stores a message while the disks of a majority are full.
 func TestEveryWriterAsksMayStore(t *testing.T) {
 	var full atomic.Bool

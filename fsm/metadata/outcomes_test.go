@@ -36,6 +36,16 @@ func TestOutcomeSectionFormat(t *testing.T) {
 	}
 }
 
+func TestTruncatedOutcomeSectionIsRefused(t *testing.T) {
+	whole := goldenOutcomes + goldenPresumed
+	for size := 1; size < len(whole); size++ {
+		_, err := new(outcomePart).Restore([]byte(whole[:size]))
+		if complete := size == len(goldenOutcomes); (err == nil) != complete { // The third list is optional.
+			t.Errorf("the first %d of %d bytes give the error %v", size, len(whole), err)
+		}
+	}
+}
+
 func FuzzOutcomeSection(f *testing.F) {
 	f.Add([]byte(goldenOutcomes))
 	f.Add([]byte(goldenOutcomes + goldenPresumed))

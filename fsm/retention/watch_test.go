@@ -141,3 +141,23 @@ func TestForcedDeletionBelowTheRatioForExpiredMessages(t *testing.T) {
 		t.Errorf("trimmed to %v", trims)
 	}
 }
+
+// Other programs take a hundredth of a segment each second, while no message arrives. The limit is 85 segments.
+func TestOtherFilesCountOnlyNearTheLimit(t *testing.T) {
+	for percent, want := range map[int64]float64{40: math.Inf(1), 80: 300} {
+		now := time.Date(2024, 5, 6, 12, 0, 0, 0, time.UTC)
+		f := &fakeStore{ages: hours(9, 8, 0), now: func() time.Time { return now }}
+		w := newLoop(Config{Store: f, Current: usual(nil, true), Now: f.now}).Watch
+		for second := range int64(201) {
+			d := used(percent).CommitLog
+			d.Free -= second * segment / 100
+			d.Usable = d.Free
+			f.space = store.Space{CommitLog: d, ConsumeQueue: d}
+			w.look()
+			now = now.Add(time.Second)
+		}
+		if got := w.Outlook().Seconds; got != want && !(math.Abs(got/want-1) < 0.02) {
+			t.Errorf("from %d %%, the disk reaches its limit in %.0f s, want %.0f s", percent, got, want)
+		}
+	}
+}

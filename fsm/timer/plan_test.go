@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
@@ -36,6 +37,18 @@ func TestASegmentIsCopiedWholeOrNotAtAll(t *testing.T) {
 	err := m.trim(s)
 	if now, _ := m.store.LogRange(); err != nil || now == low {
 		t.Fatalf("with room again, the log begins at %d: %v", now, err)
+	}
+}
+
+func TestARestFromCopyingDoesNotHoldFinishedTimers(t *testing.T) {
+	m := newMachine(t)
+	s := m.service()
+	m.send(numbered("due", 8000, func(int) int64 { return epoch })...)
+	m.drain(s)
+	s.restAt = time.Now().Add(time.Hour)
+	err := m.trim(s)
+	if low, _ := m.store.LogRange(); err != nil || low == 0 {
+		t.Fatalf("the log begins at %d: %v", low, err)
 	}
 }
 

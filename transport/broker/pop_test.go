@@ -104,6 +104,22 @@ func TestPopAckAndRedelivery(t *testing.T) {
 	}
 }
 
+// The handle of a redelivery has an offset of the retry topic, which can be beyond the end of the message's own queue.
+func TestRedeliveriesOutnumberTheMessagesOfTheirQueue(t *testing.T) {
+	n := popNode(t, 1)
+	n.sendLetters("a")
+	c := n.dial()
+	want(t, c.about(change, c.pop(0), 0, "invisibleTime", "0"), 0)
+	const last = 3
+	for offset := range last {
+		want(t, c.about(change, c.pop(0, "pollTime", patient), offset, "topic", "%RETRY%g_T", "invisibleTime", "0"), 0)
+	}
+	want(t, c.about(ack, c.pop(0, "pollTime", patient), last, "topic", "%RETRY%g_T"), 0, "")
+	if left := n.tables.Pop.Entries(); left != 0 {
+		t.Fatalf("%d messages are in flight", left)
+	}
+}
+
 func TestPopRefusals(t *testing.T) {
 	n := popNode(t, 2, func(o *nodeOptions) { o.settings.AutoCreateGroup = false })
 	must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))

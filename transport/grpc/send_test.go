@@ -217,6 +217,20 @@ func TestProducerIsAskedOnlyWhileItHasAStream(t *testing.T) {
 	testkit.Eventually(t, "the producer is gone", func() bool { return producers() == 0 })
 }
 
+func TestProducerThatHasTerminatedIsNotAsked(t *testing.T) {
+	c := atFollower(t)
+	producers := func() int { return len(c.node.cfg.Clients.Producers("T")) }
+	c.send(newMessage("half", half))
+	_, answer, err := c.settings(&pb.Settings{PubSub: &pb.Settings_Publishing{Publishing: &pb.Publishing{}}})
+	if c.expect(pb.Code_OK)(answer, err); producers() != 1 {
+		t.Fatalf("%d producers would be asked, want 1", producers())
+	}
+	c.expect(pb.Code_OK)(c.NotifyClientTermination(c.ctx, &pb.NotifyClientTerminationRequest{}))
+	if producers() != 0 {
+		t.Error("the producer would still be asked, because its stream is open")
+	}
+}
+
 func TestRecall(t *testing.T) {
 	everywhere(t, func(t *testing.T, c *client) {
 		entry := c.send(newMessage("later", func(_ *pb.Message, s *pb.SystemProperties) {

@@ -214,6 +214,18 @@ func sound(t *testing.T, s *State) {
 	}
 }
 
+func TestTruncatedCommandsAreMalformed(t *testing.T) {
+	const headSize = 6
+	for _, encoded := range history {
+		for size := headSize; size < len(encoded); size++ {
+			r, err := apply(New(offsets{}), encoded[:size])
+			if !errors.Is(errors.Join(r.Err, err), command.ErrMalformed) {
+				t.Errorf("kind %d: the first %d of %d bytes give %v, %v", encoded[0], size, len(encoded), r.Err, err)
+			}
+		}
+	}
+}
+
 func FuzzCommands(f *testing.F) {
 	for _, encoded := range slices.Concat(history, accounted, held) {
 		f.Add(encoded[0], encoded[6:])
