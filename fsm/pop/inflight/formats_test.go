@@ -178,6 +178,8 @@ func TestATakeThatWouldBreakAnOrderIsRefused(t *testing.T) {
 		"new overtakes": {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{9, Stays, false, 6}}}},
 			Holder{}},
 		"same pop time": {late, 1000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil}}, Holder{}},
+		"new too low":   {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 7}}}}, Holder{}},
+		"new too high":  {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 10}}}}, Holder{}},
 		"no entry":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 5}}, nil}}, Holder{}},
 	} {
 		if r, err := apply(filled(t), take.Encode(nil, 0)); !errors.Is(r.Err, ErrOutdated) || err != nil {
