@@ -222,7 +222,8 @@ func TestProducerThatHasTerminatedIsNotAsked(t *testing.T) {
 	producers := func() int { return len(c.node.cfg.Clients.Producers("T")) }
 	c.send(newMessage("half", half))
 	_, answer, err := c.settings(&pb.Settings{PubSub: &pb.Settings_Publishing{Publishing: &pb.Publishing{}}})
-	if c.expect(pb.Code_OK)(answer, err); producers() != 1 {
+	c.expect(pb.Code_OK)(answer, err)
+	if producers() != 1 {
 		t.Fatalf("%d producers would be asked, want 1", producers())
 	}
 	c.expect(pb.Code_OK)(c.NotifyClientTermination(c.ctx, &pb.NotifyClientTerminationRequest{}))
