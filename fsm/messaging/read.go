@@ -250,11 +250,18 @@ func (s *Service) published() uint64 {
 	return s.Published()
 }
 
+func (s *Service) committed() uint64 {
+	if s.Committed == nil {
+		return 0
+	}
+	return s.Committed()
+}
+
 // followersMayHave reports whether this leader has read before it had applied all that was committed. A follower may
 // have been quicker, and given the consumer the messages up to its offset (Never-Guess).
 func (s *Service) followersMayHave(r *Read, published uint64) bool {
-	if r.needs == 0 && s.Committed != nil {
-		r.needs = s.Committed()
+	if r.needs == 0 {
+		r.needs = s.committed()
 	}
 	return published < r.needs
 }

@@ -184,21 +184,6 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	return s
 }
 
-func (s *Service) newRollbackGuard() *rollback.Guard {
-	return rollback.New(rollback.Config{
-		Tables: s.tables,
-		Log:    s.store,
-		Span: func(topic string, queueID int32) (first, end int64) {
-			span := s.Span(topic, queueID)
-			return span.First, span.End
-		},
-		Current: func() bool { return s.raft.Certain() && (s.Committed == nil || s.Committed() <= s.published()) },
-		Commit:  s.Commit,
-		Now:     s.Now,
-		Logger:  s.Logger,
-	})
-}
-
 // StateChanged takes the changes of leadership, in order and from one goroutine.
 func (s *Service) StateChanged(now raftnode.State) {
 	last := s.lastState

@@ -105,11 +105,12 @@ func (g *Guard) suspect(c Consumer, offset int64) (position int64, ok bool) {
 	return began.position, true
 }
 
-// beyondEnd reports whether a queue is certain never to have reached an offset.
+// beyondEnd reports whether a queue is certain never to have reached an offset. It may wait, so the caller must not
+// hold the lock.
 func (g *Guard) beyondEnd(c Consumer, offset int64) bool {
 	beyond := func() bool {
 		_, end := g.cfg.Span(string(c.Topic), c.QueueID)
 		return offset > end
 	}
-	return beyond() && g.cfg.Current() && beyond() // The node may have applied more in between.
+	return beyond() && g.cfg.CatchUp() && beyond() // The node may have applied more in between.
 }

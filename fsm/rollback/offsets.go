@@ -137,6 +137,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	if !ok || c.isBuiltin() {
 		return 0, false
 	}
+	beyond := g.beyondEnd(c, max(offset, commit))
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	conn := g.connectionLocked(c.Conn)
@@ -150,7 +151,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	case p.revoked != nil && max(offset, commit) > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
-		resume, stale = g.judge(c, conn, position, max(offset, commit))
+		resume, stale = g.judge(c, conn, position, max(offset, commit), beyond)
 	}
 	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
@@ -201,25 +202,27 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 	if !ok {
 		return 0, false
 	}
+	beyond := g.beyondEnd(c, offset)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	conn := g.connectionLocked(c.Conn)
 	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
-	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !g.beyondEnd(c, offset) {
+	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !beyond {
 		p.staleCommit = 0
 		p.doubted = 0
 		p.buffersUntil = time.Time{}
 		return 0, false
 	}
-	resume, stale = g.judge(c, conn, position, offset)
+	resume, stale = g.judge(c, conn, position, offset, beyond)
 	if stale && p != nil && offset <= p.stalePull {
 		p.doubted = offset
 	}
 	return resume, stale
 }
 
-// judge decides about an offset that does not follow from the earlier pulls of its connection.
-func (g *Guard) judge(c Consumer, conn *connection, position, offset int64) (resume int64, stale bool) {
+// judge decides about an offset that does not follow from the earlier pulls of its connection. beyond is the
+// result of beyondEnd.
+func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyond bool) (resume int64, stale bool) {
 	topic := string(c.Topic)
 	first, end := g.cfg.Span(topic, c.QueueID)
 	reused, err := g.cfg.Log.OffsetAtPosition(topic, c.QueueID, position)
@@ -234,7 +237,7 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64) (res
 	switch {
 	case offset <= max(reused, resume):
 		return 0, false
-	case g.beyondEnd(c, offset):
+	case beyond:
 		return resume, true
 	case g.Doubts(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
 		return 0, false

@@ -39,6 +39,9 @@ type Config struct {
 	Span func(topic string, queueID int32) (first, end int64)
 	// Current reports whether this node is certain to lead, and has applied all that is committed.
 	Current func() bool
+	// CatchUp waits for a short time until this node has applied what is committed at the call. It reports whether this
+	// node has done so and is certain to lead.
+	CatchUp func() bool
 	Commit  command.Commit
 	Now     func() time.Time
 	Logger  hclog.Logger

@@ -54,6 +54,7 @@ func (w *world) elect(first bool) {
 		Log:     w,
 		Span:    func(string, int32) (int64, int64) { return w.LogRange() },
 		Current: func() bool { return true },
+		CatchUp: func() bool { return w.cfg.Current() },
 		Commit:  w.commit,
 		Now:     func() time.Time { return w.now },
 		Logger:  hclog.NewNullLogger(),

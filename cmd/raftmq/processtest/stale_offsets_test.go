@@ -319,3 +319,33 @@ func TestLitePullConsumersAfterAnEarlierCopy(t *testing.T) {
 	c.expectOffset("stopping", "10")
 	c.expectPull("within", 30, 0, remoting.ResponsePullRetryImmediately, 10)
 }
+
+// A busy leader has nearly always some entry that is committed and not yet applied.
+func TestConsumersAheadOfABusyLeaderAfterAnEarlierCopy(t *testing.T) {
+	t.Parallel()
+	n := newLoneNode(t)
+	n.start()
+	n.run("", "topic create t --queues 1")
+	n.run("", "topic create busy --queues 1")
+	n.run(numbered(0, 10, 0), "produce --topic t")
+	n.kill()
+	n.start()
+	n.run(numbered(10, 30, 0), "produce --topic t")
+
+	c, producer := connectTo(t, n.address), connectTo(t, n.address)
+	sendWithoutWaiting := func() {
+		for range 20 {
+			send := wire.Request(remoting.RequestSendMessage, []byte("load"), wire.SendFields("busy", 0, "")...)
+			if err := producer.conn.SendOneWay(send); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for i := range 200 {
+		sendWithoutWaiting()
+		c.expectPull(fmt.Sprint("ahead-", i), 50, 0, remoting.ResponsePullRetryImmediately, 10)
+	}
+	sendWithoutWaiting()
+	c.commitOneWay("stopping", 50)
+	c.expectOffset("stopping", "10")
+}
