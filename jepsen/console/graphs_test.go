@@ -59,16 +59,17 @@ func TestGraphs(t *testing.T) {
 	second, third := s.Nodes()[first.Index%3], s.Nodes()[(first.Index+1)%3]
 	s.base = "http://" + second.Addrs.HTTP
 	s.fill()
-	s.run(strings.Repeat("unread\n", 37), "produce --topic orders")
+	// The graph of the day shows the peak of the lag, so this lag is above any that a sample can meet during fill.
+	s.run(strings.Repeat("unread\n", 137), "produce --topic orders")
 	pullAt(s, third)
 	b := openTab(t, consoleOf(second))
 	s.total("group=reader", "out", 20)
-	s.total("", "in", 160)
-	s.total("topic=orders", "in", 157)
+	s.total("", "in", 260)
+	s.total("topic=orders", "in", 257)
 	s.total("group=billing", "out", 120)
-	b.sees("Lag in messages lag 37", "Disk in use, in % n1", " n2 ", " n3 ")
+	b.sees("Lag in messages lag 137", "Disk in use, in % n1", " n2 ", " n3 ")
 	b.painted("Send latency in ms", "line0")
-	b.visit("topics/orders", "Lag in messages lag 37")
+	b.visit("topics/orders", "Lag in messages lag 137")
 	b.painted("Messages per second", "line1")
 
 	must(t, first.Kill())
@@ -79,7 +80,7 @@ func TestGraphs(t *testing.T) {
 	b.press("Last day")
 	b.until(`document.querySelector('[aria-pressed=true]').textContent === 'Last day'`)
 	s.await("/v1/history?group=billing&span=day", `"step":600000`)
-	b.sees("lag 37")
+	b.sees("lag 137")
 	b.picture("graphs-day")
 
 	must(t, first.Start())
@@ -88,7 +89,7 @@ func TestGraphs(t *testing.T) {
 		_, err := s.try("", "cluster leader --all")
 		return err
 	})
-	s.total("topic=orders", "in", 157)
+	s.total("topic=orders", "in", 257)
 	s.await("/v1/history", `"`+third.ID+`":[`)
 	s.await("/v1/history", `"leader":"`+next.ID+`"`)
 }
