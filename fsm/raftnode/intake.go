@@ -7,7 +7,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/raft"
 )
 
@@ -128,7 +130,7 @@ func (in *intake) run(from <-chan raft.RPC) {
 		case rpc := <-from:
 			in.handle(rpc)
 		case rpc := <-in.heartbeats:
-			in.handle(rpc)
+			in.handleHeartbeat(rpc)
 		case rpc := <-in.snapshots:
 			in.callInstall(rpc)
 		case <-in.ctx.Done():
@@ -143,6 +145,12 @@ func (in *intake) run(from <-chan raft.RPC) {
 			in.handle(rpc)
 		}
 	}
+}
+
+// handleHeartbeat is handle with the metric that Raft records only for heartbeats beside its main loop.
+func (in *intake) handleHeartbeat(rpc raft.RPC) {
+	defer metrics.MeasureSince([]string{"raft", "rpc", "processHeartbeat"}, time.Now())
+	in.handle(rpc)
 }
 
 // handle answers one call of another node, or has it answered.
