@@ -3,14 +3,11 @@ package broker
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"raftmq/commitlog/record"
-	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -134,6 +131,8 @@ func (b *Broker) OtherLeaderChanged() {
 	b.leaderChange.mu.Lock()
 	b.leaderChange.mu.since = b.svc.Now()
 	b.leaderChange.mu.Unlock()
+	// They may have released their retry queues there, and this node does not see whether retries wait in those queues.
+	b.leaderChange.retryRoutes.Purge()
 }
 
 // isStable reports whether a group has had the same members, and the cluster the same leader, for a while.
@@ -225,56 +224,6 @@ func (l *leaderChange) notifyAll(groups []string, want func(clients.Client) bool
 		sent += l.b.calls.Notify(g, want)
 	}
 	return sent
-}
-
-// RetryRouteWithoutBrokers reports whether a consumer that asks for its retry topic's route gets
-// one that names no broker. Tools, which find a group's brokers by that route, always get the
-// complete one: they are on connections that no member of the group has. Go's client asks on
-// another connection than it consumes on.
-func (b *Broker) RetryRouteWithoutBrokers(name string, brokerGroups []string, c *transport.Conn, language uint8) bool {
-	if b.keepsRoutes(c, brokerGroups) {
-		return false
-	}
-	if !b.leaderChange.hasTaken(asker{c.ID(), name}, brokerGroups) || !b.leaderChange.isStable(name) ||
-		!b.subscribesIn(name, append(brokerGroups, b.svc.BrokerName)) {
-		return false
-	}
-	if _, ok := b.cfg.Clients.Member(name, c.ID()); ok || language != remoting.LanguageGo {
-		return ok
-	}
-	host := c.RemoteAddr().Addr()
-	return b.cfg.Clients.HasMember(name, func(m *clients.Client) bool {
-		return m.Language == language && m.Conn.RemoteAddr().Addr() == host
-	})
-}
-
-// hasTaken notes the shares of a retry route, and reports whether the client has had the time to take their queues.
-// With several broker groups they appear one after the other, and a consumer takes no queue of a route without brokers.
-func (l *leaderChange) hasTaken(who asker, brokerGroups []string) bool {
-	if !l.b.cfg.Tables.Directory().Several() {
-		return true
-	}
-	now := knownShares{strings.Join(brokerGroups, " "), l.b.svc.Now()}
-	if known, ok := l.retryRoutes.Get(who); ok && known.names == now.names {
-		return now.since.Sub(known.since) > rebalanceTime
-	}
-	l.retryRoutes.Add(who, now)
-	return false
-}
-
-// subscribesIn reports whether a group's consumers know each of some broker groups from the route of another topic than
-// their retry topic. Clients forget a broker that no route names, and would stop their heartbeats and retries.
-func (b *Broker) subscribesIn(name string, brokerGroups []string) bool {
-	info, _ := b.cfg.Clients.Consumer(name)
-	var shares []command.Share
-	for _, s := range info.Subscriptions {
-		if !strings.HasPrefix(s.Topic, record.RetryPrefix) {
-			shares = b.cfg.Tables.AppendShares(shares, s.Topic)
-		}
-	}
-	return !slices.ContainsFunc(brokerGroups, func(wanted string) bool {
-		return !slices.ContainsFunc(shares, func(s command.Share) bool { return s.BrokerGroup == wanted })
-	})
 }
 
 // without removes the client that asks on c from its group's list.

@@ -357,6 +357,29 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 	})
 }
 
+// A consumer that has released its retry queue can take that queue again only from a route with brokers.
+func TestRetryRouteNamesBrokersWhileRetriesWait(t *testing.T) {
+	n := newNode(t)
+	c := n.dial()
+	member := serverSides(t, n)(c)
+	c.beat("me@1", "g", "T")
+	n.putTopic("T", 1)
+	n.putTopic("%RETRY%g", 2)
+	n.clock.Add(int64(stableTime + time.Second))
+	withoutBrokers := func() bool { return n.broker.RetryRouteWithoutBrokers("g", nil, member, remoting.LanguageGo) }
+
+	n.fill(c, "%RETRY%g", 1, "")
+	if !withoutBrokers() {
+		t.Error("with brokers although the retry has just become due")
+	}
+	n.clock.Add(int64(rebalanceTime + time.Second))
+	if withoutBrokers() {
+		t.Error("without brokers although no member consumes the retry")
+	}
+	c.commitOffset(t, "g", "%RETRY%g", 1, 1)
+	eventually(t, "a route without brokers after the retry is consumed", withoutBrokers)
+}
+
 // TestStandbyWithoutLeader: without a leader a write ends in time for the client's next attempt.
 func TestStandbyWithoutLeader(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
@@ -387,6 +410,15 @@ func TestRetryRouteOfSeveralShares(t *testing.T) {
 		if knowsAll := !slices.Contains(shares, "y"); first || later != knowsAll {
 			t.Errorf("a retry topic in %v is without brokers at first: %v, and later: %v", shares, first, later)
 		}
+	}
+
+	shares := []string{own, "z"}
+	withoutBrokers := func() bool { return n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava) }
+	withoutBrokers()
+	n.broker.OtherLeaderChanged()
+	n.clock.Add(int64(rebalanceTime + time.Second))
+	if withoutBrokers() {
+		t.Error("without brokers at the first query after a leader change in another broker group")
 	}
 }
 
