@@ -70,6 +70,8 @@ type run struct {
 	cluster  *cluster.Cluster
 	oldest   *cluster.Node // is never restarted
 	resident *resident
+	last     visitor // of the latest round
+	deleted  deletions
 	began    time.Time
 	report   Report
 }
@@ -77,7 +79,7 @@ type run struct {
 // Run ages a cluster. It stops with an error at the first broken promise, and the report then covers the time until
 // that moment. Whether the series level off is the report's to say.
 func Run(ctx context.Context, cfg Config) (*Report, error) {
-	r := &run{cfg: cfg}
+	r := &run{cfg: cfg, deleted: deletions{}}
 	flags, err := cfg.serverFlags()
 	if err != nil {
 		return &r.report, err

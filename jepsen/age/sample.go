@@ -120,5 +120,6 @@ func (r *run) sample(ctx context.Context) error {
 		name = "warm"
 	}
 	return errors.Join(os.WriteFile(filepath.Join(r.cfg.Dir, "heap-"+name+".pprof"), profile, 0o644),
-		os.WriteFile(filepath.Join(r.cfg.Dir, "metrics-"+name+".txt"), metrics, 0o644))
+		os.WriteFile(filepath.Join(r.cfg.Dir, "metrics-"+name+".txt"), metrics, 0o644),
+		r.deleted.checkForgotten(metrics, time.Now()))
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"time"
 
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/cluster"
@@ -23,9 +25,16 @@ const visitorRate, visitorLeast = 40, 100
 var visitorKinds = []string{checker.Queue, checker.GRPC, checker.Batch, checker.States, checker.Timer, checker.Dedup,
 	checker.Pop, checker.Pipeline, checker.Delay}
 
+// visitor has the name of a round's user and topic, with which the names of its consumer groups begin, and its history.
+type visitor struct {
+	name string
+	ops  []history.Op
+}
+
 func kindOf(round int) string { return visitorKinds[(round-1)%len(visitorKinds)] }
 
-// visit creates the visitor of a round, runs and judges its workload, and deletes the visitor.
+// visit creates the visitor of a round, runs and judges its workload, and deletes the visitor of the round before. A
+// pop that a follower has forwarded outlasts its client by up to a second, and would create a deleted group again.
 func (r *run) visit(ctx context.Context, round int) error {
 	name := fmt.Sprintf("visitor-%05d", round)
 	user, err := r.cluster.CreateUser(ctx, name, name)
@@ -52,10 +61,13 @@ func (r *run) visit(ctx context.Context, round int) error {
 	if err := os.Remove(path); err != nil {
 		return err
 	}
-	if r.cfg.PlantLeak {
+	former := r.last
+	r.last = visitor{name, ops}
+	if r.cfg.PlantLeak || former.name == "" {
 		return nil
 	}
-	return r.deleteVisitor(ctx, name, ops)
+	r.deleted[former.name] = time.Now()
+	return r.deleteVisitor(ctx, former.name, former.ops)
 }
 
 // work records a workload from its start until its topic has been read from every node.
@@ -139,6 +151,26 @@ func (r *run) deleteVisitor(ctx context.Context, name string, ops []history.Op) 
 	r.report.count("deleted topics, each with a user and a quota", 1)
 	return errors.Join(r.command(ctx, "topic", "delete", name), r.command(ctx, "quota", "delete", name+"*"),
 		r.command(ctx, "user", "delete", name))
+}
+
+// forgetTime is how long a node may keep the metric series of a deleted name.
+const forgetTime = 3 * time.Minute
+
+var visitorName = regexp.MustCompile(`visitor-\d+`)
+
+// deletions has the time at which each visitor was deleted.
+type deletions map[string]time.Time
+
+// checkForgotten looks for deleted visitors in a page of metrics. A few of them would hide in the noise of a series.
+func (d deletions) checkForgotten(metrics []byte, now time.Time) error {
+	for line := range strings.Lines(string(metrics)) {
+		at, deleted := d[visitorName.FindString(line)]
+		if age := now.Sub(at); deleted && age > forgetTime {
+			return fmt.Errorf("%v after the deletion of its visitor, the node still has the series %s",
+				age.Round(time.Second), strings.TrimSpace(line))
+		}
+	}
+	return nil
 }
 
 func (r *run) command(ctx context.Context, args ...string) error {
