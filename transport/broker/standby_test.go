@@ -413,7 +413,9 @@ func TestRetryRouteOfSeveralShares(t *testing.T) {
 	}
 
 	shares := []string{own, "z"}
-	withoutBrokers := func() bool { return n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava) }
+	withoutBrokers := func() bool {
+		return n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
+	}
 	withoutBrokers()
 	n.broker.OtherLeaderChanged()
 	n.clock.Add(int64(rebalanceTime + time.Second))
