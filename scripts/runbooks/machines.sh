@@ -109,7 +109,7 @@ now() { date -u +%FT%T.%3NZ; }
 
 # restore_command MACHINE TIME prints the manual's command.
 restore_command() {
-  echo "ssh root@10.0.0.$1 $(manual operations/restore.md 'Restore a cluster' 2 | sed -n "s/\"[^\"]*\"/$2/p")"
+  echo "ssh root@10.0.0.$1 $(manual operations/restore.md 'Restore a cluster' 2 | sed -n "s/--at [^ ]*/--at $2/p")"
 }
 
 # restore_hurriedly MACHINE COMMAND LINE: the second run must refuse to overwrite the folder.
