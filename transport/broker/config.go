@@ -64,6 +64,8 @@ type Config struct {
 	SlaveReadEnable bool
 	// Down reports whether another broker group is down. With nil, none ever is.
 	Down func(brokerGroup string) bool
+	// LeaderOf returns the way to the leader of another broker group. With nil, no other leader is asked.
+	LeaderOf func(brokerGroup string) *leader.Router
 	// Guest is nil unless the node registers with RocketMQ's name servers.
 	Guest *guest.Guest
 }

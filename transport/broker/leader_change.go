@@ -63,6 +63,7 @@ type leaderChange struct {
 	}
 	membersChanged *lru.Cache[string, time.Time] // when the members of a group last changed
 	retryRoutes    *lru.Cache[asker, knownShares]
+	otherRetries   *lru.Cache[retryShare, *retryCheck]
 	released       *lru.Cache[asker, time.Time] // when a consumer behind the leader address released its queues
 	silentNodes    sync.Map                     // has the ids of former leaders that do not respond
 }
@@ -86,6 +87,7 @@ func (l *leaderChange) init(b *Broker) {
 	l.b = b
 	l.membersChanged, _ = lru.New[string, time.Time](maxChangedGroups) // it fails only for a size below 1
 	l.retryRoutes, _ = lru.New[asker, knownShares](maxChangedGroups)
+	l.otherRetries, _ = lru.New[retryShare, *retryCheck](maxChangedGroups)
 	l.released, _ = lru.New[asker, time.Time](maxChangedGroups)
 }
 
@@ -131,7 +133,7 @@ func (b *Broker) OtherLeaderChanged() {
 	b.leaderChange.mu.Lock()
 	b.leaderChange.mu.since = b.svc.Now()
 	b.leaderChange.mu.Unlock()
-	// They may have released their retry queues there, and this node does not see whether retries wait in those queues.
+	// They may have released their retry queues there, and need the complete route to take those queues again.
 	b.leaderChange.retryRoutes.Purge()
 }
 

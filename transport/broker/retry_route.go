@@ -3,7 +3,6 @@ package broker
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
@@ -21,9 +20,14 @@ func (b *Broker) RetryRouteWithoutBrokers(name string, brokerGroups []string, c 
 		return false
 	}
 	if !b.leaderChange.hasTaken(asker{c.ID(), name}, brokerGroups) || !b.leaderChange.isStable(name) ||
-		!b.subscribesIn(name, append(brokerGroups, b.svc.BrokerName)) || b.retriesWait(name) {
+		!b.subscribesIn(name, append(brokerGroups, b.svc.BrokerName)) {
 		return false
 	}
+	return b.belongsToMember(name, c, language) && !b.retriesWait(name, brokerGroups)
+}
+
+// belongsToMember reports whether a connection is from the client of a consumer group's member.
+func (b *Broker) belongsToMember(name string, c *transport.Conn, language uint8) bool {
 	if _, ok := b.cfg.Clients.Member(name, c.ID()); ok || language != remoting.LanguageGo {
 		return ok
 	}
@@ -60,20 +64,4 @@ func (b *Broker) subscribesIn(name string, brokerGroups []string) bool {
 	return !slices.ContainsFunc(brokerGroups, func(wanted string) bool {
 		return !slices.ContainsFunc(shares, func(s command.Share) bool { return s.BrokerGroup == wanted })
 	})
-}
-
-// retriesWait reports whether a consumer group has left a due retry unconsumed for longer than a rebalance takes. Then
-// perhaps no member holds that queue, and no member can take a queue of a route without brokers. That happens when a
-// consumer has released the queue after a leader change, and learns the new leader only after stableTime.
-func (b *Broker) retriesWait(name string) bool {
-	topic := record.RetryPrefix + name
-	config, _ := b.cfg.Tables.Topic(topic)
-	for id := range config.ReadQueueNums {
-		committed, _ := b.cfg.Tables.ConsumerOffset(name, topic, id)
-		stored := b.svc.StoreTime(topic, id, b.svc.Span(topic, id).Next(committed))
-		if stored >= 0 && b.svc.Now().Sub(time.UnixMilli(stored)) > rebalanceTime {
-			return true
-		}
-	}
-	return false
 }

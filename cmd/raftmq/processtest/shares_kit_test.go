@@ -19,8 +19,9 @@ import (
 // sharesCluster has broker groups of one node, whose clocks can be set ahead.
 type sharesCluster struct {
 	*groupsCluster
-	clock string
-	ahead time.Duration
+	clock  string
+	ahead  time.Duration
+	access client.Options // with which pass asks the nodes
 }
 
 func startShares(t *testing.T, groups int, flags ...string) *sharesCluster {
@@ -49,7 +50,9 @@ func (c *sharesCluster) pass(d time.Duration) {
 			default:
 			}
 			want := time.Now().Add(c.ahead).UnixMilli()
-			if s := nodeStatusOf(n.addr()); s == nil || s.ClockMillis < want ||
+			ctx, cancel := context.WithTimeout(client.With(c.t.Context(), c.access), 30*time.Second)
+			defer cancel()
+			if s, err := client.NodeStatus(ctx, n.addr()); err != nil || s.ClockMillis < want ||
 				s.ClockMillis > time.Now().Add(c.ahead).UnixMilli() {
 				return "the clock of " + n.id + " is not set"
 			}

@@ -237,6 +237,7 @@ func (r *Replica) newBroker() {
 		HoldWrites:         cfg.HoldWrites,
 		Guest:              r.guest,
 		Down:               r.outages.Down,
+		LeaderOf:           r.leaders.Router,
 		TransactionUnknown: func(half int64) { r.services.transactions.Unknown(half) },
 	})
 }
