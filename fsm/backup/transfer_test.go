@@ -249,6 +249,23 @@ func TestReleasedFolder(t *testing.T) {
 	}
 }
 
+func TestOnlyADamagedPieceIsReportedAsDifferent(t *testing.T) {
+	c, to := newCluster(), Folder(t.TempDir())
+	c.grow(0, 10000)
+	m, _ := add(t, &Transfer{From: c, To: to, Manual: true}, day)
+	damaged := m.Segments[1].Name
+	must(t, os.WriteFile(to.Where(damaged), bytes.Repeat([]byte("x"), int(c.segment)), 0o600))
+
+	var reported []string
+	c.grow(time.Second, 100)
+	report := func(name string) { reported = append(reported, name) }
+	add(t, &Transfer{From: c, To: to, Manual: true, Differs: report}, day)
+	if !slices.Equal(reported, []string{damaged}) {
+		t.Errorf("%q are reported, want only %s", reported, damaged)
+	}
+	restores(t, to, Choice{}, c)
+}
+
 // TestLargeSegments: a segment of several blocks is written in pieces, and as one file it is read in parts.
 func TestLargeSegments(t *testing.T) {
 	c, folder, to := newCluster(), Folder(t.TempDir()), newMemory()
