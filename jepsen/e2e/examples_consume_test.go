@@ -46,11 +46,14 @@ func sceneBroadcast(t *testing.T, s *stage) {
 	for _, box := range boxes {
 		box.await(t, want)
 	}
-	resp := invoke(t, dial(t, leaderOf(t, s.c).Addrs.Client),
-		request(remoting.RequestQueryConsumerOffset, nil, "consumerGroup", "g-"+topic, "topic", topic, "queueId", "0",
-			"setZeroIfNotFound", "false"))
-	if resp.Code == 0 {
-		t.Errorf("the broker has an offset of a broadcast group: %s", resp.GetString("offset"))
+	var resp *remoting.Command
+	eventually(t, time.Minute, "a leader responds", func() bool { // The stage may kill the leader at this moment.
+		resp = s.ask(t, request(remoting.RequestQueryConsumerOffset, nil, "consumerGroup", "g-"+topic, "topic", topic,
+			"queueId", "0", "setZeroIfNotFound", "false"))
+		return resp != nil
+	})
+	if resp.Code != remoting.ResponseQueryNotFound {
+		t.Errorf("the offset of a broadcast group is %q, with code %d", resp.GetString("offset"), resp.Code)
 	}
 }
 
