@@ -31,7 +31,8 @@ func TestPlantedBugsAreFound(t *testing.T) {
 				Control: control,
 				Logf:    t.Logf,
 			}
-			got, err := p.Prove(withTimeout(t, 4*time.Minute), proof)
+			// Each phase of a run has its own time limit. The build has none, because it competes with all other tests.
+			got, err := p.Prove(t.Context(), proof)
 			if err != nil {
 				t.Fatal(err)
 			}
