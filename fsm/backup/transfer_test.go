@@ -266,6 +266,31 @@ func TestOnlyADamagedPieceIsReportedAsDifferent(t *testing.T) {
 	restores(t, to, Choice{}, c)
 }
 
+// A leader that is killed while it writes to a folder leaves an unfinished file. A newer file may still have a writer.
+func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
+	c, to := newCluster(), Folder(t.TempDir())
+	c.grow(0, 100)
+	m, _ := add(t, &Transfer{From: c, To: to}, day)
+	ages := map[string]time.Duration{
+		pointDir + "/old": 25 * time.Hour,
+		pieceDir + "/old": 25 * time.Hour,
+		pointDir + "/new": 23 * time.Hour,
+	}
+	for name, age := range ages {
+		must(t, os.WriteFile(to.Where(name+unfinished), []byte("left by a crash"), 0o600))
+		must(t, os.Chtimes(to.Where(name+unfinished), time.Time{}, m.Time.Add(-age)))
+	}
+
+	c.grow(time.Second, 100)
+	add(t, &Transfer{From: c, To: to}, day)
+	for name, age := range ages {
+		if _, err := os.Stat(to.Where(name + unfinished)); (err == nil) != (age < day) {
+			t.Errorf("%s is %v old, and looking for it gives the error %v", name, age, err)
+		}
+	}
+	restores(t, to, Choice{}, c)
+}
+
 // TestLargeSegments: a segment of several blocks is written in pieces, and as one file it is read in parts.
 func TestLargeSegments(t *testing.T) {
 	c, folder, to := newCluster(), Folder(t.TempDir()), newMemory()
