@@ -13,6 +13,7 @@ release() {
   stage fault_suites
   stage java_suites sdk_suites
   stage installation_suites
+  stage backup_suites
   stage moving_suites delivery_suites operator_suites
 }
 
@@ -113,8 +114,13 @@ installation_suites() {
   suite 2 memory process_test TestLargeSendsUnderMemoryCap -every-round
   suite 1 site go test -timeout "$test_timeout" ./cmd/raftmq/processtest -run '^TestDistantSite$' -v \
     -site-round-trip 50ms --in-short -site-rounds 1
-  suite 5 helm scripts/test-helm --in-short values security
-  suite 6 release scripts/test-release --in-short source deb
+  suite 2 helm scripts/test-helm --in-short values security
+  suite 3 release scripts/test-release --in-short source deb
+}
+
+# The part losses fills both cores with five clusters, and checks how many seconds of messages a restore lacks.
+backup_suites() {
+  suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
 }
 
 # The following suites mostly wait for clocks. All but the drills have network namespaces of their own.
@@ -128,6 +134,5 @@ delivery_suites() {
 
 operator_suites() {
   suite 8 runbooks scripts/test-runbooks --in-short topic restore
-  suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
   suite 6 drill scripts/drill --in-short no-leader dead-letters disk-full backup-fails
 }
