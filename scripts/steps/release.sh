@@ -61,7 +61,8 @@ fuzz_suites() {
 model_suites() {
   suite 2 modules vet_large_modules
   suite 1 peers test_peers
-  suite 5 portable+ in_layer "$(pick ci long)" scripts/test-portable others "$(pick run run-all)"
+  suite 2 patches+ jepsen_test -run '^TestPatchesCompile$' ./bugs
+  suite 3 portable+ in_layer "$(pick ci long)" scripts/test-portable others "$(pick run run-all)"
   suite 2 programs+ scripts/programs --programs "$(pick 4000 100000)"
   suite 1 programs-2 scripts/programs --broker-groups 2 --programs "$(pick 1000 20000)"
   suite 2 programs-bugs planted_bugs --in-short 'trust-s*'
@@ -70,7 +71,7 @@ model_suites() {
 
 fault_suites() {
   local storm=(scripts/chaos storm --features --leader-changes)
-  suite 21 e2e scripts/e2e # with the upgrades from all releases
+  suite 21 e2e jepsen_test -timeout 90m -run . ./e2e # These are the tests of scripts/e2e, with all upgrades.
   suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos

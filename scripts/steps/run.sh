@@ -98,7 +98,9 @@ summarize() {
   printf '%-20s %7s %11s\n' step time processor
   while read -r name; do cat "$scratch/$name.line"; done <"$scratch/begun"
   printf '%-20s %5d s\n' all "$SECONDS"
-  "$scratch/testreport" skipped "$results" >>"$scratch/skipped" || status=1
+  # A test that has run under the race detector does not count as skipped.
+  cat "$results" "$scratch/raced" >"$scratch/all-results" 2>/dev/null
+  "$scratch/testreport" skipped "$scratch/all-results" >>"$scratch/skipped" || status=1
   if [ -s "$scratch/skipped" ]; then
     printf '\nSkipped:\n'
     sed 's/^/  /' "$scratch/skipped"
