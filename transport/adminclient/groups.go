@@ -396,15 +396,7 @@ func (a *Client) ages(ctx context.Context, broker, group, topic string) (map[int
 	}
 	ages := map[int32]int64{}
 	for _, q := range spans.Queues {
-		age := q.DelayTime
-		// The next message has expired, or there is no offset yet: DelayTime counts from -1 then.
-		if now := age - 1; now > time.Now().Add(-24*365*time.Hour).UnixMilli() {
-			age = 0
-			if q.MinTimeStamp > 0 {
-				age = now - q.MinTimeStamp
-			}
-		}
-		ages[q.MessageQueue.QueueID] = max(0, age)
+		ages[q.MessageQueue.QueueID] = q.AgeMillis(time.Now().UnixMilli())
 	}
 	return ages, nil
 }

@@ -84,11 +84,10 @@ func (b *Broker) askForWaitingRetries(share retryShare) bool {
 	return hasWaitingRetry(spans, b.svc.Now())
 }
 
-// hasWaitingRetry reports whether the next message of any queue is older than rebalanceTime. The delay is huge if the
-// consumer group has no offset, or if the message at its offset has expired. The queue's first message counts then.
+// hasWaitingRetry reports whether the next message of any queue is older than rebalanceTime.
 func hasWaitingRetry(spans remoting.TimeSpans, now time.Time) bool {
 	for _, q := range spans.Queues {
-		if q.MinTimeStamp >= 0 && min(q.DelayTime, now.UnixMilli()-q.MinTimeStamp) > rebalanceTime.Milliseconds() {
+		if q.AgeMillis(now.UnixMilli()) > rebalanceTime.Milliseconds() {
 			return true
 		}
 	}

@@ -109,6 +109,21 @@ type QueueTimeSpan struct {
 	MinTimeStampStr     string       `json:"minTimeStampStr"`
 }
 
+// AgeMillis returns how long the next message of the queue has been stored, by the clock of the broker. nowMillis only
+// tells a time from a duration.
+func (q QueueTimeSpan) AgeMillis(nowMillis int64) int64 {
+	const year = 365 * 24 * 60 * 60 * 1000
+	age := q.DelayTime
+	// The next message has expired, or there is no offset yet: DelayTime counts from -1 then.
+	if brokerNow := age - 1; brokerNow > nowMillis-year {
+		age = 0
+		if q.MinTimeStamp > 0 {
+			age = brokerNow - q.MinTimeStamp
+		}
+	}
+	return max(0, age)
+}
+
 // TimeSpans is the answer's body of QUERY_CONSUME_TIME_SPAN (303).
 type TimeSpans struct {
 	Queues []QueueTimeSpan `json:"consumeTimeSpanSet"`
