@@ -94,7 +94,9 @@ results_table() {
   for name in $(cat "$scratch/ci-steps") $(suite_names); do results_row "$name"; done
   if [ -s "$scratch/skipped" ]; then
     printf '\nThe run skipped the following:\n\n'
-    sed 's/^/- /' "$scratch/skipped"
+    while read -r name; do
+      fold -s -w 118 <<<"$name" | sed 's/ $//; 1s/^/- /; 2,$s/^/  /'
+    done <"$scratch/skipped"
   fi
 }
 
