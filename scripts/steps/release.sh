@@ -113,8 +113,7 @@ sdk_suites() {
 
 installation_suites() {
   suite 2 memory process_test TestLargeSendsUnderMemoryCap -every-round
-  suite 1 site go test -timeout "$test_timeout" ./cmd/raftmq/processtest -run '^TestDistantSite$' -v \
-    -site-round-trip 50ms --in-short -site-rounds 1
+  suite 1 site process_test TestDistantSite -site-round-trip 50ms --in-short -site-rounds 1
   suite 2 helm scripts/test-helm --in-short values security
   suite 3 release scripts/test-release --in-short source deb
 }
