@@ -125,6 +125,17 @@ public final class Gap {
         t.start();
     }
 
+    /** Consumers can only be timed with messages to consume: this producer finds a new leader at once, in every way. */
+    private static DefaultMQProducer feeder(Kit k) throws Exception {
+        DefaultMQProducer feeder = new DefaultMQProducer(k.unique("feeder"));
+        // A request for routes that is written to a dying leader lasts until its timeout, and delays the next request.
+        feeder.setMqClientApiTimeout(FEEDER_MILLIS);
+        k.polling = true;
+        k.started(feeder);
+        k.polling = false;
+        return feeder;
+    }
+
     private void senders(Kit k, String topic, List<Thread> threads) throws Exception {
         DefaultMQProducer sync = k.producer(), async = k.producer(), keyed = k.producer();
         ExecutorService each = Executors.newCachedThreadPool(r -> {
@@ -133,10 +144,7 @@ public final class Gap {
             return t;
         });
         sending(threads, each, "sync", PACE_MILLIS, () -> sync.send(new Message(topic, Kit.bytes("s"))));
-        // Consumers can only be timed with messages to consume: this producer finds a new leader at once, in every way.
-        k.polling = true;
-        DefaultMQProducer feeder = k.producer();
-        k.polling = false;
+        DefaultMQProducer feeder = feeder(k);
         ticking(threads, 2 * PACE_MILLIS, () -> each.submit(() -> feeder.send(new Message(topic, Kit.bytes("f")), FEEDER_MILLIS)));
         // All of one key, whose queue is the first one: it is not a standby name's.
         sending(threads, each, "keyed", 10 * PACE_MILLIS,
