@@ -13,6 +13,7 @@ release() {
   stage fault_suites
   stage java_suites sdk_suites
   stage installation_suites
+  stage gap_suites
   stage backup_suites
   stage moving_suites delivery_suites operator_suites
 }
@@ -94,7 +95,6 @@ java_suites() {
   suite 2 java-spread scripts/test-java --topics spread --in-short "${new[@]}" --part calm
   suite 3 java-tls scripts/test-java --tls --part calm --part moves --in-short "${old[@]}"
   suite 3 java-polling scripts/test-java --polling --part calm --part moves --in-short --version 5.3.3 --routes standby
-  suite 2 java-gaps scripts/test-java --part gaps --in-short --version 5.3.3 --only plain/kill
   suite 2 gateway-java scripts/test-java --gateway --in-short --version 4.9.4 --part moves
   suite 2 gateway-java-spread scripts/test-java --gateway --tls --topics spread --version 5.3.3 --in-short --part calm
 }
@@ -116,6 +116,11 @@ installation_suites() {
   suite 1 site process_test TestDistantSite -site-round-trip 50ms --in-short -site-rounds 1
   suite 2 helm scripts/test-helm --in-short values security
   suite 3 release scripts/test-release --in-short source deb
+}
+
+# On an overloaded machine, a Java client can overlook the reset of its connection; see docs/applications/failover.md.
+gap_suites() {
+  suite 2 java-gaps scripts/test-java --part gaps --in-short --version 5.3.3 --only plain/kill
 }
 
 # The part losses fills both cores with five clusters, and checks how many seconds of messages a restore lacks.
