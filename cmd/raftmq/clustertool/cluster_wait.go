@@ -140,6 +140,9 @@ func nodeNotReady(leader, s *survey.Status, p api.PeerStatus) string {
 			api.FormatBytes(int64(survey.Behind(uint64(leader.LogMax), uint64(s.LogMax)))))
 	case p.Suffrage == "nonvoter" && !(p.NeverVotes && s.NeverVotes):
 		return "has no vote yet"
+	case s.Suffrage(s.NodeID) == "none":
+		// The node has lost its data, and the leader still lists its former incarnation under the same id.
+		return "has no vote yet"
 	}
 	return ""
 }

@@ -23,6 +23,7 @@ func TestNotReady(t *testing.T) {
 				CaughtUp:     true,
 				AppliedIndex: 1000,
 				LogMax:       5 << 20,
+				Peers:        []api.PeerStatus{{NodeID: id, Suffrage: "voter"}},
 			}}
 			nodes = append(nodes, survey.Node{Address: id + ":1", Status: s})
 		}
@@ -61,6 +62,9 @@ func TestNotReady(t *testing.T) {
 		}, nil, "n2 is catching up (entry 900 of 1000, 0 B of log to come)"},
 		{"a little behind", func(n []survey.Node) { n[1].Status.AppliedIndex = 950 }, nil, ""},
 		{"no vote", func(n []survey.Node) { n[0].Status.Peers[2].Suffrage = "nonvoter" }, nil, "n3 has no vote yet"},
+		{"the vote of a former incarnation", func(n []survey.Node) {
+			n[2].Status.Peers[0].Suffrage = "none"
+		}, nil, "n3 has no vote yet"},
 		{"sick", func(n []survey.Node) {
 			n[2].Status.DiskProblem = "fsync takes long"
 		}, nil, "n3 stands aside because of its disk"},
