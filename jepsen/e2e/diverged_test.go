@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,19 +111,14 @@ func rejoined(t *testing.T, c *cluster.Cluster, n *cluster.Node, parts ...string
 		if len(folders) == 0 {
 			return false
 		}
-		// The node first: when it has caught up, its former self is no member any more.
-		if st, err := n.Status(withTimeout(t, 5*time.Second)); err != nil || !st.CaughtUp {
+		// The node can catch up while the leader still lists its former incarnation as a voter. Only the node's own
+		// status tells the two incarnations apart.
+		if st, err := n.Status(withTimeout(t, 5*time.Second)); err != nil || !st.CaughtUp || !isVoter(st, n.ID) {
 			return false
 		}
 		for _, o := range c.Nodes() {
-			st, err := o.Status(withTimeout(t, 5*time.Second))
-			if err != nil || !st.Ready {
-				continue
-			}
-			for _, p := range st.Peers {
-				if p.NodeID == n.ID {
-					return p.Suffrage == "voter"
-				}
+			if st, err := o.Status(withTimeout(t, 5*time.Second)); err == nil && st.Ready {
+				return isVoter(st, n.ID)
 			}
 		}
 		return false
@@ -143,4 +139,11 @@ func rejoined(t *testing.T, c *cluster.Cluster, n *cluster.Node, parts ...string
 	if text := n.LogTail(1 << 20); !strings.Contains(text, "rejoining as a new member") {
 		t.Errorf("%s's log does not say that it rejoins", n.ID)
 	}
+}
+
+// isVoter reports whether a status lists a node as a voter.
+func isVoter(st api.NodeStatus, nodeID string) bool {
+	return slices.ContainsFunc(st.Peers, func(p api.PeerStatus) bool {
+		return p.NodeID == nodeID && p.Suffrage == "voter"
+	})
 }
