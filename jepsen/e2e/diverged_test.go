@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"raftmq/jepsen/workload"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
+	"raftmq/transport/survey"
 )
 
 // A follower holds other tables than its peers, each byte with a right checksum: it has applied
@@ -143,7 +143,5 @@ func rejoined(t *testing.T, c *cluster.Cluster, n *cluster.Node, parts ...string
 
 // isVoter reports whether a status lists a node as a voter.
 func isVoter(st api.NodeStatus, nodeID string) bool {
-	return slices.ContainsFunc(st.Peers, func(p api.PeerStatus) bool {
-		return p.NodeID == nodeID && p.Suffrage == "voter"
-	})
+	return (&survey.Status{NodeStatus: st}).Suffrage(nodeID) == "voter"
 }
