@@ -3,4 +3,4 @@
 package command
 
 // Newest is one more than it should be: this build stands for the raftmq after this one.
-const Newest Level = 8
+const Newest Level = 9

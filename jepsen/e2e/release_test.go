@@ -23,10 +23,11 @@ const (
 	secondRelease = "ac4ea71"
 	thirdRelease  = "88ee2c3"
 	fourthRelease = "ef36977"
+	fifthRelease  = "cee7e9d3"
 )
 
 // releaseLevels are the highest feature levels of the releases.
-var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5, fourthRelease: 6}
+var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5, fourthRelease: 6, fifthRelease: 7}
 
 var (
 	releaseBuilds sync.Map // of commits to functions that build them once

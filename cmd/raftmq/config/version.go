@@ -6,7 +6,7 @@ import (
 )
 
 // Version is RaftMQ's own version. scripts/release reads this line.
-const Version = "0.5.0"
+const Version = "0.6.0"
 
 // Revision returns the commit that this binary was built from, with "+dirty" if the source was changed. It is empty for
 // a build outside a Git clone.
@@ -31,7 +31,7 @@ func Revision() string {
 }
 
 // Build returns the version as other nodes and operators see it: with the commit, in the form of semantic versioning
-// ("0.5.0+1a2b3c4d5e6f").
+// ("0.6.0+1a2b3c4d5e6f").
 func Build() string {
 	if revision := Revision(); revision != "" {
 		return Version + "+" + strings.ReplaceAll(revision, "+", ".")
