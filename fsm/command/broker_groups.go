@@ -168,8 +168,3 @@ type Account struct {
 	User
 	Permissions []Permission `json:"permissions,omitempty"`
 }
-
-// The kinds of these changes.
-
-func (BrokerGroup) Kind() Kind { return KindBrokerGroupPut }
-func (ListingCopy) Kind() Kind { return KindListingCopy }

@@ -34,6 +34,3 @@ type TopicsCut struct {
 	Losses []Loss         `json:"losses,omitempty"`
 	Millis int64          `json:"millis"`
 }
-
-// Kind implements Change.
-func (TopicsCut) Kind() Kind { return KindTopicsCut }

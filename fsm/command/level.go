@@ -11,7 +11,7 @@ import (
 // leader proposes no command of that level, so that nodes of both versions work side by side and an
 // upgraded node can be rolled back (F83).
 //
-// docs/reference/storage.md lists what each level adds, and Kind.level says which commands belong to it.
+// docs/reference/storage.md lists what each level adds, and the table in kinds.go says which commands belong to it.
 //
 // Anything new in entries, tables, snapshots or files of a node's folder belongs to a level that no
 // released raftmq has: write it only when the cluster's level (metadata.Tables.Level) has reached
@@ -84,39 +84,6 @@ type Raise struct {
 // ErrLevel: the command needs a higher feature level than the cluster's.
 var ErrLevel = errors.New(
 	"command: the cluster's feature level is too low; when all nodes run a raftmq that has it: raftmq cluster upgrade")
-
-// level is what it takes to apply a command, 0 for one that this raftmq does not know.
-func (k Kind) level(version uint8) Level {
-	switch {
-	case version != 1:
-		return 0
-	case k >= KindAppend && k <= KindMark:
-		return 1
-	case k == KindLevel, k == KindSegmentSum, k >= KindQueueLock && k <= KindQueueLocksAdopt:
-		return 2
-	case k >= KindUserPut && k <= KindPermissionDelete:
-		return LevelUsers
-	case k == KindDeadLettersSettle:
-		return LevelChosenDeadLetters
-	case k == KindTransactionAdopt, k == KindTransactionResume:
-		return LevelOutcomes
-	case k == KindQuotasChange:
-		return LevelQuotas
-	case k == KindBrokerGroupPut, k == KindListingCopy:
-		return LevelBrokerGroups
-	case k == KindTimerAdvance:
-		return LevelTimers
-	case k >= KindPopTake && k <= KindPopMode:
-		return LevelPop
-	case k == KindSegmentClose:
-		return LevelSegmentClose
-	case k == KindTopicsCut:
-		return LevelTopicRetention
-	case k == KindPopSkip:
-		return LevelAccounted
-	}
-	return 0
-}
 
 // AllowedAt reports whether all members of a cluster of the given level can apply commands of this kind.
 func (k Kind) AllowedAt(cluster Level) bool {

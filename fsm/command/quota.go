@@ -37,6 +37,3 @@ type QuotasChange struct {
 	Set    []Quota  `json:"set,omitempty"`
 	Delete []string `json:"delete,omitempty"`
 }
-
-// Kind implements Change.
-func (QuotasChange) Kind() Kind { return KindQuotasChange }

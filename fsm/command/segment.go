@@ -17,6 +17,3 @@ const LevelSegmentClose Level = 7
 type SegmentClose struct {
 	From int64 `json:"from"` // the physical offset at which the segment begins
 }
-
-// Kind implements Change.
-func (SegmentClose) Kind() Kind { return KindSegmentClose }

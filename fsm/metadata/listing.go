@@ -21,29 +21,20 @@ var ErrHomeOnly = errors.New("only the home group changes users, quotas, the nam
 // ListingVersion grows on this node after each command that may have changed this group's listing.
 func (t *Tables) ListingVersion() uint64 { return t.listingVersion.Load() }
 
-// listedKinds are the commands that may change a listing, with whether only the home group may apply them. For keys,
-// that depends on the namespace.
-var listedKinds = map[command.Kind]bool{
-	command.KindSettings: false, command.KindLevel: false, command.KindNodePut: false, command.KindNodeDelete: false,
-	command.KindTopicPut: false, command.KindTopicDelete: false, command.KindGroupDelete: false,
-	command.KindKVPut: false, command.KindKVDelete: false,
-	command.KindUserPut: true, command.KindUserDelete: true, command.KindPermissionPut: true,
-	command.KindPermissionDelete: true, command.KindQuotasChange: true, command.KindBrokerGroupPut: true,
-}
-
 // IsShared reports whether clients may look for the effect of a change in another broker group.
 func IsShared(c command.Change) bool {
-	_, listed := listedKinds[c.Kind()]
-	return listed && c.Kind() != command.KindBrokerGroupPut // a group that joins cannot copy yet
+	return c.Kind().ChangesListing() && c.Kind() != command.KindBrokerGroupPut // a group that joins cannot copy yet
 }
 
 // watchListing makes the handlers count ListingVersion, and keeps further groups from changing what they copy from the
 // home group (One-Owner).
 func (t *Tables) watchListing() {
-	for kind, homeOnly := range listedKinds {
-		apply := t.handlers[kind]
+	for kind, apply := range t.handlers {
+		if !kind.ChangesListing() {
+			continue
+		}
 		t.handlers[kind] = func(c command.Command, log command.Log) (command.Result, error) {
-			if homeOnly && t.Directory().Home != "" {
+			if kind.HomeOnly() && t.Directory().Home != "" {
 				return command.Result{Err: ErrHomeOnly}, nil
 			}
 			defer t.listingVersion.Add(1)
