@@ -79,7 +79,7 @@ func (t *Transfer) claimUsed(ctx context.Context, points []Point) error {
 // leader, which would otherwise never prune it.
 func (t *Transfer) beginGeneration(id string) {
 	t.generation, t.Began = id, clusterid.Generation(id)
-	if t.wroteBefore() || slices.ContainsFunc(t.has.points, func(p Point) bool { return !p.Manual }) {
+	if t.wroteBefore() || t.has.isContinuous() {
 		t.Manual, t.Keep = false, nil
 	}
 }

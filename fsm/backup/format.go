@@ -66,6 +66,7 @@ type Manifest struct {
 	Snapshot      File          `json:"snapshot,omitzero"`
 	Segments      []File        `json:"segments,omitempty"`
 	KeepMillis    *int64        `json:"keepMillis,omitempty"` // see Keep; releases before 0.5 do not write it
+	Ledger        ledger        `json:"ledger,omitzero"`
 	// UntrustedMillis is how far Time was ahead of the leader's steadyClock. The next leader continues that clock.
 	UntrustedMillis int64 `json:"untrustedMillis,omitempty"`
 }

@@ -47,6 +47,12 @@ func list(ctx context.Context, from Target) (*inventory, error) {
 	return has, nil
 }
 
+func (has *inventory) addPoints(points ...Point) {
+	has.points = append(has.points, points...)
+	sortPoints(has.points)
+	has.points = slices.Compact(has.points)
+}
+
 func (has *inventory) add(p piece) {
 	if same := has.pieces[p.Offset]; !slices.Contains(same, p) {
 		same = append(same, p)
@@ -92,6 +98,11 @@ func (has *inventory) newest(cluster string) (Point, bool) {
 		}
 	}
 	return Point{}, false
+}
+
+// isContinuous reports whether a leader has written restore points to the target.
+func (has *inventory) isContinuous() bool {
+	return slices.ContainsFunc(has.points, func(p Point) bool { return !p.Manual })
 }
 
 // lacks returns an object that a point needs and the target does not have or has archived, or "".

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -30,45 +31,135 @@ func (t *Transfer) Prune(ctx context.Context, keep time.Duration) (done Pruned, 
 	if err := t.checkNewest(); err != nil {
 		return done, err
 	}
-	m, has := t.m, t.has
-	now := m.Time.Add(-t.ClockError)
-	for _, p := range outdated(t.prunable(), now, keep) {
-		if p.Name == m.Point {
-			continue
-		}
-		if err := t.To.Delete(ctx, p.object()); err != nil {
-			return done, err
-		}
-		has.points, done.Points = slices.DeleteFunc(has.points, func(q Point) bool { return q == p }), done.Points+1
-	}
-	replaced, expired := t.unneeded()
-	if len(expired) > 0 { // Another writer may have added a point that needs them.
-		list, err := t.To.List(ctx, pointDir)
-		if err != nil {
-			return done, err
-		}
-		has.points = pointsOf(list)
-		has.claimed = has.claimed && !t.hasUnseen()
-		replaced, expired = t.unneeded()
-	}
-	if replaced, err = t.onlyMatching(ctx, replaced); err != nil {
+	if done.Points, err = t.prunePoints(ctx, keep); err != nil {
 		return done, err
 	}
-	var counted int64
-	for i, p := range slices.Concat(expired, replaced) {
+	if done.Forgotten, err = t.pruneExpired(ctx, keep); err != nil {
+		return done, err
+	}
+	if err := t.pruneReplaced(ctx); err != nil {
+		return done, err
+	}
+	return done, t.pruneUnfinished(ctx)
+}
+
+// prunePoints deletes the outdated restore points, and notes which log bytes have expired with them.
+func (t *Transfer) prunePoints(ctx context.Context, keep time.Duration) (deleted int, _ error) {
+	points := t.prunable()
+	old := outdated(points, t.m.Time.Add(-t.ClockError), keep)
+	old = slices.DeleteFunc(old, func(p Point) bool { return p.Name == t.m.Point })
+	t.expired = union(t.expired, spansOf(old).below(lowestKept(points, old)))
+	for _, p := range old {
+		if err := t.To.Delete(ctx, p.object()); err != nil {
+			return deleted, err
+		}
+		t.has.points = slices.DeleteFunc(t.has.points, func(q Point) bool { return q == p })
+		deleted++
+	}
+	return deleted, nil
+}
+
+// lowestKept returns where the log of the restore points begins that are not old. The start of a log only moves
+// forward, so a later restore point needs nothing below that offset, even if the list lacks it.
+func lowestKept(points, old []Point) int64 {
+	lowest := int64(math.MaxInt64)
+	for _, p := range points {
+		if len(old) > 0 && p == old[0] {
+			old = old[1:]
+		} else {
+			lowest = min(lowest, p.LogMin)
+		}
+	}
+	return lowest
+}
+
+// pruneExpired deletes the expired pieces, and returns how many log bytes they had.
+func (t *Transfer) pruneExpired(ctx context.Context, keep time.Duration) (int64, error) {
+	pieces := t.expiredPieces(keep)
+	if len(pieces) > 0 { // Another writer may have added a point that needs them.
+		list, err := t.To.List(ctx, pointDir)
+		if err != nil {
+			return 0, err
+		}
+		t.has.addPoints(pointsOf(list)...)
+		t.has.claimed = t.has.claimed && !t.hasUnseen()
+		pieces = t.expiredPieces(keep)
+	}
+	deleted, err := t.deletePieces(ctx, pieces)
+	if err == nil {
+		t.expired = nil
+	}
+	return spansOf(deleted).bytes(), err
+}
+
+// expiredPieces returns the pieces whose restore points this writer has expired, or whose hold has ended. That no
+// listed restore point needs a piece is not enough (Facts-Only).
+func (t *Transfer) expiredPieces(keep time.Duration) []piece {
+	held, ended := t.splitHolds(keep)
+	expired := union(t.expired, ended)
+	return slices.DeleteFunc(t.unneeded(), func(p piece) bool {
+		return held.overlaps(p.span()) || !expired.overlaps(p.span())
+	})
+}
+
+// unneeded returns in order the pieces that have left the cluster's log and that no listed restore point needs, whoever
+// has written it.
+func (t *Transfer) unneeded() (pieces []piece) {
+	needed := spansOf(t.has.points)
+	for p := range t.has.all() {
+		if p.end() <= t.m.LogMin && !needed.overlaps(p.span()) && owns(t.generation, p.cluster) {
+			pieces = append(pieces, p)
+		}
+	}
+	slices.SortFunc(pieces, func(a, b piece) int { return cmp.Compare(a.Offset, b.Offset) })
+	return pieces
+}
+
+func (t *Transfer) deletePieces(ctx context.Context, pieces []piece) (deleted []piece, _ error) {
+	for i, p := range pieces {
 		if err := t.To.Delete(ctx, p.Name); err != nil {
-			return done, err
+			return pieces[:i], err
 		}
-		if has.remove(p); i < len(expired) && p.end() > counted {
-			done.Forgotten, counted = done.Forgotten+p.end()-max(p.Offset, counted), p.end()
+		t.has.remove(p)
+	}
+	return pieces, nil
+}
+
+// pruneReplaced deletes the pieces that a larger piece of the present restore point has replaced.
+func (t *Transfer) pruneReplaced(ctx context.Context) error {
+	var replaced []piece
+	present := t.m.Segments
+	for p := range t.has.all() {
+		i := sort.Search(len(present), func(i int) bool { return present[i].end() > p.Offset })
+		if i == len(present) || present[i].Length <= p.Length || !present[i].contains(p.File) {
+			continue
+		}
+		// A former generation's piece may have other bytes than the larger one.
+		if larger, _ := parsePiece(present[i].Name); larger.cluster == p.cluster {
+			replaced = append(replaced, p)
 		}
 	}
-	for ; len(has.unfinished) > 0 && err == nil; has.unfinished = has.unfinished[1:] {
-		if o := has.unfinished[0]; now.Sub(o.Modified) > abandonedAfter {
-			err = t.To.Delete(ctx, o.Name)
+	replaced, err := t.onlyMatching(ctx, replaced)
+	if err != nil {
+		return err
+	}
+	_, err = t.deletePieces(ctx, replaced)
+	return err
+}
+
+// pruneUnfinished deletes the files that a writer has left when it was killed.
+func (t *Transfer) pruneUnfinished(ctx context.Context) error {
+	for len(t.has.unfinished) > 0 {
+		o := t.has.unfinished[0]
+		t.has.unfinished = t.has.unfinished[1:]
+		if t.m.Time.Sub(o.Modified) <= abandonedAfter+t.ClockError {
+			continue
+		}
+		if err := t.To.Delete(ctx, o.Name); err != nil {
+			return err
 		}
 	}
-	return done, err
+	return nil
 }
 
 // onlyMatching leaves out the pieces whose bytes the cluster does not have. A clone may have written them, and no
@@ -106,39 +197,4 @@ func outdated(points []Point, now time.Time, keep time.Duration) (old []Point) {
 		}
 	}
 	return old
-}
-
-// unneeded returns the pieces that a larger one of the present point has replaced, and in order those that have left
-// the cluster's log and that no point needs, whoever has written it.
-func (t *Transfer) unneeded() (replaced, expired []piece) {
-	m := t.m
-	var needed []File // Most points overlap the one before, so these are few.
-	for _, p := range t.has.points {
-		if last := len(needed) - 1; last >= 0 && needed[last].Offset <= p.LogMin && p.LogMin <= needed[last].end() {
-			needed[last].Length = max(needed[last].Length, p.LogEnd-needed[last].Offset)
-		} else {
-			needed = append(needed, File{Offset: p.LogMin, Length: p.LogEnd - p.LogMin})
-		}
-	}
-	for p := range t.has.all() {
-		if !owns(t.generation, p.cluster) {
-			continue
-		}
-		if p.end() <= m.LogMin {
-			if !slices.ContainsFunc(needed, func(f File) bool { return p.overlaps(f.Offset, f.end()) }) {
-				expired = append(expired, p)
-			}
-			continue
-		}
-		i := sort.Search(len(m.Segments), func(i int) bool { return m.Segments[i].end() > p.Offset })
-		if i == len(m.Segments) || m.Segments[i].Length <= p.Length || !m.Segments[i].contains(p.File) {
-			continue
-		}
-		// A former generation's piece may have other bytes than the larger one.
-		if larger, _ := parsePiece(m.Segments[i].Name); larger.cluster == p.cluster {
-			replaced = append(replaced, p)
-		}
-	}
-	slices.SortFunc(expired, func(a, b piece) int { return cmp.Compare(a.Offset, b.Offset) })
-	return replaced, expired
 }

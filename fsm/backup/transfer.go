@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"slices"
 	"time"
 
 	"raftmq/commitlog"
@@ -82,6 +81,11 @@ type Transfer struct {
 	m             *Moment       // the present one
 	untrusted     time.Duration // Manifest.UntrustedMillis of the restore point that checkHistory has read
 	headTime      time.Duration // what its head has cost
+
+	ledger      ledger
+	ledgerTime  time.Time // of the moment at which the ledger was updated; zero until it is inherited
+	keepChecked Point     // the oldest restore point at the last correctKeep
+	expired     spans     // what only the restore points needed that Prune has deleted, until the pieces are deleted too
 }
 
 // Run writes a new point, after all pieces that it needs (Point-Is-Whole), and returns its manifest.
@@ -108,6 +112,8 @@ func (t *Transfer) Run(ctx context.Context) (*Manifest, error) {
 	if former, ok := t.has.newest(t.generation); ok {
 		t.Missed = max(0, m.LogMin-former.LogEnd)
 	}
+	t.updateLedger()
+	m.KeepMillis, m.Ledger = new(t.Keep.Milliseconds()), t.ledger
 	m.Format, m.Version, m.ID = Format, Version, rand.Text()
 	err = t.putPoint(ctx, m, t.generation, t.m.Head)
 	if folder, ok := t.commandsFolder(); ok && err == nil {
@@ -158,10 +164,7 @@ func (t *Transfer) putPoint(ctx context.Context, m *Manifest, generation string,
 		return err
 	}
 	t.seen[p.Name] = true
-	if !slices.Contains(t.has.points, p) {
-		t.has.points = append(t.has.points, p)
-		sortPoints(t.has.points)
-	}
+	t.has.addPoints(p)
 	return nil
 }
 
@@ -198,7 +201,10 @@ func (t *Transfer) copy(ctx context.Context) (err error) {
 	if err := t.claim(ctx); err != nil {
 		return err
 	}
-	if err := t.decideKeep(ctx); err != nil {
+	if err := t.inherit(ctx); err != nil {
+		return err
+	}
+	if err := t.correctKeep(ctx); err != nil {
 		return err
 	}
 	if t.started != nil {

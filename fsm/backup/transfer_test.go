@@ -66,8 +66,10 @@ func TestFailureAtEachCall(t *testing.T) {
 			}
 			c.grow(time.Hour, 0)
 			add(t, run, 0)
-			c.grow(time.Hour, 0)
-			add(t, &Transfer{From: c, To: to}, 0)
+			for range 2 { // The first run finds the pieces that the failure has left, and holds them.
+				c.grow(holdTime(0), 0)
+				add(t, &Transfer{From: c, To: to}, 0)
+			}
 			if points := allWhole(t, to, c); len(points) != 1 || len(to.names(pieceDir)) > 4 {
 				t.Fatalf("call %d, variant %d: %q are left", at, variant, to.names(""))
 			}

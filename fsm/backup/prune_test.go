@@ -1,0 +1,99 @@
+package backup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// hide takes the objects away whose names contain a text, as if a copy had not reached them yet.
+func (m *memory) hide(text string) (bringBack func()) {
+	hidden := map[string][]byte{}
+	m.change(func() {
+		for name, data := range m.objects {
+			if strings.Contains(name, text) {
+				hidden[name] = data
+				delete(m.objects, name)
+			}
+		}
+	})
+	return func() {
+		m.change(func() {
+			for name, data := range hidden {
+				m.objects[name] = data
+			}
+		})
+	}
+}
+
+// turnOver replaces the cluster's log with one new segment after some time.
+func (c *cluster) turnOver(after time.Duration) {
+	c.grow(after, int(c.segment))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.min = (int64(len(c.log))/c.segment - 1) * c.segment
+}
+
+// daily lets a new process add a restore point and prune on each of some days. The cluster keeps one day's messages.
+func daily(t *testing.T, days int, c *cluster, to Target, manual bool, keep *time.Duration) {
+	t.Helper()
+	for range days {
+		c.turnOver(day)
+		run := &Transfer{From: c, To: to, Manual: manual, Keep: keep}
+		m, err := run.Run(t.Context())
+		must(t, err)
+		_, err = run.Prune(t.Context(), m.Keep())
+		must(t, err)
+	}
+}
+
+// Facts-Only: the pieces of a backup arrive in a new place before its restore points.
+func TestAHalfCopiedBackupLosesNothing(t *testing.T) {
+	for _, manual := range []bool{false, true} {
+		for _, keep := range []*time.Duration{new(90 * day), nil} {
+			c, to := newCluster(), newMemory()
+			daily(t, 12, c, to, manual, new(90*day))
+			bringBack := to.hide(pointDir)
+			daily(t, 2, c, to, manual, keep)
+			bringBack()
+			daily(t, 2, c, to, manual, keep)
+			if points := allWhole(t, to, c); len(points) != 16 {
+				t.Errorf("manual %t, keep %v: %d of 16 restore points are left", manual, keep, len(points))
+			}
+		}
+	}
+}
+
+// A writer expires its own restore point while the list lacks the other kind's restore point with the same pieces.
+func TestUnlistedPointsOfTheOtherKindStayWhole(t *testing.T) {
+	for otherKind, manual := range map[string]bool{"_manual_": false, "_auto_": true} {
+		c, to := newCluster(), newMemory()
+		daily(t, 1, c, to, !manual, new(90*day))
+		add(t, &Transfer{From: c, To: to, Manual: manual}, 0)
+		bringBack := to.hide(otherKind)
+		daily(t, 3, c, to, manual, new(0*day))
+		bringBack()
+		daily(t, 10, c, to, manual, new(0*day))
+		if points := allWhole(t, to, c); len(points) != 2 || len(to.names(pieceDir)) != 2 {
+			t.Errorf("without %s: %q are left", otherKind, to.names(""))
+		}
+	}
+}
+
+func TestAPieceOfUnknownPurposeStaysForTheTimeToKeep(t *testing.T) {
+	for keep, days := range map[time.Duration]int{0: 7, 10 * day: 10} {
+		c, to := newCluster(), newMemory()
+		daily(t, 1, c, to, true, &keep)
+		unknown := to.names(pieceDir)[0]
+		to.hide(pointDir)
+		daily(t, days, c, to, true, &keep)
+		if !slices.Contains(to.names(pieceDir), unknown) {
+			t.Errorf("keep %v: the piece is deleted early", keep)
+		}
+		daily(t, 1, c, to, true, &keep)
+		if slices.Contains(to.names(pieceDir), unknown) {
+			t.Errorf("keep %v: the piece stays", keep)
+		}
+	}
+}
