@@ -204,7 +204,7 @@ func orderChange(topic string, queues map[string]int) *remoting.Command {
 		cmd.Code = remoting.RequestPutKVConfig
 		cmd.Set("value", strings.Join(list, ";"))
 	}
-	cmd.Set("namespace", orderNamespace)
+	cmd.Set("namespace", OrderNamespace)
 	cmd.Set("key", topic)
 	return cmd
 }

@@ -40,7 +40,7 @@ func (svc RetirementService) ShareHoldings(
 	if err := Operate(ctx, svc.client, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h); err != nil {
 		return nil, true, err
 	}
-	lines = holdingsText(&h)
+	lines = HoldingsText(&h)
 	absent, err := svc.absentConsumers(ctx, p, topic, broker)
 	if len(absent) > 0 {
 		lines = append(lines, "consumer groups that read the topic's other shares, and never this one: "+some(absent))
@@ -70,7 +70,8 @@ func (svc RetirementService) absentConsumers(
 	return slices.Sorted(maps.Keys(absent)), nil
 }
 
-func holdingsText(h *api.Holdings) (lines []string) {
+// HoldingsText has a line for each kind of thing that a share or a broker still holds.
+func HoldingsText(h *api.Holdings) (lines []string) {
 	add := func(applies bool, format string, args ...any) {
 		if applies {
 			lines = append(lines, fmt.Sprintf(format, args...))
@@ -138,7 +139,7 @@ func (svc RetirementService) Vacate(ctx context.Context, broker string) ([]strin
 			h, err = svc.holdings(ctx, broker, true)
 		}
 	}
-	return holdingsText(h), err
+	return HoldingsText(h), err
 }
 
 // Reopen undoes Vacate in a broker group that is open again.

@@ -21,8 +21,8 @@ import (
 const (
 	// leastPause is how long a pause lasts at least, so that the sends that a share took last are among its messages.
 	leastPause = time.Second
-	// findingTime is how long a consumer may need to find a new share: 30 s for its route, and 20 s for a rebalance.
-	findingTime = time.Minute
+	// FindingTime is how long a consumer may need to find a new share: 30 s for its route, and 20 s for a rebalance.
+	FindingTime = time.Minute
 	// consumersAtOnce is how many consumer groups one request gives their first offsets.
 	consumersAtOnce = 200
 )
@@ -41,7 +41,7 @@ type Move struct {
 	Down []string
 
 	a        *Client
-	host     *Migration // nil unless some shares are on RocketMQ
+	host     Host // nil unless some shares are on RocketMQ
 	home     string
 	pause    bool
 	homeDown bool
@@ -151,7 +151,7 @@ func (m *Move) read(ctx context.Context, brokers []string) error {
 	found := make([]api.ShareDetails, len(brokers))
 	if err := each(brokers, func(i int, broker string) error {
 		if m.host != nil {
-			return m.host.readShare(ctx, broker, m.Topic, &found[i])
+			return m.host.ReadShare(ctx, broker, m.Topic, &found[i])
 		}
 		return Operate(ctx, m.a, broker, api.GetShare, api.ShareRequest{Topic: m.Topic}, &found[i])
 	}); err != nil {
@@ -202,7 +202,7 @@ func (m *Move) change(ctx context.Context, brokers []string, c api.ShareChange, 
 	c.Topic.State = state
 	c.Closes = m.Down
 	if m.host != nil {
-		return m.host.changeShares(ctx, m, brokers, c)
+		return m.host.ChangeShares(ctx, HostedMove{m}, brokers, c)
 	}
 	for _, broker := range brokers {
 		if err := Operate(ctx, m.a, broker, api.ChangeShare, c, nil); err != nil {
@@ -252,7 +252,7 @@ func (m *Move) putOrder(ctx context.Context) error {
 		return nil
 	}
 	if m.host != nil {
-		return m.host.putOrder(ctx, m, m.pause)
+		return m.host.PutOrder(ctx, HostedMove{m}, m.pause)
 	}
 	return m.a.putOrder(ctx, m.home, m.Topic, m.wantedQueues())
 }
@@ -342,7 +342,7 @@ func (m *Move) Waiting(ctx context.Context) (string, error) {
 	isNew := func(broker string) bool {
 		s := m.shares[broker]
 		return s != nil && s.Topic.State != command.ShareOpen && !slices.Contains(m.From, broker) &&
-			s.RefusingMillis < findingTime.Milliseconds()
+			s.RefusingMillis < FindingTime.Milliseconds()
 	}
 	if m.broadcasts && slices.ContainsFunc(m.To, isNew) {
 		return "broadcasting consumers to find the new share, which takes a minute", nil

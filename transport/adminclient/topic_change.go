@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// orderNamespace is where name servers keep the queues of ordered topics (RocketMQ NamesrvUtil): a topic that
+	// OrderNamespace is where name servers keep the queues of ordered topics (RocketMQ NamesrvUtil): a topic that
 	// is there is ordered, whatever its settings at brokers say.
-	orderNamespace = "ORDER_TOPIC_CONFIG"
+	OrderNamespace = "ORDER_TOPIC_CONFIG"
 
 	routePause = 50 * time.Millisecond
 )

@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/quantity"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/adminclient/migration"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/client"
 	"raftmq/transport/keys"
@@ -32,7 +33,7 @@ Without --on, the command lists where each topic is, and which brokers can be st
 // topicMove has the flags of topic move.
 type topicMove struct {
 	cli.Flags
-	options    adminclient.MigrationOptions
+	options    migration.Options
 	on, prefix string
 	dryRun     bool
 	wait       time.Duration
@@ -122,7 +123,7 @@ func (m *topicMove) run(cmd *cobra.Command, topics []string) error {
 		r := &migrationRun{flags: m, out: cmd.OutOrStdout()}
 		r.stepper = stepper{session, adminclient.New(session.Cluster), m.Timeout}
 		if err := r.step(ctx, func(ctx context.Context) (err error) {
-			r.migration, err = r.admin.Migration(ctx, access)
+			r.migration, err = migration.Open(ctx, r.admin, access)
 			return err
 		}); err != nil {
 			return err
@@ -143,8 +144,8 @@ type migrationRun struct {
 	stepper
 	flags     *topicMove
 	out       io.Writer
-	migration *adminclient.Migration
-	moves     []*adminclient.TopicMove
+	migration *migration.Migration
+	moves     []*migration.Topic
 }
 
 // look does all that only reads: it prints the list, or it plans the moves.
@@ -179,7 +180,7 @@ func (r *migrationRun) look(ctx context.Context, topics []string) (err error) {
 			return err
 		}
 	}
-	refusals := byTopics(r.moves, func(t *adminclient.TopicMove) []string { return t.Refusals })
+	refusals := byTopics(r.moves, func(t *migration.Topic) []string { return t.Refusals })
 	if len(refusals) > 0 {
 		return errors.New("nothing was changed, because the move is refused:\n" + strings.Join(refusals, "\n"))
 	}

@@ -8,18 +8,18 @@ import (
 	"strings"
 
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/adminclient"
+	"raftmq/transport/adminclient/migration"
 )
 
 // byTopics returns a line for each different text of some moves, which begins with the topics that it is about.
-func byTopics(moves []*adminclient.TopicMove, textsOf func(*adminclient.TopicMove) []string) (lines []string) {
+func byTopics(moves []*migration.Topic, textsOf func(*migration.Topic) []string) (lines []string) {
 	topics := map[string][]string{}
 	for _, t := range moves {
 		for _, text := range textsOf(t) {
 			if topics[text] == nil {
 				lines = append(lines, text)
 			}
-			topics[text] = append(topics[text], t.Topic)
+			topics[text] = append(topics[text], t.Name)
 		}
 	}
 	for i, text := range lines {
@@ -36,7 +36,7 @@ func someTopics(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-func writeMigrationList(out io.Writer, list *adminclient.MigrationList) error {
+func writeMigrationList(out io.Writer, list *migration.List) error {
 	result.Set(out, list)
 	w := result.Table(out)
 	fmt.Fprintln(w, "TOPIC\tBROKER\tSTATE\tLEFT TO CONSUME")
@@ -53,7 +53,7 @@ func writeMigrationList(out io.Writer, list *adminclient.MigrationList) error {
 	return w.Flush()
 }
 
-func writePreviews(out io.Writer, previews []adminclient.MovePreview) error {
+func writePreviews(out io.Writer, previews []migration.Preview) error {
 	result.Set(out, previews)
 	var b strings.Builder
 	const indent = "    "

@@ -10,7 +10,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
-	"raftmq/transport/adminclient"
+	"raftmq/transport/adminclient/migration"
 )
 
 // moveLook is how often a move that waits reads both sides.
@@ -18,13 +18,13 @@ const moveLook = 2 * time.Second
 
 // carryOut advances all moves until each is done or has been given up.
 func (r *migrationRun) carryOut(ctx context.Context) error {
-	for _, line := range byTopics(r.moves, (*adminclient.TopicMove).Differences) {
+	for _, line := range byTopics(r.moves, (*migration.Topic).Differences) {
 		r.Note("note: %s", result.Printable(line, false))
 	}
 	active := slices.Clone(r.moves)
 	worked := map[string]time.Time{}
 	for _, t := range active {
-		worked[t.Topic] = time.Now()
+		worked[t.Name] = time.Now()
 	}
 	var said []string
 	var saidAt time.Time
@@ -34,11 +34,11 @@ func (r *migrationRun) carryOut(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		active = slices.DeleteFunc(active, func(t *adminclient.TopicMove) bool {
+		active = slices.DeleteFunc(active, func(t *migration.Topic) bool {
 			if t.Err == nil {
-				worked[t.Topic] = time.Now()
+				worked[t.Name] = time.Now()
 			}
-			return r.hasEnded(t, time.Since(worked[t.Topic]))
+			return r.hasEnded(t, time.Since(worked[t.Name]))
 		})
 		lines := byTopics(active, r.progress)
 		if len(lines) > 0 && !slices.Equal(lines, said) && time.Since(saidAt) >= pauseNote {
@@ -53,7 +53,7 @@ func (r *migrationRun) carryOut(ctx context.Context) error {
 	return r.report(ctx)
 }
 
-func (r *migrationRun) advance(ctx context.Context, moves []*adminclient.TopicMove) {
+func (r *migrationRun) advance(ctx context.Context, moves []*migration.Topic) {
 	if r.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, r.timeout)
@@ -62,12 +62,12 @@ func (r *migrationRun) advance(ctx context.Context, moves []*adminclient.TopicMo
 	r.migration.Advance(ctx, moves)
 }
 
-func canGoOn(t *adminclient.TopicMove) bool { return t.WaitsFor == "" && t.Err == nil }
+func canGoOn(t *migration.Topic) bool { return t.WaitsFor == "" && t.Err == nil }
 
 // hasEnded reports whether the command does no more for a topic. failing is the time since its last good step.
-func (r *migrationRun) hasEnded(t *adminclient.TopicMove, failing time.Duration) bool {
+func (r *migrationRun) hasEnded(t *migration.Topic, failing time.Duration) bool {
 	switch {
-	case t.Stage == adminclient.StageDone, errors.Is(t.Err, adminclient.ErrOvertaken):
+	case t.Stage == migration.StageDone, errors.Is(t.Err, migration.ErrOvertaken):
 		return true
 	case t.Err != nil:
 		return r.timeout > 0 && failing >= r.timeout
@@ -76,19 +76,19 @@ func (r *migrationRun) hasEnded(t *adminclient.TopicMove, failing time.Duration)
 }
 
 // sendsOf says where a topic takes sends now.
-func (r *migrationRun) sendsOf(t *adminclient.TopicMove) string {
+func (r *migrationRun) sendsOf(t *migration.Topic) string {
 	switch {
 	case t.Paused():
 		return "sends are paused"
-	case t.Stage >= adminclient.StageDrain:
+	case t.Stage >= migration.StageDrain:
 		return "sends go to " + strings.Join(r.flags.options.On, ", ")
-	case t.Stage == adminclient.StageOpen:
+	case t.Stage == migration.StageOpen:
 		return "sends are being switched"
 	}
 	return "sends go on as before"
 }
 
-func (r *migrationRun) progress(t *adminclient.TopicMove) []string {
+func (r *migrationRun) progress(t *migration.Topic) []string {
 	switch {
 	case t.Err != nil:
 		return []string{fmt.Sprintf("%s; trying again: %v", r.sendsOf(t), t.Err)}
@@ -101,12 +101,12 @@ func (r *migrationRun) progress(t *adminclient.TopicMove) []string {
 // report prints the topics that have moved, and returns the other topics as an error.
 func (r *migrationRun) report(ctx context.Context) error {
 	moved, unfinished := []string{}, []string{}
-	lines := byTopics(r.moves, func(t *adminclient.TopicMove) []string {
-		if t.Stage == adminclient.StageDone {
-			moved = append(moved, t.Topic)
+	lines := byTopics(r.moves, func(t *migration.Topic) []string {
+		if t.Stage == migration.StageDone {
+			moved = append(moved, t.Name)
 			return nil
 		}
-		unfinished = append(unfinished, t.Topic)
+		unfinished = append(unfinished, t.Name)
 		switch {
 		case ctx.Err() != nil:
 			return []string{fmt.Sprintf("%s; %v", r.sendsOf(t), errInterrupted)}
@@ -128,7 +128,7 @@ func (r *migrationRun) report(ctx context.Context) error {
 		return nil
 	}
 	lines = append(lines, "repeat the command to continue, or name the former brokers in --on to go back")
-	if slices.ContainsFunc(r.moves, (*adminclient.TopicMove).Paused) {
+	if slices.ContainsFunc(r.moves, (*migration.Topic).Paused) {
 		lines = append(lines, "a paused topic takes no sends until then; --now instead of --pause opens it at once")
 	}
 	return errors.New("the move is not complete:\n" + strings.Join(lines, "\n"))

@@ -1,4 +1,4 @@
-package adminclient
+package migration
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/adminclient/rocketmq"
-	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
 const readWrite = remoting.PermRead | remoting.PermWrite
 
-// MigrationOptions say how topics move between RocketMQ and this cluster.
-type MigrationOptions struct {
+// Options say how topics move between RocketMQ and this cluster.
+type Options struct {
 	// On names the brokers that take the sends afterwards.
 	On []string
-	// Pause is as in MoveOptions.
+	// Pause is as in adminclient.MoveOptions.
 	Pause bool
 	// Now opens and closes the shares without waiting for consumers, whatever becomes of the order of keys and of
 	// broadcasting consumers.
@@ -30,11 +30,11 @@ type MigrationOptions struct {
 	Abandon bool
 }
 
-// TopicMove is one topic's part of a Migration. Its Move opens and closes the shares. Before that, it shows the new
+// Topic is one topic's part of a Migration. Its Move opens and closes the shares. Before that, it shows the new
 // shares to the consumers, and afterwards it hides the closed shares when they are empty. Like a Move, it keeps nothing
-// that it cannot read again: a new TopicMove continues or reverses an earlier one, and only begins its waits anew.
-type TopicMove struct {
-	Topic string
+// that it cannot read again: a new Topic continues or reverses an earlier one, and only begins its waits anew.
+type Topic struct {
+	Name string
 	// Refusals say why the topic cannot move.
 	Refusals []string
 	Stage    Stage
@@ -47,8 +47,8 @@ type TopicMove struct {
 	Stalled bool
 
 	g         *Migration
-	options   MigrationOptions
-	move      *Move
+	options   Options
+	move      adminclient.HostedMove
 	plannedAt time.Time
 	routes    []rocketmq.Route
 	brokers   []string // all that have or get a share
@@ -61,7 +61,7 @@ type TopicMove struct {
 }
 
 // Plan reads what moving some topics takes. It changes nothing.
-func (g *Migration) Plan(ctx context.Context, topics []string, o MigrationOptions) ([]*TopicMove, error) {
+func (g *Migration) Plan(ctx context.Context, topics []string, o Options) ([]*Topic, error) {
 	o.On = union(o.On)
 	known := union(g.host.BrokerNames(), []string{g.own})
 	for _, name := range o.On {
@@ -71,9 +71,9 @@ func (g *Migration) Plan(ctx context.Context, topics []string, o MigrationOption
 		}
 	}
 	topics = union(topics)
-	moves := make([]*TopicMove, len(topics))
+	moves := make([]*Topic, len(topics))
 	if err := each(topics, func(i int, topic string) error {
-		moves[i] = &TopicMove{Topic: topic, Since: time.Now(), g: g, options: o, stored: map[string]*stopwatch[int64]{}}
+		moves[i] = &Topic{Name: topic, Since: time.Now(), g: g, options: o, stored: map[string]*stopwatch[int64]{}}
 		return moves[i].locate(ctx)
 	}); err != nil {
 		return nil, err
@@ -81,10 +81,10 @@ func (g *Migration) Plan(ctx context.Context, topics []string, o MigrationOption
 	if err := g.refresh(ctx, brokersOf(moves)); err != nil {
 		return nil, err
 	}
-	return moves, each(moves, func(_ int, t *TopicMove) error { return t.plan(ctx) })
+	return moves, each(moves, func(_ int, t *Topic) error { return t.plan(ctx) })
 }
 
-func brokersOf(moves []*TopicMove) (names []string) {
+func brokersOf(moves []*Topic) (names []string) {
 	for _, t := range moves {
 		names = union(names, t.brokers)
 	}
@@ -92,14 +92,14 @@ func brokersOf(moves []*TopicMove) (names []string) {
 }
 
 // locate finds the topic's brokers in RocketMQ's routes.
-func (t *TopicMove) locate(ctx context.Context) (err error) {
-	t.routes, err = t.g.host.Routes(ctx, t.Topic)
+func (t *Topic) locate(ctx context.Context) (err error) {
+	t.routes, err = t.g.host.Routes(ctx, t.Name)
 	t.brokers = union(t.options.On, []string{t.g.own}, t.routedBrokers())
 	return err
 }
 
 // routedBrokers names the brokers of RocketMQ that any name server has in the topic's route.
-func (t *TopicMove) routedBrokers() (names []string) {
+func (t *Topic) routedBrokers() (names []string) {
 	for _, r := range t.routes {
 		for _, q := range r.QueueDatas {
 			if t.g.host.Broker(q.BrokerName) != nil {
@@ -110,34 +110,33 @@ func (t *TopicMove) routedBrokers() (names []string) {
 	return union(names)
 }
 
-func (t *TopicMove) refuse(format string, args ...any) {
+func (t *Topic) refuse(format string, args ...any) {
 	t.Refusals = append(t.Refusals, fmt.Sprintf(format, args...))
 }
 
-func (t *TopicMove) plan(ctx context.Context) error {
+func (t *Topic) plan(ctx context.Context) error {
 	g := t.g
-	m := &Move{Topic: t.Topic, To: t.options.On, a: g.a, host: g, pause: t.options.Pause}
-	m.shares = map[string]*api.ShareDetails{}
+	m := adminclient.NewHostedMove(g, t.Name, t.options.On, t.options.Pause)
 	t.move = m
 	if t.isInternal() {
 		t.refuse("it belongs to a broker or to a consumer group, and only the topics of applications move")
 		return nil
 	}
-	err := m.read(ctx, t.brokers)
+	err := m.Read(ctx, t.brokers)
 	t.plannedAt = time.Now()
-	if errors.Is(err, ErrNoTopic) {
+	if errors.Is(err, adminclient.ErrNoTopic) {
 		t.refuse("it exists neither on RocketMQ nor on %s", g.own)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if own := m.shares[g.own]; own != nil && !own.Moved && len(m.shares) > 1 && !t.isRouted(g.own) {
+	if own := m.Share(g.own); own != nil && !own.Moved && len(m.Shares()) > 1 && !t.isRouted(g.own) {
 		t.unlisted = true
 		own.Topic.State = command.ShareClosed
 	}
-	t.paused, _ = m.survey(true) // StageFind waits for all consumers.
-	t.paused = t.paused || len(m.From) == 0 && m.shares[g.own] != nil
+	t.paused = m.Survey() // StageFind waits for all consumers.
+	t.paused = t.paused || len(m.From) == 0 && m.Share(g.own) != nil
 	t.chooseSettings()
 	if t.paused && !slices.ContainsFunc(m.To, t.isUnseen) { // The earlier command has waited for the consumers.
 		t.Stage = StageSwitch
@@ -145,14 +144,14 @@ func (t *TopicMove) plan(ctx context.Context) error {
 	return t.check(ctx)
 }
 
-func (t *TopicMove) isInternal() bool {
+func (t *Topic) isInternal() bool {
 	own := command.Settings{ClusterName: t.g.leader.ClusterName, BrokerName: t.g.own}
-	return own.IsSystemTopic(t.Topic) || record.OfGroup(t.Topic) ||
-		slices.ContainsFunc(t.hostBrokers(t.brokers), func(b *rocketmq.Broker) bool { return b.IsInternal(t.Topic) })
+	return own.IsSystemTopic(t.Name) || record.OfGroup(t.Name) ||
+		slices.ContainsFunc(t.hostBrokers(t.brokers), func(b *rocketmq.Broker) bool { return b.IsInternal(t.Name) })
 }
 
 // hostBrokers returns those of some brokers that are RocketMQ's.
-func (t *TopicMove) hostBrokers(names []string) (list []*rocketmq.Broker) {
+func (t *Topic) hostBrokers(names []string) (list []*rocketmq.Broker) {
 	for _, name := range names {
 		if b := t.g.host.Broker(name); b != nil {
 			list = append(list, b)
@@ -161,7 +160,7 @@ func (t *TopicMove) hostBrokers(names []string) (list []*rocketmq.Broker) {
 	return list
 }
 
-func (t *TopicMove) isRouted(broker string) bool {
+func (t *Topic) isRouted(broker string) bool {
 	return slices.ContainsFunc(t.routes, func(r rocketmq.Route) bool {
 		perm, _ := r.Perm(broker)
 		return perm != 0
@@ -169,36 +168,32 @@ func (t *TopicMove) isRouted(broker string) bool {
 }
 
 // isUnseen reports whether consumers do not have a share's queues.
-func (t *TopicMove) isUnseen(broker string) bool {
-	s := t.move.shares[broker]
+func (t *Topic) isUnseen(broker string) bool {
+	s := t.move.Share(broker)
 	return s == nil || s.Hidden() || broker == t.g.own && t.unlisted
 }
 
 // opening names the shares that begin to take sends, closing those that end it, and others all that are not wanted.
-func (t *TopicMove) opening() []string { return except(t.move.To, t.move.From) }
-func (t *TopicMove) closing() []string { return except(t.move.From, t.move.To) }
-func (t *TopicMove) others() []string  { return except(t.move.holders(), t.move.To) }
-
-func except(names, unwanted []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(unwanted, name) })
-}
+func (t *Topic) opening() []string { return except(t.move.To, t.move.From) }
+func (t *Topic) closing() []string { return except(t.move.From, t.move.To) }
+func (t *Topic) others() []string  { return except(t.move.Holders(), t.move.To) }
 
 // chooseSettings completes the settings of a new share. If it replaces several shares, it gets all their queues, so
 // that no consumer is left without a queue.
-func (t *TopicMove) chooseSettings() {
+func (t *Topic) chooseSettings() {
 	m := t.move
-	m.like.Perm = readWrite
-	m.like.Order = m.like.Order || orderedList(t.routes) != ""
-	if own := m.shares[t.g.own]; own != nil {
-		m.like.DedupWindow = own.Topic.DedupWindow
+	m.Settings().Perm = readWrite
+	m.Settings().Order = m.Settings().Order || orderedList(t.routes) != ""
+	if own := m.Share(t.g.own); own != nil {
+		m.Settings().DedupWindow = own.Topic.DedupWindow
 	}
 	if len(m.To) > 1 || len(m.From) < 2 {
 		return
 	}
-	m.like.ReadQueueNums = 0
-	m.like.WriteQueueNums = 0
+	m.Settings().ReadQueueNums = 0
+	m.Settings().WriteQueueNums = 0
 	for _, broker := range m.From {
-		m.like.ReadQueueNums += m.shares[broker].Topic.ReadQueueNums
-		m.like.WriteQueueNums += m.shares[broker].Topic.WriteQueueNums
+		m.Settings().ReadQueueNums += m.Share(broker).Topic.ReadQueueNums
+		m.Settings().WriteQueueNums += m.Share(broker).Topic.WriteQueueNums
 	}
 }

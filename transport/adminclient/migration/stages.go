@@ -1,4 +1,4 @@
-package adminclient
+package migration
 
 import (
 	"context"
@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 )
 
-// Stage is how far a TopicMove is.
+// Stage is how far a Topic is.
 type Stage int
 
 // These are the stages in their order.
@@ -36,14 +37,14 @@ const (
 const (
 	// RouteTime is how long clients may keep to a former route. They ask every 30 s. Consumers then need up to 20 s for
 	// a rebalance, and RocketMQ's proxy keeps a route for 20 s more.
-	RouteTime = findingTime
+	RouteTime = adminclient.FindingTime
 	// quietTime is how long a closed share must have stored nothing before it is hidden. During a pause, in which every
 	// second counts, quietInPause is enough.
 	quietTime    = 30 * time.Second
 	quietInPause = 5 * time.Second
 )
 
-// ErrOvertaken is wrapped by the error of a TopicMove that must not be continued.
+// ErrOvertaken is wrapped by the error of a Topic that must not be continued.
 var ErrOvertaken = errors.New("was changed by another command or by a failover")
 
 // stopwatch measures for how long a value has stayed the same.
@@ -67,12 +68,12 @@ func (w *stopwatch[T]) elapsed() time.Duration {
 
 // Advance reads both sides, and takes the next step of each move that is ready for it. A move goes on after any
 // error but ErrOvertaken. All moves wait together, so many topics take hardly longer than one.
-func (g *Migration) Advance(ctx context.Context, moves []*TopicMove) {
+func (g *Migration) Advance(ctx context.Context, moves []*Topic) {
 	err := g.host.Discover(ctx)
 	if err == nil {
 		err = g.refresh(ctx, brokersOf(moves))
 	}
-	_ = each(moves, func(_ int, t *TopicMove) error { // Each move keeps its own error.
+	_ = each(moves, func(_ int, t *Topic) error { // Each move keeps its own error.
 		if errors.Is(t.Err, ErrOvertaken) {
 			return nil
 		}
@@ -89,9 +90,9 @@ func (g *Migration) Advance(ctx context.Context, moves []*TopicMove) {
 }
 
 // Paused reports whether the topic may take no sends now.
-func (t *TopicMove) Paused() bool { return t.paused && t.Stage < StageDrain }
+func (t *Topic) Paused() bool { return t.paused && t.Stage < StageDrain }
 
-func (t *TopicMove) advance(ctx context.Context) (waitsFor string, err error) {
+func (t *Topic) advance(ctx context.Context) (waitsFor string, err error) {
 	if len(t.Refusals) > 0 {
 		return "", errors.New(t.Refusals[0])
 	}
@@ -118,19 +119,19 @@ func (t *TopicMove) advance(ctx context.Context) (waitsFor string, err error) {
 	return waitsFor, err
 }
 
-func (t *TopicMove) read(ctx context.Context) error {
+func (t *Topic) read(ctx context.Context) error {
 	m := t.move
-	needed := m.holders()
+	needed := m.Holders()
 	if t.Stage > StageShow {
 		needed = union(needed, m.To)
 	}
-	if err := m.read(ctx, t.brokers); err != nil {
+	if err := m.Read(ctx, t.brokers); err != nil {
 		return err
 	}
-	if gone := except(needed, m.holders()); len(gone) > 0 {
+	if gone := except(needed, m.Holders()); len(gone) > 0 {
 		return overtaken(gone[0])
 	}
-	for broker, s := range m.shares {
+	for broker, s := range m.Shares() {
 		if t.stored[broker] == nil {
 			t.stored[broker] = &stopwatch[int64]{}
 		}
@@ -139,7 +140,7 @@ func (t *TopicMove) read(ctx context.Context) error {
 	return nil
 }
 
-func (t *TopicMove) stall(waitsFor string) string {
+func (t *Topic) stall(waitsFor string) string {
 	t.Stalled = true
 	return waitsFor
 }
@@ -147,8 +148,8 @@ func (t *TopicMove) stall(waitsFor string) string {
 func overtaken(broker string) error { return fmt.Errorf("its share on %s %w", broker, ErrOvertaken) }
 
 // watchRoutes returns for how long all name servers have shown the shares as they are, with the same masters.
-func (t *TopicMove) watchRoutes(ctx context.Context) (steady time.Duration, err error) {
-	t.routes, err = t.g.host.Routes(ctx, t.Topic)
+func (t *Topic) watchRoutes(ctx context.Context) (steady time.Duration, err error) {
+	t.routes, err = t.g.host.Routes(ctx, t.Name)
 	if err != nil {
 		return 0, err
 	}
@@ -156,8 +157,8 @@ func (t *TopicMove) watchRoutes(ctx context.Context) (steady time.Duration, err 
 		return 0, overtaken(added[0])
 	}
 	var masters []string
-	for _, broker := range t.move.holders() {
-		s := t.move.shares[broker]
+	for _, broker := range t.move.Holders() {
+		s := t.move.Share(broker)
 		if err := checkRoutes(t.routes, broker, rocketmq.PermOf(s.Topic.State, s.Hidden())); err != nil {
 			return 0, t.repairRoute(ctx, broker, err)
 		}
@@ -171,32 +172,32 @@ func (t *TopicMove) watchRoutes(ctx context.Context) (steady time.Duration, err 
 
 // repairRoute acts only when a route is outdated twice in a row. The first time, the route may be newer than the table
 // that was read from the broker, and storing that table's permission would undo an operator's change.
-func (t *TopicMove) repairRoute(ctx context.Context, broker string, outdated error) error {
+func (t *Topic) repairRoute(ctx context.Context, broker string, outdated error) error {
 	if t.outdated != broker {
 		t.outdated = broker
 		return outdated
 	}
 	t.outdated = ""
-	return t.g.announce(ctx, t.Topic, broker, outdated)
+	return t.g.announce(ctx, t.Name, broker, outdated)
 }
 
-func (t *TopicMove) show(ctx context.Context) (string, error) {
+func (t *Topic) show(ctx context.Context) (string, error) {
 	m, own := t.move, t.g.own
 	for _, broker := range t.opening() {
-		if s := m.shares[broker]; !t.isUnseen(broker) && s.Topic.State == command.ShareOpen {
+		if s := m.Share(broker); !t.isUnseen(broker) && s.Topic.State == command.ShareOpen {
 			return "", overtaken(broker)
 		}
 	}
-	if slices.Contains(m.From, own) && !m.shares[own].Moved { // The topic was created here.
-		if err := m.change(ctx, []string{own}, api.ShareChange{}, command.ShareOpen); err != nil {
+	if slices.Contains(m.From, own) && !m.Share(own).Moved { // The topic was created here.
+		if err := m.Open(ctx, own); err != nil {
 			return "", err
 		}
 	}
-	return "", m.welcome(ctx, t.opening(), command.ShareClosed)
+	return "", m.Show(ctx, t.opening())
 }
 
 // awaitConsumers keeps the new shares empty until broadcasting consumers have them, who begin at a queue's end.
-func (t *TopicMove) awaitConsumers(ctx context.Context) (string, error) {
+func (t *Topic) awaitConsumers(ctx context.Context) (string, error) {
 	if len(t.opening()) == 0 || t.options.Now {
 		return "", nil
 	}
@@ -208,7 +209,7 @@ func (t *TopicMove) awaitConsumers(ctx context.Context) (string, error) {
 		return "consumers to find the queues on " + strings.Join(t.opening(), ", ") + ", which takes a minute", nil
 	}
 	for _, broker := range t.opening() {
-		if t.move.shares[broker].Hidden() {
+		if t.move.Share(broker).Hidden() {
 			return "", overtaken(broker)
 		}
 		if absent := t.absentConsumers(t.move.From, broker); absent != "" {
@@ -219,11 +220,11 @@ func (t *TopicMove) awaitConsumers(ctx context.Context) (string, error) {
 }
 
 // absentConsumers describes the consumers that some brokers have and another broker lacks, or returns "".
-func (t *TopicMove) absentConsumers(from []string, at string) string {
+func (t *Topic) absentConsumers(from []string, at string) string {
 	var absent []string
 	for _, broker := range from {
-		for group, ids := range t.move.shares[broker].Members {
-			for _, id := range except(ids, t.move.shares[at].Members[group]) {
+		for group, ids := range t.move.Share(broker).Members {
+			for _, id := range except(ids, t.move.Share(at).Members[group]) {
 				absent = append(absent, id+" of "+group)
 			}
 		}
@@ -234,7 +235,7 @@ func (t *TopicMove) absentConsumers(from []string, at string) string {
 	return "these consumers to connect to " + at + " (check their network and their users): " + some(union(absent))
 }
 
-func (t *TopicMove) begin(ctx context.Context) (string, error) {
+func (t *Topic) begin(ctx context.Context) (string, error) {
 	m := t.move
 	if !m.Changes() {
 		return "", nil
@@ -244,14 +245,14 @@ func (t *TopicMove) begin(ctx context.Context) (string, error) {
 			return t.stall(obstacle), err
 		}
 	}
-	t.paused = t.paused || m.pause
+	t.paused = t.paused || m.Pauses()
 	return "", m.Begin(ctx)
 }
 
 // awaitPause adds to Move.Waiting that RocketMQ stores the sends of producers with former routes.
-func (t *TopicMove) awaitPause(ctx context.Context) (string, error) {
+func (t *Topic) awaitPause(ctx context.Context) (string, error) {
 	m := t.move
-	if !m.pause || !m.Changes() {
+	if !m.Pauses() || !m.Changes() {
 		return "", nil
 	}
 	steady, err := t.watchRoutes(ctx)
@@ -261,7 +262,7 @@ func (t *TopicMove) awaitPause(ctx context.Context) (string, error) {
 	if steady < RouteTime {
 		return "producers to drop their routes, which takes a minute", nil
 	}
-	for _, broker := range m.holders() {
+	for _, broker := range m.Holders() {
 		if t.stored[broker].elapsed() < quietInPause {
 			return "the last messages to arrive on " + broker, nil
 		}
@@ -269,18 +270,18 @@ func (t *TopicMove) awaitPause(ctx context.Context) (string, error) {
 	return m.Waiting(ctx)
 }
 
-func (t *TopicMove) open(ctx context.Context) (string, error) {
+func (t *Topic) open(ctx context.Context) (string, error) {
 	if err := t.move.Finish(ctx); err != nil {
 		return "", err
 	}
-	return "", t.g.putOrder(ctx, t.move, false)
+	return "", t.g.PutOrder(ctx, t.move, false)
 }
 
 // drain ends only when it finds all other shares hidden and empty, so it sees a message of the last moment.
-func (t *TopicMove) drain(ctx context.Context) (string, error) {
+func (t *Topic) drain(ctx context.Context) (string, error) {
 	m := t.move
-	for _, broker := range m.holders() {
-		if isOpen := m.shares[broker].Topic.State == command.ShareOpen; isOpen != slices.Contains(m.To, broker) {
+	for _, broker := range m.Holders() {
+		if isOpen := m.Share(broker).Topic.State == command.ShareOpen; isOpen != slices.Contains(m.To, broker) {
 			return "", overtaken(broker)
 		}
 	}
@@ -301,19 +302,19 @@ func (t *TopicMove) drain(ctx context.Context) (string, error) {
 	return strings.Join(slices.Compact(pending), ", and for "), nil
 }
 
-func (t *TopicMove) drainShare(ctx context.Context, broker string, steady time.Duration) (string, error) {
-	hidden := t.move.shares[broker].Hidden()
-	hasWaited := t.paused && t.move.pause
+func (t *Topic) drainShare(ctx context.Context, broker string, steady time.Duration) (string, error) {
+	hidden := t.move.Share(broker).Hidden()
+	hasWaited := t.paused && t.move.Pauses()
 	if !hidden && !hasWaited && steady < RouteTime {
 		return "producers to leave " + strings.Join(t.others(), ", ") + ", which takes a minute", nil
 	}
-	s, held, err := t.g.shareHoldings(ctx, broker, t.Topic, t.isRead(), t.options.Abandon)
+	s, held, err := t.g.shareHoldings(ctx, broker, t.Name, t.isRead(), t.options.Abandon)
 	if err != nil {
 		return "", err
 	}
 	t.stored[broker].observe(s.Stored)
 	change := api.ShareChange{Topic: s.Topic}
-	lines := holdingsText(&held)
+	lines := adminclient.HoldingsText(&held)
 	switch absent := t.absentConsumers(t.move.To, broker); {
 	case s.Topic.State != command.ShareClosed:
 		return "", overtaken(broker)
@@ -334,4 +335,4 @@ func (t *TopicMove) drainShare(ctx context.Context, broker string, steady time.D
 	return "a last check of the hidden share on " + broker, t.g.changeShare(ctx, broker, change)
 }
 
-func (t *TopicMove) isRead() bool { return len(t.groups()) > 0 }
+func (t *Topic) isRead() bool { return len(t.groups()) > 0 }

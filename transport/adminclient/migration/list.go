@@ -1,4 +1,4 @@
-package adminclient
+package migration
 
 import (
 	"context"
@@ -6,11 +6,12 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 )
 
-// MigrationList says where topics are, and what each broker still holds.
-type MigrationList struct {
+// List says where topics are, and what each broker still holds.
+type List struct {
 	Shares  []ListedShare  `json:"shares"`
 	Brokers []ListedBroker `json:"brokers,omitempty"`
 }
@@ -50,17 +51,17 @@ func stateOf(s *api.ShareDetails) string {
 
 // shareHoldings reads a share, and counts what its consumers would miss if it were hidden. Stored retries and dead
 // letters do not count, since their topics stay in the routes. isRead says that any share has a consumer group, and
-// abandon is as in MigrationOptions.
+// abandon is as in Options.
 func (g *Migration) shareHoldings(
 	ctx context.Context, broker, topic string, isRead, abandon bool,
 ) (s api.ShareDetails, h api.Holdings, err error) {
 	if broker == g.own {
-		err = Operate(ctx, g.a, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h)
+		err = adminclient.Operate(ctx, g.a, broker, api.GetHoldings, api.ShareRequest{Topic: topic}, &h)
 	} else {
 		h, err = g.host.Broker(broker).ShareHoldings(ctx, topic)
 	}
 	if err == nil {
-		err = g.readShare(ctx, broker, topic, &s)
+		err = g.ReadShare(ctx, broker, topic, &s)
 	}
 	h.TakesSends = false
 	h.DeadLetters = nil
@@ -80,20 +81,20 @@ func (g *Migration) shareHoldings(
 
 // listShares describes a topic's shares on some brokers. It counts what open shares hold only if that is asked for.
 func (g *Migration) listShares(ctx context.Context, topic string, brokers []string, open bool) ([]ListedShare, error) {
-	m := &Move{Topic: topic, a: g.a, host: g, shares: map[string]*api.ShareDetails{}}
-	if err := m.read(ctx, brokers); err != nil {
+	m := adminclient.NewHostedMove(g, topic, nil, false)
+	if err := m.Read(ctx, brokers); err != nil {
 		return nil, err
 	}
-	isRead := len(m.consumers())+len(m.broadcasters()) > 0
+	isRead := len(m.Consumers())+len(m.Broadcasters()) > 0
 	var list []ListedShare
-	for _, broker := range m.holders() {
-		share := ListedShare{Topic: topic, Broker: broker, State: stateOf(m.shares[broker])}
+	for _, broker := range m.Holders() {
+		share := ListedShare{Topic: topic, Broker: broker, State: stateOf(m.Share(broker))}
 		if open || share.State != stateOpen {
 			_, held, err := g.shareHoldings(ctx, broker, topic, isRead, false)
 			if err != nil {
 				return nil, err
 			}
-			share.Holds = holdingsText(&held)
+			share.Holds = adminclient.HoldingsText(&held)
 		}
 		list = append(list, share)
 	}
@@ -101,7 +102,7 @@ func (g *Migration) listShares(ctx context.Context, topic string, brokers []stri
 }
 
 // List describes the shares of some topics. Without topics it describes all shares, and all brokers too.
-func (g *Migration) List(ctx context.Context, topics []string) (*MigrationList, error) {
+func (g *Migration) List(ctx context.Context, topics []string) (*List, error) {
 	all, err := g.Topics(ctx, "")
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func (g *Migration) List(ctx context.Context, topics []string) (*MigrationList, 
 	}); err != nil {
 		return nil, err
 	}
-	list := &MigrationList{Shares: append([]ListedShare{}, slices.Concat(shares...)...)}
+	list := &List{Shares: append([]ListedShare{}, slices.Concat(shares...)...)}
 	if !whole {
 		return list, nil
 	}
@@ -133,7 +134,7 @@ func (g *Migration) List(ctx context.Context, topics []string) (*MigrationList, 
 func (g *Migration) brokerHoldings(ctx context.Context, broker string, shares []ListedShare) (_ []string, err error) {
 	var h api.Holdings
 	if broker == g.own {
-		err = Operate(ctx, g.a, broker, api.GetHoldings, api.ShareRequest{}, &h)
+		err = adminclient.Operate(ctx, g.a, broker, api.GetHoldings, api.ShareRequest{}, &h)
 	} else {
 		h, err = g.host.Broker(broker).Holdings(ctx)
 	}
@@ -143,5 +144,5 @@ func (g *Migration) brokerHoldings(ctx context.Context, broker string, shares []
 			h.Topics = append(h.Topics, s.Topic)
 		}
 	}
-	return holdingsText(&h), err
+	return adminclient.HoldingsText(&h), err
 }

@@ -1,4 +1,4 @@
-package adminclient_test
+package migration_test
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/adminclient/migration"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 	"raftmq/transport/broker"
@@ -236,15 +237,15 @@ func (s *site) says(what any, parts ...string) {
 // run is one run of the command.
 type run struct {
 	*site
-	migration *adminclient.Migration
-	moves     []*adminclient.TopicMove
+	migration *migration.Migration
+	moves     []*migration.Topic
 	// beat, unless it is nil, is a consumer's heartbeat that reaches the leader before each step.
 	beat []byte
 }
 
-func (s *site) open() *adminclient.Migration {
+func (s *site) open() *migration.Migration {
 	s.Helper()
-	g, err := s.admin.Migration(s.ctx, s.access)
+	g, err := migration.Open(s.ctx, s.admin, s.access)
 	s.must(err)
 	s.Cleanup(func() { s.must(g.Close()) })
 	return g
@@ -255,7 +256,7 @@ func (s *site) plan(topics, on string, flags ...string) *run {
 	s.Helper()
 	r := &run{site: s, migration: s.open()}
 	var err error
-	r.moves, err = r.migration.Plan(s.ctx, strings.Fields(topics), adminclient.MigrationOptions{
+	r.moves, err = r.migration.Plan(s.ctx, strings.Fields(topics), migration.Options{
 		On:      strings.Fields(on),
 		Pause:   slices.Contains(flags, "pause"),
 		Now:     slices.Contains(flags, "now"),
@@ -266,8 +267,8 @@ func (s *site) plan(topics, on string, flags ...string) *run {
 }
 
 // try advances the moves for at most four minutes, and reports whether all have reached a stage.
-func (r *run) try(stage adminclient.Stage) bool {
-	isBehind := func(t *adminclient.TopicMove) bool { return t.Stage < stage }
+func (r *run) try(stage migration.Stage) bool {
+	isBehind := func(t *migration.Topic) bool { return t.Stage < stage }
 	for began := time.Now(); slices.ContainsFunc(r.moves, isBehind); {
 		if time.Since(began) > 4*time.Minute {
 			return false
@@ -283,7 +284,7 @@ func (r *run) try(stage adminclient.Stage) bool {
 	return true
 }
 
-func (r *run) reach(stage adminclient.Stage) *run {
+func (r *run) reach(stage migration.Stage) *run {
 	r.Helper()
 	if t := r.moves[0]; !r.try(stage) {
 		r.Fatalf("the move stays in stage %d: it waits for %q, and its error is %v", t.Stage, t.WaitsFor, t.Err)
@@ -293,20 +294,20 @@ func (r *run) reach(stage adminclient.Stage) *run {
 
 func (r *run) finish() {
 	r.Helper()
-	r.reach(adminclient.StageDone)
+	r.reach(migration.StageDone)
 }
 
 // sticks wants a move that does not end, and says why.
 func (r *run) sticks(reason string) *run {
 	r.Helper()
-	if r.try(adminclient.StageDone) {
+	if r.try(migration.StageDone) {
 		r.Fatalf("the move has not waited for %q", reason)
 	}
 	r.says(fmt.Sprint(r.moves[0].WaitsFor, r.moves[0].Err), reason)
 	return r
 }
 
-func (s *site) list() *adminclient.MigrationList {
+func (s *site) list() *migration.List {
 	s.Helper()
 	list, err := s.open().List(s.ctx, nil)
 	s.must(err)

@@ -1,4 +1,4 @@
-package adminclient_test
+package migration_test
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/adminclient/migration"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -38,7 +39,7 @@ func TestMigrationThereAndBack(t *testing.T) {
 		time.Sleep(time.Second)
 		s.routeIs("%RETRY%billing", "")
 
-		r := s.plan("clicks", here).reach(adminclient.StageFind)
+		r := s.plan("clicks", here).reach(migration.StageFind)
 		s.routeIs("clicks", "broker-a=6 peer-a=4")
 		g, _ := s.raft.Tables.Group("billing")
 		if g.RetryMaxTimes != 3 || !s.raft.Tables.HasOffsets("billing", "clicks") {
@@ -47,7 +48,7 @@ func TestMigrationThereAndBack(t *testing.T) {
 		s.says(s.ask(0, remoting.RequestQueryAssignment, []byte(`{"topic":"clicks","consumerGroup":"billing"}`)),
 			there, here, "POP")
 		shown := time.Now()
-		r.reach(adminclient.StageDrain)
+		r.reach(migration.StageDrain)
 		if waited := time.Since(shown); waited < time.Minute {
 			s.Errorf("consumers had only %v to find the new share", waited)
 		}
@@ -58,7 +59,7 @@ func TestMigrationThereAndBack(t *testing.T) {
 		s.ask(remoting.ResponsePullNotFound, remoting.RequestPullMessage, nil,
 			wire.PullFields("newcomer", "clicks", 0, 0, remoting.PullFlagSubscription, 0)...)
 		s.commit("newcomer", "clicks", "0")
-		r = s.plan("clicks", there).reach(adminclient.StageDrain)
+		r = s.plan("clicks", there).reach(migration.StageDrain)
 		s.host.Change(func(h *hostState) { s.says(h.Offsets["clicks@newcomer"], "map[0:1 1:0 2:0 3:0]") })
 		time.Sleep(50 * time.Second)
 		s.send("clicks", 0) // A proxy may still have the former route.
@@ -123,7 +124,7 @@ func TestMigrationHidesOnlyAnEmptyShare(t *testing.T) {
 		}},
 	}
 	withSite(t, version5, func(s *site) {
-		r := s.plan("clicks", here).reach(adminclient.StageDrain)
+		r := s.plan("clicks", here).reach(migration.StageDrain)
 		for _, step := range steps {
 			s.host.Change(step.change)
 			r.sticks(step.left + ")")
@@ -161,7 +162,7 @@ func TestMigrationIsContinuedOrReversedAfterAnyStage(t *testing.T) {
 	routes := map[string]string{here: "broker-a=0 peer-a=6", there: "broker-a=6 peer-a=0"}
 	for _, flag := range []string{"", "pause"} {
 		withSite(t, version4, func(s *site) {
-			for stage := adminclient.StageFind; stage < adminclient.StageDone; stage++ {
+			for stage := migration.StageFind; stage < migration.StageDone; stage++ {
 				for _, to := range [][2]string{{here, there}, {here, here}, {there, here}, {there, there}} {
 					s.plan("clicks", to[0], flag).reach(stage)
 					s.plan("clicks", to[1], flag).finish()
@@ -184,7 +185,7 @@ func TestMigrationPausesAnOrderedTopicOfTwoMasters(t *testing.T) {
 		r := s.plan("clicks", here, "pause").sticks("a pause would not end")
 		s.routeIs("clicks", "broker-a=6 broker-b=6 peer-a=4 broker-a:4;broker-b:4")
 		s.host.Change(func(h *hostState) { h.Commit("billing", "clicks", 1) })
-		r.reach(adminclient.StagePause)
+		r.reach(migration.StagePause)
 		s.host.Change(func(h *hostState) { h.Store("clicks", "of a producer with the former route") })
 		r.sticks("1 of group billing")
 		s.routeIs("clicks", "broker-a=4 broker-b=4 peer-a=4 peer-a:0")
@@ -193,7 +194,7 @@ func TestMigrationPausesAnOrderedTopicOfTwoMasters(t *testing.T) {
 		s.host.Change(func(h *hostState) { h.Commit("billing", "clicks", 2) })
 		r.finish()
 		s.routeIs("clicks", "broker-a=0 broker-b=0 peer-a=6 peer-a:8")
-		s.plan("clicks", "broker-a broker-b", "pause").reach(adminclient.StagePause)
+		s.plan("clicks", "broker-a broker-b", "pause").reach(migration.StagePause)
 		s.plan("clicks", "broker-a broker-b", "now").finish()
 		s.routeIs("clicks", "broker-a=6 broker-b=6 peer-a=0 broker-a:4;broker-b:4")
 	})
@@ -205,7 +206,7 @@ func TestMigrationWaitsForConsumersAndNameServers(t *testing.T) {
 		r := s.plan("clicks", here).sticks("c1 of billing")
 		s.routeIs("clicks", "broker-a=6 peer-a=4")
 		r.beat = wire.HeartbeatBody("c1", "billing", "clicks")
-		r.reach(adminclient.StageOpen)
+		r.reach(migration.StageOpen)
 		s.names[1].Restart()
 		r.sticks("broker-a has not yet registered")
 		s.host.Register()
@@ -213,7 +214,7 @@ func TestMigrationWaitsForConsumersAndNameServers(t *testing.T) {
 		r.finish()
 
 		s.names[1].SetDown(true)
-		_, err := s.admin.Migration(s.ctx, s.access)
+		_, err := migration.Open(s.ctx, s.admin, s.access)
 		s.says(err, s.names[1].Address())
 		s.access.SkipSilent = true
 		s.plan("clicks", there, "now").finish()
@@ -222,18 +223,18 @@ func TestMigrationWaitsForConsumersAndNameServers(t *testing.T) {
 
 func TestMigrationYieldsToAnOperator(t *testing.T) {
 	withSite(t, version4, func(s *site) {
-		r := s.plan("clicks", here).reach(adminclient.StageDrain)
+		r := s.plan("clicks", here).reach(migration.StageDrain)
 		s.host.Change(func(h *hostState) { h.AddTopic("clicks") })
-		r.sticks(adminclient.ErrOvertaken.Error())
+		r.sticks(migration.ErrOvertaken.Error())
 		s.routeIs("clicks", "broker-a=6 peer-a=6")
 	})
 }
 
 func TestMigrationNoticesAMasterThatLacksTheTopic(t *testing.T) {
 	withSite(t, version5, func(s *site) {
-		r := s.plan("clicks", here).reach(adminclient.StageDrain)
+		r := s.plan("clicks", here).reach(migration.StageDrain)
 		s.host.Change(func(h *hostState) { delete(h.Topics, "clicks") })
-		r.sticks(adminclient.ErrOvertaken.Error())
+		r.sticks(migration.ErrOvertaken.Error())
 		for _, to := range []string{here, there} {
 			s.says(s.plan("clicks", to).moves[0].Refusals, "master does not have the topic")
 		}
@@ -243,7 +244,7 @@ func TestMigrationNoticesAMasterThatLacksTheTopic(t *testing.T) {
 func TestMigrationOfTopicsThatWereCreatedHere(t *testing.T) {
 	withSite(t, version5, func(s *site) {
 		s.createHere("clicks")
-		s.plan("clicks", here).reach(adminclient.StageFind)
+		s.plan("clicks", here).reach(migration.StageFind)
 		s.routeIs("clicks", "broker-a=6 peer-a=4")
 		s.createHere("kept")
 		s.send("kept", 0)

@@ -1,17 +1,19 @@
-package adminclient
+// Package migration moves topics between a cluster and the RocketMQ with which that cluster registers. It stores
+// nothing but the permissions of shares, and prints nothing. transport/guest/DESIGN.md explains its stages.
+package migration
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
@@ -23,10 +25,10 @@ var ErrNotRegistered = errors.New("this cluster does not register with RocketMQ:
 	"--register-with (docs/getting-started/migration.md); " +
 	"between broker groups, topics move with raftmq topic set --on")
 
-// Migration moves topics between this cluster and the RocketMQ with which it registers. It lets a Move use RocketMQ's
-// brokers like broker groups. Its methods must not be called at the same time.
+// Migration moves topics between this cluster and the RocketMQ with which it registers. It is the adminclient.Host of
+// their moves. Its methods must not be called at the same time.
 type Migration struct {
-	a    *Client
+	a    *adminclient.Client
 	host *rocketmq.Host
 	// own is this cluster's broker name.
 	own        string
@@ -37,16 +39,16 @@ type Migration struct {
 	nodes []api.NodeStatus
 }
 
-// Migration reads both sides, and changes nothing. The caller closes the result.
-func (a *Client) Migration(ctx context.Context, access rocketmq.Access) (*Migration, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+// Open reads both sides, and changes nothing. The caller closes the result.
+func Open(ctx context.Context, a *adminclient.Client, access rocketmq.Access) (*Migration, error) {
+	brokers, err := a.Cluster().BrokerNames(ctx)
 	if err != nil {
 		return nil, err
 	}
 	g := &Migration{a: a, own: brokers[0]}
-	err = Operate(ctx, a, g.own, api.GetStatus, api.Empty{}, &g.leader)
+	err = adminclient.Operate(ctx, a, g.own, api.GetStatus, api.Empty{}, &g.leader)
 	switch {
-	case errors.Is(err, ErrOldNode):
+	case errors.Is(err, adminclient.ErrOldNode):
 		return nil, errors.New("--name-servers leads to RocketMQ: give this command the addresses of RaftMQ's nodes")
 	case err != nil:
 		return nil, err
@@ -78,10 +80,10 @@ func (a *Client) Migration(ctx context.Context, access rocketmq.Access) (*Migrat
 func (g *Migration) Close() error { return g.host.Close() }
 
 func (g *Migration) readNodes(ctx context.Context) error {
-	if err := g.a.askInto(ctx, g.own, remoting.RequestGetBrokerConfig, &g.properties); err != nil {
+	if err := g.readProperties(ctx); err != nil {
 		return err
 	}
-	if err := Operate(ctx, g.a, g.own, api.GetGuest, api.Empty{}, &g.guest); err != nil {
+	if err := adminclient.Operate(ctx, g.a, g.own, api.GetGuest, api.Empty{}, &g.guest); err != nil {
 		return err
 	}
 	g.nodes = []api.NodeStatus{g.leader}
@@ -92,6 +94,20 @@ func (g *Migration) readNodes(ctx context.Context) error {
 	}
 	return nil
 }
+
+func (g *Migration) readProperties(ctx context.Context) error {
+	resp, err := g.a.Cluster().InvokeBroker(ctx, g.own, remoting.NewRequest(remoting.RequestGetBrokerConfig, nil))
+	if err != nil {
+		return err
+	}
+	if resp.Code != remoting.ResponseSuccess {
+		return client.ErrorOf(remoting.RequestGetBrokerConfig, resp)
+	}
+	return g.properties.Decode(resp.Body)
+}
+
+// followerTime is how long a follower may take to report its status.
+const followerTime = 2 * time.Second
 
 // readFollower leaves out a node that does not respond. That must not bar the way back to RocketMQ.
 func (g *Migration) readFollower(ctx context.Context, address string) {
@@ -121,7 +137,7 @@ func (g *Migration) refresh(ctx context.Context, brokers []string) error {
 // ownTopics names this cluster's topics of applications.
 func (g *Migration) ownTopics(ctx context.Context) (names []string, err error) {
 	var catalog api.Catalog
-	err = Operate(ctx, g.a, g.own, api.GetCatalog, api.Empty{}, &catalog)
+	err = adminclient.Operate(ctx, g.a, g.own, api.GetCatalog, api.Empty{}, &catalog)
 	for _, t := range catalog.Topics {
 		if !record.OfGroup(t.TopicName) {
 			names = append(names, t.TopicName)
@@ -142,43 +158,34 @@ func (g *Migration) Topics(ctx context.Context, prefix string) ([]string, error)
 	return slices.DeleteFunc(union(names), func(name string) bool { return !strings.HasPrefix(name, prefix) }), err
 }
 
-// readShare is api.GetShare for either side.
-func (g *Migration) readShare(ctx context.Context, broker, topic string, s *api.ShareDetails) (err error) {
+// ReadShare is api.GetShare for either side.
+func (g *Migration) ReadShare(ctx context.Context, broker, topic string, s *api.ShareDetails) (err error) {
 	if broker == g.own {
-		return Operate(ctx, g.a, broker, api.GetShare, api.ShareRequest{Topic: topic}, s)
+		return adminclient.Operate(ctx, g.a, broker, api.GetShare, api.ShareRequest{Topic: topic}, s)
 	}
 	*s, err = g.host.Broker(broker).Share(ctx, topic)
 	return err
 }
 
-// changeShares is api.ChangeShare for either side. It changes all shares at the same time, because a producer that gets
+// ChangeShares is api.ChangeShare for either side. It changes all shares at the same time, because a producer that gets
 // its route in between hashes its keys over other queues. It returns when all name servers show the change.
-func (g *Migration) changeShares(ctx context.Context, m *Move, brokers []string, c api.ShareChange) error {
+func (g *Migration) ChangeShares(
+	ctx context.Context, m adminclient.HostedMove, brokers []string, c api.ShareChange,
+) error {
 	return each(brokers, func(_ int, broker string) error {
 		c, wanted := c, slices.Contains(m.To, broker)
 		if wanted {
-			c.Broadcasters = m.broadcasters()
+			c.Broadcasters = m.Broadcasters()
 		}
-		c.Hidden = !wanted && m.shares[broker].Hidden()
+		c.Hidden = !wanted && m.Share(broker).Hidden()
 		return g.changeShare(ctx, broker, c)
 	})
-}
-
-// broadcasters returns the topic's broadcasting consumer groups that are online.
-func (m *Move) broadcasters() []api.CatalogGroup {
-	byName := map[string]api.CatalogGroup{}
-	for _, broker := range slices.Concat(m.holders(), m.From) { // The settings of an open share count.
-		for _, g := range m.shares[broker].Broadcasters {
-			byName[g.GroupName] = g
-		}
-	}
-	return slices.Collect(maps.Values(byName))
 }
 
 func (g *Migration) changeShare(ctx context.Context, broker string, c api.ShareChange) (err error) {
 	c.Moved = true
 	if broker == g.own {
-		err = Operate(ctx, g.a, broker, api.ChangeShare, c, nil)
+		err = adminclient.Operate(ctx, g.a, broker, api.ChangeShare, c, nil)
 	} else {
 		err = g.host.Broker(broker).ChangeShare(ctx, c)
 	}
@@ -240,20 +247,11 @@ func orderedList(routes []rocketmq.Route) (list string) {
 	return list
 }
 
-// wantedList returns the list of a Move's topic. RocketMQ refuses no send, so during a pause the list has no queues.
-func wantedList(m *Move, paused bool) string {
-	queues := m.wantedQueues()
-	if paused {
-		queues = map[string]int{m.To[0]: 0}
-	}
-	return orderChange(m.Topic, queues).GetString("value")
-}
-
-// putOrder changes a topic's list if RocketMQ's routes have one.
-func (g *Migration) putOrder(ctx context.Context, m *Move, paused bool) error {
+// PutOrder changes a topic's list if RocketMQ's routes have one.
+func (g *Migration) PutOrder(ctx context.Context, m adminclient.HostedMove, paused bool) error {
 	routes, err := g.host.Routes(ctx, m.Topic)
 	if err != nil || orderedList(routes) == "" {
 		return err
 	}
-	return g.host.PutOrder(ctx, orderNamespace, m.Topic, wantedList(m, paused))
+	return g.host.PutOrder(ctx, adminclient.OrderNamespace, m.Topic, m.WantedList(paused))
 }

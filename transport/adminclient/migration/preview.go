@@ -1,4 +1,4 @@
-package adminclient
+package migration
 
 import (
 	"context"
@@ -18,8 +18,8 @@ const (
 	routeSkew = 30 * time.Second
 )
 
-// MovePreview says in sentences what a TopicMove would do.
-type MovePreview struct {
+// Preview says in sentences what a Topic would do.
+type Preview struct {
 	Topic          string        `json:"topic"`
 	Shares         []ListedShare `json:"shares,omitempty"`
 	ConsumerGroups []string      `json:"consumerGroups,omitempty"`
@@ -30,23 +30,23 @@ type MovePreview struct {
 }
 
 // Preview describes the result of Plan. It only reads.
-func (g *Migration) Preview(ctx context.Context, moves []*TopicMove) ([]MovePreview, error) {
+func (g *Migration) Preview(ctx context.Context, moves []*Topic) ([]Preview, error) {
 	if err := pause(ctx, rateTime); err != nil {
 		return nil, err
 	}
 	if err := g.refresh(ctx, brokersOf(moves)); err != nil {
 		return nil, err
 	}
-	previews := make([]MovePreview, len(moves))
-	return previews, each(moves, func(i int, t *TopicMove) (err error) {
+	previews := make([]Preview, len(moves))
+	return previews, each(moves, func(i int, t *Topic) (err error) {
 		previews[i], err = t.preview(ctx)
 		return err
 	})
 }
 
-func (t *TopicMove) preview(ctx context.Context) (MovePreview, error) {
-	p := MovePreview{Topic: t.Topic, Refusals: t.Refusals}
-	if len(t.move.shares) == 0 {
+func (t *Topic) preview(ctx context.Context) (Preview, error) {
+	p := Preview{Topic: t.Name, Refusals: t.Refusals}
+	if len(t.move.Shares()) == 0 {
 		return p, nil
 	}
 	before := t.allStored()
@@ -55,7 +55,7 @@ func (t *TopicMove) preview(ctx context.Context) (MovePreview, error) {
 		return p, err
 	}
 	rate := float64(t.allStored()-before) / time.Since(t.plannedAt).Seconds()
-	p.Shares, err = t.g.listShares(ctx, t.Topic, t.brokers, true)
+	p.Shares, err = t.g.listShares(ctx, t.Name, t.brokers, true)
 	for _, g := range t.groups() {
 		p.ConsumerGroups = append(p.ConsumerGroups, t.describeGroup(g))
 	}
@@ -67,23 +67,23 @@ func (t *TopicMove) preview(ctx context.Context) (MovePreview, error) {
 	return p, err
 }
 
-func (t *TopicMove) allStored() (n int64) {
-	for _, s := range t.move.shares {
+func (t *Topic) allStored() (n int64) {
+	for _, s := range t.move.Shares() {
 		n += s.Stored
 	}
 	return n
 }
 
-func (t *TopicMove) describeGroup(g api.CatalogGroup) string {
+func (t *Topic) describeGroup(g api.CatalogGroup) string {
 	var members []string
-	for _, s := range t.move.shares {
+	for _, s := range t.move.Shares() {
 		members = union(members, s.Members[g.GroupName])
 	}
 	text := fmt.Sprintf("%s: %d online", g.GroupName, len(members))
 	if len(members) == 0 {
 		text = g.GroupName + ": offline, or behind a proxy"
 	}
-	switch mode, hasOffsets := g.Modes[t.Topic]; {
+	switch mode, hasOffsets := g.Modes[t.Name]; {
 	case !hasOffsets:
 		text += ", broadcasting"
 	case mode.Pop:
@@ -92,7 +92,7 @@ func (t *TopicMove) describeGroup(g api.CatalogGroup) string {
 	return text
 }
 
-// sentences collects the lines of a MovePreview.
+// sentences collects the lines of a Preview.
 type sentences []string
 
 func (s *sentences) add(applies bool, format string, args ...any) {
@@ -101,25 +101,25 @@ func (s *sentences) add(applies bool, format string, args ...any) {
 	}
 }
 
-func (t *TopicMove) changes(shares []ListedShare) (list sentences) {
+func (t *Topic) changes(shares []ListedShare) (list sentences) {
 	m := t.move
 	for _, broker := range t.opening() {
-		isNew := m.shares[broker] == nil
-		list.add(isNew, "%s: create the topic with %d queues, read-only", broker, m.like.WriteQueueNums)
+		isNew := m.Share(broker) == nil
+		list.add(isNew, "%s: create the topic with %d queues, read-only", broker, m.Settings().WriteQueueNums)
 		list.add(t.isRead(), "%s: add the settings, modes and first offsets that the consumer groups lack", broker)
 		list.add(!isNew && t.isUnseen(broker), "%s: show the queues to consumers (permission 4)", broker)
 	}
 	for _, broker := range m.From {
-		list.add(m.pause && m.Changes(), "%s: stop the sends (permission 4), and wait for the consumers", broker)
+		list.add(m.Pauses() && m.Changes(), "%s: stop the sends (permission 4), and wait for the consumers", broker)
 	}
 	for _, broker := range m.To {
-		opens := m.pause && m.Changes() || !slices.Contains(m.From, broker)
+		opens := m.Pauses() && m.Changes() || !slices.Contains(m.From, broker)
 		list.add(opens, "%s: open the queues for sends (permission 6)", broker)
 	}
-	was, wanted := orderedList(t.routes), wantedList(m, false)
+	was, wanted := orderedList(t.routes), m.WantedList(false)
 	list.add(was != "" && was != wanted, "each name server: change the ordered list from %s to %s", was, wanted)
 	for _, broker := range t.closing() {
-		list.add(!m.pause, "%s: close the queues for sends (permission 4)", broker)
+		list.add(!m.Pauses(), "%s: close the queues for sends (permission 4)", broker)
 	}
 	for _, s := range shares {
 		if slices.Contains(m.To, s.Broker) {
@@ -133,10 +133,10 @@ func (t *TopicMove) changes(shares []ListedShare) (list sentences) {
 	return list
 }
 
-func (t *TopicMove) effects(rate float64) (list sentences) {
+func (t *Topic) effects(rate float64) (list sentences) {
 	m := t.move
-	list.add(m.Changes() && !m.pause, "No send fails, but a message can overtake an earlier message of its key.")
-	list.add(m.Changes() && m.pause, "Sends fail for about a minute, and for longer if consumers are behind.")
+	list.add(m.Changes() && !m.Pauses(), "No send fails, but a message can overtake an earlier message of its key.")
+	list.add(m.Changes() && m.Pauses(), "Sends fail for about a minute, and for longer if consumers are behind.")
 	isSeen := func(broker string) bool { return !t.isUnseen(broker) }
 	rebalances := slices.ContainsFunc(m.To, t.isUnseen) || slices.ContainsFunc(t.others(), isSeen)
 	list.add(rebalances, "Consumers rebalance when queues are shown or hidden, so messages can be a minute late.")
@@ -151,14 +151,14 @@ func (t *TopicMove) effects(rate float64) (list sentences) {
 }
 
 // Differences says what behaves differently after the move.
-func (t *TopicMove) Differences() []string {
+func (t *Topic) Differences() []string {
 	var list sentences
 	m, own := t.move, t.g.own
 	for _, broker := range t.closing() {
 		list.add(true, "Consumed messages stay on %s. A consumer cannot rewind to them once they are hidden.", broker)
 	}
 	for _, b := range t.hostBrokers(t.opening()) {
-		list.add(m.like.DedupWindow > 0, "%s has no dedup window.", b.Name)
+		list.add(m.Settings().DedupWindow > 0, "%s has no dedup window.", b.Name)
 		list.add(!b.IsVersion5(), "%s has no timer messages, and delivers them at once.", b.Name)
 		t.compareSettings(&list, b)
 	}
@@ -175,7 +175,7 @@ func (t *TopicMove) Differences() []string {
 	return list
 }
 
-func (t *TopicMove) compareSettings(list *sentences, b *rocketmq.Broker) {
+func (t *Topic) compareSettings(list *sentences, b *rocketmq.Broker) {
 	for _, name := range []string{"fileReservedTime", "maxMessageSize", "transactionTimeOut",
 		"transactionCheckInterval", "transactionCheckMax", "autoCreateSubscriptionGroup", "traceTopicEnable"} {
 		here, there := t.g.properties[name], b.Properties[name]

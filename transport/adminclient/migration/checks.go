@@ -1,4 +1,4 @@
-package adminclient
+package migration
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 )
@@ -25,7 +26,7 @@ const (
 	defaultTimerSeconds = 3 * 24 * 60 * 60
 )
 
-func (t *TopicMove) check(ctx context.Context) error {
+func (t *Topic) check(ctx context.Context) error {
 	if level := command.Level(t.g.leader.ClusterLevel); level < command.LevelMoves {
 		t.refuse("a move needs feature level %d, and the cluster has %d: run raftmq cluster upgrade",
 			command.LevelMoves, level)
@@ -39,7 +40,7 @@ func (t *TopicMove) check(ctx context.Context) error {
 		return nil
 	}
 	t.checkRegistrations()
-	for _, b := range t.hostBrokers(t.move.holders()) {
+	for _, b := range t.hostBrokers(t.move.Holders()) {
 		t.checkNameServers(b)
 		t.checkHostTopic(b)
 		t.checkHostSettings(b)
@@ -47,44 +48,44 @@ func (t *TopicMove) check(ctx context.Context) error {
 	return t.checkCatalog(ctx)
 }
 
-func (t *TopicMove) checkShares() {
+func (t *Topic) checkShares() {
 	m, own := t.move, t.g.own
 	switch {
-	case !slices.Contains(m.To, own) && (m.shares[own] == nil || t.unlisted):
+	case !slices.Contains(m.To, own) && (m.Share(own) == nil || t.unlisted):
 		if m.Changes() || len(except(t.others(), []string{own})) > 0 {
 			t.refuse("it has never moved to %s, and --on does not name that broker; between RocketMQ's own brokers, "+
 				"use mqadmin", own)
 		}
 		t.Stage = StageDone
-	case len(m.From) == 0 && (m.shares[own] == nil || t.unlisted):
+	case len(m.From) == 0 && (m.Share(own) == nil || t.unlisted):
 		t.refuse("it takes no sends on any broker: open it with mqadmin updateTopic -p 6 first")
-	case t.unlisted && m.shares[own].Stored > 0 && !t.options.Now:
+	case t.unlisted && m.Share(own).Stored > 0 && !t.options.Now:
 		t.refuse("%s has another topic of this name with %d messages, which RocketMQ's consumers would get: delete "+
-			"it with raftmq topic delete, or join both topics with --now", own, m.shares[own].Stored)
+			"it with raftmq topic delete, or join both topics with --now", own, m.Share(own).Stored)
 	}
-	for _, broker := range except(t.routedBrokers(), m.holders()) {
+	for _, broker := range except(t.routedBrokers(), m.Holders()) {
 		// A replica can become the master before it has copied the table of topics. It may still have the messages.
 		t.refuse("its route names %s, but that broker's master does not have the topic: create it there again with "+
 			"mqadmin updateTopic", broker)
 	}
-	for broker, s := range m.shares {
+	for broker, s := range m.Shares() {
 		perm := s.Topic.Perm & readWrite
 		if slices.Contains(m.From, broker) && perm != readWrite || broker == own && perm != readWrite && !s.Hidden() {
 			t.refuse("its permission on %s is %d, and a move needs 6 (read and write)", broker, perm)
 		}
 	}
-	for _, b := range t.hostBrokers(union(m.holders(), m.To)) {
+	for _, b := range t.hostBrokers(union(m.Holders(), m.To)) {
 		if perm := b.Properties.Number("brokerPermission"); int32(perm)&readWrite != readWrite {
 			t.refuse("%s has brokerPermission=%d, which overrides the permissions of topics: set it to 6", b.Name, perm)
 		}
 	}
 }
 
-func (t *TopicMove) checkOrder() {
+func (t *Topic) checkOrder() {
 	m, o := t.move, t.options
-	switch why := needsPause(m.like); {
+	switch why := m.NeedsPause(); {
 	case !m.Changes() || t.Stage == StageDone:
-	case m.like.DedupWindow > 0 && len(m.To) > 1: // One-Window
+	case m.Settings().DedupWindow > 0 && len(m.To) > 1: // One-Window
 		t.refuse("it has a dedup window, so it takes sends on only one broker")
 	case o.Now:
 	case (o.Pause || why != "") && !t.switchesAtOnce():
@@ -101,14 +102,14 @@ func (t *TopicMove) checkOrder() {
 
 // switchesAtOnce reports whether one change of the route begins a pause, and one change ends it. Otherwise a producer
 // can get a route with only some of the queues, and hashes its keys over those queues.
-func (t *TopicMove) switchesAtOnce() bool {
+func (t *Topic) switchesAtOnce() bool {
 	lacksList := func(r rocketmq.Route) bool { return r.OrderTopicConf == "" }
 	return len(t.move.From) <= 1 && len(t.move.To) == 1 || !slices.ContainsFunc(t.routes, lacksList)
 }
 
 // checkNameServers refuses a broker that has more name servers than this cluster. The clients of the other name servers
 // would see the old share close, and no new share. Only the numbers are compared, because a server has many names.
-func (t *TopicMove) checkNameServers(b *rocketmq.Broker) {
+func (t *Topic) checkNameServers(b *rocketmq.Broker) {
 	theirs := union(quantity.SplitList(b.Properties["namesrvAddr"]))
 	if len(theirs) > len(t.g.leader.Registrations) {
 		t.refuse("%s has %d name servers (%s), and RaftMQ registers with only %d, so some clients would lose the "+
@@ -118,7 +119,7 @@ func (t *TopicMove) checkNameServers(b *rocketmq.Broker) {
 }
 
 // checkRegistrations makes sure that clients find whichever node leads.
-func (t *TopicMove) checkRegistrations() {
+func (t *Topic) checkRegistrations() {
 	for _, n := range t.g.nodes {
 		for _, address := range t.g.host.NameServers() {
 			i := slices.IndexFunc(n.Registrations, func(r api.Registration) bool { return r.NameServer == address })
@@ -132,9 +133,9 @@ func (t *TopicMove) checkRegistrations() {
 }
 
 // checkHostTopic refuses the kinds of topic that this cluster does not have.
-func (t *TopicMove) checkHostTopic(b *rocketmq.Broker) {
-	config, _ := b.Topic(t.Topic)
-	if b.IsStatic(t.Topic) {
+func (t *Topic) checkHostTopic(b *rocketmq.Broker) {
+	config, _ := b.Topic(t.Name)
+	if b.IsStatic(t.Name) {
 		t.refuse("it is a static topic on %s, and RaftMQ has no static topics", b.Name)
 	}
 	served := map[string][]string{
@@ -149,16 +150,16 @@ func (t *TopicMove) checkHostTopic(b *rocketmq.Broker) {
 		}
 	}
 	for _, g := range t.groups() {
-		if b.Forbids(g.GroupName, t.Topic) {
+		if b.Forbids(g.GroupName, t.Name) {
 			t.refuse("%s forbids consumer group %s to read it, and RaftMQ would not", b.Name, g.GroupName)
 		}
 	}
 }
 
 // groups returns all consumer groups of the topic, sorted by name.
-func (t *TopicMove) groups() []api.CatalogGroup {
-	byName := t.move.consumers()
-	for _, g := range t.move.broadcasters() {
+func (t *Topic) groups() []api.CatalogGroup {
+	byName := t.move.Consumers()
+	for _, g := range t.move.Broadcasters() {
 		byName[g.GroupName] = g
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b api.CatalogGroup) int {
@@ -167,7 +168,7 @@ func (t *TopicMove) groups() []api.CatalogGroup {
 }
 
 // checkHostSettings refuses a broker that serves sends which this cluster would refuse or treat differently.
-func (t *TopicMove) checkHostSettings(b *rocketmq.Broker) {
+func (t *Topic) checkHostSettings(b *rocketmq.Broker) {
 	here, there := t.g.properties, b.Properties
 	t.checkDelayLevels(b)
 	if size := there.Number("maxMessageSize"); size > here.Number("maxMessageSize") {
@@ -197,7 +198,7 @@ func (t *TopicMove) checkHostSettings(b *rocketmq.Broker) {
 	}
 }
 
-func (t *TopicMove) checkDelayLevels(b *rocketmq.Broker) {
+func (t *Topic) checkDelayLevels(b *rocketmq.Broker) {
 	const name = "messageDelayLevel"
 	here, _ := record.ParseDelayLevels(t.g.properties[name])
 	there, err := record.ParseDelayLevels(b.Properties[name])
@@ -208,15 +209,15 @@ func (t *TopicMove) checkDelayLevels(b *rocketmq.Broker) {
 }
 
 // checkCatalog lets the leader check the settings that it would get.
-func (t *TopicMove) checkCatalog(ctx context.Context) error {
+func (t *Topic) checkCatalog(ctx context.Context) error {
 	var change api.CatalogChange
 	change.Groups = t.groups()
-	if t.move.shares[t.g.own] == nil {
-		change.Topics = []api.CatalogTopic{t.move.like}
+	if t.move.Share(t.g.own) == nil {
+		change.Topics = []api.CatalogTopic{*t.move.Settings()}
 		change.Only = []string{} // With it, the leader checks the quotas too.
 	}
 	var refusals []api.CatalogRefusal
-	err := Operate(ctx, t.g.a, t.g.own, api.CheckCatalog, change, &refusals)
+	err := adminclient.Operate(ctx, t.g.a, t.g.own, api.CheckCatalog, change, &refusals)
 	for _, r := range refusals {
 		t.refuse("RaftMQ refuses the settings of %s: %s", r.Topic+r.Group, r.Reason)
 	}
@@ -224,18 +225,18 @@ func (t *TopicMove) checkCatalog(ctx context.Context) error {
 }
 
 // checkWayBack refuses to open a share on RocketMQ that some clients could not use.
-func (t *TopicMove) checkWayBack(b *rocketmq.Broker) {
-	if t.move.shares[b.Name] == nil {
+func (t *Topic) checkWayBack(b *rocketmq.Broker) {
+	if t.move.Share(b.Name) == nil {
 		t.checkDelayLevels(b)
 	}
 	for _, c := range t.g.guest.DirectClients {
-		if c.Topic == t.Topic && !t.options.Now && t.isUnseen(b.Name) {
+		if c.Topic == t.Name && !t.options.Now && t.isUnseen(b.Name) {
 			t.refuse("a client on %s gets its route from RaftMQ, and would not see %s: give it RocketMQ's name "+
 				"servers or proxy again, and wait 70 s", c.Host, b.Name)
 		}
 	}
 	for _, g := range t.groups() {
-		if g.Modes[t.Topic].Pop && !b.IsVersion5() {
+		if g.Modes[t.Name].Pop && !b.IsVersion5() {
 			t.refuse("consumer group %s uses POP, which %s does not have", g.GroupName, b.Name)
 		}
 	}
