@@ -2,12 +2,11 @@ package retention
 
 import (
 	"math"
-	"slices"
-	"sort"
 	"sync"
 	"time"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/age"
 )
 
 // Log is what Ages needs of the store.
@@ -38,21 +37,8 @@ type Ages struct {
 	mu          sync.Mutex // guards what follows
 	began       time.Time  // the first look, by the monotonic clock
 	beganByWall time.Time
-	looked      time.Time
-	wasInStep   bool
-	growths     []growth // oldest first
-	thinAt      int      // the number of growths at which they are merged next
+	arrivals    age.Timeline // by physical offset
 }
-
-// growth says that the log has grown from one physical offset to another between two looks.
-type growth struct {
-	from, to      int64
-	after, before time.Time
-	prompt        bool // the node was in step
-}
-
-// precision bounds the memory of Ages: growths are merged while they span less than this fraction of their age.
-const precision = 1024
 
 // Look notes how far the log has grown. It is called about once a second, on every node.
 func (a *Ages) Look() {
@@ -63,35 +49,10 @@ func (a *Ages) Look() {
 
 func (a *Ages) lookLocked() {
 	low, end := a.Log.LogRange()
-	now, inStep := time.Now(), a.InStep()
 	if a.began.IsZero() {
-		a.began, a.beganByWall = now, a.Now()
+		a.began, a.beganByWall = time.Now(), a.Now()
 	}
-	g := growth{to: end, after: a.looked, before: now, prompt: inStep && a.wasInStep}
-	if n := len(a.growths); n > 0 {
-		g.from = a.growths[n-1].to
-	}
-	if g.to > g.from {
-		a.growths = append(a.growths, g)
-	}
-	a.looked, a.wasInStep = now, inStep
-	if len(a.growths) > a.thinAt {
-		a.thinLocked(low)
-	}
-}
-
-// thinLocked merges old growths, and those that were deleted from the log.
-func (a *Ages) thinLocked(low int64) {
-	kept := a.growths[:1]
-	for _, g := range a.growths[1:] {
-		last := &kept[len(kept)-1]
-		if g.to <= low || g.prompt == last.prompt && g.before.Sub(last.after) < a.looked.Sub(g.before)/precision {
-			last.to, last.before = g.to, g.before
-		} else {
-			kept = append(kept, g)
-		}
-	}
-	a.growths, a.thinAt = kept, len(kept)+precision
+	a.arrivals.Look(low, end, a.InStep())
 }
 
 // horizon divides the messages that have reached an age from the younger messages.
@@ -125,17 +86,8 @@ func (a *Ages) bounds(age time.Duration) (oldBelow, youngFrom int64, unstepped t
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.lookLocked()
-	limit := a.looked.Add(-age)
-	old := sort.Search(len(a.growths), func(i int) bool { return a.growths[i].before.After(limit) })
-	if old > 0 {
-		oldBelow = a.growths[old-1].to
-	}
-	later := a.growths[old:]
-	youngFrom = math.MaxInt64
-	if i := slices.IndexFunc(later, func(g growth) bool { return g.prompt && g.after.After(limit) }); i >= 0 {
-		youngFrom = later[i].from
-	}
-	return oldBelow, youngFrom, a.beganByWall.Add(a.looked.Sub(a.began))
+	oldBelow, youngFrom = a.arrivals.Bounds(age)
+	return oldBelow, youngFrom, a.beganByWall.Add(time.Since(a.began))
 }
 
 // timeBefore returns a store time that is earlier than that of all messages from a physical offset on.

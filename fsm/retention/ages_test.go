@@ -199,30 +199,3 @@ func TestARestartDoesNotRenewMessages(t *testing.T) {
 		n.hasAfter(4*time.Second, 0)
 	})
 }
-
-// growingLog grows by one byte at each look.
-type growingLog struct {
-	Log
-	end int64
-}
-
-func (l *growingLog) LogRange() (int64, int64) {
-	l.end++
-	return 0, l.end
-}
-
-func TestAgesStayPreciseInLittleMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const looks, age = 100_000, 50_000
-		a := &Ages{Log: &growingLog{}, Now: time.Now, InStep: func() bool { return true }}
-		for range looks - 1 {
-			a.Look()
-			time.Sleep(time.Second)
-		}
-		oldBelow, youngFrom, _ := a.bounds(age * time.Second)
-		if oldBelow > looks-age || youngFrom < looks-age || youngFrom-oldBelow > age/precision ||
-			len(a.growths) > 12_000 {
-			t.Errorf("%d growths say that the age is reached between %d and %d", len(a.growths), oldBelow, youngFrom)
-		}
-	})
-}
