@@ -51,13 +51,21 @@ func (l *Log) CloseSegment(from int64) error {
 
 // UnusedBefore returns how many bytes CloseSegment has left unused before a segment boundary. It returns 0 if the
 // record at the boundary cannot be read.
-func (l *Log) UnusedBefore(boundary int64) (unused int64) {
-	_, _ = l.visitRecord(boundary, func(v record.View) {
+func (l *Log) UnusedBefore(boundary int64) int64 {
+	used, _ := l.UsedBefore(boundary)
+	return l.cfg.SegmentSize - used
+}
+
+// UsedBefore returns the size of the segment before a boundary, without the bytes that CloseSegment has left unused.
+// With an error, it returns the whole size.
+func (l *Log) UsedBefore(boundary int64) (used int64, err error) {
+	used = l.cfg.SegmentSize
+	_, err = l.visitRecord(boundary, func(v record.View) {
 		if v.SysFlag() == record.SysFlagRollback && string(v.Topic()) == openingTopic {
-			unused = int64(v.Message().Flag)
+			used -= int64(v.Message().Flag)
 		}
 	})
-	return unused
+	return used, err
 }
 
 // unwrittenFrom returns where the bytes [from, to) of one segment need not be read any further, because they belong to

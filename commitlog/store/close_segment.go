@@ -9,6 +9,9 @@ type Stamp = commitlog.Stamp
 // only, inside an entry.
 func (s *Store) CloseSegment(from int64) error { return s.log.CloseSegment(from) }
 
+// UsedBefore returns the size of the segment before a boundary, without the bytes that CloseSegment has left unused.
+func (s *Store) UsedBefore(boundary int64) (int64, error) { return s.log.UsedBefore(boundary) }
+
 // NextMessage returns the first message from a physical offset on, which is a segment boundary or was the log's end.
 func (s *Store) NextMessage(phyOffset int64) (next Stamp, found bool, err error) {
 	low, _ := s.LogRange()

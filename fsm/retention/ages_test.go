@@ -32,6 +32,8 @@ type node struct {
 	limits     Limits
 	clockError atomic.Int64
 	stop       func()
+
+	usedPercent atomic.Int64 // of the disk, by other programs
 }
 
 func newNode(t *testing.T, level command.Level, byTopic bool) *node {
@@ -39,6 +41,7 @@ func newNode(t *testing.T, level command.Level, byTopic bool) *node {
 	settings.SegmentSize = segment
 	n := &node{t: t, stop: func() {}}
 	n.limits = Limits{FileReservedTime: kept, MaxUsedRatio: 75, CleanForciblyRatio: 85, RefuseRatio: 90}
+	n.limits.CleanForcibly = true
 	n.Raft = messagingtest.Open(t, settings, store.Config{
 		SegmentSize:     segment,
 		FS:              faultfile.New(),
@@ -47,7 +50,10 @@ func newNode(t *testing.T, level command.Level, byTopic bool) *node {
 		HotBytes:        segment / 4,
 		ScrubRate:       -1,
 		PointInterval:   time.Second,
-		Disk:            func(string) store.Disk { return store.Disk{Total: 1 << 40, Free: 1 << 40, Usable: 1 << 40} },
+		Disk: func(string) store.Disk {
+			free := (100 - n.usedPercent.Load()) << 30
+			return store.Disk{Total: 100 << 30, Free: free, Usable: free}
+		},
 	})
 	n.svc = n.Service()
 	n.Lead(1)
@@ -90,6 +96,7 @@ func (n *node) restart() {
 		Unread:   counter.Unread,
 		Topics:   topics,
 		CaughtUp: always,
+		Describe: func(*Outlook) string { return "" },
 		Interval: time.Second,
 		Now:      n.Now,
 	})

@@ -48,7 +48,7 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	if l.expiresWhole(end, horizon) {
 		expiredTo, newestBefore = end, s.StoreTimeUpTo
 	}
-	to := max(expiredTo, boundary(min(forced, sealed)))
+	to := max(expiredTo, forcedTo(s, forced))
 	if p.Bytes, p.LogBytes = to-low, end-low; p.Bytes == 0 || err != nil {
 		return p, err
 	}

@@ -62,3 +62,35 @@ func TestTheLastSegmentGoesOnlyFromItsFeatureLevelOn(t *testing.T) {
 		n.hasAfter(3*time.Second, 0)
 	})
 }
+
+func TestAnotherProgramsFilesDoNotEmptyAQuietLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, command.Newest, false)
+		n.usedPercent.Store(88)
+		for sent := range int64(kept/time.Second) - 2 {
+			n.send()
+			n.hasAfter(time.Second, sent+1)
+		}
+		if _, end := n.Store.LogRange(); end < 3*segment {
+			t.Fatalf("the log ends at %d, so its segments were not closed by age", end)
+		}
+		if p, err := n.loop.Preview(n.limits); err != nil || p.Bytes != 0 {
+			t.Errorf("the preview is %+v, %v", p, err)
+		}
+		n.hasAfter(2*kept, 0)
+	})
+}
+
+func TestForcedDeletionSparesOneSegmentOfMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, command.Newest, false)
+		for end := int64(0); end <= 3*segment; _, end = n.Store.LogRange() {
+			n.send()
+		}
+		n.usedPercent.Store(88)
+		time.Sleep(kept / 2)
+		if low, _ := n.Store.LogRange(); low != 2*segment {
+			t.Errorf("the log begins at %d, want the start of the newest full segment", low)
+		}
+	})
+}

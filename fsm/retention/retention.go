@@ -6,7 +6,7 @@
 // The rules are those of RocketMQ's CleanCommitLogService: whole segments, oldest first, never the
 // last; older than FileReservedTime, during the hours of DeleteWhen, or when the disk is fuller
 // than MaxUsedRatio, or when an operator asks; and without regard to age when the disk is fuller
-// than CleanForciblyRatio. Six differences, on purpose:
+// than CleanForciblyRatio. Seven differences, on purpose:
 //
 //   - Age is the store time of a segment's newest record, not the modification time of its file: that one is different
 //     on every node and is lost with a copy.
@@ -16,6 +16,7 @@
 //     only when the disk has been too full for half a minute (F27), and not while Spare reports
 //     that a node with free space could lead.
 //   - It removes only as many segments as the disk is too full by, not always ten.
+//   - It spares the newest messages, as many as fill one segment. The last segment alone may be almost empty.
 //   - It removes no more while segments of the previous round are still on disk.
 //
 // Followers have an influence only when so many are full that messages are refused. Expired segments then go at once.
@@ -53,6 +54,8 @@ type Store interface {
 	SegmentSize() int64
 	// NewestBefore is the store time of the newest record below a segment boundary, ms.
 	NewestBefore(boundary int64) (millis int64, err error)
+	// UsedBefore is the size of the segment before a boundary, without the unused rest after an early closing.
+	UsedBefore(boundary int64) (int64, error)
 	Space() store.Space
 	MissingReserve() int64
 	MinFreeBytes() int64
@@ -178,6 +181,7 @@ func (l *Loop) Run(ctx context.Context) {
 		defer wg.Wait()
 		wg.Go(func() { l.cfg.Topics.Run(ctx, l.cfg.Interval) })
 	}
+	l.over, l.waited = 0, 0 // The rounds of an earlier leadership say nothing about the disk now.
 	tick := time.NewTicker(l.cfg.Interval)
 	defer tick.Stop()
 	for {
@@ -199,7 +203,7 @@ func (l *Loop) round(ctx context.Context) {
 	}
 	l.closeSlowSegment(ctx)
 	low, _ := l.cfg.Store.LogRange()
-	expiredTo, to := l.reach(trigger.segments)
+	expiredTo, to := l.reach(forcedTo(l.cfg.Store, trigger.segments))
 	if to > low && l.cfg.Keep != nil {
 		to = l.keep(ctx, to)
 	}
@@ -353,8 +357,29 @@ func disks(s Store) []store.Disk {
 // lastSegment is where the segment begins that is being written.
 func lastSegment(end, size int64) int64 { return (max(end, 1) - 1) / size * size }
 
+// sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together
+// hold one segment's worth of messages. A segment whose size cannot be read counts as empty (Facts-Only).
+func sparedFrom(s Store) int64 {
+	size := s.SegmentSize()
+	low, end := s.LogRange()
+	from := lastSegment(end, size)
+	for spared := end - from; spared < size && from > low; from -= size {
+		if used, err := s.UsedBefore(from); err == nil {
+			spared += used
+		}
+	}
+	return max(from, low)
+}
+
+// forcedTo returns how far the log is deleted whatever its age, if the disk is too full by some segments.
+func forcedTo(s Store, segments int64) int64 {
+	size := s.SegmentSize()
+	low, _ := s.LogRange()
+	return min((low/size+segments)*size, sparedFrom(s))
+}
+
 // reach returns the segment boundary up to which a round may trim, and the one up to which segments have expired. The
-// first forced segments go whatever their age. The last segment stays, and so does one whose messages are not in their
+// segments below forced go whatever their age. The last segment stays, and so does one whose messages are not in their
 // queues yet: they could not be counted, and the store would keep its file.
 func (l *Loop) reach(forced int64) (expiredTo, to int64) {
 	size := l.cfg.Store.SegmentSize()
@@ -373,7 +398,7 @@ func (l *Loop) reach(forced int64) (expiredTo, to int64) {
 			break
 		}
 		expired := horizon.covers(store.Stamp{PhyOffset: boundary - 1, Millis: millis})
-		if !expired && n >= forced {
+		if !expired && boundary > forced {
 			break
 		}
 		if expired && expiredTo == to {

@@ -37,6 +37,8 @@ func (f *fakeStore) LogRange() (int64, int64) {
 	return f.low, int64(len(f.ages))*segment - 100
 }
 
+func (f *fakeStore) UsedBefore(int64) (int64, error) { return segment, nil }
+
 func (f *fakeStore) SegmentSize() int64 { return segment }
 
 func (f *fakeStore) NewestBefore(boundary int64) (int64, error) {
@@ -162,8 +164,8 @@ func TestRounds(t *testing.T) {
 			space:   used(88),
 			want:    1,
 		},
-		"95 %, at most ten":    {now: noon, ages: hours(repeat(1, 30)...), space: used(99), want: 10},
-		"95 %, the last stays": {now: noon, ages: hours(1, 1), space: used(95), want: 1},
+		"95 %, at most ten":      {now: noon, ages: hours(repeat(1, 30)...), space: used(99), want: 10},
+		"95 %, a full one stays": {now: noon, ages: hours(1, 1, 1), space: used(95), want: 1},
 		"88 %, the round before is not done": {
 			now:      noon,
 			cleaning: true,

@@ -244,7 +244,7 @@ func (w *Watch) atRisk(now time.Time) []command.Loss {
 	size := w.cfg.Store.SegmentSize()
 	low, end := w.cfg.Store.LogRange()
 	half := ((low+end)/2/size + 1) * size
-	losses, _ := w.cfg.Unread(low, low, max(low, min(half, lastSegment(end, size)))) // It counts what it can read.
+	losses, _ := w.cfg.Unread(low, low, min(half, sparedFrom(w.cfg.Store))) // It counts what it can read.
 	return losses
 }
 
