@@ -265,7 +265,7 @@ func (co *ConsumerOffsets) newQueueOffset(topic string, queueID int32, beginsAtT
 	var res store.GetResult
 	defer res.Release()
 	co.s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: span.First, MaxMsgs: 1}, &res)
-	return span.First, len(res.Buffers) > 0 && co.s.store.Hot(record.View(res.Buffers[0]).PhyOffset())
+	return span.First, len(res.Buffers) == 0 || co.s.store.Hot(record.View(res.Buffers[0]).PhyOffset())
 }
 
 // AtTime returns the offset of the first message that was stored at or after a time, or the queue's end if all are

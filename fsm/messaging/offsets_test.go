@@ -44,3 +44,17 @@ func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
 		}
 	}
 }
+
+func TestANewGroupBeginsAtAFirstMessageThatIsNotDispatched(t *testing.T) {
+	n := popNode(t)
+	held, release := n.raft.HoldDispatch()
+	defer release()
+	other := message("T", "", "other")
+	other.Message.QueueID = 1
+	is(t, n.send(other), nil)
+	<-held
+	is(t, n.send(message("T", "", "first")), nil)
+	if offset, ok, err := n.Offsets.Start("new", "T", 0, messaging.FromLast); offset != 0 || !ok || err != nil {
+		t.Errorf("the consumer group begins at %d, %t, error %v", offset, ok, err)
+	}
+}

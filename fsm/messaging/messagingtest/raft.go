@@ -355,6 +355,18 @@ func (r *Raft) AwaitDispatch() {
 	<-dispatched
 }
 
+// HoldDispatch stops dispatch after the next message that is stored, until release is called. Later messages are
+// acknowledged, but are not in their consume queues. held is closed when dispatch has stopped.
+func (r *Raft) HoldDispatch() (held <-chan struct{}, release func()) {
+	_, end := r.Store.LogRange()
+	stopped, released := make(chan struct{}), make(chan struct{})
+	r.Store.WaitDispatched(end+1, func() {
+		close(stopped)
+		<-released
+	})
+	return stopped, sync.OnceFunc(func() { close(released) })
+}
+
 // KeepEntries makes the node remember the entries that it applies from now on.
 func (r *Raft) KeepEntries() {
 	r.mu.Lock()
