@@ -40,6 +40,9 @@ type Config struct {
 	Keep     time.Duration // 0 for the time that the target remembers
 	Uploads  int           // see Transfer
 	Remedy   string        // see Transfer
+	// Compared is called after each round that has compared the target with the cluster's history. It gets the name of
+	// a restore point that is not in that history, or "". It may be nil.
+	Compared func(ctx context.Context, foreignPoint string) error
 	// Commit changes the replicated tables.
 	Commit func(context.Context, ...command.Change) error
 	// ClockError is how far the clock of another leader may have differed. Points are kept so much longer.
@@ -127,6 +130,7 @@ func (c *Continuous) Run(ctx context.Context) {
 		began := time.Now()
 		l.renewClaim(ctx)
 		err := l.addPoint(ctx)
+		l.reportHistory(ctx, err)
 		// One slow head may be a busy machine, two are large tables.
 		interval := max(c.cfg.Interval, headShare*min(formerHead, t.headTime))
 		formerHead = t.headTime

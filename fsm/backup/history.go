@@ -23,7 +23,7 @@ func (t *Transfer) checkHistory(ctx context.Context, points []Point) error {
 	}
 	if former != nil {
 		if err := t.checkPast(ctx, former); err != nil {
-			return err
+			return withForeignPoint(err, former.Point)
 		}
 		t.untrusted = time.Duration(former.UntrustedMillis) * time.Millisecond
 	}

@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"context"
 	"time"
 
 	"raftmq/fsm/rollback"
@@ -18,11 +19,11 @@ func (s *Service) newRollbackGuard() *rollback.Guard {
 			span := s.Span(topic, queueID)
 			return span.First, span.End
 		},
-		Current: func() bool { return s.raft.Certain() && s.committed() <= s.published() },
-		CatchUp: s.catchUp,
-		Commit:  s.Commit,
-		Now:     s.Now,
-		Logger:  s.Logger,
+		AwaitCommits: s.awaitCommits,
+		CatchUp:      s.catchUp,
+		Commit:       s.Commit,
+		Now:          s.Now,
+		Logger:       s.Logger,
 	})
 }
 
@@ -39,4 +40,38 @@ func (s *Service) catchUp() bool {
 		time.Sleep(catchUpPause)
 	}
 	return true
+}
+
+// awaitCommits implements rollback.Config.AwaitCommits.
+func (s *Service) awaitCommits(ctx context.Context) error {
+	pending := s.Offsets.gatherer.pendingQueues()
+	results := make(chan error, len(pending))
+	for _, q := range pending {
+		if !s.Offsets.AfterCommits(q.group, q.topic, q.queueID, func(err error) { results <- err }) {
+			results <- nil
+		}
+	}
+	for range pending {
+		select {
+		case err := <-results:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// pendingQueues returns the queues that have an offset which is gathered and not yet applied.
+func (g *offsetGatherer) pendingQueues() (pending []offsetKey) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for key, o := range g.queues {
+		if o.pending() {
+			pending = append(pending, key)
+		}
+	}
+	return pending
 }

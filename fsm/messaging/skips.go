@@ -23,7 +23,6 @@ func (co *ConsumerOffsets) MoveGroup(ctx context.Context, group string, offsets 
 	for i, o := range commit.Offsets {
 		committed, _ := co.s.tables.ConsumerOffset(group, o.Topic, o.QueueID)
 		from[i] = co.s.Backlog(group, o.Topic, o.QueueID, committed, false).Oldest
-		co.s.Rollback.Gave(group, o.Topic, o.QueueID, o.Offset)
 	}
 	if err := move(); err != nil || co.s.tables.Level() < command.LevelSkips {
 		return err

@@ -19,14 +19,19 @@ import (
 const (
 	rollbackKey  = "rollback position"
 	returnPrefix = "rollback return "
+	uncheckedKey = "rollback unchecked start"
+	proofKey     = "rollback proof"
+	doubtedKey   = "rollback doubted from"
 )
 
 // RollbackPending is the position of a rollback until the first leader has recorded where the log ends.
 const RollbackPending = math.MaxInt64
 
 // Rollback returns the physical offset from which on the log may differ from what clients have seen before.
-func (t *catalog) Rollback() (position int64, ok bool) {
-	text, ok := t.own.get(RemovedNamespace, rollbackKey)
+func (t *catalog) Rollback() (position int64, ok bool) { return t.position(rollbackKey) }
+
+func (t *catalog) position(key string) (position int64, ok bool) {
+	text, ok := t.own.get(RemovedNamespace, key)
 	if !ok {
 		return 0, false
 	}
@@ -34,14 +39,51 @@ func (t *catalog) Rollback() (position int64, ok bool) {
 	return position, err == nil
 }
 
-// RollbackAt returns the change that records a rollback.
-func RollbackAt(position int64) command.KVPut {
-	return command.KVPut{Namespace: RemovedNamespace, Key: rollbackKey, Value: strconv.FormatInt(position, 10)}
+func putPosition(key string, position int64) command.KVPut {
+	return command.KVPut{Namespace: RemovedNamespace, Key: key, Value: strconv.FormatInt(position, 10)}
 }
 
-// ForgetRollback returns the change that undoes RollbackAt.
-func ForgetRollback() command.KVDelete {
-	return command.KVDelete{Namespace: RemovedNamespace, Key: rollbackKey}
+// RollbackAt returns the change that records a rollback.
+func RollbackAt(position int64) command.KVPut { return putPosition(rollbackKey, position) }
+
+// ForgetRollback returns the changes that undo RollbackAt.
+func (t *catalog) ForgetRollback() []command.Change {
+	return t.own.change(RemovedNamespace, rollbackKey, "")
+}
+
+// UncheckedStart returns where the log ended at the earliest start since a leader last compared the broker group's
+// history with its backup.
+func (t *catalog) UncheckedStart() (position int64, ok bool) { return t.position(uncheckedKey) }
+
+// UncheckedStartAt returns the change that sets UncheckedStart.
+func UncheckedStartAt(position int64) command.KVPut { return putPosition(uncheckedKey, position) }
+
+// ForgetUncheckedStart returns the changes that undo UncheckedStartAt.
+func (t *catalog) ForgetUncheckedStart() []command.Change {
+	return t.own.change(RemovedNamespace, uncheckedKey, "")
+}
+
+// RollbackProof returns the name of the last restore point that has proved a rollback, or "". It outlasts the mark.
+func (t *catalog) RollbackProof() string {
+	point, _ := t.own.get(RemovedNamespace, proofKey)
+	return point
+}
+
+// RollbackProvedBy returns the change that sets RollbackProof.
+func RollbackProvedBy(point string) command.KVPut {
+	return command.KVPut{Namespace: RemovedNamespace, Key: proofKey, Value: point}
+}
+
+// DoubtedOffsets returns the physical offset behind which even stored consumer offsets may be stale, because they were
+// committed before the rollback was known.
+func (t *catalog) DoubtedOffsets() (position int64, ok bool) { return t.position(doubtedKey) }
+
+// DoubtOffsetsFrom returns the change that sets DoubtedOffsets.
+func DoubtOffsetsFrom(position int64) command.KVPut { return putPosition(doubtedKey, position) }
+
+// TrustOffsets returns the changes that undo DoubtOffsetsFrom.
+func (t *catalog) TrustOffsets() []command.Change {
+	return t.own.change(RemovedNamespace, doubtedKey, "")
 }
 
 // QueueReader is whoever has one offset in a queue: a consumer group, or one host of a broadcasting consumer group.

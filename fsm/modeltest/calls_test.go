@@ -136,9 +136,7 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 	group := c.group
 	b.svc.Rollback.AskedForStored(b.consumerIn(c, q))
 	offset, ok := b.node.Tables.ConsumerOffset(group, q.topic, q.id)
-	if ok {
-		b.svc.Rollback.Gave(group, q.topic, q.id, offset)
-	} else {
+	if !ok {
 		from, err := messaging.FromLast, error(nil)
 		if fromFirst {
 			from = messaging.FromOther
@@ -171,13 +169,6 @@ func (b *brokerGroup) consumerIn(c *consumer, q queue) rollback.Consumer {
 		Sender:     rollback.Push,
 		Heartbeats: b.members,
 		ConnID:     c.conn.ID(),
-	}
-}
-
-// investigate looks for the source of a consumer's offset. No other node has served pulls.
-func (b *brokerGroup) investigate(c rollback.Consumer, offset int64) {
-	if b.svc.Rollback.Unexplained(c, offset) {
-		b.svc.Rollback.Investigate(c, offset, nil)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
+	"raftmq/fsm/rollback"
 	checks "raftmq/fsm/transaction"
 	"raftmq/membership/clients"
 
@@ -262,7 +263,7 @@ func (b *brokerGroup) restore(base *backup, marked bool) {
 	if marked {
 		b.check(b.apply(ctx, metadata.RollbackAt(metadata.RollbackPending)))
 	}
-	b.check(b.svc.Rollback.Prepare(ctx, true, b.apply))
+	b.check(b.svc.Rollback.Prepare(ctx, rollback.Leader{First: true, BacksUp: true}, b.apply))
 	b.lead()
 }
 

@@ -357,7 +357,6 @@ func (w *world) pull(c *consumer, q queue, n int) {
 		}
 		from.servedBy = b.svc
 		got, err = b.pull(c.group, q, from.next, filter, n)
-		b.svc.Rollback.Served(b.consumerIn(c, q), from.next, got.next)
 		return err
 	})
 	from.next = got.next
@@ -382,11 +381,11 @@ func (w *world) moveBackIfStale(c *consumer, q queue) error {
 	from, guard := c.queues[q], w.cluster[q.on].svc.Rollback
 	commit, _ := from.committable()
 	sender := w.cluster[q.on].consumerIn(c, q)
-	w.cluster[q.on].investigate(sender, from.next)
 	resume, stale := guard.Pull(sender, from.next, commit)
 	if !stale {
 		return nil
 	}
+	w.requireRollback(c, q)
 	w.note("moved back", c.group, q, "from", from.next, "to", resume)
 	c.cache = slices.DeleteFunc(c.cache, func(r *received) bool { return r.from == from })
 	from.next, from.pending = resume, nil
@@ -416,9 +415,8 @@ func (w *world) commitIn(c *consumer, on int) {
 		offset, n := from.committable()
 		svc := w.cluster[on].svc
 		sender := w.cluster[on].consumerIn(c, q)
-		svc.Rollback.Detect(sender, offset)
-		w.cluster[on].investigate(sender, offset)
 		if resume, stale := svc.Rollback.Commit(sender, offset); stale && from.servedBy != svc {
+			w.requireRollback(c, q)
 			w.note("stale commit", c.group, q, offset)
 			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {
 				offsets[q] = resume // The node keeps the place of the consumer group.

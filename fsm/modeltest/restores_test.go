@@ -1,6 +1,7 @@
 package modeltest
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -87,14 +88,55 @@ func (w *world) rollBack(s step) {
 	if marked {
 		return
 	}
-	// The producers may overtake the consumers. Only the first leader looks for an earlier copy, so the consumers
-	// return before the next step.
+	// The producers may overtake the consumers. The consumers return before the leader has read the backup.
 	if s[1] == "overtaken" {
 		w.sendPlain(step{"send", s[2], s[3], "x"})
 		w.sendPlain(step{"send", s[2], s[3], "x"})
 	}
 	for _, g := range groups {
 		w.fetchOnly(step{"fetch", g, "oldest", "1"})
+		for _, c := range w.members[g] {
+			w.commit(c)
+		}
+	}
+	w.proveRollback()
+}
+
+// proveRollback lets each leader find a restore point of the lost history, and waits until it has lowered the stored
+// offsets. The messages that were stored since the start may then come again.
+func (w *world) proveRollback() {
+	for on, b := range w.cluster {
+		point := fmt.Sprint("before term ", b.term)
+		w.must(on, func(b *brokerGroup) error { return b.svc.Rollback.HistoryChecked(ctx, point) })
+	}
+	for _, c := range slices.Concat(slices.Collect(maps.Values(w.members))...) {
+		for _, from := range c.queues {
+			from.servedBy = nil // Its next pull is judged again.
+		}
+	}
+	doubts := func(b *brokerGroup) bool {
+		_, doubted := b.node.Tables.DoubtedOffsets()
+		return doubted
+	}
+	for slices.ContainsFunc(w.cluster, doubts) {
+		w.pass(promptly)
+	}
+	for on, b := range w.cluster {
+		for _, o := range b.node.Tables.AppendOffsets(nil) {
+			if slices.Contains(groups, o.Group) {
+				w.repeatNewMessages(o.Group, queue{on, o.Topic, o.QueueID})
+			}
+		}
+	}
+}
+
+// repeatNewMessages notes that a consumer group may again get what a queue has stored since the rollback.
+func (w *world) repeatNewMessages(group string, q queue) {
+	for _, m := range w.cluster[q.on].scan(q, 0) {
+		if m.PhyOffset >= w.cluster[q.on].restoredTo {
+			w.takeOver(group, []id{w.identify(&m)})
+			w.loseOrder(group, q.topic)
+		}
 	}
 }
 

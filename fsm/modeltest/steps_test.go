@@ -100,6 +100,7 @@ var kindsOfOne = []kind{
 	{"own-limit", 1, false, []values{groups, oneOf("16 1 0")}, (*world).setOwnLimit},
 	{"stop", 2, false, []values{groups, members, oneOf("vanish close")}, (*world).stop},
 	{"visit", 3, false, []values{groups, topics, tags, oneOf("unregisters vanishes stays")}, (*world).visit},
+	{"wrong-offset", 1, false, []values{topics, oneOf("pull commit"), oneOf("1 77 -1")}, (*world).nameWrongOffset},
 
 	// Operators.
 	{"topic", 1, true, []values{topics, oneOf("normal fifo window priority"), oneOf("1 2 3")}, (*world).createTopic},

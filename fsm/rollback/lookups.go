@@ -113,11 +113,9 @@ func (g *Guard) AskedForStored(c Consumer) {
 	})
 }
 
-// ToldFirst notes that a client is told the first offset of a queue. Here and in ToldEnd and Told, conn is nil if the
-// client is connected to another node.
+// ToldFirst notes that a client is told the first offset of a queue.
 func (g *Guard) ToldFirst(conn <-chan struct{}, topic string, queueID int32) {
 	q := queue{topic, queueID}
-	g.noteTold(q, func(t *told) { t.first = true })
 	g.noteLookup(conn, q, func(l *lookups) { l.askedForFirst = true })
 }
 
@@ -125,11 +123,6 @@ func (g *Guard) ToldFirst(conn <-chan struct{}, topic string, queueID int32) {
 func (g *Guard) ToldEnd(conn <-chan struct{}, topic string, queueID int32, end int64) {
 	q := queue{topic, queueID}
 	g.Told(conn, topic, queueID, end)
-	g.noteTold(q, func(t *told) {
-		if t.first {
-			t.seekLimit = max(t.seekLimit, end)
-		}
-	})
 	g.noteLookup(conn, q, func(l *lookups) {
 		l.seeks = l.seeks || l.askedForFirst
 		l.askedForFirst = false
@@ -140,7 +133,6 @@ func (g *Guard) ToldEnd(conn <-chan struct{}, topic string, queueID int32, end i
 // that has no offset in the queue.
 func (g *Guard) Told(conn <-chan struct{}, topic string, queueID int32, offset int64) {
 	q := queue{topic, queueID}
-	g.noteTold(q, func(t *told) { t.add(offset) })
 	g.noteLookup(conn, q, func(l *lookups) {
 		if len(l.offsets) == maxLookups {
 			l.offsets = slices.Delete(l.offsets, 0, 1)
@@ -150,7 +142,7 @@ func (g *Guard) Told(conn <-chan struct{}, topic string, queueID int32, offset i
 }
 
 func (g *Guard) noteLookup(conn <-chan struct{}, q queue, note func(*lookups)) {
-	if _, ok := g.Position(); !ok || conn == nil {
+	if !g.Active() {
 		return
 	}
 	first, end := g.cfg.Span(q.topic, q.id)

@@ -73,10 +73,30 @@ type connection struct {
 	lookups map[queue]*lookups
 }
 
+// progressOf returns nil for a consumer that was never judged. conn may be nil.
+func (conn *connection) progressOf(c Consumer) *progress {
+	if conn == nil {
+		return nil
+	}
+	return conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
+}
+
+// begin returns the progress of a consumer, which it creates at the first call.
+func (conn *connection) begin(c Consumer, now time.Time) *progress {
+	p := conn.progressOf(c)
+	if p == nil {
+		p = &progress{}
+		conn.queues[groupQueue{string(c.Group), c.queue()}] = p
+		conn.join(c, now)
+	}
+	return p
+}
+
 // progress is what a connection has shown for one consumer group in one queue.
 type progress struct {
 	valid        bool  // it has pulled at a valid offset, so its later offsets follow from this log
 	broadcasting bool  // its return was noted for its host too
+	suspected    int64 // the offset with which it has raised a suspicion, or 0
 	stalePull    int64 // the offset from which it was moved back, or 0
 	staleCommit  int64 // the stale offset that it may commit until it has consumed something, or 0
 	lastPull     int64 // the offset of its latest valid pull
@@ -101,6 +121,7 @@ func (p *progress) followsFromPulls(offset int64, now time.Time) bool {
 
 // connectionLocked keeps nothing for a connection that has ended, since Closed may have run already.
 func (g *Guard) connectionLocked(id <-chan struct{}) *connection {
+	g.followProofLocked()
 	conn := g.conns[id]
 	if conn != nil {
 		return conn
@@ -124,34 +145,24 @@ func (g *Guard) Closed(conn <-chan struct{}) {
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
 func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {
-	if c.Sender == PlainPull {
-		g.acceptAll(c)
-	}
-	if commit <= offset {
-		g.Detect(c, commit)
-	}
-	position, ok := g.Position()
-	if !ok {
-		position, ok = g.suspect(c, offset)
-	}
-	if !ok || c.isBuiltin() {
+	if !g.Active() || c.isBuiltin() {
 		return 0, false
 	}
-	beyond := g.beyondEnd(c, max(offset, commit))
+	highest := max(offset, commit)
+	beyond := g.beyondEnd(c, highest)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	conn := g.connectionLocked(c.Conn)
-	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
-	if p == nil {
-		p = &progress{}
-		conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}] = p
-		conn.join(c, g.cfg.Now())
+	position, judged := g.positionLocked(c, highest, beyond)
+	if !judged {
+		return 0, false
 	}
+	conn := g.connectionLocked(c.Conn)
+	p := conn.begin(c, g.cfg.Now())
 	switch {
-	case p.revoked != nil && max(offset, commit) > p.revoked.resume:
+	case p.revoked != nil && highest > p.revoked.resume:
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
-		resume, stale = g.judge(c, conn, position, max(offset, commit), beyond)
+		resume, stale = g.judge(c, conn, position, highest, beyond)
 	}
 	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
@@ -159,7 +170,7 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 	}
 	if stale {
 		if p.stalePull == 0 {
-			g.cfg.Logger.Info("a consumer has an offset from before the restore, and is moved back", "client", c.Host,
+			g.cfg.Logger.Info("a consumer may have an offset of lost messages, and is moved back", "client", c.Host,
 				"consumer-group", string(c.Group), "topic", string(c.Topic), "queue", c.QueueID, "from", offset,
 				"to", resume)
 		}
@@ -198,15 +209,18 @@ func (g *Guard) inheritBuffer(c Consumer, p *progress) {
 // Commit checks an offset that is committed without a pull. If it is stale, Commit returns where the consumer group
 // must continue.
 func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
-	position, ok := g.Position()
-	if !ok {
+	if !g.Active() {
 		return 0, false
 	}
 	beyond := g.beyondEnd(c, offset)
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	position, judged := g.positionLocked(c, offset, beyond)
+	if !judged {
+		return 0, false
+	}
 	conn := g.connectionLocked(c.Conn)
-	p := conn.queues[groupQueue{string(c.Group), queue{string(c.Topic), c.QueueID}}]
+	p := conn.progressOf(c)
 	if p != nil && p.followsFromPulls(offset, g.cfg.Now()) && !beyond {
 		p.staleCommit = 0
 		p.doubted = 0
@@ -225,12 +239,9 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyond bool) (resume int64, stale bool) {
 	topic := string(c.Topic)
 	first, end := g.cfg.Span(topic, c.QueueID)
-	reused, err := g.cfg.Log.OffsetAtPosition(topic, c.QueueID, position)
-	if err != nil || reused < first { // After an error, a redelivery is better than a loss.
-		reused = first
-	}
+	reused := g.firstReused(topic, c.QueueID, position)
 	resume = reused
-	committed, ok := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	committed, ok := g.trustedOffset(string(c.Group), topic, c.QueueID)
 	if ok && !c.Broadcasting && committed <= end {
 		resume = max(committed, first)
 	}
@@ -239,20 +250,33 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyo
 		return 0, false
 	case beyond:
 		return resume, true
-	case g.Doubts(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
+	case g.mayBeStale(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
 		return 0, false
 	}
-	return resume, g.Doubts(c, offset)
+	return resume, g.mayBeStale(c, offset)
+}
+
+// firstReused returns the first readable offset of a queue whose message was stored behind a position.
+func (g *Guard) firstReused(topic string, queueID int32, position int64) int64 {
+	first, _ := g.cfg.Span(topic, queueID)
+	reused, err := g.cfg.Log.OffsetAtPosition(topic, queueID, position)
+	if err != nil { // A redelivery is better than a loss.
+		return first
+	}
+	return max(reused, first)
 }
 
 // Doubts reports whether an offset could be stale if the consumer named it on a new connection.
 func (g *Guard) Doubts(c Consumer, offset int64) bool {
-	if _, ok := g.Position(); !ok {
-		return false
-	}
+	_, marked := g.Position()
+	return marked && g.mayBeStale(c, offset)
+}
+
+// mayBeStale is false for an offset that a reader has reached since its return.
+func (g *Guard) mayBeStale(c Consumer, offset int64) bool {
 	readers := c.readers()
 	r, returned := g.cfg.Tables.ReturnOf(readers[len(readers)-1])
-	if !returned || g.detected.Load() != nil {
+	if !returned {
 		return true
 	}
 	return offset <= r.StaleOffset || g.cfg.Now().Sub(time.UnixMilli(r.Millis)) < ReturnTime

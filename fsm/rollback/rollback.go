@@ -37,76 +37,103 @@ type Config struct {
 	Log    Log
 	// Span returns a queue's first readable offset and its end.
 	Span func(topic string, queueID int32) (first, end int64)
-	// Current reports whether this node is certain to lead, and has applied all that is committed.
-	Current func() bool
 	// CatchUp waits for a short time until this node has applied what is committed at the call. It reports whether this
 	// node has done so and is certain to lead.
 	CatchUp func() bool
-	Commit  command.Commit
-	Now     func() time.Time
-	Logger  hclog.Logger
+	// AwaitCommits waits until the consumer offsets that this leader has accepted so far are applied.
+	AwaitCommits func(context.Context) error
+	Commit       command.Commit
+	Now          func() time.Time
+	Logger       hclog.Logger
 }
 
 // Guard checks the offsets that consumers name. Its methods may be called from any goroutine.
 type Guard struct {
 	cfg Config
 
-	start    atomic.Pointer[start]   // nil unless a rollback of the data folders can still be detected
-	detected atomic.Pointer[start]   // a rollback that is not in the tables yet
-	journal  atomic.Pointer[journal] // nil when it has ended
-	passed   *start                  // when retention was first seen beyond a position; only Run uses it
+	start atomic.Pointer[moment] // nil unless this node is the first leader, and the start was within ReturnTime
 
-	mu      sync.Mutex
-	conns   map[<-chan struct{}]*connection // guarded by mu
-	returns map[metadata.QueueReader]int64  // guarded by mu: the stale offsets of returns that are not recorded yet
+	turn   chan struct{} // is full during a change of the tables
+	passed *moment       // guarded by turn: when retention was first seen beyond a position
+
+	mu         sync.Mutex // guards what follows
+	conns      map[<-chan struct{}]*connection
+	returns    map[metadata.QueueReader]int64 // the stale offsets of returns that are not recorded yet
+	proof      string                         // the Tables.RollbackProof under which conns were judged
+	suspicions []Suspicion
 }
 
-// start is where the log ended when a broker group began to serve after all its nodes were stopped.
-type start struct {
-	logEnd   int64
-	position int64 // logEnd, or the position of a rollback that was on record then
+// moment is a physical offset with a time.
+type moment struct {
+	position int64
 	at       time.Time
 }
 
 // New returns a Guard.
 func New(cfg Config) *Guard {
-	g := &Guard{cfg: cfg, conns: map[<-chan struct{}]*connection{}, returns: map[metadata.QueueReader]int64{}}
-	_, end := cfg.Log.LogRange()
-	g.journal.Store(&journal{logEnd: end, reads: map[groupQueue]*[]Read{}, told: map[queue]*told{}})
-	return g
-}
-
-// Position returns the physical offset of the rollback, or false if there is none.
-func (g *Guard) Position() (int64, bool) {
-	if detected := g.detected.Load(); detected != nil {
-		return detected.position, true
+	return &Guard{
+		cfg:     cfg,
+		turn:    make(chan struct{}, 1),
+		conns:   map[<-chan struct{}]*connection{},
+		returns: map[metadata.QueueReader]int64{},
 	}
-	return g.cfg.Tables.Rollback()
 }
 
-// Prepare runs on a new leader before it accepts writes. It records the position of a restore or a recovery. first says
-// that this node has not served under any leader since its start, and that the broker group is not new.
-func (g *Guard) Prepare(ctx context.Context, first bool, commit command.Commit) error {
+// Position returns the physical offset at which the broker group is marked as rolled back, or false without a mark.
+func (g *Guard) Position() (int64, bool) { return g.cfg.Tables.Rollback() }
+
+// Active reports whether any offset can count as stale now.
+func (g *Guard) Active() bool {
+	_, marked := g.Position()
+	return marked || g.start.Load() != nil
+}
+
+// Leader describes a node that begins to lead.
+type Leader struct {
+	// First says that the node has not served under any leader since its start, and that the broker group is not new.
+	First bool
+	// BacksUp says that the node has a continuous backup, which will call HistoryChecked.
+	BacksUp bool
+}
+
+// Prepare runs on a new leader before it accepts writes. It records where the log ends after a restore, a recovery or a
+// start.
+func (g *Guard) Prepare(ctx context.Context, leader Leader, commit command.Commit) error {
+	tables := g.cfg.Tables
 	_, end := g.cfg.Log.LogRange()
-	position, known := g.cfg.Tables.Rollback()
-	if position == metadata.RollbackPending {
-		return g.replace(ctx, metadata.RollbackAt(end), commit)
+	if position, _ := g.Position(); position == metadata.RollbackPending {
+		changes := slices.Concat(tables.ForgetReturns(), tables.ForgetUncheckedStart())
+		return commitAll(ctx, append(changes, metadata.RollbackAt(end)), commit)
 	}
-	if !first {
+	if !leader.First {
 		return nil
 	}
-	// A consumer that is ahead may come from before the known rollback or from before a new rollback. The earlier
-	// position is safe for both.
-	if !known {
-		position = end
+	g.start.Store(&moment{position: end, at: g.cfg.Now()})
+	if _, unchecked := tables.UncheckedStart(); unchecked || !leader.BacksUp {
+		return nil
 	}
-	g.start.Store(&start{logEnd: end, position: position, at: g.cfg.Now()})
-	return nil
+	return commit(ctx, metadata.UncheckedStartAt(end))
 }
 
-// replace forgets the returns after the former rollback, and then commits a change.
-func (g *Guard) replace(ctx context.Context, last command.Change, commit command.Commit) error {
-	return commitAll(ctx, append(g.cfg.Tables.ForgetReturns(), last), commit)
+// End removes the mark and the reports of suspicions, at an operator's request to the leader.
+func (g *Guard) End(ctx context.Context) error {
+	g.forgetSuspicions()
+	return g.inTurn(ctx, g.removeMark)
+}
+
+func (g *Guard) removeMark(ctx context.Context) error {
+	return commitAll(ctx, slices.Concat(g.cfg.Tables.ForgetRollback(), g.cfg.Tables.ForgetReturns()), g.cfg.Commit)
+}
+
+// inTurn runs a change of the tables when no other change is under way.
+func (g *Guard) inTurn(ctx context.Context, change func(context.Context) error) error {
+	select {
+	case g.turn <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-g.turn }()
+	return change(ctx)
 }
 
 func commitAll(ctx context.Context, changes []command.Change, commit command.Commit) error {
@@ -120,7 +147,7 @@ func commitAll(ctx context.Context, changes []command.Change, commit command.Com
 
 // Run keeps the tables up to date until ctx ends, which it does with the leadership.
 func (g *Guard) Run(ctx context.Context) {
-	defer g.detected.Store(nil)
+	defer g.forgetSuspicions()
 	defer g.start.Store(nil)
 	tick := time.NewTicker(recordEvery)
 	defer tick.Stop()
@@ -130,8 +157,8 @@ func (g *Guard) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if err := g.record(ctx); err != nil && ctx.Err() == nil {
-			g.cfg.Logger.Warn("could not record which consumers have returned after a restore, retrying", "error", err)
+		if err := g.inTurn(ctx, g.record); err != nil && ctx.Err() == nil {
+			g.cfg.Logger.Warn("could not record the state of consumers after a rollback, retrying", "error", err)
 		}
 	}
 }
@@ -140,19 +167,15 @@ func (g *Guard) record(ctx context.Context) error {
 	if began := g.start.Load(); began != nil && g.cfg.Now().Sub(began.at) > ReturnTime {
 		g.start.Store(nil)
 	}
-	if detected := g.detected.Load(); detected != nil {
-		if err := g.replace(ctx, metadata.RollbackAt(detected.position), g.cfg.Commit); err != nil {
-			return err
-		}
-		g.detected.Store(nil)
-		g.passed = nil
+	if err := g.lowerDoubtedOffsets(ctx); err != nil {
+		return err
 	}
 	position, ok := g.cfg.Tables.Rollback()
 	if !ok {
 		return nil
 	}
 	if g.outlived(position) {
-		return g.replace(ctx, metadata.ForgetRollback(), g.cfg.Commit)
+		return g.removeMark(ctx)
 	}
 	return commitAll(ctx, g.unrecordedReturns(), g.cfg.Commit)
 }
@@ -164,7 +187,7 @@ func (g *Guard) outlived(position int64) bool {
 		return false
 	}
 	if g.passed == nil || g.passed.position != position {
-		g.passed = &start{position: position, at: g.cfg.Now()}
+		g.passed = &moment{position: position, at: g.cfg.Now()}
 	}
 	return g.cfg.Now().Sub(g.passed.at) >= ReturnTime
 }
@@ -173,6 +196,7 @@ func (g *Guard) outlived(position int64) bool {
 func (g *Guard) unrecordedReturns() (all []command.Change) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.followProofLocked()
 	now := g.cfg.Now().UnixMilli()
 	for reader, stale := range g.returns {
 		changes := g.cfg.Tables.ReturnChanges(reader, metadata.Return{Millis: now, StaleOffset: stale})

@@ -2,7 +2,6 @@ package rollback
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 	"testing"
 	"time"
@@ -33,6 +32,8 @@ func (w *world) commit(_ context.Context, changes ...command.Change) error {
 		switch c := change.(type) {
 		case command.KVPut:
 			w.must(w.tables.PutKV(c))
+		case command.OffsetsCommit:
+			w.must(w.tables.CommitOffsets(c))
 		case command.KVDelete:
 			w.must(w.tables.DeleteKV(c))
 		}
@@ -50,16 +51,16 @@ func (w *world) must(err error) {
 // elect replaces the leader by a node that knows only the tables.
 func (w *world) elect(first bool) {
 	w.Guard = New(Config{
-		Tables:  w.tables,
-		Log:     w,
-		Span:    func(string, int32) (int64, int64) { return w.LogRange() },
-		Current: func() bool { return true },
-		CatchUp: func() bool { return w.cfg.Current() },
-		Commit:  w.commit,
-		Now:     func() time.Time { return w.now },
-		Logger:  hclog.NewNullLogger(),
+		Tables:       w.tables,
+		Log:          w,
+		Span:         func(string, int32) (int64, int64) { return w.LogRange() },
+		CatchUp:      func() bool { return true },
+		AwaitCommits: func(context.Context) error { return nil },
+		Commit:       w.commit,
+		Now:          func() time.Time { return w.now },
+		Logger:       hclog.NewNullLogger(),
 	})
-	w.must(w.Prepare(w.t.Context(), first, w.commit))
+	w.must(w.Prepare(w.t.Context(), Leader{First: first, BacksUp: true}, w.commit))
 }
 
 // restore makes the present end of the log the position of a rollback, and then stores 90 messages.
@@ -164,30 +165,6 @@ func TestRollbackIsForgottenWithItsMessages(t *testing.T) {
 	}
 }
 
-func TestDetectionOfAnEarlierCopy(t *testing.T) {
-	for name, c := range map[string]struct {
-		first    bool
-		after    time.Duration
-		commit   int64
-		detected bool
-	}{
-		"ahead of the queue":  {true, time.Minute, 50, true},
-		"an ordinary restart": {true, time.Minute, 10, false},
-		"only a wrong pull":   {true, time.Minute, -1, false},
-		"after a failover":    {false, time.Minute, 50, false},
-		"long after":          {true, 2 * ReturnTime, 50, false},
-	} {
-		w := newWorld(t)
-		w.elect(c.first)
-		w.pass(c.after)
-		w.Pull(connect(""), 50, c.commit)
-		w.pass(time.Second)
-		if _, detected := w.tables.Rollback(); detected != c.detected {
-			t.Errorf("%s: detected is %t", name, detected)
-		}
-	}
-}
-
 // The application of a lite pull consumer still works on the lost messages 30 to 39 after the consumer was moved back.
 func TestCommitsOfBufferedLostMessages(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -240,19 +217,6 @@ func TestASearchAllowsOnlyItsResult(t *testing.T) {
 	w.expectRead(c, 25, 25)
 }
 
-func TestAnEarlierCopyWhileARollbackIsOnRecord(t *testing.T) {
-	w := newWorld(t)
-	w.restore()
-	w.expectRead(connect("192.0.2.1"), 10, 10)
-	w.pass(2 * ReturnTime)
-
-	w.elect(true) // The copy ends at 100, and the consumers have reached 120 and 200.
-	w.end = 150
-	w.Pull(connect(""), 200, 200)
-	w.pass(time.Second)
-	w.expectRead(connect("192.0.2.1"), 120, 10)
-}
-
 func TestAnEndAllowsNoLaterOffset(t *testing.T) {
 	w, c := newWorld(t), connect("")
 	w.restore()
@@ -289,67 +253,19 @@ func TestARevokedSeekMovesNoConsumerForward(t *testing.T) {
 	w.expectRead(seeker, 3, 3)
 }
 
-// The queue ended at 10 at the start, and ends at 100 when a consumer names the offset 40.
-func TestDetectionOfAnOvertakenConsumer(t *testing.T) {
-	served := func(reads ...Read) Report { return Report{Complete: true, LogEnd: 10, Reads: reads} }
-	for name, c := range map[string]struct {
-		given    int64
-		reports  []Report
-		detected bool
-	}{
-		"no node has given it":  {0, []Report{served()}, true},
-		"the leader gave less":  {39, nil, true},
-		"the leader gave it":    {40, nil, false},
-		"two followers in turn": {0, []Report{served(Read{From: 20, To: 40}), served(Read{From: 5, To: 20})}, false},
-		"stale at a follower":   {0, []Report{served(Read{From: 5, To: 20}, Read{From: 30, To: 40})}, true},
-		"a silent follower":     {0, []Report{served(), {}}, false},
-		"a restarted follower":  {0, []Report{{Complete: true, LogEnd: 50}}, false},
-		"an emptied follower":   {0, []Report{{Complete: true}}, false},
-	} {
-		w, consumer := newWorld(t), connect("")
-		w.elect(true)
-		w.end = 100
-		w.Gave("other", "t", 0, 100)
-		w.Gave("g", "t", 0, c.given)
-		w.Investigate(consumer, 40, c.reports)
-		if _, detected := w.Position(); detected != c.detected {
-			t.Errorf("%s: detected is %t", name, detected)
-		}
-		if w.Unexplained(consumer, 40) {
-			t.Errorf("%s: the request would wait again", name)
-		}
-	}
-}
-
-func TestAQueueThatLagsProvesNothing(t *testing.T) {
-	w := newWorld(t)
-	w.elect(true)
-	w.cfg.Current = func() bool { return false }
-	w.end = 5
-	if w.Unexplained(connect(""), 8) {
-		t.Error("an offset from before the start is unexplained")
-	}
+func TestAnOperatorEndsTheMark(t *testing.T) {
+	w, moved := newWorld(t), connect("")
+	w.must(w.tables.PutKV(metadata.RollbackAt(10))) // Release 0.5 stores only this key for a suspicion.
 	w.end = 100
-	if !w.Unexplained(connect(""), 40) {
-		t.Error("a busy leader overlooks a stale offset")
-	}
-}
-
-func TestTheJournalOfAFollower(t *testing.T) {
-	w, c := newWorld(t), connect("")
-	w.elect(false)
-	w.Served(c, 5, 20)
-	if n := testing.AllocsPerRun(10, func() { w.Served(c, 20, 30) }); n != 0 {
-		t.Errorf("a pull allocates %v times", n)
-	}
-	text, err := json.Marshal(w.Report("g", "t", 0))
-	w.must(err)
-	if string(text) != `{"complete":true,"logEnd":10,"reads":[{"from":5,"to":30,"maySeek":true}]}` {
-		t.Errorf("the report is %s", text)
-	}
-	w.pass(2 * ReturnTime)
-	w.Served(c, 30, 40)
-	if w.Report("g", "t", 0).Complete {
-		t.Error("the journal has not ended")
+	w.elect(true)
+	w.must(w.HistoryChecked(t.Context(), ""))
+	w.expectRead(connect(""), 10, 10)
+	w.expectRead(moved, 40, 10)
+	w.pass(time.Second)
+	w.must(w.End(t.Context()))
+	w.expectRead(moved, 40, 40)
+	w.pass(time.Second)
+	if keys := w.tables.KVNamespace(metadata.RemovedNamespace); keys != nil {
+		t.Errorf("the tables keep %q", keys)
 	}
 }

@@ -81,6 +81,8 @@ type NodeStatus struct {
 	Lost *LossList    `json:"lost,omitempty"`
 	// GivenUp is set while the log has transactions that were given up, and have not ended or been resumed since.
 	GivenUp *GivenUpTransactions `json:"givenUpTransactions,omitempty"`
+	// Rollback is set while the broker group is marked as rolled back.
+	Rollback *RollbackMark `json:"rollback,omitempty"`
 	// Quotas has the leader's quotas that are not QuotaOK, the worst first.
 	Quotas []QuotaUse `json:"quotas,omitempty"`
 	// LargestTopics is set while the disk is not DiskFine.

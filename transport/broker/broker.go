@@ -82,7 +82,6 @@ func (b *Broker) Register(s *transport.Server) {
 	b.register(s, b.gatewayWrites(b.reach.watch(b.Writes.Handle)))
 	s.HandleInline(remoting.RequestGatewayHello, b.gatewayHello)
 	s.Handle(remoting.RequestStandbyHosts, b.reach.handleHosts)
-	s.Handle(remoting.RequestServedOffsets, b.servedOffsets)
 	s.OnClose(b.closed)
 	s.OnClose(b.gatewayClosed)
 }

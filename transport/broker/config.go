@@ -21,8 +21,6 @@ type Peers interface {
 	BrokerID(nodeID string) int64
 	// ReplicaIDs returns the broker ids of the nodes that serve and do not lead, in ascending order.
 	ReplicaIDs() []int64
-	// ClientAddrs returns the client addresses of the other nodes that serve clients.
-	ClientAddrs() []string
 }
 
 // Config describes a Broker. A field is required unless it has a default in parentheses.

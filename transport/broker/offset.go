@@ -46,13 +46,6 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		return
 	}
 	consumer := b.committer(r.Conn, cmd, h.QueueID)
-	if cmd.IsOneWay() {
-		b.svc.Rollback.Detect(consumer, h.CommitOffset)
-	}
-	if b.svc.Rollback.Unexplained(consumer, h.CommitOffset) {
-		b.investigateCommit(r, cmd.Clone(), h.QueueID, h.CommitOffset)
-		return
-	}
 	switch err := b.checkCommit(consumer, h.CommitOffset); {
 	case err != nil:
 		answer.ResultWithExt(r, err)
@@ -136,6 +129,5 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 				"Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first")
 		}
 	}
-	b.svc.Rollback.Gave(h.ConsumerGroup, h.Topic, h.QueueID, offset)
 	return answerOffset(offset)
 }

@@ -117,12 +117,7 @@ func (p *pull) begin() {
 	if h.SysFlag&remoting.PullFlagCommitOffset != 0 {
 		commit = h.CommitOffset
 	}
-	consumer := p.consumer()
-	if b.svc.Rollback.Unexplained(consumer, p.Offset) {
-		p.investigate()
-		return
-	}
-	if resume, stale := b.svc.Rollback.Pull(consumer, p.Offset, commit); stale {
+	if resume, stale := b.svc.Rollback.Pull(p.consumer(), p.Offset, commit); stale {
 		p.moveBack(resume, commit >= 0)
 		return
 	}
@@ -221,10 +216,8 @@ func (p *pull) answer(err error) {
 			p.b.svc.ContinueRead(&p.Read, 0, false)
 		}
 	case len(res.Buffers) > 0:
-		p.noteServed()
 		p.r.ReplyViews(p.head(), res.Buffers, p.release)
 	default:
-		p.noteServed()
 		p.r.Reply(p.head())
 		p.free()
 	}

@@ -25,7 +25,7 @@ func (b *Broker) consumerOf(conn *transport.Conn, group, topic []byte, queueID i
 		Heartbeats: b.cfg.Clients,
 		ConnID:     conn.ID(),
 	}
-	if _, rolledBack := b.svc.Rollback.Position(); rolledBack {
+	if b.svc.Rollback.Active() {
 		_, _, c.Broadcasting = b.cfg.Clients.Lookup(group, topic)
 	}
 	return c
@@ -136,13 +136,10 @@ func (b *Broker) tellOffset(cmd *remoting.Command, offset int64) func(transport.
 
 func (b *Broker) noteLookup(from *transport.Conn, cmd *remoting.Command, offset int64) {
 	var h remoting.QueueHeader
-	if h.Decode(cmd) != nil {
+	if leader.Forwarded(cmd) || h.Decode(cmd) != nil { // A node's connection carries the requests of many clients.
 		return
 	}
 	conn := from.Done()
-	if leader.Forwarded(cmd) { // The connection belongs to a node, and carries the requests of many clients.
-		conn = nil
-	}
 	switch cmd.Code {
 	case remoting.RequestGetMinOffset:
 		b.svc.Rollback.ToldFirst(conn, h.Topic, h.QueueID)

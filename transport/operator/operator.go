@@ -169,6 +169,7 @@ func (o *Service) Register(s *transport.Server) {
 		api.RepairLog.Handler(o.repairLog),
 		api.Rejoin.Handler(o.rejoin),
 		api.Scrub.Handler(o.scrub),
+		api.EndRollback.Handler(o.endRollback),
 		api.Leave.Handler(o.leave),
 		api.GetDiagnostics.Handler(o.diagnostics),
 		api.GetBackupState.Handler(o.backupState),

@@ -93,6 +93,7 @@ func (o *Service) Status() api.NodeStatus {
 	for _, p := range c.Clients.Problems() {
 		s.GroupProblems = append(s.GroupProblems, api.GroupProblem{Group: p.Group, Problem: p.Text})
 	}
+	o.rollbackStatus(&s)
 	s.Standby = c.StandbyStatus()
 	s.Standby.Unreached = c.Broker.StandbyUnreached()
 	o.storeHealth(&s)

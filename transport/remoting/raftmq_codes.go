@@ -41,8 +41,8 @@ const RequestHistorySample int32 = 9100
 // IP addresses.
 const RequestStandbyHosts int32 = 9045
 
-// RequestServedOffsets asks a node which offsets it has given to a consumer group in a queue since its start. It has
-// the fields of RequestQueryConsumerOffset. The body of the response is a rollback.Report as JSON.
+// RequestServedOffsets is sent only by leaders of release 0.5, to ask which offsets a node has given to a consumer
+// group. No node serves it, and such a leader then accepts the consumer's offset.
 const RequestServedOffsets int32 = 9046
 
 // RequestForwardedCall carries a gRPC call from the node that has the client to the leader. The body of the request

@@ -36,8 +36,9 @@ The cluster gets a new id. Former members that come back are refused. They stop 
 recovered cluster, and keep their data. So recover only one node, and never a copy that can reach
 the running cluster.
 
-Use the command with --rolled-back after all data folders were put back to volume snapshots. The
-cluster then knows that consumers may hold offsets of lost messages, and moves these consumers back.`,
+After all data folders were put back to volume snapshots, you must run the command with
+--rolled-back before the start. The cluster then knows that consumers may hold offsets of lost
+messages, and moves these consumers back.`,
 		Example: "  raftmq cluster recover --data-dir /var/lib/raftmq --yes",
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return setting.FromEnv(cmd.Flags(), cli.EnvPrefix) },

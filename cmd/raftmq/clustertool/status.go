@@ -26,7 +26,7 @@ func Commands(offline ...*cobra.Command) []*cobra.Command {
 	cluster.AddCommand(newClusterStatusCommand(), newClusterPeersCommand(), newClusterLeaderCommand(),
 		newClusterTransferCommand(), newClusterRemoveCommand(), newClusterAddCommand(), newClusterSnapshotCommand(),
 		newClusterWaitCommand(), newClusterVerifyCommand(), newClusterScrubCommand(), newClusterUpgradeCommand(),
-		newClusterBackupCommand(), newClusterRetireCommand())
+		newClusterBackupCommand(), newClusterRetireCommand(), newClusterEndRollbackCommand())
 	return []*cobra.Command{cluster, newNodeCommand(), newDebugCommand()}
 }
 
@@ -250,7 +250,8 @@ func groupText(nodes []survey.Node) string {
 			view.ClusterName, cmp.Or(view.BrokerGroupID, "-"), name, view.Version, max(view.ClusterLevel, 1),
 			view.Durability)
 	}
-	return text + survey.BackupText(nodes) + survey.StandbyText(nodes) + survey.RegistrationText(nodes)
+	text += survey.BackupText(nodes) + survey.RollbackText(nodes)
+	return text + survey.StandbyText(nodes) + survey.RegistrationText(nodes)
 }
 
 // writeRemarks prints what is wrong, a line each.

@@ -45,6 +45,7 @@ func TestChangesPrintJSON(t *testing.T) {
 		"user delete old-app", `"deleted": "old-app"`,
 		"cluster verify", `"differ": false`,
 		"cluster snapshot", `"n3"`,
+		"cluster end-rollback", `"marked": false`,
 		"cluster scrub", `"n3"`,
 		"cluster upgrade --check", `"n3"`,
 		"cluster add n3", `"voter"`,

@@ -112,7 +112,7 @@ func (c wireClient) expectOffset(group, want string) {
 // The cluster goes back to 10 messages and gets 20 new ones. Its consumers had reached the offsets 20 and 50.
 func TestConsumersThatRanBeforeARollbackSkipNothing(t *testing.T) {
 	t.Parallel()
-	for _, way := range []string{"restore", "recover", "earlier copy"} {
+	for _, way := range []string{"restore", "recover"} {
 		t.Run(way, func(t *testing.T) {
 			t.Parallel()
 			n, place := newLoneNode(t), t.TempDir()
@@ -130,11 +130,9 @@ func TestConsumersThatRanBeforeARollbackSkipNothing(t *testing.T) {
 			}
 			n.start()
 			n.run(numbered(10, 30, 0), "produce --topic t")
-			if way != "earlier copy" { // The cluster remembers what has happened.
-				n.kill()
-				n.start()
-				connectTo(t, n.address).expectPull("first", 20, 0, remoting.ResponsePullRetryImmediately, 10)
-			}
+			n.kill() // The cluster remembers what has happened.
+			n.start()
+			connectTo(t, n.address).expectPull("first", 20, 0, remoting.ResponsePullRetryImmediately, 10)
 
 			const commits = remoting.PullFlagCommitOffset
 			c := connectTo(t, n.address)
@@ -152,6 +150,10 @@ func TestConsumersThatRanBeforeARollbackSkipNothing(t *testing.T) {
 			c.expectPull("lite", 20, 0, remoting.ResponsePullRetryImmediately, 10)
 
 			checkLookups(t, n.address)
+
+			n.run("", "cluster status", "rollback: marked")
+			n.run("", "cluster end-rollback", "no longer marked")
+			c.expectPull("after-the-end", 20, commits, remoting.ResponseSuccess, 30)
 		})
 	}
 }
@@ -213,63 +215,6 @@ func checkLookups(t *testing.T, address string) {
 	c.expectPull("before-the-heartbeat", 20, lite, remoting.ResponsePullRetryImmediately, 10)
 }
 
-// The copy has no message, and the producers have overtaken the consumer when it returns.
-func TestAnOvertakenConsumerAfterAnEmptyCopy(t *testing.T) {
-	t.Parallel()
-	n := newLoneNode(t)
-	n.start()
-	n.run("", "topic create t --queues 1")
-	n.kill()
-	n.start()
-	n.run(numbered(0, 30, 0), "produce --topic t")
-	c := connectTo(t, n.address)
-	c.seek()
-	c.expectPull("seeks", 25, remoting.PullFlagLitePull, remoting.ResponseSuccess, 30)
-	c.expectPull("own-offsets", 15, 0, remoting.ResponseSuccess, 30)
-	c.expectPull("from-the-end", 30, remoting.PullFlagCommitOffset, remoting.ResponsePullNotFound, 30)
-	c.expectPull("overtaken", 20, remoting.PullFlagCommitOffset, remoting.ResponsePullOffsetMoved, 0)
-}
-
-// After a start, the routes of running consumers may still name a node that is a follower now.
-func TestOvertakenConsumersAtAFollower(t *testing.T) {
-	t.Parallel()
-	s := startSite(t)
-	s.must(0, "", "topic", "create", "t", "--queues", "1")
-	s.must(0, numbered(0, 10, 0), "produce", "--topic", "t")
-	for _, group := range []string{"current", "overtaken"} {
-		s.must(0, "", "consume", "--topic", "t", "--group", group, "--from", "first", "--max", "10")
-	}
-	for leaders := 0; leaders != 1; { // Only the first leader looks for an earlier copy.
-		s.killAll()
-		s.startAll()
-		s.settle()
-		leaders = 0
-		for _, server := range s.servers {
-			leaders += strings.Count(server.stderr.String(), "this node leads and takes writes")
-		}
-		if leaders == 0 {
-			t.Fatal("no node has logged that it leads")
-		}
-	}
-	s.must(s.healthy(), numbered(10, 30, 0), "produce", "--topic", "t")
-	leads := s.healthy()
-	leader, follower := connectTo(t, s.addr(leads)), connectTo(t, s.addr((leads+1)%3))
-
-	eventually(t, func() string {
-		fields := wire.PullFields("TOOLS_CONSUMER", "t", 0, 10, remoting.PullFlagSubscription, 0)
-		return follower.ask(remoting.RequestPullMessage, nil, fields...).GetString("nextBeginOffset")
-	}, "^30$")
-
-	const commits = remoting.PullFlagCommitOffset
-	follower.expectPull("current", 10, commits, remoting.ResponseSuccess, 30)
-	leader.expectPull("current", 30, commits, remoting.ResponsePullNotFound, 30)
-
-	follower.expectPull("overtaken", 20, commits, remoting.ResponseSuccess, 30)
-	follower.commitOneWay("overtaken", 30)
-	follower.expectOffset("overtaken", "10")
-	leader.expectPull("overtaken", 30, commits, remoting.ResponsePullOffsetMoved, 10)
-}
-
 // A new message has the physical offset of a lost one, whose clients still end its transaction and send it back.
 func TestRequestsForALostMessageSpareItsSuccessor(t *testing.T) {
 	t.Parallel()
@@ -300,24 +245,6 @@ func TestRequestsForALostMessageSpareItsSuccessor(t *testing.T) {
 	wire.Want(t, end("HALF", remoting.TransactionCommit), remoting.ResponseSuccess)
 	wire.Want(t, sendBack("LOST"), remoting.ResponseNoPermission)
 	wire.Want(t, sendBack("PLAIN"), remoting.ResponseSuccess)
-}
-
-// No push consumer shows that the data folder is an earlier copy.
-func TestLitePullConsumersAfterAnEarlierCopy(t *testing.T) {
-	t.Parallel()
-	n := newLoneNode(t)
-	n.start()
-	n.run("", "topic create t --queues 1")
-	n.run(numbered(0, 10, 0), "produce --topic t")
-	n.kill()
-	n.start()
-	n.run(numbered(10, 30, 0), "produce --topic t")
-	c := connectTo(t, n.address)
-	c.expectPull("ahead", 50, 0, remoting.ResponsePullRetryImmediately, 10)
-	c.expectPull("within", 20, 0, remoting.ResponseSuccess, 30)
-	c.commitOneWay("stopping", 50)
-	c.expectOffset("stopping", "10")
-	c.expectPull("within", 30, 0, remoting.ResponsePullRetryImmediately, 10)
 }
 
 // A busy leader has nearly always some entry that is committed and not yet applied.

@@ -30,6 +30,7 @@ func (r *Replica) newBackup() error {
 		Keep:       keep,
 		Remedy:     cfg.BucketConfig().Remedy(cfg.Bucket),
 		Commit:     r.messaging.Commit,
+		Compared:   r.messaging.Rollback.HistoryChecked,
 		Uploads:    cfg.Memory().Uploads,
 		ClockError: r.peers.WorstClockError,
 		Now:        cfg.Now,

@@ -7,6 +7,7 @@ import (
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/rollback"
 	"raftmq/membership"
 )
 
@@ -18,7 +19,8 @@ func (r *Replica) prepareToLead(apply func([]byte) error) error {
 	if err := r.formCluster(apply); err != nil {
 		return err
 	}
-	return r.messaging.Rollback.Prepare(r.ctx, !isNew && !r.peers.CaughtUp(), commitBy(apply))
+	leader := rollback.Leader{First: !isNew && !r.peers.CaughtUp(), BacksUp: r.cfg.Bucket != ""}
+	return r.messaging.Rollback.Prepare(r.ctx, leader, commitBy(apply))
 }
 
 // commitBy returns the Commit of a leader that does not accept writes yet.

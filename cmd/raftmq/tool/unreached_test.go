@@ -22,15 +22,18 @@ import (
 
 // clusterCommands are all commands that talk to a cluster, with the arguments that they need.
 var clusterCommands = map[string]string{
-	"acl delete":       "u --all",
-	"acl import":       "ACL",
-	"acl list":         "",
-	"acl set":          "u --topic t --allow pub",
-	"apply":            "../applytool/testdata/every-key.yaml",
-	"export":           "",
-	"bench":            "",
-	"cluster add":      "n9",
-	"cluster backup":   "DIR",
+	"acl delete":     "u --all",
+	"acl import":     "ACL",
+	"acl list":       "",
+	"acl set":        "u --topic t --allow pub",
+	"apply":          "../applytool/testdata/every-key.yaml",
+	"export":         "",
+	"bench":          "",
+	"cluster add":    "n9",
+	"cluster backup": "DIR",
+
+	"cluster end-rollback": "",
+
 	"cluster leader":   "",
 	"cluster peers":    "",
 	"cluster remove":   "n9",

@@ -1,0 +1,77 @@
+package rollback
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+)
+
+func (w *world) expectKeys(want map[string]string) {
+	w.t.Helper()
+	if got := w.tables.KVNamespace(metadata.RemovedNamespace); !maps.Equal(got, want) {
+		w.t.Errorf("the tables have %q, want %q", got, want)
+	}
+}
+
+// The bucket responds only after stale commits, a further start and a failover.
+func TestALateProofUndoesStaleCommits(t *testing.T) {
+	w := newWorld(t)
+	w.elect(true)
+	w.end = 100
+	for group, offset := range map[string]int64{"g": 60, "behind": 7, record.ResendGroup: 60} {
+		w.tables.SetOffset(command.ConsumerOffset{Group: group, Topic: "t", Offset: offset})
+	}
+	w.elect(true)
+	w.elect(false)
+	w.expectKeys(map[string]string{"rollback unchecked start": "10"})
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.expectKeys(map[string]string{"rollback position": "10", "rollback proof": "p", "rollback doubted from": "10"})
+	w.expectRead(connect(""), 60, 10)
+
+	w.elect(false)
+	w.pass(time.Second)
+	w.expectKeys(map[string]string{"rollback position": "10", "rollback proof": "p"})
+	for group, want := range map[string]int64{"g": 10, "behind": 7, record.ResendGroup: 60} {
+		if got, _ := w.tables.ConsumerOffset(group, "t", 0); got != want {
+			t.Errorf("%s has the offset %d, want %d", group, got, want)
+		}
+	}
+}
+
+func TestTheRestorePointOfACloneMarksNothing(t *testing.T) {
+	w := newWorld(t)
+	w.elect(true)
+	w.must(w.HistoryChecked(t.Context(), ""))
+	w.elect(false)
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.expectKeys(nil)
+}
+
+func TestARestorePointProvesOneRollback(t *testing.T) {
+	w := newWorld(t)
+	w.elect(true)
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.pass(time.Second)
+	w.must(w.End(t.Context()))
+	w.elect(true)
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.expectKeys(map[string]string{"rollback proof": "p"})
+}
+
+func TestAnEarlierCopyWhileARollbackIsOnRecord(t *testing.T) {
+	w := newWorld(t)
+	w.restore()
+	w.expectRead(connect("192.0.2.1"), 10, 10)
+	w.pass(2 * ReturnTime)
+
+	w.elect(true) // The copy ends at 100, and the consumer has reached 120.
+	w.end = 150
+	c := connect("192.0.2.1")
+	w.expectRead(c, 120, 120)
+	w.must(w.HistoryChecked(t.Context(), "p"))
+	w.expectRead(c, 150, 10)
+}
