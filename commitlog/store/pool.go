@@ -66,3 +66,11 @@ func (s *Store) commitNow() error {
 // TransientStorePoolDeficient reports that there is a pool and no buffer is free: RocketMQ's broker
 // rejects messages then.
 func (s *Store) TransientStorePoolDeficient() bool { return s.pool != nil && s.pool.Available() == 0 }
+
+// PublishedEnd returns where the published records end. Unlike LogRange, it includes the records in write buffers.
+func (s *Store) PublishedEnd() int64 {
+	if err := s.commitNow(); err != nil {
+		_ = s.fatal(err) // The node stops.
+	}
+	return s.log.MaxOffset()
+}

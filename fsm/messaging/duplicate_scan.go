@@ -1,39 +1,112 @@
 package messaging
 
 import (
+	"slices"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/raftnode"
 )
 
-// The key index cannot find the first copy of every send that a gateway repeats: Go's batches have no key, retries keep
-// the key of their original, and the index may be off. Such a copy is one of the last records that its queue had when
-// the gateway connected, so the leader looks there.
+// The first copy of a send that a gateway repeats is one of the last records that its queue had when the gateway
+// connected. The key index cannot find every such copy: Go's batches have no key, retries keep the key of their
+// original, and the index may be off. The leader then scans the queue.
 
 // maxScanned is how many records at the end of a queue are looked at for one send.
 const maxScanned = 1 << 14
 
 // Unanswered is the part of the log that may have first copies of the sends that a gateway repeats on one connection.
-// Those sends come in their original order, and each copy that is found moves the beginning. So equal messages without
-// a key never share a copy. One goroutine at a time may use it.
+// Those sends come in their original order, and each takes the oldest copy that is left. So equal messages never share
+// a copy. One goroutine at a time may use it.
 type Unanswered struct {
 	from, to int64
-	awaited  bool // the key index was asked to catch up with to
+	scanFrom int64          // behind the last copy that a scan has found
+	taken    map[int64]bool // the physical offsets of the records that stand for a repeat
+	awaited  bool           // the key index was asked to catch up with to
 }
 
 // UnansweredFrom returns the log from a physical offset to its end. All first tries must have their outcome.
 func (s *Service) UnansweredFrom(phyOffset int64) Unanswered {
-	_, end := s.store.LogRange()
-	return Unanswered{from: phyOffset, to: end}
+	return Unanswered{from: phyOffset, to: s.store.PublishedEnd(), scanFrom: phyOffset, taken: map[int64]bool{}}
 }
 
-// expect prepares the check of a gateway's repeat. A gateway's first tries leave no claims, and may be of this term.
-func (d *duplicates) expect(u *Unanswered) {
-	if u != nil && !u.awaited {
+// End returns where the log ended when the gateway connected.
+func (u *Unanswered) End() int64 { return u.to }
+
+// take makes the records from phyOffset on the result of a repeat, if they equal it and stand for no other repeat.
+func (u *Unanswered) take(r *resent, phyOffset int64) bool {
+	at := phyOffset
+	for _, size := range r.sizes {
+		if u.taken[at] {
+			return false
+		}
+		at += int64(size)
+	}
+	if !r.bornAlike(phyOffset) || !r.matches(phyOffset) {
+		return false
+	}
+	for _, size := range r.sizes {
+		u.taken[phyOffset] = true
+		phyOffset += int64(size)
+	}
+	return true
+}
+
+// takesRepeat reports whether the first try of a gateway's repeat is stored, and then responds with that copy.
+func (d *duplicates) takesRepeat(m *Send, window time.Duration) (bool, error) {
+	state := d.s.raft.State()
+	r := &m.resent
+	*r = resent{Send: m, try: r.try}
+	found, complete := d.lookUp(r, state.Term)
+	if !found && !complete {
+		found, complete = r.scan()
+	}
+	switch {
+	case found:
+		r.answer()
+	case !state.Ready || d.s.raft.State().Term != state.Term: // Another leader may have stored a copy meanwhile.
+		return false, d.s.typed(raftnode.ErrNotLeader)
+	case !complete && window == 0: // The check of a window counts its own doubt.
+		d.s.Counts.Items.Get(stats.TopicInDoubt, m.topic).Add(int64(len(m.sizes)))
+	}
+	return found, nil
+}
+
+// lookUp is scan with the candidates of the key index, which are far fewer.
+func (d *duplicates) lookUp(r *resent, term uint64) (found, complete bool) {
+	u, key := r.Options.Unanswered, r.key()
+	if len(key) == 0 || record.OfGroup(r.topic) {
+		return false, false
+	}
+	if !u.awaited { // A gateway's first tries leave no claims, and may be of this term.
 		u.awaited = true
 		d.unclaimed.Add(1)
 	}
+	d.awaitIndex(term + d.unclaimed.Load())
+	if d.s.store.Indexed() < u.to {
+		return false, false
+	}
+	var candidates []int64
+	most := maxCandidates * len(r.sizes) // The records of a batch may share their key.
+	beforeLast := r.size() - int64(r.sizes[len(r.sizes)-1])
+	since := d.s.Now().Add(-repeatWindow).UnixMilli()
+	err := d.s.store.Candidates(string(r.Message.Topic), string(key), since, func(last int64) bool {
+		if last-beforeLast < u.from {
+			return false
+		}
+		candidates = append(candidates, last-beforeLast)
+		return len(candidates) <= most
+	})
+	if err != nil || len(candidates) > most {
+		return false, false
+	}
+	for _, phyOffset := range slices.Backward(candidates) {
+		if phyOffset < u.to && u.take(r, phyOffset) {
+			return true, true
+		}
+	}
+	return false, !r.unread
 }
 
 // takesOverdue is takes for a gateway's repeat whose time of delivery has passed, and whose first try may be stored as
@@ -68,9 +141,6 @@ func (d *duplicates) takesFromQueue(m *Send) bool {
 // scan looks for the oldest copy of a gateway's repeat in its queue. complete is false if a copy may have been missed.
 func (r *resent) scan() (found, complete bool) {
 	u := r.Options.Unanswered
-	if u == nil {
-		return false, false
-	}
 	if r.Options.Repeat == RepeatToQueue || isHidden(r.Message.Topic) {
 		return r.scanQueue(u, r.Message.QueueID)
 	}
@@ -86,7 +156,7 @@ func (r *resent) scan() (found, complete bool) {
 func (r *resent) scanQueue(u *Unanswered, queueID int32) (found, complete bool) {
 	store, topic := r.s.store, string(r.Message.Topic)
 	complete = r.s.awaitReadable(topic, queueID)
-	first, err := store.OffsetAtPosition(topic, queueID, u.from)
+	first, err := store.OffsetAtPosition(topic, queueID, u.scanFrom)
 	if err != nil {
 		return false, false
 	}
@@ -102,8 +172,8 @@ func (r *resent) scanQueue(u *Unanswered, queueID int32) (found, complete bool) 
 	for offset := max(first, end-maxScanned); offset < end; offset++ {
 		phyOffset, ok := store.PositionAt(r.Message.Topic, queueID, offset)
 		complete = complete && ok
-		if ok && r.bornAlike(phyOffset) && r.matches(phyOffset) {
-			u.from = phyOffset + r.size()
+		if ok && u.take(r, phyOffset) {
+			u.scanFrom = phyOffset + r.size()
 			return true, true
 		}
 	}

@@ -111,9 +111,11 @@ func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 	window := d.s.tables.DedupWindow(m.topic)
 	m.claim, m.usedKey = 0, 0
 	m.NeedsID = window > 0 && bytes.Equal(m.Message.Topic, halfTopic)
-	d.expect(m.Options.Unanswered)
-	if m.Options.Unanswered != nil && record.OfGroup(m.topic) {
-		return d.takesFromQueue(m), nil
+	if m.Options.Unanswered != nil {
+		if taken, err := d.takesRepeat(m, window); taken || err != nil {
+			return taken, err
+		}
+		m.Options.Repeat = FirstTry // Only a window can still make it a duplicate.
 	}
 	if window == 0 && m.Options.Repeat == FirstTry && m.Options.MayRepeat == FirstTry || record.OfGroup(m.topic) {
 		return false, nil
@@ -140,13 +142,6 @@ func (d *duplicates) takes(m *Send, sent []byte) (bool, error) {
 		}
 		r.history = historyOf(m, sent)
 		taken, sure = d.check(r, key, hash, state.Term)
-	}
-	if !taken && !sure && m.Options.Unanswered != nil {
-		taken, sure = r.scan()
-		if taken {
-			d.settle(m, m.PhyOffset, nil)
-			r.answer()
-		}
 	}
 	if !taken && d.s.raft.State().Term != state.Term { // The check may wait, and another leader may have stored a copy.
 		err := d.s.typed(raftnode.ErrNotLeader)

@@ -84,7 +84,7 @@ func (b *Broker) gatewayHello(r transport.Responder, cmd *remoting.Command) {
 		}
 		g.unanswered = b.svc.UnansweredFrom(hello.UnansweredFrom)
 		g.term.Store(term)
-		answer.JSON(r, remoting.GatewayWelcome{Term: term, ClientPort: port})
+		answer.JSON(r, remoting.GatewayWelcome{Term: term, ClientPort: port, LogEnd: new(g.unanswered.End())})
 	})
 	if !started {
 		g.work.Done()

@@ -39,6 +39,7 @@ func TestSendsAreStoredOnceAndInOrder(t *testing.T) {
 		"without an index":   {store.Config{}, keyed, "12345"},
 		"batch without keys": {withIndex, batch, "12345"},
 		"equal without keys": {withIndex, batch, "11111"},
+		"equal with keys":    {withIndex, keyed, "11111"},
 		"to a retry topic":   {withIndex, retry, "12345"},
 	} {
 		t.Run(name, func(t *testing.T) {

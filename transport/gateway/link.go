@@ -124,6 +124,9 @@ func (s *session) openLink(l *link, to *leadership) (err error) {
 	s.mu.Lock()
 	first := s.clientPort == 0
 	l.term, s.clientPort = welcome.Term, welcome.ClientPort
+	if welcome.LogEnd != nil {
+		s.acknowledged.truncate(*welcome.LogEnd)
+	}
 	registration := s.registration.current()
 	if first && s.open.first != nil && s.open.first.code == remoting.RequestHeartBeat {
 		registration = nil // The heartbeat is about to be sent for the first time.
@@ -151,7 +154,7 @@ func (s *session) greet(l *link, to *leadership, proxyHeader string) (welcome re
 		Session:        s.name,
 		Address:        addrPort(s.client.LocalAddr()),
 		ClientPort:     s.clientPort,
-		UnansweredFrom: s.unansweredFrom,
+		UnansweredFrom: s.acknowledged.unansweredFrom(&s.open),
 	})
 	s.mu.Unlock()
 	if err != nil {

@@ -122,9 +122,8 @@ func (s *session) sendEndedLocked(r *request, resp *remoting.Command) (changed b
 	ids := resp.Get("msgId")
 	if len(ids) >= offsetDigits {
 		last, err := strconv.ParseInt(string(ids[len(ids)-offsetDigits:]), 16, 64)
-		// A repeat may have been stored behind the first try of a later send, which the leader must still find.
-		if err == nil && r.isOldestSend() && !r.repeated {
-			s.unansweredFrom = last + 1
+		if err == nil {
+			s.acknowledged.add(r, last)
 		}
 		return false
 	}

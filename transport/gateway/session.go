@@ -48,8 +48,8 @@ type session struct {
 	registration registration
 	locks        locks
 	// These are for remoting.GatewayHello.
-	clientPort     uint16
-	unansweredFrom int64
+	clientPort   uint16
+	acknowledged acknowledged
 }
 
 func newSession(ctx context.Context, g *Gateway, client net.Conn, to *destination) *session {

@@ -55,7 +55,7 @@ type GatewayHello struct {
 	Address netip.AddrPort `json:"address"`
 	// ClientPort repeats the port of the session's first GatewayWelcome. It is 0 before that.
 	ClientPort uint16 `json:"clientPort,omitempty"`
-	// UnansweredFrom is a physical offset before which no send is stored that the gateway is going to repeat.
+	// UnansweredFrom is the physical offset from which on the leader looks for the first copies of repeated sends.
 	UnansweredFrom int64 `json:"unansweredFrom,omitempty"`
 }
 
@@ -76,4 +76,6 @@ type GatewayWelcome struct {
 	Term uint64 `json:"term"`
 	// ClientPort is the port that the born host of the client's messages has.
 	ClientPort uint16 `json:"clientPort"`
+	// LogEnd is the physical offset at which the node's log ends. Nodes of release 0.5 do not send it.
+	LogEnd *int64 `json:"logEnd,omitempty"`
 }

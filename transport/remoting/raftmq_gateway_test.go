@@ -14,11 +14,13 @@ func TestGatewayBodiesKeepTheirForm(t *testing.T) {
 		hello = `{"clusterId":"c","brokerGroup":"b","session":"s","address":"127.0.0.1:9880","clientPort":3,` +
 			`"unansweredFrom":4}`
 		welcome = `{"term":2,"clientPort":3}`
+		withEnd = `{"term":2,"clientPort":3,"logEnd":5}`
 	)
 	for want, body := range map[string]any{
 		view:    GatewayView{"c", "a", map[string][]string{"b": {"n:1"}}, "b", 1, 2, "n:1", true},
 		hello:   GatewayHello{"c", "b", "s", netip.MustParseAddrPort("127.0.0.1:9880"), 3, 4},
-		welcome: GatewayWelcome{2, 3},
+		welcome: GatewayWelcome{2, 3, nil},
+		withEnd: GatewayWelcome{2, 3, new(int64(5))},
 	} {
 		if got, err := json.Marshal(body); err != nil || string(got) != want {
 			t.Errorf("%s, %v; want %s", got, err, want)
