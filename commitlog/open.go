@@ -358,7 +358,16 @@ func (l *Log) cut(p Point, end tail, why error) error {
 }
 
 // VerifyRange is Verify for the entries that have bytes in [from, to).
-func (l *Log) VerifyRange(from, to int64) error {
+func (l *Log) VerifyRange(from, to int64) error { return l.verifyRange(from, to, 0) }
+
+// VerifyEntryAt is VerifyRange for one offset, at a cost that a client may cause. It leaves out a long range that an
+// installation has brought.
+func (l *Log) VerifyEntryAt(offset int64) error {
+	const longest = 16 << 20
+	return l.verifyRange(offset, offset+1, longest)
+}
+
+func (l *Log) verifyRange(from, to, long int64) error {
 	l.published.Lock()
 	end := l.published.pos
 	l.published.Unlock()
@@ -366,7 +375,7 @@ func (l *Log) VerifyRange(from, to int64) error {
 	if err != nil {
 		return err
 	}
-	return l.report(l.scan(from, end, 0))
+	return l.report(l.scan(from, end, long))
 }
 
 // report logs what a scan has found, and lets the next Open check it again.

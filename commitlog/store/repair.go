@@ -82,6 +82,17 @@ func (s RepairStats) Metrics(gauge, counter func(name, help string, value float6
 // canRepair reports whether damage is repaired while the store runs.
 func (s *Store) canRepair() bool { return s.cfg.Copies != nil }
 
+// DamageAt returns an error if the log is damaged at a physical offset, and has that damage repaired. It tells a record
+// with a damaged header from an offset at which no record begins: RecordAt returns ErrNotFound for both.
+func (s *Store) DamageAt(phyOffset int64) error {
+	if phyOffset < s.log.MinOffset() || phyOffset >= s.PublishedEnd() {
+		return nil
+	}
+	err := s.log.VerifyEntryAt(phyOffset)
+	s.quarantine(err)
+	return err
+}
+
 // quarantine takes damage that err names away from readers and has it repaired. False: err names no
 // damage, or there is no node to repair it from.
 func (s *Store) quarantine(err error) bool {

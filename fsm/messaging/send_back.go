@@ -1,6 +1,8 @@
 package messaging
 
 import (
+	"cmp"
+	"errors"
 	"strconv"
 
 	"raftmq/commitlog/record"
@@ -59,6 +61,9 @@ func (rs *Retries) SendBack(req SendBack, done func(error)) {
 			}
 			return rs.storeCopy(m, len(topic), origin, req.Group, done)
 		})
+	}
+	if errors.Is(err, ErrNoMessage) { // This error is final, and Go's client then drops the message.
+		err = cmp.Or(rs.s.typed(rs.s.store.DamageAt(req.PhyOffset)), err)
 	}
 	if err != nil {
 		done(err)
