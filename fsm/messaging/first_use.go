@@ -200,7 +200,11 @@ func (s *Service) mayCreateGroup(name string) bool {
 
 // Group returns a group's settings. An unknown group that may be created has the default settings; if this node leads,
 // it proposes the group and does not wait.
-func (s *Service) Group(name []byte) (command.GroupConfig, error) {
+func (s *Service) Group(name []byte) (command.GroupConfig, error) { return s.group(name, false) }
+
+// group is Group for a request that may have waited. Only a request that arrives creates a consumer group: a request
+// can outlast its consumer, and an operator may have deleted the consumer group since.
+func (s *Service) group(name []byte, waited bool) (command.GroupConfig, error) {
 	if g, ok := s.tables.GroupBytes(name); ok {
 		return g, nil
 	}
@@ -212,10 +216,21 @@ func (s *Service) Group(name []byte) (command.GroupConfig, error) {
 		}
 		return g, unknown
 	}
-	if s.raft.State().Ready {
+	if !waited && s.raft.State().Ready {
 		s.createGroup(g)
 	}
 	return g, nil
+}
+
+// hasGroup reports whether a consumer group exists, or its creation is proposed.
+func (s *Service) hasGroup(name string) bool {
+	if _, ok := s.tables.Group(name); ok {
+		return true
+	}
+	s.creations.mu.Lock()
+	defer s.creations.mu.Unlock()
+	_, ok := s.tables.Group(name) // The creation may have just ended.
+	return ok || s.creations.groups[name]
 }
 
 // createGroup proposes a group once. If that fails, the group's next use tries again.

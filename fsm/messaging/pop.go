@@ -189,13 +189,17 @@ func (p *Pop) createOrderlyGroup(ctx context.Context, name string) error {
 
 // Check returns the group's settings if it may pop from a queue of the topic, or from all with a negative id.
 func (p *Pop) Check(group, topic string, queueID int32) (command.GroupConfig, error) {
+	return p.check(group, topic, queueID, false)
+}
+
+func (p *Pop) check(group, topic string, queueID int32, waited bool) (command.GroupConfig, error) {
 	if err := p.available(); err != nil {
 		return command.GroupConfig{}, err
 	}
 	if _, own := record.PopOrigin(group, topic); own || topic == record.RetryPrefix+group {
 		return command.GroupConfig{}, failure(ErrForbidden, "%s is a retry topic: pop from the topic itself", topic)
 	}
-	var r Read
+	r := Read{waited: waited}
 	r.Group, r.Topic, r.QueueID = []byte(group), []byte(topic), max(queueID, 0)
 	err := p.s.CheckRead(&r)
 	return r.GroupConfig, err
@@ -204,8 +208,13 @@ func (p *Pop) Check(group, topic string, queueID int32) (command.GroupConfig, er
 // checked adds to a request the checks that are repeated while it waits.
 func (p *Pop) checked(req pop.Request) pop.Request {
 	check, may := req.Check, Permission(req.May)
+	_, _ = p.Check(req.Group, req.Topic, req.QueueID) // It creates the consumer group. An error comes again below.
+	hadGroup := p.s.hasGroup(req.Group)
 	req.Check = func() error {
-		_, err := p.Check(req.Group, req.Topic, req.QueueID)
+		_, err := p.check(req.Group, req.Topic, req.QueueID, hadGroup)
+		if err == nil && hadGroup && !p.s.hasGroup(req.Group) { // A take would store its offsets again.
+			err = p.s.notFound(&Error{Reason: ErrNoGroup, Name: req.Group})
+		}
 		if err == nil && check != nil {
 			err = forbidden(check())
 		}

@@ -93,6 +93,7 @@ type Read struct {
 	end     leaderEnd
 	needs   uint64 // what was committed when the offset was first found to be beyond the end
 	own     []byte // holds Topic and Group after Keep
+	waited  bool   // the checks are being repeated
 	paced   pacedFrom
 	place   place // among the parked reads
 }
@@ -102,6 +103,7 @@ func (r *Read) Reset() {
 	r.Result.Release()
 	r.Query, r.request, r.end, r.paced = Query{}, store.GetRequest{}, endUnknown, pacedFrom{}
 	r.needs = 0
+	r.waited = false
 	if cap(r.own) > keptScratch {
 		r.own = nil
 	}
@@ -123,7 +125,7 @@ func (s *Service) CheckRead(r *Read) (err error) {
 	if !s.CaughtUp() {
 		return &Error{Reason: ErrRecovering}
 	}
-	if r.GroupConfig, err = s.Group(r.Group); err != nil {
+	if r.GroupConfig, err = s.group(r.Group, r.waited); err != nil {
 		return s.notFound(err.(*Error))
 	}
 	if !r.GroupConfig.ConsumeEnable {
@@ -169,6 +171,7 @@ func (s *Service) ContinueRead(r *Read, end int64, reached bool) {
 
 // readAgain serves a read that has waited.
 func (s *Service) readAgain(r *Read) {
+	r.waited = true
 	var err error
 	if r.Recheck != nil {
 		err = r.Recheck()

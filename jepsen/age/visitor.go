@@ -33,8 +33,8 @@ type visitor struct {
 
 func kindOf(round int) string { return visitorKinds[(round-1)%len(visitorKinds)] }
 
-// visit creates the visitor of a round, runs and judges its workload, and deletes the visitor of the round before. A
-// pop that a follower has forwarded outlasts its client by up to a second, and would create a deleted group again.
+// visit creates the visitor of a round, runs and judges its workload, and deletes the visitor of the round before,
+// whose last requests have arrived by then.
 func (r *run) visit(ctx context.Context, round int) error {
 	name := fmt.Sprintf("visitor-%05d", round)
 	user, err := r.cluster.CreateUser(ctx, name, name)
