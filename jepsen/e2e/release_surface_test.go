@@ -121,7 +121,7 @@ func (r *released) wantFlags(bin, command string, flags []string) {
 
 // commandLines are a script's lines. NEW is a name for this run, DIR a folder for it, and the other capitals are in
 // commands. A release runs the lines whose flags it has. Those that begin with "!" fail: "store compare" does so
-// because the backup still has the messages of a deleted topic.
+// because a topic of the backup was deleted since.
 const commandLines = `
 version
 cluster status
@@ -134,7 +134,10 @@ cluster verify
 cluster snapshot
 cluster scrub
 cluster upgrade --check
+topic create NEW-gone
+produce --topic NEW-gone
 cluster backup DIR/backup
+topic delete NEW-gone
 cluster restore DIR/backup --check
 cluster restore DIR/backup --data-dir DIR/data --node-id n1 --raft-advertise 127.0.0.1:1 SIZES
 cluster recover --data-dir DIR/data --yes

@@ -150,3 +150,23 @@ func TestStoreCompare(t *testing.T) {
 		}
 	}
 }
+
+func TestStoreCompareLeavesOutWhatTheFolderHasDeleted(t *testing.T) {
+	t.Parallel()
+	dir, port := filepath.Join(t.TempDir(), "data"), freePorts(t, 3)
+	startServer(t, serverArgs(dir, port, "--bootstrap-expect", "1")...).ready(port)
+	run := func(line string) string {
+		return mustRunRaftmq(t, "1\n2\n3\n", strings.Fields(fmt.Sprint(line, " --name-servers=127.0.0.1:", port))...)
+	}
+	run("produce --topic purged --key k")
+	run("produce --topic purged --delay 1s")
+	run("consume --topic purged --max 6")
+	run("topic purge purged --yes")
+	run("produce --topic purged --key k")
+	run("produce --topic deleted")
+	run("topic delete deleted --yes")
+	eventually(t, func() string {
+		out, notes, status := runStore(t, "compare", dir, fmt.Sprint("--broker=127.0.0.1:", port))
+		return fmt.Sprint("status ", status, " ", out, notes)
+	}, `^status 0 .*serves all of it; \d+ records: 3 by id, 6 by key, 3 by offset.* records were left out`)
+}

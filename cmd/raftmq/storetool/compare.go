@@ -40,7 +40,8 @@ func newStoreCompareCommand() *cobra.Command {
 		Long: `Asks a broker for every record of a store folder, by message id, by key and by queue offset, and
 compares the bytes. It also compares the range of each queue. The broker may be RocketMQ or RaftMQ,
 running on a copy of the folder or on an import of it. Additional messages on the broker do not
-count as a difference.
+count as a difference. In a node's data folder, it leaves out the messages that this node knew to be
+purged, expired, or deleted with their topic. It reads that from a temporary copy of the Raft log.
 
 For a secured broker, give --tls-ca, and --credentials with an administrator. The command takes these
 flags neither from the environment nor from a context, because the broker may be of another cluster.
@@ -75,6 +76,7 @@ the broker cannot be read.`,
 				return unreadable(err)
 			}
 			p := &comparison{o: &o, s: s, broker: c, out: cmd.OutOrStdout()}
+			p.deleted = deletedRecordsOf(s, cmd.ErrOrStderr())
 			err = p.run(ctx)
 			_ = c.Close()
 			return unreadable(err)
@@ -110,10 +112,11 @@ func dialBroker(ctx context.Context, addr string, timeout time.Duration) (*clien
 
 // comparison asks one broker.
 type comparison struct {
-	o      *compareOptions
-	s      *inspect.Store
-	broker *client.Client
-	out    io.Writer
+	o       *compareOptions
+	s       *inspect.Store
+	broker  *client.Client
+	out     io.Writer
+	deleted *deletedRecords
 
 	records, byID, byKey, byOffset, queues int64
 	differences                            int64
@@ -127,7 +130,7 @@ var errDiffers = errors.New("the broker serves something else")
 func (p *comparison) run(ctx context.Context) error {
 	err := p.s.Records(inspect.RecordFilter{}, func(r *inspect.Record) error {
 		p.records++
-		if r.Damage != "" || (p.records-1)%p.o.every != 0 {
+		if r.Damage != "" || p.deleted.note(r) || (p.records-1)%p.o.every != 0 {
 			return ctx.Err()
 		}
 		return p.record(ctx, r)
@@ -147,11 +150,15 @@ func (p *comparison) run(ctx context.Context) error {
 	}
 	summary := fmt.Sprintf("%s: %s; %d records: %d by id, %d by key, %d by offset in %d queues", p.o.broker, verdict,
 		p.records, p.byID, p.byKey, p.byOffset, p.queues)
+	if p.deleted.count > 0 {
+		summary += fmt.Sprintf("; %d purged, expired or deleted records were left out", p.deleted.count)
+	}
 	totals := map[string]any{
 		"summary":     summary,
 		"complete":    err == nil,
 		"differences": p.differences,
 		"records":     p.records,
+		"deleted":     p.deleted.count,
 		"byId":        p.byID,
 		"byKey":       p.byKey,
 		"byOffset":    p.byOffset,
@@ -303,7 +310,7 @@ func (p *comparison) eachQueue(ctx context.Context) error {
 			Topic:   q.Topic,
 			QueueID: &q.ID,
 		}, func(_ *inspect.Queue, u inspect.Unit) error {
-			if u.IsFiller() {
+			if u.IsFiller() || p.deleted.has(q, u) {
 				return nil
 			}
 			if low < 0 {
@@ -344,7 +351,7 @@ func (p *comparison) queue(ctx context.Context, q *inspect.Queue, low, end int64
 	}
 	pulled := pullCursor{p: p, q: q, next: low}
 	return p.s.Units(inspect.QueueFilter{Topic: q.Topic, QueueID: &q.ID}, func(_ *inspect.Queue, u inspect.Unit) error {
-		if u.IsFiller() {
+		if u.IsFiller() || p.deleted.has(q, u) {
 			return nil
 		}
 		v, why, err := pulled.at(ctx, u.Index)
