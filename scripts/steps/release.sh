@@ -9,6 +9,7 @@ ci_minutes=18
 release() {
   export TEST_LAYER=long
   stage package_suites
+  stage stutter_suites
   stage fuzz_suites model_suites
   stage fault_suites
   stage java_suites sdk_suites
@@ -49,6 +50,19 @@ gateway_chaos() {
 }
 
 process_test() { go_test ./cmd/raftmq/processtest -run "^$1\$" "${@:2}"; }
+
+# The package tests of both modules, while each test process is stopped for half a second at random moments.
+stuttering_tests() {
+  local flags=(-exec "'$PWD/bin/stutter'" -count "$(pick 1 3)" -timeout 90m) status=0
+  go build -o bin/stutter ./scripts/stutter || return
+  go_test "${flags[@]}" ./... || status=1
+  jepsen_test "${flags[@]}" ./... || status=1
+  return "$status"
+}
+
+stutter_suites() {
+  suite 5 stutter in_layer quick stuttering_tests
+}
 
 package_suites() {
   suite 3 plain in_layer "$(pick quick long)" go_test ./...
