@@ -1,16 +1,6 @@
 # The hurried operator of scripts/test-runbooks. All commands and their output go to operator.log.
 # shellcheck shell=bash disable=SC2154 # that script sets the variables
 
-# await SECONDS WHAT COMMAND...: until the command succeeds.
-await() {
-  local end=$((SECONDS + $1)) what=$2
-  shift 2
-  until "$@" >"$HOME/awaited.log" 2>&1; do
-    [ "$SECONDS" -lt "$end" ] || die "waited in vain for $what: $(tail -n 20 "$HOME/awaited.log")"
-    sleep 1
-  done
-}
-
 # manual PAGE HEADING N prints a section's Nth block of code, with the paths and the store of this test. Blocks of
 # the language "text" show output, and are not counted.
 manual() {
