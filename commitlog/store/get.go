@@ -188,15 +188,6 @@ func (s *Store) Get(req *GetRequest, res *GetResult) {
 	}
 }
 
-// BytesBehind returns how far before the end of the log a message begins, or 0 if its unit cannot be read. It does not
-// read the log.
-func (s *Store) BytesBehind(topic []byte, queueID int32, offset int64) int64 {
-	if phyOffset, ok := s.PositionAt(topic, queueID, offset); ok {
-		return s.log.MaxOffset() - phyOffset
-	}
-	return 0
-}
-
 // PositionAt returns where a message begins in the log, or false if its unit cannot be read. It does not read the log.
 func (s *Store) PositionAt(topic []byte, queueID int32, offset int64) (phyOffset int64, ok bool) {
 	q := s.bounds(topic, queueID).queue

@@ -79,7 +79,7 @@ func (b *backlogReads) isBacklog(behind int64) bool { return behind > b.s.Backlo
 // notePull is called after each pull has read the store.
 func (b *backlogReads) notePull(r *Read, took time.Duration) {
 	if r.paced.behind > 0 {
-		b.checkProgress(r.paced, b.s.store.BytesBehind(r.Topic, r.QueueID, r.Result.NextBeginOffset))
+		b.checkProgress(r.paced, b.s.Queues.BytesBehind(r.Topic, r.QueueID, r.Result.NextBeginOffset))
 		r.paced = pacedFrom{}
 	}
 	b.note(took, r.Result.BehindBytes)
@@ -119,7 +119,7 @@ func (b *backlogReads) take(r *Read) bool {
 	if !b.pacing() {
 		return false
 	}
-	behind := b.s.store.BytesBehind(r.Topic, r.QueueID, r.Offset)
+	behind := b.s.Queues.BytesBehind(r.Topic, r.QueueID, r.Offset)
 	if !b.isBacklog(behind) {
 		return false
 	}

@@ -3,6 +3,7 @@ package messaging
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"strconv"
 
@@ -11,6 +12,7 @@ import (
 	"raftmq/commitlog/suggest"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // DeadLetters counts, resends and settles the dead letters of consumer groups.
@@ -160,21 +162,26 @@ func (dl *DeadLetters) settle(
 	}
 }
 
-// storedDeadLetters yields the first of the wanted dead letters, as many as one entry may resend.
-func (dl *DeadLetters) storedDeadLetters(group string, wanted command.Stretches) iter.Seq[record.View] {
-	return func(yield func(record.View) bool) {
+// storedDeadLetters yields the first of the wanted dead letters, as many as one entry may resend. It ends with an
+// error at a dead letter that is in its queue and cannot be read.
+func (dl *DeadLetters) storedDeadLetters(group string, wanted command.Stretches) iter.Seq2[record.View, error] {
+	return func(yield func(record.View, error) bool) {
 		bytes, maxBytes := 0, cmp.Or(dl.s.CommandBytes, maxResendBytes)
 		read := func(r command.Stretch) bool {
 			var found store.GetResult // it has no records while they are not dispatched yet
 			defer found.Release()
-			dl.s.Get(&store.GetRequest{
+			err := dl.s.Queues.GetWithExpired(&store.GetRequest{
 				Topic:    []byte(record.DLQPrefix + group),
 				Offset:   r.From,
 				MaxMsgs:  int(r.To - r.From),
 				MaxBytes: maxBytes,
 			}, &found)
+			if errors.Is(err, queues.ErrNotYet) && !errors.Is(err, queues.ErrNotDispatched) {
+				yield(nil, failure(ErrFailed, "dead letter %d of %s: %w", r.From, group, err))
+				return false
+			}
 			for v := range found.Records {
-				if v.QueueOffset() >= r.To || bytes > 0 && bytes+len(v) > maxBytes || !yield(v) {
+				if v.QueueOffset() >= r.To || bytes > 0 && bytes+len(v) > maxBytes || !yield(v, nil) {
 					return false
 				}
 				r.From, bytes = v.QueueOffset()+1, bytes+len(v)
@@ -209,7 +216,12 @@ func (dl *DeadLetters) copyDeadLetters(
 		record.PropertyStoredFirst, // its age begins anew
 	}, renewedProperties...)
 	popped := ""
-	for v := range dl.storedDeadLetters(group, wanted) {
+	for v, unreadable := range dl.storedDeadLetters(group, wanted) {
+		if unreadable != nil && copied == nil {
+			return nil, nil, unreadable
+		} else if unreadable != nil {
+			break // the next call reports it
+		}
 		var m record.Message
 		if _, err := record.Decode(v, &m); err != nil {
 			return nil, nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", v.QueueOffset(),

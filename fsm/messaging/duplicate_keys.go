@@ -84,7 +84,7 @@ func (r *resent) usesKey(have *record.Message) bool {
 // passOver notes a candidate that is no copy of the send. A candidate that cannot be read may have used the key.
 func (r *resent) passOver(phyOffset int64) {
 	usesKey := true
-	_ = r.s.ReadMessage(phyOffset, func(_ record.View, have *record.Message) error {
+	_ = r.s.readLocal(phyOffset, func(_ record.View, have *record.Message) error {
 		usesKey = r.usesKey(have)
 		return nil
 	})

@@ -129,7 +129,7 @@ func (r *resent) matches(phyOffset int64) bool {
 		_, err := record.Decode(wanted[:size], &want)
 		equal := false
 		if err == nil {
-			err = r.s.ReadMessage(at, func(v record.View, have *record.Message) error {
+			err = r.s.readLocal(at, func(v record.View, have *record.Message) error {
 				equal = r.equal(have, &want) && (v.Size() == int(size) || len(r.sizes) == 1) // the ids need the sizes
 				if i == 0 {
 					first = *have

@@ -183,7 +183,7 @@ func (r *resent) scanQueue(u *Unanswered, queueID int32) (found, complete bool) 
 // bornAlike is a quick test that only a copy and few other records pass. So does a record that cannot be read.
 func (r *resent) bornAlike(phyOffset int64) bool {
 	alike := true
-	_ = r.s.ReadMessage(phyOffset, func(_ record.View, have *record.Message) error {
+	_ = r.s.readLocal(phyOffset, func(_ record.View, have *record.Message) error {
 		alike = birthOf(have) == birthOf(&r.Message)
 		return nil
 	})

@@ -6,6 +6,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/queues"
 )
 
 // Groups whose names collide share a retry topic. What the others have in it is neither lag nor a loss of a group.
@@ -60,7 +61,7 @@ func (rs *Retries) Foreign(group, topic string, queueID int32, from, to int64) c
 	for limit := min(to, q.to+foreignScan); q.to < limit; {
 		req := store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: q.to, MaxBytes: countBytes}
 		req.MaxMsgs = countBatch
-		rs.s.Get(&req, &got)
+		err := rs.s.Queues.GetWithExpired(&req, &got)
 		for v := range got.Records {
 			q.to, q.last = v.QueueOffset()+1, v.PhyOffset()
 			if !own(v.Properties()) {
@@ -69,8 +70,8 @@ func (rs *Retries) Foreign(group, topic string, queueID int32, from, to int64) c
 		}
 		found := got.Count > 0
 		got.Release()
-		if !found {
-			break
+		if err != nil || !found {
+			break // What cannot be read counts as the group's own.
 		}
 	}
 	return q.foreign.Within(from, to)
@@ -81,7 +82,7 @@ func (rs *Retries) scannedLocked(k offsetKey, from int64) *scannedQueue {
 	q, first := rs.foreign.queues[k], rs.s.Span(k.topic, k.queueID).First
 	from = max(from, first)
 	if q != nil && q.from <= from && from <= q.to {
-		if at, err := rs.s.store.OffsetAtPosition(k.topic, k.queueID, q.last); err == nil && at == q.to-1 {
+		if at, err := rs.s.Queues.OffsetAtPosition(k.topic, k.queueID, q.last); err == nil && at == q.to-1 {
 			if q.from < first {
 				q.from, q.foreign = first, q.foreign.Within(first, q.to)
 			}
@@ -97,7 +98,7 @@ func (rs *Retries) scannedLocked(k offsetKey, from int64) *scannedQueue {
 }
 
 // withoutForeign takes the retries of other groups out of a backlog.
-func (rs *Retries) withoutForeign(b Backlog, span Span, k offsetKey) Backlog {
+func (rs *Retries) withoutForeign(b queues.Backlog, span queues.Span, k offsetKey) queues.Backlog {
 	foreign := rs.Foreign(k.group, k.topic, k.queueID, b.Untaken, span.End)
 	if len(foreign) == 0 {
 		return b

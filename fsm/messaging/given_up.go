@@ -59,7 +59,7 @@ func (ts *Transactions) laterCopy(
 		if phyOffset <= after {
 			return false
 		}
-		err := ts.s.ReadMessage(phyOffset, func(_ record.View, m *record.Message) error {
+		err := ts.s.readLocal(phyOffset, func(_ record.View, m *record.Message) error {
 			theirKey, _ := record.Property(m.Properties, record.PropertyUniqKey)
 			theirTopic, _, _ := record.RealQueue(m.Properties)
 			found = string(m.Topic) == topic && bytes.Equal(theirKey, key) && bytes.Equal(theirTopic, realTopic) &&
@@ -83,7 +83,7 @@ func (ts *Transactions) ResumeHalf(phyOffset int64, may Permission, done func(er
 }
 
 func (ts *Transactions) resumeHalf(phyOffset int64, may Permission, done func(command.Result, error)) {
-	err := ts.s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
+	err := ts.s.readLocal(phyOffset, func(v record.View, m *record.Message) error {
 		if err := may.check(v); err != nil {
 			return err
 		}

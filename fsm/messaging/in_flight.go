@@ -15,6 +15,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // InFlight lets an operator list the messages that a consumer group has not finished, release them, or make them dead
@@ -45,7 +46,10 @@ func (fl *InFlight) List(
 			continue
 		}
 		for _, q := range l.Queues {
-			m, ok := fl.blocker(of, q.QueueName, filter)
+			m, ok, err := fl.blocker(of, q.QueueName, filter)
+			if err != nil {
+				return nil, 0, err
+			}
 			if ok && m.Position >= from && (next == 0 || m.Position < next) {
 				list = append(list, m)
 			}
@@ -66,26 +70,31 @@ func (fl *InFlight) checkGroup(group string) error {
 }
 
 // blocker returns the message at which a group stands in a queue that one of its consumers has locked.
-func (fl *InFlight) blocker(of pop.Selection, q command.QueueName, filter func(string) Filter) (pop.Unfinished, bool) {
+func (fl *InFlight) blocker(
+	of pop.Selection, q command.QueueName, filter func(string) Filter,
+) (pop.Unfinished, bool, error) {
 	owner := fl.s.tables.QueueLockOwner(of.Group, q)
 	committed, entries := fl.s.tables.Pop.Next(inflight.KeyOf(of.Group, q.Topic, q.QueueID))
 	if owner == "" || q.Broker != "" || q.QueueID < 0 || entries > 0 || !of.Allows(q.Topic, nil) {
-		return pop.Unfinished{}, false
+		return pop.Unfinished{}, false, nil
 	}
 	span := fl.s.Span(q.Topic, q.QueueID)
 	req := store.GetRequest{Topic: []byte(q.Topic), QueueID: q.QueueID, Offset: span.Next(committed), MaxMsgs: 1}
 	if req.Offset >= span.End {
-		return pop.Unfinished{}, false
+		return pop.Unfinished{}, false, nil
 	}
 	f := filter(q.Topic)
-	req.Match, req.MatchProperties, req.Skip = f.Tags, f.Properties, fl.s.tables.Expired
+	req.Match, req.MatchProperties = f.Tags, f.Properties
 	if q.Topic == record.RetryPrefix+of.Group {
 		req.MatchProperties = ownedBy(of.Group, q.Topic)
 	}
 	var got store.GetResult
 	defer got.Release()
 	for range maxFilterReads {
-		fl.s.Get(&req, &got)
+		err := fl.s.Queues.Get(&req, &got)
+		if errors.Is(err, queues.ErrNotYet) && !errors.Is(err, queues.ErrNotDispatched) {
+			return pop.Unfinished{}, false, failure(ErrFailed, "queue %s/%d: %w", q.Topic, q.QueueID, err)
+		}
 		if got.Status != store.NoMatchedMessage {
 			break
 		}
@@ -95,9 +104,9 @@ func (fl *InFlight) blocker(of pop.Selection, q command.QueueName, filter func(s
 	for v := range got.Records {
 		m := pop.Describe(q.Topic, v)
 		m.State, m.Client, m.Behind, m.Pulled = pop.InFlight, owner, max(span.End-m.Offset-1, 0), true
-		return m, of.Allows(q.Topic, v)
+		return m, of.Allows(q.Topic, v), nil
 	}
-	return pop.Unfinished{}, false
+	return pop.Unfinished{}, false, nil
 }
 
 // Intervention is an operator's change of single messages: the one with an ID of Unfinished, or all of a Client.
@@ -123,10 +132,10 @@ func (fl *InFlight) locate(in *Intervention) (k inflight.Key, offset int64, pull
 		}
 		return nil
 	})
-	if errors.Is(err, ErrNoMessage) {
-		err = nil
+	if err != nil && !errors.Is(err, ErrNoMessage) {
+		return k, -1, nil, err
 	}
-	m, ok := fl.blocker(in.Selection, command.QueueName{Topic: k.Stored(), QueueID: k.QueueID}, in.Filter)
+	m, ok, err := fl.blocker(in.Selection, command.QueueName{Topic: k.Stored(), QueueID: k.QueueID}, in.Filter)
 	if ok && m.Offset == offset {
 		pulled = &m
 	}

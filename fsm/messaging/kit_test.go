@@ -93,7 +93,7 @@ func (n *node) stored(topic string, queue int32, offset int64) (m record.Message
 	var res store.GetResult
 	defer res.Release()
 	eventually(n.t, fmt.Sprintf("%s/%d has offset %d", topic, queue, offset), func() bool {
-		n.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queue, Offset: offset, MaxMsgs: 1}, &res)
+		_ = n.Queues.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queue, Offset: offset, MaxMsgs: 1}, &res)
 		return res.Status == store.Found
 	})
 	_, err := record.Decode([]byte(string(res.Buffers[0])), &m)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/raftnode"
 )
@@ -205,18 +204,8 @@ func (g *offsetGatherer) close() {
 	g.drop()
 }
 
-// From is where a client begins in a queue if the broker does not tell it.
-type From uint8
-
-// The first message is one of the other places.
-const (
-	FromOther From = iota
-	FromLast
-	FromTime
-)
-
 // RefreshStart asks the other shares of a topic whether a group has begun there, and waits a moment at most. Without
-// it, Start gives a new group the messages of the last seconds too.
+// it, PullStart gives a new group the messages of the last seconds too.
 func (co *ConsumerOffsets) RefreshStart(ctx context.Context, group, topic string) {
 	if co.s.Refresh == nil || record.OfGroup(topic) {
 		return
@@ -232,49 +221,13 @@ func (co *ConsumerOffsets) RefreshStart(ctx context.Context, group, topic string
 	}
 }
 
-// Start returns where a group without an offset begins in a queue, or false if the client decides. A group that
-// has begun to consume the topic is not new: what was stored since then is its own, in every queue.
-func (co *ConsumerOffsets) Start(group, topic string, queueID int32, from From) (offset int64, ok bool, err error) {
-	start, err := co.s.Pop.engine.StartOf(group, topic, queueID)
-	offset, ok = co.newQueueOffset(topic, queueID, from == FromTime)
-	retry := isRetryTopic([]byte(topic))
-	if !start.Begun || ok && !retry {
-		return offset, ok, nil
-	}
-	span := co.s.Span(topic, queueID)
-	if start.Elsewhere && from == FromOther { // Its heartbeat may not have come yet, and it may want the end.
-		return span.First, true, nil
-	}
-	offset = span.Next(start.Offset)
-	return offset, retry || offset == span.First || from == FromLast, co.s.typed(err)
-}
-
-// newQueueOffset returns a queue's start if nothing has expired yet and its first record is still in memory. Otherwise
-// it returns false. It does so for a client that begins at a time too, except in a retry topic, where that client would
-// begin at the end and skip messages.
-func (co *ConsumerOffsets) newQueueOffset(topic string, queueID int32, beginsAtTime bool) (int64, bool) {
-	span := co.s.Span(topic, queueID)
-	switch {
-	case span.First > span.Floor:
-		return 0, false
-	case span.First >= span.End:
-		return span.First, true
-	case beginsAtTime && !isRetryTopic([]byte(topic)):
-		return 0, false
-	}
-	var res store.GetResult
-	defer res.Release()
-	co.s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: span.First, MaxMsgs: 1}, &res)
-	return span.First, len(res.Buffers) == 0 || co.s.store.Hot(record.View(res.Buffers[0]).PhyOffset())
-}
-
 // AtTime returns the offset of the first message that was stored at or after a time, or the queue's end if all are
 // older. With last, it returns the offset of the last message that was stored at or before the time.
 func (co *ConsumerOffsets) AtTime(topic string, queueID int32, millis int64, last bool) (int64, error) {
-	search := co.s.store.OffsetByTime
+	search := co.s.Queues.OffsetByTime
 	if last {
-		search = co.s.store.LastOffsetByTime
+		search = co.s.Queues.LastOffsetByTime
 	}
 	offset, err := search(topic, queueID, millis)
-	return co.s.Span(topic, queueID).Next(offset), co.s.typed(err)
+	return offset, co.s.typed(err)
 }

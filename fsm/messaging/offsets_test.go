@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
-	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 )
 
 func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
@@ -31,14 +31,14 @@ func TestAPullerThatHasOffsetsInATopicIsNotNew(t *testing.T) {
 	for _, c := range []struct {
 		group string
 		queue int32
-		from  messaging.From
+		from  queues.From
 		want  int64
 	}{
-		{"g", 1, messaging.FromLast, 2}, {"g", 1, messaging.FromOther, clientDecides},
-		{"g", 2, messaging.FromLast, 1}, {"g", 2, messaging.FromTime, 1}, {"g", 2, messaging.FromOther, 1},
-		{"new", 2, messaging.FromLast, clientDecides},
+		{"g", 1, queues.FromLast, 2}, {"g", 1, queues.FromOther, clientDecides},
+		{"g", 2, queues.FromLast, 1}, {"g", 2, queues.FromTime, 1}, {"g", 2, queues.FromOther, 1},
+		{"new", 2, queues.FromLast, clientDecides},
 	} {
-		got, ok, err := n.Offsets.Start(c.group, "T", c.queue, c.from)
+		got, ok, err := n.Queues.PullStart(c.group, "T", c.queue, c.from)
 		if err != nil || ok != (c.want != clientDecides) || ok && got != c.want {
 			t.Errorf("%+v: offset %d, %t, error %v", c, got, ok, err)
 		}
@@ -54,7 +54,7 @@ func TestANewGroupBeginsAtAFirstMessageThatIsNotDispatched(t *testing.T) {
 	is(t, n.send(other), nil)
 	<-held
 	is(t, n.send(message("T", "", "first")), nil)
-	if offset, ok, err := n.Offsets.Start("new", "T", 0, messaging.FromLast); offset != 0 || !ok || err != nil {
+	if offset, ok, err := n.Queues.PullStart("new", "T", 0, queues.FromLast); offset != 0 || !ok || err != nil {
 		t.Errorf("the consumer group begins at %d, %t, error %v", offset, ok, err)
 	}
 }

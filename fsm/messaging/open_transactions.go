@@ -4,7 +4,9 @@ import (
 	"errors"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/queues"
 )
 
 // What operators see of the transactions that have not ended, and how they end them. An open transaction is named by
@@ -16,20 +18,39 @@ func (ts *Transactions) CountOpen() int64 {
 }
 
 // EachOpen visits the half messages of the open transactions, or the copies of those that are given up, from
-// a queue offset on and until visit returns false. It passes over those that cannot be read.
-func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.View) bool) {
+// a queue offset on and until visit returns false. It passes over those that cannot be read now, and then returns
+// false.
+func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.View) bool) (allRead bool) {
 	topic, next := record.HalfTopic, ts.s.tables.NextOpenHalf
 	if givenUp {
 		topic, next = record.CheckMaxTopic, ts.s.tables.NextGivenUp
 	}
 	span := ts.s.Span(topic, 0)
-	for at := next(max(from, span.First)); at < span.End; at = next(at + 1) {
-		more := true
-		ts.s.readAt(topic, 0, at, func(v record.View) { more = visit(v) })
-		if !more {
-			return
+	allRead = true
+	for at, more := next(max(from, span.First)), true; more && at < span.End; at = next(at + 1) {
+		err := ts.s.Queues.MessageAt(topic, 0, at, func(v record.View) error {
+			more = visit(v)
+			return nil
+		})
+		allRead = allRead && !errors.Is(err, queues.ErrNotYet)
+	}
+	return allRead
+}
+
+// positionOf returns the physical offset of a half message or of its copy, or -1 if retention has deleted the record.
+func (ts *Transactions) positionOf(topic string, offset int64) (int64, error) {
+	var got store.GetResult
+	defer got.Release()
+	err := ts.s.Queues.GetWithExpired(&store.GetRequest{Topic: []byte(topic), Offset: offset, MaxMsgs: 1}, &got)
+	if errors.Is(err, queues.ErrNotYet) {
+		return -1, ts.s.typed(err)
+	}
+	for v := range got.Records {
+		if v.QueueOffset() == offset {
+			return v.PhyOffset(), nil
 		}
 	}
+	return -1, nil
 }
 
 // transactionLocation says where a transaction is. It has a half message, a copy, or both; the other offset is -1.
@@ -38,7 +59,7 @@ type transactionLocation struct{ half, copy int64 } // physical offsets
 // findOpen returns the transaction that a stored message belongs to.
 func (ts *Transactions) findOpen(phyOffset int64, may Permission) (u transactionLocation, err error) {
 	u = transactionLocation{-1, -1}
-	err = ts.s.ReadMessage(phyOffset, func(v record.View, m *record.Message) error {
+	err = ts.s.readLocal(phyOffset, func(v record.View, m *record.Message) (err error) {
 		if err := may.check(v); err != nil {
 			return err
 		}
@@ -46,7 +67,7 @@ func (ts *Transactions) findOpen(phyOffset int64, may Permission) (u transaction
 		case record.HalfTopic:
 			u.half = phyOffset
 			if at, ok := ts.s.tables.CopyOfHalf(m.QueueOffset); ok {
-				ts.s.readAt(record.CheckMaxTopic, 0, at, func(v record.View) { u.copy = v.PhyOffset() })
+				u.copy, err = ts.positionOf(record.CheckMaxTopic, at)
 			}
 		case record.CheckMaxTopic:
 			if ts.s.tables.Level() < command.LevelOutcomes {
@@ -54,12 +75,12 @@ func (ts *Transactions) findOpen(phyOffset int64, may Permission) (u transaction
 			}
 			u.copy = phyOffset
 			if at, ok := ts.s.tables.HalfOfCopy(m.QueueOffset); ok {
-				ts.s.readAt(record.HalfTopic, 0, at, func(v record.View) { u.half = v.PhyOffset() })
+				u.half, err = ts.positionOf(record.HalfTopic, at)
 			}
 		default:
 			return &Error{Reason: ErrNoMessage, Number: phyOffset}
 		}
-		return nil
+		return err
 	})
 	return u, err
 }
@@ -100,7 +121,7 @@ func (ts *Transactions) CheckAgain(phyOffset int64, may Permission, check func(h
 	if err != nil {
 		return err
 	}
-	return ts.s.ReadMessage(u.half, func(v record.View, m *record.Message) error {
+	return ts.s.readLocal(u.half, func(v record.View, m *record.Message) error {
 		if ts.s.tables.HalfEnded(m.QueueOffset) {
 			return errEnded
 		}

@@ -128,7 +128,7 @@ func (l *parkedReads) park(r *Read) {
 	}
 	l.mu.Unlock() // from here on, r may be another read
 	if l.s.store.MaxOffset(q.topic, q.id) > p.request.Offset {
-		l.s.store.Get(&p.request, &p.result)
+		_ = l.s.Queues.Get(&p.request, &p.result) // The outcome follows from the status.
 		outcome, _ := outcomeOf(&p.result, p.request.Offset, false)
 		p.result.Release()
 		if outcome != NothingNew && outcome != behind {

@@ -29,6 +29,7 @@ func (p *Pop) init(s *Service) {
 	p.terms, p.end = make(chan context.Context, 1), func() {}
 	p.engine = pop.New(pop.Config{
 		Store:    s.store,
+		Queues:   s.Queues,
 		Tables:   s.tables,
 		Proposer: s,
 		EnsureTopic: func(name string) error {
@@ -43,7 +44,6 @@ func (p *Pop) init(s *Service) {
 			s.Counts.SentBack(of.Topic, of.Group, int64(messages))
 			s.Counts.PutTopic(s.Counts.Topic([]byte(to), 1), 0, int64(messages), int64(bytes))
 		},
-		Unheard:   s.Unheard,
 		StoreHost: s.StoreHost,
 		Now:       s.Now,
 		Logger:    s.Logger.Named("pop"),

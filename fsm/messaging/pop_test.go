@@ -11,6 +11,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/queues"
 )
 
 func popNode(t *testing.T) *node { return nodeAt(t, command.Newest, store.Config{}) }
@@ -133,7 +134,7 @@ func TestTheBacklogCountsWhatIsNotAcknowledged(t *testing.T) {
 		is(t, err, nil)
 		committed, _ := n.raft.Tables.ConsumerOffset("g", "T", 0)
 		got := n.Span("T", 0).Backlog(n.raft.Tables.Pop, "g", "T", 0, committed)
-		if want := (messaging.Backlog{Untaken: 2, Lag: 3, InFlight: 1, Unfinished: true}); got != want {
+		if want := (queues.Backlog{Untaken: 2, Lag: 3, InFlight: 1, Unfinished: true}); got != want {
 			t.Errorf("ordered %v: the backlog is %+v", ordered, got)
 		}
 	}

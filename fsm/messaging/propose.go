@@ -155,24 +155,6 @@ func (s *Service) RecordLimit() int64 {
 	return size
 }
 
-// ReadMessage calls use with the message at an offset of the commit log, and returns its error. The record and the
-// message's slices are valid until use returns.
-func (s *Service) ReadMessage(phyOffset int64, use func(record.View, *record.Message) error) error {
-	rec, release, err := s.store.RecordAt(phyOffset)
-	if errors.Is(err, store.ErrNotFound) {
-		return &Error{Reason: ErrNoMessage, Number: phyOffset}
-	} else if err != nil {
-		return s.typed(err)
-	}
-	defer release()
-	var m record.Message
-	if _, err := record.Decode(rec, &m); err != nil {
-		s.Logger.Error("a message is damaged on this node", "phy-offset", phyOffset, "error", err)
-		return s.typed(err)
-	}
-	return use(rec, &m)
-}
-
 // Permission is a caller's check whether its user may use a stored message. nil allows all messages.
 type Permission func(record.View) error
 

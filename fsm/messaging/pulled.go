@@ -3,6 +3,8 @@ package messaging
 import (
 	"maps"
 	"sync"
+
+	"raftmq/fsm/queues"
 )
 
 // pulledOffsets has for each queue of a group the offset up to which this node has seen its consumer pull. What lies
@@ -60,7 +62,7 @@ func (p *pulledOffsets) last(k pullerKey) (int64, Filter) {
 
 // Backlog returns the backlog of a group in a queue. committed is 0 without a commit. With online, the messages that
 // its consumers have pulled and not committed are in flight too.
-func (s *Service) Backlog(group, topic string, queueID int32, committed int64, online bool) Backlog {
+func (s *Service) Backlog(group, topic string, queueID int32, committed int64, online bool) queues.Backlog {
 	span := s.Span(topic, queueID)
 	all := span.Backlog(s.tables.Pop, group, topic, queueID, committed)
 	b := s.Retries.withoutForeign(all, span, offsetKey{group, topic, queueID})

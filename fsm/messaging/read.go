@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
-	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 const (
@@ -199,12 +199,9 @@ func (s *Service) read(r *Read, mayPark bool) {
 		MatchProperties: ownRetries(&r.Query),
 		SkipEmpty:       r.SkipEmpty,
 	}
-	if isRetryTopic(r.Topic) || isHidden(r.Topic) {
-		r.request.Skip = s.expired
-	}
 	began, res := time.Now(), &r.Result
 	published := s.published()
-	s.Get(&r.request, res)
+	_ = s.Queues.Get(&r.request, res) // The outcome follows from the status, which says more than the error.
 	ended := time.Now()
 	s.Counts.SlowGet.Observe(ended.Sub(began).Milliseconds())
 	s.backlog.notePull(r, ended.Sub(began))
@@ -309,7 +306,7 @@ func (s *Service) withhold(r *Read) error {
 			return err
 		}
 		r.request.MaxMsgs = allowed
-		s.store.Get(&r.request, &r.Result)
+		_ = s.Queues.Get(&r.request, &r.Result) // The caller looks at the status.
 		return s.withhold(r)
 	}
 	return nil
@@ -333,20 +330,5 @@ func (s *Service) countRead(r *Read, began, ended time.Time) {
 	}
 }
 
-// Get is store.Get without the messages that have expired, or that a deleted topic of the same name has left.
-func (s *Service) Get(req *store.GetRequest, res *store.GetResult) {
-	req.MinFloor = s.tables.QueueFirst(req.Topic, req.QueueID)
-	s.store.Get(req, res)
-}
-
-// readAt calls use with the message at an offset of a queue, if that can be read.
-func (s *Service) readAt(topic string, queueID int32, offset int64, use func(record.View)) {
-	var got store.GetResult
-	defer got.Release()
-	s.Get(&store.GetRequest{Topic: []byte(topic), QueueID: queueID, Offset: offset, MaxMsgs: 1}, &got)
-	for v := range got.Records {
-		if v.QueueOffset() == offset {
-			use(v)
-		}
-	}
-}
+// Span returns the span of a queue of this node now.
+func (s *Service) Span(topic string, queueID int32) queues.Span { return s.Queues.Span(topic, queueID) }

@@ -10,6 +10,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/queues"
 )
 
 // pulls is what a push consumer does every 5 s: it commits in its topics.
@@ -175,7 +176,7 @@ func TestGroupsThatShareARetryTopicCountAndInheritNothingOfOthers(t *testing.T) 
 	}
 	for range 2 {
 		n.change(command.GroupDelete{Group: "g", RemoveOffsets: true})
-		if offset, ok, err := n.Offsets.Start("g", shared, 0, messaging.FromOther); offset != 3 || !ok || err != nil {
+		if offset, ok, err := n.Queues.PullStart("g", shared, 0, queues.FromOther); offset != 3 || !ok || err != nil {
 			t.Errorf("a new group g pulls from offset %d (%t, %v)", offset, ok, err)
 		}
 		n.change(command.GroupPut{Group: command.DefaultGroup("g")})

@@ -2,6 +2,7 @@ package messaging
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // Retry is the copy of a message that a group has yet to consume.
@@ -77,17 +79,17 @@ func (r *retryScan) run(s *Service, below int64, visit func(Retry)) error {
 	var got store.GetResult
 	defer got.Release()
 	for at = span.Next(at); at < span.End; at = got.NextBeginOffset {
-		s.Get(&store.GetRequest{
+		err := s.Queues.GetWithExpired(&store.GetRequest{
 			Topic:    []byte(r.topic),
 			QueueID:  r.id,
 			Offset:   at,
 			MaxMsgs:  countBatch,
 			MaxBytes: countBytes,
 		}, &got)
-		if got.Status == store.OffsetOverflowOne {
-			return nil // the rest is not dispatched yet
+		if errors.Is(err, queues.ErrNotDispatched) {
+			return nil // No trim and no cut reaches so far.
 		} else if got.NextBeginOffset <= at {
-			return fmt.Errorf("message %d of queue %s/%d cannot be read now (%v)", at, r.topic, r.id, got.Status)
+			return fmt.Errorf("offset %d of queue %s/%d: %w", at, r.topic, r.id, queues.ErrNotYet)
 		}
 		for v := range got.Records {
 			if v.PhyOffset() >= below {

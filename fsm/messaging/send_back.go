@@ -1,12 +1,12 @@
 package messaging
 
 import (
-	"cmp"
 	"errors"
 	"strconv"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/queues"
 )
 
 // Retries stores the messages that pulling consumers send back, and counts the retries that wait.
@@ -44,10 +44,6 @@ func (rs *Retries) SendBack(req SendBack, done func(error)) {
 			if err := req.May.check(v); err != nil {
 				return err
 			}
-			if rs.s.expired(v) { // it was counted as lost
-				done(nil)
-				return nil
-			}
 			forgetEarlierJourney(m, req.Group)
 			m.Properties = rs.s.tables.WithAge(m.Properties, v, true)
 			origin := string(m.Topic)
@@ -62,10 +58,9 @@ func (rs *Retries) SendBack(req SendBack, done func(error)) {
 			return rs.storeCopy(m, len(topic), origin, req.Group, done)
 		})
 	}
-	if errors.Is(err, ErrNoMessage) { // This error is final, and Go's client then drops the message.
-		err = cmp.Or(rs.s.typed(rs.s.store.DamageAt(req.PhyOffset)), err)
-	}
-	if err != nil {
+	if errors.Is(err, queues.ErrExpired) { // It was counted as lost.
+		done(nil)
+	} else if err != nil {
 		done(err)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/quota"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/rollback"
@@ -66,7 +67,7 @@ type Config struct {
 	CaughtUp func() bool
 	// AwaitCopies returns when the other broker groups know what has changed in this one. nil: there are none.
 	AwaitCopies func(context.Context)
-	// Unheard is as in pop.Config.
+	// Unheard is as in queues.Config.
 	Unheard func(brokerGroup string) time.Duration
 	// Refresh makes Unheard short for those of some broker groups that answer. It may be nil.
 	Refresh func(ctx context.Context, brokerGroups []string)
@@ -86,6 +87,8 @@ type Config struct {
 	// that one command stores again: retries, timer messages and resent dead letters. 0 leaves each its own bound.
 	CommandBytes  int
 	MaxUnfinished int // (pop.MaxUnfinished)
+	// Source has the messages that consumers and tools read (the store).
+	Source queues.Source
 	// IsGuest says that the cluster registers with RocketMQ's name servers. No send creates a topic then (Guest-Only).
 	IsGuest bool
 	// RegisteredName returns the broker name under which clients know this cluster's queues. A guest's name changes
@@ -99,6 +102,8 @@ type Service struct {
 	Config
 	// Counts has the figures that RocketMQ's tools show.
 	Counts stats.Counts
+	// Queues reads what consumers and tools see of the stored messages.
+	Queues *queues.Reader
 	// Timers delivers timer messages while its Run runs.
 	Timers *timer.Service
 	// Quotas knows what topics use, and decides whether they get more.
@@ -119,8 +124,6 @@ type Service struct {
 	raft   Raft
 	store  *store.Store
 	tables *metadata.Tables
-	// expired is tables.Expired. It is made once, so that a read allocates nothing.
-	expired func(record.View) bool
 
 	segmentSize atomic.Int64 // from the cluster's settings, 0 until they are known
 	delayLevels atomic.Int32 // their number, likewise
@@ -162,7 +165,8 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Retries.s = s
 	s.Transactions.s = s
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.expired = tables.Expired
+	source := cmp.Or[queues.Source](cfg.Source, st)
+	s.Queues = queues.New(queues.Config{Source: source, Tables: tables, Unheard: cfg.Unheard, Now: cfg.Now})
 	s.Counts.Init(cfg.ClusterName)
 	s.creations.topics, s.creations.groups = map[string]pendingTopic{}, map[string]bool{}
 	s.duplicates.init(s)

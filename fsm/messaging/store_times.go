@@ -2,12 +2,14 @@ package messaging
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 const (
@@ -40,16 +42,27 @@ type messagePlace struct {
 // change all the time do not take all the reads.
 func (s *Service) StoreTimes() TimeReader { return s.times.reader(s.FirstStoreTime) }
 
+// StoreTime is queues.Reader.StoreTime for a report, which shows -1 for any time that it lacks.
+func (s *Service) StoreTime(topic string, queueID int32, offset int64) int64 {
+	millis, _ := s.Queues.StoreTime(topic, queueID, offset)
+	return millis
+}
+
 // FirstStoreTime returns when the message at an offset of a queue was stored, in ms, or -1 if that is not known. For a
 // retry it is the time of the message that has failed. The lag in time counts from it.
 func (s *Service) FirstStoreTime(topic string, queueID int32, offset int64) int64 {
-	stored := s.store.StoreTimeAt(topic, queueID, offset)
-	if strings.HasPrefix(topic, record.RetryPrefix) {
-		s.readAt(topic, queueID, offset, func(v record.View) {
-			if o, _ := s.tables.OriginOf(v); o.Millis > 0 {
-				stored = min(o.Millis, s.originTime(v, o))
-			}
-		})
+	stored, err := s.Queues.StoreTime(topic, queueID, offset)
+	if err != nil || !strings.HasPrefix(topic, record.RetryPrefix) {
+		return stored
+	}
+	err = s.Queues.MessageAt(topic, queueID, offset, func(v record.View) error {
+		if o, _ := s.tables.OriginOf(v); o.Millis > 0 {
+			stored = min(o.Millis, s.originTime(v, o))
+		}
+		return nil
+	})
+	if errors.Is(err, queues.ErrNotYet) {
+		return -1 // The retry's own time would stay in the cache.
 	}
 	return stored
 }
@@ -60,7 +73,7 @@ func (s *Service) originTime(retry record.View, o metadata.Origin) int64 {
 	millis := o.Millis
 	id, _ := record.Property(retry.Properties(), record.PropertyOriginMessageID)
 	if _, at, err := record.ParseMessageID(string(id)); err == nil && millis == retry.StoreTimestamp() {
-		_ = s.ReadMessage(at, func(_ record.View, m *record.Message) error {
+		_ = s.readLocal(at, func(_ record.View, m *record.Message) error {
 			if bytes.Equal(m.Topic, o.Topic) && m.BornTimestamp == retry.Message().BornTimestamp {
 				millis = m.StoreTimestamp
 			}

@@ -34,7 +34,7 @@ type End struct {
 // rollback. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns.
 func (ts *Transactions) End(req End, done func(error)) {
-	err := ts.s.ReadMessage(req.PhyOffset, func(_ record.View, half *record.Message) error {
+	err := ts.s.readLocal(req.PhyOffset, func(_ record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
 		}

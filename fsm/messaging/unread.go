@@ -34,10 +34,10 @@ func (s *Service) lagAfterFiltered(ctx context.Context, topic string, queueID in
 	filters := f.Tags != nil || f.Properties != nil
 	for filters && req.Offset < span.End && ctx.Err() == nil {
 		var res store.GetResult
-		s.Get(&req, &res)
+		err := s.Queues.Get(&req, &res)
 		status, next := res.Status, res.NextBeginOffset
 		res.Release()
-		if status != store.NoMatchedMessage || next <= req.Offset {
+		if err != nil || status != store.NoMatchedMessage || next <= req.Offset {
 			break
 		}
 		req.Offset = next

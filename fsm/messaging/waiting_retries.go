@@ -80,7 +80,7 @@ func (l *countedLevel) count(s *Service, queueID int32, from, to, sign int64, de
 	for from < to {
 		req := store.GetRequest{Topic: scheduleTopic, QueueID: queueID, Offset: from, MaxBytes: countBytes}
 		req.MaxMsgs = int(min(to-from, countBatch))
-		s.Get(&req, &got)
+		s.store.Get(&req, &got)
 		for v := range got.Records {
 			topic, _ := record.Property(v.Properties(), record.PropertyRealTopic)
 			if group, ok := bytes.CutPrefix(topic, []byte(record.RetryPrefix)); ok {
@@ -109,9 +109,9 @@ func (rs *Retries) EachDelayed(visit func(record.View) bool) bool {
 		span := rs.s.Span(record.ScheduleTopic, queueID)
 		req := store.GetRequest{Topic: scheduleTopic, QueueID: queueID, MaxMsgs: countBatch, MaxBytes: countBytes}
 		for req.Offset = span.Next(rs.s.tables.DelayProgress(int(queueID) + 1)); req.Offset < span.End; got.Release() {
-			rs.s.Get(&req, &got)
+			rs.s.store.Get(&req, &got)
 			if got.Count == 0 {
-				return false // it was stored a moment ago
+				return false // It cannot be read now.
 			}
 			for v := range got.Records {
 				req.Offset = v.QueueOffset() + 1

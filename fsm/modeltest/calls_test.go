@@ -17,6 +17,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/rollback"
 	"raftmq/membership/clients"
 	"raftmq/transport/api"
@@ -137,12 +138,12 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 	b.svc.Rollback.AskedForStored(b.consumerIn(c, q))
 	offset, ok := b.node.Tables.ConsumerOffset(group, q.topic, q.id)
 	if !ok {
-		from, err := messaging.FromLast, error(nil)
+		from, err := queues.FromLast, error(nil)
 		if fromFirst {
-			from = messaging.FromOther
+			from = queues.FromOther
 		}
 		b.svc.Offsets.RefreshStart(ctx, group, q.topic)
-		offset, ok, err = b.svc.Offsets.Start(group, q.topic, q.id, from)
+		offset, ok, err = b.svc.Queues.PullStart(group, q.topic, q.id, from)
 		b.check(err)
 		if ok {
 			b.svc.Rollback.Told(c.socket, q.topic, q.id, offset)
@@ -477,7 +478,7 @@ func (b *brokerGroup) scan(q queue, from int64) (all []record.Message) {
 	span := b.svc.Span(q.topic, q.id)
 	for from = span.Next(from); from < span.End; {
 		var got store.GetResult
-		b.svc.Get(&store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}, &got)
+		b.node.Store.Get(&store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}, &got)
 		for v := range got.Records {
 			all = append(all, copyOf(v))
 		}

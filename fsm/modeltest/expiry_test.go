@@ -15,7 +15,7 @@ import (
 )
 
 func (b *brokerGroup) topicRetention() *retention.Topics {
-	unread := &retention.Counter{Queues: b.node.Store, Tables: b.node.Tables, Retries: b.svc.Retries.Each}
+	unread := &retention.Counter{Queues: b.svc.Queues, Tables: b.node.Tables, Retries: b.svc.Retries.Each}
 	unread.Foreign = b.svc.Retries.Foreign
 	unread.Reads = func(_, _ string) bool { return true }
 	return &retention.Topics{

@@ -49,7 +49,7 @@ func (e *Engine) behind(s *subscription, queueID int32) (least, mean int64) {
 			return
 		}
 		r := e.reader(inflight.Key{Subscription: s.Subscription, Place: p})
-		if behind := r.store.BytesBehind(r.topic, r.queueID, max(next, r.first)); behind > 0 {
+		if behind := r.queues.BytesBehind([]byte(r.topic), r.queueID, max(next, r.First)); behind > 0 {
 			if sum, count = sum+behind, count+1; count == 1 || behind < least {
 				least = behind
 			}

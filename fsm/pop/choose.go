@@ -37,6 +37,8 @@ type choice struct {
 	taking bool
 	// refusal is why a message may not be delivered.
 	refusal error
+	// noStart is why the start of the consumer group in a queue is not known now.
+	noStart error
 }
 
 // choose reads the queues of a request, with s.choosing held. After an error the batch holds nothing.
@@ -66,6 +68,9 @@ func (e *Engine) choose(s *subscription, req *Request, taking bool) (*choice, er
 	}
 	if req.QueueID >= 0 && len(c.take.Queues) > 0 && !e.cfg.Tables.HasOffsets(s.Group, s.Topic) {
 		c.beginOtherQueues()
+	}
+	if c.noStart != nil && len(c.take.Queues) == 0 && !e.cfg.Tables.HasOffsets(s.Group, s.Topic) {
+		c.refusal = c.noStart // An empty response would tell the consumer that all later messages are its own.
 	}
 	if c.refusal != nil && len(c.batch.Messages) == 0 {
 		c.batch.Release()
@@ -145,15 +150,16 @@ func (c *choice) queue(p inflight.Place, repeat bool) bool {
 	}
 	k := inflight.Key{Subscription: c.s.Subscription, Place: p}
 	r := c.e.reader(k)
-	in := inflight.Taken{Place: p, First: r.first, Expected: next, Next: min(max(next, r.first), r.end)}
-	if next == inflight.NoOffset && !c.req.FromFirst && !r.isNew() {
-		start, err := c.e.startIn(&r, k.Group)
+	in := inflight.Taken{Place: p, First: r.First, Expected: next, Next: r.Next(next)}
+	if next == inflight.NoOffset && !c.req.FromFirst {
+		start, err := r.queues.PopStart(k.Group, r.topic, r.queueID, r.Span)
 		if err != nil {
+			c.noStart = err
 			return true // the next look tries again
 		}
-		in.Next = start.Offset
+		in.Next = start
 	}
-	want := inflight.Want{First: r.first, Now: c.take.Now, Limit: max(c.room, 1), Heads: c.req.OneAtATime}
+	want := inflight.Want{First: r.First, Now: c.take.Now, Limit: max(c.room, 1), Heads: c.req.OneAtATime}
 	if repeat {
 		want.Attempt = c.take.Attempt
 	}
@@ -165,14 +171,14 @@ func (c *choice) queue(p inflight.Place, repeat bool) bool {
 	clear(c.begun)
 	if c.room > 0 && !c.again(&r, &in, ready, repeat) || repeat {
 		in.Next = next // nothing new may overtake what could not be read
-	} else if c.room > 0 && in.Next < r.end {
+	} else if c.room > 0 && in.Next < r.End {
 		from := in.Next
 		c.fresh(&r, &in, blocked, c.free(k, entries))
-		if c.ranked && c.taking && !p.Retry && from < in.Next && in.Next < r.end {
+		if c.ranked && c.taking && !p.Retry && from < in.Next && in.Next < r.End {
 			c.room = 0 // One read ends early, as when a filter refuses many. No lower level may overtake the rest.
 		}
 	}
-	c.batch.Rest += max(0, r.end-in.Next)
+	c.batch.Rest += max(0, r.End-in.Next)
 	if in.Next != next || len(in.Again) > 0 || gone > 0 && !repeat {
 		c.take.Queues, c.gone = append(c.take.Queues, in), c.gone+gone
 	}
@@ -196,8 +202,8 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 		for run < len(ready) && ready[run].Offset == ready[0].Offset+int64(run) {
 			run++
 		}
-		got := r.get(c.batch, store.GetRequest{Offset: ready[0].Offset, MaxMsgs: run})
-		if got.Count == 0 {
+		got, err := r.getWithExpired(c.batch, store.GetRequest{Offset: ready[0].Offset, MaxMsgs: run})
+		if err != nil || got.Count == 0 {
 			return false
 		}
 		for v := range got.Records {
@@ -232,16 +238,16 @@ func (c *choice) fresh(r *reader, in *inflight.Taken, blocked map[uint64]bool, f
 	if (c.req.Ordered || c.req.MessageGroups) && !in.Retry && len(blocked) > 0 {
 		req.MaxMsgs = min(lookAhead, free)
 	}
-	if record.OfGroup(r.topic) {
-		req.Skip = c.e.cfg.Tables.Expired
-	}
 	if in.Retry {
 		req.MatchProperties = func(props []byte) bool {
 			return IsRetryOf(c.s.Topic, c.s.retryTopic, props) &&
 				(c.req.MatchProperties == nil || c.req.MatchProperties(props))
 		}
 	}
-	got := r.get(c.batch, req)
+	got, err := r.get(c.batch, req)
+	if err != nil {
+		return // The offset stays. The span of a later look leaves out what is gone.
+	}
 	in.New = make([]inflight.Pick, 0, got.Count)
 	for v := range got.Records {
 		pick := inflight.Pick{Offset: v.QueueOffset()}

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 const (
@@ -190,20 +191,30 @@ func (e *Engine) countLost(of inflight.Subscription, messages int) {
 
 // appendCopy appends to the command the copy of a message for a topic, if there can be one.
 func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry, to string) (inflight.Fate, error) {
-	if entry.Offset < r.first {
+	if entry.Offset < r.First {
 		return inflight.Lost, nil
 	}
 	if !record.ValidTopic(to) || entry.Flags&inflight.Stays != 0 && !entry.Dies() {
 		return inflight.Kept, nil
 	}
-	var views Batch
-	defer views.Release()
-	v, m, err := r.message(&views, entry.Offset)
-	if err != nil {
-		return 0, err
-	}
-	if m.QueueOffset != entry.Offset || e.cfg.Tables.Expired(v) {
+	var fate inflight.Fate
+	err := r.queues.MessageAt(r.topic, r.queueID, entry.Offset, func(v record.View) (err error) {
+		fate, err = e.appendCopyOf(x, v, entry, to)
+		return err
+	})
+	if errors.Is(err, queues.ErrGone) {
 		return inflight.Lost, nil
+	}
+	return fate, err
+}
+
+// appendCopyOf is appendCopy for a message that has been read.
+func (e *Engine) appendCopyOf(
+	x *inflight.Expire, v record.View, entry inflight.Entry, to string,
+) (inflight.Fate, error) {
+	var m record.Message
+	if _, err := record.Decode(v, &m); err != nil {
+		return 0, fmt.Errorf("message %d is damaged on this node: %w", entry.Offset, err)
 	}
 	m.Properties = e.cfg.Tables.WithAge(m.Properties, v, false)
 	if entry.Flags&inflight.Unseen != 0 {

@@ -3,11 +3,14 @@ package pop
 import (
 	"cmp"
 	"container/heap"
+	"errors"
+	"fmt"
 	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 const (
@@ -96,26 +99,31 @@ type item struct {
 	shown bool
 }
 
-func (e *Engine) read(s Selection, k inflight.Key, r *reader, entry inflight.Entry) item {
+// read returns the item of an entry, or queues.ErrNotYet.
+func (e *Engine) read(s Selection, k inflight.Key, entry inflight.Entry) (item, error) {
+	it := item{key: k, entry: entry}
 	var views Batch
 	defer views.Release()
-	for v := range r.get(&views, store.GetRequest{Offset: entry.Offset, MaxMsgs: 1}).Records {
-		it := item{Describe(k.Topic, v), k, entry, false}
-		it.shown = it.Offset == entry.Offset && !e.cfg.Tables.Expired(v) && s.Allows(k.Topic, v)
+	r := e.reader(k)
+	got, err := r.getWithExpired(&views, store.GetRequest{Offset: entry.Offset, MaxMsgs: 1})
+	if errors.Is(err, queues.ErrNotYet) {
+		return it, fmt.Errorf("offset %d of queue %s/%d: %w", entry.Offset, r.topic, r.queueID, err)
+	}
+	for v := range got.Records {
+		it.Unfinished = Describe(k.Topic, v)
+		it.shown = it.Offset == entry.Offset && !r.queues.Expired(v) && s.Allows(k.Topic, v)
 		it.State = stateOf(&entry, e.cfg.Now().UnixMilli())
 		if it.Attempt = pastOf(v, k.Retry).with(entry.Count, 0).deliveries; it.State != Waiting {
 			it.Client, it.DeadlineMillis = entry.Holder.String(), entry.Deadline
 		}
-		return it
 	}
-	return item{key: k, entry: entry}
+	return it, nil
 }
 
 // cursor is the next message of a queue for a list, with some entries that follow.
 type cursor struct {
 	item
-	reader reader
-	rest   []inflight.Entry
+	rest []inflight.Entry
 }
 
 // cursors is a heap with the oldest message first.
@@ -131,27 +139,30 @@ func (h *cursors) Pop() (c any)      { c, *h = (*h)[len(*h)-1], (*h)[:len(*h)-1]
 // the list continues, or 0 at its end. It reads one message of each queue, and then only those of the page.
 func (e *Engine) Unfinished(s Selection, from int64, limit int) (list []Unfinished, next int64, err error) {
 	matches := s.matches(e.cfg.Now().UnixMilli())
+	var unreadable error
 	advance := func(c *cursor, offset int64, ahead int) bool {
 		if len(c.rest) == 0 {
 			if c.rest = e.state.Select(c.key, offset, ahead, matches); len(c.rest) == 0 {
 				return false
 			}
 		}
-		c.item, c.rest = e.read(s, c.key, &c.reader, c.rest[0]), c.rest[1:]
-		return true
+		it, err := e.read(s, c.key, c.rest[0])
+		c.item, c.rest = it, c.rest[1:]
+		unreadable = cmp.Or(unreadable, err)
+		return err == nil
 	}
 	var queues cursors
 	for _, k := range e.state.Keys(s.Group) {
 		if !s.Allows(k.Topic, nil) {
 			continue
 		}
-		c, offset := &cursor{item: item{key: k}, reader: e.reader(k)}, int64(0)
+		c, offset := &cursor{item: item{key: k}}, int64(0)
 		if from > 0 {
-			if offset, err = e.cfg.Store.OffsetAtPosition(k.Stored(), k.QueueID, from); err != nil {
+			if offset, err = e.cfg.Queues.OffsetAtPosition(k.Stored(), k.QueueID, from); err != nil {
 				return nil, 0, err
 			}
 		}
-		if advance(c, max(offset, c.reader.first), 1) {
+		if advance(c, max(offset, e.reader(k).First), 1) {
 			queues = append(queues, c)
 		}
 	}
@@ -173,6 +184,9 @@ func (e *Engine) Unfinished(s Selection, from int64, limit int) (list []Unfinish
 		} else {
 			heap.Pop(&queues)
 		}
+	}
+	if unreadable != nil {
+		return nil, 0, unreadable
 	}
 	e.countBehind(page)
 	return described(page), next, nil
@@ -205,19 +219,19 @@ func (e *Engine) countBehind(page []item) {
 		}
 		counts, next := e.state.Behind(k, entries)
 		r, untaken := e.reader(k), map[uint64]int64{}
-		for found := true; found && next < r.end && messages < maxCounted && bytes < maxCountedBytes; {
+		for found := true; found && next < r.End && messages < maxCounted && bytes < maxCountedBytes; {
 			var views Batch
-			got := r.get(&views, store.GetRequest{Offset: next, MaxMsgs: MaxMessages})
+			got, err := r.getWithExpired(&views, store.GetRequest{Offset: next, MaxMsgs: MaxMessages})
 			for v := range got.Records {
 				key, _ := record.Property(v.Properties(), record.PropertyShardingKey)
 				untaken[hashOf(key)]++
 				next, messages, bytes = v.QueueOffset()+1, messages+1, bytes+len(v)
 			}
-			found = got.Count > 0
+			found = err == nil && got.Count > 0
 			views.Release()
 		}
 		for i, it := range chained[k] {
-			it.Behind, it.MoreBehind = counts[i]+untaken[it.entry.Chain], next < r.end
+			it.Behind, it.MoreBehind = counts[i]+untaken[it.entry.Chain], next < r.End
 		}
 	}
 }

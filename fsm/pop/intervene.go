@@ -15,7 +15,11 @@ var ErrNotHeld = errors.New("no consumer holds the message: it waits for one, or
 // ReleaseClient lets the messages that Selection.Client has come again now, and returns them, also with an error.
 func (e *Engine) ReleaseClient(ctx context.Context, s Selection) (released []Unfinished, err error) {
 	for _, k := range e.state.Keys(s.Group) {
-		some, err := e.giveBack(ctx, k, e.items(s, k, 0, math.MaxInt, s.matches(e.cfg.Now().UnixMilli())))
+		held, err := e.items(s, k, 0, math.MaxInt, s.matches(e.cfg.Now().UnixMilli()))
+		if err != nil {
+			return released, err
+		}
+		some, err := e.giveBack(ctx, k, held)
 		if released = append(released, some...); err != nil {
 			return released, err
 		}
@@ -26,11 +30,14 @@ func (e *Engine) ReleaseClient(ctx context.Context, s Selection) (released []Unf
 // ReleaseMessage lets a message come again now. The later ones of its chain that a consumer has are released with it,
 // because they would keep the chain blocked. It returns nothing for a message that is not unfinished.
 func (e *Engine) ReleaseMessage(ctx context.Context, s Selection, k inflight.Key, offset int64) ([]Unfinished, error) {
-	it, ok := e.item(s, k, offset)
+	it, ok, err := e.item(s, k, offset)
 	if !ok {
-		return nil, nil
+		return nil, err
 	}
-	held := e.heldBehind(s, it)
+	held, err := e.heldBehind(s, it)
+	if err != nil {
+		return nil, err
+	}
 	if it.State != Waiting {
 		held = slices.Insert(held, 0, it)
 	}
@@ -45,12 +52,15 @@ func (e *Engine) ReleaseMessage(ctx context.Context, s Selection, k inflight.Key
 func (e *Engine) DeadLetterAt(
 	ctx context.Context, s Selection, k inflight.Key, offset int64,
 ) (dead, released []Unfinished, err error) {
-	it, ok := e.item(s, k, offset)
+	it, ok, err := e.item(s, k, offset)
 	if !ok {
-		return nil, nil, nil
+		return nil, nil, err
 	}
-	first := e.state.Select(k, e.reader(k).first, 1, it.inChain)
-	behind := e.heldBehind(s, it)
+	first := e.state.Select(k, e.reader(k).First, 1, it.inChain)
+	behind, err := e.heldBehind(s, it)
+	if err != nil {
+		return nil, nil, err
+	}
 	x := inflight.Expire{Head: e.head(k.Group, k.Topic), Place: k.Place, Forced: true}
 	entry := it.entry
 	if entry.Flags = inflight.Last; entry.PopTime == 0 {
@@ -71,31 +81,35 @@ func (it *item) inChain(e *inflight.Entry) bool {
 	return it.entry.Chained() && e.Chained() && e.Chain == it.entry.Chain
 }
 
-func (e *Engine) heldBehind(s Selection, it item) []item {
+func (e *Engine) heldBehind(s Selection, it item) ([]item, error) {
 	now := e.cfg.Now().UnixMilli()
 	return e.items(s, it.key, it.Offset+1, math.MaxInt, func(x *inflight.Entry) bool {
 		return it.inChain(x) && x.Held(now)
 	})
 }
 
-func (e *Engine) item(s Selection, k inflight.Key, offset int64) (item, bool) {
-	found := e.items(s, k, offset, 1, func(*inflight.Entry) bool { return true })
+func (e *Engine) item(s Selection, k inflight.Key, offset int64) (item, bool, error) {
+	found, err := e.items(s, k, offset, 1, func(*inflight.Entry) bool { return true })
 	if len(found) == 0 || found[0].Offset != offset {
-		return item{}, false
+		return item{}, false, err
 	}
-	return found[0], true
+	return found[0], true, nil
 }
 
 // items is inflight.State.Select without the messages that the operator does not see.
-func (e *Engine) items(s Selection, k inflight.Key, from int64, limit int, match func(*inflight.Entry) bool) []item {
-	var found []item
-	r := e.reader(k)
-	for _, entry := range e.state.Select(k, max(from, r.first), limit, match) {
-		if it := e.read(s, k, &r, entry); it.shown {
+func (e *Engine) items(
+	s Selection, k inflight.Key, from int64, limit int, match func(*inflight.Entry) bool,
+) (found []item, _ error) {
+	for _, entry := range e.state.Select(k, max(from, e.reader(k).First), limit, match) {
+		it, err := e.read(s, k, entry)
+		if err != nil {
+			return nil, err
+		}
+		if it.shown {
 			found = append(found, it)
 		}
 	}
-	return found
+	return found, nil
 }
 
 // giveBack ends the deliveries of messages now, so that they use no attempt. A failure that its consumer has reported

@@ -19,6 +19,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -77,13 +78,15 @@ func newClusterAt(t testing.TB, level command.Level) *cluster {
 		if r.fsm, err = fsm.New(fsm.Config{Store: r.store, Tables: r.tables, OnFatal: onFatal}); err != nil {
 			t.Fatal(err)
 		}
+		now := func() time.Time { return time.UnixMilli(c.clock.Load()) }
 		r.engine = New(Config{
+			Queues:      queues.New(queues.Config{Source: r.store, Tables: r.tables, Now: now}),
 			Store:       r.store,
 			Tables:      r.tables,
 			Proposer:    c,
 			EnsureTopic: func(name string) error { c.topic(name, 1); return nil },
 			StoreHost:   host,
-			Now:         func() time.Time { return time.UnixMilli(c.clock.Load()) },
+			Now:         now,
 			Logger:      hclog.NewNullLogger(),
 		})
 		c.replicas[i] = r

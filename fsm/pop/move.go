@@ -65,17 +65,17 @@ func (e *Engine) move(
 		return false, nil
 	}
 	r, head := e.reader(k), e.head(k.Group, k.Topic)
-	in := inflight.Taken{Place: k.Place, First: r.first, Expected: next, Next: min(max(next, r.first), r.end)}
+	in := inflight.Taken{Place: k.Place, First: r.First, Expected: next, Next: r.Next(next)}
 	if _, begun := e.cfg.Tables.Start(k.Group, k.Stored()); begun && next == inflight.NoOffset {
-		start, err := e.startIn(&r, k.Group)
+		start, err := r.queues.StartOf(k.Group, r.topic, r.queueID, r.Span)
 		if err != nil {
 			return false, err
 		}
 		in.Next = start.Offset
 	}
-	staying, _, _ := e.state.Ready(k, inflight.Want{First: r.first, Now: head.Now, Limit: 1})
-	counted := next == inflight.NoOffset && r.first < r.end // without an offset, all of the queue counts as lag
-	if len(staying) == 0 && in.Next == r.end && !counted {
+	staying, _, _ := e.state.Ready(k, inflight.Want{First: r.First, Now: head.Now, Limit: 1})
+	counted := next == inflight.NoOffset && r.First < r.End // without an offset, all of the queue counts as lag
+	if len(staying) == 0 && in.Next == r.End && !counted {
 		return false, nil
 	}
 	var views Batch
@@ -87,7 +87,11 @@ func (e *Engine) move(
 		entry = staying[0]
 		req, m.take.PopTime = store.GetRequest{Offset: entry.Offset, MaxMsgs: 1}, max(head.Now, entry.PopTime+1)
 	}
-	for v := range r.get(&views, req).Records {
+	got, err := r.getWithExpired(&views, req)
+	if err != nil {
+		return false, nil // The next round tries again, with a new span.
+	}
+	for v := range got.Records {
 		if len(m.expire.Records) > 0 && len(m.expire.Records)+len(v) > e.cfg.CommandBytes {
 			break
 		}
@@ -103,7 +107,7 @@ func (e *Engine) move(
 		}
 	}
 	if in.Next == next && len(in.Again) == 0 {
-		return false, nil // it cannot be read yet
+		return false, nil
 	}
 	m.take.Queues = []inflight.Taken{in}
 	if err = e.proposeMove(ctx, &m); errors.Is(err, inflight.ErrOutdated) {
@@ -122,7 +126,7 @@ func (e *Engine) moveMessage(
 		return false, err
 	}
 	c, own := route(&stored)
-	if !own || e.cfg.Tables.Expired(v) {
+	if !own || e.cfg.Queues.Expired(v) {
 		return false, nil
 	}
 	stored.Properties = e.cfg.Tables.WithAge(stored.Properties, v, false)
@@ -183,6 +187,6 @@ func (e *Engine) BeginRetries(group, topic string) *inflight.Take {
 	}
 	return &inflight.Take{
 		Head:   inflight.Head{Subscription: k.Subscription},
-		Queues: []inflight.Taken{{Place: k.Place, Expected: inflight.NoOffset, Next: e.reader(k).end}},
+		Queues: []inflight.Taken{{Place: k.Place, Expected: inflight.NoOffset, Next: e.reader(k).End}},
 	}
 }

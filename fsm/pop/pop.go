@@ -18,11 +18,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftmq/commitlog/store"
 	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -59,9 +59,16 @@ var (
 	ErrNoCopy = errors.New("the message cannot be stored as a dead letter")
 )
 
+// Store is what an Engine needs of store.Store beside the messages, which it reads through Config.Queues.
+type Store interface {
+	SegmentSize() int64
+	OnArrival(func(topic []byte, queueID int32, next, tagsCode int64))
+}
+
 // Config of an Engine.
 type Config struct {
-	Store  *store.Store
+	Store  Store
+	Queues *queues.Reader
 	Tables *metadata.Tables
 	command.Proposer
 	// CommandBytes and MaxUnfinished replace expireBytes and the constant MaxUnfinished, unless they are 0.
@@ -75,8 +82,6 @@ type Config struct {
 	Delivered func(k inflight.Key, messages []Message)
 	// Copied is told how many copies were stored in a retry topic or among the dead letters. It may be nil.
 	Copied func(of inflight.Subscription, to string, messages, bytes int)
-	// Unheard returns for how long this leader may have missed changes of another broker group. It may be nil.
-	Unheard func(brokerGroup string) time.Duration
 	// StoreHost is this node as the records that it builds name it.
 	StoreHost netip.AddrPort
 	Now       func() time.Time

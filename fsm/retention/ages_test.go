@@ -85,7 +85,7 @@ func (n *node) restart() {
 	always := func() bool { return true }
 	ages := &Ages{Log: n.Store, Now: n.Now, InStep: always}
 	ages.ClockError = func() time.Duration { return time.Duration(n.clockError.Load()) }
-	counter := &Counter{Queues: n.Store, Tables: n.Tables, Retries: n.svc.Retries.Each}
+	counter := &Counter{Queues: n.svc.Queues, Tables: n.Tables, Retries: n.svc.Retries.Each}
 	topics := &Topics{n.Store, counter, n.svc.Commit, ages, n.Now, hclog.NewNullLogger()}
 	n.loop = New(Config{
 		Store:    n.Store,

@@ -90,16 +90,8 @@ func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration
 		h := t.Ages.horizon(retention)
 		horizons[topic] = h
 		for id := range t.queuesOf(topic) {
-			span := messaging.SpanOf(t.Store, t.Counter.Tables, topic, id)
-			if span.First == span.End || h.below == 0 && t.Store.StoreTimeAt(topic, id, span.First) > h.millis {
-				continue
-			}
-			first, err := t.firstToStay(topic, id, h, end)
-			if err != nil {
+			if err := c.expireQueue(topic, id, h, end); err != nil {
 				failure = fmt.Errorf("queue %s/%d: %w", topic, id, err)
-			} else if first > span.First {
-				cut, newest := c.of(topic), min(t.Store.StoreTimeAt(topic, id, first-1), h.millis)
-				cut.Firsts[id], cut.Millis = first, max(cut.Millis, newest+1)
 			}
 		}
 	}
@@ -116,12 +108,35 @@ func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration
 	return errors.Join(failure, c.commit(ctx, "messages have expired before they were consumed"))
 }
 
+// expireQueue adds the messages of a queue that a horizon covers to the cut of its topic.
+func (c *cutting) expireQueue(topic string, id int32, h horizon, end int64) error {
+	reader := c.Counter.Queues
+	span := reader.Span(topic, id)
+	if span.First == span.End {
+		return nil
+	}
+	if oldest, err := reader.StoreTime(topic, id, span.First); err == nil && h.below == 0 && oldest > h.millis {
+		return nil
+	}
+	first, err := c.firstToStay(topic, id, h, end)
+	if err != nil || first <= span.First {
+		return err
+	}
+	newest, err := reader.StoreTime(topic, id, first-1)
+	if err != nil {
+		return err
+	}
+	cut := c.of(topic)
+	cut.Firsts[id], cut.Millis = first, max(cut.Millis, min(newest, h.millis)+1)
+	return nil
+}
+
 // firstToStay returns the offset of a queue's first message that a horizon does not cover. Messages from the physical
 // offset end on stay, because they may have come after the horizon was determined.
 func (t *Topics) firstToStay(topic string, id int32, h horizon, end int64) (int64, error) {
-	byTime, timeErr := t.Store.OffsetByTime(topic, id, h.millis+1)
-	byPosition, positionErr := t.Store.OffsetAtPosition(topic, id, h.below)
-	known, endErr := t.Store.OffsetAtPosition(topic, id, end)
+	byTime, timeErr := t.Counter.Queues.OffsetByTime(topic, id, h.millis+1)
+	byPosition, positionErr := t.Counter.Queues.OffsetAtPosition(topic, id, h.below)
+	known, endErr := t.Counter.Queues.OffsetAtPosition(topic, id, end)
 	return min(max(byTime, byPosition), known), cmp.Or(timeErr, positionErr, endErr)
 }
 
@@ -154,10 +169,10 @@ func (t *Topics) Purge(ctx context.Context, topic string, dryRun bool) (p Purged
 	cut := c.of(topic)
 	cut.PurgedTo, cut.PurgedMillis = end, t.Now().UnixMilli()
 	for id := range int32(len(cut.Firsts)) {
-		if cut.Firsts[id], err = t.Store.OffsetAtPosition(topic, id, end); err != nil {
+		if cut.Firsts[id], err = t.Counter.Queues.OffsetAtPosition(topic, id, end); err != nil {
 			return p, fmt.Errorf("queue %s/%d: %w", topic, id, err)
 		}
-		p.Messages += max(0, cut.Firsts[id]-messaging.SpanOf(t.Store, tables, topic, id).First)
+		p.Messages += max(0, cut.Firsts[id]-t.Counter.Queues.Span(topic, id).First)
 	}
 	if err := c.countRetries(end, func(o metadata.Origin) bool { return string(o.Topic) == topic }); err != nil {
 		return p, err

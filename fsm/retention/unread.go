@@ -11,19 +11,13 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
-
-// Queues is what a Counter needs of the store.
-type Queues interface {
-	messaging.Queues
-	// OffsetAtPosition is the first offset of a queue whose record begins at or after a physical offset.
-	OffsetAtPosition(topic string, queueID int32, position int64) (int64, error)
-}
 
 // Counter counts the messages in a range of the log that are not consumed yet. For a consumer group, these are the
 // messages by which its lag would fall if the range were deleted.
 type Counter struct {
-	Queues Queues
+	Queues *queues.Reader
 	Tables *metadata.Tables
 	// Reads reports whether a group reads a topic, as far as its connected members say.
 	Reads func(group, topic string) bool
@@ -122,7 +116,7 @@ func (n *count) group(group string, all map[string]map[string]map[int32]int64) {
 		if !ok || topic == deadLetters || topic != retries && !n.Reads(group, topic) {
 			continue
 		}
-		n.topic(group, topic, int32(t.ReadQueueNums), func(queue int32, s messaging.Span) int64 {
+		n.topic(group, topic, int32(t.ReadQueueNums), func(queue int32, s queues.Span) int64 {
 			b := s.Backlog(n.Tables.Pop, group, topic, queue, offsets[topic][queue])
 			if n.Foreign == nil {
 				return b.Lag
@@ -133,7 +127,7 @@ func (n *count) group(group string, all map[string]map[string]map[int32]int64) {
 	if _, ok := n.Tables.Topic(deadLetters); ok {
 		done := max(all[record.ResendGroup][deadLetters][0], offsets[deadLetters][0])
 		settled := n.Tables.SettledDeadLetters(deadLetters)
-		n.topic(group, deadLetters, 1, func(_ int32, s messaging.Span) int64 {
+		n.topic(group, deadLetters, 1, func(_ int32, s queues.Span) int64 {
 			return command.DeadLetterQueue{Next: s.Next(done), End: s.End, Settled: settled}.Waiting().Count()
 		})
 	}
@@ -143,10 +137,10 @@ func (n *count) group(group string, all map[string]map[string]map[int32]int64) {
 // among them, because they are stored again before a trim.
 func (n *count) waiting() {
 	settings, _ := n.Tables.Settings()
-	n.topic("", record.ScheduleTopic, int32(len(settings.DelayLevels())), func(queue int32, s messaging.Span) int64 {
+	n.topic("", record.ScheduleTopic, int32(len(settings.DelayLevels())), func(queue int32, s queues.Span) int64 {
 		return s.Lag(n.Tables.DelayProgress(int(queue) + 1))
 	})
-	n.topic("", record.HalfTopic, 1, func(_ int32, s messaging.Span) (open int64) {
+	n.topic("", record.HalfTopic, 1, func(_ int32, s queues.Span) (open int64) {
 		for at := n.Tables.NextOpenHalf(s.First); at < s.End; at = n.Tables.NextOpenHalf(at + 1) {
 			open++
 		}
@@ -155,13 +149,13 @@ func (n *count) waiting() {
 }
 
 // topic adds one loss. needed returns how many messages of a span are still needed.
-func (n *count) topic(group, topic string, queues int32, needed func(queue int32, s messaging.Span) int64) {
+func (n *count) topic(group, topic string, queueCount int32, needed func(queue int32, s queues.Span) int64) {
 	if n.only != nil && n.only[topic] == nil {
 		return
 	}
 	loss := command.Loss{Group: group, Topic: topic}
-	for queue := range queues {
-		span := messaging.SpanOf(n.Queues, n.Tables, topic, queue)
+	for queue := range queueCount {
+		span := n.Queues.Span(topic, queue)
 		if needed(queue, span) == 0 {
 			continue
 		}
@@ -175,8 +169,8 @@ func (n *count) topic(group, topic string, queues int32, needed func(queue int32
 			if first, end = span.Next(first), span.Next(end); first == end {
 				return 0
 			}
-			rest := needed(queue, messaging.Span{Floor: span.Floor, First: end, End: span.End})
-			return max(needed(queue, messaging.Span{Floor: span.Floor, First: first, End: span.End})-rest, 0)
+			rest := needed(queue, queues.Span{Floor: span.Floor, First: end, End: span.End})
+			return max(needed(queue, queues.Span{Floor: span.Floor, First: first, End: span.End})-rest, 0)
 		}
 		loss.ByAge += between(cut[0], cut[1])
 		loss.ByDisk += between(cut[1], cut[2])

@@ -27,7 +27,9 @@ const (
 )
 
 // releaseLevels are the highest feature levels of the releases.
-var releaseLevels = map[string]int{firstRelease: 2, secondRelease: 4, thirdRelease: 5, fourthRelease: 6, fifthRelease: 7}
+var releaseLevels = map[string]int{
+	firstRelease: 2, secondRelease: 4, thirdRelease: 5, fourthRelease: 6, fifthRelease: 7,
+}
 
 var (
 	releaseBuilds sync.Map // of commits to functions that build them once

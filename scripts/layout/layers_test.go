@@ -50,6 +50,11 @@ var rules = []struct {
 		reason: "Apply knows only entries, tables and the store",
 	},
 	{
+		of:     packages{"fsm/queues"},
+		only:   packages{"commitlog/store", "fsm/metadata", "fsm/pop/inflight"},
+		reason: "the reader of queues is below all packages that deliver, count or delete messages",
+	},
+	{
 		of:     packages{"fsm/raftlog", "fsm/raftnode"},
 		only:   packages{"fsm/raftlog"},
 		reason: "Raft does not know what it replicates",

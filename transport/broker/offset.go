@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -102,9 +102,9 @@ func (b *Broker) beginsAmongOthers(h *remoting.QueryConsumerOffsetHeader) bool {
 	return !known
 }
 
-var fromWhere = map[string]messaging.From{
-	remoting.ConsumeFromLastOffset: messaging.FromLast,
-	remoting.ConsumeFromTimestamp:  messaging.FromTime,
+var fromWhere = map[string]queues.From{
+	remoting.ConsumeFromLastOffset: queues.FromLast,
+	remoting.ConsumeFromTimestamp:  queues.FromTime,
 }
 
 func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder) {
@@ -116,7 +116,7 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 	if !ok && h.SetZeroIfNotFound {
 		var err error
 		from := fromWhere[b.cfg.Clients.FromWhere(h.ConsumerGroup)]
-		if offset, ok, err = b.svc.Offsets.Start(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
+		if offset, ok, err = b.svc.Queues.PullStart(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
 			return closeConnection // any answer would let the client begin at the end
 		}
 		if ok {

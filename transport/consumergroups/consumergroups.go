@@ -5,9 +5,9 @@
 package consumergroups
 
 import (
-	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 	"raftmq/membership/clients"
 	"raftmq/transport/clientcall"
 	"raftmq/transport/leader"
@@ -17,7 +17,7 @@ import (
 type Config struct {
 	Messaging *messaging.Service
 	Tables    *metadata.Tables // only read
-	Store     *store.Store     // only read
+	Store     queues.Bounds
 	Clients   *clients.Registry
 	Calls     *clientcall.Calls
 	Leader    *leader.Router

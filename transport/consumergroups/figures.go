@@ -12,13 +12,14 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/membership/clients"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
 )
 
 // Backlog returns how far a group is behind in a queue. committed is 0 without a commit.
-func (gs *Groups) Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog {
+func (gs *Groups) Backlog(group, topic string, queueID int32, committed int64) queues.Backlog {
 	_, online, broadcasting := gs.cfg.Clients.Lookup([]byte(group), nil)
 	return gs.svc.Backlog(group, topic, queueID, committed, online && !broadcasting)
 }
@@ -29,11 +30,11 @@ func (gs *Groups) StoreTimes() messaging.TimeReader { return gs.svc.StoreTimes()
 // report is what the figures of many groups share.
 type report struct {
 	topics map[string][]string // by group
-	filled messaging.Filled
+	filled queues.Filled
 }
 
 func (gs *Groups) newReport() report {
-	return report{gs.tables.OffsetTopics(), messaging.FilledOf(gs.cfg.Store, gs.tables)}
+	return report{gs.tables.OffsetTopics(), queues.FilledOf(gs.cfg.Store, gs.tables)}
 }
 
 // eachConsumed visits the topics that count for a group's lag, with those of their queues that hold messages.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/messaging"
 	"raftmq/fsm/phrase"
 	"raftmq/membership/clients"
 	"raftmq/transport/answer"
@@ -107,9 +106,6 @@ func (p *Processor) attachMessage(cmd *remoting.Command, consumer clients.Client
 	}
 	cmd.Set("brokerName", p.svc.RegisteredName())
 	return p.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
-		if p.tables.Expired(v) {
-			return &messaging.Error{Reason: messaging.ErrNoMessage, Number: offset}
-		}
 		if err := p.cfg.Access.May(cmd, auth.Sub, auth.PlaceOf(v)); err != nil {
 			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)
 		}

@@ -1,6 +1,7 @@
 package mqadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -62,7 +64,9 @@ func (p *Processor) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	p.onLeader(func(r transport.Responder, cmd *remoting.Command) {
 		res, err := p.query(cmd, q)
 		if err != nil || len(res.Records) == 0 {
-			if rec := p.byMessageID(r, &q); rec != nil && p.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
+			rec, unreadable := p.byMessageID(r, &q)
+			err = cmp.Or(err, unreadable)
+			if rec != nil && p.cfg.Access.SeesMessage(cmd, auth.PlaceOf(rec)) {
 				resp := queryAnswer(&store.QueryResult{})
 				resp.Body = rec
 				r.Reply(resp)
@@ -87,8 +91,7 @@ func (p *Processor) queryMessage(r transport.Responder, cmd *remoting.Command) {
 func (p *Processor) query(cmd *remoting.Command, q store.QueryRequest) (*store.QueryResult, error) {
 	ctx, cancel := context.WithTimeout(p.cfg.Leader.Context(), queryWait)
 	defer cancel()
-	q.Skip = p.tables.Expired
-	res, err := p.store.Query(ctx, q)
+	res, err := p.svc.Queues.Query(ctx, q)
 	if err != nil || !auth.HoldsCopies([]byte(q.Topic)) {
 		return res, err
 	}
@@ -144,18 +147,11 @@ func (p *Processor) viewMessage(r transport.Responder, cmd *remoting.Command) {
 
 // replyRecord answers with the record at a physical offset, if there is one.
 func (p *Processor) replyRecord(r transport.Responder, cmd *remoting.Command, offset int64) (done bool, err error) {
-	if offset < 0 {
-		return false, nil
-	}
-	rec, release, err := p.store.RecordAt(offset)
+	rec, release, err := p.svc.Queues.RecordAt(offset)
 	switch {
-	case errors.Is(err, store.ErrNotFound):
-		return false, nil
-	case err != nil:
+	case errors.Is(err, queues.ErrNotYet):
 		return false, err
-	}
-	if p.tables.Expired(rec) {
-		release()
+	case err != nil:
 		return false, nil
 	}
 	if err := p.cfg.Access.May(cmd, auth.Read, auth.PlaceOf(rec)); err != nil {
@@ -210,21 +206,23 @@ func (p *Processor) shown(r transport.Responder, records [][]byte) [][]byte {
 // byMessageID finds the message that a tool asks for by its offset message id as if that were a
 // unique key: it does so when the node that the id names does not answer. Tools take only a message
 // whose UNIQ_KEY is what they asked for, so the copy has the id there.
-func (p *Processor) byMessageID(r transport.Responder, q *store.QueryRequest) (rec []byte) {
+func (p *Processor) byMessageID(r transport.Responder, q *store.QueryRequest) (rec []byte, _ error) {
 	host, offset, err := record.ParseMessageID(q.Key)
-	if err != nil || !q.Unique || offset < 0 {
-		return nil
+	if err != nil || !q.Unique {
+		return nil, nil
 	}
-	found, release, err := p.store.RecordAt(offset)
-	if err != nil {
-		return nil
+	found, release, err := p.svc.Queues.RecordAt(offset)
+	if errors.Is(err, queues.ErrNotYet) {
+		return nil, err
+	} else if err != nil {
+		return nil, nil
 	}
 	defer release()
 	shown, _ := p.shownHost(r)
 	var m record.Message
-	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic || p.tables.Expired(found) ||
+	if _, err := record.Decode(found, &m); err != nil || string(m.Topic) != q.Topic ||
 		m.StoreHost != host && shown != host && !p.ownHost(host) && !(r.External && p.cfg.IsExternalHost(host)) {
-		return nil
+		return nil, nil
 	}
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyUniqKey)
 	if props = record.AppendProperty(props, record.PropertyUniqKey, q.Key); len(props) <= record.MaxPropertiesLen {
@@ -233,7 +231,7 @@ func (p *Processor) byMessageID(r transport.Responder, q *store.QueryRequest) (r
 	if leader, ok := p.shownHost(r); ok {
 		m.StoreHost = leader
 	}
-	return record.Append(nil, &m)
+	return record.Append(nil, &m), nil
 }
 
 // ownHost reports whether this group's routes may have shown an address for broker 0.

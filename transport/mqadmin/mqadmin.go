@@ -17,6 +17,7 @@ import (
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -30,11 +31,21 @@ import (
 // changeTimeout bounds how long a change may take. Tools wait for 5 s or more.
 const changeTimeout = 4 * time.Second
 
+// Store has the figures of store.Store that RocketMQ's tools show. Messages come from messaging.Service.Queues.
+type Store interface {
+	queues.Bounds
+	Stats() store.Stats
+	Space() store.Space
+	Flags() store.RunningFlags
+	Mode() store.FlushMode
+	LockTime() time.Duration
+}
+
 // Config describes a Processor. A field is required unless it has a default in parentheses.
 type Config struct {
 	Messaging *messaging.Service
 	Tables    *metadata.Tables // only read
-	Store     *store.Store     // only read
+	Store     Store
 	Groups    *consumergroups.Groups
 	Clients   *clients.Registry
 	Calls     *clientcall.Calls
@@ -70,7 +81,7 @@ type Processor struct {
 	cfg     Config
 	svc     *messaging.Service
 	tables  *metadata.Tables
-	store   *store.Store
+	store   Store
 	catalog catalog.Catalog
 	start   time.Time
 	groups  *consumergroups.Groups

@@ -2,6 +2,7 @@ package mqadmin
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/queues"
 	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
@@ -198,14 +200,14 @@ func (p *Processor) consumeQueue(cmd *remoting.Command) *remoting.Command {
 // queueUnits reads up to n units of a queue from an offset on. It leaves out messages that have expired meanwhile.
 func (p *Processor) queueUnits(topic string, id int32, from int64, n int) (units []remoting.ConsumeQueueUnit) {
 	var res store.GetResult
-	for ; len(units) < n; from = res.NextBeginOffset {
+	for next := from; len(units) < n; from = next {
 		codes := map[int64]int64{}
 		req := store.GetRequest{Topic: []byte(topic), QueueID: id, Offset: from, MaxMsgs: n - len(units)}
 		req.Match = func(code int64) bool {
 			codes[from+int64(len(codes))] = code
 			return true
 		}
-		p.svc.Get(&req, &res)
+		err := p.svc.Queues.GetWithExpired(&req, &res)
 		for v := range res.Records {
 			units = append(units, remoting.ConsumeQueueUnit{
 				PhysicalOffset: v.PhyOffset(),
@@ -213,8 +215,9 @@ func (p *Processor) queueUnits(topic string, id int32, from int64, n int) (units
 				TagsCode:       codes[v.QueueOffset()],
 			})
 		}
+		next = res.NextBeginOffset
 		res.Release()
-		if res.NextBeginOffset <= from {
+		if errors.Is(err, queues.ErrNotYet) || next <= from {
 			break
 		}
 	}

@@ -101,7 +101,7 @@ func (p *Processor) fillStore(table map[string]string) {
 		"consumeQueueDiskRatio":                      stats.JavaDouble(space.ConsumeQueue.Ratio()),
 		"commitLogDirCapacity": fmt.Sprintf("Total : %s, Free : %s.",
 			gibibytes(space.CommitLog.Total), gibibytes(space.CommitLog.Free)),
-		"earliestMessageTimeStamp":        strconv.FormatInt(p.earliestStored(st), 10),
+		"earliestMessageTimeStamp":        strconv.FormatInt(p.earliestStored(), 10),
 		"dispatchBehindBytes":             strconv.FormatInt(st.MaxOffset-st.DispatchedTo, 10),
 		"remainHowManyDataToFlush":        strconv.FormatInt(st.MaxOffset-st.FlushedTo, 10) + " B",
 		"remainTransientStoreBufferNumbs": strconv.Itoa(freeBuffers(st)),
@@ -139,13 +139,9 @@ func gibibytes(n int64) string {
 }
 
 // earliestStored returns the store time of the log's first record, or -1 if there is none.
-func (p *Processor) earliestStored(st store.Stats) int64 {
-	rec, release, err := p.store.RecordAt(st.MinOffset)
-	if err != nil {
-		return -1
-	}
-	defer release()
-	return record.View(rec).StoreTimestamp()
+func (p *Processor) earliestStored() int64 {
+	millis, _ := p.svc.Queues.EarliestStoreTime()
+	return millis
 }
 
 // zeroRuntimeKeys must be there for clusterList, brokerStatus and the dashboard, and have no

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
+	"raftmq/fsm/queues"
 	"raftmq/transport/api"
 )
 
@@ -48,7 +48,7 @@ func (r *Reporter) failures(p *page, groups []api.GroupSummary) {
 
 // givenUp is derived from the end of the group's dead letter queue, so every leader has the same value.
 func (r *Reporter) givenUp(g *api.GroupSummary) int64 {
-	span := messaging.SpanOf(r.cfg.Store, r.cfg.Tables, record.DLQPrefix+g.Group, 0)
+	span := queues.SpanOf(r.cfg.Store, r.cfg.Tables, record.DLQPrefix+g.Group, 0)
 	return span.End - span.Floor
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/transport/api"
 )
 
@@ -81,7 +82,7 @@ func (r *Reporter) updateLags() {
 		s.byName = map[groupTopic]*lag{}
 	}
 	s.scrape++
-	known, filled := len(s.list), messaging.FilledOf(r.cfg.Store, r.cfg.Tables)
+	known, filled := len(s.list), queues.FilledOf(r.cfg.Store, r.cfg.Tables)
 	for group, topics := range r.cfg.Tables.OffsetTopics() {
 		if record.IsSystemGroup(group) {
 			continue // its offsets are bookmarks of the broker or of a tool

@@ -17,6 +17,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 	"raftmq/transport/api"
 )
 
@@ -42,7 +43,7 @@ type Config struct {
 
 // Store is what this package needs of the message store.
 type Store interface {
-	messaging.Queues
+	queues.Bounds
 	Stats() store.Stats
 }
 
@@ -55,7 +56,7 @@ type Clients interface {
 // Figures has what the commands and the console show of groups; see consumergroups.Groups.
 type Figures interface {
 	Summaries() []api.GroupSummary
-	Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog
+	Backlog(group, topic string, queueID int32, committed int64) queues.Backlog
 	StoreTimes() messaging.TimeReader
 }
 

@@ -15,6 +15,7 @@ import (
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/transport/api"
 )
 
@@ -95,8 +96,8 @@ func (k *kit) Summaries() []api.GroupSummary { return k.listed }
 
 func (k *kit) StoreTimes() messaging.TimeReader { return k.log.StoreTimeAt }
 
-func (k *kit) Backlog(group, topic string, queueID int32, committed int64) messaging.Backlog {
-	return messaging.SpanOf(k.log, k.tables, topic, queueID).Backlog(k.tables.Pop, group, topic, queueID, committed)
+func (k *kit) Backlog(group, topic string, queueID int32, committed int64) queues.Backlog {
+	return queues.SpanOf(k.log, k.tables, topic, queueID).Backlog(k.tables.Pop, group, topic, queueID, committed)
 }
 
 func (k *kit) commit(t testing.TB, group, topic string, offsets ...int64) {

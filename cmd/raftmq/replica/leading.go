@@ -51,7 +51,7 @@ func (r *Replica) newServices() {
 		Now:        cfg.Now,
 		Logger:     r.logger,
 	})
-	unread := &retention.Counter{Queues: r.store, Tables: r.tables, Reads: r.clients.Reads}
+	unread := &retention.Counter{Queues: r.messaging.Queues, Tables: r.tables, Reads: r.clients.Reads}
 	unread.Foreign = r.messaging.Retries.Foreign
 	unread.Retries = r.messaging.Retries.Each
 	ages := &retention.Ages{Log: r.store, Now: r.messaging.Now, InStep: inStep, ClockError: r.peers.WorstClockError}

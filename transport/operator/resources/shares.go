@@ -225,11 +225,11 @@ func (a *Actions) countWaiting(ctx context.Context, h *api.Holdings, topic strin
 			return !h.Incomplete
 		}
 	}
-	a.svc.Transactions.EachOpen(false, 0, counting(&transactions))
-	a.svc.Transactions.EachOpen(true, 0, counting(&transactions))
-	all, count := a.svc.Retries.EachDelayed(counting(&delayed)), counting(&timers)
+	allOpen := a.svc.Transactions.EachOpen(false, 0, counting(&transactions))
+	allGivenUp := a.svc.Transactions.EachOpen(true, 0, counting(&transactions))
+	allDelayed, count := a.svc.Retries.EachDelayed(counting(&delayed)), counting(&timers)
 	err := a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool { return count(v) })
-	h.Incomplete = h.Incomplete || !all
+	h.Incomplete = h.Incomplete || !allOpen || !allGivenUp || !allDelayed
 	h.Transactions = max(h.Transactions, transactions)
 	h.Delayed = max(h.Delayed, delayed)
 	h.Timers = max(h.Timers, timers)

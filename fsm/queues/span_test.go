@@ -1,14 +1,12 @@
-package messaging
+package queues
 
 import "testing"
 
 // queue is one queue with the floor of its topic.
 type queue struct{ first, end, floor int64 }
 
-func (q queue) MinOffset(string, int32) int64  { return q.first }
-func (q queue) MaxOffset(string, int32) int64  { return q.end }
-func (q queue) QueueFirst([]byte, int32) int64 { return q.floor }
-func (q queue) QueueFloor([]byte, int32) int64 { return q.floor }
+func (q queue) MinOffset(string, int32) int64 { return q.first }
+func (q queue) MaxOffset(string, int32) int64 { return q.end }
 
 func TestLag(t *testing.T) {
 	for _, tt := range []struct {
@@ -23,7 +21,7 @@ func TestLag(t *testing.T) {
 		{"the topic was created again", queue{0, 55, 50}, 0, 50, 5},
 		{"its files are gone too", queue{0, 0, 50}, 0, 50, 0},
 	} {
-		s := SpanOf(tt.queue, tt.queue, "T", 0)
+		s := spanAbove(tt.queue, "T", 0, tt.queue.floor, tt.queue.floor)
 		if next, lag := s.Next(tt.committed), s.Lag(tt.committed); next != tt.next || lag != tt.lag {
 			t.Errorf("%s: next offset %d and lag %d, want %d and %d", tt.name, next, lag, tt.next, tt.lag)
 		}

@@ -1,17 +1,14 @@
-package messaging
+package queues
 
-import "raftmq/fsm/pop/inflight"
+import (
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop/inflight"
+)
 
-// Queues is the part of the store that knows where queues begin and end.
-type Queues interface {
+// Bounds is the part of the store that knows where queues begin and end.
+type Bounds interface {
 	MinOffset(topic string, queueID int32) int64
 	MaxOffset(topic string, queueID int32) int64
-}
-
-// Floors is the part of the tables that knows what is hidden in the queues.
-type Floors interface {
-	QueueFloor(topic []byte, queueID int32) int64
-	QueueFirst(topic []byte, queueID int32) int64
 }
 
 // Span is the offsets of a queue that consumers see: First up to, but not including, End.
@@ -24,13 +21,18 @@ type Span struct {
 }
 
 // SpanOf returns the span of a queue now.
-func SpanOf(queues Queues, floors Floors, topic string, queueID int32) Span {
-	floor := floors.QueueFloor([]byte(topic), queueID)
-	first := max(floors.QueueFirst([]byte(topic), queueID), floor)
+func SpanOf(bounds Bounds, tables *metadata.Tables, topic string, queueID int32) Span {
+	floor := tables.QueueFloor([]byte(topic), queueID)
+	first := max(tables.QueueFirst([]byte(topic), queueID), floor)
+	return spanAbove(bounds, topic, queueID, floor, first)
+}
+
+// spanAbove returns the span of a queue whose messages below the offset first are hidden.
+func spanAbove(bounds Bounds, topic string, queueID int32, floor, first int64) Span {
 	return Span{
 		Floor: floor,
-		First: max(queues.MinOffset(topic, queueID), first),
-		End:   max(queues.MaxOffset(topic, queueID), first),
+		First: max(bounds.MinOffset(topic, queueID), first),
+		End:   max(bounds.MaxOffset(topic, queueID), first),
 	}
 }
 
@@ -40,7 +42,7 @@ type Filled func(topic string, n int32) []int32
 
 // FilledOf returns a Filled for one report, for use by one goroutine. It looks at each topic once, so empty queues cost
 // nothing for each further group.
-func FilledOf(queues Queues, floors Floors) Filled {
+func FilledOf(bounds Bounds, tables *metadata.Tables) Filled {
 	known := map[string][]int32{}
 	return func(topic string, n int32) []int32 {
 		ids, ok := known[topic]
@@ -48,10 +50,10 @@ func FilledOf(queues Queues, floors Floors) Filled {
 			return ids
 		}
 		for id := range n {
-			if queues.MaxOffset(topic, id) == 0 {
+			if bounds.MaxOffset(topic, id) == 0 {
 				continue
 			}
-			if span := SpanOf(queues, floors, topic, id); span.First < span.End {
+			if span := SpanOf(bounds, tables, topic, id); span.First < span.End {
 				ids = append(ids, id)
 			}
 		}
@@ -61,16 +63,8 @@ func FilledOf(queues Queues, floors Floors) Filled {
 }
 
 // Span returns the span of a queue of this node now.
-func (s *Service) Span(topic string, queueID int32) Span {
-	return SpanOf(s.store, s.tables, topic, queueID)
-}
-
-// StoreTime returns when the message at an offset of a queue was stored, or -1 if consumers see no such message.
-func (s *Service) StoreTime(topic string, queueID int32, offset int64) int64 {
-	if span := s.Span(topic, queueID); offset < span.First || offset >= span.End {
-		return -1
-	}
-	return s.store.StoreTimeAt(topic, queueID, offset)
+func (r *Reader) Span(topic string, queueID int32) Span {
+	return SpanOf(r.cfg.Source, r.cfg.Tables, topic, queueID)
 }
 
 // Next is the offset of the message that a group gets next. committed is 0 without a commit.

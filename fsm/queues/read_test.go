@@ -1,0 +1,117 @@
+package queues_test
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/messagingtest"
+	"raftmq/fsm/queues"
+	"raftmq/scripts/testkit"
+)
+
+const segment = 1 << 20
+
+// node is a leader with the topic T of one queue.
+type node struct {
+	*messagingtest.Raft
+	*messaging.Service
+	t *testing.T
+}
+
+func newNode(t *testing.T) *node {
+	settings := messagingtest.Settings()
+	settings.SegmentSize = segment
+	noCopies := func(context.Context) []store.Copy { return nil }
+	raft := messagingtest.Open(t, settings, store.Config{SegmentSize: segment, Copies: noCopies})
+	n := &node{raft, raft.Service(), t}
+	n.Lead(1)
+	n.must(n.Commit(t.Context(), command.Raise{Level: command.Newest}))
+	n.must(n.Commit(t.Context(), command.TopicPut{Topic: messaging.NewTopic("T", 1)}))
+	return n
+}
+
+func (n *node) must(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// send stores a message that needs a segment of its own.
+func (n *node) send() *messaging.Send {
+	done := make(chan error, 1)
+	m := &messaging.Send{Done: func(err error) { done <- err }}
+	m.Message = record.Message{Topic: []byte("T"), Body: make([]byte, segment/2)}
+	m.Message.BornHost = netip.MustParseAddrPort("127.0.0.1:4000")
+	n.must(n.Send(m))
+	n.must(<-done)
+	return m
+}
+
+func (n *node) recordAt(phyOffset int64) error {
+	_, release, err := n.Queues.RecordAt(phyOffset)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+func TestEveryReadTellsGoneFromNotYet(t *testing.T) {
+	n := newNode(t)
+	trimmed, purged, damaged := n.send(), n.send(), n.send()
+	held, release := n.HoldDispatch()
+	defer release()
+	n.AwaitDispatch()
+	n.must(n.Commit(t.Context(), command.LogTrim{MinOffset: segment}))
+	testkit.Eventually(t, "the trim", func() bool { return n.Span("T", 0).First == 1 })
+	cuts := map[string]command.Cut{"T": {Version: 1, Firsts: []int64{2}}}
+	n.must(n.Commit(t.Context(), command.TopicsCut{Cuts: cuts}))
+	readable := n.send()
+	<-held
+	undispatched := n.send()
+	n.must(n.Store.QuarantineLog(damaged.PhyOffset, damaged.PhyOffset+100, errors.New("the replicas differ")))
+
+	for name, c := range map[string]struct {
+		m                 *messaging.Send
+		inQueue, byOffset error
+	}{
+		"trimmed":      {trimmed, queues.ErrGone, queues.ErrGone},
+		"purged":       {purged, queues.ErrGone, queues.ErrExpired},
+		"damaged":      {damaged, queues.ErrNotYet, queues.ErrNotYet},
+		"readable":     {readable, nil, nil},
+		"undispatched": {undispatched, queues.ErrNotYet, nil},
+	} {
+		var got store.GetResult
+		errs := map[string]error{
+			"Get":       n.Queues.Get(&store.GetRequest{Topic: []byte("T"), Offset: c.m.QueueOffset}, &got),
+			"MessageAt": n.Queues.MessageAt("T", 0, c.m.QueueOffset, func(record.View) error { return nil }),
+		}
+		_, errs["StoreTime"] = n.Queues.StoreTime("T", 0, c.m.QueueOffset)
+		for read, err := range errs {
+			if !errors.Is(err, c.inQueue) {
+				t.Errorf("%s of the %s message: %v, want %v", read, name, err, c.inQueue)
+			}
+		}
+		if c.inQueue == queues.ErrNotYet && got.NextBeginOffset != c.m.QueueOffset {
+			t.Errorf("a reader of the %s message is moved to offset %d", name, got.NextBeginOffset)
+		}
+		got.Release()
+		if err := n.recordAt(c.m.PhyOffset); !errors.Is(err, c.byOffset) {
+			t.Errorf("RecordAt of the %s message: %v, want %v", name, err, c.byOffset)
+		}
+	}
+	if _, err := n.Queues.OffsetByTime("T", 0, 0); !errors.Is(err, queues.ErrNotYet) {
+		t.Errorf("a search through the damaged message: %v", err)
+	}
+	for _, phyOffset := range []int64{-1, readable.PhyOffset + 1, 100 * segment} {
+		if err := n.recordAt(phyOffset); !errors.Is(err, queues.ErrNoRecord) {
+			t.Errorf("RecordAt(%d): %v", phyOffset, err)
+		}
+	}
+}
