@@ -25,7 +25,7 @@ type InFlight struct{ s *Service }
 const (
 	// maxFilterReads bounds the reads that look for the first message of a queue that a group's filter accepts.
 	maxFilterReads = 16
-	// passTime is for how long the commits of a consumer may undo that it was moved past a message.
+	// passTime is for how long an operator can repeat an interrupted command without a second dead letter.
 	passTime = time.Minute
 )
 
@@ -115,8 +115,8 @@ type Intervention struct {
 	ID string
 	// Filter is as for Unfinished.
 	Filter func(topic string) Filter
-	// Pass moves the consumers that pull in order past a message. It calls store first, unless it refuses.
-	Pass func(m pop.Unfinished, store func() error) error
+	// MayPass returns an error if the consumers that pull in order must not be moved past a message.
+	MayPass func(m pop.Unfinished) error
 }
 
 // locate returns the place of an intervention's message, and the message if it blocks a queue that is pulled.
@@ -186,7 +186,10 @@ func (fl *InFlight) DeadLetter(
 	if err != nil {
 		return nil, nil, err
 	} else if pulled != nil {
-		return []pop.Unfinished{*pulled}, nil, in.Pass(*pulled, func() error { return fl.pass(ctx, in.Group, *pulled) })
+		if err := in.MayPass(*pulled); err != nil {
+			return nil, nil, err
+		}
+		return []pop.Unfinished{*pulled}, nil, fl.pass(ctx, in.Group, *pulled)
 	}
 	dead, released, err = fl.s.Pop.engine.DeadLetterAt(ctx, in.Selection, k, offset)
 	fl.noteIntervention(ctx, in.Group, true, dead)
@@ -216,7 +219,8 @@ func (fl *InFlight) pass(ctx context.Context, group string, m pop.Unfinished) er
 		}
 		fl.noteIntervention(ctx, group, true, []pop.Unfinished{m})
 	}
-	return fl.s.Offsets.Reset(ctx, group, m.StoredIn, map[int32]int64{m.QueueID: m.Offset + 1}, false)
+	behind := Offsets{m.StoredIn: {m.QueueID: m.Offset + 1}}
+	return fl.s.Offsets.store(ctx, Move{Group: group, Offsets: behind, Online: true})
 }
 
 // noteIntervention remembers an intervention for traces. A failure costs only that, so it fails nothing.

@@ -61,7 +61,19 @@ func (g *offsetGatherer) init(s *Service) {
 
 // Commit stores a group's offset in a queue, on the leader, and reports whether that needs a command. It calls
 // done, unless that is nil, once the offset is applied or lost. It allocates nothing for a queue that it knows.
+// The commit succeeds without an effect while a reset of the queue is pending.
 func (co *ConsumerOffsets) Commit(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
+	return co.gather(group, topic, queueID, offset, false, done)
+}
+
+// Set is Commit for an operator's tool, whose offset replaces a pending reset.
+func (co *ConsumerOffsets) Set(group, topic []byte, queueID int32, offset int64, done func(error)) (gathered bool) {
+	return co.gather(group, topic, queueID, offset, true, done)
+}
+
+func (co *ConsumerOffsets) gather(
+	group, topic []byte, queueID int32, offset int64, byTool bool, done func(error),
+) (gathered bool) {
 	co.s.readers.notePull(group, topic, co.s.Now())
 	g := &co.gatherer
 	g.mu.Lock()
@@ -71,7 +83,8 @@ func (co *ConsumerOffsets) Commit(group, topic []byte, queueID int32, offset int
 		o.Group, o.Topic, o.QueueID = string(group), string(topic), queueID
 		g.queues[offsetKey{o.Group, o.Topic, queueID}] = o
 	}
-	if gathered = !closed; gathered && !o.pending() {
+	gathered = !closed && (byTool || !co.s.Resets.IgnoresCommit(group, topic, queueID))
+	if gathered && !o.pending() {
 		have, ok := co.s.tables.ConsumerOffset(o.Group, o.Topic, queueID)
 		gathered = !ok || have != offset
 	}

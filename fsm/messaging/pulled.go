@@ -4,6 +4,7 @@ import (
 	"maps"
 	"sync"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/queues"
 )
 
@@ -21,11 +22,31 @@ type pullerKey struct {
 }
 
 type lastPull struct {
-	gone <-chan struct{} // as in Query, for a broadcasting consumer
+	mu sync.Mutex
+	pullEnd
+}
 
-	mu     sync.Mutex
-	offset int64
-	filter Filter
+// pullEnd has the offset at which a pull has ended, and fields of its Query.
+type pullEnd struct {
+	offset  int64
+	filter  Filter
+	gone    <-chan struct{}
+	resetID int64
+}
+
+func (l *lastPull) get() pullEnd {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pullEnd
+}
+
+func (e pullEnd) isGone() bool {
+	select {
+	case <-e.gone:
+		return true
+	default:
+		return false
+	}
 }
 
 // note allocates nothing for a queue that it knows.
@@ -35,29 +56,41 @@ func (p *pulledOffsets) note(q *Query, offset int64) {
 	p.mu.RUnlock()
 	if last == nil {
 		last = new(lastPull)
-		if q.Broadcaster != 0 {
-			last.gone = q.Gone
-		}
 		p.mu.Lock()
 		p.queues[pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster}] = last
 		p.mu.Unlock()
 	}
 	last.mu.Lock()
-	last.offset, last.filter = offset, q.Filter
+	last.pullEnd = pullEnd{offset, q.Filter, q.Gone, q.resetID}
 	last.mu.Unlock()
 }
 
 // last returns where the last pull has ended, and its filter. Both are zero if this node has seen no pull.
 func (p *pulledOffsets) last(k pullerKey) (int64, Filter) {
+	end, _ := p.find(k)
+	return end.offset, end.filter
+}
+
+func (p *pulledOffsets) find(k pullerKey) (pullEnd, bool) {
 	p.mu.RLock()
 	last := p.queues[k]
 	p.mu.RUnlock()
 	if last == nil {
-		return 0, Filter{}
+		return pullEnd{}, false
 	}
-	last.mu.Lock()
-	defer last.mu.Unlock()
-	return last.offset, last.filter
+	return last.get(), true
+}
+
+// isConnected reports whether the connection of a queue's last pull is still open.
+func (p *pulledOffsets) isConnected(o command.ConsumerOffset) bool {
+	end, _ := p.find(pullerKey{offsetKey{o.Group, o.Topic, o.QueueID}, 0})
+	return end.gone != nil && !end.isGone()
+}
+
+// precedesReset reports whether the consumer's last pull was served before the reset that q has met.
+func (p *pulledOffsets) precedesReset(q *Query) bool {
+	end, found := p.find(pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster})
+	return found && end.resetID != q.resetID
 }
 
 // Backlog returns the backlog of a group in a queue. committed is 0 without a commit. With online, the messages that
@@ -80,10 +113,8 @@ func (s *Service) forgetPulled() {
 	s.pulled.mu.Lock()
 	defer s.pulled.mu.Unlock()
 	maps.DeleteFunc(s.pulled.queues, func(k pullerKey, last *lastPull) bool {
-		select {
-		case <-last.gone:
+		if k.broadcaster != 0 && last.get().isGone() {
 			return true
-		default:
 		}
 		_, group := s.tables.Group(k.group)
 		_, topic := s.tables.Topic(k.topic)

@@ -8,6 +8,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/queues"
+	"raftmq/fsm/resets"
 )
 
 const (
@@ -35,6 +36,10 @@ type Query struct {
 	Gone <-chan struct{}
 	// Broadcaster is the connection of a broadcasting consumer, which has a position of its own. It is 0 for others.
 	Broadcaster uint64
+	// Position shows whether the consumer has followed a reset.
+	Position resets.Position
+
+	resetID int64 // of the pending reset that the read has met, or 0
 }
 
 // Outcome is how a read has ended.
@@ -55,6 +60,10 @@ const (
 	Released
 	// Dropped means that the consumer of a parked read is gone.
 	Dropped
+	// OffsetReset means that an operator has reset the offset. The consumer drops its messages, and continues at Next.
+	OffsetReset
+	// Deferred means that a reset is pending. The consumer reads again after a pause, at the leader.
+	Deferred
 
 	behind // this node does not have the offset, but the leader may
 )
@@ -188,6 +197,10 @@ func (s *Service) readAgain(r *Read) {
 func (s *Service) read(r *Read, mayPark bool) {
 	if !s.store.Flags().Readable() {
 		r.Done(&Error{Reason: ErrNotReadable})
+		return
+	}
+	if s.meetsReset(r) {
+		r.Done(nil)
 		return
 	}
 	r.request = store.GetRequest{

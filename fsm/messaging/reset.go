@@ -24,7 +24,7 @@ type ResetEffect struct {
 	From, To int64
 	// Skipped counts the messages that the group would never get, and Repeated the finished ones that come again.
 	Skipped, Repeated int64
-	// Forward is what Reset needs to have this effect.
+	// Forward is what a Move needs to have this effect.
 	Forward bool
 }
 
@@ -62,17 +62,24 @@ func (co *ConsumerOffsets) PlanReset(group, topic string, queueID int32, t Reset
 	return e
 }
 
-// Reset makes a group continue at offsets, by queue id. With forward it drops the unfinished messages below them and
-// lets no finished one come again. Consumers that pull keep offsets of their own, so they must not be online.
-func (co *ConsumerOffsets) Reset(
-	ctx context.Context, group, topic string, offsets map[int32]int64, forward bool,
-) error {
-	c := Offsets{topic: offsets}.of(group)
+// Move is an operator's change of the offsets of a consumer group.
+type Move struct {
+	Group   string
+	Offsets Offsets
+	// Forward drops the popped and unfinished messages below the offsets, and lets no finished message come again.
+	Forward bool
+	// Online says that the consumer group has members on some node.
+	Online bool
+}
+
+// store makes a consumer group continue at other offsets, whether or not its consumers are running.
+func (co *ConsumerOffsets) store(ctx context.Context, m Move) error {
+	c := m.Offsets.of(m.Group)
 	c.Millis = co.startMillis()
-	if forward {
+	if m.Forward {
 		return co.s.Commit(ctx, command.OffsetsSkip(c))
 	}
-	return co.s.Commit(ctx, c)
+	return co.storeReset(ctx, c, m.Online)
 }
 
 // Offsets are those of one group, by topic and queue id.

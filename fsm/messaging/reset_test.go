@@ -32,7 +32,8 @@ func TestAResetDoesWhatItsPlanSays(t *testing.T) {
 		n.Pop.FollowGroup(&req, false)
 		n.drain(req, func(body string) bool { return body != "m0" })
 		got := n.Offsets.PlanReset("g", "T", 0, c.to)
-		is(t, n.Offsets.Reset(t.Context(), "g", "T", map[int32]int64{0: got.To}, got.Forward), nil)
+		move := messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {0: got.To}}, Forward: got.Forward}
+		is(t, n.Offsets.Reset(t.Context(), move), nil)
 		if then := strings.Join(n.drain(req, func(string) bool { return true }), " "); got != c.want || then != c.then {
 			t.Errorf("%+v: the plan is %+v, and then come %q", c.to, got, then)
 		}
@@ -49,7 +50,8 @@ func TestOnlyASkipDropsWhatAConcurrentConsumerHolds(t *testing.T) {
 		n.receive(req, "a")
 		n.receive(req, "b")
 		e := n.Offsets.PlanReset("g", "T", 0, to)
-		is(t, n.Offsets.Reset(t.Context(), "g", "T", map[int32]int64{0: e.To}, e.Forward), nil)
+		move := messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {0: e.To}}, Forward: e.Forward}
+		is(t, n.Offsets.Reset(t.Context(), move), nil)
 		if lag := n.Backlog("g", "T", 0, e.To, false).Lag; e.Skipped != skipped || e.Repeated != 0 || lag != 4-skipped {
 			t.Errorf("%+v: the plan is %+v, and the lag %d", to, e, lag)
 		}
@@ -66,7 +68,7 @@ func TestAResetNeedsOffsetsThatExist(t *testing.T) {
 	for _, offsets := range []map[int32]int64{{0: 2}, {0: -1}, {4: 0}, {-1: 0}} {
 		is(t, n.Offsets.CheckReset("g", "T", offsets), messaging.ErrInvalid)
 	}
-	is(t, n.Offsets.MoveGroup(t.Context(), "g", messaging.Offsets{"T": {0: 1}}, nil), nil)
+	is(t, n.Offsets.Reset(t.Context(), messaging.Move{Group: "g", Offsets: messaging.Offsets{"T": {0: 1}}}), nil)
 	if offset, _ := n.raft.Tables.ConsumerOffset("g", "T", 0); offset != 1 || !n.Offsets.Skipped("g", "T", 0, 0) {
 		t.Errorf("the group is at %d, or the message does not count as skipped", offset)
 	}

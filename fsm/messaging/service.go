@@ -29,6 +29,7 @@ import (
 	"raftmq/fsm/queues"
 	"raftmq/fsm/quota"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/resets"
 	"raftmq/fsm/rollback"
 	"raftmq/fsm/timer"
 
@@ -108,6 +109,8 @@ type Service struct {
 	Timers *timer.Service
 	// Quotas knows what topics use, and decides whether they get more.
 	Quotas *quota.Service
+	// Resets makes running consumers follow a reset of their offsets.
+	Resets *resets.Gate
 	// Rollback finds the offsets that consumers have kept from before a restore.
 	Rollback *rollback.Guard
 
@@ -176,6 +179,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.pulled.queues = map[pullerKey]*lastPull{}
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
 	s.Pop.init(s)
+	s.Resets = resets.New(tables, cfg.Now)
 	s.Rollback = s.newRollbackGuard()
 	s.store.OnArrival(s.parked.arrived)
 	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
@@ -249,6 +253,7 @@ func (s *Service) housekeep() {
 		select {
 		case <-tick.C:
 			s.createTraceTopic()
+			s.sweepResets()
 			s.Retries.countRetries()
 		case <-s.ctx.Done():
 			return

@@ -12,13 +12,20 @@ import (
 // maxSkips is how many separate ranges of a queue are remembered; the oldest is forgotten first.
 const maxSkips = 8
 
-// MoveGroup calls move, which makes a group continue at other offsets, and remembers which messages that skips. A
-// failure to remember costs only the precision of a trace, so it does not fail the reset. A nil move stores them.
-func (co *ConsumerOffsets) MoveGroup(ctx context.Context, group string, offsets Offsets, move func() error) error {
+// Reset makes a consumer group continue at other offsets, and remembers which messages that skips.
+func (co *ConsumerOffsets) Reset(ctx context.Context, m Move) error {
+	return co.recordSkips(ctx, m.Group, m.Offsets, func() error { return co.store(ctx, m) })
+}
+
+// ExpectReset is Reset for a tool that stores the offsets itself afterwards.
+func (co *ConsumerOffsets) ExpectReset(ctx context.Context, m Move) error {
+	return co.recordSkips(ctx, m.Group, m.Offsets, func() error { return nil })
+}
+
+// recordSkips calls move, and remembers which messages the new offsets skip. A failure to remember costs only the
+// precision of a trace, so it does not fail the reset.
+func (co *ConsumerOffsets) recordSkips(ctx context.Context, group string, offsets Offsets, move func() error) error {
 	commit := offsets.of(group)
-	if move == nil {
-		move = func() error { return co.s.Commit(ctx, commit) }
-	}
 	from := make([]int64, len(commit.Offsets))
 	for i, o := range commit.Offsets {
 		committed, _ := co.s.tables.ConsumerOffset(group, o.Topic, o.QueueID)

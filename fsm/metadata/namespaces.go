@@ -23,7 +23,7 @@ const (
 	MovedNamespace = "RAFTMQ_MOVED_TOPICS"
 	// GroupSettingsNamespace has the command.GroupExtensions of each group, as JSON.
 	GroupSettingsNamespace = "RAFTMQ_GROUP_SETTINGS"
-	// SkipsNamespace has the Skips of each group, as JSON.
+	// SkipsNamespace has the Skips of each group, as JSON, and the PendingReset of each queue.
 	SkipsNamespace = "RAFTMQ_SKIPPED_OFFSETS"
 	// InterventionsNamespace has the last Interventions in each group, as JSON. It needs command.LevelHolders.
 	InterventionsNamespace = "RAFTMQ_INTERVENTIONS"

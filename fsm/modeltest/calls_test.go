@@ -377,7 +377,8 @@ func (b *brokerGroup) planReset(group string, queues []queue, target string) res
 }
 
 func (b *brokerGroup) reset(group string, plan resetPlan) error {
-	return b.svc.Offsets.Reset(ctx, group, plan.topic, plan.to, plan.forward)
+	offsets := messaging.Offsets{plan.topic: plan.to}
+	return b.svc.Offsets.Reset(ctx, messaging.Move{Group: group, Offsets: offsets, Forward: plan.forward})
 }
 
 func (b *brokerGroup) resendAll(group string, to int64) error {

@@ -57,7 +57,6 @@ type ResetEffect struct {
 
 // ResetAnswer says how the offsets were set.
 type ResetAnswer struct {
-	// Notified is how many consumers were notified and continue there, which they do within some
-	// ten seconds. 0: none is online, and the offsets are stored.
+	// Notified is how many running consumers pull the topic. They continue at the stored offsets within 30 s.
 	Notified int `json:"notified"`
 }

@@ -216,6 +216,7 @@ func newNode(t testing.TB, change ...func(*nodeOptions)) *node {
 		Calls:     a.Calls,
 		Leader:    a.Leader,
 	})
+	router.Spawn(func() { a.Groups.RemindOfResets(router.Context()) })
 	n.actions = resources.New(resources.Config{
 		Messaging: a.Messaging,
 		Tables:    a.Tables,

@@ -55,7 +55,11 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
 	default:
 		done := func(err error) { answer.ResultWithExt(r, err) }
-		gathered := b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)
+		commit := b.svc.Offsets.Commit
+		if b.isToolCommit(r.Conn, cmd) {
+			commit = b.svc.Offsets.Set
+		}
+		gathered := commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)
 		if gathered && leader.Forwarded(cmd) {
 			b.svc.Offsets.HurryCommits() // the follower holds the queue's next requests until this one is answered
 		}

@@ -303,8 +303,7 @@ func TestConsumersElsewhere(t *testing.T) {
 		}
 		reset()
 		// A consumer that is connected to both nodes is notified once.
-		both := leader.dial()
-		both.beat("b@2", "g", "T")
+		both := leader.consumer("b@2", "g", "T", answer("b@2"))
 		before := there.pushed(remoting.RequestResetConsumerClientOffset)
 		want(t, tool.call(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g", "timestamp", "0",
 			"isForce", "true"), 0)

@@ -26,11 +26,12 @@ var errLiteTopic = answer.Refuse(remoting.ResponseInvalidParameter, "lite topics
 // allocates nothing.
 type pull struct {
 	messaging.Read
-	b      *Broker
-	r      transport.Responder
-	h      remoting.PullHeader // without its slices once handlePull has read them
-	signer *auth.Signer        // nil without access control
-	java   bool
+	b        *Broker
+	r        transport.Responder
+	h        remoting.PullHeader // without its slices once handlePull has read them
+	signer   *auth.Signer        // nil without access control
+	java     bool
+	language uint8
 	// repeated is true if a gateway has sent the pull to a former leader. The offset that it commits is outdated then,
 	// and its client does not wait for the whole time again.
 	repeated bool
@@ -73,6 +74,7 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 	p := b.pulls.Get().(*pull)
 	p.r, p.java, p.signer = r, cmd.Language == remoting.LanguageJava, auth.SignerOf(r.Conn)
 	p.repeated, p.told = r.Conn.Repeats(cmd), nil
+	p.language = cmd.Language
 	h := &p.h
 	if err := h.Decode(cmd); err != nil {
 		p.answer(err)
@@ -92,6 +94,7 @@ func (b *Broker) handlePull(r transport.Responder, cmd *remoting.Command) {
 		Max:       int(h.MaxMsgNums),
 		SkipEmpty: p.java && r.Version < remoting.VersionMinEmptyBody,
 		Gone:      r.Conn.Done(),
+		Position:  p.position(),
 	}
 	if p.signer != nil && auth.HoldsCopies(h.Topic) {
 		p.May, p.Owns = p.mayCopy, p.owns
@@ -211,6 +214,8 @@ func (p *pull) answer(err error) {
 		p.free()
 	case p.Outcome == messaging.Dropped:
 		p.free()
+	case p.Outcome == messaging.Deferred:
+		p.deferToLeader()
 	case p.Outcome == messaging.Unconfirmed:
 		if !p.b.leader.Go(p.askForEnd) {
 			p.b.svc.ContinueRead(&p.Read, 0, false)
@@ -235,9 +240,14 @@ func (p *pull) head() *remoting.Command {
 	field(1, "nextBeginOffset", p.Next)
 	field(2, "maxOffset", p.Result.MaxOffset)
 	field(3, "minOffset", p.Result.MinOffset)
-	p.resp = remoting.Command{Code: pullCodes[p.Outcome], Ext: p.ext[:]}
-	if p.Outcome != messaging.Released {
-		p.resp.Remark = statusNames[p.Result.Status]
+	p.resp = remoting.Command{Ext: p.ext[:]}
+	switch p.Outcome {
+	case messaging.OffsetReset:
+		p.resp.Code, p.resp.Remark = p.resetCode(), "OFFSET_RESET"
+	case messaging.Released:
+		p.resp.Code = pullCodes[p.Outcome]
+	default:
+		p.resp.Code, p.resp.Remark = pullCodes[p.Outcome], statusNames[p.Result.Status]
 	}
 	return &p.resp
 }
@@ -258,7 +268,7 @@ func (p *pull) suggestedBroker() int64 {
 		}
 		return 0
 	}
-	if !b.cfg.SlaveReadEnable || status != store.Found && status != store.NoMatchedMessage {
+	if !b.cfg.SlaveReadEnable || p.ResetIsPending() || status != store.Found && status != store.NoMatchedMessage {
 		return 0
 	}
 	if b.svc.Rollback.Doubts(p.consumer(), p.Next) { // Another node would move the consumer back.

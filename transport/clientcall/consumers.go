@@ -107,24 +107,26 @@ func (g *Group) Member(id string) (Member, bool) {
 	return Member{}, false
 }
 
-// ResetOffsets tells all members the offsets at which they continue. body is the table of those offsets.
-func (g *Group) ResetOffsets(h *remoting.ResetOffsetHeader, body []byte) {
-	c, cmd := g.calls, &remoting.Command{Code: remoting.RequestResetConsumerClientOffset, Body: body}
-	h.Encode(cmd)
+// ResetOffsets tells the member the offsets at which it continues in a topic.
+func (m Member) ResetOffsets(topic string, offsets *remoting.OffsetTable) {
+	c, group := m.group.calls, m.group.Name
+	cmd := &remoting.Command{Code: remoting.RequestResetConsumerClientOffset, Body: offsets.Encode()}
+	if m.Language == remoting.LanguageName(remoting.LanguageCPP) {
+		cmd.Body = (&remoting.ResetOffsetForC{OffsetTable: offsets.OffsetTable}).Encode()
+	}
+	(&remoting.ResetOffsetHeader{Topic: topic, Group: group, QueueID: -1, Offset: -1}).Encode(cmd)
 	ctx, cancel := context.WithTimeout(c.cfg.Leader.Context(), leader.Patience)
 	defer cancel()
-	for _, m := range g.Members {
-		var err error
-		var resp *remoting.Command
-		if m.Node == "" {
-			err = tell(m.Client, cmd)
-		} else if resp, err = c.cfg.Ask(ctx, m.Node, wrap(g.Name, m.ClientID, cmd)); err == nil && resp.Code != 0 {
-			err = errors.New(resp.Remark)
-		}
-		if err != nil {
-			c.cfg.Logger.Warn("could not notify a consumer of its new offsets", "group", g.Name, "client", m.ClientID,
-				"node", m.Node, "error", err)
-		}
+	var err error
+	var resp *remoting.Command
+	if m.Node == "" {
+		err = tell(m.Client, cmd)
+	} else if resp, err = c.cfg.Ask(ctx, m.Node, wrap(group, m.ClientID, cmd)); err == nil && resp.Code != 0 {
+		err = errors.New(resp.Remark)
+	}
+	if err != nil {
+		c.cfg.Logger.Warn("could not notify a consumer of its new offsets", "group", group, "client", m.ClientID,
+			"node", m.Node, "error", err)
 	}
 }
 

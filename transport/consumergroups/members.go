@@ -1,7 +1,6 @@
 package consumergroups
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,21 +36,11 @@ func remotes(c clients.Client) bool {
 	return is
 }
 
-// ResetPopping stores the offsets, because consumers that pop keep none. It tells the members too: those that assign
-// their queues themselves pull, whatever the mode is.
-func (gs *Groups) ResetPopping(ctx context.Context, g *clientcall.Group, topic string, offsets map[int32]int64) error {
-	err := gs.svc.Offsets.Reset(ctx, g.Name, topic, offsets, false)
-	if err == nil {
-		g.Members = slices.DeleteFunc(g.Members, otherProtocol)
-		gs.Tell(g, topic, offsets)
-	}
-	return err
-}
-
-// Tell sends new offsets to the members of a group.
-func (gs *Groups) Tell(g *clientcall.Group, topic string, offsets map[int32]int64) {
-	h := remoting.ResetOffsetHeader{Topic: topic, Group: g.Name, QueueID: -1, Offset: -1}
-	g.ResetOffsets(&h, gs.OffsetTable(topic, offsets).Encode())
+// Members returns a consumer group with its members on all nodes.
+func (gs *Groups) Members(group string) *clientcall.Group {
+	g := gs.cfg.Calls.Group(group)
+	g.AddOtherNodes()
+	return g
 }
 
 // OffsetTable returns offsets in the form in which consumers and tools get them.
@@ -63,28 +52,22 @@ func (gs *Groups) OffsetTable(topic string, offsets map[int32]int64) *remoting.O
 	return &remoting.OffsetTable{OffsetTable: list}
 }
 
-// MovePast moves the consumers of a group past a message that blocks a queue.
-func (gs *Groups) MovePast(g *clientcall.Group, m pop.Unfinished, store func() error) error {
-	if owner, online := g.Member(m.Client); online {
-		if g.ConsumeType == remoting.ConsumeActively {
-			return fmt.Errorf("the consumers of %s pull by themselves and cannot be moved: stop them first", g.Name)
-		}
-		offsets, _ := owner.Offsets(m.StoredIn) // its last commit may be seconds old
-		if slices.ContainsFunc(offsets, func(o remoting.QueueOffset) bool {
-			return o.Queue == gs.queue(m.StoredIn, m.QueueID) && o.Offset > m.Offset
-		}) {
-			return fmt.Errorf("consumer %s has finished the message meanwhile", m.Client)
-		}
+// MayPass returns an error if the consumers of a group must not be moved past a message that blocks a queue.
+func (gs *Groups) MayPass(g *clientcall.Group, m pop.Unfinished) error {
+	owner, online := g.Member(m.Client)
+	if !online {
+		return nil
 	}
-	g.Members = slices.DeleteFunc(g.Members, otherProtocol)
-	err := CheckVersions(g)
-	if err == nil {
-		err = store()
+	if g.ConsumeType == remoting.ConsumeActively {
+		return fmt.Errorf("the consumers of %s pull by themselves and cannot be moved: stop them first", g.Name)
 	}
-	if err == nil {
-		gs.Tell(g, m.StoredIn, map[int32]int64{m.QueueID: m.Offset + 1})
+	offsets, _ := owner.Offsets(m.StoredIn) // its last commit may be seconds old
+	if slices.ContainsFunc(offsets, func(o remoting.QueueOffset) bool {
+		return o.Queue == gs.queue(m.StoredIn, m.QueueID) && o.Offset > m.Offset
+	}) {
+		return fmt.Errorf("consumer %s has finished the message meanwhile", m.Client)
 	}
-	return err
+	return nil
 }
 
 func (gs *Groups) queue(topic string, id int32) remoting.MessageQueue {

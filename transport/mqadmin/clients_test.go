@@ -18,7 +18,7 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// TestResetOffset: all consumers of the group get the new offsets, and so does the tool; nothing is stored here.
+// TestResetOffset: the new offsets are stored, and the tool gets them.
 func TestResetOffset(t *testing.T) {
 	n := brokertest.NewNode(t)
 	n.PutTopic("T", 2)
@@ -32,7 +32,7 @@ func TestResetOffset(t *testing.T) {
 	wire.Want(t, reset(), 1, "THe consumer group <g> not exist")
 	brokertest.CommitOffsets(n, "g", "T", 2, 0)
 	wire.Want(t, reset(), 206, "Consumer not online, so can not reset offset, Group: g Topic: T Timestamp: 0")
-	a, b := n.Consumer("a@1", "g", "T", nil), n.Consumer("b@2", "g", "T", nil)
+	n.Consumer("a@1", "g", "T", nil)
 	queue := func(q int32) remoting.MessageQueue {
 		return remoting.MessageQueue{BrokerName: brokertest.Broker, QueueID: q, Topic: "T"}
 	}
@@ -40,12 +40,7 @@ func TestResetOffset(t *testing.T) {
 		timestamp, force string
 		first            int64
 	}{{"0", "true", 0}, {"-1", "true", 3}, {"-1", "false", 2}, {"0", "false", 0}} {
-		a.Mu.Lock()
-		a.Requests = nil
-		a.Mu.Unlock()
-		b.Mu.Lock()
-		b.Requests = nil
-		b.Mu.Unlock()
+		brokertest.CommitOffsets(n, "g", "T", 2, 0)
 		var got remoting.OffsetTable
 		resp := wire.Want(t, reset("timestamp", tc.timestamp, "isForce", tc.force), 0, "not set any response code")
 		if err := got.Decode(resp.Body); err != nil || len(got.OffsetTable) != 2 ||
@@ -55,47 +50,36 @@ func TestResetOffset(t *testing.T) {
 			}) || got.OffsetTable[1] != (remoting.QueueOffset{Queue: queue(1)}) {
 			t.Errorf("%+v: %s, %v", tc, resp.Body, err)
 		}
-		for _, k := range []*brokertest.Conn{a, b} {
-			reset := k.Request(remoting.RequestResetConsumerClientOffset)
-			if string(reset.Body) != string(resp.Body) || reset.GetString("topic") != "T" ||
-				reset.GetString("group") != "g" ||
-				reset.GetString("timestamp") != tc.timestamp || reset.GetString("isForce") != "false" ||
-				reset.Flag&remoting.FlagOneWay == 0 {
-				t.Errorf("%+v: sent %v %s", tc, reset.Ext, reset.Body)
-			}
+		if o, _ := n.Tables.ConsumerOffset("g", "T", 0); o != tc.first {
+			t.Errorf("%+v: stored %d", tc, o)
 		}
 	}
-	if o, _ := n.Tables.ConsumerOffset("g", "T", 0); o != 2 {
-		t.Errorf("stored %d", o)
-	}
-	// C++ tools' consumers get a list.
-	cpp := wire.Request(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g", "timestamp", "-1",
-		"isForce", "true")
-	cpp.Language = remoting.LanguageCPP
-	a.Mu.Lock()
-	a.Requests = nil
-	a.Mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), brokertest.Patience)
-	defer cancel()
-	if resp, err := c.Invoke(ctx, cpp); err != nil || resp.Code != 0 {
-		t.Fatalf("%+v %v", resp, err)
-	}
-	if reset := a.Request(remoting.RequestResetConsumerClientOffset); string(reset.Body) !=
-		`{"offsetTable":[{"brokerName":"peer-a","offset":3,"queueId":0,"topic":"T"},{"brokerName":"peer-a","offset":0,"queueId":1,"topic":"T"}]}` {
-		t.Errorf("sent %s", reset.Body)
-	}
-	old := n.Dial()
-	hb := wire.Request(remoting.RequestHeartBeat, wire.HeartbeatBody("old@3", "g", "T"))
-	hb.Version = 26
-	if _, err := old.Invoke(ctx, hb); err != nil {
-		t.Fatal(err)
-	}
-	wire.Want(t, reset(), 1, "the client does not support this feature. version=3.0.6-SNAPSHOT")
+}
+
+func TestResetOffsetSendsAListToCPP(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := brokertest.NewNode(t)
+		n.PutTopic("T", 1)
+		brokertest.CommitOffsets(n, "g", "T", 0)
+		consumer := n.Consumer("a@1", "g", "T", nil)
+		heartbeat := wire.Request(remoting.RequestHeartBeat, wire.HeartbeatBody("a@1", "g", "T"))
+		heartbeat.Language = remoting.LanguageCPP
+		_, err := consumer.Invoke(t.Context(), heartbeat)
+		brokertest.Must(err)
+		wire.Want(t, n.Dial().Call(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g",
+			"timestamp", "0", "isForce", "true"), 0)
+		if reset := consumer.Request(remoting.RequestResetConsumerClientOffset); string(reset.Body) !=
+			`{"offsetTable":[{"brokerName":"peer-a","offset":0,"queueId":0,"topic":"T"}]}` {
+			t.Errorf("sent %s", reset.Body)
+		}
+	})
 }
 
 // Under a substitute name, the own broker name means the queues of a RocketMQ broker. Consumers would skip messages
 // there if they got this cluster's offsets for them.
-func TestResetOffsetUnderASubstituteName(t *testing.T) {
+func TestResetOffsetUnderASubstituteName(t *testing.T) { testkit.Bubble(t, resetUnderASubstituteName) }
+
+func resetUnderASubstituteName(t *testing.T) {
 	const substitute = brokertest.Broker + "-substitute"
 	n := brokertest.NewNode(t, func(c *brokertest.Config) { c.RegisteredName = func() string { return substitute } })
 	n.PutTopic("T", 1)

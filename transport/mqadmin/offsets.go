@@ -170,7 +170,8 @@ func (p *Processor) cloneOffsets(ctx context.Context, cmd *remoting.Command) *re
 	if err := p.catalog.CheckGroupName(to); err != nil || len(offsets) == 0 {
 		return result(err)
 	}
-	return result(p.svc.Offsets.MoveGroup(ctx, to, offsets, nil))
+	online := len(p.cfg.Clients.Members(to)) > 0
+	return result(p.svc.Offsets.Reset(ctx, messaging.Move{Group: to, Offsets: offsets, Online: online}))
 }
 
 // maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.

@@ -6,12 +6,11 @@ import (
 
 	"raftmq/fsm/messaging"
 	"raftmq/transport/answer"
-	"raftmq/transport/consumergroups"
 	"raftmq/transport/remoting"
 )
 
-// resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET. Consumers that are online get their new offsets and store them
-// themselves. If none is online, the offsets are stored here for a 5.x tool; an older tool stores them itself.
+// resetOffset serves INVOKE_BROKER_TO_RESET_OFFSET. If no consumer is online, a tool older than 5.x expects a refusal,
+// and then stores the offsets itself.
 func (p *Processor) resetOffset(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	var h remoting.ResetOffsetHeader
 	if err := h.Decode(cmd); err != nil {
@@ -26,29 +25,18 @@ func (p *Processor) resetOffset(ctx context.Context, cmd *remoting.Command) *rem
 	if p.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
 	}
-	if err := p.svc.Offsets.MoveGroup(ctx, h.Group, messaging.Offsets{h.Topic: offsets}, func() (err error) {
-		switch {
-		case len(g.Members) == 0 && !v5:
-			resp = refusal(remoting.ResponseConsumerNotOnline,
-				"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
-				h.Timestamp)
-		case len(g.Members) == 0:
-			err = p.svc.Offsets.Reset(ctx, h.Group, h.Topic, offsets, false)
-		case p.groups.Pops(g, h.Topic):
-			err = p.groups.ResetPopping(ctx, g, h.Topic, offsets)
-		default:
-			body := resp.Body
-			if cmd.Language == remoting.LanguageCPP {
-				body = (&remoting.ResetOffsetForC{OffsetTable: p.groups.OffsetTable(h.Topic,
-					offsets).OffsetTable}).Encode()
-			}
-			h.Force, resp.Remark = false, answer.RemarkNoCode // as 4.9.4 does
-			if err = consumergroups.CheckVersions(g); err == nil {
-				g.ResetOffsets(&h, body)
-			}
-		}
-		return err
-	}); err != nil {
+	move := messaging.Move{Group: h.Group, Offsets: messaging.Offsets{h.Topic: offsets}, Online: len(g.Members) > 0}
+	reset := p.svc.Offsets.Reset
+	switch {
+	case !move.Online && !v5:
+		reset = p.svc.Offsets.ExpectReset
+		resp = refusal(remoting.ResponseConsumerNotOnline,
+			"Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", h.Group, h.Topic,
+			h.Timestamp)
+	case move.Online && !p.groups.Pops(g, h.Topic):
+		resp.Remark = answer.RemarkNoCode // as 4.9.4 does
+	}
+	if err := reset(ctx, move); err != nil {
 		return result(err)
 	}
 	return resp

@@ -41,7 +41,7 @@ func (b *ConsumerStatus) Encode() []byte {
 	return append(dst, `},"messageQueueTable":{}}`...)
 }
 
-// ResetOffsetForC is the body of RESET_CONSUMER_CLIENT_OFFSET (220) for C++ tools: a plain list
+// ResetOffsetForC is the body of RESET_CONSUMER_CLIENT_OFFSET (220) for C++ consumers: a plain list
 // (RocketMQ ResetOffsetBodyForC).
 type ResetOffsetForC struct {
 	OffsetTable []QueueOffset

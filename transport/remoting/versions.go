@@ -95,3 +95,9 @@ func VersionName(version int32) string {
 	}
 	return strconv.Itoa(int(version))
 }
+
+// StoresMovedOffset reports whether a broadcasting consumer is known to write an offset to its file when a broker moves
+// it there. Java's 4.x drops the queue without doing so, and takes it again at its old offset or at the queue's end.
+func StoresMovedOffset(language string, version int32) bool {
+	return language == LanguageName(LanguageGo) || language == LanguageName(LanguageJava) && version >= Version5_3_3
+}

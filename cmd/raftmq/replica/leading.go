@@ -147,6 +147,7 @@ func (r *Replica) startLeading() {
 		r.leaveFullDisk,
 		r.maintainUsers,
 		r.groups.CountOrderlyFailures,
+		r.groups.RemindOfResets,
 	)
 }
 

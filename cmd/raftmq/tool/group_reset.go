@@ -35,7 +35,7 @@ func newGroupResetCommand() *cobra.Command {
 		Use:   "reset GROUP",
 		Short: "Reset a consumer group's offsets in a topic",
 		Long: `Sets the offsets of a consumer group in one queue or all queues of a topic, and prints them. Online
-consumers need not be stopped: they are notified and resume from the new offsets in about 10 s. An
+consumers need not be stopped: they are notified and resume from the new offsets within 30 s. An
 offset outside a queue's range is replaced by the nearest offset in the range.
 
 --to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
@@ -174,7 +174,7 @@ func writeReset(out io.Writer, r *adminclient.Reset) error {
 	case !r.Applied:
 		text = "nothing was changed (--dry-run)"
 	case r.Notified > 0:
-		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets in about 10 s", r.Group,
+		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets within 30 s", r.Group,
 			result.Counted(r.Notified, "consumer"))
 	}
 	return result.Wrote(fmt.Fprintln(out, text))

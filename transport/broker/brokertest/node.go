@@ -108,6 +108,7 @@ func NewNode(t testing.TB, change ...func(*Config)) *Node {
 		Calls:     c.Calls,
 		Leader:    c.Leader,
 	})
+	c.Leader.Spawn(func() { c.Groups.RemindOfResets(c.Leader.Context()) })
 	n.Actions = resources.New(resources.Config{
 		Messaging: c.Messaging,
 		Tables:    c.Tables,

@@ -27,8 +27,7 @@ func (a *Actions) inFlightHandlers() []api.Handler {
 func (a *Actions) intervention(ctx context.Context, req api.InterventionRequest) messaging.Intervention {
 	cmd, reads := auth.RequestIn(ctx), map[string]bool{}
 	members := sync.OnceValue(func() *clientcall.Group { // asks the other nodes, so only for a queue that is locked
-		g, _ := a.pullers(req.Group, "")
-		return g
+		return a.groups.Members(req.Group)
 	})
 	in := messaging.Intervention{Selection: pop.Selection{Group: req.Group, Client: req.Client}, ID: req.ID}
 	in.May = func(topic string, v record.View) bool {
@@ -44,7 +43,7 @@ func (a *Actions) intervention(ctx context.Context, req api.InterventionRequest)
 		}
 		return f
 	}
-	in.Pass = func(m pop.Unfinished, store func() error) error { return a.groups.MovePast(members(), m, store) }
+	in.MayPass = func(m pop.Unfinished) error { return a.groups.MayPass(members(), m) }
 	return in
 }
 

@@ -75,7 +75,7 @@ func TestAnOrderlyPullerIsMovedPastItsDeadLetter(t *testing.T) {
 			!strings.Contains(err.Error(), "in order") {
 			t.Errorf("a release: %v", err)
 		}
-		for range 2 { // a late commit of the consumer invites the operator to repeat it
+		for range 2 { // The operator repeats a command that was interrupted before it stored the offset.
 			brokertest.CommitOffsets(n, "g", "T", 1, 0)
 			if done, err := n.Actions.DeadLetterMessage(t.Context(), req); err != nil ||
 				done != (api.Intervened{DeadLetters: 1}) {

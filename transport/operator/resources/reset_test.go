@@ -8,10 +8,9 @@ import (
 	"raftmq/scripts/testkit"
 	"raftmq/transport/api"
 	"raftmq/transport/broker/brokertest"
-	"raftmq/transport/remoting"
 )
 
-// TestResetOffsets: consumers of the topic are notified; without any, the offsets are stored.
+// TestResetOffsets: the offsets are stored, and the consumers of the topic are counted.
 func TestResetOffsets(t *testing.T) {
 	n := brokertest.NewNode(t)
 	n.PutTopic("T", 2)
@@ -57,14 +56,9 @@ func TestResetOffsets(t *testing.T) {
 	stored(1)
 	_ = other.Close()
 	testkit.Eventually(t, "it is gone", func() bool { return len(n.Clients.Members("g")) == 0 })
-	a := n.Consumer("a@1", "g", "T", nil)
+	n.Consumer("a@1", "g", "T", nil)
 	if notified, err := reset("T", map[int32]int64{0: 3}); notified != 1 || err != nil {
 		t.Errorf("online: %d notified, %v", notified, err)
 	}
-	stored(1) // the consumer stores it
-	var got remoting.OffsetTable
-	if err := got.Decode(a.Request(remoting.RequestResetConsumerClientOffset).Body); err != nil ||
-		len(got.OffsetTable) != 1 || got.OffsetTable[0].Offset != 3 {
-		t.Errorf("sent %+v, %v", got, err)
-	}
+	stored(3)
 }

@@ -1,0 +1,98 @@
+package messaging
+
+import (
+	"context"
+	"slices"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/resets"
+)
+
+// storeReset stores offsets together with their pending resets, and ends the pulls that wait at the old offsets.
+func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsCommit, online bool) error {
+	running := online || slices.ContainsFunc(c.Offsets, co.s.pulled.isConnected)
+	pending, done := co.s.Resets.Begin(c.Offsets, running)
+	defer done()
+	if err := co.awaitGathered(ctx, c.Offsets); err != nil {
+		return err
+	}
+	if err := co.s.Commit(ctx, append([]command.Change{c}, pending...)...); err != nil {
+		return err
+	}
+	co.s.wakeResetReads()
+	return nil
+}
+
+// awaitGathered waits for the commits that were accepted before a reset, so that none is applied after the reset.
+func (co *ConsumerOffsets) awaitGathered(ctx context.Context, offsets []command.ConsumerOffset) error {
+	for _, o := range offsets {
+		ended := make(chan struct{})
+		if !co.AfterCommits(o.Group, o.Topic, o.QueueID, func(error) { close(ended) }) {
+			continue
+		}
+		select {
+		case <-ended:
+		case <-ctx.Done():
+			return co.s.typed(ctx.Err())
+		}
+	}
+	return nil
+}
+
+// meetsReset reports whether a pending reset ends a read, and sets the read's outcome if so.
+func (s *Service) meetsReset(r *Read) bool {
+	reset, pending := s.tables.PendingReset(r.Group, r.Topic, r.QueueID)
+	r.resetID = reset.ID
+	if !pending {
+		return false
+	}
+	q := metadata.GroupQueue{Group: string(r.Group), Topic: string(r.Topic), QueueID: r.QueueID}
+	switch s.Resets.Judge(resets.Pull{
+		Position:     r.Position,
+		Queue:        q,
+		Offset:       r.Offset,
+		Conn:         r.Gone,
+		AtLeader:     s.raft.State().Ready,
+		Broadcasting: r.Broadcaster != 0,
+		Earlier:      s.pulled.precedesReset(&r.Query),
+	}, reset) {
+	case resets.Serve:
+		return false
+	case resets.Move:
+		r.Outcome, r.Next = OffsetReset, reset.Offset
+		s.pulled.note(&r.Query, r.Next)
+	case resets.Defer:
+		r.Outcome, r.Next = Deferred, r.Offset
+		r.Keep()
+	}
+	span := s.Span(q.Topic, q.QueueID)
+	r.Result.MinOffset, r.Result.MaxOffset = span.First, span.End
+	return true
+}
+
+// ResetIsPending reports whether the queue had a pending reset when it was read. Only the leader serves such a queue.
+func (r *Read) ResetIsPending() bool { return r.resetID != 0 }
+
+// wakeResetReads serves the reads again that were parked before a reset of their queue.
+func (s *Service) wakeResetReads() {
+	l := &s.parked
+	for q, reset := range s.tables.PendingResets() {
+		l.mu.Lock()
+		if parked := l.topics[q.Topic][q.QueueID]; parked != nil {
+			l.wakeLocked(parked, func(r *Read) bool { return r.resetID != reset.ID && string(r.Group) == q.Group })
+		}
+		l.mu.Unlock()
+	}
+}
+
+// sweepResets runs every second on every node.
+func (s *Service) sweepResets() {
+	s.wakeResetReads()
+	leads := s.raft.State().Ready
+	s.Resets.Sweep(func(end command.KVDelete) {
+		if leads {
+			_ = s.proposeChange(end.Kind(), end, func(error) {}) // The next sweep repeats a failed proposal.
+		}
+	})
+}

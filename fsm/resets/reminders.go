@@ -1,0 +1,48 @@
+package resets
+
+import (
+	"time"
+
+	"raftmq/fsm/metadata"
+)
+
+// A push consumer with a full cache does not pull, so no response can move it. The leader sends it the offsets instead.
+
+const (
+	// remindAfter is how long a consumer has for its next pull.
+	remindAfter = 2 * time.Second
+	// reminderTime is how long a stock consumer pauses after it was sent offsets. It must not also be moved meanwhile.
+	reminderTime = 10 * time.Second
+)
+
+// Unnoticed returns the pending resets that no pull has met, and of which nobody was reminded.
+func (g *Gate) Unnoticed() map[metadata.GroupQueue]metadata.PendingReset {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pending := g.tables.PendingResets()
+	for q, reset := range pending {
+		if p := g.openLocked(q, reset); !p.isUnnoticed() || g.now().Sub(p.since).Abs() < remindAfter {
+			delete(pending, q)
+		}
+	}
+	return pending
+}
+
+func (p *progress) isUnnoticed() bool {
+	return p != nil && !p.moved && p.reminded.IsZero() && p.broadcast.IsZero()
+}
+
+// Remind reports whether a reset is still unnoticed. If so, the caller must send its offset to the consumers now.
+func (g *Gate) Remind(q metadata.GroupQueue, reset metadata.PendingReset) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if current, _ := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID); current != reset {
+		return false
+	}
+	p := g.openLocked(q, reset)
+	if !p.isUnnoticed() {
+		return false
+	}
+	p.reminded = g.now()
+	return true
+}

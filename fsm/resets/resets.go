@@ -1,0 +1,143 @@
+// Package resets makes running consumers follow an operator's reset of their offsets.
+//
+// A consumer that pulls keeps its own position, and commits it every few seconds. So a reset stores a pending reset
+// together with each offset. Until a consumer begins at that offset, the queue's commits are ignored and its pulls are
+// sent there. This package decides that. It reads no message and knows no protocol. DESIGN.md has the reasons.
+package resets
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+)
+
+// Tables is what a Gate reads of metadata.Tables.
+type Tables interface {
+	PendingReset(group, topic []byte, queueID int32) (metadata.PendingReset, bool)
+	PendingResets() map[metadata.GroupQueue]metadata.PendingReset
+	ConsumerOffset(group, topic string, queueID int32) (int64, bool)
+}
+
+// Gate holds pulls and commits against the pending resets. It is safe for concurrent use.
+type Gate struct {
+	tables Tables
+	now    func() time.Time
+
+	// ending is held while the ends of resets are proposed. It is taken before mu.
+	ending sync.Mutex
+
+	mu       sync.Mutex
+	lastID   int64
+	storing  map[metadata.GroupQueue]int // counts the resets that are proposed and not yet applied
+	progress map[metadata.GroupQueue]*progress
+}
+
+// progress is what this node has seen of a pending reset. A new leader begins without it, and moves the consumer again.
+type progress struct {
+	id    int64
+	since time.Time
+	// moved says that a pull was sent to the offset, and movedConn is the connection of that pull.
+	moved     bool
+	movedConn <-chan struct{}
+	// followed says that a consumer has begun at the offset.
+	followed bool
+	// reminded is when the consumers were sent the offset. broadcast is when a broadcasting consumer first pulled.
+	reminded, broadcast time.Time
+}
+
+// New returns the Gate of a node.
+func New(tables Tables, now func() time.Time) *Gate {
+	return &Gate{
+		tables:   tables,
+		now:      now,
+		storing:  map[metadata.GroupQueue]int{},
+		progress: map[metadata.GroupQueue]*progress{},
+	}
+}
+
+func queueOf(o command.ConsumerOffset) metadata.GroupQueue {
+	return metadata.GroupQueue{Group: o.Group, Topic: o.Topic, QueueID: o.QueueID}
+}
+
+// Begin returns the changes that must be stored in one entry with the offsets of a reset. The commits of these queues
+// are ignored from now on. Call done when the entry is applied or has failed.
+func (g *Gate) Begin(offsets []command.ConsumerOffset, running bool) (changes []command.Change, done func()) {
+	g.ending.Lock()
+	defer g.ending.Unlock()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.lastID = max(g.lastID+1, g.now().UnixMicro())
+	for _, o := range offsets {
+		g.storing[queueOf(o)]++
+		reset := metadata.PendingReset{ID: g.lastID, Offset: o.Offset, Running: running}
+		changes = append(changes, metadata.BeginReset(queueOf(o), reset))
+	}
+	return changes, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for _, o := range offsets {
+			g.storing[queueOf(o)]--
+			if g.storing[queueOf(o)] == 0 {
+				delete(g.storing, queueOf(o))
+			}
+		}
+	}
+}
+
+// IgnoresCommit reports whether a consumer's commit may be from before a reset. It allocates nothing for a queue
+// without a pending reset.
+func (g *Gate) IgnoresCommit(group, topic []byte, queueID int32) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.storing[metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}] > 0 {
+		return true
+	}
+	reset, pending := g.tables.PendingReset(group, topic, queueID)
+	if !pending {
+		return false
+	}
+	return g.openLocked(metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}, reset) != nil
+}
+
+// openLocked returns the progress of a pending reset, or nil if the reset is over. It is over as well once the stored
+// offset has changed: by a pop, by a tool, by a deletion, or under a leader of a release without pending resets.
+func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *progress {
+	if stored, ok := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID); !ok || stored != reset.Offset {
+		return nil
+	}
+	p := g.progress[q]
+	if p == nil || p.id != reset.ID {
+		p = &progress{id: reset.ID, since: g.now()}
+		g.progress[q] = p
+	}
+	if p.followed || !p.broadcast.IsZero() && g.now().Sub(p.broadcast) > broadcastTime {
+		return nil
+	}
+	return p
+}
+
+// Sweep calls end for each pending reset that is over. end must not wait. What it proposes precedes every later reset.
+func (g *Gate) Sweep(end func(command.KVDelete)) {
+	g.ending.Lock()
+	defer g.ending.Unlock()
+	for _, q := range g.finished() {
+		end(metadata.EndReset(q))
+	}
+}
+
+// finished returns the queues whose pending resets are over, and forgets the progress of resets that have ended.
+func (g *Gate) finished() (queues []metadata.GroupQueue) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pending := g.tables.PendingResets()
+	maps.DeleteFunc(g.progress, func(q metadata.GroupQueue, p *progress) bool { return pending[q].ID != p.id })
+	for q, reset := range pending {
+		if g.storing[q] == 0 && g.openLocked(q, reset) == nil {
+			queues = append(queues, q)
+		}
+	}
+	return queues
+}

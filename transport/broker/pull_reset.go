@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"time"
+
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/resets"
+	"raftmq/transport"
+	"raftmq/transport/remoting"
+)
+
+// deferPause keeps a consumer whose pulls are deferred from repeating them at full speed.
+const deferPause = 200 * time.Millisecond
+
+// position reads the pull's header. A push consumer names its consumed offset even where it does not commit that
+// offset, as at a replica.
+func (p *pull) position() resets.Position {
+	hasSubscription := p.h.SysFlag&remoting.PullFlagSubscription != 0
+	return resets.Position{Consumed: p.h.CommitOffset, Chosen: hasSubscription && p.h.CommitOffset <= 0}
+}
+
+// resetCode returns the response code that moves the consumer to the offset of a reset. PULL_OFFSET_MOVED also makes
+// it drop its cache and lower its own offset. But an old broadcasting consumer would then begin at the queue's end.
+func (p *pull) resetCode() int32 {
+	_, online, broadcasting := p.b.cfg.Clients.Lookup(p.Group, p.Topic)
+	mayBroadcast := broadcasting || !online && p.h.CommitOffset <= 0
+	if mayBroadcast && !remoting.StoresMovedOffset(remoting.LanguageName(p.language), p.r.Version) {
+		return remoting.ResponsePullRetryImmediately
+	}
+	return remoting.ResponsePullOffsetMoved
+}
+
+// deferToLeader ends the pull after a pause, and names the leader.
+func (p *pull) deferToLeader() {
+	p.Outcome = messaging.Released
+	later := func() {
+		p.b.sleep(deferPause)
+		p.answer(nil)
+	}
+	if !p.b.leader.Go(later) {
+		p.answer(nil)
+	}
+}
+
+// isToolCommit reports whether a commit is an operator's choice, which replaces a pending reset. Consumers commit
+// one-way, or on the connection of their heartbeats.
+func (b *Broker) isToolCommit(conn *transport.Conn, cmd *remoting.Command) bool {
+	if cmd.IsOneWay() || cmd.Get(remoting.BornHostField) != nil {
+		return false
+	}
+	_, isMember := b.cfg.Clients.Member(cmd.GetString("consumerGroup"), conn.ID())
+	return !isMember
+}
