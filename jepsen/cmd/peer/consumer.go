@@ -23,9 +23,13 @@ const (
 	javaPop     kind = "pop" // lets the broker assign its queues, and pops or pulls as the group's mode says
 	goPush      kind = "gopush"
 	goSimple    kind = "gosimple"
+
+	javaAssigning     kind = "assign" // a lite pull consumer that assigns its queues itself
+	goRemotingPush    kind = "goremoting"
+	goRemotingOrderly kind = "goorderly"
 )
 
-func (k kind) grpc() bool { return k == goPush || k == goSimple }
+func (k kind) orderly() bool { return k == javaOrderly || k == goRemotingOrderly }
 
 // answer is what a listener says.
 type answer string
@@ -67,16 +71,19 @@ func taking(work time.Duration) listener {
 
 // consumer describes one. Zero values take the defaults in parentheses.
 type consumer struct {
-	kind      kind
-	group     string        // ("g")
-	topics    []string      // ("t")
-	tag       string        // ("*")
-	listen    listener      // (succeeds)
-	threads   int           // (4); a simple consumer runs one loop for each
-	invisible time.Duration // of javaPop and goSimple (20 s)
-	retries   int           // Java's maxReconsumeTimes (its own default)
-	from      string        // Java's ConsumeFromWhere (its own default)
-	via       way
+	kind       kind
+	group      string        // ("g")
+	topics     []string      // ("t")
+	tag        string        // ("*")
+	listen     listener      // (succeeds)
+	threads    int           // (4); a simple consumer runs one loop for each
+	invisible  time.Duration // of javaPop and goSimple (20 s)
+	retries    int           // Java's maxReconsumeTimes (its own default)
+	from       string        // Java's ConsumeFromWhere (its own default)
+	via        way
+	java4      bool // it is a client of 4.9.4
+	callbacks  int  // Java's threads for responses (one for each core)
+	broadcasts bool
 	// watches says that nothing is owed to it, as to one that reads another group's dead letters.
 	watches bool
 }
@@ -108,8 +115,11 @@ func (r *run) start(c consumer) *member {
 	r.subscribe(c)
 	m := &member{consumer: c, run: r}
 	start := m.startJava
-	if c.kind.grpc() {
+	switch c.kind {
+	case goPush, goSimple:
 		start = m.startGo
+	case goRemotingPush, goRemotingOrderly:
+		start = m.startGoRemoting
 	}
 	stop, cut := start()
 	var once sync.Once
@@ -205,27 +215,40 @@ func (m *member) handle(d *delivery, topic, body string) answer {
 	return said
 }
 
+func (m *member) nameServers() string {
+	if m.via == gateway {
+		return m.run.endpoints[gateway]
+	}
+	return m.run.servers
+}
+
 // startJava starts a remoting consumer. One that vanishes still says goodbye, but does not wait for its listeners.
 func (m *member) startJava() (stop, cut func()) {
 	r := m.run
 	o := order{
-		Do:      string(m.kind),
-		Servers: r.servers,
-		Group:   r.full(m.group),
-		Tag:     m.tag,
-		Threads: m.threads,
-		Millis:  m.invisible.Milliseconds(),
-		Retries: m.retries,
-		Value:   m.from,
-		Topics:  r.allFull(m.topics),
+		Do:         string(m.kind),
+		Servers:    m.nameServers(),
+		Callbacks:  m.callbacks,
+		Broadcasts: m.broadcasts,
+		Group:      r.full(m.group),
+		Tag:        m.tag,
+		Threads:    m.threads,
+		Millis:     m.invisible.Milliseconds(),
+		Retries:    m.retries,
+		Value:      m.from,
+		Topics:     r.allFull(m.topics),
 	}
-	client, err := r.java.start(o, func(q reply) string {
+	jvm := r.java
+	if m.java4 {
+		jvm = r.oldJava
+	}
+	client, err := jvm.start(o, func(q reply) string {
 		return string(m.handle(&delivery{question: q.ID}, q.Topic, q.Body))
 	})
 	r.must(err, "the start of a consumer")
 	return func() {
 		m.gone.Store(true) // Java's shutdown does not wait for listeners
-		_ = r.java.do(order{Do: "stop", Client: client})
+		_ = jvm.do(order{Do: "stop", Client: client})
 	}, func() {}
 }
 

@@ -15,24 +15,27 @@ import (
 
 // order is a line to scripts/java/peer/Clients.java.
 type order struct {
-	ID       int64    `json:"id"`
-	Do       string   `json:"do"`
-	Client   string   `json:"client,omitempty"`
-	Servers  string   `json:"servers,omitempty"`
-	Broker   string   `json:"broker,omitempty"`
-	Group    string   `json:"group,omitempty"`
-	Topic    string   `json:"topic,omitempty"`
-	Topics   []string `json:"topics,omitempty"`
-	Tag      string   `json:"tag,omitempty"`
-	Key      string   `json:"key,omitempty"`
-	Bodies   []string `json:"bodies,omitempty"`
-	Value    string   `json:"value,omitempty"`    // an answer, a kind of send, a mode, a type or a starting position
-	Received int64    `json:"received,omitempty"` // the open question whose message is sent on
-	Millis   int64    `json:"millis,omitempty"`   // a delivery time, or an invisible time
-	Threads  int      `json:"threads,omitempty"`
-	Retries  int      `json:"retries,omitempty"`
-	Queues   int      `json:"queues,omitempty"`
-	Orderly  bool     `json:"orderly,omitempty"`
+	ID         int64    `json:"id"`
+	Do         string   `json:"do"`
+	Client     string   `json:"client,omitempty"`
+	Servers    string   `json:"servers,omitempty"`
+	Broker     string   `json:"broker,omitempty"`
+	Group      string   `json:"group,omitempty"`
+	Topic      string   `json:"topic,omitempty"`
+	Topics     []string `json:"topics,omitempty"`
+	Tag        string   `json:"tag,omitempty"`
+	Key        string   `json:"key,omitempty"`
+	Bodies     []string `json:"bodies,omitempty"`
+	Value      string   `json:"value,omitempty"`    // an answer, a kind of send, a mode, a type or a starting position
+	Received   int64    `json:"received,omitempty"` // the open question whose message is sent on
+	Millis     int64    `json:"millis,omitempty"`   // a delivery time, or an invisible time
+	Threads    int      `json:"threads,omitempty"`
+	Retries    int      `json:"retries,omitempty"`
+	Queues     int      `json:"queues,omitempty"`
+	Offset     int      `json:"offset,omitempty"`
+	Callbacks  int      `json:"callbacks,omitempty"`
+	Broadcasts bool     `json:"broadcasts,omitempty"`
+	Orderly    bool     `json:"orderly,omitempty"`
 }
 
 // reply is a line from there: the result of an order, or the question of a client.
@@ -42,7 +45,10 @@ type reply struct {
 	HalfSent                   bool // the producer asks for its local transaction, and not for a check
 }
 
-// java steers the JVM with the remoting clients.
+// jvms have the clients of RocketMQ 5.3.3, and the consumers of 4.9.4.
+type jvms struct{ java, oldJava *java }
+
+// java steers a JVM with remoting clients.
 type java struct {
 	numbers atomic.Int64
 	results sync.Map // of chan string, by an order's ID

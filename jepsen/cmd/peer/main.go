@@ -3,7 +3,8 @@
 // network namespace of its own, where all ports are free.
 //
 // A program is a function that uses topics and groups of its own. Programs mostly wait, so they run side by side: the
-// gRPC clients in this process, and the remoting clients in one JVM, whose listeners ask this process what to do.
+// Go clients in this process, and the Java clients in a JVM for each version, whose listeners ask this process what to
+// do.
 package main
 
 import (
@@ -31,8 +32,23 @@ type program struct {
 	cold bool
 	// heavy: it keeps the machine busy, so it runs after the others.
 	heavy bool
+	// last: it changes the leader, so it runs after the heavy programs.
+	last bool
 	// differs is the reason why less may arrive here than on RocketMQ. The manual has to give it too.
 	differs string
+}
+
+// phases counts the sets of programs that run one after another.
+const phases = 3
+
+func (p program) phase() int {
+	switch {
+	case p.last:
+		return 2
+	case p.heavy:
+		return 1
+	}
+	return 0
 }
 
 // sideBySide programs run at a time. With many more, the JVM's threads leave the servers no time on two cores.
@@ -49,7 +65,7 @@ func main() {
 	flag.StringVar(&o.work, "work", "", "folder with nginx.conf and grpc.pem, for all other files")
 	flag.StringVar(&o.raftmq, "raftmq", "", "the raftmq binary")
 	flag.StringVar(&o.clients, "clients", "", "class path of Clients.java")
-	flag.StringVar(&o.oldClients, "old-clients", "", "class path of Outage.java with the clients of 4.x")
+	flag.StringVar(&o.oldClients, "old-clients", "", "class path with the clients of 4.x")
 	flag.StringVar(&o.rocketmq, "rocketmq", "", "class path of RocketMQ")
 	flag.StringVar(&o.results, "results", "", "folder that keeps RocketMQ's results")
 	flag.BoolVar(&o.fresh, "fresh", false, "replace RocketMQ's results")
@@ -62,7 +78,7 @@ func main() {
 	if err != nil {
 		log.Fatalf("--only: %v", err)
 	}
-	programs := slices.Concat(situations(), differences())
+	programs := slices.Concat(situations(), differences(), resetPrograms())
 	for i := range *count {
 		programs = append(programs, randomProgram(*seed+i))
 	}
@@ -95,11 +111,11 @@ func runAll(ctx context.Context, o options, programs []program) error {
 	}
 	verdicts := make(chan verdict)
 	go func() {
-		for _, heavy := range []bool{false, true} {
+		for phase := range phases {
 			var running sync.WaitGroup
 			places := make(chan struct{}, sideBySide)
 			for _, p := range programs {
-				if p.heavy == heavy {
+				if p.phase() == phase {
 					places <- struct{}{}
 					running.Go(func() {
 						verdicts <- s.compare(p)
@@ -135,7 +151,7 @@ func (s *servers) compare(p program) verdict {
 	there := s.kept(p)
 	if there == nil && !p.alone {
 		running.Go(func() {
-			there = execute(p, s.there, s.java, s.work)
+			there = execute(p, s.there, s.jvms, s.work)
 			s.keep(p, there)
 		})
 	}
@@ -143,7 +159,7 @@ func (s *servers) compare(p program) verdict {
 	if p.cold {
 		system = s.cold
 	}
-	here := execute(p, system, s.java, s.work)
+	here := execute(p, system, s.jvms, s.work)
 	running.Wait()
 	return judge(p, here, there)
 }

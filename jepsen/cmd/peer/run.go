@@ -21,10 +21,12 @@ const patience = 130 * time.Second
 type run struct {
 	*system
 	program string
-	java    *java
-	began   time.Time
+	jvms
+	began time.Time
 	// unfinished says that the program leaves messages waiting on purpose.
 	unfinished bool
+	// countsItself says that the program checks its deliveries itself, because the checker cannot follow its resets.
+	countsItself bool
 
 	mu       sync.Mutex
 	history  []accounted.Event
@@ -46,11 +48,11 @@ type group struct {
 }
 
 // execute runs a program to its end, and writes what happened into a file in dir.
-func execute(p program, s *system, j *java, dir string) *result {
+func execute(p program, s *system, j jvms, dir string) *result {
 	r := &run{
 		system:  s,
 		program: p.name,
-		java:    j,
+		jvms:    j,
 		began:   time.Now(),
 		active:  time.Now(),
 		sent:    map[string]*message{},
@@ -60,10 +62,10 @@ func execute(p program, s *system, j *java, dir string) *result {
 	var running sync.WaitGroup
 	running.Go(func() {
 		p.run(r)
-		if !r.unfinished {
+		if !r.unfinished && !r.countsItself {
 			r.drain()
 		}
-		if r.raftmq != "" {
+		if r.raftmq != "" && !r.countsItself {
 			r.account()
 		}
 		r.result.Broken = false

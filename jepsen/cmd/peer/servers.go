@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/jepsen/workload"
 )
 
 // The ports. Those of the three nodes and of their nginx are as in scripts/nginx/nginx.conf.
@@ -24,7 +25,7 @@ const (
 	startTime                 = 15 * time.Minute
 )
 
-// way is how a gRPC client reaches a system. RocketMQ has one proxy, which stands for every node.
+// way is how a client reaches a system. RocketMQ has one proxy, which stands for every node.
 type way int
 
 const (
@@ -32,6 +33,7 @@ const (
 	leader
 	follower
 	nginx
+	gateway // for remoting clients
 )
 
 // system is RaftMQ or RocketMQ, as clients and operators reach it.
@@ -39,6 +41,7 @@ type system struct {
 	name      string
 	servers   string // the name servers
 	endpoints map[way]string
+	console   string // the address of the HTTP API
 	raftmq    string // the binary; empty for RocketMQ
 }
 
@@ -46,8 +49,8 @@ type system struct {
 type servers struct {
 	options
 	here, cold, there *system
-	java              *java
-	ends              []func()
+	jvms
+	ends []func()
 }
 
 func (s *servers) stop() {
@@ -73,14 +76,26 @@ func (s *servers) start(ctx context.Context, rocketMQ bool) (err error) {
 	if err := s.startNginx(ctx, "nginx.conf", nginxHere); err != nil {
 		return err
 	}
-	cmd := exec.Command("nice", slices.Concat([]string{"-n", "4", "java"}, jvmFlags, []string{
-		"-Xms512m", "-Xmx768m", "-Xss512k", "-Duser.home=" + s.work, "-Drocketmq.log.level=WARN",
-		"-Dcom.rocketmq.remoting.client.worker.size=1", "-cp", s.clients, "Clients",
-	})...)
-	if s.java, err = newJava(cmd); err != nil {
+	if err := workload.StockLog(filepath.Join(s.work, "go-clients.log")); err != nil {
 		return err
 	}
-	return s.spawn(ctx, "clients", cmd, "")
+	if s.java, err = s.startJVM(ctx, "clients", s.clients); err != nil {
+		return err
+	}
+	s.oldJava, err = s.startJVM(ctx, "old-clients", s.oldClients)
+	return err
+}
+
+func (s *servers) startJVM(ctx context.Context, name, classPath string) (*java, error) {
+	cmd := exec.Command("nice", slices.Concat([]string{"-n", "4", "java"}, jvmFlags, []string{
+		"-Xms512m", "-Xmx768m", "-Xss512k", "-Duser.home=" + filepath.Join(s.work, name), "-Drocketmq.log.level=WARN",
+		"-Dcom.rocketmq.remoting.client.worker.size=1", "-cp", classPath, "Clients",
+	})...)
+	j, err := newJava(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return j, s.spawn(ctx, name, cmd, "")
 }
 
 // spawn starts a process with its output in NAME.log, and waits until it listens on address, if there is one.
@@ -126,11 +141,12 @@ var smallFiles = []string{
 
 func (s *servers) startNodes(ctx context.Context, name string, count, port int, flags ...string) (*system, error) {
 	c, err := cluster.Start(ctx, cluster.Config{
-		Nodes:   count,
-		Dir:     filepath.Join(s.work, name),
-		Binary:  s.raftmq,
-		Network: cluster.NewLoopbackAt(port, count),
-		Flags:   append(flags, smallFiles...),
+		Nodes:    count,
+		Gateways: 1,
+		Dir:      filepath.Join(s.work, name),
+		Binary:   s.raftmq,
+		Network:  cluster.NewLoopbackAt(port, count),
+		Flags:    append(flags, smallFiles...),
 	})
 	if err != nil {
 		return nil, err
@@ -145,11 +161,13 @@ func (s *servers) startNodes(ctx context.Context, name string, count, port int, 
 		name:    "raftmq",
 		servers: all,
 		raftmq:  s.raftmq,
+		console: first.Addrs.HTTP,
 		endpoints: map[way]string{
 			anyNode:  all,
 			leader:   first.Addrs.Client,
 			follower: c.Nodes()[first.Index%count].Addrs.Client,
 			nginx:    nginxHere,
+			gateway:  c.Gateways()[0].NameServer,
 		},
 	}, nil
 }

@@ -29,6 +29,7 @@ import org.apache.rocketmq.common.TopicConfig;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
+import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.common.message.MessageRequestMode;
 import org.apache.rocketmq.remoting.protocol.subscription.SubscriptionGroupConfig;
 import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
@@ -36,7 +37,7 @@ import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 /**
  * Stock clients of RocketMQ 5.3.3 that jepsen/cmd/peer steers. Each line of the input is an order or an answer, and each
  * line of the output is an order's result or a question: listeners and checkers ask what to do. java.go there has the
- * fields.
+ * fields. The consumers that pull also run with the jars of 4.9.4.
  */
 public final class Clients {
     private static final int TIMEOUT_MILLIS = 30_000; // the machine may be busy
@@ -48,7 +49,7 @@ public final class Clients {
     private static final Map<Long, MessageExt> received = new ConcurrentHashMap<>(); // by question, while it is open
     private static final Map<String, DefaultMQProducer> producers = new ConcurrentHashMap<>();
     private static final Map<String, Runnable> ends = new ConcurrentHashMap<>();
-    private static DefaultMQAdminExt admin;
+    private static final Map<String, DefaultMQAdminExt> admins = new ConcurrentHashMap<>(); // by name servers
 
     private Clients() {}
 
@@ -71,7 +72,7 @@ public final class Clients {
             switch (o.getString("do")) {
                 case "producer": producer(o); break;
                 case "send": send(o); break;
-                case "lite": lite(o); break;
+                case "lite": case "assign": lite(o); break;
                 case "push": case "orderly": case "pop": push(o); break;
                 case "stop": ends.remove(o.getString("client")).run(); break;
                 default: administer(o);
@@ -176,8 +177,17 @@ public final class Clients {
         DefaultMQPushConsumer c = config(new DefaultMQPushConsumer(o.getString("group")), o);
         c.setConsumeThreadMin(o.getIntValue("threads"));
         c.setConsumeThreadMax(o.getIntValue("threads"));
-        c.setClientRebalance(!o.getString("do").equals("pop"));
-        c.setPopInvisibleTime(o.getLongValue("millis"));
+        if (o.getString("do").equals("pop")) {
+            c.setClientRebalance(false);
+            c.setPopInvisibleTime(o.getLongValue("millis"));
+        }
+        if (o.containsKey("callbacks")) {
+            c.setClientCallbackExecutorThreads(o.getIntValue("callbacks"));
+        }
+        if (o.getBooleanValue("broadcasts")) { // MessageModel is in another package in 4.9.4.
+            Class<?> model = c.getClass().getMethod("getMessageModel").getReturnType();
+            c.getClass().getMethod("setMessageModel", model).invoke(c, model.getField("BROADCASTING").get(null));
+        }
         if (o.containsKey("retries")) {
             c.setMaxReconsumeTimes(o.getIntValue("retries"));
         }
@@ -207,10 +217,21 @@ public final class Clients {
     private static void lite(JSONObject o) throws Exception {
         DefaultLitePullConsumer c = config(new DefaultLitePullConsumer(o.getString("group")), o);
         c.setAutoCommit(false);
-        for (Object topic : o.getJSONArray("topics")) {
-            c.subscribe(topic.toString(), o.getString("tag"));
+        List<String> topics = o.getJSONArray("topics").toJavaList(String.class);
+        c.setPullThreadNums(Math.max(c.getPullThreadNums(), topics.size())); // Each waiting pull takes a thread.
+        if (o.getString("do").equals("assign")) {
+            c.start();
+            List<MessageQueue> queues = new ArrayList<>();
+            for (String topic : topics) {
+                queues.addAll(c.fetchMessageQueues(topic));
+            }
+            c.assign(queues);
+        } else {
+            for (String topic : topics) {
+                c.subscribe(topic, o.getString("tag"));
+            }
+            c.start();
         }
-        c.start();
         ends.put(o.getString("client"), c::shutdown);
         threads.execute(() -> {
             while (c.isRunning()) {
@@ -219,22 +240,22 @@ public final class Clients {
                         Thread.yield();
                     }
                 }
-                c.commit();
+                c.commitSync();
             }
         });
     }
 
     private static DefaultMQAdminExt admin(JSONObject o) throws Exception {
-        if (admin == null) {
+        if (!admins.containsKey(o.getString("servers"))) {
             DefaultMQAdminExt a = config(new DefaultMQAdminExt(TIMEOUT_MILLIS), o);
             a.start();
-            admin = a;
+            admins.put(o.getString("servers"), a);
         }
-        return admin;
+        return admins.get(o.getString("servers"));
     }
 
     /**
-     * What mqadmin does, for RocketMQ. RaftMQ is administered with its own commands. One call at a time: the client waits
+     * What mqadmin does. RaftMQ is mostly administered with its own commands. One call at a time: the client waits
      * only 3 s for another thread that connects.
      */
     private static synchronized void administer(JSONObject o) throws Exception {
@@ -258,6 +279,8 @@ public final class Clients {
             case "mode":
                 a.setMessageRequestMode(broker, topic, group, MessageRequestMode.valueOf(o.getString("value")), 0, TIMEOUT_MILLIS);
                 break;
+            case "reset to time": a.resetOffsetByTimestamp(topic, group, o.getLongValue("millis"), true); break;
+            case "reset to offset": a.resetOffsetByQueueId(broker, group, topic, 0, o.getLongValue("offset")); break;
             case "delete group": a.deleteSubscriptionGroup(broker, group, true); break;
             case "delete topic": a.deleteTopicInBroker(java.util.Set.of(broker), topic); break;
             default: throw new IllegalArgumentException("no order " + o.getString("do"));
