@@ -90,7 +90,7 @@ func (s *Service) wakeResetReads() {
 func (s *Service) sweepResets() {
 	s.wakeResetReads()
 	leads := s.raft.State().Ready
-	s.Resets.Sweep(func(end command.KVDelete) {
+	s.Resets.Sweep(func(end command.Change) {
 		if leads {
 			_ = s.proposeChange(end.Kind(), end, func(error) {}) // The next sweep repeats a failed proposal.
 		}

@@ -120,7 +120,7 @@ func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *p
 }
 
 // Sweep calls end for each pending reset that is over. end must not wait. What it proposes precedes every later reset.
-func (g *Gate) Sweep(end func(command.KVDelete)) {
+func (g *Gate) Sweep(end func(command.Change)) {
 	g.ending.Lock()
 	defer g.ending.Unlock()
 	for _, q := range g.finished() {

@@ -38,15 +38,20 @@ func (s resetScene) resetTo(offset int64) {
 	must(err)
 }
 
-// pushPull begins a pull of a push consumer, and returns a function that waits for the response.
+// pushPull begins a pull of a push consumer of Java 4.9.4, and returns a function that waits for the response.
 func (s resetScene) pushPull(offset, consumed int64) func() *remoting.Command {
 	flags := int32(remoting.PullFlagSuspend)
 	if consumed > 0 {
 		flags |= remoting.PullFlagCommitOffset
 	}
+	fields := pullFields("g", "T", 0, offset, flags, 15*time.Second, "commitOffset", strconv.FormatInt(consumed, 10))
+	pull := request(remoting.RequestPullMessage, nil, fields...)
+	pull.Language, pull.Version = remoting.LanguageJava, remoting.Version4_9_4
 	response := make(chan *remoting.Command, 1)
 	go func() {
-		response <- s.c.pull("g", "T", 0, offset, flags, 15*time.Second, "commitOffset", strconv.FormatInt(consumed, 10))
+		got, err := s.c.Invoke(s.t.Context(), pull)
+		must(err)
+		response <- got
 	}()
 	synctest.Wait()
 	return func() *remoting.Command { return <-response }
@@ -155,7 +160,7 @@ func TestChoicesAfterAResetAreObeyed(t *testing.T) {
 		s.resetTo(15)
 		s.wantNext(seek(), remoting.ResponseSuccess, "20") // The consumer has started after the reset.
 		s.resetTo(15)
-		s.wantNext(seek(), remoting.ResponsePullRetryImmediately, "15")
+		s.wantNext(seek(), remoting.ResponsePullOffsetMoved, "15")
 		s.wantNext(seek(), remoting.ResponseSuccess, "20")
 		s.resetTo(15)
 		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 4)...), 0)
