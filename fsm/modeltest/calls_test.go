@@ -177,14 +177,19 @@ func (b *brokerGroup) consumerIn(c *consumer, q queue) rollback.Consumer {
 type pulled struct {
 	messages         []record.Message
 	first, next, end int64
+	moved            bool // by a reset, to next
 }
 
 // pull reads on until it has messages or is at the end of the queue.
-func (b *brokerGroup) pull(group string, q queue, offset int64, f messaging.Filter, n int) (got pulled, err error) {
+func (b *brokerGroup) pull(
+	group string, q queue, from *pulledQueue, f messaging.Filter, n int,
+) (got pulled, err error) {
+	offset := from.next
 	for {
 		r := &messaging.Read{Query: messaging.Query{
 			Group: []byte(group), Topic: []byte(q.topic), QueueID: q.id, Offset: offset, Max: n, Filter: f,
 		}}
+		r.Position.Consumed, _ = from.committable()
 		if err = b.svc.CheckRead(r); err == nil {
 			err = await(func(done func(error)) {
 				r.Done = done
@@ -192,10 +197,11 @@ func (b *brokerGroup) pull(group string, q queue, offset int64, f messaging.Filt
 			})
 		}
 		got = pulled{first: r.Result.MinOffset, next: r.Next, end: r.Result.MaxOffset}
+		got.moved = r.Outcome == messaging.OffsetReset
 		for v := range r.Result.Records {
 			got.messages = append(got.messages, copyOf(v))
 		}
-		if r.Reset(); err != nil || len(got.messages) > 0 || got.next == offset {
+		if r.Reset(); err != nil || got.moved || len(got.messages) > 0 || got.next == offset {
 			return got, err
 		}
 		offset = got.next

@@ -53,6 +53,8 @@ type queue struct {
 type pulledQueue struct {
 	next    int64
 	pending []*received // pulled and not committed
+	// outdated says that next is from before a reset.
+	outdated bool
 	// servedBy is the node that has accepted its last pull. There it commits with its pulls too.
 	servedBy *messaging.Service
 }
@@ -356,9 +358,14 @@ func (w *world) pull(c *consumer, q queue, n int) {
 			return err
 		}
 		from.servedBy = b.svc
-		got, err = b.pull(c.group, q, from.next, filter, n)
+		got, err = b.pull(c.group, q, from, filter, n)
 		return err
 	})
+	if got.moved {
+		w.followReset(c, q)
+		w.pull(c, q, n)
+		return
+	}
 	from.next = got.next
 	for _, m := range got.messages {
 		r := &received{id: w.identify(&m), delivery: delivery{on: q.on, stored: m}, topic: q.topic, from: from}
@@ -428,7 +435,9 @@ func (w *world) commitIn(c *consumer, on int) {
 	}
 	w.must(on, func(b *brokerGroup) error { return b.commit(c.group, offsets) })
 	for _, r := range finished {
-		w.finish(c.group, r.id)
+		if !w.awaitsReset(c.group, r) {
+			w.finish(c.group, r.id)
+		}
 	}
 }
 

@@ -108,7 +108,7 @@ func (w *world) rebalance(group, topic string) {
 	}
 }
 
-// reset moves a group in one or all queues of each share. Consumers that pull them begin again there.
+// reset moves a group in one or all queues of each share. Its consumers keep running.
 func (w *world) reset(s step) {
 	if w.accounts[s[1]].topics[s[2]].joined {
 		w.need(w.all()...)
@@ -125,9 +125,7 @@ func (w *world) resetShare(s step, on int) {
 	if s[3] != "all" {
 		queues = queues[:1]
 	}
-	for _, c := range w.members[group] {
-		c.release(name, w.all())
-	}
+	resume := w.emptyCaches(group, name, on)
 	w.catchUp()
 	plan := w.cluster[on].planReset(group, queues, s[4])
 	var before, behind []id
@@ -140,6 +138,7 @@ func (w *world) resetShare(s step, on int) {
 	w.note("reset", group, plan.to, "skips", plan.skipped, "repeats", plan.again)
 	was, now := w.figures()[group], time.Now()
 	w.must(on, func(b *brokerGroup) error { return b.reset(group, plan) })
+	resume(plan)
 	w.reach(group, name, on, false)
 	w.model.reset(group, before, behind, plan.skipped)
 	if is := w.figures()[group]; counted && now.Equal(time.Now()) && is.lag != was.lag-plan.skipped+plan.again {

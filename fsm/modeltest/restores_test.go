@@ -163,7 +163,7 @@ func (w *world) reconnect(c *consumer) {
 	c.cache, c.greeted = nil, [maxBrokerGroups]bool{}
 	for q, from := range c.queues {
 		gone := q.on >= len(w.cluster) || q.id >= w.cluster[q.on].readQueues(q.topic)
-		if gone {
+		if gone || from.outdated {
 			delete(c.queues, q)
 			continue
 		}
