@@ -18,23 +18,23 @@ func (ts *Transactions) CountOpen() int64 {
 }
 
 // EachOpen visits the half messages of the open transactions, or the copies of those that are given up, from
-// a queue offset on and until visit returns false. It passes over those that cannot be read now, and then returns
-// false.
-func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.View) bool) (allRead bool) {
+// a queue offset on and until visit returns false. It stops with queues.ErrNotYet at a record that cannot be read.
+func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.View) bool) error {
 	topic, next := record.HalfTopic, ts.s.tables.NextOpenHalf
 	if givenUp {
 		topic, next = record.CheckMaxTopic, ts.s.tables.NextGivenUp
 	}
 	span := ts.s.Span(topic, 0)
-	allRead = true
 	for at, more := next(max(from, span.First)), true; more && at < span.End; at = next(at + 1) {
 		err := ts.s.Queues.MessageAt(topic, 0, at, func(v record.View) error {
 			more = visit(v)
 			return nil
 		})
-		allRead = allRead && !errors.Is(err, queues.ErrNotYet)
+		if errors.Is(err, queues.ErrNotYet) {
+			return ts.s.typed(err)
+		}
 	}
-	return allRead
+	return nil
 }
 
 // positionOf returns the physical offset of a half message or of its copy, or -1 if retention has deleted the record.

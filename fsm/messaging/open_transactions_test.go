@@ -16,11 +16,11 @@ func (n *node) lists(givenUp bool, want string) {
 	n.t.Helper()
 	eventually(n.t, "the list is "+want, func() bool {
 		var got []string
-		n.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
+		err := n.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
 			got = append(got, string(v.Body()))
 			return true
 		})
-		return strings.Join(got, " ") == want
+		return err == nil && strings.Join(got, " ") == want
 	})
 }
 

@@ -22,8 +22,10 @@ func (w *world) decide(s step) {
 	}
 	t, tried := &w.transactions[at], false
 	w.must(t.half.on, func(b *brokerGroup) error {
-		listed := w.listed(b, t.id)
+		listed, err := w.listed(b, t.id)
 		switch {
+		case err != nil:
+			return err
 		case t.ended || w.messages[t.id].exposed:
 			return nil
 		case listed < 0 && (!tried || s[1] == "check"):
@@ -49,16 +51,19 @@ func (w *world) decide(s step) {
 }
 
 // listed returns the physical offset by which the list names a transaction, or -1.
-func (w *world) listed(b *brokerGroup, i id) (at int64) {
+func (w *world) listed(b *brokerGroup, i id) (at int64, _ error) {
 	at = -1
 	for _, givenUp := range []bool{false, true} {
 		synctest.Wait()
-		b.svc.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
+		err := b.svc.Transactions.EachOpen(givenUp, 0, func(v record.View) bool {
 			if m := copyOf(v); w.identify(&m) == i {
 				at = v.PhyOffset()
 			}
 			return true
 		})
+		if err != nil {
+			return -1, err
+		}
 	}
-	return at
+	return at, nil
 }

@@ -225,8 +225,8 @@ func (a *Actions) countWaiting(ctx context.Context, h *api.Holdings, topic strin
 			return !h.Incomplete
 		}
 	}
-	allOpen := a.svc.Transactions.EachOpen(false, 0, counting(&transactions))
-	allGivenUp := a.svc.Transactions.EachOpen(true, 0, counting(&transactions))
+	allOpen := a.svc.Transactions.EachOpen(false, 0, counting(&transactions)) == nil
+	allGivenUp := a.svc.Transactions.EachOpen(true, 0, counting(&transactions)) == nil
 	allDelayed, count := a.svc.Retries.EachDelayed(counting(&delayed)), counting(&timers)
 	err := a.svc.Timers.Each(ctx, func(_ int64, v record.View) bool { return count(v) })
 	h.Incomplete = h.Incomplete || !allOpen || !allGivenUp || !allDelayed

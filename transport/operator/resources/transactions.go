@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/transport/api"
 	"raftmq/transport/auth"
 )
@@ -35,7 +36,7 @@ func (a *Actions) ListTransactions(ctx context.Context, req api.TransactionsRequ
 		page.Totals.GivenUp, _ = a.svc.Transactions.GivenUp()
 	}
 	deadline, first := time.Now().Add(transactionsTime), true
-	a.svc.Transactions.EachOpen(req.GivenUp, req.From, func(v record.View) bool {
+	err := a.svc.Transactions.EachOpen(req.GivenUp, req.From, func(v record.View) bool {
 		topic, _, _ := record.RealQueue(v.Properties())
 		listed := (req.Topic == "" || req.Topic == string(topic)) && a.cfg.Access.Uses(cmd, topic)
 		if listed && len(page.Transactions) == req.Limit || !first && time.Now().After(deadline) {
@@ -46,7 +47,10 @@ func (a *Actions) ListTransactions(ctx context.Context, req api.TransactionsRequ
 		first = false
 		return page.Next == nil
 	})
-	return page, nil
+	if errors.Is(err, queues.ErrNotDispatched) { // Only the transactions of the last moment are missing.
+		return page, nil
+	}
+	return page, err
 }
 
 // transaction describes a half message, or the copy of one that was given up.
