@@ -216,7 +216,11 @@ func (l *Loop) round(ctx context.Context) {
 	d := &command.Deletion{From: low, ExpiredTo: min(expiredTo, to), Millis: l.cfg.Now().UnixMilli()}
 	newest, _ := l.cfg.Store.NewestBefore(to) // It is only logged.
 	var err error
-	if d.Losses, err = l.cfg.Unread(low, d.ExpiredTo, to); err != nil {
+	d.Losses, err = l.cfg.Unread(low, d.ExpiredTo, to)
+	if err != nil && trigger.reason != forSpace {
+		l.logger.Warn("could not count the unread messages, so their deletion waits", "error", err)
+		return
+	} else if err != nil { // Damage that no node can repair must not let the disk fill up.
 		l.logger.Warn("could not count all unread messages before their deletion", "error", err)
 	}
 	if err := l.trim(ctx, *d, to); err != nil {
@@ -288,6 +292,9 @@ func (l *Loop) keep(ctx context.Context, to int64) int64 {
 	return min(safe-safe%l.cfg.Store.SegmentSize(), to)
 }
 
+// forSpace is the reason of a round that deletes because a disk is too full.
+const forSpace = "space"
+
 // trigger is why a round deletes.
 type trigger struct {
 	reason   string // "" when it doesn't
@@ -305,7 +312,7 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 	}
 	peersFull := l.peersFull()
 	if full || peersFull {
-		t.reason = "space"
+		t.reason = forSpace
 	}
 	if full && peersFull {
 		segments = max(segments, 1)

@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 const segment = 1 << 20
@@ -470,6 +471,20 @@ func TestMissingReserveCountsAsUsed(t *testing.T) {
 		f := &fakeStore{missingReserve: reserve, space: store.Space{CommitLog: disk, ConsumeQueue: disk}}
 		if _, segments := space(f, Limits{MaxUsedRatio: 75, CleanForciblyRatio: 85}); segments > 0 != forced {
 			t.Errorf("with %d bytes of the reserve missing, %d segments must go", reserve, segments)
+		}
+	}
+}
+
+func TestDeletionWaitsForTheCountUnlessTheDiskIsFull(t *testing.T) {
+	for percent, want := range map[int64]int{10: 0, 76: 1} {
+		var got []int64
+		f := &fakeStore{ages: hours(100, 1), space: used(percent), now: time.Now}
+		l := newLoop(Config{Store: f, Commit: collect(t, &got)})
+		l.cfg.Unread = func(_, _, _ int64) ([]command.Loss, error) { return nil, queues.ErrNotYet }
+		l.Arm()
+		l.round(t.Context())
+		if len(got) != want {
+			t.Errorf("with %d %% of the disk in use, the log is trimmed to %v", percent, got)
 		}
 	}
 }

@@ -180,8 +180,8 @@ func (t *Topics) Purge(ctx context.Context, topic string, dryRun bool) (p Purged
 	for _, n := range c.retries {
 		p.Retries += n
 	}
-	if p.Losses = c.losses(); dryRun {
-		return p, nil
+	if p.Losses, err = c.losses(); err != nil || dryRun {
+		return p, err
 	}
 	return p, c.commit(ctx, "purged messages that had not been consumed")
 }
@@ -209,13 +209,13 @@ func (t *Topics) dispatched(ctx context.Context) (end int64, err error) {
 type cutting struct {
 	*Topics
 	before, after metadata.Cuts
-	retries       map[command.Loss]int64 // by group and topic
-	losses        func() []command.Loss  // counts once, when the cuts are complete
+	retries       map[command.Loss]int64         // by group and topic
+	losses        func() ([]command.Loss, error) // counts once, when the cuts are complete
 }
 
 func (t *Topics) newCutting() *cutting {
 	c := &cutting{Topics: t, before: t.Counter.Tables.Cuts(), after: metadata.Cuts{}, retries: map[command.Loss]int64{}}
-	c.losses = sync.OnceValue(c.count)
+	c.losses = sync.OnceValues(c.count)
 	return c
 }
 
@@ -239,11 +239,11 @@ func (c *cutting) countRetries(end int64, hides func(metadata.Origin) bool) erro
 }
 
 // count returns who has not consumed what the new cuts hide, the largest loss first.
-func (c *cutting) count() (losses []command.Loss) {
+func (c *cutting) count() (losses []command.Loss, _ error) {
 	low, _ := c.Store.LogRange()
 	unread, err := c.Counter.unreadBelow(low, c.after)
 	if err != nil {
-		c.Logger.Warn("could not count all unread messages of a topic", "error", err)
+		return nil, fmt.Errorf("the unread messages cannot be counted: %w", err)
 	}
 	sums := maps.Clone(c.retries)
 	for _, l := range unread {
@@ -258,19 +258,23 @@ func (c *cutting) count() (losses []command.Loss) {
 	slices.SortFunc(losses, func(a, b command.Loss) int {
 		return cmp.Or(cmp.Compare(b.ByAge, a.ByAge), cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic))
 	})
-	return losses
+	return losses, nil
 }
 
 func (c *cutting) commit(ctx context.Context, warning string) error {
 	if len(c.after) == 0 {
 		return nil
 	}
-	change := command.TopicsCut{Cuts: map[string]command.Cut{}, Losses: c.losses(), Millis: c.Now().UnixMilli()}
+	losses, err := c.losses()
+	if err != nil {
+		return err
+	}
+	change := command.TopicsCut{Cuts: map[string]command.Cut{}, Losses: losses, Millis: c.Now().UnixMilli()}
 	change.Losses = change.Losses[:min(len(change.Losses), mostLosses)]
 	for topic, cut := range c.after {
 		change.Cuts[topic] = *cut
 	}
-	err := c.Commit(ctx, change)
+	err = c.Commit(ctx, change)
 	if who, unread := describeLosses(change.Losses); err == nil && unread > 0 {
 		c.Logger.Warn(warning, "unread", unread, "unread-by", who)
 	}
