@@ -80,14 +80,20 @@ func (w *world) readable() (all []id) {
 
 // keepsYounger judges that a call takes no message from its queue that is younger than an age.
 func (w *world) keepsYounger(age time.Duration, expire func()) {
+	for _, i := range w.youngerThatGo(age, expire) {
+		is := time.Since(w.messages[i].earliest)
+		violate("early expiry", "%v is gone at the age of %v, and the retention is %v", i, is, age)
+	}
+}
+
+// youngerThatGo returns the messages below an age that a call takes from their queues.
+func (w *world) youngerThatGo(age time.Duration, expire func()) []id {
 	before := w.readable()
 	expire()
 	after := w.readable()
-	for _, i := range before {
-		if is := time.Since(w.messages[i].earliest); is < age-w.ageError(age) && !slices.Contains(after, i) {
-			violate("early expiry", "%v is gone at the age of %v, and the retention is %v", i, is, age)
-		}
-	}
+	return slices.DeleteFunc(before, func(i id) bool {
+		return time.Since(w.messages[i].earliest) >= age-w.ageError(age) || slices.Contains(after, i)
+	})
 }
 
 // ageError is by how much a message may expire early or late. After wrong store times, a node knows ages only as

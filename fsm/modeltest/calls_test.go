@@ -143,7 +143,10 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 			from = queues.FromOther
 		}
 		b.svc.Offsets.RefreshStart(ctx, group, q.topic)
-		offset, ok, err = b.svc.Queues.PullStart(group, q.topic, q.id, from)
+		query := func() { offset, ok, err = b.svc.Queues.PullStart(group, q.topic, q.id, from) }
+		if b.network.reads.during(query) && errors.Is(err, queues.ErrNotYet) {
+			query() // The node closes the connection, and the client asks again.
+		}
 		b.check(err)
 		if ok {
 			b.svc.Rollback.Told(c.socket, q.topic, q.id, offset)
@@ -415,7 +418,11 @@ func (b *brokerGroup) deleteOlder(age time.Duration) (below int64, lost map[stri
 	}
 	b.reserved.Store(int64(age))
 	low, end := b.node.Store.LogRange()
-	for range 2 + (end-low)/segmentSize/10 { // One round closes the last segment, and a round deletes up to ten.
+	rounds := 2 + (end-low)/segmentSize/10 // One round closes the last segment, and a round deletes up to ten.
+	if b.usedBytes.Load() != nil {
+		rounds += forcedRounds
+	}
+	for range rounds {
 		b.retention.Arm()
 		for synctest.Wait(); b.keeping.Load() || b.node.Store.Cleaning(); synctest.Wait() {
 			time.Sleep(time.Millisecond)
@@ -483,6 +490,9 @@ func (b *brokerGroup) logEnd() int64 {
 // scan returns the messages of a queue from an offset on, as a tool would list them.
 func (b *brokerGroup) scan(q queue, from int64) (all []record.Message) {
 	span := b.svc.Span(q.topic, q.id)
+	if b.lagging {
+		span.End = max(span.First, b.node.Store.ReadableOffset(q.topic, q.id))
+	}
 	for from = span.Next(from); from < span.End; {
 		var got store.GetResult
 		b.node.Store.Get(&store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}, &got)

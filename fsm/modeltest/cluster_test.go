@@ -68,6 +68,9 @@ type brokerGroup struct {
 	away     sync.Map            // the log offsets of half messages whose producers are not connected
 	checks   chan record.Message // half messages about which producers are asked
 	failure  atomic.Pointer[error]
+
+	lagging   bool                         // its dispatch is held
+	usedBytes atomic.Pointer[func() int64] // of its disk, or nil if that is empty
 }
 
 type backup = messagingtest.Backup
@@ -119,7 +122,7 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 		FlushInterval:      time.Hour,
 		PointInterval:      time.Hour,
 		SpaceInterval:      time.Hour,
-		Disk:               emptyDisk,
+		Disk:               b.diskUse,
 		OnFatal:            func(err error) { b.failure.Store(&err) },
 		Logger:             hclog.NewNullLogger(),
 	})
@@ -140,10 +143,6 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 		b.alert()
 	})
 	b.makeLoops()
-}
-
-func emptyDisk(path string) store.Disk {
-	return store.Disk{Path: path, Total: 1 << 40, Free: 1 << 40, Usable: 1 << 40}
 }
 
 // makeLoops connects the leader's loops as cmd/raftmq/replica does.
@@ -188,9 +187,16 @@ func (b *brokerGroup) makeLoops() {
 		},
 		Commit:   svc.Commit,
 		Interval: time.Hour,
+		CaughtUp: inStep,
+		Describe: func(*retention.Outlook) string { return "" },
 		Current: func() retention.Limits {
 			age := time.Duration(b.reserved.Load())
-			return retention.Limits{FileReservedTime: age, MaxUsedRatio: 100, CleanForciblyRatio: 100}
+			return retention.Limits{
+				FileReservedTime:   age,
+				MaxUsedRatio:       100,
+				CleanForcibly:      true,
+				CleanForciblyRatio: forcedPercent,
+			}
 		},
 	})
 	b.loops = []func(context.Context){

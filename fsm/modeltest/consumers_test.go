@@ -250,6 +250,7 @@ func (w *world) receive(c *consumer, on int, topic string, n int) (got []deliver
 	if !c.overGRPC() {
 		w.loseOrder(c.group, topic)
 	}
+	failures := w.network.reads.failures()
 	w.must(on, func(b *brokerGroup) (err error) {
 		got, err = b.receive(c.group, topic, w.accounts[c.group].topics[topic].tag, n, w.apps[c.group])
 		if err != nil {
@@ -257,6 +258,7 @@ func (w *world) receive(c *consumer, on int, topic string, n int) (got []deliver
 		}
 		return err
 	})
+	w.receiveFailed = w.network.reads.failures() > failures
 	w.catchUp()
 	return got
 }

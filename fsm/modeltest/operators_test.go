@@ -216,7 +216,7 @@ func (w *world) deleteOldIn(on int, s step) {
 	quiet, end := w.isQuiet(b, age), b.logEnd()
 	var below int64
 	var lost map[string]int64
-	w.keepsYounger(age, func() { below, lost = b.deleteOlder(age) })
+	w.deletesOnlyWhatItMust(b, age, func() { below, lost = b.deleteOlder(age) })
 	if quiet && b.leads() {
 		b.checkEmptyBelow(end)
 	}

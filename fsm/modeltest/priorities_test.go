@@ -5,6 +5,9 @@ func (w *world) judgeRanks(group, topic string, got []delivery) {
 	if !w.topics[topic].priority || len(got) == 0 || w.cluster[got[0].on].orderly(group) {
 		return
 	}
+	if w.cluster[got[0].on].lagging || w.receiveFailed {
+		return // A level that cannot be read now does not hold up the lower levels.
+	}
 	for _, d := range got {
 		for i, s := range w.accounts[group].of {
 			if m := &w.messages[i]; m.ranked && m.topic == topic && m.on == d.on && m.queue > d.handle.QueueID &&

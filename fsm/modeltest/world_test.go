@@ -1,6 +1,7 @@
 package modeltest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"runtime/debug"
@@ -9,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"raftmq/fsm/queues"
 )
 
 // The times of a program are those of a real cluster, scaled down so that little simulated time passes.
@@ -40,8 +43,10 @@ type world struct {
 
 	connections   connection
 	subscriptions int64
-	agesInDoubt   bool // a node has started with a log that has wrong store times
-	largeEvery    int  // every nth body is large; 0 for none
+	agesInDoubt   bool   // a node has started with a log that has wrong store times
+	excess        *int64 // the segments by which the disks are too full, or nil if they are empty
+	receiveFailed bool   // a read of the last receive has failed
+	largeEvery    int    // every nth body is large; 0 for none
 
 	trace  *strings.Builder // nil unless it is wanted
 	began  time.Time
@@ -124,9 +129,22 @@ func (w *world) note(event string, facts ...any) {
 // call makes a call until the leader of a broker group has answered it, as nodes and clients do. Each try may have had
 // its effect. A broker group that is down comes back for it.
 func (w *world) call(on int, try func(*brokerGroup) error) error {
-	for w.need(on); ; {
+	const unsteadyTries = 3 // Then the repair is done.
+	w.need(on)
+	for tries := 0; ; tries++ {
 		w.awaitLeader()
-		if err := try(w.cluster[on]); !leaderChanged(err) {
+		var err error
+		request := func() { err = try(w.cluster[on]) }
+		readFailed := false
+		if tries < unsteadyTries {
+			readFailed = w.network.reads.during(request)
+		} else {
+			request()
+		}
+		if readFailed {
+			w.note("unreadable message", err)
+		}
+		if !leaderChanged(err) && !(readFailed && errors.Is(err, queues.ErrNotYet)) {
 			return err
 		}
 	}
@@ -210,10 +228,12 @@ func (w *world) check() map[string]figures {
 func (w *world) pass(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); w.catchUp() {
 		w.keepUp()
-		select {
-		case <-time.After(min(time.Until(end), invisible/2)):
-		case <-w.network.attention:
-		}
+		w.network.reads.during(func() {
+			select {
+			case <-time.After(min(time.Until(end), invisible/2)):
+			case <-w.network.attention:
+			}
+		})
 	}
 }
 
@@ -229,6 +249,7 @@ func (w *world) drain() {
 		b.calm()
 	}
 	w.heal(nil)
+	w.failReads(step{"unreadable", "0"})
 	w.snoop(nil)
 	for _, g := range groups {
 		w.settleDeadLetters(g, true, true)
