@@ -45,7 +45,7 @@ type Config struct {
 	Compared func(ctx context.Context, foreignPoint string) error
 	// Commit changes the replicated tables.
 	Commit func(context.Context, ...command.Change) error
-	// ClockError is how far the clock of another leader may have differed. Points are kept so much longer.
+	// ClockError is how far the clock of another leader may have differed. Its points are kept so much longer.
 	ClockError func() time.Duration
 	Now        func() time.Time
 	Logger     hclog.Logger
@@ -88,7 +88,6 @@ type leadership struct {
 	*Continuous
 	transfer *Transfer
 	verifier verifier
-	clock    steadyClock
 	renewed  time.Time // when the claim was
 }
 
@@ -99,21 +98,14 @@ func (c *Continuous) lead() *leadership {
 	}
 	l := &leadership{Continuous: c, transfer: t}
 	l.verifier.every = min(reviewEvery, reviewIntervals*c.cfg.Interval)
-	takeOver := sync.OnceFunc(l.takeOver)
-	t.started = func() {
-		takeOver()
-		t.m.UntrustedMillis = t.m.Time.Sub(l.clock.follow(t.m.Time)).Milliseconds()
-	}
+	t.ages.interval = c.cfg.Interval
+	t.started = sync.OnceFunc(l.takeOver)
 	return l
 }
 
-// takeOver continues the clock of the former leader. Until this leader has written a restore point, the age is that of
-// the former leader's.
+// takeOver takes the age of the former leader's restore point, which counts until this leader has written its own.
 func (l *leadership) takeOver() {
 	t := l.transfer
-	if points := t.has.points; len(points) > 0 {
-		l.clock = steadyClock{shows: points[len(points)-1].Time.Add(-t.untrusted), read: time.Now()}
-	}
 	if p, ok := t.has.newest(t.generation); ok && t.checkNewest() == nil {
 		l.change(func(s *state) { s.point, s.current = p, p.Time })
 	}
@@ -196,6 +188,7 @@ func (l *leadership) addPoint(ctx context.Context) error {
 	if upToDate {
 		return nil
 	}
+	t.ages.lookAgain()
 	job := pace.Job{Rate: pace.CopyRate, Due: time.Now().Add(l.cfg.Interval / throttleShare)}
 	m, err := t.Run(Throttle(ctx, job))
 	if err != nil {
@@ -253,8 +246,8 @@ func (l *leadership) prune(ctx context.Context, until time.Time) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(until), leastPruning))
 	defer cancel()
-	trusted := l.clock.follow(l.cfg.Now())
-	t.ClockError = max(l.cfg.ClockError(), t.m.Time.Sub(trusted))
+	t.ages.look(t.generation, t.m.RaftIndex)
+	t.ClockError = l.cfg.ClockError()
 	pruned, err := t.Prune(ctx, t.m.Keep())
 	if pruned.Forgotten > 0 {
 		l.cfg.Logger.Info("deleted messages from the backup that only points older than --backup-keep had",

@@ -68,8 +68,10 @@ func TestTrueAge(t *testing.T) {
 		}
 		pass(c, 27, true)
 		expect("under load", 7*time.Second, false)
-		pass(c, 63, false)
-		if expect("idle", 0, false); len(to.names(pointDir)) != 4 {
+		pass(c, 3, false)
+		last := b.Status().Point
+		pass(c, 60, false)
+		if expect("idle", 0, false); b.Status().Point != last {
 			t.Errorf("an idle cluster writes points: %q", to.names(pointDir))
 		}
 		failing(to, "put")
@@ -144,12 +146,16 @@ func TestReplacedClusterSaysSo(t *testing.T) {
 	})
 }
 
+// A difference between clocks matters only for the restore points of a former leader.
 func TestLeaderPrunes(t *testing.T) {
-	for clockError, want := range map[time.Duration]int{0: 7, time.Minute: 13} {
+	for clockError, want := range map[time.Duration]int{0: 8, time.Minute: 12} {
 		synctest.Test(t, func(t *testing.T) {
 			c, to := newCluster(), newMemory()
-			lead(t, c, to, clockError)
+			_, stop := lead(t, c, to, clockError)
 			pass(c, 200, true)
+			stop()
+			lead(t, c, to, clockError)
+			pass(c, 40, true)
 			if points := allWhole(t, to, c); len(points) != want {
 				t.Errorf("%d points are kept if clocks differ by %v", len(points), clockError)
 			}

@@ -67,8 +67,6 @@ type Manifest struct {
 	Segments      []File        `json:"segments,omitempty"`
 	KeepMillis    *int64        `json:"keepMillis,omitempty"` // see Keep; releases before 0.5 do not write it
 	Ledger        ledger        `json:"ledger,omitzero"`
-	// UntrustedMillis is how far Time was ahead of the leader's steadyClock. The next leader continues that clock.
-	UntrustedMillis int64 `json:"untrustedMillis,omitempty"`
 }
 
 // File is one file; Length may be less than the file has, when a later backup was begun.

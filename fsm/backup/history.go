@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // A cluster whose data folders were put back to an earlier copy has the id of the original, and so has a clone. Only
@@ -25,7 +24,6 @@ func (t *Transfer) checkHistory(ctx context.Context, points []Point) error {
 		if err := t.checkPast(ctx, former); err != nil {
 			return withForeignPoint(err, former.Point)
 		}
-		t.untrusted = time.Duration(former.UntrustedMillis) * time.Millisecond
 	}
 	t.seen = map[string]bool{}
 	for _, p := range points {

@@ -68,22 +68,3 @@ func (t *Transfer) prunes(p Point) bool {
 func (t *Transfer) prunable() []Point {
 	return slices.DeleteFunc(slices.Clone(t.has.points), func(p Point) bool { return !t.prunes(p) })
 }
-
-// steadyClock follows a wall clock, but at no more than twice the speed of the monotonic clock. A clock that jumps
-// ahead, or an outage of many days, therefore does not expire the restore points from before at once.
-type steadyClock struct {
-	shows time.Time
-	read  time.Time // monotonic
-}
-
-// follow advances the clock towards a time, and returns what it shows then.
-func (c *steadyClock) follow(wall time.Time) time.Time {
-	now := time.Now()
-	wall = wall.Round(0) // A monotonic reading would hide a jump.
-	latest := c.shows.Add(2 * now.Sub(c.read))
-	if c.shows.IsZero() || wall.Before(latest) {
-		latest = wall
-	}
-	c.shows, c.read = latest, now
-	return c.shows
-}

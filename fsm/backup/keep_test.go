@@ -76,3 +76,43 @@ func TestAClockThatJumpsAheadExpiresNothing(t *testing.T) {
 		})
 	}
 }
+
+// A clock is wrong for one restore point. Afterwards the backup reaches as far back as it should, under any leader.
+func TestPruningContinuesAfterAWrongClock(t *testing.T) {
+	for _, wrongBy := range []time.Duration{-30 * day, 30 * day, -2 * time.Minute} {
+		for _, restarts := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				c, to := newCluster(), newMemory()
+				var ahead atomic.Int64
+				c.clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+				_, stop := lead(t, c, to, 0)
+				pass(c, 69, true)
+				ahead.Store(int64(wrongBy))
+				pass(c, 2, true)
+				ahead.Store(0)
+				pass(c, 9, true)
+				for range 5 {
+					if restarts {
+						stop()
+						_, stop = lead(t, c, to, 0)
+					}
+					pass(c, 20, true)
+					if reach := c.applied() - allWhole(t, to, c)[0].RaftIndex; reach < 60 || reach > 90 {
+						t.Fatalf("wrong by %v, restarts %t: the backup reaches back %d s", wrongBy, restarts, reach)
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestACommandsSlowClockExpiresNothingEarly(t *testing.T) {
+	c, to := newCluster(), newMemory()
+	for _, step := range []time.Duration{0, -30 * day, time.Hour, 30 * day} {
+		c.turnOver(step)
+		add(t, &Transfer{From: c, To: to, Manual: true}, 7*day)
+	}
+	if points := allWhole(t, to, c); len(points) != 4 {
+		t.Errorf("%d of 4 restore points are left", len(points))
+	}
+}

@@ -71,7 +71,7 @@ func (t *Transfer) updateLedger() {
 
 // continueHolds returns the holds with their present ages. A hold that has ended stays until its pieces are deleted.
 func (t *Transfer) continueHolds(unneeded spans) (holds []hold) {
-	passed := t.m.Time.Sub(t.ledgerTime)
+	passed := t.ages.pause(t.ledgerTime, t.m.Time, holdTime(*t.Keep))
 	needed := spansOf(t.has.points)
 	for _, h := range t.ledger.Holds {
 		if h.hasLasted(holdTime(*t.Keep)) && !unneeded.overlaps(h.Range) {

@@ -46,7 +46,7 @@ func (t *Transfer) Prune(ctx context.Context, keep time.Duration) (done Pruned, 
 // prunePoints deletes the outdated restore points, and notes which log bytes have expired with them.
 func (t *Transfer) prunePoints(ctx context.Context, keep time.Duration) (deleted int, _ error) {
 	points := t.prunable()
-	old := outdated(points, t.m.Time.Add(-t.ClockError), keep)
+	old := t.outdated(points, keep)
 	old = slices.DeleteFunc(old, func(p Point) bool { return p.Name == t.m.Point })
 	t.expired = union(t.expired, spansOf(old).below(lowestKept(points, old)))
 	for _, p := range old {
@@ -180,15 +180,16 @@ func (t *Transfer) onlyMatching(ctx context.Context, pieces []piece) (matching [
 // outdated selects the points to delete from a series. A point stands for the time up to the next one, so it is kept
 // until that one is older than keep. Thinning spares the last point of a generation, and any with messages that its
 // neighbours lack.
-func outdated(points []Point, now time.Time, keep time.Duration) (old []Point) {
+func (t *Transfer) outdated(points []Point, keep time.Duration) (old []Point) {
+	beyondKeep, mayThin := t.reached(points, keep, keep), t.reached(points, allPointsFor, keep)
 	var kept Point
 	for i, p := range points[:max(len(points)-1, 0)] {
 		next, onlyHere := points[i+1], p.LogMin
 		if kept.BrokerGroupID == p.BrokerGroupID {
 			onlyHere = max(onlyHere, kept.LogEnd)
 		}
-		expired := now.Sub(p.Time) >= keep && now.Sub(next.Time) >= keep
-		thinned := !p.Manual && now.Sub(p.Time) > allPointsFor && next.BrokerGroupID == p.BrokerGroupID &&
+		expired := beyondKeep[i] && beyondKeep[i+1]
+		thinned := !p.Manual && mayThin[i] && next.BrokerGroupID == p.BrokerGroupID &&
 			next.Time.Truncate(thinnedTo).Equal(p.Time.Truncate(thinnedTo)) && onlyHere >= min(p.LogEnd, next.LogMin)
 		if expired || thinned {
 			old = append(old, p)

@@ -79,9 +79,9 @@ type Transfer struct {
 	free          chan []byte     // buffers of finished uploads: new memory costs more than the copy into it
 	pace          *rate.Limiter
 	m             *Moment       // the present one
-	untrusted     time.Duration // Manifest.UntrustedMillis of the restore point that checkHistory has read
 	headTime      time.Duration // what its head has cost
 
+	ages        ages
 	ledger      ledger
 	ledgerTime  time.Time // of the moment at which the ledger was updated; zero until it is inherited
 	keepChecked Point     // the oldest restore point at the last correctKeep

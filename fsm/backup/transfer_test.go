@@ -146,7 +146,8 @@ func TestOutdated(t *testing.T) {
 		},
 	} {
 		var got []uint64
-		for _, p := range outdated(c.points, now, 200*time.Minute) {
+		run := &Transfer{m: &Moment{Manifest: &Manifest{Time: now}}}
+		for _, p := range run.outdated(c.points, 200*time.Minute) {
 			got = append(got, p.RaftIndex)
 		}
 		if !slices.Equal(got, c.want) {
