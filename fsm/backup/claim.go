@@ -49,11 +49,12 @@ func (t *Transfer) claim(ctx context.Context) (err error) {
 		return err
 	}
 	t.has.claimed, t.claimedBefore = true, true
+	t.expected = ""
 	return nil
 }
 
 func (t *Transfer) claimEmpty(ctx context.Context) error {
-	if t.wroteBefore() {
+	if t.claimedBefore || t.isClaimedPlace() {
 		if !t.NewGeneration {
 			return t.emptied()
 		}
@@ -68,6 +69,11 @@ func (t *Transfer) claimUsed(ctx context.Context, points []Point) error {
 		t.beginGeneration(continueAbove(points[len(points)-1].BrokerGroupID, t.generation, t.m.BrokerGroupID))
 	} else if err != nil {
 		return err
+	} else if t.isStale(points) {
+		if !t.NewGeneration {
+			return t.stale()
+		}
+		t.beginGeneration(t.generation)
 	}
 	if folder, ok := t.commandsFolder(); ok {
 		return t.adopt(ctx, folder)
@@ -79,19 +85,39 @@ func (t *Transfer) claimUsed(ctx context.Context, points []Point) error {
 // leader, which would otherwise never prune it.
 func (t *Transfer) beginGeneration(id string) {
 	t.generation, t.Began = id, clusterid.Generation(id)
-	if t.wroteBefore() || t.has.isContinuous() {
+	if t.isClaimedPlace() || t.has.isContinuous() {
 		t.Manual, t.Keep = false, nil
 	}
 }
 
-// wroteBefore reports whether this Transfer, or a leader of this broker group, has used the target.
-func (t *Transfer) wroteBefore() bool {
+// isClaimedPlace reports whether the tables name the target as the place of the continuous backup. The claim of a
+// former generation counts, since a recovery or a restore with --replace continues the backup.
+func (t *Transfer) isClaimedPlace() bool {
 	claim := t.m.Saved.Tables.BackupClaim()
-	return t.claimedBefore ||
-		claim.BrokerGroupID == t.m.BrokerGroupID && path.Clean(claim.Place) == path.Clean(t.To.Where(""))
+	return clusterid.Related(claim.BrokerGroupID, t.m.BrokerGroupID) &&
+		path.Clean(claim.Place) == path.Clean(t.To.Where(""))
 }
 
-// checkMounted returns an error if a claimed folder has vanished. A write would create it again on the local disk.
+// wroteBefore reports whether this Transfer, or a leader with the broker group's present id, has used the target.
+func (t *Transfer) wroteBefore() bool {
+	return t.claimedBefore || t.isClaimedPlace() && t.m.Saved.Tables.BackupClaim().BrokerGroupID == t.m.BrokerGroupID
+}
+
+// isStale reports whether the claimed place lacks the restore point of the claim and all later restore points. It is
+// then another folder under the same path, or a copy that is not complete.
+func (t *Transfer) isStale(points []Point) bool {
+	claimed := t.m.Saved.Tables.BackupClaim().RaftIndex
+	return t.isClaimedPlace() && !slices.ContainsFunc(points, func(p Point) bool { return p.RaftIndex >= claimed })
+}
+
+func (t *Transfer) stale() error {
+	return &conflict{text: fmt.Sprintf("%s lacks the latest restore points that this cluster has written there, so "+
+		"nothing is written or deleted. Mount its volume, or finish copying the backup. If those restore points are "+
+		"lost, continue with: %s", t.To.Where(""), t.Remedy)}
+}
+
+// checkMounted returns an error if a claimed folder has vanished, or another folder has taken its path. A write would
+// go to the local disk.
 func (t *Transfer) checkMounted(ctx context.Context) error {
 	folder, ok := t.To.(Folder)
 	if !ok {
@@ -103,10 +129,22 @@ func (t *Transfer) checkMounted(ctx context.Context) error {
 	}
 	for _, o := range list {
 		if o.Name == ClusterFile || o.Name == ManifestFile || o.Name == pointDir {
-			return nil
+			return t.checkExpected(ctx)
 		}
 	}
 	return t.emptied()
+}
+
+// checkExpected returns an error if the leader's last restore point is gone. The next list decides what that means.
+func (t *Transfer) checkExpected(ctx context.Context) error {
+	if t.Manual || t.expected == "" {
+		return nil
+	}
+	_, err := t.To.Get(ctx, t.expected, 0, 1)
+	if errors.Is(err, os.ErrNotExist) {
+		return t.stale()
+	}
+	return err
 }
 
 func (t *Transfer) emptied() error {

@@ -166,6 +166,7 @@ func (l *leadership) renewClaim(ctx context.Context) {
 		BrokerGroupID: m.BrokerGroupID,
 		Place:         l.cfg.To.Where(""),
 		Renewals:      m.Saved.Tables.BackupClaim().Renewals + 1,
+		RaftIndex:     l.transfer.written.RaftIndex,
 	}
 	ctx, cancel := context.WithTimeout(ctx, retryAfter)
 	defer cancel()

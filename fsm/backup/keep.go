@@ -22,16 +22,17 @@ func (m *Manifest) Keep() time.Duration {
 // decideKeep sets how far back the backup reaches. Each restore point passes that time on to the next restore point of
 // its kind, so that only an explicit setting shortens it. former is the newest of the points, or nil.
 func (t *Transfer) decideKeep(former *Moment, points []Point) {
+	least := max(DefaultKeep, t.LeastKeep)
 	switch {
 	case t.Keep != nil:
 		t.ledger.KeepAssumed = false
 	case former != nil && former.KeepMillis != nil:
-		t.Keep = new(max(former.Keep(), DefaultKeep))
+		t.Keep = new(max(former.Keep(), least))
 	case len(points) > 2 && points[len(points)-1].Time.Sub(points[1].Time) >= DefaultKeep:
 		// Release 0.4 recorded no time. If it has left more than the default would, all that it has left is wanted.
-		t.Keep = new(max(t.m.Time.Sub(points[0].Time).Truncate(day)+day, DefaultKeep))
+		t.Keep = new(max(t.m.Time.Sub(points[0].Time).Truncate(day)+day, least))
 	default:
-		t.Keep, t.ledger.KeepAssumed = new(DefaultKeep), true
+		t.Keep, t.ledger.KeepAssumed = new(least), true
 	}
 }
 

@@ -53,6 +53,8 @@ type Transfer struct {
 	Uploads int   // how many may overlap, at least one; each holds a piece in memory
 	// Keep is how far back the backup reaches. If it is nil, Run sets it to the time that the target remembers.
 	Keep *time.Duration
+	// LeastKeep lengthens the time that Run sets.
+	LeastKeep time.Duration
 	// ClockError is how far the time of the last moment may be ahead. Prune keeps points so much longer.
 	ClockError time.Duration
 	// NewGeneration lets Run continue in a target that was emptied, holds another history of this cluster, or was taken
@@ -72,6 +74,8 @@ type Transfer struct {
 	has           *inventory      // nil before the first Run
 	generation    string          // the id in the names of new objects
 	claimedBefore bool            // The target has been this cluster's.
+	written       Point           // the last restore point of this Transfer
+	expected      string          // its object, unless the target was listed since
 	seen          map[string]bool // the restore points that need no checkHistory
 	same          map[File]bool   // whether a piece's checksum is that of the cluster's bytes, as far as that is known
 	intact        map[File]bool   // whether a piece's object has that checksum, as far as that is known
@@ -163,7 +167,8 @@ func (t *Transfer) putPoint(ctx context.Context, m *Manifest, generation string,
 	if err := t.To.Put(ctx, p.object(), object); err != nil {
 		return err
 	}
-	t.seen[p.Name] = true
+	t.seen[p.Name], t.written = true, p
+	t.expected = p.object()
 	t.has.addPoints(p)
 	return nil
 }

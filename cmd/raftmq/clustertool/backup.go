@@ -98,8 +98,10 @@ one after the other, so their restore points are not of one moment.`,
 				NewGeneration: newGeneration,
 				Remedy:        store.Remedy(args[0]),
 			}
-			if cmd.Flags().Changed("backup-keep") {
+			if setting.OnCommandLine(cmd.Flags(), "backup-keep") {
 				t.Keep = &keep
+			} else { // The variable may be meant for the server, so it never shortens a backup.
+				t.LeastKeep = keep
 			}
 			var job pace.Job
 			if !cmd.Flags().Changed("rate") {

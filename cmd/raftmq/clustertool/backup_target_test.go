@@ -4,13 +4,19 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
+	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket/buckettest"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/raftnode"
+
+	"github.com/spf13/cobra"
 )
 
 // TestBackupIntoAFaultyBucket: backup and restore succeed though the first request for each object fails in some way.
@@ -61,10 +67,24 @@ func TestBackupSaysWhatItForgets(t *testing.T) {
 		}
 		a.trimmed.Store(1 << 20)
 	}
-	t.Setenv("RAFTMQ_BACKUP_KEEP", "0s")
-	if out, err := backUp(t, dir, "", a); err != nil || !strings.Contains(out, "deleted 2 points beyond") ||
+	out, _, err := clitest.Run(t, cli.AsRoot(&cobra.Command{Use: "raftmq"}, Commands()...), "",
+		"cluster", "backup", dir, "--name-servers", a.addr, "--backup-keep", "0s")
+	if err != nil || !strings.Contains(out, "deleted 2 points beyond") ||
 		!strings.Contains(out, "and 1.0 MiB of messages that the cluster no longer has") {
 		t.Errorf("%s%v", out, err)
 	}
 	whole(t, dir, a, 1<<20)
+}
+
+func TestTheServersVariableNeverShortensABackup(t *testing.T) {
+	a, dir := startSource(t, "n1", storetest.Filled(t, t.TempDir(), 1, 100), false), t.TempDir()
+	for _, variable := range []string{"2160h", "0s"} {
+		t.Setenv("RAFTMQ_BACKUP_KEEP", variable)
+		if out, err := backUp(t, dir, "", a); err != nil || strings.Contains(out, "deleted") {
+			t.Fatalf("%s%v", out, err)
+		}
+		if keep := openBackup(t, backup.Folder(dir)).Keep(); keep != 2160*time.Hour {
+			t.Errorf("with %s the backup reaches back %v", variable, keep)
+		}
+	}
 }

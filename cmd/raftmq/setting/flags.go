@@ -262,7 +262,15 @@ func commandElsewhere(cmd *cobra.Command, words []string) string {
 	return strings.Join(paths, " or ")
 }
 
-const notFromEnv = "not-from-env"
+const (
+	notFromEnv = "not-from-env"
+	setFromEnv = "set-from-env"
+)
+
+// OnCommandLine reports whether a flag was given, and not by FromEnv.
+func OnCommandLine(fs *pflag.FlagSet, name string) bool {
+	return fs.Changed(name) && fs.Lookup(name).Annotations[setFromEnv] == nil
+}
 
 // NotFromEnv keeps FromEnv from setting some flags: a variable that is meant for other commands must not choose what
 // this one changes.
@@ -283,6 +291,7 @@ func FromEnv(fs *pflag.FlagSet, prefix string) error {
 		if f.Changed || text == "" || f.Name == "help" || known || f.Annotations[notFromEnv] != nil {
 			return
 		}
+		_ = fs.SetAnnotation(f.Name, setFromEnv, []string{}) // The flag exists.
 		err := fs.Set(f.Name, text)
 		var invalid *pflag.InvalidValueError
 		if errors.As(err, &invalid) {
