@@ -66,6 +66,7 @@ type state struct {
 	current  time.Time // when the cluster was last seen to have nothing else; zero if that is not known
 	replaced bool      // A restore would take the points of another cluster.
 	doubted  bool      // The last verification has failed.
+	notes    []string
 	interval time.Duration
 	err      error
 	logged   time.Time // when an error was
@@ -86,9 +87,12 @@ func (s *state) forgetPoint() { s.own, s.point, s.current = false, Point{}, time
 // leadership is what the backup keeps while this node leads. Only the goroutine of Run uses it.
 type leadership struct {
 	*Continuous
-	transfer *Transfer
-	verifier verifier
-	renewed  time.Time // when the claim was
+	transfer      *Transfer
+	verifier      verifier
+	older         olderVerifier
+	findings      Findings
+	examinedHolds int       // the number of holds when the findings were made
+	renewed       time.Time // when the claim was
 }
 
 func (c *Continuous) lead() *leadership {
@@ -136,7 +140,7 @@ func (c *Continuous) Run(ctx context.Context) {
 			err = l.verify(ctx)
 		}
 		if err == nil {
-			err = cmp.Or(l.prune(ctx, next), l.checkArchived())
+			err = cmp.Or(l.prune(ctx, next), l.checkArchived(), l.verifyOlder(ctx))
 		} else {
 			next = time.Now().Add(retry)
 		}
@@ -225,6 +229,20 @@ func (l *leadership) verify(ctx context.Context) error {
 	return err
 }
 
+// verifyOlder checks the other restore points when that is due. Their damage does not change the age of the backup.
+func (l *leadership) verifyOlder(ctx context.Context) error {
+	t := l.transfer
+	if l.older.check(ctx, t, l.verifier.every) || t.Missed > 0 || len(t.ledger.Holds) != l.examinedHolds {
+		l.findings = t.has.examine(t.To, t.m.Manifest, t.ledger.Damaged)
+		l.examinedHolds = len(t.ledger.Holds)
+		l.change(func(s *state) { s.notes = l.findings.Notes })
+	}
+	if l.findings.Damage != "" {
+		return errors.New(l.findings.Damage)
+	}
+	return l.older.err
+}
+
 // checkArchived reports archived objects that are left after those of the newest restore point were uploaded again.
 func (l *leadership) checkArchived() error {
 	count := len(l.transfer.has.archived)
@@ -278,7 +296,8 @@ type Status struct {
 	// Age is how much time a loss of all nodes would cost now, or negative if that is not known.
 	Age   time.Duration
 	Point string
-	Err   error // of the last attempt
+	Err   error    // of the last attempt
+	Notes []string // see Findings
 }
 
 // Status never waits for the target. It returns the zero Status if c is nil.
@@ -297,7 +316,7 @@ func (c *Continuous) Status() Status {
 	case !s.current.IsZero():
 		age = max(0, c.cfg.Now().Sub(s.current))
 	}
-	return Status{c.cfg.To.Where(""), s.leads, max(s.interval, c.cfg.Interval), age, s.point.Name, s.err}
+	return Status{c.cfg.To.Where(""), s.leads, max(s.interval, c.cfg.Interval), age, s.point.Name, s.err, s.notes}
 }
 
 // Metrics reports nothing on a node without a continuous backup.

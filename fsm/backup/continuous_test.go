@@ -13,10 +13,14 @@ import (
 
 // lead runs a continuous backup with an interval of 10 s until stop, in a bubble of synctest.
 func lead(t *testing.T, c *cluster, to Target, clockError time.Duration) (b *Continuous, stop func()) {
+	return leadKeeping(t, c, to, clockError, time.Minute)
+}
+
+func leadKeeping(t *testing.T, c *cluster, to Target, clockError, keep time.Duration) (b *Continuous, stop func()) {
 	if c.clock == nil {
 		c.clock = time.Now
 	}
-	b = NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: 10 * time.Second, Keep: time.Minute,
+	b = NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: 10 * time.Second, Keep: keep,
 		ClockError: func() time.Duration { return clockError }, Now: c.clock, Logger: hclog.NewNullLogger(),
 		Commit: c.commit})
 	ctx, cancel := context.WithCancel(t.Context())

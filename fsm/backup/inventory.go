@@ -107,10 +107,8 @@ func (has *inventory) isContinuous() bool {
 
 // lacks returns an object that a point needs and the target does not have or has archived, or "".
 func (has *inventory) lacks(m *Manifest) string {
-	for _, f := range m.Segments {
-		if needed, _ := parsePiece(f.Name); !has.covers(needed) {
-			return f.Name
-		}
+	if name := has.lacksPiece(m); name != "" {
+		return name
 	}
 	listed := slices.ContainsFunc(has.points, func(p Point) bool { return p.Name == m.Point })
 	if !listed || has.archived[m.Snapshot.Name] {
@@ -119,15 +117,31 @@ func (has *inventory) lacks(m *Manifest) string {
 	return ""
 }
 
-// covers reports whether a piece can be read, or a larger piece of its generation that has replaced it.
-func (has *inventory) covers(needed piece) bool {
-	if slices.Contains(has.pieces[needed.Offset], needed) {
-		return !has.archived[needed.Name]
-	}
-	for p := range has.all() {
-		if p.cluster == needed.cluster && p.Length > needed.Length && p.contains(needed.File) && !has.archived[p.Name] {
-			return true
+// lacksPiece returns a piece of a manifest that cannot be read, or "". A larger piece of the same generation may have
+// replaced a piece.
+func (has *inventory) lacksPiece(m *Manifest) string {
+	var larger piece // It usually replaces the next pieces too.
+	for _, f := range m.Segments {
+		needed, _ := parsePiece(f.Name)
+		if has.archived[f.Name] {
+			return f.Name
+		}
+		if slices.Contains(has.pieces[f.Offset], needed) || larger.replaces(needed) {
+			continue
+		}
+		var found bool
+		if larger, found = has.replacement(needed); !found {
+			return f.Name
 		}
 	}
-	return false
+	return ""
+}
+
+func (has *inventory) replacement(small piece) (piece, bool) {
+	for p := range has.all() {
+		if p.replaces(small) && !has.archived[p.Name] {
+			return p, true
+		}
+	}
+	return piece{}, false
 }

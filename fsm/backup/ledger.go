@@ -14,6 +14,8 @@ type ledger struct {
 	// Shared is what the restore points need that this writer does not prune.
 	Shared []span `json:"shared,omitempty"`
 	Holds  []hold `json:"holds,omitempty"`
+	// Damaged names the objects of older restore points that a leader has found damaged.
+	Damaged []string `json:"damaged,omitempty"`
 }
 
 // hold keeps the pieces of a range that has left the cluster's log, because a restore point that the list lacks may

@@ -70,6 +70,11 @@ func parsePiece(name string) (p piece, ok bool) {
 	return piece{File{name, from, to - from, f[4]}, f[1]}, bad == nil && err == nil && from < to
 }
 
+// replaces reports whether a piece has the range of a smaller piece. A former generation may have other bytes there.
+func (p piece) replaces(small piece) bool {
+	return p.cluster == small.cluster && p.Length > small.Length && p.contains(small.File)
+}
+
 // Point is a moment that can be restored.
 type Point struct {
 	Name          string    `json:"name"`
@@ -105,6 +110,8 @@ func parsePoint(name string) (p Point, ok bool) {
 	p.LogEnd, errs[3] = strconv.ParseInt(f[5], 10, 64)
 	return p, errors.Join(errs[:]...) == nil
 }
+
+func sumInName(name string) string { return name[strings.LastIndexByte(name, '_')+1:] }
 
 // nameOf returns the name of a moment's point, whose object has the given bytes.
 func nameOf(m *Manifest, generation string, manual bool, object []byte) string {

@@ -131,11 +131,10 @@ func (t *Transfer) pruneReplaced(ctx context.Context) error {
 	present := t.m.Segments
 	for p := range t.has.all() {
 		i := sort.Search(len(present), func(i int) bool { return present[i].end() > p.Offset })
-		if i == len(present) || present[i].Length <= p.Length || !present[i].contains(p.File) {
+		if i == len(present) || present[i].Length <= p.Length {
 			continue
 		}
-		// A former generation's piece may have other bytes than the larger one.
-		if larger, _ := parsePiece(present[i].Name); larger.cluster == p.cluster {
+		if larger, _ := parsePiece(present[i].Name); larger.replaces(p) {
 			replaced = append(replaced, p)
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 
 	"raftmq/commitlog"
@@ -137,7 +136,7 @@ func (r *reader) moment(ctx context.Context, p Point) (*Moment, error) {
 }
 
 func (r *reader) loadPoint(ctx context.Context, name string) (m *Manifest, head []byte, err error) {
-	f := File{Name: name, CRC32C: name[strings.LastIndexByte(name, '_')+1:]}
+	f := File{Name: name, CRC32C: sumInName(name)}
 	object, err := r.from.Get(ctx, name, 0, maxPoint)
 	if err == nil && Sum(object) != f.CRC32C { // The bytes may have changed on their way.
 		object, err = r.from.Get(ctx, name, 0, maxPoint)

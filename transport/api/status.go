@@ -173,6 +173,8 @@ type BackupStatus struct {
 	AgeMillis int64  `json:"ageMillis"`
 	Point     string `json:"point,omitempty"` // the newest
 	Error     string `json:"error,omitempty"` // of the last attempt
+	// Notes name gaps between restore points, and objects that belong to no restore point.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // CatchUpStatus is how far a node is with fetching what it lacks. Offsets are physical ones of the commit log.

@@ -48,7 +48,7 @@ interface NodeStatus {
   role: string; ready: boolean; term: Whole; uptimeSeconds: number; drain?: object; peers?: Peer[];
   logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
   disk?: DiskOutlook; neverVotes?: boolean;
-  backup?: {place: string, ageMillis: number};
+  backup?: {place: string, ageMillis: number, notes?: string[]};
   registrations?: {nameServer: string, listed: boolean, problem?: string}[];
 }
 interface DiskOutlook { state: string; limitPercent: number; deletes: boolean; secondsLeft: number }

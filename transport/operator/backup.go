@@ -98,6 +98,7 @@ func backupStatus(b backup.Status) *api.BackupStatus {
 		return nil
 	}
 	s := &api.BackupStatus{Place: b.Place, IntervalMillis: b.Interval.Milliseconds(), AgeMillis: -1, Point: b.Point}
+	s.Notes = b.Notes
 	if b.Age >= 0 {
 		s.AgeMillis = b.Age.Milliseconds()
 	}

@@ -8,7 +8,7 @@ import (
 // backupLate is by how much the backup's age may exceed its interval. The alert in docs/monitoring has the same limit.
 const backupLate = time.Minute
 
-// BackupText is a line with the place and the age of the continuous backup, or "" if the leader has none.
+// BackupText has the place, the age and the notes of the continuous backup. It is "" if the leader has none.
 func BackupText(nodes []Node) string {
 	leader := Leader(nodes)
 	if leader == nil || leader.Backup == nil {
@@ -18,8 +18,12 @@ func BackupText(nodes []Node) string {
 	if b.AgeMillis >= 0 {
 		age = millis(b.AgeMillis).Round(time.Second).String()
 	}
-	return fmt.Sprintf("backup: %s, age %s, a point every %v\n", b.Place, age,
+	text := fmt.Sprintf("backup: %s, age %s, a point every %v\n", b.Place, age,
 		millis(b.IntervalMillis).Round(100*time.Millisecond))
+	for _, note := range b.Notes {
+		text += "backup: " + note + "\n"
+	}
+	return text
 }
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -263,7 +263,7 @@ func parseMembers(cfg *config.Node, members []string, token string) ([]raftnode.
 	return list, nil
 }
 
-// checkBackup reads all of a backup.
+// checkBackup reads all of one restore point, and compares the other restore points with a list of the objects.
 func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place string, b *backup.Backup) error {
 	bar := result.NewBar(cmd.ErrOrStderr(), "checking", api.FormatBytes)
 	err := b.CopyLog(ctx, b.LogMin, b.LogEnd, &backup.Counter{Total: b.LogEnd - b.LogMin, Progress: bar.Set})
@@ -271,9 +271,20 @@ func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place s
 	if err != nil {
 		return err
 	}
-	result.Set(out, result.Fields{"backup": b.Manifest})
-	_, err = fmt.Fprintf(out, "%s is whole: %s\n", place, describeBackup(b.Manifest))
-	return err
+	findings, err := b.Examine(ctx)
+	if err != nil {
+		return err
+	}
+	warnings := append([]string{}, findings.Notes...)
+	if findings.Damage != "" {
+		warnings = append(warnings, findings.Damage)
+	}
+	result.Set(out, result.Fields{"backup": b.Manifest, "warnings": warnings})
+	text := fmt.Sprintf("%s is whole: %s\n", place, describeBackup(b.Manifest))
+	for _, warning := range warnings {
+		text += "warning: " + warning + "\n"
+	}
+	return result.Wrote(io.WriteString(out, text))
 }
 
 // restoreNode makes a node's data folder. It completes r from the node's settings.

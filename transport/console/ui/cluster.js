@@ -128,6 +128,7 @@ function describeGroup(group, graphs) {
       [t('Durability'), view.durability],
       view.backup && [t('Backup'), view.backup.ageMillis < 0 ? t('{place}, age unknown', view.backup) :
         t('{place}, {age} old', {place: view.backup.place, age: duration(view.backup.ageMillis)})],
+      view.backup?.notes && [t('Backup'), view.backup.notes.join('; ')],
     ])),
   ];
 }
