@@ -31,6 +31,8 @@ import (
 // DefaultRegion is what stores without regions expect.
 const DefaultRegion = "us-east-1"
 
+const directoryBucketSuffix = "--x-s3"
+
 // tries is how often a call is made before its failure counts.
 const tries = 4
 
@@ -126,7 +128,7 @@ func (c Config) openWith(transport http.RoundTripper, name, prefix string) (back
 		Region:       c.Region,
 		BucketLookup: lookup,
 		MaxRetries:   1, // The library does not repeat a download that was cut, so call repeats everything.
-		Transport:    transport,
+		Transport:    lifecycleCopier{transport},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--bucket-endpoint %s: %w", c.Endpoint, err)
@@ -265,14 +267,19 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (dat
 	return data, err
 }
 
-// List continues after the last complete page if a page fails, so that each page has its own tries.
+// List continues after the last complete page if a page fails, so that each page has its own tries. Amazon's
+// directory buckets list in no order and cannot start after a key, so their list begins again.
 func (s *store) List(ctx context.Context, dir string) (list []backup.Object, err error) {
 	prefix, last := s.folder(dir), ""
+	ordered := !strings.HasSuffix(s.name, directoryBucketSuffix)
 	for complete := false; !complete && err == nil; {
 		err = s.call(ctx, "list", dir, func() error {
+			if !ordered {
+				list, last = nil, ""
+			}
 			options := minio.ListObjectsOptions{Prefix: prefix, StartAfter: last, FetchOwner: new(bool)}
 			for o := range s.core.ListObjectsIter(ctx, s.name, options) {
-				if o.Err != nil && last != options.StartAfter {
+				if o.Err != nil && ordered && last != options.StartAfter {
 					return nil // The next call begins with the page that has failed.
 				} else if o.Err != nil {
 					return o.Err

@@ -35,6 +35,31 @@ func TestAListContinuesAfterAFailedPage(t *testing.T) {
 	}
 }
 
+func TestAListOfADirectoryBucketBeginsAgainAfterAFailedPage(t *testing.T) {
+	s := buckettest.Start(t)
+	s.Change(func(objects map[string][]byte) {
+		for i := range 50 {
+			objects[fmt.Sprint(i)] = nil
+		}
+	})
+	requests := 0
+	s.Fail(func(r *http.Request) buckettest.Fault {
+		r.URL.Path = "/" + buckettest.Name + "/"
+		requests++
+		switch {
+		case r.URL.Query().Has("start-after"):
+			return "400 InvalidRequest"
+		case requests == 2:
+			return buckettest.Busy
+		}
+		return buckettest.None
+	})
+	list, err := open(t, s.Config, "s3://backups--usw2-az1--x-s3").List(t.Context(), "")
+	if err != nil || len(list) != 50 {
+		t.Errorf("%d entries, %v", len(list), err)
+	}
+}
+
 func TestArchivedAndHiddenObjects(t *testing.T) {
 	s := buckettest.Start(t)
 	to := open(t, s.Config, place)
@@ -81,6 +106,7 @@ func TestWarnings(t *testing.T) {
 	const (
 		expire   = "<Expiration><Days>30</Days></Expiration>"
 		archive  = "<Transition><Days>30</Days><StorageClass>DEEP_ARCHIVE</StorageClass></Transition>"
+		cool     = "<Transition><Days>10</Days><StorageClass>STANDARD_IA</StorageClass></Transition>"
 		versions = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>" +
 			"<Expiration><ExpiredObjectDeleteMarker>true</ExpiredObjectDeleteMarker></Expiration>"
 	)
@@ -91,6 +117,10 @@ func TestWarnings(t *testing.T) {
 		{false, "", "", ""},
 		{false, "a/", expire, "expires or archives"},
 		{false, "a/b/log/", archive, "expires or archives"},
+		{false, "", archive + cool, "expires or archives"},
+		{false, "", cool + archive, "expires or archives"},
+		{false, "", cool, ""},
+		{false, "", "<AllVersionsExpiration><Days>30</Days></AllVersionsExpiration>", "expires or archives"},
 		{false, "a/bc", expire, ""},
 		{true, "", "", "never shrinks"},
 		{true, "other/", versions, "never shrinks"},

@@ -33,21 +33,18 @@ func Warnings(ctx context.Context, target backup.Target) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("--bucket-endpoint is in region %s, but --bucket-region is %s, so "+
 			"requests go to Amazon's endpoint for %[2]s: give both settings the same region", named, s.Region))
 	}
-	rules, err := s.core.GetBucketLifecycle(ctx, s.name)
-	if err != nil {
-		rules = lifecycle.NewConfiguration() // Most buckets have no rules, and some stores know none.
-	}
+	rules, err := s.lifecycleRules(ctx) // Most buckets have no rules, and some stores know none.
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
 		warnings = append(warnings, "these keys may not read the bucket's lifecycle rules "+
 			"(s3:GetLifecycleConfiguration): make sure that no rule expires or archives the backup's objects")
 	}
 	versionsExpire := false
-	for _, rule := range rules.Rules {
-		if !s.isSubjectTo(rule) {
+	for _, rule := range rules {
+		if !s.isSubjectTo(rule.Rule) {
 			continue
 		}
 		versionsExpire = versionsExpire || !rule.NoncurrentVersionExpiration.IsDaysNull()
-		if !rule.Expiration.IsDaysNull() || !rule.Expiration.IsDateNull() || isArchive(rule.Transition.StorageClass) {
+		if rule.harms() {
 			warnings = append(warnings, fmt.Sprintf("the lifecycle rule %q expires or archives old objects, which "+
 				"new restore points still need: remove the rule, and use --backup-keep", rule.ID))
 		}
