@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 )
 
@@ -22,6 +23,9 @@ type Step struct {
 // Probe makes each kind of call that backups need, with an object of its own as large as a piece. It returns the steps
 // that it could try.
 func Probe(ctx context.Context, to Target) (steps []Step) {
+	if folder, ok := to.(Folder); ok {
+		defer removeEmpty(folder.missingDirs(ctx)) // The node may run as another user, who could not write into them.
+	}
 	name, data := probePrefix+rand.Text(), make([]byte, pieceSize)
 	rand.Read(data) // It never fails.
 	step := func(name string, err error) bool {
@@ -56,4 +60,23 @@ func Probe(ctx context.Context, to Target) (steps []Step) {
 	}
 	step("delete", err)
 	return steps
+}
+
+// missingDirs returns the folders that a Put would create, the innermost first.
+func (f Folder) missingDirs(ctx context.Context) []string {
+	missing, _ := abandonable(ctx, func() (missing []string, _ error) { // After an error, nothing is created.
+		for dir := filepath.Clean(string(f)); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
+				missing = append(missing, dir)
+			}
+		}
+		return missing, nil
+	})
+	return missing
+}
+
+func removeEmpty(dirs []string) {
+	for _, dir := range dirs {
+		_ = os.Remove(dir) // It fails if a leader has begun to write there.
+	}
 }

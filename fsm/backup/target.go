@@ -97,7 +97,7 @@ func (f Folder) Write(name string, fill func(io.Writer) error) error {
 		to += unfinished
 	}
 	// The file is cut last: a deposed leader may be writing the same bytes into it.
-	file, err := os.OpenFile(to, os.O_CREATE|os.O_WRONLY, 0o644)
+	file, err := createFile(to)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (f Folder) makeDir(dir string) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := createDir(dir); err != nil {
 		return err
 	}
 	return mappedfile.OS{}.SyncDir(parent)

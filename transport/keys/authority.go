@@ -15,6 +15,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"raftmq/commitlog/platform"
 )
 
 // authorityKeyFile is beside the nodes' folders and in none of them: with it one can make certificates for new nodes.
@@ -152,13 +154,16 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// replaceFile writes a file beside the old one, so that a reader finds either of them whole.
+// replaceFile writes a file beside the old one, so that a reader finds either of them whole. The owner stays.
 func replaceFile(path string, data []byte, mode os.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(f.Name()) // no such file once it is renamed
+	if old, err := os.Lstat(path); err == nil {
+		platform.InheritOwner(f, old)
+	}
 	_, err = f.Write(data)
 	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err != nil {
 		return err
