@@ -40,11 +40,17 @@ func list(ctx context.Context, from Target) (*inventory, error) {
 		// A piece that was cut is uploaded again.
 		if p, ok := parsePiece(o.Name); ok && (o.Size >= p.Length || o.Size == 0 && p.isZeros()) {
 			has.add(p)
-		} else if strings.HasSuffix(o.Name, unfinished) {
+		} else if isUnfinished(o.Name) {
 			has.unfinished = append(has.unfinished, o)
 		}
 	}
 	return has, nil
+}
+
+// isUnfinished tells the temporary files of a Folder from those of a program that copies the backup.
+func isUnfinished(name string) bool {
+	final, ok := strings.CutSuffix(name, unfinished)
+	return ok && (pieceName.MatchString(final) || pointName.MatchString(strings.TrimPrefix(final, pointDir+"/")))
 }
 
 func (has *inventory) addPoints(points ...Point) {

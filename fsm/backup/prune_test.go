@@ -97,3 +97,18 @@ func TestAPieceOfUnknownPurposeStaysForTheTimeToKeep(t *testing.T) {
 		}
 	}
 }
+
+// The files of an earlier release's backup arrive before its manifest, while a command writes there.
+func TestAHalfCopiedReleasedFolderLosesNothing(t *testing.T) {
+	old, c, to := newCluster(), newCluster(), Folder(t.TempDir())
+	old.grow(0, 5000)
+	writeReleased(t, old, to)
+	manifest, err := to.Get(t.Context(), ManifestFile, 0, maxPoint)
+	must(t, err)
+	must(t, to.Delete(t.Context(), ManifestFile))
+	c.id, c.index = "c1-2-ab", 10
+	c.grow(day, 5000)
+	add(t, &Transfer{From: c, To: to, Manual: true}, day)
+	must(t, to.Put(t.Context(), ManifestFile, manifest))
+	restores(t, to, Choice{Point: ManifestFile}, old)
+}

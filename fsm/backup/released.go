@@ -2,8 +2,10 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -75,9 +77,7 @@ func (t *Transfer) mirror(ctx context.Context, folder Folder) error {
 	for _, dir := range []string{"", LogDir} {
 		list, err := folder.List(ctx, dir)
 		for _, o := range list {
-			offset, bad := strconv.ParseInt(strings.TrimPrefix(o.Name, LogDir+"/"), 10, 64)
-			isPiece := dir == LogDir && bad == nil && len(t.has.pieces[offset]) > 0
-			if err == nil && (isPiece || strings.HasPrefix(o.Name, snapshotPrefix) && o.Name != m.Snapshot.Name) {
+			if err == nil && (t.isCopyOfTables(o, old) || t.isCopyOfPiece(ctx, folder, o)) {
 				err = folder.Delete(ctx, o.Name)
 			}
 		}
@@ -86,4 +86,35 @@ func (t *Transfer) mirror(ctx context.Context, folder Folder) error {
 		}
 	}
 	return nil
+}
+
+// isCopyOfTables reports whether a file has the tables of the former manifest, or of another restore point that is not
+// the present one. Other tables may belong to a manifest that is still being copied here (Facts-Only).
+func (t *Transfer) isCopyOfTables(o Object, former *Manifest) bool {
+	var index uint64
+	if _, err := fmt.Sscanf(o.Name, snapshotPrefix+"%d", &index); err != nil || o.Name == t.m.Snapshot.Name {
+		return false
+	}
+	return former != nil && o.Name == former.Snapshot.Name ||
+		slices.ContainsFunc(t.has.points, func(p Point) bool { return p.RaftIndex == index })
+}
+
+// isCopyOfPiece reports whether a file is a segment with the same bytes as a piece.
+func (t *Transfer) isCopyOfPiece(ctx context.Context, folder Folder, o Object) bool {
+	digits, isSegment := strings.CutPrefix(o.Name, LogDir+"/")
+	offset, err := strconv.ParseInt(digits, 10, 64)
+	if !isSegment || err != nil {
+		return false
+	}
+	return slices.ContainsFunc(t.has.pieces[offset], func(p piece) bool {
+		pieceFile, err := os.Stat(folder.Where(p.Name))
+		if err != nil || pieceFile.Size() != o.Size {
+			return false
+		}
+		if segmentFile, err := os.Stat(folder.Where(o.Name)); err == nil && os.SameFile(segmentFile, pieceFile) {
+			return true
+		}
+		sum, err := ReadSum(ctx, folder, o.Name, p.Length)
+		return err == nil && sum == p.sum()
+	})
 }

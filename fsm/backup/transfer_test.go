@@ -274,10 +274,12 @@ func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
 	c, to := newCluster(), Folder(t.TempDir())
 	c.grow(0, 100)
 	m, _ := add(t, &Transfer{From: c, To: to}, day)
+	const foreign = pieceDir + "/of-another-program"
 	ages := map[string]time.Duration{
-		pointDir + "/old": 25 * time.Hour,
-		pieceDir + "/old": 25 * time.Hour,
-		pointDir + "/new": 23 * time.Hour,
+		m.Snapshot.Name:                     25 * time.Hour,
+		m.Segments[0].Name:                  25 * time.Hour,
+		newPiece(c.id, 0, 1, Sum(nil)).Name: 23 * time.Hour,
+		foreign:                             25 * time.Hour,
 	}
 	for name, age := range ages {
 		must(t, os.WriteFile(to.Where(name+unfinished), []byte("left by a crash"), 0o600))
@@ -287,7 +289,7 @@ func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
 	c.grow(time.Second, 100)
 	add(t, &Transfer{From: c, To: to}, day)
 	for name, age := range ages {
-		if _, err := os.Stat(to.Where(name + unfinished)); (err == nil) != (age < day) {
+		if _, err := os.Stat(to.Where(name + unfinished)); (err == nil) != (age < day || name == foreign) {
 			t.Errorf("%s is %v old, and looking for it gives the error %v", name, age, err)
 		}
 	}
