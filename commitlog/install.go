@@ -1,12 +1,12 @@
 package commitlog
 
 import (
-	"bytes"
 	"fmt"
 	"hash/crc32"
 	"math"
 
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 )
 
 // rawState is a range of bytes that WriteRaw has written and no journal record names yet.
@@ -121,7 +121,7 @@ func (l *Log) WriteRaw(p []byte) error {
 func (l *Log) appendRaw(p []byte) error {
 	inSegment := l.raw.open && l.log.Remaining() < l.cfg.SegmentSize
 	l.raw.open = true
-	if inSegment && len(p) >= mappedfile.PageSize && bytes.Count(p, []byte{0}) == len(p) {
+	if inSegment && len(p) >= mappedfile.PageSize && record.OnlyZeros(p) {
 		return l.log.Skip(int64(len(p)))
 	}
 	dst, err := l.log.Append(len(p))

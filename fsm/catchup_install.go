@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/pace"
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 )
 
@@ -156,6 +157,6 @@ func (w pacedWriter) Write(p []byte) (int, error) {
 		return 0, ErrCatchUpClosed
 	}
 	n, err := w.Writer.Write(p)
-	w.pacing.rest(n)
+	w.pacing.rest(record.CopyCost(p[:n]))
 	return n, err
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/pace"
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 
 	"golang.org/x/time/rate"
@@ -33,6 +34,7 @@ type transfer struct {
 	limit    *rate.Limiter // of bytes; its burst is one piece
 	logged   time.Time     // when progress was last logged
 	loggedTo int64
+	zeros    int64 // of the fetched bytes; they take no space
 }
 
 func (t *transfer) ended() bool {
@@ -252,12 +254,13 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 	c, end := t.owner, t.head.Position.LogEnd
 	st := c.cfg.Staging
 	var copying pace.Copy
+	cost := t.piece // of the former piece, which the next piece probably has too
 	for {
 		_, at, _ := st.Range()
 		if at >= end {
 			return nil
 		}
-		if err := t.limit.WaitN(ctx, int(min(end-at, t.piece))); err != nil {
+		if err := t.limit.WaitN(ctx, int(min(end-at, cost))); err != nil {
 			return err
 		}
 		b, logEnd, err := src.Range(ctx, at, min(end-at, t.piece))
@@ -274,10 +277,14 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 		if err := st.Append(b); err != nil {
 			return err
 		}
+		cost = int64(record.CopyCost(b))
+		if record.OnlyZeros(b) {
+			t.zeros += int64(len(b))
+		}
 		t.tell(at+int64(len(b)), int64(len(b)))
 		if c.cfg.Rate == 0 {
 			copying.Note(len(b), logEnd)
-			copying.Job().Rest(ctx.Done(), len(b))
+			copying.Job().Rest(ctx.Done(), int(cost))
 		}
 	}
 }
@@ -329,7 +336,7 @@ func (t *transfer) finish(ctx context.Context, src LogSource) error {
 	t.update(func(p *CatchUpStatus) { p.State, fetched = "fetched", p.Fetched })
 	took := time.Since(t.began)
 	c.cfg.Logger.Info("catching up: fetched all log bytes, they match the leader's", "leader", t.leader, "log-to", end,
-		"fetched", fetched, "took", took.Round(time.Millisecond),
+		"fetched", fetched, "of-which-zeros", t.zeros, "took", took.Round(time.Millisecond),
 		"bytes-per-second", int64(float64(fetched)/max(took.Seconds(), 1e-3)), "replace", replaces)
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 )
 
 // Errors of LogBytes and LogSum.
@@ -85,6 +86,17 @@ func (s *Store) LogBytes(off int64, max int) (b LogBytes, err error) {
 	// The views are held: the bytes that are verified now are those that will be sent, unless the
 	// disk damages them meanwhile.
 	return b, s.log.CheckServed(off, to)
+}
+
+// HasZeros reports whether the bytes of some segment end with a page of zeros. It is false if they cannot be read.
+func (b *LogBytes) HasZeros() (found bool) {
+	_ = mappedfile.Guard(func() error {
+		for _, p := range b.Bufs {
+			found = found || len(p) >= mappedfile.PageSize && record.OnlyZeros(p[len(p)-mappedfile.PageSize:])
+		}
+		return nil
+	})
+	return found
 }
 
 // LogSum is commitlog.Log.Sum: a CRC-32C over log bytes [from, to) as they were applied, mostly without reading them.

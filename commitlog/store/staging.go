@@ -14,6 +14,7 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/mappedfile"
+	"raftmq/commitlog/record"
 )
 
 // removalEase is how many times as fast as a copy the removal of staged bytes may be.
@@ -218,33 +219,36 @@ func (s *Staging) Append(p []byte) error {
 	if len(p) == 0 || len(p) > MaxStaged || !s.opened {
 		return fmt.Errorf("%w: %d bytes at once", ErrInstall, len(p))
 	}
-	if s.handle == nil ||
-		s.at+frameHeaderSize+int64(len(p)) > max(s.piece, pieceHeaderSize+frameHeaderSize+int64(len(p))) {
-		if err := s.nextPiece(int64(len(p))); err != nil {
+	length, stored := uint32(len(p)), p
+	if len(p) >= mappedfile.PageSize && record.OnlyZeros(p) {
+		length, stored = length|flagZeros, nil
+	}
+	size := frameHeaderSize + int64(len(stored))
+	if s.handle == nil || s.at+size > max(s.piece, pieceHeaderSize+size) {
+		if err := s.nextPiece(int64(len(stored))); err != nil {
 			return fmt.Errorf("store: staging: %w", err)
 		}
 	}
-	if err := s.handle.Allocate(s.at, frameHeaderSize+int64(len(p))); err != nil &&
-		!errors.Is(err, mappedfile.ErrUnsupported) {
+	if err := s.handle.Allocate(s.at, size); err != nil && !errors.Is(err, mappedfile.ErrUnsupported) {
 		return fmt.Errorf("store: staging: %w", err)
 	}
 	be := binary.BigEndian
 	sum := crc32.Checksum(p, castagnoli)
 	var header [frameHeaderSize]byte
-	be.PutUint32(header[:], uint32(len(p)))
+	be.PutUint32(header[:], length)
 	be.PutUint32(header[4:], sum)
 	be.PutUint32(header[8:], frameSum(header[:], s.to))
-	if err := s.handle.WriteAt(p, s.at+frameHeaderSize); err != nil {
+	if err := s.handle.WriteAt(stored, s.at+frameHeaderSize); err != nil {
 		return fmt.Errorf("store: staging: %w", err)
 	}
 	if err := s.handle.WriteAt(header[:], s.at); err != nil {
 		return fmt.Errorf("store: staging: %w", err)
 	}
-	mappedfile.StartWriteback(s.handle, s.at, frameHeaderSize+int64(len(p)))
-	s.at += frameHeaderSize + int64(len(p))
+	mappedfile.StartWriteback(s.handle, s.at, size)
+	s.at += size
 	s.to += int64(len(p))
 	s.sum = commitlog.CombineSums(s.sum, sum, int64(len(p)))
-	s.dirty += int64(len(p))
+	s.dirty += size
 	return nil
 }
 
@@ -408,17 +412,17 @@ func (s *Staging) copyPiece(first, end, from, to int64, w io.Writer) (err error)
 	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
 	at := int64(pieceHeaderSize)
 	for off := first; off < min(end, to); {
-		bytes, _, ok := frameAt(b[min(at, size):], off)
+		f, ok := frameAt(b[min(at, size):], off)
 		if !ok {
 			return fmt.Errorf("%w: %s at %d, log bytes from %d on", ErrStaging, path, at, off)
 		}
-		n := int64(len(bytes))
+		n := int64(len(f.bytes))
 		if low, high := max(from-off, 0), min(to-off, n); low < high {
-			if _, err := w.Write(bytes[low:high]); err != nil {
+			if _, err := w.Write(f.bytes[low:high]); err != nil {
 				return err
 			}
 		}
-		off, at = off+n, at+frameHeaderSize+n
+		off, at = off+n, at+f.size
 		mappedfile.Uncache(h, 0, at) // The log takes these pages next. They would otherwise all be freed at once.
 	}
 	return nil

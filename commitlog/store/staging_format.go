@@ -21,10 +21,12 @@ import (
 //	24  4  zero
 //	28  4  CRC-32C of the 28 bytes before
 //	then frames, one behind the other:
-//	  0   4  length of the bytes, 0: no frame
+//	  0   4  length of the bytes, 0: no frame; with the highest bit set, they are zeros and are left out
 //	  4   4  CRC-32C of the bytes
 //	  8   4  CRC-32C of the offset of the first byte (8 bytes) and the 8 bytes before
 //	  12     the bytes
+//
+// Earlier releases take a frame of zeros for a torn end, and fetch the rest again.
 //
 // The file "sealed" says for which snapshot the bytes are complete:
 //
@@ -40,6 +42,7 @@ const (
 	sealMagic       = "RMQD"
 	stagingVersion  = 1
 	flagReplaces    = 1
+	flagZeros       = 1 << 31
 	pieceHeaderSize = 32
 	frameHeaderSize = 12
 	sealSize        = 36
@@ -50,6 +53,9 @@ const (
 	// MaxStaged is the most that one Append may bring.
 	MaxStaged = 8 << 20
 )
+
+// stagedZeros are the bytes of all frames of zeros. Nobody writes them, so they take no memory.
+var stagedZeros [MaxStaged]byte
 
 func pieceName(first int64) string { return fmt.Sprintf("%020d", first) + pieceSuffix }
 
@@ -124,28 +130,38 @@ func scanPiece(b []byte) (r scanned, err error) {
 	}
 	r.end = pieceHeaderSize
 	for {
-		bytes, sum, ok := frameAt(b[r.end:], r.first+r.bytes)
+		f, ok := frameAt(b[r.end:], r.first+r.bytes)
 		if !ok {
 			return r, nil
 		}
-		r.sum = commitlog.CombineSums(r.sum, sum, int64(len(bytes)))
-		r.bytes += int64(len(bytes))
-		r.end += frameHeaderSize + int64(len(bytes))
+		r.sum = commitlog.CombineSums(r.sum, f.sum, int64(len(f.bytes)))
+		r.bytes += int64(len(f.bytes))
+		r.end += f.size
 	}
 }
 
+type frame struct {
+	bytes []byte // of the log
+	sum   uint32
+	size  int64 // in the piece
+}
+
 // frameAt is the frame that b begins with, of the bytes at offset off; false when it is none, or damaged.
-func frameAt(b []byte, off int64) (bytes []byte, sum uint32, ok bool) {
-	if len(b) < frameHeaderSize {
-		return nil, 0, false
-	}
+func frameAt(b []byte, off int64) (f frame, ok bool) {
 	be := binary.BigEndian
-	n := int64(be.Uint32(b))
-	if n == 0 || n > int64(len(b))-frameHeaderSize || frameSum(b, off) != be.Uint32(b[8:]) {
-		return nil, 0, false
+	if len(b) < frameHeaderSize || frameSum(b, off) != be.Uint32(b[8:]) {
+		return f, false
 	}
-	bytes, sum = b[frameHeaderSize:frameHeaderSize+n], be.Uint32(b[4:])
-	return bytes, sum, crc32.Checksum(bytes, castagnoli) == sum
+	n := int64(be.Uint32(b) &^ flagZeros)
+	source, size := b[frameHeaderSize:], frameHeaderSize+n
+	if be.Uint32(b)&flagZeros != 0 {
+		source, size = stagedZeros[:], frameHeaderSize
+	}
+	if n == 0 || n > int64(len(source)) {
+		return f, false
+	}
+	f = frame{bytes: source[:n], sum: be.Uint32(b[4:]), size: size}
+	return f, crc32.Checksum(f.bytes, castagnoli) == f.sum
 }
 
 func frameSum(header []byte, off int64) uint32 {

@@ -331,7 +331,7 @@ func FuzzStaging(f *testing.F) {
 	fs := faultfile.New()
 	s := openStaging(f, fs, 200)
 	if err := errors.Join(s.Begin(5, true), s.Append([]byte("some bytes")), s.Append([]byte("more")),
-		s.Seal(3, 19)); err != nil {
+		s.Append(make([]byte, mappedfile.PageSize)), s.Seal(3, 19)); err != nil {
 		f.Fatal(err)
 	}
 	for _, name := range []string{pieceName(5), sealName} {
@@ -342,7 +342,7 @@ func FuzzStaging(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r, err := scanPiece(b); err == nil && (r.end > int64(len(b)) || r.bytes > r.end || r.first < r.from) {
+		if r, err := scanPiece(b); err == nil && (r.end > int64(len(b)) || r.first < r.from) {
 			t.Fatalf("%+v of %d bytes", r, len(b))
 		}
 		if seal, err := decodeSeal(b); err == nil && !bytes.Equal(appendSeal(nil, seal), b) {

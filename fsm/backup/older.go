@@ -9,6 +9,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"raftmq/commitlog/record"
 )
 
 // mostDamaged bounds the names of damaged objects in a ledger.
@@ -119,7 +121,7 @@ func (v *olderVerifier) read(ctx context.Context, t *Transfer, name string) (int
 		v.partial = done
 	case done.Length != p.Length || done.sum() != p.sum():
 		err = errBackup
-	case onlyZeros(data):
+	case record.OnlyZeros(data):
 		size = 0 // The object is empty.
 	}
 	return size, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/commitlog"
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 
 	"golang.org/x/sync/errgroup"
@@ -319,7 +320,7 @@ func (t *Transfer) block(ctx context.Context, u *uploads, from, blockEnd int64) 
 	}
 	t.m.Segments, u.begun = append(t.m.Segments, up.File), append(u.begun, up)
 	object := data
-	if t.m.Saved.Level >= command.LevelSegmentClose && onlyZeros(data) {
+	if t.m.Saved.Level >= command.LevelSegmentClose && record.OnlyZeros(data) {
 		object = nil
 	}
 	u.group.Go(func() error {
@@ -386,10 +387,11 @@ func (t *Transfer) fetch(ctx context.Context, data []byte, from int64) (sum uint
 			return 0, err
 		}
 		sum = crc32.Update(sum, castagnoli, data[done:done+n]) // while the processor's cache has them
+		cost := record.CopyCost(data[done : done+n])
 		done, t.Fetched = done+n, t.Fetched+int64(n)
 		t.progress(from + int64(done))
-		rest(ctx, n)
-		if err := t.pace.WaitN(ctx, n); err != nil {
+		rest(ctx, cost)
+		if err := t.pace.WaitN(ctx, cost); err != nil {
 			return 0, err
 		}
 	}

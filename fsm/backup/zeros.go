@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"hash/crc32"
 )
@@ -9,8 +8,6 @@ import (
 // A quiet cluster closes its segments early, and their rest is zeros: by default nearly 1 GiB each day. A piece of
 // only zeros is therefore stored as an empty object, at the feature level that closes segments. Its name has the range
 // and the checksum of the zeros, which tells it from a piece that was cut.
-
-func onlyZeros(data []byte) bool { return len(bytes.TrimLeft(data, "\x00")) == 0 }
 
 // isZeros reports whether the piece has the checksum of zeros.
 func (p piece) isZeros() bool {

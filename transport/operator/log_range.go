@@ -40,7 +40,8 @@ func (l *LogRanges) Register(s *transport.Server) {
 			return
 		}
 		l.Served.Add(int64(b.Len))
-		if !l.Compress || !req.Compressed {
+		encode := l.encoderFor(&req, b)
+		if encode == nil {
 			r.ReplyViews(l.answer(&req, sum, false), b.Bufs, b.Release)
 			return
 		}
@@ -51,7 +52,7 @@ func (l *LogRanges) Register(s *transport.Server) {
 			return
 		}
 		resp := l.answer(&req, sum, true)
-		resp.Body = s2.EncodeSnappy(nil, plain)
+		resp.Body = encode(nil, plain)
 		r.Reply(resp)
 	})
 	s.Handle(remoting.RequestLogSum, func(r transport.Responder, cmd *remoting.Command) {
@@ -68,6 +69,20 @@ func (l *LogRanges) Register(s *transport.Server) {
 		}
 		r.Reply(l.answer(&req, sum, false))
 	})
+}
+
+// encoderFor returns how log bytes are compressed, or nil. The zeros of a segment that was closed early are compressed
+// whatever the setting is: S2 needs a few bytes for them, where Snappy needs a twentieth. All releases read both.
+func (l *LogRanges) encoderFor(req *remoting.LogRange, b store.LogBytes) func(dst, src []byte) []byte {
+	switch {
+	case !req.Compressed:
+		return nil
+	case b.HasZeros():
+		return s2.Encode
+	case l.Compress:
+		return s2.EncodeSnappy
+	}
+	return nil
 }
 
 // pin keeps what a peer is fetching.

@@ -134,3 +134,24 @@ func TestLogRange(t *testing.T) {
 		t.Errorf("beside the damage: %v", err)
 	}
 }
+
+func TestTheZerosOfAClosedSegmentAreNotSent(t *testing.T) {
+	s := storetest.Filled(t, t.TempDir(), 1, 100)
+	if err := errors.Join(s.BeginEntry(2, 1), s.CloseSegment(0), s.EndEntry()); err != nil {
+		t.Fatal(err)
+	}
+	s.Publish()
+	c, request := serveLog(t, s), remoting.LogRange{Length: 1 << 20, Compressed: true}
+	if b, _, err := c.LogRange(t.Context(), request); err != nil || len(b) != 1<<20 {
+		t.Fatalf("%d bytes, %v", len(b), err)
+	}
+	cmd := remoting.Command{Code: remoting.RequestLogRange}
+	request.SetExt(&cmd)
+	response, err := c.Invoke(t.Context(), &cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(response.Body) > 1000 {
+		t.Errorf("%d bytes are sent for one small message", len(response.Body))
+	}
+}

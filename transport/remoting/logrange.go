@@ -83,7 +83,7 @@ type LogRangeAnswer struct {
 	CRC       uint32 // CRC-32C of the body, or of what was asked for
 	MinOffset int64  // first offset that this node can serve
 	MaxOffset int64  // end of its log
-	// Compressed: the body is one Snappy block. CRC is that of the bytes in it.
+	// Compressed: the body is one block of Snappy or of its extension S2. CRC is that of the bytes in it.
 	Compressed bool
 }
 

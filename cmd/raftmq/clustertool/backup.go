@@ -14,6 +14,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/pace"
 	"raftmq/commitlog/quantity"
+	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket"
 	"raftmq/fsm/command"
@@ -186,6 +187,7 @@ type source struct {
 	// clockAhead is how far this machine's clock is ahead of the node's. Restore points expire only by both clocks.
 	clockAhead time.Duration
 	copying    pace.Copy
+	inZeros    bool // The last bytes were zeros, so the next bytes are worth the cost of compressing them.
 }
 
 // clockTolerance is the difference that counts as none. It includes the time that the tables take to arrive.
@@ -347,7 +349,9 @@ func (s *source) Read(ctx context.Context, p []byte, offset int64) (n int, err e
 	err = s.ask(ctx, func(c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
-		part, response, err := c.LogRange(ctx, remoting.LogRange{Offset: offset, Length: int64(len(p)), Peer: s.peer})
+		request := remoting.LogRange{Offset: offset, Length: int64(len(p)), Peer: s.peer, Compressed: s.inZeros}
+		part, response, err := c.LogRange(ctx, request)
+		s.inZeros = record.OnlyZeros(part[len(part)/2:])
 		s.copying.Note(len(part), response.MaxOffset)
 		if n = copy(p, part); err == nil && n == 0 {
 			err = fmt.Errorf("%w: nothing at %d", client.ErrLogOutside, offset)

@@ -1,0 +1,48 @@
+package store
+
+import (
+	"bytes"
+	"encoding/hex"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"raftmq/commitlog/mappedfile"
+)
+
+func TestStagedZerosTakeNoSpace(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, zeros := t.TempDir(), make([]byte, 1<<20)
+	s, err := OpenStaging(mappedfile.OS{}, dir)
+	check(err)
+	s.SetPieceSize(4096)
+	check(s.Begin(0, false))
+	parts := [][]byte{zeros, []byte("a message"), zeros, zeros}
+	for _, p := range parts {
+		check(s.Append(p))
+	}
+	check(s.Close())
+
+	check(s.Resume())
+	defer s.Close()
+	var got bytes.Buffer
+	want := bytes.Join(parts, nil)
+	check(s.CopyTo(5, int64(len(want)), &got))
+	if !bytes.Equal(got.Bytes(), want[5:]) || s.Sum() != crc32.Checksum(want, castagnoli) {
+		t.Errorf("%d other bytes are staged", got.Len())
+	}
+	file, err := os.ReadFile(filepath.Join(dir, pieceName(0)))
+	check(err)
+	if len(s.pieces) != 1 || len(file) != 4096 {
+		t.Errorf("%d files, of which the first has %d bytes", len(s.pieces), len(file))
+	}
+	if frame := hex.EncodeToString(file[pieceHeaderSize:][:frameHeaderSize]); frame != "8010000014298c12dd00ce4c" {
+		t.Errorf("the frame of 1 MiB of zeros is %s", frame)
+	}
+}
