@@ -90,7 +90,7 @@ type Transfer struct {
 	ledger      ledger
 	ledgerTime  time.Time // of the moment at which the ledger was updated; zero until it is inherited
 	keepChecked Point     // the oldest restore point at the last correctKeep
-	expired     spans     // what only the restore points needed that Prune has deleted, until the pieces are deleted too
+	expired     spans     // the bytes of the restore points that Prune has expired, until their pieces are deleted
 }
 
 // Run writes a new point, after all pieces that it needs (Point-Is-Whole), and returns its manifest.
