@@ -7,7 +7,7 @@ import (
 	"raftmq/fsm/command"
 )
 
-// RoutedShares divides a topic's shares into those that clients are told of, and those that have left the route because
+// RoutedShares divides a topic's shares into those whose addresses clients get, and those that are withdrawn because
 // their broker groups are down. It is the one place that decides Whole-List.
 func (t *Tables) RoutedShares(topic string, down func(brokerGroup string) bool) (routed, left []command.Share) {
 	shares := t.AppendShares(make([]command.Share, 0, 2), topic)

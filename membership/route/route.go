@@ -43,9 +43,9 @@ type Queue struct {
 // Route is a topic's route.
 type Route struct {
 	Brokers []Broker
-	Queues  []Queue
-	// Left has the queues of the shares that have left the route, because their broker groups are down.
-	Left []Queue
+	// Queues has all shares. A share that is withdrawn because its broker group is down has no entry in Brokers, and is
+	// not writable. It stays readable, because a broadcasting consumer forgets its offset in a queue that vanishes.
+	Queues []Queue
 	// Standby are further names for writing only: a producer retries on one when a leader is gone.
 	Standby        []Standby
 	OrderTopicConf string
@@ -140,11 +140,11 @@ func New(cfg Config) *Router {
 // last leader then begins when it was lost, and not at the next request.
 func (r *Router) LeaderChanged() { r.leader() }
 
-// Topic returns a topic's route for applications. It may lack the shares of broker groups that are down (Whole-List).
+// Topic returns a topic's route for applications. It may lack the addresses of dead broker groups (Whole-List).
 // It returns ErrNoTopic only when this node knows for certain that its own broker group has no share.
 func (r *Router) Topic(name string) (Route, error) { return r.topic(name, r.cfg.Down) }
 
-// WholeTopic is Topic for RaftMQ's own tools. It always names all shares (All-Or-Aloud).
+// WholeTopic is Topic for RaftMQ's own tools. It withdraws no share (All-Or-Aloud).
 func (r *Router) WholeTopic(name string) (Route, error) { return r.topic(name, nil) }
 
 func (r *Router) topic(name string, down func(brokerGroup string) bool) (Route, error) {
@@ -174,8 +174,9 @@ func (r *Router) topic(name string, down func(brokerGroup string) bool) (Route, 
 		}
 	}
 	for _, s := range left {
-		out.Left = append(out.Left, Queue{s.BrokerGroup, s.Read, s.Write, s.Perm, s.SysFlag})
+		out.Queues = append(out.Queues, Queue{s.BrokerGroup, s.Read, s.Write, s.Perm &^ metadata.PermWrite, s.SysFlag})
 	}
+	slices.SortFunc(out.Queues, func(a, b Queue) int { return strings.Compare(a.BrokerName, b.BrokerName) })
 	if v, ok := tables.OrderedQueues(name); ok {
 		out.OrderTopicConf = withoutClosed(cleanOrderConf(v), slices.Concat(shares, left))
 	}

@@ -30,16 +30,17 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	b.cfg.Clients.NoteRequest([]byte(q.ConsumerGroup), r.Conn.ID())
-	shares, left := b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
-	if q.MessageModel == remoting.Broadcasting { // It would forget its offsets in the queues that it loses.
-		shares = append(shares, left...)
+	mode, _ := b.cfg.Tables.Pop.Mode(inflight.Subscription{Topic: q.Topic, Group: q.ConsumerGroup})
+	// Consumers that pull get the readable queues of the route, which other members may divide by themselves.
+	shares := b.cfg.Tables.AppendShares(nil, q.Topic)
+	if mode.Pop && q.MessageModel != remoting.Broadcasting {
+		shares, _ = b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
 	}
 	shares = b.cfg.Guest.WithHostShares(q.Topic, shares)
 	if len(shares) == 0 || !b.svc.CaughtUp() {
 		answer.JSON(r, remoting.Assignments{})
 		return
 	}
-	mode, _ := b.cfg.Tables.Pop.Mode(inflight.Subscription{Topic: q.Topic, Group: q.ConsumerGroup})
 	reply := func(members []string) {
 		slices.Sort(members)
 		answer.JSON(r, assignments(&q, mode, shares, slices.Compact(members)))

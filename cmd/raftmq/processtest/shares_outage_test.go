@@ -38,8 +38,8 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 	c.does("topic create meanwhile"+atB, "on b\n")
 	c.does("consume --topic wide --group printer --max 1"+atB, "in b\n", "broker group a does not answer")
 	c.reads("1\n2\n3\n4\n", "produce --topic wide"+atB)
-	c.routeIs("wide", "b=6")
-	c.routeIs("released", "b=6")
+	c.routeIs("wide", "a=4 b=6")
+	c.routeIs("released", "a=4 b=6")
 	c.routeIs("%RETRY%new", "b=4")
 	c.routeIs("kept", "a=6 b=6")
 	c.routeIs("fifo", "a=6 b=6")
@@ -49,9 +49,9 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 
 	c.refuses("topic set wide --on b"+atB, "broker group a is down", "--yes")
 	c.does("topic set sorted --on b --yes"+atB, "The share in a is closed, and its messages wait")
-	c.routeIs("sorted", "b=6 b:1")
+	c.routeIs("sorted", "a=4 b=6 b:1")
 	c.does("topic set lonely --on b --yes"+atB, "3 queues, rw, on b")
-	c.routeIs("lonely", "b=6")
+	c.routeIs("lonely", "a=4 b=6")
 	c.send("b", "lonely", "", codeOK)
 
 	a.start(t)
@@ -64,16 +64,14 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 }
 
 func (c *sharesCluster) consumersDuringOutage(b *groupNode) {
-	defer c.beats("b", "listener", consumerOf("all", remoting.Broadcasting, "wide")).Close()
+	defer c.beats("b", "worker", consumerOf("workers", "CLUSTERING", "wide")).Close()
 	c.routeIs("wide", "a=4 b=6")
 	if route, _ := b.route("wide"); len(route.BrokerDatas) != 1 {
-		c.t.Errorf("a broadcasting consumer gets the brokers %+v", route.BrokerDatas)
+		c.t.Errorf("the route has the brokers %+v", route.BrokerDatas)
 	}
-	defer c.beats("b", "worker", consumerOf("workers", "CLUSTERING", "wide")).Close()
-	c.routeIs("wide", "b=6")
 	assigned := string(b.ask(remoting.RequestQueryAssignment, []byte(`{"topic":"wide","consumerGroup":"workers",`+
 		`"clientId":"worker","strategyName":"AVG","messageModel":"CLUSTERING"}`)).Body)
-	if strings.Contains(assigned, `"a"`) || !strings.Contains(assigned, `"b"`) {
+	if !strings.Contains(assigned, `"a"`) || !strings.Contains(assigned, `"b"`) {
 		c.t.Errorf("the assignment is %s", assigned)
 	}
 }

@@ -90,7 +90,6 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		RetryQueues:    r.messaging.RetryQueues,
 		WithoutBrokers: r.broker.RetryRouteWithoutBrokers,
 		WithReplicas:   r.broker.RouteWithReplicas,
-		Broadcasts:     r.broker.OnlyBroadcasts,
 		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
 		Sees:           func(cmd *remoting.Command, topic string) bool { return r.access.Sees(cmd, topic) },
 		Logger:         r.logger,
