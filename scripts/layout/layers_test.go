@@ -30,7 +30,7 @@ var (
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",
-		"transport/operator/...", "transport/consumergroups", "transport/guest"}
+		"transport/operator/...", "transport/consumergroups", "transport/guest", "transport/failover"}
 	frontEnds = packages{"transport/broker", "transport/grpc", "transport/mqadmin", "transport/namesrv"}
 )
 

@@ -1,6 +1,6 @@
 // Package broker is the front end for RocketMQ's remoting protocol. It decodes the requests of producers and consumers,
 // calls fsm/messaging, and encodes the results; transport/answer has the table from errors to codes and remarks. It
-// also has the standby port, and the measures that move stock clients to a new leader.
+// also has the standby port. Package failover moves stock consumers to a new leader.
 //
 // Invariants: a node that may lack data answers an error that clients retry, waits for a leader or closes the
 // connection, but never answers "not found" (Never-Guess). Every request is answered once. The sends of one connection
@@ -18,6 +18,7 @@ import (
 	"raftmq/fsm/raftnode"
 	"raftmq/transport"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/failover"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 
@@ -26,7 +27,8 @@ import (
 
 // Broker serves the broker's request codes of one group.
 type Broker struct {
-	Writes *leader.Writes // of the client port
+	Writes   *leader.Writes // of the client port
+	Failover *failover.Measures
 
 	cfg    Config
 	svc    *messaging.Service
@@ -42,9 +44,7 @@ type Broker struct {
 	standby        *leader.Writes // of the standby port
 	standbyClients sync.Map       // the client id of each connection to the standby port
 	asked          askedConsumers
-	leaderChange   leaderChange
 	reach          standbyReach
-	goHosts        goConsumers
 
 	gatewaySessions sync.Map                  // the newest *gatewayConn of each session, by its name
 	leadsSince      atomic.Pointer[time.Time] // nil if this node has never led
@@ -64,10 +64,10 @@ func New(cfg Config) *Broker {
 	b.Writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
 	b.sends.New = func() any { return b.newSend() }
 	b.pulls.New = func() any { return b.newPull() }
-	b.leaderChange.init(b)
+	b.Failover = failover.New(b.failoverConfig())
 	b.reach.init(b)
 	cfg.Clients.OnChange(func(name string) {
-		b.leaderChange.membersChanged.Add(name, svc.Now())
+		b.Failover.MembersChanged(name)
 		b.calls.GroupChanged(name)
 	})
 	if s := b.leader.State(); s.LeaderID != "" {
@@ -139,7 +139,7 @@ func (b *Broker) StateChanged(s raftnode.State) {
 	}
 	b.Writes.StateChanged()
 	b.standby.StateChanged()
-	b.leaderChange.stateChanged(s)
+	b.Failover.StateChanged(s)
 }
 
 // Close answers the writes that wait. Later ones are answered at once. Call it after Stop of the leader.Router, which

@@ -10,6 +10,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/transport/auth"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/failover"
 	"raftmq/transport/guest"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
@@ -66,4 +67,19 @@ type Config struct {
 	LeaderOf func(brokerGroup string) *leader.Router
 	// Guest is nil unless the node registers with RocketMQ's name servers.
 	Guest *guest.Guest
+}
+
+func (b *Broker) failoverConfig() failover.Config {
+	return failover.Config{
+		Messaging:       b.cfg.Messaging,
+		Tables:          b.cfg.Tables,
+		Clients:         b.cfg.Clients,
+		Leader:          b.cfg.Leader,
+		Calls:           b.cfg.Calls,
+		LeaderAddress:   b.cfg.LeaderAddress,
+		Ask:             b.cfg.Ask,
+		LeaderOf:        b.cfg.LeaderOf,
+		SlaveReadEnable: b.cfg.SlaveReadEnable,
+		StandbyClient:   b.standbyClient,
+	}
 }

@@ -30,13 +30,13 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 		b.leader.Refuse(r)
 		return
 	}
-	if ids, releases := b.membersToRelease(r.Conn, cmd, group); releases {
+	if ids, releases := b.Failover.MembersToRelease(r.Conn, cmd, group); releases {
 		list := remoting.ConsumerList{ConsumerIDList: ids}
 		r.Reply(&remoting.Command{Ext: []remoting.Field{}, Body: list.Encode()})
 		return
 	}
 	forwarded, wait := leader.Forwarded(cmd), b.untilGatewaysReturn()
-	if forwarded || wait == 0 || !slices.ContainsFunc(b.cfg.Clients.Members(group), isRelayed) {
+	if forwarded || wait == 0 || !slices.ContainsFunc(b.cfg.Clients.Members(group), b.isRelayed) {
 		b.listConsumers(r, group, forwarded)
 		return
 	}
@@ -47,19 +47,6 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 	if !started {
 		answer.Busy(r)
 	}
-}
-
-// membersToRelease returns a list without the consumer that asks, if that consumer is to release its queues now.
-func (b *Broker) membersToRelease(c *transport.Conn, cmd *remoting.Command, group string) (ids []string, ok bool) {
-	switch {
-	case c.Relayed() != nil || leader.Forwarded(cmd):
-		return nil, false
-	case b.getsLeaderAddress(c):
-		return []string{nobody}, missesClose(cmd.Language, cmd.Version) && b.leaderChange.releasesOnce(c, group)
-	case b.leaderChange.lettingGo(cmd.Language):
-		return b.without(b.cfg.Clients.Consumers(group), group, c), true
-	}
-	return nil, false
 }
 
 // listConsumers responds with all members of a consumer group. Only the leader knows the members behind gateways.

@@ -12,6 +12,7 @@ import (
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/failover"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -166,7 +167,6 @@ func (b *Broker) untilGatewaysReturn() time.Duration {
 }
 
 // isRelayed reports whether a client is connected through a gateway.
-func isRelayed(c clients.Client) bool {
-	conn, ok := c.Conn.(interface{ Relayed() *transport.Relayed })
-	return ok && conn.Relayed() != nil
+func (b *Broker) isRelayed(c clients.Client) bool {
+	return b.Failover.WayIn(c.Conn) == failover.Gateway
 }

@@ -11,6 +11,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/scripts/testkit"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/failover"
 	"raftmq/transport/remoting"
 )
 
@@ -57,7 +58,7 @@ func TestConsumersBehindAProxyReleaseTheirQueuesOnce(t *testing.T) {
 			{remoting.LanguageGo, remoting.Version4_5_2, 0, true},
 			{remoting.LanguageJava, remoting.Version4_9_4, 0, true},
 			{remoting.LanguageJava, remoting.Version5_1_3, 0, false},
-			{remoting.LanguageGo, remoting.Version4_5_2, stableTime, false},
+			{remoting.LanguageGo, remoting.Version4_5_2, failover.StableTime, false},
 		} {
 			time.Sleep(client.after)
 			c := n.dial()
@@ -66,7 +67,7 @@ func TestConsumersBehindAProxyReleaseTheirQueuesOnce(t *testing.T) {
 				ask := request(remoting.RequestGetConsumerListByGroup, nil, "consumerGroup", "g")
 				list := string(c.invokeAs(client.language, client.version, ask).Body)
 				released = append(released, !strings.Contains(list, "me@1"))
-				time.Sleep(releaseTime * 2 / 3)
+				time.Sleep(failover.ReleaseTime * 2 / 3)
 			}
 			notified := c.pushed(remoting.RequestNotifyConsumerIDsChanged) > 0
 			if !slices.Equal(released, []bool{client.releases, client.releases, false}) || notified != client.releases {
@@ -74,7 +75,7 @@ func TestConsumersBehindAProxyReleaseTheirQueuesOnce(t *testing.T) {
 			}
 		}
 		member := n.groups.Members("g")[0].Conn.(clientcall.Remoting).Conn
-		if n.broker.RetryRouteWithoutBrokers("g", nil, member, remoting.LanguageGo) {
+		if n.broker.Failover.RetryRouteWithoutBrokers("g", nil, member, remoting.LanguageGo) {
 			t.Error("the route of the retry topic names no broker")
 		}
 	})
@@ -85,8 +86,8 @@ func TestSilentFormerLeader(t *testing.T) {
 		n, formerIsSilent := behindProxy(t)
 		for _, silent := range []bool{true, false} {
 			formerIsSilent.Store(silent)
-			time.Sleep(2 * silence)
-			if n.broker.Silent(testOther) != silent {
+			time.Sleep(2 * time.Second)
+			if n.broker.Failover.Silent(testOther) != silent {
 				t.Errorf("Silent is not %v", silent)
 			}
 		}

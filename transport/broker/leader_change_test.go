@@ -8,6 +8,7 @@ import (
 
 	"raftmq/membership/clients"
 	"raftmq/transport"
+	"raftmq/transport/failover"
 	"raftmq/transport/remoting"
 )
 
@@ -36,12 +37,12 @@ func BenchmarkRetryRoute(b *testing.B) {
 		join("group7", numberedConn(10000+i), remoting.LanguageGo)
 	}
 	join("group7", conn, remoting.LanguageJava)
-	n.clock.Add(int64(stableTime + time.Second))
+	n.clock.Add(int64(failover.StableTime + time.Second))
 	for name, language := range map[string]uint8{"java": remoting.LanguageJava, "go": remoting.LanguageGo} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if !n.broker.RetryRouteWithoutBrokers("group7", nil, conn, language) {
+				if !n.broker.Failover.RetryRouteWithoutBrokers("group7", nil, conn, language) {
 					b.Fatal("with brokers")
 				}
 			}

@@ -14,6 +14,7 @@ import (
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
+	"raftmq/transport/failover"
 	"raftmq/transport/remoting"
 )
 
@@ -259,7 +260,7 @@ func (p *pull) head() *remoting.Command {
 // number. When it has caught up, it is sent back. Answers about the ends of a queue send it to the leader.
 func (p *pull) suggestedBroker() int64 {
 	b, status := p.b, p.Result.Status
-	if p.r.Conn.Relayed() != nil { // A gateway's routes name no replica.
+	if b.Failover.WayIn(p.r.Conn) == failover.Gateway { // A gateway's routes name no replica.
 		return 0
 	}
 	if p.Outcome == messaging.Released {

@@ -6,6 +6,7 @@ import (
 
 	"raftmq/membership/clients"
 	"raftmq/transport/answer"
+	"raftmq/transport/failover"
 	"raftmq/transport/remoting"
 )
 
@@ -42,7 +43,7 @@ func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {
 	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.Group)}
 	m, ok := b.cfg.Clients.Member(key.group, key.conn)
 	// A client that has connected to a proxy or a gateway again sends no heartbeat, because its route is the same.
-	if !ok && (b.getsLeaderAddress(p.r.Conn) || p.r.Conn.Relayed() != nil) {
+	if !ok && b.Failover.WayIn(p.r.Conn) != failover.Direct {
 		m, ok = b.clientOf(p.r, cmd, p.r.Conn.RemoteAddr().String()), true
 	}
 	if !ok || m.Version < remoting.VersionMinRunningInfo {

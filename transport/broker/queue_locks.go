@@ -7,6 +7,7 @@ import (
 	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
+	"raftmq/transport/failover"
 	"raftmq/transport/remoting"
 )
 
@@ -35,7 +36,7 @@ func (b *Broker) lockQueues(r transport.Responder, cmd *remoting.Command) {
 			queue := remoting.MessageQueue{BrokerName: q.Broker, QueueID: q.QueueID, Topic: q.Topic}
 			out.LockOKMQSet = append(out.LockOKMQSet, queue)
 		}
-		if r.Conn.Relayed() == nil || !b.recordsOwner(in.ConsumerGroup, in.ClientID, owned) {
+		if b.Failover.WayIn(r.Conn) != failover.Gateway || !b.recordsOwner(in.ConsumerGroup, in.ClientID, owned) {
 			answer.Body(r, out.Encode())
 			return
 		}

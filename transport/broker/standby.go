@@ -57,3 +57,10 @@ func (b *Broker) standbyClosed(c *transport.Conn) {
 	b.standbyClients.Delete(c.ID())
 	b.closed(c)
 }
+
+// standbyClient implements failover.Config.StandbyClient.
+func (b *Broker) standbyClient(conn uint64) (id string, ok bool) {
+	stored, _ := b.standbyClients.Load(conn)
+	id, ok = stored.(string)
+	return id, ok
+}

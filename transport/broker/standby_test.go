@@ -6,15 +6,18 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/client"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/failover"
 	"raftmq/transport/leader"
 	"raftmq/transport/remoting"
 )
@@ -26,13 +29,16 @@ type standbyNode struct {
 	addr string
 }
 
-func newStandby(t *testing.T, of *node) *standbyNode {
+func newStandby(t *testing.T, of *node, changes ...func(*testConfig)) *standbyNode {
 	t.Helper()
 	s := &standbyNode{}
 	s.link.Store(of.dial().Client)
 	s.node = newNode(t, func(o *nodeOptions) {
 		o.follower = true
 		o.config = func(c *testConfig) {
+			for _, change := range changes {
+				change(c)
+			}
 			c.ForwardStandby = func(cmd *remoting.Command, done func(*remoting.Command, error)) bool {
 				to := s.link.Load()
 				if to.Err() != nil {
@@ -232,11 +238,12 @@ func TestNewLeaderIsAnnounced(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			testkit.Bubble(t, func(t *testing.T) {
-				s := newStandby(t, newNode(t))
+				s := newStandby(t, newNode(t), func(c *testConfig) {
+					c.Ask = func(ctx context.Context, _ string, _ *remoting.Command) (*remoting.Command, error) {
+						return &remoting.Command{}, tt.answer(ctx)
+					}
+				})
 				must2(s.tables.PutNode(command.NodePut{ID: testOther, ClientAddr: "10.0.0.2:10911"}))
-				s.broker.cfg.Ask = func(ctx context.Context, _ string, _ *remoting.Command) (*remoting.Command, error) {
-					return &remoting.Command{}, tt.answer(ctx)
-				}
 				c, standby := s.dial(), s.dialStandby()
 				c.beat("me@1", "g", "T")
 				standby.beat("me@1", "g", "T")
@@ -287,14 +294,22 @@ func TestNewLeaderIsAnnounced(t *testing.T) {
 // does not wait for the rest of the time.
 func TestAnnouncementEndsWithBroker(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newNode(t)
+		n := newNode(t, func(o *nodeOptions) {
+			o.config = func(c *testConfig) {
+				c.Ask = func(ctx context.Context, _ string, _ *remoting.Command) (*remoting.Command, error) {
+					<-ctx.Done()
+					return nil, ctx.Err()
+				}
+			}
+		})
 		c := n.dial()
 		n.server.Handle(9999, func(r transport.Responder, _ *remoting.Command) { answer.Success(r) })
 		c.beat("me@1", "g", "T")
-		n.broker.leaderChange.notify(func() condition {
-			n.broker.leader.Stop()
-			return gone
-		})
+		must2(n.tables.PutNode(command.NodePut{ID: n.broker.leader.State().LeaderID, ClientAddr: "10.0.0.2:10911"}))
+		n.broker.Failover.StateChanged(raftnode.State{LeaderID: testOther})
+		synctest.Wait() // The node waits for the former leader's response.
+		n.broker.leader.Stop()
+		synctest.Wait()
 		want(t, c.call(9999, nil), 0) // what was sent before has arrived
 		if sent := c.pushed(remoting.RequestNotifyConsumerIDsChanged); sent > 2 {
 			t.Errorf("%d notifications, expected one of the join and one of the new leader", sent)
@@ -324,13 +339,13 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		connOf := serverSides(t, n)
 		member, tool := connOf(c), connOf(n.dial())
 		short := func(c *transport.Conn, language uint8) bool {
-			return n.broker.RetryRouteWithoutBrokers("g", nil, c, language)
+			return n.broker.Failover.RetryRouteWithoutBrokers("g", nil, c, language)
 		}
 		c.beat("me@1", "g", "T")
 		if short(member, remoting.LanguageGo) {
 			t.Error("without brokers just after a member came")
 		}
-		n.clock.Add(int64(stableTime + time.Second))
+		n.clock.Add(int64(failover.StableTime + time.Second))
 		if short(member, remoting.LanguageJava) {
 			t.Error("without brokers although the consumer knows them from no other topic")
 		}
@@ -338,11 +353,11 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		if !short(member, remoting.LanguageJava) || !short(tool, remoting.LanguageGo) {
 			t.Error("with brokers for a member of a stable group")
 		}
-		if short(tool, remoting.LanguageJava) || n.broker.RetryRouteWithoutBrokers("h", nil, member,
+		if short(tool, remoting.LanguageJava) || n.broker.Failover.RetryRouteWithoutBrokers("h", nil, member,
 			remoting.LanguageGo) {
 			t.Error("without brokers for a tool, or another group")
 		}
-		if with := n.broker.RouteWithReplicas; !with("T", tool, remoting.LanguageGo) ||
+		if with := n.broker.Failover.RouteWithReplicas; !with("T", tool, remoting.LanguageGo) ||
 			with("U", tool, remoting.LanguageGo) || with("T", member, remoting.LanguageJava) {
 			t.Error("replicas are listed for others than Go's consumers of the topic, or not for those")
 		}
@@ -350,7 +365,7 @@ func TestRetryRouteNamesBrokers(t *testing.T) {
 		if short(member, remoting.LanguageJava) {
 			t.Error("without brokers just after a change of leader")
 		}
-		n.clock.Add(int64(stableTime + time.Second))
+		n.clock.Add(int64(failover.StableTime + time.Second))
 		if !short(member, remoting.LanguageJava) {
 			t.Error("with brokers long after a change of leader")
 		}
@@ -365,14 +380,16 @@ func TestRetryRouteNamesBrokersWhileRetriesWait(t *testing.T) {
 	c.beat("me@1", "g", "T")
 	n.putTopic("T", 1)
 	n.putTopic("%RETRY%g", 2)
-	n.clock.Add(int64(stableTime + time.Second))
-	withoutBrokers := func() bool { return n.broker.RetryRouteWithoutBrokers("g", nil, member, remoting.LanguageGo) }
+	n.clock.Add(int64(failover.StableTime + time.Second))
+	withoutBrokers := func() bool {
+		return n.broker.Failover.RetryRouteWithoutBrokers("g", nil, member, remoting.LanguageGo)
+	}
 
 	n.fill(c, "%RETRY%g", 1, "")
 	if !withoutBrokers() {
 		t.Error("with brokers although the retry has just become due")
 	}
-	n.clock.Add(int64(rebalanceTime + time.Second))
+	n.clock.Add(int64(failover.RebalanceTime + time.Second))
 	if withoutBrokers() {
 		t.Error("without brokers although no member consumes the retry")
 	}
@@ -400,13 +417,13 @@ func TestRetryRouteOfSeveralShares(t *testing.T) {
 	member := connOf(c)
 	c.beat("me@1", "g", "T")
 	n.putTopic("T", 1)
-	n.clock.Add(int64(stableTime + time.Second))
+	n.clock.Add(int64(failover.StableTime + time.Second))
 	own := n.svc.BrokerName
 	n.addBrokerGroups("T")
 	for _, shares := range [][]string{{own}, {own, "z"}, {own, "y"}} {
-		first := n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
-		n.clock.Add(int64(rebalanceTime + time.Second))
-		later := n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
+		first := n.broker.Failover.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
+		n.clock.Add(int64(failover.RebalanceTime + time.Second))
+		later := n.broker.Failover.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
 		if knowsAll := !slices.Contains(shares, "y"); first || later != knowsAll {
 			t.Errorf("a retry topic in %v is without brokers at first: %v, and later: %v", shares, first, later)
 		}
@@ -414,11 +431,11 @@ func TestRetryRouteOfSeveralShares(t *testing.T) {
 
 	shares := []string{own, "z"}
 	withoutBrokers := func() bool {
-		return n.broker.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
+		return n.broker.Failover.RetryRouteWithoutBrokers("g", shares, member, remoting.LanguageJava)
 	}
 	withoutBrokers()
-	n.broker.OtherLeaderChanged()
-	n.clock.Add(int64(rebalanceTime + time.Second))
+	n.broker.Failover.OtherLeaderChanged()
+	n.clock.Add(int64(failover.RebalanceTime + time.Second))
 	if withoutBrokers() {
 		t.Error("without brokers at the first query after a leader change in another broker group")
 	}
@@ -436,10 +453,10 @@ func TestReplicaLost(t *testing.T) {
 			eventually(t, "the join is announced", func() bool {
 				return c.pushed(remoting.RequestNotifyConsumerIDsChanged) == 1
 			})
-			n.clock.Add(int64(stableTime + time.Second))
-			stable := n.broker.leaderChange.isStable("g")
-			n.broker.ReplicaLost()
-			if still := n.broker.leaderChange.isStable("g"); !stable || still == slaveRead {
+			n.clock.Add(int64(failover.StableTime + time.Second))
+			stable := n.broker.Failover.IsStable("g")
+			n.broker.Failover.ReplicaLost()
+			if still := n.broker.Failover.IsStable("g"); !stable || still == slaveRead {
 				t.Errorf("slaveReadEnable %v: the group is stable: before %v, after %v", slaveRead, stable, still)
 			}
 			if slaveRead {

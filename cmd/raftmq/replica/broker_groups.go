@@ -95,7 +95,7 @@ func (r *Replica) findOtherGroups() {
 // watchOtherLeaders runs at each change in gossip.
 func (r *Replica) watchOtherLeaders() {
 	if changed := r.leaders.MembersChanged(r.tables.Directory().Names()); len(changed) > 0 {
-		r.broker.OtherLeaderChanged()
+		r.broker.Failover.OtherLeaderChanged()
 	}
 }
 

@@ -88,8 +88,8 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		Spawn:          r.spawn,
 		Closing:        r.ctx.Done(),
 		RetryQueues:    r.messaging.RetryQueues,
-		WithoutBrokers: r.broker.RetryRouteWithoutBrokers,
-		WithReplicas:   r.broker.RouteWithReplicas,
+		WithoutBrokers: r.broker.Failover.RetryRouteWithoutBrokers,
+		WithReplicas:   r.broker.Failover.RouteWithReplicas,
 		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
 		Sees:           func(cmd *remoting.Command, topic string) bool { return r.access.Sees(cmd, topic) },
 		Logger:         r.logger,
@@ -134,7 +134,7 @@ func (r *Replica) brokerGroup() route.BrokerGroup {
 		Members:  r.peers.Members,
 
 		LeaderAddress: r.leaderAddress,
-		Silent:        func(nodeID string) bool { return r.broker.Silent(nodeID) },
+		Silent:        func(nodeID string) bool { return r.broker.Failover.Silent(nodeID) },
 		Withheld:      func() error { return r.addresses.Withheld(clientSetting) },
 	}
 }

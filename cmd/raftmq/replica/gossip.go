@@ -78,7 +78,7 @@ func (r *Replica) watchMembers() {
 		for _, m := range r.members.Members() {
 			failed := m.State == membership.Failed
 			if failed && !lost[m.NodeID] && m.BrokerGroup == r.cfg.BrokerName && m.NodeID != r.raft.State().LeaderID {
-				r.broker.ReplicaLost()
+				r.broker.Failover.ReplicaLost()
 			}
 			lost[m.NodeID] = failed
 		}

@@ -1,4 +1,4 @@
-package broker
+package failover
 
 import (
 	"net/netip"
@@ -26,23 +26,23 @@ type hostTopic struct {
 }
 
 // RouteWithReplicas reports whether a route query may come from a Go consumer of the topic. Such a consumer releases
-// its queues (leaderChange) only if a broker of this topic's route tells it the group's members, and of a broker it
+// its queues (MembersToRelease) only if a broker of this topic's route tells it the group's members, and of a broker it
 // asks only the leader. So its route lists the other nodes once more, as a broker without queues and without a leader,
 // which Go's applications cannot see.
-func (b *Broker) RouteWithReplicas(topic string, c *transport.Conn, language uint8) bool {
-	if language != remoting.LanguageGo || c.Relayed() != nil {
+func (m *Measures) RouteWithReplicas(topic string, c *transport.Conn, language uint8) bool {
+	if language != remoting.LanguageGo || m.WayIn(c) == Gateway {
 		return false
 	}
-	g, now := &b.goHosts, b.svc.Now()
+	g, now := &m.goHosts, m.svc.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if now.Sub(g.listed).Abs() > goConsumersAge {
 		g.listed, g.topics = now, map[hostTopic]bool{}
-		for _, name := range b.cfg.Clients.ConsumerGroups() {
-			info, _ := b.cfg.Clients.Consumer(name)
-			for _, m := range info.Members {
-				for i := 0; m.Language == remoting.LanguageGo && i < len(info.Subscriptions); i++ {
-					g.topics[hostTopic{m.Conn.RemoteAddr().Addr(), info.Subscriptions[i].Topic}] = true
+		for _, name := range m.cfg.Clients.ConsumerGroups() {
+			info, _ := m.cfg.Clients.Consumer(name)
+			for _, member := range info.Members {
+				for i := 0; member.Language == remoting.LanguageGo && i < len(info.Subscriptions); i++ {
+					g.topics[hostTopic{member.Conn.RemoteAddr().Addr(), info.Subscriptions[i].Topic}] = true
 				}
 			}
 		}

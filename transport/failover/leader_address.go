@@ -1,4 +1,4 @@
-package broker
+package failover
 
 import (
 	"slices"
@@ -16,28 +16,23 @@ import (
 // with new pulls after a notification.
 
 const (
-	// releaseTime is long enough for one rebalance, in which a consumer asks for the members once per topic.
-	releaseTime = 300 * time.Millisecond
+	// ReleaseTime is long enough for one rebalance, in which a consumer asks for the members once per topic.
+	ReleaseTime = 300 * time.Millisecond
 	// nobody is the only member in such a response. Java's consumers ignore an empty list.
 	nobody = "raftmq-leader-changed"
 	// gossipGivesUp is longer than gossip takes to declare a silent node dead.
 	gossipGivesUp = time.Minute
 )
 
-// getsLeaderAddress reports whether the routes for a connection name the leader address.
-func (b *Broker) getsLeaderAddress(c *transport.Conn) bool {
-	return !c.External() && c.Relayed() == nil && b.cfg.LeaderAddress() != ""
-}
-
 // keepsRoutes reports whether a client's addresses of some broker groups stay valid whichever node fails.
-func (b *Broker) keepsRoutes(c *transport.Conn, brokerGroups []string) bool {
-	if c.Relayed() != nil {
-		return true
+func (m *Measures) keepsRoutes(c *transport.Conn, brokerGroups []string) bool {
+	if way := m.WayIn(c); way != Balancer {
+		return way == Gateway
 	}
 	lacksAddress := func(name string) bool {
-		return name != b.svc.BrokerName && b.cfg.Tables.Directory().Copy(name).Head.LeaderAddress == ""
+		return name != m.svc.BrokerName && m.cfg.Tables.Directory().Copy(name).Head.LeaderAddress == ""
 	}
-	return b.getsLeaderAddress(c) && !b.cfg.SlaveReadEnable && !slices.ContainsFunc(brokerGroups, lacksAddress)
+	return !m.cfg.SlaveReadEnable && !slices.ContainsFunc(brokerGroups, lacksAddress)
 }
 
 // missesClose reports whether a client keeps waiting for its requests after an orderly close of their connection.
@@ -46,21 +41,21 @@ func missesClose(language uint8, version int32) bool {
 }
 
 // releasesOnce reports whether a consumer behind the leader address is to release its queues now.
-func (l *leaderChange) releasesOnce(c *transport.Conn, group string) bool {
-	now, key := l.b.svc.Now(), asker{c.ID(), group}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if began, ok := l.released.Get(key); ok && !began.Before(l.mu.lostPulls) {
-		return now.Sub(began) < releaseTime
+func (m *Measures) releasesOnce(c *transport.Conn, group string) bool {
+	now, key := m.svc.Now(), asker{c.ID(), group}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if began, ok := m.released.Get(key); ok && !began.Before(m.mu.lostPulls) {
+		return now.Sub(began) < ReleaseTime
 	}
-	if now.Sub(l.mu.lostPulls) > stableTime {
+	if now.Sub(m.mu.lostPulls) > StableTime {
 		return false
 	}
-	l.released.Add(key, now)
-	return l.b.leader.Go(func() {
+	m.released.Add(key, now)
+	return m.cfg.Leader.Go(func() {
 		// The connection may have had no heartbeat, so a notification of the members would not reach it.
-		for _, pause := range []time.Duration{releaseTime, notifyAgain} {
-			l.b.sleep(pause)
+		for _, pause := range []time.Duration{ReleaseTime, notifyAgain} {
+			m.sleep(pause)
 			_ = clientcall.Remoting{Conn: c}.GroupChanged(group) // A closed connection needs none.
 		}
 	})
@@ -68,30 +63,30 @@ func (l *leaderChange) releasesOnce(c *transport.Conn, group string) bool {
 
 // notifyUntilStable makes consumers ask for their members again and again, because nobody knows when the proxy has
 // moved to the new leader.
-func (l *leaderChange) notifyUntilStable() {
-	waits := func(c clients.Client) bool { return missesClose(c.Language, c.Version) && !isRelayed(c) }
-	for range stableTime/time.Second - 1 {
-		l.b.sleep(time.Second)
-		l.notifyAll(l.b.cfg.Clients.ConsumerGroups(), waits)
+func (m *Measures) notifyUntilStable() {
+	waits := func(c clients.Client) bool { return missesClose(c.Language, c.Version) && m.WayIn(c.Conn) != Gateway }
+	for range StableTime/time.Second - 1 {
+		m.sleep(time.Second)
+		m.notifyAll(m.cfg.Clients.ConsumerGroups(), waits)
 	}
 }
 
 // watchSilent keeps a former leader out of routes until it responds again. Each heartbeat to a silent node would block
 // a Go consumer for 3 s.
-func (l *leaderChange) watchSilent(nodeID string) {
-	defer l.silentNodes.Delete(nodeID)
-	for end := time.Now().Add(gossipGivesUp); time.Now().Before(end) && l.b.ctx.Err() == nil; l.b.sleep(letGoDelay) {
-		switch l.conditionOf(nodeID) {
+func (m *Measures) watchSilent(nodeID string) {
+	defer m.silentNodes.Delete(nodeID)
+	for end := time.Now().Add(gossipGivesUp); time.Now().Before(end) && m.ctx.Err() == nil; m.sleep(letGoDelay) {
+		switch m.conditionOf(nodeID) {
 		case well:
 			return
 		case silent:
-			l.silentNodes.Store(nodeID, nil)
+			m.silentNodes.Store(nodeID, nil)
 		}
 	}
 }
 
 // Silent reports whether a node is a former leader that does not respond. Only a node with a leader address looks.
-func (b *Broker) Silent(nodeID string) bool {
-	_, found := b.leaderChange.silentNodes.Load(nodeID)
+func (m *Measures) Silent(nodeID string) bool {
+	_, found := m.silentNodes.Load(nodeID)
 	return found
 }
