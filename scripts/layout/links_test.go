@@ -28,7 +28,7 @@ func anchorOf(title string) string {
 	return strings.ReplaceAll(notInAnchor.ReplaceAllString(title, ""), " ", "-")
 }
 
-// leadsSomewhere reports whether the file of a target exists, and has a heading for the target's anchor.
+// leadsSomewhere reports whether the file of a target exists, and has a heading or an element for its anchor.
 func leadsSomewhere(root fs.FS, target string) bool {
 	file, anchor, _ := strings.Cut(target, "#")
 	if anchor == "" {
@@ -39,7 +39,11 @@ func leadsSomewhere(root fs.FS, target string) bool {
 	if err != nil {
 		return false
 	}
-	headings := heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1)
+	prose := codeBlock.ReplaceAllString(string(text), "")
+	if strings.Contains(prose, `<a id="`+anchor+`">`) {
+		return true
+	}
+	headings := heading.FindAllStringSubmatch(prose, -1)
 	return slices.ContainsFunc(headings, func(m []string) bool { return anchorOf(m[1]) == anchor })
 }
 

@@ -112,9 +112,9 @@ func StandbyText(nodes []Node) string {
 	case view == nil || view.Standby == nil || !view.Standby.InUse:
 		return ""
 	case view.Standby.ByDefault:
-		return "standby names: on (docs/applications/failover.md)\n"
+		return "standby names: on (docs/applications/failover-alternatives.md)\n"
 	}
-	return "standby names: on for chosen topics (docs/applications/failover.md)\n"
+	return "standby names: on for chosen topics (docs/applications/failover-alternatives.md)\n"
 }
 
 func (u Unreachable) text(nodeID string) string {

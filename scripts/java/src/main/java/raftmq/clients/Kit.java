@@ -90,7 +90,7 @@ final class Kit {
 
     // ---- clients ----
 
-    /** Clients get the settings that docs/applications/failover.md recommends. */
+    /** Clients get the settings that docs/applications/failover-alternatives.md recommends. */
     boolean tuned;
 
     /** Clients ask for routes several times a second, so that a short test sees what an application sees after 30 s. */
