@@ -1,6 +1,7 @@
 package delay
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm"
 	"raftmq/fsm/metadata"
+	"raftmq/scripts/testkit"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -23,6 +25,19 @@ import (
 // neither skipped nor delivered out of order, and the store reports the damaged range; other levels
 // continue, and its own does when the record is repaired, with each message delivered once.
 func TestDamagedMessageHoldsItsLevelOnly(t *testing.T) {
+	const body = 88
+	for name, place := range map[string]func(rec []byte) int{
+		"body":     func([]byte) int { return body },
+		"property": func(rec []byte) int { return bytes.Index(rec, []byte("REAL_TOPIC")) },
+		"topic":    func(rec []byte) int { return bytes.Index(rec, []byte("T\x02REAL_QID")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			testkit.Bubble(t, func(t *testing.T) { testDamagedMessage(t, place) })
+		})
+	}
+}
+
+func testDamagedMessage(t *testing.T, place func(rec []byte) int) {
 	levels := []time.Duration{time.Millisecond, time.Millisecond}
 	m := &machine{t: t, tables: metadata.New()}
 	dir := t.TempDir()
@@ -63,7 +78,8 @@ func TestDamagedMessageHoldsItsLevelOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := f.WriteAt([]byte{whole[phy+88] ^ 1}, phy+88); err != nil { // its body
+	flipped := phy + int64(place(whole[phy:]))
+	if _, err := f.WriteAt([]byte{whole[flipped] ^ 1}, flipped); err != nil {
 		t.Fatal(err)
 	}
 	d, stop := m.lead(levels)

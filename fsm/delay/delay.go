@@ -24,6 +24,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
+	"raftmq/fsm/destination"
 	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
@@ -146,9 +147,10 @@ type level struct {
 	arrived  chan struct{} // something new may be readable
 	arrivals *arrivals.Times
 
-	got    store.GetResult
-	batch  batch
-	failed bool // the last delivery
+	got          store.GetResult
+	batch        batch
+	destinations destination.Checker
+	failed       bool // the last delivery
 }
 
 var scheduleTopic = []byte(record.ScheduleTopic)
@@ -224,10 +226,7 @@ func (l *level) gather() (wait time.Duration) {
 			if wait = l.wait(v, now, clockError); wait > 0 {
 				return wait
 			}
-			var err error
-			if !l.d.cfg.Tables.Expired(v[:n:n]) { // only a retry can have expired, and it was counted as lost
-				err = l.batch.add(v[:n:n], l.d.cfg.Tables)
-			}
+			err := l.take(v[:n:n])
 			if errors.Is(err, errUndeliverable) {
 				l.d.discarded.Add(1)
 				l.d.logger.Warn("skipping a delayed message that cannot be delivered", "level", l.number,
@@ -243,6 +242,18 @@ func (l *level) gather() (wait time.Duration) {
 		}
 	}
 	return 0
+}
+
+// take adds a message that is due to the batch, unless it has expired.
+func (l *level) take(v record.View) error {
+	tables := l.d.cfg.Tables
+	if tables.Expired(v) { // Only a retry can have expired, and it was counted as lost.
+		return nil
+	}
+	if err := l.destinations.Check(l.d.cfg.Store, tables, v); err != nil {
+		return err
+	}
+	return l.batch.add(v, tables)
 }
 
 // wait is how long a message is not yet due.

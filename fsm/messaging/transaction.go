@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/destination"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/timer"
 )
@@ -34,9 +35,13 @@ type End struct {
 // rollback. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns.
 func (ts *Transactions) End(req End, done func(error)) {
-	err := ts.s.readLocal(req.PhyOffset, func(_ record.View, half *record.Message) error {
+	err := ts.s.readLocal(req.PhyOffset, func(v record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
+		}
+		var destinations destination.Checker
+		if err := destinations.Check(ts.s.store, ts.s.tables, v); err != nil {
+			return ts.s.typed(err)
 		}
 		outcome, err := ts.outcomeOf(&req, half)
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
+	"raftmq/fsm/destination"
 	"raftmq/fsm/metadata"
 
 	"github.com/hashicorp/go-hclog"
@@ -58,10 +59,11 @@ type Service struct {
 	arrived chan struct{}
 
 	// mu is held while a command is built and proposed.
-	mu       turn
-	index    index
-	recalled recalls
-	batch    batch
+	mu           turn
+	index        index
+	recalled     recalls
+	batch        batch
+	destinations destination.Checker
 
 	restAt time.Time // until when Keep renews nothing; only Keep uses it
 
@@ -254,6 +256,11 @@ func (s *Service) gather(order *order, now int64) (complete bool, err error) {
 func (s *Service) take(e entry, v record.View, progress *metadata.TimerProgress, now int64) error {
 	b := &s.batch
 	topic, queueID, ok := record.RealQueue(v.Properties())
+	if !progress.TopicDeleted(topic, e.offset) {
+		if err := s.destinations.Check(s.cfg.Store, s.cfg.Tables, v); err != nil {
+			return err
+		}
+	}
 	switch {
 	case e.Recall:
 		s.recalled.add(e.Timer, v)

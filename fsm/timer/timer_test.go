@@ -250,6 +250,13 @@ func TestADamagedUnitMovesNoTimer(t *testing.T) {
 }
 
 func TestADamagedMessageWaitsForItsRepair(t *testing.T) {
+	for name, text := range map[string]string{"body": "key1", "property": "REAL_TOPIC", "topic": "T\x02REAL_QID"} {
+		t.Run(name, func(t *testing.T) { testDamagedMessage(t, text) })
+	}
+}
+
+// testDamagedMessage damages the first byte of a text in the log.
+func testDamagedMessage(t *testing.T, text string) {
 	var copies atomic.Pointer[[]store.Copy]
 	copies.Store(&[]store.Copy{})
 	m := newMachine(t, func(c *store.Config) {
@@ -262,7 +269,7 @@ func TestADamagedMessageWaitsForItsRepair(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	flip(t, file, int64(bytes.Index(whole, []byte("key1"))))
+	flip(t, file, int64(bytes.Index(whole, []byte(text))))
 	m.clock.Add(1)
 	s := m.service()
 	if _, err := s.step(t.Context()); err == nil {

@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/scripts/testkit"
@@ -49,6 +51,19 @@ func TestSendBackOfADamagedMessageWaitsForTheRepair(t *testing.T) {
 				eventually(t, "the retry is stored", func() bool { return sendBack(0) == nil })
 			})
 		})
+	}
+}
+
+func TestCommitOfAHalfMessageWithADamagedTopicLeavesItOpen(t *testing.T) {
+	dir := t.TempDir()
+	n := newNodeOn(t, store.Config{Dir: dir, ScrubRate: -1})
+	n.put("T", "TRAN_MSG=true,PGROUP=p", "body")
+	half := n.stored(record.HalfTopic, 0, 0)
+	at := bytes.Index(record.Append(nil, &half), []byte("T\x02REAL_QID"))
+	flipByte(t, filepath.Join(dir, "commitlog", fmt.Sprintf("%020d", 0)), int64(at))
+	err := await(func(done func(error)) { n.Transactions.End(messaging.End{Group: "p", Commit: true}, done) })
+	if !messaging.Temporary(err) || n.raft.Tables.HalfEnded(0) {
+		t.Errorf("the transaction has ended, or the result is final: %v", err)
 	}
 }
 
