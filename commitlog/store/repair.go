@@ -82,8 +82,9 @@ func (s RepairStats) Metrics(gauge, counter func(name, help string, value float6
 // canRepair reports whether damage is repaired while the store runs.
 func (s *Store) canRepair() bool { return s.cfg.Copies != nil }
 
-// DamageAt returns an error if the log is damaged at a physical offset, and has that damage repaired. It tells a record
-// with a damaged header from an offset at which no record begins: RecordAt returns ErrNotFound for both.
+// DamageAt returns an error if the log is damaged at a physical offset, and has that damage repaired. A record's own
+// checksum covers only its body. So call DamageAt before giving a message up because its header or its properties make
+// no sense. It reads the record's whole Raft entry.
 func (s *Store) DamageAt(phyOffset int64) error {
 	if phyOffset < s.log.MinOffset() || phyOffset >= s.PublishedEnd() {
 		return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/netip"
 	"strconv"
 	"sync"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/scripts/testkit"
 	"raftmq/transport"
 	"raftmq/transport/remoting"
 
@@ -27,8 +27,9 @@ type fakeNode struct {
 	queues [4][][]byte // encoded records
 	// refuse answers sends with this code and does not store.
 	refuse []int32
-	// swallow stores the send and never answers.
-	swallow int
+	// swallow stores the send and never answers. It then calls swallowed, unless that is nil.
+	swallow   int
+	swallowed func()
 	// slow is the time for which the answer to a send is held back.
 	slow time.Duration
 	// behind answers so many pulls with "ask again".
@@ -41,10 +42,7 @@ type fakeNode struct {
 
 func startFakeNode(t *testing.T) *fakeNode {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testkit.Listen(t)
 	f := &fakeNode{addr: l.Addr().String()}
 	s := transport.NewServer(transport.Config{Logger: hclog.NewNullLogger()})
 	s.Handle(remoting.RequestGetRouteInfoByTopic, f.route)
@@ -60,6 +58,11 @@ func startFakeNode(t *testing.T) *fakeNode {
 		_ = s.Shutdown(ctx) // sends that were swallowed are owed for ever
 	})
 	return f
+}
+
+// sender returns a sender for queue 2 whose own timeouts no test reaches.
+func (f *fakeNode) sender() Sender {
+	return NewPatientRawSender([]string{f.addr}, "p1", "T", 2, 5*time.Minute)
 }
 
 func (f *fakeNode) route(r transport.Responder, _ *remoting.Command) {
@@ -97,6 +100,9 @@ func (f *fakeNode) send(r transport.Responder, cmd *remoting.Command) {
 	}))
 	if f.swallow > 0 {
 		f.swallow--
+		if f.swallowed != nil {
+			f.swallowed()
+		}
 		return
 	}
 	resp := &remoting.Command{}

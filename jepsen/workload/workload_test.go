@@ -16,6 +16,7 @@ import (
 
 	"raftmq/jepsen/checker"
 	"raftmq/jepsen/history"
+	"raftmq/scripts/testkit"
 	"raftmq/transport/client"
 )
 
@@ -143,7 +144,7 @@ func TestRate(t *testing.T) {
 
 func TestRawSenderAndReadQueue(t *testing.T) {
 	f := startFakeNode(t)
-	s := NewRawSender([]string{f.addr}, "p1", "T", 2)
+	s := f.sender()
 	defer s.Close()
 	var want []Delivery
 	for i := range 8 {
@@ -188,7 +189,7 @@ func readAll(t *testing.T, f *fakeNode) ([]Delivery, error) {
 
 func TestRawSenderErrors(t *testing.T) {
 	f := startFakeNode(t)
-	s := NewRawSender([]string{f.addr}, "p1", "T", 2)
+	s := f.sender()
 	defer s.Close()
 	for _, c := range []struct {
 		code    int32
@@ -202,11 +203,12 @@ func TestRawSenderErrors(t *testing.T) {
 			t.Errorf("code %d: %v, want refused=%v", c.code, err, c.refused)
 		}
 	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	f.mu.Lock()
 	f.swallow = 1
+	f.swallowed = cancel
 	f.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
 	m := NewMessage("v", 10)
 	if _, err := s.Send(ctx, m); err == nil || errors.Is(err, ErrRefused) {
 		t.Errorf("no answer: %v", err)
@@ -222,7 +224,10 @@ func TestRawSenderErrors(t *testing.T) {
 	}
 }
 
-func TestRawSenderWaitsLongerForALargeBody(t *testing.T) {
+func TestRawSenderWaitsLongerForALargeBody(t *testing.T) { testkit.Bubble(t, testWaitForALargeBody) }
+
+func testWaitForALargeBody(t *testing.T) {
+	ctx := client.With(t.Context(), client.Options{Dial: testkit.DialContext})
 	f := startFakeNode(t)
 	f.mu.Lock()
 	f.slow = 150 * time.Millisecond
@@ -232,7 +237,7 @@ func TestRawSenderWaitsLongerForALargeBody(t *testing.T) {
 	m := NewMessage("v", rawLargeBody)
 	var err error
 	for range 50 {
-		if _, err = s.Send(t.Context(), m); err == nil {
+		if _, err = s.Send(ctx, m); err == nil {
 			return
 		}
 	}
@@ -250,7 +255,7 @@ func TestReadQueueNoticesDamage(t *testing.T) {
 	for name, corrupt := range cases {
 		t.Run(name, func(t *testing.T) {
 			f := startFakeNode(t)
-			s := NewRawSender([]string{f.addr}, "p1", "T", 2)
+			s := f.sender()
 			defer s.Close()
 			for i := range 4 {
 				if _, err := s.Send(t.Context(), NewMessage(fmt.Sprint("p1-", i), 60)); err != nil {
@@ -278,7 +283,7 @@ func TestReadQueueNoticesDamage(t *testing.T) {
 
 func TestRawConsumerFollowsTheQueue(t *testing.T) {
 	f := startFakeNode(t)
-	s := NewRawSender([]string{f.addr}, "p1", "T", 2)
+	s := f.sender()
 	defer s.Close()
 	got := make(chan Delivery, 100)
 	// The first address is dead: the consumer tries the next.
@@ -327,7 +332,7 @@ func TestLargestBodies(t *testing.T) {
 func TestReadersPassOverWhatHasExpired(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		f := startFakeNode(t)
-		s := NewRawSender([]string{f.addr}, "p1", "T", 2)
+		s := f.sender()
 		for i := range 8 {
 			if _, err := s.Send(t.Context(), NewMessage(fmt.Sprint(i), 20)); err != nil {
 				t.Fatal(err)
