@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -150,7 +151,7 @@ func (s *scripted) configuration() (c raft.Configuration) {
 func (s *scripted) install(from string, term uint64, at snapshotAt) {
 	s.t.Helper()
 	var resp raft.InstallSnapshotResponse
-	err := s.peers[from].InstallSnapshot("n1", raft.ServerAddress(s.addrs[0]), &raft.InstallSnapshotRequest{
+	req := &raft.InstallSnapshotRequest{
 		RPCHeader:          s.header(from),
 		SnapshotVersion:    raft.SnapshotVersionMax,
 		Term:               term,
@@ -158,7 +159,12 @@ func (s *scripted) install(from string, term uint64, at snapshotAt) {
 		LastLogTerm:        at.term,
 		Configuration:      raft.EncodeConfiguration(s.configuration()),
 		ConfigurationIndex: 1,
-	}, &resp, bytes.NewReader(nil))
+	}
+	var err error
+	eventually(s.t, "the node takes the snapshot", func() bool { // A slow node asks the leader to try again.
+		err = s.peers[from].InstallSnapshot("n1", raft.ServerAddress(s.addrs[0]), req, &resp, bytes.NewReader(nil))
+		return err == nil || !strings.Contains(err.Error(), ErrNotYet.Error())
+	})
 	if err != nil || !resp.Success {
 		s.t.Fatalf("snapshot at %+v: %+v, %v", at, resp, err)
 	}

@@ -242,8 +242,9 @@ func TestOwnSnapshotDoesNotReplaceAnInstalledOne(t *testing.T) {
 	slow := &slowSnapshots{entered: make(chan struct{}), release: make(chan struct{})}
 	s := startScripted(t, func(c *Config, _ []Server) {
 		slow.SnapshotStore, c.Snapshots = c.Snapshots, slow
+		release := sync.OnceFunc(func() { close(slow.release) })
 		c.ReadSnapshot = func(stream io.Reader) ([]byte, error) {
-			time.AfterFunc(100*time.Millisecond, func() { close(slow.release) }) // too early is harmless
+			time.AfterFunc(100*time.Millisecond, release) // too early is harmless
 			return io.ReadAll(stream)
 		}
 	})
