@@ -15,7 +15,6 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/record"
-	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/fakecluster"
 	"raftmq/transport/remoting"
 
@@ -177,8 +176,9 @@ func TestBenchLeavesASilentLeader(t *testing.T) {
 	}
 }
 
-func TestBenchWithoutAnswers(t *testing.T) {
-	testkit.Slow(t, "it waits until sends time out")
+func TestBenchWithoutAnswers(t *testing.T) { clitest.Bubble(t, testBenchWithoutAnswers) }
+
+func testBenchWithoutAnswers(t *testing.T) {
 	c := fakecluster.Start(t, 1)
 	c.AddTopic("t", 1)
 	c.Nodes[0].Silent.Store(true)
@@ -219,7 +219,9 @@ func TestBenchBacksOff(t *testing.T) {
 }
 
 // In an open loop requests leave on schedule, and a stall counts for all that it delayed.
-func TestBenchOpenLoop(t *testing.T) {
+func TestBenchOpenLoop(t *testing.T) { clitest.Bubble(t, testBenchOpenLoop) }
+
+func testBenchOpenLoop(t *testing.T) {
 	c := fakecluster.Start(t, 1)
 	c.AddTopic("t", 2)
 	const stall = 300 * time.Millisecond

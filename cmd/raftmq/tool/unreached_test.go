@@ -1,19 +1,17 @@
 package tool
 
 import (
-	"context"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/fakecluster"
 
@@ -109,56 +107,59 @@ func leafCommands(cmd *cobra.Command, path string) (names []string) {
 
 // Every command says in the words of "cluster status" why it cannot do its work, long before its --timeout.
 func TestUnreachedClusterIsExplained(t *testing.T) {
-	testkit.Slow(t, "it waits until commands give up")
 	want := slices.Sorted(slices.Values(leafCommands(toolRoot(), "")))
 	if names := slices.Sorted(maps.Keys(clusterCommands)); !slices.Equal(names, want) {
 		t.Fatalf("the table has %q, the commands are %q", names, want)
 	}
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed.Close()
-	page := httptest.NewServer(http.NotFoundHandler())
-	t.Cleanup(page.Close)
-	minority := fakecluster.Start(t, 3)
-	minority.SetLeader(-1)
-	minority.AddTopic("t", 1)
-	minority.AddTopic("raftmq-bench", 1)
-	for _, n := range minority.Nodes[1:] {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		_ = n.Server.Shutdown(ctx)
-		cancel()
-	}
 	for _, test := range []struct {
-		name, addr string
-		want       []string
-		exempt     []string
+		name    string
+		address func(*testing.T) string
+		want    []string
+		exempt  []string
 	}{
-		{"nothing listens", closed.Addr().String(), []string{"no node answers", "connection refused", "start the node"},
-			nil},
-		{"no majority", minority.Nodes[0].Addr, []string{"1 of 3 voters answer", "start the others"}, oneNodeWillDo},
-		{"HTTP port", page.Listener.Addr().String(), []string{"speaks HTTP", "client port"}, nil},
-		// No query leaves the machine for a name with an empty part.
-		{"unknown host", "raftmq..example:9876", []string{"unknown host name raftmq..example", "correct the name"},
-			nil},
+		{"nothing listens", closedPort, []string{"no node answers", "connection refused", "start the node"}, nil},
+		{"no majority", lastOfThree, []string{"1 of 3 voters answer", "start the others"}, oneNodeWillDo},
+		{"HTTP port", httpPort, []string{"speaks HTTP", "client port"}, nil},
+		{"unknown host", unknownHost, []string{"unknown host name raftmq..example", "correct the name"}, nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			var all sync.WaitGroup
-			defer all.Wait()
-			running := make(chan struct{}, 16) // all at once would starve each other on a busy machine
-			for command, args := range clusterCommands {
-				if !slices.Contains(test.exempt, command) {
-					running <- struct{}{}
-					all.Go(func() {
-						checkExplained(t, command, args, test.addr, test.want)
-						<-running
-					})
+			clitest.Bubble(t, func(t *testing.T) {
+				addr := test.address(t)
+				for command, args := range clusterCommands {
+					if !slices.Contains(test.exempt, command) {
+						checkExplained(t, command, args, addr, test.want)
+					}
 				}
-			}
+			})
 		})
 	}
 }
+
+func closedPort(t *testing.T) string {
+	l := testkit.Listen(t)
+	defer l.Close()
+	return l.Addr().String()
+}
+
+func lastOfThree(t *testing.T) string {
+	c := fakecluster.Start(t, 3)
+	c.SetLeader(-1)
+	c.AddTopic("t", 1)
+	c.AddTopic("raftmq-bench", 1)
+	for _, n := range c.Nodes[1:] {
+		_ = n.Server.Shutdown(t.Context())
+	}
+	return c.Nodes[0].Addr
+}
+
+func httpPort(t *testing.T) string {
+	page := &httptest.Server{Listener: testkit.Listen(t), Config: &http.Server{Handler: http.NotFoundHandler()}}
+	page.Start()
+	t.Cleanup(page.Close)
+	return page.Listener.Addr().String()
+}
+
+func unknownHost(*testing.T) string { return "raftmq..example:9876" }
 
 func checkExplained(t *testing.T, command, args, addr string, want []string) {
 	if args == "ACL" {
@@ -180,7 +181,7 @@ func checkExplained(t *testing.T, command, args, addr string, want []string) {
 			t.Errorf("%s: %q is missing:\n%s", command, want, said)
 		}
 	}
-	// It takes less than 3 s. The shortest --timeout is 10 s: what waits for that fails here, a slow machine does not.
+	// It takes less than 3 s. The shortest --timeout is 10 s: what waits for that fails here.
 	if took := time.Since(began); took > 9*time.Second {
 		t.Errorf("%s took %v", command, took)
 	}

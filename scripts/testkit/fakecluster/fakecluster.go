@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/scripts/testkit"
 	"raftmq/transport"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
@@ -83,10 +83,7 @@ func Start(t *testing.T, n int) *Cluster {
 	c.Topics[record.AutoCreateTopic] = TopicConfig{record.AutoCreateTopic, 8, 8, 7, false}
 	c.Topics["SELF_TEST_TOPIC"] = TopicConfig{"SELF_TEST_TOPIC", 1, 1, 6, false}
 	for i := range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := testkit.Listen(t)
 		node := &Node{c: c, id: i, Addr: l.Addr().String(), Server: transport.NewServer(transport.Config{})}
 		node.register()
 		node.Server.Serve(l)
@@ -147,7 +144,7 @@ func (n *Node) register() {
 	}
 	s.Handle(remoting.RequestPullMessage, n.pull)
 	for _, code := range []int32{api.TransferLeadership.Code, api.RemoveNode.Code,
-		api.ReadmitNode.Code, api.Mark.Code, api.Upgrade.Code} {
+		api.ReadmitNode.Code, api.Mark.Code, api.Upgrade.Code, api.EndRollback.Code} {
 		s.HandleInline(code, n.led(func(r transport.Responder, _ *remoting.Command) {
 			r.ReplyError(remoting.ResponseSystemError, "refused")
 		}))

@@ -5,11 +5,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"raftmq/scripts/testkit"
+	"raftmq/transport/client"
 
 	"github.com/spf13/cobra"
 )
@@ -22,6 +27,25 @@ func init() {
 		_ = errors.Join(os.Setenv(done, "1"), os.Setenv("RAFTMQ_CONTEXTS_FILE", os.DevNull),
 			os.Unsetenv("RAFTMQ_CONTEXT"))
 	}
+}
+
+// Bubble is testkit.Bubble for a test that runs commands. Their timeouts pass in simulated time there, and they reach
+// only the ports of testkit.Listen.
+func Bubble(t *testing.T, test func(t *testing.T)) {
+	t.Helper()
+	// The first use of package signal starts goroutines that never end, so it must not happen in the bubble.
+	_, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	stop()
+	testkit.Bubble(t, test)
+}
+
+// dialInBubble knows no host names.
+func dialInBubble(_ context.Context, network, address string) (net.Conn, error) {
+	if host, _, _ := net.SplitHostPort(address); net.ParseIP(host) == nil {
+		unknown := &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+		return nil, &net.OpError{Op: "dial", Net: network, Err: unknown}
+	}
+	return testkit.Dial(address)
 }
 
 // Run runs a command as from a shell, within a limit.
@@ -37,6 +61,9 @@ func RunContext(
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
+	if testkit.InBubble() {
+		ctx = client.With(ctx, client.Options{Dial: dialInBubble})
+	}
 	var out, errOut bytes.Buffer
 	root.SetIn(strings.NewReader(stdin))
 	root.SetOut(&out)
