@@ -10,10 +10,19 @@ import (
 )
 
 // storeReset stores offsets together with their pending resets, and ends the pulls that wait at the old offsets.
-func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsCommit, online bool) error {
-	running := online || slices.ContainsFunc(c.Offsets, co.s.pulled.isConnected)
-	pending, done := co.s.Resets.Begin(c.Offsets, running)
+func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsCommit, m Move) error {
+	consumers := metadata.Stopped
+	switch {
+	case m.Broadcasts:
+		consumers = metadata.Broadcasting
+	case m.Online || slices.ContainsFunc(c.Offsets, co.s.pulled.isConnected):
+		consumers = metadata.Running
+	}
+	pending, done := co.s.Resets.Begin(c.Offsets, consumers)
 	defer done()
+	if m.Broadcasts {
+		c.Offsets = nil
+	}
 	if err := co.awaitGathered(ctx, c.Offsets); err != nil {
 		return err
 	}

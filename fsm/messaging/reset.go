@@ -70,6 +70,8 @@ type Move struct {
 	Forward bool
 	// Online says that the consumer group has members on some node.
 	Online bool
+	// Broadcasts says that the consumer group keeps no offsets here. It gets none, because they would count as lag.
+	Broadcasts bool
 }
 
 // store makes a consumer group continue at other offsets, whether or not its consumers are running.
@@ -79,7 +81,7 @@ func (co *ConsumerOffsets) store(ctx context.Context, m Move) error {
 	if m.Forward {
 		return co.s.Commit(ctx, command.OffsetsSkip(c))
 	}
-	return co.storeReset(ctx, c, m.Online)
+	return co.storeReset(ctx, c, m)
 }
 
 // Offsets are those of one group, by topic and queue id.

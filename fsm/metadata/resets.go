@@ -19,14 +19,23 @@ type GroupQueue struct {
 // so a pending reset needs no feature level. The format is:
 //
 //	key:   GROUP@TOPIC@QUEUE
-//	value: ID OFFSET RUNNING
+//	value: ID OFFSET CONSUMERS
 type PendingReset struct {
 	// ID is above 0, and differs from the IDs of the queue's earlier resets.
-	ID     int64
-	Offset int64
-	// Running says that the consumer group had consumers at the time of the reset.
-	Running bool
+	ID        int64
+	Offset    int64
+	Consumers Consumers
 }
+
+// Consumers describes a consumer group at the time of a reset.
+type Consumers string
+
+// These texts are part of the format. The reset of Broadcasting consumers stores no consumer offset.
+const (
+	Stopped      Consumers = "stopped"
+	Running      Consumers = "running"
+	Broadcasting Consumers = "broadcasting"
+)
 
 // resetKeySize holds a key with the longest legal names.
 const resetKeySize = 528
@@ -53,10 +62,10 @@ func parseResetKey(key string) (GroupQueue, bool) {
 
 func parsePendingReset(text string) (PendingReset, bool) {
 	idText, rest, _ := strings.Cut(text, " ")
-	offsetText, running, _ := strings.Cut(rest, " ")
+	offsetText, consumers, _ := strings.Cut(rest, " ")
 	id, idErr := strconv.ParseInt(idText, 10, 64)
 	offset, offsetErr := strconv.ParseInt(offsetText, 10, 64)
-	return PendingReset{id, offset, running == "true"}, idErr == nil && offsetErr == nil && id > 0 && offset >= 0
+	return PendingReset{id, offset, Consumers(consumers)}, idErr == nil && offsetErr == nil && id > 0 && offset >= 0
 }
 
 // PendingReset returns the pending reset of a queue. It allocates nothing.
@@ -96,7 +105,7 @@ func (t *catalog) PendingResets() (all map[GroupQueue]PendingReset) {
 
 // BeginReset returns the change that records a pending reset.
 func BeginReset(q GroupQueue, r PendingReset) command.KVPut {
-	value := strconv.FormatInt(r.ID, 10) + " " + strconv.FormatInt(r.Offset, 10) + " " + strconv.FormatBool(r.Running)
+	value := strconv.FormatInt(r.ID, 10) + " " + strconv.FormatInt(r.Offset, 10) + " " + string(r.Consumers)
 	return command.KVPut{Namespace: SkipsNamespace, Key: q.resetKey(), Value: value}
 }
 

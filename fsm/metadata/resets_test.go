@@ -7,15 +7,15 @@ import (
 )
 
 func TestPendingResetFormat(t *testing.T) {
-	got := BeginReset(GroupQueue{"g", "%RETRY%g", 3}, PendingReset{ID: 1700, Offset: 7, Running: true})
-	want := command.KVPut{Namespace: "RAFTMQ_SKIPPED_OFFSETS", Key: "g@%RETRY%g@3", Value: "1700 7 true"}
+	got := BeginReset(GroupQueue{"g", "%RETRY%g", 3}, PendingReset{ID: 1700, Offset: 7, Consumers: Running})
+	want := command.KVPut{Namespace: "RAFTMQ_SKIPPED_OFFSETS", Key: "g@%RETRY%g@3", Value: "1700 7 running"}
 	if got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
 func FuzzPendingReset(f *testing.F) {
-	f.Add("g@T@3", "1700 7 true")
+	f.Add("g@T@3", "1700 7 running")
 	f.Add("g", `{"T":{}}`)
 	f.Fuzz(func(t *testing.T, key, value string) {
 		q, validKey := parseResetKey(key)

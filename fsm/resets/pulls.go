@@ -6,7 +6,7 @@ import (
 	"raftmq/fsm/metadata"
 )
 
-// broadcastTime is how long a reset stays pending for the other broadcasting consumers after the first has pulled.
+// broadcastTime is how long a reset stays pending for broadcasting consumers, since no single pull can end it.
 const broadcastTime = time.Minute
 
 // Position is what a pull says about its consumer, besides the offset at which it reads.
@@ -54,12 +54,12 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	case !p.reminded.IsZero() && g.now().Sub(p.reminded).Abs() < reminderTime:
 		return Defer
 	case pull.Broadcasting:
-		if p.broadcast.IsZero() {
-			p.broadcast = g.now()
-		}
+		p.broadcast = true
 		if !pull.Earlier {
 			return Serve
 		}
+	case reset.Consumers == metadata.Broadcasting: // This node has no heartbeat of the consumer, so it is new here.
+		return Serve
 	case !pull.AtLeader:
 		return Defer
 	case p.isFollowedBy(pull, reset):
@@ -73,7 +73,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 // isFollowedBy reports whether a pull's consumer has nothing left from before the reset. The pull's offset alone does
 // not show that: a consumer that is stuck at its last message pulls just where a dead letter moves it.
 func (p *progress) isFollowedBy(pull Pull, reset metadata.PendingReset) bool {
-	if pull.Chosen && (!reset.Running || p.moved && p.movedConn == pull.Conn) {
+	if pull.Chosen && (reset.Consumers == metadata.Stopped || p.moved && p.movedConn == pull.Conn) {
 		return true // The application has chosen its offset after the reset.
 	}
 	return pull.Offset == reset.Offset && (pull.Consumed == reset.Offset || pull.Consumed <= 0 && p.moved)

@@ -29,7 +29,7 @@ func (g *Gate) Unnoticed() map[metadata.GroupQueue]metadata.PendingReset {
 }
 
 func (p *progress) isUnnoticed() bool {
-	return p != nil && !p.moved && p.reminded.IsZero() && p.broadcast.IsZero()
+	return p != nil && !p.moved && p.reminded.IsZero() && !p.broadcast
 }
 
 // Remind reports whether a reset is still unnoticed. If so, the caller must send its offset to the consumers now.

@@ -44,8 +44,10 @@ type progress struct {
 	movedConn <-chan struct{}
 	// followed says that a consumer has begun at the offset.
 	followed bool
-	// reminded is when the consumers were sent the offset. broadcast is when a broadcasting consumer first pulled.
-	reminded, broadcast time.Time
+	// broadcast says that a broadcasting consumer has pulled.
+	broadcast bool
+	// reminded is when the consumers were sent the offset.
+	reminded time.Time
 }
 
 // New returns the Gate of a node.
@@ -64,7 +66,9 @@ func queueOf(o command.ConsumerOffset) metadata.GroupQueue {
 
 // Begin returns the changes that must be stored in one entry with the offsets of a reset. The commits of these queues
 // are ignored from now on. Call done when the entry is applied or has failed.
-func (g *Gate) Begin(offsets []command.ConsumerOffset, running bool) (changes []command.Change, done func()) {
+func (g *Gate) Begin(
+	offsets []command.ConsumerOffset, consumers metadata.Consumers,
+) (changes []command.Change, done func()) {
 	g.ending.Lock()
 	defer g.ending.Unlock()
 	g.mu.Lock()
@@ -72,7 +76,7 @@ func (g *Gate) Begin(offsets []command.ConsumerOffset, running bool) (changes []
 	g.lastID = max(g.lastID+1, g.now().UnixMicro())
 	for _, o := range offsets {
 		g.storing[queueOf(o)]++
-		reset := metadata.PendingReset{ID: g.lastID, Offset: o.Offset, Running: running}
+		reset := metadata.PendingReset{ID: g.lastID, Offset: o.Offset, Consumers: consumers}
 		changes = append(changes, metadata.BeginReset(queueOf(o), reset))
 	}
 	return changes, func() {
@@ -96,7 +100,7 @@ func (g *Gate) IgnoresCommit(group, topic []byte, queueID int32) bool {
 		return true
 	}
 	reset, pending := g.tables.PendingReset(group, topic, queueID)
-	if !pending {
+	if !pending || reset.Consumers == metadata.Broadcasting {
 		return false
 	}
 	return g.openLocked(metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}, reset) != nil
@@ -105,7 +109,9 @@ func (g *Gate) IgnoresCommit(group, topic []byte, queueID int32) bool {
 // openLocked returns the progress of a pending reset, or nil if the reset is over. It is over as well once the stored
 // offset has changed: by a pop, by a tool, by a deletion, or under a leader of a release without pending resets.
 func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *progress {
-	if stored, ok := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID); !ok || stored != reset.Offset {
+	broadcasts := reset.Consumers == metadata.Broadcasting
+	stored, ok := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID)
+	if !broadcasts && (!ok || stored != reset.Offset) {
 		return nil
 	}
 	p := g.progress[q]
@@ -113,7 +119,7 @@ func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *p
 		p = &progress{id: reset.ID, since: g.now()}
 		g.progress[q] = p
 	}
-	if p.followed || !p.broadcast.IsZero() && g.now().Sub(p.broadcast) > broadcastTime {
+	if p.followed || (broadcasts || p.broadcast) && g.now().Sub(p.since) > broadcastTime {
 		return nil
 	}
 	return p

@@ -63,8 +63,9 @@ type Reset struct {
 	Queues []ResetQueue `json:"queues"`
 	// Forward means that popped messages below the offsets are dropped, and that no finished message comes again.
 	Forward bool `json:"forward,omitempty"`
-	// Applied is false for a plan. Notified is how many consumers were notified, which continue there within some ten
-	// seconds; 0: none is online, and the offsets are stored.
+	// Running says that consumers pull the topic now. They may be ahead of From, so even a reset to From moves them.
+	Running bool `json:"running,omitempty"`
+	// Applied is false for a plan. Notified is how many running consumers continue at the new offsets within 30 s.
 	Applied  bool `json:"applied"`
 	Notified int  `json:"notified"`
 
@@ -87,9 +88,10 @@ func (r *Reset) Narrow(broker string, one bool) error {
 	return nil
 }
 
-// Changes reports whether any queue's offset changes.
+// Changes reports whether the reset may move the consumer group in any queue.
 func (r *Reset) Changes() bool {
-	return slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset || q.Repeated > 0 })
+	return r.Running ||
+		slices.ContainsFunc(r.Queues, func(q ResetQueue) bool { return q.From != q.To || q.Unset || q.Repeated > 0 })
 }
 
 // Effects adds up the skipped and the repeated messages, and counts the queues in which some are skipped.
@@ -133,6 +135,7 @@ func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.Reset
 			return err
 		}
 		r.Forward = r.Forward || effects.Forward
+		r.Running = r.Running || effects.Running
 		for i := range r.Queues {
 			if q := &r.Queues[i]; q.Broker == broker {
 				e := effects.Queues[q.Queue]

@@ -46,6 +46,8 @@ type ResetEffects struct {
 	Queues map[int32]ResetEffect `json:"queues"`
 	// Forward is what ResetRequest needs to have these effects.
 	Forward bool `json:"forward,omitempty"`
+	// Running says that consumers pull the topic now, and may be ahead of their stored offsets.
+	Running bool `json:"running,omitempty"`
 }
 
 // ResetEffect is what a reset would do in a queue.

@@ -56,7 +56,7 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	default:
 		done := func(err error) { answer.ResultWithExt(r, err) }
 		commit := b.svc.Offsets.Commit
-		if b.isToolCommit(r.Conn, cmd) {
+		if b.isToolCommit(consumer) {
 			commit = b.svc.Offsets.Set
 		}
 		gathered := commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, done)

@@ -5,7 +5,7 @@ import (
 
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/resets"
-	"raftmq/transport"
+	"raftmq/fsm/rollback"
 	"raftmq/transport/remoting"
 )
 
@@ -44,10 +44,7 @@ func (p *pull) deferToLeader() {
 
 // isToolCommit reports whether a commit is an operator's choice, which replaces a pending reset. Consumers commit
 // one-way, or on the connection of their heartbeats.
-func (b *Broker) isToolCommit(conn *transport.Conn, cmd *remoting.Command) bool {
-	if cmd.IsOneWay() || cmd.Get(remoting.BornHostField) != nil {
-		return false
-	}
-	_, isMember := b.cfg.Clients.Member(cmd.GetString("consumerGroup"), conn.ID())
-	return !isMember
+func (b *Broker) isToolCommit(c rollback.Consumer) bool {
+	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
+	return c.Sender == rollback.Tool && !isMember
 }

@@ -27,7 +27,6 @@ func inResetScene(t *testing.T, test func(*testing.T, resetScene)) {
 		n.putTopic("T", 1)
 		must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
 		n.fill(n.dial(), "T", 0, make([]string, 20)...)
-		commitOffsets(n, "g", "T", 0)
 		test(t, resetScene{n, n.dial()})
 	})
 }
@@ -79,7 +78,7 @@ func (s resetScene) wantNext(response *remoting.Command, code int32, next string
 // inheritReset stores a reset as another leader would have.
 func (s resetScene) inheritReset(offset int64) {
 	commitOffsets(s.node, "g", "T", offset)
-	reset := metadata.PendingReset{ID: 1, Offset: offset, Running: true}
+	reset := metadata.PendingReset{ID: 1, Offset: offset, Consumers: metadata.Running}
 	must(s.tables.PutKV(metadata.BeginReset(metadata.GroupQueue{Group: "g", Topic: "T"}, reset)))
 }
 
@@ -87,6 +86,7 @@ func TestResetOutlastsTheOldPullAndLateCommits(t *testing.T) {
 	for name, reset := range map[string]func(resetScene){
 		"raftmq": func(s resetScene) { s.resetTo(7) },
 		"mqadmin": func(s resetScene) {
+			s.wantStored("6")
 			want(s.t, s.dial().call(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "T", "group", "g",
 				"timestamp", "0", "isForce", "true", "queueId", "0", "offset", "7"), 0)
 		},
@@ -185,6 +185,10 @@ func TestResetMovesEachRunningBroadcasterOnce(t *testing.T) {
 			s.wantNext(own.pushPull(20, 0)(), remoting.ResponsePullNotFound, "20")
 		}
 		start("late@1")
+		time.Sleep(2 * time.Minute)
+		if s.tables.HasOffsets("g", "T") || len(s.tables.PendingResets()) > 0 {
+			t.Errorf("the reset has left %v and %v", s.tables.GroupOffsets("g"), s.tables.PendingResets())
+		}
 	})
 }
 
@@ -205,5 +209,19 @@ func TestOnlyAConsumerThatDoesNotPullIsSentItsOffsets(t *testing.T) {
 		if count := s.c.pushed(remoting.RequestResetConsumerClientOffset); count != 1 {
 			t.Errorf("the consumer was sent offsets %d times", count)
 		}
+	})
+}
+
+func TestResetToTheStoredOffsetConcernsARunningConsumer(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		s.c.beat("a@1", "g", "T")
+		waiting := s.pushPull(20, 7)
+		s.wantStored("7")
+		req := api.ResetRequest{Group: "g", Topic: "T", Offsets: map[int32]int64{0: 7}}
+		if plan, err := s.actions.PlanReset(t.Context(), req); err != nil || !plan.Running {
+			t.Errorf("the plan is %+v: %v", plan, err)
+		}
+		s.resetTo(7)
+		s.wantNext(waiting(), remoting.ResponsePullOffsetMoved, "7")
 	})
 }

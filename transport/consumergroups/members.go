@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
 	"raftmq/membership/clients"
@@ -41,6 +42,16 @@ func (gs *Groups) Members(group string) *clientcall.Group {
 	g := gs.cfg.Calls.Group(group)
 	g.AddOtherNodes()
 	return g
+}
+
+// MoveOf describes the reset of a consumer group to offsets in a topic.
+func (gs *Groups) MoveOf(g *clientcall.Group, topic string, offsets map[int32]int64) messaging.Move {
+	return messaging.Move{
+		Group:      g.Name,
+		Offsets:    messaging.Offsets{topic: offsets},
+		Online:     len(g.Members) > 0,
+		Broadcasts: g.MessageModel == clients.Broadcasting && !gs.tables.HasOffsets(g.Name, topic),
+	}
 }
 
 // OffsetTable returns offsets in the form in which consumers and tools get them.

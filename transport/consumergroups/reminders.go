@@ -104,7 +104,7 @@ func (gs *Groups) staleQueues(m clientcall.Member, topic string, queues queueRes
 		differs := func(o remoting.QueueOffset) bool {
 			return o.Queue == gs.queue(topic, q.QueueID) && o.Offset != reset.Offset
 		}
-		if !responded && reset.Running || slices.ContainsFunc(own, differs) {
+		if !responded && reset.Consumers != metadata.Stopped || slices.ContainsFunc(own, differs) {
 			stale = append(stale, q)
 		}
 	}

@@ -25,7 +25,7 @@ func (p *Processor) resetOffset(ctx context.Context, cmd *remoting.Command) *rem
 	if p.cfg.Calls.OthersMayKnow(len(g.Members) > 0) { // whichever node got the tool's request
 		g.AddOtherNodes()
 	}
-	move := messaging.Move{Group: h.Group, Offsets: messaging.Offsets{h.Topic: offsets}, Online: len(g.Members) > 0}
+	move := p.groups.MoveOf(g, h.Topic, offsets)
 	reset := p.svc.Offsets.Reset
 	switch {
 	case !move.Online && !v5:

@@ -306,6 +306,7 @@ export const chinese = {
   'not formed yet': '尚未组建',
   'Not found': '未找到',
   'not registered': '未注册',
+  'Running consumers may be ahead of their stored offsets.': '运行中的消费者可能已超过其保存的位点。',
   'Nothing changes: the consumer group is there already.': '不会有变化：消费组已在该位置。',
   'Nothing is known to be wrong.': '未发现异常。',
   'Nothing on this page': '本页没有内容',

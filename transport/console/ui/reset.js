@@ -58,7 +58,7 @@ export function resetOffsets({group, queues}) {
 
   /** @param {Reset | null} answer */
   function show(answer) {
-    plan = answer?.queues.some(q => q.unset || q.repeated || change(q) !== 0n) ? answer : null;
+    plan = answer?.running || answer?.queues.some(q => q.unset || q.repeated || change(q) !== 0n) ? answer : null;
     button.textContent = plan ? t('Apply reset') : t('Preview');
     update(preview,
       plan ? describe(plan) : answer && notice('', t('Nothing changes: the consumer group is there already.')));
@@ -69,7 +69,7 @@ export function resetOffsets({group, queues}) {
 const change = q => difference(q.to, q.from);
 
 /** @param {Reset} plan */
-function describe({queues}) {
+function describe({queues, running}) {
   /** @param {'skipped' | 'repeated'} key */
   const sum = key => queues.reduce((n, q) => n + BigInt(q[key] ?? 0), 0n);
   const skipped = sum('skipped'), repeated = sum('repeated');
@@ -77,6 +77,7 @@ function describe({queues}) {
     notice('warn', [
       repeated > 0n && counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
       skipped > 0n && counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
+      running && t('Running consumers may be ahead of their stored offsets.'),
       queues.some(q => q.unset) && t('The consumer group gets offsets in queues where it has none yet.'),
       queues.some(q => q.limited) && t('* is the nearest offset that the queue has.'),
     ].filter(Boolean).join(' ')),

@@ -7,6 +7,7 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/transport/api"
 	"raftmq/transport/clientcall"
+	"raftmq/transport/remoting"
 )
 
 func (a *Actions) resetHandlers() []api.Handler {
@@ -22,13 +23,9 @@ func (a *Actions) ResetOffsets(ctx context.Context, req api.ResetRequest) (api.R
 		return api.ResetAnswer{}, err
 	}
 	g, pulls := a.pullers(req.Group, req.Topic)
-	err := a.svc.Offsets.Reset(ctx, messaging.Move{
-		Group:   req.Group,
-		Offsets: messaging.Offsets{req.Topic: req.Offsets},
-		Forward: req.Forward && !pulls,
-		Online:  len(g.Members) > 0,
-	})
-	if err != nil || !pulls {
+	move := a.groups.MoveOf(g, req.Topic, req.Offsets)
+	move.Forward = req.Forward && !pulls
+	if err := a.svc.Offsets.Reset(ctx, move); err != nil || !pulls {
 		return api.ResetAnswer{}, err
 	}
 	return api.ResetAnswer{Notified: len(g.Members)}, nil
@@ -40,7 +37,7 @@ func (a *Actions) PlanReset(_ context.Context, req api.ResetRequest) (api.ResetE
 		return api.ResetEffects{}, err
 	}
 	_, pulls := a.pullers(req.Group, req.Topic)
-	effects := api.ResetEffects{Queues: map[int32]api.ResetEffect{}}
+	effects := api.ResetEffects{Queues: map[int32]api.ResetEffect{}, Running: pulls}
 	for id, offset := range req.Offsets {
 		to := messaging.ResetTarget{Offset: offset, Forward: req.Forward && !pulls}
 		if _, entries := a.tables.Pop.Next(inflight.KeyOf(req.Group, req.Topic, id)); entries > 0 && !pulls {
@@ -57,5 +54,6 @@ func (a *Actions) PlanReset(_ context.Context, req api.ResetRequest) (api.ResetE
 func (a *Actions) pullers(group, topic string) (g *clientcall.Group, pulls bool) {
 	g = a.groups.Members(group)
 	_, subscribed := g.SubscriptionTable[topic]
-	return g, subscribed && !a.groups.Pops(g, topic)
+	mayAssign := g.ConsumeType == remoting.ConsumeActively // Such a consumer needs no subscription.
+	return g, (subscribed || mayAssign) && !a.groups.Pops(g, topic)
 }
