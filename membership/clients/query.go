@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-
-	"raftmq/commitlog/record"
 )
 
 // Consumers lists the client ids of a consumer group, sorted, each once: the list that every
@@ -35,16 +33,6 @@ func (r *Registry) Lookup(group, topic []byte) (s *Subscription, online, broadca
 		return nil, false, false
 	}
 	return g.subscriptions[string(topic)], true, g.model == Broadcasting
-}
-
-// Reads reports whether a group reads a topic: false when its online members subscribe to others only, or broadcast,
-// because then the broker does not have their offsets. Whoever reads a topic reads its retry topic of POP too.
-func (r *Registry) Reads(group, topic string) bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	g := r.mu.consumers[group]
-	origin, _ := record.PopOrigin(group, topic)
-	return g == nil || g.model != Broadcasting && (g.subscriptions[topic] != nil || g.subscriptions[origin] != nil)
 }
 
 // Neighbors reports whether the heartbeats on a connection name a consumer group, and which consumers of other consumer

@@ -95,6 +95,23 @@ func (r *Registry) LookupFor(conn uint64, group, topic []byte) (s *Subscription,
 	return s, true, g.model == Broadcasting
 }
 
+// Subscribes reports whether the heartbeats on a connection have a consumer group's subscription to a topic.
+func (r *Registry) Subscribes(conn uint64, group, topic []byte) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	g := r.mu.consumers[string(group)]
+	return g != nil && g.members[conn] != nil && g.members[conn].announced.subscriptions[string(topic)] != nil
+}
+
+// FiltersDiffer reports whether the members of a consumer group have different filters for a topic.
+func (r *Registry) FiltersDiffer(group, topic string) bool {
+	newest, _, _ := r.Lookup([]byte(group), []byte(topic))
+	return newest != nil && r.HasMember(group, func(member *Client) bool {
+		own := member.announced.subscriptions[topic]
+		return own != nil && !own.hasFilterOf(newest)
+	})
+}
+
 // Resubscribe takes a member's subscription that is newer than the subscription in its heartbeats, if it is within the
 // member's limit.
 func (r *Registry) Resubscribe(group string, conn uint64, s *Subscription) {

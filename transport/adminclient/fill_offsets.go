@@ -12,7 +12,7 @@ import (
 var ErrNotPermitted = errors.New("not permitted")
 
 // Fill lets a consumer group begin at the first message in each queue of a topic in which it has no offset.
-// Unlike a reset, it works while consumers of any kind are running.
+// Unlike a reset, it moves no running consumer.
 func (svc OffsetService) Fill(ctx context.Context, group, topic string) error {
 	ranges, err := svc.client.Ranges(ctx, topic)
 	if err != nil {

@@ -166,6 +166,8 @@ func (p *pull) check() error {
 		p.Filter = messaging.Filter{}
 	case sub.Version < p.h.SubVersion:
 		return answer.Refuse(remoting.ResponseSubscriptionNotLatest, "the consumer's subscription not latest")
+	case p.mayHaveOtherTags(sub):
+		p.Filter = messaging.Filter{}
 	case sub.Unreadable:
 		return answer.Refuse(remoting.ResponseFilterDataNotExist,
 			"The broker's consumer filter data is not exist!Your expression may be wrong!")

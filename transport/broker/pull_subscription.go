@@ -32,6 +32,15 @@ type askedConsumer struct {
 	group string
 }
 
+// mayHaveOtherTags reports whether a tag filter may be that of another member, because the pull's connection has had no
+// heartbeat yet. That filter must not skip this consumer's messages. Java's and Go's clients check tags themselves, and
+// only Java's pulls name the version of their subscription.
+func (p *pull) mayHaveOtherTags(sub *clients.Subscription) bool {
+	otherVersion := p.checksTags && p.h.SubVersion > 0 && p.h.SubVersion != sub.Version
+	return sub.Match != nil && (otherVersion || p.language == remoting.LanguageGo) &&
+		!p.b.cfg.Clients.Subscribes(p.r.Conn.ID(), p.Group, p.Topic)
+}
+
 // awaitSubscription takes a pull that would be refused for its subscription, and checks it again when the consumer has
 // been asked. It returns false if the refusal stands.
 func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {

@@ -170,14 +170,10 @@ func (gs *Groups) hasPopped(r report, group, topic string) bool {
 }
 
 // ConsumedTopic returns a topic if it exists and counts for a group's progress. It does not count while the group's
-// members are online and subscribe to other topics only. Its own retry topic always counts.
+// members are all push consumers of other topics. Its own retry topic always counts.
 func (gs *Groups) ConsumedTopic(group, topic string) (command.TopicConfig, bool) {
 	t, ok := gs.tables.Topic(topic)
-	subscription, online, _ := gs.cfg.Clients.Lookup([]byte(group), []byte(topic))
-	if origin, retry := record.PopOrigin(group, topic); retry && subscription == nil {
-		subscription, _, _ = gs.cfg.Clients.Lookup([]byte(group), []byte(origin))
-	}
-	return t, ok && (!online || subscription != nil || topic == record.RetryPrefix+group)
+	return t, ok && (topic == record.RetryPrefix+group || !gs.cfg.Clients.HasLeft(group, topic))
 }
 
 // Sets returns the checksums of the members and the topics of each consumer group.

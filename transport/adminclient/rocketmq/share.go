@@ -174,7 +174,7 @@ func (b *Broker) addConsumers(ctx context.Context, s *api.ShareDetails, group st
 	case unread == 0:
 	case subscribes || time.Since(b.progressed[subscription{group, topic}]) < workingTime:
 		s.Unread[group] = unread
-	case online:
+	case online && members.ConsumeType != remoting.ConsumeActively: // A pull consumer can read any topic.
 		s.Abandoned[group] = unread
 	default:
 		s.Unread[group] = unread

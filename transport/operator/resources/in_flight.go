@@ -38,6 +38,9 @@ func (a *Actions) intervention(ctx context.Context, req api.InterventionRequest)
 			(v == nil || !auth.HoldsCopies([]byte(topic)) || a.cfg.Access.SeesMessage(cmd, auth.PlaceOf(v)))
 	}
 	in.Filter = func(topic string) (f messaging.Filter) {
+		if a.cfg.Clients.FiltersDiffer(req.Group, topic) {
+			return f // With another member's filter, a dead letter would skip messages of the queue's owner.
+		}
 		if s, ok := members().SubscriptionTable[topic]; ok && s.SubString != "" {
 			f, _ = a.svc.Compile([]byte(s.ExpressionType), []byte(s.SubString)) // its pulls are refused too
 		}

@@ -28,12 +28,12 @@ func (a *Actions) classifyUnread(s *api.ShareDetails) {
 	s.Abandoned = map[string]int64{}
 	topic := s.Topic.TopicName
 	for _, group := range slices.Sorted(maps.Keys(s.Unread)) {
-		subscription, online, broadcasting := a.cfg.Clients.Lookup([]byte(group), []byte(topic))
+		subscription, _, _ := a.cfg.Clients.Lookup([]byte(group), []byte(topic))
 		switch {
-		case broadcasting: // The offsets are left from a time in which it did not broadcast.
+		case a.cfg.Clients.OnlyBroadcasts(group): // The offsets are left from a time in which it did not broadcast.
 			delete(s.Unread, group)
 		case subscription != nil || a.svc.StillReads(group, topic):
-		case online:
+		case a.cfg.Clients.HasLeft(group, topic):
 			s.Abandoned[group] = s.Unread[group]
 			delete(s.Unread, group)
 		default:
