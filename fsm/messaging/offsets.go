@@ -75,6 +75,7 @@ func (co *ConsumerOffsets) gather(
 	group, topic []byte, queueID int32, offset int64, byTool bool, done func(error),
 ) (gathered bool) {
 	co.s.readers.notePull(group, topic, co.s.Now())
+	co.s.LightQueues.noteCommit(group, topic)
 	g := &co.gatherer
 	g.mu.Lock()
 	o, closed := g.queues[offsetKey{string(group), string(topic), queueID}], g.closed

@@ -45,6 +45,7 @@ type sendProperties struct {
 	replyTo   []byte
 	unique    []byte
 	priority  []byte
+	light     bool // the message is also meant for light message queues
 	timer     bool // a property asks for a time
 	delivered bool // a property is from the delivery of a received message
 	stored    bool // a property says that the message has waited for a commit or a time, or is a retry
@@ -66,6 +67,8 @@ func readSendProperties(props []byte) sendProperties {
 			p.delay = value
 		case record.PropertyHandle, record.PropertyFirstPopTime, record.PropertyStoredFirst:
 			p.delivered = true
+		case propertyMultiDispatch:
+			p.light = len(value) > 0
 		case record.PropertyPriority:
 			p.priority = value
 		case record.PropertyRealTopic, record.PropertyRetryTopic:
@@ -143,6 +146,7 @@ func (m *Send) prepare() error {
 		return err
 	}
 	props := readSendProperties(msg.Properties)
+	m.s.LightQueues.noteSend(msg.Topic, &props)
 	if props.delivered {
 		msg.Properties = m.withoutDelivery(msg.Properties)
 	}
@@ -269,6 +273,7 @@ func (m *Send) checkBatchEntry(e *record.BatchEntry) error {
 		return err
 	}
 	props := readSendProperties(e.Properties)
+	m.s.LightQueues.noteSend(m.Message.Topic, &props)
 	if props.level > 0 {
 		return failure(ErrIllegalMessage, "a message of a batch has a delay level, send it alone")
 	}

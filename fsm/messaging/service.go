@@ -117,6 +117,7 @@ type Service struct {
 	// The Service itself sends and reads. Each other subject has its own type, with its own state.
 	DeadLetters  DeadLetters
 	InFlight     InFlight
+	LightQueues  LightQueues
 	Locks        QueueLocks
 	Offsets      ConsumerOffsets
 	Pop          Pop
@@ -163,6 +164,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s := &Service{Config: cfg, raft: raft, store: st, tables: tables}
 	s.DeadLetters = DeadLetters{s: s, resending: make(chan struct{}, 1)}
 	s.InFlight.s = s
+	s.LightQueues.now = cfg.Now
 	s.Locks.s = s
 	s.Offsets.s = s
 	s.Retries.s = s

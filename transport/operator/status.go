@@ -104,6 +104,7 @@ func (o *Service) Status() api.NodeStatus {
 	s.Problem = o.problem(state, s.Peers, s.Repair)
 	s.Warnings = o.readings(state).warnings()
 	s.Warnings = append(s.Warnings, c.AddressWarnings()...)
+	s.Warnings = append(s.Warnings, c.Messaging.LightQueues.Warnings()...)
 	s.Warnings = append(s.Warnings, c.Guest.Warnings()...)
 	s.Registrations = c.Guest.Registrations()
 	s.LeaderAddress = c.LeaderAddress()

@@ -275,10 +275,12 @@ func TestMigrationRefusesAndPreviewsWithoutAChange(t *testing.T) {
 		s.must(err)
 		s.says(previews, "billing: offline", "2 of group billing", "create the topic with 4 queues", "up to 15 ",
 			"broker-a: close", "broker-a: hide")
+		s.host.Change(func(h *hostState) { h.Properties["enableMultiDispatch"] = "true" })
 		r = s.plan("clicks", here)
 		previews, err = r.migration.Preview(s.ctx, r.moves)
 		s.must(err)
 		s.says(previews, "the messages of 30s twice. The topic got no message during this dry run")
+		s.says(previews, "never arrives in those queues")
 
 		refuses("clikcs", here, "exists neither")
 		for _, topic := range []string{"TBW102", "DefaultCluster", there, "%RETRY%billing"} {

@@ -167,6 +167,8 @@ func (t *Topic) Differences() []string {
 	}
 	for _, b := range t.hostBrokers(m.From) {
 		t.compareSettings(&list, b)
+		list.add(b.Properties.IsOn("enableMultiDispatch"), "%s has enableMultiDispatch. On %s, a send for light "+
+			"message queues (INNER_MULTI_DISPATCH) succeeds, but never arrives in those queues.", b.Name, own)
 	}
 	list.add(t.g.guest.Security.AccessControl == enforcing,
 		"Each producer needs a user on %s, also a producer that RocketMQ admits by its address.", own)
