@@ -26,12 +26,12 @@ func (m *member) startGoRemoting() (stop, cut func()) {
 		remoting.WithInstance(fmt.Sprint("go", r.java.numbers.Add(1))),
 		remoting.WithConsumerModel(model),
 		remoting.WithConsumerOrder(m.kind == goRemotingOrderly),
-		remoting.WithSuspendCurrentQueueTimeMillis(time.Second),
 		remoting.WithConsumeFromWhere(remoting.ConsumeFromFirstOffset),
 	)
 	r.must(err, "a consumer of Go's remoting client")
 	listen := func(_ context.Context, batch ...*primitive.MessageExt) (remoting.ConsumeResult, error) {
 		if m.handle(&delivery{}, batch[0].Topic, string(batch[0].Body)) != succeed {
+			time.Sleep(time.Second) // An orderly consumer would repeat the message at once.
 			return later, nil
 		}
 		return remoting.ConsumeSuccess, nil

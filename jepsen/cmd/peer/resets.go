@@ -45,6 +45,9 @@ func resetPrograms() (all []program) {
 	var orderly, bothWays []consumer
 	for _, c := range resetConsumers() {
 		plan := resetPlan{consumers: []consumer{c}, kinds: resetKinds, moments: moments, length: short}
+		if c.kind == javaPop || c.kind == goPush || c.kind == goSimple { // It has no position of its own.
+			plan.moments = moments[1:2]
+		}
 		all = append(all, program{name: "reset-" + c.group, run: plan.run})
 		if c.kind.orderly() {
 			relayed := c
@@ -59,7 +62,7 @@ func resetPrograms() (all []program) {
 		kinds:      []resetKind{byShift, toEarliest},
 		moments:    moments[1:2],
 		length:     short,
-		afterwards: func(r *run) { r.command("cluster", "transfer") },
+		afterwards: func(r *run) { r.command("cluster", "transfer", "--forward") },
 	}
 	return append(all, program{name: "reset-full-cache", run: fullCache.run},
 		program{name: "reset-leader-change", run: leaderChange.run, alone: true, last: true})
@@ -79,7 +82,10 @@ func (p resetPlan) run(r *run) {
 		}
 		running.Wait()
 	}
-	together(func(c *resetCase) { c.begin(sender) })
+	for _, c := range cases { // Java fetches one route at a time, and guesses the queues if it has waited for 3 s.
+		c.send(sender, 0, behindPoison)
+	}
+	together((*resetCase).awaitConsumer)
 	together(func(c *resetCase) { c.fillAndReset(sender) })
 	if p.afterwards != nil {
 		p.afterwards(r)
@@ -146,9 +152,8 @@ func (c *resetCase) send(sender *producer, from, to int) {
 	sender.send(all...)
 }
 
-// begin sends the messages up to the poison message, and waits until the consumer has the queue.
-func (c *resetCase) begin(sender *producer) {
-	c.send(sender, 0, behindPoison)
+// awaitConsumer waits until the consumer has got the messages up to the poison message.
+func (c *resetCase) awaitConsumer() {
 	c.r.awaitDeliveries(c.group, c.message(poisonOffset), 1)
 	time.Sleep(6 * time.Second) // The consumer commits meanwhile, so that no command has to wait for that.
 	c.between = time.Now().Add(-time.Second)

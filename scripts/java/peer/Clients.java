@@ -5,6 +5,7 @@ import com.alibaba.fastjson.JSONObject;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -19,6 +20,7 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendResult;
@@ -223,7 +225,7 @@ public final class Clients {
             c.start();
             List<MessageQueue> queues = new ArrayList<>();
             for (String topic : topics) {
-                queues.addAll(c.fetchMessageQueues(topic));
+                queues.addAll(queuesOf(c, topic));
             }
             c.assign(queues);
         } else {
@@ -243,6 +245,19 @@ public final class Clients {
                 c.commitSync();
             }
         });
+    }
+
+    /** Tries again, because 4.9.4 waits only 3 s for a route, whatever its settings are. */
+    private static Collection<MessageQueue> queuesOf(DefaultLitePullConsumer c, String topic) throws MQClientException {
+        for (int tries = 1;; tries++) {
+            try {
+                return c.fetchMessageQueues(topic);
+            } catch (MQClientException e) {
+                if (tries == 10) {
+                    throw e;
+                }
+            }
+        }
     }
 
     private static DefaultMQAdminExt admin(JSONObject o) throws Exception {
