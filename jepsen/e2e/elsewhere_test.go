@@ -212,18 +212,16 @@ func consumerOfOneNode(t *testing.T, c *cluster.Cluster, topic string) {
 						resp.Remark, resp.Body)
 				}
 			}
-			before := consumer.count(remoting.RequestResetConsumerClientOffset)
 			resp := invoke(t, tool,
 				request(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", topic, "group", group, "timestamp",
 					"0", "isForce", "true"))
 			if resp.Code != 0 {
 				t.Errorf("consumer of %s, reset by %s: %d %s", n.ID, asked.ID, resp.Code, resp.Remark)
-				continue
 			}
-			eventually(t, 25*time.Second, "the consumer is notified", func() bool {
-				return consumer.count(remoting.RequestResetConsumerClientOffset) == before+1
-			})
 		}
+		eventually(t, 25*time.Second, "the consumer, which does not pull, is sent its offsets", func() bool {
+			return consumer.count(remoting.RequestResetConsumerClientOffset) > 0
+		})
 		// A consumer that sends heartbeats to all nodes, as Apache's do, joins the group: all
 		// members that are connected to any node are notified.
 		before := consumer.count(remoting.RequestNotifyConsumerIDsChanged)

@@ -219,9 +219,7 @@ func scenePause(t *testing.T, s *stage) {
 	box.await(t, slices.Concat(first, ending, later))
 }
 
-// Offsets are reset while a push consumer runs (222, which tells it by 220): to the beginning, and
-// to a time. The consumer stores its new offsets by one-way requests: one that goes to a node which
-// is being killed or handing over is lost, and an operator who sees it resets again.
+// Offsets are reset while a push consumer runs: to the beginning, and to a time.
 func sceneReset(t *testing.T, s *stage) {
 	topic := s.topic(t, 4)
 	group := "g-" + topic

@@ -42,7 +42,7 @@ func TestEachMemberPullsWithItsOwnFilter(t *testing.T) {
 
 		want(t, narrow.call(remoting.RequestUnregisterClient, nil, "clientID", "narrow", "consumerGroup", "g"), 0)
 		gets("the member that has stayed", wide, 2)
-		gets("a connection without a heartbeat", n.dial(), 2)
+		gets("a connection without a heartbeat", n.dial(), 3) // Its filter may differ, and it checks tags itself.
 
 		n.subscriber("elsewhere", "U", "*", 30)
 		gets("a member beside a consumer of another topic", wide, 2)

@@ -114,7 +114,9 @@ interface ResetQueue {
   broker: string; queue: number; from: Whole; to: Whole; limited?: boolean; unset?: boolean;
   skipped?: Whole; repeated?: Whole;
 }
-interface Reset { topic: string; queues: ResetQueue[]; forward?: boolean; applied: boolean; notified: number }
+interface Reset {
+  topic: string; queues: ResetQueue[]; forward?: boolean; running?: boolean; applied: boolean; notified: number;
+}
 interface DeadLetters {
   group: string; total: Whole; waiting: number; resent: Whole; lastStored: number; firstWaiting: Record<string, Whole>;
   discarded: Whole; settled?: Record<string, {from: Whole, to: Whole, discarded?: boolean}[]>;

@@ -73,6 +73,7 @@ func TestAnotherMembersFilterSkipsNothing(t *testing.T) {
 	n := brokertest.NewNode(t)
 	n.PutTopic("T", 1)
 	brokertest.Must(n.Tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
+	brokertest.Must(n.Tables.RaiseLevel(command.Raise{Level: command.LevelHolders}))
 	n.Fill(n.Dial(), "T", 0, "A", "B")
 	withTag := func(tag string, version int64) remoting.ConsumerData {
 		c := member(remoting.ConsumePassively, remoting.Clustering, "T")
