@@ -2,6 +2,7 @@ package backup
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"raftmq/fsm/age"
@@ -10,25 +11,35 @@ import (
 // longestPause is more than the time between two of the leader's restore points after thinning.
 const longestPause = 3 * thinnedTo
 
-// ages decides which restore points have reached an age, by the three cases of an age.Timeline of Raft indexes. Where
-// the monotonic clock does not know, the age is the sum of the pauses between the later restore points. A command has
-// only that case.
+// ages decides which restore points have reached an age, by the three cases of an age.Timeline. Where the monotonic
+// clock does not know, the age is the sum of the pauses between the later restore points. A command has only that case.
 type ages struct {
-	interval   time.Duration // of the leader; 0 for a command
-	generation string        // whose Raft indexes the timeline has
-	written    age.Timeline
+	interval  time.Duration    // of the leader; 0 for a command
+	positions map[string]int64 // numbers the restore points in the order in which the leader has first seen them
+	next      int64
+	seen      age.Timeline
 }
 
-// look notes that the leader has written the restore points up to a Raft index.
-func (a *ages) look(generation string, raftIndex uint64) {
-	if generation != a.generation {
-		a.generation, a.written = generation, age.Timeline{}
+// look notes the restore points that are new to the leader.
+func (a *ages) look(points []Point) {
+	if a.positions == nil {
+		a.positions = map[string]int64{}
 	}
-	a.written.Look(0, int64(raftIndex)+1, true)
+	for _, p := range points {
+		if _, known := a.positions[p.Name]; !known {
+			a.positions[p.Name] = a.next
+			a.next++
+		}
+	}
+	a.seen.Look(0, a.next, true)
 }
 
 // lookAgain notes that the next restore point does not exist yet.
-func (a *ages) lookAgain() { a.written.Look(0, 0, true) }
+func (a *ages) lookAgain() {
+	if a.next > 0 {
+		a.look(nil)
+	}
+}
 
 // pause returns how much time counts between the timestamps of two consecutive restore points. The leader writes
 // regularly, so a long pause is an outage or a step of a clock. Neither expires the restore points from before.
@@ -61,13 +72,17 @@ func (a *ages) byTimestamps(points []Point, now time.Time, keep time.Duration) [
 
 // reached reports for each restore point of a series whether it has an age.
 func (t *Transfer) reached(points []Point, age, keep time.Duration) []bool {
-	oldBelow, youngFrom := t.ages.written.Bounds(age)
+	oldBelow, youngFrom := t.ages.seen.Bounds(age)
 	reached := make([]bool, len(points))
-	for i, stamped := range t.ages.byTimestamps(points, t.m.Time, keep) {
-		p, position := points[i], int64(0) // Former generations come before all Raft indexes.
-		if p.BrokerGroupID == t.generation {
-			position = int64(p.RaftIndex)
-		} else if t.m.Time.Sub(p.Time).Abs() < age {
+	position := int64(math.MaxInt64)
+	for i, stamped := range slices.Backward(t.ages.byTimestamps(points, t.m.Time, keep)) {
+		p := points[i]
+		if i+1 < len(points) && points[i+1].BrokerGroupID != p.BrokerGroupID {
+			position = math.MaxInt64
+		}
+		// A restore point that was listed late is still older than the later restore points of its generation.
+		position = min(position, t.ages.positions[p.Name])
+		if p.BrokerGroupID != t.generation && position >= oldBelow && t.m.Time.Sub(p.Time).Abs() < age {
 			continue // A former generation may have continued in a site that was cut off.
 		}
 		reached[i] = position < oldBelow || position < youngFrom && stamped >= age+t.ClockError

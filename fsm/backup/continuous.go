@@ -265,7 +265,7 @@ func (l *leadership) prune(ctx context.Context, until time.Time) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(until), leastPruning))
 	defer cancel()
-	t.ages.look(t.generation, t.m.RaftIndex)
+	t.ages.look(t.prunable())
 	t.ClockError = l.cfg.ClockError()
 	pruned, err := t.Prune(ctx, t.m.Keep())
 	if pruned.Forgotten > 0 {

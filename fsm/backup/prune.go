@@ -54,6 +54,7 @@ func (t *Transfer) prunePoints(ctx context.Context, keep time.Duration) (deleted
 			return deleted, err
 		}
 		t.has.points = slices.DeleteFunc(t.has.points, func(q Point) bool { return q == p })
+		delete(t.ages.positions, p.Name)
 		deleted++
 	}
 	return deleted, nil
