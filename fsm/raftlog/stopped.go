@@ -36,6 +36,20 @@ func Exists(dir string) bool {
 	})
 }
 
+// IsFromTheStart reports whether a folder holds a log that begins with the first entry of its cluster. Before Open.
+func IsFromTheStart(dir string) (bool, error) {
+	if !Exists(dir) {
+		return false, nil
+	}
+	_, unmarked := os.Stat(filepath.Join(dir, unsafeMark))
+	log, err := openLog(Config{Dir: dir, Kind: KindIn(dir), lazyTail: unmarked == nil})
+	if err != nil {
+		return false, err
+	}
+	first, _, err := log.Range()
+	return first == 1, errors.Join(err, log.Close())
+}
+
 // WithStopped opens the stores in the folder of a stopped node, calls f, and closes them.
 func WithStopped(dir string, snapshots raft.SnapshotStore, f func(*Log, Stable) error) error {
 	path := filepath.Join(dir, stableFile)

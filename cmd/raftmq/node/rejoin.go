@@ -32,7 +32,8 @@ func mustRejoin(err error) bool { return storeIsWrong(err) || errors.Is(err, raf
 
 // storeIsWrong reports whether the store must be set aside too. Otherwise its messages need not be fetched again.
 func storeIsWrong(err error) bool {
-	return errors.Is(err, replica.ErrDiffers) || errors.Is(err, store.ErrDiverged)
+	return errors.Is(err, replica.ErrDiffers) || errors.Is(err, store.ErrDiverged) ||
+		errors.Is(err, replica.ErrOnlySegments)
 }
 
 // rejoin prepares the folder of a closed replica for a start as a new member.

@@ -74,7 +74,7 @@ func (r *Replica) openStore(staging *store.Staging, sizes diskSizes) (err error)
 	cfg.Lock, cfg.OnFatal, cfg.Logger = r.folder.Lock, r.fail, r.logger
 	cfg.AllocateStep, cfg.ReserveBytes, cfg.MinFreeBytes = sizes.allocateStep, sizes.reserve, sizes.minFree
 	cfg.RaftDir, cfg.RaftMinFreeBytes = r.cfg.RaftDir, sizes.raftMinFree
-	cfg.Snapshot = func() (store.Position, error) { return fsm.NewestPosition(r.snapshots, staging) }
+	cfg.Snapshot = func() (store.Position, error) { return r.rebuildFrom(staging) }
 	cfg.Sums = r.tables.SegmentSum
 	cfg.OnDiverged = func(from, to int64, err error) {
 		r.differs(fmt.Sprintf("log bytes %d to %d are not what the replicas have agreed on: %v", from, to, err))
