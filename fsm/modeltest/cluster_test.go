@@ -60,6 +60,7 @@ type brokerGroup struct {
 	ages         *retention.Ages
 	members      *clients.Registry
 	port         *port
+	bucket       *bucket // of the continuous backup, or nil
 	loops        []func(context.Context)
 	endLoops     func()
 
@@ -201,6 +202,7 @@ func (b *brokerGroup) makeLoops() {
 	})
 	b.loops = []func(context.Context){
 		delays.Run, svc.Timers.Run, svc.Rollback.Run, b.transactions.Run, b.retention.Run, b.port.Run,
+		b.backUpContinuously,
 	}
 }
 

@@ -35,6 +35,7 @@ func (w *world) restore(s step) {
 // goBack gives the cluster and the model the state of the backup. A restore marks the tables.
 func (w *world) goBack(marked bool) {
 	w.heal(nil)
+	w.dropBucket()
 	w.note("restore", "marked", marked)
 	w.model, w.setup = w.saved.model.clone(), w.saved.setup.clone()
 	clear(w.members)

@@ -122,6 +122,7 @@ var kindsOfOne = []kind{
 	{"quota", 2, false, []values{groups, topics, oneOf("o f of r"), oneOf("stays same other")}, (*world).fillQuota},
 	{"decide", 3, false, []values{oneOf("end check"), oneOf("0 7 31")}, (*world).decide},
 	{"backup", 1, false, nil, (*world).backUp},
+	{"bucket", 1, false, bucketValues, (*world).useBucket},
 	{"restore", 1, false, nil, (*world).restore},
 	{"rollback", 1, false, []values{oneOf("restore folders overtaken"), topics, counts, listeners}, (*world).rollBack},
 

@@ -268,6 +268,7 @@ func (w *world) drain() {
 		due := !slices.ContainsFunc(w.messages, func(m message) bool { return m.latest.After(time.Now()) })
 		if v == nil && due {
 			w.awaitCopies()
+			w.checkBucket()
 			return
 		} else if v != nil && time.Since(began) > patience {
 			panic(v)

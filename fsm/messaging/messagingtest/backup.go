@@ -48,3 +48,6 @@ func (r *Raft) Restore(b *Backup) error {
 	}
 	return r.fsm.Restore(io.NopCloser(bytes.NewReader(b.Head)))
 }
+
+// FSM returns the state machine, from which a continuous backup takes its moments.
+func (r *Raft) FSM() *fsm.FSM { return r.fsm }
