@@ -55,8 +55,10 @@ func resetPrograms() (all []program) {
 			orderly, bothWays = append(orderly, c), append(bothWays, c, relayed)
 		}
 	}
-	fullCache := resetPlan{consumers: orderly, kinds: []resetKind{byDeadLetter}, moments: moments[1:2]}
-	fullCache.length = beyondCache
+	// A client handles resets one after another, so a single reset has another timing than many.
+	single := resetPlan{consumers: orderly, kinds: []resetKind{byDeadLetter}, moments: moments[:1], length: short}
+	fullCache := single
+	fullCache.moments, fullCache.length = moments[1:2], beyondCache
 	leaderChange := resetPlan{
 		consumers:  bothWays,
 		kinds:      []resetKind{byShift, toEarliest},
@@ -64,7 +66,9 @@ func resetPrograms() (all []program) {
 		length:     short,
 		afterwards: func(r *run) { r.command("cluster", "transfer", "--forward") },
 	}
-	return append(all, program{name: "reset-full-cache", run: fullCache.run},
+	return append(all,
+		program{name: "reset-single", run: single.run, alone: true},
+		program{name: "reset-full-cache", run: fullCache.run},
 		program{name: "reset-leader-change", run: leaderChange.run, alone: true, last: true})
 }
 
