@@ -95,8 +95,7 @@ func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration
 			}
 		}
 	}
-	// Damage among the retries must not keep messages from expiring.
-	failure = errors.Join(failure, c.countRetries(end, func(o metadata.Origin) bool {
+	err = c.countRetries(end, func(o metadata.Origin) bool {
 		h, ok := horizons[string(o.Topic)]
 		expired := ok && o.Millis <= h.millis
 		if expired {
@@ -104,8 +103,11 @@ func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration
 			cut.Millis = max(cut.Millis, o.Millis+1)
 		}
 		return expired
-	}))
-	return errors.Join(failure, c.commit(ctx, "messages have expired before they were consumed"))
+	})
+	if err != nil { // Damage among the retries must not keep messages from expiring.
+		c.spareRetries()
+	}
+	return errors.Join(failure, err, c.commit(ctx, "messages have expired before they were consumed"))
 }
 
 // expireQueue adds the messages of a queue that a horizon covers to the cut of its topic.
@@ -236,6 +238,14 @@ func (c *cutting) countRetries(end int64, hides func(metadata.Origin) bool) erro
 			c.retries[command.Loss{Group: r.Group, Topic: string(r.Topic)}]++
 		}
 	})
+}
+
+// spareRetries leaves the retries to a later round that can count them all.
+func (c *cutting) spareRetries() {
+	clear(c.retries)
+	for topic, cut := range c.after {
+		cut.Millis = cmp.Or(c.before[topic], &command.Cut{}).Millis
+	}
 }
 
 // count returns who has not consumed what the new cuts hide, the largest loss first.
