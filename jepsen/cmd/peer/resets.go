@@ -159,7 +159,9 @@ func (c *resetCase) send(sender *producer, from, to int) {
 // awaitConsumer waits until the consumer has got the messages up to the poison message.
 func (c *resetCase) awaitConsumer() {
 	c.r.awaitDeliveries(c.group, c.message(poisonOffset), 1)
-	time.Sleep(6 * time.Second) // The consumer commits meanwhile, so that no command has to wait for that.
+	// An orderly consumer of Java 4.9.4 begins when it renews its locks, every 20 s. After this pause, it takes the
+	// queue again just after a renewal, which leaves the most time for a late commit.
+	time.Sleep(11 * time.Second)
 	c.between = time.Now().Add(-time.Second)
 }
 
