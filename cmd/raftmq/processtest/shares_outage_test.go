@@ -10,6 +10,7 @@ import (
 func consumerOf(group, model, topic string) remoting.ConsumerData {
 	return remoting.ConsumerData{
 		GroupName:           group,
+		ConsumeType:         remoting.ConsumePassively,
 		MessageModel:        model,
 		SubscriptionDataSet: []remoting.SubscriptionData{{Topic: topic, SubString: "*"}},
 	}
