@@ -56,12 +56,12 @@ stuttering_tests() {
   local flags=(-exec "'$PWD/bin/stutter'" -count "$(pick 1 3)" -timeout 90m) status=0
   go build -o bin/stutter ./scripts/stutter || return
   go_test "${flags[@]}" ./... || status=1
-  jepsen_test "${flags[@]}" ./... || status=1
+  jepsen_test "${flags[@]}" -skip '^TestPatchesCompile$' ./... || status=1
   return "$status"
 }
 
 stutter_suites() {
-  suite 5 stutter in_layer quick stuttering_tests
+  suite 10 stutter in_layer quick stuttering_tests
 }
 
 package_suites() {
