@@ -289,8 +289,11 @@ func sendDuring(u *grpcUser, fault func()) (bodies []string) {
 	var mu sync.Mutex
 	var over atomic.Bool
 	var started, ended sync.WaitGroup
-	for i := range 6 {
-		p := u.producer()
+	var producers []sdk.Producer
+	for range 6 { // A failed start ends the test, so no producer may be sending yet.
+		producers = append(producers, u.producer())
+	}
+	for i, p := range producers {
 		started.Add(1)
 		ended.Go(func() {
 			for n, after := 0, 0; after < 10; n++ {
