@@ -227,17 +227,19 @@ security keys list
 debug bundle --output DIR/bundle.tgz --cpu-profile 0s
 `
 
-// untriedCommands would change the cluster's members or keys, or need a store of RocketMQ. Only their flags are
-// compared.
+// untriedCommands would change the cluster's members or keys, need RocketMQ or its store, or never end. Only their
+// flags are compared.
 const untriedCommands = `
 cluster first-start
 cluster import
+gateway
 node advertise
 node leave
 security keys add
 security keys remove
 security keys rotate
 security keys use
+topic move
 `
 
 // commands runs the lines that a release offers, once for their text and once with --json.
@@ -411,6 +413,7 @@ GET /v1/dead-letters/retried-released/export
 GET /v1/transactions
 GET /v1/quotas
 POST /v1/topics/plain-released {"retention":"48"}
+POST /v1/topics/plain-released {"retention":"0"}
 `
 
 // pages asks for all pages while a consumer is connected.
