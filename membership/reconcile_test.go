@@ -22,11 +22,11 @@ type fakeVoters struct {
 
 func (f *fakeVoters) LastContact(id string) time.Time { return f.contact[id] }
 
-// heard is when each of these nodes has just answered.
+// heard returns the contacts of nodes that keep responding. The times are ahead, so they stay recent in a slow test.
 func heard(ids ...string) map[string]time.Time {
 	at := map[string]time.Time{}
 	for _, id := range ids {
-		at[id] = time.Now()
+		at[id] = time.Now().Add(time.Hour)
 	}
 	return at
 }
