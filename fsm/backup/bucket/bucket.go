@@ -159,8 +159,11 @@ func (c Config) Remedy(place string) string {
 	return suggest.Command("cluster backup", place, flags...)
 }
 
+// dialTimeout is how long a store may take to accept a connection.
+const dialTimeout = 10 * time.Second
+
 func (c Config) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: c.Silence}).DialContext(ctx, network, address)
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
