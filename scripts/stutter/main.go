@@ -46,7 +46,11 @@ func main() {
 
 func run(s schedule, arguments []string) error {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM)
+	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM} {
+		if !signal.Ignored(sig) { // Under nohup, the program must ignore SIGHUP too.
+			signal.Notify(signals, sig)
+		}
+	}
 	defer signal.Stop(signals)
 
 	cmd := exec.Command(arguments[0], arguments[1:]...)
