@@ -96,6 +96,7 @@ func (n *node) restart() {
 		Unread:   counter.Unread,
 		Topics:   topics,
 		CaughtUp: always,
+		Keep:     n.svc.Timers.Keep,
 		Describe: func(*Outlook) string { return "" },
 		Interval: time.Second,
 		Now:      n.Now,
@@ -116,10 +117,12 @@ func (n *node) setClock(ahead time.Duration) {
 	n.StoreClock.Store(int64(ahead))
 }
 
-func (n *node) trySend() error {
+func (n *node) trySend() error { return n.trySendWith(1000, nil) }
+
+func (n *node) trySendWith(bodySize int, properties []byte) error {
 	done := make(chan error, 1)
 	m := &messaging.Send{Done: func(err error) { done <- err }}
-	m.Message = record.Message{Topic: []byte("T"), Body: make([]byte, 1000)}
+	m.Message = record.Message{Topic: []byte("T"), Body: make([]byte, bodySize), Properties: properties}
 	m.Message.BornHost = netip.MustParseAddrPort("10.0.0.7:4000")
 	if err := n.svc.Send(m); err != nil {
 		return err

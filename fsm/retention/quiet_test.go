@@ -2,10 +2,12 @@ package retention
 
 import (
 	"errors"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 )
@@ -91,6 +93,24 @@ func TestForcedDeletionSparesOneSegmentOfMessages(t *testing.T) {
 		time.Sleep(kept / 2)
 		if low, _ := n.Store.LogRange(); low != 2*segment {
 			t.Errorf("the log begins at %d, want the start of the newest full segment", low)
+		}
+	})
+}
+
+func TestWaitingTimersDoNotPushOtherMessagesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, command.Newest, false)
+		due := strconv.FormatInt(time.Now().Add(time.Hour).UnixMilli(), 10)
+		properties := record.AppendProperty(nil, record.PropertyTimerDeliverMillis, due)
+		for range 25 {
+			if err := n.trySendWith(segment/10, properties); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.usedPercent.Store(88)
+		for sent := range int64(30) {
+			n.send()
+			n.hasAfter(time.Second, sent+1)
 		}
 	})
 }

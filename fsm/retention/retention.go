@@ -56,6 +56,7 @@ type Store interface {
 	NewestBefore(boundary int64) (millis int64, err error)
 	// UsedBefore is the size of the segment before a boundary, without the unused rest after an early closing.
 	UsedBefore(boundary int64) (int64, error)
+	QueueSizes(yield func(store.QueueSize) bool)
 	Space() store.Space
 	MissingReserve() int64
 	MinFreeBytes() int64
@@ -363,27 +364,6 @@ func disks(s Store) []store.Disk {
 
 // lastSegment is where the segment begins that is being written.
 func lastSegment(end, size int64) int64 { return (max(end, 1) - 1) / size * size }
-
-// sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together
-// hold one segment's worth of messages. A segment whose size cannot be read counts as empty (Facts-Only).
-func sparedFrom(s Store) int64 {
-	size := s.SegmentSize()
-	low, end := s.LogRange()
-	from := lastSegment(end, size)
-	for spared := end - from; spared < size && from > low; from -= size {
-		if used, err := s.UsedBefore(from); err == nil {
-			spared += used
-		}
-	}
-	return max(from, low)
-}
-
-// forcedTo returns how far the log is deleted whatever its age, if the disk is too full by some segments.
-func forcedTo(s Store, segments int64) int64 {
-	size := s.SegmentSize()
-	low, _ := s.LogRange()
-	return min((low/size+segments)*size, sparedFrom(s))
-}
 
 // reach returns the segment boundary up to which a round may trim, and the one up to which segments have expired. The
 // segments below forced go whatever their age. The last segment stays, and so does one whose messages are not in their

@@ -40,6 +40,8 @@ func (f *fakeStore) LogRange() (int64, int64) {
 
 func (f *fakeStore) UsedBefore(int64) (int64, error) { return segment, nil }
 
+func (f *fakeStore) QueueSizes(func(store.QueueSize) bool) {}
+
 func (f *fakeStore) SegmentSize() int64 { return segment }
 
 func (f *fakeStore) NewestBefore(boundary int64) (int64, error) {

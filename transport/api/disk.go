@@ -132,7 +132,8 @@ func (o *DiskOutlook) Problem() string {
 		text = fmt.Sprintf("%s, and the oldest messages are being deleted, read or not, to keep it at %d %%", used,
 			o.LimitPercent)
 	}
-	risk := "No group has unread messages in the older half of the log"
+	risk := "No group has unread messages among those that would go first, and the newest segment's worth of " +
+		"messages always stays"
 	if o.AtRisk != nil {
 		risk = "Unread messages that would go first: " + o.AtRisk.Describe(Loss.String)
 	}

@@ -1,0 +1,38 @@
+package retention
+
+import "raftmq/commitlog/record"
+
+// sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together
+// hold one segment's worth of messages. A segment whose size cannot be read counts as empty (Facts-Only). The records
+// in which timer messages wait do not count: each trim stores them again, so they would push all other messages out.
+func sparedFrom(s Store) int64 {
+	size := s.SegmentSize()
+	low, end := s.LogRange()
+	from := lastSegment(end, size)
+	for spared := end - from - timerBytes(s); spared < size && from > low; from -= size {
+		if used, err := s.UsedBefore(from); err == nil {
+			spared += used
+		}
+	}
+	return max(from, low)
+}
+
+// timerBytes returns how much of the log the records of timer messages take.
+func timerBytes(s Store) (sum int64) {
+	for q := range s.QueueSizes {
+		if q.Topic == record.TimerTopic {
+			sum += q.Bytes
+		}
+	}
+	return sum
+}
+
+// forcedTo returns how far the log is deleted whatever its age, if the disk is too full by some segments.
+func forcedTo(s Store, segments int64) int64 {
+	size := s.SegmentSize()
+	low, _ := s.LogRange()
+	if segments == 0 {
+		return low
+	}
+	return min((low/size+segments)*size, sparedFrom(s))
+}
