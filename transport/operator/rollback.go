@@ -24,8 +24,9 @@ func (o *Service) rollbackStatus(s *api.NodeStatus) {
 
 func suspicionText(s rollback.Suspicion) string {
 	return fmt.Sprintf("its consumer at %s named offset %d in queue %d of %s, which ended at %d, and only that "+
-		"consumer was held back. If the data folders were put back to an earlier copy before the start at %s, other "+
-		"consumers may skip messages: see docs/operations/backup-conflicts.md#if-the-nodes-have-already-started. "+
+		"consumer was held back, in that queue. If the data folders were put back to an earlier copy before the "+
+		"start at %s, any consumer may skip messages: "+
+		"see docs/operations/backup-conflicts.md#if-the-nodes-have-already-started. "+
 		"Otherwise, dismiss this report with raftmq cluster end-rollback",
 		s.Host, s.Offset, s.QueueID, s.Topic, s.End, s.Started.UTC().Format(time.RFC3339))
 }
