@@ -126,7 +126,8 @@ function describeGroup(group, graphs) {
       [t('Raft term'), number(view.term)],
       [t('Feature level'), view.clusterLevel ?? 1],
       [t('Durability'), view.durability],
-      view.backup && [t('Backup'), view.backup.ageMillis < 0 ? t('{place}, age unknown', view.backup) :
+      view.backup && [t('Backup'), view.backup.ageMillis < 0 ?
+        t('{place}, age unknown', {place: view.backup.place}) :
         t('{place}, {age} old', {place: view.backup.place, age: duration(view.backup.ageMillis)})],
       view.backup?.notes && [t('Backup'), view.backup.notes.join('; ')],
     ])),
