@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,9 @@ func (t *Transfer) claimUsed(ctx context.Context, points []Point) error {
 // beginGeneration resolves a conflict. In the place of a continuous backup the first restore point belongs to the
 // leader, which would otherwise never prune it.
 func (t *Transfer) beginGeneration(id string) {
+	if claimed := t.claimedGeneration(); t.isClaimedPlace() && !owns(id, claimed) {
+		id = continueAbove(claimed, claimed, t.m.BrokerGroupID) // The place would otherwise stay stale.
+	}
 	t.generation, t.Began = id, clusterid.Generation(id)
 	if t.isClaimedPlace() || t.has.isContinuous() {
 		t.Manual, t.Keep = false, nil
@@ -106,8 +110,16 @@ func (t *Transfer) wroteBefore() bool {
 // isStale reports whether the claimed place lacks the restore point of the claim and all later restore points. It is
 // then another folder under the same path, or a copy that is not complete.
 func (t *Transfer) isStale(points []Point) bool {
-	claimed := t.m.Saved.Tables.BackupClaim().RaftIndex
-	return t.isClaimedPlace() && !slices.ContainsFunc(points, func(p Point) bool { return p.RaftIndex >= claimed })
+	generation, index := t.claimedGeneration(), t.m.Saved.Tables.BackupClaim().RaftIndex
+	return t.isClaimedPlace() && !slices.ContainsFunc(points, func(p Point) bool {
+		return clusterid.Succeeds(p.BrokerGroupID, generation) || p.BrokerGroupID == generation && p.RaftIndex >= index
+	})
+}
+
+// claimedGeneration returns the id in the name of the claim's restore point.
+func (t *Transfer) claimedGeneration() string {
+	claim := t.m.Saved.Tables.BackupClaim()
+	return cmp.Or(claim.Generation, claim.BrokerGroupID)
 }
 
 func (t *Transfer) stale() error {

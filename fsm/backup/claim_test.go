@@ -51,3 +51,31 @@ func TestAStaleCopyIsNotTakenForTheBackup(t *testing.T) {
 		restores(t, Folder(dir), Choice{}, c)
 	})
 }
+
+// The old copy has higher Raft indexes than the generation that began with a restore or a rollback.
+func TestAStaleCopyOfAFormerGeneration(t *testing.T) {
+	for _, id := range []string{"c1-2-ab", "c1"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, share := newCluster(), newMemory()
+			c.level = command.LevelBackupClaims
+			_, stop := lead(t, c, share, 0)
+			pass(c, 25, true)
+			back := c.snapshot()
+			back.id = id
+			pass(c, 200, true)
+			stop()
+			beginGeneration(t, back, share)
+			_, stop = leadKeeping(t, back, share, 0, day)
+			pass(back, 25, true)
+			stop()
+
+			share.hide("c1-2-")
+			b, _ := lead(t, back, share, 0)
+			alarmed(t, b, "othing is written or deleted")
+			beginGeneration(t, back, share)
+			pass(back, 7, false)
+			healthy(t, b)
+			restores(t, share, Choice{}, back)
+		})
+	}
+}

@@ -171,6 +171,7 @@ func (l *leadership) renewClaim(ctx context.Context) {
 		Place:         l.cfg.To.Where(""),
 		Renewals:      m.Saved.Tables.BackupClaim().Renewals + 1,
 		RaftIndex:     l.transfer.written.RaftIndex,
+		Generation:    l.transfer.written.BrokerGroupID,
 	}
 	ctx, cancel := context.WithTimeout(ctx, retryAfter)
 	defer cancel()

@@ -15,9 +15,10 @@ type BackupClaim struct {
 	BrokerGroupID string `json:"clusterId"`
 	Place         string `json:"place"`
 	Renewals      uint64 `json:"renewals"`
-	// RaftIndex is that of a restore point which the leader has written to the place. The place is recognized by having
-	// that restore point or a later one. Release 0.5 neither writes nor reads this field.
-	RaftIndex uint64 `json:"raftIndex,omitempty"`
+	// RaftIndex and Generation are those of a restore point which the leader has written to the place. The place is
+	// recognized by having that restore point or a later one. Release 0.5 neither writes nor reads these fields.
+	RaftIndex  uint64 `json:"raftIndex,omitempty"`
+	Generation string `json:"generation,omitempty"`
 }
 
 // BackupClaim returns the zero value if no leader has claimed a place.
