@@ -11,7 +11,9 @@ import (
 type ledger struct {
 	// KeepAssumed says that the time to keep is the default only because no restore point with a time was listed.
 	KeepAssumed bool `json:"keepAssumed,omitempty"`
-	// Shared is what the restore points need that this writer does not prune.
+	// Place is where a command has written the ledger. In any other place, the backup is a copy.
+	Place string `json:"place,omitempty"`
+	// Shared is what the restore points may need that this writer does not prune.
 	Shared []span `json:"shared,omitempty"`
 	Holds  []hold `json:"holds,omitempty"`
 	// Damaged names the objects of older restore points that a leader has found damaged.
@@ -58,7 +60,7 @@ func (t *Transfer) updateLedger() {
 	unneeded := spansOf(t.unneeded())
 	holds := t.continueHolds(unneeded)
 
-	listed := spansOf(slices.DeleteFunc(slices.Clone(t.has.points), t.prunes))
+	listed := t.sharedNow()
 	shared := union(t.ledger.Shared, listed)
 	vanished := shared.without(listed).below(t.m.LogMin)
 	for _, s := range vanished {
@@ -69,6 +71,28 @@ func (t *Transfer) updateLedger() {
 	}
 	t.ledger.Shared, t.ledger.Holds = shared.without(vanished), holds
 	t.ledgerTime = t.m.Time
+	if t.Manual {
+		t.ledger.Place = t.To.Where("")
+	}
+}
+
+// sharedNow returns the listed bytes that another writer may need. A leader's restore points cover the whole log, so
+// beside a leader that includes the bytes of a command's own restore points.
+func (t *Transfer) sharedNow() spans {
+	if !t.Manual || !t.mayBeContinuous() {
+		return spansOf(slices.DeleteFunc(slices.Clone(t.has.points), t.prunes))
+	}
+	listed := spansOf(t.has.points)
+	if t.Kept > 0 { // Pieces of the present log may have arrived before any restore point.
+		return union(listed, spans{{t.m.LogMin, t.m.LogEnd}})
+	}
+	return listed
+}
+
+// mayBeContinuous reports whether a command's target is the continuous backup, or may be an incomplete copy of it.
+func (t *Transfer) mayBeContinuous() bool {
+	mayBeCopy := t.m.Saved.Tables.BackupClaim().Place != "" && t.ledger.Place != t.To.Where("")
+	return mayBeCopy || t.has.isContinuous() || t.isClaimedPlace()
 }
 
 // continueHolds returns the holds with their present ages. A hold that has ended stays until its pieces are deleted.
@@ -87,12 +111,17 @@ func (t *Transfer) continueHolds(unneeded spans) (holds []hold) {
 }
 
 // splitHolds returns the ranges that the ledger protects, and the ranges whose holds have ended. A command leaves the
-// end of a hold to the leader if they share the target, because the leader may have the longer time to keep.
+// end of a hold to the leader as far as the leader has written, because the leader may have the longer time to keep.
 func (t *Transfer) splitHolds(keep time.Duration) (held, ended spans) {
-	leaderDecides := t.Manual && t.has.isContinuous()
+	var leadersEnd int64
+	for _, p := range t.has.points {
+		if t.Manual && !p.Manual {
+			leadersEnd = max(leadersEnd, p.LogEnd)
+		}
+	}
 	var lasting, over []span
 	for _, h := range t.ledger.Holds {
-		if h.hasLasted(holdTime(keep)+t.ClockError) && !leaderDecides {
+		if h.hasLasted(holdTime(keep)+t.ClockError) && h.Range.From >= leadersEnd {
 			over = append(over, h.Range)
 		} else {
 			lasting = append(lasting, h.Range)

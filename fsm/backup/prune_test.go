@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 )
 
 // hide takes the objects away whose names contain a text, as if a copy had not reached them yet.
@@ -75,7 +78,11 @@ func TestUnlistedPointsOfTheOtherKindStayWhole(t *testing.T) {
 		daily(t, 3, c, to, manual, new(0*day))
 		bringBack()
 		daily(t, 10, c, to, manual, new(0*day))
-		if points := allWhole(t, to, c); len(points) != 2 || len(to.names(pieceDir)) != 2 {
+		pieces := 2
+		if manual {
+			pieces += 8 // Beside a leader, a hold of 7 days begins on the day after the command has expired a piece.
+		}
+		if points := allWhole(t, to, c); len(points) != 2 || len(to.names(pieceDir)) != pieces {
 			t.Errorf("without %s: %q are left", otherKind, to.names(""))
 		}
 	}
@@ -111,4 +118,46 @@ func TestAHalfCopiedReleasedFolderLosesNothing(t *testing.T) {
 	add(t, &Transfer{From: c, To: to, Manual: true}, day)
 	must(t, to.Put(t.Context(), ManifestFile, manifest))
 	restores(t, to, Choice{Point: ManifestFile}, old)
+}
+
+// withBackupIn returns a cluster whose tables name the place of a continuous backup.
+func withBackupIn(place string) *cluster {
+	c := newCluster()
+	c.level = command.LevelBackupClaims
+	c.claim = []command.Change{metadata.BackupClaim{BrokerGroupID: c.id, Place: place}.Put()}
+	return c
+}
+
+// moved is a target under another name.
+type moved struct{ *memory }
+
+func (moved) Where(name string) string { return "moved:" + name }
+
+// The on-demand restore point knows nothing of the leader's restore points, and arrives before them.
+func TestACommandSparesAHalfCopiedContinuousBackup(t *testing.T) {
+	for _, leaderDays := range []int{0, 1} {
+		c, to := withBackupIn("elsewhere"), newMemory()
+		daily(t, 1, c, to, true, nil)
+		add(t, &Transfer{From: c, To: to}, 90*day)
+		bringBack := to.hide("_auto_")
+		daily(t, leaderDays, c, moved{to}, false, new(90*day))
+		daily(t, 3+10*leaderDays, c, moved{to}, true, new(0*day))
+		bringBack()
+		allWhole(t, to, c)
+	}
+}
+
+func TestACommandPrunesWhereNoLeaderWrites(t *testing.T) {
+	c, to := withBackupIn("elsewhere"), newMemory()
+	daily(t, 3, c, to, true, new(0*day))
+	if pieces := to.names(pieceDir); len(pieces) != 1 {
+		t.Errorf("a place of the command's own has %q", pieces)
+	}
+	daily(t, 1, c, to, false, nil)
+	daily(t, 12, c, to, true, new(0*day))
+	before := len(to.names(pieceDir))
+	daily(t, 3, c, to, true, new(0*day))
+	if after := len(to.names(pieceDir)); after != before {
+		t.Errorf("a place that the leader has left grows from %d to %d pieces", before, after)
+	}
 }
