@@ -218,6 +218,26 @@ func TestJournalRebuildQuarantinesRemovedBytes(t *testing.T) {
 	}
 }
 
+func TestJournalRebuildWithoutReplayCutsNothing(t *testing.T) {
+	k := killed(t)
+	for _, file := range append(k.f.Files("d/journal/records"), "d/journal/recovery-point") {
+		if err := k.f.Remove(file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg := crashConfig(k.f)
+	cfg.Snapshot = func() (Position, error) { return k.snapshot, ErrNoReplay }
+	if _, err := Open(cfg); !errors.Is(err, ErrNoReplay) {
+		t.Fatalf("with records behind the snapshot: %v", err)
+	}
+	k.snapshot.LogEnd = int64(len(k.ref.bytes))
+	l, err := Open(cfg)
+	if err != nil {
+		t.Fatalf("without records behind the snapshot: %v", err)
+	}
+	closeLog(t, l)
+}
+
 // TestJournalRebuildRejectsDamage: without a journal the records must be undamaged up to the
 // snapshot, or no file is changed.
 func TestJournalRebuildRejectsDamage(t *testing.T) {

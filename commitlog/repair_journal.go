@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"path/filepath"
 	"sort"
+	"strconv"
 
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
@@ -23,6 +24,9 @@ import (
 // an installation from a peer is, and get one journal record of that kind. Later bytes are copied
 // to quarantine, and the Raft log writes them again.
 
+// ErrNoReplay is returned by Config.Snapshot together with a valid position. The log opens only if it ends there.
+var ErrNoReplay = errors.New("the Raft log does not continue from the snapshot")
+
 // floor is the newest snapshot's position. why becomes part of the error when there is no snapshot
 // either.
 func (l *Log) floor(why error) (Position, error) {
@@ -30,10 +34,47 @@ func (l *Log) floor(why error) (Position, error) {
 		return Position{}, why
 	}
 	f, err := l.cfg.Snapshot()
+	if errors.Is(err, ErrNoReplay) && l.endsBy(f.LogEnd) {
+		return f, nil
+	}
 	if err != nil {
-		return f, fmt.Errorf("%w; and the newest snapshot cannot be read: %w", why, err)
+		return f, fmt.Errorf("%w; and it cannot be rebuilt from the newest snapshot: %w", why, err)
 	}
 	return f, nil
+}
+
+// endsBy reports whether the segments are known to have no record from an offset on. They need not be open.
+func (l *Log) endsBy(off int64) bool {
+	entries, err := l.cfg.FS.ReadDir(l.cfg.Dir)
+	if err != nil {
+		return false
+	}
+	for _, e := range entries {
+		first, err := strconv.ParseInt(e.Name, 10, 64)
+		at := max(off-first, 0)
+		if err != nil || at >= e.Size {
+			continue
+		}
+		if unused, err := l.isUnusedFrom(e.Name, at, e.Size); err != nil || !unused {
+			return false
+		}
+	}
+	return true
+}
+
+// isUnusedFrom reads the whole rest of a segment's file, because an installed log may begin in its middle.
+func (l *Log) isUnusedFrom(name string, at, size int64) (unused bool, err error) {
+	h, err := l.cfg.FS.Open(filepath.Join(l.cfg.Dir, name), true)
+	if err != nil {
+		return false, err
+	}
+	defer h.Close()
+	b, err := h.Map(size, false)
+	if err != nil {
+		return false, err
+	}
+	defer mappedfile.CatchFault(mappedfile.ArmFault(), &err)
+	return record.OnlyZeros(b[at:]), nil
 }
 
 // derivePoint finds the recovery point at f in a whole journal. why is what makes the journal

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/hashicorp/raft-wal/metadb"
+	"github.com/hashicorp/raft-wal/segment"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 )
@@ -36,18 +38,42 @@ func Exists(dir string) bool {
 	})
 }
 
-// IsFromTheStart reports whether a folder holds a log that begins with the first entry of its cluster. Before Open.
-func IsFromTheStart(dir string) (bool, error) {
-	if !Exists(dir) {
-		return false, nil
+// HasEntry reports whether the log in a folder has an entry. It returns ErrDamaged if a file of the log is missing.
+// Before Open.
+func HasEntry(dir string, index uint64) (bool, error) {
+	if KindIn(dir) == WAL {
+		if err := checkAllFiles(filepath.Join(dir, "wal")); err != nil {
+			return false, err
+		}
 	}
 	_, unmarked := os.Stat(filepath.Join(dir, unsafeMark))
 	log, err := openLog(Config{Dir: dir, Kind: KindIn(dir), lazyTail: unmarked == nil})
 	if err != nil {
 		return false, err
 	}
-	first, _, err := log.Range()
-	return first == 1, errors.Join(err, log.Close())
+	first, last, err := log.Range()
+	return first <= index && index <= last, errors.Join(err, log.Close())
+}
+
+// checkAllFiles finds the missing files that opening a raft-wal log would create again as empty files.
+func checkAllFiles(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, metadb.FileName)); errors.Is(err, os.ErrNotExist) {
+		return damaged("%s is gone", filepath.Join(dir, metadb.FileName))
+	}
+	state, err := listWAL(dir, nil)
+	if err != nil {
+		return err
+	}
+	if err := nameSegments(dir, state.Segments); err != nil {
+		return err
+	}
+	for _, info := range state.Segments {
+		path := filepath.Join(dir, segment.FileName(info))
+		if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+			return damaged("%s is gone", path)
+		}
+	}
+	return nil
 }
 
 // WithStopped opens the stores in the folder of a stopped node, calls f, and closes them.

@@ -2,7 +2,9 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
+	"raftmq/commitlog"
 	"raftmq/commitlog/store"
 	"raftmq/fsm"
 	"raftmq/fsm/raftlog"
@@ -13,16 +15,26 @@ var ErrOnlySegments = errors.New("the Raft log or its snapshot is missing too, s
 	"if the data folder is a copy, the copy is not complete")
 
 // rebuildFrom returns the position at which a store that has lost its journal cuts the commit log. The Raft log writes
-// the rest again. That no snapshot is found is no reason to cut the whole commit log (Facts-Only).
+// the rest again, so it must continue from the snapshot (Facts-Only).
 func (r *Replica) rebuildFrom(staging *store.Staging) (store.Position, error) {
-	dir := r.folder.RaftLog(r.cfg.RaftDir)
 	position, err := fsm.NewestPosition(r.snapshots, staging)
-	if err != nil || position.RaftIndex > 0 && raftlog.Exists(dir) {
+	if err != nil {
 		return position, err
 	}
-	whole, err := raftlog.IsFromTheStart(dir)
-	if errors.Is(err, raftlog.ErrDamaged) || err == nil && !whole {
-		err = errors.Join(ErrOnlySegments, err)
+	snapshots, err := r.snapshots.List()
+	if err != nil {
+		return position, err
+	}
+	next := uint64(1)
+	if position.RaftIndex > 0 {
+		next = snapshots[0].Index + 1
+	}
+	continues, err := raftlog.HasEntry(r.folder.RaftLog(r.cfg.RaftDir), next)
+	if errors.Is(err, raftlog.ErrDamaged) {
+		return position, fmt.Errorf("%w: %w", ErrOnlySegments, err)
+	}
+	if err == nil && !continues {
+		return position, fmt.Errorf("%w: %w", ErrOnlySegments, commitlog.ErrNoReplay)
 	}
 	return position, err
 }
