@@ -10,6 +10,8 @@ import (
 	"raftmq/commitlog/pace"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 
 	"golang.org/x/time/rate"
 )
@@ -34,7 +36,9 @@ type transfer struct {
 	limit    *rate.Limiter // of bytes; its burst is one piece
 	logged   time.Time     // when progress was last logged
 	loggedTo int64
-	zeros    int64 // of the fetched bytes; they take no space
+	zeros    int64 // of the fetched bytes
+
+	omitsZeros bool // Staging does not write zeros.
 }
 
 func (t *transfer) ended() bool {
@@ -60,6 +64,8 @@ func (t *transfer) run(ctx context.Context) error {
 	c := t.owner
 	c.staging.Lock()
 	defer c.staging.Unlock()
+	t.omitsZeros = t.head.hasLevel(command.LevelStagedZeros)
+	c.cfg.Staging.OmitZeros(t.omitsZeros)
 	var warned time.Time
 	for {
 		err := t.attempt(ctx)
@@ -85,6 +91,13 @@ func (t *transfer) run(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// hasLevel reports whether the cluster had reached a feature level at the snapshot. The tables of a node that is behind
+// cannot tell.
+func (h *head) hasLevel(level command.Level) bool {
+	tables := metadata.New()
+	return tables.Import(h.Tables) == nil && tables.Level() >= level
 }
 
 func (t *transfer) attempt(ctx context.Context) (err error) {
@@ -277,7 +290,10 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 		if err := st.Append(b); err != nil {
 			return err
 		}
-		cost = int64(record.CopyCost(b))
+		cost = int64(len(b))
+		if t.omitsZeros {
+			cost = int64(record.CopyCost(b))
+		}
 		if record.OnlyZeros(b) {
 			t.zeros += int64(len(b))
 		}

@@ -28,9 +28,10 @@ var ErrStaging = errors.New("store: staged log bytes are damaged")
 // with a checksum. They survive the process, so that a transfer continues where it was. Nothing in
 // it is part of the log. Calls may come from any goroutine, one at a time; Sealed from any.
 type Staging struct {
-	fs    mappedfile.FS
-	dir   string
-	piece int64
+	fs         mappedfile.FS
+	dir        string
+	piece      int64
+	omitsZeros bool
 
 	mu   sync.Mutex
 	seal *Seal // guarded by mu
@@ -72,6 +73,9 @@ func OpenStaging(fsys mappedfile.FS, dir string) (*Staging, error) {
 
 // SetPieceSize sets the size of the files that are made from now on, in bytes (64 MiB).
 func (s *Staging) SetPieceSize(size int64) { s.piece = size }
+
+// OmitZeros sets whether zeros are staged as their length alone from now on. Release 0.5 cannot read such a frame.
+func (s *Staging) OmitZeros(omit bool) { s.omitsZeros = omit }
 
 // Sealed is what the staged bytes are complete for; false when they are not.
 func (s *Staging) Sealed() (Seal, bool) {
@@ -220,7 +224,7 @@ func (s *Staging) Append(p []byte) error {
 		return fmt.Errorf("%w: %d bytes at once", ErrInstall, len(p))
 	}
 	length, stored := uint32(len(p)), p
-	if len(p) >= mappedfile.PageSize && record.OnlyZeros(p) {
+	if s.omitsZeros && len(p) >= mappedfile.PageSize && record.OnlyZeros(p) {
 		length, stored = length|flagZeros, nil
 	}
 	size := frameHeaderSize + int64(len(stored))

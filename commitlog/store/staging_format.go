@@ -26,7 +26,7 @@ import (
 //	  8   4  CRC-32C of the offset of the first byte (8 bytes) and the 8 bytes before
 //	  12     the bytes
 //
-// Earlier releases take a frame of zeros for a torn end, and fetch the rest again.
+// A frame of zeros needs feature level 8.
 //
 // The file "sealed" says for which snapshot the bytes are complete:
 //

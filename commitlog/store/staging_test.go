@@ -330,6 +330,7 @@ func TestStagingGolden(t *testing.T) {
 func FuzzStaging(f *testing.F) {
 	fs := faultfile.New()
 	s := openStaging(f, fs, 200)
+	s.OmitZeros(true)
 	if err := errors.Join(s.Begin(5, true), s.Append([]byte("some bytes")), s.Append([]byte("more")),
 		s.Append(make([]byte, mappedfile.PageSize)), s.Seal(3, 19)); err != nil {
 		f.Fatal(err)

@@ -21,6 +21,7 @@ func TestStagedZerosTakeNoSpace(t *testing.T) {
 	dir, zeros := t.TempDir(), make([]byte, 1<<20)
 	s, err := OpenStaging(mappedfile.OS{}, dir)
 	check(err)
+	s.OmitZeros(true)
 	s.SetPieceSize(4096)
 	check(s.Begin(0, false))
 	parts := [][]byte{zeros, []byte("a message"), zeros, zeros}

@@ -12,6 +12,9 @@ type SegmentSum struct {
 // LevelSegmentClose is the level from which on retention closes a segment that fills too slowly.
 const LevelSegmentClose Level = 7
 
+// LevelStagedZeros is the level from which on a node that catches up stages only the length of a segment's zeros.
+const LevelStagedZeros Level = 8
+
 // SegmentClose ends the last segment of the commit log and begins the next segment, so that a LogTrim can follow. It
 // changes nothing if the log has left that segment.
 type SegmentClose struct {
