@@ -60,12 +60,16 @@ func (l *Log) UnusedBefore(boundary int64) int64 {
 // With an error, it returns the whole size.
 func (l *Log) UsedBefore(boundary int64) (used int64, err error) {
 	used = l.cfg.SegmentSize
-	_, err = l.visitRecord(boundary, func(v record.View) {
-		if v.SysFlag() == record.SysFlagRollback && string(v.Topic()) == openingTopic {
-			used -= int64(v.Message().Flag)
-		}
-	})
+	_, err = l.visitRecord(boundary, func(v record.View) { used -= FillerBefore(v) })
 	return used, err
+}
+
+// FillerBefore returns the size of the filler before an opening record, and 0 for any other record.
+func FillerBefore(v record.View) int64 {
+	if v.SysFlag() != record.SysFlagRollback || string(v.Topic()) != openingTopic {
+		return 0
+	}
+	return int64(v.Message().Flag)
 }
 
 // unwrittenFrom returns where the bytes [from, to) of one segment need not be read any further, because they belong to

@@ -234,7 +234,7 @@ func (l *leadership) verify(ctx context.Context) error {
 func (l *leadership) verifyOlder(ctx context.Context) error {
 	t := l.transfer
 	if l.older.check(ctx, t, l.verifier.every) || t.Missed > 0 || len(t.ledger.Holds) != l.examinedHolds {
-		l.findings = t.has.examine(t.To, t.m.Manifest, t.ledger.Damaged)
+		l.findings = t.examine(ctx, t.m.Manifest)
 		l.examinedHolds = len(t.ledger.Holds)
 		l.change(func(s *state) { s.notes = l.findings.Notes })
 	}

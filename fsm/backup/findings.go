@@ -16,20 +16,37 @@ type Findings struct {
 	Notes []string
 }
 
-// Examine lists the target and compares all of its restore points with the list. It reads no object.
+// mostNamed is how many lost ranges the text about damage names.
+const mostNamed = 5
+
+// Examine lists the target and compares all of its restore points with the list. It reads the objects again that a
+// leader has found damaged, since they may have been repaired.
 func (b *Backup) Examine(ctx context.Context) (Findings, error) {
-	has, err := list(ctx, b.from)
-	if err != nil {
+	t := &Transfer{To: b.from, m: b.Moment}
+	if err := t.survey(ctx); err != nil {
 		return Findings{}, err
 	}
-	return has.examine(b.from, b.Manifest, nil), nil
+	series := t.has.continuousPoints()
+	leaders, err := t.newestReadable(ctx, series)
+	if err != nil && !isConflict(err) {
+		return Findings{}, err
+	}
+	if leaders != nil {
+		t.generation = series[len(series)-1].BrokerGroupID
+		if err := t.readAgain(ctx, leaders.Ledger.Damaged); err != nil {
+			return Findings{}, err
+		}
+	}
+	return t.examine(ctx, b.Manifest), nil
 }
 
-// examine takes the manifest of a recent restore point, and the names of objects that reads have found damaged.
-func (has *inventory) examine(in Target, recent *Manifest, damaged []string) Findings {
-	notes := []string{has.describeGaps(), has.describeUnexplained(recent)}
+// examine takes the manifest of a recent restore point.
+func (t *Transfer) examine(ctx context.Context, recent *Manifest) Findings {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	notes := []string{t.describeGaps(ctx), t.has.describeUnexplained(recent)}
 	return Findings{
-		Damage: has.describeDamage(in, damaged),
+		Damage: t.has.describeDamage(t.To, t.ledger.Damaged),
 		Notes:  slices.DeleteFunc(notes, func(note string) bool { return note == "" }),
 	}
 }
@@ -60,19 +77,20 @@ func (has *inventory) describeDamage(in Target, damaged []string) string {
 		if len(lacking) > 0 || slices.Contains(damaged, p.object()) {
 			broken = append(broken, p)
 		}
-		if len(lost) == 0 {
-			lost = lacking
-		}
+		lost = union(lost, lacking)
 	}
 	if len(broken) == 0 {
 		return ""
 	}
 	var causes []string
 	if len(lost) > 0 {
-		causes = append(causes, fmt.Sprintf("no intact object has the log bytes [%d, %d)", lost[0].From, lost[0].To))
+		causes = append(causes, "no intact object has the log bytes "+describeRanges(lost))
 	}
 	if len(damaged) > 0 {
 		causes = append(causes, fmt.Sprintf("%s is damaged or incomplete", in.Where(damaged[0])))
+	}
+	if len(damaged) > 1 {
+		causes = append(causes, fmt.Sprintf("%d objects are damaged in all", len(damaged)))
 	}
 	return fmt.Sprintf("restore points from %s to %s cannot be restored (%d of %d): %s. Copy the objects back, or "+
 		"delete those restore points from %s", broken[0].Time.Format(TimeLayout),
@@ -80,14 +98,31 @@ func (has *inventory) describeDamage(in Target, damaged []string) string {
 		in.Where(pointDir))
 }
 
+func describeRanges(set spans) string {
+	var named []string
+	for _, s := range set[:min(len(set), mostNamed)] {
+		named = append(named, fmt.Sprintf("[%d, %d)", s.From, s.To))
+	}
+	text := strings.Join(named, ", ")
+	if len(set) > mostNamed {
+		text += fmt.Sprintf(" and more (%d ranges with %d bytes, up to offset %d)", len(set), set.bytes(),
+			set[len(set)-1].To)
+	}
+	return text
+}
+
+// continuousPoints returns the series of restore points that leaders have written.
+func (has *inventory) continuousPoints() []Point {
+	return slices.DeleteFunc(withoutUndone(has.points), func(p Point) bool { return p.Manual })
+}
+
 // describeGaps names the latest part of the log that lies between two restore points of the continuous backup.
-func (has *inventory) describeGaps() (text string) {
-	all := spansOf(has.points)
-	series := slices.DeleteFunc(withoutUndone(has.points), func(p Point) bool { return p.Manual })
+func (t *Transfer) describeGaps(ctx context.Context) (text string) {
+	all, series := spansOf(t.has.points), t.has.continuousPoints()
 	gaps := 0
 	for i := 1; i < len(series); i++ {
 		before, after := series[i-1], series[i]
-		missed := spans{{before.LogEnd, after.LogMin}}.without(all)
+		missed := t.missed(ctx, before, after).without(all)
 		if len(missed) == 0 {
 			continue
 		}

@@ -84,6 +84,21 @@ func (t *Transfer) olderObjects() map[string]bool {
 	return older
 }
 
+// readAgain reads some objects to their ends, and notes in the ledger which of them are damaged.
+func (t *Transfer) readAgain(ctx context.Context, names []string) error {
+	var v olderVerifier
+	older := t.olderObjects()
+	for _, name := range names {
+		for unread := older[name]; unread; unread = v.partial.Name != "" {
+			_, err := v.read(ctx, t, name)
+			if err := t.noteRead(name, err); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // noteRead notes in the ledger what a read has shown. It returns the error if that says nothing about the object.
 func (t *Transfer) noteRead(name string, err error) error {
 	isDamaged := errors.Is(err, errBackup)

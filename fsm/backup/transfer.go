@@ -87,6 +87,7 @@ type Transfer struct {
 	headTime      time.Duration // what its head has cost
 
 	ages        ages
+	fillers     fillers
 	ledger      ledger
 	ledgerTime  time.Time // of the moment at which the ledger was updated; zero until it is inherited
 	keepChecked Point     // the oldest restore point at the last correctKeep
@@ -115,7 +116,7 @@ func (t *Transfer) Run(ctx context.Context) (*Manifest, error) {
 	}
 	m := t.m.Manifest
 	if former, ok := t.has.newest(t.generation); ok {
-		t.Missed = max(0, m.LogMin-former.LogEnd)
+		t.Missed = t.missed(ctx, former, Point{BrokerGroupID: t.generation, LogMin: m.LogMin}).bytes()
 	}
 	t.updateLedger()
 	m.KeepMillis, m.Ledger = new(t.Keep.Milliseconds()), t.ledger
@@ -145,7 +146,7 @@ func (t *Transfer) survey(ctx context.Context) error {
 	}
 	t.has, t.same, t.intact = has, same, intact
 	if t.seen == nil {
-		t.seen = map[string]bool{}
+		t.seen, t.fillers = map[string]bool{}, fillers{}
 	}
 	return nil
 }

@@ -276,11 +276,13 @@ func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place s
 		return err
 	}
 	warnings := append([]string{}, findings.Notes...)
+	verdict := "is whole"
 	if findings.Damage != "" {
+		verdict = "is damaged, but this restore point can be restored"
 		warnings = append(warnings, findings.Damage)
 	}
 	result.Set(out, result.Fields{"backup": b.Manifest, "warnings": warnings})
-	text := fmt.Sprintf("%s is whole: %s\n", place, describeBackup(b.Manifest))
+	text := fmt.Sprintf("%s %s: %s\n", place, verdict, describeBackup(b.Manifest))
 	for _, warning := range warnings {
 		text += "warning: " + warning + "\n"
 	}

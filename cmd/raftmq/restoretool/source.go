@@ -9,6 +9,7 @@ import (
 	"sort"
 	"time"
 
+	"raftmq/commitlog"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/backup/bucket"
@@ -202,7 +203,7 @@ type gap struct {
 func (s *source) gaps(ctx context.Context, from, to int64) (list []gap, err error) {
 	for i, after := range s.spans[1:] {
 		before := s.spans[i]
-		if before.to == after.from {
+		if before.to == after.from || before.to == after.from-s.fillerBefore(ctx, after.from) {
 			continue
 		}
 		end, err := s.timeAt(ctx, after.from)
@@ -217,6 +218,16 @@ func (s *source) gaps(ctx context.Context, from, to int64) (list []gap, err erro
 		}
 	}
 	return list, nil
+}
+
+// fillerBefore returns how many bytes before a segment are known to have had no messages.
+func (s *source) fillerBefore(ctx context.Context, segment int64) (size int64) {
+	// A record that cannot be read proves nothing, so the gap is reported.
+	_ = s.scan(ctx, segment, func(_ int64, v record.View) error {
+		size = commitlog.FillerBefore(v)
+		return errEnough
+	})
+	return size
 }
 
 // queuesOf returns how many queues of a topic have ever had a message, and how many messages were stored before it
