@@ -2,20 +2,43 @@ package messaging
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/resets"
 )
 
+// announceTime is the time within which a running consumer sends a heartbeat. Stock clients do so every 30 s.
+const announceTime = 35 * time.Second
+
+// checkMovable refuses a reset under pull consumers. Their applications commit what they have taken from a cache that
+// no response empties, so a commit from before the reset can arrive at any later time.
+func (co *ConsumerOffsets) checkMovable(m Move) error {
+	hasNewLiteConsumer := func(o command.ConsumerOffset) bool {
+		end, found := co.s.pulled.unannounced(o)
+		return found && end.position.Lite && time.Since(end.at) < announceTime
+	}
+	if m.HasPullConsumers || slices.ContainsFunc(m.Offsets.of(m.Group).Offsets, hasNewLiteConsumer) {
+		return fmt.Errorf(
+			"the consumers of %s pull by themselves and cannot be notified of new offsets: stop them first", m.Group)
+	}
+	return nil
+}
+
 // storeReset stores offsets together with their pending resets, and ends the pulls that wait at the old offsets.
 func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsCommit, m Move) error {
+	isPulled := func(o command.ConsumerOffset) bool {
+		_, found := co.s.pulled.unannounced(o)
+		return found
+	}
 	consumers := metadata.Stopped
 	switch {
 	case m.Broadcasts:
 		consumers = metadata.Broadcasting
-	case m.Online || slices.ContainsFunc(c.Offsets, co.s.pulled.isConnected):
+	case m.Online || slices.ContainsFunc(c.Offsets, isPulled):
 		consumers = metadata.Running
 	}
 	pending, done := co.s.Resets.Begin(c.Offsets, consumers)
@@ -57,20 +80,21 @@ func (s *Service) meetsReset(r *Read) bool {
 		return false
 	}
 	q := metadata.GroupQueue{Group: string(r.Group), Topic: string(r.Topic), QueueID: r.QueueID}
+	last, found := s.pulled.find(pullerKey{offsetKey{q.Group, q.Topic, q.QueueID}, r.Broadcaster})
 	switch s.Resets.Judge(resets.Pull{
-		Position:     r.Position,
-		Queue:        q,
-		Offset:       r.Offset,
-		Conn:         r.Gone,
-		AtLeader:     s.raft.State().Ready,
-		Broadcasting: r.Broadcaster != 0,
-		Earlier:      s.pulled.precedesReset(&r.Query),
+		Position:    r.Position,
+		Queue:       q,
+		Offset:      r.Offset,
+		AtLeader:    s.raft.State().Ready,
+		Broadcaster: r.Broadcaster,
+		Earlier:     found && last.gone == r.Gone && last.resetID != reset.ID,
+		Continues:   last.offset == r.Offset,
 	}, reset) {
 	case resets.Serve:
 		return false
 	case resets.Move:
 		r.Outcome, r.Next = OffsetReset, reset.Offset
-		s.pulled.note(&r.Query, r.Next)
+		s.pulled.note(&r.Query, r.Next, time.Now())
 	case resets.Defer:
 		r.Outcome, r.Next = Deferred, r.Offset
 		r.Keep()

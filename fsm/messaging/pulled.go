@@ -3,9 +3,11 @@ package messaging
 import (
 	"maps"
 	"sync"
+	"time"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/queues"
+	"raftmq/fsm/resets"
 )
 
 // pulledOffsets has for each queue of a group the offset up to which this node has seen its consumer pull. What lies
@@ -26,12 +28,14 @@ type lastPull struct {
 	pullEnd
 }
 
-// pullEnd has the offset at which a pull has ended, and fields of its Query.
+// pullEnd has the offset and the time at which a pull has ended, and fields of its Query.
 type pullEnd struct {
-	offset  int64
-	filter  Filter
-	gone    <-chan struct{}
-	resetID int64
+	offset   int64
+	at       time.Time
+	filter   Filter
+	gone     <-chan struct{}
+	resetID  int64
+	position resets.Position
 }
 
 func (l *lastPull) get() pullEnd {
@@ -50,7 +54,7 @@ func (e pullEnd) isGone() bool {
 }
 
 // note allocates nothing for a queue that it knows.
-func (p *pulledOffsets) note(q *Query, offset int64) {
+func (p *pulledOffsets) note(q *Query, offset int64, at time.Time) {
 	p.mu.RLock()
 	last := p.queues[pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster}]
 	p.mu.RUnlock()
@@ -61,7 +65,7 @@ func (p *pulledOffsets) note(q *Query, offset int64) {
 		p.mu.Unlock()
 	}
 	last.mu.Lock()
-	last.pullEnd = pullEnd{offset, q.Filter, q.Gone, q.resetID}
+	last.pullEnd = pullEnd{offset, at, q.Filter, q.Gone, q.resetID, q.Position}
 	last.mu.Unlock()
 }
 
@@ -81,16 +85,10 @@ func (p *pulledOffsets) find(k pullerKey) (pullEnd, bool) {
 	return last.get(), true
 }
 
-// isConnected reports whether the connection of a queue's last pull is still open.
-func (p *pulledOffsets) isConnected(o command.ConsumerOffset) bool {
+// unannounced returns a queue's last pull, if its consumer had sent no heartbeat and its connection is still open.
+func (p *pulledOffsets) unannounced(o command.ConsumerOffset) (pullEnd, bool) {
 	end, _ := p.find(pullerKey{offsetKey{o.Group, o.Topic, o.QueueID}, 0})
-	return end.gone != nil && !end.isGone()
-}
-
-// precedesReset reports whether the consumer's last pull was served before the reset that q has met.
-func (p *pulledOffsets) precedesReset(q *Query) bool {
-	end, found := p.find(pullerKey{offsetKey{string(q.Group), string(q.Topic), q.QueueID}, q.Broadcaster})
-	return found && end.resetID != q.resetID
+	return end, end.position.Unannounced && !end.isGone()
 }
 
 // Backlog returns the backlog of a group in a queue. committed is 0 without a commit. With online, the messages that

@@ -235,7 +235,7 @@ func (s *Service) read(r *Read, mayPark bool) {
 		r.Outcome, r.Offset, r.request.Offset = NothingNew, r.Next, r.Next
 	}
 	if r.Outcome == Found || r.Outcome == NothingNew {
-		s.pulled.note(&r.Query, r.Next)
+		s.pulled.note(&r.Query, r.Next, ended)
 	}
 	switch {
 	case mayPark && (r.Outcome == NothingNew || r.Outcome == behind):

@@ -70,6 +70,8 @@ type Move struct {
 	Forward bool
 	// Online says that the consumer group has members on some node.
 	Online bool
+	// HasPullConsumers says that those members are pull consumers.
+	HasPullConsumers bool
 	// Broadcasts says that the consumer group keeps no offsets here. It gets none, because they would count as lag.
 	Broadcasts bool
 }

@@ -14,11 +14,17 @@ const maxSkips = 8
 
 // Reset makes a consumer group continue at other offsets, and remembers which messages that skips.
 func (co *ConsumerOffsets) Reset(ctx context.Context, m Move) error {
+	if err := co.checkMovable(m); err != nil {
+		return err
+	}
 	return co.recordSkips(ctx, m.Group, m.Offsets, func() error { return co.store(ctx, m) })
 }
 
 // ExpectReset is Reset for a tool that stores the offsets itself afterwards.
 func (co *ConsumerOffsets) ExpectReset(ctx context.Context, m Move) error {
+	if err := co.checkMovable(m); err != nil {
+		return err
+	}
 	return co.recordSkips(ctx, m.Group, m.Offsets, func() error { return nil })
 }
 

@@ -15,6 +15,10 @@ type Position struct {
 	Consumed int64
 	// Chosen says that the application may have chosen the pull's offset, as with a seek or from a checkpoint.
 	Chosen bool
+	// Lite says that it is a lite pull consumer, whose application commits independently of its pulls.
+	Lite bool
+	// Unannounced says that this node has no heartbeat of the consumer group.
+	Unannounced bool
 }
 
 // Pull is a pull of a queue with a pending reset.
@@ -22,13 +26,14 @@ type Pull struct {
 	Position
 	Queue  metadata.GroupQueue
 	Offset int64
-	// Conn identifies the consumer's connection.
-	Conn <-chan struct{}
 	// AtLeader says that this node leads.
 	AtLeader bool
-	// Broadcasting says that the consumer has a position of its own. Earlier says that this node has served that
-	// consumer before the reset, and not since.
-	Broadcasting, Earlier bool
+	// Broadcaster is the connection of a consumer that has a position of its own. It is 0 for other consumers.
+	Broadcaster uint64
+	// Earlier says that this node has served the pull's connection before the reset, and not since.
+	Earlier bool
+	// Continues says that the pull begins where the last pull has ended.
+	Continues bool
 }
 
 // Verdict says what becomes of a pull.
@@ -48,33 +53,40 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.openLocked(pull.Queue, reset)
-	switch {
-	case p == nil:
+	if p == nil {
 		return Serve
-	case !p.reminded.IsZero() && g.now().Sub(p.reminded).Abs() < reminderTime:
+	}
+	consumer := p.noticeOf(pull.Broadcaster)
+	switch {
+	case !consumer.reminded.IsZero() && g.now().Sub(consumer.reminded).Abs() < reminderTime:
 		return Defer
-	case pull.Broadcasting:
+	case pull.Broadcaster != 0:
 		p.broadcast = true
-		if !pull.Earlier {
+		if !pull.Earlier || pull.isChoiceAfter(reset) {
+			consumer.pulled = true
 			return Serve
 		}
 	case reset.Consumers == metadata.Broadcasting: // This node has no heartbeat of the consumer, so it is new here.
 		return Serve
 	case !pull.AtLeader:
 		return Defer
-	case p.isFollowedBy(pull, reset):
+	case pull.isChoiceAfter(reset) || pull.follows(reset, consumer.pulled):
 		p.followed = true
 		return Serve
 	}
-	p.moved, p.movedConn = true, pull.Conn
+	consumer.pulled = true
 	return Move
 }
 
-// isFollowedBy reports whether a pull's consumer has nothing left from before the reset. The pull's offset alone does
-// not show that: a consumer that is stuck at its last message pulls just where a dead letter moves it.
-func (p *progress) isFollowedBy(pull Pull, reset metadata.PendingReset) bool {
-	if pull.Chosen && (reset.Consumers == metadata.Stopped || p.moved && p.movedConn == pull.Conn) {
-		return true // The application has chosen its offset after the reset.
-	}
-	return pull.Offset == reset.Offset && (pull.Consumed == reset.Offset || pull.Consumed <= 0 && p.moved)
+// isChoiceAfter reports whether the application may have chosen the pull's offset after the reset. A reset is refused
+// under a lite pull consumer, so such a consumer has started later.
+func (pull Pull) isChoiceAfter(reset metadata.PendingReset) bool {
+	keptRunning := reset.Consumers != metadata.Stopped && pull.Earlier && pull.Continues
+	return pull.Lite || pull.Chosen && !keptRunning
+}
+
+// follows reports whether a pull's consumer has nothing left from before the reset. The pull's offset alone does not
+// show that: a consumer that is stuck at its last message pulls just where a dead letter moves it.
+func (pull Pull) follows(reset metadata.PendingReset, wasMoved bool) bool {
+	return pull.Offset == reset.Offset && (pull.Consumed == reset.Offset || pull.Consumed <= 0 && wasMoved)
 }

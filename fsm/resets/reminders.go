@@ -15,34 +15,35 @@ const (
 	reminderTime = 10 * time.Second
 )
 
-// Unnoticed returns the pending resets that no pull has met, and of which nobody was reminded.
+// Unnoticed returns the pending resets that a consumer may not know yet.
 func (g *Gate) Unnoticed() map[metadata.GroupQueue]metadata.PendingReset {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending := g.tables.PendingResets()
 	for q, reset := range pending {
-		if p := g.openLocked(q, reset); !p.isUnnoticed() || g.now().Sub(p.since).Abs() < remindAfter {
+		if p := g.openLocked(q, reset); !p.isUnnoticedBy(0) || g.now().Sub(p.since).Abs() < remindAfter {
 			delete(pending, q)
 		}
 	}
 	return pending
 }
 
-func (p *progress) isUnnoticed() bool {
-	return p != nil && !p.moved && p.reminded.IsZero() && !p.broadcast
+func (p *progress) isUnnoticedBy(broadcaster uint64) bool {
+	return p != nil && *p.noticeOf(broadcaster) == notice{}
 }
 
-// Remind reports whether a reset is still unnoticed. If so, the caller must send its offset to the consumers now.
-func (g *Gate) Remind(q metadata.GroupQueue, reset metadata.PendingReset) bool {
+// Remind reports whether a consumer has not noticed a reset yet. If so, the caller must send it the offset now.
+// broadcaster is as in Pull.
+func (g *Gate) Remind(q metadata.GroupQueue, reset metadata.PendingReset, broadcaster uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if current, _ := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID); current != reset {
 		return false
 	}
 	p := g.openLocked(q, reset)
-	if !p.isUnnoticed() {
+	if !p.isUnnoticedBy(broadcaster) {
 		return false
 	}
-	p.reminded = g.now()
+	p.noticeOf(broadcaster).reminded = g.now()
 	return true
 }

@@ -39,15 +39,27 @@ type Gate struct {
 type progress struct {
 	id    int64
 	since time.Time
-	// moved says that a pull was sent to the offset, and movedConn is the connection of that pull.
-	moved     bool
-	movedConn <-chan struct{}
+	// notices has an entry for the connection of each broadcasting consumer. The other consumers share the key 0.
+	notices map[uint64]*notice
 	// followed says that a consumer has begun at the offset.
 	followed bool
 	// broadcast says that a broadcasting consumer has pulled.
 	broadcast bool
-	// reminded is when the consumers were sent the offset.
+}
+
+// notice records how a consumer has learned of a reset.
+type notice struct {
+	// pulled says that a pull of the consumer was moved, or needed no move.
+	pulled bool
+	// reminded is when the consumer was sent the offset.
 	reminded time.Time
+}
+
+func (p *progress) noticeOf(broadcaster uint64) *notice {
+	if p.notices[broadcaster] == nil {
+		p.notices[broadcaster] = new(notice)
+	}
+	return p.notices[broadcaster]
 }
 
 // New returns the Gate of a node.
@@ -116,7 +128,7 @@ func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *p
 	}
 	p := g.progress[q]
 	if p == nil || p.id != reset.ID {
-		p = &progress{id: reset.ID, since: g.now()}
+		p = &progress{id: reset.ID, since: g.now(), notices: map[uint64]*notice{}}
 		g.progress[q] = p
 	}
 	if p.followed || (broadcasts || p.broadcast) && g.now().Sub(p.since) > broadcastTime {

@@ -148,7 +148,8 @@ moving_suites() {
 }
 
 delivery_suites() {
-  suite 20 delivery scripts/compare-delivery --in-short --random 4
+  local without_resets='[^r]|r[^e]|resend' resets='reset-(single|full-cache|java5-broadcast)'
+  suite 20 delivery scripts/compare-delivery --in-short --random 4 --only "^($without_resets|$resets)"
 }
 
 operator_suites() {

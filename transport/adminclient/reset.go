@@ -65,7 +65,7 @@ type Reset struct {
 	Forward bool `json:"forward,omitempty"`
 	// Running says that consumers pull the topic now. They may be ahead of From, so even a reset to From moves them.
 	Running bool `json:"running,omitempty"`
-	// Applied is false for a plan. Notified is how many running consumers continue at the new offsets within 30 s.
+	// Applied is false for a plan. Notified is how many running consumers continue at the new offsets within 60 s.
 	Applied  bool `json:"applied"`
 	Notified int  `json:"notified"`
 

@@ -59,6 +59,6 @@ type ResetEffect struct {
 
 // ResetAnswer says how the offsets were set.
 type ResetAnswer struct {
-	// Notified is how many running consumers pull the topic. They continue at the stored offsets within 30 s.
+	// Notified is how many running consumers pull the topic. They continue at the stored offsets within 60 s.
 	Notified int `json:"notified"`
 }

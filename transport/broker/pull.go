@@ -145,6 +145,7 @@ func (p *pull) check() error {
 	if p.told != nil && (sub == nil || sub.Version < p.told.Version) {
 		sub, online = p.told, true
 	}
+	p.Position.Unannounced = !online
 	if broadcasting {
 		p.Broadcaster = p.r.Conn.ID()
 	}

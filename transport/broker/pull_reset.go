@@ -16,7 +16,11 @@ const deferPause = 200 * time.Millisecond
 // offset, as at a replica.
 func (p *pull) position() resets.Position {
 	hasSubscription := p.h.SysFlag&remoting.PullFlagSubscription != 0
-	return resets.Position{Consumed: p.h.CommitOffset, Chosen: hasSubscription && p.h.CommitOffset <= 0}
+	return resets.Position{
+		Consumed: p.h.CommitOffset,
+		Chosen:   hasSubscription && p.h.CommitOffset <= 0,
+		Lite:     p.h.SysFlag&remoting.PullFlagLitePull != 0,
+	}
 }
 
 // resetCode returns the response code that moves the consumer to the offset of a reset. PULL_OFFSET_MOVED also makes

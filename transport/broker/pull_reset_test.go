@@ -160,7 +160,10 @@ func TestChoicesAfterAResetAreObeyed(t *testing.T) {
 		s.resetTo(15)
 		s.wantNext(seek(), remoting.ResponseSuccess, "20") // The consumer has started after the reset.
 		s.resetTo(15)
-		s.wantNext(seek(), remoting.ResponsePullOffsetMoved, "15")
+		s.wantNext(seek(), remoting.ResponseSuccess, "20") // The consumer was running.
+		s.resetTo(15)
+		continued := s.c.pull("g", "T", 0, 20, remoting.PullFlagSubscription, 0)
+		s.wantNext(continued, remoting.ResponsePullOffsetMoved, "15")
 		s.wantNext(seek(), remoting.ResponseSuccess, "20")
 		s.resetTo(15)
 		want(t, s.dial().call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 4)...), 0)
@@ -181,6 +184,8 @@ func TestResetMovesEachRunningBroadcasterOnce(t *testing.T) {
 		s.resetTo(7)
 		for _, own := range running {
 			s.wantNext(own.pushPull(20, 0)(), remoting.ResponsePullRetryImmediately, "7")
+		}
+		for _, own := range running {
 			s.wantNext(own.pushPull(7, 0)(), remoting.ResponseSuccess, "20")
 			s.wantNext(own.pushPull(20, 0)(), remoting.ResponsePullNotFound, "20")
 		}

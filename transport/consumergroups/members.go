@@ -44,13 +44,19 @@ func (gs *Groups) Members(group string) *clientcall.Group {
 	return g
 }
 
+// HasPullConsumers reports whether pull consumers of a group may read a topic. They need no subscription for that.
+func (gs *Groups) HasPullConsumers(g *clientcall.Group, topic string) bool {
+	return len(g.Members) > 0 && g.ConsumeType == remoting.ConsumeActively && !gs.Pops(g, topic)
+}
+
 // MoveOf describes the reset of a consumer group to offsets in a topic.
 func (gs *Groups) MoveOf(g *clientcall.Group, topic string, offsets map[int32]int64) messaging.Move {
 	return messaging.Move{
-		Group:      g.Name,
-		Offsets:    messaging.Offsets{topic: offsets},
-		Online:     len(g.Members) > 0,
-		Broadcasts: g.MessageModel == clients.Broadcasting && !gs.tables.HasOffsets(g.Name, topic),
+		Group:            g.Name,
+		Offsets:          messaging.Offsets{topic: offsets},
+		Online:           len(g.Members) > 0,
+		HasPullConsumers: gs.HasPullConsumers(g, topic),
+		Broadcasts:       g.MessageModel == clients.Broadcasting && !gs.tables.HasOffsets(g.Name, topic),
 	}
 }
 

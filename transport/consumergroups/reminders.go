@@ -73,12 +73,17 @@ func (gs *Groups) remind(reset topicReset, queues queueResets) {
 	if !gs.cfg.Leader.Leads() {
 		return
 	}
-	due := map[metadata.GroupQueue]bool{}
+	type position struct {
+		queue       metadata.GroupQueue
+		broadcaster uint64
+	}
+	due := map[position]bool{}
 	for i, m := range g.Members {
 		offsets := map[int32]int64{}
 		for _, q := range stale[i] {
-			due[q] = due[q] || gs.svc.Resets.Remind(q, queues[q])
-			if due[q] {
+			at := position{q, broadcasterOf(g, m)}
+			due[at] = due[at] || gs.svc.Resets.Remind(q, queues[q], at.broadcaster)
+			if due[at] {
 				offsets[q.QueueID] = queues[q].Offset
 			}
 		}
@@ -86,6 +91,14 @@ func (gs *Groups) remind(reset topicReset, queues queueResets) {
 			m.ResetOffsets(reset.topic, gs.OffsetTable(reset.topic, offsets))
 		}
 	}
+}
+
+// broadcasterOf returns the connection of a broadcasting member of this node, and 0 for other members.
+func broadcasterOf(g *clientcall.Group, m clientcall.Member) uint64 {
+	if g.MessageModel != clients.Broadcasting || m.Node != "" {
+		return 0
+	}
+	return m.Client.Conn.ID()
 }
 
 // takesOffsets reports whether a member continues at offsets that it is sent.

@@ -170,8 +170,12 @@ func (p *Processor) cloneOffsets(ctx context.Context, cmd *remoting.Command) *re
 	if err := p.catalog.CheckGroupName(to); err != nil || len(offsets) == 0 {
 		return result(err)
 	}
-	online := len(p.cfg.Clients.Members(to)) > 0
-	return result(p.svc.Offsets.Reset(ctx, messaging.Move{Group: to, Offsets: offsets, Online: online}))
+	g := p.cfg.Calls.Group(to)
+	move := messaging.Move{Group: to, Offsets: offsets, Online: len(g.Members) > 0}
+	for topic := range offsets {
+		move.HasPullConsumers = move.HasPullConsumers || p.groups.HasPullConsumers(g, topic)
+	}
+	return result(p.svc.Offsets.Reset(ctx, move))
 }
 
 // maxQueueUnits bounds one answer to QUERY_CONSUME_QUEUE.

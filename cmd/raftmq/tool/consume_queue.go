@@ -210,9 +210,12 @@ func (r *queueReader) pull(ctx context.Context) error {
 			printed = messages[n].Offset
 		}
 	}
-	r.offset = next
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if next < r.offset {
+		r.stored = -1 // A reset may have replaced the last commit.
+	}
+	r.offset = next
 	r.printed = printed
 	return nil
 }

@@ -35,8 +35,9 @@ func newGroupResetCommand() *cobra.Command {
 		Use:   "reset GROUP",
 		Short: "Reset a consumer group's offsets in a topic",
 		Long: `Sets the offsets of a consumer group in one queue or all queues of a topic, and prints them. Online
-consumers need not be stopped: they are notified and resume from the new offsets within 30 s. An
-offset outside a queue's range is replaced by the nearest offset in the range.
+push consumers need not be stopped: they resume from the new offsets within 60 s. Pull consumers
+must be stopped first. An offset outside a queue's range is replaced by the nearest offset in the
+range.
 
 --to takes first, last, an offset or a time. A time is 2026-12-24T18:30, 18:30 (today), 2h (two
 hours ago), RocketMQ's 2026-12-24#18:30:00:000, or milliseconds since 1970. The consumer group
@@ -174,7 +175,7 @@ func writeReset(out io.Writer, r *adminclient.Reset) error {
 	case !r.Applied:
 		text = "nothing was changed (--dry-run)"
 	case r.Notified > 0:
-		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets within 30 s", r.Group,
+		text = fmt.Sprintf("reset of %s: notified %s, which will resume from the new offsets within 60 s", r.Group,
 			result.Counted(r.Notified, "consumer"))
 	}
 	return result.Wrote(fmt.Fprintln(out, text))

@@ -44,6 +44,11 @@ func resetPrograms() (all []program) {
 	moments := []time.Duration{time.Second, 7 * time.Second, 13 * time.Second}
 	var orderly, bothWays []consumer
 	for _, c := range resetConsumers() {
+		if c.kind == javaLite || c.kind == javaAssigning {
+			refused := func(r *run) { resetAfterStop(r, c) }
+			all = append(all, program{name: "reset-" + c.group, run: refused, alone: true})
+			continue
+		}
 		plan := resetPlan{consumers: []consumer{c}, kinds: resetKinds, moments: moments, length: short}
 		if c.kind == javaPop || c.kind == goPush || c.kind == goSimple { // It has no position of its own.
 			plan.moments = moments[1:2]

@@ -26,6 +26,8 @@ import (
 type Cluster struct {
 	Nodes  []*Node
 	Routes atomic.Int64 // route requests that came
+	// RewindAt, if it is above 0, is an offset. The next pull at that offset meets a reset of all offsets to 0.
+	RewindAt atomic.Int64
 
 	Mu      sync.Mutex
 	leader  int              // index, -1 for none
@@ -361,6 +363,15 @@ func (n *Node) pull(r transport.Responder, cmd *remoting.Command) {
 	var h remoting.PullHeader
 	if err := h.Decode(cmd); err != nil {
 		r.ReplyError(remoting.ResponseSystemError, err.Error())
+		return
+	}
+	if h.QueueOffset > 0 && n.c.RewindAt.CompareAndSwap(h.QueueOffset, 0) {
+		n.c.Mu.Lock()
+		clear(n.c.offsets)
+		n.c.Mu.Unlock()
+		moved := &remoting.Command{Code: remoting.ResponsePullRetryImmediately}
+		moved.Set("nextBeginOffset", "0")
+		r.Reply(moved)
 		return
 	}
 	deadline := time.Now().Add(time.Duration(min(h.SuspendTimeoutMillis, 200)) * time.Millisecond)

@@ -90,12 +90,13 @@ func NewNode(t testing.TB, change ...func(*Config)) *Node {
 		Logger:  svc.Logger,
 	})
 	b := broker.New(broker.Config{
-		Messaging:    svc,
-		Tables:       n.Tables,
-		Clients:      c.Clients,
-		Leader:       c.Leader,
-		Calls:        c.Calls,
-		StandbyInUse: func() bool { return false },
+		Messaging:     svc,
+		Tables:        n.Tables,
+		Clients:       c.Clients,
+		Leader:        c.Leader,
+		Calls:         c.Calls,
+		StandbyInUse:  func() bool { return false },
+		LeaderAddress: func() string { return "" },
 	})
 	c.Writes = b.Writes
 	server := transport.NewServer(transport.Config{})

@@ -558,7 +558,7 @@ export const chinese = {
   '{name} was changed.': '已修改 {name}。',
   '{name} was deleted.': '已删除 {name}。',
   '{node} (lag: {lag})': '{node}（延迟：{lag}）',
-  '{n} consumers resume there within 30 s.': '{n} 个消费者将在 30 秒内从新位点继续消费。',
+  '{n} consumers resume there within 60 s.': '{n} 个消费者将在 60 秒内从新位点继续消费。',
   '{n} entries': '{n} 条日志',
   '{n} messages have this id.': '有 {n} 条消息使用此 ID。',
   '{n} messages will be consumed again.': '将重新消费 {n} 条消息。',

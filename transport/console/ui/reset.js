@@ -94,5 +94,5 @@ async function apply(path, {topic, queues, forward}) {
   const done = await post(path, {topic, forward, queues: queues.map(({broker, queue, to}) => ({broker, queue, to}))});
   if (!done.applied) return t('Nothing was changed: the consumer group is there already.');
   return [t('The offsets in {topic} were reset.', {topic}), ' ', done.notified > 0 &&
-    counted(done.notified, '{n} consumer resumes there within 30 s.', '{n} consumers resume there within 30 s.')];
+    counted(done.notified, '{n} consumer resumes there within 60 s.', '{n} consumers resume there within 60 s.')];
 }

@@ -7,7 +7,6 @@ import (
 	"raftmq/fsm/pop/inflight"
 	"raftmq/transport/api"
 	"raftmq/transport/clientcall"
-	"raftmq/transport/remoting"
 )
 
 func (a *Actions) resetHandlers() []api.Handler {
@@ -54,6 +53,5 @@ func (a *Actions) PlanReset(_ context.Context, req api.ResetRequest) (api.ResetE
 func (a *Actions) pullers(group, topic string) (g *clientcall.Group, pulls bool) {
 	g = a.groups.Members(group)
 	_, subscribed := g.SubscriptionTable[topic]
-	mayAssign := g.ConsumeType == remoting.ConsumeActively // Such a consumer needs no subscription.
-	return g, (subscribed || mayAssign) && !a.groups.Pops(g, topic)
+	return g, subscribed && !a.groups.Pops(g, topic) || a.groups.HasPullConsumers(g, topic)
 }
