@@ -59,6 +59,8 @@ type Share struct {
 	// Closes names, with commas, the broker groups whose shares of this topic an operator has closed while they were
 	// down. Such a broker group closes its share when it reads this, and its name is removed then.
 	Closes string `json:"closes,omitempty"`
+	// HasBroadcasters says that a BroadcasterAdd is on record for this share. It needs LevelBroadcasters.
+	HasBroadcasters bool `json:"hasBroadcasters,omitempty"`
 }
 
 // KeepQueuesAttribute is "true" for a topic whose route names all shares during an outage, although it has no order.
@@ -142,6 +144,8 @@ type ListingHead struct {
 	StandbyDefault bool `json:"standbyDefault,omitempty"`
 	// BrokerGroups is the cluster's list. Only the home group's listing has it.
 	BrokerGroups []BrokerGroup `json:"brokerGroups,omitempty"`
+	// RecordsBroadcasters says that the broker group has LevelBroadcasters.
+	RecordsBroadcasters bool `json:"recordsBroadcasters,omitempty"`
 }
 
 // ListedNode is a node that serves clients, with the broker id that it has while it does not lead.

@@ -57,6 +57,8 @@ const (
 	KindListingCopy    Kind = 61 // ListingCopy, JSON
 
 	KindSegmentClose Kind = 72 // SegmentClose, JSON
+
+	KindBroadcasterAdd Kind = 80 // BroadcasterAdd, JSON
 )
 
 // effect says who must notice that a command was applied.
@@ -120,6 +122,7 @@ var kinds = [256]struct {
 	KindBrokerGroupPut:    {LevelBrokerGroups, changesHomeTables},
 	KindListingCopy:       {LevelBrokerGroups, changesTables},
 	KindSegmentClose:      {LevelSegmentClose, changesTables},
+	KindBroadcasterAdd:    {LevelBroadcasters, changesListing},
 }
 
 // level returns the feature level that a command needs, or 0 if this raftmq does not know the command.
@@ -165,3 +168,4 @@ func (TopicsCut) Kind() Kind         { return KindTopicsCut }
 func (QuotasChange) Kind() Kind      { return KindQuotasChange }
 func (BrokerGroup) Kind() Kind       { return KindBrokerGroupPut }
 func (ListingCopy) Kind() Kind       { return KindListingCopy }
+func (BroadcasterAdd) Kind() Kind    { return KindBroadcasterAdd }

@@ -14,6 +14,8 @@ func (t *catalog) Commands() command.Handlers {
 		command.KindNodeDelete: command.JSON(t.DeleteNode),
 		command.KindTopicPut:   command.JSON(t.PutTopic),
 		command.KindGroupPut:   command.JSON(t.PutGroup),
+
+		command.KindBroadcasterAdd: command.JSON(t.addBroadcaster),
 	}
 }
 

@@ -49,6 +49,7 @@ func (t *Tables) OwnListing(head command.ListingHead, former *Listing) *Listing 
 	l, d := &Listing{Head: head}, t.Directory()
 	settings, _ := t.Settings()
 	l.Head.ID = settings.BrokerGroupID
+	l.Head.RecordsBroadcasters = t.Level() >= command.LevelBroadcasters
 	for _, n := range t.ServingNodes() {
 		l.Head.Nodes = append(l.Head.Nodes, command.ListedNode{ID: n.ID, ClientAddr: n.ClientAddr, Number: n.Number})
 	}
@@ -126,6 +127,9 @@ func (t *Tables) CopyListing(c command.ListingCopy) error {
 	case c.BrokerGroup == settings.BrokerName || joins && len(d.List) > 0 ||
 		!joins && c.Home != (c.BrokerGroup == d.Home):
 		return fmt.Errorf("broker group %s cannot take this listing of %s", settings.BrokerName, c.BrokerGroup)
+	}
+	if t.Level() < command.LevelBroadcasters {
+		omitBroadcasters(c)
 	}
 	if c.Home {
 		t.copyShared(c.Buckets, joins)

@@ -19,6 +19,8 @@ const (
 	SharesNamespace = "RAFTMQ_CLOSED_SHARES"
 	// ClosesNamespace has command.Share.Closes for each topic. It needs command.LevelOutages.
 	ClosesNamespace = "RAFTMQ_SHARES_TO_CLOSE"
+	// BroadcastersNamespace has the Broadcasters of each topic, with commas. It needs command.LevelBroadcasters.
+	BroadcastersNamespace = "RAFTMQ_BROADCASTERS"
 	// MovedNamespace has "true" for each topic with Topic.Moved. It needs command.LevelMoves.
 	MovedNamespace = "RAFTMQ_MOVED_TOPICS"
 	// GroupSettingsNamespace has the command.GroupExtensions of each group, as JSON.
@@ -47,6 +49,7 @@ var owners = map[string]string{
 	StandbyNamespace:       "says which topics have a standby name: change that with raftmq topic set",
 	SharesNamespace:        "says which shares of topics are closed: change that with raftmq topic set --on",
 	ClosesNamespace:        "says which shares were closed during an outage: change that with raftmq topic set --on",
+	BroadcastersNamespace:  "says which consumer groups broadcast: change that with raftmq group delete",
 	MovedNamespace:         "says which topics are shared with RocketMQ: change that with raftmq topic move",
 	GroupSettingsNamespace: "holds settings of groups: change them with updateSubGroup",
 	SkipsNamespace:         "says what resets of offsets have skipped: only a reset changes it",

@@ -8,7 +8,7 @@ import (
 )
 
 // RoutedShares divides a topic's shares into those whose addresses clients get, and those that are withdrawn because
-// their broker groups are down. It is the one place that decides Whole-List.
+// their broker groups are down. Together with StaysReadable, it decides Whole-List.
 func (t *Tables) RoutedShares(topic string, down func(brokerGroup string) bool) (routed, left []command.Share) {
 	shares := t.AppendShares(make([]command.Share, 0, 2), topic)
 	isDown := func(s command.Share) bool { return down(s.BrokerGroup) }
@@ -34,6 +34,9 @@ func (t *Tables) RoutedShares(topic string, down func(brokerGroup string) bool) 
 // applyLevel raises the feature level. Topics that were spread before command.LevelOutages get KeepQueuesAttribute,
 // because their producers may rely on a list of queues that never changes.
 func (t *Tables) applyLevel(r command.Raise) error {
+	if t.Level() < command.LevelBroadcasters && r.Level >= command.LevelBroadcasters {
+		t.directory.current.Store(t.Directory().outdated()) // The copies lack what omitBroadcasters has removed.
+	}
 	if t.Level() >= command.LevelOutages || r.Level < command.LevelOutages {
 		return t.RaiseLevel(r)
 	}

@@ -88,6 +88,9 @@ func (t *Tables) OwnShare(topic string) (command.Share, bool) {
 		share.Optional = share.MessageType != FIFO && !share.Dedup && !share.KeepsQueues()
 		share.Closes, _ = t.own.get(ClosesNamespace, topic)
 	}
+	if t.Level() >= command.LevelBroadcasters {
+		_, share.HasBroadcasters = t.own.get(BroadcastersNamespace, topic)
+	}
 	return share, true
 }
 

@@ -168,6 +168,7 @@ func (t *BrokerGroup) DeleteTopic(d command.TopicDelete, next map[int32]int64) e
 		return err
 	}
 	t.noteFormerReaders(d.Topic, next)
+	t.putBroadcasters(d.Topic, nil)
 	t.deadLetters.deleteTopic(d.Topic)
 	match := func(topic, _ string) bool { return topic == d.Topic }
 	t.dropProgress(match)
@@ -188,6 +189,7 @@ func (t *BrokerGroup) DeleteGroup(d command.GroupDelete) error {
 	}
 	t.Pop.DropModes(match)
 	t.losses.drop(match)
+	t.dropBroadcaster(d.Group)
 	return t.deleteGroup(d)
 }
 

@@ -43,9 +43,10 @@ type Queue struct {
 // Route is a topic's route.
 type Route struct {
 	Brokers []Broker
-	// Queues has all shares. A share that is withdrawn because its broker group is down has no entry in Brokers, and is
-	// not writable. It stays readable, because a broadcasting consumer forgets its offset in a queue that vanishes.
-	Queues []Queue
+	Queues  []Queue
+	// Left has the queues of the withdrawn shares that only broadcasting clients get. It is empty once all broker
+	// groups record their broadcasters, because all clients then get the same route.
+	Left []Queue
 	// Standby are further names for writing only: a producer retries on one when a leader is gone.
 	Standby        []Standby
 	OrderTopicConf string
@@ -140,11 +141,11 @@ func New(cfg Config) *Router {
 // last leader then begins when it was lost, and not at the next request.
 func (r *Router) LeaderChanged() { r.leader() }
 
-// Topic returns a topic's route for applications. It may lack the addresses of dead broker groups (Whole-List).
+// Topic returns a topic's route for applications. It may lack the shares of broker groups that are down (Whole-List).
 // It returns ErrNoTopic only when this node knows for certain that its own broker group has no share.
 func (r *Router) Topic(name string) (Route, error) { return r.topic(name, r.cfg.Down) }
 
-// WholeTopic is Topic for RaftMQ's own tools. It withdraws no share (All-Or-Aloud).
+// WholeTopic is Topic for RaftMQ's own tools. It always names all shares (All-Or-Aloud).
 func (r *Router) WholeTopic(name string) (Route, error) { return r.topic(name, nil) }
 
 func (r *Router) topic(name string, down func(brokerGroup string) bool) (Route, error) {
@@ -174,7 +175,12 @@ func (r *Router) topic(name string, down func(brokerGroup string) bool) (Route, 
 		}
 	}
 	for _, s := range left {
-		out.Queues = append(out.Queues, Queue{s.BrokerGroup, s.Read, s.Write, s.Perm &^ metadata.PermWrite, s.SysFlag})
+		queue := Queue{s.BrokerGroup, s.Read, s.Write, s.Perm &^ metadata.PermWrite, s.SysFlag}
+		if tables.StaysReadable(name) {
+			out.Queues = append(out.Queues, queue)
+		} else if !tables.AllRecordBroadcasters() {
+			out.Left = append(out.Left, queue)
+		}
 	}
 	slices.SortFunc(out.Queues, func(a, b Queue) int { return strings.Compare(a.BrokerName, b.BrokerName) })
 	if v, ok := tables.OrderedQueues(name); ok {

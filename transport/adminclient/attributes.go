@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
+	"strings"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
@@ -28,6 +30,8 @@ type Attributes struct {
 	MessageType string `json:"messageType,omitempty"`
 	// KeepsQueues is command.KeepQueuesAttribute.
 	KeepsQueues bool `json:"keepsQueues,omitempty"`
+	// Broadcasters are the consumer groups of remoting.BroadcastersField.
+	Broadcasters []string `json:"broadcasters,omitempty"`
 }
 
 // Attributes asks the leader of a broker group about a topic. A broker that does not know the request has none.
@@ -49,6 +53,9 @@ func (a *Client) Attributes(ctx context.Context, broker, topic string) (d Attrib
 	d.WindowMillis, d.RetentionMillis = t.DedupWindow.Milliseconds(), t.Retention.Milliseconds()
 	d.MessageType = cmp.Or(body.Attributes[settings.MessageTypeAttribute], api.AnyMessageType) // also RocketMQ's own
 	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
+	if names := resp.GetString(remoting.BroadcastersField); names != "" {
+		d.Broadcasters = strings.Split(names, ",")
+	}
 	d.Dropped, _ = strconv.ParseInt(resp.GetString(remoting.DuplicatesField), 10, 64)
 	d.InDoubt, _ = strconv.ParseInt(resp.GetString(remoting.InDoubtField), 10, 64)
 	return d, nil
@@ -66,6 +73,9 @@ func (a *Client) TopicAttributes(ctx context.Context, topic string, queues []Que
 		}
 		part.Dropped += sum.Dropped
 		part.InDoubt += sum.InDoubt
+		part.Broadcasters = append(part.Broadcasters, sum.Broadcasters...)
+		slices.Sort(part.Broadcasters)
+		part.Broadcasters = slices.Compact(part.Broadcasters)
 		sum = part
 	}
 	return sum, nil

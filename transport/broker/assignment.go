@@ -31,10 +31,11 @@ func (b *Broker) queryAssignment(r transport.Responder, cmd *remoting.Command) {
 	}
 	b.cfg.Clients.NoteRequest([]byte(q.ConsumerGroup), r.Conn.ID())
 	mode, _ := b.cfg.Tables.Pop.Mode(inflight.Subscription{Topic: q.Topic, Group: q.ConsumerGroup})
-	// Consumers that pull get the readable queues of the route, which other members may divide by themselves.
-	shares := b.cfg.Tables.AppendShares(nil, q.Topic)
-	if mode.Pop && q.MessageModel != remoting.Broadcasting {
-		shares, _ = b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
+	shares, _ := b.cfg.Tables.RoutedShares(q.Topic, b.cfg.Down)
+	// A broadcasting consumer would forget its offsets in the queues that it loses. Other consumers that pull get the
+	// readable queues of the route, which other members may divide by themselves.
+	if q.MessageModel == remoting.Broadcasting || !mode.Pop && b.cfg.Tables.StaysReadable(q.Topic) {
+		shares = b.cfg.Tables.Shares(q.Topic)
 	}
 	shares = b.cfg.Guest.WithHostShares(q.Topic, shares)
 	if len(shares) == 0 || !b.svc.CaughtUp() {

@@ -85,6 +85,7 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 			fmt.Sprintf("%d MiB for its clients' groups and subscriptions", h.Client.Limit>>20)))
 		return
 	}
+	b.recordBroadcasters(&h)
 	b.dropIfClosed(r.Conn)
 	answer.Success(r)
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/catalog"
@@ -144,6 +145,7 @@ func (p *Processor) topicConfig(cmd *remoting.Command) func(transport.Responder)
 			resp.Set(field, strconv.FormatInt(item.Value(), 10))
 		}
 	}
+	p.nameBroadcasters(cmd, resp)
 	if cmd.GetString(remoting.LevelField) != "" {
 		t, _ := p.tables.DescribeTopic(cmd.GetString("topic"))
 		resp.Set(remoting.LevelField, strconv.Itoa(int(p.tables.Level())))
@@ -152,6 +154,21 @@ func (p *Processor) topicConfig(cmd *remoting.Command) func(transport.Responder)
 		}
 	}
 	return func(r transport.Responder) { r.Reply(resp) }
+}
+
+// maxNamedBroadcasters keeps the header small if each process of an application has a consumer group of its own.
+const maxNamedBroadcasters = 20
+
+// nameBroadcasters sets remoting.BroadcastersField.
+func (p *Processor) nameBroadcasters(cmd, resp *remoting.Command) {
+	topic := cmd.GetString("topic")
+	if len(p.tables.Shares(topic)) < 2 || !p.tables.StaysReadable(topic) {
+		return
+	}
+	hidden := func(group string) bool { return !p.cfg.Access.SeesGroup(cmd, group) }
+	if groups := slices.DeleteFunc(p.tables.Broadcasters(topic), hidden); len(groups) > 0 {
+		resp.Set(remoting.BroadcastersField, strings.Join(groups[:min(len(groups), maxNamedBroadcasters)], ","))
+	}
 }
 
 // topicStats serves GET_TOPIC_STATS_INFO.

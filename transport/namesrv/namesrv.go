@@ -143,6 +143,8 @@ type Config struct {
 	// WithReplicas reports whether the route of a topic is to list the followers as a broker of their own too, for the
 	// client that asks: it can then learn its group's members without the leader. nil: never.
 	WithReplicas func(topic string, c *transport.Conn, language uint8) bool
+	// Broadcasts reports whether the client that asks reads a topic only with broadcasting consumers. nil: never.
+	Broadcasts func(topic string, c *transport.Conn) bool
 	// Properties are the settings that 319 shows. nil: none.
 	Properties func() map[string]string
 	// Sees reports whether a list may show a topic to the user of the request. nil: always.

@@ -59,6 +59,12 @@ func (p *Processor) topicRoute(r transport.Responder, cmd *remoting.Command) (*r
 	case err != nil:
 		return unknown(err), err
 	}
+	if len(rt.Left) > 0 && p.cfg.Broadcasts != nil && p.cfg.Broadcasts(topic, r.Conn) {
+		// A broadcasting consumer forgets its offset in a queue that vanishes, and would later continue at the end. So
+		// it keeps those queues, but gets no address at which it could wait in vain.
+		rt.Queues = append(rt.Queues, rt.Left...)
+		slices.SortFunc(rt.Queues, func(a, b route.Queue) int { return cmp.Compare(a.BrokerName, b.BrokerName) })
+	}
 	body := remoting.TopicRouteData{
 		BrokerDatas:    make([]remoting.BrokerData, len(rt.Brokers)),
 		QueueDatas:     make([]remoting.QueueData, len(rt.Queues)),

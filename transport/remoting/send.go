@@ -45,6 +45,10 @@ const (
 	InDoubtField    = "raftmqInDoubt"
 )
 
+// BroadcastersField of the response to GET_TOPIC_CONFIG names, with commas, the first consumer groups for which the
+// queues of a spread topic stay readable during an outage.
+const BroadcastersField = "raftmqBroadcasters"
+
 // Decode fills h from a command of code 10, 310, 320 (also 324, 325) without
 // allocating. Absent fields are zero, except that queueId must be there: without it
 // a RocketMQ broker fails too. On ErrFieldMissing or ErrFieldValue every field that

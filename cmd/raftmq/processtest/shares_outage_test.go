@@ -20,6 +20,8 @@ func consumerOf(group, model, topic string) remoting.ConsumerData {
 func TestOutageOfABrokerGroup(t *testing.T) {
 	c := startShares(t, 2)
 	a, b := c.nodes[0], c.nodes[1]
+	c.does("topic create news --on all --queues 1")
+	_ = c.beats("a", "listener", consumerOf("listeners", remoting.Broadcasting, "news")).Close()
 	c.does("topic create wide --on all --queues 1")
 	c.does("topic create sorted --on all --queues 1 --order")
 	c.does("topic create fifo --on all --queues 1 --message-type fifo")
@@ -30,6 +32,7 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 		c.does("topic set " + topic + " --on all")
 	}
 	c.does("topic set released --order=false")
+	c.does("topic describe news", "stay readable for broadcasting consumers of listeners")
 	c.send("a", "wide", "", codeOK)
 	c.send("b", "wide", "", codeOK)
 
@@ -39,8 +42,8 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 	c.does("topic create meanwhile"+atB, "on b\n")
 	c.does("consume --topic wide --group printer --max 1"+atB, "in b\n", "broker group a does not answer")
 	c.reads("1\n2\n3\n4\n", "produce --topic wide"+atB)
-	c.routeIs("wide", "a=4 b=6")
-	c.routeIs("released", "a=4 b=6")
+	c.routeIs("wide", "b=6")
+	c.routeIs("released", "b=6")
 	c.routeIs("%RETRY%new", "b=4")
 	c.routeIs("kept", "a=6 b=6")
 	c.routeIs("fifo", "a=6 b=6")
@@ -50,9 +53,9 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 
 	c.refuses("topic set wide --on b"+atB, "broker group a is down", "--yes")
 	c.does("topic set sorted --on b --yes"+atB, "The share in a is closed, and its messages wait")
-	c.routeIs("sorted", "a=4 b=6 b:1")
+	c.routeIs("sorted", "b=6 b:1")
 	c.does("topic set lonely --on b --yes"+atB, "3 queues, rw, on b")
-	c.routeIs("lonely", "a=4 b=6")
+	c.routeIs("lonely", "b=6")
 	c.send("b", "lonely", "", codeOK)
 
 	a.start(t)
@@ -66,13 +69,17 @@ func TestOutageOfABrokerGroup(t *testing.T) {
 
 func (c *sharesCluster) consumersDuringOutage(b *groupNode) {
 	defer c.beats("b", "worker", consumerOf("workers", "CLUSTERING", "wide")).Close()
-	c.routeIs("wide", "a=4 b=6")
-	if route, _ := b.route("wide"); len(route.BrokerDatas) != 1 {
+	c.routeIs("wide", "b=6")
+	c.routeIs("news", "a=4 b=6") // Only the dead broker group has had a heartbeat, and that consumer is offline.
+	if route, _ := b.route("news"); len(route.BrokerDatas) != 1 {
 		c.t.Errorf("the route has the brokers %+v", route.BrokerDatas)
 	}
-	assigned := string(b.ask(remoting.RequestQueryAssignment, []byte(`{"topic":"wide","consumerGroup":"workers",`+
-		`"clientId":"worker","strategyName":"AVG","messageModel":"CLUSTERING"}`)).Body)
-	if !strings.Contains(assigned, `"a"`) || !strings.Contains(assigned, `"b"`) {
-		c.t.Errorf("the assignment is %s", assigned)
+	for topic, readable := range map[string]bool{"wide": false, "news": true} {
+		query := `{"topic":"` + topic + `","consumerGroup":"workers","clientId":"worker","strategyName":"AVG",` +
+			`"messageModel":"CLUSTERING"}`
+		assigned := string(b.ask(remoting.RequestQueryAssignment, []byte(query)).Body)
+		if strings.Contains(assigned, `"a"`) != readable || !strings.Contains(assigned, `"b"`) {
+			c.t.Errorf("the assignment is %s", assigned)
+		}
 	}
 }

@@ -89,6 +89,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 		Closing:        r.ctx.Done(),
 		RetryQueues:    r.messaging.RetryQueues,
 		WithoutBrokers: r.broker.Failover.RetryRouteWithoutBrokers,
+		Broadcasts:     r.broker.OnlyBroadcasts,
 		WithReplicas:   r.broker.Failover.RouteWithReplicas,
 		Properties:     func() map[string]string { return r.cfg.Settings.Properties(r.cfg) },
 		Sees:           func(cmd *remoting.Command, topic string) bool { return r.access.Sees(cmd, topic) },

@@ -352,6 +352,10 @@ func writeAttributes(out io.Writer, a adminclient.Attributes) {
 	if a.KeepsQueues {
 		fmt.Fprintln(out, "routes keep the queues of a broker group that is down; topic set --order=false ends that")
 	}
+	if len(a.Broadcasters) > 0 {
+		fmt.Fprintf(out, "the queues of a broker group that is down stay readable for broadcasting consumers of %s\n",
+			result.Printable(strings.Join(a.Broadcasters, ", "), false))
+	}
 	if a.RetentionMillis > 0 {
 		fmt.Fprintln(out, retentionText(time.Duration(a.RetentionMillis)*time.Millisecond))
 	}
