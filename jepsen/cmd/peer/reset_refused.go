@@ -15,6 +15,7 @@ func resetAfterStop(r *run, c consumer) {
 	queue.send(r.javaProducer(), 0, queue.length)
 	c.from = "CONSUME_FROM_FIRST_OFFSET"
 	running := r.begin(c)
+	r.awaitDeliveries(c.group, queue.message(0), 1)
 	queue.awaitCommit()
 	reset := func() ([]byte, error) {
 		return exec.Command(r.raftmq, "group", "reset", r.full(c.group), "--topic", r.full("t"), "--to", "first",
