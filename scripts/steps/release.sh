@@ -65,8 +65,8 @@ stutter_suites() {
 }
 
 package_suites() {
-  suite 3 plain in_layer "$(pick quick long)" go_test ./...
-  suite 8 race+ in_layer "$(pick quick long)" test_all_raced --in-short -short
+  suite 2 plain in_layer "$(pick quick long)" go_test ./...
+  suite 4 race+ in_layer "$(pick quick long)" test_all_raced --in-short -short
 }
 
 fuzz_suites() {
@@ -86,7 +86,7 @@ model_suites() {
 
 fault_suites() {
   local storm=(scripts/chaos storm --features --leader-changes)
-  suite 21 e2e jepsen_test -timeout 90m -run . ./e2e # These are the tests of scripts/e2e, with all upgrades.
+  suite 16 e2e jepsen_test -timeout 90m -run . ./e2e # These are the tests of scripts/e2e, with all upgrades.
   suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos
