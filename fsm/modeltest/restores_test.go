@@ -169,6 +169,7 @@ func (w *world) reconnect(c *consumer) {
 			continue
 		}
 		from.pending = nil
+		w.repeatRewound(c.group, q, from.next)
 		passed, behind := w.split(q, from.next)
 		w.takeOver(c.group, slices.Concat(passed, behind))
 		w.loseOrder(c.group, q.topic)
@@ -176,6 +177,17 @@ func (w *world) reconnect(c *consumer) {
 			if m.PhyOffset < w.cluster[q.on].restoredTo {
 				w.accounts[c.group].of[w.identify(&m)].owed = false
 			}
+		}
+	}
+}
+
+// repeatRewound notes that a consumer continues below the restored offset of its consumer group, because a reset after
+// the backup has moved it there.
+func (w *world) repeatRewound(group string, q queue, next int64) {
+	stored, _ := w.cluster[q.on].node.Tables.ConsumerOffset(group, q.topic, q.id)
+	for _, m := range w.cluster[q.on].scan(q, next) {
+		if m.QueueOffset < stored {
+			w.accounts[group].of[w.identify(&m)].copies++
 		}
 	}
 }
