@@ -55,36 +55,11 @@ func createDir(path string) error {
 // inheritOwner takes the owner of the restore points if the folder itself belongs to root, as a mount point may.
 func inheritOwner(created *os.File, in *os.Root) {
 	info, err := in.Stat(".")
-	if err == nil && os.Geteuid() == 0 {
-		inheritWriters(created, info)
-	}
 	if err == nil && platform.Describe(info).UID == 0 && !isDir(created) {
 		info, err = in.Lstat(pointDir)
 	}
 	if err == nil {
 		platform.InheritOwner(created, info)
-	}
-}
-
-// inheritWriters passes on the rights of a group, or of all users, that may write to the folder. A node may have its
-// access in that way. A sticky folder such as /tmp passes nothing on, because its users must not change each other's
-// files. As with the owner, a refusal is no error.
-func inheritWriters(created *os.File, folder fs.FileInfo) {
-	var rights fs.FileMode
-	for _, class := range []fs.FileMode{0o070, 0o007} {
-		if folder.Mode()&class&0o222 != 0 {
-			rights |= folder.Mode() & class
-		}
-	}
-	info, err := created.Stat()
-	if err != nil || rights == 0 || folder.Mode()&fs.ModeSticky != 0 {
-		return
-	}
-	if !info.IsDir() {
-		rights &^= 0o111
-	}
-	if created.Chown(-1, platform.Describe(folder).GID) == nil {
-		_ = created.Chmod(info.Mode() | rights)
 	}
 }
 
