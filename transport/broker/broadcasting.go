@@ -6,10 +6,12 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// recordBroadcasters records the broadcasting subscriptions of an accepted heartbeat that need their queues in routes.
+// recordBroadcasters records the broadcasting subscriptions of an accepted heartbeat. Every client needs its queues to
+// stay in routes: Java 4.x writes only its current queues to its offset file, and other clients may have no offset yet
+// for an idle queue.
 func (b *Broker) recordBroadcasters(h *clients.Heartbeat) {
 	for _, c := range h.Consumers {
-		if c.Model != remoting.Broadcasting || keepsOffsets(&h.Client, c.Type) {
+		if c.Model != remoting.Broadcasting {
 			continue
 		}
 		var topics []string
@@ -18,13 +20,6 @@ func (b *Broker) recordBroadcasters(h *clients.Heartbeat) {
 		}
 		b.svc.RecordBroadcaster(c.Group, topics)
 	}
-}
-
-// keepsOffsets reports whether a broadcasting consumer is known to keep its offset in a queue that leaves the route.
-// Java 4.x writes only its current queues to its offset file. A pull consumer may have no offset for an idle queue.
-func keepsOffsets(c *clients.Client, consumeType string) bool {
-	isRecentJava := c.Language == remoting.LanguageJava && c.Version >= remoting.Version5_3_3
-	return consumeType == remoting.ConsumePassively && (isRecentJava || c.Language == remoting.LanguageGo)
 }
 
 // OnlyBroadcasts reports whether the client on a connection reads a topic with broadcasting consumers and with no
