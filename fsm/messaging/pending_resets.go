@@ -82,13 +82,14 @@ func (s *Service) meetsReset(r *Read) bool {
 	q := metadata.GroupQueue{Group: string(r.Group), Topic: string(r.Topic), QueueID: r.QueueID}
 	last, found := s.pulled.find(pullerKey{offsetKey{q.Group, q.Topic, q.QueueID}, r.Broadcaster})
 	switch s.Resets.Judge(resets.Pull{
-		Position:    r.Position,
-		Queue:       q,
-		Offset:      r.Offset,
-		AtLeader:    s.raft.State().Ready,
-		Broadcaster: r.Broadcaster,
-		Earlier:     found && last.gone == r.Gone && last.resetID != reset.ID,
-		Continues:   last.offset == r.Offset,
+		Position:      r.Position,
+		Queue:         q,
+		Offset:        r.Offset,
+		AtLeader:      s.raft.State().Ready,
+		Broadcaster:   r.Broadcaster,
+		Earlier:       found && last.gone == r.Gone && last.resetID != reset.ID,
+		Continues:     last.offset == r.Offset,
+		BesideMembers: r.BesideMembers != nil && r.BesideMembers(),
 	}, reset) {
 	case resets.Serve:
 		return false

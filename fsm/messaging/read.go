@@ -87,6 +87,8 @@ type Read struct {
 	Done func(error)
 	// Recheck, if not nil, replaces CheckRead for a read that has waited. Done gets its error as it is.
 	Recheck func() error
+	// BesideMembers, if not nil, gives resets.Pull.BesideMembers. It is called only while a reset is pending.
+	BesideMembers func() bool
 	// Park, if not nil, is asked before the read is parked. If it returns nil, Unpark follows.
 	Park   func() error
 	Unpark func()

@@ -34,6 +34,8 @@ type Pull struct {
 	Earlier bool
 	// Continues says that the pull begins where the last pull has ended.
 	Continues bool
+	// BesideMembers says that the consumer group has members that read the topic, and that the pull is not theirs.
+	BesideMembers bool
 }
 
 // Verdict says what becomes of a pull.
@@ -70,6 +72,8 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Serve
 	case !pull.AtLeader:
 		return Defer
+	case pull.Chosen && !pull.Lite && pull.BesideMembers: // A tool's pull does not show that the members have moved.
+		return Serve
 	case pull.isChoiceAfter(reset) || pull.follows(reset, consumer.pulled):
 		p.followed = true
 		return Serve

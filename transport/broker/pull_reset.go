@@ -47,8 +47,21 @@ func (p *pull) deferToLeader() {
 }
 
 // isToolCommit reports whether a commit is an operator's choice, which replaces a pending reset. Consumers commit
-// one-way, or on the connection of their heartbeats.
+// one-way, or on the connection of their heartbeats. While members read the topic, the reset must go on ignoring their
+// old commits, and they would overwrite the tool's offset anyway.
 func (b *Broker) isToolCommit(c rollback.Consumer) bool {
 	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
-	return c.Sender == rollback.Tool && !isMember
+	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic)
+}
+
+// besideMembers implements messaging.Read.BesideMembers.
+func (p *pull) besideMembers() bool {
+	_, isMember := p.b.cfg.Clients.Member(string(p.Group), p.r.Conn.ID())
+	return !isMember && p.b.membersRead(p.Group, p.Topic)
+}
+
+// membersRead reports whether online members of a consumer group subscribe to a topic.
+func (b *Broker) membersRead(group, topic []byte) bool {
+	subscription, _, _ := b.cfg.Clients.Lookup(group, topic)
+	return subscription != nil
 }

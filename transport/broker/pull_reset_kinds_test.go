@@ -94,3 +94,17 @@ func TestStuckBroadcasterIsRemindedWhileAnotherPulls(t *testing.T) {
 		}
 	})
 }
+
+func TestAToolDoesNotEndTheResetOfARunningConsumer(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		s.c.beat("a@1", "g", "T")
+		s.resetTo(20)
+		s.wantNext(s.pushPull(20, 6)(), remoting.ResponsePullOffsetMoved, "20")
+		s.resetTo(7)
+		tool := s.dial()
+		s.wantNext(tool.pull("g", "T", 0, 7, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+		want(t, tool.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 8)...), 0)
+		s.commit(20) // The consumer has followed only the first reset.
+		s.wantStored("7")
+	})
+}
