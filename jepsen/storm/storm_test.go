@@ -3,11 +3,11 @@ package storm
 import (
 	"bytes"
 	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -161,12 +161,14 @@ func TestChecksFindTheirCause(t *testing.T) {
 			return errors.Join(os.WriteFile(path, nil, 0o644), os.Truncate(path, bound))
 		},
 		BackupDamaged: func(tr *trial, _ *node) error {
-			return filepath.WalkDir(tr.bucket(), func(path string, d fs.DirEntry, err error) error {
-				if err != nil || d.IsDir() || !strings.Contains(path, "/log/") {
+			// The leader uploads damaged pieces again, so a file takes the place of their folder.
+			pieces := filepath.Join(tr.bucket(), "log")
+			for {
+				err := errors.Join(os.RemoveAll(pieces), os.WriteFile(pieces, nil, 0o644))
+				if !errors.Is(err, syscall.EISDIR) { // Otherwise the leader has written in between.
 					return err
 				}
-				return os.Truncate(path, 1)
-			})
+			}
 		},
 		WritesStall: func(tr *trial, n *node) error {
 			err := errors.Join(n.Pause(), tr.nodes[1].Pause())
