@@ -38,7 +38,9 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	switch {
 	case m.Broadcasts:
 		consumers = metadata.Broadcasting
-	case m.Online || slices.ContainsFunc(c.Offsets, isPulled):
+	case m.Online:
+		consumers = metadata.Members
+	case slices.ContainsFunc(c.Offsets, isPulled):
 		consumers = metadata.Running
 	}
 	pending, done := co.s.Resets.Begin(c.Offsets, consumers)

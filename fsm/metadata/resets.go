@@ -34,6 +34,7 @@ type Consumers string
 const (
 	Stopped      Consumers = "stopped"
 	Running      Consumers = "running"
+	Members      Consumers = "members" // Running, and known from heartbeats
 	Broadcasting Consumers = "broadcasting"
 )
 

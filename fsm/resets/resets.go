@@ -118,6 +118,22 @@ func (g *Gate) IgnoresCommit(group, topic []byte, queueID int32) bool {
 	return g.openLocked(metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}, reset) != nil
 }
 
+// returnTime is how long members have to reach a node that has just started. A silent member stays a member as long.
+const returnTime = 2 * time.Minute
+
+// AwaitsMembers reports whether a queue has a pending reset that was made under members, and whether these members may
+// be running although this node has no heartbeat of them (Facts-Only).
+func (g *Gate) AwaitsMembers(group, topic []byte, queueID int32) bool {
+	reset, pending := g.tables.PendingReset(group, topic, queueID)
+	if !pending || reset.Consumers != metadata.Members {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.openLocked(metadata.GroupQueue{Group: string(group), Topic: string(topic), QueueID: queueID}, reset)
+	return p != nil && g.now().Sub(p.since) < returnTime
+}
+
 // openLocked returns the progress of a pending reset, or nil if the reset is over. It is over as well once the stored
 // offset has changed: by a pop, by a tool, by a deletion, or under a leader of a release without pending resets.
 func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *progress {

@@ -51,17 +51,17 @@ func (p *pull) deferToLeader() {
 // old commits, and they would overwrite the tool's offset anyway.
 func (b *Broker) isToolCommit(c rollback.Consumer) bool {
 	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
-	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic)
+	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic, c.QueueID)
 }
 
 // besideMembers implements messaging.Read.BesideMembers.
 func (p *pull) besideMembers() bool {
 	_, isMember := p.b.cfg.Clients.Member(string(p.Group), p.r.Conn.ID())
-	return !isMember && p.b.membersRead(p.Group, p.Topic)
+	return !isMember && p.b.membersRead(p.Group, p.Topic, p.QueueID)
 }
 
-// membersRead reports whether online members of a consumer group subscribe to a topic.
-func (b *Broker) membersRead(group, topic []byte) bool {
+// membersRead reports whether online members of a consumer group subscribe to a topic, or are expected back.
+func (b *Broker) membersRead(group, topic []byte, queueID int32) bool {
 	subscription, _, _ := b.cfg.Clients.Lookup(group, topic)
-	return subscription != nil
+	return subscription != nil || b.svc.Resets.AwaitsMembers(group, topic, queueID)
 }

@@ -108,3 +108,24 @@ func TestAToolDoesNotEndTheResetOfARunningConsumer(t *testing.T) {
 		s.wantStored("7")
 	})
 }
+
+func TestAToolWaitsForTheMembersOfAResetToReconnect(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		member := s.dial()
+		member.beat("a@1", "g", "T")
+		s.resetTo(7)
+		must(member.Close())
+		synctest.Wait()
+		consume := func() {
+			s.c = s.dial()
+			s.wantNext(s.c.pull("g", "T", 0, 7, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+			want(t, s.c.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 8)...), 0)
+		}
+		consume()
+		s.commit(20)
+		s.wantStored("7")
+		time.Sleep(3 * time.Minute)
+		consume()
+		s.wantStored("8")
+	})
+}
