@@ -120,13 +120,14 @@ func (s *site) startLeader() {
 		Logger:  svc.Logger,
 	})
 	b := broker.New(broker.Config{
-		Messaging:    svc,
-		Tables:       tables,
-		Clients:      registry,
-		Leader:       router,
-		Calls:        calls,
-		StandbyInUse: func() bool { return false },
-		Guest:        s.guest,
+		Messaging:     svc,
+		Tables:        tables,
+		Clients:       registry,
+		Leader:        router,
+		Calls:         calls,
+		StandbyInUse:  func() bool { return false },
+		LeaderAddress: func() string { return "" },
+		Guest:         s.guest,
 	})
 	server := transport.NewServer(transport.Config{})
 	b.Register(server)
