@@ -3,7 +3,10 @@ package queues_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"raftmq/commitlog/record"
@@ -54,6 +57,18 @@ func (n *node) send() *messaging.Send {
 	return m
 }
 
+// damage changes the body of the message at the start of a segment, and lets the store know.
+func (n *node) damage(phyOffset int64) {
+	path := filepath.Join(n.Store.Space().CommitLog.Path, fmt.Sprintf("%020d", phyOffset))
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	n.must(err)
+	_, err = file.WriteAt([]byte("damage"), 1000)
+	n.must(errors.Join(err, file.Close()))
+	if n.Store.DamageAt(phyOffset) == nil {
+		n.t.Fatal("the store does not see the damage")
+	}
+}
+
 func (n *node) recordAt(phyOffset int64) error {
 	_, release, err := n.Queues.RecordAt(phyOffset)
 	if err == nil {
@@ -75,7 +90,7 @@ func TestEveryReadTellsGoneFromNotYet(t *testing.T) {
 	readable := n.send()
 	<-held
 	undispatched := n.send()
-	n.must(n.Store.QuarantineLog(damaged.PhyOffset, damaged.PhyOffset+100, errors.New("the replicas differ")))
+	n.damage(damaged.PhyOffset)
 
 	for name, c := range map[string]struct {
 		m                 *messaging.Send
