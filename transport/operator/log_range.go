@@ -78,6 +78,7 @@ func (l *LogRanges) encoderFor(req *remoting.LogRange, b store.LogBytes) func(ds
 	case !req.Compressed:
 		return nil
 	case b.HasZeros():
+		//lint:ignore SA1019 Released nodes cannot read the format of its successor, MinLZ.
 		return s2.Encode
 	case l.Compress:
 		return s2.EncodeSnappy
