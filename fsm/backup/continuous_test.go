@@ -75,7 +75,8 @@ func TestTrueAge(t *testing.T) {
 		pass(c, 3, false)
 		last := b.Status().Point
 		pass(c, 60, false)
-		if expect("idle", 0, false); b.Status().Point != last {
+		expect("idle", 0, false)
+		if b.Status().Point != last {
 			t.Errorf("an idle cluster writes points: %q", to.names(pointDir))
 		}
 		failing(to, "put")

@@ -204,7 +204,8 @@ func (b *brokerGroup) pull(
 		for v := range r.Result.Records {
 			got.messages = append(got.messages, copyOf(v))
 		}
-		if r.Reset(); err != nil || got.moved || len(got.messages) > 0 || got.next == offset {
+		r.Reset()
+		if err != nil || got.moved || len(got.messages) > 0 || got.next == offset {
 			return got, err
 		}
 		offset = got.next
