@@ -27,6 +27,16 @@ func (s *Store) QueueSizes(yield func(QueueSize) bool) {
 	})
 }
 
+// QueueBytes returns how many bytes of the log the messages of one queue take.
+func (s *Store) QueueBytes(topic string, queueID int32) (int64, error) {
+	q := s.queues.Queue([]byte(topic), queueID)
+	if q == nil {
+		return 0, nil
+	}
+	bytes, _, err := q.Bytes()
+	return bytes, err
+}
+
 // measureStep is how many queues MeasureQueues visits between two pauses.
 const measureStep = 64
 

@@ -8,23 +8,17 @@ import "raftmq/commitlog/record"
 func sparedFrom(s Store) int64 {
 	size := s.SegmentSize()
 	low, end := s.LogRange()
+	timerBytes, err := s.QueueBytes(record.TimerTopic, record.TimerQueueID)
+	if err != nil { // Any part of the log may be timer messages, until their queue is repaired.
+		return low
+	}
 	from := lastSegment(end, size)
-	for spared := end - from - timerBytes(s); spared < size && from > low; from -= size {
+	for spared := end - from - timerBytes; spared < size && from > low; from -= size {
 		if used, err := s.UsedBefore(from); err == nil {
 			spared += used
 		}
 	}
 	return max(from, low)
-}
-
-// timerBytes returns how much of the log the records of timer messages take.
-func timerBytes(s Store) (sum int64) {
-	for q := range s.QueueSizes {
-		if q.Topic == record.TimerTopic {
-			sum += q.Bytes
-		}
-	}
-	return sum
 }
 
 // forcedTo returns how far the log is deleted whatever its age, if the disk is too full by some segments.

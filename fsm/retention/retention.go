@@ -56,7 +56,7 @@ type Store interface {
 	NewestBefore(boundary int64) (millis int64, err error)
 	// UsedBefore is the size of the segment before a boundary, without the unused rest after an early closing.
 	UsedBefore(boundary int64) (int64, error)
-	QueueSizes(yield func(store.QueueSize) bool)
+	QueueBytes(topic string, queueID int32) (int64, error)
 	Space() store.Space
 	MissingReserve() int64
 	MinFreeBytes() int64

@@ -40,7 +40,7 @@ func (f *fakeStore) LogRange() (int64, int64) {
 
 func (f *fakeStore) UsedBefore(int64) (int64, error) { return segment, nil }
 
-func (f *fakeStore) QueueSizes(func(store.QueueSize) bool) {}
+func (f *fakeStore) QueueBytes(string, int32) (int64, error) { return 0, nil }
 
 func (f *fakeStore) SegmentSize() int64 { return segment }
 

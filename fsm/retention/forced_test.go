@@ -1,0 +1,25 @@
+package retention
+
+import (
+	"errors"
+	"testing"
+)
+
+// fullLog has four full segments.
+type fullLog struct {
+	Store
+	timerErr error
+}
+
+func (fullLog) SegmentSize() int64                        { return 100 }
+func (fullLog) LogRange() (low, end int64)                { return 0, 400 }
+func (l fullLog) QueueBytes(string, int32) (int64, error) { return 0, l.timerErr }
+
+func TestNothingIsForcedOutWhileTheTimersCannotBeMeasured(t *testing.T) {
+	if to := forcedTo(fullLog{}, 9); to != 300 {
+		t.Errorf("without timers, the log is deleted up to %d", to)
+	}
+	if to := forcedTo(fullLog{timerErr: errors.New("damaged")}, 9); to != 0 {
+		t.Errorf("with a damaged timer queue, the log is deleted up to %d", to)
+	}
+}
