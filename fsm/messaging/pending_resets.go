@@ -58,6 +58,12 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	return nil
 }
 
+// MoveReset stores a tool's offset as a new pending reset. The offset takes effect at once, and the old commits of
+// members that reconnect are still ignored.
+func (co *ConsumerOffsets) MoveReset(ctx context.Context, to command.ConsumerOffset) error {
+	return co.store(ctx, Move{Group: to.Group, Offsets: Offsets{to.Topic: {to.QueueID: to.Offset}}, Online: true})
+}
+
 // awaitGathered waits for the commits that were accepted before a reset, so that none is applied after the reset.
 func (co *ConsumerOffsets) awaitGathered(ctx context.Context, offsets []command.ConsumerOffset) error {
 	for _, o := range offsets {

@@ -3,9 +3,12 @@ package broker
 import (
 	"time"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/resets"
 	"raftmq/fsm/rollback"
+	"raftmq/transport"
+	"raftmq/transport/answer"
 	"raftmq/transport/remoting"
 )
 
@@ -51,17 +54,26 @@ func (p *pull) deferToLeader() {
 // old commits, and they would overwrite the tool's offset anyway.
 func (b *Broker) isToolCommit(c rollback.Consumer) bool {
 	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
-	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic, c.QueueID)
+	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic)
 }
 
 // besideMembers implements messaging.Read.BesideMembers.
 func (p *pull) besideMembers() bool {
 	_, isMember := p.b.cfg.Clients.Member(string(p.Group), p.r.Conn.ID())
-	return !isMember && p.b.membersRead(p.Group, p.Topic, p.QueueID)
+	return !isMember && (p.b.membersRead(p.Group, p.Topic) || p.b.svc.Resets.AwaitsMembers(p.Group, p.Topic, p.QueueID))
 }
 
-// membersRead reports whether online members of a consumer group subscribe to a topic, or are expected back.
-func (b *Broker) membersRead(group, topic []byte, queueID int32) bool {
+// membersRead reports whether online members of a consumer group subscribe to a topic.
+func (b *Broker) membersRead(group, topic []byte) bool {
 	subscription, _, _ := b.cfg.Clients.Lookup(group, topic)
-	return subscription != nil || b.svc.Resets.AwaitsMembers(group, topic, queueID)
+	return subscription != nil
+}
+
+// moveReset serves a tool's commit while a pending reset waits for members that may reconnect.
+func (b *Broker) moveReset(r transport.Responder, c rollback.Consumer, offset int64) {
+	to := command.ConsumerOffset{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID, Offset: offset}
+	started := b.leader.Go(func() { answer.ResultWithExt(r, b.svc.Offsets.MoveReset(r.Conn.Context(), to)) })
+	if !started {
+		answer.Busy(r)
+	}
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"strings"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,23 +110,22 @@ func TestAToolDoesNotEndTheResetOfARunningConsumer(t *testing.T) {
 	})
 }
 
-func TestAToolWaitsForTheMembersOfAResetToReconnect(t *testing.T) {
+func TestAToolMovesTheResetOfMembersThatMayReconnect(t *testing.T) {
 	inResetScene(t, func(t *testing.T, s resetScene) {
 		member := s.dial()
 		member.beat("a@1", "g", "T")
 		s.resetTo(7)
 		must(member.Close())
 		synctest.Wait()
-		consume := func() {
-			s.c = s.dial()
-			s.wantNext(s.c.pull("g", "T", 0, 7, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
-			want(t, s.c.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 8)...), 0)
+		s.c = s.dial()
+		s.wantNext(s.c.pull("g", "T", 0, 7, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
+		// The first commit is that of raftmq consume, and the second is the offline reset of mqadmin 4.
+		for _, offset := range []int64{8, 0} {
+			want(t, s.c.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, offset)...), 0)
+			s.commit(20) // The member has reconnected, and commits before its heartbeat.
+			s.wantStored(strconv.FormatInt(offset, 10))
 		}
-		consume()
-		s.commit(20)
-		s.wantStored("7")
-		time.Sleep(3 * time.Minute)
-		consume()
-		s.wantStored("8")
+		s.c.beat("a@1", "g", "T")
+		s.wantNext(s.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "0")
 	})
 }
