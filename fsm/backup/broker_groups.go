@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"raftmq/fsm/objects"
 )
 
 // groupDir has a folder for each further broker group, which is a target of its own. The home group's backups are at
@@ -26,7 +28,7 @@ func GroupPlace(place, brokerGroup string) string {
 
 // FurtherGroups returns the sorted names of the further broker groups of a cluster's backup: those that have a folder,
 // and those that should have one because the home group's newest point lists them.
-func FurtherGroups(ctx context.Context, top Target) (names []string, err error) {
+func FurtherGroups(ctx context.Context, top objects.Target) (names []string, err error) {
 	folders, err := top.List(ctx, groupDir)
 	for _, o := range folders {
 		names = append(names, path.Base(o.Name))

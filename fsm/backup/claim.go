@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftmq/fsm/clusterid"
+	"raftmq/fsm/objects"
 )
 
 // conflict is the error about a target whose content does not fit the cluster. Only an operator knows which of the two
@@ -131,7 +132,7 @@ func (t *Transfer) stale() error {
 // checkMounted returns an error if a claimed folder has vanished, or another folder has taken its path. A write would
 // go to the local disk.
 func (t *Transfer) checkMounted(ctx context.Context) error {
-	folder, ok := t.To.(Folder)
+	folder, ok := t.To.(objects.Folder)
 	if !ok {
 		return nil
 	}
@@ -207,9 +208,9 @@ func (t *Transfer) owner(ctx context.Context) ([]Point, error) {
 }
 
 // isForeign reports whether an object is more than what a new volume has, or an interrupted command leaves.
-func isForeign(o Object) bool {
+func isForeign(o objects.Object) bool {
 	_, isPiece := parsePiece(o.Name)
 	return !isPiece && !strings.HasPrefix(o.Name, probePrefix) &&
-		!slices.Contains([]string{LogDir, pieceDir, pointDir, groupDir, ClusterFile + unfinished, "lost+found"},
+		!slices.Contains([]string{LogDir, pieceDir, pointDir, groupDir, ClusterFile + objects.Unfinished, "lost+found"},
 			o.Name)
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 )
 
 func TestMissingMountAfterARecovery(t *testing.T) {
@@ -34,7 +35,7 @@ func TestAStaleCopyIsNotTakenForTheBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir := newCluster(), filepath.Join(t.TempDir(), "share")
 		c.level = command.LevelBackupClaims
-		b, stop := lead(t, c, Folder(dir), 0)
+		b, stop := lead(t, c, objects.Folder(dir), 0)
 		must(t, os.CopyFS(dir+".stale", os.DirFS(dir)))
 		pass(c, 85, true)
 		must(t, os.Rename(dir, dir+".away"))
@@ -42,13 +43,13 @@ func TestAStaleCopyIsNotTakenForTheBackup(t *testing.T) {
 		pass(c, 20, true)
 		alarmed(t, b, "lacks the latest restore points")
 		stop()
-		b, _ = lead(t, c, Folder(dir), 0)
+		b, _ = lead(t, c, objects.Folder(dir), 0)
 		alarmed(t, b, "lacks the latest restore points")
 
-		beginGeneration(t, c, Folder(dir))
+		beginGeneration(t, c, objects.Folder(dir))
 		pass(c, 7, false)
 		healthy(t, b)
-		restores(t, Folder(dir), Choice{}, c)
+		restores(t, objects.Folder(dir), Choice{}, c)
 	})
 }
 

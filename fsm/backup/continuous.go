@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog/pace"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -35,7 +36,7 @@ const (
 type Config struct {
 	From     Source
 	Applied  func() uint64 // the Raft index that a moment would have now
-	To       Target
+	To       objects.Target
 	Interval time.Duration
 	Keep     time.Duration // 0 for the time that the target remembers
 	Uploads  int           // see Transfer
@@ -196,7 +197,7 @@ func (l *leadership) addPoint(ctx context.Context) error {
 	}
 	t.ages.lookAgain()
 	job := pace.Job{Rate: pace.CopyRate, Due: time.Now().Add(l.cfg.Interval / throttleShare)}
-	m, err := t.Run(Throttle(ctx, job))
+	m, err := t.Run(objects.Throttle(ctx, job))
 	if err != nil {
 		return err
 	}

@@ -9,14 +9,18 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"raftmq/fsm/objects"
 )
 
 // lead runs a continuous backup with an interval of 10 s until stop, in a bubble of synctest.
-func lead(t *testing.T, c *cluster, to Target, clockError time.Duration) (b *Continuous, stop func()) {
+func lead(t *testing.T, c *cluster, to objects.Target, clockError time.Duration) (b *Continuous, stop func()) {
 	return leadKeeping(t, c, to, clockError, time.Minute)
 }
 
-func leadKeeping(t *testing.T, c *cluster, to Target, clockError, keep time.Duration) (b *Continuous, stop func()) {
+func leadKeeping(
+	t *testing.T, c *cluster, to objects.Target, clockError, keep time.Duration,
+) (b *Continuous, stop func()) {
 	if c.clock == nil {
 		c.clock = time.Now
 	}
@@ -183,7 +187,7 @@ func TestLargeTablesStretchTheInterval(t *testing.T) {
 func TestUploadRestsForAFifthOfTheInterval(t *testing.T) {
 	for size, want := range map[int]time.Duration{2 << 20: 59 * time.Millisecond, 8 << 20: 200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			c, to := newCluster(), Folder(t.TempDir())
+			c, to := newCluster(), objects.Folder(t.TempDir())
 			c.segment = 1 << 30
 			c.grow(0, size)
 			b := NewContinuous(Config{From: c, Applied: c.applied, To: to, Interval: time.Second, Now: time.Now,

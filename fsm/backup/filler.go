@@ -6,6 +6,7 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/objects"
 )
 
 // A quiet cluster may close a segment and delete it between two restore points. No restore point has its filler then,
@@ -18,7 +19,7 @@ const openingBytes = 256
 type fillers map[File]int64
 
 // before returns the size of the filler that ends where a piece begins. It returns 0 unless the piece proves that size.
-func (known fillers) before(ctx context.Context, in Target, f File) int64 {
+func (known fillers) before(ctx context.Context, in objects.Target, f File) int64 {
 	if size, ok := known[f]; ok {
 		return size
 	}

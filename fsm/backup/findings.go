@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"raftmq/fsm/objects"
 )
 
 // Findings are what a comparison of all restore points with a list of the pieces shows.
@@ -62,7 +64,7 @@ func (has *inventory) coverage(selects func(piece) bool) spans {
 	return union(list)
 }
 
-func (has *inventory) describeDamage(in Target, damaged []string) string {
+func (has *inventory) describeDamage(in objects.Target, damaged []string) string {
 	var broken []Point
 	var lost spans
 	covered := map[string]spans{}

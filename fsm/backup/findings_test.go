@@ -7,9 +7,10 @@ import (
 	"testing/synctest"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/objects"
 )
 
-func examine(t *testing.T, from Target) Findings {
+func examine(t *testing.T, from objects.Target) Findings {
 	t.Helper()
 	b, err := Open(t.Context(), from, Choice{})
 	must(t, err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 )
 
 // A manifest describes one moment of a cluster. It is part of each point (point.go). The import, and releases before
@@ -29,7 +30,7 @@ import (
 const (
 	ManifestFile = "backup.json"
 	ClusterFile  = "cluster.json"
-	LogDir       = "commitlog"
+	LogDir       = objects.SegmentDir
 	Format       = "raftmq backup"
 	Version      = 1
 
@@ -112,7 +113,7 @@ func EncodeManifest(m *Manifest) ([]byte, error) {
 }
 
 // Claim writes whose backup a target is going to hold.
-func (m *Manifest) Claim(ctx context.Context, to Target) error {
+func (m *Manifest) Claim(ctx context.Context, to objects.Target) error {
 	return (&Manifest{
 		Format:        Format,
 		Version:       Version,
@@ -124,7 +125,7 @@ func (m *Manifest) Claim(ctx context.Context, to Target) error {
 }
 
 // PutSnapshot writes the tables and notes them in m. old is the target's present manifest, or nil.
-func (m *Manifest) PutSnapshot(ctx context.Context, to Target, head []byte, old *Manifest) error {
+func (m *Manifest) PutSnapshot(ctx context.Context, to objects.Target, head []byte, old *Manifest) error {
 	m.Snapshot = File{Name: fmt.Sprint(snapshotPrefix, m.RaftIndex), Length: int64(len(head)), CRC32C: Sum(head)}
 	if old != nil && old.Snapshot.Name == m.Snapshot.Name && old.Snapshot.CRC32C != m.Snapshot.CRC32C {
 		// Another node, or another release, writes the same tables in other bytes: keep the file that the former
@@ -135,7 +136,7 @@ func (m *Manifest) PutSnapshot(ctx context.Context, to Target, head []byte, old 
 }
 
 // Commit gives the backup its id and writes the manifest, with which the backup is whole.
-func (m *Manifest) Commit(ctx context.Context, to Target) error {
+func (m *Manifest) Commit(ctx context.Context, to objects.Target) error {
 	m.Format, m.Version, m.ID = Format, Version, rand.Text()
 	if err := m.Check(); err != nil {
 		return err
@@ -143,7 +144,7 @@ func (m *Manifest) Commit(ctx context.Context, to Target) error {
 	return m.write(ctx, to, ManifestFile)
 }
 
-func (m *Manifest) write(ctx context.Context, to Target, name string) error {
+func (m *Manifest) write(ctx context.Context, to objects.Target, name string) error {
 	text, err := EncodeManifest(m)
 	if err != nil {
 		return err
@@ -201,7 +202,7 @@ func (m *Manifest) Check() error {
 }
 
 // ReadManifest reads one of the two manifests of a backup; os.ErrNotExist when it is not there.
-func ReadManifest(ctx context.Context, from Target, name string) (*Manifest, error) {
+func ReadManifest(ctx context.Context, from objects.Target, name string) (*Manifest, error) {
 	b, err := from.Get(ctx, name, 0, maxPoint)
 	if err != nil {
 		return nil, err

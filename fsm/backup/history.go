@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"raftmq/fsm/objects"
 )
 
 // A cluster whose data folders were put back to an earlier copy has the id of the original, and so has a clone. Only
@@ -46,7 +48,7 @@ func (t *Transfer) newestReadable(ctx context.Context, points []Point) (*Moment,
 		switch {
 		case errors.Is(err, errBackupVersion):
 			return nil, t.diverged(p, "a newer raftmq has written it")
-		case !errors.Is(err, errBackup) && !errors.Is(err, ErrArchived):
+		case !errors.Is(err, errBackup) && !errors.Is(err, objects.ErrCold):
 			return m, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 )
 
 // snapshot returns a cluster that starts from a copy of c's data folders, and gets other messages from then on.
@@ -27,7 +28,7 @@ func (c *cluster) snapshot() *cluster {
 
 // readOnly fails the test if a cluster that must not change the target tries to.
 type readOnly struct {
-	Target
+	objects.Target
 	t *testing.T
 }
 
@@ -53,14 +54,14 @@ func alarmed(t *testing.T, b *Continuous, want string) {
 }
 
 // restores checks that a choice gives a cluster's whole log.
-func restores(t *testing.T, from Target, choice Choice, c *cluster) {
+func restores(t *testing.T, from objects.Target, choice Choice, c *cluster) {
 	t.Helper()
 	if _, log, err := read(t.Context(), from, choice); err != nil || !bytes.Equal(log, c.log[c.min:]) {
 		t.Fatalf("a restore of %+v gives %d bytes that are not the cluster's %d: %v", choice, len(log), len(c.log), err)
 	}
 }
 
-func beginGeneration(t *testing.T, c *cluster, to Target) uint64 {
+func beginGeneration(t *testing.T, c *cluster, to objects.Target) uint64 {
 	t.Helper()
 	run := &Transfer{From: c, To: to, Manual: true, NewGeneration: true}
 	_, err := run.Run(t.Context())
@@ -192,29 +193,30 @@ func TestMissingMount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, dir := newCluster(), filepath.Join(t.TempDir(), "share")
 		c.level = command.LevelBackupClaims
-		b, stop := lead(t, c, Folder(dir), 0)
+		b, stop := lead(t, c, objects.Folder(dir), 0)
 		pass(c, 25, true)
 		must(t, os.Rename(dir, dir+".away"))
 		pass(c, 10, true)
 		alarmed(t, b, "is empty now")
 		stop()
-		b, _ = lead(t, c, Folder(dir), 0)
+		b, _ = lead(t, c, objects.Folder(dir), 0)
 		alarmed(t, b, "is empty now")
-		if _, err := (&Transfer{From: c, To: Folder(dir + "/"), Manual: true}).Run(t.Context()); !isConflict(err) {
+		withSlash := &Transfer{From: c, To: objects.Folder(dir + "/"), Manual: true}
+		if _, err := withSlash.Run(t.Context()); !isConflict(err) {
 			t.Errorf("the command: %v", err)
 		}
 		must(t, os.Rename(dir+".away", dir)) // It fails if anything was written to the local disk.
 		pass(c, 7, false)
 		healthy(t, b)
-		restores(t, Folder(dir), Choice{}, c)
+		restores(t, objects.Folder(dir), Choice{}, c)
 
 		must(t, os.RemoveAll(dir))
 		pass(c, 10, true)
 		alarmed(t, b, "is empty now")
-		beginGeneration(t, c, Folder(dir))
+		beginGeneration(t, c, objects.Folder(dir))
 		pass(c, 7, false)
 		healthy(t, b)
-		restores(t, Folder(dir), Choice{}, c)
+		restores(t, objects.Folder(dir), Choice{}, c)
 	})
 }
 

@@ -7,20 +7,22 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"raftmq/fsm/objects"
 )
 
 // inventory is what a target holds, by a list of it and by what was written and deleted since.
 type inventory struct {
 	points     []Point           // the newest last
 	pieces     map[int64][]piece // by offset, the longest first
-	unfinished []Object          // files of a folder that are being written, or were when their writer ended
+	unfinished []objects.Object  // files of a folder that are being written, or were when their writer ended
 	archived   map[string]bool   // objects that the store does not hand out
 	listed     time.Time
 	listTime   time.Duration // how long that took
 	claimed    bool          // the target was found to be this cluster's
 }
 
-func list(ctx context.Context, from Target) (*inventory, error) {
+func list(ctx context.Context, from objects.Target) (*inventory, error) {
 	began := time.Now()
 	points, err := from.List(ctx, pointDir)
 	if err != nil {
@@ -34,7 +36,7 @@ func list(ctx context.Context, from Target) (*inventory, error) {
 	has.archived = map[string]bool{}
 	has.listTime = has.listed.Sub(began)
 	for _, o := range slices.Concat(points, pieces) {
-		if o.Archived {
+		if o.Cold {
 			has.archived[o.Name] = true
 		}
 		// A piece that was cut is uploaded again.
@@ -49,7 +51,7 @@ func list(ctx context.Context, from Target) (*inventory, error) {
 
 // isUnfinished tells the temporary files of a Folder from those of a program that copies the backup.
 func isUnfinished(name string) bool {
-	final, ok := strings.CutSuffix(name, unfinished)
+	final, ok := strings.CutSuffix(name, objects.Unfinished)
 	return ok && (pieceName.MatchString(final) || pointName.MatchString(strings.TrimPrefix(final, pointDir+"/")))
 }
 

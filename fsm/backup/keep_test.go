@@ -5,10 +5,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"raftmq/fsm/objects"
 )
 
 // weekly adds a restore point a week later, as a new process would, and returns how many are left.
-func weekly(t *testing.T, c *cluster, to Target, manual bool, keep *time.Duration) int {
+func weekly(t *testing.T, c *cluster, to objects.Target, manual bool, keep *time.Duration) int {
 	t.Helper()
 	c.grow(7*day, 100)
 	run := &Transfer{From: c, To: to, Manual: manual, Keep: keep}

@@ -19,6 +19,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 )
 
 func must(t testing.TB, err error) {
@@ -85,17 +86,18 @@ func (m *memory) Get(ctx context.Context, name string, offset, length int64) (da
 	if err == nil && !there {
 		err = os.ErrNotExist
 	} else if err == nil && archived {
-		err = ErrArchived
+		err = objects.ErrCold
 	}
 	size := int64(len(data))
 	return slices.Clone(data[min(offset, size):min(offset+length, size)]), err
 }
 
-func (m *memory) List(ctx context.Context, dir string) (list []Object, err error) {
+func (m *memory) List(ctx context.Context, dir string) (list []objects.Object, err error) {
 	err = m.call(ctx, "list", dir, func() {
 		for _, name := range slices.Sorted(maps.Keys(m.objects)) {
 			if path.Dir(name) == path.Clean(dir) {
-				list = append(list, Object{Name: name, Size: int64(len(m.objects[name])), Archived: m.archived[name]})
+				size := int64(len(m.objects[name]))
+				list = append(list, objects.Object{Name: name, Size: size, Cold: m.archived[name]})
 			}
 		}
 	})
@@ -215,7 +217,7 @@ func add(t *testing.T, run *Transfer, keep time.Duration) (*Manifest, Pruned) {
 }
 
 // read returns the log of a point, as far as it could be read.
-func read(ctx context.Context, from Target, c Choice) (*Backup, []byte, error) {
+func read(ctx context.Context, from objects.Target, c Choice) (*Backup, []byte, error) {
 	var log bytes.Buffer
 	b, err := Open(ctx, from, c)
 	if err == nil {
@@ -225,7 +227,7 @@ func read(ctx context.Context, from Target, c Choice) (*Backup, []byte, error) {
 }
 
 // allWhole checks that each point has its cluster's bytes (Point-Is-Whole), and returns the points.
-func allWhole(t *testing.T, from Target, clusters ...*cluster) []Point {
+func allWhole(t *testing.T, from objects.Target, clusters ...*cluster) []Point {
 	t.Helper()
 	points, err := Points(t.Context(), from)
 	must(t, err)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"raftmq/fsm/clusterid"
+	"raftmq/fsm/objects"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -35,7 +36,7 @@ import (
 // where the head is that of a snapshot (package fsm). The names say all that listing and pruning need.
 const (
 	pieceDir     = "log"
-	pointDir     = "points"
+	pointDir     = objects.PointDir
 	pointFormat  = "raftmq point "
 	pointVersion = 1
 	pointTime    = "20060102T150405.000Z"
@@ -184,7 +185,7 @@ func decodePoint(object []byte) (*Manifest, []byte, error) {
 }
 
 // pointsOf returns the points of a list, in order.
-func pointsOf(list []Object) (points []Point) {
+func pointsOf(list []objects.Object) (points []Point) {
 	for _, o := range list {
 		if p, ok := parsePoint(strings.TrimPrefix(o.Name, pointDir+"/")); ok {
 			points = append(points, p)
@@ -213,7 +214,7 @@ func sortPoints(points []Point) {
 }
 
 // Points lists what can be restored from a target, the newest last. It returns an error if there is nothing.
-func Points(ctx context.Context, from Target) ([]Point, error) {
+func Points(ctx context.Context, from objects.Target) ([]Point, error) {
 	list, err := from.List(ctx, pointDir)
 	if err != nil {
 		return nil, err
@@ -223,7 +224,7 @@ func Points(ctx context.Context, from Target) ([]Point, error) {
 	case err == nil && !slices.ContainsFunc(points, func(p Point) bool { return p.Name == m.Point }):
 		points = append(points, m.point(ManifestFile, true))
 		sortPoints(points)
-	case unlessGone(err) != nil && (len(points) == 0 || !errors.Is(err, errBackup)):
+	case objects.UnlessGone(err) != nil && (len(points) == 0 || !errors.Is(err, errBackup)):
 		return nil, err
 	}
 	if len(points) > 0 {

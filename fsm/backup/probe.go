@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
+
+	"raftmq/fsm/objects"
 )
 
 // probePrefix begins the name of the object that Probe writes.
@@ -22,9 +23,9 @@ type Step struct {
 
 // Probe makes each kind of call that backups need, with an object of its own as large as a piece. It returns the steps
 // that it could try.
-func Probe(ctx context.Context, to Target) (steps []Step) {
-	if folder, ok := to.(Folder); ok {
-		defer removeEmpty(folder.missingDirs(ctx)) // The node may run as another user, who could not write into them.
+func Probe(ctx context.Context, to objects.Target) (steps []Step) {
+	if folder, ok := to.(objects.Folder); ok {
+		defer removeEmpty(folder.MissingDirs(ctx)) // The node may run as another user, who could not write into them.
 	}
 	name, data := probePrefix+rand.Text(), make([]byte, pieceSize)
 	rand.Read(data) // It never fails.
@@ -47,7 +48,8 @@ func Probe(ctx context.Context, to Target) (steps []Step) {
 	step("read", read(0, pieceSize))
 	step("read a range", read(1000, 2000))
 	list, err := to.List(ctx, "")
-	if err == nil && !slices.ContainsFunc(list, func(o Object) bool { return o.Name == name && o.Size == pieceSize }) {
+	isWritten := func(o objects.Object) bool { return o.Name == name && o.Size == pieceSize }
+	if err == nil && !slices.ContainsFunc(list, isWritten) {
 		err = fmt.Errorf("%s was written, and the list lacks it or has another size", to.Where(name))
 	}
 	step("list what is new", err)
@@ -60,19 +62,6 @@ func Probe(ctx context.Context, to Target) (steps []Step) {
 	}
 	step("delete", err)
 	return steps
-}
-
-// missingDirs returns the folders that a Put would create, the innermost first.
-func (f Folder) missingDirs(ctx context.Context) []string {
-	missing, _ := abandonable(ctx, func() (missing []string, _ error) { // After an error, nothing is created.
-		for dir := filepath.Clean(string(f)); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-			if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
-				missing = append(missing, dir)
-			}
-		}
-		return missing, nil
-	})
-	return missing
 }
 
 func removeEmpty(dirs []string) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sort"
 	"time"
+
+	"raftmq/fsm/objects"
 )
 
 const (
@@ -50,7 +52,7 @@ func (t *Transfer) prunePoints(ctx context.Context, keep time.Duration) (deleted
 	old = slices.DeleteFunc(old, func(p Point) bool { return p.Name == t.m.Point })
 	t.expired = union(t.expired, spansOf(old).below(lowestKept(points, old)))
 	for _, p := range old {
-		if err := t.To.Delete(ctx, p.object()); err != nil {
+		if err := t.delete(ctx, p.object()); err != nil {
 			return deleted, err
 		}
 		t.has.points = slices.DeleteFunc(t.has.points, func(q Point) bool { return q == p })
@@ -118,7 +120,7 @@ func (t *Transfer) unneeded() (pieces []piece) {
 
 func (t *Transfer) deletePieces(ctx context.Context, pieces []piece) (deleted []piece, _ error) {
 	for i, p := range pieces {
-		if err := t.To.Delete(ctx, p.Name); err != nil {
+		if err := t.delete(ctx, p.Name); err != nil {
 			return pieces[:i], err
 		}
 		t.has.remove(p)
@@ -155,7 +157,7 @@ func (t *Transfer) pruneUnfinished(ctx context.Context) error {
 		if t.m.Time.Sub(o.Modified) <= abandonedAfter+t.ClockError {
 			continue
 		}
-		if err := t.To.Delete(ctx, o.Name); err != nil {
+		if err := t.delete(ctx, o.Name); err != nil {
 			return err
 		}
 	}
@@ -198,4 +200,9 @@ func (t *Transfer) outdated(points []Point, keep time.Duration) (old []Point) {
 		}
 	}
 	return old
+}
+
+// delete deletes an object of the backup. It cannot reach the objects of tiered storage.
+func (t *Transfer) delete(ctx context.Context, name string) error {
+	return objects.DeleterOf(t.To, pieceDir, pointDir)(ctx, name)
 }

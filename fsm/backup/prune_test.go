@@ -8,6 +8,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 )
 
 // hide takes the objects away whose names contain a text, as if a copy had not reached them yet.
@@ -39,7 +40,7 @@ func (c *cluster) turnOver(after time.Duration) {
 }
 
 // daily lets a new process add a restore point and prune on each of some days. The cluster keeps one day's messages.
-func daily(t *testing.T, days int, c *cluster, to Target, manual bool, keep *time.Duration) {
+func daily(t *testing.T, days int, c *cluster, to objects.Target, manual bool, keep *time.Duration) {
 	t.Helper()
 	for range days {
 		c.turnOver(day)
@@ -107,7 +108,7 @@ func TestAPieceOfUnknownPurposeStaysForTheTimeToKeep(t *testing.T) {
 
 // The files of an earlier release's backup arrive before its manifest, while a command writes there.
 func TestAHalfCopiedReleasedFolderLosesNothing(t *testing.T) {
-	old, c, to := newCluster(), newCluster(), Folder(t.TempDir())
+	old, c, to := newCluster(), newCluster(), objects.Folder(t.TempDir())
 	old.grow(0, 5000)
 	writeReleased(t, old, to)
 	manifest, err := to.Get(t.Context(), ManifestFile, 0, maxPoint)

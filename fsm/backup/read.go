@@ -12,6 +12,7 @@ import (
 
 	"raftmq/commitlog"
 	"raftmq/fsm"
+	"raftmq/fsm/objects"
 )
 
 // readAhead is how many pieces are fetched while one is used.
@@ -67,14 +68,14 @@ func (b *Backup) Generation() string { return b.chosen.BrokerGroupID }
 
 // reader is what all points of a target share.
 type reader struct {
-	from Target
+	from objects.Target
 	// Points are all points of the target, the newest last.
 	Points []Point
 	chosen Point
 	whole  map[File]bool // what was read and found right
 
 	mu     sync.Mutex
-	listed []Object // guarded by mu: the pieces, once one was not as a point says
+	listed []objects.Object // guarded by mu: the pieces, once one was not as a point says
 }
 
 // Damage is the error about an object that is missing, cut or changed.
@@ -93,7 +94,7 @@ func (r *reader) damage(f File, format string, args ...any) error {
 }
 
 // Open reads the manifest and the tables of a point.
-func Open(ctx context.Context, from Target, c Choice) (*Backup, error) {
+func Open(ctx context.Context, from objects.Target, c Choice) (*Backup, error) {
 	points, err := Points(ctx, from)
 	if err != nil {
 		return nil, err
@@ -241,7 +242,7 @@ func fromAnyPiece[T any](
 	return value, first
 }
 
-func (r *reader) pieces(ctx context.Context, listAgain bool) (list []Object, err error) {
+func (r *reader) pieces(ctx context.Context, listAgain bool) (list []objects.Object, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if listAgain {

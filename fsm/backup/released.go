@@ -3,28 +3,27 @@ package backup
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 
-	"raftmq/commitlog/mappedfile"
+	"raftmq/fsm/objects"
 )
 
 // Releases before points keep one backup in a folder, and find it by backup.json. A command continues such a folder,
 // and leaves one that they can restore.
 
 // commandsFolder returns the target if it is a folder that a command writes.
-func (t *Transfer) commandsFolder() (Folder, bool) {
-	folder, ok := t.To.(Folder)
+func (t *Transfer) commandsFolder() (objects.Folder, bool) {
+	folder, ok := t.To.(objects.Folder)
 	return folder, ok && t.Manual
 }
 
 // adopt makes a point of a backup that an earlier release has written, and pieces of its segments.
-func (t *Transfer) adopt(ctx context.Context, folder Folder) error {
+func (t *Transfer) adopt(ctx context.Context, folder objects.Folder) error {
 	if m, err := ReadManifest(ctx, folder, ManifestFile); err != nil || m.Point != "" {
-		return unlessGone(err)
+		return objects.UnlessGone(err)
 	}
 	m, head, err := (&reader{from: folder}).loadManifest(ctx, ManifestFile)
 	if err != nil {
@@ -35,37 +34,18 @@ func (t *Transfer) adopt(ctx context.Context, folder Folder) error {
 		if m.Segments[i] = p.File; ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if err := folder.link(f.Name, p.Name); err == nil {
+		if err := folder.Link(f.Name, p.Name); err == nil {
 			t.has.add(p)
-		} else if unlessGone(err) != nil {
+		} else if objects.UnlessGone(err) != nil {
 			return err
 		}
 	}
 	return t.putPoint(ctx, m, m.BrokerGroupID, head)
 }
 
-// link gives a file a second name, or copies it where the file system has no links.
-func (f Folder) link(name, second string) error {
-	if err := f.makeDir(f.Where(pieceDir)); err != nil {
-		return err
-	}
-	if err := os.Link(f.Where(name), f.Where(second)); err == nil || os.IsExist(err) {
-		return mappedfile.OS{}.SyncDir(f.Where(pieceDir))
-	}
-	file, err := os.Open(f.Where(name))
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	return f.Write(second, func(w io.Writer) error {
-		_, err := io.Copy(w, file)
-		return err
-	})
-}
-
 // mirror writes the present point as backup.json. It then removes the former one's tables, and the segments that have
 // become pieces.
-func (t *Transfer) mirror(ctx context.Context, folder Folder) error {
+func (t *Transfer) mirror(ctx context.Context, folder objects.Folder) error {
 	m := t.m.Manifest
 	old, _ := ReadManifest(ctx, folder, ManifestFile) // adopt has reported an error.
 	if err := m.PutSnapshot(ctx, folder, t.m.Head, old); err != nil {
@@ -90,7 +70,7 @@ func (t *Transfer) mirror(ctx context.Context, folder Folder) error {
 
 // isCopyOfTables reports whether a file has the tables of the former manifest, or of another restore point that is not
 // the present one. Other tables may belong to a manifest that is still being copied here (Facts-Only).
-func (t *Transfer) isCopyOfTables(o Object, former *Manifest) bool {
+func (t *Transfer) isCopyOfTables(o objects.Object, former *Manifest) bool {
 	var index uint64
 	if _, err := fmt.Sscanf(o.Name, snapshotPrefix+"%d", &index); err != nil || o.Name == t.m.Snapshot.Name {
 		return false
@@ -100,7 +80,7 @@ func (t *Transfer) isCopyOfTables(o Object, former *Manifest) bool {
 }
 
 // isCopyOfPiece reports whether a file is a segment with the same bytes as a piece.
-func (t *Transfer) isCopyOfPiece(ctx context.Context, folder Folder, o Object) bool {
+func (t *Transfer) isCopyOfPiece(ctx context.Context, folder objects.Folder, o objects.Object) bool {
 	digits, isSegment := strings.CutPrefix(o.Name, LogDir+"/")
 	offset, err := strconv.ParseInt(digits, 10, 64)
 	if !isSegment || err != nil {

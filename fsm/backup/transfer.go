@@ -12,6 +12,7 @@ import (
 	"raftmq/commitlog"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
@@ -46,7 +47,7 @@ const (
 // Transfer adds points to a target. It remembers what the target holds from one Run to the next.
 type Transfer struct {
 	From Source
-	To   Target
+	To   objects.Target
 	// Manual is set for a command. Its points are not thinned out, and only a command prunes them. In a folder it
 	// reads what is there to find damage, and writes what earlier releases need.
 	Manual  bool
@@ -369,7 +370,7 @@ func (t *Transfer) isIntact(ctx context.Context, f File) (bool, error) {
 }
 
 // ReadSum returns the checksum of an object's first bytes, or of all if it has fewer.
-func ReadSum(ctx context.Context, from Target, name string, length int64) (sum uint32, err error) {
+func ReadSum(ctx context.Context, from objects.Target, name string, length int64) (sum uint32, err error) {
 	for at := int64(0); at < length; at += readSize {
 		data, err := getWithZeros(ctx, from, name, at, min(length-at, readSize))
 		if err != nil {
@@ -391,7 +392,7 @@ func (t *Transfer) fetch(ctx context.Context, data []byte, from int64) (sum uint
 		cost := record.CopyCost(data[done : done+n])
 		done, t.Fetched = done+n, t.Fetched+int64(n)
 		t.progress(from + int64(done))
-		rest(ctx, cost)
+		objects.Rest(ctx, cost)
 		if err := t.pace.WaitN(ctx, cost); err != nil {
 			return 0, err
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/fsm/objects"
 	"raftmq/scripts/testkit"
 )
 
@@ -93,7 +94,7 @@ func TestDeposedLeaderOnlyRepeats(t *testing.T) {
 // TestExpiredMessagesStay: the next backup keeps messages that the cluster has deleted, however old the former one is.
 // They go when no point of the time to keep needs them, and are counted then.
 func TestExpiredMessagesStay(t *testing.T) {
-	c, to := newCluster(), Folder(t.TempDir())
+	c, to := newCluster(), objects.Folder(t.TempDir())
 	command := func() *Transfer { return &Transfer{From: c, To: to, Manual: true} }
 	c.grow(0, 10000)
 	first, _ := add(t, command(), 7*day)
@@ -215,7 +216,7 @@ func TestAgreedChecksums(t *testing.T) {
 }
 
 // writeReleased writes a folder as releases before points do.
-func writeReleased(t *testing.T, c *cluster, to Folder) {
+func writeReleased(t *testing.T, c *cluster, to objects.Folder) {
 	t.Helper()
 	m, err := c.Start(t.Context())
 	must(t, err)
@@ -232,7 +233,7 @@ func writeReleased(t *testing.T, c *cluster, to Folder) {
 // TestReleasedFolder: it is restored, and continued without a second copy. Its expired messages stay, and backup.json
 // alone describes the new point, for the earlier release.
 func TestReleasedFolder(t *testing.T) {
-	c, to := newCluster(), Folder(t.TempDir())
+	c, to := newCluster(), objects.Folder(t.TempDir())
 	c.grow(0, 10000)
 	writeReleased(t, c, to)
 	if points := allWhole(t, to, c); len(points) != 1 || points[0].Name != ManifestFile {
@@ -253,7 +254,7 @@ func TestReleasedFolder(t *testing.T) {
 }
 
 func TestOnlyADamagedPieceIsReportedAsDifferent(t *testing.T) {
-	c, to := newCluster(), Folder(t.TempDir())
+	c, to := newCluster(), objects.Folder(t.TempDir())
 	c.grow(0, 10000)
 	m, _ := add(t, &Transfer{From: c, To: to, Manual: true}, day)
 	damaged := m.Segments[1].Name
@@ -271,7 +272,7 @@ func TestOnlyADamagedPieceIsReportedAsDifferent(t *testing.T) {
 
 // A leader that is killed while it writes to a folder leaves an unfinished file. A newer file may still have a writer.
 func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
-	c, to := newCluster(), Folder(t.TempDir())
+	c, to := newCluster(), objects.Folder(t.TempDir())
 	c.grow(0, 100)
 	m, _ := add(t, &Transfer{From: c, To: to}, day)
 	const foreign = pieceDir + "/of-another-program"
@@ -282,14 +283,14 @@ func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
 		foreign:                             25 * time.Hour,
 	}
 	for name, age := range ages {
-		must(t, os.WriteFile(to.Where(name+unfinished), []byte("left by a crash"), 0o600))
-		must(t, os.Chtimes(to.Where(name+unfinished), time.Time{}, m.Time.Add(-age)))
+		must(t, os.WriteFile(to.Where(name+objects.Unfinished), []byte("left by a crash"), 0o600))
+		must(t, os.Chtimes(to.Where(name+objects.Unfinished), time.Time{}, m.Time.Add(-age)))
 	}
 
 	c.grow(time.Second, 100)
 	add(t, &Transfer{From: c, To: to}, day)
 	for name, age := range ages {
-		if _, err := os.Stat(to.Where(name + unfinished)); (err == nil) != (age < day || name == foreign) {
+		if _, err := os.Stat(to.Where(name + objects.Unfinished)); (err == nil) != (age < day || name == foreign) {
 			t.Errorf("%s is %v old, and looking for it gives the error %v", name, age, err)
 		}
 	}
@@ -298,14 +299,14 @@ func TestUnfinishedFilesAreDeletedAfterADay(t *testing.T) {
 
 // TestLargeSegments: a segment of several blocks is written in pieces, and as one file it is read in parts.
 func TestLargeSegments(t *testing.T) {
-	c, folder, to := newCluster(), Folder(t.TempDir()), newMemory()
+	c, folder, to := newCluster(), objects.Folder(t.TempDir()), newMemory()
 	c.segment = pieceSize + 4096
 	c.grow(0, pieceSize+5000)
 	writeReleased(t, c, folder)
 	if m, _ := add(t, &Transfer{From: c, To: to}, day); len(m.Segments) != 3 || m.Segments[1].Length != 4096 {
 		t.Errorf("%+v", m.Segments)
 	}
-	for _, from := range []Target{folder, to} {
+	for _, from := range []objects.Target{folder, to} {
 		b, err := Open(t.Context(), from, Choice{})
 		must(t, err)
 		var got bytes.Buffer

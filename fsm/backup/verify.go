@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"raftmq/fsm/objects"
 )
 
 const (
@@ -47,7 +49,7 @@ func (v *verifier) check(ctx context.Context, t *Transfer) error {
 	defer cancel()
 	err := v.read(ctx, t)
 	switch {
-	case errors.Is(err, errBackup), errors.Is(err, ErrArchived):
+	case errors.Is(err, errBackup), errors.Is(err, objects.ErrCold):
 		return fmt.Errorf("%w; %w", err, errLost)
 	case err != nil:
 		return fmt.Errorf("the newest restore point cannot be read: %w", err)
@@ -71,10 +73,10 @@ func (v *verifier) read(ctx context.Context, t *Transfer) error {
 		rand.Shuffle(len(v.unread), func(i, j int) { v.unread[i], v.unread[j] = v.unread[j], v.unread[i] })
 	}
 	var bytes int64
-	for objects := 0; len(v.unread) > 0 && objects < readObjects && bytes < readBytes; objects++ {
+	for count := 0; len(v.unread) > 0 && count < readObjects && bytes < readBytes; count++ {
 		f := v.unread[0]
 		err := r.tryPiece(ctx, f)
-		if errors.Is(err, errBackup) || errors.Is(err, ErrArchived) {
+		if errors.Is(err, errBackup) || errors.Is(err, objects.ErrCold) {
 			t.intact[f] = false
 		}
 		if err != nil {

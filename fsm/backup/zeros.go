@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"hash/crc32"
+
+	"raftmq/fsm/objects"
 )
 
 // A quiet cluster closes its segments early, and their rest is zeros: by default nearly 1 GiB each day. A piece of
@@ -23,7 +25,7 @@ func (p piece) isZeros() bool {
 }
 
 // getWithZeros is Target.Get for an object that may be a piece of zeros.
-func getWithZeros(ctx context.Context, from Target, name string, offset, length int64) ([]byte, error) {
+func getWithZeros(ctx context.Context, from objects.Target, name string, offset, length int64) ([]byte, error) {
 	data, err := from.Get(ctx, name, offset, length)
 	if err != nil || len(data) > 0 {
 		return data, err

@@ -5,12 +5,13 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 )
 
 func TestTheRestOfAClosedSegmentTakesNoSpace(t *testing.T) {
 	sizes := map[command.Level]int64{command.LevelSegmentClose - 1: 4096, command.LevelSegmentClose: 0}
 	for level, want := range sizes {
-		c, to := newCluster(), Folder(t.TempDir())
+		c, to := newCluster(), objects.Folder(t.TempDir())
 		c.level, c.log = level, make([]byte, c.segment)
 		c.grow(0, 100)
 		m, _ := add(t, &Transfer{From: c, To: to}, day)

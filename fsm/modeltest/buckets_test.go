@@ -27,7 +27,7 @@ const (
 // bucketValues are the seconds to keep, what the lists lack, and when the leader lists next.
 var bucketValues = []values{oneOf("600 2 8"), oneOf("nothing older-points points log half"), oneOf("elect wait")}
 
-// bucket is the place of a broker group's continuous backup. It is a backup.Target whose lists may lack objects.
+// bucket is the place of a broker group's continuous backup. It is a objects.Target whose lists may lack objects.
 type bucket struct {
 	name string
 	keep time.Duration

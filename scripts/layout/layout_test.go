@@ -28,12 +28,12 @@ var owners = map[string][]string{
 	"google.golang.org/":                  {"jepsen", "transport/grpc"},
 	"golang.org/x/sys": {"commitlog/platform", "cmd/raftmq", "jepsen", "scripts/testkit",
 		"scripts/peers"},
-	"github.com/minio/":      {"fsm/backup/bucket", "jepsen"},
+	"github.com/minio/":      {"fsm/objects/bucket", "jepsen"},
 	"github.com/chromedp/":   {"jepsen"},
 	"github.com/prometheus/": {"transport/metrics"},
 	"github.com/spf13/":      {"cmd/raftmq", "jepsen/cmd/chaos", "scripts/peers"},
 	"go.yaml.in/yaml": {"transport/keys", "cmd/raftmq/cli", "cmd/raftmq/setting", "cmd/raftmq/accesstool",
-		"cmd/raftmq/applytool", "transport/auth/plainacl", "fsm/backup/bucket"},
+		"cmd/raftmq/applytool", "transport/auth/plainacl", "fsm/objects/bucket"},
 }
 
 func TestImports(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
+	"raftmq/fsm/objects/bucket"
 )
 
 // None of these settings looks at a file or at the store, which a start must not wait for (Bucket-Never-Stalls).

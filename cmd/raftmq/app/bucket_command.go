@@ -10,7 +10,8 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket"
 
 	"github.com/spf13/cobra"
 )
@@ -57,7 +58,7 @@ func bucketRefused(loader *setting.Loader[config.Node], place string) bool {
 		loader.Refused("bucket-endpoint", "bucket-region", "bucket-keys", "bucket-in-host-name", "bucket-encryption")
 }
 
-func probe(cmd *cobra.Command, to backup.Target) error {
+func probe(cmd *cobra.Command, to objects.Target) error {
 	ctx, cancel := cli.UntilSignal(cmd)
 	defer cancel()
 	out, ok := cmd.OutOrStdout(), true

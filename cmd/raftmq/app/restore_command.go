@@ -20,6 +20,7 @@ import (
 	"raftmq/fsm/backup"
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/objects"
 	"raftmq/fsm/raftnode"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
@@ -220,7 +221,7 @@ func (f *restoreFlags) choice() (c backup.Choice, err error) {
 	return c, nil
 }
 
-func listPoints(ctx context.Context, out io.Writer, from backup.Target) error {
+func listPoints(ctx context.Context, out io.Writer, from objects.Target) error {
 	points, err := backup.Points(ctx, from)
 	if err != nil {
 		return err

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"raftmq/fsm/backup/bucket"
+	"raftmq/fsm/objects/bucket"
 
 	"github.com/spf13/cobra"
 )

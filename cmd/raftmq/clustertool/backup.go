@@ -16,8 +16,9 @@ import (
 	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -109,7 +110,7 @@ one after the other, so their restore points are not of one moment.`,
 				job = src.copying.Job()
 			}
 			bar := result.NewBar(cmd.ErrOrStderr(), "copying", api.FormatBytes)
-			return runBackup(backup.Throttle(ctx, job), t, out, bar)
+			return runBackup(objects.Throttle(ctx, job), t, out, bar)
 		})
 	})
 	cmd.Flags().StringVar(&from, "from", "", "the node to copy, by its `node id`")

@@ -10,10 +10,10 @@ import (
 	"raftmq/cmd/raftmq/cli/clitest"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/store/storetest"
-	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket/buckettest"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket/buckettest"
 	"raftmq/fsm/raftnode"
 
 	"github.com/spf13/cobra"
@@ -83,7 +83,7 @@ func TestTheServersVariableNeverShortensABackup(t *testing.T) {
 		if out, err := backUp(t, dir, "", a); err != nil || strings.Contains(out, "deleted") {
 			t.Fatalf("%s%v", out, err)
 		}
-		if keep := openBackup(t, backup.Folder(dir)).Keep(); keep != 2160*time.Hour {
+		if keep := openBackup(t, objects.Folder(dir)).Keep(); keep != 2160*time.Hour {
 			t.Errorf("with %s the backup reaches back %v", variable, keep)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 	"raftmq/fsm/raftnode"
 	"raftmq/scripts/testkit"
 	"raftmq/transport"
@@ -242,14 +243,14 @@ func (s afterStart) Start(ctx context.Context) (*backup.Moment, error) {
 	return s.source.Start(ctx)
 }
 
-func transfer(ctx context.Context, from *sourceNode, to backup.Target, started func()) (*backup.Transfer, error) {
+func transfer(ctx context.Context, from *sourceNode, to objects.Target, started func()) (*backup.Transfer, error) {
 	src := &source{addrs: []string{from.addr}, peer: "test"}
 	defer src.close()
 	run := &backup.Transfer{From: afterStart{src, started}, To: to, Manual: true}
 	return run, runBackup(ctx, run, io.Discard, nil)
 }
 
-func openBackup(t *testing.T, from backup.Target) *backup.Backup {
+func openBackup(t *testing.T, from objects.Target) *backup.Backup {
 	t.Helper()
 	b, err := backup.Open(t.Context(), from, backup.Choice{})
 	if err != nil {
@@ -261,7 +262,7 @@ func openBackup(t *testing.T, from backup.Target) *backup.Backup {
 // whole checks that a backup is whole and has exactly the log of a node.
 func whole(t *testing.T, dir string, n *sourceNode, from int64) {
 	t.Helper()
-	m := openBackup(t, backup.Folder(dir))
+	m := openBackup(t, objects.Folder(dir))
 	var log bytes.Buffer
 	if err := m.CopyLog(t.Context(), m.LogMin, m.LogEnd, &log); err != nil {
 		t.Fatal(err)
@@ -301,7 +302,7 @@ func TestBackupGoesToTheNextNode(t *testing.T) {
 	if out, err := backUp(t, filepath.Join(dir, "refused"), "", a, b); err != nil {
 		t.Fatalf("%s%v", out, err)
 	}
-	if m := openBackup(t, backup.Folder(filepath.Join(dir, "refused"))); m.Node != "n2" {
+	if m := openBackup(t, objects.Folder(filepath.Join(dir, "refused"))); m.Node != "n2" {
 		t.Errorf("%+v", m.Manifest)
 	}
 
@@ -323,7 +324,7 @@ func TestBackupAtTheSameIndex(t *testing.T) {
 		}
 		a.spaces.Store(spaces + 1)
 		ctx, interrupt := context.WithCancel(t.Context())
-		_, err := transfer(ctx, a, backup.Folder(dir), interrupt)
+		_, err := transfer(ctx, a, objects.Folder(dir), interrupt)
 		if files, _ := filepath.Glob(filepath.Join(dir, "snapshot-*")); err == nil || len(files) != 1 {
 			t.Fatalf("%v, the tables are in %q", err, files)
 		}
@@ -344,7 +345,7 @@ func TestBackupWhileMessagesExpire(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The first moment has the whole log; then its first segment expires.
-	if _, err := transfer(t.Context(), a, backup.Folder(dir), func() { a.trimmed.Store(1 << 20) }); err != nil {
+	if _, err := transfer(t.Context(), a, objects.Folder(dir), func() { a.trimmed.Store(1 << 20) }); err != nil {
 		t.Fatal(err)
 	}
 	whole(t, dir, a, 1<<20)
@@ -352,7 +353,7 @@ func TestBackupWhileMessagesExpire(t *testing.T) {
 	// It can be restored like any other: the log begins where it did there.
 	data := filepath.Join(t.TempDir(), "data")
 	if _, err := datadir.Dir(data).Restore(t.Context(), datadir.Restoration{
-		Backup:  openBackup(t, backup.Folder(dir)),
+		Backup:  openBackup(t, objects.Folder(dir)),
 		NodeID:  "n1",
 		Members: []raftnode.Server{{ID: "n1", RaftAddr: "127.0.0.1:1", Voter: true}},
 		Store: storetest.Complete(store.Config{

@@ -3,7 +3,7 @@ package config
 import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/store"
-	"raftmq/fsm/backup/bucket"
+	"raftmq/fsm/objects/bucket"
 	"raftmq/fsm/retention"
 	"raftmq/fsm/transaction"
 )

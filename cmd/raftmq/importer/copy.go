@@ -14,6 +14,7 @@ import (
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 	"raftmq/transport/api"
 )
 
@@ -43,7 +44,7 @@ func copyLog(ctx context.Context, src *source, log *logContent, dir string, out 
 			c.hidden = append(c.hidden, hiddenRecord{hidden[0].at - seg.From, hidden[0].sysFlag})
 			hidden = hidden[1:]
 		}
-		sum, err := c.run(backup.Folder(dir), f.Name)
+		sum, err := c.run(objects.Folder(dir), f.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +113,7 @@ type segmentCopy struct {
 	counter backup.Counter // at the beginning of the file
 }
 
-func (c *segmentCopy) run(to backup.Folder, name string) (sum uint32, err error) {
+func (c *segmentCopy) run(to objects.Folder, name string) (sum uint32, err error) {
 	if info, err := os.Stat(to.Where(name)); err == nil && info.Size() >= c.length {
 		kept, err := backup.ReadSum(c.ctx, to, name, c.length)
 		if err != nil {

@@ -20,6 +20,7 @@ import (
 	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 	"raftmq/transport/api"
 )
 
@@ -80,7 +81,7 @@ func Run(ctx context.Context, o Options, dir string, out io.Writer) error {
 			return err
 		}
 		verb, fields["backup"] = "holds", m
-	} else if _, err := checkTarget(ctx, backup.Folder(dir), m); err != nil {
+	} else if _, err := checkTarget(ctx, objects.Folder(dir), m); err != nil {
 		return err
 	}
 	fields["messages"], fields["topics"], fields["groups"] = p.log.messages, len(topics), len(groups)
@@ -139,7 +140,7 @@ func newPlan(ctx context.Context, o *Options, r *report, out io.Writer) (*plan, 
 }
 
 func (p *plan) write(ctx context.Context, dir string, m *backup.Manifest, out io.Writer) (err error) {
-	to := backup.Folder(dir) // The copy is checked as a store's folder, so it cannot go to another target.
+	to := objects.Folder(dir) // The copy is checked as a store's folder, so it cannot go to another target.
 	begun, err := checkTarget(ctx, to, m)
 	if err == nil && !begun {
 		err = m.Claim(ctx, to)
@@ -191,7 +192,7 @@ func newManifest(o *Options, src *source, s command.Settings, log *logContent) *
 }
 
 // checkTarget refuses a folder that is neither empty nor holds an import of the same broker, which it reports as begun.
-func checkTarget(ctx context.Context, dir backup.Folder, m *backup.Manifest) (begun bool, err error) {
+func checkTarget(ctx context.Context, dir objects.Folder, m *backup.Manifest) (begun bool, err error) {
 	old, err := backup.ReadManifest(ctx, dir, backup.ClusterFile)
 	switch {
 	case err == nil && old.ClusterName == m.ClusterName && old.BrokerName == m.BrokerName &&

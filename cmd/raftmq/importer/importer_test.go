@@ -18,6 +18,7 @@ import (
 	"raftmq/commitlog/store/storetest"
 	"raftmq/fsm/backup"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 )
 
 const goldenSegment = 65536
@@ -40,7 +41,7 @@ func imported(t *testing.T, o Options, says ...string) (*store.Store, *metadata.
 		t.Fatalf("%s%v", out, err)
 	}
 	mustSay(t, out, says...)
-	m, err := backup.Open(t.Context(), backup.Folder(dir), backup.Choice{})
+	m, err := backup.Open(t.Context(), objects.Folder(dir), backup.Choice{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -266,7 +267,7 @@ func TestImportContinues(t *testing.T) {
 		if _, err := run(t, Options{Store: dir}, to); err != nil {
 			t.Fatal(err)
 		}
-		m, err := backup.Open(t.Context(), backup.Folder(to), backup.Choice{})
+		m, err := backup.Open(t.Context(), objects.Folder(to), backup.Choice{})
 		if err == nil {
 			err = m.CopyLog(t.Context(), m.LogMin, m.LogEnd, io.Discard)
 		}

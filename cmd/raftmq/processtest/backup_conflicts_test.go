@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects/bucket/buckettest"
 	"raftmq/scripts/testkit"
 )
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 )
 
 // TestBackupAndRestoreOneNode: a backup of a node while it runs, what is done with damaged and
@@ -37,7 +38,7 @@ func TestBackupAndRestoreOneNode(t *testing.T) {
 	if !strings.Contains(first, "3.1 MiB copied and 0 B kept") && !strings.Contains(first, "MiB copied and 0 B kept") {
 		t.Errorf("first backup: %s", first)
 	}
-	m, err := backup.Open(t.Context(), backup.Folder(bk), backup.Choice{})
+	m, err := backup.Open(t.Context(), objects.Folder(bk), backup.Choice{})
 	if err != nil || len(m.Segments) < 3 {
 		t.Fatalf("%+v, %v", m, err)
 	}

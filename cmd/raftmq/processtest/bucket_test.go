@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects/bucket/buckettest"
 	"raftmq/scripts/testkit"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects/bucket/buckettest"
 	"raftmq/transport/remoting"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects/bucket/buckettest"
 )
 
 // Facts-Only: a node starts while the copy of its data folder lacks the journal and the Raft log.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects/bucket/buckettest"
 	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport/adminclient"

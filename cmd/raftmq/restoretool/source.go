@@ -12,14 +12,15 @@ import (
 	"raftmq/commitlog"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket"
 )
 
 // source is the log of a point, and perhaps before it what only older points still have.
 type source struct {
-	place backup.Target
+	place objects.Target
 	point *backup.Backup
 	spans []span // in the order of the log, perhaps with gaps; the last one is the point's own log
 }
@@ -78,7 +79,7 @@ func openSources(ctx context.Context, store *bucket.Config, place string, o *opt
 	return all, ctx.Err()
 }
 
-func openSource(ctx context.Context, place backup.Target, choice backup.Choice) (*source, error) {
+func openSource(ctx context.Context, place objects.Target, choice backup.Choice) (*source, error) {
 	b, err := backup.Open(ctx, place, choice)
 	if err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-package backup
+package objects
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 
 // TestFolderWrite: what a failed write leaves is either what was there, or the beginning of a segment.
 func TestFolderWrite(t *testing.T) {
-	segment, cut := SegmentName(0), errors.New("cut")
+	segment, cut := SegmentDir+"/0", errors.New("cut")
 	for _, tt := range []struct {
 		name, before string
 		fails        error
@@ -21,21 +21,21 @@ func TestFolderWrite(t *testing.T) {
 		{segment, "", cut, "new"},
 		{segment, "former", nil, "new"},
 		{segment, "former", cut, "former"},
-		{ManifestFile, "", cut, ""},
-		{ManifestFile, "former", cut, "former"},
-		{ManifestFile, "former", nil, "new"},
+		{"backup.json", "", cut, ""},
+		{"backup.json", "former", cut, "former"},
+		{"backup.json", "former", nil, "new"},
 	} {
 		f := Folder(filepath.Join(t.TempDir(), "backup"))
 		if tt.before != "" {
 			must(t, f.Put(t.Context(), tt.name, []byte(tt.before)))
-			must(t, os.WriteFile(f.Where(tt.name+unfinished), []byte("left by a crash"), 0o600))
+			must(t, os.WriteFile(f.Where(tt.name+Unfinished), []byte("left by a crash"), 0o600))
 		}
 		err := f.Write(tt.name, func(w io.Writer) error {
 			_, err := io.WriteString(w, "new")
 			return errors.Join(err, tt.fails)
 		})
 		got, _ := os.ReadFile(f.Where(tt.name))
-		if _, left := os.Stat(f.Where(tt.name + unfinished)); !errors.Is(err, tt.fails) || string(got) != tt.want ||
+		if _, left := os.Stat(f.Where(tt.name + Unfinished)); !errors.Is(err, tt.fails) || string(got) != tt.want ||
 			left == nil {
 			t.Errorf("%+v: %q, %v, temporary file: %v", tt, got, err, left)
 		}
@@ -52,5 +52,25 @@ func TestHangingCallIsAbandoned(t *testing.T) {
 	})
 	if !errors.Is(err, context.Canceled) {
 		t.Error(err)
+	}
+}
+
+func TestADeleterStaysInItsFolders(t *testing.T) {
+	f := Folder(t.TempDir())
+	must(t, f.Put(t.Context(), "tier/a", []byte("a")))
+	for _, name := range []string{"tier/a", "points/../tier/a"} {
+		if DeleterOf(f, PointDir)(t.Context(), name) == nil {
+			t.Errorf("%s was deleted", name)
+		}
+	}
+	_, err := f.Get(t.Context(), "tier/a", 0, 1)
+	must(t, err)
+	must(t, DeleterOf(f, TierDir)(t.Context(), "tier/a"))
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

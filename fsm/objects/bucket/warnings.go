@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/lifecycle"
@@ -24,7 +24,7 @@ func isArchive(storageClass string) bool {
 
 // Warnings names the settings of a bucket that harm a backup only after days: lifecycle rules, and versioning without a
 // rule that deletes old versions. It is called after backup.Probe, whose upload shows whether there are versions.
-func Warnings(ctx context.Context, target backup.Target) (warnings []string) {
+func Warnings(ctx context.Context, target objects.Target) (warnings []string) {
 	s, ok := target.(*store)
 	if !ok {
 		return nil

@@ -1,4 +1,4 @@
-package backup
+package objects
 
 import (
 	"context"
@@ -15,8 +15,8 @@ func Throttle(ctx context.Context, job pace.Job) context.Context {
 	return context.WithValue(ctx, throttleKey{}, job)
 }
 
-// rest follows the work on so many bytes.
-func rest(ctx context.Context, bytes int) {
+// Rest follows the work on so many bytes.
+func Rest(ctx context.Context, bytes int) {
 	if bytes >= pace.Slice {
 		job, _ := ctx.Value(throttleKey{}).(pace.Job)
 		job.Rest(ctx.Done(), bytes)
@@ -36,7 +36,7 @@ type throttledReader struct {
 
 func (r *throttledReader) next(most int) (slice []byte) {
 	if r.worked >= pace.Slice {
-		rest(r.ctx, r.worked)
+		Rest(r.ctx, r.worked)
 		r.worked = 0
 	}
 	n := min(most, pace.Slice, len(r.left))

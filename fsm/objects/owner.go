@@ -1,4 +1,4 @@
-package backup
+package objects
 
 import (
 	"errors"
@@ -56,7 +56,7 @@ func createDir(path string) error {
 func inheritOwner(created *os.File, in *os.Root) {
 	info, err := in.Stat(".")
 	if err == nil && platform.Describe(info).UID == 0 && !isDir(created) {
-		info, err = in.Lstat(pointDir)
+		info, err = in.Lstat(PointDir)
 	}
 	if err == nil {
 		platform.InheritOwner(created, info)

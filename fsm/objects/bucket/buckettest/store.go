@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/fsm/backup/bucket"
+	"raftmq/fsm/objects/bucket"
 )
 
 // Name is the store's only bucket, and AccessKey its only user.
@@ -47,7 +47,7 @@ type Store struct {
 	Config bucket.Config
 
 	// These describe the bucket, and may be changed within Change.
-	Archived  map[string]bool // by key, until the object is uploaded again
+	Cold      map[string]bool // by key, until the object is uploaded again
 	Versioned bool
 	Lifecycle string // rules in XML
 
@@ -58,7 +58,7 @@ type Store struct {
 
 // Start returns a store that ends with the test.
 func Start(t testing.TB) *Store {
-	s := &Store{objects: map[string][]byte{}, Archived: map[string]bool{}}
+	s := &Store{objects: map[string][]byte{}, Cold: map[string]bool{}}
 	server := httptest.NewServer(s)
 	t.Cleanup(func() {
 		server.CloseClientConnections()
@@ -160,7 +160,7 @@ func (s *Store) serve(w http.ResponseWriter, r *http.Request, body []byte) {
 		refuse(w, "400 BadDigest")
 	case r.Method == http.MethodPut:
 		s.objects[key] = body
-		delete(s.Archived, key)
+		delete(s.Cold, key)
 		if s.Versioned {
 			w.Header().Set("X-Amz-Version-Id", "1")
 		}
@@ -169,7 +169,7 @@ func (s *Store) serve(w http.ResponseWriter, r *http.Request, body []byte) {
 		w.WriteHeader(http.StatusNoContent)
 	case !there:
 		refuse(w, "404 NoSuchKey")
-	case s.Archived[key]:
+	case s.Cold[key]:
 		refuse(w, "403 InvalidObjectState")
 	default:
 		http.ServeContent(w, r, "", time.Now(), bytes.NewReader(data))
@@ -187,7 +187,7 @@ func (s *Store) list(w io.Writer, prefix, startAfter, after string) {
 			continue
 		}
 		class := "STANDARD"
-		if s.Archived[key] {
+		if s.Cold[key] {
 			class = "DEEP_ARCHIVE"
 		}
 		entry := fmt.Sprintf("<Contents><Key>%s</Key><Size>%d</Size><StorageClass>%s</StorageClass></Contents>", key,

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket"
+	"raftmq/fsm/objects/bucket/buckettest"
 )
 
 func TestAListContinuesAfterAFailedPage(t *testing.T) {
@@ -64,13 +64,13 @@ func TestArchivedAndHiddenObjects(t *testing.T) {
 	s := buckettest.Start(t)
 	to := open(t, s.Config, place)
 	s.Change(func(objects map[string][]byte) {
-		objects["a/b/x"], s.Archived["a/b/x"] = []byte("x"), true
+		objects["a/b/x"], s.Cold["a/b/x"] = []byte("x"), true
 	})
-	if list, err := to.List(t.Context(), ""); err != nil || !list[0].Archived {
+	if list, err := to.List(t.Context(), ""); err != nil || !list[0].Cold {
 		t.Errorf("%+v, %v", list, err)
 	}
 	_, err := to.Get(t.Context(), "x", 0, 1)
-	if !errors.Is(err, backup.ErrArchived) || strings.Contains(err.Error(), "s3:GetObject") {
+	if !errors.Is(err, objects.ErrCold) || strings.Contains(err.Error(), "s3:GetObject") {
 		t.Errorf("an archived object: %v", err)
 	}
 	s.Fail(func(*http.Request) buckettest.Fault { return "403 AccessDenied" })

@@ -1,4 +1,4 @@
-package backup
+package objects
 
 import (
 	"context"
@@ -7,45 +7,17 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"time"
 
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/pace"
 	"raftmq/commitlog/platform"
 )
 
-// Target is where backups are kept. Names have slashes on every system. Calls may overlap, also from several machines,
-// and each returns when its context ends (Bucket-Never-Stalls).
-type Target interface {
-	// Put stores an object durably, whole or not at all. The caller uses data again only after a success.
-	Put(ctx context.Context, name string, data []byte) error
-	// Get reads length bytes from an offset on, or fewer if the object ends. It returns os.ErrNotExist if there is no
-	// such object.
-	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
-	// List returns all objects and folders directly in dir, which is "" for the top.
-	List(ctx context.Context, dir string) ([]Object, error)
-	// Delete succeeds also if there is no such object.
-	Delete(ctx context.Context, name string) error
-	// Where names an object for people, or with "" the target.
-	Where(name string) string
-}
-
-// Object is an entry of a list.
-type Object struct {
-	Name     string // with its folder
-	Size     int64
-	Modified time.Time
-	Archived bool // It is in a storage class from which it cannot be read at once.
-}
-
-// ErrArchived is wrapped by the error of a Get for an archived object.
-var ErrArchived = errors.New("the store has archived the object")
-
 // Folder is a Target in the file system. It is made by the first Put.
 type Folder string
 
-// unfinished ends the name of a file while it is written.
-const unfinished = ".tmp"
+// Unfinished ends the name of a file while it is written.
+const Unfinished = ".tmp"
 
 // Where implements Target.
 func (f Folder) Where(name string) string {
@@ -93,24 +65,17 @@ func (f Folder) Write(name string, fill func(io.Writer) error) error {
 	if err := f.makeDir(filepath.Dir(final)); err != nil {
 		return err
 	}
-	if _, err := os.Stat(final); err == nil || path.Dir(name) != LogDir {
-		to += unfinished
+	if _, err := os.Stat(final); err == nil || path.Dir(name) != SegmentDir {
+		to += Unfinished
 	}
 	// The file is cut last: a deposed leader may be writing the same bytes into it.
 	file, err := createFile(to)
 	if err != nil {
 		return err
 	}
-	var started int64
-	written := &Counter{Progress: func(done, _ int64) {
-		// One sync of the whole file would delay the commits of a node that shares the disk.
-		if upTo := done - done%pace.Slice; upTo > started {
-			_ = platform.StartWriteback(file, started, upTo-started) // Sync reports a write that fails.
-			started = upTo
-		}
-	}}
-	err = fill(io.MultiWriter(file, written))
-	switch err = errors.Join(err, file.Truncate(written.Done), file.Sync(), file.Close()); {
+	written := &writeback{file: file}
+	err = fill(written)
+	switch err = errors.Join(err, file.Truncate(written.done), file.Sync(), file.Close()); {
 	case to != final && err != nil:
 		err = errors.Join(err, os.Remove(to))
 	case to != final:
@@ -120,6 +85,23 @@ func (f Folder) Write(name string, fill func(io.Writer) error) error {
 		return err
 	}
 	return mappedfile.OS{}.SyncDir(filepath.Dir(final))
+}
+
+// writeback writes to a file and flushes it in slices. One sync of the whole file would delay the commits of a node
+// that shares the disk.
+type writeback struct {
+	file          *os.File
+	done, started int64
+}
+
+func (w *writeback) Write(p []byte) (int, error) {
+	n, err := w.file.Write(p)
+	w.done += int64(n)
+	if upTo := w.done - w.done%pace.Slice; upTo > w.started {
+		_ = platform.StartWriteback(w.file, w.started, upTo-w.started) // Sync reports a write that fails.
+		w.started = upTo
+	}
+	return n, err
 }
 
 // makeDir makes a folder durably.
@@ -162,12 +144,12 @@ func (f Folder) List(ctx context.Context, dir string) ([]Object, error) {
 	return abandonable(ctx, func() (list []Object, _ error) {
 		entries, err := os.ReadDir(f.Where(dir))
 		if err != nil {
-			return nil, unlessGone(err)
+			return nil, UnlessGone(err)
 		}
 		for _, e := range entries {
 			if info, err := e.Info(); err == nil {
 				list = append(list, Object{Name: path.Join(dir, e.Name()), Size: info.Size(), Modified: info.ModTime()})
-			} else if unlessGone(err) != nil {
+			} else if UnlessGone(err) != nil {
 				return nil, err
 			}
 		}
@@ -177,13 +159,46 @@ func (f Folder) List(ctx context.Context, dir string) ([]Object, error) {
 
 // Delete implements Target.
 func (f Folder) Delete(ctx context.Context, name string) error {
-	_, err := abandonable(ctx, func() (any, error) { return nil, unlessGone(os.Remove(f.Where(name))) })
+	_, err := abandonable(ctx, func() (any, error) { return nil, UnlessGone(os.Remove(f.Where(name))) })
 	return err
 }
 
-func unlessGone(err error) error {
+// UnlessGone returns err, unless it only says that an object does not exist.
+func UnlessGone(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	return err
+}
+
+// Link gives a file a second name, or copies it where the file system has no links.
+func (f Folder) Link(name, second string) error {
+	if err := f.makeDir(filepath.Dir(f.Where(second))); err != nil {
+		return err
+	}
+	if err := os.Link(f.Where(name), f.Where(second)); err == nil || os.IsExist(err) {
+		return mappedfile.OS{}.SyncDir(filepath.Dir(f.Where(second)))
+	}
+	file, err := os.Open(f.Where(name))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return f.Write(second, func(w io.Writer) error {
+		_, err := io.Copy(w, file)
+		return err
+	})
+}
+
+// MissingDirs returns the folders that a Put would create, the innermost first.
+func (f Folder) MissingDirs(ctx context.Context) []string {
+	missing, _ := abandonable(ctx, func() (missing []string, _ error) { // After an error, nothing is created.
+		for dir := filepath.Clean(string(f)); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+			if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
+				missing = append(missing, dir)
+			}
+		}
+		return missing, nil
+	})
+	return missing
 }

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/suggest"
-	"raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
@@ -81,13 +81,13 @@ func CheckEndpoint(endpoint string) error {
 }
 
 // Open returns the target for a folder or for s3://NAME/PREFIX. It does not touch the place or the keys.
-func (c Config) Open(place string) (backup.Target, error) {
+func (c Config) Open(place string) (objects.Target, error) {
 	name, prefix, err := parsePlace(place)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%q %w", place, err)
 	case name == "":
-		return backup.Folder(place), nil
+		return objects.Folder(place), nil
 	case c.Endpoint == "" || c.Keys == "":
 		return nil, errors.New("a bucket needs --bucket-endpoint and --bucket-keys")
 	}
@@ -108,7 +108,7 @@ func (c Config) Open(place string) (backup.Target, error) {
 	return c.openWith(transport, name, prefix)
 }
 
-func (c Config) openWith(transport http.RoundTripper, name, prefix string) (backup.Target, error) {
+func (c Config) openWith(transport http.RoundTripper, name, prefix string) (objects.Target, error) {
 	encryption, err := parseEncryption(c.Encryption)
 	if err != nil {
 		return nil, fmt.Errorf("--bucket-encryption %q: %w", c.Encryption, err)
@@ -192,7 +192,7 @@ func (w watched) ReadFrom(body io.Reader) (int64, error) {
 	return io.CopyBuffer(struct{ io.Writer }{w}, body, make([]byte, 256<<10))
 }
 
-// store implements backup.Target.
+// store implements objects.Target.
 type store struct {
 	Config
 	core         *minio.Core
@@ -221,7 +221,7 @@ func (s *store) call(ctx context.Context, verb, name string, f func() error) err
 			return &os.PathError{Op: verb, Path: s.Where(name), Err: os.ErrNotExist}
 		case answer.Code == "InvalidObjectState":
 			return fmt.Errorf("%s %s: %w (let the store restore it, and remove the lifecycle rule that archives)", verb,
-				s.Where(name), backup.ErrArchived)
+				s.Where(name), objects.ErrCold)
 		case try == tries || !mayPass(err):
 			return fmt.Errorf("%s %s: %s", verb, s.Where(name), s.explain(verb, err))
 		}
@@ -235,10 +235,10 @@ func (s *store) call(ctx context.Context, verb, name string, f func() error) err
 func (s *store) Put(ctx context.Context, name string, data []byte) error {
 	// With these options the upload is a plain one, which the store checks. Some refuse the library's signed chunks.
 	sum := md5.New()
-	_, _ = io.Copy(sum, backup.ThrottledReader(ctx, data)) // Neither side can fail.
+	_, _ = io.Copy(sum, objects.ThrottledReader(ctx, data)) // Neither side can fail.
 	options := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 	return s.call(ctx, "write", name, func() error {
-		info, err := s.core.PutObject(ctx, s.name, s.key(name), backup.ThrottledReader(ctx, data), int64(len(data)),
+		info, err := s.core.PutObject(ctx, s.name, s.key(name), objects.ThrottledReader(ctx, data), int64(len(data)),
 			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", options)
 		if info.VersionID != "" && info.VersionID != "null" {
 			s.versioned.Store(true)
@@ -272,7 +272,7 @@ func (s *store) Get(ctx context.Context, name string, offset, length int64) (dat
 
 // List continues after the last complete page if a page fails, so that each page has its own tries. Amazon's
 // directory buckets list in no order and cannot start after a key, so their list begins again.
-func (s *store) List(ctx context.Context, dir string) (list []backup.Object, err error) {
+func (s *store) List(ctx context.Context, dir string) (list []objects.Object, err error) {
 	prefix, last := s.folder(dir), ""
 	ordered := !strings.HasSuffix(s.name, directoryBucketSuffix)
 	for complete := false; !complete && err == nil; {
@@ -290,11 +290,11 @@ func (s *store) List(ctx context.Context, dir string) (list []backup.Object, err
 				last = max(last, o.Key)
 				// Web consoles mark a folder with an object. A folder that has ended a page may begin the next one.
 				if name := strings.TrimPrefix(o.Key, prefix); name != "" && o.Key > options.StartAfter {
-					list = append(list, backup.Object{
+					list = append(list, objects.Object{
 						Name:     path.Join(dir, name),
 						Size:     o.Size,
 						Modified: o.LastModified,
-						Archived: isArchive(o.StorageClass),
+						Cold:     isArchive(o.StorageClass),
 					})
 				}
 			}

@@ -14,14 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"raftmq/fsm/backup"
-	"raftmq/fsm/backup/bucket"
-	"raftmq/fsm/backup/bucket/buckettest"
+	"raftmq/fsm/objects"
+	"raftmq/fsm/objects/bucket"
+	"raftmq/fsm/objects/bucket/buckettest"
 )
 
 const place = "s3://" + buckettest.Name + "/a/b"
 
-func open(t *testing.T, c bucket.Config, place string) backup.Target {
+func open(t *testing.T, c bucket.Config, place string) objects.Target {
 	t.Helper()
 	to, err := c.Open(place)
 	if err != nil {
@@ -31,7 +31,7 @@ func open(t *testing.T, c bucket.Config, place string) backup.Target {
 }
 
 // use makes each call of a Target, and compares the results with its contract.
-func use(t *testing.T, to backup.Target, objects int) {
+func use(t *testing.T, to objects.Target, objects int) {
 	t.Helper()
 	ctx := t.Context()
 	for i := range objects {
@@ -114,7 +114,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 	t.Parallel()
 	s := buckettest.Start(t)
 	to := open(t, s.Config, place)
-	says := func(to backup.Target, want string) {
+	says := func(to objects.Target, want string) {
 		t.Helper()
 		err := to.Put(t.Context(), "x", []byte("x"))
 		if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "hidden") ||
