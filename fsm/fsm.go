@@ -251,9 +251,14 @@ func (f *FSM) checkNode(c command.Command) error {
 // applyTrim moves the log's minimum. The store removes the files later.
 func (f *FSM) applyTrim(c command.Command) (command.Result, error) {
 	t, err := command.DecodeJSON[command.LogTrim](c)
-	if err == nil {
-		err = f.cfg.Store.Trim(t.MinOffset)
+	if err != nil {
+		return command.Result{}, err
 	}
+	low, end := f.log.Range()
+	if refusal := f.cfg.Tables.Offload(t, low, end); refusal != nil {
+		return command.Result{Err: refusal}, nil
+	}
+	err = f.cfg.Store.Trim(t.MinOffset)
 	if errors.Is(err, store.ErrTrim) {
 		return command.Result{Err: err}, nil
 	}

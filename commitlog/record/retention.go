@@ -33,3 +33,6 @@ func FormatRetention(d time.Duration) string {
 	}
 	return d.String()
 }
+
+// KeepUnreadAttribute is "true" for a topic whose messages stay until every consumer group has consumed them.
+const KeepUnreadAttribute = "keep.unread"

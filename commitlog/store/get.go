@@ -28,13 +28,15 @@ const (
 	OffsetTooSmall
 	NoMatchedLogicQueue
 	NoMessageInQueue
+	// Fetching is not RocketMQ's, and the store never returns it. The messages are on their way to this node.
+	Fetching
 )
 
 // String is the name RocketMQ puts into remarks.
 func (s GetStatus) String() string {
 	names := [...]string{"FOUND", "NO_MATCHED_MESSAGE", "MESSAGE_WAS_REMOVING", "OFFSET_FOUND_NULL",
 		"OFFSET_OVERFLOW_BADLY", "OFFSET_OVERFLOW_ONE", "OFFSET_TOO_SMALL", "NO_MATCHED_LOGIC_QUEUE",
-		"NO_MESSAGE_IN_QUEUE"}
+		"NO_MESSAGE_IN_QUEUE", "FETCHING"}
 	if int(s) < len(names) {
 		return names[s]
 	}
@@ -157,7 +159,7 @@ func (s *Store) boundsIn(dispatched int64, q *consumequeue.Queue, t *tail) bound
 // "nothing yet" (OffsetOverflowOne), as an acknowledged message is never out of range (F94). No
 // allocation with a reused result.
 func (s *Store) Get(req *GetRequest, res *GetResult) {
-	if len(res.held) > 0 {
+	if len(res.held) > 0 || len(res.Buffers) > 0 {
 		res.Release()
 	}
 	b := s.bounds(req.Topic, req.QueueID)
@@ -306,8 +308,8 @@ func (s *Store) limit(req *GetRequest, onDisk bool) Transfer {
 // errNotWanted: the request's filter excludes the record because of its content.
 var errNotWanted = errors.New("store: not wanted")
 
-// wants reports whether the request's filters accept a record's content.
-func (req *GetRequest) wants(v record.View) bool {
+// Wants reports whether the request's filters accept a record's content.
+func (req *GetRequest) Wants(v record.View) bool {
 	if req.SkipEmpty && len(v.Body()) == 0 || req.Skip != nil && req.Skip(v) {
 		return false
 	}
@@ -347,7 +349,7 @@ func (r *GetResult) add(s *Store, q *consumequeue.Queue, n int64, u consumequeue
 		}
 	} else if string(record.View(h.Bytes[at:end]).Topic()) != q.Topic() {
 		return damagedUnit(q, n, u) // of another queue, as a misdirected write would have it
-	} else if !req.wants(h.Bytes[at:end]) {
+	} else if !req.Wants(h.Bytes[at:end]) {
 		return errNotWanted
 	}
 	if at == r.bufferEnd {

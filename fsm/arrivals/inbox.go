@@ -1,6 +1,7 @@
 package arrivals
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -19,6 +20,9 @@ const (
 	restPerWork = 200 * time.Nanosecond
 	maxRest     = 100 * time.Millisecond
 )
+
+// AnyTag is the tags code of an arrival that every filter selects. The code of a real tag has only 32 bits.
+const AnyTag = math.MinInt64
 
 // Inbox takes arrivals from dispatch and keeps them for the goroutine that wakes waiting consumers. So the work of
 // dispatch for a message does not depend on who waits. What arrives between two drains is merged, and a topic with many
@@ -98,7 +102,11 @@ func (in *Inbox) Note(topic []byte, queueID int32, next, tagsCode int64) {
 		t.position[queueID] = at
 	}
 	a := &t.arrivals[at-1]
-	if a.Next = next; a.distinct <= maxTags && !slices.Contains(a.tags[:a.distinct], tagsCode) {
+	a.Next = max(a.Next, next)
+	if tagsCode == AnyTag {
+		a.distinct = maxTags + 1
+	}
+	if a.distinct <= maxTags && !slices.Contains(a.tags[:a.distinct], tagsCode) {
 		if a.distinct < maxTags {
 			a.tags[a.distinct] = tagsCode
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
@@ -75,7 +74,7 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 		}
 	}
 	return t, cmp.Or(settings.OfTopics.Check(&inherited, &t.Topic, c.Tables.Level()),
-		c.checkRetention(inherited.Retention, t.Topic), c.checkShare(was, t, exists))
+		c.checkRetention(inherited, t.Topic), c.checkShare(was, t, exists))
 }
 
 func (c Catalog) setOrder(t *metadata.Topic, ordered bool) error {
@@ -92,14 +91,22 @@ func (c Catalog) setOrder(t *metadata.Topic, ordered bool) error {
 
 // checkRetention refuses a retention that would have no effect. An existing retention stays valid if
 // file-reserved-time is later set below it.
-func (c Catalog) checkRetention(had time.Duration, t settings.Topic) error {
+func (c Catalog) checkRetention(had, t settings.Topic) error {
 	if t.Retention > 0 && strings.HasPrefix(t.TopicName, record.RetryPrefix) {
 		return settings.Refuse(settings.Retention, "%s holds retries, which expire with their messages: set the "+
 			"retention of the original topic", t.TopicName)
 	}
-	if t.Retention != had && c.LogRetention != nil && t.Retention > c.LogRetention() {
+	if c.LogRetention == nil || c.Tables.TieredStorage() {
+		return nil
+	}
+	if t.KeepUnread && !had.KeepUnread {
+		return settings.Refuse(settings.KeepUnread, "unread messages can outlive the log only in a bucket: start the "+
+			"nodes with --bucket, and run raftmq config set tiered-storage=true")
+	}
+	if t.Retention != had.Retention && t.Retention > c.LogRetention() {
 		return settings.Refuse(settings.Retention, "all topics share one log, so no retention can be above "+
-			"file-reserved-time (%s); to raise that limit, run raftmq config set file-reserved-time=%s",
+			"file-reserved-time (%s); to raise that limit, run raftmq config set file-reserved-time=%s, or turn "+
+			"tiered-storage on",
 			quantity.FormatDuration(c.LogRetention()), quantity.FormatDuration(t.Retention))
 	}
 	return nil

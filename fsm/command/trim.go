@@ -11,6 +11,8 @@ type LogTrim struct {
 	MinOffset int64 `json:"minOffset"` // physical offset, bytes
 	// Deletion is ignored below LevelLosses.
 	Deletion *Deletion `json:"deletion,omitempty"`
+	// Offload is required while tiered storage is on or has messages. It needs LevelTier.
+	Offload *Offload `json:"offload,omitempty"`
 }
 
 // Deletion says why a trim deletes messages and who has not read them. The leader counts them, because Apply does not

@@ -28,7 +28,7 @@ func (p *Pop) init(s *Service) {
 	p.s = s
 	p.terms, p.end = make(chan context.Context, 1), func() {}
 	p.engine = pop.New(pop.Config{
-		Store:    s.store,
+		Store:    s.Source,
 		Queues:   s.Queues,
 		Tables:   s.tables,
 		Proposer: s,

@@ -239,6 +239,9 @@ func (s *Service) read(r *Read, mayPark bool) {
 	if r.Outcome == Found || r.Outcome == NothingNew {
 		s.pulled.note(&r.Query, r.Next, ended)
 	}
+	if res.Status == store.Fetching && r.Deadline.IsZero() { // A consumer without long polling would spin.
+		r.Deadline, mayPark = ended.Add(BehindWait), true
+	}
 	switch {
 	case mayPark && (r.Outcome == NothingNew || r.Outcome == behind):
 		if limit := ended.Add(BehindWait); r.Outcome == behind && limit.Before(r.Deadline) {
@@ -247,6 +250,8 @@ func (s *Service) read(r *Read, mayPark bool) {
 		res.Release()
 		s.parked.park(r)
 		return
+	case res.Status == store.Fetching:
+		r.Outcome = ReadAgain
 	case r.Outcome == NothingNew && r.end == endUnknown && !s.raft.Certain():
 		r.Outcome = Unconfirmed
 		r.Keep()
@@ -289,7 +294,7 @@ func outcomeOf(res *store.GetResult, offset int64, certain bool) (o Outcome, nex
 		return Found, res.NextBeginOffset
 	case store.NoMatchedMessage, store.MessageWasRemoving:
 		return ReadAgain, res.NextBeginOffset
-	case store.OffsetFoundNull, store.OffsetOverflowOne:
+	case store.OffsetFoundNull, store.OffsetOverflowOne, store.Fetching:
 		return NothingNew, res.NextBeginOffset
 	case store.NoMatchedLogicQueue, store.NoMessageInQueue:
 		if offset == 0 {

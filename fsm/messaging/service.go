@@ -170,8 +170,8 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Retries.s = s
 	s.Transactions.s = s
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	source := cmp.Or[queues.Source](cfg.Source, st)
-	s.Queues = queues.New(queues.Config{Source: source, Tables: tables, Unheard: cfg.Unheard, Now: cfg.Now})
+	s.Source = cmp.Or[queues.Source](cfg.Source, st)
+	s.Queues = queues.New(queues.Config{Source: s.Source, Tables: tables, Unheard: cfg.Unheard, Now: cfg.Now})
 	s.Counts.Init(cfg.ClusterName)
 	s.creations.topics, s.creations.groups = map[string]pendingTopic{}, map[string]bool{}
 	s.duplicates.init(s)
@@ -183,7 +183,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Pop.init(s)
 	s.Resets = resets.New(tables, cfg.Now)
 	s.Rollback = s.newRollbackGuard()
-	s.store.OnArrival(s.parked.arrived)
+	s.Source.OnArrival(s.parked.arrived)
 	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
 	s.wg.Go(func() { s.Quotas.Run(s.ctx) })
 	s.wg.Go(func() { s.Timers.Follow(s.ctx) })

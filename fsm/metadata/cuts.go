@@ -179,9 +179,16 @@ func (t *BrokerGroup) cutTopics(c command.TopicsCut, log command.Log) error {
 	before := t.Cuts()
 	after := make(Cuts, len(before)+len(c.Cuts))
 	maps.Copy(after, before)
+	var keepers *Keepers
+	if t.NeedsOffload() || t.KeepsUnread() {
+		keepers = t.Keepers()
+	}
 	for topic, cut := range c.Cuts {
 		was := cmp.Or(before[topic], &command.Cut{})
 		if _, exists := t.Topic(topic); !exists || cut.Version != was.Version+1 {
+			return ErrCutOutdated
+		}
+		if keepers != nil && keepers.hidesUnread(topic, was, &cut) {
 			return ErrCutOutdated
 		}
 		var firsts []int64

@@ -98,10 +98,14 @@ func (t *BrokerGroup) Losses() *Losses { return t.losses.load() }
 // Trimmed notes a trim that the log has accepted. A trim that is proposed twice is counted once.
 func (t *BrokerGroup) Trimmed(trim command.LogTrim) {
 	t.TrimSegments(trim.MinOffset)
-	t.starts.trim(trim.MinOffset, t.Level())
+	t.starts.trim(t.Tier().Begin(trim.MinOffset), t.Level())
 	d, l := trim.Deletion, t.Losses()
 	if d != nil && t.Level() >= command.LevelLosses && d.From >= l.TrimmedTo && d.From < trim.MinOffset {
-		t.losses.current.Store(l.after(d, trim.MinOffset))
+		next := l.after(d, trim.MinOffset)
+		if trim.Offload != nil && trim.Offload.Segment != nil {
+			next.Bytes = l.Bytes // The segment has moved, and is not deleted.
+		}
+		t.losses.current.Store(next)
 	}
 }
 

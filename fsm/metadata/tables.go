@@ -54,6 +54,7 @@ type BrokerGroup struct {
 	losses lossPart
 	starts startPart
 	cuts   cutPart
+	tier   tierPart
 
 	// Pop holds what consumers have popped and not acknowledged.
 	Pop *inflight.State
@@ -89,6 +90,7 @@ func New() *Tables {
 		t.handle(p.Commands())
 	}
 	t.parts[cutSection] = &t.cuts
+	t.parts[tierSection] = &t.tier
 	t.parts[deadLetterSection], t.parts[startSection] = &t.deadLetters, &t.starts
 	t.parts[outcomeSection], t.parts[quotaSection] = &t.outcomes, &t.quotas
 	t.parts[directorySection] = &t.directory

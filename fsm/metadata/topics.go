@@ -43,8 +43,8 @@ func (t *Topic) SetAttribute(name, value string) error {
 			t.DeleteAttribute(name)
 			return nil
 		}
-		if s.Key == settings.Retention {
-			value = s.GetAttribute(&t.Topic) // RocketMQ reads only hours.
+		if s.Key == settings.Retention || s.Key == settings.KeepUnread {
+			value = s.GetAttribute(&t.Topic) // RocketMQ reads only hours, and Apply reads only "true".
 		}
 	}
 	stored := map[string]string{}

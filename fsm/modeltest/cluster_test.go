@@ -181,11 +181,11 @@ func (b *brokerGroup) makeLoops() {
 		Tables: tables,
 		Unread: unread.Unread,
 		Ages:   b.ages,
-		Keep: func(ctx context.Context, to int64) (int64, error) {
+		Holders: []retention.Holder{{Name: "timers", Save: func(ctx context.Context, to int64) (int64, error) {
 			b.keeping.Store(true)
 			defer b.keeping.Store(false)
 			return svc.Timers.Keep(ctx, to)
-		},
+		}}},
 		Commit:   svc.Commit,
 		Interval: time.Hour,
 		CaughtUp: inStep,

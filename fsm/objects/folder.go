@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"sync/atomic"
 
 	"raftmq/commitlog/mappedfile"
 	"raftmq/commitlog/pace"
@@ -27,16 +28,29 @@ func (f Folder) Where(name string) string {
 	return filepath.Join(string(f), name)
 }
 
+// Each call that hangs in a network file system holds a thread, and a process with too many threads dies.
+const mostCalls = 1024
+
+var (
+	calls      atomic.Int32
+	errHanging = errors.New("the file system has not responded to many earlier calls")
+)
+
 // abandonable returns when ctx ends, though call may hang in a network file system.
 func abandonable[T any](ctx context.Context, call func() (T, error)) (none T, _ error) {
 	if err := ctx.Err(); err != nil {
 		return none, err
 	}
+	if calls.Load() >= mostCalls {
+		return none, errHanging
+	}
+	calls.Add(1)
 	var value T
 	done := make(chan error, 1)
 	go func() {
 		var err error
 		value, err = call()
+		calls.Add(-1)
 		done <- err
 	}()
 	select {

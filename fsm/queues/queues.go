@@ -30,15 +30,19 @@ var (
 	ErrNotYet = errors.New("the message cannot be read now")
 	// ErrNotDispatched is the ErrNotYet of a message that is not in its consume queue yet, so no consumer has had it.
 	ErrNotDispatched = fmt.Errorf("%w, because it has not reached its queue", ErrNotYet)
+	// ErrFetching is the ErrNotYet of a message in the bucket. Its download has begun, and Await waits for it.
+	ErrFetching = fmt.Errorf("%w, because it is being fetched from the bucket", ErrNotYet)
 	// ErrNoRecord means that no message begins at a physical offset of this node's log.
 	ErrNoRecord = errors.New("no message is stored at this offset")
 )
 
-// Source has the messages. store.Store implements it, and describes the methods.
+// Source has the messages. store.Store implements it, and describes the methods. tier.Source adds the bucket.
 type Source interface {
 	Bounds
 	LogRange() (low, end int64)
 	Replacing() bool
+	SegmentSize() int64
+	OnArrival(func(topic []byte, queueID int32, next, tagsCode int64))
 	Hot(phyOffset int64) bool
 	Get(req *store.GetRequest, res *store.GetResult)
 	RecordAt(phyOffset int64) (rec []byte, release func(), err error)
@@ -72,6 +76,9 @@ func New(cfg Config) *Reader { return &Reader{cfg: cfg, expired: cfg.Tables.Expi
 
 // notYet turns a failure of the source into ErrNotYet. While the log is being replaced, no result of the source counts.
 func (r *Reader) notYet(err error) error {
+	if errors.Is(err, ErrNotYet) {
+		return err
+	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotYet, err)
 	}

@@ -40,6 +40,8 @@ func (r *Reader) get(req *store.GetRequest, res *store.GetResult) error {
 	switch {
 	case res.Status == store.OffsetTooSmall, res.Status == store.MessageWasRemoving:
 		return ErrGone
+	case res.Status == store.Fetching:
+		return ErrFetching
 	case res.Status == store.OffsetFoundNull:
 		return ErrNotYet
 	case res.Status == store.OffsetOverflowOne && req.Offset < res.MaxOffset:
@@ -58,6 +60,8 @@ func (r *Reader) MessageAt(topic string, queueID int32, offset int64, use func(r
 	case err != nil:
 	case got.Count == 0 && offset < r.Span(topic, queueID).First:
 		err = ErrGone // The queue of a deleted topic has no files any more.
+	case got.Status == store.NoMatchedMessage && got.NextBeginOffset > offset:
+		err = ErrGone // It is in a hole of the tier.
 	case got.Count == 0:
 		err = ErrNotDispatched
 	case record.View(got.Buffers[0]).QueueOffset() != offset:

@@ -24,7 +24,12 @@ type Span struct {
 func SpanOf(bounds Bounds, tables *metadata.Tables, topic string, queueID int32) Span {
 	floor := tables.QueueFloor([]byte(topic), queueID)
 	first := max(tables.QueueFirst([]byte(topic), queueID), floor)
-	return spanAbove(bounds, topic, queueID, floor, first)
+	span := spanAbove(bounds, topic, queueID, floor, first)
+	// A trim changes the tables before the store, so they are read after it.
+	if tiered := tables.TieredQueue(topic, queueID); !tiered.Empty() {
+		span.First, span.End = tiered.First, max(span.End, tiered.End)
+	}
+	return span
 }
 
 // spanAbove returns the span of a queue whose messages below the offset first are hidden.

@@ -7,6 +7,7 @@ import (
 
 	"raftmq/commitlog/store"
 	"raftmq/fsm/age"
+	"raftmq/fsm/metadata"
 )
 
 // Log is what Ages needs of the store.
@@ -27,6 +28,8 @@ type Log interface {
 // Its methods may be called from any goroutine.
 type Ages struct {
 	Log Log
+	// Tier returns the history before the log. It may be nil.
+	Tier func() *metadata.Tier
 	// Now is this node's wall clock.
 	Now func() time.Time
 	// InStep reports whether this node gets messages as soon as they are stored.
@@ -49,6 +52,9 @@ func (a *Ages) Look() {
 
 func (a *Ages) lookLocked() {
 	low, end := a.Log.LogRange()
+	if a.Tier != nil {
+		low = a.Tier().Begin(low)
+	}
 	if a.began.IsZero() {
 		a.began, a.beganByWall = time.Now(), a.Now()
 	}
@@ -70,7 +76,7 @@ func (h horizon) covers(s store.Stamp) bool { return s.Millis <= h.millis || s.P
 func (a *Ages) horizon(age time.Duration) horizon {
 	oldBelow, youngFrom, unstepped := a.bounds(age)
 	byWall := a.Now().Add(-age).UnixMilli()
-	cautious := min(byWall, unstepped.Add(-age).UnixMilli()) - a.ClockError().Milliseconds()
+	cautious := a.cautious(unstepped, age)
 	newestOld, err := a.Log.StoreTimeUpTo(oldBelow)
 	proven := min(newestOld, a.timeBefore(oldBelow))
 	h := horizon{millis: min(byWall, a.timeBefore(youngFrom), max(cautious, proven))}
@@ -78,6 +84,11 @@ func (a *Ages) horizon(age time.Duration) horizon {
 		h.below = oldBelow
 	}
 	return h
+}
+
+// cautious returns the latest store time that has an age by every clock that this node knows.
+func (a *Ages) cautious(unstepped time.Time, age time.Duration) int64 {
+	return min(a.Now().UnixMilli(), unstepped.UnixMilli()) - age.Milliseconds() - a.ClockError().Milliseconds()
 }
 
 // bounds returns what the monotonic clock says: below which physical offset all messages have an age, from which

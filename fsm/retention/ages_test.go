@@ -86,7 +86,7 @@ func (n *node) restart() {
 	ages := &Ages{Log: n.Store, Now: n.Now, InStep: always}
 	ages.ClockError = func() time.Duration { return time.Duration(n.clockError.Load()) }
 	counter := &Counter{Queues: n.svc.Queues, Tables: n.Tables, Retries: n.svc.Retries.Each}
-	topics := &Topics{n.Store, counter, n.svc.Commit, ages, n.Now, hclog.NewNullLogger()}
+	topics := &Topics{n.Store, counter, n.svc.Commit, ages, nil, n.Now, hclog.NewNullLogger()}
 	n.loop = New(Config{
 		Store:    n.Store,
 		Tables:   n.Tables,
@@ -96,7 +96,7 @@ func (n *node) restart() {
 		Unread:   counter.Unread,
 		Topics:   topics,
 		CaughtUp: always,
-		Keep:     n.svc.Timers.Keep,
+		Holders:  []Holder{{"timers", n.svc.Timers.Keep}},
 		Describe: func(*Outlook) string { return "" },
 		Interval: time.Second,
 		Now:      n.Now,

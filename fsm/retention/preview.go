@@ -20,7 +20,7 @@ type Preview struct {
 
 // Stricter reports whether messages can be deleted that the former limits would keep.
 func (l Limits) Stricter(former Limits) bool {
-	return l.FileReservedTime < former.FileReservedTime ||
+	return l.FileReservedTime < former.FileReservedTime || former.Tiered && !l.Tiered ||
 		l.CleanForcibly && (!former.CleanForcibly || l.CleanForciblyRatio < former.CleanForciblyRatio)
 }
 

@@ -26,7 +26,8 @@
 // Each trim carries the number of messages that each group has not consumed in its range (Counter), so the loss is on
 // record exactly when the messages are gone. Each node forecasts when its disk will reach the limit (Watch).
 //
-// Topics hides messages earlier, for topics that have a retention of their own or are purged.
+// Topics hides messages earlier, for topics that have a retention of their own or are purged. With tiered storage,
+// segments move to the bucket instead of being deleted (offload.go).
 package retention
 
 import (
@@ -64,6 +65,8 @@ type Store interface {
 	Stats() store.Stats
 	// Cleaning: segments of what was trimmed still take space.
 	Cleaning() bool
+	CleanedTo() int64
+	OffsetAtPosition(topic string, queueID int32, phyOffset int64) (int64, error)
 }
 
 // Config of a Loop. Zero values take the defaults in parentheses.
@@ -80,9 +83,10 @@ type Config struct {
 	Spare func(ctx context.Context) bool
 	// PeersFull reports whether messages are refused because too many voters have full disks. nil: never.
 	PeersFull func() bool
-	// Keep is called before the log is trimmed up to an offset. It saves the records below it that are still needed,
-	// and returns how far the log can be trimmed, also with an error. nil: no record is needed.
-	Keep func(ctx context.Context, to int64) (safe int64, err error)
+	// Holders are asked before each trim.
+	Holders []Holder
+	// Offload is tier.Offloader.Offload. It is called only while the tables say that tiered storage is on.
+	Offload func(ctx context.Context, from int64, terms command.Terms) (*command.Offload, error)
 	// Unread is Counter.Unread.
 	Unread func(from, expiredTo, to int64) ([]command.Loss, error)
 	// Topics runs with the Loop, unless it is nil.
@@ -98,6 +102,15 @@ type Config struct {
 	Logger   hclog.Logger
 }
 
+// Holder has records in the log that must outlive a trim.
+type Holder struct {
+	// Name says in the plural what those records are.
+	Name string
+	// Save stores the needed records below a physical offset elsewhere. It returns how far the log can be trimmed, also
+	// with an error.
+	Save func(ctx context.Context, to int64) (safe int64, err error)
+}
+
 // Limits are the settings that may change while a Loop runs.
 type Limits struct {
 	FileReservedTime   time.Duration
@@ -106,6 +119,8 @@ type Limits struct {
 	CleanForciblyRatio int   // percent
 	CleanForcibly      bool
 	RefuseRatio        int // percent above which this node's store refuses messages
+	// Tiered is the setting tiered-storage. It takes effect when the tables have recorded it.
+	Tiered bool
 }
 
 func (c *Config) ensureDefaults() {
@@ -158,6 +173,7 @@ type Loop struct {
 	wake   chan struct{}
 	over   int // rounds in a row above CleanForciblyRatio
 	waited int // rounds of patience so far
+	stall  atomic.Pointer[Stall]
 }
 
 // New returns a loop; Run runs it.
@@ -185,8 +201,17 @@ func (l *Loop) Run(ctx context.Context) {
 	l.over, l.waited = 0, 0 // The rounds of an earlier leadership say nothing about the disk now.
 	tick := time.NewTicker(l.cfg.Interval)
 	defer tick.Stop()
+	defer l.stall.Store(nil)
+	l.recordTieredStorage(ctx)
 	for {
+		var offload <-chan time.Time
+		if l.cfg.Tables.TieredStorage() {
+			offload = time.After(offloadPause)
+		}
 		select {
+		case <-offload:
+			l.offloadDue(ctx)
+			continue
 		case <-tick.C:
 		case <-l.wake:
 		case <-ctx.Done():
@@ -197,7 +222,15 @@ func (l *Loop) Run(ctx context.Context) {
 }
 
 func (l *Loop) round(ctx context.Context) {
+	l.recordTieredStorage(ctx)
+	settings := l.cfg.Tables.ChangedSettings()
 	l.limits = l.cfg.Current()
+	if l.cfg.Tables.TieredStorage() {
+		l.closeSlowSegment(ctx)
+		l.offloadDue(ctx)
+		return
+	}
+	l.stall.Store(nil)
 	trigger := l.trigger(ctx)
 	if trigger.reason == "" {
 		return
@@ -205,12 +238,29 @@ func (l *Loop) round(ctx context.Context) {
 	l.closeSlowSegment(ctx)
 	low, _ := l.cfg.Store.LogRange()
 	expiredTo, to := l.reach(forcedTo(l.cfg.Store, trigger.segments))
-	if to > low && l.cfg.Keep != nil {
-		to = l.keep(ctx, to)
-	}
 	if to <= low {
 		return
 	}
+	to, holder, err := l.release(ctx, to)
+	if err != nil && ctx.Err() == nil {
+		l.logger.Warn(holder+" hold up the deletion of old segments", "at", to, "error", err)
+	}
+	for deleted := true; deleted && low < to; {
+		end, offload := to, (*command.Offload)(nil)
+		if l.cfg.Tables.NeedsOffload() {
+			end = low + l.cfg.Store.SegmentSize()
+			if offload, err = l.holes(low, settings); err != nil {
+				l.logger.Warn("could not find the tiered topics in a segment, so its deletion waits", "error", err)
+				return
+			}
+		}
+		deleted = l.delete(ctx, trigger, low, max(low, expiredTo), end, offload)
+		low = end
+	}
+}
+
+// delete trims the log [low, to), counts the losses, and reports whether that has succeeded.
+func (l *Loop) delete(ctx context.Context, trigger trigger, low, expiredTo, to int64, offload *command.Offload) bool {
 	if l.cfg.Topics != nil {
 		defer l.cfg.Topics.Counter.lock()()
 	}
@@ -220,20 +270,21 @@ func (l *Loop) round(ctx context.Context) {
 	d.Losses, err = l.cfg.Unread(low, d.ExpiredTo, to)
 	if err != nil && trigger.reason != forSpace {
 		l.logger.Warn("could not count the unread messages, so their deletion waits", "error", err)
-		return
+		return false
 	} else if err != nil { // Damage that no node can repair must not let the disk fill up.
 		l.logger.Warn("could not count all unread messages before their deletion", "error", err)
 	}
-	if err := l.trim(ctx, *d, to); err != nil {
+	if err := l.trim(ctx, *d, to, offload); err != nil {
 		if ctx.Err() == nil {
 			l.logger.Warn("could not trim the log, retrying in the next round", "to", to, "error", err)
 		}
-		return
+		return false
 	}
 	l.report(d, to, trigger.reason, newest)
 	if to > d.ExpiredTo {
 		l.Watch.forced.Store(d.Millis)
 	}
+	return true
 }
 
 // closeSlowSegment closes the last segment when its first message has used up a part of its time. A new segment needs
@@ -256,8 +307,8 @@ func (l *Loop) closeSlowSegment(ctx context.Context) {
 
 func (l *Loop) peersFull() bool { return l.cfg.PeersFull != nil && l.cfg.PeersFull() }
 
-func (l *Loop) trim(ctx context.Context, d command.Deletion, to int64) error {
-	trim := command.LogTrim{MinOffset: to}
+func (l *Loop) trim(ctx context.Context, d command.Deletion, to int64, offload *command.Offload) error {
+	trim := command.LogTrim{MinOffset: to, Offload: offload}
 	if l.cfg.Tables.Level() >= command.LevelLosses {
 		d.Losses, trim.Deletion = d.Losses[:min(len(d.Losses), mostLosses)], &d
 	}
@@ -284,13 +335,16 @@ func (l *Loop) report(d *command.Deletion, to int64, reason string, newest int64
 	}
 }
 
-// keep has the needed records below a boundary saved. It returns the boundary up to which that succeeded.
-func (l *Loop) keep(ctx context.Context, to int64) int64 {
-	safe, err := l.cfg.Keep(ctx, to)
-	if err != nil && ctx.Err() == nil {
-		l.logger.Warn("waiting timer messages hold up the deletion of old segments", "at", safe, "error", err)
+// release lets the holders save their records below a boundary. It returns the boundary up to which that has succeeded,
+// and the holder that prevents more, with its error.
+func (l *Loop) release(ctx context.Context, to int64) (released int64, holder string, failure error) {
+	for _, h := range l.cfg.Holders {
+		safe, err := h.Save(ctx, to)
+		if safe < to {
+			to, holder, failure = safe-safe%l.cfg.Store.SegmentSize(), h.Name, err
+		}
 	}
-	return min(safe-safe%l.cfg.Store.SegmentSize(), to)
+	return to, holder, failure
 }
 
 // forSpace is the reason of a round that deletes because a disk is too full.

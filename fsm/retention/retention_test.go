@@ -421,10 +421,10 @@ func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
 		var asked, trimmed int64
 		l := newLoop(Config{
 			Store: &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(80), now: time.Now},
-			Keep: func(_ context.Context, to int64) (int64, error) {
+			Holders: []Holder{{Name: "timers", Save: func(_ context.Context, to int64) (int64, error) {
 				asked = to
 				return safe, nil
-			},
+			}}},
 			Commit: func(_ context.Context, changes ...command.Change) error {
 				trimmed = changes[0].(command.LogTrim).MinOffset
 				return nil
@@ -442,7 +442,7 @@ func usual(when []int, forcibly bool) func() Limits {
 	if when == nil {
 		when = []int{4}
 	}
-	return func() Limits { return Limits{72 * time.Hour, when, 75, 85, forcibly, 90} }
+	return func() Limits { return Limits{72 * time.Hour, when, 75, 85, forcibly, 90, false} }
 }
 
 func newLoop(cfg Config) *Loop {
@@ -490,3 +490,7 @@ func TestDeletionWaitsForTheCountUnlessTheDiskIsFull(t *testing.T) {
 		}
 	}
 }
+
+func (f *fakeStore) CleanedTo() int64 { return 0 }
+
+func (f *fakeStore) OffsetAtPosition(string, int32, int64) (int64, error) { return 0, nil }

@@ -16,6 +16,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -38,8 +39,10 @@ type Topics struct {
 	Counter *Counter
 	Commit  command.Commit
 	Ages    *Ages
-	Now     func() time.Time
-	Logger  hclog.Logger
+	// Reserved returns file-reserved-time. It is called only with tiered storage.
+	Reserved func() time.Duration
+	Now      func() time.Time
+	Logger   hclog.Logger
 }
 
 // Run lets messages expire until ctx, which ends with the leadership. It pauses for at most the given time, and longer
@@ -61,18 +64,18 @@ func (t *Topics) Run(ctx context.Context, pause time.Duration) {
 
 // Expire hides what is older than the retention of its topic. With an error, it does so for the other topics.
 func (t *Topics) Expire(ctx context.Context) error {
-	retentions := t.Counter.Tables.Retentions()
-	if len(retentions) == 0 {
+	rules := t.rules()
+	if len(rules) == 0 {
 		return nil
 	}
 	defer t.Counter.lock()()
-	some, queues := map[string]time.Duration{}, int32(0)
+	some, queues := map[string]rule{}, int32(0)
 	var errs []error
-	for i, topic := range slices.Sorted(maps.Keys(retentions)) {
-		some[topic] = retentions[topic]
-		if queues += t.queuesOf(topic); queues >= mostQueues || i == len(retentions)-1 {
+	for i, topic := range slices.Sorted(maps.Keys(rules)) {
+		some[topic] = rules[topic]
+		if queues += t.queuesOf(topic); queues >= mostQueues || i == len(rules)-1 {
 			errs = append(errs, t.expire(ctx, some))
-			some, queues = map[string]time.Duration{}, 0
+			some, queues = map[string]rule{}, 0
 		}
 	}
 	return errors.Join(errs...)
@@ -80,20 +83,29 @@ func (t *Topics) Expire(ctx context.Context) error {
 
 // expire hides what is older than the retention of some topics. A cut gets the time of the newest message that it hides
 // and not the horizon, so that it does not hide the retries of messages that a leader with a slow clock stores later.
-func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration) (failure error) {
+func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure error) {
 	end, err := t.dispatched(ctx)
 	if err != nil {
 		return err
 	}
 	c, horizons := t.newCutting(), map[string]horizon{}
-	for topic, retention := range retentions {
-		h := t.Ages.horizon(retention)
-		horizons[topic] = h
+	for topic, r := range rules {
+		e := expiry{rule: r, log: t.Ages.horizon(r.retention), end: end}
+		if tier := t.Counter.Tables.Tier(); len(tier.Segments) > 0 {
+			e.tier = t.Ages.tierHorizon(tier, t.Store.SegmentSize(), r.retention)
+		}
+		if r.hidesRetries() {
+			horizons[topic] = e.log
+		}
 		for id := range t.queuesOf(topic) {
-			if err := c.expireQueue(topic, id, h, end); err != nil {
+			// An index that is being fetched serves the next round.
+			if err := c.expireQueue(topic, id, e); err != nil && !errors.Is(err, queues.ErrFetching) {
 				failure = fmt.Errorf("queue %s/%d: %w", topic, id, err)
 			}
 		}
+	}
+	if len(horizons) == 0 {
+		return errors.Join(failure, c.commit(ctx, expiredUnread))
 	}
 	err = c.countRetries(end, func(o metadata.Origin) bool {
 		h, ok := horizons[string(o.Topic)]
@@ -107,30 +119,66 @@ func (t *Topics) expire(ctx context.Context, retentions map[string]time.Duration
 	if err != nil { // Damage among the retries must not keep messages from expiring.
 		c.spareRetries()
 	}
-	return errors.Join(failure, err, c.commit(ctx, "messages have expired before they were consumed"))
+	return errors.Join(failure, err, c.commit(ctx, expiredUnread))
 }
 
-// expireQueue adds the messages of a queue that a horizon covers to the cut of its topic.
-func (c *cutting) expireQueue(topic string, id int32, h horizon, end int64) error {
-	reader := c.Counter.Queues
-	span := reader.Span(topic, id)
-	if span.First == span.End {
+const expiredUnread = "messages have expired before they were consumed"
+
+// expiry says which messages of a topic have reached its retention. The log ended at end when that was determined.
+type expiry struct {
+	rule
+	log  horizon
+	tier tierHorizon
+	end  int64
+}
+
+// expireQueue adds the expired messages of a queue to the cut of its topic.
+func (c *cutting) expireQueue(topic string, id int32, e expiry) error {
+	span := c.Counter.Queues.Span(topic, id)
+	limit := span.End
+	if e.unread != nil {
+		limit, _ = e.unread.OldestUnread(topic, id)
+	}
+	if span.First >= min(limit, span.End) {
 		return nil
 	}
-	if oldest, err := reader.StoreTime(topic, id, span.First); err == nil && h.below == 0 && oldest > h.millis {
-		return nil
-	}
-	first, err := c.firstToStay(topic, id, h, end)
+	first, newest, err := c.expired(topic, id, span, e)
 	if err != nil || first <= span.First {
 		return err
 	}
-	newest, err := reader.StoreTime(topic, id, first-1)
-	if err != nil {
-		return err
-	}
 	cut := c.of(topic)
-	cut.Firsts[id], cut.Millis = first, max(cut.Millis, min(newest, h.millis)+1)
+	if int(id) >= len(cut.Firsts) { // The topic has just lost that queue.
+		return nil
+	}
+	cut.Firsts[id] = min(first, limit)
+	if e.hidesRetries() {
+		cut.Millis = max(cut.Millis, min(newest, e.log.millis)+1)
+	}
 	return nil
+}
+
+// expired returns the first offset of a queue that has not expired, and the store time before it. Tiered messages
+// expire by whole segments, and before the messages in the log.
+func (t *Topics) expired(topic string, id int32, span queues.Span, e expiry) (first, newest int64, err error) {
+	reader := t.Counter.Queues
+	if tiered := t.Counter.Tables.TieredQueue(topic, id); !tiered.Empty() {
+		first, err = reader.OffsetAtPosition(topic, id, e.tier.end)
+		if err != nil || first < tiered.End || !e.inLog || tiered.LastMillis > e.log.millis {
+			return min(first, tiered.End), e.tier.millis, err
+		}
+	} else if !e.inLog {
+		return 0, 0, nil
+	}
+	oldest, err := reader.StoreTime(topic, id, span.First)
+	if err == nil && e.log.below == 0 && oldest > e.log.millis {
+		return 0, 0, nil
+	}
+	local, err := t.firstToStay(topic, id, e.log, e.end)
+	if err != nil || local <= max(first, span.First) {
+		return first, e.tier.millis, err
+	}
+	newest, err = reader.StoreTime(topic, id, local-1)
+	return local, newest, err
 }
 
 // firstToStay returns the offset of a queue's first message that a horizon does not cover. Messages from the physical
@@ -190,7 +238,11 @@ func (t *Topics) Purge(ctx context.Context, topic string, dryRun bool) (p Purged
 
 func (t *Topics) queuesOf(topic string) int32 {
 	config, _ := t.Counter.Tables.Topic(topic)
-	return max(config.ReadQueueNums, config.WriteQueueNums, 0)
+	count := max(config.ReadQueueNums, config.WriteQueueNums, 0)
+	for id := range t.Counter.Tables.Tier().Topics[topic].Queues { // The topic may have had more queues.
+		count = max(count, id+1)
+	}
+	return count
 }
 
 // dispatched returns the end of the log when the queues have all messages before it.

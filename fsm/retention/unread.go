@@ -159,8 +159,11 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 		if needed(queue, span) == 0 {
 			continue
 		}
-		cut := n.cut(queueName{topic, queue})
+		cut, tiered := n.cut(queueName{topic, queue}), n.Tables.TieredQueue(topic, queue)
 		if n.only != nil {
+			if !tiered.Empty() {
+				cut[0] = tiered.First
+			}
 			cut[1] = max(cut[0], n.only[topic].First(queue))
 			cut[2] = cut[1]
 		}
@@ -172,7 +175,10 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 			rest := needed(queue, queues.Span{Floor: span.Floor, First: end, End: span.End})
 			return max(needed(queue, queues.Span{Floor: span.Floor, First: first, End: span.End})-rest, 0)
 		}
-		loss.ByAge += between(cut[0], cut[1])
+		// The messages in holes were counted when they were lost.
+		for _, part := range (command.Stretches{{From: cut[0], To: cut[1]}}).Without(tiered.Holes) {
+			loss.ByAge += between(part.From, part.To)
+		}
 		loss.ByDisk += between(cut[1], cut[2])
 	}
 	if loss.Messages() > 0 {

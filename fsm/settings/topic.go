@@ -13,6 +13,7 @@ type Topic struct {
 	MessageType string        `json:"messageType,omitempty"`
 	DedupWindow time.Duration `json:"dedupWindow,omitempty"`
 	Retention   time.Duration `json:"retention,omitempty"`
+	KeepUnread  bool          `json:"keepUnread,omitempty"`
 	// Standby is "true", "false", or "" for the cluster's choice.
 	Standby string `json:"standby,omitempty"`
 	// On names the broker groups in which the topic takes sends, with commas. No broker group stores it: tools derive
@@ -48,6 +49,7 @@ const (
 	Order       = "order"
 	MessageType = "message-type"
 	Retention   = "retention"
+	KeepUnread  = "keep-unread"
 	DedupWindow = "dedup-window"
 	Standby     = "standby"
 )
@@ -140,6 +142,16 @@ var OfTopics = Table[Topic]{
 		Attribute: record.RetentionAttribute,
 		Level:     command.LevelTopicRetention,
 		Note:      "A retention hides expired messages. " + FreesNoDisk,
+	},
+	{
+		Key:       KeepUnread,
+		JSON:      "keepUnread",
+		Label:     "Keep unread",
+		Help:      "A message expires only after every consumer group has consumed it. This needs tiered storage.",
+		Example:   "true",
+		Value:     Field(Bool, func(t *Topic) *bool { return &t.KeepUnread }),
+		Attribute: record.KeepUnreadAttribute,
+		Level:     command.LevelTier,
 	},
 	{
 		Key:       DedupWindow,

@@ -115,7 +115,7 @@ func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) 
 			ClockError: func() time.Duration { return 0 },
 		},
 		Current: func() retention.Limits { return limits },
-		Keep:    s.Timers.Keep,
+		Holders: []retention.Holder{{Name: "timers", Save: s.Timers.Keep}},
 		Unread: func(from, expiredTo, to int64) ([]command.Loss, error) {
 			p.w.locked(func() { p.w.books.trims = append(p.w.books.trims, trim{to, p.w.nowLocked()}) })
 			return counter.Unread(from, expiredTo, to)

@@ -19,6 +19,7 @@ import (
 	"raftmq/fsm"
 	"raftmq/fsm/audit"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
@@ -98,6 +99,8 @@ type Config struct {
 
 	// Settings serves api.GetSettings.
 	Settings func(context.Context, api.SettingsRequest) (api.SettingsAnswer, error)
+	// ReadTierIndex serves api.ReadTierIndex.
+	ReadTierIndex func(context.Context, command.TieredSegment) (api.Empty, error)
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
 	// LeaderAddress returns what routes name for the leader, and AddressWarnings why they leave addresses out.
@@ -167,6 +170,7 @@ func (o *Service) Register(s *transport.Server) {
 		api.GetChecksum.Handler(o.checksum),
 		api.GetProgress.Handler(o.progress),
 		api.RepairLog.Handler(o.repairLog),
+		api.ReadTierIndex.Handler(o.cfg.ReadTierIndex),
 		api.Rejoin.Handler(o.rejoin),
 		api.Scrub.Handler(o.scrub),
 		api.EndRollback.Handler(o.endRollback),

@@ -10,6 +10,7 @@ import (
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/quantity"
 	"raftmq/fsm/backup"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects/bucket"
 )
 
@@ -72,6 +73,21 @@ var backupSettings = settings{
 		Help: "How far back the leader's restore points reach. All restore points of the last hour are kept, and " +
 			"before that one for each ten minutes. Without this setting, a longer time that the backup has " +
 			"recorded stays in effect",
+	},
+	{
+		Name:     "tiered-storage",
+		RocketMQ: metadata.TieredStorageSetting,
+		Kind:     setting.Bool(),
+		Default:  "false",
+		Change:   setting.WhileRunning,
+		Help: "Move old segments to the bucket, so that topics can outlive file-reserved-time and a full disk " +
+			"deletes nothing. The cluster records this setting, and only raftmq config set turns it off",
+		Check: func(c *config.Node) *conflict {
+			if c.TieredStorage && c.Bucket == "" {
+				return &conflict{Reason: "needs --bucket on all nodes"}
+			}
+			return nil
+		},
 	},
 }
 

@@ -21,17 +21,20 @@ type Memory struct {
 	Backlog int64
 	// Uploads is how many pieces of the backup, of up to 16 MiB each, are uploaded at once.
 	Uploads int
+	// TierCache holds indexes and blocks from the bucket.
+	TierCache int64
 }
 
 // Memory returns the shares of MemoryLimit, or else of the container's limit or the machine's memory.
 func (c *Node) Memory() Memory {
 	total := cmp.Or(c.MemoryLimit, store.MemoryBytes())
 	return Memory{
-		Total:    total,
-		Heap:     total / 2,
-		Requests: total / 8,
-		Receives: total / 8,
-		Backlog:  min(total/4, 256*setting.MiB),
-		Uploads:  int(max(1, min(total/(256*setting.MiB), 4))),
+		Total:     total,
+		Heap:      total / 2,
+		Requests:  total / 8,
+		Receives:  total / 8,
+		Backlog:   min(total/4, 256*setting.MiB),
+		TierCache: min(total/8, 512*setting.MiB),
+		Uploads:   int(max(1, min(total/(256*setting.MiB), 4))),
 	}
 }

@@ -116,6 +116,7 @@ type Node struct {
 	BackupKeep       time.Duration
 	// BackupKeepGiven is false if BackupKeep is only the default, which never shortens an existing backup.
 	BackupKeepGiven bool
+	TieredStorage   bool
 
 	RaftLogStore           string
 	UnsafeRaftSyncInterval time.Duration

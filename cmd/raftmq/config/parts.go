@@ -61,7 +61,8 @@ func (c *Node) Retention() retention.Limits {
 		DeleteWhen:         hours,
 		MaxUsedRatio:       c.DiskMaxUsedSpaceRatio,
 		CleanForciblyRatio: c.DiskSpaceCleanForciblyRatio,
-		CleanForcibly:      c.CleanFileForciblyEnable,
+		CleanForcibly:      c.CleanFileForciblyEnable && !c.TieredStorage,
+		Tiered:             c.TieredStorage,
 		RefuseRatio:        c.DiskSpaceWarningLevelRatio,
 	}
 }

@@ -9,14 +9,10 @@ import (
 )
 
 // newBackup prepares the continuous backup, if the node has a bucket.
-func (r *Replica) newBackup() error {
+func (r *Replica) newBackup() {
 	cfg := r.cfg
-	if cfg.Bucket == "" {
-		return nil
-	}
-	to, err := cfg.BucketConfig().Open(backup.PlaceOf(cfg.Bucket, cfg.BrokerName, cfg.HomeGroup))
-	if err != nil {
-		return err
+	if r.bucket == nil {
+		return
 	}
 	var keep time.Duration
 	if cfg.BackupKeepGiven {
@@ -25,7 +21,7 @@ func (r *Replica) newBackup() error {
 	r.services.backup = backup.NewContinuous(backup.Config{
 		From:       backup.Node{ID: cfg.NodeID, Version: config.Build(), FSM: r.fsm, Store: r.store, Now: cfg.Now},
 		Applied:    r.fsm.Applied,
-		To:         to,
+		To:         r.bucket,
 		Interval:   cfg.BackupInterval,
 		Keep:       keep,
 		Remedy:     cfg.BucketConfig().Remedy(cfg.Bucket),
@@ -36,7 +32,6 @@ func (r *Replica) newBackup() error {
 		Now:        cfg.Now,
 		Logger:     r.logger.Named("backup"),
 	})
-	return nil
 }
 
 func (r *Replica) backUp(ctx context.Context) {

@@ -49,6 +49,9 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	if err := r.newAccess(maxConns); err != nil {
 		return err
 	}
+	if err := r.openBucket(); err != nil {
+		return err
+	}
 	if err := r.newMessaging(); err != nil {
 		return err
 	}
@@ -58,10 +61,8 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.newBroker()
 	r.marks = audit.NewMarks(r.store)
 	r.raftScrub = newRaftScrub(r)
+	r.newBackup()
 	r.newServices()
-	if err := r.newBackup(); err != nil {
-		return err
-	}
 	r.newGRPC()
 	r.ports.newServers(maxConns, r.store, r.access, r.grpc)
 	server, standby := r.ports.server, r.ports.standbyServer
@@ -147,6 +148,7 @@ func (r *Replica) newMessaging() error {
 		return fmt.Errorf("--message-id-address %q: %w", cfg.MessageIDAddress, err)
 	}
 	r.messaging = messaging.New(r.raft, r.store, r.tables, messaging.Config{
+		Source:           r.source,
 		Published:        r.fsm.Published,
 		Committed:        r.raft.Committed,
 		ClusterName:      cfg.ClusterName,
@@ -396,6 +398,7 @@ func (r *Replica) newOperator() *operator.Service {
 		CertificateEnds: r.cfg.Keys.CertificateEnds,
 		OmittedSeries:   r.usage.Omitted,
 		Settings:        r.showSettings,
+		ReadTierIndex:   r.readTierIndex,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,

@@ -55,13 +55,15 @@ func (r *Replica) newServices() {
 	unread.Foreign = r.messaging.Retries.Foreign
 	unread.Retries = r.messaging.Retries.Each
 	ages := &retention.Ages{Log: r.store, Now: r.messaging.Now, InStep: inStep, ClockError: r.peers.WorstClockError}
+	ages.Tier = r.tables.Tier
 	r.services.topics = &retention.Topics{
-		Store:   r.store,
-		Counter: unread,
-		Ages:    ages,
-		Commit:  r.messaging.Commit,
-		Now:     r.messaging.Now,
-		Logger:  r.logger.Named("retention"),
+		Store:    r.store,
+		Counter:  unread,
+		Ages:     ages,
+		Reserved: func() time.Duration { return r.running().FileReservedTime },
+		Commit:   r.messaging.Commit,
+		Now:      r.messaging.Now,
+		Logger:   r.logger.Named("retention"),
 	}
 	r.services.retention = retention.New(retention.Config{
 		Store:     r.store,
@@ -76,7 +78,8 @@ func (r *Replica) newServices() {
 		Current:   func() retention.Limits { return r.running().Retention() },
 		Spare:     r.followerHasSpace,
 		PeersFull: r.peers.DisksFull,
-		Keep:      r.messaging.Timers.Keep,
+		Holders:   []retention.Holder{{Name: "waiting timer messages", Save: r.messaging.Timers.Keep}},
+		Offload:   r.newOffloader().Offload,
 		Now:       cfg.Now,
 		Logger:    r.logger,
 	})

@@ -21,7 +21,9 @@ import (
 	"raftmq/fsm/datadir"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/objects"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/tier"
 	"raftmq/membership"
 	"raftmq/membership/clients"
 	"raftmq/membership/peers"
@@ -92,6 +94,8 @@ type Replica struct {
 	access      *auth.Access
 	users       *catalog.Users
 	history     *history.History // nil without the console
+	bucket      objects.Target   // nil without --bucket
+	source      *tier.Source
 	messaging   *messaging.Service
 	router      *leader.Router
 	clientCalls *clientcall.Calls
@@ -261,6 +265,7 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 	r.ports.gate.stop()
 	r.grpc.Close()
 	r.messaging.Close()
+	r.source.Stop()
 	r.leaders.Stop()
 	r.broker.Close()
 	r.leaders.Wait()

@@ -445,18 +445,42 @@ func (s *State) skip(c command.OffsetsSkip) error {
 			continue
 		}
 		k := KeyOf(o.Group, o.Topic, o.QueueID)
-		q, open := s.edit(k), map[uint64]bool{} // open are the chains that keep a message
-		q.removeAll(func(e Entry) bool {
-			if e.Offset < o.Offset || e.Flags&acked != 0 && !open[e.Chain] {
-				return true
-			}
-			open[e.Chain] = open[e.Chain] || e.Flags&Stays != 0
-			return false
-		})
+		q := s.edit(k)
+		q.finishAll(func(offset int64) bool { return offset < o.Offset })
 		q.next = max(q.next, o.Offset)
 		s.settle(k, q)
 	}
 	return nil
+}
+
+// finishAll removes the entries at some offsets, and the acknowledged entries that have waited only for those.
+func (q *queue) finishAll(match func(offset int64) bool) {
+	open := map[uint64]bool{} // the chains that keep a message
+	q.removeAll(func(e Entry) bool {
+		if match(e.Offset) || e.Flags&acked != 0 && !open[e.Chain] {
+			return true
+		}
+		open[e.Chain] = open[e.Chain] || e.Flags&Stays != 0
+		return false
+	})
+}
+
+// FinishWithin finishes the entries of all groups whose messages are lost. A retry topic is named as it is stored.
+func (s *State) FinishWithin(holes func(topic string, queueID int32) command.Stretches) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range slices.Collect(maps.Keys(s.queues)) { // in any order, since each concerns only its own queue
+		lost := holes(k.Stored(), k.QueueID)
+		if len(lost) == 0 {
+			continue
+		}
+		q := s.edit(k)
+		q.finishAll(func(offset int64) bool {
+			_, isLost := lost.At(offset)
+			return isLost
+		})
+		s.settle(k, q)
+	}
 }
 
 // Drop deletes the entries of the topics and groups that match. A retry topic is named as it is stored.

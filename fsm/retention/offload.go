@@ -1,0 +1,152 @@
+package retention
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
+)
+
+// With tiered storage, a segment that leaves the disk is not lost. It leaves when it has expired, at any hour, or
+// earlier when the disk is fuller than MaxUsedRatio. Nothing is deleted by force.
+
+// offloadPause is the longest time between two rounds with tiered storage, and the first pause after a failure.
+const offloadPause = time.Second
+
+// Stall says why the oldest segment, which is due, has not moved to the bucket.
+type Stall struct {
+	Since time.Time
+	Err   error
+
+	tried, logged time.Time
+}
+
+// Stalled returns nil unless this node leads and its last attempt to offload has failed.
+func (l *Loop) Stalled() *Stall { return l.stall.Load() }
+
+// recordTieredStorage stores this leader's flag in the tables, so that it counts for all later leaders.
+func (l *Loop) recordTieredStorage(ctx context.Context) {
+	tables := l.cfg.Tables
+	if _, stored := tables.ChangedSettings()[metadata.TieredStorageSetting]; stored {
+		return
+	}
+	if tables.Level() < command.LevelTier || !l.cfg.Current().Tiered {
+		return
+	}
+	err := l.cfg.Commit(ctx, tables.SettingChanges(metadata.TieredStorageSetting, "true")...)
+	if err != nil && ctx.Err() == nil {
+		l.logger.Warn("could not turn tiered storage on, retrying in the next round", "error", err)
+	}
+}
+
+// offloadDue moves segments to the bucket while any is due.
+func (l *Loop) offloadDue(ctx context.Context) {
+	if s := l.stall.Load(); s != nil && time.Since(s.tried) < min(s.tried.Sub(s.Since), l.cfg.Interval) {
+		return
+	}
+	for first := true; ctx.Err() == nil && l.cfg.Tables.TieredStorage(); first = false {
+		terms := command.Terms{Settings: l.cfg.Tables.ChangedSettings()} // The limits must not be older than these.
+		l.limits = l.cfg.Current()
+		early := l.excessSegments()
+		if first && l.peersFull() && !l.cfg.Store.Cleaning() {
+			early = max(early, 1)
+		}
+		low, _ := l.cfg.Store.LogRange()
+		expiredTo, to := l.reach(forcedTo(l.cfg.Store, early))
+		if to <= low {
+			l.stall.Store(nil)
+			return
+		}
+		terms.Expired, terms.Reserved = expiredTo > low, l.limits.FileReservedTime
+		if err := l.offloadOldest(ctx, low, terms); err != nil {
+			l.noteStall(low, err)
+			return
+		}
+		l.stall.Store(nil)
+	}
+}
+
+// excessSegments returns by how many segments the disk is above MaxUsedRatio, once the trimmed files are removed.
+func (l *Loop) excessSegments() int64 {
+	s, limits := l.cfg.Store, l.limits
+	low, _ := s.LogRange()
+	leaving := (low - s.CleanedTo()) / s.SegmentSize()
+	limits.CleanForciblyRatio = min(limits.MaxUsedRatio, limits.CleanForciblyRatio)
+	_, excess := space(s, limits)
+	return max(excess-leaving, 0)
+}
+
+func (l *Loop) offloadOldest(ctx context.Context, from int64, terms command.Terms) error {
+	to := from + l.cfg.Store.SegmentSize()
+	if _, holder, err := l.release(ctx, to); holder != "" {
+		return errors.Join(fmt.Errorf("%s are still in the segment", holder), err)
+	}
+	if terms.Expired && l.cfg.Topics != nil {
+		_ = l.cfg.Topics.Expire(ctx) // A failure only makes the upload larger, and Topics.Run reports it.
+	}
+	offload, err := l.cfg.Offload(ctx, from, terms)
+	if err != nil {
+		return err
+	}
+	if l.cfg.Topics != nil {
+		defer l.cfg.Topics.Counter.lock()()
+	}
+	d := command.Deletion{From: from, ExpiredTo: to, Millis: l.cfg.Now().UnixMilli()}
+	if terms.Expired && len(offload.Dropped) > 0 {
+		d.Losses, err = l.cfg.Unread(from, to, to)
+		if err != nil && l.excessSegments() == 0 { // Damage that no node can repair must not let the disk fill up.
+			return fmt.Errorf("the unread messages cannot be counted: %w", err)
+		}
+		d.Losses = slices.DeleteFunc(d.Losses, func(loss command.Loss) bool { return offload.Kept[loss.Topic] != nil })
+	}
+	newest, _ := l.cfg.Store.NewestBefore(to) // It is only logged.
+	if err := l.trim(ctx, d, to, offload); err != nil {
+		return err
+	}
+	if offload.Segment != nil {
+		l.logger.Info("moved a segment to the bucket", "from", from, "topics", len(offload.Kept),
+			"object-bytes", offload.Segment.ObjectBytes)
+	}
+	if terms.Expired && len(offload.Dropped) > 0 {
+		l.report(&d, to, "time", newest)
+	}
+	return nil
+}
+
+// noteStall logs a failure that has lasted for a round, and then once a minute. Shorter failures are normal: a new
+// segment waits for its checksum and for the backup.
+func (l *Loop) noteStall(from int64, err error) {
+	stall := Stall{Since: time.Now()}
+	if former := l.stall.Load(); former != nil {
+		stall = *former
+	}
+	stall.Err, stall.tried = err, time.Now()
+	if time.Since(stall.Since) > l.cfg.Interval && time.Since(stall.logged) > time.Minute {
+		stall.logged = time.Now()
+		l.logger.Warn("could not move a segment to the bucket, so it stays on the disk", "from", from, "error", err)
+	}
+	l.stall.Store(&stall)
+}
+
+// holes returns the record for the deletion of one segment after tiered storage was turned off.
+func (l *Loop) holes(from int64, settings map[string]string) (*command.Offload, error) {
+	offload := &command.Offload{From: from, Dropped: map[string][]command.QueuePart{}}
+	offload.Terms.Settings = settings
+	for topic, tiered := range l.cfg.Tables.Tier().Topics {
+		for id, q := range tiered.Queues {
+			end, err := l.cfg.Store.OffsetAtPosition(topic, id, from+l.cfg.Store.SegmentSize())
+			if err != nil {
+				return nil, fmt.Errorf("queue %s/%d: %w", topic, id, err)
+			}
+			if end > q.End {
+				part := command.QueuePart{QueueID: id, From: q.End, To: end}
+				offload.Dropped[topic] = append(offload.Dropped[topic], part)
+			}
+		}
+	}
+	return offload, nil
+}

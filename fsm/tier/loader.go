@@ -1,0 +1,162 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
+
+	"github.com/klauspost/compress/zstd"
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
+)
+
+const (
+	// mostRequests is how many reads of the bucket run at once.
+	mostRequests = 32
+	// A read may take requestTime, and a further second for each slowestRate bytes. So a request that hangs does not
+	// outlast an outage by much. After each patientEvery timeouts, one read gets patientTime, for a very slow bucket.
+	requestTime  = 5 * time.Second
+	slowestRate  = 128 << 10
+	patientEvery = 16
+	patientTime  = time.Minute
+)
+
+// ErrNoBucket is the error of a node without --bucket in a broker group with tiered storage.
+var ErrNoBucket = errors.New("this node has no --bucket")
+
+// loader reads frames through the cache. Its methods wait, and concurrent calls share one request for a frame.
+type loader struct {
+	from    objects.Target
+	cache   *cache
+	decoder func() *zstd.Decoder
+
+	flights  singleflight.Group
+	requests *semaphore.Weighted
+	// Pinned blocks take at most half of the cache if readers wait for them, and a quarter if they are read ahead.
+	awaited, ahead budget
+
+	reads, failedReads, readBytes atomic.Uint64
+	timeouts                      atomic.Int64 // since the last patient read
+}
+
+// budget bounds the memory of blocks from their request until their first read.
+type budget struct {
+	*semaphore.Weighted
+	bytes int64
+}
+
+func newBudget(bytes int64) budget { return budget{semaphore.NewWeighted(bytes), bytes} }
+
+func (b budget) cost(p place) int64 { return min(p.memory()+entryOverhead, b.bytes) }
+
+func newLoader(from objects.Target, cacheBytes int64) *loader {
+	return &loader{
+		from:     from,
+		cache:    newCache(cacheBytes),
+		decoder:  newDecoder(),
+		requests: semaphore.NewWeighted(mostRequests),
+		awaited:  newBudget(cacheBytes / 2),
+		ahead:    newBudget(cacheBytes / 4),
+	}
+}
+
+// download returns the checked and decompressed bytes of a frame, past the cache.
+func (l *loader) download(ctx context.Context, f frame) ([]byte, error) {
+	if l.from == nil {
+		return nil, ErrNoBucket
+	}
+	if err := l.requests.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer l.requests.Release(1)
+	ctx, cancel := context.WithTimeout(ctx, l.timeLimit(f))
+	defer cancel()
+	data, err := l.from.Get(ctx, f.object, f.at, f.length)
+	l.reads.Add(1)
+	l.readBytes.Add(uint64(len(data)))
+	if err == nil {
+		data, err = f.unpack(l.decoder(), data)
+	} else if ctx.Err() != nil {
+		l.timeouts.Add(1)
+	}
+	if err != nil {
+		l.failedReads.Add(1)
+		return nil, fmt.Errorf("%s: %w", l.from.Where(f.object), err)
+	}
+	return data, nil
+}
+
+func (l *loader) timeLimit(f frame) time.Duration {
+	transfer := time.Duration(f.length) * time.Second / slowestRate
+	if l.timeouts.Load() < patientEvery {
+		return requestTime + transfer
+	}
+	l.timeouts.Store(0)
+	return patientTime + transfer
+}
+
+// load returns the cached value of a frame. If there is none, keep decodes the frame and puts it into the cache.
+func load[T any](ctx context.Context, l *loader, f frame, keep func(plain []byte) (T, error)) (T, error) {
+	if cached, found := l.cache.get(f).(T); found {
+		return cached, nil
+	}
+	value, err, _ := l.flights.Do(f.object+"@"+strconv.FormatInt(f.at, 10), func() (any, error) {
+		plain, err := l.download(ctx, f)
+		if err != nil {
+			return nil, err
+		}
+		return keep(plain)
+	})
+	typed, _ := value.(T)
+	return typed, err
+}
+
+func (l *loader) index(ctx context.Context, segment command.TieredSegment) (*index, error) {
+	f := indexFrame(segment)
+	return load(ctx, l, f, func(plain []byte) (*index, error) {
+		x, err := decodeIndex(segment, plain)
+		if err == nil {
+			l.cache.put(f, x, x.memory(), nil)
+		}
+		return x, err
+	})
+}
+
+func (l *loader) page(ctx context.Context, f frame) ([]byte, error) {
+	return load(ctx, l, f, func(plain []byte) ([]byte, error) {
+		l.cache.put(f, plain, int64(len(plain)), nil)
+		return plain, nil
+	})
+}
+
+// block loads a block. If release is not nil, the block is pinned, and release is called once in every case.
+func (l *loader) block(ctx context.Context, p place, release func()) (*block, error) {
+	b, err := load(ctx, l, p.frame(), func(plain []byte) (*block, error) {
+		b, err := decodeBlock(p, plain)
+		if err == nil {
+			l.cache.put(p.frame(), b, p.memory(), release)
+			release = nil
+		}
+		return b, err
+	})
+	if release != nil {
+		release()
+	}
+	return b, err
+}
+
+// pin loads a block for a waiting reader, as soon as the cache has room for it.
+func (l *loader) pin(ctx context.Context, p place) error {
+	cost := l.awaited.cost(p)
+	if err := l.awaited.Acquire(ctx, cost); err != nil {
+		return err
+	}
+	_, err := l.block(ctx, p, func() { l.awaited.Release(cost) })
+	return err
+}

@@ -1,0 +1,163 @@
+package tier
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"sync"
+	"testing"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/queues"
+)
+
+const forADay = record.RetentionAttribute + "=24"
+
+var queueT = queueName{"T", 0}
+
+func TestLookupsEqualThoseOfAnUntrimmedLog(t *testing.T) {
+	withNode(t, 128<<10, func(t *testing.T, n *node) {
+		random := rand.New(rand.NewPCG(1, 2))
+		n.topic("T", 4, forADay)
+		for range 80 {
+			n.send("T", random.Int32N(1+random.Int32N(4)), 1+random.IntN(6))
+			time.Sleep(time.Duration(random.IntN(3000)) * time.Millisecond)
+		}
+		if tiered := len(n.Tables.Tier().Segments); tiered < 2 {
+			t.Fatalf("%d segments are tiered", tiered)
+		}
+		for q, sent := range n.sent { // Further segments move meanwhile.
+			if got := n.consume(q); len(got) != len(sent) || !slices.IsSorted(got) {
+				t.Errorf("%v has %v of %d messages", q, got, len(sent))
+			}
+			for _, v := range sent {
+				n.checkLookups(q, v)
+			}
+		}
+		n.wantLost(0, 0)
+	})
+}
+
+func (n *node) checkLookups(q queueName, v record.View) {
+	reader, sent := n.svc.Queues, n.sent[q]
+	since := func(millis int64) int64 {
+		return int64(sort.Search(len(sent), func(i int) bool { return sent[i].StoreTimestamp() >= millis }))
+	}
+	check := func(name string, search func(string, int32, int64) (int64, error), argument, want int64) {
+		n.must(n.await(func() error {
+			got, err := search(q.topic, q.id, argument)
+			if err == nil && got != want {
+				n.t.Errorf("%s %d in %v gives %d, want %d", name, argument, q, got, want)
+			}
+			return err
+		}))
+	}
+	for step := range int64(2) {
+		millis := v.StoreTimestamp() + step
+		check("time", reader.OffsetByTime, millis, since(millis))
+		check("last time", reader.LastOffsetByTime, millis-1, max(since(millis)-1, 0))
+		check("position", reader.OffsetAtPosition, v.PhyOffset()+step, v.QueueOffset()+step)
+		var found record.View
+		err := n.await(func() error {
+			return n.svc.ReadMessage(v.PhyOffset()+step, func(v record.View, _ *record.Message) error {
+				found = slices.Clone(v)
+				return nil
+			})
+		})
+		if errors.Is(err, queues.ErrNotYet) || slices.Equal(found, v) != (step == 0) {
+			n.t.Errorf("physical offset %d+%d: %v", v.PhyOffset(), step, err)
+		}
+	}
+}
+
+// fillTier moves messages of topic T to the bucket.
+func (n *node) fillTier(count int) {
+	n.topic("T", 1, forADay)
+	n.send("T", 0, count)
+	time.Sleep(2 * reserved)
+	if q := n.Tables.TieredQueue("T", 0); q.End != int64(count) {
+		n.t.Fatalf("tiered: %+v, stall: %+v", q, n.loop.Stalled())
+	}
+}
+
+// Miss-Moves-Nothing.
+func TestAConsumerWaitsForTheBucket(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.fillTier(200)
+		for i, fault := range []func(bool){n.bucket.away.Store, n.bucket.hangs.Store, n.bucket.damages.Store} {
+			offset := int64(i) * 70
+			fault(true)
+			for began, pulls := time.Now(), 0; time.Since(began) < time.Minute; pulls++ {
+				if got, next := n.pull(queueT, offset, time.Time{}); len(got) > 0 || next != offset || pulls > 60 {
+					t.Fatalf("fault %d: pull %d gives %v and the next offset %d", i, pulls, got, next)
+				}
+			}
+			if n.source.ReadStats().Err == nil {
+				t.Errorf("fault %d is not reported", i)
+			}
+			fault(false)
+			if got, _ := n.pull(queueT, offset, time.Now().Add(6*time.Second)); len(got) == 0 {
+				t.Errorf("the consumer does not continue after fault %d", i)
+			}
+		}
+	})
+}
+
+func TestAFetchWakesAPullWithATagFilter(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.fillTier(10)
+		began := time.Now()
+		if got, _ := n.pull(queueT, 0, began.Add(time.Minute)); len(got) != 10 || time.Since(began) > 3*latency {
+			t.Errorf("%v arrive after %v", got, time.Since(began))
+		}
+	})
+}
+
+func TestLagAndNewConsumerGroupsNeedNoBucket(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.fillTier(100)
+		before, span := n.bucket.gets.Load(), n.svc.Span("T", 0)
+		start, err := n.svc.Queues.PopStart("new", "T", 0, span)
+		n.svc.FirstStoreTime("T", 0, 0)
+		time.Sleep(time.Minute)
+		if requests := n.bucket.gets.Load() - before; span.Lag(0) != 100 || start != 100 || err != nil || requests > 0 {
+			t.Errorf("span %+v, start %d, %v, %d requests", span, start, err, requests)
+		}
+	})
+}
+
+func TestALostIndexStopsOnlyItsOwnReaders(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.fillTier(250)
+		n.must(n.bucket.Delete(t.Context(), IndexName(n.Tables.Tier().Segments[2])))
+		for offset, readable := range map[int64]bool{0: true, 140: false, 249: true} {
+			got, next := n.pull(queueT, offset, time.Time{})
+			if len(got) > 0 != readable || next > offset != readable {
+				t.Errorf("offset %d gives %v and the next offset %d", offset, got, next)
+			}
+		}
+	})
+}
+
+func TestManyReadersProgressWithASmallCache(t *testing.T) {
+	const readers, cacheBytes = 200, 64 << 10
+	withNode(t, cacheBytes, func(t *testing.T, n *node) {
+		n.topic("T", readers, forADay)
+		for i := range int32(2 * readers) {
+			n.send("T", i%readers, 1)
+		}
+		time.Sleep(2 * reserved)
+		var wg sync.WaitGroup
+		for q := range n.sent {
+			wg.Go(func() {
+				got := n.consume(q)
+				if cached := n.source.ReadStats().CacheBytes; len(got) != 2 || cached > 2*cacheBytes {
+					t.Errorf("%v has %v, and the cache has %d bytes", q, got, cached)
+				}
+			})
+		}
+		wg.Wait()
+	})
+}
