@@ -44,6 +44,7 @@ type link struct {
 	wake         chan struct{}
 	own, standby registration
 	routes       hostRoutes
+	recent       recentTopics
 	expectsHost  bool      // something is held back until the name server's list has changed
 	leaderListed time.Time // when the name server last had the leader, or there was none
 
@@ -59,6 +60,7 @@ func newLink(g *Guest, address string) *link {
 	l.own.nameServer = address
 	l.standby.nameServer = address
 	l.routes.byTopic = map[string]hostRoute{}
+	l.recent = recentTopics{}
 	l.status = api.Registration{NameServer: address, Problem: errNotServing.Error()}
 	return l
 }
@@ -125,6 +127,7 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 		return false, errEmpty
 	}
 	shares := l.g.ownShares()
+	l.recent.note(shares)
 	if err := l.readNewRoutes(ctx, brokers, shares); err != nil {
 		return listed, err
 	}
@@ -147,6 +150,9 @@ func (l *link) check(ctx context.Context) (listed bool, err error) {
 	}
 	if err := l.updateStandby(ctx, role, offered, brokers); err != nil {
 		return true, err
+	}
+	if role.HasLeader {
+		l.recent.forgetOld()
 	}
 	if err := l.readOldRoutes(ctx, brokers); err != nil {
 		return true, err

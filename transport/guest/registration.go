@@ -26,6 +26,14 @@ type entry struct {
 	remoting.BrokerRegistration
 	// untouched are topics that are neither registered nor removed.
 	untouched []string
+	// recent has the topics that an earlier entry may have had.
+	recent recentTopics
+}
+
+// keeps reports whether a topic may stay in the name server.
+func (e entry) keeps(topic string) bool {
+	_, registered := e.Topics[topic]
+	return registered || slices.Contains(e.untouched, topic)
 }
 
 // registration is a connection to a name server, which keeps one entry for as long as the connection is open.
@@ -143,21 +151,14 @@ func (r *registration) removeFormerTopics(ctx context.Context, e entry, brokers 
 	if checkClusterName(brokers, e.ClusterName, e.BrokerName) != nil {
 		return nil // Both requests below would cover the other broker too. The status names the problem.
 	}
-	resp, err := r.ask(ctx, remoting.NewRequest(remoting.RequestGetTopicsByCluster, nil, "cluster", e.ClusterName))
+	listed, err := r.listedTopics(ctx, e)
 	if err != nil {
 		return err
 	}
-	var listed remoting.TopicList
-	if err := listed.Decode(resp.Body); err != nil {
-		return err
-	}
-	if r.mayBelongToRival(listed.TopicList) {
+	if r.mayBelongToRival(listed) {
 		return nil
 	}
-	former := slices.DeleteFunc(listed.TopicList, func(topic string) bool {
-		_, registered := e.Topics[topic]
-		return registered || slices.Contains(e.untouched, topic)
-	})
+	former := slices.DeleteFunc(listed, e.keeps)
 	if len(former) > 0 && r.version < remoting.VersionMinDeleteInCluster {
 		e.Topics = maps.Clone(e.Topics)
 		for _, topic := range former {

@@ -122,7 +122,7 @@ const termBase = -1 << 40
 
 // ownEntry has topics only for the leader. Followers register so that the shares stay in the routes during an election.
 func (l *link) ownEntry(role Role, o offer) entry {
-	e := entry{untouched: o.withheld}
+	e := entry{untouched: o.withheld, recent: l.recent}
 	e.BrokerRegistration = remoting.BrokerRegistration{
 		ClusterName: l.identity.cluster,
 		BrokerName:  l.identity.broker,
@@ -150,7 +150,7 @@ func (l *link) standbyEntry(name route.Broker, o offer) entry {
 			topics[topic] = t
 		}
 	}
-	return entry{BrokerRegistration: remoting.BrokerRegistration{
+	return entry{recent: l.recent, BrokerRegistration: remoting.BrokerRegistration{
 		ClusterName: name.Cluster,
 		BrokerName:  name.Name,
 		Address:     name.Addrs[0],

@@ -132,7 +132,8 @@ func (b *Broker) respond(_ net.Conn, cmd *remoting.Command) *remoting.Command {
 	topic, group := cmd.GetString("topic"), cmd.GetString("consumerGroup")
 	switch cmd.Code {
 	case remoting.RequestSendMessage:
-		s.Store(topic, string(cmd.Body))
+		tag, _ := record.Property(cmd.Get("properties"), record.PropertyTags)
+		s.Store(topic, string(cmd.Body), record.PropertyTags, string(tag))
 	case remoting.RequestUpdateAndCreateTopic:
 		b.putTopic(cmd)
 	case remoting.RequestUpdateAndCreateSubscriptionGroup:
@@ -233,6 +234,10 @@ func (s *State) readQueue(cmd *remoting.Command) *remoting.Command {
 		resp.Set("offset", fmt.Sprint(len(messages)))
 	case remoting.RequestGetMinOffset, remoting.RequestSearchOffsetByTimestamp:
 		resp.Set("offset", "0")
+	case remoting.RequestQueryConsumeQueue:
+		return withJSON(unitsOf(messages, number(cmd, "index"), number(cmd, "count")))
+	case remoting.RequestViewMessageByID:
+		resp.Body = messages[number(cmd, "offset")]
 	case remoting.RequestPullMessage:
 		at := number(cmd, "queueOffset")
 		resp.Body = messages[at]
@@ -241,4 +246,15 @@ func (s *State) readQueue(cmd *remoting.Command) *remoting.Command {
 		resp.Code = remoting.ResponseRequestCodeNotSupported
 	}
 	return resp
+}
+
+// unitsOf gives each message its queue offset as its physical offset.
+func unitsOf(messages [][]byte, from, count int64) (found remoting.ConsumeQueueRange) {
+	for at := from; at < min(from+count, int64(len(messages))); at++ {
+		var m record.Message
+		_, _ = record.Decode(messages[at], &m) // Store has encoded it.
+		unit := remoting.ConsumeQueueUnit{PhysicalOffset: at, TagsCode: record.TagsCode(m.Properties)}
+		found.QueueData = append(found.QueueData, unit)
+	}
+	return found
 }

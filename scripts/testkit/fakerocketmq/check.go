@@ -2,6 +2,7 @@ package fakerocketmq
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -94,10 +95,11 @@ func (c *checker) checkBroker() {
 		"writeQueueNums 4 perm 0 topicFilterType SINGLE_TAG order false")
 	c.wantRoute("a broker registers a change", "t", "broker-a=0")
 	c.ask(toBroker, remoting.RequestSendMessage, "topic t producerGroup p defaultTopic TBW102 defaultTopicQueueNums 4 "+
-		"queueId 0 sysFlag 0 bornTimestamp 1 flag 0 properties KEYS\x01k")
+		"queueId 0 sysFlag 0 bornTimestamp 1 flag 0 properties TAGS\x01A")
 	c.want("a hidden topic stores sends", 1, func() any {
 		return c.ask(toBroker, remoting.RequestGetMaxOffset, "topic t queueId 0").GetString("offset")
 	})
+	c.want("a hidden topic shows its units and its messages", "tags code 65, response 0", c.firstUnit)
 	c.want("RocketMQ 5 stores offsets only for its consumer groups", c.byVersion(0, 26), func() any {
 		const fields = "topic t consumerGroup g queueId 0 commitOffset 0"
 		return c.ask(toBroker, remoting.RequestUpdateConsumerOffset, fields).Code
@@ -109,6 +111,18 @@ func (c *checker) checkBroker() {
 	for conn, code := range queries {
 		c.want("responses have the server's version", c.version, func() any { return c.ask(conn, code, "").Version })
 	}
+}
+
+func (c *checker) firstUnit() any {
+	var found remoting.ConsumeQueueRange
+	resp := c.ask(toBroker, remoting.RequestQueryConsumeQueue, "topic t queueId 0 index 0 count 1")
+	err := json.Unmarshal(resp.Body, &found)
+	if err != nil || len(found.QueueData) != 1 {
+		return resp.Remark + string(resp.Body)
+	}
+	unit := found.QueueData[0]
+	resp = c.ask(toBroker, remoting.RequestViewMessageByID, fmt.Sprint("topic t offset ", unit.PhysicalOffset))
+	return fmt.Sprintf("tags code %d, response %d", unit.TagsCode, resp.Code)
 }
 
 // register gives each connection an address of its own, to which nobody connects.

@@ -19,6 +19,8 @@ type NameServer struct {
 	shares  map[string]map[string]remoting.TopicConfig // by broker and topic
 	live    map[string]liveAddress
 	orders  map[string]string
+
+	refusesLists bool
 }
 
 type liveAddress struct {
@@ -53,6 +55,18 @@ func (n *NameServer) Take(cmd *remoting.Command) {
 		if !n.down {
 			n.respond(nil, cmd)
 		}
+	})
+}
+
+// DisableTopicList has the effect of enableTopicList=false.
+func (n *NameServer) DisableTopicList() { n.locked(func() { n.refusesLists = true }) }
+
+// SetZone has the effect of starting a registered broker with rocketmq.zone.
+func (n *NameServer) SetZone(broker, zone string) {
+	n.locked(func() {
+		b := n.brokers[broker]
+		b.ZoneName = zone
+		n.brokers[broker] = b
 	})
 }
 
@@ -113,6 +127,9 @@ func (n *NameServer) respond(conn net.Conn, cmd *remoting.Command) *remoting.Com
 		}
 		return withCode(remoting.ResponseTopicNotExist)
 	case remoting.RequestGetTopicsByCluster:
+		if n.refusesLists {
+			return withCode(remoting.ResponseSystemError)
+		}
 		var list remoting.TopicList
 		for name, b := range n.brokers {
 			if b.Cluster == cmd.GetString("cluster") {
