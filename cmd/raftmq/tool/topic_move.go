@@ -36,7 +36,6 @@ type topicMove struct {
 	options    migration.Options
 	on, prefix string
 	dryRun     bool
-	wait       time.Duration
 
 	hostCredentials, hostAuthority, hostIdentity string
 }
@@ -65,8 +64,8 @@ func newTopicMoveCommand() *cobra.Command {
 		"lose their order, and broadcasting consumers can miss messages")
 	f.BoolVar(&m.options.Abandon, "abandon", false, "hide closed queues although they have messages that no running "+
 		"consumer reads, or that cannot be counted")
-	f.DurationVar(&m.wait, "wait", 5*time.Minute, "how long to wait for consumers and delayed messages; a pause "+
-		"has no limit")
+	f.DurationVar(&m.options.Wait, "wait", 5*time.Minute, "how long to wait for consumers and delayed messages; "+
+		"a pause ends after this time without progress, but not before a minute")
 	f.StringVar(&m.hostCredentials, "host-credentials", "", "`file` with accessKey and secretKey of an "+
 		"administrator of RocketMQ, as its tools.yml")
 	f.StringVar(&m.hostAuthority, "host-tls-ca", "", "connect to RocketMQ with TLS, and trust the certificate "+
@@ -84,8 +83,8 @@ func (m *topicMove) checkFlags(topics []string) error {
 	switch {
 	case o.Pause && o.Now:
 		return setting.FlagError("now", true, "does not wait, so it cannot be combined with --pause")
-	case m.wait < 0:
-		return setting.FlagError("wait", m.wait, "allowed: durations of 0 and more")
+	case o.Wait < 0:
+		return setting.FlagError("wait", o.Wait, "allowed: durations of 0 and more")
 	case len(o.On) == 0 && (o.Pause || o.Now || o.Abandon || m.dryRun):
 		return setting.FlagError("on", m.on, "must name the brokers that take the sends afterwards")
 	case len(o.On) > 0 && len(topics) == 0 && m.prefix == "":

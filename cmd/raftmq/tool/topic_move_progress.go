@@ -67,12 +67,12 @@ func canGoOn(t *migration.Topic) bool { return t.WaitsFor == "" && t.Err == nil 
 // hasEnded reports whether the command does no more for a topic. failing is the time since its last good step.
 func (r *migrationRun) hasEnded(t *migration.Topic, failing time.Duration) bool {
 	switch {
-	case t.Stage == migration.StageDone, errors.Is(t.Err, migration.ErrOvertaken):
+	case t.Stage == migration.StageDone, t.HasFailed():
 		return true
 	case t.Err != nil:
 		return r.timeout > 0 && failing >= r.timeout
 	}
-	return t.Stalled && !t.Paused() && time.Since(t.Since) > r.flags.wait
+	return t.Stalled && !t.Paused() && time.Since(t.Since) > r.flags.options.Wait
 }
 
 // sendsOf says where a topic takes sends now.

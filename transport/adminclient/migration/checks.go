@@ -33,6 +33,7 @@ func (t *Topic) check(ctx context.Context) error {
 	}
 	t.checkShares()
 	t.checkOrder()
+	t.checkZones()
 	for _, b := range t.hostBrokers(t.opening()) {
 		t.checkWayBack(b)
 	}
@@ -105,6 +106,31 @@ func (t *Topic) checkOrder() {
 func (t *Topic) switchesAtOnce() bool {
 	lacksList := func(r rocketmq.Route) bool { return r.OrderTopicConf == "" }
 	return len(t.move.From) <= 1 && len(t.move.To) == 1 || !slices.ContainsFunc(t.routes, lacksList)
+}
+
+// checkZones refuses to take sends away from a broker in a zone. A name server gives a client in zone mode only the
+// brokers of its zone, and this cluster has no zone. No server knows whether such clients exist.
+func (t *Topic) checkZones() {
+	if !slices.Contains(t.move.To, t.g.own) {
+		return
+	}
+	losing := t.closing()
+	if slices.Contains(t.opening(), t.g.own) {
+		losing = t.move.Holders()
+	}
+	zones := map[string]string{}
+	for _, r := range t.routes {
+		for _, b := range r.BrokerDatas {
+			zones[b.BrokerName] = cmp.Or(zones[b.BrokerName], b.ZoneName)
+		}
+	}
+	for _, broker := range losing {
+		if zones[broker] != "" {
+			t.refuse("%s is in the zone %q, and clients in zone mode would not see the queues on %s: start all "+
+				"clients without rocketmq.zone.mode, and then the broker without rocketmq.zone",
+				broker, zones[broker], t.g.own)
+		}
+	}
 }
 
 // checkNameServers refuses a broker that has more name servers than this cluster. The clients of the other name servers

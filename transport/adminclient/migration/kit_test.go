@@ -262,6 +262,7 @@ func (s *site) plan(topics, on string, flags ...string) *run {
 		Pause:   slices.Contains(flags, "pause"),
 		Now:     slices.Contains(flags, "now"),
 		Abandon: slices.Contains(flags, "abandon"),
+		Wait:    5 * time.Minute,
 	})
 	s.must(err)
 	return r

@@ -28,6 +28,8 @@ type Options struct {
 	Now bool
 	// Abandon hides a closed share although it has messages that no running consumer reads, or that cannot be counted.
 	Abandon bool
+	// Wait is how long applications may hold up a move. A pause without progress is given up after that time.
+	Wait time.Duration
 }
 
 // Topic is one topic's part of a Migration. Its Move opens and closes the shares. Before that, it shows the new
@@ -52,7 +54,11 @@ type Topic struct {
 	plannedAt time.Time
 	routes    []rocketmq.Route
 	brokers   []string // all that have or get a share
-	paused    bool     // an earlier command has begun a pause
+	paused    bool     // a pause has begun
+	// resumesPause says that an earlier command has begun the pause.
+	resumesPause bool
+	formerList   string // the ordered list at the time of the plan
+	progress     pauseProgress
 	// unlisted says that this cluster has a topic of the name which RocketMQ's clients do not see.
 	unlisted bool
 	outdated string                       // the broker whose share a route has last shown wrongly
@@ -137,6 +143,8 @@ func (t *Topic) plan(ctx context.Context) error {
 	}
 	t.paused = m.Survey() // StageFind waits for all consumers.
 	t.paused = t.paused || len(m.From) == 0 && m.Share(g.own) != nil
+	t.resumesPause = t.paused
+	t.formerList = orderedList(t.routes)
 	t.chooseSettings()
 	if t.paused && !slices.ContainsFunc(m.To, t.isUnseen) { // The earlier command has waited for the consumers.
 		t.Stage = StageSwitch

@@ -67,14 +67,14 @@ func (w *stopwatch[T]) elapsed() time.Duration {
 }
 
 // Advance reads both sides, and takes the next step of each move that is ready for it. A move goes on after any
-// error but ErrOvertaken. All moves wait together, so many topics take hardly longer than one.
+// error unless HasFailed. All moves wait together, so many topics take hardly longer than one.
 func (g *Migration) Advance(ctx context.Context, moves []*Topic) {
 	err := g.host.Discover(ctx)
 	if err == nil {
 		err = g.refresh(ctx, brokersOf(moves))
 	}
 	_ = each(moves, func(_ int, t *Topic) error { // Each move keeps its own error.
-		if errors.Is(t.Err, ErrOvertaken) {
+		if t.HasFailed() {
 			return nil
 		}
 		t.Err = err
@@ -87,6 +87,11 @@ func (g *Migration) Advance(ctx context.Context, moves []*Topic) {
 		}
 		return nil
 	})
+}
+
+// HasFailed reports whether Err ends the move.
+func (t *Topic) HasFailed() bool {
+	return errors.Is(t.Err, ErrOvertaken) || errors.Is(t.Err, ErrPauseStuck)
 }
 
 // Paused reports whether the topic may take no sends now.
@@ -247,27 +252,6 @@ func (t *Topic) begin(ctx context.Context) (string, error) {
 	}
 	t.paused = t.paused || m.Pauses()
 	return "", m.Begin(ctx)
-}
-
-// awaitPause adds to Move.Waiting that RocketMQ stores the sends of producers with former routes.
-func (t *Topic) awaitPause(ctx context.Context) (string, error) {
-	m := t.move
-	if !m.Pauses() || !m.Changes() {
-		return "", nil
-	}
-	steady, err := t.watchRoutes(ctx)
-	if err != nil {
-		return "", err
-	}
-	if steady < RouteTime {
-		return "producers to drop their routes, which takes a minute", nil
-	}
-	for _, broker := range m.Holders() {
-		if t.stored[broker].elapsed() < quietInPause {
-			return "the last messages to arrive on " + broker, nil
-		}
-	}
-	return m.Waiting(ctx)
 }
 
 func (t *Topic) open(ctx context.Context) (string, error) {

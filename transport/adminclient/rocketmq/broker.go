@@ -40,6 +40,7 @@ type Broker struct {
 	online        map[string]remoting.ConsumerConnections
 	consumersRead time.Time
 	progress      sync.Map // as in progressOf
+	searched      sync.Map // the queue offset that each search has reached
 
 	counting sync.Mutex // guards waiting
 	waiting  waitingMessages
@@ -66,6 +67,7 @@ func (b *Broker) setMaster(address string) {
 		b.Properties = nil
 		b.consumersRead = time.Time{}
 		b.waiting = waitingMessages{}
+		b.searched.Clear()
 	}
 }
 

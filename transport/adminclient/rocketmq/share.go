@@ -152,7 +152,7 @@ func (b *Broker) addConsumers(ctx context.Context, s *api.ShareDetails, group st
 		if subscribes {
 			s.Broadcasts = true
 			s.Broadcasters = append(s.Broadcasters, g)
-			b.addBroadcasting(ctx, s, group, own)
+			return b.addBroadcasting(ctx, s, group, own)
 		}
 		return nil
 	}
@@ -162,7 +162,10 @@ func (b *Broker) addConsumers(ctx context.Context, s *api.ShareDetails, group st
 	if !begun && s.Hidden() { // It has begun after the topic had moved.
 		return nil
 	}
-	unread := own.after(offsets)
+	unread, err := b.unread(ctx, group, topic, own, offsets)
+	if err != nil {
+		return err
+	}
 	for _, name := range popRetryTopics(group, topic) {
 		retries, err := b.queues(ctx, name)
 		if err != nil {
@@ -185,9 +188,9 @@ func (b *Broker) addConsumers(ctx context.Context, s *api.ShareDetails, group st
 
 // addBroadcasting asks each consumer of a broadcasting consumer group how far it is. For a consumer that does not tell,
 // all messages count as unread.
-func (b *Broker) addBroadcasting(ctx context.Context, s *api.ShareDetails, group string, own queues) {
+func (b *Broker) addBroadcasting(ctx context.Context, s *api.ShareDetails, group string, own queues) error {
 	if s.Hidden() || own.after(nil) == 0 {
-		return
+		return nil
 	}
 	for _, id := range s.Members[group] {
 		progress := b.progressOf(ctx, group, id)
@@ -197,13 +200,18 @@ func (b *Broker) addBroadcasting(ctx context.Context, s *api.ShareDetails, group
 				offsets[q.QueueID] = offset
 			}
 		}
-		if unread := own.after(offsets); unread > s.Unread[group] {
+		unread, err := b.unread(ctx, group, s.Topic.TopicName, own, offsets)
+		if err != nil {
+			return err
+		}
+		if unread > s.Unread[group] {
 			s.Unread[group] = unread
 		}
 		if len(progress) == 0 && !slices.Contains(s.Stopped, group) {
 			s.Stopped = append(s.Stopped, group)
 		}
 	}
+	return nil
 }
 
 // progressOf asks a consumer once after each Refresh. It returns nothing if the consumer does not respond.
