@@ -22,6 +22,7 @@ func (r *release) archive(system, arch, binary string) error {
 		t.folder(name, 0o755, 0)
 		t.file(name+"/raftmq", binary, 0o755)
 		t.file(name+"/LICENSE", filepath.Join(r.root, "LICENSE"), 0o644)
+		r.addManual(t, name)
 		if system == "linux" {
 			t.file(name+"/raftmq.service", r.file("raftmq.service"), 0o644)
 			t.file(name+"/raftmq-gateway.service", r.file("raftmq-gateway.service"), 0o644)
@@ -45,6 +46,15 @@ func (r *release) windowsArchive(arch, binary string) error {
 			if err == nil {
 				_, err = w.Write(content)
 			}
+			return err
+		}
+		err := r.walkManual(func(file, source string, isFolder bool) error {
+			if isFolder {
+				return nil
+			}
+			return add(file, source)
+		})
+		if err != nil {
 			return err
 		}
 		return errors.Join(add("raftmq.exe", binary), add("LICENSE", filepath.Join(r.root, "LICENSE")), z.Close())

@@ -57,7 +57,7 @@ func (r *release) image(arch, binary string) error {
 	})
 }
 
-// buildImage has the binary, its user and its data folder, and nothing else.
+// buildImage has the binary, the manual, its user and its data folder, and nothing else.
 func (r *release) buildImage(arch, binary string) (v1.Image, error) {
 	var files bytes.Buffer
 	t := &tree{Writer: tar.NewWriter(&files), time: r.time}
@@ -68,6 +68,9 @@ func (r *release) buildImage(arch, binary string) (v1.Image, error) {
 	t.folder("usr", 0o755, 0)
 	t.folder("usr/bin", 0o755, 0)
 	t.file("usr/bin/raftmq", binary, 0o755)
+	t.folder("usr/share", 0o755, 0)
+	t.folder(sharedFolder, 0o755, 0)
+	r.addManual(t, sharedFolder)
 	t.folder("var", 0o755, 0)
 	t.folder("var/lib", 0o755, 0)
 	t.folder("var/lib/raftmq", 0o750, imageUser)

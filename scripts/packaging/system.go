@@ -3,15 +3,17 @@ package main
 import (
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
 	_ "github.com/goreleaser/nfpm/v2/deb" // registers the format
+	"github.com/goreleaser/nfpm/v2/files"
 	_ "github.com/goreleaser/nfpm/v2/rpm" // registers the format
 )
 
-// systemPackage writes the deb or rpm package that nfpm.yaml describes.
+// systemPackage writes the deb or rpm package that nfpm.yaml describes, with the manual.
 func (r *release) systemPackage(format, arch, binary string) error {
 	root, err := filepath.Abs(r.root)
 	if err != nil {
@@ -31,6 +33,11 @@ func (r *release) systemPackage(format, arch, binary string) error {
 	if err != nil {
 		return err
 	}
+	manual, err := r.manualContents()
+	if err != nil {
+		return err
+	}
+	info.Contents = append(info.Contents, manual...)
 	info = nfpm.WithDefaults(info)
 	info.MTime = r.time
 	if err := nfpm.PrepareForPackager(info, format); err != nil {
@@ -48,4 +55,21 @@ func (r *release) systemPackage(format, arch, binary string) error {
 		return fmt.Errorf("no file name")
 	}
 	return r.write(name, func(f *os.File) error { return packager.Package(info, f) })
+}
+
+// manualContents sets the modes itself, so that a package does not depend on the umask of the clone.
+func (r *release) manualContents() (contents files.Contents, err error) {
+	err = r.walkManual(func(name, source string, isFolder bool) error {
+		c := &files.Content{Destination: path.Join("/", sharedFolder, name)}
+		if isFolder {
+			c.Type = files.TypeDir
+			c.FileInfo = &files.ContentFileInfo{Mode: 0o755}
+		} else {
+			c.Source = source
+			c.FileInfo = &files.ContentFileInfo{Mode: 0o644}
+		}
+		contents = append(contents, c)
+		return nil
+	})
+	return contents, err
 }
