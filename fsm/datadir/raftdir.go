@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"raftmq/commitlog/mistake"
 	"raftmq/commitlog/platform"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/raftlog"
@@ -81,8 +82,8 @@ func (d Dir) checkRaftDir(id Identity, raftDir string) error {
 		return nil
 	}
 	if raftDir != "" && raftlog.Exists(d.Raft()) {
-		return fmt.Errorf("--raft-dir %s is given, but --data-dir %s holds a Raft log: start without --raft-dir, or "+
-			"move all of the log first (%s)", raftDir, d, moveSteps)
+		return mistake.Errorf("--raft-dir %s is given, but --data-dir %s holds a Raft log: start without "+
+			"--raft-dir, or move all of the log first (%s)", raftDir, d, moveSteps)
 	}
 	dir := cmp.Or(raftDir, string(d)) // A log that has been moved back has brought its ownerFile along.
 	o, err := readOwner(dir)
@@ -90,8 +91,8 @@ func (d Dir) checkRaftDir(id Identity, raftDir string) error {
 	case err != nil:
 		return err
 	case o == nil && raftDir == "":
-		return fmt.Errorf("--data-dir %s has its Raft log in another folder: start with --raft-dir %s, or move the "+
-			"log back first (%s)", d, id.RaftDir, moveSteps)
+		return mistake.Errorf("--data-dir %s has its Raft log in another folder: start with --raft-dir %s, or move "+
+			"the log back first (%s)", d, id.RaftDir, moveSteps)
 	case o == nil:
 		return fmt.Errorf("--raft-dir %s has no %s, but --data-dir %s holds data of node %s: mount the volume with "+
 			"its Raft log, or name the right folder. If the log is lost for good, see %s",
@@ -116,7 +117,7 @@ func (d Dir) checkUnused(raftDir string) error {
 		return nil
 	}
 	if Dir(raftDir).BelongsToNode() {
-		return fmt.Errorf("--raft-dir %s is a node's data folder: name it with --data-dir", raftDir)
+		return mistake.Errorf("--raft-dir %s is a node's data folder: name it with --data-dir", raftDir)
 	}
 	o, err := readOwner(raftDir)
 	if err != nil || (o == nil || o.stamp == stamp{}) && !raftlog.Exists(d.RaftLog(raftDir)) {

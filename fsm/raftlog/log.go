@@ -17,6 +17,8 @@ import (
 	walfs "github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"raftmq/commitlog/mistake"
 )
 
 // Log is a raft.LogStore over the durable one. It keeps the newest entries in memory, bounded by
@@ -115,8 +117,8 @@ func openLog(cfg Config) (*Log, error) {
 }
 
 func otherKind(path string, kind Kind) error {
-	return fmt.Errorf("raftlog: %s holds this node's Raft log, written with --raft-log-store %s: start the node with "+
-		"that value", path, kind)
+	return mistake.Errorf("raftlog: %s holds this node's Raft log, written with --raft-log-store %s: start the node "+
+		"with that value", path, kind)
 }
 
 // countExisting estimates the bytes of the log found at start from its newest entries, so that compaction

@@ -22,7 +22,7 @@ var layers = []string{"flush", "commitlog", "fsm", "membership", "transport", "c
 var (
 	// leaves have the facts that must not be copied. They import nothing of this module, and all packages may use them.
 	leaves = packages{"commitlog/record", "commitlog/platform", "commitlog/quantity", "commitlog/suggest",
-		"fsm/clusterid", "fsm/phrase", "commitlog/pace"}
+		"fsm/clusterid", "fsm/phrase", "commitlog/pace", "commitlog/mistake"}
 	// wire has the forms of requests, and clients sends them.
 	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
 		"transport/compression", "transport/auth/action"}

@@ -11,6 +11,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/mistake"
 	"raftmq/commitlog/record"
 	"raftmq/fsm/datadir"
 )
@@ -116,8 +117,9 @@ func checkOrigin(l *setting.Loader[config.Node], c *config.Node) error {
 	l.Table.Defaults(&defaults)
 	if parent, name := filepath.Split(c.DataDir); name == defaults.DataDir &&
 		datadir.Dir(parent).BelongsToNode() && !c.Dir().BelongsToNode() {
-		return l.Refuse("data-dir", c, fmt.Sprintf("holds no data, but the folder above it is a node's data folder: "+
-			"set data-dir to %s, or to a folder outside of it", filepath.Clean(parent)))
+		reason := fmt.Sprintf("holds no data, but the folder above it is a node's data folder: "+
+			"set data-dir to %s, or to a folder outside of it", filepath.Clean(parent))
+		return mistake.Mark(l.Refuse("data-dir", c, reason))
 	}
 	if c.BootstrapExpect > 0 || len(c.Join) > 0 {
 		return nil
@@ -129,6 +131,7 @@ func checkOrigin(l *setting.Loader[config.Node], c *config.Node) error {
 	if len(entries) > 0 {
 		return nil
 	}
+	// This is not marked as a mistake, because a disk that is not mounted looks the same.
 	return fmt.Errorf(`%s holds no data, and there is no node to join. Choose how this node starts:
   raftmq server --bootstrap-expect 1                     # as a new cluster of one node
   raftmq server --bootstrap-expect 3 --join HOST:9878    # as a node of a new cluster of three

@@ -12,6 +12,8 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/cmd/raftmq/systemd"
+	"raftmq/commitlog/mistake"
 	"raftmq/transport/client"
 	"raftmq/transport/gateway"
 	"raftmq/transport/metrics"
@@ -49,7 +51,7 @@ each further broker group.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.read(cmd); err != nil {
-				return err
+				return mistake.Mark(err)
 			}
 			return f.run(cmd)
 		},
@@ -121,6 +123,7 @@ func (f *gatewayFlags) run(cmd *cobra.Command) error {
 	ctx, cancel := cli.UntilSignal(cmd)
 	defer cancel()
 	f.Logger = newLogger(f.logLevel, f.logFormat, cmd.ErrOrStderr()).Named("gateway")
+	warnAboutVariables(cmd, f.Logger)
 	f.Logger.Info("starting", "version", config.Version, "listen", f.Address, "http-address", f.httpAddress)
 	g, err := gateway.Start(f.Config)
 	if err != nil {
@@ -143,6 +146,7 @@ func (f *gatewayFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
+	systemd.Ready("listening on " + f.Address)
 	<-ctx.Done()
 	f.Logger.Info("stopping")
 	return nil

@@ -29,11 +29,11 @@ import (
 func Main() {
 	root := NewRoot()
 	keepFilesPrivate(root, os.Args[1:])
-	if err := root.ExecuteContext(context.Background()); err != nil {
+	if cmd, err := root.ExecuteContextC(context.Background()); err != nil {
 		if !errors.Is(err, cli.ErrReported) {
 			printError(err)
 		}
-		os.Exit(storetool.ExitStatus(err))
+		os.Exit(reportFailure(cmd, err))
 	}
 }
 
@@ -44,6 +44,9 @@ func printError(err error) {
 			line = "raftmq: " + line
 		}
 		fmt.Fprintln(os.Stderr, strings.TrimSuffix(line, "\n"))
+	}
+	for _, path := range installedPages(err.Error()) {
+		fmt.Fprintln(os.Stderr, "raftmq: the manual's page is", path)
 	}
 }
 
@@ -58,7 +61,10 @@ the store with Raft inside the broker. Each node is also a name server: give cli
 all of the nodes' client addresses.
 
 Every flag can also be set in the environment: --name-servers is RAFTMQ_NAME_SERVERS. "raftmq
-context" saves the addresses and the user of a cluster.`,
+context" saves the addresses and the user of a cluster.
+
+Messages name pages of the manual, such as docs/operations/security.md. The folder docs is in
+/usr/share/raftmq if you have installed a package, and beside this program in an archive.`,
 		Example: `  # a cluster of one, to try things out
   raftmq server --bootstrap-expect 1 --data-dir /tmp/raftmq
 
@@ -79,6 +85,7 @@ context" saves the addresses and the user of a cluster.`,
 		accesstool.NewSecurityCommand(), storetool.NewCommand(), newVersionCommand(),
 		cli.NewContextCommand(), newBucketCommand())...)
 	groupByPurpose(root)
+	markUsageMistakes(root)
 	// Cobra would print this flag's text with a template. A binary that can run templates keeps every exported method
 	// of every type, which costs each node about 4 MB of memory.
 	version := root.Flags().Bool("version", false, "print the version")

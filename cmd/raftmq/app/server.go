@@ -16,6 +16,7 @@ import (
 	"raftmq/cmd/raftmq/node"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/mistake"
 	"raftmq/commitlog/platform"
 	"raftmq/commitlog/quantity"
 	"raftmq/transport/keys"
@@ -50,7 +51,7 @@ of its lines that has no effect here is logged with the reason.`,
 		Args: loader.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var cfg config.Node
-			err := loader.Load(&cfg)
+			err := mistake.Mark(loader.Load(&cfg))
 			file, _ := loader.File()
 			raiseTimerSlack(cfg.TimerSlack && !check && err == nil, file)
 			if !loader.Refused("bootstrap-expect", "join", "data-dir") {
@@ -91,11 +92,7 @@ of its lines that has no effect here is logged with the reason.`,
 
 // warnAboutSettings logs what the operator has set without the effect that they may expect.
 func warnAboutSettings(cmd *cobra.Command, loader *setting.Loader[config.Node], logger hclog.Logger) {
-	for _, v := range loader.UnknownVariables(append(flagVariables(cmd.Root()), cli.EnvPrefix+"_BIN",
-		cli.AccessKeyVariable, cli.SecretKeyVariable, cli.ContextsFileVariable)...) {
-		logger.Warn("environment variable has no effect: there is no such setting", "variable", v.Name,
-			"meant", v.Meant)
-	}
+	warnAboutVariables(cmd, logger)
 	for _, line := range loader.Ignored() {
 		logger.Warn("setting has no effect", "key", line.Source.Key, "file", line.Source.File,
 			"line", line.Source.Line, "reason", line.Reason)
@@ -103,6 +100,19 @@ func warnAboutSettings(cmd *cobra.Command, loader *setting.Loader[config.Node], 
 	for _, line := range loader.Adjusted() {
 		logger.Warn("setting is used with another value", "key", line.Source.Key, "file", line.Source.File,
 			"line", line.Source.Line, "value", line.Value, "used", line.Used, "allowed", line.Allowed)
+	}
+}
+
+// warnAboutVariables logs the environment variables of RaftMQ that no command reads.
+func warnAboutVariables(cmd *cobra.Command, logger hclog.Logger) {
+	known := append(flagVariables(cmd.Root()), cli.EnvPrefix+"_BIN", cli.AccessKeyVariable, cli.SecretKeyVariable,
+		cli.ContextsFileVariable)
+	for _, v := range newLoader().UnknownVariables(known...) {
+		facts := []any{"variable", v.Name}
+		if cmd.Name() == "server" { // The suggestion is a setting of the server.
+			facts = append(facts, "meant", v.Meant)
+		}
+		logger.Warn("environment variable has no effect: there is no such setting", facts...)
 	}
 }
 
@@ -179,6 +189,12 @@ func announce(c *config.Node, logger hclog.Logger, out io.Writer) {
 	}
 	if c.Console {
 		fmt.Fprintf(w, "  console\t%s\n", c.ConsoleURL())
+	}
+	if local := c.LocalConsoleURL(); local != "" {
+		fmt.Fprintf(w, "  full console\t%s (on this machine, or through an SSH tunnel)\n", local)
+	}
+	if path := installedPage("docs/README.md"); path != "" {
+		fmt.Fprintf(w, "  manual\t%s\n", path)
 	}
 	fmt.Fprintf(w, "  data\t%s (segments of %s, Raft log %s)\n", c.DataDir,
 		quantity.FormatSize(c.MappedFileSizeCommitLog),

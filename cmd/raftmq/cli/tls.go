@@ -3,6 +3,7 @@ package cli
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"os"
 
 	"raftmq/cmd/raftmq/setting"
@@ -40,14 +41,14 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 	if t.certificate != "" || t.key != "" {
 		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
 		if err != nil {
-			return setting.FlagError("tls-cert", t.certificate, "cannot be used with --tls-key: "+
-				withPathAdvice(err).Error())
+			return setting.WrapFlagError("tls-cert", t.certificate,
+				fmt.Errorf("cannot be used with --tls-key: %w", withPathAdvice(err)))
 		}
 		own = append(own, pair)
 	}
 	data, err := os.ReadFile(t.authorities)
 	if err != nil {
-		return setting.FlagError("tls-ca", t.authorities, setting.FileProblem(err).Error())
+		return setting.WrapFlagError("tls-ca", t.authorities, setting.FileProblem(err))
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(data) {

@@ -42,8 +42,8 @@ func (c *Node) CompleteAddresses() error {
 
 // badListener is the error of a port whose own address is not known.
 func badListener(port, listen string, err error) error {
-	return setting.FlagError(port+"-address", listen,
-		err.Error()+"; allowed: an address of this machine, or 0.0.0.0 for all of them")
+	return setting.WrapFlagError(port+"-address", listen,
+		fmt.Errorf("%w; allowed: an address of this machine, or 0.0.0.0 for all of them", err))
 }
 
 // withIP resolves the host name of an advertised address. If that gives no address that others can reach, it returns

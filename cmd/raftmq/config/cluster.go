@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/commitlog/mistake"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
 )
@@ -56,7 +58,7 @@ func (c *Node) CheckCluster(s command.Settings) error {
 	expect(s.ClusterName == c.ClusterName, "--cluster-name is %s here and %s in this cluster", c.ClusterName,
 		s.ClusterName)
 	expect(s.BrokerName == c.BrokerName, "--broker-name is %s here and %s in this group", c.BrokerName, s.BrokerName)
-	return errors.Join(errs...)
+	return mistake.Mark(errors.Join(errs...))
 }
 
 // Dir returns the data folder.
@@ -75,11 +77,17 @@ func (c *Node) OpenFolder() (*datadir.Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkIdentity(f.Identity()); err != nil {
-		_ = f.Close()
+	id := f.Identity()
+	err = c.checkIdentity(id)
+	if err == nil {
+		return f, nil
+	}
+	_ = f.Close()
+	hostName, _ := os.Hostname()
+	if id.NodeID != c.NodeID && c.NodeID == hostName { // A machine can get its host name late, from DHCP.
 		return nil, err
 	}
-	return f, nil
+	return nil, mistake.Mark(err)
 }
 
 func (c *Node) checkIdentity(id datadir.Identity) error {

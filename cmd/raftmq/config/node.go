@@ -254,3 +254,19 @@ func (c *Node) ConsoleURL() string {
 	}
 	return "http://" + c.HTTPAdvertise + "/ui/"
 }
+
+// LocalConsoleURL returns where a browser on this machine gets the whole console of a node without security. It returns
+// "" if ConsoleURL already gives the whole console, or if the HTTP port does not listen on loopback.
+func (c *Node) LocalConsoleURL() string {
+	advertised, _ := SplitPort(c.HTTPAdvertise)
+	host, port, err := net.SplitHostPort(c.HTTPAddress)
+	switch {
+	case err != nil || !c.Console || c.SecurityDir != "" || IsLoopback(advertised):
+		return ""
+	case host == "" || net.ParseIP(host).IsUnspecified():
+		host = "localhost"
+	case !IsLoopback(host):
+		return ""
+	}
+	return "http://" + net.JoinHostPort(host, port) + "/ui/"
+}

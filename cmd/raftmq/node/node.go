@@ -14,6 +14,7 @@ import (
 
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/replica"
+	"raftmq/cmd/raftmq/systemd"
 	"raftmq/fsm/raftnode"
 
 	"github.com/hashicorp/go-hclog"
@@ -90,12 +91,14 @@ func (n *node) run(ctx context.Context) error {
 		}
 		switch {
 		case mustRejoin(f.cause):
+			systemd.Status("down until it can rejoin a majority: " + f.Error())
 			err := n.untilSignal(ctx, func(ctx context.Context) error { return n.rejoin(ctx, f.cause) })
 			if err != nil {
 				return n.ended(&failure{cause: err})
 			}
 		// The operator is there to see a disk error at the first start.
 		case isDiskError(f.cause) && !(first && f.starting):
+			systemd.Status("down until its disk recovers: " + f.Error())
 			ran := time.Since(began)
 			if n.untilSignal(ctx, func(ctx context.Context) error { return n.awaitDisk(ctx, n.ended(f), ran) }) != nil {
 				return n.ended(f)
@@ -166,6 +169,7 @@ func (n *node) runReplica(ctx context.Context) error {
 
 // startReplica returns a running replica, or an error with nothing of the replica left open.
 func (n *node) startReplica(ctx context.Context) (*replica.Replica, error) {
+	systemd.Status(errOpening.Error())
 	opened := n.http.showIfSlow(slowOpen)
 	r, err := replica.Open(n.cfg, n.maxConns, n.logger)
 	if opened(); err != nil {
@@ -190,39 +194,51 @@ func (n *node) startReplica(ctx context.Context) (*replica.Replica, error) {
 type running interface {
 	Failed() <-chan error
 	Left() <-chan struct{}
+	CaughtUp() <-chan struct{}
+	KnowsLeader() bool
 	Drain(context.Context)
 	Shutdown(context.Context) error
 }
 
-// untilStopped waits for a reason to stop the replica, and stops it.
+// untilStopped reports the end of the start, waits for a reason to stop the replica, and stops it.
 func (n *node) untilStopped(ctx context.Context, r running) error {
-	select {
-	case cause := <-r.Failed():
-		f := &failure{cause: cause}
-		signalled, err := n.shutdown(r, false)
-		if signalled || errors.Is(err, errBusy) || errors.Is(err, raftnode.ErrHangs) {
-			return n.ended(f)
-		}
-		return f
-	case <-r.Left():
-		n.logger.Info("stopping", "reason", "this node has left its cluster permanently")
-	case s := <-n.signals:
-		n.logger.Info("stopping", "signal", s.String())
-		if s == syscall.SIGTERM && n.cfg.DrainOnStop > 0 {
-			if cause := n.drain(ctx, r); cause != nil {
-				_, _ = n.shutdown(r, false) // the cause says more than what follows from it
-				return n.ended(&failure{cause: cause})
+	start := newReadiness(r)
+	for {
+		select {
+		case <-start.caughtUp:
+			start.update(true)
+			continue
+		case <-start.ticks:
+			start.update(false)
+			continue
+		case cause := <-r.Failed():
+			f := &failure{cause: cause}
+			signalled, err := n.shutdown(r, false)
+			if signalled || errors.Is(err, errBusy) || errors.Is(err, raftnode.ErrHangs) {
+				return n.ended(f)
 			}
+			return f
+		case <-r.Left():
+			n.logger.Info("stopping", "reason", "this node has left its cluster permanently")
+		case s := <-n.signals:
+			n.logger.Info("stopping", "signal", s.String())
+			if s == syscall.SIGTERM && n.cfg.DrainOnStop > 0 {
+				if cause := n.drain(ctx, r); cause != nil {
+					_, _ = n.shutdown(r, false) // the cause says more than what follows from it
+					return n.ended(&failure{cause: cause})
+				}
+			}
+		case <-ctx.Done():
+			n.logger.Info("stopping", "reason", ctx.Err())
 		}
-	case <-ctx.Done():
-		n.logger.Info("stopping", "reason", ctx.Err())
+		return n.stop(r)
 	}
-	return n.stop(r)
 }
 
 // drain lets the replica drain until it is done, its time is up, a second signal comes, or it fails. It returns the
 // cause of a failure.
 func (n *node) drain(ctx context.Context, r running) error {
+	systemd.Status("draining")
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.DrainOnStop)
 	var draining sync.WaitGroup
 	defer draining.Wait()
@@ -248,6 +264,7 @@ func (n *node) drain(ctx context.Context, r running) error {
 
 // stop shuts the replica down because the process is to end.
 func (n *node) stop(r running) error {
+	systemd.Status("")
 	if _, err := n.shutdown(r, true); err != nil {
 		return fmt.Errorf("node %s did not stop cleanly: %w", n.cfg.NodeID, err)
 	}

@@ -22,6 +22,8 @@ type failing struct {
 
 func (f failing) Failed() <-chan error           { return f.cause }
 func (f failing) Left() <-chan struct{}          { return nil }
+func (f failing) CaughtUp() <-chan struct{}      { return nil }
+func (f failing) KnowsLeader() bool              { return false }
 func (f failing) Drain(context.Context)          {}
 func (f failing) Shutdown(context.Context) error { return f.shutdown() }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/commitlog/mistake"
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/datadir"
@@ -212,10 +213,10 @@ func (r *Replica) directoryChanged() {
 	home, _ := d.Entry(d.Home)
 	switch own, _ := d.Entry(r.cfg.BrokerName); {
 	case d.Home != r.cfg.FurtherTo():
-		r.fail(fmt.Errorf("broker group %s belongs to a cluster with several: start this node with --home-group %s",
+		r.fail(mistake.Errorf("broker group %s belongs to a cluster with several: start this node with --home-group %s",
 			r.cfg.BrokerName, d.Home))
 	case own.State == command.BrokerGroupRetired:
-		r.fail(fmt.Errorf("broker group %s was retired (raftmq cluster retire): remove this node from what starts it",
+		r.fail(mistake.Errorf("broker group %s was retired (raftmq cluster retire): remove this node from what starts it",
 			r.cfg.BrokerName))
 	case home.ID != "":
 		r.homeKnown.Do(func() {

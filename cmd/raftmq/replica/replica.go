@@ -116,6 +116,7 @@ type Replica struct {
 	step      stepWatch
 	marks     *audit.Marks
 	raftScrub *raftScrub
+	caughtUp  chan struct{} // See CaughtUp.
 
 	opened []func() error // closes what Open has opened so far, if it fails
 }
@@ -146,6 +147,7 @@ func Open(cfg *config.Node, maxConns int, logger hclog.Logger) (_ *Replica, err 
 		instance: clusterid.Random(8),
 		tables:   metadata.New(),
 		clients:  clients.NewRegistry(cfg.Now),
+		caughtUp: make(chan struct{}),
 		changed:  make(chan struct{}, 1),
 		calls:    &peerClient{self: cfg.NodeID, keys: cfg.Keys, conns: client.NewCluster(nil)},
 	}
@@ -195,6 +197,7 @@ func (r *Replica) Start() error {
 		if r.catchUpWithLeader(ctx) {
 			r.checkAccessLevel()
 			r.logOverrides()
+			close(r.caughtUp)
 			// From now on the Raft log of a node that has rejoined must reach what its store holds.
 			r.note("that the node has joined again", func(id *datadir.Identity) { id.Rejoined = "" })
 			r.raftScrub.loop(ctx)
@@ -273,6 +276,10 @@ func (r *Replica) Shutdown(ctx context.Context) error {
 		r.calls.conns.Close(), r.link.Close(), r.standbyLink.Close(), r.leaders.Close(), r.store.Close(),
 		r.members.Close(), r.folder.Close())
 }
+
+// CaughtUp is closed when the replica has caught up with a leader for the first time. If its settings contradict the
+// cluster's state, Failed has that error by then.
+func (r *Replica) CaughtUp() <-chan struct{} { return r.caughtUp }
 
 // Left is closed when the node has left its cluster permanently.
 func (r *Replica) Left() <-chan struct{} { return r.operator.Left() }

@@ -1,6 +1,7 @@
 package setting
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"time"
@@ -64,10 +65,15 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // FlagError says what is wrong with a flag's value. reason is "allowed: …", or says what else is wrong.
 func FlagError(flag string, value any, reason string) error {
+	return WrapFlagError(flag, value, errors.New(reason))
+}
+
+// WrapFlagError is FlagError for a reason that callers can inspect.
+func WrapFlagError(flag string, value any, reason error) error {
 	if d, ok := value.(time.Duration); ok {
 		value = quantity.FormatDuration(d)
 	}
-	return &Error{Source{Kind: FromFlag, Key: flag}, fmt.Sprint(value), fmt.Errorf("%s", reason)}
+	return &Error{Source{Kind: FromFlag, Key: flag}, fmt.Sprint(value), reason}
 }
 
 // Required is the error for a flag that is missing. what describes its value.
