@@ -150,10 +150,12 @@ func (l *link) standbyEntry(name route.Broker, o offer) entry {
 			topics[topic] = t
 		}
 	}
-	return entry{recent: l.recent, BrokerRegistration: remoting.BrokerRegistration{
+	e := entry{recent: l.recent}
+	e.BrokerRegistration = remoting.BrokerRegistration{
 		ClusterName: name.Cluster,
 		BrokerName:  name.Name,
 		Address:     name.Addrs[0],
 		Topics:      topics,
-	}}
+	}
+	return e
 }

@@ -216,8 +216,8 @@ func (r *Replica) directoryChanged() {
 		r.fail(mistake.Errorf("broker group %s belongs to a cluster with several: start this node with --home-group %s",
 			r.cfg.BrokerName, d.Home))
 	case own.State == command.BrokerGroupRetired:
-		r.fail(mistake.Errorf("broker group %s was retired (raftmq cluster retire): remove this node from what starts it",
-			r.cfg.BrokerName))
+		r.fail(mistake.Errorf("broker group %s was retired (raftmq cluster retire): remove this node from what "+
+			"starts it", r.cfg.BrokerName))
 	case home.ID != "":
 		r.homeKnown.Do(func() {
 			r.spawn(func() {

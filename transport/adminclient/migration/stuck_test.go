@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"raftmq/scripts/testkit"
 	"raftmq/scripts/testkit/wire"
 	"raftmq/transport/adminclient/migration"
 	"raftmq/transport/remoting"
@@ -45,6 +46,7 @@ func (r *run) givesUp(change func(*hostState)) bool {
 }
 
 func TestPauseWithoutProgressReopensTheFormerShares(t *testing.T) {
+	testkit.TooSlowForRace(t)
 	idle := func(*hostState) {}
 	ignoreRoutes := func(h *hostState) { h.Store("clicks", "") }
 	for name, c := range map[string]struct {
