@@ -112,6 +112,18 @@ func TestNewClusterAndWrongSettings(t *testing.T) {
 	m.run("systemctl kill --signal INT raftmq") // The last node could not drain while the machine shuts down.
 }
 
+func TestSettingThatContradictsASnapshot(t *testing.T) {
+	m := boot(t)
+	m.run(installNew)
+	m.configureNode(usualFolder, alone, "raft-snapshot-bytes: 1MiB")
+	m.run("systemctl start raftmq")
+	m.run(awaitNodes)
+	m.run("head -c 3M /dev/urandom | base64 --wrap 30000 | raftmq produce --topic noise")
+	m.await("ls /var/lib/raftmq/raft/snapshots/*[0-9]/meta.json")
+	m.configureNode(usualFolder, "message-delay-level: 1s 2s")
+	m.refuses(node, "message-delay-level")
+}
+
 func TestDisksThatAreFullMissingOrSlow(t *testing.T) {
 	m := boot(t)
 	m.run(installNew)

@@ -71,6 +71,7 @@ func (r *Replica) clusterID() string {
 // checkCluster refuses a cluster that does not fit this node's settings or its folder.
 func (r *Replica) checkCluster(s command.Settings) error {
 	if err := r.cfg.CheckCluster(s); err != nil {
+		r.fail(err) // Raft only logs why it cannot restore a snapshot.
 		return err
 	}
 	own := r.folder.Identity().BrokerGroupID

@@ -183,7 +183,12 @@ func (r *Replica) Start() error {
 	r.watchMembers()
 	r.ports.gate.leader(false)
 	if err := r.raft.Start(); err != nil { // It restores the latest snapshot.
-		return err
+		select {
+		case cause := <-r.Failed():
+			return cause
+		default:
+			return err
+		}
 	}
 	r.started.Store(true)
 	if err := r.checkTwin(); err != nil {
