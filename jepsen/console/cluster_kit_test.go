@@ -52,7 +52,7 @@ type site struct {
 	base, token string
 }
 
-func newSite(t *testing.T, nodes int) *site {
+func newSite(t *testing.T, nodes int, moreFlags ...string) *site {
 	if testing.Short() {
 		t.Skip("it starts nodes")
 	}
@@ -62,14 +62,15 @@ func newSite(t *testing.T, nodes int) *site {
 	if nodes > 1 { // a browser that starts on a busy machine must not cause an election
 		flags = append(flags, "--raft-heartbeat-timeout", "2400ms", "--raft-election-timeout", "2400ms")
 	}
+	flags = append(flags, moreFlags...)
 	c, err := cluster.New(cluster.Config{Nodes: nodes, Dir: t.TempDir(), Binary: binary, Flags: flags})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	return &site{Cluster: c, t: t, env: []string{"RAFTMQ_NAME_SERVERS=" + strings.Join(c.ClientAddrs(), ";")}}
 }
 
-func startSite(t *testing.T, nodes int) *site {
-	s := newSite(t, nodes)
+func startSite(t *testing.T, nodes int, moreFlags ...string) *site {
+	s := newSite(t, nodes, moreFlags...)
 	must(t, s.StartAll())
 	s.leader()
 	return s

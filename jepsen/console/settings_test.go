@@ -12,7 +12,8 @@ type setting struct{ Name, Example, Default, Value string }
 // TestSettingsForms enters every setting that the node describes: at creation, and again in a change.
 func TestSettingsForms(t *testing.T) {
 	t.Parallel()
-	s := startSite(t, 1)
+	s := startSite(t, 1, "--bucket", t.TempDir())
+	s.run("", "config set tiered-storage true")
 	b := openTab(t, consoleOf(s.Node("n1")))
 	s.run("", "topic create orders --queues 2 --message-type fifo")
 	s.run("a\nb\n", "produce --topic orders")
@@ -51,6 +52,7 @@ func TestSettingsForms(t *testing.T) {
 		s.hasSettings(form.kind, "full", changed)
 	}
 
+	s.run("", "config set tiered-storage false --yes")
 	b.visit("topics/orders")
 	b.open("Change")
 	b.enter("retention", "7d")

@@ -93,7 +93,8 @@ type settingCase struct{ key, value, stored, refusal string }
 func TestAllEntrancesTakeTheSameValues(t *testing.T) {
 	testkit.TooSlowForRace(t)
 	t.Parallel()
-	s := newShell(t)
+	s := newShell(t, "--bucket", t.TempDir())
+	s.run("", "config set tiered-storage true")
 	s.run("", "topic create orders")
 	cluster := client.NewCluster([]string{s.address})
 	defer cluster.Close()
@@ -111,7 +112,8 @@ func TestAllEntrancesTakeTheSameValues(t *testing.T) {
 		{key: "retention", value: "90 minutes", stored: "1h30m"},
 		{key: "retention", value: "off", stored: "off"},
 		{key: "retention", value: "-1", stored: "off"},
-		{key: "retention", value: "7d", refusal: `"7d": all topics share one log, so no retention can be above file-reserved-time (3d)`},
+		{key: "retention", value: "365d", stored: "365d"},
+		{key: "keep-unread", value: "false", stored: "false"},
 		{key: "dedup-window", value: "0", stored: "off"},
 		{key: "dedup-window", value: "2h", refusal: `"2h": allowed: 1s to 1h, or off`},
 		{key: "standby", value: "auto", stored: "auto"},
@@ -125,6 +127,19 @@ func TestAllEntrancesTakeTheSameValues(t *testing.T) {
 		{key: "priority-factor", value: "101", refusal: "from 0 to 100"},
 		{key: "modes", value: "missing=pop", refusal: "topic missing"},
 	})
+
+	s.run("", "config set tiered-storage false --yes")
+	for way, give := range s.entrances() {
+		for _, c := range []settingCase{
+			{key: "retention", value: "7d", refusal: `"7d": all topics share one log, so no retention can be above`},
+			{key: "keep-unread", value: "true", refusal: "unread messages can outlive the log only in a bucket"},
+		} {
+			said, accepted := give("topic", "orders", false, c.key, settings.OfTopics.ByKey(c.key).JSON, c.value)
+			if accepted || !strings.Contains(said, c.refusal) {
+				t.Errorf("%s %+v: %s", way, c, said)
+			}
+		}
+	}
 
 	// These are the spellings that only the HTTP API has.
 	s.post("topics/orders",

@@ -143,6 +143,9 @@ export const chinese = {
   'priority': '优先级',
   'Retention': '保留时间',
   'as long as the log': '与日志相同',
+  'Keep unread': '保留未消费的消息',
+  'A message expires only after every consumer group has consumed it. This needs tiered storage.':
+    '消息只有在所有消费者组都消费之后才会过期。这需要分层存储。',
   'Dedup window': '去重窗口',
   'default': '默认',
   'Delete': '删除',
