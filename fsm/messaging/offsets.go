@@ -16,6 +16,8 @@ type ConsumerOffsets struct {
 	s        *Service
 	gatherer offsetGatherer
 	skipping sync.Mutex // is held while the skips of a consumer group are changed
+	// restarted is when this node started with messages from an earlier run. It is zero on a new node.
+	restarted time.Time
 }
 
 const (

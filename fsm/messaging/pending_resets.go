@@ -38,7 +38,7 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	switch {
 	case m.Broadcasts:
 		consumers = metadata.Broadcasting
-	case m.Online:
+	case m.Online || co.mayHaveUnheardMembers(m):
 		consumers = metadata.Members
 	case slices.ContainsFunc(c.Offsets, isPulled):
 		consumers = metadata.Running
@@ -57,6 +57,16 @@ func (co *ConsumerOffsets) storeReset(ctx context.Context, c command.OffsetsComm
 	co.s.wakeResetReads()
 	return nil
 }
+
+// mayHaveUnheardMembers reports whether members may be running although no node has their heartbeats (Facts-Only):
+// this node has just restarted, or an earlier reset still waits for them.
+func (co *ConsumerOffsets) mayHaveUnheardMembers(m Move) bool {
+	return slices.ContainsFunc(m.Offsets.of(m.Group).Offsets, func(o command.ConsumerOffset) bool {
+		return co.s.Resets.AwaitsMembers([]byte(o.Group), []byte(o.Topic), o.QueueID)
+	}) || co.hasJustRestarted()
+}
+
+func (co *ConsumerOffsets) hasJustRestarted() bool { return time.Since(co.restarted) < announceTime }
 
 // MoveReset stores a tool's offset as a new pending reset. The offset takes effect at once, and the old commits of
 // members that reconnect are still ignored.

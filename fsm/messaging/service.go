@@ -167,6 +167,9 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.LightQueues.now = cfg.Now
 	s.Locks.s = s
 	s.Offsets.s = s
+	if _, end := st.LogRange(); end > 0 {
+		s.Offsets.restarted = time.Now()
+	}
 	s.Retries.s = s
 	s.Transactions.s = s
 	s.ctx, s.cancel = context.WithCancel(context.Background())

@@ -22,6 +22,9 @@ func (co *ConsumerOffsets) Reset(ctx context.Context, m Move) error {
 
 // ExpectReset is Reset for a tool that stores the offsets itself afterwards.
 func (co *ConsumerOffsets) ExpectReset(ctx context.Context, m Move) error {
+	if co.hasJustRestarted() { // Members that have not reconnected yet would overwrite the tool's offsets.
+		return co.Reset(ctx, m)
+	}
 	if err := co.checkMovable(m); err != nil {
 		return err
 	}

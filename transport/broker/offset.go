@@ -53,7 +53,7 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:
 		b.svc.Offsets.Commit(cmd.Get("consumerGroup"), cmd.Get("topic"), h.QueueID, h.CommitOffset, nil)
-	case b.isToolCommit(consumer) && b.svc.Resets.AwaitsMembers(consumer.Group, consumer.Topic, h.QueueID):
+	case b.movesReset(consumer, h.CommitOffset):
 		b.moveReset(r, consumer, h.CommitOffset)
 	default:
 		done := func(err error) { answer.ResultWithExt(r, err) }

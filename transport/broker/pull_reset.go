@@ -53,8 +53,22 @@ func (p *pull) deferToLeader() {
 // one-way, or on the connection of their heartbeats. While members read the topic, the reset must go on ignoring their
 // old commits, and they would overwrite the tool's offset anyway.
 func (b *Broker) isToolCommit(c rollback.Consumer) bool {
+	return b.isTool(c) && !b.membersRead(c.Group, c.Topic)
+}
+
+func (b *Broker) isTool(c rollback.Consumer) bool {
 	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
-	return c.Sender == rollback.Tool && !isMember && !b.membersRead(c.Group, c.Topic)
+	return c.Sender == rollback.Tool && !isMember
+}
+
+// movesReset reports whether a commit moves a pending reset that waits for members. While members are online, a tool
+// can only move the reset back, which skips nothing.
+func (b *Broker) movesReset(c rollback.Consumer, offset int64) bool {
+	if !b.isTool(c) || !b.svc.Resets.AwaitsMembers(c.Group, c.Topic, c.QueueID) {
+		return false
+	}
+	reset, _ := b.cfg.Tables.PendingReset(c.Group, c.Topic, c.QueueID)
+	return offset < reset.Offset || !b.membersRead(c.Group, c.Topic)
 }
 
 // besideMembers implements messaging.Read.BesideMembers.
@@ -69,7 +83,7 @@ func (b *Broker) membersRead(group, topic []byte) bool {
 	return subscription != nil
 }
 
-// moveReset serves a tool's commit while a pending reset waits for members that may reconnect.
+// moveReset serves a tool's commit while a pending reset waits for members.
 func (b *Broker) moveReset(r transport.Responder, c rollback.Consumer, offset int64) {
 	to := command.ConsumerOffset{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID, Offset: offset}
 	started := b.leader.Go(func() { answer.ResultWithExt(r, b.svc.Offsets.MoveReset(r.Conn.Context(), to)) })

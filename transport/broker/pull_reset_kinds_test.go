@@ -2,8 +2,8 @@ package broker
 
 import (
 	"bytes"
-	"strings"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,6 +107,8 @@ func TestAToolDoesNotEndTheResetOfARunningConsumer(t *testing.T) {
 		want(t, tool.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 8)...), 0)
 		s.commit(20) // The consumer has followed only the first reset.
 		s.wantStored("7")
+		want(t, tool.call(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 3)...), 0)
+		s.wantNext(s.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "3")
 	})
 }
 
@@ -114,9 +116,10 @@ func TestAToolMovesTheResetOfMembersThatMayReconnect(t *testing.T) {
 	inResetScene(t, func(t *testing.T, s resetScene) {
 		member := s.dial()
 		member.beat("a@1", "g", "T")
-		s.resetTo(7)
+		s.resetTo(20)
 		must(member.Close())
 		synctest.Wait()
+		s.resetTo(7) // This reset sees no member.
 		s.c = s.dial()
 		s.wantNext(s.c.pull("g", "T", 0, 7, remoting.PullFlagSubscription, 0), remoting.ResponseSuccess, "20")
 		// The first commit is that of raftmq consume, and the second is the offline reset of mqadmin 4.
