@@ -25,7 +25,7 @@ var (
 		"fsm/clusterid", "fsm/phrase", "commitlog/pace", "commitlog/mistake"}
 	// wire has the forms of requests, and clients sends them.
 	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
-		"transport/compression", "transport/auth/action"}
+		"transport/compression", "transport/auth/action", "transport/dial"}
 	clients = packages{"transport/client", "transport/adminclient/...", "transport/survey", "transport/gateway"}
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",

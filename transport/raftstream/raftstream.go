@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"raftmq/transport/dial"
 	"raftmq/transport/tlsconn"
 
 	"github.com/hashicorp/go-hclog"
@@ -170,6 +171,9 @@ func (l *Layer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Con
 	return c, nil
 }
 
+// names keeps slow DNS from delaying an election. The greeting finds out if an address belongs to another node by now.
+var names = dial.Dialer{Connect: (&net.Dialer{KeepAliveConfig: keepAlive}).DialContext}
+
 // connect is Dial without the greeting.
 func (l *Layer) connect(target string, timeout time.Duration) (*conn, error) {
 	if l.cfg.DialFilter != nil {
@@ -183,8 +187,7 @@ func (l *Layer) connect(target string, timeout time.Duration) (*conn, error) {
 	}
 	defer cancel()
 	socket, err := l.cfg.Dialer.Dial(ctx, target, func(ctx context.Context) (net.Conn, error) {
-		dialer := net.Dialer{KeepAliveConfig: keepAlive}
-		return dialer.DialContext(ctx, "tcp", target)
+		return names.DialContext(ctx, "tcp", target)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("raftstream: %w", err)
