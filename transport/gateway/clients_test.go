@@ -68,7 +68,7 @@ func TestFrameCountsUntilItIsWritten(t *testing.T) {
 		_, err = conn.Write(remoting.AppendFrame(nil, response))
 		must(err)
 		time.Sleep(moment)
-		if used := s.gateway.memory.used(); used>>20 != 1 {
+		if used := s.gateway.heldBytes(); used>>20 != 1 {
 			t.Errorf("%d bytes are counted, want the frame that is being written", used)
 		}
 		s.a.clogged.Store(false)
@@ -85,9 +85,12 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		must(err)
 		s.client().want(pull, remoting.ResponseSuccess)
 		time.Sleep(moment)
-		if used := s.gateway.memory.used(); used>>20 != 1 {
+		if used := s.gateway.heldBytes(); used>>20 != 1 {
 			t.Errorf("%d bytes are held, want one response", used)
 		}
+		time.Sleep(time.Minute)
+		_, err = conn.Write(remoting.AppendFrame(nil, maxOffsetRequest())) // The client is not idle.
+		must(err)
 		if err := <-ended; !errors.Is(err, errStalled) {
 			t.Error(err)
 		}
@@ -152,38 +155,6 @@ func TestRemoteClientKeepsItsAddress(t *testing.T) {
 	if got := <-seen; got.String() != "192.0.2.9:4000" {
 		t.Errorf("the node sees %s", got)
 	}
-}
-
-func TestGRPCConnectionEndsWhenItsNodeIsSilent(t *testing.T) {
-	testkit.Bubble(t, func(t *testing.T) {
-		n := newServer(t)
-		echo := transport.NewServer(transport.Config{HTTP2: func(_ *transport.Conn, stream net.Conn) {
-			_, _ = io.Copy(stream, stream)
-		}})
-		n.gateways.Register(echo)
-		listener := testkit.Listen(t)
-		echo.Serve(listener)
-		t.Cleanup(func() { _ = echo.Shutdown(t.Context()) })
-		n.address = listener.Addr().String()
-		n.tell(leading(n, "c", testHome))
-		s := &site{}
-		s.nodes.Store(n.address, n)
-		conn, ended := pipeTo(startGateway(t, Config{NameServers: []string{n.address}, Dial: s.dialNode}), localClient)
-
-		_, err := io.WriteString(conn, http2Preface)
-		must(err)
-		_, err = io.ReadFull(conn, make([]byte, len(http2Preface)))
-		must(err)
-		time.Sleep(renewAfter + idleProbe)
-		if len(ended) > 0 {
-			t.Fatal(<-ended)
-		}
-		n.silence()
-		began := time.Now()
-		if err := <-ended; !errors.Is(err, errSilent) || time.Since(began) > 3*time.Second {
-			t.Errorf("after %s: %v", time.Since(began), err)
-		}
-	})
 }
 
 // FuzzStreams gives a gateway any bytes from a client, from a leader and as a view. The client must get only whole

@@ -7,7 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"raftmq/transport/remoting"
 )
@@ -29,8 +32,13 @@ type cluster struct {
 	endLife context.CancelFunc
 }
 
-// destination is where the requests of a port go. Its fields are guarded by cluster.mu.
+// destination is where the requests of a port go.
 type destination struct {
+	memory memory
+	// closed says that the port refuses connections, because the broker group is down.
+	closed atomic.Bool
+
+	// The remaining fields are guarded by cluster.mu.
 	name    string
 	port    int   // 0 if it could not be opened
 	portErr error // why not
@@ -39,7 +47,11 @@ type destination struct {
 	// confirmed that the leader itself responds and takes writes.
 	leader           *leadership
 	named, confirmed bool
+	// lostAt is when confirmed last became false.
+	lostAt time.Time
 }
+
+func newDestination(name string) *destination { return &destination{name: name, memory: newMemory()} }
 
 // leader identifies one node in one term.
 type leader struct {
@@ -57,8 +69,8 @@ type leadership struct {
 func newCluster(g *Gateway) *cluster {
 	c := &cluster{
 		g:       g,
-		names:   &destination{},
-		home:    &destination{},
+		names:   newDestination(""),
+		home:    newDestination(""),
 		nodes:   map[string]*node{},
 		further: map[string]*destination{},
 		changed: make(chan struct{}),
@@ -114,25 +126,34 @@ func (c *cluster) report(n *node, view *remoting.GatewayView, err error) error {
 	if n.ctx.Err() != nil {
 		return n.ctx.Err()
 	}
-	before := n.view
+	before, refused := n.view, n.refuses
 	n.view = nil
+	_, n.refuses = errors.AsType[refusedError](err)
+	if isSilence(err) && n.silentSince.IsZero() {
+		n.silentSince = time.Now()
+	}
 	if err == nil {
 		err = c.checkClusterLocked(n, view)
 	}
-	if err != nil && (n.err == nil || errors.Is(err, errOldNode) && !errors.Is(n.err, errOldNode)) {
+	isNew := func(cause error) bool { return errors.Is(err, cause) && !errors.Is(n.err, cause) }
+	if err != nil && (n.err == nil || isNew(errOldNode) || isNew(errOtherCluster)) {
 		c.g.logger.Warn("cannot use a node", "address", n.address, "reason", err)
 	}
 	n.err = err
 	if err == nil {
-		n.view = view
+		n.view, n.brokerGroup, n.silentSince = view, view.BrokerGroup, time.Time{}
 		c.learnLocked(view.Home, view.Leads)
-	} else if before == nil {
+	} else if before == nil && n.refuses == refused {
 		return err
 	}
 	c.chooseLeadersLocked()
+	c.announceLocked()
+	return err
+}
+
+func (c *cluster) announceLocked() {
 	close(c.changed)
 	c.changed = make(chan struct{})
-	return err
 }
 
 var (
@@ -203,7 +224,7 @@ func (c *cluster) learnLocked(home string, forget bool) {
 
 // openLocked gives a further broker group its port, unless it has a port already.
 func (c *cluster) openLocked(name string, further []string) {
-	d := cmp.Or(c.further[name], &destination{name: name})
+	d := cmp.Or(c.further[name], newDestination(name))
 	c.further[name] = d
 	if d.port != 0 {
 		return
@@ -232,7 +253,11 @@ func (c *cluster) brokerGroupsLocked() []*destination {
 func (c *cluster) chooseLeadersLocked() {
 	all := c.brokerGroupsLocked()
 	for _, d := range all {
+		had := d.confirmed
 		c.chooseLeaderLocked(d)
+		if had && !d.confirmed {
+			c.leaderLostLocked(d)
+		}
 	}
 	chosen := all[max(slices.IndexFunc(all, func(d *destination) bool { return d.confirmed }), 0)]
 	c.names.name, c.names.named, c.names.confirmed = chosen.name, chosen.named, chosen.confirmed
@@ -304,12 +329,13 @@ func (c *cluster) problemLocked(d *destination) error {
 	}
 	if d.named {
 		if n := c.nodes[d.leader.address]; n != nil && n.err != nil {
-			return fmt.Errorf("the leader of broker group %s at %s cannot be used: %w", d.name, n.address, n.err)
+			return fmt.Errorf("the leader of broker group %s at %s cannot be used: %w%s", d.name, n.address, n.err,
+				c.otherClusterAdviceLocked())
 		}
 	}
 	if len(c.viewsLocked()) > 0 {
-		return fmt.Errorf("broker group %s has no leader; a majority of its nodes must be running and connected",
-			d.name)
+		return fmt.Errorf("broker group %s has no leader; a majority of its nodes must be running and connected%s",
+			d.name, c.otherClusterAdviceLocked())
 	}
 	example := c.nodes[c.g.cfg.NameServers[0]]
 	for _, n := range c.nodes {
@@ -321,4 +347,20 @@ func (c *cluster) problemLocked(d *destination) error {
 		return errors.New("no node has responded yet")
 	}
 	return fmt.Errorf("no node can be used; %s: %w", example.address, example.err)
+}
+
+// otherClusterAdviceLocked says why the gateway does not follow a name server to another cluster, or returns "".
+func (c *cluster) otherClusterAdviceLocked() string {
+	moved := slices.IndexFunc(c.g.cfg.NameServers, func(address string) bool {
+		n := c.nodes[address]
+		return n != nil && errors.Is(n.err, errOtherCluster)
+	})
+	if moved < 0 {
+		return ""
+	}
+	remaining := slices.DeleteFunc(slices.Sorted(maps.Keys(c.nodes)), func(address string) bool {
+		return c.nodes[address].view == nil
+	})
+	return fmt.Sprintf("; the name server %s belongs to another cluster, and to follow it you must restart the "+
+		"gateway or stop the former cluster's nodes at %s", c.g.cfg.NameServers[moved], strings.Join(remaining, ", "))
 }

@@ -86,11 +86,15 @@ func (s *session) expire() (responses []byte, more bool) {
 		if r.code == api.GetStatus.Code && !r.onLink && leader == nil {
 			r.deadline = r.arrived.Add(statusPatience)
 		}
-		if now.Before(r.deadline) || r.onLink && leader != nil && !s.left && r.kind != memberList {
+		underWay := r.onLink || s.link.usable() && s.link.takes(r)
+		alive := underWay && (leader != nil || s.isTransferringLocked(r, now))
+		// A client that has left has no other way to deliver its one-way requests.
+		wanted := r.kind != memberList && (!s.left || r.oneWay && now.Sub(r.arrived) < idleTimeout)
+		if now.Before(r.deadline) || alive && wanted {
 			more = true
 			continue
 		}
-		if r.onLink && leader == nil {
+		if r.onLink && !alive {
 			s.link.close()
 		}
 		responses = s.failLocked(responses, r)
@@ -102,6 +106,11 @@ func (s *session) expire() (responses []byte, more bool) {
 	return responses, more
 }
 
+// isTransferringLocked reports whether a transfer on the link can explain why a request and the probes are late.
+func (s *session) isTransferringLocked(r *request, now time.Time) bool {
+	return s.link.receiving.Load() || now.Before(r.deadline.Add(remoting.TransferTime(s.open.bytes)))
+}
+
 var errLinkLost = errors.New("the leader has changed, or the connection to it was lost or too slow")
 
 // failLocked gives a request up, and appends the error for its client.
@@ -111,6 +120,9 @@ func (s *session) failLocked(responses []byte, r *request) []byte {
 		return responses
 	}
 	reason := cmp.Or(s.g.cluster.problem(s.to), s.linkErr, errLinkLost)
+	if s.stopping {
+		reason = errStopping
+	}
 	s.g.counts.failed.Add(1)
 	if ok, suppressed := s.g.logs.failed.Allow(time.Now()); ok {
 		s.g.logger.Warn("a request has failed", "request", remoting.RequestCodeName(r.code),

@@ -12,20 +12,33 @@ import (
 	"raftmq/transport/tlsconn"
 )
 
-// dialTimeout bounds the opening of a connection, with its handshake.
-const dialTimeout = 2 * time.Second
+// dialTimeout bounds the opening of a connection, as stock clients do. A TLS handshake has its own limit.
+const dialTimeout = 3 * time.Second
 
 var errOldNode = errors.New("the node runs RaftMQ 0.4 or earlier, which does not work with a gateway: " +
 	"upgrade the node, or connect the clients directly")
 
+// refusedError is an attempt to connect that has failed without a timeout.
+type refusedError struct{ error }
+
+func (e refusedError) Unwrap() error { return e.error }
+
+func isSilence(err error) bool {
+	failure, ok := errors.AsType[net.Error](err)
+	return ok && failure.Timeout() || errors.Is(err, errSilent)
+}
+
 // dial opens a connection to a node, which is reset when ctx ends. proxyHeader is written first.
 func (g *Gateway) dial(ctx context.Context, address, proxyHeader string, secure *tlsconn.Dialer) (net.Conn, error) {
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	return secure.Dial(dialing, address, func(dialing context.Context) (net.Conn, error) {
+	return secure.Dial(ctx, address, func(context.Context) (net.Conn, error) {
+		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
 		socket, err := g.cfg.Dial(dialing, "tcp", address)
-		if err != nil {
+		if isSilence(err) {
 			return nil, err
+		}
+		if err != nil {
+			return nil, refusedError{err}
 		}
 		// After an orderly close, the system would go on trying to deliver requests that have been given up.
 		resetOnClose(socket)

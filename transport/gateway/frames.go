@@ -2,20 +2,14 @@ package gateway
 
 import (
 	"bufio"
-	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
-
-	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -23,53 +17,7 @@ const (
 	bufferSize = 32 << 10
 	// firstBufferSize is what it reads until that is too little once. Most connections never need more.
 	firstBufferSize = 4 << 10
-	// poolBytes is the size of each part of memory. It holds two frames of the largest size.
-	poolBytes = 2*remoting.MaxFrameSize + 1<<20
-	// stallTimeout is how long a peer may take to send a large frame or to take a response. It holds memory meanwhile.
-	stallTimeout = 10 * time.Second
 )
-
-var errStalled = fmt.Errorf("a frame has stalled for %s", stallTimeout)
-
-// memory bounds the frames that the gateway holds. A frame that does not fit is not read yet, so TCP slows its sender
-// down. The parts are separate, so that no response waits for a request, and no small request for a large one.
-type memory struct{ smallRequests, largeRequests, largeResponses, heartbeats *pool }
-
-func newMemory() memory { return memory{newPool(), newPool(), newPool(), newPool()} }
-
-func (m memory) used() int64 {
-	return m.smallRequests.used.Load() + m.largeRequests.used.Load() + m.largeResponses.used.Load() +
-		m.heartbeats.used.Load()
-}
-
-// pool is one part of memory.
-type pool struct {
-	free *semaphore.Weighted
-	used atomic.Int64
-}
-
-func newPool() *pool { return &pool{free: semaphore.NewWeighted(poolBytes)} }
-
-func (p *pool) take(ctx context.Context, bytes int) error {
-	err := p.free.Acquire(ctx, int64(bytes))
-	if err == nil {
-		p.used.Add(int64(bytes))
-	}
-	return err
-}
-
-func (p *pool) tryTake(bytes int) bool {
-	ok := p.free.TryAcquire(int64(bytes))
-	if ok {
-		p.used.Add(int64(bytes))
-	}
-	return ok
-}
-
-func (p *pool) give(bytes int) {
-	p.used.Add(-int64(bytes))
-	p.free.Release(int64(bytes))
-}
 
 // batches are the buffers in which frames are gathered for one write.
 var batches = sync.Pool{New: func() any { return new([2 * bufferSize]byte) }}
@@ -115,15 +63,12 @@ func (f *frameReader) ready() bool {
 		int64(len(buffered)-remoting.LengthSize) >= int64(binary.BigEndian.Uint32(buffered))
 }
 
-// read reads the next frame into a slice of its size, and decodes it into f.cmd.
-func (f *frameReader) read(frame []byte) error {
+// read reads the next frame into a slice of its size, and decodes it into f.cmd. A large frame counts in held.
+func (f *frameReader) read(frame []byte, held *pool) (err error) {
 	if len(frame) > bufferSize {
-		_ = f.conn.SetReadDeadline(time.Now().Add(stallTimeout)) // It fails only if the read does.
-		defer f.conn.SetReadDeadline(time.Time{})
-	}
-	_, err := io.ReadFull(f.in, frame)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return errStalled
+		err = held.transfer(frame, f.readUntil)
+	} else {
+		_, err = io.ReadFull(f.in, frame)
 	}
 	if err != nil {
 		return err
@@ -133,6 +78,12 @@ func (f *frameReader) read(frame []byte) error {
 		return fmt.Errorf("%w: %w", remoting.ErrFrame, err)
 	}
 	return nil
+}
+
+func (f *frameReader) readUntil(part []byte, deadline time.Time) (int, error) {
+	_ = f.conn.SetReadDeadline(deadline) // It fails only if the read does.
+	defer f.conn.SetReadDeadline(time.Time{})
+	return io.ReadFull(f.in, part)
 }
 
 // forget drops all references to a large frame.

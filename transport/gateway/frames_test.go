@@ -18,7 +18,7 @@ func TestFramesSurviveTheGrowthOfTheBuffer(t *testing.T) {
 		for i, want := range bodies {
 			size, err := frames.size()
 			if err == nil {
-				err = frames.read(make([]byte, size))
+				err = frames.read(make([]byte, size), nil)
 			}
 			if err != nil || !bytes.Equal(frames.cmd.Body, bytes.Repeat([]byte{byte(i)}, want)) {
 				t.Fatalf("frame %d of %v has a wrong body of %d bytes: %v", i, bodies, len(frames.cmd.Body), err)

@@ -14,9 +14,11 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/commitlog/throttle"
+	"raftmq/transport/dial"
 	"raftmq/transport/tlsconn"
 
 	"github.com/hashicorp/go-hclog"
@@ -43,6 +45,10 @@ type Config struct {
 	NameServers []string
 	// Address is the name server address for clients. With port 0, the system chooses all ports.
 	Address string
+	// AdvertisedHost and AdvertisedPort are where clients reach the name server port, if it is published at another
+	// address. The other ports keep their distances from it (the address at which each connection arrives).
+	AdvertisedHost string
+	AdvertisedPort int
 	// Ports has the ports of broker groups by name (ports that follow from Address and the name).
 	Ports map[string]int
 	// ClientTimeout is how long clients wait for the response to a send (DefaultClientTimeout).
@@ -62,11 +68,16 @@ type Gateway struct {
 	logger  hclog.Logger
 	ports   *ports
 	cluster *cluster
-	memory  memory
 	counts  counts
+	// heartbeats is the memory of all registrations.
+	heartbeats *pool
 	// clientTLS accepts plain text, and TLS from gRPC clients.
 	clientTLS *tlsconn.Port
 	logs      struct{ client, failed throttle.Throttle }
+
+	draining    atomic.Bool
+	serving     context.Context // ends after the drain
+	stopServing context.CancelFunc
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -80,15 +91,16 @@ func Start(cfg Config) (*Gateway, error) {
 		cfg.Listen = net.Listen
 	}
 	if cfg.Dial == nil {
-		cfg.Dial = new(net.Dialer).DialContext
+		cfg.Dial = new(dial.Dialer).DialContext
 	}
 	g := &Gateway{
-		cfg:       cfg,
-		logger:    cmp.Or(cfg.Logger, hclog.NewNullLogger()),
-		memory:    newMemory(),
-		clientTLS: (*tlsconn.Port)(nil).WithHTTP2(),
+		cfg:        cfg,
+		logger:     cmp.Or(cfg.Logger, hclog.NewNullLogger()),
+		heartbeats: newPool(),
+		clientTLS:  (*tlsconn.Port)(nil).WithHTTP2(),
 	}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.serving, g.stopServing = context.WithCancel(g.ctx)
 	g.cluster, g.ports = newCluster(g), &ports{g: g}
 	if err := g.ports.openFirst(); err != nil {
 		g.Close()
@@ -107,14 +119,13 @@ func (g *Gateway) Close() {
 	g.wg.Wait()
 }
 
-// accept serves the connections to one port until the gateway closes.
+// accept serves the connections to one port until the listener is closed.
 func (g *Gateway) accept(l net.Listener, to *destination) {
-	g.wg.Go(func() {
-		<-g.ctx.Done()
-		_ = l.Close()
-	})
-	for g.ctx.Err() == nil {
+	for {
 		socket, err := l.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
 		if err != nil {
 			g.warnOfClient(l.Addr(), err)
 			sleep(g.ctx, acceptPause)

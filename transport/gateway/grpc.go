@@ -12,14 +12,16 @@ import (
 )
 
 // Every node takes gRPC calls and holds them through an election, and gRPC routes repeat the address that the client
-// has used. So the gateway only copies bytes. What it adds is a reset when the node is silent, after which an SDK
-// connects again and repeats its calls.
+// has used. So the gateway only copies bytes. What it adds is a reset when the node is silent and replaced, after which
+// an SDK connects again and repeats its calls.
 
 const (
 	http2Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	// grpcProbe is how often the node of a gRPC connection is probed, and silencePoll how often the result is read.
 	grpcProbe   = time.Second
-	silencePoll = grpcProbe / 4
+	silencePoll = grpcProbe / 10
+	// otherGroupAfter is how long a node counts as silent before its connections move to another broker group.
+	otherGroupAfter = DefaultClientTimeout
 )
 
 var errNoPreface = errors.New("the client speaks neither remoting nor gRPC")
@@ -42,7 +44,6 @@ func (g *Gateway) relayGRPC(ctx context.Context, client net.Conn, stream io.Read
 	if err != nil {
 		return err
 	}
-	silences := n.silences.Load()
 	g.wg.Go(func() {
 		defer cancel()
 		if _, err := conn.Write(preface); err == nil {
@@ -57,7 +58,7 @@ func (g *Gateway) relayGRPC(ctx context.Context, client net.Conn, stream io.Read
 		}
 	})
 	for waited := silencePoll; sleep(ctx, silencePoll) && n.ctx.Err() == nil; waited += silencePoll {
-		if n.silences.Load() != silences {
+		if g.cluster.isReplaced(n, to) {
 			return errSilent
 		}
 		if waited%grpcProbe == 0 {
@@ -65,6 +66,17 @@ func (g *Gateway) relayGRPC(ctx context.Context, client net.Conn, stream io.Read
 		}
 	}
 	return nil
+}
+
+// isReplaced reports whether a node is silent, and a new connection to a port would reach a working node. A slow link
+// delays probes too, so a short silence counts only if the node's own broker group has elected another leader.
+func (c *cluster) isReplaced(n *node, to *destination) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n.silentSince.IsZero() || !to.confirmed {
+		return false
+	}
+	return to.name == n.brokerGroup || time.Since(n.silentSince) >= otherGroupAfter
 }
 
 // dialGRPC connects to the leader, and waits for an election if it must.

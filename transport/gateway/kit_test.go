@@ -95,7 +95,7 @@ func startGateway(t *testing.T, cfg Config) *Gateway {
 	must(err)
 	t.Cleanup(func() {
 		g.Close()
-		if used := g.memory.used(); used != 0 {
+		if used := g.heldBytes(); used != 0 {
 			t.Errorf("the closed gateway still counts %d bytes", used)
 		}
 	})

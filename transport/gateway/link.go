@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
 )
 
 const (
-	// openTimeout bounds the opening of a link, up to the response to the repeated heartbeat.
-	openTimeout = 5 * time.Second
+	// openTimeout bounds the opening of a link, up to the response to the repeated heartbeat, and a probe.
+	openTimeout = 10 * time.Second
 	// The pause between two links to the same leader doubles from the first value to the second.
 	minRelink, maxRelink = 5 * time.Millisecond, 250 * time.Millisecond
 	// lastResponses is how long a former leader may take to respond to requests that cannot be repeated.
@@ -26,13 +27,25 @@ type link struct {
 	conn   net.Conn
 	frames *frameReader
 	term   uint64
+	// receiving says that a large response is on its way.
+	receiving atomic.Bool
 
 	// These are guarded by session.mu. A link takes requests from when it is opened until it is retired.
 	opened, retired, writing bool
+	openedAt                 time.Time
 }
 
 // usable reports whether a link takes requests. l may be nil.
 func (l *link) usable() bool { return l != nil && l.opened && !l.retired && l.ctx.Err() == nil }
+
+// takes reports whether an unsent request is in time for a usable link. The deadline bounds the wait for a leader. A
+// first try that only waits behind other requests would wait on a direct connection too.
+func (l *link) takes(r *request) bool {
+	if r.repeated {
+		return time.Now().Before(r.deadline)
+	}
+	return l.openedAt.Before(r.deadline)
+}
 
 func (l *link) write(frames []byte) {
 	if len(frames) == 0 {
@@ -77,6 +90,10 @@ func (s *session) newLink() (*link, *leadership, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	to, changed := s.g.cluster.leaderOf(s.to)
+	if s.produces && s.port.closed.Load() {
+		s.end(nil) // A client that only consumes stays, so that it is registered as soon as the broker group returns.
+		return nil, nil, changed
+	}
 	if to == nil || s.open.first == nil && len(s.registration.current()) == 0 && !s.failing {
 		return nil, nil, changed
 	}
@@ -102,7 +119,8 @@ func (s *session) useLink(l *link, to *leadership) error {
 		return fmt.Errorf("cannot connect to the leader at %s: %w", to.address, err)
 	}
 	s.mu.Lock()
-	l.opened, s.failing, s.linkErr = true, false, nil
+	l.opened, l.openedAt = true, time.Now()
+	s.failing, s.linkErr = false, nil
 	s.mu.Unlock()
 	s.wg.Go(s.flush)
 	err = s.relayResponses(l)
@@ -114,7 +132,7 @@ func (s *session) useLink(l *link, to *leadership) error {
 func (s *session) openLink(l *link, to *leadership) (err error) {
 	header := proxyHeader(s.client)
 	welcome, err := s.greet(l, to, header)
-	if err != nil && header != "" {
+	if err != nil && header != "" && l.frames != nil {
 		return fmt.Errorf("%w; for a client on another machine, the nodes must list the gateway in "+
 			"--proxy-protocol-from", err)
 	}
@@ -152,7 +170,7 @@ func (s *session) greet(l *link, to *leadership, proxyHeader string) (welcome re
 		ClusterID:      to.clusterID,
 		BrokerGroup:    to.brokerGroup,
 		Session:        s.name,
-		Address:        addrPort(s.client.LocalAddr()),
+		Address:        s.g.ports.reachedAt(addrPort(s.client.LocalAddr())),
 		ClientPort:     s.clientPort,
 		UnansweredFrom: s.acknowledged.unansweredFrom(&s.open),
 	})

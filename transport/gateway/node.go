@@ -2,12 +2,9 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
@@ -19,13 +16,11 @@ const (
 	// idleProbe is the time between two probes that nobody has asked for, and minProbePause the least time.
 	idleProbe     = 15 * time.Second
 	minProbePause = 250 * time.Millisecond
-	// renewAfter is the age at which a watch moves to a new connection. A node with access control closes a connection
-	// on which no user has signed a request for two minutes.
+	// renewAfter is the age at which a watch is replaced. A node with access control closes a connection on which no
+	// user has signed a request for two minutes.
 	renewAfter = time.Minute
 	// The pause before a node is dialled again doubles from the first value to the second.
 	minRedial, maxRedial = 20 * time.Millisecond, time.Second
-	// maxViewBytes is many times the view of the largest cluster.
-	maxViewBytes = 256 << 10
 )
 
 var errSilent = fmt.Errorf("the node has not responded for %s", silence)
@@ -36,119 +31,96 @@ type node struct {
 	address string
 	ctx     context.Context
 	stop    context.CancelFunc
-	asked   chan struct{}
-	// silences counts how often the node was found silent.
-	silences atomic.Uint64
+	// probes wakes a watch that is idle, and redials ends the pause before the next watch.
+	probes, redials chan struct{}
 
-	view *remoting.GatewayView // guarded by cluster.mu; nil unless the node can be used
-	err  error                 // guarded by cluster.mu: why it cannot be used
+	// These are guarded by cluster.mu.
+	view *remoting.GatewayView // nil unless the node can be used
+	err  error                 // why it cannot be used
+	// brokerGroup is from the last view.
+	brokerGroup string
+	// silentSince is when the node fell silent. It is zero again when the node responds.
+	silentSince time.Time
+	// refuses says that the last attempt to connect has failed without a timeout.
+	refuses bool
 }
 
 func startNode(g *Gateway, address string) *node {
-	n := &node{g: g, address: address, asked: make(chan struct{}, 1)}
+	n := &node{g: g, address: address, probes: make(chan struct{}, 1), redials: make(chan struct{}, 1)}
 	n.ctx, n.stop = context.WithCancel(g.ctx)
 	g.wg.Go(n.run)
 	return n
 }
 
 // probe makes the gateway find out soon whether the node responds.
-func (n *node) probe() { signal(n.asked) }
+func (n *node) probe() {
+	signal(n.probes)
+	signal(n.redials)
+}
 
+// run reports what the current watch finds. When that watch is old or silent, a next watch is opened beside it, and
+// takes its place only after the node has responded there.
 func (n *node) run() {
-	pause := minRedial
-	for n.ctx.Err() == nil {
-		began := time.Now()
-		err := n.watch()
-		if time.Since(began) > maxRedial {
-			pause = minRedial
+	var current, next *watch
+	findings := make(chan finding)
+	due := time.NewTimer(0) // for the next watch
+	defer due.Stop()
+	for pause := minRedial; ; {
+		var redials <-chan struct{}
+		if current == nil {
+			redials = n.redials
 		}
-		if err == nil {
+		dueNow := due.C
+		if next != nil {
+			redials, dueNow = nil, nil
+		}
+		var f finding
+		select {
+		case <-n.ctx.Done():
+			return
+		case <-dueNow:
+		case <-redials:
+		case f = <-findings:
+		}
+		switch {
+		case f.watch == nil:
+			next = startWatch(n, findings)
+			continue
+		case f.watch != current && f.watch != next:
+			continue
+		case f.watch == next && f.err == nil:
+			if current != nil {
+				current.end(nil)
+			}
+			current, next = next, nil
+			due.Reset(renewAfter)
+		}
+		if f.watch == current || current == nil {
+			n.report(f)
+		}
+		if f.err == nil {
 			continue
 		}
-		if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() || errors.Is(err, errSilent) {
-			n.silences.Add(1)
+		if time.Since(f.watch.began) > maxRedial {
+			pause = minRedial
 		}
-		_ = n.g.cluster.report(n, nil, err)
-		select {
-		case <-time.After(jitter(pause)):
-		case <-n.asked:
-		case <-n.ctx.Done():
-		}
+		due.Reset(jitter(pause))
 		pause = min(2*pause, maxRedial)
+		switch {
+		case f.ended && f.watch == current:
+			current = nil
+		case f.ended:
+			next = nil
+		}
+	}
+}
+
+func (n *node) report(f finding) {
+	err := n.g.cluster.report(n, f.view, f.err)
+	if errors.Is(err, errOtherCluster) {
+		f.watch.end(err) // The next watch brings the view again, when the present cluster may be gone.
 	}
 }
 
 // jitter keeps many gateways from acting at the same moment.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/4) }
-
-// watch uses one connection. It returns nil when the connection is to be renewed.
-func (n *node) watch() error {
-	ctx, end := context.WithCancelCause(n.ctx)
-	defer end(nil)
-	conn, err := n.g.dial(ctx, n.address, "", n.g.cfg.TLS)
-	if err != nil {
-		return err
-	}
-	responded, read := make(chan struct{}, 1), make(chan struct{})
-	go func() {
-		defer close(read)
-		end(n.read(conn, responded))
-	}()
-	defer func() {
-		end(nil)
-		<-read
-	}()
-	request := ownRequest(remoting.RequestGatewayWatch, nil)
-	for renew := time.Now().Add(renewAfter); time.Now().Before(renew); {
-		if _, err := conn.Write(request); err != nil {
-			return err
-		}
-		select {
-		case <-responded:
-		case <-ctx.Done():
-		case <-time.After(silence):
-			return errSilent
-		}
-		sleep(ctx, minProbePause)
-		select {
-		case <-time.After(jitter(idleProbe)):
-		case <-n.asked:
-		case <-ctx.Done():
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
-// read reports the views that come on a connection, and returns why that has ended.
-func (n *node) read(conn net.Conn, responded chan<- struct{}) error {
-	frames := remoting.NewFrameReader(maxViewBytes)
-	var cmd remoting.Command
-	for first := true; ; first = false {
-		err := frames.Read(conn, &cmd)
-		if err != nil && first && n.g.cfg.TLS == nil {
-			return fmt.Errorf("%w; if the node requires TLS, give the gateway --tls-ca", err)
-		}
-		if err != nil {
-			return fmt.Errorf("the connection has ended: %w", err)
-		}
-		if cmd.IsResponse() {
-			if err := refusalOf(&cmd); err != nil {
-				return err
-			}
-			signal(responded)
-		}
-		if len(cmd.Body) == 0 {
-			continue
-		}
-		view := new(remoting.GatewayView)
-		if err := json.Unmarshal(cmd.Body, view); err != nil {
-			return fmt.Errorf("the node's view of its cluster cannot be read: %w", err)
-		}
-		if err := n.g.cluster.report(n, view, nil); errors.Is(err, errOtherCluster) {
-			return err // The next connection brings the view again, when the present cluster may be gone.
-		}
-	}
-}

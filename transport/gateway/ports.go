@@ -1,8 +1,11 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"net"
+	"net/netip"
 	"strconv"
 )
 
@@ -16,6 +19,8 @@ const (
 	portStep = 2 * vipDistance
 	// furtherPorts is a prime, so two names that differ in one character never get the same port.
 	furtherPorts = 251
+	// MaxNameServerPort leaves room for the ports of all broker groups.
+	MaxNameServerPort = math.MaxUint16 - (1+furtherPorts)*portStep
 )
 
 // ports opens the gateway's listeners.
@@ -27,6 +32,24 @@ type ports struct {
 }
 
 func (p *ports) address(port int) string { return net.JoinHostPort(p.host, strconv.Itoa(port)) }
+
+// advertised returns the address of a port for a client whose connection has arrived at the IP address local.
+func (p *ports) advertised(local netip.Addr, port int) string {
+	cfg := &p.g.cfg
+	if cfg.AdvertisedPort != 0 {
+		port += cfg.AdvertisedPort - p.nameServer
+	}
+	return net.JoinHostPort(cmp.Or(cfg.AdvertisedHost, local.String()), strconv.Itoa(port))
+}
+
+// reachedAt returns the address for the message ids that tools get. A message id has no room for a name.
+func (p *ports) reachedAt(local netip.AddrPort) netip.AddrPort {
+	address, err := netip.ParseAddrPort(p.advertised(local.Addr(), int(local.Port())))
+	if err != nil {
+		return local
+	}
+	return address
+}
 
 // openFirst opens the ports that do not depend on the cluster.
 func (p *ports) openFirst() error {
@@ -84,21 +107,66 @@ func (p *ports) openFurther(to *destination, further []string) (int, error) {
 	return p.open(port, to)
 }
 
-// open listens on a port, and on its VIP channel if that is free. It returns the port's number.
+// open serves a port until the gateway stops. It returns the port's number.
 func (p *ports) open(port int, to *destination) (int, error) {
-	g := p.g
-	l, err := g.cfg.Listen("tcp", p.address(port))
+	listeners, err := p.listen(port, to)
 	if err != nil {
 		return 0, err
 	}
-	g.wg.Go(func() { g.accept(l, to) })
+	port = int(addrPort(listeners[0].Addr()).Port())
+	p.g.wg.Go(func() { p.keep(port, to, listeners) })
+	return port, nil
+}
+
+// keep closes the listeners of a port during each outage of its broker group, and when the gateway stops.
+func (p *ports) keep(port int, to *destination, listeners []net.Listener) {
+	c := p.g.cluster
+	for listeners != nil {
+		down := c.awaitOutage(to, true)
+		for _, l := range listeners {
+			_ = l.Close()
+		}
+		if !down {
+			return
+		}
+		c.setPort(to, true, nil)
+		listeners = p.reopen(port, to)
+	}
+}
+
+// reopen listens on a port again when its broker group has returned. It returns nil if the gateway stops first.
+func (p *ports) reopen(port int, to *destination) []net.Listener {
+	c := p.g.cluster
+	for c.awaitOutage(to, false) {
+		to.closed.Store(false) // before the first client connects
+		listeners, err := p.listen(port, to)
+		c.setPort(to, false, err)
+		if err == nil {
+			return listeners
+		}
+		sleep(p.g.serving, maxRedial)
+	}
+	return nil
+}
+
+// listen accepts connections on a port, and on its VIP channel if that is free.
+func (p *ports) listen(port int, to *destination) ([]net.Listener, error) {
+	g := p.g
+	first, err := g.cfg.Listen("tcp", p.address(port))
+	if err != nil {
+		return nil, err
+	}
+	listeners := []net.Listener{first}
 	if port > vipDistance {
 		vip, err := g.cfg.Listen("tcp", p.address(port-vipDistance))
 		if err != nil {
 			g.logger.Info("port is not free", "for", "Java clients up to 4.5.0", "error", err)
 		} else {
-			g.wg.Go(func() { g.accept(vip, to) })
+			listeners = append(listeners, vip)
 		}
 	}
-	return int(addrPort(l.Addr()).Port()), nil
+	for _, l := range listeners {
+		g.wg.Go(func() { g.accept(l, to) })
+	}
+	return listeners, nil
 }

@@ -37,15 +37,18 @@ func (s *session) readAlone(l *link, use func(frame []byte) []byte) error {
 	if err != nil {
 		return err
 	}
+	held := s.port.memory.largeResponses
 	if size > bufferSize {
-		if err := s.g.memory.largeResponses.take(l.ctx, size); err != nil {
+		l.receiving.Store(true)
+		defer l.receiving.Store(false)
+		if err := held.take(l.ctx, size); err != nil {
 			return err
 		}
-		defer s.g.memory.largeResponses.give(size)
+		defer held.give(size)
 	}
 	defer l.frames.forget()
 	frame := make([]byte, size)
-	if err := l.frames.read(frame); err != nil {
+	if err := l.frames.read(frame, held); err != nil {
 		return err
 	}
 	s.write(use(frame))
@@ -64,7 +67,7 @@ func (s *session) relayBuffered(l *link) error {
 			return err
 		}
 		frame := buffer[bufferSize:][:size]
-		if err := l.frames.read(frame); err != nil {
+		if err := l.frames.read(frame, nil); err != nil {
 			return err
 		}
 		batch = append(batch, s.forClient(l, frame)...)

@@ -22,6 +22,7 @@ func (c *cluster) nameGateway(code int32, resp *remoting.Command, host netip.Add
 			route.BrokerDatas[i] = c.atGateway(b, host)
 		}
 		resp.Body = route.Encode()
+		resp.Set(remoting.GatewayField, "true")
 	case remoting.RequestGetBrokerClusterInfo:
 		var info remoting.ClusterInfo
 		if info.Decode(resp.Body) != nil {
@@ -36,7 +37,7 @@ func (c *cluster) nameGateway(code int32, resp *remoting.Command, host netip.Add
 		if list.Decode(resp.Body) != nil {
 			return false
 		}
-		list.BrokerAddr = netip.AddrPortFrom(host, uint16(c.home.port)).String() // That port never changes.
+		list.BrokerAddr = c.g.ports.advertised(host, c.home.port) // That port never changes.
 		resp.Body = list.Encode()
 	default:
 		return false
@@ -55,7 +56,7 @@ func (c *cluster) atGateway(b remoting.BrokerData, host netip.Addr) remoting.Bro
 	}
 	switch {
 	case d != nil && d.port != 0:
-		b.BrokerAddrs = map[int64]string{0: netip.AddrPortFrom(host, uint16(d.port)).String()}
+		b.BrokerAddrs = map[int64]string{0: c.g.ports.advertised(host, d.port)}
 	case c.g.cfg.TLS != nil:
 		// Go's client cannot read a broker without addresses, and nothing listens on port 0.
 		b.BrokerAddrs = map[int64]string{0: netip.AddrPortFrom(host, 0).String()}

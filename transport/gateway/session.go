@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"time"
 
@@ -23,10 +22,12 @@ const maxSessionBytes = 8 << 20
 type session struct {
 	g      *Gateway
 	client net.Conn
-	name   string
-	ctx    context.Context
-	end    context.CancelCauseFunc
-	wg     sync.WaitGroup
+	// port is where the client has connected.
+	port *destination
+	name string
+	ctx  context.Context
+	end  context.CancelCauseFunc
+	wg   sync.WaitGroup
 
 	// These wake the three goroutines.
 	hasRoom, needsLink, hasDeadlines chan struct{}
@@ -44,6 +45,8 @@ type session struct {
 	failing  bool
 	watching bool // the deadlines are being watched
 	left     bool // the client has closed its connection
+	produces bool // the client has made a send
+	stopping bool // the gateway takes no more requests
 
 	registration registration
 	locks        locks
@@ -56,6 +59,7 @@ func newSession(ctx context.Context, g *Gateway, client net.Conn, to *destinatio
 	s := &session{
 		g:            g,
 		client:       client,
+		port:         to,
 		name:         rand.Text(),
 		hasRoom:      make(chan struct{}, 1),
 		needsLink:    make(chan struct{}, 1),
@@ -63,7 +67,7 @@ func newSession(ctx context.Context, g *Gateway, client net.Conn, to *destinatio
 		writeTurn:    make(chan struct{}, 1),
 		to:           to,
 		open:         requests{byOpaque: map[int32]*request{}},
-		registration: registration{pool: g.memory.heartbeats},
+		registration: registration{pool: g.heartbeats},
 	}
 	s.ctx, s.end = context.WithCancelCause(ctx)
 	return s
@@ -71,9 +75,13 @@ func newSession(ctx context.Context, g *Gateway, client net.Conn, to *destinatio
 
 // run serves the session to its end. It returns an error if the client has done something wrong.
 func (s *session) run(stream io.Reader) error {
+	s.g.counts.sessions.Add(1)
+	defer s.g.counts.sessions.Add(-1)
 	context.AfterFunc(s.ctx, func() { _ = s.client.Close() })
 	s.wg.Go(s.keepLinked)
 	s.wg.Go(s.watchDeadlines)
+	forget := context.AfterFunc(s.g.serving, s.finish)
+	defer forget()
 	err := s.readRequests(newFrameReader(s.client, stream))
 	s.clientLeft()
 	s.flush()
@@ -110,17 +118,22 @@ func (s *session) readRequests(frames *frameReader) error {
 		if err != nil {
 			return err
 		}
-		if err := frames.read(r.frame); err != nil {
+		var waited time.Duration
+		if size > bufferSize {
+			waited = time.Since(arrived)
+		}
+		if err := frames.read(r.frame, r.pool); err != nil {
 			r.free()
 			return err
 		}
 		cmd := &frames.cmd
 		r.kind, r.code, r.opaque, r.serialize = kindOf(cmd), cmd.Code, cmd.Opaque, cmd.Serialize
 		r.oneWay = cmd.IsOneWay() || cmd.IsResponse()
-		r.arrived, r.deadline = arrived, arrived.Add(s.g.patience(r))
 		if size > bufferSize {
 			frames.forget()
+			arrived = time.Now().Add(-waited) // A client that is still sending has not given up.
 		}
+		r.arrived, r.deadline = arrived, arrived.Add(s.g.patience(r))
 		s.write(s.take(r))
 	}
 }
@@ -135,9 +148,9 @@ func (s *session) reserve(size int) (*request, error) {
 			return nil, s.ctx.Err()
 		}
 	}
-	from := s.g.memory.smallRequests
+	from := s.port.memory.smallRequests
 	if size > bufferSize {
-		from = s.g.memory.largeRequests
+		from = s.port.memory.largeRequests
 	}
 	if !from.tryTake(costOf(size)) {
 		s.flush()
@@ -165,7 +178,8 @@ func (s *session) take(r *request) (refusal []byte) {
 		return appendError(nil, r, remoting.ResponseSystemError, fmt.Sprintf(
 			"this address is a gateway; send request %s to the address of a node", remoting.RequestCodeName(r.code)))
 	}
-	if r.kind == send && s.failing && !r.oneWay {
+	s.produces = s.produces || r.kind == send
+	if !r.oneWay && (s.stopping || r.kind == send && s.failing) {
 		return s.failLocked(nil, r)
 	}
 	if c := s.g.cluster; s.to == c.names && r.kind != lookup {
@@ -220,7 +234,7 @@ func (s *session) flush() {
 // maySendLocked reports whether there is a next request for the link, and its client still waits for it.
 func (s *session) maySendLocked() bool {
 	r := s.open.unsent
-	if r != nil && time.Until(r.deadline) <= 0 {
+	if r != nil && !s.link.takes(r) {
 		s.watchLocked()
 		return false
 	}
@@ -251,17 +265,21 @@ func (s *session) gatherLocked(batch []byte) (_, large []byte, owner *request) {
 	return batch, large, owner
 }
 
-// write writes whole frames to the client. A client that does not take them in time is disconnected.
+// write writes whole frames to the client. A client that has stopped taking them is disconnected.
 func (s *session) write(frames []byte) {
 	if len(frames) == 0 {
 		return
 	}
 	s.writeTurn <- struct{}{}
 	defer func() { <-s.writeTurn }()
-	_ = s.client.SetWriteDeadline(time.Now().Add(stallTimeout)) // It fails only if the write does.
 	// After any other error the reader finds that the client has left.
-	if _, err := s.client.Write(frames); errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := s.port.memory.largeResponses.transfer(frames, s.writeUntil); errors.Is(err, errStalled) {
 		s.end(errStalled)
 		_ = s.client.Close() // at once, because no frame may follow a part of a frame
 	}
+}
+
+func (s *session) writeUntil(part []byte, deadline time.Time) (int, error) {
+	_ = s.client.SetWriteDeadline(deadline) // It fails only if the write does.
+	return s.client.Write(part)
 }

@@ -8,7 +8,7 @@ import (
 
 // counts are the figures of a Gateway.
 type counts struct {
-	connections                                        atomic.Int64
+	connections, sessions                              atomic.Int64
 	requests, repeated, failed, dropped, leaderChanges atomic.Uint64
 }
 
@@ -58,6 +58,9 @@ func (g *Gateway) Status() Status {
 
 // Ready returns nil if clients can reach the leaders of all broker groups through the gateway.
 func (g *Gateway) Ready() error {
+	if g.draining.Load() {
+		return errStopping
+	}
 	for _, b := range g.Status().BrokerGroups {
 		if b.Problem != "" {
 			return errors.New(b.Problem)
@@ -78,7 +81,7 @@ func (g *Gateway) Metrics(gauge, counter func(name, help string, value float64))
 	gauge("gateway_unreachable_broker_groups", "broker groups whose leader clients cannot reach through the gateway",
 		float64(unreachable))
 	gauge("gateway_connections", "open connections of clients", float64(n.connections.Load()))
-	gauge("gateway_held_bytes", "memory of open requests, large responses and heartbeats", float64(g.memory.used()))
+	gauge("gateway_held_bytes", "memory of open requests, large responses and heartbeats", float64(g.heldBytes()))
 	counter("gateway_requests_total", "remoting frames that clients have sent", float64(n.requests.Load()))
 	counter("gateway_repeated_requests_total", "requests that were sent again on a new connection to a leader",
 		float64(n.repeated.Load()))

@@ -21,6 +21,9 @@ const (
 // because the client's signature covers all ext fields.
 const FlagRepeated int32 = 1 << 16
 
+// GatewayField is in a response with a route that names the ports of a gateway.
+const GatewayField = "raftmqGateway"
+
 // LeaseField is in a gateway's response to LOCK_BATCH_MQ if every later leader will know the locks. It has the
 // milliseconds for which no other client can get those queues.
 const LeaseField = "raftmqLeaseMillis"

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/config"
@@ -26,6 +27,8 @@ import (
 type gatewayFlags struct {
 	gateway.Config
 	nameServers, httpAddress string
+	advertise                string
+	drainTime                time.Duration
 	logLevel, logFormat      string
 	tls                      cli.TLS
 }
@@ -42,7 +45,10 @@ of failed sends, and each message is stored once.
 
 The gateway has no data and needs no user: the clients' signatures pass through it. It starts while
 the cluster is down. Beside the port of --listen it opens the port 4 above, and one more port for
-each further broker group.`,
+each further broker group.
+
+After the signal it serves its clients until they have left, but at most for --drain-time. A second
+signal stops it at once.`,
 		Example: `  raftmq gateway --name-servers '10.0.0.1:9876;10.0.0.2:9876;10.0.0.3:9876'
   NAMESRV_ADDR=127.0.0.1:9876 java -jar application.jar
 
@@ -60,6 +66,10 @@ each further broker group.`,
 	flags.StringVarP(&f.nameServers, "name-servers", "n", "",
 		"client `addresses` of the nodes, separated by ; or , (required)")
 	flags.StringVar(&f.Address, "listen", "127.0.0.1:9876", "name server `address` for the application")
+	flags.StringVar(&f.advertise, "advertise", "",
+		"`host:port` at which clients reach --listen through NAT; the other ports must keep their distances")
+	flags.DurationVar(&f.drainTime, "drain-time", gateway.DefaultDrainTime,
+		"the longest `duration` for which connected clients are still served after SIGTERM")
 	flags.StringVar(&f.httpAddress, "http-address", config.Auto,
 		"`address` of health checks and metrics; auto is the port 3 above --listen, and off serves none")
 	flags.DurationVar(&f.ClientTimeout, "client-timeout", gateway.DefaultClientTimeout,
@@ -99,6 +109,8 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 	case f.ClientTimeout < gateway.MinClientTimeout || f.ClientTimeout > gateway.MaxClientTimeout:
 		return setting.FlagError("client-timeout", f.ClientTimeout,
 			fmt.Sprintf("allowed: %s to %s", gateway.MinClientTimeout, gateway.MaxClientTimeout))
+	case f.drainTime < 0 || f.drainTime > gateway.MaxDrainTime:
+		return setting.FlagError("drain-time", f.drainTime, fmt.Sprintf("allowed: 0s to %s", gateway.MaxDrainTime))
 	case hclog.LevelFromString(f.logLevel) == hclog.NoLevel:
 		return setting.FlagError("log-level", f.logLevel, "allowed: debug, info, warn, error")
 	case f.logFormat != "text" && f.logFormat != logJSON:
@@ -109,6 +121,9 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 			return setting.FlagError("broker-group-ports", fmt.Sprint(name, "=", port), "allowed: ports 1 to 65535")
 		}
 	}
+	if err := f.readAdvertise(); err != nil {
+		return setting.FlagError("advertise", f.advertise, err.Error())
+	}
 	if f.httpAddress == config.Auto {
 		f.httpAddress = net.JoinHostPort(host, strconv.Itoa(int(port)+3))
 	}
@@ -116,6 +131,23 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 		return err
 	}
 	f.TLS = client.OptionsOf(cmd.Context()).TLS
+	return nil
+}
+
+func (f *gatewayFlags) readAdvertise() (err error) {
+	if f.advertise == "" {
+		return nil
+	}
+	f.AdvertisedHost, f.AdvertisedPort, err = setting.SplitAddress(f.advertise)
+	switch {
+	case err != nil:
+		return err
+	case f.AdvertisedHost == "" || net.ParseIP(f.AdvertisedHost).IsUnspecified():
+		return errors.New("allowed: a host to which clients can connect")
+	case f.AdvertisedPort > gateway.MaxNameServerPort:
+		return fmt.Errorf("allowed: ports up to %d, because the ports of broker groups are higher",
+			gateway.MaxNameServerPort)
+	}
 	return nil
 }
 
@@ -148,6 +180,7 @@ func (f *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	systemd.Ready("listening on " + f.Address)
 	<-ctx.Done()
-	f.Logger.Info("stopping")
+	f.Logger.Info("stopping", "connections", g.Status().Connections, "drain-time", f.drainTime)
+	g.Drain(f.drainTime)
 	return nil
 }

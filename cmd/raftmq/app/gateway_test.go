@@ -11,6 +11,10 @@ func TestGatewayRefusesWrongFlags(t *testing.T) {
 		"-n 127.0.0.1:9876":                               "choose another port",
 		"-n 127.0.0.1:1 --listen nowhere":                 "--listen",
 		"-n 127.0.0.1:1 --client-timeout 5m":              "allowed: 500ms to 1m0s",
+		"-n 127.0.0.1:1 --drain-time 2m":                  "allowed: 0s to 1m0s",
+		"-n 127.0.0.1:1 --advertise outside":              "--advertise",
+		"-n 127.0.0.1:1 --advertise 0.0.0.0:9876":         "a host to which clients can connect",
+		"-n 127.0.0.1:1 --advertise outside:65535":        "allowed: ports up to",
 		"-n 127.0.0.1:1 --broker-group-ports b=0":         "allowed: ports 1 to 65535",
 		"-n 127.0.0.1:1 --listen :7876 --tls-cert my.pem": "a loopback address",
 	} {
