@@ -35,10 +35,7 @@ func startServer(t testing.TB, cfg Config, register func(*Server)) (*Server, str
 	t.Helper()
 	s := newServer(cfg)
 	register(s)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := testkit.Listen(t)
 	s.Serve(l)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -78,7 +75,7 @@ type peer struct {
 
 func dialPeer(t testing.TB, addr string) *peer {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
+	c, err := testkit.Dial(addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,9 @@ import (
 const (
 	// LargeRequest is the size above which a request needs a Reservation. Smaller ones fit an ordinary read buffer.
 	LargeRequest = 64 << 10
-	// stallTimeout is how long a peer may take to deliver a request for which memory is reserved, if others wait.
-	stallTimeout = 10 * time.Second
+	// stallTimeout is the time in which a request with reserved memory must advance by leastProgress, if others wait.
+	stallTimeout  = 10 * time.Second
+	leastProgress = int64(stallTimeout/time.Second) * remoting.SlowestLink
 )
 
 // Memory bounds the bytes of large requests on all ports of a node, from the moment that they are read until they are
@@ -89,17 +90,21 @@ func (m *Memory) Reserve(ctx context.Context, c *Conn, bytes int) (*Reservation,
 	}
 	m.reserved.Add(n)
 	r.forget = context.AfterFunc(c.Context(), r.giveBack)
-	r.watchFor(c)
+	r.watchFor(c, n)
 	return r, nil
 }
 
 // watchFor closes a connection whose peer has stopped in the middle of the request while others wait for the memory.
-func (r *Reservation) watchFor(c *Conn) {
+// The bytes that move may belong to other gRPC calls, so they count only up to rest.
+func (r *Reservation) watchFor(c *Conn, rest int64) {
+	before := c.active.Load()
 	r.watch.Store(time.AfterFunc(r.memory.stall, func() {
 		switch {
 		case r.arrived.Load() || r.released.Load():
 		case r.memory.waiting.Load() == 0:
-			r.watchFor(c)
+			r.watchFor(c, rest)
+		case rest > 0 && int64(c.active.Load()-before) >= leastProgress:
+			r.watchFor(c, rest-leastProgress)
 		case c.kill(fmt.Errorf("%w: a large request or answer has stalled", ErrConnClosed)):
 			c.server.logger.Warn("closed a connection that is too slow for a large request or answer while others wait",
 				"peer", c.remote, "bytes", r.bytes.Load())

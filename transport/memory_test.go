@@ -1,10 +1,12 @@
 package transport
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"raftmq/scripts/testkit"
 	"raftmq/transport/remoting"
 )
 
@@ -76,4 +78,22 @@ func TestStalledRequestMakesRoom(t *testing.T) {
 	go func() { _, _ = next.Write(frame) }()
 	(<-held).Reply(&remoting.Command{})
 	next.mustReceive()
+}
+
+func TestSlowRequestKeepsItsMemoryWhileItAdvances(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		addr, held := holdingServer(t, NewMemory(1<<20))
+		frame := largeFrame(900_000, 0)
+		slow, next := dialPeer(t, addr), dialPeer(t, addr)
+		for part := range slices.Chunk(frame, 70_000) {
+			if _, err := slow.Write(part); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+			_, _ = next.Write(part)
+		}
+		(<-held).Reply(&remoting.Command{})
+		slow.mustReceive()
+		(<-held).Reply(&remoting.Command{})
+	})
 }

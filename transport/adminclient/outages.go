@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -20,7 +21,7 @@ const probeTime = 2 * time.Second
 
 // probe returns an error if the leader of a broker group does not respond soon.
 func (a *Client) probe(ctx context.Context, broker string) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := client.WithPatience(ctx, probeTime)
 	defer cancel()
 	err := Operate(ctx, a, broker, api.GetPlacement, api.PlacementRequest{}, nil)
 	if _, silent := errors.AsType[*Unreached](err); silent {

@@ -14,6 +14,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
@@ -50,6 +51,8 @@ type Client struct {
 	wake   chan struct{} // to the writer, capacity 1
 	done   chan struct{}
 	wg     sync.WaitGroup
+	// continued grows while a frame arrives in parts.
+	continued atomic.Uint64
 
 	mu      sync.Mutex // guards what follows
 	opaque  int32
@@ -65,11 +68,12 @@ type Client struct {
 
 // Connect opens a connection to a node's client address as Dial does, for a caller that writes and reads frames itself.
 func Connect(ctx context.Context, addr string) (net.Conn, error) {
+	awaitName(ctx, addr)
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	open := OptionsOf(ctx).Dial
 	if open == nil {
-		open = new(net.Dialer).DialContext
+		open = names.DialContext
 	}
 	socket, err := OptionsOf(ctx).TLS.Dial(ctx, addr, func(ctx context.Context) (net.Conn, error) {
 		return open(ctx, "tcp", addr)
@@ -80,7 +84,8 @@ func Connect(ctx context.Context, addr string) (net.Conn, error) {
 	return socket, nil
 }
 
-// Dial connects to a node's client address, within ctx and three seconds, with the options of ctx (With).
+// Dial connects to a node's client address, with the options of ctx (With). It ends with ctx, or three seconds after
+// the addresses of the host are known.
 func Dial(ctx context.Context, addr string) (*Client, error) {
 	socket, err := Connect(ctx, addr)
 	if err != nil {
@@ -127,10 +132,8 @@ func (c *Client) Invoke(ctx context.Context, cmd *remoting.Command) (*remoting.C
 		}
 		answer <- result{resp, err}
 	})
-	select {
-	case r := <-answer:
+	if r, ok := c.await(ctx, answer); ok {
 		return r.resp, r.err
-	case <-ctx.Done():
 	}
 	c.mu.Lock()
 	_, waiting := c.calls[opaque]
@@ -275,8 +278,10 @@ func (c *Client) read() {
 func (c *Client) readFrames() error {
 	frames := remoting.NewFrameReader(remoting.MaxFrameSize)
 	var cmd remoting.Command
+	parts := &frameParts{client: c}
 	for {
-		if err := frames.Read(c.socket, &cmd); err != nil {
+		parts.begun = false
+		if err := frames.Read(parts, &cmd); err != nil {
 			return frameError(err, frames.Pending())
 		}
 		c.handle(&cmd)

@@ -134,7 +134,7 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-func dial(t testing.TB, addr string) *Client {
+func mustDial(t testing.TB, addr string) *Client {
 	t.Helper()
 	c, err := Dial(testContext(t), addr)
 	if err != nil {
@@ -150,7 +150,7 @@ func echo(s *session, cmd *remoting.Command) {
 
 func TestInvokeFromManyGoroutines(t *testing.T) {
 	n := startNode(t, echo)
-	c := dial(t, n.addr)
+	c := mustDial(t, n.addr)
 	ctx := testContext(t)
 	var wg sync.WaitGroup
 	for g := range 16 {
@@ -171,7 +171,7 @@ func TestInvokeFromManyGoroutines(t *testing.T) {
 // TestFrameSizes around the read buffer's size, answers read in one piece and in many.
 func TestFrameSizes(t *testing.T) {
 	n := startNode(t, echo)
-	c := dial(t, n.addr)
+	c := mustDial(t, n.addr)
 	const readBufferSize = 64 << 10 // of remoting.FrameReader
 	for _, size := range []int{0, 1, 65_000, readBufferSize - 200, readBufferSize, readBufferSize + 1, 3 << 20, 10} {
 		body := make([]byte, size)
@@ -196,7 +196,7 @@ func TestGoAnswersOutOfOrderAndOnce(t *testing.T) {
 			}
 		}
 	})
-	c := dial(t, server.addr)
+	c := mustDial(t, server.addr)
 	var calls [n]atomic.Int32
 	done := make(chan int, 2*n)
 	cmd := &remoting.Command{}
@@ -232,7 +232,7 @@ func TestTimeoutLeavesTheConnection(t *testing.T) {
 		}
 		echo(s, cmd)
 	})
-	c := dial(t, n.addr)
+	c := mustDial(t, n.addr)
 	ctx, cancel := context.WithTimeout(testContext(t), 20*time.Millisecond)
 	defer cancel()
 	if _, err := c.Invoke(ctx, &remoting.Command{Code: 1}); !errors.Is(err, context.DeadlineExceeded) {
@@ -255,7 +255,7 @@ func TestLostConnectionFailsWhatIsInFlight(t *testing.T) {
 			const n = 10
 			sessions := make(chan *session, n)
 			server := startNode(t, func(s *session, _ *remoting.Command) { sessions <- s })
-			c := dial(t, server.addr)
+			c := mustDial(t, server.addr)
 			errs := make(chan error, n)
 			for i := range n {
 				if i%2 == 0 {
@@ -314,7 +314,7 @@ func TestRequestsOfTheServer(t *testing.T) {
 			t.Errorf("request %+v", cmd)
 		}
 	})
-	c := dial(t, n.addr)
+	c := mustDial(t, n.addr)
 	seen := make(chan int32, 3)
 	c.OnRequest(func(cmd *remoting.Command) *remoting.Command {
 		seen <- cmd.Code

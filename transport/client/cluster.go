@@ -112,6 +112,7 @@ func (c *Cluster) Close() error {
 // Client returns the cached connection to addr, or makes one. It belongs to the cluster: do not
 // close it unless it is to be replaced.
 func (c *Cluster) Client(ctx context.Context, addr string) (*Client, error) {
+	awaitName(ctx, addr)
 	for {
 		c.mu.Lock()
 		if c.closed {
@@ -271,7 +272,7 @@ func (c *Cluster) ask(ctx context.Context, addr string, cmd *remoting.Command) (
 	if len(c.nameServers) == 1 { // There is no other one to ask.
 		timeout = repeatTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := WithPatience(ctx, timeout)
 	defer cancel()
 	client, err := c.Client(ctx, addr)
 	if err != nil {
@@ -304,7 +305,7 @@ func (c *Cluster) InvokeRepeated(ctx context.Context, cmd *remoting.Command) (*r
 func (c *Cluster) InvokeRepeatedFor(
 	ctx context.Context, d time.Duration, cmd *remoting.Command,
 ) (*remoting.Command, error) {
-	trying, cancel := context.WithTimeout(ctx, d)
+	trying, cancel := WithPatience(ctx, d)
 	defer cancel()
 	return c.invokeLeader(trying, ctx, groupOf(cmd), cmd, true)
 }
@@ -384,7 +385,7 @@ func (c *Cluster) tryLeader(
 	}
 	if repeat {
 		var cancel context.CancelFunc
-		waiting, cancel = context.WithTimeout(waiting, repeatTimeout)
+		waiting, cancel = WithPatience(waiting, repeatTimeout+remoting.TransferTime(len(cmd.Body)))
 		defer cancel()
 		defer time.AfterFunc(doubtAfter, func() { c.awaitOtherLeader(waiting, to, addr); cancel() }).Stop()
 	}

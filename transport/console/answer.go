@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
@@ -80,6 +81,7 @@ func writeAnswer(w http.ResponseWriter, status int, answer any) {
 	if content, ok := answer.(download); ok {
 		w.Header().Set("Content-Type", "application/octet-stream")
 		w.Header().Set("Content-Disposition", "attachment")
+		allowForTransfer(w, len(content))
 		_, _ = io.WriteString(w, string(content))
 		return
 	}
@@ -90,5 +92,12 @@ func writeAnswer(w http.ResponseWriter, status int, answer any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
+	allowForTransfer(w, len(text))
 	_, _ = w.Write(append(text, '\n'))
+}
+
+// allowForTransfer gives a large response the time that it needs on a slow link.
+func allowForTransfer(w http.ResponseWriter, bytes int) {
+	deadline := time.Now().Add(4*answerTime + remoting.TransferTime(bytes))
+	_ = http.NewResponseController(w).SetWriteDeadline(deadline) // It fails only if the write does.
 }

@@ -10,6 +10,7 @@ import (
 
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -96,7 +97,7 @@ func (e *Exchange) copyOnce(ctx context.Context, name string, wait bool, commit 
 	if wait {
 		limit += holdPoll
 	}
-	asking, cancel := context.WithTimeout(ctx, limit)
+	asking, cancel := client.WithPatience(ctx, limit)
 	defer cancel()
 	directory := e.cfg.Tables.Directory()
 	have, asked := directory.Copy(name), time.Now()

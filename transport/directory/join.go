@@ -11,6 +11,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -113,7 +114,7 @@ func (e *Exchange) check(a application, terms Terms) error {
 // Apply asks the home group whether a group with these settings and nodes may join. If the settings have an id, it is
 // then in the cluster's list. An error that is no Refusal may pass.
 func (e *Exchange) Apply(ctx context.Context, s command.Settings, nodes []string) (terms Terms, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := client.WithPatience(ctx, answerTime)
 	defer cancel()
 	err = ask(ctx, e, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes}, &terms)
 	return terms, err

@@ -73,7 +73,7 @@ func (r *registration) close() {
 
 // ask sends a request on the open connection. Calls of it may overlap.
 func (r *registration) ask(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := client.WithPatience(ctx, requestTimeout)
 	defer cancel()
 	resp, err := r.conn.Invoke(ctx, cmd)
 	if err == nil && resp.Code != remoting.ResponseSuccess {

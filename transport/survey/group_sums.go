@@ -36,7 +36,7 @@ func sumGroups(ctx context.Context, brokerGroups []BrokerGroup, timeout time.Dur
 	slices.SortFunc(named, func(a, b api.GroupSummary) int { return cmp.Compare(a.Group, b.Group) })
 	named = slices.CompactFunc(named, func(a, b api.GroupSummary) bool { return a.Group == b.Group })
 
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := client.WithPatience(ctx, timeout)
 	defer cancel()
 	missing := make([]string, len(named))
 	var asking sync.WaitGroup

@@ -84,7 +84,7 @@ func leaderNode(nodes []Node) *Node {
 }
 
 func askGroups(ctx context.Context, addr string, timeout time.Duration) *Groups {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := client.WithPatience(ctx, timeout)
 	defer cancel()
 	var page api.GroupPage
 	req := api.ListRequest{Sort: api.OrderTrouble, Limit: groupsNamed}

@@ -23,7 +23,7 @@ type Unreachable struct {
 // DialRoutes connects to the addresses that routes name for the nodes that have answered, as a client on this machine
 // would, and fills in Node.Unreachable.
 func DialRoutes(ctx context.Context, nodes []Node, timeout time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := client.WithPatience(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	var mu sync.Mutex

@@ -151,7 +151,7 @@ func Sort(nodes []Node) []Node {
 }
 
 func askNode(ctx context.Context, addr string, timeout time.Duration) Node {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := client.WithPatience(ctx, timeout)
 	defer cancel()
 	status, err := Fetch(ctx, addr)
 	if err != nil {

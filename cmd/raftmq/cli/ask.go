@@ -61,7 +61,7 @@ func NodeCommand(
 		defer cancel()
 		if flags.Timeout > 0 {
 			var end context.CancelFunc
-			ctx, end = context.WithTimeout(ctx, flags.Timeout)
+			ctx, end = try.limit(ctx, flags.Timeout)
 			defer end()
 		}
 		return try.Run(ctx, func(ctx context.Context) error { return run(ctx, try.Addrs, cmd.OutOrStdout(), args) })

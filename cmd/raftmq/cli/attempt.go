@@ -90,6 +90,12 @@ func diagnose(ctx context.Context, addrs []string, needs Need) *noLeaderError {
 	for _, g := range survey.Split(nodes) {
 		astray = strings.TrimSpace(astray + "\n" + survey.LeaderUnreachable(ctx, g.Nodes, diagnosisTime))
 	}
+	// A gateway is its clients' only name server, and they need not reach any node.
+	if len(addrs) == 1 && survey.FirstAnswer(nodes) != nil {
+		if addresses := gatewayRoutes(ctx, addrs); addresses != nil {
+			astray = gatewayUnreachable(ctx, addresses)
+		}
+	}
 	switch {
 	case !survey.AllLed(nodes):
 		why := NoLeader(nodes)
@@ -126,6 +132,14 @@ type Attempt struct {
 func (f *Flags) Attempt(needs Need) (*Attempt, error) {
 	addrs, err := f.Addresses()
 	return &Attempt{Addrs: addrs, needs: needs, Persist: f.timeoutGiven, errOut: f.ErrOut}, err
+}
+
+// limit applies --timeout. A given time is exact, but the default does not end a slow lookup or a slow download.
+func (a *Attempt) limit(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	if a.Persist {
+		return context.WithTimeout(ctx, timeout)
+	}
+	return client.WithPatience(ctx, timeout)
 }
 
 // Run runs do. When that takes long, or fails for want of an answer, the nodes are asked for the cause, which is then

@@ -56,7 +56,7 @@ func (f *Flags) Open(cmd *cobra.Command, do func(ctx context.Context, s *Session
 func (s *Session) Begin(ctx context.Context, timeout time.Duration, do func(ctx context.Context) error) error {
 	if timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = s.Try.limit(ctx, timeout)
 		defer cancel()
 	}
 	return s.Try.Run(ctx, do)

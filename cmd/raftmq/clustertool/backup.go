@@ -337,7 +337,7 @@ func fetchTables(ctx context.Context, c *client.Client, start *api.BackupStart) 
 // Sum implements backup.Source.
 func (s *source) Sum(ctx context.Context, from, to int64) (sum uint32, err error) {
 	err = s.ask(ctx, func(c *client.Client) (err error) {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		ctx, cancel := client.WithPatience(ctx, requestTimeout)
 		defer cancel()
 		sum, _, err = c.LogSum(ctx, remoting.LogRange{Offset: from, Length: to - from, Peer: s.peer})
 		return err
@@ -348,7 +348,7 @@ func (s *source) Sum(ctx context.Context, from, to int64) (sum uint32, err error
 // Read implements backup.Source.
 func (s *source) Read(ctx context.Context, p []byte, offset int64) (n int, err error) {
 	err = s.ask(ctx, func(c *client.Client) error {
-		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		ctx, cancel := client.WithPatience(ctx, requestTimeout)
 		defer cancel()
 		request := remoting.LogRange{Offset: offset, Length: int64(len(p)), Peer: s.peer, Compressed: s.inZeros}
 		part, response, err := c.LogRange(ctx, request)

@@ -134,7 +134,7 @@ func collectReport(ctx context.Context, n survey.Node, profile time.Duration) no
 		r.err = errors.New(strings.TrimSpace(survey.SilentText(n, true)))
 		return r
 	}
-	ctx, cancel := context.WithTimeout(ctx, profile+diagnosticsTime)
+	ctx, cancel := client.WithPatience(ctx, profile+diagnosticsTime)
 	defer cancel()
 	var a api.DiagnosticsAnswer
 	r.err = client.Operate(ctx, []string{n.Address}, api.GetDiagnostics,

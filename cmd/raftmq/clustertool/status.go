@@ -14,6 +14,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
@@ -93,7 +94,7 @@ func askStatus(cmd *cobra.Command, flags *cli.Flags, group scope, only bool) ([]
 
 // askDifferences compares the topics and consumer groups of the broker groups.
 func askDifferences(ctx context.Context, flags *cli.Flags) []string {
-	ctx, cancel := context.WithTimeout(ctx, max(flags.Timeout, cli.AdminTime))
+	ctx, cancel := client.WithPatience(ctx, max(flags.Timeout, cli.AdminTime))
 	defer cancel()
 	cluster, _ := flags.Connect() // The addresses have been checked.
 	defer cluster.Close()

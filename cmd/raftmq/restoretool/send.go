@@ -10,6 +10,7 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/commitlog/record"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"golang.org/x/sync/errgroup"
@@ -99,9 +100,10 @@ func (t *target) send(ctx context.Context, q *queue, batch []message) error {
 
 // try sends a batch. unknown says that it may be stored in spite of the error.
 func (t *target) try(ctx context.Context, q *queue, batch []message) (unknown bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	cmd := request(q.broker, t.topic, q.id, batch)
+	ctx, cancel := client.WithPatience(ctx, answerTime+remoting.TransferTime(len(cmd.Body)))
 	defer cancel()
-	resp, err := t.session.Cluster.InvokeLeader(ctx, request(q.broker, t.topic, q.id, batch))
+	resp, err := t.session.Cluster.InvokeLeader(ctx, cmd)
 	if err != nil {
 		return true, err
 	}

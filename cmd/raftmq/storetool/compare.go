@@ -100,7 +100,7 @@ const maxDialTime = 2500 * time.Millisecond
 
 // dialBroker connects to a broker, RocketMQ's or RaftMQ's, once it has answered a first request.
 func dialBroker(ctx context.Context, addr string, timeout time.Duration) (*client.Client, error) {
-	ctx, cancel := context.WithTimeout(ctx, min(timeout, maxDialTime))
+	ctx, cancel := client.WithPatience(ctx, min(timeout, maxDialTime))
 	defer cancel()
 	_, err := client.NodeStatus(ctx, addr)
 	if cli.Unreached(err) {
@@ -197,7 +197,7 @@ func (p *comparison) differs(format string, args ...any) error {
 
 // invoke asks and returns the answer whatever its code.
 func (p *comparison) invoke(ctx context.Context, cmd *remoting.Command) (*remoting.Command, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.o.timeout)
+	ctx, cancel := client.WithPatience(ctx, p.o.timeout)
 	defer cancel()
 	resp, err := p.broker.Invoke(ctx, cmd)
 	if err != nil {

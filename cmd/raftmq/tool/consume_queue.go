@@ -17,6 +17,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/record"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -170,7 +171,7 @@ func (r *queueReader) pullRequest() *remoting.Command {
 }
 
 func (r *queueReader) pull(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	ctx, cancel := client.WithPatience(ctx, pullTimeout)
 	defer cancel()
 	resp, err := r.p.s.Cluster.InvokeLeader(ctx, r.pullRequest())
 	if err == nil && resp.Code == remoting.ResponseNoPermission && r.asTool {

@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
 // prepare makes a reader for each queue, at the consumer group's offset. When one share is ready, it waits only a short
 // time for the others, and leaves them to newShares.
 func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
-	ctx, cancel := context.WithTimeout(ctx, max(p.idle, cli.AdminTime))
+	ctx, cancel := client.WithPatience(ctx, max(p.idle, cli.AdminTime))
 	defer cancel()
 	route, err := cli.RouteWithRetry(ctx, p.s.Cluster, p.o.topic)
 	if err != nil {
@@ -51,7 +52,7 @@ func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 
 // newShares makes readers for the broker groups that have none. After an error the next call tries again.
 func (p *printer) newShares(ctx context.Context, have []*queueReader) (readers []*queueReader) {
-	asking, cancel := context.WithTimeout(ctx, cli.Patience)
+	asking, cancel := client.WithPatience(ctx, cli.Patience)
 	defer cancel()
 	route, err := p.s.Cluster.Route(asking, p.o.topic)
 	if err != nil {
@@ -67,7 +68,7 @@ func (p *printer) newShares(ctx context.Context, have []*queueReader) (readers [
 
 // lateReaders makes the readers of a share that is new, or was not reached at the start. It returns nil after an error.
 func (p *printer) lateReaders(ctx context.Context, share remoting.QueueData) []*queueReader {
-	ctx, cancel := context.WithTimeout(ctx, cli.Patience)
+	ctx, cancel := client.WithPatience(ctx, cli.Patience)
 	defer cancel()
 	from := cli.FromFirst
 	if slices.Contains(p.unreached, share.BrokerName) {

@@ -160,7 +160,7 @@ func (p *lineProducer) senderOf(l line) *queueSender {
 
 // first sends the first message, which shows whether the cluster takes any.
 func (p *lineProducer) first(ctx context.Context, l line) bool {
-	err := p.s.Begin(ctx, p.timeout, func(ctx context.Context) error {
+	err := p.s.Begin(ctx, p.timeoutFor(len(l.body)), func(ctx context.Context) error {
 		if p.senders == nil {
 			queues, err := writeQueues(ctx, p.s.Cluster, p.o.topic)
 			if err != nil {

@@ -117,16 +117,24 @@ func (q *queueSender) gather(batch []line) (full []line, next *line) {
 	return batch, nil
 }
 
+// timeoutFor returns the time for a send of some bytes. The default of --timeout allows for a slow link.
+func (p *lineProducer) timeoutFor(bytes int) time.Duration {
+	if p.timeout == 0 || p.s.Try.Persist {
+		return p.timeout
+	}
+	return p.timeout + remoting.TransferTime(bytes)
+}
+
 // send sends lines until they are stored, or the time for it is over. A batch that is refused is sent line by line:
 // one of them may be the cause. It returns the first line that was not sent.
 func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error) {
+	request := q.request(batch)
 	timed := ctx
 	if q.p.timeout > 0 {
 		var cancel context.CancelFunc
-		timed, cancel = context.WithTimeout(ctx, q.p.timeout)
+		timed, cancel = context.WithTimeout(ctx, q.p.timeoutFor(len(request.Body)))
 		defer cancel()
 	}
-	request := q.request(batch)
 	q.p.s.Begins()
 	for {
 		resp, failed := q.p.s.Cluster.InvokeRepeatedFor(timed, sendTry, request)

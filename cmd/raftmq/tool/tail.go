@@ -13,6 +13,7 @@ import (
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 
 	"github.com/spf13/cobra"
@@ -104,7 +105,7 @@ func (o *tailOptions) run(ctx context.Context, p *printer) error {
 // follow prints new messages until ctx ends.
 func (o *tailOptions) follow(ctx context.Context, p *printer, f *adminclient.Follower) error {
 	for limit := tailTry; ctx.Err() == nil; {
-		try, cancel := context.WithTimeout(ctx, limit)
+		try, cancel := client.WithPatience(ctx, limit)
 		messages, gone, err := f.Next(try)
 		cancel()
 		switch {

@@ -65,7 +65,7 @@ func (h *Host) UsesTLS() bool { return h.access.TLS != nil }
 func (h *Host) ask(ctx context.Context, address string, cmd *remoting.Command) (*remoting.Command, error) {
 	// The caller's options have RaftMQ's user and certificates, which RocketMQ must not get.
 	ctx = client.With(ctx, client.Options{TLS: h.access.TLS, Dial: client.OptionsOf(ctx).Dial})
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := client.WithPatience(ctx, requestTimeout)
 	defer cancel()
 	conn, err := h.conns.Client(ctx, address)
 	if err != nil {
