@@ -88,9 +88,7 @@ func (s *session) expire() (responses []byte, more bool) {
 		}
 		underWay := r.onLink || s.link.usable() && s.link.takes(r)
 		alive := underWay && (leader != nil || s.isTransferringLocked(r, now))
-		// A client that has left has no other way to deliver its one-way requests.
-		wanted := r.kind != memberList && (!s.left || r.oneWay && now.Sub(r.arrived) < idleTimeout)
-		if now.Before(r.deadline) || alive && wanted {
+		if now.Before(r.deadline) || alive && s.isWantedLocked(r, now) {
 			more = true
 			continue
 		}
@@ -104,6 +102,15 @@ func (s *session) expire() (responses []byte, more bool) {
 	}
 	s.watching = more
 	return responses, more
+}
+
+// isWantedLocked reports whether a request on its way to a living leader outlasts its deadline. A direct connection
+// delivers the last sends of a client that has left, and any of them may be one-way.
+func (s *session) isWantedLocked(r *request, now time.Time) bool {
+	if s.left {
+		return (r.oneWay || r.kind == send) && now.Sub(r.arrived) < idleTimeout
+	}
+	return r.kind != memberList
 }
 
 // isTransferringLocked reports whether a transfer on the link can explain why a request and the probes are late.
@@ -170,10 +177,12 @@ func (s *session) clientLeft() {
 	defer s.mu.Unlock()
 	s.left = true
 	s.registration.clear()
+	leader, _ := s.g.cluster.confirmedNode(s.to)
 	for r := range s.open.all {
 		switch {
 		case r.kind == poll || r.repeated && !s.mayRepeatLocked(r):
 			s.finishLocked(r)
+		case r.kind == send && s.clientPort == 0 && leader != nil: // It only waits for the first link to open.
 		case !r.oneWay && r.kind != settlement:
 			r.deadline = r.arrived.Add(lastRequests)
 		}

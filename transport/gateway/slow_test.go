@@ -94,6 +94,24 @@ func TestLargeMessageOnASlowLink(t *testing.T) {
 	}
 }
 
+// Go's client does not mark its one-way sends.
+func TestLastSendOfAClientCrossesASlowLink(t *testing.T) {
+	onSite(t, withIndex, func(t *testing.T, s *site) {
+		dial := func(_ context.Context, _, address string) (net.Conn, error) {
+			time.Sleep(2 * lastRequests)
+			conn, err := testkit.Dial(address)
+			return slowConn{conn, new(atomic.Int32)}, err
+		}
+		s.gateway = startGateway(t, Config{NameServers: []string{s.a.address}, Dial: dial})
+		time.Sleep(time.Second)
+		producer := dialClient(t, s.brokerAddress())
+		producer.begin(largeSend())
+		must(producer.Close())
+		time.Sleep(20 * time.Second)
+		s.wantStored(testTopic, strings.Repeat("x", 20))
+	})
+}
+
 func TestWatchIsKeptWhileNoNewConnectionOpens(t *testing.T) {
 	onSite(t, withIndex, func(t *testing.T, s *site) {
 		var blocked atomic.Bool
