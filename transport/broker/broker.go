@@ -115,7 +115,7 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
 	// The next half message of a connection must not overtake an end, or it could be taken for a retry.
-	s.HandleInline(remoting.RequestEndTransaction, b.withOrigin(b.leader.Only(b.leader.Refuse, b.endTransaction)))
+	s.HandleInline(remoting.RequestEndTransaction, b.atNamedLeader(b.endTransaction))
 	// These may read cold pages.
 	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.lookup(b.searchOffset))
 	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))

@@ -70,12 +70,18 @@ func (a *ackRequest) decode(cmd *remoting.Command) error {
 // checkBrokerName refuses what names another broker group of the cluster, or its standby name, because its offsets mean
 // other messages here (Handle-Names-Its-Group). Other names pass as they always did: proxies put in their own.
 func (b *Broker) checkBrokerName(what, name string) error {
-	name = route.GroupOf(name)
-	if _, listed := b.cfg.Tables.Directory().Entry(name); listed && name != b.svc.BrokerName {
+	if name, other := b.otherBrokerGroup(name); other {
 		return answer.Refuse(remoting.ResponseNoMessage, "the %s belongs to broker group %s, and this is %s",
 			what, name, b.svc.BrokerName)
 	}
 	return nil
+}
+
+// otherBrokerGroup returns the broker group of a broker name, and whether it is another broker group of the cluster.
+func (b *Broker) otherBrokerGroup(brokerName string) (name string, other bool) {
+	name = route.GroupOf(brokerName)
+	_, listed := b.cfg.Tables.Directory().Entry(name)
+	return name, listed && name != b.svc.BrokerName
 }
 
 func tooManyAcks() error {

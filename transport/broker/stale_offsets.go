@@ -60,7 +60,7 @@ func (b *Broker) committer(conn *transport.Conn, cmd *remoting.Command, queueID 
 // markOneWay adds the client's address to a one-way commit that will be forwarded. No forwarded request is one-way, so
 // the leader recognizes a consumer's commit by that address.
 func (b *Broker) markOneWay(next transport.Handler) transport.Handler {
-	marked := b.withOrigin(next)
+	marked := withOrigin(b.leader, next)
 	return func(r transport.Responder, cmd *remoting.Command) {
 		if cmd.IsOneWay() {
 			marked(r, cmd)

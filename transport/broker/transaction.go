@@ -13,14 +13,30 @@ import (
 	"raftmq/transport/remoting"
 )
 
-// withOrigin adds the client's address to a request that this node will forward.
-func (b *Broker) withOrigin(h transport.Handler) transport.Handler {
+// withOrigin adds the client's address to a request that this node will forward to a leader.
+func withOrigin(to *leader.Router, h transport.Handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
-		if !b.leader.Leads() && !leader.Forwarded(cmd) {
+		if !to.Leads() && !leader.Forwarded(cmd) {
 			cmd = cmd.Clone()
 			cmd.Set(remoting.BornHostField, r.Conn.RemoteAddr().String())
 		}
 		h(r, cmd)
+	}
+}
+
+// atNamedLeader has a request served by the leader of the broker group that it names. Flink's committer knows only the
+// brokers in the route of TBW102. It sends the commits for other broker groups to its name server, and ignores a
+// refusal.
+func (b *Broker) atNamedLeader(h transport.Handler) transport.Handler {
+	at := func(to *leader.Router) transport.Handler { return withOrigin(to, to.Only(to.Refuse, h)) }
+	atOwnLeader := at(b.leader)
+	return func(r transport.Responder, cmd *remoting.Command) {
+		serve := atOwnLeader
+		name, other := b.otherBrokerGroup(cmd.GetString("bname"))
+		if other && !leader.Forwarded(cmd) && b.cfg.LeaderOf != nil {
+			serve = at(b.cfg.LeaderOf(name))
+		}
+		serve(r, cmd)
 	}
 }
 
