@@ -138,6 +138,7 @@ func (p *Processor) Register(s *transport.Server) {
 	for code, h := range map[int32]transport.Handler{
 		remoting.RequestGetAllTopicConfig:               handler(p.allTopics).serve,
 		remoting.RequestGetTopicConfig:                  p.cfg.Leader.Reads(p.cfg.Leader.Refuse, p.topicConfig),
+		remoting.RequestUpdateAndCreateStaticTopic:      handler(refuseStaticTopic).serve,
 		remoting.RequestGetSystemTopicListFromBroker:    handler(p.systemTopics).serve,
 		remoting.RequestQueryTopicConsumeByWho:          handler(p.groupsOfTopic).serve,
 		remoting.RequestGetAllSubscriptionGroupConfig:   handler(p.allGroups).serve,

@@ -51,21 +51,29 @@ func (p *Processor) addProgress(
 	to.ConsumeTPS += p.svc.Counts.Items.MinuteRate(stats.GroupGetNums, topic+"@"+group)
 	for q := range queues {
 		span := p.svc.Span(topic, q)
-		backlog, offset := p.groups.Backlog(group, topic, q, consumed[q]), max(consumed[q], span.Floor)
-		if backlog.Unfinished && to.Lags {
-			offset = backlog.Oldest
-		} else if backlog.Unfinished {
-			offset = span.End - backlog.Lag // RocketMQ's tools subtract the offsets to get the lag
-		}
+		backlog := p.groups.Backlog(group, topic, q, consumed[q])
 		to.OffsetTable = append(to.OffsetTable, remoting.QueueConsumeStats{
 			Queue:          p.queue(topic, q),
 			BrokerOffset:   span.End,
-			ConsumerOffset: offset,
+			ConsumerOffset: shownOffset(span, backlog, consumed[q], to.Lags),
 			Lag:            backlog.Lag,
 			InFlight:       backlog.InFlight,
 			LastTimestamp:  max(p.svc.StoreTime(topic, q, consumed[q]-1), 0),
 		})
 	}
+}
+
+// shownOffset is a consumer group's offset for a tool. RaftMQ's own tools get the lag beside it.
+func shownOffset(span queues.Span, backlog queues.Backlog, committed int64, ownTool bool) int64 {
+	switch {
+	case ownTool && backlog.Unfinished:
+		return backlog.Oldest
+	case ownTool:
+		return max(committed, span.Floor)
+	case backlog.Unfinished:
+		return span.End - backlog.Lag // RocketMQ's tools subtract the offsets to get the lag.
+	}
+	return span.Next(committed) // RocketMQ Connect seeks to this offset, and fails if it is outside the queue.
 }
 
 // brokerConsumeStats serves GET_BROKER_CONSUME_STATS with every group in every topic in which it has offsets.

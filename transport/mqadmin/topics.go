@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/suggest"
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
@@ -213,4 +214,11 @@ func (p *Processor) systemTopics(*remoting.Command) *remoting.Command {
 		record.ReservedTopics...)
 	slices.Sort(names)
 	return encoded(&remoting.TopicList{TopicList: names})
+}
+
+// refuseStaticTopic serves UPDATE_AND_CREATE_STATIC_TOPIC. The remark begins as for every unsupported request.
+func refuseStaticTopic(cmd *remoting.Command) *remoting.Command {
+	return refusal(remoting.ResponseRequestCodeNotSupported, " request type %d not supported: RaftMQ has no static "+
+		"topics. RocketMQ Streams also runs with an ordinary topic (docs/applications/frameworks.md); "+
+		"create it with: %s", cmd.Code, suggest.Command("topic create", cmd.GetString("topic"), "--queues 8"))
 }

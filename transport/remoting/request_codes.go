@@ -103,6 +103,7 @@ const (
 	RequestQueryAssignment                      int32 = 400
 	RequestSetMessageRequestMode                int32 = 401
 	RequestGetAllMessageRequestMode             int32 = 402
+	RequestUpdateAndCreateStaticTopic           int32 = 513
 	RequestAuthCreateUser                       int32 = 3001
 	RequestAuthUpdateUser                       int32 = 3002
 	RequestAuthDeleteUser                       int32 = 3003
@@ -160,6 +161,7 @@ var requestNames = map[int32]string{
 	RequestGetBrokerClusterACLInfo:              "GET_BROKER_CLUSTER_ACL_INFO",
 	RequestUpdateGlobalWhiteAddrsConfig:         "UPDATE_GLOBAL_WHITE_ADDRS_CONFIG",
 	RequestGetBrokerClusterACLConfig:            "GET_BROKER_CLUSTER_ACL_CONFIG",
+	RequestUpdateAndCreateStaticTopic:           "UPDATE_AND_CREATE_STATIC_TOPIC",
 	RequestAuthCreateUser:                       "AUTH_CREATE_USER",
 	RequestAuthUpdateUser:                       "AUTH_UPDATE_USER",
 	RequestAuthDeleteUser:                       "AUTH_DELETE_USER",

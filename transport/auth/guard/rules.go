@@ -301,6 +301,7 @@ var rules = withOperations(map[int32]rule{
 	// topics and groups
 	remoting.RequestUpdateAndCreateTopic:                 need(putsTopic).isChange(),
 	remoting.RequestUpdateAndCreateTopicList:             need(topicsInBody).isChange(),
+	remoting.RequestUpdateAndCreateStaticTopic:           need(onTopic("topic", auth.Create)),
 	remoting.RequestDeleteTopicInBroker:                  need(deletesTopic).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroup:     need(groupInBody).isChange(),
 	remoting.RequestUpdateAndCreateSubscriptionGroupList: need(groupsInBody).isChange(),
