@@ -38,7 +38,7 @@ type caller struct {
 }
 
 // admit refuses a request of another site's page, and one of a caller who lacks a right.
-func (c *Console) admit(r *http.Request, needs right) (caller, error) {
+func (c *Console) admit(r *http.Request, to route) (caller, error) {
 	if err := checkOrigin(r); err != nil {
 		return caller{}, err
 	}
@@ -47,6 +47,8 @@ func (c *Console) admit(r *http.Request, needs right) (caller, error) {
 	switch {
 	case c.cfg.Access.Holds(r):
 		who = caller{name: "(http.token)", may: operate}
+	case to.metricsToken && c.cfg.Access.HoldsMetricsToken(r):
+		who.may = overview
 	case c.cfg.Users.HasUsers() && strings.EqualFold(scheme, "Bearer") && auth.IsPass(token):
 		var err error
 		if who, err = c.visitor(r, token); err != nil {
@@ -61,9 +63,9 @@ func (c *Console) admit(r *http.Request, needs right) (caller, error) {
 		who.may = overview
 	}
 	switch {
-	case who.may >= needs:
+	case who.may >= to.needs:
 		return who, nil
-	case needs == administer && who.may > anybody:
+	case to.needs == administer && who.may > anybody:
 		return who, refuse(http.StatusForbidden, "users and permissions are served only to an administrator of "+
 			"access control who has signed in (docs/operations/console.md)")
 	case c.cfg.Access.Tokens != nil:

@@ -73,6 +73,8 @@ func TestRights(t *testing.T) {
 		for _, to := range routes {
 			needs := overview // stated again, so that a mistake in the table shows
 			switch {
+			case to.id == "getLag" && tc.value == "Bearer scrape":
+				needs = nothing
 			case to.path == "/v1/session":
 				needs = anybody
 			case strings.HasPrefix(to.path, "/v1/users"):

@@ -116,7 +116,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
-	who, err := c.admit(r, to.needs)
+	who, err := c.admit(r, to)
 	if err != nil {
 		writeError(w, err)
 		return

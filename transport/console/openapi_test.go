@@ -149,6 +149,9 @@ func describeRoute(s *schemas, to route) *openapi3.Operation {
 	op := newOperation(to.subject, to.id, to.summary, s.response("Success.", to.response))
 	op.Description = security[to.needs].text
 	op.Security = anyOf(security[to.needs].schemes...)
+	if to.metricsToken {
+		*op.Security = append(*op.Security, *anyOf("metricsToken")...)
+	}
 	for status := range errorStatuses {
 		if to.method == "POST" || status != http.StatusUnsupportedMediaType {
 			ref := "#/components/responses/" + statusName(status)

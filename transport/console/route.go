@@ -13,6 +13,8 @@ type route struct {
 	id      string
 	needs   right
 	summary string
+	// metricsToken says that a token of metrics.token gives the right overview for this route.
+	metricsToken bool
 	// subject is the heading under which the description lists the route.
 	subject string
 	// input is the query of a GET or the body of a POST, and response is the body of status 200.
@@ -25,7 +27,7 @@ var routes = slices.Concat(
 	about("Sessions", sessionRoutes),
 	about("Cluster", clusterRoutes),
 	about("Topics", topicRoutes),
-	about("Consumer groups", groupRoutes, resetRoutes, inFlightRoutes),
+	about("Consumer groups", groupRoutes, lagRoutes, resetRoutes, inFlightRoutes),
 	about("Messages", messageRoutes, newestRoutes, sendRoutes),
 	about("Dead letters", deadLetterRoutes),
 	about("Timers", timerRoutes),
@@ -70,6 +72,12 @@ func (h handler[Input, Response]) bind(to route, decode func(r *request, into an
 		}
 		return h(c, ctx, r, in)
 	}
+	return to
+}
+
+// withMetricsToken marks a route that shows nothing but what /metrics shows.
+func (to route) withMetricsToken() route {
+	to.metricsToken = true
 	return to
 }
 

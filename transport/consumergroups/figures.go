@@ -24,6 +24,11 @@ func (gs *Groups) Backlog(group, topic string, queueID int32, committed int64) q
 	return gs.svc.Backlog(group, topic, queueID, committed, online && !broadcasting)
 }
 
+// TopicLag is the figure for autoscalers; see messaging.Service.TopicLag.
+func (gs *Groups) TopicLag(filled queues.Filled, group, topic string) int64 {
+	return gs.svc.TopicLag(filled, group, topic)
+}
+
 // StoreTimes returns a reader of store times for one report; see messaging.Service.StoreTimes.
 func (gs *Groups) StoreTimes() messaging.TimeReader { return gs.svc.StoreTimes() }
 

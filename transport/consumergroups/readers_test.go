@@ -61,6 +61,10 @@ func TestATopicCountsAlthoughHeartbeatsLackIt(t *testing.T) {
 			if counts := n.Clients.Reads("g", "T"); counts != (test.lag > 0) {
 				t.Errorf("losses and metrics count the topic: %v", counts)
 			}
+			scaled, err := n.Actions.Lag(t.Context(), api.LagRequest{Group: "g", Topic: "T"})
+			if err != nil || scaled.Lag != 15 {
+				t.Errorf("an autoscaler gets %+v: %v", scaled, err)
+			}
 			share, err := n.Actions.Share(t.Context(), api.ShareRequest{Topic: "T"})
 			if err != nil || share.Unread["g"] != test.lag {
 				t.Errorf("a move waits for %v: %v", share.Unread, err)

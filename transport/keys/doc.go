@@ -9,7 +9,7 @@
 //	cluster.key        keys of 32 bytes, base64, one a line; the first one signs and seals
 //	administrator.yml  the first administrator, in the format of RocketMQ's tools.yml
 //	http.token         tokens for the HTTP pages, one a line
-//	metrics.token      tokens for /metrics only, one a line
+//	metrics.token      tokens for /metrics and an autoscaler's lag only, one a line
 //	modes.yml          modes that "raftmq security mode" has set; may be absent
 //
 // A folder is complete or refused. Secrets that every user of the machine can read are refused too.

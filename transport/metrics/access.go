@@ -43,13 +43,18 @@ func (a Access) guard(next http.Handler) http.Handler {
 }
 
 // Holds reports whether a request has a token for its page.
-func (a Access) Holds(r *http.Request) bool {
+func (a Access) Holds(r *http.Request) bool { return a.holds(r, r.URL.Path == "/metrics") }
+
+// HoldsMetricsToken reports whether a request has a token with which it could read /metrics.
+func (a Access) HoldsMetricsToken(r *http.Request) bool { return a.holds(r, true) }
+
+func (a Access) holds(r *http.Request, forMetrics bool) bool {
 	scheme, given, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if a.Tokens == nil || !strings.EqualFold(scheme, "Bearer") {
 		return false
 	}
 	all, metrics := a.Tokens()
-	if r.URL.Path == "/metrics" {
+	if forMetrics {
 		all = append(all[:len(all):len(all)], metrics...)
 	}
 	found := 0

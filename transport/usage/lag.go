@@ -27,24 +27,30 @@ type lag struct {
 	scrape int        // that saw it last
 	queues []queueLag // those that hold messages, by id
 
-	messages, inFlight, millis int64 // of all queues
+	// These are of all queues.
+	messages, inFlight, millis int64
+	ready, readyMillis         int64
 }
 
 type queueLag struct {
-	id             int32
-	messages       int64
-	inFlight       int64
-	next           int64 // offset of the first message that is not consumed
-	known, written int64 // an offset, and when its message was stored, ms; written is 0 before the first read
+	id int32
+	queues.Backlog
+	oldest, firstReady storedAt
 }
 
+// storedAt is an offset with the store time of its message. The time is 0 before the first read.
+type storedAt struct{ offset, millis int64 }
+
 // lag writes how far consumer groups are behind.
-func (r *Reporter) lag(p *page) {
-	r.updateLags()
+func (r *Reporter) lag(p *page, filled queues.Filled) {
+	r.updateLags(filled)
 	now := r.cfg.Now().UnixMilli()
 	storeTime := r.cfg.Figures.StoreTimes()
 	for _, i := range rand.Perm(len(r.lags.list)) {
 		r.lags.list[i].sum(storeTime, now)
+	}
+	for _, i := range rand.Perm(len(r.lags.list)) { // Alerts depend on the times above, so those are read first.
+		r.lags.list[i].sumReady(storeTime, now)
 	}
 	const messages, latency = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
 	p.family(messages, "gauge", "messages of a topic that a consumer group has not consumed yet")
@@ -67,6 +73,19 @@ func (r *Reporter) lag(p *page) {
 	}
 }
 
+// ready writes the part of the lag that waits for a consumer. It uses the sums of the method lag.
+func (r *Reporter) ready(p *page) {
+	const messages, latency = "rocketmq_consumer_ready_messages", "rocketmq_consumer_queueing_latency_milliseconds"
+	p.family(messages, "gauge", "messages of a topic that no consumer of a consumer group has got yet")
+	for _, l := range r.lags.list {
+		p.ranked(scaling, messages, l.labels, l.ready)
+	}
+	p.family(latency, "gauge", "age of the oldest message that no consumer of a consumer group has got yet, or 0")
+	for _, l := range r.lags.list {
+		p.ranked(scaling, latency, l.labels, l.readyMillis)
+	}
+}
+
 // rank returns ifBehind for a group that is behind in the topic.
 func (l *lag) rank(ifBehind rank) rank {
 	if l.millis >= api.Behind.Milliseconds() {
@@ -76,13 +95,13 @@ func (l *lag) rank(ifBehind rank) rank {
 }
 
 // updateLags compares the committed offsets with the queues' ends.
-func (r *Reporter) updateLags() {
+func (r *Reporter) updateLags(filled queues.Filled) {
 	s := &r.lags
 	if s.byName == nil {
 		s.byName = map[groupTopic]*lag{}
 	}
 	s.scrape++
-	known, filled := len(s.list), queues.FilledOf(r.cfg.Store, r.cfg.Tables)
+	known := len(s.list)
 	for group, topics := range r.cfg.Tables.OffsetTopics() {
 		if record.IsSystemGroup(group) {
 			continue // its offsets are bookmarks of the broker or of a tool
@@ -134,28 +153,58 @@ func (l *lag) update(r *Reporter, ids []int32) {
 	for i := range l.queues {
 		q := &l.queues[i]
 		committed, _ := r.cfg.Tables.ConsumerOffset(l.group, l.topic, q.id)
-		b := r.cfg.Figures.Backlog(l.group, l.topic, q.id, committed)
-		q.next, q.messages, q.inFlight = b.Oldest, b.Lag, b.InFlight
+		q.Backlog = r.cfg.Figures.Backlog(l.group, l.topic, q.id, committed)
 	}
 }
 
-// sum adds up the queues. It reads when a queue's next message was stored, unless that is the same one as before.
-// A queue keeps its former time while the scrape has no reads left.
+// sum adds up the queues.
 func (l *lag) sum(storeTime messaging.TimeReader, now int64) {
 	l.messages, l.inFlight, l.millis = 0, 0, 0
 	for i := range l.queues {
 		q := &l.queues[i]
-		if q.messages == 0 {
+		if q.Lag == 0 {
 			continue
 		}
-		l.messages, l.inFlight = l.messages+q.messages, l.inFlight+q.inFlight
-		if q.written == 0 || q.known != q.next {
-			if t := storeTime(l.topic, q.id, q.next); t > 0 {
-				q.known, q.written = q.next, t
-			}
-		}
-		if q.written > 0 {
-			l.millis = max(l.millis, now-q.written)
-		}
+		l.messages += q.Lag
+		l.inFlight += q.InFlight
+		q.oldest.moveTo(storeTime, l.topic, q.id, q.Oldest)
+		l.millis = max(l.millis, q.oldest.age(now))
 	}
+}
+
+// sumReady is sum for the messages that no consumer has got.
+func (l *lag) sumReady(storeTime messaging.TimeReader, now int64) {
+	l.ready, l.readyMillis = 0, 0
+	for i := range l.queues {
+		q := &l.queues[i]
+		ready := q.Lag - q.InFlight - q.Returned
+		if ready <= 0 {
+			q.firstReady = storedAt{}
+			continue
+		}
+		l.ready += ready
+		if first := max(q.Untaken, q.Oldest+q.InFlight); first == q.Oldest {
+			q.firstReady = q.oldest
+		} else {
+			q.firstReady.moveTo(storeTime, l.topic, q.id, first)
+		}
+		l.readyMillis = max(l.readyMillis, q.firstReady.age(now))
+	}
+}
+
+// moveTo reads the store time at an offset, unless it is known. The former time stays if the scrape has no reads left.
+func (s *storedAt) moveTo(storeTime messaging.TimeReader, topic string, queueID int32, offset int64) {
+	if s.millis > 0 && s.offset == offset {
+		return
+	}
+	if millis := storeTime(topic, queueID, offset); millis > 0 {
+		*s = storedAt{offset, millis}
+	}
+}
+
+func (s *storedAt) age(now int64) int64 {
+	if s.millis == 0 {
+		return 0
+	}
+	return now - s.millis
 }

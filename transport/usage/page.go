@@ -27,6 +27,7 @@ const (
 	detail               // it belongs to a trouble, or counts failures
 	ordinary             // lag and traffic
 	quiet                // a count of something that has not happened
+	scaling              // it is for autoscalers, which can use the HTTP API instead
 	ranks
 )
 
@@ -52,6 +53,11 @@ func (p *page) series(name, labels string, v int64) { p.ranked(ordinary, name, l
 
 // ranked writes a series by topic or group, which cut may remove again.
 func (p *page) ranked(r rank, name, labels string, v int64) {
+	p.computed(r, name, func() (string, int64) { return labels, v })
+}
+
+// computed is ranked for a series that is not worth computing if the limit has no room for it.
+func (p *page) computed(r rank, name string, compute func() (labels string, v int64)) {
 	before := 0
 	for _, n := range p.counts[:r+1] {
 		before += n
@@ -61,6 +67,7 @@ func (p *page) ranked(r rank, name, labels string, v int64) {
 		return
 	}
 	from := len(p.b)
+	labels, v := compute()
 	p.value(name, labels, v)
 	p.lines = append(p.lines, line{from, len(p.b), r})
 	p.counts[r]++

@@ -3,8 +3,8 @@
 //
 // The leader alone reports them: sums over all nodes count each message once. The number of series is limited. Those
 // that show trouble are kept first, and those that the limit leaves out are counted. A scrape costs some microseconds
-// per group, whatever the number of topics beyond the limit: text is written without an object for each series, and
-// labels are kept.
+// per group, and reads no queues for the topics beyond the limit: text is written without an object for each series,
+// and most labels are kept.
 package usage
 
 import (
@@ -57,6 +57,7 @@ type Clients interface {
 type Figures interface {
 	Summaries() []api.GroupSummary
 	Backlog(group, topic string, queueID int32, committed int64) queues.Backlog
+	TopicLag(filled queues.Filled, group, topic string) int64
 	StoreTimes() messaging.TimeReader
 }
 
@@ -93,8 +94,11 @@ func (r *Reporter) Append(dst []byte) []byte {
 		if r.cfg.MaxSeries > 0 {
 			r.losses(&p)
 			r.failures(&p, groups)
-			r.lag(&p)
+			filled := queues.FilledOf(r.cfg.Store, r.cfg.Tables)
+			r.lag(&p, filled)
 			r.traffic(&p)
+			r.autoscaling(&p, filled)
+			r.ready(&p)
 		}
 	} else {
 		r.lags = lags{} // they are out of date when it leads again

@@ -94,6 +94,7 @@ func (a apiTour) consumerGroups() {
 	a.ok("GET /v1/groups/billing/reset?topic=orders&shiftBy=1")
 	a.invoke(remoting.RequestPopMessage, nil, "consumerGroup", "billing", "topic", "orders", "queueId", "0",
 		"maxMsgNums", "4", "invisibleTime", "3600000", "pollTime", "0", "bornTime", "1", "initMode", "0")
+	a.ok("GET /v1/groups/billing/lag/orders")
 	a.ok("GET /v1/groups/billing/in-flight?limit=2")
 	a.ok(`POST /v1/groups/billing/release {"id":"A1"}`)
 	a.ok(`POST /v1/groups/billing/dead-letter {"id":"B2"}`)

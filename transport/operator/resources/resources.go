@@ -67,6 +67,7 @@ func (a *Actions) Handlers() []api.Handler {
 		a.catalogHandlers(),
 		a.deadLetterHandlers(),
 		a.inFlightHandlers(),
+		a.lagHandlers(),
 		a.listHandlers(),
 		a.purgeHandlers(),
 		a.quotaHandlers(),
