@@ -17,6 +17,8 @@ type groupsCluster struct {
 	t     *testing.T
 	flags []string // of all nodes
 	nodes []*groupNode
+	// own returns the further flags of one node. It may be nil.
+	own func(id string) []string
 }
 
 type groupNode struct {
@@ -67,6 +69,9 @@ func (c *groupsCluster) launch(group string, size int, flags ...string) (nodes [
 		n.args = serverArgs(n.dir, n.port, slices.Concat([]string{"--node-id", n.id, "--broker-name", group,
 			"--home-group=a", fmt.Sprint("--bootstrap-expect=", size), "--join", strings.Join(join, ","),
 			"--mapped-file-size-commit-log=16MiB"}, anyDisk, c.flags, flags)...)
+		if c.own != nil {
+			n.args = append(n.args, c.own(n.id)...)
+		}
 		n.start(c.t)
 	}
 	return nodes
