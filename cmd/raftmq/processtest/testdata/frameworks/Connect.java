@@ -15,7 +15,7 @@ final class Connect {
     private static final String GROUP = "worker-" + ProcessHandle.current().pid();
 
     static Driver.Sender start() throws Exception {
-        var admin = new DefaultMQAdminExt(Driver.credentials());
+        var admin = new DefaultMQAdminExt(Driver.credentials(), 60_000);
         admin.setNamesrvAddr(Driver.GATEWAY);
         admin.start();
         create(admin);
@@ -42,7 +42,7 @@ final class Connect {
         group.setGroupName(GROUP);
         for (var broker : admin.examineBrokerClusterInfo().getBrokerAddrTable().values()) {
             String address = broker.selectBrokerAddr();
-            admin.getAllSubscriptionGroup(address, 3000);
+            admin.getAllSubscriptionGroup(address, 60_000);
             admin.createAndUpdateSubscriptionGroupConfig(address, group);
             admin.createAndUpdateTopicConfig(address, new TopicConfig(TOPIC, 1, 1, 6));
         }
