@@ -26,13 +26,15 @@ func smallFlags() []string {
 }
 
 // limitDisks puts a file system of 96 MiB under each node's data folder, or skips the test.
-func limitDisks(t *testing.T, c *cluster.Cluster) {
+func limitDisks(t *testing.T, c *cluster.Cluster) { limitDisksTo(t, c, 96<<20) }
+
+func limitDisksTo(t *testing.T, c *cluster.Cluster, bytes int) {
 	t.Helper()
 	for _, n := range c.Nodes() {
 		if err := os.Mkdir(n.DataDir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := syscall.Mount("tmpfs", n.DataDir, "tmpfs", 0, "size=96m"); err != nil {
+		if err := syscall.Mount("tmpfs", n.DataDir, "tmpfs", 0, fmt.Sprint("size=", bytes)); err != nil {
 			t.Skipf("it needs root, to mount a small file system: %v", err)
 		}
 		t.Cleanup(func() {
