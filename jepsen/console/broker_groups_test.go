@@ -33,9 +33,21 @@ func TestBrokerGroups(t *testing.T) {
 	b.enter("topic", "spread"+kb.Enter)
 	b.sees("Topic spread was created")
 	b.visit("topics/spread", "Broker groups raftmq-a raftmq-b")
+	s.run("", "group set billing")
 
 	must(t, home.Kill())
 	b.visit("cluster", "broker group raftmq-a: no leader takes writes", "Broker group raftmq-a Leader none",
 		"The graphs lack these broker groups, which do not respond: raftmq-a")
 	b.picture("broker-group-down")
+
+	for place, want := range map[string]string{
+		"topics": "spread", "topics/spread": "Queue 7", "topics/spread/live": "Messages searched",
+		"groups": "billing", "groups/billing": "Retries at most", "groups/billing/in-flight": "No message is popped",
+		"messages?topic=spread": "", "dead-letters": "", "dead-letters/billing": "", "timers": "", "transactions": "",
+		"quotas": "", "producers": "", "consumers": "",
+	} {
+		b.visit(place, want, "This page is incomplete. It lacks these broker groups, which do not respond: raftmq-a.")
+	}
+	b.picture("incomplete-page")
+	b.visit("groups/unknown", "raftmq-a does not answer, and nothing was found in the other broker groups")
 }

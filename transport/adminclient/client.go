@@ -8,7 +8,7 @@
 //
 // Everything is read from leaders, and ends with the caller's context. A call covers all broker groups that have a part
 // of its answer, or fails and names one that is missing (All-Or-Aloud). A call about a topic needs only the groups
-// that have a share of it.
+// that have a share of it. With a Coverage, a read leaves out the broker groups that are down instead of failing.
 package adminclient
 
 import (
@@ -128,12 +128,16 @@ func Operate[Request, Response any](
 	return err
 }
 
-// OperateEverywhere is Operate for each broker group in turn. It sends nothing unless all broker groups can be reached.
-// It stops at the first error, and returns the responses up to there. A leader's refusal is a client.Refusal.
+// OperateEverywhere is Operate for each broker group in turn. It sends nothing unless all broker groups can be reached,
+// except those that a Coverage leaves out. It stops at the first error, and returns the responses up to there.
+// A leader's refusal is a client.Refusal.
 func OperateEverywhere[Request, Response any](
 	ctx context.Context, a *Client, op *api.Operation[Request, Response], request Request,
 ) ([]Response, error) {
-	brokers, err := a.reachAll(ctx)
+	brokers, err := a.allCovered(ctx)
+	if err == nil {
+		err = a.reach(ctx, brokers)
+	}
 	if err != nil {
 		return nil, err
 	}

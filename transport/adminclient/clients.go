@@ -31,7 +31,7 @@ type Connection struct {
 
 // Producers lists the producers that are connected to any node, by group and client id.
 func (svc ConnectionService) Producers(ctx context.Context) ([]Connection, error) {
-	brokers, err := svc.client.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.allCovered(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (svc ConnectionService) Consumers(
 	if err != nil {
 		return nil, "", err
 	}
-	brokers, err := svc.client.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.allCovered(ctx)
 	if err != nil {
 		return nil, "", err
 	}

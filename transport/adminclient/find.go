@@ -81,7 +81,7 @@ func (svc MessageService) ByID(ctx context.Context, id, topic string) ([]Message
 // messageWithID returns the message with a broker's id, if there is one. The group that has it is enough.
 func (svc MessageService) messageWithID(ctx context.Context, id, topic string) ([]Message, error) {
 	_, at, malformed := record.ParseMessageID(id)
-	brokers, err := svc.client.holders(ctx, topic)
+	brokers, err := svc.client.allHolders(ctx, topic)
 	if err != nil || malformed != nil {
 		return nil, err
 	}
@@ -89,6 +89,9 @@ func (svc MessageService) messageWithID(ctx context.Context, id, topic string) (
 	defer done()
 	found := make([][]Message, len(brokers))
 	err = each(brokers, func(i int, broker string) (err error) {
+		if svc.client.leavesOut(ctx, broker) { // It counts as missing only if the search has to go on.
+			return nil
+		}
 		if found[i], err = svc.messageAt(ctx, broker, at); len(found[i]) > 0 && strings.EqualFold(found[i][0].ID, id) {
 			done()
 		}

@@ -66,7 +66,7 @@ func (a *Client) modesIn(ctx context.Context, group string, topics []string) (ma
 
 // ReadGroup returns all settings of a consumer group, with its modes.
 func (a *Client) ReadGroup(ctx context.Context, name string) (g settings.Group, _ error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+	brokers, err := a.allCovered(ctx)
 	if err != nil {
 		return g, err
 	}

@@ -21,7 +21,7 @@ import (
 // Groups returns a page of the cluster's consumer groups, by name; the next one begins after the last of it.
 // With req.Sort it returns the largest ones.
 func (a *Client) Groups(ctx context.Context, req api.ListRequest) (*api.GroupPage, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+	brokers, err := a.allCovered(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ type GroupQueue struct {
 
 // Group describes a consumer group.
 func (a *Client) Group(ctx context.Context, name string) (*Group, error) {
-	brokers, err := a.cluster.BrokerNames(ctx)
+	brokers, err := a.allCovered(ctx)
 	if err != nil {
 		return nil, err
 	}

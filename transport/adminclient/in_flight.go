@@ -33,7 +33,7 @@ type InFlightPage struct {
 // List returns up to limit messages, of one client unless that is empty. from is empty, or the Next of a page.
 func (svc InFlightService) List(ctx context.Context, group, clientID, from string, limit int) (InFlightPage, error) {
 	all := InFlightPage{Group: group, Messages: []api.InFlightMessage{}}
-	brokers, err := svc.client.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.allCovered(ctx)
 	if err != nil {
 		return all, err
 	}
@@ -89,8 +89,24 @@ func (svc InFlightService) DeadLetter(ctx context.Context, req api.InterventionR
 // intervention is an operation that moves in-flight messages.
 type intervention = *api.Operation[api.InterventionRequest, api.Intervened]
 
-// intervene takes an ID or a UniqueKey of the list.
+// intervene acts in the broker groups that are not down. A single message needs only the broker group that has it.
 func (svc InFlightService) intervene(
+	ctx context.Context, op intervention, req api.InterventionRequest,
+) (api.Intervened, error) {
+	var coverage Coverage
+	done, err := svc.findAndIntervene(coverage.Allow(ctx), op, req)
+	missing := missingError(coverage.Missing())
+	switch {
+	case err != nil:
+		return done, coverage.Explain(err)
+	case req.ID == "" && len(missing) > 0:
+		return done, fmt.Errorf("%w; messages released in the other broker groups: %d", missing, done.Released)
+	}
+	return done, nil
+}
+
+// findAndIntervene takes an ID or a UniqueKey of the list.
+func (svc InFlightService) findAndIntervene(
 	ctx context.Context, op intervention, req api.InterventionRequest,
 ) (api.Intervened, error) {
 	done, err := svc.interveneEverywhere(ctx, op, req)

@@ -35,7 +35,7 @@ func (a *Client) SetMode(ctx context.Context, mode remoting.RequestMode) (int64,
 // Mode returns the mode of a group in a topic, which is ModePull unless another was set.
 func (a *Client) Mode(ctx context.Context, group, topic string) (remoting.RequestMode, error) {
 	mode := remoting.RequestMode{ConsumerGroup: group, Mode: remoting.ModePull, Topic: topic}
-	brokers, err := a.holders(ctx, topic)
+	brokers, err := a.holders(new(Coverage).Allow(ctx), topic) // Every share has the mode.
 	if err != nil {
 		return mode, err
 	}

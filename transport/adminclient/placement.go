@@ -70,6 +70,15 @@ func (a *Client) home(ctx context.Context) (string, error) {
 // holders names the broker groups to ask about a topic, so that the others may be down. If none has the topic, it is
 // one that answers, which says so in its own words. With "" they are all groups.
 func (a *Client) holders(ctx context.Context, topic string) ([]string, error) {
+	brokers, err := a.allHolders(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	return a.covered(ctx, brokers)
+}
+
+// allHolders is holders with the broker groups that a Coverage leaves out.
+func (a *Client) allHolders(ctx context.Context, topic string) ([]string, error) {
 	if topic == "" || record.SendForbidden([]byte(topic)) {
 		return a.cluster.BrokerNames(ctx)
 	}
@@ -90,13 +99,13 @@ func (a *Client) holders(ctx context.Context, topic string) ([]string, error) {
 func (a *Client) holdersOrAll(ctx context.Context, topic string) ([]string, error) {
 	p, err := a.Placement(ctx, topic)
 	if answered(err, remoting.ResponseNoPermission) { // The lists leave out what the user may not see.
-		return a.cluster.BrokerNames(ctx)
+		return a.allCovered(ctx)
 	} else if err != nil {
 		return nil, err
 	} else if len(p.Shares) == 0 {
-		return namesOf(p), nil
+		return a.covered(ctx, namesOf(p))
 	}
-	return slices.Sorted(maps.Keys(p.Shares)), nil
+	return a.covered(ctx, slices.Sorted(maps.Keys(p.Shares)))
 }
 
 // reach returns nil if the leaders of some broker groups answer. A change of several groups calls it first, so that one

@@ -21,13 +21,17 @@ func (svc QuotaService) List(ctx context.Context) ([]api.QuotaUse, error) {
 	if err != nil {
 		return nil, err
 	}
-	lists := make([]api.QuotaList, len(p.BrokerGroups))
-	if err := each(p.BrokerGroups, func(i int, g api.BrokerGroupUse) error {
-		return Operate(ctx, svc.client, g.Name, api.ListQuotas, api.Empty{}, &lists[i])
+	brokers, err := svc.client.covered(ctx, namesOf(p))
+	if err != nil {
+		return nil, err
+	}
+	lists := make([]api.QuotaList, len(brokers))
+	if err := each(brokers, func(i int, broker string) error {
+		return Operate(ctx, svc.client, broker, api.ListQuotas, api.Empty{}, &lists[i])
 	}); err != nil {
 		return nil, err
 	}
-	home := slices.IndexFunc(p.BrokerGroups, func(g api.BrokerGroupUse) bool { return g.Name == p.Home })
+	home := max(0, slices.Index(brokers, p.Home)) // Every other broker group has a copy of the limits.
 	all := lists[home].Quotas
 	for _, list := range slices.Delete(lists, home, home+1) {
 		for _, q := range list.Quotas {

@@ -33,7 +33,7 @@ type Settings struct {
 // Preview asks each leader for its settings, and for what some changes would delete. Changes have RocketMQ's
 // names and form; an empty value stands for each node's own.
 func (svc SettingService) Preview(ctx context.Context, changes map[string]string) ([]Settings, error) {
-	brokers, err := svc.client.cluster.BrokerNames(ctx)
+	brokers, err := svc.client.allCovered(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package adminclient
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,9 +60,29 @@ func (svc UserService) Manage(ctx context.Context, code int32, body any, fields 
 	return resp, brokerResponseOf(err)
 }
 
+// read is Manage for a list. If a Coverage leaves out the home group, it reads the copy in another broker group.
+func (svc UserService) read(ctx context.Context, code int32, fields ...string) (*remoting.Command, error) {
+	p, err := svc.client.Placement(ctx, "")
+	if err != nil {
+		return nil, brokerResponseOf(err)
+	}
+	if !svc.client.leavesOut(ctx, p.Home) {
+		return svc.Manage(ctx, code, nil, fields...)
+	}
+	others, err := svc.client.allCovered(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := svc.client.ask(ctx, others[0], code, nil, append(fields, remoting.UsersCopyField, "true")...)
+	if _, silent := errors.AsType[*Unreached](err); silent { // Releases up to 0.5 wait for the home group.
+		return nil, missingError{p.Home}
+	}
+	return resp, brokerResponseOf(err)
+}
+
 // List returns all users.
 func (svc UserService) List(ctx context.Context) ([]User, error) {
-	resp, err := svc.Manage(ctx, remoting.RequestAuthListUser, nil)
+	resp, err := svc.read(ctx, remoting.RequestAuthListUser)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +100,7 @@ func (svc UserService) List(ctx context.Context) ([]User, error) {
 
 // Permissions lists those of one user or, with "", of all.
 func (svc UserService) Permissions(ctx context.Context, user string) ([]Permission, error) {
-	resp, err := svc.Manage(ctx, remoting.RequestAuthListACL, nil, "subjectFilter", user)
+	resp, err := svc.read(ctx, remoting.RequestAuthListACL, "subjectFilter", user)
 	if err != nil {
 		return nil, err
 	}

@@ -95,6 +95,7 @@ type InFlightMessage struct {
 	Behind     int64 `json:"behind"`
 	MoreBehind bool  `json:"moreBehind,omitempty"`
 	// Pulled says that Client pulls the queue in order. Only that client knows the attempt, and there is no deadline.
+	// The message is the first uncommitted message of its queue, which need not be the message that fails.
 	Pulled bool `json:"pulled,omitempty"`
 }
 

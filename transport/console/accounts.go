@@ -13,9 +13,9 @@ import (
 )
 
 var accountRoutes = []route{
-	get("/v1/users", "listUsers", administer, (*Console).users, "List users"),
+	view("/v1/users", "listUsers", administer, (*Console).users, "List users"),
 	post("/v1/users", "createUser", administer, (*Console).createUser, "Create a user, and show the secret key once"),
-	get("/v1/users/{user}", "getUser", administer, (*Console).user, "Show a user and the user's permissions"),
+	view("/v1/users/{user}", "getUser", administer, (*Console).user, "Show a user and the user's permissions"),
 	post("/v1/users/{user}", "changeUser", administer, (*Console).changeUser,
 		"Change a user, or make a new secret key"),
 	post("/v1/users/{user}/delete", "deleteUser", administer, (*Console).deleteUser, "Delete a user"),

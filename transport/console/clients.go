@@ -10,8 +10,8 @@ import (
 )
 
 var clientRoutes = []route{
-	get("/v1/producers", "listProducers", overview, (*Console).producers, "List the connections of producers"),
-	get("/v1/consumers", "listConsumers", overview, (*Console).consumers, "List the connections of consumers"),
+	view("/v1/producers", "listProducers", overview, (*Console).producers, "List the connections of producers"),
+	view("/v1/consumers", "listConsumers", overview, (*Console).consumers, "List the connections of consumers"),
 }
 
 // innerProducer is the group that each of RocketMQ's clients registers for itself.

@@ -131,6 +131,7 @@ func (c *Console) serve(to route, w http.ResponseWriter, r *http.Request) {
 		writeError(w, err)
 		return
 	}
+	nameMissing(w, req.missing)
 	writeAnswer(w, http.StatusOK, answer)
 }
 

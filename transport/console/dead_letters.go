@@ -15,9 +15,9 @@ import (
 )
 
 var deadLetterRoutes = []route{
-	get("/v1/dead-letters", "listDeadLetterQueues", overview, (*Console).deadLetterQueues,
+	view("/v1/dead-letters", "listDeadLetterQueues", overview, (*Console).deadLetterQueues,
 		"List the consumer groups that have dead letters"),
-	get("/v1/dead-letters/{group}", "countDeadLetters", overview, (*Console).deadLetters,
+	view("/v1/dead-letters/{group}", "countDeadLetters", overview, (*Console).deadLetters,
 		"Count the dead letters of a consumer group"),
 	post("/v1/dead-letters/{group}/resend", "resendDeadLetters", operate, (*Console).resend,
 		"Redeliver dead letters, each only once"),

@@ -11,14 +11,14 @@ import (
 )
 
 var groupRoutes = []route{
-	get("/v1/groups", "listGroups", overview, (*Console).groups, "List consumer groups with their lag"),
-	get("/v1/groups/{group}", "getGroup", overview, (*Console).group,
+	view("/v1/groups", "listGroups", overview, (*Console).groups, "List consumer groups with their lag"),
+	view("/v1/groups/{group}", "getGroup", overview, (*Console).group,
 		"Show the settings, members and offsets of a consumer group"),
 	post("/v1/groups/{group}", "changeGroup", operate, (*Console).changeGroup,
 		"Create a consumer group, or change its settings"),
 	post("/v1/groups/{group}/delete", "deleteGroup", operate, (*Console).deleteGroup,
 		"Delete a consumer group with its offsets, retries and dead letters"),
-	get("/v1/group-settings", "describeGroupSettings", overview, (*Console).groupSettings,
+	view("/v1/group-settings", "describeGroupSettings", overview, (*Console).groupSettings,
 		"Describe the settings of a consumer group, with their values"),
 }
 

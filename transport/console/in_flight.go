@@ -9,7 +9,7 @@ import (
 )
 
 var inFlightRoutes = []route{
-	get("/v1/groups/{group}/in-flight", "listInFlight", operate, (*Console).inFlight,
+	view("/v1/groups/{group}/in-flight", "listInFlight", operate, (*Console).inFlight,
 		"List the messages that a consumer group has begun and not finished"),
 	post("/v1/groups/{group}/release", "releaseMessages", operate, (*Console).release,
 		"Have in-flight messages redelivered now"),

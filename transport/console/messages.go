@@ -13,11 +13,11 @@ import (
 )
 
 var messageRoutes = []route{
-	get("/v1/messages", "searchMessages", operate, (*Console).messages, "Search a topic by time, by key or by queue"),
-	get("/v1/messages/{id}", "getMessage", operate, (*Console).message, "Get the messages that have an id"),
+	view("/v1/messages", "searchMessages", operate, (*Console).messages, "Search a topic by time, by key or by queue"),
+	view("/v1/messages/{id}", "getMessage", operate, (*Console).message, "Get the messages that have an id"),
 	get("/v1/messages/{id}/body", "getMessageBody", operate, (*Console).body,
 		"Download the whole body of a message, decompressed"),
-	get("/v1/messages/{id}/trace", "traceMessage", operate, (*Console).trace,
+	view("/v1/messages/{id}/trace", "traceMessage", operate, (*Console).trace,
 		"Show what each consumer group has done with a message"),
 }
 

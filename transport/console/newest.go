@@ -9,7 +9,7 @@ import (
 )
 
 var newestRoutes = []route{
-	get("/v1/topics/{topic}/newest", "listNewestMessages", operate, (*Console).newest,
+	view("/v1/topics/{topic}/newest", "listNewestMessages", operate, (*Console).newest,
 		"List the newest messages of a topic, or follow the topic"),
 }
 

@@ -173,7 +173,20 @@ func describeRoute(s *schemas, to route) *openapi3.Operation {
 		}
 		op.AddParameter(describeParameter(s, p))
 	}
+	if to.partial {
+		describePartial(op)
+	}
 	return op
+}
+
+func describePartial(op *openapi3.Operation) {
+	accept := openapi3.NewHeaderParameter(partialHeader).WithSchema(openapi3.NewBoolSchema())
+	op.AddParameter(accept.WithDescription("Accepts a response without the broker groups that are down."))
+	missing := &openapi3.Header{Parameter: openapi3.Parameter{
+		Description: "The broker groups that a partial response lacks, with commas.",
+		Schema:      openapi3.NewStringSchema().NewRef(),
+	}}
+	op.Responses.Status(http.StatusOK).Value.Headers = openapi3.Headers{missingHeader: {Value: missing}}
 }
 
 func describeParameter(s *schemas, p parameter) *openapi3.Parameter {

@@ -7,7 +7,7 @@ import (
 )
 
 var quotaRoutes = []route{
-	get("/v1/quotas", "listQuotas", overview, (*Console).quotas, "List quotas with their use"),
+	view("/v1/quotas", "listQuotas", overview, (*Console).quotas, "List quotas with their use"),
 }
 
 type listedQuota struct {

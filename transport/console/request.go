@@ -26,6 +26,7 @@ type request struct {
 	caller  caller
 	unread  url.Values // parameters of the query
 	mistake error
+	missing []string      // the broker groups that the response lacks
 	delay   time.Duration // of the answer, which holds nothing meanwhile that other requests need
 }
 

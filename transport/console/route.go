@@ -17,6 +17,8 @@ type route struct {
 	metricsToken bool
 	// subject is the heading under which the description lists the route.
 	subject string
+	// partial is set by view.
+	partial bool
 	// input is the query of a GET or the body of a POST, and response is the body of status 200.
 	input, response reflect.Type
 	serve           func(c *Console, ctx context.Context, r *request) (response any, err error)

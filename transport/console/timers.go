@@ -9,7 +9,7 @@ import (
 )
 
 var timerRoutes = []route{
-	get("/v1/timers", "listTimers", operate, (*Console).timers, "List the earliest timer messages that wait"),
+	view("/v1/timers", "listTimers", operate, (*Console).timers, "List the earliest timer messages that wait"),
 	post("/v1/timers/recall", "recallTimer", operate, (*Console).recall, "Cancel a timer message"),
 }
 

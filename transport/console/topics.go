@@ -14,9 +14,9 @@ import (
 
 var topicRoutes = []route{
 	get("/v1/broker-groups", "listBrokerGroups", overview, (*Console).brokerGroups, "List the broker groups"),
-	get("/v1/topics", "listTopics", overview, (*Console).topics, "List topics"),
+	view("/v1/topics", "listTopics", overview, (*Console).topics, "List topics"),
 	post("/v1/topics", "createTopic", operate, (*Console).createTopic, "Create a topic"),
-	get("/v1/topics/{topic}", "getTopic", overview, (*Console).topic,
+	view("/v1/topics/{topic}", "getTopic", overview, (*Console).topic,
 		"Show the settings, queues and consumer groups of a topic"),
 	post("/v1/topics/{topic}", "changeTopic", operate, (*Console).changeTopic, "Change the settings of a topic"),
 	post("/v1/topics/{topic}/delete", "deleteTopic", operate, (*Console).deleteTopic,

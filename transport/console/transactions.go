@@ -9,7 +9,7 @@ import (
 )
 
 var transactionRoutes = []route{
-	get("/v1/transactions", "listTransactions", operate, (*Console).transactions,
+	view("/v1/transactions", "listTransactions", operate, (*Console).transactions,
 		"List the transactions that are open or were given up"),
 	post("/v1/transactions/{id}/commit", "commitTransaction", operate, changeTransaction(api.TransactionCommit),
 		"Commit a transaction"),

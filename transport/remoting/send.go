@@ -45,6 +45,9 @@ const (
 	InDoubtField    = "raftmqInDoubt"
 )
 
+// UsersCopyField of AUTH_LIST_USER and AUTH_LIST_ACL asks for the node's own copy instead of the home group's list.
+const UsersCopyField = "raftmqCopy"
+
 // BroadcastersField of the response to GET_TOPIC_CONFIG names, with commas, the first consumer groups for which the
 // queues of a spread topic stay readable during an outage.
 const BroadcastersField = "raftmqBroadcasters"

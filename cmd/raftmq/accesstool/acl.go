@@ -129,30 +129,18 @@ func writePermissions(out io.Writer, rows []adminclient.Permission) error {
 }
 
 func newACLListCommand() *cobra.Command {
-	var flags cli.Flags
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.Reads(&cobra.Command{
 		Use:     "list [USER]",
 		Short:   "List permissions",
 		Example: "  raftmq acl list orders-app",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			rows, err := listed(&flags, cmd, "list permissions",
-				func(users adminclient.UserService, ctx context.Context) ([]adminclient.Permission, error) {
-					return users.Permissions(ctx, strings.Join(args, ""))
-				})
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return result.WriteJSON(cmd.OutOrStdout(), rows)
-			}
-			return writePermissions(cmd.OutOrStdout(), rows)
-		},
-	}
-	flags.Register(cmd, 10*time.Second, "how long to keep trying")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	}, func(ctx context.Context, a *adminclient.Client, args []string) ([]adminclient.Permission, error) {
+		rows, err := a.Users().Permissions(ctx, strings.Join(args, ""))
+		if err != nil {
+			return nil, fmt.Errorf("list permissions: %w", cli.PlainError(err))
+		}
+		return rows, nil
+	}, writePermissions)
 }
 
 func newACLDeleteCommand() *cobra.Command {

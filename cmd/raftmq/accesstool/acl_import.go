@@ -11,7 +11,6 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/fsm/command"
-	"raftmq/transport/adminclient"
 	"raftmq/transport/auth/plainacl"
 	"raftmq/transport/auth/policies"
 	"raftmq/transport/client"
@@ -59,7 +58,7 @@ bypassed access control, and does not import them.`,
 }
 
 func importAccounts(cmd *cobra.Command, flags *cli.Flags, file plainacl.File) error {
-	users, err := listed(flags, cmd, "list users", adminclient.UserService.List)
+	users, err := currentUsers(flags, cmd)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/fsm/command"
-	"raftmq/transport/adminclient"
 	"raftmq/transport/auth/policies"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
@@ -27,7 +26,7 @@ func importPolicies(cmd *cobra.Command, flags *cli.Flags, files []policies.File)
 			return wouldLockOut(u.Username)
 		}
 	}
-	have, err := listed(flags, cmd, "list users", adminclient.UserService.List)
+	have, err := currentUsers(flags, cmd)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -56,7 +57,7 @@ func orNoUser(f *cli.Flags, cmd *cobra.Command, name string, err error) error {
 	if _, refused := errors.AsType[*client.ResponseError](err); !refused {
 		return err
 	}
-	users, unknown := listed(f, cmd, "list users", adminclient.UserService.List)
+	users, unknown := currentUsers(f, cmd)
 	var names []string
 	for _, u := range users {
 		names = append(names, u.Name)
@@ -104,46 +105,39 @@ RocketMQ's tools.yml. A new user may do nothing until "raftmq acl set" permits i
 	return cmd
 }
 
-// listed returns the result of a call of package adminclient.
-func listed[T any](
-	f *cli.Flags, cmd *cobra.Command, what string, list func(adminclient.UserService, context.Context) (T, error),
-) (found T, err error) {
-	err = f.Run(cmd, func(ctx context.Context, cluster *client.Cluster) (err error) {
-		if found, err = list(adminclient.New(cluster).Users(), ctx); err != nil {
-			return fmt.Errorf("%s: %w", what, cli.PlainError(err))
-		}
-		return nil
+func listUsers(ctx context.Context, a *adminclient.Client) ([]adminclient.User, error) {
+	users, err := a.Users().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list users: %w", cli.PlainError(err))
+	}
+	return users, nil
+}
+
+// currentUsers returns the home group's list of users, for a command that changes users.
+func currentUsers(f *cli.Flags, cmd *cobra.Command) (users []adminclient.User, err error) {
+	err = f.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
+		users, err = listUsers(ctx, a)
+		return err
 	})
-	return found, err
+	return users, err
 }
 
 func newUserListCommand() *cobra.Command {
-	var flags cli.Flags
-	var asJSON bool
-	cmd := &cobra.Command{
+	return cli.Reads(&cobra.Command{
 		Use:     "list",
 		Short:   "List users",
 		Example: "  raftmq user list --json",
 		Args:    cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			rows, err := listed(&flags, cmd, "list users", adminclient.UserService.List)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return result.WriteJSON(cmd.OutOrStdout(), rows)
-			}
-			w := result.Table(cmd.OutOrStdout())
-			fmt.Fprintln(w, "USER\tADMINISTRATOR\tENABLED\tOLD SECRET")
-			for _, r := range rows {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.Name, yesNo(r.Administrator), yesNo(r.Enabled), yesNo(r.OldSecret))
-			}
-			return w.Flush()
-		},
-	}
-	flags.Register(cmd, 10*time.Second, "how long to keep trying")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	return cmd
+	}, func(ctx context.Context, a *adminclient.Client, _ []string) ([]adminclient.User, error) {
+		return listUsers(ctx, a)
+	}, func(out io.Writer, users []adminclient.User) error {
+		w := result.Table(out)
+		fmt.Fprintln(w, "USER\tADMINISTRATOR\tENABLED\tOLD SECRET")
+		for _, u := range users {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", u.Name, yesNo(u.Administrator), yesNo(u.Enabled), yesNo(u.OldSecret))
+		}
+		return w.Flush()
+	})
 }
 
 func yesNo(b bool) string {

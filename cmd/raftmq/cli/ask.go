@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"time"
@@ -20,19 +21,42 @@ func Asks[T any](
 	cmd *cobra.Command, ask func(ctx context.Context, a *adminclient.Client, args []string) (T, error),
 	show func(out io.Writer, answer T) error,
 ) *cobra.Command {
+	return asks(cmd, false, ask, show)
+}
+
+// Reads is Asks for a command that changes nothing. While a broker group is down, the command shows what the other
+// broker groups have, and then fails. It never prints partial JSON, because a pipe loses the exit status.
+func Reads[T any](
+	cmd *cobra.Command, ask func(ctx context.Context, a *adminclient.Client, args []string) (T, error),
+	show func(out io.Writer, answer T) error,
+) *cobra.Command {
+	return asks(cmd, true, ask, show)
+}
+
+func asks[T any](
+	cmd *cobra.Command, partial bool, ask func(ctx context.Context, a *adminclient.Client, args []string) (T, error),
+	show func(out io.Writer, answer T) error,
+) *cobra.Command {
 	flags, asJSON := new(Flags), false
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		var answer T
-		if err := flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
+		answered := false
+		coverage := &adminclient.Coverage{Persist: flags.timeoutGiven}
+		err := flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
+			if partial && !asJSON {
+				ctx = coverage.Allow(ctx)
+			}
 			answer, err = ask(ctx, a, args)
+			answered = err == nil
+			return coverage.Explain(err)
+		})
+		switch {
+		case !answered:
 			return err
-		}); err != nil {
-			return err
-		}
-		if asJSON {
+		case asJSON:
 			return result.WriteJSON(cmd.OutOrStdout(), answer)
 		}
-		return show(cmd.OutOrStdout(), answer)
+		return cmp.Or(show(cmd.OutOrStdout(), answer), err)
 	}
 	flags.Register(cmd, AdminTime, "how long to keep trying")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")

@@ -54,7 +54,7 @@ type settingRow struct {
 func newConfigGetCommand(table SettingsTable) *cobra.Command {
 	all := false
 	var names []string
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "get [SETTING...]",
 		Short: "Show the settings of a running cluster",
 		Long: `Shows the named settings, or all that can change while the cluster runs. VALUE is in effect on the

@@ -29,7 +29,7 @@ they expire.`,
 }
 
 func newDLQListCommand() *cobra.Command {
-	return completing(cli.Asks(&cobra.Command{
+	return completing(cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List the consumer groups that have dead letters",
 		Long: `Lists the consumer groups that have dead letters. WAITING counts those that have not been resent.
@@ -57,7 +57,7 @@ func newDLQShowCommand() *cobra.Command {
 	most := 20
 	var o searchFlags
 	var cmd *cobra.Command
-	cmd = cli.Asks(&cobra.Command{
+	cmd = cli.Reads(&cobra.Command{
 		Use:   "show GROUP",
 		Short: "Show a consumer group's newest dead letters",
 		Long: `Lists the newest dead letters of a consumer group, oldest first. TOPIC is the message's original

@@ -32,7 +32,7 @@ func newGroupCommand() *cobra.Command {
 
 func newGroupListCommand() *cobra.Command {
 	all := false
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List consumer groups with their lag",
 		Long: `Lists consumer groups. LAG counts the messages that a consumer group has not consumed. RETRIES
@@ -100,7 +100,7 @@ func rateText(tps float64) string {
 }
 
 func newGroupDescribeCommand() *cobra.Command {
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "describe GROUP",
 		Short: "Show a consumer group's members and its progress in each queue",
 		Long: `Shows the online consumers of a consumer group. For each queue it shows the consumer group's

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,13 +26,14 @@ func inFlightCommands() []*cobra.Command {
 
 func newGroupInFlightCommand() *cobra.Command {
 	client, from, most := "", "", 20
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "in-flight GROUP",
 		Short: "List the in-flight messages of a consumer group",
 		Long: `Lists the in-flight messages of a consumer group that pops or consumes over gRPC, the oldest first.
 CLIENT has the message until DEADLINE, or has failed it. BEHIND counts the later messages of its
 message group, which wait for it. For an orderly consumer that pulls, the list has the first
-unfinished message of each queue.`,
+uncommitted message of each queue. If the listener takes batches or hangs, a later message can be the
+cause.`,
 		Example: "  raftmq group in-flight billing --max 5",
 		Args:    groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (adminclient.InFlightPage, error) {
@@ -47,6 +49,12 @@ unfinished message of each queue.`,
 	setting.NotFromEnv(cmd.Flags(), "client", "from")
 	return completing(cmd, cli.GroupNames)
 }
+
+const pulledNote = `
+Of a queue that is pulled in order, the cluster knows only the first uncommitted message.
+If the listener takes batches or hangs, that message may be healthy, and a later message may be the cause.
+Check the consumer's log before you make the message a dead letter.
+`
 
 func writeInFlight(out io.Writer, list adminclient.InFlightPage, client string) error {
 	w := result.Table(out)
@@ -71,6 +79,9 @@ func writeInFlight(out io.Writer, list adminclient.InFlightPage, client string) 
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.ID, m.Topic, shown(m.Keys), shown(m.MessageGroup),
 			m.State, shown(m.Client), attempt, deadline, behind)
+	}
+	if slices.ContainsFunc(list.Messages, func(m api.InFlightMessage) bool { return m.Pulled }) {
+		fmt.Fprint(w, pulledNote)
 	}
 	if err := w.Flush(); err != nil || list.Next == "" {
 		return err

@@ -25,6 +25,8 @@ func TestListOfUnfinishedMessages(t *testing.T) {
 	}{
 		{nil, "", "", "no message is popped, or blocks a queue that is pulled in order\n" +
 			"raftmq group describe g counts what other consumers have pulled, and the retries\n"},
+		{[]api.InFlightMessage{{ID: "A3", Topic: "T", State: "in flight", Pulled: true}}, "", "",
+			heading + "A3|T|-|-|in flight|-|-|-|0\n" + pulledNote},
 		{two, "", "", heading + rows},
 		{two, "7@a", "", heading + rows + "more: raftmq group in-flight g --from 7@a\n"},
 		{nil, "7@a", "w 1", "more: raftmq group in-flight g --from 7@a --client 'w 1'\n"},

@@ -56,7 +56,7 @@ func explained(err error) error {
 
 func newMessageGetCommand() *cobra.Command {
 	topic, raw := "", false
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "get ID",
 		Short: "Show a message by its id",
 		Long: `Shows a message with its properties and body: text as it is, JSON with line breaks, anything
@@ -146,7 +146,7 @@ func (f found) MarshalJSON() ([]byte, error) { return json.Marshal(f.messages) }
 
 func newMessageFindCommand() *cobra.Command {
 	var o findOptions
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "find",
 		Short: "Find messages by key or time",
 		Long: `Lists messages of a topic, oldest first. --key finds the newest messages with that key or client's
@@ -227,7 +227,7 @@ func listMessages(out io.Writer, messages []adminclient.Message) error {
 
 func newMessageTraceCommand() *cobra.Command {
 	topic := ""
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "trace ID",
 		Short: "Show a message's producer and its state in each consumer group",
 		Long: `Shows a message's producer and its state in each consumer group that consumes the topic: consumed,

@@ -37,7 +37,7 @@ func quotaNames(ctx context.Context, a *adminclient.Client, _ string) (list []st
 }
 
 func newQuotaListCommand() *cobra.Command {
-	return completing(cli.Asks(&cobra.Command{
+	return completing(cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List quotas and their use",
 		Long: `Lists the quotas with what their topics use. The rate covers the last 10 seconds. SLOWED and REFUSED

@@ -28,7 +28,7 @@ func newTimerCommand() *cobra.Command {
 
 func newTimerListCommand() *cobra.Command {
 	topic, most, handles := "", 20, false
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List the timer messages that wait",
 		Long: `Lists the timer messages that wait, the earliest first. "raftmq message get ID" shows a whole

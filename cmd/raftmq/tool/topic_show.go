@@ -53,7 +53,7 @@ var topicOrders = map[string]func(topicRow) float64{
 
 func newTopicListCommand() *cobra.Command {
 	all, order := false, "name"
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List topics",
 		Long: `Lists the topics of applications; --all also shows RocketMQ's own, retry and dead-letter topics. SIZE
@@ -196,7 +196,7 @@ type brokerRow struct {
 }
 
 func newTopicDescribeCommand() *cobra.Command {
-	return completing(cli.Asks(&cobra.Command{
+	return completing(cli.Reads(&cobra.Command{
 		Use:   "describe TOPIC",
 		Short: "Show a topic's traffic, size, consumer groups, queues and offsets",
 		Long: `Shows a topic's size and traffic, the consumer groups that read it with their lag, and the offsets

@@ -47,7 +47,7 @@ var transactionStates = map[string]string{"": "", "open": api.TransactionOpen, "
 func newTransactionListCommand() *cobra.Command {
 	var search adminclient.TransactionSearch
 	state, most := "", 20
-	cmd := cli.Asks(&cobra.Command{
+	cmd := cli.Reads(&cobra.Command{
 		Use:   "list",
 		Short: "List the transactions that are open or given up",
 		Long: `Lists the transactions that are given up and then the open ones, each the oldest first. CHECKS counts

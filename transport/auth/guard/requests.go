@@ -54,7 +54,7 @@ func (q *Requests) Register(s *transport.Server) {
 		remoting.RequestUpdateGlobalWhiteAddrsConfig: q.noFreeAddresses,
 		remoting.RequestGetBrokerClusterACLConfig:    q.accounts,
 	} {
-		s.Handle(code, q.Leader.Only(noLeader, func(r transport.Responder, cmd *remoting.Command) {
+		handle := func(r transport.Responder, cmd *remoting.Command) {
 			ctx, cancel := context.WithTimeout(q.Leader.Context(), changeTimeout)
 			defer cancel()
 			defer q.Access.Changing(r.Conn)()
@@ -64,8 +64,23 @@ func (q *Requests) Register(s *transport.Server) {
 				return
 			}
 			r.Reply(resp)
-		}))
+		}
+		atLeader := q.Leader.Only(noLeader, handle)
+		s.Handle(code, func(r transport.Responder, cmd *remoting.Command) {
+			if readsCopy(cmd) {
+				handle(r, cmd)
+			} else {
+				atLeader(r, cmd)
+			}
+		})
 	}
+}
+
+// readsCopy reports whether a request is for a list that may be out of date. Tools send such a request while the home
+// group is down.
+func readsCopy(cmd *remoting.Command) bool {
+	lists := cmd.Code == remoting.RequestAuthListUser || cmd.Code == remoting.RequestAuthListACL
+	return lists && cmd.GetString(remoting.UsersCopyField) == "true"
 }
 
 func noLeader(r transport.Responder) {

@@ -47,11 +47,21 @@ export function parse(text) {
   return JSON.parse(text, revive);
 }
 
+/** @type {Set<string>} */
+let missingNow = new Set();
+
+/** Returns a set that gets the broker groups which are missing in the responses to the requests from now on. */
+export function collectMissing() {
+  missingNow = new Set();
+  return missingNow;
+}
+
 const answerMillis = 20000; // more than the node takes for any request
 
 /** @type {(path: string[], query?: Query, body?: string) => Promise<Blob>} With a body it is a POST. */
 async function call(path, query, body) {
-  const headers = new Headers(body ? {'Content-Type': 'application/json'} : {});
+  const headers = new Headers(body ? {'Content-Type': 'application/json'} : {'Raftmq-Accept-Partial': 'true'});
+  const missing = missingNow;
   if (token.get()) headers.set('Authorization', 'Bearer ' + token.get());
   let answer, content;
   try {
@@ -62,6 +72,7 @@ async function call(path, query, body) {
     const {node} = session;
     throw new Failure(0, node ? t('Node {node} does not respond.', {node}) : t('The node does not respond.'));
   }
+  answer.headers.get('Raftmq-Missing-Broker-Groups')?.split(',').forEach(name => missing.add(name));
   if (answer.ok) return content;
   const error = content.type === 'application/json' && parse(await content.text()).error;
   throw new Failure(answer.status, error || t('The node responds with status {status}.', {status: answer.status}));

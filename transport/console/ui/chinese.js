@@ -210,6 +210,8 @@ export const chinese = {
   'History': '历史趋势',
   'How many': '数量',
   'Id': 'ID',
+  'If the listener takes batches or hangs, a later message may be the cause. Check the log of the consumer.':
+    '如果监听器批量消费或卡住，原因可能是后面的消息。请查看消费者的日志。',
   'in': '生产',
   'In flight': '处理中',
   'in flight': '处理中',
@@ -314,6 +316,8 @@ export const chinese = {
   'Nothing is known to be wrong.': '未发现异常。',
   'Nothing on this page': '本页没有内容',
   'Nothing was changed: the consumer group is there already.': '未做更改：消费组已在该位置。',
+  'Of a queue that is pulled in order, the cluster knows only the first uncommitted message.':
+    '对于顺序拉取的队列，集群只知道第一条未提交的消息。',
   'offline': '离线',
   'Offset': '位点',
   'ok': '正常',
@@ -507,6 +511,8 @@ export const chinese = {
     '该消费组使用广播模式：每个成员自行保存位点，集群无法得知。',
   'This is the beginning of the body. The download has all of it.': '这里只显示消息体的开头，下载可获得完整内容。',
   'This page cannot be shown': '无法显示此页面',
+  'This page is incomplete. It lacks these broker groups, which do not respond: {names}.':
+    '此页面不完整，缺少以下无响应的 Broker 组：{names}。',
   'This page on another node:': '在其他节点上打开此页面：',
   'This tab stays signed in until you close it or sign out.': '此标签页会保持登录，直到您关闭它或退出登录。',
   'Time': '时间',

@@ -5,12 +5,16 @@ import {openDialog} from './dialog.js';
 import {h} from './dom.js';
 import {number, time} from './format.js';
 import {filterForm} from './list.js';
-import {action, badge, empty, field, link, linkButton, table, topicLink} from './parts.js';
+import {action, badge, empty, field, link, linkButton, notice, table, topicLink} from './parts.js';
 import {shortened} from './search.js';
 import {t} from './text.js';
 
 /** @type {Record<string, [string, string]>} */
 const states = {'in flight': [t('in flight'), ''], retrying: [t('retrying'), 'warn'], waiting: [t('waiting'), '']};
+
+const pulledNotice = () => notice('',
+  t('Of a queue that is pulled in order, the cluster knows only the first uncommitted message.'), ' ',
+  t('If the listener takes batches or hangs, a later message may be the cause. Check the log of the consumer.'));
 
 /** @type {(place: Place) => Page<[InFlightPage, Allowed]>} */
 export const inFlightPage = ({path, query}) => ({
@@ -23,6 +27,7 @@ export const inFlightPage = ({path, query}) => ({
       may.reset, {possible: messages.some(m => !m.pulled)}),
   ],
   show: ([{group, messages, next}, may]) => [
+    messages.some(m => m.pulled) && pulledNotice(),
     messages.length === 0 ? empty(t('No message is popped, or blocks a queue that is pulled in order')) :
       table(t('In-flight messages'), messages,
         [t('Stored'), m => link(time(m.storedMillis), ['messages', m.id])],
@@ -58,11 +63,11 @@ function release(group, which) {
 }
 
 /** @type {(group: string, message: InFlightMessage) => void} */
-function deadLetter(group, {id, uniqueKey}) {
+function deadLetter(group, {id, uniqueKey, pulled}) {
   openDialog({
     title: t('Dead letter'),
-    content: h('p', {}, t('{name} goes on without message {id}. If it is resent, it comes out of order.',
-      {name: group, id: uniqueKey})),
+    content: [h('p', {}, t('{name} goes on without message {id}. If it is resent, it comes out of order.',
+      {name: group, id: uniqueKey})), pulled && pulledNotice()],
     confirm: t('Move to the dead letters'),
     kind: 'primary bad',
     async submit() {

@@ -1,6 +1,6 @@
 // Shows the page that the address names, and keeps it up to date. types.d.ts says what a page is.
 
-import {failureOf, get, session, token} from './api.js';
+import {collectMissing, failureOf, get, session, token} from './api.js';
 import {consumersPage, producersPage} from './clients.js';
 import {clusterPage, loadCluster, otherConsoles} from './cluster.js';
 import {deadLettersPage, deadLetterQueuesPage} from './dead-letters.js';
@@ -96,16 +96,22 @@ function open(wanted) {
   refresh();
 }
 
+/** @param {string[]} brokerGroups */
+const incomplete = brokerGroups => notice('warn',
+  t('This page is incomplete. It lacks these broker groups, which do not respond: {names}.',
+    {names: brokerGroups.join(', ')}), ' ', link(t('Show the cluster'), ['cluster']));
+
 async function refresh() {
   if (!page) return;
   clearTimeout(timer);
   const load = ++loads;
+  const missing = collectMissing();
   try {
     const data = await page.load();
     if (load !== loads) return;
     update(part('content'), page.show(data));
     update(part('actions'), page.actions?.(data));
-    update(part('failure'));
+    update(part('failure'), missing.size > 0 && incomplete([...missing]));
     part('content').className = '';
     page.graphs?.refresh();
     if (page.once) return;
