@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,9 @@ type Attributes struct {
 	Dedup
 	// RetentionMillis is 0 if the topic has no retention of its own.
 	RetentionMillis int64 `json:"retentionMillis"`
+	// AppliedRetentionMillis is for how long the messages are kept, or 0 if no leader tells that. Only TopicAttributes
+	// sets it, to the shortest time of all shares.
+	AppliedRetentionMillis int64 `json:"appliedRetentionMillis,omitempty"`
 	// MessageType is as in api.TopicSummary.
 	MessageType string `json:"messageType,omitempty"`
 	// KeepsQueues is command.KeepQueuesAttribute.
@@ -71,6 +75,14 @@ func (a *Client) TopicAttributes(ctx context.Context, topic string, queues []Que
 		if err != nil {
 			return sum, err
 		}
+		applied, err := a.appliedRetentionMillis(ctx, q.Broker, topic)
+		if err != nil {
+			return sum, err
+		}
+		part.AppliedRetentionMillis = sum.AppliedRetentionMillis
+		if applied > 0 {
+			part.AppliedRetentionMillis = min(applied, cmp.Or(sum.AppliedRetentionMillis, applied))
+		}
 		part.Dropped += sum.Dropped
 		part.InDoubt += sum.InDoubt
 		part.Broadcasters = append(part.Broadcasters, sum.Broadcasters...)
@@ -79,4 +91,15 @@ func (a *Client) TopicAttributes(ctx context.Context, topic string, queues []Que
 		sum = part
 	}
 	return sum, nil
+}
+
+// appliedRetentionMillis asks a broker group for how long it keeps the messages of a topic.
+// The result is 0 for RocketMQ and for releases up to 0.5.
+func (a *Client) appliedRetentionMillis(ctx context.Context, broker, topic string) (int64, error) {
+	var p api.Placement
+	err := Operate(ctx, a, broker, api.GetPlacement, api.PlacementRequest{Topic: topic}, &p)
+	if errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission) { // Guards refuse unknown requests.
+		return 0, nil
+	}
+	return p.RetentionMillis, err
 }

@@ -75,6 +75,8 @@ type Placement struct {
 	// OrderedQueues is the topic's entry in the name server's table of ordered topics.
 	OrderedQueues   string `json:"orderedQueues,omitempty"`
 	AutoCreateGroup bool   `json:"autoCreateGroup,omitempty"`
+	// RetentionMillis applies in the broker group From to the topic, or to a new topic. It is 0 up to release 0.5.
+	RetentionMillis int64 `json:"retentionMillis,omitempty"`
 }
 
 // BrokerGroupUse is a broker group of a Placement.

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"raftmq/fsm/settings"
+	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -124,6 +126,8 @@ type settingField struct {
 	Advanced bool          `json:"advanced,omitempty"`
 	Default  string        `json:"default"`
 	Value    string        `json:"value"`
+	// ClusterMillis is set if the default stands for a duration of the cluster. It is 0 if the leader does not tell it.
+	ClusterMillis *int64 `json:"clusterMillis,omitempty"`
 }
 
 func settingFields[T any](table settings.Table[T], defaults, present T) (fields []settingField) {
@@ -149,7 +153,23 @@ type topicSettingsQuery struct {
 }
 
 func (c *Console) topicSettings(ctx context.Context, r *request, q topicSettingsQuery) (page[settingField], error) {
-	return describeSettings(ctx, r, q.Topic, settings.OfTopics, settings.NewTopic(""), c.admin.ReadTopic)
+	fields, err := describeSettings(ctx, r, q.Topic, settings.OfTopics, settings.NewTopic(""), c.admin.ReadTopic)
+	if err != nil {
+		return fields, err
+	}
+	for i, s := range settings.OfTopics {
+		if s.Key == settings.Retention {
+			fields.Items[i].ClusterMillis = new(c.defaultRetentionMillis(ctx))
+		}
+	}
+	return fields, nil
+}
+
+// defaultRetentionMillis returns 0 if no leader responds, because the settings of a new topic need no leader.
+func (c *Console) defaultRetentionMillis(ctx context.Context) int64 {
+	var p api.Placement
+	_ = client.Call(ctx, c.admin.Cluster().InvokeAny, api.GetPlacement, api.PlacementRequest{}, &p)
+	return p.RetentionMillis
 }
 
 type groupSettingsQuery struct {

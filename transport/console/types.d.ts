@@ -76,12 +76,12 @@ interface TopicSettings { readQueueNums: number; writeQueueNums: number; perm: n
 interface ChangedTopic extends TopicSettings { cautions?: string[]; notes?: string[] }
 interface Setting {
   name: string; label: string; help: string; type: string; choices?: string[]; example: string; advanced?: boolean;
-  default: string; value: string;
+  default: string; value: string; clusterMillis?: number;
 }
 interface Topic {
   topic: string; settings: TopicSettings; messages: Whole; bytes: Whole; putTps: number; putBytesPerSecond: number;
   retentionMillis: number; dedupWindowMillis: number; duplicatesDropped: Whole; storedInDoubt: Whole;
-  messageType?: string; shares?: Values;
+  messageType?: string; shares?: Values; appliedRetentionMillis?: number;
   queues: {broker: string, queue: number, minOffset: Whole, maxOffset: Whole, lastStored: number}[];
   groups: {group: string, lag: Whole}[];
 }
@@ -94,11 +94,7 @@ interface Progress {
 interface Loss { topic: string; messages: Whole; byDisk?: Whole; lastMillis: number }
 interface GroupSummary extends Progress { members: number; topics: number }
 interface TroubledGroups { inTrouble: number; worst: GroupSummary[]; error?: string }
-interface GroupSettings {
-  retryMaxTimes: number; retryQueueNums: number;
-  consumeEnable: boolean; consumeBroadcastEnable: boolean; consumeFromMinEnable: boolean;
-  consumeMessageOrderly?: boolean;
-}
+interface GroupSettings { consumeEnable: boolean }
 interface GroupQueue {
   topic: string; broker: string; queue: number; consumerOffset: Whole; maxOffset: Whole; lag: Whole; lagMillis: number;
   owner?: string; inFlight?: number; priority?: number;

@@ -24,6 +24,19 @@ func retentionText(retention time.Duration) string {
 	return "retention " + quantity.FormatDuration(retention)
 }
 
+// appliedRetentionText says for how long a topic's messages are kept, and why.
+func appliedRetentionText(a adminclient.Attributes) string {
+	own := time.Duration(a.RetentionMillis) * time.Millisecond
+	applied := time.Duration(a.AppliedRetentionMillis) * time.Millisecond
+	switch {
+	case applied == 0, applied == own:
+		return retentionText(own)
+	case own == 0:
+		return retentionText(applied) + " (cluster default)"
+	}
+	return retentionText(applied) + " (cluster limit; the topic asks for " + quantity.FormatDuration(own) + ")"
+}
+
 func newTopicPurgeCommand() *cobra.Command {
 	var flags cli.Flags
 	var dryRun bool

@@ -356,9 +356,7 @@ func writeAttributes(out io.Writer, a adminclient.Attributes) {
 		fmt.Fprintf(out, "the queues of a broker group that is down stay readable for broadcasting consumers of %s\n",
 			result.Printable(strings.Join(a.Broadcasters, ", "), false))
 	}
-	if a.RetentionMillis > 0 {
-		fmt.Fprintln(out, retentionText(time.Duration(a.RetentionMillis)*time.Millisecond))
-	}
+	fmt.Fprintln(out, appliedRetentionText(a))
 	if a.Dedup != (adminclient.Dedup{}) {
 		fmt.Fprintf(out, "dedup window %v; since the leader started: %s dropped, %s stored in doubt\n",
 			time.Duration(a.WindowMillis)*time.Millisecond, result.Counted(a.Dropped, "duplicate"),

@@ -1,6 +1,6 @@
 // Writes numbers and times for people.
 
-import {language, t} from './text.js';
+import {counted, language, t} from './text.js';
 
 const plain = new Intl.NumberFormat(language, {maximumFractionDigits: 1});
 const small = new Intl.NumberFormat(language, {maximumSignificantDigits: 2});
@@ -26,6 +26,12 @@ export function duration(millis) {
   if (h < 1) return t('{min} min {s} s', {min, s: s % 60});
   return h < 24 ? t('{h} h {min} min', {h, min: min % 60}) : t('{d} d {h} h', {d: Math.floor(h / 24), h: h % 24});
 }
+
+const dayMillis = 24 * 3600 * 1000;
+
+/** @type {(millis: number) => string} A duration that somebody has set, which is often a number of days. */
+export const period = millis =>
+  millis % dayMillis === 0 ? counted(millis / dayMillis, '{n} day', '{n} days') : duration(millis);
 
 /**
  * A time in the browser's zone, as an input element takes it, and '' for none.

@@ -4,7 +4,7 @@ import {allowed, get, post} from './api.js';
 import {clientColumns} from './clients.js';
 import {confirmDeletion, openDialog, reporting} from './dialog.js';
 import {h} from './dom.js';
-import {difference, duration, number, time, yesNo} from './format.js';
+import {difference, duration, number, time} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
@@ -12,7 +12,7 @@ import {
   tableSection, topicLink,
 } from './parts.js';
 import {resetOffsets} from './reset.js';
-import {changedSettings, settingFields} from './settings-form.js';
+import {changedSettings, choiceWords, settingFields} from './settings-form.js';
 import {t} from './text.js';
 
 /** @param {Progress} g */
@@ -76,25 +76,21 @@ export const groupsPage = place => listPage(place, {
     [t('Consumes by'), consuming]),
 });
 
-/** @type {[keyof GroupSettings & `consume${string}`, string][]} */
-const switches = [
-  ['consumeEnable', t('Deliver messages')],
-  ['consumeBroadcastEnable', t('Allow broadcasting')],
-  ['consumeFromMinEnable', t('May begin with the oldest messages')],
-  ['consumeMessageOrderly', t('In order for gRPC consumers')],
-];
-
-/** @type {(place: Place) => Page<[Group, Allowed]>} */
+/** @type {(place: Place) => Page<[Group, Allowed, Setting[]]>} */
 export const groupPage = place => ({
   title: place.path[1],
   graphs: graphsOf({group: place.path[1]}, charts.traffic, charts.lag, charts.failures),
-  load: () => Promise.all([get(place.path), allowed({group: place.path[1]})]),
+  async load() {
+    /** @type {[Group, Allowed]} */
+    const [g, may] = await Promise.all([get(place.path), allowed({group: place.path[1]})]);
+    return [g, may, g.settings ? await settingsOf(g.group) : []];
+  },
   actions: ([g, may]) => [
     action(t('Reset offsets'), () => resetOffsets(g), may.reset),
     action(t('Change'), () => reporting(changeGroup(g)), may.changeGroup, {possible: Boolean(g.settings)}),
     action(t('Delete'), () => deleteGroup(g), may.deleteGroup, {kind: 'bad'}),
   ],
-  show: ([g]) => [
+  show: ([g, , settings]) => [
     g.messageModel === 'BROADCASTING' &&
       notice('',
         t('This consumer group broadcasts: each member keeps its own offsets, which the cluster does not know.')),
@@ -125,7 +121,7 @@ export const groupPage = place => ({
     }, g.members, ...clientColumns, [t('Queues'), queuesOf, 'number']),
     tableSection(place, {title: t('Subscriptions'), parameter: 'subscriptions'}, g.subscriptions,
       [t('Topic'), topicLink], [t('Filter'), s => s.type], [t('Expression'), s => code(s.expression), 'wide']),
-    g.settings && settingsSection(g.settings),
+    settings.length > 0 && settingsSection(settings),
   ],
 });
 
@@ -157,16 +153,21 @@ const lossSection = (place, losses) =>
 /** @param {Member} member */
 const queuesOf = ({queues, silent}) => silent ? badge(t('no response'), 'warn') : queues < 0 ? '–' : queues;
 
-/** With this number of retries in a group's settings, the number that a consumer asks for counts. */
-const defaultRetries = 16;
+/** @type {(settings: Setting[]) => Child} An advanced setting is shown only if it was changed. */
+const settingsSection = settings => section(t('Settings'), facts(settings
+  .filter(s => s.value !== '' && (!s.advanced || s.value !== s.default))
+  .map(s => [t(s.label), settingText(s)])));
 
-/** @param {GroupSettings} settings */
-const settingsSection = settings => section(t('Settings'), facts([
-  [t('Retries at most'), settings.retryMaxTimes === defaultRetries ?
-    t('{n}, unless a consumer asks for another number', {n: defaultRetries}) : settings.retryMaxTimes],
-  [t('Queues for retries'), settings.retryQueueNums],
-  ...switches.map(([name, text]) => /** @type {[string, Child]} */ ([text, yesNo(settings[name])])),
-]));
+/** @param {Setting} s */
+const settingText = s => s.name === 'retryMaxTimes' && s.value === s.default ?
+  t('{n}, unless a consumer asks for another number', {n: s.value}) : choiceWords[s.value] ?? s.value;
+
+/** @type {(group: string) => Promise<Setting[]>} */
+async function settingsOf(group) {
+  /** @type {List<Setting>} */
+  const {items} = await get(['group-settings'], {group});
+  return items;
+}
 
 async function createGroup() {
   /** @type {List<Setting>} */
@@ -190,8 +191,7 @@ async function createGroup() {
 
 /** @param {Group} group */
 async function changeGroup({group}) {
-  /** @type {List<Setting>} */
-  const {items} = await get(['group-settings'], {group});
+  const items = await settingsOf(group);
   openDialog({
     title: t('Change {name}', {name: group}),
     content: settingFields(items),

@@ -30,7 +30,8 @@ export const messagePage = place => ({
 /** @type {(m: Message, trace: Trace | Error) => Child} */
 const describe = (m, trace) => [
   facts([
-    [t('Id'), code(m.id)],
+    Boolean(m.properties.UNIQ_KEY) && [t('Message id (msgId)'), code(m.properties.UNIQ_KEY)],
+    [t('Offset id (offsetMsgId)'), code(m.id)],
     [t('Topic'), rich('{topic}, queue {queue}, offset {offset}',
       {topic: topicLink(m), queue: m.queue, offset: number(m.offset)})],
     [t('Sent'), t('{time} from {host}', {time: time(m.born), host: m.bornHost})],

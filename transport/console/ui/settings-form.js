@@ -1,6 +1,7 @@
 // The fields for the settings of a topic or a consumer group. The node describes them, so this file names no setting.
 
 import {h} from './dom.js';
+import {period} from './format.js';
 import {checkbox, choice, field} from './parts.js';
 import {t} from './text.js';
 
@@ -15,6 +16,15 @@ export const choiceWords = {
 /** @param {Setting} setting */
 const isCheckbox = ({type, choices}) => type === 'switch' && !choices;
 
+/** @type {(setting: Setting) => string} A field is empty while the cluster's value applies. */
+const shownValue = s => s.clusterMillis !== undefined && s.value === s.default ? '' : s.value;
+
+/** @param {Setting} setting */
+function placeholderOf({clusterMillis}) {
+  if (clusterMillis === undefined) return undefined;
+  return clusterMillis > 0 ? t('Cluster default ({time})', {time: period(clusterMillis)}) : t('Cluster default');
+}
+
 /** @type {(setting: Setting) => Child} */
 function settingField(setting) {
   const {name, type, choices, value, example} = setting, label = t(setting.label), help = t(setting.help);
@@ -25,7 +35,8 @@ function settingField(setting) {
   }
   const list = choices && 'choices-of-' + name;
   return [
-    field(label, {name, value, list}, type === 'number' ? help : help + ' ' + t('Example: {example}', {example})),
+    field(label, {name, value: shownValue(setting), list, placeholder: placeholderOf(setting)},
+      type === 'number' ? help : help + ' ' + t('Example: {example}', {example})),
     choices && h('datalist', {id: list}, choices.map(word => h('option', {value: word}))),
   ];
 }
@@ -42,7 +53,7 @@ export function changedSettings(settings, values) {
   const changed = {};
   for (const setting of settings) {
     const entered = isCheckbox(setting) ? String(setting.name in values) : values[setting.name];
-    if (entered !== setting.value) changed[setting.name] = entered || setting.default;
+    if (entered !== shownValue(setting)) changed[setting.name] = entered || setting.default;
   }
   return changed;
 }

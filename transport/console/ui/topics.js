@@ -3,7 +3,7 @@
 import {allowed, get, post} from './api.js';
 import {confirmDeletion, openDialog, reporting} from './dialog.js';
 import {h, update} from './dom.js';
-import {bytes, difference, duration, number, time, yesNo} from './format.js';
+import {bytes, difference, duration, number, period, time, yesNo} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
 import {
@@ -22,6 +22,14 @@ const typeOf = ({messageType = '–'}) => choiceWords[messageType] ?? messageTyp
 
 /** @type {(write: number, read: number) => string} */
 const queuesOf = (write, read) => write === read ? number(write) : t('{write} write, {read} read', {write, read});
+
+/** @type {(own: number, applied?: number) => string} An older leader does not tell which retention applies. */
+function retentionOf(own, applied = own) {
+  if (applied === 0) return t('Cluster default');
+  const time = period(applied);
+  if (own === 0) return t('{time} (cluster default)', {time});
+  return own === applied ? time : t('{time} (cluster limit; the topic asks for {own})', {time, own: period(own)});
+}
 
 /** @type {(place: Place) => Page<List<TopicSummary>>} */
 export const topicsPage = place => listPage(place, {
@@ -81,7 +89,7 @@ export const topicPage = place => ({
       [t('Queues'), queuesOf(settings.writeQueueNums, settings.readQueueNums)],
       [t('Permission'), permissions[settings.perm & 6]],
       [t('Fixed queues'), yesNo(settings.order)],
-      [t('Retention'), use.retentionMillis > 0 ? duration(use.retentionMillis) : t('as long as the log')],
+      [t('Retention'), retentionOf(use.retentionMillis, use.appliedRetentionMillis)],
       [t('Dedup window'), use.dedupWindowMillis > 0 ? duration(use.dedupWindowMillis) : t('none')],
       use.dedupWindowMillis > 0 && [t('Repeated sends'),
         t('{dropped} dropped and {doubts} stored in doubt by this leader',

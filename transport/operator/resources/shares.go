@@ -56,6 +56,7 @@ func (a *Actions) Placement(_ context.Context, req api.PlacementRequest) (api.Pl
 	for _, s := range a.tables.Shares(req.Topic) {
 		p.Shares[s.BrokerGroup] = s
 	}
+	p.RetentionMillis = a.catalog.AppliedRetention(req.Topic).Milliseconds()
 	p.OrderedQueues, _ = a.tables.OrderedQueues(req.Topic)
 	return p, nil
 }
