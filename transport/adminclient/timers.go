@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/timer"
 	"raftmq/transport/api"
 	"raftmq/transport/client"
@@ -80,8 +81,37 @@ func (svc TimerService) ListAfter(
 	return page, err
 }
 
-// Recall keeps a timer message from being delivered, and returns its unique key.
+// handleOf returns the recall handle of the timer message with an ID of the list.
+func (svc TimerService) handleOf(ctx context.Context, topic, id string) (string, error) {
+	found, err := svc.client.Messages().messageWithID(ctx, id, topic)
+	if err != nil {
+		return "", err
+	}
+	if len(found) == 0 || found[0].Topic != record.TimerTopic {
+		return "", refusalf("topic %s has no timer message with this id", topic)
+	}
+	m := &found[0]
+	if m.UniqueKey() == "" {
+		return "", refusalf("the message cannot be recalled, because its producer gave it no unique key")
+	}
+	due := record.AppendProperty(nil, record.PropertyTimerOut, m.Properties[record.PropertyTimerOut])
+	handle := timer.Handle{
+		Topic:      m.Properties[record.PropertyRealTopic],
+		BrokerName: m.broker,
+		DueMillis:  record.TimerOf(due).Millis,
+		UniqueKey:  m.UniqueKey(),
+	}
+	return handle.String(), nil
+}
+
+// Recall keeps a timer message from being delivered, and returns its unique key. It takes a RecallHandle or an ID of
+// the list.
 func (svc TimerService) Recall(ctx context.Context, topic, handle string) (uniqueKey string, err error) {
+	if _, _, malformed := record.ParseMessageID(handle); malformed == nil {
+		if handle, err = svc.handleOf(ctx, topic, handle); err != nil {
+			return "", err
+		}
+	}
 	brokers, err := svc.client.holders(ctx, topic)
 	if err != nil {
 		return "", err

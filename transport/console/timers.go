@@ -48,7 +48,7 @@ func (c *Console) timers(ctx context.Context, r *request, q timersQuery) (timerL
 
 type recallBody struct {
 	Topic  string `json:"topic"`
-	Handle string `json:"recallHandle" doc:"The handle from the list of timer messages."`
+	Handle string `json:"recallHandle" doc:"The recallHandle or the id from the list of timer messages."`
 }
 
 type recalledTimer struct {

@@ -28,11 +28,14 @@ func TestTimerCommandsKeepTeamsApart(t *testing.T) {
 			t.Errorf("%s:\n%s", line, out)
 		}
 	}
+	const unknownID = "7F000001000026940000000000FFFFFF"
 	for line, want := range map[string]string{
 		"timer list --topic theirs-t":                       "access control",
 		"message get " + id["theirs"]:                       "access control",
 		"timer recall --topic theirs-t " + handle["theirs"]: "access control",
 		"timer recall --topic ours-t " + handle["theirs"]:   "another topic",
+		"timer recall --topic ours-t " + id["theirs"]:       "access control",
+		"timer recall --topic ours-t " + unknownID:          "no timer message",
 		"timer list --topic ours-none":                      "does not exist",
 		"produce --topic ours-t --delay 4d":                 "timer-max-delay",
 		"produce --topic ours-t --at 10m":                   "for a duration use --delay",
@@ -42,10 +45,11 @@ func TestTimerCommandsKeepTeamsApart(t *testing.T) {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	n.as("ours", "timer recall --topic ours-t "+handle["ours"])
+	n.as("ours", "timer recall --topic ours-t "+id["ours"])
 	if out := n.admin("timer list"); strings.Contains(out, "ours-t") || !strings.Contains(out, "theirs-t") {
 		t.Errorf("after the recall:\n%s", out)
 	}
+	n.as("ours", "timer recall --topic ours-t "+handle["ours"])
 	mustRunRaftmq(t, "soon\n", n.args("ours", "produce --topic ours-t --delay 20ms")...)
 	if out := n.as("ours", "consume --topic ours-t --group ours-g --from first --max 1"); out != "soon\n" {
 		t.Errorf("the group gets %q", out)

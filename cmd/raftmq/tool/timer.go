@@ -43,7 +43,7 @@ message. The count at the end covers all topics, and includes recalled messages 
 	}, func(out io.Writer, list adminclient.Timers) error { return writeTimers(out, list, handles) })
 	cmd.Flags().StringVar(&topic, "topic", "", "list only the messages for this `topic`")
 	cmd.Flags().IntVar(&most, "max", most, "maximum `number` of messages to list")
-	cmd.Flags().BoolVar(&handles, "handles", false, "show the handles that \"raftmq timer recall\" needs")
+	cmd.Flags().BoolVar(&handles, "handles", false, "show the recall handles instead of the ids")
 	return completing(cmd, nil)
 }
 
@@ -86,11 +86,11 @@ type recalled struct {
 func newTimerRecallCommand() *cobra.Command {
 	var topic string
 	cmd := cli.Asks(&cobra.Command{
-		Use:   "recall HANDLE",
+		Use:   "recall ID|HANDLE",
 		Short: "Keep a timer message from being delivered",
-		Long: `Recalls a timer message before its time. Its producer got the handle with the response to the send,
-and "raftmq timer list --handles" shows it too. A recall can be repeated.`,
-		Example: "  raftmq timer recall --topic reminders djEgcmVtaW5kZXJzIGJyb2tlci1hIDE4MDAwMDAwMDAwMDAgQUI=",
+		Long: `Recalls a timer message before its time. Name the message by the ID that "raftmq timer list" shows, or
+by the handle that its producer got with the response to the send. A recall can be repeated.`,
+		Example: "  raftmq timer recall --topic reminders 7F000001000026940000000000000109",
 		Args:    cobra.ExactArgs(1),
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (recalled, error) {
 		if err := checkTopic(topic); err != nil {
@@ -98,7 +98,7 @@ and "raftmq timer list --handles" shows it too. A recall can be repeated.`,
 		}
 		key, err := a.Timers().Recall(ctx, topic, args[0])
 		if _, refused := errors.AsType[*client.Refusal](err); refused {
-			err = fmt.Errorf("handle %q: %w; raftmq timer list --handles shows the handles", args[0], err)
+			err = fmt.Errorf("recall %q: %w; raftmq timer list shows the ids", args[0], err)
 		}
 		return recalled{topic, key}, err
 	}, func(out io.Writer, r recalled) error {
