@@ -2,10 +2,12 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"raftmq/transport/api"
@@ -143,6 +145,15 @@ func hiddenText(n Node, view *Status) string {
 	return ""
 }
 
+// justStopped reports whether a crash, which gossip notices only after some seconds, explains a node's silence better
+// than its address does: nothing listens at the node's own port, while routes lead to another node from here.
+func justStopped(n Node, nodes []Node) bool {
+	routesWork := slices.ContainsFunc(nodes, func(other Node) bool {
+		return other.Status != nil && !other.Status.External && len(other.Unreachable) == 0
+	})
+	return routesWork && errors.Is(n.Cause, syscall.ECONNREFUSED)
+}
+
 // LeaderUnreachable says why routes do not lead to the leader from here, a line each, or returns "".
 func LeaderUnreachable(ctx context.Context, nodes []Node, timeout time.Duration) string {
 	var b strings.Builder
@@ -171,7 +182,9 @@ func routesText(nodes []Node) string {
 		for _, u := range n.Unreachable {
 			b.WriteString(u.text(n.NodeID))
 		}
-		b.WriteString(hiddenText(n, View(nodes)))
+		if !justStopped(n, nodes) {
+			b.WriteString(hiddenText(n, View(nodes)))
+		}
 		if n.Status == nil || n.Status.Standby == nil || n.Status.NeverVotes {
 			continue
 		}

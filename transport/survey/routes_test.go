@@ -2,6 +2,7 @@ package survey
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"raftmq/transport/api"
@@ -19,6 +20,27 @@ func TestRoutesText(t *testing.T) {
 	for _, want := range []string{"on at n1 and off at n3", "producers at 10.1.1.7, 10.1.1.9 send to the leader"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing in %s", want, text)
+		}
+	}
+}
+
+func TestACrashGetsNoAdviceAboutAddresses(t *testing.T) {
+	peers := []api.PeerStatus{{NodeID: "n2", ClientAddr: "h2:9876", Gossip: "alive"}}
+	for name, c := range map[string]struct {
+		cause       error
+		unreachable []Unreachable
+		advised     bool
+	}{
+		"crash":    {syscall.ECONNREFUSED, nil, false},
+		"firewall": {syscall.ETIMEDOUT, nil, true},
+		"NAT":      {syscall.ECONNREFUSED, []Unreachable{{Address: "h1:9876", Setting: clientSetting}}, true},
+	} {
+		text := routesText([]Node{
+			{NodeID: "n1", Status: &Status{api.NodeStatus{NodeID: "n1", Peers: peers}}, Unreachable: c.unreachable},
+			{NodeID: "n2", Address: "h2:9876", Cause: c.cause},
+		})
+		if strings.Contains(text, "n2: routes name") != c.advised {
+			t.Errorf("%s: %q", name, text)
 		}
 	}
 }

@@ -56,15 +56,29 @@ With --nodes, only the broker groups of those nodes need a leader.`,
 				return fmt.Errorf("not ready after %v: %s", time.Since(began).Round(time.Second), missing)
 			case <-time.After(200 * time.Millisecond):
 			}
-			if missing != printed && time.Since(began) > time.Second {
-				printed = missing
-				fmt.Fprintf(out, "waiting: %s\n", missing)
+			waited := time.Since(began)
+			if line := progressLine(nodes, missing, waited); line != printed && waited > time.Second {
+				printed = line
+				fmt.Fprintln(out, line)
 			}
 		}
 	})
 	setting.ListVar(cmd.Flags(), &want, "nodes", "check only the nodes with these `ids`, separated by commas")
 	group.register(cmd, onlyOneGroup)
 	return cmd
+}
+
+// startTime is how long nodes may take to start before the command gives advice.
+const startTime = 15 * time.Second
+
+// progressLine says what the command is waiting for. A node that starts refuses connections and then credentials, so
+// advice about those would mislead at first.
+func progressLine(nodes []survey.Node, missing string, waited time.Duration) string {
+	silent := slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Status == nil })
+	if waited < startTime && silent && !survey.AllLed(nodes) {
+		return "waiting for the nodes to start"
+	}
+	return "waiting: " + missing
 }
 
 func waitedFor(want []string) string {

@@ -83,3 +83,13 @@ func TestNotReady(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceComesOnlyIfAStartLasts(t *testing.T) {
+	silent := []survey.Node{{Address: "h:1", Error: "it closed the connection"}}
+	if line := progressLine(silent, "advice", startTime/2); line != "waiting for the nodes to start" {
+		t.Errorf("at first: %s", line)
+	}
+	if line := progressLine(silent, "advice", startTime); line != "waiting: advice" {
+		t.Errorf("later: %s", line)
+	}
+}
