@@ -204,6 +204,9 @@ func onlyPermitted(s, anna, admin *site) {
 		"/v1/consumers", "/v1/timers", "/v1/history?topic=orders", "/v1/history?group=billing",
 		"/v1/messages?topic=orders&key=k", "/v1/messages?topic="+dead, "/v1/messages?topic="+dead+"&queue=0",
 		"/v1/messages?topic="+dead+"&key=k", "/v1/topics/"+dead+"/newest", "/v1/groups/billing/reset?topic=orders&to=first")
+	check(200, "/v1/messages?topic="+dead+"&text=dead", "/v1/messages?topic="+dead+"&queue=0&text=dead",
+		"/v1/messages?topic="+dead+"&key=k&text=dead")
+	check(403, "/v1/topics/orders/purge", "/v1/topics/orders/purge {}", "/v1/messages?topic=salaries&text=about")
 	anna.await("/v1/topics/"+dead+"/newest", "dead from orders")
 	check(403, "/v1/cluster", "/v1/producers", "/v1/history", "/v1/history?topic=salaries", "/v1/history?group=payroll",
 		"/v1/groups/payroll", "/v1/dead-letters/payroll", "/v1/topics/salaries/newest", "/v1/messages?topic=salaries",

@@ -1,7 +1,6 @@
 package adminclient
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"raftmq/commitlog/record"
@@ -177,102 +175,8 @@ func (svc MessageService) SearchKey(
 
 func byTime(messages []Message) {
 	slices.SortStableFunc(messages, func(x, y Message) int {
-		return cmp.Or(x.Stored.Compare(y.Stored), cmp.Compare(x.broker, y.broker), cmp.Compare(x.Queue, y.Queue),
-			cmp.Compare(x.Offset, y.Offset))
+		return x.Position().compare(y.Position())
 	})
-}
-
-// ByTime returns the first messages of a topic that were stored from a time on and before another one, oldest
-// first. more: there are others, which a call with the last one's Position as after returns.
-func (svc MessageService) ByTime(
-	ctx context.Context, topic string, from, to time.Time, after *Position, most int,
-) (found []Message, more bool, err error) {
-	queues, err := svc.client.Ranges(ctx, topic)
-	if err != nil {
-		return nil, false, err
-	}
-	// One more than is wanted shows whether there are more. Not nil, which is no list in JSON.
-	kept := oldest{most: most + 1, before: to, list: []Message{}}
-	if err := each(queues, func(_ int, q QueueRange) (err error) {
-		if q.Min, err = svc.firstWanted(ctx, topic, q, from, after); err != nil {
-			return err
-		}
-		if before := kept.limit(); !before.IsZero() {
-			if q.Max, err = svc.client.Offsets().At(ctx, q.Broker, topic, q.Queue, before); err != nil {
-				return err
-			}
-		}
-		q.Max = min(q.Max, q.Min+int64(kept.most))
-		var part []Message
-		err = svc.Read(ctx, topic, q, func(m Message) error {
-			part = append(part, m)
-			return nil
-		})
-		kept.add(part)
-		return err
-	}); err != nil {
-		return nil, false, err
-	}
-	return kept.list[:min(most, len(kept.list))], len(kept.list) > most, nil
-}
-
-// oldest keeps the first messages by time, so that the memory of a search does not grow with the number of queues.
-type oldest struct {
-	most int
-
-	mu     sync.Mutex // guards what follows
-	list   []Message
-	before time.Time // later messages are not needed; zero: all are
-}
-
-func (o *oldest) limit() time.Time {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.before
-}
-
-func (o *oldest) add(part []Message) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.list = append(o.list, part...)
-	byTime(o.list)
-	if len(o.list) >= o.most {
-		o.list = slices.Delete(o.list, o.most, len(o.list))
-		o.before = o.list[o.most-1].Stored.Add(time.Millisecond)
-	}
-}
-
-// Position is a message's place in the order of MessageService.ByTime.
-type Position struct {
-	Stored int64 // Unix ms
-	Broker string
-	Queue  int32
-	Offset int64
-}
-
-// Position is the place of a message that MessageService.ByTime has returned.
-func (m *Message) Position() Position {
-	return Position{m.Stored.UnixMilli(), m.broker, m.Queue, m.Offset}
-}
-
-// firstWanted is the offset at which a search by time begins in a queue.
-func (svc MessageService) firstWanted(
-	ctx context.Context, topic string, q QueueRange, from time.Time, after *Position,
-) (int64, error) {
-	if after != nil {
-		switch order := cmp.Or(cmp.Compare(q.Broker, after.Broker), cmp.Compare(q.Queue, after.Queue)); {
-		case order == 0:
-			return max(q.Min, min(after.Offset, q.Max)+1), nil
-		case order < 0: // its messages of that millisecond sort before the position
-			from = time.UnixMilli(after.Stored + 1)
-		default:
-			from = time.UnixMilli(after.Stored)
-		}
-	}
-	if from.IsZero() {
-		return q.Min, nil
-	}
-	return svc.client.Offsets().At(ctx, q.Broker, topic, q.Queue, from)
 }
 
 // A queue's end includes a message a moment before it can be read.

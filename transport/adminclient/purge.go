@@ -25,7 +25,7 @@ func (a *Client) Purge(ctx context.Context, topic string, dryRun bool) (api.Purg
 		sum.Retries += p.Retries
 		sum.Unread = addLosses(sum.Unread, p.Unread)
 	}
-	return sum, err
+	return sum, asRefusal(err)
 }
 
 // addLosses adds the losses in a further broker group, and keeps the largest first.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"raftmq/transport/adminclient"
@@ -25,7 +26,8 @@ var messageRoutes = []route{
 const (
 	listedBody      = 256
 	shownBody       = 256 << 10
-	maxMessages     = 200 // of a page
+	searchedBody    = 256 << 10 // for the filter by text
+	maxMessages     = 200       // of a page
 	defaultMessages = 50
 )
 
@@ -38,13 +40,38 @@ type searchQuery struct {
 	Broker string  `query:"broker" doc:"The broker group of the queue."`
 	From   string  `query:"from" doc:"A time such as 2026-12-24T18:30:00Z, 2h (ago), or milliseconds since 1970."`
 	To     string  `query:"to" doc:"The end of the period, written like from."`
+	Tag    string  `query:"tag" doc:"Keeps the messages with this tag; a||b is either tag."`
+	Text   string  `query:"text" doc:"Keeps the messages with this text in the first 256 KiB of their body."`
 	After  string  `query:"after" doc:"The field next of the previous page."`
 	Limit  int     `query:"limit" min:"1" max:"200" doc:"It is 50 by default. With key, default and maximum are 64."`
 }
 
+func (q searchQuery) filter() adminclient.Filter { return adminclient.Filter{Tag: q.Tag, Text: q.Text} }
+
+// searching returns a client that keeps as much of each body as a filter needs.
+func (c *Console) searching(filter adminclient.Filter) *adminclient.Client {
+	if filter.Text != "" {
+		return c.admin.WithBodyLimit(searchedBody)
+	}
+	return c.admin.WithBodyLimit(listedBody)
+}
+
+// matcher returns a function that selects messages, and shortens them for a list. A message that the caller may not
+// read never matches, so the end of a page tells nothing about its content.
+func (r *request) matcher(filter adminclient.Filter) func(*adminclient.Message) bool {
+	var mu sync.Mutex // The queues are searched side by side, and share the caller's permissions.
+	return func(m *adminclient.Message) bool {
+		matches := filter.Matches(m)
+		m.Cut(listedBody)
+		mu.Lock()
+		defer mu.Unlock()
+		return r.reads(m) && matches
+	}
+}
+
 // messages searches a topic: by key, in one queue, or by time.
 func (c *Console) messages(ctx context.Context, r *request, q searchQuery) (messagePage, error) {
-	a := c.admin.WithBodyLimit(listedBody)
+	a := c.searching(q.filter())
 	r.topic(q.Topic)
 	switch {
 	case q.Key != nil:
@@ -58,8 +85,17 @@ func (c *Console) messages(ctx context.Context, r *request, q searchQuery) (mess
 	if err := r.check(); err != nil {
 		return messagePage{}, err
 	}
-	found, more, err := a.Messages().ByTime(ctx, q.Topic, from, to, after, cmp.Or(q.Limit, defaultMessages))
-	return r.readable(pageOf(found, more, func(m adminclient.Message) string { return cursorOf(m.Position()) })), err
+	search := adminclient.TimeSearch{Topic: q.Topic, From: from, To: to, After: after}
+	search.Most = cmp.Or(q.Limit, defaultMessages)
+	if q.filter() != (adminclient.Filter{}) {
+		search.Match = r.matcher(q.filter())
+	}
+	found, next, err := a.Messages().ByTime(ctx, search)
+	p := r.readable(messagePage{Items: found})
+	if next != nil {
+		p.Next = cursorOf(*next)
+	}
+	return p, err
 }
 
 // period reads the parameters "from" and "to", each zero if it is missing.
@@ -103,7 +139,13 @@ func messagesByKey(ctx context.Context, a *adminclient.Client, r *request, searc
 		return messagePage{}, err
 	}
 	found, err := a.Messages().SearchKey(ctx, topic, key, from, to, int(limit))
-	return r.readable(pageOf(found, false, nil)), err
+	p, wanted := messagePage{Items: []adminclient.Message{}}, r.matcher(search.filter())
+	for _, m := range found {
+		if wanted(&m) {
+			p.Items = append(p.Items, m)
+		}
+	}
+	return p, err
 }
 
 // messagesOfQueue lists them from the newest on.
@@ -133,14 +175,18 @@ func messagesOfQueue(ctx context.Context, a *adminclient.Client, r *request, sea
 	part := queues[at]
 	part.Max = min(part.Max, end)
 	part.Min = max(part.Min, part.Max-limit)
-	var found []adminclient.Message
+	p, wanted := messagePage{Items: []adminclient.Message{}}, r.matcher(search.filter())
 	err = a.Messages().Read(ctx, topic, part, func(m adminclient.Message) error {
-		found = append(found, m)
+		if wanted(&m) {
+			p.Items = append(p.Items, m)
+		}
 		return nil
 	})
-	slices.Reverse(found)
-	cursor := func(m adminclient.Message) string { return fmt.Sprint(m.Offset) }
-	return r.readable(pageOf(found, part.Min > queues[at].Min, cursor)), err
+	slices.Reverse(p.Items)
+	if part.Min > queues[at].Min {
+		p.Next = fmt.Sprint(part.Min)
+	}
+	return p, err
 }
 
 type messageQuery struct {

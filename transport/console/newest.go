@@ -13,9 +13,6 @@ var newestRoutes = []route{
 		"List the newest messages of a topic, or follow the topic"),
 }
 
-// searchedBody is how much of each body the filter by text looks at.
-const searchedBody = 256 << 10
-
 type newestMessages struct {
 	page[adminclient.Message]
 	Searched int  `json:"searched"`
@@ -37,15 +34,7 @@ func (c *Console) newest(ctx context.Context, r *request, q newestQuery) (newest
 	if err := r.check(); err != nil {
 		return newestMessages{}, err
 	}
-	a := c.admin.WithBodyLimit(listedBody)
-	if filter.Text != "" {
-		a = c.admin.WithBodyLimit(searchedBody)
-	}
-	found, err := a.Messages().Newest(ctx, r.PathValue("topic"), after, q.Limit, func(m *adminclient.Message) bool {
-		wanted := r.reads(m) && filter.Matches(m)
-		m.Cut(listedBody)
-		return wanted
-	})
+	found, err := c.searching(filter).Messages().Newest(ctx, r.PathValue("topic"), after, q.Limit, r.matcher(filter))
 	if err != nil {
 		return newestMessages{}, err
 	}

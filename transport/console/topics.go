@@ -3,12 +3,14 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
+	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
 
@@ -21,6 +23,9 @@ var topicRoutes = []route{
 	post("/v1/topics/{topic}", "changeTopic", operate, (*Console).changeTopic, "Change the settings of a topic"),
 	post("/v1/topics/{topic}/delete", "deleteTopic", operate, (*Console).deleteTopic,
 		"Delete a topic with its messages"),
+	get("/v1/topics/{topic}/purge", "planPurge", operate, (*Console).planPurge, "Count what a purge would remove"),
+	post("/v1/topics/{topic}/purge", "purgeTopic", operate, (*Console).purgeTopic,
+		"Remove all messages of a topic, and keep the topic"),
 	get("/v1/topic-settings", "describeTopicSettings", overview, (*Console).topicSettings,
 		"Describe the settings of a topic, with their values"),
 }
@@ -197,4 +202,28 @@ func (c *Console) deleteTopic(ctx context.Context, r *request, _ none) (deletion
 	err := c.admin.DeleteTopic(ctx, topic)
 	c.audit(r, err, remoting.RequestDeleteTopicInBroker, "topic=%s", topic)
 	return deletion{topic}, err
+}
+
+func (c *Console) planPurge(ctx context.Context, r *request, _ none) (api.Purge, error) {
+	topic := r.PathValue("topic")
+	plan, err := c.admin.Purge(ctx, topic, true)
+	return plan, c.orNoTopic(ctx, topic, err)
+}
+
+func (c *Console) purgeTopic(ctx context.Context, r *request, _ none) (api.Purge, error) {
+	topic := r.PathValue("topic")
+	purged, err := c.admin.Purge(ctx, topic, false)
+	c.audit(r, err, api.PurgeTopic.Code, "topic=%s", topic)
+	return purged, c.orNoTopic(ctx, topic, err)
+}
+
+// orNoTopic replaces a refusal if its topic does not exist. The leader says so only in a remark.
+func (c *Console) orNoTopic(ctx context.Context, topic string, err error) error {
+	if _, refused := errors.AsType[*client.Refusal](err); !refused {
+		return err
+	}
+	if _, lookup := c.admin.Ranges(ctx, topic); errors.Is(lookup, adminclient.ErrNoTopic) {
+		return lookup
+	}
+	return err
 }

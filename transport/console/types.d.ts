@@ -85,6 +85,7 @@ interface Topic {
   queues: {broker: string, queue: number, minOffset: Whole, maxOffset: Whole, lastStored: number}[];
   groups: {group: string, lag: Whole}[];
 }
+interface Purge { messages: Whole; retries: Whole; unread: {group: string, messages: Whole}[] }
 
 interface Progress {
   group: string; lag: Whole; lagMillis: number; retries: Whole; deadLetters: Whole; consumeTps: number;

@@ -50,6 +50,8 @@ func TestResponsesMatchTheOpenAPIDescription(t *testing.T) {
 	a.users()
 	a.errors()
 	a.plantedMismatches()
+	a.ok("GET /v1/topics/orders/purge")
+	a.ok("POST /v1/topics/orders/purge {}")
 	a.ok("POST /v1/groups/billing/delete {}")
 	a.ok("POST /v1/topics/orders/delete {}")
 	a.checkCoverage()

@@ -130,9 +130,10 @@ func timeText(t time.Time) string { return t.Format("2006-01-02T15:04:05.000Z07:
 
 // findOptions are the flags of "message find".
 type findOptions struct {
-	topic, key, from, to string
-	max                  int
-	begin, end           time.Time
+	topic, from, to string
+	filter          adminclient.Filter
+	max             int
+	begin, end      time.Time
 }
 
 // found is what "message find" finds.
@@ -148,12 +149,16 @@ func newMessageFindCommand() *cobra.Command {
 	var o findOptions
 	cmd := cli.Reads(&cobra.Command{
 		Use:   "find",
-		Short: "Find messages by key or time",
+		Short: "Find messages by key, time, tag or text",
 		Long: `Lists messages of a topic, oldest first. --key finds the newest messages with that key or client's
 id. --from finds the first messages that were stored at or after a time. Times are written as for
-"raftmq group reset".`,
+"raftmq group reset".
+
+--tag and --text keep only the messages that match. They use no index, so give --from in a large
+topic. With --key, they choose among the newest 64 messages with that key.`,
 		Example: `  raftmq message find --topic orders --key 4711
   raftmq message find --topic orders --from 18:30 --to 18:31 --max 10
+  raftmq message find --topic orders --from 2h --tag 'paid || refunded' --text 4711
   raftmq message find --topic orders --from 5m --json | jq -r '.[].body'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -165,14 +170,15 @@ id. --from finds the first messages that were stored at or after a time. Times a
 		if err := o.validate(time.Now()); err != nil {
 			return f, err
 		}
-		if o.key != "" {
-			f.messages, err = a.Messages().SearchKey(ctx, o.topic, o.key, o.begin, o.end, o.max)
-			f.more = len(f.messages) == min(o.max, adminclient.MaxByKey)
-		} else {
-			f.messages, f.more, err = a.Messages().ByTime(ctx, o.topic, o.begin, o.end, nil, o.max)
+		if o.filter.Key != "" {
+			return o.byKey(ctx, a)
 		}
-		return f, err
+		return o.byTime(ctx, a)
 	}, func(out io.Writer, f found) error {
+		if len(f.messages) == 0 && f.more {
+			return result.Wrote(fmt.Fprintf(out, "no message found among the newest %d with this key; --to finds "+
+				"older messages\n", adminclient.MaxByKey))
+		}
 		if len(f.messages) == 0 {
 			return result.Wrote(fmt.Fprintln(out, "no message found"))
 		}
@@ -180,26 +186,62 @@ id. --from finds the first messages that were stored at or after a time. Times a
 			return err
 		}
 		which := "the first"
-		if o.key != "" {
+		if o.filter.Key != "" {
 			which = "the newest"
 		}
 		return result.Wrote(fmt.Fprintf(out, "%s %d; there may be more\n", which, len(f.messages)))
 	})
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to search")
-	fs.StringVar(&o.key, "key", "", "`key` of the messages")
+	filterFlags(fs, &o.filter)
+	setting.NotFromEnv(fs, "tag", "text")
 	fs.StringVar(&o.from, "from", "", "find messages stored at this `time` or later")
 	fs.StringVar(&o.to, "to", "", "find messages stored before this `time`")
 	fs.IntVar(&o.max, "max", 50, "list at most this `number` of messages; the limit with --key is 64")
 	return completing(cmd, nil)
 }
 
+func (o *findOptions) byKey(ctx context.Context, a *adminclient.Client) (found, error) {
+	content := adminclient.Filter{Tag: o.filter.Tag, Text: o.filter.Text}
+	most := adminclient.MaxByKey
+	if content == (adminclient.Filter{}) {
+		most = min(most, o.max)
+	}
+	list, err := a.Messages().SearchKey(ctx, o.topic, o.filter.Key, o.begin, o.end, most)
+	more := len(list) == most
+	list = slices.DeleteFunc(list, func(m adminclient.Message) bool { return !content.Matches(&m) })
+	return found{list[max(0, len(list)-o.max):], more || len(list) > o.max}, err
+}
+
+// byTime searches until it has enough messages or the period ends.
+func (o *findOptions) byTime(ctx context.Context, a *adminclient.Client) (found, error) {
+	search := adminclient.TimeSearch{Topic: o.topic, From: o.begin, To: o.end}
+	if o.filter != (adminclient.Filter{}) {
+		search.Match = o.filter.Matches
+	}
+	f := found{messages: []adminclient.Message{}, more: true}
+	for f.more && len(f.messages) < o.max {
+		search.Most = o.max - len(f.messages)
+		part, next, err := a.Messages().ByTime(ctx, search)
+		if errors.Is(err, context.DeadlineExceeded) && search.After != nil {
+			return f, fmt.Errorf("the search has reached only %s in time; narrow it with --from and --to, or raise "+
+				"--timeout", timeText(time.UnixMilli(search.After.Stored)))
+		} else if err != nil {
+			return f, err
+		}
+		f.messages = append(f.messages, part...)
+		f.more = next != nil
+		search.After = next
+	}
+	return f, nil
+}
+
 func (o *findOptions) validate(now time.Time) (err error) {
 	if err := checkTopic(o.topic); err != nil {
 		return err
 	}
-	if o.key == "" && o.from == "" && o.to == "" {
-		return errors.New("say what to find: --key, or a time with --from and --to")
+	if o.filter == (adminclient.Filter{}) && o.from == "" && o.to == "" {
+		return errors.New("say what to find: --key, --tag, --text, or a time with --from and --to")
 	}
 	if o.max < 1 || o.max > maxFound {
 		return setting.FlagError("max", o.max, fmt.Sprintf("allowed: 1 to %d; \"raftmq consume\" reads all", maxFound))

@@ -15,6 +15,7 @@ export const chinese = {
     '将向生产者回查事务结果。已放弃的事务会重新变为未决。',
   'A producer is listed here after its first heartbeat.': '生产者发送第一次心跳后会显示在这里。',
   'A producer was asked.': '已向生产者回查。',
+  'A purge frees no disk.': '清空不会释放磁盘空间。',
   'A recalled message counts until its time.': '已撤回的消息在到期前仍会计入总数。',
   'A time': '指定时间',
   'Actions': '操作',
@@ -24,6 +25,8 @@ export const chinese = {
   'By an operator': '运维操作',
   'Client': '客户端',
   'Dead letter': '转为死信',
+  'Dead letters stay, and messages that wait for their time or their transaction still arrive.':
+    '死信会保留，等待定时或事务的消息仍会到达。',
   'Deadline': '截止时间',
   'Later messages': '更晚的消息',
   'Message group': '消息组',
@@ -48,6 +51,8 @@ export const chinese = {
   'Administrator: may do everything': '管理员：可以执行所有操作',
   'Age': '已持续',
   'All consumer groups, the worst first': '全部消费组（问题最严重的在前）',
+  'All messages ({messages}) and their retries ({retries}) are lost, with those that arrive until you confirm.':
+    '所有消息（{messages}）及其重试（{retries}）都将丢失，包括确认之前到达的消息。',
   'All queues': '全部队列',
   'All topics': '全部主题',
   'allow': '允许',
@@ -141,6 +146,8 @@ export const chinese = {
   'No producer is connected, so one is asked later.': '没有生产者在线，稍后再回查。',
   'No transaction is open or given up': '没有未决或已放弃的事务',
   'normal': '普通',
+  'Only the newest {n} messages with this key are searched. Set “To” to search older messages.':
+    '仅搜索使用此 Key 的最新 {n} 条消息。设置结束时间可搜索更早的消息。',
   'open': '未决',
   'Open in all topics': '全部主题中未决',
   'priority': '优先级',
@@ -352,6 +359,9 @@ export const chinese = {
     '消息每次失败后 gRPC 推送型消费者的退避时间。最后一个间隔会重复使用。',
   'The bits of topicSysFlag in RocketMQ, which routes pass on to clients.':
     'RocketMQ 的 topicSysFlag 标志位，通过路由传给客户端。',
+  'Purge': '清空',
+  'Purge for good': '永久清空',
+  'Purge {name}': '清空 {name}',
   'Queue': '队列',
   'The broker groups in which the topic takes sends. A new topic goes where the fewest queues are.':
     '主题在哪些 Broker 组中接收消息。新主题默认放在队列最少的 Broker 组。',
@@ -483,6 +493,7 @@ export const chinese = {
   'The message was recalled.': '消息已撤回。',
   'The name is {name}.': '名称应为 {name}。',
   'The node responds with status {status}.': '节点返回状态码 {status}。',
+  'The next page continues the search.': '下一页将继续搜索。',
   'The node does not respond.': '节点无响应。',
   'The node keeps graphs only for the busiest topics and consumer groups.': '节点只为最繁忙的主题和消费组保留图表。',
   'The nodes are shown to users with the permission get on the cluster.': '拥有集群 get 权限的用户才能查看节点。',
@@ -568,6 +579,8 @@ export const chinese = {
   '{ms} ms': '{ms} 毫秒',
   '{name} was changed.': '已修改 {name}。',
   '{name} was deleted.': '已删除 {name}。',
+  '{name} was purged of its messages ({messages}) and retries ({retries}).':
+    '已清空 {name} 的消息（{messages}）和重试（{retries}）。',
   '{node} (lag: {lag})': '{node}（延迟：{lag}）',
   '{n} consumers resume there within 60 s.': '{n} 个消费者将在 60 秒内从新位点继续消费。',
   '{n} days': '{n} 天',

@@ -1,4 +1,4 @@
-// Finds messages by id, key or time, and lists those of a queue.
+// Finds messages by id, key, time, tag or text, and lists those of a queue.
 
 import {get} from './api.js';
 import {textOf} from './body.js';
@@ -31,13 +31,17 @@ export const searchPage = place => ({
     if (!found) {
       return empty(t('Find a message'), t('Enter a topic, with a key or times if you know them, or a message id.'));
     }
-    const {key, queue} = place.query;
+    const {key, queue, tag, text} = place.query;
+    const amongNewest = key && (tag || text) &&
+      notice('', t('Only the newest {n} messages with this key are searched. Set “To” to search older messages.',
+        {n: maxByKey}));
     if (found.items.length === 0) {
-      return [empty(t('No message found'), t('A key must match exactly. Old messages expire.')),
-        pager(place, found.next)];
+      const none = found.next ? empty(t('Nothing on this page'), t('The next page continues the search.')) :
+        empty(t('No message found'), t('A key must match exactly. Old messages expire.'));
+      return [amongNewest, none, pager(place, found.next)];
     }
     return [
-      key && found.items.length === maxByKey &&
+      amongNewest || key && found.items.length === maxByKey &&
         notice('', t('These are the newest {n} messages with this key. Set “To” to find older ones.', {n: maxByKey})),
       muted(queue ? t('Queue {queue}, newest first', {queue}) : t('Oldest first')),
       messageTable(found.items, [t('Queue'), m => m.queue, 'number']),
@@ -70,6 +74,7 @@ function searchForms(query) {
   const byTopic = h('form', {class: 'bar', onsubmit: search},
     field(t('Topic'), {name: 'topic', value: query.topic, required: true, list: names.id, oninput: suggest}), names,
     field(t('Key'), {name: 'key', value: query.key}), timeField(t('From'), 'from'), timeField(t('To'), 'to'),
+    field(t('Tag'), {name: 'tag', value: query.tag}), field(t('Text in the body'), {name: 'text', value: query.text}),
     h('button', {class: 'primary'}, t('Search')));
   const open = go(v => href(['messages', v.message], {topic: valuesOf(byTopic).topic}));
   return h('div', {role: 'search'}, byTopic, h('form', {class: 'bar', onsubmit: open},

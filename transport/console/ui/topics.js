@@ -10,6 +10,7 @@ import {
   action, badge, brokerColumn, checkbox, empty, facts, field, figures, groupLink, link, linkButton, mayOperate,
   notice, section, table, tableSection, topicLink,
 } from './parts.js';
+import {purgeTopic} from './purge.js';
 import {sendAction} from './send.js';
 import {changedSettings, choiceWords, settingFields} from './settings-form.js';
 import {counted, rich, t} from './text.js';
@@ -61,6 +62,7 @@ export const topicPage = place => ({
     linkButton(t('Find messages'), ['messages'], {topic: topic.topic}),
     sendAction(topic.topic, may),
     action(t('Change'), () => reporting(changeTopic(topic)), may.changeTopic),
+    action(t('Purge'), () => reporting(purgeTopic(topic.topic)), may.deleteTopic, {kind: 'bad'}),
     action(t('Delete'), () => deleteTopic(topic), may.deleteTopic, {kind: 'bad'}),
   ],
   show: ([{topic, settings, queues, groups, ...use}]) => [
