@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -57,14 +56,7 @@ func TestFiltersAndPurge(t *testing.T) {
 func TestRareMatches(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, 1)
-	s.run("", "topic create sparse --queues 200") // A page passes over 100 messages of each queue.
-	for queue := range 3 {
-		lines := strings.Repeat(strings.Repeat("hay\n", 150-70*queue)+"needle\n", 3)
-		s.run(lines, fmt.Sprint("produce --topic sparse --queue ", queue))
-	}
-	s.await("/v1/topics/sparse", `"messages":729`)
-	s.await("/v1/messages?topic=sparse&text=needle", `{"items":[],"next":`)
-	for query, want := range map[string]int{"": 9, "&limit=2": 9, "&queue=0": 3} {
+	finds := func(query string, want int) {
 		found := all[struct{ ID string }](s, "/v1/messages?topic=sparse&text=needle"+query)
 		distinct := map[string]bool{}
 		for _, m := range found {
@@ -74,6 +66,17 @@ func TestRareMatches(t *testing.T) {
 			t.Errorf("%q finds %v, want %d messages", query, found, want)
 		}
 	}
+	lines := strings.Repeat("hay\n", 150) + "needle\n"
+	s.run("", "topic create sparse --queues 1")
+	s.run(strings.Repeat(lines, 3), "produce --topic sparse")
+	finds("&queue=0", 3)
+
+	s.run("", "topic set sparse --queues 3")
+	s.run(strings.Repeat(lines, 6), "produce --topic sparse")
+	s.run("", "topic set sparse --queues 200") // A page now passes over 100 messages of each queue.
+	s.await("/v1/messages?topic=sparse&text=needle", `{"items":[],"next":`)
+	finds("", 9)
+	finds("&limit=1", 9)
 	if out, err := s.try("", "message find --topic sparse --text needle"); strings.Count(out, "needle") != 9 {
 		t.Errorf("the command ends with %v, and prints:\n%s", err, out)
 	}

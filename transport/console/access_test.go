@@ -80,7 +80,7 @@ func TestRights(t *testing.T) {
 			case strings.HasPrefix(to.path, "/v1/users"):
 				needs = administer
 			case to.method != "GET", strings.HasPrefix(to.path, "/v1/messages"), to.path == "/v1/timers",
-				to.path == "/v1/transactions", strings.HasSuffix(to.path, "/export"),
+				to.path == "/v1/transactions", strings.HasSuffix(to.path, "/export"), to.id == "planPurge",
 				strings.HasSuffix(to.path, "/newest"), strings.HasSuffix(to.path, "/in-flight"):
 				needs = operate
 			}

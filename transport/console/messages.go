@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"raftmq/transport/adminclient"
@@ -59,13 +58,10 @@ func (c *Console) searching(filter adminclient.Filter) *adminclient.Client {
 // matcher returns a function that selects messages, and shortens them for a list. A message that the caller may not
 // read never matches, so the end of a page tells nothing about its content.
 func (r *request) matcher(filter adminclient.Filter) func(*adminclient.Message) bool {
-	var mu sync.Mutex // The queues are searched side by side, and share the caller's permissions.
 	return func(m *adminclient.Message) bool {
-		matches := filter.Matches(m)
+		wanted := r.reads(m) && filter.Matches(m)
 		m.Cut(listedBody)
-		mu.Lock()
-		defer mu.Unlock()
-		return r.reads(m) && matches
+		return wanted
 	}
 }
 

@@ -39,7 +39,7 @@ func anyOf(patterns ...string) *regexp.Regexp { return regexp.MustCompile(string
 // rightArguments has a right value for each word in a command's usage line, or for "PARENT WORD".
 var rightArguments = map[string]string{
 	"TOPIC": "orders", "GROUP": "billing", "USER": "app", "NAME": "app", "pop|pull": "pull", "NODE": "n1",
-	"SETTING": "file-reserved-time", "VALUE": "3d", "ID": "0A", "HANDLE": "0A", "BROKER-GROUP": "raftmq-a",
+	"SETTING": "file-reserved-time", "VALUE": "3d", "ID": "0A", "ID|HANDLE": "0A", "BROKER-GROUP": "raftmq-a",
 	"FILE": "empty", "PLACE": "backup", "STORE": "data", "SOURCE": "data", "store DIR": "data", "cluster DIR": "new",
 	"DIR": "security",
 }

@@ -41,6 +41,7 @@ func TestPartialResults(t *testing.T) {
 	c.does("quota set wide --max-queues 77" + admin)
 	c.does("topic create wide --on all --queues 1")
 	c.does("group set billing")
+	c.putShare("a", "%DLQ%billing", 1)
 	c.send("a", "wide", "UNIQ_KEY\x01A1", codeOK)
 	id := c.send("b", "wide", "UNIQ_KEY\x01B1", codeOK).GetString("msgId")
 	c.send("b", "wide", "UNIQ_KEY\x01B2", codeOK)

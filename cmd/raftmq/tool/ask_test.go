@@ -24,7 +24,7 @@ func TestRefusedAtOnce(t *testing.T) {
 		"message get":                                 "name one message id",
 		"message find":                                "--topic is required",
 		"message find k":                              "a key is given by --key",
-		"message find --topic t":                      "--key, or a time with --from and --to",
+		"message find --topic t":                      "--text, or a time with --from and --to",
 		"message find --topic t --key k --max 0":      "1 to 10000",
 		"message find --topic t --from 1h --to 2h":    "is after --to",
 		"dlq show g --max 0":                          "1 to 10000",
@@ -41,7 +41,7 @@ func TestRefusedAtOnce(t *testing.T) {
 	// Flags may come from the environment.
 	t.Setenv("RAFTMQ_TOPIC", "t")
 	if _, _, err := runTool(t, "", "message", "find", "--name-servers=127.0.0.1:1"); err == nil ||
-		!strings.Contains(err.Error(), "--key, or a time") {
+		!strings.Contains(err.Error(), "--text, or a time") {
 		t.Errorf("topic from the environment: %v", err)
 	}
 }

@@ -27,9 +27,9 @@ const queuesOf = (write, read) => write === read ? number(write) : t('{write} wr
 /** @type {(own: number, applied?: number) => string} An older leader does not tell which retention applies. */
 function retentionOf(own, applied = own) {
   if (applied === 0) return t('Cluster default');
-  const time = period(applied);
-  if (own === 0) return t('{time} (cluster default)', {time});
-  return own === applied ? time : t('{time} (cluster limit; the topic asks for {own})', {time, own: period(own)});
+  if (own === applied) return period(own);
+  if (own === 0) return t('{time} (cluster default)', {time: period(applied)});
+  return t('{time} (cluster limit; the topic asks for {own})', {time: period(applied), own: period(own)});
 }
 
 /** @type {(place: Place) => Page<List<TopicSummary>>} */
