@@ -202,6 +202,9 @@ func (f *FSM) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	low, _ := f.cfg.Store.AppliedRange()
+	f.cfg.Tables.BehindLog.Store(h.Position.MinOffset > low)
+	defer f.cfg.Tables.BehindLog.Store(false)
 	if err := f.install(h); err != nil {
 		return fmt.Errorf("fsm: install the log of the snapshot at index %d: %w", h.Applied, err)
 	}

@@ -114,7 +114,7 @@ type outbox struct {
 	limit      int64 // of queued
 	backlog    *backlog
 	dispatched uint64 // requests that were given a slot, as of the last burst's end
-	written    uint64 // answers that the kernel has taken
+	written    uint64 // answers that the kernel has taken, and dropped requests
 
 	gens  []uint32 // by slot: generation whose answer is owed
 	freed []uint32 // answered slots, for the reader to use again

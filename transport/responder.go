@@ -60,6 +60,23 @@ func (r Responder) ReplyError(code int32, remark string) {
 	r.Reply(&remoting.Command{Code: code, Remark: remark})
 }
 
+// Drop ends the request without a response, so its client runs into its own timeout. The connection goes on.
+func (r Responder) Drop() {
+	r.answered(remoting.ResponseSystemBusy, "")
+	if r.OneWay {
+		return
+	}
+	out := &r.Conn.out
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	if r.Conn.owedLocked(r) {
+		out.takeSlotLocked(r.slot)
+		out.written++
+		out.roomLocked()
+		out.lookLocked()
+	}
+}
+
 // ReplyRaw lets appendFrame append one whole frame to the connection's write buffer:
 // the hot path's way to answer without a Command. The frame must carry r's opaque and the
 // response flag. appendFrame runs under the connection's lock: it appends and nothing else.

@@ -26,6 +26,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/destination"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -46,7 +47,8 @@ const (
 
 // Config of a Deliverer.
 type Config struct {
-	Store  *store.Store
+	// Store includes the bucket, because waiting messages are offloaded.
+	Store  queues.Source
 	Tables *metadata.Tables
 	command.Proposer
 	CommandBytes int // of the records in one command (512 KiB)
@@ -90,10 +92,12 @@ func New(cfg Config) *Deliverer {
 		l.arrivals = arrivals.New(after, cfg.Now())
 		d.levels = append(d.levels, l)
 	}
-	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
+	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, tagsCode int64) {
 		if string(topic) == record.ScheduleTopic && int(queueID) < len(d.levels) {
 			l := d.levels[queueID]
-			l.arrivals.Note(next, cfg.Now(), cfg.InStep())
+			if fetched := tagsCode == arrivals.AnyTag; !fetched {
+				l.arrivals.Note(next, cfg.Now(), cfg.InStep())
+			}
 			select {
 			case l.arrived <- struct{}{}:
 			default:
@@ -180,7 +184,7 @@ func (l *level) run(ctx context.Context) {
 	}
 }
 
-// nothing is step's answer for an empty queue: wait for an arrival.
+// nothing is step's answer for an empty queue, and during a fetch: wait for an arrival.
 const nothing = -1
 
 // step delivers the messages that are due and returns how long to wait: 0 not at all, nothing until
@@ -203,9 +207,9 @@ func (l *level) step(ctx context.Context) time.Duration {
 		if wait := l.gather(); l.batch.Next == progress {
 			return wait
 		}
-	case store.NoMatchedLogicQueue, store.NoMessageInQueue, store.OffsetOverflowOne:
+	case store.NoMatchedLogicQueue, store.NoMessageInQueue, store.OffsetOverflowOne, store.Fetching:
 		return nothing
-	case store.OffsetTooSmall, store.MessageWasRemoving:
+	case store.OffsetTooSmall, store.MessageWasRemoving, store.NoMatchedMessage: // The last is a hole in the tier.
 		l.d.logger.Warn("delayed messages are no longer in the log", "level", l.number, "from", progress,
 			"to", l.got.NextBeginOffset)
 		l.batch.Next = l.got.NextBeginOffset

@@ -4,9 +4,13 @@ package destination
 
 import (
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/metadata"
 )
+
+// Log is what a Checker needs of store.Store. It finds no damage in a tiered record, whose block has a checksum.
+type Log interface {
+	DamageAt(phyOffset int64) error
+}
 
 // Checker checks destinations. The zero value is ready. It is not safe for concurrent use.
 type Checker struct {
@@ -17,7 +21,7 @@ type Checker struct {
 
 // Check returns an error if a record names no existing topic and is damaged on this node. The store then repairs the
 // record, and the caller tries again later (Facts-Only).
-func (c *Checker) Check(st *store.Store, tables *metadata.Tables, v record.View) error {
+func (c *Checker) Check(st Log, tables *metadata.Tables, v record.View) error {
 	topic, _, named := record.RealQueue(v.Properties())
 	if _, exists := tables.TopicBytes(topic); named && (exists || string(topic) == c.missing) {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"strconv"
 
@@ -30,16 +31,22 @@ const (
 // maxSettled is how many stretches of chosen dead letters a group may have, which bounds the replicated state.
 const maxSettled = 20_000
 
-// Of says what has become of a group's dead letters. Every count of those that wait comes from here.
+// Of says what has become of a group's dead letters. Every count of those that wait comes from here. Dead letters in a
+// hole of the tier count as discarded.
 func (dl *DeadLetters) Of(group string) command.DeadLetterQueue {
 	topic := record.DLQPrefix + group
 	span := dl.s.Span(topic, 0)
 	next, _ := dl.s.tables.ConsumerOffset(record.ResendGroup, topic, 0)
+	settled := dl.s.tables.SettledDeadLetters(topic)
+	for _, lost := range dl.s.tables.TieredQueue(topic, 0).Holes.Without(settled) {
+		lost.Discarded = true
+		settled = settled.With(command.Stretches{lost})
+	}
 	return command.DeadLetterQueue{
 		First:   span.First,
 		Next:    span.Next(next),
 		End:     span.End,
-		Settled: dl.s.tables.SettledDeadLetters(topic),
+		Settled: settled,
 	}
 }
 
@@ -119,12 +126,19 @@ func (dl *DeadLetters) Settle(
 	return next, err
 }
 
-// settle proposes what plan makes of the present state: n copies of dead letters, and the command that marks them, or
-// nothing if mark is nil. Each dead letter is resent once, because one Raft entry holds both. A call reads the state
-// only when the outcome of the call before is known, and a new leader has applied all entries of earlier ones.
-func (dl *DeadLetters) settle(
-	ctx context.Context, group string, plan func(command.DeadLetterQueue) (records, mark []byte, n int, err error),
-) error {
+// settlePlan turns the present state into n copies of dead letters, and the command that marks them. If mark is nil,
+// there is nothing to do.
+type settlePlan func(command.DeadLetterQueue) (records, mark []byte, n int, err error)
+
+// settle waits for the bucket between its tries, so that it holds up no other consumer group.
+func (dl *DeadLetters) settle(ctx context.Context, group string, plan settlePlan) error {
+	return queues.Await(ctx, func() error { return dl.trySettle(ctx, group, plan) })
+}
+
+// trySettle proposes a plan. Each dead letter is resent once, because one Raft entry holds its copy and its mark. A
+// call reads the state only when the outcome of the call before is known, and a new leader has applied all entries of
+// earlier leaders.
+func (dl *DeadLetters) trySettle(ctx context.Context, group string, plan settlePlan) error {
 	select {
 	case dl.resending <- struct{}{}:
 	case <-ctx.Done():
@@ -177,7 +191,7 @@ func (dl *DeadLetters) storedDeadLetters(group string, wanted command.Stretches)
 				MaxBytes: maxBytes,
 			}, &found)
 			if errors.Is(err, queues.ErrNotYet) && !errors.Is(err, queues.ErrNotDispatched) {
-				yield(nil, failure(ErrFailed, "dead letter %d of %s: %w", r.From, group, err))
+				yield(nil, dl.s.typed(fmt.Errorf("dead letter %d of %s: %w", r.From, group, err)))
 				return false
 			}
 			for v := range found.Records {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/quota"
 	"raftmq/fsm/raftnode"
 )
@@ -152,7 +153,7 @@ func (s *Service) typed(err error) error {
 		reason = ErrNotLeader
 	case errors.Is(err, raftnode.ErrLeadershipLost):
 		reason = ErrOutcomeUnknown
-	case errors.Is(err, raftnode.ErrBusy):
+	case errors.Is(err, raftnode.ErrBusy), errors.Is(err, queues.ErrFetching):
 		reason = ErrBusy
 	case errors.Is(err, quota.ErrRate):
 		reason = ErrSendRate

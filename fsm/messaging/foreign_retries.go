@@ -68,7 +68,11 @@ func (rs *Retries) Foreign(group, topic string, queueID int32, from, to int64) c
 				q.foreign = q.foreign.Append(command.Stretch{From: q.to - 1, To: q.to})
 			}
 		}
-		found := got.Count > 0
+		inHole := got.Status == store.NoMatchedMessage && got.NextBeginOffset > q.to
+		if inHole {
+			q.to = got.NextBeginOffset
+		}
+		found := got.Count > 0 || inHole
 		got.Release()
 		if err != nil || !found {
 			break // What cannot be read counts as the group's own.
@@ -81,13 +85,11 @@ func (rs *Retries) Foreign(group, topic string, queueID int32, from, to int64) c
 func (rs *Retries) scannedLocked(k offsetKey, from int64) *scannedQueue {
 	q, first := rs.foreign.queues[k], rs.s.Span(k.topic, k.queueID).First
 	from = max(from, first)
-	if q != nil && q.from <= from && from <= q.to {
-		if at, err := rs.s.Queues.OffsetAtPosition(k.topic, k.queueID, q.last); err == nil && at == q.to-1 {
-			if q.from < first {
-				q.from, q.foreign = first, q.foreign.Within(first, q.to)
-			}
-			return q
+	if q != nil && q.from <= from && from <= q.to && rs.isSameQueue(k, q) {
+		if q.from < first {
+			q.from, q.foreign = first, q.foreign.Within(first, q.to)
 		}
+		return q
 	}
 	if rs.foreign.queues == nil || len(rs.foreign.queues) >= foreignQueues {
 		rs.foreign.queues = map[offsetKey]*scannedQueue{}
@@ -95,6 +97,15 @@ func (rs *Retries) scannedLocked(k offsetKey, from int64) *scannedQueue {
 	q = &scannedQueue{from: from, to: from}
 	rs.foreign.queues[k] = q
 	return q
+}
+
+// isSameQueue is false if the results are those of an earlier topic with that name. It downloads nothing.
+func (rs *Retries) isSameQueue(k offsetKey, q *scannedQueue) bool {
+	if tiered, ok := rs.s.tables.Tier().Topics[k.topic]; ok {
+		return q.last >= tiered.Since
+	}
+	at, err := rs.s.Queues.OffsetAtPosition(k.topic, k.queueID, q.last)
+	return err == nil && at == q.to-1
 }
 
 // withoutForeign takes the retries of other groups out of a backlog.

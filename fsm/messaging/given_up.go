@@ -83,7 +83,7 @@ func (ts *Transactions) ResumeHalf(phyOffset int64, may Permission, done func(er
 }
 
 func (ts *Transactions) resumeHalf(phyOffset int64, may Permission, done func(command.Result, error)) {
-	err := ts.s.readLocal(phyOffset, func(v record.View, m *record.Message) error {
+	err := ts.s.readWithExpired(phyOffset, func(v record.View, m *record.Message) error {
 		if err := may.check(v); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,7 +38,11 @@ func (fl *InFlight) List(
 	if err := fl.checkGroup(of.Group); err != nil {
 		return nil, 0, err
 	}
-	if list, next, err = fl.s.Pop.engine.Unfinished(of, from, limit); err != nil {
+	err = queues.Await(fl.s.ctx, func() (err error) {
+		list, next, err = fl.s.Pop.engine.Unfinished(of, from, limit)
+		return err
+	})
+	if err != nil {
 		return nil, 0, fl.s.typed(err)
 	}
 	locks, _ := fl.s.tables.QueueLocks()
@@ -91,9 +96,9 @@ func (fl *InFlight) blocker(
 	var got store.GetResult
 	defer got.Release()
 	for range maxFilterReads {
-		err := fl.s.Queues.Get(&req, &got)
+		err := queues.Await(fl.s.ctx, func() error { return fl.s.Queues.Get(&req, &got) })
 		if errors.Is(err, queues.ErrNotYet) && !errors.Is(err, queues.ErrNotDispatched) {
-			return pop.Unfinished{}, false, failure(ErrFailed, "queue %s/%d: %w", q.Topic, q.QueueID, err)
+			return pop.Unfinished{}, false, fl.s.typed(fmt.Errorf("queue %s/%d: %w", q.Topic, q.QueueID, err))
 		}
 		if got.Status != store.NoMatchedMessage {
 			break
@@ -126,6 +131,7 @@ func (fl *InFlight) locate(in *Intervention) (k inflight.Key, offset int64, pull
 		return k, -1, nil, nil
 	}
 	offset = -1
+	fl.s.Queues.AwaitRecord(fl.s.ctx, position)
 	err = fl.s.ReadMessage(position, func(v record.View, _ *record.Message) error {
 		if m := pop.Describe("", v); strings.EqualFold(m.ID, in.ID) {
 			k, offset = inflight.KeyOf(in.Group, m.StoredIn, m.QueueID), m.Offset

@@ -22,7 +22,19 @@ func (s *Service) ReadMessage(phyOffset int64, use func(record.View, *record.Mes
 	return s.decode(rec, use)
 }
 
-// readLocal is ReadMessage for deduplication and transactions, which need the local record even if it has expired.
+// readWithExpired is ReadMessage for transactions, which need a record even if it has expired.
+func (s *Service) readWithExpired(phyOffset int64, use func(record.View, *record.Message) error) error {
+	rec, release, err := s.Queues.RecordWithExpired(phyOffset)
+	if errors.Is(err, queues.ErrNotYet) {
+		return s.typed(err)
+	} else if err != nil {
+		return &Error{Reason: ErrNoMessage, Number: phyOffset}
+	}
+	defer release()
+	return s.decode(rec, use)
+}
+
+// readLocal is readWithExpired without the bucket, for deduplication and for reports.
 func (s *Service) readLocal(phyOffset int64, use func(record.View, *record.Message) error) error {
 	rec, release, err := s.store.RecordAt(phyOffset)
 	if errors.Is(err, store.ErrNotFound) {

@@ -26,9 +26,11 @@ func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.Vie
 	}
 	span := ts.s.Span(topic, 0)
 	for at, more := next(max(from, span.First)), true; more && at < span.End; at = next(at + 1) {
-		err := ts.s.Queues.MessageAt(topic, 0, at, func(v record.View) error {
-			more = visit(v)
-			return nil
+		err := queues.Await(ts.s.ctx, func() error {
+			return ts.s.Queues.MessageAt(topic, 0, at, func(v record.View) error {
+				more = visit(v)
+				return nil
+			})
 		})
 		if errors.Is(err, queues.ErrNotYet) {
 			return ts.s.typed(err)
@@ -41,7 +43,8 @@ func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.Vie
 func (ts *Transactions) positionOf(topic string, offset int64) (int64, error) {
 	var got store.GetResult
 	defer got.Release()
-	err := ts.s.Queues.GetWithExpired(&store.GetRequest{Topic: []byte(topic), Offset: offset, MaxMsgs: 1}, &got)
+	req := store.GetRequest{Topic: []byte(topic), Offset: offset, MaxMsgs: 1}
+	err := queues.Await(ts.s.ctx, func() error { return ts.s.Queues.GetWithExpired(&req, &got) })
 	if errors.Is(err, queues.ErrNotYet) {
 		return -1, ts.s.typed(err)
 	}
@@ -59,7 +62,8 @@ type transactionLocation struct{ half, copy int64 } // physical offsets
 // findOpen returns the transaction that a stored message belongs to.
 func (ts *Transactions) findOpen(phyOffset int64, may Permission) (u transactionLocation, err error) {
 	u = transactionLocation{-1, -1}
-	err = ts.s.readLocal(phyOffset, func(v record.View, m *record.Message) (err error) {
+	ts.s.Queues.AwaitRecord(ts.s.ctx, phyOffset)
+	err = ts.s.readWithExpired(phyOffset, func(v record.View, m *record.Message) (err error) {
 		if err := may.check(v); err != nil {
 			return err
 		}
@@ -121,7 +125,7 @@ func (ts *Transactions) CheckAgain(phyOffset int64, may Permission, check func(h
 	if err != nil {
 		return err
 	}
-	return ts.s.readLocal(u.half, func(v record.View, m *record.Message) error {
+	return ts.s.readWithExpired(u.half, func(v record.View, m *record.Message) error {
 		if ts.s.tables.HalfEnded(m.QueueOffset) {
 			return errEnded
 		}

@@ -13,6 +13,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/raftnode"
 )
 
@@ -341,7 +342,7 @@ func (p *Pop) DeadLetter(ctx context.Context, group, topic string, h pop.Handle)
 	if err := p.available(); err != nil {
 		return err
 	}
-	return p.typed(p.engine.DeadLetter(ctx, group, topic, h))
+	return p.typed(queues.Await(ctx, func() error { return p.engine.DeadLetter(ctx, group, topic, h) }))
 }
 
 // SetMode stores whether the consumers of a group that ask for their queues pop or pull a topic.

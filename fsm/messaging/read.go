@@ -105,6 +105,7 @@ type Read struct {
 	needs   uint64 // what was committed when the offset was first found to be beyond the end
 	own     []byte // holds Topic and Group after Keep
 	waited  bool   // the checks are being repeated
+	fetched bool   // the read has waited for the bucket
 	paced   pacedFrom
 	place   place // among the parked reads
 }
@@ -115,6 +116,7 @@ func (r *Read) Reset() {
 	r.Query, r.request, r.end, r.paced = Query{}, store.GetRequest{}, endUnknown, pacedFrom{}
 	r.needs = 0
 	r.waited = false
+	r.fetched = false
 	if cap(r.own) > keptScratch {
 		r.own = nil
 	}
@@ -239,8 +241,11 @@ func (s *Service) read(r *Read, mayPark bool) {
 	if r.Outcome == Found || r.Outcome == NothingNew {
 		s.pulled.note(&r.Query, r.Next, ended)
 	}
-	if res.Status == store.Fetching && r.Deadline.IsZero() { // A consumer without long polling would spin.
-		r.Deadline, mayPark = ended.Add(BehindWait), true
+	if res.Status == store.Fetching && !r.fetched { // A consumer without long polling would spin.
+		r.fetched, mayPark = true, true
+		if least := ended.Add(BehindWait); r.Deadline.Before(least) {
+			r.Deadline = least
+		}
 	}
 	switch {
 	case mayPark && (r.Outcome == NothingNew || r.Outcome == behind):

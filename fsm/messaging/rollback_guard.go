@@ -14,7 +14,7 @@ const catchUpLimit, catchUpPause = time.Second, time.Millisecond
 func (s *Service) newRollbackGuard() *rollback.Guard {
 	return rollback.New(rollback.Config{
 		Tables: s.tables,
-		Log:    s.store,
+		Log:    s.Source,
 		Span: func(topic string, queueID int32) (first, end int64) {
 			span := s.Span(topic, queueID)
 			return span.First, span.End

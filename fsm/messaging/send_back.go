@@ -14,6 +14,7 @@ type Retries struct {
 	s       *Service
 	waiting waitingRetries
 	foreign foreignRetries
+	tiered  tieredRetries
 }
 
 // SendBack names a message that a consumer could not process.

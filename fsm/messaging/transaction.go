@@ -33,9 +33,10 @@ type End struct {
 // End stores the real message of a commit, the op record and the mark that the half message has ended, in
 // one command. A transaction is committed or rolled back once, also after it was given up or a check has presumed its
 // rollback. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
-// end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns.
+// end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns. It does not wait for
+// the bucket, so the caller fetches the half message first.
 func (ts *Transactions) End(req End, done func(error)) {
-	err := ts.s.readLocal(req.PhyOffset, func(v record.View, half *record.Message) error {
+	err := ts.s.readWithExpired(req.PhyOffset, func(v record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
 		}

@@ -66,6 +66,10 @@ type BrokerGroup struct {
 
 // Tables is the whole state. The zero value is not usable; see New.
 type Tables struct {
+	// BehindLog is set while a snapshot that trims the log is being restored. The tables come last, so until then they
+	// do not say which of the trimmed messages are in the bucket (One-Seam).
+	BehindLog atomic.Bool
+
 	Cluster
 	BrokerGroup
 

@@ -193,9 +193,14 @@ func (q TieredQueue) withDropped(part command.QueuePart) TieredQueue {
 	return q
 }
 
-// finishHoles finishes the popped messages that lie in holes. They would block their message groups for ever.
+// finishHoles finishes the popped messages and the half messages that lie in holes. They would stay open for ever.
 func (t *BrokerGroup) finishHoles() {
 	topics := t.Tier().Topics
+	for _, hole := range topics[record.HalfTopic].Queues[0].Holes {
+		for half := t.NextOpenHalf(hole.From); half < hole.To; half = t.NextOpenHalf(half + 1) {
+			t.EndHalf(half)
+		}
+	}
 	t.Pop.FinishWithin(func(topic string, queueID int32) command.Stretches {
 		return topics[topic].Queues[queueID].Holes
 	})

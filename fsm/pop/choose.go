@@ -2,6 +2,7 @@ package pop
 
 import (
 	"cmp"
+	"errors"
 	"hash/fnv"
 	"math/rand/v2"
 
@@ -10,6 +11,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 const (
@@ -39,6 +41,8 @@ type choice struct {
 	refusal error
 	// noStart is why the start of the consumer group in a queue is not known now.
 	noStart error
+	// fetching says that a queue has messages which are on their way from the bucket.
+	fetching bool
 }
 
 // choose reads the queues of a request, with s.choosing held. After an error the batch holds nothing.
@@ -155,6 +159,7 @@ func (c *choice) queue(p inflight.Place, repeat bool) bool {
 		start, err := r.queues.PopStart(k.Group, r.topic, r.queueID, r.Span)
 		if err != nil {
 			c.noStart = err
+			c.holdBack(p, err)
 			return true // the next look tries again
 		}
 		in.Next = start
@@ -185,6 +190,18 @@ func (c *choice) queue(p inflight.Place, repeat bool) bool {
 	return true
 }
 
+// holdBack keeps the lower levels of a priority topic from overtaking a level that is being fetched. The end of the
+// fetch wakes the receive.
+func (c *choice) holdBack(p inflight.Place, err error) {
+	if !errors.Is(err, queues.ErrFetching) {
+		return
+	}
+	c.fetching = true
+	if c.ranked && !p.Retry {
+		c.room = 0
+	}
+}
+
 // free returns how many new messages a queue with some entries may give. Messages that wait for their retry count
 // only towards the limit of all groups: they must not keep other messages from being delivered.
 func (c *choice) free(k inflight.Key, entries int) int {
@@ -204,6 +221,7 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 		}
 		got, err := r.getWithExpired(c.batch, store.GetRequest{Offset: ready[0].Offset, MaxMsgs: run})
 		if err != nil || got.Count == 0 {
+			c.holdBack(in.Place, err)
 			return false
 		}
 		for v := range got.Records {
@@ -246,6 +264,7 @@ func (c *choice) fresh(r *reader, in *inflight.Taken, blocked map[uint64]bool, f
 	}
 	got, err := r.get(c.batch, req)
 	if err != nil {
+		c.holdBack(in.Place, err)
 		return // The offset stays. The span of a later look leaves out what is gone.
 	}
 	in.New = make([]inflight.Pick, 0, got.Count)

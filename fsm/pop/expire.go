@@ -84,7 +84,8 @@ func (e *Engine) expireDue(ctx context.Context, now int64) (moved bool, failure 
 			err := e.expire(ctx, x, due.Leaving)
 			mu.Lock()
 			defer mu.Unlock()
-			if moved = moved || err == nil; err != nil && !errors.Is(err, inflight.ErrOutdated) {
+			moved = moved || err == nil
+			if err != nil && !errors.Is(err, inflight.ErrOutdated) && !errors.Is(err, queues.ErrFetching) {
 				failure = fmt.Errorf("group %s, queue %d of %s: %w", due.Group, due.QueueID, due.Stored(), err)
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // ErrNotHeld refuses the release of a message that only waits.
@@ -15,7 +16,7 @@ var ErrNotHeld = errors.New("no consumer holds the message: it waits for one, or
 // ReleaseClient lets the messages that Selection.Client has come again now, and returns them, also with an error.
 func (e *Engine) ReleaseClient(ctx context.Context, s Selection) (released []Unfinished, err error) {
 	for _, k := range e.state.Keys(s.Group) {
-		held, err := e.items(s, k, 0, math.MaxInt, s.matches(e.cfg.Now().UnixMilli()))
+		held, err := e.items(ctx, s, k, 0, math.MaxInt, s.matches(e.cfg.Now().UnixMilli()))
 		if err != nil {
 			return released, err
 		}
@@ -30,11 +31,11 @@ func (e *Engine) ReleaseClient(ctx context.Context, s Selection) (released []Unf
 // ReleaseMessage lets a message come again now. The later ones of its chain that a consumer has are released with it,
 // because they would keep the chain blocked. It returns nothing for a message that is not unfinished.
 func (e *Engine) ReleaseMessage(ctx context.Context, s Selection, k inflight.Key, offset int64) ([]Unfinished, error) {
-	it, ok, err := e.item(s, k, offset)
+	it, ok, err := e.item(ctx, s, k, offset)
 	if !ok {
 		return nil, err
 	}
-	held, err := e.heldBehind(s, it)
+	held, err := e.heldBehind(ctx, s, it)
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +53,12 @@ func (e *Engine) ReleaseMessage(ctx context.Context, s Selection, k inflight.Key
 func (e *Engine) DeadLetterAt(
 	ctx context.Context, s Selection, k inflight.Key, offset int64,
 ) (dead, released []Unfinished, err error) {
-	it, ok, err := e.item(s, k, offset)
+	it, ok, err := e.item(ctx, s, k, offset)
 	if !ok {
 		return nil, nil, err
 	}
 	first := e.state.Select(k, e.reader(k).First, 1, it.inChain)
-	behind, err := e.heldBehind(s, it)
+	behind, err := e.heldBehind(ctx, s, it)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -81,15 +82,15 @@ func (it *item) inChain(e *inflight.Entry) bool {
 	return it.entry.Chained() && e.Chained() && e.Chain == it.entry.Chain
 }
 
-func (e *Engine) heldBehind(s Selection, it item) ([]item, error) {
+func (e *Engine) heldBehind(ctx context.Context, s Selection, it item) ([]item, error) {
 	now := e.cfg.Now().UnixMilli()
-	return e.items(s, it.key, it.Offset+1, math.MaxInt, func(x *inflight.Entry) bool {
+	return e.items(ctx, s, it.key, it.Offset+1, math.MaxInt, func(x *inflight.Entry) bool {
 		return it.inChain(x) && x.Held(now)
 	})
 }
 
-func (e *Engine) item(s Selection, k inflight.Key, offset int64) (item, bool, error) {
-	found, err := e.items(s, k, offset, 1, func(*inflight.Entry) bool { return true })
+func (e *Engine) item(ctx context.Context, s Selection, k inflight.Key, offset int64) (item, bool, error) {
+	found, err := e.items(ctx, s, k, offset, 1, func(*inflight.Entry) bool { return true })
 	if len(found) == 0 || found[0].Offset != offset {
 		return item{}, false, err
 	}
@@ -98,10 +99,14 @@ func (e *Engine) item(s Selection, k inflight.Key, offset int64) (item, bool, er
 
 // items is inflight.State.Select without the messages that the operator does not see.
 func (e *Engine) items(
-	s Selection, k inflight.Key, from int64, limit int, match func(*inflight.Entry) bool,
+	ctx context.Context, s Selection, k inflight.Key, from int64, limit int, match func(*inflight.Entry) bool,
 ) (found []item, _ error) {
 	for _, entry := range e.state.Select(k, max(from, e.reader(k).First), limit, match) {
-		it, err := e.read(s, k, entry)
+		var it item
+		err := queues.Await(ctx, func() (err error) {
+			it, err = e.read(s, k, entry)
+			return err
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // A group has two kinds of retry topics, and most consumers read only one of them. A move takes the retries that wait
@@ -68,7 +69,9 @@ func (e *Engine) move(
 	in := inflight.Taken{Place: k.Place, First: r.First, Expected: next, Next: r.Next(next)}
 	if _, begun := e.cfg.Tables.Start(k.Group, k.Stored()); begun && next == inflight.NoOffset {
 		start, err := r.queues.StartOf(k.Group, r.topic, r.queueID, r.Span)
-		if err != nil {
+		if errors.Is(err, queues.ErrFetching) {
+			return false, nil
+		} else if err != nil {
 			return false, err
 		}
 		in.Next = start.Offset
@@ -90,6 +93,9 @@ func (e *Engine) move(
 	got, err := r.getWithExpired(&views, req)
 	if err != nil {
 		return false, nil // The next round tries again, with a new span.
+	}
+	if got.Status == store.NoMatchedMessage && len(staying) == 0 { // This is a hole in the tier.
+		in.Next = got.NextBeginOffset
 	}
 	for v := range got.Records {
 		if len(m.expire.Records) > 0 && len(m.expire.Records)+len(v) > e.cfg.CommandBytes {

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/queues"
 )
 
 // AllQueues is the queue id that stands for all queues of a topic.
@@ -148,6 +149,10 @@ func (e *Engine) Peek(req Request) (*Batch, error) {
 	defer e.leave(s)
 	req.Max = min(max(req.Max, 1), MaxMessages)
 	c, err := e.peek(s, &req)
+	if err == nil && c.fetching && len(c.batch.Messages) == 0 {
+		c.batch.Release()
+		err = queues.ErrFetching
+	}
 	return c.batch, err
 }
 
@@ -175,7 +180,12 @@ func (e *Engine) await(ctx context.Context, req *Request, look look) (*Batch, er
 			e.wakeFor(s.Subscription, nil) // in case this one was woken for a message
 			return nil, err
 		}
-		b, again, err := look(s, w)
+		var b *Batch
+		var again bool
+		err := queues.Await(ctx, func() (err error) { // The start of a new consumer group may need the bucket.
+			b, again, err = look(s, w)
+			return err
+		})
 		if err != nil || len(b.Messages) > 0 {
 			return b, err
 		}

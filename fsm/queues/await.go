@@ -28,3 +28,21 @@ func Await(ctx context.Context, read func() error) error {
 		}
 	}
 }
+
+// FetchRecord returns ErrFetching while the record at a physical offset is on its way from the bucket. It reads nothing
+// for a record in the log.
+func (r *Reader) FetchRecord(phyOffset int64) error {
+	if low, _ := r.cfg.Source.LogRange(); phyOffset >= low {
+		return nil
+	}
+	_, release, err := r.RecordWithExpired(phyOffset)
+	if err == nil {
+		release()
+	}
+	return err
+}
+
+// AwaitRecord is Await for FetchRecord. The read that follows reports a failure.
+func (r *Reader) AwaitRecord(ctx context.Context, phyOffset int64) {
+	_ = Await(ctx, func() error { return r.FetchRecord(phyOffset) })
+}

@@ -3,10 +3,10 @@
 // hides the messages that have expired, were purged, or belong to a deleted topic.
 //
 // Every read tells ErrGone from ErrNotYet. Only ErrGone rests on a replicated record, so only ErrGone may move an
-// offset or end a delivery (Facts-Only). Only a search by key waits.
+// offset or end a delivery (Facts-Only). Only Await and a search by key wait.
 //
-// Replication, repair, backups, deduplication and the delivery of delayed, timer and half messages need the local bytes
-// whatever consumers see, so they read the store themselves.
+// Replication, repair, backups, deduplication and the delivery of timer messages need the local bytes whatever
+// consumers see, so they read the store themselves. The delivery of delayed and half messages reads the Source.
 package queues
 
 import (

@@ -77,16 +77,22 @@ func (r *Reader) MessageAt(topic string, queueID int32, offset int64, use func(r
 // RecordAt returns a counted view of the message at a physical offset, or ErrGone, ErrNotYet or ErrNoRecord. A node
 // that may be behind the leader must not pass ErrNoRecord on (Never-Guess).
 func (r *Reader) RecordAt(phyOffset int64) (rec record.View, release func(), err error) {
+	rec, release, err = r.RecordWithExpired(phyOffset)
+	if err == nil && r.expired(rec) {
+		release()
+		return nil, nil, ErrExpired
+	}
+	return rec, release, err
+}
+
+// RecordWithExpired is RecordAt for transactions, which need their records whatever consumers see.
+func (r *Reader) RecordWithExpired(phyOffset int64) (rec record.View, release func(), err error) {
 	if phyOffset < 0 {
 		return nil, nil, ErrNoRecord
 	}
 	rec, release, err = r.cfg.Source.RecordAt(phyOffset)
 	if err != nil {
 		return nil, nil, r.whyNoRecord(phyOffset, err)
-	}
-	if r.expired(rec) {
-		release()
-		return nil, nil, ErrExpired
 	}
 	return rec, release, nil
 }

@@ -60,3 +60,13 @@ func (r *Reader) Query(ctx context.Context, q store.QueryRequest) (*store.QueryR
 	q.Skip = r.expired
 	return r.cfg.Source.Query(ctx, q)
 }
+
+// UnsearchedUntil returns the store time of a topic's newest tiered message, or 0. Query finds no tiered message.
+func (r *Reader) UnsearchedUntil(topic string) (millis int64) {
+	for id := range r.cfg.Tables.Tier().Topics[topic].Queues {
+		if q := r.cfg.Tables.TieredQueue(topic, id); !q.Empty() {
+			millis = max(millis, q.LastMillis)
+		}
+	}
+	return millis
+}

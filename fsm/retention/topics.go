@@ -104,7 +104,7 @@ func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure err
 			}
 		}
 	}
-	if len(horizons) == 0 {
+	if len(horizons) == 0 && !c.cutsRetries() {
 		return errors.Join(failure, c.commit(ctx, expiredUnread))
 	}
 	err = c.countRetries(end, func(o metadata.Origin) bool {
@@ -118,6 +118,13 @@ func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure err
 	})
 	if err != nil { // Damage among the retries must not keep messages from expiring.
 		c.spareRetries()
+	}
+	switch {
+	case errors.Is(err, queues.ErrFetching): // A later round counts them.
+		maps.DeleteFunc(c.after, func(topic string, _ *command.Cut) bool { return isRetryTopic(topic) })
+		err = nil
+	case errors.Is(err, messaging.ErrManyTieredRetries): // They expire with their retry topics.
+		err = nil
 	}
 	return errors.Join(failure, err, c.commit(ctx, expiredUnread))
 }
@@ -198,13 +205,24 @@ type Purged struct {
 
 // Purge hides all messages that a topic has now, and their retries. With dryRun it only counts them.
 func (t *Topics) Purge(ctx context.Context, topic string, dryRun bool) (p Purged, err error) {
+	err = queues.Await(ctx, func() (err error) {
+		p, err = t.tryPurge(ctx, topic, dryRun)
+		return err
+	})
+	if errors.Is(err, queues.ErrFetching) {
+		err = fmt.Errorf("the retries are not counted yet, so repeat the purge in a moment: %w", err)
+	}
+	return p, err
+}
+
+func (t *Topics) tryPurge(ctx context.Context, topic string, dryRun bool) (p Purged, err error) {
 	tables := t.Counter.Tables
 	switch _, exists := tables.Topic(topic); {
 	case !exists:
 		return p, fmt.Errorf("topic %.127s does not exist", topic)
 	case tables.IsSystemTopic(topic):
 		return p, fmt.Errorf("topic %s belongs to the broker, and cannot be purged", topic)
-	case strings.HasPrefix(topic, record.RetryPrefix):
+	case isRetryTopic(topic):
 		return p, fmt.Errorf("%s holds retries, which go with their messages: purge their topic", topic)
 	case tables.Level() < command.LevelTopicRetention:
 		return p, fmt.Errorf("a purge needs feature level %d: run raftmq cluster upgrade when all nodes have this "+
@@ -224,7 +242,10 @@ func (t *Topics) Purge(ctx context.Context, topic string, dryRun bool) (p Purged
 		}
 		p.Messages += max(0, cut.Firsts[id]-t.Counter.Queues.Span(topic, id).First)
 	}
-	if err := c.countRetries(end, func(o metadata.Origin) bool { return string(o.Topic) == topic }); err != nil {
+	err = c.countRetries(end, func(o metadata.Origin) bool { return string(o.Topic) == topic })
+	if errors.Is(err, messaging.ErrManyTieredRetries) {
+		t.Logger.Warn("a purge may hide more retries than it reports", "topic", topic, "error", err)
+	} else if err != nil {
 		return p, err
 	}
 	for _, n := range c.retries {
@@ -283,10 +304,21 @@ func (c *cutting) of(topic string) *command.Cut {
 	return c.after[topic]
 }
 
-// countRetries counts the retries that are not hidden yet and that the new cuts hide.
+func isRetryTopic(topic string) bool { return strings.HasPrefix(topic, record.RetryPrefix) }
+
+func (c *cutting) cutsRetries() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c.after)), isRetryTopic)
+}
+
+// countRetries counts the retries that are not hidden yet and that the new cuts hide. The cut of a retry topic counts
+// all its unconsumed messages, so the retries that were counted earlier are taken out of that number.
 func (c *cutting) countRetries(end int64, hides func(metadata.Origin) bool) error {
-	return c.Counter.Retries(end, func(r messaging.Retry) {
-		if !c.before.HideRetry(r.Origin) && hides(r.Origin) {
+	return c.Counter.Retries(0, end, func(r messaging.Retry) {
+		counted := c.before.HideRetry(r.Origin)
+		belowCut := c.after[r.In] != nil && r.Offset < c.after[r.In].First(r.QueueID)
+		if counted && belowCut {
+			c.retries[command.Loss{Group: r.Group, Topic: r.In}]--
+		} else if !counted && !belowCut && hides(r.Origin) {
 			c.retries[command.Loss{Group: r.Group, Topic: string(r.Topic)}]++
 		}
 	})
@@ -297,6 +329,9 @@ func (c *cutting) spareRetries() {
 	clear(c.retries)
 	for topic, cut := range c.after {
 		cut.Millis = cmp.Or(c.before[topic], &command.Cut{}).Millis
+		if !slices.ContainsFunc(cut.Firsts, func(first int64) bool { return first > 0 }) {
+			delete(c.after, topic) // It would change nothing.
+		}
 	}
 }
 
@@ -312,7 +347,7 @@ func (c *cutting) count() (losses []command.Loss, _ error) {
 		sums[command.Loss{Group: l.Group, Topic: l.Topic}] += l.Messages()
 	}
 	for l, n := range sums {
-		if _, exists := c.Counter.Tables.Group(l.Group); exists {
+		if _, exists := c.Counter.Tables.Group(l.Group); exists && n > 0 {
 			l.ByAge = n
 			losses = append(losses, l)
 		}

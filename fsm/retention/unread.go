@@ -24,7 +24,7 @@ type Counter struct {
 	// Foreign is messaging.Retries.Foreign. Without it, no group shares a retry topic.
 	Foreign func(group, topic string, queueID int32, from, to int64) command.Stretches
 	// Retries is messaging.Retries.Each. It is called only if a topic has a retention or was purged.
-	Retries func(below int64, visit func(messaging.Retry)) error
+	Retries func(from, below int64, visit func(messaging.Retry)) error
 
 	// recording has an element from the count of losses until they are on record, so that none is counted twice.
 	recording chan struct{}
@@ -91,12 +91,12 @@ func (n *count) spareExpiredRetries() {
 	for i, l := range n.losses {
 		losses[[2]string{l.Group, l.Topic}] = &n.losses[i]
 	}
-	n.err = cmp.Or(n.err, n.Retries(n.positions[2], func(r messaging.Retry) {
+	n.err = cmp.Or(n.err, n.Retries(n.positions[0], n.positions[2], func(r messaging.Retry) {
 		if r.In == record.ScheduleTopic {
 			r.Group = ""
 		}
 		switch l := losses[[2]string{r.Group, r.In}]; {
-		case l == nil || r.RecordOffset < n.positions[0] || !cuts.HideRetry(r.Origin):
+		case l == nil || !cuts.HideRetry(r.Origin):
 		case r.RecordOffset < n.positions[1]:
 			l.ByAge = max(l.ByAge-1, 0)
 		default:

@@ -1,12 +1,14 @@
 package rollback
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 // Sender is the kind of client that a request shows. It says where the request's offset can come from.
@@ -142,6 +144,10 @@ func (g *Guard) Closed(conn <-chan struct{}) {
 	delete(g.conns, conn)
 }
 
+// Undecided is returned for a stale offset instead of the place to continue, while the verdict needs the bucket. The
+// consumer then gets nothing, commits nothing, and asks again.
+const Undecided = -1
+
 // Pull checks the offset of a pull, and the offset that the pull commits, which is negative if there is none. If one of
 // them is stale, Pull returns where the consumer must continue. The queue and the consumer group must exist.
 func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool) {
@@ -163,6 +169,9 @@ func (g *Guard) Pull(c Consumer, offset, commit int64) (resume int64, stale bool
 		resume, stale = p.revoked.resume, true
 	case !p.valid:
 		resume, stale = g.judge(c, conn, position, highest, beyond)
+	}
+	if stale && resume == Undecided {
+		return Undecided, true
 	}
 	p.revoked = nil
 	if c.Sender.seeks() { // A seek counts for one pull.
@@ -228,7 +237,7 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 		return 0, false
 	}
 	resume, stale = g.judge(c, conn, position, offset, beyond)
-	if stale && p != nil && offset <= p.stalePull {
+	if stale && resume != Undecided && p != nil && offset <= p.stalePull {
 		p.doubted = offset
 	}
 	return resume, stale
@@ -239,15 +248,22 @@ func (g *Guard) Commit(c Consumer, offset int64) (resume int64, stale bool) {
 func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyond bool) (resume int64, stale bool) {
 	topic := string(c.Topic)
 	first, end := g.cfg.Span(topic, c.QueueID)
-	reused := g.firstReused(topic, c.QueueID, position)
+	reused, known := g.firstReused(topic, c.QueueID, position)
 	resume = reused
-	committed, ok := g.trustedOffset(string(c.Group), topic, c.QueueID)
+	from, doubted := g.cfg.Tables.DoubtedOffsets()
+	committed, ok := g.cfg.Tables.ConsumerOffset(string(c.Group), topic, c.QueueID)
+	if doubted { // This is what lowerDoubtedOffsets will store.
+		limit, limitKnown := g.firstReused(topic, c.QueueID, from)
+		committed, known = min(committed, limit), known && limitKnown
+	}
 	if ok && !c.Broadcasting && committed <= end {
 		resume = max(committed, first)
 	}
 	switch {
 	case offset <= max(reused, resume):
 		return 0, false
+	case !known:
+		return Undecided, beyond || g.mayBeStale(c, offset)
 	case beyond:
 		return resume, true
 	case g.mayBeStale(c, offset) && conn.lookups[c.queue()].attribute(c, offset, resume, g.cfg.Now()):
@@ -256,14 +272,15 @@ func (g *Guard) judge(c Consumer, conn *connection, position, offset int64, beyo
 	return resume, g.mayBeStale(c, offset)
 }
 
-// firstReused returns the first readable offset of a queue whose message was stored behind a position.
-func (g *Guard) firstReused(topic string, queueID int32, position int64) int64 {
+// firstReused returns the first readable offset of a queue whose message was stored behind a position. While that is
+// not known yet, it returns the queue's first offset, to which no consumer is moved: it would replay the whole tier.
+func (g *Guard) firstReused(topic string, queueID int32, position int64) (offset int64, known bool) {
 	first, _ := g.cfg.Span(topic, queueID)
 	reused, err := g.cfg.Log.OffsetAtPosition(topic, queueID, position)
-	if err != nil { // A redelivery is better than a loss.
-		return first
+	if err != nil { // After damage, a redelivery is better than a loss.
+		return first, !errors.Is(err, queues.ErrNotYet)
 	}
-	return max(reused, first)
+	return max(reused, first), true
 }
 
 // Doubts reports whether an offset could be stale if the consumer named it on a new connection.

@@ -62,16 +62,6 @@ func (g *Guard) followProofLocked() {
 	}
 }
 
-// trustedOffset returns a consumer group's stored offset, as it is once lowerDoubtedOffsets has run.
-func (g *Guard) trustedOffset(group, topic string, queueID int32) (offset int64, ok bool) {
-	position, doubted := g.cfg.Tables.DoubtedOffsets()
-	offset, ok = g.cfg.Tables.ConsumerOffset(group, topic, queueID)
-	if doubted {
-		offset = min(offset, g.firstReused(topic, queueID, position))
-	}
-	return offset, ok
-}
-
 // lowerDoubtedOffsets undoes what consumers have committed between a start and the proof that the start was a rollback.
 func (g *Guard) lowerDoubtedOffsets(ctx context.Context) error {
 	position, doubted := g.cfg.Tables.DoubtedOffsets()
@@ -82,12 +72,17 @@ func (g *Guard) lowerDoubtedOffsets(ctx context.Context) error {
 		return err
 	}
 	var lowered []command.ConsumerOffset
+	allKnown := true
 	for _, o := range g.cfg.Tables.AppendOffsets(nil) {
-		reused := g.firstReused(o.Topic, o.QueueID, position)
+		reused, known := g.firstReused(o.Topic, o.QueueID, position)
+		allKnown = allKnown && known
 		if o.Offset > reused && !record.IsSystemGroup(o.Group) {
 			o.Offset = reused
 			lowered = append(lowered, o)
 		}
+	}
+	if !allKnown {
+		return nil // The next round has what is being fetched.
 	}
 	for some := range slices.Chunk(lowered, maxChanges) {
 		if err := g.cfg.Commit(ctx, command.OffsetsCommit{Offsets: some}); err != nil {

@@ -25,7 +25,7 @@ const (
 	maxChanges = 1024
 )
 
-// Log is what a Guard needs of store.Store.
+// Log is what a Guard needs of queues.Source.
 type Log interface {
 	LogRange() (low, end int64)
 	OffsetAtPosition(topic string, queueID int32, position int64) (int64, error)
@@ -183,7 +183,7 @@ func (g *Guard) record(ctx context.Context) error {
 // outlived reports whether retention passed the position of a rollback at least ReturnTime ago. After the restore of
 // an old backup, retention may pass it before the consumers have returned.
 func (g *Guard) outlived(position int64) bool {
-	if low, _ := g.cfg.Log.LogRange(); low <= position {
+	if low, _ := g.cfg.Log.LogRange(); g.cfg.Tables.Tier().Begin(low) <= position {
 		return false
 	}
 	if g.passed == nil || g.passed.position != position {

@@ -92,6 +92,9 @@ func lifeIn(tier *metadata.Tier, topic string, queueID int32) queueLife {
 	return queueLife{queueName{topic, queueID}, tier.Topics[topic].Since}
 }
 
+// Replacing also covers the time in which the log has a snapshot's state and the tables do not.
+func (s *Source) Replacing() bool { return s.Store.Replacing() || s.tables.BehindLog.Load() }
+
 // Get reads from one block or from the log. It passes a hole like messages that a filter excludes.
 func (s *Source) Get(req *store.GetRequest, res *store.GetResult) {
 	for {
@@ -102,6 +105,12 @@ func (s *Source) Get(req *store.GetRequest, res *store.GetResult) {
 			return
 		}
 		s.Store.Get(req, res)
+		if s.tables.BehindLog.Load() { // The store passes over what the snapshot has trimmed.
+			res.Release()
+			res.Status, res.NextBeginOffset = store.OffsetFoundNull, req.Offset
+			res.MinOffset, res.MaxOffset = req.Offset, req.Offset
+			return
+		}
 		if !q.Empty() {
 			res.MinOffset = min(res.MinOffset, q.First)
 		}

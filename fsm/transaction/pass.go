@@ -26,11 +26,13 @@ func (s *Service) pass(ctx context.Context) error {
 	s.passed = p.begin
 	s.forgetEnded()
 	defer p.read.Release()
-	end := s.cfg.Store.ReadableOffset(record.HalfTopic, 0)
+	tieredEnd := s.cfg.Tables.TieredQueue(record.HalfTopic, 0).End
+	end := max(s.cfg.Store.ReadableOffset(record.HalfTopic, 0), tieredEnd)
 	nextOpen := s.cfg.Tables.NextOpenHalf
 	for half := nextOpen(0); half < end && ctx.Err() == nil; half = nextOpen(half + 1) {
 		plan := s.scheduleOf(half)
-		if !p.begin.Before(plan.visit) {
+		postponed := half < tieredEnd && p.fetches >= mostFetches
+		if !p.begin.Before(plan.visit) && !postponed {
 			if err := p.visit(ctx, half, plan); err != nil {
 				return errors.Join(err, p.countChecks(ctx))
 			}
@@ -50,6 +52,12 @@ func (p *pass) visit(ctx context.Context, half int64, plan *schedule) error {
 	switch status := p.read.Status; {
 	case status == store.Found:
 		return p.consider(ctx, p.read.Buffers[0], plan)
+	case status == store.Fetching:
+		plan.visit = p.begin
+		p.fetches++
+		return nil
+	case status == store.NoMatchedMessage: // The entry that makes a hole in the tier also ends its half messages.
+		return nil
 	case status == store.OffsetTooSmall, status == store.MessageWasRemoving:
 		p.logger.Warn("half messages are no longer in the log", "from", half, "to", p.read.NextBeginOffset)
 		return p.count(ctx, command.TransactionCheck{LostBelow: p.read.NextBeginOffset})
@@ -80,6 +88,7 @@ type pass struct {
 	begin      time.Time
 	clockError time.Duration
 	unreadable int
+	fetches    int
 	read       store.GetResult
 	// checked are the half messages whose checks are not counted yet, and checkedBytes is their size.
 	checked      []int64

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/arrivals"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -34,6 +34,8 @@ const (
 	// batchBytes and batchMessages bound the checks that are sent without a pause and counted by one command.
 	batchBytes    = 512 << 10
 	batchMessages = 256
+	// mostFetches is for how many half messages one pass asks the bucket.
+	mostFetches = 32
 	// pace is a pause between two batches with checks: they all may go to the same producer.
 	pace = 50 * time.Millisecond
 	// shortestTick and longestTick bound the time between two passes, by which a check may be late.
@@ -55,9 +57,15 @@ type Checker interface {
 	CheckTransaction(half record.View, times int) bool
 }
 
+// Store has the half messages. It includes the bucket, because open half messages are offloaded.
+type Store interface {
+	queues.Source
+	ReadableOffset(topic string, queueID int32) int64
+}
+
 // Config of a Service. Zero values take the defaults in parentheses.
 type Config struct {
-	Store   *store.Store
+	Store   Store
 	Tables  *metadata.Tables
 	Checker Checker
 	command.Proposer
@@ -122,8 +130,9 @@ func New(cfg Config) *Service {
 		since:    cfg.Now(),
 		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
 	}
-	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, _ int64) {
-		if string(topic) == record.HalfTopic && queueID == 0 {
+	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, tagsCode int64) {
+		fetched := tagsCode == arrivals.AnyTag
+		if string(topic) == record.HalfTopic && queueID == 0 && !fetched {
 			s.arrivals.Note(next, cfg.Now(), cfg.InStep())
 		}
 	})

@@ -30,7 +30,8 @@ var (
 	// runningParts exist only inside a running node.
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",
-		"transport/operator/...", "transport/consumergroups", "transport/guest", "transport/failover"}
+		"transport/operator/...", "transport/consumergroups", "transport/guest", "transport/failover",
+		"transport/prefetch"}
 	frontEnds = packages{"transport/broker", "transport/grpc", "transport/mqadmin", "transport/namesrv"}
 )
 

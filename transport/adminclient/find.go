@@ -1,6 +1,7 @@
 package adminclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,13 @@ import (
 )
 
 // MessageService finds and reads stored messages, and sends test messages.
-type MessageService struct{ client *Client }
+type MessageService struct {
+	client *Client
+	reach  *SearchReach // may be nil
+}
 
 // Messages returns the client's MessageService.
-func (a *Client) Messages() MessageService { return MessageService{a} }
+func (a *Client) Messages() MessageService { return MessageService{client: a} }
 
 const (
 	// PullGroup is the group for which RocketMQ's tools read messages; it has no members and commits nothing.
@@ -45,6 +49,7 @@ func (svc MessageService) ByID(ctx context.Context, id, topic string) ([]Message
 	if found, err := svc.messageWithID(ctx, id, topic); len(found) > 0 || err != nil {
 		return found, err
 	}
+	svc.reach = cmp.Or(svc.reach, new(SearchReach))
 	topics := []TopicOn{{TopicSummary: api.TopicSummary{Topic: topic}}}
 	if topic == "" {
 		all, more, err := svc.client.Topics(ctx, api.ListRequest{Limit: searchedTopics})
@@ -72,6 +77,9 @@ func (svc MessageService) ByID(ctx context.Context, id, topic string) ([]Message
 	}
 	if topic != "" {
 		id += " in topic " + topic
+	}
+	if warning := svc.reach.Warning(); warning != "" {
+		id += "; " + warning
 	}
 	return nil, fmt.Errorf("%w: %s", ErrNoMessage, id)
 }
@@ -141,10 +149,14 @@ func (svc MessageService) byKey(
 	}
 	all := []Message{}
 	for _, broker := range brokers {
-		resp, err := svc.client.ask(ctx, broker, remoting.RequestQueryMessage, nil, "topic", topic, "key", key,
-			"maxNum",
+		query := newRequest(remoting.RequestQueryMessage, nil, "topic", topic, "key", key, "maxNum",
 			itoa(min(most, MaxByKey)), "beginTimestamp", itoa(begin), "endTimestamp", itoa(end),
 			remoting.OwnToolField, "true")
+		resp, err := svc.client.invoke(ctx, broker, query)
+		if err == nil {
+			svc.reach.note(resp)
+			err = refusalOf(query.Code, resp)
+		}
 		if answered(err, remoting.ResponseQueryNotFound) {
 			continue
 		} else if err != nil {
@@ -179,10 +191,10 @@ func byTime(messages []Message) {
 	})
 }
 
-// A queue's end includes a message a moment before it can be read.
+// A queue's end includes a message a moment before it can be read, and a tiered message must be fetched first.
 const (
 	readablePause = 20 * time.Millisecond
-	readableWait  = 5 * time.Second
+	readableWait  = 10 * time.Second
 )
 
 // Read calls emit with the messages of a part of a queue, in order, until emit fails. Those that expire meanwhile are
@@ -199,7 +211,7 @@ func (svc MessageService) Read(ctx context.Context, topic string, q QueueRange, 
 func (svc MessageService) ReadRecords(
 	ctx context.Context, topic string, q QueueRange, emit func(*record.Message) error,
 ) error {
-	var waited time.Duration
+	progressed := time.Now()
 	for at := q.Min; at < q.Max; {
 		next, found, err := svc.pull(ctx, topic, &q, at)
 		if err != nil {
@@ -217,12 +229,11 @@ func (svc MessageService) ReadRecords(
 		case next < at:
 			return nil // the queue is shorter than it was
 		case next > at:
-			at, waited = next, 0
-		case waited >= readableWait:
+			at, progressed = next, time.Now()
+		case time.Since(progressed) >= readableWait:
 			return fmt.Errorf("queue %d of %s: the message at offset %d cannot be read yet", q.Queue, topic, at)
 		default:
 			time.Sleep(readablePause)
-			waited += readablePause
 		}
 	}
 	return nil

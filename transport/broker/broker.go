@@ -20,6 +20,7 @@ import (
 	"raftmq/transport/clientcall"
 	"raftmq/transport/failover"
 	"raftmq/transport/leader"
+	"raftmq/transport/prefetch"
 	"raftmq/transport/remoting"
 
 	"github.com/hashicorp/go-hclog"
@@ -49,6 +50,7 @@ type Broker struct {
 	gatewaySessions sync.Map                  // the newest *gatewayConn of each session, by its name
 	leadsSince      atomic.Pointer[time.Time] // nil if this node has never led
 
+	prefetch  *prefetch.Waiter
 	lastState raftnode.State // of StateChanged
 
 	ctx context.Context // ends when the leader.Router stops
@@ -60,6 +62,7 @@ func New(cfg Config) *Broker {
 	svc := cfg.Messaging
 	b := &Broker{cfg: cfg, svc: svc, logger: svc.Logger, leader: cfg.Leader, calls: cfg.Calls}
 	b.ctx = b.leader.Context()
+	b.prefetch = &prefetch.Waiter{Queues: svc.Queues, Tables: cfg.Tables, Leader: cfg.Leader}
 	b.offsets = b.leader.Values(offsetName)
 	b.Writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
 	b.sends.New = func() any { return b.newSend() }
@@ -111,16 +114,16 @@ func (b *Broker) register(s *transport.Server, write transport.Handler) {
 		b.noteQuery(b.offsets.Get(closeConnection, b.queryConsumerOffset)))
 	for _, code := range []int32{remoting.RequestGetMaxOffset, remoting.RequestGetMinOffset,
 		remoting.RequestGetEarliestMsgStoreTime} {
-		s.HandleInline(code, b.lookup(b.queueOffset))
+		s.HandleInline(code, b.prefetch.Before(b.lookup(b.queueOffset)))
 	}
 	s.HandleInline(remoting.RequestGetConsumerListByGroup, b.consumerList)
 	// The next half message of a connection must not overtake an end, or it could be taken for a retry.
-	s.HandleInline(remoting.RequestEndTransaction, b.atNamedLeader(b.endTransaction))
+	s.HandleInline(remoting.RequestEndTransaction, b.atNamedLeader(b.prefetch.Before(b.endTransaction)))
 	// These may read cold pages.
-	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.lookup(b.searchOffset))
-	s.Handle(remoting.RequestConsumerSendMsgBack, b.leader.Only(closeConnection, b.sendBack))
+	s.Handle(remoting.RequestSearchOffsetByTimestamp, b.prefetch.Before(b.lookup(b.searchOffset)))
+	s.Handle(remoting.RequestConsumerSendMsgBack, b.prefetch.Before(b.leader.Only(closeConnection, b.sendBack)))
 	s.Handle(remoting.RequestRecallMessage, b.leader.Only(b.leader.Refuse, b.recall))
-	s.Handle(remoting.RequestResumeCheckHalfMessage, b.leader.Only(b.leader.Refuse, b.resumeHalf))
+	s.Handle(remoting.RequestResumeCheckHalfMessage, b.prefetch.Before(b.leader.Only(b.leader.Refuse, b.resumeHalf)))
 	s.Handle(remoting.RequestHeartBeat, b.heartbeat)
 	s.Handle(remoting.RequestUnregisterClient, b.unregister)
 	s.Handle(remoting.RequestCheckClientConfig, b.checkClientConfig)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"time"
 
 	"raftmq/fsm/queues"
@@ -81,7 +82,7 @@ func (b *Broker) queryConsumerOffset(r transport.Responder, cmd *remoting.Comman
 	}) {
 		return
 	}
-	read := b.leader.Reads(closeConnection, b.consumerOffset)
+	read := b.prefetch.Before(b.leader.Reads(closeConnection, b.consumerOffset))
 	if !b.beginsAmongOthers(&h) {
 		read(r, cmd)
 	} else if owned, group, topic := cmd.Clone(), h.ConsumerGroup, h.Topic; !b.leader.Go(func() {
@@ -122,7 +123,10 @@ func (b *Broker) consumerOffset(cmd *remoting.Command) func(transport.Responder)
 	if !ok && h.SetZeroIfNotFound {
 		var err error
 		from := fromWhere[b.cfg.Clients.FromWhere(h.ConsumerGroup)]
-		if offset, ok, err = b.svc.Queues.PullStart(h.ConsumerGroup, h.Topic, h.QueueID, from); err != nil {
+		offset, ok, err = b.svc.Queues.PullStart(h.ConsumerGroup, h.Topic, h.QueueID, from)
+		if errors.Is(err, queues.ErrFetching) {
+			return leader.Drop(cmd)
+		} else if err != nil {
 			return closeConnection // any answer would let the client begin at the end
 		}
 		if ok {

@@ -10,6 +10,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/messaging"
 	"raftmq/fsm/raftnode"
+	"raftmq/fsm/rollback"
 	"raftmq/membership/clients"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -122,7 +123,11 @@ func (p *pull) begin() {
 	if h.SysFlag&remoting.PullFlagCommitOffset != 0 {
 		commit = h.CommitOffset
 	}
-	if resume, stale := b.svc.Rollback.Pull(p.consumer(), p.Offset, commit); stale {
+	resume, stale := b.svc.Rollback.Pull(p.consumer(), p.Offset, commit)
+	if stale && resume == rollback.Undecided {
+		p.awaitVerdict()
+		return
+	} else if stale {
 		p.moveBack(resume, commit >= 0)
 		return
 	}
@@ -220,7 +225,7 @@ func (p *pull) answer(err error) {
 	case p.Outcome == messaging.Dropped:
 		p.free()
 	case p.Outcome == messaging.Deferred:
-		p.deferToLeader()
+		p.deferToLeader(deferPause)
 	case p.Outcome == messaging.Unconfirmed:
 		if !p.b.leader.Go(p.askForEnd) {
 			p.b.svc.ContinueRead(&p.Read, 0, false)

@@ -38,10 +38,10 @@ func (p *pull) resetCode() int32 {
 }
 
 // deferToLeader ends the pull after a pause, and names the leader.
-func (p *pull) deferToLeader() {
+func (p *pull) deferToLeader(pause time.Duration) {
 	p.Outcome = messaging.Released
 	later := func() {
-		p.b.sleep(deferPause)
+		p.b.sleep(pause)
 		p.answer(nil)
 	}
 	if !p.b.leader.Go(later) {

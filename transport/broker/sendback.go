@@ -1,10 +1,12 @@
 package broker
 
 import (
+	"errors"
 	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/queues"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/auth"
@@ -17,7 +19,8 @@ const sendBackPause = 50 * time.Millisecond
 
 // sendBack serves CONSUMER_SEND_MSG_BACK on the leader. Go clients before 2.1.3 take any error code for success and
 // lose the message, so an error is answered only if it is final. Otherwise the request is repeated, here or at the next
-// leader, and if that keeps failing, its connection is closed.
+// leader, and if that keeps failing, its connection is closed. While the bucket is away, the request gets no response
+// instead: the client retries by itself, and its other topics keep their connection.
 func (b *Broker) sendBack(r transport.Responder, cmd *remoting.Command) {
 	b.sendBackUntil(time.Now().Add(leader.Patience), r, cmd.Clone())
 }
@@ -39,6 +42,8 @@ func (b *Broker) sendBackUntil(deadline time.Time, r transport.Responder, owned 
 		switch {
 		case err == nil:
 			answer.Success(r)
+		case errors.Is(err, queues.ErrFetching):
+			leader.Drop(owned)(r)
 		case messaging.Temporary(err):
 			b.sendBackAgain(deadline, r, owned, err)
 		default:

@@ -91,9 +91,20 @@ func (b *Broker) checkCommit(c rollback.Consumer, offset int64) error {
 	if !stale {
 		return nil
 	}
+	if resume == rollback.Undecided {
+		return &messaging.Error{Reason: messaging.ErrBusy}
+	}
 	b.keepPlace(c, resume)
 	return answer.Refuse(remoting.ResponseSystemError, "offset %d may be from before the cluster was restored, so the "+
 		"consumer group stays at offset %d; to skip messages, use raftmq group reset", offset, resume)
+}
+
+// awaitVerdict ends a pull whose offset cannot be judged without the bucket. The consumer repeats the same pull.
+func (p *pull) awaitVerdict() {
+	p.Keep()
+	span := p.b.svc.Span(string(p.Topic), p.QueueID)
+	p.Next, p.Result.MinOffset, p.Result.MaxOffset = p.Offset, span.First, span.End
+	p.deferToLeader(messaging.BehindWait)
 }
 
 // keepPlace gives an offset to a consumer group that began after the restore point. Otherwise it would count as new at

@@ -134,7 +134,11 @@ func messagesByKey(ctx context.Context, a *adminclient.Client, r *request, searc
 	if err := r.check(); err != nil {
 		return messagePage{}, err
 	}
-	found, err := a.Messages().SearchKey(ctx, topic, key, from, to, int(limit))
+	var reach adminclient.SearchReach
+	found, err := a.Messages().Noting(&reach).SearchKey(ctx, topic, key, from, to, int(limit))
+	if warning := reach.Warning(); err == nil && len(found) == 0 && warning != "" {
+		err = fmt.Errorf("%w: %s", adminclient.ErrNoMessage, warning)
+	}
 	p, wanted := messagePage{Items: []adminclient.Message{}}, r.matcher(search.filter())
 	for _, m := range found {
 		if wanted(&m) {

@@ -69,7 +69,7 @@ func (s *session) watchDeadlines() {
 }
 
 // expire returns the responses to the requests whose time is up, and whether further deadlines remain. A request that
-// a living leader is working on never expires, because its client may be more patient than the gateway assumes.
+// a living leader is working on never fails, because its client may be more patient than the gateway assumes.
 func (s *session) expire() (responses []byte, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,6 +77,10 @@ func (s *session) expire() (responses []byte, more bool) {
 	leader, _ := s.g.cluster.confirmedNode(s.to)
 	for r := range s.open.all {
 		if r.kind == poll && r.onLink {
+			continue
+		}
+		if r.kind == mustNotFail && r.onLink && leader != nil && now.Sub(r.arrived) >= longPatience {
+			s.finishLocked(r) // The leader drops such a request while its bucket is away, and the client has given up.
 			continue
 		}
 		if leader != nil && now.Sub(r.arrived) >= probeAfter {

@@ -58,7 +58,8 @@ type testNode struct {
 	// A deaf node gets nothing from the gateway, and the gateway gets nothing from a mute node.
 	deaf, mute atomic.Bool
 	// A write to a clogged node waits.
-	clogged atomic.Bool
+	clogged    atomic.Bool
+	bucketAway atomic.Bool
 }
 
 func must(err error) {
@@ -126,7 +127,8 @@ func (s *site) newNode(cfg store.Config) *testNode {
 	raft := messagingtest.Open(s.t, messagingtest.Settings(), cfg)
 	raft.KeepEntries()
 	n := newServer(s.t)
-	n.raft, n.svc, n.clients = raft, raft.Service(), clients.NewRegistry(raft.Now)
+	n.raft, n.clients = raft, clients.NewRegistry(raft.Now)
+	n.svc = raft.Service(func(c *messaging.Config) { c.Source = awayBucket{raft.Store, &n.bucketAway} })
 	router := leaders.New(leaders.Config{
 		Raft:     raft,
 		Leader:   func() (string, string) { return "", "" },

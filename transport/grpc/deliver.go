@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/messaging"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/queues"
 	"raftmq/transport"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -44,14 +46,17 @@ func (c *call) load(ctx context.Context, t *take, got *taken) error {
 
 var readRecords = operation[taken, taken]{name: "Records", run: (*Server).readRecords}
 
-func (s *Server) readRecords(_ context.Context, _ netip.AddrPort, wanted *taken) (*taken, error) {
+func (s *Server) readRecords(ctx context.Context, _ netip.AddrPort, wanted *taken) (*taken, error) {
 	if len(*wanted) > maxReceiveMessages {
 		return nil, errMalformed
 	}
 	got := append(taken{}, *wanted...)
 	for i := range got {
+		s.messaging.Queues.AwaitRecord(ctx, got[i].at) // The cache may have evicted its block since the take.
 		stored, release, err := s.cfg.RecordAt(got[i].at)
-		if err != nil { // retention may have deleted it meanwhile
+		if errors.Is(err, queues.ErrFetching) {
+			return nil, &messaging.Error{Reason: messaging.ErrBusy, Cause: err}
+		} else if err != nil { // retention may have deleted it meanwhile
 			return nil, err
 		}
 		err = got[i].set(bytes.Clone(stored))

@@ -55,7 +55,7 @@ type Config struct {
 	Messaging *messaging.Service
 	Raft      leader.Raft
 	Tables    *metadata.Tables // only read
-	// RecordAt is store.Store.RecordAt.
+	// RecordAt is queues.Source.RecordAt.
 	RecordAt func(phyOffset int64) (rec []byte, release func(), err error)
 	// Remote reaches the leader of this node's broker group, and RemoteOf that of another.
 	Remote   *leader.Remote

@@ -86,6 +86,7 @@ func (s *Server) endHalf(
 	case how != pb.TransactionResolution_COMMIT && how != pb.TransactionResolution_ROLLBACK:
 		return nil, fail(pb.Code_BAD_REQUEST, "the resolution is %s, allowed are COMMIT and ROLLBACK", how)
 	}
+	s.messaging.Queues.AwaitRecord(ctx, phyOffset)
 	err := await(ctx, func(done func(error)) {
 		s.messaging.Transactions.End(messaging.End{
 			PhyOffset:    phyOffset,

@@ -305,6 +305,22 @@ func (l *Router) pause(ctx context.Context, changed <-chan struct{}, late <-chan
 	}
 }
 
+// droppedField marks a response that the forwarding node keeps from its client.
+const droppedField = "raftmqDropped"
+
+// Drop returns what leaves the client of a request without a response, also through another node. All nodes must have
+// command.LevelTier, because older nodes would pass an error on.
+func Drop(cmd *remoting.Command) GiveUp {
+	if !Forwarded(cmd) {
+		return transport.Responder.Drop
+	}
+	return func(r transport.Responder) {
+		resp := remoting.Command{Code: remoting.ResponseSystemBusy}
+		resp.Set(droppedField, "true")
+		r.Reply(&resp)
+	}
+}
+
 // GiveUp ends a request that found no leader in time.
 type GiveUp func(r transport.Responder)
 
@@ -396,6 +412,8 @@ func (l *Router) finish(req request) {
 	switch {
 	case err != nil:
 		req.fail(req.r)
+	case resp != nil && resp.Get(droppedField) != nil:
+		req.r.Drop()
 	case resp != nil:
 		if req.observe != nil {
 			req.observe(req.r, req.cmd, resp)

@@ -105,6 +105,7 @@ func (p *Processor) attachMessage(cmd *remoting.Command, consumer clients.Client
 		return err
 	}
 	cmd.Set("brokerName", p.svc.RegisteredName())
+	p.svc.Queues.AwaitRecord(p.cfg.Leader.Context(), offset)
 	return p.svc.ReadMessage(offset, func(v record.View, _ *record.Message) error {
 		if err := p.cfg.Access.May(cmd, auth.Sub, auth.PlaceOf(v)); err != nil {
 			return answer.Refuse(remoting.ResponseNoPermission, "%v", err)

@@ -57,7 +57,7 @@ func (p *Processor) queryMessage(r transport.Responder, cmd *remoting.Command) {
 	}
 	if !p.cfg.Leader.Certain() {
 		if res, err := p.query(cmd, q); err == nil && len(res.Records) > 0 {
-			p.replyQuery(r, res)
+			p.replyQuery(r, q, res)
 			return
 		}
 	}
@@ -77,12 +77,13 @@ func (p *Processor) queryMessage(r transport.Responder, cmd *remoting.Command) {
 		case errors.Is(err, store.ErrIndexOff):
 			r.ReplyError(remoting.ResponseSystemError,
 				"the broker keeps no key index, messageIndexEnable is false there")
-		case errors.Is(err, store.ErrIndexBehind), errors.Is(err, context.DeadlineExceeded):
+		case errors.Is(err, store.ErrIndexBehind), errors.Is(err, context.DeadlineExceeded),
+			errors.Is(err, queues.ErrFetching):
 			r.ReplyError(remoting.ResponseSystemBusy, "the query cannot be answered now: "+err.Error())
 		case err != nil:
 			r.ReplyError(remoting.ResponseSystemError, "the query failed: "+err.Error())
 		default:
-			p.replyQuery(r, res)
+			p.replyQuery(r, q, res)
 		}
 	})(r, cmd)
 }
@@ -104,10 +105,15 @@ func (p *Processor) query(cmd *remoting.Command, q store.QueryRequest) (*store.Q
 	return res, nil
 }
 
-func (p *Processor) replyQuery(r transport.Responder, res *store.QueryResult) {
-	resp := queryAnswer(res)
+func (p *Processor) replyQuery(r transport.Responder, q store.QueryRequest, res *store.QueryResult) {
+	resp, remark := queryAnswer(res), remarkNoMessage
+	if until := p.svc.Queues.UnsearchedUntil(q.Topic); until > 0 && until >= q.Begin {
+		since := time.UnixMilli(until).UTC().Format(time.RFC3339)
+		resp.Set(remoting.SearchedSinceField, since)
+		remark += "; messages up to " + since + " are in the bucket, which has no index of keys"
+	}
 	if len(res.Records) == 0 {
-		resp.Code, resp.Remark = remoting.ResponseQueryNotFound, remarkNoMessage
+		resp.Code, resp.Remark = remoting.ResponseQueryNotFound, remark
 		r.Reply(resp)
 		return
 	}
@@ -136,7 +142,10 @@ func (p *Processor) viewMessage(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	p.onLeader(func(r transport.Responder, cmd *remoting.Command) {
-		if done, err := p.replyRecord(r, cmd, offset); err != nil {
+		done, err := p.replyRecord(r, cmd, offset)
+		if errors.Is(err, queues.ErrFetching) { // Tools take SYSTEM_ERROR for "no such message".
+			r.ReplyError(remoting.ResponseSystemBusy, err.Error())
+		} else if err != nil {
 			r.ReplyError(remoting.ResponseSystemError, "the message could not be read: "+err.Error())
 		} else if !done {
 			r.ReplyError(remoting.ResponseSystemError,

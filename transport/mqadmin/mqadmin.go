@@ -25,6 +25,7 @@ import (
 	"raftmq/transport/clientcall"
 	"raftmq/transport/consumergroups"
 	"raftmq/transport/leader"
+	"raftmq/transport/prefetch"
 	"raftmq/transport/remoting"
 )
 
@@ -78,13 +79,14 @@ type Config struct {
 
 // Processor serves RocketMQ's administration requests on one node.
 type Processor struct {
-	cfg     Config
-	svc     *messaging.Service
-	tables  *metadata.Tables
-	store   Store
-	catalog catalog.Catalog
-	start   time.Time
-	groups  *consumergroups.Groups
+	cfg      Config
+	svc      *messaging.Service
+	tables   *metadata.Tables
+	store    Store
+	catalog  catalog.Catalog
+	start    time.Time
+	groups   *consumergroups.Groups
+	prefetch *prefetch.Waiter
 }
 
 // New returns a Processor.
@@ -95,13 +97,14 @@ func New(cfg Config) *Processor {
 	s := cfg.Messaging
 	changes := catalog.Catalog{Tables: cfg.Tables, Commit: s.Commit, Now: s.Now, LogRetention: cfg.LogRetention}
 	return &Processor{
-		cfg:     cfg,
-		svc:     s,
-		tables:  cfg.Tables,
-		store:   cfg.Store,
-		catalog: changes,
-		start:   s.Now(),
-		groups:  cfg.Groups,
+		cfg:      cfg,
+		svc:      s,
+		tables:   cfg.Tables,
+		store:    cfg.Store,
+		catalog:  changes,
+		start:    s.Now(),
+		groups:   cfg.Groups,
+		prefetch: &prefetch.Waiter{Queues: s.Queues, Tables: cfg.Tables, Leader: cfg.Leader},
 	}
 }
 
@@ -133,7 +136,7 @@ func (p *Processor) Register(s *transport.Server) {
 		remoting.RequestDeleteExpiredCommitLog:               p.deleteExpired,
 		remoting.RequestTriggerDeleteFiles:                   p.deleteExpired,
 	} {
-		s.Handle(code, p.onLeader(h.serve))
+		s.Handle(code, p.prefetch.Before(p.onLeader(h.serve)))
 	}
 	for code, h := range map[int32]transport.Handler{
 		remoting.RequestGetAllTopicConfig:               handler(p.allTopics).serve,
@@ -154,8 +157,8 @@ func (p *Processor) Register(s *transport.Server) {
 		remoting.RequestInvokeBrokerToGetConsumerStatus: p.waiting(p.consumerStatus),
 		remoting.RequestGetConsumerRunningInfo:          p.waiting(p.callConsumer),
 		remoting.RequestConsumeMessageDirectly:          p.waiting(p.callConsumer),
-		remoting.RequestViewMessageByID:                 p.viewMessage,
-		remoting.RequestQueryMessage:                    p.queryMessage,
+		remoting.RequestViewMessageByID:                 p.prefetch.Before(p.viewMessage),
+		remoting.RequestQueryMessage:                    p.prefetch.Before(p.queryMessage),
 	} {
 		s.Handle(code, h)
 	}

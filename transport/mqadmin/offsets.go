@@ -119,8 +119,9 @@ func (p *Processor) timeSpan(cmd *remoting.Command) *remoting.Command {
 			if consumed > 0 {
 				s.ConsumeTimeStamp = at(consumed - 1)
 			}
-			if consumed < span.End {
-				s.DelayTime = p.svc.Now().UnixMilli() - at(consumed)
+			stored, err := p.svc.Queues.StoreTime(t.TopicName, q, consumed)
+			if consumed < span.End && !errors.Is(err, queues.ErrNotYet) {
+				s.DelayTime = p.svc.Now().UnixMilli() - stored
 			}
 			if len(cmd.Get(remoting.LagField)) > 0 { // RocketMQ's time begins anew with each retry
 				b := p.groups.Backlog(cmd.GetString("group"), t.TopicName, q, max(consumed, 0))
@@ -206,12 +207,16 @@ func (p *Processor) consumeQueue(cmd *remoting.Command) *remoting.Command {
 			body.Subscription, body.FilterData = &data, "null"
 		}
 	}
-	body.QueueData = p.queueUnits(h.Topic, h.QueueID, h.Index, int(min(h.Count, maxQueueUnits)))
+	units, err := p.queueUnits(h.Topic, h.QueueID, h.Index, int(min(h.Count, maxQueueUnits)))
+	if len(units) == 0 && errors.Is(err, queues.ErrFetching) {
+		return refusal(remoting.ResponseSystemBusy, "%v", err)
+	}
+	body.QueueData = units
 	return &remoting.Command{Remark: answer.RemarkNoCode, Body: body.Encode()}
 }
 
 // queueUnits reads up to n units of a queue from an offset on. It leaves out messages that have expired meanwhile.
-func (p *Processor) queueUnits(topic string, id int32, from int64, n int) (units []remoting.ConsumeQueueUnit) {
+func (p *Processor) queueUnits(topic string, id int32, from int64, n int) (units []remoting.ConsumeQueueUnit, _ error) {
 	var res store.GetResult
 	for next := from; len(units) < n; from = next {
 		codes := map[int64]int64{}
@@ -231,8 +236,8 @@ func (p *Processor) queueUnits(topic string, id int32, from int64, n int) (units
 		next = res.NextBeginOffset
 		res.Release()
 		if errors.Is(err, queues.ErrNotYet) || next <= from {
-			break
+			return units, err
 		}
 	}
-	return units
+	return units, nil
 }

@@ -1,5 +1,9 @@
 package remoting
 
+// SearchedSinceField is an ext field of the response to QUERY_MESSAGE, with a time in RFC 3339 and UTC. Older messages
+// of the topic are tiered, so the search has left them out.
+const SearchedSinceField = "raftmqSearchedSince"
+
 // OwnToolField is an ext field of route queries of RaftMQ's own tools: they need an answer at once
 // if a node knows no leader, since they try other nodes by themselves.
 const OwnToolField = "raftmqTool"

@@ -302,7 +302,7 @@ func (r *Replica) newGRPC() {
 		Messaging: r.messaging,
 		Raft:      r.raft,
 		Tables:    r.tables,
-		RecordAt:  r.store.RecordAt,
+		RecordAt:  r.source.RecordAt,
 		Remote:    r.remote,
 		RemoteOf:  r.leaders.Remote,
 		LeaderOf:  r.peers.TermOf,

@@ -31,7 +31,7 @@ func (r *Replica) newServices() {
 	cfg := r.cfg
 	inStep := func() bool { return r.step.inStep(time.Now()) }
 	r.services.delay = delay.New(delay.Config{
-		Store:      r.store,
+		Store:      r.source,
 		Tables:     r.tables,
 		Levels:     cfg.DelayLevels(),
 		InStep:     inStep,
@@ -41,7 +41,7 @@ func (r *Replica) newServices() {
 		Proposer:   r.messaging,
 	})
 	r.services.transactions = transaction.New(transaction.Config{
-		Store:      r.store,
+		Store:      r.source,
 		Tables:     r.tables,
 		Checker:    r.clientCalls,
 		Proposer:   r.messaging,

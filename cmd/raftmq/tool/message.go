@@ -140,6 +140,7 @@ type findOptions struct {
 type found struct {
 	messages []adminclient.Message
 	more     bool
+	warning  string
 }
 
 // MarshalJSON is the list of messages.
@@ -175,6 +176,11 @@ topic. With --key, they choose among the newest 64 messages with that key.`,
 		}
 		return o.byTime(ctx, a)
 	}, func(out io.Writer, f found) error {
+		if f.warning != "" {
+			if err := result.Wrote(fmt.Fprintln(out, f.warning)); err != nil {
+				return err
+			}
+		}
 		if len(f.messages) == 0 && f.more {
 			return result.Wrote(fmt.Fprintf(out, "no message found among the newest %d with this key; --to finds "+
 				"older messages\n", adminclient.MaxByKey))
@@ -207,10 +213,11 @@ func (o *findOptions) byKey(ctx context.Context, a *adminclient.Client) (found, 
 	if content == (adminclient.Filter{}) {
 		most = min(most, o.max)
 	}
-	list, err := a.Messages().SearchKey(ctx, o.topic, o.filter.Key, o.begin, o.end, most)
+	var reach adminclient.SearchReach
+	list, err := a.Messages().Noting(&reach).SearchKey(ctx, o.topic, o.filter.Key, o.begin, o.end, most)
 	more := len(list) == most
 	list = slices.DeleteFunc(list, func(m adminclient.Message) bool { return !content.Matches(&m) })
-	return found{list[max(0, len(list)-o.max):], more || len(list) > o.max}, err
+	return found{list[max(0, len(list)-o.max):], more || len(list) > o.max, reach.Warning()}, err
 }
 
 // byTime searches until it has enough messages or the period ends.
