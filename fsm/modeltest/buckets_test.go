@@ -14,6 +14,7 @@ import (
 	"time"
 
 	continuous "raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -69,12 +70,12 @@ func (u *bucket) Get(_ context.Context, name string, offset, length int64) ([]by
 	return data[min(offset, size):min(offset+length, size)], nil
 }
 
-func (u *bucket) List(_ context.Context, dir string) (list []continuous.Object, _ error) {
+func (u *bucket) List(_ context.Context, dir string) (list []objects.Object, _ error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for name, data := range u.objects {
 		if path.Dir(name) == path.Clean(dir) && !u.unlisted[name] {
-			list = append(list, continuous.Object{Name: name, Size: int64(len(data))})
+			list = append(list, objects.Object{Name: name, Size: int64(len(data))})
 		}
 	}
 	return list, nil

@@ -147,6 +147,10 @@ func (b *brokerGroup) startOffset(c *consumer, q queue, fromFirst bool) int64 {
 		if b.network.reads.during(query) && errors.Is(err, queues.ErrNotYet) {
 			query() // The node closes the connection, and the client asks again.
 		}
+		if errors.Is(err, queues.ErrFetching) {
+			b.awaitFetch()
+			b.untilFetched(query)
+		}
 		b.check(err)
 		if ok {
 			b.svc.Rollback.Told(c.socket, q.topic, q.id, offset)
@@ -197,6 +201,10 @@ func (b *brokerGroup) pull(
 			err = await(func(done func(error)) {
 				r.Done = done
 				b.svc.Read(r)
+				if len(b.node.Tables.Tier().Segments) > 0 { // A read that waits for the bucket must take no time.
+					synctest.Wait()
+					b.svc.ReleaseReads()
+				}
 			})
 		}
 		got = pulled{first: r.Result.MinOffset, next: r.Next, end: r.Result.MaxOffset}
@@ -292,6 +300,9 @@ func (b *brokerGroup) giveUp(group, topic string, h pop.Handle) error {
 
 func (b *brokerGroup) putTopic(name string, t topic) error {
 	var attributes []string
+	if t.keeping != "" {
+		attributes = append(attributes, t.keeping)
+	}
 	if t.window {
 		attributes = append(attributes, record.DedupAttribute+"=1m")
 	}
@@ -470,11 +481,14 @@ func (b *brokerGroup) isSpent(topic string) bool {
 
 // figures returns what commands, console and metrics show about each group.
 func (b *brokerGroup) figures() map[string]figures {
-	all, delayed := map[string]figures{}, b.svc.Retries.Waiting()
-	for _, s := range b.consumerGroups().Summaries() {
-		f := figures{lag: s.Lag, delayed: delayed[s.Group], inFlight: s.InFlight, dead: s.DeadLetters, lost: s.Lost}
-		all[s.Group] = f
-	}
+	all := map[string]figures{}
+	b.untilFetched(func() {
+		delayed := b.svc.Retries.Waiting()
+		for _, s := range b.consumerGroups().Summaries() {
+			f := figures{lag: s.Lag, delayed: delayed[s.Group], inFlight: s.InFlight, dead: s.DeadLetters, lost: s.Lost}
+			all[s.Group] = f
+		}
+	})
 	return all
 }
 
@@ -496,7 +510,12 @@ func (b *brokerGroup) scan(q queue, from int64) (all []record.Message) {
 	}
 	for from = span.Next(from); from < span.End; {
 		var got store.GetResult
-		b.node.Store.Get(&store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}, &got)
+		req := store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}
+		b.modelSource.Get(&req, &got)
+		if got.Status == store.Fetching {
+			synctest.Wait()
+			b.modelSource.Get(&req, &got)
+		}
 		for v := range got.Records {
 			all = append(all, copyOf(v))
 		}

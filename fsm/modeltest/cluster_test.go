@@ -64,6 +64,8 @@ type brokerGroup struct {
 	loops        []func(context.Context)
 	endLoops     func()
 
+	tiering
+
 	reserved atomic.Int64        // the age at which retention deletes
 	keeping  atomic.Bool         // retention waits until timer messages are stored again
 	away     sync.Map            // the log offsets of half messages whose producers are not connected
@@ -135,6 +137,7 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 		b.node.Apply(entry)
 	}
 	b.members = clients.NewRegistry(nil)
+	b.source, b.modelSource = b.openSource(&b.network.bucketAway), b.openSource(new(atomic.Bool))
 	b.connect()
 	b.endLoops = func() {}
 	b.node.Watch(func(s raftnode.State) {
@@ -152,7 +155,7 @@ func (b *brokerGroup) makeLoops() {
 	node := b.node
 	inStep := func() bool { return node.State().Ready }
 	delays := delay.New(delay.Config{
-		Store:        st,
+		Store:        b.source,
 		Tables:       tables,
 		Levels:       delayLevels,
 		Proposer:     svc,
@@ -160,7 +163,7 @@ func (b *brokerGroup) makeLoops() {
 		InStep:       inStep,
 	})
 	b.transactions = checks.New(checks.Config{
-		Store:    st,
+		Store:    b.source,
 		Tables:   tables,
 		Checker:  b,
 		InStep:   inStep,
@@ -171,6 +174,7 @@ func (b *brokerGroup) makeLoops() {
 	})
 	b.ages = &retention.Ages{
 		Log:        st,
+		Tier:       tables.Tier,
 		Now:        b.wallClock,
 		InStep:     inStep,
 		ClockError: func() time.Duration { return 0 },
@@ -187,6 +191,7 @@ func (b *brokerGroup) makeLoops() {
 			return svc.Timers.Keep(ctx, to)
 		}}},
 		Commit:   svc.Commit,
+		Offload:  b.offloadSegment,
 		Interval: time.Hour,
 		CaughtUp: inStep,
 		Describe: func(*retention.Outlook) string { return "" },
@@ -210,6 +215,8 @@ func (b *brokerGroup) stopNode() {
 	b.follow()
 	b.port.close()
 	b.svc.Close()
+	b.source.Stop()
+	b.modelSource.Stop()
 	b.node.Close()
 }
 

@@ -390,7 +390,7 @@ func (w *world) moveBackIfStale(c *consumer, q queue) error {
 	from, guard := c.queues[q], w.cluster[q.on].svc.Rollback
 	commit, _ := from.committable()
 	sender := w.cluster[q.on].consumerIn(c, q)
-	resume, stale := guard.Pull(sender, from.next, commit)
+	resume, stale := w.cluster[q.on].verdict(func() (int64, bool) { return guard.Pull(sender, from.next, commit) })
 	if !stale {
 		return nil
 	}
@@ -424,7 +424,8 @@ func (w *world) commitIn(c *consumer, on int) {
 		offset, n := from.committable()
 		svc := w.cluster[on].svc
 		sender := w.cluster[on].consumerIn(c, q)
-		if resume, stale := svc.Rollback.Commit(sender, offset); stale && from.servedBy != svc {
+		resume, stale := w.cluster[on].verdict(func() (int64, bool) { return svc.Rollback.Commit(sender, offset) })
+		if stale && from.servedBy != svc {
 			w.requireRollback(c, q)
 			w.note("stale commit", c.group, q, offset)
 			if _, has := w.cluster[on].node.Tables.ConsumerOffset(c.group, q.topic, q.id); !has {

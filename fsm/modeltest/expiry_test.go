@@ -19,12 +19,13 @@ func (b *brokerGroup) topicRetention() *retention.Topics {
 	unread.Foreign = b.svc.Retries.Foreign
 	unread.Reads = func(_, _ string) bool { return true }
 	return &retention.Topics{
-		Store:   b.node.Store,
-		Counter: unread,
-		Ages:    b.ages,
-		Commit:  b.svc.Commit,
-		Now:     time.Now,
-		Logger:  hclog.NewNullLogger(),
+		Store:    b.node.Store,
+		Counter:  unread,
+		Ages:     b.ages,
+		Commit:   b.svc.Commit,
+		Now:      time.Now,
+		Reserved: func() time.Duration { return longRetention },
+		Logger:   hclog.NewNullLogger(),
 	}
 }
 
@@ -39,7 +40,8 @@ func (b *brokerGroup) setRetention(name, value string) error {
 
 // expiredRetries counts a group's retries that have expired, and that its figures include until they are passed over.
 func (b *brokerGroup) expiredRetries(group string) (queued, delayed int64) {
-	b.check(b.svc.Retries.Each(b.logEnd(), func(r messaging.Retry) {
+	b.untilFetched(func() { _ = b.svc.Retries.Each(0, 0, nil) }) // The next call reports an error.
+	b.check(b.svc.Retries.Each(0, b.logEnd(), func(r messaging.Retry) {
 		switch {
 		case r.Group != group || !b.node.Tables.Cuts().HideRetry(r.Origin):
 		case r.In == record.ScheduleTopic:
@@ -77,7 +79,10 @@ func (w *world) expire(s step) {
 	w.topic(s[1])
 	w.mustIn(w.holders(s[1]), func(b *brokerGroup) error { return b.setRetention(s[1], s[2]+"s") })
 	age := time.Duration(s.number(2)) * time.Second
-	w.cut(s[1], age, func(b *brokerGroup) error { return b.topicRetention().Expire(ctx) })
+	w.cut(s[1], age, func(b *brokerGroup) (err error) {
+		b.untilFetched(func() { err = b.topicRetention().Expire(ctx) })
+		return err
+	})
 	w.mustIn(w.holders(s[1]), func(b *brokerGroup) error { return b.setRetention(s[1], "1") })
 }
 
@@ -92,7 +97,7 @@ func (w *world) cut(topic string, age time.Duration, hide func(*brokerGroup) err
 	}
 	w.note("cut", topic, age, "lost", lost)
 	before := began.Add(-age)
-	if w.agesInDoubt && age > 0 {
+	if (w.agesInDoubt || w.tiered) && age > 0 { // Tiered messages expire by whole segments.
 		before = time.Time{}
 	} else if age > 0 {
 		before = before.Add(-w.ageError(age))

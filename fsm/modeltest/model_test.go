@@ -36,6 +36,7 @@ type message struct {
 	released     bool // it may come: it is not recalled, and no transaction holds it back
 	acknowledged bool // it must come
 	exposed      bool // retention has deleted its first record
+	halfTiered   bool // its half message has left the log with tiered storage
 	orphan       bool // its topic was deleted
 	strayed      bool // a consumer has sent its retry to another broker group
 	duplicate    bool // a dedup window may have seen it twice

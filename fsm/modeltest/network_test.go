@@ -36,7 +36,8 @@ var errAway = errors.New("the broker group cannot be reached")
 
 // network stands for the sockets and the gossip between the broker groups.
 type network struct {
-	reads readFaults // of all nodes
+	reads      readFaults // of all nodes
+	bucketAway atomic.Bool
 
 	attention chan struct{} // a broker group checks a transaction, or has no leader
 	ports     [maxBrokerGroups]atomic.Pointer[port]
@@ -106,7 +107,7 @@ func (b *brokerGroup) connect() {
 	n, other, p := b.network, maxBrokerGroups-1-b.on, &port{sockets: make(chan net.Conn, 1)}
 	b.port, b.svc = p, b.node.Service(func(cfg *messaging.Config) {
 		cfg.BrokerName = brokerNames[b.on]
-		cfg.Source = unsteadyStore{b.node.Store, &n.reads}
+		cfg.Source = unsteadyStore{b.source, &n.reads}
 		cfg.CommandBytes, cfg.MaxUnfinished = b.limits.commandBytes, b.limits.unfinished
 		cfg.AwaitCopies = func(ctx context.Context) { p.AwaitCopies(ctx) }
 		cfg.Unheard = func(name string) time.Duration { return p.Unheard(name) }

@@ -13,6 +13,7 @@ type topic struct {
 	read, write  int32
 	fifo, window bool
 	priority     bool
+	keeping      string // a further attribute, or ""
 	shares       [maxBrokerGroups]share
 }
 

@@ -240,7 +240,7 @@ func (w *world) end(t *transaction, half sent) {
 	m.released = t.commit
 	err := w.call(half.on, func(b *brokerGroup) error { return b.end(half, t.commit, false) })
 	w.note("end of a transaction", t.id, "commit", t.commit, err)
-	if err != nil && !m.exposed {
+	if err != nil && !m.exposed && !w.lacksHalf(t) {
 		violate("refusal", "the end of %v: %v", t.id, err)
 	}
 	if t.ended = t.ended || err == nil; err == nil && t.commit {
@@ -296,7 +296,7 @@ func (w *world) openTransaction() *violation {
 		case t.ended || w.messages[t.id].exposed:
 		case !slices.ContainsFunc(w.cluster[t.half.on].givenUp(), reported):
 			return &violation{"forgotten transaction", fmt.Sprintf("%v is neither ended nor given up", t.id)}
-		case t.habit == "late":
+		case t.habit == "late" && !w.lacksHalf(t):
 			w.end(t, t.half)
 		default:
 			least++

@@ -63,12 +63,17 @@ type generator struct {
 	chosen map[*string][]string // by the first element of all values
 }
 
-func generate(seed uint64, brokerGroups int) (p program) {
+func generate(seed uint64, brokerGroups int, tiered bool) (p program) {
 	g := generator{rand.New(rand.NewPCG(seed, 0)), map[*string][]string{}}
 	var deck []*kind
 	usable, opening := kindsOfOne, openings[brokerGroups][0]
 	if brokerGroups > 1 {
-		usable, opening = kinds, openings[brokerGroups][g.IntN(len(openings[brokerGroups]))]
+		usable = slices.Concat(kindsOfOne, kindsOfTwo)
+		opening = openings[brokerGroups][g.IntN(len(openings[brokerGroups]))]
+	}
+	if tiered {
+		isExcluded := func(k kind) bool { return slices.Contains(notTiered, k.name) }
+		usable = slices.DeleteFunc(slices.Concat(usable, kindsOfTier), isExcluded)
 	}
 	for i := range usable {
 		if k := &usable[i]; k.always || g.IntN(2) == 0 {

@@ -44,10 +44,14 @@ func brokerGroupsOf(seed uint64) int {
 }
 
 // Without flags the same programs run each time. A longer run begins at a random seed.
-func TestRandomPrograms(t *testing.T) {
+func TestRandomPrograms(t *testing.T) { runPrograms(t, 200, false) }
+
+func TestTieredPrograms(t *testing.T) { runPrograms(t, 40, true) }
+
+func runPrograms(t *testing.T, byDefault int, tiered bool) {
 	limit, first := *programsFlag, *seedFlag
 	if limit == 0 && *durationFlag == 0 {
-		limit, first = 200/testkit.Stride(4), max(first, 1)
+		limit, first = byDefault/testkit.Stride(4), max(first, 1)
 	} else if first == 0 {
 		first = 1 + rand.Uint64N(1<<40)
 	}
@@ -56,7 +60,7 @@ func TestRandomPrograms(t *testing.T) {
 	for ; (limit == 0 || n < limit) && (*durationFlag == 0 || time.Since(began) < *durationFlag) &&
 		failed < *failuresFlag; n++ {
 		seed := first + uint64(n)
-		p := slices.DeleteFunc(generate(seed, brokerGroupsOf(seed)), isLeftOut)
+		p := slices.DeleteFunc(generate(seed, brokerGroupsOf(seed), tiered), isLeftOut)
 		if v := run(t, p, events, nil); v != nil {
 			failed++
 			if broken[v.rule]++; broken[v.rule] <= reportsPerRule {
@@ -90,8 +94,8 @@ func report(t *testing.T, p program, v *violation) string {
 }
 
 func TestAPrintedProgramReadsBack(t *testing.T) {
-	p := generate(1, 2)
-	if again, err := parse("# a comment\n\n" + p.String()); err != nil || again.String() != generate(1, 2).String() {
+	p := generate(1, 2, true)
+	if again, err := parse("# a comment\n\n" + p.String()); err != nil || again.String() != p.String() {
 		t.Fatalf("the program\n%vreads back as\n%v(error %v)", p, again, err)
 	}
 	for _, bad := range []string{"sned b 1 x", "send b 1", "send b 5 x"} {

@@ -59,7 +59,18 @@ var openings = map[int][]string{
 }
 
 // kinds are all kinds of steps.
-var kinds = slices.Concat(kindsOfOne, kindsOfTwo)
+var kinds = slices.Concat(kindsOfOne, kindsOfTwo, kindsOfTier)
+
+// kindsOfTier turn tiered storage on. Only tiered programs have them, so the seeds of the other programs stay valid.
+var kindsOfTier = []kind{
+	{"offload", 12, true, oneArgument("all old"), (*world).offload},
+	{"outlive", 6, false, oneArgument("long unread"), (*world).outlive},
+	{"bucket-away", 5, false, []values{oneOf("warm cold"), oneOf("1 7")}, (*world).loseBucket},
+}
+
+// notTiered are the kinds of steps that tiered programs lack. They expect that what leaves the log is gone, or that the
+// backup has its bucket alone.
+var notTiered = oneOf("retention trickle idle crowd clock quota bucket")
 
 // kindsOfTwo make the cluster one of two broker groups.
 var kindsOfTwo = []kind{

@@ -1,11 +1,12 @@
 package modeltest
 
 import (
-	"errors"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 
 	"raftmq/commitlog/store"
+	"raftmq/fsm/queues"
 )
 
 // readFaults decides which reads of messages get "not yet". They happen only during a request and while time passes,
@@ -59,14 +60,14 @@ func (f *readFaults) fails() bool {
 
 // unsteadyStore is the source of fsm/queues. It fails as the store does while its bytes are being repaired.
 type unsteadyStore struct {
-	*store.Store
+	queues.Source
 	faults *readFaults
 }
 
-var errUnderRepair = errors.New("the bytes are under repair")
+var errUnderRepair = fmt.Errorf("%w, because its bytes are under repair", queues.ErrNotYet)
 
 func (s unsteadyStore) Get(req *store.GetRequest, res *store.GetResult) {
-	s.Store.Get(req, res)
+	s.Source.Get(req, res)
 	if (res.Status == store.Found || res.Status == store.NoMatchedMessage) && s.faults.fails() {
 		first, end := res.MinOffset, res.MaxOffset
 		res.Release()
@@ -78,21 +79,21 @@ func (s unsteadyStore) RecordAt(phyOffset int64) ([]byte, func(), error) {
 	if s.faults.fails() {
 		return nil, nil, errUnderRepair
 	}
-	return s.Store.RecordAt(phyOffset)
+	return s.Source.RecordAt(phyOffset)
 }
 
 func (s unsteadyStore) PositionAt(topic []byte, queueID int32, offset int64) (int64, bool) {
 	if s.faults.fails() {
 		return 0, false
 	}
-	return s.Store.PositionAt(topic, queueID, offset)
+	return s.Source.PositionAt(topic, queueID, offset)
 }
 
 func (s unsteadyStore) StoreTimeAt(topic string, queueID int32, offset int64) int64 {
 	if s.faults.fails() {
 		return -1
 	}
-	return s.Store.StoreTimeAt(topic, queueID, offset)
+	return s.Source.StoreTimeAt(topic, queueID, offset)
 }
 
 // OffsetByTime fails with the offset that would do most harm if a caller used it.
@@ -100,7 +101,7 @@ func (s unsteadyStore) OffsetByTime(topic string, queueID int32, millis int64) (
 	if s.faults.fails() {
 		return s.MaxOffset(topic, queueID), errUnderRepair
 	}
-	return s.Store.OffsetByTime(topic, queueID, millis)
+	return s.Source.OffsetByTime(topic, queueID, millis)
 }
 
 // OffsetAtPosition fails as OffsetByTime does.
@@ -108,5 +109,5 @@ func (s unsteadyStore) OffsetAtPosition(topic string, queueID int32, position in
 	if s.faults.fails() {
 		return s.MaxOffset(topic, queueID), errUnderRepair
 	}
-	return s.Store.OffsetAtPosition(topic, queueID, position)
+	return s.Source.OffsetAtPosition(topic, queueID, position)
 }

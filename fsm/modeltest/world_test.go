@@ -43,6 +43,7 @@ type world struct {
 
 	connections   connection
 	subscriptions int64
+	tiered        bool   // tiered storage has been turned on
 	agesInDoubt   bool   // a node has started with a log that has wrong store times
 	excess        *int64 // the segments by which the disks are too full, or nil if they are empty
 	receiveFailed bool   // a read of the last receive has failed
@@ -143,6 +144,11 @@ func (w *world) call(on int, try func(*brokerGroup) error) error {
 		}
 		if readFailed {
 			w.note("unreadable message", err)
+		}
+		if errors.Is(err, queues.ErrFetching) {
+			w.note("call that needs the bucket")
+			w.cluster[on].awaitFetch()
+			continue
 		}
 		if !leaderChanged(err) && !(readFailed && errors.Is(err, queues.ErrNotYet)) {
 			return err
