@@ -16,6 +16,8 @@ type page struct {
 	lines   []line     // those series, until cut
 	counts  [ranks]int // of lines
 	omitted int
+	// omittedScaling is counted apart, because a cluster without an autoscaler misses nothing.
+	omittedScaling int
 }
 
 // rank says which series the limit keeps: those of the lowest rank, and among them the first ones.
@@ -63,7 +65,7 @@ func (p *page) computed(r rank, name string, compute func() (labels string, v in
 		before += n
 	}
 	if before >= p.limit {
-		p.omitted++
+		p.omit(r)
 		return
 	}
 	from := len(p.b)
@@ -71,6 +73,14 @@ func (p *page) computed(r rank, name string, compute func() (labels string, v in
 	p.value(name, labels, v)
 	p.lines = append(p.lines, line{from, len(p.b), r})
 	p.counts[r]++
+}
+
+func (p *page) omit(r rank) {
+	if r == scaling {
+		p.omittedScaling++
+	} else {
+		p.omitted++
+	}
 }
 
 // cut removes the series that are beyond the limit.
@@ -92,7 +102,7 @@ func (p *page) cut() {
 		}
 		end += copy(p.b[end:], p.b[next:l.from])
 		next = l.to
-		p.omitted++
+		p.omit(l.rank)
 	}
 	p.b = p.b[:end+copy(p.b[end:], p.b[next:])]
 }

@@ -108,6 +108,9 @@ func (r *Reporter) Append(dst []byte) []byte {
 	p.family("raftmq_metrics_omitted_series", "gauge",
 		"series by topic and consumer group that --metrics-max-series leaves out")
 	p.value("raftmq_metrics_omitted_series", "", int64(p.omitted))
+	const omittedScaling = "raftmq_metrics_omitted_autoscaling_series"
+	p.family(omittedScaling, "gauge", "series for autoscalers that --metrics-max-series leaves out")
+	p.value(omittedScaling, "", int64(p.omittedScaling))
 	p.sendDurations(&r.cfg.Counts.Puts)
 	return p.b
 }

@@ -240,12 +240,13 @@ func TestLimit(t *testing.T) {
 	}
 	k.now = time.UnixMilli(30_000)
 	want := map[string]float64{
-		"consumer_lag_messages t0 g":             8,
-		"consumer_lag_messages t3 g":             8,
-		"consumer_lag_latency_milliseconds t0 g": 29_000,
-		"consumer_lag_latency_milliseconds t1 g": absent,
-		"messages_in_total t0":                   absent,
-		"raftmq_metrics_omitted_series":          3 + 8 + 4 + 4*4,
+		"consumer_lag_messages t0 g":                8,
+		"consumer_lag_messages t3 g":                8,
+		"consumer_lag_latency_milliseconds t0 g":    29_000,
+		"consumer_lag_latency_milliseconds t1 g":    absent,
+		"messages_in_total t0":                      absent,
+		"raftmq_metrics_omitted_series":             3 + 8 + 4,
+		"raftmq_metrics_omitted_autoscaling_series": 4 * 4,
 	}
 	k.expect(t, want)
 	k.expect(t, want)
@@ -282,7 +283,7 @@ func TestLimitKeepsTheSeriesThatShowTrouble(t *testing.T) {
 		"consumer_lag_latency_milliseconds T g0000":     0,
 	})
 	written := strings.Count(string(k.Append(nil)), "consumer_group=")
-	if all := 5000*(2*5+5) + 3 + 1; written != limit || k.Omitted() != all-limit {
+	if all := 5000*(2*3+4) + 3; written != limit || k.Omitted() != all-limit {
 		t.Errorf("%d series were written and %d omitted, of %d", written, k.Omitted(), all)
 	}
 }
