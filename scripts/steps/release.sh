@@ -16,7 +16,7 @@ release() {
   stage installation_suites
   stage gap_suites
   stage backup_suites
-  stage moving_suites delivery_suites operator_suites
+  stage moving_suites delivery_suites operator_suites application_suites
 }
 
 in_layer() { TEST_LAYER=$1 "${@:2}"; }
@@ -142,7 +142,7 @@ backup_suites() {
   suite 6 backups scripts/test-backups --in-short --runs 5 check restore quiet losses
 }
 
-# The following suites mostly wait for clocks. All but the drills have network namespaces of their own.
+# The following suites mostly wait for clocks. They have network namespaces or ports of their own.
 moving_suites() {
   suite 17 moving scripts/test-moving --in-short names guide
 }
@@ -155,4 +155,11 @@ delivery_suites() {
 operator_suites() {
   suite 8 runbooks scripts/test-runbooks --in-short topic restore
   suite 6 drill scripts/drill --in-short no-leader dead-letters disk-full backup-fails
+}
+
+application_suites() {
+  suite 4 systemd scripts/test-systemd
+  suite 1 autoscaling process_test TestAutoscalingByPrometheus -frameworks
+  suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
+  suite 4 gateway-pairs scripts/bench gateway pairs
 }
