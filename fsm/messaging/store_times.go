@@ -40,7 +40,22 @@ type messagePlace struct {
 // StoreTimes returns a reader for one report on many queues, for use by one goroutine. Its reads of the log are
 // bounded, and what it leaves out is left to later reports. Callers ask in random order, so that queues whose offsets
 // change all the time do not take all the reads.
-func (s *Service) StoreTimes() TimeReader { return s.times.reader(s.FirstStoreTime) }
+//
+// A tiered message that is not cached gets the time of its queue's last tiered message. Its age is then too low, but an
+// unknown time would hide the consumer groups that are furthest behind.
+func (s *Service) StoreTimes() TimeReader {
+	read := s.times.reader(s.FirstStoreTime)
+	return func(topic string, queueID int32, offset int64) int64 {
+		millis := read(topic, queueID, offset)
+		if millis >= 0 {
+			return millis
+		}
+		if tiered := s.tables.TieredQueue(topic, queueID); tiered.First <= offset && offset < tiered.End {
+			return tiered.LastMillis
+		}
+		return millis
+	}
+}
 
 // StoreTime is queues.Reader.StoreTime for a report, which shows -1 for any time that it lacks.
 func (s *Service) StoreTime(topic string, queueID int32, offset int64) int64 {

@@ -120,7 +120,9 @@ func TestLagAndNewConsumerGroupsNeedNoBucket(t *testing.T) {
 		n.fillTier(100)
 		before, span := n.bucket.gets.Load(), n.svc.Span("T", 0)
 		start, err := n.svc.Queues.PopStart("new", "T", 0, span)
-		n.svc.FirstStoreTime("T", 0, 0)
+		if got, want := n.svc.StoreTimes()("T", 0, 0), n.sent[queueT][99].StoreTimestamp(); got != want {
+			t.Errorf("the lag in time counts from %d, want %d", got, want)
+		}
 		time.Sleep(time.Minute)
 		if requests := n.bucket.gets.Load() - before; span.Lag(0) != 100 || start != 100 || err != nil || requests > 0 {
 			t.Errorf("span %+v, start %d, %v, %d requests", span, start, err, requests)
