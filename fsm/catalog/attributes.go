@@ -55,7 +55,8 @@ func (c Catalog) alterAttribute(t *metadata.Topic, signed, value string, exists 
 		return fmt.Errorf("attempt to delete a nonexistent key: %s", name)
 	case setting != nil: // Its row has the rules.
 	case add && !slices.Contains(other.values, value):
-		return fmt.Errorf("attribute %s is %q, allowed are %s", name, value, strings.Join(other.values, ", "))
+		return fmt.Errorf("attribute %s is %q, allowed are %s%s", name, value, strings.Join(other.values, ", "),
+			settings.Alternative(name, value))
 	case c.Tables.Level() < other.level:
 		return settings.LevelError("attribute "+name, other.level)
 	case exists && !other.changeable && (!add || old != value):

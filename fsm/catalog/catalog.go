@@ -45,12 +45,20 @@ func (c Catalog) commit(ctx context.Context, changes []command.Change) error {
 	return err
 }
 
-// ChangeSettings stores settings that count on all nodes; "" gives each node its own value again. The caller has
-// checked them.
-func (c Catalog) ChangeSettings(ctx context.Context, values map[string]string) error {
+// CheckSettings refuses the settings that need a higher feature level.
+func (c Catalog) CheckSettings(values map[string]string) error {
 	if values[metadata.TieredStorageSetting] != "" && c.Tables.Level() < command.LevelTier {
 		return fmt.Errorf("tiered-storage needs feature level %d: run raftmq cluster upgrade when all nodes have this "+
 			"version", command.LevelTier)
+	}
+	return nil
+}
+
+// ChangeSettings stores settings that count on all nodes; "" gives each node its own value again. The caller has
+// checked them.
+func (c Catalog) ChangeSettings(ctx context.Context, values map[string]string) error {
+	if err := c.CheckSettings(values); err != nil {
+		return err
 	}
 	var changes []command.Change
 	for _, name := range slices.Sorted(maps.Keys(values)) {

@@ -1,6 +1,10 @@
 package catalog
 
-import "time"
+import (
+	"time"
+
+	"raftmq/commitlog/record"
+)
 
 // AppliedRetention returns for how long the messages of a topic are kept. A topic that does not exist gets the
 // cluster's default. The result is 0 if there is no limit.
@@ -9,6 +13,8 @@ func (c Catalog) AppliedRetention(topic string) time.Duration {
 	switch {
 	case c.LogRetention == nil:
 		return own
+	case c.Tables.TieredStorage() && record.OfGroup(topic):
+		return c.Tables.Keepers().Keeping(topic).Effective(c.LogRetention())
 	case own == 0:
 		return c.LogRetention()
 	case c.Tables.TieredStorage():

@@ -60,6 +60,7 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 		c.inherit(&t, change)
 	}
 	inherited := t.Topic
+	inherited.KeepUnread = was.KeepUnread // Each broker group needs its own feature level for it.
 	for _, signed := range slices.Sorted(maps.Keys(change.Attributes)) {
 		if err := c.alterAttribute(&t, signed, change.Attributes[signed], exists); err != nil {
 			return t, err
@@ -73,8 +74,12 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 			return t, err
 		}
 	}
+	accepted := inherited
+	if c.Tables.Level() >= command.LevelTier { // The other shares may have tiered storage, and this share not.
+		accepted = was.Topic
+	}
 	return t, cmp.Or(settings.OfTopics.Check(&inherited, &t.Topic, c.Tables.Level()),
-		c.checkRetention(inherited, t.Topic), c.checkShare(was, t, exists))
+		c.checkRetention(accepted, t.Topic), c.checkShare(was, t, exists))
 }
 
 func (c Catalog) setOrder(t *metadata.Topic, ordered bool) error {

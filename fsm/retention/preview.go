@@ -24,7 +24,8 @@ func (l Limits) Stricter(former Limits) bool {
 		l.CleanForcibly && (!former.CleanForcibly || l.CleanForciblyRatio < former.CleanForciblyRatio)
 }
 
-// Preview may be called while Run runs.
+// Preview may be called while Run runs. With limits.Tiered, the bytes leave the disk, but the topics that outlive the
+// log lose nothing.
 func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	s, now := l.cfg.Store, l.cfg.Now().In(l.cfg.Location)
 	size := s.SegmentSize()
@@ -52,11 +53,15 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	if p.Bytes, p.LogBytes = to-low, end-low; p.Bytes == 0 || err != nil {
 		return p, err
 	}
-	if !full {
+	if !full && !limits.Tiered {
 		p.Begins = nextHour(now, limits.DeleteWhen)
 	}
 	if p.NewestMillis, err = newestBefore(to); err == nil {
 		p.Unread, err = l.cfg.Unread(low, expiredTo, to)
+	}
+	if limits.Tiered {
+		keepers, terms := l.cfg.Tables.Keepers(), command.Terms{Expired: true, Reserved: limits.FileReservedTime}
+		p.Unread = slices.DeleteFunc(p.Unread, func(u command.Loss) bool { return keepers.Offloads(u.Topic, terms) })
 	}
 	return p, err
 }

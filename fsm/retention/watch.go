@@ -40,6 +40,8 @@ const (
 	calmAfter   = time.Minute
 	// recountEvery is how long the list of the groups at risk is used.
 	recountEvery = 5 * time.Second
+	// offloadingTime is how long offloading may take to bring the disk back to its ratio.
+	offloadingTime = time.Minute
 	// maxAges is the number of places in the log whose age a forecast reads.
 	maxAges = 256
 )
@@ -60,6 +62,10 @@ type Outlook struct {
 	BytesPerSecond int64
 	// AtRisk has the unread messages in the older half of the log, while they may be deleted.
 	AtRisk []command.Loss
+	// Tiered says that old segments move to the bucket. WithoutBucket is then the time in seconds until the disk would
+	// reach the limit if no segment left it. It is +Inf while nothing is written.
+	Tiered        bool
+	WithoutBucket float64
 }
 
 // Watch forecasts when a node's disk reaches its limit, and announces it in the log. Every node runs one.
@@ -74,6 +80,7 @@ type Watch struct {
 	counted time.Time       // when AtRisk was
 	warned  map[stage]time.Time
 	pressed time.Time // when a look last found pressure
+	excess  time.Time // since when the disk is above the ratio for offloading, or zero
 }
 
 // sample has two figures that only grow while the disk fills, whatever retention deletes.
@@ -87,7 +94,7 @@ func (w *Watch) Outlook() *Outlook {
 	if o := w.outlook.Load(); o != nil {
 		return o
 	}
-	return &Outlook{Seconds: math.Inf(1)}
+	return &Outlook{Seconds: math.Inf(1), WithoutBucket: math.Inf(1)}
 }
 
 // Run looks at the log and the disk every second, or once per Interval if that is shorter, until ctx ends.
@@ -109,11 +116,17 @@ func (w *Watch) look() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now, limits := w.cfg.Now(), w.cfg.Current()
-	o := &Outlook{Deletes: limits.CleanForcibly, Seconds: math.Inf(1)}
+	tiered := w.cfg.Tables.TieredStorage()
+	limits.CleanForcibly = limits.CleanForcibly && !tiered
+	o := &Outlook{Deletes: limits.CleanForcibly, Seconds: math.Inf(1), Tiered: tiered, WithoutBucket: math.Inf(1)}
 	if disk, room, ok := w.fullest(limits, o); ok {
 		margin := (disk.Total - disk.Free + disk.Usable) * nearPercent / 100
 		w.measure(now, disk)
-		w.forecast(o, now, limits.FileReservedTime, room, room <= margin)
+		if tiered {
+			w.forecastTiered(o, now, limits, room)
+		} else {
+			w.forecast(o, now, limits.FileReservedTime, room, room <= margin)
+		}
 		forced := time.UnixMilli(max(w.forced.Load(), w.cfg.Tables.Losses().ForcedMillis))
 		switch {
 		case w.cfg.Store.Flags()&store.FlagDiskFull != 0:
@@ -187,6 +200,21 @@ func (w *Watch) forecast(o *Outlook, now time.Time, keep time.Duration, room int
 		if trusted && seconds < o.Seconds {
 			o.Seconds, o.BytesPerSecond = seconds, int64(rate)
 		}
+	}
+}
+
+// forecastTiered expects the disk to reach its limit only while offloading does not hold it at MaxUsedRatio.
+func (w *Watch) forecastTiered(o *Outlook, now time.Time, limits Limits, room int64) {
+	first, last := w.samples[0], w.samples[len(w.samples)-1]
+	rate := float64(max(last.written-first.written, 0)) / max(last.at.Sub(first.at), windows[0]).Seconds()
+	o.WithoutBucket, o.BytesPerSecond = lasts(room, rate), int64(rate)
+	switch {
+	case o.Percent <= limits.MaxUsedRatio:
+		w.excess = time.Time{}
+	case w.excess.IsZero():
+		w.excess = now
+	case now.Sub(w.excess) >= offloadingTime || o.Percent >= o.LimitPercent-nearPercent:
+		o.Seconds = o.WithoutBucket
 	}
 }
 

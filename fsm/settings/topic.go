@@ -55,7 +55,8 @@ const (
 )
 
 // FreesNoDisk is true of everything that removes the messages of a single topic.
-const FreesNoDisk = "This frees no disk: all topics share one log, which keeps the bytes for file-reserved-time."
+const FreesNoDisk = "This frees no disk: all topics share one log, which keeps the bytes for file-reserved-time. " +
+	"With tiered storage, the bucket is freed later."
 
 const stopsClients = "this value stops the clients of the topic; confirm it with --yes, or with \"anyway\" over HTTP"
 
@@ -136,7 +137,7 @@ var OfTopics = Table[Topic]{
 		Key:       Retention,
 		JSON:      "retention",
 		Label:     "Retention",
-		Help:      "The time after which messages expire, even if they are unread. This frees no disk.",
+		Help:      "The time after which messages expire. Only keep-unread spares unread messages. This frees no disk.",
 		Example:   "2d",
 		Value:     Field(retention, func(t *Topic) *time.Duration { return &t.Retention }),
 		Attribute: record.RetentionAttribute,
@@ -196,3 +197,11 @@ var OfTopics = Table[Topic]{
 }
 
 const onlyStored = "This setting of RocketMQ is only stored and shown."
+
+// Alternative continues the refusal of one of RocketMQ's attributes with what can take its place. It may be empty.
+func Alternative(attribute, value string) string {
+	if attribute == "cleanup.policy" && value == "COMPACTION" {
+		return "; with tiered storage, a long retention (--retention 3650d) keeps the newest value of each key too"
+	}
+	return ""
+}

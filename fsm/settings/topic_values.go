@@ -124,7 +124,10 @@ var messageType = Codec[string]{
 }
 
 var retention = Codec[time.Duration]{
-	Form:   Form{Type: Duration, Allowed: "1s up to file-reserved-time, such as 30m or 2d, or off"},
+	Form: Form{
+		Type:    Duration,
+		Allowed: "1s up to file-reserved-time, such as 30m or 2d, or off; longer with tiered storage",
+	},
 	Format: formatDurationOrOff,
 	Parse: func(text string) (time.Duration, error) {
 		if text == "-1" { // RocketMQ and Kafka write "off" like this.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
 	"raftmq/transport/api"
@@ -30,6 +31,9 @@ type Attributes struct {
 	// AppliedRetentionMillis is for how long the messages are kept, or 0 if no leader tells that. Only TopicAttributes
 	// sets it, to the shortest time of all shares.
 	AppliedRetentionMillis int64 `json:"appliedRetentionMillis,omitempty"`
+	// InheritsRetention says that a retry or dead letter topic has the longer retention of its consumer group's topics.
+	InheritsRetention bool `json:"inheritsRetention,omitempty"`
+	KeepUnread        bool `json:"keepUnread,omitempty"`
 	// MessageType is as in api.TopicSummary.
 	MessageType string `json:"messageType,omitempty"`
 	// KeepsQueues is command.KeepQueuesAttribute.
@@ -56,6 +60,7 @@ func (a *Client) Attributes(ctx context.Context, broker, topic string) (d Attrib
 	settings.OfTopics.ReadAttributes(&t, body.Attributes)
 	d.WindowMillis, d.RetentionMillis = t.DedupWindow.Milliseconds(), t.Retention.Milliseconds()
 	d.MessageType = cmp.Or(body.Attributes[settings.MessageTypeAttribute], api.AnyMessageType) // also RocketMQ's own
+	d.KeepUnread = t.KeepUnread
 	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
 	if names := resp.GetString(remoting.BroadcastersField); names != "" {
 		d.Broadcasters = strings.Split(names, ",")
@@ -82,6 +87,10 @@ func (a *Client) TopicAttributes(ctx context.Context, topic string, queues []Que
 		part.AppliedRetentionMillis = sum.AppliedRetentionMillis
 		if applied > 0 {
 			part.AppliedRetentionMillis = min(applied, cmp.Or(sum.AppliedRetentionMillis, applied))
+		}
+		if part.RetentionMillis == 0 && record.OfGroup(topic) {
+			ofCluster, err := a.appliedRetentionMillis(ctx, q.Broker, "")
+			part.InheritsRetention = err == nil && ofCluster > 0 && part.AppliedRetentionMillis > ofCluster
 		}
 		part.Dropped += sum.Dropped
 		part.InDoubt += sum.InDoubt

@@ -49,6 +49,10 @@ func (s plannedShare) shortensRetention() bool {
 	return s.exists() && s.becomes.Retention > 0 && (s.was.Retention == 0 || s.becomes.Retention < s.was.Retention)
 }
 
+func (s plannedShare) dropsRetention() bool { return s.was.Retention > 0 && s.becomes.Retention == 0 }
+
+func (s plannedShare) dropsKeepUnread() bool { return s.was.KeepUnread && !s.becomes.KeepUnread }
+
 func (s plannedShare) movesOrderedKeys() bool {
 	hasOrder := s.becomes.Order || s.becomes.MessageType == settings.FIFO
 	return s.exists() && hasOrder && s.was.WriteQueueNums != s.becomes.WriteQueueNums
@@ -57,9 +61,19 @@ func (s plannedShare) movesOrderedKeys() bool {
 // cautions returns a sentence for each way in which the change of a topic harms the messages that it has.
 func (a *Client) cautions(ctx context.Context, t plannedTopic) (cautions []string) {
 	if i := slices.IndexFunc(t.shares, plannedShare.shortensRetention); i >= 0 {
-		if text := a.expiring(ctx, t.name, t.shares[i].becomes.Retention); text != "" {
+		if text := a.expiring(ctx, t.name, t.shares[i].becomes); text != "" {
 			cautions = append(cautions, text)
 		}
+	}
+	if slices.ContainsFunc(t.shares, plannedShare.dropsRetention) {
+		if _, tiered := a.listedSize(ctx, t.name); tiered != nil && tiered.Messages > 0 {
+			cautions = append(cautions, fmt.Sprintf("Without its retention, topic %s expires after "+
+				"file-reserved-time, so it can lose its %d tiered messages at once.", t.name, tiered.Messages))
+		}
+	}
+	if slices.ContainsFunc(t.shares, plannedShare.dropsKeepUnread) && a.holdsMessages(ctx, t.name) {
+		cautions = append(cautions, fmt.Sprintf("Without keep-unread, topic %s at once loses the unread messages, "+
+			"retries and dead letters that are past their retention.", t.name))
 	}
 	if slices.ContainsFunc(t.shares, plannedShare.movesOrderedKeys) && a.holdsMessages(ctx, t.name) {
 		cautions = append(cautions, fmt.Sprintf("In topic %s keys move to other queues, so new messages can overtake "+
@@ -76,9 +90,9 @@ func (a *Client) holdsMessages(ctx context.Context, topic string) bool {
 }
 
 // expiring returns a sentence about the messages that a new retention would remove at once, or "" if there are none.
-func (a *Client) expiring(ctx context.Context, topic string, retention time.Duration) string {
+func (a *Client) expiring(ctx context.Context, topic string, becomes settings.Topic) string {
 	queues, err := a.Ranges(ctx, topic)
-	messages, limit := int64(0), time.Now().Add(-retention)
+	messages, limit := int64(0), time.Now().Add(-becomes.Retention)
 	for _, q := range queues {
 		first := q.Max
 		if err == nil && q.Min < q.Max && q.LastStored >= limit.UnixMilli() {
@@ -94,6 +108,9 @@ func (a *Client) expiring(ctx context.Context, topic string, retention time.Dura
 		what = "its older messages"
 	case messages == 1:
 		what = "1 message"
+	}
+	if becomes.KeepUnread {
+		return fmt.Sprintf("With that retention, topic %s would lose %s, except for what is unread.", topic, what)
 	}
 	return fmt.Sprintf("With that retention, topic %s would lose %s at once, read or not.", topic, what)
 }

@@ -115,6 +115,8 @@ type Traffic struct {
 	PutTPS         float64 `json:"putTps"`
 	PutBytesPerSec float64 `json:"putBytesPerSecond"`
 	LastStored     int64   `json:"lastStored"` // Unix ms, 0 for never
+	// Tiered describes those of the messages that are only in the bucket. It is nil without tiered storage.
+	Tiered *api.TopicTier `json:"tiered,omitempty"`
 }
 
 // Traffic adds up a topic's queues.
@@ -137,7 +139,8 @@ func (a *Client) Traffic(ctx context.Context, topic string, queues []QueueRange)
 			*into += rate
 		}
 	}
-	if t.Bytes = a.listedBytes(ctx, topic); t.Bytes > 0 {
+	t.Bytes, t.Tiered = a.listedSize(ctx, topic)
+	if t.Bytes > 0 || t.Tiered != nil {
 		return t, nil
 	}
 	size, err := a.averageSize(ctx, topic, queues)
@@ -145,15 +148,21 @@ func (a *Client) Traffic(ctx context.Context, topic string, queues []QueueRange)
 	return t, err
 }
 
-// listedBytes is a topic's size in the list of topics, or 0 if that does not have it, as in earlier releases.
-func (a *Client) listedBytes(ctx context.Context, topic string) (bytes int64) {
+// listedSize is a topic's size in the list of topics, or 0 if that does not have it, as in earlier releases.
+func (a *Client) listedSize(ctx context.Context, topic string) (bytes int64, tiered *api.TopicTier) {
 	listed, _, _ := a.Topics(ctx, api.ListRequest{Topic: topic, Match: topic, All: true})
 	for _, t := range listed {
-		if t.Topic == topic {
-			bytes += t.Bytes
+		if t.Topic != topic {
+			continue
+		}
+		bytes += t.Bytes
+		if tiered == nil {
+			tiered = t.Tiered
+		} else if t.Tiered != nil {
+			tiered.Add(*t.Tiered)
 		}
 	}
-	return bytes
+	return bytes, tiered
 }
 
 // rate is one of the broker's figures a second, over the last minute.

@@ -31,6 +31,8 @@ type DiskOutlook struct {
 	AtRisk *LossList `json:"atRisk,omitempty"`
 	// RaftDiskFull says that messages are refused because of the disk of --raft-dir, not of the one described here.
 	RaftDiskFull bool `json:"raftDiskFull,omitempty"`
+	// Tiered says that old segments move to the bucket.
+	Tiered bool `json:"tiered,omitempty"`
 }
 
 // Loss counts messages of a topic that were or would be deleted before a group has consumed them. Group is empty for
@@ -118,7 +120,11 @@ func (o *DiskOutlook) Problem() string {
 		return "the disk of --raft-dir is full and new messages are refused. Free or add space there; deleting " +
 			"messages frees none"
 	}
-	const space = "Free or add disk space, or keep messages for a shorter time (raftmq config set file-reserved-time)"
+	space := "Free or add disk space, or keep messages for a shorter time (raftmq config set file-reserved-time)"
+	if o.Tiered {
+		space = "Old segments leave the disk only for the bucket: see whether offloading works, or free or add " +
+			"disk space"
+	}
 	used := fmt.Sprintf("the disk is %d %% full", o.UsedPercent)
 	if !o.Deletes {
 		if o.State == DiskRefusing {

@@ -131,6 +131,8 @@ type TopicSummary struct {
 	Bytes int64 `json:"bytes"`
 	// MessageType is the attribute message.type, or AnyMessageType. An earlier release leaves it out.
 	MessageType string `json:"messageType,omitempty"`
+	// Tiered is set if the request names this topic, and the broker group has tiered storage.
+	Tiered *TopicTier `json:"tiered,omitempty"`
 	// State is set for a share that is not open.
 	State command.ShareState `json:"state,omitempty"`
 }

@@ -44,4 +44,9 @@ type Deletion struct {
 	NewestMillis int64     `json:"newestMillis,omitempty"`
 	BeginsMillis int64     `json:"beginsMillis,omitempty"`
 	Unread       *LossList `json:"unread,omitempty"`
+	// Tiered says that the topics which outlive the log move to the bucket instead.
+	Tiered bool `json:"tiered,omitempty"`
+	// EndsTiering says that the changes turn tiered storage off. The topics in Unkept then lose their guarantee.
+	EndsTiering bool     `json:"endsTiering,omitempty"`
+	Unkept      []string `json:"unkept,omitempty"`
 }

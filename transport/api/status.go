@@ -107,6 +107,8 @@ type NodeStatus struct {
 	Replicas   *ReplicaStatus `json:"replicas,omitempty"` // of the leader
 	Aside      []DataAside    `json:"aside,omitempty"`
 	Backup     *BackupStatus  `json:"backup,omitempty"` // of a node with --bucket
+	// Tiered is set if the broker group has tiered storage or tiered messages.
+	Tiered *TierStatus `json:"tiered,omitempty"`
 	// Unprotected is the address at which everybody who reaches this node can read and change everything, "" when it
 	// has access control or listens on loopback only.
 	Unprotected string `json:"unprotected,omitempty"`

@@ -38,6 +38,8 @@ type Config struct {
 	Logger hclog.Logger
 	// Closed, unless it is nil, says why no further broker group may join.
 	Closed error
+	// HasBucket says that this node runs with --bucket.
+	HasBucket bool
 }
 
 // Exchange is one node's part in it. Its methods may be called from any goroutine.

@@ -20,6 +20,8 @@ type application struct {
 	// Settings are the new group's. Without a BrokerGroupID the home group only checks them.
 	Settings command.Settings `json:"settings"`
 	Nodes    []string         `json:"nodes"`
+	// CanTier says that the applying node has a bucket, and a release with tiered storage.
+	CanTier bool `json:"canTier,omitempty"`
 }
 
 // Terms are what a new broker group takes over from the home group.
@@ -87,6 +89,9 @@ func (e *Exchange) check(a application, terms Terms) error {
 			"backup, or choose another --broker-name", name)
 	case e.cfg.Closed != nil:
 		return refuse("%v", e.cfg.Closed)
+	case t.TieredStorage() && !a.CanTier && len(a.Nodes) > 0: // Without nodes, a former member applies again.
+		return refuse("the cluster has tiered storage: the nodes of %s need --bucket, and a release with feature "+
+			"level %d", name, command.LevelTier)
 	case len(d.Names()) >= command.MaxBrokerGroups:
 		return refuse("a cluster has at most %d broker groups", command.MaxBrokerGroups)
 	case !slices.Equal(a.Settings.DelayLevels(), terms.Settings.DelayLevels()):
@@ -116,7 +121,7 @@ func (e *Exchange) check(a application, terms Terms) error {
 func (e *Exchange) Apply(ctx context.Context, s command.Settings, nodes []string) (terms Terms, err error) {
 	ctx, cancel := client.WithPatience(ctx, answerTime)
 	defer cancel()
-	err = ask(ctx, e, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes}, &terms)
+	err = ask(ctx, e, e.cfg.Home, remoting.RequestJoinCluster, application{s, nodes, e.cfg.HasBucket}, &terms)
 	return terms, err
 }
 

@@ -29,7 +29,7 @@ func TestWhoMayJoin(t *testing.T) {
 	}
 	applies := func(name, id, refusal string, nodes ...string) {
 		t.Helper()
-		a := application{home, nodes}
+		a := application{home, nodes, name == "with-bucket"}
 		a.Settings.BrokerName, a.Settings.BrokerGroupID = name, id
 		_, err := e.admit(t.Context(), a)
 		if refusal == "" && err != nil ||
@@ -50,6 +50,10 @@ func TestWhoMayJoin(t *testing.T) {
 	applies("c-standby", "C", "routes use names")
 	applies("c-replicas", "C", "routes use names")
 	applies("c", "C", "has a node a1", "c1", "a1")
+	commit(command.Raise{Level: command.LevelTier})
+	commit(raft.Tables.SettingChanges("tieredStorage", "true")[0])
+	applies("c", "", "need --bucket", "c1")
+	applies("with-bucket", "", "", "c1")
 	commit(command.BrokerGroup{Name: "b", ID: "B", State: command.BrokerGroupRetired})
 	applies("b", "B", "was retired")
 	for i := 1; i < command.MaxBrokerGroups; i++ {

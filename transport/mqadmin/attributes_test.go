@@ -54,7 +54,7 @@ func TestTopicAttributes(t *testing.T) {
 		{"+message.type=MIXED", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
 		{"+reserve.time=-2", "allowed: a number of hours", map[string]string{"message.type": "TRANSACTION"}},
 		{"+queue.type=BatchCQ", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
-		{"+cleanup.policy=COMPACTION", "allowed are", map[string]string{"message.type": "TRANSACTION"}},
+		{"+cleanup.policy=COMPACTION", "--retention 3650d", map[string]string{"message.type": "TRANSACTION"}},
 		{"+queue.type=SimpleCQ", "unchangeable", map[string]string{"message.type": "TRANSACTION"}},
 	} {
 		resp := put("A", tc.attributes)

@@ -30,6 +30,7 @@ func DiskOutlook(o *retention.Outlook) *api.DiskOutlook {
 		UsedPercent:    o.Percent,
 		LimitPercent:   o.LimitPercent,
 		Deletes:        o.Deletes,
+		Tiered:         o.Tiered,
 		SecondsLeft:    -1,
 		BytesPerSecond: o.BytesPerSecond,
 		AtRisk:         Unread(o.AtRisk),

@@ -99,6 +99,8 @@ type Config struct {
 
 	// Settings serves api.GetSettings.
 	Settings func(context.Context, api.SettingsRequest) (api.SettingsAnswer, error)
+	// AddTiering is tiering.Reporter.AddStatus.
+	AddTiering func(*api.NodeStatus)
 	// ReadTierIndex serves api.ReadTierIndex.
 	ReadTierIndex func(context.Context, command.TieredSegment) (api.Empty, error)
 	// Advertise changes this node's external address.

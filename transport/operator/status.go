@@ -106,6 +106,7 @@ func (o *Service) Status() api.NodeStatus {
 	s.Warnings = append(s.Warnings, c.AddressWarnings()...)
 	s.Warnings = append(s.Warnings, c.Messaging.LightQueues.Warnings()...)
 	s.Warnings = append(s.Warnings, c.Guest.Warnings()...)
+	c.AddTiering(&s)
 	s.Registrations = c.Guest.Registrations()
 	s.LeaderAddress = c.LeaderAddress()
 	o.addBrokerGroups(&s)

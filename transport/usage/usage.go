@@ -8,6 +8,7 @@
 package usage
 
 import (
+	"iter"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,8 @@ type Config struct {
 	Counts  *stats.Counts
 	// AtRisk returns the unread messages that a filling disk would cost first. It may be nil.
 	AtRisk func() []command.Loss
+	// Tiered yields the topics with messages in the bucket. It may be nil.
+	Tiered iter.Seq2[string, api.TopicTier]
 	// Quotas returns the use of all quotas. It may be nil.
 	Quotas func() []api.QuotaUse
 	Now    func() time.Time
@@ -99,6 +102,7 @@ func (r *Reporter) Append(dst []byte) []byte {
 			r.traffic(&p)
 			r.autoscaling(&p, filled)
 			r.ready(&p)
+			r.tiered(&p)
 		}
 	} else {
 		r.lags = lags{} // they are out of date when it leads again

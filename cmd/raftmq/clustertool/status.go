@@ -251,7 +251,7 @@ func groupText(nodes []survey.Node) string {
 			view.ClusterName, cmp.Or(view.BrokerGroupID, "-"), name, view.Version, max(view.ClusterLevel, 1),
 			view.Durability)
 	}
-	text += survey.BackupText(nodes) + survey.RollbackText(nodes)
+	text += survey.BackupText(nodes) + survey.TieredText(nodes) + survey.RollbackText(nodes)
 	return text + survey.StandbyText(nodes) + survey.RegistrationText(nodes)
 }
 

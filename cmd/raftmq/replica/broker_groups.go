@@ -51,7 +51,8 @@ func (r *Replica) newDirectory() {
 				StandbyDefault: choice.ByDefault(r.tables),
 			}
 		},
-		Logger: r.logger.Named("directory"),
+		HasBucket: r.cfg.Bucket != "",
+		Logger:    r.logger.Named("directory"),
 	})
 }
 

@@ -63,6 +63,7 @@ func (r *Replica) openFrontEnds(maxConns int) error {
 	r.raftScrub = newRaftScrub(r)
 	r.newBackup()
 	r.newServices()
+	r.newTiering()
 	r.newGRPC()
 	r.ports.newServers(maxConns, r.store, r.access, r.grpc)
 	server, standby := r.ports.server, r.ports.standbyServer
@@ -264,6 +265,7 @@ func (r *Replica) newResources() {
 		Down:         r.outages.Down,
 		Guest:        r.guest,
 		LogRetention: func() time.Duration { return r.running().FileReservedTime },
+		Tiered:       r.tiering.Topic,
 		Purge: func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error) {
 			return r.services.topics.Purge(ctx, topic, dryRun)
 		},
@@ -350,6 +352,7 @@ func (r *Replica) newUsage() *usage.Reporter {
 		Figures:     r.groups,
 		Quotas:      r.resources.QuotaUses,
 		Counts:      &r.messaging.Counts,
+		Tiered:      r.tiering.Topics,
 		AtRisk:      func() []command.Loss { return r.services.retention.Watch.Outlook().AtRisk },
 		Now:         r.cfg.Now,
 	})
@@ -399,6 +402,7 @@ func (r *Replica) newOperator() *operator.Service {
 		OmittedSeries:   r.usage.Omitted,
 		Settings:        r.showSettings,
 		ReadTierIndex:   r.readTierIndex,
+		AddTiering:      r.tiering.AddStatus,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,
@@ -445,5 +449,6 @@ func (r *Replica) metrics(gauge, counter metrics.Report) {
 	} {
 		part.Metrics(gauge, counter)
 	}
+	r.tiering.Metrics(gauge, counter)
 	r.securityMetrics(gauge, counter)
 }

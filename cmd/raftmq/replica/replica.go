@@ -43,6 +43,7 @@ import (
 	"raftmq/transport/operator/resources"
 	"raftmq/transport/published"
 	"raftmq/transport/raftstream"
+	"raftmq/transport/tiering"
 	"raftmq/transport/usage"
 
 	"github.com/hashicorp/go-hclog"
@@ -109,6 +110,7 @@ type Replica struct {
 	resources   *resources.Actions
 	operator    *operator.Service
 	usage       *usage.Reporter
+	tiering     *tiering.Reporter
 
 	// What runs in the background.
 	leading   leaderLoops

@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"raftmq/fsm/catalog"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/retention"
 	"raftmq/transport/api"
 	"raftmq/transport/operator"
 )
@@ -43,21 +46,43 @@ func (r *Replica) showSettings(_ context.Context, req api.SettingsRequest) (api.
 			delete(changed, name)
 		}
 	}
-	limits := table.Running(r.cfg, changed).Retention()
-	if !limits.Stricter(table.Running(r.cfg, stored).Retention()) {
-		return answer, nil
+	err := catalog.Catalog{Tables: r.tables}.CheckSettings(req.Changes)
+	if err != nil {
+		return api.SettingsAnswer{}, err
+	}
+	answer.Deletion, err = r.previewDeletion(r.limitsWith(stored), r.limitsWith(changed))
+	return answer, err
+}
+
+// limitsWith returns the limits under some changed settings. Only those settings turn tiered storage on: this node may
+// lack the bucket, and the next leader may lack the flag.
+func (r *Replica) limitsWith(changed map[string]string) retention.Limits {
+	cfg := r.cfg.Settings.Running(r.cfg, changed)
+	cfg.TieredStorage = changed[metadata.TieredStorageSetting] == "true"
+	return cfg.Retention()
+}
+
+// previewDeletion returns nil if the new limits keep all that the former limits keep.
+func (r *Replica) previewDeletion(former, limits retention.Limits) (*api.Deletion, error) {
+	if !limits.Stricter(former) {
+		return nil, nil
 	}
 	p, err := r.services.retention.Preview(limits)
-	answer.Deletion = &api.Deletion{
+	d := &api.Deletion{
 		Bytes:        p.Bytes,
 		LogBytes:     p.LogBytes,
 		NewestMillis: p.NewestMillis,
 		Unread:       operator.Unread(p.Unread),
+		Tiered:       limits.Tiered,
+		EndsTiering:  former.Tiered && !limits.Tiered,
 	}
 	if !p.Begins.IsZero() {
-		answer.Deletion.BeginsMillis = p.Begins.UnixMilli()
+		d.BeginsMillis = p.Begins.UnixMilli()
 	}
-	return answer, err
+	if d.EndsTiering {
+		d.Unkept = r.tiering.Outliving(limits.FileReservedTime)
+	}
+	return d, err
 }
 
 // logOverrides tells an operator who has changed a flag that the cluster's value counts instead.

@@ -12,6 +12,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/metadata"
 	"raftmq/transport/adminclient"
 	"raftmq/transport/api"
 	"raftmq/transport/remoting"
@@ -28,7 +29,7 @@ data, and override every node's flags, environment and file until "raftmq config
 "raftmq config get" lists the settings that can change in this way.
 
 If the new values let messages be deleted sooner, the command says how much that is and who has not
-read it, and on a terminal it asks first.`,
+read it, and on a terminal it asks first. To turn tiered-storage off, a script needs --yes.`,
 		Example: `  raftmq config set file-reserved-time 36h --dry-run
   raftmq config set file-reserved-time=7d clean-file-forcibly-enable=false`,
 	}, func(args []string) (changes []setting.Change, err error) {
@@ -76,6 +77,8 @@ type settingsChange struct {
 	// deletions has what the change lets each broker group delete, and loss says it in sentences.
 	deletions []api.Deletion
 	loss      []string
+	// endsTiering says that the change may turn tiered storage off.
+	endsTiering bool
 }
 
 // changingSettings completes a command whose arguments are changes of settings.
@@ -100,6 +103,9 @@ func changingSettings(cmd *cobra.Command, parse func(args []string) ([]setting.C
 		}
 		out := cmd.OutOrStdout()
 		asks := len(c.loss) > 0 && !dryRun && cli.WillAsk(cmd)
+		if c.endsTiering && !dryRun && !asks && cmd.Flag("yes").Value.String() != "true" {
+			return fmt.Errorf("%s\nnothing was changed; --yes turns tiered storage off", strings.Join(c.loss, "\n"))
+		}
 		if asks {
 			err = flags.Put(cmd, cli.Question{Loss: c.loss, Action: "Change " + strings.Join(c.names, " and ")})
 		} else if len(c.loss) > 0 {
@@ -131,15 +137,35 @@ func (c *settingsChange) preview(ctx context.Context, a *adminclient.Client) err
 	groups, err := a.Settings().Preview(ctx, c.properties)
 	if unseen(err) {
 		c.loss = []string{"It is not known whether this deletes messages: " + cli.PlainError(err).Error()}
+		value, named := c.properties[metadata.TieredStorageSetting]
+		c.endsTiering = named && value != "true"
 		return nil
 	}
 	for _, g := range groups {
 		if g.Deletion != nil {
 			c.deletions = append(c.deletions, *g.Deletion)
-			c.loss = append(c.loss, deletionText(g.Broker, g.Deletion)...)
+			c.endsTiering = c.endsTiering || g.Deletion.EndsTiering
+			c.loss = slices.Concat(c.loss, tieringText(g.Broker, g.Deletion), deletionText(g.Broker, g.Deletion))
 		}
 	}
 	return err
+}
+
+func tieringText(broker string, d *api.Deletion) []string {
+	if d.Tiered {
+		return []string{"Topics without their own retention also expire sooner in the bucket. The following figures " +
+			"count only the log on the disks."}
+	}
+	if !d.EndsTiering {
+		return nil
+	}
+	lines := []string{"This turns tiered storage off in " + broker + ". Tiered messages stay readable, but the log " +
+		"is deleted by age and for space again."}
+	if len(d.Unkept) > 0 {
+		lines = append(lines, "These topics lose the guarantee of their retention or of keep-unread, with their "+
+			"retries and dead letters: "+api.SomeNames(d.Unkept)+".")
+	}
+	return lines
 }
 
 func deletionText(broker string, d *api.Deletion) []string {
@@ -155,8 +181,12 @@ func deletionText(broker string, d *api.Deletion) []string {
 	if d.Unread != nil {
 		unread = "Unread among them: " + d.Unread.Describe(api.Loss.String) + "."
 	}
-	return []string{fmt.Sprintf("This deletes %s of the %s in %s: the messages of all topics up to %s.",
-		api.FormatBytes(d.Bytes), api.FormatBytes(d.LogBytes), broker,
+	topics := "all topics"
+	if d.Tiered {
+		topics = "the topics without keep-unread or a longer retention"
+	}
+	return []string{fmt.Sprintf("This deletes %s of the %s in %s: the messages of %s up to %s.",
+		api.FormatBytes(d.Bytes), api.FormatBytes(d.LogBytes), broker, topics,
 		timeText(time.UnixMilli(d.NewestMillis))), unread, "The deletion begins " + begins + "."}
 }
 

@@ -31,6 +31,8 @@ func appliedRetentionText(a adminclient.Attributes) string {
 	switch {
 	case applied == 0, applied == own:
 		return retentionText(own)
+	case a.InheritsRetention:
+		return retentionText(applied) + " (from the topics of its consumer group)"
 	case own == 0:
 		return retentionText(applied) + " (cluster default)"
 	}

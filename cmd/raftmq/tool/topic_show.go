@@ -275,8 +275,9 @@ func writeDescription(out io.Writer, d *topicDescription) error {
 		fmt.Fprintf(out, "standby name %s at %s\n", d.StandbyName, d.StandbyAddress)
 	}
 	fmt.Fprintf(out, "%s, about %s; %s sent per second, %s\n", result.Counted(d.Messages, "message"),
-		api.FormatBytes(d.Bytes), rateText(d.PutTPS), api.FormatBytes(int64(d.PutBytesPerSec)))
+		api.FormatBytes(totalBytes(d.Traffic)), rateText(d.PutTPS), api.FormatBytes(int64(d.PutBytesPerSec)))
 	writeAttributes(out, d.Attributes)
+	writeTiered(out, d.Traffic, d.KeepUnread)
 	if len(d.Groups) > 0 {
 		w := result.Table(out)
 		fmt.Fprintln(w, "\nGROUP\tLAG")

@@ -171,8 +171,8 @@ func (t *Topic) checkHostTopic(b *rocketmq.Broker) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(served)) {
 		if value, set := config.Attributes[name]; set && !slices.Contains(served[name], value) {
-			t.refuse("it has %s=%s on %s, and RaftMQ serves only %s", name, value, b.Name,
-				strings.Join(served[name], ", "))
+			t.refuse("it has %s=%s on %s, and RaftMQ serves only %s%s", name, value, b.Name,
+				strings.Join(served[name], ", "), settings.Alternative(name, value))
 		}
 	}
 	for _, g := range t.groups() {

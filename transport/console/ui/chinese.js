@@ -406,8 +406,8 @@ export const chinese = {
     'RocketMQ 的 popShareQueueNum：pop 消费者与多少个其他消费者共享队列。',
   'Remove the permission for {resource}? This takes effect at once.': '要移除 {resource} 的权限吗？此操作立即生效。',
   'Repeated sends': '重复发送',
-  'The time after which messages expire, even if they are unread. This frees no disk.':
-    '消息在此时间后过期，即使尚未消费。这不会释放磁盘空间。',
+  'The time after which messages expire. Only keep-unread spares unread messages. This frees no disk.':
+    '消息在此时间后过期。只有 keep-unread 会保留未消费的消息。这不会释放磁盘空间。',
   'The time within which a repeated send is stored only once.': '在此时间内重复发送的消息只存储一次。',
   'Replication lag': '复制延迟',
   'Discarded': '已丢弃',

@@ -116,10 +116,24 @@ func (a *Actions) ListTopics(ctx context.Context, req api.ListRequest) (api.Topi
 		for q := range queuesOf(t) {
 			s.Messages += a.svc.Span(t.TopicName, q).Lag(0)
 		}
+		if req.Topic != "" && a.cfg.Tiered != nil {
+			s.Tiered = a.tiered(ctx, req.Topic)
+		}
 		out.Topics[i] = s
 	}
 	err := ranked(&out.Topics, &out.More, req, api.TopicOrders)
 	return out, err
+}
+
+// tiered leaves out the consumer groups that the user may not see.
+func (a *Actions) tiered(ctx context.Context, topic string) *api.TopicTier {
+	use := a.cfg.Tiered(ctx, topic)
+	if use != nil {
+		use.Holders = slices.DeleteFunc(use.Holders, func(h api.Holder) bool {
+			return h.Group != "" && !a.cfg.Access.SeesGroup(auth.RequestIn(ctx), h.Group)
+		})
+	}
+	return use
 }
 
 // ListGroups serves api.ListGroups.

@@ -36,6 +36,8 @@ type Config struct {
 	// Purge is retention.Topics.Purge, and LogRetention is as in catalog.Catalog.
 	Purge        func(ctx context.Context, topic string, dryRun bool) (retention.Purged, error)
 	LogRetention func() time.Duration
+	// Tiered is tiering.Reporter.Topic. With nil, no topic is tiered.
+	Tiered func(ctx context.Context, topic string) *api.TopicTier
 	// Down reports whether another broker group is down. With nil, none ever is.
 	Down func(brokerGroup string) bool
 	// Guest is nil unless the node registers with RocketMQ's name servers.
