@@ -393,6 +393,43 @@ groups:
             A loss of all nodes would cost everything since the last restore point. Run "raftmq cluster status"; it says why.
           runbook: docs/operations/alerts.md#raftmqbackuplate
 
+      # A stall of some seconds is normal. A new leader counts from 0, so any stall continues a held value.
+      - record: raftmq:tier_offload_stalled_seconds:held
+        expr: >-
+          max by (job, broker_group) (raftmq_tier_offload_stalled_seconds{job="raftmq"} > 30)
+          or max by (job, broker_group) (raftmq_tier_offload_stalled_seconds{job="raftmq"} > 0)
+          and on (job, broker_group) raftmq:tier_offload_stalled_seconds:held{job="raftmq"}
+          or raftmq:tier_offload_stalled_seconds:held{job="raftmq"}
+          and on (job, broker_group) raftmq:voters{job="raftmq"}
+          unless on (job, broker_group)
+          (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
+      - alert: RaftMQOffloadingStalled
+        expr: raftmq:tier_offload_stalled_seconds:held{job="raftmq"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Old segments do not move to the bucket
+          description: >-
+            The disks fill until sends are refused. Run "raftmq cluster status"; it says why, and how long they last.
+          runbook: docs/operations/alerts.md#raftmqoffloadingstalled
+
+      - record: raftmq:tier_failing_reads:held
+        expr: >-
+          max by (job, broker_group) (raftmq_tier_failing_reads{job="raftmq"} > 0)
+          or raftmq:tier_failing_reads:held{job="raftmq"}
+          and on (job, broker_group) raftmq:voters{job="raftmq"}
+          unless on (job, broker_group)
+          (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
+      - alert: RaftMQTieredReadsFail
+        expr: raftmq:tier_failing_reads:held{job="raftmq"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Tiered messages cannot be read
+          description: >-
+            Their consumers wait. Run "raftmq cluster status"; it names the node, the object and the error.
+          runbook: docs/operations/alerts.md#raftmqtieredreadsfail
+
       - record: raftmq:clock_difference_seconds:held
         expr: >-
           raftmq_clock_difference_seconds{job="raftmq"} > 1

@@ -52,6 +52,8 @@ func TestSettingsForms(t *testing.T) {
 		s.hasSettings(form.kind, "full", changed)
 	}
 
+	b.visit("topics/full", "Tiered storage", "In the bucket", "Keep unread")
+	b.visit("", "The disks last without the bucket")
 	s.run("", "config set tiered-storage false --yes")
 	b.visit("topics/orders")
 	b.open("Change")

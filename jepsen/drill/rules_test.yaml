@@ -689,6 +689,40 @@ tests:
       - {eval_time: 30m, alertname: RaftMQBackupLate}
       - {eval_time: 45m, alertname: RaftMQBackupLate, exp_alerts: *backup}
 
+  - name: the bucket of tiered storage is away from minute 10 to 30, and the leader changes meanwhile
+    interval: 1m
+    input_series:
+      - {series: 'raftmq_leader{job="raftmq", instance="n1"}', values: 1x19 0x40}
+      - {series: 'raftmq_leader{job="raftmq", instance="n2"}', values: 0x19 1x40}
+      - {series: 'raftmq_voters{job="raftmq", instance="n1"}', values: 3x60}
+      - {series: 'rocketmq_topic_number{job="raftmq", instance="n1"}', values: 1x19 stale}
+      - {series: 'rocketmq_topic_number{job="raftmq", instance="n2"}', values: _x20 1x40}
+      - {series: 'raftmq_tier_offload_stalled_seconds{job="raftmq", instance="n1"}', values: 8x9 60+60x9 0x40}
+      - {series: 'raftmq_tier_offload_stalled_seconds{job="raftmq", instance="n2"}', values: 0x20 5+60x8 0x30}
+      - {series: 'raftmq_tier_failing_reads{job="raftmq", instance="n1"}', values: 0x4 1 0x3 4x9 0x40}
+      - {series: 'raftmq_tier_failing_reads{job="raftmq", instance="n2"}', values: 0x20 4x8 0x30}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: RaftMQOffloadingStalled}
+      - eval_time: 22m
+        alertname: RaftMQOffloadingStalled
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: warning}
+            exp_annotations:
+              summary: Old segments do not move to the bucket
+              description: The disks fill until sends are refused. Run "raftmq cluster status"; it says why, and how long they last.
+              runbook: docs/operations/alerts.md#raftmqoffloadingstalled
+      - {eval_time: 32m, alertname: RaftMQOffloadingStalled}
+      - {eval_time: 12m, alertname: RaftMQTieredReadsFail}
+      - eval_time: 22m
+        alertname: RaftMQTieredReadsFail
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: warning}
+            exp_annotations:
+              summary: Tiered messages cannot be read
+              description: Their consumers wait. Run "raftmq cluster status"; it names the node, the object and the error.
+              runbook: docs/operations/alerts.md#raftmqtieredreadsfail
+      - {eval_time: 32m, alertname: RaftMQTieredReadsFail}
+
   - name: one of two broker groups loses its leader, dies, and is retired; the other one's alerts are its own
     interval: 1m
     input_series:

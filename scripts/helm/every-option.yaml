@@ -7,7 +7,7 @@ image:
   digest: sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
   pullPolicy: Always
   pullSecrets: [registry]
-settings: {file-reserved-time: 7d, max-index-num: 20000000, forward-writes: false}
+settings: {file-reserved-time: 7d, max-index-num: 20000000, forward-writes: false, tiered-storage: true}
 backup: {place: s3://backups/orders, interval: 30s, keep: 30d}
 bucket: {endpoint: "https://s3.example.com", region: eu-central-1, inHostName: true, secret: bucket, caSecret: ca}
 restore: {from: /mnt/old/store, import: true, replace: true, flags: [--ignore=pop]}

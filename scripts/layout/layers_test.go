@@ -31,7 +31,7 @@ var (
 	runningParts = packages{"cmd/raftmq/node", "cmd/raftmq/replica", "fsm/raftnode", "membership/...", "transport",
 		"transport/broker", "transport/grpc", "transport/leader", "transport/mqadmin", "transport/namesrv",
 		"transport/operator/...", "transport/consumergroups", "transport/guest", "transport/failover",
-		"transport/prefetch"}
+		"transport/prefetch", "transport/tiering"}
 	frontEnds = packages{"transport/broker", "transport/grpc", "transport/mqadmin", "transport/namesrv"}
 )
 

@@ -49,8 +49,10 @@ interface NodeStatus {
   logMin: Whole; logMax: Whole; queues: number; diskRatio: number; diskTotal?: number; diskProblem?: string;
   disk?: DiskOutlook; neverVotes?: boolean;
   backup?: {place: string, ageMillis: number, notes?: string[]};
+  tiered?: {on: boolean, objectBytes: Whole, secondsWithoutBucket: Whole, holder?: Holder};
   registrations?: {nameServer: string, listed: boolean, problem?: string}[];
 }
+interface Holder { topic: string; group?: string; messages: Whole; tiered: Whole }
 interface DiskOutlook { state: string; limitPercent: number; deletes: boolean; secondsLeft: number }
 interface ClusterNode {
   address: string; nodeId?: string; brokerGroup?: string; status?: NodeStatus; behind?: {entries: Whole, bytes: Whole};
@@ -81,7 +83,8 @@ interface Setting {
 interface Topic {
   topic: string; settings: TopicSettings; messages: Whole; bytes: Whole; putTps: number; putBytesPerSecond: number;
   retentionMillis: number; dedupWindowMillis: number; duplicatesDropped: Whole; storedInDoubt: Whole;
-  messageType?: string; shares?: Values; appliedRetentionMillis?: number;
+  messageType?: string; shares?: Values; appliedRetentionMillis?: number; inheritsRetention?: boolean;
+  keepUnread?: boolean; tiered?: {messages: Whole, bytes: Whole, holders?: Holder[]};
   queues: {broker: string, queue: number, minOffset: Whole, maxOffset: Whole, lastStored: number}[];
   groups: {group: string, lag: Whole}[];
 }

@@ -22,7 +22,7 @@ settings: {}
 # does not exist by then.
 checkSettings: true
 
-# The continuous backup.
+# The continuous backup. With settings.tiered-storage=true, old segments move to its place too.
 backup:
   # s3://NAME/PREFIX, or a folder that all pods share through extraVolumes. Without it there is no backup.
   place: ""

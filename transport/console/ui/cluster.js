@@ -10,6 +10,7 @@ import {
   action, badge, checkbox, choice, facts, figures, link, mayOperate, muted, notice, section, table, whyNot,
 } from './parts.js';
 import {counted, t} from './text.js';
+import {tieredCluster} from './tiered.js';
 
 const worstGroups = 10;
 
@@ -120,6 +121,7 @@ function describeGroup(group, graphs) {
       [t('Version'), n => n.status?.version, 'wide'],
       [t('Client address'), n => n.address, 'wide'])),
     registrations(nodes),
+    view && tieredCluster(view, nodes),
     view && section(t('Details'), facts([
       [t('Cluster'), `${view.clusterName} (${view.clusterId || t('not formed yet')})`],
       [t('Broker group'), view.group],

@@ -14,6 +14,7 @@ import {purgeTopic} from './purge.js';
 import {sendAction} from './send.js';
 import {changedSettings, choiceWords, settingFields} from './settings-form.js';
 import {counted, rich, t} from './text.js';
+import {tieredTopic} from './tiered.js';
 
 /** @type {Record<number, string>} by RocketMQ's bits */
 const permissions = {6: t('read, write'), 4: t('read only'), 2: t('write only'), 0: t('none')};
@@ -24,8 +25,12 @@ const typeOf = ({messageType = '–'}) => choiceWords[messageType] ?? messageTyp
 /** @type {(write: number, read: number) => string} */
 const queuesOf = (write, read) => write === read ? number(write) : t('{write} write, {read} read', {write, read});
 
-/** @type {(own: number, applied?: number) => string} An older leader does not tell which retention applies. */
-function retentionOf(own, applied = own) {
+/**
+ * An older leader does not tell which retention applies.
+ * @type {(own: number, applied?: number, inherited?: boolean) => string}
+ */
+function retentionOf(own, applied = own, inherited = false) {
+  if (inherited) return t('{time} (from the topics of its consumer group)', {time: period(applied)});
   if (applied === 0) return t('Cluster default');
   if (own === applied) return period(own);
   if (own === 0) return t('{time} (cluster default)', {time: period(applied)});
@@ -84,6 +89,7 @@ export const topicPage = place => ({
       [t('End'), q => number(q.maxOffset), 'number'],
       [t('Messages'), q => number(difference(q.maxOffset, q.minOffset)), 'number'],
       [t('Newest message'), q => time(q.lastStored), 'wide']),
+    tieredTopic(use),
     section(t('Settings'), facts([
       [t('Message type'), typeOf(use)],
       use.shares && [t('Broker groups'), Object.entries(use.shares).map(([name, state]) =>
@@ -91,7 +97,8 @@ export const topicPage = place => ({
       [t('Queues'), queuesOf(settings.writeQueueNums, settings.readQueueNums)],
       [t('Permission'), permissions[settings.perm & 6]],
       [t('Fixed queues'), yesNo(settings.order)],
-      [t('Retention'), retentionOf(use.retentionMillis, use.appliedRetentionMillis)],
+      [t('Retention'), retentionOf(use.retentionMillis, use.appliedRetentionMillis, use.inheritsRetention)],
+      use.keepUnread && [t('Keep unread'), yesNo(true)],
       [t('Dedup window'), use.dedupWindowMillis > 0 ? duration(use.dedupWindowMillis) : t('none')],
       use.dedupWindowMillis > 0 && [t('Repeated sends'),
         t('{dropped} dropped and {doubts} stored in doubt by this leader',

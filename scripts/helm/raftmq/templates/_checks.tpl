@@ -37,6 +37,9 @@
     {{- fail "backup.place belongs to the restored cluster: set restore.replace, or for a drill name another place" -}}
   {{- end -}}
 {{- end -}}
+{{- if and (eq (toString (get .Values.settings "tiered-storage")) "true") (not .Values.backup.place) -}}
+  {{- fail "settings.tiered-storage needs backup.place, to which the old segments move" -}}
+{{- end -}}
 {{- with .Values.bucket -}}
   {{- $used := or .endpoint (hasPrefix "s3://" $.Values.backup.place) (hasPrefix "s3://" $.Values.restore.from) -}}
   {{- if and $used (or (not .endpoint) (ne (empty .secret) .awsRole)) -}}
