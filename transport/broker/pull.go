@@ -214,6 +214,7 @@ var statusNames = [...]string{
 	store.OffsetTooSmall:      "OFFSET_TOO_SMALL",
 	store.NoMatchedLogicQueue: "NO_MESSAGE_IN_QUEUE", // RocketMQ's lookup creates the queue
 	store.NoMessageInQueue:    "NO_MESSAGE_IN_QUEUE",
+	store.Fetching:            "OFFSET_FOUND_NULL",
 }
 
 // answer ends the pull, unless the leader has to be asked first. The records go to the socket as views.
