@@ -52,6 +52,7 @@ func TestSettingsForms(t *testing.T) {
 		s.hasSettings(form.kind, "full", changed)
 	}
 
+	s.run("", "topic set full --keep-unread=true")
 	b.visit("topics/full", "Tiered storage", "In the bucket", "Keep unread")
 	b.visit("", "The disks last without the bucket")
 	s.run("", "config set tiered-storage false --yes")
