@@ -204,13 +204,13 @@ func (t *Transfer) owner(ctx context.Context) ([]Point, error) {
 			return nil, fmt.Errorf("%s is not empty and holds no backup: name a new folder or prefix", t.To.Where(""))
 		}
 	}
-	return nil, nil
+	return nil, t.checkTierOwner(ctx)
 }
 
 // isForeign reports whether an object is more than what a new volume has, or an interrupted command leaves.
 func isForeign(o objects.Object) bool {
 	_, isPiece := parsePiece(o.Name)
-	return !isPiece && !strings.HasPrefix(o.Name, probePrefix) &&
+	return !isPiece && !strings.HasPrefix(o.Name, probePrefix) && o.Name != objects.TierDir &&
 		!slices.Contains([]string{LogDir, pieceDir, pointDir, groupDir, ClusterFile + objects.Unfinished, "lost+found"},
 			o.Name)
 }

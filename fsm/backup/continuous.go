@@ -32,6 +32,11 @@ const (
 	leastPruning = 2 * time.Second
 )
 
+// ReviewPause returns the time between two bounded checks of a target that gets restore points at an interval.
+func ReviewPause(interval time.Duration) time.Duration {
+	return min(reviewEvery, reviewIntervals*interval)
+}
+
 // Config describes the continuous backup of a node.
 type Config struct {
 	From     Source
@@ -102,7 +107,7 @@ func (c *Continuous) lead() *leadership {
 		t.Keep = &c.cfg.Keep
 	}
 	l := &leadership{Continuous: c, transfer: t}
-	l.verifier.every = min(reviewEvery, reviewIntervals*c.cfg.Interval)
+	l.verifier.every = ReviewPause(c.cfg.Interval)
 	t.ages.interval = c.cfg.Interval
 	t.started = sync.OnceFunc(l.takeOver)
 	return l

@@ -16,7 +16,7 @@ func (c *Continuous) Generation(ctx context.Context, logEnd int64) (string, erro
 	c.mu.Unlock()
 	point, named := parsePoint(s.point.Name)
 	if !s.own || !named || s.replaced || isConflict(s.err) || point.LogEnd < logEnd {
-		return "", fmt.Errorf("the backup must have the segment first: %w", cmp.Or(s.err, errNotYet))
+		return "", fmt.Errorf("the backup is not up to date: %w", cmp.Or(s.err, errNotYet))
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

@@ -59,6 +59,8 @@ const (
 	KindSegmentClose Kind = 72 // SegmentClose, JSON
 
 	KindBroadcasterAdd Kind = 80 // BroadcasterAdd, JSON
+
+	KindTierDrop Kind = 81 // TierDrop, JSON
 )
 
 // effect says who must notice that a command was applied.
@@ -123,6 +125,7 @@ var kinds = [256]struct {
 	KindListingCopy:       {LevelBrokerGroups, changesTables},
 	KindSegmentClose:      {LevelSegmentClose, changesTables},
 	KindBroadcasterAdd:    {LevelBroadcasters, changesListing},
+	KindTierDrop:          {LevelTier, changesTables},
 }
 
 // level returns the feature level that a command needs, or 0 if this raftmq does not know the command.
@@ -169,3 +172,4 @@ func (QuotasChange) Kind() Kind      { return KindQuotasChange }
 func (BrokerGroup) Kind() Kind       { return KindBrokerGroupPut }
 func (ListingCopy) Kind() Kind       { return KindListingCopy }
 func (BroadcasterAdd) Kind() Kind    { return KindBroadcasterAdd }
+func (TierDrop) Kind() Kind          { return KindTierDrop }

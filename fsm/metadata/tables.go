@@ -131,6 +131,7 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 			return t.CommitOffsets(c)
 		}),
 		command.KindTopicsCut:        command.JSONWithLog(t.cutTopics),
+		command.KindTierDrop:         command.JSON(t.dropTiered),
 		command.KindListingCopy:      command.JSON(t.CopyListing),
 		command.KindBrokerGroupPut:   command.JSON(t.putBrokerGroup),
 		command.KindLevel:            command.JSON(t.applyLevel),

@@ -65,8 +65,9 @@ type queueName struct {
 type count struct {
 	*Counter
 	positions [3]int64
-	cuts      map[queueName][3]int64 // the queue offsets at positions
-	only      metadata.Cuts          // if it is not nil, the count ends at these and not at a position
+	cuts      map[queueName][3]int64        // the queue offsets at positions
+	only      metadata.Cuts                 // if it is not nil, the count ends at these and not at a position
+	holes     map[string]command.TopicHoles // if it is not nil, only these messages count
 	losses    []command.Loss
 	err       error
 }
@@ -159,14 +160,6 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 		if needed(queue, span) == 0 {
 			continue
 		}
-		cut, tiered := n.cut(queueName{topic, queue}), n.Tables.TieredQueue(topic, queue)
-		if n.only != nil {
-			if !tiered.Empty() {
-				cut[0] = tiered.First
-			}
-			cut[1] = max(cut[0], n.only[topic].First(queue))
-			cut[2] = cut[1]
-		}
 		// A consumer that continues between two readings must not look like a loss, so the larger span is read last.
 		between := func(first, end int64) int64 {
 			if first, end = span.Next(first), span.Next(end); first == end {
@@ -174,6 +167,20 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 			}
 			rest := needed(queue, queues.Span{Floor: span.Floor, First: end, End: span.End})
 			return max(needed(queue, queues.Span{Floor: span.Floor, First: first, End: span.End})-rest, 0)
+		}
+		if n.holes != nil {
+			for _, hole := range n.holes[topic].Queues[queue] {
+				loss.ByDisk += between(hole.From, hole.To)
+			}
+			continue
+		}
+		cut, tiered := n.cut(queueName{topic, queue}), n.Tables.TieredQueue(topic, queue)
+		if n.only != nil {
+			if !tiered.Empty() {
+				cut[0] = tiered.First
+			}
+			cut[1] = max(cut[0], n.only[topic].First(queue))
+			cut[2] = cut[1]
 		}
 		// The messages in holes were counted when they were lost.
 		for _, part := range (command.Stretches{{From: cut[0], To: cut[1]}}).Without(tiered.Holes) {
