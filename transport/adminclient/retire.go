@@ -41,6 +41,9 @@ func (svc RetirementService) ShareHoldings(
 		return nil, true, err
 	}
 	lines = HoldingsText(&h)
+	if h.Tiered > 0 {
+		lines = append(lines, fmt.Sprintf("tiered messages, consumed or not: %d", h.Tiered))
+	}
 	absent, err := svc.absentConsumers(ctx, p, topic, broker)
 	if len(absent) > 0 {
 		lines = append(lines, "consumer groups that read the topic's other shares, and never this one: "+some(absent))

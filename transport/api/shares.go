@@ -166,6 +166,8 @@ type Holdings struct {
 	TakesSends bool `json:"takesSends,omitempty"`
 	// Unclaimed counts the messages of a share that no consumer group reads.
 	Unclaimed int64 `json:"unclaimed,omitempty"`
+	// Tiered counts the messages of a share that are only in the bucket, consumed or not.
+	Tiered int64 `json:"tiered,omitempty"`
 	// Unread and DeadLetters are by consumer group. They include retries and dead letters of its other topics.
 	Unread      map[string]int64 `json:"unread,omitempty"`
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`

@@ -34,6 +34,7 @@ type restoreFlags struct {
 	extendRetention      string
 	members              []string
 	list, check, replace bool
+	acceptLoss           bool
 }
 
 func newClusterRestoreCommand() *cobra.Command { return result.Flag(restoreCommand(newLoader())) }
@@ -60,6 +61,9 @@ to bring back one node of a running cluster: start that node with an empty folde
 
 Messages keep their age. If retention would delete unread messages of an old restore point, the
 command names their topics first, and on a terminal it asks. --extend-retention keeps these messages.
+
+Tiered messages are not downloaded. The node reads them from its --bucket, so the command checks
+that this bucket has their objects.
 
 Each broker group is restored by itself, with its --broker-name and --home-group; with --replace it
 returns into the running cluster. --list and --check cover all broker groups, unless those flags
@@ -98,6 +102,7 @@ are given to the owner of the data folder.`,
 		"take the place of the original cluster, whose nodes stop when they meet this one; the same on all members")
 	fs.StringVar(&f.extendRetention, "extend-retention", "",
 		"add this `duration` to file-reserved-time and to the retention of each topic; the same on all members")
+	fs.BoolVar(&f.acceptLoss, "accept-loss", false, "continue although --bucket lacks tiered messages")
 	loader.Register(cmd)
 	return cli.Confirming(cmd)
 }
@@ -185,9 +190,16 @@ func (f *restoreFlags) runFor(
 	if err != nil {
 		return err
 	}
+	warnings, err := f.checkTier(ctx, cfg, place, r.Backup)
+	if err != nil {
+		return err
+	}
 	expiring := warnOfExpiry(cmd.ErrOrStderr(), cfg, r.Backup, extension)
 	if f.check {
-		return checkBackup(ctx, cmd, out, place, r.Backup)
+		return checkBackup(ctx, cmd, out, place, r.Backup, warnings)
+	}
+	for _, warning := range warnings {
+		cmd.PrintErrln("warning:", warning)
 	}
 	if expiring {
 		question := cli.Question{Action: "Restore without keeping them"}
@@ -265,7 +277,9 @@ func parseMembers(cfg *config.Node, members []string, token string) ([]raftnode.
 }
 
 // checkBackup reads all of one restore point, and compares the other restore points with a list of the objects.
-func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place string, b *backup.Backup) error {
+func checkBackup(
+	ctx context.Context, cmd *cobra.Command, out io.Writer, place string, b *backup.Backup, tierWarnings []string,
+) error {
 	bar := result.NewBar(cmd.ErrOrStderr(), "checking", api.FormatBytes)
 	err := b.CopyLog(ctx, b.LogMin, b.LogEnd, &backup.Counter{Total: b.LogEnd - b.LogMin, Progress: bar.Set})
 	bar.Erase()
@@ -281,6 +295,10 @@ func checkBackup(ctx context.Context, cmd *cobra.Command, out io.Writer, place s
 	if findings.Damage != "" {
 		verdict = "is damaged, but this restore point can be restored"
 		warnings = append(warnings, findings.Damage)
+	}
+	if len(tierWarnings) > 0 {
+		verdict = "can be restored, but not with all tiered messages"
+		warnings = append(warnings, tierWarnings...)
 	}
 	result.Set(out, result.Fields{"backup": b.Manifest, "warnings": warnings})
 	text := fmt.Sprintf("%s %s: %s\n", place, verdict, describeBackup(b.Manifest))

@@ -68,9 +68,16 @@ func unreadByTopic(saved fsm.Saved) map[string]int64 {
 
 // expiringTopics lists the topics that are at risk if their messages have become older by age.
 func expiringTopics(saved fsm.Saved, ofLog, age time.Duration) (list []expiringTopic) {
-	unread := unreadByTopic(saved)
+	unread, keepers := unreadByTopic(saved), saved.Tables.Keepers()
 	for _, topic := range slices.Sorted(maps.Keys(unread)) {
 		retention := min(cmp.Or(saved.Tables.Retention(topic), ofLog), ofLog)
+		if saved.Tables.TieredStorage() {
+			keeping := keepers.Keeping(topic)
+			if keeping.Unread {
+				continue
+			}
+			retention = keeping.Effective(ofLog)
+		}
 		if retention > 0 && age > retention/negligibleAge {
 			list = append(list, expiringTopic{topic, unread[topic], retention, age >= retention})
 		}

@@ -159,6 +159,10 @@ func runBackup(ctx context.Context, t *backup.Transfer, out io.Writer, bar *resu
 		fmt.Fprintf(out, "%s of messages came and were deleted since the former point, so no point has them\n",
 			api.FormatBytes(t.Missed))
 	}
+	if t.LeavesTierBehind() {
+		fmt.Fprintln(out, "tiered messages are not copied: a restore also needs the folder tier/ of the cluster's "+
+			"bucket, and this restore point does not keep the cluster from deleting objects there")
+	}
 	if t.Began > 0 {
 		fmt.Fprintf(out, "this cluster continues the backup as generation %d; no restore point was deleted\n", t.Began)
 		return nil

@@ -10,8 +10,10 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
+	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
 	"raftmq/transport/adminclient"
+	"raftmq/transport/survey"
 
 	"github.com/spf13/cobra"
 )
@@ -36,12 +38,20 @@ terminal, the command asks first.`,
 				return err
 			}
 			return flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) error {
+				place := bucketOf(ctx, &flags, args[0])
 				state, err := retire(ctx, a, args[0], force, undo)
 				if err != nil {
 					return err
 				}
-				result.Set(cmd.OutOrStdout(), result.Fields{"brokerGroup": args[0], "state": state})
-				return result.Wrote(fmt.Fprintf(cmd.OutOrStdout(), "broker group %s is %s\n", args[0], state))
+				fields := result.Fields{"brokerGroup": args[0], "state": state}
+				text := fmt.Sprintf("broker group %s is %s\n", args[0], state)
+				if place != "" && !undo {
+					fields["place"] = place
+					text += "its backup and its tiered messages stay in " + place +
+						"/; delete that prefix when you no longer want to restore from it\n"
+				}
+				result.Set(cmd.OutOrStdout(), fields)
+				return result.Wrote(fmt.Fprint(cmd.OutOrStdout(), text))
 			})
 		},
 	}
@@ -84,4 +94,20 @@ func retire(ctx context.Context, a *adminclient.Client, name string, force, undo
 		}
 	}
 	return string(command.BrokerGroupRetired), a.Retirement().SetBrokerGroup(ctx, name, command.BrokerGroupRetired)
+}
+
+// bucketOf returns the place of a further broker group in the bucket, or "". If no node of that broker group responds,
+// the place follows from the bucket of the home group.
+func bucketOf(ctx context.Context, flags *cli.Flags, name string) (place string) {
+	addrs, _ := flags.Addresses() // The command has connected to them.
+	for _, n := range survey.AskGroup(ctx, addrs, cli.AskTime, "") {
+		switch s := n.Status; {
+		case s == nil || s.Backup == nil:
+		case s.BrokerGroup == name:
+			return strings.TrimSuffix(s.Backup.Place, "/")
+		case s.HomeGroup == "" || s.HomeGroup == s.BrokerGroup:
+			place = backup.GroupPlace(s.Backup.Place, name)
+		}
+	}
+	return place
 }

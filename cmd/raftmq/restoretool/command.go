@@ -28,7 +28,8 @@ import (
 const help = `Copies the messages that a topic has in a backup into a topic of a running cluster, with their
 order, ids, keys, tags and properties. PLACE is a folder or s3://NAME/PREFIX. The topic may have
 been deleted or purged before the backup's restore point. A target that does not exist gets the
-topic's former settings.
+topic's former settings. Tiered messages are copied from a restore point in the cluster's bucket
+that is older than the purge or the deletion.
 
 The copies are new messages at the end of their queues, so every consumer group gets them, also if
 it has consumed the originals. Messages that the target has already are left out. So if the command

@@ -41,6 +41,8 @@ type part struct {
 	timers   *waitingTimers // nil if none are copied
 	hidden   identities     // the originals so far that the point no longer serves; they ascend only within a log
 
+	rows []command.TieredSegment // whose messages the scan reads from the tier
+
 	next   func() (int64, record.View, bool)
 	at     int64
 	record record.View // the next one, or nil after the last
@@ -59,6 +61,8 @@ func (r *restore) run(ctx context.Context, sources []*source) (err error) {
 		if p.from, p.to, err = r.bounds(ctx, p); err != nil {
 			return err
 		}
+		p.rows = s.tieredRows(&r.options)
+		r.warnOfDroppedTier(s)
 		r.parts = append(r.parts, p)
 	}
 	if err := r.prepareTarget(ctx); err != nil {
@@ -82,7 +86,7 @@ func (r *restore) merge(ctx context.Context) error {
 	var done, total int64
 	for _, p := range r.parts {
 		next, stop := iter.Pull2(func(yield func(int64, record.View) bool) {
-			p.err = p.scan(ctx, p.from, func(at int64, v record.View) error {
+			p.err = p.scanWithTier(ctx, r.topic, func(at int64, v record.View) error {
 				if v.StoreTimestamp() >= r.to || !yield(at, v) {
 					return errEnough
 				}
@@ -90,7 +94,7 @@ func (r *restore) merge(ctx context.Context) error {
 			})
 		})
 		defer stop()
-		p.next, total = next, total+p.to-p.from
+		p.next, total = next, total+p.to-p.from+p.tieredBytes(r.topic)
 		p.at, p.record, _ = next()
 	}
 	for {
@@ -143,7 +147,7 @@ func (r *restore) bounds(ctx context.Context, s *part) (from, to int64, err erro
 		if err != nil {
 			return 0, 0, err
 		}
-		if begins > r.from && begins != noEnd && s.begin() > 0 {
+		if begins > r.from && begins != noEnd && s.begin() > 0 && len(s.tieredRows(&r.options)) == 0 {
 			r.printBeginning(s, begins)
 		}
 		gaps, err := s.gaps(ctx, r.from, r.to)

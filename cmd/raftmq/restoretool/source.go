@@ -102,20 +102,22 @@ func (s *source) begin() int64 { return s.spans[0].from }
 // scan calls each with the records from an offset on, at which one begins.
 func (s *source) scan(ctx context.Context, from int64, each func(at int64, v record.View) error) error {
 	for _, part := range s.spans {
-		if part.to <= from {
-			continue
-		}
-		w := &recordWriter{at: max(from, part.from), each: each}
-		if err := part.CopyLog(ctx, w.at, part.to, w); errors.Is(err, errEnough) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if err := w.end(); err != nil {
-			return err
+		if err := part.scan(ctx, from, each); err != nil {
+			return unlessEnough(err)
 		}
 	}
 	return nil
+}
+
+func (s span) scan(ctx context.Context, from int64, each func(at int64, v record.View) error) error {
+	if s.to <= from {
+		return nil
+	}
+	w := &recordWriter{at: max(from, s.from), each: each}
+	if err := s.CopyLog(ctx, w.at, s.to, w); err != nil {
+		return err
+	}
+	return w.end()
 }
 
 // timeAt returns the store time of the first record from a segment on that can be read, or noEnd. Store times never

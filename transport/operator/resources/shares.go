@@ -179,6 +179,7 @@ func (a *Actions) Holdings(ctx context.Context, req api.ShareRequest) (api.Holdi
 	if err := a.countWaiting(ctx, &h, req.Topic); err != nil {
 		return api.Holdings{}, err
 	}
+	h.Tiered = a.tables.CountTiered(req.Topic)
 	groups := a.consumersOf(req.Topic)
 	for q := int32(0); len(groups) == 0 && q < queuesOf(t); q++ {
 		h.Unclaimed += a.svc.Span(req.Topic, q).Lag(0)
