@@ -369,6 +369,23 @@ groups:
 
       # Machines and settings
 
+      - record: raftmq:tier_unreadable_objects:held
+        expr: >-
+          max by (job, broker_group) (raftmq_tier_unreadable_objects{job="raftmq"} > 0)
+          or raftmq:tier_unreadable_objects:held{job="raftmq"}
+          and on (job, broker_group) raftmq:voters{job="raftmq"}
+          unless on (job, broker_group)
+          (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
+      - alert: RaftMQTierObjectsLost
+        expr: raftmq:tier_unreadable_objects:held{job="raftmq"}
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Objects of tiered storage are missing or damaged
+          description: >-
+            The bucket had the only copy of their messages. Run "raftmq bucket verify"; it names the objects.
+          runbook: docs/operations/alerts.md#raftmqtierobjectslost
+
       # The age is +Inf while the leader knows no point, and for a leader that lacks the others' --bucket.
       - record: raftmq:backup_age_seconds:held
         expr: >-

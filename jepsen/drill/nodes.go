@@ -78,7 +78,7 @@ func nodeDrills() []Drill {
 		flags:   []string{"--backup-interval", "1s"},
 		prepare: backupFolder,
 		cause:   takeBackupFolder,
-	}}
+	}, lostObjectDrill()}
 }
 
 // kill ends nodes, and returns what starts them again.

@@ -873,3 +873,23 @@ tests:
               description: >-
                 It stops when one more node fails, or has stopped already. Start or replace the missing nodes.
               runbook: docs/operations/alerts.md#raftmqonefailurefromoutage
+
+  - name: an object of tiered storage is missing from minute 10 to 30, and the leader changes meanwhile
+    interval: 1m
+    input_series:
+      - {series: 'raftmq_voters{job="raftmq", instance="n1"}', values: 3x60}
+      - {series: 'rocketmq_topic_number{job="raftmq", instance="n1"}', values: 1x19 stale}
+      - {series: 'rocketmq_topic_number{job="raftmq", instance="n2"}', values: _x20 1x40}
+      - {series: 'raftmq_tier_unreadable_objects{job="raftmq", instance="n1"}', values: 0x9 1x9 0x40}
+      - {series: 'raftmq_tier_unreadable_objects{job="raftmq", instance="n2"}', values: 0x20 1x8 0x30}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: RaftMQTierObjectsLost}
+      - eval_time: 22m
+        alertname: RaftMQTierObjectsLost
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: critical}
+            exp_annotations:
+              summary: Objects of tiered storage are missing or damaged
+              description: The bucket had the only copy of their messages. Run "raftmq bucket verify"; it names the objects.
+              runbook: docs/operations/alerts.md#raftmqtierobjectslost
+      - {eval_time: 32m, alertname: RaftMQTierObjectsLost}

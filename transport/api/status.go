@@ -177,6 +177,9 @@ type BackupStatus struct {
 	Error     string `json:"error,omitempty"` // of the last attempt
 	// Notes name gaps between restore points, and objects that belong to no restore point.
 	Notes []string `json:"notes,omitempty"`
+	// TierFaults counts the objects of tiered storage that the leader has found missing, damaged or archived.
+	TierFaults     int    `json:"tierFaults,omitempty"`
+	FirstTierFault string `json:"firstTierFault,omitempty"`
 }
 
 // CatchUpStatus is how far a node is with fetching what it lacks. Offsets are physical ones of the commit log.

@@ -25,6 +25,7 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
+	"raftmq/fsm/tier"
 	"raftmq/membership"
 	"raftmq/membership/clients"
 	"raftmq/membership/peers"
@@ -103,6 +104,8 @@ type Config struct {
 	AddTiering func(*api.NodeStatus)
 	// ReadTierIndex serves api.ReadTierIndex.
 	ReadTierIndex func(context.Context, command.TieredSegment) (api.Empty, error)
+	// TierVerifier checks the objects of tiered storage.
+	TierVerifier *tier.Verifier
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
 	// LeaderAddress returns what routes name for the leader, and AddressWarnings why they leave addresses out.
@@ -176,6 +179,8 @@ func (o *Service) Register(s *transport.Server) {
 		api.Rejoin.Handler(o.rejoin),
 		api.Scrub.Handler(o.scrub),
 		api.EndRollback.Handler(o.endRollback),
+		api.VerifyTier.Handler(o.verifyTier),
+		api.AcceptTierLoss.Handler(o.acceptTierLoss),
 		api.Leave.Handler(o.leave),
 		api.GetDiagnostics.Handler(o.diagnostics),
 		api.GetBackupState.Handler(o.backupState),

@@ -97,7 +97,7 @@ func (o *Service) Status() api.NodeStatus {
 	s.Standby = c.StandbyStatus()
 	s.Standby.Unreached = c.Broker.StandbyUnreached()
 	o.storeHealth(&s)
-	s.Aside, s.Backup = Aside(c.DataDir), backupStatus(c.Backup())
+	s.Aside, s.Backup = Aside(c.DataDir), o.bucketStatus()
 	if state.Role == raftnode.Leader {
 		s.Replicas = replicaStatus(c.Auditor.Last())
 	}

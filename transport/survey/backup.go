@@ -44,6 +44,15 @@ func backupProblems(nodes []Node, leader *Status) (text string) {
 		text = fmt.Sprintf("%s: the backup is %v behind: %s takes messages more slowly than they come, or is catching "+
 			"up; look at the store and the network\n", leader.NodeID, millis(b.AgeMillis).Round(time.Second), b.Place)
 	}
+	if b := leader.Backup; b != nil && b.TierFaults > 0 {
+		text += fmt.Sprintf("%s: %d of the objects of tiered storage cannot be read: %s; run raftmq bucket verify\n",
+			leader.NodeID, b.TierFaults, b.FirstTierFault)
+	}
+	return text + BucketDifferences(nodes, leader)
+}
+
+// BucketDifferences has a line for each voter whose bucket is not the leader's.
+func BucketDifferences(nodes []Node, leader *Status) (text string) {
 	for _, n := range nodes {
 		if s := n.Status; s != nil && leader.Suffrage(s.NodeID) == "voter" && backupPlace(s) != backupPlace(leader) {
 			text += fmt.Sprintf("%s: has %s, and the leader %s has %s: only the leader backs up, so give all voters "+

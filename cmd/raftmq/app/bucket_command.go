@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/cmd/raftmq/clustertool"
 	"raftmq/cmd/raftmq/config"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/cmd/raftmq/setting"
@@ -48,7 +49,8 @@ or a folder; the default is --bucket.`,
 		},
 	}
 	loader.Register(check)
-	return cli.Parent(&cobra.Command{Use: "bucket", Short: "Test the object store for backups"}, result.Flag(check))
+	return cli.Parent(&cobra.Command{Use: "bucket", Short: "Test the object store, and verify tiered messages"},
+		result.Flag(check), clustertool.NewBucketVerifyCommand())
 }
 
 // bucketRefused reports whether a setting that is needed to reach a place could not be read. A command that makes no

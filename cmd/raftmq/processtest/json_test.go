@@ -46,6 +46,7 @@ func TestChangesPrintJSON(t *testing.T) {
 		"cluster verify", `"differ": false`,
 		"cluster snapshot", `"n3"`,
 		"cluster end-rollback", `"marked": false`,
+		"bucket verify", `"ok": true`,
 		"cluster scrub", `"n3"`,
 		"cluster upgrade --check", `"n3"`,
 		"cluster add n3", `"voter"`,

@@ -403,6 +403,7 @@ func (r *Replica) newOperator() *operator.Service {
 		Settings:        r.showSettings,
 		ReadTierIndex:   r.readTierIndex,
 		AddTiering:      r.tiering.AddStatus,
+		TierVerifier:    r.services.tierVerifier,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,
@@ -446,6 +447,7 @@ func (r *Replica) metrics(gauge, counter metrics.Report) {
 		r.store.Stats(), r.store.ScrubStats(), r.store.RepairStats(), r.raft.Stats(), r.catchUp.Status(),
 		r.services.delay.Stats(), r.services.transactions.Stats(), r.messaging.Timers.Stats(), r.messaging.Stats().Pop,
 		r.ports.server.Stats(), r.ports.server.Memory().Stats(), r.services.backup.Status(), r.operator, r.guest,
+		r.services.tierVerifier.Findings(),
 	} {
 		part.Metrics(gauge, counter)
 	}

@@ -12,6 +12,7 @@ import (
 	"raftmq/fsm/delay"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/retention"
+	"raftmq/fsm/tier"
 	"raftmq/fsm/transaction"
 	"raftmq/membership"
 	"raftmq/transport/operator"
@@ -24,6 +25,7 @@ type services struct {
 	retention    *retention.Loop
 	topics       *retention.Topics
 	auditor      *audit.Auditor
+	tierVerifier *tier.Verifier
 	backup       *backup.Continuous // nil without --bucket
 }
 
@@ -84,6 +86,7 @@ func (r *Replica) newServices() {
 		Logger:    r.logger,
 	})
 	r.services.auditor = r.newAuditor()
+	r.services.tierVerifier = r.newTierVerifier()
 }
 
 // running returns the configuration with the settings that were changed while the cluster runs.
@@ -146,6 +149,7 @@ func (r *Replica) startLeading() {
 		r.services.retention.Run,
 		r.services.auditor.Run,
 		r.backUp,
+		r.verifyTier,
 		r.directory.Run,
 		r.leaveFullDisk,
 		r.maintainUsers,

@@ -1,0 +1,25 @@
+package replica
+
+import (
+	"context"
+
+	"raftmq/fsm/backup"
+	"raftmq/fsm/tier"
+)
+
+func (r *Replica) newTierVerifier() *tier.Verifier {
+	return &tier.Verifier{
+		Inspector:  tier.NewInspector(r.bucket, r.tables),
+		Commit:     r.messaging.Commit,
+		GiveUp:     r.services.topics.GiveUp,
+		Generation: r.services.backup.Generation,
+		Every:      backup.ReviewPause(r.cfg.BackupInterval),
+		Logger:     r.logger.Named("tier"),
+	}
+}
+
+func (r *Replica) verifyTier(ctx context.Context) {
+	if r.bucket != nil {
+		r.services.tierVerifier.Run(ctx)
+	}
+}
