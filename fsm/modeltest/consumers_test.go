@@ -400,7 +400,8 @@ func (w *world) moveBackIfStale(c *consumer, q queue) error {
 	from.next, from.pending = resume, nil
 	_, behind := w.split(q, resume)
 	w.takeOver(c.group, behind)
-	if _, stale := guard.Pull(sender, resume, resume); stale {
+	_, stale = w.cluster[q.on].verdict(func() (int64, bool) { return guard.Pull(sender, resume, resume) })
+	if stale {
 		violate("refusal", "%s is moved back to offset %d of %v, which is stale too", c.group, resume, q)
 	}
 	return w.cluster[q.on].commit(c.group, map[queue]int64{q: resume})
