@@ -27,7 +27,6 @@ var clusterCommands = map[string]string{
 	"apply":          "../applytool/testdata/every-key.yaml",
 	"export":         "",
 	"bench":          "",
-	"bucket verify":  "",
 	"cluster add":    "n9",
 	"cluster backup": "DIR",
 
