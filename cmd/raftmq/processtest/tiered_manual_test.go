@@ -74,6 +74,8 @@ seq 80 | raftmq produce --topic orders`)
 		"tiered messages cannot be read")
 	m.shows(metrics, `raftmq_tier_failing_reads [1-9]`)
 	m.run(bucket.recover)
+	verify := m.blocks("operations/tiered-storage-recovery.md", "Verifying")[0]
+	m.shows(strings.TrimPrefix(verify, "sh"), "all tiered messages can be read")
 
 	m.fails("raftmq config unset tiered-storage", "--yes turns tiered storage off")
 	m.fails("raftmq config set tiered-storage false", "dead letters: audit, orders.")
