@@ -49,22 +49,18 @@ func (p *pull) deferToLeader(pause time.Duration) {
 	}
 }
 
-// isToolCommit reports whether a commit is an operator's choice, which replaces a pending reset. Consumers commit
-// one-way, or on the connection of their heartbeats. While members read the topic, the reset must go on ignoring their
-// old commits, and they would overwrite the tool's offset anyway.
-func (b *Broker) isToolCommit(c rollback.Consumer) bool {
-	return b.isTool(c) && !b.membersRead(c.Group, c.Topic)
-}
-
-func (b *Broker) isTool(c rollback.Consumer) bool {
+// isTool reports whether a commit is an operator's choice. Consumers commit one-way, or on the connection of their
+// heartbeats. The stock Go client does not mark its one-way requests, and only its consumers commit.
+func (b *Broker) isTool(c rollback.Consumer, commit *remoting.Command) bool {
 	_, isMember := b.cfg.Clients.Member(string(c.Group), c.ConnID)
-	return c.Sender == rollback.Tool && !isMember
+	isStockGo := commit.Language == remoting.LanguageGo && commit.Version == remoting.Version4_5_2
+	return c.Sender == rollback.Tool && !isMember && !isStockGo
 }
 
-// movesReset reports whether a commit moves a pending reset that waits for members. While members are online, a tool
-// can only move the reset back, which skips nothing.
+// movesReset reports whether a tool's commit moves a pending reset that waits for members. While members are online, a
+// tool can only move the reset back, which skips nothing.
 func (b *Broker) movesReset(c rollback.Consumer, offset int64) bool {
-	if !b.isTool(c) || !b.svc.Resets.AwaitsMembers(c.Group, c.Topic, c.QueueID) {
+	if !b.svc.Resets.AwaitsMembers(c.Group, c.Topic, c.QueueID) {
 		return false
 	}
 	reset, _ := b.cfg.Tables.PendingReset(c.Group, c.Topic, c.QueueID)

@@ -132,3 +132,15 @@ func TestAToolMovesTheResetOfMembersThatMayReconnect(t *testing.T) {
 		s.wantNext(s.pushPull(20, 20)(), remoting.ResponsePullOffsetMoved, "0")
 	})
 }
+
+func TestAGoConsumerThatReconnectsIsNoTool(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		s.resetTo(7)
+		commit := request(remoting.RequestUpdateConsumerOffset, nil, updateFields("g", "T", 0, 20)...)
+		commit.Language, commit.Version = remoting.LanguageGo, remoting.Version4_5_2
+		if _, err := s.dial().Invoke(t.Context(), commit); err != nil {
+			t.Fatal(err)
+		}
+		s.wantStored("7")
+	})
+}
