@@ -71,6 +71,7 @@ package_suites() {
 
 fuzz_suites() {
   suite 14 fuzz scripts/fuzz --time "$(pick 1s 20s)"
+  suite 1 programs-tiered scripts/programs --tiered --programs "$(pick 1000 20000)"
 }
 
 model_suites() {
@@ -162,4 +163,5 @@ application_suites() {
   suite 1 autoscaling process_test TestAutoscalingByPrometheus -frameworks
   suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
   suite 4 gateway-pairs scripts/bench gateway pairs
+  suite 1 tiered scripts/test-backups tiered
 }
