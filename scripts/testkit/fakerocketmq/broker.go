@@ -32,8 +32,8 @@ type State struct {
 	Offsets    map[string]map[int32]int64 // by "topic@group"
 	Modes      map[string]map[string]remoting.RequestMode
 	Online     map[string]remoting.ConsumerConnections
-	// RunningInfo is what every consumer responds.
-	RunningInfo string
+	// RunningInfo is what each consumer responds, by its client id.
+	RunningInfo map[string]string
 	// Delivered counts the delayed messages that are due, and Timers the waiting timer messages of each topic.
 	Delivered int64
 	Timers    map[string]int64
@@ -210,7 +210,7 @@ func (s *State) readTables(cmd *remoting.Command) *remoting.Command {
 		}
 		return withCode(remoting.ResponseConsumerNotOnline)
 	case remoting.RequestGetConsumerRunningInfo:
-		return &remoting.Command{Body: []byte(s.RunningInfo)}
+		return &remoting.Command{Body: []byte(s.RunningInfo[cmd.GetString("clientId")])}
 	}
 	return s.readQueue(cmd)
 }

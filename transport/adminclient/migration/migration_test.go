@@ -120,7 +120,9 @@ func TestMigrationHidesOnlyAnEmptyShare(t *testing.T) {
 		{"1 of group screens", func(h *hostState) {
 			h.Commit("billing", "%RETRY%billing_clicks", 1)
 			subscribe(h, "screens", remoting.Broadcasting)
-			h.RunningInfo = `{"mqTable":{{"brokerName":"broker-a","queueId":0,"topic":"clicks"}:{"commitOffset":0}}}`
+			h.RunningInfo = map[string]string{
+				"c1": `{"mqTable":{{"brokerName":"broker-a","queueId":0,"topic":"clicks"}:{"commitOffset":0}}}`,
+			}
 		}},
 	}
 	withSite(t, version5, func(s *site) {
@@ -131,7 +133,9 @@ func TestMigrationHidesOnlyAnEmptyShare(t *testing.T) {
 			s.routeIs("clicks", "broker-a=4 peer-a=6")
 			s.says(s.list().Shares, step.left)
 		}
-		s.host.Change(func(h *hostState) { h.RunningInfo = strings.Replace(h.RunningInfo, ":0}", ":1}", 1) })
+		s.host.Change(func(h *hostState) {
+			h.RunningInfo["c1"] = strings.Replace(h.RunningInfo["c1"], ":0}", ":1}", 1)
+		})
 		r.finish()
 		s.routeIs("clicks", "broker-a=0 peer-a=6")
 	})

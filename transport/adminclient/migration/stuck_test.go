@@ -1,7 +1,9 @@
 package migration_test
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -20,6 +22,7 @@ func TestMigrationDoesNotWaitForFilteredMessages(t *testing.T) {
 			s.host.Change(func(h *hostState) {
 				subscribe(h, "billing", remoting.Clustering)
 				h.Online["billing"].SubscriptionTable["clicks"] = subscription
+				h.RunningInfo = map[string]string{"c1": runningInfo(subscription, 0)}
 				for _, tag := range []string{"C", "C", "Aa", "C", "BB", "C"} { // Aa and BB have the same hash code.
 					h.Store("clicks", "", "TAGS", tag)
 				}
@@ -31,6 +34,49 @@ func TestMigrationDoesNotWaitForFilteredMessages(t *testing.T) {
 			r.finish()
 			s.routeIs("clicks", "broker-a=0 peer-a=6")
 			s.says(s.list().Brokers[0], "topics: kept")
+		})
+	}
+}
+
+// runningInfo is the response of a consumer of clicks.
+func runningInfo(s remoting.SubscriptionData, offset int) string {
+	s.Topic = "clicks"
+	encoded, _ := json.Marshal(s)
+	const queue = `{"brokerName":"broker-a","queueId":0,"topic":"clicks"}`
+	return fmt.Sprintf(`{"mqTable":{%s:{"commitOffset":%d}},"subscriptionSet":[%s]}`, queue, offset, encoded)
+}
+
+func TestMigrationUsesEachMembersOwnFilter(t *testing.T) {
+	tagged := func(tag string) remoting.SubscriptionData {
+		return remoting.SubscriptionData{ExpressionType: remoting.ExpressionTag, SubString: tag, TagsSet: []string{tag}}
+	}
+	for _, model := range []string{remoting.Broadcasting, remoting.Clustering} {
+		t.Run(model, func(t *testing.T) {
+			withSite(t, version5, func(s *site) {
+				s.host.Change(func(h *hostState) {
+					subscribe(h, "billing", model)
+					online := h.Online["billing"]
+					online.ConnectionSet = append(online.ConnectionSet, remoting.Connection{ClientID: "c2"})
+					online.SubscriptionTable["clicks"] = tagged("B")
+					h.Online["billing"] = online
+					h.RunningInfo = map[string]string{
+						"c1": runningInfo(tagged("B"), 0),
+						"c2": runningInfo(tagged("A"), 0),
+					}
+					for _, tag := range []string{"C", "A", "C"} {
+						h.Store("clicks", "", "TAGS", tag)
+					}
+				})
+				r := s.plan("clicks", here, "now")
+				r.sticks("2 of group billing")
+				s.host.Change(func(h *hostState) { delete(h.RunningInfo, "c2") })
+				r.sticks("3 of group billing")
+				s.host.Change(func(h *hostState) {
+					h.RunningInfo["c2"] = runningInfo(tagged("A"), 2)
+					h.Commit("billing", "clicks", 2)
+				})
+				r.finish()
+			})
 		})
 	}
 }

@@ -39,7 +39,7 @@ type Broker struct {
 	progressed    map[subscription]time.Time            // when an offset was last seen to change
 	online        map[string]remoting.ConsumerConnections
 	consumersRead time.Time
-	progress      sync.Map // as in progressOf
+	reports       sync.Map // as in reportOf
 	searched      sync.Map // the queue offset that each search has reached
 
 	counting sync.Mutex // guards waiting
@@ -105,7 +105,7 @@ func (p Properties) IsOn(names ...string) bool {
 // Refresh reads the broker's tables again.
 func (b *Broker) Refresh(ctx context.Context) error {
 	b.waiting.byTopic = nil
-	b.progress.Clear()
+	b.reports.Clear()
 	steps := []func(context.Context) error{b.readProperties, b.readTopics, b.readGroups, b.readOffsets, b.readConsumers}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {

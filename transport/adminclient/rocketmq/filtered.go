@@ -52,40 +52,78 @@ func (f filter) matches(m *record.Message) bool {
 	return slices.Contains(f.tags, string(tag))
 }
 
+// expression identifies a filter.
+type expression struct{ language, text string }
+
 // search is the search for the first message from an offset on that an expression matches.
 type search struct {
-	topic, expressionType, expression string
-	queueID                           int32
-	from                              int64
+	topic      string
+	expression expression
+	queueID    int32
+	from       int64
 }
 
-// unread counts the messages of a share from some offsets on. In a share that takes no sends, it begins at each queue's
-// first message that the running consumers of a consumer group subscribe to.
-func (b *Broker) unread(ctx context.Context, group, topic string, all queues, offsets map[int32]int64) (int64, error) {
-	subscribed := b.online[group].SubscriptionTable[topic]
-	f, filters := filterOf(subscribed)
-	config, _ := b.Topic(topic)
-	if !filters || config.Perm&remoting.PermWrite != 0 {
-		return all.after(offsets), nil
+// unread counts the messages of a share from some offsets on, which some members of a consumer group have in common. In
+// a share that takes no sends, it begins at each queue's first message that any of those members subscribes to.
+func (b *Broker) unread(
+	ctx context.Context, of subscription, members []string, all queues, offsets map[int32]int64,
+) (int64, error) {
+	unfiltered := all.after(offsets)
+	config, _ := b.Topic(of.topic)
+	if unfiltered == 0 || config.Perm&remoting.PermWrite != 0 {
+		return unfiltered, nil
+	}
+	filters := b.filtersOf(ctx, of, members)
+	if len(filters) == 0 {
+		return unfiltered, nil
 	}
 	firstWanted := map[int32]int64{}
 	for id, q := range all {
-		s := search{topic, subscribed.ExpressionType, subscribed.SubString, id, max(offsets[id], q.MinOffset)}
-		next := s.from
-		if reached, continues := b.searched.Load(s); continues {
-			next = reached.(int64)
+		firstWanted[id] = q.MaxOffset
+		for e, f := range filters {
+			next, err := b.continueSearch(ctx, search{of.topic, e, id, max(offsets[id], q.MinOffset)}, f, q.MaxOffset)
+			if err != nil {
+				return 0, err
+			}
+			firstWanted[id] = min(firstWanted[id], next)
 		}
-		next, err := b.skipFiltered(ctx, s, f, next, q.MaxOffset)
-		if next > s.from {
-			b.searched.Store(s, next)
-		}
-		_, isRefused := errors.AsType[*client.ResponseError](err) // The rest then counts as unread.
-		if err != nil && !isRefused {
-			return 0, err
-		}
-		firstWanted[id] = next
 	}
 	return all.after(firstWanted), nil
+}
+
+// filtersOf asks some members for their own filters, because the broker keeps only the newest subscription of a
+// consumer group. It returns no filters if any member takes all messages, or does not report its subscription.
+func (b *Broker) filtersOf(ctx context.Context, of subscription, members []string) map[expression]filter {
+	all := map[expression]filter{}
+	for _, id := range members {
+		own := b.reportOf(ctx, of.group, id).info.Subscriptions
+		i := slices.IndexFunc(own, func(s remoting.SubscriptionData) bool { return s.Topic == of.topic })
+		if i < 0 {
+			return nil
+		}
+		f, filters := filterOf(own[i])
+		if !filters {
+			return nil
+		}
+		all[expression{own[i].ExpressionType, own[i].SubString}] = f
+	}
+	return all
+}
+
+// continueSearch returns the offset of the first message that a filter may match.
+func (b *Broker) continueSearch(ctx context.Context, s search, f filter, end int64) (int64, error) {
+	next := s.from
+	if reached, continues := b.searched.Load(s); continues {
+		next = reached.(int64)
+	}
+	next, err := b.skipFiltered(ctx, s, f, next, end)
+	if next > s.from {
+		b.searched.Store(s, next)
+	}
+	if _, isRefused := errors.AsType[*client.ResponseError](err); isRefused { // The rest then counts as unread.
+		return next, nil
+	}
+	return next, err
 }
 
 // skipFiltered advances next over the messages that a filter does not match. The result is valid after an error too.

@@ -162,7 +162,7 @@ func (b *Broker) addConsumers(ctx context.Context, s *api.ShareDetails, group st
 	if !begun && s.Hidden() { // It has begun after the topic had moved.
 		return nil
 	}
-	unread, err := b.unread(ctx, group, topic, own, offsets)
+	unread, err := b.unread(ctx, subscription{group, topic}, s.Members[group], own, offsets)
 	if err != nil {
 		return err
 	}
@@ -193,14 +193,14 @@ func (b *Broker) addBroadcasting(ctx context.Context, s *api.ShareDetails, group
 		return nil
 	}
 	for _, id := range s.Members[group] {
-		progress := b.progressOf(ctx, group, id)
+		progress := b.reportOf(ctx, group, id).progress
 		offsets := map[int32]int64{}
 		for q, offset := range progress {
 			if q.Topic == s.Topic.TopicName && q.BrokerName == b.Name {
 				offsets[q.QueueID] = offset
 			}
 		}
-		unread, err := b.unread(ctx, group, s.Topic.TopicName, own, offsets)
+		unread, err := b.unread(ctx, subscription{group, s.Topic.TopicName}, []string{id}, own, offsets)
 		if err != nil {
 			return err
 		}
@@ -214,16 +214,30 @@ func (b *Broker) addBroadcasting(ctx context.Context, s *api.ShareDetails, group
 	return nil
 }
 
-// progressOf asks a consumer once after each Refresh. It returns nothing if the consumer does not respond.
-func (b *Broker) progressOf(ctx context.Context, group, clientID string) remoting.ConsumerProgress {
-	ask, _ := b.progress.LoadOrStore([2]string{group, clientID}, sync.OnceValue(func() remoting.ConsumerProgress {
-		var progress remoting.ConsumerProgress
-		err := b.read(ctx, remoting.RequestGetConsumerRunningInfo, &progress, "consumerGroup", group,
+// report is what a consumer says about itself.
+type report struct {
+	progress remoting.ConsumerProgress
+	info     remoting.ConsumerRunningInfo
+}
+
+// Decode reads the response to GET_CONSUMER_RUNNING_INFO.
+func (r *report) Decode(body []byte) error {
+	if err := r.progress.Decode(body); err != nil {
+		return err
+	}
+	return r.info.Decode(body)
+}
+
+// reportOf asks a consumer once after each Refresh. The report is empty if the consumer does not respond.
+func (b *Broker) reportOf(ctx context.Context, group, clientID string) report {
+	ask, _ := b.reports.LoadOrStore([2]string{group, clientID}, sync.OnceValue(func() report {
+		var r report
+		err := b.read(ctx, remoting.RequestGetConsumerRunningInfo, &r, "consumerGroup", group,
 			"clientId", clientID, "jstackEnable", "false")
 		if err != nil {
-			return nil
+			return report{}
 		}
-		return progress
+		return r
 	}))
-	return ask.(func() remoting.ConsumerProgress)()
+	return ask.(func() report)()
 }
