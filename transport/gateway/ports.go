@@ -19,6 +19,8 @@ const (
 	portStep = 2 * vipDistance
 	// furtherPorts is a prime, so two names that differ in one character never get the same port.
 	furtherPorts = 251
+	// MaxListenPort leaves room for the home group's port.
+	MaxListenPort = math.MaxUint16 - portStep
 	// MaxNameServerPort leaves room for the ports of all broker groups.
 	MaxNameServerPort = math.MaxUint16 - (1+furtherPorts)*portStep
 )

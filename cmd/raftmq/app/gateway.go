@@ -101,6 +101,9 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 	}
 	ip, _ := netip.ParseAddr(host)
 	switch {
+	case port > gateway.MaxListenPort:
+		return setting.FlagError("listen", f.Address,
+			fmt.Sprintf("allowed: ports up to %d, because the gateway also needs a higher port", gateway.MaxListenPort))
 	case slices.Contains(f.NameServers, f.Address):
 		return setting.FlagError("listen", f.Address, "this address is in --name-servers; choose another port")
 	case cmd.Flag("tls-cert").Value.String() != "" && !ip.IsLoopback():
@@ -127,11 +130,30 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 	if f.httpAddress == config.Auto {
 		f.httpAddress = net.JoinHostPort(host, strconv.Itoa(int(port)+3))
 	}
+	if err := f.checkHTTPAddress(); err != nil {
+		return setting.FlagError("http-address", f.httpAddress, err.Error())
+	}
 	if err := f.tls.Use(cmd); err != nil {
 		return err
 	}
 	f.TLS = client.OptionsOf(cmd.Context()).TLS
 	return nil
+}
+
+// checkHTTPAddress accepts every port that a listener accepts, also 0 and the name of a service.
+func (f *gatewayFlags) checkHTTPAddress() error {
+	switch f.httpAddress {
+	case config.Off, "":
+		return nil
+	case f.Address:
+		return errors.New("this is the address of --listen; choose another port")
+	}
+	_, port, err := net.SplitHostPort(f.httpAddress)
+	if err != nil {
+		return errors.New("allowed: a host:port, auto or off")
+	}
+	_, err = net.LookupPort("tcp", port)
+	return err
 }
 
 func (f *gatewayFlags) readAdvertise() (err error) {

@@ -37,8 +37,14 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 		}
 		return nil
 	}
+	if t.certificate != "" && t.key == "" {
+		return setting.FlagError("tls-cert", t.certificate, "needs --tls-key: give that flag too")
+	}
+	if t.key != "" && t.certificate == "" {
+		return setting.FlagError("tls-key", t.key, "needs --tls-cert: give that flag too")
+	}
 	var own []tls.Certificate
-	if t.certificate != "" || t.key != "" {
+	if t.certificate != "" {
 		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
 		if err != nil {
 			return setting.WrapFlagError("tls-cert", t.certificate,
