@@ -130,7 +130,7 @@ func Operate[Request, Response any](
 
 // OperateEverywhere is Operate for each broker group in turn. It sends nothing unless all broker groups can be reached,
 // except those that a Coverage leaves out. It stops at the first error, and returns the responses up to there.
-// A leader's refusal is a client.Refusal.
+// A leader's refusal is a client.Refusal. An unknown consumer group is an error only if no broker group knows it.
 func OperateEverywhere[Request, Response any](
 	ctx context.Context, a *Client, op *api.Operation[Request, Response], request Request,
 ) ([]Response, error) {
@@ -142,8 +142,12 @@ func OperateEverywhere[Request, Response any](
 		return nil, err
 	}
 	responses := make([]Response, len(brokers))
+	lacking := 0
 	for i, broker := range brokers {
-		if err := Operate(ctx, a, broker, op, request, &responses[i]); err != nil {
+		err := Operate(ctx, a, broker, op, request, &responses[i])
+		if lacksGroup(err) && lacking < len(brokers)-1 {
+			lacking++
+		} else if err != nil {
 			return responses[:i], asRefusal(err)
 		}
 	}

@@ -55,7 +55,7 @@ func (c *Coverage) Explain(err error) error {
 		return err
 	case err == nil:
 		return fmt.Errorf("the result is incomplete: %w", missing)
-	case errors.As(err, new(*NotFound)), errors.Is(err, ErrNoQueue),
+	case errors.As(err, new(*NotFound)), errors.Is(err, ErrNoQueue), lacksGroup(err),
 		errors.Is(err, ErrNoMessage) && !errors.Is(err, ErrNeedTopic):
 		return fmt.Errorf("%w, and nothing was found in the other broker groups", missing)
 	}
@@ -140,10 +140,11 @@ func (a *Client) awaitResponse(ctx context.Context, broker string, persist bool)
 	defer watching.Wait()
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	if deadline, limited := ctx.Deadline(); limited {
-		left := time.Until(deadline)
-		timer := time.AfterFunc(left-min(left/4, reservedTime), giveUp)
-		defer timer.Stop()
+	if _, limited := client.Expiry(ctx); limited {
+		watching.Go(func() {
+			awaitReservedTime(ctx)
+			giveUp()
+		})
 	}
 	if !persist {
 		watching.Go(func() {
@@ -153,6 +154,18 @@ func (a *Client) awaitResponse(ctx context.Context, broker string, persist bool)
 	}
 	err := Operate(ctx, a, broker, api.GetPlacement, api.PlacementRequest{}, nil)
 	return err == nil || ctx.Err() == nil // A refusal is a response too.
+}
+
+// awaitReservedTime returns shortly before a context with a time limit expires, or when that context ends.
+func awaitReservedTime(ctx context.Context) {
+	expiry, _ := client.Expiry(ctx)
+	reserved := min(time.Until(expiry)/4, reservedTime)
+	for time.Until(expiry) > reserved {
+		if err := pause(ctx, time.Until(expiry)-reserved); err != nil {
+			return
+		}
+		expiry, _ = client.Expiry(ctx)
+	}
 }
 
 // awaitDown returns when the cluster has declared a broker group down, or when ctx ends.

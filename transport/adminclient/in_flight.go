@@ -37,6 +37,7 @@ func (svc InFlightService) List(ctx context.Context, group, clientID, from strin
 	if err != nil {
 		return all, err
 	}
+	mayLack := len(brokers) - 1 // One broker group must know the consumer group.
 	req := api.InFlightRequest{Group: group, Client: clientID}
 	if from != "" {
 		position, broker, _ := strings.Cut(from, "@")
@@ -50,7 +51,10 @@ func (svc InFlightService) List(ctx context.Context, group, clientID, from strin
 		var page api.InFlightPage
 		req.Limit = limit - len(all.Messages)
 		if req.Limit > 0 {
-			if err := Operate(ctx, svc.client, broker, api.ListInFlight, req, &page); err != nil {
+			err := Operate(ctx, svc.client, broker, api.ListInFlight, req, &page)
+			if lacksGroup(err) && mayLack > 0 {
+				mayLack--
+			} else if err != nil {
 				return all, asRefusal(err)
 			}
 		}

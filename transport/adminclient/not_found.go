@@ -3,6 +3,7 @@ package adminclient
 import (
 	"errors"
 	"fmt"
+	"regexp"
 )
 
 // ErrNoTopic: a topic that the cluster does not have.
@@ -26,3 +27,9 @@ func NoTopic(name string) error { return &NotFound{name, "topic", ErrNoTopic} }
 
 // NoGroup returns the NotFound of a consumer group.
 func NoGroup(name string) error { return &NotFound{name, "group", ErrNoGroup} }
+
+// noGroupRemark is how a leader refuses an operation on an unknown consumer group. That refusal has no code of its own.
+var noGroupRemark = regexp.MustCompile(`^group \S+ does not exist$`)
+
+// lacksGroup reports whether a broker group does not know the consumer group of an operation.
+func lacksGroup(err error) bool { return err != nil && noGroupRemark.MatchString(err.Error()) }

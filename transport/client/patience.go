@@ -21,8 +21,9 @@ type patience struct {
 	timer           *time.Timer
 	done            chan struct{}
 
-	mu  sync.Mutex
-	err error // guarded by mu
+	mu     sync.Mutex
+	err    error     // guarded by mu
+	expiry time.Time // guarded by mu
 }
 
 type patienceKey struct{}
@@ -30,7 +31,7 @@ type patienceKey struct{}
 // WithPatience is context.WithTimeout, but the time begins anew while this package makes progress for the context:
 // while a large response arrives on a request's connection, and during the first lookup of a host name.
 func WithPatience(parent context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
-	p := &patience{Context: parent, limit: limit, done: make(chan struct{})}
+	p := &patience{Context: parent, limit: limit, done: make(chan struct{}), expiry: time.Now().Add(limit)}
 	if err := parent.Err(); err != nil {
 		p.end(err)
 	}
@@ -80,8 +81,26 @@ func patienceOf(ctx context.Context) *patience {
 // renew restarts all limits that a context has from WithPatience.
 func renew(ctx context.Context) {
 	for p := patienceOf(ctx); p != nil; p = patienceOf(p.Context) {
+		p.mu.Lock()
+		p.expiry = time.Now().Add(p.limit)
 		p.timer.Reset(p.limit)
+		p.mu.Unlock()
 	}
+}
+
+// Expiry is ctx.Deadline with the limits of WithPatience. It returns when the context ends without further progress, so
+// a later call may return a later time.
+func Expiry(ctx context.Context) (expiry time.Time, limited bool) {
+	expiry, limited = ctx.Deadline()
+	for p := patienceOf(ctx); p != nil; p = patienceOf(p.Context) {
+		p.mu.Lock()
+		if !limited || p.expiry.Before(expiry) {
+			expiry = p.expiry
+		}
+		p.mu.Unlock()
+		limited = true
+	}
+	return expiry, limited
 }
 
 // awaitName waits for the first lookup of an address's host, or until ctx ends. Later lookups delay no connection.

@@ -111,9 +111,9 @@ and did not acknowledge.`,
 		Example: `  raftmq group describe billing
   raftmq group describe billing --json | jq .lag`,
 		Args: groupArgument,
-	}, func(ctx context.Context, a *adminclient.Client, args []string) (*adminclient.Group, error) {
+	}, func(ctx context.Context, a *adminclient.Client, args []string) (describedGroup, error) {
 		g, err := a.Group(ctx, args[0])
-		return g, err
+		return describedGroup{g, a.Cluster().Several()}, err
 	}, writeGroup)
 	return completing(cmd, cli.GroupNames)
 }
@@ -140,7 +140,14 @@ func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
 	return nil
 }
 
-func writeGroup(out io.Writer, g *adminclient.Group) error {
+// describedGroup has the JSON of its Group.
+type describedGroup struct {
+	*adminclient.Group
+	severalBrokerGroups bool
+}
+
+func writeGroup(out io.Writer, described describedGroup) error {
+	g := described.Group
 	fmt.Fprintf(out, "group %s: %s", g.Group, result.Counted(len(g.Members), "consumer"))
 	if g.ConsumeType != "" {
 		fmt.Fprintf(out, " (%s)", typeText(g.Mode, g.ConsumeType, g.MessageModel))
@@ -182,13 +189,9 @@ func writeGroup(out io.Writer, g *adminclient.Group) error {
 		return w.Flush()
 	}
 	fmt.Fprintln(w, "\nTOPIC\tQUEUE\tOFFSET\tEND\tLAG\tBEHIND\tOWNER")
-	several := false
-	for _, q := range g.Queues {
-		several = several || q.Broker != g.Queues[0].Broker
-	}
 	for _, q := range g.Queues {
 		name := fmt.Sprint(q.Queue)
-		if several {
+		if described.severalBrokerGroups {
 			name = q.Broker + "/" + name
 		}
 		if q.Priority != nil {
