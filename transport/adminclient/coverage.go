@@ -46,6 +46,12 @@ func (c *Coverage) Missing() []string {
 	return slices.Clone(c.missing)
 }
 
+// IsPartial reports whether a read with this context has left out a broker group.
+func IsPartial(ctx context.Context) bool {
+	c, allowed := ctx.Value(coverageKey{}).(*Coverage)
+	return allowed && len(c.Missing()) > 0
+}
+
 // Explain returns err if no broker group is missing. Otherwise it returns an error that names the missing broker
 // groups, even if err is nil. That error never claims that something does not exist.
 func (c *Coverage) Explain(err error) error {

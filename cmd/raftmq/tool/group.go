@@ -113,7 +113,7 @@ and did not acknowledge.`,
 		Args: groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (describedGroup, error) {
 		g, err := a.Group(ctx, args[0])
-		return describedGroup{g, a.Cluster().Several()}, err
+		return describedGroup{g, adminclient.IsPartial(ctx)}, err
 	}, writeGroup)
 	return completing(cmd, cli.GroupNames)
 }
@@ -143,7 +143,7 @@ func oneName(cmd *cobra.Command, args []string, what string, limit int) error {
 // describedGroup has the JSON of its Group.
 type describedGroup struct {
 	*adminclient.Group
-	severalBrokerGroups bool
+	partial bool
 }
 
 func writeGroup(out io.Writer, described describedGroup) error {
@@ -189,9 +189,13 @@ func writeGroup(out io.Writer, described describedGroup) error {
 		return w.Flush()
 	}
 	fmt.Fprintln(w, "\nTOPIC\tQUEUE\tOFFSET\tEND\tLAG\tBEHIND\tOWNER")
+	several := described.partial
+	for _, q := range g.Queues {
+		several = several || q.Broker != g.Queues[0].Broker
+	}
 	for _, q := range g.Queues {
 		name := fmt.Sprint(q.Queue)
-		if described.severalBrokerGroups {
+		if several {
 			name = q.Broker + "/" + name
 		}
 		if q.Priority != nil {
