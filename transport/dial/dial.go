@@ -37,8 +37,8 @@ type Dialer struct {
 // name is what is known about a host name.
 type name struct {
 	ips []string
-	// working is the IP address of the last connection.
-	working string
+	// demoted has the IP addresses that have failed, with the latest failure last.
+	demoted []string
 	// first is the first lookup, and running is the lookup in progress or nil.
 	first, running *lookup
 }
@@ -112,7 +112,8 @@ func (d *Dialer) next(n *name, tried []string) string {
 	defer d.mu.Unlock()
 	best := ""
 	for _, ip := range n.ips {
-		if !slices.Contains(tried, ip) && (best == "" || ip == n.working) {
+		isBetter := best == "" || slices.Index(n.demoted, ip) < slices.Index(n.demoted, best)
+		if isBetter && !slices.Contains(tried, ip) {
 			best = ip
 		}
 	}
@@ -196,10 +197,10 @@ func (d *Dialer) race(ctx context.Context, n *name, network, port string) (_ net
 				err = result.err
 				continue
 			}
-			d.mu.Lock()
-			n.working = result.ip
-			d.mu.Unlock()
-			return result.conn, nil
+			for _, overtaken := range tried[:slices.Index(tried, result.ip)] {
+				d.demote(n, overtaken)
+			}
+			return d.observe(n, result.ip, result.conn), nil
 		}
 	}
 }

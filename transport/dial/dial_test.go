@@ -25,6 +25,8 @@ type connTo struct {
 	ip string
 }
 
+func (c connTo) RemoteAddr() net.Addr { return &net.UnixAddr{Name: c.ip} }
+
 func TestDial(t *testing.T) {
 	const limit, slow = time.Second, 5 * time.Second
 	type step struct {
@@ -80,7 +82,7 @@ func reach(d *Dialer, limit time.Duration) string {
 	if err != nil {
 		return err.Error()
 	}
-	return conn.(connTo).ip
+	return conn.RemoteAddr().String()
 }
 
 func connect(ctx context.Context, _, address string) (net.Conn, error) {

@@ -188,7 +188,7 @@ func (g *Gateway) warnOfClient(address net.Addr, err error) {
 }
 
 func resetOnClose(socket net.Conn) {
-	if tcp, ok := socket.(*net.TCPConn); ok {
+	if tcp, ok := socket.(interface{ SetLinger(int) error }); ok {
 		_ = tcp.SetLinger(0) // It fails only for a closed socket.
 	}
 }
