@@ -315,6 +315,10 @@ func (c *Client) handle(cmd *remoting.Command) {
 
 // serve answers a request of the server.
 func (c *Client) serve(cmd *remoting.Command) {
+	if cmd.Code == remoting.RequestGatewayProgress {
+		c.continued.Add(1)
+		return
+	}
 	c.mu.Lock()
 	handle := c.request
 	c.mu.Unlock()

@@ -56,6 +56,7 @@ type Cluster struct {
 
 	nameServers []string
 	several     atomic.Bool
+	viaGateway  atomic.Bool
 	isGuest     atomic.Bool
 	id          atomic.Pointer[string] // of the cluster, once a route has named it
 
@@ -213,6 +214,9 @@ func (c *Cluster) route(ctx context.Context, topic string, fields ...remoting.Fi
 	}
 	if id := resp.GetString(remoting.ClusterIDField); id != "" {
 		c.id.Store(&id)
+	}
+	if resp.Get(remoting.GatewayField) != nil {
+		c.viaGateway.Store(true)
 	}
 	if brokers := resp.GetString(remoting.AlsoOnField); brokers != "" && c.OnPartialRoute != nil {
 		c.OnPartialRoute(topic, brokers)
@@ -388,6 +392,10 @@ func (c *Cluster) tryLeader(
 		waiting, cancel = WithPatience(waiting, repeatTimeout+remoting.TransferTime(len(cmd.Body)))
 		defer cancel()
 		defer time.AfterFunc(doubtAfter, func() { c.awaitOtherLeader(waiting, to, addr); cancel() }).Stop()
+	}
+	if c.viaGateway.Load() {
+		cmd = new(*cmd)
+		cmd.Flag |= remoting.FlagWantsProgress
 	}
 	resp, err = client.Invoke(waiting, cmd)
 	if repeat && errors.Is(err, context.Canceled) && !errors.Is(ctx.Err(), context.Canceled) {

@@ -164,7 +164,7 @@ func (s *session) greet(l *link, to *leadership, proxyHeader string) (welcome re
 	if err != nil {
 		return welcome, err
 	}
-	l.frames = newFrameReader(l.conn, l.conn)
+	l.frames = newFrameReader(l.conn, &progressReader{session: s, link: l})
 	s.mu.Lock()
 	hello, err := json.Marshal(remoting.GatewayHello{
 		ClusterID:      to.clusterID,

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
@@ -33,6 +34,8 @@ type session struct {
 	hasRoom, needsLink, hasDeadlines chan struct{}
 	// writeTurn is held by the goroutine that writes to the client.
 	writeTurn chan struct{}
+	// wantsProgress says that the client has sent remoting.FlagWantsProgress.
+	wantsProgress atomic.Bool
 
 	mu   sync.Mutex // guards what follows
 	to   *destination
@@ -129,6 +132,9 @@ func (s *session) readRequests(frames *frameReader) error {
 		cmd := &frames.cmd
 		r.kind, r.code, r.opaque, r.serialize = kindOf(cmd), cmd.Code, cmd.Opaque, cmd.Serialize
 		r.oneWay = cmd.IsOneWay() || cmd.IsResponse()
+		if cmd.Flag&remoting.FlagWantsProgress != 0 {
+			s.wantsProgress.Store(true)
+		}
 		if size > bufferSize {
 			frames.forget()
 			arrived = time.Now().Add(-waited) // A client that is still sending has not given up.

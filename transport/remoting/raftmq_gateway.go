@@ -15,7 +15,12 @@ const (
 	// RequestGatewayHello begins a connection that carries the requests of one client. Its body is a GatewayHello.
 	// The leader responds with a GatewayWelcome, and any other node with SERVICE_NOT_AVAILABLE.
 	RequestGatewayHello int32 = 9221
+	// RequestGatewayProgress is a one-way request to a client. It says that more of a large response has arrived.
+	RequestGatewayProgress int32 = 9222
 )
+
+// FlagWantsProgress is a bit of Command.Flag that asks a gateway for RequestGatewayProgress on this connection.
+const FlagWantsProgress int32 = 1 << 17
 
 // FlagRepeated marks a request that a gateway has already sent on another connection. It is a bit of Command.Flag,
 // because the client's signature covers all ext fields.
