@@ -64,6 +64,9 @@ type leadership struct {
 	leader
 	ctx context.Context
 	end context.CancelFunc
+	// spares hands spare connections over, and spareCount includes those that are being opened.
+	spares     chan spare
+	spareCount atomic.Int32
 }
 
 func newCluster(g *Gateway) *cluster {
@@ -311,7 +314,7 @@ func (c *cluster) followLocked(d *destination, l leader) bool {
 		}
 		d.leader.end()
 	}
-	d.leader = &leadership{leader: l}
+	d.leader = &leadership{leader: l, spares: make(chan spare)}
 	d.leader.ctx, d.leader.end = context.WithCancel(c.g.ctx)
 	return true
 }

@@ -160,7 +160,7 @@ func (s *session) openLink(l *link, to *leadership) (err error) {
 }
 
 func (s *session) greet(l *link, to *leadership, proxyHeader string) (welcome remoting.GatewayWelcome, err error) {
-	l.conn, err = s.g.dial(l.ctx, to.address, proxyHeader, s.g.cfg.TLS)
+	l.conn, err = s.g.dialLeader(l.ctx, to, proxyHeader)
 	if err != nil {
 		return welcome, err
 	}
