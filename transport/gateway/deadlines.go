@@ -34,7 +34,7 @@ const (
 // patience returns how long a request may wait for a leader.
 func (g *Gateway) patience(r *request) time.Duration {
 	switch {
-	case r.kind == poll, r.kind == settlement, r.kind == send && r.oneWay:
+	case r.kind == poll, r.kind == settlement, r.isOneWaySend():
 		return longPatience
 	case r.kind == send:
 		return g.cfg.ClientTimeout - responseMargin
@@ -198,10 +198,11 @@ func (s *session) clientLeft() {
 }
 
 // mayRepeatLocked reports whether a request may go to another leader, if its deadline allows that. A client that has
-// left may be sending on another connection, so a repeat of its send could overtake a later send.
+// left may be sending on another connection, so a repeat of its send could overtake a later send. A dismissed
+// session has only one-way sends, which would otherwise be lost.
 func (s *session) mayRepeatLocked(r *request) bool {
 	if r.kind == once || r.kind == commit && !r.oneWay {
 		return false
 	}
-	return !s.left || r.kind == settlement
+	return !s.left || s.dismissed || r.kind == settlement
 }

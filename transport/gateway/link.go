@@ -90,9 +90,9 @@ func (s *session) newLink() (*link, *leadership, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	to, changed := s.g.cluster.leaderOf(s.to)
-	if s.produces && s.port.closed.Load() {
-		s.end(nil) // A client that only consumes stays, so that it is registered as soon as the broker group returns.
-		return nil, nil, changed
+	if s.produces && s.port.closed.Load() && !s.dismissed {
+		// A client that only consumes stays, so that it is registered as soon as the broker group returns.
+		s.dismissLocked()
 	}
 	if to == nil || s.open.first == nil && len(s.registration.current()) == 0 && !s.failing {
 		return nil, nil, changed

@@ -83,6 +83,19 @@ func (c *cluster) awaitOutage(d *destination, down bool) bool {
 	return false
 }
 
+// dismissLocked resets the connection of a producer, which then retries its requests elsewhere. No producer retries a
+// one-way send, so those sends go on waiting for a leader.
+func (s *session) dismissLocked() {
+	s.dismissed = true
+	s.registration.clear()
+	for r := range s.open.all {
+		if !r.isOneWaySend() {
+			s.finishLocked(r)
+		}
+	}
+	s.wg.Go(func() { _ = s.client.Close() })
+}
+
 // setPort records whether a broker group's port is closed for an outage, or why it cannot be opened again.
 func (c *cluster) setPort(d *destination, closed bool, err error) {
 	c.mu.Lock()

@@ -120,3 +120,30 @@ func TestSurvivorOfTheFormerClusterIsNamed(t *testing.T) {
 		testkit.Eventually(t, "the gateway follows", func() bool { return s.gateway.Status().ClusterID == "new" })
 	})
 }
+
+func TestHeldOneWaySendsOutlastTheClosingOfThePort(t *testing.T) {
+	withTwoGroups(t, Config{}, func(t *testing.T, _ *Gateway, b []*testNode) {
+		bodies := make(chan string, 3)
+		b[1].server.HandleInline(remoting.RequestSendMessage, func(r transport.Responder, cmd *remoting.Command) {
+			bodies <- string(cmd.Body)
+			r.Reply(&remoting.Command{})
+		})
+		producer := dialClient(t, furtherPort)
+		producer.want(keyed("0"), remoting.ResponseSuccess)
+		b[0].deaf.Store(true)
+		must(producer.SendOneWay(keyed("repeated")))
+		time.Sleep(moment)
+		must(b[0].server.Shutdown(t.Context()))
+		time.Sleep(DefaultClientTimeout - retryMargin - moment)
+		must(producer.SendOneWay(keyed("held")))
+		producer.want(keyed("retried elsewhere"), -1)
+
+		view := leading(b[1], "c", "b")
+		view.Term++
+		b[1].tell(view)
+		time.Sleep(time.Second)
+		if count := len(bodies); count != 2 || <-bodies != "repeated" || <-bodies != "held" {
+			t.Errorf("the next leader got %d sends, want the two one-way sends in their order", count)
+		}
+	})
+}

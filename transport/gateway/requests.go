@@ -140,6 +140,8 @@ func (l *requests) all(yield func(*request) bool) {
 	}
 }
 
+func (r *request) isOneWaySend() bool { return r.kind == send && r.oneWay }
+
 // isOldestSend reports whether no open send has arrived before r.
 func (r *request) isOldestSend() bool {
 	for earlier := r.previous; earlier != nil; earlier = earlier.previous {

@@ -50,6 +50,8 @@ type session struct {
 	left     bool // the client has closed its connection
 	produces bool // the client has made a send
 	stopping bool // the gateway takes no more requests
+	// dismissed says that the gateway has reset the connection because the port is closed.
+	dismissed bool
 
 	registration registration
 	locks        locks
@@ -179,6 +181,10 @@ func (s *session) take(r *request) (refusal []byte) {
 	defer s.mu.Unlock()
 	s.g.counts.requests.Add(1)
 	s.open.add(r)
+	if s.dismissed && !r.isOneWaySend() {
+		s.finishLocked(r)
+		return nil
+	}
 	if r.kind == forOneNode {
 		defer s.finishLocked(r)
 		return appendError(nil, r, remoting.ResponseSystemError, fmt.Sprintf(
