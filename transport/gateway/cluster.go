@@ -122,6 +122,15 @@ func (c *cluster) confirmedNode(d *destination) (*node, <-chan struct{}) {
 	return c.nodes[d.leader.address], c.changed
 }
 
+// isUnconfirmedLeader reports whether a node's address is named as a leader's, but its watch does not confirm that.
+func (c *cluster) isUnconfirmedLeader(n *node) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.brokerGroupsLocked(), func(d *destination) bool {
+		return d.named && !d.confirmed && d.leader.address == n.address
+	})
+}
+
 // report takes a node's new view, or the reason why it has none. It returns why the node cannot be used, or nil.
 func (c *cluster) report(n *node, view *remoting.GatewayView, err error) error {
 	c.mu.Lock()

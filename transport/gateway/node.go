@@ -99,6 +99,9 @@ func (n *node) run() {
 			n.report(f)
 		}
 		if f.err == nil {
+			if n.g.cluster.isUnconfirmedLeader(n) {
+				due.Reset(jitter(maxRedial)) // Stale DNS may have led this watch to another node.
+			}
 			continue
 		}
 		if time.Since(f.watch.began) > maxRedial {
