@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"net"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +13,15 @@ import (
 	"raftmq/transport/remoting"
 )
 
+// steadyConn receives 250 kB/s without a pause.
+type steadyConn struct{ net.Conn }
+
+func (c steadyConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b[:min(len(b), slowPart)])
+	time.Sleep(time.Duration(n) * timePerByte)
+	return n, err
+}
+
 func TestCommandWaitsWhileALargeResponseArrives(t *testing.T) {
 	onSite(t, withIndex, func(t *testing.T, s *site) {
 		s.client().want(largeSend(), remoting.ResponseSuccess)
@@ -23,7 +31,7 @@ func TestCommandWaitsWhileALargeResponseArrives(t *testing.T) {
 		})
 		dial := func(_ context.Context, _, address string) (net.Conn, error) {
 			conn, err := testkit.Dial(address)
-			return slowConn{conn, new(atomic.Int32)}, err
+			return steadyConn{conn}, err
 		}
 		s.gateway = startGateway(t, Config{NameServers: []string{s.a.address}, Dial: dial})
 		command := client.NewCluster([]string{s.gateway.Address()})
