@@ -877,6 +877,8 @@ tests:
   - name: an object of tiered storage is missing from minute 10 to 30, and the leader changes meanwhile
     interval: 1m
     input_series:
+      - {series: 'raftmq_leader{job="raftmq", instance="n1"}', values: 1x19 0x40}
+      - {series: 'raftmq_leader{job="raftmq", instance="n2"}', values: 0x19 1x40}
       - {series: 'raftmq_voters{job="raftmq", instance="n1"}', values: 3x60}
       - {series: 'rocketmq_topic_number{job="raftmq", instance="n1"}', values: 1x19 stale}
       - {series: 'rocketmq_topic_number{job="raftmq", instance="n2"}', values: _x20 1x40}
