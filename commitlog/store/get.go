@@ -180,14 +180,28 @@ func (s *Store) Get(req *GetRequest, res *GetResult) {
 	case req.Offset >= b.readable:
 		res.empty(OffsetOverflowOne, req.Offset)
 	default:
-		if err := s.scan(b.queue, req, res); err != nil {
-			res.dropMessages()
-			res.empty(OffsetFoundNull, req.Offset)
-			if !s.repairQueue(b.queue, err) {
-				s.readFailed(err)
-			}
+		err := s.scanOrRepair(b.queue, req, res)
+		if errors.Is(err, mappedfile.ErrFault) { // Another goroutine may have recreated the file since this fault.
+			err = s.scanOrRepair(b.queue, req, res)
+		}
+		if err != nil {
+			s.readFailed(err)
 		}
 	}
+}
+
+// scanOrRepair is scan with an empty result after an error. It returns nil if it has recreated the queue's lost files.
+func (s *Store) scanOrRepair(q *consumequeue.Queue, req *GetRequest, res *GetResult) error {
+	err := s.scan(q, req, res)
+	if err == nil {
+		return nil
+	}
+	res.dropMessages()
+	res.empty(OffsetFoundNull, req.Offset)
+	if s.repairQueue(q, err) {
+		return nil
+	}
+	return err
 }
 
 // PositionAt returns where a message begins in the log, or false if its unit cannot be read. It does not read the log.

@@ -13,6 +13,7 @@ import (
 // scrubUnits compares the consume queue units of the records in [from, to), which were just verified, with them.
 func (s *Store) scrubUnits(from, to int64) error {
 	to = min(to, s.DispatchedTo())
+	repeatedAt := int64(-1)
 	for from < to {
 		began := time.Now()
 		n, err := s.scrubUnitsAt(from, to)
@@ -26,6 +27,9 @@ func (s *Store) scrubUnits(from, to int64) error {
 		case errors.Is(err, mappedfile.ErrOutOfRange):
 			return nil // trimmed
 		case lostFile(err) && s.checkFiles(0):
+			continue
+		case lostFile(err) && repeatedAt != from+n: // A reader may have recreated the file since this error.
+			repeatedAt = from + n
 			continue
 		case err != nil:
 			return err
