@@ -54,11 +54,15 @@ func (l *Log) Append(topic []byte, queueID int32, records []byte, n int) (Append
 	if err := checkRecords(topic, queueID, records, n); err != nil {
 		return Appended{}, err
 	}
-	offsets, err := l.queues.counters(topic, queueID)
-	if err != nil {
-		return Appended{}, err
+	next := new(int64) // Notes belong to no queue.
+	if !record.IsLiteNotes(records) {
+		offsets, err := l.queues.counters(topic, queueID)
+		if err != nil {
+			return Appended{}, err
+		}
+		next = &offsets[queueID]
 	}
-	if room := l.cfg.SegmentSize - l.pos%l.cfg.SegmentSize; total+record.BlankMinSize > room {
+	if room := l.NextPosition(len(records)) - l.pos; room > 0 {
 		if err := l.fillSegment(int(room)); err != nil {
 			return Appended{}, l.fail(err)
 		}
@@ -67,9 +71,17 @@ func (l *Log) Append(topic []byte, queueID int32, records []byte, n int) (Append
 	if err != nil {
 		return Appended{}, l.fail(err)
 	}
-	a := Appended{PhyOffset: l.pos, QueueOffset: l.place(dst, records, &offsets[queueID])}
+	a := Appended{PhyOffset: l.pos, QueueOffset: l.place(dst, records, next)}
 	l.pos += total
 	return a, nil
+}
+
+// NextPosition returns where Append would put records of a total size.
+func (l *Log) NextPosition(size int) int64 {
+	if room := l.cfg.SegmentSize - l.pos%l.cfg.SegmentSize; int64(size)+record.BlankMinSize > room {
+		return l.pos + room
+	}
+	return l.pos
 }
 
 // checkRecords makes sure that place works on n complete records of this queue: with a wrong length

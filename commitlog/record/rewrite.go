@@ -27,7 +27,7 @@ var JourneyProperties = []string{
 	PropertyTimerOut, PropertyTimerEnqueued, PropertyTimerDequeued, PropertyTimerRolls, PropertyFirstPopTime,
 	PropertyDLQOriginTopic, PropertyDLQOriginMessageID, PropertyFirstTopic, PropertyExcused, PropertyHandle,
 	PropertyStoredFirst, "RECONSUME_TIME", "MAX_RECONSUME_TIMES", "CONSUME_START_TIME", "MIN_OFFSET", "MAX_OFFSET",
-	"TRAN_PREPARED_QUEUE_OFFSET", "__transactionId__",
+	"TRAN_PREPARED_QUEUE_OFFSET", "__transactionId__", PropertyLiteLink,
 }
 
 // RealQueue returns where a message that waits elsewhere is to go. ok is false if its properties name no queue that

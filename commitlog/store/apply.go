@@ -79,13 +79,18 @@ func (s *Store) Append(topic []byte, queueID int32, records []byte, n int) (Appe
 	if record.AssignsQueueOffset(record.View(records).SysFlag()) {
 		s.tails.append(topic, queueID, a, n, replayed)
 	}
-	if !replayed {
+	if !replayed && !record.IsLiteNotes(records) {
 		s.putMessages.Add(uint64(n))
 		s.putBytes.Add(uint64(len(records)))
+	}
+	if !replayed {
 		s.appended(len(records))
 	}
 	return a, nil
 }
+
+// NextPosition returns where Append would put records of a total size.
+func (s *Store) NextPosition(size int) int64 { return s.log.NextPosition(size) }
 
 // EndEntry writes the entry's journal record if it produced bytes. Readers see it after Publish.
 func (s *Store) EndEntry() error { return s.log.EndEntry() }
