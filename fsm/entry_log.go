@@ -55,6 +55,20 @@ func (l *entryLog) Append(records []byte, n int) (first command.Result, err erro
 	return first, nil
 }
 
+// AppendTogether implements command.Log.
+func (l *entryLog) AppendTogether(records []byte, n int, complete func(position int64)) (command.Result, error) {
+	v := record.View(records)
+	if refusal := store.CheckQueue(v.Topic(), v.QueueID()); refusal != nil {
+		return command.Result{Err: refusal}, nil
+	}
+	if err := l.begin(); err != nil {
+		return command.Result{}, err
+	}
+	complete(l.store.NextPosition(len(records)))
+	at, err := l.store.Append(v.Topic(), v.QueueID(), records, n)
+	return command.Result{QueueOffset: at.QueueOffset, PhyOffset: at.PhyOffset}, err
+}
+
 // checkQueues makes sure that records are n whole records (err), each of a possible queue (refusal): a command is
 // stored whole or not at all.
 func checkQueues(records []byte, n int) (refusal, err error) {

@@ -30,6 +30,7 @@ var ErrStopped = errors.New("fsm: stopped after a fatal error")
 type Store interface {
 	BeginEntry(raftIndex, raftTerm uint64) error
 	Append(topic []byte, queueID int32, records []byte, n int) (store.Appended, error)
+	NextPosition(size int) int64
 	CloseSegment(from int64) error
 	EndEntry() error
 	// EntrySum is the log's end after the entry that was ended last, and the checksum of its bytes.
@@ -194,7 +195,7 @@ func (f *FSM) applyEntry(l *raft.Log) (r command.Results, err error) {
 			return nil, err
 		}
 		r = append(r, result)
-		if c.Kind != command.KindAppend {
+		if c.Kind != command.KindAppend && c.Kind != command.KindLiteAppend { // The log's checksum covers these.
 			done.addCommand(c, result.Err)
 		}
 	}

@@ -96,8 +96,6 @@ func alterGroupAttributes(g, was *settings.Group, changes map[string]string) err
 		name, remove := strings.CutPrefix(strings.TrimPrefix(signed, "+"), "-")
 		s := settings.OfGroups.ByAttribute(name)
 		switch {
-		case strings.HasPrefix(name, "lite."):
-			return fmt.Errorf("unsupported key: %.80s: lite topics are not supported", name)
 		case s == nil:
 			return fmt.Errorf("unsupported key: %.80s", signed)
 		case remove:

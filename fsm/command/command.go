@@ -50,6 +50,11 @@ func EndAppend(dst []byte, start, records int) []byte {
 	return dst
 }
 
+// AppendedRecords returns the records of the command that EndAppend has just ended, and their number.
+func AppendedRecords(dst []byte, start int) (records []byte, n int) {
+	return dst[start+commandHead+4:], int(binary.BigEndian.Uint32(dst[start+commandHead:]))
+}
+
 // AppendJSON appends a table command.
 func AppendJSON(dst []byte, kind Kind, payload any) ([]byte, error) {
 	b, err := json.Marshal(payload)

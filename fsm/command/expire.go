@@ -33,4 +33,6 @@ type TopicsCut struct {
 	Cuts   map[string]Cut `json:"cuts"`
 	Losses []Loss         `json:"losses,omitempty"`
 	Millis int64          `json:"millis"`
+	// LiteFloors has, by parent topic, the position below which the cut hides lite messages. It needs LevelLite.
+	LiteFloors map[string]int64 `json:"liteFloors,omitempty"`
 }

@@ -16,6 +16,9 @@ type Handlers map[Kind]Handler
 type Log interface {
 	// Append stores n records of any queues, all or none, and returns the offsets of the first.
 	Append(records []byte, n int) (Result, error)
+	// AppendTogether stores n checked records of one queue without a gap. Unless it refuses the queue, it first calls
+	// complete with their position.
+	AppendTogether(records []byte, n int, complete func(position int64)) (Result, error)
 	// Range returns the first physical offset and the one after the last byte.
 	Range() (low, end int64)
 	// NextOffsets returns the next offset of each queue of a topic.

@@ -58,6 +58,13 @@ const (
 
 	KindSegmentClose Kind = 72 // SegmentClose, JSON
 
+	KindLiteAppend    Kind = 90 // described in package recent
+	KindLiteSave      Kind = 91 // LiteSave, JSON
+	KindLiteEnd       Kind = 92 // LiteEnd, JSON
+	KindLiteReset     Kind = 93 // LiteReset, JSON
+	KindLiteForget    Kind = 94 // LiteForget, JSON
+	KindLiteSubscribe Kind = 95 // LiteSubscribe, JSON
+
 	KindBroadcasterAdd Kind = 80 // BroadcasterAdd, JSON
 
 	KindTierDrop Kind = 81 // TierDrop, JSON
@@ -123,6 +130,12 @@ var kinds = [256]struct {
 	KindTopicsCut:         {LevelTopicRetention, changesTables},
 	KindBrokerGroupPut:    {LevelBrokerGroups, changesHomeTables},
 	KindListingCopy:       {LevelBrokerGroups, changesTables},
+	KindLiteAppend:        {LevelLite, movesMessages},
+	KindLiteSave:          {LevelLite, movesMessages},
+	KindLiteEnd:           {LevelLite, movesMessages},
+	KindLiteReset:         {LevelLite, movesMessages},
+	KindLiteForget:        {LevelLite, movesMessages},
+	KindLiteSubscribe:     {LevelLite, movesMessages},
 	KindSegmentClose:      {LevelSegmentClose, changesTables},
 	KindBroadcasterAdd:    {LevelBroadcasters, changesListing},
 	KindTierDrop:          {LevelTier, changesTables},
@@ -166,6 +179,11 @@ func (UserPut) Kind() Kind           { return KindUserPut }
 func (UserDelete) Kind() Kind        { return KindUserDelete }
 func (PermissionsPut) Kind() Kind    { return KindPermissionPut }
 func (PermissionsDelete) Kind() Kind { return KindPermissionDelete }
+func (LiteSave) Kind() Kind          { return KindLiteSave }
+func (LiteEnd) Kind() Kind           { return KindLiteEnd }
+func (LiteReset) Kind() Kind         { return KindLiteReset }
+func (LiteForget) Kind() Kind        { return KindLiteForget }
+func (LiteSubscribe) Kind() Kind     { return KindLiteSubscribe }
 func (SegmentClose) Kind() Kind      { return KindSegmentClose }
 func (TopicsCut) Kind() Kind         { return KindTopicsCut }
 func (QuotasChange) Kind() Kind      { return KindQuotasChange }

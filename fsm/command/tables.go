@@ -115,9 +115,10 @@ type GroupExtensions struct {
 	// PriorityFactor is the percentage of receives that begin with the highest level; nil means all. Requests and
 	// RocketMQ's files have it as the attribute PriorityFactorAttribute.
 	PriorityFactor *int `json:"priorityFactor,omitempty"`
+	LiteGroup
 }
 
-// PriorityFactorAttribute is the only attribute that a group may have.
+// PriorityFactorAttribute is the attribute that holds a group's PriorityFactor.
 const PriorityFactorAttribute = "priority.factor"
 
 // DefaultRetries is the number of retries of a new group, and of a stock consumer.

@@ -178,7 +178,7 @@ func (r *resent) equal(have, want *record.Message) bool {
 func lastingProperties(m *record.Message) map[string]string {
 	all := map[string]string{}
 	record.RangeProperties(m.Properties, func(name, value []byte) bool {
-		if !differsByTry(m.Topic, name) {
+		if !differsByTry(m.Topic, name) && string(name) != record.PropertyLiteLink {
 			all[string(name)] = string(value)
 		}
 		return true

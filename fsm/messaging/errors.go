@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
 	"raftmq/fsm/queues"
 	"raftmq/fsm/quota"
 	"raftmq/fsm/raftnode"
@@ -74,6 +75,11 @@ const (
 	ErrRecallLate         Reason = "the message's time has come, so it may have been delivered"
 	ErrFilterType         Reason = "the type of the filter is not supported"
 	ErrFilter             Reason = "the filter expression is invalid"
+
+	ErrLiteTopic             Reason = "the lite topic's name is illegal"
+	ErrLiteBinding           Reason = "the consumer group is not bound to this topic"
+	ErrLiteTopicLimit        Reason = "there are too many lite topics"
+	ErrLiteSubscriptionLimit Reason = "there are too many subscriptions to lite topics"
 )
 
 var temporary = []Reason{ErrNotLeader, ErrOutcomeUnknown, ErrFailed, ErrNoResult, ErrBusy, ErrStopping, ErrNotWriteable,
@@ -153,7 +159,7 @@ func (s *Service) typed(err error) error {
 		reason = ErrNotLeader
 	case errors.Is(err, raftnode.ErrLeadershipLost):
 		reason = ErrOutcomeUnknown
-	case errors.Is(err, raftnode.ErrBusy), errors.Is(err, queues.ErrFetching):
+	case errors.Is(err, raftnode.ErrBusy), errors.Is(err, queues.ErrFetching), errors.Is(err, lite.ErrNotReady):
 		reason = ErrBusy
 	case errors.Is(err, quota.ErrRate):
 		reason = ErrSendRate

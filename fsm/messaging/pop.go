@@ -10,6 +10,7 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
@@ -32,6 +33,7 @@ func (p *Pop) init(s *Service) {
 		Store:    s.Source,
 		Queues:   s.Queues,
 		Tables:   s.tables,
+		Streams:  s.Lite,
 		Proposer: s,
 		EnsureTopic: func(name string) error {
 			_, err := s.EnsureTopic(NewTopic(name, 1))
@@ -73,6 +75,7 @@ func (p *Pop) run() {
 		case term := <-p.terms:
 			var wg sync.WaitGroup
 			wg.Go(func() { p.moveRetries(term) })
+			wg.Go(func() { p.s.Lite.Lead(term) })
 			p.engine.Run(term)
 			wg.Wait()
 		case <-p.s.ctx.Done():
@@ -119,6 +122,12 @@ var popReasons = map[error]Reason{
 	pop.ErrNoCopy:         ErrIllegalMessage,
 	pop.ErrTooManyWaiting: ErrTooManyWaiting,
 	pop.ErrReleased:       ErrNotLeader,
+
+	lite.ErrName:                 ErrLiteTopic,
+	lite.ErrBinding:              ErrLiteBinding,
+	lite.ErrWildcard:             ErrInvalid,
+	lite.ErrTooManyNames:         ErrLiteTopicLimit,
+	lite.ErrTooManySubscriptions: ErrLiteSubscriptionLimit,
 }
 
 // available returns nil if this node leads a cluster that has POP.

@@ -91,12 +91,14 @@ type Send struct {
 	resent  resent
 	charge  quota.Charge
 
-	asIfOnTime bool // it is prepared as a timer message although it is overdue, to be compared
+	liteTopics [][]byte // that its messages join
+	asIfOnTime bool     // it is prepared as a timer message although it is overdue, to be compared
 }
 
 // Reset forgets the request, and keeps the functions and the small buffers for the next one.
 func (m *Send) Reset() {
 	m.Message, m.Options, m.resent.records = record.Message{}, SendOptions{}, nil
+	clear(m.liteTopics)
 	if cap(m.props)+cap(m.merged)+cap(m.traced)+cap(m.UniqueKey)+cap(m.IDs)+4*cap(m.sizes) > keptScratch {
 		m.props, m.merged, m.traced, m.UniqueKey, m.IDs, m.sizes = nil, nil, nil, nil, nil, nil
 	}
@@ -128,7 +130,10 @@ func (s *Service) Send(m *Send) error {
 		return m.refuse(err)
 	}
 	m.count = s.Counts.Topic(m.Message.Topic, s.MaxDelayLevel())
-	err := s.proposeRecords(sendProposal{m})
+	err := m.admitLiteTopics()
+	if err == nil {
+		err = s.proposeRecords(sendProposal{m})
+	}
 	if err != nil {
 		m.charge.Cancel()
 		s.duplicates.settle(m, 0, err)
@@ -143,7 +148,11 @@ type sendProposal struct{ *Send }
 func (p sendProposal) AppendCommand(dst []byte, storeMillis int64) []byte {
 	dst, start := command.BeginAppend(dst)
 	p.Message.StoreTimestamp, p.began = storeMillis, p.s.Now()
-	return command.EndAppend(p.appendRecords(dst), start, len(p.sizes))
+	dst = command.EndAppend(p.appendRecords(dst), start, len(p.sizes))
+	if len(p.liteTopics) > 0 {
+		dst = p.s.Lite.AppendHints(dst, start, p.topic)
+	}
+	return dst
 }
 
 func (m *Send) appendRecords(dst []byte) []byte {

@@ -45,6 +45,7 @@ type sendProperties struct {
 	replyTo   []byte
 	unique    []byte
 	priority  []byte
+	liteTopic []byte
 	light     bool // the message is also meant for light message queues
 	timer     bool // a property asks for a time
 	delivered bool // a property is from the delivery of a received message
@@ -65,8 +66,10 @@ func readSendProperties(props []byte) sendProperties {
 			p.replyTo = value
 		case record.PropertyDelay:
 			p.delay = value
-		case record.PropertyHandle, record.PropertyFirstPopTime, record.PropertyStoredFirst:
+		case record.PropertyHandle, record.PropertyFirstPopTime, record.PropertyStoredFirst, record.PropertyLiteLink:
 			p.delivered = true
+		case record.PropertyLiteTopic:
+			p.liteTopic = value
 		case propertyMultiDispatch:
 			p.light = len(value) > 0
 		case record.PropertyPriority:
@@ -158,6 +161,10 @@ func (m *Send) prepare() error {
 	}
 	m.wait, m.UniqueKey, m.sizes = props.wait, append(m.UniqueKey[:0], props.unique...), m.sizes[:0]
 	m.RecallHandle, m.overdue, m.timed, m.recalls = "", false, false, false
+	m.liteTopics = m.liteTopics[:0]
+	if err := m.checkLiteTopic(&props); err != nil {
+		return err
+	}
 	if m.Options.Batch {
 		return m.prepareBatch(&props)
 	}
@@ -171,10 +178,11 @@ func (m *Send) prepare() error {
 // group's consumer would take a stored handle for its own. In a retry topic, the time of a first pop marks the retries
 // of another group. Elsewhere the message is new, and a retry that its consumer sends must not have an earlier age.
 func (m *Send) withoutDelivery(props []byte) []byte {
+	time := record.PropertyStoredFirst
 	if isRetryTopic(m.Message.Topic) {
-		return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyFirstPopTime)
+		time = record.PropertyFirstPopTime
 	}
-	return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyStoredFirst)
+	return record.AppendPropertiesWithout(nil, props, record.PropertyHandle, record.PropertyLiteLink, time)
 }
 
 func (m *Send) prepareSingle(props *sendProperties) error {
@@ -208,7 +216,7 @@ func (m *Send) prepareSingle(props *sendProperties) error {
 	case due > 0 && !dead:
 		return m.prepareTimer(due)
 	}
-	m.props = record.AppendStoredProperties(m.props[:0], msg.Properties, s.ClusterName)
+	m.props = m.withLiteLink(record.AppendStoredProperties(m.props[:0], msg.Properties, s.ClusterName))
 	msg.Properties = m.props
 	if len(m.props) > record.MaxPropertiesLen || len(msg.Body) > s.MaxMessageSize {
 		return s.tooLarge()
@@ -260,11 +268,11 @@ func (m *Send) prepareBatch(props *sendProperties) error {
 func (m *Send) mergeEntry(e *record.BatchEntry) {
 	props := e.Properties
 	// The search is much faster than reading them. Both names of POP have these letters.
-	if (bytes.Contains(props, []byte("POP_")) || bytes.Contains(props, []byte(record.PropertyStoredFirst))) &&
-		readSendProperties(props).delivered {
+	if (bytes.Contains(props, []byte("POP_")) || bytes.Contains(props, []byte(record.PropertyStoredFirst)) ||
+		bytes.Contains(props, []byte(record.PropertyLiteLink))) && readSendProperties(props).delivered {
 		props = m.withoutDelivery(props)
 	}
-	m.merged = record.JoinProperties(m.merged[:0], props, m.props)
+	m.merged = m.withLiteLink(record.JoinProperties(m.merged[:0], props, m.props))
 }
 
 // checkBatchEntry refuses a message with a delay, because all messages of a batch are stored in one queue.
@@ -276,6 +284,9 @@ func (m *Send) checkBatchEntry(e *record.BatchEntry) error {
 	m.s.LightQueues.noteSend(m.Message.Topic, &props)
 	if props.level > 0 {
 		return failure(ErrIllegalMessage, "a message of a batch has a delay level, send it alone")
+	}
+	if err := m.checkLiteTopic(&props); err != nil {
+		return err
 	}
 	_, err := m.timerDue(e.Properties, &props)
 	return err

@@ -22,6 +22,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/commitlog/throttle"
+	"raftmq/fsm/lite"
 	"raftmq/fsm/messaging/stats"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
@@ -64,6 +65,8 @@ type Config struct {
 	TimerMaxDelay time.Duration
 	// TimerDiskPercent is the share of the disk that waiting timer messages may take (no limit).
 	TimerDiskPercent int
+	// MaxLiteTopics returns the most lite topics, and the most subscriptions to them (lite.MostNames).
+	MaxLiteTopics func() int
 	// CaughtUp reports whether this node has once held all that a leader had applied since this node started.
 	CaughtUp func() bool
 	// AwaitCopies returns when the other broker groups know what has changed in this one. nil: there are none.
@@ -107,6 +110,8 @@ type Service struct {
 	Queues *queues.Reader
 	// Timers delivers timer messages while its Run runs.
 	Timers *timer.Service
+	// Lite knows the lite topics. Their consumers call Pop.
+	Lite *lite.Service
 	// Quotas knows what topics use, and decides whether they get more.
 	Quotas *quota.Service
 	// Resets makes running consumers follow a reset of their offsets.
@@ -183,6 +188,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Offsets.gatherer.init(s)
 	s.pulled.queues = map[pullerKey]*lastPull{}
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
+	s.Lite = s.newLite()
 	s.Pop.init(s)
 	s.Resets = resets.New(tables, cfg.Now)
 	s.Rollback = s.newRollbackGuard()
@@ -190,6 +196,7 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
 	s.wg.Go(func() { s.Quotas.Run(s.ctx) })
 	s.wg.Go(func() { s.Timers.Follow(s.ctx) })
+	s.wg.Go(func() { s.Lite.Follow(s.ctx) })
 	s.StateChanged(s.raft.State())
 	for _, loop := range []func(){s.parked.run, s.Offsets.gatherer.run, s.Pop.run, s.housekeep} {
 		s.wg.Go(loop)

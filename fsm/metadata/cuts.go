@@ -204,6 +204,9 @@ func (t *BrokerGroup) cutTopics(c command.TopicsCut, log command.Log) error {
 		}
 		cut.Firsts, after[topic] = firsts, &cut
 	}
+	for topic, position := range c.LiteFloors {
+		t.Lite.RaiseFloor(topic, position)
+	}
 	t.cuts.current.Store(&after)
 	t.Pop.FinishBelow(func(topic string, queueID int32) int64 {
 		if _, changed := c.Cuts[topic]; changed {

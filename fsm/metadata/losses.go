@@ -98,6 +98,7 @@ func (t *BrokerGroup) Losses() *Losses { return t.losses.load() }
 // Trimmed notes a trim that the log has accepted. A trim that is proposed twice is counted once.
 func (t *BrokerGroup) Trimmed(trim command.LogTrim) {
 	t.TrimSegments(trim.MinOffset)
+	t.Lite.Trimmed(trim.MinOffset)
 	t.starts.trim(t.Tier().Begin(trim.MinOffset), t.Level())
 	d, l := trim.Deletion, t.Losses()
 	if d != nil && t.Level() >= command.LevelLosses && d.From >= l.TrimmedTo && d.From < trim.MinOffset {

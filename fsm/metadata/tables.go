@@ -11,6 +11,8 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite/recent"
+	"raftmq/fsm/lite/subscriptions"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -58,6 +60,9 @@ type BrokerGroup struct {
 
 	// Pop holds what consumers have popped and not acknowledged.
 	Pop *inflight.State
+	// Lite has what has changed in lite topics lately. LiteSets has their subscriptions, which are in no snapshot.
+	Lite     *recent.State
+	LiteSets subscriptions.Registry
 
 	deadLetters deadLetterPart
 	outcomes    outcomePart
@@ -86,13 +91,15 @@ func New() *Tables {
 	t.own.owned = true
 	t.tables = []table{&t.own, &t.shared, &t.catalog, &t.offsetTable, &t.progress, &t.segmentTable, &t.lockTable,
 		&t.userTable}
-	t.Pop = inflight.New(t)
+	t.Lite = recent.New()
+	t.Pop = inflight.New(t, t.Lite)
 	t.parts = map[byte]Part{timerSection: &t.timers, popSection: t.Pop, lossSection: &t.losses}
 	t.handlers = t.commandsOfSeveralParts()
 	for _, p := range t.tables {
 		p.restore(&snapshot{})
 		t.handle(p.Commands())
 	}
+	t.parts[liteSection] = t.Lite
 	t.parts[cutSection] = &t.cuts
 	t.parts[tierSection] = &t.tier
 	t.parts[deadLetterSection], t.parts[startSection] = &t.deadLetters, &t.starts
@@ -135,6 +142,7 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 		command.KindListingCopy:      command.JSON(t.CopyListing),
 		command.KindBrokerGroupPut:   command.JSON(t.putBrokerGroup),
 		command.KindLevel:            command.JSON(t.applyLevel),
+		command.KindLiteSubscribe:    command.JSON(t.LiteSets.Apply),
 		command.KindKVPut:            command.JSON(t.PutKV),
 		command.KindKVDelete:         command.JSON(t.DeleteKV),
 		command.KindTransactionEnd:   t.endTransaction,
@@ -158,6 +166,7 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 			err := t.DeleteTopic(d, log.NextOffsets(d.Topic))
 			if err == nil {
 				t.timers.deleteTopic(d.Topic, log, t.Level())
+				t.deleteLiteTopics(d.Topic, log)
 			}
 			return err
 		}),
@@ -197,6 +206,7 @@ func (t *BrokerGroup) DeleteGroup(d command.GroupDelete) error {
 	t.Pop.DropModes(match)
 	t.losses.drop(match)
 	t.dropBroadcaster(d.Group)
+	t.deleteLiteGroup(match)
 	return t.deleteGroup(d)
 }
 

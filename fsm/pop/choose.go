@@ -58,7 +58,7 @@ func (e *Engine) choose(s *subscription, req *Request, taking bool) (*choice, er
 	c.rank()
 	places := c.places()
 	if (req.Ordered || req.MessageGroups) && req.AttemptID != "" {
-		c.take.Attempt = hashOf([]byte(req.AttemptID)) | 1
+		c.take.Attempt = req.attempt()
 		for _, p := range places {
 			c.queue(p, true)
 		}
@@ -80,14 +80,19 @@ func (e *Engine) choose(s *subscription, req *Request, taking bool) (*choice, er
 		c.batch.Release()
 		return c, c.refusal
 	}
-	c.take.Deadline = c.take.PopTime + req.Invisible.Milliseconds()
-	if len(c.batch.Messages) > 0 && e.cfg.Tables.Level() >= command.LevelHolders {
-		c.take.Holder = inflight.HolderOf(req.Client)
+	c.finish()
+	return c, nil
+}
+
+// finish completes the take and the handles when all messages are chosen.
+func (c *choice) finish() {
+	c.take.Deadline = c.take.PopTime + c.req.Invisible.Milliseconds()
+	if len(c.batch.Messages) > 0 && c.e.cfg.Tables.Level() >= command.LevelHolders {
+		c.take.Holder = inflight.HolderOf(c.req.Client)
 	}
 	for i := range c.batch.Messages {
 		c.batch.Messages[i].Handle.PopTime = c.take.PopTime
 	}
-	return c, nil
 }
 
 // rank decides how this receive treats the levels of a priority topic. Messages stay in such a topic, so a retry keeps
@@ -225,20 +230,28 @@ func (c *choice) again(r *reader, in *inflight.Taken, ready []inflight.Entry, re
 			return false
 		}
 		for v := range got.Records {
-			e := &ready[0]
-			deliveries, excused := e.Past()
-			if repeat {
-				deliveries, excused = e.Count-1, e.Excused
-			}
-			pick := inflight.Pick{Offset: v.QueueOffset(), Flags: inflight.Stays | e.Suspension(), Chain: e.Chain}
-			if pick.Offset != e.Offset || !c.add(in.Place, v, &pick, pastOf(v, in.Retry).with(deliveries, excused)) {
+			if v.QueueOffset() != ready[0].Offset || !c.redeliver(in, v, &ready[0], repeat) {
 				return false
 			}
-			c.take.PopTime = max(c.take.PopTime, e.PopTime+1)
-			pick.Flags, pick.Chain = pick.Flags&^inflight.Stays, 0 // the entry has both
-			in.Again, ready = append(in.Again, pick), ready[1:]
+			ready = ready[1:]
 		}
 	}
+	return true
+}
+
+// redeliver is add for the message of a staying entry.
+func (c *choice) redeliver(in *inflight.Taken, v record.View, e *inflight.Entry, repeat bool) bool {
+	deliveries, excused := e.Past()
+	if repeat {
+		deliveries, excused = e.Count-1, e.Excused
+	}
+	pick := inflight.Pick{Offset: e.Offset, Flags: inflight.Stays | e.Suspension(), Chain: e.Chain}
+	if !c.add(in.Place, v, &pick, pastOf(v, in.Retry).with(deliveries, excused)) {
+		return false
+	}
+	c.take.PopTime = max(c.take.PopTime, e.PopTime+1)
+	pick.Flags, pick.Chain = pick.Flags&^inflight.Stays, 0 // the entry has both
+	in.Again = append(in.Again, pick)
 	return true
 }
 
@@ -313,7 +326,7 @@ func (c *choice) add(p inflight.Place, v record.View, pick *inflight.Pick, befor
 	}
 	chain, chained := pick.Chain, pick.Chained()
 	m := Message{Record: v, Attempt: before.attempt(c.req.Deliveries)}
-	m.Handle = Handle{Retry: p.Retry, QueueID: p.QueueID, Offset: pick.Offset}
+	m.Handle = Handle{Retry: p.Retry, QueueID: p.QueueID, Stream: p.Stream, Offset: pick.Offset}
 	m.Handle.Ordered = c.req.Ordered || c.req.MessageGroups && chained
 	m.Handle.Invisible = c.req.Invisible.Milliseconds()
 	c.batch.Messages, c.room, c.bytes = append(c.batch.Messages, m), c.room-1, c.bytes+len(v)

@@ -77,7 +77,8 @@ func (e *Engine) toCopy(m *record.Message, c copying) bool {
 // sent.
 func copyProperties(m *record.Message, c copying) []byte {
 	props := record.AppendPropertiesWithout(nil, m.Properties, record.PropertyRetryTopic, record.PropertyDLQOriginTopic,
-		record.PropertyDLQOriginMessageID, record.PropertyFirstTopic, record.PropertyHandle, record.PropertyExcused)
+		record.PropertyDLQOriginMessageID, record.PropertyFirstTopic, record.PropertyHandle, record.PropertyExcused,
+		record.PropertyLiteLink)
 	props = record.AppendProperty(props, record.PropertyRetryTopic, c.of.Topic)
 	if first := firstTopic(m.Properties); record.OfGroup(c.of.Topic) && len(first) > 0 {
 		props = record.AppendProperty(props, record.PropertyFirstTopic, first) // without room for it there is no copy

@@ -72,6 +72,9 @@ func (e *Engine) expireDue(ctx context.Context, now int64) (moved bool, failure 
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, expireParallel)
 	for _, due := range e.state.Due(now, expireMessages) {
+		if due.Stream != 0 {
+			e.cfg.Streams.Due(due.Key)
+		}
 		if len(due.Leaving) == 0 {
 			e.wakeFor(due.Subscription, nil)
 			continue
@@ -108,7 +111,7 @@ func (e *Engine) excuseDoubtful(entries []inflight.Entry) {
 
 // DeadLetter moves a message that a consumer holds to the group's dead letters.
 func (e *Engine) DeadLetter(ctx context.Context, group, topic string, h Handle) error {
-	if _, err := refsOf([]Handle{h}); err != nil {
+	if _, err := e.refsOf([]Handle{h}); err != nil {
 		return err
 	}
 	head := e.head(group, topic)
@@ -192,14 +195,15 @@ func (e *Engine) countLost(of inflight.Subscription, messages int) {
 
 // appendCopy appends to the command the copy of a message for a topic, if there can be one.
 func (e *Engine) appendCopy(x *inflight.Expire, r *reader, entry inflight.Entry, to string) (inflight.Fate, error) {
-	if entry.Offset < r.First {
+	if x.Stream == 0 && entry.Offset < r.First {
 		return inflight.Lost, nil
 	}
 	if !record.ValidTopic(to) || entry.Flags&inflight.Stays != 0 && !entry.Dies() {
 		return inflight.Kept, nil
 	}
 	var fate inflight.Fate
-	err := r.queues.MessageAt(r.topic, r.queueID, entry.Offset, func(v record.View) (err error) {
+	k := inflight.Key{Subscription: x.Subscription, Place: x.Place}
+	err := e.messageAt(k, entry.Offset, func(v record.View) (err error) {
 		fate, err = e.appendCopyOf(x, v, entry, to)
 		return err
 	})

@@ -1,12 +1,14 @@
 package pop
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 	"raftmq/fsm/pop/inflight"
 )
 
@@ -17,7 +19,9 @@ type Handle struct {
 	// Ordered means that a FIFO receive has delivered it.
 	Ordered bool
 	QueueID int32
-	Offset  int64
+	// Stream, unless it is 0, is the stream of a lite topic in which the message has its offset.
+	Stream int64
+	Offset int64
 	// PopTime, in Unix milliseconds, identifies the delivery. It lasts for Invisible milliseconds.
 	PopTime, Invisible int64
 }
@@ -28,14 +32,19 @@ var ErrHandle = errors.New("the receipt handle is malformed")
 const (
 	// orderedReviveQueue is how RocketMQ's handles mark FIFO.
 	orderedReviveQueue = 999
-	handleFields       = 8
-	brokerField        = 5
+	// streamReviveQueue marks a handle whose first field is its stream.
+	streamReviveQueue = 998
+	handleFields      = 8
+	brokerField       = 5
 	// maxHandleNumber keeps sums of a handle's numbers from overflowing.
 	maxHandleNumber = 1 << 60
 )
 
 // ReviveQueue is the handle's field that RocketMQ calls so.
 func (h Handle) ReviveQueue() int {
+	if h.Stream != 0 {
+		return streamReviveQueue
+	}
 	if h.Ordered {
 		return orderedReviveQueue
 	}
@@ -53,8 +62,8 @@ func (h Handle) RetryFlag() int {
 // Text is the handle in RocketMQ's form: start offset, pop time, invisible time, revive queue, retry flag, broker name,
 // queue id and offset, with spaces between them.
 func (h Handle) Text(brokerName string) string {
-	return fmt.Sprintf("%d %d %d %d %d %s %d %d", h.Offset, h.PopTime, h.Invisible, h.ReviveQueue(), h.RetryFlag(),
-		brokerName, h.QueueID, h.Offset)
+	return fmt.Sprintf("%d %d %d %d %d %s %d %d", cmp.Or(h.Stream, h.Offset), h.PopTime, h.Invisible, h.ReviveQueue(),
+		h.RetryFlag(), brokerName, h.QueueID, h.Offset)
 }
 
 // ParseHandle reads what Text writes, and what RocketMQ's clients build from the answer to a pop. Its proxy adds a
@@ -78,6 +87,9 @@ func ParseHandle(text string) (Handle, error) {
 		PopTime:   n[1],
 		Invisible: n[2],
 	}
+	if n[3] == streamReviveQueue {
+		h.Stream, h.Ordered = n[0], true
+	}
 	if n[4] != int64(h.RetryFlag()) || n[6] != int64(h.QueueID) || !h.possible() {
 		return Handle{}, fmt.Errorf("%w: a number in %.200q is out of range", ErrHandle, text)
 	}
@@ -93,19 +105,24 @@ func BrokerOf(text string) (name string) {
 }
 
 func (h Handle) possible() bool {
+	if h.Stream < 0 || h.Stream > 0 && (h.Retry || h.QueueID != 0) {
+		return false
+	}
 	return h.QueueID >= 0 && h.QueueID <= record.MaxQueueID && min(h.Offset, h.PopTime, h.Invisible) >= 0 &&
 		max(h.Offset, h.PopTime, h.Invisible) <= maxHandleNumber
 }
 
-func (h Handle) place() inflight.Place { return inflight.Place{Retry: h.Retry, QueueID: h.QueueID} }
+func (h Handle) place() inflight.Place {
+	return inflight.Place{Retry: h.Retry, QueueID: h.QueueID, Stream: h.Stream}
+}
 
-func refsOf(handles []Handle) ([]inflight.Ref, error) {
+func (e *Engine) refsOf(handles []Handle) ([]inflight.Ref, error) {
 	if len(handles) > MaxHandles {
 		return nil, fmt.Errorf("%w: %d handles in one request, at most %d", ErrLimit, len(handles), MaxHandles)
 	}
 	refs := make([]inflight.Ref, len(handles))
 	for i, h := range handles {
-		if !h.possible() {
+		if !h.possible() || h.Stream != 0 && e.cfg.Tables.Level() < command.LevelLite {
 			return nil, fmt.Errorf("%w: a number in %q is out of range", ErrHandle, h.Text("-"))
 		}
 		refs[i] = inflight.Ref{Place: h.place(), Offset: h.Offset, PopTime: h.PopTime, Until: h.PopTime + h.Invisible}

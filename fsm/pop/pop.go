@@ -70,6 +70,8 @@ type Config struct {
 	Store  Store
 	Queues *queues.Reader
 	Tables *metadata.Tables
+	// Streams is needed only from command.LevelLite on.
+	Streams Streams
 	command.Proposer
 	// CommandBytes and MaxUnfinished replace expireBytes and the constant MaxUnfinished, unless they are 0.
 	CommandBytes, MaxUnfinished int
@@ -157,12 +159,17 @@ func (e *Engine) head(group, topic string) inflight.Head {
 // Ack finishes messages, and calls done once, perhaps before it returns. stale[i] means that handles[i] had no effect,
 // and that its message may come again. A repeated acknowledgement is not stale while the handle's time lasts.
 func (e *Engine) Ack(group, topic string, handles []Handle, done func(stale []bool, err error)) {
-	refs, err := refsOf(handles)
+	refs, err := e.refsOf(handles)
 	if err != nil {
 		done(nil, err)
 		return
 	}
 	a := inflight.Ack{Head: e.head(group, topic), Refs: refs}
+	for i, r := range refs {
+		if r.Stream != 0 {
+			refs[i].Passed = e.cfg.Streams.Passed(inflight.StreamKey(a.Subscription, r.Stream), r.Offset)
+		}
+	}
 	ordered := slices.ContainsFunc(handles, func(h Handle) bool { return h.Ordered })
 	e.propose(a.Encode, len(refs), func(stale []bool, n int, err error) {
 		if err == nil {
@@ -244,7 +251,7 @@ func (e *Engine) reason(c Change) inflight.Reason {
 }
 
 func (e *Engine) change(x inflight.Change, handles []Handle, d time.Duration, done func([]bool, error)) {
-	refs, err := refsOf(handles)
+	refs, err := e.refsOf(handles)
 	if err == nil {
 		err = checkInvisible(d)
 	}

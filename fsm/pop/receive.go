@@ -62,6 +62,22 @@ type Request struct {
 	May   func(record.View) error
 }
 
+// CheckRanges returns ErrLimit for a receive that asks for too much or too little.
+func (r *Request) CheckRanges() error {
+	if r.Max < 1 || r.Max > MaxMessages {
+		return fmt.Errorf("%w: %d messages were asked for, allowed is 1 to %d", ErrLimit, r.Max, MaxMessages)
+	}
+	return checkInvisible(r.Invisible)
+}
+
+// attempt is the hash of the attempt id, or 0 without an id.
+func (r *Request) attempt() uint64 {
+	if r.AttemptID == "" {
+		return 0
+	}
+	return hashOf([]byte(r.AttemptID)) | 1
+}
+
 // Message is a delivery.
 type Message struct {
 	// Record is a view of the log, valid until Batch.Release. Its topic is the retry topic if the handle says
@@ -104,10 +120,7 @@ func (b *Batch) Handles() []Handle {
 // Receive hands messages to a consumer, and waits for some if there are none. The caller has checked that the group may
 // consume the topic. The batch is empty when the time is over. ctx ends when the consumer is gone.
 func (e *Engine) Receive(ctx context.Context, req Request) (*Batch, error) {
-	if req.Max < 1 || req.Max > MaxMessages {
-		return nil, fmt.Errorf("%w: %d messages were asked for, allowed is 1 to %d", ErrLimit, req.Max, MaxMessages)
-	}
-	if err := checkInvisible(req.Invisible); err != nil {
+	if err := req.CheckRanges(); err != nil {
 		return nil, err
 	}
 	return e.await(ctx, &req, func(s *subscription, w *waiter) (*Batch, bool, error) { return e.try(ctx, s, w) })

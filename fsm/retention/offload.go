@@ -96,12 +96,9 @@ func (l *Loop) offloadOldest(ctx context.Context, from int64, terms command.Term
 		defer l.cfg.Topics.Counter.lock()()
 	}
 	d := command.Deletion{From: from, ExpiredTo: to, Millis: l.cfg.Now().UnixMilli()}
-	if terms.Expired && len(offload.Dropped) > 0 {
-		d.Losses, err = l.cfg.Unread(from, to, to)
-		if err != nil && l.excessSegments() == 0 { // Damage that no node can repair must not let the disk fill up.
-			return fmt.Errorf("the unread messages cannot be counted: %w", err)
-		}
-		d.Losses = slices.DeleteFunc(d.Losses, func(loss command.Loss) bool { return offload.Kept[loss.Topic] != nil })
+	d.Losses, err = l.lostByOffload(from, to, terms.Expired, offload)
+	if err != nil && l.excessSegments() == 0 { // Damage that no node can repair must not let the disk fill up.
+		return fmt.Errorf("the unread messages cannot be counted: %w", err)
 	}
 	newest, _ := l.cfg.Store.NewestBefore(to) // It is only logged.
 	if err := l.trim(ctx, d, to, offload); err != nil {
@@ -113,8 +110,36 @@ func (l *Loop) offloadOldest(ctx context.Context, from int64, terms command.Term
 	}
 	if terms.Expired && len(offload.Dropped) > 0 {
 		l.report(&d, to, "time", newest)
+	} else if who, unread := describeLosses(d.Losses); unread > 0 {
+		l.logger.Warn("unread messages of lite topics have moved to the bucket, where only consumers of their parent "+
+			"topic can read them", "unread", unread, "unread-by", who)
 	}
 	return nil
+}
+
+// lostByOffload counts the unread messages of the topics that the bucket does not keep, and of all lite topics.
+func (l *Loop) lostByOffload(
+	from, to int64, expired bool, offload *command.Offload,
+) (losses []command.Loss, err error) {
+	isKept := func(topic string) bool { return offload.Kept[topic] != nil }
+	if expired && len(offload.Dropped) > 0 {
+		losses, err = l.cfg.Unread(from, to, to)
+		losses = slices.DeleteFunc(losses, func(loss command.Loss) bool { return isKept(loss.Topic) })
+	}
+	if l.cfg.Topics == nil || l.cfg.Topics.Counter.Lite == nil {
+		return losses, err
+	}
+	expiredTo := from
+	if expired {
+		expiredTo = to
+	}
+	ofLite, liteErr := l.cfg.Topics.Counter.Lite.Unread(expiredTo, func(parent string) int64 {
+		if isKept(parent) {
+			return to
+		}
+		return 0
+	})
+	return append(losses, ofLite...), errors.Join(err, liteErr)
 }
 
 // noteStall logs a failure that has lasted for a round, and then once a minute. Shorter failures are normal: a new

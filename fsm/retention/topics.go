@@ -58,6 +58,9 @@ func (t *Topics) Run(ctx context.Context, pause time.Duration) {
 		if err := t.Expire(ctx); err != nil && ctx.Err() == nil {
 			t.Logger.Warn("could not apply the retention of topics, retrying", "error", err)
 		}
+		if err := t.ExpireLite(ctx); err != nil && ctx.Err() == nil {
+			t.Logger.Warn("could not end the expired lite topics, retrying", "error", err)
+		}
 		took = time.Since(began)
 	}
 }
@@ -286,6 +289,7 @@ type cutting struct {
 	before, after metadata.Cuts
 	retries       map[command.Loss]int64         // by group and topic
 	losses        func() ([]command.Loss, error) // counts once, when the cuts are complete
+	liteFloors    map[string]int64               // are set with the losses
 }
 
 func (t *Topics) newCutting() *cutting {
@@ -339,11 +343,12 @@ func (c *cutting) spareRetries() {
 func (c *cutting) count() (losses []command.Loss, _ error) {
 	low, _ := c.Store.LogRange()
 	unread, err := c.Counter.unreadBelow(low, c.after)
-	if err != nil {
+	ofLite, liteErr := c.countLite()
+	if err = cmp.Or(err, liteErr); err != nil {
 		return nil, fmt.Errorf("the unread messages cannot be counted: %w", err)
 	}
 	sums := maps.Clone(c.retries)
-	for _, l := range unread {
+	for _, l := range append(unread, ofLite...) {
 		sums[command.Loss{Group: l.Group, Topic: l.Topic}] += l.Messages()
 	}
 	for l, n := range sums {
@@ -368,6 +373,7 @@ func (c *cutting) commit(ctx context.Context, warning string) error {
 	}
 	change := command.TopicsCut{Cuts: map[string]command.Cut{}, Losses: losses, Millis: c.Now().UnixMilli()}
 	change.Losses = change.Losses[:min(len(change.Losses), mostLosses)]
+	change.LiteFloors = c.liteFloors
 	for topic, cut := range c.after {
 		change.Cuts[topic] = *cut
 	}

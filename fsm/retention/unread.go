@@ -26,6 +26,9 @@ type Counter struct {
 	// Retries is messaging.Retries.Each. It is called only if a topic has a retention or was purged.
 	Retries func(from, below int64, visit func(messaging.Retry)) error
 
+	// Lite may be nil if no topic has the type LITE.
+	Lite Lite
+
 	// recording has an element from the count of losses until they are on record, so that none is counted twice.
 	recording chan struct{}
 	once      sync.Once
@@ -45,6 +48,8 @@ func (c *Counter) Unread(from, expiredTo, to int64) ([]command.Loss, error) {
 	n.groups()
 	n.waiting()
 	n.spareExpiredRetries()
+	ofLite, err := c.unreadLite(expiredTo, to)
+	n.losses, n.err = append(n.losses, ofLite...), cmp.Or(n.err, err)
 	slices.SortStableFunc(n.losses, func(a, b command.Loss) int { return cmp.Compare(b.Messages(), a.Messages()) })
 	return n.losses, n.err
 }

@@ -14,6 +14,8 @@ type Topic struct {
 	DedupWindow time.Duration `json:"dedupWindow,omitempty"`
 	Retention   time.Duration `json:"retention,omitempty"`
 	KeepUnread  bool          `json:"keepUnread,omitempty"`
+	// LiteExpiration is the idle time after which a lite topic of this topic ends, or 0.
+	LiteExpiration time.Duration `json:"liteExpiration,omitempty"`
 	// Standby is "true", "false", or "" for the cluster's choice.
 	Standby string `json:"standby,omitempty"`
 	// On names the broker groups in which the topic takes sends, with commas. No broker group stores it: tools derive
@@ -131,7 +133,19 @@ var OfTopics = Table[Topic]{
 		Example:   FIFO,
 		Value:     Field(messageType, func(t *Topic) *string { return &t.MessageType }),
 		Attribute: MessageTypeAttribute,
-		LevelOf:   map[string]command.Level{Priority: command.LevelPriority},
+		LevelOf:   map[string]command.Level{Priority: command.LevelPriority, Lite: command.LevelLite},
+	},
+	{
+		Key:   "lite-expiration",
+		JSON:  "liteExpiration",
+		Label: "Expiration of lite topics",
+		Help: "The time without a send after which a lite topic ends, also with unread messages. It lives for at " +
+			"least 15 minutes.",
+		Example:   "2h",
+		Value:     Field(liteExpiration, func(t *Topic) *time.Duration { return &t.LiteExpiration }),
+		Attribute: "lite.topic.expiration",
+		Level:     command.LevelLite,
+		Advanced:  true,
 	},
 	{
 		Key:       Retention,

@@ -96,10 +96,12 @@ const (
 	FIFO = "FIFO"
 	// Priority topics have their higher queues popped first.
 	Priority = "PRIORITY"
+	// Lite topics are parents: each message names an ordered stream inside the topic.
+	Lite = "LITE"
 )
 
 // MessageTypes are the types that restrict a topic. With any other type it takes all messages.
-var MessageTypes = []string{"NORMAL", FIFO, "DELAY", "TRANSACTION", Priority}
+var MessageTypes = []string{"NORMAL", FIFO, "DELAY", "TRANSACTION", Priority, Lite}
 
 var messageTypes = oneOf(append([]string{AnyMessageType}, MessageTypes...)...)
 
@@ -110,7 +112,7 @@ var messageType = Codec[string]{
 		switch word := strings.ToUpper(text); word {
 		case AnyMessageType:
 			return "", nil
-		case "MIXED", "LITE": // The commands also manage RocketMQ, which has these types. RaftMQ's leader refuses them.
+		case "MIXED": // The commands also manage RocketMQ, which has this type. RaftMQ's leader refuses it.
 			return word, nil
 		}
 		return messageTypes.Parse(text)

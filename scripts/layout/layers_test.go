@@ -23,6 +23,9 @@ var (
 	// leaves have the facts that must not be copied. They import nothing of this module, and all packages may use them.
 	leaves = packages{"commitlog/record", "commitlog/platform", "commitlog/quantity", "commitlog/suggest",
 		"fsm/clusterid", "fsm/phrase", "commitlog/pace", "commitlog/mistake"}
+	// tableParts are the packages of which fsm/metadata consists.
+	tableParts = packages{"fsm/command", "fsm/pop/inflight", "fsm/settings", "fsm/lite/recent",
+		"fsm/lite/subscriptions"}
 	// wire has the forms of requests, and clients sends them.
 	wire = packages{"transport/remoting", "transport/api", "transport/signature", "transport/tlsconn",
 		"transport/compression", "transport/auth/action", "transport/dial"}
@@ -41,8 +44,8 @@ var rules = []struct {
 	reason          string
 }{
 	{
-		of:     packages{"fsm/command", "fsm/metadata", "fsm/pop/inflight", "fsm/settings"},
-		only:   packages{"fsm/command", "fsm/pop/inflight", "fsm/settings"},
+		of:     append(packages{"fsm/metadata"}, tableParts...),
+		only:   tableParts,
 		reason: "entries and tables depend on nothing that is local to a node (Deterministic-Apply)",
 	},
 	{

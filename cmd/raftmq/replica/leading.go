@@ -55,6 +55,7 @@ func (r *Replica) newServices() {
 	})
 	unread := &retention.Counter{Queues: r.messaging.Queues, Tables: r.tables, Reads: r.clients.Reads}
 	unread.Foreign = r.messaging.Retries.Foreign
+	unread.Lite = r.messaging.Lite
 	unread.Retries = r.messaging.Retries.Each
 	ages := &retention.Ages{Log: r.store, Now: r.messaging.Now, InStep: inStep, ClockError: r.peers.WorstClockError}
 	ages.Tier = r.tables.Tier

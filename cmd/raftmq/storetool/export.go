@@ -242,7 +242,7 @@ func storesRecords(entry []byte) bool {
 		}
 		switch c.Kind {
 		case command.KindAppend, command.KindDelayDeliver, command.KindTransactionEnd, command.KindTransactionResume,
-			command.KindTimerAdvance, command.KindPopExpire:
+			command.KindTimerAdvance, command.KindPopExpire, command.KindLiteAppend:
 			return true
 		}
 	}
@@ -306,6 +306,7 @@ func (s *shadowStore) Restore(p store.Position) error {
 // LogRange claims that all log bytes are there, so that a snapshot installs none.
 func (s *shadowStore) LogRange() (min, max int64)          { return 0, math.MaxInt64 }
 func (s *shadowStore) BeginEntry(uint64, uint64) error     { return nil }
+func (s *shadowStore) NextPosition(int) int64              { return 0 }
 func (s *shadowStore) EndEntry() error                     { return nil }
 func (s *shadowStore) AppliedRange() (low, end int64)      { return 0, 0 }
 func (s *shadowStore) EntrySum() (int64, uint32)           { return 0, 0 }

@@ -9,7 +9,7 @@ import (
 // TestABatchOfAcksFinishesOnlyWhatItNames: a valid handle does not vouch for the one behind it.
 func TestABatchOfAcksFinishesOnlyWhatItNames(t *testing.T) {
 	fourth := Place{QueueID: 4}
-	first, second := Ref{third, 0, 1000, 3000}, Ref{third, 1, 1000, 3000}
+	first, second := Ref{third, 0, 1000, 3000, false}, Ref{third, 1, 1000, 3000}
 	for _, c := range []struct {
 		name    string
 		before  *Change
@@ -19,15 +19,15 @@ func TestABatchOfAcksFinishesOnlyWhatItNames(t *testing.T) {
 		remains []int64
 	}{
 		{name: "neighbours", refs: []Ref{first, second}, remains: []int64{2}},
-		{name: "a gap", refs: []Ref{first, {third, 2, 1000, 3000}}, remains: []int64{1}},
-		{name: "another queue", refs: []Ref{first, {fourth, 1, 1000, 3000}}, remains: []int64{1, 2}},
+		{name: "a gap", refs: []Ref{first, {third, 2, 1000, 3000, false}}, remains: []int64{1}},
+		{name: "another queue", refs: []Ref{first, {fourth, 1, 1000, 3000, false}}, remains: []int64{1, 2}},
 		{name: "a message that stays", flags: Stays, refs: []Ref{first, second}, remains: []int64{2}},
 		{name: "a replaced handle", before: &Change{head, 3000, 1001, Failed, []Ref{second}},
 			refs: []Ref{first, second}, stale: []int{1}, remains: []int64{1, 2}},
 		{name: "a time that is over", before: &Change{Head: head, Deadline: 1500, Refs: []Ref{second}},
 			refs: []Ref{first, second}, stale: []int{1}, remains: []int64{1, 2}},
 	} {
-		s := New(offsets{})
+		s := New(offsets{}, streamOffsets{})
 		commands := [][]byte{(&Take{Head: head, PopTime: 1000, Deadline: 3000, Queues: []Taken{
 			{Place: third, Expected: NoOffset, Next: 3, New: []Pick{{}, {Offset: 1, Flags: c.flags}, {Offset: 2}}},
 			{Place: fourth, Expected: NoOffset, Next: 2, New: []Pick{{Offset: 1}}},

@@ -38,6 +38,9 @@ func (s *State) Commands() command.Handlers {
 		command.KindPopExpire: s.expire,
 		command.KindPopMode:   command.JSON(s.SetMode),
 		command.KindPopSkip:   command.JSON(s.skip),
+
+		command.KindLiteReset:  command.JSON(s.resetStreams),
+		command.KindLiteForget: command.JSON(s.forgetStreams),
 	}
 }
 
@@ -70,7 +73,13 @@ func (s *State) settle(k Key, q *queue) {
 	if q.staying > 0 {
 		offset = q.entries[slices.IndexFunc(q.entries, func(e Entry) bool { return e.Flags&Stays != 0 })].Offset
 	}
-	s.offsets.SetOffset(command.ConsumerOffset{Topic: k.Stored(), Group: k.Group, QueueID: k.QueueID, Offset: offset})
+	if k.Stream != 0 {
+		s.streams.SetStreamOffset(k.Subscription, k.Stream, offset)
+		s.lists.update(k, q.entries)
+	} else {
+		o := command.ConsumerOffset{Topic: k.Stored(), Group: k.Group, QueueID: k.QueueID, Offset: offset}
+		s.offsets.SetOffset(o)
+	}
 	if s.entries += len(q.entries); len(q.entries) == 0 {
 		delete(s.queues, k)
 	}
@@ -151,7 +160,7 @@ func (s *State) take(c command.Command, _ command.Log) (r command.Result, err er
 // mayTake reports whether a queue is as a take expects it, and whether the take keeps the order of all chains.
 func (s *State) mayTake(t *Take, in *Taken) bool {
 	k := Key{t.Subscription, in.Place}
-	if s.next(k) != in.Expected {
+	if !s.isAsExpected(k, in) {
 		return false
 	}
 	var entries []Entry
@@ -295,7 +304,8 @@ func (q *queue) ack(i int, next []Ref, place Place, now int64) (more int) {
 
 // wasAcked reports whether a message without an entry is certain to be finished.
 func (s *State) wasAcked(k Key, r Ref, now int64) bool {
-	return r.Until > max(now, s.horizon) && r.Offset < s.next(k) &&
+	next := s.next(k)
+	return r.Until > max(now, s.horizon) && (r.Offset < next || next == NoOffset && r.Passed) &&
 		!slices.ContainsFunc(s.voids, func(v void) bool { return v.offset == r.Offset && v.key == k })
 }
 
@@ -471,7 +481,7 @@ func (s *State) FinishWithin(holes func(topic string, queueID int32) command.Str
 	defer s.mu.Unlock()
 	for _, k := range slices.Collect(maps.Keys(s.queues)) { // in any order, since each concerns only its own queue
 		lost := holes(k.Stored(), k.QueueID)
-		if len(lost) == 0 {
+		if len(lost) == 0 || k.Stream != 0 {
 			continue
 		}
 		q := s.edit(k)
@@ -485,10 +495,15 @@ func (s *State) FinishWithin(holes func(topic string, queueID int32) command.Str
 
 // Drop deletes the entries of the topics and groups that match. A retry topic is named as it is stored.
 func (s *State) Drop(match func(topic, group string) bool) {
+	s.drop(func(k Key) bool { return match(k.Stored(), k.Group) })
+}
+
+func (s *State) drop(match func(Key) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k, q := range s.queues {
-		if match(k.Stored(), k.Group) {
+		if match(k) {
+			s.lists.update(k, nil)
 			s.entries -= len(q.entries)
 			delete(s.queues, k)
 		}

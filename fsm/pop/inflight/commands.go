@@ -11,7 +11,7 @@ import (
 
 // The payloads of the binary commands begin with topic, group and the leader's time. Numbers are signed varints, hashes
 // have 8 bytes, texts and lists follow their length, and a place is 2 × the queue id, plus 1 in the retry topic. The
-// fields follow each other as the types declare them.
+// place of a stream is its negated id. The fields follow each other as the types declare them.
 
 // Head is what all binary commands begin with.
 type Head struct {
@@ -36,6 +36,8 @@ type Taken struct {
 	First, Expected, Next int64
 	// Again are staying entries, New are messages from Expected on. Both ascend.
 	Again, New []Pick
+	// Indexed is coded only for a stream. It says how far the index that knew Expected had read the log.
+	Indexed int64
 }
 
 // Pick is one message of a Take.
@@ -52,6 +54,8 @@ type Ref struct {
 	Place
 	Offset, PopTime int64
 	Until           int64 // the deadline that the handle shows
+	// Passed is coded only for a stream. It says that the leader has seen the consumer group's offset beyond Offset.
+	Passed bool
 }
 
 // Ack finishes messages. Its refusal is a *Stale, and the others are finished nevertheless.
@@ -208,8 +212,14 @@ func (p *Place) code(c *codec) {
 	if p.Retry {
 		n++
 	}
-	if number(c, &n, 0, 2*record.MaxQueueID+1); c.reading {
-		*p = Place{n%2 == 1, int32(n / 2)}
+	if p.Stream != 0 {
+		n = -p.Stream
+	}
+	number(c, &n, -math.MaxInt64, 2*record.MaxQueueID+1)
+	if c.reading && n < 0 {
+		*p = Place{Stream: -n}
+	} else if c.reading {
+		*p = Place{Retry: n%2 == 1, QueueID: int32(n / 2)}
 	}
 }
 
@@ -232,6 +242,9 @@ func (t *Taken) code(c *codec) {
 	c.counts(&t.Next)
 	list(c, &t.Again, (*Pick).code)
 	list(c, &t.New, (*Pick).code)
+	if t.Stream != 0 {
+		c.counts(&t.Indexed)
+	}
 }
 
 func (t *Take) code(c *codec) {
@@ -252,6 +265,9 @@ func (c *codec) refs(v *[]Ref) {
 		c.after(last.Offset, &r.Offset)
 		c.after(last.PopTime, &r.PopTime)
 		c.after(last.Until, &r.Until)
+		if r.Stream != 0 {
+			c.flag(&r.Passed)
+		}
 		last = *r
 	})
 }

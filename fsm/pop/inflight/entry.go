@@ -76,6 +76,9 @@ func (e *Entry) blocks(now int64, attempt uint64) bool {
 // Held reports whether the message is hidden at a time: a consumer has it, or it waits for its retry.
 func (e *Entry) Held(now int64) bool { return e.Flags&acked == 0 && e.Deadline > now }
 
+// Deferred reports whether the message only waits for a time which its consumer has chosen.
+func (e *Entry) Deferred() bool { return e.Flags&(returned|postponed|suspended) != 0 }
+
 // Suspension returns the flag that says whether the present delivery was given back. A command that is built on the
 // entry carries it, and is rejected if it has changed.
 func (e *Entry) Suspension() Flags { return e.Flags & suspended }

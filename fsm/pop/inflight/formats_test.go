@@ -44,8 +44,8 @@ var (
 			}},
 			{Place: Place{Retry: true}, Expected: NoOffset, Next: 1, New: []Pick{{}}},
 		}}).Encode(nil, 0),
-		(&Ack{head, []Ref{{third, 6, 1000, 2000}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
-		(&Change{head, 1500, 1001, Failed, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
+		(&Ack{head, []Ref{{third, 6, 1000, 2000, false}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
+		(&Change{head, 1500, 1001, Failed, []Ref{{third, 2, 1000, 2000, false}}}).Encode(nil, 0),
 		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost, 0}}}).Encode(nil, 0),
 	}
 )
@@ -55,7 +55,7 @@ func apply(s *State, encoded []byte) (command.Result, error) {
 }
 
 func filled(t testing.TB) *State {
-	s := New(offsets{})
+	s := New(offsets{}, streamOffsets{})
 	for _, encoded := range history {
 		if r, err := apply(s, encoded); r.Err != nil || err != nil {
 			t.Fatalf("kind %d: %v, %v", encoded[0], r.Err, err)
@@ -104,14 +104,14 @@ var accounted = [][]byte{
 	(&Take{Head: head, PopTime: 1000, Deadline: 2000, Queues: []Taken{{Place: third, Expected: NoOffset, Next: 3,
 		New: []Pick{{0, Stays | Reported, false, 5}, {1, Stays | Behind, false, 5}, {Offset: 2, Flags: Reported}},
 	}}}).Encode(nil, 0),
-	(&Change{head, 1500, 1001, Postponed, []Ref{{third, 2, 1000, 2000}}}).Encode(nil, 0),
-	(&Change{head, 1500, 0, Suspended, []Ref{{third, 1, 1000, 2000}}}).Encode(nil, 0),
+	(&Change{head, 1500, 1001, Postponed, []Ref{{third, 2, 1000, 2000, false}}}).Encode(nil, 0),
+	(&Change{head, 1500, 0, Suspended, []Ref{{third, 1, 1000, 2000, false}}}).Encode(nil, 0),
 	(&Take{Head: Head{head.Subscription, 3000}, PopTime: 3000, Deadline: 4000,
-		Queues: []Taken{{third, 0, 3, 3, []Pick{{}}, nil}}}).Encode(nil, 0),
+		Queues: []Taken{{third, 0, 3, 3, []Pick{{}}, nil, 0}}}).Encode(nil, 0),
 }
 
 func filledWithAccounted(t testing.TB) *State {
-	s := New(offsets{})
+	s := New(offsets{}, streamOffsets{})
 	for _, encoded := range accounted {
 		if r, err := apply(s, encoded); r.Err != nil || err != nil {
 			t.Fatalf("kind %d: %v, %v", encoded[0], r.Err, err)
@@ -144,7 +144,7 @@ func TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain(t *testing.T) {
 	expire := &Expire{Head: Head{head.Subscription, 2000}, Place: retry, Exits: []Exit{{0, 1000, Lost, 0}}}
 	for deadline, want := range map[int64]error{2000: nil, 2001: ErrOutdated} {
 		s := filled(t)
-		renew := &Change{Head{head.Subscription, 1999}, deadline, 0, Renewed, []Ref{{retry, 0, 1000, 2000}}}
+		renew := &Change{Head{head.Subscription, 1999}, deadline, 0, Renewed, []Ref{{retry, 0, 1000, 2000, false}}}
 		if r, err := apply(s, renew.Encode(nil, 0)); r.Err != nil || err != nil {
 			t.Fatal(r.Err, err)
 		}
@@ -158,7 +158,7 @@ func TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain(t *testing.T) {
 func TestACaptureIsOfItsMoment(t *testing.T) {
 	s := filled(t)
 	want, capture := s.Capture()(nil), s.Capture()
-	if r, err := apply(s, (&Ack{head, []Ref{{third, 4, 1000, 2000}}}).Encode(nil, 0)); r.Err != nil || err != nil {
+	if r, err := apply(s, (&Ack{head, []Ref{{third, 4, 1000, 2000, false}}}).Encode(nil, 0)); r.Err != nil || err != nil {
 		t.Fatal(r.Err, err)
 	}
 	if !bytes.Equal(capture(nil), want) || s.Entries() != 3 {
@@ -173,14 +173,14 @@ func TestATakeThatWouldBreakAnOrderIsRefused(t *testing.T) {
 	late := Head{head.Subscription, 3000}
 	for name, take := range map[string]Take{
 		"another offset": {late, 3000, 4000, 0, []Taken{{Place: third, Expected: 8, Next: 9}}, Holder{}},
-		"still held":     {head, 1001, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil}}, Holder{}},
-		"overtakes":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 6}}, nil}}, Holder{}},
-		"new overtakes": {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{9, Stays, false, 6}}}},
+		"still held":     {head, 1001, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil, 0}}, Holder{}},
+		"overtakes":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 6}}, nil, 0}}, Holder{}},
+		"new overtakes": {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{9, Stays, false, 6}}, 0}},
 			Holder{}},
-		"same pop time": {late, 1000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil}}, Holder{}},
-		"new too low":   {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 7}}}}, Holder{}},
-		"new too high":  {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 10}}}}, Holder{}},
-		"no entry":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 5}}, nil}}, Holder{}},
+		"same pop time": {late, 1000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 4}}, nil, 0}}, Holder{}},
+		"new too low":   {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 7}}, 0}}, Holder{}},
+		"new too high":  {late, 3000, 4000, 0, []Taken{{third, 0, 9, 10, nil, []Pick{{Offset: 10}}, 0}}, Holder{}},
+		"no entry":      {late, 3000, 4000, 0, []Taken{{third, 0, 9, 9, []Pick{{Offset: 5}}, nil, 0}}, Holder{}},
 	} {
 		if r, err := apply(filled(t), take.Encode(nil, 0)); !errors.Is(r.Err, ErrOutdated) || err != nil {
 			t.Errorf("%s: %v, %v", name, r.Err, err)
@@ -190,7 +190,7 @@ func TestATakeThatWouldBreakAnOrderIsRefused(t *testing.T) {
 
 func TestForgettingAVoidMakesItsHandleStale(t *testing.T) {
 	s := filled(t)
-	k, r := Key{head.Subscription, third}, Ref{third, 1, 1000, 2000}
+	k, r := Key{head.Subscription, third}, Ref{third, 1, 1000, 2000, false}
 	for i := range int64(maxVoids) {
 		s.noteVoid(void{k, 100 + i, 9000})
 	}
@@ -201,7 +201,7 @@ func TestForgettingAVoidMakesItsHandleStale(t *testing.T) {
 
 // sound checks that a state can be saved, and is the same when it is restored.
 func sound(t *testing.T, s *State) {
-	saved, other := s.Capture()(nil), New(offsets{})
+	saved, other := s.Capture()(nil), New(offsets{}, streamOffsets{})
 	install, err := other.Restore(saved)
 	if err != nil {
 		t.Fatal(err)
@@ -220,7 +220,7 @@ func TestTruncatedCommandsAreMalformed(t *testing.T) {
 	const headSize = 6
 	for _, encoded := range history {
 		for size := headSize; size < len(encoded); size++ {
-			r, err := apply(New(offsets{}), encoded[:size])
+			r, err := apply(New(offsets{}, streamOffsets{}), encoded[:size])
 			if !errors.Is(errors.Join(r.Err, err), command.ErrMalformed) {
 				t.Errorf("kind %d: the first %d of %d bytes give %v, %v", encoded[0], size, len(encoded), r.Err, err)
 			}
@@ -247,7 +247,7 @@ func FuzzSection(f *testing.F) {
 	f.Add(filledWithAccounted(f).Capture()(nil))
 	f.Add(filledWithHolders(f).Capture()(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s := New(offsets{})
+		s := New(offsets{}, streamOffsets{})
 		if install, err := s.Restore(b); err == nil {
 			install()
 			for _, encoded := range history {

@@ -19,7 +19,7 @@ func takeBy(client string, expected int64, picks ...Pick) []byte {
 }
 
 func filledWithHolders(t testing.TB) *State {
-	s := New(offsets{})
+	s := New(offsets{}, streamOffsets{})
 	for _, encoded := range held {
 		if r, err := apply(s, encoded); r.Err != nil || err != nil {
 			t.Fatalf("kind %d: %v, %v", encoded[0], r.Err, err)

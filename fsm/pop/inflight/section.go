@@ -95,7 +95,7 @@ func (s *State) Capture() func(dst []byte) []byte {
 		}
 		slices.SortFunc(saved.queues, func(a, b savedQueue) int {
 			return cmp.Or(a.key.compare(b.key.Subscription), cmp.Compare(a.key.Stored(), b.key.Stored()),
-				cmp.Compare(a.key.QueueID, b.key.QueueID))
+				cmp.Compare(a.key.QueueID, b.key.QueueID), cmp.Compare(a.key.Stream, b.key.Stream))
 		})
 		c := codec{b: append(dst, sectionVersion)}
 		saved.code(&c)
@@ -114,7 +114,7 @@ func (s *State) Restore(b []byte) (install func(), err error) {
 			return nil, err
 		}
 	}
-	restored := New(nil)
+	restored := New(nil, nil)
 	for _, m := range saved.modes {
 		restored.modes[m.Subscription] = m
 	}
@@ -132,12 +132,14 @@ func (s *State) Restore(b []byte) (install func(), err error) {
 				in.key.QueueID, in.key.Stored())
 		}
 		restored.queues[in.key] = q
+		restored.lists.update(in.key, q.entries)
 		restored.entries += len(q.entries)
 	}
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.queues, s.entries, s.modes = restored.queues, restored.entries, restored.modes
+		s.lists = restored.lists
 		s.horizon, s.voids = saved.horizon, saved.voids
 	}, nil
 }

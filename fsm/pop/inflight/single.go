@@ -8,7 +8,7 @@ func (s *State) Keys(group string) (keys []Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for k := range s.queues {
-		if k.Group == group {
+		if k.Group == group && k.Stream == 0 {
 			keys = append(keys, k)
 		}
 	}

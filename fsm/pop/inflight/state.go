@@ -26,6 +26,8 @@ type Subscription struct {
 type Place struct {
 	Retry   bool
 	QueueID int32
+	// Stream, unless it is 0, names a stream of a lite topic instead. It needs command.LevelLite.
+	Stream int64
 }
 
 // Key names a queue as a group consumes it.
@@ -37,7 +39,7 @@ type Key struct {
 // KeyOf returns the key of a queue whose topic may be a retry topic of the group.
 func KeyOf(group, topic string, queueID int32) Key {
 	origin, retry := record.PopOrigin(group, topic)
-	return Key{Subscription{origin, group}, Place{retry, queueID}}
+	return Key{Subscription{origin, group}, Place{Retry: retry, QueueID: queueID}}
 }
 
 // Stored is the topic under which the store has the queue.
@@ -94,9 +96,11 @@ type Offsets interface {
 // State is the part. Any goroutine may read it.
 type State struct {
 	offsets Offsets // its lock is taken after mu
+	streams Streams // likewise
 
 	mu      sync.RWMutex
 	queues  map[Key]*queue
+	lists   streamLists
 	entries int
 	modes   map[Subscription]Mode
 	// A handle whose message has no entry was acknowledged already, unless its deadline is at or before horizon, or its
@@ -106,11 +110,11 @@ type State struct {
 }
 
 // New returns an empty state.
-func New(offsets Offsets) *State {
-	return &State{offsets: offsets, queues: map[Key]*queue{}, modes: map[Subscription]Mode{}}
+func New(offsets Offsets, streams Streams) *State {
+	return &State{offsets: offsets, streams: streams, queues: map[Key]*queue{}, modes: map[Subscription]Mode{}}
 }
 
-// NoOffset is the next offset of a group that has never consumed a queue.
+// NoOffset is the next offset of a group that has never consumed a queue, or that has no recent offset in a stream.
 const NoOffset = -1
 
 // Next returns the first offset of a queue that the group has never taken, and the number of entries below it.
@@ -129,7 +133,7 @@ func (s *State) Deferred(k Key) (n int) {
 	defer s.mu.RUnlock()
 	if q := s.queues[k]; q != nil {
 		for i := range q.entries {
-			if q.entries[i].Flags&(returned|postponed|suspended) != 0 {
+			if q.entries[i].Deferred() {
 				n++
 			}
 		}
@@ -140,6 +144,12 @@ func (s *State) Deferred(k Key) (n int) {
 func (s *State) next(k Key) int64 {
 	if q := s.queues[k]; q != nil {
 		return q.next
+	}
+	if k.Stream != 0 {
+		if next, ok := s.streams.StreamOffset(k.Subscription, k.Stream); ok {
+			return next
+		}
+		return NoOffset
 	}
 	if next, ok := s.offsets.ConsumerOffset(k.Group, k.Stored(), k.QueueID); ok {
 		return next

@@ -1,0 +1,196 @@
+package lite_test
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
+	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/messaging/messagingtest"
+	"raftmq/fsm/metadata"
+	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
+	"raftmq/fsm/settings"
+)
+
+const (
+	parent      = "sessions"
+	group       = "agents"
+	segmentSize = 64 << 10
+	invisible   = 30 * time.Second
+)
+
+var agents = inflight.Subscription{Topic: parent, Group: group}
+
+// node is a leader with the parent topic and a consumer group that is bound to it. Its time is simulated.
+type node struct {
+	*messaging.Service
+	t       *testing.T
+	raft    *messagingtest.Raft
+	changes []func(*messaging.Config)
+}
+
+func run(t *testing.T, g command.LiteGroup, test func(*node), changes ...func(*messaging.Config)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cluster := messagingtest.Settings()
+		cluster.SegmentSize = segmentSize
+		n := &node{t: t, changes: changes}
+		n.raft = messagingtest.Open(t, cluster, store.Config{SegmentSize: segmentSize})
+		n.Service = n.raft.Service(changes...)
+		n.raft.Lead(1)
+		n.commit(command.Raise{Level: command.LevelLite})
+		n.putParent(0)
+		n.bind(g)
+		test(n)
+		n.want("overlooked streams", n.Lite.Stats().Overlooked, 0)
+	})
+}
+
+func (n *node) check(err error) {
+	n.t.Helper()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+func (n *node) want(what string, got, want any) {
+	n.t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		n.t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func (n *node) commit(changes ...command.Change) {
+	n.t.Helper()
+	n.check(n.Commit(context.Background(), changes...))
+}
+
+func (n *node) putParent(expiration time.Duration) {
+	topic := metadata.Topic{Topic: settings.NewTopic(parent)}
+	topic.MessageType, topic.LiteExpiration = settings.Lite, expiration
+	n.commit(n.raft.Tables.TopicChanges(topic, 1)...)
+}
+
+func (n *node) bind(settings command.LiteGroup) {
+	g := metadata.Group{GroupConfig: command.DefaultGroup(group)}
+	g.LiteGroup = settings
+	g.LiteParent = parent
+	changes, err := n.raft.Tables.GroupChanges(g, 1)
+	n.check(err)
+	n.commit(changes...)
+}
+
+// restart replaces all that is in memory beside the tables. between runs while the index is stopped.
+func (n *node) restart(between func()) {
+	n.Close()
+	between()
+	n.Service = n.raft.Service(n.changes...)
+	synctest.Wait()
+}
+
+// settle waits until the replicated state has forgotten all rows.
+func (n *node) settle() {
+	n.t.Helper()
+	time.Sleep(5 * time.Second)
+	n.want("rows of an idle state", n.Lite.Stats().Rows, 0)
+}
+
+func (n *node) trySend(name, body string) error {
+	return n.sendWith(record.AppendProperty(nil, record.PropertyLiteTopic, name), []byte(body), false)
+}
+
+func (n *node) sendWith(props, body []byte, batch bool) error {
+	done := make(chan error, 1)
+	m := &messaging.Send{Done: func(err error) { done <- err }, Options: messaging.SendOptions{Batch: batch}}
+	m.Message = record.Message{Topic: []byte(parent), QueueID: -1, Body: body, Properties: props}
+	m.Message.BornHost = netip.MustParseAddrPort("127.0.0.1:1")
+	if err := n.Send(m); err != nil {
+		return err
+	}
+	return <-done
+}
+
+// send sends each body to the lite topic that its first letter names.
+func (n *node) send(bodies ...string) {
+	n.t.Helper()
+	for _, body := range bodies {
+		n.check(n.trySend(body[:1], body))
+	}
+}
+
+func member(client string) lite.Member {
+	return lite.Member{Subscription: agents, LiteMember: command.LiteMember{Client: client}}
+}
+
+func (n *node) tryChange(client string, action command.LiteAction, names ...string) error {
+	return n.Pop.SubscribeLite(context.Background(), lite.Change{Member: member(client), Action: action, Names: names})
+}
+
+func (n *node) subscribe(client string, names ...string) {
+	n.t.Helper()
+	n.check(n.tryChange(client, command.LiteAdd, names...))
+}
+
+// delivery describes a batch. A message is shown as its body, @ and its offset, with # and any attempt but the first.
+type delivery struct {
+	shown   []string
+	handles []pop.Handle
+}
+
+func (d delivery) String() string { return strings.Join(d.shown, " ") }
+
+func (n *node) receive(client string, changes ...func(*pop.Request)) (d delivery) {
+	n.t.Helper()
+	req := pop.Request{Group: group, Topic: parent, Client: client, Max: pop.MaxMessages, Invisible: invisible}
+	req.Wait, req.Deliveries = 200*time.Millisecond, 3
+	for _, change := range changes {
+		change(&req)
+	}
+	b, err := n.Pop.ReceiveLite(context.Background(), req, "")
+	if err != nil {
+		return delivery{shown: []string{err.Error()}}
+	}
+	defer b.Release()
+	for _, m := range b.Messages {
+		shown := fmt.Sprintf("%s@%d", strings.TrimSpace(string(m.Record.Body())), m.Handle.Offset)
+		if m.Attempt > 1 {
+			shown += fmt.Sprint("#", m.Attempt)
+		}
+		h, err := pop.ParseHandle(m.Handle.Text("broker"))
+		n.check(err)
+		d.shown, d.handles = append(d.shown, shown), append(d.handles, h)
+	}
+	return d
+}
+
+// expect receives when all events have arrived, and compares the batch.
+func (n *node) expect(client, want string, changes ...func(*pop.Request)) []pop.Handle {
+	n.t.Helper()
+	synctest.Wait()
+	d := n.receive(client, changes...)
+	n.want("the batch of "+client, d, want)
+	return d.handles
+}
+
+func (n *node) ack(handles ...pop.Handle) (stale []bool) {
+	n.t.Helper()
+	stale, err := n.Pop.Ack(context.Background(), group, parent, handles)
+	n.check(err)
+	return stale
+}
+
+func (n *node) backlog() lite.Backlog {
+	n.t.Helper()
+	b, err := n.Lite.Backlog(context.Background(), agents)
+	n.check(err)
+	return b
+}

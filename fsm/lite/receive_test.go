@@ -1,0 +1,144 @@
+package lite_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/messaging"
+	"raftmq/fsm/pop"
+)
+
+func TestAConsumerGetsOnlyItsNamesInOrder(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.send("a1", "b1", "a2")
+		n.expect("x", "")
+		n.subscribe("x", "a")
+		held := n.expect("x", "a1@0 a2@1")
+		n.send("a3")
+		n.subscribe("x", "b")
+		n.ack(n.expect("x", "b1@0")...)
+		n.ack(held...)
+		n.ack(n.expect("x", "a3@2")...)
+		n.settle()
+		n.want("a repeated acknowledgement is stale", n.ack(held...), "[false false]")
+		n.send("a4")
+		n.expect("x", "a4@3")
+	})
+}
+
+func TestOffsetsSurviveInTheLog(t *testing.T) {
+	for name, damage := range map[string]func(string) error{
+		"with the checkpoint": func(path string) error { _, err := os.Stat(path); return err },
+		"without it":          os.Remove,
+		"with half of it":     func(path string) error { return os.Truncate(path, 30) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+				n.send("a1", "a2")
+				n.ack(n.expect("x", "a1@0 a2@1")[0])
+				n.settle()
+				n.restart(func() { n.check(damage(n.raft.Store.LiteIndexPath())) })
+				n.send("a3")
+				n.expect("x", "")
+				time.Sleep(invisible)
+				n.ack(n.expect("y", "a2@1#2 a3@2")...)
+				n.settle()
+				n.restart(func() { n.check(damage(n.raft.Store.LiteIndexPath())) })
+				n.send("a4")
+				n.expect("y", "a4@3")
+			})
+		})
+	}
+}
+
+func TestEachCauseWakesAWaitingReceiveAtOnce(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		after := func(cause func(), want string) []pop.Handle {
+			n.t.Helper()
+			got := make(chan delivery, 1)
+			go func() { got <- n.receive("x", func(r *pop.Request) { r.Wait = time.Minute }) }()
+			synctest.Wait()
+			n.want("early batches", len(got), 0)
+			cause()
+			synctest.Wait()
+			n.want("batches after the cause of "+want, len(got), 1)
+			d := <-got
+			n.want("the batch", d, want)
+			return d.handles
+		}
+		n.subscribe("x", "a")
+		held := after(func() { n.send("a1") }, "a1@0")
+		n.send("a2", "b1")
+		n.ack(after(func() { n.ack(held...) }, "a2@1")...)
+		after(func() { n.subscribe("x", "b") }, "b1@0")
+		after(func() { time.Sleep(invisible + 150*time.Millisecond) }, "b1@0#2")
+	})
+}
+
+func TestASuspensionUsesNoAttemptAndADeadLetterDoesNotReturn(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		one := func(r *pop.Request) { r.OneAtATime = true }
+		n.send("a1", "a2")
+		suspend := pop.Change{Invisible: time.Second, Suspend: true}
+		_, err := n.Pop.ChangeInvisible(context.Background(), group, parent, n.expect("x", "a1@0", one)[0], suspend)
+		n.check(err)
+		n.expect("x", "")
+		for _, want := range []string{"a1@0", "a1@0#2", "a1@0#3"} {
+			time.Sleep(invisible)
+			n.expect("x", want, one)
+		}
+		time.Sleep(invisible)
+		n.ack(n.expect("x", "a2@1")...)
+		n.want("dead letters", n.Span("%DLQ%"+group, 0).End, 1)
+		n.expect("x", "")
+	})
+}
+
+func TestARepeatedAttemptGetsItsBatchFromTheNextLeader(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		attempt := func(r *pop.Request) { r.AttemptID = "first" }
+		n.subscribe("x", "a", "b")
+		n.send("a1", "a2")
+		n.expect("x", "a1@0 a2@1", attempt)
+		n.send("b1", "a3")
+		n.raft.Lead(2)
+		n.expect("x", "a1@0 a2@1", attempt)
+		n.expect("x", "b1@0")
+	})
+}
+
+func TestAClientHoldsOneBatchWhileTooManyStreamsAreInFlight(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		for i := range 200 {
+			n.check(n.trySend(fmt.Sprint("n", i), "m"))
+		}
+		synctest.Wait()
+		n.want("below the limit", len(n.receive("x").handles), 32)
+		held := n.receive("x").handles
+		n.want("above the limit", len(held), 32)
+		n.expect("x", "")
+		n.want("another client", len(n.receive("y").handles), 32)
+		n.ack(held[:5]...)
+		n.want("after acknowledgements", len(n.receive("x").handles), 5)
+	}, func(cfg *messaging.Config) { cfg.MaxUnfinished = 20 })
+}
+
+func TestEntriesWithoutASubscriberAreDroppedAndNothingIsSkipped(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		n.send("a1", "a2", "a3")
+		held := n.expect("x", "a1@0 a2@1 a3@2")
+		n.ack(held[0], held[2])
+		time.Sleep(4 * time.Minute)
+		stats := n.Lite.Stats()
+		n.want("subscriptions, streams and rows", []int{stats.Subscriptions, stats.InFlight, stats.Rows}, "[0 0 0]")
+		n.want("the lag", n.backlog().Others.Messages, 2)
+		n.subscribe("y", "a")
+		n.expect("y", "a2@1 a3@2")
+	})
+}

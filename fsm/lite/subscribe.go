@@ -1,0 +1,226 @@
+package lite
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/pop"
+)
+
+const (
+	// silenceLimit is how long a set outlives the last call of its client, as in RocketMQ.
+	silenceLimit = 3 * time.Minute
+	// quotaTolerance is by how many names a client may exceed its quota, which the SDKs enforce themselves.
+	quotaTolerance = 300
+	maxClientID    = 1024
+	// republishPause follows each name that is published again.
+	republishPause = 10 * time.Microsecond
+)
+
+// Change is a client's request to change its set of lite topics.
+type Change struct {
+	Member
+	Action command.LiteAction
+	Names  []string
+	// Start moves the whole consumer group in the names of a command.LiteAdd.
+	Start Start
+}
+
+// OnEviction sets the function that tells a member of an exclusive group that a name belongs to another member. The
+// leader calls it on the state machine's goroutine, so it must be quick, and must not read the tables.
+func (s *Service) OnEviction(notify func(m Member, name string)) { s.onEviction.Store(&notify) }
+
+func checkClient(id string) error {
+	if id == "" || len(id) > maxClientID {
+		return fmt.Errorf("%w: a consumer of lite topics needs a client id of 1 to %d bytes", pop.ErrLimit, maxClientID)
+	}
+	return nil
+}
+
+// Subscribe changes a set, and returns when a majority knows the change. It may be repeated.
+func (s *Service) Subscribe(ctx context.Context, c Change) error {
+	settings, err := s.Binding(c.Subscription)
+	if err != nil {
+		return err
+	}
+	if err := c.normalize(settings); err != nil {
+		return err
+	}
+	t, err := s.leading(ctx)
+	if err != nil {
+		return err
+	}
+	alone := false
+	t.clients.update(c.Member, func(known *client) {
+		known.changes++
+		alone = known.changes == 1
+	})
+	changes, err := t.changesFor(ctx, c, settings, alone)
+	if err == nil {
+		err = s.cfg.Commit(t.ctx, changes...) // The change counts as under way until its outcome is known.
+	}
+	t.clients.update(c.Member, func(known *client) { known.changes-- })
+	if err != nil && t.ctx.Err() != nil {
+		return pop.ErrReleased
+	}
+	return err
+}
+
+// normalize checks a change, and sorts its names. Only an addition is refused for a bad name: no message can have such
+// a name, and a client must still be able to repeat the rest of its set.
+func (c *Change) normalize(settings command.LiteGroup) error {
+	if c.Action == command.LiteAdd {
+		if settings.LiteWildcard {
+			return ErrWildcard
+		}
+		for _, name := range c.Names {
+			if err := CheckName(name); err != nil {
+				return err
+			}
+		}
+	}
+	c.Names = slices.Compact(slices.Sorted(slices.Values(c.Names)))
+	c.Names = slices.DeleteFunc(c.Names, func(name string) bool {
+		return settings.LiteWildcard || CheckName(name) != nil
+	})
+	return checkClient(c.Client)
+}
+
+// changesFor returns the commands of a change. alone says that no other change of the member is under way.
+func (t *term) changesFor(
+	ctx context.Context, c Change, settings command.LiteGroup, alone bool,
+) ([]command.Change, error) {
+	var had, contested []string
+	for _, name := range c.Names {
+		if t.sets.Has(c.Member, []byte(name)) {
+			had = append(had, name)
+		}
+		if settings.LiteExclusive && t.hasOtherSubscriber(c.Member, name) {
+			contested = append(contested, name)
+		}
+	}
+	size, start, moved := t.sets.Size(c.Member), Start{From: FromFirst}, []string(nil)
+	growth := len(c.Names) - len(had)
+	switch c.Action {
+	case command.LiteReplace:
+		if alone && growth == 0 && len(had) == size && len(contested) == 0 {
+			return nil, nil
+		}
+		growth = len(c.Names) - size
+	case command.LiteRemove:
+		growth = 0
+		if settings.LiteResetOnUnsubscribe {
+			moved = had
+		}
+	case command.LiteAdd:
+		if c.Start.From != FromCurrent {
+			start, moved = c.Start, c.Names
+		} else if settings.LiteResetOnTakeover {
+			moved = contested
+		}
+	}
+	if err := t.checkGrowth(size, growth, len(contested), settings); err != nil {
+		t.refused.Add(1)
+		return nil, err
+	}
+	changes := []command.Change{subscribeCommand(c.Member, c.Action, c.Names, settings)}
+	reset, err := t.resetNames(ctx, c.Subscription, moved, start)
+	if len(reset.Offsets) > 0 {
+		changes = append(changes, reset)
+	}
+	return changes, err
+}
+
+func (s *Service) hasOtherSubscriber(m Member, name string) bool {
+	isOther := func(other command.LiteMember) bool { return other != m.LiteMember }
+	return slices.ContainsFunc(s.sets.Subscribers(m.Subscription, []byte(name)), isOther)
+}
+
+// checkGrowth refuses only a set that grows. A name that is taken over does not add to the broker group's total.
+func (s *Service) checkGrowth(size, growth, takenOver int, settings command.LiteGroup) error {
+	if quota := int(settings.ClientQuota()); growth > 0 && size+growth-quotaTolerance > quota {
+		return fmt.Errorf("%w: the client would have %d, and the consumer group's lite-client-quota is %d",
+			ErrTooManySubscriptions, size+growth, quota)
+	}
+	if limit := s.cfg.MaxNames(); growth > takenOver && s.sets.Count()+growth-takenOver > limit {
+		return fmt.Errorf("%w: max-lite-topics allows %d in the broker group", ErrTooManySubscriptions, limit)
+	}
+	return nil
+}
+
+func subscribeCommand(m Member, action command.LiteAction, names []string, g command.LiteGroup) command.LiteSubscribe {
+	return command.LiteSubscribe{
+		Topic:      m.Topic,
+		Group:      m.Group,
+		LiteMember: m.LiteMember,
+		Action:     action,
+		Names:      names,
+		Exclusive:  g.LiteExclusive,
+	}
+}
+
+// Republish makes the leader repeat all sets, for a node that has restarted or installed a snapshot. It does not wait.
+func (s *Service) Republish() {
+	if t := s.term.Load(); t != nil {
+		select {
+		case t.republish <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func (t *term) republishOnDemand() {
+	for {
+		select {
+		case <-t.republish:
+		case <-t.ctx.Done():
+			return
+		}
+		for left := t.sets.Members(); len(left) > 0 && t.sleep(10*time.Millisecond); {
+			left = slices.DeleteFunc(left, func(m Member) bool {
+				return !t.sleep(time.Duration(t.sets.Size(m))*republishPause) || t.publish(m, false)
+			})
+		}
+	}
+}
+
+// removeSilent removes the sets of the clients that this leader has not heard from.
+func (t *term) removeSilent() {
+	t.clients.forgetSilent()
+	if time.Since(t.began) <= silenceLimit {
+		return
+	}
+	for _, m := range t.sets.Members() {
+		t.publish(m, true)
+	}
+}
+
+// publish proposes a member's set as it is, or with ifSilent the removal of a silent member's set. It reports whether
+// it has done so. It never does while a change of the member is under way, which the command would undo.
+func (t *term) publish(m Member, ifSilent bool) (proposed bool) {
+	t.clients.mu.Lock()
+	defer t.clients.mu.Unlock()
+	known := t.clients.all[m]
+	if known != nil && (ifSilent || known.changes > 0) {
+		return false
+	}
+	var names []string
+	if !ifSilent {
+		names = t.sets.Names(m)
+	}
+	settings, _ := t.Binding(m.Subscription)
+	p := proposalOf(subscribeCommand(m, command.LiteReplace, names, settings))
+	err := t.cfg.Propose(&command.Proposal{Encode: p, Applied: func(command.Result, error) {}})
+	if err != nil {
+		t.cfg.Logger.Debug("could not publish a set of lite topics, so its client's next sync counts", "error", err)
+	}
+	return true
+}
+
+func proposalOf(c command.Change) func([]byte, int64) []byte {
+	encoded, _ := command.AppendJSON(nil, c.Kind(), c) // These commands have only texts and integers.
+	return command.Encoded(encoded)
+}

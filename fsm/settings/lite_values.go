@@ -1,0 +1,84 @@
+package settings
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"raftmq/commitlog/quantity"
+	"raftmq/commitlog/record"
+)
+
+const (
+	// LeastLiteExpiration is how long a lite topic lives at least. As in RocketMQ, less may be set.
+	LeastLiteExpiration = 15 * time.Minute
+	mostLiteMinutes     = 43_200
+)
+
+var liteExpiration = Codec[time.Duration]{
+	Form:   Form{Type: Duration, Allowed: "whole minutes up to 30d, such as 90m or 2d, or off"},
+	Format: formatDurationOrOff,
+	Parse: func(text string) (time.Duration, error) {
+		if text == "-1" || strings.EqualFold(text, "off") {
+			return 0, nil
+		}
+		d, err := quantity.ParseDuration(text)
+		if err == nil && (d < 0 || d > mostLiteMinutes*time.Minute || d%time.Minute != 0) {
+			err = ErrNotAllowed
+		}
+		return d, err
+	},
+	FormatAttribute: func(d time.Duration) string { return strconv.Itoa(int(d / time.Minute)) },
+	ParseAttribute: func(text string) (time.Duration, error) {
+		minutes, err := Whole(-1, mostLiteMinutes).Read(text)
+		return time.Duration(max(minutes, 0)) * time.Minute, err
+	},
+}
+
+// noParent cannot be the name of a topic.
+const noParent = "(none)"
+
+var liteParent = Codec[string]{
+	Form: Form{Type: Text, Allowed: "the name of a topic of type LITE, or " + noParent},
+	Format: func(topic string) string {
+		if topic == "" {
+			return noParent
+		}
+		return topic
+	},
+	Parse: func(text string) (string, error) {
+		if text == noParent {
+			return "", nil
+		}
+		if !record.ValidTopic(text) {
+			return "", ErrNotAllowed
+		}
+		return text, nil
+	},
+}
+
+var liteExclusive = Codec[bool]{
+	Form:   Bool.Form,
+	Format: Bool.Format,
+	Parse:  Bool.Parse,
+	FormatAttribute: func(exclusive bool) string {
+		if exclusive {
+			return "Exclusive"
+		}
+		return "Shared"
+	},
+	ParseAttribute: func(text string) (bool, error) {
+		model, err := oneOf("Shared", "Exclusive").Read(text)
+		return model == "Exclusive", err
+	},
+}
+
+var liteWildcard = Codec[bool]{
+	Form:           Bool.Form,
+	Format:         Bool.Format,
+	Parse:          Bool.Parse,
+	ParseAttribute: func(string) (bool, error) { return true, nil }, // In RocketMQ, any value turns it on.
+}
+
+func optionalFrom(least int32) Codec[*int32] { return optional("default", Whole(least, math.MaxInt32)) }
