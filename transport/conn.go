@@ -349,6 +349,10 @@ func (c *Conn) dispatchAll() error {
 		if err != nil {
 			return err
 		}
+		if c.isRefusedPipeline(&r.cmd) {
+			_ = c.Close()
+			return errUnwanted
+		}
 	}
 }
 

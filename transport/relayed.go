@@ -35,6 +35,12 @@ func (c *Conn) Relayed() *Relayed {
 	return c.relayed.Load()
 }
 
+// isRefusedPipeline reports whether the request that was just dispatched has failed to make this a gateway's
+// connection, although a client's requests follow it.
+func (c *Conn) isRefusedPipeline(cmd *remoting.Command) bool {
+	return cmd.Code == remoting.RequestGatewayHello && cmd.Flag&remoting.FlagPipelined != 0 && c.Relayed() == nil
+}
+
 // Repeats reports whether a gateway has sent a request of this connection before, on another connection.
 func (c *Conn) Repeats(cmd *remoting.Command) bool {
 	return cmd.Flag&remoting.FlagRepeated != 0 && c.Relayed() != nil

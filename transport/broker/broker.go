@@ -49,6 +49,10 @@ type Broker struct {
 
 	gatewaySessions sync.Map                  // the newest *gatewayConn of each session, by its name
 	leadsSince      atomic.Pointer[time.Time] // nil if this node has never led
+	// continuedSessions has the sessions of gateways that are past their first connection, also after their end.
+	continuedSessions *cache[struct{}]
+	goConsumers       goConsumers
+	misdirected       misdirected
 
 	prefetch  *prefetch.Waiter
 	lastState raftnode.State // of StateChanged
@@ -62,6 +66,9 @@ func New(cfg Config) *Broker {
 	svc := cfg.Messaging
 	b := &Broker{cfg: cfg, svc: svc, logger: svc.Logger, leader: cfg.Leader, calls: cfg.Calls}
 	b.ctx = b.leader.Context()
+	b.continuedSessions = newCache[struct{}]()
+	b.goConsumers.ids = newCache[[]string]()
+	b.misdirected.firstRefusals = newCache[time.Time]()
 	b.prefetch = &prefetch.Waiter{Queues: svc.Queues, Tables: cfg.Tables, Leader: cfg.Leader}
 	b.offsets = b.leader.Values(offsetName)
 	b.Writes, b.standby = leader.NewWrites(b.writesConfig()), leader.NewWrites(b.standbyConfig())
@@ -139,6 +146,9 @@ func (b *Broker) StateChanged(s raftnode.State) {
 	if s.Ready && (!last.Ready || last.Term != s.Term) {
 		b.leadsSince.Store(new(time.Now()))
 		b.calls.BecameLeader()
+	}
+	if s.LeaderID != last.LeaderID {
+		b.misdirected.leaderChanged(s.LeaderID)
 	}
 	b.Writes.StateChanged()
 	b.standby.StateChanged()

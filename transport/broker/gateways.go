@@ -69,7 +69,23 @@ func (b *Broker) gatewayHello(r transport.Responder, cmd *remoting.Command) {
 	}
 	g := &gatewayConn{conn: r.Conn, session: hello.Session, ended: make(chan struct{})}
 	port := cmp.Or(hello.ClientPort, r.Conn.RemoteAddr().Port())
-	r.Conn.SetRelayed(&transport.Relayed{Gateway: hello.Address, ClientPort: port, State: g})
+	relayed := &transport.Relayed{Gateway: hello.Address, ClientPort: port, State: g}
+	welcome := func(term uint64) {
+		g.unanswered = b.svc.UnansweredFrom(hello.UnansweredFrom)
+		g.term.Store(term)
+		answer.JSON(r, remoting.GatewayWelcome{Term: term, ClientPort: port, LogEnd: new(g.unanswered.End())})
+	}
+	if cmd.Flag&remoting.FlagPipelined != 0 {
+		if !b.beginSession(g, hello.Term) {
+			b.leader.Refuse(r)
+			return
+		}
+		r.Conn.SetRelayed(relayed)
+		welcome(hello.Term)
+		return
+	}
+	r.Conn.SetRelayed(relayed)
+	b.continuedSessions.Add(keyOf(g.session), struct{}{})
 	if found, ok := b.gatewaySessions.Swap(g.session, g); ok {
 		former := found.(*gatewayConn)
 		former.conn.Abort()
@@ -83,14 +99,23 @@ func (b *Broker) gatewayHello(r transport.Responder, cmd *remoting.Command) {
 			b.leader.Refuse(r)
 			return
 		}
-		g.unanswered = b.svc.UnansweredFrom(hello.UnansweredFrom)
-		g.term.Store(term)
-		answer.JSON(r, remoting.GatewayWelcome{Term: term, ClientPort: port, LogEnd: new(g.unanswered.End())})
+		welcome(term)
 	})
 	if !started {
 		g.work.Done()
 		b.leader.Refuse(r)
 	}
+}
+
+// beginSession accepts the first connection of a session, which has no earlier sends to wait for. It returns false if
+// the connection comes so late that the gateway may have repeated its sends, here or at another leader.
+func (b *Broker) beginSession(g *gatewayConn, term uint64) bool {
+	s := b.leader.State()
+	if !s.Ready || s.Term != term || b.continuedSessions.Contains(keyOf(g.session)) {
+		return false
+	}
+	_, known := b.gatewaySessions.LoadOrStore(g.session, g)
+	return !known
 }
 
 // awaitTurn waits until a connection may store sends, and returns its term. It returns false if this node does not

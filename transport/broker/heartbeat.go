@@ -86,6 +86,9 @@ func (b *Broker) heartbeat(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	b.recordBroadcasters(&h)
+	if b.isRelayedGo(r.Conn, cmd.Language) {
+		b.goConsumers.note(&h)
+	}
 	b.dropIfClosed(r.Conn)
 	answer.Success(r)
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -45,7 +46,7 @@ func (p *pull) mayHaveOtherTags(sub *clients.Subscription) bool {
 // been asked. It returns false if the refusal stands.
 func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {
 	f, ok := err.(*answer.Refusal)
-	if !ok || !p.java ||
+	if !ok || !p.java && !p.b.isRelayedGo(p.r.Conn, p.language) ||
 		f.Code != remoting.ResponseSubscriptionNotLatest && f.Code != remoting.ResponseSubscriptionNotExist {
 		return false
 	}
@@ -73,13 +74,38 @@ func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {
 	return true
 }
 
+// subscriptionsOf asks a consumer for its subscriptions, and returns them by topic. One Go process responds for all
+// its clients, so a topic has nil if their filters differ.
+func (b *Broker) subscriptionsOf(group string, m clients.Client) map[string]*remoting.SubscriptionData {
+	ids := []string{m.ID}
+	if _, member := b.cfg.Clients.Member(group, m.Conn.ID()); !member && m.Language == remoting.LanguageGo {
+		ids = b.goConsumers.candidates(group, m)
+	}
+	responses := make([][]remoting.SubscriptionData, len(ids))
+	var calls sync.WaitGroup
+	for i, id := range ids {
+		candidate := m
+		candidate.ID = id
+		calls.Go(func() { responses[i] = b.calls.RunningInfo(group, candidate, askSubscriptions).Subscriptions })
+	}
+	calls.Wait()
+	told := map[string]*remoting.SubscriptionData{}
+	for _, s := range slices.Concat(responses...) {
+		other, seen := told[s.Topic]
+		switch {
+		case !seen:
+			told[s.Topic] = &s
+		case other != nil && (other.SubString != s.SubString || other.ExpressionType != s.ExpressionType):
+			told[s.Topic] = nil
+		}
+	}
+	return told
+}
+
 // learnSubscriptions asks a consumer and continues its pulls. Only subscriptions to the topics of those pulls are
 // taken: access control has checked no others.
 func (b *Broker) learnSubscriptions(key askedConsumer, m clients.Client) {
-	told := map[string]*remoting.SubscriptionData{}
-	for _, s := range b.calls.RunningInfo(key.group, m, askSubscriptions).Subscriptions {
-		told[s.Topic] = &s
-	}
+	told := b.subscriptionsOf(key.group, m)
 	b.asked.mu.Lock()
 	pulls := b.asked.pulls[key]
 	delete(b.asked.pulls, key)

@@ -23,7 +23,7 @@ func (b *Broker) writesConfig() leader.WritesConfig {
 	return leader.WritesConfig{
 		Raft:      b.leader,
 		Store:     b.send,
-		Refuse:    b.refuseWrite,
+		Refuse:    b.refuseAtClientPort,
 		Send:      b.cfg.ForwardWrite,
 		Forwards:  b.cfg.ForwardsWrites,
 		OnForward: b.learnSender,

@@ -24,6 +24,7 @@ func (b *Broker) standbyConfig() leader.WritesConfig {
 	cfg := b.writesConfig()
 	cfg.Send = b.cfg.ForwardStandby
 	cfg.Forwards = func() bool { return true }
+	cfg.Refuse = b.refuseWrite
 	cfg.Repeat = true
 	cfg.Hold = standbyHold
 	return cfg

@@ -64,9 +64,6 @@ type leadership struct {
 	leader
 	ctx context.Context
 	end context.CancelFunc
-	// spares hands spare connections over, and spareCount includes those that are being opened.
-	spares     chan spare
-	spareCount atomic.Int32
 }
 
 func newCluster(g *Gateway) *cluster {
@@ -122,6 +119,21 @@ func (c *cluster) confirmedNode(d *destination) (*node, <-chan struct{}) {
 	return c.nodes[d.leader.address], c.changed
 }
 
+// nodeAt returns the node with an address, or nil.
+func (c *cluster) nodeAt(address string) *node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.nodes[address]
+}
+
+// takesPipelines reports whether a leader is ready for links whose requests follow the hello at once.
+func (c *cluster) takesPipelines(l *leadership) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.nodes[l.address]
+	return n != nil && n.pipelinesIn != 0 && n.pipelinesIn == l.term
+}
+
 // isUnconfirmedLeader reports whether a node's address is named as a leader's, but its watch does not confirm that.
 func (c *cluster) isUnconfirmedLeader(n *node) bool {
 	c.mu.Lock()
@@ -154,6 +166,10 @@ func (c *cluster) report(n *node, view *remoting.GatewayView, err error) error {
 	n.err = err
 	if err == nil {
 		n.view, n.brokerGroup, n.silentSince = view, view.BrokerGroup, time.Time{}
+		n.pipelinesIn = 0
+		if view.Leads && view.Pipelining {
+			n.pipelinesIn = view.Term
+		}
 		c.learnLocked(view.Home, view.Leads)
 	} else if before == nil && n.refuses == refused {
 		return err
@@ -323,7 +339,7 @@ func (c *cluster) followLocked(d *destination, l leader) bool {
 		}
 		d.leader.end()
 	}
-	d.leader = &leadership{leader: l, spares: make(chan spare)}
+	d.leader = &leadership{leader: l}
 	d.leader.ctx, d.leader.end = context.WithCancel(c.g.ctx)
 	return true
 }

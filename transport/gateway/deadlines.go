@@ -91,12 +91,13 @@ func (s *session) expire() (responses []byte, more bool) {
 			r.deadline = r.arrived.Add(statusPatience)
 		}
 		underWay := r.onLink || s.link.usable() && s.link.takes(r)
-		alive := underWay && (leader != nil || s.isTransferringLocked(r, now))
+		alive := underWay && (leader != nil || s.outlastsSilenceLocked(r, now))
 		if now.Before(r.deadline) || alive && s.isWantedLocked(r, now) {
 			more = true
 			continue
 		}
-		if r.onLink && !alive {
+		// A producer's link may still deliver its sends, so only the end of a send's time closes that link.
+		if r.onLink && !alive && (r.kind == send || !s.produces) {
 			s.link.close()
 		}
 		responses = s.failLocked(responses, r)
@@ -117,8 +118,13 @@ func (s *session) isWantedLocked(r *request, now time.Time) bool {
 	return r.kind != memberList
 }
 
-// isTransferringLocked reports whether a transfer on the link can explain why a request and the probes are late.
-func (s *session) isTransferringLocked(r *request, now time.Time) bool {
+// outlastsSilenceLocked reports whether a request goes on waiting for a silent leader. A direct connection delivers its
+// sends after a pause of the network, and any send may be one-way, because Go's client does not mark those. Other
+// requests wait while a transfer on the link can explain why they and the probes are late.
+func (s *session) outlastsSilenceLocked(r *request, now time.Time) bool {
+	if r.kind == send && now.Sub(r.arrived) < idleTimeout {
+		return true
+	}
 	return s.link.receiving.Load() || now.Before(r.deadline.Add(remoting.TransferTime(s.open.bytes)))
 }
 

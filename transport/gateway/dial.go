@@ -65,9 +65,10 @@ func proxyHeader(client net.Conn) string {
 }
 
 // ownRequest returns the frame of one of the gateway's own requests.
-func ownRequest(code int32, body []byte) []byte {
+func ownRequest(code, flag int32, body []byte) []byte {
 	return remoting.AppendFrame(nil, &remoting.Command{
 		Code:      code,
+		Flag:      flag,
 		Language:  remoting.LanguageGo,
 		Version:   remoting.ClientVersion,
 		Serialize: remoting.SerializeRocketMQ,

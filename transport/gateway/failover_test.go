@@ -131,7 +131,12 @@ func TestWithoutAMajority(t *testing.T) {
 		remark string
 	}{
 		"the leader steps down": {func(s *site) { s.elect(nil) }, "a majority of its nodes must be running"},
-		"all nodes are silent":  {func(s *site) { s.a.silence(); s.b.silence() }, "has not responded"},
+		"all nodes are silent": {func(s *site) {
+			s.a.silence()
+			s.b.silence()
+			s.a.server.CloseConns()
+			time.Sleep(moment)
+		}, "cannot be used"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onSite(t, withIndex, func(t *testing.T, s *site) {

@@ -45,6 +45,8 @@ type site struct {
 	term    uint64
 	leader  *testNode
 	nodes   sync.Map // *testNode by address
+	// oldNodes makes the next election give the views of release 0.5.
+	oldNodes bool
 }
 
 type testNode struct {
@@ -176,6 +178,7 @@ func (s *site) elect(next *testNode) {
 		BrokerGroup: testHome,
 		Nodes:       map[string][]string{testHome: {s.a.address, s.b.address}},
 		Term:        s.term,
+		Pipelining:  !s.oldNodes,
 	}
 	if s.leader != nil {
 		s.leader.raft.Follow(s.term, "")

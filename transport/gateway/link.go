@@ -2,13 +2,10 @@ package gateway
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
-
-	"raftmq/transport/remoting"
 )
 
 const (
@@ -27,6 +24,8 @@ type link struct {
 	conn   net.Conn
 	frames *frameReader
 	term   uint64
+	// late closes the link unless it is opened in time.
+	late *time.Timer
 	// receiving says that a large response is on its way.
 	receiving atomic.Bool
 
@@ -90,8 +89,7 @@ func (s *session) newLink() (*link, *leadership, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	to, changed := s.g.cluster.leaderOf(s.to)
-	if s.produces && s.port.closed.Load() && !s.dismissed {
-		// A client that only consumes stays, so that it is registered as soon as the broker group returns.
+	if s.mustDismissLocked() {
 		s.dismissLocked()
 	}
 	if to == nil || s.open.first == nil && len(s.registration.current()) == 0 && !s.failing {
@@ -112,96 +110,15 @@ func (s *session) useLink(l *link, to *leadership) error {
 	})
 	defer stop()
 
-	late := time.AfterFunc(openTimeout, l.close)
+	l.late = time.AfterFunc(openTimeout, l.close)
+	defer l.late.Stop()
 	err := s.openLink(l, to)
-	late.Stop()
 	if err != nil {
 		return fmt.Errorf("cannot connect to the leader at %s: %w", to.address, err)
 	}
-	s.mu.Lock()
-	l.opened, l.openedAt = true, time.Now()
-	s.failing, s.linkErr = false, nil
-	s.mu.Unlock()
-	s.wg.Go(s.flush)
 	err = s.relayResponses(l)
 	s.g.logger.Debug("a connection to the leader has ended", "address", to.address, "reason", err)
 	return nil
-}
-
-// openLink connects, says that this is a gateway, and registers the client as the former leader knew it.
-func (s *session) openLink(l *link, to *leadership) (err error) {
-	header := proxyHeader(s.client)
-	welcome, err := s.greet(l, to, header)
-	if err != nil && header != "" && l.frames != nil {
-		return fmt.Errorf("%w; for a client on another machine, the nodes must list the gateway in "+
-			"--proxy-protocol-from", err)
-	}
-	if err != nil {
-		return err
-	}
-	s.mu.Lock()
-	first := s.clientPort == 0
-	l.term, s.clientPort = welcome.Term, welcome.ClientPort
-	if welcome.LogEnd != nil {
-		s.acknowledged.truncate(*welcome.LogEnd)
-	}
-	registration := s.registration.current()
-	if first && s.open.first != nil && s.open.first.code == remoting.RequestHeartBeat {
-		registration = nil // The heartbeat is about to be sent for the first time.
-	}
-	s.mu.Unlock()
-	for _, frame := range registration {
-		// If the leader refuses a heartbeat, the client learns that from the response to its next heartbeat.
-		if _, err := s.call(l, frame); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *session) greet(l *link, to *leadership, proxyHeader string) (welcome remoting.GatewayWelcome, err error) {
-	l.conn, err = s.g.dialLeader(l.ctx, to, proxyHeader)
-	if err != nil {
-		return welcome, err
-	}
-	l.frames = newFrameReader(l.conn, &progressReader{session: s, link: l})
-	s.mu.Lock()
-	hello, err := json.Marshal(remoting.GatewayHello{
-		ClusterID:      to.clusterID,
-		BrokerGroup:    to.brokerGroup,
-		Session:        s.name,
-		Address:        s.g.ports.reachedAt(addrPort(s.client.LocalAddr())),
-		ClientPort:     s.clientPort,
-		UnansweredFrom: s.acknowledged.unansweredFrom(&s.open),
-	})
-	s.mu.Unlock()
-	if err != nil {
-		return welcome, err
-	}
-	resp, err := s.call(l, ownRequest(remoting.RequestGatewayHello, hello))
-	if err != nil {
-		return welcome, err
-	}
-	if err := refusalOf(resp); err != nil {
-		return welcome, err
-	}
-	err = json.Unmarshal(resp.Body, &welcome)
-	return welcome, err
-}
-
-// call sends the only open request of a link that is being opened, and returns the response.
-func (s *session) call(l *link, request []byte) (resp *remoting.Command, err error) {
-	l.write(request)
-	for resp == nil && err == nil {
-		err = s.readAlone(l, func(frame []byte) []byte {
-			if !l.frames.cmd.IsResponse() {
-				return frame
-			}
-			resp = l.frames.cmd.Clone()
-			return nil
-		})
-	}
-	return resp, err
 }
 
 // retireLocked ends a link whose node no longer leads.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"raftmq/transport/remoting"
@@ -33,12 +34,17 @@ type node struct {
 	stop    context.CancelFunc
 	// probes wakes a watch that is idle, and redials ends the pause before the next watch.
 	probes, redials chan struct{}
+	// spares hands spare connections over, and spareCount includes those that are being opened.
+	spares     chan spare
+	spareCount atomic.Int32
 
 	// These are guarded by cluster.mu.
 	view *remoting.GatewayView // nil unless the node can be used
 	err  error                 // why it cannot be used
 	// brokerGroup is from the last view.
 	brokerGroup string
+	// pipelinesIn is the term of the last view if the node then took pipelined links, or 0.
+	pipelinesIn uint64
 	// silentSince is when the node fell silent. It is zero again when the node responds.
 	silentSince time.Time
 	// refuses says that the last attempt to connect has failed without a timeout.
@@ -47,6 +53,7 @@ type node struct {
 
 func startNode(g *Gateway, address string) *node {
 	n := &node{g: g, address: address, probes: make(chan struct{}, 1), redials: make(chan struct{}, 1)}
+	n.spares = make(chan spare)
 	n.ctx, n.stop = context.WithCancel(g.ctx)
 	g.wg.Go(n.run)
 	return n

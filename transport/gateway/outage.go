@@ -44,15 +44,28 @@ func (c *cluster) isDownLocked(d *destination) bool {
 			return false
 		}
 	}
+	refusing, others := c.countRefusingLocked(d)
+	overdue := d.leader != nil && time.Since(d.lostAt) >= c.g.cfg.ClientTimeout-retryMargin
+	return refusing > 0 && (others <= 1 || overdue)
+}
+
+// countRefusingLocked returns how many nodes of a broker group refuse connections, and how many do not.
+func (c *cluster) countRefusingLocked(d *destination) (refusing, others int) {
 	members := c.membersLocked(d)
-	refusing := 0
 	for _, n := range members {
 		if n.refuses {
 			refusing++
 		}
 	}
-	overdue := d.leader != nil && time.Since(d.lostAt) >= c.g.cfg.ClientTimeout-retryMargin
-	return refusing > 0 && (len(members)-refusing <= 1 || overdue)
+	return refusing, len(members) - refusing
+}
+
+// mayElectSoon reports whether a broker group may still get a leader in time for all one-way sends that wait.
+func (c *cluster) mayElectSoon(d *destination) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, others := c.countRefusingLocked(d)
+	return others > 1 && time.Since(d.lostAt) < longPatience
 }
 
 // awaitOutage waits until a broker group is down, or is no longer down. It returns false if the gateway stops first.
@@ -81,6 +94,19 @@ func (c *cluster) awaitOutage(d *destination, down bool) bool {
 		}
 	}
 	return false
+}
+
+// mustDismissLocked reports whether the client of a closed port is better off without its connection. A client that
+// only consumes stays, so that it is registered as soon as the broker group returns. A client that marks its one-way
+// sends never takes them elsewhere, so it stays during a slow election unless another send is waiting.
+func (s *session) mustDismissLocked() bool {
+	if !s.produces || s.dismissed || !s.port.closed.Load() {
+		return false
+	}
+	if !s.sendsOneWay || s.failing || s.open.contains((*request).isAwaitedSend) {
+		return true
+	}
+	return !s.g.cluster.mayElectSoon(s.port)
 }
 
 // dismissLocked resets the connection of a producer, which then retries its requests elsewhere. No producer retries a

@@ -147,3 +147,38 @@ func TestHeldOneWaySendsOutlastTheClosingOfThePort(t *testing.T) {
 		}
 	})
 }
+
+func TestOneWayProducerStaysDuringASlowElection(t *testing.T) {
+	for name, c := range map[string]struct {
+		killed, seconds int
+		stays           bool
+	}{
+		"slow election": {1, 7, true},
+		"no election":   {1, 11, false},
+		"no majority":   {2, 1, false},
+	} {
+		withTwoGroups(t, Config{}, func(t *testing.T, _ *Gateway, b []*testNode) {
+			arrived := make(chan struct{}, c.seconds)
+			b[2].server.HandleInline(remoting.RequestSendMessage, func(r transport.Responder, _ *remoting.Command) {
+				arrived <- struct{}{}
+				r.Reply(&remoting.Command{})
+			})
+			producer := dialClient(t, furtherPort)
+			producer.want(keyed("0"), remoting.ResponseSuccess)
+			for _, n := range b[:c.killed] {
+				must(n.server.Shutdown(t.Context()))
+			}
+			for range c.seconds {
+				_ = producer.SendOneWay(keyed("1")) // It fails after a reset.
+				time.Sleep(time.Second)
+			}
+			view := leading(b[2], "c", "b")
+			view.Term++
+			b[2].tell(view)
+			time.Sleep(time.Second)
+			if stayed := producer.Err() == nil; stayed != c.stays || stayed && len(arrived) != c.seconds {
+				t.Errorf("%s: %d of %d sends have arrived, error: %v", name, len(arrived), c.seconds, producer.Err())
+			}
+		})
+	}
+}

@@ -140,6 +140,20 @@ func (l *requests) all(yield func(*request) bool) {
 	}
 }
 
+// contains reports whether any request matches.
+func (l *requests) contains(matches func(*request) bool) bool {
+	for r := range l.all {
+		if matches(r) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *request) isHeartbeat() bool { return r.code == remoting.RequestHeartBeat }
+
+func (r *request) isAwaitedSend() bool { return r.kind == send && !r.oneWay }
+
 func (r *request) isOneWaySend() bool { return r.kind == send && r.oneWay }
 
 // isOldestSend reports whether no open send has arrived before r.

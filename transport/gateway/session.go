@@ -50,12 +50,15 @@ type session struct {
 	left     bool // the client has closed its connection
 	produces bool // the client has made a send
 	stopping bool // the gateway takes no more requests
+	// sendsOneWay says that the client has marked a send as one-way.
+	sendsOneWay bool
 	// dismissed says that the gateway has reset the connection because the port is closed.
 	dismissed bool
 
 	registration registration
 	locks        locks
-	// These are for remoting.GatewayHello.
+	// These are for remoting.GatewayHello. greeted says that the session has sent a hello.
+	greeted      bool
 	clientPort   uint16
 	acknowledged acknowledged
 }
@@ -191,6 +194,7 @@ func (s *session) take(r *request) (refusal []byte) {
 			"this address is a gateway; send request %s to the address of a node", remoting.RequestCodeName(r.code)))
 	}
 	s.produces = s.produces || r.kind == send
+	s.sendsOneWay = s.sendsOneWay || r.isOneWaySend()
 	if !r.oneWay && (s.stopping || r.kind == send && s.failing) {
 		return s.failLocked(nil, r)
 	}

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// A link takes one round trip more to open than a direct connection. Java's client closes its connection after a
-// timeout, so with a distant leader each try would begin anew and fail. A spare connection shortens the next try.
+// If the leader is also its name server, Java's client makes its first send on the connection of its route query. At a
+// gateway these are two ports, and so two links. With a distant leader the second link would use up the send's time, so
+// a spare connection is opened beside each slow connection.
 
 const (
 	// slowDial is how long connecting must take before the gateway opens a spare connection.
-	slowDial = 500 * time.Millisecond
+	slowDial = 250 * time.Millisecond
 	// spareLife is longer than the 30 s between two route queries of a stock client.
 	spareLife = 40 * time.Second
-	// maxSpares bounds the spare connections of one port.
-	maxSpares = 4
+	// maxSpares bounds the spare connections to one node.
+	maxSpares = 16
 )
 
 // spare is a connection to a leader on which no request was sent.
@@ -26,28 +27,31 @@ type spare struct {
 
 // dialLeader returns the connection for a link, which is reset when ctx ends.
 func (g *Gateway) dialLeader(ctx context.Context, to *leadership, proxyHeader string) (net.Conn, error) {
-	if proxyHeader != "" { // The header names one client, and comes before the TLS handshake.
+	n := g.cluster.nodeAt(to.address)
+	if n == nil || proxyHeader != "" { // The header names one client, and comes before the TLS handshake.
 		return g.dial(ctx, to.address, proxyHeader, g.cfg.TLS)
 	}
 	select {
-	case taken := <-to.spares:
+	case taken := <-n.spares:
 		context.AfterFunc(ctx, taken.close)
-		g.wg.Go(func() { g.offerSpare(to) })
+		g.wg.Go(func() { g.offerSpare(n, to) })
 		return taken.conn, nil
 	default:
 	}
-	began := time.Now()
-	conn, err := g.dial(ctx, to.address, "", g.cfg.TLS)
-	if err == nil && time.Since(began) >= slowDial {
-		g.wg.Go(func() { g.offerSpare(to) })
-	}
-	return conn, err
+	dialing, dialed := context.WithCancel(ctx)
+	defer dialed()
+	g.wg.Go(func() {
+		if sleep(dialing, slowDial) {
+			g.offerSpare(n, to)
+		}
+	})
+	return g.dial(ctx, to.address, "", g.cfg.TLS)
 }
 
 // offerSpare opens a connection, and closes it unless a link takes it in time.
-func (g *Gateway) offerSpare(to *leadership) {
-	count := to.spareCount.Add(1)
-	defer to.spareCount.Add(-1)
+func (g *Gateway) offerSpare(n *node, to *leadership) {
+	count := n.spareCount.Add(1)
+	defer n.spareCount.Add(-1)
 	if count > maxSpares {
 		return
 	}
@@ -55,7 +59,7 @@ func (g *Gateway) offerSpare(to *leadership) {
 	conn, err := g.dial(ctx, to.address, "", g.cfg.TLS)
 	if err == nil {
 		select {
-		case to.spares <- spare{conn, cancel}:
+		case n.spares <- spare{conn, cancel}:
 			return
 		case <-to.ctx.Done():
 		case <-time.After(spareLife):

@@ -77,7 +77,7 @@ func (w *watch) run() error {
 		case <-asked:
 			idle = time.After(0)
 		case <-idle:
-			if _, err := conn.Write(ownRequest(remoting.RequestGatewayWatch, nil)); err != nil {
+			if _, err := conn.Write(ownRequest(remoting.RequestGatewayWatch, 0, nil)); err != nil {
 				return err
 			}
 			asked, late, lost = nil, time.After(silence), time.After(openTimeout)

@@ -26,6 +26,10 @@ const FlagWantsProgress int32 = 1 << 17
 // because the client's signature covers all ext fields.
 const FlagRepeated int32 = 1 << 16
 
+// FlagPipelined is a bit of Command.Flag in the first RequestGatewayHello of a session. It says that the client's
+// requests follow at once. The node responds before it reads them, and discards them if it refuses the connection.
+const FlagPipelined int32 = 1 << 18
+
 // GatewayField is in a response with a route that names the ports of a gateway.
 const GatewayField = "raftmqGateway"
 
@@ -50,6 +54,8 @@ type GatewayView struct {
 	Leader string `json:"leader,omitempty"`
 	// Leads says that this node is the leader and takes writes.
 	Leads bool `json:"leads,omitempty"`
+	// Pipelining says that this node knows FlagPipelined. Nodes of release 0.5 do not.
+	Pipelining bool `json:"pipelining,omitempty"`
 }
 
 // GatewayHello is the body of RequestGatewayHello.
@@ -61,10 +67,12 @@ type GatewayHello struct {
 	Session string `json:"session"`
 	// Address is where the client has reached the gateway.
 	Address netip.AddrPort `json:"address"`
-	// ClientPort repeats the port of the session's first GatewayWelcome. It is 0 before that.
+	// ClientPort is the port for the born host, which is the same throughout a session. With 0 the node chooses it.
 	ClientPort uint16 `json:"clientPort,omitempty"`
 	// UnansweredFrom is the physical offset from which on the leader looks for the first copies of repeated sends.
 	UnansweredFrom int64 `json:"unansweredFrom,omitempty"`
+	// Term is the only term in which the node may accept a request with FlagPipelined.
+	Term uint64 `json:"term,omitempty"`
 }
 
 // maxGatewayHello bounds a body that nodes decode for anybody.

@@ -23,6 +23,7 @@ func (r *Replica) gatewayView(external bool) remoting.GatewayView {
 		Generation:  clusterid.Generation(settings.BrokerGroupID),
 		Term:        state.Term,
 		Leads:       state.Ready,
+		Pipelining:  true,
 	}
 	view.Nodes, view.Leader = routes.Nodes(state.LeaderID)
 	return view
