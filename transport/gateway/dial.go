@@ -46,7 +46,7 @@ func (g *Gateway) dial(ctx context.Context, address, proxyHeader string, secure 
 		if proxyHeader != "" {
 			_, err = io.WriteString(socket, proxyHeader)
 		}
-		return socket, err
+		return quiet(socket), err
 	})
 }
 

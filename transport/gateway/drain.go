@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"errors"
-	"net"
 	"time"
 )
 
@@ -46,9 +45,7 @@ func (s *session) finish() {
 	}
 	s.writeTurn <- struct{}{}
 	defer func() { <-s.writeTurn }()
-	if tcp, ok := s.client.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(-1) // A reset would discard the responses that are on their way.
-	}
+	setLinger(s.client, -1) // A reset would discard the responses that are on their way.
 	s.end(nil)
 }
 

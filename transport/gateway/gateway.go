@@ -139,7 +139,7 @@ func (g *Gateway) accept(l net.Listener, to *destination) {
 		}
 		g.wg.Go(func() {
 			defer g.counts.connections.Add(-1)
-			g.warnOfClient(socket.RemoteAddr(), g.serve(socket, to))
+			g.warnOfClient(socket.RemoteAddr(), g.serve(quiet(socket), to))
 		})
 	}
 }
@@ -187,9 +187,11 @@ func (g *Gateway) warnOfClient(address net.Addr, err error) {
 	}
 }
 
-func resetOnClose(socket net.Conn) {
+func resetOnClose(socket net.Conn) { setLinger(socket, 0) }
+
+func setLinger(socket net.Conn, seconds int) {
 	if tcp, ok := socket.(interface{ SetLinger(int) error }); ok {
-		_ = tcp.SetLinger(0) // It fails only for a closed socket.
+		_ = tcp.SetLinger(seconds) // It fails only for a closed socket.
 	}
 }
 
