@@ -69,7 +69,7 @@ func (s *session) watchDeadlines() {
 }
 
 // expire returns the responses to the requests whose time is up, and whether further deadlines remain. A request that
-// a living leader is working on never fails, because its client may be more patient than the gateway assumes.
+// a living leader is working on does not fail, because its client may be more patient than the gateway assumes.
 func (s *session) expire() (responses []byte, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,13 +91,13 @@ func (s *session) expire() (responses []byte, more bool) {
 			r.deadline = r.arrived.Add(statusPatience)
 		}
 		underWay := r.onLink || s.link.usable() && s.link.takes(r)
-		alive := underWay && (leader != nil || s.outlastsSilenceLocked(r, now))
+		stuck := underWay && s.isStuckLocked(r, now)
+		alive := underWay && !stuck && (leader != nil || s.outlastsSilenceLocked(r, now))
 		if now.Before(r.deadline) || alive && s.isWantedLocked(r, now) {
 			more = true
 			continue
 		}
-		// A producer's link may still deliver its sends, so only the end of a send's time closes that link.
-		if r.onLink && !alive && (r.kind == send || !s.produces) {
+		if stuck || r.onLink && !alive && !s.produces { // A producer's link may still deliver its sends.
 			s.link.close()
 		}
 		responses = s.failLocked(responses, r)
@@ -118,11 +118,20 @@ func (s *session) isWantedLocked(r *request, now time.Time) bool {
 	return r.kind != memberList
 }
 
+// isStuckLocked reports whether a request shows that its link is dead, even if the leader responds on other
+// connections. Go's client gives a direct connection up after the same time.
+func (s *session) isStuckLocked(r *request, now time.Time) bool {
+	if r.kind != send && !r.isHeartbeat() || s.link.receiving.Load() {
+		return false
+	}
+	return now.Sub(r.arrived) >= idleTimeout+remoting.TransferTime(s.open.bytes)
+}
+
 // outlastsSilenceLocked reports whether a request goes on waiting for a silent leader. A direct connection delivers its
 // sends after a pause of the network, and any send may be one-way, because Go's client does not mark those. Other
 // requests wait while a transfer on the link can explain why they and the probes are late.
 func (s *session) outlastsSilenceLocked(r *request, now time.Time) bool {
-	if r.kind == send && now.Sub(r.arrived) < idleTimeout {
+	if r.kind == send {
 		return true
 	}
 	return s.link.receiving.Load() || now.Before(r.deadline.Add(remoting.TransferTime(s.open.bytes)))

@@ -62,7 +62,9 @@ func TestFirstRequestsTakeTwoRoundTrips(t *testing.T) {
 func TestRouteAndFirstSendTakeThreeRoundTrips(t *testing.T) {
 	onSite(t, withIndex, func(t *testing.T, s *site) {
 		const query = remoting.RequestGetRouteInfoByTopic
-		s.a.server.HandleInline(query, func(r transport.Responder, _ *remoting.Command) { r.Reply(&remoting.Command{}) })
+		s.a.server.HandleInline(query, func(r transport.Responder, _ *remoting.Command) {
+			r.Reply(&remoting.Command{})
+		})
 		s.gateway = startGateway(t, Config{NameServers: []string{s.a.address}, Dial: dialDistant})
 		time.Sleep(3 * roundTrip)
 		began := time.Now()

@@ -39,7 +39,8 @@ func TestGoConsumerContinuesAfterARestart(t *testing.T) {
 					const info = `{"subscriptionSet":[{"expressionType":"SQL92","subString":%q,"topic":%q}]}`
 					return &remoting.Command{Body: fmt.Appendf(nil, info, filter, testTopic)}
 				})
-				pull := wire.Request(remoting.RequestPullMessage, nil, wire.PullFields("readers", testTopic, 0, 0, 0, 0)...)
+				pull := wire.Request(remoting.RequestPullMessage, nil,
+					wire.PullFields("readers", testTopic, 0, 0, 0, 0)...)
 				pull.Set("subVersion", "0")
 				got := wire.Records(t, consumer.want(pull, c.want).Body)
 				if c.want == remoting.ResponseSuccess && (len(got) != 1 || string(got[0].Body) != "large") {
