@@ -9,7 +9,7 @@ import (
 // TestABatchOfAcksFinishesOnlyWhatItNames: a valid handle does not vouch for the one behind it.
 func TestABatchOfAcksFinishesOnlyWhatItNames(t *testing.T) {
 	fourth := Place{QueueID: 4}
-	first, second := Ref{third, 0, 1000, 3000, false}, Ref{third, 1, 1000, 3000}
+	first, second := Ref{third, 0, 1000, 3000, false}, Ref{third, 1, 1000, 3000, false}
 	for _, c := range []struct {
 		name    string
 		before  *Change

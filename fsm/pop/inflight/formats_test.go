@@ -44,7 +44,7 @@ var (
 			}},
 			{Place: Place{Retry: true}, Expected: NoOffset, Next: 1, New: []Pick{{}}},
 		}}).Encode(nil, 0),
-		(&Ack{head, []Ref{{third, 6, 1000, 2000, false}, {third, 6, 1000, 1999}}}).Encode(nil, 0),
+		(&Ack{head, []Ref{{third, 6, 1000, 2000, false}, {third, 6, 1000, 1999, false}}}).Encode(nil, 0),
 		(&Change{head, 1500, 1001, Failed, []Ref{{third, 2, 1000, 2000, false}}}).Encode(nil, 0),
 		(&Expire{Head: head, Place: third, Early: true, Exits: []Exit{{1, 1000, Lost, 0}}}).Encode(nil, 0),
 	}
@@ -229,7 +229,7 @@ func TestTruncatedCommandsAreMalformed(t *testing.T) {
 }
 
 func FuzzCommands(f *testing.F) {
-	for _, encoded := range slices.Concat(history, accounted, held) {
+	for _, encoded := range slices.Concat(history, accounted, held, streamed) {
 		f.Add(encoded[0], encoded[6:])
 	}
 	f.Add(byte(command.KindPopSkip), []byte(`{"offsets":[{"t":"T","g":"g","q":3,"o":5}]}`))

@@ -1,0 +1,124 @@
+package lite_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
+	"raftmq/fsm/retention"
+)
+
+func (n *node) retention() *retention.Topics {
+	counter := &retention.Counter{Queues: n.Queues, Tables: n.raft.Tables, Retries: n.Retries.Each, Lite: n.Lite}
+	counter.Reads = func(_, _ string) bool { return true }
+	ages := &retention.Ages{Log: n.raft.Store, Now: n.Now, InStep: func() bool { return true }}
+	ages.ClockError = func() time.Duration { return 0 }
+	topics := &retention.Topics{Store: n.raft.Store, Counter: counter, Ages: ages}
+	topics.Commit, topics.Now, topics.Logger = n.Commit, n.Now, n.Logger
+	return topics
+}
+
+func TestATrimCountsTheUnfinishedAndFreesTheStream(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		n.send("a1", "a2", "b1")
+		n.ack(n.expect("x", "a1@0 a2@1")[0])
+		n.settle()
+		n.send("a3" + strings.Repeat(" ", segmentSize-400))
+		losses, err := n.retention().Counter.Unread(0, 0, segmentSize)
+		n.check(err)
+		n.want("losses", losses, []command.Loss{{Group: group, Topic: parent, ByDisk: 2}})
+		n.commit(command.LogTrim{MinOffset: segmentSize})
+		n.settle()
+		n.ack(n.expect("x", "a3@2")...)
+		n.want("the backlog", n.backlog(), lite.Backlog{})
+		n.subscribe("x", "b")
+		n.send("b2")
+		n.expect("x", "b2@0")
+	})
+}
+
+func TestARetentionAndAPurgeHideLiteMessages(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		topic, _ := n.raft.Tables.DescribeTopic(parent)
+		topic.Retention = time.Minute
+		n.commit(n.raft.Tables.TopicChanges(topic, 1)...)
+		n.send("a1", "a2", "b1")
+		time.Sleep(2 * time.Minute)
+		n.send("a3")
+		n.check(n.retention().Expire(context.Background()))
+		n.want("lost messages", n.raft.Tables.Losses().Messages.Age, 3)
+		old := n.expect("x", "a3@2")
+		_, err := n.retention().Purge(context.Background(), parent, false)
+		n.check(err)
+		n.want("lost messages", n.raft.Tables.Losses().Messages.Age, 4)
+		n.send("a4", "a5", "a6")
+		n.ack(old...)
+		n.expect("x", "a4@0 a5@1 a6@2")
+	})
+}
+
+func TestAnIdleNameExpiresAndItsSubscriptionStays(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Minute)
+		n.send("a1", "a2", "b1")
+		time.Sleep(2 * time.Minute)
+		n.check(n.retention().ExpireLite(context.Background()))
+		n.want("messages before the least expiration", n.backlog().Others.Messages, 3)
+		time.Sleep(14 * time.Minute)
+		n.send("b2")
+		n.subscribe("x", "a")
+		n.check(n.retention().ExpireLite(context.Background()))
+		n.want("expired and waiting messages", []int64{n.backlog().Expired, n.backlog().Others.Messages}, "[2 2]")
+		n.send("a3")
+		n.expect("x", "a3@0")
+	})
+}
+
+func TestASuccessorInheritsNothing(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		n.send("a1")
+		n.ack(n.expect("x", "a1@0")...)
+		n.settle()
+		n.commit(n.raft.Tables.GroupDeletion(command.GroupDelete{Group: group})...)
+		n.bind(command.LiteGroup{LiteWildcard: true})
+		n.expect("x", "a1@0")
+		n.commit(n.raft.Tables.TopicDeletion(command.TopicDelete{Topic: parent})...)
+		n.putParent(0)
+		n.expect("x", "")
+		n.send("a2")
+		n.expect("x", "a2@0")
+	})
+}
+
+func TestPagesAndResets(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		pages := func(byLag bool) (shown string) {
+			for q := (lite.Query{Subscription: agents, ByLag: byLag, Limit: 2}); ; shown += "| " {
+				page, err := n.Lite.List(context.Background(), q)
+				n.check(err)
+				for _, topic := range page.Topics {
+					shown += fmt.Sprint(topic.Name, topic.Lag, " ")
+				}
+				if q.After = page.Next; q.After.Name == "" {
+					return shown
+				}
+			}
+		}
+		n.send("f1", "e1", "e2", "d1", "c1", "c2", "c3", "b1", "a1")
+		n.want("by name", pages(false), "a1 b1 | c3 d1 | e2 f1 ")
+		n.want("by lag", pages(true), "c3 e2 | a1 b1 | d1 f1 ")
+		moved, err := n.Lite.Reset(context.Background(), agents, "", lite.Start{From: lite.FromEnd}, false)
+		n.check(err)
+		n.want("the reset", moved, lite.Moved{Names: 6, Skipped: 9})
+		for name, dryRun := range map[string]bool{"c": true, "e": false} {
+			_, err = n.Lite.Reset(context.Background(), agents, name, lite.Start{From: lite.FromFirst}, dryRun)
+			n.check(err)
+		}
+		n.want("by lag", pages(true), "e2 a0 | b0 c0 | d0 f0 ")
+	})
+}

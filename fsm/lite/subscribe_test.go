@@ -1,0 +1,134 @@
+package lite_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
+	"raftmq/fsm/messaging"
+)
+
+func (n *node) refused(err error, want messaging.Reason) {
+	n.t.Helper()
+	if !errors.Is(err, want) {
+		n.t.Fatalf("got %v, want %v", err, want)
+	}
+}
+
+func TestATakeoverEvictsAndARepeatedSetDoesNotTakeTheNameBack(t *testing.T) {
+	run(t, command.LiteGroup{LiteExclusive: true, LiteResetOnTakeover: true}, func(n *node) {
+		var notices []string
+		n.Lite.OnEviction(func(m lite.Member, name string) { notices = append(notices, m.Client+":"+name) })
+		n.subscribe("x", "a", "b")
+		n.send("a1")
+		n.ack(n.expect("x", "a1@0")...)
+		n.subscribe("x", "a")
+		n.expect("x", "")
+		n.send("a2", "b1")
+		n.subscribe("y", "a")
+		n.check(n.tryChange("x", command.LiteReplace, "a", "b"))
+		n.want("notices", notices, "[x:a x:a]")
+		n.expect("x", "b1@0")
+		n.expect("y", "a1@0 a2@1")
+	})
+}
+
+func TestABatchThatCrossesARemovalIsGivenBack(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		n.subscribe("y", "a")
+		n.send("a1")
+		n.raft.Paused.Store(true)
+		go func() { _ = n.tryChange("x", command.LiteRemove, "a") }()
+		synctest.Wait()
+		got := make(chan delivery)
+		go func() { got <- n.receive("x") }()
+		synctest.Wait()
+		n.want("the removal and the take", n.raft.Waiting(), 2)
+		n.raft.Paused.Store(false)
+		n.want("the former subscriber's batch", <-got, "")
+		n.expect("y", "a1@0")
+	})
+}
+
+func TestAnUnchangedSetCostsNoCommandAndKeepsTheSetAlive(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		for range 10 {
+			n.check(n.tryChange("x", command.LiteReplace, "b", "a", "b"))
+			time.Sleep(30 * time.Second)
+		}
+		n.want("commands", n.raft.Kinds[command.KindLiteSubscribe].Load(), 1)
+		n.Lite.Republish()
+		time.Sleep(time.Second)
+		n.want("commands after a restart of another node", n.raft.Kinds[command.KindLiteSubscribe].Load(), 2)
+		n.want("subscriptions", n.Lite.Stats().Subscriptions, 2)
+	})
+}
+
+func TestOffsetOptions(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.send("a1")
+		time.Sleep(time.Second)
+		between := time.Now().UnixMilli()
+		n.send("b1", "a2", "a3")
+		for _, c := range []struct {
+			from  lite.From
+			value int64
+			want  string
+		}{
+			{lite.FromEnd, 0, ""},
+			{lite.FromEarlier, 1, "a3@2"},
+			{lite.FromCurrent, 0, ""},
+			{lite.FromFirst, 0, "a1@0 a2@1 a3@2"},
+			{lite.FromTime, between, "a2@1 a3@2"},
+			{lite.FromTime, between + 3_600_000, ""},
+			{lite.FromOffset, 2, "a3@2"},
+			{lite.FromOffset, 99, ""},
+		} {
+			change := lite.Change{Member: member("x"), Action: command.LiteAdd, Names: []string{"a", "unknown"}}
+			change.Start = lite.Start{From: c.from, Value: c.value}
+			n.check(n.Pop.SubscribeLite(context.Background(), change))
+			n.settle()
+			n.expect("x", c.want)
+		}
+		n.send("a4")
+		n.expect("x", "a4@3")
+	})
+}
+
+func TestLimitsRefuseOnlyWhatIsNew(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		for _, name := range []string{"a b", "a%", "é", strings.Repeat("a", 65)} {
+			n.refused(n.trySend(name, "m"), messaging.ErrLiteTopic)
+			n.refused(n.tryChange("x", command.LiteAdd, name), messaging.ErrLiteTopic)
+		}
+		n.send("a1", "b1")
+		n.refused(n.trySend("c", "m"), messaging.ErrLiteTopicLimit)
+		n.send("a2")
+		n.subscribe("x", "a", "c")
+		n.refused(n.tryChange("y", command.LiteAdd, "b"), messaging.ErrLiteSubscriptionLimit)
+		n.check(n.tryChange("x", command.LiteReplace, "a", "d"))
+		n.expect("x", "a1@0 a2@1")
+	}, func(cfg *messaging.Config) { cfg.MaxLiteTopics = func() int { return 2 } })
+}
+
+func TestEachMessageOfABatchJoinsItsLiteTopic(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		n.check(n.trySend("filler", strings.Repeat(" ", segmentSize-600))) // The batch begins the next segment.
+		var body []byte
+		for i, name := range []string{"a", "b", "", "a"} {
+			props := record.AppendEmptyLiteLink(record.AppendProperty(nil, record.PropertyLiteTopic, name))
+			body = record.AppendBatchEntry(body, record.BatchEntry{Body: fmt.Append(nil, "m", i), Properties: props})
+		}
+		n.check(n.sendWith(nil, body, true))
+		n.expect("x", "m0@0 m3@1")
+	})
+}
