@@ -36,24 +36,38 @@ func (b *Broker) consumerList(r transport.Responder, cmd *remoting.Command) {
 		return
 	}
 	forwarded, wait := leader.Forwarded(cmd), b.untilGatewaysReturn()
+	patience := b.heartbeatPatience(r, cmd, group)
 	if forwarded || wait == 0 || !slices.ContainsFunc(b.cfg.Clients.Members(group), b.isRelayed) {
-		b.listConsumers(r, group, forwarded)
+		b.listConsumers(r, group, forwarded, patience)
 		return
 	}
 	started := b.leader.Go(func() {
 		b.sleep(wait)
-		b.listConsumers(r, group, false)
+		b.listConsumers(r, group, false, patience)
 	})
 	if !started {
 		answer.Busy(r)
 	}
 }
 
+// heartbeatPatience returns how long a request for the members waits for a heartbeat if no member is known.
+func (b *Broker) heartbeatPatience(r transport.Responder, cmd *remoting.Command, group string) time.Duration {
+	switch {
+	case leader.Forwarded(cmd):
+		return 0
+	case b.isRelayedGo(r.Conn, cmd.Language) && len(b.goConsumers.candidates(group, b.clientOf(r, cmd, ""))) > 0:
+		return goMembersTimeout
+	case b.calls.JustStarted():
+		return leader.Patience
+	}
+	return 0
+}
+
 // listConsumers responds with all members of a consumer group. Only the leader knows the members behind gateways.
-func (b *Broker) listConsumers(r transport.Responder, group string, forwarded bool) {
+func (b *Broker) listConsumers(r transport.Responder, group string, forwarded bool, patience time.Duration) {
 	ids := b.cfg.Clients.Consumers(group)
 	elsewhere := !forwarded && (b.calls.OthersMayKnow(len(ids) > 0) || b.cfg.HasGateways() && !b.leader.Leads())
-	wait := len(ids) == 0 && b.calls.JustStarted() && !forwarded
+	wait := len(ids) == 0 && patience > 0
 	if !elsewhere && !wait {
 		replyConsumers(r, group, ids)
 		return
@@ -63,7 +77,7 @@ func (b *Broker) listConsumers(r transport.Responder, group string, forwarded bo
 			ids = append(ids, b.calls.OtherConsumerIDs(group)...)
 		}
 		if len(ids) == 0 && wait {
-			ids = b.awaitConsumers(group)
+			ids = b.awaitConsumers(group, patience)
 		}
 		slices.Sort(ids)
 		replyConsumers(r, group, slices.Compact(ids))
@@ -73,8 +87,8 @@ func (b *Broker) listConsumers(r transport.Responder, group string, forwarded bo
 }
 
 // awaitConsumers waits for a heartbeat of a consumer of the group, and returns none after a while.
-func (b *Broker) awaitConsumers(group string) []string {
-	ctx, cancel := context.WithTimeout(b.ctx, leader.Patience)
+func (b *Broker) awaitConsumers(group string, patience time.Duration) []string {
+	ctx, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
 	tick := time.NewTicker(learnPoll)
 	defer tick.Stop()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"raftmq/membership/clients"
 	"raftmq/transport"
@@ -20,6 +21,9 @@ const (
 	maxCandidates = 16
 	// maxCandidateBytes bounds each of those ids.
 	maxCandidateBytes = 255
+	// goMembersTimeout is longer than the 3 s for which Go's consumer waits for a list of members. The consumer keeps
+	// its queues after that timeout, but releases them after the response that there are no members.
+	goMembersTimeout = 4 * time.Second
 )
 
 // goConsumers has the client ids of Go's consumers behind gateways.

@@ -291,7 +291,10 @@ func TestMemberListFailsBeforeItsClientClosesTheConnection(t *testing.T) {
 	onSite(t, withIndex, func(t *testing.T, s *site) {
 		const code = remoting.RequestGetConsumerListByGroup
 		s.a.server.HandleInline(code, func(transport.Responder, *remoting.Command) {})
-		s.client().want(wire.Request(code, nil), remoting.ResponseServiceNotAvailable)
+		ofJava := wire.Request(code, nil)
+		ofJava.Language = remoting.LanguageJava
+		s.client().want(ofJava, remoting.ResponseServiceNotAvailable)
+		s.client().want(wire.Request(code, nil), noResponse) // After an error, Go's consumer releases its queues.
 	})
 }
 

@@ -22,7 +22,7 @@ const (
 	// commit is repeatable if it is one-way. A commit with a response must take effect at most once, because another
 	// client may set the offset between two tries.
 	commit
-	// memberList is repeatable, and fails in time even while a leader works on it. After an error a consumer keeps its
+	// memberList is repeatable, and fails in time even while a leader works on it. After an error Java keeps its
 	// queues, but after a timeout Java 4 closes its connection, and is no member until its next heartbeat.
 	memberList
 	// lookup is repeatable, and any broker group can serve it.
@@ -96,5 +96,9 @@ func kindOf(cmd *remoting.Command) kind {
 	if cmd.IsResponse() {
 		return callResponse
 	}
-	return kinds[cmd.Code]
+	k := kinds[cmd.Code]
+	if k == memberList && cmd.Language == remoting.LanguageGo {
+		return mustNotFail // Go's consumer takes an error for an empty list, and releases its queues.
+	}
+	return k
 }

@@ -39,6 +39,9 @@ func TestGoConsumerContinuesAfterARestart(t *testing.T) {
 					const info = `{"subscriptionSet":[{"expressionType":"SQL92","subString":%q,"topic":%q}]}`
 					return &remoting.Command{Body: fmt.Appendf(nil, info, filter, testTopic)}
 				})
+				// After an error, the consumer would release its queues.
+				members := wire.Request(remoting.RequestGetConsumerListByGroup, nil, "consumerGroup", "readers")
+				consumer.want(members, noResponse)
 				pull := wire.Request(remoting.RequestPullMessage, nil,
 					wire.PullFields("readers", testTopic, 0, 0, 0, 0)...)
 				pull.Set("subVersion", "0")
