@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"sync"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
@@ -71,16 +70,11 @@ func appendFrame(encoder *zstd.Encoder, object, plain []byte) ([]byte, extent) {
 	return object, extent{int64(at), int64(len(object) - at), checksum(object[at:])}
 }
 
-// newDecoder returns a function that creates a decoder at its first call. The decoder may be used concurrently.
-func newDecoder() func() *zstd.Decoder {
-	return sync.OnceValue(func() *zstd.Decoder {
-		decoder, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxPlain)) // Only wrong options cause an error.
-		return decoder
-	})
-}
+// decoder may be used concurrently. It allocates its buffers at their first use.
+var decoder, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxPlain)) // Only wrong options cause an error.
 
 // unpack checks the bytes of a frame, and decompresses them.
-func (e extent) unpack(decoder *zstd.Decoder, packed []byte) ([]byte, error) {
+func (e extent) unpack(packed []byte) ([]byte, error) {
 	if sum := checksum(packed); int64(len(packed)) != e.length || sum != e.sum {
 		return nil, fmt.Errorf("%w: at byte %d it has %d bytes with checksum %08x, and should have %d with %08x",
 			ErrDamaged, e.at, len(packed), sum, e.length, e.sum)

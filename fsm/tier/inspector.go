@@ -11,7 +11,6 @@ import (
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects"
 
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 )
 
@@ -46,14 +45,13 @@ func faultOf(name string, err error) (*Fault, error) {
 // Inspector reads the objects that a state needs, without a cache. The state is that of a running node or of a restore
 // point. An Inspector changes nothing, and is safe for concurrent use.
 type Inspector struct {
-	bucket  objects.Target
-	tables  *metadata.Tables
-	decoder func() *zstd.Decoder
+	bucket objects.Target
+	tables *metadata.Tables
 }
 
 // NewInspector returns an Inspector. The bucket may be nil.
 func NewInspector(bucket objects.Target, tables *metadata.Tables) *Inspector {
-	return &Inspector{bucket, tables, newDecoder()}
+	return &Inspector{bucket, tables}
 }
 
 // get returns a range of an object that intact has accepted, or else the bytes of a second read with ErrDamaged. The
@@ -78,7 +76,7 @@ func (in *Inspector) plain(ctx context.Context, f frame) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.unpack(in.decoder(), data)
+	return f.unpack(data)
 }
 
 // intactIn reports whether some bytes have the frame at its place.

@@ -11,7 +11,6 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
 
-	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
 )
@@ -32,9 +31,8 @@ var ErrNoBucket = errors.New("this node has no --bucket")
 
 // loader reads frames through the cache. Its methods wait, and concurrent calls share one request for a frame.
 type loader struct {
-	from    objects.Target
-	cache   *cache
-	decoder func() *zstd.Decoder
+	from  objects.Target
+	cache *cache
 
 	flights  singleflight.Group
 	requests *semaphore.Weighted
@@ -59,7 +57,6 @@ func newLoader(from objects.Target, cacheBytes int64) *loader {
 	return &loader{
 		from:     from,
 		cache:    newCache(cacheBytes),
-		decoder:  newDecoder(),
 		requests: semaphore.NewWeighted(mostRequests),
 		awaited:  newBudget(cacheBytes / 2),
 		ahead:    newBudget(cacheBytes / 4),
@@ -81,7 +78,7 @@ func (l *loader) download(ctx context.Context, f frame) ([]byte, error) {
 	l.reads.Add(1)
 	l.readBytes.Add(uint64(len(data)))
 	if err == nil {
-		data, err = f.unpack(l.decoder(), data)
+		data, err = f.unpack(data)
 	} else if ctx.Err() != nil {
 		l.timeouts.Add(1)
 	}
@@ -93,12 +90,15 @@ func (l *loader) download(ctx context.Context, f frame) ([]byte, error) {
 }
 
 func (l *loader) timeLimit(f frame) time.Duration {
-	transfer := time.Duration(f.length) * time.Second / slowestRate
 	if l.timeouts.Load() < patientEvery {
-		return requestTime + transfer
+		return requestTime + f.transferTime()
 	}
 	l.timeouts.Store(0)
-	return patientTime + transfer
+	return patientTime + f.transferTime()
+}
+
+func (e extent) transferTime() time.Duration {
+	return time.Duration(e.length) * time.Second / slowestRate
 }
 
 // load returns the cached value of a frame. If there is none, keep decodes the frame and puts it into the cache.

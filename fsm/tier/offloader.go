@@ -105,6 +105,19 @@ func CheckNewest(ctx context.Context, bucket objects.Target, tier *metadata.Tier
 
 // CheckIndex reads the index of a segment from a bucket, which may be nil.
 func CheckIndex(ctx context.Context, bucket objects.Target, segment command.TieredSegment) error {
-	_, err := newLoader(bucket, 0).index(ctx, segment)
+	if bucket == nil {
+		return ErrNoBucket
+	}
+	f := indexFrame(segment)
+	ctx, cancel := context.WithTimeout(ctx, requestTime+f.transferTime())
+	defer cancel()
+	data, err := bucket.Get(ctx, f.object, f.at, f.length)
+	if err == nil {
+		data, err = f.unpack(data)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", bucket.Where(f.object), err)
+	}
+	_, err = decodeIndex(segment, data)
 	return err
 }
