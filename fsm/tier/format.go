@@ -75,10 +75,21 @@ var decoder, _ = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxPlain)) // Onl
 
 // unpack checks the bytes of a frame, and decompresses them.
 func (e extent) unpack(packed []byte) ([]byte, error) {
+	if err := e.check(packed); err != nil {
+		return nil, err
+	}
+	return decompress(packed)
+}
+
+func (e extent) check(packed []byte) error {
 	if sum := checksum(packed); int64(len(packed)) != e.length || sum != e.sum {
-		return nil, fmt.Errorf("%w: at byte %d it has %d bytes with checksum %08x, and should have %d with %08x",
+		return fmt.Errorf("%w: at byte %d it has %d bytes with checksum %08x, and should have %d with %08x",
 			ErrDamaged, e.at, len(packed), sum, e.length, e.sum)
 	}
+	return nil
+}
+
+func decompress(packed []byte) ([]byte, error) {
 	plain, err := decoder.DecodeAll(packed, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)

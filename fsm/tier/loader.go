@@ -33,6 +33,7 @@ var ErrNoBucket = errors.New("this node has no --bucket")
 type loader struct {
 	from  objects.Target
 	cache *cache
+	pace  *replayPace
 
 	flights  singleflight.Group
 	requests *semaphore.Weighted
@@ -53,17 +54,18 @@ func newBudget(bytes int64) budget { return budget{semaphore.NewWeighted(bytes),
 
 func (b budget) cost(p place) int64 { return min(p.memory()+entryOverhead, b.bytes) }
 
-func newLoader(from objects.Target, cacheBytes int64) *loader {
+func newLoader(from objects.Target, cacheBytes int64, logEnd func() int64) *loader {
 	return &loader{
 		from:     from,
 		cache:    newCache(cacheBytes),
+		pace:     newReplayPace(logEnd),
 		requests: semaphore.NewWeighted(mostRequests),
 		awaited:  newBudget(cacheBytes / 2),
 		ahead:    newBudget(cacheBytes / 4),
 	}
 }
 
-// download returns the checked and decompressed bytes of a frame, past the cache.
+// download returns the checked, compressed bytes of a frame, past the cache.
 func (l *loader) download(ctx context.Context, f frame) ([]byte, error) {
 	if l.from == nil {
 		return nil, ErrNoBucket
@@ -78,7 +80,7 @@ func (l *loader) download(ctx context.Context, f frame) ([]byte, error) {
 	l.reads.Add(1)
 	l.readBytes.Add(uint64(len(data)))
 	if err == nil {
-		data, err = f.unpack(data)
+		err = f.check(data)
 	} else if ctx.Err() != nil {
 		l.timeouts.Add(1)
 	}
@@ -102,16 +104,16 @@ func (e extent) transferTime() time.Duration {
 }
 
 // load returns the cached value of a frame. If there is none, keep decodes the frame and puts it into the cache.
-func load[T any](ctx context.Context, l *loader, f frame, keep func(plain []byte) (T, error)) (T, error) {
+func load[T any](ctx context.Context, l *loader, f frame, keep func(packed []byte) (T, error)) (T, error) {
 	if cached, found := l.cache.get(f).(T); found {
 		return cached, nil
 	}
 	value, err, _ := l.flights.Do(f.object+"@"+strconv.FormatInt(f.at, 10), func() (any, error) {
-		plain, err := l.download(ctx, f)
+		packed, err := l.download(ctx, f)
 		if err != nil {
 			return nil, err
 		}
-		return keep(plain)
+		return keep(packed)
 	})
 	typed, _ := value.(T)
 	return typed, err
@@ -119,7 +121,11 @@ func load[T any](ctx context.Context, l *loader, f frame, keep func(plain []byte
 
 func (l *loader) index(ctx context.Context, segment command.TieredSegment) (*index, error) {
 	f := indexFrame(segment)
-	return load(ctx, l, f, func(plain []byte) (*index, error) {
+	return load(ctx, l, f, func(packed []byte) (*index, error) {
+		plain, err := decompress(packed)
+		if err != nil {
+			return nil, err
+		}
 		x, err := decodeIndex(segment, plain)
 		if err == nil {
 			l.cache.put(f, x, x.memory(), nil)
@@ -129,16 +135,27 @@ func (l *loader) index(ctx context.Context, segment command.TieredSegment) (*ind
 }
 
 func (l *loader) page(ctx context.Context, f frame) ([]byte, error) {
-	return load(ctx, l, f, func(plain []byte) ([]byte, error) {
+	return load(ctx, l, f, func(packed []byte) ([]byte, error) {
+		plain, err := decompress(packed)
+		if err != nil {
+			return nil, err
+		}
 		l.cache.put(f, plain, int64(len(plain)), nil)
 		return plain, nil
 	})
 }
 
 // block loads a block. If release is not nil, the block is pinned, and release is called once in every case.
-func (l *loader) block(ctx context.Context, p place, release func()) (*block, error) {
-	b, err := load(ctx, l, p.frame(), func(plain []byte) (*block, error) {
-		b, err := decodeBlock(p, plain)
+// atOnce is as in replayPace.inTurn.
+func (l *loader) block(ctx context.Context, p place, atOnce int64, release func()) (*block, error) {
+	b, err := load(ctx, l, p.frame(), func(packed []byte) (*block, error) {
+		b, err := l.pace.inTurn(ctx, atOnce, func() (*block, error) {
+			plain, err := decompress(packed)
+			if err != nil {
+				return nil, err
+			}
+			return decodeBlock(p, plain)
+		})
 		if err == nil {
 			l.cache.put(p.frame(), b, p.memory(), release)
 			release = nil
@@ -152,11 +169,11 @@ func (l *loader) block(ctx context.Context, p place, release func()) (*block, er
 }
 
 // pin loads a block for a waiting reader, as soon as the cache has room for it.
-func (l *loader) pin(ctx context.Context, p place) error {
+func (l *loader) pin(ctx context.Context, p place, atOnce int64) error {
 	cost := l.awaited.cost(p)
 	if err := l.awaited.Acquire(ctx, cost); err != nil {
 		return err
 	}
-	_, err := l.block(ctx, p, func() { l.awaited.Release(cost) })
+	_, err := l.block(ctx, p, atOnce, func() { l.awaited.Release(cost) })
 	return err
 }

@@ -97,7 +97,7 @@ func (s *Source) prefetchBlock(p place) {
 	s.fetches.once(p.frame(), func(ctx context.Context) {
 		cost := l.ahead.cost(p)
 		if l.ahead.TryAcquire(cost) {
-			_, _ = l.block(ctx, p, func() { l.ahead.Release(cost) })
+			_, _ = l.block(ctx, p, aheadBlocks, func() { l.ahead.Release(cost) })
 		}
 	})
 }

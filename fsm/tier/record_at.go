@@ -52,7 +52,7 @@ func (s *Source) fetchRecord(ctx context.Context, phyOffset int64) error {
 		return err
 	}
 	if found && s.isNeeded(p) {
-		return s.loader.pin(ctx, p)
+		return s.loader.pin(ctx, p, 0)
 	}
 	s.loader.cache.put(recordKey(phyOffset), true, 0, nil)
 	return nil

@@ -125,7 +125,7 @@ func (s *Source) searchBucket(ctx context.Context, life queueLife, g goal) (int6
 	if within == nil {
 		return offset, nil
 	}
-	b, err := s.loader.block(ctx, *within, nil)
+	b, err := s.loader.block(ctx, *within, 0, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -53,10 +53,14 @@ func NewSource(cfg SourceConfig) *Source {
 				"suppressed", suppressed)
 		}
 	}
+	logEnd := func() int64 {
+		_, end := cfg.Store.LogRange()
+		return end
+	}
 	return &Source{
 		Store:   cfg.Store,
 		tables:  cfg.Tables,
-		loader:  newLoader(cfg.Bucket, cfg.CacheBytes),
+		loader:  newLoader(cfg.Bucket, cfg.CacheBytes, logEnd),
 		fetches: newFetches(failed),
 	}
 }
@@ -178,14 +182,15 @@ func (s *Source) fetchBlock(life queueLife, offset int64) {
 			return nil // It has expired or was given up meanwhile, which the readers find out themselves.
 		}
 		var previous *place
+		var atOnce int64
 		if b := s.loader.cache.blockWith(life, offset-1); b != nil {
-			previous = &b.place
+			previous, atOnce = &b.place, 1
 		}
 		p, err := s.locate(ctx, life, offset, previous)
 		if err != nil {
 			return err
 		}
-		return s.loader.pin(ctx, p)
+		return s.loader.pin(ctx, p, atOnce)
 	}, func() { s.announce(life.queueName, offset+1) })
 }
 
