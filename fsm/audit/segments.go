@@ -16,6 +16,8 @@ import (
 const (
 	segmentInterval = 2 * time.Second
 	segmentsAtOnce  = 8
+	// bytesAtOnce allows more segments if they are small, because offloading waits for their checksums.
+	bytesAtOnce = 128 << 20
 )
 
 // agreeOnSegments stores the checksums of full segments in the tables, once a majority of the
@@ -35,7 +37,7 @@ func (a *Auditor) agreeOnSegments(ctx context.Context) {
 		}
 		size := a.cfg.Store.SegmentSize()
 		low, end := a.cfg.Store.LogRange()
-		todo := segmentsAtOnce
+		todo := max(segmentsAtOnce, bytesAtOnce/size)
 		for from := (low + size - 1) / size * size; from+size <= end && todo > 0 && ctx.Err() == nil; from += size {
 			if _, ok := a.cfg.Tables.SegmentSum(from); ok {
 				continue
