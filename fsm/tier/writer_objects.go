@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/commitlog/pace"
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 )
 
 const (
@@ -140,6 +142,7 @@ func (w *writer) put(ctx context.Context, name string, data []byte) error {
 			return fmt.Errorf("%s: %w: it differs from what was just written", w.Bucket.Where(name), ErrDamaged)
 		}
 		at += int64(len(written))
+		objects.Rest(ctx, min(len(written), pace.Slice))
 	}
 	return nil
 }
