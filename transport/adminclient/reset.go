@@ -43,7 +43,7 @@ type ResetQueue struct {
 	To     int64  `json:"to"`
 	// Limited: the queue does not have the offset that was asked for, and To is the nearest that it has.
 	Limited bool `json:"limited,omitempty"`
-	// Unset: the queue has messages, and the group no offset in it. From is 0, but consumers may begin elsewhere.
+	// Unset: the group has no offset in the queue. From is 0, but consumers may begin elsewhere.
 	Unset bool `json:"unset,omitempty"`
 	// Skipped counts the stored messages that the group would never get, and Repeated the finished ones that it would
 	// get again. For a group that pops, that is not the difference of the offsets.
@@ -263,7 +263,7 @@ func (svc OffsetService) planBroker(
 			return err
 		}
 		plan[i].aim(wanted, ranges[at])
-		if q.From <= ranges[at].Min && ranges[at].Max > 0 {
+		if q.From <= ranges[at].Min {
 			_, plan[i].Unset, err = svc.committed(ctx, broker, r.Group, r.Topic, q.Queue)
 		}
 		return err

@@ -56,6 +56,10 @@ func TestEverydayCommands(t *testing.T) {
 	run("", "group reset billing --topic orders --to first --dry-run", "orders raftmq-a/1 1 0 -1", "nothing was changed")
 	run("", "group reset billing --topic orders --to last", "nothing changes")
 	run("", "group reset billing --topic orders --queue 1 --shift-by -7", "orders raftmq-a/1 1 0 -1 *", "are stored")
+	run("", "topic create empty --queues 1")
+	run("", "group reset billing --topic empty --to first", "empty raftmq-a/0 0 0 new", "are stored")
+	run("", "group reset billing --topic empty --to first", "nothing changes")
+	run("", "topic delete empty --yes")
 	refused("group reset billing --topic orders --queue 2 --to first", "no queue 2")
 	refused("group reset billing --topic order --to first", "topic order does not exist; did you mean orders?")
 	var g adminclient.Group
