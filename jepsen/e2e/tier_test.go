@@ -45,8 +45,7 @@ type tieredCluster struct {
 // acknowledged message in order, and so does another consumer group after all nodes were lost.
 func TestTieredStorage(t *testing.T) {
 	nightly(t)
-	c := &tieredCluster{t: t, bucket: filepath.Join(t.TempDir(), "bucket"), folder: t.TempDir()}
-	c.must(os.Symlink(c.folder, c.bucket))
+	c := newTieredCluster(t)
 	flags := steadyFlags("--bucket", c.bucket, "--tiered-storage", "--backup-interval", "1s", "--backup-keep", "20s")
 	c.Cluster = startPrepared(t, cluster.Config{Flags: flags}, func(c *cluster.Cluster) {
 		limitDisksTo(t, c, tierDiskBytes)
@@ -139,14 +138,10 @@ func (c *tieredCluster) killLeader() {
 
 // loseBucket lasts until the disks are so full that sends are refused.
 func (c *tieredCluster) loseBucket() {
-	pointTo := func(folder string) {
-		c.must(os.Symlink(folder, c.bucket+".next"))
-		c.must(os.Rename(c.bucket+".next", c.bucket))
-	}
-	pointTo(filepath.Join(c.folder, "unmounted"))
+	c.unmountBucket()
 	refused := c.refused.Load()
 	eventually(c.t, time.Minute, "refused sends", func() bool { return c.refused.Load() > refused+200 })
-	pointTo(c.folder)
+	c.mountBucket()
 }
 
 func (c *tieredCluster) wipeFollower() {
@@ -167,13 +162,17 @@ func (c *tieredCluster) wipe(n *cluster.Node) {
 	}
 }
 
-// loseAllNodes restores onto the same small disks, so the restore cannot download the history.
-func (c *tieredCluster) loseAllNodes() {
+func (c *tieredCluster) awaitRestorePoint() {
 	since := time.Now()
 	eventually(c.t, time.Minute, "a restore point", func() bool {
 		status, err := leaderOf(c.t, c.Cluster).Status(c.t.Context())
 		return err == nil && status.Backup.AgeMillis >= 0 && status.Backup.AgeMillis < time.Since(since).Milliseconds()
 	})
+}
+
+// loseAllNodes restores onto the same small disks, so the restore cannot download the history.
+func (c *tieredCluster) loseAllNodes() {
+	c.awaitRestorePoint()
 	var members []string
 	for _, n := range c.Nodes() {
 		c.wipe(n)

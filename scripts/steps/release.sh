@@ -86,8 +86,9 @@ model_suites() {
 }
 
 fault_suites() {
-  local storm=(scripts/chaos storm --features --leader-changes)
-  suite 16 e2e jepsen_test -timeout 90m -run . ./e2e # These are the tests of scripts/e2e, with all upgrades.
+  local storm=(scripts/chaos storm --features --leader-changes) tiered='^TestTieredConsumers$'
+  suite 16 e2e jepsen_test -timeout 90m -run . -skip "$tiered" ./e2e # These include all upgrades.
+  suite 2 tiered-consumers jepsen_test -run "$tiered" ./e2e
   suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos
@@ -163,5 +164,5 @@ application_suites() {
   suite 1 autoscaling process_test TestAutoscalingByPrometheus -frameworks
   suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
   suite 4 gateway-pairs scripts/bench gateway pairs
-  suite 1 tiered scripts/test-backups tiered
+  suite 2 tiered scripts/test-backups tiered
 }
