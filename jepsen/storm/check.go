@@ -106,6 +106,9 @@ func (t *trial) check(ctx context.Context, all bool) error {
 			return err
 		}
 	}
+	if tiered := t.leader.status().Tiered; tiered != nil {
+		t.report.TieredSegments = tiered.Segments
+	}
 	topics := t.load.topics
 	if !all {
 		topics = topics[len(topics)-1:]
@@ -181,20 +184,30 @@ func (t *trial) compareLogs(ctx context.Context, nodes []*node) error {
 		detail := "the same entries gave logs of different lengths; " + t.describe()
 		return &Violation{Check: ReplicasDiffer, Detail: detail}
 	}
-	sums := make([]string, len(nodes))
-	err = t.atEachNode(ctx, nodes, "checksums", func(ctx context.Context, n *node) {
-		for ctx.Err() == nil {
-			if st, err := n.Checksum(ctx, end); err == nil {
-				sums[slices.Index(nodes, n)] = fmt.Sprintf("%s from %d", st.LogChecksum, st.LogMin)
+	return t.compareChecksums(ctx, nodes, end)
+}
+
+// compareChecksums asks again if a segment has moved to the bucket between the responses of two nodes.
+func (t *trial) compareChecksums(ctx context.Context, nodes []*node, end int64) error {
+	sums, starts := make([]string, len(nodes)), make([]int64, len(nodes))
+	ask := func(ctx context.Context, n *node) {
+		for i := slices.Index(nodes, n); ctx.Err() == nil; time.Sleep(lookAtLeastEvery) {
+			if st, err := n.Checksum(ctx, max(end, n.status().LogMin)); err == nil {
+				sums[i], starts[i] = fmt.Sprintf("%s from %d", st.LogChecksum, st.LogMin), st.LogMin
 				return
 			}
-			time.Sleep(lookAtLeastEvery)
 		}
-	})
-	if err == nil && len(slices.Compact(slices.Clone(sums))) > 1 {
-		return &Violation{Check: ReplicasDiffer, Detail: fmt.Sprintf("checksums of the logs up to %d: %q", end, sums)}
 	}
-	return err
+	for began := time.Now(); ; time.Sleep(lookAtLeastEvery) {
+		err := t.atEachNode(ctx, nodes, "checksums", ask)
+		if err != nil || slices.Min(sums) == slices.Max(sums) {
+			return err
+		}
+		if slices.Min(starts) == slices.Max(starts) || time.Since(began) > patience {
+			detail := fmt.Sprintf("checksums of the logs up to %d: %q", end, sums)
+			return &Violation{Check: ReplicasDiffer, Detail: detail}
+		}
+	}
 }
 
 // atEachNode does some work for some nodes at the same time.

@@ -54,9 +54,17 @@ func (c *Config) guestKind(number int) (workload.Kind, error) {
 
 func (t *trial) bucket() string { return filepath.Join(t.dir, "backup") }
 
-// featureFlags turn the backup on, and set what the guests need.
+// localTime is how long messages stay in the log before they move to the bucket. Deduplication covers only the log, so
+// this time outlasts the retries of a send.
+const localTime = 20 * time.Second
+
+// featureFlags turn the backup and tiered storage on, and set what the guests need.
 func (t *trial) featureFlags() []string {
-	return append([]string{"--bucket", t.bucket(), "--backup-interval", "500ms"}, t.guestKind.Flags...)
+	flags := []string{"--bucket", t.bucket(), "--backup-interval", "500ms", "--tiered-storage"}
+	if t.guestKind.Name != checker.States { // It counts the given-up transactions, which expire with the log.
+		flags = append(flags, "--file-reserved-time", localTime.String(), "--clean-resource-interval", "1s")
+	}
+	return append(flags, t.guestKind.Flags...)
 }
 
 // useFeatures gives the topic of the next rounds a quota and a retention that it does not reach, and starts a guest.
@@ -80,13 +88,14 @@ func (t *trial) useFeatures(ctx context.Context) error {
 	}
 	g := &guest{rec: rec, produced: make(chan error, 1)}
 	g.Workload = workload.New(t.cluster, rec, workload.Config{
-		Kind:      t.guestKind.Name,
-		Topic:     topic,
-		Queues:    queues,
-		Producers: 2,
-		Rate:      guestRate,
-		Client:    workload.Raw,
-		Seed:      t.cfg.Seed + uint64(t.round),
+		Kind:       t.guestKind.Name,
+		Topic:      topic,
+		Queues:     queues,
+		Producers:  2,
+		Rate:       guestRate,
+		Client:     workload.Raw,
+		Attributes: []string{"+reserve.time=2h"},
+		Seed:       t.cfg.Seed + uint64(t.round),
 	})
 	info := g.Info()
 	info.Seed, info.Began, info.Gateways = t.cfg.Seed, rec.Began().UnixMilli(), t.cfg.Gateways

@@ -51,6 +51,7 @@ type Report struct {
 	Acknowledged                  int // messages
 	Checks                        int
 	HomeFaults                    int            // of the home group's leader
+	TieredSegments                int            // that the last check of each cluster has found in the bucket
 	Guests                        map[string]int // further acknowledged messages, by the workload that sent them
 	// LongestStall is the longest time without an acknowledgement, overloaded seconds included.
 	LongestStall         time.Duration
@@ -91,6 +92,7 @@ func (r *Report) add(o *Report) {
 	for name, count := range o.Guests {
 		r.Guests[name] += count
 	}
+	r.TieredSegments += o.TieredSegments
 	r.HomeFaults += o.HomeFaults
 	r.LeaderChanges += o.LeaderChanges
 	r.Snapshots += o.Snapshots
@@ -135,6 +137,9 @@ func (r *Report) tables() [][][]string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Guests)) {
 		totals = append(totals, []string{"messages of the workload " + name, fmt.Sprint(r.Guests[name])})
+	}
+	if r.TieredSegments > 0 {
+		totals = append(totals, []string{"segments that were read from the bucket", fmt.Sprint(r.TieredSegments)})
 	}
 	if r.HomeFaults > 0 {
 		totals = append(totals, []string{"faults of the home group's leader", fmt.Sprint(r.HomeFaults)})

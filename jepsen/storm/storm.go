@@ -35,8 +35,8 @@ type Config struct {
 	Timeout       time.Duration // Raft's heartbeat and election timeout (100 ms)
 	CheckEvery    int           // rounds between two checks (15, and 75 with Features)
 	Rounds        int           // after which a cluster is replaced (450)
-	// Features turns on a backup, quotas, retention by topic and priorities, and runs a workload of the chaos runs
-	// beside the rounds.
+	// Features turns on a backup, tiered storage, quotas, retention by topic and priorities, and runs a workload of the
+	// chaos runs beside the rounds.
 	Features bool
 	// TwoGroups makes the nodes a further broker group, beside a home group whose leader has faults too.
 	TwoGroups bool

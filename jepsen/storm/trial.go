@@ -188,7 +188,8 @@ func (t *trial) rounds(ctx context.Context) error {
 				break
 			}
 		}
-		last := t.over() || t.round >= t.cfg.Rounds || t.leader.status().LogMax > mostLogBytes
+		status := t.leader.status()
+		last := t.over() || t.round >= t.cfg.Rounds || status.LogMax-status.LogMin > mostLogBytes
 		if err := t.check(ctx, last); err != nil || last {
 			return err
 		}

@@ -43,6 +43,8 @@ type Config struct {
 	// Grace is how long a send that has begun is retried when the load ends (50 s: a stock client
 	// may need 30 to hear of a new leader).
 	Grace time.Duration
+	// Attributes are those of the topic, in the form of DedupWindow.
+	Attributes []string
 }
 
 func (c *Config) ensureDefaults() {
@@ -141,9 +143,9 @@ func (w *Queue) Info() history.RunInfo {
 // SetUp creates the topics and starts the consumers.
 func (w *Queue) SetUp(ctx context.Context) error {
 	addrs := w.cluster.BrokerAddrs()
-	var attributes []string
+	attributes := w.cfg.Attributes
 	if w.cfg.Kind == checker.Dedup || w.cfg.Kind == checker.GRPCDedup {
-		attributes = []string{DedupWindow}
+		attributes = append([]string{DedupWindow}, attributes...)
 	}
 	for _, t := range w.topics() {
 		if err := CreateTopic(ctx, w.cluster.RunningAddrs(), t.name, t.queues, attributes...); err != nil {

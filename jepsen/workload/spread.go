@@ -25,7 +25,8 @@ type Spread struct {
 // SetUp creates the shares and starts the consumers.
 func (s *Spread) SetUp(ctx context.Context) error {
 	if s.cfg.Kind == checker.Spread {
-		if err := CreateTopic(ctx, s.cluster.Home().ClientAddrs(), s.cfg.Topic, s.cfg.Queues); err != nil {
+		home := s.cluster.Home().ClientAddrs()
+		if err := CreateTopic(ctx, home, s.cfg.Topic, s.cfg.Queues, s.cfg.Attributes...); err != nil {
 			return err
 		}
 		create := s.cluster.Command(ctx, "topic", "create", checker.OrderedTopic, "--order", "--on", "all")

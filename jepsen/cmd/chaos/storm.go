@@ -54,7 +54,7 @@ and the history, logs and data of that cluster are kept.`,
 	fs.DurationVar(&f.cfg.Timeout, "raft-timeout", 100*time.Millisecond,
 		"heartbeat and election `timeout` of the nodes")
 	fs.BoolVar(&f.cfg.Features, "features", false,
-		"turn on a backup, quotas, retention by topic and priorities, and run other workloads beside the rounds")
+		"turn on a backup, tiered storage, quotas, retention by topic and priorities, and run other workloads too")
 	fs.BoolVar(&f.cfg.TwoGroups, "two-groups", false,
 		"make each cluster a further broker group, beside a home group whose leader has faults too")
 	fs.BoolVar(&f.cfg.Gateways, "gateways", false,
