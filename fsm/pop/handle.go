@@ -20,7 +20,7 @@ type Handle struct {
 	Ordered bool
 	QueueID int32
 	// Stream, unless it is 0, is the stream of a lite topic in which the message has its offset.
-	Stream int64
+	Stream int64 `json:",omitempty"`
 	Offset int64
 	// PopTime, in Unix milliseconds, identifies the delivery. It lasts for Invisible milliseconds.
 	PopTime, Invisible int64

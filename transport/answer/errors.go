@@ -35,6 +35,10 @@ const (
 	noTopic     = remoting.ResponseTopicNotExist
 	noGroup     = remoting.ResponseSubscriptionGroupNotExist
 	badFilter   = remoting.ResponseSubscriptionParseFailed
+
+	// These are RocketMQ 5.5's codes for the limits of lite topics.
+	tooManyLiteTopics        = 2017
+	tooManyLiteSubscriptions = 2018
 )
 
 type refusals map[messaging.Reason]Refusal
@@ -98,6 +102,11 @@ var byReason = refusals{
 	messaging.ErrRecallLate:         {remoting.ResponseIllegalOperation, "recall failed: {error}"},
 	messaging.ErrFilterType:         {failed, "The broker does not support consumer to filter message by {name}"},
 	messaging.ErrFilter:             {badFilter, "{error}"},
+
+	messaging.ErrLiteTopic:             {illegal, "{error}"},
+	messaging.ErrLiteBinding:           {remoting.ResponseInvalidParameter, "{error}"},
+	messaging.ErrLiteTopicLimit:        {tooManyLiteTopics, "{error}"},
+	messaging.ErrLiteSubscriptionLimit: {tooManyLiteSubscriptions, "{error}"},
 }
 
 var ofPull = refusals{

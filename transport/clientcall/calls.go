@@ -67,6 +67,7 @@ type Calls struct {
 	retryLimits *lru.Cache[consumerOn, retryLimit]
 	silentSince sync.Map // the address of a node → time.Time
 	inquiries   inquiries
+	tellEvicted atomic.Pointer[func([]Eviction)]
 }
 
 // New returns Calls.
@@ -205,6 +206,8 @@ func (c *Calls) forwardToClient(r transport.Responder, cmd *remoting.Command) {
 		return
 	case code == remoting.RequestPushReplyMessageToClient && several: // only asks whether the requester is here
 		_, _, sent = c.requester(id)
+	case code == forwardEvictions:
+		sent = c.evictHere(call.Body)
 	case code == remoting.RequestResetConsumerClientOffset:
 		sent = slices.ContainsFunc(c.cfg.Clients.Members(name), func(m clients.Client) bool {
 			return (id == "" || m.ID == id) && tell(m, call) == nil

@@ -47,6 +47,7 @@ var calls = []struct {
 	{"AckMessage", unary((*call).ack)},
 	{"ChangeInvisibleDuration", unary((*call).changeInvisible)},
 	{"ForwardMessageToDeadLetterQueue", unary((*call).deadLetter)},
+	{"SyncLiteSubscription", unary((*call).syncLite)},
 }
 
 // call is one call of a client, on the node that has the client's connection.

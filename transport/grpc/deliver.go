@@ -89,6 +89,7 @@ func (c *call) releaseReserved() {
 func (c *call) deliver(t *take, got taken, topic *pb.Resource) (withheld, err error) {
 	type order struct {
 		queueID      int32
+		stream       int64
 		messageGroup string
 	}
 	var stopped []order
@@ -99,7 +100,10 @@ func (c *call) deliver(t *take, got taken, topic *pb.Resource) (withheld, err er
 			return nil, err
 		}
 		part := &pb.ReceiveMessageResponse{Content: &pb.ReceiveMessageResponse_Message{Message: m}}
-		own := order{got[i].handle.QueueID, m.SystemProperties.GetMessageGroup()}
+		own := order{queueID: got[i].handle.QueueID, stream: got[i].handle.Stream}
+		if own.stream == 0 {
+			own.messageGroup = m.SystemProperties.GetMessageGroup()
+		}
 		behind := got[i].handle.Ordered && slices.Contains(stopped, own)
 		if behind || !c.session.fit(part, m) {
 			if !behind {
@@ -170,6 +174,10 @@ func (c *call) deliverable(d *delivery, topic *pb.Resource, t *take, limit int) 
 			s.logger.Warn("a body cannot be decompressed, so its consumer gets the stored bytes", "topic", topic.Name,
 				"message-id", m.SystemProperties.MessageId, "error", err, "suppressed", suppressed)
 		}
+	}
+	if d.handle.Stream != 0 {
+		m.SystemProperties.QueueId = d.handle.QueueID
+		m.SystemProperties.QueueOffset = proto.Int64(d.handle.Offset)
 	}
 	m.SystemProperties.ReceiptHandle = proto.String(d.handle.Text(t.brokerGroup))
 	m.SystemProperties.DeliveryAttempt = proto.Int32(d.attempt)

@@ -44,26 +44,12 @@ var reserved = func() map[string]bool {
 		CLUSTER MSG_TYPE INNER_MULTI_QUEUE_OFFSET TIMER_DELAY_MS TIMER_DELAY_SEC TIMER_DELIVER_MS TIMER_ENQUEUE_MS
 		TIMER_DEQUEUE_MS TIMER_ROLL_TIMES TIMER_OUT_MS TIMER_DEL_UNIQKEY TIMER_DELAY_LEVEL __BORNHOST BORN_TIMESTAMP
 		DLQ_ORIGIN_TOPIC DLQ_ORIGIN_MESSAGE_ID __CRC32# ` + record.PropertySender + " " + record.PropertyFirstTopic +
-		" " + record.PropertyExcused + " " + record.PropertyPriority) {
+		" " + record.PropertyExcused + " " + record.PropertyPriority + " " + record.PropertyLiteTopic +
+		" " + record.PropertyLiteLink) {
 		names[name] = true
 	}
 	return names
 }()
-
-// typeOf returns the type of a message by its fields, which decide how it is stored.
-func typeOf(system *pb.SystemProperties) pb.MessageType {
-	switch {
-	case system.GetMessageType() == pb.MessageType_TRANSACTION:
-		return pb.MessageType_TRANSACTION
-	case system.GetDeliveryTimestamp() != nil:
-		return pb.MessageType_DELAY
-	case system.GetMessageGroup() != "":
-		return pb.MessageType_FIFO
-	case system != nil && system.Priority != nil:
-		return pb.MessageType_PRIORITY
-	}
-	return pb.MessageType_NORMAL
-}
 
 // toRecord checks a producer's message and returns it as it is stored, without its queue and hosts.
 func toRecord(m *pb.Message, maxBody int, now time.Time) (stored record.Message, err error) {
@@ -99,6 +85,9 @@ func toRecord(m *pb.Message, maxBody int, now time.Time) (stored record.Message,
 	if typeOf(system) == pb.MessageType_PRIORITY {
 		p = record.AppendProperty(p, record.PropertyPriority, strconv.Itoa(int(system.GetPriority())))
 	}
+	if typeOf(system) == pb.MessageType_LITE {
+		p = record.AppendProperty(p, record.PropertyLiteTopic, system.GetLiteTopic())
+	}
 	if typeOf(system) == pb.MessageType_TRANSACTION {
 		stored.SysFlag = record.SysFlagPrepared
 		p = record.AppendProperty(p, record.PropertyTransaction, "true")
@@ -130,8 +119,9 @@ func checkSystemProperties(system *pb.SystemProperties) error {
 			system.OrphanedTransactionRecoveryDuration.AsDuration(), maxRecovery)
 	case system.GetPriority() < 0:
 		return fail(pb.Code_BAD_REQUEST, "the priority is %d, allowed are 0 and more", system.GetPriority())
-	case system.GetLiteTopic() != "" || system.MessageType == pb.MessageType_LITE:
-		return fail(pb.Code_NOT_IMPLEMENTED, "lite topics are not supported")
+	case system.GetLiteTopic() != "" && !record.ValidLiteTopic(system.GetLiteTopic()):
+		return fail(pb.Code_ILLEGAL_LITE_TOPIC, "lite topic %s: a name has %s", shown(system.GetLiteTopic()),
+			record.LiteTopicRule)
 	}
 	for _, note := range []string{system.BornHost, system.GetTraceContext()} {
 		if len(note) > maxNote || !printable(note) {

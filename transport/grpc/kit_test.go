@@ -75,6 +75,7 @@ func newNodeOf(t testing.TB, brokerGroup, leaderAddr string, change ...func(*Con
 		Logger:    hclog.New(&hclog.LoggerOptions{Output: testkit.Output(t)}),
 
 		Checks:        checks(func(clientcall.Producer) (bool, error) { return false, nil }),
+		Evictions:     &evictionBus{},
 		ReceiveMemory: 1 << 30,
 	}
 	var portConfig transport.Config

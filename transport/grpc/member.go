@@ -49,6 +49,8 @@ type consumer struct {
 	// receives have shown to it, and only that of the topic Receiving is sure to be the present one.
 	Partial   bool   `json:"partial,omitempty"`
 	Receiving string `json:"receiving,omitempty"`
+	// Type is not set if the node does not know it.
+	Type pb.ClientType `json:"type,omitempty"`
 }
 
 func (c *consumer) key() clientKey { return clientKey{c.User, c.ClientID} }
@@ -87,6 +89,8 @@ type groupInfo struct {
 	Orderly    bool                `json:"orderly"`
 	Deliveries int32               `json:"deliveries"`
 	Retry      command.RetryPolicy `json:"retry,omitzero"` // empty means the default
+	// LiteQuota is set for a lite consumer. It is the most lite topics to which that consumer may subscribe.
+	LiteQuota *int32 `json:"liteQuota,omitempty"`
 }
 
 // subscriptions checks the subscriptions in a consumer's settings.
@@ -176,6 +180,7 @@ func (s *session) asConsumer() (*consumer, bool) {
 	c := s.consumer
 	c.ClientID, c.Language, c.User, c.Limit = s.clientID, s.language, s.user, s.limit
 	c.Partial = s.commands == nil
+	c.Type = s.kind
 	return &c, c.Group != ""
 }
 
@@ -303,6 +308,10 @@ var joinGroup = operation[consumer, groupInfo]{name: "Join", run: (*Server).join
 
 // join makes a group at its first use, and registers a member.
 func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*groupInfo, error) {
+	liteQuota, err := s.checkBinding(ctx, c)
+	if err != nil {
+		return nil, err
+	}
 	s.called(c.key(), func(p *presence) { c = c.completedBy(p.consumer) })
 	entry := clients.Consumer{
 		Group:     c.Group,
@@ -347,7 +356,7 @@ func (s *Server) join(ctx context.Context, from netip.AddrPort, c *consumer) (*g
 		p.consumer, p.from = c, from
 		p.consumes(c.Push)
 	})
-	return &groupInfo{orderly, deliveries(config.RetryMaxTimes), s.retryPolicyOf(c.Group)}, nil
+	return &groupInfo{orderly, deliveries(config.RetryMaxTimes), s.retryPolicyOf(c.Group), liteQuota}, nil
 }
 
 // deliveries is how often a message is delivered in a group that allows some retries.
@@ -391,7 +400,7 @@ func (s *session) cutOff(ctx context.Context, from netip.AddrPort) {
 var leaveGroup = operation[leaving, staying]{name: "Leave", run: (*Server).leave}
 
 // leave keeps a consumer whose announcements come over changing connections, until it is no longer seen.
-func (s *Server) leave(_ context.Context, from netip.AddrPort, l *leaving) (*staying, error) {
+func (s *Server) leave(ctx context.Context, from netip.AddrPort, l *leaving) (*staying, error) {
 	answer, group := &staying{}, l.Group
 	now := s.messaging.Now()
 	s.present.with(l.key(), now, func(p *presence) {
@@ -404,6 +413,9 @@ func (s *Server) leave(_ context.Context, from netip.AddrPort, l *leaving) (*sta
 	})
 	if !answer.Stays {
 		s.cfg.Clients.Unregister(l.key().memberID(), "", group)
+	}
+	if l.Final {
+		return answer, s.removeLiteSet(ctx, l.key(), group)
 	}
 	return answer, nil
 }

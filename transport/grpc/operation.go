@@ -58,6 +58,7 @@ var operations = map[string]forwardable{
 	extendHandles.name:    extendHandles,
 	changeHandle.name:     changeHandle,
 	deadLetterHandle.name: deadLetterHandle,
+	changeLiteSet.name:    changeLiteSet,
 }
 
 // nothing is the answer of an operation that only succeeds or fails.

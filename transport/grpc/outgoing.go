@@ -18,6 +18,9 @@ import (
 // maxPlainBody bounds the body that a compressed one becomes on its way to a consumer.
 const maxPlainBody = 32 << 20
 
+// propertyMultiDispatch names the further queues in which RocketMQ has indexed a message. Consumers do not get it.
+const propertyMultiDispatch = "INNER_MULTI_DISPATCH"
+
 // fromRecord returns a stored message as a gRPC client gets it. The result may share the record's body. A body that a
 // remoting client has compressed is decompressed, since not all gRPC clients can do that. If that fails, the message
 // has the stored bytes and comes with the error.
@@ -28,7 +31,6 @@ func fromRecord(stored *record.Message, topic *pb.Resource) (*pb.Message, error)
 // fromRecordWithin is fromRecord that leaves a body compressed, with the encoding GZIP, if it would exceed the limit.
 func fromRecordWithin(stored *record.Message, topic *pb.Resource, limit int) (*pb.Message, error) {
 	system := &pb.SystemProperties{
-		MessageType:    pb.MessageType_NORMAL,
 		BornTimestamp:  timestamp(stored.BornTimestamp),
 		StoreTimestamp: timestamp(stored.StoreTimestamp),
 		StoreHost:      stored.StoreHost.String(),
@@ -80,6 +82,9 @@ func readProperties(m *pb.Message, properties []byte) {
 			if priority, ok := record.ParsePriority(value); ok {
 				system.Priority = &priority
 			}
+		case record.PropertyLiteTopic:
+			system.LiteTopic = proto.String(text(value))
+		case propertyMultiDispatch:
 		case propertyTraceContext:
 			system.TraceContext = proto.String(text(value))
 		case propertyBornHost:
@@ -106,16 +111,7 @@ func readProperties(m *pb.Message, properties []byte) {
 		}
 		return true
 	})
-	switch {
-	case transaction:
-		system.MessageType = pb.MessageType_TRANSACTION
-	case delayed:
-		system.MessageType = pb.MessageType_DELAY
-	case system.MessageGroup != nil:
-		system.MessageType = pb.MessageType_FIFO
-	case system.Priority != nil:
-		system.MessageType = pb.MessageType_PRIORITY
-	}
+	system.MessageType = rankedType(system, transaction, delayed)
 }
 
 func deadLetter(system *pb.SystemProperties) *pb.DeadLetterQueue {

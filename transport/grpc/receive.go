@@ -49,6 +49,9 @@ type take struct {
 	User      string        `json:"user,omitempty"` // empty if the call needs no permissions
 	ClientID  string        `json:"clientId,omitempty"`
 	Push      bool          `json:"push,omitempty"` // the messages are renewed
+	// Lite means that the client is known as a lite consumer, and Listener that it is a lite push consumer.
+	Lite     bool `json:"lite,omitempty"`
+	Listener bool `json:"listener,omitempty"`
 
 	// Only the node that has the client knows these.
 	until       time.Time // end of the wait
@@ -56,6 +59,9 @@ type take struct {
 }
 
 func (t *take) key() subscriptionKey { return subscriptionKey{t.brokerGroup, t.Group, t.Topic} }
+
+// hasListener reports whether the receive is that of a push consumer, which reports its failures.
+func (t *take) hasListener() bool { return t.Push || t.Listener }
 
 // beforeAttempt leaves a new leader only the rest of the wait.
 func (t *take) beforeAttempt() { t.Wait = max(time.Until(t.until), 0) }
@@ -127,6 +133,7 @@ func (c *call) takeOf(request *pb.ReceiveMessageRequest) (t *take, err error) {
 			return nil, err
 		}
 	}
+	c.markLite(t)
 	now := time.Now()
 	left := time.Duration(-1)
 	if deadline, ok := c.stream.Context().Deadline(); ok {
@@ -184,7 +191,7 @@ func (c *call) take(t *take) (*taken, error) {
 	defer cancel()
 	leaving := c.connection.generation.leaving
 	defer context.AfterFunc(leaving, cancel)()
-	undo := c.session.receives(c.connection, t.Group, t.Topic, t.Push, t.Filter)
+	undo := c.session.receives(c.connection, t.Group, t.Topic, t.hasListener(), t.Filter)
 	if undo != nil && c.session.announce(ctx, c.from(), t.Topic) {
 		undo()
 	}
@@ -258,17 +265,12 @@ func (s *Server) popRequest(ctx context.Context, from netip.AddrPort, t *take) (
 		Deliveries:      deliveries(group.RetryMaxTimes),
 		May:             may,
 	}
-	s.messaging.Pop.FollowGroup(&request, t.Push)
+	s.messaging.Pop.FollowGroup(&request, t.hasListener())
 	return request, nil
 }
 
 func (s *Server) take(ctx context.Context, from netip.AddrPort, t *take) (*taken, error) {
-	request, err := s.popRequest(ctx, from, t)
-	if err != nil {
-		return nil, err
-	}
-	s.called(clientKey{t.User, t.ClientID}, func(p *presence) { p.consumes(t.Push) })
-	batch, err := s.messaging.Pop.Receive(ctx, request)
+	batch, err := s.receiveBatch(ctx, from, t)
 	if err != nil {
 		return nil, err
 	}

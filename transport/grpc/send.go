@@ -147,6 +147,11 @@ func (s *Server) prepare(
 	if !topic.Writable {
 		return nil, errNotWritable(name)
 	}
+	if topic.Type == pb.MessageType_LITE {
+		if err := s.messaging.Lite.AwaitReady(ctx); err != nil {
+			return nil, s.messaging.LiteError(err)
+		}
+	}
 	cfg := &s.messaging.Config
 	sends, random, total := make([]messaging.Send, len(messages)), rand.Int32(), 0
 	for i, m := range messages {
@@ -159,7 +164,7 @@ func (s *Server) prepare(
 				maxRequestBytes>>20)
 		}
 		kind := typeOf(m.SystemProperties)
-		if err := topic.placement.CheckType(kind.String()); err != nil {
+		if err := topic.checkType(kind); err != nil {
 			return nil, err
 		}
 		if clientID != "" && s.cfg.Tables.Level() >= command.LevelSenders &&
@@ -168,7 +173,7 @@ func (s *Server) prepare(
 			send.Message.Properties = record.AppendProperty(send.Message.Properties, record.PropertySender, mark)
 		}
 		// The client's choice of a queue is ignored, because each language has its own hash.
-		send.Message.QueueID = topic.placement.Queue(m.SystemProperties.GetMessageGroup(), random)
+		send.Message.QueueID = topic.placement.Queue(orderKey(m), random)
 		if placed {
 			send.Message.QueueID = m.SystemProperties.QueueId
 		}

@@ -125,8 +125,9 @@ func TestSendRefusals(t *testing.T) {
 		pb.Code_ILLEGAL_MESSAGE_PROPERTY_KEY: {func(m m, _ s) { m.UserProperties = map[string]string{"DELAY": "1"} }},
 
 		pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE: {func(m m, _ s) { m.Topic = named("ordered") }},
-		pb.Code_NOT_IMPLEMENTED: {
-			func(_ m, s s) { s.LiteTopic = proto.String("lite") },
+		pb.Code_ILLEGAL_LITE_TOPIC: {
+			func(_ m, s s) { s.LiteTopic = proto.String("a b") },
+			func(_ m, s s) { s.LiteTopic = proto.String(strings.Repeat("a", maxLiteTopic+1)) },
 		},
 		pb.Code_ILLEGAL_MESSAGE_ID: {
 			func(m m, _ s) { m.SystemProperties = nil },
@@ -315,9 +316,9 @@ func TestPriorityMessages(t *testing.T) {
 	})
 }
 
-func TestALiteConsumerIsToldWhyItCannotStart(t *testing.T) {
-	stream, first, err := atFollower(t).settings(&pb.Settings{ClientType: pb.ClientType_LITE_PUSH_CONSUMER.Enum()})
-	if err != nil || !strings.Contains(first.GetStatus().GetMessage(), "lite topics are not supported") {
+func TestAPullConsumerIsToldWhyItCannotStart(t *testing.T) {
+	stream, first, err := atFollower(t).settings(&pb.Settings{ClientType: pb.ClientType_PULL_CONSUMER.Enum()})
+	if err != nil || !strings.Contains(first.GetStatus().GetMessage(), "are not supported") {
 		t.Fatalf("%v, %v", first, err)
 	}
 	if _, err := stream.Recv(); status.Code(err) != codes.InvalidArgument {

@@ -63,10 +63,11 @@ type Config struct {
 	// LeaderOf returns the term of another group's last known leader, and whether that node is known to lead and live.
 	LeaderOf func(brokerGroup string) (term uint64, leads bool)
 	// Home names the home group. It is the only broker that clients see.
-	Home    string
-	Clients *clients.Registry
-	Access  *auth.Access
-	Checks  Checks
+	Home      string
+	Clients   *clients.Registry
+	Access    *auth.Access
+	Checks    Checks
+	Evictions Evictions
 	// Draining reports whether the node is about to be stopped.
 	Draining func() bool
 	// Language returns clients.Client.Language for a name such as JAVA.
@@ -90,10 +91,11 @@ type Server struct {
 	// A receive that has its records may wait for memory to decompress them, so each step has its own half.
 	recordMemory, plainMemory *transport.Memory
 
-	table   sessionTable
-	present presenceTable // while this node leads
-	groups  sync.Map      // name → *brokerGroup, in a cluster with several
-	bursts  bursts
+	table     sessionTable
+	present   presenceTable // while this node leads
+	groups    sync.Map      // name → *brokerGroup, in a cluster with several
+	bursts    bursts
+	evictions pendingEvictions
 	// stalledAfter is leader.StalledAfter, except in tests that a busy machine must not reorder.
 	stalledAfter time.Duration
 
@@ -135,6 +137,8 @@ func New(cfg Config) *Server {
 		plainMemory:  transport.NewMemory(cfg.ReceiveMemory / 2),
 	}
 	s.running, s.stop = context.WithCancel(context.Background())
+	cfg.Evictions.OnEvictions(s.tellEvicted)
+	s.messaging.Lite.OnEviction(s.evicted)
 	return s
 }
 

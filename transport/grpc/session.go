@@ -1,6 +1,7 @@
 package grpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -56,6 +57,7 @@ type session struct {
 	commands *commandQueue
 	topics   map[string]struct{} // of a producer
 
+	kind          pb.ClientType // of a consumer, if its settings or heartbeats have shown it
 	consumes      bool          // a call has named a group
 	consumer      consumer      // changed only by setConsumer
 	payer         *atomic.Int64 // the filterBytes in which consumer counts
@@ -97,6 +99,18 @@ func (s *session) heard(c *call) {
 		s.signer = c.access.Signer()
 		_, s.limit = c.access.User()
 	}
+}
+
+func (s *session) clientType() pb.ClientType {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.kind
+}
+
+func (s *session) setClientType(kind pb.ClientType) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.kind = kind
 }
 
 func (s *session) connected() bool {
@@ -214,6 +228,9 @@ func (c *call) heartbeat(ctx context.Context, request *pb.HeartbeatRequest) (*pb
 			return nil, err
 		}
 	}
+	if isLite(request.ClientType) {
+		c.session.setClientType(request.ClientType)
+	}
 	c.session.registerProducer()
 	if consumer, ok := c.session.asConsumer(); ok && c.access.Subscribes(consumer.Group, consumer.topics()...) == nil {
 		c.session.announce(ctx, c.from(), "")
@@ -227,6 +244,7 @@ func (c *call) terminate(
 	ctx context.Context, request *pb.NotifyClientTerminationRequest,
 ) (*pb.NotifyClientTerminationResponse, error) {
 	if member, known := c.session.asConsumer(); known || request.GetGroup().GetName() != "" {
+		member.Group = cmp.Or(member.Group, request.GetGroup().GetName())
 		c.session.leave(ctx, c.from(), member, true)
 	}
 	c.session.end(ctx)

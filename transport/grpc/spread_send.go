@@ -34,15 +34,13 @@ func (c *call) store(
 	if shares = slices.DeleteFunc(shares, func(s share) bool { return s.Write == 0 }); len(shares) == 0 {
 		return nil, errNotWritable(topic)
 	}
-	key := request.Messages[0].GetSystemProperties().GetMessageGroup()
+	key := orderKey(request.Messages[0])
 	switch {
 	case len(shares) == 1:
 		return storeMessages.ask(ctx, s, shares[0].BrokerGroup, c.from(), request)
-	case slices.ContainsFunc(request.Messages, func(m *pb.Message) bool {
-		return m.GetSystemProperties().GetMessageGroup() != key
-	}):
+	case slices.ContainsFunc(request.Messages, func(m *pb.Message) bool { return orderKey(m) != key }):
 		return nil, fail(pb.Code_MESSAGE_CORRUPTED, "topic %s lies in several broker groups, so the messages of one "+
-			"request must have the same message group", topic)
+			"request must have the same message group or lite topic", topic)
 	case key == "":
 		return c.storeAnywhere(ctx, shares, request)
 	}

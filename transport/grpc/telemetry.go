@@ -21,6 +21,9 @@ const (
 	settingsSilence = 6 * time.Minute
 )
 
+// errMisbound marks the refusal of a consumer that does not fit the lite-parent of its consumer group.
+var errMisbound = errors.New("the consumer does not fit its consumer group")
+
 // telemetry serves the stream on which a client gets its settings, and is asked about transactions.
 func (c *call) telemetry() (pb.Code, error) {
 	err := c.begin()
@@ -89,7 +92,7 @@ func (c *call) endTelemetry(err error) (pb.Code, error) {
 	result := c.statusOf(err)
 	code := codes.InvalidArgument
 	switch {
-	case result.Code == pb.Code_UNRECOGNIZED_CLIENT_TYPE:
+	case result.Code == pb.Code_UNRECOGNIZED_CLIENT_TYPE, errors.Is(err, errMisbound):
 		// The client for Node.js opens a failed stream again for ever, and gives up its start only for a status.
 		_ = c.stream.SendMsg(&pb.TelemetryCommand{Status: result})
 	case result.Code == pb.Code_UNAUTHORIZED:
@@ -122,9 +125,7 @@ func (s *session) detach(q *commandQueue) {
 // settings completes a client's settings with those of the server.
 func (c *call) settings(settings *pb.Settings) (_ *pb.Settings, err error) {
 	switch kind := settings.GetClientType(); {
-	case kind > pb.ClientType_PULL_CONSUMER:
-		err = fail(pb.Code_UNRECOGNIZED_CLIENT_TYPE, "lite topics are not supported, so neither is a %s", kind)
-	case kind == pb.ClientType_PULL_CONSUMER:
+	case kind >= pb.ClientType_PULL_CONSUMER && !isLite(kind):
 		err = fail(pb.Code_UNRECOGNIZED_CLIENT_TYPE, "clients of type %s are not supported", kind)
 	case settings.GetPublishing() != nil:
 		err = c.producerSettings(settings)
@@ -174,7 +175,9 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	if err != nil {
 		return err
 	}
-	push := settings.GetClientType() == pb.ClientType_PUSH_CONSUMER
+	kind := settings.GetClientType()
+	c.session.setClientType(kind)
+	push := kind == pb.ClientType_PUSH_CONSUMER || kind == pb.ClientType_LITE_PUSH_CONSUMER
 	undo := c.session.subscribes(c.connection, group, push, subscriptions)
 	if undo == nil {
 		return fail(pb.Code_TOO_MANY_REQUESTS, "the subscriptions on this connection would have more than %d MiB",
@@ -185,6 +188,9 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	info, err := c.session.join(ctx, c.from(), "", true)
 	if err != nil {
 		undo()
+		if code := failureOf(err).code; code == pb.Code_ILLEGAL_CONSUMER_GROUP || code == pb.Code_ILLEGAL_TOPIC {
+			return errors.Join(failureOf(err), errMisbound) // The names themselves are valid.
+		}
 		return err
 	}
 	subscription.Fifo = proto.Bool(info.Orderly)
@@ -193,5 +199,8 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 		subscription.LongPollingTimeout = durationpb.New(defaultWait)
 	}
 	settings.BackoffPolicy = info.retryPolicy(settings.GetUserAgent().GetLanguage())
+	if isLite(kind) {
+		return info.addLiteSettings(subscription)
+	}
 	return nil
 }

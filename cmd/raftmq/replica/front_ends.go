@@ -317,6 +317,7 @@ func (r *Replica) newGRPC() {
 		Logger:    r.logger,
 
 		Checks:        r.clientCalls,
+		Evictions:     r.clientCalls,
 		ReceiveMemory: r.cfg.Memory().Receives,
 	})
 }

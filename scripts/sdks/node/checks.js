@@ -67,12 +67,12 @@ const checks = {
     assert.deepEqual((await consumer.receive(32, 15_000)).map((m) => m.priority), [3, 2, 1]);
   },
 
-  async lite(topic) {
+  async unbound(topic) {
     await producerOf(topic);
     const builder = new LitePushConsumerBuilder().setClientConfiguration(options).bindTopic(topic)
       .setConsumerGroup(topic).setMessageListener({ consume: async () => ConsumeResult.SUCCESS });
     const hangs = sleep(30_000).then(() => assert.fail('the consumer neither starts nor fails'));
-    await assert.rejects(Promise.race([builder.build(), hangs]), /lite topics are not supported/);
+    await assert.rejects(Promise.race([builder.build(), hangs]), /has no lite-parent/);
   },
 
   async content(topic) {
