@@ -20,6 +20,10 @@ func (c Catalog) ChangeQuotas(ctx context.Context, change command.QuotasChange) 
 		if err := q.Check(); err != nil {
 			return err
 		}
+		if q.MaxLiteTopics > 0 && c.Tables.Level() < command.LevelLite {
+			return fmt.Errorf("max-lite-topics needs feature level %d: run raftmq cluster upgrade when all nodes have "+
+				"this version", command.LevelLite)
+		}
 	}
 	return c.commit(ctx, []command.Change{change})
 }

@@ -17,6 +17,8 @@ type Quota struct {
 	MaxStored   int64  `json:"maxStored,omitempty"`   // bytes of the commit log
 	MaxSendRate int64  `json:"maxSendRate,omitempty"` // bytes of the commit log per second
 	MaxQueues   int64  `json:"maxQueues,omitempty"`
+	// MaxLiteTopics needs LevelLite.
+	MaxLiteTopics int64 `json:"maxLiteTopics,omitempty"`
 }
 
 // Check returns why a quota cannot be stored, or nil.
@@ -24,7 +26,7 @@ func (q Quota) Check() error {
 	switch {
 	case q.Name != "*" && !record.ValidTopic(strings.TrimSuffix(q.Name, "*")):
 		return fmt.Errorf("%.130q cannot name a quota; allowed are a topic's name, and a prefix followed by *", q.Name)
-	case min(q.MaxStored, q.MaxSendRate, q.MaxQueues) < 0:
+	case min(q.MaxStored, q.MaxSendRate, q.MaxQueues, q.MaxLiteTopics) < 0:
 		return fmt.Errorf("quota %s has a negative limit", q.Name)
 	case q == Quota{Name: q.Name}:
 		return fmt.Errorf("quota %s has no limit", q.Name)

@@ -20,6 +20,9 @@ type Backlog struct {
 	Expired int64
 }
 
+// Messages counts the unfinished messages of all lite topics.
+func (b Backlog) Messages() int64 { return b.Subscribed.Messages + b.Others.Messages }
+
 // Waiting counts unfinished messages, and the lite topics that have them.
 type Waiting struct {
 	Names, Messages int64
@@ -57,7 +60,7 @@ func (s *Service) Backlog(ctx context.Context, of inflight.Subscription) (Backlo
 	if err != nil {
 		return Backlog{}, err
 	}
-	if !s.IsReady() { // A report on many consumer groups must not wait for each of them.
+	if !s.IsReady() || s.index.Failure() != nil { // A report on many consumer groups must not wait for each of them.
 		return Backlog{}, ErrNotReady
 	}
 	if err := s.awaitAll(ctx); err != nil {

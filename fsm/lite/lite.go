@@ -62,6 +62,8 @@ type Config struct {
 	Take func(pop.Request) *pop.StreamTake
 	// MaxNames returns the most lite topics, and the most subscriptions (MostNames).
 	MaxNames func() int
+	// AdmitName is quota.Service.AdmitLiteTopic.
+	AdmitName func(parent string, count func() map[string]int) error
 	// MaxInFlight is how many streams may be in flight before each client is limited to one batch (20,000).
 	MaxInFlight int
 	Now         func() time.Time

@@ -60,8 +60,16 @@ func (s *Service) Admit(parent string, name []byte) error {
 		return fmt.Errorf("%w: the broker group has its %d already, so %s cannot begin; raise max-lite-topics, or "+
 			"give the topic a lite-expiration", ErrTooManyNames, limit, name)
 	}
+	if err := s.cfg.AdmitName(parent, s.countsLocked); err != nil {
+		s.refused.Add(1)
+		return fmt.Errorf("%w: %v", ErrTooManyNames, err) // Clients get the code of lite topics, not that of quotas.
+	}
 	n.admitted[key] = time.Now()
 	return nil
+}
+
+func (s *Service) countsLocked() map[string]int {
+	return s.index.CountsWith(maps.Keys(s.newNames.admitted))
 }
 
 func (s *Service) isFullLocked(limit int) bool {
@@ -69,7 +77,7 @@ func (s *Service) isFullLocked(limit int) bool {
 		return false
 	}
 	total := 0
-	for _, n := range s.index.CountsWith(maps.Keys(s.newNames.admitted)) {
+	for _, n := range s.countsLocked() {
 		total += n
 	}
 	return total >= limit

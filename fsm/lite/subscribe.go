@@ -163,13 +163,17 @@ func subscribeCommand(m Member, action command.LiteAction, names []string, g com
 }
 
 // Republish makes the leader repeat all sets, for a node that has restarted or installed a snapshot. It does not wait.
-func (s *Service) Republish() {
-	if t := s.term.Load(); t != nil {
-		select {
-		case t.republish <- struct{}{}:
-		default:
-		}
+// It returns false unless Lead runs.
+func (s *Service) Republish() (accepted bool) {
+	t := s.term.Load()
+	if t == nil || t.ctx.Err() != nil {
+		return false
 	}
+	select {
+	case t.republish <- struct{}{}:
+	default:
+	}
+	return true
 }
 
 func (t *term) republishOnDemand() {

@@ -17,6 +17,7 @@ func (s *Service) newLite() *lite.Service {
 		Commit:      s.Commit,
 		Take:        func(req pop.Request) *pop.StreamTake { return s.Pop.engine.TakeFromStreams(req) },
 		MaxNames:    s.MaxLiteTopics,
+		AdmitName:   s.Quotas.AdmitLiteTopic,
 		MaxInFlight: s.MaxUnfinished,
 		Now:         s.Now,
 		Logger:      s.Logger.Named("lite"),

@@ -188,12 +188,14 @@ func New(raft Raft, st *store.Store, tables *metadata.Tables, cfg Config) *Servi
 	s.Offsets.gatherer.init(s)
 	s.pulled.queues = map[pullerKey]*lastPull{}
 	s.readers.seen = map[inflight.Subscription]*lastSeen{}
+	s.Quotas = quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
 	s.Lite = s.newLite()
+	s.Quotas.LiteTopics = s.Lite.Counts
 	s.Pop.init(s)
 	s.Resets = resets.New(tables, cfg.Now)
 	s.Rollback = s.newRollbackGuard()
 	s.Source.OnArrival(s.parked.arrived)
-	s.Timers, s.Quotas = s.newTimers(), quota.New(st, tables, cfg.TimerDiskPercent, cfg.Now)
+	s.Timers = s.newTimers()
 	s.wg.Go(func() { s.Quotas.Run(s.ctx) })
 	s.wg.Go(func() { s.Timers.Follow(s.ctx) })
 	s.wg.Go(func() { s.Lite.Follow(s.ctx) })

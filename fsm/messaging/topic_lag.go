@@ -28,11 +28,20 @@ func (s *Service) TopicLag(filled queues.Filled, group, topic string) (lag int64
 	return lag
 }
 
-// CurrentTopicLag is TopicLag, but fails if another node may have led meanwhile (Lease-Before-Answer).
+// CurrentTopicLag is TopicLag, but fails if another node may have led meanwhile (Lease-Before-Answer). It also
+// knows the lag of a bound consumer group.
 func (s *Service) CurrentTopicLag(ctx context.Context, group, topic string) (int64, error) {
-	lag := s.TopicLag(queues.FilledOf(s.store, s.tables), group, topic)
-	if s.raft.Certain() {
-		return lag, nil
+	lag, err := s.lagOfAnyGroup(group, topic)
+	if err != nil || s.raft.Certain() {
+		return lag, err
 	}
 	return lag, s.typed(s.raft.Confirm(ctx))
+}
+
+func (s *Service) lagOfAnyGroup(group, topic string) (int64, error) {
+	if !s.tables.IsBoundTo(group, topic) {
+		return s.TopicLag(queues.FilledOf(s.store, s.tables), group, topic), nil
+	}
+	b, err := s.LiteBacklog(group, topic)
+	return b.Messages(), err
 }

@@ -9,7 +9,8 @@ type Report map[string]Part
 type Part struct {
 	Stored int64 `json:"stored,omitempty"`
 	// SendRate is in bytes per second, over about the last second.
-	SendRate int64 `json:"sendRate,omitempty"`
+	SendRate   int64 `json:"sendRate,omitempty"`
+	LiteTopics int64 `json:"liteTopics,omitempty"`
 }
 
 // reports has the last Report of each other broker group.
@@ -21,8 +22,10 @@ type reports struct {
 // Report returns this broker group's use. It includes the sends that are on their way.
 func (s *Service) Report() Report {
 	a, report := s.accounts(), Report{}
+	liteTopics := a.sumByQuota(s.LiteTopics())
 	for i, account := range a.of {
 		part := Part{Stored: account.base.Load() + account.admitted.Load(), SendRate: account.recentRate.Load()}
+		part.LiteTopics = liteTopics[i]
 		if part != (Part{}) {
 			report[a.All[i].Name] = part
 		}
@@ -37,7 +40,7 @@ func (s *Service) Hear(brokerGroup string, report Report) {
 	if report == nil {
 		report = Report{}
 		for name, last := range s.reports.of[brokerGroup] {
-			report[name] = Part{Stored: last.Stored}
+			report[name] = Part{Stored: last.Stored, LiteTopics: last.LiteTopics}
 		}
 	}
 	s.reports.of[brokerGroup] = report
@@ -51,16 +54,18 @@ func (s *Service) addUpReports(a *accounts) {
 	defer s.reports.mu.Unlock()
 	names := s.tables.Directory().Names()
 	for i, account := range a.of {
-		var stored, rate, senders int64
+		var stored, rate, senders, liteTopics int64
 		for _, name := range names {
 			part := s.reports.of[name][a.All[i].Name]
 			stored += part.Stored
+			liteTopics += part.LiteTopics
 			if part.SendRate > 0 {
 				rate += part.SendRate
 				senders++
 			}
 		}
 		account.elsewhere.stored.Store(stored)
+		account.elsewhere.liteTopics.Store(liteTopics)
 		account.elsewhere.rate.Store(rate)
 		account.elsewhere.senders.Store(senders)
 	}

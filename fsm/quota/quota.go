@@ -29,6 +29,9 @@ const (
 
 // Service has the accounts of one node. Its methods may be called from any goroutine.
 type Service struct {
+	// LiteTopics counts the lite topics of each parent topic. It may be replaced before the first use.
+	LiteTopics func() map[string]int
+
 	store        *store.Store
 	tables       *metadata.Tables
 	timerPercent int
@@ -65,7 +68,7 @@ type account struct {
 	// recentRate is Part.SendRate.
 	recentRate atomic.Int64
 	// elsewhere is the use in the other broker groups. senders counts those of them that have a rate.
-	elsewhere struct{ stored, rate, senders atomic.Int64 }
+	elsewhere struct{ stored, rate, senders, liteTopics atomic.Int64 }
 
 	slowed, refused atomic.Int64
 	refusingUntil   atomic.Int64
@@ -81,6 +84,7 @@ type sample struct {
 func New(st *store.Store, tables *metadata.Tables, timerPercent int, now func() time.Time) *Service {
 	s := &Service{store: st, tables: tables, timerPercent: timerPercent, now: now, start: now()}
 	s.measuring, s.ledger = make(chan struct{}, 1), newLedger(st)
+	s.LiteTopics = func() map[string]int { return nil }
 	s.reports.of = map[string]Report{}
 	s.current.Store(&accounts{Quotas: &metadata.Quotas{}})
 	s.last.Store(&Use{Sizes: &Sizes{}, Counting: true})
@@ -161,6 +165,9 @@ func (s *Service) Measure(ctx context.Context) *Use {
 		for i, n := range s.countQueues(a, nil) {
 			use.Quotas[i].Queues = n
 		}
+		for i, n := range a.sumByQuota(s.LiteTopics()) {
+			use.Quotas[i].LiteTopics = n
+		}
 	}
 	now := s.clock()
 	for i, account := range a.of {
@@ -193,6 +200,7 @@ func (a *account) measured(f *Figures, settled int64, now time.Duration) {
 	}
 	f.SendRate = int64(float64(admitted-a.samples[0].admitted) / max(now-a.samples[0].at, rateWindow).Seconds())
 	f.Elsewhere = Part{Stored: a.elsewhere.stored.Load(), SendRate: a.elsewhere.rate.Load()}
+	f.Elsewhere.LiteTopics = a.elsewhere.liteTopics.Load()
 	f.Slowed, f.Refused, f.Refusing = a.slowed.Load(), a.refused.Load(), int64(now) < a.refusingUntil.Load()
 }
 
@@ -211,6 +219,7 @@ type Use struct {
 type Figures struct {
 	command.Quota
 	Stored, SendRate, Queues int64
+	LiteTopics               int64
 	Slowed, Refused          int64
 	Refusing                 bool
 	// Elsewhere is the sum of the other broker groups' last reports.

@@ -118,9 +118,10 @@ type Group struct {
 	ConsumeTPS  float64 `json:"consumeTps"`
 
 	// These are as in api.GroupSummary.
-	InFlight       int64   `json:"inFlight"`
-	WaitingRetries int64   `json:"waitingRetries"`
-	FailTPS        float64 `json:"failTps"`
+	InFlight       int64       `json:"inFlight"`
+	WaitingRetries int64       `json:"waitingRetries"`
+	FailTPS        float64     `json:"failTps"`
+	Lite           api.LiteLag `json:"lite,omitzero"`
 	api.GroupLosses
 	// Losses has the lost messages by topic.
 	Losses []api.Loss `json:"losses,omitempty"`
@@ -225,6 +226,7 @@ func (a *Client) addFigures(ctx context.Context, g *Group) error {
 	for _, s := range page.Groups {
 		if s.Group == g.Group {
 			g.WaitingRetries, g.FailTPS, g.ConsumeTPS = s.WaitingRetries, s.FailTPS, s.ConsumeTPS
+			g.Lite = s.Lite
 			g.Troubles, g.GroupLosses, g.Losses, g.Consuming = s.Troubles(), s.GroupLosses, page.Losses, s.Consuming
 		}
 	}

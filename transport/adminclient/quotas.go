@@ -41,6 +41,7 @@ func (svc QuotaService) List(ctx context.Context) ([]api.QuotaUse, error) {
 				sum := &all[i]
 				sum.Stored += q.Stored
 				sum.SendRate += q.SendRate
+				sum.LiteTopics += q.LiteTopics
 				sum.Slowed += q.Slowed
 				sum.Refused += q.Refused
 				sum.Refusing = sum.Refusing || q.Refusing

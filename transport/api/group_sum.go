@@ -16,6 +16,7 @@ func (g *GroupSummary) Add(part GroupSummary, sets GroupSets) {
 		g.Consuming = part.Consuming
 	}
 	g.Lag += part.Lag
+	g.Lite.add(part.Lite)
 	g.AddLosses(part.GroupLosses)
 	g.InFlight += part.InFlight
 	g.Retries += part.Retries

@@ -83,7 +83,7 @@ type InFlightMessage struct {
 	Position     int64  `json:"position"`
 	StoredMillis int64  `json:"storedMillis"`
 	Keys         string `json:"keys"`
-	MessageGroup string `json:"messageGroup"`
+	MessageGroup string `json:"messageGroup"` // or the lite topic, for a bound consumer group
 	// State is remoting.StateInFlight, StateRetrying or StateWaiting.
 	State string `json:"state"`
 	// Client has the message, or has failed it. It is empty if that is not known.

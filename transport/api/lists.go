@@ -93,6 +93,8 @@ type GroupSummary struct {
 	FailTPS float64 `json:"failTps"`
 	// LagMillis is how long the oldest message of the lag has been stored.
 	LagMillis int64 `json:"lagMillis"`
+	// Lite is set for a consumer group that is bound to a topic of type LITE.
+	Lite LiteLag `json:"lite,omitzero"`
 	GroupLosses
 	Consuming
 }

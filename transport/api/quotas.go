@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"slices"
 
 	"raftmq/fsm/command"
 )
@@ -34,8 +35,9 @@ type QuotaUse struct {
 	command.Quota
 	Stored int64 `json:"stored"`
 	// SendRate is in bytes per second, over the last 10 seconds.
-	SendRate int64 `json:"sendRate"`
-	Queues   int64 `json:"queues"`
+	SendRate   int64 `json:"sendRate"`
+	Queues     int64 `json:"queues"`
+	LiteTopics int64 `json:"liteTopics,omitempty"`
 	// Slowed and Refused count requests at the leader, since its start. Refusing says that it has refused one within
 	// the last minute.
 	Slowed   int64 `json:"slowed"`
@@ -64,12 +66,13 @@ type Limit struct {
 	format    func(int64) string
 }
 
-// Limits returns the stored bytes, the rate and the queues, also if they have no limit.
-func (u *QuotaUse) Limits() [3]Limit {
-	return [3]Limit{
+// Limits returns the stored bytes, the rate, the queues and the lite topics, also if they have no limit.
+func (u *QuotaUse) Limits() [4]Limit {
+	return [4]Limit{
 		{"max-stored", u.Stored, u.MaxStored, FormatBytes},
 		{"max-send-rate", u.SendRate, u.MaxSendRate, func(n int64) string { return FormatBytes(n) + "/s" }},
 		{"max-queues", u.Queues, u.MaxQueues, func(n int64) string { return fmt.Sprint(n) }},
+		{"max-lite-topics", u.LiteTopics, u.MaxLiteTopics, func(n int64) string { return fmt.Sprint(n) }},
 	}
 }
 
@@ -100,7 +103,7 @@ func (u *QuotaUse) State() QuotaState {
 	switch limits := u.Limits(); {
 	case u.Refusing:
 		return QuotaRefusing
-	case limits[0].Near() || limits[1].Near() || limits[2].Near():
+	case slices.ContainsFunc(limits[:], Limit.Near):
 		return QuotaNearlyFull
 	}
 	return QuotaOK

@@ -109,6 +109,8 @@ type NodeStatus struct {
 	Backup     *BackupStatus  `json:"backup,omitempty"` // of a node with --bucket
 	// Tiered is set if the broker group has tiered storage or tiered messages.
 	Tiered *TierStatus `json:"tiered,omitempty"`
+	// LiteIndexUnready is set while the node's index of lite topics fails or is being rebuilt.
+	LiteIndexUnready bool `json:"liteIndexUnready,omitempty"`
 	// Unprotected is the address at which everybody who reaches this node can read and change everything, "" when it
 	// has access control or listens on loopback only.
 	Unprotected string `json:"unprotected,omitempty"`

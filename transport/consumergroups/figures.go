@@ -42,14 +42,19 @@ func (gs *Groups) newReport() report {
 	return report{gs.tables.OffsetTopics(), queues.FilledOf(gs.cfg.Store, gs.tables)}
 }
 
-// eachConsumed visits the topics that count for a group's lag, with those of their queues that hold messages.
+// eachConsumed visits the topics that count for a group's lag, with those of their queues that hold messages. The
+// parent of a bound consumer group comes without queues.
 func (gs *Groups) eachConsumed(r report, group string, visit func(topic string, queues []int32)) {
 	topics := r.topics[group]
 	if retry := record.RetryPrefix + group; !slices.Contains(topics, retry) {
 		topics = append(topics, retry)
 	}
+	parent := gs.tables.BoundParent(group)
+	if parent != "" {
+		visit(parent, nil)
+	}
 	for _, topic := range topics {
-		if t, ok := gs.ConsumedTopic(group, topic); ok {
+		if t, ok := gs.ConsumedTopic(group, topic); ok && topic != parent {
 			visit(topic, r.filled(topic, t.ReadQueueNums))
 		}
 	}
@@ -60,7 +65,14 @@ func (gs *Groups) Lags(report func(group, topic string, lag int64)) {
 	groups, _ := gs.tables.Groups()
 	r := gs.newReport()
 	for _, g := range groups {
+		lite := gs.LiteLag(g.GroupName)
 		gs.eachConsumed(r, g.GroupName, func(topic string, queues []int32) {
+			if topic == lite.Parent {
+				if !lite.Unknown {
+					report(g.GroupName, topic, lite.Messages())
+				}
+				return
+			}
 			lag := int64(0)
 			for _, q := range queues {
 				committed, _ := gs.tables.ConsumerOffset(g.GroupName, topic, q)
@@ -101,6 +113,9 @@ func (gs *Groups) summary(r report, name string, storeTime messaging.TimeReader)
 	info, _ := gs.cfg.Clients.Consumer(name)
 	s.Members, s.ConsumeType, s.MessageModel = len(info.Members), info.Type, info.Model
 	s.Consuming = gs.consuming(r, name, info)
+	s.Lite = gs.LiteLag(name)
+	s.Lag, s.LagMillis = s.Lite.Messages(), s.Lite.LagMillis
+	s.InFlight, s.WaitingRetries = s.Lite.InFlight, s.Lite.Retrying
 	now := gs.svc.Now()
 	gs.eachConsumed(r, name, func(topic string, queues []int32) {
 		lag := int64(0)

@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
 
 	"raftmq/fsm/catalog"
 	"raftmq/fsm/command"
@@ -84,5 +82,5 @@ func (p *Processor) oneGroup(cmd *remoting.Command) *remoting.Command {
 // topicsOfGroup serves QUERY_TOPICS_BY_CONSUMER with the topics in which the group has offsets.
 func (p *Processor) topicsOfGroup(cmd *remoting.Command) *remoting.Command {
 	offsets := p.tables.GroupOffsets(cmd.GetString("group"))
-	return encoded(&remoting.TopicList{TopicList: slices.Sorted(maps.Keys(offsets))})
+	return encoded(&remoting.TopicList{TopicList: p.consumedTopics(cmd.GetString("group"), offsets)})
 }

@@ -23,7 +23,7 @@ import (
 func (p *Processor) consumeStats(cmd *remoting.Command) *remoting.Command {
 	group := cmd.GetString("consumerGroup")
 	offsets := p.tables.GroupOffsets(group)
-	topics := slices.Sorted(maps.Keys(offsets))
+	topics := p.consumedTopics(group, offsets)
 	if only := cmd.GetString("topic"); only != "" {
 		topics = []string{only}
 	} else if list := cmd.GetString("topicList"); list != "" {
@@ -36,7 +36,9 @@ func (p *Processor) consumeStats(cmd *remoting.Command) *remoting.Command {
 	}
 	for _, topic := range topics {
 		if t, ok := p.groups.ConsumedTopic(group, topic); ok {
-			p.addProgress(body, group, topic, t.ReadQueueNums, offsets[topic])
+			if err := p.addProgress(body, group, topic, t.ReadQueueNums, offsets[topic]); err != nil {
+				return result(err)
+			}
 		}
 	}
 	resp := encoded(body)
@@ -47,8 +49,11 @@ func (p *Processor) consumeStats(cmd *remoting.Command) *remoting.Command {
 // addProgress adds a group's progress in the first queues of a topic.
 func (p *Processor) addProgress(
 	to *remoting.ConsumeStats, group, topic string, queues int32, consumed map[int32]int64,
-) {
+) error {
 	to.ConsumeTPS += p.svc.Counts.Items.MinuteRate(stats.GroupGetNums, topic+"@"+group)
+	if p.tables.IsBoundTo(group, topic) {
+		return p.addLiteProgress(to, group, topic, queues)
+	}
 	for q := range queues {
 		span := p.svc.Span(topic, q)
 		backlog := p.groups.Backlog(group, topic, q, consumed[q])
@@ -61,6 +66,7 @@ func (p *Processor) addProgress(
 			LastTimestamp:  max(p.svc.StoreTime(topic, q, consumed[q]-1), 0),
 		})
 	}
+	return nil
 }
 
 // shownOffset is a consumer group's offset for a tool. RaftMQ's own tools get the lag beside it.
@@ -84,13 +90,16 @@ func (p *Processor) brokerConsumeStats(cmd *remoting.Command) *remoting.Command 
 	offsets := p.tables.AllOffsets()
 	for _, g := range groups {
 		one := remoting.GroupConsumeStats{Group: g.GroupName}
-		for _, topic := range slices.Sorted(maps.Keys(offsets[g.GroupName])) {
+		for _, topic := range p.consumedTopics(g.GroupName, offsets[g.GroupName]) {
 			t, ok := p.groups.ConsumedTopic(g.GroupName, topic)
 			if _, ordered := p.tables.OrderedQueues(topic); !ok || onlyOrdered && !ordered && !t.Order {
 				continue
 			}
 			var progress remoting.ConsumeStats
-			p.addProgress(&progress, g.GroupName, topic, queuesOf(t), offsets[g.GroupName][topic])
+			err := p.addProgress(&progress, g.GroupName, topic, queuesOf(t), offsets[g.GroupName][topic])
+			if err != nil {
+				return result(err)
+			}
 			for _, q := range progress.OffsetTable {
 				body.TotalDiff += q.BrokerOffset - q.ConsumerOffset
 			}
@@ -104,6 +113,9 @@ func (p *Processor) brokerConsumeStats(cmd *remoting.Command) *remoting.Command 
 // timeSpan serves QUERY_CONSUME_TIME_SPAN.
 func (p *Processor) timeSpan(cmd *remoting.Command) *remoting.Command {
 	return p.withTopic(cmd, func(t command.TopicConfig) *remoting.Command {
+		if p.tables.IsBoundTo(cmd.GetString("group"), t.TopicName) {
+			return p.liteTimeSpan(cmd.GetString("group"))
+		}
 		body := &remoting.TimeSpans{}
 		for q := range queuesOf(t) {
 			span := p.svc.Span(t.TopicName, q)

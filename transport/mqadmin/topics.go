@@ -203,6 +203,7 @@ func (p *Processor) groupsOfTopic(cmd *remoting.Command) *remoting.Command {
 	topic := cmd.GetString("topic")
 	names := slices.AppendSeq(append([]string{}, p.cfg.Clients.GroupsOfTopic(topic)...),
 		maps.Keys(p.tables.TopicOffsets(topic)))
+	names = append(names, p.tables.LiteGroups()[topic]...)
 	names = slices.DeleteFunc(names, func(g string) bool { return !p.cfg.Access.SeesGroup(cmd, g) })
 	slices.Sort(names)
 	return asJSON(map[string][]string{"groupList": slices.Compact(names)})

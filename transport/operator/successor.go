@@ -38,12 +38,16 @@ func (o *Service) HandOver(ctx context.Context) error {
 }
 
 // chooseSuccessor returns the best next leader, or "" to leave the choice to Raft. A node that will stay comes first,
-// then one that clients know. Of those that they know it takes the one that was started last: a rolling restart is done
-// with that node, so leadership need not move again.
+// then a node that can serve lite topics, then a node that clients know. Of those that they know it takes the node that
+// was started last: a rolling restart is done with that node, so leadership need not move again.
 func chooseSuccessor(voters []voterStatus, surplus func(nodeID string) bool) string {
 	staying := slices.DeleteFunc(slices.Clone(voters), func(v voterStatus) bool {
 		return v.absence() != "" || v.Stopping || surplus(v.id)
 	})
+	ready := slices.DeleteFunc(slices.Clone(staying), func(v voterStatus) bool { return v.LiteIndexUnready })
+	if len(ready) > 0 {
+		staying = ready
+	}
 	slices.SortFunc(staying, func(a, b voterStatus) int { return cmp.Compare(a.UptimeSeconds, b.UptimeSeconds) })
 	if len(staying) == 0 {
 		return ""

@@ -64,7 +64,7 @@ func largestText(nodes []Node) string {
 // setQuota returns the command that sets a limit.
 func setQuota(name, flag string) string {
 	value := "SIZE"
-	if flag == "max-queues" {
+	if flag == "max-queues" || flag == "max-lite-topics" {
 		value = "NUMBER"
 	}
 	return suggest.Command("quota set", name, "--"+flag, value)

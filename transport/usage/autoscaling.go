@@ -12,13 +12,15 @@ import (
 // autoscaling writes the series of the query in docs/applications/autoscaling.md. That query concludes from a missing
 // series of shares that a topic has one share, and from a missing backlog that a consumer group has no offsets. The
 // limit cuts a rank from its end, so with this order of the families it can empty the result but not falsify it.
-func (r *Reporter) autoscaling(p *page, filled queues.Filled) {
+func (r *Reporter) autoscaling(p *page, filled queues.Filled, bound boundGroups) {
 	settings, _ := r.cfg.Tables.Settings()
 	isInternal := func(topic string) bool { return record.OfGroup(topic) || settings.IsSystemTopic(topic) }
 	topics, _ := r.cfg.Tables.Topics()
 	topics = slices.DeleteFunc(topics, func(t command.TopicConfig) bool { return isInternal(t.TopicName) })
 	r.shares(p, topics)
-	r.backlogs(p, filled, isInternal)
+	r.backlogs(p, filled, bound, isInternal)
+	unknown := bound.parentsWithUnknownLag() // The query would take all their messages for the lag.
+	topics = slices.DeleteFunc(topics, func(t command.TopicConfig) bool { return unknown[t.TopicName] })
 	r.storedMessages(p, filled, topics)
 }
 
@@ -37,14 +39,18 @@ func (r *Reporter) shares(p *page, topics []command.TopicConfig) {
 	}
 }
 
-func (r *Reporter) backlogs(p *page, filled queues.Filled, isInternal func(topic string) bool) {
+func (r *Reporter) backlogs(p *page, filled queues.Filled, bound boundGroups, isInternal func(topic string) bool) {
 	const name = "raftmq_consumer_backlog_messages"
 	p.family(name, "gauge", "lag of a consumer group in a topic with its due retries, whichever consumers are online")
+	for group, l := range bound.known {
+		p.ranked(scaling, name, r.groupLabels(l.Parent+"@"+group), l.Messages())
+	}
 	topics := r.cfg.Tables.OffsetTopics()
 	for _, group := range slices.Sorted(maps.Keys(topics)) {
 		slices.Sort(topics[group])
 		for _, topic := range topics[group] {
-			if _, exists := r.cfg.Tables.Topic(topic); !exists || isInternal(topic) || record.IsSystemGroup(group) {
+			_, exists := r.cfg.Tables.Topic(topic)
+			if !exists || isInternal(topic) || record.IsSystemGroup(group) || topic == bound[group].Parent {
 				continue
 			}
 			p.computed(scaling, name, func() (string, int64) {

@@ -42,8 +42,8 @@ type queueLag struct {
 type storedAt struct{ offset, millis int64 }
 
 // lag writes how far consumer groups are behind.
-func (r *Reporter) lag(p *page, filled queues.Filled) {
-	r.updateLags(filled)
+func (r *Reporter) lag(p *page, filled queues.Filled, bound boundGroups) {
+	r.updateLags(filled, bound)
 	now := r.cfg.Now().UnixMilli()
 	storeTime := r.cfg.Figures.StoreTimes()
 	for _, i := range rand.Perm(len(r.lags.list)) {
@@ -51,6 +51,9 @@ func (r *Reporter) lag(p *page, filled queues.Filled) {
 	}
 	for _, i := range rand.Perm(len(r.lags.list)) { // Alerts depend on the times above, so those are read first.
 		r.lags.list[i].sumReady(storeTime, now)
+	}
+	for group, figures := range bound.known {
+		r.lags.byName[groupTopic{group, figures.Parent}].setLite(figures)
 	}
 	const messages, latency = "rocketmq_consumer_lag_messages", "rocketmq_consumer_lag_latency_milliseconds"
 	p.family(messages, "gauge", "messages of a topic that a consumer group has not consumed yet")
@@ -95,7 +98,7 @@ func (l *lag) rank(ifBehind rank) rank {
 }
 
 // updateLags compares the committed offsets with the queues' ends.
-func (r *Reporter) updateLags(filled queues.Filled) {
+func (r *Reporter) updateLags(filled queues.Filled, bound boundGroups) {
 	s := &r.lags
 	if s.byName == nil {
 		s.byName = map[groupTopic]*lag{}
@@ -107,10 +110,14 @@ func (r *Reporter) updateLags(filled queues.Filled) {
 			continue // its offsets are bookmarks of the broker or of a tool
 		}
 		for _, topic := range topics {
-			if t, ok := r.cfg.Tables.Topic(topic); ok && r.cfg.Clients.Reads(group, topic) {
+			t, ok := r.cfg.Tables.Topic(topic)
+			if ok && r.cfg.Clients.Reads(group, topic) && topic != bound[group].Parent {
 				s.find(r, groupTopic{group, topic}).update(r, filled(topic, t.ReadQueueNums))
 			}
 		}
+	}
+	for group, figures := range bound.known {
+		s.find(r, groupTopic{group, figures.Parent}).update(r, nil)
 	}
 	slices.SortFunc(s.list[known:], func(a, b *lag) int {
 		return cmp.Or(cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))

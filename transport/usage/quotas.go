@@ -36,7 +36,7 @@ func (r *Reporter) quotas(p *page) {
 		}
 	}
 	const used = "raftmq_quota_used_percent"
-	p.family(used, "gauge", "use of a quota's limit max-stored, max-send-rate or max-queues")
+	p.family(used, "gauge", "use of a quota's limit max-stored, max-send-rate, max-queues or max-lite-topics")
 	for i := range all {
 		for _, l := range all[i].Limits() {
 			if l.Max > 0 {

@@ -98,9 +98,11 @@ func (r *Reporter) Append(dst []byte) []byte {
 			r.losses(&p)
 			r.failures(&p, groups)
 			filled := queues.FilledOf(r.cfg.Store, r.cfg.Tables)
-			r.lag(&p, filled)
+			bound := boundOf(groups)
+			r.lag(&p, filled, bound)
+			r.lite(&p, bound)
 			r.traffic(&p)
-			r.autoscaling(&p, filled)
+			r.autoscaling(&p, filled, bound)
 			r.ready(&p)
 			r.tiered(&p)
 		}

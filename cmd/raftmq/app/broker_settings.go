@@ -90,6 +90,13 @@ var brokerSettings = settings{
 		Help:    "Share of the leader's disk that waiting timer messages may take; further ones are refused",
 	},
 	{
+		Name:    "max-lite-topics",
+		Kind:    setting.Number(1, 100_000_000).Or0("one for each 2 KiB of the memory limit, at most 2000000"),
+		Default: "0",
+		Help: "Maximum number of lite topics in the broker group, and of subscriptions to them. Use the same value " +
+			"on all nodes",
+	},
+	{
 		Name:     "transaction-timeout",
 		RocketMQ: "transactionTimeOut",
 		Kind:     setting.Duration(100*time.Millisecond, setting.Day, time.Millisecond),

@@ -98,6 +98,7 @@ var quotas = &kind[quota]{
 		{Key: "max-stored", Value: settings.Field(size, func(q *quota) *int64 { return &q.MaxStored })},
 		{Key: "max-send-rate", Value: settings.Field(size, func(q *quota) *int64 { return &q.MaxSendRate })},
 		{Key: "max-queues", Value: settings.Field(limit, func(q *quota) *int64 { return &q.MaxQueues })},
+		{Key: "max-lite-topics", Value: settings.Field(limit, func(q *quota) *int64 { return &q.MaxLiteTopics })},
 	},
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"raftmq/cmd/raftmq/setting"
 	"raftmq/commitlog/store"
+	"raftmq/fsm/lite"
 )
 
 // Memory divides the memory that a node may use.
@@ -37,4 +38,9 @@ func (c *Node) Memory() Memory {
 		TierCache: min(total/8, 512*setting.MiB),
 		Uploads:   int(max(1, min(total/(256*setting.MiB), 4))),
 	}
+}
+
+// LiteTopicLimit returns MaxLiteTopics, or else as many lite topics as suit the node's memory.
+func (c *Node) LiteTopicLimit() int {
+	return cmp.Or(c.MaxLiteTopics, int(min(c.Memory().Total/(2*setting.KiB), lite.MostNames)))
 }

@@ -142,6 +142,7 @@ type Node struct {
 	MessageDelayLevel        string
 	TimerMaxDelay            time.Duration
 	TimerMaxDiskPercent      int
+	MaxLiteTopics            int
 	TransactionTimeout       time.Duration
 	TransactionCheckInterval time.Duration
 	TransactionCheckMax      int

@@ -13,9 +13,6 @@ const (
 
 	checkDisksEvery    = 250 * time.Millisecond
 	measureQueuesEvery = 10 * time.Second
-	// A leader with a full disk first tries to transfer leadership after leaveAfter, and then every leaveAgain.
-	leaveAfter = 2 * time.Second
-	leaveAgain = 10 * time.Second
 )
 
 // diskSizes are the bytes that a replica allocates ahead or reserves. On a disk of less than 4 GiB each is a fraction
@@ -58,32 +55,11 @@ func (s diskSizes) withRaftDisk(total int64) diskSizes {
 // leaveFullDisk is a leader's loop. It transfers leadership when this node's store accepts no messages and another
 // voter's does.
 func (r *Replica) leaveFullDisk(ctx context.Context) {
-	var next time.Time // of the next attempt; zero while the store accepts messages
-	await(ctx, time.Second, func() bool {
-		switch {
-		case r.store.Flags().Writeable():
-			next = time.Time{}
-		case next.IsZero():
-			next = time.Now().Add(leaveAfter)
-		case !time.Now().Before(next):
-			next = time.Now().Add(leaveAgain)
-			r.transferToFreeDisk(ctx)
-		}
-		return false
+	isFull := func() bool { return !r.store.Flags().Writeable() }
+	whileUnfit(ctx, isFull, func() {
+		anyVoter := func(*api.NodeStatus) bool { return true }
+		r.transferTo(ctx, anyVoter, "transferring leadership to a node with free disk space", "flags", r.store.Flags())
 	})
-}
-
-func (r *Replica) transferToFreeDisk(ctx context.Context) {
-	to := r.calls.findFollower(ctx, func(s *api.NodeStatus) bool {
-		return s.RunningFlags == "" && r.raft.CanTakeOver(s.NodeID) == nil
-	})
-	if to == "" {
-		return
-	}
-	r.logger.Warn("transferring leadership to a node with free disk space", "to", to, "flags", r.store.Flags())
-	if err := r.raft.TransferLeadershipTo(to); err != nil && ctx.Err() == nil {
-		r.logger.Warn("could not transfer leadership", "to", to, "error", err)
-	}
 }
 
 // followerHasSpace reports whether another voter has enough disk space to keep all messages until they expire.

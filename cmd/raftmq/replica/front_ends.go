@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync"
 	"time"
 
 	"raftmq/fsm/audit"
@@ -161,6 +162,7 @@ func (r *Replica) newMessaging() error {
 		TraceTopicEnable: cfg.TraceTopicEnable,
 		TimerMaxDelay:    cfg.TimerMaxDelay,
 		TimerDiskPercent: cfg.TimerMaxDiskPercent,
+		MaxLiteTopics:    sync.OnceValue(cfg.LiteTopicLimit),
 		PaceBacklogReads: cfg.PaceBacklogReads,
 		CaughtUp:         r.peers.CaughtUp,
 		PeersFull:        r.peers.DisksFull,
@@ -448,7 +450,7 @@ func (r *Replica) metrics(gauge, counter metrics.Report) {
 		r.store.Stats(), r.store.ScrubStats(), r.store.RepairStats(), r.raft.Stats(), r.catchUp.Status(),
 		r.services.delay.Stats(), r.services.transactions.Stats(), r.messaging.Timers.Stats(), r.messaging.Stats().Pop,
 		r.ports.server.Stats(), r.ports.server.Memory().Stats(), r.services.backup.Status(), r.operator, r.guest,
-		r.services.tierVerifier.Findings(),
+		r.services.tierVerifier.Findings(), r.messaging.Lite.Stats(),
 	} {
 		part.Metrics(gauge, counter)
 	}

@@ -153,6 +153,8 @@ func (r *Replica) startLeading() {
 		r.verifyTier,
 		r.directory.Run,
 		r.leaveFullDisk,
+		r.leaveRebuildingIndex,
+		r.republishLiteSets,
 		r.maintainUsers,
 		r.groups.CountOrderlyFailures,
 		r.groups.RemindOfResets,

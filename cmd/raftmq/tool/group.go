@@ -63,8 +63,8 @@ what cluster status says of a consumer group.`,
 		fmt.Fprintln(w, "GROUP\tMEMBERS\tTYPE\tTOPICS\tLAG\tRETRIES\tDEAD LETTERS\tCONSUMED/S\tFAILED/S\t"+
 			"WAITING RETRIES\tIN FLIGHT\tLOST\tTROUBLE\tPROTOCOL")
 		for _, g := range groups {
-			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%d\t%d\t%d\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", g.Group, g.Members,
-				typeText(g.Mode, g.ConsumeType, g.MessageModel), g.Topics, g.Lag, g.Retries, g.DeadLetters,
+			fmt.Fprintf(w, "%s\t%d\t%s\t%d\t%s\t%d\t%d\t%s\t%s\t%d\t%d\t%d\t%s\t%s\n", g.Group, g.Members,
+				typeText(g.Mode, g.ConsumeType, g.MessageModel), g.Topics, groupLagText(g), g.Retries, g.DeadLetters,
 				rateText(g.ConsumeTPS), rateText(g.FailTPS), g.WaitingRetries, g.InFlight, g.Lost,
 				cmp.Or(troublesText(g.Troubles()), "-"), cmp.Or(protocolText(g.Consuming), "-"))
 		}
@@ -158,6 +158,7 @@ func writeGroup(out io.Writer, described describedGroup) error {
 	fmt.Fprintf(out, ", %s behind%s, %s consumed per second\n", result.Counted(g.Lag, "message"),
 		behindFor(g.LagMillis),
 		rateText(g.ConsumeTPS))
+	writeLiteLag(out, g.Lite)
 	writeFailures(out, g)
 	if s := g.Settings; s != nil {
 		fmt.Fprintf(out, "%s; %s for retries", retryLimitText(s), result.Counted(s.RetryQueueNums, "queue"))
@@ -195,6 +196,9 @@ func writeGroup(out io.Writer, described describedGroup) error {
 	}
 	for _, q := range g.Queues {
 		name := fmt.Sprint(q.Queue)
+		if q.Topic == g.Lite.Parent {
+			name = "all"
+		}
 		if several {
 			name = q.Broker + "/" + name
 		}

@@ -62,6 +62,11 @@ func writeQuotas(out io.Writer, quotas []api.QuotaUse) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	for _, q := range quotas {
+		if q.MaxLiteTopics > 0 {
+			note += fmt.Sprintf("Quota %s has %d of %d lite topics.\n", q.Name, q.LiteTopics, q.MaxLiteTopics)
+		}
+	}
 	return result.Wrote(io.WriteString(out, note))
 }
 
@@ -107,6 +112,7 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 	cmd.Flags().String("max-stored", "", "`size` that the topics may take in the commit log")
 	cmd.Flags().String("max-send-rate", "", "`size` that may be sent to the topics per second")
 	queues := cmd.Flags().Uint32("max-queues", 0, "`number` of queues that the topics may have together")
+	liteTopics := cmd.Flags().Uint32("max-lite-topics", 0, "`number` of lite topics that the topics may have together")
 	return completing(cli.Asks(cmd,
 		func(ctx context.Context, a *adminclient.Client, args []string) (api.QuotaUse, error) {
 			limits, found, err := a.Quotas().Get(ctx, args[0])
@@ -124,10 +130,13 @@ Above the rate they are first slowed down and then refused. Consuming, retries a
 			if cmd.Flag("max-queues").Changed {
 				q.MaxQueues = int64(*queues)
 			}
+			if cmd.Flag("max-lite-topics").Changed {
+				q.MaxLiteTopics = int64(*liteTopics)
+			}
 			if q.Quota == (command.Quota{Name: q.Name}) && found {
 				return q, errors.New("the quota would have no limit; use raftmq quota delete")
 			} else if q.Quota == (command.Quota{Name: q.Name}) {
-				return q, errors.New("give --max-stored, --max-send-rate or --max-queues")
+				return q, errors.New("give --max-stored, --max-send-rate, --max-queues or --max-lite-topics")
 			}
 			if err := a.Quotas().Change(ctx, command.QuotasChange{Set: []command.Quota{q.Quota}}); err != nil {
 				return q, fmt.Errorf("set quota %s: %w", q.Name, err)

@@ -70,14 +70,15 @@ func (a *Actions) hiddenQuotas(cmd auth.Request, use *quota.Use) map[string]bool
 
 func quotaUse(f quota.Figures, use *quota.Use) api.QuotaUse {
 	return api.QuotaUse{
-		Quota:    f.Quota,
-		Stored:   f.Stored,
-		SendRate: f.SendRate,
-		Queues:   f.Queues,
-		Slowed:   f.Slowed,
-		Refused:  f.Refused,
-		Refusing: f.Refusing,
-		Counting: use.Counting,
+		Quota:      f.Quota,
+		Stored:     f.Stored,
+		SendRate:   f.SendRate,
+		Queues:     f.Queues,
+		LiteTopics: f.LiteTopics,
+		Slowed:     f.Slowed,
+		Refused:    f.Refused,
+		Refusing:   f.Refusing,
+		Counting:   use.Counting,
 	}
 }
 
@@ -101,6 +102,7 @@ func (a *Actions) QuotaUses() []api.QuotaUse {
 	}
 	for _, f := range use.Quotas {
 		f.Stored += f.Elsewhere.Stored
+		f.LiteTopics += f.Elsewhere.LiteTopics
 		f.SendRate += f.Elsewhere.SendRate
 		list = append(list, quotaUse(f, use))
 	}

@@ -42,6 +42,7 @@ groups:
 quotas:
   '*':
     max-queues: 1000
+    max-lite-topics: 50000
   logs_*:
     max-stored: 50GiB
     max-send-rate: 5MiB
