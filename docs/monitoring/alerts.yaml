@@ -231,6 +231,33 @@ groups:
           description: Run "raftmq cluster status"; it says which limit is reached and how to raise it.
           runbook: docs/operations/alerts.md#raftmqquota
 
+      - record: raftmq:lite_index_unready:held
+        expr: >-
+          raftmq_lite_index_unready{job="raftmq"} > 0
+          or raftmq:lite_index_unready:held{job="raftmq"}
+          and on (job, instance) (raftmq:node_unsettled{job="raftmq"} or up{job="raftmq"} == 0)
+      - record: raftmq:lite_limit_used:held
+        expr: >-
+          max by (job, broker_group) (
+            (raftmq_lite_topics{job="raftmq"} > raftmq_lite_subscriptions{job="raftmq"}
+            or raftmq_lite_subscriptions{job="raftmq"}) / raftmq_lite_topics_limit{job="raftmq"}
+            and on (instance) rocketmq_topic_number{job="raftmq"}
+          ) >= 0.8
+          or raftmq:lite_limit_used:held{job="raftmq"}
+          and on (job, broker_group) raftmq:voters{job="raftmq"}
+          unless on (job, broker_group)
+          (raftmq:leader_settled{job="raftmq"} and on (instance) rocketmq_topic_number{job="raftmq"})
+      - alert: RaftMQLiteTopics
+        expr: raftmq:lite_index_unready:held{job="raftmq"} or raftmq:lite_limit_used:held{job="raftmq"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ with $labels.instance }}The index of lite topics on {{ . }} fails or is being rebuilt{{ else }}The limit
+            of lite topics is at least 80 % used{{ end }}
+          description: Run "raftmq cluster status"; it says what to do.
+          runbook: docs/operations/alerts.md#raftmqlitetopics
+
       - record: raftmq:send_duration_seconds_p99:held
         expr: >-
           histogram_quantile(

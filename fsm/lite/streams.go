@@ -104,6 +104,12 @@ func (s *Service) Locate(k inflight.Key, offset int64) (at liteindex.Location, _
 	return found[0], nil
 }
 
+// End implements pop.Streams.
+func (s *Service) End(k inflight.Key) (offset int64, known bool) {
+	stream, err := s.byID(k.Subscription, k.Stream)
+	return stream.Next, err == nil
+}
+
 // Passed implements pop.Streams.
 func (s *Service) Passed(k inflight.Key, offset int64) bool {
 	stream, err := s.byID(k.Subscription, k.Stream)

@@ -137,7 +137,7 @@ func (dl *DeadLetters) settle(ctx context.Context, group string, plan settlePlan
 
 // trySettle proposes a plan. Each dead letter is resent once, because one Raft entry holds its copy and its mark. A
 // call reads the state only when the outcome of the call before is known, and a new leader has applied all entries of
-// earlier leaders.
+// earlier leaders. Copies for lite topics are the exception; see storeThenMark.
 func (dl *DeadLetters) trySettle(ctx context.Context, group string, plan settlePlan) error {
 	select {
 	case dl.resending <- struct{}{}:
@@ -148,6 +148,10 @@ func (dl *DeadLetters) trySettle(ctx context.Context, group string, plan settleP
 	if err != nil || mark == nil {
 		<-dl.resending
 		return err
+	}
+	if n > 0 && !record.OfGroup(record.View(records).Topic()) {
+		defer func() { <-dl.resending }()
+		return dl.storeThenMark(records, mark, n)
 	}
 	done := make(chan error, 1)
 	p := &command.Proposal{Encode: command.Encoded(mark)}
@@ -210,63 +214,28 @@ func (dl *DeadLetters) storedDeadLetters(group string, wanted command.Stretches)
 	}
 }
 
-// copyDeadLetters makes records for the group's retry topic of the first wanted dead letters, and says of which.
-// Consumers get each copy as if it had never failed, under its first topic.
+// copyDeadLetters makes records for one queue of the first wanted dead letters, and says of which. Consumers get each
+// copy as if it had never failed, under its first topic.
 func (dl *DeadLetters) copyDeadLetters(
 	group string, wanted command.Stretches,
 ) (records []byte, copied command.Stretches, err error) {
-	if len(wanted) == 0 {
-		return nil, nil, nil
-	}
-	g, err := dl.s.Group([]byte(group))
-	if err != nil || g.RetryQueueNums <= 0 {
-		return nil, nil, failure(ErrInvalid, "group %s takes no messages for a retry: %s", group,
-			suggest.Command("group set", group, "--retry-queue-nums 1"))
-	}
-	var retryTopic []byte
-	var queueID int32
-	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
-		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyRetryTopic,
-		record.PropertyStoredFirst, // its age begins anew
-	}, renewedProperties...)
-	popped := ""
-	for v, unreadable := range dl.storedDeadLetters(group, wanted) {
-		if unreadable != nil && copied == nil {
-			return nil, nil, unreadable
-		} else if unreadable != nil {
-			break // the next call reports it
-		}
+	for v, err := range dl.storedDeadLetters(group, wanted) {
 		var m record.Message
-		if _, err := record.Decode(v, &m); err != nil {
-			return nil, nil, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", v.QueueOffset(),
-				group, err)
+		if err == nil {
+			m, err = dl.copyOf(group, v)
 		}
-		topic := record.TopicOfCopy(group, m.Properties)
-		err := cmp.Or(dl.checkResendReaches(group, topic), dl.checkNotMoved(topic, m.Properties))
 		if err != nil && copied == nil {
 			return nil, nil, err
 		} else if err != nil {
 			break // the next call reports it
 		}
-		if to := dl.popRetryTopicOf(group, m.Properties); copied == nil {
-			popped = to
-			if retryTopic, queueID, err = dl.resendQueue(g, to); err != nil {
-				return nil, nil, err
+		if first := record.View(records); copied != nil {
+			if record.OfGroup(m.Topic) { // Any queue of a retry topic will do.
+				m.QueueID = first.QueueID()
 			}
-		} else if to != popped {
-			break // the next call takes it
-		}
-		m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
-		m.Properties = record.AppendProperty(m.Properties, record.PropertyRetryTopic, topic)
-		if popped != "" { // a receive accepts only copies that have this property
-			now := strconv.FormatInt(dl.s.Now().UnixMilli(), 10)
-			m.Properties = record.AppendProperty(m.Properties, record.PropertyFirstPopTime, now)
-		}
-		m.Topic, m.QueueID, m.ReconsumeTimes = retryTopic, queueID, 0
-		m.StoreHost, m.PreparedTransactionOffset = dl.s.StoreHost, 0
-		if !dl.s.Fits(&m, 0) {
-			return nil, nil, failure(ErrIllegalMessage, "dead letter %d of %s is too large to be delivered again",
-				m.QueueOffset, group)
+			if string(m.Topic) != string(first.Topic()) || m.QueueID != first.QueueID() {
+				break // the next call takes it
+			}
 		}
 		if int64(len(records)+m.Size()+record.BlankMinSize) > dl.s.RecordLimit() {
 			break // the next call takes it
@@ -275,6 +244,55 @@ func (dl *DeadLetters) copyDeadLetters(
 		copied = copied.Append(command.Stretch{From: m.QueueOffset, To: m.QueueOffset + 1})
 	}
 	return records, copied, nil
+}
+
+// copyOf returns the message that delivers a dead letter again. It has the dead letter's queue offset.
+func (dl *DeadLetters) copyOf(group string, v record.View) (m record.Message, _ error) {
+	if _, err := record.Decode(v, &m); err != nil {
+		return m, failure(ErrFailed, "dead letter %d of %s is damaged on this node: %w", v.QueueOffset(), group, err)
+	}
+	topic := record.TopicOfCopy(group, m.Properties)
+	if err := dl.checkNotMoved(topic, m.Properties); err != nil {
+		return m, err
+	}
+	convert := dl.toRetry
+	if dl.returnsToLiteTopic(group, topic) {
+		convert = dl.toLiteMessage
+	}
+	if err := convert(&m, group, topic); err != nil {
+		return m, err
+	}
+	m.ReconsumeTimes, m.StoreHost, m.PreparedTransactionOffset = 0, dl.s.StoreHost, 0
+	if !dl.s.Fits(&m, 0) {
+		return m, failure(ErrIllegalMessage, "dead letter %d of %s is too large to be delivered again",
+			m.QueueOffset, group)
+	}
+	return m, nil
+}
+
+// toRetry turns a dead letter into a message of one of its consumer group's retry topics.
+func (dl *DeadLetters) toRetry(m *record.Message, group, topic string) error {
+	g, err := dl.s.Group([]byte(group))
+	if err != nil || g.RetryQueueNums <= 0 {
+		return failure(ErrInvalid, "group %s takes no messages for a retry: %s", group,
+			suggest.Command("group set", group, "--retry-queue-nums 1"))
+	}
+	if err := dl.checkResendReaches(group, topic); err != nil {
+		return err
+	}
+	popped := dl.popRetryTopicOf(group, m.Properties)
+	dropped := append([]string{"RECONSUME_TIME", // a client sets this one itself
+		record.PropertyDLQOriginTopic, record.PropertyDLQOriginMessageID, record.PropertyRetryTopic,
+		record.PropertyStoredFirst, // its age begins anew
+	}, renewedProperties...)
+	m.Properties = record.AppendPropertiesWithout(nil, m.Properties, dropped...)
+	m.Properties = record.AppendProperty(m.Properties, record.PropertyRetryTopic, topic)
+	if popped != "" { // a receive accepts only copies that have this property
+		now := strconv.FormatInt(dl.s.Now().UnixMilli(), 10)
+		m.Properties = record.AppendProperty(m.Properties, record.PropertyFirstPopTime, now)
+	}
+	m.Topic, m.QueueID, err = dl.resendQueue(g, popped)
+	return err
 }
 
 // checkResendReaches refuses a resend that the leader would make a dead letter again within a second: the group reads

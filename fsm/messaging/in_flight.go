@@ -134,12 +134,15 @@ func (fl *InFlight) locate(in *Intervention) (k inflight.Key, offset int64, pull
 	fl.s.Queues.AwaitRecord(fl.s.ctx, position)
 	err = fl.s.ReadMessage(position, func(v record.View, _ *record.Message) error {
 		if m := pop.Describe("", v); strings.EqualFold(m.ID, in.ID) {
-			k, offset = inflight.KeyOf(in.Group, m.StoredIn, m.QueueID), m.Offset
+			k, offset = fl.s.placeOf(in.Group, v)
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, ErrNoMessage) {
 		return k, -1, nil, err
+	}
+	if k.Stream != 0 {
+		return k, offset, nil, nil
 	}
 	m, ok, err := fl.blocker(in.Selection, command.QueueName{Topic: k.Stored(), QueueID: k.QueueID}, in.Filter)
 	if ok && m.Offset == offset {

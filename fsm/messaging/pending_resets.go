@@ -17,6 +17,11 @@ const announceTime = 35 * time.Second
 // checkMovable refuses a reset under pull consumers. Their applications commit what they have taken from a cache that
 // no response empties, so a commit from before the reset can arrive at any later time.
 func (co *ConsumerOffsets) checkMovable(m Move) error {
+	for topic := range m.Offsets {
+		if err := co.CheckHasQueueOffsets(m.Group, topic); err != nil {
+			return err
+		}
+	}
 	hasNewLiteConsumer := func(o command.ConsumerOffset) bool {
 		end, found := co.s.pulled.unannounced(o)
 		return found && end.position.Lite && time.Since(end.at) < announceTime

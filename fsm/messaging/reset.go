@@ -117,7 +117,7 @@ func (co *ConsumerOffsets) CheckReset(group, topic string, offsets map[int32]int
 				to)
 		}
 	}
-	return nil
+	return co.CheckHasQueueOffsets(group, topic)
 }
 
 // NoReadQueue is the error of a reset in a queue that a topic lacks.

@@ -102,6 +102,9 @@ type item struct {
 // read returns the item of an entry, or queues.ErrNotYet.
 func (e *Engine) read(s Selection, k inflight.Key, entry inflight.Entry) (item, error) {
 	it := item{key: k, entry: entry}
+	if k.Stream != 0 {
+		return e.readOfStream(s, it)
+	}
 	var views Batch
 	defer views.Release()
 	r := e.reader(k)
@@ -110,14 +113,21 @@ func (e *Engine) read(s Selection, k inflight.Key, entry inflight.Entry) (item, 
 		return it, fmt.Errorf("offset %d of queue %s/%d: %w", entry.Offset, r.topic, r.queueID, err)
 	}
 	for v := range got.Records {
-		it.Unfinished = Describe(k.Topic, v)
-		it.shown = it.Offset == entry.Offset && !r.queues.Expired(v) && s.Allows(k.Topic, v)
-		it.State = stateOf(&entry, e.cfg.Now().UnixMilli())
-		if it.Attempt = pastOf(v, k.Retry).with(entry.Count, 0).deliveries; it.State != Waiting {
-			it.Client, it.DeadlineMillis = entry.Holder.String(), entry.Deadline
-		}
+		e.describe(s, &it, v)
+		it.shown = it.shown && it.Offset == entry.Offset
 	}
 	return it, nil
+}
+
+// describe completes an item that has its key and its entry.
+func (e *Engine) describe(s Selection, it *item, v record.View) {
+	it.Unfinished = Describe(it.key.Topic, v)
+	it.shown = !e.cfg.Queues.Expired(v) && s.Allows(it.key.Topic, v)
+	it.State = stateOf(&it.entry, e.cfg.Now().UnixMilli())
+	it.Attempt = pastOf(v, it.key.Retry).with(it.entry.Count, 0).deliveries
+	if it.State != Waiting {
+		it.Client, it.DeadlineMillis = it.entry.Holder.String(), it.entry.Deadline
+	}
 }
 
 // cursor is the next message of a queue for a list, with some entries that follow.
@@ -152,17 +162,21 @@ func (e *Engine) Unfinished(s Selection, from int64, limit int) (list []Unfinish
 		return err == nil
 	}
 	var queues cursors
-	for _, k := range e.state.Keys(s.Group) {
+	for _, k := range e.keys(s.Group) {
 		if !s.Allows(k.Topic, nil) {
 			continue
 		}
 		c, offset := &cursor{item: item{key: k}}, int64(0)
-		if from > 0 {
+		if from > 0 && k.Stream == 0 {
 			if offset, err = e.cfg.Queues.OffsetAtPosition(k.Stored(), k.QueueID, from); err != nil {
 				return nil, 0, err
 			}
 		}
-		if advance(c, max(offset, e.reader(k).First), 1) {
+		found := advance(c, max(offset, e.first(k)), 1)
+		for found && k.Stream != 0 && c.Position < from {
+			found = advance(c, c.entry.Offset+1, MaxMessages)
+		}
+		if found {
 			queues = append(queues, c)
 		}
 	}
@@ -205,7 +219,7 @@ func (e *Engine) countBehind(page []item) {
 	var keys []inflight.Key
 	chained := map[inflight.Key][]*item{}
 	for i := range page {
-		if it := &page[i]; it.entry.Chained() {
+		if it := &page[i]; it.entry.Chained() && it.key.Stream == 0 {
 			if chained[it.key] = append(chained[it.key], it); len(chained[it.key]) == 1 {
 				keys = append(keys, it.key)
 			}

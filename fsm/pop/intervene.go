@@ -15,7 +15,7 @@ var ErrNotHeld = errors.New("no consumer holds the message: it waits for one, or
 
 // ReleaseClient lets the messages that Selection.Client has come again now, and returns them, also with an error.
 func (e *Engine) ReleaseClient(ctx context.Context, s Selection) (released []Unfinished, err error) {
-	for _, k := range e.state.Keys(s.Group) {
+	for _, k := range e.keys(s.Group) {
 		held, err := e.items(ctx, s, k, 0, math.MaxInt, s.matches(e.cfg.Now().UnixMilli()))
 		if err != nil {
 			return released, err
@@ -57,7 +57,7 @@ func (e *Engine) DeadLetterAt(
 	if !ok {
 		return nil, nil, err
 	}
-	first := e.state.Select(k, e.reader(k).First, 1, it.inChain)
+	first := e.state.Select(k, e.first(k), 1, it.inChain)
 	behind, err := e.heldBehind(ctx, s, it)
 	if err != nil {
 		return nil, nil, err
@@ -84,14 +84,14 @@ func (it *item) inChain(e *inflight.Entry) bool {
 
 func (e *Engine) heldBehind(ctx context.Context, s Selection, it item) ([]item, error) {
 	now := e.cfg.Now().UnixMilli()
-	return e.items(ctx, s, it.key, it.Offset+1, math.MaxInt, func(x *inflight.Entry) bool {
+	return e.items(ctx, s, it.key, it.entry.Offset+1, math.MaxInt, func(x *inflight.Entry) bool {
 		return it.inChain(x) && x.Held(now)
 	})
 }
 
 func (e *Engine) item(ctx context.Context, s Selection, k inflight.Key, offset int64) (item, bool, error) {
 	found, err := e.items(ctx, s, k, offset, 1, func(*inflight.Entry) bool { return true })
-	if len(found) == 0 || found[0].Offset != offset {
+	if len(found) == 0 || found[0].entry.Offset != offset {
 		return item{}, false, err
 	}
 	return found[0], true, nil
@@ -101,7 +101,7 @@ func (e *Engine) item(ctx context.Context, s Selection, k inflight.Key, offset i
 func (e *Engine) items(
 	ctx context.Context, s Selection, k inflight.Key, from int64, limit int, match func(*inflight.Entry) bool,
 ) (found []item, _ error) {
-	for _, entry := range e.state.Select(k, max(from, e.reader(k).First), limit, match) {
+	for _, entry := range e.state.Select(k, max(from, e.first(k)), limit, match) {
 		var it item
 		err := queues.Await(ctx, func() (err error) {
 			it, err = e.read(s, k, entry)
@@ -125,7 +125,8 @@ func (e *Engine) giveBack(ctx context.Context, k inflight.Key, items []item) (re
 		for some := range slices.Chunk(slices.DeleteFunc(slices.Clone(items), others), MaxHandles) {
 			handles := make([]Handle, len(some))
 			for i, it := range some {
-				handles[i] = Handle{Retry: k.Retry, QueueID: k.QueueID, Offset: it.Offset, PopTime: it.entry.PopTime}
+				handles[i] = Handle{Retry: k.Retry, QueueID: k.QueueID, Stream: k.Stream}
+				handles[i].Offset, handles[i].PopTime = it.entry.Offset, it.entry.PopTime
 			}
 			stale, err := Await(ctx, func(done func([]bool, error)) {
 				e.change(inflight.Change{Head: e.head(k.Group, k.Topic), Why: why}, handles, 0, done)

@@ -20,6 +20,8 @@ import (
 type Streams interface {
 	// Locate finds one message of a stream, or returns queues.ErrGone or queues.ErrNotYet.
 	Locate(k inflight.Key, offset int64) (liteindex.Location, error)
+	// End returns the next offset of a stream, or false if that is not known.
+	End(k inflight.Key) (offset int64, known bool)
 	// Passed reports whether a consumer group is certain to be beyond an offset.
 	Passed(k inflight.Key, offset int64) bool
 	// Due says that a deadline in a stream has passed.

@@ -45,7 +45,7 @@ type Sign struct {
 // All returns the drills, the longest first.
 func All() []Drill {
 	return slices.Concat(diskDrills(), replicaDrills(), groupDrills(), stuckDrills(), quotaDrills(),
-		transactionDrills(), nodeDrills(), bucketOutageDrills(), rocketMQDrills())
+		liteDrills(), transactionDrills(), nodeDrills(), bucketOutageDrills(), rocketMQDrills())
 }
 
 func onNode(id string) map[string]string    { return map[string]string{"instance": id} }

@@ -895,3 +895,43 @@ tests:
               description: The bucket had the only copy of their messages. Run "raftmq bucket verify"; it names the objects.
               runbook: docs/operations/alerts.md#raftmqtierobjectslost
       - {eval_time: 32m, alertname: RaftMQTierObjectsLost}
+
+  - name: the index of lite topics is rebuilt from minute 10, names are many from 30, and subscriptions from 50
+    interval: 1m
+    input_series:
+      - {series: 'raftmq_leader{job="raftmq", instance="n1"}', values: 1x70}
+      - {series: 'raftmq_voters{job="raftmq", instance="n1"}', values: 1x70}
+      - {series: 'rocketmq_topic_number{job="raftmq", instance="n1"}', values: 1x70}
+      - {series: 'raftmq_lite_index_unready{job="raftmq", instance="n1"}', values: 0x9 1x9 0x50}
+      - {series: 'raftmq_lite_topics_limit{job="raftmq", instance="n1"}', values: 100x70}
+      - {series: 'raftmq_lite_topics{job="raftmq", instance="n1"}', values: 79x29 80x9 5x30}
+      - {series: 'raftmq_lite_subscriptions{job="raftmq", instance="n1"}', values: 0x49 90x9 0x10}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: RaftMQLiteTopics}
+      - eval_time: 16m
+        alertname: RaftMQLiteTopics
+        exp_alerts:
+          - exp_labels: {job: raftmq, instance: n1, severity: warning}
+            exp_annotations:
+              summary: The index of lite topics on n1 fails or is being rebuilt
+              description: Run "raftmq cluster status"; it says what to do.
+              runbook: docs/operations/alerts.md#raftmqlitetopics
+      - {eval_time: 22m, alertname: RaftMQLiteTopics}
+      - eval_time: 36m
+        alertname: RaftMQLiteTopics
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: warning}
+            exp_annotations:
+              summary: The limit of lite topics is at least 80 % used
+              description: Run "raftmq cluster status"; it says what to do.
+              runbook: docs/operations/alerts.md#raftmqlitetopics
+      - {eval_time: 42m, alertname: RaftMQLiteTopics}
+      - eval_time: 56m
+        alertname: RaftMQLiteTopics
+        exp_alerts:
+          - exp_labels: {job: raftmq, severity: warning}
+            exp_annotations:
+              summary: The limit of lite topics is at least 80 % used
+              description: Run "raftmq cluster status"; it says what to do.
+              runbook: docs/operations/alerts.md#raftmqlitetopics
+      - {eval_time: 62m, alertname: RaftMQLiteTopics}

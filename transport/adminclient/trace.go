@@ -47,7 +47,7 @@ const (
 	StateInFlight = remoting.StateInFlight
 	StateSkipped  = remoting.StateSkipped
 	StateRetrying = remoting.StateRetrying
-	StateFiltered = "filtered"    // the group does not subscribe to its tag
+	StateFiltered = remoting.StateFiltered
 	StateDead     = "dead letter" // it was sent back too often
 )
 
@@ -163,8 +163,7 @@ func (svc TraceService) follow(
 		}
 		switch {
 		case len(dead) > 0 && (len(retried) == 0 || !retried[len(retried)-1].Stored.After(dead[len(dead)-1].Stored)):
-			g.State = StateDead
-			return nil
+			return svc.followDeadLetter(ctx, brokers, t, g, &dead[len(dead)-1])
 		case waiting > 0:
 			g.State = StateRetrying
 			return nil
@@ -173,6 +172,23 @@ func (svc TraceService) follow(
 		}
 	}
 	return svc.locate(ctx, t, g, m)
+}
+
+// followDeadLetter sets the state of a message whose last copy for a consumer group is a dead letter. A resend may have
+// returned that dead letter to its lite topic.
+func (svc TraceService) followDeadLetter(
+	ctx context.Context, brokers []string, t *Trace, g *TraceGroup, dead *Message,
+) error {
+	g.State = StateDead
+	if dead.Properties[record.PropertyLiteTopic] == "" {
+		return nil
+	}
+	copies, err := svc.client.Messages().byKey(ctx, brokers, dead.FirstTopic(), dead.UniqueKey(), time.Time{},
+		time.Time{}, MaxByKey)
+	if err != nil || len(copies) == 0 || !copies[len(copies)-1].Stored.After(dead.Stored) {
+		return err
+	}
+	return svc.locate(ctx, t, g, &copies[len(copies)-1])
 }
 
 // locate sets a group's state from where it is in the queue of m, which is the message or its last retry.
@@ -198,6 +214,9 @@ func (svc TraceService) stateAt(ctx context.Context, broker, group string, m *Me
 		remoting.StateQueueField, itoa(m.Queue), remoting.StateOffsetField, itoa(m.Offset))
 	if err == nil && resp.GetString(remoting.StateField) != "" {
 		return resp.GetString(remoting.StateField), nil
+	}
+	if err != nil && m.Properties[record.PropertyLiteTopic] != "" { // The queue's offset may mean nothing.
+		return "", err
 	}
 	offset, _, err := svc.client.Offsets().committed(ctx, broker, group, m.Topic, m.Queue)
 	if offset > m.Offset {

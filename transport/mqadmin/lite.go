@@ -54,3 +54,20 @@ func (p *Processor) liteTimeSpan(group string) *remoting.Command {
 	s.ConsumeTimeStampStr = s.MinTimeStampStr
 	return encoded(&remoting.TimeSpans{Queues: []remoting.QueueTimeSpan{s}})
 }
+
+// liteAlternatives says what replaces each of mqadmin's requests about lite topics. Their responses describe RocketMQ's
+// light message queues and its queues of events, which RaftMQ does not have.
+var liteAlternatives = map[int32]string{
+	remoting.RequestGetBrokerLiteInfo:   "use raftmq topic list and raftmq topic lite TOPIC",
+	remoting.RequestGetParentTopicInfo:  "use raftmq topic describe TOPIC and raftmq topic lite TOPIC",
+	remoting.RequestGetLiteTopicInfo:    "use raftmq topic lite TOPIC --lite-topic NAME",
+	remoting.RequestGetLiteClientInfo:   "use raftmq topic lite TOPIC --group GROUP",
+	remoting.RequestGetLiteGroupInfo:    "use raftmq group describe GROUP and raftmq topic lite TOPIC --group GROUP",
+	remoting.RequestTriggerLiteDispatch: "consumers are woken without it; see raftmq group in-flight GROUP",
+}
+
+// refuseLiteRequest has a remark that begins as for every unsupported request.
+func refuseLiteRequest(cmd *remoting.Command) *remoting.Command {
+	return refusal(remoting.ResponseRequestCodeNotSupported, " request type %d not supported: %s", cmd.Code,
+		liteAlternatives[cmd.Code])
+}

@@ -162,6 +162,9 @@ func (p *Processor) Register(s *transport.Server) {
 	} {
 		s.Handle(code, h)
 	}
+	for code := range liteAlternatives {
+		s.Handle(code, handler(refuseLiteRequest).serve)
+	}
 }
 
 // RegisterStandby registers the requests at the standby port's server. Tools take its name for a broker like any other,

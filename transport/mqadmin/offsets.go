@@ -1,6 +1,7 @@
 package mqadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -41,9 +42,7 @@ func (p *Processor) consumeStats(cmd *remoting.Command) *remoting.Command {
 			}
 		}
 	}
-	resp := encoded(body)
-	p.answerState(cmd, resp)
-	return resp
+	return p.withState(cmd, encoded(body))
 }
 
 // addProgress adds a group's progress in the first queues of a topic.
@@ -180,6 +179,9 @@ func (p *Processor) correctionOffsets(cmd *remoting.Command) *remoting.Command {
 // cloneOffsets serves CLONE_GROUP_OFFSET, which copies the offsets of one group to another.
 func (p *Processor) cloneOffsets(ctx context.Context, cmd *remoting.Command) *remoting.Command {
 	from, to, only := cmd.GetString("srcGroup"), cmd.GetString("destGroup"), cmd.GetString("topic")
+	if err := p.svc.Offsets.CheckHasQueueOffsets(from, cmp.Or(only, p.tables.BoundParent(from))); err != nil {
+		return result(err)
+	}
 	offsets := p.tables.GroupOffsets(from)
 	maps.DeleteFunc(offsets, func(topic string, queues map[int32]int64) bool {
 		_, wanted := p.groups.ConsumedTopic(from, topic)

@@ -49,6 +49,9 @@ func (p *Processor) resetTargets(h *remoting.ResetOffsetHeader, v5 bool) (offset
 	if !ok {
 		return nil, fmt.Errorf("[reset-offset] reset offset failed, no topic in this broker. topic=%s", h.Topic)
 	}
+	if err := p.svc.Offsets.CheckHasQueueOffsets(h.Group, h.Topic); err != nil {
+		return nil, err
+	}
 	consumed := p.tables.GroupOffsets(h.Group)[h.Topic]
 	if _, ok := p.tables.Group(h.Group); len(consumed) == 0 && !(ok && v5) {
 		return nil, answer.Refuse(remoting.ResponseSystemError, "THe consumer group <%s> not exist", h.Group)

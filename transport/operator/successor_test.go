@@ -22,6 +22,7 @@ func voterUpFor(id string, seconds float64, change ...func(*api.NodeStatus)) vot
 func TestChooseSuccessor(t *testing.T) {
 	draining := func(s *api.NodeStatus) { s.Drain = &api.DrainStatus{} }
 	stopping := func(s *api.NodeStatus) { s.Stopping = true }
+	rebuilding := func(s *api.NodeStatus) { s.LiteIndexUnready = true }
 	for _, test := range []struct {
 		name, want string
 		voters     []voterStatus
@@ -32,6 +33,8 @@ func TestChooseSuccessor(t *testing.T) {
 		{"one drains", "b", []voterStatus{voterUpFor("a", 90, draining), voterUpFor("b", 3)}},
 		{"one is about to stop", "b", []voterStatus{voterUpFor("a", 90, stopping), voterUpFor("b", 3)}},
 		{"one is above the size", "b", []voterStatus{voterUpFor("surplus", 90), voterUpFor("b", 3)}},
+		{"one rebuilds its index", "b", []voterStatus{voterUpFor("a", 90, rebuilding), voterUpFor("b", 3)}},
+		{"the other drains", "a", []voterStatus{voterUpFor("a", 90, rebuilding), voterUpFor("b", 90, draining)}},
 		{"none is fit", "", []voterStatus{{id: "a"}, voterUpFor("b", 90, draining)}},
 	} {
 		if got := chooseSuccessor(test.voters, func(id string) bool { return id == "surplus" }); got != test.want {

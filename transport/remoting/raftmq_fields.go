@@ -59,6 +59,10 @@ const (
 	StateRetrying = "retrying"  // it has failed, and waits to be delivered again
 	StateSkipped  = "skipped"   // a reset has moved the group past it
 	StateConsumed = "consumed"
+	StateFiltered = "filtered" // the group does not subscribe to it
+	// These are for bound consumer groups. Nothing records their resets, or their offsets in expired lite topics.
+	StatePassed  = "consumed or skipped"
+	StateExpired = "lite topic expired"
 )
 
 // ClusterIDField is the ext field in which the route for one of RaftMQ's own tools names the cluster. The id is the

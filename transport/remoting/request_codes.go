@@ -121,6 +121,12 @@ const (
 	RequestNotification                         int32 = 200054
 	RequestPollingInfo                          int32 = 200055
 	RequestPopRollback                          int32 = 200056
+	RequestGetBrokerLiteInfo                    int32 = 200074
+	RequestGetParentTopicInfo                   int32 = 200075
+	RequestGetLiteTopicInfo                     int32 = 200076
+	RequestGetLiteClientInfo                    int32 = 200077
+	RequestGetLiteGroupInfo                     int32 = 200078
+	RequestTriggerLiteDispatch                  int32 = 200079
 	RequestBatchAckMessage                      int32 = 200151
 )
 
@@ -255,6 +261,12 @@ var requestNames = map[int32]string{
 	RequestNotification:                         "NOTIFICATION",
 	RequestPollingInfo:                          "POLLING_INFO",
 	RequestPopRollback:                          "POP_ROLLBACK",
+	RequestGetBrokerLiteInfo:                    "GET_BROKER_LITE_INFO",
+	RequestGetParentTopicInfo:                   "GET_PARENT_TOPIC_INFO",
+	RequestGetLiteTopicInfo:                     "GET_LITE_TOPIC_INFO",
+	RequestGetLiteClientInfo:                    "GET_LITE_CLIENT_INFO",
+	RequestGetLiteGroupInfo:                     "GET_LITE_GROUP_INFO",
+	RequestTriggerLiteDispatch:                  "TRIGGER_LITE_DISPATCH",
 	RequestBatchAckMessage:                      "BATCH_ACK_MESSAGE",
 }
 

@@ -41,7 +41,7 @@ func logRetention(cfg *config.Node, saved fsm.Saved) time.Duration {
 // unreadByTopic counts the messages that the slowest consumer group of each queue has not consumed.
 func unreadByTopic(saved fsm.Saved) map[string]int64 {
 	tables := saved.Tables
-	readers := map[string][]string{}
+	readers := tables.LiteGroups() // The tables lack their offsets, so all messages of their parents count.
 	for group, topics := range tables.OffsetTopics() {
 		for _, topic := range topics {
 			readers[topic] = append(readers[topic], group)

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"raftmq/fsm/settings"
 )
 
 // accounted are the files and folders of a store that need no note, besides those that are read: what is made anew
@@ -79,11 +81,16 @@ func checkFeatures(src *source, t *rocketTables, log *logContent, r *report) {
 		"topics expire as soon as the cluster runs", slices.Sorted(slices.Values(t.retentions)))
 	types := t.otherTopicTypes
 	for topic, n := range log.light {
+		if t.topics[topic].MessageType == settings.Lite {
+			types = append(types, fmt.Sprintf("topic %s has %d messages of lite topics: they can be read only through "+
+				"the topic itself, and its bound consumer groups get only new messages", topic, n))
+			continue
+		}
 		types = append(types, fmt.Sprintf("topic %s has %d messages for light message queues: only the topic itself "+
 			"will list them", topic, n))
 	}
-	r.lose(lossTopicTypes, "RaftMQ has ordinary topics only", "Move what is needed to ordinary topics on RocketMQ",
-		types)
+	r.lose(lossTopicTypes, "Only the ordinary queues of topics are imported",
+		"Consume what is needed, or move it to ordinary topics on RocketMQ", types)
 	r.list("forbidden", "The broker forbids groups to read topics (forbiddenTable). They may read them in the new "+
 		"cluster, unless access control forbids it", t.forbidden)
 	r.list("attributes", "These attributes have no effect in RaftMQ and are not imported", t.unused)

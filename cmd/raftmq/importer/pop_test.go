@@ -38,8 +38,8 @@ func TestImportTakesPrioritiesOver(t *testing.T) {
 	o := history(t, "5.3.3-pop")
 	replace(t, filepath.Join(o.Store, "config", "topics.json"), `"FIFO"`, `"PRIORITY"`)
 	replace(t, filepath.Join(o.Store, "config", "subscriptionGroup.json"), `"groupName":"workers"`,
-		`"groupName":"workers","attributes":{"priority.factor":"80","lite.sub.model":"Shared"}`)
-	_, tables := imported(t, o, "group workers: lite.sub.model=Shared")
+		`"groupName":"workers","attributes":{"priority.factor":"80","colour":"red"}`)
+	_, tables := imported(t, o, "group workers: colour=red")
 	factor := tables.GroupExtensions("workers").PriorityFactor
 	if kind := tables.MessageType("Payments"); kind != metadata.Priority || factor == nil || *factor != 80 {
 		t.Errorf("the type is %q and the factor %v", kind, factor)

@@ -60,6 +60,9 @@ func putOffsets(into *metadata.Tables, from *rocketTables, log *logContent, r *r
 		if !ok {
 			return fmt.Errorf("consumerOffset.json: %q is not topic@group", key)
 		}
+		if strings.HasPrefix(topic, lightPrefix) {
+			continue // Light message queues and lite topics are not imported, and there may be millions.
+		}
 		for _, id := range slices.Sorted(maps.Keys(from.offsets[key])) {
 			all.Offsets = append(all.Offsets, command.ConsumerOffset{
 				Topic:   topic,

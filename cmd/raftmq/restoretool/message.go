@@ -57,7 +57,11 @@ func (m *message) size() int { return len(m.Body) + len(m.Properties) }
 // send it now. Other messages stay in their group if its share is open: a priority goes to its level, and the rest of
 // one queue stays together.
 func (t *target) queueFor(m *record.Message, origin string) *queue {
-	if group, has := record.Property(m.Properties, record.PropertyShardingKey); has {
+	orderedBy := record.PropertyShardingKey
+	if _, named := record.Property(m.Properties, record.PropertyLiteTopic); named {
+		orderedBy = record.PropertyLiteTopic // A lite topic is placed as a message group is.
+	}
+	if group, has := record.Property(m.Properties, orderedBy); has {
 		return t.queues[messaging.Placement{Queues: int32(len(t.queues))}.Queue(string(group), 0)]
 	}
 	to := t.shares[max(0, slices.IndexFunc(t.shares, func(s share) bool { return s.queues[0].broker == origin }))]

@@ -32,7 +32,10 @@ func (s *source) readers(ctx context.Context, topic string) []string {
 			names = append(names, g.GroupName)
 		}
 	}
-	return slices.DeleteFunc(names, func(group string) bool { return record.IsSystemGroup(group) })
+	return slices.DeleteFunc(names, func(group string) bool {
+		isBound := tables.GroupExtensions(group).LiteParent != "" // It begins at the first message without offsets.
+		return record.IsSystemGroup(group) || isBound
+	})
 }
 
 // placeReaders gives the topic's consumer groups the offsets that they lack, before the first copy is sent. A consumer

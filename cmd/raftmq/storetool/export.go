@@ -87,6 +87,10 @@ func exportConfig(out io.Writer, s *inspect.Store, dir string) error {
 	if slices.ContainsFunc(s.Queues, isTimerQueue) {
 		fmt.Fprintln(out, "note: RocketMQ does not deliver the timer messages that still wait in this store")
 	}
+	if _, hasLite := t.tables.Lite.First(); hasLite {
+		fmt.Fprintln(out, "note: RocketMQ serves the messages of lite topics only through their parent topics, and "+
+			"does not get the offsets of their consumer groups")
+	}
 	return err
 }
 
@@ -250,7 +254,7 @@ func storesRecords(entry []byte) bool {
 }
 
 // shadowStore takes the FSM's appends and keeps nothing of them but the queues' next offsets, which some tables
-// depend on.
+// depend on. It has no positions, so the tails of lite topics come out wrong. No exported file has them.
 type shadowStore struct {
 	next map[store.QueueOffset]int64 // by topic and queue, Next 0
 }

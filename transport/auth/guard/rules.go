@@ -298,6 +298,14 @@ var rules = withOperations(map[int32]rule{
 	remoting.RequestUpdateNameServerConfig:           need(onCluster(auth.Update)).isChange(),
 	remoting.RequestDeleteTopicInNameServer:          need(deletesTopic).isChange(),
 
+	// mqadmin's requests about lite topics, which are only refused
+	remoting.RequestGetBrokerLiteInfo:   need(anyUser),
+	remoting.RequestGetParentTopicInfo:  need(anyUser),
+	remoting.RequestGetLiteTopicInfo:    need(anyUser),
+	remoting.RequestGetLiteClientInfo:   need(anyUser),
+	remoting.RequestGetLiteGroupInfo:    need(anyUser),
+	remoting.RequestTriggerLiteDispatch: need(anyUser),
+
 	// topics and groups
 	remoting.RequestUpdateAndCreateTopic:                 need(putsTopic).isChange(),
 	remoting.RequestUpdateAndCreateTopicList:             need(topicsInBody).isChange(),

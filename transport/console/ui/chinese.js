@@ -211,6 +211,8 @@ export const chinese = {
   'Filter by name': '按名称筛选',
   'Filter by name (press /)': '按名称筛选（按 / 键）',
   'filtered': '已过滤',
+  'consumed or skipped': '已消费或已跳过',
+  'lite topic expired': '轻量主题已过期',
   'Modes': '消费模式',
   'More settings': '更多设置',
   'Find a message': '查找消息',

@@ -51,6 +51,8 @@ const states = {
   'in flight': [t('in flight')],
   'skipped': [t('skipped by a reset'), 'warn'],
   'filtered': [t('filtered')],
+  'consumed or skipped': [t('consumed or skipped'), 'good'],
+  'lite topic expired': [t('lite topic expired')],
   'retrying': [t('retrying'), 'warn'],
   'dead letter': [t('dead letter'), 'bad'],
 };
