@@ -162,6 +162,7 @@ func stoppedWithSegments(t *testing.T, segments int) *tieredCluster {
 	}
 	eventually(t, time.Hour, "offloading", func() bool { return c.leaderStatus().Tiered.Segments >= segments })
 	c.awaitRestorePoint()
+	c.must(n.Admin(t.Context(), api.TakeSnapshot.Code, api.Empty{}, &api.SnapshotAnswer{})) // A start loads all rows.
 	c.must(n.Stop(t.Context()))
 	t.Logf("a node has %d tiered segments", segments)
 	return c
