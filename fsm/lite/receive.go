@@ -23,20 +23,26 @@ const (
 // Receive is pop.Engine.Receive for the lite topics to which a user's client has subscribed, or for all lite topics in
 // a wildcard group. The request must have Client and Check. Each handle has the offset within its lite topic.
 func (s *Service) Receive(ctx context.Context, req pop.Request, user string) (*pop.Batch, error) {
-	m := Member{Subscription: inflight.Subscription{Topic: req.Topic, Group: req.Group}}
-	m.LiteMember = command.LiteMember{User: user, Client: req.Client}
-	if err := checkReceive(&req); err != nil {
-		return nil, err
-	}
-	t, err := s.leading(ctx)
+	t, m, err := s.beginReceive(ctx, &req, user)
 	if err != nil {
-		return nil, err
-	}
-	if err := t.clients.join(m); err != nil {
 		return nil, err
 	}
 	defer t.clients.leave(m)
 	return t.receive(ctx, m, req)
+}
+
+// beginReceive checks and counts a receive. Unless it fails, clients.leave must follow.
+func (s *Service) beginReceive(ctx context.Context, req *pop.Request, user string) (*term, Member, error) {
+	m := Member{Subscription: inflight.Subscription{Topic: req.Topic, Group: req.Group}}
+	m.LiteMember = command.LiteMember{User: user, Client: req.Client}
+	if err := checkReceive(req); err != nil {
+		return nil, m, err
+	}
+	t, err := s.leading(ctx)
+	if err != nil {
+		return nil, m, err
+	}
+	return t, m, t.clients.join(m)
 }
 
 func checkReceive(req *pop.Request) error {

@@ -50,6 +50,15 @@ func (p *Pop) ReceiveLite(ctx context.Context, req pop.Request, user string) (*p
 	return b, nil
 }
 
+// NotifyLite waits until ReceiveLite would get something, and reports whether that happened in time.
+func (p *Pop) NotifyLite(ctx context.Context, req pop.Request, user string) (bool, error) {
+	if err := p.checkLiteGroup(req.Group); err != nil {
+		return false, err
+	}
+	found, err := p.s.Lite.Notify(ctx, p.checked(req), user)
+	return found, p.typed(err)
+}
+
 // SubscribeLite is lite.Service.Subscribe. The caller has checked the user's permissions.
 func (p *Pop) SubscribeLite(ctx context.Context, c lite.Change) error {
 	if err := p.checkLiteGroup(c.Group); err != nil {

@@ -64,26 +64,30 @@ func errUnbound(group string) error {
 }
 
 // addLiteSettings completes the settings of a lite consumer.
-func (g *groupInfo) addLiteSettings(subscription *pb.Subscription) error {
+func (g *groupInfo) addLiteSettings(settings *pb.Settings) error {
+	subscription := settings.GetSubscription()
 	if g.LiteQuota == nil { // The leader has a release without lite topics.
 		return errUnbound(subscription.Group.GetName())
 	}
 	subscription.LiteSubscriptionQuota = g.LiteQuota
 	subscription.MaxLiteTopicSize = new(int32(maxLiteTopic))
-	// Without this, Java reports each failure as a suspension, and no message would ever become a dead letter.
-	subscription.Fifo = new(true)
+	// Without FIFO, all SDKs but Python's report a failure as a suspension, so no message would become a dead letter.
+	subscription.Fifo = new(g.Orderly || settings.GetUserAgent().GetLanguage() != pb.Language_PYTHON)
 	return nil
 }
 
 // markLite adds to a receive what the node that has the client knows about a lite consumer.
 func (c *call) markLite(t *take) {
 	kind := c.session.clientType()
-	t.Lite = isLite(kind) || c.server.cfg.Tables.IsLite(t.Topic) && c.server.liteParent(t.Group) != ""
+	t.Lite = isLite(kind) || c.server.liteParent(t.Group) != ""
 	if !t.Lite {
 		return
 	}
 	// Only push consumers send an attempt id. That shows the type until a heartbeat has reached this node.
 	t.Listener = kind == pb.ClientType_LITE_PUSH_CONSUMER || !isLite(kind) && t.AttemptID != ""
+	if t.Listener {
+		t.Arrived = c.session.arrived.UnixMilli()
+	}
 	if t.AttemptID == "" { // With an id, the next leader repeats a batch whose response was lost.
 		t.AttemptID = rand.Text()
 	}
@@ -98,10 +102,20 @@ func (s *Server) liteRequest(ctx context.Context, from netip.AddrPort, t *take) 
 	if _, err := s.checkBinding(ctx, member); err != nil {
 		return pop.Request{}, err
 	}
+	s.recoverLostBatch(t)
 	request, err := s.popRequest(ctx, from, t)
 	// Go's push consumer, which alone asks for no renewal, continues with its batch after a failure.
 	request.OneAtATime = t.hasListener() && (!request.Ordered || !t.Push)
 	return request, err
+}
+
+func (s *Server) notifyLite(ctx context.Context, from netip.AddrPort, t *take) (*bool, error) {
+	request, err := s.liteRequest(ctx, from, t)
+	if err != nil {
+		return nil, err
+	}
+	found, err := s.messaging.Pop.NotifyLite(ctx, request, t.User)
+	return &found, err
 }
 
 // receiveBatch takes messages from queues or from lite topics.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
@@ -40,8 +41,7 @@ func (c *call) syncLite(
 	if c.server.several() {
 		return nil, c.syncShares(ctx, change)
 	}
-	_, err = changeLiteSet.ask(ctx, c.server, c.server.own(), c.from(), change)
-	return nil, err
+	return nil, c.syncIn(ctx, c.server.own(), change)
 }
 
 // liteSyncOf checks a request and the caller's permissions.
@@ -56,6 +56,7 @@ func (c *call) liteSyncOf(request *pb.SyncLiteSubscriptionRequest) (*liteSync, e
 	switch request.Action {
 	case pb.LiteSubscriptionAction_PARTIAL_ADD:
 		change.Action = command.LiteAdd
+		change.Names = addedNames(c.session.sdk, change.Names)
 		change.Start, err = startOf(request.OffsetOption)
 	case pb.LiteSubscriptionAction_PARTIAL_REMOVE:
 		change.Action = command.LiteRemove
@@ -68,6 +69,16 @@ func (c *call) liteSyncOf(request *pb.SyncLiteSubscriptionRequest) (*liteSync, e
 		err = fail(pb.Code_BAD_REQUEST, "the action %s is unknown", request.Action)
 	}
 	return change, err
+}
+
+// addedNames returns the names of an addition. Python's SDK adds one name at a time, but its version 5.1.2 sends each
+// character as an element of the list.
+func addedNames(sdk string, listed []string) []string {
+	isWord := func(name string) bool { return len(name) != 1 }
+	if sdk != pb.Language_PYTHON.String() || len(listed) < 2 || slices.ContainsFunc(listed, isWord) {
+		return listed
+	}
+	return []string{strings.Join(listed, "")}
 }
 
 func startOf(option *pb.OffsetOption) (lite.Start, error) {
@@ -115,10 +126,7 @@ func (c *call) syncShares(ctx context.Context, change *liteSync) error {
 			others = append(others, one.BrokerGroup)
 			continue
 		}
-		needed.Go(func() error {
-			_, err := changeLiteSet.ask(ctx, c.server, one.BrokerGroup, c.from(), change)
-			return err
-		})
+		needed.Go(func() error { return c.syncIn(ctx, one.BrokerGroup, change) })
 	}
 	if err := needed.Wait(); err != nil {
 		return err
@@ -128,7 +136,7 @@ func (c *call) syncShares(ctx context.Context, change *liteSync) error {
 	}
 	// These calls end with the client's call, so that they are not repeated after its next change.
 	gather(ctx, c.server, others, false, func(_ context.Context, brokerGroup string) (*nothing, error) {
-		return changeLiteSet.ask(ctx, c.server, brokerGroup, c.from(), change)
+		return nil, c.syncIn(ctx, brokerGroup, change)
 	})
 	return nil
 }

@@ -52,6 +52,8 @@ type take struct {
 	// Lite means that the client is known as a lite consumer, and Listener that it is a lite push consumer.
 	Lite     bool `json:"lite,omitempty"`
 	Listener bool `json:"listener,omitempty"`
+	// Arrived is when a lite push consumer first called the node that has it, in Unix milliseconds.
+	Arrived int64 `json:"arrived,omitempty"`
 
 	// Only the node that has the client knows these.
 	until       time.Time // end of the wait

@@ -91,11 +91,12 @@ type Server struct {
 	// A receive that has its records may wait for memory to decompress them, so each step has its own half.
 	recordMemory, plainMemory *transport.Memory
 
-	table     sessionTable
-	present   presenceTable // while this node leads
-	groups    sync.Map      // name → *brokerGroup, in a cluster with several
-	bursts    bursts
-	evictions pendingEvictions
+	table       sessionTable
+	present     presenceTable // while this node leads
+	groups      sync.Map      // name → *brokerGroup, in a cluster with several
+	bursts      bursts
+	evictions   pendingEvictions
+	lastBatches lastBatches
 	// stalledAfter is leader.StalledAfter, except in tests that a busy machine must not reorder.
 	stalledAfter time.Duration
 

@@ -42,6 +42,9 @@ type session struct {
 	sdk      string // the header x-mq-language
 	language uint8
 	id       uint64
+	arrived  time.Time
+
+	syncOrders sync.Map // broker group → *syncOrder
 
 	mu          sync.Mutex // guards what follows
 	connections map[*connection]struct{}
@@ -78,6 +81,7 @@ func newSession(s *Server, key clientKey, language string) *session {
 		sdk:         language[:min(len(language), maxClientID)],
 		language:    s.cfg.Language(languageName(language)),
 		id:          rand.Uint64(),
+		arrived:     s.messaging.Now(),
 		connections: map[*connection]struct{}{},
 		payer:       new(atomic.Int64),
 	}

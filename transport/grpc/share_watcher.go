@@ -36,6 +36,9 @@ type shareWatchers struct {
 func (ws *shareWatchers) join(c *call, t *take, shares []share) *shareWatcher {
 	// It has no user: it only says where to try, and each take is checked.
 	key := take{Group: t.Group, Topic: t.Topic, Filter: t.Filter, Push: t.Push}
+	if t.Lite { // Each lite consumer has its own set.
+		key.Lite, key.User, key.ClientID, key.Arrived = true, t.User, t.ClientID, t.Arrived
+	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	w := ws.all[key]

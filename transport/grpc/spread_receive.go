@@ -28,6 +28,9 @@ var (
 
 // notify waits until a receive would have something to do, and takes nothing.
 func (s *Server) notify(ctx context.Context, from netip.AddrPort, t *take) (*bool, error) {
+	if s.isLite(t) {
+		return s.notifyLite(ctx, from, t)
+	}
 	request, err := s.popRequest(ctx, from, t)
 	if err != nil {
 		return nil, err

@@ -200,7 +200,7 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	}
 	settings.BackoffPolicy = info.retryPolicy(settings.GetUserAgent().GetLanguage())
 	if isLite(kind) {
-		return info.addLiteSettings(subscription)
+		return info.addLiteSettings(settings)
 	}
 	return nil
 }

@@ -1,0 +1,129 @@
+package grpc
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/fsm/raftnode"
+
+	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// These are the receives of lite push consumers.
+func asGo(r *pb.ReceiveMessageRequest)   { r.AttemptId = new(nextID()) }
+func asJava(r *pb.ReceiveMessageRequest) { r.AttemptId, r.AutoRenew = new(nextID()), true }
+
+func TestOnlyAListenerThatKeepsTheOrderGetsSeveralMessagesOfAName(t *testing.T) {
+	for _, test := range []struct {
+		settings, want string
+		sdk            func(*pb.ReceiveMessageRequest)
+	}{
+		{"", "a0 b0", asJava},
+		{`"consumeMessageOrderly":false`, "a0 b0", asJava},
+		{`"consumeMessageOrderly":true`, "a0 a1 b0", asJava},
+		{`"consumeMessageOrderly":true`, "a0 b0", asGo},
+	} {
+		liteAtLeader(t, test.settings, func(t *testing.T, c *client) {
+			c.send(liteMessages("a", "a", "b")...)
+			c.receivesNothing()
+			c.sync(partialAdd, "a", "b")
+			c.receiveLite(test.want, test.sdk)
+			c.receivesNothing()
+		})
+	}
+}
+
+func TestASuspendedLiteMessageKeepsItsAttemptAndADeadLetterDoesNotReturn(t *testing.T) {
+	liteEverywhere(t, "", func(t *testing.T, c *client) {
+		c.sync(partialAdd, "a")
+		c.send(liteMessages("a", "a")...)
+		c.expect(pb.Code_OK)(c.ChangeInvisibleDuration(c.ctx, &pb.ChangeInvisibleDurationRequest{
+			Group:         named("G"),
+			Topic:         named("T"),
+			ReceiptHandle: handleOf(c.receiveLite("a0", asJava)[0]),
+			Suspend:       new(true),
+		}))
+		again := c.receiveLite("a0", asJava)[0]
+		if attempt := again.SystemProperties.GetDeliveryAttempt(); attempt != 1 {
+			t.Errorf("the attempt is %d", attempt)
+		}
+		c.expect(pb.Code_OK)(c.ForwardMessageToDeadLetterQueue(c.ctx, &pb.ForwardMessageToDeadLetterQueueRequest{
+			Group:         named("G"),
+			Topic:         named("T"),
+			ReceiptHandle: handleOf(again),
+		}))
+		c.consumeLite("a1")
+		c.receivesNothing()
+		c.receiveLite("a0", func(r *pb.ReceiveMessageRequest) {
+			r.Group, r.MessageQueue.Topic = named("reader"), named("%DLQ%G")
+		})
+	})
+}
+
+func TestTheMessagesOfALitePushConsumerAreRenewed(t *testing.T) {
+	liteEverywhere(t, "", func(t *testing.T, c *client) {
+		c.sync(partialAdd, "a")
+		c.send(liteMessages("a")...)
+		held := c.receiveLite("a0", asJava)[0]
+		c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive(patiently))
+		c.expect(pb.Code_OK)(c.ack(handleOf(held)))
+	})
+}
+
+func TestATakeWithAnUnknownOutcomeIsRepeatedForASimpleConsumer(t *testing.T) {
+	liteEverywhere(t, "", func(t *testing.T, c *client) {
+		c.startAs(pb.ClientType_LITE_SIMPLE_CONSUMER)
+		c.send(liteMessages("a")...)
+		c.receivesNothing()
+		c.sync(partialAdd, "a")
+		c.leader.raft.Doubt.Store(new(raftnode.ErrLeadershipLost))
+		c.consumeLite("a0")
+	})
+}
+
+func TestANewLeaderGivesBackOnlyABatchThatSeemsLost(t *testing.T) {
+	for name, test := range map[string]struct {
+		stays, acknowledges, comesAgain bool
+		age                             time.Duration
+	}{
+		"lost":                {comesAgain: true},
+		"at the same node":    {stays: true},
+		"partly acknowledged": {acknowledges: true},
+		"taken long before":   {age: movedWithin},
+	} {
+		t.Run(name, func(t *testing.T) {
+			liteAtLeader(t, "", func(t *testing.T, c *client) {
+				c.sync(partialAdd, "earlier")
+				c.send(liteMessages("earlier", "a", "b")...)
+				c.receiveLite("earlier0", asGo)
+				c.sync(partialAdd, "a", "b")
+				time.Sleep(time.Second)
+				last := c.receiveLite("a0 b0", asGo)
+				time.Sleep(time.Second + test.age)
+				c.leader.raft.Follow(2, "")
+				c.leader.raft.Lead(2)
+				if !test.stays {
+					follower := newNode(t, c.leader.addr)
+					follower.raft.Follow(2, "other")
+					c = c.movedTo(follower)
+				}
+				c.startAs(pb.ClientType_LITE_PUSH_CONSUMER)
+				c.receivesNothing()
+				if test.acknowledges {
+					c.expect(pb.Code_OK)(c.ack(handleOf(last[0])))
+				}
+				began := time.Now()
+				if test.comesAgain {
+					c.consumeLite("a0 b0", asGo)
+				}
+				if pause := time.Since(began); pause > 2*time.Second {
+					t.Errorf("the batch has come after %v", pause)
+				}
+				c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive(func(r *pb.ReceiveMessageRequest) {
+					r.LongPollingTimeout = durationpb.New(5 * time.Second)
+				}))
+			})
+		})
+	}
+}
