@@ -22,7 +22,7 @@ import (
 // maxSuspend bounds the time for which a pull may ask to be parked. Clients give up after 30 s.
 const maxSuspend = 60 * time.Second
 
-var errLiteTopic = answer.Refuse(remoting.ResponseInvalidParameter, "lite topics are not supported")
+var errLiteTopic = answer.Refuse(remoting.ResponseInvalidParameter, "only gRPC consumers can read lite topics")
 
 // pull is one PULL_MESSAGE or LITE_PULL_MESSAGE. It is pooled, and its functions are made once, so that a pull
 // allocates nothing.

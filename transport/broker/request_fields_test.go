@@ -18,7 +18,6 @@ func TestGroupSettingsWithoutAnEffectAreRefused(t *testing.T) {
 	}
 	const linear = `"groupRetryPolicy":{"type":"LINEAR"}`
 	for setting, reason := range map[string]string{
-		`"attributes":{"+lite.bind.topic":"T"}`:   "lite topics are not supported",
 		`"attributes":{"+priority.factor":"101"}`: "from 0 to 100",
 		`"attributes":{"+colour":"red"}`:          "unsupported key",
 

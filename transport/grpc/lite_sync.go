@@ -144,6 +144,9 @@ func (c *call) syncShares(ctx context.Context, change *liteSync) error {
 var changeLiteSet = operation[liteSync, nothing]{
 	name: "SyncLite",
 	run: func(s *Server, ctx context.Context, _ netip.AddrPort, change *liteSync) (*nothing, error) {
+		if err := s.removeFormerSet(ctx, change); err != nil {
+			return nil, err
+		}
 		return &nothing{}, s.messaging.Pop.SubscribeLite(ctx, lite.Change{
 			Member: change.Client.liteMember(change.Group, change.Topic),
 			Action: change.Action,
@@ -151,6 +154,26 @@ var changeLiteSet = operation[liteSync, nothing]{
 			Start:  change.Start,
 		})
 	},
+}
+
+// removeFormerSet removes the set that a client had before it got or lost its user, because access control was turned
+// on or off. In an exclusive group, that set would evict the client from its own names.
+func (s *Server) removeFormerSet(ctx context.Context, change *liteSync) error {
+	if change.Action != command.LiteReplace {
+		return nil
+	}
+	m := change.Client.liteMember(change.Group, change.Topic)
+	for _, name := range change.Names {
+		if s.cfg.Tables.LiteSets.Has(m, []byte(name)) {
+			continue
+		}
+		for _, other := range s.cfg.Tables.LiteSets.Subscribers(m.Subscription, []byte(name)) {
+			if other.Client == m.Client && (other.User == "") != (m.User == "") {
+				return s.removeLiteSet(ctx, clientKey{other.User, other.Client}, change.Group)
+			}
+		}
+	}
+	return nil
 }
 
 // removeLiteSet removes the set of a client that is shutting down. The end of a connection removes no set, because the

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/lite"
 	"raftmq/scripts/testkit"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -132,6 +133,28 @@ func TestEverySyncNeedsThePermissionsOfTheParentAndTheGroup(t *testing.T) {
 		s.user("both", "Topic:T", "Group:G").sync(completeAdd)
 		for _, c := range []*client{s.user("topic", "Topic:T"), s.user("group", "Group:G")} {
 			c.expect(pb.Code_UNAUTHORIZED)(c.SyncLiteSubscription(c.ctx, syncOf(completeAdd)))
+		}
+	})
+}
+
+func TestAClientKeepsItsExclusiveNamesWhenAccessControlIsTurnedOnOrOff(t *testing.T) {
+	liteAtLeader(t, `"liteExclusive":true`, func(t *testing.T, c *client) {
+		for _, user := range []string{"", "app", "stranger", ""} {
+			key := clientKey{user, "same"}
+			change := &liteSync{Group: "G", Topic: "T", Client: key, Action: command.LiteReplace, Names: []string{"a"}}
+			_, err := changeLiteSet.runHere(t.Context(), c.leader.Server, noClient, change)
+			has := c.leader.raft.Tables.LiteSets.Has(key.liteMember("G", "T"), []byte("a"))
+			if err != nil || has != (user != "stranger") {
+				t.Errorf("user %q has the name: %t, %v", user, has, err)
+			}
+		}
+	})
+}
+
+func TestTooManyLiteTopicsHaveRocketMQsCode(t *testing.T) {
+	liteAtLeader(t, "", func(t *testing.T, c *client) {
+		if got := statusOf(c.leader.messaging.LiteError(lite.ErrTooManyNames)); got.Code != 42901 {
+			t.Error(got)
 		}
 	})
 }
