@@ -118,6 +118,8 @@ java_suites() {
 # The SDKs have a network namespace, and the other suites have ports of their own.
 sdk_suites() {
   suite 6 sdks scripts/test-sdks
+  suite 3 sdks-lite scripts/test-sdks --part lite --part lite-failover --in-short --sdk go
+  suite 2 sdks-lite-spread scripts/test-sdks --part lite --groups 2 --in-short --sdk go
   suite 2 sdks-spread scripts/test-sdks --groups 2 --in-short --sdk java
   suite 2 sdks-other scripts/test-sdks --groups 2 --on raftmq-a --in-short --sdk go
   suite 2 gateway-sdks scripts/test-sdks --gateway --in-short --sdk java

@@ -15,9 +15,13 @@ import (
 
 const usage = `usage: sdk failover TOPIC CLIENTS
        sdk bench TURNS THREADS SECONDS NAME,ENDPOINT,TOPIC,PID...
+       sdk lite SDK DRIVER...
+       sdk lite-failover DRIVER... TOPIC CLIENTS
+       sdk lite-driver
 
 failover  prints each send and each delivery until the process is ended; the addresses are in ENDPOINTS
-bench     measures each of the named systems by turns, and compares the others with the first`
+bench     measures each of the named systems by turns, and compares the others with the first
+lite      runs the cases for lite topics with the driver of an SDK; lite-driver is the driver for Go`
 
 func main() {
 	log.SetFlags(0)
@@ -33,6 +37,13 @@ func main() {
 		failover(os.Getenv("ENDPOINTS"), os.Args[2], number(3))
 	case len(os.Args) > 5 && os.Args[1] == "bench":
 		bench(number(2), number(3), time.Duration(number(4))*time.Second, os.Args[5:])
+	case len(os.Args) > 3 && os.Args[1] == "lite":
+		liteChecks(os.Args[2], os.Args[3:])
+	case len(os.Args) > 4 && os.Args[1] == "lite-failover":
+		last := len(os.Args) - 1
+		liteFailover(os.Args[2:last-1], os.Args[last-1], number(last))
+	case len(os.Args) == 2 && os.Args[1] == "lite-driver":
+		driveGo(os.Getenv("ENDPOINTS"))
 	default:
 		log.Fatal(usage)
 	}
