@@ -109,8 +109,8 @@ func (c Catalog) stillOpen(change ShareChange) (names []string) {
 }
 
 // inherit gives a new share the attributes that its topic has in another broker group. RocketMQ's tools name only the
-// attributes that change. A further share of a FIFO topic moves its keys, so it begins closed if the request does not
-// show that its sender knows the type.
+// attributes that change. A further share of a FIFO or LITE topic moves its keys, so it begins closed if the request
+// does not show that its sender knows the type.
 func (c Catalog) inherit(t *metadata.Topic, change TopicChange) {
 	others := c.Tables.Shares(t.TopicName)
 	if len(others) == 0 {
@@ -127,7 +127,7 @@ func (c Catalog) inherit(t *metadata.Topic, change TopicChange) {
 		_ = t.SetAttribute(settings.MessageTypeAttribute, like.MessageType) // The same holds here.
 	}
 	namesType := change.Attributes["+"+settings.MessageTypeAttribute] != "" || change.Values[settings.MessageType] != ""
-	if like.MessageType == metadata.FIFO && !namesType {
+	if metadata.KeepsOrder(like) && !namesType {
 		t.Closing = metadata.Closing{State: command.ShareClosed, Millis: c.millis()}
 	}
 }
@@ -140,7 +140,10 @@ func (c Catalog) welcome(
 		b, offsets := c.NewBatch(), command.OffsetsCommit{Millis: c.millis()}
 		for _, g := range some {
 			var err error
-			if _, exists := c.Tables.Group(g.GroupName); !exists || change.Moved && c.hasDefaults(g.GroupName) {
+			_, exists := c.Tables.Group(g.GroupName)
+			bound := g.LiteParent == t.TopicName && t.MessageType == settings.Lite // It has no offsets in queues.
+			lacksBinding := bound && c.Tables.GroupExtensions(g.GroupName).LiteParent == ""
+			if !exists || lacksBinding || change.Moved && c.hasDefaults(g.GroupName) {
 				err = b.PutGroup(g.GroupChange)
 			}
 			if have, _ := c.Tables.Pop.Mode(g.Mode.Subscription); err == nil &&
@@ -151,7 +154,7 @@ func (c Catalog) welcome(
 				return fmt.Errorf("consumer group %.127s: %w", g.GroupName, err)
 			}
 			b.spreadRetryTopic(g.GroupName)
-			begun := g.Broadcasts || c.Tables.HasOffsets(g.GroupName, t.TopicName)
+			begun := g.Broadcasts || bound || c.Tables.HasOffsets(g.GroupName, t.TopicName)
 			for id := int32(0); id < t.ReadQueueNums && !begun; id++ {
 				offsets.Offsets = append(offsets.Offsets,
 					command.ConsumerOffset{Topic: t.TopicName, Group: g.GroupName, QueueID: id, Offset: first(id)})

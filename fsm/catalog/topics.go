@@ -79,7 +79,7 @@ func (c Catalog) changed(change TopicChange) (metadata.Topic, error) {
 		accepted = was.Topic
 	}
 	return t, cmp.Or(settings.OfTopics.Check(&inherited, &t.Topic, c.Tables.Level()),
-		c.checkRetention(accepted, t.Topic), c.checkShare(was, t, exists))
+		c.checkLiteRetention(accepted, t.Topic), c.checkRetention(accepted, t.Topic), c.checkShare(was, t, exists))
 }
 
 func (c Catalog) setOrder(t *metadata.Topic, ordered bool) error {
@@ -113,6 +113,23 @@ func (c Catalog) checkRetention(had, t settings.Topic) error {
 			"file-reserved-time (%s); to raise that limit, run raftmq config set file-reserved-time=%s, or turn "+
 			"tiered-storage on",
 			quantity.FormatDuration(c.LogRetention()), quantity.FormatDuration(t.Retention))
+	}
+	return nil
+}
+
+// checkLiteRetention refuses a promise that would need the bucket, which consumers of lite topics do not read.
+func (c Catalog) checkLiteRetention(had, t settings.Topic) error {
+	const reason = "lite topics are read only from the local log, also with tiered storage"
+	if t.MessageType != settings.Lite {
+		return nil
+	}
+	if t.KeepUnread {
+		return settings.Refuse(settings.KeepUnread, "%s, so a topic of type LITE cannot have keep-unread", reason)
+	}
+	isNew := t.Retention != had.Retention || had.MessageType != settings.Lite
+	if isNew && c.LogRetention != nil && t.Retention > c.LogRetention() {
+		return settings.Refuse(settings.Retention, "%s, so a topic of type LITE cannot have a retention above "+
+			"file-reserved-time (%s)", reason, quantity.FormatDuration(c.LogRetention()))
 	}
 	return nil
 }

@@ -56,3 +56,6 @@ func (t *BrokerGroup) deleteLiteGroup(match func(topic, group string) bool) {
 	t.Lite.Retire(match)
 	t.LiteSets.Drop(match)
 }
+
+// KeepsOrder reports whether a share has a message type whose keys must not move to another share or queue.
+func KeepsOrder(s command.Share) bool { return settings.KeepsOrder(s.MessageType) }

@@ -85,7 +85,7 @@ func (t *Tables) OwnShare(topic string) (command.Share, bool) {
 	}
 	if t.Level() >= command.LevelOutages {
 		share.Attributes, _ = t.own.get(AttributesNamespace, topic)
-		share.Optional = share.MessageType != FIFO && !share.Dedup && !share.KeepsQueues()
+		share.Optional = !KeepsOrder(share) && !share.Dedup && !share.KeepsQueues()
 		share.Closes, _ = t.own.get(ClosesNamespace, topic)
 	}
 	if t.Level() >= command.LevelBroadcasters {

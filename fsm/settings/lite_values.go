@@ -8,6 +8,7 @@ import (
 
 	"raftmq/commitlog/quantity"
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 )
 
 const (
@@ -82,3 +83,16 @@ var liteWildcard = Codec[bool]{
 }
 
 func optionalFrom(least int32) Codec[*int32] { return optional("default", Whole(least, math.MaxInt32)) }
+
+// LiteNotes returns a sentence if a consumer group's settings for lite topics have no effect. Such settings are not
+// refused, because RocketMQ's tools may give them in any order.
+func (g Group) LiteNotes(parentIsLite bool) []string {
+	switch {
+	case g.LiteParent == "" && g.LiteGroup != command.LiteGroup{}:
+		return []string{"The lite settings of consumer group " + g.GroupName + " have no effect without lite-parent."}
+	case g.LiteParent != "" && !parentIsLite:
+		return []string{"Consumer group " + g.GroupName + " gets no lite messages until its parent " + g.LiteParent +
+			" is a topic of type LITE."}
+	}
+	return nil
+}

@@ -129,7 +129,7 @@ var OfTopics = Table[Topic]{
 		Key:       MessageType,
 		JSON:      "messageType",
 		Label:     "Message type",
-		Help:      "The only type of message that gRPC clients may send. The default allows all types except PRIORITY.",
+		Help:      "The only type of message that gRPC clients may send. The default allows all but PRIORITY and LITE.",
 		Example:   FIFO,
 		Value:     Field(messageType, func(t *Topic) *string { return &t.MessageType }),
 		Attribute: MessageTypeAttribute,

@@ -103,6 +103,9 @@ const (
 // MessageTypes are the types that restrict a topic. With any other type it takes all messages.
 var MessageTypes = []string{"NORMAL", FIFO, "DELAY", "TRANSACTION", Priority, Lite}
 
+// KeepsOrder reports whether the keys of a topic with a message type must stay in their shares and queues.
+func KeepsOrder(messageType string) bool { return messageType == FIFO || messageType == Lite }
+
 var messageTypes = oneOf(append([]string{AnyMessageType}, MessageTypes...)...)
 
 var messageType = Codec[string]{

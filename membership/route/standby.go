@@ -149,7 +149,7 @@ func sendsAnywhere(tables *metadata.Tables, s command.Share) bool {
 
 // keepsOrder reports whether producers rely on the order of a topic's sends without waiting for each. Sends on two
 // connections would overtake each other.
-func keepsOrder(s command.Share) bool { return s.Write == 1 || s.MessageType == metadata.FIFO }
+func keepsOrder(s command.Share) bool { return s.Write == 1 || metadata.KeepsOrder(s) }
 
 // standbyNodes are the nodes of a group that have announced a standby port: live followers first, then the leader, then
 // the others.

@@ -34,6 +34,8 @@ type Attributes struct {
 	// InheritsRetention says that a retry or dead letter topic has the longer retention of its consumer group's topics.
 	InheritsRetention bool `json:"inheritsRetention,omitempty"`
 	KeepUnread        bool `json:"keepUnread,omitempty"`
+	// LiteExpirationMillis is the setting lite-expiration.
+	LiteExpirationMillis int64 `json:"liteExpirationMillis,omitempty"`
 	// MessageType is as in api.TopicSummary.
 	MessageType string `json:"messageType,omitempty"`
 	// KeepsQueues is command.KeepQueuesAttribute.
@@ -60,6 +62,7 @@ func (a *Client) Attributes(ctx context.Context, broker, topic string) (d Attrib
 	settings.OfTopics.ReadAttributes(&t, body.Attributes)
 	d.WindowMillis, d.RetentionMillis = t.DedupWindow.Milliseconds(), t.Retention.Milliseconds()
 	d.MessageType = cmp.Or(body.Attributes[settings.MessageTypeAttribute], api.AnyMessageType) // also RocketMQ's own
+	d.LiteExpirationMillis = t.LiteExpiration.Milliseconds()
 	d.KeepUnread = t.KeepUnread
 	d.KeepsQueues = body.Attributes[command.KeepQueuesAttribute] == "true"
 	if names := resp.GetString(remoting.BroadcastersField); names != "" {

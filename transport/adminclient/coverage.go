@@ -61,7 +61,7 @@ func (c *Coverage) Explain(err error) error {
 		return err
 	case err == nil:
 		return fmt.Errorf("the result is incomplete: %w", missing)
-	case errors.As(err, new(*NotFound)), errors.Is(err, ErrNoQueue), lacksGroup(err),
+	case errors.As(err, new(*NotFound)), errors.Is(err, ErrNoQueue), errors.Is(err, ErrNoLiteTopic), lacksGroup(err),
 		errors.Is(err, ErrNoMessage) && !errors.Is(err, ErrNeedTopic):
 		return fmt.Errorf("%w, and nothing was found in the other broker groups", missing)
 	}

@@ -27,6 +27,7 @@ type Plan struct {
 	completes bool
 
 	topics []plannedTopic
+	groups []api.CatalogGroup
 	// freeing has the deletions and the shares that lose queues. They come first in all broker groups, since a quota
 	// counts the queues of all. byBroker has the rest.
 	freeing, byBroker map[string]*api.CatalogChange
@@ -97,6 +98,7 @@ func (a *Client) PlanCatalog(ctx context.Context, change api.CatalogChange) (*Pl
 
 // addGroups gives all broker groups the same, so that a repetition fixes a change that has ended halfway.
 func (p *Plan) addGroups(groups ...api.CatalogGroup) {
+	p.groups = append(p.groups, groups...)
 	for _, part := range p.byBroker {
 		part.Groups = append(part.Groups, groups...)
 	}

@@ -30,6 +30,7 @@ func (p *Plan) Warnings(ctx context.Context) (w Warnings) {
 			}
 		}
 	}
+	w.Notes = append(w.Notes, p.liteNotes(ctx)...)
 	return w
 }
 
@@ -54,7 +55,7 @@ func (s plannedShare) dropsRetention() bool { return s.was.Retention > 0 && s.be
 func (s plannedShare) dropsKeepUnread() bool { return s.was.KeepUnread && !s.becomes.KeepUnread }
 
 func (s plannedShare) movesOrderedKeys() bool {
-	hasOrder := s.becomes.Order || s.becomes.MessageType == settings.FIFO
+	hasOrder := s.becomes.Order || settings.KeepsOrder(s.becomes.MessageType)
 	return s.exists() && hasOrder && s.was.WriteQueueNums != s.becomes.WriteQueueNums
 }
 
@@ -79,6 +80,10 @@ func (a *Client) cautions(ctx context.Context, t plannedTopic) (cautions []strin
 		cautions = append(cautions, fmt.Sprintf("In topic %s keys move to other queues, so new messages can overtake "+
 			"those that are not consumed yet. The command raftmq topic set with --queues and --pause keeps the order.",
 			t.name))
+	}
+	if slices.ContainsFunc(t.shares, plannedShare.endsLite) {
+		cautions = append(cautions, fmt.Sprintf("Without the type LITE, new messages of topic %s join no lite topic, "+
+			"so the consumer groups that are bound to it never get them.", t.name))
 	}
 	return cautions
 }

@@ -132,7 +132,7 @@ func (svc OffsetService) addEffects(ctx context.Context, r *Reset, req api.Reset
 		if errors.Is(err, ErrOldNode) || answered(err, remoting.ResponseNoPermission) { // its guard has no rule for it
 			continue
 		} else if err != nil {
-			return err
+			return asRefusal(err)
 		}
 		r.Forward = r.Forward || effects.Forward
 		r.Running = r.Running || effects.Running

@@ -23,7 +23,7 @@ type Sent struct {
 }
 
 // Send stores one message in a topic that exists; queue -1 is any of its queues. A send whose outcome is unknown is not
-// repeated.
+// repeated. A message of a lite topic always goes to the queue of its name.
 func (svc MessageService) Send(
 	ctx context.Context, topic string, queue int32, properties map[string]string, body []byte,
 ) (sent Sent, err error) {
@@ -39,7 +39,11 @@ func (svc MessageService) Send(
 	if len(open) > 0 {
 		to = open[mathrand.N(len(open))]
 	}
-	if queue < 0 {
+	if name, all := properties[record.PropertyLiteTopic], WholeList(route.QueueDatas); name != "" && len(all) > 0 {
+		placed := all[QueueOfLiteTopic(name, len(all))]
+		to.BrokerName = placed.Broker
+		queue = int32(placed.ID)
+	} else if queue < 0 {
 		queue = mathrand.N(max(int32(to.WriteQueueNums), 1))
 	} else if queue >= int32(to.WriteQueueNums) {
 		return sent, fmt.Errorf("topic %s %w %d for writing", topic, ErrNoQueue, queue)

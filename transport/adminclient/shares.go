@@ -136,8 +136,8 @@ func anyPaused(p *api.Placement) bool {
 // needsPause says why a topic's keys must not move while producers send, or returns "".
 func needsPause(t api.CatalogTopic) string {
 	switch {
-	case t.MessageType == settings.FIFO:
-		return "is of type FIFO"
+	case settings.KeepsOrder(t.MessageType):
+		return "is of type " + t.MessageType
 	case t.Order:
 		return "is ordered"
 	case t.DedupWindow > 0:

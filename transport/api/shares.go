@@ -77,6 +77,8 @@ type Placement struct {
 	AutoCreateGroup bool   `json:"autoCreateGroup,omitempty"`
 	// RetentionMillis applies in the broker group From to the topic, or to a new topic. It is 0 up to release 0.5.
 	RetentionMillis int64 `json:"retentionMillis,omitempty"`
+	// TieredStorage says that the broker group From has it turned on.
+	TieredStorage bool `json:"tieredStorage,omitempty"`
 }
 
 // BrokerGroupUse is a broker group of a Placement.

@@ -81,7 +81,8 @@ func TestRights(t *testing.T) {
 				needs = administer
 			case to.method != "GET", strings.HasPrefix(to.path, "/v1/messages"), to.path == "/v1/timers",
 				to.path == "/v1/transactions", strings.HasSuffix(to.path, "/export"), to.id == "planPurge",
-				strings.HasSuffix(to.path, "/newest"), strings.HasSuffix(to.path, "/in-flight"):
+				strings.HasSuffix(to.path, "/newest"), strings.HasSuffix(to.path, "/in-flight"),
+				strings.HasSuffix(to.path, "/lite-topics"):
 				needs = operate
 			}
 			r := local(to.method, to.path+"?unknown=1", "{}") // if admitted, it ends at its input

@@ -36,7 +36,7 @@ func statusOf(err error) int {
 	case errors.As(err, &own):
 		return own.status
 	case errors.Is(err, adminclient.ErrNoTopic), errors.Is(err, adminclient.ErrNoGroup),
-		errors.Is(err, adminclient.ErrNoMessage),
+		errors.Is(err, adminclient.ErrNoMessage), errors.Is(err, adminclient.ErrNoLiteTopic),
 		errors.Is(err, adminclient.ErrNoQueue), errors.Is(err, adminclient.ErrNoTransaction):
 		return http.StatusNotFound
 	case errors.Is(err, client.ErrNoLeader), errors.Is(err, auth.ErrCatchingUp):

@@ -63,17 +63,26 @@ func (b *groupChange) UnmarshalJSON(body []byte) error {
 	return b.given.decode(settings.OfGroups, body, &struct{}{})
 }
 
+// groupFields is a consumer group's settings without the method that encodes them.
+type groupFields remoting.SubscriptionGroupConfig
+
+type changedGroup struct {
+	groupFields
+	Notes []string `json:"notes,omitempty" doc:"What may surprise about the new settings."`
+}
+
 // changeGroup creates a consumer group that does not exist.
-func (c *Console) changeGroup(
-	ctx context.Context, r *request, body groupChange,
-) (*remoting.SubscriptionGroupConfig, error) {
+func (c *Console) changeGroup(ctx context.Context, r *request, body groupChange) (*changedGroup, error) {
 	group, values := r.group(), body.given.values(r)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	g, _, err := c.admin.SetGroup(ctx, group, values)
 	c.audit(r, err, remoting.RequestUpdateAndCreateSubscriptionGroup, "group=%s %s", group, asked(body.given.fields))
-	return new(remoting.GroupConfigOf(g)), blame(settings.OfGroups, values, err)
+	if err != nil {
+		return nil, blame(settings.OfGroups, values, err)
+	}
+	return &changedGroup{groupFields(remoting.GroupConfigOf(g)), c.admin.Lite().GroupNotes(ctx, g)}, nil
 }
 
 func (c *Console) deleteGroup(ctx context.Context, r *request, _ none) (deletion, error) {

@@ -30,6 +30,7 @@ var routes = slices.Concat(
 	about("Cluster", clusterRoutes),
 	about("Topics", topicRoutes),
 	about("Consumer groups", groupRoutes, lagRoutes, resetRoutes, inFlightRoutes),
+	about("Lite topics", liteRoutes),
 	about("Messages", messageRoutes, newestRoutes, sendRoutes),
 	about("Dead letters", deadLetterRoutes),
 	about("Timers", timerRoutes),

@@ -84,7 +84,7 @@ interface Topic {
   topic: string; settings: TopicSettings; messages: Whole; bytes: Whole; putTps: number; putBytesPerSecond: number;
   retentionMillis: number; dedupWindowMillis: number; duplicatesDropped: Whole; storedInDoubt: Whole;
   messageType?: string; shares?: Values; appliedRetentionMillis?: number; inheritsRetention?: boolean;
-  keepUnread?: boolean; tiered?: {messages: Whole, bytes: Whole, holders?: Holder[]};
+  liteExpirationMillis?: number; keepUnread?: boolean; tiered?: {messages: Whole, bytes: Whole, holders?: Holder[]};
   queues: {broker: string, queue: number, minOffset: Whole, maxOffset: Whole, lastStored: number}[];
   groups: {group: string, lag: Whole}[];
 }
@@ -93,8 +93,15 @@ interface Purge { messages: Whole; retries: Whole; unread: {group: string, messa
 interface Progress {
   group: string; lag: Whole; lagMillis: number; retries: Whole; deadLetters: Whole; consumeTps: number;
   inFlight: Whole; waitingRetries: Whole; failTps: number; troubles?: string[]; lost: Whole;
-  protocol?: string; mode?: string;
+  protocol?: string; mode?: string; lite?: LiteLag;
 }
+interface LiteLag { parent: string; unknown?: boolean; subscribed: Whole; others: Whole; names: Whole; expired: Whole }
+interface LiteTopic {
+  name: string; broker: string; minOffset: Whole; maxOffset: Whole; lastStored: number; consumerOffset: Whole;
+  lag: Whole; lagMillis: number; inFlight: Whole; retrying: Whole; subscribers?: string[];
+}
+interface LiteTopicPage { items: LiteTopic[]; total: number; next?: string }
+interface LiteReset { liteTopics: Whole; skipped: Whole; repeated: Whole }
 interface Loss { topic: string; messages: Whole; byDisk?: Whole; lastMillis: number }
 interface GroupSummary extends Progress { members: number; topics: number }
 interface TroubledGroups { inTrouble: number; worst: GroupSummary[]; error?: string }
@@ -158,6 +165,7 @@ interface Transactions extends List<Transaction> { totals?: {open: Whole, givenU
 interface Quota {
   name: string; maxStored?: Whole; maxSendRate?: Whole; maxQueues?: Whole; stored: Whole; sendRate: Whole;
   queues: Whole; slowed: Whole; refused: Whole; state: 'ok' | 'nearly full' | 'full' | 'refusing';
+  liteTopics?: Whole; maxLiteTopics?: Whole;
 }
 
 interface User { name: string; administrator: boolean; enabled: boolean; oldSecret?: boolean }

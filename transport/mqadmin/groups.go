@@ -19,7 +19,7 @@ func (p *Processor) putGroup(ctx context.Context, cmd *remoting.Command) *remoti
 	if err := in.Decode(cmd.Body); err != nil {
 		return withExt(result(err))
 	}
-	return result(p.catalog.PutGroups(ctx, groupChange(in)))
+	return result(p.changeGroups(ctx, groupChange(in)))
 }
 
 // putGroups serves UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST.
@@ -34,7 +34,23 @@ func (p *Processor) putGroups(ctx context.Context, cmd *remoting.Command) *remot
 	for i, g := range in.Groups {
 		changes[i] = groupChange(g)
 	}
-	return result(p.catalog.PutGroups(ctx, changes...))
+	return result(p.changeGroups(ctx, changes...))
+}
+
+// changeGroups makes the changes, and logs the warnings that RocketMQ's tools could not show.
+func (p *Processor) changeGroups(ctx context.Context, changes ...catalog.GroupChange) error {
+	if err := p.catalog.PutGroups(ctx, changes...); err != nil {
+		return err
+	}
+	for _, change := range changes {
+		g := settings.Group{GroupConfig: change.GroupConfig}
+		g.GroupExtensions = p.tables.GroupExtensions(g.GroupName)
+		shares := p.tables.Shares(g.LiteParent)
+		for _, note := range g.LiteNotes(len(shares) > 0 && shares[0].MessageType == settings.Lite) {
+			p.svc.Logger.Warn("a setting has no effect", "reason", note)
+		}
+	}
+	return nil
 }
 
 func groupChange(in remoting.SubscriptionGroupConfig) catalog.GroupChange {

@@ -72,10 +72,13 @@ func (p *Processor) changeTopics(ctx context.Context, changes ...catalog.TopicCh
 	for i, was := range before {
 		is, _ := p.tables.DescribeTopic(changes[i].TopicName)
 		switch {
-		case !is.Order && is.MessageType != metadata.FIFO:
+		case was.MessageType == settings.Lite && is.MessageType != settings.Lite:
+			p.svc.Logger.Warn("the topic is no longer of type LITE, so its bound consumer groups get no new messages",
+				"topic", is.TopicName)
+		case !is.Order && !settings.KeepsOrder(is.MessageType):
 		case was.TopicName == "" && is.Closing.State == command.ShareClosed:
-			p.svc.Logger.Warn("the new share of a FIFO topic is closed, because it would move keys; open it with "+
-				"raftmq topic set --on --pause", "topic", is.TopicName)
+			p.svc.Logger.Warn("the new share of a FIFO or LITE topic is closed, because it would move keys; open it "+
+				"with raftmq topic set --on --pause", "topic", is.TopicName)
 		case was.TopicName != "" && is.Closing.State == command.ShareOpen && was.WriteQueueNums != is.WriteQueueNums:
 			p.svc.Logger.Warn("keys move to other queues, so new messages can overtake unconsumed messages; "+
 				"raftmq topic set --queues --pause keeps the order", "topic", is.TopicName)

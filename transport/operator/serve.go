@@ -2,7 +2,9 @@ package operator
 
 import (
 	"context"
+	"errors"
 
+	"raftmq/fsm/lite"
 	"raftmq/fsm/messaging"
 	"raftmq/transport"
 	"raftmq/transport/answer"
@@ -57,6 +59,10 @@ func serveHere(ctx context.Context, h api.Handler, r transport.Responder, cmd *r
 	body, err := h.Serve(auth.For(ctx, cmd), cmd.Body)
 	if h.Idempotent && messaging.ForNextLeader(err) {
 		answer.Result(r, err)
+		return
+	}
+	if h.Idempotent && errors.Is(err, lite.ErrNotReady) { // A new leader's index needs a moment.
+		r.ReplyError(remoting.ResponseServiceNotAvailable, err.Error())
 		return
 	}
 	if err != nil {

@@ -124,7 +124,7 @@ is changed, and a run that was interrupted can be repeated. Users must exist alr
 
 Only --prune deletes: what the file's sections do not list, and queues that hold messages. A section
 that the file does not have is left alone. On a terminal, the command asks before it deletes, before
-a retention removes messages, and before the keys of a FIFO or ordered topic move to other queues.`,
+a retention removes messages, and before the keys of a FIFO, LITE or ordered topic move.`,
 		Example: `  raftmq apply raftmq-topics.yaml --dry-run
   raftmq apply raftmq-topics.yaml --prune`,
 		Args: cobra.ExactArgs(1),

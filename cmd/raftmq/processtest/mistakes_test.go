@@ -64,7 +64,7 @@ var freeInput = anyOf(
 	// These are filters, which may match nothing, and things that a command waits for.
 	` --(key|tag|text|client)$`, `^dlq .* --(id|topic)$`, `^(store dump|transaction list) --topic$`,
 	`^dlq discard --broker-group$`, // It contradicts --all here. TestChosenDeadLetters tries the flag alone.
-	`^acl (list USER|.* --(topic|group))$`, `^cluster wait --(nodes|broker-group)$`,
+	`^acl (list USER|.* --(topic|group))$`, `^cluster wait --(nodes|broker-group)$`, `^topic lite --prefix$`,
 	// These name something new, or something that may be gone already.
 	` --(out|output)$`, `^(context add|user delete) NAME$`,
 	// These are addresses, and no command of this test is to look up a host.
@@ -78,7 +78,7 @@ var freeInput = anyOf(
 // newNames matches the inputs that cannot be misspelled, but can be too long.
 var newNames = anyOf(`^topic create TOPIC$`, `^group (set|mode) GROUP$`, `^security init DIR$`, `^produce --topic$`,
 	`^(user create|quota set|security add-client) NAME$`, `^(cluster backup|bucket check) PLACE$`,
-	` --(group|into|commit-log)$`)
+	` --(group|into|commit-log|lite-topic|lite-parent)$`)
 
 // sharedFlags are tried with only one of the many commands that have them.
 var sharedFlags = anyOf(`^(tls-.*|credentials|context|timeout|json|yes)$`)

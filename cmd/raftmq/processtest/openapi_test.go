@@ -46,6 +46,7 @@ func TestResponsesMatchTheOpenAPIDescription(t *testing.T) {
 	a.consumerGroups()
 	a.deadLetters()
 	a.timersAndTransactions()
+	a.liteTopics()
 	a.clusterAndNode()
 	a.users()
 	a.errors()

@@ -141,6 +141,9 @@ func (c *settingsChange) preview(ctx context.Context, a *adminclient.Client) err
 		c.endsTiering = named && value != "true"
 		return nil
 	}
+	if err == nil && c.properties[metadata.TieredStorageSetting] == "true" {
+		c.loss = a.Lite().TieringNotes(ctx)
+	}
 	for _, g := range groups {
 		if g.Deletion != nil {
 			c.deletions = append(c.deletions, *g.Deletion)

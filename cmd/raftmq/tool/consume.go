@@ -23,6 +23,7 @@ import (
 // consumeOptions are consume's flags.
 type consumeOptions struct {
 	topic, group string
+	liteTopic    string
 	from         string
 	tag          string
 	max          int
@@ -45,6 +46,9 @@ group's offsets and commits them for the messages that it has printed. It reads 
 not share them with other consumers of the consumer group. Without --group it starts at --from, and
 stores nothing.
 
+In a topic of type LITE, --lite-topic reads one lite topic. A consumer group that is bound to the
+topic continues and advances in that lite topic, or without the flag in all lite topics.
+
 Bodies that a client compressed (zlib, LZ4, Zstandard) are printed decompressed. With --json, a body
 that is not UTF-8 is also given byte for byte in the field bodyBase64; the field body then has
 U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
@@ -52,6 +56,7 @@ U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
   raftmq consume --topic greetings --group readers --from first
   raftmq consume --topic greetings --group readers --tag 'en || fr' --max 10 --timeout 5s
   raftmq consume --topic greetings --group readers --json | jq -r .body
+  raftmq consume sessions --lite-topic alice --group agents
   raftmq consume --topic images --group readers --json --max 1 | jq -r .bodyBase64 | base64 -d`,
 		Args: o.topicOnce,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -80,6 +85,7 @@ U+FFFD for each invalid byte. "raftmq produce --input json" reads these lines.`,
 
 // outputFlags adds the flags that "tail" has too.
 func (o *consumeOptions) outputFlags(fs *pflag.FlagSet) {
+	liteTopicFlag(fs, &o.liteTopic, "read only the lite topic with this `name`, in a topic of type LITE")
 	fs.IntVar(&o.max, "max", 0, "stop after this `number` of messages; 0 means no limit")
 	fs.BoolVarP(&o.verbose, "verbose", "v", false, "print queue, offset, time, tag and key before each body")
 	fs.BoolVar(&o.asJSON, "json", false, "print a JSON object for each message")
@@ -141,6 +147,8 @@ type printer struct {
 	idle time.Duration
 	// unreached names the broker groups that have not responded since the start. Only run and watch use it.
 	unreached []string
+	// readsLite says that prepare has made no readers of queues.
+	readsLite bool
 
 	mu      sync.Mutex // guards what follows
 	out     *bufio.Writer
@@ -160,6 +168,9 @@ func (p *printer) run(ctx context.Context) error {
 		return err
 	}); err != nil {
 		return err
+	}
+	if p.readsLite {
+		return p.consumeLite(ctx)
 	}
 	outer := ctx
 	ctx, p.end = context.WithCancel(ctx)

@@ -245,6 +245,9 @@ func writeMessage(w io.Writer, m *adminclient.Message, o *consumeOptions) error 
 				head += fmt.Sprintf(" %s=%s", strings.ToLower(name), result.Printable(m.Properties[name], false))
 			}
 		}
+		if name := m.Properties[record.PropertyLiteTopic]; name != "" {
+			head += " lite-topic=" + result.Printable(name, false)
+		}
 		if _, err := io.WriteString(w, head+": "); err != nil {
 			return err
 		}

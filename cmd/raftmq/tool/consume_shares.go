@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/cmd/raftmq/cli"
+	"raftmq/transport/adminclient"
 	"raftmq/transport/client"
 	"raftmq/transport/remoting"
 )
@@ -20,6 +21,13 @@ func (p *printer) prepare(ctx context.Context) ([]*queueReader, error) {
 	defer cancel()
 	route, err := cli.RouteWithRetry(ctx, p.s.Cluster, p.o.topic)
 	if err != nil {
+		return nil, err
+	}
+	p.readsLite = p.o.liteTopic != ""
+	if !p.readsLite && !p.o.withoutGroup {
+		p.readsLite, err = adminclient.New(p.s.Cluster).Lite().IsBound(ctx, p.o.group, p.o.topic)
+	}
+	if p.readsLite || err != nil {
 		return nil, err
 	}
 	shares := route.QueueDatas

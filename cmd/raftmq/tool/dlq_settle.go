@@ -41,7 +41,10 @@ func newDLQResendCommand() *cobra.Command {
 they had never failed. Other consumer groups do not get them. The cluster stores the progress with
 each copy, so each dead letter is resent once, even if the command is interrupted and run again. A
 message that fails again becomes a new dead letter. Resent messages stay in the dead letter queue
-until they expire.`,
+until they expire.
+
+A message of a lite topic is the exception: it returns to the end of its lite topic, so all consumer
+groups of the parent topic get it.`,
 		Example: `  raftmq dlq resend billing --max 1      # does it work now?
   raftmq dlq resend billing --rate 100   # the others, 100 per second
   raftmq dlq resend billing --topic orders --from 2h`,
@@ -146,6 +149,18 @@ func (o *settleOptions) choose(cmd *cobra.Command, group string) (chosen *adminc
 		bar := result.NewBar(cmd.ErrOrStderr(), "searching", result.Number)
 		defer bar.Erase()
 		chosen, err = a.DeadLetters().Choose(ctx, group, &o.Selection, o.most, bar.Set)
+		if err != nil || o.discard || chosen.Count() == 0 {
+			return err
+		}
+		bar.Erase()
+		parent, err := a.Lite().ParentOf(ctx, group)
+		if parent != "" {
+			s.Warn("a resent lite message returns to the end of its lite topic, so all consumer groups of " + parent +
+				" get it")
+		}
+		if unseen(err) {
+			return nil
+		}
 		return err
 	})
 	return chosen, err

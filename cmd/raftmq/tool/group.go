@@ -196,6 +196,9 @@ func writeGroup(out io.Writer, described describedGroup) error {
 	}
 	for _, q := range g.Queues {
 		name := fmt.Sprint(q.Queue)
+		if q.Topic == g.Lite.Parent { // The row adds up all lite topics.
+			name = "lite"
+		}
 		if q.Topic == g.Lite.Parent {
 			name = "all"
 		}

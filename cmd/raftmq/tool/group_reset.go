@@ -19,14 +19,15 @@ import (
 
 // resetOptions are the flags of "group reset".
 type resetOptions struct {
-	topic   string
-	to      string
-	shiftBy int64
-	queue   int32
-	broker  string
-	dryRun  bool
-	asJSON  bool
-	flags   cli.Flags
+	topic     string
+	liteTopic string
+	to        string
+	shiftBy   int64
+	queue     int32
+	broker    string
+	dryRun    bool
+	asJSON    bool
+	flags     cli.Flags
 }
 
 func newGroupResetCommand() *cobra.Command {
@@ -47,6 +48,9 @@ For a consumer group that pops, --shift-by N skips the N oldest messages of a qu
 consumer group has not finished, and repeats nothing. With --to, the finished messages behind the
 new offset are redelivered.
 
+A consumer group that is bound to a topic of type LITE moves in all lite topics, or with
+--lite-topic in one of them. An offset and --shift-by need --lite-topic.
+
 On a terminal, a reset that skips messages says how many and asks first.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
   raftmq group reset billing --topic orders --to last            # skip the backlog
@@ -61,6 +65,7 @@ On a terminal, a reset that skips messages says how many and asks first.`,
 	fs.StringVar(&o.to, "to", "", "where to resume: first (earliest), last (latest), an offset or a `time`")
 	fs.Int64Var(&o.shiftBy, "shift-by", 0, "move forward by this number of `messages`, or back if it is negative")
 	fs.Int32Var(&o.queue, "queue", -1, "reset only the queue with this `id`; -1 means all queues")
+	liteTopicFlag(fs, &o.liteTopic, "reset only the lite topic with this `name`")
 	fs.StringVar(&o.broker, "broker-group", "", "reset only the queues in the broker group with this `name`")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "print what would change, and change nothing")
 	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions([]string{"first", "last"},
@@ -74,14 +79,25 @@ func (o *resetOptions) run(cmd *cobra.Command, group string) error {
 	if err != nil {
 		return err
 	}
+	if o.liteTopic != "" {
+		return o.runLite(cmd, group, to)
+	}
 	var r *adminclient.Reset
+	bound := false
 	if err := o.flags.Administer(cmd, func(ctx context.Context, a *adminclient.Client) (err error) {
+		bound, err = a.Lite().IsBound(ctx, group, o.topic)
+		if bound || err != nil {
+			return err
+		}
 		if r, err = a.Offsets().PlanReset(ctx, group, o.topic, o.queue, to); err == nil {
 			err = r.Narrow(o.broker, o.queue >= 0)
 		}
 		return err
 	}); err != nil {
 		return err
+	}
+	if bound {
+		return o.runLite(cmd, group, to)
 	}
 	doubt := doubtfulTarget(o.to, to, r, now)
 	question := resetLoss(r, doubt)

@@ -25,13 +25,15 @@ type groupSettings struct {
 
 func newGroupSetCommand() *cobra.Command {
 	var flags *settingFlags[settings.Group]
-	cmd := cli.Asks(&cobra.Command{
+	var cmd *cobra.Command
+	cmd = cli.Asks(&cobra.Command{
 		Use:   "set GROUP",
 		Short: "Change a consumer group's settings, or create it",
 		Long: `Changes the given settings of a consumer group and keeps the others. A consumer group that does not
 exist is created. Clients create their consumer groups automatically unless the cluster runs with
 --auto-create-group=false.`,
 		Example: `  raftmq group set billing --retry-max-times 3
+  raftmq group set agents --lite-parent sessions
   raftmq group set billing --consume-enable=false    # stop deliveries; =true resumes them`,
 		Args: groupArgument,
 	}, func(ctx context.Context, a *adminclient.Client, args []string) (is groupSettings, err error) {
@@ -39,7 +41,13 @@ exist is created. Clients create their consumer groups automatically unless the 
 			return is, err
 		}
 		g, created, err := a.SetGroup(ctx, args[0], flags.given)
-		return groupSettings{new(remoting.GroupConfigOf(g)), created}, flags.blame(err)
+		if err != nil {
+			return is, flags.blame(err)
+		}
+		for _, note := range a.Lite().GroupNotes(ctx, g) {
+			cmd.PrintErrln("raftmq: " + note)
+		}
+		return groupSettings{new(remoting.GroupConfigOf(g)), created}, nil
 	}, func(out io.Writer, is groupSettings) error {
 		how := ""
 		if is.created {

@@ -24,6 +24,7 @@ import (
 // produceOptions are produce's flags.
 type produceOptions struct {
 	topic      string
+	liteTopic  string
 	tag, key   string
 	properties []string
 	delay      time.Duration
@@ -65,6 +66,7 @@ func newProduceCommand() *cobra.Command {
 		Example: `  echo hello | raftmq produce --topic greetings --tag en
   raftmq produce --topic lines --verbose < file.txt
   echo "call back" | raftmq produce --topic reminders --delay 90m
+  echo hello | raftmq produce --topic sessions --lite-topic alice
   raftmq produce --topic orders --input json dead-letters.jsonl`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, &flags, args) },
@@ -72,6 +74,7 @@ func newProduceCommand() *cobra.Command {
 	flags.Register(cmd, 30*time.Second, "how long to try to send a message")
 	fs := cmd.Flags()
 	fs.StringVar(&o.topic, "topic", "", "`topic` to send to")
+	liteTopicFlag(fs, &o.liteTopic, "send to the lite topic with this `name`, in a topic of type LITE")
 	fs.StringVar(&o.tag, "tag", "", "`tag` of the messages")
 	fs.StringVar(&o.key, "key", "", "`keys` of the messages, separated by spaces")
 	fs.StringArrayVar(&o.properties, "property", nil,
@@ -94,7 +97,7 @@ func (o *produceOptions) run(cmd *cobra.Command, flags *cli.Flags, args []string
 		return fmt.Errorf("the argument is a file whose lines are sent; to send to topic %s, write --topic %s",
 			args[0], suggest.Word(args[0]))
 	}
-	if err := setting.Exclusive(cmd, "delay", "at", "priority"); err != nil {
+	if err := setting.Exclusive(cmd, "delay", "at", "priority", "lite-topic"); err != nil {
 		return err
 	}
 	properties, err := o.propertiesText()
@@ -171,6 +174,7 @@ func (o *produceOptions) propertiesText() ([]byte, error) {
 		return nil, setting.FlagError("priority", o.priority, "allowed: whole numbers from 0")
 	}
 	text = record.AppendProperty(text, record.PropertyPriority, o.priority)
+	text = record.AppendProperty(text, record.PropertyLiteTopic, o.liteTopic)
 	return o.appendTime(text, time.Now())
 }
 

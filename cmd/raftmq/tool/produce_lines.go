@@ -15,6 +15,7 @@ import (
 	"raftmq/cmd/raftmq/cli"
 	"raftmq/cmd/raftmq/result"
 	"raftmq/commitlog/record"
+	"raftmq/transport/adminclient"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -46,6 +47,7 @@ type lineProducer struct {
 	o          *produceOptions
 	properties []byte
 	alone      bool // brokers take these messages only one by one
+	isParent   bool // the topic has the type LITE
 	timeout    time.Duration
 	out        io.Writer
 	senders    []*queueSender
@@ -143,8 +145,11 @@ func (p *lineProducer) run(ctx context.Context, in io.Reader) error {
 	return p.outcome(ctx, readErr)
 }
 
-// senderOf chooses the queue of a priority itself, because a broker stores a batch in the queue that it names.
+// senderOf chooses the queue of a lite topic or a priority, because a broker stores a batch where it is told to.
 func (p *lineProducer) senderOf(l line) *queueSender {
+	if p.isParent && l.liteTopic() != "" {
+		return p.senders[adminclient.QueueOfLiteTopic(l.liteTopic(), len(p.senders))]
+	}
 	value, _ := record.Property(l.properties, record.PropertyPriority)
 	if priority, ok := record.ParsePriority(value); ok {
 		first := l.turn % len(p.senders) // Each broker group has all priorities.
@@ -162,12 +167,12 @@ func (p *lineProducer) senderOf(l line) *queueSender {
 func (p *lineProducer) first(ctx context.Context, l line) bool {
 	err := p.s.Begin(ctx, p.timeoutFor(len(l.body)), func(ctx context.Context) error {
 		if p.senders == nil {
-			queues, err := writeQueues(ctx, p.s.Cluster, p.o.topic)
+			queues, err := p.findQueues(ctx, l)
 			if err != nil {
 				return err
 			}
 			for _, q := range queues {
-				p.senders = append(p.senders, &queueSender{p, q, q.broker, make(chan line, 1024)})
+				p.senders = append(p.senders, &queueSender{p, q, q.broker, make(chan line, 1024), time.Now()})
 			}
 		}
 		return p.senderOf(l).sendOnce(ctx, []line{l})

@@ -64,10 +64,11 @@ func writeQueues(ctx context.Context, cluster *client.Cluster, topic string) (qu
 // queueSender sends the lines of one queue: all that have gathered while the ones before were under way go together.
 // Since there is one request at a time, repeated until it is answered, their order is kept through a leader change.
 type queueSender struct {
-	p      *lineProducer
-	queue  brokerQueue // as it was at the start
-	broker string      // where it is now
-	lines  chan line
+	p       *lineProducer
+	queue   brokerQueue // as it was at the start
+	broker  string      // where it is now
+	lines   chan line
+	checked time.Time // by checkLiteQueues
 }
 
 // run sends until there are no more lines or running ends, and calls stop when a line cannot be sent.
@@ -135,6 +136,9 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 		timed, cancel = context.WithTimeout(ctx, q.p.timeoutFor(len(request.Body)))
 		defer cancel()
 	}
+	if err := q.checkLiteQueues(timed); err != nil {
+		return batch[0].number, err
+	}
 	q.p.s.Begins()
 	for {
 		resp, failed := q.p.s.Cluster.InvokeRepeatedFor(timed, sendTry, request)
@@ -168,6 +172,9 @@ func (q *queueSender) send(ctx context.Context, batch []line) (at int, err error
 
 // followShare takes a queue in another broker group, if the share was closed or deleted, or has left the route.
 func (q *queueSender) followShare(ctx context.Context, err error) bool {
+	if q.p.isParent { // In another share, a lite topic would lose its order.
+		return false
+	}
 	if !cli.AnsweredWith(err, remoting.ResponseNoPermission) && !errors.Is(err, client.ErrNoLeader) &&
 		!cli.AnsweredWith(err, remoting.ResponseTopicNotExist) && !cli.Unreached(err) &&
 		!errors.Is(err, cli.ErrRefused) {

@@ -46,7 +46,8 @@ leader, and neither skips nor repeats a message. It stops after --max messages, 
 been printed for --timeout, or when it is interrupted.
 
 A message must match all of --tag, --key and --text that are given. The last messages are looked for
-among the newest 5000; "raftmq message find" searches older ones.`,
+among the newest 5000; "raftmq message find" searches older ones. With --lite-topic, the command
+begins --last messages before the end of that lite topic, however old they are.`,
 		Example: `  raftmq tail orders
   raftmq tail orders --tag 'paid || refunded' --text 4711 --verbose
   raftmq tail orders --last 0 --json | jq .keys`,
@@ -79,6 +80,9 @@ among the newest 5000; "raftmq message find" searches older ones.`,
 }
 
 func (o *tailOptions) run(ctx context.Context, p *printer) error {
+	if o.liteTopic != "" {
+		return o.tailLite(ctx, p)
+	}
 	a := adminclient.New(p.s.Cluster)
 	var newest *adminclient.Newest
 	if err := p.s.Begin(ctx, time.Minute, func(ctx context.Context) (err error) {

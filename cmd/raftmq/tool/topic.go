@@ -16,7 +16,8 @@ func newTopicCommand() *cobra.Command {
 		Use:   "topic",
 		Short: "Create, list, describe, change, move, purge, delete and restore topics",
 	}, newTopicCreateCommand(), newTopicListCommand(), newTopicDescribeCommand(), newTopicSetCommand(),
-		newTopicMoveCommand(), cli.NeedsTopic(newTopicPurgeCommand()), cli.NeedsTopic(newTopicDeleteCommand()))
+		newTopicMoveCommand(), cli.NeedsTopic(newTopicPurgeCommand()), cli.NeedsTopic(newTopicDeleteCommand()),
+		newTopicLiteCommand())
 }
 
 // orReserved replaces a leader's refusal to change one of the broker's own topics, which has RocketMQ's words.

@@ -37,7 +37,8 @@ queues moves keys, so new messages of a key can overtake those that are not cons
 prevents that: it refuses sends until all messages are consumed, and changes the queues then.
 
 --on opens the topic in the named broker groups and closes it in the others, where it can still be
-read. That moves hashed keys, so FIFO and ordered topics, and those with a dedup window, need --pause.
+read. That moves hashed keys, so FIFO, LITE and ordered topics, and those with a dedup window, need
+--pause.
 With --yes it also closes the share of a broker group that is down. A command that was interrupted
 can be repeated.`,
 		Example: `  raftmq topic set orders --perm r                # make the topic read-only
@@ -226,7 +227,7 @@ func standbyText(name, choice string) string {
 	case choice != "true":
 		return "no standby name"
 	}
-	return "no standby name for now: it needs a writable topic of several queues that is neither ordered nor FIFO, " +
+	return "no standby name for now: it needs a writable topic of several queues that is not ordered, FIFO or LITE, " +
 		"several nodes, and a standby port (raftmq cluster status)"
 }
 

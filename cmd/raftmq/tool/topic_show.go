@@ -350,6 +350,9 @@ func writeAttributes(out io.Writer, a adminclient.Attributes) {
 	if a.MessageType != "" {
 		fmt.Fprintf(out, "message type %s\n", result.Printable(a.MessageType, false))
 	}
+	if a.LiteExpirationMillis > 0 {
+		fmt.Fprintf(out, "lite-expiration %s\n", durationText(a.LiteExpirationMillis))
+	}
 	if a.KeepsQueues {
 		fmt.Fprintln(out, "routes keep the queues of a broker group that is down; topic set --order=false ends that")
 	}

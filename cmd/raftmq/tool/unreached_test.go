@@ -82,6 +82,7 @@ var clusterCommands = map[string]string{
 	"user set":         "u --enabled=false",
 
 	"group dead-letter":    "g --id A",
+	"topic lite":           "t",
 	"group in-flight":      "g",
 	"group release":        "g --id A",
 	"transaction check":    "A0 --topic t",

@@ -31,6 +31,10 @@ func (t *Topic) check(ctx context.Context) error {
 		t.refuse("a move needs feature level %d, and the cluster has %d: run raftmq cluster upgrade",
 			command.LevelMoves, level)
 	}
+	if t.move.Settings().MessageType == settings.Lite {
+		t.refuse("it is of type LITE, and RaftMQ does not serve the lite requests of RocketMQ's proxy: create a new " +
+			"topic here, and switch the applications to it")
+	}
 	t.checkShares()
 	t.checkOrder()
 	t.checkZones()

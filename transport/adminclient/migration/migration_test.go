@@ -293,6 +293,7 @@ func TestMigrationRefusesAndPreviewsWithoutAChange(t *testing.T) {
 		refuses("clicks", here+" "+there, "could not keep the order", "pause")
 		for _, c := range [][3]string{
 			{"message.type", "FIFO", "only with --pause"}, {"message.type", "MIXED", "MIXED"},
+			{"message.type", "LITE", "does not serve the lite requests"},
 			{"cleanup.policy", "COMPACTION", "COMPACTION"}, {"queue.type", "BatchCQ", "BatchCQ"},
 		} {
 			s.host.Change(func(h *hostState) { h.Topics["kept"].Attributes[c[0]] = c[1] })

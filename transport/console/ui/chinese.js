@@ -8,7 +8,14 @@ export const chinese = {
   'A change may still have been made.': '更改可能已经生效。',
   'A final * matches every ending.': '以 * 结尾可匹配所有具有该前缀的名称。',
   'A consumer group is listed here when its first consumer has connected.': '第一个消费者连接后，消费组会显示在这里。',
+  'A consumer that subscribes to a lite topic takes it from the other consumers.':
+    '消费者订阅某个轻量主题时，会从其他消费者处接管它。',
   'A key must match exactly. Old messages expire.': 'Key 必须完全匹配。旧消息会过期。',
+  'A lite topic begins with its first message.': '轻量主题在收到第一条消息时产生。',
+  'A lite topic that a consumer unsubscribes from is delivered again from its first message.':
+    '轻量主题被取消订阅后，从第一条消息起重新投递。',
+  'A lite topic that another consumer takes over is delivered again from its first message.':
+    '轻量主题被其他消费者接管后，从第一条消息起重新投递。',
   'A message becomes one when its consumers have failed too often.': '消费失败次数过多的消息会成为死信。',
   'A negative number goes back.': '负数表示回退。',
   'A producer is asked how the transaction has ended. One that was given up is open again.':
@@ -75,6 +82,8 @@ export const chinese = {
   'Broker group': 'Broker 组',
   'The graphs lack these broker groups, which do not respond: {names}': '图表缺少以下无响应的 Broker 组：{names}',
   'Broker groups': 'Broker 组',
+  'But a lite message returns to the end of its lite topic, so all consumer groups get it.':
+    '但轻量消息会追加到其轻量主题的末尾，因此所有消费组都会收到。',
   'home': '主组',
   'takes no sends': '不接受发送',
   'By a full disk': '因磁盘已满',
@@ -165,6 +174,7 @@ export const chinese = {
   'Keep unread': '保留未消费的消息',
   'A message expires only after every consumer group has consumed it. This needs tiered storage.':
     '消息只有在所有消费者组都消费之后才会过期。这需要分层存储。',
+  'All lite topics': '所有轻量主题',
   'Dedup window': '去重窗口',
   'default': '默认',
   'Delete': '删除',
@@ -198,6 +208,8 @@ export const chinese = {
   'End of the list': '已到列表末尾',
   'Enter a topic, with a key or times if you know them, or a message id.':
     '请输入主题（可附加 Key 或时间范围），或输入消息 ID。',
+  'Expiration of lite topics': '轻量主题的过期时间',
+  'Expired unread': '未读即过期',
   'everything': '全部',
   'Expression': '表达式',
   'failed': '失败',
@@ -250,6 +262,8 @@ export const chinese = {
   'lag': '堆积',
   'Lag in messages': '消息堆积量',
   'Lag in time': '堆积时长',
+  'Lag with a subscriber': '有订阅者的堆积',
+  'Lag without a subscriber': '无订阅者的堆积',
   'Language': '语言',
   'Last day': '最近 1 天',
   'Last hour': '最近 1 小时',
@@ -257,12 +271,20 @@ export const chinese = {
   'Last seen': '最近心跳',
   'Leader': '主节点',
   'leader': '主节点',
+  'lite': '轻量',
   'Leader changes: {changes}': '主节点切换：{changes}',
   'Leadership was moved to {leader}.': '主节点已切换为 {leader}。',
   'Leave it empty to deliver at once.': '留空表示立即投递。',
   'Notify consumers': '通知消费者',
   'Letters, digits and % | _ -': '字母、数字以及 % | _ -',
   'Light': '浅色',
+  'Lite topic': '轻量主题',
+  'Lite topics by lag': '按堆积查看轻量主题',
+  'Lite topics for each consumer': '每个消费者的轻量主题数',
+  'Lite topics of {name}': '{name} 的轻量主题',
+  'Lite topics with a lag': '有堆积的轻量主题',
+  'Lite topics': '轻量主题',
+  'Lite topics: {n}': '轻量主题数：{n}',
   'Live messages': '实时消息',
   'Loading…': '加载中…',
   'losing': '消息丢失',
@@ -336,6 +358,8 @@ export const chinese = {
   'Nothing is known to be wrong.': '未发现异常。',
   'Nothing on this page': '本页没有内容',
   'Nothing was changed: the consumer group is there already.': '未做更改：消费组已在该位置。',
+  'Name begins with': '名称前缀',
+  'No lite topics': '没有轻量主题',
   'Of a queue that is pulled in order, the cluster knows only the first uncommitted message.':
     '对于顺序拉取的队列，集群只知道第一条未提交的消息。',
   'offline': '离线',
@@ -343,6 +367,7 @@ export const chinese = {
   'Offset id (offsetMsgId)': '位点 ID（offsetMsgId）',
   'ok': '正常',
   'Oldest first': '最早的在前',
+  'One consumer for each lite topic': '每个轻量主题由一个消费者独占',
   'Open': '打开',
   'Shared queues': '共享队列',
   'Order': '排序',
@@ -351,6 +376,7 @@ export const chinese = {
   'Overview only': '仅可查看概览',
   'Owner': '所属消费者',
   'Pages': '页面',
+  'Parent of lite topics': '轻量主题的父主题',
   'Pause': '暂停',
   'Paused.': '已暂停。',
   'Pending in all topics': '全部主题中待投递',
@@ -391,6 +417,7 @@ export const chinese = {
   'Quota': '配额',
   'Quotas': '配额',
   'Raft term': 'Raft 任期',
+  'Ready lite topics for each consumer': '每个消费者的就绪轻量主题数',
   'raftmq consume reads without becoming a member.': 'raftmq consume 读取消息时不会成为组成员。',
   'read only': '只读',
   'read, write': '读写',
@@ -408,8 +435,8 @@ export const chinese = {
   'The number of retries before a message becomes a dead letter. With 16, consumers may ask for more.':
     '消息成为死信之前的重试次数。设为 16 时，消费者可以要求更多次。',
   'refusing messages': '正在拒绝写入',
-  'The only type of message that gRPC clients may send. The default allows all types except PRIORITY.':
-    'gRPC 客户端只能发送此类型的消息。默认允许 PRIORITY 以外的所有类型。',
+  'The only type of message that gRPC clients may send. The default allows all but PRIORITY and LITE.':
+    'gRPC 客户端只能发送此类型的消息。默认允许 PRIORITY 和 LITE 以外的所有类型。',
   'The percentage of receives that begin with the highest level of a priority topic.':
     '从优先级主题的最高级别开始的接收请求所占的百分比。',
   'Remove': '移除',
@@ -418,6 +445,8 @@ export const chinese = {
     'RocketMQ 的 popShareQueueNum：pop 消费者与多少个其他消费者共享队列。',
   'Remove the permission for {resource}? This takes effect at once.': '要移除 {resource} 的权限吗？此操作立即生效。',
   'Repeated sends': '重复发送',
+  'Replay after a takeover': '接管后重放',
+  'Replay after unsubscribing': '取消订阅后重放',
   'The time after which messages expire. Only keep-unread spares unread messages. This frees no disk.':
     '消息在此时间后过期。只有 keep-unread 会保留未消费的消息。这不会释放磁盘空间。',
   'The time within which a repeated send is stored only once.': '在此时间内重复发送的消息只存储一次。',
@@ -500,9 +529,15 @@ export const chinese = {
   'The consumer group gets offsets in queues where it has none yet.': '消费组在尚无位点的队列中也会获得位点。',
   'The consumer group has no offsets yet': '该消费组还没有位点',
   'The consumer group will never get them.': '该消费组将不会再收到这些消息。',
+  'The consumers get all lite topics of the parent without subscribing.':
+    '消费者无需订阅即可收到父主题下的所有轻量主题。',
+  'The figures are incomplete, because a leader is still building its index.':
+    '有 Leader 仍在构建索引，因此数据不完整。',
   'The message is delivered, even if its producer rolls back.': '即使生产者回滚，消息也会被投递。',
   'The message is never delivered, even if its producer commits.': '即使生产者提交，消息也不会被投递。',
   'The message was recalled.': '消息已撤回。',
+  'The most lite topics that one consumer subscribes to. The default is 2000, and -1 means no limit.':
+    '一个消费者最多可订阅的轻量主题数。默认为 2000，-1 表示不限。',
   'The name is {name}.': '名称应为 {name}。',
   'The node responds with status {status}.': '节点返回状态码 {status}。',
   'The next page continues the search.': '下一页将继续搜索。',
@@ -514,8 +549,12 @@ export const chinese = {
   'The permission for {resource} was set.': '已设置 {resource} 的权限。',
   'The property “{line}” does not have the form name=value.': '属性“{line}”不符合“名称=值”的格式。',
   'The state of the consumer groups is not known: {reason}': '无法获取消费组的状态：{reason}',
+  'The time without a send after which a lite topic ends, also with unread messages. It lives for at least 15 minutes.':
+    '轻量主题在这段时间内没有新消息即结束，即使仍有未读消息。它至少存在 15 分钟。',
   'The token is in the file {file} of the node’s security folder.': '令牌位于节点安全目录的 {file} 文件中。',
   'The topic has {n} messages, which are lost.': '该主题中的 {n} 条消息将会丢失。',
+  'The topic of type LITE whose lite topics the consumers of this consumer group subscribe to.':
+    '类型为 LITE 的主题，此消费组的消费者订阅其中的轻量主题。',
   'The topic {topic} also has messages in other queues than 0. They are not listed here, and not resent.':
     '主题 {topic} 在队列 0 之外的队列中也有消息。这些消息不会在此列出，也不会重发。',
   'The topic’s consumers get it like any other message.': '该主题的消费者会像收到其他消息一样收到这条消息。',
@@ -543,6 +582,8 @@ export const chinese = {
   'Time': '时间',
   'Time left': '剩余时间',
   'Send latency in ms': '发送耗时（毫秒）',
+  'Sort by': '排序方式',
+  'Subscribers': '订阅者',
   'Time until new messages are refused': '距拒绝新消息还有',
   'Time until unread messages are deleted': '距删除未消费消息还有',
   'Timers': '定时消息',

@@ -109,6 +109,10 @@ const lettersPage = (place, chosen) => ({
 
 const mostAtOnce = 10000;
 
+const resendText = () => h('p', {},
+  t('They are delivered to this consumer group only, oldest first, each of them once.'), ' ',
+  t('But a lite message returns to the end of its lite topic, so all consumer groups get it.'));
+
 /**
  * Resends or discards the chosen dead letters. If none is chosen, it asks for a number of the oldest.
  * @type {(d: Loaded, chosen: Set<Whole>, how: 'resend' | 'discard') => void}
@@ -119,7 +123,7 @@ function settle({group, broker, waiting}, chosen, how) {
     title: discard ? t('Discard dead letters of {group}', {group}) : t('Resend dead letters of {group}', {group}),
     content: [
       discard ? notice('warn', t('The consumer group will never get them.'), ' ', t('This cannot be undone.')) :
-        h('p', {}, t('They are delivered to this consumer group only, oldest first, each of them once.')),
+        resendText(),
       offsets.length > 0 ? h('p', {}, t('Chosen offsets: {offsets}', {offsets: offsets.join(', ')})) :
         field(t('How many of the oldest'), {name: 'limit', type: 'number', min: 1, max: most, required: true},
           t('At most {n}.', {n: number(most)})),
@@ -145,7 +149,7 @@ function resend({group, waiting}) {
   const {dialog, form} = openDialog({
     title: t('Resend dead letters of {group}', {group}),
     content: [
-      h('p', {}, t('They are delivered to this consumer group only, oldest first, each of them once.')),
+      resendText(),
       field(t('How many'), {name: 'count', type: 'number', value: waiting, min: 1, max: waiting, required: true}),
       field(t('Per second'), {name: 'rate', type: 'number', value: 1000, min: 1, max: 10000, required: true}),
       progress,

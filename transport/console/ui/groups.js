@@ -7,12 +7,13 @@ import {h} from './dom.js';
 import {difference, duration, number, time} from './format.js';
 import {charts, graphsHere, graphsOf} from './graphs.js';
 import {listPage} from './list.js';
+import {liteSection, resetLite} from './lite.js';
 import {
   action, badge, brokerColumn, code, empty, facts, field, figures, groupLink, link, mayOperate, notice, section, table,
   tableSection, topicLink,
 } from './parts.js';
 import {resetOffsets} from './reset.js';
-import {changedSettings, choiceWords, settingFields} from './settings-form.js';
+import {changedSettings, choiceWords, notesOf, settingFields} from './settings-form.js';
 import {t} from './text.js';
 
 /** @param {Progress} g */
@@ -64,7 +65,7 @@ export const groupsPage = place => listPage(place, {
   show: (groups, sortable) => table(t('Groups'), groups,
     [t('Group'), g => [groupLink(g), ' ', troubles(g)], 'name'],
     sortable('members', members),
-    sortable('lag', g => number(g.lag)),
+    sortable('lag', g => g.lite?.unknown ? '?' : number(g.lag)),
     sortable('lagMillis', age),
     sortable('inFlight', g => number(g.inFlight)),
     sortable('consumeTps', g => number(g.consumeTps)),
@@ -86,7 +87,7 @@ export const groupPage = place => ({
     return [g, may, g.settings ? await settingsOf(g.group) : []];
   },
   actions: ([g, may]) => [
-    action(t('Reset offsets'), () => resetOffsets(g), may.reset),
+    action(t('Reset offsets'), () => g.lite ? resetLite(g.group, g.lite.parent) : resetOffsets(g), may.reset),
     action(t('Change'), () => reporting(changeGroup(g)), may.changeGroup, {possible: Boolean(g.settings)}),
     action(t('Delete'), () => deleteGroup(g), may.deleteGroup, {kind: 'bad'}),
   ],
@@ -100,11 +101,12 @@ export const groupPage = place => ({
         {id: m.clientId}))),
     groupFigures(g),
     h('p', {}, link(t('In-flight messages'), ['groups', g.group, 'in-flight'])),
+    g.lite && liteSection(g.group, g.lite),
     g.losses && lossSection(place, g.losses),
     graphsHere(),
-    tableSection(place,
+    (!g.lite || queuesRead(g).length > 0) && tableSection(place,
       {title: t('Queues'), parameter: 'queues', none: empty(t('The consumer group has no offsets yet'))},
-      g.queues,
+      queuesRead(g),
       [t('Topic'), topicLink],
       brokerColumn(g.queues),
       [t('Queue'), q => q.priority === undefined ? q.queue : t('priority {level}', {level: q.priority}), 'number'],
@@ -124,6 +126,9 @@ export const groupPage = place => ({
     settings.length > 0 && settingsSection(settings),
   ],
 });
+
+/** @param {Group} g A bound consumer group has no offsets in the queues of its parent. */
+const queuesRead = g => g.queues.filter(q => q.topic !== g.lite?.parent);
 
 /** @param {Group} g */
 function groupFigures(g) {
@@ -183,8 +188,8 @@ async function createGroup() {
       const {group} = values;
       const exists = await get(['group-settings'], {group}).then(() => true, () => false);
       if (exists) throw new Error(t('{name} exists already.', {name: group}));
-      await post(['groups', group], changedSettings(items, values));
-      return t('{name} was created.', {name: group});
+      const changed = await post(['groups', group], changedSettings(items, values));
+      return [t('{name} was created.', {name: group}), notesOf(changed)];
     },
   });
 }
@@ -197,8 +202,8 @@ async function changeGroup({group}) {
     content: settingFields(items),
     confirm: t('Save'),
     async submit(values) {
-      await post(['groups', group], changedSettings(items, values));
-      return t('{name} was changed.', {name: group});
+      const changed = await post(['groups', group], changedSettings(items, values));
+      return [t('{name} was changed.', {name: group}), notesOf(changed)];
     },
   });
 }

@@ -7,6 +7,7 @@ import {deadLettersPage, deadLetterQueuesPage} from './dead-letters.js';
 import {h, part, update} from './dom.js';
 import {groupPage, groupsPage} from './groups.js';
 import {inFlightPage} from './in-flight.js';
+import {litePage} from './lite.js';
 import {livePage} from './live.js';
 import {messagePage} from './message.js';
 import {empty, href, link, mayOperate, notice, whyNot} from './parts.js';
@@ -21,13 +22,15 @@ import {userPage, usersPage} from './users.js';
 
 const refreshMillis = 2000;
 
+const topicViews = new Map(Object.entries({'live': livePage, 'lite-topics': litePage}));
+
 /**
  * The entries of the menu by the first part of the path, each with its pages by the length of the path.
  * @type {[string, [string, ...((place: Place) => Page<any> | undefined)[]]][]}
  */
 const entries = [
   ['cluster', [t('Cluster'), clusterPage]],
-  ['topics', [t('Topics'), topicsPage, topicPage, place => place.path[2] === 'live' ? livePage(place) : undefined]],
+  ['topics', [t('Topics'), topicsPage, topicPage, place => topicViews.get(place.path[2])?.(place)]],
   ['groups', [t('Groups'), groupsPage, groupPage,
     place => place.path[2] === 'in-flight' ? inFlightPage(place) : undefined]],
   ['messages', [t('Messages'), searchPage, messagePage]],

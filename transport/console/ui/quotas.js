@@ -32,6 +32,8 @@ export const quotasPage = place => ({
         [t('Size'), q => use(bytes, q.stored, q.maxStored), 'number'],
         [t('Send rate'), q => use(n => bytes(n) + '/s', q.sendRate, q.maxSendRate), 'number'],
         [t('Queues'), q => use(number, q.queues, q.maxQueues), 'number'],
+        quotas.some(q => q.maxLiteTopics) &&
+          [t('Lite topics'), q => use(number, q.liteTopics ?? 0, q.maxLiteTopics), 'number'],
         [t('Slowed'), q => number(q.slowed), 'number'],
         [t('Refused'), q => number(q.refused), 'number']),
       pager(place, to < sorted.length && to),

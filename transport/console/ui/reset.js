@@ -11,7 +11,7 @@ import {counted, t} from './text.js';
  * The text of each target, and its field. Offsets are typed as text, since an input of numbers rounds large ones.
  * @type {Record<string, [string, (() => HTMLElement)?]>}
  */
-const targets = {
+export const targets = {
   first: [t('The first message')],
   last: [t('The end: skip all messages')],
   time: [t('A time'), () => field(t('Time'),
@@ -52,9 +52,7 @@ export function resetOffsets({group, queues}) {
       if (asked === edits) show(answer);
     },
   });
-  // The second half of a double click on Preview, or a key that is held, is no confirmation.
-  button.onclick = event => event.detail < 2;
-  form.onkeydown = event => !(event.repeat && event.key === 'Enter');
+  ignoreRepeats(button, form);
 
   /** @param {Reset | null} answer */
   function show(answer) {
@@ -63,6 +61,15 @@ export function resetOffsets({group, queues}) {
     update(preview,
       plan ? describe(plan) : answer && notice('', t('Nothing changes: the consumer group is there already.')));
   }
+}
+
+/**
+ * The second half of a double click on Preview, or a key that is held, is no confirmation.
+ * @type {(button: HTMLElement, form: HTMLElement) => void}
+ */
+export function ignoreRepeats(button, form) {
+  button.onclick = event => event.detail < 2;
+  form.onkeydown = event => !(event.repeat && event.key === 'Enter');
 }
 
 /** @param {ResetQueue} q */

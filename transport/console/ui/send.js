@@ -6,8 +6,8 @@ import {h} from './dom.js';
 import {action, field, link, muted} from './parts.js';
 import {rich, t} from './text.js';
 
-/** @type {(topic: string, may: Allowed) => Child} */
-export const sendAction = (topic, may) => action(t('Send message'), () => send(topic), may.send);
+/** @type {(topic: string, may: Allowed, isParent?: boolean) => Child} */
+export const sendAction = (topic, may, isParent) => action(t('Send message'), () => send(topic, isParent), may.send);
 
 /** @type {(text: string) => Values} Reads lines of the form name=value. */
 const propertiesOf = text => Object.fromEntries(text.split(/\r?\n/).filter(line => line.trim()).map(line => {
@@ -16,8 +16,8 @@ const propertiesOf = text => Object.fromEntries(text.split(/\r?\n/).filter(line 
   return [name.trim(), value.trim()];
 }));
 
-/** @param {string} topic */
-function send(topic) {
+/** @type {(topic: string, isParent?: boolean) => void} */
+function send(topic, isParent) {
   const body = h('textarea', {name: 'body', required: true, rows: 4, spellcheck: 'false'});
   openDialog({
     title: t('Send a message to {topic}', {topic}),
@@ -26,14 +26,16 @@ function send(topic) {
       h('div', {class: 'row'},
         field(t('Tag'), {name: 'tag'}),
         field(t('Keys'), {name: 'keys'}),
-        field(t('Queue'), {name: 'queue', type: 'number', min: 0, placeholder: t('Any')})),
+        isParent ? field(t('Lite topic'), {name: 'liteTopic', required: true}) :
+          field(t('Queue'), {name: 'queue', type: 'number', min: 0, placeholder: t('Any')})),
       h('label', {}, t('Properties'), h('textarea', {name: 'properties', rows: 2, placeholder: t('name=value')})),
       field(t('Deliver at'), {name: 'due', type: 'datetime-local', step: 1}, t('Leave it empty to deliver at once.')),
       muted(t('The topic’s consumers get it like any other message.')),
     ],
     confirm: t('Send'),
-    async submit({tag, keys, queue, properties: lines, due}) {
+    async submit({tag, keys, queue, properties: lines, due, liteTopic}) {
       const properties = propertiesOf(lines);
+      if (liteTopic) properties.__LITE_TOPIC = liteTopic;
       if (due) properties.TIMER_DELIVER_MS = String(new Date(due).getTime());
       /** @type {{id: string, queue: number}} */
       const sent = await post(['messages'],

@@ -10,7 +10,7 @@ export const choiceWords = {
   rw: t('read, write'), r: t('read only'), w: t('write only'), none: t('none'),
   auto: t('automatic'), true: t('yes'), false: t('no'),
   UNSPECIFIED: t('any'), NORMAL: t('normal'), FIFO: t('FIFO'), DELAY: t('delay'), TRANSACTION: t('transaction'),
-  PRIORITY: t('priority'),
+  PRIORITY: t('priority'), LITE: t('lite'),
 };
 
 /** @param {Setting} setting */
@@ -57,3 +57,6 @@ export function changedSettings(settings, values) {
   }
   return changed;
 }
+
+/** @param {{notes?: string[]}} changed */
+export const notesOf = ({notes = []}) => notes.map(note => [h('br', {}), note]);

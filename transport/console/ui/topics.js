@@ -12,7 +12,7 @@ import {
 } from './parts.js';
 import {purgeTopic} from './purge.js';
 import {sendAction} from './send.js';
-import {changedSettings, choiceWords, settingFields} from './settings-form.js';
+import {changedSettings, choiceWords, notesOf, settingFields} from './settings-form.js';
 import {counted, rich, t} from './text.js';
 import {tieredTopic} from './tiered.js';
 
@@ -65,7 +65,8 @@ export const topicPage = place => ({
   actions: ([topic, may]) => [
     may.read && linkButton(t('Live messages'), [...place.path, 'live']),
     linkButton(t('Find messages'), ['messages'], {topic: topic.topic}),
-    sendAction(topic.topic, may),
+    may.read && topic.messageType === 'LITE' && linkButton(t('Lite topics'), [...place.path, 'lite-topics']),
+    sendAction(topic.topic, may, topic.messageType === 'LITE'),
     action(t('Change'), () => reporting(changeTopic(topic)), may.changeTopic),
     action(t('Purge'), () => reporting(purgeTopic(topic.topic)), may.deleteTopic, {kind: 'bad'}),
     action(t('Delete'), () => deleteTopic(topic), may.deleteTopic, {kind: 'bad'}),
@@ -98,6 +99,7 @@ export const topicPage = place => ({
       [t('Permission'), permissions[settings.perm & 6]],
       [t('Fixed queues'), yesNo(settings.order)],
       [t('Retention'), retentionOf(use.retentionMillis, use.appliedRetentionMillis, use.inheritsRetention)],
+      use.liteExpirationMillis !== undefined && [t('Expiration of lite topics'), period(use.liteExpirationMillis)],
       use.keepUnread && [t('Keep unread'), yesNo(true)],
       [t('Dedup window'), use.dedupWindowMillis > 0 ? duration(use.dedupWindowMillis) : t('none')],
       use.dedupWindowMillis > 0 && [t('Repeated sends'),
@@ -119,9 +121,6 @@ async function settingsOf(topic) {
   const choices = ['all', ...groups.items.filter(g => !g.retiring).map(g => g.name)];
   return settings.items.map(s => s.name === 'on' ? {...s, choices} : s);
 }
-
-/** @param {ChangedTopic} changed */
-const notesOf = ({notes = []}) => notes.map(note => [h('br', {}), note]);
 
 async function createTopic() {
   const settings = await settingsOf();

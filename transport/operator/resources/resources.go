@@ -71,6 +71,7 @@ func (a *Actions) Handlers() []api.Handler {
 		a.inFlightHandlers(),
 		a.lagHandlers(),
 		a.listHandlers(),
+		a.liteHandlers(),
 		a.purgeHandlers(),
 		a.quotaHandlers(),
 		a.resetHandlers(),

@@ -57,6 +57,7 @@ func (a *Actions) Placement(_ context.Context, req api.PlacementRequest) (api.Pl
 		p.Shares[s.BrokerGroup] = s
 	}
 	p.RetentionMillis = a.catalog.AppliedRetention(req.Topic).Milliseconds()
+	p.TieredStorage = a.tables.TieredStorage()
 	p.OrderedQueues, _ = a.tables.OrderedQueues(req.Topic)
 	return p, nil
 }
@@ -89,7 +90,9 @@ func (a *Actions) Share(ctx context.Context, req api.ShareRequest) (api.ShareDet
 		if s.Hidden() && !a.tables.HasOffsets(name, req.Topic) {
 			continue // It has begun after the topic had moved back.
 		}
-		a.addUnread(ctx, s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic))
+		if err := a.addUnread(ctx, s.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic)); err != nil {
+			return api.ShareDetails{}, err
+		}
 	}
 	a.classifyUnread(&s)
 	a.addBroadcasting(ctx, s.Unread, req.Topic)
@@ -114,10 +117,11 @@ func (a *Actions) addUse(s *api.ShareDetails) {
 	}
 }
 
-// consumersOf names the groups that have offsets or a mode in a topic, or read it now and will have offsets here.
+// consumersOf names the groups that have offsets or a mode in a topic, are bound to it, or read it now.
 func (a *Actions) consumersOf(topic string) []string {
 	names := slices.Collect(maps.Keys(a.tables.TopicOffsets(topic)))
 	names = append(names, slices.DeleteFunc(a.cfg.Clients.GroupsOfTopic(topic), a.broadcasts)...)
+	names = append(names, a.tables.LiteGroups()[topic]...)
 	for _, m := range a.tables.Pop.Modes() {
 		if m.Topic == topic {
 			names = append(names, m.Group)
@@ -199,7 +203,10 @@ func (a *Actions) Holdings(ctx context.Context, req api.ShareRequest) (api.Holdi
 	elsewhere := slices.DeleteFunc(a.tables.BegunElsewhere(req.Topic), record.IsSystemGroup)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(groups, elsewhere...)))) {
 		if _, exists := a.tables.Group(name); exists || slices.Contains(elsewhere, name) {
-			a.addUnread(ctx, h.Unread, name, req.Topic, record.PopRetryTopic(name, req.Topic), record.RetryPrefix+name)
+			topics := []string{req.Topic, record.PopRetryTopic(name, req.Topic), record.RetryPrefix + name}
+			if err := a.addUnread(ctx, h.Unread, name, topics...); err != nil {
+				return api.Holdings{}, err
+			}
 		}
 		if n := a.svc.DeadLetters.Of(name).Waiting().Count(); n > 0 {
 			h.DeadLetters[name] = n

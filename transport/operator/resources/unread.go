@@ -7,13 +7,24 @@ import (
 	"sync"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/pop/inflight"
 	"raftmq/membership/clients"
 	"raftmq/transport/api"
 )
 
 // addUnread counts what a consumer group has not finished in some topics, also if its consumers now read others.
-func (a *Actions) addUnread(ctx context.Context, to map[string]int64, group string, topics ...string) {
+func (a *Actions) addUnread(ctx context.Context, to map[string]int64, group string, topics ...string) error {
 	for _, topic := range topics {
+		if a.tables.IsBoundTo(group, topic) {
+			n, err := a.unreadLite(ctx, inflight.Subscription{Topic: topic, Group: group})
+			if err != nil {
+				return err
+			}
+			if n > 0 {
+				to[group] += n
+			}
+			continue
+		}
 		t, _ := a.tables.Topic(topic)
 		for q := range queuesOf(t) {
 			if n := a.svc.Unread(ctx, group, topic, q); n > 0 {
@@ -21,6 +32,7 @@ func (a *Actions) addUnread(ctx context.Context, to map[string]int64, group stri
 			}
 		}
 	}
+	return nil
 }
 
 // classifyUnread finds the consumer groups that are not working on their unread messages.
@@ -33,7 +45,7 @@ func (a *Actions) classifyUnread(s *api.ShareDetails) {
 		case a.cfg.Clients.OnlyBroadcasts(group): // The offsets are left from a time in which it did not broadcast.
 			delete(s.Unread, group)
 		case subscription != nil || a.svc.StillReads(group, topic):
-		case a.cfg.Clients.HasLeft(group, topic):
+		case a.cfg.Clients.HasLeft(group, topic) && !a.tables.IsBoundTo(group, topic):
 			s.Abandoned[group] = s.Unread[group]
 			delete(s.Unread, group)
 		default:

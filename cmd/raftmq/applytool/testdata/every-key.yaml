@@ -19,7 +19,19 @@ topics:
     retention: 1h30m
     dedup-window: 2m
     standby: false
+  sessions:
+    queues: 8
+    message-type: LITE
+    lite-expiration: 2h
 groups:
+  agents:
+    lite-parent: sessions
+    lite-exclusive: true
+    lite-wildcard: true
+    lite-reset-on-takeover: true
+    lite-reset-on-unsubscribe: true
+    lite-client-quota: 5000
+    lite-max-events: 100
   audit:
     retry-policy: '{"type":"EXPONENTIAL","exponentialRetryPolicy":{"initial":1000,"max":60000,"multiplier":3}}'
     consume-enable: false
