@@ -52,7 +52,8 @@ func (g *givenSettings[T]) values(r *request) settings.Values {
 		}
 		var t T
 		err := s.Set(&t, text)
-		if err != nil && s.Attribute != "" && s.SetAttribute(&t, text) == nil {
+		hasOwnSpelling := s.Attribute != "" && s.Type != settings.Switch // In RocketMQ, any text can mean true.
+		if err != nil && hasOwnSpelling && s.SetAttribute(&t, text) == nil {
 			text = s.Get(&t) // The API also takes RocketMQ's spelling, such as a retention of "12" for hours.
 		} else if err != nil {
 			r.wrong("%s %.80q: %v", name, text, err)

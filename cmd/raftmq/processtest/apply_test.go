@@ -36,7 +36,7 @@ func TestApplyAndExport(t *testing.T) {
 		return errOut + fmt.Sprint(err)
 	}
 	const admin, everyKey = "security/tools", "../applytool/testdata/every-key.yaml"
-	says(refusal(admin, "apply "+everyKey), "every-key.yaml:50: user billing-app does not exist", "nothing was changed")
+	says(refusal(admin, "apply "+everyKey), "every-key.yaml:62: user billing-app does not exist", "nothing was changed")
 	says(n.admin("export"), "topics: {}")
 
 	says(runApplyPage(t, n), "dry run: 6 to create")
@@ -45,7 +45,7 @@ func TestApplyAndExport(t *testing.T) {
 		t.Errorf("the export differs from the file:\n%s", n.admin("export"))
 	}
 	asJSON := writeText(t, n.path("all.json"), n.admin("export --json"))
-	says(n.admin("apply --prune --json "+asJSON), `"changes": []`, `"unchanged": 13`)
+	says(n.admin("apply --prune --json "+asJSON), `"changes": []`, `"unchanged": 15`)
 
 	mustRunRaftmq(t, "a\nb\nc\nd\n", n.args(admin, "produce --topic 007")...)
 	wrong := writeText(t, n.path("wrong.yaml"), "topics:\n  new:\n  long:\n    retention: 9d\n  007: {queues: 0}\n")
@@ -72,7 +72,7 @@ func TestApplyAndExport(t *testing.T) {
 	eventually(t, n.stderr.String, `audit: .*UPDATE_AND_CREATE_TOPIC.*topic=audited perm=6 readQueueNums=3`)
 	eventually(t, n.stderr.String, `audit: .*UPDATE_AND_CREATE_SUBSCRIPTIONGROUP.*group=auditors`)
 
-	says(n.admin("apply --prune "+writeText(t, n.path("none.yaml"), "{topics: {}, groups: {}, quotas: {}}")), "11 deleted")
+	says(n.admin("apply --prune "+writeText(t, n.path("none.yaml"), "{topics: {}, groups: {}, quotas: {}}")), "13 deleted")
 	says(n.admin("topic list --all")+n.admin("user list")+n.admin("acl list"), "TBW102", "billing-app", "Topic:team*")
 }
 
