@@ -9,8 +9,8 @@ import (
 
 func TestSeriesOfABoundGroup(t *testing.T) {
 	k := newKit(t, 1000)
-	k.commit(t, "g", "T", 0) // This offset is from before the binding.
 	k.log.ends["T"] = []int64{50}
+	k.commit(t, "g", "T", 0) // This offset is from before the binding.
 	figures := api.LiteLag{Parent: "T", Subscribed: 3, Others: 4, InFlight: 1, LagMillis: 900, Expired: 2}
 	k.listed = []api.GroupSummary{{Group: "g", Lite: figures}}
 	known := string(k.Append(nil))

@@ -22,6 +22,9 @@ var (
 		// they show the names and addresses that every route has
 		remoting.RequestGetBrokerClusterInfo, remoting.RequestGetSystemTopicListFromBroker,
 		remoting.RequestGetSystemTopicListFromNameServer,
+		// their handlers only refuse
+		remoting.RequestGetBrokerLiteInfo, remoting.RequestGetParentTopicInfo, remoting.RequestGetLiteTopicInfo,
+		remoting.RequestGetLiteClientInfo, remoting.RequestGetLiteGroupInfo, remoting.RequestTriggerLiteDispatch,
 	}
 	forAdministrators = []int32{
 		9002, 9003, 9004, 9005, 9006, 9007, 9008, 9009, 9010, 9022, 9023, 9025, 9030, 9031, 9032, 9033, 9060, 9110,
