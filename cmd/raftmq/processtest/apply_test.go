@@ -36,7 +36,7 @@ func TestApplyAndExport(t *testing.T) {
 		return errOut + fmt.Sprint(err)
 	}
 	const admin, everyKey = "security/tools", "../applytool/testdata/every-key.yaml"
-	says(refusal(admin, "apply "+everyKey), "every-key.yaml:62: user billing-app does not exist", "nothing was changed")
+	says(refusal(admin, "apply "+everyKey), "every-key.yaml:63: user billing-app does not exist", "nothing was changed")
 	says(n.admin("export"), "topics: {}")
 
 	says(runApplyPage(t, n), "dry run: 6 to create")
