@@ -38,6 +38,7 @@ type books struct {
 	events []accounted.Event // without the sends, which are in the jobs
 	jobs   map[string]*job   // by message
 	trims  []trim
+	lite   liteBooks
 	clock  time.Duration
 
 	producers        sync.WaitGroup
@@ -162,6 +163,7 @@ func (w *world) openBooks() {
 			w.subscribe(g, topic)
 		}
 	}
+	w.openLite()
 	luck := newDice(w.seed, w.plan.Uint64())
 	w.books.producers.Go(func() { w.produce(luck) })
 }
@@ -195,7 +197,7 @@ func (w *world) subscribe(g group, topic string) {
 // restingLeaderLocked is the leader if it has applied and dispatched all that any node has, else nil.
 func (w *world) restingLeaderLocked() *process {
 	p := w.leaderLocked()
-	if p == nil || p.state.Term != w.history.term || p.failing || p.applying ||
+	if p == nil || p.state.Term != w.history.term || p.failing || p.applying || !p.hasIndexedLite() ||
 		p.applied < w.history.lastCommand() || p.store.Stats().DispatchedTo < int64(len(w.history.bytes)) {
 		return nil
 	}
@@ -211,6 +213,9 @@ func (w *world) reports() (reports []accounted.Event) {
 		return nil
 	}
 	for _, s := range p.broker.groups.Summaries() {
+		if slices.ContainsFunc(liteGroups, func(g liteGroup) bool { return g.name == s.Group }) {
+			continue
+		}
 		f := accounted.Figures{Lag: s.Lag, InFlight: s.InFlight, WaitingRetries: s.WaitingRetries,
 			DeadLetters: s.DeadLetters, Lost: s.Lost}
 		// For the checker a dead letter stays one. The product counts it as lost when it is deleted.
@@ -253,6 +258,7 @@ func (w *world) closeBooks() {
 		events = append(events, w.books.jobs[name].send)
 	}
 	w.checkGivenUpLocked()
+	w.closeLiteLocked()
 	verdict := accounted.Check(events)
 	w.tally.countStates(verdict.States)
 	if !w.checkLocked(checkAccounted, len(verdict.Violations) == 0) {
@@ -273,7 +279,7 @@ func (w *world) awaitRest() (last []accounted.Event) {
 		w.locked(func() {
 			p := w.leaderLocked()
 			busy = busy || size != len(w.history.bytes) ||
-				p.tables.OpenHalves(p.store.MaxOffset(record.HalfTopic, 0)) > 0
+				p.tables.OpenHalves(p.store.MaxOffset(record.HalfTopic, 0)) > 0 || w.liteLagLocked(p)
 			size = len(w.history.bytes)
 		})
 		if reports != nil {

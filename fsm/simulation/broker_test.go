@@ -103,7 +103,7 @@ func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) 
 	for hour := range 24 {
 		limits.DeleteWhen = append(limits.DeleteWhen, hour)
 	}
-	counter := retention.Counter{Queues: s.Queues, Tables: p.tables, Reads: groups.Reads}
+	counter := retention.Counter{Queues: s.Queues, Tables: p.tables, Reads: groups.Reads, Lite: s.Lite}
 	return retention.New(retention.Config{
 		Store:  p.store,
 		Tables: p.tables,

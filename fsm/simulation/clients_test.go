@@ -215,6 +215,9 @@ func (w *world) audit() {
 		}
 		tables = own
 	}
+	if w.applications {
+		w.auditLiteIndexes()
+	}
 }
 
 // lastCommand is the index of the last committed entry that the state machine gets.

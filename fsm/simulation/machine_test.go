@@ -91,6 +91,9 @@ func (m *machine) abandon(p *process, how ending) {
 		if p.store != nil {
 			m.flushed = max(m.flushed, p.store.Stats().FlushedTo)
 		}
+		if p.broker != nil {
+			p.checkLiteAlarmsLocked()
+		}
 		p.dead, m.process, m.silent = true, nil, how != killed
 		m.disk = m.disk.clone()
 		w.history.disks[m.id()] = m.disk
