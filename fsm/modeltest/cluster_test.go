@@ -67,11 +67,12 @@ type brokerGroup struct {
 	tiering
 
 	reserved atomic.Int64        // the age at which retention deletes
-	keeping  atomic.Bool         // retention waits until timer messages are stored again
+	keeping  atomic.Bool         // retention waits for timer messages, or for the index of lite topics
 	away     sync.Map            // the log offsets of half messages whose producers are not connected
 	checks   chan record.Message // half messages about which producers are asked
 	failure  atomic.Pointer[error]
 
+	full      atomic.Bool                  // its disks take no records
 	lagging   bool                         // its dispatch is held
 	usedBytes atomic.Pointer[func() int64] // of its disk, or nil if that is empty
 }
@@ -108,6 +109,7 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 	settings := messagingtest.Settings()
 	settings.BrokerName, settings.BrokerGroupID = brokerNames[b.on], "id-of-"+brokerNames[b.on]
 	settings.SegmentSize, settings.MessageDelayLevel = segmentSize, delayText
+	former := b.node
 	b.node = messagingtest.Open(b.t, settings, store.Config{
 		Dir:                filepath.Join(b.dir, strconv.FormatUint(b.term, 10)),
 		SegmentSize:        segmentSize,
@@ -135,6 +137,9 @@ func (b *brokerGroup) startNode(entries [][]byte) {
 	b.node.KeepEntries()
 	for _, entry := range entries {
 		b.node.Apply(entry)
+	}
+	if former != nil && b.term%3 != 0 { // After a restore, this checkpoint may be from another history.
+		_ = os.Rename(former.Store.LiteIndexPath(), b.node.Store.LiteIndexPath()) // It may not exist.
 	}
 	b.members = clients.NewRegistry(nil)
 	b.source, b.modelSource = b.openSource(&b.network.bucketAway), b.openSource(new(atomic.Bool))
@@ -184,6 +189,7 @@ func (b *brokerGroup) makeLoops() {
 		Store:  st,
 		Tables: tables,
 		Unread: unread.Unread,
+		Topics: b.liteLosses(),
 		Ages:   b.ages,
 		Holders: []retention.Holder{{Name: "timers", Save: func(ctx context.Context, to int64) (int64, error) {
 			b.keeping.Store(true)

@@ -17,6 +17,7 @@ import (
 func (b *brokerGroup) topicRetention() *retention.Topics {
 	unread := &retention.Counter{Queues: b.svc.Queues, Tables: b.node.Tables, Retries: b.svc.Retries.Each}
 	unread.Foreign = b.svc.Retries.Foreign
+	unread.Lite = watchedLite{b.svc.Lite, &b.keeping}
 	unread.Reads = func(_, _ string) bool { return true }
 	return &retention.Topics{
 		Store:    b.node.Store,

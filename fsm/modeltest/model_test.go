@@ -93,10 +93,11 @@ type account struct {
 type model struct {
 	messages []message // by id
 	accounts map[string]*account
+	lite     liteModel
 }
 
 func newModel() *model {
-	m := &model{accounts: map[string]*account{}}
+	m := &model{accounts: map[string]*account{}, lite: newLiteModel()}
 	for _, g := range groups {
 		m.accounts[g] = &account{topics: map[string]subscription{}, awaited: map[string]bool{}}
 	}
@@ -104,7 +105,7 @@ func newModel() *model {
 }
 
 func (m *model) clone() *model {
-	c := &model{messages: slices.Clone(m.messages), accounts: map[string]*account{}}
+	c := &model{messages: slices.Clone(m.messages), accounts: map[string]*account{}, lite: m.lite.clone()}
 	for g, a := range m.accounts {
 		b := *a
 		b.topics, b.of, b.dead = maps.Clone(a.topics), slices.Clone(a.of), slices.Clone(a.dead)

@@ -107,6 +107,7 @@ func (b *brokerGroup) connect() {
 	n, other, p := b.network, maxBrokerGroups-1-b.on, &port{sockets: make(chan net.Conn, 1)}
 	b.port, b.svc = p, b.node.Service(func(cfg *messaging.Config) {
 		cfg.BrokerName = brokerNames[b.on]
+		cfg.PeersFull = b.full.Load
 		cfg.Source = unsteadyStore{b.source, &n.reads}
 		cfg.CommandBytes, cfg.MaxUnfinished = b.limits.commandBytes, b.limits.unfinished
 		cfg.AwaitCopies = func(ctx context.Context) { p.AwaitCopies(ctx) }

@@ -225,7 +225,7 @@ func (w *world) deleteOldIn(on int, s step) {
 	w.trim(on, below, lost)
 	for group, is := range w.checkLive() {
 		gone := was[group].lag + was[group].dead - is.lag - is.dead
-		if now.Equal(time.Now()) && gone != lost[group] {
+		if now.Equal(time.Now()) && gone != lost[group] && slices.Contains(groups, group) {
 			violate("wrong losses", "retention takes %s from %+v to %+v", group, was[group], is)
 		}
 	}

@@ -63,15 +63,27 @@ type generator struct {
 	chosen map[*string][]string // by the first element of all values
 }
 
-func generate(seed uint64, brokerGroups int, tiered bool) (p program) {
+// features says what a program may use beside the steps of one broker group.
+type features struct {
+	brokerGroups int
+	tiered, lite bool
+}
+
+func generate(seed uint64, f features) (p program) {
 	g := generator{rand.New(rand.NewPCG(seed, 0)), map[*string][]string{}}
+	brokerGroups := f.brokerGroups
 	var deck []*kind
 	usable, opening := kindsOfOne, openings[brokerGroups][0]
 	if brokerGroups > 1 {
 		usable = slices.Concat(kindsOfOne, kindsOfTwo)
 		opening = openings[brokerGroups][g.IntN(len(openings[brokerGroups]))]
 	}
-	if tiered {
+	if f.lite {
+		isExcluded := func(k kind) bool { return !slices.Contains(besideLite, k.name) }
+		usable = append(slices.DeleteFunc(slices.Clone(usable), isExcluded), kindsOfLite...)
+		opening = liteOpening
+	}
+	if f.tiered {
 		isExcluded := func(k kind) bool { return slices.Contains(notTiered, k.name) }
 		usable = slices.DeleteFunc(slices.Concat(usable, kindsOfTier), isExcluded)
 	}

@@ -44,11 +44,19 @@ func brokerGroupsOf(seed uint64) int {
 }
 
 // Without flags the same programs run each time. A longer run begins at a random seed.
-func TestRandomPrograms(t *testing.T) { runPrograms(t, 200, false) }
+func TestRandomPrograms(t *testing.T) {
+	runPrograms(t, 200, func(seed uint64) features { return features{brokerGroups: brokerGroupsOf(seed)} })
+}
 
-func TestTieredPrograms(t *testing.T) { runPrograms(t, 40, true) }
+func TestTieredPrograms(t *testing.T) {
+	runPrograms(t, 40, func(seed uint64) features { return features{brokerGroups: brokerGroupsOf(seed), tiered: true} })
+}
 
-func runPrograms(t *testing.T, byDefault int, tiered bool) {
+func TestLitePrograms(t *testing.T) {
+	runPrograms(t, 40, func(seed uint64) features { return features{brokerGroups: 1, tiered: seed%4 == 0, lite: true} })
+}
+
+func runPrograms(t *testing.T, byDefault int, featuresOf func(seed uint64) features) {
 	limit, first := *programsFlag, *seedFlag
 	if limit == 0 && *durationFlag == 0 {
 		limit, first = byDefault/testkit.Stride(4), max(first, 1)
@@ -60,7 +68,7 @@ func runPrograms(t *testing.T, byDefault int, tiered bool) {
 	for ; (limit == 0 || n < limit) && (*durationFlag == 0 || time.Since(began) < *durationFlag) &&
 		failed < *failuresFlag; n++ {
 		seed := first + uint64(n)
-		p := slices.DeleteFunc(generate(seed, brokerGroupsOf(seed), tiered), isLeftOut)
+		p := slices.DeleteFunc(generate(seed, featuresOf(seed)), isLeftOut)
 		if v := run(t, p, events, nil); v != nil {
 			failed++
 			if broken[v.rule]++; broken[v.rule] <= reportsPerRule {
@@ -94,7 +102,7 @@ func report(t *testing.T, p program, v *violation) string {
 }
 
 func TestAPrintedProgramReadsBack(t *testing.T) {
-	p := generate(1, 2, true)
+	p := generate(1, features{brokerGroups: 2, tiered: true})
 	if again, err := parse("# a comment\n\n" + p.String()); err != nil || again.String() != p.String() {
 		t.Fatalf("the program\n%vreads back as\n%v(error %v)", p, again, err)
 	}

@@ -40,6 +40,7 @@ func (w *world) goBack(marked bool) {
 	w.model, w.setup = w.saved.model.clone(), w.saved.setup.clone()
 	clear(w.members)
 	clear(w.last)
+	w.liteSynced = time.Time{}
 	for identity, i := range w.ids {
 		if int(i) >= len(w.messages) {
 			delete(w.ids, identity)

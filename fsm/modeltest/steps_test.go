@@ -59,7 +59,7 @@ var openings = map[int][]string{
 }
 
 // kinds are all kinds of steps.
-var kinds = slices.Concat(kindsOfOne, kindsOfTwo, kindsOfTier)
+var kinds = slices.Concat(kindsOfOne, kindsOfTwo, kindsOfTier, kindsOfLite)
 
 // kindsOfTier turn tiered storage on. Only tiered programs have them, so the seeds of the other programs stay valid.
 var kindsOfTier = []kind{
@@ -70,7 +70,7 @@ var kindsOfTier = []kind{
 
 // notTiered are the kinds of steps that tiered programs lack. They expect that what leaves the log is gone, or that the
 // backup has its bucket alone.
-var notTiered = oneOf("retention trickle idle crowd clock quota bucket")
+var notTiered = oneOf("retention trickle idle crowd clock lite-clock quota bucket")
 
 // kindsOfTwo make the cluster one of two broker groups.
 var kindsOfTwo = []kind{

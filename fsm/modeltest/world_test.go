@@ -41,6 +41,10 @@ type world struct {
 	members map[string][]*consumer
 	last    map[string]*received // what a listener of each group has got last
 
+	liteCaches    map[liteClient][]liteDelivery
+	liteUnwatched bool
+	liteSynced    time.Time // when the clients of lite topics have repeated their sets
+
 	connections   connection
 	subscriptions int64
 	tiered        bool   // tiered storage has been turned on
@@ -83,6 +87,8 @@ func newWorld(t *testing.T, limits thresholds, events map[string]int, trace *str
 		trace:   trace,
 		began:   time.Now(),
 		events:  events,
+
+		liteCaches: map[liteClient][]liteDelivery{},
 	}
 }
 
@@ -204,6 +210,7 @@ func (w *world) catchUp() {
 			}
 		}
 	}
+	w.observeLite()
 }
 
 // figures adds up those of all broker groups.
@@ -223,6 +230,7 @@ func (w *world) check() map[string]figures {
 	if w.checkRoutes(); slices.ContainsFunc(w.cluster, func(b *brokerGroup) bool { return b.down }) {
 		return nil
 	}
+	w.auditLite()
 	all := w.figures()
 	for _, g := range groups {
 		w.audit(g, all[g])
@@ -256,6 +264,7 @@ func (w *world) drain() {
 	}
 	w.heal(nil)
 	w.failReads(step{"unreadable", "0"})
+	w.drainLite()
 	w.snoop(nil)
 	for _, g := range groups {
 		w.settleDeadLetters(g, true, true)
