@@ -28,12 +28,14 @@ const (
 	NoRecovery     = "no recovery"
 	RaftFilesGrow  = "Raft's files grow"
 	BackupDamaged  = "backup damaged"
+	LiteLoss       = "lite message lost"
+	LiteDisorder   = "lite topic out of order"
 )
 
 // Checks are the names of all checks of a storm.
 func Checks() []string {
 	return append([]string{ReplicasDiffer, DataPutAside, UnexpectedExit, WritesStall, NoRecovery, RaftFilesGrow,
-		BackupDamaged}, checker.Checks(checker.Storm)...)
+		BackupDamaged, LiteLoss, LiteDisorder}, checker.Checks(checker.Storm)...)
 }
 
 // Lines of a node's log.
@@ -59,6 +61,9 @@ func (t *trial) nextTopic(ctx context.Context) error {
 	}
 	t.load.begin(topic)
 	if t.cfg.Features {
+		if err := t.startLite(ctx); err != nil {
+			return err
+		}
 		if err := t.useFeatures(ctx); err != nil {
 			return err
 		}
@@ -78,6 +83,11 @@ func (t *trial) check(ctx context.Context, all bool) error {
 	}
 	if t.guest != nil {
 		if err := t.restGuest(ctx); err != nil {
+			return err
+		}
+	}
+	if t.lite != nil {
+		if err := t.finishLite(ctx); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ type trial struct {
 	nodes        []*node
 	home         []*node // of the home group, if the nodes are a further broker group
 	guestKind    workload.Kind
-	guest        *guest // nil while none runs
+	guest        *guest   // nil while none runs
+	lite         *liteApp // likewise
 	load         *load
 	cuts         map[[2]int]int // by link: the number of faults that have cut it
 	report       Report
@@ -139,6 +140,7 @@ func (t *trial) close(keep bool) (err error) {
 	for _, n := range t.nodes {
 		err = errors.Join(err, n.disk.release()) // a process cannot end while its sync hangs
 	}
+	t.lite.close()
 	err = errors.Join(err, t.guest.close())
 	if t.cluster != nil {
 		err = errors.Join(err, t.cluster.Close())

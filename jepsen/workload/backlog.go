@@ -75,7 +75,7 @@ func (w *Queue) sleeper() string { return w.cfg.Topic + "-sleeper" }
 
 // putToSleep creates that group, with the offset 0 in each queue.
 func (w *Queue) putToSleep(ctx context.Context) error {
-	if err := createGroup(ctx, w.cluster.ClientAddrs(), w.sleeper(), `"consumeEnable":true`); err != nil {
+	if err := CreateGroup(ctx, w.cluster.ClientAddrs(), w.sleeper(), `"consumeEnable":true`); err != nil {
 		return err
 	}
 	c := &Caller{}

@@ -151,8 +151,8 @@ func (b *Books) readTopic(ctx context.Context, topic string) (read []Delivery, e
 	}
 }
 
-// createGroup creates a group with some further fields of its settings, in JSON.
-func createGroup(ctx context.Context, addrs []string, group, settings string) error {
+// CreateGroup creates a group with some further fields of its settings, in JSON.
+func CreateGroup(ctx context.Context, addrs []string, group, settings string) error {
 	cl := client.NewCluster(addrs)
 	defer cl.Close()
 	names, err := cl.BrokerNames(ctx)

@@ -201,7 +201,7 @@ func (c *grpcConsumer) setUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	settings := fmt.Sprintf(`"consumeMessageOrderly":%t,"retryMaxTimes":1000`, c.ordered)
-	if err := createGroup(ctx, c.addrs, c.group.Name, settings); err != nil {
+	if err := CreateGroup(ctx, c.addrs, c.group.Name, settings); err != nil {
 		return err
 	}
 	for {

@@ -68,7 +68,7 @@ func (s *States) SetUp(ctx context.Context) error {
 		return err
 	}
 	addrs := s.cluster.BrokerAddrs()
-	err := createGroup(ctx, addrs, s.picky.header.ConsumerGroup, fmt.Sprint(`"retryMaxTimes":`, deadAfter))
+	err := CreateGroup(ctx, addrs, s.picky.header.ConsumerGroup, fmt.Sprint(`"retryMaxTimes":`, deadAfter))
 	if err = errors.Join(err, s.books.join(ctx, s.picky), s.books.join(ctx, s.behind)); err != nil {
 		return err
 	}
