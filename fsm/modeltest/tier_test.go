@@ -67,6 +67,7 @@ func (b *brokerGroup) openSource(away *atomic.Bool) *tier.Source {
 		Tables:     b.node.Tables,
 		Bucket:     tierBucket{stored: &b.tiered, away: away},
 		CacheBytes: 8 << 20,
+		Unpaced:    true,
 		Logger:     hclog.NewNullLogger(),
 	})
 }

@@ -26,7 +26,9 @@ type SourceConfig struct {
 	Bucket objects.Target
 	// CacheBytes is the memory for indexes and blocks.
 	CacheBytes int64
-	Logger     hclog.Logger
+	// Unpaced lets replays go on without rests while the log grows, so that a fetch takes no simulated time.
+	Unpaced bool
+	Logger  hclog.Logger
 }
 
 // Source implements queues.Source over the log and the bucket. No method waits for the bucket: a miss starts a fetch,
@@ -56,6 +58,9 @@ func NewSource(cfg SourceConfig) *Source {
 	logEnd := func() int64 {
 		_, end := cfg.Store.LogRange()
 		return end
+	}
+	if cfg.Unpaced {
+		logEnd = func() int64 { return 0 }
 	}
 	return &Source{
 		Store:   cfg.Store,
