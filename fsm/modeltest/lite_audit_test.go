@@ -84,7 +84,8 @@ func (w *world) auditLite() {
 		}
 		backlog, err := b.svc.Lite.Backlog(ctx, inParent(group))
 		b.check(err)
-		if waiting := w.auditStreams(group); backlog.Subscribed.Messages+backlog.Others.Messages != waiting {
+		waiting := w.auditStreams(group)
+		if backlog.Subscribed.Messages+backlog.Others.Messages != waiting {
 			violate("wrong backlog", "%d messages wait for %s: %+v", waiting, group, backlog)
 		}
 		var lost int64
@@ -128,7 +129,6 @@ func (w *world) drainLite() {
 	if !w.lite.hasParent {
 		return
 	}
-	w.liteUnwatched = false
 	for _, group := range liteGroups {
 		w.subscribeLite(step{"lite-subscribe", group, "push", allNames, "current"})
 		for began := time.Now(); w.auditStreams(group) > 0; w.check() {

@@ -53,7 +53,7 @@ func TestTieredPrograms(t *testing.T) {
 }
 
 func TestLitePrograms(t *testing.T) {
-	runPrograms(t, 40, func(seed uint64) features { return features{brokerGroups: 1, tiered: seed%4 == 0, lite: true} })
+	runPrograms(t, 80, func(seed uint64) features { return features{brokerGroups: 1, tiered: seed%4 == 0, lite: true} })
 }
 
 func runPrograms(t *testing.T, byDefault int, featuresOf func(seed uint64) features) {

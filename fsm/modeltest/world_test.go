@@ -224,13 +224,17 @@ func (w *world) figures() map[string]figures {
 	return all
 }
 
-// check holds the figures of all groups against the model. There are none while a broker group is down.
+// check holds the figures of all groups against the model. There are none while a broker group is down, or after
+// the step "lite-watch off".
 func (w *world) check() map[string]figures {
 	w.catchUp()
 	if w.checkRoutes(); slices.ContainsFunc(w.cluster, func(b *brokerGroup) bool { return b.down }) {
 		return nil
 	}
 	w.auditLite()
+	if w.liteUnwatched {
+		return nil
+	}
 	all := w.figures()
 	for _, g := range groups {
 		w.audit(g, all[g])
@@ -264,6 +268,7 @@ func (w *world) drain() {
 	}
 	w.heal(nil)
 	w.failReads(step{"unreadable", "0"})
+	w.liteUnwatched = false
 	w.drainLite()
 	w.snoop(nil)
 	for _, g := range groups {
