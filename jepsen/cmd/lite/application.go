@@ -36,6 +36,10 @@ type application struct {
 	active        int
 	cursors       []int // by sender
 	stopConsumers func()
+	// RocketMQ may hold a message back for minutes. With mayStall, drain leaves such messages to a later turn, and
+	// stalled is how long it has waited for them in vain.
+	mayStall bool
+	stalled  time.Duration
 	// misplaced counts the deliveries that show a wrong offset in one of the other streams.
 	misplaced atomic.Int64
 
@@ -186,6 +190,7 @@ func (a *application) takeTimings() timings {
 
 // drain waits until the listeners have got all acknowledged messages. It fails if any is lost or out of order.
 func (a *application) drain(ctx context.Context) error {
+	a.stalled = 0
 	consumed, progressed := -1, time.Now()
 	for sleep(ctx, time.Millisecond) {
 		switch t := a.ledger.Totals(); {
@@ -195,6 +200,10 @@ func (a *application) drain(ctx context.Context) error {
 			return nil
 		case t.Consumed > consumed:
 			consumed, progressed = t.Consumed, time.Now()
+		case a.mayStall && consumed > 0 && time.Since(progressed) > 2*time.Second:
+			a.stalled = time.Since(progressed)
+			say("%d messages do not come, and the wait for them does not count", t.Waiting)
+			return nil
 		case time.Since(progressed) > patience:
 			return fmt.Errorf("%s: no more messages come: %+v; the last error: %v", a.name.Name, t, *a.lastError.Load())
 		}

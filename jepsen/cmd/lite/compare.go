@@ -54,6 +54,7 @@ func (b *bench) againstRocketMQ(ctx context.Context) error {
 		return fmt.Errorf("the peer: %w", err)
 	}
 	defer peer.close()
+	peer.mayStall = true
 	if err := peer.startConsumers(ctx, b.names); err != nil {
 		return fmt.Errorf("the peer: %w", err)
 	}
@@ -118,7 +119,7 @@ func (a *application) turn(ctx context.Context, rate int) ([]time.Duration, erro
 func (a *application) throughput(ctx context.Context) (float64, error) {
 	start := time.Now()
 	latencies, err := a.turn(ctx, 0)
-	return float64(len(latencies)) / time.Since(start).Seconds(), err
+	return float64(len(latencies)) / (time.Since(start) - a.stalled).Seconds(), err
 }
 
 // p99 counts from the scheduled time of a send to the listener.
