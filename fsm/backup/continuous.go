@@ -76,6 +76,9 @@ type state struct {
 	interval time.Duration
 	err      error
 	logged   time.Time // when an error was
+
+	// prunesAfter is the time to keep. It is 0 unless the last call of prune was allowed to delete.
+	prunesAfter time.Duration
 }
 
 // NewContinuous returns a backup that does nothing until Run.
@@ -264,12 +267,12 @@ func (l *leadership) checkArchived() error {
 // prune uses the time until the next point, and leaves the rest for later.
 func (l *leadership) prune(ctx context.Context, until time.Time) error {
 	t := l.transfer
-	if err := t.checkNewest(); err != nil {
+	// The next restore point finds out first whether a clone has written the unseen restore points.
+	if err := t.checkNewest(); err != nil || t.hasUnseen() {
+		l.change(func(s *state) { s.prunesAfter = 0 })
 		return err
 	}
-	if t.hasUnseen() { // The next restore point finds out first whether a clone has written them.
-		return nil
-	}
+	l.change(func(s *state) { s.prunesAfter = t.m.Keep() })
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(until), leastPruning))
 	defer cancel()
 	t.ages.look(t.prunable())

@@ -67,7 +67,8 @@ const (
 
 	KindBroadcasterAdd Kind = 80 // BroadcasterAdd, JSON
 
-	KindTierDrop Kind = 81 // TierDrop, JSON
+	KindTierDrop  Kind = 81 // TierDrop, JSON
+	KindTierSweep Kind = 82 // TierSweep, JSON
 )
 
 // effect says who must notice that a command was applied.
@@ -139,6 +140,7 @@ var kinds = [256]struct {
 	KindSegmentClose:      {LevelSegmentClose, changesTables},
 	KindBroadcasterAdd:    {LevelBroadcasters, changesListing},
 	KindTierDrop:          {LevelTier, changesTables},
+	KindTierSweep:         {LevelTier, changesTables},
 }
 
 // level returns the feature level that a command needs, or 0 if this raftmq does not know the command.
@@ -191,3 +193,4 @@ func (BrokerGroup) Kind() Kind       { return KindBrokerGroupPut }
 func (ListingCopy) Kind() Kind       { return KindListingCopy }
 func (BroadcasterAdd) Kind() Kind    { return KindBroadcasterAdd }
 func (TierDrop) Kind() Kind          { return KindTierDrop }
+func (TierSweep) Kind() Kind         { return KindTierSweep }

@@ -139,6 +139,7 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 		}),
 		command.KindTopicsCut:        command.JSONWithLog(t.cutTopics),
 		command.KindTierDrop:         command.JSON(t.dropTiered),
+		command.KindTierSweep:        command.JSON(t.recordSweep),
 		command.KindListingCopy:      command.JSON(t.CopyListing),
 		command.KindBrokerGroupPut:   command.JSON(t.putBrokerGroup),
 		command.KindLevel:            command.JSON(t.applyLevel),

@@ -20,6 +20,7 @@ type Tier struct {
 	// Segments ascend. A segment without kept messages has no row.
 	Segments []command.TieredSegment `json:"-"`
 	Topics   map[string]TieredTopic  `json:"topics,omitempty"`
+	Sweep    command.TierSweep       `json:"sweep,omitzero"`
 }
 
 // TieredTopic is a topic with messages in the bucket.

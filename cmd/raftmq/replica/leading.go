@@ -151,6 +151,7 @@ func (r *Replica) startLeading() {
 		r.services.auditor.Run,
 		r.backUp,
 		r.verifyTier,
+		r.sweepTier,
 		r.directory.Run,
 		r.leaveFullDisk,
 		r.leaveRebuildingIndex,

@@ -23,3 +23,17 @@ func (r *Replica) verifyTier(ctx context.Context) {
 		r.services.tierVerifier.Run(ctx)
 	}
 }
+
+func (r *Replica) sweepTier(ctx context.Context) {
+	if r.bucket == nil {
+		return
+	}
+	sweeper := &tier.Sweeper{
+		Tables: r.tables,
+		Bucket: r.bucket,
+		Backup: r.services.backup,
+		Commit: r.messaging.Commit,
+		Logger: r.logger.Named("tier"),
+	}
+	sweeper.Run(ctx)
+}
