@@ -136,6 +136,7 @@ func (c *Continuous) Run(ctx context.Context) {
 		l.renewClaim(ctx)
 		err := l.addPoint(ctx)
 		l.reportHistory(ctx, err)
+		l.markFork(ctx, err)
 		// One slow head may be a busy machine, two are large tables.
 		interval := max(c.cfg.Interval, headShare*min(formerHead, t.headTime))
 		formerHead = t.headTime

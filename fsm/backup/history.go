@@ -31,12 +31,12 @@ func (t *Transfer) checkHistory(ctx context.Context, points []Point) error {
 	for _, p := range points {
 		t.seen[p.Name] = true
 	}
-	return nil
+	return t.checkFork()
 }
 
-// hasUnseen reports whether another writer has added a restore point since the last checkHistory.
+// hasUnseen reports whether another writer has added a restore point or a fork marker since the last checkHistory.
 func (t *Transfer) hasUnseen() bool {
-	return slices.ContainsFunc(t.has.points, func(p Point) bool { return !t.seen[p.Name] })
+	return t.isForked() || slices.ContainsFunc(t.has.points, func(p Point) bool { return !t.seen[p.Name] })
 }
 
 // newestReadable opens the last of the restore points that is neither damaged nor archived. It returns nil if there is

@@ -20,6 +20,8 @@ type inventory struct {
 	listed     time.Time
 	listTime   time.Duration // how long that took
 	claimed    bool          // the target was found to be this cluster's
+
+	forkMarkers map[string]bool
 }
 
 func list(ctx context.Context, from objects.Target) (*inventory, error) {
@@ -34,10 +36,14 @@ func list(ctx context.Context, from objects.Target) (*inventory, error) {
 	}
 	has := &inventory{points: pointsOf(points), pieces: map[int64][]piece{}, listed: time.Now()}
 	has.archived = map[string]bool{}
+	has.forkMarkers = map[string]bool{}
 	has.listTime = has.listed.Sub(began)
 	for _, o := range slices.Concat(points, pieces) {
 		if o.Cold {
 			has.archived[o.Name] = true
+		}
+		if strings.HasSuffix(o.Name, forkSuffix) {
+			has.forkMarkers[o.Name] = true
 		}
 		// A piece that was cut is uploaded again.
 		if p, ok := parsePiece(o.Name); ok && (o.Size >= p.Length || o.Size == 0 && p.isZeros()) {
