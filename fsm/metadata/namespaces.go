@@ -38,7 +38,7 @@ const (
 	// RemovedNamespace has the time at which a node was removed while it was alive, by id and incarnation. It also
 	// has what a restore or a recovery records, because that must work at every feature level (rollback.go).
 	RemovedNamespace = "RAFTMQ_REMOVED_NODES"
-	// BackupNamespace has the BackupClaim, as JSON. It needs command.LevelBackupClaims.
+	// BackupNamespace has the BackupClaim and the SweepPermit, as JSON. It needs command.LevelBackupClaims.
 	BackupNamespace = "RAFTMQ_BACKUP"
 )
 

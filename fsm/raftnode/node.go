@@ -17,17 +17,18 @@ import (
 
 // Node is a running Raft node.
 type Node struct {
-	cfg      Config
-	raft     *raft.Raft
-	logs     *raftlog.Log
-	stable   raftlog.Stable
-	disk     *disk // times and guards both stores
-	link     *link
-	lease    *lease
-	running  atomic.Pointer[raft.Raft] // raft, for link
-	ledTerm  atomic.Uint64             // the newest term that this node has led
-	proposer *proposer
-	hadState bool
+	cfg       Config
+	raft      *raft.Raft
+	logs      *raftlog.Log
+	stable    raftlog.Stable
+	disk      *disk // times and guards both stores
+	link      *link
+	lease     *lease
+	running   atomic.Pointer[raft.Raft] // raft, for link
+	ledTerm   atomic.Uint64             // the newest term that this node has led
+	firstTerm atomic.Uint64             // see Terms
+	proposer  *proposer
+	hadState  bool
 
 	state     atomic.Pointer[State]
 	suspended atomic.Pointer[DiskProblem] // not nil: this node is suspended because of its disk

@@ -40,6 +40,9 @@ func (n *Node) QuorumLost() bool {
 	return s.Role != Leader && s.LeaderID == "" && n.ledTerm.Load() != 0 && n.ledTerm.Load() == n.raft.CurrentTerm()
 }
 
+// Terms returns the first term in which this node has known a leader since its start, or 0, and the present term.
+func (n *Node) Terms() (first, present uint64) { return n.firstTerm.Load(), n.term() }
+
 // watch turns Raft's observations into States, runs the barrier of each new term that this
 // node leads, and opens and closes the proposer. Owned by Start, ends with Close.
 func (n *Node) watch() {
@@ -74,6 +77,9 @@ func (n *Node) current() State {
 	s := State{Term: n.raft.CurrentTerm()}
 	_, id := n.raft.LeaderWithID()
 	s.LeaderID, _ = splitServerID(id)
+	if id != "" {
+		n.firstTerm.CompareAndSwap(0, n.raft.CurrentTerm()) // s.Term may be from before this leader.
+	}
 	switch n.raft.State() {
 	case raft.Leader:
 		s.Role = Leader

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/fsm/backup"
@@ -33,19 +35,24 @@ type Backup interface {
 }
 
 // Sweeper deletes the objects that neither the cluster nor any restore point can need (Sweep-By-Roots). It runs on the
-// leader, and is the only code that deletes in the tier. DESIGN.md has its four conditions. It reads no wall clock.
+// leader, and is the only code that deletes in the tier. DESIGN.md has its five conditions. It reads no wall clock.
 type Sweeper struct {
 	Tables *metadata.Tables
 	Bucket objects.Target
 	Backup Backup
 	Commit command.Commit
+	Raft   Terms
 	Logger hclog.Logger
+
+	permitMu sync.Mutex // orders the changes of the permit and of paused
+	paused   atomic.Bool
 }
 
 // sweeping is what a Sweeper keeps during one leadership.
 type sweeping struct {
 	*Sweeper
-	authority backup.Authority
+	beganEmpty bool // The tier had no segment when the leadership began.
+	authority  backup.Authority
 	// record is the last record that this leader has committed, and recorded is when that commit had ended.
 	record   command.TierSweep
 	recorded time.Time
@@ -53,8 +60,9 @@ type sweeping struct {
 
 // Run sweeps until ctx, which ends with the leadership.
 func (s *Sweeper) Run(ctx context.Context) {
-	w := &sweeping{Sweeper: s}
-	for pause := shortestTick; ; {
+	w := &sweeping{Sweeper: s, beganEmpty: len(s.Tables.Tier().Segments) == 0}
+	defer s.paused.Store(false)
+	for pause := time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -76,9 +84,11 @@ func (w *sweeping) period() time.Duration {
 
 // round advances the sweep's clock, and sweeps if that is due.
 func (w *sweeping) round(ctx context.Context) error {
-	stored := w.Tables.Tier().Sweep
-	if !w.Tables.NeedsOffload() && stored.Version == 0 {
+	if !w.hasTier() {
 		return nil
+	}
+	if err := w.takePermit(ctx); err != nil {
+		return err
 	}
 	authority, err := w.Backup.Authority(ctx)
 	if err != nil { // The backup reports its own problems. The time without the authority does not count.
@@ -86,11 +96,19 @@ func (w *sweeping) round(ctx context.Context) error {
 		return nil
 	}
 	w.authority = authority
+	permitted := w.checkPermit()
+	if !permitted {
+		w.recorded = time.Time{}
+		return nil
+	}
+	stored := w.Tables.Tier().Sweep
 	next := stored
 	if place := w.Bucket.Where(""); stored.Generation != authority.Generation || stored.Place != place {
 		next = command.TierSweep{Version: stored.Version, Generation: authority.Generation, Place: place}
 	} else if stored == w.record && !w.recorded.IsZero() {
-		next.ClockMillis = w.clock()
+		// The clock stops when a sweep is due, until that sweep has succeeded.
+		due := stored.SweptMillis + w.period().Milliseconds()
+		next.ClockMillis = max(stored.ClockMillis, min(w.clock(), due))
 	}
 	if err := w.commit(ctx, next); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -109,11 +110,16 @@ func (b readOnly) Delete(_ context.Context, name string) error {
 
 // site is a cluster. It implements backup.Source and command.Log.
 type site struct {
-	tables *metadata.Tables
-	skew   atomic.Int64 // of its wall clock
-	bucket objects.Target
-	backup *backup.Continuous
-	stop   func()
+	tables  *metadata.Tables
+	skew    atomic.Int64 // of its wall clock
+	bucket  objects.Target
+	backup  *backup.Continuous
+	sweeper *Sweeper
+	stop    func()
+	keep    time.Duration // 0 for modelKeep
+	cutOff  atomic.Bool
+	// firstTerm is 0 until the site's present processes have had a leader.
+	firstTerm, term atomic.Uint64
 
 	mu    sync.Mutex
 	log   []byte // from offset 0
@@ -122,6 +128,8 @@ type site struct {
 }
 
 func (s *site) now() time.Time { return time.Now().Add(time.Duration(s.skew.Load())).UTC() }
+
+func (s *site) Terms() (first, present uint64) { return s.firstTerm.Load(), s.term.Load() }
 
 func (s *site) applied() uint64 {
 	s.mu.Lock()
@@ -134,9 +142,9 @@ func (s *site) Start(context.Context) (*backup.Moment, error) {
 	defer s.mu.Unlock()
 	settings, _ := s.tables.Settings()
 	m := &backup.Manifest{BrokerGroupID: settings.BrokerGroupID, ClusterName: "C", BrokerName: "B", Node: "n1"}
-	m.SegmentSize, m.Time, m.RaftIndex, m.RaftTerm = modelSegment, s.now(), s.index, 1
+	m.SegmentSize, m.Time, m.RaftIndex, m.RaftTerm = modelSegment, s.now(), s.index, s.term.Load()
 	m.LogMin, m.LogEnd = s.Range()
-	head, err := fsm.Save(s.tables, s.low, store.Position{RaftIndex: s.index, RaftTerm: 1, LogEnd: m.LogEnd})
+	head, err := fsm.Save(s.tables, s.low, store.Position{RaftIndex: s.index, RaftTerm: m.RaftTerm, LogEnd: m.LogEnd})
 	if err != nil {
 		return nil, err
 	}
@@ -194,18 +202,22 @@ func withWorld(t *testing.T, seed uint64, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), bucket: &modelBucket{name: "bucket"}}
 		w.dataOf, w.neededBy = map[string]map[string]string{}, map[string][]string{}
-		s := &site{tables: metadata.New()}
-		settings := command.Settings{BrokerGroupID: "c", ClusterName: "C", BrokerName: "B", SegmentSize: modelSegment}
-		w.must(s.commit(t.Context(), settings, command.Raise{Level: command.LevelTier}))
-		w.must(s.commit(t.Context(), s.tables.SettingChanges(metadata.TieredStorageSetting, "true")...))
-		for _, topic := range modelTopics {
-			w.must(s.commit(t.Context(), command.TopicPut{Topic: messaging.NewTopic(topic, 1)}))
-		}
-		w.grow(s)
-		w.grow(s)
-		w.production = w.lead(s, w.bucket)
+		w.production = w.lead(w.newSite("c"), w.bucket)
 		test(w)
 	})
+}
+
+func (w *world) newSite(id string) *site {
+	s := &site{tables: metadata.New()}
+	settings := command.Settings{BrokerGroupID: id, ClusterName: "C", BrokerName: "B", SegmentSize: modelSegment}
+	w.must(s.commit(w.Context(), settings, command.Raise{Level: command.LevelTier}))
+	w.must(s.commit(w.Context(), s.tables.SettingChanges(metadata.TieredStorageSetting, "true")...))
+	for _, topic := range modelTopics {
+		w.must(s.commit(w.Context(), command.TopicPut{Topic: messaging.NewTopic(topic, 1)}))
+	}
+	w.grow(s)
+	w.grow(s)
+	return s
 }
 
 func (w *world) must(err error) {
@@ -241,29 +253,48 @@ func (w *world) lead(s *site, bucket objects.Target) *site {
 		s.stop()
 	}
 	logger := hclog.NewNullLogger()
+	term := s.term.Add(1)
+	s.firstTerm.CompareAndSwap(0, term)
+	bucket = link{bucket, s}
 	s.bucket = bucket
-	s.backup = backup.NewContinuous(backup.Config{
+	s.backup = backup.NewContinuous(s.backupConfig(bucket, logger))
+	verifier := &Verifier{Inspector: NewInspector(bucket, s.tables), Commit: s.commit, Logger: logger}
+	verifier.Every = 3*modelInterval + time.Millisecond
+	s.sweeper = s.newSweeper(bucket, s.backup, s.commit)
+	stopSweeper := w.run(s.sweeper.Run) // Its first round precedes the first restore point.
+	stopOthers := w.run(s.backup.Run, verifier.Run)
+	s.stop = func() {
+		stopSweeper()
+		stopOthers()
+	}
+	return s
+}
+
+func (s *site) backupConfig(bucket objects.Target, logger hclog.Logger) backup.Config {
+	return backup.Config{
 		From:       s,
 		Applied:    s.applied,
 		To:         bucket,
 		Interval:   modelInterval,
-		Keep:       modelKeep,
+		Keep:       cmp.Or(s.keep, modelKeep),
 		Commit:     s.commit,
 		ClockError: func() time.Duration { return 0 },
 		Now:        s.now,
 		Logger:     logger,
-	})
-	verifier := &Verifier{Inspector: NewInspector(bucket, s.tables), Commit: s.commit, Logger: logger}
-	verifier.Every = 3*modelInterval + time.Millisecond
-	s.stop = w.run(s.backup.Run, verifier.Run, (&Sweeper{s.tables, bucket, s.backup, s.commit, logger}).Run)
-	return s
+	}
+}
+
+func (s *site) newSweeper(bucket objects.Target, b Backup, commit command.Commit) *Sweeper {
+	return &Sweeper{Tables: s.tables, Bucket: bucket, Backup: b, Commit: commit, Raft: s, Logger: hclog.NewNullLogger()}
 }
 
 // snapshot copies the data folders of production.
 func (w *world) snapshot() *site {
 	m, err := w.production.Start(w.Context())
 	w.must(err)
-	return &site{tables: m.Saved.Tables, log: slices.Clone(w.production.log), low: m.LogMin, index: m.RaftIndex}
+	s := &site{tables: m.Saved.Tables, log: slices.Clone(w.production.log), low: m.LogMin, index: m.RaftIndex}
+	s.term.Store(m.RaftTerm)
+	return s
 }
 
 func (w *world) grow(s *site) {
@@ -343,6 +374,9 @@ func (w *world) needed(tables *metadata.Tables, low int64) (names []string) {
 		rows[row.From/modelSegment] = IndexName(row)
 	}
 	for _, topic := range modelTopics {
+		if _, exists := tables.Topic(topic); !exists {
+			continue
+		}
 		for offset := tables.QueueFirst([]byte(topic), 0); offset < low/modelSegment; offset++ {
 			names = append(names, w.dataOf[rows[offset]][topic]) // Without a row, no object has that name.
 		}
@@ -364,6 +398,9 @@ func (w *world) wantWhole() {
 	w.Helper()
 	w.wantObjects("production", w.needed(w.production.tables, w.production.low))
 	for _, point := range w.bucket.names(objects.PointDir) {
+		if path.Ext(point) == ".forked" {
+			continue
+		}
 		if _, known := w.neededBy[point]; !known {
 			b, err := backup.Open(w.Context(), w.bucket, backup.Choice{Point: path.Base(point)})
 			w.must(err)

@@ -16,8 +16,6 @@ import (
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
-
-	"github.com/hashicorp/go-hclog"
 )
 
 var sweepHistories = flag.Uint64("sweep-histories", 6, "the number of random histories in the model of the sweep")
@@ -30,6 +28,7 @@ var sweepEvents = map[string]func(*world){
 	"wrong clock":             (*world).stepClock,
 	"drill":                   (*world).drill,
 	"clone":                   (*world).clone,
+	"copy that may write":     (*world).runAnyRival,
 	"rollback":                (*world).rollBack,
 	"restore to a time":       (*world).replace,
 	"rehearsal":               (*world).rehearse,
@@ -60,6 +59,7 @@ func (w *world) history() {
 		event := events[i%len(events)]
 		w.Log(event)
 		sweepEvents[event](w)
+		w.resume()
 		w.wantWhole()
 	}
 	w.work(w.production)
@@ -68,7 +68,8 @@ func (w *world) history() {
 			w.bucket.objects.Delete(point)
 		}
 	}
-	for range 5 {
+	for range 6 {
+		w.resume()
 		w.pass(modelKeep)
 		w.wantWhole()
 	}
@@ -102,7 +103,7 @@ func (w *world) depose() {
 	old := w.snapshot()
 	w.lead(w.production, w.bucket)
 	refuse := func(context.Context, ...command.Change) error { return errors.New("not the leader") }
-	deposed := &Sweeper{old.tables, readOnly{w.bucket, w.T}, w.production.backup, refuse, hclog.NewNullLogger()}
+	deposed := old.newSweeper(readOnly{w.bucket, w.T}, w.production.backup, refuse)
 	defer w.run(deposed.Run)()
 	w.work(w.production)
 	w.bucket.deleteTime.Store(0)
@@ -128,7 +129,11 @@ func (w *world) restore(replace bool) *site {
 		id = clusterid.NextWith(points[len(points)-1].BrokerGroupID, fmt.Sprint(w.Uint32()))
 	}
 	w.must(b.Saved.Tables.Detach(id))
-	return &site{tables: b.Saved.Tables, log: log.Bytes(), low: b.LogMin, index: b.RaftIndex}
+	s := &site{tables: b.Saved.Tables, log: log.Bytes(), low: b.LogMin, index: b.RaftIndex}
+	if _, exists := s.tables.Topic("B"); !exists { // A rival has written this restore point.
+		return w.restore(replace)
+	}
+	return s
 }
 
 // runCopy runs a copy of production that purges everything.
@@ -218,6 +223,7 @@ func (w *world) moveBucket() {
 		}
 	}
 	w.lead(w.production, w.bucket)
+	w.resume() // The operator does not wait for the copy.
 	for range 3 {
 		w.work(w.production)
 	}

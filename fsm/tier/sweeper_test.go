@@ -8,9 +8,8 @@ import (
 	"testing"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects"
-
-	"github.com/hashicorp/go-hclog"
 )
 
 // expireFirstObject offloads two segments, calls between, and lets the object of topic A in the first segment expire.
@@ -93,6 +92,7 @@ func TestTheSweepWaitsAgain(t *testing.T) {
 			withWorld(t, 0, func(w *world) {
 				_, data := w.condemnFirstObject()
 				event(w)
+				w.resume()
 				w.pass(modelKeep)
 				w.wantObjects("the bucket", []string{data})
 				w.wantSweptSoon(data)
@@ -127,7 +127,7 @@ func TestTheSweepDeletesNothingWithoutItsCommit(t *testing.T) {
 			}
 			return s.commit(ctx, changes...)
 		}
-		s.stop = w.run(s.backup.Run, (&Sweeper{s.tables, w.bucket, s.backup, onlyClock, hclog.NewNullLogger()}).Run)
+		s.stop = w.run(s.backup.Run, s.newSweeper(w.bucket, s.backup, onlyClock).Run)
 		w.pass(modelKeep)
 		w.wantObjects("the bucket", []string{data})
 	})
@@ -158,6 +158,13 @@ const goldenLedger = "raftmq tier ledger 1\n\x02\x06tier/a\x00\x06tier/b\xac\x02
 func TestTheLedgerKeepsItsFormat(t *testing.T) {
 	if got := (ledger{"tier/b": 300, "tier/a": 0}).encode(); string(got) != goldenLedger {
 		t.Errorf("the ledger is %q", got)
+	}
+}
+
+func TestThePermitKeepsItsFormat(t *testing.T) {
+	put := metadata.SweepPermit{Generation: "g", Place: "p", Term: 2}.Put()
+	if put.Key != "sweep" || put.Value != `{"generation":"g","place":"p","term":2}` {
+		t.Errorf("the permit is %+v", put)
 	}
 }
 

@@ -18,6 +18,16 @@ var AcceptTierLoss = declare(Operation[TierLoss, TierLossAccepted]{
 	Changes:  true,
 })
 
+// ResumeSweep says that no other copy of the cluster needs the objects of tiered storage.
+var ResumeSweep = declare(Operation[Empty, Empty]{
+	Code:       9263,
+	Name:       "RESUME_SWEEP",
+	ServedBy:   Leader,
+	Idempotent: true,
+	For:        Administrators,
+	Changes:    true,
+})
+
 // TierCursor is the position of a tiered segment, and the number of an object in it. The zero value is the beginning.
 type TierCursor struct {
 	Segment int64 `json:"segment"`

@@ -106,6 +106,8 @@ type Config struct {
 	ReadTierIndex func(context.Context, command.TieredSegment) (api.Empty, error)
 	// TierVerifier checks the objects of tiered storage.
 	TierVerifier *tier.Verifier
+	// TierSweeper deletes these objects. It is nil without a bucket.
+	TierSweeper *tier.Sweeper
 	// Advertise changes this node's external address.
 	Advertise func(address string) error
 	// LeaderAddress returns what routes name for the leader, and AddressWarnings why they leave addresses out.
@@ -181,6 +183,7 @@ func (o *Service) Register(s *transport.Server) {
 		api.EndRollback.Handler(o.endRollback),
 		api.VerifyTier.Handler(o.verifyTier),
 		api.AcceptTierLoss.Handler(o.acceptTierLoss),
+		api.ResumeSweep.Handler(o.resumeSweep),
 		api.Leave.Handler(o.leave),
 		api.GetDiagnostics.Handler(o.diagnostics),
 		api.GetBackupState.Handler(o.backupState),

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"slices"
 
 	"raftmq/fsm/tier"
 	"raftmq/transport/api"
@@ -30,12 +31,18 @@ func (o *Service) acceptTierLoss(ctx context.Context, loss api.TierLoss) (api.Ti
 	return api.TierLossAccepted{Messages: messages}, err
 }
 
+// resumeSweep serves api.ResumeSweep.
+func (o *Service) resumeSweep(ctx context.Context, _ api.Empty) (api.Empty, error) {
+	return api.Empty{}, o.cfg.TierSweeper.Resume(ctx)
+}
+
 // bucketStatus is the status of the backup, with the findings about the tier's objects. It is nil without a bucket.
 func (o *Service) bucketStatus() *api.BackupStatus {
 	s := backupStatus(o.cfg.Backup())
 	if s == nil {
 		return nil
 	}
+	s.Notes = slices.Concat(s.Notes, o.cfg.TierSweeper.Notes())
 	if found := o.cfg.TierVerifier.Findings(); found.Count > 0 {
 		s.TierFaults, s.FirstTierFault = found.Count, found.First.String()
 	}

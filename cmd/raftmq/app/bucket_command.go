@@ -50,7 +50,7 @@ or a folder; the default is --bucket.`,
 	}
 	loader.Register(check)
 	return cli.Parent(&cobra.Command{Use: "bucket", Short: "Test the object store, and verify tiered messages"},
-		result.Flag(check), clustertool.NewBucketVerifyCommand())
+		result.Flag(check), clustertool.NewBucketVerifyCommand(), clustertool.NewBucketResumeSweepCommand())
 }
 
 // bucketRefused reports whether a setting that is needed to reach a place could not be read. A command that makes no

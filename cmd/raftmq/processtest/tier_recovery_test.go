@@ -75,11 +75,14 @@ func TestTieredMessagesAreVerifiedRestoredAndGivenUp(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	fails("the sweep is not resumed", "bucket", "resume-sweep", "--name-servers", loopback(port))
 	fails("the backup does not work", append(giveUp, "--lost-objects", "2")...)
 	kill()
 
 	start(successor)
 	eventually(t, sh.output("cluster status"), "backup: .*, age [0-9]")
+	eventually(t, sh.output("cluster status"), "the sweep is paused")
+	sh.run("", "bucket resume-sweep --json", `"resumed": true`)
 	fails("--lost-objects 2", giveUp...)
 	eventually(t, sh.output("cluster status"), "objects of tiered storage cannot be read")
 	sh.run("", "bucket verify --accept-loss --lost-objects 2", "topic t has lost 2 messages")

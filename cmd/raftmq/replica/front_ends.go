@@ -407,6 +407,7 @@ func (r *Replica) newOperator() *operator.Service {
 		ReadTierIndex:   r.readTierIndex,
 		AddTiering:      r.tiering.AddStatus,
 		TierVerifier:    r.services.tierVerifier,
+		TierSweeper:     r.services.tierSweeper,
 		Advertise:       r.ports.advertise,
 		NoteLeft:        r.noteLeft,
 		Rejoin:          r.differs,

@@ -26,6 +26,7 @@ type services struct {
 	topics       *retention.Topics
 	auditor      *audit.Auditor
 	tierVerifier *tier.Verifier
+	tierSweeper  *tier.Sweeper      // nil without --bucket
 	backup       *backup.Continuous // nil without --bucket
 }
 
@@ -88,6 +89,7 @@ func (r *Replica) newServices() {
 	})
 	r.services.auditor = r.newAuditor()
 	r.services.tierVerifier = r.newTierVerifier()
+	r.services.tierSweeper = r.newTierSweeper()
 }
 
 // running returns the configuration with the settings that were changed while the cluster runs.

@@ -24,16 +24,22 @@ func (r *Replica) verifyTier(ctx context.Context) {
 	}
 }
 
-func (r *Replica) sweepTier(ctx context.Context) {
+func (r *Replica) newTierSweeper() *tier.Sweeper {
 	if r.bucket == nil {
-		return
+		return nil
 	}
-	sweeper := &tier.Sweeper{
+	return &tier.Sweeper{
 		Tables: r.tables,
 		Bucket: r.bucket,
 		Backup: r.services.backup,
 		Commit: r.messaging.Commit,
+		Raft:   r.raft,
 		Logger: r.logger.Named("tier"),
 	}
-	sweeper.Run(ctx)
+}
+
+func (r *Replica) sweepTier(ctx context.Context) {
+	if r.services.tierSweeper != nil {
+		r.services.tierSweeper.Run(ctx)
+	}
 }
