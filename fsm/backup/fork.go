@@ -2,19 +2,89 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/objects"
 )
 
 // A clone that starts before the original's next restore point is accepted. The restore points of an idle original
-// then look like the clone's own past, so only the original notices the fork. It tells the clone by an empty object:
+// then look like the clone's own past, so only the original notices the fork. It tells the clone by a marker:
 //
 //	points/GENERATION.forked
 //
 // Nobody writes or prunes in that generation again, and the marker is never deleted.
 const forkSuffix = ".forked"
+
+const maxForkMarker = 4096
+
+// errForked is wrapped by the error about a restore point that only its name selects.
+var errForked = errors.New("two copies of this cluster have written restore points")
+
+// fork is the content of a marker, as JSON. Its writer may be the original or the clone.
+type fork struct {
+	// RaftIndex and RaftTerm are those of the other cluster's first restore point.
+	RaftIndex uint64 `json:"raftIndex"`
+	RaftTerm  uint64 `json:"raftTerm"`
+	// LastOwn is the writer's last restore point.
+	LastOwn string `json:"lastOwnPoint"`
+}
+
+// decodeFork returns the zero value for a damaged marker, which puts the whole generation in doubt.
+func decodeFork(object []byte) (f fork) {
+	if json.Unmarshal(object, &f) != nil {
+		return fork{}
+	}
+	return f
+}
+
+func (f fork) encode() []byte {
+	object, _ := json.Marshal(f) // Numbers and a string cannot fail.
+	return object
+}
+
+// mayBeOfClone tests the index in case the other cluster is the clone. It tests the term in case the marker's writer is
+// the clone, which has begun with an election.
+func (f fork) mayBeOfClone(m *Moment) bool {
+	return m.RaftIndex >= f.RaftIndex || m.Saved.Term > f.RaftTerm
+}
+
+// checkBeforeFork returns an error if a clone may have written a restore point.
+func (r *reader) checkBeforeFork(ctx context.Context, p Point, m *Moment) error {
+	object, err := r.from.Get(ctx, forkMarker(p.BrokerGroupID), 0, maxForkMarker)
+	if err != nil {
+		return objects.UnlessGone(err)
+	}
+	f := decodeFork(object)
+	if !f.mayBeOfClone(m) {
+		return nil
+	}
+	var hint string
+	if slices.ContainsFunc(r.Points, func(listed Point) bool { return listed.Name == f.LastOwn }) {
+		hint = ". The copy that noticed the other copy is usually the original, and its last restore point is " +
+			f.LastOwn
+	}
+	return fmt.Errorf("%s: %w, so the restore point of %s may be a clone's. Choose a restore point with --point; "+
+		"raftmq cluster restore --list shows them%s", r.from.Where(""), errForked, p.Time.Format(TimeLayout), hint)
+}
+
+// putForkMarker records where the restore points begin that this writer has neither written nor found in its past.
+func (t *Transfer) putForkMarker(ctx context.Context) error {
+	f := fork{LastOwn: t.written.Name}
+	unseen := t.unseenAmong(t.has.points)
+	slices.Reverse(unseen)
+	first, err := t.newestReadable(ctx, unseen)
+	if err != nil {
+		return err
+	}
+	if first != nil {
+		f.RaftIndex, f.RaftTerm = unseen[len(unseen)-1].RaftIndex, first.Saved.Term
+	}
+	return t.To.Put(ctx, forkMarker(t.generation), f.encode())
+}
 
 func forkMarker(generation string) string { return pointDir + "/" + generation + forkSuffix }
 
@@ -43,12 +113,12 @@ func (l *leadership) markFork(ctx context.Context, err error) {
 	if !named || point.Manual || t.isForked() || t.m.Saved.Level < command.LevelTier {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, retryAfter)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	// A deposed leader takes its successor's restore points for foreign too, but it cannot commit.
 	err = l.cfg.Commit(ctx, t.m.Saved.Tables.BackupClaim().Put())
 	if err == nil {
-		err = t.To.Put(ctx, forkMarker(t.generation), nil)
+		err = t.putForkMarker(ctx)
 	}
 	if err != nil {
 		l.cfg.Logger.Debug("the conflict was not marked in the backup, retrying", "error", err)

@@ -15,10 +15,7 @@ import (
 // checkHistory returns a conflict if the generation has a restore point that is not in the past of the present moment.
 // It reads only the newest restore point that it has not seen before, whose writer has checked the earlier ones.
 func (t *Transfer) checkHistory(ctx context.Context, points []Point) error {
-	unseen := slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
-		return p.BrokerGroupID != t.generation || p.Name == "" || t.seen[p.Name]
-	})
-	former, err := t.newestReadable(ctx, unseen)
+	former, err := t.newestReadable(ctx, t.unseenAmong(points))
 	if err != nil {
 		return err
 	}
@@ -32,6 +29,13 @@ func (t *Transfer) checkHistory(ctx context.Context, points []Point) error {
 		t.seen[p.Name] = true
 	}
 	return t.checkFork()
+}
+
+// unseenAmong returns the restore points of the generation that still need checkHistory.
+func (t *Transfer) unseenAmong(points []Point) []Point {
+	return slices.DeleteFunc(slices.Clone(points), func(p Point) bool {
+		return p.BrokerGroupID != t.generation || p.Name == "" || t.seen[p.Name]
+	})
 }
 
 // hasUnseen reports whether another writer has added a restore point or a fork marker since the last checkHistory.

@@ -105,6 +105,9 @@ func Open(ctx context.Context, from objects.Target, c Choice) (*Backup, error) {
 	}
 	r := &reader{from: from, Points: points, chosen: p, whole: map[File]bool{}}
 	m, err := r.moment(ctx, p)
+	if err == nil && c.Point == "" {
+		err = r.checkBeforeFork(ctx, p, m)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -332,6 +335,12 @@ func (d *Damage) NewestWhole(ctx context.Context) (p Point, ok bool, err error) 
 			continue
 		}
 		m, err := r.moment(ctx, p)
+		if err == nil {
+			err = r.checkBeforeFork(ctx, p, m)
+		}
+		if errors.Is(err, errForked) {
+			continue
+		}
 		if err == nil {
 			unread := slices.DeleteFunc(m.Segments, func(f File) bool { return r.whole[f] })
 			err = r.each(ctx, unread, func(int64, []byte) error { return nil })
