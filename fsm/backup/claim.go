@@ -50,6 +50,9 @@ func (t *Transfer) claim(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if len(t.has.points) == 0 && !t.Manual {
+		t.generation = t.aboveTier(t.generation)
+	}
 	t.has.claimed, t.claimedBefore = true, true
 	t.expected = ""
 	return nil
@@ -89,10 +92,11 @@ func (t *Transfer) beginGeneration(id string) {
 	if claimed := t.claimedGeneration(); t.isClaimedPlace() && !owns(id, claimed) {
 		id = continueAbove(claimed, claimed, t.m.BrokerGroupID) // The place would otherwise stay stale.
 	}
-	t.generation, t.Began = id, clusterid.Generation(id)
 	if t.isClaimedPlace() || t.has.isContinuous() {
 		t.Manual, t.Keep = false, nil
+		id = t.aboveTier(id)
 	}
+	t.generation, t.Began = id, clusterid.Generation(id)
 }
 
 // isClaimedPlace reports whether the tables name the target as the place of the continuous backup. The claim of a

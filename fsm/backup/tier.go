@@ -29,6 +29,29 @@ func (t *Transfer) checkTierOwner(ctx context.Context) error {
 	return fmt.Errorf("%s holds tiered messages of another cluster: name a new folder or prefix", t.To.Where(""))
 }
 
+// aboveTier returns the generation in which a continuous backup begins anew. It is id, or a higher generation if id
+// would not inherit the cluster's tiered objects, or would fit the sweep's permit. The place may still lack restore
+// points that need these objects.
+func (t *Transfer) aboveTier(id string) string {
+	tier, permit := t.m.Saved.Tables.Tier(), t.m.Saved.Tables.SweepPermit()
+	if len(tier.Segments) == 0 && tier.Sweep.Version == 0 {
+		return id
+	}
+	used := []string{t.claimedGeneration(), permit.Generation}
+	if len(tier.Segments) > 0 {
+		used = append(used, tier.Segments[len(tier.Segments)-1].Generation)
+	}
+	for _, former := range used {
+		if clusterid.Related(id, former) && !owns(id, former) {
+			id = continueAbove(former, former, t.m.BrokerGroupID)
+		}
+	}
+	if id == permit.Generation && path.Clean(permit.Place) == path.Clean(t.To.Where("")) {
+		return continueAbove(id, id, t.m.BrokerGroupID)
+	}
+	return id
+}
+
 // LeavesTierBehind reports whether the last Run has written a restore point whose tiered messages are in another place.
 func (t *Transfer) LeavesTierBehind() bool {
 	return len(t.m.Saved.Tables.Tier().Segments) > 0 && !t.isClaimedPlace()

@@ -4,9 +4,10 @@ package command
 // next Version.
 type TierSweep struct {
 	Version int64 `json:"version"`
-	// The record counts only in this generation and place.
+	// The record counts only in this generation and place, and while the permit has these endpoints.
 	Generation string `json:"generation"`
 	Place      string `json:"place"`
+	Endpoints  string `json:"endpoints,omitempty"`
 	// ClockMillis adds up the time during which leaders could sweep, by their monotonic clocks. SweptMillis is its
 	// value at the last sweep.
 	ClockMillis int64 `json:"clockMillis"`

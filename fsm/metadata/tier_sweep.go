@@ -27,6 +27,8 @@ type SweepPermit struct {
 	Generation string `json:"generation"`
 	Place      string `json:"place"`
 	Term       uint64 `json:"term"`
+	// Endpoints are those by which leaders may reach the place, separated by spaces. A folder has no endpoints.
+	Endpoints string `json:"endpoints,omitempty"`
 }
 
 // SweepPermit returns the zero value if no leader has had a permit.

@@ -43,6 +43,8 @@ type Sweeper struct {
 	Commit command.Commit
 	Raft   Terms
 	Logger hclog.Logger
+	// Endpoint is the URL by which this node reaches the bucket, or "" for a folder.
+	Endpoint string
 
 	permitMu sync.Mutex // orders the changes of the permit and of paused
 	paused   atomic.Bool
@@ -103,8 +105,14 @@ func (w *sweeping) round(ctx context.Context) error {
 	}
 	stored := w.Tables.Tier().Sweep
 	next := stored
-	if place := w.Bucket.Where(""); stored.Generation != authority.Generation || stored.Place != place {
-		next = command.TierSweep{Version: stored.Version, Generation: authority.Generation, Place: place}
+	permit := w.permitFor(authority.Generation)
+	if stored.Generation != permit.Generation || stored.Place != permit.Place || stored.Endpoints != permit.Endpoints {
+		next = command.TierSweep{
+			Version:    stored.Version,
+			Generation: permit.Generation,
+			Place:      permit.Place,
+			Endpoints:  permit.Endpoints,
+		}
 	} else if stored == w.record && !w.recorded.IsZero() {
 		// The clock stops when a sweep is due, until that sweep has succeeded.
 		due := stored.SweptMillis + w.period().Milliseconds()
@@ -151,7 +159,7 @@ func (w *sweeping) sweep(ctx context.Context) error {
 		return err
 	}
 	next := w.record
-	next.SweptMillis, next.ClockMillis = w.record.ClockMillis, w.clock()
+	next.SweptMillis = next.ClockMillis // The clock stands during a sweep, which may hang for any time.
 	condemned := earlier.continued(unneeded, next.ClockMillis)
 	if err := w.confirmAuthority(ctx); err != nil {
 		return err

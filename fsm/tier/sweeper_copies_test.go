@@ -1,12 +1,14 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/fsm/backup"
 	"raftmq/fsm/command"
@@ -128,6 +130,23 @@ func TestTheSweepPausesUntilAnOperatorResumesIt(t *testing.T) {
 	for name, event := range map[string]func(*world){
 		"after a restart of all nodes": func(w *world) { w.production.firstTerm.Store(0) },
 		"in another place":             func(w *world) { w.bucket.name = "moved" },
+		"at another endpoint":          func(w *world) { w.production.endpoint = "https://other" },
+		"after a new beginning in an emptied place": func(w *world) {
+			w.keepOnlyTier()
+			w.backUp(true)
+		},
+		"after a new beginning in a stale place": func(w *world) {
+			w.deleteFolders(objects.PointDir)
+			w.backUp(true)
+		},
+		"after a return to an emptied place": func(w *world) {
+			w.bucket.name = "moved"
+			w.lead(w.production, w.bucket)
+			w.pass(2 * modelInterval)
+			w.production.stop()
+			w.bucket.name = "bucket"
+			w.keepOnlyTier()
+		},
 		"in a new generation": func(w *world) {
 			w.lead(w.restore(true), w.bucket).stop()
 			w.backUp(true)
@@ -147,7 +166,9 @@ func TestTheSweepPausesUntilAnOperatorResumesIt(t *testing.T) {
 				w.pass(3 * modelKeep)
 				w.wantObjects("the bucket", []string{data})
 				paused := s.sweeper.Notes()
+				w.wantPausedGauge(1)
 				w.resume()
+				w.wantPausedGauge(0)
 				if resumed := s.sweeper.Notes(); len(paused) != 1 || len(resumed) != 0 {
 					w.Errorf("the status said %q, and says %q", paused, resumed)
 				}
@@ -238,5 +259,115 @@ func TestTheSweepSparesWhatOnlyItsOwnTablesNeed(t *testing.T) {
 		s.stop = w.run(s.backup.Run, s.newSweeper(w.bucket, foreignRoots{s.backup}, s.commit).Run)
 		w.wantSweptSoon(data)
 		w.wantWhole()
+	})
+}
+
+func (w *world) deleteFolders(dirs ...string) {
+	for _, name := range w.bucket.names(dirs...) {
+		w.bucket.objects.Delete(name)
+	}
+}
+
+func (w *world) keepOnlyTier() { w.deleteFolders(".", "log", objects.PointDir) }
+
+func (w *world) wantPausedGauge(want float64) {
+	w.Helper()
+	got := -1.0
+	w.production.sweeper.Metrics(func(_, _ string, value float64) { got = value }, nil)
+	if got != want {
+		w.Errorf("the gauge of the pause is %v", got)
+	}
+}
+
+func TestTheWaitContinuesAcrossPermittedEndpoints(t *testing.T) {
+	withWorld(t, 0, func(w *world) {
+		_, data := w.condemnFirstObject()
+		for leader := range 8 {
+			w.production.endpoint = fmt.Sprint("https://proxy", leader%2)
+			w.lead(w.production, w.bucket)
+			if leader < 2 {
+				w.resume()
+			}
+			w.pass(modelKeep / 2)
+			if has := w.bucket.has(data); leader < 2 && !has || leader == 7 && has {
+				w.Errorf("after leader %d, the object exists: %v", leader, has)
+			}
+		}
+	})
+}
+
+func TestAMoveOfOnlyTheTierInheritsALaterGeneration(t *testing.T) {
+	withWorld(t, 0, func(w *world) {
+		w.lead(w.restore(true), w.bucket).stop()
+		w.backUp(true)
+		w.pass(modelKeep)
+		_, data := w.expireFirstObject(func() {})
+		w.production.stop()
+		w.bucket.name = "moved"
+		w.keepOnlyTier()
+		w.lead(w.production, w.bucket)
+		w.resume()
+		w.wantSweptSoon(data)
+		w.wantWhole()
+	})
+}
+
+// hangingRoots makes each sweep last for the whole time to keep.
+type hangingRoots struct{ Backup }
+
+func (b hangingRoots) Roots(ctx context.Context, a backup.Authority) ([]backup.Point, error) {
+	time.Sleep(modelKeep + time.Millisecond)
+	return b.Backup.Roots(ctx, a)
+}
+
+func TestAHangingSweepDoesNotCountAsWaiting(t *testing.T) {
+	withWorld(t, 0, func(w *world) {
+		_, data := w.expireFirstObject(func() {})
+		s := w.production
+		s.stop()
+		s.stop = w.run(s.backup.Run, s.newSweeper(w.bucket, hangingRoots{s.backup}, s.commit).Run)
+		w.pass(sweepsPerKeep * modelKeep)
+		w.wantObjects("the bucket", []string{data})
+		w.pass(2 * modelKeep)
+		w.wantSweptSoon(data)
+	})
+}
+
+func TestOnlyItsNameSelectsARestorePointThatMayBeOfAClone(t *testing.T) {
+	withWorld(t, 0, func(w *world) {
+		open := func(c backup.Choice) error {
+			_, err := backup.Open(w.Context(), w.bucket, c)
+			return err
+		}
+		w.production.keep = day
+		w.offload(w.lead(w.production, w.bucket))
+		before := time.Now()
+		w.pass(time.Second)
+		clone := w.snapshot()
+		clone.keep = day
+		for range 100 {
+			w.must(clone.commit(w.Context()))
+		}
+		w.lead(clone, w.bucket)
+		var own string
+		for range 3 * sweepsPerKeep {
+			own = cmp.Or(w.production.backup.Status().Point, own)
+			w.pass(modelInterval)
+		}
+		clone.stop()
+		wantRefused := func(c backup.Choice) {
+			text := fmt.Sprint(open(c))
+			if !strings.Contains(text, "--point") || !strings.HasSuffix(text, own) {
+				w.Errorf("the original has ended at %s, and the choice %v gives: %s", own, c, text)
+			}
+		}
+		after := time.Now()
+		wantRefused(backup.Choice{})
+		w.pass(time.Second)
+		w.backUp(true)
+		wantRefused(backup.Choice{At: after})
+		for _, c := range []backup.Choice{{}, {At: before}, {At: time.Now()}, {Point: own}} {
+			w.must(open(c))
+		}
 	})
 }

@@ -110,14 +110,15 @@ func (b readOnly) Delete(_ context.Context, name string) error {
 
 // site is a cluster. It implements backup.Source and command.Log.
 type site struct {
-	tables  *metadata.Tables
-	skew    atomic.Int64 // of its wall clock
-	bucket  objects.Target
-	backup  *backup.Continuous
-	sweeper *Sweeper
-	stop    func()
-	keep    time.Duration // 0 for modelKeep
-	cutOff  atomic.Bool
+	tables   *metadata.Tables
+	skew     atomic.Int64 // of its wall clock
+	bucket   objects.Target
+	backup   *backup.Continuous
+	sweeper  *Sweeper
+	stop     func()
+	keep     time.Duration // 0 for modelKeep
+	cutOff   atomic.Bool
+	endpoint string
 	// firstTerm is 0 until the site's present processes have had a leader.
 	firstTerm, term atomic.Uint64
 
@@ -261,6 +262,7 @@ func (w *world) lead(s *site, bucket objects.Target) *site {
 	verifier := &Verifier{Inspector: NewInspector(bucket, s.tables), Commit: s.commit, Logger: logger}
 	verifier.Every = 3*modelInterval + time.Millisecond
 	s.sweeper = s.newSweeper(bucket, s.backup, s.commit)
+	s.sweeper.Endpoint = s.endpoint
 	stopSweeper := w.run(s.sweeper.Run) // Its first round precedes the first restore point.
 	stopOthers := w.run(s.backup.Run, verifier.Run)
 	s.stop = func() {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"raftmq/fsm/clusterid"
 	"raftmq/fsm/metadata"
@@ -13,8 +15,8 @@ import (
 // copy begins with new processes. So the permit to sweep passes only between processes that have run together.
 
 const pausedNote = "the sweep is paused, so expired tiered messages stay in the bucket: all nodes were restarted, or " +
-	"the backup has a new generation or place. If no other copy of this cluster needs the bucket, run: raftmq " +
-	"bucket resume-sweep"
+	"the backup has a new generation, place or endpoint. If no other copy of this cluster needs the bucket, run: " +
+	"raftmq bucket resume-sweep"
 
 // Terms is what the sweep needs of Raft.
 type Terms interface {
@@ -28,6 +30,15 @@ func (s *Sweeper) Notes() []string {
 		return nil
 	}
 	return []string{pausedNote}
+}
+
+// Metrics reports whether the sweep is paused. s may be nil.
+func (s *Sweeper) Metrics(gauge, _ func(name, help string, value float64)) {
+	var paused float64
+	if s != nil && s.paused.Load() {
+		paused = 1
+	}
+	gauge("tier_sweep_paused", "1 on the leader while the sweep waits for raftmq bucket resume-sweep", paused)
 }
 
 // Resume records an operator's statement that no other copy of the cluster needs the bucket. s may be nil.
@@ -56,10 +67,18 @@ func (s *Sweeper) hasTier() bool {
 	return s.Tables.NeedsOffload() || s.Tables.SweepPermit() != metadata.SweepPermit{}
 }
 
-// permitFor returns the permit that this leader needs in a generation.
+// permitFor returns the permit that this leader needs in a generation. It keeps the endpoints that are permitted for
+// the same place, because the nodes may reach one store by different endpoints.
 func (s *Sweeper) permitFor(generation string) metadata.SweepPermit {
 	_, term := s.Raft.Terms()
-	return metadata.SweepPermit{Generation: generation, Place: s.Bucket.Where(""), Term: term}
+	permit := metadata.SweepPermit{Generation: generation, Place: s.Bucket.Where(""), Term: term}
+	if stored := s.Tables.SweepPermit(); stored.Place == permit.Place {
+		permit.Endpoints = stored.Endpoints
+	}
+	if !slices.Contains(strings.Fields(permit.Endpoints), s.Endpoint) {
+		permit.Endpoints = strings.TrimSpace(permit.Endpoints + " " + s.Endpoint)
+	}
+	return permit
 }
 
 // takePermit records the permit for this leader's term, if this process has run beside the permit's last holder. A

@@ -162,8 +162,8 @@ func TestTheLedgerKeepsItsFormat(t *testing.T) {
 }
 
 func TestThePermitKeepsItsFormat(t *testing.T) {
-	put := metadata.SweepPermit{Generation: "g", Place: "p", Term: 2}.Put()
-	if put.Key != "sweep" || put.Value != `{"generation":"g","place":"p","term":2}` {
+	put := metadata.SweepPermit{Generation: "g", Place: "p", Term: 2, Endpoints: "a b"}.Put()
+	if put.Key != "sweep" || put.Value != `{"generation":"g","place":"p","term":2,"endpoints":"a b"}` {
 		t.Errorf("the permit is %+v", put)
 	}
 }

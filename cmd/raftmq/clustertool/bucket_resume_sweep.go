@@ -22,8 +22,8 @@ func NewBucketResumeSweepCommand() *cobra.Command {
 		Use:   "resume-sweep",
 		Short: "Let this cluster delete expired tiered messages from the bucket again",
 		Long: `The sweep deletes the objects of tiered storage that the cluster no longer needs. It pauses after a
-restart of all nodes, a restore, a recovery, a new generation of the backup, or a change of --bucket.
-The cluster could then be a copy whose original still needs these objects.
+restart of all nodes, a restore, a recovery, a new generation of the backup, or a change of --bucket
+or --bucket-endpoint. The cluster could then be a copy whose original still needs these objects.
 
 This command says that no other copy of the cluster needs the bucket, whether that copy runs, is
 stopped or is cut off. Never run it for a clone or a rehearsal that has production's bucket, and do

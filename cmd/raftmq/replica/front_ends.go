@@ -451,7 +451,7 @@ func (r *Replica) metrics(gauge, counter metrics.Report) {
 		r.store.Stats(), r.store.ScrubStats(), r.store.RepairStats(), r.raft.Stats(), r.catchUp.Status(),
 		r.services.delay.Stats(), r.services.transactions.Stats(), r.messaging.Timers.Stats(), r.messaging.Stats().Pop,
 		r.ports.server.Stats(), r.ports.server.Memory().Stats(), r.services.backup.Status(), r.operator, r.guest,
-		r.services.tierVerifier.Findings(), r.messaging.Lite.Stats(),
+		r.services.tierVerifier.Findings(), r.services.tierSweeper, r.messaging.Lite.Stats(),
 	} {
 		part.Metrics(gauge, counter)
 	}

@@ -2,8 +2,10 @@ package replica
 
 import (
 	"context"
+	"strings"
 
 	"raftmq/fsm/backup"
+	"raftmq/fsm/objects"
 	"raftmq/fsm/tier"
 )
 
@@ -28,13 +30,18 @@ func (r *Replica) newTierSweeper() *tier.Sweeper {
 	if r.bucket == nil {
 		return nil
 	}
+	var endpoint string
+	if _, isFolder := r.bucket.(objects.Folder); !isFolder {
+		endpoint = strings.TrimSuffix(r.cfg.BucketEndpoint, "/")
+	}
 	return &tier.Sweeper{
-		Tables: r.tables,
-		Bucket: r.bucket,
-		Backup: r.services.backup,
-		Commit: r.messaging.Commit,
-		Raft:   r.raft,
-		Logger: r.logger.Named("tier"),
+		Tables:   r.tables,
+		Bucket:   r.bucket,
+		Endpoint: endpoint,
+		Backup:   r.services.backup,
+		Commit:   r.messaging.Commit,
+		Raft:     r.raft,
+		Logger:   r.logger.Named("tier"),
 	}
 }
 
