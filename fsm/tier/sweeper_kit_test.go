@@ -110,6 +110,8 @@ func (b readOnly) Delete(_ context.Context, name string) error {
 
 // site is a cluster. It implements backup.Source and command.Log.
 type site struct {
+	command.Log // It is nil, because the model appends no messages.
+
 	tables   *metadata.Tables
 	skew     atomic.Int64 // of its wall clock
 	bucket   objects.Target
@@ -167,9 +169,6 @@ func (s *site) Sum(_ context.Context, from, to int64) (uint32, error) {
 	return checksum(s.log[from:to]), nil
 }
 
-func (s *site) Append([]byte, int) (command.Result, error) {
-	return command.Result{}, errors.ErrUnsupported
-}
 func (s *site) Range() (low, end int64) { return s.low, int64(len(s.log)) }
 
 func (s *site) NextOffsets(string) map[int32]int64 {
