@@ -220,22 +220,29 @@ func (w *world) resetLite(s step) {
 	}
 }
 
-// resendLite resends a consumer group's dead letters. Each of them returns to the end of its lite topic exactly once.
+// resendLite resends a consumer group's dead letters. Each of them returns to the end of its lite topic. The copy
+// and its mark are in two entries, so a leader change between them stores a second copy.
 func (w *world) resendLite(s step) {
 	w.liteAccount(s[1], "shared")
 	w.catchUp()
 	b, want := w.cluster[home], map[string]int{}
 	waiting := b.svc.DeadLetters.Of(s[1])
+	var bodies []string
 	for _, m := range b.deadLetters(s[1], waiting.Next) {
 		_, body := nameAndBody(m)
 		w.note("resent lite dead letter", s[1], body)
-		w.lite.tries[body]++
+		bodies = append(bodies, body)
 		want[body] = max(want[body], w.lite.stored[body]) + 1
 	}
-	w.must(home, func(b *brokerGroup) error { return b.resendAll(s[1], waiting.End) })
+	w.must(home, func(b *brokerGroup) error {
+		for _, body := range bodies {
+			w.lite.tries[body]++
+		}
+		return b.resendAll(s[1], waiting.End)
+	})
 	w.catchUp()
 	for body, n := range want {
-		if w.lite.stored[body] != n {
+		if w.lite.stored[body] < n {
 			violate("wrong resend", "the parent has had %s %d times, not %d times", body, w.lite.stored[body], n)
 		}
 	}
