@@ -110,7 +110,13 @@ func (h history) offload(to objects.Target) *command.Offload {
 // readCold reads the messages [from, to) of queue 0 with an empty cache. It returns the time and the requests that the
 // reader has waited for.
 func (h history) readCold(from, to int64) (took time.Duration, requests uint64) {
-	source := NewSource(SourceConfig{h.Store, h.Tables, h.bucket, 32 << 20, hclog.NewNullLogger()})
+	source := NewSource(SourceConfig{
+		Store:      h.Store,
+		Tables:     h.Tables,
+		Bucket:     h.bucket,
+		CacheBytes: 32 << 20,
+		Logger:     hclog.NewNullLogger(),
+	})
 	defer source.Stop()
 	began := time.Now()
 	var got store.GetResult

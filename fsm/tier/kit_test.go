@@ -134,7 +134,13 @@ func withNode(t *testing.T, cacheBytes int64, test func(t *testing.T, n *node)) 
 				return store.Disk{Total: 100 << 30, Free: free, Usable: free}
 			},
 		})
-		n.source = NewSource(SourceConfig{n.Store, n.Tables, n.bucket, cacheBytes, hclog.NewNullLogger()})
+		n.source = NewSource(SourceConfig{
+			Store:      n.Store,
+			Tables:     n.Tables,
+			Bucket:     n.bucket,
+			CacheBytes: cacheBytes,
+			Logger:     hclog.NewNullLogger(),
+		})
 		t.Cleanup(n.source.Stop)
 		n.svc = n.Service(func(cfg *messaging.Config) { cfg.Source = n.source })
 		n.Lead(1)
