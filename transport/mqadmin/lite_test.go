@@ -25,7 +25,8 @@ var bound = inflight.Subscription{Topic: "T", Group: "g"}
 func liteNode(t *testing.T) (*brokertest.Node, *brokertest.Conn) {
 	n := brokertest.NewNode(t)
 	brokertest.Must(n.Messaging.Commit(t.Context(), command.Raise{Level: command.LevelLite}))
-	topic, group := metadata.Topic{Topic: settings.NewTopic("T")}, metadata.Group{GroupConfig: command.DefaultGroup("g")}
+	topic := metadata.Topic{Topic: settings.NewTopic("T")}
+	group := metadata.Group{GroupConfig: command.DefaultGroup("g")}
 	topic.MessageType, group.LiteParent = settings.Lite, "T"
 	changes, err := n.Tables.GroupChanges(group, 1)
 	brokertest.Must(err)

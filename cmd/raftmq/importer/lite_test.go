@@ -16,6 +16,7 @@ func TestImportKeepsParentsAndBindingsWithoutLiteOffsets(t *testing.T) {
 		`"offsetTable":{"`+liteQueue+`@workers":{0:3},`)
 	_, tables := imported(t, o)
 	if !tables.IsBoundTo("workers", "Payments") || tables.HasOffsets("workers", liteQueue) {
-		t.Errorf("the parent is %q, and the offsets are %v", tables.BoundParent("workers"), tables.GroupOffsets("workers"))
+		t.Errorf("the parent is %q, and the offsets are %v", tables.BoundParent("workers"),
+			tables.GroupOffsets("workers"))
 	}
 }

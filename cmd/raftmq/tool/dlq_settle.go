@@ -43,6 +43,9 @@ each copy, so each dead letter is resent once, even if the command is interrupte
 message that fails again becomes a new dead letter. Resent messages stay in the dead letter queue
 until they expire.
 
+A dead letter of a lite topic returns to the end of that lite topic, for all consumer groups. A
+leader change during the command can resend it twice.
+
 A message of a lite topic is the exception: it returns to the end of its lite topic, so all consumer
 groups of the parent topic get it.`,
 		Example: `  raftmq dlq resend billing --max 1      # does it work now?

@@ -158,7 +158,8 @@ func TestAnExpiryIsRefusedWhenItsMessageIsHeldAgain(t *testing.T) {
 func TestACaptureIsOfItsMoment(t *testing.T) {
 	s := filled(t)
 	want, capture := s.Capture()(nil), s.Capture()
-	if r, err := apply(s, (&Ack{head, []Ref{{third, 4, 1000, 2000, false}}}).Encode(nil, 0)); r.Err != nil || err != nil {
+	ack := Ack{head, []Ref{{third, 4, 1000, 2000, false}}}
+	if r, err := apply(s, ack.Encode(nil, 0)); r.Err != nil || err != nil {
 		t.Fatal(r.Err, err)
 	}
 	if !bytes.Equal(capture(nil), want) || s.Entries() != 3 {
