@@ -60,6 +60,8 @@ type Config struct {
 	Commit command.Commit
 	// Take is pop.Engine.TakeFromStreams.
 	Take func(pop.Request) *pop.StreamTake
+	// GiveBack ends deliveries without using an attempt.
+	GiveBack func(context.Context, inflight.Subscription, []pop.Handle) error
 	// MaxNames returns the most lite topics, and the most subscriptions (MostNames).
 	MaxNames func() int
 	// AdmitName is quota.Service.AdmitLiteTopic.

@@ -143,6 +143,9 @@ func (t *term) try(ctx context.Context, l *line, req pop.Request, allowed int) (
 		_ = c.add(id, true) // The messages come again after their invisible time.
 	}
 	var claimed []int64
+	if req.OneStream {
+		allowed = min(allowed, 1)
+	}
 	for fresh := c.take.IsEmpty(); fresh && c.take.Room() > 0 && len(c.names) < allowed; {
 		id, ok := t.lines.claimNext(l)
 		if !ok {

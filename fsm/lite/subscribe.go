@@ -27,10 +27,13 @@ type Change struct {
 	Names  []string
 	// Start moves the whole consumer group in the names of a command.LiteAdd.
 	Start Start
+	// StaysEvicted reports whether a command.LiteReplace must leave out a name that was taken from the member, even if
+	// the name is free again. It may be nil.
+	StaysEvicted func(name string) bool
 }
 
 // OnEviction sets the function that tells a member of an exclusive group that a name belongs to another member. The
-// leader calls it on the state machine's goroutine, so it must be quick, and must not read the tables.
+// leader may call it on the state machine's goroutine, so it must be quick, and must not read the tables.
 func (s *Service) OnEviction(notify func(m Member, name string)) { s.onEviction.Store(&notify) }
 
 func checkClient(id string) error {
@@ -93,6 +96,9 @@ func (c *Change) normalize(settings command.LiteGroup) error {
 func (t *term) changesFor(
 	ctx context.Context, c Change, settings command.LiteGroup, alone bool,
 ) ([]command.Change, error) {
+	if c.Action == command.LiteReplace && settings.LiteExclusive && c.StaysEvicted != nil {
+		c.Names = t.withoutEvicted(c)
+	}
 	var had, contested []string
 	for _, name := range c.Names {
 		if t.sets.Has(c.Member, []byte(name)) {
@@ -132,6 +138,18 @@ func (t *term) changesFor(
 		changes = append(changes, reset)
 	}
 	return changes, err
+}
+
+// withoutEvicted returns the names of a complete set that count, and repeats the notices for the other names.
+func (t *term) withoutEvicted(c Change) (names []string) {
+	for _, name := range c.Names {
+		if t.sets.WasEvicted(c.Member, name) && c.StaysEvicted(name) {
+			t.Evicted(c.Member, name)
+		} else {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (s *Service) hasOtherSubscriber(m Member, name string) bool {

@@ -55,6 +55,7 @@ func (s *Service) Lead(ctx context.Context) {
 	for _, loop := range []func(){t.wakeForEvents, t.saveRegularly, t.tidyRegularly, t.republishOnDemand} {
 		wg.Go(loop)
 	}
+	wg.Go(t.handOverRegularly)
 	wg.Wait()
 }
 

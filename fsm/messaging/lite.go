@@ -6,6 +6,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
 )
 
 func (s *Service) newLite() *lite.Service {
@@ -21,6 +22,10 @@ func (s *Service) newLite() *lite.Service {
 		MaxInFlight: s.MaxUnfinished,
 		Now:         s.Now,
 		Logger:      s.Logger.Named("lite"),
+		GiveBack: func(ctx context.Context, of inflight.Subscription, handles []pop.Handle) error {
+			_, err := s.Pop.Extend(ctx, of.Group, of.Topic, handles, 0)
+			return err
+		},
 	})
 }
 

@@ -77,6 +77,7 @@ func (a *liteAccount) isContested(c liteClient, name string) bool {
 
 func (w *world) subscribeLite(s step) {
 	c, a := w.liteClientOf(s)
+	defer a.beginGrace(time.Now())
 	if a.mode == "wildcard" {
 		return
 	}
@@ -98,6 +99,7 @@ func (w *world) subscribeLite(s step) {
 
 func (w *world) unsubscribeLite(s step) {
 	c, a := w.liteClientOf(s)
+	defer a.beginGrace(time.Now())
 	w.changeSet(c, command.LiteRemove, letters(s[3]), lite.Start{})
 	a.unsubscribe(c, s[3])
 }
@@ -114,6 +116,7 @@ func (a *liteAccount) unsubscribe(c liteClient, names string) {
 // syncLite replaces a client's set, perhaps with names that the client has lost without a notice.
 func (w *world) syncLite(s step) {
 	c, a := w.liteClientOf(s)
+	defer a.beginGrace(time.Now())
 	w.changeSet(c, command.LiteReplace, letters(s[3]), lite.Start{})
 	for _, name := range letters(allNames) {
 		a.subscribed[liteSubscription{c.id, name}] = strings.Contains(s[3], name) && !a.isContested(c, name)
@@ -123,6 +126,7 @@ func (w *world) syncLite(s step) {
 // leaveDuringReceive removes names after a receive has chosen their messages, and before its take is applied.
 func (w *world) leaveDuringReceive(s step) {
 	c, a := w.liteClientOf(s)
+	defer a.beginGrace(time.Now())
 	b := w.cluster[home]
 	var batch []liteDelivery
 	b.inOneEntry(
@@ -221,6 +225,10 @@ func (w *world) finishLite(c liteClient, d liteDelivery, result byte) {
 	if result != 'o' && (!held || d.handle.Offset != p.offset) {
 		return
 	}
+	l := p.loans[d.handle.Offset]
+	if held && l.isRevocable(time.Now().Add(2*electionTime)) { // The outcome would be unknown.
+		return
+	}
 	w.note("lite listener "+string(result), c, d.body, "held", held)
 	tries := 0
 	w.must(home, func(b *brokerGroup) (err error) {
@@ -240,7 +248,8 @@ func (w *world) finishLite(c liteClient, d liteDelivery, result byte) {
 		default:
 			change := pop.Change{Invisible: backOff, Failed: result == 'f', Suspend: result == 'p'}
 			_, err = b.svc.Pop.ChangeInvisible(ctx, c.group, liteParent, d.handle, change)
-			p.loans[d.handle.Offset] = loan{batch: d.batch, until: time.Now().Add(backOff).Truncate(time.Millisecond)}
+			l.until = time.Now().Add(backOff).Truncate(time.Millisecond)
+			p.loans[d.handle.Offset] = l
 		}
 		return err
 	})

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"raftmq/fsm/lite"
 )
 
 // liteModel knows each stream of the parent topic, and exactly how far each consumer group is in it. It reads no link
@@ -54,6 +56,33 @@ type loan struct {
 	batch        int
 	until        time.Time
 	acknowledged bool // before an earlier message
+	client       string
+	// graceEnd is from when on the leader may end the loan, because its client has lost the name. It may be zero.
+	graceEnd time.Time
+}
+
+// beginGrace marks the loans whose clients have lost their names in a call that began at a time.
+func (a *liteAccount) beginGrace(began time.Time) {
+	for name, p := range a.progress {
+		for offset, l := range p.loans {
+			if l.graceEnd.IsZero() && !a.wants(l.client, name) {
+				l.graceEnd = began.Add(lite.Grace)
+				p.loans[offset] = l
+			}
+		}
+	}
+}
+
+func (l loan) isRevocable(at time.Time) bool { return !l.graceEnd.IsZero() && !at.Before(l.graceEnd) }
+
+// isSurelyHeld reports whether a message from an offset on has a loan that cannot have ended.
+func (p *progress) isSurelyHeld(from int64) bool {
+	for offset, l := range p.loans {
+		if offset >= from && !l.acknowledged && l.until.After(time.Now()) && !l.isRevocable(time.Now()) {
+			return true
+		}
+	}
+	return false
 }
 
 func newLiteModel() liteModel {
@@ -182,7 +211,7 @@ func (m *liteModel) hand(c liteClient, name string, batch []liteDelivery) {
 		violate("foreign message", "%v gets %s, and has not subscribed to %s", c, batch[0].body, name)
 	case s == nil:
 		violate("expired message", "%v gets %s, whose stream has ended", c, batch[0].body)
-	case p.heldUntil(p.next(s)).After(time.Now()):
+	case p.isSurelyHeld(p.next(s)):
 		violate("shared message", "%v gets %s while a message of %s is held", c, batch[0].body, name)
 	}
 	p.offset = p.next(s)
@@ -193,7 +222,7 @@ func (m *liteModel) hand(c liteClient, name string, batch []liteDelivery) {
 			violate("order", "%v gets %s as offset %d of %s, and must get offset %d", c, d.body, d.handle.Offset, name,
 				want)
 		}
-		p.loans[want] = loan{batch: d.batch, until: d.until()}
+		p.loans[want] = loan{batch: d.batch, until: d.until(), client: c.id}
 	}
 }
 

@@ -46,6 +46,8 @@ type Request struct {
 	// none count as one message group. MessageGroups does so only for messages that have one. OneAtATime is for a
 	// consumer that does not keep the order within a batch.
 	Ordered, MessageGroups, OneAtATime bool
+	// OneStream limits a receive from lite topics to the messages of one name.
+	OneStream bool
 	// AttemptID makes a receive get the ordered messages that an earlier one with that id holds.
 	AttemptID string
 	// Deliveries is after how many failures a message becomes a dead letter; 0 means never.

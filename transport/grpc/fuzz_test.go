@@ -191,14 +191,15 @@ func TestForwardedFormat(t *testing.T) {
 
 		`{"group":"G","topic":"T","filter":{"sql":true,"expression":"e"},"max":1,"invisible":2,"wait":3,` +
 			`"attemptId":"a","user":"u","clientId":"c","push":true}`: &take{
-			"G", "T", filter{true, "e"}, 1, 2, 3, "a", "u", "c", true, false, false, 0, time.Now(), "b"},
+			"G", "T", filter{true, "e"}, 1, 2, 3, "a", "u", "c", true, false, false, false, 0, time.Now(), "b"},
 		`{"group":"G","push":true,"filters":{"T":{}},"clientId":"c","language":9,"user":"u",` +
 			`"limit":1,"partial":true,"receiving":"T"}`: &consumer{
 			"G", true, map[string]filter{"T": {}}, "c", 9, "u", 1, true, "T", 0},
 		`{"group":"G","clientId":"c","language":0,"final":true}`: &leaving{consumer{Group: "G", ClientID: "c"}, true},
 		`{"group":"G","topic":"T","client":{"id":"c"},"action":"add","names":["a"],` +
-			`"start":{"From":3,"Value":7}}`: &liteSync{
-			"G", "T", clientKey{ID: "c"}, command.LiteAdd, []string{"a"}, lite.Start{From: lite.FromOffset, Value: 7}},
+			`"start":{"From":3,"Value":7},"regains":true}`: &liteSync{
+			"G", "T", clientKey{ID: "c"}, command.LiteAdd, []string{"a"}, lite.Start{From: lite.FromOffset, Value: 7},
+			true},
 		`{"stays":true}`: &staying{true},
 		`[{"user":"u","id":"c","ago":1,"left":true}]`: &sightings{{clientKey{"u", "c"}, 1, true}},
 		`{"group":"G","topic":"T","handles":[{"Retry":false,"Ordered":false,"QueueID":0,"Offset":1,"PopTime":0,` +

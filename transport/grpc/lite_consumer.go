@@ -71,8 +71,6 @@ func (g *groupInfo) addLiteSettings(settings *pb.Settings) error {
 	}
 	subscription.LiteSubscriptionQuota = g.LiteQuota
 	subscription.MaxLiteTopicSize = new(int32(maxLiteTopic))
-	// Without FIFO, all SDKs but Python's report a failure as a suspension, so no message would become a dead letter.
-	subscription.Fifo = new(g.Orderly || settings.GetUserAgent().GetLanguage() != pb.Language_PYTHON)
 	return nil
 }
 
@@ -87,6 +85,11 @@ func (c *call) markLite(t *take) {
 	t.Listener = kind == pb.ClientType_LITE_PUSH_CONSUMER || !isLite(kind) && t.AttemptID != ""
 	if t.Listener {
 		t.Arrived = c.session.arrived.UnixMilli()
+		// Go alone asks for no renewal. It needs renewals all the same, because it retries a message by itself.
+		// Meanwhile it continues with its batch.
+		t.Concurrent = !t.Push || c.session.concurrent.Load()
+		t.Push = true
+		t.Invisible = lease
 	}
 	if t.AttemptID == "" { // With an id, the next leader repeats a batch whose response was lost.
 		t.AttemptID = rand.Text()
@@ -104,8 +107,9 @@ func (s *Server) liteRequest(ctx context.Context, from netip.AddrPort, t *take) 
 	}
 	s.recoverLostBatch(t)
 	request, err := s.popRequest(ctx, from, t)
-	// Go's push consumer, which alone asks for no renewal, continues with its batch after a failure.
-	request.OneAtATime = t.hasListener() && (!request.Ordered || !t.Push)
+	request.OneAtATime = t.hasListener() && (!request.Ordered || t.Concurrent)
+	// Any other listener works through its batch in sequence, so a failing name would stop the names behind it.
+	request.OneStream = t.hasListener() && !request.OneAtATime
 	return request, err
 }
 

@@ -14,14 +14,13 @@ import (
 func asGo(r *pb.ReceiveMessageRequest)   { r.AttemptId = new(nextID()) }
 func asJava(r *pb.ReceiveMessageRequest) { r.AttemptId, r.AutoRenew = new(nextID()), true }
 
-func TestOnlyAListenerThatKeepsTheOrderGetsSeveralMessagesOfAName(t *testing.T) {
+func TestAConcurrentListenerGetsOneMessageOfEachName(t *testing.T) {
 	for _, test := range []struct {
 		settings, want string
 		sdk            func(*pb.ReceiveMessageRequest)
 	}{
 		{"", "a0 b0", asJava},
 		{`"consumeMessageOrderly":false`, "a0 b0", asJava},
-		{`"consumeMessageOrderly":true`, "a0 a1 b0", asJava},
 		{`"consumeMessageOrderly":true`, "a0 b0", asGo},
 	} {
 		liteAtLeader(t, test.settings, func(t *testing.T, c *client) {
@@ -64,10 +63,12 @@ func TestASuspendedLiteMessageKeepsItsAttemptAndADeadLetterDoesNotReturn(t *test
 func TestTheMessagesOfALitePushConsumerAreRenewed(t *testing.T) {
 	liteEverywhere(t, "", func(t *testing.T, c *client) {
 		c.sync(partialAdd, "a")
-		c.send(liteMessages("a")...)
-		held := c.receiveLite("a0", asJava)[0]
-		c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive(patiently))
-		c.expect(pb.Code_OK)(c.ack(handleOf(held)))
+		for _, sdk := range []func(*pb.ReceiveMessageRequest){asJava, asGo} {
+			c.send(liteMessages("a")...)
+			held := c.receive(1, sdk)[0]
+			c.expect(pb.Code_MESSAGE_NOT_FOUND)(c.tryReceive(patiently))
+			c.expect(pb.Code_OK)(c.ack(handleOf(held)))
+		}
 	})
 }
 
@@ -126,4 +127,27 @@ func TestANewLeaderGivesBackOnlyABatchThatSeemsLost(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestASequentialListenerGetsOneNameInABatch(t *testing.T) {
+	liteEverywhere(t, `"consumeMessageOrderly":true`, func(t *testing.T, c *client) {
+		c.send(liteMessages("a", "b", "a", "b")...)
+		c.receivesNothing()
+		c.sync(partialAdd, "a", "b")
+		c.receiveLite("a0 a1", asJava)
+		c.receiveLite("b0 b1", asJava)
+	})
+}
+
+func TestAListenerStaysConcurrentWhenItsGroupBecomesOrderly(t *testing.T) {
+	liteEverywhere(t, "", func(t *testing.T, c *client) {
+		_, first, err := c.settings(settingsOfType(pb.ClientType_LITE_PUSH_CONSUMER, "G", "T"))
+		if err != nil || first.GetSettings().GetSubscription().GetFifo() {
+			t.Fatalf("%v, %v; want settings without FIFO", first, err)
+		}
+		c.leader.change(t, groupSettings("G", `{"liteParent":"T","consumeMessageOrderly":true}`))
+		c.send(liteMessages("a", "a")...)
+		c.sync(partialAdd, "a")
+		c.receiveLite("a0", asJava)
+	})
 }

@@ -35,7 +35,7 @@ type pendingEvictions struct {
 	all []eviction
 }
 
-// evicted runs on the state machine's goroutine of the leader.
+// evicted may run on the state machine's goroutine of the leader.
 func (s *Server) evicted(m lite.Member, name string) {
 	s.evictions.mu.Lock()
 	defer s.evictions.mu.Unlock()

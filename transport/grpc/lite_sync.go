@@ -22,6 +22,9 @@ type liteSync struct {
 	Action command.LiteAction `json:"action"`
 	Names  []string           `json:"names,omitempty"`
 	Start  lite.Start         `json:"start,omitzero"`
+	// Regains means that the complete set may be the client's only way to ask again for a name that was taken from it.
+	// Node.js keeps such a name in its set, and sends no addition for a name of its set.
+	Regains bool `json:"regains,omitempty"`
 }
 
 func (k clientKey) liteMember(group, topic string) lite.Member {
@@ -61,6 +64,7 @@ func (c *call) liteSyncOf(request *pb.SyncLiteSubscriptionRequest) (*liteSync, e
 	case pb.LiteSubscriptionAction_PARTIAL_REMOVE:
 		change.Action = command.LiteRemove
 	case pb.LiteSubscriptionAction_COMPLETE_ADD:
+		change.Regains = isNodeJS(c.session.sdk)
 		change.Action = command.LiteReplace
 	case pb.LiteSubscriptionAction_COMPLETE_REMOVE:
 		change.Action = command.LiteReplace
@@ -70,6 +74,9 @@ func (c *call) liteSyncOf(request *pb.SyncLiteSubscriptionRequest) (*liteSync, e
 	}
 	return change, err
 }
+
+// isNodeJS reports whether a language header is that of Node.js, whose version 1.0.8 calls itself HTTP.
+func isNodeJS(sdk string) bool { return sdk == "HTTP" || sdk == pb.Language_NODE_JS.String() }
 
 // addedNames returns the names of an addition. Python's SDK adds one name at a time, but its version 5.1.2 sends each
 // character as an element of the list.
@@ -152,6 +159,9 @@ var changeLiteSet = operation[liteSync, nothing]{
 			Action: change.Action,
 			Names:  change.Names,
 			Start:  change.Start,
+			StaysEvicted: func(name string) bool { // Only the name's own share is certain to get each addition.
+				return !change.Regains && hasLiteTopic(s.shares(change.Topic), s.own(), name)
+			},
 		})
 	},
 }

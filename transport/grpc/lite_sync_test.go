@@ -229,3 +229,23 @@ func TestLiteTopicsInSeveralBrokerGroups(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyNodeJSRegainsALostNameWithItsCompleteSet(t *testing.T) {
+	for _, sdk := range []string{"PYTHON", "HTTP"} {
+		liteEverywhere(t, `"liteExclusive":true`, func(t *testing.T, c *client) {
+			c.ctx = grpcmetadata.AppendToOutgoingContext(t.Context(), "x-mq-client-id", "first", "x-mq-language", sdk)
+			next := c.leader.connect(t, c.leader)
+			c.sync(partialAdd, "a")
+			next.sync(partialAdd, "a")
+			next.sync(partialRemove, "a")
+			c.send(liteMessages("a")...)
+			c.sync(completeAdd, "a")
+			if sdk == "PYTHON" {
+				c.receivesNothing()
+				c.sync(partialAdd, "a")
+				c.sync(completeAdd, "a")
+			}
+			c.consumeLite("a0")
+		})
+	}
+}

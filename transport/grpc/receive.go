@@ -52,6 +52,8 @@ type take struct {
 	// Lite means that the client is known as a lite consumer, and Listener that it is a lite push consumer.
 	Lite     bool `json:"lite,omitempty"`
 	Listener bool `json:"listener,omitempty"`
+	// Concurrent means that the listener keeps no order within a batch, even if its consumer group is orderly.
+	Concurrent bool `json:"concurrent,omitempty"`
 	// Arrived is when a lite push consumer first called the node that has it, in Unix milliseconds.
 	Arrived int64 `json:"arrived,omitempty"`
 

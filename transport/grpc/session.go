@@ -45,6 +45,8 @@ type session struct {
 	arrived  time.Time
 
 	syncOrders sync.Map // broker group → *syncOrder
+	// concurrent means that a lite consumer was told that its group is not orderly. The SDKs keep their first mode.
+	concurrent atomic.Bool
 
 	mu          sync.Mutex // guards what follows
 	connections map[*connection]struct{}

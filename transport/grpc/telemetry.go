@@ -200,6 +200,9 @@ func (c *call) consumerSettings(settings *pb.Settings) error {
 	}
 	settings.BackoffPolicy = info.retryPolicy(settings.GetUserAgent().GetLanguage())
 	if isLite(kind) {
+		if !info.Orderly {
+			c.session.concurrent.Store(true)
+		}
 		return info.addLiteSettings(settings)
 	}
 	return nil

@@ -46,6 +46,8 @@ type Registry struct {
 	mu     sync.RWMutex
 	groups map[inflight.Subscription]group
 	count  int
+	// evicted is kept apart, so that the many ordinary removals do not displace it.
+	removed, evicted departures
 }
 
 // Observe replaces the observer. It may be nil.
@@ -95,6 +97,7 @@ func (r *Registry) addAll(g group, s *set, c command.LiteSubscribe) {
 		if c.Exclusive {
 			for _, other := range g.others(s, name) {
 				r.remove(g, other, name)
+				r.evicted.add(departureOf(other.Member, name))
 				r.notify(Observer.Evicted, other.Member, name)
 			}
 		}
@@ -129,6 +132,9 @@ func (r *Registry) add(g group, s *set, name string) {
 	g.sets[s.LiteMember] = s
 	g.byName[name] = append(g.byName[name], s)
 	r.count++
+	undone := departureOf(s.Member, name)
+	r.removed.forget(undone)
+	r.evicted.forget(undone)
 	r.notify(Observer.Subscribed, s.Member, name)
 }
 
@@ -137,6 +143,7 @@ func (r *Registry) remove(g group, s *set, name string) {
 		return
 	}
 	r.count--
+	r.removed.add(departureOf(s.Member, name))
 	delete(s.names, name)
 	if len(s.names) == 0 {
 		delete(g.sets, s.LiteMember)
@@ -151,6 +158,8 @@ func (r *Registry) remove(g group, s *set, name string) {
 func (r *Registry) Drop(match func(topic, group string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.removed.drop(match)
+	r.evicted.drop(match)
 	for of, g := range r.groups {
 		if !match(of.Topic, of.Group) {
 			continue

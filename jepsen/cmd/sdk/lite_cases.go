@@ -19,6 +19,11 @@ var liteCases = []struct {
 	{"batches", "", "--orderly", sharedNames},
 	{"resume", "", "", resume},
 	{"exclusive", "", "--lite-exclusive", takeover},
+	{"return", "", "--lite-exclusive", takeBack},
+	{"handover", "", "--lite-exclusive --retry-delays 1h", takeOverAFailure},
+	{"poison", "", "--lite-wildcard --retry-delays 1h", failingNames},
+	{"serial", "", "--lite-wildcard --retry-delays 1h --orderly", failingNames},
+	{"pause", "java go node", "", suspend},
 	{"wildcard", "", "--lite-wildcard", wildcard},
 	{"offsets", "java node", "--orderly", offsetOptions},
 	{"suspend", "java go node", "--orderly", suspend},
@@ -65,6 +70,39 @@ func takeover(s *scene) {
 	s.expect("B", "session", "1 1 1 1")
 	s.expect("A", "other", "0")
 	s.expect("A", "session", "0")
+}
+
+func takeBack(s *scene) {
+	takeover(s)
+	if s.sdk == "node" { // It sends nothing for a name that is still in its set.
+		s.do("unsubscribe", "A", "session")
+	}
+	s.do("subscribe", "A", "session")
+	s.send("session", "2")
+	s.expect("A", "session", "0 2")
+}
+
+func takeOverAFailure(s *scene) {
+	s.start("push", "A", "session")
+	s.send("session", "fail")
+	s.expect("A", "session", "fail")
+	s.start("push", "B", "session")
+	s.expect("B", "session", "fail")
+	for _, m := range s.got("B", "session") {
+		s.check(m.attempt == 1, "the message has come as attempt %d", m.attempt)
+	}
+}
+
+// failingNames has several failing names, so that the order within a batch does not matter.
+func failingNames(s *scene) {
+	bodies := map[string]string{"a": "fail", "b": "0 1", "c": "fail", "d": "0 1"}
+	for name, some := range bodies {
+		s.send(name, some)
+	}
+	s.start("push", "A")
+	for name, some := range bodies {
+		s.expect("A", name, some)
+	}
 }
 
 func wildcard(s *scene) {
