@@ -77,8 +77,9 @@ func (g *consumers) followNewestHeartbeat() {
 	}
 }
 
-// LookupFor is Lookup for a pull on a connection. A member gets its own filter. It gets the consumer group's version
-// of an equal filter, because its pull may name a version that its heartbeats have not announced yet.
+// LookupFor is Lookup for a pull on a connection. It returns the filter that was announced on that connection, or nil.
+// A member gets the consumer group's version of an equal filter, because its pull may name a version that its
+// heartbeats have not announced yet.
 func (r *Registry) LookupFor(conn uint64, group, topic []byte) (s *Subscription, online, broadcasting bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -86,21 +87,13 @@ func (r *Registry) LookupFor(conn uint64, group, topic []byte) (s *Subscription,
 	if g == nil {
 		return nil, false, false
 	}
-	s = g.subscriptions[string(topic)]
 	if member := g.members[conn]; member != nil {
-		if own := member.announced.subscriptions[string(topic)]; own != nil && !own.hasFilterOf(s) {
-			s = own
-		}
+		s = member.announced.subscriptions[string(topic)]
+	}
+	if newest := g.subscriptions[string(topic)]; s != nil && s.hasFilterOf(newest) {
+		s = newest
 	}
 	return s, true, g.model == Broadcasting
-}
-
-// Subscribes reports whether the heartbeats on a connection have a consumer group's subscription to a topic.
-func (r *Registry) Subscribes(conn uint64, group, topic []byte) bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	g := r.mu.consumers[string(group)]
-	return g != nil && g.members[conn] != nil && g.members[conn].announced.subscriptions[string(topic)] != nil
 }
 
 // FiltersDiffer reports whether the members of a consumer group have different filters for a topic.

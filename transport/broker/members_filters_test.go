@@ -13,12 +13,16 @@ import (
 
 // subscriber connects a push consumer of the consumer group g.
 func (n *node) subscriber(id, topic, tags string, version int64) *conn {
+	return n.member(id, remoting.SubscriptionData{Topic: topic, SubString: tags, SubVersion: version})
+}
+
+func (n *node) member(id string, subscription remoting.SubscriptionData) *conn {
 	c := n.dial()
 	heartbeat := remoting.HeartbeatData{ClientID: id, ConsumerDataSet: []remoting.ConsumerData{{
 		GroupName:           "g",
 		ConsumeType:         remoting.ConsumePassively,
 		MessageModel:        remoting.Clustering,
-		SubscriptionDataSet: []remoting.SubscriptionData{{Topic: topic, SubString: tags, SubVersion: version}},
+		SubscriptionDataSet: []remoting.SubscriptionData{subscription},
 	}}}
 	want(c.t, c.call(remoting.RequestHeartBeat, heartbeat.Encode()), 0)
 	return c
@@ -42,11 +46,46 @@ func TestEachMemberPullsWithItsOwnFilter(t *testing.T) {
 
 		want(t, narrow.call(remoting.RequestUnregisterClient, nil, "clientID", "narrow", "consumerGroup", "g"), 0)
 		gets("the member that has stayed", wide, 2)
-		gets("a connection without a heartbeat", n.dial(), 3) // Its filter may differ, and it checks tags itself.
+		want(t, n.dial().pull("g", "T", 0, 0, 0, 0), remoting.ResponseSubscriptionNotExist)
 
 		n.subscriber("elsewhere", "U", "*", 30)
 		gets("a member beside a consumer of another topic", wide, 2)
 	})
+}
+
+func TestNoConsumerGetsTheFilterOfAnotherMember(t *testing.T) {
+	for _, other := range []remoting.SubscriptionData{
+		{Topic: "T", SubVersion: 20, ExpressionType: "SQL92", SubString: "TAGS = 'A'"},
+		{Topic: "T", SubVersion: 20, ExpressionType: "TAG", SubString: "A"},
+		{Topic: "T", SubVersion: 20, ExpressionType: "TAG", SubString: "*"},
+	} {
+		testkit.Bubble(t, func(t *testing.T) {
+			n := newNode(t)
+			must(n.tables.PutGroup(command.GroupPut{Group: command.DefaultGroup("g")}))
+			n.putTopic("T", 1)
+			n.fill(n.dial(), "T", 0, "A", "B", "C")
+			n.member("other", other)
+			for _, c := range []*conn{n.dial(), n.subscriber("elsewhere", "U", "*", 1)} {
+				want(t, c.pull("g", "T", 0, 0, 0, 0), remoting.ResponseSubscriptionNotExist) // of Go's client
+				c.OnRequest(func(*remoting.Command) *remoting.Command {
+					return &remoting.Command{Body: []byte(`{"subscriptionSet":[` +
+						`{"expressionType":"SQL92","subString":"TAGS <> 'A'","subVersion":9,"topic":"T"}]}`)}
+				})
+				javaGets := func(kind string, messages int) {
+					cmd := request(remoting.RequestPullMessage, nil,
+						pullFields("g", "T", 0, 0, 0, 0, "subVersion", "9", "expressionType", kind)...)
+					cmd.Language = remoting.LanguageJava
+					resp, err := c.Invoke(t.Context(), cmd)
+					must(err)
+					if got := len(records(t, want(t, resp, 0).Body)); got != messages {
+						t.Errorf("%s beside %q: %d messages, want %d", kind, other.SubString, got, messages)
+					}
+				}
+				javaGets("TAG", 3) // The client checks tags itself.
+				javaGets("SQL92", 2)
+			}
+		})
+	}
 }
 
 func TestRequestsKeepAConsumerWhoseHeartbeatsAreStuck(t *testing.T) {

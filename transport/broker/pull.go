@@ -164,6 +164,8 @@ func (p *pull) check() error {
 	case broadcasting && !p.GroupConfig.ConsumeBroadcastEnable:
 		return answer.Refuse(remoting.ResponseNoPermission, "the consumer group[%s] can not consume by broadcast way",
 			p.Group)
+	case sub == nil && p.checksTags && p.othersSubscribe():
+		p.Filter = messaging.Filter{}
 	case sub == nil:
 		return answer.Refuse(remoting.ResponseSubscriptionNotExist,
 			"the consumer's subscription not exist"+answer.FAQHint)
@@ -173,8 +175,6 @@ func (p *pull) check() error {
 		p.Filter = messaging.Filter{}
 	case sub.Version < p.h.SubVersion:
 		return answer.Refuse(remoting.ResponseSubscriptionNotLatest, "the consumer's subscription not latest")
-	case p.mayHaveOtherTags(sub):
-		p.Filter = messaging.Filter{}
 	case sub.Unreadable:
 		return answer.Refuse(remoting.ResponseFilterDataNotExist,
 			"The broker's consumer filter data is not exist!Your expression may be wrong!")

@@ -33,13 +33,11 @@ type askedConsumer struct {
 	group string
 }
 
-// mayHaveOtherTags reports whether a tag filter may be that of another member, because the pull's connection has had no
-// heartbeat yet. That filter must not skip this consumer's messages. Java's and Go's clients check tags themselves, and
-// only Java's pulls name the version of their subscription.
-func (p *pull) mayHaveOtherTags(sub *clients.Subscription) bool {
-	otherVersion := p.checksTags && p.h.SubVersion > 0 && p.h.SubVersion != sub.Version
-	return sub.Match != nil && (otherVersion || p.language == remoting.LanguageGo) &&
-		!p.b.cfg.Clients.Subscribes(p.r.Conn.ID(), p.Group, p.Topic)
+// othersSubscribe reports, for a pull without a known filter, whether its consumer group subscribes to its topic.
+// RocketMQ serves such a pull with another member's filter, which would skip this consumer's messages.
+func (p *pull) othersSubscribe() bool {
+	sub, _, _ := p.b.cfg.Clients.Lookup(p.Group, p.Topic)
+	return sub != nil
 }
 
 // awaitSubscription takes a pull that would be refused for its subscription, and checks it again when the consumer has
@@ -52,8 +50,8 @@ func (p *pull) awaitSubscription(cmd *remoting.Command, err error) bool {
 	}
 	b, key := p.b, askedConsumer{p.r.Conn.ID(), string(p.Group)}
 	m, ok := b.cfg.Clients.Member(key.group, key.conn)
-	// A client that has connected to a proxy or a gateway again sends no heartbeat, because its route is the same.
-	if !ok && b.Failover.WayIn(p.r.Conn) != failover.Direct {
+	// A client that has connected again sends no heartbeat while its route is the same.
+	if !ok && (b.Failover.WayIn(p.r.Conn) != failover.Direct || p.othersSubscribe()) {
 		m, ok = b.clientOf(p.r, cmd, p.r.Conn.RemoteAddr().String()), true
 	}
 	if !ok || m.Version < remoting.VersionMinRunningInfo {

@@ -42,13 +42,25 @@ func TestGoConsumerContinuesAfterARestart(t *testing.T) {
 				// After an error, the consumer would release its queues.
 				members := wire.Request(remoting.RequestGetConsumerListByGroup, nil, "consumerGroup", "readers")
 				consumer.want(members, noResponse)
-				pull := wire.Request(remoting.RequestPullMessage, nil,
-					wire.PullFields("readers", testTopic, 0, 0, 0, 0)...)
-				pull.Set("subVersion", "0")
-				got := wire.Records(t, consumer.want(pull, c.want).Body)
-				if c.want == remoting.ResponseSuccess && (len(got) != 1 || string(got[0].Body) != "large") {
-					t.Errorf("the consumer got %d messages, want only the large message", len(got))
+				pulls := func() {
+					t.Helper()
+					pull := wire.Request(remoting.RequestPullMessage, nil,
+						wire.PullFields("readers", testTopic, 0, 0, 0, 0)...)
+					got := wire.Records(t, consumer.want(pull, c.want).Body)
+					if c.want == remoting.ResponseSuccess && (len(got) != 1 || string(got[0].Body) != "large") {
+						t.Errorf("the consumer got %d messages, want only the large message", len(got))
+					}
 				}
+				pulls()
+
+				other := remoting.HeartbeatData{ClientID: "other", ConsumerDataSet: []remoting.ConsumerData{{
+					GroupName: "readers",
+					SubscriptionDataSet: []remoting.SubscriptionData{
+						{Topic: testTopic, ExpressionType: "SQL92", SubString: "size < 10", SubVersion: 20},
+					},
+				}}}
+				s.client().want(wire.Request(remoting.RequestHeartBeat, other.Encode()), remoting.ResponseSuccess)
+				pulls()
 			})
 		})
 	}
