@@ -19,6 +19,8 @@ const (
 	portStep = 2 * vipDistance
 	// furtherPorts is a prime, so two names that differ in one character never get the same port.
 	furtherPorts = 251
+	// HomeDistance is how far the home group's port is above the name server port.
+	HomeDistance = portStep
 	// MaxListenPort leaves room for the home group's port.
 	MaxListenPort = math.MaxUint16 - portStep
 	// MaxNameServerPort leaves room for the ports of all broker groups.

@@ -130,7 +130,7 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 	if f.httpAddress == config.Auto {
 		f.httpAddress = net.JoinHostPort(host, strconv.Itoa(int(port)+3))
 	}
-	if err := f.checkHTTPAddress(); err != nil {
+	if err := f.checkHTTPAddress(host, int(port)); err != nil {
 		return setting.FlagError("http-address", f.httpAddress, err.Error())
 	}
 	if err := f.tls.Use(cmd); err != nil {
@@ -141,12 +141,15 @@ func (f *gatewayFlags) read(cmd *cobra.Command) error {
 }
 
 // checkHTTPAddress accepts every port that a listener accepts, also 0 and the name of a service.
-func (f *gatewayFlags) checkHTTPAddress() error {
-	switch f.httpAddress {
-	case config.Off, "":
+func (f *gatewayFlags) checkHTTPAddress(listenHost string, listenPort int) error {
+	home := net.JoinHostPort(listenHost, strconv.Itoa(listenPort+gateway.HomeDistance))
+	switch {
+	case f.httpAddress == config.Off, f.httpAddress == "":
 		return nil
-	case f.Address:
+	case setting.SameListener(f.httpAddress, f.Address):
 		return errors.New("this is the address of --listen; choose another port")
+	case setting.SameListener(f.httpAddress, home):
+		return errors.New("the gateway needs this port for the home group; choose another port")
 	}
 	_, port, err := net.SplitHostPort(f.httpAddress)
 	if err != nil {
