@@ -75,6 +75,7 @@ func (s *session) expire() (responses []byte, more bool) {
 	defer s.mu.Unlock()
 	now, unsent := time.Now(), s.open.unsent
 	leader, _ := s.g.cluster.confirmedNode(s.to)
+	s.sampleProgressLocked(now, leader != nil)
 	for r := range s.open.all {
 		if r.kind == poll && r.onLink {
 			continue
@@ -92,12 +93,15 @@ func (s *session) expire() (responses []byte, more bool) {
 		}
 		underWay := r.onLink || s.link.usable() && s.link.takes(r)
 		stuck := underWay && s.isStuckLocked(r, now)
+		if stuck {
+			s.link.close()
+		}
 		alive := underWay && !stuck && (leader != nil || s.outlastsSilenceLocked(r, now))
 		if now.Before(r.deadline) || alive && s.isWantedLocked(r, now) {
 			more = true
 			continue
 		}
-		if stuck || r.onLink && !alive && !s.produces { // A producer's link may still deliver its sends.
+		if r.onLink && !alive && !s.produces { // A producer's link may still deliver its sends.
 			s.link.close()
 		}
 		responses = s.failLocked(responses, r)
@@ -113,18 +117,9 @@ func (s *session) expire() (responses []byte, more bool) {
 // delivers the last sends of a client that has left, and any of them may be one-way.
 func (s *session) isWantedLocked(r *request, now time.Time) bool {
 	if s.left {
-		return (r.oneWay || r.kind == send) && now.Sub(r.arrived) < idleTimeout
+		return (r.oneWay || r.kind == send) && s.standstillLocked(r, now) < idleTimeout
 	}
 	return r.kind != memberList
-}
-
-// isStuckLocked reports whether a request shows that its link is dead, even if the leader responds on other
-// connections. Go's client gives a direct connection up after the same time.
-func (s *session) isStuckLocked(r *request, now time.Time) bool {
-	if r.kind != send && !r.isHeartbeat() || s.link.receiving.Load() {
-		return false
-	}
-	return now.Sub(r.arrived) >= idleTimeout+remoting.TransferTime(s.open.bytes)
 }
 
 // outlastsSilenceLocked reports whether a request goes on waiting for a silent leader. A direct connection delivers its

@@ -28,26 +28,42 @@ func isSilence(err error) bool {
 	return ok && failure.Timeout() || errors.Is(err, errSilent)
 }
 
+// secureConn is a TLS connection to a node, with the socket beneath it.
+type secureConn struct {
+	*tlsconn.Conn
+	socket net.Conn
+}
+
 // dial opens a connection to a node, which is reset when ctx ends. proxyHeader is written first.
 func (g *Gateway) dial(ctx context.Context, address, proxyHeader string, secure *tlsconn.Dialer) (net.Conn, error) {
-	return secure.Dial(ctx, address, func(context.Context) (net.Conn, error) {
-		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		socket, err := g.cfg.Dial(dialing, "tcp", address)
-		if isSilence(err) {
-			return nil, err
-		}
-		if err != nil {
-			return nil, refusedError{err}
-		}
-		// After an orderly close, the system would go on trying to deliver requests that have been given up.
-		resetOnClose(socket)
-		context.AfterFunc(ctx, func() { _ = socket.Close() })
-		if proxyHeader != "" {
-			_, err = io.WriteString(socket, proxyHeader)
-		}
-		return quiet(socket), err
+	var socket net.Conn
+	conn, err := secure.Dial(ctx, address, func(context.Context) (_ net.Conn, err error) {
+		socket, err = g.dialSocket(ctx, address, proxyHeader)
+		return socket, err
 	})
+	if encrypted, ok := conn.(*tlsconn.Conn); ok {
+		return secureConn{encrypted, socket}, err
+	}
+	return conn, err
+}
+
+func (g *Gateway) dialSocket(ctx context.Context, address, proxyHeader string) (net.Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	socket, err := g.cfg.Dial(dialing, "tcp", address)
+	if isSilence(err) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, refusedError{err}
+	}
+	// After an orderly close, the system would go on trying to deliver requests that have been given up.
+	resetOnClose(socket)
+	context.AfterFunc(ctx, func() { _ = socket.Close() })
+	if proxyHeader != "" {
+		_, err = io.WriteString(socket, proxyHeader)
+	}
+	return quiet(socket), err
 }
 
 // proxyHeader returns the header of the PROXY protocol for a client on another machine, and "" for a local client.

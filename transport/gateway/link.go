@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -28,6 +29,7 @@ type link struct {
 	late *time.Timer
 	// receiving says that a large response is on its way.
 	receiving atomic.Bool
+	progress  progress
 
 	// These are guarded by session.mu. A link takes requests from when it is opened until it is retired.
 	opened, retired, writing bool
@@ -52,6 +54,17 @@ func (l *link) write(frames []byte) {
 	}
 	if _, err := l.conn.Write(frames); err != nil {
 		l.close()
+	}
+}
+
+// writeLarge writes a large request in parts, each of which counts as progress.
+func (l *link) writeLarge(frame []byte) {
+	for part := range slices.Chunk(frame, 2*bufferSize) {
+		if l.ctx.Err() != nil {
+			return
+		}
+		l.write(part)
+		l.progress.bytes.Add(uint64(len(part)))
 	}
 }
 

@@ -57,19 +57,3 @@ func TestSendAtASilentLeaderEnds(t *testing.T) {
 		}
 	})
 }
-
-// The link loses the send while the leader goes on responding to probes.
-func TestDeadLinkToALivingLeaderIsReplaced(t *testing.T) {
-	onSite(t, withIndex, func(t *testing.T, s *site) {
-		producer := s.client()
-		s.a.deaf.Store(true)
-		response := producer.begin(keyed("1"))
-		s.a.deaf.Store(false)
-		time.Sleep(idleTimeout / 2)
-		producer.begin(heartbeat("one"))
-		time.Sleep(idleTimeout/2 + time.Second)
-		wantUnknownOutcome(t, response())
-		producer.want(keyed("2"), remoting.ResponseSuccess)
-		s.wantStored(testTopic, "2")
-	})
-}

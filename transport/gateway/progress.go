@@ -19,6 +19,7 @@ type progressReader struct {
 
 func (p *progressReader) Read(b []byte) (int, error) {
 	n, err := p.link.conn.Read(b)
+	p.link.progress.bytes.Add(uint64(n))
 	if n > 0 && p.link.receiving.Load() && p.session.wantsProgress.Load() && time.Since(p.told) >= progressPause {
 		p.told = time.Now()
 		notice := &remoting.Command{Code: remoting.RequestGatewayProgress, Flag: remoting.FlagOneWay}

@@ -26,6 +26,8 @@ type request struct {
 	// oneWay says that the client waits for no response.
 	oneWay            bool
 	arrived, deadline time.Time
+	// readAt is later than arrived by the time for which the request has waited for memory.
+	readAt time.Time
 
 	// onLink says that the request was written to the present link, and repeated that it was written to a former link.
 	onLink, repeated bool

@@ -140,9 +140,10 @@ func (s *session) readRequests(frames *frameReader) error {
 		if cmd.Flag&remoting.FlagWantsProgress != 0 {
 			s.wantsProgress.Store(true)
 		}
+		r.readAt = time.Now()
 		if size > bufferSize {
 			frames.forget()
-			arrived = time.Now().Add(-waited) // A client that is still sending has not given up.
+			arrived = r.readAt.Add(-waited) // A client that is still sending has not given up.
 		}
 		r.arrived, r.deadline = arrived, arrived.Add(s.g.patience(r))
 		s.write(s.take(r))
@@ -237,7 +238,7 @@ func (s *session) flush() {
 		l.writing = true
 		s.mu.Unlock()
 		l.write(batch)
-		l.write(large)
+		l.writeLarge(large)
 		batches.Put(buffer)
 		s.mu.Lock()
 		l.writing = false
