@@ -62,10 +62,9 @@ func (r *reader) checkBeforeFork(ctx context.Context, p Point, m *Moment) error 
 	if !f.mayBeOfClone(m) {
 		return nil
 	}
-	var hint string
+	hint := ". The bucket does not show which copy is the original, so compare both in a drill first"
 	if slices.ContainsFunc(r.Points, func(listed Point) bool { return listed.Name == f.LastOwn }) {
-		hint = ". The copy that noticed the other copy is usually the original, and its last restore point is " +
-			f.LastOwn
+		hint += ". For one of the copies, which may be the clone, the last restore point is " + f.LastOwn
 	}
 	return fmt.Errorf("%s: %w, so the restore point of %s may be a clone's. Choose a restore point with --point; "+
 		"raftmq cluster restore --list shows them%s", r.from.Where(""), errForked, p.Time.Format(TimeLayout), hint)
