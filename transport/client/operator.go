@@ -93,6 +93,9 @@ func Operate[Request, Response any](
 	ctx context.Context, addrs []string,
 	op *api.Operation[Request, Response], request Request, response *Response,
 ) error {
+	if len(addrs) == 0 {
+		return errors.New("none of the nodes can be reached")
+	}
 	var errs []error
 	for _, addr := range addrs {
 		c, err := Dial(ctx, addr)
