@@ -32,6 +32,10 @@ type restore struct {
 	outcome outcome
 	present identities // what the target had at the start
 	printed time.Time  // when the progress last was
+
+	intoLite      bool       // the target has the type LITE
+	presentLinked identities // the part of present that is in lite topics
+	warnedOfType  bool
 }
 
 // part is the reading of one broker group's backup.
@@ -42,6 +46,8 @@ type part struct {
 	hidden   identities     // the originals so far that the point no longer serves; they ascend only within a log
 
 	rows []command.TieredSegment // whose messages the scan reads from the tier
+
+	lacksSettings bool // no restore point has the topic as it was before its deletion
 
 	next   func() (int64, record.View, bool)
 	at     int64
@@ -122,7 +128,8 @@ func (r *restore) merge(ctx context.Context) error {
 func (r *restore) lastShape(ctx context.Context) (like metadata.Topic, on []string) {
 	best := 0
 	for _, p := range r.parts {
-		t, known := p.settings(ctx, r.topic)
+		t, known, guessed := p.settings(ctx, r.topic)
+		p.lacksSettings = guessed
 		rank := 1 // a closed share; 2 is one that was open until its deletion, and 3 one that is open
 		if _, exists := p.point.Saved.Tables.Topic(r.topic); t.Closing.State == command.ShareOpen && exists {
 			rank = 3
@@ -191,9 +198,18 @@ func (r *restore) prepareTarget(ctx context.Context) error {
 	}
 	t := r.target
 	exists, err := t.open(ctx)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	if exists {
+		r.intoLite = t.shares[0].MessageType == settings.Lite
+	} else if like.MessageType == settings.Lite {
+		r.intoLite = true
+	} else if r.findsLiteMessage(ctx) {
+		r.intoLite = true
+		like.MessageType = settings.Lite
+	}
+	switch {
 	case !exists && r.dryRun:
 		fmt.Fprintf(r.out, "%s would be created with %s\n", r.into, shapeOf(like))
 		return nil
@@ -221,10 +237,7 @@ func (r *restore) prepareTarget(ctx context.Context) error {
 		if read++; r.due() {
 			fmt.Fprintf(r.bar.Above(r.out), "looking for what %s has: %d messages read\n", r.into, read)
 		}
-		if r.inRange(m.StoreTimestamp) {
-			r.present.add(ownIdentity(m))
-		}
-		otherIdentities(m, r.present.add)
+		r.notePresent(m)
 	})
 }
 
@@ -255,7 +268,11 @@ func (r *restore) take(ctx context.Context, p *part, at int64, v record.View) er
 	if p.timers != nil {
 		p.timers.arrived(&m)
 	}
-	if !r.inRange(m.StoreTimestamp) || !r.lacks(p, &m) {
+	if !r.inRange(m.StoreTimestamp) {
+		return nil
+	}
+	r.checkLiteTarget(v)
+	if !r.lacks(p, &m, r.presentFor(v)) {
 		return nil
 	}
 	stored := time.UnixMilli(m.StoreTimestamp).UTC()
@@ -286,10 +303,10 @@ func (r *restore) takeWaiting(p *part, at int64, v record.View) {
 }
 
 // lacks reports whether a message of the topic is to be copied, and counts it if not.
-func (r *restore) lacks(p *part, m *record.Message) bool {
+func (r *restore) lacks(p *part, m *record.Message, inTarget *identities) bool {
 	own := ownIdentity(m)
-	present := r.present.has(own)
-	otherIdentities(m, func(id identity) { present = present || r.present.has(id) })
+	present := inTarget.has(own)
+	otherIdentities(m, func(id identity) { present = present || inTarget.has(id) })
 	if m.QueueOffset < p.point.Saved.Tables.QueueFirst(m.Topic, m.QueueID) {
 		p.hidden.add(own)
 	}

@@ -63,7 +63,7 @@ func openSources(ctx context.Context, store *bucket.Config, place string, o *opt
 		if err != nil {
 			return nil, fmt.Errorf("the backup of broker group %s: %w", name, err)
 		}
-		if _, known := s.settings(ctx, o.topic); !known {
+		if _, known, _ := s.settings(ctx, o.topic); !known {
 			continue
 		}
 		if g.State == command.BrokerGroupRetired && o.from == 0 && s.endsBefore(ctx, first) {
@@ -73,7 +73,7 @@ func openSources(ctx context.Context, store *bucket.Config, place string, o *opt
 		}
 		all = append(all, s)
 	}
-	if _, known := first.settings(ctx, o.topic); !known && len(all) > 1 {
+	if _, known, _ := first.settings(ctx, o.topic); !known && len(all) > 1 {
 		all = all[1:]
 	}
 	return all, ctx.Err()
@@ -247,21 +247,22 @@ func queuesOf(b *backup.Backup, topic string) (queues int32, deleted int64) {
 
 // settings returns a topic as it was before its last deletion, since a producer may have created it again at once with
 // the defaults. If no point has that, they are the point's own settings, or only the number of queues that were used.
-func (s *source) settings(ctx context.Context, topic string) (t metadata.Topic, known bool) {
+func (s *source) settings(ctx context.Context, topic string) (t metadata.Topic, known, guessed bool) {
 	t, known = s.point.Saved.Tables.DescribeTopic(topic)
 	_, deleted := queuesOf(s.point, topic)
 	if known && deleted == 0 {
-		return t, true
+		return t, true, false
 	}
 	if before := s.beforeDeletion(ctx, topic, deleted); before != nil {
-		return before.DescribeTopic(topic)
+		t, known = before.DescribeTopic(topic)
+		return t, known, false
 	}
 	for _, part := range s.spans {
 		if used, _ := queuesOf(part.Backup, topic); used > t.ReadQueueNums {
 			t.ReadQueueNums, t.WriteQueueNums, known = used, used, true
 		}
 	}
-	return t, known
+	return t, known, known
 }
 
 // beforeDeletion returns the tables of the newest point that has a topic and not its last deletion, or nil. There may
