@@ -67,18 +67,25 @@ func (r *LiteReader) Next(ctx context.Context) ([]LiteBatch, error) {
 	return oldestOfEachName(batches), liteRefusal(r.request.Topic, cmp.Or(errs...))
 }
 
-// oldestOfEachName leaves a name's messages in a newer share to a later read.
+// oldestOfEachName returns the oldest batch of each name, up to the time at which the name continues in another share.
+// It leaves the rest to a later read.
 func oldestOfEachName(batches []LiteBatch) (oldest []LiteBatch) {
 	batches = slices.DeleteFunc(batches, func(b LiteBatch) bool { return len(b.Messages) == 0 })
 	slices.SortStableFunc(batches, func(x, y LiteBatch) int {
 		return x.Messages[0].Stored.Compare(y.Messages[0].Stored)
 	})
-	seen := map[string]bool{}
+	indexOf := map[string]int{}
 	for _, b := range batches {
-		if !seen[b.place.Name] {
+		i, seen := indexOf[b.place.Name]
+		if !seen {
+			indexOf[b.place.Name] = len(oldest)
 			oldest = append(oldest, b)
+			continue
 		}
-		seen[b.place.Name] = true
+		isLater := func(m Message) bool { return m.Stored.After(b.Messages[0].Stored) }
+		if end := slices.IndexFunc(oldest[i].Messages, isLater); end >= 0 {
+			oldest[i].Messages = oldest[i].Messages[:end]
+		}
 	}
 	return oldest
 }

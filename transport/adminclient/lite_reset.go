@@ -15,6 +15,8 @@ type LiteReset struct {
 	api.LiteMoved
 	// Applied is false for a plan.
 	Applied bool `json:"applied"`
+	// Notes say what may surprise about the redelivered messages.
+	Notes []string `json:"notes,omitempty"`
 
 	requests map[string]api.LiteResetRequest // by broker group
 }
@@ -92,6 +94,8 @@ func (svc LiteService) ApplyReset(ctx context.Context, r *LiteReset) error {
 
 func (svc LiteService) sendReset(ctx context.Context, r *LiteReset, dryRun bool) error {
 	r.LiteMoved = api.LiteMoved{}
+	r.Notes = nil
+	sharesWithNames := 0
 	for broker, req := range r.requests {
 		req.DryRun = dryRun
 		var moved api.LiteMoved
@@ -101,6 +105,12 @@ func (svc LiteService) sendReset(ctx context.Context, r *LiteReset, dryRun bool)
 		r.Names += moved.Names
 		r.Skipped += moved.Skipped
 		r.Repeated += moved.Repeated
+		if moved.Names > 0 {
+			sharesWithNames++
+		}
+	}
+	if sharesWithNames > 1 && r.Repeated > 0 {
+		r.Notes = []string{movedNamesNote(r.Topic)}
 	}
 	return nil
 }

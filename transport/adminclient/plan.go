@@ -127,6 +127,9 @@ func (p *Plan) addTopic(t api.CatalogTopic) error {
 		}
 		planned.shares = append(planned.shares, s)
 	}
+	if err := p.checkLiteQueues(planned); err != nil {
+		return err
+	}
 	p.topics = append(p.topics, planned)
 	reorders := p.planOrder(planned)
 	t.Reorder = reorders && len(p.have.brokers) == 1 // A single broker group stores the list with the topic.

@@ -54,8 +54,9 @@ func (s plannedShare) dropsRetention() bool { return s.was.Retention > 0 && s.be
 
 func (s plannedShare) dropsKeepUnread() bool { return s.was.KeepUnread && !s.becomes.KeepUnread }
 
+// movesOrderedKeys leaves lite topics to checkLiteQueues, because they keep their order across the queues of a share.
 func (s plannedShare) movesOrderedKeys() bool {
-	hasOrder := s.becomes.Order || settings.KeepsOrder(s.becomes.MessageType)
+	hasOrder := s.becomes.Order || settings.KeepsOrder(s.becomes.MessageType) && !s.staysLite()
 	return s.exists() && hasOrder && s.was.WriteQueueNums != s.becomes.WriteQueueNums
 }
 

@@ -123,7 +123,8 @@ func (a *Client) PlanTopic(ctx context.Context, change TopicChange) (*TopicPlan,
 	case change.Placing == Complete:
 		plan.completes = true
 	}
-	if exists && t.On != "" && !hasOnlyNames(p) && a.holdsMessages(ctx, change.Topic) {
+	mayMoveKeys := t.On != "" || len(p.Shares) > 1 && change.Values.Has(settings.Queues, settings.WriteQueues)
+	if exists && mayMoveKeys && !hasOnlyNames(p) && a.holdsMessages(ctx, change.Topic) {
 		c.markUsed(change.Topic)
 	}
 	if err := plan.addTopic(t); err != nil {

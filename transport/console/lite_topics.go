@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"encoding/json"
 
 	"raftmq/commitlog/record"
 	"raftmq/transport/adminclient"
@@ -47,17 +48,27 @@ func (c *Console) liteTopics(ctx context.Context, r *request, q liteQuery) (admi
 	return c.admin.Lite().List(ctx, req, q.After)
 }
 
+// textOrNumber is a string that may also be given as a JSON number.
+type textOrNumber string
+
+func (t *textOrNumber) UnmarshalJSON(value []byte) error {
+	if err := json.Unmarshal(value, (*json.Number)(t)); err == nil {
+		return nil
+	}
+	return json.Unmarshal(value, (*string)(t))
+}
+
 type liteResetBody struct {
-	Topic     string  `json:"topic" doc:"The parent topic."`
-	LiteTopic *string `json:"liteTopic,omitempty" doc:"Without it, the consumer group moves in all lite topics."`
-	Broker    string  `json:"broker,omitempty" doc:"Resets only in this broker group."`
-	To        string  `json:"to" doc:"first, last, a time, or an offset in the lite topic."`
-	DryRun    bool    `json:"dryRun,omitempty" doc:"Counts the messages, and changes nothing."`
+	Topic     string       `json:"topic" doc:"The parent topic."`
+	LiteTopic *string      `json:"liteTopic,omitempty" doc:"Without it, the consumer group moves in all lite topics."`
+	Broker    string       `json:"broker,omitempty" doc:"Resets only in this broker group."`
+	To        textOrNumber `json:"to" doc:"first, last, a time, or an offset in the lite topic."`
+	DryRun    bool         `json:"dryRun,omitempty" doc:"Counts the messages, and changes nothing."`
 }
 
 func (c *Console) resetLite(ctx context.Context, r *request, body liteResetBody) (*adminclient.LiteReset, error) {
 	scope := api.LiteScope{Topic: r.topic(body.Topic), Group: r.group(), Name: r.liteTopic(body.LiteTopic)}
-	to := r.target(resetQuery{To: &body.To})
+	to := r.target(resetQuery{To: (*string)(&body.To)})
 	if err := r.check(); err != nil {
 		return nil, err
 	}

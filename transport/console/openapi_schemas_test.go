@@ -110,6 +110,8 @@ func customize(_ string, t reflect.Type, _ reflect.StructTag, schema *openapi3.S
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[json.Number]():
 		*schema = *openapi3.NewInt64Schema()
+	case t == reflect.TypeFor[textOrNumber]():
+		*schema = *openapi3.NewOneOfSchema(openapi3.NewStringSchema(), openapi3.NewInt64Schema())
 	case t == reflect.TypeFor[api.Points]():
 		schema.Items.Value.Nullable = true
 	case kind == reflect.Int, kind == reflect.Uint32, kind == reflect.Uint64:

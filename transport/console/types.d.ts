@@ -101,7 +101,7 @@ interface LiteTopic {
   lag: Whole; lagMillis: number; inFlight: Whole; retrying: Whole; subscribers?: string[];
 }
 interface LiteTopicPage { items: LiteTopic[]; total: number; next?: string }
-interface LiteReset { liteTopics: Whole; skipped: Whole; repeated: Whole }
+interface LiteReset { liteTopics: Whole; skipped: Whole; repeated: Whole; notes?: string[] }
 interface Loss { topic: string; messages: Whole; byDisk?: Whole; lastMillis: number }
 interface GroupSummary extends Progress { members: number; topics: number }
 interface TroubledGroups { inTrouble: number; worst: GroupSummary[]; error?: string }

@@ -122,6 +122,11 @@ func TestLiteCommandsInTwoGroups(t *testing.T) {
 		[]byte(`{"groupName":"G","attributes":{"-lite.bind.topic":""}}`))
 	c.reads("old\n", "produce --topic P --lite-topic c")
 	c.refuses("topic set P --on a,b", "is of type LITE")
+	for _, queues := range []string{"2", "1"} {
+		if said, err := c.try("", "topic set P --queues "+queues); err != nil || strings.Contains(said, "overtake") {
+			t.Errorf("other queues in a single share: %s", said)
+		}
+	}
 	reset := c.group("a")[0].ask(remoting.RequestInvokeBrokerToResetOffset, nil, "topic", "P", "group", "G",
 		"timestamp", "-1", "isForce", "true")
 	c.check("mqadmin's reset", reset.Remark, []string{"lite topics"})
@@ -141,6 +146,8 @@ func TestLiteCommandsInTwoGroups(t *testing.T) {
 	if err := m.Finish(ctx); err != nil {
 		t.Fatal(err)
 	}
+	c.check("the move", m.LiteNote(), []string{"interleaved.*topic purge P"})
+	c.refuses("topic set P --queues 3 --yes", "raftmq topic set P --queues 3 --pause")
 
 	for i, name := range []string{"c", "d", "e"} { // Their hashes are 99, 100 and 101.
 		c.reads(strings.Repeat("new\n", i+1), "produce --topic P --lite-topic "+name)
@@ -153,9 +160,19 @@ func TestLiteCommandsInTwoGroups(t *testing.T) {
 	c.refuses("group reset G --topic P --lite-topic c --to 0", "--broker-group")
 	c.refuses("topic delete P --on b", "4 of group G")
 	c.does("group reset G --topic P --to last", "skipped: 6;")
+	c.does("group reset G --topic P --lite-topic c --to first --dry-run", "interleaved")
+	said, err := c.try("", "group reset G --topic P --lite-topic d --to first --dry-run")
+	if err != nil || strings.Contains(said, "moved") {
+		t.Errorf("the reset of a name that has one share: %s", said)
+	}
+	m, err = a.PlanMove(ctx, "P", nil, adminclient.MoveOptions{Pause: true, ReadQueues: 3, WriteQueues: 3})
+	if err != nil || !m.Changes() {
+		t.Fatalf("other queues with a pause: %v", err)
+	}
 
 	c.group("b")[0].kill()
 	c.reads("stays\n", "produce --topic P --lite-topic d")
+	c.does("consume P --lite-topic c --max 1", "^old\n", "a share cannot be read")
 	if said, err := c.try("strays\n", "produce --topic P --lite-topic e --timeout=3s"); err == nil {
 		t.Errorf("a name has left its broker group: %s", said)
 	}
@@ -197,5 +214,6 @@ func (a apiTour) liteTopics() {
 	a.expect(409, "GET /v1/groups/agents/reset?topic=sessions&to=first")
 	a.expect(400, `POST /v1/groups/agents/lite-reset {"topic":"sessions","liteTopic":"","to":"last"}`)
 	a.await(`POST /v1/groups/agents/lite-reset {"topic":"sessions","liteTopic":"bob","to":"1"}`, `"skipped":1`)
+	a.await(`POST /v1/groups/agents/lite-reset {"topic":"sessions","liteTopic":"alice","to":1}`, `"skipped":1`)
 	a.ok("GET /v1/groups/agents")
 }

@@ -63,11 +63,19 @@ func (p *printer) readLite(
 func (p *printer) followLite(
 	ctx context.Context, reader *adminclient.LiteReader, wanted func(*adminclient.Message) bool,
 ) error {
+	warned := false
 	for limit := tailTry; ; {
 		began := time.Now()
 		try, cancel := client.WithPatience(ctx, limit)
 		batches, err := reader.Next(try)
 		cancel()
+		if err == nil {
+			warned = false
+		} else if len(batches) > 0 && !warned && ctx.Err() == nil {
+			warned = true
+			p.s.Warn(fmt.Sprintf("a share cannot be read, so older messages of a lite topic that has moved may be "+
+				"missing or come later: %v", err))
+		}
 		for _, b := range batches {
 			n, err := p.printWanted(b.Messages, wanted)
 			reader.Finish(b, n)

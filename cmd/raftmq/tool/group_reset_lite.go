@@ -28,6 +28,9 @@ func (o *resetOptions) runLite(cmd *cobra.Command, group string, to adminclient.
 	if doubt := doubtfulTarget(o.to, to, new(adminclient.Reset), time.Now()); doubt != "" {
 		cmd.PrintErrln("raftmq: " + doubt)
 	}
+	for _, note := range r.Notes {
+		cmd.PrintErrln("raftmq: " + note)
+	}
 	outcome := "nothing was changed (--dry-run)"
 	if !o.dryRun {
 		if err := o.flags.Put(cmd, liteResetLoss(r, to)); err != nil {

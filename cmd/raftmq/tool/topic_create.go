@@ -38,7 +38,7 @@ prevents that: it refuses sends until all messages are consumed, and changes the
 
 --on opens the topic in the named broker groups and closes it in the others, where it can still be
 read. That moves hashed keys, so FIFO, LITE and ordered topics, and those with a dedup window, need
---pause.
+--pause. A LITE topic with several open shares also needs --pause for another number of queues.
 With --yes it also closes the share of a broker group that is down. A command that was interrupted
 can be repeated.`,
 		Example: `  raftmq topic set orders --perm r                # make the topic read-only

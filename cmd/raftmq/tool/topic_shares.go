@@ -138,6 +138,9 @@ func (s stepper) move(
 		}
 		text += ". When it is consumed: " + suggest.Command("topic delete", m.Topic, "--on "+broker)
 	}
+	if note := m.LiteNote(); note != "" {
+		s.Warn(note)
+	}
 	return text, nil
 }
 

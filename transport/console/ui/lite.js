@@ -59,9 +59,10 @@ export const liteSection = (group, lag) => section(t('Lite topics of {name}', {n
   h('p', {}, link(t('Lite topics by lag'), ['topics', lag.parent, 'lite-topics'], {group, sort: 'lag'})));
 
 /** @type {(moved: LiteReset) => string} */
-const effects = ({liteTopics, skipped, repeated}) => [
+const effects = ({liteTopics, skipped, repeated, notes = []}) => [
   counted(repeated, '{n} message will be consumed again.', '{n} messages will be consumed again.'),
   counted(skipped, '{n} message will be skipped.', '{n} messages will be skipped.'),
+  ...notes,
   t('Lite topics: {n}', {n: number(liteTopics)}),
 ].join(' ');
 
