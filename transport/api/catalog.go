@@ -135,6 +135,9 @@ func catalogChangeNeeds(p Permissions, in CatalogChange) {
 	}
 	for _, g := range in.Groups {
 		p.Group([]byte(g.GroupName), action.Create)
+		if g.LiteParent != "" {
+			p.Topic([]byte(g.LiteParent), action.Read)
+		}
 		for topic := range g.Modes {
 			p.Group([]byte(g.GroupName), action.Update)
 			p.Topic([]byte(topic), action.Describe)

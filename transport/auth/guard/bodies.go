@@ -3,6 +3,7 @@ package guard
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/phrase"
@@ -74,7 +75,18 @@ func groupInBody(q *auth.Question, cmd *remoting.Command) {
 	if q.Decided() || !readable(q, in.Decode(cmd.Body)) {
 		return
 	}
+	putsGroup(q, in)
+}
+
+// putsGroup also asks for the parent of a binding, whose figures the consumer group shows from then on.
+func putsGroup(q *auth.Question, in remoting.SubscriptionGroupConfig) {
 	q.Group([]byte(in.GroupName), auth.Create)
+	for signed, value := range in.Attributes {
+		set := remoting.SubscriptionGroupConfig{Attributes: map[string]string{strings.TrimPrefix(signed, "+"): value}}
+		if parent := set.Settings().LiteParent; parent != "" {
+			q.Topic([]byte(parent), auth.Read)
+		}
+	}
 }
 
 func groupsInBody(q *auth.Question, cmd *remoting.Command) {
@@ -85,7 +97,7 @@ func groupsInBody(q *auth.Question, cmd *remoting.Command) {
 		return
 	}
 	for _, g := range in.Groups {
-		q.Group([]byte(g.GroupName), auth.Create)
+		putsGroup(q, g)
 	}
 }
 
