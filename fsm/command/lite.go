@@ -69,6 +69,16 @@ type LiteSubscribe struct {
 	Names  []string   `json:"names,omitempty"`
 	// With Exclusive, LiteAdd takes the names from other members, and LiteReplace leaves other members' names to them.
 	Exclusive bool `json:"exclusive,omitempty"`
+	// Evictions are those that the leader has seen. With LiteReplace they replace the member's earlier evictions,
+	// unless the leader has only Republished the set.
+	Evictions   []LiteEviction `json:"evictions,omitempty"`
+	Republished bool           `json:"republished,omitempty"`
+}
+
+// LiteEviction says that a member has lost a name to another member.
+type LiteEviction struct {
+	LiteMember
+	Name string `json:"name"`
 }
 
 // LiteGroup has the settings of a consumer group that reads lite topics.

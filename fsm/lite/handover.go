@@ -71,7 +71,8 @@ func (t *term) handOver(earlier map[loan]time.Time) map[loan]time.Time {
 }
 
 // hasLeft reports whether a client is certain to have no subscription to a stream. A node may lack a subscription, so
-// its absence counts only if the node has seen its removal, or the clients have had time to repeat their sets.
+// its absence counts only if the node has seen its removal or an exclusive owner, or if the clients have had time to
+// repeat their sets.
 func (t *term) hasLeft(k inflight.Key, client inflight.Holder) bool {
 	settings, err := t.Binding(k.Subscription)
 	if err != nil || settings.LiteWildcard {
@@ -82,8 +83,12 @@ func (t *term) hasLeft(k inflight.Key, client inflight.Holder) bool {
 		return false
 	}
 	isClient := func(m command.LiteMember) bool { return inflight.HolderOf(m.Client) == client }
-	if slices.ContainsFunc(t.sets.Subscribers(k.Subscription, stream.Name), isClient) {
+	subscribers := t.sets.Subscribers(k.Subscription, stream.Name)
+	if slices.ContainsFunc(subscribers, isClient) {
 		return false
+	}
+	if settings.LiteExclusive && len(subscribers) > 0 {
+		return true
 	}
 	return time.Since(t.began) >= abandonedAfter || t.sets.HasLeft(k.Subscription, client, stream.Name)
 }

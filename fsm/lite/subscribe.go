@@ -8,11 +8,14 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/pop/inflight"
 )
 
 const (
 	// silenceLimit is how long a set outlives the last call of its client, as in RocketMQ.
 	silenceLimit = 3 * time.Minute
+	// setsRepeatedWithin is the SDKs' period of 30 s, with some time to reconnect.
+	setsRepeatedWithin = 40 * time.Second
 	// quotaTolerance is by how many names a client may exceed its quota, which the SDKs enforce themselves.
 	quotaTolerance = 300
 	maxClientID    = 1024
@@ -96,23 +99,32 @@ func (c *Change) normalize(settings command.LiteGroup) error {
 func (t *term) changesFor(
 	ctx context.Context, c Change, settings command.LiteGroup, alone bool,
 ) ([]command.Change, error) {
-	if c.Action == command.LiteReplace && settings.LiteExclusive && c.StaysEvicted != nil {
-		c.Names = t.withoutEvicted(c)
+	var had, contested, lost []string
+	var evictions []command.LiteEviction
+	if c.Action == command.LiteReplace && settings.LiteExclusive {
+		c.Names, lost = t.splitEvicted(c)
 	}
-	var had, contested []string
+	for _, name := range lost {
+		t.Evicted(c.Member, name)
+		evictions = append(evictions, command.LiteEviction{LiteMember: c.LiteMember, Name: name})
+	}
 	for _, name := range c.Names {
 		if t.sets.Has(c.Member, []byte(name)) {
 			had = append(had, name)
 		}
-		if settings.LiteExclusive && t.hasOtherSubscriber(c.Member, name) {
+		if c.Action != command.LiteAdd || !settings.LiteExclusive {
+			continue
+		}
+		for _, other := range t.otherSubscribers(c.Member, name) {
 			contested = append(contested, name)
+			evictions = append(evictions, command.LiteEviction{LiteMember: other, Name: name})
 		}
 	}
 	size, start, moved := t.sets.Size(c.Member), Start{From: FromFirst}, []string(nil)
 	growth := len(c.Names) - len(had)
 	switch c.Action {
 	case command.LiteReplace:
-		if alone && growth == 0 && len(had) == size && len(contested) == 0 {
+		if alone && growth == 0 && len(had) == size && slices.Equal(lost, t.sets.EvictedNames(c.Member)) {
 			return nil, nil
 		}
 		growth = len(c.Names) - size
@@ -132,7 +144,9 @@ func (t *term) changesFor(
 		t.refused.Add(1)
 		return nil, err
 	}
-	changes := []command.Change{subscribeCommand(c.Member, c.Action, c.Names, settings)}
+	subscribe := subscribeCommand(c.Member, c.Action, c.Names, settings)
+	subscribe.Evictions = evictions
+	changes := []command.Change{subscribe}
 	reset, err := t.resetNames(ctx, c.Subscription, moved, start)
 	if len(reset.Offsets) > 0 {
 		changes = append(changes, reset)
@@ -140,21 +154,33 @@ func (t *term) changesFor(
 	return changes, err
 }
 
-// withoutEvicted returns the names of a complete set that count, and repeats the notices for the other names.
-func (t *term) withoutEvicted(c Change) (names []string) {
+// splitEvicted divides a complete set into the names that count, and the names that the member has lost.
+func (t *term) splitEvicted(c Change) (names, lost []string) {
 	for _, name := range c.Names {
-		if t.sets.WasEvicted(c.Member, name) && c.StaysEvicted(name) {
-			t.Evicted(c.Member, name)
+		if t.staysEvicted(c, name) || len(t.otherSubscribers(c.Member, name)) > 0 {
+			lost = append(lost, name)
 		} else {
 			names = append(names, name)
 		}
 	}
-	return names
+	return names, lost
 }
 
-func (s *Service) hasOtherSubscriber(m Member, name string) bool {
-	isOther := func(other command.LiteMember) bool { return other != m.LiteMember }
-	return slices.ContainsFunc(s.sets.Subscribers(m.Subscription, []byte(name)), isOther)
+func (t *term) staysEvicted(c Change, name string) bool {
+	if !t.sets.WasEvicted(c.Member, name) || t.sets.Has(c.Member, []byte(name)) {
+		return false
+	}
+	// To a node that has not seen the takeover, the name only seems to be free until its owner has repeated its set.
+	sawTakeover := t.sets.HasLeft(c.Subscription, inflight.HolderOf(c.Client), []byte(name))
+	if !sawTakeover && time.Since(t.began) < setsRepeatedWithin {
+		return true
+	}
+	return c.StaysEvicted != nil && c.StaysEvicted(name)
+}
+
+func (s *Service) otherSubscribers(m Member, name string) []command.LiteMember {
+	isSelf := func(other command.LiteMember) bool { return other == m.LiteMember }
+	return slices.DeleteFunc(s.sets.Subscribers(m.Subscription, []byte(name)), isSelf)
 }
 
 // checkGrowth refuses only a set that grows. A name that is taken over does not add to the broker group's total.
@@ -215,7 +241,7 @@ func (t *term) removeSilent() {
 	if time.Since(t.began) <= silenceLimit {
 		return
 	}
-	for _, m := range t.sets.Members() {
+	for _, m := range append(t.sets.Members(), t.sets.EvictedMembers()...) {
 		t.publish(m, true)
 	}
 }
@@ -234,7 +260,9 @@ func (t *term) publish(m Member, ifSilent bool) (proposed bool) {
 		names = t.sets.Names(m)
 	}
 	settings, _ := t.Binding(m.Subscription)
-	p := proposalOf(subscribeCommand(m, command.LiteReplace, names, settings))
+	subscribe := subscribeCommand(m, command.LiteReplace, names, settings)
+	subscribe.Republished = !ifSilent
+	p := proposalOf(subscribe)
 	err := t.cfg.Propose(&command.Proposal{Encode: p, Applied: func(command.Result, error) {}})
 	if err != nil {
 		t.cfg.Logger.Debug("could not publish a set of lite topics, so its client's next sync counts", "error", err)

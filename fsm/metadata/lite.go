@@ -9,7 +9,10 @@ import (
 	"raftmq/fsm/settings"
 )
 
-const liteSection = 20
+const (
+	liteSection     = 20
+	evictionSection = 21
+)
 
 // IsLite reports whether a topic has the type LITE.
 func (t *catalog) IsLite(topic string) bool { return t.MessageType(topic) == settings.Lite }

@@ -143,7 +143,6 @@ func (t *Tables) Import(b []byte) error {
 	for _, install := range installs {
 		install()
 	}
-	t.LiteSets.Drop(func(_, _ string) bool { return true }) // The skipped entries may have removed any of them.
 	t.listingVersion.Add(1)
 	return nil
 }

@@ -100,6 +100,7 @@ func New() *Tables {
 		t.handle(p.Commands())
 	}
 	t.parts[liteSection] = t.Lite
+	t.parts[evictionSection] = &t.LiteSets
 	t.parts[cutSection] = &t.cuts
 	t.parts[tierSection] = &t.tier
 	t.parts[deadLetterSection], t.parts[startSection] = &t.deadLetters, &t.starts
@@ -143,7 +144,6 @@ func (t *Tables) commandsOfSeveralParts() command.Handlers {
 		command.KindListingCopy:      command.JSON(t.CopyListing),
 		command.KindBrokerGroupPut:   command.JSON(t.putBrokerGroup),
 		command.KindLevel:            command.JSON(t.applyLevel),
-		command.KindLiteSubscribe:    command.JSON(t.LiteSets.Apply),
 		command.KindKVPut:            command.JSON(t.PutKV),
 		command.KindKVDelete:         command.JSON(t.DeleteKV),
 		command.KindTransactionEnd:   t.endTransaction,

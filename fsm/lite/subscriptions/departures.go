@@ -6,7 +6,7 @@ import (
 	"raftmq/fsm/pop/inflight"
 )
 
-// keptDepartures is how many departures of one kind are remembered at least. Twice as many are remembered at most.
+// keptDepartures is how many departures are remembered at least. Twice as many are remembered at most.
 const keptDepartures = 25_000
 
 // departure says that a client has lost a name, and has not got the name again.
@@ -49,11 +49,4 @@ func (r *Registry) HasLeft(of inflight.Subscription, client inflight.Holder, nam
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.removed.has(departure{of, client, string(name)})
-}
-
-// WasEvicted reports whether this node remembers that a member has lost a name by a takeover.
-func (r *Registry) WasEvicted(m Member, name string) bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.evicted.has(departureOf(m, name))
 }

@@ -43,11 +43,11 @@ type group struct {
 type Registry struct {
 	observer atomic.Pointer[Observer]
 
-	mu     sync.RWMutex
-	groups map[inflight.Subscription]group
-	count  int
-	// evicted is kept apart, so that the many ordinary removals do not displace it.
-	removed, evicted departures
+	mu      sync.RWMutex
+	groups  map[inflight.Subscription]group
+	count   int
+	removed departures
+	evicted evictions
 }
 
 // Observe replaces the observer. It may be nil.
@@ -64,6 +64,7 @@ func (r *Registry) Apply(c command.LiteSubscribe) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m := Member{inflight.Subscription{Topic: c.Topic, Group: c.Group}, c.LiteMember}
+	r.evicted.apply(m, c)
 	g, known := r.groups[m.Subscription]
 	if !known {
 		g = group{sets: map[command.LiteMember]*set{}, byName: map[string][]*set{}}
@@ -78,6 +79,7 @@ func (r *Registry) Apply(c command.LiteSubscribe) error {
 	case command.LiteRemove:
 		for _, name := range c.Names {
 			r.remove(g, s, name)
+			r.removed.add(departureOf(m, name)) // This node may not have known the subscription.
 		}
 	case command.LiteReplace:
 		r.replace(g, s, c)
@@ -97,7 +99,6 @@ func (r *Registry) addAll(g group, s *set, c command.LiteSubscribe) {
 		if c.Exclusive {
 			for _, other := range g.others(s, name) {
 				r.remove(g, other, name)
-				r.evicted.add(departureOf(other.Member, name))
 				r.notify(Observer.Evicted, other.Member, name)
 			}
 		}
@@ -132,9 +133,7 @@ func (r *Registry) add(g group, s *set, name string) {
 	g.sets[s.LiteMember] = s
 	g.byName[name] = append(g.byName[name], s)
 	r.count++
-	undone := departureOf(s.Member, name)
-	r.removed.forget(undone)
-	r.evicted.forget(undone)
+	r.removed.forget(departureOf(s.Member, name))
 	r.notify(Observer.Subscribed, s.Member, name)
 }
 
@@ -159,7 +158,11 @@ func (r *Registry) Drop(match func(topic, group string) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removed.drop(match)
-	r.evicted.drop(match)
+	for m := range r.evicted.names {
+		if match(m.Topic, m.Group) {
+			r.evicted.removeAll(m)
+		}
+	}
 	for of, g := range r.groups {
 		if !match(of.Topic, of.Group) {
 			continue
