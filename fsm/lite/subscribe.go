@@ -59,6 +59,13 @@ func (s *Service) Subscribe(ctx context.Context, c Change) error {
 	if err != nil {
 		return err
 	}
+	if settings.LiteExclusive {
+		endTurn, err := t.turns.take(ctx, c.Subscription, c.Names)
+		if err != nil {
+			return err
+		}
+		defer endTurn()
+	}
 	alone := false
 	t.clients.update(c.Member, func(known *client) {
 		known.changes++

@@ -20,6 +20,7 @@ type term struct {
 
 	lines   lines
 	clients clients
+	turns   turns
 	// deferred counts the streams that wait for a retry. It is kept only while many streams are in flight.
 	deferred  atomic.Int64
 	republish chan struct{}
@@ -42,6 +43,7 @@ func (s *Service) Lead(ctx context.Context) {
 	t := &term{Service: s, ctx: ctx, began: time.Now(), logEnd: s.cfg.Store.PublishedEnd()}
 	t.lines.byTopic = map[string]map[string]*groupLines{}
 	t.clients.all = map[Member]*client{}
+	t.turns.taken = map[turn]chan struct{}{}
 	t.republish = make(chan struct{}, 1)
 	t.noted = make(chan struct{}, 1)
 	s.state.Observe(t)
