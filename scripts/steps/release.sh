@@ -71,7 +71,6 @@ package_suites() {
 
 fuzz_suites() {
   suite 14 fuzz scripts/fuzz --time "$(pick 1s 20s)"
-  suite 1 programs-lite scripts/programs --lite --programs "$(pick 500 10000)"
   suite 1 programs-tiered scripts/programs --tiered --programs "$(pick 1000 20000)"
 }
 
@@ -87,9 +86,8 @@ model_suites() {
 }
 
 fault_suites() {
-  local storm=(scripts/chaos storm --features --leader-changes) tiered='^TestTieredConsumers$'
-  suite 16 e2e jepsen_test -timeout 90m -run . -skip "$tiered" ./e2e # These include all upgrades.
-  suite 2 tiered-consumers jepsen_test -run "$tiered" ./e2e
+  local storm=(scripts/chaos storm --features --leader-changes)
+  suite 16 e2e jepsen_test -timeout 90m -run . -skip '^TestTieredConsumers$' ./e2e # These include all upgrades.
   suite 2 e2e+ scripts/e2e --extended --in-short '^TestRollingRestart$'
   suite 3 prove scripts/chaos prove --in-short --bug change-body,lose-commit
   suite 2 untidy untidy_chaos
@@ -119,8 +117,6 @@ java_suites() {
 # The SDKs have a network namespace, and the other suites have ports of their own.
 sdk_suites() {
   suite 6 sdks scripts/test-sdks
-  suite 3 sdks-lite scripts/test-sdks --part lite --part lite-failover --in-short --sdk go
-  suite 2 sdks-lite-spread scripts/test-sdks --part lite --groups 2 --in-short --sdk go
   suite 2 sdks-spread scripts/test-sdks --groups 2 --in-short --sdk java
   suite 2 sdks-other scripts/test-sdks --groups 2 --on raftmq-a --in-short --sdk go
   suite 2 gateway-sdks scripts/test-sdks --gateway --in-short --sdk java
@@ -160,6 +156,8 @@ delivery_suites() {
 operator_suites() {
   suite 8 runbooks scripts/test-runbooks --in-short topic restore
   suite 6 drill scripts/drill --in-short no-leader dead-letters disk-full backup-fails
+  suite 3 sdks-lite scripts/test-sdks --part lite --part lite-failover --in-short --sdk go
+  suite 2 sdks-lite-spread scripts/test-sdks --part lite --groups 2 --in-short --sdk go
 }
 
 application_suites() {
@@ -168,4 +166,6 @@ application_suites() {
   suite 4 frameworks process_test TestFrameworks -frameworks -timeout 20m
   suite 4 gateway-pairs scripts/bench gateway pairs
   suite 2 tiered scripts/test-backups tiered
+  suite 2 tiered-consumers jepsen_test -run '^TestTieredConsumers$' ./e2e
+  suite 1 programs-lite scripts/programs --lite --programs "$(pick 500 10000)"
 }
