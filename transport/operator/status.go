@@ -29,7 +29,8 @@ func (o *Service) answerStatus(r transport.Responder, cmd *remoting.Command) {
 		end, err := strconv.ParseInt(to, 10, 64)
 		if err == nil {
 			var sum uint32
-			if sum, err = o.cfg.Store.Checksum(status.LogMin, end); err == nil {
+			status.LogMin, sum, err = checksumRetained(o.cfg.Store, status.LogMin, end)
+			if err == nil {
 				status.ChecksumTo, status.LogChecksum = end, fmt.Sprintf("%08x", sum)
 			}
 		}
