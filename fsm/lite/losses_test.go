@@ -122,3 +122,24 @@ func TestPagesAndResets(t *testing.T) {
 		n.want("by lag", pages(true), "e2 a0 | b0 c0 | d0 f0 ")
 	})
 }
+
+func TestAWrongStoreTimeExpiresNoName(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Hour)
+		topics := n.retention()
+		wait := func(minutes int) {
+			for range 6 * minutes {
+				topics.Ages.Look()
+				time.Sleep(10 * time.Second)
+			}
+			n.check(topics.ExpireLite(context.Background()))
+		}
+		wait(120)
+		n.raft.StoreClock.Store(int64(-2 * time.Hour))
+		n.send("a1")
+		wait(1)
+		n.want("expired messages after a minute", n.backlog().Expired, 0)
+		wait(70)
+		n.want("expired messages after the expiration", n.backlog().Expired, 1)
+	})
+}
