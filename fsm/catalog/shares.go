@@ -142,7 +142,7 @@ func (c Catalog) welcome(
 			var err error
 			_, exists := c.Tables.Group(g.GroupName)
 			bound := g.LiteParent == t.TopicName && t.MessageType == settings.Lite // It has no offsets in queues.
-			lacksBinding := bound && c.Tables.GroupExtensions(g.GroupName).LiteParent == ""
+			lacksBinding := bound && c.Tables.LiteParent(g.GroupName) == ""
 			if !exists || lacksBinding || change.Moved && c.hasDefaults(g.GroupName) {
 				err = b.PutGroup(g.GroupChange)
 			}

@@ -140,7 +140,7 @@ func (t *term) lineFor(ctx context.Context, m Member, req *pop.Request) (*line, 
 func (t *term) try(ctx context.Context, l *line, req pop.Request, allowed int) (b *pop.Batch, again bool, err error) {
 	c := choice{term: t, line: l, take: t.cfg.Take(req), names: map[int64][]byte{}}
 	for _, id := range c.take.Repeated() {
-		_ = c.add(id, true) // The messages come again after their invisible time.
+		_ = c.add(id, true) // The messages are redelivered after their invisible time.
 	}
 	var claimed []int64
 	if req.OneStream {

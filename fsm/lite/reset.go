@@ -123,8 +123,8 @@ type Moved struct {
 	Names, Skipped, Repeated int64
 }
 
-// Reset moves a consumer group in one lite topic, or in all if the name is empty. In-flight messages come again unless
-// they are skipped. With dryRun it only counts. After an error, some lite topics may have moved.
+// Reset moves a consumer group in one lite topic, or in all if the name is empty. In-flight messages are redelivered
+// unless they are skipped. With dryRun it only counts. After an error, some lite topics may have moved.
 func (s *Service) Reset(
 	ctx context.Context, of inflight.Subscription, name string, to Start, dryRun bool,
 ) (Moved, error) {

@@ -10,7 +10,7 @@ import (
 
 // returnsToLiteTopic reports whether a dead letter is from the parent of its consumer group.
 func (dl *DeadLetters) returnsToLiteTopic(group, topic string) bool {
-	return topic != "" && dl.s.tables.GroupExtensions(group).LiteParent == topic
+	return topic != "" && dl.s.tables.LiteParent(group) == topic
 }
 
 // toLiteMessage turns a dead letter into a new message of its lite topic.
@@ -42,9 +42,8 @@ func (dl *DeadLetters) toLiteMessage(m *record.Message, group, parent string) er
 func (dl *DeadLetters) storeThenMark(records, mark []byte, n int) error {
 	parent := string(record.View(records).Topic())
 	err := command.Await(dl.s.ctx, dl.s.ProposeRecords, func(dst []byte, storeMillis int64) []byte {
-		record.PatchStoreTimestamps(records, storeMillis)
-		dst, start := command.BeginAppend(dst)
-		dst = command.EndAppend(append(dst, records...), start, n)
+		start := len(dst)
+		dst = appendRecords(dst, records, n, storeMillis)
 		return dl.s.Lite.AppendHints(dst, start, parent)
 	})
 	if err == nil {

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"raftmq/fsm/command"
@@ -29,11 +28,8 @@ func (t *Tables) LiteExpiration(topic string) time.Duration {
 // LiteGroups returns the sorted consumer groups that are bound to each parent topic.
 func (t *catalog) LiteGroups() map[string][]string {
 	bound := map[string][]string{}
-	for group, text := range t.own.all(GroupSettingsNamespace) {
-		if !strings.Contains(text, "lite") { // This is much faster than decoding the text.
-			continue
-		}
-		if parent := t.GroupExtensions(group).LiteParent; parent != "" {
+	for group := range t.own.all(GroupSettingsNamespace) {
+		if parent := t.LiteParent(group); parent != "" {
 			bound[parent] = append(bound[parent], group)
 		}
 	}

@@ -112,7 +112,7 @@ func (w *world) auditStreams(group string) (waiting int64) {
 		if s == nil || t.First != s.first || t.Next != s.end() {
 			violate("wrong streams", "the list has %+v for %v", t, s)
 		}
-		// Messages that were acknowledged behind a lost message may be finished, or may come again.
+		// Messages that were acknowledged behind a lost message may be finished, or may be redelivered.
 		if t.Offset > p.next(s) && t.Offset == p.unacknowledged(p.next(s)) {
 			p.offset = t.Offset
 		}

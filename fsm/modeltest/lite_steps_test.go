@@ -216,7 +216,7 @@ func (w *world) resetLite(s step) {
 	}
 	w.note("lite reset", s[1], targets)
 	if began.Equal(time.Now()) && told != moved {
-		violate("wrong question", "a reset of %s has the effect %+v, and the operator is told %+v", s[1], moved, told)
+		violate("wrong question", "a reset of %s has the effect %+v, and the response says %+v", s[1], moved, told)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
 
@@ -97,14 +98,9 @@ func decompress(packed []byte) ([]byte, error) {
 	return plain, nil
 }
 
-func appendNumbers(dst []byte, numbers ...int64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, uint64(n))
-	}
-	return dst
+func (e extent) appendTo(dst []byte) []byte {
+	return record.AppendNumbers(dst, e.at, e.length, int64(e.sum))
 }
-
-func (e extent) appendTo(dst []byte) []byte { return appendNumbers(dst, e.at, e.length, int64(e.sum)) }
 
 // numbers reads unsigned varints. After a failure, it returns zeros.
 type numbers struct {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unsafe"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 )
 
@@ -100,26 +101,26 @@ func (x *index) memory() int64 {
 }
 
 func (x *index) encode() []byte {
-	b := appendNumbers([]byte(indexFormat), int64(len(x.objects)))
+	b := record.AppendNumbers([]byte(indexFormat), int64(len(x.objects)))
 	for _, o := range x.objects {
-		b = appendNumbers(b, o.size, int64(o.sum))
+		b = record.AppendNumbers(b, o.size, int64(o.sum))
 	}
-	b = appendNumbers(b, int64(len(x.queues)))
+	b = record.AppendNumbers(b, int64(len(x.queues)))
 	for i, q := range x.queues {
 		topic := q.topic
 		if i > 0 && topic == x.queues[i-1].topic {
 			topic = ""
 		}
-		b = append(appendNumbers(b, int64(len(topic))), topic...)
-		b = appendNumbers(b, int64(q.id), q.end, q.bytes, int64(len(q.blocks)))
+		b = append(record.AppendNumbers(b, int64(len(topic))), topic...)
+		b = record.AppendNumbers(b, int64(q.id), q.end, q.bytes, int64(len(q.blocks)))
 		for _, ref := range q.blocks {
-			b = ref.appendTo(appendNumbers(b, int64(ref.id), int64(ref.object)))
-			b = appendNumbers(b, ref.plainBytes, ref.first, ref.count, ref.lastMillis, ref.lastPosition)
+			b = ref.appendTo(record.AppendNumbers(b, int64(ref.id), int64(ref.object)))
+			b = record.AppendNumbers(b, ref.plainBytes, ref.first, ref.count, ref.lastMillis, ref.lastPosition)
 		}
 	}
-	b = appendNumbers(b, int64(len(x.pages)))
+	b = record.AppendNumbers(b, int64(len(x.pages)))
 	for _, p := range x.pages {
-		b = p.appendTo(appendNumbers(b, p.firstPosition))
+		b = p.appendTo(record.AppendNumbers(b, p.firstPosition))
 	}
 	return b
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
 )
@@ -53,10 +54,10 @@ func (l ledger) foundBy(clock int64) []string {
 }
 
 func (l ledger) encode() []byte {
-	b := appendNumbers([]byte(ledgerFormat), int64(len(l)))
+	b := record.AppendNumbers([]byte(ledgerFormat), int64(len(l)))
 	for _, name := range slices.Sorted(maps.Keys(l)) {
-		b = append(appendNumbers(b, int64(len(name))), name...)
-		b = appendNumbers(b, l[name])
+		b = append(record.AppendNumbers(b, int64(len(name))), name...)
+		b = record.AppendNumbers(b, l[name])
 	}
 	return b
 }

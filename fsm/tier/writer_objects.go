@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/pace"
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/objects"
 )
@@ -101,7 +102,7 @@ func (w *writer) addPage(records []walkedRecord) {
 	previous := p.firstPosition
 	w.plain = w.plain[:0]
 	for _, r := range records {
-		w.plain = appendNumbers(w.plain, r.PhyOffset()-previous, int64(r.block))
+		w.plain = record.AppendNumbers(w.plain, r.PhyOffset()-previous, int64(r.block))
 		previous = r.PhyOffset()
 	}
 	w.pages, p.extent = appendFrame(w.encoder, w.pages, w.plain)

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"net/netip"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/pop"
 	"raftmq/fsm/pop/inflight"
 
@@ -14,16 +15,13 @@ import (
 // A receive does not say that it is for lite topics. It is if its consumer group is bound to a parent topic, or if its
 // client is known as a lite consumer. So such a client gets an error, and not the whole parent, if the binding is gone.
 
-// maxLiteTopic is the length of the longest name that record.ValidLiteTopic accepts.
-const maxLiteTopic = 64
-
 func isLite(kind pb.ClientType) bool {
 	return kind == pb.ClientType_LITE_PUSH_CONSUMER || kind == pb.ClientType_LITE_SIMPLE_CONSUMER
 }
 
 // liteParent returns the topic to which a consumer group is bound, or "".
 func (s *Server) liteParent(group string) string {
-	return s.cfg.Tables.GroupExtensions(group).LiteParent
+	return s.cfg.Tables.LiteParent(group)
 }
 
 // checkBinding refuses a consumer whose type does not fit its consumer group. It returns groupInfo.LiteQuota.
@@ -70,7 +68,7 @@ func (g *groupInfo) addLiteSettings(settings *pb.Settings) error {
 		return errUnbound(subscription.Group.GetName())
 	}
 	subscription.LiteSubscriptionQuota = g.LiteQuota
-	subscription.MaxLiteTopicSize = new(int32(maxLiteTopic))
+	subscription.MaxLiteTopicSize = new(int32(record.MaxLiteTopicLen))
 	return nil
 }
 

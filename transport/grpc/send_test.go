@@ -127,7 +127,7 @@ func TestSendRefusals(t *testing.T) {
 		pb.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE: {func(m m, _ s) { m.Topic = named("ordered") }},
 		pb.Code_ILLEGAL_LITE_TOPIC: {
 			func(_ m, s s) { s.LiteTopic = proto.String("a b") },
-			func(_ m, s s) { s.LiteTopic = proto.String(strings.Repeat("a", maxLiteTopic+1)) },
+			func(_ m, s s) { s.LiteTopic = proto.String(strings.Repeat("a", 65)) },
 		},
 		pb.Code_ILLEGAL_MESSAGE_ID: {
 			func(m m, _ s) { m.SystemProperties = nil },

@@ -145,7 +145,7 @@ func (p *lineProducer) run(ctx context.Context, in io.Reader) error {
 	return p.outcome(ctx, readErr)
 }
 
-// senderOf chooses the queue of a lite topic or a priority, because a broker stores a batch where it is told to.
+// senderOf chooses the queue of a lite topic or a priority, because a broker stores a batch in the requested queue.
 func (p *lineProducer) senderOf(l line) *queueSender {
 	if p.isParent && l.liteTopic() != "" {
 		return p.senders[adminclient.QueueOfLiteTopic(l.liteTopic(), len(p.senders))]
