@@ -17,9 +17,9 @@ import (
 
 // LogSource is a peer's commit log. Its own checksums are verified before bytes are returned.
 type LogSource interface {
-	// Range returns bytes from off on, at most n, fewer at the log's end. It also returns where the peer's log ends.
+	// Range returns bytes from off on, at most n, fewer at the log's end.
 	// It fails with ErrSourceOutside if the peer does not have the bytes.
-	Range(ctx context.Context, off, n int64) (data []byte, logEnd int64, err error)
+	Range(ctx context.Context, off, n int64) ([]byte, error)
 	// Sum is the CRC-32C over [from, to) as the peer applied it, and the first offset that the peer
 	// has. ErrSourceOutside as above; low is set then too.
 	Sum(ctx context.Context, from, to int64) (sum uint32, low int64, err error)
@@ -49,7 +49,7 @@ type CatchUpConfig struct {
 	// MayReplace is asked when this node's log differs from the leader's in [from, to). With an error
 	// the log stays as it is, and the transfer is tried again later. nil: it is always replaced.
 	MayReplace func(ctx context.Context, leader string, from, to int64) error
-	// Rate is how many bytes per second are fetched. With 0, the transfer yields to commits as pace.Copy decides.
+	// Rate is how many bytes per second are fetched at most; 0 means no limit.
 	Rate int64
 	// Piece is how many bytes are asked for at once (1 MiB).
 	Piece int64
@@ -89,8 +89,7 @@ type CatchUp struct {
 	ctx    context.Context
 	wg     sync.WaitGroup
 
-	staging   sync.Mutex // held while a transfer or an installation changes Staging
-	installed store.Seal // of the latest installation; guarded by staging
+	staging sync.Mutex // held while a transfer or an installation changes Staging
 
 	mu         sync.Mutex
 	transfer   *transfer // guarded by mu, as what follows

@@ -67,11 +67,10 @@ func (f *follower) close() {
 
 // source serves another replica's log in this process.
 type source struct {
-	peer          *store.Store
-	pin           bool
-	growth, grown int64                     // of the reported end of the log: with each response, and so far
-	before        func(off int64) error     // called before each answer
-	change        func(off int64, b []byte) // of what is answered
+	peer   *store.Store
+	pin    bool
+	before func(off int64) error     // called before each answer
+	change func(off int64, b []byte) // of what is answered
 
 	mu    sync.Mutex
 	sent  map[int64]int // offset → how often it was asked for; guarded by mu
@@ -79,14 +78,7 @@ type source struct {
 	stops int
 }
 
-func (s *source) Range(ctx context.Context, off, n int64) ([]byte, int64, error) {
-	data, err := s.read(ctx, off, n)
-	_, logEnd := s.peer.LogRange()
-	s.grown += s.growth
-	return data, logEnd + s.grown, err
-}
-
-func (s *source) read(ctx context.Context, off, n int64) ([]byte, error) {
+func (s *source) Range(ctx context.Context, off, n int64) ([]byte, error) {
 	if s.pin {
 		s.peer.Pin("follower", off)
 	}

@@ -7,7 +7,6 @@ import (
 	"hash/crc32"
 	"time"
 
-	"raftmq/commitlog/pace"
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
@@ -266,7 +265,6 @@ func (s *summer) Write(p []byte) (int, error) {
 func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 	c, end := t.owner, t.head.Position.LogEnd
 	st := c.cfg.Staging
-	var copying pace.Copy
 	cost := t.piece // of the former piece, which the next piece probably has too
 	for {
 		_, at, _ := st.Range()
@@ -276,7 +274,7 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 		if err := t.limit.WaitN(ctx, int(min(end-at, cost))); err != nil {
 			return err
 		}
-		b, logEnd, err := src.Range(ctx, at, min(end-at, t.piece))
+		b, err := src.Range(ctx, at, min(end-at, t.piece))
 		if err != nil {
 			if errors.Is(err, context.DeadlineExceeded) { // a slow link
 				t.piece = max(t.piece/2, leastPiece)
@@ -298,10 +296,6 @@ func (t *transfer) fetch(ctx context.Context, src LogSource) error {
 			t.zeros += int64(len(b))
 		}
 		t.tell(at+int64(len(b)), int64(len(b)))
-		if c.cfg.Rate == 0 {
-			copying.Note(len(b), logEnd)
-			copying.Job().Rest(ctx.Done(), int(cost))
-		}
 	}
 }
 

@@ -17,9 +17,6 @@ import (
 	"raftmq/commitlog/record"
 )
 
-// removalEase is how many times as fast as a copy the removal of staged bytes may be.
-const removalEase = 8
-
 // ErrStaging: staged bytes are damaged or incomplete. They are useless then: Clear, and fetch
 // again.
 var ErrStaging = errors.New("store: staged log bytes are damaged")
@@ -434,10 +431,7 @@ func (s *Staging) copyPiece(first, end, from, to int64, w io.Writer) (err error)
 
 // Clear removes all staged bytes. The seal goes first: a crash in between leaves bytes without a
 // seal, which are not used.
-func (s *Staging) Clear() error { return s.ClearSlowly(func(int) {}) }
-
-// ClearSlowly is Clear with a call of rest after each file.
-func (s *Staging) ClearSlowly(rest func(bytes int)) error {
+func (s *Staging) Clear() error {
 	if err := s.Unseal(); err != nil {
 		return err
 	}
@@ -457,7 +451,6 @@ func (s *Staging) ClearSlowly(rest func(bytes int)) error {
 			if err := s.fs.Remove(filepath.Join(s.dir, e.Name)); err != nil {
 				return fmt.Errorf("store: staging: %w", err)
 			}
-			rest(int(e.Size) / removalEase)
 		}
 	}
 	s.opened, s.replaces, s.from, s.to, s.sum, s.pieces, s.at, s.dirty, s.broken = true, false, 0, 0, 0, nil, 0, 0, nil

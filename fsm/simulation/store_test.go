@@ -132,18 +132,12 @@ func ask[T any](ctx context.Context, s logSource, pin int64, read func(*store.St
 	}
 }
 
-func (s logSource) Range(ctx context.Context, off, n int64) ([]byte, int64, error) {
-	type response struct {
-		data   []byte
-		logEnd int64
-	}
-	r, err := ask(ctx, s, off, func(peer *store.Store) (response, error) {
+func (s logSource) Range(ctx context.Context, off, n int64) ([]byte, error) {
+	return ask(ctx, s, off, func(peer *store.Store) ([]byte, error) {
 		b, err := peer.LogBytes(off, int(n))
 		defer b.Release()
-		_, logEnd := peer.LogRange()
-		return response{bytes.Join(b.Bufs, nil), logEnd}, err
+		return bytes.Join(b.Bufs, nil), err
 	})
-	return r.data, r.logEnd, err
 }
 
 func (s logSource) Sum(ctx context.Context, from, to int64) (sum uint32, low int64, err error) {

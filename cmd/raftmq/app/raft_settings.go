@@ -83,7 +83,7 @@ var raftSettings = settings{
 		Kind:    setting.Size(0, 64*setting.GiB),
 		Default: "0",
 		Help: "Maximum bytes per second that this node fetches from the leader while it is far behind; with 0, " +
-			"it fetches at full speed but slows down while messages arrive",
+			"it fetches at full speed",
 	},
 }
 

@@ -155,11 +155,11 @@ type peerLog struct {
 	self string
 }
 
-func (p *peerLog) Range(ctx context.Context, off, n int64) ([]byte, int64, error) {
+func (p *peerLog) Range(ctx context.Context, off, n int64) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, logAnswerTimeout)
 	defer cancel()
-	b, answer, err := p.c.LogRange(ctx, remoting.LogRange{Offset: off, Length: n, Peer: p.self, Compressed: true})
-	return b, answer.MaxOffset, sourceError(err)
+	b, _, err := p.c.LogRange(ctx, remoting.LogRange{Offset: off, Length: n, Peer: p.self, Compressed: true})
+	return b, sourceError(err)
 }
 
 func (p *peerLog) Sum(ctx context.Context, from, to int64) (uint32, int64, error) {
