@@ -41,7 +41,7 @@ func (g *Guest) Warnings() (list []string) {
 	if topics := g.topicsOnRival(); len(topics) > 0 {
 		list = append(list, "the broker that has taken the name "+g.cfg.BrokerName+" has these topics too, and "+
 			"running consumers may have skipped its first messages: "+some(topics)+"; rewind their consumer groups "+
-			"before you stop that broker (docs/getting-started/migration.md)")
+			"before you stop that broker (docs/getting-started/migration-name-conflict.md)")
 	}
 	if clients := g.misdirected(); len(clients) > 0 {
 		list = append(list, "clients ask this node for topics that have queues on RocketMQ, and miss the messages "+

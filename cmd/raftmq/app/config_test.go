@@ -82,7 +82,7 @@ Each setting can be given as a flag (` + "`--node-id n1`" + `), in the environme
 file that ` + "`--config`" + ` names (` + "`node-id: n1`" +
 		`). If several of them have a value, the first in this order applies.
 ` + "`raftmq server --check`" + ` prints the value of each setting and where it comes from, and starts nothing.
-The file may also be [RocketMQ's broker.conf](../getting-started/migration.md#brokerconf).
+The file may also be [RocketMQ's broker.conf](../getting-started/broker-conf.md).
 A value that was [set for the running cluster](../operations/configuration.md) overrides all of them.
 A change needs a restart of the node, unless its setting says otherwise.
 

@@ -161,7 +161,7 @@ func (l *Loader[C]) checkEssential(ignored []Ignored) (errs []error) {
 			continue
 		}
 		errs = append(errs, &Error{line.Source, line.value, fmt.Errorf("cannot be taken over, and is not safe to "+
-			"ignore: set --%s (docs/getting-started/migration.md)", strings.Join(names, " or --"))})
+			"ignore: set --%s (docs/getting-started/broker-conf.md)", strings.Join(names, " or --"))})
 	}
 	return errs
 }

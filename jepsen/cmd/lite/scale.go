@@ -38,10 +38,10 @@ func (b *bench) scale(ctx context.Context) error {
 		say("  further anonymous memory of the nodes: %s", b.memorySince(empty))
 	}
 	if n := a.misplaced.Load(); n > 0 {
-		return fmt.Errorf("%d messages of idle names have come again, or with a wrong offset", n)
+		return fmt.Errorf("%d messages of idle names were redelivered, or have a wrong offset", n)
 	}
 	totals := a.ledger.Totals()
-	say("none of %d messages is lost or out of order, and %d have come again", totals.Sent, totals.Repeated)
+	say("none of %d messages is lost or out of order, and %d were redelivered", totals.Sent, totals.Repeated)
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
@@ -110,7 +111,9 @@ var consoleBlock = regexp.MustCompile("(?s)```console\n(.*?)```")
 func (s *site) follow(heading string, replacements ...string) time.Duration {
 	page, err := os.ReadFile(s.guidePath)
 	s.must(err)
-	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	conflict, err := os.ReadFile(filepath.Join(filepath.Dir(s.guidePath), "migration-name-conflict.md"))
+	s.must(err)
+	_, section, _ := strings.Cut(string(page)+string(conflict), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
 	section = strings.NewReplacer(replacements...).Replace(section)
 	blocks := consoleBlock.FindAllStringSubmatch(section, -1)
