@@ -87,7 +87,7 @@ func TestSilentLeader(t *testing.T) {
 
 // cutTransport does not reach one address.
 type cutTransport struct {
-	*raft.NetworkTransport
+	*Transport
 	cut *atomic.Pointer[raft.ServerAddress]
 }
 
@@ -97,7 +97,7 @@ func (t cutTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress,
 	if at := t.cut.Load(); at != nil && *at == target {
 		return syscall.EHOSTUNREACH
 	}
-	return t.NetworkTransport.AppendEntries(id, target, args, resp)
+	return t.Transport.AppendEntries(id, target, args, resp)
 }
 
 // TestLeaderGoneForOneFollower: a firewall rejects packets between the leader and one follower. That
@@ -107,7 +107,7 @@ func TestLeaderGoneForOneFollower(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		var cut atomic.Pointer[raft.ServerAddress]
 		c := startCluster(t, func(_ int, cfg *Config) {
-			cfg.Transport = cutTransport{cfg.Transport.(*raft.NetworkTransport), &cut}
+			cfg.Transport = cutTransport{cfg.Transport.(*Transport), &cut}
 			cfg.Streams = streams{connected: func(string) bool { return cut.Load() == nil }}
 		})
 		lead := c.leader(t)

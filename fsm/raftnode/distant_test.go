@@ -15,7 +15,7 @@ import (
 
 // longCalls is a transport that counts the calls with more entries than Raft itself sends.
 type longCalls struct {
-	*raft.NetworkTransport
+	*Transport
 	count *atomic.Int64
 }
 
@@ -25,7 +25,7 @@ func (l longCalls) AppendEntries(
 	if len(args.Entries) > maxAppendEntries {
 		l.count.Add(1)
 	}
-	return l.NetworkTransport.AppendEntries(id, at, args, resp)
+	return l.Transport.AppendEntries(id, at, args, resp)
 }
 
 // A member without a vote gets many small entries in one round trip, and its lag is the age of the first that it lacks.
@@ -34,7 +34,7 @@ func TestNonvoterGetsManyEntriesInOneCall(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		var long atomic.Int64
 		c := startCluster(t, func(_ int, cfg *Config) {
-			cfg.Transport = longCalls{cfg.Transport.(*raft.NetworkTransport), &long}
+			cfg.Transport = longCalls{cfg.Transport.(*Transport), &long}
 		})
 		lead := c.leader(t)
 		leader, far := c.nodes[lead], (lead+1)%3

@@ -167,7 +167,7 @@ func TestTransferToAFollowerThatIsBehind(t *testing.T) {
 
 // pausedPeers is a transport whose peers are paused when they are asked to campaign.
 type pausedPeers struct {
-	*raft.NetworkTransport
+	*Transport
 	until chan struct{}
 }
 
@@ -186,7 +186,7 @@ func TestTransferToANodeThatPauses(t *testing.T) {
 		defer close(until)
 		c := startCluster(t, func(_ int, cfg *Config) {
 			cfg.HeartbeatTimeout = 2 * time.Second
-			cfg.Transport = pausedPeers{cfg.Transport.(*raft.NetworkTransport), until}
+			cfg.Transport = pausedPeers{cfg.Transport.(*Transport), until}
 		})
 		leader := c.nodes[c.leader(t)]
 		term := leader.State().Term

@@ -21,7 +21,7 @@ import (
 type scripted struct {
 	*testCluster
 	t       *testing.T
-	peers   map[string]*raft.NetworkTransport
+	peers   map[string]*Transport
 	servers []Server
 }
 
@@ -32,7 +32,7 @@ func startScripted(t *testing.T, change func(c *Config, servers []Server)) *scri
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scripted{t: t, peers: map[string]*raft.NetworkTransport{}}
+	s := &scripted{t: t, peers: map[string]*Transport{}}
 	s.servers = []Server{{ID: "n1", RaftAddr: l.Addr().String()}}
 	for _, id := range []string{"n2", "n3"} {
 		peer := NewTransport(loopback{}.listen(t, ""), hclog.NewNullLogger())

@@ -67,7 +67,7 @@ type Replica struct {
 	catchUp   *fsm.CatchUp
 	snapshots raft.SnapshotStore
 	stream    *raftstream.Layer
-	trans     *raft.NetworkTransport
+	trans     *raftnode.Transport
 	raft      *raftnode.Node
 	raftLog   atomic.Pointer[raftnode.Node] // the same, for the store's goroutines, which run before it is open
 	started   atomic.Bool                   // Raft has started
