@@ -25,6 +25,7 @@ type cluster struct {
 	tidy      func() error   // after each turn, not measured
 	retention time.Duration  // of the workload
 	connect   connector      // for workloads
+	addresses []string       // of RocketMQ's name server, or of JetStream's servers
 	members   []raftmqNode   // nil unless the system is RaftMQ
 	warm      bool           // its JVMs have had their warm-up
 

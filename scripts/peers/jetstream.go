@@ -60,6 +60,7 @@ jetstream { store_dir: %q, sync_interval: %s, max_file_store: 20GB }
 			return nil, err
 		}
 	}
+	c.addresses = urls[:]
 	c.connect = connectJetStream(c, urls[:])
 	var leader string
 	err = c.await(ctx, func() (err error) {

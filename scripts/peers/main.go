@@ -3,6 +3,7 @@
 // the same kind of messages to each. It also compares RaftMQ with another build of it, and with other settings.
 //
 // It measures either throughput (turns.go), or latency under workloads with a fixed schedule (workload_turns.go).
+// With the first argument grpc, it measures sends, receives and acknowledgements of the gRPC SDKs (grpc_turns.go).
 package main
 
 import (
@@ -86,18 +87,26 @@ var systems = []system{
 }
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == floorCommand {
-		floorNode(os.Args[2:])
+	run := measure
+	if len(os.Args) > 1 {
+		switch os.Args[1] {
+		case floorCommand:
+			floorNode(os.Args[2:])
+		case baselineCommand:
+			serveBaseline(os.Args[2], os.Args[3])
+		case grpcCommand:
+			run = measureGRPC
+		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := measure(ctx); err != nil && !errors.Is(err, pflag.ErrHelp) {
+	if err := run(ctx); err != nil && !errors.Is(err, pflag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "peers:", err)
 		os.Exit(1)
 	}
 }
 
-func measure(ctx context.Context) (err error) {
+func measure(ctx context.Context) error {
 	o, err := parseFlags(os.Args[1:])
 	if err != nil {
 		return err
@@ -105,6 +114,14 @@ func measure(ctx context.Context) (err error) {
 	if o.report != "" {
 		return writeReport(os.Stdout, inWorkTree(o.report))
 	}
+	if len(o.workloads) > 0 {
+		return withMachine(ctx, o, compareWorkloads)
+	}
+	return withMachine(ctx, o, compare)
+}
+
+// withMachine fetches what a run needs, and gives the run its folder, and as root its own network.
+func withMachine(ctx context.Context, o options, run func(context.Context, *machine) error) (err error) {
 	if !isolated() {
 		if err := fetch(ctx, o); err != nil {
 			return err
@@ -118,10 +135,7 @@ func measure(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
-	if len(o.workloads) > 0 {
-		return compareWorkloads(ctx, m)
-	}
-	return compare(ctx, m)
+	return run(ctx, m)
 }
 
 func parseFlags(args []string) (o options, err error) {

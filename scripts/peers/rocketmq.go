@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-const rocketMQVersion = "5.3.3"
+const rocketMQVersion = "5.5.0"
 
-var rocketMQJars = jars{"rocketmq", "scripts/rocketmq/pom.xml", rocketMQVersion}
+var rocketMQJars = jars{"rocketmq", "scripts/peers/java/rocketmq.xml", rocketMQVersion}
 
 // rocketMQ is a name server, a master and a slave.
 type rocketMQ struct{ masterRole, flushDiskType string }
@@ -28,6 +28,7 @@ func (r rocketMQ) start(ctx context.Context, c *cluster) (sender, error) {
 	}
 	port := c.ports(10)
 	b := broker{machine: c.machine, nameServer: loopback(port)}
+	c.addresses = []string{b.nameServer}
 	c.connect = b.connect
 	master, slave := port+3, port+7 // a broker also takes the ports P-2 and P+1
 	c.internal = append(c.internal, master+1)
@@ -61,13 +62,18 @@ func launchRocketMQ(c *cluster, class string, port int, settings string) error {
 	if err := os.WriteFile(home+".properties", []byte(settings), 0o644); err != nil {
 		return err
 	}
+	const withoutTLS = "-Dtls.server.mode=disabled" // Making itself a certificate takes seconds.
+	return c.launch(rocketMQCommand(home, withoutTLS, "org.apache.rocketmq."+class, "-c", home+".properties")...)
+}
+
+// rocketMQCommand returns the command of a JVM with RocketMQ's jars and further arguments.
+func rocketMQCommand(home string, more ...string) []string {
 	args := []string{"env", "ROCKETMQ_HOME=" + home, "java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC",
 		"-XX:MaxDirectMemorySize=2g", "-Duser.home=" + home, "-cp", rocketMQJars.classPath(),
-		"-Dtls.server.mode=disabled", // making itself a certificate takes seconds
 		// It refuses messages on a disk that is nine tenths full, however much is free.
 		"-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99", "-Drocketmq.broker.diskSpaceCleanForciblyRatio=0.99"}
 	for _, inner := range []string{"java.nio", "java.lang", "sun.nio.ch", "jdk.internal.ref"} {
 		args = append(args, "--add-opens=java.base/"+inner+"=ALL-UNNAMED")
 	}
-	return c.launch(append(args, "org.apache.rocketmq."+class, "-c", home+".properties")...)
+	return append(args, more...)
 }

@@ -19,8 +19,10 @@ var columns = []struct {
 	{"backlog read/s", "%.0f", func(r result) float64 { return r.readRate }},
 }
 
+const tableLegend = "medians; in parentheses the first row's figure divided by this row's figure, turn by turn"
+
 func printTable(out io.Writer, rows []*row) error {
-	fmt.Fprintln(out, "medians; in parentheses the first row's figure divided by this one, turn by turn")
+	fmt.Fprintln(out, tableLegend)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
 	for _, c := range columns {
 		fmt.Fprint(w, "\t", c.title)

@@ -62,13 +62,18 @@ func (t *turn) warmJVMs(ctx context.Context, g *generator, rate int, limit time.
 // compilerTime is the processor time of the JVMs' compiler threads. It ignores threads that have ended.
 func (c *cluster) compilerTime() (sum time.Duration) {
 	for _, pid := range c.running() {
-		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // The pattern is valid.
-		for _, thread := range threads {
-			name, _ := os.ReadFile(filepath.Join(thread, "comm"))
-			if strings.Contains(string(name), "CompilerThre") {
-				used, _ := processorTime(thread)
-				sum += used
-			}
+		sum += compilerTimeOf(pid)
+	}
+	return sum
+}
+
+func compilerTimeOf(pid int) (sum time.Duration) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid)) // The pattern is valid.
+	for _, thread := range threads {
+		name, _ := os.ReadFile(filepath.Join(thread, "comm"))
+		if strings.Contains(string(name), "CompilerThre") {
+			used, _ := processorTime(thread)
+			sum += used
 		}
 	}
 	return sum

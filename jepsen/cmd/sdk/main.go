@@ -1,4 +1,4 @@
-// Command sdk drives a cluster with Apache's gRPC SDK for Go, for scripts/test-sdks and scripts/bench.
+// Command sdk drives a cluster with Apache's gRPC SDK for Go, for scripts/test-sdks.
 package main
 
 import (
@@ -14,13 +14,11 @@ import (
 )
 
 const usage = `usage: sdk failover TOPIC CLIENTS
-       sdk bench TURNS THREADS SECONDS NAME,ENDPOINT,TOPIC,PID...
        sdk lite SDK DRIVER...
        sdk lite-failover DRIVER... TOPIC CLIENTS
        sdk lite-driver
 
 failover  prints each send and each delivery until the process is ended; the addresses are in ENDPOINTS
-bench     measures each of the named systems by turns, and compares the others with the first
 lite      runs the cases for lite topics with the driver of an SDK; lite-driver is the driver for Go`
 
 func main() {
@@ -35,8 +33,6 @@ func main() {
 	switch {
 	case len(os.Args) == 4 && os.Args[1] == "failover":
 		failover(os.Getenv("ENDPOINTS"), os.Args[2], number(3))
-	case len(os.Args) > 5 && os.Args[1] == "bench":
-		bench(number(2), number(3), time.Duration(number(4))*time.Second, os.Args[5:])
 	case len(os.Args) > 3 && os.Args[1] == "lite":
 		liteChecks(os.Args[2], os.Args[3:])
 	case len(os.Args) > 4 && os.Args[1] == "lite-failover":
