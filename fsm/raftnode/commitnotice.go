@@ -211,6 +211,9 @@ func (n *Node) spreadCommits() {
 		delay.Reset(noticeDelay)
 		select {
 		case <-delay.C:
+			if n.proposer.hasWaiting() { // That entry carries the index, and signals again when it is settled.
+				continue
+			}
 			n.sendNotices(waiting, false)
 			if n.raft.CommitIndex() > waiting { // only the proposer's entries signal after their commit
 				signal(n.link.notices.wake)

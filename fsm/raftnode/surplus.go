@@ -12,9 +12,10 @@ import (
 // carries all entries that have come meanwhile. If the other follower has stalled, that call completes the majority,
 // and the follower is called at once again.
 const (
-	// surplusInterval is the time from the beginning of a surplus call to the next call. A follower that stalls delays
-	// commits by at most this time.
-	surplusInterval = 5 * time.Millisecond
+	// From the beginning of a surplus call to the next call, surplusFactor times the call's duration passes, within
+	// these bounds. A follower that stalls delays commits by at most that time.
+	surplusFactor                           = 6
+	surplusInterval, longestSurplusInterval = 5 * time.Millisecond, 20 * time.Millisecond
 	// surplusBytes is the size from which a call is worth its cost, and is not postponed.
 	surplusBytes = 64 << 10
 	// surplusFollowers is the number of voting followers with which calls are postponed. With more followers, a
@@ -37,7 +38,8 @@ func (c *commitNotices) noteCopy(
 	p.copied = copied{args.Term, lastOf(args)}
 	p.nextCall = time.Time{}
 	if surplus && p.copied.index >= c.awaited {
-		p.nextCall = time.Now().Add(surplusInterval - max(took, 0))
+		interval := min(max(surplusFactor*took, surplusInterval), longestSurplusInterval)
+		p.nextCall = time.Now().Add(interval - max(took, 0))
 	}
 }
 
