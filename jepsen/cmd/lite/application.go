@@ -135,8 +135,11 @@ func (a *application) startConsumers(ctx context.Context, subscriptions int) err
 	return nil
 }
 
-// consume acknowledges its last batch even when it is stopped.
+// consume receives again while it acknowledges, as the SDKs' push consumers do. It acknowledges its last batch even
+// when it is stopped.
 func (c client) consume(running, ctx context.Context, number int) {
+	var acknowledging sync.WaitGroup
+	defer acknowledging.Wait()
 	for running.Err() == nil {
 		batch, err := c.receive(running)
 		if err != nil || len(batch) == 0 {
@@ -145,7 +148,7 @@ func (c client) consume(running, ctx context.Context, number int) {
 		for _, m := range batch {
 			c.listen(number, m)
 		}
-		_ = c.acknowledge(ctx, batch) // drain reports the last error.
+		acknowledging.Go(func() { _ = c.acknowledge(ctx, batch) }) // drain reports the last error.
 	}
 }
 
