@@ -62,8 +62,20 @@ func (h Handle) RetryFlag() int {
 // Text is the handle in RocketMQ's form: start offset, pop time, invisible time, revive queue, retry flag, broker name,
 // queue id and offset, with spaces between them.
 func (h Handle) Text(brokerName string) string {
-	return fmt.Sprintf("%d %d %d %d %d %s %d %d", cmp.Or(h.Stream, h.Offset), h.PopTime, h.Invisible, h.ReviveQueue(),
-		h.RetryFlag(), brokerName, h.QueueID, h.Offset)
+	numbers := [handleFields]int64{
+		cmp.Or(h.Stream, h.Offset), h.PopTime, h.Invisible, int64(h.ReviveQueue()), int64(h.RetryFlag()),
+		brokerField + 1: int64(h.QueueID), h.Offset,
+	}
+	text := make([]byte, 0, 128)
+	for i, number := range numbers {
+		text = append(text, ' ')
+		if i == brokerField {
+			text = append(text, brokerName...)
+		} else {
+			text = strconv.AppendInt(text, number, 10)
+		}
+	}
+	return string(text[1:])
 }
 
 // ParseHandle reads what Text writes, and what RocketMQ's clients build from the answer to a pop. Its proxy adds a
@@ -74,8 +86,11 @@ func ParseHandle(text string) (Handle, error) {
 	for i := range n {
 		var field string
 		field, rest, _ = strings.Cut(rest, " ")
+		if i == brokerField {
+			continue
+		}
 		var err error
-		if n[i], err = strconv.ParseInt(field, 10, 64); err != nil && i != brokerField {
+		if n[i], err = strconv.ParseInt(field, 10, 64); err != nil {
 			return Handle{}, fmt.Errorf("%w: field %d of %.200q is not a number", ErrHandle, i+1, text)
 		}
 	}

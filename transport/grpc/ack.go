@@ -142,7 +142,7 @@ func (c *call) ackIn(ctx context.Context, key subscriptionKey, entries []*pb.Ack
 		return
 	}
 	c.session.drop(key, r.Handles) // a client that gives up must not leave them invisible for hours
-	stale, err := ackHandles.ask(ctx, c.server, key.brokerGroup, c.from(), r)
+	stale, err := c.askAck(ctx, key.brokerGroup, r)
 	for i, place := range places {
 		if errs[place] = err; err == nil && i < len(*stale) && (*stale)[i] {
 			errs[place] = errStale

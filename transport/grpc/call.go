@@ -113,6 +113,7 @@ type message[M any] interface {
 func unary[Q, A any, PQ message[Q], PA message[A]](
 	answer func(*call, context.Context, PQ) (PA, error),
 ) func(*call) (pb.Code, error) {
+	statusField := PA(nil).ProtoReflect().Descriptor().Fields().ByName("status")
 	return func(c *call) (pb.Code, error) {
 		var response PA
 		err := c.begin()
@@ -135,8 +136,7 @@ func unary[Q, A any, PQ message[Q], PA message[A]](
 			response = new(A)
 		}
 		result := c.statusOf(err)
-		fields := response.ProtoReflect()
-		fields.Set(fields.Descriptor().Fields().ByName("status"), protoreflect.ValueOfMessage(result.ProtoReflect()))
+		response.ProtoReflect().Set(statusField, protoreflect.ValueOfMessage(result.ProtoReflect()))
 		return result.Code, c.answer(response)
 	}
 }
@@ -172,7 +172,7 @@ func (c *call) begin() (err error) {
 			maxClientID)
 	}
 	user, _ := c.access.User()
-	if c.session, err = c.connection.session(clientKey{user, id}, header(ctx, "x-mq-language")); err == nil {
+	if c.session, err = c.connection.session(ctx, clientKey{user, id}); err == nil {
 		c.session.heard(c)
 	}
 	return err

@@ -151,6 +151,7 @@ func FuzzForwarded(f *testing.F) {
 	handles := &receipts{Group: "G", Topic: "T", Handles: []pop.Handle{{PopTime: 1}}}
 	for _, payload := range []any{
 		handles,
+		(*binaryReceipts)(handles),
 		&change{receipts: *handles, Asked: 2, Attempt: 2, Client: clientKey{ID: "c"}},
 		&sightings{{clientKey: clientKey{ID: "c"}, Ago: time.Second}},
 		&leaving{consumer{Group: "G", ClientID: "c"}, true},
@@ -174,6 +175,7 @@ func FuzzForwarded(f *testing.F) {
 			t.Fatal(err)
 		}
 		_ = decodeAnswer(payload, &taken{})
+		_ = decodeAnswer(payload, &binaryStale{})
 		_ = decodePayload(payload, &taken{})
 	})
 }
@@ -181,6 +183,9 @@ func FuzzForwarded(f *testing.F) {
 // TestForwardedFormat holds what passes between nodes, which may run different releases.
 func TestForwardedFormat(t *testing.T) {
 	for want, payload := range map[string]any{
+		"\x01G\x01T\x0f7 1 2 0 0 - 3 7": &binaryReceipts{Group: "G", Topic: "T",
+			Handles: []pop.Handle{{QueueID: 3, Offset: 7, PopTime: 1, Invisible: 2}}},
+		"\x00\x01": &binaryStale{false, true},
 		`{"name":"T","queues":4,"readable":true,"writable":true,"type":2}`: &topicInfo{"T", 4, true, true, 2,
 			nil, messaging.Placement{Queues: 4}},
 		`{"name":"T","shares":[{"brokerGroup":"b","readable":true,"write":4}]}`: &topicInfo{

@@ -68,8 +68,10 @@ func toRecord(m *pb.Message, maxBody int, now time.Time) (stored record.Message,
 		stored.BornTimestamp = born.AsTime().UnixMilli()
 	}
 	p := make([]byte, 0, 256)
-	for _, name := range slices.Sorted(maps.Keys(m.UserProperties)) {
-		p = record.AppendProperty(p, name, m.UserProperties[name])
+	if len(m.UserProperties) > 0 { // Sorting allocates even for an empty map.
+		for _, name := range slices.Sorted(maps.Keys(m.UserProperties)) {
+			p = record.AppendProperty(p, name, m.UserProperties[name])
+		}
 	}
 	p = record.AppendProperty(p, record.PropertyUniqKey, system.MessageId)
 	p = record.AppendProperty(p, record.PropertyTags, system.GetTag())

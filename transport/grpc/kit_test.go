@@ -71,6 +71,7 @@ func newNodeOf(t testing.TB, brokerGroup, leaderAddr string, change ...func(*Con
 		Home:      brokerGroup,
 		Clients:   clients.NewRegistry(nil),
 		Draining:  n.draining.Load,
+		OnUse:     func() {},
 		Language:  remoting.LanguageOf,
 		Logger:    hclog.New(&hclog.LoggerOptions{Output: testkit.Output(t)}),
 

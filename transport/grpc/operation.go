@@ -55,6 +55,7 @@ var operations = map[string]forwardable{
 	takeMessages.name:     takeMessages,
 	readRecords.name:      readRecords,
 	ackHandles.name:       ackHandles,
+	ackBinary.name:        ackBinary,
 	extendHandles.name:    extendHandles,
 	changeHandle.name:     changeHandle,
 	deadLetterHandle.name: deadLetterHandle,
@@ -74,43 +75,64 @@ const groupMark = "@"
 // ask has the leader of a broker group run the operation for a client at an address.
 func (o operation[Q, A]) ask(
 	ctx context.Context, s *Server, brokerGroup string, from netip.AddrPort, request *Q,
-) (answer *A, err error) {
-	suffix := ""
+) (*A, error) {
+	a := &attempts[Q, A]{next: o, server: s, from: from, request: request}
 	if brokerGroup != s.own() {
-		suffix = groupMark + brokerGroup
+		a.suffix = groupMark + brokerGroup
 	}
-	call := &leader.Call{Name: o.name + suffix, Waits: o.waits, Patience: o.patience}
-	attempt := func() (this operation[Q, A]) {
-		if r, ok := any(request).(retried); ok {
-			r.beforeAttempt()
-		}
-		this = o
-		if o.again != nil {
-			call.Name = o.again.name + suffix
-			o = *o.again
-		}
-		return this
-	}
-	call.Local = func(ctx context.Context) bool {
-		answer, err = attempt().runHere(ctx, s, from, request)
-		return !messaging.ForNextLeader(err)
-	}
-	call.Request = func() []byte {
-		attempt()
-		return appendPayload(protowire.AppendBytes(nil, from.AppendTo(nil)), request)
-	}
-	encoded, askErr := s.do(ctx, brokerGroup, call)
+	a.call = leader.Call{Name: o.name + a.suffix, Waits: o.waits, Patience: o.patience}
+	a.call.Local, a.call.Request = a.runLocally, a.encode
+	encoded, askErr := s.do(ctx, brokerGroup, &a.call)
 	switch {
 	case askErr != nil:
 		return nil, askErr
 	case encoded == nil:
-		return answer, err
+		return a.answer, a.err
 	}
-	answer = new(A)
+	answer := new(A)
 	if err := decodeAnswer(encoded, answer); err != nil {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// attempts is what the attempts of one call share, in one allocation.
+type attempts[Q, A any] struct {
+	call    leader.Call
+	next    operation[Q, A]
+	suffix  string // of the operation's name
+	server  *Server
+	from    netip.AddrPort
+	request *Q
+	// The outcome of the last attempt on this node.
+	answer *A
+	err    error
+}
+
+// begin returns the operation of an attempt, and prepares the attempt after it.
+func (a *attempts[Q, A]) begin() operation[Q, A] {
+	if r, ok := any(a.request).(retried); ok {
+		r.beforeAttempt()
+	}
+	this := a.next
+	if this.again != nil {
+		a.next = *this.again
+		a.call.Name = a.next.name + a.suffix
+	}
+	return this
+}
+
+// runLocally is leader.Call.Local.
+func (a *attempts[Q, A]) runLocally(ctx context.Context) bool {
+	a.answer, a.err = a.begin().runHere(ctx, a.server, a.from, a.request)
+	return !messaging.ForNextLeader(a.err)
+}
+
+// encode is leader.Call.Request.
+func (a *attempts[Q, A]) encode() []byte {
+	a.begin()
+	address := a.from.AppendTo(make([]byte, 0, 64))
+	return appendPayload(protowire.AppendBytes(make([]byte, 0, 128), address), a.request)
 }
 
 func (o operation[Q, A]) runHere(ctx context.Context, s *Server, from netip.AddrPort, request *Q) (*A, error) {
@@ -136,6 +158,7 @@ func (s *Server) serveForwarded(ctx context.Context, name string, request []byte
 			err = s.panicked(name, cause)
 		}
 	}()
+	s.cfg.OnUse()
 	name, brokerGroup, named := strings.Cut(name, groupMark)
 	if named && brokerGroup != s.own() {
 		return nil, false, nil

@@ -61,7 +61,8 @@ func fromRecordWithin(stored *record.Message, topic *pb.Resource, limit int) (*p
 func setBody(m *pb.Message, body []byte, encoding pb.Encoding) {
 	m.Body, m.SystemProperties.BodyEncoding = body, encoding
 	// Clients write a CRC32 in three different ways, but agree on MD5 in upper case.
-	m.SystemProperties.BodyDigest = &pb.Digest{Type: pb.DigestType_MD5, Checksum: fmt.Sprintf("%X", md5.Sum(body))}
+	sum := md5.Sum(body)
+	m.SystemProperties.BodyDigest = &pb.Digest{Type: pb.DigestType_MD5, Checksum: fmt.Sprintf("%X", sum[:])}
 }
 
 // readProperties sets the fields of a message that are stored as properties.

@@ -76,7 +76,8 @@ func (c *call) read(request proto.Message) (size int, err error) {
 
 // decodeRequest leaves out unknown fields, because answers repeat parts of a request.
 func decodeRequest(encoded []byte, request proto.Message) error {
-	if !new(fieldCount).add(encoded, request.ProtoReflect().Descriptor()) {
+	mayExceed := len(encoded) > 2*maxStructures
+	if mayExceed && !new(fieldCount).add(encoded, request.ProtoReflect().Descriptor()) {
 		return status.Errorf(codes.ResourceExhausted, "the request has more than %d fields or %d nested structures",
 			maxFields, maxStructures)
 	}

@@ -70,6 +70,8 @@ type Config struct {
 	Evictions Evictions
 	// Draining reports whether the node is about to be stopped.
 	Draining func() bool
+	// OnUse is called for each connection and each forwarded call.
+	OnUse func()
 	// Language returns clients.Client.Language for a name such as JAVA.
 	Language func(name string) uint8
 	// ReceiveMemory bounds the bytes of large answers to receives, until they are written.
@@ -148,6 +150,7 @@ func (s *Server) Register(port *transport.Server) { s.cfg.Remote.Register(port, 
 
 // Serve is transport.Config.HTTP2. A node that drains or stops returns at once, so the client tries its next address.
 func (s *Server) Serve(conn *transport.Conn, stream net.Conn) {
+	s.cfg.OnUse()
 	c := s.open(conn, stream)
 	if c == nil {
 		return

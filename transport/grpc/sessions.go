@@ -34,7 +34,7 @@ type sessionTable struct {
 }
 
 // session returns what the node knows about a client that calls on this connection.
-func (c *connection) session(key clientKey, language string) (*session, error) {
+func (c *connection) session(ctx context.Context, key clientKey) (*session, error) {
 	t := &c.server.table
 	t.mu.RLock()
 	s := c.sessions[key]
@@ -54,7 +54,7 @@ func (c *connection) session(key clientKey, language string) (*session, error) {
 		return nil, fail(pb.Code_TOO_MANY_REQUESTS, "this connection has %d clients, which is the limit", maxSessions)
 	}
 	if s == nil {
-		s = newSession(c.server, key, language)
+		s = newSession(c.server, key, header(ctx, "x-mq-language"))
 	}
 	t.all[key], c.sessions[key] = s, s
 	s.mu.Lock()

@@ -101,10 +101,13 @@ func failureOf(err error) *failure {
 	return &failure{pb.Code_INTERNAL_SERVER_ERROR, err.Error()}
 }
 
+// statusOK is shared by all responses, and is never changed.
+var statusOK = &pb.Status{Code: pb.Code_OK, Message: "OK"}
+
 // statusOf returns the status of an answer. Clients show its message to their users, so it has the code's name too.
 func statusOf(err error) *pb.Status {
 	if err == nil {
-		return &pb.Status{Code: pb.Code_OK, Message: "OK"}
+		return statusOK
 	}
 	f := failureOf(err)
 	return &pb.Status{Code: f.code, Message: f.code.String() + ": " + text(f.reason)}

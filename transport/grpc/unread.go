@@ -47,9 +47,6 @@ func (c *call) answer(m proto.Message) error {
 		c.connection.conn.Abort()
 		return transport.ErrConnClosed
 	}
-	if mem.IsBelowBufferPoolingThreshold(proto.Size(m)) { // the library gives no small buffer back
-		return c.stream.SendMsg(m)
-	}
 	buffer := &unreadBuffer{all: &c.connection.unread}
 	err := c.stream.SendMsg(countedAnswer{m, buffer})
 	// The library does not give back a buffer that reaches its writer just after the stream was cancelled.
@@ -70,8 +67,14 @@ func (c answerCodec) Marshal(v any) (mem.BufferSlice, error) {
 	if !ok {
 		return c.CodecV2.Marshal(v)
 	}
-	b := a.unread.Get(proto.Size(a.message))
-	if _, err := (proto.MarshalOptions{}).MarshalAppend((*b)[:0], a.message); err != nil {
+	size := proto.Size(a.message)
+	sized := proto.MarshalOptions{UseCachedSize: true}
+	if mem.IsBelowBufferPoolingThreshold(size) { // The library gives no small buffer back, so it is not counted.
+		small, err := sized.MarshalAppend(make([]byte, 0, size), a.message)
+		return mem.BufferSlice{mem.SliceBuffer(small)}, err
+	}
+	b := a.unread.Get(size)
+	if _, err := sized.MarshalAppend((*b)[:0], a.message); err != nil {
 		a.unread.Put(b)
 		return nil, err
 	}

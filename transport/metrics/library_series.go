@@ -73,6 +73,7 @@ func (k seriesKind) create(name string, labels []gometrics.Label) prometheus.Col
 		ConstLabels: constant,
 		Objectives:  map[float64]float64{0.5: 0.05, 0.9: 0.01, 0.99: 0.001},
 		MaxAge:      10 * time.Second,
+		AgeBuckets:  2, // Each value is sorted into every bucket.
 	})
 }
 

@@ -315,6 +315,7 @@ func (r *Replica) newGRPC() {
 		Access:    r.access,
 		Draining:  r.drain.On,
 		Guest:     r.guest,
+		OnUse:     collectLessOften,
 		Language:  remoting.LanguageOf,
 		Logger:    r.logger,
 
