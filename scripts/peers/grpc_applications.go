@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	rocketmq "github.com/apache/rocketmq-clients/golang/v5"
@@ -23,7 +24,7 @@ const (
 type application interface {
 	send(ctx context.Context, body []byte) error
 	// receive waits for one batch, and reports each acknowledgement that the server has confirmed.
-	receive(ctx context.Context, confirmed func()) error
+	receive(ctx context.Context, most int, confirmed func()) error
 	// listen starts a consumer that acknowledges each message after its listener has returned.
 	listen(listener func(body []byte)) error
 	close()
@@ -38,6 +39,25 @@ type sdkApplication struct {
 	producer        rocketmq.Producer
 	simple          rocketmq.SimpleConsumer
 	push            rocketmq.PushConsumer // nil until listen
+}
+
+// checkAcknowledgements makes a refused acknowledgement an error. The SDK's simple consumer ignores the status.
+func checkAcknowledgements() {
+	dial := rocketmq.NewRpcClient
+	rocketmq.NewRpcClient = func(target string, options ...rocketmq.RpcClientOption) (rocketmq.RpcClient, error) {
+		client, err := dial(target, options...)
+		return checkingClient{client}, err
+	}
+}
+
+type checkingClient struct{ rocketmq.RpcClient }
+
+func (c checkingClient) AckMessage(ctx context.Context, request *pb.AckMessageRequest) (*pb.AckMessageResponse, error) {
+	response, err := c.RpcClient.AckMessage(ctx, request)
+	if err == nil && response.GetStatus().GetCode() != pb.Code_OK {
+		err = fmt.Errorf("an acknowledgement was refused: %v", response.GetStatus())
+	}
+	return response, err
 }
 
 func openSDK(endpoint, topic string) (_ application, err error) {
@@ -70,8 +90,8 @@ func (a *sdkApplication) send(ctx context.Context, body []byte) error {
 	return err
 }
 
-func (a *sdkApplication) receive(ctx context.Context, confirmed func()) error {
-	messages, err := a.simple.Receive(ctx, receiveBatch, time.Minute)
+func (a *sdkApplication) receive(ctx context.Context, most int, confirmed func()) error {
+	messages, err := a.simple.Receive(ctx, int32(most), time.Minute)
 	if status, ok := errors.AsType[*rocketmq.ErrRpcStatus](err); ok && status.Code == int32(pb.Code_MESSAGE_NOT_FOUND) {
 		return nil
 	}
@@ -138,8 +158,8 @@ func (a *natsApplication) send(ctx context.Context, body []byte) error {
 	return err
 }
 
-func (a *natsApplication) receive(ctx context.Context, confirmed func()) error {
-	batch, err := a.consumer.Fetch(receiveBatch, jetstream.FetchMaxWait(receiveWait))
+func (a *natsApplication) receive(ctx context.Context, most int, confirmed func()) error {
+	batch, err := a.consumer.Fetch(most, jetstream.FetchMaxWait(receiveWait))
 	if err != nil {
 		return err
 	}

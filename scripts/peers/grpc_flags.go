@@ -32,6 +32,7 @@ Rows:
   jetstream             three replicas without fsync or TLS, with NATS's client for Go; not java-listener
 
 A system is suspended while another system has its turn. Each JVM first works until its compilers are nearly idle.
+JetStream's listener does not ask for a confirmation of its acknowledgements. All other consumers do.
 
 Flags:
 `

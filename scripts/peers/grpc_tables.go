@@ -48,8 +48,7 @@ func grpcColumns(load grpcLoad) []grpcColumn {
 	return append(own,
 		grpcColumn{"servers' µs", "%.0f", grpcResult.serverMicros},
 		grpcColumn{"Go client's µs", "%.0f", grpcResult.loadMicros},
-		grpcColumn{"compilers' cores", "%.2f", grpcResult.compilers},
-		grpcColumn{"failed calls", "%.0f", func(r grpcResult) float64 { return r.failed }})
+		grpcColumn{"compilers' cores", "%.2f", grpcResult.compilers})
 }
 
 // describe lists the figures that are not 0.
@@ -85,6 +84,14 @@ func printGRPCTables(out io.Writer, rows []*grpcRow, loads []grpcLoad) error {
 			}
 		}
 		fmt.Fprintln(w, "\t")
+	}
+	for _, r := range rows {
+		for _, load := range loads {
+			failed := r.figures(load, func(r grpcResult) float64 { return r.failed })
+			if len(failed) > 0 && slices.Max(failed) > 0 {
+				fmt.Fprintf(w, "\nfailed or omitted calls of %s in each turn of %s: %v\n", r.name, load, failed)
+			}
+		}
 	}
 	for _, pair := range [][2]string{{"raftmq", "base"}, {"follower", "base-follower"}} {
 		if all := ratios(aboveBaseline(rows, pair[0]), aboveBaseline(rows, pair[1])); len(all) > 0 {

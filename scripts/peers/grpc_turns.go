@@ -54,6 +54,7 @@ func (g *grpcRun) compare(ctx context.Context) (err error) {
 		return err
 	}
 	rocketmq.ResetLogger()
+	checkAcknowledgements()
 	if slices.Contains(g.loads, javaListener) {
 		if g.java, err = startJavaListeners(ctx, g.machine); err != nil {
 			return err
@@ -143,7 +144,7 @@ func (g *grpcRun) measure(ctx context.Context, r *grpcRow, load grpcLoad, run ro
 	if err := g.warmUp(ctx, r, load, run); err != nil {
 		return result, fmt.Errorf("warm-up: %w", err)
 	}
-	before, err := r.cluster.processorTimes()
+	before, err := g.processorTimes(r)
 	if err != nil {
 		return result, err
 	}
@@ -151,25 +152,30 @@ func (g *grpcRun) measure(ctx context.Context, r *grpcRow, load grpcLoad, run ro
 	profiling.Go(func() error { return g.profile(ctx, r, load) })
 	began := time.Now()
 	result, runErr := run(ctx, g.duration)
-	after, err := r.cluster.processorTimes()
+	after, err := g.processorTimes(r)
 	result.cpu, result.took = after.since(before), time.Since(began)
 	return result, errors.Join(runErr, err, profiling.Wait())
 }
 
 // warmUp runs a load without measuring it. Before a first turn, it continues until the JVMs' compilers are nearly idle.
 func (g *grpcRun) warmUp(ctx context.Context, r *grpcRow, load grpcLoad, run round) error {
-	for began := time.Now(); ; {
-		_, err := run(ctx, shortWarmup)
-		if err == nil {
+	piece := shortWarmup
+	if r.jvm { // The periodic work that the suspension has delayed runs now.
+		piece *= 2
+	}
+	for began := time.Now(); ; { // RocketMQ refuses sends until its slave is back.
+		result, err := run(ctx, piece)
+		if err == nil && result.failed == 0 {
 			break
 		}
-		if ctx.Err() != nil || time.Since(began) > stallLimit { // RocketMQ refuses sends until its slave is back.
+		if ctx.Err() != nil || time.Since(began) > stallLimit {
 			return err
 		}
 	}
 	if len(r.results[load]) > 0 || !r.jvm && load != javaListener {
 		return nil
 	}
+	wasIdle := false
 	for end := time.Now().Add(g.jvmWarmup); time.Now().Before(end); {
 		began, before := time.Now(), g.compilerTime(r)
 		result, err := run(ctx, warmupPiece)
@@ -178,12 +184,21 @@ func (g *grpcRun) warmUp(ctx context.Context, r *grpcRow, load grpcLoad, run rou
 		}
 		result.cpu.Compilers, result.took = g.compilerTime(r)-before, time.Since(began)
 		fmt.Fprintf(os.Stderr, "warm-up: %s, %s: %s\n", r.name, load, result.describe(load))
-		if result.compilers() < warmCompilers {
+		idle := result.compilers() < warmCompilers
+		if idle && wasIdle {
 			return nil
 		}
+		wasIdle = idle
 	}
 	fmt.Fprintf(os.Stderr, "warm-up: %s, %s: the JVMs are still compiling after --jvm-warmup\n", r.name, load)
 	return nil
+}
+
+// processorTimes counts the compilers of the listeners' JVM too.
+func (g *grpcRun) processorTimes(r *grpcRow) (processorTimes, error) {
+	times, err := r.cluster.processorTimes()
+	times.Compilers = g.compilerTime(r)
+	return times, err
 }
 
 func (g *grpcRun) compilerTime(r *grpcRow) time.Duration {

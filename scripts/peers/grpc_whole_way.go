@@ -19,7 +19,9 @@ const timedShare = 0.9
 type threads struct {
 	application
 	load
-	sent, confirmed atomic.Int64 // in all rounds, because the last receives of a round end during the next round
+	sent, confirmed atomic.Int64 // in all rounds
+	// claimed is confirmed, plus what the open receives may still bring. So no receive waits for the next round.
+	claimed atomic.Int64
 
 	failed      atomic.Int64
 	lastFailure atomic.Pointer[error]
@@ -65,9 +67,22 @@ func (t *threads) sendUntil(ctx context.Context, end time.Time) {
 	}
 }
 
-func (t *threads) receiveUntil(ctx context.Context, confirmed int64) {
-	for t.confirmed.Load() < confirmed && ctx.Err() == nil {
-		if err := t.receive(ctx, func() { t.confirmed.Add(1) }); err != nil {
+func (t *threads) receiveUntil(ctx context.Context, sent int64) {
+	for ctx.Err() == nil {
+		claimed := t.claimed.Load()
+		if claimed >= sent {
+			return
+		}
+		wanted := min(sent-claimed, receiveBatch)
+		if !t.claimed.CompareAndSwap(claimed, claimed+wanted) {
+			continue
+		}
+		err := t.receive(ctx, int(wanted), func() {
+			wanted--
+			t.confirmed.Add(1)
+		})
+		t.claimed.Add(-wanted)
+		if err != nil {
 			t.fail(err)
 		}
 	}

@@ -57,7 +57,7 @@ func (m *machine) javaClient(ctx context.Context, class string, libraries jars) 
 	}
 	j := &javaClient{cmd: exec.CommandContext(ctx, "java", "-Drocketmq.log.level=OFF", "-Duser.home="+m.dir,
 		"-Drmq.logback.configurationFile=rmq.client.logback.xml", // else it takes the broker's, from the same jars
-		"-cp", m.dir+":"+libraries.classPath(), class, bodies, fmt.Sprint(m.size))}
+		keepCompilers, "-cp", m.dir+":"+libraries.classPath(), class, bodies, fmt.Sprint(m.size))}
 	j.cmd.Stderr = os.Stderr
 	if j.in, err = j.cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -68,7 +68,7 @@ func launchRocketMQ(c *cluster, class string, port int, settings string) error {
 
 // rocketMQCommand returns the command of a JVM with RocketMQ's jars and further arguments.
 func rocketMQCommand(home string, more ...string) []string {
-	args := []string{"env", "ROCKETMQ_HOME=" + home, "java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC",
+	args := []string{"env", "ROCKETMQ_HOME=" + home, "java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", keepCompilers,
 		"-XX:MaxDirectMemorySize=2g", "-Duser.home=" + home, "-cp", rocketMQJars.classPath(),
 		// It refuses messages on a disk that is nine tenths full, however much is free.
 		"-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99", "-Drocketmq.broker.diskSpaceCleanForciblyRatio=0.99"}

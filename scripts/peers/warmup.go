@@ -13,6 +13,8 @@ import (
 const (
 	// warmCompilers is the share of a core that the compilers of a system's JVMs use at most when they are warm.
 	warmCompilers = 0.05
+	// keepCompilers stops a JVM from ending idle compiler threads, whose time would then be missing.
+	keepCompilers = "-XX:-UseDynamicNumberOfCompilerThreads"
 	warmupPiece   = 5 * time.Second
 	// longestWarmup is for JVMs that have just started, and longestRewarming for a further workload.
 	longestWarmup, longestRewarming = 5 * time.Minute, time.Minute
