@@ -211,7 +211,8 @@ func (n *Node) spreadCommits() {
 		delay.Reset(noticeDelay)
 		select {
 		case <-delay.C:
-			if n.proposer.hasWaiting() { // That entry carries the index, and signals again when it is settled.
+			if n.proposer.stats().InFlightBytes > 0 { // The next entry carries the index.
+				signal(n.link.notices.wake)
 				continue
 			}
 			n.sendNotices(waiting, false)

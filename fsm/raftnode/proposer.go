@@ -232,13 +232,6 @@ func (p *proposer) waitingLocked() int {
 	return len(p.mu.building.proposals)
 }
 
-// hasWaiting reports whether a further entry is being built.
-func (p *proposer) hasWaiting() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.waitingLocked() > 0
-}
-
 // heldLocked reports whether the entry that is being built waits for more commands.
 func (p *proposer) heldLocked() bool {
 	commands := p.waitingLocked()

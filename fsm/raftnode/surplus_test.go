@@ -160,3 +160,18 @@ func TestSurplusFollowerDoesNotDelayTheElection(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowCallsToTheSurplusFollowerAreSavedToo(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		c := startWiredCluster(t)
+		for i := range c.wires {
+			c.wires[i].extra.Add(int64(surplusInterval))
+			c.wires[i].calls.Store(0)
+		}
+		const commands = 200
+		c.write(t, commands)
+		if calls := c.wires[c.first].calls.Load() + c.wires[c.late].calls.Load(); calls > commands*3/2 {
+			t.Errorf("%d entries took %d calls", commands, calls)
+		}
+	})
+}

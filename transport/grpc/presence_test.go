@@ -242,7 +242,7 @@ func TestAClientKeepsItsSessionWhenItGetsAUser(t *testing.T) {
 	n := newLeader(t)
 	heartbeat(n.connect(t, n))
 	before := n.sessions()[0]
-	after, err := n.openConnections()[0].session(clientKey{"user", before.clientID}, "GO")
+	after, err := n.openConnections()[0].session(t.Context(), clientKey{"user", before.clientID})
 	if err != nil || after != before || len(n.sessions()) != 1 {
 		t.Errorf("%d sessions, %v", len(n.sessions()), err)
 	}
