@@ -141,3 +141,17 @@ func TestApplyThroughALeaderChange(t *testing.T) {
 	}
 	c.says(true, file("new"), "apply - --prune", "^0 created, 0 changed, 0 deleted, 3001 unchanged")
 }
+
+// A leader of 0.5 ignores the settings that it does not know.
+func TestNewSettingsAreRefusedBesideTheFifthRelease(t *testing.T) {
+	nightly(t)
+	t.Parallel()
+	c := commands{t, startScript(t, releasedBinary(t, fifthRelease), steadyFlags()...).addrs()}
+	for _, line := range []string{"group set g --lite-parent t", "group set g --lite-wildcard",
+		"topic create t --lite-expiration 1h", "topic create t --message-type LITE", "topic create t --keep-unread"} {
+		c.says(false, "", line, "feature level 8")
+	}
+	c.says(false, "topics: {t: {keep-unread: true}}", "apply -", "feature level 8")
+	c.says(false, "", "quota set q --max-lite-topics 5 --max-queues 50", "not max-lite-topics")
+	c.says(true, "", "topic create t --retention 1h", "")
+}

@@ -1,12 +1,14 @@
 package adminclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/settings"
 	"raftmq/transport/api"
@@ -50,6 +52,9 @@ func (p *Plan) Apply(ctx context.Context) ([]api.CatalogRefusal, error) {
 func (p *Plan) send(
 	ctx context.Context, broker string, op *catalogOperation, batch api.CatalogChange,
 ) (refusals []api.CatalogRefusal, err error) {
+	if refusals := p.unknownToLeader(ctx, broker, batch); len(refusals) > 0 {
+		return refusals, nil
+	}
 	single := p.only != nil
 	if single && len(batch.Topics) > 0 && p.have.levels[broker] < command.LevelNamedSettings {
 		return p.sendTopicAsRocketMQ(ctx, broker, batch.Topics[0], op.Changes)
@@ -69,6 +74,33 @@ func (p *Plan) send(
 		}
 	}
 	return refusals, err
+}
+
+// unknownToLeader refuses the settings that a leader of release 0.5 would drop without an error.
+func (p *Plan) unknownToLeader(ctx context.Context, broker string, batch api.CatalogChange) []api.CatalogRefusal {
+	const known = command.LevelNamedSettings // the highest level of that release
+	var refusals []api.CatalogRefusal
+	var topic string // The user may ask about this topic, and the response has the level.
+	for _, g := range batch.Groups {
+		if err := settings.OfGroups.Check(&settings.Group{}, &g.Group, known); err != nil {
+			refusals = append(refusals, api.RefusalOf("", g.GroupName, err))
+			topic = cmp.Or(g.LiteParent, record.RetryPrefix+g.GroupName)
+		}
+	}
+	for _, t := range batch.Topics {
+		if err := settings.OfTopics.Check(&settings.Topic{}, &t.Topic, known); err != nil {
+			refusals = append(refusals, api.RefusalOf(t.TopicName, "", err))
+			topic = t.TopicName
+		}
+	}
+	if len(refusals) == 0 {
+		return nil
+	}
+	_, level, err := p.a.readShare(ctx, broker, topic)
+	if err != nil || level == 0 || level > known { // RocketMQ has no level, and decides for itself.
+		return nil
+	}
+	return refusals
 }
 
 // batches yields the requests of the plan in their order, each with its broker group.

@@ -3,6 +3,7 @@ package adminclient
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"raftmq/fsm/command"
@@ -71,5 +72,15 @@ func (svc QuotaService) Change(ctx context.Context, change command.QuotasChange)
 	if err != nil {
 		return err
 	}
-	return Operate(ctx, svc.client, home, api.ChangeQuotas, change, nil)
+	err = Operate(ctx, svc.client, home, api.ChangeQuotas, change, nil)
+	i := slices.IndexFunc(change.Set, func(q command.Quota) bool { return q.MaxLiteTopics > 0 })
+	if err != nil || i < 0 {
+		return err
+	}
+	stored, found, _ := svc.Get(ctx, change.Set[i].Name) // The change is made, even if it cannot be read.
+	if found && stored.MaxLiteTopics == 0 {
+		return fmt.Errorf("%w: it has stored the other limits, but not max-lite-topics; upgrade the cluster",
+			ErrOldNode)
+	}
+	return nil
 }
