@@ -17,7 +17,7 @@ func (c Catalog) AppliedRetention(topic string) time.Duration {
 		return c.Tables.Keepers().Keeping(topic).Effective(c.LogRetention())
 	case own == 0:
 		return c.LogRetention()
-	case c.Tables.TieredStorage():
+	case c.Tables.TieredStorage() && !c.Tables.IsLite(topic): // Lite topics are read only from the local log.
 		return own
 	}
 	return min(own, c.LogRetention()) // The log's retention may have been lowered after the topic's was set.

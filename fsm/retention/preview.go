@@ -25,7 +25,7 @@ func (l Limits) Stricter(former Limits) bool {
 }
 
 // Preview may be called while Run runs. With limits.Tiered, the bytes leave the disk, but the topics that outlive the
-// log lose nothing.
+// log lose nothing. The consumers of lite topics do, because they read only the local log.
 func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	s, now := l.cfg.Store, l.cfg.Now().In(l.cfg.Location)
 	size := s.SegmentSize()
@@ -61,7 +61,9 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	}
 	if limits.Tiered {
 		keepers, terms := l.cfg.Tables.Keepers(), command.Terms{Expired: true, Reserved: limits.FileReservedTime}
-		p.Unread = slices.DeleteFunc(p.Unread, func(u command.Loss) bool { return keepers.Offloads(u.Topic, terms) })
+		p.Unread = slices.DeleteFunc(p.Unread, func(u command.Loss) bool {
+			return keepers.Offloads(u.Topic, terms) && l.cfg.Tables.BoundParent(u.Group) != u.Topic
+		})
 	}
 	return p, err
 }

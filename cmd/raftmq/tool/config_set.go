@@ -186,7 +186,7 @@ func deletionText(broker string, d *api.Deletion) []string {
 	}
 	topics := "all topics"
 	if d.Tiered {
-		topics = "the topics without keep-unread or a longer retention"
+		topics = "lite topics and of the topics without keep-unread or a longer retention"
 	}
 	return []string{fmt.Sprintf("This deletes %s of the %s in %s: the messages of %s up to %s.",
 		api.FormatBytes(d.Bytes), api.FormatBytes(d.LogBytes), broker, topics,
