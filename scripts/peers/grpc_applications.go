@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 )
 
 const (
@@ -44,20 +45,21 @@ type sdkApplication struct {
 // checkAcknowledgements makes a refused acknowledgement an error. The SDK's simple consumer ignores the status.
 func checkAcknowledgements() {
 	dial := rocketmq.NewRpcClient
+	checking := rocketmq.WithRpcClientConnOption(rocketmq.WithDialOptions(grpc.WithChainUnaryInterceptor(checkStatus)))
 	rocketmq.NewRpcClient = func(target string, options ...rocketmq.RpcClientOption) (rocketmq.RpcClient, error) {
-		client, err := dial(target, options...)
-		return checkingClient{client}, err
+		return dial(target, append(options, checking)...)
 	}
 }
 
-type checkingClient struct{ rocketmq.RpcClient }
-
-func (c checkingClient) AckMessage(ctx context.Context, request *pb.AckMessageRequest) (*pb.AckMessageResponse, error) {
-	response, err := c.RpcClient.AckMessage(ctx, request)
-	if err == nil && response.GetStatus().GetCode() != pb.Code_OK {
-		err = fmt.Errorf("an acknowledgement was refused: %v", response.GetStatus())
+func checkStatus(
+	ctx context.Context, method string, request, response any, conn *grpc.ClientConn, call grpc.UnaryInvoker,
+	options ...grpc.CallOption,
+) error {
+	err := call(ctx, method, request, response, conn, options...)
+	if ack, ok := response.(*pb.AckMessageResponse); ok && err == nil && ack.GetStatus().GetCode() != pb.Code_OK {
+		return fmt.Errorf("an acknowledgement was refused: %v", ack.GetStatus())
 	}
-	return response, err
+	return err
 }
 
 func openSDK(endpoint, topic string) (_ application, err error) {

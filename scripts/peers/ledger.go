@@ -87,6 +87,13 @@ func (l *ledger) sendingLocked() bool {
 	return l.sent.count < l.messages && time.Since(l.began) < l.due(l.messages)+l.overtime
 }
 
+// endSoon shortens the schedule to one more second.
+func (l *ledger) endSoon() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.messages = min(l.messages, messagesIn(time.Since(l.began)+time.Second, l.rate))
+}
+
 // reachLocked notes that a message has reached a stage, and reports whether it has done so before.
 func (l *ledger) reachLocked(s *stage, number int) (repeated bool) {
 	i := number - l.first

@@ -164,6 +164,7 @@ func (t *turn) measure(ctx context.Context, live *generator, runEvent func(conte
 			t.EventBegan = time.Now()
 			err := runEvent(ctx)
 			t.EventTook = time.Since(t.EventBegan)
+			live.ledger.endSoon()
 			return err
 		})
 	}
