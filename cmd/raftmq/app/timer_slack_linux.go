@@ -11,7 +11,7 @@ import (
 
 // While a node works, Go's monitor thread wakes up every 20 µs plus its timer slack, and takes the processor from each
 // thread that it finds in a system call. On a small machine that is a large part of the node's CPU time
-// (docs/reference/performance.md). The thread starts before main and inherits its slack, so a server raises the slack
+// (docs/operations/tuning.md). The thread starts before main and inherits its slack, so a server raises the slack
 // and executes itself again, with the same process id.
 const (
 	defaultTimerSlack = 50 * time.Microsecond // Linux's; another value is the operator's choice, and stays
