@@ -62,7 +62,7 @@ func (l *Loop) Preview(limits Limits) (p Preview, err error) {
 	if limits.Tiered {
 		keepers, terms := l.cfg.Tables.Keepers(), command.Terms{Expired: true, Reserved: limits.FileReservedTime}
 		p.Unread = slices.DeleteFunc(p.Unread, func(u command.Loss) bool {
-			return keepers.Offloads(u.Topic, terms) && l.cfg.Tables.BoundParent(u.Group) != u.Topic
+			return keepers.Offloads(u.Topic, terms) && l.cfg.Tables.LiteParent(u.Group) != u.Topic
 		})
 	}
 	return p, err
