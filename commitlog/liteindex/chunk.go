@@ -12,7 +12,7 @@ const (
 type row struct {
 	id, next, tail, tailMillis int64
 	first, firstPosition       int64
-	sameHash                   slot
+	sameHash                   Place
 	nameAt                     uint32 // in chunk.names, where the name follows its length
 }
 
@@ -35,7 +35,7 @@ type chunk struct {
 
 func (c *chunk) used() int { return len(c.rows) - len(c.free) }
 
-func (c *chunk) slot(i int) slot { return slot(c.number*chunkRows + i) }
+func (c *chunk) place(i int) Place { return Place(c.number*chunkRows + i) }
 
 func (c *chunk) name(i int) []byte {
 	from := c.rows[i].nameAt + 1
@@ -54,6 +54,7 @@ func (c *chunk) stream(i int, offsets []int64, indexed int64) Stream {
 	r := &c.rows[i]
 	return Stream{
 		ID:            r.id,
+		Place:         c.place(i),
 		Name:          c.name(i),
 		Next:          r.next,
 		Tail:          r.tail,

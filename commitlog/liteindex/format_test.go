@@ -78,7 +78,7 @@ func TestNamesWithEqualHashesStayApart(t *testing.T) {
 		seen[x.hash(name)] = name
 	}
 	for leaving := range pair {
-		slots := []slot{x.insert([]byte("T"), pair[0], row{id: 1}), x.insert([]byte("T"), pair[1], row{id: 2})}
+		slots := []Place{x.insert([]byte("T"), pair[0], row{id: 1}), x.insert([]byte("T"), pair[1], row{id: 2})}
 		x.remove(slots[leaving])
 		if p := x.parents["T"]; x.find(p, pair[leaving]) != nowhere || x.find(p, pair[1-leaving]) != slots[1-leaving] {
 			t.Errorf("removing %s has confused %s", pair[leaving], pair)

@@ -66,7 +66,8 @@ func New(cfg Config) *Index { return &Index{cfg: cfg, t: newTable(NotLoaded)} }
 // Stream is one life of a lite topic.
 type Stream struct {
 	// ID is 0 if there is no such stream.
-	ID int64
+	ID    int64
+	Place Place
 	// Name never changes, and the caller does not change it.
 	Name []byte
 	// Next is the offset of the next message. Tail and TailMillis are the position and store time of the last message.
@@ -96,6 +97,16 @@ func (x *Index) Get(parent string, id, group int64) Stream {
 		at = nowhere
 	}
 	return x.t.stream(at, group)
+}
+
+// IDAt returns the id of the stream that has a place now, or 0.
+func (x *Index) IDAt(at Place) int64 {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if int(at/chunkRows) >= len(x.t.chunks) || x.t.chunk(at) == nil || at.row() >= len(x.t.chunk(at).rows) {
+		return 0
+	}
+	return x.t.row(at).id
 }
 
 // ErrReplaced means that the index has been discarded during a call.

@@ -18,7 +18,7 @@ type table struct {
 
 	parents map[string]*parent
 	chunks  []*chunk // by number; a number that is free has nil
-	byID    map[idKey]slot
+	byID    map[idKey]Place
 	seed    maphash.Seed
 }
 
@@ -27,20 +27,22 @@ type idKey [2]uint32
 
 func keyOf(id int64) idKey { return idKey{uint32(id >> 32), uint32(id)} }
 
-// slot is the place of a row: the number of its chunk × chunkRows + its place in the chunk. No chunk has the number 0.
-type slot uint32
+// Place says where a row is: the number of its chunk × chunkRows + its number in the chunk. No chunk has the number 0.
+// Unlike ids, places are dense. A stream keeps its place until it ends, or until a rebuild, which calls Config.Arrived
+// for its messages again. Another stream may then get the place.
+type Place uint32
 
-const nowhere slot = 0
+const nowhere Place = 0
 
-func (s slot) row() int { return int(s % chunkRows) }
+func (p Place) row() int { return int(p % chunkRows) }
 
 // parent has the streams of one topic.
 type parent struct {
 	name    string
 	streams int
 	chunks  []*chunk
-	full    int             // so many of the first chunks have no room
-	byName  map[uint32]slot // by the hash of the name; row.sameHash continues the list
+	full    int              // so many of the first chunks have no room
+	byName  map[uint32]Place // by the hash of the name; row.sameHash continues the list
 }
 
 func newTable(from int64) *table {
@@ -50,18 +52,18 @@ func newTable(from int64) *table {
 		completeFrom: from,
 		parents:      map[string]*parent{},
 		chunks:       []*chunk{nil},
-		byID:         map[idKey]slot{},
+		byID:         map[idKey]Place{},
 		seed:         maphash.MakeSeed(),
 	}
 }
 
-func (t *table) chunk(at slot) *chunk { return t.chunks[at/chunkRows] }
+func (t *table) chunk(at Place) *chunk { return t.chunks[at/chunkRows] }
 
-func (t *table) row(at slot) *row { return &t.chunk(at).rows[at.row()] }
+func (t *table) row(at Place) *row { return &t.chunk(at).rows[at.row()] }
 
 func (t *table) hash(name []byte) uint32 { return uint32(maphash.Bytes(t.seed, name)) }
 
-func (t *table) find(p *parent, name []byte) slot {
+func (t *table) find(p *parent, name []byte) Place {
 	if p == nil {
 		return nowhere
 	}
@@ -72,7 +74,7 @@ func (t *table) find(p *parent, name []byte) slot {
 	return at
 }
 
-func (t *table) stream(at slot, group int64) Stream {
+func (t *table) stream(at Place, group int64) Stream {
 	if at == nowhere {
 		return Stream{Indexed: t.to}
 	}
@@ -115,16 +117,16 @@ func (t *table) addNote(note record.LiteNote) {
 	}
 }
 
-func (t *table) insert(topic, name []byte, r row) slot {
+func (t *table) insert(topic, name []byte, r row) Place {
 	p := t.parents[string(topic)]
 	if p == nil {
-		p = &parent{name: string(topic), byName: map[uint32]slot{}}
+		p = &parent{name: string(topic), byName: map[uint32]Place{}}
 		t.parents[p.name] = p
 	}
 	hash := t.hash(name)
 	r.sameHash = p.byName[hash]
 	c := t.chunkWithRoom(p)
-	at := c.slot(c.insert(name, r))
+	at := c.place(c.insert(name, r))
 	p.byName[hash] = at
 	t.byID[keyOf(r.id)] = at
 	p.streams++
@@ -148,7 +150,7 @@ func (t *table) chunkWithRoom(p *parent) *chunk {
 	return c
 }
 
-func (t *table) remove(at slot) {
+func (t *table) remove(at Place) {
 	c := t.chunk(at)
 	p := c.parent
 	t.unlinkName(p, at)
@@ -165,7 +167,7 @@ func (t *table) remove(at slot) {
 	}
 }
 
-func (t *table) unlinkName(p *parent, at slot) {
+func (t *table) unlinkName(p *parent, at Place) {
 	hash, after := t.hash(t.chunk(at).name(at.row())), t.row(at).sameHash
 	switch before := p.byName[hash]; {
 	case before != at:
@@ -187,7 +189,7 @@ func (t *table) prune(c *chunk, floor int64) {
 		switch r := &c.rows[i]; {
 		case r.id == 0 || r.firstPosition >= floor:
 		case r.tail < floor:
-			t.remove(c.slot(i))
+			t.remove(c.place(i))
 		default:
 			c.dropMarksBelow(i, floor)
 		}

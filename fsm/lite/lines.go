@@ -9,8 +9,9 @@ import (
 	"raftmq/fsm/pop/inflight"
 )
 
-// line lists the streams that are ready for a member, in the order in which they became ready. All members of a
-// wildcard group share the line of everyone. A line is made and filled by its first receive.
+// line lists the streams that are ready for a member, roughly in the order in which they became ready. All members of a
+// wildcard group share the line of everyone. A line is made and filled by its first receive. It only makes proposals: a
+// receive checks the stream that it finds at a place.
 type line struct {
 	Member
 	group *groupLines
@@ -18,8 +19,7 @@ type line struct {
 	ready chan struct{}
 
 	// guarded by lines.mu
-	streams []int64
-	listed  map[int64]struct{}
+	streams placeQueue
 	filled  bool
 	used    time.Time
 }
@@ -41,9 +41,11 @@ type groupLines struct {
 	claimed map[int64]struct{}
 }
 
-// lines has all lines of a term. Its methods read neither the index nor the tables.
+// lines has all lines of a term.
 type lines struct {
-	mu      sync.Mutex
+	idAt func(liteindex.Place) int64
+
+	mu      sync.Mutex // is taken before the lock of the index
 	byTopic map[string]map[string]*groupLines
 }
 
@@ -60,7 +62,7 @@ func (ls *lines) use(m Member) (l *line, mustFill bool) {
 		ls.byTopic[m.Topic][m.Group] = g
 	}
 	if l = g.byMember[m.LiteMember]; l == nil {
-		l = &line{Member: m, group: g, ready: make(chan struct{}, 1), listed: map[int64]struct{}{}}
+		l = &line{Member: m, group: g, ready: make(chan struct{}, 1)}
 		g.byMember[m.LiteMember] = l
 	}
 	mustFill = !l.filled
@@ -91,7 +93,7 @@ func (ls *lines) groupsOf(dst []string, topic string) []string {
 }
 
 // offer adds a stream to those lines of some members that exist.
-func (ls *lines) offer(of inflight.Subscription, members []command.LiteMember, stream int64) {
+func (ls *lines) offer(of inflight.Subscription, members []command.LiteMember, stream *liteindex.Stream) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	g := ls.byTopic[of.Topic][of.Group]
@@ -100,21 +102,19 @@ func (ls *lines) offer(of inflight.Subscription, members []command.LiteMember, s
 	}
 	for _, m := range members {
 		if l := g.byMember[m]; l != nil && !l.knowsLocked(stream) {
-			l.listed[stream] = struct{}{}
-			l.streams = append(l.streams, stream)
+			l.streams.add(stream.Place)
 			l.signal()
 		}
 	}
 }
 
 // knowsLocked reports whether a stream needs no offer. The release of a claim is followed by another look.
-func (l *line) knowsLocked(stream int64) bool {
-	_, listed := l.listed[stream]
-	_, claimed := l.group.claimed[stream]
-	return listed || claimed
+func (l *line) knowsLocked(stream *liteindex.Stream) bool {
+	_, claimed := l.group.claimed[stream.ID]
+	return claimed || l.streams.has(stream.Place)
 }
 
-func (ls *lines) knows(l *line, stream int64) bool {
+func (ls *lines) knows(l *line, stream *liteindex.Stream) bool {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return !l.filled || l.knowsLocked(stream)
@@ -124,22 +124,24 @@ func (ls *lines) knows(l *line, stream int64) bool {
 func (ls *lines) claimNext(l *line) (stream int64, ok bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	for len(l.streams) > 0 && !ok {
-		stream, l.streams = l.streams[0], l.streams[1:]
-		delete(l.listed, stream)
-		ok = !l.knowsLocked(stream)
+	for {
+		place, ok := l.streams.take()
+		if !ok {
+			return 0, false
+		}
+		stream = ls.idAt(place)
+		if _, claimed := l.group.claimed[stream]; stream != 0 && !claimed {
+			l.group.claimed[stream] = struct{}{}
+			return stream, true
+		}
 	}
-	if ok {
-		l.group.claimed[stream] = struct{}{}
-	}
-	return stream, ok
 }
 
 // passOn wakes another receive if a line has streams left.
 func (ls *lines) passOn(l *line) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if len(l.streams) > 0 {
+	if !l.streams.isEmpty() {
 		l.signal()
 	}
 }
@@ -176,8 +178,8 @@ func (g *groupLines) tidyLocked(kept []*line, unused time.Duration) []*line {
 			delete(g.byMember, m)
 			continue
 		}
-		if len(l.streams) == 0 {
-			l.streams, l.listed = nil, map[int64]struct{}{}
+		if l.streams.isEmpty() {
+			l.streams = placeQueue{}
 		}
 		kept = append(kept, l)
 	}

@@ -143,3 +143,21 @@ func TestAWrongStoreTimeExpiresNoName(t *testing.T) {
 		n.want("expired messages after the expiration", n.backlog().Expired, 1)
 	})
 }
+
+func TestTheNameThatGetsTheRowOfAnExpiredNameReachesOnlyItsSubscriber(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.putParent(time.Minute)
+		n.send("a1", "b1")
+		time.Sleep(16 * time.Minute)
+		n.subscribe("x", "c")
+		n.expect("x", "")
+		n.subscribe("x", "a", "b") // Both names now wait in the line of x.
+		time.Sleep(time.Second)
+		n.check(n.retention().ExpireLite(context.Background()))
+		n.settle()
+		n.subscribe("y", "d")
+		n.send("d1")
+		n.expect("x", "")
+		n.expect("y", "d1@0")
+	})
+}

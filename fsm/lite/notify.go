@@ -59,8 +59,6 @@ func (t *term) findReady(l *line) bool {
 func (ls *lines) first(l *line) (stream int64, ok bool) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if len(l.streams) == 0 {
-		return 0, false
-	}
-	return l.streams[0], true
+	place, ok := l.streams.first()
+	return ls.idAt(place), ok
 }

@@ -128,7 +128,7 @@ func (t *term) lineFor(ctx context.Context, m Member, req *pop.Request) (*line, 
 		return l, nil
 	}
 	only := []command.LiteMember{m.LiteMember}
-	err = t.eachReady(l, func(stream *liteindex.Stream) { t.lines.offer(m.Subscription, only, stream.ID) })
+	err = t.eachReady(l, func(stream *liteindex.Stream) { t.lines.offer(m.Subscription, only, stream) })
 	if err != nil {
 		t.lines.outdate(m.Subscription)
 	}

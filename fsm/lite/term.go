@@ -41,6 +41,7 @@ type event struct {
 // Lead serves receives and does the leader's upkeep until ctx, which ends with the leadership.
 func (s *Service) Lead(ctx context.Context) {
 	t := &term{Service: s, ctx: ctx, began: time.Now(), logEnd: s.cfg.Store.PublishedEnd()}
+	t.lines.idAt = s.index.IDAt
 	t.lines.byTopic = map[string]map[string]*groupLines{}
 	t.clients.all = map[Member]*client{}
 	t.turns.taken = map[turn]chan struct{}{}
@@ -158,6 +159,6 @@ func (t *term) wake(e event) {
 	if err != nil {
 		t.lines.outdate(e.of)
 	} else if t.isReady(e.of, &stream) {
-		t.lines.offer(e.of, append(t.sets.Subscribers(e.of, stream.Name), everyone), stream.ID)
+		t.lines.offer(e.of, append(t.sets.Subscribers(e.of, stream.Name), everyone), &stream)
 	}
 }

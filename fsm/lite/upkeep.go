@@ -122,7 +122,7 @@ func (t *term) audit(lines []*line) {
 	var suspects []suspect
 	for _, l := range lines {
 		_ = t.eachReady(l, func(stream *liteindex.Stream) { // The next audit tries again.
-			if !t.lines.knows(l, stream.ID) {
+			if !t.lines.knows(l, stream) {
 				head, _ := t.entries.Head(inflight.StreamKey(l.Subscription, stream.ID))
 				suspects = append(suspects, suspect{l, *stream, head})
 			}
@@ -135,10 +135,11 @@ func (t *term) audit(lines []*line) {
 	t.sleep(time.Second)
 	for _, was := range suspects {
 		of, id := was.line.Subscription, was.stream.ID
-		missing := !t.lines.knows(was.line, id)
+		missing := !t.lines.knows(was.line, &was.stream)
 		stream, err := t.byID(of, id)
 		head, _ := t.entries.Head(inflight.StreamKey(of, id))
-		unchanged := err == nil && stream.Offset == was.stream.Offset && head == was.head
+		unchanged := err == nil && head == was.head &&
+			stream.Offset == was.stream.Offset && stream.Place == was.stream.Place
 		if missing && unchanged && t.isReady(of, &stream) && t.wants(was.line, stream.Name) {
 			t.overlooked.Add(1)
 		}
