@@ -416,6 +416,12 @@ POST /v1/topics/plain-released {"retention":"48"}
 POST /v1/topics/plain-released {"retention":"0"}
 `
 
+// fifthReleasePages are more requests, which releases from 0.5 on have.
+const fifthReleasePages = `
+GET /v1/topic-settings
+GET /v1/group-settings
+`
+
 // pages asks for all pages while a consumer is connected.
 func (r *released) pages(run string) surface {
 	facts, leader := surface{}, r.leaderNode().Index
@@ -438,6 +444,9 @@ func (r *released) pages(run string) surface {
 		// A reset reports redeliveries only if it moves the consumer group back.
 		r.tool("group", "reset", "retried-released", "--topic", "retried-released", "--to", "last")
 		requests = append(lines(fourthReleasePages), requests...)
+	}
+	if r.level >= releaseLevels[fifthRelease] {
+		requests = append(lines(fifthReleasePages), requests...)
 	}
 	for _, line := range requests {
 		resp, body := web(leader, fill.Replace(line))

@@ -44,10 +44,11 @@ func startLoad(t *testing.T, addrs []string, topic string, stock int, options ..
 	l := &rollingLoad{stop: cancel, acked: map[string]workload.Ack{}, sent: map[string]int{}}
 	t.Cleanup(l.end)
 	for i := range stock {
-		p, err := rocketmq.NewProducer(append(options, producer.WithNsResolver(primitive.NewPassthroughResolver(addrs)),
-			producer.WithGroupName("rolling"),
+		p, err := rocketmq.NewProducer(append([]producer.Option{
+			producer.WithNsResolver(primitive.NewPassthroughResolver(addrs)), producer.WithGroupName("rolling"),
 			producer.WithInstanceName(fmt.Sprintf("%s-%d", topic, i)), producer.WithRetry(stockRetries),
-			producer.WithSendMsgTimeout(attemptTime))...)
+			producer.WithSendMsgTimeout(attemptTime),
+		}, options...)...)
 		if err == nil {
 			err = p.Start()
 		}
