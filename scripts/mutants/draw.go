@@ -12,8 +12,12 @@ import (
 )
 
 // draw writes the patches of random mutations. With the same source and seed, a higher count adds further patches.
-func draw(packages []string, seed uint64, count int, folder string) error {
+// If since names a commit, only the lines that have changed since that commit are drawn.
+func draw(packages []string, since string, seed uint64, count int, folder string) error {
 	all, err := mutationsOfPackages(packages)
+	if err == nil && since != "" {
+		all, err = onlyChanged(all, since)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +42,16 @@ func f(sizes []int) (total int, err error) {
 	}
 }
 
+func TestAddedLines(t *testing.T) {
+	got := addedLines("--- a/old.go\n+++ b/p.go\n@@ -3 +3,2 @@ func f() {\n-a\n+b\n+c\n@@ -9 +9,0 @@\n-d\n" +
+		"--- a/gone.go\n+++ /dev/null\n@@ -1 +0,0 @@\n-e\n" +
+		"--- /dev/null\n+++ b/q/new.go\n@@ -0,0 +1 @@\n+f\n")
+	want := map[place]bool{{"p.go", 3}: true, {"p.go", 4}: true, {"q/new.go", 1}: true}
+	if !maps.Equal(got, want) {
+		t.Errorf("the added lines are %v, want %v", got, want)
+	}
+}
+
 func TestEachPackageOfTheDrawExists(t *testing.T) {
 	for _, folder := range messageCode {
 		if files, _ := filepath.Glob(filepath.Join("../..", folder, "*.go")); len(files) == 0 {
@@ -68,7 +79,7 @@ func TestDrawAndTry(t *testing.T) {
 		}
 	}
 	for _, count := range []int{2, 3} {
-		if err := draw([]string{"p"}, 1, count, "drawn"); err != nil {
+		if err := draw([]string{"p"}, "", 1, count, "drawn"); err != nil {
 			t.Fatal(err)
 		}
 	}
