@@ -2,6 +2,7 @@ package tier
 
 import (
 	"container/list"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type cache struct {
 
 	mu        sync.Mutex
 	bytes     int64
+	floor     int64 // of the last call of dropBelow
 	entries   map[any]*entry
 	recency   list.List // of the entries that are not pinned, the oldest first
 	byQueue   map[queueName][]*entry
@@ -30,6 +32,7 @@ type cache struct {
 type entry struct {
 	key, value any
 	bytes      int64
+	segment    int64
 	// An entry has an element in cache.recency, or else it is pinned and has the function that ends the pin.
 	element *list.Element
 	unpin   func()
@@ -66,7 +69,7 @@ func (c *cache) put(key, value any, bytes int64, unpinned func()) {
 		c.useLocked(old)
 		c.removeLocked(old)
 	}
-	e := &entry{key: key, value: value, bytes: bytes + entryOverhead}
+	e := &entry{key: key, value: value, bytes: bytes + entryOverhead, segment: segmentOfKey(key)}
 	for c.bytes+e.bytes > c.capacity && c.recency.Len() > 0 {
 		c.removeLocked(c.recency.Front().Value.(*entry))
 	}
@@ -87,6 +90,30 @@ func (c *cache) put(key, value any, bytes int64, unpinned func()) {
 	e.unpin = func() {
 		timer.Stop()
 		unpinned()
+	}
+}
+
+// segmentOfKey returns where the segment of a frame begins. The result of a search belongs to no segment.
+func segmentOfKey(key any) int64 {
+	f, _ := key.(frame)
+	if o, _, ok := parseName(f.object); ok {
+		return o.segment
+	}
+	return math.MaxInt64
+}
+
+// dropBelow evicts the frames of the segments below a physical offset, except for pinned blocks.
+func (c *cache) dropBelow(floor int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if floor == c.floor {
+		return
+	}
+	c.floor = floor
+	for _, e := range c.entries {
+		if e.segment < floor && e.element != nil {
+			c.removeLocked(e)
+		}
 	}
 }
 

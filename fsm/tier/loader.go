@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/objects"
 
 	"golang.org/x/sync/semaphore"
@@ -31,9 +32,10 @@ var ErrNoBucket = errors.New("this node has no --bucket")
 
 // loader reads frames through the cache. Its methods wait, and concurrent calls share one request for a frame.
 type loader struct {
-	from  objects.Target
-	cache *cache
-	pace  *replayPace
+	tables *metadata.Tables
+	from   objects.Target
+	cache  *cache
+	pace   *replayPace
 
 	flights  singleflight.Group
 	requests *semaphore.Weighted
@@ -54,8 +56,9 @@ func newBudget(bytes int64) budget { return budget{semaphore.NewWeighted(bytes),
 
 func (b budget) cost(p place) int64 { return min(p.memory()+entryOverhead, b.bytes) }
 
-func newLoader(from objects.Target, cacheBytes int64, logEnd func() int64) *loader {
+func newLoader(tables *metadata.Tables, from objects.Target, cacheBytes int64, logEnd func() int64) *loader {
 	return &loader{
+		tables:   tables,
 		from:     from,
 		cache:    newCache(cacheBytes),
 		pace:     newReplayPace(logEnd),
@@ -112,6 +115,9 @@ func load[T any](ctx context.Context, l *loader, f frame, keep func(packed []byt
 		packed, err := l.download(ctx, f)
 		if err != nil {
 			return nil, err
+		}
+		if segments := l.tables.Tier().Segments; len(segments) > 0 {
+			l.cache.dropBelow(segments[0].From) // Otherwise expired messages would fill the whole cache.
 		}
 		return keep(packed)
 	})

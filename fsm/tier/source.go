@@ -65,7 +65,7 @@ func NewSource(cfg SourceConfig) *Source {
 	return &Source{
 		Store:   cfg.Store,
 		tables:  cfg.Tables,
-		loader:  newLoader(cfg.Bucket, cfg.CacheBytes, logEnd),
+		loader:  newLoader(cfg.Tables, cfg.Bucket, cfg.CacheBytes, logEnd),
 		fetches: newFetches(failed),
 	}
 }

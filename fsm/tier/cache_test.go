@@ -1,0 +1,30 @@
+package tier
+
+import (
+	"testing"
+	"time"
+
+	"raftmq/commitlog/record"
+)
+
+func TestTheCacheDoesNotFillWithExpiredSegments(t *testing.T) {
+	withNode(t, 64<<20, func(t *testing.T, n *node) {
+		n.topic("T", 1, record.RetentionAttribute+"="+(3*reserved).String())
+		verifier := &Verifier{Inspector: NewInspector(n.bucket, n.Tables), Commit: n.svc.Commit}
+		var sizes []int64
+		for range 4 {
+			n.send("T", 0, 100)
+			time.Sleep(2 * reserved)
+			if got := n.consume(queueT); len(got) != 100 {
+				t.Fatalf("the consumer has got %d of 100 messages", len(got))
+			}
+			sizes = append(sizes, n.source.ReadStats().CacheBytes)
+			time.Sleep(3 * reserved)
+			n.must(n.topics.Expire(t.Context()))
+			n.must(verifier.survey(t.Context(), &round{})) // It drops the rows of the expired segments.
+		}
+		if sizes[0] == 0 || sizes[3] > sizes[0]*3/2 {
+			t.Errorf("with equally many tiered messages, the cache had %v bytes", sizes)
+		}
+	})
+}
