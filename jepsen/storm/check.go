@@ -116,8 +116,8 @@ func (t *trial) check(ctx context.Context, all bool) error {
 			return err
 		}
 	}
-	if tiered := t.leader.status().Tiered; tiered != nil {
-		t.report.TieredSegments = tiered.Segments
+	if t.cfg.Features {
+		t.countFeatures()
 	}
 	topics := t.load.topics
 	if !all {

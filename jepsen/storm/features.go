@@ -60,11 +60,35 @@ const localTime = 20 * time.Second
 
 // featureFlags turn the backup and tiered storage on, and set what the guests need.
 func (t *trial) featureFlags() []string {
-	flags := []string{"--bucket", t.bucket(), "--backup-interval", "500ms", "--tiered-storage"}
-	if t.guestKind.Name != checker.States { // It counts the given-up transactions, which expire with the log.
-		flags = append(flags, "--file-reserved-time", localTime.String(), "--clean-resource-interval", "1s")
+	return append([]string{
+		"--bucket", t.bucket(), "--backup-interval", "500ms",
+		"--tiered-storage", "--file-reserved-time", localTime.String(), "--clean-resource-interval", "1s",
+	}, t.guestKind.Flags...)
+}
+
+// tieredSegments returns the number of segments that are only in the bucket. They outlast the cluster.
+func (t *trial) tieredSegments() (count int) {
+	for _, n := range t.nodes {
+		if tiered := n.status().Tiered; tiered != nil {
+			count = max(count, tiered.Segments)
+		}
 	}
-	return append(flags, t.guestKind.Flags...)
+	return count
+}
+
+// awaitOffload makes sure that the last check of a short-lived cluster reads from the bucket too.
+func (t *trial) awaitOffload(ctx context.Context) error {
+	return t.await(ctx, "a segment in the bucket", func() bool { return t.tieredSegments() > 0 })
+}
+
+// countFeatures notes how much the cluster has used POP and tiered storage so far.
+func (t *trial) countFeatures() {
+	f := &t.report.Features
+	f.TieredSegments = t.tieredSegments()
+	f.Popped = len(t.load.rec.Select(func(op *history.Op) bool {
+		pops := op.Group == popGroup(op.Topic, false) || op.Group == popGroup(op.Topic, true)
+		return op.Kind == history.Receive && pops
+	}))
 }
 
 // useFeatures gives the topic of the next rounds a quota and a retention that it does not reach, and starts a guest.

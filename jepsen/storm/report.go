@@ -32,6 +32,39 @@ type FaultCount struct {
 	AtFollower int // as the second fault of a round
 }
 
+// FeatureCount says how much the clusters have used POP, tiered storage and lite topics.
+type FeatureCount struct {
+	Clusters       int // that have used all three features
+	Popped         int // deliveries to the two consumer groups of the rounds
+	TieredSegments int // that the last check of each cluster has found in the bucket
+	LiteMessages   int // that have reached their listeners
+	LiteLost       int // that have moved to the bucket unread
+}
+
+// add takes in the counts of one cluster.
+func (f *FeatureCount) add(o FeatureCount) {
+	if min(o.Popped, o.TieredSegments, o.LiteMessages) > 0 {
+		f.Clusters++
+	}
+	f.Popped += o.Popped
+	f.TieredSegments += o.TieredSegments
+	f.LiteMessages += o.LiteMessages
+	f.LiteLost += o.LiteLost
+}
+
+func (f *FeatureCount) rows(allClusters int) [][]string {
+	if *f == (FeatureCount{}) {
+		return nil
+	}
+	return [][]string{
+		{"clusters with POP, lite topics and tiered storage", fmt.Sprintf("%d of %d", f.Clusters, allClusters)},
+		{"popped messages, with redeliveries", fmt.Sprint(f.Popped)},
+		{"offloaded segments", fmt.Sprint(f.TieredSegments)},
+		{"lite messages at the listeners", fmt.Sprint(f.LiteMessages)},
+		{"lite messages that were reported as lost", fmt.Sprint(f.LiteLost)},
+	}
+}
+
 // Report is what came out of a storm.
 type Report struct {
 	Seed    uint64
@@ -50,8 +83,8 @@ type Report struct {
 	Snapshots, SnapshotsInstalled int
 	Acknowledged                  int // messages
 	Checks                        int
-	HomeFaults                    int            // of the home group's leader
-	TieredSegments                int            // that the last check of each cluster has found in the bucket
+	HomeFaults                    int // of the home group's leader
+	Features                      FeatureCount
 	Guests                        map[string]int // further acknowledged messages, by the workload that sent them
 	// LongestStall is the longest time without an acknowledgement, overloaded seconds included.
 	LongestStall         time.Duration
@@ -92,7 +125,7 @@ func (r *Report) add(o *Report) {
 	for name, count := range o.Guests {
 		r.Guests[name] += count
 	}
-	r.TieredSegments += o.TieredSegments
+	r.Features.add(o.Features)
 	r.HomeFaults += o.HomeFaults
 	r.LeaderChanges += o.LeaderChanges
 	r.Snapshots += o.Snapshots
@@ -115,7 +148,9 @@ func (r *Report) tables() [][][]string {
 		faults, all = append(faults, row(name, r.Faults[name])), all.plus(r.Faults[name])
 	}
 	var clusters []string
+	var allClusters int
 	for _, size := range slices.Sorted(maps.Keys(r.Clusters)) {
+		allClusters += r.Clusters[size]
 		clusters = append(clusters, fmt.Sprintf("%d of %d nodes", r.Clusters[size], size))
 	}
 	data := "on disk"
@@ -138,9 +173,7 @@ func (r *Report) tables() [][][]string {
 	for _, name := range slices.Sorted(maps.Keys(r.Guests)) {
 		totals = append(totals, []string{"messages of the workload " + name, fmt.Sprint(r.Guests[name])})
 	}
-	if r.TieredSegments > 0 {
-		totals = append(totals, []string{"segments that were read from the bucket", fmt.Sprint(r.TieredSegments)})
-	}
+	totals = append(totals, r.Features.rows(allClusters)...)
 	if r.HomeFaults > 0 {
 		totals = append(totals, []string{"faults of the home group's leader", fmt.Sprint(r.HomeFaults)})
 	}

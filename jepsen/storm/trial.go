@@ -11,6 +11,7 @@ import (
 
 	"raftmq/jepsen/cluster"
 	"raftmq/jepsen/history"
+	"raftmq/jepsen/liteapp"
 	"raftmq/jepsen/workload"
 )
 
@@ -23,8 +24,8 @@ type trial struct {
 	nodes        []*node
 	home         []*node // of the home group, if the nodes are a further broker group
 	guestKind    workload.Kind
-	guest        *guest   // nil while none runs
-	lite         *liteApp // likewise
+	guest        *guest       // nil while none runs
+	lite         *liteapp.App // likewise
 	load         *load
 	cuts         map[[2]int]int // by link: the number of faults that have cut it
 	report       Report
@@ -140,7 +141,7 @@ func (t *trial) close(keep bool) (err error) {
 	for _, n := range t.nodes {
 		err = errors.Join(err, n.disk.release()) // a process cannot end while its sync hangs
 	}
-	t.lite.close()
+	t.lite.Close()
 	err = errors.Join(err, t.guest.close())
 	if t.cluster != nil {
 		err = errors.Join(err, t.cluster.Close())
@@ -192,6 +193,11 @@ func (t *trial) rounds(ctx context.Context) error {
 		}
 		status := t.leader.status()
 		last := t.over() || t.round >= t.cfg.Rounds || status.LogMax-status.LogMin > mostLogBytes
+		if last && t.cfg.Features {
+			if err := t.awaitOffload(ctx); err != nil {
+				return err
+			}
+		}
 		if err := t.check(ctx, last); err != nil || last {
 			return err
 		}

@@ -26,6 +26,8 @@ const (
 	skipEach = 3
 	// holdFor is the invisible time of the messages that are held while figures are read.
 	holdFor = 30 * time.Second
+	// watchEvery is the pause between two looks for given-up transactions, and watchPatience limits each look.
+	watchEvery, watchPatience = 500 * time.Millisecond, 3 * time.Second
 )
 
 // States is the workload that brings messages into the states of Accounted-For. All its groups pop:
@@ -39,10 +41,13 @@ const (
 type States struct {
 	*Queue
 	picky, late, behind, fresh popper
+
+	stopWatching func()          // ends watchGivenUp, and waits for that
+	givenUp      map[string]bool // the recorded values; it belongs to watchGivenUp while that runs
 }
 
 func newStates(w *Queue) *States {
-	s := &States{Queue: w}
+	s := &States{Queue: w, stopWatching: func() {}, givenUp: map[string]bool{}}
 	group := func(name string) popper { return w.books.popping(w.cfg.Topic+"-"+name, false) }
 	s.picky, s.late, s.behind, s.fresh = group("picky"), group("late"), group("behind"), group("new")
 	s.picky.header.ExpressionType, s.picky.header.Expression = "TAG", wantedTag
@@ -73,7 +78,20 @@ func (s *States) SetUp(ctx context.Context) error {
 		return err
 	}
 	s.consumers = append(s.consumers, s.picky.start(ctx, addrs, 0))
+	watching, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var watcher sync.WaitGroup
+	watcher.Go(func() { s.watchGivenUp(watching) })
+	s.stopWatching = func() {
+		stop()
+		watcher.Wait()
+	}
 	return nil
+}
+
+// Close stops the clients.
+func (s *States) Close() {
+	s.stopWatching()
+	s.Queue.Close()
 }
 
 // Produce sends, and lets the late group join after a second.
@@ -148,24 +166,37 @@ func (s *States) hold(ctx context.Context, p popper) {
 	_ = s.books.atLeader(ctx, p.Caller, func() error { return p.consume(ctx) }) // it fails only when ctx ends
 }
 
-// awaitGivenUp waits until the broker has given up all acknowledged transactions. It records those that it finds in
-// their topic, if the leader's status counts them too.
+// watchGivenUp records given-up transactions while the load runs, because they expire with the local log.
+func (s *States) watchGivenUp(ctx context.Context) {
+	for sleep(ctx, watchEvery) {
+		looking, cancel := context.WithTimeout(ctx, watchPatience)
+		s.recordGivenUp(looking)
+		cancel()
+	}
+}
+
+// awaitGivenUp waits until the broker has given up all acknowledged transactions.
 func (s *States) awaitGivenUp(ctx context.Context) {
+	s.stopWatching()
 	open := s.rec.Select(func(op *history.Op) bool { return op.Wish == history.WishOpen && op.Outcome == history.OK })
-	recorded := map[string]bool{}
-	missing := func(op history.Op) bool { return !recorded[op.Value] }
+	missing := func(op history.Op) bool { return !s.givenUp[op.Value] }
 	for slices.ContainsFunc(open, missing) && sleep(ctx, 200*time.Millisecond) {
-		found, _ := s.books.readTopic(ctx, record.CheckMaxTopic) // it fails only when ctx ends
-		counted := slices.ContainsFunc(s.cluster.Statuses(ctx, time.Second), func(r cluster.NodeReport) bool {
-			return r.Status.Ready && r.Status.GivenUp != nil && r.Status.GivenUp.Count >= int64(len(found))
-		})
-		for _, d := range found {
-			// The topic also has the transactions of other workloads in this cluster, with the same values.
-			op := d.op(history.GivenUp, "harness", "")
-			if counted && !recorded[d.Value] && strings.HasPrefix(op.UniqKey, s.cfg.Topic+"-") {
-				recorded[d.Value] = true
-				s.rec.Add(op)
-			}
+		s.recordGivenUp(ctx)
+	}
+}
+
+// recordGivenUp records the given-up transactions that it finds in their topic, if the leader's status counts them too.
+func (s *States) recordGivenUp(ctx context.Context) {
+	found, _ := s.books.readTopic(ctx, record.CheckMaxTopic) // it fails only when ctx ends
+	counted := slices.ContainsFunc(s.cluster.Statuses(ctx, time.Second), func(r cluster.NodeReport) bool {
+		return r.Status.Ready && r.Status.GivenUp != nil && r.Status.GivenUp.Count >= int64(len(found))
+	})
+	for _, d := range found {
+		// The topic also has the transactions of other workloads in this cluster, with the same values.
+		op := d.op(history.GivenUp, "harness", "")
+		if counted && !s.givenUp[d.Value] && strings.HasPrefix(op.UniqKey, s.cfg.Topic+"-") {
+			s.givenUp[d.Value] = true
+			s.rec.Add(op)
 		}
 	}
 }
