@@ -2,7 +2,8 @@
 //
 // Files are small and retention is short, so that everything that rotates does so often. In each round a visitor comes
 // and goes: a user with a quota, a topic, consumer groups and clients, all under new names. A resident application
-// stays for the whole run. The first node and the first gateway are never restarted, and are measured after each round.
+// stays for the whole run, and its messages pass through tiered storage. Two further applications use ever new lite
+// topics. The first node and the first gateway are never restarted, and are measured after each round.
 package age
 
 import (
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"raftmq/jepsen/cluster"
+	"raftmq/jepsen/liteapp"
 	"raftmq/jepsen/storm"
 	"raftmq/jepsen/workload"
 )
@@ -24,6 +26,8 @@ const (
 	patience = 3 * time.Minute
 	// roundEvery paces the rounds. Otherwise the amount of retained data would follow the speed of the machine.
 	roundEvery = 8 * time.Second
+	// tieredTime is how long the resident's messages are only in the bucket.
+	tieredTime = 20 * time.Second
 	// LeastTime is the shortest run in which the cluster fills up before its series are judged.
 	LeastTime = 5 * time.Minute
 )
@@ -41,18 +45,22 @@ type Config struct {
 
 func (c *Config) bucket() string { return filepath.Join(c.Dir, "backup") }
 
+// localTime is how long messages stay in the log. Lite consumers must get them in that time. A longer run meets
+// slower rounds, and has more time to fill up.
+func (c *Config) localTime() time.Duration {
+	return min(max(c.Time/10, 45*time.Second), 2*time.Minute).Round(time.Second)
+}
+
 func (c *Config) serverFlags() ([]string, error) {
-	// Messages must outlast their round. A longer run meets slower rounds, and has more time to fill up.
-	retention := min(max(c.Time/10, 45*time.Second), 2*time.Minute)
 	flags := []string{
 		"--mapped-file-size-commit-log", fmt.Sprint(segmentBytes),
 		"--mapped-file-size-consume-queue", "2000",
 		"--max-hash-slot-num", "100", "--max-index-num", "400",
 		"--raft-snapshot-bytes", "1MiB", "--raft-trailing-bytes", "0",
 		"--scrub-rate", "1MiB",
-		"--file-reserved-time", retention.Round(time.Second).String(), "--clean-resource-interval", "1s",
+		"--file-reserved-time", c.localTime().String(), "--clean-resource-interval", "1s",
 		"--delete-when", workload.EveryHour, "--clean-file-forcibly-enable=false",
-		"--bucket", c.bucket(), "--backup-interval", "2s", "--backup-keep", "20s",
+		"--bucket", c.bucket(), "--backup-interval", "2s", "--backup-keep", "20s", "--tiered-storage",
 	}
 	for _, name := range visitorKinds {
 		kind, err := workload.KindOf(name)
@@ -71,6 +79,8 @@ type run struct {
 	oldest   *cluster.Node // is never restarted
 	resident *resident
 	last     visitor // of the latest round
+	lite     liteApps
+	archive  archive
 	deleted  deletions
 	began    time.Time
 	report   Report
@@ -97,9 +107,14 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 		return &r.report, err
 	}
 	r.oldest = r.cluster.Nodes()[0]
-	r.resident, err = startResident(starting, r.cluster)
+	r.resident, err = startResident(starting, r.cluster, cfg.localTime()+tieredTime)
 	if err == nil {
-		err = r.rounds(ctx)
+		err = r.startLite(starting)
+		if err == nil {
+			err = r.rounds(ctx)
+		}
+		r.lite.visitor.Close()
+		r.lite.resident.Close()
 		r.resident.close()
 	}
 	for _, n := range r.cluster.Nodes() {
@@ -130,6 +145,9 @@ func (r *run) rounds(ctx context.Context) error {
 func (r *run) round(ctx context.Context, number int) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	if err := r.inBothLiteApps(ctx, (*liteapp.App).BeginTurn); err != nil {
+		return err
+	}
 	if err := r.visit(ctx, number); err != nil {
 		return err
 	}
@@ -138,6 +156,12 @@ func (r *run) round(ctx context.Context, number int) error {
 	}
 	// A leader holds more than a follower, so all samples are taken in the same role.
 	if err := r.makeLeader(ctx, r.oldest); err != nil {
+		return err
+	}
+	if err := r.useTier(ctx, number); err != nil {
+		return err
+	}
+	if err := r.replaceLiteVisitor(ctx); err != nil {
 		return err
 	}
 	return r.sample(ctx)

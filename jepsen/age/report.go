@@ -44,6 +44,9 @@ func (r *Report) count(what string, more int) {
 	r.counts[what] += more
 }
 
+// total sets a count that a node keeps itself.
+func (r *Report) total(what string, value float64) { r.count(what, int(value)-r.counts[what]) }
+
 // rotate counts the files of a kind that have been deleted since the last sample.
 func (r *Report) rotate(kind string, files []string) {
 	if r.files == nil {

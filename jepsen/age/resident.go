@@ -31,13 +31,14 @@ type resident struct {
 	expected map[string]uint32 // guarded by mu: the checksums of the bodies, by value
 }
 
-func startResident(ctx context.Context, c *cluster.Cluster) (*resident, error) {
+func startResident(ctx context.Context, c *cluster.Cluster, retention time.Duration) (*resident, error) {
 	user, err := c.CreateUser(ctx, residentName, residentName)
 	if err != nil {
 		return nil, err
 	}
 	ctx = client.With(ctx, user)
-	if err := workload.CreateTopic(ctx, c.ClientAddrs(), residentName, 1); err != nil {
+	attribute := fmt.Sprintf("+reserve.time=%.0fs", retention.Seconds())
+	if err := workload.CreateTopic(ctx, c.ClientAddrs(), residentName, 1, attribute); err != nil {
 		return nil, err
 	}
 	gateway := c.BrokerAddrs()[:1]

@@ -8,9 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"raftmq/jepsen/liteapp"
 )
 
 // reading takes the figures of one sample, and collects the errors. A figure that cannot be read fails the run, because
@@ -72,6 +76,21 @@ func (s *reading) tree(path ...string) (t tree) {
 	return t
 }
 
+// segmentObject matches the end of the name of an object that belongs to a tiered segment.
+var segmentObject = regexp.MustCompile(`_\d{20}_\d+_[0-9a-f]{8}$`)
+
+// bucket lists the objects of the backup and the objects of tiered storage.
+func (s *reading) bucket(root string) (backup, tier []string) {
+	for _, path := range s.tree(root).files {
+		if strings.HasPrefix(path, filepath.Join(root, "tier")+"/") {
+			tier = append(tier, path)
+		} else {
+			backup = append(backup, path)
+		}
+	}
+	return backup, tier
+}
+
 func metricSeries(page []byte) (count float64) {
 	for line := range bytes.Lines(page) {
 		if line[0] != '#' {
@@ -81,7 +100,7 @@ func metricSeries(page []byte) (count float64) {
 	return count
 }
 
-// sample measures the node and the gateway that are never restarted, and the backup.
+// sample measures the node and the gateway that are never restarted, and the bucket.
 func (r *run) sample(ctx context.Context) error {
 	var s reading
 	n, g := r.oldest, r.cluster.Gateways()[0]
@@ -90,6 +109,7 @@ func (r *run) sample(ctx context.Context) error {
 	heap := s.text(n.Page(ctx, "/debug/pprof/heap?gc=1&debug=1"))
 	metrics, gatewayMetrics := s.text(n.Page(ctx, "/metrics")), s.text(g.Page(ctx, "/metrics"))
 	data := s.tree(n.DataDir)
+	backup, tier := s.bucket(r.cfg.bucket())
 	figures := []figure{
 		{"heap in KiB", 2048, s.number(heap, "# HeapAlloc") / 1024},
 		{"goroutines", 8, s.number(metrics, "go_goroutines")},
@@ -100,7 +120,15 @@ func (r *run) sample(ctx context.Context) error {
 		{"snapshot in bytes", 2048, float64(s.tree(n.DataDir, "raft", "snapshots").largest)},
 		// A node forgets deleted names once per minute, so this series rises and falls.
 		{"metric series", 60, metricSeries(metrics)},
-		{"objects in the bucket", 20, float64(len(s.tree(r.cfg.bucket()).files))},
+		{"objects of the backup", 20, float64(len(backup))},
+		{"tier: objects", 30, float64(len(tier))},
+		{"tier: segments", 10, s.number(metrics, "raftmq_tier_segments ")},
+		{"tier: cache in KiB", 2048, s.number(metrics, "raftmq_tier_cache_bytes ") / 1024},
+		{"lite: names", 6 * liteapp.Names, s.number(metrics, "raftmq_lite_topics ")},
+		{"lite: subscriptions", liteapp.Names, s.number(metrics, "raftmq_lite_subscriptions ")},
+		{"lite: names in flight", liteapp.Names, s.number(metrics, "raftmq_lite_topics_in_flight ")},
+		// The tails and offsets of the last round may still wait for their save.
+		{"lite: replicated rows", 4 * liteapp.Names, s.number(metrics, "raftmq_lite_recent_rows ")},
 		// A gateway cannot be asked to collect garbage, but its goal follows the live heap.
 		{"gateway: heap goal in KiB", 2048, s.number(gatewayMetrics, "go_memstats_next_gc_bytes") / 1024},
 		{"gateway: goroutines", 8, s.number(gatewayMetrics, "go_goroutines")},
@@ -110,7 +138,12 @@ func (r *run) sample(ctx context.Context) error {
 	r.report.rotate("consume queue files", s.tree(n.DataDir, "store", "consumequeue", residentName).files)
 	r.report.rotate("key index files", s.tree(n.DataDir, "store", "index").files)
 	r.report.rotate("files of Raft's log and snapshots", s.tree(n.DataDir, "raft").files)
-	r.report.rotate("objects in the bucket", s.tree(r.cfg.bucket()).files)
+	r.report.rotate("objects of the backup", backup)
+	// The sweep also replaces its ledger, which says nothing about the expiry of messages.
+	r.report.rotate("objects of tiered segments", slices.DeleteFunc(tier, func(path string) bool {
+		return !segmentObject.MatchString(path)
+	}))
+	r.report.total("reads from the bucket", s.number(metrics, "raftmq_tier_read_requests_total "))
 	if s.err != nil {
 		return fmt.Errorf("take a sample: %w", s.err)
 	}

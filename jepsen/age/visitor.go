@@ -31,12 +31,14 @@ type visitor struct {
 	ops  []history.Op
 }
 
+func visitorOf(round int) string { return fmt.Sprintf("visitor-%05d", round) }
+
 func kindOf(round int) string { return visitorKinds[(round-1)%len(visitorKinds)] }
 
 // visit creates the visitor of a round, runs and judges its workload, and deletes the visitor of the round before,
 // whose last requests have arrived by then.
 func (r *run) visit(ctx context.Context, round int) error {
-	name := fmt.Sprintf("visitor-%05d", round)
+	name := visitorOf(round)
 	user, err := r.cluster.CreateUser(ctx, name, name)
 	if err != nil {
 		return err
@@ -80,6 +82,8 @@ func (r *run) work(ctx context.Context, rec *history.Recorder, topic string, rou
 		Rate:      visitorRate,
 		Client:    workload.Raw,
 		Seed:      uint64(round),
+		// The messages of a slow round move to the bucket, where the checks still find them.
+		Attributes: []string{"+reserve.time=2h"},
 	})
 	defer w.Close()
 	info := w.Info()
@@ -92,6 +96,9 @@ func (r *run) work(ctx context.Context, rec *history.Recorder, topic string, rou
 		return err
 	}
 	if err := r.produce(ctx, rec, w, round); err != nil {
+		return err
+	}
+	if err := r.judgeLite(ctx); err != nil { // The following checks need a log that stands still.
 		return err
 	}
 	w.AwaitDelivered(ctx)
@@ -156,7 +163,7 @@ func (r *run) deleteVisitor(ctx context.Context, name string, ops []history.Op) 
 // forgetTime is how long a node may keep the metric series of a deleted name.
 const forgetTime = 3 * time.Minute
 
-var visitorName = regexp.MustCompile(`visitor-\d+`)
+var visitorName = regexp.MustCompile(`(resident-)?visitor-\d+`)
 
 // deletions has the time at which each visitor was deleted.
 type deletions map[string]time.Time

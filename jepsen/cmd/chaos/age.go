@@ -23,10 +23,10 @@ func newAge() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "age [flags] [-- SERVER FLAGS]",
 		Short: "Let one cluster grow old, and check that its memory, files and metrics level off",
-		Long: `age runs one cluster of real processes with small files, short retention, TLS, access control, a backup
-and gateways. Topics, consumer groups, users and clients come and go under new names, and every acknowledged
-message must be accounted for. Leaders change and nodes restart, but one node and one gateway never restart.
-Their memory, descriptors and files are sampled, and each series must level off.`,
+		Long: `age runs one cluster of real processes with small files, short retention, TLS, access control, a backup,
+tiered storage and gateways. Topics, lite topics, consumer groups, users and clients come and go under new
+names, and every acknowledged message must be accounted for. Leaders change and nodes restart, but one node
+and one gateway never restart. Their memory, descriptors and files are sampled, and each series must level off.`,
 		Example: `  chaos age --time 90m --svg age.svg --markdown age.md
   chaos age --time 5m`,
 		RunE: func(cmd *cobra.Command, args []string) error {
