@@ -20,6 +20,7 @@ import (
 type Times struct {
 	span, step time.Duration
 	began      time.Time
+	tieredEnd  func() int64
 
 	mu    sync.Mutex
 	marks []mark // guarded by mu: ascending
@@ -35,10 +36,10 @@ type mark struct {
 // marksKept is about how many marks a span is divided into. A message seems younger by up to one such part.
 const marksKept = 8192
 
-// New returns times that distinguish the ages of messages up to span, which is as much as the
-// caller needs.
-func New(span time.Duration, now time.Time) *Times {
-	return &Times{span: span, step: max(span/marksKept, 10*time.Millisecond), began: now}
+// New returns times that distinguish the ages of messages up to span, which is as much as the caller needs. tieredEnd
+// returns the offset behind the queue's tiered messages. A snapshot brings these messages without any arrival.
+func New(span time.Duration, now time.Time, tieredEnd func() int64) *Times {
+	return &Times{span: span, step: max(span/marksKept, 10*time.Millisecond), began: now, tieredEnd: tieredEnd}
 }
 
 // Note records that the messages below an offset are on this node now. prompt says that the node is in step with its
@@ -46,6 +47,11 @@ func New(span time.Duration, now time.Time) *Times {
 func (t *Times) Note(below int64, now time.Time, prompt bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.noteLocked(t.tieredEnd(), now, false)
+	t.noteLocked(below, now, prompt)
+}
+
+func (t *Times) noteLocked(below int64, now time.Time, prompt bool) {
 	if n := len(t.marks); n > 0 {
 		last := &t.marks[n-1]
 		if below <= last.below {
@@ -67,6 +73,7 @@ func (t *Times) Note(below int64, now time.Time, prompt bool) {
 func (t *Times) Age(offset int64, stored time.Time, clockError time.Duration, now time.Time) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.noteLocked(t.tieredEnd(), now, false)
 	i := sort.Search(len(t.marks), func(i int) bool { return offset < t.marks[i].below })
 	if i == len(t.marks) {
 		return 0

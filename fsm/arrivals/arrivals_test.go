@@ -9,7 +9,7 @@ import (
 func TestAgeOfPromptMessages(t *testing.T) {
 	const span = 20_000 * time.Second
 	start := time.Now()
-	a := New(span, start)
+	a := New(span, start, noTier)
 	for i := range 50_000 { // a message per second
 		now := start.Add(time.Duration(i) * time.Second)
 		a.Note(int64(i+1), now, true)
@@ -31,7 +31,7 @@ func TestAgeOfPromptMessages(t *testing.T) {
 
 func TestAgeByStoreTime(t *testing.T) {
 	start := time.Now()
-	a := New(time.Minute, start)
+	a := New(time.Minute, start, noTier)
 	a.Note(10, start, false)
 	a.Note(20, start.Add(time.Second), false) // while the node caught up
 	a.Note(30, start.Add(time.Second), true)
@@ -50,6 +50,19 @@ func TestAgeByStoreTime(t *testing.T) {
 	} {
 		if got := a.Age(tc.offset, start.Add(tc.stored).Round(0), tc.clockError, start.Add(tc.now)); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
+		}
+	}
+}
+
+func noTier() int64 { return 0 }
+
+func TestAPromptArrivalDoesNotMakeTieredMessagesYounger(t *testing.T) {
+	now := time.Now()
+	a := New(time.Hour, now, func() int64 { return 5 })
+	a.Note(6, now, true)
+	for offset, want := range map[int64]time.Duration{4: time.Minute, 5: 0} {
+		if age := a.Age(offset, now.Add(-time.Minute), 0, now); age != want {
+			t.Errorf("message %d is %v old, want %v", offset, age, want)
 		}
 	}
 }

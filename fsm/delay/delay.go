@@ -89,7 +89,9 @@ func New(cfg Config) *Deliverer {
 	d := &Deliverer{cfg: cfg, logger: cfg.Logger.Named("delay")}
 	for i, after := range cfg.Levels {
 		l := &level{d: d, number: i + 1, after: after, arrived: make(chan struct{}, 1)}
-		l.arrivals = arrivals.New(after, cfg.Now())
+		l.arrivals = arrivals.New(after, cfg.Now(), func() int64 {
+			return cfg.Tables.Tier().Topics[record.ScheduleTopic].Queues[l.queueID()].End
+		})
 		d.levels = append(d.levels, l)
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, tagsCode int64) {

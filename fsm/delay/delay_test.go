@@ -408,7 +408,8 @@ func TestClockWasBehindUnnoticed(t *testing.T) {
 
 func TestWait(t *testing.T) {
 	now := time.Now()
-	l := &level{after: time.Minute, arrivals: arrivals.New(time.Minute, now.Add(-40*time.Second))}
+	noTier := func() int64 { return 0 }
+	l := &level{after: time.Minute, arrivals: arrivals.New(time.Minute, now.Add(-40*time.Second), noTier)}
 	l.arrivals.Note(5, now.Add(-40*time.Second), false)
 	for _, tc := range []struct {
 		name   string

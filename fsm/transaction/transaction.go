@@ -122,13 +122,14 @@ func New(cfg Config) *Service {
 		cfg.ClockError = func() time.Duration { return 0 }
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, hclog.NewNullLogger())
+	tieredEnd := func() int64 { return cfg.Tables.Tier().Topics[record.HalfTopic].Queues[0].End }
 	s := &Service{
 		cfg:      cfg,
 		limits:   cfg.Current(),
 		logger:   cfg.Logger.Named("transaction"),
 		waiting:  map[int64]*schedule{},
 		since:    cfg.Now(),
-		arrivals: arrivals.New(arrivalSpan, cfg.Now()),
+		arrivals: arrivals.New(arrivalSpan, cfg.Now(), tieredEnd),
 	}
 	cfg.Store.OnArrival(func(topic []byte, queueID int32, next, tagsCode int64) {
 		fetched := tagsCode == arrivals.AnyTag
