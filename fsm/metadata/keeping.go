@@ -124,13 +124,25 @@ func WaitsInBroker(topic string) bool {
 	return topic == record.ScheduleTopic || topic == record.HalfTopic
 }
 
+// owners returns the consumer groups that wait for retries or dead letters although they may have no offset in that
+// topic yet. Dead letters wait for a resend, unless their own consumer group reads them.
+func (k *Keepers) owners(topic string) (groups []string) {
+	group, isDead := strings.CutPrefix(topic, record.DLQPrefix)
+	if readers := k.groupsOf[topic]; isDead && len(readers) > 0 && !slices.Contains(readers, group) {
+		return []string{record.ResendGroup}
+	}
+	for group, origin := range record.RetryGroups(topic) {
+		if topics := k.topicsOf[group]; origin == "" && len(topics) > 0 || slices.Contains(topics, origin) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
 // OldestUnread returns the lowest offset of a queue that some consumer group has not finished, and that consumer
 // group. Without any consumer group, all messages are unread.
 func (k *Keepers) OldestUnread(topic string, queueID int32) (offset int64, holder string) {
-	groups := k.groupsOf[topic]
-	if owner, isRetry := strings.CutPrefix(topic, record.RetryPrefix); isRetry && len(k.topicsOf[owner]) > 0 {
-		groups = append(slices.Clip(groups), owner) // It may never have committed there.
-	}
+	groups := slices.Concat(k.groupsOf[topic], k.owners(topic))
 	if len(groups) == 0 {
 		return 0, ""
 	}
