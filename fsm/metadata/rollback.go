@@ -18,6 +18,7 @@ import (
 // RemovedNamespace, which every release replicates and reads only by node id. No node id has a space.
 const (
 	rollbackKey  = "rollback position"
+	earlierKey   = "rollback earlier position"
 	returnPrefix = "rollback return "
 	uncheckedKey = "rollback unchecked start"
 	proofKey     = "rollback proof"
@@ -46,9 +47,35 @@ func putPosition(key string, position int64) command.KVPut {
 // RollbackAt returns the change that records a rollback.
 func RollbackAt(position int64) command.KVPut { return putPosition(rollbackKey, position) }
 
-// ForgetRollback returns the changes that undo RollbackAt.
+// EarlierRollback returns the position that RollbackPending has replaced.
+func (t *catalog) EarlierRollback() (position int64, ok bool) { return t.position(earlierKey) }
+
+// KeepRollback returns the changes that copy the present position, or its absence, to EarlierRollback. A recovery
+// writes RollbackPending without reading the tables, so the copy is made in advance.
+func (t *catalog) KeepRollback() []command.Change {
+	text, _ := t.own.get(RemovedNamespace, rollbackKey)
+	return t.own.change(RemovedNamespace, earlierKey, text)
+}
+
+// KeptRollbackAt returns the changes of RollbackAt and KeepRollback together.
+func KeptRollbackAt(position int64) []command.Change {
+	return []command.Change{putPosition(earlierKey, position), RollbackAt(position)}
+}
+
+// markRestored records a pending rollback in tables that no running cluster uses.
+func (t *catalog) markRestored() {
+	marks := []command.KVPut{RollbackAt(RollbackPending)}
+	if position, marked := t.Rollback(); marked && position != RollbackPending { // Release 0.5 has made no copy.
+		marks = append(marks, putPosition(earlierKey, position))
+	}
+	for _, mark := range marks {
+		t.own.put(mark.Namespace, mark.Key, mark.Value)
+	}
+}
+
+// ForgetRollback returns the changes that undo KeptRollbackAt.
 func (t *catalog) ForgetRollback() []command.Change {
-	return t.own.change(RemovedNamespace, rollbackKey, "")
+	return append(t.own.change(RemovedNamespace, rollbackKey, ""), t.own.change(RemovedNamespace, earlierKey, "")...)
 }
 
 // UncheckedStart returns where the log ended at the earliest start since a leader last compared the broker group's

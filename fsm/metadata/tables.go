@@ -216,8 +216,7 @@ func (t *BrokerGroup) DeleteGroup(d command.GroupDelete) error {
 func (t *BrokerGroup) Detach(clusterID string) error {
 	t.lockTable.restore(&snapshot{AllLocks: t.AllQueueLocks()})
 	if len(t.Nodes()) > 0 { // An import has no nodes, and has all messages of its stopped broker.
-		mark := RollbackAt(RollbackPending)
-		t.own.put(mark.Namespace, mark.Key, mark.Value)
+		t.markRestored()
 	}
 	if settings, _ := t.Settings(); !clusterid.Related(settings.BrokerGroupID, clusterID) {
 		// The other groups know this one by another id, so it is alone until it joins a cluster or is joined.

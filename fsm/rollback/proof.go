@@ -34,9 +34,8 @@ func (g *Guard) markProved(ctx context.Context, start int64, point string) error
 		doubted = min(doubted, earlier)
 	}
 	// Nodes judge consumers while they apply these changes, so the doubt must precede the mark.
-	mark := []command.Change{
-		metadata.DoubtOffsetsFrom(doubted), metadata.RollbackAt(position), metadata.RollbackProvedBy(point),
-	}
+	mark := append([]command.Change{metadata.DoubtOffsetsFrom(doubted)}, metadata.KeptRollbackAt(position)...)
+	mark = append(mark, metadata.RollbackProvedBy(point))
 	changes := slices.Concat(tables.ForgetReturns(), mark, tables.ForgetUncheckedStart())
 	if err := commitAll(ctx, changes, g.cfg.Commit); err != nil {
 		return err

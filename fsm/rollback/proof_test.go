@@ -29,12 +29,15 @@ func TestALateProofUndoesStaleCommits(t *testing.T) {
 	w.elect(false)
 	w.expectKeys(map[string]string{"rollback unchecked start": "10"})
 	w.must(w.HistoryChecked(t.Context(), "p"))
-	w.expectKeys(map[string]string{"rollback position": "10", "rollback proof": "p", "rollback doubted from": "10"})
+	keys := map[string]string{"rollback position": "10", "rollback earlier position": "10", "rollback proof": "p"}
+	keys["rollback doubted from"] = "10"
+	w.expectKeys(keys)
 	w.expectRead(connect(""), 60, 10)
 
 	w.elect(false)
 	w.pass(time.Second)
-	w.expectKeys(map[string]string{"rollback position": "10", "rollback proof": "p"})
+	delete(keys, "rollback doubted from")
+	w.expectKeys(keys)
 	for group, want := range map[string]int64{"g": 10, "behind": 7, record.ResendGroup: 60} {
 		if got, _ := w.tables.ConsumerOffset(group, "t", 0); got != want {
 			t.Errorf("%s has the offset %d, want %d", group, got, want)

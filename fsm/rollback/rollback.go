@@ -102,8 +102,16 @@ func (g *Guard) Prepare(ctx context.Context, leader Leader, commit command.Commi
 	tables := g.cfg.Tables
 	_, end := g.cfg.Log.LogRange()
 	if position, _ := g.Position(); position == metadata.RollbackPending {
+		position = end
+		if earlier, ok := tables.EarlierRollback(); ok { // Consumers from before that rollback may still return.
+			position = min(position, earlier)
+		}
 		changes := slices.Concat(tables.ForgetReturns(), tables.ForgetUncheckedStart())
-		return commitAll(ctx, append(changes, metadata.RollbackAt(end)), commit)
+		return commitAll(ctx, append(changes, metadata.KeptRollbackAt(position)...), commit)
+	}
+	// A leader of release 0.5 may have changed the mark.
+	if err := commitAll(ctx, tables.KeepRollback(), commit); err != nil {
+		return err
 	}
 	if !leader.First {
 		return nil

@@ -126,8 +126,27 @@ func TestEachBroadcastingHostIsMovedBackOnce(t *testing.T) {
 	w.expectRead(connect("192.0.2.1"), 60, 60)
 	w.expectRead(connect("192.0.2.1"), 40, 10) // Its file keeps the stale offset until it has passed that offset.
 	w.expectRead(connect("192.0.2.2"), 60, 10)
+	w.must(w.End(t.Context()))
 	w.restore()
 	w.expectRead(connect("192.0.2.1"), 150, 100)
+}
+
+func TestASecondRestoreKeepsThePositionOfTheFirst(t *testing.T) {
+	for name, first := range map[string]func(*world){
+		"this release": (*world).restore,
+		"release 0.5": func(w *world) {
+			w.must(w.tables.PutKV(metadata.RollbackAt(10)))
+			w.end += 90
+			w.elect(false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			first(w)
+			w.restore()
+			w.expectRead(connect("192.0.2.1"), 50, 10)
+		})
+	}
 }
 
 // A lite pull consumer fetches ahead, and commits its old offset until the application has polled.
