@@ -15,7 +15,17 @@ const (
 	// LeastLiteExpiration is how long a lite topic lives at least. As in RocketMQ, less may be set.
 	LeastLiteExpiration = 15 * time.Minute
 	mostLiteMinutes     = 43_200
+
+	liteExpirationAttribute = "lite.topic.expiration"
 )
+
+// LiteExpirationAtLeast returns the topic attribute with which no lite topic ends before an idle time.
+func LiteExpirationAtLeast(idle time.Duration) (name, value string) {
+	if idle > mostLiteMinutes*time.Minute {
+		return liteExpirationAttribute, "-1"
+	}
+	return liteExpirationAttribute, liteExpiration.FormatAttribute(idle + time.Minute - 1)
+}
 
 var liteExpiration = Codec[time.Duration]{
 	Form:   Form{Type: Duration, Allowed: "whole minutes up to 30d, such as 90m or 2d, or off"},

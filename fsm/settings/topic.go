@@ -143,7 +143,7 @@ var OfTopics = Table[Topic]{
 			"least 15 minutes.",
 		Example:   "2h",
 		Value:     Field(liteExpiration, func(t *Topic) *time.Duration { return &t.LiteExpiration }),
-		Attribute: "lite.topic.expiration",
+		Attribute: liteExpirationAttribute,
 		Level:     command.LevelLite,
 		Advanced:  true,
 	},

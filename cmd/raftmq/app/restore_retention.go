@@ -27,7 +27,9 @@ const negligibleAge = 100
 type expiringTopic struct {
 	Topic string
 	// Unread is an upper bound. All messages count in a topic without consumer groups.
-	Unread    int64
+	Unread int64
+	// Setting names the shortest time that applies to the topic, and Retention is that time.
+	Setting   string
 	Retention time.Duration
 	// All says that even the newest message is older than the retention.
 	All bool
@@ -71,15 +73,19 @@ func expiringTopics(saved fsm.Saved, ofLog, age time.Duration) (list []expiringT
 	unread, keepers := unreadByTopic(saved), saved.Tables.Keepers()
 	for _, topic := range slices.Sorted(maps.Keys(unread)) {
 		retention := min(cmp.Or(saved.Tables.Retention(topic), ofLog), ofLog)
-		if saved.Tables.TieredStorage() {
+		if saved.Tables.TieredStorage() && !saved.Tables.IsLite(topic) { // Lite topics end with the local log.
 			keeping := keepers.Keeping(topic)
 			if keeping.Unread {
 				continue
 			}
 			retention = keeping.Effective(ofLog)
 		}
+		name := "retention"
+		if expiration := saved.Tables.LiteExpiration(topic); expiration > 0 && expiration < retention {
+			name, retention = "lite-expiration", expiration
+		}
 		if retention > 0 && age > retention/negligibleAge {
-			list = append(list, expiringTopic{topic, unread[topic], retention, age >= retention})
+			list = append(list, expiringTopic{topic, unread[topic], name, retention, age >= retention})
 		}
 	}
 	return list
@@ -100,8 +106,8 @@ func warnOfExpiry(out io.Writer, cfg *config.Node, b *backup.Backup, extension t
 		if !t.All {
 			which = "those from before " + time.Now().Add(-retention).UTC().Format(time.RFC3339)
 		}
-		fmt.Fprintf(out, "  %s has up to %s, and its retention of %s deletes %s\n", t.Topic,
-			result.Counted(t.Unread, "unread message"), quantity.FormatDuration(retention), which)
+		fmt.Fprintf(out, "  %s has up to %s, and its %s of %s deletes %s\n", t.Topic,
+			result.Counted(t.Unread, "unread message"), t.Setting, quantity.FormatDuration(retention), which)
 	}
 	fmt.Fprintf(out, "To keep them, restore into an empty folder with --extend-retention %s\n",
 		quantity.FormatDuration(age.Truncate(time.Hour)+setting.Day))
@@ -127,6 +133,14 @@ func extendRetention(
 		retention := values.Retentions[topic]
 		values.Retentions[topic] = retention + extension
 		undo = append(undo, suggest.Command("topic set", topic, "--retention "+quantity.FormatDuration(retention)))
+	}
+	values.LiteExpirations = map[string]time.Duration{}
+	for _, topic := range slices.Sorted(maps.Keys(unreadByTopic(saved))) {
+		if expiration := tables.LiteExpiration(topic); expiration > 0 {
+			values.LiteExpirations[topic] = expiration + extension
+			flag := "--lite-expiration " + quantity.FormatDuration(expiration)
+			undo = append(undo, suggest.Command("topic set", topic, flag))
+		}
 	}
 	if tables.ChangedSettings()[longer.Key] == "" {
 		return values, append(undo, "raftmq config unset file-reserved-time"), nil
