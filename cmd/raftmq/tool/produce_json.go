@@ -22,8 +22,8 @@ import (
 var jsonFields = []string{"body", "bodyBase64", "tag", "keys", "properties", "propertiesBase64", "flag", "queue"}
 
 // storedFields say where and how a message was stored. A new message gets its own.
-var storedFields = []string{"topic", "offset", "id", "born", "bornHost", "stored", "reconsumeTimes", "compression",
-	"problem", "state"}
+var storedFields = []string{"topic", "broker", "offset", "id", "born", "bornHost", "stored", "reconsumeTimes",
+	"compression", "problem", "state"}
 
 // jsonMessage is what a line of JSON says.
 type jsonMessage struct {

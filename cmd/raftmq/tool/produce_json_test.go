@@ -46,6 +46,7 @@ func TestBadJSONLines(t *testing.T) {
 func TestJSONLineOfARelease(t *testing.T) {
 	m, err := parseJSONLine(`{"topic":"%DLQ%g","queue":0,"offset":3,"id":"7F00000100002694000000000000020A",` +
 		`"born":"2026-12-24T22:09:44.473Z","bornHost":"127.0.0.1:4000","stored":"2026-12-24T22:09:44.501Z",` +
+		`"broker":"b",` +
 		`"reconsumeTimes":17,"tag":"t","keys":"a b","properties":{"CLUSTER":"C","DELAY":"18","KEYS":"a b",` +
 		`"RETRY_TOPIC":"orders","TAGS":"t","UNIQ_KEY":"U","own":"1"},"compression":"zlib","body":"\ufffd\ufffd\u0000",` +
 		`"bodyBase64":"//4A"}`)
