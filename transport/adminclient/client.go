@@ -123,6 +123,9 @@ func Operate[Request, Response any](
 	case answered(err, remoting.ResponseSystemError):
 		var refused *client.ResponseError
 		errors.As(err, &refused)
+		if cause, _ := client.CauseOf(err); cause == remoting.CauseAccessDenied {
+			return refusalf("%s", refused.Remark)
+		}
 		return remark(refused.Remark)
 	}
 	return err
