@@ -61,6 +61,7 @@ func (c *Config) serverFlags() ([]string, error) {
 		"--file-reserved-time", c.localTime().String(), "--clean-resource-interval", "1s",
 		"--delete-when", workload.EveryHour, "--clean-file-forcibly-enable=false",
 		"--bucket", c.bucket(), "--backup-interval", "2s", "--backup-keep", "20s", "--tiered-storage",
+		"--disk-max-used-space-ratio", "95", // Early offloading would take unread messages from lite consumers.
 	}
 	for _, name := range visitorKinds {
 		kind, err := workload.KindOf(name)
