@@ -54,7 +54,7 @@ A consumer group that is bound to a topic of type LITE moves in all lite topics,
 On a terminal, a reset that skips messages says how many and asks first.`,
 		Example: `  raftmq group reset billing --topic orders --to 2h --dry-run
   raftmq group reset billing --topic orders --to last            # skip the backlog
-  raftmq group reset billing --topic orders --queue 3 --shift-by 1   # skip one message`,
+  raftmq group reset billing --topic orders --queue 3 --shift-by 1   # skip one offset`,
 		Args: groupArgument,
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args[0]) },
 	}
