@@ -59,12 +59,14 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Serve
 	}
 	consumer := p.noticeOf(pull.Broadcaster)
+	g.noteRestart(p, pull)
 	switch {
-	case !consumer.reminded.IsZero() && g.now().Sub(consumer.reminded).Abs() < reminderTime:
+	case g.awaitsReminder(p, pull.Broadcaster):
 		return Defer
 	case pull.Broadcaster != 0:
 		p.broadcast = true
-		if !pull.Earlier || pull.isChoiceAfter(reset) {
+		ranBefore := pull.Earlier || consumer.postponed && consumer.isMissing()
+		if !ranBefore || pull.isChoiceAfter(reset) {
 			consumer.pulled = true
 			return Serve
 		}
@@ -74,7 +76,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Defer
 	case pull.Chosen && !pull.Lite && pull.BesideMembers: // A tool's pull does not show that the members have moved.
 		return Serve
-	case pull.isChoiceAfter(reset) || pull.follows(reset, consumer.pulled):
+	case pull.isChoiceAfter(reset) || pull.beginsAt(reset.Offset, consumer.pulled):
 		p.followed = true
 		return Serve
 	}
@@ -89,8 +91,8 @@ func (pull Pull) isChoiceAfter(reset metadata.PendingReset) bool {
 	return pull.Lite || pull.Chosen && !keptRunning
 }
 
-// follows reports whether a pull's consumer has nothing left from before the reset. The pull's offset alone does not
-// show that: a consumer that is stuck at its last message pulls just where a dead letter moves it.
-func (pull Pull) follows(reset metadata.PendingReset, wasMoved bool) bool {
-	return pull.Offset == reset.Offset && (pull.Consumed == reset.Offset || pull.Consumed <= 0 && wasMoved)
+// beginsAt reports whether a pull's consumer is at an offset, and has nothing left from before. The pull's offset alone
+// does not show that: a consumer that is stuck at its last message pulls just where a dead letter moves it.
+func (pull Pull) beginsAt(offset int64, wasMoved bool) bool {
+	return pull.Offset == offset && (pull.Consumed == offset || pull.Consumed <= 0 && wasMoved)
 }

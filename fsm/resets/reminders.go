@@ -1,27 +1,53 @@
 package resets
 
 import (
+	"maps"
 	"time"
 
 	"raftmq/fsm/metadata"
 )
 
-// A push consumer with a full cache does not pull, so no response can move it. The leader sends it the offsets instead.
+// A push consumer with a full cache does not pull, so no response can move it. The leader sends it a reminder instead.
+// The consumer then drops the queue, pauses, commits the reminder's offset, and begins at the stored offset.
+
+// Placeholder replaces the offset in a reminder that may run after a later reset. No node stores a negative offset, so
+// the consumer begins at the offset of the newest reset. Its commit of Placeholder shows that the reminder has run.
+const Placeholder = -220
 
 const (
 	// remindAfter is how long a consumer has for its next pull.
 	remindAfter = 2 * time.Second
-	// reminderTime is how long a stock consumer pauses after it was sent offsets. It must not also be moved meanwhile.
+	// reminderTime is how long a stock consumer pauses while it runs a reminder.
 	reminderTime = 10 * time.Second
+	// reminderPatience is how long a queue waits for a sign that its reminder has run. The reminder may be lost.
+	reminderPatience = 40 * time.Second
 )
 
+// Pending has pending resets by their queues.
+type Pending = map[metadata.GroupQueue]metadata.PendingReset
+
+// Reminder is a request to one consumer about queues of one topic.
+type Reminder struct {
+	// Runner names what runs the reminder. A runner gets one reminder at a time.
+	Runner string
+	// Broadcaster is as in Pull.
+	Broadcaster uint64
+	Queues      Pending
+}
+
+// sentReminder is a reminder that is not known to have run.
+type sentReminder struct {
+	at     time.Time
+	offset int64 // of the reset for which it was sent
+}
+
 // Unnoticed returns the pending resets that a consumer may not know yet.
-func (g *Gate) Unnoticed() map[metadata.GroupQueue]metadata.PendingReset {
+func (g *Gate) Unnoticed() Pending {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending := g.tables.PendingResets()
 	for q, reset := range pending {
-		if p := g.openLocked(q, reset); !p.isUnnoticedBy(0) || g.now().Sub(p.since).Abs() < remindAfter {
+		if p := g.openLocked(q, reset); !p.isUnnoticedBy(0) || g.age(p.since) < remindAfter {
 			delete(pending, q)
 		}
 	}
@@ -29,21 +55,80 @@ func (g *Gate) Unnoticed() map[metadata.GroupQueue]metadata.PendingReset {
 }
 
 func (p *progress) isUnnoticedBy(broadcaster uint64) bool {
-	return p != nil && *p.noticeOf(broadcaster) == notice{}
+	return p != nil && p.noticeOf(broadcaster).isMissing()
 }
 
-// Remind reports whether a consumer has not noticed a reset yet. If so, the caller must send it the offset now.
-// broadcaster is as in Pull.
-func (g *Gate) Remind(q metadata.GroupQueue, reset metadata.PendingReset, broadcaster uint64) bool {
+func (n *notice) isMissing() bool { return !n.pulled && !n.reminded }
+
+// Remind removes from the reminders of one topic the queues that are not due. The caller must send the rest now.
+// postponed says that some queues wait for an earlier reminder, so that the caller must try again.
+func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if current, _ := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID); current != reset {
-		return false
+	maps.DeleteFunc(g.busy, func(_ string, since time.Time) bool { return g.age(since) >= reminderTime+remindAfter })
+	type position struct {
+		queue       metadata.GroupQueue
+		broadcaster uint64
 	}
-	p := g.openLocked(q, reset)
-	if !p.isUnnoticedBy(broadcaster) {
-		return false
+	// Several members may seem to have the same queue. They are reminded together.
+	waits := map[position]bool{}
+	for _, r := range reminders {
+		_, isBusy := g.busy[r.Runner]
+		for q, reset := range r.Queues {
+			current, _ := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID)
+			if current != reset || !g.openLocked(q, reset).isUnnoticedBy(r.Broadcaster) {
+				delete(r.Queues, q)
+			} else if isBusy || g.awaitsReminder(g.progress[q], r.Broadcaster) {
+				waits[position{q, r.Broadcaster}] = true
+			}
+		}
 	}
-	p.noticeOf(broadcaster).reminded = g.now()
-	return true
+	for _, r := range reminders {
+		for q, reset := range r.Queues {
+			p := g.progress[q]
+			if waits[position{q, r.Broadcaster}] {
+				p.noticeOf(r.Broadcaster).postponed = true
+				p.broadcastSince = g.now()
+				delete(r.Queues, q)
+				continue
+			}
+			p.noticeOf(r.Broadcaster).reminded = true
+			p.sent[r.Broadcaster] = sentReminder{g.now(), reset.Offset}
+			g.busy[r.Runner] = g.now()
+		}
+	}
+	return len(waits) > 0
+}
+
+// awaitsReminder reports whether a consumer is still expected to drop the queue. It must not also be moved meanwhile.
+func (g *Gate) awaitsReminder(p *progress, broadcaster uint64) bool {
+	sent, found := p.sent[broadcaster]
+	return found && g.age(sent.at) < reminderPatience
+}
+
+// noteRestart ends the wait for a reminder if the pull begins where that reminder leads.
+func (g *Gate) noteRestart(p *progress, pull Pull) {
+	sent, found := p.sent[pull.Broadcaster]
+	if !found || g.age(sent.at) < reminderTime {
+		return
+	}
+	if pull.beginsAt(sent.offset, true) || pull.Broadcaster == 0 && pull.beginsAt(p.offset, true) {
+		delete(p.sent, pull.Broadcaster)
+	}
+}
+
+// ReminderHasRun notes a consumer's commit of Placeholder, and returns the offset to commit instead, if there is any.
+// That commit has an effect only if the reset has ended before the reminder. The consumer has then dropped messages
+// from after the reset, and may have committed their end. So it returns to the offset of the newest reset.
+func (g *Gate) ReminderHasRun(q metadata.GroupQueue) (offset int64, ok bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	p := g.progress[q]
+	if p == nil {
+		return 0, false
+	}
+	delete(p.sent, 0)
+	p.noticeOf(0).reminded = true
+	stored, ok := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID)
+	return min(stored, p.offset), ok
 }

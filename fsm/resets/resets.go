@@ -33,12 +33,22 @@ type Gate struct {
 	lastID   int64
 	storing  map[metadata.GroupQueue]int // counts the resets that are proposed and not yet applied
 	progress map[metadata.GroupQueue]*progress
+	busy     map[string]time.Time // when each Reminder.Runner got its last reminder
 }
+
+// keepTime is how long the progress of a reset is kept after its end, for reminders that run late.
+const keepTime = time.Hour
 
 // progress is what this node has seen of a pending reset. A new leader begins without it, and moves the consumer again.
 type progress struct {
-	id    int64
-	since time.Time
+	id     int64
+	offset int64
+	// since and lastOpen are when this node first and last saw the reset pending.
+	since, lastOpen time.Time
+	// broadcastSince is when broadcastTime began. It begins again while a reminder is postponed.
+	broadcastSince time.Time
+	// sent has the same keys as notices. The queue's next reset inherits it.
+	sent map[uint64]sentReminder
 	// notices has an entry for the connection of each broadcasting consumer. The other consumers share the key 0.
 	notices map[uint64]*notice
 	// followed says that a consumer has begun at the offset.
@@ -51,8 +61,10 @@ type progress struct {
 type notice struct {
 	// pulled says that a pull of the consumer was moved, or needed no move.
 	pulled bool
-	// reminded is when the consumer was sent the offset.
-	reminded time.Time
+	// reminded says that the consumer was sent a reminder, or has run an earlier reminder since the reset.
+	reminded bool
+	// postponed says that the consumer was found at another offset, and that its reminder had to wait.
+	postponed bool
 }
 
 func (p *progress) noticeOf(broadcaster uint64) *notice {
@@ -69,8 +81,11 @@ func New(tables Tables, now func() time.Time) *Gate {
 		now:      now,
 		storing:  map[metadata.GroupQueue]int{},
 		progress: map[metadata.GroupQueue]*progress{},
+		busy:     map[string]time.Time{},
 	}
 }
+
+func (g *Gate) age(t time.Time) time.Duration { return g.now().Sub(t).Abs() }
 
 func queueOf(o command.ConsumerOffset) metadata.GroupQueue {
 	return metadata.GroupQueue{Group: o.Group, Topic: o.Topic, QueueID: o.QueueID}
@@ -144,11 +159,28 @@ func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *p
 	}
 	p := g.progress[q]
 	if p == nil || p.id != reset.ID {
-		p = &progress{id: reset.ID, since: g.now(), notices: map[uint64]*notice{}}
+		p = g.newProgress(reset, p)
 		g.progress[q] = p
 	}
-	if p.followed || (broadcasts || p.broadcast) && g.now().Sub(p.since) > broadcastTime {
+	if p.followed || (broadcasts || p.broadcast) && g.now().Sub(p.broadcastSince) > broadcastTime {
 		return nil
+	}
+	p.lastOpen = g.now()
+	return p
+}
+
+// newProgress begins the progress of a reset. earlier is the progress of the queue's last reset, or nil.
+func (g *Gate) newProgress(reset metadata.PendingReset, earlier *progress) *progress {
+	p := &progress{
+		id:             reset.ID,
+		offset:         reset.Offset,
+		since:          g.now(),
+		broadcastSince: g.now(),
+		sent:           map[uint64]sentReminder{},
+		notices:        map[uint64]*notice{},
+	}
+	if earlier != nil {
+		p.sent = earlier.sent
 	}
 	return p
 }
@@ -162,12 +194,14 @@ func (g *Gate) Sweep(end func(command.Change)) {
 	}
 }
 
-// finished returns the queues whose pending resets are over, and forgets the progress of resets that have ended.
+// finished returns the queues whose pending resets are over, and forgets the progress of old resets.
 func (g *Gate) finished() (queues []metadata.GroupQueue) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	pending := g.tables.PendingResets()
-	maps.DeleteFunc(g.progress, func(q metadata.GroupQueue, p *progress) bool { return pending[q].ID != p.id })
+	maps.DeleteFunc(g.progress, func(q metadata.GroupQueue, p *progress) bool {
+		return pending[q].ID != p.id && g.age(p.lastOpen) > keepTime
+	})
 	for q, reset := range pending {
 		if g.storing[q] == 0 && g.openLocked(q, reset) == nil {
 			queues = append(queues, q)

@@ -49,3 +49,6 @@ func (a announcement) excludes(group, topic string) bool {
 	}
 	return false // The consumer has not subscribed yet.
 }
+
+// Broadcasts reports whether this consumer has announced broadcasting. Other members may announce another model.
+func (c Client) Broadcasts() bool { return c.announced.model == Broadcasting }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"raftmq/fsm/queues"
+	"raftmq/fsm/resets"
 	"raftmq/transport"
 	"raftmq/transport/answer"
 	"raftmq/transport/leader"
@@ -32,7 +33,7 @@ func offsetName(cmd *remoting.Command) string {
 func dropIgnoredCommits(next transport.Handler) transport.Handler {
 	return func(r transport.Responder, cmd *remoting.Command) {
 		var h remoting.UpdateConsumerOffsetHeader
-		if !r.OneWay || h.Decode(cmd) == nil && h.CommitOffset >= 0 {
+		if !r.OneWay || h.Decode(cmd) == nil && (h.CommitOffset >= 0 || h.CommitOffset == resets.Placeholder) {
 			next(r, cmd)
 		}
 	}
@@ -51,6 +52,9 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	switch err := b.checkCommit(consumer, h.CommitOffset); {
 	case err != nil:
 		answer.ResultWithExt(r, err)
+	case h.CommitOffset == resets.Placeholder:
+		b.finishReminder(consumer)
+		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case h.CommitOffset < 0:
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:

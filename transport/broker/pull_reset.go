@@ -5,6 +5,7 @@ import (
 
 	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/resets"
 	"raftmq/fsm/rollback"
 	"raftmq/transport"
@@ -77,6 +78,15 @@ func (p *pull) besideMembers() bool {
 func (b *Broker) membersRead(group, topic []byte) bool {
 	subscription, _, _ := b.cfg.Clients.Lookup(group, topic)
 	return subscription != nil
+}
+
+// finishReminder serves a commit of resets.Placeholder. The consumer asks for the stored offset next.
+func (b *Broker) finishReminder(c rollback.Consumer) {
+	q := metadata.GroupQueue{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
+	offset, ok := b.svc.Resets.ReminderHasRun(q)
+	if ok {
+		b.svc.Offsets.Commit(c.Group, c.Topic, c.QueueID, offset, nil)
+	}
 }
 
 // moveReset serves a tool's commit while a pending reset waits for members.

@@ -2,11 +2,14 @@ package consumergroups
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/resets"
 	"raftmq/membership/clients"
 	"raftmq/transport/clientcall"
 	"raftmq/transport/remoting"
@@ -15,82 +18,100 @@ import (
 // maxReminderPause is the most rounds between two searches for the consumers of an unnoticed reset.
 const maxReminderPause = 256
 
-// topicReset is an operator's reset of some queues of a topic.
-type topicReset struct {
-	group, topic string
-	id           int64
+// groupTopic is what one reminder can cover.
+type groupTopic struct{ group, topic string }
+
+// search looks for the consumers of a topic's unnoticed resets.
+type search struct {
+	queues resets.Pending
+	rounds atomic.Int64
 }
 
-type queueResets map[metadata.GroupQueue]metadata.PendingReset
-
-// RemindOfResets runs on the leader until ctx ends. It sends the offsets of a reset to the push consumers that do not
+// RemindOfResets runs on the leader until ctx ends. It sends reminders of resets to the push consumers that do not
 // pull, because their cache is full. A consumer group may stay offline for long, so the pauses between searches double.
 func (gs *Groups) RemindOfResets(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	var rounds map[topicReset]int
+	var searches map[groupTopic]*search
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		before := rounds
-		rounds = map[topicReset]int{}
-		for reset, queues := range gs.unnoticedResets() {
-			round := before[reset] + 1
-			rounds[reset] = round
+		before := searches
+		searches = gs.unnoticedResets()
+		for of, s := range searches {
+			if earlier := before[of]; earlier != nil && maps.Equal(earlier.queues, s.queues) {
+				s = earlier
+				searches[of] = s
+			}
+			round := s.rounds.Add(1)
 			if isPowerOfTwo := round&(round-1) == 0; isPowerOfTwo || round%maxReminderPause == 0 {
-				gs.cfg.Leader.Go(func() { gs.remind(reset, queues) })
+				gs.cfg.Leader.Go(func() { gs.remind(of, s) })
 			}
 		}
 	}
 }
 
-func (gs *Groups) unnoticedResets() map[topicReset]queueResets {
-	all := map[topicReset]queueResets{}
+func (gs *Groups) unnoticedResets() map[groupTopic]*search {
+	all := map[groupTopic]*search{}
 	for q, pending := range gs.svc.Resets.Unnoticed() {
-		reset := topicReset{q.Group, q.Topic, pending.ID}
-		if all[reset] == nil {
-			all[reset] = queueResets{}
+		of := groupTopic{q.Group, q.Topic}
+		if all[of] == nil {
+			all[of] = &search{queues: resets.Pending{}}
 		}
-		all[reset][q] = pending
+		all[of].queues[q] = pending
 	}
 	return all
 }
 
-// remind sends each member the offsets of those queues in which it is still elsewhere.
-func (gs *Groups) remind(reset topicReset, queues queueResets) {
-	g := gs.Members(reset.group)
-	stale := make([][]metadata.GroupQueue, len(g.Members))
+// remind sends each member one reminder for those queues in which it is still elsewhere.
+func (gs *Groups) remind(of groupTopic, s *search) {
+	g := gs.Members(of.group)
+	reminders := make([]resets.Reminder, len(g.Members))
 	var asking sync.WaitGroup
 	for i, m := range g.Members {
 		if takesOffsets(g, m) {
-			asking.Go(func() { stale[i] = gs.staleQueues(m, reset.topic, queues) })
+			reminders[i] = resets.Reminder{Runner: runnerOf(m, of), Broadcaster: broadcasterOf(g, m)}
+			asking.Go(func() { reminders[i].Queues = gs.staleQueues(m, of.topic, s.queues) })
 		}
 	}
 	asking.Wait()
 	if !gs.cfg.Leader.Leads() {
 		return
 	}
-	type position struct {
-		queue       metadata.GroupQueue
-		broadcaster uint64
+	postponed := gs.svc.Resets.Remind(reminders)
+	if postponed {
+		s.rounds.Store(0)
 	}
-	due := map[position]bool{}
 	for i, m := range g.Members {
+		usesStoredOffsets := g.MessageModel != clients.Broadcasting && !m.Client.Broadcasts()
 		offsets := map[int32]int64{}
-		for _, q := range stale[i] {
-			at := position{q, broadcasterOf(g, m)}
-			due[at] = due[at] || gs.svc.Resets.Remind(q, queues[q], at.broadcaster)
-			if due[at] {
-				offsets[q.QueueID] = queues[q].Offset
+		for q, reset := range reminders[i].Queues {
+			offsets[q.QueueID] = reset.Offset
+			if queuesReminders(m) && usesStoredOffsets {
+				offsets[q.QueueID] = resets.Placeholder
 			}
 		}
 		if len(offsets) > 0 {
-			m.ResetOffsets(reset.topic, gs.OffsetTable(reset.topic, offsets))
+			m.ResetOffsets(of.topic, gs.OffsetTable(of.topic, offsets))
 		}
 	}
+}
+
+// queuesReminders reports whether a member's client runs the reminders of all its consumers one at a time, in any
+// order. Go's client runs each reminder when it arrives.
+func queuesReminders(m clientcall.Member) bool {
+	return m.Language == remoting.LanguageName(remoting.LanguageJava)
+}
+
+// runnerOf returns resets.Reminder.Runner.
+func runnerOf(m clientcall.Member, of groupTopic) string {
+	if queuesReminders(m) {
+		return m.ClientID
+	}
+	return m.ClientID + " " + of.group + " " + of.topic
 }
 
 // broadcasterOf returns the connection of a broadcasting member of this node, and 0 for other members.
@@ -111,14 +132,15 @@ func takesOffsets(g *clientcall.Group, m clientcall.Member) bool {
 
 // staleQueues asks a member in which queues its offset differs from the reset's. Without a response it returns all
 // queues of a reset that was made while consumers were running.
-func (gs *Groups) staleQueues(m clientcall.Member, topic string, queues queueResets) (stale []metadata.GroupQueue) {
+func (gs *Groups) staleQueues(m clientcall.Member, topic string, queues resets.Pending) resets.Pending {
+	stale := resets.Pending{}
 	own, responded := m.Offsets(topic)
 	for q, reset := range queues {
 		differs := func(o remoting.QueueOffset) bool {
 			return o.Queue == gs.queue(topic, q.QueueID) && o.Offset != reset.Offset
 		}
 		if !responded && reset.Consumers != metadata.Stopped || slices.ContainsFunc(own, differs) {
-			stale = append(stale, q)
+			stale[q] = reset
 		}
 	}
 	return stale
