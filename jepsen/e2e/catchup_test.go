@@ -49,7 +49,7 @@ func TestOneTransferOverASlowLink(t *testing.T) { // F53
 	nightly(t)
 	t.Parallel()
 	links := map[*cluster.Node][]*slowLink{}
-	c, err := cluster.New(cluster.Config{Dir: t.TempDir(), Binary: serverBin(t), Flags: catchUpFlags()})
+	c, err := cluster.New(cluster.Config{Dir: t.TempDir(), Binary: serverBin(t), Flags: catchUpFlags(steady()...)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -133,12 +133,15 @@ func scenePoll(t *testing.T, s *stage) {
 	poll(t, a, box, first)
 	// It commits every 5 s and when it ends, both without looking at the answer, so the test has to ask for the offset.
 	eventually(t, 60*time.Second, "the commit", func() bool {
+		poll(t, a, box, first) // A repeated send may have stored a message twice.
 		_ = a.PersistOffset(t.Context(), topic)
-		committed := int64(0)
 		for q := range 4 {
-			committed += max(0, s.committed(t, "g-"+topic, topic, q))
+			end := s.ask(t, request(remoting.RequestGetMaxOffset, nil, "topic", topic, "queueId", fmt.Sprint(q)))
+			if end == nil || end.Code != 0 || max(0, s.committed(t, "g-"+topic, topic, q)) != number(t, end, "offset") {
+				return false
+			}
 		}
-		return committed == int64(len(first))
+		return true
 	})
 	_ = a.Shutdown()
 	s.sendAll(t, p, topic, second...)

@@ -179,7 +179,11 @@ func (s *stage) producer(t *testing.T, opts ...producer.Option) rocketmq.Produce
 // send sends until it is acknowledged: at the first attempt in calm.
 func (s *stage) send(t *testing.T, p rocketmq.Producer, msgs ...*primitive.Message) *primitive.SendResult {
 	t.Helper()
+	topic := msgs[0].Topic
 	for deadline := time.Now().Add(2 * time.Minute); ; {
+		for _, m := range msgs {
+			m.Topic = topic // Each attempt puts the producer's namespace before the topic.
+		}
 		res, err := p.SendSync(t.Context(), msgs...)
 		if err == nil && res.Status == primitive.SendOK {
 			return res
