@@ -42,7 +42,8 @@ func (s *source) readers(ctx context.Context, topic string) []string {
 // group without offsets counts as new, and may begin at the end of the queues (Accounted-For).
 func (r *restore) placeReaders(ctx context.Context) error {
 	if r.into != r.topic {
-		fmt.Fprintf(r.out, "a consumer group that is new to %s may begin at its end; to prevent that, run %s\n", r.into,
+		fmt.Fprintf(r.out, "a consumer group that is new to %s may begin at its end; to prevent that, run %s, after "+
+			"raftmq group set GROUP if it does not exist yet\n", r.into,
 			suggest.Command("group reset", "GROUP", "--topic "+r.into+" --to first"))
 		return nil
 	}
