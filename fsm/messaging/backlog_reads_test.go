@@ -132,3 +132,13 @@ func TestEachBacklogReadIsAnswered(t *testing.T) {
 		}
 	})
 }
+
+func TestBacklogReadsHaveAWorkerOnOneProcessor(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	testkit.Bubble(t, func(t *testing.T) {
+		n, _ := backlogNode(t, true)
+		if !n.paces() {
+			t.Error("no worker has served the read")
+		}
+	})
+}

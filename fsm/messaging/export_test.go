@@ -3,7 +3,9 @@ package messaging
 import "time"
 
 const (
+	AnnounceTime       = announceTime
 	GatherKept         = gatherKept
+	PartMessages       = partMessages
 	RefusalsPerWarning = refusalsPerWarning
 	ReplicatedLocks    = replicatedLocks
 	SlowSend           = slowSend

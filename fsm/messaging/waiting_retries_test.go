@@ -3,8 +3,11 @@ package messaging_test
 import (
 	"fmt"
 	"maps"
+	"sync"
 	"testing"
+	"testing/synctest"
 
+	"raftmq/fsm/command"
 	"raftmq/fsm/messaging"
 )
 
@@ -36,4 +39,30 @@ func TestWaitingRetriesFollowTheDeliveries(t *testing.T) {
 	n.raft.Tables.AdvanceDelay(2, 7)
 	n.raft.Tables.AdvanceDelay(1, 1)
 	waiting(map[string]int64{})
+}
+
+func TestWaitingRetriesAreExactAtTheEdgesOfAPart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const part, all, senders = messaging.PartMessages, 2 * messaging.PartMessages, 256
+		n := newNode(t)
+		n.change(command.TopicPut{Topic: messaging.NewTopic("%RETRY%g", 1)})
+		var sending sync.WaitGroup
+		for range senders {
+			sending.Go(func() {
+				for range all / senders {
+					if err := n.send(message("%RETRY%g", "DELAY=1", "x")); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		sending.Wait()
+		n.raft.AwaitDispatch()
+		for _, delivered := range []int64{0, part - 1, part, part + 1, all - 1, all} {
+			n.raft.Tables.AdvanceDelay(1, delivered)
+			if got := n.Retries.Waiting()["g"]; got != all-delivered {
+				t.Errorf("after %d deliveries, %d retries wait, want %d", delivered, got, all-delivered)
+			}
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,5 +44,15 @@ func TestAReplayYieldsToSendsAndStillCatchesUp(t *testing.T) {
 				t.Errorf("%s: each reader gets %.1f MB/s", name, rate/1e6)
 			}
 		})
+	}
+}
+
+func TestAReplayHasOneLaneForTwoProcessorsAndAtLeastOneLane(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for processors, want := range map[int]int{1: 1, 2: 1, 3: 1, 8: 4} {
+		runtime.GOMAXPROCS(processors)
+		if got := cap(newReplayPace(nil).lanes); got != want {
+			t.Errorf("%d processors have %d lanes, want %d", processors, got, want)
+		}
 	}
 }

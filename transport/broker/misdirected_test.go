@@ -30,3 +30,20 @@ func TestFollowerClosesAConnectionThatKeepsSending(t *testing.T) {
 		wantClosedAfter(routesRenewed)
 	})
 }
+
+func TestFollowerKeepsConnectionsWhileNoLeaderIsKnown(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newNode(t)
+		n.putTopic("T", 1)
+		n.raft.Follow(10, "second")
+		n.raft.Follow(11, "")
+		c := n.dial()
+		for began := time.Now(); time.Since(began) < 2*routesRenewed; {
+			want(t, c.send("T", 0, "", []byte("x")), remoting.ResponseServiceNotAvailable)
+			time.Sleep(time.Second)
+			if err := c.Err(); err != nil {
+				t.Fatalf("the connection has ended after %s of simulated time: %v", time.Since(began), err)
+			}
+		}
+	})
+}

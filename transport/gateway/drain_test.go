@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -46,7 +47,10 @@ func TestDrainLeavesNoRequestWithoutAResponse(t *testing.T) {
 		pull := c.begin(pullRequest(remoting.PullFlagSuspend))
 		s.a.raft.Paused.Store(true)
 		open := c.begin(keyed("1"))
-		wire.Want(t, pull(), remoting.ResponseServiceNotAvailable)
+		refused := wire.Want(t, pull(), remoting.ResponseServiceNotAvailable)
+		if !strings.Contains(refused.Remark, "the gateway is stopping") {
+			t.Errorf("the remark %q does not say that the gateway is stopping", refused.Remark)
+		}
 		c.want(keyed("2"), remoting.ResponseServiceNotAvailable)
 		s.a.raft.Paused.Store(false)
 		wire.Want(t, open(), remoting.ResponseSuccess)
