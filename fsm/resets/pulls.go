@@ -55,7 +55,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.openLocked(pull.Queue, reset)
-	if p == nil {
+	if p == nil || p.followed {
 		return Serve
 	}
 	consumer := p.noticeOf(pull.Broadcaster)
@@ -81,6 +81,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Serve
 	}
 	consumer.pulled = true
+	p.noteMove()
 	return Move
 }
 

@@ -21,6 +21,8 @@ const (
 	reminderTime = 10 * time.Second
 	// reminderPatience is how long a queue waits for a sign that its reminder has run. The reminder may be lost.
 	reminderPatience = 40 * time.Second
+	// reminderLostAfter is how long a reset stays pending for a reminder that a move has overtaken.
+	reminderLostAfter = 15 * time.Minute
 )
 
 // Pending has pending resets by their queues.
@@ -32,13 +34,18 @@ type Reminder struct {
 	Runner string
 	// Broadcaster is as in Pull.
 	Broadcaster uint64
-	Queues      Pending
+	// HasPlaceholder says that the reminder names Placeholder instead of offsets.
+	HasPlaceholder bool
+	Queues         Pending
 }
 
 // sentReminder is a reminder that is not known to have run.
 type sentReminder struct {
-	at     time.Time
-	offset int64 // of the reset for which it was sent
+	at             time.Time
+	offset         int64 // of the reset for which it was sent
+	hasPlaceholder bool
+	// overtaken says that a pull was moved instead, so that only the commit of Placeholder shows that it has run.
+	overtaken bool
 }
 
 // Unnoticed returns the pending resets that a consumer may not know yet.
@@ -55,7 +62,7 @@ func (g *Gate) Unnoticed() Pending {
 }
 
 func (p *progress) isUnnoticedBy(broadcaster uint64) bool {
-	return p != nil && p.noticeOf(broadcaster).isMissing()
+	return p != nil && !p.followed && p.noticeOf(broadcaster).isMissing()
 }
 
 func (n *notice) isMissing() bool { return !n.pulled && !n.reminded }
@@ -93,7 +100,7 @@ func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 				continue
 			}
 			p.noticeOf(r.Broadcaster).reminded = true
-			p.sent[r.Broadcaster] = sentReminder{g.now(), reset.Offset}
+			p.sent[r.Broadcaster] = sentReminder{at: g.now(), offset: reset.Offset, hasPlaceholder: r.HasPlaceholder}
 			g.busy[r.Runner] = g.now()
 		}
 	}
@@ -109,7 +116,7 @@ func (g *Gate) awaitsReminder(p *progress, broadcaster uint64) bool {
 // noteRestart ends the wait for a reminder if the pull begins where that reminder leads.
 func (g *Gate) noteRestart(p *progress, pull Pull) {
 	sent, found := p.sent[pull.Broadcaster]
-	if !found || g.age(sent.at) < reminderTime {
+	if !found || sent.overtaken || g.age(sent.at) < reminderTime {
 		return
 	}
 	if pull.beginsAt(sent.offset, true) || pull.Broadcaster == 0 && pull.beginsAt(p.offset, true) {
@@ -117,18 +124,37 @@ func (g *Gate) noteRestart(p *progress, pull Pull) {
 	}
 }
 
-// ReminderHasRun notes a consumer's commit of Placeholder, and returns the offset to commit instead, if there is any.
-// That commit has an effect only if the reset has ended before the reminder. The consumer has then dropped messages
-// from after the reset, and may have committed their end. So it returns to the offset of the newest reset.
-func (g *Gate) ReminderHasRun(q metadata.GroupQueue) (offset int64, ok bool) {
+// noteMove records that a response moves the consumer, whose reminder may still be waiting.
+func (p *progress) noteMove() {
+	if sent := p.sent[0]; sent.hasPlaceholder {
+		sent.overtaken = true
+		p.sent[0] = sent
+	}
+}
+
+// mayEmptyCache reports whether a reminder may still run after the consumer has followed the reset. The consumer would
+// then commit the end of the messages that it drops.
+func (g *Gate) mayEmptyCache(p *progress) bool {
+	sent := p.sent[0]
+	return sent.overtaken && g.age(sent.at) < reminderLostAfter
+}
+
+// ReminderHasRun notes a consumer's commit of Placeholder. The consumer has dropped its messages, so it must begin at
+// the offset of the newest reset. If that reset has ended, the caller must repeat it with the returned offset.
+func (g *Gate) ReminderHasRun(q metadata.GroupQueue) (offset int64, mustRepeat bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	reset, pending := g.tables.PendingReset([]byte(q.Group), []byte(q.Topic), q.QueueID)
+	isOpen := pending && g.openLocked(q, reset) != nil
 	p := g.progress[q]
 	if p == nil {
 		return 0, false
 	}
 	delete(p.sent, 0)
 	p.noticeOf(0).reminded = true
-	stored, ok := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID)
-	return min(stored, p.offset), ok
+	if isOpen {
+		p.followed = false
+	}
+	stored, hasOffset := g.tables.ConsumerOffset(q.Group, q.Topic, q.QueueID)
+	return min(stored, p.offset), hasOffset && !isOpen && g.storing[q] == 0
 }

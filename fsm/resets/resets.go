@@ -162,7 +162,10 @@ func (g *Gate) openLocked(q metadata.GroupQueue, reset metadata.PendingReset) *p
 		p = g.newProgress(reset, p)
 		g.progress[q] = p
 	}
-	if p.followed || (broadcasts || p.broadcast) && g.now().Sub(p.broadcastSince) > broadcastTime {
+	if p.followed && !g.mayEmptyCache(p) {
+		return nil
+	}
+	if (broadcasts || p.broadcast) && g.now().Sub(p.broadcastSince) > broadcastTime {
 		return nil
 	}
 	p.lastOpen = g.now()

@@ -53,8 +53,7 @@ func (b *Broker) updateConsumerOffset(r transport.Responder, cmd *remoting.Comma
 	case err != nil:
 		answer.ResultWithExt(r, err)
 	case h.CommitOffset == resets.Placeholder:
-		b.finishReminder(consumer)
-		answer.EmptyExt(r, remoting.ResponseSuccess, "")
+		b.finishReminder(r, consumer)
 	case h.CommitOffset < 0:
 		answer.EmptyExt(r, remoting.ResponseSuccess, "")
 	case r.OneWay:

@@ -81,15 +81,18 @@ func (b *Broker) membersRead(group, topic []byte) bool {
 }
 
 // finishReminder serves a commit of resets.Placeholder. The consumer asks for the stored offset next.
-func (b *Broker) finishReminder(c rollback.Consumer) {
+func (b *Broker) finishReminder(r transport.Responder, c rollback.Consumer) {
 	q := metadata.GroupQueue{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID}
-	offset, ok := b.svc.Resets.ReminderHasRun(q)
-	if ok {
-		b.svc.Offsets.Commit(c.Group, c.Topic, c.QueueID, offset, nil)
+	offset, mustRepeat := b.svc.Resets.ReminderHasRun(q)
+	if mustRepeat {
+		b.moveReset(r, c, offset)
+		return
 	}
+	answer.EmptyExt(r, remoting.ResponseSuccess, "")
 }
 
-// moveReset serves a tool's commit while a pending reset waits for members.
+// moveReset stores a commit as a pending reset for the members: a tool's commit while a reset waits for them, or the
+// offset to which a late reminder returns.
 func (b *Broker) moveReset(r transport.Responder, c rollback.Consumer, offset int64) {
 	to := command.ConsumerOffset{Group: string(c.Group), Topic: string(c.Topic), QueueID: c.QueueID, Offset: offset}
 	started := b.leader.Go(func() { answer.ResultWithExt(r, b.svc.Offsets.MoveReset(r.Conn.Context(), to)) })

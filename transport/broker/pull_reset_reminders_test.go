@@ -52,8 +52,40 @@ func TestLateReminderOfAFormerLeaderSkipsNothing(t *testing.T) {
 		s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
 		s.commit(20)
 		s.commit(resets.Placeholder)
+		s.commit(20) // Its parked pull has returned.
 		s.wantStored("3")
 	})
+}
+
+func TestCommitsWaitForAReminderThatAMoveHasOvertaken(t *testing.T) {
+	for name, end := range map[string]func(resetScene){
+		"the reminder is lost": func(resetScene) { time.Sleep(15 * time.Minute) },
+		"the reminder runs": func(s resetScene) {
+			s.commit(resets.Placeholder)
+			s.commit(20)
+			s.wantStored("3")
+			s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inResetScene(t, func(t *testing.T, s resetScene) {
+				s = s.withJavaConsumer(remoting.Clustering)
+				s.resetTo(3)
+				s.lastReminder()
+				time.Sleep(45 * time.Second)
+				s.wantNext(s.pushPull(15, 6)(), remoting.ResponsePullOffsetMoved, "3")
+				s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
+				time.Sleep(10 * time.Second)
+				s.wantNext(s.pushPull(15, 6)(), remoting.ResponseSuccess, "20")
+				s.commit(20)
+				s.wantStored("3")
+				end(s)
+				s = s.withJavaConsumer(remoting.Clustering) // The node closes a connection that is idle for minutes.
+				s.commit(8)
+				s.wantStored("8")
+			})
+		})
+	}
 }
 
 func TestQueueWaitsUntilItsReminderHasRun(t *testing.T) {

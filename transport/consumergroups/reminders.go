@@ -74,6 +74,8 @@ func (gs *Groups) remind(of groupTopic, s *search) {
 	for i, m := range g.Members {
 		if takesOffsets(g, m) {
 			reminders[i] = resets.Reminder{Runner: runnerOf(m, of), Broadcaster: broadcasterOf(g, m)}
+			usesStoredOffsets := g.MessageModel != clients.Broadcasting && !m.Client.Broadcasts()
+			reminders[i].HasPlaceholder = queuesReminders(m) && usesStoredOffsets
 			asking.Go(func() { reminders[i].Queues = gs.staleQueues(m, of.topic, s.queues) })
 		}
 	}
@@ -86,11 +88,10 @@ func (gs *Groups) remind(of groupTopic, s *search) {
 		s.rounds.Store(0)
 	}
 	for i, m := range g.Members {
-		usesStoredOffsets := g.MessageModel != clients.Broadcasting && !m.Client.Broadcasts()
 		offsets := map[int32]int64{}
 		for q, reset := range reminders[i].Queues {
 			offsets[q.QueueID] = reset.Offset
-			if queuesReminders(m) && usesStoredOffsets {
+			if reminders[i].HasPlaceholder {
 				offsets[q.QueueID] = resets.Placeholder
 			}
 		}
