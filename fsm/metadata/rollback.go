@@ -19,6 +19,7 @@ import (
 const (
 	rollbackKey  = "rollback position"
 	earlierKey   = "rollback earlier position"
+	latestKey    = "rollback latest position"
 	returnPrefix = "rollback return "
 	uncheckedKey = "rollback unchecked start"
 	proofKey     = "rollback proof"
@@ -47,19 +48,32 @@ func putPosition(key string, position int64) command.KVPut {
 // RollbackAt returns the change that records a rollback.
 func RollbackAt(position int64) command.KVPut { return putPosition(rollbackKey, position) }
 
-// EarlierRollback returns the position that RollbackPending has replaced.
-func (t *catalog) EarlierRollback() (position int64, ok bool) { return t.position(earlierKey) }
-
-// KeepRollback returns the changes that copy the present position, or its absence, to EarlierRollback. A recovery
+// KeepRollback returns the changes that copy the present position, or its absence, for AddRollback. A recovery
 // writes RollbackPending without reading the tables, so the copy is made in advance.
 func (t *catalog) KeepRollback() []command.Change {
 	text, _ := t.own.get(RemovedNamespace, rollbackKey)
 	return t.own.change(RemovedNamespace, earlierKey, text)
 }
 
-// KeptRollbackAt returns the changes of RollbackAt and KeepRollback together.
-func KeptRollbackAt(position int64) []command.Change {
-	return []command.Change{putPosition(earlierKey, position), RollbackAt(position)}
+// LatestRollback returns the position of the last rollback that the mark covers. Rollback is that of the first.
+func (t *catalog) LatestRollback() (position int64, ok bool) {
+	first, ok := t.Rollback()
+	latest, _ := t.position(latestKey)
+	return max(first, latest), ok
+}
+
+// AddRollback returns the changes that mark a rollback. An earlier mark keeps its position, because consumers from
+// before that rollback may still return.
+func (t *catalog) AddRollback(position int64) []command.Change {
+	earlier, marked := t.Rollback()
+	if earlier == RollbackPending {
+		earlier, marked = t.position(earlierKey)
+	}
+	first, latest := position, ""
+	if marked && earlier < position {
+		first, latest = earlier, strconv.FormatInt(position, 10)
+	}
+	return append(t.own.change(RemovedNamespace, latestKey, latest), putPosition(earlierKey, first), RollbackAt(first))
 }
 
 // markRestored records a pending rollback in tables that no running cluster uses.
@@ -73,9 +87,12 @@ func (t *catalog) markRestored() {
 	}
 }
 
-// ForgetRollback returns the changes that undo KeptRollbackAt.
-func (t *catalog) ForgetRollback() []command.Change {
-	return append(t.own.change(RemovedNamespace, rollbackKey, ""), t.own.change(RemovedNamespace, earlierKey, "")...)
+// ForgetRollback returns the changes that remove the mark.
+func (t *catalog) ForgetRollback() (changes []command.Change) {
+	for _, key := range []string{rollbackKey, earlierKey, latestKey} {
+		changes = append(changes, t.own.change(RemovedNamespace, key, "")...)
+	}
+	return changes
 }
 
 // UncheckedStart returns where the log ended at the earliest start since a leader last compared the broker group's

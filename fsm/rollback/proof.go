@@ -26,15 +26,12 @@ func (g *Guard) HistoryChecked(ctx context.Context, foreignPoint string) error {
 // markProved marks the broker group as rolled back at a start.
 func (g *Guard) markProved(ctx context.Context, start int64, point string) error {
 	tables := g.cfg.Tables
-	position, doubted := start, start
-	if earlier, ok := tables.Rollback(); ok { // Consumers from before the earlier rollback may still return.
-		position = min(position, earlier)
-	}
+	doubted := start
 	if earlier, ok := tables.DoubtedOffsets(); ok {
 		doubted = min(doubted, earlier)
 	}
 	// Nodes judge consumers while they apply these changes, so the doubt must precede the mark.
-	mark := append([]command.Change{metadata.DoubtOffsetsFrom(doubted)}, metadata.KeptRollbackAt(position)...)
+	mark := append([]command.Change{metadata.DoubtOffsetsFrom(doubted)}, tables.AddRollback(start)...)
 	mark = append(mark, metadata.RollbackProvedBy(point))
 	changes := slices.Concat(tables.ForgetReturns(), mark, tables.ForgetUncheckedStart())
 	if err := commitAll(ctx, changes, g.cfg.Commit); err != nil {

@@ -102,12 +102,8 @@ func (g *Guard) Prepare(ctx context.Context, leader Leader, commit command.Commi
 	tables := g.cfg.Tables
 	_, end := g.cfg.Log.LogRange()
 	if position, _ := g.Position(); position == metadata.RollbackPending {
-		position = end
-		if earlier, ok := tables.EarlierRollback(); ok { // Consumers from before that rollback may still return.
-			position = min(position, earlier)
-		}
-		changes := slices.Concat(tables.ForgetReturns(), tables.ForgetUncheckedStart())
-		return commitAll(ctx, append(changes, metadata.KeptRollbackAt(position)...), commit)
+		changes := slices.Concat(tables.ForgetReturns(), tables.ForgetUncheckedStart(), tables.AddRollback(end))
+		return commitAll(ctx, changes, commit)
 	}
 	// A leader of release 0.5 may have changed the mark.
 	if err := commitAll(ctx, tables.KeepRollback(), commit); err != nil {
@@ -178,7 +174,7 @@ func (g *Guard) record(ctx context.Context) error {
 	if err := g.lowerDoubtedOffsets(ctx); err != nil {
 		return err
 	}
-	position, ok := g.cfg.Tables.Rollback()
+	position, ok := g.cfg.Tables.LatestRollback()
 	if !ok {
 		return nil
 	}

@@ -145,6 +145,12 @@ func TestASecondRestoreKeepsThePositionOfTheFirst(t *testing.T) {
 			first(w)
 			w.restore()
 			w.expectRead(connect("192.0.2.1"), 50, 10)
+			w.low = 100 // Retention has passed only the first restore.
+			w.pass(2 * ReturnTime)
+			w.expectRead(connect("192.0.2.2"), 150, 100)
+			w.low = 101
+			w.pass(ReturnTime)
+			w.expectKeys(nil)
 		})
 	}
 }
