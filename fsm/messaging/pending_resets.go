@@ -116,6 +116,11 @@ func (s *Service) meetsReset(r *Read) bool {
 	}, reset) {
 	case resets.Serve:
 		return false
+	case resets.ServeBriefly:
+		if time.Until(r.Deadline) > resets.BriefWait {
+			r.Deadline = time.Now().Add(resets.BriefWait)
+		}
+		return false
 	case resets.Move:
 		r.Outcome, r.Next = OffsetReset, reset.Offset
 		s.pulled.note(&r.Query, r.Next, time.Now())

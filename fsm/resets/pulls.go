@@ -48,15 +48,24 @@ const (
 	Move
 	// Defer means that the consumer must pull again in a moment, at the leader.
 	Defer
+	// ServeBriefly is Serve, but the pull may wait only for BriefWait.
+	ServeBriefly
 )
+
+// BriefWait lets a pull end within the pause of a reminder. If an empty response came after that pause, the consumer
+// would take the pull's offset for its consumed offset, because the cache of that pull is empty.
+const BriefWait = reminderTime / 5
 
 // Judge decides about a pull. Call it again for a pull that has waited.
 func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	p := g.openLocked(pull.Queue, reset)
-	if p == nil || p.followed {
+	if p == nil {
 		return Serve
+	}
+	if p.followed {
+		return ServeBriefly
 	}
 	consumer := p.noticeOf(pull.Broadcaster)
 	g.noteRestart(p, pull)

@@ -77,6 +77,11 @@ func TestCommitsWaitForAReminderThatAMoveHasOvertaken(t *testing.T) {
 				s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
 				time.Sleep(10 * time.Second)
 				s.wantNext(s.pushPull(15, 6)(), remoting.ResponseSuccess, "20")
+				began := time.Now()
+				s.wantNext(s.pushPull(20, 6)(), remoting.ResponsePullNotFound, "20")
+				if waited := time.Since(began); waited >= 10*time.Second {
+					t.Errorf("a pull has waited for %v of simulated time, so it can outlast the reminder", waited)
+				}
 				s.commit(20)
 				s.wantStored("3")
 				end(s)
