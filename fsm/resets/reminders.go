@@ -44,8 +44,11 @@ type sentReminder struct {
 	at             time.Time
 	offset         int64 // of the reset for which it was sent
 	hasPlaceholder bool
-	// overtaken says that a pull was moved instead, so that only the commit of Placeholder shows that it has run.
+	// overtaken says that something else has moved the consumer, so that no pull shows that the reminder has run.
 	overtaken bool
+	// besideEarlier says that an earlier reminder may be waiting too. Commits of Placeholder cannot be counted, because
+	// a client can repeat a commit. So nothing shows that both reminders have run.
+	besideEarlier bool
 }
 
 // Unnoticed returns the pending resets that a consumer may not know yet.
@@ -78,7 +81,7 @@ func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 		broadcaster uint64
 	}
 	// Several members may seem to have the same queue. They are reminded together.
-	waits := map[position]bool{}
+	waits, hasEarlier := map[position]bool{}, map[position]bool{}
 	for _, r := range reminders {
 		_, isBusy := g.busy[r.Runner]
 		for q, reset := range r.Queues {
@@ -87,6 +90,8 @@ func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 				delete(r.Queues, q)
 			} else if isBusy || g.awaitsReminder(g.progress[q], r.Broadcaster) {
 				waits[position{q, r.Broadcaster}] = true
+			} else if earlier := g.progress[q].sent[r.Broadcaster]; earlier.hasPlaceholder {
+				hasEarlier[position{q, r.Broadcaster}] = g.age(earlier.at) < reminderLostAfter
 			}
 		}
 	}
@@ -100,7 +105,12 @@ func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 				continue
 			}
 			p.noticeOf(r.Broadcaster).reminded = true
-			p.sent[r.Broadcaster] = sentReminder{at: g.now(), offset: reset.Offset, hasPlaceholder: r.HasPlaceholder}
+			p.sent[r.Broadcaster] = sentReminder{
+				at:             g.now(),
+				offset:         reset.Offset,
+				hasPlaceholder: r.HasPlaceholder,
+				besideEarlier:  hasEarlier[position{q, r.Broadcaster}],
+			}
 			g.busy[r.Runner] = g.now()
 		}
 	}
@@ -110,7 +120,7 @@ func (g *Gate) Remind(reminders []Reminder) (postponed bool) {
 // awaitsReminder reports whether a consumer is still expected to drop the queue. It must not also be moved meanwhile.
 func (g *Gate) awaitsReminder(p *progress, broadcaster uint64) bool {
 	sent, found := p.sent[broadcaster]
-	return found && g.age(sent.at) < reminderPatience
+	return found && !sent.overtaken && g.age(sent.at) < reminderPatience
 }
 
 // noteRestart ends the wait for a reminder if the pull begins where that reminder leads.
@@ -120,8 +130,19 @@ func (g *Gate) noteRestart(p *progress, pull Pull) {
 		return
 	}
 	if pull.beginsAt(sent.offset, true) || pull.Broadcaster == 0 && pull.beginsAt(p.offset, true) {
-		delete(p.sent, pull.Broadcaster)
+		p.noteRun(pull.Broadcaster)
 	}
+}
+
+// noteRun records that a reminder has run, which has overtaken any other reminder.
+func (p *progress) noteRun(broadcaster uint64) {
+	sent := p.sent[broadcaster]
+	if !sent.besideEarlier {
+		delete(p.sent, broadcaster)
+		return
+	}
+	sent.overtaken = true
+	p.sent[broadcaster] = sent
 }
 
 // noteMove records that a response moves the consumer, whose reminder may still be waiting.
@@ -150,7 +171,7 @@ func (g *Gate) ReminderHasRun(q metadata.GroupQueue) (offset int64, mustRepeat b
 	if p == nil {
 		return 0, false
 	}
-	delete(p.sent, 0)
+	p.noteRun(0)
 	p.noticeOf(0).reminded = true
 	if isOpen {
 		p.followed = false

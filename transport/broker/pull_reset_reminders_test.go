@@ -93,6 +93,26 @@ func TestCommitsWaitForAReminderThatAMoveHasOvertaken(t *testing.T) {
 	}
 }
 
+func TestCommitsWaitForBothRemindersOfARepeatedReset(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		s = s.withJavaConsumer(remoting.Clustering)
+		s.resetTo(3)
+		time.Sleep(55 * time.Second)
+		s.resetTo(3)
+		time.Sleep(10 * time.Second)
+		s.wantReminders(2)
+		s.commit(resets.Placeholder)
+		s.wantNext(s.pushPull(3, 3)(), remoting.ResponseSuccess, "20")
+		time.Sleep(10 * time.Second)
+		s.commit(20) // The other reminder has emptied the cache.
+		s.wantStored("3")
+		time.Sleep(15 * time.Minute)
+		s = s.withJavaConsumer(remoting.Clustering)
+		s.commit(8)
+		s.wantStored("8")
+	})
+}
+
 func TestQueueWaitsUntilItsReminderHasRun(t *testing.T) {
 	inResetScene(t, func(t *testing.T, s resetScene) {
 		s = s.withJavaConsumer(remoting.Clustering)
