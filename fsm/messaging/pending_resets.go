@@ -104,12 +104,17 @@ func (s *Service) meetsReset(r *Read) bool {
 	}
 	q := metadata.GroupQueue{Group: string(r.Group), Topic: string(r.Topic), QueueID: r.QueueID}
 	last, found := s.pulled.find(pullerKey{offsetKey{q.Group, q.Topic, q.QueueID}, r.Broadcaster})
+	var joined time.Time
+	if r.Joined != nil {
+		joined = r.Joined()
+	}
 	switch s.Resets.Judge(resets.Pull{
 		Position:      r.Position,
 		Queue:         q,
 		Offset:        r.Offset,
 		AtLeader:      s.raft.State().Ready,
 		Broadcaster:   r.Broadcaster,
+		Joined:        joined,
 		Earlier:       found && last.gone == r.Gone && last.resetID != reset.ID,
 		Continues:     last.offset == r.Offset,
 		BesideMembers: r.BesideMembers != nil && r.BesideMembers(),

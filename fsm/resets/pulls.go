@@ -30,6 +30,8 @@ type Pull struct {
 	AtLeader bool
 	// Broadcaster is the connection of a consumer that has a position of its own. It is 0 for other consumers.
 	Broadcaster uint64
+	// Joined is when the pull's connection became a member of the consumer group at this node, or zero.
+	Joined time.Time
 	// Earlier says that this node has served the pull's connection before the reset, and not since.
 	Earlier bool
 	// Continues says that the pull begins where the last pull has ended.
@@ -74,8 +76,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Defer
 	case pull.Broadcaster != 0:
 		p.broadcast = true
-		ranBefore := pull.Earlier || consumer.postponed && consumer.isMissing()
-		if !ranBefore || pull.isChoiceAfter(reset) {
+		if !g.concernsBroadcaster(p, pull, reset) || pull.isChoiceAfter(reset) {
 			consumer.pulled = true
 			return Serve
 		}
@@ -92,6 +93,21 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 	consumer.pulled = true
 	p.noteMove()
 	return Move
+}
+
+// concernsBroadcaster reports whether a broadcasting consumer has yet to follow the reset. A new connection does not
+// show whether its consumer has started or only reconnected. It is therefore moved back, which skips nothing, but it is
+// not moved forward (Facts-Only).
+func (g *Gate) concernsBroadcaster(p *progress, pull Pull, reset metadata.PendingReset) bool {
+	consumer := p.noticeOf(pull.Broadcaster)
+	if pull.Earlier || consumer.postponed && consumer.isMissing() {
+		return true
+	}
+	if consumer.pulled || reset.Consumers == metadata.Stopped || g.age(p.broadcastSince) > broadcastTime {
+		return false
+	}
+	wasMember := !pull.Joined.IsZero() && pull.Joined.Before(p.since)
+	return pull.Offset > reset.Offset || pull.Offset < reset.Offset && wasMember
 }
 
 // isChoiceAfter reports whether the application may have chosen the pull's offset after the reset. A reset is refused

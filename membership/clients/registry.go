@@ -44,6 +44,9 @@ type Client struct {
 	activity  *activity
 }
 
+// Joined returns when a consumer's connection became a member of its consumer group.
+func (c Client) Joined() time.Time { return c.joined }
+
 // Passively is the type of push consumers (RocketMQ ConsumeType).
 const Passively = "CONSUME_PASSIVELY"
 

@@ -74,6 +74,12 @@ func (p *pull) besideMembers() bool {
 	return !isMember && (p.b.membersRead(p.Group, p.Topic) || p.b.svc.Resets.AwaitsMembers(p.Group, p.Topic, p.QueueID))
 }
 
+// joined implements messaging.Read.Joined.
+func (p *pull) joined() time.Time {
+	member, _ := p.b.cfg.Clients.Member(string(p.Group), p.r.Conn.ID())
+	return member.Joined()
+}
+
 // membersRead reports whether online members of a consumer group subscribe to a topic.
 func (b *Broker) membersRead(group, topic []byte) bool {
 	subscription, _, _ := b.cfg.Clients.Lookup(group, topic)
