@@ -120,6 +120,7 @@ func (s *Store) SegmentSum(from int64) (uint32, error) {
 		if sum, ok := s.scrubber.sumOf(from); ok {
 			return sum, nil
 		}
+		s.endScrubRest() // Offloading waits for this sum, and the disk fills meanwhile.
 		return 0, fmt.Errorf("%w: segment %d", ErrUnsummed, from)
 	}
 	return s.LogSum(from, to)

@@ -34,6 +34,8 @@ type scrubber struct {
 	wake chan struct{} // capacity 1: begin a pass now
 	// again: something was repaired, so what is derived from it has not been looked at; the next pass does not wait.
 	again atomic.Bool
+	// resting says that a pass has ended, and that the next pass has not begun.
+	resting atomic.Bool
 
 	mu    sync.Mutex
 	state scrubState       // guarded by mu
@@ -108,6 +110,13 @@ func (s *Store) ScrubNow() {
 	signal(s.scrubber.wake)
 }
 
+// endScrubRest lets the next pass begin at once, but does not disturb a running pass.
+func (s *Store) endScrubRest() {
+	if s.scrubber.resting.Swap(false) {
+		s.ScrubNow()
+	}
+}
+
 // readScrub continues where the previous process stopped. Losing the file does no harm: then a new
 // pass begins.
 func (s *Store) readScrub() {
@@ -149,7 +158,9 @@ func (s *Store) scrubLoop() {
 			s.writeScrub()
 			return
 		}
+		s.scrubber.resting.Store(false)
 		n, done, err := s.scrubSome()
+		s.scrubber.resting.Store(done)
 		if err != nil {
 			s.scrubFailed(err)
 		}

@@ -25,7 +25,8 @@ func TestSegmentSumOfAnInstalledSegmentIsTheScrubs(t *testing.T) {
 	cfg := quiet(t, t.TempDir())
 	cfg.ScrubRate = 1 // nothing is read in this test's time, but for what is asked
 	s := open(t, cfg)
-	eventually(t, "the scrub has found nothing yet, and rests", func() bool { return s.ScrubStats().Passes > 0 })
+	eventually(t, "the scrub has found nothing yet, and rests", s.scrubber.resting.Load)
+	s.scrubber.resting.Store(false) // SegmentSum must not wake the scrub in this test.
 	install(t, s, peer, 0, at, 1<<20)
 	if from, err := s.AppliedFrom(); from != at.LogEnd || err != nil {
 		t.Errorf("an installed log up to %d is applied from %d, %v", at.LogEnd, from, err)
@@ -61,4 +62,35 @@ func TestSegmentSumOfAnInstalledSegmentIsTheScrubs(t *testing.T) {
 	if from, err := s.AppliedFrom(); from != at.LogEnd || err != nil {
 		t.Errorf("after a restart it is applied from %d, %v", from, err)
 	}
+}
+
+// The segment that is open at a restore is sealed after the scrub has passed it.
+func TestSegmentSumEndsTheRestOfTheScrub(t *testing.T) {
+	leakCheck(t)
+	history := randomEntries(15, 200)
+	peer := open(t, quiet(t, t.TempDir()))
+	apply(t, peer, 1, history[0]...)
+	settle(t, peer)
+	cfg := quiet(t, t.TempDir())
+	cfg.ScrubRate = 1 << 40
+	s := open(t, cfg)
+	eventually(t, "the scrub rests", func() bool { return s.ScrubStats().Passes > 0 })
+	install(t, s, peer, 0, peer.Position(), 1<<20)
+	for i, commands := range history[1:] {
+		apply(t, peer, uint64(i+2), commands...)
+		apply(t, s, uint64(i+2), commands...)
+	}
+	settle(t, peer)
+	settle(t, s)
+	want, err := peer.SegmentSum(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.SegmentSum(0); !errors.Is(err, ErrUnsummed) {
+		t.Fatalf("before the scrub: %v", err)
+	}
+	eventually(t, "the scrub has read the segment", func() bool {
+		got, err := s.SegmentSum(0)
+		return err == nil && got == want
+	})
 }
