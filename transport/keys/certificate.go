@@ -88,6 +88,12 @@ func (f *Folder) CheckNode(nodeID string, hosts ...string) error {
 	return nil
 }
 
+// BindToNode is CheckNode. A Watcher that begins with this folder makes the same check of each later content.
+func (f *Folder) BindToNode(nodeID string, hosts ...string) error {
+	f.checkNode = func(content *Folder) error { return content.CheckNode(nodeID, hosts...) }
+	return f.checkNode(f)
+}
+
 func readCertificate(dir string) (*x509.Certificate, error) {
 	path := filepath.Join(dir, certificateFile)
 	data, err := readFile(path, true)

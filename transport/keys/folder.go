@@ -69,6 +69,8 @@ type Folder struct {
 	Modes api.SecurityModes
 
 	files map[string][]byte // as read
+	// checkNode is set by BindToNode.
+	checkNode func(*Folder) error
 }
 
 // Credentials of a user, as in RocketMQ's tools.yml.

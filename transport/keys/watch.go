@@ -19,12 +19,13 @@ const watchInterval = 5 * time.Second
 // Watcher has the newest content of a folder, for connections that are made from then on. A folder that cannot be used
 // keeps the content that was read before.
 type Watcher struct {
-	dir      string
-	logger   hclog.Logger
-	onChange func(*Folder) error
-	auth     tls.ClientAuthType
-	current  atomic.Pointer[generation]
-	failing  atomic.Bool
+	dir       string
+	logger    hclog.Logger
+	onChange  func(*Folder) error
+	checkNode func(*Folder) error // nil without Folder.BindToNode
+	auth      tls.ClientAuthType
+	current   atomic.Pointer[generation]
+	failing   atomic.Bool
 
 	mu     sync.Mutex // one look or change at a time
 	logged string     // guarded by mu: the last error
@@ -39,7 +40,7 @@ type generation struct {
 // NewWatcher begins with a folder that was read. auth says whether clients need a certificate. onChange is called
 // with each changed content before it is used; after an error it is not used, and offered again.
 func NewWatcher(f *Folder, auth tls.ClientAuthType, logger hclog.Logger, onChange func(*Folder) error) *Watcher {
-	w := &Watcher{dir: f.Dir, logger: logger.Named("security"), auth: auth, onChange: onChange}
+	w := &Watcher{dir: f.Dir, logger: logger.Named("security"), auth: auth, onChange: onChange, checkNode: f.checkNode}
 	w.use(f)
 	return w
 }
@@ -99,6 +100,11 @@ func (w *Watcher) changed(f *Folder) error {
 	former := w.Folder().files
 	if maps.EqualFunc(f.files, former, bytes.Equal) {
 		return nil
+	}
+	if w.checkNode != nil {
+		if err := w.checkNode(f); err != nil {
+			return err
+		}
 	}
 	if err := w.onChange(f); err != nil {
 		return err

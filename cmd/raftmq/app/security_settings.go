@@ -113,7 +113,7 @@ func readSecurity(l *setting.Loader[config.Node], c *config.Node) (*keys.Folder,
 			hosts = append(hosts, host)
 		}
 	}
-	if err := f.CheckNode(c.NodeID, hosts...); err != nil {
+	if err := f.BindToNode(c.NodeID, hosts...); err != nil {
 		return nil, l.Refuse("security-dir", c, err.Error())
 	}
 	return f, nil
