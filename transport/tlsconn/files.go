@@ -16,6 +16,11 @@ func LoadDialer(authorityFile, identityFile string) (*Dialer, error) {
 	if authorityFile == "" {
 		return nil, nil
 	}
+	load := func() (*tls.Config, error) { return loadConfig(authorityFile, identityFile) }
+	return ReloadingDialer(load, authorityFile, identityFile)
+}
+
+func loadConfig(authorityFile, identityFile string) (*tls.Config, error) {
 	data, err := os.ReadFile(authorityFile)
 	if err != nil {
 		return nil, err
@@ -32,7 +37,5 @@ func LoadDialer(authorityFile, identityFile string) (*Dialer, error) {
 		}
 		identities = append(identities, identity)
 	}
-	return &Dialer{Config: func(host string) *tls.Config {
-		return &tls.Config{RootCAs: roots, Certificates: identities, ServerName: host, MinVersion: tls.VersionTLS12}
-	}}, nil
+	return &tls.Config{RootCAs: roots, Certificates: identities}, nil
 }

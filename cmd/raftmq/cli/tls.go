@@ -43,27 +43,34 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 	if t.key != "" && t.certificate == "" {
 		return setting.FlagError("tls-key", t.key, "needs --tls-cert: give that flag too")
 	}
+	dialer, err := tlsconn.ReloadingDialer(t.load, t.authorities, t.certificate, t.key)
+	if err != nil {
+		return err
+	}
+	options := client.OptionsOf(cmd.Context())
+	options.TLS = dialer
+	cmd.SetContext(client.With(cmd.Context(), options))
+	return nil
+}
+
+// load reads the files that the flags name.
+func (t TLS) load() (*tls.Config, error) {
 	var own []tls.Certificate
 	if t.certificate != "" {
 		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
 		if err != nil {
-			return setting.WrapFlagError("tls-cert", t.certificate,
+			return nil, setting.WrapFlagError("tls-cert", t.certificate,
 				fmt.Errorf("cannot be used with --tls-key: %w", withPathAdvice(err)))
 		}
 		own = append(own, pair)
 	}
 	data, err := os.ReadFile(t.authorities)
 	if err != nil {
-		return setting.WrapFlagError("tls-ca", t.authorities, setting.FileProblem(err))
+		return nil, setting.WrapFlagError("tls-ca", t.authorities, setting.FileProblem(err))
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(data) {
-		return setting.FlagError("tls-ca", t.authorities, "has no certificate in PEM format")
+		return nil, setting.FlagError("tls-ca", t.authorities, "has no certificate in PEM format")
 	}
-	options := client.OptionsOf(cmd.Context())
-	options.TLS = &tlsconn.Dialer{Config: func(host string) *tls.Config {
-		return &tls.Config{RootCAs: roots, Certificates: own, ServerName: host, MinVersion: tls.VersionTLS12}
-	}}
-	cmd.SetContext(client.With(cmd.Context(), options))
-	return nil
+	return &tls.Config{RootCAs: roots, Certificates: own}, nil
 }

@@ -1,0 +1,61 @@
+package tlsconn_test
+
+import (
+	"crypto/x509"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"raftmq/transport/keys"
+	"raftmq/transport/tlsconn"
+)
+
+// newAuthority returns a new certificate authority in PEM format, and a certificate that it has signed.
+func newAuthority(t *testing.T) ([]byte, *x509.Certificate) {
+	dir := filepath.Join(t.TempDir(), "security")
+	if err := keys.Create(dir, []keys.Node{{ID: "n1", Hosts: []string{"127.0.0.1"}}}); err != nil {
+		t.Fatal(err)
+	}
+	folder, err := keys.Read(filepath.Join(dir, "n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	authority, err := os.ReadFile(filepath.Join(dir, "ca.pem"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return authority, folder.Certificate.Leaf
+}
+
+func TestADialerFollowsItsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "ca.pem")
+		write := func(content []byte) {
+			if err := os.WriteFile(file, content, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		formerAuthority, formerNode := newAuthority(t)
+		nextAuthority, nextNode := newAuthority(t)
+		write(formerAuthority)
+		dialer, err := tlsconn.LoadDialer(file, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		trusts := func(node *x509.Certificate) bool {
+			_, err := node.Verify(x509.VerifyOptions{Roots: dialer.Config("127.0.0.1").RootCAs})
+			return err == nil
+		}
+		write(nextAuthority[:100])
+		if !trusts(formerNode) || trusts(nextNode) {
+			t.Error("a half-copied file has changed what the dialer trusts")
+		}
+		write(nextAuthority)
+		if trusts(formerNode) || !trusts(nextNode) {
+			t.Error("the dialer does not use the changed file")
+		}
+	})
+}
