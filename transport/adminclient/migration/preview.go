@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"raftmq/commitlog/quantity"
 	"raftmq/transport/adminclient/rocketmq"
 	"raftmq/transport/api"
 )
@@ -154,11 +155,15 @@ func (t *Topic) effects(rate float64) (list sentences) {
 func (t *Topic) Differences() []string {
 	var list sentences
 	m, own := t.move, t.g.own
+	retention := m.Settings().Retention
 	for _, broker := range t.closing() {
 		list.add(true, "Consumed messages stay on %s. A consumer cannot rewind to them once they are hidden.", broker)
 	}
 	for _, b := range t.hostBrokers(t.opening()) {
 		list.add(m.Settings().DedupWindow > 0, "%s has no dedup window.", b.Name)
+		list.add(m.Settings().KeepUnread, "%s has no keep-unread, so unread messages expire there.", b.Name)
+		list.add(retention > 0, "%s keeps messages for its fileReservedTime, and not for the topic's retention of %s.",
+			b.Name, quantity.FormatDuration(retention))
 		list.add(!b.IsVersion5(), "%s has no timer messages, and delivers them at once.", b.Name)
 		t.compareSettings(&list, b)
 	}
@@ -167,6 +172,8 @@ func (t *Topic) Differences() []string {
 	}
 	for _, b := range t.hostBrokers(m.From) {
 		t.compareSettings(&list, b)
+		list.add(retention > 0, "%s applies reserve.time only to tiered storage. On %s, messages expire after %s, "+
+			"also if they are unread.", b.Name, own, quantity.FormatDuration(retention))
 		list.add(b.Properties.IsOn("enableMultiDispatch"), "%s has enableMultiDispatch. On %s, a send for light "+
 			"message queues (INNER_MULTI_DISPATCH) succeeds, but never arrives in those queues.", b.Name, own)
 	}
