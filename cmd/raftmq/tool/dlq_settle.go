@@ -44,10 +44,7 @@ message that fails again becomes a new dead letter. Resent messages stay in the 
 until they expire.
 
 A dead letter of a lite topic returns to the end of that lite topic, for all consumer groups. A
-leader change during the command can resend it twice.
-
-A message of a lite topic is the exception: it returns to the end of its lite topic, so all consumer
-groups of the parent topic get it.`,
+leader change during the command can resend it twice.`,
 		Example: `  raftmq dlq resend billing --max 1      # does it work now?
   raftmq dlq resend billing --rate 100   # the others, 100 per second
   raftmq dlq resend billing --topic orders --from 2h`,
