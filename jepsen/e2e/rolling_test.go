@@ -56,12 +56,17 @@ func startLoad(t *testing.T, addrs []string, topic string, stock int, options ..
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = p.Shutdown() })
+		// The client stores its first route's queues before the brokers' addresses. A concurrent send between those
+		// steps fails with "route info not found", without any request to a node.
+		routed, markRouted := context.WithCancel(ctx)
 		l.wg.Go(func() {
 			l.run(ctx, fmt.Sprintf("sync-%d", i), func(body string) (workload.Ack, error) {
+				defer markRouted()
 				return stockSync(ctx, p, topic, body)
 			})
 		})
 		l.wg.Go(func() {
+			<-routed.Done()
 			l.run(ctx, fmt.Sprintf("async-%d", i), func(body string) (workload.Ack, error) {
 				return stockAsync(ctx, p, topic, body)
 			})
