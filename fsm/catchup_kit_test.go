@@ -56,6 +56,7 @@ func openFollower(t *testing.T, dir string, peers map[string]*follower) *followe
 	})
 	f.fsm.cfg.CatchUp = f.catchUp
 	f.snaps = NewSnapshotStore(files, f.store, f.staging, hclog.NewNullLogger())
+	t.Cleanup(f.close) // An open store creates folders while the test's folder is deleted.
 	return f
 }
 
