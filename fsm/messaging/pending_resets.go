@@ -104,9 +104,9 @@ func (s *Service) meetsReset(r *Read) bool {
 	}
 	q := metadata.GroupQueue{Group: string(r.Group), Topic: string(r.Topic), QueueID: r.QueueID}
 	last, found := s.pulled.find(pullerKey{offsetKey{q.Group, q.Topic, q.QueueID}, r.Broadcaster})
-	var joined time.Time
-	if r.Joined != nil {
-		joined = r.Joined()
+	var member resets.Member
+	if r.Member != nil {
+		member = r.Member()
 	}
 	switch s.Resets.Judge(resets.Pull{
 		Position:      r.Position,
@@ -114,7 +114,7 @@ func (s *Service) meetsReset(r *Read) bool {
 		Offset:        r.Offset,
 		AtLeader:      s.raft.State().Ready,
 		Broadcaster:   r.Broadcaster,
-		Joined:        joined,
+		Member:        member,
 		Earlier:       found && last.gone == r.Gone && last.resetID != reset.ID,
 		Continues:     last.offset == r.Offset,
 		BesideMembers: r.BesideMembers != nil && r.BesideMembers(),

@@ -89,8 +89,8 @@ type Read struct {
 	Recheck func() error
 	// BesideMembers, if not nil, gives resets.Pull.BesideMembers. It is called only while a reset is pending.
 	BesideMembers func() bool
-	// Joined, if not nil, gives resets.Pull.Joined. It is called only while a reset is pending.
-	Joined func() time.Time
+	// Member, if not nil, gives resets.Pull.Member. It is called only while a reset is pending.
+	Member func() resets.Member
 	// Park, if not nil, is asked before the read is parked. If it returns nil, Unpark follows.
 	Park   func() error
 	Unpark func()

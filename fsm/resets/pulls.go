@@ -21,6 +21,14 @@ type Position struct {
 	Unannounced bool
 }
 
+// Member is what a node knows of a consumer's connection from its heartbeats.
+type Member struct {
+	// Joined is the time of the first heartbeat.
+	Joined time.Time
+	// IsPush says that it is a push consumer, whose application cannot choose offsets.
+	IsPush bool
+}
+
 // Pull is a pull of a queue with a pending reset.
 type Pull struct {
 	Position
@@ -30,8 +38,8 @@ type Pull struct {
 	AtLeader bool
 	// Broadcaster is the connection of a consumer that has a position of its own. It is 0 for other consumers.
 	Broadcaster uint64
-	// Joined is when the pull's connection became a member of the consumer group at this node, or zero.
-	Joined time.Time
+	// Member is zero if this node has no heartbeat from the pull's connection.
+	Member Member
 	// Earlier says that this node has served the pull's connection before the reset, and not since.
 	Earlier bool
 	// Continues says that the pull begins where the last pull has ended.
@@ -76,7 +84,7 @@ func (g *Gate) Judge(pull Pull, reset metadata.PendingReset) Verdict {
 		return Defer
 	case pull.Broadcaster != 0:
 		p.broadcast = true
-		if !g.concernsBroadcaster(p, pull, reset) || pull.isChoiceAfter(reset) {
+		if !g.concernsBroadcaster(p, pull, reset) || !pull.Member.IsPush && pull.isChoiceAfter(reset) {
 			consumer.pulled = true
 			return Serve
 		}
@@ -106,7 +114,7 @@ func (g *Gate) concernsBroadcaster(p *progress, pull Pull, reset metadata.Pendin
 	if consumer.pulled || reset.Consumers == metadata.Stopped || g.age(p.broadcastSince) > broadcastTime {
 		return false
 	}
-	wasMember := !pull.Joined.IsZero() && pull.Joined.Before(p.since)
+	wasMember := !pull.Member.Joined.IsZero() && pull.Member.Joined.Before(p.since)
 	return pull.Offset > reset.Offset || pull.Offset < reset.Offset && wasMember
 }
 

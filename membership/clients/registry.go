@@ -47,6 +47,9 @@ type Client struct {
 // Joined returns when a consumer's connection became a member of its consumer group.
 func (c Client) Joined() time.Time { return c.joined }
 
+// IsPushConsumer reports whether a member has announced itself as a push consumer.
+func (c Client) IsPushConsumer() bool { return c.announced.kind == Passively }
+
 // Passively is the type of push consumers (RocketMQ ConsumeType).
 const Passively = "CONSUME_PASSIVELY"
 

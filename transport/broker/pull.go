@@ -55,7 +55,7 @@ func (b *Broker) newPull() *pull {
 	p := &pull{b: b}
 	p.Done, p.Recheck, p.release = p.answer, p.checkAgain, p.free
 	p.BesideMembers = p.besideMembers
-	p.Joined = p.joined
+	p.Member = p.member
 	p.Park = func() error { return b.cfg.Access.Park(p.signer, p.expressionBytes) }
 	p.Unpark = func() { b.cfg.Access.Unpark(p.signer, p.expressionBytes) }
 	p.mayCopy = func(v record.View) error { return b.cfg.Access.MayPull(p.signer, auth.PlaceOf(v)) }

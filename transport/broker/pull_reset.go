@@ -74,10 +74,10 @@ func (p *pull) besideMembers() bool {
 	return !isMember && (p.b.membersRead(p.Group, p.Topic) || p.b.svc.Resets.AwaitsMembers(p.Group, p.Topic, p.QueueID))
 }
 
-// joined implements messaging.Read.Joined.
-func (p *pull) joined() time.Time {
+// member implements messaging.Read.Member.
+func (p *pull) member() resets.Member {
 	member, _ := p.b.cfg.Clients.Member(string(p.Group), p.r.Conn.ID())
-	return member.Joined()
+	return resets.Member{Joined: member.Joined(), IsPush: member.IsPushConsumer()}
 }
 
 // membersRead reports whether online members of a consumer group subscribe to a topic.

@@ -43,3 +43,19 @@ func TestResetMovesABroadcasterThatHasNotPulledHere(t *testing.T) {
 		})
 	}
 }
+
+// With setPostSubscriptionWhenPull, the pulls of a broadcasting push consumer look like those of a pull consumer.
+func TestOnlyABroadcastingPullConsumerChoosesItsOffset(t *testing.T) {
+	inResetScene(t, func(t *testing.T, s resetScene) {
+		s = s.withJavaConsumer("BROADCASTING")
+		s.resetTo(7)
+		pulling := resetScene{s.node, s.dial()}
+		pulling.announce("b@1", "T", remoting.ConsumeActively, "BROADCASTING")
+		for c, next := range map[*conn]string{s.c: "7", pulling.c: "20"} {
+			response := c.pull("g", "T", 0, 15, remoting.PullFlagSubscription, 0)
+			if got := response.GetString("nextBeginOffset"); got != next {
+				t.Errorf("the next offset is %s, want %s", got, next)
+			}
+		}
+	})
+}
