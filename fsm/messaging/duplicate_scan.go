@@ -109,22 +109,6 @@ func (d *duplicates) lookUp(r *resent, term uint64) (found, complete bool) {
 	return false, !r.unread
 }
 
-// takesOverdue is takes for a gateway's repeat whose time of delivery has passed, and whose first try may be stored as
-// a timer message. m is not prepared yet, and is as before if the result is false.
-func (d *duplicates) takesOverdue(m *Send) bool {
-	sent := m.Message
-	if m.prepare() == nil && m.overdue {
-		m.Message, m.asIfOnTime = sent, true
-		err := m.prepare()
-		m.asIfOnTime = false
-		if err == nil && d.takesFromQueue(m) {
-			return true
-		}
-	}
-	m.Message = sent
-	return false
-}
-
 // takesFromQueue is takes for a gateway's repeat, without the key index.
 func (d *duplicates) takesFromQueue(m *Send) bool {
 	r := &m.resent

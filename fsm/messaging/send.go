@@ -114,7 +114,7 @@ func (s *Service) Send(m *Send) error {
 	if err := s.ChooseQueue(m); err != nil {
 		return err
 	}
-	if m.Options.Unanswered != nil && s.duplicates.takesOverdue(m) {
+	if s.duplicates.takesOverdue(m) {
 		return nil
 	}
 	sent := m.Message.Properties

@@ -7,8 +7,8 @@ import (
 	"raftmq/jepsen/history"
 )
 
-// inDoubt reports whether a timer message fell due while it was being sent over gRPC. The leader cannot recognize a
-// retry or a node's repeat of such a message, and stores it (docs/applications/dedup.md).
+// inDoubt reports whether a timer message fell due while it was being sent over gRPC. The leader stores a
+// retry of such a message (docs/applications/dedup.md), and a node's repeat whose first copy is not indexed yet.
 func (v *view) inDoubt(value string) bool {
 	op := v.sends[value]
 	return OverGRPC(v.run.Info.Workload) && op != nil && op.Delay > 0 && op.End > op.Start+op.Delay &&
