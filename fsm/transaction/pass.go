@@ -109,7 +109,7 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	switch immunity, wait := p.immunity(v), p.nextCheck(plan).Sub(p.begin); {
 	case age < immunity:
 		return later(immunity - age)
-	case age >= p.limits.MaxAge:
+	case age >= p.maxAge(v):
 		return p.giveUp(ctx, v, times)
 	case wait > 0:
 		return later(wait)
@@ -148,6 +148,16 @@ func (p *pass) countChecks(ctx context.Context) error {
 // age is the least age of a half message when the pass began.
 func (p *pass) age(v record.View) time.Duration {
 	return p.arrivals.Age(v.QueueOffset(), time.UnixMilli(v.StoreTimestamp()), p.clockError, p.begin)
+}
+
+// maxAge is the age at which a half message is given up. With tiered storage, Limits.MaxAge is only its time on the
+// disk, so the longer retention of its topic counts.
+func (p *pass) maxAge(v record.View) time.Duration {
+	topic, _, ok := record.RealQueue(v.Properties())
+	if !ok || !p.cfg.Tables.TieredStorage() {
+		return p.limits.MaxAge
+	}
+	return max(p.limits.MaxAge, p.cfg.Tables.Retention(string(topic)))
 }
 
 // immunity is the age before which a half message is not checked.

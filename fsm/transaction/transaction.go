@@ -85,7 +85,7 @@ type Limits struct {
 	Timeout  time.Duration // the age at the first check, unless the message has CHECK_IMMUNITY_TIME_IN_SECONDS
 	Interval time.Duration // between two checks
 	MaxCheck int           // the checks after which a half message is given up
-	MaxAge   time.Duration // the age at which it is given up, however often it was checked
+	MaxAge   time.Duration // the age at which it is given up, however often it was checked; see pass.maxAge
 }
 
 // tick is the time between two passes.
