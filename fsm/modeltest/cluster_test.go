@@ -317,6 +317,8 @@ func (b *brokerGroup) CheckTransaction(half record.View, _ int) bool {
 	return true
 }
 
+func (*brokerGroup) HasProducer(string, string, time.Time) bool { return true }
+
 func (b *brokerGroup) reachable(half sent, is bool) { b.away.Store(half.at, !is) }
 
 func copyOf(v record.View) record.Message { return record.View(bytes.Clone(v)).Message() }

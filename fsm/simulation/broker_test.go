@@ -159,3 +159,5 @@ func (p *process) CheckTransaction(half record.View, _ int) bool {
 	}
 	return true
 }
+
+func (*process) HasProducer(string, string, time.Time) bool { return true }

@@ -128,6 +128,8 @@ func (c *checkedHalves) CheckTransaction(half record.View, _ int) bool {
 	return true
 }
 
+func (*checkedHalves) HasProducer(string, string, time.Time) bool { return true }
+
 func TestTieredTransactionsStayOpenBesideAHole(t *testing.T) {
 	withNode(t, 1<<20, func(t *testing.T, n *node) {
 		n.topic("T", 1, "")

@@ -31,8 +31,12 @@ func (s *Service) pass(ctx context.Context) error {
 	nextOpen := s.cfg.Tables.NextOpenHalf
 	for half := nextOpen(0); half < end && ctx.Err() == nil; half = nextOpen(half + 1) {
 		plan := s.scheduleOf(half)
-		postponed := half < tieredEnd && p.fetches >= mostFetches
-		if !p.begin.Before(plan.visit) && !postponed {
+		switch isTiered := half < tieredEnd; {
+		case p.begin.Before(plan.visit), isTiered && p.fetches >= mostFetches:
+		case isTiered && p.staysOrphaned(half, plan.orphan):
+			plan.visit = p.begin.Add(p.limits.Interval)
+			p.unasked.Add(1)
+		default:
 			if err := p.visit(ctx, half, plan); err != nil {
 				return errors.Join(err, p.countChecks(ctx))
 			}
@@ -97,7 +101,8 @@ type pass struct {
 
 // consider asks a producer about one half message, gives up on it, or sets the time of its next visit.
 func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) error {
-	half, age := v.QueueOffset(), p.age(v)
+	half := v.QueueOffset()
+	age := p.age(half, time.UnixMilli(v.StoreTimestamp()))
 	times := p.cfg.Tables.HalfChecks(half)
 	later := func(wait time.Duration) error {
 		plan.visit = p.begin.Add(min(wait, p.limits.Interval))
@@ -109,7 +114,7 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	switch immunity, wait := p.immunity(v), p.nextCheck(plan).Sub(p.begin); {
 	case age < immunity:
 		return later(immunity - age)
-	case age >= p.maxAge(v):
+	case age >= p.maxAge(topicOf(v)):
 		return p.giveUp(ctx, v, times)
 	case wait > 0:
 		return later(wait)
@@ -120,6 +125,7 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	if !p.cfg.Checker.CheckTransaction(v, times+1) {
 		plan.answered.CompareAndSwap(false, answered)
 		p.unasked.Add(1)
+		plan.orphan = orphanOf(v)
 		return later(age) // its producer may be connecting
 	}
 	p.checks.Add(1)
@@ -146,18 +152,17 @@ func (p *pass) countChecks(ctx context.Context) error {
 }
 
 // age is the least age of a half message when the pass began.
-func (p *pass) age(v record.View) time.Duration {
-	return p.arrivals.Age(v.QueueOffset(), time.UnixMilli(v.StoreTimestamp()), p.clockError, p.begin)
+func (p *pass) age(half int64, stored time.Time) time.Duration {
+	return p.arrivals.Age(half, stored, p.clockError, p.begin)
 }
 
 // maxAge is the age at which a half message is given up. With tiered storage, Limits.MaxAge is only its time on the
 // disk, so the longer retention of its topic counts.
-func (p *pass) maxAge(v record.View) time.Duration {
-	topic, _, ok := record.RealQueue(v.Properties())
-	if !ok || !p.cfg.Tables.TieredStorage() {
+func (p *pass) maxAge(topic string) time.Duration {
+	if !p.cfg.Tables.TieredStorage() {
 		return p.limits.MaxAge
 	}
-	return max(p.limits.MaxAge, p.cfg.Tables.Retention(string(topic)))
+	return max(p.limits.MaxAge, p.cfg.Tables.Retention(topic))
 }
 
 // immunity is the age before which a half message is not checked.

@@ -13,6 +13,7 @@ type schedule struct {
 	answered   atomic.Bool // with "unknown" since the last check
 	unanswered int         // checks in a row before the last one; -1 before the first check
 	unreadable bool        // at the last visit
+	orphan     *orphan     // nil until no producer could be asked
 }
 
 // Unknown records that a producer answered a check without an outcome: it is alive, and is asked again after one

@@ -55,6 +55,8 @@ type Checker interface {
 	// waiting for the answer, and reports whether a check was sent. times counts this check too.
 	// half is a view.
 	CheckTransaction(half record.View, times int) bool
+	// HasProducer reports whether a producer is online that could be asked about a half message with this store time.
+	HasProducer(group, topic string, stored time.Time) bool
 }
 
 // Store has the half messages. It includes the bucket, because open half messages are offloaded.

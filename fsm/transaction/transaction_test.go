@@ -127,6 +127,8 @@ func (m *machine) CheckTransaction(half record.View, times int) bool {
 	return true
 }
 
+func (*machine) HasProducer(string, string, time.Time) bool { return true }
+
 // half stores half messages, bodies numbered by their queue offsets.
 func (m *machine) half(n int, props string) {
 	m.t.Helper()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -91,7 +92,13 @@ func TestCheckElsewhere(t *testing.T) {
 			var res store.GetResult
 			defer res.Release()
 			leader.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
-			return leader.broker.calls.CheckTransaction(res.Buffers[0], 1)
+			stored := time.UnixMilli(record.View(res.Buffers[0]).StoreTimestamp())
+			online := leader.broker.calls.HasProducer("pg", "T", stored)
+			asked := leader.broker.calls.CheckTransaction(res.Buffers[0], 1)
+			if asked && !online {
+				t.Error("HasProducer does not know the producer that was asked")
+			}
+			return asked
 		}
 		if check() {
 			t.Error("a producer was asked, though none is connected")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
@@ -180,6 +181,11 @@ func TestCheckTransaction(t *testing.T) {
 		defer res.Release()
 		n.store.Get(&store.GetRequest{Topic: []byte(record.HalfTopic), MaxMsgs: 1}, &res)
 		return n.broker.calls.CheckTransaction(res.Buffers[0], times)
+	}
+	for group, online := range map[string]bool{"pg": true, "absent": false} {
+		if got := n.broker.calls.HasProducer(group, "T", time.Now()); got != online {
+			t.Errorf("HasProducer of %s is %t", group, got)
+		}
 	}
 	if !check(2) {
 		t.Fatal("no producer was asked")

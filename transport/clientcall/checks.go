@@ -88,6 +88,12 @@ func (c *Calls) CheckTransaction(stored record.View, times int) bool {
 	return asked
 }
 
+// HasProducer implements transaction.Checker.
+func (c *Calls) HasProducer(group, topic string, stored time.Time) bool {
+	name := []byte(topic)
+	return len(c.localProducers(group, name)) > 0 || len(c.remoteProducers(group, name, stored).list) > 0
+}
+
 func (c *Calls) check(half *record.Message) (asked, tried bool) {
 	name, _ := record.Property(half.Properties, record.PropertyProducerGroup)
 	group, before := string(name), c.inquiries.get(half.QueueOffset)
