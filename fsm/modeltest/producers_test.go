@@ -286,12 +286,25 @@ func (w *world) answer(on int, half record.Message) {
 	}
 }
 
+// returnToKept lets an absent producer return if tiered storage keeps its transaction open for the topic's retention.
+// The cluster must then ask that producer.
+func (w *world) returnToKept(t *transaction) {
+	b := w.cluster[t.half.on]
+	tables := b.node.Tables
+	isKept := tables.TieredStorage() && tables.Retention(w.messages[t.id].topic) > 0
+	if t.habit == "away" && isKept && !tables.HalfEnded(t.half.offset) {
+		t.habit = "checked"
+		b.reachable(t.half, true)
+	}
+}
+
 // openTransaction returns a violation if a transaction has neither ended, nor is reported as given up or lost. It
 // lets the late producers end those that were given up.
 func (w *world) openTransaction() *violation {
 	var n, least, most int64
 	for i := range w.transactions {
 		t := &w.transactions[i]
+		w.returnToKept(t)
 		switch reported := func(m record.Message) bool { return w.identify(&m) == t.id }; {
 		case t.ended || w.messages[t.id].exposed:
 		case !slices.ContainsFunc(w.cluster[t.half.on].givenUp(), reported):
