@@ -73,8 +73,12 @@ func (s *Service) unfinished(topic string, stream *liteindex.Stream, limit int) 
 
 // isReady is the only rule for whether a receive would get messages from a stream.
 func (s *Service) isReady(of inflight.Subscription, stream *liteindex.Stream) bool {
-	return lag(stream) > 0 &&
-		!s.entries.IsBlocked(inflight.StreamKey(of, stream.ID), stream.First, s.cfg.Now().UnixMilli())
+	return s.isReadyAt(of, stream, s.cfg.Now().UnixMilli())
+}
+
+// isReadyAt is isReady with the deadlines that have passed at a time in Unix milliseconds.
+func (s *Service) isReadyAt(of inflight.Subscription, stream *liteindex.Stream, millis int64) bool {
+	return lag(stream) > 0 && !s.entries.IsBlocked(inflight.StreamKey(of, stream.ID), stream.First, millis)
 }
 
 // taken returns a stream from which a consumer group has taken messages. A new leader's index may not have read these
@@ -117,8 +121,15 @@ func (s *Service) Passed(k inflight.Key, offset int64) bool {
 }
 
 // Due implements pop.Streams.
-func (s *Service) Due(k inflight.Key) {
-	if t := s.term.Load(); t != nil {
-		t.Moved(k.Subscription, k.Stream)
+func (s *Service) Due(passed []inflight.Overdue, until int64) {
+	t := s.term.Load()
+	if t == nil {
+		return
 	}
+	for _, due := range passed {
+		if due.Stream != 0 {
+			t.Moved(due.Subscription, due.Stream)
+		}
+	}
+	t.deadlinesUntil.Store(until)
 }

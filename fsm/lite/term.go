@@ -22,8 +22,11 @@ type term struct {
 	clients clients
 	turns   turns
 	// deferred counts the streams that wait for a retry. It is kept only while many streams are in flight.
-	deferred  atomic.Int64
-	republish chan struct{}
+	deferred atomic.Int64
+	// deadlinesUntil is the time, in Unix milliseconds, up to which each passed deadline has had its event. It stands
+	// still while the loop of deadlines waits for a command.
+	deadlinesUntil atomic.Int64
+	republish      chan struct{}
 
 	inboxMu sync.Mutex // Apply takes it, so no other lock is taken with it
 	inbox   []event

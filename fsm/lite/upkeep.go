@@ -112,7 +112,7 @@ func (t *term) noticeTrim(k inflight.Key, stream *liteindex.Stream) {
 }
 
 // audit repeats the filling of all lines, in case an event was lost. That is a bug unless the clock was set back, so it
-// counts each stream that is still ready, unchanged and in no line after events have had time to arrive.
+// counts each stream that is still ready, unchanged and in no line after its event was due and has had time to arrive.
 func (t *term) audit(lines []*line) {
 	type suspect struct {
 		line   *line
@@ -132,7 +132,10 @@ func (t *term) audit(lines []*line) {
 		return
 	}
 	t.tidyEntries(lines)
-	t.sleep(time.Second)
+	deadlinesUntil := t.deadlinesUntil.Load()
+	if !t.sleep(time.Second) {
+		return
+	}
 	for _, was := range suspects {
 		of, id := was.line.Subscription, was.stream.ID
 		missing := !t.lines.knows(was.line, &was.stream)
@@ -140,7 +143,7 @@ func (t *term) audit(lines []*line) {
 		head, _ := t.entries.Head(inflight.StreamKey(of, id))
 		unchanged := err == nil && head == was.head &&
 			stream.Offset == was.stream.Offset && stream.Place == was.stream.Place
-		if missing && unchanged && t.isReady(of, &stream) && t.wants(was.line, stream.Name) {
+		if missing && unchanged && t.isReadyAt(of, &stream, deadlinesUntil) && t.wants(was.line, stream.Name) {
 			t.overlooked.Add(1)
 		}
 		t.Moved(of, id)

@@ -24,6 +24,23 @@ func TestTheAuditFindsAMessageThatWasDueBeforeTheClockWasSetBack(t *testing.T) {
 	})
 }
 
+// The loop that reports deadlines also waits for the commands that store dead letters.
+func TestTheAuditDoesNotCountADeadlineThatIsStillToBeReported(t *testing.T) {
+	run(t, command.LiteGroup{LiteWildcard: true}, func(n *node) {
+		time.Sleep(time.Second) // A last attempt from the term's first moment would not count.
+		n.send("a1")
+		n.expect("x", "a1@0", func(r *pop.Request) { r.Deliveries = 1 })
+		n.send("b1")
+		n.expect("x", "b1@0", func(r *pop.Request) { r.Invisible = invisible + 10*time.Second })
+		time.Sleep(invisible - 5*time.Second)
+		n.expect("x", "") // This keeps the line in use.
+		n.raft.Paused.Store(true)
+		time.Sleep(45 * time.Second)
+		n.raft.Paused.Store(false)
+		n.expect("x", "b1@0#2")
+	})
+}
+
 func TestDeferredStreamsCountAsInFlightOnlyAtTenTimesTheLimit(t *testing.T) {
 	for limit, wantBatches := range map[int]int{20: 2, 4: 2, 3: 1} {
 		t.Run(fmt.Sprint("limit=", limit), func(t *testing.T) {

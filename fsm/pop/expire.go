@@ -71,10 +71,11 @@ func (e *Engine) expireDue(ctx context.Context, now int64) (moved bool, failure 
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, expireParallel)
-	for _, due := range e.state.Due(now, expireMessages) {
-		if due.Stream != 0 {
-			e.cfg.Streams.Due(due.Key)
-		}
+	passed := e.state.Due(now, expireMessages)
+	if e.cfg.Streams != nil {
+		e.cfg.Streams.Due(passed, now)
+	}
+	for _, due := range passed {
 		if len(due.Leaving) == 0 {
 			e.wakeFor(due.Subscription, nil)
 			continue

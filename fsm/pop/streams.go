@@ -24,8 +24,8 @@ type Streams interface {
 	End(k inflight.Key) (offset int64, known bool)
 	// Passed reports whether a consumer group is certain to be beyond an offset.
 	Passed(k inflight.Key, offset int64) bool
-	// Due says that a deadline in a stream has passed.
-	Due(k inflight.Key)
+	// Due names the queues in which deadlines have passed since the last call, up to a time in Unix milliseconds.
+	Due(passed []inflight.Overdue, until int64)
 }
 
 // StreamTake is a take from streams that is being built. Commit must follow.
