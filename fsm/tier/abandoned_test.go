@@ -66,3 +66,26 @@ func TestAnAbandonedTransactionIsReadOnlyForACheckOrItsEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestATransactionInTheBucketStaysOpenWhenTieredStorageIsTurnedOff(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.topic("T", 1, "reserve.time=2h")
+		n.storeRaw(record.HalfTopic, forQueueT)
+		n.crowdOut()
+		cfg := transaction.Config{Store: n.source, Tables: n.Tables, Proposer: n.svc, Checker: new(absentProducer)}
+		cfg.Current = func() transaction.Limits {
+			return transaction.Limits{Timeout: time.Minute, Interval: time.Minute, MaxCheck: 5, MaxAge: time.Hour}
+		}
+		service := transaction.New(cfg)
+		n.runLoop(service.Run)
+		n.setTiered("false")
+		time.Sleep(90 * time.Minute)
+		if count := service.Stats().GivenUp; count != 0 {
+			t.Fatalf("%d transactions were given up before the retention of their topic", count)
+		}
+		time.Sleep(40 * time.Minute)
+		if count := service.Stats().GivenUp; count != 1 {
+			t.Errorf("%d transactions were given up after the retention of their topic, want 1", count)
+		}
+	})
+}

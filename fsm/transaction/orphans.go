@@ -26,6 +26,6 @@ func topicOf(v record.View) string {
 
 // staysOrphaned reports whether a half message can be neither checked nor given up, so that it need not be read.
 func (p *pass) staysOrphaned(half int64, o *orphan) bool {
-	return o != nil && p.age(half, o.stored) < p.maxAge(o.topic) &&
+	return o != nil && p.age(half, o.stored) < p.maxAge(half, o.topic) &&
 		p.cfg.Tables.HalfChecks(half) < p.limits.MaxCheck && !p.cfg.Checker.HasProducer(o.group, o.topic, o.stored)
 }

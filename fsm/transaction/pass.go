@@ -26,12 +26,12 @@ func (s *Service) pass(ctx context.Context) error {
 	s.passed = p.begin
 	s.forgetEnded()
 	defer p.read.Release()
-	tieredEnd := s.cfg.Tables.TieredQueue(record.HalfTopic, 0).End
-	end := max(s.cfg.Store.ReadableOffset(record.HalfTopic, 0), tieredEnd)
+	p.tieredEnd = s.cfg.Tables.TieredQueue(record.HalfTopic, 0).End
+	end := max(s.cfg.Store.ReadableOffset(record.HalfTopic, 0), p.tieredEnd)
 	nextOpen := s.cfg.Tables.NextOpenHalf
 	for half := nextOpen(0); half < end && ctx.Err() == nil; half = nextOpen(half + 1) {
 		plan := s.scheduleOf(half)
-		switch isTiered := half < tieredEnd; {
+		switch isTiered := half < p.tieredEnd; {
 		case p.begin.Before(plan.visit), isTiered && p.fetches >= mostFetches:
 		case isTiered && p.staysOrphaned(half, plan.orphan):
 			plan.visit = p.begin.Add(p.limits.Interval)
@@ -91,6 +91,7 @@ type pass struct {
 	*Service
 	begin      time.Time
 	clockError time.Duration
+	tieredEnd  int64 // The half messages below this offset are in the bucket.
 	unreadable int
 	fetches    int
 	read       store.GetResult
@@ -114,7 +115,7 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	switch immunity, wait := p.immunity(v), p.nextCheck(plan).Sub(p.begin); {
 	case age < immunity:
 		return later(immunity - age)
-	case age >= p.maxAge(topicOf(v)):
+	case age >= p.maxAge(half, topicOf(v)):
 		return p.giveUp(ctx, v, times)
 	case wait > 0:
 		return later(wait)
@@ -156,10 +157,10 @@ func (p *pass) age(half int64, stored time.Time) time.Duration {
 	return p.arrivals.Age(half, stored, p.clockError, p.begin)
 }
 
-// maxAge is the age at which a half message is given up. With tiered storage, Limits.MaxAge is only its time on the
-// disk, so the longer retention of its topic counts.
-func (p *pass) maxAge(topic string) time.Duration {
-	if !p.cfg.Tables.TieredStorage() {
+// maxAge is the age at which a half message is given up. Limits.MaxAge is only its time on the disk. So the longer
+// retention of its topic counts if it will move to the bucket, or has moved there before tiered storage was turned off.
+func (p *pass) maxAge(half int64, topic string) time.Duration {
+	if !p.cfg.Tables.TieredStorage() && half >= p.tieredEnd {
 		return p.limits.MaxAge
 	}
 	return max(p.limits.MaxAge, p.cfg.Tables.Retention(topic))

@@ -108,6 +108,7 @@ seq 80 | raftmq produce --topic orders`)
 
 	m.fails("raftmq config unset tiered-storage", "--yes turns tiered storage off")
 	m.fails("raftmq config set tiered-storage false", "dead letters: audit, orders.")
+	m.fails("raftmq config set tiered-storage false", "raftmq transaction list shows the open transactions")
 	m.follow(m.blocks(tieredPage, "Turn it off")...)
 	m.shows("raftmq cluster status", "offloading is turned off", "keep-unread of audit, orders")
 	for topic, group := range map[string]string{"audit": "replay", "orders": "billing"} {
