@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 const (
@@ -171,6 +173,8 @@ type Dialer struct {
 	Config func(host string) *tls.Config
 	// OrPlain reports whether plain text is spoken to a server without TLS, while not all nodes have it. nil: never.
 	OrPlain func() bool
+	// Logger, if it is set before the first connection, is told when a ReloadingDialer cannot use its changed files.
+	Logger hclog.Logger
 }
 
 // Dial connects to an address within ctx. connect makes a plain connection.

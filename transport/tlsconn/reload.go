@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // reloadInterval is how long new connections use the files as they were last read.
@@ -21,19 +23,34 @@ func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer
 	canReload := !slices.ContainsFunc(files, isStream)
 	loaded := time.Now()
 	var mu sync.Mutex
-	return &Dialer{Config: func(host string) *tls.Config {
+	var failure error // of the last reading
+	d := &Dialer{Logger: hclog.NewNullLogger()}
+	d.Config = func(host string) *tls.Config {
 		mu.Lock()
 		defer mu.Unlock()
 		if canReload && time.Since(loaded) >= reloadInterval {
-			if next, err := load(); err == nil {
+			next, err := load()
+			if err == nil {
 				current = next
 			}
-			loaded = time.Now()
+			logChange(d.Logger, failure, err)
+			failure, loaded = err, time.Now()
 		}
 		config := current.Clone()
 		config.ServerName, config.MinVersion = host, tls.VersionTLS12
 		return config
-	}}, nil
+	}
+	return d, nil
+}
+
+// logChange logs the result of a reading if it differs from the result before.
+func logChange(logger hclog.Logger, before, now error) {
+	switch {
+	case now != nil && (before == nil || before.Error() != now.Error()):
+		logger.Error("could not use the changed certificate files, the previous files stay in use", "error", now)
+	case now == nil && before != nil:
+		logger.Info("the certificate files are valid again, and new connections use them")
+	}
 }
 
 // isStream reports whether a file can be read only once, as a pipe can.

@@ -4,12 +4,15 @@ import (
 	"crypto/x509"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"raftmq/transport/keys"
 	"raftmq/transport/tlsconn"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 // newAuthority returns a new certificate authority in PEM format, and a certificate that it has signed.
@@ -45,6 +48,8 @@ func TestADialerFollowsItsFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		var log strings.Builder
+		dialer.Logger = hclog.New(&hclog.LoggerOptions{Output: &log})
 		trusts := func(node *x509.Certificate) bool {
 			_, err := node.Verify(x509.VerifyOptions{Roots: dialer.Config("127.0.0.1").RootCAs})
 			return err == nil
@@ -52,6 +57,10 @@ func TestADialerFollowsItsFiles(t *testing.T) {
 		write(nextAuthority[:100])
 		if !trusts(formerNode) || trusts(nextNode) {
 			t.Error("a half-copied file has changed what the dialer trusts")
+		}
+		write(nextAuthority[:200])
+		if !trusts(formerNode) || strings.Count(log.String(), "[ERROR]") != 1 || !strings.Contains(log.String(), file) {
+			t.Errorf("the log must name the invalid file once:\n%s", &log)
 		}
 		write(nextAuthority)
 		if trusts(formerNode) || !trusts(nextNode) {

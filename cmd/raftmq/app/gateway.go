@@ -181,6 +181,9 @@ func (f *gatewayFlags) run(cmd *cobra.Command) error {
 	defer cancel()
 	f.Logger = newLogger(f.logLevel, f.logFormat, cmd.ErrOrStderr()).Named("gateway")
 	warnAboutVariables(cmd, f.Logger)
+	if f.TLS != nil {
+		f.TLS.Logger = f.Logger
+	}
 	f.Logger.Info("starting", "version", config.Version, "listen", f.Address, "http-address", f.httpAddress)
 	g, err := gateway.Start(f.Config)
 	if err != nil {

@@ -20,6 +20,10 @@ func (r *Replica) newGuest() error {
 	if err != nil {
 		return fmt.Errorf("--register-tls-ca and --register-tls-cert: %w", err)
 	}
+	logger := r.logger.Named("guest")
+	if dialer != nil {
+		dialer.Logger = logger
+	}
 	r.guest = guest.New(guest.Config{
 		NameServers: r.cfg.RegisterWith,
 		Options:     client.Options{TLS: dialer},
@@ -32,7 +36,7 @@ func (r *Replica) newGuest() error {
 		Members:     r.memberClientAddrs,
 		Standby:     r.ownStandbyName,
 		HasStandby:  r.hasStandby,
-		Logger:      r.logger.Named("guest"),
+		Logger:      logger,
 	})
 	return nil
 }
