@@ -97,6 +97,8 @@ type Config struct {
 	// that the last scrape of the metrics left out.
 	CertificateEnds func() time.Time
 	OmittedSeries   func() int
+	// SecurityRefused reports whether the node cannot use the present files of its security folder.
+	SecurityRefused func() bool
 
 	// Settings serves api.GetSettings.
 	Settings func(context.Context, api.SettingsRequest) (api.SettingsAnswer, error)

@@ -23,6 +23,7 @@ type readings struct {
 	now              time.Time
 	leads            bool
 	certificateEnds  time.Time // zero without a certificate
+	securityRefused  bool      // the present files of the security folder cannot be used
 	conns, maxConns  int64     // maxConns is 0 without a limit
 	timersOverdue    time.Duration
 	slowSends, sends int64 // of the last whole minute
@@ -36,6 +37,7 @@ func (o *Service) readings(state raftnode.State) readings {
 		now:             c.Now(),
 		leads:           state.Ready,
 		certificateEnds: c.CertificateEnds(),
+		securityRefused: c.SecurityRefused(),
 		timersOverdue:   c.Messaging.Timers.Stats().Overdue,
 		omittedSeries:   c.OmittedSeries(),
 		votesAnyway:     c.Members.Self().NeverVotes && o.hasVote(),
@@ -55,6 +57,10 @@ func (r readings) warnings() (list []string) {
 		list = append(list, fmt.Sprintf("its certificate %s at %s, after which clients and other nodes refuse it: "+
 			"run raftmq security renew, and copy the new files to the node", verb,
 			r.certificateEnds.UTC().Format(time.RFC3339)))
+	}
+	if r.securityRefused {
+		list = append(list, "it cannot use the changed files of its --security-dir, and continues with the previous "+
+			"files: this node's log says why; fix the files before you restart the node")
 	}
 	if r.maxConns > 0 && 100*r.conns > connectionsPercent*r.maxConns {
 		list = append(list, fmt.Sprintf("%d client connections are open, and its limit of open files allows %d: "+

@@ -237,4 +237,7 @@ raftmq cluster wait --name-servers 10.0.0.1:9876; raftmq topic create T --name-s
 		m.run("ssh root@10.0.0.3 systemctl restart raftmq; raftmq cluster wait; echo x | raftmq produce --topic T")
 	}
 	m.follow("raftmq security mode --access-control permissive", unsigned)
+
+	m.run("echo half-copied >" + m.machine(2) + "/etc/raftmq/security/ca.pem")
+	m.shows("raftmq cluster status", "n2: it cannot use the changed files of its --security-dir")
 }

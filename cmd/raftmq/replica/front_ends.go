@@ -403,6 +403,7 @@ func (r *Replica) newOperator() *operator.Service {
 		StandbyStatus:   r.ports.standbyStatus,
 		Standby:         r.ports.standbyServer,
 		CertificateEnds: r.cfg.Keys.CertificateEnds,
+		SecurityRefused: func() bool { return r.cfg.Keys != nil && r.cfg.Keys.Failing() },
 		OmittedSeries:   r.usage.Omitted,
 		Settings:        r.showSettings,
 		ReadTierIndex:   r.readTierIndex,
