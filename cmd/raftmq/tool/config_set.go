@@ -164,8 +164,8 @@ func tieringText(broker string, d *api.Deletion) []string {
 	}
 	lines := []string{"This turns tiered storage off in " + broker + ". Tiered messages stay readable, but the log " +
 		"is deleted by age and for space again.",
-		"Open transactions that have not moved to the bucket are given up once they are as old as file-reserved-time; " +
-			"raftmq transaction list shows the open transactions."}
+		"Open transactions that have not moved to the bucket are given up once they are as old as " +
+			"file-reserved-time; raftmq transaction list shows the open transactions."}
 	if len(d.Unkept) > 0 {
 		lines = append(lines, "These topics lose the guarantee of their retention or of keep-unread, with their "+
 			"retries and dead letters: "+api.SomeNames(d.Unkept)+".")
