@@ -512,7 +512,8 @@ func (b *brokerGroup) scan(q queue, from int64) (all []record.Message) {
 		var got store.GetResult
 		req := store.GetRequest{Topic: []byte(q.topic), QueueID: q.id, Offset: from, MaxMsgs: 32}
 		b.modelSource.Get(&req, &got)
-		if got.Status == store.Fetching {
+		// A span includes a message that one of the leader's loops has just stored, and that is not dispatched yet.
+		if got.Status == store.Fetching || got.Status == store.OffsetOverflowOne {
 			synctest.Wait()
 			b.modelSource.Get(&req, &got)
 		}
