@@ -2,6 +2,7 @@ package tlsconn
 
 import (
 	"crypto/tls"
+	"fmt"
 	"os"
 	"slices"
 	"sync"
@@ -31,6 +32,9 @@ func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer
 		if canReload && time.Since(loaded) >= reloadInterval {
 			next, err := load()
 			if err == nil {
+				err = checkValidity(next.Certificates, time.Now())
+			}
+			if err == nil {
 				current = next
 			}
 			logChange(d.Logger, failure, err)
@@ -43,13 +47,25 @@ func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer
 	return d, nil
 }
 
+// checkValidity refuses a client certificate that no server would accept now. Which authorities the servers trust is
+// not known here.
+func checkValidity(own []tls.Certificate, now time.Time) error {
+	for _, c := range own {
+		if leaf := c.Leaf; leaf != nil && (now.Before(leaf.NotBefore) || now.After(leaf.NotAfter)) {
+			return fmt.Errorf("the client certificate is valid only from %s to %s",
+				leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339))
+		}
+	}
+	return nil
+}
+
 // logChange logs the result of a reading if it differs from the result before.
 func logChange(logger hclog.Logger, before, now error) {
 	switch {
 	case now != nil && (before == nil || before.Error() != now.Error()):
 		logger.Error("could not use the changed certificate files, the previous files stay in use", "error", now)
 	case now == nil && before != nil:
-		logger.Info("the certificate files are valid again, and new connections use them")
+		logger.Info("the certificate files can be read again, and new connections use them")
 	}
 }
 

@@ -1,6 +1,7 @@
 package tlsconn_test
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"os"
 	"path/filepath"
@@ -65,6 +66,35 @@ func TestADialerFollowsItsFiles(t *testing.T) {
 		write(nextAuthority)
 		if trusts(formerNode) || !trusts(nextNode) {
 			t.Error("the dialer does not use the changed file")
+		}
+	})
+}
+
+func TestADialerKeepsItsCertificateWhileTheNewCertificateIsNotValid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		validFor := func(from, to time.Duration) *x509.Certificate {
+			return &x509.Certificate{NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(to)}
+		}
+		first := validFor(0, 24*time.Hour)
+		inFile := first
+		dialer, err := tlsconn.ReloadingDialer(func() (*tls.Config, error) {
+			return &tls.Config{Certificates: []tls.Certificate{{Leaf: inFile}}}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		usedAfter := func(d time.Duration) *x509.Certificate {
+			time.Sleep(d)
+			return dialer.Config("127.0.0.1").Certificates[0].Leaf
+		}
+		if inFile = validFor(-2*time.Hour, -time.Hour); usedAfter(time.Minute) != first {
+			t.Error("an expired certificate has replaced a valid certificate")
+		}
+		if inFile = validFor(time.Hour, 2*time.Hour); usedAfter(time.Minute) != first {
+			t.Error("a certificate is used before it is valid")
+		}
+		if usedAfter(time.Hour) != inFile {
+			t.Error("a certificate is not used once it is valid")
 		}
 	})
 }
