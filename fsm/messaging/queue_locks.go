@@ -171,8 +171,22 @@ func (l *QueueLocks) confirm(
 	return owned, nil
 }
 
+// adoptWhenDue lets the tables have all locks as soon as they can, also if no client asks for a lock. Otherwise each
+// new leader would have a quiet time, and the first orderly consumer could wait for a minute.
+func (l *QueueLocks) adoptWhenDue() {
+	if l.s.tables.Level() < replicatedLocks || l.s.tables.AllQueueLocks() {
+		return
+	}
+	_ = l.whileLeading(func(now time.Time) error { // A follower has nothing to do.
+		if !now.Before(l.quiet) {
+			l.adoptLocked(now)
+		}
+		return nil
+	})
+}
+
 // adoptLocked proposes the locks that were granted before the feature level allowed to record them. If that fails, the
-// next request tries again.
+// next call tries again.
 func (l *QueueLocks) adoptLocked(now time.Time) {
 	var keys []lockKey
 	for key, have := range l.leases {
@@ -182,7 +196,7 @@ func (l *QueueLocks) adoptLocked(now time.Time) {
 	}
 	adopt := command.QueueLocksAdopt{Locks: l.byOwnerLocked(keys)}
 	if err := l.propose(command.KindQueueLocksAdopt, adopt, func(error) {}); err != nil {
-		l.s.Logger.Debug("could not replicate the queue locks, retrying at the next request", "error", err)
+		l.s.Logger.Debug("could not replicate the queue locks, retrying", "error", err)
 		return
 	}
 	for _, key := range keys {

@@ -177,6 +177,16 @@ func TestLocksOfALowerLevel(t *testing.T) {
 	eventually(t, "the tables have all", second.raft.Tables.AllQueueLocks)
 }
 
+func TestTheFirstLockEverDoesNotWaitAfterALeaderChange(t *testing.T) {
+	n := newNode(t)
+	is(t, n.raft.Tables.RaiseLevel(command.Raise{Level: messaging.ReplicatedLocks}), nil)
+	eventually(t, "the tables have all", n.raft.Tables.AllQueueLocks)
+	n.put("T", "", "x")
+	n.raft.Follow(2, "n2")
+	n.raft.Lead(3)
+	expectLocked(t, "the first consumer", n.lock("a", 0), 0)
+}
+
 // TestOneOwnerAcrossLeaders: clients lock, renew and unlock while leadership comes and goes and
 // leases expire; no client gets a queue that another one got or renewed less than 30 s ago, the
 // time for which clients believe in a lock.
