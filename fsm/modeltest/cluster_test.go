@@ -191,6 +191,8 @@ func (b *brokerGroup) makeLoops() {
 		Unread: unread.Unread,
 		Topics: b.liteLosses(),
 		Ages:   b.ages,
+
+		GiveUpTransactions: b.transactions.GiveUpBelow,
 		Holders: []retention.Holder{{Name: "timers", Save: func(ctx context.Context, to int64) (int64, error) {
 			b.keeping.Store(true)
 			defer b.keeping.Store(false)

@@ -85,6 +85,9 @@ type Config struct {
 	PeersFull func() bool
 	// Holders are asked before each trim.
 	Holders []Holder
+	// GiveUpTransactions is transaction.Service.GiveUpBelow. It is called before expired segments are deleted,
+	// unless it is nil.
+	GiveUpTransactions func(ctx context.Context, to int64) error
 	// Offload is tier.Offloader.Offload. It is called only while the tables say that tiered storage is on.
 	Offload func(ctx context.Context, from int64, terms command.Terms) (*command.Offload, error)
 	// Unread is Counter.Unread.
@@ -245,6 +248,9 @@ func (l *Loop) round(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		l.logger.Warn(holder+" hold up the deletion of old segments", "at", to, "error", err)
 	}
+	if expired := min(expiredTo, to); expired > low && !l.giveUpTransactions(ctx, trigger, expired) {
+		return
+	}
 	for deleted := true; deleted && low < to; {
 		end, offload := to, (*command.Offload)(nil)
 		if l.cfg.Tables.NeedsOffload() {
@@ -256,6 +262,26 @@ func (l *Loop) round(ctx context.Context) {
 		}
 		deleted = l.delete(ctx, trigger, low, max(low, expiredTo), end, offload)
 		low = end
+	}
+}
+
+// giveUpTransactions has the open transactions in expired segments copied, and reports whether the deletion may follow.
+// A full disk refuses the copies, so a deletion for space does not depend on them.
+func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, to int64) bool {
+	if l.cfg.GiveUpTransactions == nil {
+		return true
+	}
+	switch err := l.cfg.GiveUpTransactions(ctx, to); {
+	case err == nil:
+		return true
+	case ctx.Err() != nil:
+		return false
+	case trigger.reason == forSpace:
+		l.logger.Warn("could not give up all open transactions before their deletion", "error", err)
+		return true
+	default:
+		l.logger.Warn("could not give up the open transactions, so their deletion waits", "error", err)
+		return false
 	}
 }
 

@@ -437,6 +437,41 @@ func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
 	}
 }
 
+func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
+	refused := errors.New("refused")
+	for name, c := range map[string]struct {
+		percent int64
+		failure error
+		trimmed int64
+	}{
+		"they are given up":                  {10, nil, 3 * segment},
+		"a failure delays the deletion":      {10, refused, 0},
+		"a failure does not let a disk fill": {80, refused, 3 * segment},
+	} {
+		var asked, trimmed int64
+		now := time.Now()
+		l := newLoop(Config{
+			Store:   &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(c.percent), now: time.Now},
+			Now:     func() time.Time { return now },
+			Current: usual([]int{now.Hour()}, false),
+			GiveUpTransactions: func(_ context.Context, to int64) error {
+				if trimmed == 0 {
+					asked = to
+				}
+				return c.failure
+			},
+			Commit: func(_ context.Context, changes ...command.Change) error {
+				trimmed = changes[0].(command.LogTrim).MinOffset
+				return nil
+			},
+		})
+		l.round(t.Context())
+		if asked != 3*segment || trimmed != c.trimmed {
+			t.Errorf("%s: gave up below %d, trimmed to %d, want %d", name, asked, trimmed, c.trimmed)
+		}
+	}
+}
+
 // usual returns RocketMQ's default limits, with other hours unless when is nil.
 func usual(when []int, forcibly bool) func() Limits {
 	if when == nil {

@@ -93,12 +93,14 @@ func (p *process) openBroker() {
 	b.groups = consumergroups.New(consumergroups.Config{Messaging: s, Tables: p.tables, Store: p.store,
 		Clients: groups})
 	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: s.Timers.Run},
-		{run: p.newRetention(s, groups).Run}}
+		{run: p.newRetention(s, groups, transactions).Run}}
 	p.broker = b
 	p.node.OnState(b.stateChanged)
 }
 
-func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) *retention.Loop {
+func (p *process) newRetention(
+	s *messaging.Service, groups *registry.Registry, transactions *transaction.Service,
+) *retention.Loop {
 	limits := retention.Limits{FileReservedTime: p.w.kept, MaxUsedRatio: 75}
 	for hour := range 24 {
 		limits.DeleteWhen = append(limits.DeleteWhen, hour)
@@ -123,6 +125,8 @@ func (p *process) newRetention(s *messaging.Service, groups *registry.Registry) 
 		CaughtUp: s.CaughtUp,
 		Interval: 2 * p.w.timeout,
 		Logger:   s.Logger,
+
+		GiveUpTransactions: transactions.GiveUpBelow,
 	})
 }
 

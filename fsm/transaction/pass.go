@@ -9,7 +9,6 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 )
 
 var halfTopic = []byte(record.HalfTopic)
@@ -179,63 +178,6 @@ func (p *pass) immunity(v record.View) time.Duration {
 // count stores the number of checks in the replicated tables.
 func (p *pass) count(ctx context.Context, c command.TransactionCheck) error {
 	encoded, err := command.AppendJSON(nil, command.KindTransactionCheck, c)
-	if err != nil {
-		return err
-	}
-	return command.Await(ctx, p.cfg.ProposeRecords, command.Encoded(encoded))
-}
-
-// giveUp moves a half message to TRANS_CHECK_MAX_TIME_TOPIC, whose first use creates it.
-func (p *pass) giveUp(ctx context.Context, v record.View, times int) error {
-	var m record.Message
-	if _, err := record.Decode(v, &m); err != nil {
-		p.logger.Error("half message is damaged on this node", "queue-offset", v.QueueOffset(),
-			"phy-offset", v.PhyOffset(), "error", err)
-		return nil // another leader may have an intact copy
-	}
-	if _, ok := p.cfg.Tables.Topic(record.CheckMaxTopic); !ok {
-		if err := p.createTopic(ctx); err != nil {
-			return err
-		}
-	}
-	m.Topic, m.QueueID = []byte(record.CheckMaxTopic), 0
-	m.Properties = record.WithCheckTimes(m.Properties, times)
-	end := command.TransactionEnd{
-		Outcome: command.GivenUp,
-		Half:    v.QueueOffset(),
-		Count:   1,
-		Records: record.Append(nil, &m),
-	}
-	err := command.Await(ctx, p.cfg.ProposeRecords, func(dst []byte, storeMillis int64) []byte {
-		record.PatchStoreTimestamps(end.Records, storeMillis)
-		return command.AppendTransactionEnd(dst, &end)
-	})
-	switch {
-	case errors.Is(err, metadata.ErrTransactionEnded):
-		return nil
-	case err != nil:
-		return err
-	}
-	p.givenUp.Add(1)
-	p.logger.Warn("gave up on a half message, its producer did not resolve it", "queue-offset", v.QueueOffset(),
-		"phy-offset", v.PhyOffset(),
-		"checks", times)
-	return nil
-}
-
-func (p *pass) createTopic(ctx context.Context) error {
-	put := command.TopicPut{
-		OnlyIfAbsent: true,
-		Millis:       p.cfg.Now().UnixMilli(),
-		Topic: command.TopicConfig{
-			TopicName:       record.CheckMaxTopic,
-			ReadQueueNums:   1,
-			WriteQueueNums:  1,
-			Perm:            metadata.PermRead | metadata.PermWrite,
-			TopicFilterType: "SINGLE_TAG",
-		},
-	}
-	encoded, err := command.AppendJSON(nil, command.KindTopicPut, put)
 	if err != nil {
 		return err
 	}

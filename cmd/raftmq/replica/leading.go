@@ -86,6 +86,8 @@ func (r *Replica) newServices() {
 		Offload:   r.newOffloader().Offload,
 		Now:       cfg.Now,
 		Logger:    r.logger,
+
+		GiveUpTransactions: r.services.transactions.GiveUpBelow,
 	})
 	r.services.auditor = r.newAuditor()
 	r.services.tierVerifier = r.newTierVerifier()
