@@ -32,9 +32,10 @@ func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer
 		if canReload && time.Since(loaded) >= reloadInterval {
 			next, err := load()
 			if err == nil {
-				err = checkValidity(next.Certificates, time.Now())
-			}
-			if err == nil {
+				// The authorities change in any case, because servers may need no client certificate.
+				if err = checkValidity(next.Certificates, time.Now()); err != nil {
+					next.Certificates = current.Certificates
+				}
 				current = next
 			}
 			logChange(d.Logger, failure, err)
@@ -63,7 +64,7 @@ func checkValidity(own []tls.Certificate, now time.Time) error {
 func logChange(logger hclog.Logger, before, now error) {
 	switch {
 	case now != nil && (before == nil || before.Error() != now.Error()):
-		logger.Error("could not use the changed certificate files, the previous files stay in use", "error", now)
+		logger.Error("could not use a certificate file, its previous content stays in use", "error", now)
 	case now == nil && before != nil:
 		logger.Info("the certificate files can be read again, and new connections use them")
 	}

@@ -98,3 +98,20 @@ func TestADialerKeepsItsCertificateWhileTheNewCertificateIsNotValid(t *testing.T
 		}
 	})
 }
+
+func TestAnExpiredCertificateDoesNotHoldBackNewAuthorities(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		expired, authorities := &x509.Certificate{NotAfter: time.Now()}, x509.NewCertPool()
+		dialer, err := tlsconn.ReloadingDialer(func() (*tls.Config, error) {
+			return &tls.Config{Certificates: []tls.Certificate{{Leaf: expired}}, RootCAs: authorities}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		authorities = x509.NewCertPool()
+		time.Sleep(time.Minute)
+		if dialer.Config("127.0.0.1").RootCAs != authorities {
+			t.Error("the previous authorities are still in use")
+		}
+	})
+}
