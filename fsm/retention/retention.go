@@ -33,6 +33,7 @@ package retention
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -45,6 +46,7 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/transaction"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -87,7 +89,7 @@ type Config struct {
 	Holders []Holder
 	// GiveUpTransactions is transaction.Service.GiveUpBelow. It is called before expired segments are deleted,
 	// unless it is nil.
-	GiveUpTransactions func(ctx context.Context, to int64) error
+	GiveUpTransactions func(ctx context.Context, to int64) (safe int64, err error)
 	// Offload is tier.Offloader.Offload. It is called only while the tables say that tiered storage is on.
 	Offload func(ctx context.Context, from int64, terms command.Terms) (*command.Offload, error)
 	// Unread is Counter.Unread.
@@ -173,6 +175,7 @@ type Loop struct {
 	cfg    Config
 	logger hclog.Logger
 	manual atomic.Int32 // rounds left that an operator has asked for
+	heldUp int          // rounds in a row in which open transactions have prevented any deletion for space
 	wake   chan struct{}
 	over   int // rounds in a row above CleanForciblyRatio
 	waited int // rounds of patience so far
@@ -248,8 +251,10 @@ func (l *Loop) round(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		l.logger.Warn(holder+" hold up the deletion of old segments", "at", to, "error", err)
 	}
-	if expired := min(expiredTo, to); expired > low && !l.giveUpTransactions(ctx, trigger, expired) {
-		return
+	if expired := min(expiredTo, to); expired > low {
+		if safe := l.giveUpTransactions(ctx, trigger, low, expired); safe < expired {
+			to = safe
+		}
 	}
 	for deleted := true; deleted && low < to; {
 		end, offload := to, (*command.Offload)(nil)
@@ -265,24 +270,27 @@ func (l *Loop) round(ctx context.Context) {
 	}
 }
 
-// giveUpTransactions has the open transactions in expired segments copied, and reports whether the deletion may follow.
-// A full disk refuses the copies, so a deletion for space does not depend on them.
-func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, to int64) bool {
+// giveUpTransactions has the open transactions in the expired segments [low, to) copied, and returns the boundary up to
+// which the deletion may follow. A disk that needs space gets one segment without all its copies if the repair has had
+// its time. If only room is missing, that needs a forced deletion.
+func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to int64) int64 {
 	if l.cfg.GiveUpTransactions == nil {
-		return true
+		return to
 	}
-	switch err := l.cfg.GiveUpTransactions(ctx, to); {
-	case err == nil:
-		return true
-	case ctx.Err() != nil:
-		return false
-	case trigger.reason == forSpace:
+	safe, err := l.cfg.GiveUpTransactions(ctx, to)
+	if l.heldUp++; safe > low || trigger.reason != forSpace {
+		l.heldUp = 0
+	}
+	switch {
+	case err == nil || ctx.Err() != nil:
+	case l.heldUp > grace && (trigger.segments > 0 || !errors.Is(err, transaction.ErrNoRoom)):
 		l.logger.Warn("could not give up all open transactions before their deletion", "error", err)
-		return true
+		l.heldUp = 0
+		return low + l.cfg.Store.SegmentSize()
 	default:
-		l.logger.Warn("could not give up the open transactions, so their deletion waits", "error", err)
-		return false
+		l.logger.Warn("could not give up the open transactions, so their deletion waits", "at", safe, "error", err)
 	}
+	return safe
 }
 
 // delete trims the log [low, to), counts the losses, and reports whether that has succeeded.

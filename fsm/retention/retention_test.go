@@ -13,6 +13,7 @@ import (
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/queues"
+	"raftmq/fsm/transaction"
 )
 
 const segment = 1 << 20
@@ -438,34 +439,43 @@ func TestTrimStopsBeforeWhatMustBeKept(t *testing.T) {
 }
 
 func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
-	refused := errors.New("refused")
+	damaged := errors.New("damaged")
 	for name, c := range map[string]struct {
-		percent int64
-		failure error
-		trimmed int64
+		percent  int64
+		forcibly bool
+		rounds   int
+		safe     int64
+		failure  error
+		trimmed  int64
 	}{
-		"they are given up":                  {10, nil, 3 * segment},
-		"a failure delays the deletion":      {10, refused, 0},
-		"a failure does not let a disk fill": {80, refused, 3 * segment},
+		"they are given up":                   {10, false, 1, 3 * segment, nil, 3 * segment},
+		"a failure delays the deletion":       {10, false, 2 * grace, 0, damaged, 0},
+		"the earlier segments are deleted":    {80, false, 1, 2 * segment, damaged, 2 * segment},
+		"a repair has its time":               {80, false, grace, 0, damaged, 0},
+		"damage does not let a disk fill":     {80, false, grace + 1, 0, damaged, segment},
+		"they wait for room":                  {99, false, 2 * grace, 0, transaction.ErrNoRoom, 0},
+		"a forced deletion takes one segment": {99, true, grace + 1, 0, transaction.ErrNoRoom, segment},
 	} {
 		var asked, trimmed int64
 		now := time.Now()
 		l := newLoop(Config{
 			Store:   &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(c.percent), now: time.Now},
 			Now:     func() time.Time { return now },
-			Current: usual([]int{now.Hour()}, false),
-			GiveUpTransactions: func(_ context.Context, to int64) error {
+			Current: usual([]int{now.Hour()}, c.forcibly),
+			GiveUpTransactions: func(_ context.Context, to int64) (int64, error) {
 				if trimmed == 0 {
 					asked = to
 				}
-				return c.failure
+				return c.safe, c.failure
 			},
 			Commit: func(_ context.Context, changes ...command.Change) error {
 				trimmed = changes[0].(command.LogTrim).MinOffset
 				return nil
 			},
 		})
-		l.round(t.Context())
+		for range c.rounds {
+			l.round(t.Context())
+		}
 		if asked != 3*segment || trimmed != c.trimmed {
 			t.Errorf("%s: gave up below %d, trimmed to %d, want %d", name, asked, trimmed, c.trimmed)
 		}

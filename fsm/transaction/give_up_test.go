@@ -1,35 +1,116 @@
 package transaction
 
 import (
+	"bytes"
+	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/fsm/command"
 )
 
-func TestOpenTransactionsAreGivenUpBeforeTheirSegmentIsDeleted(t *testing.T) {
+// fullDisk is a proposer whose disk refuses messages, although some space is left.
+type fullDisk struct{ *machine }
+
+func (d fullDisk) Propose(p *command.Proposal) error { return d.machine.ProposeRecords(p) }
+
+func (fullDisk) ProposeRecords(*command.Proposal) error { return errors.New("the disk is full") }
+
+// threeInASegment are properties that make a half message larger than a quarter of a segment.
+var threeInASegment = "\x02PAD\x01" + strings.Repeat("x", segment/4)
+
+func (m *machine) wantGivenUp(bodies string) {
+	m.t.Helper()
+	var got string
+	for _, copied := range m.givenUp(int64(len(bodies))) {
+		got += string(copied.Body)
+	}
+	if count := m.store.MaxOffset(record.CheckMaxTopic, 0); got != bodies || count != int64(len(bodies)) {
+		m.t.Errorf("there are %d copies, of the half messages %q, want %q", count, got, bodies)
+	}
+}
+
+func TestOpenTransactionsAreGivenUpOnAFullDiskBeforeTheirSegmentIsDeleted(t *testing.T) {
 	m := newMachine(t)
-	s := m.service()
-	m.half(4, "")
+	s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+	m.half(7, threeInASegment)
 	if err := m.end(1); err != nil {
 		t.Fatal(err)
 	}
-	boundary, _ := m.store.PositionAt(halfTopic, 0, 3)
-
-	m.refuse = errors.New("the disk is full")
-	if err := s.GiveUpBelow(t.Context(), boundary); !errors.Is(err, m.refuse) {
-		t.Fatalf("a refused copy gives the error %v", err)
+	m.refuse = errors.New("no longer the leader")
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != 0 || !errors.Is(err, m.refuse) {
+		t.Fatalf("a failed copy allows the deletion up to %d, with the error %v", safe, err)
 	}
 	m.refuse = nil
 	for range 2 {
-		if err := s.GiveUpBelow(t.Context(), boundary); err != nil {
-			t.Fatal(err)
+		if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != 2*segment || err != nil {
+			t.Fatal(safe, err)
 		}
 	}
-	if copies := m.givenUp(2); string(copies[0].Body) != "0" || string(copies[1].Body) != "2" {
-		t.Errorf("the copies are those of %s and %s, want 0 and 2", copies[0].Body, copies[1].Body)
+	m.wantGivenUp("02345")
+	if first := m.tables.NextOpenHalf(0); first != 6 {
+		t.Errorf("the first open half message is %d, want 6", first)
 	}
-	if first, count := m.tables.NextOpenHalf(0), m.store.MaxOffset(record.CheckMaxTopic, 0); first != 3 || count != 2 {
-		t.Errorf("the first open half message is %d, and there are %d copies, want 3 and 2", first, count)
+}
+
+func TestASegmentIsBegunOnlyIfAllOfItsCopiesFit(t *testing.T) {
+	m := newMachine(t)
+	s := m.service(func(c *setup) {
+		c.Proposer, c.Room = fullDisk{m}, func(context.Context) int64 { return segment + segment/4 }
+	})
+	m.half(7, threeInASegment)
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != segment || !errors.Is(err, ErrNoRoom) {
+		t.Fatalf("the deletion may go up to %d, with the error %v, want one segment", safe, err)
+	}
+	m.wantGivenUp("012")
+}
+
+func TestDamagedPropertiesAreNotCopied(t *testing.T) {
+	for name, giveUp := range map[string]func(*machine){
+		"by a pass": func(m *machine) { m.after(100*time.Hour, m.service()) },
+		"before a deletion": func(m *machine) {
+			s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+			if safe, err := s.GiveUpBelow(m.t.Context(), segment); safe != 0 || !errors.Is(err, errUnreadable) {
+				m.t.Errorf("the deletion may go up to %d, with the error %v", safe, err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t)
+			m.half(3, threeInASegment)
+			if err := m.store.FlushAll(); err != nil {
+				t.Fatal(err)
+			}
+			m.changeFirst("REAL_TOPIC\x01T", "REAL_TOPIC\x01U")
+			giveUp(m)
+			m.wantGivenUp("12")
+			if first := m.tables.NextOpenHalf(0); first != 0 {
+				t.Errorf("the first open half message is %d, want the damaged one", first)
+			}
+		})
+	}
+}
+
+// changeFirst overwrites the first occurrence of a text in the file of the first segment.
+func (m *machine) changeFirst(text, with string) {
+	m.t.Helper()
+	name := filepath.Join(m.dir, "commitlog", fmt.Sprintf("%020d", 0))
+	content, err := os.ReadFile(name)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	f, err := os.OpenFile(name, os.O_RDWR, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer f.Close()
+	if _, err := f.WriteAt([]byte(with), int64(bytes.Index(content, []byte(text)))); err != nil {
+		m.t.Fatal(err)
 	}
 }

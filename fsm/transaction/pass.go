@@ -54,7 +54,9 @@ func (p *pass) visit(ctx context.Context, half int64, plan *schedule) error {
 	p.cfg.Store.Get(&store.GetRequest{Topic: halfTopic, Offset: half, MaxMsgs: 1}, &p.read)
 	switch status := p.read.Status; {
 	case status == store.Found:
-		return p.consider(ctx, p.read.Buffers[0], plan)
+		if err := p.consider(ctx, p.read.Buffers[0], plan); !errors.Is(err, errUnreadable) {
+			return err
+		}
 	case status == store.Fetching:
 		plan.visit = p.begin
 		p.fetches++
@@ -115,11 +117,11 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	case age < immunity:
 		return later(immunity - age)
 	case age >= p.maxAge(half, topicOf(v)):
-		return p.giveUp(ctx, v, times)
+		return p.giveUp(ctx, p.cfg.ProposeRecords, v, times)
 	case wait > 0:
 		return later(wait)
 	case times >= p.limits.MaxCheck:
-		return p.giveUp(ctx, v, times)
+		return p.giveUp(ctx, p.cfg.ProposeRecords, v, times)
 	}
 	answered := plan.answered.Swap(false)
 	if !p.cfg.Checker.CheckTransaction(v, times+1) {

@@ -17,6 +17,7 @@ package transaction
 import (
 	"cmp"
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,6 +72,8 @@ type Config struct {
 	Tables  *metadata.Tables
 	Checker Checker
 	command.Proposer
+	// Room returns how many bytes of records a majority can store, even if ProposeRecords refuses. (no limit)
+	Room func(ctx context.Context) int64
 	// Current returns the limits as they are now. It is called before each pass.
 	Current func() Limits
 	// InStep reports whether this node gets messages as soon as they are stored. It must be quick. nil: it never does.
@@ -116,6 +119,9 @@ type Service struct {
 func New(cfg Config) *Service {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
+	}
+	if cfg.Room == nil {
+		cfg.Room = func(context.Context) int64 { return math.MaxInt64 }
 	}
 	if cfg.InStep == nil {
 		cfg.InStep = func() bool { return false }

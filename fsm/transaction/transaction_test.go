@@ -32,6 +32,7 @@ import (
 // machine is one node's state machine with a proposer that answers at once, and producers that are asked.
 type machine struct {
 	t      testing.TB
+	dir    string
 	store  *store.Store
 	tables *metadata.Tables
 	// services note the arrivals of half messages.
@@ -61,7 +62,8 @@ func machineAt(t testing.TB, level command.Level) *machine {
 	m := &machine{t: t, tables: metadata.New(), absent: map[int64]bool{}, now: time.UnixMilli(1_700_000_000_000)}
 	onFatal := func(err error) { t.Errorf("fatal: %v", err) }
 	var err error
-	files := storetest.Complete(store.Config{Dir: t.TempDir(), SegmentSize: segment, OnFatal: onFatal})
+	m.dir = t.TempDir()
+	files := storetest.Complete(store.Config{Dir: m.dir, SegmentSize: segment, OnFatal: onFatal})
 	m.store, err = store.Open(files)
 	if err != nil {
 		t.Fatal(err)
@@ -465,7 +467,8 @@ func TestLeaderChange(t *testing.T) {
 	var res store.GetResult
 	defer res.Release()
 	m.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
-	if err := p.giveUp(t.Context(), res.Buffers[0], 2); err != nil { // decided before a's command was applied
+	// b has decided before the command of a was applied.
+	if err := p.giveUp(t.Context(), m.ProposeRecords, res.Buffers[0], 2); err != nil {
 		t.Error(err)
 	}
 	if a.Stats().GivenUp != 1 || b.Stats().GivenUp != 0 {

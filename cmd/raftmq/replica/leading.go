@@ -48,6 +48,7 @@ func (r *Replica) newServices() {
 		Tables:     r.tables,
 		Checker:    r.clientCalls,
 		Proposer:   r.messaging,
+		Room:       r.room,
 		Current:    func() transaction.Limits { return r.running().Transactions() },
 		InStep:     inStep,
 		ClockError: r.peers.WorstClockError,
