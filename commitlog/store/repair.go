@@ -235,6 +235,8 @@ func (s *Store) repairRange(ctx context.Context, d commitlog.Damage, copies []Co
 			return fmt.Sprintf("no space to repair it: %v", err)
 		case s.replacing.Load() || errors.Is(err, commitlog.ErrClosed):
 			return "the log is being replaced"
+		case d.From < s.log.FileMin(): // The removal has ended the quarantine of those bytes.
+			return "its segment was deleted meanwhile"
 		default:
 			s.fatal(fmt.Errorf("store: repair of log bytes [%d, %d): %w", d.From, d.To, err))
 			return err.Error()

@@ -375,3 +375,42 @@ func TestQuarantineLog(t *testing.T) {
 		t.Fatalf("without peers: %v", err)
 	}
 }
+
+func TestDamageThatRetentionDeletesEndsItsRepair(t *testing.T) {
+	for _, duringTheFetch := range []bool{false, true} {
+		cfg, p, m, pos, good := repairWorld(t)
+		cfg.VerifyBytes = -1
+		s := open(t, cfg) // It fails the test if the store stops.
+		if err := s.Restore(pos); err != nil {
+			t.Fatal(err)
+		}
+		settle(t, s)
+		victim := m.queues["T1/1"][0].phy
+		trim := func() error {
+			err := s.Trim((victim/testSegment + 1) * testSegment)
+			for s.Cleaning() && s.alive() == nil { // The segment's file is removed in the background.
+				runtime.Gosched()
+			}
+			return err
+		}
+		harmLog(t, cfg.Dir, victim)
+		if s.DamageAt(victim) == nil {
+			t.Fatal("the damage was not found")
+		}
+		peer := goodCopy(t, good)
+		if duringTheFetch {
+			fetch := peer.Fetch
+			peer.Fetch = func(ctx context.Context, from, to int64, w io.Writer) error {
+				return errors.Join(fetch(ctx, from, to, w), trim())
+			}
+		} else if err := trim(); err != nil {
+			t.Fatal(err)
+		}
+		p.set(peer)
+		signal(s.repairer.wake)
+		eventually(t, "no damage is left", func() bool { return len(s.RepairStats().Damaged) == 0 || s.alive() != nil })
+		if err := errors.Join(s.alive(), s.Close()); err != nil {
+			t.Fatalf("deleted during the fetch: %v: %v", duringTheFetch, err)
+		}
+	}
+}
