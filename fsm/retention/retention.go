@@ -175,7 +175,7 @@ type Loop struct {
 	cfg    Config
 	logger hclog.Logger
 	manual atomic.Int32 // rounds left that an operator has asked for
-	heldUp int          // rounds in a row in which open transactions have prevented any deletion for space
+	heldUp int          // rounds in a row in which open transactions have prevented a deletion that may lose them
 	wake   chan struct{}
 	over   int // rounds in a row above CleanForciblyRatio
 	waited int // rounds of patience so far
@@ -204,7 +204,7 @@ func (l *Loop) Run(ctx context.Context) {
 		defer wg.Wait()
 		wg.Go(func() { l.cfg.Topics.Run(ctx, l.cfg.Interval) })
 	}
-	l.over, l.waited = 0, 0 // The rounds of an earlier leadership say nothing about the disk now.
+	l.over, l.waited, l.heldUp = 0, 0, 0 // The rounds of an earlier leadership say nothing about the disk now.
 	tick := time.NewTicker(l.cfg.Interval)
 	defer tick.Stop()
 	defer l.stall.Store(nil)
@@ -278,12 +278,13 @@ func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to 
 		return to
 	}
 	safe, err := l.cfg.GiveUpTransactions(ctx, to)
-	if l.heldUp++; safe > low || trigger.reason != forSpace {
+	needsSpace := trigger.reason == forSpace && (trigger.segments > 0 || !errors.Is(err, transaction.ErrNoRoom))
+	if l.heldUp++; safe > low || !needsSpace {
 		l.heldUp = 0
 	}
 	switch {
 	case err == nil || ctx.Err() != nil:
-	case l.heldUp > grace && (trigger.segments > 0 || !errors.Is(err, transaction.ErrNoRoom)):
+	case l.heldUp > grace:
 		l.logger.Warn("could not give up all open transactions before their deletion", "error", err)
 		l.heldUp = 0
 		return low + l.cfg.Store.SegmentSize()

@@ -454,7 +454,7 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 		"a repair has its time":               {80, false, grace, 0, damaged, 0},
 		"damage does not let a disk fill":     {80, false, grace + 1, 0, damaged, segment},
 		"they wait for room":                  {99, false, 2 * grace, 0, transaction.ErrNoRoom, 0},
-		"a forced deletion takes one segment": {99, true, grace + 1, 0, transaction.ErrNoRoom, segment},
+		"a forced deletion takes one segment": {99, true, 2*grace + 1, 0, transaction.ErrNoRoom, segment},
 	} {
 		var asked, trimmed int64
 		now := time.Now()
@@ -479,6 +479,25 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 		if asked != 3*segment || trimmed != c.trimmed {
 			t.Errorf("%s: gave up below %d, trimmed to %d, want %d", name, asked, trimmed, c.trimmed)
 		}
+	}
+}
+
+func TestARepairHasItsTimeAfterAWaitForRoom(t *testing.T) {
+	failure := transaction.ErrNoRoom
+	l := newLoop(Config{
+		Store:              &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(99), now: time.Now},
+		GiveUpTransactions: func(context.Context, int64) (int64, error) { return 0, failure },
+		Commit: func(context.Context, ...command.Change) error {
+			t.Errorf("the open transactions are deleted after the error %v", failure)
+			return nil
+		},
+	})
+	for range 2 * grace {
+		l.round(t.Context())
+	}
+	failure = errors.New("damaged")
+	for range grace {
+		l.round(t.Context())
 	}
 }
 

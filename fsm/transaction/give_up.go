@@ -13,7 +13,7 @@ import (
 )
 
 // ErrNoRoom says that the disks have no room for the copies of a segment's open half messages.
-var ErrNoRoom = errors.New("transaction: a majority of the disks has too little room")
+var ErrNoRoom = errors.New("transaction: the leader's disk, or a majority of the disks, has too little room")
 
 // errUnreadable says that a half message is damaged on this node and awaits its repair, or that the store closes.
 var errUnreadable = errors.New("transaction: a half message cannot be read on this node")
