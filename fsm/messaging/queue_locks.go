@@ -1,6 +1,7 @@
 package messaging
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -171,18 +172,24 @@ func (l *QueueLocks) confirm(
 	return owned, nil
 }
 
-// adoptWhenDue lets the tables have all locks as soon as they can, also if no client asks for a lock. Otherwise each
-// new leader would have a quiet time, and the first orderly consumer could wait for a minute.
-func (l *QueueLocks) adoptWhenDue() {
-	if l.s.tables.Level() < replicatedLocks || l.s.tables.AllQueueLocks() {
-		return
-	}
-	_ = l.whileLeading(func(now time.Time) error { // A follower has nothing to do.
-		if !now.Before(l.quiet) {
-			l.adoptLocked(now)
+// Adopt lets the tables have all locks as soon as they can, also if no client asks for a lock. Otherwise each new
+// leader would have a quiet time, and the first orderly consumer could wait for a minute. It is a loop of the leader.
+func (l *QueueLocks) Adopt(ctx context.Context) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for !l.s.tables.AllQueueLocks() {
+		_ = l.whileLeading(func(now time.Time) error { // After an error, the next tick tries again.
+			if l.s.tables.Level() >= replicatedLocks && !now.Before(l.quiet) {
+				l.adoptLocked(now)
+			}
+			return nil
+		})
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
 		}
-		return nil
-	})
+	}
 }
 
 // adoptLocked proposes the locks that were granted before the feature level allowed to record them. If that fails, the

@@ -180,7 +180,7 @@ func TestLocksOfALowerLevel(t *testing.T) {
 func TestTheFirstLockEverDoesNotWaitAfterALeaderChange(t *testing.T) {
 	n := newNode(t)
 	is(t, n.raft.Tables.RaiseLevel(command.Raise{Level: messaging.ReplicatedLocks}), nil)
-	eventually(t, "the tables have all", n.raft.Tables.AllQueueLocks)
+	n.Locks.Adopt(t.Context()) // It returns when the tables have all locks.
 	n.put("T", "", "x")
 	n.raft.Follow(2, "n2")
 	n.raft.Lead(3)

@@ -254,7 +254,6 @@ func (s *Service) housekeep() {
 			Miss:  int64(s.readsMissed.Load()),
 			Given: int64(s.readMessages.Load()),
 		})
-		s.Locks.adoptWhenDue()
 		if seconds%10 == 9 {
 			s.Locks.Expire()
 			s.duplicates.forgetOld()

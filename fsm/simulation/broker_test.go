@@ -93,7 +93,7 @@ func (p *process) openBroker() {
 	b.groups = consumergroups.New(consumergroups.Config{Messaging: s, Tables: p.tables, Store: p.store,
 		Clients: groups})
 	b.loops = []*loop{{run: delays.Run}, {run: transactions.Run}, {run: s.Timers.Run},
-		{run: p.newRetention(s, groups, transactions).Run}}
+		{run: p.newRetention(s, groups, transactions).Run}, {run: s.Locks.Adopt}}
 	p.broker = b
 	p.node.OnState(b.stateChanged)
 }

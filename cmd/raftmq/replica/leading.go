@@ -151,6 +151,7 @@ func (r *Replica) startLeading() {
 		r.services.delay.Run,
 		r.messaging.Timers.Run,
 		r.messaging.Rollback.Run,
+		r.messaging.Locks.Adopt,
 		r.services.transactions.Run,
 		r.services.retention.Run,
 		r.services.auditor.Run,
