@@ -80,11 +80,17 @@ func (l *Log) scan(from, end, long int64) (damages []Damage, why, err error) {
 		if long > 0 && r.End-r.Start > long {
 			continue
 		}
-		switch err := l.checkBytes(&r); {
+		start := max(r.Start, l.log.MinOffset())
+		if start == r.Start {
+			err = l.checkBytes(&r)
+		} else if r.Kind == kindEntry && start < r.End { // The entry began in a segment that is deleted.
+			err = l.checkRecords(start, r.End)
+		}
+		switch {
 		case err == nil:
-		case errors.Is(err, mappedfile.ErrOutOfRange) && r.Start < l.log.MinOffset(): // deleted
+		case errors.Is(err, mappedfile.ErrOutOfRange) && start < l.log.MinOffset(): // deleted meanwhile
 		case isDamage(err):
-			damages = merge(damages, l.damage(r.Start, r.End, r.RaftIndex, err))
+			damages = merge(damages, l.damage(start, r.End, r.RaftIndex, err))
 		default:
 			return damages, nil, fmt.Errorf("commitlog: log %s: %w", l.log.Path(r.Start), err)
 		}

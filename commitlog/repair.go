@@ -73,7 +73,7 @@ func (l *Log) repairStretch(pieces []piece, sums Sums, fetch Fetch) error {
 	if len(bad) == 0 {
 		return l.release(from, to)
 	}
-	err := l.repairBad(from, to, bad, sums, fetch)
+	err := l.repairBad(min(max(from, l.log.MinOffset()), bad[0].from), to, bad, sums, fetch)
 	if err == nil || len(pieces) == 1 || isDevice(err) {
 		return err
 	}
@@ -198,12 +198,13 @@ func (l *Log) stage(size int64) (b []byte, drop func() error, err error) {
 	return b, drop, nil
 }
 
-// checkPiece checks a piece as it stands in the log. A piece whose file has gone meanwhile is fine.
+// checkPiece checks a piece as it stands in the log. It first cuts off what is in deleted files, and the journal's
+// checksum says nothing about the rest of such an entry.
 func (l *Log) checkPiece(p *piece, sums Sums) error {
-	if p.from < l.log.MinOffset() {
+	if p.from = min(max(p.from, l.log.MinOffset()), p.to); p.from == p.to {
 		return nil
 	}
-	if p.record.Kind == kindEntry {
+	if p.record.Kind == kindEntry && p.from == p.record.Start {
 		return l.checkBytes(&p.record)
 	}
 	if segment, want, ok := l.sumOf(p, sums); ok {
@@ -213,12 +214,18 @@ func (l *Log) checkPiece(p *piece, sums Sums) error {
 		}
 		return err
 	}
-	end, _, err := l.walkRecords(p.from, p.to)
-	if err == nil && end != p.to {
-		err = fmt.Errorf("%w: the records of [%d, %d) end at %d", errBytes, p.from, p.to, end)
-	}
+	err := l.checkRecords(p.from, p.to)
 	if err == nil && p.from == p.record.Start && p.to == p.record.End {
 		err = l.checkBytes(&p.record)
+	}
+	return err
+}
+
+// checkRecords checks that [from, to) consists of whole records. Their own checksums cover only their bodies.
+func (l *Log) checkRecords(from, to int64) error {
+	end, _, err := l.walkRecords(from, to)
+	if err == nil && end != to {
+		err = fmt.Errorf("%w: the records of [%d, %d) end at %d", errBytes, from, to, end)
 	}
 	return err
 }

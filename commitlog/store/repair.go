@@ -191,7 +191,9 @@ func (s *Store) repairRound(ctx context.Context, damaged []commitlog.Damage) (al
 			s.wakeRecords(d.From, d.To)
 		} else {
 			all = false
-			s.noteAttempt(d, why)
+			if d.From >= s.log.FileMin() { // Otherwise the next round tries what the deletion has left of the range.
+				s.noteAttempt(d, why)
+			}
 		}
 		s.repairer.end(d, why == "")
 	}

@@ -414,3 +414,32 @@ func TestDamageThatRetentionDeletesEndsItsRepair(t *testing.T) {
 		}
 	}
 }
+
+// The first entry of a segment begins with the blank at the end of the segment before.
+func TestDamageInAnEntryWhoseBeginningIsDeletedIsRepaired(t *testing.T) {
+	cfg, p, m, pos, good := repairWorld(t)
+	cfg.VerifyBytes = -1
+	s := open(t, cfg)
+	if err := s.Restore(pos); err != nil {
+		t.Fatal(err)
+	}
+	settle(t, s)
+	harmLog(t, cfg.Dir, testSegment+32) // the physical offset of the first record
+	if err := s.Trim(testSegment); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the first segment is removed", func() bool { return !s.Cleaning() })
+	if s.DamageAt(testSegment) == nil {
+		t.Fatal("the damage was not found")
+	}
+	p.set(goodCopy(t, good))
+	signal(s.repairer.wake)
+	eventually(t, "the repair", func() bool { return s.RepairStats().Repaired == 1 })
+	if err := s.DamageAt(testSegment); err != nil {
+		t.Fatal(err)
+	}
+	m.checkFrom(t, s, testSegment)
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
