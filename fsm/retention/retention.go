@@ -175,7 +175,7 @@ type Loop struct {
 	cfg    Config
 	logger hclog.Logger
 	manual atomic.Int32 // rounds left that an operator has asked for
-	heldUp int          // rounds in a row in which open transactions have prevented a deletion that may lose them
+	heldUp heldUp
 	wake   chan struct{}
 	over   int // rounds in a row above CleanForciblyRatio
 	waited int // rounds of patience so far
@@ -204,7 +204,7 @@ func (l *Loop) Run(ctx context.Context) {
 		defer wg.Wait()
 		wg.Go(func() { l.cfg.Topics.Run(ctx, l.cfg.Interval) })
 	}
-	l.over, l.waited, l.heldUp = 0, 0, 0 // The rounds of an earlier leadership say nothing about the disk now.
+	l.over, l.waited, l.heldUp = 0, 0, heldUp{} // The rounds of an earlier leadership say nothing about the disk now.
 	tick := time.NewTicker(l.cfg.Interval)
 	defer tick.Stop()
 	defer l.stall.Store(nil)
@@ -270,6 +270,9 @@ func (l *Loop) round(ctx context.Context) {
 	}
 }
 
+// heldUp counts the rounds in which open transactions have prevented a deletion for space. Each cause has its own time.
+type heldUp struct{ byFailure, byRoom int }
+
 // giveUpTransactions has the open transactions in the expired segments [low, to) copied, and returns the boundary up to
 // which the deletion may follow. A disk that needs space gets one segment without all its copies if the repair has had
 // its time. If only room is missing, that needs a forced deletion.
@@ -278,15 +281,19 @@ func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to 
 		return to
 	}
 	safe, err := l.cfg.GiveUpTransactions(ctx, to)
-	needsSpace := trigger.reason == forSpace && (trigger.segments > 0 || !errors.Is(err, transaction.ErrNoRoom))
-	if l.heldUp++; safe > low || !needsSpace {
-		l.heldUp = 0
+	switch {
+	case safe > low || trigger.reason != forSpace:
+		l.heldUp = heldUp{}
+	case !errors.Is(err, transaction.ErrNoRoom):
+		l.heldUp.byFailure++
+	case trigger.segments > 0:
+		l.heldUp.byRoom++
 	}
 	switch {
 	case err == nil || ctx.Err() != nil:
-	case l.heldUp > grace:
+	case l.heldUp.byFailure > grace || l.heldUp.byRoom > grace:
 		l.logger.Warn("could not give up all open transactions before their deletion", "error", err)
-		l.heldUp = 0
+		l.heldUp = heldUp{}
 		return low + l.cfg.Store.SegmentSize()
 	default:
 		l.logger.Warn("could not give up the open transactions, so their deletion waits", "at", safe, "error", err)

@@ -486,6 +486,7 @@ func TestARepairHasItsTimeAfterAWaitForRoom(t *testing.T) {
 	failure := transaction.ErrNoRoom
 	l := newLoop(Config{
 		Store:              &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(99), now: time.Now},
+		Current:            usual(nil, true),
 		GiveUpTransactions: func(context.Context, int64) (int64, error) { return 0, failure },
 		Commit: func(context.Context, ...command.Change) error {
 			t.Errorf("the open transactions are deleted after the error %v", failure)
