@@ -176,7 +176,7 @@ func (c *Console) work(to route, r *request) (any, error) {
 		err = errors.New("the console is busy with other requests")
 	}
 	switch {
-	case err == nil || ctx.Err() == nil:
+	case err == nil || ctx.Err() == nil || r.mistake != nil:
 		return answer, err
 	case errors.Is(context.Cause(ctx), client.ErrNoLeader):
 		return nil, refuse(http.StatusServiceUnavailable, "node %s knows no leader; the cluster's status says why",

@@ -1,10 +1,13 @@
 package console
 
 import (
+	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"raftmq/fsm/settings"
 	"raftmq/transport/adminclient"
@@ -80,6 +83,21 @@ func TestMistakes(t *testing.T) {
 	if !strings.Contains(w.Body.String(), "too large") {
 		t.Errorf("a large body: %d %s", w.Code, w.Body)
 	}
+}
+
+func TestASlowRequestLearnsOfItsOwnMistake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := local("POST", "/v1/topics", "")
+		var body *io.PipeWriter
+		r.Body, body = io.Pipe()
+		go func() {
+			time.Sleep(2 * electionTime)
+			_, _ = io.WriteString(body, `{"topic":7}`)
+		}()
+		if w := answerTo(detached(t, Config{TrustLoopback: true}), r); w.Code != http.StatusBadRequest {
+			t.Errorf("the response is %d %s", w.Code, w.Body)
+		}
+	})
 }
 
 func queryOf[Query any](r *request) (q Query) {
