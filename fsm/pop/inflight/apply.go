@@ -306,7 +306,10 @@ func (q *queue) ack(i int, next []Ref, place Place, now int64) (more int) {
 func (s *State) wasAcked(k Key, r Ref, now int64) bool {
 	next := s.next(k)
 	return r.Until > max(now, s.horizon) && (r.Offset < next || next == NoOffset && r.Passed) &&
-		!slices.ContainsFunc(s.voids, func(v void) bool { return v.offset == r.Offset && v.key == k })
+		!slices.ContainsFunc(s.voids, func(v void) bool {
+			// A handle that lasts longer is of a later delivery, after a reset.
+			return v.offset == r.Offset && v.key == k && r.Until <= v.until
+		})
 }
 
 func (s *State) change(c command.Command, _ command.Log) (command.Result, error) {
