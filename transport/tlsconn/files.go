@@ -16,11 +16,14 @@ func LoadDialer(authorityFile, identityFile string) (*Dialer, error) {
 	if authorityFile == "" {
 		return nil, nil
 	}
-	load := func() (*tls.Config, error) { return loadConfig(authorityFile, identityFile) }
-	return ReloadingDialer(load, authorityFile, identityFile)
+	return ReloadingDialer(Files{
+		Names:       []string{authorityFile, identityFile},
+		Authorities: func() (*x509.CertPool, error) { return loadAuthorities(authorityFile) },
+		Identity:    func() ([]tls.Certificate, error) { return loadIdentity(identityFile) },
+	})
 }
 
-func loadConfig(authorityFile, identityFile string) (*tls.Config, error) {
+func loadAuthorities(authorityFile string) (*x509.CertPool, error) {
 	data, err := os.ReadFile(authorityFile)
 	if err != nil {
 		return nil, err
@@ -29,13 +32,16 @@ func loadConfig(authorityFile, identityFile string) (*tls.Config, error) {
 	if !roots.AppendCertsFromPEM(data) {
 		return nil, fmt.Errorf("%s has no certificate in PEM format", authorityFile)
 	}
-	var identities []tls.Certificate
-	if identityFile != "" {
-		identity, err := tls.LoadX509KeyPair(identityFile, identityFile)
-		if err != nil {
-			return nil, fmt.Errorf("%s must have a certificate and its private key: %w", identityFile, err)
-		}
-		identities = append(identities, identity)
+	return roots, nil
+}
+
+func loadIdentity(identityFile string) ([]tls.Certificate, error) {
+	if identityFile == "" {
+		return nil, nil
 	}
-	return &tls.Config{RootCAs: roots, Certificates: identities}, nil
+	identity, err := tls.LoadX509KeyPair(identityFile, identityFile)
+	if err != nil {
+		return nil, fmt.Errorf("%s must have a certificate and its private key: %w", identityFile, err)
+	}
+	return []tls.Certificate{identity}, nil
 }

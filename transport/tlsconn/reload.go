@@ -2,6 +2,8 @@ package tlsconn
 
 import (
 	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -14,14 +16,46 @@ import (
 // reloadInterval is how long new connections use the files as they were last read.
 const reloadInterval = 5 * time.Second
 
-// ReloadingDialer returns a Dialer that follows changes of its certificate files. load reads those files, whose names
-// may be empty. Only its first error is returned: later, the previous content stays in use, as while files are copied.
-func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer, error) {
-	current, err := load()
+// Files reads the certificate files of a client.
+type Files struct {
+	// Names are the names of all files. A name may be empty.
+	Names []string
+	// Authorities reads the certificate authorities of the servers.
+	Authorities func() (*x509.CertPool, error)
+	// Identity reads the client's certificate, if it has a certificate.
+	Identity func() ([]tls.Certificate, error)
+}
+
+// reload replaces each part of a configuration whose files are valid. The parts are independent, because servers may
+// need no client certificate.
+func (f Files) reload(config *tls.Config) error {
+	authorities, authoritiesErr := f.Authorities()
+	if authoritiesErr == nil {
+		config.RootCAs = authorities
+	}
+	identity, identityErr := f.Identity()
+	if identityErr == nil {
+		identityErr = checkValidity(identity, time.Now())
+	}
+	if identityErr == nil {
+		config.Certificates = identity
+	}
+	return errors.Join(authoritiesErr, identityErr)
+}
+
+// ReloadingDialer returns a Dialer that follows changes of its certificate files. Only an error of the first reading is
+// returned: later, the previous content stays in use, as while files are copied.
+func ReloadingDialer(files Files) (*Dialer, error) {
+	identity, err := files.Identity()
 	if err != nil {
 		return nil, err
 	}
-	canReload := !slices.ContainsFunc(files, isStream)
+	authorities, err := files.Authorities()
+	if err != nil {
+		return nil, err
+	}
+	current := &tls.Config{RootCAs: authorities, Certificates: identity}
+	canReload := !slices.ContainsFunc(files.Names, isStream)
 	loaded := time.Now()
 	var mu sync.Mutex
 	var failure error // of the last reading
@@ -30,14 +64,7 @@ func ReloadingDialer(load func() (*tls.Config, error), files ...string) (*Dialer
 		mu.Lock()
 		defer mu.Unlock()
 		if canReload && time.Since(loaded) >= reloadInterval {
-			next, err := load()
-			if err == nil {
-				// The authorities change in any case, because servers may need no client certificate.
-				if err = checkValidity(next.Certificates, time.Now()); err != nil {
-					next.Certificates = current.Certificates
-				}
-				current = next
-			}
+			err := files.reload(current)
 			logChange(d.Logger, failure, err)
 			failure, loaded = err, time.Now()
 		}

@@ -3,6 +3,7 @@ package tlsconn_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,8 +78,9 @@ func TestADialerKeepsItsCertificateWhileTheNewCertificateIsNotValid(t *testing.T
 		}
 		first := validFor(0, 24*time.Hour)
 		inFile := first
-		dialer, err := tlsconn.ReloadingDialer(func() (*tls.Config, error) {
-			return &tls.Config{Certificates: []tls.Certificate{{Leaf: inFile}}}, nil
+		dialer, err := tlsconn.ReloadingDialer(tlsconn.Files{
+			Authorities: func() (*x509.CertPool, error) { return x509.NewCertPool(), nil },
+			Identity:    func() ([]tls.Certificate, error) { return []tls.Certificate{{Leaf: inFile}}, nil },
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -99,19 +101,23 @@ func TestADialerKeepsItsCertificateWhileTheNewCertificateIsNotValid(t *testing.T
 	})
 }
 
-func TestAnExpiredCertificateDoesNotHoldBackNewAuthorities(t *testing.T) {
+func TestAnUnusableCertificateDoesNotHoldBackNewAuthorities(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expired, authorities := &x509.Certificate{NotAfter: time.Now()}, x509.NewCertPool()
-		dialer, err := tlsconn.ReloadingDialer(func() (*tls.Config, error) {
-			return &tls.Config{Certificates: []tls.Certificate{{Leaf: expired}}, RootCAs: authorities}, nil
+		var failure error
+		dialer, err := tlsconn.ReloadingDialer(tlsconn.Files{
+			Authorities: func() (*x509.CertPool, error) { return authorities, nil },
+			Identity:    func() ([]tls.Certificate, error) { return []tls.Certificate{{Leaf: expired}}, failure },
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		authorities = x509.NewCertPool()
-		time.Sleep(time.Minute)
-		if dialer.Config("127.0.0.1").RootCAs != authorities {
-			t.Error("the previous authorities are still in use")
+		for _, failure = range []error{nil, errors.New("the key does not match")} {
+			authorities = x509.NewCertPool()
+			time.Sleep(time.Minute)
+			if dialer.Config("127.0.0.1").RootCAs != authorities {
+				t.Errorf("the previous authorities are still in use after the error %v", failure)
+			}
 		}
 	})
 }

@@ -43,7 +43,11 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 	if t.key != "" && t.certificate == "" {
 		return setting.FlagError("tls-key", t.key, "needs --tls-cert: give that flag too")
 	}
-	dialer, err := tlsconn.ReloadingDialer(t.load, t.authorities, t.certificate, t.key)
+	dialer, err := tlsconn.ReloadingDialer(tlsconn.Files{
+		Names:       []string{t.authorities, t.certificate, t.key},
+		Authorities: t.loadAuthorities,
+		Identity:    t.loadIdentity,
+	})
 	if err != nil {
 		return err
 	}
@@ -53,17 +57,19 @@ func (t *TLS) Use(cmd *cobra.Command) error {
 	return nil
 }
 
-// load reads the files that the flags name.
-func (t TLS) load() (*tls.Config, error) {
-	var own []tls.Certificate
-	if t.certificate != "" {
-		pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
-		if err != nil {
-			return nil, setting.WrapFlagError("tls-cert", t.certificate,
-				fmt.Errorf("cannot be used with --tls-key: %w", withPathAdvice(err)))
-		}
-		own = append(own, pair)
+func (t TLS) loadIdentity() ([]tls.Certificate, error) {
+	if t.certificate == "" {
+		return nil, nil
 	}
+	pair, err := tls.LoadX509KeyPair(t.certificate, t.key)
+	if err != nil {
+		return nil, setting.WrapFlagError("tls-cert", t.certificate,
+			fmt.Errorf("cannot be used with --tls-key: %w", withPathAdvice(err)))
+	}
+	return []tls.Certificate{pair}, nil
+}
+
+func (t TLS) loadAuthorities() (*x509.CertPool, error) {
 	data, err := os.ReadFile(t.authorities)
 	if err != nil {
 		return nil, setting.WrapFlagError("tls-ca", t.authorities, setting.FileProblem(err))
@@ -72,5 +78,5 @@ func (t TLS) load() (*tls.Config, error) {
 	if !roots.AppendCertsFromPEM(data) {
 		return nil, setting.FlagError("tls-ca", t.authorities, "has no certificate in PEM format")
 	}
-	return &tls.Config{RootCAs: roots, Certificates: own}, nil
+	return roots, nil
 }
