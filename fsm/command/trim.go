@@ -26,7 +26,7 @@ type Deletion struct {
 }
 
 // Loss counts the messages of a topic that were deleted before a group had consumed them. The group is empty for
-// messages that waited in the broker: delayed messages, retries and open transactions.
+// messages that waited in the broker: delayed messages, retries and undecided transactions.
 type Loss struct {
 	Group  string `json:"group,omitempty"`
 	Topic  string `json:"topic"`

@@ -425,9 +425,14 @@ func (b *brokerGroup) fillSegment() error {
 // deleteOlder lets retention run. It returns where the log begins then, and the new losses by group.
 func (b *brokerGroup) deleteOlder(age time.Duration) (below int64, lost map[string]int64) {
 	lost = map[string]int64{}
-	for _, l := range b.node.Tables.Losses().Groups {
-		lost[l.Group] -= l.Messages()
+	addLosses := func(sign int64) {
+		for _, l := range b.node.Tables.Losses().Groups {
+			if l.Topic != record.CheckMaxTopic { // A lost copy must not excuse a missing message.
+				lost[l.Group] += sign * l.Messages()
+			}
+		}
 	}
+	addLosses(-1)
 	b.reserved.Store(int64(age))
 	low, end := b.node.Store.LogRange()
 	rounds := 2 + (end-low)/segmentSize/10 // One round closes the last segment, and a round deletes up to ten.
@@ -441,9 +446,7 @@ func (b *brokerGroup) deleteOlder(age time.Duration) (below int64, lost map[stri
 		}
 	}
 	b.reserved.Store(int64(longRetention))
-	for _, l := range b.node.Tables.Losses().Groups {
-		lost[l.Group] += l.Messages()
-	}
+	addLosses(1)
 	below, _ = b.node.Store.LogRange()
 	return below, lost
 }

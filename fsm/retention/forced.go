@@ -5,6 +5,7 @@ import "raftmq/commitlog/record"
 // sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together
 // hold one segment's worth of messages. A segment whose size cannot be read counts as empty (Facts-Only). The records
 // in which timer messages wait do not count: each trim stores them again, so they would push all other messages out.
+// The same holds for the copies of transactions, which a forced deletion gives up.
 func sparedFrom(s Store) int64 {
 	size := s.SegmentSize()
 	low, end := s.LogRange()
@@ -12,8 +13,12 @@ func sparedFrom(s Store) int64 {
 	if err != nil { // Any part of the log may be timer messages, until their queue is repaired.
 		return low
 	}
+	copyBytes, err := s.QueueBytes(record.CheckMaxTopic, 0)
+	if err != nil {
+		return low
+	}
 	from := lastSegment(end, size)
-	for spared := end - from - timerBytes; spared < size && from > low; from -= size {
+	for spared := end - from - timerBytes - copyBytes; spared < size && from > low; from -= size {
 		if used, err := s.UsedBefore(from); err == nil {
 			spared += used
 		}

@@ -3,6 +3,8 @@ package retention
 import (
 	"errors"
 	"testing"
+
+	"raftmq/commitlog/record"
 )
 
 // fullLog has four full segments.
@@ -21,5 +23,20 @@ func TestNothingIsForcedOutWhileTheTimersCannotBeMeasured(t *testing.T) {
 	}
 	if to := forcedTo(fullLog{timerErr: errors.New("damaged")}, 9); to != 0 {
 		t.Errorf("with a damaged timer queue, the log is deleted up to %d", to)
+	}
+}
+
+// copiedLog is a fullLog whose last segment has only copies of transactions.
+type copiedLog struct{ fullLog }
+
+func (copiedLog) UsedBefore(int64) (int64, error) { return 100, nil }
+
+func (copiedLog) QueueBytes(topic string, _ int32) (int64, error) {
+	return map[string]int64{record.CheckMaxTopic: 100}[topic], nil
+}
+
+func TestCopiesOfTransactionsDoNotPushOutTheNewestMessages(t *testing.T) {
+	if to := forcedTo(copiedLog{}, 9); to != 200 {
+		t.Errorf("the log is deleted up to %d, want 200", to)
 	}
 }

@@ -33,7 +33,6 @@ package retention
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -46,7 +45,6 @@ import (
 	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/fsm/transaction"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -87,8 +85,7 @@ type Config struct {
 	PeersFull func() bool
 	// Holders are asked before each trim.
 	Holders []Holder
-	// GiveUpTransactions is transaction.Service.GiveUpBelow. It is called before expired segments are deleted,
-	// unless it is nil.
+	// GiveUpTransactions is transaction.Service.GiveUpBelow. It is called before each deletion, unless it is nil.
 	GiveUpTransactions func(ctx context.Context, to int64) (safe int64, err error)
 	// Offload is tier.Offloader.Offload. It is called only while the tables say that tiered storage is on.
 	Offload func(ctx context.Context, from int64, terms command.Terms) (*command.Offload, error)
@@ -208,6 +205,7 @@ func (l *Loop) Run(ctx context.Context) {
 	tick := time.NewTicker(l.cfg.Interval)
 	defer tick.Stop()
 	defer l.stall.Store(nil)
+	defer l.Watch.waitsFor.Store(nil)
 	l.recordTieredStorage(ctx)
 	for {
 		var offload <-chan time.Time
@@ -228,6 +226,8 @@ func (l *Loop) Run(ctx context.Context) {
 }
 
 func (l *Loop) round(ctx context.Context) {
+	var waitsFor string
+	defer l.Watch.waitsFor.Store(&waitsFor)
 	l.recordTieredStorage(ctx)
 	settings := l.cfg.Tables.ChangedSettings()
 	l.limits = l.cfg.Current()
@@ -250,11 +250,10 @@ func (l *Loop) round(ctx context.Context) {
 	to, holder, err := l.release(ctx, to)
 	if err != nil && ctx.Err() == nil {
 		l.logger.Warn(holder+" hold up the deletion of old segments", "at", to, "error", err)
+		waitsFor = fmt.Sprintf("the copies of %s (%v)", holder, err)
 	}
-	if expired := min(expiredTo, to); expired > low {
-		if safe := l.giveUpTransactions(ctx, trigger, low, expired); safe < expired {
-			to = safe
-		}
+	if to, err = l.giveUpTransactions(ctx, trigger, low, to); err != nil {
+		waitsFor = fmt.Sprintf("the copies of open transactions (%v)", err)
 	}
 	for deleted := true; deleted && low < to; {
 		end, offload := to, (*command.Offload)(nil)
@@ -268,37 +267,6 @@ func (l *Loop) round(ctx context.Context) {
 		deleted = l.delete(ctx, trigger, low, max(low, expiredTo), end, offload)
 		low = end
 	}
-}
-
-// heldUp counts the rounds in which open transactions have prevented a deletion for space. Each cause has its own time.
-type heldUp struct{ byFailure, byRoom int }
-
-// giveUpTransactions has the open transactions in the expired segments [low, to) copied, and returns the boundary up to
-// which the deletion may follow. A disk that needs space gets one segment without all its copies if the repair has had
-// its time. If only room is missing, that needs a forced deletion.
-func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to int64) int64 {
-	if l.cfg.GiveUpTransactions == nil {
-		return to
-	}
-	safe, err := l.cfg.GiveUpTransactions(ctx, to)
-	switch {
-	case safe > low || trigger.reason != forSpace:
-		l.heldUp = heldUp{}
-	case !errors.Is(err, transaction.ErrNoRoom):
-		l.heldUp.byFailure++
-	case trigger.segments > 0:
-		l.heldUp.byRoom++
-	}
-	switch {
-	case err == nil || ctx.Err() != nil:
-	case l.heldUp.byFailure > grace || l.heldUp.byRoom > grace:
-		l.logger.Warn("could not give up all open transactions before their deletion", "error", err)
-		l.heldUp = heldUp{}
-		return low + l.cfg.Store.SegmentSize()
-	default:
-		l.logger.Warn("could not give up the open transactions, so their deletion waits", "at", safe, "error", err)
-	}
-	return safe
 }
 
 // delete trims the log [low, to), counts the losses, and reports whether that has succeeded.

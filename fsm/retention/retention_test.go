@@ -451,8 +451,10 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 		"they are given up":                   {10, false, 1, 3 * segment, nil, 3 * segment},
 		"a failure delays the deletion":       {10, false, 2 * grace, 0, damaged, 0},
 		"the earlier segments are deleted":    {80, false, 1, 2 * segment, damaged, 2 * segment},
-		"a repair has its time":               {80, false, grace, 0, damaged, 0},
-		"damage does not let a disk fill":     {80, false, grace + 1, 0, damaged, segment},
+		"they wait below the forced ratio":    {80, true, 4 * grace, 0, damaged, 0},
+		"they wait without forced deletion":   {99, false, 4 * grace, 0, damaged, 0},
+		"a repair has its time":               {99, true, 2 * grace, 0, damaged, 0},
+		"damage does not let a disk fill":     {99, true, 2*grace + 1, 0, damaged, segment},
 		"they wait for room":                  {99, false, 2 * grace, 0, transaction.ErrNoRoom, 0},
 		"a forced deletion takes one segment": {99, true, 2*grace + 1, 0, transaction.ErrNoRoom, segment},
 	} {

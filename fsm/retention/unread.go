@@ -152,6 +152,19 @@ func (n *count) waiting() {
 		}
 		return open
 	})
+	n.givenUp()
+}
+
+// givenUp counts the copies of given-up transactions that are deleted before they expire. An expired copy is no loss:
+// it was reported for a whole retention time, and an application may have handled it by reading the topic.
+func (n *count) givenUp() {
+	loss := n.lossIn("", record.CheckMaxTopic, 1, func(_ int32, s queues.Span) int64 {
+		undecided, _ := n.Tables.GivenUpAmong(min(s.First, s.End), s.End)
+		return undecided
+	})
+	if loss.ByAge = 0; loss.ByDisk > 0 {
+		n.losses = append(n.losses, loss)
+	}
 }
 
 // topic adds one loss. needed returns how many messages of a span are still needed.
@@ -159,6 +172,12 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 	if n.only != nil && n.only[topic] == nil {
 		return
 	}
+	if loss := n.lossIn(group, topic, queueCount, needed); loss.Messages() > 0 {
+		n.losses = append(n.losses, loss)
+	}
+}
+
+func (n *count) lossIn(group, topic string, queueCount int32, needed func(int32, queues.Span) int64) command.Loss {
 	loss := command.Loss{Group: group, Topic: topic}
 	for queue := range queueCount {
 		span := n.Queues.Span(topic, queue)
@@ -193,9 +212,7 @@ func (n *count) topic(group, topic string, queueCount int32, needed func(queue i
 		}
 		loss.ByDisk += between(cut[1], cut[2])
 	}
-	if loss.Messages() > 0 {
-		n.losses = append(n.losses, loss)
-	}
+	return loss
 }
 
 // cut returns where a queue is at each of the positions.

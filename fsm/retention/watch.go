@@ -66,6 +66,8 @@ type Outlook struct {
 	// reach the limit if no segment left it. It is +Inf while nothing is written.
 	Tiered        bool
 	WithoutBucket float64
+	// DeletionWaitsFor names the copies whose failure has held up the last round of this leader, with the error.
+	DeletionWaitsFor string
 }
 
 // Watch forecasts when a node's disk reaches its limit, and announces it in the log. Every node runs one.
@@ -73,6 +75,8 @@ type Watch struct {
 	cfg     Config
 	outlook atomic.Pointer[Outlook]
 	forced  atomic.Int64 // when this node last deleted unexpired messages, for a cluster that does not record it
+	// waitsFor is Outlook.DeletionWaitsFor. It is nil unless this node leads.
+	waitsFor atomic.Pointer[string]
 
 	mu      sync.Mutex
 	samples []sample
@@ -141,6 +145,9 @@ func (w *Watch) look() {
 		o.AtRisk = w.atRisk(now)
 	} else {
 		w.counted = time.Time{}
+	}
+	if waitsFor := w.waitsFor.Load(); waitsFor != nil {
+		o.DeletionWaitsFor = *waitsFor
 	}
 	w.outlook.Store(o)
 	w.announce(now, o)

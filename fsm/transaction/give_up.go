@@ -1,6 +1,7 @@
 package transaction
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,6 @@ import (
 
 	"raftmq/commitlog/record"
 	"raftmq/commitlog/store"
-	"raftmq/fsm/command"
-	"raftmq/fsm/metadata"
 )
 
 // ErrNoRoom says that the disks have no room for the copies of a segment's open half messages.
@@ -22,8 +21,9 @@ var errUnreadable = errors.New("transaction: a half message cannot be read on th
 const copyGrowth = 128
 
 // GiveUpBelow gives up the open half messages below a segment boundary, before retention deletes them. A pass can come
-// too late for that: both act at the same age, and a changed setting can make a half message overdue at once. It
-// returns the boundary below which no open half message is left, also with an error. Leader only.
+// too late for that: both act at the same age, a changed setting can make a half message overdue at once, and a forced
+// deletion takes half messages of any age. It returns the boundary below which no open half message is left, also with
+// an error. Leader only.
 //
 // The copies are what lets retention free a disk, so they are stored while the cluster refuses messages too. A segment
 // that is copied in part frees nothing, so a segment is begun only if all of its copies fit.
@@ -48,9 +48,9 @@ func (s *Service) GiveUpBelow(ctx context.Context, to int64) (safe int64, err er
 				"free some space", ErrNoRoom, needed, room()-used)
 		}
 		used += needed
-		if err := s.eachOpenBelow(end, func(v record.View) error {
-			return s.giveUp(ctx, s.cfg.Propose, v, s.cfg.Tables.HalfChecks(v.QueueOffset()))
-		}); err != nil {
+		copies := copier{Service: s, propose: s.cfg.Propose}
+		err = s.eachOpenBelow(end, func(v record.View) error { return copies.add(ctx, v) })
+		if err := cmp.Or(copies.wait(ctx), err); err != nil {
 			return safe, err
 		}
 	}
@@ -78,64 +78,4 @@ func (s *Service) eachOpenBelow(end int64, visit func(record.View) error) (failu
 		}
 	}
 	return failure
-}
-
-// giveUp moves a half message to TRANS_CHECK_MAX_TIME_TOPIC, whose first use creates it.
-func (s *Service) giveUp(ctx context.Context, propose func(*command.Proposal) error, v record.View, times int) error {
-	var m record.Message
-	// The record's checksum covers only its body. Damaged properties would reach all nodes in the copy.
-	err := s.cfg.Store.DamageAt(v.PhyOffset())
-	if err == nil {
-		_, err = record.Decode(v, &m)
-	}
-	if err != nil {
-		return fmt.Errorf("%w: offset %d: %w", errUnreadable, v.QueueOffset(), err)
-	}
-	if _, ok := s.cfg.Tables.Topic(record.CheckMaxTopic); !ok {
-		if err := s.createTopic(ctx, propose); err != nil {
-			return err
-		}
-	}
-	m.Topic, m.QueueID = []byte(record.CheckMaxTopic), 0
-	m.Properties = record.WithCheckTimes(m.Properties, times)
-	end := command.TransactionEnd{
-		Outcome: command.GivenUp,
-		Half:    v.QueueOffset(),
-		Count:   1,
-		Records: record.Append(nil, &m),
-	}
-	err = command.Await(ctx, propose, func(dst []byte, storeMillis int64) []byte {
-		record.PatchStoreTimestamps(end.Records, storeMillis)
-		return command.AppendTransactionEnd(dst, &end)
-	})
-	switch {
-	case errors.Is(err, metadata.ErrTransactionEnded):
-		return nil
-	case err != nil:
-		return err
-	}
-	s.givenUp.Add(1)
-	s.logger.Warn("gave up on a half message, its producer did not resolve it", "queue-offset", v.QueueOffset(),
-		"phy-offset", v.PhyOffset(),
-		"checks", times)
-	return nil
-}
-
-func (s *Service) createTopic(ctx context.Context, propose func(*command.Proposal) error) error {
-	put := command.TopicPut{
-		OnlyIfAbsent: true,
-		Millis:       s.cfg.Now().UnixMilli(),
-		Topic: command.TopicConfig{
-			TopicName:       record.CheckMaxTopic,
-			ReadQueueNums:   1,
-			WriteQueueNums:  1,
-			Perm:            metadata.PermRead | metadata.PermWrite,
-			TopicFilterType: "SINGLE_TAG",
-		},
-	}
-	encoded, err := command.AppendJSON(nil, command.KindTopicPut, put)
-	if err != nil {
-		return err
-	}
-	return command.Await(ctx, propose, command.Encoded(encoded))
 }

@@ -117,11 +117,11 @@ func (p *pass) consider(ctx context.Context, v record.View, plan *schedule) erro
 	case age < immunity:
 		return later(immunity - age)
 	case age >= p.maxAge(half, topicOf(v)):
-		return p.giveUp(ctx, p.cfg.ProposeRecords, v, times)
+		return p.giveUp(ctx, v)
 	case wait > 0:
 		return later(wait)
 	case times >= p.limits.MaxCheck:
-		return p.giveUp(ctx, p.cfg.ProposeRecords, v, times)
+		return p.giveUp(ctx, v)
 	}
 	answered := plan.answered.Swap(false)
 	if !p.cfg.Checker.CheckTransaction(v, times+1) {

@@ -32,7 +32,8 @@ import (
 )
 
 const (
-	// batchBytes and batchMessages bound the checks that are sent without a pause and counted by one command.
+	// batchBytes and batchMessages bound the checks that are sent without a pause and counted by one command. They
+	// also bound the copies that are proposed without a wait.
 	batchBytes    = 512 << 10
 	batchMessages = 256
 	// mostFetches is for how many half messages one pass asks the bucket.

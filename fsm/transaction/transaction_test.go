@@ -468,7 +468,7 @@ func TestLeaderChange(t *testing.T) {
 	defer res.Release()
 	m.store.Get(&store.GetRequest{Topic: halfTopic, MaxMsgs: 1}, &res)
 	// b has decided before the command of a was applied.
-	if err := p.giveUp(t.Context(), m.ProposeRecords, res.Buffers[0], 2); err != nil {
+	if err := p.giveUp(t.Context(), res.Buffers[0]); err != nil {
 		t.Error(err)
 	}
 	if a.Stats().GivenUp != 1 || b.Stats().GivenUp != 0 {

@@ -33,6 +33,8 @@ type DiskOutlook struct {
 	RaftDiskFull bool `json:"raftDiskFull,omitempty"`
 	// Tiered says that old segments move to the bucket.
 	Tiered bool `json:"tiered,omitempty"`
+	// DeletionWaitsFor says why the leader does not delete segments that are due.
+	DeletionWaitsFor string `json:"deletionWaitsFor,omitempty"`
 }
 
 // Loss counts messages of a topic that were or would be deleted before a group has consumed them. Group is empty for
@@ -90,6 +92,8 @@ func (l Loss) String() string {
 	switch {
 	case l.Topic == record.HalfTopic:
 		return fmt.Sprintf("%d of open transactions", l.Messages)
+	case l.Group == "" && l.Topic == record.CheckMaxTopic:
+		return fmt.Sprintf("%d of transactions that were given up", l.Messages)
 	case l.Group == "":
 		return fmt.Sprintf("%d delayed or waiting for a retry", l.Messages)
 	case l.Topic == record.DLQPrefix+l.Group:

@@ -75,7 +75,7 @@ type NodeStatus struct {
 	// RaftDiskFree and RaftDiskTotal are bytes of the file system of --raft-dir, if the node has one.
 	RaftDiskFree  int64 `json:"raftDiskFree,omitempty"`
 	RaftDiskTotal int64 `json:"raftDiskTotal,omitempty"`
-	// Disk is the forecast for this node's disk. Lost counts the delayed messages and open transactions that were
+	// Disk is the forecast for this node's disk. Lost counts the delayed messages and undecided transactions that were
 	// deleted, if that has happened within LossIsRecent. The list of groups has the losses of groups.
 	Disk *DiskOutlook `json:"disk,omitempty"`
 	Lost *LossList    `json:"lost,omitempty"`

@@ -34,6 +34,8 @@ func DiskOutlook(o *retention.Outlook) *api.DiskOutlook {
 		SecondsLeft:    -1,
 		BytesPerSecond: o.BytesPerSecond,
 		AtRisk:         Unread(o.AtRisk),
+
+		DeletionWaitsFor: o.DeletionWaitsFor,
 	}
 	if !math.IsInf(o.Seconds, 1) {
 		out.SecondsLeft = int64(math.Ceil(o.Seconds))

@@ -31,6 +31,14 @@ func diskText(nodes []Node) string {
 	return strings.Join(names, ", ") + ": " + worst.Problem() + "\n"
 }
 
+// deletionText says why the leader does not delete segments that are due.
+func deletionText(view *Status) string {
+	if view == nil || view.Disk == nil || view.Disk.DeletionWaitsFor == "" {
+		return ""
+	}
+	return "the deletion of old segments waits for " + view.Disk.DeletionWaitsFor + "\n"
+}
+
 // lossText reports the loss of messages that belong to no group.
 func lossText(view *Status) string {
 	if view == nil || view.Lost == nil {

@@ -40,7 +40,8 @@ func problemText(nodes []Node) string {
 		}
 		writeNodeRemarks(&b, withoutEcho(n, nodes), leader)
 	}
-	b.WriteString(diskText(nodes) + largestText(nodes) + lossText(view) + givenUpText(view) + quotaText(leader))
+	b.WriteString(diskText(nodes) + largestText(nodes) + deletionText(view))
+	b.WriteString(lossText(view) + givenUpText(view) + quotaText(leader))
 	b.WriteString(warningText(nodes) + neverVoterText(leader) + backupProblems(nodes, leader))
 	b.WriteString(refusedText(nodes) + unregisteredText(nodes))
 	if view != nil {

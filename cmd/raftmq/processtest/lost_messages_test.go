@@ -128,10 +128,7 @@ func (c *crowded) backlogs() {
 		c.request(remoting.RequestConsumerSendMsgBack, "group", "slow", "delayLevel", level,
 			"offset", fmt.Sprint(record.View(popped.Body).PhyOffset()))
 	}
-	half := sendCommand("orders", "half")
-	half.Set("sysFlag", "4")
-	half.Set("properties", "TRAN_MSG\x01true\x02PGROUP\x01pg\x02")
-	c.call(c.healthy(), half)
+	c.openTransactions("half")
 	eventually(c.t, s.output("group describe slow"), "1 message for a retry")
 	c.filler(200)
 }
@@ -170,11 +167,11 @@ func TestFillingDisk(t *testing.T) {
 	c.fillTo(76)
 	s.run("", "config unset clean-file-forcibly-enable")
 	eventually(t, c.logs, `\[WARN\] \S*retention: deleted messages that had not expired, because the disk is too full`+
-		`.* unread=99 unread-by="group popper: 60 in orders; group slow: 35 in orders; group slow: 1 in %RETRY%slow;`)
+		`.* unread=98 unread-by="group popper: 60 in orders; group slow: 35 in orders; group slow: 1 in %RETRY%slow;`)
 	eventually(t, c.metrics, "(raftmq_disk_pressure 2.*){3}")
 	eventually(t, s.output("cluster status"), "the oldest messages are being deleted",
 		"group slow is losing messages: 37 messages were deleted unread", "1 delayed or waiting for a retry",
-		"1 of open transactions")
+		"transactions were given up because no producer ended them: 1,")
 
 	c.fillTo(55)
 	eventually(t, c.metrics, "(raftmq_disk_pressure [01].*){3}")
@@ -212,7 +209,7 @@ func (c *crowded) expectLosses() {
 		"lost: 1 message of %DLQ%slow")
 	eventually(c.t, c.shell.output("group list"), `done [^a-z]* 0 (-|behind) popper [^a-z]* 60 losing`)
 	eventually(c.t, c.metrics, `topic="orders",consumer_group="slow",reason="disk"} 35`,
-		`raftmq_lost_messages_total{reason="disk"} 99`)
+		`raftmq_lost_messages_total{reason="disk"} 98`)
 	var groups []api.GroupSummary
 	if err := json.Unmarshal([]byte(c.shell.run("", "group list --json")), &groups); err != nil ||
 		len(groups) != 3 || groups[2].Lost != 37 || groups[2].LostByDisk != 37 || groups[2].Lag != 0 {
