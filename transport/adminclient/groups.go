@@ -184,6 +184,12 @@ func (a *Client) Group(ctx context.Context, name string) (*Group, error) {
 	if err := a.members(ctx, brokers, g); err != nil {
 		return nil, err
 	}
+	// A retry moves between the waiting retries and a queue. To miss it in neither direction, the waiting retries are
+	// read before and after the queues.
+	before := &Group{Group: name}
+	if err := a.addFigures(ctx, before); err != nil {
+		return nil, err
+	}
 	for _, broker := range brokers {
 		if err := a.progress(ctx, broker, g); err != nil {
 			return nil, err
@@ -200,6 +206,7 @@ func (a *Client) Group(ctx context.Context, name string) (*Group, error) {
 	if err := a.addFigures(ctx, g); err != nil {
 		return nil, err
 	}
+	g.WaitingRetries = max(g.WaitingRetries, before.WaitingRetries)
 	a.owners(ctx, g)
 	slices.SortFunc(g.Queues, func(x, y GroupQueue) int {
 		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Broker, y.Broker), cmp.Compare(x.Queue, y.Queue))
