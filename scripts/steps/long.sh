@@ -37,6 +37,19 @@ stage() {
   [ ${#lanes[@]} = 0 ] || show "${lanes[@]}"
 }
 
+# meanwhile FUNCTION runs suites that only compute, with the processor time that the following stages leave. In the full
+# form they are a stage.
+meanwhile() {
+  if [ "$form" = full ]; then
+    stage "$1"
+  elif [ -n "${listing:-}" ]; then
+    listing="the_following_stages $1" "$1"
+  else
+    lane 15 "$1"
+    idle_lanes+=($!)
+  fi
+}
+
 # list_suites prints the stage, the lane, the minutes, the name and the command of each suite.
 list_suites() (listing=1 release)
 
@@ -49,6 +62,7 @@ print_plan() {
     !($2 in lane) { print $2 ($1 == $2 || form == "full" ? "" : ", beside " $1) }
     { lane[$2] += $3; if (lane[$2] > stage[$1]) stage[$1] = lane[$2] }
     { printf "  %-19s %s  %s\n", $4, minutes($3), substr($0, length($1 $2 $3 $4) + 5) }
+    END { delete stage["the_following_stages"] }
     END { for (name in stage) total += stage[name]; if (form != "full") print "planned minutes: " total }'
 }
 
@@ -115,13 +129,14 @@ write_results() {
 }
 
 run_long() {
-  local name status=0
+  local name status=0 idle_lanes=()
   for name in "${only[@]}"; do rm -f "$scratch/$name.line"; done
   if [ ${#only[@]} = 0 ]; then
     ci
     sort "$scratch/begun" >"$scratch/ci-steps"
   fi
   release
+  [ ${#idle_lanes[@]} = 0 ] || show "${idle_lanes[@]}"
   summarize || status=1
   [ ${#only[@]} != 0 ] || write_results || status=1
   return "$status"

@@ -10,7 +10,8 @@ release() {
   export TEST_LAYER=long
   stage package_suites
   stage stutter_suites
-  stage fuzz_suites model_suites
+  meanwhile fuzz_suites
+  meanwhile model_suites
   stage fault_suites
   stage java_suites sdk_suites
   stage installation_suites
@@ -24,6 +25,11 @@ in_layer() { TEST_LAYER=$1 "${@:2}"; }
 vet_large_modules() { go -C scripts/peers vet ./... && go -C scripts/packaging vet ./...; }
 
 test_peers() { (cd scripts/peers && go_test ./...); }
+
+# The steps of CI have checked the types for each system, and have run the portable file operations.
+portable_builds() {
+  if [ "$form" = full ]; then scripts/test-portable others run-all; else roomy scripts/test-portable link; fi
+}
 
 planted_bugs() { # [PATTERN]: of the patches' names
   local patch
@@ -66,7 +72,7 @@ stutter_suites() {
 
 package_suites() {
   suite 2 plain in_layer "$(pick quick long)" go_test ./...
-  suite 4 race+ in_layer "$(pick quick long)" test_all_raced --in-short -short
+  suite 4 race+ in_layer "$(pick quick long)" "$(pick test_rest_raced test_all_raced)" --in-short -short
 }
 
 fuzz_suites() {
@@ -75,10 +81,10 @@ fuzz_suites() {
 }
 
 model_suites() {
-  suite 2 modules vet_large_modules
+  suite 2 modules roomy vet_large_modules
   suite 1 peers test_peers
   suite 2 patches+ jepsen_test -run '^TestPatchesCompile$' ./bugs
-  suite 3 portable+ in_layer "$(pick ci long)" scripts/test-portable others "$(pick run run-all)"
+  suite 3 portable+ portable_builds
   suite 2 programs+ scripts/programs --programs "$(pick 4000 100000)"
   suite 1 programs-2 scripts/programs --broker-groups 2 --programs "$(pick 1000 20000)"
   suite 2 programs-bugs planted_bugs --in-short 'trust-s*'

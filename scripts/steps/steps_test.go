@@ -16,7 +16,8 @@ import (
 )
 
 // cheapSuites is scripts/test with other steps. The steps left and right can only end together. The step last
-// interrupts the run if it is asked to, and then ends with status 0, as a storm does.
+// interrupts the run if it is asked to, and then ends with status 0, as a storm does. With MEANWHILE, the step left
+// outlasts all stages.
 const cheapSuites = `
 set -uo pipefail
 . "$STEPS/run.sh"
@@ -34,6 +35,10 @@ first_lane() { suite 1 left left; }
 second_lane() { suite 1 right right; }
 last_lane() { suite 1 last last; }
 release() { stage first_lane second_lane; stage last_lane; }
+if [ -n "${MEANWHILE:-}" ]; then
+  left() { echo >bin/pipe && until [ -f "$scratch/last.line" ]; do sleep 0.02; done && sleep 0.5 && note left; }
+  release() { meanwhile first_lane; stage second_lane; stage last_lane; }
+fi
 open_kept_steps || exit
 ln -sf "$(type -P true)" "$scratch/testreport"
 : >bin/ran
@@ -88,6 +93,7 @@ func TestLongRunContinuesAndWritesItsTable(t *testing.T) {
 	runs("", 0, "lint")
 	pageHas("before\n", "`lint` | passed | 2 |", "`right` | passed | 0 |", "\nafter\n")
 	runs("echo change >source.go", 0, "last", "left", "lint", "right")
+	runs("echo another change >source.go; MEANWHILE=1", 0, "last", "left", "lint", "right")
 }
 
 func TestShortFormIsPlannedToFit(t *testing.T) {
