@@ -80,13 +80,7 @@ func (l *Log) scan(from, end, long int64) (damages []Damage, why, err error) {
 		if long > 0 && r.End-r.Start > long {
 			continue
 		}
-		start := max(r.Start, l.log.MinOffset())
-		if start == r.Start {
-			err = l.checkBytes(&r)
-		} else if r.Kind == kindEntry && start < r.End { // The entry began in a segment that is deleted.
-			err = l.checkRecords(start, r.End)
-		}
-		switch {
+		switch start, err := l.checkRemains(&r); {
 		case err == nil:
 		case errors.Is(err, mappedfile.ErrOutOfRange) && start < l.log.MinOffset(): // deleted meanwhile
 		case isDamage(err):

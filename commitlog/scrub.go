@@ -36,11 +36,11 @@ func (l *Log) Check(from, max int64) (next int64, damages []Damage, err error) {
 		}
 		if n := r.End - r.Start; (n <= max || r.Kind == kindEntry) && l.whole(r.Start, r.End) == nil {
 			done += n
-			switch err := l.checkBytes(&r); {
+			switch start, err := l.checkRemains(&r); {
 			case err == nil:
-			case errors.Is(err, mappedfile.ErrOutOfRange) && r.Start < l.log.MinOffset(): // deleted, or the begin of it
+			case errors.Is(err, mappedfile.ErrOutOfRange) && start < l.log.MinOffset(): // deleted meanwhile
 			case isDamage(err):
-				damages = append(damages, l.damage(r.Start, r.End, r.RaftIndex, err))
+				damages = append(damages, l.damage(start, r.End, r.RaftIndex, err))
 			default:
 				return next, damages, fmt.Errorf("commitlog: log %s: %w", l.log.Path(r.Start), err)
 			}
@@ -48,6 +48,17 @@ func (l *Log) Check(from, max int64) (next int64, damages []Damage, err error) {
 		next = r.End
 	}
 	return next, damages, nil
+}
+
+// checkRemains checks the bytes that deletions have left of a journal record's range, and returns where they start.
+func (l *Log) checkRemains(r *JournalRecord) (start int64, err error) {
+	start = max(r.Start, l.log.MinOffset())
+	if start == r.Start {
+		err = l.checkBytes(r)
+	} else if r.Kind == kindEntry && start < r.End { // The entry began in a segment that is deleted.
+		err = l.checkRecords(start, r.End)
+	}
+	return start, err
 }
 
 func maxOf(a, b int64) int64 {

@@ -417,6 +417,18 @@ func TestDamageThatRetentionDeletesEndsItsRepair(t *testing.T) {
 
 // The first entry of a segment begins with the blank at the end of the segment before.
 func TestDamageInAnEntryWhoseBeginningIsDeletedIsRepaired(t *testing.T) {
+	t.Run("a read finds it", func(t *testing.T) {
+		repairOldestEntry(t, func(s *Store) bool { return s.DamageAt(testSegment) != nil })
+	})
+	t.Run("the scrub finds it", func(t *testing.T) {
+		repairOldestEntry(t, func(s *Store) bool {
+			_, damages, err := s.log.Check(0, scrubStep)
+			return err == nil && len(damages) == 1 && s.quarantineRanges(damages)
+		})
+	})
+}
+
+func repairOldestEntry(t *testing.T, findsDamage func(*Store) bool) {
 	cfg, p, m, pos, good := repairWorld(t)
 	cfg.VerifyBytes = -1
 	s := open(t, cfg)
@@ -429,7 +441,7 @@ func TestDamageInAnEntryWhoseBeginningIsDeletedIsRepaired(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the first segment is removed", func() bool { return !s.Cleaning() })
-	if s.DamageAt(testSegment) == nil {
+	if !findsDamage(s) {
 		t.Fatal("the damage was not found")
 	}
 	p.set(goodCopy(t, good))
