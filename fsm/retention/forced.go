@@ -2,10 +2,14 @@ package retention
 
 import "raftmq/commitlog/record"
 
+// sparedCopySegments bounds the copies of transactions that a forced deletion spares, so that they cannot keep a disk
+// full. It covers all copies that forced deletions make: half a segment, and then one more segment's copies.
+const sparedCopySegments = 2
+
 // sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together
 // hold one segment's worth of messages. A segment whose size cannot be read counts as empty (Facts-Only). The records
 // in which timer messages wait do not count: each trim stores them again, so they would push all other messages out.
-// The same holds for the copies of transactions, which a forced deletion gives up.
+// The same holds for the copies of given-up transactions, up to a bound.
 func sparedFrom(s Store) int64 {
 	size := s.SegmentSize()
 	low, end := s.LogRange()
@@ -17,6 +21,7 @@ func sparedFrom(s Store) int64 {
 	if err != nil {
 		return low
 	}
+	copyBytes = min(copyBytes, sparedCopySegments*size)
 	from := lastSegment(end, size)
 	for spared := end - from - timerBytes - copyBytes; spared < size && from > low; from -= size {
 		if used, err := s.UsedBefore(from); err == nil {

@@ -26,17 +26,22 @@ func TestNothingIsForcedOutWhileTheTimersCannotBeMeasured(t *testing.T) {
 	}
 }
 
-// copiedLog is a fullLog whose last segment has only copies of transactions.
-type copiedLog struct{ fullLog }
+// copiedLog is a fullLog that ends with copies of transactions.
+type copiedLog struct {
+	fullLog
+	copyBytes int64
+}
 
 func (copiedLog) UsedBefore(int64) (int64, error) { return 100, nil }
 
-func (copiedLog) QueueBytes(topic string, _ int32) (int64, error) {
-	return map[string]int64{record.CheckMaxTopic: 100}[topic], nil
+func (l copiedLog) QueueBytes(topic string, _ int32) (int64, error) {
+	return map[string]int64{record.CheckMaxTopic: l.copyBytes}[topic], nil
 }
 
-func TestCopiesOfTransactionsDoNotPushOutTheNewestMessages(t *testing.T) {
-	if to := forcedTo(copiedLog{}, 9); to != 200 {
-		t.Errorf("the log is deleted up to %d, want 200", to)
+func TestCopiesOfTransactionsAreSparedUpToABound(t *testing.T) {
+	for copyBytes, want := range map[int64]int64{100: 200, 200: 100, 400: 100} {
+		if to := forcedTo(copiedLog{copyBytes: copyBytes}, 9); to != want {
+			t.Errorf("with %d bytes of copies, the log is deleted up to %d, want %d", copyBytes, to, want)
+		}
 	}
 }

@@ -252,7 +252,7 @@ func (l *Loop) round(ctx context.Context) {
 		l.logger.Warn(holder+" hold up the deletion of old segments", "at", to, "error", err)
 		waitsFor = fmt.Sprintf("the copies of %s (%v)", holder, err)
 	}
-	if to, err = l.giveUpTransactions(ctx, trigger, low, to); err != nil {
+	if to, err = l.giveUpTransactions(ctx, trigger, low, expiredTo, to); err != nil {
 		waitsFor = fmt.Sprintf("the copies of open transactions (%v)", err)
 	}
 	for deleted := true; deleted && low < to; {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"raftmq/commitlog/record"
 	"raftmq/fsm/transaction"
 )
 
@@ -15,11 +16,11 @@ type heldUp struct{ byFailure, byRoom int }
 
 // giveUpTransactions has the open transactions in the segments [low, to) copied. It returns the boundary up to which
 // the deletion may follow, and why the rest waits. Only a forced deletion gets a segment without all its copies.
-func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to int64) (int64, error) {
+func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, expiredTo, to int64) (int64, error) {
 	if l.cfg.GiveUpTransactions == nil || to <= low {
 		return to, nil
 	}
-	safe, err := l.cfg.GiveUpTransactions(ctx, to)
+	safe, err := l.copyTransactions(ctx, low, expiredTo, to)
 	switch {
 	case safe > low || trigger.reason != forSpace:
 		l.heldUp = heldUp{}
@@ -38,5 +39,29 @@ func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, to 
 		return low + l.cfg.Store.SegmentSize(), nil
 	}
 	l.logger.Warn("could not give up the open transactions, so their deletion waits", "at", safe, "error", err)
+	return safe, err
+}
+
+// copyTransactions copies from all expired segments, and from each further segment until the copies in the log fill
+// half a segment. To copy a log that consists of open transactions would free nothing.
+func (l *Loop) copyTransactions(ctx context.Context, low, expiredTo, to int64) (safe int64, err error) {
+	if safe = min(expiredTo, to); safe > low {
+		safe, err = l.cfg.GiveUpTransactions(ctx, safe)
+	}
+	s := l.cfg.Store
+	size := s.SegmentSize()
+	for err == nil && safe < to {
+		_, end := s.LogRange()
+		undispatched := end - s.Stats().DispatchedTo
+		switch copyBytes, err := s.QueueBytes(record.CheckMaxTopic, 0); {
+		case err != nil:
+			return safe, err
+		case copyBytes >= size/2:
+			return to, nil
+		case copyBytes+undispatched >= size/2 && safe > low: // The next round can measure this round's copies.
+			return safe, nil
+		}
+		safe, err = l.cfg.GiveUpTransactions(ctx, (safe/size+1)*size)
+	}
 	return safe, err
 }

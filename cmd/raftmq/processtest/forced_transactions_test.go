@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -53,6 +54,23 @@ func TestAForcedDeletionGivesOpenTransactionsUp(t *testing.T) {
 	c.fillTo(76)
 	eventually(t, s.output("cluster status"), `deleted unread.* 299 of transactions that were given up`)
 	eventually(t, c.metrics, `topic="TRANS_CHECK_MAX_TIME_TOPIC",consumer_group="",reason="disk"} 299`)
+}
+
+// The open transactions take 12 % of the disk, and sends resume only if a part of that space is freed.
+func TestManyOpenTransactionsDoNotKeepADiskFull(t *testing.T) {
+	t.Parallel()
+	c := startCrowded(t)
+	s := c.shell
+	s.run("", "topic create orders --queues 1")
+	c.openTransactions(slices.Repeat([]string{strings.Repeat("k", 15_000)}, 400)...)
+	s.run("newest\n", "produce --topic orders")
+
+	c.fillTo(83)
+	eventually(t, c.logs, "deleted messages that had not expired")
+	eventually(t, c.metrics, "(raftmq_disk_pressure 2.*){3}")
+	s.run("later\n", "produce --topic orders")
+	s.run("", "consume --topic orders --group ledger --from first --max 2", "newest", "later")
+	eventually(t, s.output("cluster status"), `deleted unread.* \d+ of open transactions`)
 }
 
 // TestOnlyAForcedDeletionTakesATransactionWithoutACopy damages a half message on all nodes, so that no node can repair
