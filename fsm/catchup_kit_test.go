@@ -73,6 +73,8 @@ type source struct {
 	before func(off int64) error     // called before each answer
 	change func(off int64, b []byte) // of what is answered
 
+	afterSum func() // called before each response of Sum
+
 	mu    sync.Mutex
 	sent  map[int64]int // offset → how often it was asked for; guarded by mu
 	bytes int64         // guarded by mu
@@ -118,6 +120,9 @@ func (s *source) Sum(_ context.Context, from, to int64) (uint32, int64, error) {
 	sum, err := s.peer.LogSum(from, to)
 	if errors.Is(err, store.ErrRange) {
 		err = fmt.Errorf("%w: %w", ErrSourceOutside, err)
+	}
+	if s.afterSum != nil {
+		s.afterSum()
 	}
 	return sum, low, err
 }

@@ -210,7 +210,7 @@ func (t *transfer) prepare(ctx context.Context, src LogSource, p plan) error {
 	resumed := to > from && replaces == p.replaces && from <= p.from && to > p.from
 	if resumed {
 		var err error
-		if resumed, err = t.stagedSame(ctx, src, max(from, p.low), min(to, end)); err != nil {
+		if resumed, _, err = t.stagedSame(ctx, src, max(from, p.low), min(to, end)); err != nil {
 			return err
 		}
 	}
@@ -231,10 +231,15 @@ func (t *transfer) prepare(ctx context.Context, src LogSource, p plan) error {
 	return nil
 }
 
-// stagedSame reports whether staged bytes are what the leader has.
-func (t *transfer) stagedSame(ctx context.Context, src LogSource, from, to int64) (bool, error) {
+// stagedSame reports whether staged bytes are what the leader has, and returns the leader's first offset. It asks the
+// leader first, because retention continues while the staged bytes are read.
+func (t *transfer) stagedSame(ctx context.Context, src LogSource, from, to int64) (same bool, first int64, _ error) {
 	if from >= to {
-		return false, nil
+		return false, 0, nil
+	}
+	theirs, first, err := src.Sum(ctx, from, to)
+	if err != nil {
+		return false, first, err
 	}
 	st := t.owner.cfg.Staging
 	low, high, _ := st.Range()
@@ -242,14 +247,13 @@ func (t *transfer) stagedSame(ctx context.Context, src LogSource, from, to int64
 	if from != low || to != high {
 		var sum summer
 		if err := st.CopyTo(from, to, &sum); errors.Is(err, store.ErrStaging) {
-			return false, nil
+			return false, first, nil
 		} else if err != nil {
-			return false, err
+			return false, first, err
 		}
 		mine = uint32(sum)
 	}
-	theirs, _, err := src.Sum(ctx, from, to)
-	return mine == theirs, err
+	return mine == theirs, first, nil
 }
 
 // summer is a CRC-32C of what is written to it.
@@ -321,6 +325,23 @@ func (t *transfer) tell(at, n int64) {
 		"left", time.Duration(float64(end-at)/max(speed, 1)*float64(time.Second)).Round(time.Second))
 }
 
+// verify compares the staged bytes from an offset on, as far as the leader still has them, and drops them all if they
+// differ. A deletion on the leader is no failure, because another attempt might fetch all bytes again.
+func (t *transfer) verify(ctx context.Context, src LogSource, from int64) error {
+	for end := t.head.Position.LogEnd; from < end; {
+		switch same, first, err := t.stagedSame(ctx, src, from, end); {
+		case errors.Is(err, ErrSourceOutside) && first > from:
+			from = first
+		case err != nil || same:
+			return err
+		default:
+			differ := fmt.Errorf("%w: [%d, %d) of %s", errOtherBytes, from, end, t.leader)
+			return errors.Join(differ, t.owner.cfg.Staging.Clear())
+		}
+	}
+	return nil
+}
+
 // finish compares all that is staged with what the leader has applied, and seals it.
 func (t *transfer) finish(ctx context.Context, src LogSource) error {
 	c, end := t.owner, t.head.Position.LogEnd
@@ -330,14 +351,8 @@ func (t *transfer) finish(ctx context.Context, src LogSource) error {
 	if err != nil && !errors.Is(err, ErrSourceOutside) {
 		return err
 	}
-	if from = max(from, low); from < end {
-		same, err := t.stagedSame(ctx, src, from, end)
-		if err != nil {
-			return err
-		}
-		if !same {
-			return errors.Join(fmt.Errorf("%w: [%d, %d) of %s", errOtherBytes, from, end, t.leader), st.Clear())
-		}
+	if err := t.verify(ctx, src, max(from, low)); err != nil {
+		return err
 	}
 	if err := st.Seal(t.head.Applied, end); err != nil {
 		return err
