@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -45,6 +46,22 @@ func unchanged(ctx context.Context, leader *cluster.Node, before api.NodeStatus)
 	return nil
 }
 
+// awaitReplication waits until a follower has acknowledged a new entry, or the leader has stopped leading. After a cut,
+// TCP can delay the follower's responses for seconds, although the follower already hears the leader. To cut off the
+// other follower in that time would take the leader's majority.
+func awaitReplication(ctx context.Context, leader, follower *cluster.Node) error {
+	before, err := leader.Status(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = leader.WaitStatus(ctx, "replicating to "+follower.ID, func(st api.NodeStatus) bool {
+		return !st.Ready || slices.ContainsFunc(st.Peers, func(p api.PeerStatus) bool {
+			return p.NodeID == follower.ID && p.LastRaftIndex > before.LastRaftIndex
+		})
+	})
+	return err
+}
+
 // F47: a follower is cut off until it campaigns, and reconnected, six times (twenty in the
 // long form). The leader stays (pre-vote).
 func TestRejoinKeepsTheLeader(t *testing.T) { // F47
@@ -80,6 +97,9 @@ func TestRejoinKeepsTheLeader(t *testing.T) { // F47
 					return err
 				}
 				if _, err := c.WaitServing(ctx); err != nil {
+					return err
+				}
+				if err := awaitReplication(ctx, leader, n); err != nil {
 					return err
 				}
 				if err := unchanged(ctx, leader, before); err != nil {
