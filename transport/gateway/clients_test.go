@@ -202,8 +202,8 @@ func FuzzStreams(f *testing.F) {
 			}
 			g := startGateway(t, Config{NameServers: []string{"n"}, Dial: dial})
 			conn, _ := pipeTo(g, localClient)
-			go conn.Write(fromClient)
 			must(conn.SetReadDeadline(time.Now().Add(DefaultClientTimeout)))
+			go conn.Write(fromClient)
 			var err error
 			for frames := remoting.NewFrameReader(remoting.MaxFrameSize); err == nil; {
 				err = frames.Read(conn, new(remoting.Command))
