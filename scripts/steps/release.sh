@@ -76,7 +76,7 @@ package_suites() {
 }
 
 fuzz_suites() {
-  suite 14 fuzz scripts/fuzz --time "$(pick 1s 20s)"
+  suite 14 fuzz scripts/fuzz --time "$(pick 3s 20s)"
   suite 1 programs-tiered scripts/programs --tiered --programs "$(pick 1000 20000)"
 }
 
