@@ -3,7 +3,7 @@ package retention
 import "raftmq/commitlog/record"
 
 // sparedCopySegments bounds the copies of transactions that a forced deletion spares, so that a long log can always
-// shrink. It covers all copies that forced deletions make: half a segment, and then one more segment's copies.
+// shrink. It covers the undecided copies that forced deletions make: half a segment, and one more segment's copies.
 const sparedCopySegments = 2
 
 // sparedFrom returns where the part of the log begins that is never deleted by force: the newest segments that together

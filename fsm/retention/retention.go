@@ -86,7 +86,7 @@ type Config struct {
 	// Holders are asked before each trim.
 	Holders []Holder
 	// GiveUpTransactions is transaction.Service.GiveUpBelow. It is called before each deletion, unless it is nil.
-	GiveUpTransactions func(ctx context.Context, to int64) (safe int64, err error)
+	GiveUpTransactions func(ctx context.Context, expiredTo, to int64) (safe int64, err error)
 	// Offload is tier.Offloader.Offload. It is called only while the tables say that tiered storage is on.
 	Offload func(ctx context.Context, from int64, terms command.Terms) (*command.Offload, error)
 	// Unread is Counter.Unread.
@@ -383,7 +383,7 @@ func (l *Loop) trigger(ctx context.Context) (t trigger) {
 		segments = max(segments, 1)
 	}
 	if segments == 0 || !l.limits.CleanForcibly {
-		l.over, l.waited = 0, 0
+		l.over, l.waited, l.heldUp = 0, 0, heldUp{}
 		return t
 	}
 	l.Watch.look() // The warning comes before the deletion.

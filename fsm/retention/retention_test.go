@@ -464,9 +464,9 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 			Store:   &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(c.percent), now: time.Now},
 			Now:     func() time.Time { return now },
 			Current: usual([]int{now.Hour()}, c.forcibly),
-			GiveUpTransactions: func(_ context.Context, to int64) (int64, error) {
+			GiveUpTransactions: func(_ context.Context, expiredTo, _ int64) (int64, error) {
 				if trimmed == 0 {
-					asked = to
+					asked = expiredTo
 				}
 				return c.safe, c.failure
 			},
@@ -489,7 +489,7 @@ func TestARepairHasItsTimeAfterAWaitForRoom(t *testing.T) {
 	l := newLoop(Config{
 		Store:              &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(99), now: time.Now},
 		Current:            usual(nil, true),
-		GiveUpTransactions: func(context.Context, int64) (int64, error) { return 0, failure },
+		GiveUpTransactions: func(context.Context, int64, int64) (int64, error) { return 0, failure },
 		Commit: func(context.Context, ...command.Change) error {
 			t.Errorf("the open transactions are deleted after the error %v", failure)
 			return nil
@@ -501,6 +501,25 @@ func TestARepairHasItsTimeAfterAWaitForRoom(t *testing.T) {
 	failure = errors.New("damaged")
 	for range grace {
 		l.round(t.Context())
+	}
+}
+
+func TestEachForcedDeletionWaitsForTheCopiesAnew(t *testing.T) {
+	disk := &fakeStore{ages: hours(100, 90, 80, 1, 0), now: time.Now}
+	l := newLoop(Config{
+		Store:              disk,
+		Current:            usual(nil, true),
+		GiveUpTransactions: func(context.Context, int64, int64) (int64, error) { return 0, transaction.ErrNoRoom },
+		Commit: func(context.Context, ...command.Change) error {
+			t.Error("the open transactions are deleted before their time is over")
+			return nil
+		},
+	})
+	for _, percent := range []int64{99, 80, 99} {
+		disk.space = used(percent)
+		for range 2 * grace {
+			l.round(t.Context())
+		}
 	}
 }
 

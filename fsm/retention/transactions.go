@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"raftmq/commitlog/record"
 	"raftmq/fsm/transaction"
 )
 
@@ -20,9 +19,9 @@ func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, exp
 	if l.cfg.GiveUpTransactions == nil || to <= low {
 		return to, nil
 	}
-	safe, err := l.copyTransactions(ctx, low, expiredTo, to)
+	safe, err := l.cfg.GiveUpTransactions(ctx, expiredTo, to)
 	switch {
-	case safe > low || trigger.reason != forSpace:
+	case safe > low:
 		l.heldUp = heldUp{}
 	case trigger.segments == 0:
 	case errors.Is(err, transaction.ErrNoRoom):
@@ -39,29 +38,5 @@ func (l *Loop) giveUpTransactions(ctx context.Context, trigger trigger, low, exp
 		return low + l.cfg.Store.SegmentSize(), nil
 	}
 	l.logger.Warn("could not give up the open transactions, so their deletion waits", "at", safe, "error", err)
-	return safe, err
-}
-
-// copyTransactions copies from all expired segments, and from each further segment until the copies in the log fill
-// half a segment. To copy a log that consists of open transactions would free nothing.
-func (l *Loop) copyTransactions(ctx context.Context, low, expiredTo, to int64) (safe int64, err error) {
-	if safe = min(expiredTo, to); safe > low {
-		safe, err = l.cfg.GiveUpTransactions(ctx, safe)
-	}
-	s := l.cfg.Store
-	size := s.SegmentSize()
-	for err == nil && safe < to {
-		_, end := s.LogRange()
-		undispatched := end - s.Stats().DispatchedTo
-		switch copyBytes, err := s.QueueBytes(record.CheckMaxTopic, 0); {
-		case err != nil:
-			return safe, err
-		case copyBytes >= size/2:
-			return to, nil
-		case copyBytes+undispatched >= size/2 && safe > low: // The next round can measure this round's copies.
-			return safe, nil
-		}
-		safe, err = l.cfg.GiveUpTransactions(ctx, (safe/size+1)*size)
-	}
 	return safe, err
 }

@@ -22,14 +22,17 @@ const copyGrowth = 128
 
 // GiveUpBelow gives up the open half messages below a segment boundary, before retention deletes them. A pass can come
 // too late for that: both act at the same age, a changed setting can make a half message overdue at once, and a forced
-// deletion takes half messages of any age. It returns the boundary below which no open half message is left, also with
-// an error. Leader only.
+// deletion takes half messages of any age. It returns the boundary up to which the deletion may follow, also with an
+// error. Leader only.
 //
 // The copies are what lets retention free a disk, so they are stored while the cluster refuses messages too. A segment
 // that is copied in part frees nothing, so a segment is begun only if all of its copies fit.
-func (s *Service) GiveUpBelow(ctx context.Context, to int64) (safe int64, err error) {
+//
+// To copy a log that consists of open transactions would free nothing either. So a segment from expiredTo on is begun
+// only while the undecided copies fill less than half a segment. The deletion counts the other transactions as lost.
+func (s *Service) GiveUpBelow(ctx context.Context, expiredTo, to int64) (safe int64, err error) {
 	room := sync.OnceValue(func() int64 { return s.cfg.Room(ctx) })
-	var used int64
+	var earlier, used int64 // the bytes of undecided copies from before this call, and of this call's copies
 	size := s.cfg.Store.SegmentSize()
 	low, _ := s.cfg.Store.LogRange()
 	for safe = low - low%size; safe < to; safe += size {
@@ -43,6 +46,12 @@ func (s *Service) GiveUpBelow(ctx context.Context, to int64) (safe int64, err er
 			needed += int64(v.Size() + copyGrowth)
 			return nil
 		})
+		if needed > 0 && used == 0 && to > expiredTo {
+			earlier = s.undecidedBytes(size / 2)
+		}
+		if safe >= expiredTo && earlier+used >= size/2 {
+			return to, nil
+		}
 		if needed > 0 && needed > room()-used {
 			return safe, fmt.Errorf("%w: the copies of the next segment need %d bytes, and %d bytes are left; "+
 				"free some space", ErrNoRoom, needed, room()-used)
@@ -55,6 +64,27 @@ func (s *Service) GiveUpBelow(ctx context.Context, to int64) (safe int64, err er
 		}
 	}
 	return to, nil
+}
+
+// undecidedBytes returns the size of the copies in the log whose transactions are still given up. It stops counting at
+// a limit. A copy that cannot be read counts as empty, so that damage costs no other transaction its copy.
+func (s *Service) undecidedBytes(limit int64) (bytes int64) {
+	var read store.GetResult
+	defer read.Release()
+	low, _ := s.cfg.Store.LogRange()
+	first, err := s.cfg.Store.OffsetAtPosition(record.CheckMaxTopic, 0, low)
+	if err != nil {
+		return 0
+	}
+	end := s.cfg.Store.ReadableOffset(record.CheckMaxTopic, 0)
+	topic, next := []byte(record.CheckMaxTopic), s.cfg.Tables.NextGivenUp
+	for at := next(first); at < end && bytes < limit; at = next(at + 1) {
+		s.cfg.Store.Get(&store.GetRequest{Topic: topic, Offset: at, MaxMsgs: 1}, &read)
+		if read.Status == store.Found {
+			bytes += int64(len(read.Buffers[0]))
+		}
+	}
+	return bytes
 }
 
 // eachOpenBelow visits the open half messages that the log has below a queue offset. It continues after a half message

@@ -44,12 +44,12 @@ func TestOpenTransactionsAreGivenUpOnAFullDiskBeforeTheirSegmentIsDeleted(t *tes
 		t.Fatal(err)
 	}
 	m.refuse = errors.New("no longer the leader")
-	if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != 0 || !errors.Is(err, m.refuse) {
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment, 2*segment); safe != 0 || !errors.Is(err, m.refuse) {
 		t.Fatalf("a failed copy allows the deletion up to %d, with the error %v", safe, err)
 	}
 	m.refuse = nil
 	for range 2 {
-		if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != 2*segment || err != nil {
+		if safe, err := s.GiveUpBelow(t.Context(), 2*segment, 2*segment); safe != 2*segment || err != nil {
 			t.Fatal(safe, err)
 		}
 	}
@@ -65,10 +65,30 @@ func TestASegmentIsBegunOnlyIfAllOfItsCopiesFit(t *testing.T) {
 		c.Proposer, c.Room = fullDisk{m}, func(context.Context) int64 { return segment + segment/4 }
 	})
 	m.half(7, threeInASegment)
-	if safe, err := s.GiveUpBelow(t.Context(), 2*segment); safe != segment || !errors.Is(err, ErrNoRoom) {
+	if safe, err := s.GiveUpBelow(t.Context(), 2*segment, 2*segment); safe != segment || !errors.Is(err, ErrNoRoom) {
 		t.Fatalf("the deletion may go up to %d, with the error %v, want one segment", safe, err)
 	}
 	m.wantGivenUp("012")
+}
+
+func TestOnlyUndecidedCopiesLimitTheCopiesOfAForcedDeletion(t *testing.T) {
+	m := newMachine(t)
+	s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+	m.half(10, threeInASegment)
+	force := func(wantCopies string) {
+		t.Helper()
+		if safe, err := s.GiveUpBelow(t.Context(), 0, 3*segment); safe != 3*segment || err != nil {
+			t.Fatal(safe, err)
+		}
+		m.wantGivenUp(wantCopies)
+	}
+	force("012")
+	for half, wantCopies := range []string{"012", "012345"} { // Two copies fill half a segment.
+		if err := m.end(int64(half)); err != nil {
+			t.Fatal(err)
+		}
+		force(wantCopies)
+	}
 }
 
 func TestDamagedPropertiesAreNotCopied(t *testing.T) {
@@ -76,7 +96,8 @@ func TestDamagedPropertiesAreNotCopied(t *testing.T) {
 		"by a pass": func(m *machine) { m.after(100*time.Hour, m.service()) },
 		"before a deletion": func(m *machine) {
 			s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
-			if safe, err := s.GiveUpBelow(m.t.Context(), segment); safe != 0 || !errors.Is(err, errUnreadable) {
+			safe, err := s.GiveUpBelow(m.t.Context(), segment, segment)
+			if safe != 0 || !errors.Is(err, errUnreadable) {
 				m.t.Errorf("the deletion may go up to %d, with the error %v", safe, err)
 			}
 		},
