@@ -5,8 +5,10 @@ import (
 	"errors"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 // A transaction that is given up has a copy in TRANS_CHECK_MAX_TIME_TOPIC. It stays given up until its producer ends it
@@ -20,6 +22,42 @@ func (ts *Transactions) GivenUp() (count, lastMillis int64) {
 		return 0, 0
 	}
 	return count, max(0, ts.s.StoreTime(record.CheckMaxTopic, 0, last))
+}
+
+// readHalf reads the half message that an end names. If retention has deleted the half message of a transaction that is
+// given up, then use gets the record of the copy, and the message with the half message's topic and offsets.
+func (ts *Transactions) readHalf(req *End, use func(record.View, *record.Message) error) error {
+	var found bool
+	missing := ts.s.readWithExpired(req.PhyOffset, func(v record.View, half *record.Message) error {
+		found = true
+		return use(v, half)
+	})
+	if found || !errors.Is(missing, ErrNoMessage) {
+		return missing
+	}
+	low, _ := ts.s.store.LogRange()
+	deleted := 0 <= req.PhyOffset && req.PhyOffset < low
+	at, givenUp := ts.s.tables.CopyOfHalf(req.QueueOffset)
+	// A presumed rollback would settle the copy, and the commit that may follow would have nothing to deliver.
+	mayBePresumed := !req.Commit && req.AnswersCheck != nil
+	if !deleted || !givenUp || mayBePresumed || req.byOperator {
+		return missing
+	}
+	var got store.GetResult
+	defer got.Release()
+	get := store.GetRequest{Topic: []byte(record.CheckMaxTopic), Offset: at, MaxMsgs: 1}
+	if err := ts.s.Queues.GetWithExpired(&get, &got); errors.Is(err, queues.ErrNotYet) {
+		return ts.s.typed(err)
+	}
+	for copied := range got.Records {
+		if copied.QueueOffset() == at {
+			return ts.s.decode(copied, func(v record.View, m *record.Message) error {
+				m.Topic, m.QueueOffset, m.PhyOffset = halfTopic, req.QueueOffset, req.PhyOffset
+				return use(v, m)
+			})
+		}
+	}
+	return missing
 }
 
 // adoptGivenUp looks for the copy of a half message that has ended without a recorded outcome: below

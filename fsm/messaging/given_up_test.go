@@ -1,7 +1,9 @@
 package messaging_test
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"raftmq/commitlog/record"
@@ -81,6 +83,46 @@ func TestEndAfterTheLastCheck(t *testing.T) {
 		}
 		is(t, n.resume(copied), messaging.ErrNotResumable)
 		n.delivers(1, "yes")
+	})
+}
+
+func TestEndAfterTheHalfMessageIsDeleted(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		lost, yes, no, resumed := n.open("lost"), n.open("yes"), n.open("no"), n.open("resumed")
+		for at := int64(0); at < n.raft.Store.SegmentSize(); {
+			at = n.put("T", "", strings.Repeat("x", 4<<20)).PhyOffset
+		}
+		copied := n.giveUp(yes)
+		n.giveUp(no)
+		is(t, n.resume(n.giveUp(resumed)), nil)
+		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
+		eventually(t, "the trim", func() bool { return n.Span(record.HalfTopic, 0).First > resumed.QueueOffset })
+
+		refused := func(want error, change func(*messaging.End)) {
+			t.Helper()
+			end := messaging.End{PhyOffset: yes.PhyOffset, QueueOffset: yes.QueueOffset, Group: "p"}
+			change(&end)
+			is(t, await(func(done func(error)) { n.Transactions.End(end, done) }), want)
+		}
+		refused(messaging.ErrWrongProducerGroup, func(e *messaging.End) { e.Group = "other" })
+		for _, phyOffset := range []int64{-1, copied, copied + 1} {
+			refused(messaging.ErrNoMessage, func(e *messaging.End) { e.PhyOffset = phyOffset })
+		}
+		refused(messaging.ErrNoMessage, func(e *messaging.End) {
+			e.AnswersCheck = func(*record.Message) (bool, error) { return true, nil }
+		})
+		denied := errors.New("denied")
+		refused(denied, func(e *messaging.End) { e.May = func(*record.Message) error { return denied } })
+		is(t, n.end(lost, "p", true), messaging.ErrNoMessage)
+		is(t, n.end(resumed, "p", true), messaging.ErrResumed)
+		n.delivers(2)
+
+		is(t, n.end(yes, "p", true), nil)
+		is(t, n.end(no, "p", false), nil)
+		is(t, n.end(yes, "p", true), messaging.ErrNoMessage)
+		is(t, n.end(no, "p", true), messaging.ErrNoMessage)
+		n.delivers(0, "yes")
 	})
 }
 

@@ -36,7 +36,7 @@ type End struct {
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns. It does not wait for
 // the bucket, so the caller fetches the half message first.
 func (ts *Transactions) End(req End, done func(error)) {
-	err := ts.s.readWithExpired(req.PhyOffset, func(v record.View, half *record.Message) error {
+	err := ts.readHalf(&req, func(v record.View, half *record.Message) error {
 		if err := req.check(half); err != nil {
 			return err
 		}

@@ -9,17 +9,37 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"raftmq/commitlog/record"
+	"raftmq/transport/remoting"
 )
 
-// openTransactions stores a half message in the topic orders for each key. The key is also the body.
-func (c *crowded) openTransactions(keys ...string) {
+// openTransactions stores a half message in the topic orders for each key. The key is also the body. It returns the
+// responses.
+func (c *crowded) openTransactions(keys ...string) (sent []*remoting.Command) {
 	leader := c.healthy()
 	for _, key := range keys {
 		half := sendCommand("orders", key)
 		half.Set("sysFlag", "4")
 		half.Set("properties", "TRAN_MSG\x01true\x02PGROUP\x01pg\x02KEYS\x01"+key+"\x02")
-		c.call(leader, half)
+		sent = append(sent, c.call(leader, half))
 	}
+	return sent
+}
+
+// commit ends a transaction as its producer does, with the offsets from the response to its half message.
+func (c *crowded) commit(sent *remoting.Command) {
+	_, phyOffset, err := record.ParseMessageID(sent.GetString("msgId"))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	end := &remoting.Command{Code: remoting.RequestEndTransaction}
+	end.Set("producerGroup", "pg")
+	end.Set("tranStateTableOffset", sent.GetString("queueOffset"))
+	end.Set("commitLogOffset", fmt.Sprint(phyOffset))
+	end.Set("commitOrRollback", fmt.Sprint(remoting.TransactionCommit))
+	end.Set("msgId", sent.GetString("msgId"))
+	c.call(c.healthy(), end)
 }
 
 // TestAForcedDeletionGivesOpenTransactionsUp follows more than one batch of transactions through two forced deletions.
@@ -34,7 +54,7 @@ func TestAForcedDeletionGivesOpenTransactionsUp(t *testing.T) {
 	for i := range 300 {
 		keys = append(keys, fmt.Sprintf("payment-%03d", i))
 	}
-	c.openTransactions(keys...)
+	sent := c.openTransactions(keys...)
 	c.filler(300)
 
 	c.fillTo(83)
@@ -48,12 +68,13 @@ func TestAForcedDeletionGivesOpenTransactionsUp(t *testing.T) {
 	list := s.run("", "transaction list --state given-up", "payment-007")
 	id := regexp.MustCompile(`(?m)^(\w+) .* payment-007`).FindStringSubmatch(list)[1]
 	s.run("", "transaction commit --topic orders "+id)
-	s.run("", "consume --topic orders --group ledger --from first --max 1", "payment-007")
+	c.commit(sent[123])
+	s.run("", "consume --topic orders --group ledger --from first --max 2", "payment-007", "payment-123")
 
 	c.filler(300)
 	c.fillTo(76)
-	eventually(t, s.output("cluster status"), `deleted unread.* 299 of transactions that were given up`)
-	eventually(t, c.metrics, `topic="TRANS_CHECK_MAX_TIME_TOPIC",consumer_group="",reason="disk"} 299`)
+	eventually(t, s.output("cluster status"), `deleted unread.* 298 of transactions that were given up`)
+	eventually(t, c.metrics, `topic="TRANS_CHECK_MAX_TIME_TOPIC",consumer_group="",reason="disk"} 298`)
 }
 
 // The open transactions take 12 % of the disk, and sends resume only if a part of that space is freed.
