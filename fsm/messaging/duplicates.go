@@ -353,16 +353,25 @@ func (d *duplicates) share(half int64, sameRequest bool) bool {
 }
 
 // beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then. One rollback per
-// duplicate leaves the transaction open, as if it had been lost: the next end decides, or the producer is asked.
+// duplicate leaves the transaction open or given up, as if that rollback had been lost: the next end decides.
 func (d *duplicates) beginEnd(half int64, commit bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !commit && d.shared[half] > 0 && !d.s.tables.HalfEnded(half) {
+	if !commit && d.shared[half] > 0 && d.undecided(half, 0) {
 		d.shared[half]--
 		return false
 	}
 	d.ending[half]++
 	return true
+}
+
+// undecided reports whether a transaction is open, or is given up with a copy at the queue offset firstCopy or later.
+func (d *duplicates) undecided(half, firstCopy int64) bool {
+	if !d.s.tables.HalfEnded(half) {
+		return true
+	}
+	at, givenUp := d.s.tables.CopyOfHalf(half)
+	return givenUp && d.s.tables.NextGivenUp(max(at, firstCopy)) == at
 }
 
 func (d *duplicates) finishEnd(half int64) {
@@ -373,11 +382,11 @@ func (d *duplicates) finishEnd(half int64) {
 	}
 }
 
-// forgetOld drops what is known of half messages that have ended, and of repeats whose first try can no longer come.
+// forgetOld drops what is known of decided transactions, and of repeats whose first try can no longer come.
 func (d *duplicates) forgetOld() {
-	now := d.s.Now()
+	now, firstCopy := d.s.Now(), d.s.Span(record.CheckMaxTopic, 0).First
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.shared, func(half int64, _ int) bool { return d.s.tables.HalfEnded(half) })
+	maps.DeleteFunc(d.shared, func(half int64, _ int) bool { return !d.undecided(half, firstCopy) })
 	maps.DeleteFunc(d.repeats, func(_ try, at time.Time) bool { return now.Sub(at) > repeatWindow })
 }

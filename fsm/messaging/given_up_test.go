@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
@@ -123,6 +124,23 @@ func TestEndAfterTheHalfMessageIsDeleted(t *testing.T) {
 		is(t, n.end(yes, "p", true), messaging.ErrNoMessage)
 		is(t, n.end(no, "p", true), messaging.ErrNoMessage)
 		n.delivers(0, "yes")
+	})
+}
+
+func TestALateRollbackLeavesTheCommitOfADuplicate(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const props = "UNIQ_KEY=k,TRAN_MSG=true,PGROUP=p"
+		n := newOutcomeNode(t)
+		first, second := n.put("T", props, "body"), retry("T", props, "body")
+		n.sendsAs(second, first)
+		n.giveUp(first)
+		time.Sleep(2 * time.Minute) // The leader forgets the duplicates of decided transactions meanwhile.
+		is(t, n.end(first, "p", false), nil)
+		n.delivers(1)
+		is(t, n.end(second, "p", true), nil)
+		if body := n.stored("T", 0, 0).Body; string(body) != "body" {
+			t.Errorf("the commit has stored %q", body)
+		}
 	})
 }
 

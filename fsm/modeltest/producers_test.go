@@ -314,7 +314,8 @@ func (w *world) openTransaction() *violation {
 		default:
 			least++
 		}
-		if most += int64(w.messages[t.id].stored); t.ended {
+		mayStay := w.messages[t.id].duplicate && !t.commit // The first rollback after a duplicate decides nothing.
+		if most += int64(w.messages[t.id].stored); t.ended && !mayStay {
 			most--
 		}
 	}
