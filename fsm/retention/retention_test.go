@@ -458,15 +458,15 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 		"they wait for room":                  {99, false, 2 * grace, 0, transaction.ErrNoRoom, 0},
 		"a forced deletion takes one segment": {99, true, 2*grace + 1, 0, transaction.ErrNoRoom, segment},
 	} {
-		var asked, trimmed int64
+		var asked, askedTo, trimmed int64
 		now := time.Now()
 		l := newLoop(Config{
 			Store:   &fakeStore{ages: hours(100, 90, 80, 1, 0), space: used(c.percent), now: time.Now},
 			Now:     func() time.Time { return now },
 			Current: usual([]int{now.Hour()}, c.forcibly),
-			GiveUpTransactions: func(_ context.Context, expiredTo, _ int64) (int64, error) {
+			GiveUpTransactions: func(_ context.Context, expiredTo, to int64) (int64, error) {
 				if trimmed == 0 {
-					asked = expiredTo
+					asked, askedTo = expiredTo, to
 				}
 				return c.safe, c.failure
 			},
@@ -477,6 +477,9 @@ func TestOpenTransactionsAreGivenUpBeforeADeletion(t *testing.T) {
 		})
 		for range c.rounds {
 			l.round(t.Context())
+		}
+		if askedTo != asked {
+			t.Errorf("%s: the deletion was planned up to %d, beyond the expired segments", name, askedTo)
 		}
 		if asked != 3*segment || trimmed != c.trimmed {
 			t.Errorf("%s: gave up below %d, trimmed to %d, want %d", name, asked, trimmed, c.trimmed)

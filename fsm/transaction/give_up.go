@@ -32,7 +32,8 @@ const copyGrowth = 128
 // only while the undecided copies fill less than half a segment. The deletion counts the other transactions as lost.
 func (s *Service) GiveUpBelow(ctx context.Context, expiredTo, to int64) (safe int64, err error) {
 	room := sync.OnceValue(func() int64 { return s.cfg.Room(ctx) })
-	var earlier, used int64 // the bytes of undecided copies from before this call, and of this call's copies
+	var earlier, copied int64 // the bytes of undecided copies from before this call, and of what this call has copied
+	var used int64            // the most room that this call's copies take
 	size := s.cfg.Store.SegmentSize()
 	low, _ := s.cfg.Store.LogRange()
 	for safe = low - low%size; safe < to; safe += size {
@@ -40,22 +41,24 @@ func (s *Service) GiveUpBelow(ctx context.Context, expiredTo, to int64) (safe in
 		if err != nil {
 			return safe, err
 		}
-		var needed int64
+		var open, needed int64
 		// A half message that cannot be read needs no room, and the second reading reports it.
 		_ = s.eachOpenBelow(end, func(v record.View) error {
+			open += int64(v.Size())
 			needed += int64(v.Size() + copyGrowth)
 			return nil
 		})
-		if needed > 0 && used == 0 && to > expiredTo {
+		if open > 0 && copied == 0 && to > expiredTo {
 			earlier = s.undecidedBytes(size / 2)
 		}
-		if safe >= expiredTo && earlier+used >= size/2 {
+		if safe >= expiredTo && earlier+copied >= size/2 {
 			return to, nil
 		}
 		if needed > 0 && needed > room()-used {
 			return safe, fmt.Errorf("%w: the copies of the next segment need %d bytes, and %d bytes are left; "+
 				"free some space", ErrNoRoom, needed, room()-used)
 		}
+		copied += open
 		used += needed
 		copies := copier{Service: s, propose: s.cfg.Propose}
 		err = s.eachOpenBelow(end, func(v record.View) error { return copies.add(ctx, v) })

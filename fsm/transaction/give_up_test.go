@@ -91,6 +91,32 @@ func TestOnlyUndecidedCopiesLimitTheCopiesOfAForcedDeletion(t *testing.T) {
 	}
 }
 
+func TestSmallCopiesCountWithTheirOwnSize(t *testing.T) {
+	m := newMachine(t)
+	s := m.service(func(c *setup) { c.Proposer = fullDisk{m} })
+	logEnd := func() int64 {
+		_, end := m.store.LogRange()
+		return end
+	}
+	var open int64
+	for ; logEnd() < segment*2/5; open++ {
+		m.half(1, "")
+	}
+	for half := open; logEnd() < segment; half++ {
+		m.half(1, threeInASegment)
+		if err := m.end(half); err != nil {
+			t.Fatal(err)
+		}
+	}
+	m.half(1, "")
+	if safe, err := s.GiveUpBelow(t.Context(), 0, 2*segment); safe != 2*segment || err != nil {
+		t.Fatal(safe, err)
+	}
+	if left := m.tables.OpenHalves(m.store.MaxOffset(record.HalfTopic, 0)); left != 0 {
+		t.Errorf("%d transactions have no copy, although the copies fill less than half a segment", left)
+	}
+}
+
 func TestDamagedPropertiesAreNotCopied(t *testing.T) {
 	for name, giveUp := range map[string]func(*machine){
 		"by a pass": func(m *machine) { m.after(100*time.Hour, m.service()) },
