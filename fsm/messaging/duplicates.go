@@ -53,8 +53,10 @@ type duplicates struct {
 	// counts recalls, and the times that this node has stopped leading, which it may do again in the same term.
 	unclaimed, awaited atomic.Uint64
 	awaiting           sync.Mutex
-	// ownFrom is where the log ended when this node began to lead.
+	// ownFrom is where the log ended when this node began to lead, which was in ownTerm. A request can see a new
+	// term before both are set.
 	ownFrom atomic.Int64
+	ownTerm atomic.Uint64
 
 	mu sync.Mutex // guards what follows
 	// needed is how far the index must be, so that it has every record that has no claim.
@@ -101,6 +103,7 @@ func (d *duplicates) leaderChanged(last, now raftnode.State) {
 	if now.Ready && (!last.Ready || last.Term != now.Term) {
 		_, end := d.s.store.LogRange()
 		d.ownFrom.Store(end)
+		d.ownTerm.Store(now.Term)
 	}
 }
 
@@ -327,58 +330,6 @@ func (r *resent) answer() {
 		s.store.WaitFlushed(m.PhyOffset+m.size(), finish)
 	} else {
 		finish(nil)
-	}
-}
-
-// halves keeps a half message from standing for two transactions with the wrong outcome. An application may roll a
-// transaction back and send the same object in a new one at once. Its rollback is one-way and may arrive after the new
-// half message, which then looks like a retry.
-type halves struct {
-	ending map[int64]int // by queue offset, the ends that are proposed
-	shared map[int64]int // by queue offset, the duplicates that were answered and have not cancelled a rollback yet
-}
-
-// share reports whether a half message is open, so that it can stand for a duplicate. Only a node's repeat of the very
-// request that has stored it is certain to belong to the same transaction.
-func (d *duplicates) share(half int64, sameRequest bool) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ending[half] > 0 || d.s.tables.HalfEnded(half) {
-		return false
-	}
-	if !sameRequest {
-		d.shared[half]++
-	}
-	return true
-}
-
-// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then. One rollback per
-// duplicate leaves the transaction open or given up, as if that rollback had been lost: the next end decides.
-func (d *duplicates) beginEnd(half int64, commit bool) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if !commit && d.shared[half] > 0 && d.undecided(half, 0) {
-		d.shared[half]--
-		return false
-	}
-	d.ending[half]++
-	return true
-}
-
-// undecided reports whether a transaction is open, or is given up with a copy at the queue offset firstCopy or later.
-func (d *duplicates) undecided(half, firstCopy int64) bool {
-	if !d.s.tables.HalfEnded(half) {
-		return true
-	}
-	at, givenUp := d.s.tables.CopyOfHalf(half)
-	return givenUp && d.s.tables.NextGivenUp(max(at, firstCopy)) == at
-}
-
-func (d *duplicates) finishEnd(half int64) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.ending[half]--; d.ending[half] == 0 {
-		delete(d.ending, half)
 	}
 }
 

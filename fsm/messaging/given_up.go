@@ -5,10 +5,8 @@ import (
 	"errors"
 
 	"raftmq/commitlog/record"
-	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
-	"raftmq/fsm/queues"
 )
 
 // A transaction that is given up has a copy in TRANS_CHECK_MAX_TIME_TOPIC. It stays given up until its producer ends it
@@ -28,36 +26,36 @@ func (ts *Transactions) GivenUp() (count, lastMillis int64) {
 // given up, then use gets the record of the copy, and the message with the half message's topic and offsets.
 func (ts *Transactions) readHalf(req *End, use func(record.View, *record.Message) error) error {
 	var found bool
-	missing := ts.s.readWithExpired(req.PhyOffset, func(v record.View, half *record.Message) error {
+	err := ts.s.readWithExpired(req.PhyOffset, func(v record.View, half *record.Message) error {
 		found = true
 		return use(v, half)
 	})
-	if found || !errors.Is(missing, ErrNoMessage) {
-		return missing
+	if found || !errors.Is(err, ErrNoMessage) {
+		return err
 	}
 	low, _ := ts.s.store.LogRange()
 	deleted := 0 <= req.PhyOffset && req.PhyOffset < low
 	at, givenUp := ts.s.tables.CopyOfHalf(req.QueueOffset)
-	// A presumed rollback would settle the copy, and the commit that may follow would have nothing to deliver.
-	mayBePresumed := !req.Commit && req.AnswersCheck != nil
-	if !deleted || !givenUp || mayBePresumed || req.byOperator {
-		return missing
+	if !deleted || !givenUp || req.byOperator {
+		return err
 	}
-	var got store.GetResult
-	defer got.Release()
-	get := store.GetRequest{Topic: []byte(record.CheckMaxTopic), Offset: at, MaxMsgs: 1}
-	if err := ts.s.Queues.GetWithExpired(&get, &got); errors.Is(err, queues.ErrNotYet) {
-		return ts.s.typed(err)
+	if unread := ts.visitRecord(record.CheckMaxTopic, at, func(copied record.View) {
+		err = ts.s.decode(copied, func(v record.View, m *record.Message) error {
+			m.Topic, m.QueueOffset, m.PhyOffset = halfTopic, req.QueueOffset, req.PhyOffset
+			return use(v, m)
+		})
+	}); unread != nil {
+		return ts.s.typed(unread)
 	}
-	for copied := range got.Records {
-		if copied.QueueOffset() == at {
-			return ts.s.decode(copied, func(v record.View, m *record.Message) error {
-				m.Topic, m.QueueOffset, m.PhyOffset = halfTopic, req.QueueOffset, req.PhyOffset
-				return use(v, m)
-			})
-		}
+	return err
+}
+
+// keepGivenUp returns the response to a rollback that leaves the copy at a queue offset as it is.
+func (ts *Transactions) keepGivenUp(copy int64) error {
+	if ts.s.tables.NextGivenUp(copy) != copy {
+		return &Error{Reason: ErrResumed}
 	}
-	return missing
+	return nil
 }
 
 // adoptGivenUp looks for the copy of a half message that has ended without a recorded outcome: below

@@ -56,6 +56,12 @@ func (n *node) resume(copy int64) error {
 	return await(func(done func(error)) { n.Transactions.ResumeHalf(copy, nil, done) })
 }
 
+func (n *node) rollBackForCheck(half *messaging.Send) error {
+	end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p"}
+	end.AnswersCheck = func(*record.Message) (bool, error) { return true, nil }
+	return await(func(done func(error)) { n.Transactions.End(end, done) })
+}
+
 // delivers compares the bodies in U, and the number of transactions that are reported as given up.
 func (n *node) delivers(givenUp int64, bodies ...string) {
 	n.t.Helper()
@@ -110,9 +116,8 @@ func TestEndAfterTheHalfMessageIsDeleted(t *testing.T) {
 		for _, phyOffset := range []int64{-1, copied, copied + 1} {
 			refused(messaging.ErrNoMessage, func(e *messaging.End) { e.PhyOffset = phyOffset })
 		}
-		refused(messaging.ErrNoMessage, func(e *messaging.End) {
-			e.AnswersCheck = func(*record.Message) (bool, error) { return true, nil }
-		})
+		is(t, n.rollBackForCheck(yes), nil)
+		is(t, n.rollBackForCheck(resumed), messaging.ErrResumed)
 		denied := errors.New("denied")
 		refused(denied, func(e *messaging.End) { e.May = func(*record.Message) error { return denied } })
 		is(t, n.end(lost, "p", true), messaging.ErrNoMessage)
@@ -163,21 +168,16 @@ func TestRollbackOfACheckIsOnlyPresumed(t *testing.T) {
 		n := newOutcomeNode(t)
 		yes, no, givenUp := n.open("yes"), n.open("no"), n.open("given up")
 		n.giveUp(givenUp)
-		checked := func(half *messaging.Send) error {
-			end := messaging.End{PhyOffset: half.PhyOffset, QueueOffset: half.QueueOffset, Group: "p"}
-			end.AnswersCheck = func(*record.Message) (bool, error) { return true, nil }
-			return await(func(done func(error)) { n.Transactions.End(end, done) })
-		}
 		for _, half := range []*messaging.Send{yes, no, givenUp, yes} {
-			is(t, checked(half), nil)
+			is(t, n.rollBackForCheck(half), nil)
 		}
 		n.delivers(0)
 		for range 2 {
 			is(t, n.end(yes, "p", true), nil)
 			is(t, n.end(givenUp, "p", true), nil)
 			is(t, n.end(no, "p", false), nil)
-			is(t, checked(yes), messaging.ErrCommitted)
-			is(t, checked(no), nil)
+			is(t, n.rollBackForCheck(yes), messaging.ErrCommitted)
+			is(t, n.rollBackForCheck(no), nil)
 			is(t, n.end(no, "p", true), messaging.ErrRolledBack)
 		}
 		n.delivers(0, "yes", "given up")

@@ -39,21 +39,33 @@ func (ts *Transactions) EachOpen(givenUp bool, from int64, visit func(record.Vie
 	return nil
 }
 
-// positionOf returns the physical offset of a half message or of its copy, or -1 if retention has deleted the record.
-func (ts *Transactions) positionOf(topic string, offset int64) (int64, error) {
+// visitRecord visits a half message or its copy, unless retention has deleted the record. It does not wait for a record
+// that cannot be read yet, and returns queues.ErrNotYet.
+func (ts *Transactions) visitRecord(topic string, offset int64, visit func(record.View)) error {
 	var got store.GetResult
 	defer got.Release()
 	req := store.GetRequest{Topic: []byte(topic), Offset: offset, MaxMsgs: 1}
-	err := queues.Await(ts.s.ctx, func() error { return ts.s.Queues.GetWithExpired(&req, &got) })
-	if errors.Is(err, queues.ErrNotYet) {
-		return -1, ts.s.typed(err)
+	if err := ts.s.Queues.GetWithExpired(&req, &got); errors.Is(err, queues.ErrNotYet) {
+		return err
 	}
 	for v := range got.Records {
 		if v.QueueOffset() == offset {
-			return v.PhyOffset(), nil
+			visit(v)
 		}
 	}
-	return -1, nil
+	return nil
+}
+
+// positionOf returns the physical offset of a half message or of its copy, or -1 if retention has deleted the record.
+func (ts *Transactions) positionOf(topic string, offset int64) (int64, error) {
+	position := int64(-1)
+	err := queues.Await(ts.s.ctx, func() error {
+		return ts.visitRecord(topic, offset, func(v record.View) { position = v.PhyOffset() })
+	})
+	if errors.Is(err, queues.ErrNotYet) {
+		return -1, ts.s.typed(err)
+	}
+	return position, nil
 }
 
 // transactionLocation says where a transaction is. It has a half message, a copy, or both; the other offset is -1.

@@ -31,8 +31,8 @@ type End struct {
 }
 
 // End stores the real message of a commit, the op record and the mark that the half message has ended, in
-// one command. A transaction is committed or rolled back once, also after it was given up or a check has presumed its
-// rollback. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
+// one command. A transaction is committed or rolled back once, also after it was given up or its rollback was
+// presumed. The same end again succeeds and changes nothing, where RocketMQ would store a second message. The opposite
 // end fails with ErrCommitted or ErrRolledBack. It calls done once, perhaps before it returns. It does not wait for
 // the bucket, so the caller fetches the half message first.
 func (ts *Transactions) End(req End, done func(error)) {
@@ -54,6 +54,10 @@ func (ts *Transactions) End(req End, done func(error)) {
 		case !mayEnd:
 			done(ts.compareEnd(&req))
 			return nil
+		case outcome == command.Presumed && !bytes.Equal(v.Topic(), halfTopic):
+			// Only the copy is left. If it were settled, the commit that may follow would have nothing to deliver.
+			done(ts.keepGivenUp(v.QueueOffset()))
+			return nil
 		case !ts.s.duplicates.beginEnd(req.QueueOffset, req.Commit || req.byOperator):
 			done(nil)
 			return nil
@@ -70,14 +74,18 @@ func (ts *Transactions) outcomeOf(req *End, half *record.Message) (command.Outco
 	if req.Commit {
 		return command.Committed, nil
 	}
-	if req.AnswersCheck == nil {
-		return command.RolledBack, nil
+	presumed := !req.byOperator && ts.s.duplicates.mayBeShared(half)
+	if req.AnswersCheck != nil {
+		checked, err := req.AnswersCheck(half)
+		if err != nil {
+			return 0, err
+		}
+		presumed = presumed || checked
 	}
-	checked, err := req.AnswersCheck(half)
-	if checked && ts.s.tables.Level() >= command.LevelOutcomes {
-		return command.Presumed, err
+	if presumed && ts.s.tables.Level() >= command.LevelOutcomes {
+		return command.Presumed, nil
 	}
-	return command.RolledBack, err
+	return command.RolledBack, nil
 }
 
 // check makes sure that a message is the half message that the request means, and gives it its real topic and queue.

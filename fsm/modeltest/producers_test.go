@@ -194,6 +194,8 @@ type transaction struct {
 	// transaction, its checker rolls back, and the decision follows (slow).
 	habit string
 	ended bool // an end was answered with success
+	// inWindow says that it has ended on a topic with a dedup window, where a new leader only presumes a rollback.
+	inWindow bool
 }
 
 func (w *world) begin(topic string, o object, decision, habit string) int {
@@ -238,9 +240,17 @@ func (w *world) transactAgain(s step) {
 func (w *world) end(t *transaction, half sent) {
 	m := &w.messages[t.id]
 	m.released = t.commit
-	err := w.call(half.on, func(b *brokerGroup) error { return b.end(half, t.commit, false) })
+	tries := 0
+	err := w.call(half.on, func(b *brokerGroup) error {
+		tries++
+		t.inWindow = t.inWindow || b.node.Tables.DedupWindow(m.topic) > 0
+		return b.end(half, t.commit, false)
+	})
 	w.note("end of a transaction", t.id, "commit", t.commit, err)
-	if err != nil && !m.exposed && !w.lacksHalf(t) {
+	if err != nil && tries > 1 && !m.exposed && w.lacksHalf(t) {
+		err = nil // The first try has ended the transaction.
+	}
+	if err != nil && !m.exposed && !(t.ended && w.lacksHalf(t)) {
 		violate("refusal", "the end of %v: %v", t.id, err)
 	}
 	if t.ended = t.ended || err == nil; err == nil && t.commit {
@@ -257,8 +267,8 @@ func (w *world) endLate(s step) {
 		if w.messages[t.id].stored > 1 {
 			return // a check may have ended another half message of it
 		}
-		if w.messages[t.id].duplicate && !t.commit {
-			return // the first rollback has left it open, as docs/applications/dedup.md says
+		if (w.messages[t.id].duplicate || t.inWindow) && !t.commit {
+			return // the rollback may not be final, as docs/applications/dedup.md says
 		}
 		if w.call(t.half.on, func(b *brokerGroup) error { return b.end(t.half, !t.commit, false) }) == nil {
 			violate("contrary end", "%v has ended, and the contrary end is answered with success", t.id)
@@ -309,13 +319,15 @@ func (w *world) openTransaction() *violation {
 		case t.ended || w.messages[t.id].exposed:
 		case !slices.ContainsFunc(w.cluster[t.half.on].givenUp(), reported):
 			return &violation{"forgotten transaction", fmt.Sprintf("%v is neither ended nor given up", t.id)}
-		case t.habit == "late" && !w.lacksHalf(t):
+		case t.habit == "late":
 			w.end(t, t.half)
 		default:
 			least++
 		}
-		mayStay := w.messages[t.id].duplicate && !t.commit // The first rollback after a duplicate decides nothing.
-		if most += int64(w.messages[t.id].stored); t.ended && !mayStay {
+		// The first rollback after a duplicate decides nothing, and a presumed rollback needs the half message.
+		m := w.messages[t.id]
+		mayStay := !t.commit && (m.duplicate || t.inWindow && (m.exposed || w.lacksHalf(t)))
+		if most += int64(m.stored); t.ended && !mayStay {
 			most--
 		}
 	}
