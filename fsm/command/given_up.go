@@ -9,6 +9,9 @@ import (
 // given up can still be committed or rolled back.
 const LevelOutcomes Level = 6
 
+// LevelHalfDuplicates is the level from which on the tables count the duplicates that share a half message.
+const LevelHalfDuplicates Level = 8
+
 // TransactionAdopt is the payload of KindTransactionAdopt. It names a transaction that was given up and of which the
 // tables know only that it has ended.
 type TransactionAdopt struct {

@@ -1,16 +1,33 @@
 package messaging
 
 import (
+	"maps"
+	"slices"
+
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
+	"raftmq/fsm/metadata"
 )
 
 // halves keeps a half message from standing for two transactions with the wrong outcome. An application may roll a
 // transaction back and send the same object in a new one at once. Its rollback is one-way and may arrive after the new
 // half message, which then looks like a retry.
 type halves struct {
-	ending map[int64]int // by queue offset, the ends that are proposed
-	shared map[int64]int // by queue offset, the duplicates that were answered and have not cancelled a rollback yet
+	ending map[int64]int     // by queue offset, the ends that are proposed
+	shared map[int64]sharing // by queue offset
+}
+
+// sharing is what this node knows of a half message that also stands for duplicates. Only the number of duplicates is
+// replicated. A new leader may therefore ignore more rollbacks than it has to, and a check then decides.
+type sharing struct {
+	duplicates                    int
+	ignoredFinal, ignoredPresumed int // rollbacks
+}
+
+func (d *duplicates) sharingLocked(half int64) sharing {
+	s := d.shared[half]
+	s.duplicates = max(s.duplicates, d.s.tables.HalfDuplicates(half))
+	return s
 }
 
 // share reports whether a half message is open, so that it can stand for a duplicate. Only a node's repeat of the very
@@ -22,48 +39,70 @@ func (d *duplicates) share(half int64, sameRequest bool) bool {
 		return false
 	}
 	if !sameRequest {
-		d.shared[half]++
+		s := d.sharingLocked(half)
+		s.duplicates++
+		d.shared[half] = s
 	}
 	return true
 }
 
-// mayBeShared reports whether a half message may also stand for another transaction, whose commit must still take
-// effect after a rollback. Only the leader that has answered a duplicate knows of it, and only until a rollback is
-// presumed. The half message has its real topic.
-func (d *duplicates) mayBeShared(half *record.Message) bool {
-	d.mu.Lock()
-	_, shared := d.shared[half.QueueOffset]
+// replicateSharing lets all later leaders know of the duplicates that share has counted. It calls done once, perhaps
+// before it returns.
+func (d *duplicates) replicateSharing(half int64, done func(error)) {
+	if d.s.tables.Level() < command.LevelHalfDuplicates {
+		done(nil)
+		return
+	}
+	d.mu.Lock() // A lower count must not be proposed after a higher count.
+	put := metadata.PutHalfDuplicates(half, d.sharingLocked(half).duplicates)
+	err := d.s.proposeChange(put.Kind(), put, done)
 	d.mu.Unlock()
-	if shared {
-		return true
+	if err != nil {
+		done(err)
 	}
-	if d.s.tables.DedupWindow(string(half.Topic)) == 0 {
-		return false
-	}
-	inherited := d.ownTerm.Load() != d.s.raft.State().Term || half.PhyOffset < d.ownFrom.Load()
-	return inherited || d.s.tables.HalfOutcome(half.QueueOffset) == command.Presumed
 }
 
-// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then. One rollback per
-// duplicate leaves the transaction open or given up, as if that rollback had been lost: the next end decides.
-func (d *duplicates) beginEnd(half int64, commit bool) bool {
+// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then.
+func (d *duplicates) beginEnd(half int64, outcome command.Outcome, byOperator bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !commit && d.shared[half] > 0 && d.undecided(half, 0) {
-		d.shared[half]--
+	if outcome != command.Committed && !byOperator && d.ignoreRollbackLocked(half, outcome) {
 		return false
 	}
 	d.ending[half]++
 	return true
 }
 
-// undecided reports whether a transaction is open, or is given up with a copy at the queue offset firstCopy or later.
-func (d *duplicates) undecided(half, firstCopy int64) bool {
-	if !d.s.tables.HalfEnded(half) {
+// ignoreRollbackLocked ignores one rollback per duplicate, as if that rollback had been lost. A transaction's own
+// rollback can follow its presumed rollback, so presumed rollbacks do not make another rollback final.
+func (d *duplicates) ignoreRollbackLocked(half int64, outcome command.Outcome) bool {
+	s := d.sharingLocked(half)
+	switch {
+	case s.duplicates == 0 || !d.needsSharingLocked(half, 0, 0):
+		return false
+	case outcome == command.RolledBack && s.ignoredFinal < s.duplicates:
+		s.ignoredFinal++
+	case outcome == command.Presumed && s.ignoredFinal+s.ignoredPresumed < s.duplicates:
+		s.ignoredPresumed++
+	default:
+		return false
+	}
+	d.shared[half] = s
+	return true
+}
+
+// needsSharingLocked reports whether the duplicates of a half message can still matter. Retention has deleted the half
+// messages and their copies below the queue offsets firstHalf and firstCopy.
+func (d *duplicates) needsSharingLocked(half, firstHalf, firstCopy int64) bool {
+	tables := d.s.tables
+	if !tables.HalfEnded(half) {
 		return true
 	}
-	at, givenUp := d.s.tables.CopyOfHalf(half)
-	return givenUp && at >= firstCopy && d.s.tables.NextGivenUp(at) == at
+	if at, givenUp := tables.CopyOfHalf(half); givenUp {
+		return at >= firstCopy && tables.NextGivenUp(at) == at
+	}
+	s := d.sharingLocked(half)
+	return tables.HalfOutcome(half) == command.Presumed && half >= firstHalf && s.ignoredFinal < s.duplicates
 }
 
 func (d *duplicates) finishEnd(half int64) {
@@ -71,5 +110,28 @@ func (d *duplicates) finishEnd(half int64) {
 	defer d.mu.Unlock()
 	if d.ending[half]--; d.ending[half] == 0 {
 		delete(d.ending, half)
+	}
+}
+
+// forgetSharing drops the duplicates that no longer matter. After a failed proposal, the next call tries again.
+func (d *duplicates) forgetSharing() {
+	firstHalf, firstCopy := d.s.Span(record.HalfTopic, 0).First, d.s.Span(record.CheckMaxTopic, 0).First
+	needed := func(half int64) bool { return d.needsSharingLocked(half, firstHalf, firstCopy) }
+	var recorded []int64
+	if d.s.raft.State().Ready {
+		recorded = d.s.tables.HalvesWithDuplicates()
+	}
+	d.mu.Lock()
+	obsolete := slices.DeleteFunc(recorded, needed)
+	maps.DeleteFunc(d.shared, func(half int64, _ sharing) bool {
+		return !needed(half) && d.s.tables.HalfDuplicates(half) == 0
+	})
+	d.mu.Unlock()
+	slices.Sort(obsolete) // A simulation must be repeatable.
+	for _, half := range obsolete {
+		change := metadata.DeleteHalfDuplicates(half)
+		if d.s.proposeChange(change.Kind(), change, func(error) {}) != nil {
+			return
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package messaging_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,28 @@ import (
 )
 
 const sharedHalf = "UNIQ_KEY=k,TRAN_MSG=true,PGROUP=p"
+
+func newSharingNode(t testing.TB) *node {
+	n := newDedupNode(t, true)
+	n.change(command.Raise{Level: command.LevelHalfDuplicates})
+	return n
+}
+
+// share sends a half message and its duplicates.
+func (n *node) share(key string, duplicates int) *messaging.Send {
+	properties := "TRAN_MSG=true,PGROUP=p,UNIQ_KEY=" + key
+	first := n.put("T", properties, "body")
+	for range duplicates {
+		n.sendsAs(retry("T", properties, "body"), first)
+	}
+	return first
+}
+
+func (n *node) fillSegment() {
+	for at := int64(0); at < n.raft.Store.SegmentSize(); {
+		at = n.put("U", "", strings.Repeat("x", 4<<20)).PhyOffset
+	}
+}
 
 // replaceLeader starts a new term with a service that has nothing of the former leader's memory.
 func (n *node) replaceLeader() {
@@ -28,9 +51,7 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 			n.replaceLeader()
 		},
 		"deleted, and a new leader": func(n *node, half *messaging.Send) {
-			for at := int64(0); at < n.raft.Store.SegmentSize(); {
-				at = n.put("U", "", strings.Repeat("x", 4<<20)).PhyOffset
-			}
+			n.fillSegment()
 			n.giveUp(half)
 			n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
 			eventually(n.t, "the trim", func() bool { return n.Span(record.HalfTopic, 0).First > half.QueueOffset })
@@ -44,14 +65,12 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			testkit.Bubble(t, func(t *testing.T) {
-				n := newOutcomeNode(t)
+				n := newSharingNode(t)
 				first, second := n.put("T", sharedHalf, "body"), retry("T", sharedHalf, "body")
 				n.sendsAs(second, first)
 				meanwhile(n, first)
 				time.Sleep(2 * time.Minute) // The leader forgets the duplicates of ended transactions meanwhile.
-				for range 2 {
-					is(t, n.end(first, "p", false), nil)
-				}
+				is(t, n.end(first, "p", false), nil)
 				if count := n.Span("T", 0).End; count != 0 {
 					t.Fatalf("the rollback has stored %d messages", count)
 				}
@@ -66,15 +85,73 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 
 func TestRollbacksThatStayFinalAfterALeaderChange(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
-		n := newOutcomeNode(t)
-		withoutWindow, byOperator := n.open("without a window"), n.put("T", sharedHalf, "by an operator")
+		n := newSharingNode(t)
+		alone, byAll, byOperator := n.share("alone", 0), n.share("all", 2), n.share("operator", 1)
 		n.replaceLeader()
-		ofTheNewLeader := n.put("T", sharedHalf, "of the new leader")
-		is(t, n.end(withoutWindow, "p", false), nil)
-		is(t, n.end(ofTheNewLeader, "p", false), nil)
+		is(t, n.end(alone, "p", false), nil)
+		for range 3 {
+			if n.raft.Tables.HalfEnded(byAll.QueueOffset) {
+				t.Fatal("the half message has ended before all of its transactions")
+			}
+			is(t, n.end(byAll, "p", false), nil)
+		}
 		is(t, n.Transactions.Decide(byOperator.PhyOffset, false, nil), nil)
-		for _, half := range []*messaging.Send{withoutWindow, ofTheNewLeader, byOperator} {
+		for _, half := range []*messaging.Send{alone, byAll, byOperator} {
 			is(t, n.end(half, "p", true), messaging.ErrRolledBack)
+		}
+	})
+}
+
+func TestDuplicatesAreRecordedWhileTheyMatter(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSharingNode(t)
+		recorded := func(want string) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			if got := fmt.Sprint(n.raft.Tables.KVNamespace("RAFTMQ_HALF_DUPLICATES")); got != want {
+				t.Fatalf("the tables have %s, want %s", got, want)
+			}
+		}
+		presumed, givenUp, committed, retried := n.share("a", 1), n.share("b", 2), n.share("c", 1), n.share("d", 1)
+		recorded("map[0:1 1:2 2:1 3:1]")
+		is(t, n.rollBackForCheck(presumed), nil)
+		if n.raft.Tables.HalfEnded(presumed.QueueOffset) {
+			t.Error("the first rollback has ended the checks")
+		}
+		is(t, n.rollBackForCheck(presumed), nil)
+		n.giveUp(givenUp)
+		is(t, n.end(committed, "p", true), nil)
+		is(t, n.end(retried, "p", false), nil)
+		is(t, n.rollBackForCheck(retried), nil)
+		recorded("map[0:1 1:2]")
+		n.fillSegment()
+		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
+		recorded("map[]")
+	})
+}
+
+func TestADuplicateHalfMessageWaitsForItsRecord(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newSharingNode(t)
+		n.put("T", sharedHalf, "body")
+		n.raft.Paused.Store(true)
+		done := make(chan error, 1)
+		go func() { done <- n.send(retry("T", sharedHalf, "body")) }()
+		time.Sleep(time.Second)
+		if len(done) > 0 {
+			t.Error("the duplicate has a response before the next leader could know of it")
+		}
+		n.raft.Paused.Store(false)
+		is(t, <-done, nil)
+	})
+}
+
+func TestDuplicatesAreNotRecordedBelowTheirLevel(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		n := newOutcomeNode(t)
+		n.share("a", 1)
+		if halves := n.raft.Tables.HalvesWithDuplicates(); len(halves) > 0 {
+			t.Errorf("the tables have duplicates of %v", halves)
 		}
 	})
 }

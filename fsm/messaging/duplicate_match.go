@@ -28,6 +28,8 @@ type resent struct {
 	repeated bool // the record that was compared last is from the same request, which a node has repeated
 	doubt    bool // an equal message was found, but the send may be a new one
 
+	sharesHalf bool // its earlier copy is a half message, perhaps of another transaction
+
 	keyReused bool  // the sender has used the key after all candidates that are still to come
 	keyUsedAt int64 // keyUse.newest when the check began
 
@@ -202,6 +204,7 @@ func (r *resent) adopt(first *record.Message) bool {
 		bytes.Equal(first.Topic, halfTopic) && !r.s.duplicates.share(first.QueueOffset, r.repeated) {
 		return false
 	}
+	r.sharesHalf = bytes.Equal(first.Topic, halfTopic) && !r.repeated
 	r.QueueID = namedQueue(first)
 	r.place(first.StoreHost, first.PhyOffset, first.QueueOffset)
 	if r.RecallHandle != "" {

@@ -53,10 +53,8 @@ type duplicates struct {
 	// counts recalls, and the times that this node has stopped leading, which it may do again in the same term.
 	unclaimed, awaited atomic.Uint64
 	awaiting           sync.Mutex
-	// ownFrom is where the log ended when this node began to lead, which was in ownTerm. A request can see a new
-	// term before both are set.
+	// ownFrom is where the log ended when this node began to lead.
 	ownFrom atomic.Int64
-	ownTerm atomic.Uint64
 
 	mu sync.Mutex // guards what follows
 	// needed is how far the index must be, so that it has every record that has no claim.
@@ -92,7 +90,7 @@ type storedClaim struct {
 
 func (d *duplicates) init(s *Service) {
 	d.s, d.seed, d.claims = s, maphash.MakeSeed(), map[uint64]claim{}
-	d.ending, d.shared = map[int64]int{}, map[int64]int{}
+	d.ending, d.shared = map[int64]int{}, map[int64]sharing{}
 	d.repeats, d.keys = map[try]time.Time{}, keyUses{}
 }
 
@@ -103,7 +101,6 @@ func (d *duplicates) leaderChanged(last, now raftnode.State) {
 	if now.Ready && (!last.Ready || last.Term != now.Term) {
 		_, end := d.s.store.LogRange()
 		d.ownFrom.Store(end)
-		d.ownTerm.Store(now.Term)
 	}
 }
 
@@ -320,6 +317,20 @@ func (d *duplicates) settle(m *Send, phyOffset int64, err error) {
 
 // answer ends a send whose results name its earlier copy.
 func (r *resent) answer() {
+	if !r.sharesHalf {
+		r.acknowledge()
+		return
+	}
+	r.s.duplicates.replicateSharing(r.QueueOffset, func(err error) {
+		if err != nil {
+			r.Done(err)
+		} else {
+			r.acknowledge()
+		}
+	})
+}
+
+func (r *resent) acknowledge() {
 	s, m := r.s, r.Send
 	s.Counts.Items.Get(stats.TopicDuplicates, m.topic).Add(int64(len(m.sizes)))
 	finish := func(flushErr error) {
@@ -335,9 +346,9 @@ func (r *resent) answer() {
 
 // forgetOld drops what is known of decided transactions, and of repeats whose first try can no longer come.
 func (d *duplicates) forgetOld() {
-	now, firstCopy := d.s.Now(), d.s.Span(record.CheckMaxTopic, 0).First
+	d.forgetSharing()
+	now := d.s.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.shared, func(half int64, _ int) bool { return !d.undecided(half, firstCopy) })
 	maps.DeleteFunc(d.repeats, func(_ try, at time.Time) bool { return now.Sub(at) > repeatWindow })
 }

@@ -21,6 +21,8 @@ const (
 	ClosesNamespace = "RAFTMQ_SHARES_TO_CLOSE"
 	// BroadcastersNamespace has the Broadcasters of each topic, with commas. It needs command.LevelBroadcasters.
 	BroadcastersNamespace = "RAFTMQ_BROADCASTERS"
+	// HalfDuplicatesNamespace has the HalfDuplicates by queue offset. It needs command.LevelHalfDuplicates.
+	HalfDuplicatesNamespace = "RAFTMQ_HALF_DUPLICATES"
 	// MovedNamespace has "true" for each topic with Topic.Moved. It needs command.LevelMoves.
 	MovedNamespace = "RAFTMQ_MOVED_TOPICS"
 	// GroupSettingsNamespace has the command.GroupExtensions of each group, as JSON.
@@ -59,6 +61,8 @@ var owners = map[string]string{
 	FormerReadersNamespace: "says which consumer groups read deleted topics: only a deletion changes it",
 	RemovedNamespace:       "says which nodes are kept out: change that with raftmq cluster remove and cluster add",
 	BackupNamespace:        "says where the continuous backup is: change that with the server's --bucket",
+
+	HalfDuplicatesNamespace: "counts the duplicates of half messages: only sends and their transactions change it",
 }
 
 // NamespaceOwner says what a namespace holds and how it is changed, if the broker maintains it.

@@ -194,8 +194,6 @@ type transaction struct {
 	// transaction, its checker rolls back, and the decision follows (slow).
 	habit string
 	ended bool // an end was answered with success
-	// inWindow says that it has ended on a topic with a dedup window, where a new leader only presumes a rollback.
-	inWindow bool
 }
 
 func (w *world) begin(topic string, o object, decision, habit string) int {
@@ -243,7 +241,6 @@ func (w *world) end(t *transaction, half sent) {
 	tries := 0
 	err := w.call(half.on, func(b *brokerGroup) error {
 		tries++
-		t.inWindow = t.inWindow || b.node.Tables.DedupWindow(m.topic) > 0
 		return b.end(half, t.commit, false)
 	})
 	w.note("end of a transaction", t.id, "commit", t.commit, err)
@@ -267,8 +264,8 @@ func (w *world) endLate(s step) {
 		if w.messages[t.id].stored > 1 {
 			return // a check may have ended another half message of it
 		}
-		if (w.messages[t.id].duplicate || t.inWindow) && !t.commit {
-			return // the rollback may not be final, as docs/applications/dedup.md says
+		if w.messages[t.id].duplicate && !t.commit {
+			return // the first rollback has left it open, as docs/applications/dedup.md says
 		}
 		if w.call(t.half.on, func(b *brokerGroup) error { return b.end(t.half, !t.commit, false) }) == nil {
 			violate("contrary end", "%v has ended, and the contrary end is answered with success", t.id)
@@ -324,9 +321,8 @@ func (w *world) openTransaction() *violation {
 		default:
 			least++
 		}
-		// The first rollback after a duplicate decides nothing, and a presumed rollback needs the half message.
 		m := w.messages[t.id]
-		mayStay := !t.commit && (m.duplicate || t.inWindow && (m.exposed || w.lacksHalf(t)))
+		mayStay := m.duplicate && !t.commit // Each leader may ignore a rollback after a duplicate.
 		if most += int64(m.stored); t.ended && !mayStay {
 			most--
 		}
