@@ -120,8 +120,11 @@ func (w *world) proveRollback() {
 		_, doubted := b.node.Tables.DoubtedOffsets()
 		return doubted
 	}
-	for slices.ContainsFunc(w.cluster, doubts) {
-		w.pass(promptly)
+	for began := time.Now(); slices.ContainsFunc(w.cluster, doubts); w.pass(promptly) {
+		// The leader needs many reads in a row. Without a repair, it could try for longer than longRetention.
+		if time.Since(began) > time.Minute {
+			w.failReads(step{"unreadable", "0"})
+		}
 	}
 	for on, b := range w.cluster {
 		for _, o := range b.node.Tables.AppendOffsets(nil) {
