@@ -91,14 +91,11 @@ func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure err
 	if err != nil {
 		return err
 	}
-	c, horizons := t.newCutting(), map[string]horizon{}
+	c, horizons := t.newCutting(), map[string]int64{}
 	for topic, r := range rules {
 		e := expiry{rule: r, log: t.Ages.horizon(r.retention), end: end}
 		if tier := t.Counter.Tables.Tier(); len(tier.Segments) > 0 {
 			e.tier = t.Ages.tierHorizon(tier, t.Store.SegmentSize(), r.retention)
-		}
-		if r.hidesRetries() {
-			horizons[topic] = e.log
 		}
 		for id := range t.queuesOf(topic) {
 			// An index that is being fetched serves the next round.
@@ -106,13 +103,16 @@ func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure err
 				failure = fmt.Errorf("queue %s/%d: %w", topic, id, err)
 			}
 		}
+		if r.hidesRetries() {
+			horizons[topic] = c.limitRetries(topic, e)
+		}
 	}
 	if len(horizons) == 0 && !c.cutsRetries() {
 		return errors.Join(failure, c.commit(ctx, expiredUnread))
 	}
 	err = c.countRetries(end, func(o metadata.Origin) bool {
-		h, ok := horizons[string(o.Topic)]
-		expired := ok && o.Millis <= h.millis
+		newest, ok := horizons[string(o.Topic)]
+		expired := ok && o.Millis <= newest
 		if expired {
 			cut := c.of(string(o.Topic))
 			cut.Millis = max(cut.Millis, o.Millis+1)
@@ -165,6 +165,22 @@ func (c *cutting) expireQueue(topic string, id int32, e expiry) error {
 		cut.Millis = max(cut.Millis, min(newest, e.log.millis)+1)
 	}
 	return nil
+}
+
+// limitRetries returns the newest store time of the messages whose retries may expire, and holds the topic's cut to it.
+// A tiered message is delivered until its whole segment expires. If its retries expired earlier, a listener's failure
+// would end in neither a redelivery nor a counted loss.
+func (c *cutting) limitRetries(topic string, e expiry) (newest int64) {
+	tables, before := c.Counter.Tables, cmp.Or(c.before[topic], &command.Cut{})
+	after := cmp.Or(c.after[topic], &command.Cut{})
+	for id := range tables.Tier().Topics[topic].Queues {
+		if !tables.TieredQueue(topic, id).From(after.First(id)).Empty() {
+			newest = min(e.log.millis, e.tier.millis-1) // The next segment can begin in the same millisecond.
+			after.Millis = max(before.Millis, min(after.Millis, newest+1))
+			return newest
+		}
+	}
+	return e.log.millis
 }
 
 // expired returns the first offset of a queue that has not expired, and the store time before it. Tiered messages
