@@ -34,8 +34,8 @@ const (
 	Committed  Outcome = 1 // records: the real message, then the op record
 	RolledBack Outcome = 2 // the op record
 	GivenUp    Outcome = 3 // the copy in TRANS_CHECK_MAX_TIME_TOPIC
-	// Presumed is a rollback that answers a check. The local transaction may still have been running, so a commit or
-	// the producer's own rollback can follow. It needs LevelOutcomes.
+	// Presumed is a rollback that a commit or a final rollback can follow. It answers a check, while the local
+	// transaction may still be running, or its half message may also stand for a duplicate. It needs LevelOutcomes.
 	Presumed Outcome = 4 // the op record
 )
 

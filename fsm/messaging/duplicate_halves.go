@@ -19,10 +19,7 @@ type halves struct {
 
 // sharing is what this node knows of a half message that also stands for duplicates. Only the number of duplicates is
 // replicated. A new leader may therefore ignore more rollbacks than it has to, and a check then decides.
-type sharing struct {
-	duplicates                    int
-	ignoredFinal, ignoredPresumed int // rollbacks
-}
+type sharing struct{ duplicates, ignoredRollbacks int }
 
 func (d *duplicates) sharingLocked(half int64) sharing {
 	s := d.shared[half]
@@ -62,38 +59,33 @@ func (d *duplicates) replicateSharing(half int64, done func(error)) {
 	}
 }
 
-// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then.
-func (d *duplicates) beginEnd(half int64, outcome command.Outcome, byOperator bool) bool {
+// isShared reports whether a half message also stands for duplicates. No number of rollbacks then proves that all of
+// its transactions have rolled back, because clients, nodes and gateways repeat requests.
+func (d *duplicates) isShared(half int64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if outcome != command.Committed && !byOperator && d.ignoreRollbackLocked(half, outcome) {
-		return false
+	return d.sharingLocked(half).duplicates > 0
+}
+
+// beginEnd reports whether the end of a transaction is to be proposed; finishEnd must follow then. One rollback per
+// duplicate leaves the transaction open or given up, as if that rollback had been lost.
+func (d *duplicates) beginEnd(half int64, decidesForAll bool) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !decidesForAll {
+		if s := d.sharingLocked(half); s.ignoredRollbacks < s.duplicates && d.mayCommit(half, 0, 0) {
+			s.ignoredRollbacks++
+			d.shared[half] = s
+			return false
+		}
 	}
 	d.ending[half]++
 	return true
 }
 
-// ignoreRollbackLocked ignores one rollback per duplicate, as if that rollback had been lost. A transaction's own
-// rollback can follow its presumed rollback, so presumed rollbacks do not make another rollback final.
-func (d *duplicates) ignoreRollbackLocked(half int64, outcome command.Outcome) bool {
-	s := d.sharingLocked(half)
-	switch {
-	case s.duplicates == 0 || !d.needsSharingLocked(half, 0, 0):
-		return false
-	case outcome == command.RolledBack && s.ignoredFinal < s.duplicates:
-		s.ignoredFinal++
-	case outcome == command.Presumed && s.ignoredFinal+s.ignoredPresumed < s.duplicates:
-		s.ignoredPresumed++
-	default:
-		return false
-	}
-	d.shared[half] = s
-	return true
-}
-
-// needsSharingLocked reports whether the duplicates of a half message can still matter. Retention has deleted the half
-// messages and their copies below the queue offsets firstHalf and firstCopy.
-func (d *duplicates) needsSharingLocked(half, firstHalf, firstCopy int64) bool {
+// mayCommit reports whether a commit can still deliver a half message. Retention has deleted the half messages and
+// their copies below the queue offsets firstHalf and firstCopy.
+func (d *duplicates) mayCommit(half, firstHalf, firstCopy int64) bool {
 	tables := d.s.tables
 	if !tables.HalfEnded(half) {
 		return true
@@ -101,8 +93,7 @@ func (d *duplicates) needsSharingLocked(half, firstHalf, firstCopy int64) bool {
 	if at, givenUp := tables.CopyOfHalf(half); givenUp {
 		return at >= firstCopy && tables.NextGivenUp(at) == at
 	}
-	s := d.sharingLocked(half)
-	return tables.HalfOutcome(half) == command.Presumed && half >= firstHalf && s.ignoredFinal < s.duplicates
+	return half >= firstHalf && tables.HalfOutcome(half) == command.Presumed
 }
 
 func (d *duplicates) finishEnd(half int64) {
@@ -116,17 +107,17 @@ func (d *duplicates) finishEnd(half int64) {
 // forgetSharing drops the duplicates that no longer matter. After a failed proposal, the next call tries again.
 func (d *duplicates) forgetSharing() {
 	firstHalf, firstCopy := d.s.Span(record.HalfTopic, 0).First, d.s.Span(record.CheckMaxTopic, 0).First
-	needed := func(half int64) bool { return d.needsSharingLocked(half, firstHalf, firstCopy) }
-	var recorded []int64
-	if d.s.raft.State().Ready {
-		recorded = d.s.tables.HalvesWithDuplicates()
-	}
+	needed := func(half int64) bool { return d.mayCommit(half, firstHalf, firstCopy) }
 	d.mu.Lock()
-	obsolete := slices.DeleteFunc(recorded, needed)
 	maps.DeleteFunc(d.shared, func(half int64, _ sharing) bool {
-		return !needed(half) && d.s.tables.HalfDuplicates(half) == 0
+		tablesSuffice := d.s.tables.HalfOutcome(half) == command.Presumed && d.s.tables.HalfDuplicates(half) > 0
+		return tablesSuffice || !needed(half)
 	})
 	d.mu.Unlock()
+	if !d.s.raft.State().Ready {
+		return
+	}
+	obsolete := slices.DeleteFunc(d.s.tables.HalvesWithDuplicates(), needed)
 	slices.Sort(obsolete) // A simulation must be repeatable.
 	for _, half := range obsolete {
 		change := metadata.DeleteHalfDuplicates(half)

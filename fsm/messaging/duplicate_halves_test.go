@@ -69,8 +69,10 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 				first, second := n.put("T", sharedHalf, "body"), retry("T", sharedHalf, "body")
 				n.sendsAs(second, first)
 				meanwhile(n, first)
-				time.Sleep(2 * time.Minute) // The leader forgets the duplicates of ended transactions meanwhile.
-				is(t, n.end(first, "p", false), nil)
+				for range 3 { // A gateway repeats the rollback.
+					time.Sleep(time.Minute) // The leader forgets the duplicates of ended transactions meanwhile.
+					is(t, n.end(first, "p", false), nil)
+				}
 				if count := n.Span("T", 0).End; count != 0 {
 					t.Fatalf("the rollback has stored %d messages", count)
 				}
@@ -83,7 +85,7 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 	}
 }
 
-func TestRollbacksThatStayFinalAfterALeaderChange(t *testing.T) {
+func TestRollbacksThatEndAHalfMessageAfterALeaderChange(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := newSharingNode(t)
 		alone, byAll, byOperator := n.share("alone", 0), n.share("all", 2), n.share("operator", 1)
@@ -95,8 +97,11 @@ func TestRollbacksThatStayFinalAfterALeaderChange(t *testing.T) {
 			}
 			is(t, n.end(byAll, "p", false), nil)
 		}
+		if !n.raft.Tables.HalfEnded(byAll.QueueOffset) {
+			t.Error("the half message is still checked after the rollbacks of all its transactions")
+		}
 		is(t, n.Transactions.Decide(byOperator.PhyOffset, false, nil), nil)
-		for _, half := range []*messaging.Send{alone, byAll, byOperator} {
+		for _, half := range []*messaging.Send{alone, byOperator} {
 			is(t, n.end(half, "p", true), messaging.ErrRolledBack)
 		}
 	})
@@ -112,7 +117,7 @@ func TestDuplicatesAreRecordedWhileTheyMatter(t *testing.T) {
 				t.Fatalf("the tables have %s, want %s", got, want)
 			}
 		}
-		presumed, givenUp, committed, retried := n.share("a", 1), n.share("b", 2), n.share("c", 1), n.share("d", 1)
+		presumed, givenUp, committed, decided := n.share("a", 1), n.share("b", 2), n.share("c", 1), n.share("d", 1)
 		recorded("map[0:1 1:2 2:1 3:1]")
 		is(t, n.rollBackForCheck(presumed), nil)
 		if n.raft.Tables.HalfEnded(presumed.QueueOffset) {
@@ -121,8 +126,7 @@ func TestDuplicatesAreRecordedWhileTheyMatter(t *testing.T) {
 		is(t, n.rollBackForCheck(presumed), nil)
 		n.giveUp(givenUp)
 		is(t, n.end(committed, "p", true), nil)
-		is(t, n.end(retried, "p", false), nil)
-		is(t, n.rollBackForCheck(retried), nil)
+		is(t, n.Transactions.Decide(decided.PhyOffset, false, nil), nil)
 		recorded("map[0:1 1:2]")
 		n.fillSegment()
 		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})

@@ -58,7 +58,7 @@ func (ts *Transactions) End(req End, done func(error)) {
 			// Only the copy is left. If it were settled, the commit that may follow would have nothing to deliver.
 			done(ts.keepGivenUp(v.QueueOffset()))
 			return nil
-		case !ts.s.duplicates.beginEnd(req.QueueOffset, outcome, req.byOperator):
+		case !ts.s.duplicates.beginEnd(req.QueueOffset, req.Commit || req.byOperator):
 			done(nil)
 			return nil
 		}
@@ -74,14 +74,18 @@ func (ts *Transactions) outcomeOf(req *End, half *record.Message) (command.Outco
 	if req.Commit {
 		return command.Committed, nil
 	}
-	if req.AnswersCheck == nil {
-		return command.RolledBack, nil
+	presumed := !req.byOperator && ts.s.duplicates.isShared(half.QueueOffset)
+	if req.AnswersCheck != nil {
+		checked, err := req.AnswersCheck(half)
+		if err != nil {
+			return 0, err
+		}
+		presumed = presumed || checked
 	}
-	checked, err := req.AnswersCheck(half)
-	if checked && ts.s.tables.Level() >= command.LevelOutcomes {
-		return command.Presumed, err
+	if presumed && ts.s.tables.Level() >= command.LevelOutcomes {
+		return command.Presumed, nil
 	}
-	return command.RolledBack, err
+	return command.RolledBack, nil
 }
 
 // check makes sure that a message is the half message that the request means, and gives it its real topic and queue.

@@ -29,7 +29,7 @@ type outcomePart struct {
 	mu sync.RWMutex
 	// halves has outcomes by the queue offset of the half message. Beyond maxRuns, the oldest are forgotten.
 	halves runs
-	// presumed has instead the outcomes of those that a check has rolled back at some time. They are few, so other
+	// presumed has instead the outcomes of those whose rollback was presumed at some time. They are few, so other
 	// transactions do not push them out before their producers commit.
 	presumed runs
 	// settled has the copies whose transaction was committed, rolled back or resumed after all. Beyond maxRuns, the
