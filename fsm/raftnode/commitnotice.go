@@ -30,7 +30,7 @@ type commitNotices struct {
 
 	mu    sync.Mutex
 	peers map[raft.ServerID]*notified // guarded by mu
-	// guarded by mu: closed when a follower has accepted a commit index; nil: no waiter
+	// guarded by mu: closed when a follower has accepted a request; nil: no waiter
 	changed chan struct{}
 	// guarded by mu: a caller waits until all followers have the entry at awaited; hurried is closed for each such
 	// caller
@@ -44,7 +44,8 @@ type notified struct {
 	request  raft.AppendEntriesRequest // without entries; PrevLogEntry is the end of what the follower holds
 	calls    int                       // of Raft's, under way
 	offered  uint64                    // newest commit index that was sent
-	accepted uint64                    // newest commit index that was answered
+	noticed  uint64                    // newest commit index that was sent in a notice
+	accepted uint64                    // newest commit index whose response has waited for the follower's FSM
 	presend  *presend                  // nil: Raft's next call sends its entries itself
 	copied   copied
 	nextCall time.Time // no call begins earlier (see surplus.go)
@@ -83,7 +84,7 @@ func (c *commitNotices) end(
 	p.calls--
 	if accepted && args.Term >= p.request.Term {
 		if args.Term > p.request.Term {
-			p.offered, p.accepted = 0, 0
+			p.offered, p.noticed, p.accepted = 0, 0, 0
 		}
 		p.target, p.request = target, *args
 		p.request.Entries = nil
@@ -92,7 +93,10 @@ func (c *commitNotices) end(
 		}
 		commit := min(args.LeaderCommitIndex, p.request.PrevLogEntry)
 		p.offered = max(p.offered, commit)
-		c.acceptedLocked(p, commit)
+		if len(args.Entries) == 0 { // The response to entries does not wait for the FSM (respondSettled).
+			p.accepted = max(p.accepted, commit)
+		}
+		c.wakeWaitersLocked()
 	}
 	c.mu.Unlock()
 	if accepted && len(args.Entries) > 0 {
@@ -105,11 +109,8 @@ func lastOf(args *raft.AppendEntriesRequest) uint64 {
 	return args.PrevLogEntry + uint64(len(args.Entries))
 }
 
-func (c *commitNotices) acceptedLocked(p *notified, commit uint64) {
-	if commit <= p.accepted {
-		return
-	}
-	if p.accepted = commit; c.changed != nil {
+func (c *commitNotices) wakeWaitersLocked() {
+	if c.changed != nil {
 		close(c.changed)
 		c.changed = nil
 	}
@@ -124,16 +125,17 @@ type notice struct {
 
 // due returns the notices for followers that have not been sent this commit index of a term.
 // urgent: also while a request of Raft's is under way, which may carry an older one; else that
-// one's end is waited for.
+// one's end is waited for. An awaited index gets a notice even if entries have carried it.
 func (c *commitNotices) due(term, commit uint64, urgent bool) (out []notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, p := range c.peers {
 		upTo := min(commit, p.request.PrevLogEntry)
-		if p.request.Term != term || upTo <= p.offered || !urgent && (p.calls > 0 || p.presend.carries(term, upTo)) {
+		needed := upTo > p.offered || urgent && min(upTo, c.awaited) > max(p.noticed, p.accepted)
+		if p.request.Term != term || !needed || !urgent && (p.calls > 0 || p.presend.carries(term, upTo)) {
 			continue
 		}
-		p.offered = upTo
+		p.offered, p.noticed = max(p.offered, upTo), upTo
 		out = append(out, notice{id, p.target, p.request})
 		out[len(out)-1].args.LeaderCommitIndex = upTo
 	}
@@ -154,7 +156,8 @@ func (l *link) notify(n notice) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.peers[n.id]; p.request.Term == n.args.Term {
-		c.acceptedLocked(p, n.args.LeaderCommitIndex)
+		p.accepted = max(p.accepted, n.args.LeaderCommitIndex)
+		c.wakeWaitersLocked()
 	}
 }
 

@@ -56,3 +56,32 @@ func TestFollowersHaveAppliedWhatProposeWaitReturned(t *testing.T) {
 		}
 	})
 }
+
+// The slower follower gets an entry together with its commit index, and responds before it has applied the entry.
+func TestEntriesDoNotConfirmAnAwaitedCommit(t *testing.T) {
+	c, follower := newCommitNotices(), []raft.ServerID{"n2"}
+	deliver := func(args *raft.AppendEntriesRequest) {
+		c.begin("n2", args)
+		c.end("n2", "address", args, true)
+	}
+	c.hurry(8)
+	_, changed := c.lacking(follower, 1, 8)
+	entries := []*raft.Log{{Index: 8, Term: 1}}
+	deliver(&raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 7, Entries: entries, LeaderCommitIndex: 8})
+	select {
+	case <-changed:
+	default:
+		t.Error("the waiter does not learn that the follower has the entry")
+	}
+	if lacks, _ := c.lacking(follower, 1, 8); !lacks {
+		t.Error("the response to an entry has ended the wait")
+	}
+	notices := append(c.due(1, 8, true), c.due(1, 8, true)...)
+	if len(notices) != 1 {
+		t.Fatalf("%d notices are due, want 1", len(notices))
+	}
+	deliver(&notices[0].args)
+	if lacks, _ := c.lacking(follower, 1, 8); lacks {
+		t.Error("the response to a request without entries has not ended the wait")
+	}
+}
