@@ -104,6 +104,22 @@ func TestEveryLeaderNamesAGap(t *testing.T) {
 	})
 }
 
+func TestEarlierGapsAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, to, b, _ := leadWithHistory(t)
+		for range 2 {
+			failing(to, "put")
+			for range 2 {
+				c.turnOver(0)
+				pass(c, 10, false)
+			}
+			failing(to, "")
+			pass(c, 60, false)
+		}
+		noted(t, b, "this is the latest of 2 gaps")
+	})
+}
+
 func TestPiecesOfUnknownPurposeAreNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, to, b, _ := leadWithHistory(t)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"raftmq/commitlog/record"
+	"raftmq/commitlog/store"
 	"raftmq/fsm/command"
 	"raftmq/fsm/lite"
 	"raftmq/fsm/lite/recent"
@@ -17,6 +18,7 @@ import (
 	"raftmq/fsm/messaging/messagingtest"
 	"raftmq/fsm/metadata"
 	"raftmq/fsm/pop"
+	"raftmq/fsm/queues"
 	"raftmq/fsm/raftnode"
 	"raftmq/fsm/settings"
 )
@@ -217,4 +219,28 @@ func TestWarnings(t *testing.T) {
 			t.Errorf("%s: the leader warns of %q, and a follower of %q", name, leader, follower)
 		}
 	}
+}
+
+// underRepair is a store whose messages cannot be read for now.
+type underRepair struct{ queues.Source }
+
+func (s underRepair) Get(req *store.GetRequest, res *store.GetResult) {
+	s.Source.Get(req, res)
+	first, end := res.MinOffset, res.MaxOffset
+	res.Release()
+	res.Status, res.MinOffset, res.NextBeginOffset, res.MaxOffset = store.OffsetFoundNull, first, req.Offset, end
+}
+
+func TestAListDoesNotHideAMessageThatIsUnderRepair(t *testing.T) {
+	run(t, command.LiteGroup{}, func(n *node) {
+		n.subscribe("x", "a")
+		n.send("a1")
+		n.expect("x", "a1@0")
+		n.restart(func() {
+			n.changes = append(n.changes, func(cfg *messaging.Config) { cfg.Source = underRepair{n.raft.Store} })
+		})
+		if page, _, err := n.InFlight.List(pop.Selection{Group: group}, nil, 0, 1); !errors.Is(err, queues.ErrNotYet) {
+			t.Errorf("the list is %+v, with the error %v", page, err)
+		}
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/metadata"
+	"raftmq/fsm/queues"
 )
 
 func (w *world) expectKeys(want map[string]string) {
@@ -77,4 +78,32 @@ func TestAnEarlierCopyWhileARollbackIsOnRecord(t *testing.T) {
 	w.expectRead(c, 120, 120)
 	w.must(w.HistoryChecked(t.Context(), "p"))
 	w.expectRead(c, 150, 10)
+}
+
+// partlyFetched is a log in which the offset at one position is not known yet.
+type partlyFetched struct {
+	*world
+	unknown int64
+}
+
+func (l partlyFetched) OffsetAtPosition(topic string, queueID int32, position int64) (int64, error) {
+	if position == l.unknown {
+		return 0, queues.ErrNotYet
+	}
+	return l.world.OffsetAtPosition(topic, queueID, position)
+}
+
+func TestAConsumerWaitsUntilTheOffsetsOfBothRollbacksAreKnown(t *testing.T) {
+	for _, unknown := range []int64{10, 100} {
+		w := newWorld(t)
+		w.restore()
+		w.elect(true)
+		w.end = 200
+		w.tables.SetOffset(command.ConsumerOffset{Group: "g", Topic: "t", Offset: 150})
+		w.must(w.tables.PutKV(metadata.DoubtOffsetsFrom(100)))
+		w.cfg.Log = partlyFetched{w, unknown}
+		w.expectRead(connect(""), 150, Undecided)
+		w.cfg.Log = w
+		w.expectRead(connect(""), 150, 100)
+	}
 }

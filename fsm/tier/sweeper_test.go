@@ -116,6 +116,24 @@ func TestTheSweepCountsTheTimeOfAllLeadersButNoDowntime(t *testing.T) {
 	})
 }
 
+// Each sweep lists the whole bucket, which costs money.
+func TestSweepsAreAPeriodApart(t *testing.T) {
+	withWorld(t, 0, func(w *world) {
+		w.offload(w.production)
+		w.pass(modelKeep)
+		swept := func() int64 { return w.production.tables.Tier().Sweep.SweptMillis }
+		w.production.keep = sweepsPerKeep * 3 * longestTick
+		w.lead(w.production, w.bucket)
+		for ticks, want := range []bool{false, false, true, false} {
+			before := swept()
+			w.pass(longestTick + modelInterval)
+			if got := swept() > before; got != want {
+				w.Errorf("after %d thirds of the period, a sweep has happened: %v", ticks+1, got)
+			}
+		}
+	})
+}
+
 func TestTheSweepDeletesNothingWithoutItsCommit(t *testing.T) {
 	withWorld(t, 0, func(w *world) {
 		_, data := w.condemnFirstObject()

@@ -103,6 +103,23 @@ func TestAnAcceptedLossSkipsExactlyTheLostMessagesAndCountsThemOnce(t *testing.T
 	}
 }
 
+func TestAnAcceptedLossCountsDelayedMessagesAndOpenTransactions(t *testing.T) {
+	for _, topic := range []string{record.ScheduleTopic, record.HalfTopic} {
+		t.Run(topic, func(t *testing.T) {
+			withVerifier(t, func(t *testing.T, n *node, v *Verifier) {
+				n.commit("T", n.Store.MaxOffset("T", 0))
+				at := n.storeRaw(topic, "REAL_TOPIC\x01T\x02REAL_QID\x010")
+				n.crowdOut()
+				row := n.Tables.Tier().SegmentsFrom(at - at%n.Store.SegmentSize())[0]
+				n.must(n.bucket.Delete(t.Context(), IndexName(row)))
+				_, err := v.AcceptLoss(t.Context(), []string{IndexName(row)}, false)
+				n.must(err)
+				n.wantLost(0, 1)
+			})
+		})
+	}
+}
+
 func TestTheBackgroundCheckFindsDamageAndOnlyTheDamagedBlockIsGivenUp(t *testing.T) {
 	withVerifier(t, func(t *testing.T, n *node, v *Verifier) {
 		last := n.contentsOf(v, 2).needed[1][2]

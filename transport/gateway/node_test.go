@@ -29,3 +29,26 @@ func TestWatchFollowsTheLeadersNameAfterStaleDNS(t *testing.T) {
 		}
 	})
 }
+
+func TestProbesDoNotMultiplyTheDialsToASilentNode(t *testing.T) {
+	testkit.Bubble(t, func(t *testing.T) {
+		const silent = "127.0.0.1:2"
+		var dials atomic.Int32
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
+			if address == silent {
+				dials.Add(1)
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		g := startGateway(t, Config{NameServers: []string{"127.0.0.1:1"}, Dial: dial})
+		n := startNode(g, silent)
+		for range 10 {
+			time.Sleep(dialTimeout / 20)
+			n.probe()
+		}
+		if dials.Load() != 1 {
+			t.Errorf("%d dials are under way, want 1", dials.Load())
+		}
+	})
+}

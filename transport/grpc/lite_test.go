@@ -2,6 +2,9 @@ package grpc
 
 import (
 	"testing"
+	"time"
+
+	"raftmq/fsm/command"
 
 	pb "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
@@ -36,5 +39,29 @@ func TestLiteConsumersSeeNoInternalProperty(t *testing.T) {
 				t.Errorf("%s has got %v", group, m)
 			}
 		}
+	})
+}
+
+// The former leader's index had read more of the log than this leader's index.
+func TestALiteSendWaitsForTheIndex(t *testing.T) {
+	liteAtLeader(t, "", func(t *testing.T, c *client) {
+		c.send(liteMessages("a")...)
+		time.Sleep(time.Second) // The index starts with the first lite message.
+		held, resume := c.leader.raft.HoldDispatch()
+		defer resume()
+		for range 2 {
+			c.expect(pb.Code_OK)(c.trySend(liteMessages("a")...))
+			<-held
+		}
+		_, end := c.leader.raft.Store.LogRange()
+		c.leader.change(t, command.LiteSave{Horizon: end})
+		if c.leader.messaging.Lite.IsReady() {
+			t.Error("the index is not behind")
+		}
+		time.AfterFunc(time.Second, resume)
+		c.send(liteMessages("a")...)
+		c.startAs(pb.ClientType_LITE_SIMPLE_CONSUMER)
+		c.sync(partialAdd, "a")
+		c.consumeLite("a0 a1 a2 a3")
 	})
 }

@@ -176,6 +176,20 @@ func filled() (*State, *modelLog) {
 	return s, log
 }
 
+// A panic in Apply would stop all nodes.
+func TestAnEndMayHaveMoreOrFewerCountsThanConsumerGroups(t *testing.T) {
+	for want, unread := range map[int64][]int64{0: nil, 1: {1, 5}} {
+		s, log := New(), newLog()
+		sendErr := apply(s, log, log.newest().send("a"))
+		x := log.newest()
+		idle := command.IdleStream{Name: "a", ID: x.tails["a"].Stream, Tail: x.tails["a"].Position, Unread: unread}
+		end := command.LiteEnd{Topic: "T", Indexed: x.to, Groups: []string{"g"}, Streams: []command.IdleStream{idle}}
+		if err := errors.Join(sendErr, apply(s, log, encode(end))); err != nil || s.Expired(reader) != want {
+			t.Errorf("with the counts %v, %d messages have expired: %v", unread, s.Expired(reader), err)
+		}
+	}
+}
+
 func TestGoldenFormats(t *testing.T) {
 	const golden = "5a01000000b900000001 e1050102de02 010064020101015401de020201610102de0201620000f6040101540167" +
 		"0101010102e105"
