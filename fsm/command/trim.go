@@ -3,6 +3,9 @@ package command
 // LevelLosses is the level from which on the cluster records which messages were deleted unread.
 const LevelLosses Level = 5
 
+// LevelNoOrphanedLosses is the level from which on a deleted consumer group gets no row among the losses.
+const LevelNoOrphanedLosses Level = 8
+
 // LogTrim moves the commit log's minimum to a segment boundary on every node alike: messages below
 // it can no longer be read, and each node removes the files later. It is rejected when the offset
 // is not a segment boundary, or is in the last segment; one at or below the minimum changes

@@ -215,7 +215,7 @@ func (t *BrokerGroup) cutTopics(c command.TopicsCut, log command.Log) error {
 		return 0
 	})
 	if len(c.Losses) > 0 {
-		t.losses.current.Store(t.Losses().with(c.Losses, c.Millis))
+		t.storeLosses(t.Losses().with(c.Losses, c.Millis))
 	}
 	return nil
 }

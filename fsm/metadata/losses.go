@@ -106,8 +106,20 @@ func (t *BrokerGroup) Trimmed(trim command.LogTrim) {
 		if trim.Offload != nil && trim.Offload.Segment != nil {
 			next.Bytes = l.Bytes // The segment has moved, and is not deleted.
 		}
-		t.losses.current.Store(next)
+		t.storeLosses(next)
 	}
+}
+
+// storeLosses installs a result of Losses.with. The leader may have counted for a consumer group that has been deleted
+// since. Its row would stay in the metrics, and a new consumer group of that name would inherit the row.
+func (t *BrokerGroup) storeLosses(next *Losses) {
+	if t.Level() >= command.LevelNoOrphanedLosses {
+		next.Groups = slices.DeleteFunc(next.Groups, func(l GroupLoss) bool {
+			_, exists := t.Group(l.Group)
+			return l.Group != "" && !exists
+		})
+	}
+	t.losses.current.Store(next)
 }
 
 func (p *lossPart) load() *Losses { return cmp.Or(p.current.Load(), &noLosses) }

@@ -44,6 +44,21 @@ func TestLossesAreRecordedOnce(t *testing.T) {
 	}
 }
 
+func TestALossThatCrossesTheDeletionOfItsConsumerGroup(t *testing.T) {
+	const level = command.LevelNoOrphanedLosses
+	for level, wantRows := range map[command.Level]int{level - 1: 1, level: 0} { // Older replicas keep the row.
+		tb := New()
+		tb.level.Store(int64(level))
+		mustChange(t, tb, command.GroupPut{Group: command.DefaultGroup("stays")})
+		tb.Trimmed(trimOf(0, 100, 100, 1000, command.Loss{Group: "deleted", Topic: "t", ByAge: 1},
+			command.Loss{Group: "stays", Topic: "t", ByAge: 2}, command.Loss{Topic: "waiting", ByAge: 4}))
+		l := tb.Losses()
+		if len(l.Of("deleted")) != wantRows || len(l.Of("stays")) != 1 || len(l.Of("")) != 1 || l.Messages.Age != 7 {
+			t.Errorf("at level %d, the losses are %+v", level, l)
+		}
+	}
+}
+
 func FuzzLossSection(f *testing.F) {
 	f.Add([]byte(goldenLosses))
 	f.Add([]byte(`{"trimmedTo":-1}`))

@@ -55,7 +55,7 @@ func (t *BrokerGroup) dropTiered(d command.TierDrop) error {
 	t.tier.current.Store(&next)
 	t.finishHoles()
 	if len(d.Losses) > 0 {
-		t.losses.current.Store(t.Losses().with(d.Losses, d.Millis))
+		t.storeLosses(t.Losses().with(d.Losses, d.Millis))
 	}
 	return nil
 }
