@@ -90,24 +90,7 @@ func TestEveryLeaderNamesAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, to, b, stop := leadWithHistory(t)
 		noted(t, b, "")
-		failing(to, "put")
-		for range 2 {
-			c.turnOver(0)
-			pass(c, 10, false)
-		}
-		failing(to, "")
-		pass(c, 60, false)
-		noted(t, b, "no restore point has the log bytes [16384, 20480)")
-		stop()
-		b, _ = leadKeeping(t, c, to, 0, day)
-		noted(t, b, "no restore point has the log bytes [16384, 20480)")
-	})
-}
-
-func TestEarlierGapsAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, to, b, _ := leadWithHistory(t)
-		for range 2 {
+		makeGap := func() {
 			failing(to, "put")
 			for range 2 {
 				c.turnOver(0)
@@ -116,6 +99,12 @@ func TestEarlierGapsAreCounted(t *testing.T) {
 			failing(to, "")
 			pass(c, 60, false)
 		}
+		makeGap()
+		noted(t, b, "no restore point has the log bytes [16384, 20480)")
+		stop()
+		b, _ = leadKeeping(t, c, to, 0, day)
+		noted(t, b, "no restore point has the log bytes [16384, 20480)")
+		makeGap()
 		noted(t, b, "this is the latest of 2 gaps")
 	})
 }

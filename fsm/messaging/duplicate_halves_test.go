@@ -30,9 +30,9 @@ func (n *node) share(key string, duplicates int) *messaging.Send {
 	return first
 }
 
-func (n *node) fillSegment() {
+func (n *node) fillSegment(topic string) {
 	for at := int64(0); at < n.raft.Store.SegmentSize(); {
-		at = n.put("U", "", strings.Repeat("x", 4<<20)).PhyOffset
+		at = n.put(topic, "", strings.Repeat("x", 4<<20)).PhyOffset
 	}
 }
 
@@ -51,7 +51,7 @@ func TestARollbackLeavesTheCommitOfADuplicate(t *testing.T) {
 			n.replaceLeader()
 		},
 		"deleted, and a new leader": func(n *node, half *messaging.Send) {
-			n.fillSegment()
+			n.fillSegment("U")
 			n.giveUp(half)
 			n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
 			eventually(n.t, "the trim", func() bool { return n.Span(record.HalfTopic, 0).First > half.QueueOffset })
@@ -128,7 +128,7 @@ func TestDuplicatesAreRecordedWhileTheyMatter(t *testing.T) {
 		is(t, n.end(committed, "p", true), nil)
 		is(t, n.Transactions.Decide(decided.PhyOffset, false, nil), nil)
 		recorded("map[0:1 1:2]")
-		n.fillSegment()
+		n.fillSegment("U")
 		n.change(command.LogTrim{MinOffset: n.raft.Store.SegmentSize()})
 		recorded("map[]")
 	})

@@ -3,7 +3,6 @@ package messaging_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -97,9 +96,7 @@ func TestEndAfterTheHalfMessageIsDeleted(t *testing.T) {
 	testkit.Bubble(t, func(t *testing.T) {
 		n := newOutcomeNode(t)
 		lost, yes, no, resumed := n.open("lost"), n.open("yes"), n.open("no"), n.open("resumed")
-		for at := int64(0); at < n.raft.Store.SegmentSize(); {
-			at = n.put("T", "", strings.Repeat("x", 4<<20)).PhyOffset
-		}
+		n.fillSegment("T")
 		copied := n.giveUp(yes)
 		n.giveUp(no)
 		is(t, n.resume(n.giveUp(resumed)), nil)
