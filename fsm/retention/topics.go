@@ -97,13 +97,18 @@ func (t *Topics) expire(ctx context.Context, rules map[string]rule) (failure err
 		if tier := t.Counter.Tables.Tier(); len(tier.Segments) > 0 {
 			e.tier = t.Ages.tierHorizon(tier, t.Store.SegmentSize(), r.retention)
 		}
+		complete := true
 		for id := range t.queuesOf(topic) {
+			err := c.expireQueue(topic, id, e)
+			complete = complete && err == nil
 			// An index that is being fetched serves the next round.
-			if err := c.expireQueue(topic, id, e); err != nil && !errors.Is(err, queues.ErrFetching) {
+			if err != nil && !errors.Is(err, queues.ErrFetching) {
 				failure = fmt.Errorf("queue %s/%d: %w", topic, id, err)
 			}
 		}
-		if r.hidesRetries() {
+		if !complete { // A queue may still deliver expired messages, and their retries must follow.
+			c.spareRetriesOf(topic)
+		} else if r.hidesRetries() {
 			horizons[topic] = c.limitRetries(topic, e)
 		}
 	}
@@ -347,11 +352,17 @@ func (c *cutting) countRetries(end int64, hides func(metadata.Origin) bool) erro
 // spareRetries leaves the retries to a later round that can count them all.
 func (c *cutting) spareRetries() {
 	clear(c.retries)
-	for topic, cut := range c.after {
-		cut.Millis = cmp.Or(c.before[topic], &command.Cut{}).Millis
-		if !slices.ContainsFunc(cut.Firsts, func(first int64) bool { return first > 0 }) {
-			delete(c.after, topic) // It would change nothing.
-		}
+	for topic := range c.after {
+		c.spareRetriesOf(topic)
+	}
+}
+
+// spareRetriesOf keeps the new cut of a topic from hiding further retries.
+func (c *cutting) spareRetriesOf(topic string) {
+	cut := c.of(topic)
+	cut.Millis = cmp.Or(c.before[topic], &command.Cut{}).Millis
+	if !slices.ContainsFunc(cut.Firsts, func(first int64) bool { return first > 0 }) {
+		delete(c.after, topic) // It would change nothing.
 	}
 }
 

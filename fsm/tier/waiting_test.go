@@ -7,6 +7,7 @@ import (
 	"raftmq/commitlog/record"
 	"raftmq/fsm/command"
 	"raftmq/fsm/delay"
+	"raftmq/fsm/metadata"
 	"raftmq/fsm/transaction"
 )
 
@@ -63,6 +64,38 @@ func TestAnotherReaderDoesNotReleaseDeadLettersOrRetries(t *testing.T) {
 			commit(owner, topic, 2)
 			time.Sleep(reserved)
 			wantFirst(topic, 2)
+		}
+	})
+}
+
+func TestRetriesDoNotExpireWhileAQueueWaitsForTheBucket(t *testing.T) {
+	withNode(t, 1<<20, func(t *testing.T, n *node) {
+		n.topic("T", 2, forAYear)
+		n.topic("%RETRY%g", 1, "")
+		n.commit("T", 0)
+		n.send("T", 0, 1)
+		n.send("T", 1, 1)
+		n.storeRaw("%RETRY%g", retryOfT)
+		origin := metadata.Origin{Topic: []byte("T"), Millis: n.sent[queueName{"T", 0}][0].StoreTimestamp()}
+		time.Sleep(time.Second)
+		n.crowdOut()
+		time.Sleep(2 * time.Hour)
+		n.send("T", 0, 1)
+		n.crowdOut()
+		time.Sleep(reserved)
+		n.evictAll()
+
+		for _, step := range []struct {
+			away  bool
+			first int64
+		}{{true, 0}, {false, 1}} {
+			n.bucket.away.Store(step.away)
+			n.topic("T", 2, record.RetentionAttribute+"=1")
+			time.Sleep(reserved)
+			first, hidden := n.svc.Span("T", 0).First, n.Tables.Cuts().HideRetry(origin)
+			if first != step.first || hidden != (first > 0) {
+				t.Errorf("with %+v, the queue begins at %d, and its retries are hidden: %t", step, first, hidden)
+			}
 		}
 	})
 }
