@@ -142,7 +142,7 @@ func (c *commitNotices) due(term, commit uint64, urgent bool) (out []notice) {
 	return out
 }
 
-// notify sends one notice. One that fails is not repeated: Raft's next request comes soon.
+// notify sends one notice. A notice that fails is not repeated, so a caller that waits for it may wait for noticeWait.
 func (l *link) notify(n notice) {
 	if l.shut.Load() {
 		return
